@@ -49,20 +49,20 @@ func encode(t testing.TB, m proto.Message) []byte {
 	return b
 }
 
-func TestAScanFindsWhatASpanSays(t *testing.T) {
+func TestTracesScan(t *testing.T) {
 	var view otlp.Traces
 	require.NoError(t, view.Scan(encode(t, checkout()), otlp.LevelFields))
 
 	require.Len(t, view.Spans, 1)
 	require.Len(t, view.Resources, 2)
 	s := &view.Spans[0]
-	require.Equal(t, otlp.Fault(0), s.Fault)
+	require.Equal(t, otlp.Violation(0), s.Violation)
 	require.Equal(t, id.Trace([]byte("0123456789abcdef")), s.Trace)
 	require.Equal(t, id.Span([]byte("01234567")), s.ID)
 	require.Equal(t, id.Span([]byte("abcdefgh")), s.Parent)
 	require.Equal(t, uint64(250000334), s.End-s.Start)
 	require.Equal(t, "GET /cart", view.Text(s.Name))
-	require.Equal(t, "ot=th:8", view.Text(s.State))
+	require.Equal(t, "ot=th:8", view.Text(s.TraceState))
 	require.Equal(t, otlp.KindServer, s.Kind)
 	require.Equal(t, otlp.StatusError, s.Status)
 	require.Equal(t, "boom", view.StatusMessage(s))
@@ -79,33 +79,33 @@ func TestAScanFindsWhatASpanSays(t *testing.T) {
 	require.False(t, ok)
 }
 
-func TestASpanIsWrittenWithAnotherTracestateAndNothingElseChanged(t *testing.T) {
-	for _, was := range []string{"", "a=b", strings.Repeat("a=b,", 100)} {
-		in := &collectorv1.ExportTraceServiceRequest{ResourceSpans: []*tracev1.ResourceSpans{{ScopeSpans: []*tracev1.ScopeSpans{{Spans: []*tracev1.Span{
-			{TraceId: bytes.Repeat([]byte{1}, 16), SpanId: bytes.Repeat([]byte{2}, 8), TraceState: was, Name: "GET", EndTimeUnixNano: 7},
+func TestWriterReplacesTraceState(t *testing.T) {
+	for _, previous := range []string{"", "a=b", strings.Repeat("a=b,", 100)} {
+		result := &collectorv1.ExportTraceServiceRequest{ResourceSpans: []*tracev1.ResourceSpans{{ScopeSpans: []*tracev1.ScopeSpans{{Spans: []*tracev1.Span{
+			{TraceId: bytes.Repeat([]byte{1}, 16), SpanId: bytes.Repeat([]byte{2}, 8), TraceState: previous, Name: "GET", EndTimeUnixNano: 7},
 		}}}}}}
-		b, err := proto.Marshal(in)
+		b, err := proto.Marshal(result)
 		require.NoError(t, err)
 		var v otlp.Traces
 		require.NoError(t, v.Scan(b, otlp.LevelAll))
 		var w otlp.Writer
-		w.AddSpanWithState(&v, &v.Spans[0], []byte("ot=th:8"))
+		w.AddSpanWithTraceState(&v, &v.Spans[0], []byte("ot=th:8"))
 		var got collectorv1.ExportTraceServiceRequest
 		written := bytes.Clone(w.Bytes())
 		require.NoError(t, proto.Unmarshal(written, &got))
-		in.ResourceSpans[0].ScopeSpans[0].Spans[0].TraceState = "ot=th:8"
-		require.True(t, proto.Equal(in, &got), "%v", &got)
-		require.Len(t, written, proto.Size(in))
+		result.ResourceSpans[0].ScopeSpans[0].Spans[0].TraceState = "ot=th:8"
+		require.True(t, proto.Equal(result, &got), "%v", &got)
+		require.Len(t, written, proto.Size(result))
 	}
 }
 
-func TestEventsLinksAndScopesAreFoundWithTheirAttributes(t *testing.T) {
-	of := func(key, value string) []*commonv1.KeyValue { return []*commonv1.KeyValue{text(key, value)} }
+func TestEventLinkAndScopeAttributes(t *testing.T) {
+	attrs := func(key, value string) []*commonv1.KeyValue { return []*commonv1.KeyValue{text(key, value)} }
 	b, err := proto.Marshal(&collectorv1.ExportTraceServiceRequest{ResourceSpans: []*tracev1.ResourceSpans{{ScopeSpans: []*tracev1.ScopeSpans{{
-		Scope: &commonv1.InstrumentationScope{Name: "net", Attributes: of("a", "scope")},
+		Scope: &commonv1.InstrumentationScope{Name: "net", Attributes: attrs("a", "scope")},
 		Spans: []*tracev1.Span{{
-			Attributes: of("a", "span"), Events: []*tracev1.Span_Event{{Name: "first", TimeUnixNano: 7}, {Name: "second", Attributes: of("a", "event")}},
-			Links: []*tracev1.Span_Link{{Attributes: of("a", "link")}},
+			Attributes: attrs("a", "span"), Events: []*tracev1.Span_Event{{Name: "first", TimeUnixNano: 7}, {Name: "second", Attributes: attrs("a", "event")}},
+			Links: []*tracev1.Span_Link{{Attributes: attrs("a", "link")}},
 		}},
 	}}}}})
 	require.NoError(t, err)
@@ -113,12 +113,12 @@ func TestEventsLinksAndScopesAreFoundWithTheirAttributes(t *testing.T) {
 	require.NoError(t, v.Scan(b, otlp.LevelFraming))
 	var found []string
 	for e := range v.Events(&v.Spans[0]) {
-		value, _ := v.DetailAttr(e, "a")
+		value, _ := v.EventOrLinkAttr(e, "a")
 		found = append(found, v.Text(e.Name), value.Text())
 		require.Equal(t, e.Time != 0, value.Text() == "")
 	}
 	for l := range v.Links(&v.Spans[0]) {
-		for key, value := range v.DetailAttrs(l) {
+		for key, value := range v.EventOrLinkAttrs(l) {
 			found = append(found, string(key), value.Text())
 		}
 	}

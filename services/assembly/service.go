@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -15,206 +14,157 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
 
-	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
-	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
-
-	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
-	"github.com/triflow/triflow/pkg/trace/skew"
-	"github.com/triflow/triflow/services/assembly/internal/red"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
+	"github.com/triflow/triflow/services/assembly/internal/api"
+	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
+	"github.com/triflow/triflow/services/assembly/internal/decision"
+	"github.com/triflow/triflow/services/assembly/internal/fanout"
+	"github.com/triflow/triflow/services/assembly/internal/flush"
+	"github.com/triflow/triflow/services/assembly/internal/forwarder"
+	"github.com/triflow/triflow/services/assembly/internal/livetraces"
+	"github.com/triflow/triflow/services/assembly/internal/periodic"
+	"github.com/triflow/triflow/services/assembly/internal/query"
+	"github.com/triflow/triflow/services/assembly/internal/spanmetrics"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore/embedded"
 )
 
-// Deps is what the service needs from outside. All fields but Members and Dial are required.
+// ErrSignal is returned for a batch that does not contain spans. It is permanent.
+var ErrSignal = errors.New("signal is not traces")
+
+// ErrStopped is returned after shutdown. The batch can be retried on another replica.
+var ErrStopped = errors.New("assembly has stopped")
+
+// Members discovers the replicas of the service.
+type Members interface{ fanout.Members }
+
+// Deps holds the dependencies of the service. LookupEnv, Members and Dial are optional.
 type Deps struct {
 	Log   *slog.Logger
 	Meter metric.Meter
-	// Now is the clock by which traces are quiet and steps end; the spans' own times are their senders'.
+	// Now is the clock for timeouts and metric steps. Span timestamps come from the senders.
 	Now func() time.Time
-	// Dir is a folder of the service's own; it exists.
+	// Dir is an existing directory owned by the service.
 	Dir string
-	// Rand gives numbers in [0, 1), to many goroutines at a time; it spreads retries of what is forwarded.
+	// Rand returns retry jitter in [0, 1). It must be safe for concurrent use.
 	Rand func() float64
-	// LookupEnv gives the variables that the file of backends names; without it none is set.
+	// LookupEnv resolves environment variables in the forwarding configuration.
 	LookupEnv func(name string) (value string, ok bool)
-	// Node names this life of the service to sampling, where no other one has it.
+	// Node uniquely identifies this run of the process to the sampling service.
 	Node string
-	// Instance names the process in its series, after a restart as before.
+	// Instance labels the exported series and is stable across restarts.
 	Instance string
-	Sampling decider
-	Anomaly  observer
-	Series   recorder
-	// Members are all processes of the service, and Dial connects to one of them; nil if there is only this one. Node is then not empty.
+	Sampling decision.SamplingClient
+	Anomaly  spanmetrics.AnomalyClient
+	Series   spanmetrics.SeriesClient
+	// Members and Dial discover and connect to replicas, and require Node. Both are nil for a
+	// single replica.
 	Members Members
-	Dial    func(address string) (conn grpc.ClientConnInterface, hangUp func() error, err error)
-}
-
-// decider decides traces; sampling does.
-type decider interface {
-	Decide(ctx context.Context, in *samplingv1.DecideRequest, opts ...grpc.CallOption) (*samplingv1.DecideResponse, error)
-	BatchGetDecisions(ctx context.Context, in *samplingv1.BatchGetDecisionsRequest, opts ...grpc.CallOption) (*samplingv1.BatchGetDecisionsResponse, error)
-	GetPolicySet(ctx context.Context, in *samplingv1.GetPolicySetRequest, opts ...grpc.CallOption) (*samplingv1.GetPolicySetResponse, error)
-	ReportTraffic(ctx context.Context, in *samplingv1.ReportTrafficRequest, opts ...grpc.CallOption) (*samplingv1.ReportTrafficResponse, error)
-}
-
-// observer takes series; anomaly does.
-type observer interface {
-	Observe(ctx context.Context, in *anomalyv1.ObserveRequest, opts ...grpc.CallOption) (*anomalyv1.ObserveResponse, error)
-}
-
-// recorder keeps series for PromQL; anomaly does.
-type recorder interface {
-	WriteMetrics(ctx context.Context, in *anomalyv1.WriteMetricsRequest, opts ...grpc.CallOption) (*anomalyv1.WriteMetricsResponse, error)
+	Dial    func(address string) (conn grpc.ClientConnInterface, closeConn func() error, err error)
 }
 
 const (
-	shardCount  = 16
-	retainEvery = time.Second
-	drainTime   = 3 * time.Second
+	publishInterval   = 500 * time.Millisecond
+	retentionInterval = time.Second
+	drainTimeout      = 3 * time.Second
 )
 
-// Service puts traces together. Its methods may be called by many goroutines; Run once.
+// Service is the assembly service. It is safe for concurrent use; Run must be called once.
 type Service struct {
 	cfg     Config
 	deps    Deps
-	store   Store
 	metrics *metrics
 
-	admission *admission
-	accounts  *accounts
-	waits     waits
-	shards    [shardCount]shard
-	intakes   sync.Pool // of *intake
-	names     names
+	store       tracestore.Store
+	ledger      *checkpoint.Ledger
+	live        *livetraces.Buffer
+	decider     *decision.Decider
+	flusher     *flush.Flusher
+	spanMetrics *spanmetrics.Recorder
+	publisher   *spanmetrics.Publisher
+	forwarder   *forwarder.Forwarder // nil without destinations
+	peers       *fanout.Peers        // nil for a single replica
+	local       *query.Local
+	server      *api.Server
 
-	waitingMu sync.Mutex // guards waiting
-	waiting   []*trace   // closed, not yet decided or committed; oldest first
+	flushTask, reportTask, retentionTask, stepsTask, totalsTask periodic.Task
 
-	bookMu      sync.Mutex // guards book, and what settler.calls holds
-	book        *red.Book
-	outOfRange  atomic.Uint64 // spans that are in no series, for their time
-	conflicting atomic.Uint64 // copies of spans that contradict others
-	disorder    atomic.Uint64 // rounds with a trace whose control flow was out of order; always 0
-
-	settler  settler
-	watch    watch
-	clocks   *skew.Book
-	quality  qualities
-	retained time.Time // when room was last made
-	feed     feed
-	// nextTotals is when PromQL gets new figures since the start. One goroutine uses it.
-	nextTotals time.Time
-	// forwarder is nil if nobody else gets what is kept.
-	forwarder *forwarder
-	// began is when it was made: before, it counted nothing.
-	began time.Time
-	// peers are the other processes of the service; nil if there are none.
-	peers *peers
-
-	settling, reporting, retaining, observing, totalling duty
-
-	fault   atomic.Pointer[error] // why the store does not take commits; nil when it does
-	running atomic.Bool
-	stopped atomic.Bool
+	lastRetention time.Time             // when retention last finished
+	commitErr     atomic.Pointer[error] // nil while commits succeed
+	running       atomic.Bool
+	stopped       atomic.Bool
 }
 
-// New opens the store in deps.Dir and takes the accounts up where they were committed. It starts no goroutine.
+// New opens the store in deps.Dir and restores the ledger. It starts no goroutines.
 func New(cfg Config, deps Deps) (*Service, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	store, err := openDisk(vfs.Default, filepath.Join(deps.Dir, "traces"), diskOptions{SegmentBytes: blockstore.SegmentFor(cfg.MaxStoreBytes), Log: deps.Log})
+	store, err := embedded.Open(vfs.Default, filepath.Join(deps.Dir, "traces"), embedded.Options{
+		SegmentBytes: blockstore.SegmentBytesFor(cfg.MaxStoreBytes), Log: deps.Log,
+	})
 	if err != nil {
 		return nil, err
 	}
-	s, err := build(cfg, deps, store)
+	s, err := newWithStore(cfg, deps, store)
 	if err != nil {
-		return nil, errors.Join(err, store.Close())
-	}
-	if s.forwarder, err = newForwarder(&s.cfg, &s.deps, forwardDir(deps.Dir), s.metrics); err != nil {
 		return nil, errors.Join(err, store.Close())
 	}
 	return s, nil
 }
 
-// build makes a service on a store.
-func build(cfg Config, deps Deps, store Store) (*Service, error) {
-	rec, err := store.Recover()
-	if err != nil {
-		return nil, fmt.Errorf("recover accounts: %w", err)
+// Push implements handoff.Consumer. It blocks while MaxPendingBytes are buffered, and retains the
+// payload until it calls hb.Done, once every span has been stored or counted as dropped.
+func (s *Service) Push(ctx context.Context, hb handoff.Batch) error {
+	if hb.Signal != handoffv1.Signal_SIGNAL_TRACES {
+		return handoff.Permanent(fmt.Errorf("push batch %d of %s: %v: %w", hb.Position, hb.Sender, hb.Signal, ErrSignal))
 	}
-	s := &Service{
-		cfg: cfg, deps: deps, store: store, began: deps.Now(),
-		admission: newAdmission(cfg.MaxPendingBytes),
-		accounts:  newAccounts(rec),
-		waits:     waits{quiet: cfg.Quiet, deadline: cfg.Deadline, services: cfg.Deadlines, maxSpans: cfg.MaxTraceSpans, maxBytes: cfg.MaxTraceBytes},
-		book: red.New(red.Limits{
-			Step: cfg.Step, Services: cfg.MaxServices, Operations: cfg.MaxOperations, Edges: cfg.MaxEdges, Series: cfg.MaxSpanSeries,
-		}),
+	if s.stopped.Load() {
+		return fmt.Errorf("push batch %d of %s: %w", hb.Position, hb.Sender, ErrStopped)
 	}
-	s.settling.name, s.reporting.name, s.retaining.name, s.observing.name = "decide and store traces", "report traffic to sampling", "delete old traces", "pass series on"
-	s.totalling.name = "pass totals on"
-	s.book.Read(deps.Now())
-	s.intakes.New = func() any { return new(intake) }
-	s.names.all = make(map[string]string)
-	if s.peers, err = newPeers(&s.deps); err != nil {
-		return nil, fmt.Errorf("name this process: %w", err)
-	}
-	if s.peers != nil {
-		s.deps.Instance = s.peers.node // two on one machine are two
-	}
-	s.settler.proposer = proposer{
-		sampling: deps.Sampling, decisions: make(map[finding]uint32), led: make(map[id.Trace]*samplingv1.Decision),
-		report: report{since: deps.Now(), roots: make(map[string]*samplingv1.RootTraffic)},
-	}
-	s.settler.unagreed = true
-	s.settler.calls = calls{book: s.book, peers: make(map[string]string)}
-	s.watch, s.clocks = newWatch(&cfg), newClocks()
-	if err := s.watch.board.Restore(rec.Faults); err != nil {
-		return nil, err
-	}
-	if s.metrics, err = newMetrics(deps.Meter, s); err != nil {
-		return nil, err
-	}
-	return s, nil
+	return s.live.Push(ctx, hb)
 }
 
-// Run closes, decides, stores and reports until ctx ends; then it commits what is decided and closes the store.
-// Traces that are open then are not lost: their batches are not done, and come again.
+// Run flushes traces and publishes metrics until ctx is done, then flushes once more and closes the
+// store. Traces that are still open are unacknowledged, so ingestion replays them.
 func (s *Service) Run(ctx context.Context) error {
 	s.running.Store(true)
 	defer s.running.Store(false)
-	forwarded := s.forward(context.WithoutCancel(ctx))
+	stopForwarder := s.startForwarder(context.WithoutCancel(ctx))
 	g, run := errgroup.WithContext(ctx)
-	g.Go(func() error { return s.every(run, wheelTick, s.settleOnce) })
-	g.Go(func() error { return s.every(run, seriesCheck, s.observeOnce) })
+	g.Go(func() error { return every(run, livetraces.Tick, s.flushOnce) })
+	g.Go(func() error { return every(run, publishInterval, s.publishOnce) })
 	err := g.Wait()
 	s.stopped.Store(true)
-	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTime)
+	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTimeout)
 	defer cancel()
-	s.settleOnce(drain)
-	return errors.Join(err, forwarded(), s.peers.close(), s.store.Close())
+	s.flushOnce(drain)
+	return errors.Join(err, stopForwarder(), s.peers.Close(), s.store.Close())
 }
 
-// forward starts to send what is kept to others, if there are any, and gives what ends that.
-func (s *Service) forward(ctx context.Context) (end func() error) {
+// startForwarder runs the forwarder, if any, and returns a function that stops it.
+func (s *Service) startForwarder(ctx context.Context) (end func() error) {
 	if s.forwarder == nil {
 		return func() error { return nil }
 	}
 	ctx, stop := context.WithCancel(ctx)
 	ended := make(chan error, 1)
-	go func() { ended <- s.forwarder.run(ctx) }()
+	go func() { ended <- s.forwarder.Run(ctx) }()
 	return func() error {
 		stop()
 		return <-ended
 	}
 }
 
-// every calls act at once and then in steps, until ctx ends.
-func (s *Service) every(ctx context.Context, step time.Duration, act func(context.Context)) error {
+// every calls fn immediately and then at each interval until ctx is done.
+func every(ctx context.Context, step time.Duration, fn func(context.Context)) error {
 	ticker := time.NewTicker(step)
 	defer ticker.Stop()
 	for {
-		act(ctx)
+		fn(ctx)
 		select {
 		case <-ctx.Done():
 			return nil
@@ -223,64 +173,69 @@ func (s *Service) every(ctx context.Context, step time.Duration, act func(contex
 	}
 }
 
-// settleOnce settles what is due, and from time to time makes room. Both write to the store, one after the other.
-func (s *Service) settleOnce(ctx context.Context) {
-	err := s.settle(ctx)
-	s.settling.report(ctx, s.deps.Log, err)
-	if s.settler.stuck == nil {
-		s.fault.Store(nil)
+// flushOnce flushes due traces and periodically applies retention. Both write to the store, so they
+// share a goroutine.
+func (s *Service) flushOnce(ctx context.Context) {
+	err := s.flusher.Flush(ctx)
+	s.flushTask.Report(ctx, s.deps.Log, err)
+	if !s.flusher.Stalled() {
+		s.commitErr.Store(nil)
 	} else if err != nil {
-		s.fault.Store(&err)
+		s.commitErr.Store(&err)
 	}
 	now := s.deps.Now()
-	if s.settler.refused == nil {
-		s.reporting.report(ctx, s.deps.Log, s.settler.proposer.report.send(ctx, now, s.deps.Node, &s.settler.proposer))
+	if s.decider.Err() == nil {
+		s.reportTask.Report(ctx, s.deps.Log, s.decider.ReportTraffic(ctx))
 	}
-	if now.Before(s.retained.Add(retainEvery)) {
+	if now.Before(s.lastRetention.Add(retentionInterval)) {
 		return
 	}
 	n, err := s.store.Retain(now.Add(-s.cfg.Retention), s.cfg.MaxStoreBytes)
-	if errors.Is(err, errMore) {
-		err = nil // it goes on at the next turn
+	if errors.Is(err, tracestore.ErrMoreWork) {
+		err = nil // continue on the next tick
 	} else {
-		s.retained = now
+		s.lastRetention = now
 	}
-	s.retaining.report(ctx, s.deps.Log, err)
+	s.retentionTask.Report(ctx, s.deps.Log, err)
 	s.metrics.expired.Add(ctx, int64(n))
 }
 
-func (s *Service) observeOnce(ctx context.Context) {
-	s.observing.report(ctx, s.deps.Log, s.observe(ctx))
-	s.totalling.report(ctx, s.deps.Log, s.passTotals(ctx))
+func (s *Service) publishOnce(ctx context.Context) {
+	s.stepsTask.Report(ctx, s.deps.Log, s.publisher.PublishSteps(ctx))
+	s.totalsTask.Report(ctx, s.deps.Log, s.publisher.PublishTotals(ctx))
 }
 
-// duty is something done again and again. Its failure is logged when it begins and when it is over.
-type duty struct {
-	name    string
-	failing bool
-}
-
-func (d *duty) report(ctx context.Context, log *slog.Logger, err error) {
-	switch {
-	case err != nil && !d.failing && ctx.Err() == nil:
-		d.failing = true
-		log.Warn("failing, will be tried again", "duty", d.name, "error", err)
-	case err == nil && d.failing:
-		d.failing = false
-		log.Info("works again", "duty", d.name)
-	}
-}
-
-// Ready is nil when the service runs and its store takes commits.
+// Ready returns nil if the service is running and the store accepts commits.
 func (s *Service) Ready() error {
 	if !s.running.Load() {
 		return errors.New("assembly is not running")
 	}
-	if fault := s.fault.Load(); fault != nil {
-		return fmt.Errorf("assembly cannot store: %w", *fault)
+	if commitErr := s.commitErr.Load(); commitErr != nil {
+		return fmt.Errorf("assembly cannot commit traces: %w", *commitErr)
 	}
 	return nil
 }
 
-// shardOf gives the shard of a trace.
-func (s *Service) shardOf(t *id.Trace) *shard { return &s.shards[hashTrace(t)%shardCount] }
+// Register registers AssemblyService, StoreService and, if there are peers, PeerService.
+func (s *Service) Register(r grpc.ServiceRegistrar) {
+	if s.peers != nil {
+		assemblyv1.RegisterPeerServiceServer(r, api.NewPeerServer(s.peers.Node(), s.local))
+		r = fanout.PartialRegistrar{ServiceRegistrar: r}
+	}
+	assemblyv1.RegisterAssemblyServiceServer(r, s.server)
+	assemblyv1.RegisterStoreServiceServer(r, s.server)
+}
+
+// ledgerSnapshot returns the span and trace counts of this replica.
+func (s *Service) ledgerSnapshot() *assemblyv1.GetLedgerResponse {
+	b := s.ledger.Balance()
+	resp := &assemblyv1.GetLedgerResponse{
+		Received: b.Received, Kept: b.Kept, Duplicates: b.Duplicates, Pending: b.Pending,
+		TracesKept: b.TracesKept, TracesDropped: b.TracesDropped, TracesOpen: uint64(s.live.Len()), ConflictingCopies: s.flusher.ConflictingCopies(),
+	}
+	if s.forwarder != nil {
+		resp.Forwarded = s.forwarder.Total()
+	}
+	resp.Dropped = query.DroppedCounts(b.Dropped)
+	return resp
+}

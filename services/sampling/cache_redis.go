@@ -13,38 +13,42 @@ import (
 
 	"github.com/triflow/triflow/pkg/id"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/sampling/internal/api"
 )
 
 const (
 	cachePrefix = "triflow:sampling:decision:"
-	// cacheTTL is shorter than any sensible table takes to forget. If the table forgets sooner, the cache still gives
-	// the decision that was binding until then.
+	// cacheTTL is shorter than any reasonable retention. With a shorter retention the cache may
+	// return an expired decision, which is still the one that was committed.
 	cacheTTL = 10 * time.Minute
-	// cacheTimeout bounds what the cache may add to a call; a voter answers in about this time too.
+	// cacheTimeout bounds the latency that a Redis operation adds to a call.
 	cacheTimeout = 50 * time.Millisecond
-	// cachePause is how long Redis is left alone after a fault, so that an outage costs one timeout a pause.
+	// cachePause is how long Redis is bypassed after an error, so an outage costs one timeout per
+	// pause.
 	cachePause = 5 * time.Second
 )
 
-// cachedClient keeps the decisions to keep a trace in Redis, for all processes that share it.
+// cachedClient caches keep decisions in Redis.
 type cachedClient struct {
 	samplingv1.SamplingServiceClient
-	rdb *redis.Client
-	log *slog.Logger
-	now func() time.Time
-	// pausedUntil is the Unix time in ns before which Redis is not asked.
+	rdb     *redis.Client
+	log     *slog.Logger
+	now     func() time.Time
+	timeout time.Duration
+	// pausedUntil is the Unix time in nanoseconds until which Redis is bypassed.
 	pausedUntil atomic.Int64
 }
 
-// NewCachedClient makes a client that looks decisions up in Redis before it asks next, and stores there what next
-// answers. A trace that is kept stays so, and a cached decision is right; a drop may still be upgraded, so that next is
-// always asked for it, as for what is not decided. So it is for Decide, whose answer carries the epoch. Redis is an aid only: when it is away or slow, next is asked, at most 50 ms
-// later. The client is safe for concurrent use and closes nothing.
+// NewCachedClient wraps next with a read-through Redis cache. Only keep decisions are cached,
+// because a drop can still be upgraded. Decide always calls next, because its response carries the
+// current epoch. If Redis is slow or unavailable, lookups fall back to next within 50 ms.
+//
+// The client is safe for concurrent use. The caller retains ownership of rdb.
 func NewCachedClient(next samplingv1.SamplingServiceClient, rdb *redis.Client, log *slog.Logger) samplingv1.SamplingServiceClient {
-	return &cachedClient{SamplingServiceClient: next, rdb: rdb.WithTimeout(cacheTimeout), log: log, now: time.Now}
+	return &cachedClient{SamplingServiceClient: next, rdb: rdb.WithTimeout(cacheTimeout), log: log, now: time.Now, timeout: cacheTimeout}
 }
 
-// Decide asks next and stores the answer.
+// Decide calls the service and caches the decisions.
 func (c *cachedClient) Decide(ctx context.Context, in *samplingv1.DecideRequest, opts ...grpc.CallOption) (*samplingv1.DecideResponse, error) {
 	out, err := c.SamplingServiceClient.Decide(ctx, in, opts...)
 	if err == nil {
@@ -53,7 +57,7 @@ func (c *cachedClient) Decide(ctx context.Context, in *samplingv1.DecideRequest,
 	return out, err
 }
 
-// GetDecision asks next for what is not in Redis.
+// GetDecision calls the service on a cache miss.
 func (c *cachedClient) GetDecision(ctx context.Context, in *samplingv1.GetDecisionRequest, opts ...grpc.CallOption) (*samplingv1.GetDecisionResponse, error) {
 	if found := c.load(ctx, []string{in.GetTraceId()}); len(found) == 1 && found[0] != nil {
 		return &samplingv1.GetDecisionResponse{Decision: found[0]}, nil
@@ -65,7 +69,7 @@ func (c *cachedClient) GetDecision(ctx context.Context, in *samplingv1.GetDecisi
 	return out, err
 }
 
-// BatchGetDecisions asks next for those that are not in Redis.
+// BatchGetDecisions calls the service for the traces that are not cached.
 func (c *cachedClient) BatchGetDecisions(ctx context.Context, in *samplingv1.BatchGetDecisionsRequest, opts ...grpc.CallOption) (*samplingv1.BatchGetDecisionsResponse, error) {
 	out := &samplingv1.BatchGetDecisionsResponse{}
 	rest := in.GetTraceIds()
@@ -92,10 +96,10 @@ func (c *cachedClient) BatchGetDecisions(ctx context.Context, in *samplingv1.Bat
 	return out, nil
 }
 
-// load gives for each trace the decision in Redis or nil; without Redis, or for a request that next will refuse, it
-// gives nothing at all.
+// load returns the cached decision of each trace, with nil for a miss. It returns a nil slice if
+// Redis is unavailable or the request is invalid.
 func (c *cachedClient) load(ctx context.Context, traceIDs []string) []*samplingv1.Decision {
-	if len(traceIDs) == 0 || len(traceIDs) > maxTraces || !c.usable() {
+	if len(traceIDs) == 0 || len(traceIDs) > api.MaxTraces || !c.usable() {
 		return nil
 	}
 	keys := make([]string, len(traceIDs))
@@ -106,18 +110,18 @@ func (c *cachedClient) load(ctx context.Context, traceIDs []string) []*samplingv
 		}
 		keys[i] = cachePrefix + trace.String()
 	}
-	ctx, cancel := context.WithTimeout(ctx, cacheTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	values, err := c.rdb.MGet(ctx, keys...).Result()
 	if err != nil {
-		c.failed(ctx, err)
+		c.pause(ctx, err)
 		return nil
 	}
 	found := make([]*samplingv1.Decision, len(keys))
 	for i, v := range values {
-		text, is := v.(string)
+		text, ok := v.(string)
 		d := &samplingv1.Decision{}
-		if is && proto.Unmarshal([]byte(text), d) == nil && cachePrefix+d.GetTraceId() == keys[i] {
+		if ok && proto.Unmarshal([]byte(text), d) == nil && cachePrefix+d.GetTraceId() == keys[i] {
 			found[i] = d
 		}
 	}
@@ -134,7 +138,7 @@ func (c *cachedClient) store(ctx context.Context, decisions []*samplingv1.Decisi
 	if len(final) == 0 || !c.usable() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, cacheTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	_, err := c.rdb.Pipelined(ctx, func(p redis.Pipeliner) error {
 		for _, d := range final {
@@ -147,17 +151,17 @@ func (c *cachedClient) store(ctx context.Context, decisions []*samplingv1.Decisi
 		return nil
 	})
 	if err != nil {
-		c.failed(ctx, err)
+		c.pause(ctx, err)
 	}
 }
 
 func (c *cachedClient) usable() bool { return c.now().UnixNano() >= c.pausedUntil.Load() }
 
-// failed starts a pause, unless it was the caller who gave up.
-func (c *cachedClient) failed(ctx context.Context, err error) {
+// pause bypasses Redis for cachePause, unless the caller canceled the request.
+func (c *cachedClient) pause(ctx context.Context, err error) {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return
 	}
 	c.pausedUntil.Store(c.now().Add(cachePause).UnixNano())
-	c.log.Warn("decision cache not used for a while", "pause", cachePause, "error", err)
+	c.log.Warn("decision cache temporarily bypassed", "pause", cachePause, "error", err)
 }

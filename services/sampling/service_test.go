@@ -16,9 +16,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/sampling/internal/api"
+	"github.com/triflow/triflow/services/sampling/internal/document"
 )
 
-func half() *samplingv1.PolicySet {
+func halfPolicySet() *samplingv1.PolicySet {
 	return &samplingv1.PolicySet{Policies: []*samplingv1.Policy{
 		{Name: "errors", Rule: &samplingv1.Policy_Status{Status: &samplingv1.StatusRule{Codes: []samplingv1.StatusCode{samplingv1.StatusCode_STATUS_CODE_ERROR}}}},
 		{Name: "half", Rule: &samplingv1.Policy_Probabilistic{Probabilistic: &samplingv1.ProbabilisticRule{Ratio: 0.5}}},
@@ -34,8 +36,8 @@ func setPolicies(t *testing.T, c samplingv1.SamplingServiceClient, set *sampling
 	return got.GetPolicySet()
 }
 
-func TestEverythingIsKeptBeforeAnybodySetsPolicies(t *testing.T) {
-	v := alone(t, t.TempDir(), nil)
+func TestDefaultPolicyKeepsEverything(t *testing.T) {
+	v := startSingle(t, t.TempDir(), nil)
 	got, err := v.client.Decide(t.Context(), facts(0, 1))
 	require.NoError(t, err)
 	d := got.GetDecisions()[0]
@@ -47,9 +49,9 @@ func TestEverythingIsKeptBeforeAnybodySetsPolicies(t *testing.T) {
 	require.NotZero(t, d.GetTerm())
 }
 
-func TestTheFirstDecisionOfATraceWins(t *testing.T) {
-	v := alone(t, t.TempDir(), nil)
-	setPolicies(t, v.client, half())
+func TestFirstDecisionWins(t *testing.T) {
+	v := startSingle(t, t.TempDir(), nil)
+	setPolicies(t, v.client, halfPolicySet())
 	first, err := v.client.Decide(t.Context(), facts(0, 200))
 	require.NoError(t, err)
 	again := facts(0, 201)
@@ -72,15 +74,15 @@ func TestTheFirstDecisionOfATraceWins(t *testing.T) {
 	require.Equal(t, "errors", second.GetDecisions()[200].GetPolicy())
 }
 
-func TestASingleVoterKeepsDecisionsAndPoliciesOverARestart(t *testing.T) {
+func TestStateSurvivesRestart(t *testing.T) {
 	dir := t.TempDir()
-	v := alone(t, dir, nil)
-	set := setPolicies(t, v.client, half())
+	v := startSingle(t, dir, nil)
+	set := setPolicies(t, v.client, halfPolicySet())
 	before, err := v.client.Decide(t.Context(), facts(0, 1000))
 	require.NoError(t, err)
 	v.stop()
 
-	v = alone(t, dir, nil)
+	v = startSingle(t, dir, nil)
 	after, err := v.client.Decide(t.Context(), facts(0, 1000))
 	require.NoError(t, err)
 	require.True(t, proto.Equal(before, after))
@@ -90,33 +92,33 @@ func TestASingleVoterKeepsDecisionsAndPoliciesOverARestart(t *testing.T) {
 	require.Equal(t, uint64(2), set.GetEpoch())
 }
 
-func TestASnapshotBringsEverythingBack(t *testing.T) {
+func TestRestoreFromSnapshotAndLog(t *testing.T) {
 	dir := t.TempDir()
-	v := alone(t, dir, nil)
-	setPolicies(t, v.client, half())
+	v := startSingle(t, dir, nil)
+	setPolicies(t, v.client, halfPolicySet())
 	before, err := v.client.Decide(t.Context(), facts(0, 500))
 	require.NoError(t, err)
-	require.NoError(t, v.replicas[0].node.Load().Snapshot().Error())
-	last, err := v.client.Decide(t.Context(), facts(500, 1)) // after the snapshot, so from the log
+	require.NoError(t, v.node.Primary().Raft().Snapshot().Error())
+	last, err := v.client.Decide(t.Context(), facts(500, 1)) // recovered from the log, not the snapshot
 	require.NoError(t, err)
 	v.kill()
 
-	v = alone(t, dir, nil)
+	v = startSingle(t, dir, nil)
 	after, err := v.client.Decide(t.Context(), facts(0, 501))
 	require.NoError(t, err)
 	before.Decisions = append(before.Decisions, last.GetDecisions()...)
 	require.True(t, proto.Equal(before, after))
 }
 
-func TestOfSeveralWritersWithTheSameEtagOneWins(t *testing.T) {
-	v := alone(t, t.TempDir(), nil)
+func TestConcurrentPolicyUpdatesHaveOneWinner(t *testing.T) {
+	v := startSingle(t, t.TempDir(), nil)
 	old, err := v.client.GetPolicySet(t.Context(), &samplingv1.GetPolicySetRequest{})
 	require.NoError(t, err)
 	var won, lost atomic.Int32
 	var group sync.WaitGroup
 	for i := range 8 {
 		group.Go(func() {
-			set := half()
+			set := halfPolicySet()
 			set.Policies[0].Name = fmt.Sprintf("errors-%d", i)
 			_, err := v.client.UpdatePolicySet(t.Context(), &samplingv1.UpdatePolicySetRequest{PolicySet: set, Etag: old.GetPolicySet().GetEtag()})
 			switch status.Code(err) {
@@ -132,8 +134,8 @@ func TestOfSeveralWritersWithTheSameEtagOneWins(t *testing.T) {
 	require.Equal(t, int32(7), lost.Load())
 }
 
-func TestTheTableForgetsBeyondItsLimitInTheOrderOfApplication(t *testing.T) {
-	v := alone(t, t.TempDir(), func(c *Config) { c.MaxDecisions = 3 })
+func TestOldestDecisionIsEvictedFirst(t *testing.T) {
+	v := startSingle(t, t.TempDir(), func(c *Config) { c.MaxDecisions = 3 })
 	for i := range 4 {
 		_, err := v.client.Decide(t.Context(), facts(i, 1))
 		require.NoError(t, err)
@@ -151,8 +153,8 @@ func TestTheTableForgetsBeyondItsLimitInTheOrderOfApplication(t *testing.T) {
 	require.Len(t, state.GetVoters(), 1)
 }
 
-func TestABadRequestNamesItsFields(t *testing.T) {
-	v := alone(t, t.TempDir(), nil)
+func TestInvalidRequestListsFields(t *testing.T) {
+	v := startSingle(t, t.TempDir(), nil)
 	ctx := t.Context()
 	bad := facts(0, 3)
 	bad.Traces[1].TraceId, bad.Traces[2].Randomness = "00", "xyz"
@@ -184,16 +186,16 @@ func TestABadRequestNamesItsFields(t *testing.T) {
 	}
 }
 
-func TestWithoutALeaderACallIsToBeTriedAgain(t *testing.T) {
-	s, err := New(Config{Node: "a", Raft: "127.0.0.1:0", Voters: map[string]string{"a": "127.0.0.1:1", "b": "127.0.0.1:2"}, MaxDecisions: 1, Retention: time.Hour, Logs: 1}, testDeps(t.TempDir()))
+func TestUnavailableWithoutLeader(t *testing.T) {
+	s, err := New(Config{Node: "a", Raft: "127.0.0.1:0", Voters: map[string]string{"a": "127.0.0.1:1", "b": "127.0.0.1:2"}, MaxDecisions: 1, Retention: time.Hour, RaftGroups: 1}, testDeps(t.TempDir()))
 	require.NoError(t, err)
-	v := &server{s: s}
+	v := s.api
 	check := func() {
 		require.Error(t, s.Ready())
 		_, err1 := v.Decide(t.Context(), facts(0, 1))
 		_, err2 := v.BatchGetDecisions(t.Context(), &samplingv1.BatchGetDecisionsRequest{TraceIds: []string{traceID(0)}})
 		_, err3 := v.GetPolicySet(t.Context(), &samplingv1.GetPolicySetRequest{})
-		_, err4 := v.UpdatePolicySet(t.Context(), &samplingv1.UpdatePolicySetRequest{PolicySet: half(), Etag: "x"})
+		_, err4 := v.UpdatePolicySet(t.Context(), &samplingv1.UpdatePolicySetRequest{PolicySet: halfPolicySet(), Etag: "x"})
 		for _, err := range []error{err1, err2, err3, err4} {
 			require.Equal(t, codes.Unavailable, status.Code(err), "%v", err)
 			require.IsType(t, &errdetails.RetryInfo{}, status.Convert(err).Details()[0])
@@ -209,15 +211,44 @@ func TestWithoutALeaderACallIsToBeTriedAgain(t *testing.T) {
 	check()
 }
 
-func TestAForwardedCallIsNotForwardedAgain(t *testing.T) {
+func TestRequestIsForwardedOnlyOnce(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	leader := c.leader(t)
 	follower := c.voters[(leader+1)%len(c.voters)]
-	marked := metadata.AppendToOutgoingContext(t.Context(), forwardedKey, "x")
+	marked := metadata.AppendToOutgoingContext(t.Context(), api.ForwardedKey, "x")
 	_, err := follower.client.Decide(marked, facts(0, 1))
 	require.Equal(t, codes.Unavailable, status.Code(err))
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	_, err = follower.client.Decide(ctx, facts(0, 1))
 	require.NoError(t, err)
+}
+
+func TestUpdatePolicySetReturnsItsOwnVersion(t *testing.T) {
+	v := startSingle(t, t.TempDir(), nil)
+	// Shadow updates advance the epoch too, and are often applied in the same batch.
+	ctx, cancel := context.WithCancel(t.Context())
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	defer cancel()
+	var shadowEpochs sync.Map
+	wg.Go(func() {
+		for primary := v.node.Primary(); ctx.Err() == nil; {
+			in := &samplingv1.UpdateDocumentRequest{Name: document.Shadow, Content: "{}", Etag: primary.Document(document.Shadow).GetEtag()}
+			if result, err := primary.Change(in); err == nil {
+				shadowEpochs.Store(result.Policies.GetEpoch(), true)
+			}
+		}
+	})
+	var epochs []uint64
+	for range 100 {
+		epochs = append(epochs, setPolicies(t, v.client, halfPolicySet()).GetEpoch())
+	}
+	cancel()
+	wg.Wait()
+	for _, epoch := range epochs {
+		_, found := shadowEpochs.Load(epoch)
+		require.False(t, found, "the response has epoch %d of a later shadow update", epoch)
+	}
 }

@@ -2,17 +2,18 @@ package balance
 
 import "time"
 
-// HealthSettings tell how an endpoint is watched. A zero takes the default.
+// HealthSettings configures health checking. Zero values select the defaults.
 type HealthSettings struct {
-	// Interval between the ends of two probes; 10 s by default.
+	// Interval is the delay between probes. The default is 10s.
 	Interval time.Duration
-	// Timeout of a probe; 5 s by default.
+	// Timeout limits one probe. The default is 5s.
 	Timeout time.Duration
-	// Unhealthy failures in a row make it unhealthy, 3 by default; Healthy successes make it healthy again, 2 by default.
-	Unhealthy, Healthy int
+	// The numbers of consecutive failures and successes that change the state. The defaults are 3
+	// and 2.
+	UnhealthyThreshold, HealthyThreshold int
 }
 
-// WithDefaults fills in what is zero.
+// WithDefaults returns s with unset fields replaced by their defaults.
 func (s HealthSettings) WithDefaults() HealthSettings {
 	if s.Interval <= 0 {
 		s.Interval = 10 * time.Second
@@ -20,39 +21,37 @@ func (s HealthSettings) WithDefaults() HealthSettings {
 	if s.Timeout <= 0 {
 		s.Timeout = 5 * time.Second
 	}
-	if s.Unhealthy <= 0 {
-		s.Unhealthy = 3
+	if s.UnhealthyThreshold <= 0 {
+		s.UnhealthyThreshold = 3
 	}
-	if s.Healthy <= 0 {
-		s.Healthy = 2
+	if s.HealthyThreshold <= 0 {
+		s.HealthyThreshold = 2
 	}
 	return s
 }
 
-// Health is what the probes of one endpoint have shown. The zero value is healthy and to be probed at once: an endpoint
-// is believed in until it fails.
+// Health is the health check state of an endpoint. The zero value is healthy and due for a probe.
 type Health struct {
-	// Ill is whether it is unhealthy.
-	Ill bool
-	// Changed is when Ill changed last.
+	Unhealthy bool
+	// Changed is the time of the last state change.
 	Changed time.Time
-	// Next is when to probe.
-	Next time.Time
-	// Row counts the latest probes that speak against the state, without a gap.
-	Row int
+	// NextProbe is when the next probe is due.
+	NextProbe time.Time
+	// Streak counts consecutive probe results that contradict the current state.
+	Streak int
 }
 
-// Probed gives the health after a probe that ended at now.
-func (h Health) Probed(answered bool, now time.Time, s HealthSettings) Health {
+// AfterProbe returns the state after a probe that finished at now.
+func (h Health) AfterProbe(succeeded bool, now time.Time, s HealthSettings) Health {
 	s = s.WithDefaults()
-	h.Next = now.Add(s.Interval)
-	if answered != h.Ill {
-		h.Row = 0
+	h.NextProbe = now.Add(s.Interval)
+	if succeeded != h.Unhealthy {
+		h.Streak = 0
 		return h
 	}
-	h.Row++
-	if h.Ill && h.Row >= s.Healthy || !h.Ill && h.Row >= s.Unhealthy {
-		h.Ill, h.Changed, h.Row = !h.Ill, now, 0
+	h.Streak++
+	if h.Unhealthy && h.Streak >= s.HealthyThreshold || !h.Unhealthy && h.Streak >= s.UnhealthyThreshold {
+		h.Unhealthy, h.Changed, h.Streak = !h.Unhealthy, now, 0
 	}
 	return h
 }

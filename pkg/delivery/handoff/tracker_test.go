@@ -9,7 +9,7 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 )
 
-func TestTheTrackerGivesTheLastPositionBeforeTheFirstOpenOne(t *testing.T) {
+func TestTrackerMatchesModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var tr handoff.Tracker
 		var begun []uint64
@@ -38,7 +38,7 @@ func TestTheTrackerGivesTheLastPositionBeforeTheFirstOpenOne(t *testing.T) {
 					want, open = p, open-1
 				}
 				require.Equal(t, want, tr.Position())
-				require.Equal(t, open, tr.Open())
+				require.Equal(t, open, tr.Pending())
 			},
 		})
 	})

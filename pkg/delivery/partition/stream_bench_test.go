@@ -20,24 +20,23 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-// taker takes everything.
-type taker struct{}
+type noopConsumer struct{}
 
-func (taker) Push(_ context.Context, b handoff.Batch) error {
+func (noopConsumer) Push(_ context.Context, b handoff.Batch) error {
 	b.Done()
 	return nil
 }
 
-// BenchmarkHandOn hands requests of 512 spans on to processes that take everything, and waits until all are acknowledged. What
-// the receiving sides spend on the streams is in it.
-func BenchmarkHandOn(b *testing.B) {
-	payload := partition.Typical(b)
+// BenchmarkDistribute sends 512-span requests to no-op consumers. It includes the servers' CPU
+// time.
+func BenchmarkDistribute(b *testing.B) {
+	payload := partition.TypicalRequest(b)
 	for n := 1; n <= 3; n++ {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
 			var addresses []string
 			var served sync.WaitGroup
 			for range n {
-				service, err := handoff.NewServer(taker{}, traces, noop.Meter{})
+				service, err := handoff.NewServer(noopConsumer{}, traces, noop.Meter{})
 				require.NoError(b, err)
 				at, err := net.Listen("tcp", "127.0.0.1:0")
 				require.NoError(b, err)
@@ -47,7 +46,7 @@ func BenchmarkHandOn(b *testing.B) {
 				defer server.Stop()
 				addresses = append(addresses, at.Addr().String())
 			}
-			members, err := discovery.Follow("static:///"+strings.Join(addresses, ","), discovery.NewStatic())
+			members, err := discovery.Watch("static:///"+strings.Join(addresses, ","), discovery.NewStaticBuilder())
 			require.NoError(b, err)
 			defer members.Close()
 			r := partition.New(partition.Config{Signal: traces, Members: members, Dial: func(address string) (grpc.ClientConnInterface, func() error, error) {
@@ -67,7 +66,7 @@ func BenchmarkHandOn(b *testing.B) {
 			for i := range b.N {
 				require.NoError(b, r.Push(ctx, handoff.Batch{
 					Sender: "log", Position: uint64(i + 1), Items: 512, Signal: traces, Payload: payload, Done: open.Done,
-					Read: func(context.Context) ([]byte, error) { return payload, nil },
+					Reload: func(context.Context) ([]byte, error) { return payload, nil },
 				}))
 			}
 			open.Wait()
@@ -76,7 +75,7 @@ func BenchmarkHandOn(b *testing.B) {
 	}
 }
 
-// processTime is what the process has spent on cores, in ns.
+// processTime returns the CPU time of the process in nanoseconds.
 func processTime(tb testing.TB) int64 {
 	var u syscall.Rusage
 	require.NoError(tb, syscall.Getrusage(syscall.RUSAGE_SELF, &u))

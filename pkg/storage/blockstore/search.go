@@ -7,28 +7,28 @@ import (
 	"time"
 )
 
-// Query selects pieces.
+// Query selects chunks.
 type Query struct {
-	// Bounds of the start in Unix ns, and of the duration in ns, all inclusive.
+	// Inclusive bounds on the start time (Unix nanoseconds) and the duration (nanoseconds).
 	MinStart, MaxStart, MinDuration, MaxDuration int64
-	// Parts tells that pieces have parts, each with a start from that of its piece until the duration of it is over. The bounds of the
-	// start are for the parts then.
+	// Parts applies the start bounds to the parts of a chunk, whose timestamps lie between the
+	// chunk's start and end.
 	Parts bool
-	// Terms that a piece must have, all of them.
+	// Terms must all be present in a chunk.
 	Terms []uint64
-	// After is where the search before ended; nil for the first.
+	// After is the cursor returned for the previous page, or nil.
 	After *Position
-	// Limit is how many pieces are given, Effort how many a call looks at, about; an answer may have fewer than Limit
-	// for it. To look into a segment or a block counts as a piece.
-	Limit, Effort int
+	// Limit is the maximum number of results. ScanLimit is the approximate number of segments,
+	// blocks and chunks that one call may examine; reaching it yields a short page.
+	Limit, ScanLimit int
 }
 
-// All gives the query without bounds. Limit and Effort are zero.
-func All() Query {
+// MatchAll returns an unbounded query with zero Limit and ScanLimit.
+func MatchAll() Query {
 	return Query{MinStart: math.MinInt64, MaxStart: math.MaxInt64, MaxDuration: math.MaxInt64}
 }
 
-// UnixNano gives the Unix time of t in ns, or the nearest that there is.
+// UnixNano is like t.UnixNano but saturates instead of overflowing.
 func UnixNano(t time.Time) int64 {
 	switch {
 	case t.Before(time.Unix(0, math.MinInt64)):
@@ -39,123 +39,127 @@ func UnixNano(t time.Time) int64 {
 	return t.UnixNano()
 }
 
-// Hit is a piece that a search looks at.
+// Hit is a candidate chunk passed to a search callback.
 type Hit struct {
-	Found
-	archive *Archive
-	block   *block
+	Entry
+	store *Store
+	block *block
 }
 
-// Data gives the data of the piece. It is good as long as the search asks about it.
+// Data returns the chunk's data, which is valid only during the callback.
 func (h *Hit) Data() ([]byte, error) {
-	h.archive.mu.RLock()
-	defer h.archive.mu.RUnlock()
-	if err := h.block.unpack(); err != nil {
-		h.archive.report(err)
+	h.store.mu.RLock()
+	defer h.store.mu.RUnlock()
+	if err := h.block.decompress(); err != nil {
+		h.store.report(err)
 		return nil, err
 	}
-	return h.block.data[h.Place.Index], nil
+	return h.block.data[h.Location.Index], nil
 }
 
-// Search gives the pieces that accept takes, in the order of Position, and where to go on; nil at the end. It asks in no
-// order, and about pieces that do not have the terms too. Blocks that are damaged or dropped meanwhile are passed over.
-func (a *Archive) Search(q Query, accept func(*Hit) (bool, error)) (hits []Found, next *Position, err error) {
-	return a.search(&q, func(h *Hit, take func(Position)) (int, error) {
+// Search returns one page of accepted chunks in Position order, and the cursor for the next page or
+// nil at the end. accept is called in no particular order and may see chunks that lack the terms.
+// Corrupt and concurrently dropped blocks are skipped.
+func (st *Store) Search(q Query, accept func(*Hit) (bool, error)) (hits []Entry, next *Position, err error) {
+	return st.search(&q, func(h *Hit, emit func(Position)) (int, error) {
 		ok, err := accept(h)
 		if ok && err == nil {
-			take(h.Position)
+			emit(h.Position)
 		}
 		return 1, err
 	})
 }
 
-// SearchParts is Search for parts. look is asked about a piece, takes those that are wanted of its parts for which q.Has, and tells at
-// how many it looked: each is a piece for Effort. No two parts have the same position, and none has an id of zeros.
-func (a *Archive) SearchParts(q Query, look func(h *Hit, take func(Position)) (looked int, err error)) (hits []Found, next *Position, err error) {
+// SearchParts is like Search but returns parts. visit calls emit for each matching part for which
+// q.Contains is true and returns the number of parts examined, which counts toward ScanLimit.
+// Positions of parts must be unique and have nonzero IDs.
+func (st *Store) SearchParts(q Query, visit func(h *Hit, emit func(Position)) (scanned int, err error)) (hits []Entry, next *Position, err error) {
 	q.Parts = true
-	return a.search(&q, look)
+	return st.search(&q, visit)
 }
 
-func (a *Archive) search(q *Query, look func(*Hit, func(Position)) (int, error)) (hits []Found, next *Position, err error) {
-	front := a.candidates(q)
-	for work := 0; len(front) > 0; {
-		c := heap.Pop(&front).(candidate)
-		if c.what == piece {
-			if hits = append(hits, c.Found); len(hits) == q.Limit && len(front) > 0 {
+func (st *Store) search(q *Query, visit func(*Hit, func(Position)) (int, error)) (hits []Entry, next *Position, err error) {
+	queue := st.candidates(q)
+	for work := 0; len(queue) > 0; {
+		c := heap.Pop(&queue).(candidate)
+		if c.kind == kindChunk {
+			if hits = append(hits, c.Entry); len(hits) == q.Limit && len(queue) > 0 {
 				return hits, &c.Position, nil
 			}
 			continue
 		}
-		// Everything before c has been given. From there the next call makes headway, if this one has.
-		if work >= q.Effort && (q.After == nil || c.Start < q.After.Start) {
+		// All results before c have been collected. Stop only if the cursor has advanced, so that
+		// pagination always makes progress.
+		if work >= q.ScanLimit && (q.After == nil || c.Start < q.After.Start) {
 			return hits, &Position{Start: c.Start}, nil
 		}
 		work++
-		if c.what == wholeSegment {
-			a.choose(q, c.Place, &front)
+		if c.kind == kindSegment {
+			st.expandSegment(q, c.Location, &queue)
 			continue
 		}
 		b := c.block
 		if b == nil {
-			if b = a.open(c.Place); b == nil {
+			if b = st.openBlock(c.Location); b == nil {
 				continue
 			}
 		}
-		for _, f := range b.found {
-			if !q.fits(&f) {
+		for _, f := range b.entries {
+			if !q.matches(&f) {
 				continue
 			}
-			looked, err := look(&Hit{Found: f, archive: a, block: b}, func(p Position) {
+			scanned, err := visit(&Hit{Entry: f, store: st, block: b}, func(p Position) {
 				f.Position = p
-				heap.Push(&front, candidate{Found: f})
+				heap.Push(&queue, candidate{Entry: f})
 			})
-			if err != nil && !Lost(err) {
+			if err != nil && !IsLost(err) {
 				return nil, nil, err
 			}
-			work += looked
+			work += scanned
 		}
 	}
 	return hits, nil, nil
 }
 
-// Choose gives the blocks that may have what q asks for, in no order. Limit and Effort do not count.
-func (a *Archive) Choose(q Query) (at []Place) {
-	front := a.candidates(&q)
-	for len(front) > 0 {
-		c := heap.Pop(&front).(candidate)
-		if c.what == wholeSegment {
-			a.choose(&q, c.Place, &front)
+// SelectBlocks returns the blocks that may match q, unordered. It ignores Limit and ScanLimit.
+func (st *Store) SelectBlocks(q Query) (at []Location) {
+	queue := st.candidates(&q)
+	for len(queue) > 0 {
+		c := heap.Pop(&queue).(candidate)
+		if c.kind == kindSegment {
+			st.expandSegment(&q, c.Location, &queue)
 		} else {
-			at = append(at, c.Place)
+			at = append(at, c.Location)
 		}
 	}
 	return at
 }
 
-// Look asks about the pieces in a block that are within the bounds of q, also about those that do not have the terms. What is damaged
-// or dropped is passed over.
-func (a *Archive) Look(q *Query, at Place, ask func(*Hit) error) error {
-	b := a.open(at)
+// ScanBlock calls visit for each chunk of a block that is within the bounds of q, regardless of
+// terms. A corrupt or dropped block is skipped.
+func (st *Store) ScanBlock(q *Query, at Location, visit func(*Hit) error) error {
+	b := st.openBlock(at)
 	if b == nil {
 		return nil
 	}
-	for _, f := range b.found {
-		if !q.fits(&f) {
+	for _, f := range b.entries {
+		if !q.matches(&f) {
 			continue
 		}
-		if err := ask(&Hit{Found: f, archive: a, block: b}); err != nil && !Lost(err) {
+		if err := visit(&Hit{Entry: f, store: st, block: b}); err != nil && !IsLost(err) {
 			return err
 		}
 	}
 	return nil
 }
 
-// Spread gives at most n-1 starts, the latest first, between which there are about as many pieces in each of n parts.
-func (a *Archive) Spread(n int) (starts []int64) {
-	a.mu.RLock()
-	defer a.mu.RUnlock()
+// SplitPoints returns up to n-1 start times, newest first, that divide the store into n ranges of
+// similar size.
+func (st *Store) SplitPoints(n int) (starts []int64) {
+	st.mu.RLock()
+	defer st.mu.RUnlock()
 	var all []int64
-	for _, s := range a.segments {
+	for _, s := range st.segments {
 		for i := range s.blocks {
 			all = append(all, s.blocks[i].MaxStart)
 		}
@@ -167,50 +171,50 @@ func (a *Archive) Spread(n int) (starts []int64) {
 	return slices.Compact(starts)
 }
 
-// fits tells that a piece is within the bounds and comes after the search before.
-func (q *Query) fits(f *Found) bool {
-	return q.reaches(&bounds{f.Start, f.Start, f.Duration, f.Duration}) && (q.Parts || q.After == nil || q.After.Before(f.Position))
+// matches reports whether a chunk is within the bounds and after the cursor.
+func (q *Query) matches(f *Entry) bool {
+	return q.overlaps(&bounds{f.Start, f.Start, f.Duration, f.Duration}) && (q.Parts || q.After == nil || q.After.Before(f.Position))
 }
 
-// Has tells that a part with this position is within the bounds and comes after the search before.
-func (q *Query) Has(p Position) bool {
+// Contains reports whether p is within the time bounds and after the cursor.
+func (q *Query) Contains(p Position) bool {
 	return p.Start >= q.MinStart && p.Start <= q.MaxStart && (q.After == nil || q.After.Before(p))
 }
 
-// reaches tells that something within b may be within the bounds.
-func (q *Query) reaches(b *bounds) bool {
-	return q.last(b) >= q.MinStart && b.MinStart <= q.latest() && b.MaxDuration >= q.MinDuration && b.MinDuration <= q.MaxDuration
+// overlaps reports whether b intersects the bounds of q.
+func (q *Query) overlaps(b *bounds) bool {
+	return q.maxStartIn(b) >= q.MinStart && b.MinStart <= q.upperBound() && b.MaxDuration >= q.MinDuration && b.MinDuration <= q.MaxDuration
 }
 
-// last is the latest start of what lies within b.
-func (q *Query) last(b *bounds) int64 {
+// maxStartIn returns the latest start time of any chunk or part within b.
+func (q *Query) maxStartIn(b *bounds) int64 {
 	if q.Parts {
-		return b.over()
+		return b.maxEnd()
 	}
 	return b.MaxStart
 }
 
-// latest is the latest start that is not behind the search.
-func (q *Query) latest() int64 {
+// upperBound returns the latest start time allowed by MaxStart and the cursor.
+func (q *Query) upperBound() int64 {
 	if q.After != nil {
 		return min(q.MaxStart, q.After.Start)
 	}
 	return q.MaxStart
 }
 
-// candidates gives the segments that may have pieces within the bounds, and the loose pieces, each where its first could be. The
-// place of a segment is its end: a search does not see what comes behind, where the loose pieces may come to be.
-func (a *Archive) candidates(q *Query) front {
-	a.mu.RLock()
-	defer a.mu.RUnlock()
-	var f front
-	for _, s := range a.segments {
-		if q.reaches(&s.bounds) {
-			f = append(f, q.candidate(wholeSegment, &s.bounds, Place{Segment: s.number, Offset: s.end}))
+// candidates returns the segments and unflushed chunks that overlap q. A segment's location is its
+// current end. Later blocks are ignored, so chunks flushed during the search are not seen twice.
+func (st *Store) candidates(q *Query) candidateHeap {
+	st.mu.RLock()
+	defer st.mu.RUnlock()
+	var f candidateHeap
+	for _, s := range st.segments {
+		if q.overlaps(&s.bounds) {
+			f = append(f, q.candidate(kindSegment, &s.bounds, Location{Segment: s.number, Offset: s.end}))
 		}
 	}
-	if b := a.tail.block(q.Terms); len(b.found) > 0 && q.reaches(&b.head.bounds) {
-		c := q.candidate(wholeBlock, &b.head.bounds, a.tail.at)
+	if b := st.tail.block(q.Terms); len(b.entries) > 0 && q.overlaps(&b.header.bounds) {
+		c := q.candidate(kindBlock, &b.header.bounds, st.tail.start)
 		c.block = b
 		f = append(f, c)
 	}
@@ -218,47 +222,48 @@ func (a *Archive) candidates(q *Query) front {
 	return f
 }
 
-// choose adds the blocks of a segment that may have pieces with the terms, each where its first could be.
-func (a *Archive) choose(q *Query, end Place, f *front) {
-	a.mu.RLock()
-	defer a.mu.RUnlock()
-	s := a.segment(end.Segment)
+// expandSegment pushes the blocks of a segment that may match q.
+func (st *Store) expandSegment(q *Query, end Location, f *candidateHeap) {
+	st.mu.RLock()
+	defer st.mu.RUnlock()
+	s := st.segment(end.Segment)
 	if s == nil {
 		return
 	}
-	may := a.with(s, q.Terms)
+	matching := st.matchingBlocks(s, q.Terms)
 	for i := range s.blocks {
-		if h := &s.blocks[i]; h.Offset < end.Offset && may.has(i) && q.reaches(&h.bounds) {
-			heap.Push(f, q.candidate(wholeBlock, &h.bounds, s.place(h.Offset)))
+		if h := &s.blocks[i]; h.Offset < end.Offset && matching.has(i) && q.overlaps(&h.bounds) {
+			heap.Push(f, q.candidate(kindBlock, &h.bounds, s.location(h.Offset)))
 		}
 	}
 }
 
-func (q *Query) candidate(what uint8, b *bounds, p Place) candidate {
-	return candidate{Found: Found{Position: Position{Start: min(q.last(b), q.latest())}, Place: p}, what: what}
+func (q *Query) candidate(kind uint8, b *bounds, p Location) candidate {
+	return candidate{Entry: Entry{Position: Position{Start: min(q.maxStartIn(b), q.upperBound())}, Location: p}, kind: kind}
 }
 
-// candidate is a piece that was accepted, or what is to be looked into.
+// candidate is an accepted chunk, or a block or segment that has not been expanded yet.
 type candidate struct {
-	Found
-	what  uint8
-	block *block // of loose pieces
+	Entry
+	kind  uint8
+	block *block // set only for unflushed chunks
 }
 
 const (
-	piece uint8 = iota
-	wholeBlock
-	wholeSegment
+	kindChunk uint8 = iota
+	kindBlock
+	kindSegment
 )
 
-// front is a heap of what comes next. What is whole has no id, and so comes before the pieces with its start.
-type front []candidate
+// candidateHeap orders candidates by Position. Blocks and segments have a zero ID, so they are
+// expanded before chunks with the same start time are returned.
+type candidateHeap []candidate
 
-func (f front) Len() int           { return len(f) }
-func (f front) Less(i, j int) bool { return f[i].Before(f[j].Position) }
-func (f front) Swap(i, j int)      { f[i], f[j] = f[j], f[i] }
-func (f *front) Push(c any)        { *f = append(*f, c.(candidate)) }
-func (f *front) Pop() any {
+func (f candidateHeap) Len() int           { return len(f) }
+func (f candidateHeap) Less(i, j int) bool { return f[i].Before(f[j].Position) }
+func (f candidateHeap) Swap(i, j int)      { f[i], f[j] = f[j], f[i] }
+func (f *candidateHeap) Push(c any)        { *f = append(*f, c.(candidate)) }
+func (f *candidateHeap) Pop() any {
 	old := *f
 	c := old[len(old)-1]
 	*f = old[:len(old)-1]

@@ -17,7 +17,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-var begin = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+var baseTime = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 func open(t testing.TB, dir string, maxSeries int) *Store {
 	s, err := Open(Options{Dir: dir, Log: slog.New(slog.DiscardHandler), Retention: 24 * time.Hour, MaxBytes: 1 << 30, MaxSeries: maxSeries})
@@ -25,7 +25,7 @@ func open(t testing.TB, dir string, maxSeries int) *Store {
 	return s
 }
 
-// batch is metrics of a service cart, instance c1.
+// batch builds metrics for instance c1 of the cart service.
 type batch struct {
 	pmetric.Metrics
 	metrics pmetric.MetricSlice
@@ -40,27 +40,27 @@ func newBatch() batch {
 	return batch{m, r.ScopeMetrics().AppendEmpty().Metrics()}
 }
 
-func (b batch) sum(name, unit string, of pmetric.AggregationTemporality, at time.Duration, value float64) {
+func (b batch) sum(name, unit string, temporality pmetric.AggregationTemporality, at time.Duration, value float64) {
 	m := b.metrics.AppendEmpty()
 	m.SetName(name)
 	m.SetUnit(unit)
 	m.SetDescription("about " + name)
 	m.SetEmptySum().SetIsMonotonic(true)
-	m.Sum().SetAggregationTemporality(of)
+	m.Sum().SetAggregationTemporality(temporality)
 	p := m.Sum().DataPoints().AppendEmpty()
-	p.SetTimestamp(pcommon.NewTimestampFromTime(begin.Add(at)))
+	p.SetTimestamp(pcommon.NewTimestampFromTime(baseTime.Add(at)))
 	p.SetDoubleValue(value)
 	p.Attributes().PutStr("http.route", "/cart")
 }
 
-// spread is an exponential histogram with one observation in each of n buckets of scale 0, from 1 on.
-func (b batch) spread(name string, of pmetric.AggregationTemporality, at time.Duration, n int) {
+// histogram adds a scale-0 exponential histogram with one observation in each of n buckets.
+func (b batch) histogram(name string, temporality pmetric.AggregationTemporality, at time.Duration, n int) {
 	m := b.metrics.AppendEmpty()
 	m.SetName(name)
 	m.SetUnit("s")
-	m.SetEmptyExponentialHistogram().SetAggregationTemporality(of)
+	m.SetEmptyExponentialHistogram().SetAggregationTemporality(temporality)
 	p := m.ExponentialHistogram().DataPoints().AppendEmpty()
-	p.SetTimestamp(pcommon.NewTimestampFromTime(begin.Add(at)))
+	p.SetTimestamp(pcommon.NewTimestampFromTime(baseTime.Add(at)))
 	p.SetCount(uint64(n))
 	p.SetSum(float64(n))
 	for range n {
@@ -72,15 +72,15 @@ func (b batch) spread(name string, of pmetric.AggregationTemporality, at time.Du
 	e.SetTraceID(pcommon.TraceID{1})
 }
 
-func write(t testing.TB, s *Store, b batch, at time.Duration) Tally {
-	tally, err := s.Write(context.Background(), b.Metrics, begin.Add(at))
+func write(t testing.TB, s *Store, b batch, at time.Duration) WriteStats {
+	stats, err := s.Write(context.Background(), b.Metrics, baseTime.Add(at))
 	require.NoError(t, err)
-	return tally
+	return stats
 }
 
-// ask gives the value of an expression as the library writes it.
-func ask(t testing.TB, s *Store, query string, at time.Duration) string {
-	q, err := s.Instant(context.Background(), query, begin.Add(at), 0)
+// evaluate runs an instant query and returns the formatted result.
+func evaluate(t testing.TB, s *Store, query string, at time.Duration) string {
+	q, err := s.InstantQuery(context.Background(), query, baseTime.Add(at), 0)
 	require.NoError(t, err)
 	defer q.Close()
 	result := q.Exec(context.Background())
@@ -88,18 +88,18 @@ func ask(t testing.TB, s *Store, query string, at time.Duration) string {
 	return result.String()
 }
 
-func TestMetricsAreNamedAsPrometheusNamesThem(t *testing.T) {
+func TestPrometheusNaming(t *testing.T) {
 	s := open(t, t.TempDir(), 100)
 	defer func() { require.NoError(t, s.Close()) }()
 	b := newBatch()
 	b.sum("http.server.requests", "{request}", pmetric.AggregationTemporalityCumulative, 0, 7)
 	b.sum("io", "By", pmetric.AggregationTemporalityCumulative, 0, 8)
-	b.spread("http.server.duration", pmetric.AggregationTemporalityCumulative, 0, 3)
-	require.Equal(t, Tally{Stored: 4}, write(t, s, b, 0))
-	require.Equal(t, `{__name__="http_server_requests_total", http_route="/cart", instance="c1", job="cart"} => 7 @[1767225600000]`, ask(t, s, "http_server_requests_total", 0))
-	require.Contains(t, ask(t, s, "io_bytes_total", 0), "=> 8")
-	require.Contains(t, ask(t, s, "target_info", 0), `host_name="h1", instance="c1", job="cart"`)
-	require.Contains(t, ask(t, s, "histogram_count(http_server_duration_seconds)", 0), "=> 3")
+	b.histogram("http.server.duration", pmetric.AggregationTemporalityCumulative, 0, 3)
+	require.Equal(t, WriteStats{Stored: 4}, write(t, s, b, 0))
+	require.Equal(t, `{__name__="http_server_requests_total", http_route="/cart", instance="c1", job="cart"} => 7 @[1767225600000]`, evaluate(t, s, "http_server_requests_total", 0))
+	require.Contains(t, evaluate(t, s, "io_bytes_total", 0), "=> 8")
+	require.Contains(t, evaluate(t, s, "target_info", 0), `host_name="h1", instance="c1", job="cart"`)
+	require.Contains(t, evaluate(t, s, "histogram_count(http_server_duration_seconds)", 0), "=> 3")
 	families := s.Families("", 10)
 	require.Equal(t, "counter", string(s.Families("io_bytes_total", 10)[0].Type))
 	require.Equal(t, "about io", s.Families("io_bytes_total", 10)[0].Help)
@@ -112,8 +112,7 @@ func TestMetricsAreNamedAsPrometheusNamesThem(t *testing.T) {
 	require.Equal(t, "01000000000000000000000000000000", exemplars[0].Exemplars[0].Labels.Get("trace_id"))
 }
 
-// However deltas come, again and after restarts, the total is the sum of what was added, each once.
-func TestDeltasBecomeATotalThatNoRestartAndNoRepetitionChanges(t *testing.T) {
+func TestDeltasAccumulateOnceAcrossRestarts(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		dir := t.TempDir()
 		s := open(t, dir, 100)
@@ -125,7 +124,7 @@ func TestDeltasBecomeATotalThatNoRestartAndNoRepetitionChanges(t *testing.T) {
 			want += float64(n)
 			at := time.Duration(i+1) * time.Minute
 			b.sum("requests", "", pmetric.AggregationTemporalityDelta, at, float64(n))
-			b.spread("duration", pmetric.AggregationTemporalityDelta, at, n)
+			b.histogram("duration", pmetric.AggregationTemporalityDelta, at, n)
 			sent = append(sent, b)
 			write(t, s, b, at)
 			if rapid.Bool().Draw(r, "restart") {
@@ -133,45 +132,45 @@ func TestDeltasBecomeATotalThatNoRestartAndNoRepetitionChanges(t *testing.T) {
 				s = open(t, dir, 100)
 			}
 			write(t, s, sent[rapid.IntRange(0, i).Draw(r, "again")], at)
-			require.Contains(r, ask(t, s, "requests_total", at), fmt.Sprintf("=> %v @", want))
-			require.Contains(r, ask(t, s, "histogram_count(duration_seconds)", at), fmt.Sprintf("=> %v @", want))
+			require.Contains(r, evaluate(t, s, "requests_total", at), fmt.Sprintf("=> %v @", want))
+			require.Contains(r, evaluate(t, s, "histogram_count(duration_seconds)", at), fmt.Sprintf("=> %v @", want))
 		}
 	})
 }
 
-// The folder is copied while it is in use, which is what is left of it when the process is killed.
-func TestWhatWasWrittenSurvivesAKill(t *testing.T) {
-	dir, left := t.TempDir(), t.TempDir()
+// Copying the directory of an open store simulates a process crash.
+func TestWritesSurviveCrash(t *testing.T) {
+	dir, snapshot := t.TempDir(), t.TempDir()
 	s := open(t, dir, 100)
 	defer func() { require.NoError(t, s.Close()) }()
 	for i := range 10 {
 		b, at := newBatch(), time.Duration(i)*time.Minute
 		b.sum("requests", "", pmetric.AggregationTemporalityDelta, at, 1)
-		b.spread("duration", pmetric.AggregationTemporalityDelta, at, 1)
+		b.histogram("duration", pmetric.AggregationTemporalityDelta, at, 1)
 		write(t, s, b, at)
 	}
-	require.NoError(t, os.CopyFS(left, os.DirFS(dir)))
-	after := open(t, left, 100)
+	require.NoError(t, os.CopyFS(snapshot, os.DirFS(dir)))
+	after := open(t, snapshot, 100)
 	defer func() { require.NoError(t, after.Close()) }()
 	for _, query := range []string{"requests_total[10m]", "duration_seconds[10m]", "target_info"} {
-		require.NotEmpty(t, ask(t, s, query, 9*time.Minute))
-		require.Equal(t, ask(t, s, query, 9*time.Minute), ask(t, after, query, 9*time.Minute))
+		require.NotEmpty(t, evaluate(t, s, query, 9*time.Minute))
+		require.Equal(t, evaluate(t, s, query, 9*time.Minute), evaluate(t, after, query, 9*time.Minute))
 	}
 }
 
-func TestSeriesBeyondTheBoundAreRefusedAndCounted(t *testing.T) {
+func TestSeriesLimit(t *testing.T) {
 	s := open(t, t.TempDir(), 5)
 	defer func() { require.NoError(t, s.Close()) }()
 	b := newBatch()
 	for i := range 10 {
 		b.sum(fmt.Sprint("m", i), "", pmetric.AggregationTemporalityCumulative, 0, 1)
 	}
-	require.Equal(t, Tally{Stored: 5, Over: 6}, write(t, s, b, 0), "target_info is one")
-	require.EqualValues(t, 5, s.Len())
-	require.Equal(t, Tally{Stored: 5, Over: 6}, write(t, s, b, 0), "those that are there go on")
+	require.Equal(t, WriteStats{Stored: 5, OverLimit: 6}, write(t, s, b, 0), "target_info counts as a series")
+	require.EqualValues(t, 5, s.NumSeries())
+	require.Equal(t, WriteStats{Stored: 5, OverLimit: 6}, write(t, s, b, 0), "existing series are still accepted")
 }
 
-func TestWhatCannotBeASampleIsCountedAndHoldsNothingUp(t *testing.T) {
+func TestInvalidSamplesAreSkipped(t *testing.T) {
 	s := open(t, t.TempDir(), 100)
 	defer func() { require.NoError(t, s.Close()) }()
 	b := newBatch()
@@ -183,13 +182,13 @@ func TestWhatCannotBeASampleIsCountedAndHoldsNothingUp(t *testing.T) {
 	b.sum("future", "", pmetric.AggregationTemporalityCumulative, time.Hour, 1)
 	b.sum("past", "", pmetric.AggregationTemporalityCumulative, -25*time.Hour, 1)
 	b.sum("good", "", pmetric.AggregationTemporalityCumulative, 0, 1)
-	tally := write(t, s, b, 0)
-	require.Equal(t, 2, tally.Invalid)
-	require.GreaterOrEqual(t, tally.Late, 2)
-	require.Contains(t, ask(t, s, "good_total", 0), "=> 1")
+	stats := write(t, s, b, 0)
+	require.Equal(t, 2, stats.Invalid)
+	require.GreaterOrEqual(t, stats.Late, 2)
+	require.Contains(t, evaluate(t, s, "good_total", 0), "=> 1")
 }
 
-func TestSeriesAndLabelsAreListedUpToALimit(t *testing.T) {
+func TestListSeriesAndLabels(t *testing.T) {
 	s := open(t, t.TempDir(), 100)
 	defer func() { require.NoError(t, s.Close()) }()
 	b := newBatch()
@@ -197,7 +196,7 @@ func TestSeriesAndLabelsAreListedUpToALimit(t *testing.T) {
 		b.sum(fmt.Sprint("m", i), "", pmetric.AggregationTemporalityCumulative, 0, 1)
 	}
 	write(t, s, b, 0)
-	matchers, err := s.Select([]string{`m1_total`, `{__name__=~"m[0-9]_total"}`})
+	matchers, err := s.ParseSelectors([]string{`m1_total`, `{__name__=~"m[0-9]_total"}`})
 	require.NoError(t, err)
 	found, warnings, err := s.Series(t.Context(), Selection{Matchers: matchers, Limit: 10})
 	require.NoError(t, err)
@@ -213,18 +212,18 @@ func TestSeriesAndLabelsAreListedUpToALimit(t *testing.T) {
 	values, _, err := s.LabelValues(t.Context(), "__name__", Selection{Limit: 2})
 	require.NoError(t, err)
 	require.Equal(t, []string{"m0_total", "m1_total"}, values)
-	none, _, err := s.LabelNames(t.Context(), Selection{Start: begin.Add(5 * time.Hour), Limit: 10})
+	none, _, err := s.LabelNames(t.Context(), Selection{Start: baseTime.Add(5 * time.Hour), Limit: 10})
 	require.NoError(t, err)
 	require.Empty(t, none)
 }
 
-func TestAQueryThatNobodyWaitsForEnds(t *testing.T) {
+func TestQueryCancellation(t *testing.T) {
 	s := open(t, t.TempDir(), 100)
 	defer func() { require.NoError(t, s.Close()) }()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	q, err := s.Instant(ctx, "vector(1)", begin, 0)
-	if err == nil { // it had found a free place first
+	q, err := s.InstantQuery(ctx, "vector(1)", baseTime, 0)
+	if err == nil { // the semaphore was acquired before cancellation was noticed
 		defer q.Close()
 		err = q.Exec(ctx).Err
 	}
@@ -249,8 +248,8 @@ func BenchmarkWrite(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*metrics), "ns/point")
 }
 
-// An error that never happened before is a new series, which begins with more than zero.
-func TestRatesKnowWhatASeriesBeginsWith(t *testing.T) {
+// The first occurrence of an error creates a series that starts above zero.
+func TestRateIncludesInitialValue(t *testing.T) {
 	s := open(t, t.TempDir(), 100)
 	defer func() { require.NoError(t, s.Close()) }()
 	for i, value := range []float64{25, 30} {
@@ -260,13 +259,13 @@ func TestRatesKnowWhatASeriesBeginsWith(t *testing.T) {
 		b.sum("queued", "", pmetric.AggregationTemporalityCumulative, time.Duration(i+1)*time.Minute, value)
 		b.metrics.At(2).Sum().SetIsMonotonic(false)
 		for j, start := range []time.Duration{0, time.Duration(i) * time.Minute, 0} {
-			b.metrics.At(j).Sum().DataPoints().At(0).SetStartTimestamp(pcommon.NewTimestampFromTime(begin.Add(start)))
+			b.metrics.At(j).Sum().DataPoints().At(0).SetStartTimestamp(pcommon.NewTimestampFromTime(baseTime.Add(start)))
 		}
-		require.Equal(t, Tally{Stored: 4}, write(t, s, b, time.Duration(i+1)*time.Minute))
+		require.Equal(t, WriteStats{Stored: 4}, write(t, s, b, time.Duration(i+1)*time.Minute))
 	}
 	for query, want := range map[string]string{
 		"increase(sent_total[2m1s])": "=> 30 @", "increase(added_total[2m1s])": "=> 30 @", "min_over_time(queued[2m1s])": "=> 25 @",
 	} {
-		require.Contains(t, ask(t, s, "round("+query+")", 2*time.Minute), want, query)
+		require.Contains(t, evaluate(t, s, "round("+query+")", 2*time.Minute), want, query)
 	}
 }

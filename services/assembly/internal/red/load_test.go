@@ -9,39 +9,39 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// In a queue of type M/M/∞ the number under way has a Poisson distribution, whose mean is rate × mean duration (Little's law). So
-// the share of the time with none is e^-mean. Where two books have a part of the requests each, by chance, these are two such queues, and what is
-// merged of them is the load of the whole.
-func TestTheLoadIsThatOfTheClosedForm(t *testing.T) {
+// In an M/M/∞ queue, concurrency is Poisson-distributed with mean rate × duration, so the idle
+// fraction is e^-mean. Splitting the requests between two aggregators yields two such queues, whose
+// merged load must match the total.
+func TestLoadMatchesQueueingTheory(t *testing.T) {
 	const length = 110 * time.Second
 	for _, mean := range []float64{0.05, 0.5, 2, 8} {
 		for _, duration := range []time.Duration{2 * time.Millisecond, 100 * time.Millisecond, 3 * time.Second} {
 			b, rng := New(limits()), rand.New(rand.NewPCG(1, 2))
 			n := b.Node("cart", Service)
-			parts := []*Book{New(limits()), New(limits())}
+			parts := []*Aggregator{New(limits()), New(limits())}
 			rate := mean / duration.Seconds()
 			requests := 0
-			for now := -60.0; ; requests++ { // from when on it is as it stays
+			for now := -60.0; ; requests++ { // warm up to a steady state
 				if now += rng.ExpFloat64() / rate; now > length.Seconds() {
 					break
 				}
 				end := now + rng.ExpFloat64()*duration.Seconds()
 				r := Request{End: at(time.Duration(end * 1e9)), Duration: uint64((end - now) * 1e9)}
-				b.Request(n, []byte("get"), r)
+				b.RecordRequest(n, []byte("get"), r)
 				part := parts[requests*7/3%2]
-				part.Request(part.Node("cart", Service), []byte("get"), r)
+				part.RecordRequest(part.Node("cart", Service), []byte("get"), r)
 			}
 			window := Last(length, start().Add(length))
 			own, operations := b.Loads("cart", window)
 			require.Equal(t, own, operations["get"])
 			require.Equal(t, own, b.Nodes(window)[0].Load)
-			noise := 4 * math.Sqrt(2*mean*duration.Seconds()/length.Seconds()) // of the simulation: four standard deviations
+			noise := 4 * math.Sqrt(2*mean*duration.Seconds()/length.Seconds()) // four standard deviations
 			require.InDelta(t, mean, own.Mean, noise+0.1*mean, "mean %v of %v", mean, duration)
 			require.GreaterOrEqual(t, own.Peak, own.Mean)
 			require.InDelta(t, 1-math.Exp(-mean), own.Utilisation, min(noise, 0.3)+0.08, "mean %v of %v", mean, duration)
 
-			all := parts[0].Over(window, "cart")
-			all.Merge(parts[1].Over(window, "cart"))
+			all := parts[0].Snapshot(window, "cart")
+			all.Merge(parts[1].Snapshot(window, "cart"))
 			require.InDelta(t, own.Mean, all.Nodes[0].Load.Mean, 1e-9)
 			require.GreaterOrEqual(t, all.Nodes[0].Load.Peak, own.Peak-1e-9)
 			require.InDelta(t, 1-math.Exp(-mean), all.Operations[0].Load.Utilisation, min(noise, 0.3)+0.08, "mean %v of %v in parts", mean, duration)
@@ -49,11 +49,11 @@ func TestTheLoadIsThatOfTheClosedForm(t *testing.T) {
 	}
 }
 
-func TestALongRequestIsUnderWayInEachStepThatItTouched(t *testing.T) {
+func TestLongRequestLoadsEveryOverlappingStep(t *testing.T) {
 	for _, window := range []time.Duration{time.Minute, 30 * time.Minute} {
 		b := New(limits())
 		for range 3 {
-			b.Request(b.Node("cart", Service), []byte("watch"), Request{End: at(time.Hour), Duration: uint64(window / 2)})
+			b.RecordRequest(b.Node("cart", Service), []byte("watch"), Request{End: at(time.Hour), Duration: uint64(window / 2)})
 		}
 		l, _ := b.Loads("cart", Last(window, start().Add(time.Hour)))
 		require.InDelta(t, 1.5, l.Mean, 1e-9)
@@ -62,9 +62,9 @@ func TestALongRequestIsUnderWayInEachStepThatItTouched(t *testing.T) {
 	}
 }
 
-func TestARequestThatBeganBeforeAllStepsCountsInThem(t *testing.T) {
+func TestRequestLongerThanRingLoadsAllSteps(t *testing.T) {
 	b := New(limits())
-	b.Request(b.Node("cart", Service), []byte("watch"), Request{End: at(0), Duration: math.MaxUint64})
+	b.RecordRequest(b.Node("cart", Service), []byte("watch"), Request{End: at(0), Duration: math.MaxUint64})
 	for _, window := range []time.Duration{time.Minute, time.Hour} {
 		l, _ := b.Loads("cart", Last(window, start()))
 		require.InDelta(t, 1, l.Mean, 1e-9)

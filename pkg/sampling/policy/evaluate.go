@@ -1,0 +1,144 @@
+package policy
+
+import (
+	"time"
+
+	"github.com/triflow/triflow/pkg/sampling/policy/limit"
+	"github.com/triflow/triflow/pkg/sampling/threshold"
+)
+
+// Outcome is the sampling decision for one trace.
+type Outcome struct {
+	Keep bool
+	// Matched is set if a policy matched and no drop policy did.
+	Matched bool
+	// Threshold is the outgoing threshold. It is valid only if Matched is set.
+	Threshold threshold.Threshold
+	// Policy names the matching drop policy, or else the first policy with the lowest threshold. It
+	// is empty if none matched.
+	Policy string
+	// Reason explains the decision in at most 256 bytes. A set has few distinct reasons, so they
+	// can be interned.
+	Reason string
+}
+
+// State holds the budget allowances, traffic counters and scratch buffers that persist across
+// batches and policy sets. The zero value is ready to use. It is not safe for concurrent use.
+type State struct {
+	// Share is this evaluator's fraction of each budget; 0 means 1. It limits spending until a set
+	// with thresholds for the current traffic arrives.
+	Share float64
+
+	set      *Set
+	buckets  []tokenBucket // parallel to set.budgets
+	keys     map[keyName]*keyState
+	counts   map[string]int // number of keys per policy
+	keyBuf   []byte
+	claims   []claim
+	items    []limit.Item
+	verdicts []verdict
+	outcomes []Outcome
+}
+
+// verdict is the best match so far.
+type verdict struct {
+	policy    int
+	drop      bool
+	threshold threshold.Threshold
+}
+
+// offer selects policy if its threshold is lower. Ties go to the earlier policy.
+func (v *verdict) offer(policy int, t threshold.Threshold) {
+	if v.policy == none || t < v.threshold || t == v.threshold && policy < v.policy {
+		v.policy, v.threshold = policy, t
+	}
+}
+
+// Evaluate decides a batch of traces at time now. The result is valid until m is used again.
+func (s *Set) Evaluate(m *State, now time.Time, traces []Trace) []Outcome {
+	m.use(s)
+	m.claims, m.verdicts, m.outcomes = m.claims[:0], m.verdicts[:0], m.outcomes[:0]
+	for i := range traces {
+		m.verdicts = append(m.verdicts, s.match(m, now, traces, i))
+	}
+	if len(m.claims) > 0 {
+		for b := range s.budgets {
+			m.applyBudget(b, now, traces)
+		}
+	}
+	for i := range traces {
+		m.outcomes = append(m.outcomes, s.outcome(&traces[i], m.verdicts[i]))
+	}
+	return m.outcomes
+}
+
+// use switches m to s, carrying over budget allowances by name.
+func (m *State) use(s *Set) {
+	if m.set == s {
+		return
+	}
+	buckets := make([]tokenBucket, len(s.budgets))
+	for i, b := range s.budgets {
+		for j := range m.buckets {
+			if m.set.budgets[j].name == b.name {
+				buckets[i] = m.buckets[j]
+			}
+		}
+	}
+	m.set, m.buckets = s, buckets
+	if m.keys == nil {
+		m.keys, m.counts = map[keyName]*keyState{}, map[string]int{}
+	}
+	for name, k := range m.keys {
+		k.threshold = s.threshold(name)
+	}
+}
+
+// match returns the best policy without a budget for trace i, and records claims for matching
+// policies with a budget.
+func (s *Set) match(m *State, now time.Time, traces []Trace, i int) verdict {
+	t, best, matched, taken, before := &traces[i], verdict{policy: none}, false, uint32(0), len(m.claims)
+	for n := range s.policies {
+		p := &s.policies[n]
+		switch {
+		case p.otherwise && matched:
+			continue
+		case p.drop:
+		case p.budget != none:
+			if taken&(1<<p.budget) != 0 {
+				continue
+			}
+		case best.policy != none && p.threshold >= best.threshold:
+			continue
+		}
+		if !p.applies(t, now) {
+			continue
+		}
+		matched = true
+		switch {
+		case p.drop:
+			m.claims = m.claims[:before]
+			return verdict{policy: n, drop: true}
+		case p.budget != none:
+			taken |= 1 << p.budget
+			m.claims = append(m.claims, claim{i, n, p.budget, m.keyOf(p, t)})
+		default:
+			best.offer(n, p.threshold)
+		}
+	}
+	return best
+}
+
+func (s *Set) outcome(t *Trace, v verdict) Outcome {
+	if v.policy == none {
+		return Outcome{Reason: "no policy matches"}
+	}
+	p := &s.policies[v.policy]
+	if v.drop {
+		return Outcome{Policy: p.name, Reason: p.reasons.dropped}
+	}
+	o := Outcome{Matched: true, Policy: p.name, Threshold: max(v.threshold, t.Incoming)}
+	o.Keep = o.Threshold.Keeps(t.Randomness)
+	o.Reason = p.reasons.pick(o.Keep, t.Incoming != 0 && t.Incoming >= v.threshold)
+	return o
+}

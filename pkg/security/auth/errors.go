@@ -1,0 +1,31 @@
+package auth
+
+import (
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// Error is an authentication or authorization failure. Its gRPC code is Unauthenticated,
+// PermissionDenied or, if the issuer is unreachable, Unavailable.
+type Error struct {
+	// Reason is one of no_token, unknown_token, expired_token, issuer, role and tenant.
+	Reason  string
+	code    codes.Code
+	message string
+}
+
+var (
+	errNoToken           = &Error{"no_token", codes.Unauthenticated, "missing token; set the header Authorization: Bearer <token>"}
+	errInvalidToken      = &Error{"unknown_token", codes.Unauthenticated, "invalid token"}
+	errExpired           = &Error{"expired_token", codes.Unauthenticated, "token has expired"}
+	errIssuerUnavailable = &Error{"issuer", codes.Unavailable, "token issuer is unavailable"}
+)
+
+// Challenge is the WWW-Authenticate value for 401 responses (RFC 6750, section 3).
+const Challenge = `Bearer realm="triflow"`
+
+// Error implements error.
+func (r *Error) Error() string { return r.message }
+
+// GRPCStatus returns the error as a gRPC status.
+func (r *Error) GRPCStatus() *status.Status { return status.New(r.code, r.message) }

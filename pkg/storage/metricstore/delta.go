@@ -1,0 +1,61 @@
+package metricstore
+
+import (
+	"github.com/prometheus/prometheus/model/histogram"
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/model/value"
+)
+
+// deltaAccumulator converts deltas to cumulative values. It resumes from the last stored sample, so
+// a restart causes no counter reset and duplicate deltas are recognized by their timestamps.
+type deltaAccumulator struct {
+	// load reads the last stored sample of a series.
+	load func(labels.Labels) total
+	// max limits the size of the last cache, which is cleared when full.
+	max  int
+	last map[string]total // by labels
+	key  []byte
+}
+
+// total is a cumulative float or histogram sample with a timestamp in Unix milliseconds.
+type total struct {
+	at           int64
+	value        float64
+	distribution *histogram.FloatHistogram
+	first        bool // first sample of the series
+}
+
+// add returns the total after adding a delta. fresh is false if t is not after the last sample.
+func (s *deltaAccumulator) add(ls labels.Labels, t int64, v float64, h *histogram.Histogram) (next total, fresh bool) {
+	s.key = ls.Bytes(s.key[:0])
+	prev, known := s.last[string(s.key)]
+	if !known {
+		prev = s.load(ls)
+	}
+	next = total{at: t, value: prev.value + v, first: prev.at == 0}
+	if h != nil {
+		next.value, next.distribution = 0, h.ToFloat(nil)
+		next.distribution.CounterResetHint = histogram.UnknownCounterReset
+		if prev.distribution != nil && !value.IsStaleNaN(h.Sum) {
+			// Incompatible bucket layouts cause a counter reset.
+			if sum, _, _, err := prev.distribution.Copy().Add(next.distribution); err == nil {
+				next.distribution = sum
+			}
+		}
+	}
+	return next, t > prev.at
+}
+
+// set caches a stored total, ignoring staleness markers.
+func (s *deltaAccumulator) set(ls labels.Labels, t total) {
+	if value.IsStaleNaN(t.value) || t.distribution != nil && value.IsStaleNaN(t.distribution.Sum) {
+		return
+	}
+	if s.last == nil || len(s.last) >= s.max {
+		s.last = make(map[string]total)
+	}
+	s.last[string(ls.Bytes(s.key[:0]))] = t
+}
+
+// invalidate clears the cache after a failed write.
+func (s *deltaAccumulator) invalidate() { s.last = nil }

@@ -1,0 +1,109 @@
+package flush
+
+import (
+	"context"
+	"errors"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/otlp"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
+	"github.com/triflow/triflow/services/assembly/internal/decision"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+)
+
+// maxGrowth limits a stored trace to this multiple of MaxTraceSpans. Each late fragment reloads the
+// trace, so an endless trace would otherwise exhaust memory.
+const maxGrowth = 4
+
+// applyDecision keeps or drops the spans of a trace and adds the resulting writes to c.
+func (fl *Flusher) applyDecision(r decision.DecidedTrace, c *tracestore.Commit) (checkpoint.Outcome, error) {
+	o := checkpoint.Outcome{Trace: r.Trace.ID, Parts: r.Trace.Parts, Duplicates: r.Trace.Duplicates}
+	if r.Decision.GetVerdict() == samplingv1.Verdict_VERDICT_FORGOTTEN {
+		known, err := fl.cfg.Decider.Recall(r.Trace.ID, c.Time)
+		if err != nil {
+			return o, err
+		}
+		if r.Decision = known; known == nil { // treat these spans as a new trace
+			r.Decision, r.Proposed = r.Proposed, nil
+		}
+	}
+	if r.Decision.GetVerdict() == samplingv1.Verdict_VERDICT_KEEP {
+		return o, fl.keep(r, &o, c)
+	}
+	late := false
+	if r.Proposed != nil { // a trace without an earlier decision cannot have been dropped
+		var err error
+		if late, err = fl.cfg.Store.Dropped(r.Trace.ID, c.Time); err != nil {
+			return o, err
+		}
+	}
+	o.Dropped, o.Reason, o.NewDropped = uint64(len(r.Trace.Entries)), checkpoint.ReasonSampledOut, !late
+	if late {
+		o.Reason = checkpoint.ReasonLateSampledOut
+		if r.Trace.Failed {
+			fl.cfg.LateErrors.Add(context.Background(), 1)
+		}
+	}
+	c.Dropped = append(c.Dropped, r.Trace.ID)
+	return o, nil
+}
+
+// keep adds a fragment to c, omitting spans that are already stored unless the copy is more
+// complete.
+func (fl *Flusher) keep(r decision.DecidedTrace, o *checkpoint.Outcome, c *tracestore.Commit) error {
+	t := r.Trace
+	if fl.loaded != t { // may still be loaded from inspect
+		fl.load(t)
+	}
+	m := mergeResult{view: &fl.view, fresh: t.Entries}
+	phase, provisional := assemblyv1.TracePhase_TRACE_PHASE_SETTLED, r.Provisional != nil
+	key, stored, err := fl.storageID(t, c.Time)
+	switch {
+	case errors.Is(err, tracestore.ErrNotFound):
+		o.NewKept = true
+	case err != nil:
+		return err
+	case int(stored.Proto.GetSpanCount()) > maxGrowth*fl.cfg.MaxTraceSpans:
+		o.Dropped, o.Reason = uint64(len(t.Entries)), checkpoint.ReasonTooLarge
+		c.Annotations = append(c.Annotations, tracestore.Annotation{Trace: key, Truncated: uint32(len(t.Entries))})
+		return nil
+	default:
+		phase, provisional = assemblyv1.TracePhase_TRACE_PHASE_AMENDED, stored.Proto.GetProvisional()
+		if m, err = fl.merge(t, key); err != nil {
+			return err
+		}
+	}
+	o.Kept = uint64(len(m.fresh) - m.replaced)
+	o.Duplicates += uint64(m.copies)
+	o.Conflicting = uint64(m.conflicting)
+	conflicting := uint32(t.Conflicting) + uint32(m.conflicting)
+	if len(m.fresh) == 0 {
+		if conflicting > 0 {
+			c.Annotations = append(c.Annotations, tracestore.Annotation{Trace: key, Conflicting: conflicting})
+		}
+		return nil
+	}
+	fl.cfg.SpanMetrics.RecordExemplars(t.ID, &fl.view, t.Quality != nil)
+	state := model.SamplingState(r.Decision)
+	state.Randomness, state.HasRandomness = t.Randomness, t.Follows
+	spans := model.Encode(&fl.out, fl.view.Sources, m.fresh, state)
+	if spans.Request = fl.retain(spans.Request); len(spans.Request) > MaxRoundBytes {
+		fl.out = otlp.Writer{} // release its equally large buffer
+	}
+	summary := model.Summarize(key, m.view, phase, r.Decision)
+	summary.Proto.Provisional = provisional
+	summary.SetClocks(fl.cfg.Clocks, stored, m.view, c.Time)
+	summary.Proto.SettleTime = timestamppb.New(c.Time)
+	if stored != nil {
+		summary.Annotate(stored.Proto.GetTruncatedSpanCount(), stored.Proto.GetConflictingCopies())
+	}
+	summary.Annotate(0, conflicting)
+	f := tracestore.Fragment{Trace: key, Summary: summary, Spans: spans, ReplacesSome: m.replaced > 0}
+	rewriteID(&f, t.ID)
+	c.Fragments = append(c.Fragments, f)
+	return nil
+}

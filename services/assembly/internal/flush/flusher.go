@@ -1,0 +1,308 @@
+package flush
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"go.opentelemetry.io/otel/metric"
+
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/trace/skew"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
+	"github.com/triflow/triflow/services/assembly/internal/control"
+	"github.com/triflow/triflow/services/assembly/internal/decision"
+	"github.com/triflow/triflow/services/assembly/internal/forwarder"
+	"github.com/triflow/triflow/services/assembly/internal/livetraces"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+	"github.com/triflow/triflow/services/assembly/internal/spanmetrics"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+)
+
+const (
+	// decideBatchSize is the number of traces per call to the sampling service.
+	decideBatchSize = 512
+	// MaxRoundTraces is the number of traces at which a round is committed.
+	MaxRoundTraces = 4096
+	// MaxRoundBytes is the size of kept spans at which a round is committed. It also bounds the
+	// buffers kept between rounds.
+	MaxRoundBytes = 16 << 20
+)
+
+// Config holds the settings and dependencies of a Flusher.
+type Config struct {
+	// These settings correspond to those of assembly.Config.
+	TraceIdleTimeout, TraceMaxWait, OrphanTimeout time.Duration
+	MaxTraceSpans                                 int
+
+	Live        *livetraces.Buffer
+	Decider     *decision.Decider
+	Ledger      *checkpoint.Ledger
+	Store       tracestore.Store
+	Forwarder   *forwarder.Forwarder // optional
+	SpanMetrics *spanmetrics.Recorder
+	Clocks      *skew.Estimator
+	Faults      *control.FaultRegistry // changes are committed with each round
+	ReportFault func(control.Fault, time.Time)
+
+	Now        func() time.Time
+	Log        *slog.Logger
+	Lag        metric.Float64Histogram // seconds from due to committed
+	LateErrors metric.Int64Counter     // dropped traces with a late error span
+}
+
+// Flusher moves traces from the live buffer to the store. Only Quality and ConflictingCopies are
+// safe for concurrent use.
+type Flusher struct {
+	cfg         Config
+	detectors   faultDetectors
+	quality     qualityCounter
+	conflicting atomic.Uint64
+
+	view      model.TraceView
+	loaded    *livetraces.Trace // the trace in view
+	out       otlp.Writer
+	encoded   []byte // encoded spans of the current round
+	round     round
+	selection roundSelection
+	shard     int // next shard to close in this flush
+	// uncommitted is a round whose commit failed. It is retried before any other work.
+	uncommitted *round
+}
+
+// New returns a Flusher.
+func New(cfg Config) *Flusher { return &Flusher{cfg: cfg, detectors: newFaultDetectors(&cfg)} }
+
+// Stalled reports whether the last commit failed and has yet to be retried successfully.
+func (fl *Flusher) Stalled() bool { return fl.uncommitted != nil }
+
+// Quality returns the data quality counts, sorted by service.
+func (fl *Flusher) Quality() *assemblyv1.ListQualityResponse { return fl.quality.list() }
+
+// ConflictingCopies returns the number of duplicate spans that contradicted another copy.
+func (fl *Flusher) ConflictingCopies() uint64 { return fl.conflicting.Load() }
+
+func (fl *Flusher) load(t *livetraces.Trace) {
+	t.Load(&fl.view)
+	fl.loaded = t
+}
+
+// round is a set of decided traces that are committed together.
+type round struct {
+	commit   tracestore.Commit
+	decided  []decision.DecidedTrace
+	outcomes []checkpoint.Outcome // parallel to decided
+	done     []*checkpoint.Batch
+	traces   []*livetraces.Trace
+	// forwarded is set once the kept spans are in the forwarder's WAL.
+	forwarded bool
+}
+
+// reset clears a round and keeps its buffers.
+func (r *round) reset(now time.Time) {
+	c := &r.commit
+	clear(c.Fragments)
+	clear(r.decided)
+	clear(r.outcomes)
+	*r = round{
+		commit: tracestore.Commit{
+			Time: now, Fragments: c.Fragments[:0], Annotations: c.Annotations[:0],
+			Dropped: c.Dropped[:0], Markers: c.Markers[:0], Senders: c.Senders[:0],
+		},
+		decided: r.decided[:0], outcomes: r.outcomes[:0], traces: r.traces[:0],
+	}
+}
+
+// Flush closes due traces, decides all waiting traces and commits them. After an error, the
+// remaining traces wait for the next call.
+func (fl *Flusher) Flush(ctx context.Context) error {
+	fl.shard = 0
+	fl.reportOverdue(fl.cfg.Now())
+	err := fl.flushDue(ctx)
+	for fl.closeDue() { // close due traces even if they cannot be decided now
+	}
+	fl.inspectRemaining()
+	if err == nil {
+		err = fl.cfg.Decider.KeepEarly(ctx, fl.cfg.Live)
+	}
+	return err
+}
+
+func (fl *Flusher) flushDue(ctx context.Context) error {
+	if fl.uncommitted != nil {
+		if err := fl.persist(fl.uncommitted); err != nil {
+			return err
+		}
+		fl.uncommitted = nil
+	}
+	fl.cfg.Decider.Reconcile(ctx)
+	for {
+		r, more, err := fl.decide(ctx)
+		if len(r.decided) == 0 && fl.cfg.Ledger.Idle() {
+			return err
+		}
+		if failed := fl.commit(r); failed != nil || err != nil || !more {
+			return errors.Join(err, failed)
+		}
+	}
+}
+
+// closeDue closes about one decision batch of due traces. It returns false once all shards have
+// been visited. Small batches stay in the CPU cache while they are evaluated and stored.
+func (fl *Flusher) closeDue() bool {
+	closed, next := fl.cfg.Live.CloseDue(fl.shard, decideBatchSize)
+	fl.shard = next
+	return closed > 0
+}
+
+// decide builds a round and reports whether more traces are waiting. On error, the round holds the
+// traces decided so far.
+func (fl *Flusher) decide(ctx context.Context) (r *round, more bool, err error) {
+	r = &fl.round
+	r.reset(fl.cfg.Now())
+	if fl.encoded = fl.encoded[:0]; cap(fl.encoded) > MaxRoundBytes {
+		fl.encoded = nil
+	}
+	fl.selection.reset()
+	for !fl.roundFull() {
+		traces := fl.nextBatch()
+		if len(traces) == 0 && !fl.closeDue() {
+			break
+		}
+		if err := fl.decideBatch(ctx, r, traces); err != nil {
+			fl.inspect(fl.selection.followers) // inspectRemaining would not reach them
+			return r, false, err
+		}
+	}
+	for traces := range slices.Chunk(fl.selection.followers, decideBatchSize) {
+		if err := fl.decideBatch(ctx, r, traces); err != nil {
+			fl.inspect(fl.selection.followers)
+			return r, false, err
+		}
+	}
+	return r, fl.selection.more || fl.roundFull(), fl.cfg.Decider.Err()
+}
+
+// roundFull reports whether the current round has reached a size limit.
+func (fl *Flusher) roundFull() bool {
+	return len(fl.selection.ids) >= MaxRoundTraces || len(fl.encoded) >= MaxRoundBytes
+}
+
+// decideBatch decides traces and adds them to the round.
+func (fl *Flusher) decideBatch(ctx context.Context, r *round, traces []*livetraces.Trace) error {
+	if len(traces) == 0 {
+		return nil
+	}
+	fl.inspect(traces)
+	got, err := fl.cfg.Decider.Decide(ctx, traces)
+	if err != nil {
+		return err
+	}
+	if err := fl.addToRound(r, got); err != nil {
+		r.reset(r.commit.Time)
+		return err // the ledger is unchanged, so the traces are retried
+	}
+	return nil
+}
+
+// roundSelection tracks which waiting traces are in the current round.
+type roundSelection struct {
+	next   int // position in the waiting list
+	ids    map[id.Trace]struct{}
+	traces []*livetraces.Trace
+	// followers link to another trace, possibly in the same round, and are decided last.
+	followers []*livetraces.Trace
+	more      bool // some traces were deferred to the next round
+}
+
+func (c *roundSelection) reset() {
+	if c.ids == nil {
+		c.ids = make(map[id.Trace]struct{}, MaxRoundTraces)
+	}
+	clear(c.ids)
+	clear(c.traces)
+	clear(c.followers)
+	c.next, c.followers, c.more = 0, c.followers[:0], false
+}
+
+// nextBatch returns the next waiting traces, oldest first. A round includes each trace ID only
+// once, because a later fragment must see the committed result of the first.
+func (fl *Flusher) nextBatch() []*livetraces.Trace {
+	c := &fl.selection
+	c.traces = c.traces[:0]
+	waiting, bytes := fl.cfg.Live.Waiting(), int64(0)
+	for ; c.next < len(waiting) && len(c.traces) < decideBatchSize && len(c.ids) < MaxRoundTraces && bytes < MaxRoundBytes; c.next++ {
+		t := waiting[c.next]
+		if _, ok := c.ids[t.ID]; ok {
+			c.more = true
+			continue
+		}
+		c.ids[t.ID] = struct{}{}
+		bytes += t.Bytes
+		if _, follows := t.LinkTarget(); follows {
+			c.followers = append(c.followers, t)
+		} else {
+			c.traces = append(c.traces, t)
+		}
+	}
+	return c.traces
+}
+
+// retain copies b into a buffer that is valid until the next round.
+func (fl *Flusher) retain(b []byte) []byte {
+	from := len(fl.encoded)
+	fl.encoded = append(fl.encoded, b...)
+	return fl.encoded[from:len(fl.encoded):len(fl.encoded)]
+}
+
+// addToRound applies decisions and records their outcomes.
+func (fl *Flusher) addToRound(r *round, decided []decision.DecidedTrace) error {
+	for _, d := range decided {
+		o, err := fl.applyDecision(d, &r.commit)
+		if err != nil {
+			return err
+		}
+		if d.Provisional != nil {
+			r.commit.Provisional = append(r.commit.Provisional, tracestore.Provisional{Trace: d.Trace.ID, Proposal: d.Provisional})
+		}
+		r.decided, r.traces, r.outcomes = append(r.decided, d), append(r.traces, d.Trace), append(r.outcomes, o)
+	}
+	return nil
+}
+
+// commit updates the ledger and makes a round durable.
+func (fl *Flusher) commit(r *round) error {
+	r.done = fl.cfg.Ledger.Apply(&r.commit, r.outcomes)
+	fl.cfg.Live.Advance(r.traces, control.EventSample, control.EventPropagate)
+	fl.detectControlFaults(r.decided, r.outcomes, &r.commit)
+	fl.quality.record(r.traces, r.outcomes)
+	if err := fl.persist(r); err != nil {
+		fl.uncommitted = r
+		return err
+	}
+	return nil
+}
+
+// persist writes a round and releases its traces and batches. It can be retried.
+func (fl *Flusher) persist(r *round) error {
+	if fl.cfg.Forwarder != nil && !r.forwarded {
+		if err := fl.cfg.Forwarder.Append(context.Background(), r.commit.Fragments); err != nil {
+			return err
+		}
+		r.forwarded = true
+	}
+	if err := fl.cfg.Store.Commit(&r.commit); err != nil {
+		return err
+	}
+	if len(r.traces) > 0 {
+		fl.cfg.Lag.Record(context.Background(), time.Duration(fl.cfg.Now().UnixNano()-r.traces[0].Due).Seconds())
+	}
+	fl.cfg.Live.Advance(r.traces, control.EventExport, control.EventTerminate)
+	fl.cfg.Live.Release(r.traces, r.done)
+	return nil
+}

@@ -1,0 +1,159 @@
+package flush
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/trace/clocks"
+	"github.com/triflow/triflow/pkg/trace/tree"
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
+	"github.com/triflow/triflow/services/assembly/internal/control"
+	"github.com/triflow/triflow/services/assembly/internal/decision"
+	"github.com/triflow/triflow/services/assembly/internal/livetraces"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+	"github.com/triflow/triflow/services/assembly/internal/spanmetrics"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+)
+
+// inspectSample is the number of traces per decision batch that feed the clock skew and data
+// quality statistics. Traces close in arbitrary order, so the first few are a fair sample.
+const inspectSample = 32
+
+// inspect runs the analyses that need a complete trace, once per trace.
+func (fl *Flusher) inspect(traces []*livetraces.Trace) {
+	now := fl.cfg.Now()
+	for i, t := range traces {
+		if t.Inspected {
+			continue
+		}
+		t.Inspected = true
+		fl.load(t)
+		fl.examine(t, fl.cfg.SpanMetrics.RecordTrace(&fl.view, now), now)
+		if i < inspectSample {
+			clocks.Observe(fl.cfg.Clocks, fl.view.ClockTrace(), now)
+			t.Quality = &model.TraceQuality{
+				Services: slices.Clone(fl.view.Services), Complete: model.MissingSpans(fl.view.Tree) == 0, Conflicting: t.Conflicting > 0,
+			}
+		}
+	}
+}
+
+// inspectRemaining inspects the uninspected tail of the waiting list. It searches backwards because
+// the list grows long during a sampling outage.
+func (fl *Flusher) inspectRemaining() {
+	waiting := fl.cfg.Live.Waiting()
+	from := len(waiting)
+	for from > 0 && !waiting[from-1].Inspected {
+		from--
+	}
+	fl.inspect(waiting[from:])
+}
+
+// maxOrphanedTraces bounds the traces tracked while waiting for a missing parent.
+const maxOrphanedTraces = 10_000
+
+// faultDetectors holds the state of control-flow fault detection.
+type faultDetectors struct {
+	perTrace    control.Analyzer
+	orphans     *control.OrphanTracker
+	propagation *control.PropagationDetector
+	trace       model.ControlTrace
+}
+
+func newFaultDetectors(cfg *Config) faultDetectors {
+	return faultDetectors{
+		orphans: control.NewOrphanTracker(cfg.OrphanTimeout, maxOrphanedTraces),
+		// Spans arrive soon after they end, and a trace closes when idle or at its maximum wait.
+		propagation: control.NewPropagationDetector(cfg.TraceMaxWait + 2*cfg.TraceIdleTimeout),
+	}
+}
+
+// examine runs the fault detectors on t, which must be loaded in the view.
+func (fl *Flusher) examine(t *livetraces.Trace, unmatched []spanmetrics.UnmatchedCall, now time.Time) {
+	w, tv := &fl.detectors, &fl.view
+	w.trace = model.ControlTrace{TraceView: tv, TraceID: t.ID}
+	t.Signs = w.perTrace.Analyze(&w.trace)
+	for i := range t.Signs.Faults {
+		fl.cfg.ReportFault(t.Signs.Faults[i], now)
+	}
+	t.Signs.Faults = nil
+	if f, ok := tv.ReuseFault(t.ID); ok {
+		fl.cfg.ReportFault(f, now)
+	}
+	fl.conflicting.Add(t.Conflicting)
+	for _, c := range unmatched {
+		e := &tv.Entries[c.Span]
+		if !w.propagation.WantsCall(c.Server, e.Start, e.End, now) {
+			continue
+		}
+		w.propagation.AddCall(c.Server, control.Call{
+			Trace: t.ID, Span: e.ID, Client: tv.Service(c.Span), Start: e.Start, End: e.End,
+			URL: tv.AttrText(c.Span, "url.full", "http.url", "url.path", "http.target"),
+		}, now)
+	}
+	for _, i := range tv.Tree.Roots {
+		// A root with a link started a new trace deliberately.
+		if e := &tv.Entries[i]; tree.Kind(e.Kind) == tree.Server && e.Links == 0 && w.propagation.WantsRequest(e.Start, e.End) {
+			w.propagation.AddRequest(control.Request{
+				Trace: t.ID, Span: e.ID, Service: tv.Service(i), Operation: tv.Operation(i), Start: e.Start, End: e.End,
+				Address: tv.AttrText(i, "server.address", "net.host.name"), Path: tv.AttrText(i, "url.path", "http.target"),
+			})
+		}
+	}
+}
+
+// detectControlFaults checks the decisions of a round and adds changed faults to c.
+func (fl *Flusher) detectControlFaults(decided []decision.DecidedTrace, outcomes []checkpoint.Outcome, c *tracestore.Commit) {
+	for i, r := range decided {
+		t, late := r.Trace, outcomes[i].Late()
+		if !late {
+			fl.detectors.orphans.Watch(t.ID, t.Signs.Orphans, c.Time)
+		} else if fl.detectors.orphans.Watched(t.ID) {
+			for j := range t.Entries {
+				fl.detectors.orphans.ObserveSpan(t.ID, t.Entries[j].ID, c.Time)
+			}
+		}
+		fl.conflicting.Add(outcomes[i].Conflicting)
+		fl.detectConflict(r, &outcomes[i], c.Time)
+	}
+	var err error
+	if c.Faults, err = fl.cfg.Faults.Changes(); err != nil {
+		fl.cfg.Log.Error("failed to encode control faults", "error", err)
+	}
+}
+
+// detectConflict reports a fault if another decision on the trace contradicts the local one.
+func (fl *Flusher) detectConflict(r decision.DecidedTrace, o *checkpoint.Outcome, now time.Time) {
+	decideTime := r.Decision.GetDecideTime() // nil if the proposal won
+	before := r.Trace.Opened
+	if r.Decision.GetVerdict() == samplingv1.Verdict_VERDICT_KEEP {
+		before = r.Trace.Due // another replica may have kept it early while it was open here
+	}
+	elsewhere := decideTime != nil && decideTime.AsTime().UnixNano() < before
+	q := control.DecisionInfo{
+		Late: elsewhere || o.Late(), Failed: r.Trace.Failed, Unsampled: r.Trace.Signs.Unsampled,
+		Upgraded: r.Decision.GetUpgraded() && o.NewKept, // report only the first fragment
+	}
+	q.Final, q.Proposed = decision.ControlVerdict(r.Decision), decision.ControlVerdict(r.Proposed)
+	cause, detail := q.Conflict()
+	if cause == "" {
+		return
+	}
+	fl.load(r.Trace)
+	tv := &fl.view
+	at, _ := tv.First()
+	f := control.Fault{Cause: cause, Trace: r.Trace.ID, Location: control.Location{Service: tv.Service(at), Operation: tv.Operation(at)}}
+	f.Detail = fmt.Sprintf("%s %s: %s", f.Service, f.Operation, detail)
+	fl.cfg.ReportFault(f, now)
+}
+
+// reportOverdue reports parents and propagated contexts that have not arrived in time.
+func (fl *Flusher) reportOverdue(now time.Time) {
+	for _, found := range [][]control.Fault{fl.detectors.orphans.Expire(now), fl.detectors.propagation.Detect(now)} {
+		for i := range found {
+			fl.cfg.ReportFault(found[i], now)
+		}
+	}
+}

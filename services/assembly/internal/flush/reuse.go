@@ -1,0 +1,74 @@
+package flush
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/services/assembly/internal/control"
+	"github.com/triflow/triflow/services/assembly/internal/livetraces"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+)
+
+// storageID returns the ID under which t is stored and the existing summary. For a new trace it
+// returns the ID with tracestore.ErrNotFound.
+func (fl *Flusher) storageID(t *livetraces.Trace, now time.Time) (id.Trace, *model.TraceSummary, error) {
+	key := t.ID
+	for range model.MaxReuses {
+		summary, err := fl.cfg.Store.Summary(key)
+		if err != nil || !startsAfterGap(summary, t) {
+			return key, summary, err
+		}
+		next := model.SuccessorID(key)
+		if _, err := fl.cfg.Store.Summary(next); errors.Is(err, tracestore.ErrNotFound) {
+			f, reused, err := fl.collision(t, key)
+			if err != nil || !reused {
+				return key, summary, err
+			}
+			f.Detail += fmt.Sprintf("; the second is stored as trace %s", next)
+			fl.cfg.ReportFault(f, now)
+			return next, nil, tracestore.ErrNotFound
+		}
+		key = next
+	}
+	summary, err := fl.cfg.Store.Summary(key)
+	return key, summary, err
+}
+
+// startsAfterGap reports whether t started more than model.ReuseGap after the stored trace ended.
+func startsAfterGap(stored *model.TraceSummary, t *livetraces.Trace) bool {
+	end := stored.Start().Add(stored.Proto.GetDuration().AsDuration())
+	return time.Unix(int64(t.StartSeconds()), 0).Sub(end) > model.ReuseGap
+}
+
+// collision reports whether t is a different trace from the one stored under key.
+func (fl *Flusher) collision(t *livetraces.Trace, key id.Trace) (f control.Fault, reused bool, err error) {
+	_, combined, err := tracestore.ReadView(fl.cfg.Store, key)
+	if err != nil {
+		return f, false, err
+	}
+	if t.Opened-int64(combined.Received()) <= int64(model.ReuseGap) {
+		return f, false, nil // possibly just clock skew
+	}
+	all, sources := slices.Clone(combined.Entries), combined.Sources
+	for _, e := range t.Entries {
+		e.Part += int32(len(sources))
+		all = append(all, e)
+	}
+	combined.Reset(slices.Concat(sources, fl.view.Sources), all)
+	f, reused = combined.ReuseFault(key)
+	return f, reused, nil
+}
+
+// rewriteID replaces the original trace ID with f.Trace in the spans and their links.
+func rewriteID(f *tracestore.Fragment, from id.Trace) {
+	if f.Trace == from {
+		return
+	}
+	f.Summary.Proto.ReusedTraceId = from.String()
+	f.Spans.Request = bytes.ReplaceAll(f.Spans.Request, from[:], f.Trace[:])
+}

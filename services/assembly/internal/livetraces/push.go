@@ -1,0 +1,206 @@
+package livetraces
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+)
+
+// entrySize is the approximate memory per span in addition to its encoding. Spans of small traces
+// use less.
+const entrySize = 96
+
+// Push buffers the spans of hb. At the memory limit it blocks until space is freed or ctx is done.
+// The payload is retained without copying until hb.Done is called, once every span has been stored
+// or counted as dropped. Different senders may push concurrently.
+func (buf *Buffer) Push(ctx context.Context, hb handoff.Batch) error {
+	b := &checkpoint.Batch{Position: hb.Position, Bytes: int64(len(hb.Payload) + hb.Items*entrySize)}
+	if err := buf.memory.acquire(ctx, b.Bytes); err != nil {
+		return fmt.Errorf("push batch %d of %s: %w", hb.Position, hb.Sender, err)
+	}
+	parser := buf.parsers.Get().(*batchParser)
+	defer buf.parsers.Put(parser)
+	parseErr := parser.parse(hb.Payload)
+	if parseErr != nil {
+		parser.groups, parser.spans = append(parser.groups, spanGroup{first: -1, spans: uint32(hb.Items)}), hb.Items
+	}
+	replay, accepted, ackNow := buf.deps.Ledger.Begin(hb.Sender, b, parser, hb.Done)
+	switch {
+	case !accepted:
+		buf.memory.release(b.Bytes)
+		buf.deps.Repeated.Add(ctx, 1)
+		if ackNow {
+			hb.Done()
+		}
+	case parseErr != nil:
+		buf.deps.Log.Error("dropping malformed batch", "sender", hb.Sender, "position", hb.Position, "spans", hb.Items, "error", parseErr)
+		buf.deps.Ledger.EndMalformed(b)
+	default:
+		// b is not shared until its first group is in a shard.
+		b.Source = parser.source(&buf.names)
+		b.Tenant = hb.Tenant
+		if !hb.ReceiveTime.IsZero() {
+			b.Received = hb.ReceiveTime.UnixNano()
+		}
+		buf.insert(b, parser, replay)
+		buf.deps.Ledger.End(b)
+	}
+	return nil
+}
+
+// insert adds the groups of b to their traces, skipping committed ones, and records span metrics.
+func (buf *Buffer) insert(b *checkpoint.Batch, parser *batchParser, replay *checkpoint.Replay) {
+	now := buf.deps.Now()
+	parser.fresh = parser.fresh[:0]
+	for _, g := range parser.groups {
+		if replay.Has(parser.traceID(g)) {
+			continue
+		}
+		t := &parser.view.Spans[g.first].Trace
+		parser.fresh = buf.shardOf(t).insert(b, parser, g, now.UnixNano(), &buf.limits, parser.fresh)
+	}
+	buf.deps.Spans.RecordSpans(&parser.view, b.Services, parser.fresh, now)
+}
+
+// batchParser groups the spans of a request by trace. Parsers are pooled.
+type batchParser struct {
+	view     otlp.Traces
+	groups   []spanGroup
+	next     []int32 // per span: the next span of its group, or -1
+	table    []int32 // open-addressing table from trace ID to group index + 1
+	spans    int     // total over all groups
+	keys     []otlp.KeyFilter
+	keyIndex []int32    // per span: index into keys
+	keyCache [128]int32 // by hash: index + 1 into keys
+	fresh    []int32
+	names    []string
+
+	services []string // shared with the previous batch; must not be modified
+}
+
+// spanGroup is the list of one trace's spans in a batch. first is -1 for a malformed batch.
+type spanGroup struct {
+	first, last int32
+	spans       uint32
+}
+
+// traceID returns the trace of a group, or the zero ID for a malformed batch.
+func (parser *batchParser) traceID(g spanGroup) id.Trace {
+	if g.first < 0 {
+		return id.Trace{}
+	}
+	return parser.view.Spans[g.first].Trace
+}
+
+// parse scans and groups a payload. It skips spans with invalid IDs, which ingestion has rejected.
+func (parser *batchParser) parse(payload []byte) error {
+	parser.groups, parser.spans = parser.groups[:0], 0
+	if err := parser.view.Scan(payload, otlp.LevelFields); err != nil {
+		return err
+	}
+	n := len(parser.view.Spans)
+	size := 16
+	for size < 2*n {
+		size *= 2
+	}
+	parser.table = append(parser.table[:0], make([]int32, size)...)
+	parser.next = slices.Grow(parser.next[:0], n)[:n]
+	parser.keyIndex, parser.keys = slices.Grow(parser.keyIndex[:0], n)[:n], parser.keys[:0]
+	clear(parser.keyCache[:])
+	for i := range parser.view.Spans {
+		if parser.view.Spans[i].Violation == 0 {
+			parser.addToGroup(int32(i))
+			parser.keyIndex[i] = parser.internKeys(&parser.view.Spans[i].Keys)
+			parser.spans++
+		}
+	}
+	return nil
+}
+
+// internKeys returns the index of an attribute key filter. Most spans of a batch share a few.
+func (parser *batchParser) internKeys(k *otlp.KeyFilter) int32 {
+	at := &parser.keyCache[k.Hash()%uint64(len(parser.keyCache))]
+	if *at == 0 || parser.keys[*at-1] != *k {
+		parser.keys = append(parser.keys, *k)
+		*at = int32(len(parser.keys))
+	}
+	return *at - 1
+}
+
+// addToGroup appends span i to the group of its trace.
+func (parser *batchParser) addToGroup(i int32) {
+	t := &parser.view.Spans[i].Trace
+	mask := uint32(len(parser.table) - 1)
+	at := hashTrace(t) & mask
+	for ; parser.table[at] != 0; at = (at + 1) & mask {
+		g := &parser.groups[parser.table[at]-1]
+		if parser.view.Spans[g.first].Trace == *t {
+			parser.next[g.last] = i
+			parser.next[i] = -1
+			g.last = i
+			g.spans++
+			return
+		}
+	}
+	parser.next[i] = -1
+	parser.groups = append(parser.groups, spanGroup{first: i, last: i, spans: 1})
+	parser.table[at] = int32(len(parser.groups))
+}
+
+// source returns a view of the payload that remains valid when the parser is reused.
+func (parser *batchParser) source(names *nameInterner) model.Source {
+	s := model.Source{View: otlp.Traces{Groups: parser.view.Clone()}, Keys: slices.Clone(parser.keys)}
+	parser.names = parser.names[:0]
+	for r := range s.View.Resources {
+		parser.names = append(parser.names, names.serviceName(&s.View, int32(r)))
+	}
+	if !slices.Equal(parser.names, parser.services) { // consecutive batches usually have the same services
+		parser.services = slices.Clone(parser.names)
+	}
+	s.Services = parser.services
+	return s
+}
+
+// nameInterner interns up to maxNames service names. Further names are allocated per batch.
+type nameInterner struct {
+	mu  sync.RWMutex // guards all
+	all map[string]string
+}
+
+const maxNames = 10_000
+
+// serviceName returns the service.name of a resource.
+func (n *nameInterner) serviceName(v *otlp.Traces, resource int32) string {
+	if value, ok := v.ResourceAttr(resource, "service.name"); ok {
+		if b, ok := value.Bytes(); ok {
+			n.mu.RLock()
+			name := n.all[string(b)]
+			n.mu.RUnlock()
+			if name != "" {
+				return name
+			}
+		}
+	}
+	name := v.Service(resource)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if len(n.all) < maxNames {
+		n.all[name] = name
+	}
+	return name
+}
+
+// Size implements checkpoint.Groups.
+func (parser *batchParser) Size() (groups, spans int) { return len(parser.groups), parser.spans }
+
+// Group implements checkpoint.Groups.
+func (parser *batchParser) Group(i int) (t id.Trace, spans int) {
+	return parser.traceID(parser.groups[i]), int(parser.groups[i].spans)
+}

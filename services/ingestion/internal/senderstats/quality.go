@@ -1,0 +1,148 @@
+package senderstats
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
+	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
+	"github.com/triflow/triflow/services/ingestion/internal/sequence"
+)
+
+// counters holds the cumulative counts of a sender.
+type counters struct {
+	batches, items, accepted uint64
+	bytes                    uint64 // accepted bytes
+	invalid, implausible     uint64 // items
+	ahead                    uint64 // items with future timestamps
+	sequenced                uint64 // batches with sequence numbers
+	repeated, contradicted   uint64 // subsets of sequenced
+	sequence.Findings
+}
+
+func (c *counters) add(u *counters) {
+	c.batches += u.batches
+	c.items += u.items
+	c.accepted += u.accepted
+	c.bytes += u.bytes
+	c.invalid += u.invalid
+	c.implausible += u.implausible
+	c.ahead += u.ahead
+	c.sequenced += u.sequenced
+	c.repeated += u.repeated
+	c.contradicted += u.contradicted
+	c.Findings.Add(u.Findings)
+}
+
+// quality computes the known dimensions. delivery is the mean delivery delay.
+func (c *counters) quality(lags *histogram, delivery ewma) *ingestionv1.Quality {
+	q := &ingestionv1.Quality{}
+	if share, known := c.Completeness(); known {
+		q.Completeness = &share
+	}
+	q.Accuracy = complement(c.invalid+c.implausible, c.items)
+	q.Consistency = complement(c.repeated+c.contradicted, c.sequenced)
+	if median, known := lags.quantile(0.5); known && delivery.known {
+		seconds := median.Seconds() + delivery.seconds
+		q.TimelinessSeconds = &seconds
+	}
+	return q
+}
+
+// complement returns 1 − part/all, or nil if all is 0.
+func complement(part, all uint64) *float64 {
+	if all == 0 {
+		return nil
+	}
+	share := 1 - float64(min(part, all))/float64(all)
+	return &share
+}
+
+// ewma is an exponentially weighted moving average with α = 1/8.
+type ewma struct {
+	known   bool
+	seconds float64
+}
+
+func (m *ewma) add(d time.Duration) {
+	if s := d.Seconds(); m.known {
+		m.seconds += (s - m.seconds) / 8
+	} else {
+		m.known, m.seconds = true, s
+	}
+}
+
+// ServiceStats aggregates all senders of one service and signal.
+type ServiceStats struct {
+	Signal  handoffv1.Signal
+	Service string
+	// The counters cover the senders still tracked. Ahead counts items with future timestamps, and
+	// Bytes the size of accepted resources.
+	Batches, Items, Accepted, Ahead, Bytes uint64
+	// Lag is nil without recent items.
+	Lag     *ingestionv1.Lag
+	Quality *ingestionv1.Quality
+}
+
+type serviceKey struct {
+	signal  handoffv1.Signal
+	service string
+}
+
+// rowsPerLock limits how long aggregation blocks Record.
+const rowsPerLock = 256
+
+type sum struct {
+	counters
+	lags histogram
+}
+
+// ServiceStats returns statistics sorted by signal and service. It takes a few microseconds per
+// sender.
+func (tr *Tracker) ServiceStats(now time.Time) []ServiceStats {
+	sums, delivery := tr.sums(now)
+	keys := slices.SortedFunc(maps.Keys(sums), func(x, y serviceKey) int {
+		return cmp.Or(cmp.Compare(x.signal, y.signal), cmp.Compare(x.service, y.service))
+	})
+	all := make([]ServiceStats, len(keys))
+	for i, k := range keys {
+		s := sums[k]
+		all[i] = ServiceStats{
+			Signal: k.signal, Service: k.service, Batches: s.batches, Items: s.items, Accepted: s.accepted, Ahead: s.ahead, Bytes: s.bytes,
+			Lag: s.lags.proto(), Quality: s.quality(&s.lags, delivery[k.signal]),
+		}
+	}
+	return all
+}
+
+func (tr *Tracker) sums(now time.Time) (map[serviceKey]*sum, map[handoffv1.Signal]ewma) {
+	rows, delivery := tr.snapshot()
+	sums := map[serviceKey]*sum{}
+	for chunk := range slices.Chunk(rows, rowsPerLock) {
+		tr.accumulate(sums, chunk, now)
+	}
+	return sums, delivery
+}
+
+func (tr *Tracker) snapshot() ([]*row, map[handoffv1.Signal]ewma) {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	return tr.services.rows(), maps.Clone(tr.delivery)
+}
+
+func (tr *Tracker) accumulate(sums map[serviceKey]*sum, rows []*row, now time.Time) {
+	tr.mu.Lock()
+	defer tr.mu.Unlock()
+	for _, r := range rows {
+		k := serviceKey{r.signal, r.service}
+		s := sums[k]
+		if s == nil {
+			s = &sum{}
+			sums[k] = s
+		}
+		s.add(&r.counters)
+		r.lags.mergeInto(&s.lags, now)
+	}
+}
