@@ -12,7 +12,7 @@ import (
 	"github.com/triflow/triflow/pkg/sampling/policy"
 )
 
-const guide = "../../docs/how-to/sample.md"
+const guide = "../../docs/how-to/tail-sampling.md"
 
 func TestSamplingGuideCommands(t *testing.T) {
 	text, err := os.ReadFile(guide)

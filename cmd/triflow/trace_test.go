@@ -111,7 +111,7 @@ func TestTraceErrors(t *testing.T) {
 }
 
 func TestTraceGuideMatchesOutput(t *testing.T) {
-	text, err := os.ReadFile("../../docs/how-to/read-a-trace.md")
+	text, err := os.ReadFile("../../docs/how-to/analyze-traces.md")
 	require.NoError(t, err)
 	shown := regexp.MustCompile("(?s)triflow trace checkout.json\n```\n\n```\n(.*?)```").FindStringSubmatch(string(text))
 	require.NotNil(t, shown)

@@ -22,13 +22,13 @@ import (
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline"
 )
 
-// TestDocumentedTransforms runs the example in docs/how-to/send-telemetry.md and compiles each
+// TestDocumentedTransforms runs the example in docs/how-to/pipelines.md and compiles each
 // operation in its table.
 func TestDocumentedTransforms(t *testing.T) {
 	type pairs = []*commonv1.KeyValue
-	guide, err := os.ReadFile("../../../../docs/how-to/send-telemetry.md")
+	guide, err := os.ReadFile("../../../../docs/how-to/pipelines.md")
 	require.NoError(t, err)
-	_, section, found := strings.Cut(string(guide), "## Change what telemetry says\n")
+	_, section, found := strings.Cut(string(guide), "## Transforming telemetry\n")
 	require.True(t, found)
 	operations := regexp.MustCompile("(?m)^\\| `(.+?)` \\| .* \\| (lossless|lossy|enriching) \\|$").FindAllStringSubmatch(section, -1)
 	require.Len(t, operations, 8)
@@ -92,9 +92,9 @@ func TestDocumentedTransforms(t *testing.T) {
 
 // TestDocumentedCollectorEquivalents runs each stage in the guide's table on one log record.
 func TestDocumentedCollectorEquivalents(t *testing.T) {
-	guide, err := os.ReadFile("../../../../docs/how-to/send-telemetry.md")
+	guide, err := os.ReadFile("../../../../docs/how-to/pipelines.md")
 	require.NoError(t, err)
-	_, section, _ := strings.Cut(string(guide), "### What the Collector's processors do\n")
+	_, section, _ := strings.Cut(string(guide), "### Collector processor equivalents\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	got := map[string][]string{}
 	for _, row := range regexp.MustCompile("(?m)^\\| (`.+`.*) \\| `(.+)` \\|$").FindAllStringSubmatch(section, -1) {

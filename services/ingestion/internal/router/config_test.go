@@ -9,7 +9,7 @@ import (
 )
 
 func TestDocumentedRoutesAreValid(t *testing.T) {
-	text, err := os.ReadFile("../../../../docs/how-to/send-telemetry.md")
+	text, err := os.ReadFile("../../../../docs/how-to/pipelines.md")
 	require.NoError(t, err)
 	found := 0
 	for _, block := range strings.Split(string(text), "```yaml\n")[1:] {

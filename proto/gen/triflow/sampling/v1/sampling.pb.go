@@ -2983,7 +2983,7 @@ func (*RootRule) Descriptor() ([]byte, []int) {
 // ExpressionRule keeps traces for which a CEL expression is true.
 type ExpressionRule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// At most 4096 bytes. See docs/how-to/sample.md for the available variables.
+	// At most 4096 bytes. See docs/how-to/tail-sampling.md for the available variables.
 	Cel           string `protobuf:"bytes,1,opt,name=cel,proto3" json:"cel,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

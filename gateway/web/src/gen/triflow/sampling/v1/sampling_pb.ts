@@ -1383,7 +1383,7 @@ export const RootRuleSchema: GenMessage<RootRule> = /*@__PURE__*/
  */
 export type ExpressionRule = Message<"triflow.sampling.v1.ExpressionRule"> & {
   /**
-   * At most 4096 bytes. See docs/how-to/sample.md for the available variables.
+   * At most 4096 bytes. See docs/how-to/tail-sampling.md for the available variables.
    *
    * @generated from field: string cel = 1;
    */
