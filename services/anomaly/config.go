@@ -49,8 +49,8 @@ func (c Config) Validate() error {
 
 func (c Config) options() detect.Options {
 	return detect.Options{
-		Threshold: c.Threshold, Window: c.BaselinePoints, MinBaseline: c.MinBaseline, Keep: c.HistoryPoints,
-		Guard: 2, Alpha: 0.1, Close: 3, Accept: 360,
+		Threshold: c.Threshold, Window: c.BaselinePoints, MinBaseline: c.MinBaseline, History: c.HistoryPoints,
+		Guard: 2, Alpha: 0.1, CloseAfter: 3, AcceptAfter: 360,
 	}
 }
 

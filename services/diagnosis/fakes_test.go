@@ -104,10 +104,10 @@ func (h *harness) tick() {
 
 // openAnomaly opens an upward anomaly on the series "name service" or "name client>server".
 func (h *harness) openAnomaly(series string, score, expected, value float64) *anomalyv1.Anomaly {
-	name, about, _ := strings.Cut(series, " ")
-	labels := map[string]string{"service": about}
-	service := about
-	if client, server, edge := strings.Cut(about, ">"); edge {
+	name, subject, _ := strings.Cut(series, " ")
+	labels := map[string]string{"service": subject}
+	service := subject
+	if client, server, edge := strings.Cut(subject, ">"); edge {
 		labels, service = map[string]string{"client": client, "server": server}, server
 	}
 	a := &anomalyv1.Anomaly{

@@ -121,11 +121,11 @@ func (b *boost) withPolicy(set *samplingv1.PolicySet, p *samplingv1.Policy) (nex
 }
 
 func (b *boost) policy(c call) (*samplingv1.Policy, error) {
-	ratio, err := playbook.Ratio(c.parameters()["ratio"])
+	ratio, err := playbook.ParseRatio(c.parameters()["ratio"])
 	if err != nil {
 		return nil, fmt.Errorf("ratio: %w", err)
 	}
-	length, err := playbook.For(c.parameters()["for"])
+	length, err := playbook.ParseDuration(c.parameters()["for"])
 	if err != nil {
 		return nil, fmt.Errorf("for: %w", err)
 	}
@@ -142,7 +142,7 @@ func (b *boost) policy(c call) (*samplingv1.Policy, error) {
 }
 
 func percent(c call) string {
-	ratio, err := playbook.Ratio(c.parameters()["ratio"])
+	ratio, err := playbook.ParseRatio(c.parameters()["ratio"])
 	if err != nil {
 		return "?"
 	}

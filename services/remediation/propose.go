@@ -143,12 +143,12 @@ func (s *Service) propose(ctx context.Context, incident *diagnosisv1.Incident) e
 	next.Playbook, next.Steps = name, steps
 	plans := s.all()
 	for _, p := range plans {
-		if p.GetIncidentId() == incident.GetId() && !plan.Final(p.GetState()) {
+		if p.GetIncidentId() == incident.GetId() && !plan.IsTerminal(p.GetState()) {
 			return nil // one unfinished plan per incident
 		}
 	}
 	now := s.deps.Now()
-	if err := plan.MayPropose(plans, next, now, plan.Limits{Cooldown: s.cfg.Cooldown, Pending: s.cfg.MaxPending}); err != nil {
+	if err := plan.CheckProposal(plans, next, now, plan.Limits{Cooldown: s.cfg.Cooldown, Pending: s.cfg.MaxPending}); err != nil {
 		s.deps.Log.Debug("plan not proposed", "incident", incident.GetId(), "service", top.GetService(), "reason", err)
 		return nil
 	}

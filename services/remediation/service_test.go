@@ -68,7 +68,7 @@ func TestConcurrentApprovalsRunPlanOnce(t *testing.T) {
 		})
 	}
 	approvals.Wait()
-	require.Eventually(t, func() bool { return plan.Final(h.last().GetState()) }, 10*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return plan.IsTerminal(h.last().GetState()) }, 10*time.Second, time.Millisecond)
 	cancel()
 	done.Wait()
 	require.EqualValues(t, 1, accepted.Load())
@@ -238,7 +238,7 @@ func TestCrashRecoveryRunsEachStepOnce(t *testing.T) {
 			h.crashAfter(crash, p)
 			h.open()
 			require.NoError(t, h.s.Ready())
-			if !plan.Final(h.last().GetState()) {
+			if !plan.IsTerminal(h.last().GetState()) {
 				require.NoError(t, h.s.run(t.Context(), h.last()))
 			}
 			require.Equal(t, plan.Succeeded, h.last().GetState())

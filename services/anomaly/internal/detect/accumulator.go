@@ -3,28 +3,28 @@ package detect
 // accumulator merges points until they have enough observations to score. The zero value is empty.
 // Rates, gauges and points of unknown weight bypass it.
 type accumulator struct {
-	weight  float64
-	sum     float64 // of value · weight
-	weighed bool    // the series states its observations, so that none stated means none made
+	weight   float64
+	sum      float64 // of value · weight
+	weighted bool    // the series reports weights, so a zero weight means no observations
 }
 
-// join adds a point and returns the accumulated observation once it is large enough. gap is the
+// add adds a point and returns the accumulated observation once it is large enough. gap is the
 // seconds since the previous point, or 0.
-func (l *accumulator) join(k Kind, p Point, gap float64) (observation, bool) {
-	if p.Weight > 0 && noises[k].minWeight > 0 {
-		l.weighed = true
+func (l *accumulator) add(k Kind, p Point, gap float64) (observation, bool) {
+	if p.Weight > 0 && noiseFloors[k].minWeight > 0 {
+		l.weighted = true
 		l.weight += p.Weight
 		l.sum += p.Value * p.Weight
-		if l.weight < noises[k].minWeight {
+		if l.weight < noiseFloors[k].minWeight {
 			return observation{}, false
 		}
 		p.Value, p.Weight = l.sum/l.weight, l.weight
-	} else if p.Weight == 0 && l.weighed {
+	} else if p.Weight == 0 && l.weighted {
 		return observation{}, false
 	}
-	*l = accumulator{weighed: l.weighed}
+	*l = accumulator{weighted: l.weighted}
 	o := observation{at: p.At, value: p.Value, weight: p.Weight, interval: interval(k, p, gap)}
-	o.y = k.domain(p.Value)
+	o.y = k.transform(p.Value)
 	switch {
 	case k == Ratio:
 		o.events, o.trials = p.Value*p.Weight, p.Weight

@@ -11,16 +11,16 @@ type baseline struct {
 	window int
 	fifo   []sample
 	sorted []float64
-	events float64 // over fifo
+	events float64 // sum over fifo
 	trials float64
 	ewma   ewma
 }
 
-// sample is a point as the baseline keeps it: its value in the domain, and its counts.
+// sample is a baseline point: its transformed value and its counts.
 type sample struct {
 	y      float64
 	events float64
-	trials float64 // observations of a ratio, seconds of a rate; 0 where not known
+	trials float64 // observations for a ratio, seconds for a rate; 0 if unknown
 }
 
 func (b *baseline) size() int { return len(b.fifo) }
@@ -57,7 +57,7 @@ func (b *baseline) clip(y float64) float64 {
 }
 
 // median returns the median, or NaN if empty.
-func (b *baseline) median() float64 { return middle(b.sorted) }
+func (b *baseline) median() float64 { return sortedMedian(b.sorted) }
 
 // deviation returns 1.4826 · MAD. The distances form two sorted runs, so it merges rather than
 // sorts them.
@@ -86,7 +86,7 @@ func (b *baseline) deviation() float64 {
 	return 1.4826 * last
 }
 
-func middle(sorted []float64) float64 {
+func sortedMedian(sorted []float64) float64 {
 	n := len(sorted)
 	if n == 0 {
 		return math.NaN()
@@ -113,9 +113,9 @@ func (e *ewma) add(y, alpha float64) {
 	e.variance = (1 - w) * (e.variance + w*d*d)
 }
 
-// deviation is the square root of the variance, made unbiased for few points.
+// deviation returns the standard deviation with Bessel's correction.
 func (e *ewma) deviation(alpha float64) float64 {
-	n := math.Min(float64(e.points), 2/alpha-1) // of as many equal weights
+	n := math.Min(float64(e.points), 2/alpha-1) // effective sample size
 	if n <= 1 {
 		return 0
 	}

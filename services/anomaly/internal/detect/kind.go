@@ -11,12 +11,12 @@ type Kind int
 // Series kinds.
 const (
 	Gauge       Kind = iota // anything else
-	Ratio                   // a share of the observations, 0 to 1
-	Rate                    // events a second
+	Ratio                   // fraction of observations, 0 to 1
+	Rate                    // events per second
 	Duration                // seconds, a quantile or mean of the observations
-	Fanout                  // events for each observation
-	Utilization             // a share of a resource, 0 to 1; only a rise is evaluated
-	Backlog                 // queued items; only a rise is evaluated
+	Fanout                  // events per observation
+	Utilization             // fraction of a resource in use, 0 to 1; only increases are evaluated
+	Backlog                 // queued items; only increases are evaluated
 	DisplayOnly             // never evaluated
 )
 
@@ -39,15 +39,16 @@ func KindOf(name string) Kind {
 
 // noise holds a kind's minimum scales, in its transformed domain.
 type noise struct {
-	relative  float64 // least spread, as a share of the level
-	absolute  float64 // least spread, as a value
-	sampling  float64 // spread of the point of one observation; of n observations it is this / √n
-	minWeight float64 // a point with a known, smaller number of observations is not evaluated
+	relative  float64 // minimum scale as a fraction of the level
+	absolute  float64 // minimum absolute scale
+	sampling  float64 // standard error of one observation; divided by √n for n
+	minWeight float64 // minimum observations to evaluate a point, if the count is known
 }
 
-// noises states the floors. A p90 of n log-normal durations with deviation σ has the relative error 1.71 σ/√n; σ of a
-// service's durations is about 0.5. Sketches add up to 5 %. A fan-out is a mean of counts, whose deviation is about 1.
-var noises = [...]noise{
+// noiseFloors holds the noise model of each kind. The p90 of n log-normal durations has a relative
+// error of 1.71 σ/√n, where σ is about 0.5 for a typical service. Sketches add up to 5%. Fan-out is
+// a mean of counts with a standard deviation of about 1.
+var noiseFloors = [...]noise{
 	Gauge:       {relative: 0.10},
 	Ratio:       {absolute: 0.002, minWeight: 5},
 	Rate:        {relative: 0.08},
@@ -62,39 +63,39 @@ var noises = [...]noise{
 // sub-millisecond noise.
 const logOffset = 0.001
 
-// domain applies the variance-stabilizing transform.
-func (k Kind) domain(value float64) float64 {
+// transform applies the variance-stabilizing transform.
+func (k Kind) transform(value float64) float64 {
 	if k == Duration {
 		return math.Log(math.Max(value, 0) + logOffset)
 	}
 	return value
 }
 
-// value maps back from the domain.
-func (k Kind) value(y float64) float64 {
+// untransform is the inverse of transform.
+func (k Kind) untransform(y float64) float64 {
 	if k == Duration {
 		return math.Exp(y) - logOffset
 	}
 	return y
 }
 
-// unit converts scale s around y to the unit of the value.
-func (k Kind) unit(y, s float64) float64 {
+// untransformScale converts scale s around y to the unit of the value.
+func (k Kind) untransformScale(y, s float64) float64 {
 	if k == Duration {
 		return math.Exp(y) * s
 	}
 	return s
 }
 
-// floor returns the minimum scale around the transformed level for a number of observations, 0 if
+// minScale returns the minimum scale around the transformed level for a number of observations, 0 if
 // unknown.
-func (k Kind) floor(level, weight, interval float64) float64 {
-	n := noises[k]
+func (k Kind) minScale(level, weight, interval float64) float64 {
+	n := noiseFloors[k]
 	floor := math.Max(n.absolute, n.relative*math.Abs(level))
 	sampling := 0.0
 	switch k {
 	case Rate:
-		// Var(count)/interval². Half an event more keeps a rate of zero from having no noise.
+		// Var(count)/interval². Adding half an event keeps the noise of a zero rate positive.
 		sampling = math.Sqrt((math.Max(level, 0)*interval + 0.5)) / interval
 	case Ratio:
 		if weight > 0 {
@@ -109,29 +110,29 @@ func (k Kind) floor(level, weight, interval float64) float64 {
 	if floor = math.Hypot(floor, sampling); floor > 0 {
 		return floor
 	}
-	return 1 // a gauge that was always exactly zero: one of its units
+	return 1 // the gauge has always been zero, so use one unit
 }
 
-// matters reports whether the difference between two untransformed values reaches the minimum
+// reachesMinEffect reports whether the difference between two untransformed values reaches the minimum
 // effect size.
-func (k Kind) matters(expected, value, weight float64) bool {
-	by := math.Abs(value - expected)
+func (k Kind) reachesMinEffect(expected, value, weight float64) bool {
+	diff := math.Abs(value - expected)
 	switch k {
 	case Ratio:
-		return by >= 0.02 && (weight == 0 || by*weight >= 1.5)
+		return diff >= 0.02 && (weight == 0 || diff*weight >= 1.5)
 	case Rate:
-		return by >= 0.3*math.Abs(expected) && by >= 0.2
+		return diff >= 0.3*math.Abs(expected) && diff >= 0.2
 	case Duration:
-		return by >= 0.005 && (value >= 1.3*expected || value <= expected/1.3)
+		return diff >= 0.005 && (value >= 1.3*expected || value <= expected/1.3)
 	case Fanout:
-		return by >= 0.3 && by >= 0.25*expected
+		return diff >= 0.3 && diff >= 0.25*expected
 	case Utilization:
-		return value > expected && by >= 0.15
+		return value > expected && diff >= 0.15
 	case Backlog:
-		return value > expected && by >= 10 && by >= expected
+		return value > expected && diff >= 10 && diff >= expected
 	case DisplayOnly:
 		return false
 	default:
-		return by >= 0.5*math.Abs(expected)
+		return diff >= 0.5*math.Abs(expected)
 	}
 }

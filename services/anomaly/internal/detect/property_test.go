@@ -23,7 +23,7 @@ func TestMedianAndMAD(t *testing.T) {
 		}
 		last := slices.Clone(all[max(0, len(all)-window):])
 		slices.Sort(last)
-		m := middle(last)
+		m := sortedMedian(last)
 		distances := make([]float64, len(last))
 		sum := 0.0
 		for i, y := range last {
@@ -32,7 +32,7 @@ func TestMedianAndMAD(t *testing.T) {
 		}
 		slices.Sort(distances)
 		require.Equal(t, m, b.median())
-		require.InDelta(t, 1.4826*middle(distances), b.deviation(), 1e-6)
+		require.InDelta(t, 1.4826*sortedMedian(distances), b.deviation(), 1e-6)
 		require.InDelta(t, sum, b.events, 1e-3)
 		require.InDelta(t, len(last), b.trials, 1e-9)
 	})
@@ -66,7 +66,7 @@ func TestEWMA(t *testing.T) {
 	})
 }
 
-func TestCountingScoreFollowsTheBinomialTail(t *testing.T) {
+func TestCountScoreMatchesBinomialTail(t *testing.T) {
 	for _, c := range []struct {
 		events, trials, p, within float64
 	}{
@@ -75,19 +75,19 @@ func TestCountingScoreFollowsTheBinomialTail(t *testing.T) {
 		{3, 20, 0.05, 0.16},
 		{40, 100, 0.2, 0.16},
 		{2, 30, 0.01, 0.16},
-		{1, 30, 0.01, 0.3}, // where a tail of a quarter is nothing to act on, it is rougher
+		{1, 30, 0.01, 0.3}, // the approximation is coarser for insignificant tails
 	} {
 		tail := 0.0
 		for k := c.events; k <= c.trials; k++ {
 			tail += math.Exp(choose(c.trials, k) + k*math.Log(c.p) + (c.trials-k)*math.Log1p(-c.p))
 		}
-		const large = 1e9 // a baseline that leaves no doubt about p
+		const large = 1e9 // large enough to determine p precisely
 		z := countScore(Ratio, c.events, c.trials, large*c.p, large)
 		require.InEpsilon(t, math.Log(tail), math.Log(math.Erfc(z/math.Sqrt2)/2), c.within, "%v", c)
 	}
 }
 
-func TestCountingScoreFollowsThePoissonTail(t *testing.T) {
+func TestCountScoreMatchesPoissonTail(t *testing.T) {
 	for _, c := range []struct{ events, mean float64 }{{6, 0.5}, {10, 2}, {40, 20}, {3, 0.1}} {
 		below := 0.0
 		for k := 0.0; k < c.events; k++ {
@@ -104,14 +104,15 @@ func TestShortBaselineWeakensCountScore(t *testing.T) {
 	require.Less(t, countScore(Ratio, 10, 20, 0, 100), countScore(Ratio, 10, 20, 0, 10000))
 }
 
-func TestNormalOfKnownStudentQuantiles(t *testing.T) {
-	// Both tails of 0.001 are at 12.924, 5.408, 4.140 and 3.460 for 3, 7, 14 and 60 degrees, and at 3.2905 for the normal.
+func TestStudentToNormal(t *testing.T) {
+	// The two-tailed critical values for p = 0.001 are 12.924, 5.408, 4.140 and 3.460 at 3, 7, 14
+	// and 60 degrees of freedom, and 3.2905 for the normal distribution.
 	for degrees, quantile := range map[float64]float64{3: 12.924, 7: 5.408, 14: 4.140, 60: 3.460} {
-		require.InEpsilon(t, 3.2905, normalOf(quantile, degrees), 0.025)
+		require.InEpsilon(t, 3.2905, studentToNormal(quantile, degrees), 0.025)
 	}
 }
 
-func TestConfidenceRisesWithStrengthAndWithTheBaseline(t *testing.T) {
+func TestConfidenceIncreasesWithEvidence(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		z := rapid.Float64Range(0, 60).Draw(t, "strength")
 		n := rapid.IntRange(2, 500).Draw(t, "baseline")

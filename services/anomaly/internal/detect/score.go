@@ -6,10 +6,10 @@ import "math"
 type verdict struct {
 	at        int64
 	evaluated bool
-	score     float64 // signed; 0 for a step that does not matter
+	score     float64 // signed; 0 below the minimum effect size
 	value     float64
 	expected  float64
-	scale     float64 // unit of the value
+	scale     float64 // in the unit of the value
 }
 
 // suspect reports whether the point may be part of an anomaly.
@@ -24,23 +24,23 @@ func evaluate(k Kind, b *baseline, o Options, p observation) verdict {
 	}
 	median := b.median()
 	// A short baseline underestimates the spread, so widen it (by a quarter for 8 points).
-	short := 1 + 2/float64(b.size())
-	floor := k.floor(median, p.weight, p.interval) * short
-	v := verdict{at: p.at, evaluated: true, value: p.value, expected: k.value(median)}
-	robust := math.Max(floor, b.deviation()*short)
-	v.scale = k.unit(median, robust)
-	if !k.matters(v.expected, p.value, p.weight) {
+	inflation := 1 + 2/float64(b.size())
+	floor := k.minScale(median, p.weight, p.interval) * inflation
+	v := verdict{at: p.at, evaluated: true, value: p.value, expected: k.untransform(median)}
+	robust := math.Max(floor, b.deviation()*inflation)
+	v.scale = k.untransformScale(median, robust)
+	if !k.reachesMinEffect(v.expected, p.value, p.weight) {
 		return v
 	}
-	v.score = lesser((p.y-median)/robust, (p.y-b.ewma.mean)/math.Max(floor, b.ewma.deviation(o.Alpha)))
+	v.score = closerToZero((p.y-median)/robust, (p.y-b.ewma.mean)/math.Max(floor, b.ewma.deviation(o.Alpha)))
 	if p.trials > 0 && b.trials > 0 {
-		v.score = lesser(v.score, countScore(k, p.events, p.trials, b.events, b.trials))
+		v.score = closerToZero(v.score, countScore(k, p.events, p.trials, b.events, b.trials))
 	}
 	return v
 }
 
-// lesser returns the value closer to zero, or zero if the signs differ.
-func lesser(a, b float64) float64 {
+// closerToZero returns the value closer to zero, or zero if the signs differ.
+func closerToZero(a, b float64) float64 {
 	if a*b <= 0 || math.IsNaN(a) || math.IsNaN(b) {
 		return 0
 	}
@@ -48,16 +48,16 @@ func lesser(a, b float64) float64 {
 }
 
 const (
-	// memory is the number of recent verdicts considered.
-	memory = 5
+	// recentVerdicts is the number of recent verdicts considered.
+	recentVerdicts = 5
 	// maxContribution caps one verdict, in thresholds, so that an outlier and a barely suspect
 	// point cannot open an anomaly: (0.9 + 0.5)/√2 < 1.
 	maxContribution = 0.9
 )
 
-// opens applies the opening rule from the package comment to the verdicts, oldest first. It also
+// shouldOpen applies the opening rule from the package comment to the verdicts, oldest first. It also
 // returns the signed Stouffer sum and the first contributing verdict.
-func opens(recent []verdict, threshold float64) (strength float64, first verdict, open bool) {
+func shouldOpen(recent []verdict, threshold float64) (strength float64, first verdict, open bool) {
 	last := recent[len(recent)-1]
 	agree, sum := 0, 0.0
 	for back := 1; back <= len(recent); back++ {

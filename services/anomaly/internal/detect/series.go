@@ -6,7 +6,7 @@ import "math"
 type Point struct {
 	At     int64 // Unix ns
 	Value  float64
-	Weight float64 // observations behind the value; 0: not known
+	Weight float64 // number of observations, or 0 if unknown
 }
 
 // Result reports whether a point was accepted.
@@ -16,7 +16,7 @@ type Result int
 const (
 	Accepted  Result = iota
 	Late             // at or before the last point
-	NotFinite        // NaN, infinite, or a weight that is not or is negative
+	NotFinite        // the value or weight is NaN or infinite, or the weight is negative
 )
 
 // Change is the effect of a point on its series' anomaly.
@@ -26,7 +26,7 @@ type Change int
 const (
 	None Change = iota
 	Opened
-	Grew
+	Extended
 	Closed
 )
 
@@ -34,28 +34,28 @@ const (
 // nanoseconds.
 type Anomaly struct {
 	Up         bool
-	Score      float64 // largest distance so far, absolute
-	Value      float64 // where that was
-	Expected   float64 // median of the baseline then
-	Scale      float64 // of the baseline, in the unit of the value
-	Confidence float64 // of the strongest evidence so far
+	Score      float64 // peak absolute score
+	Value      float64 // value at the peak
+	Expected   float64 // baseline median at the peak
+	Scale      float64 // baseline spread, in the unit of the value
+	Confidence float64 // highest confidence so far
 	Start      int64
 	Last       int64
-	End        int64 // 0 while it goes on
+	End        int64 // 0 while the anomaly is open
 }
 
 // Series detects anomalies in one time series. It is not safe for concurrent use.
 type Series struct {
-	kind        Kind
-	options     Options
-	base        baseline
-	points      []Point // oldest first, at most options.Keep
-	accumulator accumulator
-	guard       []waiting
-	recent      []verdict // the last ones evaluated
-	open        *Anomaly
-	calm        int      // good points in a row while open
-	apart       []sample // kept out of the baseline by the open anomaly
+	kind         Kind
+	options      Options
+	base         baseline
+	points       []Point // oldest first, at most options.History
+	accumulator  accumulator
+	guard        []guardedPoint
+	recent       []verdict // most recent evaluated points
+	open         *Anomaly
+	normalStreak int      // consecutive normal points during the open anomaly
+	excluded     []sample // anomalous points withheld from the baseline
 }
 
 // observation is one point, or several accumulated ones, ready for scoring.
@@ -67,14 +67,14 @@ type observation struct {
 	sample
 }
 
-// waiting is a point in the guard.
-type waiting struct {
+// guardedPoint is a point that has not joined the baseline yet.
+type guardedPoint struct {
 	sample
 	at      int64
 	suspect bool
 }
 
-// New makes the series of the given kind.
+// New returns an empty series of the given kind.
 func New(k Kind, o Options) *Series {
 	return &Series{kind: k, options: o, base: baseline{window: o.Window}}
 }
@@ -82,7 +82,7 @@ func New(k Kind, o Options) *Series {
 // Points returns the retained points, oldest first. They are valid until the next Add.
 func (s *Series) Points() []Point { return s.points }
 
-// LastAt is the time of the latest point, 0 without one.
+// LastAt returns the time of the latest point, or 0 if there is none.
 func (s *Series) LastAt() int64 {
 	if len(s.points) == 0 {
 		return 0
@@ -108,17 +108,17 @@ func (s *Series) Add(p Point) (Result, Change, Anomaly) {
 	if len(s.points) > 0 {
 		gap = float64(p.At-s.LastAt()) / 1e9
 	}
-	s.keep(p)
+	s.appendHistory(p)
 	if s.kind == DisplayOnly {
 		return Accepted, None, Anomaly{}
 	}
-	o, enough := s.accumulator.join(s.kind, p, gap)
+	o, enough := s.accumulator.add(s.kind, p, gap)
 	if !enough {
 		return Accepted, None, Anomaly{}
 	}
 	v := evaluate(s.kind, &s.base, s.options, o)
-	change, a := s.follow(v)
-	if accepted := s.learn(o, v); accepted && s.open != nil {
+	change, a := s.applyVerdict(v)
+	if accepted := s.updateBaseline(o, v); accepted && s.open != nil {
 		change, a = Closed, s.end(o.at)
 	}
 	return Accepted, change, a
@@ -144,46 +144,46 @@ func (s *Series) BackfillZeros(since int64, p Point) {
 	}
 }
 
-func (s *Series) keep(p Point) {
-	if len(s.points) == s.options.Keep {
+func (s *Series) appendHistory(p Point) {
+	if len(s.points) == s.options.History {
 		copy(s.points, s.points[1:])
 		s.points = s.points[:len(s.points)-1]
 	}
 	s.points = append(s.points, p)
 }
 
-// follow applies one verdict to the anomaly state.
-func (s *Series) follow(v verdict) (Change, Anomaly) {
+// applyVerdict applies one verdict to the anomaly state.
+func (s *Series) applyVerdict(v verdict) (Change, Anomaly) {
 	if !v.evaluated {
 		return None, Anomaly{}
 	}
-	if len(s.recent) == memory {
+	if len(s.recent) == recentVerdicts {
 		s.recent = append(s.recent[:0], s.recent[1:]...)
 	}
 	s.recent = append(s.recent, v)
-	strength, first, opens := opens(s.recent, s.options.Threshold)
+	strength, first, opens := shouldOpen(s.recent, s.options.Threshold)
 	if s.open == nil {
 		if !opens {
 			return None, Anomaly{}
 		}
-		s.open, s.calm = &Anomaly{Up: v.score > 0, Start: first.at}, 0
-		s.grow(first, strength)
-		s.grow(v, strength)
+		s.open, s.normalStreak = &Anomaly{Up: v.score > 0, Start: first.at}, 0
+		s.extend(first, strength)
+		s.extend(v, strength)
 		return Opened, *s.open
 	}
 	if v.suspect(s.options.Threshold) && v.score > 0 == s.open.Up {
-		s.calm = 0
-		s.grow(v, strength)
-		return Grew, *s.open
+		s.normalStreak = 0
+		s.extend(v, strength)
+		return Extended, *s.open
 	}
-	if s.calm++; s.calm >= s.options.Close {
+	if s.normalStreak++; s.normalStreak >= s.options.CloseAfter {
 		return Closed, s.end(v.at)
 	}
 	return None, Anomaly{}
 }
 
-// grow adds a verdict to the open anomaly. The score is never below what opened it.
-func (s *Series) grow(v verdict, strength float64) {
+// extend adds a verdict to the open anomaly, whose score is always at least the threshold.
+func (s *Series) extend(v verdict, strength float64) {
 	a := s.open
 	a.Last = v.at
 	score := math.Abs(v.score)
@@ -197,14 +197,15 @@ func (s *Series) grow(v verdict, strength float64) {
 func (s *Series) end(at int64) Anomaly {
 	a := *s.open
 	a.End = at
-	s.open, s.calm, s.apart = nil, 0, nil
+	s.open, s.normalStreak, s.excluded = nil, 0, nil
 	s.recent = s.recent[:0]
 	return a
 }
 
-// learn moves a point through the guard and reports whether the deviation has become the new level.
-func (s *Series) learn(o observation, v verdict) (accepted bool) {
-	s.guard = append(s.guard, waiting{sample: o.sample, at: o.at, suspect: v.suspect(s.options.Threshold)})
+// updateBaseline moves a point through the guard and reports whether the deviation has become the
+// new level.
+func (s *Series) updateBaseline(o observation, v verdict) (accepted bool) {
+	s.guard = append(s.guard, guardedPoint{sample: o.sample, at: o.at, suspect: v.suspect(s.options.Threshold)})
 	if len(s.guard) <= s.options.Guard {
 		return false
 	}
@@ -214,12 +215,12 @@ func (s *Series) learn(o observation, v verdict) (accepted bool) {
 		s.base.add(w.sample, s.options.Alpha)
 		return false
 	}
-	if s.apart = append(s.apart, w.sample); len(s.apart) < s.options.Accept {
+	if s.excluded = append(s.excluded, w.sample); len(s.excluded) < s.options.AcceptAfter {
 		return false
 	}
 	s.base = baseline{window: s.options.Window}
-	for _, apart := range s.apart {
-		s.base.add(apart, s.options.Alpha)
+	for _, excluded := range s.excluded {
+		s.base.add(excluded, s.options.Alpha)
 	}
 	return true
 }
@@ -233,7 +234,7 @@ func pointsPerDay(points []Point) float64 {
 	return 1
 }
 
-// meanGap is the mean time between the last points in ns; 0 if there are fewer than two.
+// meanGap returns the mean nanoseconds between recent points, or 0 if there are fewer than two.
 func meanGap(points []Point) float64 {
 	n := min(len(points), 10)
 	if n < 2 {

@@ -39,7 +39,7 @@ func TestAnomalyLifecycle(t *testing.T) {
 	f := newFeed(Ratio)
 	f.add(100, repeat(0, 12)...)
 	f.add(100, 0.5, 0.5, 0.6)
-	require.Equal(t, map[int]Change{13: Opened, 14: Grew}, f.changes)
+	require.Equal(t, map[int]Change{13: Opened, 14: Extended}, f.changes)
 	require.True(t, f.last.Up)
 	require.Equal(t, 0.6, f.last.Value)
 	require.Zero(t, f.last.Expected)
@@ -113,7 +113,7 @@ func TestSparsePointsAccumulate(t *testing.T) {
 	f := newFeed(Ratio)
 	f.add(2, repeat(0, 60)...)
 	f.add(2, repeat(1, 12)...)
-	require.Contains(t, f.changes, 65) // six light points are two
+	require.Contains(t, f.changes, 65) // six low-weight points accumulate into two observations
 	require.Len(t, f.changes, 3)
 }
 
@@ -172,7 +172,7 @@ func TestResolve(t *testing.T) {
 }
 
 func TestBackfillZeros(t *testing.T) {
-	p := Point{At: 1000e9, Value: 4, Weight: 20} // four a second, in five seconds
+	p := Point{At: 1000e9, Value: 4, Weight: 20} // four per second for five seconds
 	for since, want := range map[int64]int{900e9: 20, 998e9: 0, 2000e9: 0, 0: 200} {
 		s := New(Rate, settings())
 		s.BackfillZeros(since, p)
@@ -185,7 +185,7 @@ func TestBackfillZeros(t *testing.T) {
 func TestHistoryIsBounded(t *testing.T) {
 	f := newFeed(Gauge)
 	f.add(0, repeat(1, 2000)...)
-	require.Len(t, f.s.Points(), settings().Keep)
+	require.Len(t, f.s.Points(), settings().History)
 	require.Equal(t, int64(2000)*5e9, f.s.LastAt())
 	require.Equal(t, settings().Window, f.s.base.size())
 }

@@ -6,19 +6,19 @@ import (
 	"slices"
 )
 
-// settings are the defaults of the service, which its own test compares.
+// settings mirrors the service's defaults.
 func settings() Options {
-	return Options{Threshold: 6, Window: 240, MinBaseline: 8, Guard: 2, Alpha: 0.1, Close: 3, Accept: 360, Keep: 720}
+	return Options{Threshold: 6, Window: 240, MinBaseline: 8, Guard: 2, Alpha: 0.1, CloseAfter: 3, AcceptAfter: 360, History: 720}
 }
 
-// model makes the points of one kind of series, five seconds apart. level scales what is normal.
+// model generates points five seconds apart. level multiplies the normal value.
 type model struct {
 	name        string
 	kind        Kind
 	point       func(rng *rand.Rand, level float64) Point
 	step        float64 // the level of an injected fault
-	accumulator bool    // two or more points make one
-	rough       bool    // noise that the detectors do not assume
+	accumulator bool    // several points accumulate into one observation
+	rough       bool    // the noise violates the detectors' assumptions
 }
 
 func models() []model {
@@ -82,13 +82,13 @@ func models() []model {
 	}
 }
 
-// drifting makes a duration whose level wanders by itself, a quarter either way over half a minute, and that has a pause
-// of ten times the level in one point of a thousand.
+// drifting generates durations whose level drifts by ±25% over 30 s, with a tenfold spike in 0.1%
+// of points.
 func drifting() func(*rand.Rand, float64) Point {
-	wander := 0.0
+	drift := 0.0
 	return func(rng *rand.Rand, level float64) Point {
-		wander = 0.8*wander + 0.15*rng.NormFloat64()
-		v := 0.02 * level * math.Exp(wander+0.09*rng.NormFloat64())
+		drift = 0.8*drift + 0.15*rng.NormFloat64()
+		v := 0.02 * level * math.Exp(drift+0.09*rng.NormFloat64())
 		if rng.Float64() < 0.001 {
 			v *= 10
 		}

@@ -27,7 +27,7 @@ func countScore(k Kind, events, trials, baseEvents, baseTrials float64) float64 
 	return sign * math.Sqrt(2*math.Max(g, 0))
 }
 
-// divergence is the log likelihood of the events at their own rate less that at rate p.
+// divergence returns the log-likelihood ratio of the observed event rate to rate p.
 func divergence(k Kind, events, trials, p float64) float64 {
 	d := xlogratio(events, p*trials)
 	if k == Ratio {
@@ -44,9 +44,9 @@ func xlogratio(x, y float64) float64 {
 	return x * math.Log(x/y)
 }
 
-// normalOf turns a Student t with the given degrees of freedom into the normal deviate with the same tail
-// (Wallace 1959). Measured at the deviate of 3.29 it is within 2.1 % for 3 degrees, and closer for more.
-func normalOf(t, degrees float64) float64 {
+// studentToNormal converts Student's t to the z-score with the same tail probability (Wallace
+// 1959). At z = 3.29, the error is within 2.1% for 3 degrees of freedom and smaller for more.
+func studentToNormal(t, degrees float64) float64 {
 	z := math.Sqrt(degrees * math.Log1p(t*t/degrees))
 	return math.Copysign(z*(8*degrees+1)/(8*degrees+3), t)
 }
@@ -55,7 +55,7 @@ func normalOf(t, degrees float64) float64 {
 // day, assuming one real anomaly per day. strength is the Stouffer sum, treated as Student's t, and
 // points is the number of points per day.
 func confidence(strength float64, baseline int, points float64) float64 {
-	z := normalOf(strength, math.Max(3, float64(baseline)-1))
-	chance := math.Erfc(math.Abs(z) / math.Sqrt2)
-	return 1 / (1 + points*chance)
+	z := studentToNormal(strength, math.Max(3, float64(baseline)-1))
+	pValue := math.Erfc(math.Abs(z) / math.Sqrt2)
+	return 1 / (1 + points*pValue)
 }

@@ -29,7 +29,8 @@ type Candidate struct {
 type Prior struct {
 	// Leak is the probability, in (0, 1), of a symptom that the cause does not explain.
 	Leak float64
-	// None is the probability, in (0, 1), that no candidate is the cause; the candidates share the rest by weight.
+	// None is the probability, in (0, 1), that no candidate is the cause. The remainder is divided
+	// among the candidates by weight.
 	None float64
 	// NoneLeak is the probability, in (0, 1), of any symptom if no candidate is the cause.
 	NoneLeak float64
@@ -45,7 +46,7 @@ func DefaultPrior() Prior {
 	return Prior{Leak: 0.05, None: 0.4, NoneLeak: 0.05, Disturbance: 0.05, NoneDisturbance: 0.4, SlowLeak: 0.3}
 }
 
-// Ranked is a candidate, by its index, with its posterior probability.
+// Ranked holds a candidate's index and posterior probability.
 type Ranked struct {
 	Candidate  int
 	Confidence float64
@@ -62,11 +63,11 @@ func Rank(candidates []Candidate, symptoms map[Symptom]bool, p Prior) []Ranked {
 		total += candidates[i].Weight
 	}
 	logs := make([]float64, len(candidates)+1)
-	known := alternatives(symptoms, p.Leak, p.Disturbance, p.SlowLeak)
+	known := backgrounds(symptoms, p.Leak, p.Disturbance, p.SlowLeak)
 	for i, c := range candidates {
-		logs[i] = math.Log((1-p.None)*c.Weight/total) + likelihood(c.Expect, symptoms, known)
+		logs[i] = math.Log((1-p.None)*c.Weight/total) + logLikelihood(c.Expect, symptoms, known)
 	}
-	logs[len(candidates)] = math.Log(p.None) + likelihood(nil, symptoms, alternatives(symptoms, p.NoneLeak, p.NoneDisturbance, p.SlowLeak))
+	logs[len(candidates)] = math.Log(p.None) + logLikelihood(nil, symptoms, backgrounds(symptoms, p.NoneLeak, p.NoneDisturbance, p.SlowLeak))
 	top, sum := slices.Max(logs), 0.0
 	for _, l := range logs {
 		sum += math.Exp(l - top)
@@ -79,23 +80,23 @@ func Rank(candidates []Candidate, symptoms map[Symptom]bool, p Prior) []Ranked {
 	return out
 }
 
-// alternative is a background state: normal or a machine-wide slowdown.
-type alternative struct {
-	log         float64 // log joint probability with all symptoms unexplained
-	leak, delay float64 // leak of other and of latency symptoms
+// background is a background state: normal or a machine-wide slowdown.
+type background struct {
+	log            float64 // log joint probability with all symptoms unexplained
+	leak, slowLeak float64 // leak of other and of latency symptoms
 }
 
-func (a alternative) leaks(s Symptom) float64 {
+func (a background) leakFor(s Symptom) float64 {
 	if s.Family() == Slow {
-		return a.delay
+		return a.slowLeak
 	}
 	return a.leak
 }
 
-func alternatives(symptoms map[Symptom]bool, leak, disturbance, delay float64) []alternative {
-	out := []alternative{{math.Log(1 - disturbance), leak, leak}}
+func backgrounds(symptoms map[Symptom]bool, leak, disturbance, slowLeak float64) []background {
+	out := []background{{math.Log(1 - disturbance), leak, leak}}
 	if disturbance > 0 {
-		out = append(out, alternative{math.Log(disturbance), leak, max(leak, delay)})
+		out = append(out, background{math.Log(disturbance), leak, max(leak, slowLeak)})
 	}
 	for i := range out {
 		out[i].log += out[i].unexplained(symptoms)
@@ -105,7 +106,7 @@ func alternatives(symptoms map[Symptom]bool, leak, disturbance, delay float64) [
 
 // unexplained returns log P(symptoms) under the leak alone. Counting first makes it independent of
 // map order.
-func (a alternative) unexplained(symptoms map[Symptom]bool) float64 {
+func (a background) unexplained(symptoms map[Symptom]bool) float64 {
 	var others, delays [2]float64
 	for s, seen := range symptoms {
 		n := &others
@@ -118,14 +119,14 @@ func (a alternative) unexplained(symptoms map[Symptom]bool) float64 {
 			n[0]++
 		}
 	}
-	return others[1]*math.Log(a.leak) + others[0]*math.Log(1-a.leak) + delays[1]*math.Log(a.delay) + delays[0]*math.Log(1-a.delay)
+	return others[1]*math.Log(a.leak) + others[0]*math.Log(1-a.leak) + delays[1]*math.Log(a.slowLeak) + delays[0]*math.Log(1-a.slowLeak)
 }
 
-// likelihood is the logarithm of P(symptoms | cause), summed over the alternatives.
-func likelihood(expect map[Symptom]float64, symptoms map[Symptom]bool, alternatives []alternative) float64 {
+// logLikelihood returns log P(symptoms | cause), marginalized over the background states.
+func logLikelihood(expect map[Symptom]float64, symptoms map[Symptom]bool, states []background) float64 {
 	var logs []float64
-	for _, a := range alternatives {
-		logs = append(logs, a.log+a.gain(expect, symptoms))
+	for _, a := range states {
+		logs = append(logs, a.log+a.logRatio(expect, symptoms))
 	}
 	top, sum := slices.Max(logs), 0.0
 	for _, l := range logs {
@@ -134,13 +135,13 @@ func likelihood(expect map[Symptom]float64, symptoms map[Symptom]bool, alternati
 	return top + math.Log(sum)
 }
 
-// gain returns the log-likelihood ratio of a cause to the leak alone. Summing in sorted order
+// logRatio returns the log-likelihood ratio of a cause to the leak alone. Summing in sorted order
 // preserves ties.
-func (a alternative) gain(expect map[Symptom]float64, symptoms map[Symptom]bool) float64 {
+func (a background) logRatio(expect map[Symptom]float64, symptoms map[Symptom]bool) float64 {
 	terms := make([]float64, 0, len(expect))
 	for s, p := range expect {
 		seen, known := symptoms[s]
-		leak := a.leaks(s)
+		leak := a.leakFor(s)
 		q := 1 - (1-leak)*(1-p)
 		switch {
 		case !known:

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Each product is prior, P(x seen), P(y not seen).
+// Each product is prior · P(x present) · P(y absent).
 func TestPosteriorsMatchHandCalculation(t *testing.T) {
 	x, y := Symptom{Series: "x"}, Symptom{Series: "y"}
 	candidates := []Candidate{{Service: "a", Weight: 1, Expect: map[Symptom]float64{x: 0.9}}, {Service: "b", Weight: 1, Expect: map[Symptom]float64{y: 0.9}}}
@@ -17,7 +17,7 @@ func TestPosteriorsMatchHandCalculation(t *testing.T) {
 	require.InDelta(t, b/(a+b+none), got[1].Confidence, 1e-12)
 }
 
-// In a disturbance a delay appears by itself in four of five cases.
+// During a machine-wide slowdown, latency symptoms have a leak probability of 0.8.
 func TestDisturbanceExplainsLatency(t *testing.T) {
 	x := Symptom{Series: Latency, Server: "a"}
 	candidates := []Candidate{{Service: "a", Weight: 1, Expect: map[Symptom]float64{x: 0.9}}}
@@ -33,6 +33,6 @@ func TestEqualExplanationsAreATie(t *testing.T) {
 	require.Equal(t, got[0].Confidence, got[1].Confidence)
 }
 
-func TestWithoutCandidatesNothingIsRanked(t *testing.T) {
+func TestRankWithoutCandidates(t *testing.T) {
 	require.Empty(t, Rank(nil, nil, Prior{Leak: 0.1, None: 0.2, NoneLeak: 0.5}))
 }

@@ -5,16 +5,16 @@ import (
 	"slices"
 )
 
-// Node is a service, or a dependency known only by the calls to it.
+// Node is a service or an uninstrumented dependency.
 type Node struct {
 	Name string
 	// Virtual reports that the node is uninstrumented and has only edge series.
 	Virtual bool
-	// Requests counted over the window of the graph.
+	// Requests is the request count in the graph's time window.
 	Requests float64
 }
 
-// Edge is calls from one node to another over the window of the graph.
+// Edge counts the calls between two nodes in the graph's time window.
 type Edge struct {
 	Client, Server string
 	// Asynchronous reports that latency and errors do not propagate to the client.
@@ -92,18 +92,18 @@ func (g *Graph) calls(client, server string) bool {
 	return slices.ContainsFunc(g.callees[client], func(e Edge) bool { return e.Server == server })
 }
 
-// hop is the attenuation per edge.
-const hop = 0.97
+// hopDecay is the attenuation per edge.
+const hopDecay = 0.97
 
 // upstream returns the attenuated fraction of each node's requests that wait for s. It iterates to
-// the least fixed point of reach(u) = 1 − Π (1 − hop · share(u→v) · reach(v)), which handles
+// the least fixed point of reach(u) = 1 − Π (1 − hopDecay · share(u→v) · reach(v)), which handles
 // cycles.
 func (g *Graph) upstream(s string) map[string]float64 {
-	return g.spread(s, func(u string) []step {
-		var steps []step
+	return g.propagate(s, func(u string) []source {
+		var steps []source
 		for _, e := range g.callees[u] {
 			if !e.Asynchronous {
-				steps = append(steps, step{e.Server, share(e.Calls, g.nodes[u].Requests)})
+				steps = append(steps, source{e.Server, share(e.Calls, g.nodes[u].Requests)})
 			}
 		}
 		return steps
@@ -112,17 +112,17 @@ func (g *Graph) upstream(s string) map[string]float64 {
 
 // downstream returns the attenuated fraction of each node's requests that originate from s.
 func (g *Graph) downstream(s string) map[string]float64 {
-	return g.spread(s, func(v string) []step {
-		var steps []step
+	return g.propagate(s, func(v string) []source {
+		var steps []source
 		for _, e := range g.callers[v] {
-			steps = append(steps, step{e.Client, share(e.Calls, g.nodes[v].Requests)})
+			steps = append(steps, source{e.Client, share(e.Calls, g.nodes[v].Requests)})
 		}
 		return steps
 	}, g.callees, func(e Edge) string { return e.Server })
 }
 
-// step is a node that an effect comes from, and the share of the requests it concerns.
-type step struct {
+// source is a node that propagates an effect, with the fraction of requests affected.
+type source struct {
 	from  string
 	share float64
 }
@@ -134,20 +134,20 @@ const (
 	tolerance = 0.005
 )
 
-func (g *Graph) spread(s string, sources func(string) []step, onward map[string][]Edge, far func(Edge) string) map[string]float64 {
+func (g *Graph) propagate(s string, sources func(string) []source, edges map[string][]Edge, neighbor func(Edge) string) map[string]float64 {
 	reach := map[string]float64{s: 1}
 	frontier := []string{s}
 	for range maxRounds {
 		var next []string
 		for _, name := range frontier {
-			for _, e := range onward[name] {
-				u := far(e)
+			for _, e := range edges[name] {
+				u := neighbor(e)
 				if u == s {
 					continue
 				}
 				miss := 1.0
 				for _, from := range sources(u) {
-					miss *= 1 - hop*from.share*reach[from.from]
+					miss *= 1 - hopDecay*from.share*reach[from.from]
 				}
 				if 1-miss > reach[u]+tolerance {
 					reach[u] = 1 - miss
@@ -164,12 +164,12 @@ func (g *Graph) spread(s string, sources func(string) []step, onward map[string]
 	return reach
 }
 
-// share returns part/whole capped at 1, or 1 if whole is unknown.
-func share(part, whole float64) float64 {
-	if whole <= 0 {
+// share returns part/total capped at 1, or 1 if total is unknown.
+func share(part, total float64) float64 {
+	if total <= 0 {
 		return 1
 	}
-	return min(1, part/whole)
+	return min(1, part/total)
 }
 
 // Callers returns the sorted callers of node.

@@ -29,7 +29,7 @@ func TestUpstream(t *testing.T) {
 	require.InDelta(t, 0.97, up["b"], 1e-9)
 	require.InDelta(t, 1-(1-0.97*up["a"])*(1-0.97*0.5*up["b"]), up["front"], 1e-9)
 	require.Len(t, up, 4)
-	require.Len(t, diamond().upstream("mailer"), 1, "nobody waits for a message")
+	require.Len(t, diamond().upstream("mailer"), 1, "asynchronous edges must not propagate upstream")
 }
 
 func TestDownstream(t *testing.T) {
@@ -77,7 +77,7 @@ func TestProbabilitiesAreInRange(t *testing.T) {
 			require.Positive(t, c.Weight)
 			for s, p := range c.Expect {
 				require.GreaterOrEqual(t, p, 0.0)
-				require.LessOrEqual(t, p, sure)
+				require.LessOrEqual(t, p, almostCertain)
 				symptoms[s] = rapid.Bool().Draw(t, "seen")
 			}
 		}

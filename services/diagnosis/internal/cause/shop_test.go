@@ -12,11 +12,11 @@ import (
 
 // shop models the demo shop's operations, durations and traffic mix.
 func shop() *system {
-	op := func(service string, ms float64, calls ...outcall) *operation {
+	op := func(service string, ms float64, calls ...outgoingCall) *operation {
 		return &operation{service, ms / 1000, calls}
 	}
-	call := func(to *operation) outcall { return outcall{to: to, share: 1} }
-	publish := func(to *operation) outcall { return outcall{to: to, share: 1, async: true} }
+	call := func(to *operation) outgoingCall { return outgoingCall{to: to, share: 1} }
+	publish := func(to *operation) outgoingCall { return outgoingCall{to: to, share: 1, async: true} }
 
 	selectStock, updateStock := op("stock-db", 5), op("stock-db", 8)
 	getStock := op("stock", 2, call(selectStock))
@@ -28,7 +28,7 @@ func shop() *system {
 	order := op("checkout", 4, call(getCart), call(quotes), call(reserve), call(pay), publish(pack))
 	return &system{
 		virtual: map[string]bool{"bank.example": true},
-		entries: []outcall{
+		entries: []outgoingCall{
 			{to: op("storefront", 2, call(op("catalog", 6)), call(op("recommendation", 5))), share: 0.15},
 			{to: op("storefront", 3, call(op("catalog", 4, call(getStock))), call(op("recommendation", 9))), share: 0.25},
 			{to: op("storefront", 2, call(op("catalog", 2, call(op("search", 14))))), share: 0.15},
@@ -64,11 +64,11 @@ func TestAccuracyOnDemoShop(t *testing.T) {
 			right := 0
 			for seed := range uint64(noisy) {
 				rng := rand.New(rand.NewPCG(seed, 1))
-				sound, broken := s.run(rng, 400, fault{}), s.run(rng, 400, f)
-				ranked, confidence := verdict(sound.graph(), broken.symptoms(sound, 0, 0))
-				require.Equal(t, f, ranked[0], "seed %d: then %v, %v", seed, ranked[1], confidence[:2])
+				healthy, broken := s.run(rng, 400, fault{}), s.run(rng, 400, f)
+				ranked, confidence := diagnose(healthy.graph(), broken.symptoms(healthy, 0, 0))
+				require.Equal(t, f, ranked[0], "seed %d: runner-up %v, %v", seed, ranked[1], confidence[:2])
 				require.Greater(t, confidence[0], 0.5)
-				if ranked, _ = verdict(sound.graph(), broken.symptoms(sound, 0.05, 0.01)); ranked[0] == f {
+				if ranked, _ = diagnose(healthy.graph(), broken.symptoms(healthy, 0.05, 0.01)); ranked[0] == f {
 					right++
 				}
 			}
@@ -81,14 +81,14 @@ func TestAccuracyOnDemoShop(t *testing.T) {
 func TestUnmeasuredSaturationRanksAsSlow(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	s := shop()
-	sound := s.run(rng, 400, fault{})
-	symptoms := s.run(rng, 400, fault{"pricing", saturated}).symptoms(sound, 0, 0)
+	healthy := s.run(rng, 400, fault{})
+	symptoms := s.run(rng, 400, fault{"pricing", saturated}).symptoms(healthy, 0, 0)
 	for symptom := range symptoms {
 		if symptom.Series == Utilization {
 			delete(symptoms, symptom)
 		}
 	}
-	ranked, _ := verdict(sound.graph(), symptoms)
+	ranked, _ := diagnose(healthy.graph(), symptoms)
 	require.Equal(t, fault{"pricing", slow}, ranked[0])
 }
 
@@ -97,13 +97,13 @@ func TestMachineWideSlowdown(t *testing.T) {
 	wrong, right := 0, 0
 	for seed := range uint64(30) {
 		rng := rand.New(rand.NewPCG(seed, 4))
-		sound := shop().run(rng, 400, fault{})
+		healthy := shop().run(rng, 400, fault{})
 		for _, f := range []fault{{}, {"checkout", lost}} {
-			symptoms := shop().run(rng, 400, f).symptoms(sound, 0, 0)
+			symptoms := shop().run(rng, 400, f).symptoms(healthy, 0, 0)
 			for _, s := range slices.SortedFunc(maps.Keys(symptoms), bySeries) {
 				symptoms[s] = symptoms[s] || s.Family() == Slow && rng.Float64() < 0.35
 			}
-			ranked, confidence := verdict(sound.graph(), symptoms)
+			ranked, confidence := diagnose(healthy.graph(), symptoms)
 			switch {
 			case f == fault{} && confidence[0] > 0.5:
 				wrong++
@@ -120,9 +120,9 @@ func TestNoiseHasNoCause(t *testing.T) {
 	wrong := 0
 	for seed := range uint64(100) {
 		rng := rand.New(rand.NewPCG(seed, 2))
-		sound := shop().run(rng, 500, fault{})
-		symptoms := shop().run(rng, 500, fault{}).symptoms(sound, 0, 0.03)
-		if _, confidence := verdict(sound.graph(), symptoms); confidence[0] > 0.5 {
+		healthy := shop().run(rng, 500, fault{})
+		symptoms := shop().run(rng, 500, fault{}).symptoms(healthy, 0, 0.03)
+		if _, confidence := diagnose(healthy.graph(), symptoms); confidence[0] > 0.5 {
 			wrong++
 		}
 	}

@@ -24,20 +24,20 @@ const (
 
 // operation has a self time and outgoing calls.
 type operation struct {
-	service string
-	work    float64 // median, in seconds
-	calls   []outcall
+	service  string
+	selfTime float64 // median, in seconds
+	calls    []outgoingCall
 }
 
-type outcall struct {
+type outgoingCall struct {
 	to    *operation
-	share float64 // of the requests that make this call
+	share float64 // fraction of requests that make this call
 	async bool
 }
 
-// system is operations that users call, each with its share of the users.
+// system holds the entry operations, each with its fraction of user traffic.
 type system struct {
-	entries []outcall
+	entries []outgoingCall
 	virtual map[string]bool
 }
 
@@ -51,7 +51,7 @@ type run struct {
 	rng     *rand.Rand
 	fault   fault
 	virtual map[string]bool
-	values  map[Symptom][]float64 // one for each request or call: a duration, or 1 and 0
+	values  map[Symptom][]float64 // per request or call: a duration or a 0/1 indicator
 	counts  map[Symptom]float64
 	async   map[Symptom]bool
 }
@@ -71,18 +71,18 @@ func (s *system) run(rng *rand.Rand, users int, f fault) *run {
 	return r
 }
 
-func (r *run) hit(service string, kind diagnosisv1.CauseKind) bool {
+func (r *run) hasFault(service string, kind diagnosisv1.CauseKind) bool {
 	return r.fault == fault{service, kind}
 }
 
-func (r *run) note(series, service string, v float64) {
+func (r *run) record(series, service string, v float64) {
 	if !r.virtual[service] {
 		s := Symptom{Series: series, Server: service}
 		r.values[s] = append(r.values[s], v)
 	}
 }
 
-func truth(b bool) float64 {
+func indicator(b bool) float64 {
 	if b {
 		return 1
 	}
@@ -92,21 +92,21 @@ func truth(b bool) float64 {
 // request runs one request and returns its duration and whether it failed.
 func (r *run) request(op *operation, root bool) (took float64, failed bool) {
 	s := op.service
-	own := op.work * math.Exp(0.3*r.rng.NormFloat64())
+	own := op.selfTime * math.Exp(0.3*r.rng.NormFloat64())
 	r.counts[Symptom{Series: RequestRate, Server: s}]++
-	if r.hit(s, slow) {
+	if r.hasFault(s, slow) {
 		own += 0.4 * math.Exp(0.3*r.rng.NormFloat64())
 	}
-	if r.hit(s, saturated) {
+	if r.hasFault(s, saturated) {
 		own *= 8
 	}
-	use := own / op.work
-	if r.hit(s, slow) {
-		use = 1 // it waits
+	use := own / op.selfTime
+	if r.hasFault(s, slow) {
+		use = 1 // waiting uses no resources
 	}
-	r.note(Utilization, s, use)
+	r.record(Utilization, s, use)
 	failedBelow := false
-	ownFailure := r.hit(s, failing) && r.rng.Float64() < 0.5
+	ownFailure := r.hasFault(s, failing) && r.rng.Float64() < 0.5
 	took = own
 	if !ownFailure {
 		for _, c := range op.calls {
@@ -121,22 +121,22 @@ func (r *run) request(op *operation, root bool) (took float64, failed bool) {
 		}
 	}
 	failed = ownFailure || failedBelow
-	r.note(SelfTime, s, own)
-	r.note(Latency, s, took)
-	r.note(ErrorRatio, s, truth(failed))
-	r.note(OwnError, s, truth(ownFailure))
-	r.note(RootRatio, s, truth(root))
+	r.record(SelfTime, s, own)
+	r.record(Latency, s, took)
+	r.record(ErrorRatio, s, indicator(failed))
+	r.record(OwnError, s, indicator(ownFailure))
+	r.record(RootRatio, s, indicator(root))
 	return took, failed
 }
 
 // call makes one call, or several during a retry storm.
-func (r *run) call(client string, c outcall) (took float64, failed bool) {
+func (r *run) call(client string, c outgoingCall) (took float64, failed bool) {
 	tries := 1
-	if r.hit(client, storm) && !c.async {
+	if r.hasFault(client, storm) && !c.async {
 		tries = 8
 	}
 	for try := 1; try <= tries; try++ {
-		d, bad := r.request(c.to, r.hit(client, lost))
+		d, bad := r.request(c.to, r.hasFault(client, lost))
 		if try < tries {
 			if d < 0.003 {
 				tries = try
@@ -144,11 +144,11 @@ func (r *run) call(client string, c outcall) (took float64, failed bool) {
 				d, bad = 0.003, true
 			}
 		}
-		if !r.hit(client, lost) {
+		if !r.hasFault(client, lost) {
 			edge := func(series string) Symptom { return Symptom{series, client, c.to.service} }
 			r.counts[edge(EdgeRate)]++
 			r.async[edge(EdgeRate)] = c.async
-			r.values[edge(EdgeError)] = append(r.values[edge(EdgeError)], truth(bad))
+			r.values[edge(EdgeError)] = append(r.values[edge(EdgeError)], indicator(bad))
 			r.values[edge(EdgeLatency)] = append(r.values[edge(EdgeLatency)], d)
 		}
 		if !c.async {
@@ -173,10 +173,10 @@ func (r *run) graph() *Graph {
 }
 
 // symptoms compares a run with the healthy baseline, adding false positives and negatives.
-func (r *run) symptoms(sound *run, missed, madeUp float64) map[Symptom]bool {
+func (r *run) symptoms(healthy *run, falseNegatives, falsePositives float64) map[Symptom]bool {
 	out := map[Symptom]bool{}
 	observe := func(s Symptom, up bool) { out[s] = up }
-	for s, before := range sound.values {
+	for s, before := range healthy.values {
 		now := r.values[s]
 		if len(before) < 20 || len(now) < 20 {
 			continue
@@ -189,22 +189,22 @@ func (r *run) symptoms(sound *run, missed, madeUp float64) map[Symptom]bool {
 			observe(s, mean(now)-mean(before) >= 0.03+2/math.Sqrt(float64(len(now)))*mean(before))
 		}
 	}
-	for s, before := range sound.counts {
+	for s, before := range healthy.counts {
 		if r.virtual[s.Server] && s.Series == RequestRate || before < 20 {
 			continue
 		}
 		observe(s, r.counts[s] >= 1.4*before)
 		if s.Series == EdgeRate {
 			client := Symptom{Series: RequestRate, Server: s.Client}
-			b, n := before/sound.counts[client], r.counts[s]/r.counts[client]
+			b, n := before/healthy.counts[client], r.counts[s]/r.counts[client]
 			observe(Symptom{EdgeFanout, s.Client, s.Server}, n-b >= 0.3 && n >= 1.25*b)
 		}
 	}
 	for _, s := range slices.SortedFunc(maps.Keys(out), bySeries) {
 		switch roll := r.rng.Float64(); {
-		case out[s] && roll < missed:
+		case out[s] && roll < falseNegatives:
 			out[s] = false
-		case !out[s] && roll < madeUp:
+		case !out[s] && roll < falsePositives:
 			out[s] = true
 		}
 	}
@@ -228,8 +228,8 @@ func bySeries(a, b Symptom) int {
 	return cmp.Or(cmp.Compare(a.Series, b.Series), cmp.Compare(a.Client, b.Client), cmp.Compare(a.Server, b.Server))
 }
 
-// verdict ranks the faults, those of one service and kind together, as the service does.
-func verdict(g *Graph, symptoms map[Symptom]bool) (ranked []fault, confidence []float64) {
+// diagnose ranks faults like the service does, merging those with the same service and kind.
+func diagnose(g *Graph, symptoms map[Symptom]bool) (ranked []fault, confidence []float64) {
 	scores := map[string]float64{}
 	for s, seen := range symptoms {
 		if seen {

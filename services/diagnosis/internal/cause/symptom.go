@@ -29,11 +29,11 @@ type Family int
 // Symptom families. Other and Load cannot open an incident.
 const (
 	Other  Family = iota
-	Load          // requests, use of a resource
+	Load          // request rate and utilization
 	Slow          // durations
-	Errors        // shares of failures
-	Fanout        // calls for each request
-	Roots         // shares of requests that start a trace
+	Errors        // error ratios
+	Fanout        // calls per request
+	Roots         // fraction of requests that start a trace
 )
 
 // SymptomOf returns the symptom for a series and whether the model covers it.

@@ -27,13 +27,13 @@ type Anomaly struct {
 	ID string
 	// Series identifies the series.
 	Series string
-	// Symptom is zero when the model does not know the series.
+	// Symptom is zero if the model does not cover the series.
 	Symptom cause.Symptom
 	// Service is the affected service. Client is set only for edges.
 	Service, Client string
 	Up              bool
 	Score           float64
-	// Start and Last are its first and latest point, End is zero while it is open.
+	// Start and Last are the times of the first and latest points. End is zero while open.
 	Start, Last, End time.Time
 }
 
@@ -88,7 +88,7 @@ func (r Rules) related(a, b *Anomaly, near func(a, b string) bool) bool {
 	if a.Series == b.Series {
 		return true
 	}
-	if apart := a.Start.Sub(b.Start).Abs(); apart > r.Window {
+	if gap := a.Start.Sub(b.Start).Abs(); gap > r.Window {
 		return false
 	}
 	for _, m := range a.nodes() {

@@ -21,19 +21,19 @@ var (
 
 func at(seconds int) time.Time { return epoch.Add(time.Duration(seconds) * time.Second) }
 
-// near: services a, b, c are a chain, x and y another.
+// near models two call chains: a-b-c and x-y.
 func near(m, n string) bool {
 	return m == n || slices.Contains([]string{"ab", "ba", "bc", "cb", "xy", "yx"}, m+n)
 }
 
-// up is an open anomaly of a series of a service, or "client>server", from start on and last seen at last.
-func up(series, about string, score float64, start, last int) Anomaly {
-	client, server, edge := strings.Cut(about, ">")
+// up returns an open upward anomaly for a service or a "client>server" edge.
+func up(series, subject string, score float64, start, last int) Anomaly {
+	client, server, edge := strings.Cut(subject, ">")
 	if !edge {
-		client, server = "", about
+		client, server = "", subject
 	}
 	return Anomaly{
-		ID: fmt.Sprintf("%d %s %s", start, series, about), Series: series + about, Symptom: cause.Symptom{Series: series, Client: client, Server: server},
+		ID: fmt.Sprintf("%d %s %s", start, series, subject), Series: series + subject, Symptom: cause.Symptom{Series: series, Client: client, Server: server},
 		Service: server, Client: client, Up: true, Score: score, Start: at(start), Last: at(last),
 	}
 }
@@ -53,24 +53,24 @@ func TestOpeningRules(t *testing.T) {
 		anomalies []Anomaly
 		want      int
 	}{
-		"nothing":                        {nil, 0},
-		"one operation in all its views": {[]Anomaly{up(cause.Latency, "b", 9, 0, 30), up(cause.SelfTime, "b", 9, 0, 30), up(cause.EdgeLatency, "a>b", 9, 0, 30)}, 0},
-		"two weak ones":                  {[]Anomaly{up(cause.Latency, "a", 7, 0, 30), up(cause.Latency, "b", 7, 0, 30)}, 0},
-		"two at neighbours":              {[]Anomaly{up(cause.Latency, "a", 8, 0, 30), up(cause.Latency, "b", 8, 0, 30)}, 1},
-		"two kinds at one service":       {[]Anomaly{up(cause.Latency, "a", 8, 0, 30), up(cause.ErrorRatio, "a", 8, 0, 30)}, 1},
-		"two far apart in the graph":     {[]Anomaly{up(cause.Latency, "a", 9, 0, 30), up(cause.Latency, "x", 9, 0, 30)}, 0},
-		"two far apart in time":          {[]Anomaly{up(cause.Latency, "a", 9, 0, 130), up(cause.Latency, "b", 9, 121, 130)}, 0},
+		"nothing":                            {nil, 0},
+		"correlated series of one operation": {[]Anomaly{up(cause.Latency, "b", 9, 0, 30), up(cause.SelfTime, "b", 9, 0, 30), up(cause.EdgeLatency, "a>b", 9, 0, 30)}, 0},
+		"two weak symptoms":                  {[]Anomaly{up(cause.Latency, "a", 7, 0, 30), up(cause.Latency, "b", 7, 0, 30)}, 0},
+		"adjacent services":                  {[]Anomaly{up(cause.Latency, "a", 8, 0, 30), up(cause.Latency, "b", 8, 0, 30)}, 1},
+		"two kinds at one service":           {[]Anomaly{up(cause.Latency, "a", 8, 0, 30), up(cause.ErrorRatio, "a", 8, 0, 30)}, 1},
+		"two far apart in the graph":         {[]Anomaly{up(cause.Latency, "a", 9, 0, 30), up(cause.Latency, "x", 9, 0, 30)}, 0},
+		"two far apart in time":              {[]Anomaly{up(cause.Latency, "a", 9, 0, 130), up(cause.Latency, "b", 9, 121, 130)}, 0},
 		"two incidents at once": {[]Anomaly{
 			up(cause.Latency, "a", 9, 0, 5), up(cause.Latency, "b", 9, 0, 5),
 			up(cause.Latency, "x", 9, 0, 5), up(cause.Latency, "y", 9, 0, 5),
 		}, 2},
-		"a chain":                     {[]Anomaly{up(cause.Latency, "a", 6, 0, 5), up(cause.Latency, "b", 6, 100, 105), up(cause.Latency, "c", 6, 200, 205)}, 1},
-		"good news":                   {[]Anomaly{down(up(cause.ErrorRatio, "a", 30, 0, 60)), down(up(cause.Latency, "b", 30, 0, 60))}, 0},
-		"rates and use":               {[]Anomaly{up(cause.RequestRate, "a", 30, 0, 60), up(cause.EdgeRate, "a>b", 30, 0, 60), up(cause.Utilization, "b", 30, 0, 60)}, 0},
-		"series that nobody knows":    {[]Anomaly{{ID: "1", Service: "a", Up: true, Score: 50, Start: at(0), Last: at(60)}}, 0},
-		"one strong one, just begun":  {[]Anomaly{up(cause.ErrorRatio, "a", 30, 0, 15)}, 0},
-		"one strong one that goes on": {[]Anomaly{up(cause.ErrorRatio, "a", 18, 0, 20)}, 1},
-		"two that ended long ago":     {[]Anomaly{ended(up(cause.Latency, "a", 20, -100, -60), -60), ended(up(cause.Latency, "b", 20, -100, -60), -60)}, 0},
+		"a chain":                  {[]Anomaly{up(cause.Latency, "a", 6, 0, 5), up(cause.Latency, "b", 6, 100, 105), up(cause.Latency, "c", 6, 200, 205)}, 1},
+		"good news":                {[]Anomaly{down(up(cause.ErrorRatio, "a", 30, 0, 60)), down(up(cause.Latency, "b", 30, 0, 60))}, 0},
+		"rates and utilization":    {[]Anomaly{up(cause.RequestRate, "a", 30, 0, 60), up(cause.EdgeRate, "a>b", 30, 0, 60), up(cause.Utilization, "b", 30, 0, 60)}, 0},
+		"unknown series":           {[]Anomaly{{ID: "1", Service: "a", Up: true, Score: 50, Start: at(0), Last: at(60)}}, 0},
+		"brief strong symptom":     {[]Anomaly{up(cause.ErrorRatio, "a", 30, 0, 15)}, 0},
+		"sustained strong symptom": {[]Anomaly{up(cause.ErrorRatio, "a", 18, 0, 20)}, 1},
+		"two that ended long ago":  {[]Anomaly{ended(up(cause.Latency, "a", 20, -100, -60), -60), ended(up(cause.Latency, "b", 20, -100, -60), -60)}, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := newScript().step(0, tt.anomalies...)
@@ -79,7 +79,7 @@ func TestOpeningRules(t *testing.T) {
 	}
 }
 
-// script steps a tracker; incidents are called i1, i2, …
+// script drives a tracker and names its incidents i1, i2, …
 type script struct {
 	*Tracker
 	names int
@@ -110,11 +110,11 @@ func TestIncidentGrowsAndResolves(t *testing.T) {
 
 	a, b, late = ended(a, 110), ended(b, 115), ended(late, 112)
 	got = s.step(174, a, b, late, load)
-	require.True(t, got[0].End.IsZero(), "the load that is still up holds nothing open, but it is only 59 s")
+	require.True(t, got[0].End.IsZero(), "only 59 s of the resolve timeout have elapsed")
 	got = s.step(175, a, b, late, load)
 	require.Equal(t, at(115), got[0].End)
 	require.Empty(t, s.Open())
-	require.Empty(t, s.step(176, a, b, late, load), "what is over does not begin again")
+	require.Empty(t, s.step(176, a, b, late, load), "a resolved incident must not reopen")
 }
 
 func TestMissingMemberEnds(t *testing.T) {
@@ -163,7 +163,7 @@ func TestSupportingAnomalyDoesNotMergeIncidents(t *testing.T) {
 }
 
 // A symptom belongs to at most one open incident, and all incidents eventually resolve.
-func TestAnomaliesAreInOneIncidentAndAllIncidentsEnd(t *testing.T) {
+func TestIncidentsAreDisjointAndResolve(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := newScript()
 		live := map[string]Anomaly{}
@@ -175,9 +175,9 @@ func TestAnomaliesAreInOneIncidentAndAllIncidentsEnd(t *testing.T) {
 					live[id] = ended(a, now)
 				}
 			}
-			about := rapid.SampledFrom([]string{"a", "b", "c", "x", "y", "a>b", "b>c"}).Draw(t, "about")
+			subject := rapid.SampledFrom([]string{"a", "b", "c", "x", "y", "a>b", "b>c"}).Draw(t, "about")
 			series := rapid.SampledFrom([]string{cause.Latency, cause.ErrorRatio, cause.RequestRate}).Draw(t, "series")
-			a := up(series, about, rapid.Float64Range(6, 30).Draw(t, "score"), now, now)
+			a := up(series, subject, rapid.Float64Range(6, 30).Draw(t, "score"), now, now)
 			live[a.ID] = a
 			s.step(now, slices.Collect(maps.Values(live))...)
 			held := map[string]string{}

@@ -10,7 +10,7 @@ type Incident struct {
 	ID string
 	// Start is the start of the first symptom. End is zero while the incident is open.
 	Start, End time.Time
-	// Members by the id of the anomaly, as they were last seen.
+	// Members holds the latest state of each anomaly, by ID.
 	Members map[string]Anomaly
 	// MergedInto is the ID of the incident that absorbed this one, if any.
 	MergedInto string
@@ -46,13 +46,13 @@ func (t *Tracker) Step(now time.Time, anomalies []Anomaly, near func(a, b string
 	}
 	all := slices.Clone(t.open)
 	for _, set := range t.cluster(sorted(symptoms), near) {
-		if begun := t.place(set, near, name); begun != nil {
-			all = append(all, begun)
+		if opened := t.assign(set, near, name); opened != nil {
+			all = append(all, opened)
 		}
 	}
 	for _, a := range support {
 		for _, i := range t.open {
-			if t.touches(i, a, near) {
+			if t.isRelated(i, a, near) {
 				i.add(a)
 				break
 			}
@@ -88,15 +88,15 @@ func (t *Tracker) unassigned(now time.Time, anomalies []Anomaly) []*Anomaly {
 	var out []*Anomaly
 	for i := range anomalies {
 		a := &anomalies[i]
-		taken := slices.ContainsFunc(t.open, func(i *Incident) bool { _, in := i.Members[a.ID]; return in })
-		if !taken && t.rules.fresh(a, now) {
+		assigned := slices.ContainsFunc(t.open, func(i *Incident) bool { _, in := i.Members[a.ID]; return in })
+		if !assigned && t.rules.fresh(a, now) {
 			out = append(out, a)
 		}
 	}
 	return out
 }
 
-// cluster splits anomalies into the sets that belong together.
+// cluster partitions anomalies into transitively related sets.
 func (t *Tracker) cluster(all []*Anomaly, near func(a, b string) bool) [][]*Anomaly {
 	var sets [][]*Anomaly
 	placed := make([]bool, len(all))
@@ -119,38 +119,38 @@ func (t *Tracker) cluster(all []*Anomaly, near func(a, b string) bool) [][]*Anom
 	return sets
 }
 
-// place adds set to the related incidents, merging them. If there are none, it may open and return
+// assign adds set to the related incidents, merging them. If there are none, it may open and return
 // a new one.
-func (t *Tracker) place(set []*Anomaly, near func(a, b string) bool, name func(time.Time) string) *Incident {
-	var home, begun *Incident
+func (t *Tracker) assign(set []*Anomaly, near func(a, b string) bool, name func(time.Time) string) *Incident {
+	var target, opened *Incident
 	for _, i := range t.open {
-		if !slices.ContainsFunc(set, func(a *Anomaly) bool { return t.touches(i, a, near) }) {
+		if !slices.ContainsFunc(set, func(a *Anomaly) bool { return t.isRelated(i, a, near) }) {
 			continue
 		}
-		if home == nil {
-			home = i
+		if target == nil {
+			target = i
 			continue
 		}
-		home.merge(i)
+		target.merge(i)
 	}
-	if home == nil {
+	if target == nil {
 		if !t.rules.opensIncident(set) {
 			return nil
 		}
 		start := sorted(set)[0].Start
-		begun = &Incident{ID: name(start), Start: start, Members: map[string]Anomaly{}}
-		home = begun
-		t.open = append(t.open, begun)
+		opened = &Incident{ID: name(start), Start: start, Members: map[string]Anomaly{}}
+		target = opened
+		t.open = append(t.open, opened)
 	}
 	for _, a := range set {
-		home.add(a)
+		target.add(a)
 	}
 	t.open = slices.DeleteFunc(t.open, func(i *Incident) bool { return i.MergedInto != "" })
-	return begun
+	return opened
 }
 
-// touches reports whether a is related to a symptom of i.
-func (t *Tracker) touches(i *Incident, a *Anomaly, near func(a, b string) bool) bool {
+// isRelated reports whether a is related to a symptom of i.
+func (t *Tracker) isRelated(i *Incident, a *Anomaly, near func(a, b string) bool) bool {
 	for _, m := range i.Members {
 		if t.rules.isSymptom(&m) && t.rules.related(&m, a, near) {
 			return true
@@ -162,17 +162,17 @@ func (t *Tracker) touches(i *Incident, a *Anomaly, near func(a, b string) bool) 
 // end resolves the incidents that have timed out.
 func (t *Tracker) end(now time.Time) {
 	for _, i := range t.open {
-		last, going := i.Start, false
+		last, active := i.Start, false
 		for _, m := range i.Members {
 			if !t.rules.isSymptom(&m) {
 				continue
 			}
-			going = going || m.End.IsZero()
+			active = active || m.End.IsZero()
 			if m.End.After(last) {
 				last = m.End
 			}
 		}
-		if !going && now.Sub(last) >= t.rules.ResolveTimeout {
+		if !active && now.Sub(last) >= t.rules.ResolveTimeout {
 			i.End, i.Changed = last, true
 		}
 	}

@@ -45,7 +45,7 @@ func NewServer(store logstore.Store, templates Templates, scanLimit int) logsv1.
 
 // toStatus maps a store error to a gRPC status.
 func toStatus(err error) error {
-	var damage *blockstore.CorruptionError
+	var corruption *blockstore.CorruptionError
 	switch {
 	case errors.Is(err, logstore.ErrClosed):
 		return rpc.Unavailable(time.Second, "logs service is shutting down")
@@ -53,7 +53,7 @@ func toStatus(err error) error {
 		return status.FromContextError(err).Err()
 	case errors.Is(err, logstore.ErrNotFound):
 		return status.Error(codes.NotFound, "log record not found")
-	case errors.As(err, &damage):
+	case errors.As(err, &corruption):
 		return status.Error(codes.DataLoss, err.Error())
 	}
 	return status.Error(codes.Internal, err.Error())

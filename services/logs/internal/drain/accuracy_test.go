@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestGroupingAccuracy logs the accuracy on the labelled CSV files (columns Content and
+// TestGroupingAccuracy logs the accuracy on the labeled CSV files (columns Content and
 // EventId) in the directory $LOG_LABELS. The files cannot be redistributed, so nothing is asserted.
 func TestGroupingAccuracy(t *testing.T) {
 	dir := os.Getenv("LOG_LABELS")
@@ -45,7 +45,7 @@ func TestGroupingAccuracy(t *testing.T) {
 	t.Logf("mean GA %.3f", sum/float64(len(files)))
 }
 
-// groupingAccuracy is the share of lines whose group is exactly their true group.
+// groupingAccuracy returns the fraction of lines whose group exactly matches the labeled group.
 func groupingAccuracy(found []ID, truth []string) float64 {
 	type pair struct {
 		f ID

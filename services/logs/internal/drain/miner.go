@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	// similarity is the fraction of a template's constants that a line must match to join it.
-	similarity = 0.6
-	// keep is the fraction of its original constants that a template must retain.
-	keep = 0.4
+	// minSimilarity is the fraction of a template's constants that a line must match to join it.
+	minSimilarity = 0.6
+	// minRetained is the fraction of its original constants that a template must retain.
+	minRetained = 0.4
 	// maxKeys limits the key tokens per line length (Drain's maxChild).
 	maxKeys = 100
 	// maxVariants is how many similar templates stay separate before they are merged: "VM started"
@@ -38,13 +38,13 @@ type Miner struct {
 	limits    Limits
 	templates map[ID]*Template
 	leaves    map[Leaf][]*Template
-	keys      map[int]int // leaves with a token, by length
+	keys      map[int]int // number of keyed leaves per token count
 	other     *Template
-	lines     float64 // lines added, the clock of rank
+	lines     float64 // lines added; the logical clock for rank
 	scan      Scanner
 	changed   []*Template
 	removed   []ID
-	near      []*Template // scratch of find
+	near      []*Template // scratch buffer for find
 }
 
 // Line is an input to Add.
@@ -54,7 +54,7 @@ type Line struct {
 	Severity int32
 }
 
-// New makes an empty Miner for a service.
+// New returns an empty Miner for a service.
 func New(service string, limits Limits) *Miner {
 	return &Miner{
 		service:   service,
@@ -83,16 +83,16 @@ func (m *Miner) Add(line Line) *Template {
 	t := m.find(m.scan.Scan(line.Text, m.limits.Tokens), line)
 	t.Count++
 	t.Hits++
-	t.see(line.Time, line.Time, line.Severity)
+	t.observe(line.Time, line.Time, line.Severity)
 	m.touch(t)
-	m.mark(t)
+	m.markChanged(t)
 	return t
 }
 
-// Len is the number of templates, Other not counted.
+// Len returns the number of templates, excluding Other.
 func (m *Miner) Len() int { return len(m.templates) }
 
-// All calls yield with each template, Other too once it has a count, in no order, until it returns false.
+// All yields the templates in unspecified order, including Other if its count is nonzero.
 func (m *Miner) All(yield func(*Template) bool) {
 	if m.other.Count > 0 && !yield(m.other) {
 		return
@@ -142,10 +142,10 @@ func (m *Miner) find(tokens Tokens, line Line) *Template {
 	case len(m.near) < maxVariants:
 		return m.create(tokens, leaf, line)
 	}
-	t.widen(tokens)
+	t.generalize(tokens)
 	for _, u := range m.near {
 		if u != t && u.Leaf == t.Leaf && t.covers(u) {
-			m.absorb(t, u)
+			m.merge(t, u)
 		}
 	}
 	return t
@@ -154,7 +154,7 @@ func (m *Miner) find(tokens Tokens, line Line) *Template {
 // search returns the most specific full match, the nearest partial match, or nil. It appends
 // partial matches to m.near.
 func (m *Miner) search(templates []*Template, line Tokens) (found *Template, full bool) {
-	most := -1
+	best := -1
 	for _, t := range templates {
 		equal, constants := t.match(line)
 		same := equal == constants
@@ -162,34 +162,34 @@ func (m *Miner) search(templates []*Template, line Tokens) (found *Template, ful
 		case same && constants == 0 && t.Text() != string(line.form), same != full && !same:
 			continue
 		case !same:
-			if equal < t.Floor || float64(equal) < similarity*float64(constants) {
+			if equal < t.Floor || float64(equal) < minSimilarity*float64(constants) {
 				continue
 			}
 			m.near = append(m.near, t)
 		case !full:
-			full, most = true, -1
+			full, best = true, -1
 		}
-		if equal > most || equal == most && nearer(t, found) {
-			found, most = t, equal
+		if equal > best || equal == best && winsTie(t, found) {
+			found, best = t, equal
 		}
 	}
 	return found, full
 }
 
-// nearer breaks a tie in a way that does not depend on the order in a leaf.
-func nearer(a, b *Template) bool {
+// winsTie reports whether a is preferred to b, regardless of their order in a leaf.
+func winsTie(a, b *Template) bool {
 	if a.Count != b.Count {
 		return a.Count > b.Count
 	}
 	return bytes.Compare(a.ID[:], b.ID[:]) < 0
 }
 
-// absorb merges u into t, which must cover it.
-func (m *Miner) absorb(t, u *Template) {
+// merge merges u into t, which must cover it.
+func (m *Miner) merge(t, u *Template) {
 	m.remove(u)
 	t.Count += u.Count
 	t.Hits += u.Hits
-	t.see(u.First, u.Last, u.Severity)
+	t.observe(u.First, u.Last, u.Severity)
 	t.Aliases = append(append(t.Aliases, u.Aliases...), u.ID)
 	if over := len(t.Aliases) - maxAliases; over > 0 {
 		t.Aliases = append([]ID(nil), t.Aliases[over:]...)
@@ -214,8 +214,8 @@ func (m *Miner) create(tokens Tokens, leaf Leaf, line Line) *Template {
 		ID:      id,
 		Leaf:    Leaf{Length: leaf.Length, Token: strings.Clone(leaf.Token)},
 		Tokens:  tokens.strings(),
-		Floor:   max(1, int(math.Ceil(keep*float64(tokens.constants())))),
-		Example: cut(line.Text, maxExample),
+		Floor:   max(1, int(math.Ceil(minRetained*float64(tokens.constants())))),
+		Example: truncate(line.Text, maxExample),
 		rank:    math.Inf(-1),
 	}
 	m.insert(t)
@@ -241,8 +241,8 @@ func (m *Miner) evict() {
 	m.remove(victim)
 	m.other.Count += victim.Count
 	m.other.Hits += victim.Hits
-	m.other.see(victim.First, victim.Last, victim.Severity)
-	m.mark(m.other)
+	m.other.observe(victim.First, victim.Last, victim.Severity)
+	m.markChanged(m.other)
 	m.removed = append(m.removed, victim.ID)
 }
 
@@ -270,23 +270,22 @@ func (m *Miner) remove(t *Template) {
 	}
 }
 
-// touch updates the eviction rank of t: the log2 of a use count that halves every halfLife lines,
-// normalized to line 0 so that ranks stay comparable. A rare template thus outlives a flood of
-// unique lines.
+// touch updates the eviction rank of t: the log2 of an exponentially decaying use count, normalized
+// to line 0 so that ranks stay comparable. A rare template thus outlives a flood of unique lines.
 func (m *Miner) touch(t *Template) {
 	now := m.lines / (100 * float64(m.limits.Templates))
 	t.rank = now + math.Log2(1+math.Exp2(t.rank-now))
 }
 
-func (m *Miner) mark(t *Template) {
+func (m *Miner) markChanged(t *Template) {
 	if !t.changed {
 		t.changed = true
 		m.changed = append(m.changed, t)
 	}
 }
 
-// see updates the time range and maximum severity.
-func (t *Template) see(first, last time.Time, severity int32) {
+// observe updates the time range and maximum severity.
+func (t *Template) observe(first, last time.Time, severity int32) {
 	if t.First.IsZero() || first.Before(t.First) {
 		t.First = first
 	}
@@ -296,11 +295,11 @@ func (t *Template) see(first, last time.Time, severity int32) {
 	t.Severity = max(t.Severity, severity)
 }
 
-// cut returns a copy of s truncated to n bytes at a rune boundary.
-func cut(s string, n int) string { return strings.Clone(s[:whole(s, n)]) }
+// truncate returns a copy of s truncated to n bytes at a rune boundary.
+func truncate(s string, n int) string { return strings.Clone(s[:runeBoundary(s, n)]) }
 
-// whole returns the last rune boundary in s at or before n.
-func whole(s string, n int) int {
+// runeBoundary returns the last rune boundary in s at or before n.
+func runeBoundary(s string, n int) int {
 	if len(s) <= n {
 		return len(s)
 	}

@@ -18,7 +18,7 @@ func TestValuesAreMasked(t *testing.T) {
 	a := m.Add(line("added 3 x EZ-58376 to cart d0c32ad3-b583-50c1-1b24-2a7db17b19f1 in 15ms"))
 	b := m.Add(line("added 12 x FY-1 to cart 00000000-b583-50c1-1b24-2a7db17b19f1 in 1.5s"))
 	require.Equal(t, "added <*> x EZ-<*> to cart <*> in <*>", a.Text())
-	require.NotSame(t, a, b, "one odd word makes two templates at first")
+	require.NotSame(t, a, b, "one differing word initially creates a separate template")
 }
 
 func TestFewVariantsStaySeparate(t *testing.T) {
@@ -57,7 +57,7 @@ func TestIDSurvivesGeneralization(t *testing.T) {
 	require.Equal(t, "user <*> has logged in from home", m.templates[first.ID].Text())
 
 	again := New("mail", Limits{Templates: 10, Tokens: 64}).Add(line("user ann has logged in from home"))
-	require.Equal(t, first.ID, again.ID, "the id comes from service and first form alone")
+	require.Equal(t, first.ID, again.ID, "the ID must depend only on the service and initial text")
 	other := New("web", Limits{Templates: 1, Tokens: 9}).Add(line("user ann has logged in from home"))
 	require.NotEqual(t, first.ID, other.ID)
 }
@@ -99,7 +99,7 @@ func TestExampleEndsAtRuneBoundary(t *testing.T) {
 	require.True(t, utf8.ValidString(m.Add(line("x"+strings.Repeat("é", 1000))).Example))
 }
 
-// words draws lines of few words, so that templates collide, with values among them.
+// words generates lines from values and a small vocabulary, so that templates collide.
 func words() *rapid.Generator[string] {
 	word := rapid.OneOf(
 		rapid.SampledFrom([]string{"open", "close", "file", "user", "id=", "(", "a,b", "\"q\"", "x:", "level=warn", "[", "GET"}),
@@ -126,7 +126,7 @@ func TestCountsSumToLines(t *testing.T) {
 		for _, tmpl := range stored {
 			restored.Restore(tmpl)
 		}
-		require.Equal(t, total(m), total(restored), "what Changed told is all there is")
+		require.Equal(t, total(m), total(restored), "Changed must report the complete state")
 		require.Equal(t, m.keys, restored.keys)
 	})
 }
@@ -143,7 +143,7 @@ func TestLineKeepsMatchingItsTemplate(t *testing.T) {
 		for _, l := range lines {
 			m.Add(line(l))
 		}
-		require.Equal(t, before, m.Len(), "no line makes a second template")
+		require.Equal(t, before, m.Len(), "a repeated line must not create a template")
 		_, removed := m.Changed()
 		require.Empty(t, removed)
 	})
@@ -158,7 +158,7 @@ func TestTemplateRetainsConstants(t *testing.T) {
 		for tmpl := range m.All {
 			constants := 0
 			for _, token := range tmpl.Tokens {
-				if !wild(token) {
+				if !isWildcard(token) {
 					constants++
 				}
 			}

@@ -11,7 +11,7 @@ const Wildcard = "<*>"
 // maxLineBytes limits the prefix of a line that is mined.
 const maxLineBytes = 4 << 10
 
-// maxQuote bounds how long a quoted value may be.
+// maxQuote limits the length of a quoted value, in bytes.
 const maxQuote = 1 << 10
 
 // Scanner tokenizes lines and masks values. The zero value is ready to use. It is not safe for
@@ -20,20 +20,20 @@ const maxQuote = 1 << 10
 // Concatenating the tokens yields the line's canonical form, in which whitespace is collapsed and
 // attached to the next token. Values separated only by punctuation become a single <*>.
 type Scanner struct {
-	line   string
-	form   []byte // canonical form so far
-	ends   []int  // where each token of form ends
-	start  int    // where the open token starts
-	masked int    // end of the last <*> in form when only separators follow it, else -1
-	before int    // tokens that were closed when that <*> was written
-	text   int    // index of the quote that ends text which is scanned and not masked; -1 outside
+	line             string
+	form             []byte // canonical form so far
+	ends             []int  // end offset of each token in form
+	start            int    // start offset of the current token
+	masked           int    // end of the last <*> in form when only separators follow it, else -1
+	tokensBeforeMask int    // number of complete tokens before that <*>
+	messageEnd       int    // index of the quote that closes the current message, or -1
 }
 
 // Scan returns the first limit tokens of line. They are valid until the next call.
 func (s *Scanner) Scan(line string, limit int) Tokens {
-	line = line[:whole(line, maxLineBytes)]
+	line = line[:runeBoundary(line, maxLineBytes)]
 	s.line, s.form, s.ends, s.start, s.masked = line, s.form[:0], s.ends[:0], 0, -1
-	s.text = -1
+	s.messageEnd = -1
 	for i := 0; i < len(line) && len(s.ends) < limit; {
 		i = s.step(i)
 	}
@@ -46,32 +46,32 @@ func (s *Scanner) Scan(line string, limit int) Tokens {
 // step consumes the input at i and returns the next offset.
 func (s *Scanner) step(i int) int {
 	switch c := s.line[i]; {
-	case blank(c):
+	case isSpace(c):
 		s.closeToken()
-		for i < len(s.line) && blank(s.line[i]) {
+		for i < len(s.line) && isSpace(s.line[i]) {
 			i++
 		}
 		if i < len(s.line) && len(s.form) > 0 {
 			s.form = append(s.form, ' ')
 		}
 		return i
-	case i == s.text:
+	case i == s.messageEnd:
 		s.literal(s.line[i : i+1])
 		return i + 1
 	case c == '"' || c == '\'' && s.atWordStart(i):
 		return s.quoted(i)
 	case c == '=':
 		return s.assignment(i)
-	case separator(c):
+	case isSeparator(c):
 		s.literal(s.line[i : i+1])
-		if i+1 == len(s.line) || !separator(s.line[i+1]) {
+		if i+1 == len(s.line) || !isSeparator(s.line[i+1]) {
 			if s.hasWord() {
 				s.closeToken()
 			}
 		}
 		return i + 1
 	}
-	if n := dateWords(s.line[i:]); n > 0 {
+	if n := datePrefixLen(s.line[i:]); n > 0 {
 		s.mask()
 		return i + n
 	}
@@ -113,7 +113,7 @@ func valueEnd(line string, i int) int {
 			return i + n + 1
 		}
 	}
-	for i < len(line) && !blank(line[i]) && !separator(line[i]) && line[i] != '"' && line[i] != '=' {
+	for i < len(line) && !isSpace(line[i]) && !isSeparator(line[i]) && line[i] != '"' && line[i] != '=' {
 		i++
 	}
 	return i
@@ -122,8 +122,8 @@ func valueEnd(line string, i int) int {
 // quoted masks a quoted string, unless it is a JSON key or a message.
 func (s *Scanner) quoted(i int) int {
 	quote := s.line[i : i+1]
-	end := closing(s.line, i)
-	if end < 0 || quote == "'" && end+1 < len(s.line) && wordByte(s.line[end+1]) {
+	end := closingQuote(s.line, i)
+	if end < 0 || quote == "'" && end+1 < len(s.line) && isWordByte(s.line[end+1]) {
 		s.literal(quote)
 		return i + 1
 	}
@@ -133,8 +133,8 @@ func (s *Scanner) quoted(i int) int {
 		return end + 2
 	}
 	n := len(s.ends)
-	if requestLine(s.line[i+1:end]) || n > 0 && len(s.form) == s.start && isMessageKey(s.form[s.tokenStart(n-1):s.ends[n-1]]) {
-		s.text = end
+	if isRequestLine(s.line[i+1:end]) || n > 0 && len(s.form) == s.start && isMessageKey(s.form[s.tokenStart(n-1):s.ends[n-1]]) {
+		s.messageEnd = end
 		s.literal(quote)
 		return i + 1
 	}
@@ -148,23 +148,23 @@ func (s *Scanner) quoted(i int) int {
 func (s *Scanner) mask() {
 	if s.masked >= 0 {
 		s.form = s.form[:s.masked]
-		s.ends = s.ends[:s.before]
+		s.ends = s.ends[:s.tokensBeforeMask]
 		s.start = s.tokenStart(len(s.ends))
 		return
 	}
 	s.form = append(s.form, Wildcard...)
-	s.masked, s.before = len(s.form), len(s.ends)
+	s.masked, s.tokensBeforeMask = len(s.form), len(s.ends)
 }
 
 // literal writes unmasked text.
 func (s *Scanner) literal(text string) {
 	s.form = append(s.form, text...)
-	if s.masked >= 0 && !listSeparator(text) {
+	if s.masked >= 0 && !isListSeparator(text) {
 		s.masked = -1
 	}
 }
 
-// closeToken ends the open token if it has any byte but the blank that leads it.
+// closeToken ends the current token unless it is empty or only a leading space.
 func (s *Scanner) closeToken() {
 	if open := s.form[s.start:]; len(open) > 0 && !(len(open) == 1 && open[0] == ' ') {
 		s.ends = append(s.ends, len(s.form))
@@ -175,14 +175,14 @@ func (s *Scanner) closeToken() {
 // hasWord reports whether the current token contains anything but separators.
 func (s *Scanner) hasWord() bool {
 	for _, c := range s.form[s.start:] {
-		if c != ' ' && !separator(c) {
+		if c != ' ' && !isSeparator(c) {
 			return true
 		}
 	}
 	return false
 }
 
-func (s *Scanner) atWordStart(i int) bool { return i == 0 || !wordByte(s.line[i-1]) }
+func (s *Scanner) atWordStart(i int) bool { return i == 0 || !isWordByte(s.line[i-1]) }
 
 func (s *Scanner) tokenStart(n int) int {
 	if n == 0 {
@@ -191,9 +191,9 @@ func (s *Scanner) tokenStart(n int) int {
 	return s.ends[n-1]
 }
 
-// closing returns the index of the unescaped quote that closes the one at i, or -1. Lookahead is
+// closingQuote returns the index of the unescaped quote that closes the one at i, or -1. Lookahead is
 // limited to maxQuote bytes to avoid quadratic time.
-func closing(line string, i int) int {
+func closingQuote(line string, i int) int {
 	for j := i + 1; j < min(len(line), i+maxQuote); j++ {
 		switch line[j] {
 		case '\\':
@@ -212,12 +212,12 @@ func wordEnd(line string, i int) int {
 	path := line[i] == '/'
 	for j < len(line) {
 		c := line[j]
-		if c == ':' && j+1 < len(line) && (wordByte(line[j+1]) || line[j+1] == '/' || line[j+1] == ':') {
+		if c == ':' && j+1 < len(line) && (isWordByte(line[j+1]) || line[j+1] == '/' || line[j+1] == ':') {
 			path = path || strings.HasPrefix(line[j:], "://")
 			j++
 			continue
 		}
-		if blank(c) || separator(c) || c == '"' || c == '=' && !path {
+		if isSpace(c) || isSeparator(c) || c == '"' || c == '=' && !path {
 			break
 		}
 		j++
@@ -230,7 +230,7 @@ func isMessageKey(key []byte) bool {
 	if n := len(key); n > 0 && (key[n-1] == '=' || key[n-1] == ':') {
 		key = key[:n-1]
 	}
-	for len(key) > 0 && (key[0] == ' ' || separator(key[0])) {
+	for len(key) > 0 && (key[0] == ' ' || isSeparator(key[0])) {
 		key = key[1:]
 	}
 	switch string(key) {
@@ -241,8 +241,8 @@ func isMessageKey(key []byte) bool {
 	return false
 }
 
-// requestLine reports whether text resembles `GET /cart HTTP/1.1`, whose method should be kept.
-func requestLine(text string) bool {
+// isRequestLine reports whether text resembles `GET /cart HTTP/1.1`, whose method should be kept.
+func isRequestLine(text string) bool {
 	i := 0
 	for i < len(text) && text[i] >= 'A' && text[i] <= 'Z' {
 		i++
@@ -250,7 +250,7 @@ func requestLine(text string) bool {
 	return i >= 3 && i+1 < len(text) && text[i] == ' ' && text[i+1] == '/'
 }
 
-func listSeparator(text string) bool {
+func isListSeparator(text string) bool {
 	for i := range len(text) {
 		switch text[i] {
 		case ' ', ',', ';', ':', '/', '-', '.', '_', '|', '@', '#', '+':
@@ -261,11 +261,11 @@ func listSeparator(text string) bool {
 	return true
 }
 
-func blank(c byte) bool {
+func isSpace(c byte) bool {
 	return c == ' ' || c == '\t' || c == '\n' || c == '\r' || c == '\v' || c == '\f'
 }
 
-func separator(c byte) bool {
+func isSeparator(c byte) bool {
 	switch c {
 	case ',', ';', '(', ')', '[', ']', '{', '}', '<', '>', '|', ':':
 		return true
@@ -273,8 +273,8 @@ func separator(c byte) bool {
 	return false
 }
 
-func wordByte(c byte) bool {
-	return digit(c) || c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c == '_' || c >= utf8.RuneSelf
+func isWordByte(c byte) bool {
+	return isDigit(c) || c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c == '_' || c >= utf8.RuneSelf
 }
 
-func digit(c byte) bool { return c >= '0' && c <= '9' }
+func isDigit(c byte) bool { return c >= '0' && c <= '9' }

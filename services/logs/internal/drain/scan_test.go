@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestValuesAreMaskedAndPunctuationIsKept(t *testing.T) {
+func TestScanMasksValues(t *testing.T) {
 	for _, c := range []struct{ line, form string }{
 		{"took 15ms, 3.5 MB, 45% done", "took <*> MB, <*> done"},
 		{"from 10.0.0.1:8080 to [2001:db8::1]:443", "from <*> to [<*>]:<*>"},
@@ -33,7 +33,7 @@ func TestValuesAreMaskedAndPunctuationIsKept(t *testing.T) {
 	}
 }
 
-func FuzzTokensJoinToTheCanonicalForm(f *testing.F) {
+func FuzzScan(f *testing.F) {
 	for _, seed := range []string{"a=1, b", `x "y z" 'w`, "[1,2]=", "://=", "a=[b", "Sun Jul 1", "\x00=\xff"} {
 		f.Add(seed, 3)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// ID identifies a template; it is stable over restarts and machines.
+// ID identifies a template. It is stable across restarts and machines.
 type ID [8]byte
 
 // String returns 16 lower-case hex digits.
@@ -36,26 +36,26 @@ const Other = "other"
 // Template is a mined pattern with its statistics.
 type Template struct {
 	ID ID
-	// Leaf is where the tree keeps it.
+	// Leaf is the template's position in the parse tree.
 	Leaf Leaf
-	// Tokens join to the text.
+	// Tokens form the template text when concatenated.
 	Tokens []string
 	// Floor is the minimum number of constant tokens.
 	Floor int
-	// Count is how many lines are accounted to it. For Other that includes the counts of evicted templates.
+	// Count is the number of matched lines. For Other, it includes evicted templates.
 	Count uint64
 	// Hits counts lines since the caller last reset it.
 	Hits uint64
-	// First and Last bound the times of its lines.
+	// First and Last are the earliest and latest line timestamps.
 	First, Last time.Time
 	// Severity is the highest severity number seen.
 	Severity int32
 	// Aliases lists the IDs of templates merged into this one, oldest first.
 	Aliases []ID
-	// Example is the start of the line that made it.
+	// Example is a prefix of the line that created the template.
 	Example string
 
-	rank    float64 // of use, decayed; see Miner.touch
+	rank    float64 // eviction rank; see Miner.touch
 	changed bool
 }
 
@@ -69,10 +69,10 @@ type Leaf struct {
 // Text returns the template with wildcards.
 func (t *Template) Text() string { return strings.Join(t.Tokens, "") }
 
-// match compares line with the template, position by position: how many constants agree, and of how many.
+// match returns the number of constant tokens that line matches and the total number of constants.
 func (t *Template) match(line Tokens) (equal, constants int) {
 	for i, token := range t.Tokens {
-		if wild(token) {
+		if isWildcard(token) {
 			continue
 		}
 		constants++
@@ -83,16 +83,16 @@ func (t *Template) match(line Tokens) (equal, constants int) {
 	return equal, constants
 }
 
-// widen replaces the tokens that differ from the line with wildcards and reports whether any
+// generalize replaces the tokens that differ from the line with wildcards and reports whether any
 // changed.
-func (t *Template) widen(line Tokens) bool {
+func (t *Template) generalize(line Tokens) bool {
 	widened := false
 	for i, token := range t.Tokens {
-		if wild(token) {
+		if isWildcard(token) {
 			continue
 		}
 		if at := line.At(i); token != string(at) {
-			t.Tokens[i] = wildFor(token, at)
+			t.Tokens[i] = wildcardFor(token, at)
 			widened = true
 		}
 	}
@@ -102,28 +102,28 @@ func (t *Template) widen(line Tokens) bool {
 // covers reports whether t matches every line of u, a template in the same leaf.
 func (t *Template) covers(u *Template) bool {
 	for i, token := range t.Tokens {
-		if token != u.Tokens[i] && !wild(token) {
+		if token != u.Tokens[i] && !isWildcard(token) {
 			return false
 		}
 	}
 	return true
 }
 
-// wildFor returns the wildcard for two tokens, keeping a shared leading space and trailing
+// wildcardFor returns the wildcard for two tokens, keeping a shared leading space and trailing
 // separator.
-func wildFor(a string, b []byte) string {
+func wildcardFor(a string, b []byte) string {
 	w := Wildcard
 	if a[0] == ' ' && b[0] == ' ' {
 		w = " " + w
 	}
-	if last := a[len(a)-1]; last == b[len(b)-1] && separator(last) && last != '>' {
+	if last := a[len(a)-1]; last == b[len(b)-1] && isSeparator(last) && last != '>' {
 		w += string(last)
 	}
 	return w
 }
 
-// wild reports whether a token is a wildcard without comparable text.
-func wild[T string | []byte](token T) bool {
+// isWildcard reports whether a token is a wildcard without comparable text.
+func isWildcard[T string | []byte](token T) bool {
 	i := 0
 	found := false
 	for i < len(token) {
@@ -132,7 +132,7 @@ func wild[T string | []byte](token T) bool {
 			found = true
 			continue
 		}
-		if wordByte(token[i]) {
+		if isWordByte(token[i]) {
 			return false
 		}
 		i++
@@ -183,14 +183,14 @@ func (t Tokens) key() []byte {
 func (t Tokens) constants() int {
 	n := 0
 	for i := range t.ends {
-		if !wild(t.At(i)) {
+		if !isWildcard(t.At(i)) {
 			n++
 		}
 	}
 	return n
 }
 
-// makeID hashes the service and a template's first form; a zero byte keeps the two apart.
+// makeID hashes the service and a template's initial text, separated by a zero byte.
 func makeID(service, form string) ID {
 	h := xxhash.New()
 	_, _ = h.WriteString(service)

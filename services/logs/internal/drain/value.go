@@ -10,7 +10,7 @@ func (s *Scanner) word(w string) {
 		s.literal(w)
 		return
 	}
-	if wholeValue(body) {
+	if isValue(body) {
 		s.mask()
 	} else {
 		s.segments(body)
@@ -20,15 +20,15 @@ func (s *Scanner) word(w string) {
 	}
 }
 
-func wholeValue(w string) bool {
+func isValue(w string) bool {
 	switch {
 	case w[0] == '/' && len(w) > 1, strings.HasPrefix(w, "./"), strings.HasPrefix(w, "../"):
 		return true
 	case strings.Contains(w, "://"):
 		return true
 	case strings.HasPrefix(w, "0x"), strings.HasPrefix(w, "0X"):
-		return len(w) > 2 && hexDigits(w[2:])
-	case strings.Count(w, ":") >= 2 && hexDigits(w):
+		return len(w) > 2 && isHex(w[2:])
+	case strings.Count(w, ":") >= 2 && isHex(w):
 		return true
 	case len(w) == 36 && w[8] == '-' && w[13] == '-':
 		return true
@@ -36,34 +36,34 @@ func wholeValue(w string) bool {
 		return true
 	}
 	at := strings.IndexByte(w, '@')
-	return at > 0 && strings.IndexByte(w[at:], '.') > 1 || host(w)
+	return at > 0 && strings.IndexByte(w[at:], '.') > 1 || isHost(w)
 }
 
-// host detects host names: three or more labels with a port or two digits, which package names
+// isHost detects host names: three or more labels with a port or two digits, which package names
 // rarely have.
-func host(w string) bool {
+func isHost(w string) bool {
 	name, port, found := strings.Cut(w, ":")
 	dots, digits := 0, 0
 	for i := range len(name) {
 		switch c := name[i]; {
 		case c == '.':
 			dots++
-		case digit(c):
+		case isDigit(c):
 			digits++
-		case !wordByte(c) && c != '-':
+		case !isWordByte(c) && c != '-':
 			return false
 		}
 	}
 	if found {
-		return dots >= 1 && port != "" && digit(port[0]) && digit(port[len(port)-1])
+		return dots >= 1 && port != "" && isDigit(port[0]) && isDigit(port[len(port)-1])
 	}
 	return dots >= 2 && digits >= 2
 }
 
-// dateWords returns the length of the day and month that line starts with ("Sun Jul"), else 0.
-func dateWords(line string) int {
+// datePrefixLen returns the length of the day and month that line starts with ("Sun Jul"), else 0.
+func datePrefixLen(line string) int {
 	const days, months = "MonTueWedThuFriSatSun", "JanFebMarAprMayJunJulAugSepOctNovDec"
-	if len(line) < 7 || line[3] != ' ' || len(line) > 7 && wordByte(line[7]) {
+	if len(line) < 7 || line[3] != ' ' || len(line) > 7 && isWordByte(line[7]) {
 		return 0
 	}
 	if d, m := strings.Index(days, line[:3]), strings.Index(months, line[4:7]); d < 0 || d%3 != 0 || m < 0 || m%3 != 0 {
@@ -72,15 +72,15 @@ func dateWords(line string) int {
 	return 7
 }
 
-// segments writes w with the values among its segments masked. Signs and joints around a value are part of the value.
+// segments writes w segment by segment. A number's sign is masked with the number.
 func (s *Scanner) segments(w string) {
 	from := 0
-	if len(w) > 1 && (w[0] == '-' || w[0] == '+') && digit(w[1]) {
+	if len(w) > 1 && (w[0] == '-' || w[0] == '+') && isDigit(w[1]) {
 		from = 1
 	}
 	for from < len(w) {
 		end := from
-		for end < len(w) && !joint(w[end]) {
+		for end < len(w) && !isSegmentDelimiter(w[end]) {
 			end++
 		}
 		if end > from {
@@ -89,7 +89,7 @@ func (s *Scanner) segments(w string) {
 		if end < len(w) {
 			s.literal(w[end : end+1])
 			end++
-			if end+1 < len(w) && w[end] == '-' && digit(w[end+1]) {
+			if end+1 < len(w) && w[end] == '-' && isDigit(w[end+1]) {
 				end++
 			}
 		}
@@ -97,13 +97,13 @@ func (s *Scanner) segments(w string) {
 	}
 }
 
-// segment writes one segment: a value as <*>, a name with a number behind it as name<*>, anything else as it is.
+// segment writes a value as <*>, a name with a numeric suffix as name<*>, and other text unchanged.
 func (s *Scanner) segment(g string) {
 	first, last, runs := digitRuns(g)
 	switch {
-	case runs == 0 && !(len(g) >= 16 && hexDigits(g)):
+	case runs == 0 && !(len(g) >= 16 && isHex(g)):
 		s.literal(g)
-	case first == 0, runs > 1, len(g) >= 6 && hexDigits(g):
+	case first == 0, runs > 1, len(g) >= 6 && isHex(g):
 		s.mask()
 	case last == len(g):
 		s.literal(g[:first])
@@ -113,16 +113,16 @@ func (s *Scanner) segment(g string) {
 	}
 }
 
-// digitRuns returns where the first run of digits starts, where the last one ends, and how many there are.
+// digitRuns returns the start of the first digit run, the end of the last, and the number of runs.
 func digitRuns(g string) (first, last, runs int) {
 	for i := range len(g) {
-		if !digit(g[i]) {
+		if !isDigit(g[i]) {
 			continue
 		}
 		if runs == 0 {
 			first = i
 		}
-		if i == 0 || !digit(g[i-1]) {
+		if i == 0 || !isDigit(g[i-1]) {
 			runs++
 		}
 		last = i + 1
@@ -130,21 +130,21 @@ func digitRuns(g string) (first, last, runs int) {
 	return first, last, runs
 }
 
-// hexDigits reports text of hex digits alone, colons aside.
-func hexDigits(g string) bool {
+// isHex reports whether g contains only hex digits and colons.
+func isHex(g string) bool {
 	for i := range len(g) {
 		if g[i] == ':' {
 			continue
 		}
 		c := g[i] | 0x20
-		if !digit(g[i]) && !(c >= 'a' && c <= 'f') {
+		if !isDigit(g[i]) && !(c >= 'a' && c <= 'f') {
 			return false
 		}
 	}
 	return true
 }
 
-func joint(c byte) bool {
+func isSegmentDelimiter(c byte) bool {
 	switch c {
 	case '.', '-', '_', ':', '/', '@', '#', '+', '\\', '$', '&', '*', '~':
 		return true

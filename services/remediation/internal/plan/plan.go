@@ -32,8 +32,8 @@ const (
 	Expired   = remediationv1.RemediationState_REMEDIATION_STATE_EXPIRED
 )
 
-// Final reports whether s is a terminal state.
-func Final(s remediationv1.RemediationState) bool {
+// IsTerminal reports whether s is a terminal state.
+func IsTerminal(s remediationv1.RemediationState) bool {
 	return s == Succeeded || s == Failed || s == Rejected || s == Expired
 }
 
@@ -80,10 +80,10 @@ func AfterEvent(event string) (remediationv1.RemediationState, bool) {
 	return 0, false
 }
 
-// Reached reports whether the audited state known is at or beyond the stored state found. Events
-// are audited first, so this holds unless the audit log is truncated.
-func Reached(known, found remediationv1.RemediationState) bool {
-	return known == found || progress(found) < progress(known)
+// Reached reports whether the audited state is at or beyond the stored state. Events are audited
+// first, so this holds unless the audit log is truncated.
+func Reached(audited, stored remediationv1.RemediationState) bool {
+	return audited == stored || progress(stored) < progress(audited)
 }
 
 func progress(s remediationv1.RemediationState) int {
@@ -128,23 +128,23 @@ type Limits struct {
 	Pending int
 }
 
-// MayPropose returns an error if next would violate limits, overlap another plan for its service,
+// CheckProposal returns an error if next would violate limits, overlap another plan for its service,
 // or repeat a plan for the same incident, service and playbook. A superseded plan may be repeated
 // after the cooldown.
-func MayPropose(plans []*remediationv1.Remediation, next *remediationv1.Remediation, now time.Time, limits Limits) error {
+func CheckProposal(plans []*remediationv1.Remediation, next *remediationv1.Remediation, now time.Time, limits Limits) error {
 	pending := 0
 	for _, p := range plans {
-		if !Final(p.GetState()) {
+		if !IsTerminal(p.GetState()) {
 			pending++
 		}
 		same := p.GetIncidentId() == next.GetIncidentId()
-		resting := now.Sub(p.GetUpdateTime().AsTime()) < limits.Cooldown
+		inCooldown := now.Sub(p.GetUpdateTime().AsTime()) < limits.Cooldown
 		switch {
 		case p.GetService() != next.GetService():
-		case !Final(p.GetState()):
+		case !IsTerminal(p.GetState()):
 			return fmt.Errorf("plan %s for %s is %s", p.GetId(), p.GetService(), Name(p.GetState()))
 		case same && p.GetState() == Expired && p.GetCauseKind() != next.GetCauseKind():
-		case resting:
+		case inCooldown:
 			return fmt.Errorf("plan %s for %s ended less than %v ago", p.GetId(), p.GetService(), limits.Cooldown)
 		case same && p.GetPlaybook() == next.GetPlaybook() && !superseded(plans, p):
 			return fmt.Errorf("plan %s was for the same incident, service and playbook", p.GetId())

@@ -23,7 +23,7 @@ func TestTransitions(t *testing.T) {
 		for _, to := range states {
 			err := CheckTransition(from, to)
 			require.Equal(t, legal[[2]remediationv1.RemediationState{from, to}], err == nil, "%s to %s", Name(from), Name(to))
-			if Final(from) {
+			if IsTerminal(from) {
 				require.ErrorContains(t, err, "plan is "+Name(from))
 			}
 		}
@@ -70,41 +70,41 @@ func TestHashDistinguishesPlans(t *testing.T) {
 	one := []*remediationv1.Step{{Kind: 1, Parameters: map[string]string{"a": "b"}}}
 	before := Hash(one)
 	one[0].Result, one[0].DryRun = "done", "would"
-	require.Equal(t, before, Hash(one), "what a step did is not part of the plan")
+	require.Equal(t, before, Hash(one), "step results must not affect the hash")
 }
 
-func TestMayPropose(t *testing.T) {
+func TestCheckProposal(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0)
 	limits := Limits{Cooldown: 10 * time.Minute, Pending: 3}
-	made := func(id, incident, service string, state remediationv1.RemediationState, ago time.Duration) *remediationv1.Remediation {
+	newPlan := func(id, incident, service string, state remediationv1.RemediationState, ago time.Duration) *remediationv1.Remediation {
 		return &remediationv1.Remediation{
 			Id: id, IncidentId: incident, Service: service, Playbook: "p", CauseKind: diagnosisv1.CauseKind_CAUSE_KIND_SLOW,
 			State: state, UpdateTime: timestamppb.New(now.Add(-ago)),
 		}
 	}
-	next := made("9", "i1", "cart", Proposed, 0)
-	other := made("2", "i1", "cart", Expired, time.Minute)
+	next := newPlan("9", "i1", "cart", Proposed, 0)
+	other := newPlan("2", "i1", "cart", Expired, time.Minute)
 	other.CauseKind = diagnosisv1.CauseKind_CAUSE_KIND_FAILING
 	for name, c := range map[string]struct {
 		plans []*remediationv1.Remediation
 		want  string
 	}{
-		"the first":                           {nil, ""},
-		"beside another service":              {[]*remediationv1.Remediation{made("1", "i1", "db", Running, 0)}, ""},
-		"while one is pending":                {[]*remediationv1.Remediation{made("1", "i0", "cart", Proposed, time.Hour)}, "is PROPOSED"},
-		"while one runs":                      {[]*remediationv1.Remediation{made("1", "i0", "cart", Running, time.Hour)}, "is RUNNING"},
-		"soon after another incident's":       {[]*remediationv1.Remediation{made("1", "i0", "cart", Succeeded, 9*time.Minute)}, "ended less than 10m0s ago"},
-		"soon after a rejected one":           {[]*remediationv1.Remediation{made("1", "i0", "cart", Rejected, time.Minute)}, "ended less than"},
-		"long after another incident's":       {[]*remediationv1.Remediation{made("1", "i0", "cart", Succeeded, 11*time.Minute)}, ""},
-		"again for the same incident":         {[]*remediationv1.Remediation{made("1", "i1", "cart", Failed, time.Hour)}, "same incident"},
-		"again after nobody approved":         {[]*remediationv1.Remediation{made("1", "i1", "cart", Expired, time.Hour)}, "same incident"},
-		"when the cause has moved and back":   {[]*remediationv1.Remediation{made("1", "i1", "cart", Expired, time.Hour), made("2", "i1", "db", Expired, time.Minute)}, ""},
-		"when it moved back too soon":         {[]*remediationv1.Remediation{made("1", "i1", "cart", Expired, time.Minute), made("2", "i1", "db", Expired, 0)}, "ended less than"},
-		"at once for another kind of cause":   {[]*remediationv1.Remediation{other}, ""},
-		"while half of the system is pending": {[]*remediationv1.Remediation{made("1", "i2", "a", Proposed, 0), made("2", "i3", "b", Running, 0), made("3", "i4", "c", Approved, 0)}, "too many pending plans"},
+		"the first":                      {nil, ""},
+		"different service":              {[]*remediationv1.Remediation{newPlan("1", "i1", "db", Running, 0)}, ""},
+		"while one is pending":           {[]*remediationv1.Remediation{newPlan("1", "i0", "cart", Proposed, time.Hour)}, "is PROPOSED"},
+		"while one runs":                 {[]*remediationv1.Remediation{newPlan("1", "i0", "cart", Running, time.Hour)}, "is RUNNING"},
+		"other incident within cooldown": {[]*remediationv1.Remediation{newPlan("1", "i0", "cart", Succeeded, 9*time.Minute)}, "ended less than 10m0s ago"},
+		"rejected plan within cooldown":  {[]*remediationv1.Remediation{newPlan("1", "i0", "cart", Rejected, time.Minute)}, "ended less than"},
+		"other incident after cooldown":  {[]*remediationv1.Remediation{newPlan("1", "i0", "cart", Succeeded, 11*time.Minute)}, ""},
+		"again for the same incident":    {[]*remediationv1.Remediation{newPlan("1", "i1", "cart", Failed, time.Hour)}, "same incident"},
+		"same incident after expiry":     {[]*remediationv1.Remediation{newPlan("1", "i1", "cart", Expired, time.Hour)}, "same incident"},
+		"cause reverts after cooldown":   {[]*remediationv1.Remediation{newPlan("1", "i1", "cart", Expired, time.Hour), newPlan("2", "i1", "db", Expired, time.Minute)}, ""},
+		"cause reverts within cooldown":  {[]*remediationv1.Remediation{newPlan("1", "i1", "cart", Expired, time.Minute), newPlan("2", "i1", "db", Expired, 0)}, "ended less than"},
+		"new cause kind skips cooldown":  {[]*remediationv1.Remediation{other}, ""},
+		"pending limit reached":          {[]*remediationv1.Remediation{newPlan("1", "i2", "a", Proposed, 0), newPlan("2", "i3", "b", Running, 0), newPlan("3", "i4", "c", Approved, 0)}, "too many pending plans"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			err := MayPropose(c.plans, next, now, limits)
+			err := CheckProposal(c.plans, next, now, limits)
 			if c.want == "" {
 				require.NoError(t, err)
 			} else {

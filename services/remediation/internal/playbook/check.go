@@ -35,9 +35,9 @@ func checkValue(kind remediationv1.ActionKind, name, value string) error {
 			err = fmt.Errorf("must be 1 to 256 bytes, got %d", len(value))
 		}
 	case name == "ratio":
-		_, err = Ratio(value)
+		_, err = ParseRatio(value)
 	case name == "for":
-		_, err = For(value)
+		_, err = ParseDuration(value)
 	case name == "url":
 		if !strings.HasPrefix(value, "https://") && !strings.HasPrefix(value, "http://") {
 			err = fmt.Errorf("must start with https:// or http://, got %q", value)
@@ -46,8 +46,8 @@ func checkValue(kind remediationv1.ActionKind, name, value string) error {
 	return err
 }
 
-// Ratio parses a sampling ratio between 1e-9 and 1.
-func Ratio(text string) (float64, error) {
+// ParseRatio parses a sampling ratio between 1e-9 and 1.
+func ParseRatio(text string) (float64, error) {
 	f, err := strconv.ParseFloat(text, 64)
 	if err != nil || !(f >= 1e-9 && f <= 1) {
 		return 0, fmt.Errorf("must be a number between 1e-9 and 1, got %q", text)
@@ -55,8 +55,8 @@ func Ratio(text string) (float64, error) {
 	return f, nil
 }
 
-// For parses the duration of a boost.
-func For(text string) (time.Duration, error) {
+// ParseDuration parses the duration of a boost.
+func ParseDuration(text string) (time.Duration, error) {
 	d, err := time.ParseDuration(text)
 	if err != nil || d < MinBoost || d > MaxBoost {
 		return 0, fmt.Errorf("must be between %v and %v, got %q", MinBoost, MaxBoost, text)

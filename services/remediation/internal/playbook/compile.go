@@ -16,11 +16,11 @@ import (
 )
 
 const (
-	// maxCost bounds the evaluation of one expression, in CEL's units (about one for a comparison).
+	// maxCost limits the CEL cost of one evaluation. A comparison costs about 1.
 	maxCost = 100_000
 	// maxExpression limits the length of an expression in bytes.
 	maxExpression = 4 << 10
-	// maxValue bounds a filled-in value, in bytes.
+	// maxValue limits an expanded template, in bytes.
 	maxValue = 4 << 10
 )
 
@@ -78,7 +78,7 @@ func asString(v ref.Val) (string, bool) {
 	return string(s), ok
 }
 
-// path leads to a node of the file: keys and indexes.
+// path locates a YAML node by its keys and indexes.
 type path []any
 
 // compiler compiles a file and collects its errors.

@@ -36,7 +36,7 @@ import (
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 )
 
-// Default is the text of the playbooks that come with Triflow.
+// Default is the YAML source of the built-in playbooks.
 //
 //go:embed default.yaml
 var Default []byte
@@ -180,14 +180,14 @@ func (b *Set) Match(f Facts) (name string, steps []*remediationv1.Step, err erro
 		if f.Tied && !r.ties {
 			continue
 		}
-		holds, err := r.when.eval(vars)
+		matched, err := r.when.eval(vars)
 		if err != nil {
 			return "", nil, fmt.Errorf("playbook %s: when: %w", r.name, err)
 		}
-		if !holds {
+		if !matched {
 			continue
 		}
-		steps, err := r.fill(vars)
+		steps, err := r.expand(vars)
 		if err != nil {
 			return "", nil, fmt.Errorf("playbook %s: %w", r.name, err)
 		}
@@ -196,29 +196,29 @@ func (b *Set) Match(f Facts) (name string, steps []*remediationv1.Step, err erro
 	return "", nil, nil
 }
 
-// fill evaluates the steps whose conditions are true.
-func (r *rule) fill(vars map[string]any) ([]*remediationv1.Step, error) {
+// expand evaluates the steps whose conditions are true.
+func (r *rule) expand(vars map[string]any) ([]*remediationv1.Step, error) {
 	var out []*remediationv1.Step
 	for i, s := range r.steps {
-		holds, err := s.when.eval(vars)
+		matched, err := s.when.eval(vars)
 		if err != nil {
 			return nil, fmt.Errorf("steps[%d].when: %w", i, err)
 		}
-		if !holds {
+		if !matched {
 			continue
 		}
-		filled := &remediationv1.Step{Kind: s.kind, Parameters: map[string]string{}}
+		expanded := &remediationv1.Step{Kind: s.kind, Parameters: map[string]string{}}
 		for name, t := range s.parameters {
 			value, err := t.eval(vars)
 			if err != nil {
 				return nil, fmt.Errorf("steps[%d].%s: %w", i, name, err)
 			}
-			filled.Parameters[name] = value
+			expanded.Parameters[name] = value
 		}
-		if err := check(s.kind, filled.Parameters); err != nil {
+		if err := check(s.kind, expanded.Parameters); err != nil {
 			return nil, fmt.Errorf("steps[%d].%w", i, err)
 		}
-		out = append(out, filled)
+		out = append(out, expanded)
 	}
 	return out, nil
 }

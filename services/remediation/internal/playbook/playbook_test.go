@@ -66,7 +66,7 @@ playbooks:
 	defaults, err := Parse(Default)
 	require.NoError(t, err)
 	set := above.WithDefaults(defaults)
-	require.Len(t, set.playbooks, 3, "a playbook of the same name takes the default's place")
+	require.Len(t, set.playbooks, 3, "a playbook must override the default with the same name")
 	f := facts()
 	f.Tied = true
 	name, _, err := set.Match(f)

@@ -11,7 +11,8 @@ import (
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
 
-// Delete implements logstore.Store. It hides the records before counting them, because counting can be slow.
+// Delete implements logstore.Store. It hides the records before counting them, because counting can
+// be slow.
 func (s *Store) Delete(ctx context.Context, tenant string) (int, error) {
 	before, stored, err := s.addTombstone(tenant)
 	if err != nil || before.tenants[tenant] >= stored {
