@@ -187,7 +187,7 @@ require (
 	sigs.k8s.io/yaml v1.6.0 // indirect
 )
 
-// Prometheus asks for them: docs/decisions/0008.
+// Prometheus depends on these versions; see docs/decisions/0008.
 exclude (
 	github.com/hashicorp/consul/api v1.34.5
 	github.com/hashicorp/serf v0.10.4

@@ -5,13 +5,13 @@
 //
 // After "npm ci", these commands are available in this directory:
 //
-//	npm run dev          start a dev server that proxies to TRIFLOW_URL (default 127.0.0.1:8080)
-//	npm run build        build dist/
-//	npm test             run the unit tests
-//	npm run e2e:mock     run browser tests against a mock gateway
-//	npm run e2e          wait up to 120 s for an incident at TRIFLOW_URL and approve its plan
-//	npm run e2e:arrival  test the Ingestion page at TRIFLOW_URL; the first test needs an empty
-//	                     instance and the others need telemetry from the demo shop
+//	npm run dev            start a dev server that proxies to TRIFLOW_URL (default 127.0.0.1:8080)
+//	npm run build          build dist/
+//	npm test               run the unit tests
+//	npm run e2e:mock       run browser tests against a mock gateway
+//	npm run e2e            wait up to 120 s for an incident at TRIFLOW_URL and approve its plan
+//	npm run e2e:ingestion  test the Ingestion page at TRIFLOW_URL; the first test needs an empty
+//	                       instance and the others need telemetry from the demo shop
 //
 // Browser tests use /usr/bin/chromium unless CHROMIUM is set.
 //

@@ -144,7 +144,8 @@ func requireSamePoints(t require.TestingT, m *collectormetricsv1.ExportMetricsSe
 	requireSameItems(t, otlp.SignalMetrics, w.Bytes(), b)
 }
 
-// requireSameItems checks that two requests have the same items in the same order, under the same groups.
+// requireSameItems checks that two requests have the same items in the same order, under the same
+// groups.
 func requireSameItems(t require.TestingT, s otlp.Signal, got, want []byte) {
 	require.Equal(t, flattenAll(t, s, want).items, flattenAll(t, s, got).items)
 }

@@ -231,8 +231,8 @@ func BenchmarkHugeTrace(b *testing.B) {
 	}
 }
 
-// BenchmarkOpenTraces measures memory overhead, GC cost and search time with a million open traces.
-func BenchmarkOpenTraces(b *testing.B) {
+// BenchmarkLiveTraces measures memory overhead, GC cost and search time with a million live traces.
+func BenchmarkLiveTraces(b *testing.B) {
 	const batches = 1_000_000 / benchTraces
 	for range b.N {
 		h, l := newHarness(b, func(c *Config) { c.MaxPendingBytes = 1 << 34 }), newLoadGenerator(b)

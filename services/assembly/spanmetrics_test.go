@@ -134,8 +134,8 @@ func (a *fakeAnomaly) WriteMetrics(ctx context.Context, in *anomalyv1.WriteMetri
 	if err := request.UnmarshalProto(in.GetMetrics()); err != nil || a.store == nil {
 		return &anomalyv1.WriteMetricsResponse{}, err
 	}
-	tally, err := a.store.Write(ctx, request.Metrics(), a.now())
-	a.rejected += tally.Late + tally.OverLimit + tally.Invalid
+	counts, err := a.store.Write(ctx, request.Metrics(), a.now())
+	a.rejected += counts.Late + counts.OverLimit + counts.Invalid
 	return &anomalyv1.WriteMetricsResponse{}, err
 }
 

@@ -20,7 +20,7 @@ import (
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 )
 
-// noteOf finds the note of a span by the last digit of its id.
+// noteOf finds the note of a span by the last digit of its ID.
 func noteOf(t require.TestingT, got *assemblyv1.GetTraceResponse, digit string) *assemblyv1.SpanNote {
 	at := slices.IndexFunc(got.GetSpanNotes(), func(n *assemblyv1.SpanNote) bool { return n.GetSpanId()[15:] == digit })
 	require.GreaterOrEqual(t, at, 0)

@@ -70,14 +70,14 @@ func TestUnparsedRequestsAreAttributed(t *testing.T) {
 			require.Equal(t, c.signal, from.GetSignal())
 			require.Equal(t, c.reason, from.GetSample().GetReason())
 			require.NotEmpty(t, from.GetSample().GetText())
-			refused := []*ingestionv1.RejectedCount{{Reason: c.reason, Items: 1}}
-			require.EqualExportedValues(t, refused, from.GetRejected())
+			rejected := []*ingestionv1.RejectedCount{{Reason: c.reason, Items: 1}}
+			require.EqualExportedValues(t, rejected, from.GetRejected())
 
 			tenants, err := r.api.ListTenants(t.Context(), nil)
 			require.NoError(t, err)
 			for _, one := range tenants.GetTenants() {
 				if one.GetName() == name {
-					require.EqualExportedValues(t, refused, one.GetRejected())
+					require.EqualExportedValues(t, rejected, one.GetRejected())
 				}
 			}
 			require.EqualValues(t, before+1, signalMetric(t, reader, signalLabel(c.signal), "rejected", "reason", c.reason))

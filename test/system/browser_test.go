@@ -30,9 +30,9 @@ func TestIntegrationBrowserOnboarding(t *testing.T) {
 	testenv.Program(t, "curl")
 	ports := freePorts(t, 2)
 	s := startAll(t, tempPath(t, "data"), "--ingestion-grpc", "127.0.0.1:"+ports[0], "--ingestion-http", "127.0.0.1:"+ports[1])
-	b.run(s.rest, "e2e:arrival", "-t", "getting started")
+	b.run(s.rest, "e2e:ingestion", "-t", "getting started")
 	startShop(t, s)
-	b.run(s.rest, "e2e:arrival", "-t", "^(?!.*getting started)")
+	b.run(s.rest, "e2e:ingestion", "-t", "^(?!.*getting started)")
 }
 
 // This test uses a mock API. It rebuilds the web UI, so it must not run in parallel with the others.

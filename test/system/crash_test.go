@@ -27,7 +27,7 @@ import (
 func TestIntegrationCrashLosesNoAcknowledgedSpan(t *testing.T) {
 	t.Parallel()
 	data := tempPath(t, "data")
-	acknowledged := map[string]int{} // spans by trace id
+	acknowledged := map[string]int{} // spans by trace ID
 	s := startAll(t, data)
 	s.keepHalf()
 	for round := range 2 {

@@ -79,7 +79,7 @@ func (c *ConsistentHash) PickKey(candidates []int, key uint64) int {
 	return picked
 }
 
-// mix is the finaliser of SplitMix64 (Steele, Lea and Flood, 2014).
+// mix is the finalizer of SplitMix64 (Steele, Lea and Flood, 2014).
 func mix(x uint64) uint64 {
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
 	x = (x ^ x>>27) * 0x94d049bb133111eb

@@ -132,7 +132,8 @@ func FuzzRoundingErrorIsBounded(f *testing.F) {
 			if err != nil {
 				return
 			}
-			// One significant digit past the f's leaves at least 1/16 of the space, of which half a unit is rounded.
+			// One significant digit past the f's leaves at least 1/16 of the space, of which half a
+			// unit is rounded.
 			relative := math.Pow(16, float64(1-precision)) / 2
 			require.InEpsilon(t, p, th.Probability(), relative+1.0/(p*(1<<56)))
 		}

@@ -18,7 +18,7 @@ const (
 	svgMinWidth  = 0.2 // narrower boxes are omitted
 )
 
-// SVG renders the profile as an icicle graph coloured by service. In a diff, red marks slower
+// SVG renders the profile as an icicle graph colored by service. In a diff, red marks slower
 // frames and blue faster ones.
 func (p Profile) SVG(w io.Writer) error {
 	total, rows := 0.0, 0
@@ -55,7 +55,7 @@ func (p Profile) box(out *bufio.Writer, n *Node, x, total float64) {
 		title += fmt.Sprintf("; baseline %s, self %s", roundDuration(n.BaselineTotal), roundDuration(n.BaselineSelf))
 	}
 	fmt.Fprintf(out, `<g><title>%s</title><rect x="%.2f" y="%d" width="%.2f" height="%d" fill="%s" stroke="#fff" stroke-width=".5"/>`,
-		escape(title), x, y, width, svgRow, p.colour(n))
+		escape(title), x, y, width, svgRow, p.color(n))
 	name := []rune(n.String())
 	if maxChars := int((width - 6) / svgCharWidth); maxChars >= 3 {
 		if len(name) > maxChars {
@@ -66,7 +66,7 @@ func (p Profile) box(out *bufio.Writer, n *Node, x, total float64) {
 	fmt.Fprintln(out, "</g>")
 }
 
-func (p Profile) colour(n *Node) string {
+func (p Profile) color(n *Node) string {
 	if !p.Compared {
 		h := fnv.New32a()
 		_, _ = io.WriteString(h, n.Service)

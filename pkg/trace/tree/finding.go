@@ -50,7 +50,7 @@ func (b *Builder) checkParents() {
 			t.Findings = append(t.Findings, Finding{
 				Kind: StartsBeforeParent, Span: at, Other: p, By: toDuration(t.Spans[p].Start - s.Start),
 			})
-		case p == None && !s.Parent.IsZero() && b.colour[i] != severed:
+		case p == None && !s.Parent.IsZero() && b.color[i] != severed:
 			t.Findings = append(t.Findings, Finding{Kind: Orphan, Span: at, Other: None})
 		}
 	}

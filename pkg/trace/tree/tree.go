@@ -63,7 +63,7 @@ const None int32 = -1
 type Tree struct {
 	// Spans is in input order. A missing Start is set to End, and End is raised to at least Start.
 	Spans []Span
-	// Order lists all spans by start, then id, then kind.
+	// Order lists all spans by start, then ID, then kind.
 	Order []int32
 	// Parent of each span, or None for a top.
 	Parent []int32
@@ -97,7 +97,7 @@ type Builder struct {
 	tree    Tree
 	byID    []keyed
 	byStart []keyed
-	colour  []uint8
+	color   []uint8
 	fill    []int32
 }
 
@@ -218,7 +218,7 @@ func (b *Builder) link() {
 			continue
 		}
 		t.Tops = append(t.Tops, i)
-		if t.Spans[i].Parent.IsZero() && b.colour[i] != severed {
+		if t.Spans[i].Parent.IsZero() && b.color[i] != severed {
 			t.Roots = append(t.Roots, i)
 		}
 	}

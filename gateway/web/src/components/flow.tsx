@@ -57,7 +57,7 @@ export function FlowGraph({
             bends={graph.bends[i] ?? []}
             to={place(w.server)}
             spacing={spacing}
-            labelled={w.rate > 0 && pins.get(w.client) !== "first"}
+            labeled={w.rate > 0 && pins.get(w.client) !== "first"}
             highlighted={highlighted.has(i)}
           />
         ))}
@@ -160,7 +160,7 @@ function FlowLinkPath({
   bends,
   to,
   spacing,
-  labelled,
+  labeled,
   highlighted,
 }: {
   link: FlowLink;
@@ -169,7 +169,7 @@ function FlowLinkPath({
   to: PositionedNode | undefined;
   spacing: Spacing;
   /** Whether to show the rate. Producers show it on the node instead. */
-  labelled: boolean;
+  labeled: boolean;
   highlighted: boolean;
 }) {
   if (!from || !to || from === to) return null;
@@ -186,7 +186,7 @@ function FlowLinkPath({
         stroke-width={strokeWidth(link.rate)}
         d={`${curve(from, bends, to, spacing)}m-6 -4l6 4l-6 4`}
       />
-      {labelled && (
+      {labeled && (
         <text text-anchor="middle">
           <tspan x={middle.x} y={middle.y - 3}>
             {formatRate(link.rate)}

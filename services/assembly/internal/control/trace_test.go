@@ -41,7 +41,7 @@ const (
 func trace(spans ...span) *fakeTrace {
 	m := &fakeTrace{spans: spans}
 	binary.BigEndian.PutUint64(m.id[:], 7)
-	binary.BigEndian.PutUint64(m.id[8:], 0x00800000_00000000) // randomness of one half
+	binary.BigEndian.PutUint64(m.id[8:], 0x00800000_00000000) // randomness at the midpoint of its range
 	services := map[string]int32{}
 	var in []tree.Span
 	for i, s := range spans {

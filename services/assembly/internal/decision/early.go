@@ -10,7 +10,7 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/livetraces"
 )
 
-// KeepEarly proposes to keep open traces as soon as an error makes that outcome certain, so that
+// KeepEarly proposes to keep live traces as soon as an error makes that outcome certain, so that
 // other replicas and linked traces follow it even if they close first. The traces stay open and are
 // evaluated and counted as usual when they close.
 func (dc *Decider) KeepEarly(ctx context.Context, live *livetraces.Buffer) error {

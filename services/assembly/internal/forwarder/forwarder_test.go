@@ -38,9 +38,9 @@ func newOfflineForwarder(t *testing.T, maxBytes int64, logs io.Writer) (*Forward
 
 // droppedSpans reads the counter of spans that were not forwarded.
 func droppedSpans(t *testing.T, reader sdkmetric.Reader) (spans uint64) {
-	var figures metricdata.ResourceMetrics
-	require.NoError(t, reader.Collect(t.Context(), &figures))
-	for _, m := range figures.ScopeMetrics[0].Metrics {
+	var metrics metricdata.ResourceMetrics
+	require.NoError(t, reader.Collect(t.Context(), &metrics))
+	for _, m := range metrics.ScopeMetrics[0].Metrics {
 		if m.Name == "triflow.assembly.forward.dropped" {
 			spans = uint64(m.Data.(metricdata.Sum[int64]).DataPoints[0].Value)
 		}

@@ -140,7 +140,7 @@ func mergePages(pages []tracestore.Page, limit int) tracestore.Page {
 
 // searchLive returns up to q.Limit+1 live traces after the cursor and reports whether the scan was
 // truncated. A split trace is positioned at its latest matching part, so that no page skips it.
-func (qr *Querier) searchLive(ctx context.Context, q tracestore.Query) (open []*model.TraceSummary, more bool, err error) {
+func (qr *Querier) searchLive(ctx context.Context, q tracestore.Query) (live []*model.TraceSummary, more bool, err error) {
 	var found []blockstore.Position
 	remote, err := fanout.Call(ctx, qr.peers, fanout.QueryTimeout, func() error {
 		found, more = qr.local.Live.Search(&q)
@@ -162,11 +162,11 @@ func (qr *Querier) searchLive(ctx context.Context, q tracestore.Query) (open []*
 	// Deduplicate before applying the cursor, or each part of a split trace would be listed.
 	found = slices.DeleteFunc(newestFirst(found), func(at blockstore.Position) bool { return tracestore.FormatCursor(at) <= q.Cursor })
 	if len(remote) > 0 {
-		open, err = qr.mergedLiveSummaries(ctx, &q, found, q.Limit+1)
+		live, err = qr.mergedLiveSummaries(ctx, &q, found, q.Limit+1)
 	} else {
-		open, err = qr.local.liveSummaries(found, q.Limit+1)
+		live, err = qr.local.liveSummaries(found, q.Limit+1)
 	}
-	return open, more, err
+	return live, more, err
 }
 
 // mergedLiveSummaries is liveSummaries for traces that may be split. The merged trace must match

@@ -96,7 +96,7 @@ func (s *Server) ListQuality(_ context.Context, req *ingestionv1.ListQualityRequ
 	out := &ingestionv1.ListQualityResponse{}
 	for _, f := range s.ServiceStats(1000, req.GetSignal(), req.GetService()) {
 		out.Services = append(out.Services, &ingestionv1.ServiceQuality{
-			Signal: f.Signal, Service: f.Service, Items: f.Items, FutureItems: f.Ahead, Lag: f.Lag, Quality: f.Quality,
+			Signal: f.Signal, Service: f.Service, Items: f.Items, FutureItems: f.FutureItems, Lag: f.Lag, Quality: f.Quality,
 		})
 	}
 	return out, nil

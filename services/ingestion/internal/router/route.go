@@ -191,7 +191,7 @@ func breakerState(s breaker.State) ingestionv1.BreakerState {
 	return ingestionv1.BreakerState_BREAKER_STATE_UNSPECIFIED
 }
 
-// Sent returns what the destination's exporter has accepted.
+// Sent returns the totals accepted by the destination's exporter.
 func (rt *Route) Sent() (items, bytes uint64) { return rt.sentItems.Load(), rt.sentBytes.Load() }
 
 // DispatchStats returns the counters of the route's dispatcher.

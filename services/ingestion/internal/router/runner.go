@@ -127,11 +127,11 @@ func (p *pipelineRunner) split() (parts []otlp.Part, err error) {
 			parts = append(parts, otlp.Part{Bytes: part.Payload, Items: part.Items})
 			continue
 		}
-		pieces, err := otlp.Split(p.signal, part.Payload, p.bounds)
+		chunks, err := otlp.Split(p.signal, part.Payload, p.bounds)
 		if err != nil {
 			return nil, err
 		}
-		parts = append(parts, pieces...)
+		parts = append(parts, chunks...)
 	}
 	return parts, nil
 }

@@ -94,5 +94,5 @@ func (s *Stream) Partitioned() bool {
 // Pipelines returns the active pipelines by destination. The caller must not modify them.
 func (s *Stream) Pipelines() map[string]*pipeline.Set { return s.history.sets() }
 
-// Sent returns what the consuming service accepted while the signal had no pipelines.
+// Sent returns the totals accepted by the consuming service while the signal had no pipelines.
 func (s *Stream) Sent() (items, bytes uint64) { return s.sentItems.Load(), s.sentBytes.Load() }

@@ -16,7 +16,7 @@ type counters struct {
 	batches, items, accepted uint64
 	bytes                    uint64 // accepted bytes
 	invalid, implausible     uint64 // items
-	ahead                    uint64 // items with future timestamps
+	futureItems              uint64 // items with future timestamps
 	sequenced                uint64 // batches with sequence numbers
 	repeated, contradicted   uint64 // subsets of sequenced
 	sequence.Findings
@@ -29,7 +29,7 @@ func (c *counters) add(u *counters) {
 	c.bytes += u.bytes
 	c.invalid += u.invalid
 	c.implausible += u.implausible
-	c.ahead += u.ahead
+	c.futureItems += u.futureItems
 	c.sequenced += u.sequenced
 	c.repeated += u.repeated
 	c.contradicted += u.contradicted
@@ -78,9 +78,9 @@ func (m *ewma) add(d time.Duration) {
 type ServiceStats struct {
 	Signal  handoffv1.Signal
 	Service string
-	// The counters cover the senders still tracked. Ahead counts items with future timestamps, and
-	// Bytes the size of accepted resources.
-	Batches, Items, Accepted, Ahead, Bytes uint64
+	// The counters cover the senders still tracked. FutureItems counts items with future
+	// timestamps, and Bytes the size of accepted resources.
+	Batches, Items, Accepted, FutureItems, Bytes uint64
 	// Lag is nil without recent items.
 	Lag     *ingestionv1.Lag
 	Quality *ingestionv1.Quality
@@ -110,7 +110,7 @@ func (tr *Tracker) ServiceStats(now time.Time) []ServiceStats {
 	for i, k := range keys {
 		s := sums[k]
 		all[i] = ServiceStats{
-			Signal: k.signal, Service: k.service, Batches: s.batches, Items: s.items, Accepted: s.accepted, Ahead: s.ahead, Bytes: s.bytes,
+			Signal: k.signal, Service: k.service, Batches: s.batches, Items: s.items, Accepted: s.accepted, FutureItems: s.futureItems, Bytes: s.bytes,
 			Lag: s.lags.proto(), Quality: s.quality(&s.lags, delivery[k.signal]),
 		}
 	}

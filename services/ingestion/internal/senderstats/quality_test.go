@@ -17,9 +17,9 @@ import (
 
 func TestLag(t *testing.T) {
 	for name, test := range map[string]struct {
-		lags     []time.Duration
-		p50, p99 time.Duration
-		ahead    uint64
+		lags        []time.Duration
+		p50, p99    time.Duration
+		futureItems uint64
 	}{
 		"one item":         {[]time.Duration{time.Second}, time.Second, time.Second, 0},
 		"two items":        {[]time.Duration{time.Second, 3 * time.Second}, time.Second, 3 * time.Second, 0},
@@ -42,7 +42,7 @@ func TestLag(t *testing.T) {
 			}
 			near(test.p50, lag.GetP50().AsDuration())
 			near(test.p99, lag.GetP99().AsDuration())
-			require.Equal(t, test.ahead, b.ServiceStats(start)[0].Ahead)
+			require.Equal(t, test.futureItems, b.ServiceStats(start)[0].FutureItems)
 			require.Nil(t, onlySender(t, b, start.Add(3*time.Minute)).GetLag(), "the window has expired")
 		})
 	}
@@ -171,5 +171,5 @@ func TestFutureTimestampTolerance(t *testing.T) {
 		Items: 1, Text: "1 items have timestamps up to 1h0m0s in the future, from 10.0.0.1",
 	}}, found)
 	require.EqualValues(t, 2, onlySender(t, b, start).GetFutureItems())
-	require.EqualValues(t, 2, b.ServiceStats(start)[0].Ahead)
+	require.EqualValues(t, 2, b.ServiceStats(start)[0].FutureItems)
 }

@@ -101,7 +101,7 @@ func (r *row) recordLag(now time.Time, s *otlp.Source) (future uint64) {
 	h, arrived := r.lags.at(now), uint64(now.UnixNano())
 	add := func(at, items uint64) {
 		if at > arrived {
-			r.ahead += items
+			r.futureItems += items
 			if at-arrived >= uint64(maxClockSkew) {
 				future += items
 			}
@@ -142,7 +142,7 @@ func (r *row) proto(now time.Time, delivery ewma) *ingestionv1.Sender {
 	s := &ingestionv1.Sender{
 		Signal: r.signal, Tenant: r.tenant, Service: r.service, Sdk: r.sdk, Address: r.address, Credential: r.credential,
 		FirstTime: timestamppb.New(r.first), LastTime: timestamppb.New(r.last),
-		Batches: r.batches, Accepted: r.accepted, Sample: r.sample, Lag: lags.proto(), Quality: r.quality(&lags, delivery), FutureItems: r.ahead,
+		Batches: r.batches, Accepted: r.accepted, Sample: r.sample, Lag: lags.proto(), Quality: r.quality(&lags, delivery), FutureItems: r.futureItems,
 	}
 	for _, reason := range slices.Sorted(maps.Keys(r.rejected)) {
 		s.Rejected = append(s.Rejected, &ingestionv1.RejectedCount{Reason: reason, Items: r.rejected[reason]})

@@ -30,9 +30,9 @@ type Store interface {
 	PutDocument(name, etag, content string) (*samplingv1.Document, error)
 }
 
-// Controller turns traffic reports into budget thresholds, SDK probabilities and shadow evaluation counts. It
-// is active only on the leader and restarts from the stored documents after an election. It is safe
-// for concurrent use.
+// Controller turns traffic reports into budget thresholds, SDK probabilities and shadow evaluation
+// counts. It is active only on the leader and restarts from the stored documents after an election.
+// It is safe for concurrent use.
 type Controller struct {
 	documents  Store
 	strategies *remote.Strategies

@@ -117,7 +117,7 @@ func TestShadowCountsSurviveLeaderChange(t *testing.T) {
 	require.True(t, d.accepts(d.report()), "duplicate report")
 	early := d.report()
 	early.Sequence, early.Epoch = 1000, 4
-	require.True(t, d.accepts(early), "report from the previous shadow")
+	require.True(t, d.accepts(early), "report from the previous shadow policy set")
 	got, _ := d.Shadow()
 	require.Len(t, got.GetCounts(), 1)
 	require.Equal(t, 3*d.sent, got.GetCounts()[0].GetTraces())

@@ -20,7 +20,8 @@ const (
 	maxOutcomes = 1000 // additional combinations are counted under the policy "*"
 )
 
-// shadow compares the verdicts of the shadow and active policy sets. The zero value means no shadow evaluation.
+// shadow compares the verdicts of the shadow and active policy sets. The zero value means no shadow
+// evaluation.
 type shadow struct {
 	set     *samplingv1.PolicySet // shadow policy set, or nil
 	epoch   uint64                // first epoch of the shadow evaluation

@@ -7,7 +7,7 @@ import (
 	"github.com/triflow/triflow/pkg/sampling/threshold"
 )
 
-// TraceBytes is the size of a trace id in Proposals.
+// TraceBytes is the size of a trace ID in Proposals.
 const TraceBytes = len(id.Trace{})
 
 // UnknownStart marks a trace without a start time. Such a trace is never treated as expired.

@@ -63,7 +63,7 @@ func (r *Replica) leaderExited(ctx context.Context, node *raft.Raft, leader raft
 			_, err = c.Read(make([]byte, 1)) // the peer never writes
 		}
 	}
-	return false // the next call tells a broken connection from an exited process
+	return false // the next call distinguishes a broken connection from an exited process
 }
 
 // sleep waits for d and reports whether ctx is still active.

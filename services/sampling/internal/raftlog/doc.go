@@ -56,7 +56,7 @@
 // # Limitation
 //
 // A record is written only after its predecessor is synced, so an unreadable record followed by a
-// valid one must have been acknowledged. Multi-bit corruption of the last record cannot be told from
-// a torn write. Distinguishing them needs a second write per append; see Alagappan et al.,
-// "Protocol-Aware Recovery for Consensus-Based Storage", 2018.
+// valid one must have been acknowledged. Multi-bit corruption of the last record cannot be
+// distinguished from a torn write. Distinguishing them needs a second write per append; see
+// Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage", 2018.
 package raftlog

@@ -19,7 +19,7 @@ type throughput struct {
 
 	spans  uint64
 	window time.Duration
-	cpu    time.Duration // of assembly
+	cpu    time.Duration // CPU time of assembly
 	voters time.Duration // CPU time of the voters
 	rss    int64         // bytes
 }

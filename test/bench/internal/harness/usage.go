@@ -76,12 +76,12 @@ func readMetrics(metrics io.Reader, want map[string]*float64) (err error) {
 	missing := maps.Clone(want)
 	for lines := bufio.NewScanner(metrics); lines.Scan(); {
 		series, value, _ := strings.Cut(lines.Text(), " ")
-		name, _, labelled := strings.Cut(series, "{")
+		name, _, labeled := strings.Cut(series, "{")
 		to := missing[name]
 		if to == nil {
 			continue
 		}
-		if labelled { // label values may contain spaces
+		if labeled { // label values may contain spaces
 			value = lines.Text()[strings.LastIndexByte(lines.Text(), '}')+1:]
 		}
 		if *to, err = strconv.ParseFloat(strings.TrimSpace(value), 64); err != nil {

@@ -19,7 +19,7 @@ type Suite struct {
 	closedLoop   []*benchmark // by transport, size, connections and durability
 	compressed   []*benchmark
 	fixedRate    *benchmark
-	requestBytes int          // bytes of an export of 512 spans
+	requestBytes int          // size of a 512-span export request
 	scaling      []*benchmark // by cores
 	Filter       *regexp.Regexp
 }

@@ -203,8 +203,8 @@ func (p *Program) Eval(r *Record) (v ref.Val, steps int64, err error) {
 	if cost := details.ActualCost(); cost != nil {
 		steps += int64(*cost)
 	}
-	var cancelled interpreter.EvalCancelledError
-	if errors.As(err, &cancelled) {
+	var canceled interpreter.EvalCancelledError
+	if errors.As(err, &canceled) {
 		err = fmt.Errorf("%w: more than %d", ErrCost, MaxCost)
 	}
 	return v, steps, err
