@@ -230,7 +230,7 @@ func (c applyPoliciesCmd) Run(ctx context.Context, out io.Writer) error {
 			_, err = fmt.Fprintln(out, "shadow evaluation stopped")
 			return err
 		}
-		_, err = fmt.Fprintf(out, "%d policies are in shadow mode: see %s/api/v1/sampling/shadow\n", len(set.GetPolicies()), c.Server)
+		_, err = fmt.Fprintf(out, "%d policies are in shadow mode: see %s/api/v1/sampling/trial\n", len(set.GetPolicies()), c.Server)
 		return err
 	}
 	current, err := c.sampling().GetPolicySet(ctx, connect.NewRequest(&samplingv1.GetPolicySetRequest{}))
