@@ -77,19 +77,19 @@ type authorizedConn struct {
 }
 
 // Invoke implements grpc.ClientConnInterface.
-func (g authorizedConn) Invoke(ctx context.Context, method string, in, out any, opts ...grpc.CallOption) error {
-	if err := g.control.Authorize(ctx, auth.CallerFromContext(ctx), g.required[method]); err != nil {
+func (c authorizedConn) Invoke(ctx context.Context, method string, in, out any, opts ...grpc.CallOption) error {
+	if err := c.control.Authorize(ctx, auth.CallerFromContext(ctx), c.required[method]); err != nil {
 		return err
 	}
-	return g.ClientConnInterface.Invoke(ctx, method, in, out, opts...)
+	return c.ClientConnInterface.Invoke(ctx, method, in, out, opts...)
 }
 
 // NewStream implements grpc.ClientConnInterface.
-func (g authorizedConn) NewStream(ctx context.Context, d *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
-	if err := g.control.Authorize(ctx, auth.CallerFromContext(ctx), g.required[method]); err != nil {
+func (c authorizedConn) NewStream(ctx context.Context, d *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+	if err := c.control.Authorize(ctx, auth.CallerFromContext(ctx), c.required[method]); err != nil {
 		return nil, err
 	}
-	return g.ClientConnInterface.NewStream(ctx, d, method, opts...)
+	return c.ClientConnInterface.NewStream(ctx, d, method, opts...)
 }
 
 func getCaller(ctx context.Context, _ *gatewayv1.GetCallerRequest) (*gatewayv1.GetCallerResponse, error) {

@@ -41,37 +41,37 @@ type methodProxy struct {
 	conn      grpc.ClientConnInterface
 }
 
-func (f methodProxy) handler() http.Handler {
+func (p methodProxy) handler() http.Handler {
 	options := []connect.HandlerOption{
-		connect.WithSchema(f.method),
+		connect.WithSchema(p.method),
 		connect.WithReadMaxBytes(maxBodyBytes),
 		connect.WithRequestInitializer(func(_ connect.Spec, m any) error {
 			in, ok := m.(*message)
 			if !ok {
 				return fmt.Errorf("request is a %T, want a dynamic message", m)
 			}
-			*in = *dynamicpb.NewMessage(f.method.Input())
+			*in = *dynamicpb.NewMessage(p.method.Input())
 			return nil
 		}),
 	}
-	if f.method.IsStreamingServer() {
-		return connect.NewServerStreamHandler(f.procedure, f.stream, options...)
+	if p.method.IsStreamingServer() {
+		return connect.NewServerStreamHandler(p.procedure, p.stream, options...)
 	}
-	return connect.NewUnaryHandler(f.procedure, f.unary, options...)
+	return connect.NewUnaryHandler(p.procedure, p.unary, options...)
 }
 
-func (f methodProxy) unary(ctx context.Context, req *connect.Request[message]) (*connect.Response[message], error) {
-	out := dynamicpb.NewMessage(f.method.Output())
-	if err := f.conn.Invoke(ctx, f.procedure, req.Msg, out); err != nil {
+func (p methodProxy) unary(ctx context.Context, req *connect.Request[message]) (*connect.Response[message], error) {
+	out := dynamicpb.NewMessage(p.method.Output())
+	if err := p.conn.Invoke(ctx, p.procedure, req.Msg, out); err != nil {
 		return nil, toConnectError(err)
 	}
 	return connect.NewResponse(out), nil
 }
 
-func (f methodProxy) stream(ctx context.Context, req *connect.Request[message], to *connect.ServerStream[message]) error {
+func (p methodProxy) stream(ctx context.Context, req *connect.Request[message], to *connect.ServerStream[message]) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	from, err := f.conn.NewStream(ctx, &grpc.StreamDesc{StreamName: string(f.method.Name()), ServerStreams: true}, f.procedure)
+	from, err := p.conn.NewStream(ctx, &grpc.StreamDesc{StreamName: string(p.method.Name()), ServerStreams: true}, p.procedure)
 	if err != nil {
 		return toConnectError(err)
 	}
@@ -87,7 +87,7 @@ func (f methodProxy) stream(ctx context.Context, req *connect.Request[message], 
 		}
 	}
 	for {
-		out := dynamicpb.NewMessage(f.method.Output())
+		out := dynamicpb.NewMessage(p.method.Output())
 		if err := from.RecvMsg(out); errors.Is(err, io.EOF) {
 			return nil
 		} else if err != nil {

@@ -54,15 +54,15 @@ func newLocalConns(settings []*gatewayv1.Setting, changes Watcher, interceptors 
 }
 
 // GetConfig returns the active configuration.
-func (o *localServer) GetConfig(context.Context, *gatewayv1.GetConfigRequest) (*gatewayv1.GetConfigResponse, error) {
-	return &gatewayv1.GetConfigResponse{Settings: o.settings}, nil
+func (srv *localServer) GetConfig(context.Context, *gatewayv1.GetConfigRequest) (*gatewayv1.GetConfigResponse, error) {
+	return &gatewayv1.GetConfigResponse{Settings: srv.settings}, nil
 }
 
 // Watch sends every change, and RESYNC initially and periodically.
-func (o *localServer) Watch(_ *gatewayv1.WatchRequest, stream grpc.ServerStreamingServer[gatewayv1.WatchResponse]) error {
+func (srv *localServer) Watch(_ *gatewayv1.WatchRequest, stream grpc.ServerStreamingServer[gatewayv1.WatchResponse]) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
-	changes := o.changes.Watch(ctx)
+	changes := srv.changes.Watch(ctx)
 	resync := time.NewTicker(resyncInterval)
 	defer resync.Stop()
 	event := &gatewayv1.WatchResponse{Kind: gatewayv1.ChangeKind_CHANGE_KIND_RESYNC}

@@ -24,9 +24,9 @@ func withHeader(r *http.Request, h http.Header) *http.Request {
 type partialHeaderConn struct{ grpc.ClientConnInterface }
 
 // Invoke implements grpc.ClientConnInterface.
-func (t partialHeaderConn) Invoke(ctx context.Context, method string, in, out any, opts ...grpc.CallOption) error {
+func (c partialHeaderConn) Invoke(ctx context.Context, method string, in, out any, opts ...grpc.CallOption) error {
 	var from metadata.MD
-	err := t.ClientConnInterface.Invoke(ctx, method, in, out, append(slices.Clip(opts), grpc.Header(&from))...)
+	err := c.ClientConnInterface.Invoke(ctx, method, in, out, append(slices.Clip(opts), grpc.Header(&from))...)
 	if to, ok := ctx.Value(headerKey{}).(http.Header); ok {
 		for _, address := range from.Get(rpc.PartialHeader) {
 			if !slices.Contains(to.Values(rpc.PartialHeader), address) {

@@ -51,7 +51,7 @@ func mountPrometheus(mux *http.ServeMux, client anomalyv1.SeriesServiceClient) {
 }
 
 // serve writes the result in the Prometheus response envelope.
-func (a promHandler) serve(w http.ResponseWriter, r *http.Request) {
+func (h promHandler) serve(w http.ResponseWriter, r *http.Request) {
 	out := struct {
 		Status    string   `json:"status"`
 		Data      any      `json:"data,omitempty"`
@@ -67,7 +67,7 @@ func (a promHandler) serve(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		err = status.Error(codes.InvalidArgument, "error parsing form values: "+err.Error())
 	} else {
-		data, more, err = a(r.WithContext(ctx))
+		data, more, err = h(r.WithContext(ctx))
 	}
 	if err != nil {
 		out.Status = "error"

@@ -60,9 +60,9 @@ type limitedStream struct {
 }
 
 // RecvMsg implements grpc.ClientStream.
-func (e limitedStream) RecvMsg(m any) error {
-	err := e.ClientStream.RecvMsg(m)
-	if status.Code(err) == codes.Canceled && e.shutdown.Err() != nil {
+func (s limitedStream) RecvMsg(m any) error {
+	err := s.ClientStream.RecvMsg(m)
+	if status.Code(err) == codes.Canceled && s.shutdown.Err() != nil {
 		return status.Error(codes.Unavailable, "server is shutting down")
 	}
 	return err

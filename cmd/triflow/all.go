@@ -38,9 +38,9 @@ type serviceConfigs struct {
 }
 
 // Validate reports all invalid settings.
-func (e serviceConfigs) Validate() error {
-	return errors.Join(e.Ingestion.Validate(), e.Sampling.Validate(), e.Assembly.Validate(), e.Logs.Validate(),
-		e.Anomaly.Validate(), e.Diagnosis.Validate(), e.Remediation.Validate(), e.Gateway.Validate())
+func (c serviceConfigs) Validate() error {
+	return errors.Join(c.Ingestion.Validate(), c.Sampling.Validate(), c.Assembly.Validate(), c.Logs.Validate(),
+		c.Anomaly.Validate(), c.Diagnosis.Validate(), c.Remediation.Validate(), c.Gateway.Validate())
 }
 
 // demoFlags configures the demo shop in "triflow all".

@@ -34,27 +34,27 @@ func loadYAML(r io.Reader) (kong.Resolver, error) {
 }
 
 // flatten joins nested keys with dashes. It also keeps the maps themselves, for map-valued flags.
-func (f yamlResolver) flatten(prefix string, tree map[string]any) {
+func (r yamlResolver) flatten(prefix string, tree map[string]any) {
 	for key, v := range tree {
 		name := prefix + strings.ReplaceAll(key, "_", "-")
-		f.values[name] = v
+		r.values[name] = v
 		if child, ok := v.(map[string]any); ok {
-			f.flatten(name+"-", child)
+			r.flatten(name+"-", child)
 		}
 	}
 }
 
 // Validate implements kong.Resolver. It rejects keys that match no flag of any command.
-func (f yamlResolver) Validate(app *kong.Application) error {
+func (r yamlResolver) Validate(app *kong.Application) error {
 	known := map[string]*kong.Flag{}
 	for _, command := range app.Children {
 		for _, flag := range command.Flags {
 			known[flag.Name] = flag
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(f.values)) {
-		if known[name] == nil && !f.isSectionOrMapKey(name, known) {
-			return fmt.Errorf("%s: %s: unknown setting; run `triflow config` for a list", f.name, name)
+	for _, name := range slices.Sorted(maps.Keys(r.values)) {
+		if known[name] == nil && !r.isSectionOrMapKey(name, known) {
+			return fmt.Errorf("%s: %s: unknown setting; run `triflow config` for a list", r.name, name)
 		}
 	}
 	return nil
@@ -62,8 +62,8 @@ func (f yamlResolver) Validate(app *kong.Application) error {
 
 // isSectionOrMapKey reports whether name is a section containing known flags or a key of a
 // map-valued flag.
-func (f yamlResolver) isSectionOrMapKey(name string, known map[string]*kong.Flag) bool {
-	_, isMap := f.values[name].(map[string]any)
+func (r yamlResolver) isSectionOrMapKey(name string, known map[string]*kong.Flag) bool {
+	_, isMap := r.values[name].(map[string]any)
 	for flag, k := range known {
 		if isMap && strings.HasPrefix(flag, name+"-") || k.IsMap() && strings.HasPrefix(name, flag+"-") {
 			return true
@@ -73,13 +73,13 @@ func (f yamlResolver) isSectionOrMapKey(name string, known map[string]*kong.Flag
 }
 
 // Resolve implements kong.Resolver.
-func (f yamlResolver) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, error) {
+func (r yamlResolver) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, error) {
 	for _, env := range flag.Envs {
 		if _, set := os.LookupEnv(env); set {
 			return nil, nil
 		}
 	}
-	switch v := f.values[flag.Name].(type) {
+	switch v := r.values[flag.Name].(type) {
 	case map[string]any:
 		if !flag.IsMap() {
 			return nil, nil

@@ -32,9 +32,9 @@ type discoveryFlags struct {
 }
 
 // Validate rejects unknown service names.
-func (n discoveryFlags) Validate() error {
+func (f discoveryFlags) Validate() error {
 	var errs []error
-	for service := range n.Peer {
+	for service := range f.Peer {
 		if !slices.Contains(serviceNames(), service) {
 			errs = append(errs, fmt.Errorf("--peer: unknown service %q, must be one of %s", service, strings.Join(serviceNames(), ", ")))
 		}
@@ -43,19 +43,19 @@ func (n discoveryFlags) Validate() error {
 }
 
 // target returns the gRPC target of a service.
-func (n discoveryFlags) target(service string) string {
-	if n.Discovery == "consul" {
+func (f discoveryFlags) target(service string) string {
+	if f.Discovery == "consul" {
 		return "consul:///" + consulName(service)
 	}
-	if t := n.Peer[service]; t != "" {
+	if t := f.Peer[service]; t != "" {
 		return t
 	}
 	return fmt.Sprintf("static:///127.0.0.1:%d", firstPort+slices.Index(serviceNames(), service))
 }
 
 // isConfigured reports whether the service is discovered through Consul or an explicit --peer.
-func (n discoveryFlags) isConfigured(service string) bool {
-	return n.Discovery == "consul" || n.Peer[service] != ""
+func (f discoveryFlags) isConfigured(service string) bool {
+	return f.Discovery == "consul" || f.Peer[service] != ""
 }
 
 func consulName(service string) string { return "triflow-" + service }
@@ -111,15 +111,15 @@ func (p *process) dialOptions() []grpc.DialOption {
 }
 
 // consulClient returns a Consul client, or nil if discovery is static.
-func (n discoveryFlags) consulClient() (*api.Client, error) {
-	if n.Discovery != "consul" {
+func (f discoveryFlags) consulClient() (*api.Client, error) {
+	if f.Discovery != "consul" {
 		return nil, nil
 	}
 	cfg := api.DefaultConfig()
-	cfg.Address = n.Consul
+	cfg.Address = f.Consul
 	client, err := api.NewClient(cfg)
 	if err != nil {
-		return nil, fmt.Errorf("consul: %q: %w", n.Consul, err)
+		return nil, fmt.Errorf("consul: %q: %w", f.Consul, err)
 	}
 	return client, nil
 }

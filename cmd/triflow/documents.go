@@ -28,18 +28,18 @@ type clientFlags struct {
 	CAFile    string `name:"ca-file" type:"path" help:"PEM CA bundle for verifying the gateway. Defaults to the system roots." placeholder:"FILE"`
 }
 
-func (s clientFlags) client() *http.Client {
-	return &http.Client{Timeout: requestTimeout, Transport: s}
+func (f clientFlags) client() *http.Client {
+	return &http.Client{Timeout: requestTimeout, Transport: f}
 }
 
 // RoundTrip implements http.RoundTripper using the configured token and CA bundle.
-func (s clientFlags) RoundTrip(r *http.Request) (*http.Response, error) {
-	authorities, err := certificate.LoadCAPool(os.ReadFile, s.CAFile)
+func (f clientFlags) RoundTrip(r *http.Request) (*http.Response, error) {
+	authorities, err := certificate.LoadCAPool(os.ReadFile, f.CAFile)
 	if err != nil {
 		return nil, fmt.Errorf("ca-file: %w", err)
 	}
-	if s.TokenFile != "" {
-		token, err := os.ReadFile(s.TokenFile)
+	if f.TokenFile != "" {
+		token, err := os.ReadFile(f.TokenFile)
 		if err != nil {
 			return nil, fmt.Errorf("token-file: %w", err)
 		}
@@ -53,12 +53,12 @@ func (s clientFlags) RoundTrip(r *http.Request) (*http.Response, error) {
 	return transport.RoundTrip(r)
 }
 
-func (s clientFlags) documents() samplingv1connect.DocumentServiceClient {
-	return samplingv1connect.NewDocumentServiceClient(s.client(), s.Server)
+func (f clientFlags) documents() samplingv1connect.DocumentServiceClient {
+	return samplingv1connect.NewDocumentServiceClient(f.client(), f.Server)
 }
 
-func (s clientFlags) sampling() samplingv1connect.SamplingServiceClient {
-	return samplingv1connect.NewSamplingServiceClient(s.client(), s.Server)
+func (f clientFlags) sampling() samplingv1connect.SamplingServiceClient {
+	return samplingv1connect.NewSamplingServiceClient(f.client(), f.Server)
 }
 
 // documentsCmd manages the versioned configuration documents on a server.
@@ -124,11 +124,11 @@ type updateFlags struct {
 
 // expectedEtag returns --etag if set, and otherwise the current ETag, which is empty for a new
 // document.
-func (c updateFlags) expectedEtag(ctx context.Context, name string) (string, error) {
-	if c.Etag != "" {
-		return c.Etag, nil
+func (f updateFlags) expectedEtag(ctx context.Context, name string) (string, error) {
+	if f.Etag != "" {
+		return f.Etag, nil
 	}
-	resp, err := c.documents().GetDocument(ctx, connect.NewRequest(&samplingv1.GetDocumentRequest{Name: name}))
+	resp, err := f.documents().GetDocument(ctx, connect.NewRequest(&samplingv1.GetDocumentRequest{Name: name}))
 	if connect.CodeOf(err) == connect.CodeNotFound {
 		return "", nil
 	}

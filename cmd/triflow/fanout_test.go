@@ -30,7 +30,7 @@ import (
 
 type fakeClock struct{ ns atomic.Int64 }
 
-func (i *fakeClock) now() time.Time { return time.Unix(0, i.ns.Load()) }
+func (c *fakeClock) now() time.Time { return time.Unix(0, c.ns.Load()) }
 
 // discardConsumer acknowledges every batch immediately.
 type discardConsumer struct{}
@@ -69,9 +69,9 @@ func startInstance(t *testing.T, clock *fakeClock) instance {
 }
 
 // send posts OTLP/JSON for a tenant and ignores the response status.
-func (c instance) send(t *testing.T, path, tenant, body string) {
+func (i instance) send(t *testing.T, path, tenant, body string) {
 	t.Helper()
-	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, c.url+path, strings.NewReader(body))
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, i.url+path, strings.NewReader(body))
 	require.NoError(t, err)
 	r.Header.Set("Content-Type", "application/json")
 	r.Header.Set("X-Scope-OrgID", tenant)

@@ -17,12 +17,12 @@ type stopRecorder struct {
 	stopped []string
 }
 
-func (o *stopRecorder) component(name string) func(context.Context) error {
+func (r *stopRecorder) component(name string) func(context.Context) error {
 	return func(ctx context.Context) error {
 		<-ctx.Done()
-		o.mu.Lock()
-		defer o.mu.Unlock()
-		o.stopped = append(o.stopped, name)
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.stopped = append(r.stopped, name)
 		return nil
 	}
 }

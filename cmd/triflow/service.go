@@ -207,25 +207,25 @@ type rpcService interface {
 }
 
 // serve runs one service and its gRPC server until ctx is canceled.
-func (a *serviceFlags) serve(ctx context.Context, service string, build func(*process) (rpcService, error)) (err error) {
-	p, err := newProcess(service, a.commonFlags, os.Stderr)
+func (f *serviceFlags) serve(ctx context.Context, service string, build func(*process) (rpcService, error)) (err error) {
+	p, err := newProcess(service, f.commonFlags, os.Stderr)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, p.close()) }()
-	agent, err := a.consulClient()
+	agent, err := f.consulClient()
 	if err != nil {
 		return err
 	}
-	if err := p.connect(a.discoveryFlags, agent); err != nil {
+	if err := p.connect(f.discoveryFlags, agent); err != nil {
 		return err
 	}
-	listener, err := p.internalTLS.Listen(a.Listen)
+	listener, err := p.internalTLS.Listen(f.Listen)
 	if err != nil {
 		return fmt.Errorf("listen: %w", err)
 	}
 	defer listener.Close()
-	if err := p.serveAdmin(a.Admin); err != nil {
+	if err := p.serveAdmin(f.Admin); err != nil {
 		return err
 	}
 	svc, err := build(p)
@@ -238,7 +238,7 @@ func (a *serviceFlags) serve(ctx context.Context, service string, build func(*pr
 	}
 	p.add(stageFrontend, "rpc", func(ctx context.Context) error { return srv.serve(ctx, listener) }, nil)
 	if agent != nil {
-		host, port, err := advertisedAddress(listener.Addr(), a.Advertise)
+		host, port, err := advertisedAddress(listener.Addr(), f.Advertise)
 		if err != nil {
 			return err
 		}

@@ -29,12 +29,12 @@ type fakeInstance struct {
 	closed   int
 }
 
-func (c *fakeInstance) GetLedger(context.Context, *ingestionv1.GetLedgerRequest) (*ingestionv1.GetLedgerResponse, error) {
-	return &ingestionv1.GetLedgerResponse{Signals: []*ingestionv1.SignalLedger{{Signal: 1, Accepted: c.accepted}}}, c.err
+func (i *fakeInstance) GetLedger(context.Context, *ingestionv1.GetLedgerRequest) (*ingestionv1.GetLedgerResponse, error) {
+	return &ingestionv1.GetLedgerResponse{Signals: []*ingestionv1.SignalLedger{{Signal: 1, Accepted: i.accepted}}}, i.err
 }
 
-func (c *fakeInstance) ListFaults(_ context.Context, q *ingestionv1.ListFaultsRequest) (*ingestionv1.ListFaultsResponse, error) {
-	return &ingestionv1.ListFaultsResponse{NextPageToken: q.GetPageToken()}, c.err
+func (i *fakeInstance) ListFaults(_ context.Context, q *ingestionv1.ListFaultsRequest) (*ingestionv1.ListFaultsResponse, error) {
+	return &ingestionv1.ListFaultsResponse{NextPageToken: q.GetPageToken()}, i.err
 }
 
 // cluster is a Conn over fake instances. Instance "a" is the fallback.
@@ -62,9 +62,9 @@ func newCluster(t *testing.T, members map[string]*fakeInstance, at ...string) *c
 	return s
 }
 
-func (s *cluster) ledger(t *testing.T) (accepted uint64, coverage *ingestionv1.Coverage) {
+func (c *cluster) ledger(t *testing.T) (accepted uint64, coverage *ingestionv1.Coverage) {
 	t.Helper()
-	got, err := s.GetLedger(t.Context(), &ingestionv1.GetLedgerRequest{})
+	got, err := c.GetLedger(t.Context(), &ingestionv1.GetLedgerRequest{})
 	require.NoError(t, err)
 	require.Len(t, got.GetSignals(), 1)
 	return got.GetSignals()[0].GetAccepted(), got.GetCoverage()

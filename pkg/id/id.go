@@ -69,10 +69,10 @@ func (t Trace) Compare(u Trace) int {
 }
 
 // String returns 16 lowercase hex digits.
-func (p Span) String() string { return hex.EncodeToString(p[:]) }
+func (s Span) String() string { return hex.EncodeToString(s[:]) }
 
-// IsZero reports whether p is unset.
-func (p Span) IsZero() bool { return p == Span{} }
+// IsZero reports whether s is unset.
+func (s Span) IsZero() bool { return s == Span{} }
 
 // New returns an ID that sorts lexically by time: a UTC timestamp with millisecond precision,
 // followed by random in hex.

@@ -26,25 +26,25 @@ func flatten(m protoreflect.Message) (a flatRequest) {
 	return a
 }
 
-func (a *flatRequest) add(m protoreflect.Message, depth int, parent string) {
+func (r *flatRequest) add(m protoreflect.Message, depth int, parent string) {
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		switch name := string(f.Name()); {
 		case name == "spans" || name == "log_records" || name == "data_points":
 			for i := range v.List().Len() {
-				a.items = append(a.items, parent+"/"+marshalString(v.List().Get(i).Message()))
+				r.items = append(r.items, parent+"/"+marshalString(v.List().Get(i).Message()))
 			}
 		case strings.HasPrefix(name, "resource_") || strings.HasPrefix(name, "scope_") || name == "metrics":
 			for i := range v.List().Len() {
-				a.group(v.List().Get(i).Message(), depth, parent)
+				r.group(v.List().Get(i).Message(), depth, parent)
 			}
 		case f.ContainingOneof() != nil && m.Descriptor().Name() == "Metric":
-			a.group(v.Message(), depth, parent+"/"+name)
+			r.group(v.Message(), depth, parent+"/"+name)
 		}
 		return true
 	})
 }
 
-func (a *flatRequest) group(m protoreflect.Message, depth int, parent string) {
+func (r *flatRequest) group(m protoreflect.Message, depth int, parent string) {
 	bare := m.New()
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		isData := f.ContainingOneof() != nil && m.Descriptor().Name() == "Metric"
@@ -55,10 +55,10 @@ func (a *flatRequest) group(m protoreflect.Message, depth int, parent string) {
 	})
 	bare.SetUnknown(m.GetUnknown())
 	current := parent + "/" + marshalString(bare)
-	if lines := a.outline[depth]; len(lines) == 0 || lines[len(lines)-1] != current {
-		a.outline[depth] = append(lines, current)
+	if lines := r.outline[depth]; len(lines) == 0 || lines[len(lines)-1] != current {
+		r.outline[depth] = append(lines, current)
 	}
-	a.add(m, depth+1, current)
+	r.add(m, depth+1, current)
 }
 
 func marshalString(m protoreflect.Message) string {

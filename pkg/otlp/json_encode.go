@@ -82,11 +82,11 @@ type jsonEncoder struct {
 	at      int // offset of the first error
 }
 
-func (w *jsonEncoder) full() bool { return len(w.out) > w.limit }
+func (e *jsonEncoder) full() bool { return len(e.out) > e.limit }
 
 // clip truncates b to the remaining output limit plus one rune.
-func (w *jsonEncoder) clip(b []byte) []byte {
-	return b[:min(len(b), max(w.limit-len(w.out), 0)+utf8.UTFMax)]
+func (e *jsonEncoder) clip(b []byte) []byte {
+	return b[:min(len(b), max(e.limit-len(e.out), 0)+utf8.UTFMax)]
 }
 
 // fieldIndex records which fields of a message are present.
@@ -97,8 +97,8 @@ type fieldIndex struct {
 }
 
 // indexFields locates the fields of the message at rng. The last member of a oneof wins.
-func (w *jsonEncoder) indexFields(id schema.MessageID, rng Range) (p fieldIndex) {
-	m, c := &schema.Messages[id], wire.NewCursor(w.b, rng)
+func (e *jsonEncoder) indexFields(id schema.MessageID, rng Range) (p fieldIndex) {
+	m, c := &schema.Messages[id], wire.NewCursor(e.b, rng)
 	for c.Next() {
 		f := m.Field(c.Num)
 		if f == nil || !f.Accepts(c.Type) {
@@ -112,68 +112,68 @@ func (w *jsonEncoder) indexFields(id schema.MessageID, rng Range) (p fieldIndex)
 		}
 		p.set, p.last[c.Num] = p.set|1<<c.Num, c.Start
 	}
-	w.setError(c.Start, c.Status)
+	e.setError(c.Start, c.Status)
 	return p
 }
 
-func (w *jsonEncoder) setError(at int, status wire.Status) {
-	if w.status == wire.OK && !w.tooDeep && status != wire.OK {
-		w.at, w.status = at, status
+func (e *jsonEncoder) setError(at int, status wire.Status) {
+	if e.status == wire.OK && !e.tooDeep && status != wire.OK {
+		e.at, e.status = at, status
 	}
 }
 
 // message writes the message at rng. depth is the number of enclosing AnyValues.
-func (w *jsonEncoder) message(id schema.MessageID, rng Range, depth int) {
+func (e *jsonEncoder) message(id schema.MessageID, rng Range, depth int) {
 	if id == schema.AnyValue {
 		if depth++; depth > MaxDepth {
-			if w.status == wire.OK && !w.tooDeep {
-				w.at, w.tooDeep = int(rng.Off), true
+			if e.status == wire.OK && !e.tooDeep {
+				e.at, e.tooDeep = int(rng.Off), true
 			}
-			w.out = append(w.out, "null"...)
+			e.out = append(e.out, "null"...)
 			return
 		}
 	}
-	p := w.indexFields(id, rng)
-	w.out = append(w.out, '{')
+	p := e.indexFields(id, rng)
+	e.out = append(e.out, '{')
 	for num := range schema.Messages[id].Fields {
-		if p.set&(1<<num) == 0 || w.full() {
+		if p.set&(1<<num) == 0 || e.full() {
 			continue
 		}
 		f := &schema.Messages[id].Fields[num]
-		w.out = appendJSONName(appendComma(w.out, '{'), f.Name)
-		c := wire.Cursor{Buf: w.b, Pos: p.first[num], End: int(rng.Off + rng.Len)}
+		e.out = appendJSONName(appendComma(e.out, '{'), f.Name)
+		c := wire.Cursor{Buf: e.b, Pos: p.first[num], End: int(rng.Off + rng.Len)}
 		switch {
 		case f.Repeated:
-			w.list(f, uint32(num), c, depth)
+			e.list(f, uint32(num), c, depth)
 		case f.Kind == schema.KindMessage && p.first[num] != p.last[num]:
-			w.merged(f, uint32(num), c, depth)
+			e.merged(f, uint32(num), c, depth)
 		default:
 			c.Pos = p.last[num]
 			c.Next()
-			w.value(f, &c, depth)
+			e.value(f, &c, depth)
 		}
 	}
-	w.out = append(w.out, '}')
+	e.out = append(e.out, '}')
 }
 
 // list writes the repeated field num, starting at c.
-func (w *jsonEncoder) list(f *schema.Field, num uint32, c wire.Cursor, depth int) {
-	w.out = append(w.out, '[')
-	for !w.full() && c.Next() {
+func (e *jsonEncoder) list(f *schema.Field, num uint32, c wire.Cursor, depth int) {
+	e.out = append(e.out, '[')
+	for !e.full() && c.Next() {
 		switch {
 		case c.Num != num || !f.Accepts(c.Type):
 		case c.Type == f.Kind.WireType():
-			w.out = appendComma(w.out, '[')
-			w.value(f, &c, depth)
+			e.out = appendComma(e.out, '[')
+			e.value(f, &c, depth)
 		default:
-			w.packed(f, &c)
+			e.packed(f, &c)
 		}
 	}
-	w.out = append(w.out, ']')
+	e.out = append(e.out, ']')
 }
 
 // merged writes a message field that occurs more than once, merged as in protobuf.
-func (w *jsonEncoder) merged(f *schema.Field, num uint32, c wire.Cursor, depth int) {
+func (e *jsonEncoder) merged(f *schema.Field, num uint32, c wire.Cursor, depth int) {
 	var all []byte
 	first := c.Pos
 	for c.Next() {
@@ -181,40 +181,40 @@ func (w *jsonEncoder) merged(f *schema.Field, num uint32, c wire.Cursor, depth i
 			all = append(all, c.Value()...)
 		}
 	}
-	part := jsonEncoder{out: w.out, b: all, limit: w.limit}
+	part := jsonEncoder{out: e.out, b: all, limit: e.limit}
 	part.message(f.Message, Range{Len: uint32(len(all))}, depth)
-	w.out = part.out
-	w.setError(first, part.status)
-	if part.tooDeep && w.status == wire.OK && !w.tooDeep {
-		w.at, w.tooDeep = first, true
+	e.out = part.out
+	e.setError(first, part.status)
+	if part.tooDeep && e.status == wire.OK && !e.tooDeep {
+		e.at, e.tooDeep = first, true
 	}
 }
 
 // value writes the value at c.
-func (w *jsonEncoder) value(f *schema.Field, c *wire.Cursor, depth int) {
+func (e *jsonEncoder) value(f *schema.Field, c *wire.Cursor, depth int) {
 	switch f.Kind {
 	case schema.KindMessage:
-		w.message(f.Message, c.Range(), depth)
+		e.message(f.Message, c.Range(), depth)
 	case schema.KindString:
-		w.out = appendJSONString(w.out, w.clip(c.Value()))
+		e.out = appendJSONString(e.out, e.clip(c.Value()))
 	case schema.KindID:
-		w.out = append(hex.AppendEncode(append(w.out, '"'), w.clip(c.Value())), '"')
+		e.out = append(hex.AppendEncode(append(e.out, '"'), e.clip(c.Value())), '"')
 	case schema.KindBytes:
-		w.out = append(base64.StdEncoding.AppendEncode(append(w.out, '"'), w.clip(c.Value())), '"')
+		e.out = append(base64.StdEncoding.AppendEncode(append(e.out, '"'), e.clip(c.Value())), '"')
 	default:
-		w.out = appendJSONNumber(w.out, f.Kind, c.Val)
+		e.out = appendJSONNumber(e.out, f.Kind, c.Val)
 	}
 }
 
 // packed writes the numbers of a packed list.
-func (w *jsonEncoder) packed(f *schema.Field, c *wire.Cursor) {
-	for b := c.Value(); len(b) > 0 && !w.full(); {
+func (e *jsonEncoder) packed(f *schema.Field, c *wire.Cursor) {
+	for b := c.Value(); len(b) > 0 && !e.full(); {
 		v, n := consumeNumber(b, f.Kind.WireType())
 		if n < 0 {
-			w.setError(c.Start, wire.BadPacked)
+			e.setError(c.Start, wire.BadPacked)
 			return
 		}
-		w.out = appendJSONNumber(appendComma(w.out, '['), f.Kind, v)
+		e.out = appendJSONNumber(appendComma(e.out, '['), f.Kind, v)
 		b = b[n:]
 	}
 }

@@ -90,77 +90,77 @@ type sanitizer struct {
 	first  [RepairUTF8 + 1]int // offset of the first repair of each kind
 }
 
-func (m *sanitizer) record(k RepairKind, at int) {
-	if m.count[k]++; m.count[k] == 1 {
-		m.first[k] = at
+func (s *sanitizer) record(k RepairKind, at int) {
+	if s.count[k]++; s.count[k] == 1 {
+		s.first[k] = at
 	}
 }
 
 // open starts the submessage at c. It reserves the original length prefix, whose size rarely
 // changes.
-func (m *sanitizer) open(c *wire.Cursor) (start int) {
-	m.out = wire.AppendPrefix(m.out, protowire.Number(c.Num), c.Pos-c.Off)
-	return len(m.out)
+func (s *sanitizer) open(c *wire.Cursor) (start int) {
+	s.out = wire.AppendPrefix(s.out, protowire.Number(c.Num), c.Pos-c.Off)
+	return len(s.out)
 }
 
 // close writes the length of a submessage started by open.
-func (m *sanitizer) close(start int, c *wire.Cursor) {
-	m.out = wire.FixLength(m.out, start, protowire.SizeVarint(uint64(c.Pos-c.Off)))
+func (s *sanitizer) close(start int, c *wire.Cursor) {
+	s.out = wire.FixLength(s.out, start, protowire.SizeVarint(uint64(c.Pos-c.Off)))
 }
 
 // field copies and repairs the field at c.
-func (m *sanitizer) field(f *schema.Field, c *wire.Cursor) {
+func (s *sanitizer) field(f *schema.Field, c *wire.Cursor) {
 	switch {
 	case f == nil || c.Type != wire.Bytes:
 	case f.Kind == schema.KindString:
 		if !utf8.Valid(c.Value()) {
-			m.record(RepairUTF8, c.Start)
+			s.record(RepairUTF8, c.Start)
 		}
-		m.out = wire.AppendBytes(m.out, protowire.Number(c.Num), toValidUTF8(c.Value()))
+		s.out = wire.AppendBytes(s.out, protowire.Number(c.Num), toValidUTF8(c.Value()))
 		return
 	case f.Message == schema.SpanLink && !validLink(c.Value()):
-		m.record(RepairLink, c.Start)
+		s.record(RepairLink, c.Start)
 		return
 	case f.Kind == schema.KindMessage:
-		start := m.open(c)
-		m.message(f.Message, c.Range())
-		m.close(start, c)
+		start := s.open(c)
+		s.message(f.Message, c.Range())
+		s.close(start, c)
 		return
 	case isZeroParent(f, c.Value()):
-		m.record(RepairParentID, c.Start)
+		s.record(RepairParentID, c.Start)
 		return
 	}
-	m.out = append(m.out, m.b[c.Start:c.Pos]...)
+	s.out = append(s.out, s.b[c.Start:c.Pos]...)
 }
 
 // message copies and repairs the message at rng.
-func (m *sanitizer) message(id schema.MessageID, rng Range) {
+func (s *sanitizer) message(id schema.MessageID, rng Range) {
 	attributes := uint32(0)
-	if schema.Messages[id].Role == schema.RoleItem && validate(m.b, id, rng, 0).repairs.has(RepairUTF8) {
+	if schema.Messages[id].Role == schema.RoleItem && validate(s.b, id, rng, 0).repairs.has(RepairUTF8) {
 		attributes = attributesField(id)
 	}
 	parent := -1 // offset of the last parent ID, which wins
 	if id == schema.Span {
-		for c := wire.NewCursor(m.b, rng); c.Next(); {
+		for c := wire.NewCursor(s.b, rng); c.Next(); {
 			if c.Num == 4 && c.Type == wire.Bytes {
 				parent = c.Start
 			}
 		}
 	}
-	for c := wire.NewCursor(m.b, rng); c.Next(); {
+	for c := wire.NewCursor(s.b, rng); c.Next(); {
 		switch {
 		case c.Start < parent && c.Num == 4 && c.Type == wire.Bytes && !allZero(c.Value()):
 		case attributes > 0 && c.Num == attributes && c.Type == wire.Bytes && isQuality(c.Value()):
-			if validate(m.b, schema.KeyValue, c.Range(), 0).repairs != 0 {
-				m.record(RepairUTF8, c.Start)
+			if validate(s.b, schema.KeyValue, c.Range(), 0).repairs != 0 {
+				s.record(RepairUTF8, c.Start)
 			}
 		default:
-			m.field(schema.Messages[id].Field(c.Num), &c)
+			s.field(schema.Messages[id].Field(c.Num), &c)
 		}
 	}
 	if attributes > 0 {
 		value := wire.AppendBytes(nil, 1, []byte(QualityInvalidUTF8))
-		m.out = wire.AppendBytes(m.out, protowire.Number(attributes), wire.AppendBytes(wire.AppendBytes(nil, 1, []byte(QualityKey)), 2, value))
+		s.out = wire.AppendBytes(s.out, protowire.Number(attributes), wire.AppendBytes(wire.AppendBytes(nil, 1, []byte(QualityKey)), 2, value))
 	}
 }
 
@@ -235,21 +235,21 @@ func (r *Request) applyEdits() *sanitizer {
 }
 
 // container copies the container at rng, applying edits, and returns the remaining edits.
-func (m *sanitizer) container(id schema.MessageID, rng Range, edits []edit) []edit {
-	c := wire.NewCursor(m.b, rng)
+func (s *sanitizer) container(id schema.MessageID, rng Range, edits []edit) []edit {
+	c := wire.NewCursor(s.b, rng)
 	for c.Next() {
 		for len(edits) > 0 && int(edits[0].end) <= c.Start {
 			edits = edits[1:]
 		}
 		switch {
 		case len(edits) == 0 || int(edits[0].start) >= c.Pos:
-			m.out = append(m.out, m.b[c.Start:c.Pos]...)
+			s.out = append(s.out, s.b[c.Start:c.Pos]...)
 		case int(edits[0].start) > c.Start:
-			start := m.open(&c)
-			edits = m.container(schema.Messages[id].Field(c.Num).Message, c.Range(), edits)
-			m.close(start, &c)
+			start := s.open(&c)
+			edits = s.container(schema.Messages[id].Field(c.Num).Message, c.Range(), edits)
+			s.close(start, &c)
 		case edits[0].violation == 0:
-			m.field(schema.Messages[id].Field(c.Num), &c)
+			s.field(schema.Messages[id].Field(c.Num), &c)
 		default:
 			c.Pos = int(edits[0].end)
 		}

@@ -44,8 +44,8 @@ const MaxViolations = 1 << 16
 const MaxSources = 1 << 16
 
 // String returns the name used in metrics and the API.
-func (f Violation) String() string {
-	switch f {
+func (v Violation) String() string {
+	switch v {
 	case ViolationTraceID:
 		return "trace_id"
 	case ViolationSpanID:

@@ -30,7 +30,7 @@ type fakeService struct {
 	response *gatewayv1.GetConfigResponse
 }
 
-func (e *fakeService) GetConfig(ctx context.Context, _ *gatewayv1.GetConfigRequest) (*gatewayv1.GetConfigResponse, error) {
+func (fs *fakeService) GetConfig(ctx context.Context, _ *gatewayv1.GetConfigRequest) (*gatewayv1.GetConfigResponse, error) {
 	md, _ := metadata.FromIncomingContext(ctx)
 	if m := md.Get("mode"); len(m) == 1 && m[0] == "panic" {
 		panic("boom")
@@ -43,10 +43,10 @@ func (e *fakeService) GetConfig(ctx context.Context, _ *gatewayv1.GetConfigReque
 	if _, ok := ctx.Deadline(); !ok {
 		return nil, status.Error(codes.Internal, "no deadline")
 	}
-	return e.response, nil
+	return fs.response, nil
 }
 
-func (e *fakeService) Watch(_ *gatewayv1.WatchRequest, s grpc.ServerStreamingServer[gatewayv1.WatchResponse]) error {
+func (fs *fakeService) Watch(_ *gatewayv1.WatchRequest, s grpc.ServerStreamingServer[gatewayv1.WatchResponse]) error {
 	for _, id := range []string{"a", "b"} {
 		if err := s.Send(&gatewayv1.WatchResponse{Id: id}); err != nil {
 			return err

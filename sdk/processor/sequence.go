@@ -22,15 +22,15 @@ type sequencer struct {
 }
 
 // skip consumes a number for each span dropped since the last call. dropped is cumulative.
-func (n *sequencer) skip(dropped uint64) {
-	n.next += int64(dropped - n.skipped)
-	n.skipped = dropped
+func (s *sequencer) skip(dropped uint64) {
+	s.next += int64(dropped - s.skipped)
+	s.skipped = dropped
 }
 
 // take reserves count numbers and returns the first.
-func (n *sequencer) take(count int) (first int64) {
-	first = n.next
-	n.next += int64(count)
+func (s *sequencer) take(count int) (first int64) {
+	first = s.next
+	s.next += int64(count)
 	return first
 }
 
@@ -46,4 +46,4 @@ func withSequence(s sdktrace.ReadOnlySpan, stream string, first int64, count int
 	return sequencedSpan{s, append(slices.Clip(s.Attributes()), StreamKey.String(stream), FirstKey.Int64(first), CountKey.Int(count))}
 }
 
-func (n sequencedSpan) Attributes() []attribute.KeyValue { return n.attributes }
+func (s sequencedSpan) Attributes() []attribute.KeyValue { return s.attributes }

@@ -75,11 +75,11 @@ func (s *Service) evaluate(in input) (v evaluation) {
 	return v
 }
 
-func (v *evaluation) count(accepted bool) {
+func (e *evaluation) count(accepted bool) {
 	if accepted {
-		v.accepted++
+		e.accepted++
 	} else {
-		v.ignored++
+		e.ignored++
 	}
 }
 

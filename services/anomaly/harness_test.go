@@ -43,41 +43,41 @@ func newHarness(t testing.TB, change func(*Config)) *harness {
 	return r
 }
 
-func (r *harness) open() {
-	s, err := New(r.cfg, r.deps)
-	require.NoError(r.t, err)
-	r.server = &server{s: s}
+func (h *harness) open() {
+	s, err := New(h.cfg, h.deps)
+	require.NoError(h.t, err)
+	h.server = &server{s: s}
 }
 
 // close closes the service if it is still open.
-func (r *harness) close() {
-	if r.s.stopped.CompareAndSwap(false, true) {
-		require.NoError(r.t, r.s.close())
+func (h *harness) close() {
+	if h.s.stopped.CompareAndSwap(false, true) {
+		require.NoError(h.t, h.s.close())
 	}
 }
 
 // restart closes the service, advances the clock and reopens it.
-func (r *harness) restart(pause time.Duration) {
-	require.NoError(r.t, r.s.close())
-	r.clock.Add(int64(pause))
-	r.open()
+func (h *harness) restart(pause time.Duration) {
+	require.NoError(h.t, h.s.close())
+	h.clock.Add(int64(pause))
+	h.open()
 }
 
 // feed observes the values at 5 s intervals, advancing the clock.
-func (r *harness) feed(name string, labels map[string]string, weight float64, values ...float64) {
+func (h *harness) feed(name string, labels map[string]string, weight float64, values ...float64) {
 	for _, v := range values {
-		r.clock.Add(int64(5 * time.Second))
-		out, err := r.Observe(r.t.Context(), &anomalyv1.ObserveRequest{Points: []*anomalyv1.Point{
-			{Series: &anomalyv1.Series{Name: name, Labels: labels}, Time: timestamppb.New(r.deps.Now()), Value: v, Weight: weight},
+		h.clock.Add(int64(5 * time.Second))
+		out, err := h.Observe(h.t.Context(), &anomalyv1.ObserveRequest{Points: []*anomalyv1.Point{
+			{Series: &anomalyv1.Series{Name: name, Labels: labels}, Time: timestamppb.New(h.deps.Now()), Value: v, Weight: weight},
 		}})
-		require.NoError(r.t, err)
-		require.EqualValues(r.t, 1, out.GetAccepted())
+		require.NoError(h.t, err)
+		require.EqualValues(h.t, 1, out.GetAccepted())
 	}
 }
 
-func (r *harness) list(in *anomalyv1.ListAnomaliesRequest) *anomalyv1.ListAnomaliesResponse {
-	out, err := r.ListAnomalies(context.Background(), in)
-	require.NoError(r.t, err)
+func (h *harness) list(in *anomalyv1.ListAnomaliesRequest) *anomalyv1.ListAnomaliesResponse {
+	out, err := h.ListAnomalies(context.Background(), in)
+	require.NoError(h.t, err)
 	return out
 }
 

@@ -43,23 +43,23 @@ func metricsBatch(t testing.TB, position uint64, metrics ...*metricsv1.Metric) h
 
 // push delivers a batch twice, as after a lost acknowledgement, and expects both to be
 // acknowledged.
-func (r *harness) push(position uint64, metrics ...*metricsv1.Metric) {
+func (h *harness) push(position uint64, metrics ...*metricsv1.Metric) {
 	for range 2 {
-		b, done := metricsBatch(r.t, position, metrics...), 0
-		b.ReceiveTime = r.deps.Now()
+		b, done := metricsBatch(h.t, position, metrics...), 0
+		b.ReceiveTime = h.deps.Now()
 		b.Done = func() { done++ }
-		require.NoError(r.t, r.s.Push(r.t.Context(), b))
-		require.Equal(r.t, 1, done)
+		require.NoError(h.t, h.s.Push(h.t.Context(), b))
+		require.Equal(h.t, 1, done)
 	}
 }
 
-func (r *harness) values(name string) []float64 {
-	out, err := r.QuerySeries(r.t.Context(), &anomalyv1.QuerySeriesRequest{Name: name, Service: "pay"})
-	require.NoError(r.t, err)
+func (h *harness) values(name string) []float64 {
+	out, err := h.QuerySeries(h.t.Context(), &anomalyv1.QuerySeriesRequest{Name: name, Service: "pay"})
+	require.NoError(h.t, err)
 	if len(out.GetSeries()) == 0 {
 		return nil
 	}
-	require.Len(r.t, out.GetSeries(), 1)
+	require.Len(h.t, out.GetSeries(), 1)
 	return out.GetSeries()[0].GetValues()
 }
 

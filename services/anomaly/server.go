@@ -36,7 +36,7 @@ func (s *Service) Register(r grpc.ServiceRegistrar) {
 	anomalyv1.RegisterSeriesServiceServer(r, &seriesServer{s: s})
 }
 
-func (v *server) Observe(ctx context.Context, in *anomalyv1.ObserveRequest) (*anomalyv1.ObserveResponse, error) {
+func (srv *server) Observe(ctx context.Context, in *anomalyv1.ObserveRequest) (*anomalyv1.ObserveResponse, error) {
 	points := in.GetPoints()
 	if len(points) == 0 || len(points) > maxPoints {
 		return nil, rpc.InvalidArgument("points", fmt.Sprintf("must have 1 to %d entries, got %d", maxPoints, len(points)))
@@ -46,10 +46,10 @@ func (v *server) Observe(ctx context.Context, in *anomalyv1.ObserveRequest) (*an
 			return nil, err
 		}
 	}
-	now := v.s.deps.Now()
-	got, err := v.s.ingest(ctx, input{received: now, points: points})
+	now := srv.s.deps.Now()
+	got, err := srv.s.ingest(ctx, input{received: now, points: points})
 	if err == nil {
-		_, err = v.s.writeTSDB(ctx, derivedMetrics(points), now)
+		_, err = srv.s.writeTSDB(ctx, derivedMetrics(points), now)
 	}
 	if errors.Is(err, ErrStopped) {
 		return nil, status.Error(codes.Unavailable, err.Error())
@@ -80,7 +80,7 @@ func checkPoint(at string, p *anomalyv1.Point) error {
 	return nil
 }
 
-func (v *server) ListAnomalies(_ context.Context, in *anomalyv1.ListAnomaliesRequest) (*anomalyv1.ListAnomaliesResponse, error) {
+func (srv *server) ListAnomalies(_ context.Context, in *anomalyv1.ListAnomaliesRequest) (*anomalyv1.ListAnomaliesResponse, error) {
 	var violations rpc.Violations
 	size, err := pagination.Size(in.GetPageSize(), defaultPage, maxPage)
 	violations.Check("page_size", err)
@@ -90,12 +90,12 @@ func (v *server) ListAnomalies(_ context.Context, in *anomalyv1.ListAnomaliesReq
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	v.s.closeMu.RLock()
-	defer v.s.closeMu.RUnlock()
-	if err := v.s.Ready(); err != nil {
+	srv.s.closeMu.RLock()
+	defer srv.s.closeMu.RUnlock()
+	if err := srv.s.Ready(); err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
-	rows, next, err := v.s.table.List(before, size, func(a *anomalyv1.Anomaly) bool {
+	rows, next, err := srv.s.table.List(before, size, func(a *anomalyv1.Anomaly) bool {
 		return (in.GetService() == "" || a.GetService() == in.GetService() || involves(a.GetSeries(), in.GetService())) &&
 			(!in.GetActive() || a.GetEndTime() == nil) &&
 			(to.IsZero() || a.GetStartTime().AsTime().Before(to)) &&
@@ -107,16 +107,16 @@ func (v *server) ListAnomalies(_ context.Context, in *anomalyv1.ListAnomaliesReq
 	return &anomalyv1.ListAnomaliesResponse{Anomalies: rows, NextPageToken: pagination.Encode(in, next)}, nil
 }
 
-func (v *server) QuerySeries(_ context.Context, in *anomalyv1.QuerySeriesRequest) (*anomalyv1.QuerySeriesResponse, error) {
+func (srv *server) QuerySeries(_ context.Context, in *anomalyv1.QuerySeriesRequest) (*anomalyv1.QuerySeriesResponse, error) {
 	var violations rpc.Violations
 	from, to := parseRange(&violations, in.GetStartTime(), in.GetEndTime())
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	v.s.mu.Lock()
-	defer v.s.mu.Unlock()
+	srv.s.mu.Lock()
+	defer srv.s.mu.Unlock()
 	var keys []string
-	for key, t := range v.s.series {
+	for key, t := range srv.s.series {
 		if (in.GetName() == "" || t.name.GetName() == in.GetName()) && (in.GetService() == "" || involves(t.name, in.GetService())) {
 			keys = append(keys, key)
 		}
@@ -124,7 +124,7 @@ func (v *server) QuerySeries(_ context.Context, in *anomalyv1.QuerySeriesRequest
 	slices.SortFunc(keys, strings.Compare)
 	out := &anomalyv1.QuerySeriesResponse{}
 	for _, key := range keys[:min(len(keys), maxSeriesShown)] {
-		t := v.s.series[key]
+		t := srv.s.series[key]
 		row := &anomalyv1.SeriesPoints{Series: t.name}
 		for _, p := range t.detector.Points() {
 			at := time.Unix(0, p.At)
@@ -138,7 +138,7 @@ func (v *server) QuerySeries(_ context.Context, in *anomalyv1.QuerySeriesRequest
 	return out, nil
 }
 
-func (v *server) QueryMetrics(_ context.Context, in *anomalyv1.QueryMetricsRequest) (*anomalyv1.QueryMetricsResponse, error) {
+func (srv *server) QueryMetrics(_ context.Context, in *anomalyv1.QueryMetricsRequest) (*anomalyv1.QueryMetricsResponse, error) {
 	var violations rpc.Violations
 	q := metricQuery{name: in.GetName(), service: in.GetService()}
 	q.from, q.to = parseRange(&violations, in.GetStartTime(), in.GetEndTime())
@@ -153,7 +153,7 @@ func (v *server) QueryMetrics(_ context.Context, in *anomalyv1.QueryMetricsReque
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	rows, next := v.s.metricStreams(q)
+	rows, next := srv.s.metricStreams(q)
 	return &anomalyv1.QueryMetricsResponse{Streams: rows, NextPageToken: pagination.Encode(in, next)}, nil
 }
 

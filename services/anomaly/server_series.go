@@ -32,10 +32,10 @@ type seriesServer struct {
 	s *Service
 }
 
-func (v *seriesServer) Query(ctx context.Context, in *anomalyv1.QueryRequest) (*anomalyv1.QueryResponse, error) {
+func (srv *seriesServer) Query(ctx context.Context, in *anomalyv1.QueryRequest) (*anomalyv1.QueryResponse, error) {
 	var violations rpc.Violations
-	o := v.options(&violations, in)
-	at := v.s.deps.Now()
+	o := srv.options(&violations, in)
+	at := srv.s.deps.Now()
 	if in.GetTime() != nil {
 		violations.Check("time", in.GetTime().CheckValid())
 		at = in.GetTime().AsTime()
@@ -43,15 +43,15 @@ func (v *seriesServer) Query(ctx context.Context, in *anomalyv1.QueryRequest) (*
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	result, err := v.run(ctx, o, func(ctx context.Context) (promql.Query, error) {
-		return v.s.store.InstantQuery(ctx, in.GetQuery(), at, o.lookback)
+	result, err := srv.run(ctx, o, func(ctx context.Context) (promql.Query, error) {
+		return srv.s.store.InstantQuery(ctx, in.GetQuery(), at, o.lookback)
 	})
 	return &anomalyv1.QueryResponse{Result: result}, err
 }
 
-func (v *seriesServer) QueryRange(ctx context.Context, in *anomalyv1.QueryRangeRequest) (*anomalyv1.QueryRangeResponse, error) {
+func (srv *seriesServer) QueryRange(ctx context.Context, in *anomalyv1.QueryRangeRequest) (*anomalyv1.QueryRangeResponse, error) {
 	var violations rpc.Violations
-	o := v.options(&violations, in)
+	o := srv.options(&violations, in)
 	violations.Check("start_time", in.GetStartTime().CheckValid())
 	violations.Check("end_time", in.GetEndTime().CheckValid())
 	r := metricstore.Range{Start: in.GetStartTime().AsTime(), End: in.GetEndTime().AsTime(), Step: in.GetStep().AsDuration()}
@@ -66,8 +66,8 @@ func (v *seriesServer) QueryRange(ctx context.Context, in *anomalyv1.QueryRangeR
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	result, err := v.run(ctx, o, func(ctx context.Context) (promql.Query, error) {
-		return v.s.store.RangeQuery(ctx, in.GetQuery(), r, o.lookback)
+	result, err := srv.run(ctx, o, func(ctx context.Context) (promql.Query, error) {
+		return srv.s.store.RangeQuery(ctx, in.GetQuery(), r, o.lookback)
 	})
 	return &anomalyv1.QueryRangeResponse{Result: result}, err
 }
@@ -78,7 +78,7 @@ type queryOptions struct {
 	limit             int
 }
 
-func (v *seriesServer) options(violations *rpc.Violations, in interface {
+func (srv *seriesServer) options(violations *rpc.Violations, in interface {
 	GetQuery() string
 	GetTimeout() *durationpb.Duration
 	GetLookback() *durationpb.Duration
@@ -113,8 +113,8 @@ func parseLimit(violations *rpc.Violations, field string, n int32) int {
 }
 
 // run prepares and executes a query.
-func (v *seriesServer) run(ctx context.Context, o queryOptions, prepare func(context.Context) (promql.Query, error)) (*anomalyv1.QueryResult, error) {
-	done, err := v.acquire()
+func (srv *seriesServer) run(ctx context.Context, o queryOptions, prepare func(context.Context) (promql.Query, error)) (*anomalyv1.QueryResult, error) {
+	done, err := srv.acquire()
 	if err != nil {
 		return nil, err
 	}
@@ -137,13 +137,13 @@ func (v *seriesServer) run(ctx context.Context, o queryOptions, prepare func(con
 }
 
 // acquire keeps the store open until done is called.
-func (v *seriesServer) acquire() (done func(), err error) {
-	v.s.closeMu.RLock()
-	if err := v.s.Ready(); err != nil {
-		v.s.closeMu.RUnlock()
+func (srv *seriesServer) acquire() (done func(), err error) {
+	srv.s.closeMu.RLock()
+	if err := srv.s.Ready(); err != nil {
+		srv.s.closeMu.RUnlock()
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
-	return v.s.closeMu.RUnlock, nil
+	return srv.s.closeMu.RUnlock, nil
 }
 
 // codeOf maps a PromQL engine error to a gRPC code.
@@ -168,14 +168,14 @@ func codeOf(err error) codes.Code {
 }
 
 // parseSelection validates the parameters of the series and label endpoints.
-func (v *seriesServer) parseSelection(in *anomalyv1.Selection, minSelectors int) (metricstore.Selection, error) {
+func (srv *seriesServer) parseSelection(in *anomalyv1.Selection, minSelectors int) (metricstore.Selection, error) {
 	var violations rpc.Violations
 	out := metricstore.Selection{Limit: parseLimit(&violations, "selection.limit", in.GetLimit())}
 	if n := len(in.GetSelectors()); n < minSelectors || n > maxSelectors {
 		violations.Add("selection.selectors", fmt.Sprintf("must have %d to %d entries, got %d", minSelectors, maxSelectors, n))
 	}
 	var err error
-	out.Matchers, err = v.s.store.ParseSelectors(in.GetSelectors())
+	out.Matchers, err = srv.s.store.ParseSelectors(in.GetSelectors())
 	violations.Check("selection.selectors", err)
 	out.Start, out.End = parseClosedRange(&violations, in.GetStartTime(), in.GetEndTime())
 	return out, violations.Err()
@@ -190,17 +190,17 @@ func parseClosedRange(violations *rpc.Violations, start, end *timestamppb.Timest
 	return parseRange(violations, start, end)
 }
 
-func (v *seriesServer) ListSeries(ctx context.Context, in *anomalyv1.ListSeriesRequest) (*anomalyv1.ListSeriesResponse, error) {
-	done, err := v.acquire()
+func (srv *seriesServer) ListSeries(ctx context.Context, in *anomalyv1.ListSeriesRequest) (*anomalyv1.ListSeriesResponse, error) {
+	done, err := srv.acquire()
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	selection, err := v.parseSelection(in.GetSelection(), 1)
+	selection, err := srv.parseSelection(in.GetSelection(), 1)
 	if err != nil {
 		return nil, err
 	}
-	found, warnings, err := v.s.store.Series(ctx, selection)
+	found, warnings, err := srv.s.store.Series(ctx, selection)
 	if err != nil {
 		return nil, status.Error(codeOf(err), err.Error())
 	}
@@ -211,25 +211,25 @@ func (v *seriesServer) ListSeries(ctx context.Context, in *anomalyv1.ListSeriesR
 	return out, nil
 }
 
-func (v *seriesServer) ListLabelNames(ctx context.Context, in *anomalyv1.ListLabelNamesRequest) (*anomalyv1.ListLabelNamesResponse, error) {
-	done, err := v.acquire()
+func (srv *seriesServer) ListLabelNames(ctx context.Context, in *anomalyv1.ListLabelNamesRequest) (*anomalyv1.ListLabelNamesResponse, error) {
+	done, err := srv.acquire()
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	selection, err := v.parseSelection(in.GetSelection(), 0)
+	selection, err := srv.parseSelection(in.GetSelection(), 0)
 	if err != nil {
 		return nil, err
 	}
-	names, warnings, err := v.s.store.LabelNames(ctx, selection)
+	names, warnings, err := srv.s.store.LabelNames(ctx, selection)
 	if err != nil {
 		return nil, status.Error(codeOf(err), err.Error())
 	}
 	return &anomalyv1.ListLabelNamesResponse{Names: names, Warnings: warnings}, nil
 }
 
-func (v *seriesServer) ListLabelValues(ctx context.Context, in *anomalyv1.ListLabelValuesRequest) (*anomalyv1.ListLabelValuesResponse, error) {
-	done, err := v.acquire()
+func (srv *seriesServer) ListLabelValues(ctx context.Context, in *anomalyv1.ListLabelValuesRequest) (*anomalyv1.ListLabelValuesResponse, error) {
+	done, err := srv.acquire()
 	if err != nil {
 		return nil, err
 	}
@@ -237,44 +237,44 @@ func (v *seriesServer) ListLabelValues(ctx context.Context, in *anomalyv1.ListLa
 	if in.GetLabel() == "" {
 		return nil, rpc.InvalidArgument("label", "must not be empty")
 	}
-	selection, err := v.parseSelection(in.GetSelection(), 0)
+	selection, err := srv.parseSelection(in.GetSelection(), 0)
 	if err != nil {
 		return nil, err
 	}
-	values, warnings, err := v.s.store.LabelValues(ctx, in.GetLabel(), selection)
+	values, warnings, err := srv.s.store.LabelValues(ctx, in.GetLabel(), selection)
 	if err != nil {
 		return nil, status.Error(codeOf(err), err.Error())
 	}
 	return &anomalyv1.ListLabelValuesResponse{Values: values, Warnings: warnings}, nil
 }
 
-func (v *seriesServer) ListMetadata(_ context.Context, in *anomalyv1.ListMetadataRequest) (*anomalyv1.ListMetadataResponse, error) {
+func (srv *seriesServer) ListMetadata(_ context.Context, in *anomalyv1.ListMetadataRequest) (*anomalyv1.ListMetadataResponse, error) {
 	var violations rpc.Violations
 	limit := parseLimit(&violations, "limit", in.GetLimit())
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
 	out := new(anomalyv1.ListMetadataResponse)
-	for _, f := range v.s.store.Families(in.GetMetric(), limit) {
+	for _, f := range srv.s.store.Families(in.GetMetric(), limit) {
 		out.Metrics = append(out.Metrics, &anomalyv1.MetricMetadata{Name: f.Name, Type: string(f.Type), Unit: f.Unit, Help: f.Help})
 	}
 	return out, nil
 }
 
-func (v *seriesServer) QueryExemplars(ctx context.Context, in *anomalyv1.QueryExemplarsRequest) (*anomalyv1.QueryExemplarsResponse, error) {
-	done, err := v.acquire()
+func (srv *seriesServer) QueryExemplars(ctx context.Context, in *anomalyv1.QueryExemplarsRequest) (*anomalyv1.QueryExemplarsResponse, error) {
+	done, err := srv.acquire()
 	if err != nil {
 		return nil, err
 	}
 	defer done()
 	var violations rpc.Violations
 	from, to := parseClosedRange(&violations, in.GetStartTime(), in.GetEndTime())
-	query, err := v.s.store.Parse(in.GetQuery())
+	query, err := srv.s.store.Parse(in.GetQuery())
 	violations.Check("query", err)
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	found, err := v.s.store.Exemplars(ctx, query, from, to)
+	found, err := srv.s.store.Exemplars(ctx, query, from, to)
 	if err != nil {
 		return nil, status.Error(codeOf(err), err.Error())
 	}
@@ -289,20 +289,20 @@ func (v *seriesServer) QueryExemplars(ctx context.Context, in *anomalyv1.QueryEx
 	return out, nil
 }
 
-func (v *seriesServer) FormatQuery(_ context.Context, in *anomalyv1.FormatQueryRequest) (*anomalyv1.FormatQueryResponse, error) {
-	expr, err := v.s.store.Parse(in.GetQuery())
+func (srv *seriesServer) FormatQuery(_ context.Context, in *anomalyv1.FormatQueryRequest) (*anomalyv1.FormatQueryResponse, error) {
+	expr, err := srv.s.store.Parse(in.GetQuery())
 	if err != nil {
 		return nil, rpc.InvalidArgument("query", err.Error())
 	}
 	return &anomalyv1.FormatQueryResponse{Query: expr.Pretty(0)}, nil
 }
 
-func (v *seriesServer) WriteMetrics(ctx context.Context, in *anomalyv1.WriteMetricsRequest) (*anomalyv1.WriteMetricsResponse, error) {
+func (srv *seriesServer) WriteMetrics(ctx context.Context, in *anomalyv1.WriteMetricsRequest) (*anomalyv1.WriteMetricsResponse, error) {
 	request := pmetricotlp.NewExportRequest()
 	if err := request.UnmarshalProto(in.GetMetrics()); err != nil {
 		return nil, rpc.InvalidArgument("metrics", err.Error())
 	}
-	stats, err := v.s.writeTSDB(ctx, request.Metrics(), v.s.deps.Now())
+	stats, err := srv.s.writeTSDB(ctx, request.Metrics(), srv.s.deps.Now())
 	switch {
 	case errors.Is(err, ErrStopped):
 		return nil, status.Error(codes.Unavailable, err.Error())

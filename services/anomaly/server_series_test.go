@@ -22,7 +22,7 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
-func (r *harness) promQL() *seriesServer { return &seriesServer{s: r.s} }
+func (h *harness) promQL() *seriesServer { return &seriesServer{s: h.s} }
 
 // latency returns a cumulative histogram with n observations in each of (1, 2] and (2, 4].
 func latency(at time.Time, n uint64) *metricsv1.Metric {

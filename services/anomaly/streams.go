@@ -30,12 +30,12 @@ type streamCursor struct {
 
 func cursorOf(s *meter.Stream) streamCursor { return streamCursor{s.Name, s.Order} }
 
-func (p streamCursor) compare(q streamCursor) int {
-	return cmp.Or(strings.Compare(p.name, q.name), cmp.Compare(p.order, q.order))
+func (c streamCursor) compare(q streamCursor) int {
+	return cmp.Or(strings.Compare(c.name, q.name), cmp.Compare(c.order, q.order))
 }
 
 // String encodes the cursor.
-func (p streamCursor) String() string { return strconv.FormatUint(p.order, 10) + " " + p.name }
+func (c streamCursor) String() string { return strconv.FormatUint(c.order, 10) + " " + c.name }
 
 func parseCursor(cursor string) (streamCursor, error) {
 	if cursor == "" {

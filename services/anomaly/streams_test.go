@@ -15,9 +15,9 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
-func (r *harness) streams(in *anomalyv1.QueryMetricsRequest) []*anomalyv1.MetricStream {
-	out, err := r.QueryMetrics(r.t.Context(), in)
-	require.NoError(r.t, err)
+func (h *harness) streams(in *anomalyv1.QueryMetricsRequest) []*anomalyv1.MetricStream {
+	out, err := h.QueryMetrics(h.t.Context(), in)
+	require.NoError(h.t, err)
 	return out.GetStreams()
 }
 

@@ -50,29 +50,29 @@ type refTrace struct {
 	spans  []refSpan
 }
 
-func (k *refTrace) bounds() (from, to int) {
-	from, to = k.spans[0].from, k.spans[0].to
-	for _, s := range k.spans {
+func (rt *refTrace) bounds() (from, to int) {
+	from, to = rt.spans[0].from, rt.spans[0].to
+	for _, s := range rt.spans {
 		from, to = min(from, s.from), max(to, s.to)
 	}
 	return from, to
 }
 
-func (k *refTrace) has(pred func(refSpan) bool) bool { return slices.ContainsFunc(k.spans, pred) }
+func (rt *refTrace) has(pred func(refSpan) bool) bool { return slices.ContainsFunc(rt.spans, pred) }
 
-func (k *refTrace) failed() bool { return k.has(func(s refSpan) bool { return s.err != "" }) }
+func (rt *refTrace) failed() bool { return rt.has(func(s refSpan) bool { return s.err != "" }) }
 
 // groupValue returns the trace's value for a group key.
-func (k *refTrace) groupValue(key string) string {
-	from, _ := k.bounds()
-	full := refSpan{service: k.spans[0].service, name: k.spans[0].name, from: from}
-	if k.failed() {
+func (rt *refTrace) groupValue(key string) string {
+	from, _ := rt.bounds()
+	full := refSpan{service: rt.spans[0].service, name: rt.spans[0].name, from: from}
+	if rt.failed() {
 		full.err = "any"
 	}
 	if key == "service" || key == "operation" || key == "status" || key == "time" {
 		return full.groupValue(key)
 	}
-	for _, s := range k.spans { // root first
+	for _, s := range rt.spans { // root first
 		if text := s.groupValue(key); text != "" {
 			return text
 		}
@@ -94,10 +94,10 @@ var refTraceGen = rapid.Custom(func(t *rapid.T) refTrace {
 })
 
 // store commits the trace as one or two fragments.
-func (k *refTrace) store(t *rapid.T, s tracestore.Store, number uint64) {
+func (rt *refTrace) store(t *rapid.T, s tracestore.Store, number uint64) {
 	var parts [][]byte
-	cut := rapid.IntRange(0, len(k.spans)-1).Draw(t, "cut")
-	for i, part := range [][]refSpan{k.spans[:cut], k.spans[cut:]} {
+	cut := rapid.IntRange(0, len(rt.spans)-1).Draw(t, "cut")
+	for i, part := range [][]refSpan{rt.spans[:cut], rt.spans[cut:]} {
 		var request []*tracev1.ResourceSpans
 		for j, ref := range part {
 			n := uint64(i*cut + j + 1)
@@ -117,7 +117,7 @@ func (k *refTrace) store(t *rapid.T, s tracestore.Store, number uint64) {
 	}
 	for i, part := range parts {
 		f := NewFragment(t, number, part, parts[:i]...)
-		f.Summary.Proto.AdjustedCount = k.weight
+		f.Summary.Proto.AdjustedCount = rt.weight
 		require.NoError(t, s.Commit(&tracestore.Commit{Time: BaseTime(), Fragments: []tracestore.Fragment{f}}))
 	}
 }

@@ -58,10 +58,10 @@ func (s *Service) buildCauses(ctx context.Context, a *observations, suspects []*
 
 // evidence returns the anomalies that s explains, strongest first, the affected edges, and the
 // number of expected symptoms that are absent.
-func (a *observations) evidence(s *suspect) (explained []*anomalyv1.Anomaly, edges []*diagnosisv1.Evidence, missing int) {
+func (o *observations) evidence(s *suspect) (explained []*anomalyv1.Anomaly, edges []*diagnosisv1.Evidence, missing int) {
 	weight := map[*anomalyv1.Anomaly]float64{}
 	for symptom, p := range s.expect {
-		anomaly := a.present[symptom]
+		anomaly := o.present[symptom]
 		if p < minSupport || anomaly == nil {
 			continue
 		}
@@ -87,13 +87,13 @@ func (a *observations) evidence(s *suspect) (explained []*anomalyv1.Anomaly, edg
 			Fact:      &diagnosisv1.Evidence_Edge{Edge: &diagnosisv1.EdgeEvidence{Client: edge[0], Server: edge[1]}},
 		})
 	}
-	return explained, edges, a.absent(s)
+	return explained, edges, o.absent(s)
 }
 
 // absent counts the likely, observable symptoms of s that are not present.
-func (a *observations) absent(s *suspect) (n int) {
+func (o *observations) absent(s *suspect) (n int) {
 	for symptom, p := range s.expect {
-		if seen, known := a.symptoms[symptom]; known && !seen && p >= 0.5 {
+		if seen, known := o.symptoms[symptom]; known && !seen && p >= 0.5 {
 			n++
 		}
 	}

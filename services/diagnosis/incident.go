@@ -46,31 +46,31 @@ func restoreIncident(row *diagnosisv1.Incident) *incidentState {
 }
 
 // syncAnomalies updates the member anomalies from the latest poll.
-func (f *incidentState) syncAnomalies(seen map[string]*anomalyv1.Anomaly) {
-	for id, m := range f.group.Members {
-		a, known := seen[id], f.anomalies[id]
+func (s *incidentState) syncAnomalies(seen map[string]*anomalyv1.Anomaly) {
+	for id, m := range s.group.Members {
+		a, known := seen[id], s.anomalies[id]
 		switch {
 		case a != nil:
-			f.anomalies[id] = a
+			s.anomalies[id] = a
 		case known != nil && known.GetEndTime() == nil && !m.End.IsZero():
-			ended := proto.CloneOf(known) // f.record shares the original
+			ended := proto.CloneOf(known) // s.record shares the original
 			ended.EndTime = timestamppb.New(m.End)
-			f.anomalies[id] = ended
+			s.anomalies[id] = ended
 		}
 	}
 }
 
 // message returns the incident in API form, without update_time.
-func (f *incidentState) message() *diagnosisv1.Incident {
+func (s *incidentState) message() *diagnosisv1.Incident {
 	m := &diagnosisv1.Incident{
-		Id: f.group.ID, Title: f.title(), State: diagnosisv1.IncidentState_INCIDENT_STATE_OPEN,
-		StartTime: timestamppb.New(f.group.Start), Causes: f.causes, Anomalies: f.strongest(),
+		Id: s.group.ID, Title: s.title(), State: diagnosisv1.IncidentState_INCIDENT_STATE_OPEN,
+		StartTime: timestamppb.New(s.group.Start), Causes: s.causes, Anomalies: s.strongest(),
 	}
-	if !f.group.End.IsZero() {
-		m.State, m.EndTime = diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED, timestamppb.New(f.group.End)
+	if !s.group.End.IsZero() {
+		m.State, m.EndTime = diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED, timestamppb.New(s.group.End)
 	}
 	services := map[string]bool{}
-	for _, a := range f.anomalies {
+	for _, a := range s.anomalies {
 		if a.GetService() != "" {
 			services[a.GetService()] = true
 		}
@@ -80,8 +80,8 @@ func (f *incidentState) message() *diagnosisv1.Incident {
 }
 
 // strongest returns up to maxMembers of the highest-scoring anomalies, oldest first.
-func (f *incidentState) strongest() []*anomalyv1.Anomaly {
-	all := slices.SortedFunc(maps.Values(f.anomalies), func(a, b *anomalyv1.Anomaly) int {
+func (s *incidentState) strongest() []*anomalyv1.Anomaly {
+	all := slices.SortedFunc(maps.Values(s.anomalies), func(a, b *anomalyv1.Anomaly) int {
 		return cmp.Or(cmp.Compare(b.GetScore(), a.GetScore()), cmp.Compare(a.GetId(), b.GetId()))
 	})
 	all = all[:min(len(all), maxMembers)]
@@ -90,21 +90,21 @@ func (f *incidentState) strongest() []*anomalyv1.Anomaly {
 }
 
 // title names the top cause if it is likely, and otherwise the most affected service.
-func (f *incidentState) title() string {
-	title := "Anomalies in " + f.mostAffected()
-	if len(f.causes) > 0 && f.causes[0].GetConfidence() >= 0.5 {
-		title = headline(f.causes[0])
+func (s *incidentState) title() string {
+	title := "Anomalies in " + s.mostAffected()
+	if len(s.causes) > 0 && s.causes[0].GetConfidence() >= 0.5 {
+		title = headline(s.causes[0])
 	}
-	if f.group.MergedInto != "" {
-		title += fmt.Sprintf(" (merged into %s)", f.group.MergedInto)
+	if s.group.MergedInto != "" {
+		title += fmt.Sprintf(" (merged into %s)", s.group.MergedInto)
 	}
 	return title
 }
 
 // mostAffected returns the service with the highest-scoring anomaly.
-func (f *incidentState) mostAffected() string {
+func (s *incidentState) mostAffected() string {
 	var worst *anomalyv1.Anomaly
-	for _, a := range f.strongest() {
+	for _, a := range s.strongest() {
 		if worst == nil || a.GetScore() > worst.GetScore() {
 			worst = a
 		}

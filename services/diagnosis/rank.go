@@ -96,7 +96,7 @@ func rank(graph *cause.Graph, symptoms map[cause.Symptom]bool, keep func(string)
 }
 
 // presentSymptoms maps each symptom to its strongest upward anomaly during the incident.
-func (f *incidentState) presentSymptoms(seen map[string]*anomalyv1.Anomaly) map[cause.Symptom]*anomalyv1.Anomaly {
+func (s *incidentState) presentSymptoms(seen map[string]*anomalyv1.Anomaly) map[cause.Symptom]*anomalyv1.Anomaly {
 	out := map[cause.Symptom]*anomalyv1.Anomaly{}
 	add := func(a *anomalyv1.Anomaly) {
 		m := toMember(a)
@@ -104,11 +104,11 @@ func (f *incidentState) presentSymptoms(seen map[string]*anomalyv1.Anomaly) map[
 			out[m.Symptom] = a
 		}
 	}
-	for _, a := range f.anomalies {
+	for _, a := range s.anomalies {
 		add(a)
 	}
 	for _, a := range seen {
-		if a.GetEndTime() == nil || !a.GetEndTime().AsTime().Before(f.group.Start) {
+		if a.GetEndTime() == nil || !a.GetEndTime().AsTime().Before(s.group.Start) {
 			add(a)
 		}
 	}

@@ -28,7 +28,7 @@ func (s *Service) Register(r grpc.ServiceRegistrar) {
 	diagnosisv1.RegisterDiagnosisServiceServer(r, &server{s: s})
 }
 
-func (v *server) ListIncidents(_ context.Context, in *diagnosisv1.ListIncidentsRequest) (*diagnosisv1.ListIncidentsResponse, error) {
+func (srv *server) ListIncidents(_ context.Context, in *diagnosisv1.ListIncidentsRequest) (*diagnosisv1.ListIncidentsResponse, error) {
 	var violations rpc.Violations
 	size, err := pagination.Size(in.GetPageSize(), defaultPage, maxPage)
 	violations.Check("page_size", err)
@@ -40,7 +40,7 @@ func (v *server) ListIncidents(_ context.Context, in *diagnosisv1.ListIncidentsR
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	rows, next, err := v.s.table.List(before, size, func(i *diagnosisv1.Incident) bool {
+	rows, next, err := srv.s.table.List(before, size, func(i *diagnosisv1.Incident) bool {
 		return (in.GetState() == 0 || i.GetState() == in.GetState()) &&
 			(in.GetService() == "" || slices.Contains(i.GetServices(), in.GetService()))
 	})
@@ -56,8 +56,8 @@ func (v *server) ListIncidents(_ context.Context, in *diagnosisv1.ListIncidentsR
 	return &diagnosisv1.ListIncidentsResponse{Incidents: rows, NextPageToken: pagination.Encode(in, next)}, nil
 }
 
-func (v *server) GetIncident(_ context.Context, in *diagnosisv1.GetIncidentRequest) (*diagnosisv1.GetIncidentResponse, error) {
-	row, err := v.s.table.Get(in.GetId())
+func (srv *server) GetIncident(_ context.Context, in *diagnosisv1.GetIncidentRequest) (*diagnosisv1.GetIncidentResponse, error) {
+	row, err := srv.s.table.Get(in.GetId())
 	if errors.Is(err, table.ErrNotFound) {
 		return nil, rpc.NotFound("incident", in.GetId())
 	}
@@ -67,6 +67,6 @@ func (v *server) GetIncident(_ context.Context, in *diagnosisv1.GetIncidentReque
 	return &diagnosisv1.GetIncidentResponse{Incident: row}, nil
 }
 
-func (v *server) ListServiceStates(context.Context, *diagnosisv1.ListServiceStatesRequest) (*diagnosisv1.ListServiceStatesResponse, error) {
-	return &diagnosisv1.ListServiceStatesResponse{States: v.s.states()}, nil
+func (srv *server) ListServiceStates(context.Context, *diagnosisv1.ListServiceStatesRequest) (*diagnosisv1.ListServiceStatesResponse, error) {
+	return &diagnosisv1.ListServiceStatesResponse{States: srv.s.states()}, nil
 }

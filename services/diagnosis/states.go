@@ -39,13 +39,13 @@ func (s *Service) publishStates() {
 
 // applyHealth downgrades a service that has an active symptom in this incident or is its likely
 // cause.
-func (f *incidentState) applyHealth(state *diagnosisv1.ServiceState) {
+func (s *incidentState) applyHealth(state *diagnosisv1.ServiceState) {
 	worsen := func(to diagnosisv1.HealthState, reason string) {
 		if to > state.State {
-			state.State, state.Reason, state.IncidentId = to, reason, f.group.ID
+			state.State, state.Reason, state.IncidentId = to, reason, s.group.ID
 		}
 	}
-	for _, a := range f.strongest() {
+	for _, a := range s.strongest() {
 		m := toMember(a)
 		if m.Service != state.GetService() || !m.Up || !m.End.IsZero() {
 			continue
@@ -57,8 +57,8 @@ func (f *incidentState) applyHealth(state *diagnosisv1.ServiceState) {
 			worsen(diagnosisv1.HealthState_HEALTH_STATE_DEGRADED, describeAnomaly(a))
 		}
 	}
-	if len(f.causes) > 0 && f.causes[0].GetService() == state.GetService() && f.causes[0].GetConfidence() >= 0.5 {
-		worsen(diagnosisv1.HealthState_HEALTH_STATE_DEGRADED, headline(f.causes[0]))
+	if len(s.causes) > 0 && s.causes[0].GetService() == state.GetService() && s.causes[0].GetConfidence() >= 0.5 {
+		worsen(diagnosisv1.HealthState_HEALTH_STATE_DEGRADED, headline(s.causes[0]))
 	}
 }
 

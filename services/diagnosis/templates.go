@@ -53,14 +53,14 @@ func (s *Service) logEvidence(ctx context.Context, a *observations, suspect *sus
 }
 
 // templateAnomalies returns the service's log rate increases during the incident, by template ID.
-func (a *observations) templateAnomalies(service string) map[string]*anomalyv1.Anomaly {
+func (o *observations) templateAnomalies(service string) map[string]*anomalyv1.Anomaly {
 	out := map[string]*anomalyv1.Anomaly{}
-	for _, anomaly := range a.seen {
+	for _, anomaly := range o.seen {
 		l := anomaly.GetSeries().GetLabels()
 		if anomaly.GetSeries().GetName() != cause.TemplateRate || l["service"] != service || !toMember(anomaly).Up {
 			continue
 		}
-		if end := anomaly.GetEndTime(); end == nil || !end.AsTime().Before(a.incident.group.Start) {
+		if end := anomaly.GetEndTime(); end == nil || !end.AsTime().Before(o.incident.group.Start) {
 			out[l["template_id"]] = anomaly
 		}
 	}

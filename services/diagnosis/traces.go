@@ -49,21 +49,21 @@ func (s *Service) traceEvidence(ctx context.Context, a *observations, suspect *s
 }
 
 // traceQueries returns searches of the suspect and its callers, most specific first.
-func (a *observations) traceQueries(s *suspect) []*assemblyv1.SearchTracesRequest {
+func (o *observations) traceQueries(s *suspect) []*assemblyv1.SearchTracesRequest {
 	newQuery := func(service string) *assemblyv1.SearchTracesRequest {
 		return &assemblyv1.SearchTracesRequest{
-			Service: service, StartTime: timestamppb.New(a.incident.group.Start.Add(-startMargin)), PageSize: traceRows,
+			Service: service, StartTime: timestamppb.New(o.incident.group.Start.Add(-startMargin)), PageSize: traceRows,
 			SettledOnly: true, // a live trace may still be dropped
 		}
 	}
-	callers := a.graph.Callers(s.service)
+	callers := o.graph.Callers(s.service)
 	services := append([]string{s.service}, callers[:min(len(callers), maxCallers)]...)
 	if s.kind == diagnosisv1.CauseKind_CAUSE_KIND_CONTEXT_LOST {
-		services = append(a.graph.Callees(s.service), services...)
+		services = append(o.graph.Callees(s.service), services...)
 	}
 	var out []*assemblyv1.SearchTracesRequest
 	for _, service := range services {
-		if in := newQuery(service); a.addFaultFilter(in, s) {
+		if in := newQuery(service); o.addFaultFilter(in, s) {
 			out = append(out, in)
 		}
 	}
@@ -75,12 +75,12 @@ func (a *observations) traceQueries(s *suspect) []*assemblyv1.SearchTracesReques
 
 // addFaultFilter restricts a search to traces that show the fault, and reports whether a filter
 // applies.
-func (a *observations) addFaultFilter(in *assemblyv1.SearchTracesRequest, s *suspect) bool {
+func (o *observations) addFaultFilter(in *assemblyv1.SearchTracesRequest, s *suspect) bool {
 	switch s.kind {
 	case diagnosisv1.CauseKind_CAUSE_KIND_FAILING, diagnosisv1.CauseKind_CAUSE_KIND_RETRY_STORM:
 		in.Status = assemblyv1.StatusFilter_STATUS_FILTER_ERROR
 	case diagnosisv1.CauseKind_CAUSE_KIND_SLOW, diagnosisv1.CauseKind_CAUSE_KIND_SATURATED:
-		in.MinDuration = durationpb.New(a.slowThreshold(s.service))
+		in.MinDuration = durationpb.New(o.slowThreshold(s.service))
 	default:
 		return false
 	}
@@ -88,9 +88,9 @@ func (a *observations) addFaultFilter(in *assemblyv1.SearchTracesRequest, s *sus
 }
 
 // slowThreshold returns a duration between the service's normal and anomalous latency.
-func (a *observations) slowThreshold(service string) time.Duration {
+func (o *observations) slowThreshold(service string) time.Duration {
 	seconds := 0.0
-	for symptom, anomaly := range a.present {
+	for symptom, anomaly := range o.present {
 		if symptom.Server == service && symptom.Family() == cause.Slow {
 			seconds = max(seconds, (anomaly.GetValue()+anomaly.GetExpected())/2)
 		}

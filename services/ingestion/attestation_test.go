@@ -68,24 +68,24 @@ func startInstances(t *testing.T, names ...string) map[string]*testInstance {
 	return all
 }
 
-func (s *testInstance) start(t *testing.T, name, peers, dir string) {
+func (i *testInstance) start(t *testing.T, name, peers, dir string) {
 	cfg := smallConfig()
 	cfg.Name, cfg.AttestationPeers = name, peers
 	to := ingesttest.NewSink()
 	close(to.Open)
-	s.reader = metric.NewManualReader()
-	meters := metric.NewMeterProvider(metric.WithReader(s.reader))
-	s.testService = startWith(t, cfg, dir, to, meters.Meter("ingestion"))
+	i.reader = metric.NewManualReader()
+	meters := metric.NewMeterProvider(metric.WithReader(i.reader))
+	i.testService = startWith(t, cfg, dir, to, meters.Meter("ingestion"))
 	g := grpc.NewServer()
-	s.Register(g)
-	conn, err := grpc.NewClient("passthrough:///"+s.rpc.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	i.Register(g)
+	conn, err := grpc.NewClient("passthrough:///"+i.rpc.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
-	s.client = ingestionv1.NewAttestationServiceClient(conn)
+	i.client = ingestionv1.NewAttestationServiceClient(conn)
 	ended := make(chan struct{})
 	served := false
-	s.serve = func() {
+	i.serve = func() {
 		served = true
-		go func() { defer close(ended); _ = g.Serve(s.rpc) }()
+		go func() { defer close(ended); _ = g.Serve(i.rpc) }()
 	}
 	t.Cleanup(func() {
 		require.NoError(t, conn.Close())
@@ -97,8 +97,8 @@ func (s *testInstance) start(t *testing.T, name, peers, dir string) {
 }
 
 // receiptCount returns the count on a lateral edge of the data flow graph.
-func (s *testInstance) receiptCount(t *testing.T, from, to string) uint64 {
-	flow, err := s.api.GetDataFlow(t.Context(), nil)
+func (i *testInstance) receiptCount(t *testing.T, from, to string) uint64 {
+	flow, err := i.api.GetDataFlow(t.Context(), nil)
 	require.NoError(t, err)
 	for _, e := range flow.GetEdges() {
 		if e.GetFrom() == from && e.GetTo() == to {
@@ -110,23 +110,23 @@ func (s *testInstance) receiptCount(t *testing.T, from, to string) uint64 {
 	return 0
 }
 
-func (s *testInstance) faults(t *testing.T, class ingestionv1.FaultClass) []*ingestionv1.Fault {
-	list, err := s.api.ListFaults(t.Context(), &ingestionv1.ListFaultsRequest{Class: class})
+func (i *testInstance) faults(t *testing.T, class ingestionv1.FaultClass) []*ingestionv1.Fault {
+	list, err := i.api.ListFaults(t.Context(), &ingestionv1.ListFaultsRequest{Class: class})
 	require.NoError(t, err)
 	return list.GetFaults()
 }
 
-func (s *testInstance) consistency(t *testing.T) float64 {
-	list, err := s.api.ListSenders(t.Context(), &ingestionv1.ListSendersRequest{})
+func (i *testInstance) consistency(t *testing.T) float64 {
+	list, err := i.api.ListSenders(t.Context(), &ingestionv1.ListSendersRequest{})
 	require.NoError(t, err)
 	require.Len(t, list.GetSenders(), 1)
 	return list.GetSenders()[0].GetQuality().GetConsistency()
 }
 
 // counterSum sums a counter over all attributes.
-func (s *testInstance) counterSum(t *testing.T, name string) (sum int64) {
+func (i *testInstance) counterSum(t *testing.T, name string) (sum int64) {
 	var all metricdata.ResourceMetrics
-	require.NoError(t, s.reader.Collect(t.Context(), &all))
+	require.NoError(t, i.reader.Collect(t.Context(), &all))
 	for _, scope := range all.ScopeMetrics {
 		for _, m := range scope.Metrics {
 			if m.Name == name {
@@ -188,12 +188,12 @@ func (p *tamperingProxy) Export(ctx context.Context, r *collectorv1.ExportTraceS
 	return p.to.Export(ctx, r)
 }
 
-// startProxy starts a tamperingProxy in front of s and returns its client.
-func (s *testInstance) startProxy(t *testing.T) collectorv1.TraceServiceClient {
+// startProxy starts a tamperingProxy in front of i and returns its client.
+func (i *testInstance) startProxy(t *testing.T) collectorv1.TraceServiceClient {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	g := grpc.NewServer()
-	collectorv1.RegisterTraceServiceServer(g, &tamperingProxy{to: collectorv1.NewTraceServiceClient(s.Conn)})
+	collectorv1.RegisterTraceServiceServer(g, &tamperingProxy{to: collectorv1.NewTraceServiceClient(i.Conn)})
 	ended := make(chan struct{})
 	go func() { defer close(ended); _ = g.Serve(l) }()
 	conn, err := grpc.NewClient("passthrough:///"+l.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))

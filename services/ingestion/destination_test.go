@@ -23,12 +23,12 @@ type metadataBackend struct {
 	headers chan metadata.MD
 }
 
-func (g *metadataBackend) Export(ctx context.Context, r *collectorv1.ExportTraceServiceRequest) (*collectorv1.ExportTraceServiceResponse, error) {
+func (b *metadataBackend) Export(ctx context.Context, r *collectorv1.ExportTraceServiceRequest) (*collectorv1.ExportTraceServiceResponse, error) {
 	if len(r.GetResourceSpans()) > 0 {
 		md, _ := metadata.FromIncomingContext(ctx)
-		g.headers <- md
+		b.headers <- md
 	}
-	return g.traceBackend.Export(ctx, r)
+	return b.traceBackend.Export(ctx, r)
 }
 
 func TestDestinationHeadersAndMerging(t *testing.T) {

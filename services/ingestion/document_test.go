@@ -35,24 +35,24 @@ func newDocumentServer() *documentServer {
 	return &documentServer{all: map[string]*samplingv1.Document{}, updated: make(chan struct{}), down: make(chan struct{})}
 }
 
-func (l *documentServer) put(name, content string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.all[name] = &samplingv1.Document{Name: name, Content: content, Version: l.all[name].GetVersion() + 1, Deleted: content == "deleted"}
-	close(l.updated)
-	l.updated = make(chan struct{})
+func (srv *documentServer) put(name, content string) {
+	srv.mu.Lock()
+	defer srv.mu.Unlock()
+	srv.all[name] = &samplingv1.Document{Name: name, Content: content, Version: srv.all[name].GetVersion() + 1, Deleted: content == "deleted"}
+	close(srv.updated)
+	srv.updated = make(chan struct{})
 }
 
-func (l *documentServer) WatchDocuments(in *samplingv1.WatchDocumentsRequest, to grpc.ServerStreamingServer[samplingv1.WatchDocumentsResponse]) error {
+func (srv *documentServer) WatchDocuments(in *samplingv1.WatchDocumentsRequest, to grpc.ServerStreamingServer[samplingv1.WatchDocumentsResponse]) error {
 	select {
-	case <-l.down:
+	case <-srv.down:
 		return status.Error(codes.Unavailable, "outage")
 	default:
 	}
 	for sent := uint64(0); ; {
-		l.mu.Lock()
-		d, updated := l.all[in.GetPrefix()], l.updated
-		l.mu.Unlock()
+		srv.mu.Lock()
+		d, updated := srv.all[in.GetPrefix()], srv.updated
+		srv.mu.Unlock()
 		if d.GetVersion() > sent {
 			sent = d.GetVersion()
 			for _, d := range []*samplingv1.Document{d, {Name: in.GetPrefix() + "-other", Content: "?", Version: 99}} {
@@ -63,7 +63,7 @@ func (l *documentServer) WatchDocuments(in *samplingv1.WatchDocumentsRequest, to
 		}
 		select {
 		case <-updated:
-		case <-l.down:
+		case <-srv.down:
 			return status.Error(codes.Unavailable, "outage")
 		case <-to.Context().Done():
 			return to.Context().Err()
@@ -72,11 +72,11 @@ func (l *documentServer) WatchDocuments(in *samplingv1.WatchDocumentsRequest, to
 }
 
 // connect returns an option that makes the service watch this server.
-func (l *documentServer) connect(t *testing.T) func(*Deps) {
+func (srv *documentServer) connect(t *testing.T) func(*Deps) {
 	i, err := rpc.NewInterceptors(slog.New(slog.DiscardHandler), noop.Meter{}, time.Minute)
 	require.NoError(t, err)
 	local := rpc.NewLocal(i, time.Minute)
-	samplingv1.RegisterDocumentServiceServer(local, l)
+	samplingv1.RegisterDocumentServiceServer(local, srv)
 	return func(d *Deps) { d.Documents = samplingv1.NewDocumentServiceClient(local.Conn()) }
 }
 

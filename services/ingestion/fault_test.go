@@ -20,10 +20,10 @@ import (
 )
 
 // waitForFault returns the latest fault of a class, waiting until there is one.
-func (r *testService) waitForFault(t *testing.T, class ingestionv1.FaultClass) (f *ingestionv1.Fault) {
+func (ts *testService) waitForFault(t *testing.T, class ingestionv1.FaultClass) (f *ingestionv1.Fault) {
 	t.Helper()
 	require.Eventually(t, func() bool {
-		list, err := r.api.ListFaults(t.Context(), &ingestionv1.ListFaultsRequest{Class: class})
+		list, err := ts.api.ListFaults(t.Context(), &ingestionv1.ListFaultsRequest{Class: class})
 		require.NoError(t, err)
 		if len(list.GetFaults()) > 0 {
 			f = list.GetFaults()[0]

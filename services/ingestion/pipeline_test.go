@@ -24,7 +24,7 @@ type logBackend struct {
 	got chan []string
 }
 
-func (a *logBackend) Export(_ context.Context, r *collectorv1.ExportLogsServiceRequest) (*collectorv1.ExportLogsServiceResponse, error) {
+func (b *logBackend) Export(_ context.Context, r *collectorv1.ExportLogsServiceRequest) (*collectorv1.ExportLogsServiceResponse, error) {
 	var all []string
 	for _, rl := range r.GetResourceLogs() {
 		for _, l := range rl.GetScopeLogs()[0].GetLogRecords() {
@@ -38,7 +38,7 @@ func (a *logBackend) Export(_ context.Context, r *collectorv1.ExportLogsServiceR
 		}
 	}
 	if len(all) > 0 { // empty requests are health probes
-		a.got <- all
+		b.got <- all
 	}
 	return &collectorv1.ExportLogsServiceResponse{}, nil
 }
@@ -55,17 +55,17 @@ func serveLogBackend(t *testing.T) (*logBackend, string) {
 	return a, l.Addr().String()
 }
 
-func (r *testService) exportLogs(t testing.TB, bodies ...string) {
+func (ts *testService) exportLogs(t testing.TB, bodies ...string) {
 	var out []byte
-	require.NoError(t, r.Conn.Invoke(t.Context(), ingesttest.ExportMethods[1], ingesttest.LogRequest(t, bodies...), &out, grpc.ForceCodecV2(ingesttest.RawCodec{})))
+	require.NoError(t, ts.Conn.Invoke(t.Context(), ingesttest.ExportMethods[1], ingesttest.LogRequest(t, bodies...), &out, grpc.ForceCodecV2(ingesttest.RawCodec{})))
 }
 
 // destinations lists the destinations and checks that their counters add up.
-func (r *testService) destinations(t require.TestingT) (all []*ingestionv1.Destination) {
-	list, err := r.api.ListDestinations(context.Background(), nil)
+func (ts *testService) destinations(t require.TestingT) (all []*ingestionv1.Destination) {
+	list, err := ts.api.ListDestinations(context.Background(), nil)
 	require.NoError(t, err)
 	for _, d := range list.GetDestinations() {
-		ingesttest.RequireConserved(t, d, r.queues[d.GetSignal()-1].WAL().Stats().Total)
+		ingesttest.RequireConserved(t, d, ts.queues[d.GetSignal()-1].WAL().Stats().Total)
 	}
 	return list.GetDestinations()
 }
@@ -101,8 +101,8 @@ pipelines:
 }
 
 // edgeItems validates the data flow graph and returns the item count of each used edge.
-func (r *testService) edgeItems(t require.TestingT) map[string]uint64 {
-	flow, err := r.api.GetDataFlow(context.Background(), nil)
+func (ts *testService) edgeItems(t require.TestingT) map[string]uint64 {
+	flow, err := ts.api.GetDataFlow(context.Background(), nil)
 	require.NoError(t, err)
 	known, items := map[string]bool{}, map[string]uint64{}
 	for _, n := range flow.GetNodes() {
@@ -125,11 +125,11 @@ type flakyConsumer struct {
 	busy int
 }
 
-func (m *flakyConsumer) Push(ctx context.Context, b handoff.Batch) error {
-	if m.busy--; m.busy >= 0 {
-		return fmt.Errorf("busy for %d more pushes", m.busy)
+func (c *flakyConsumer) Push(ctx context.Context, b handoff.Batch) error {
+	if c.busy--; c.busy >= 0 {
+		return fmt.Errorf("busy for %d more pushes", c.busy)
 	}
-	return m.Sink.Push(ctx, b)
+	return c.Sink.Push(ctx, b)
 }
 
 func TestRetriesAreCountedOnce(t *testing.T) {

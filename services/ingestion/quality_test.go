@@ -22,12 +22,12 @@ type fakeAssembly struct {
 	ledger  assemblyv1.GetLedgerResponse
 }
 
-func (s *fakeAssembly) ListQuality(context.Context, *assemblyv1.ListQualityRequest, ...grpc.CallOption) (*assemblyv1.ListQualityResponse, error) {
-	return &assemblyv1.ListQualityResponse{Services: s.quality}, nil
+func (a *fakeAssembly) ListQuality(context.Context, *assemblyv1.ListQualityRequest, ...grpc.CallOption) (*assemblyv1.ListQualityResponse, error) {
+	return &assemblyv1.ListQualityResponse{Services: a.quality}, nil
 }
 
-func (s *fakeAssembly) GetLedger(context.Context, *assemblyv1.GetLedgerRequest, ...grpc.CallOption) (*assemblyv1.GetLedgerResponse, error) {
-	return &s.ledger, nil
+func (a *fakeAssembly) GetLedger(context.Context, *assemblyv1.GetLedgerRequest, ...grpc.CallOption) (*assemblyv1.GetLedgerResponse, error) {
+	return &a.ledger, nil
 }
 
 func gaugeValue(t *testing.T, from sdkmetric.Reader, name string, attrs ...attribute.KeyValue) (float64, bool) {

@@ -43,9 +43,9 @@ func mountedRoutes(t *testing.T, text string) Config {
 }
 
 // waitForSetting returns a setting's state once it satisfies cond.
-func (r *testService) waitForSetting(t *testing.T, name string, cond func(*ingestionv1.RuntimeConfig) bool) (found *ingestionv1.RuntimeConfig) {
+func (ts *testService) waitForSetting(t *testing.T, name string, cond func(*ingestionv1.RuntimeConfig) bool) (found *ingestionv1.RuntimeConfig) {
 	require.Eventually(t, func() bool {
-		list, err := r.api.ListRuntimeConfigs(t.Context(), nil)
+		list, err := ts.api.ListRuntimeConfigs(t.Context(), nil)
 		require.NoError(t, err)
 		for _, s := range list.GetSettings() {
 			if s.GetName() == name && cond(s) {
@@ -63,8 +63,8 @@ func fileVersion(text string) string {
 }
 
 // waitForActive waits until text is the active version of a setting.
-func (r *testService) waitForActive(t *testing.T, name, text string) *ingestionv1.RuntimeConfig {
-	return r.waitForSetting(t, name, func(s *ingestionv1.RuntimeConfig) bool {
+func (ts *testService) waitForActive(t *testing.T, name, text string) *ingestionv1.RuntimeConfig {
+	return ts.waitForSetting(t, name, func(s *ingestionv1.RuntimeConfig) bool {
 		return s.GetVersion() == fileVersion(text) && s.GetError() == ""
 	})
 }

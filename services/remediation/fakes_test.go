@@ -75,52 +75,52 @@ type fakeSampling struct {
 	leases  map[string]*samplingv1.Lease
 }
 
-func (p *fakeSampling) AcquireLease(_ context.Context, in *samplingv1.AcquireLeaseRequest, _ ...grpc.CallOption) (*samplingv1.AcquireLeaseResponse, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	l := p.leases[in.GetName()]
-	if l.GetHolder() != in.GetHolder() && p.now().Before(l.GetExpireTime().AsTime()) {
+func (s *fakeSampling) AcquireLease(_ context.Context, in *samplingv1.AcquireLeaseRequest, _ ...grpc.CallOption) (*samplingv1.AcquireLeaseResponse, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	l := s.leases[in.GetName()]
+	if l.GetHolder() != in.GetHolder() && s.now().Before(l.GetExpireTime().AsTime()) {
 		return nil, status.Error(codes.Aborted, "held by "+l.GetHolder())
 	}
-	l = &samplingv1.Lease{Name: in.GetName(), Holder: in.GetHolder(), ExpireTime: timestamppb.New(p.now().Add(in.GetTtl().AsDuration()))}
-	p.leases[in.GetName()] = l
+	l = &samplingv1.Lease{Name: in.GetName(), Holder: in.GetHolder(), ExpireTime: timestamppb.New(s.now().Add(in.GetTtl().AsDuration()))}
+	s.leases[in.GetName()] = l
 	return &samplingv1.AcquireLeaseResponse{Lease: l}, nil
 }
 
-func (p *fakeSampling) GetPolicySet(context.Context, *samplingv1.GetPolicySetRequest, ...grpc.CallOption) (*samplingv1.GetPolicySetResponse, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.fail != nil {
-		return nil, p.fail
+func (s *fakeSampling) GetPolicySet(context.Context, *samplingv1.GetPolicySetRequest, ...grpc.CallOption) (*samplingv1.GetPolicySetResponse, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.fail != nil {
+		return nil, s.fail
 	}
-	return &samplingv1.GetPolicySetResponse{PolicySet: clone(p.set)}, nil
+	return &samplingv1.GetPolicySetResponse{PolicySet: clone(s.set)}, nil
 }
 
-func (p *fakeSampling) UpdatePolicySet(_ context.Context, in *samplingv1.UpdatePolicySetRequest, _ ...grpc.CallOption) (*samplingv1.UpdatePolicySetResponse, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.updates++
-	if p.before != nil {
-		if err := p.before(p.updates); err != nil {
+func (s *fakeSampling) UpdatePolicySet(_ context.Context, in *samplingv1.UpdatePolicySetRequest, _ ...grpc.CallOption) (*samplingv1.UpdatePolicySetResponse, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.updates++
+	if s.before != nil {
+		if err := s.before(s.updates); err != nil {
 			return nil, err
 		}
 	}
-	if in.GetEtag() != p.set.GetEtag() {
+	if in.GetEtag() != s.set.GetEtag() {
 		return nil, status.Error(codes.Aborted, "etag mismatch")
 	}
-	p.put(in.GetPolicySet().GetPolicies())
-	return &samplingv1.UpdatePolicySetResponse{PolicySet: clone(p.set)}, nil
+	s.put(in.GetPolicySet().GetPolicies())
+	return &samplingv1.UpdatePolicySetResponse{PolicySet: clone(s.set)}, nil
 }
 
-func (p *fakeSampling) put(policies []*samplingv1.Policy) {
-	epoch := p.set.GetEpoch() + 1
-	p.set = &samplingv1.PolicySet{Policies: policies, Epoch: epoch, Etag: fmt.Sprint("e", epoch)}
+func (s *fakeSampling) put(policies []*samplingv1.Policy) {
+	epoch := s.set.GetEpoch() + 1
+	s.set = &samplingv1.PolicySet{Policies: policies, Epoch: epoch, Etag: fmt.Sprint("e", epoch)}
 }
 
-func (p *fakeSampling) names() (names []string) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for _, policy := range p.set.GetPolicies() {
+func (s *fakeSampling) names() (names []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, policy := range s.set.GetPolicies() {
 		names = append(names, policy.GetName())
 	}
 	return names

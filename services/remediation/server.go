@@ -33,7 +33,7 @@ func (s *Service) Register(r grpc.ServiceRegistrar) {
 	remediationv1.RegisterRemediationServiceServer(r, &server{s: s})
 }
 
-func (v *server) ListRemediations(_ context.Context, in *remediationv1.ListRemediationsRequest) (*remediationv1.ListRemediationsResponse, error) {
+func (srv *server) ListRemediations(_ context.Context, in *remediationv1.ListRemediationsRequest) (*remediationv1.ListRemediationsResponse, error) {
 	var violations rpc.Violations
 	size, err := pagination.Size(in.GetPageSize(), defaultPage, maxPage)
 	violations.Check("page_size", err)
@@ -45,7 +45,7 @@ func (v *server) ListRemediations(_ context.Context, in *remediationv1.ListRemed
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	rows, next, err := v.s.table.List(before, size, func(p *remediationv1.Remediation) bool {
+	rows, next, err := srv.s.table.List(before, size, func(p *remediationv1.Remediation) bool {
 		return (in.GetIncidentId() == "" || p.GetIncidentId() == in.GetIncidentId()) &&
 			(in.GetState() == 0 || p.GetState() == in.GetState())
 	})
@@ -55,17 +55,17 @@ func (v *server) ListRemediations(_ context.Context, in *remediationv1.ListRemed
 	return &remediationv1.ListRemediationsResponse{Remediations: rows, NextPageToken: pagination.Encode(in, next)}, nil
 }
 
-func (v *server) GetRemediation(_ context.Context, in *remediationv1.GetRemediationRequest) (*remediationv1.GetRemediationResponse, error) {
-	v.s.mu.Lock()
-	p := v.s.plans[in.GetId()]
-	v.s.mu.Unlock()
+func (srv *server) GetRemediation(_ context.Context, in *remediationv1.GetRemediationRequest) (*remediationv1.GetRemediationResponse, error) {
+	srv.s.mu.Lock()
+	p := srv.s.plans[in.GetId()]
+	srv.s.mu.Unlock()
 	if p == nil {
 		return nil, rpc.NotFound("remediation", in.GetId())
 	}
-	return &remediationv1.GetRemediationResponse{Remediation: p, Audit: v.s.audit.Entries(in.GetId())}, nil
+	return &remediationv1.GetRemediationResponse{Remediation: p, Audit: srv.s.audit.Entries(in.GetId())}, nil
 }
 
-func (v *server) ApproveRemediation(_ context.Context, in *remediationv1.ApproveRemediationRequest) (*remediationv1.ApproveRemediationResponse, error) {
+func (srv *server) ApproveRemediation(_ context.Context, in *remediationv1.ApproveRemediationRequest) (*remediationv1.ApproveRemediationResponse, error) {
 	var violations rpc.Violations
 	violations.Check("approver", checkApprover(in.GetApprover()))
 	if in.GetPlanHash() == "" {
@@ -74,14 +74,14 @@ func (v *server) ApproveRemediation(_ context.Context, in *remediationv1.Approve
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	p, err := v.s.approve(in)
+	p, err := srv.s.approve(in)
 	if err != nil {
 		return nil, decisionError(in.GetId(), err)
 	}
 	return &remediationv1.ApproveRemediationResponse{Remediation: p}, nil
 }
 
-func (v *server) RejectRemediation(_ context.Context, in *remediationv1.RejectRemediationRequest) (*remediationv1.RejectRemediationResponse, error) {
+func (srv *server) RejectRemediation(_ context.Context, in *remediationv1.RejectRemediationRequest) (*remediationv1.RejectRemediationResponse, error) {
 	var violations rpc.Violations
 	violations.Check("approver", checkApprover(in.GetApprover()))
 	if len(in.GetReason()) > maxReason {
@@ -90,7 +90,7 @@ func (v *server) RejectRemediation(_ context.Context, in *remediationv1.RejectRe
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	p, err := v.s.record(in.GetId(), event{
+	p, err := srv.s.record(in.GetId(), event{
 		name: "rejected", actor: in.GetApprover(), detail: in.GetReason(),
 		change: func(next *remediationv1.Remediation) { next.DecidedBy = in.GetApprover() },
 	})

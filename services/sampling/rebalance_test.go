@@ -26,15 +26,15 @@ func (m *simMachine) leaderCount() (n int) {
 }
 
 // awaitLeaders waits until every group has a leader and returns the count per machine.
-func (w *simCluster) awaitLeaders(t *testing.T) []int {
+func (c *simCluster) awaitLeaders(t *testing.T) []int {
 	t.Helper()
 	for range 2000 {
-		all, led := 0, make([]int, len(w.machines))
-		for i, m := range w.machines {
+		all, led := 0, make([]int, len(c.machines))
+		for i, m := range c.machines {
 			led[i] = m.leaderCount()
 			all += led[i]
 		}
-		if all == w.machines[0].cfg.RaftGroups {
+		if all == c.machines[0].cfg.RaftGroups {
 			return led
 		}
 		time.Sleep(10 * time.Millisecond)

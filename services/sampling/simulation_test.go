@@ -43,28 +43,28 @@ func (m *simMachine) content(t *testing.T) string {
 }
 
 // awaitConvergence waits until all machines have identical state.
-func (w *simCluster) awaitConvergence(t *testing.T) {
+func (c *simCluster) awaitConvergence(t *testing.T) {
 	t.Helper()
 	for range 60 {
 		time.Sleep(time.Second)
 		same := true
-		for _, m := range w.machines {
-			same = same && m.service.Ready() == nil && m.content(t) == w.machines[0].content(t)
+		for _, m := range c.machines {
+			same = same && m.service.Ready() == nil && m.content(t) == c.machines[0].content(t)
 		}
 		if same {
 			return
 		}
 	}
-	for _, m := range w.machines {
+	for _, m := range c.machines {
 		t.Logf("%s: ready %v, applied %d", m, m.service.Ready(), m.service.node.Primary().Driver.AppliedIndex())
 	}
 	t.Fatal("voters did not converge within a minute")
 }
 
 // client sends requests to random machines and records the decisions.
-func (w *simCluster) client(ctx context.Context, number int, l *ledger) {
+func (c *simCluster) client(ctx context.Context, number int, l *ledger) {
 	for n := 0; ctx.Err() == nil; n++ {
-		m := w.machines[w.intN(len(w.machines))]
+		m := c.machines[c.intN(len(c.machines))]
 		s := m.running.Load()
 		if s == nil {
 			time.Sleep(50 * time.Millisecond)
@@ -77,30 +77,30 @@ func (w *simCluster) client(ctx context.Context, number int, l *ledger) {
 			l.record(out.GetDecisions())
 		}
 		cancel()
-		time.Sleep(time.Duration(w.intN(100)) * time.Millisecond)
+		time.Sleep(time.Duration(c.intN(100)) * time.Millisecond)
 	}
 }
 
 // injectFault injects one random fault or heals the cluster.
-func (w *simCluster) injectFault() {
-	m, other := w.machines[w.intN(len(w.machines))], w.machines[w.intN(len(w.machines))]
-	switch w.intN(10) {
+func (c *simCluster) injectFault() {
+	m, other := c.machines[c.intN(len(c.machines))], c.machines[c.intN(len(c.machines))]
+	switch c.intN(10) {
 	case 0, 1:
-		w.isolate(m, true)
+		c.isolate(m, true)
 	case 2:
-		w.setBlocked(m, other, true)
+		c.setBlocked(m, other, true)
 	case 3:
 		m.hangs.Store(true)
 	case 4:
 		m.fails.Store(true)
 	case 5:
-		m.clockOffset.Store(int64(w.intN(600)-300) * int64(time.Second))
+		m.clockOffset.Store(int64(c.intN(600)-300) * int64(time.Second))
 	case 6, 7:
 		if m.service != nil {
 			m.crash()
 		}
 	default:
-		w.heal()
+		c.heal()
 	}
 }
 
@@ -140,12 +140,12 @@ func simulate(t *testing.T, seed uint64, length time.Duration) {
 }
 
 // requireDecisions asserts that every machine returns every acknowledged decision unchanged.
-func (w *simCluster) requireDecisions(t *testing.T, l *ledger) {
+func (c *simCluster) requireDecisions(t *testing.T, l *ledger) {
 	t.Helper()
 	require.Empty(t, l.conflicts, "traces with conflicting decisions")
 	in := &samplingv1.BatchGetDecisionsRequest{}
 	check := func() {
-		for _, m := range w.machines {
+		for _, m := range c.machines {
 			out, err := m.service.api.BatchGetDecisions(t.Context(), in)
 			require.NoError(t, err)
 			require.Empty(t, out.GetUnknownTraceIds(), "lost on %s", m)

@@ -85,41 +85,41 @@ func newSimCluster(t *testing.T, seed uint64, size int, change ...func(*Config))
 	return w
 }
 
-func (w *simCluster) intN(n int) int {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.rng.IntN(n)
+func (c *simCluster) intN(n int) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.rng.IntN(n)
 }
 
-func (w *simCluster) setBlocked(from, to *simMachine, blocked bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.blocked[[2]*simMachine{from, to}] = blocked
+func (c *simCluster) setBlocked(from, to *simMachine, blocked bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.blocked[[2]*simMachine{from, to}] = blocked
 }
 
-func (w *simCluster) isBlocked(from, to *simMachine) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.blocked[[2]*simMachine{from, to}]
+func (c *simCluster) isBlocked(from, to *simMachine) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.blocked[[2]*simMachine{from, to}]
 }
 
 // isolate disconnects m from all other machines, or reconnects it.
-func (w *simCluster) isolate(m *simMachine, blocked bool) {
-	for _, other := range w.machines {
+func (c *simCluster) isolate(m *simMachine, blocked bool) {
+	for _, other := range c.machines {
 		if other != m {
-			w.setBlocked(m, other, blocked)
-			w.setBlocked(other, m, blocked)
+			c.setBlocked(m, other, blocked)
+			c.setBlocked(other, m, blocked)
 		}
 	}
 }
 
 // heal clears partitions and disk failures and restarts crashed machines without waiting for
 // recovery.
-func (w *simCluster) heal() {
-	w.mu.Lock()
-	clear(w.blocked)
-	w.mu.Unlock()
-	for _, m := range w.machines {
+func (c *simCluster) heal() {
+	c.mu.Lock()
+	clear(c.blocked)
+	c.mu.Unlock()
+	for _, m := range c.machines {
 		m.hangs.Store(false)
 		m.fails.Store(false)
 		if m.service == nil {
@@ -129,8 +129,8 @@ func (w *simCluster) heal() {
 }
 
 // stop halts all machines and waits for in-flight messages to drain.
-func (w *simCluster) stop() {
-	for _, m := range w.machines {
+func (c *simCluster) stop() {
+	for _, m := range c.machines {
 		m.hangs.Store(false)
 		if m.service != nil {
 			m.halt()
@@ -271,45 +271,45 @@ func newSimConn(c net.Conn, from, to *simMachine) *simConn {
 	return l
 }
 
-func (l *simConn) deliver() {
-	defer l.Close()
+func (c *simConn) deliver() {
+	defer c.Close()
 	for {
 		select {
-		case b := <-l.out:
-			time.Sleep(time.Duration(l.from.cluster.intN(2000)) * time.Microsecond)
-			for wait := 0; l.from.cluster.isBlocked(l.from, l.to); wait++ {
+		case b := <-c.out:
+			time.Sleep(time.Duration(c.from.cluster.intN(2000)) * time.Microsecond)
+			for wait := 0; c.from.cluster.isBlocked(c.from, c.to); wait++ {
 				if wait == 150 {
 					return
 				}
 				time.Sleep(20 * time.Millisecond)
 			}
-			if _, err := l.Conn.Write(b); err != nil {
+			if _, err := c.Conn.Write(b); err != nil {
 				return
 			}
-		case <-l.from.killed:
+		case <-c.from.killed:
 			return
-		case <-l.done:
+		case <-c.done:
 			return
 		}
 	}
 }
 
-func (l *simConn) Write(b []byte) (int, error) {
+func (c *simConn) Write(b []byte) (int, error) {
 	select {
-	case l.out <- bytes.Clone(b):
+	case c.out <- bytes.Clone(b):
 		return len(b), nil
-	case <-l.done:
+	case <-c.done:
 		return 0, errPartitioned
 	}
 }
 
-func (l *simConn) Close() error {
-	l.once.Do(func() { close(l.done) })
-	return l.Conn.Close()
+func (c *simConn) Close() error {
+	c.once.Do(func() { close(c.done) })
+	return c.Conn.Close()
 }
 
-func (l *simConn) SetDeadline(t time.Time) error    { return l.SetReadDeadline(t) }
-func (l *simConn) SetWriteDeadline(time.Time) error { return nil }
+func (c *simConn) SetDeadline(t time.Time) error    { return c.SetReadDeadline(t) }
+func (c *simConn) SetWriteDeadline(time.Time) error { return nil }
 
 type simListener struct {
 	address  string
@@ -318,21 +318,21 @@ type simListener struct {
 	once     sync.Once
 }
 
-func (p *simListener) Accept() (net.Conn, error) {
+func (l *simListener) Accept() (net.Conn, error) {
 	select {
-	case c := <-p.incoming:
+	case c := <-l.incoming:
 		return c, nil
-	case <-p.done:
+	case <-l.done:
 		return nil, net.ErrClosed
 	}
 }
 
-func (p *simListener) Close() error {
-	p.once.Do(func() { close(p.done) })
+func (l *simListener) Close() error {
+	l.once.Do(func() { close(l.done) })
 	return nil
 }
 
-func (p *simListener) Addr() net.Addr { return &net.UnixAddr{Name: p.address} }
+func (l *simListener) Addr() net.Addr { return &net.UnixAddr{Name: l.address} }
 
 // memSnapshotStore is a raft.SnapshotStore that survives restarts.
 type memSnapshotStore struct {

@@ -88,8 +88,8 @@ func load(path string, shift time.Duration) (*scenario, error) {
 	return &c, nil
 }
 
-func (c *scenario) isOTLP() bool {
-	switch c.Signal {
+func (s *scenario) isOTLP() bool {
+	switch s.Signal {
 	case "traces", "metrics", "logs":
 		return true
 	}
@@ -97,15 +97,15 @@ func (c *scenario) isOTLP() bool {
 }
 
 // steps returns the input as a list of steps.
-func (c *scenario) steps() []step {
-	if c.Input.Steps != nil {
-		return c.Input.Steps
+func (s *scenario) steps() []step {
+	if s.Input.Steps != nil {
+		return s.Input.Steps
 	}
-	entry := step{Do: "send_http", Method: c.Input.Method, Path: c.Input.Path, Headers: c.Input.Headers, JSON: c.Input.OTLPJSON, Body: c.Input.Raw}
-	if c.Transport == "grpc" {
+	entry := step{Do: "send_http", Method: s.Input.Method, Path: s.Input.Path, Headers: s.Input.Headers, JSON: s.Input.OTLPJSON, Body: s.Input.Raw}
+	if s.Transport == "grpc" {
 		entry.Do = "send_grpc"
 	}
-	if c.Input.OTLPJSON != nil {
+	if s.Input.OTLPJSON != nil {
 		entry.Headers = map[string]string{"Content-Type": "application/json"}
 	}
 	return []step{entry}

@@ -94,22 +94,22 @@ func errorUnless(ok bool, format string, args ...any) error {
 }
 
 // statusIn checks the HTTP status. For a request converted to gRPC, OK counts as 200.
-func (a response) statusIn(want any, list []any) error {
-	got := a.http
-	if a.grpc != nil && a.ok() {
+func (r response) statusIn(want any, list []any) error {
+	got := r.http
+	if r.grpc != nil && r.ok() {
 		got = 200
 	}
-	return errorUnless(slices.ContainsFunc(list, func(w any) bool { return same(got, w) }), "%d %s, want %v", got, a.message(), want)
+	return errorUnless(slices.ContainsFunc(list, func(w any) bool { return same(got, w) }), "%d %s, want %v", got, r.message(), want)
 }
 
 // code checks the gRPC code against canonical names such as INVALID_ARGUMENT.
-func (a response) code(want any, list []any) error {
-	if a.grpc == nil {
+func (r response) code(want any, list []any) error {
+	if r.grpc == nil {
 		return fmt.Errorf("got an HTTP response, want gRPC code %v", want)
 	}
 	normalize := func(s string) string { return strings.ToLower(strings.ReplaceAll(s, "_", "")) }
-	matches := slices.ContainsFunc(list, func(w any) bool { return normalize(fmt.Sprint(w)) == normalize(a.grpc.Code().String()) })
-	return errorUnless(matches, "%s: %s, want %v", a.grpc.Code(), a.grpc.Message(), want)
+	matches := slices.ContainsFunc(list, func(w any) bool { return normalize(fmt.Sprint(w)) == normalize(r.grpc.Code().String()) })
+	return errorUnless(matches, "%s: %s, want %v", r.grpc.Code(), r.grpc.Message(), want)
 }
 
 // queryChecks holds the checks on stored data. They are retried for up to queryTimeout.

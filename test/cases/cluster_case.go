@@ -64,26 +64,26 @@ func loadClusterCase(path string) (*clusterCase, error) {
 }
 
 // execute runs the steps and checks the expectations. The caller must close the nodes.
-func (d *clusterCase) execute(ctx context.Context) (v verdict, err error) {
+func (cc *clusterCase) execute(ctx context.Context) (v verdict, err error) {
 	v.Outcome = "preferred"
-	for i, raw := range d.Input.Steps {
+	for i, raw := range cc.Input.Steps {
 		var s clusterStep
 		decoder := json.NewDecoder(bytes.NewReader(raw))
 		decoder.DisallowUnknownFields()
 		if err := decoder.Decode(&s); err != nil {
 			return v, fmt.Errorf("step %d: %w", i+1, err)
 		}
-		if err := d.step(ctx, s); err != nil {
+		if err := cc.step(ctx, s); err != nil {
 			return v, fmt.Errorf("step %d, %s: %w", i+1, s.Do, err)
 		}
-		for _, c := range d.Expect.Checks {
+		for _, c := range cc.Expect.Checks {
 			if same(c["after"], i+1) {
-				v.add(fmt.Sprintf("after %d: ", i+1), d.checkOutcome(ctx, c))
+				v.add(fmt.Sprintf("after %d: ", i+1), cc.checkOutcome(ctx, c))
 			}
 		}
 	}
-	for _, key := range slices.Concat(d.Expect.Forbidden, d.Expect.Invariants) {
-		if err := d.invariant(key)(ctx); err != nil {
+	for _, key := range slices.Concat(cc.Expect.Forbidden, cc.Expect.Invariants) {
+		if err := cc.invariant(key)(ctx); err != nil {
 			v.add(key+": ", []error{err})
 		}
 	}
@@ -93,16 +93,16 @@ func (d *clusterCase) execute(ctx context.Context) (v verdict, err error) {
 	return v, nil
 }
 
-func (d *clusterCase) step(ctx context.Context, s clusterStep) error {
+func (cc *clusterCase) step(ctx context.Context, s clusterStep) error {
 	switch s.Do {
 	case "start_cluster":
-		return d.startCluster(ctx, s)
+		return cc.startCluster(ctx, s)
 	case "configure":
 		set, err := s.Config.policySet()
 		if err != nil {
 			return err
 		}
-		return d.runningNodes()[0].applyPolicies(ctx, set)
+		return cc.runningNodes()[0].applyPolicies(ctx, set)
 	case "advance":
 		select {
 		case <-time.After(time.Duration(s.Seconds * float64(time.Second))):
@@ -111,22 +111,22 @@ func (d *clusterCase) step(ctx context.Context, s clusterStep) error {
 			return ctx.Err()
 		}
 	case "restart_all":
-		for _, n := range d.nodes {
+		for _, n := range cc.nodes {
 			if err := errors.Join(n.kill(false), n.start()); err != nil {
 				return err
 			}
 		}
 		return nil
 	case "parallel_decide":
-		return d.decideConcurrently(ctx, s)
+		return cc.decideConcurrently(ctx, s)
 	}
-	n, err := d.findNode(ctx, s.Node)
+	n, err := cc.findNode(ctx, s.Node)
 	if err != nil {
 		return err
 	}
 	switch s.Do {
 	case "send":
-		return d.send(ctx, n, s.Spans)
+		return cc.send(ctx, n, s.Spans)
 	case "kill", "signal":
 		return n.kill(s.Signal != "" && s.Signal != "KILL")
 	case "restart":
@@ -135,7 +135,7 @@ func (d *clusterCase) step(ctx context.Context, s clusterStep) error {
 	return unknown("step " + s.Do)
 }
 
-func (d *clusterCase) startCluster(ctx context.Context, s clusterStep) error {
+func (cc *clusterCase) startCluster(ctx context.Context, s clusterStep) error {
 	size := 3
 	if len(s.Nodes) > 0 {
 		if err := json.Unmarshal(s.Nodes, &size); err != nil {
@@ -146,32 +146,32 @@ func (d *clusterCase) startCluster(ctx context.Context, s clusterStep) error {
 	if err != nil {
 		return err
 	}
-	d.config = s.Config
-	if d.nodes, err = newNodes(d.binary, d.dir, size, s.Config); err != nil {
+	cc.config = s.Config
+	if cc.nodes, err = newNodes(cc.binary, cc.dir, size, s.Config); err != nil {
 		return err
 	}
-	for _, n := range d.nodes {
+	for _, n := range cc.nodes {
 		if err := n.start(); err != nil {
 			return err
 		}
 	}
-	return d.nodes[0].applyPolicies(ctx, set)
+	return cc.nodes[0].applyPolicies(ctx, set)
 }
 
-func (d *clusterCase) runningNodes() []*node {
-	return slices.DeleteFunc(slices.Clone(d.nodes), func(n *node) bool { return n.processes == nil })
+func (cc *clusterCase) runningNodes() []*node {
+	return slices.DeleteFunc(slices.Clone(cc.nodes), func(n *node) bool { return n.processes == nil })
 }
 
 // findNode resolves a node number or "leader".
-func (d *clusterCase) findNode(ctx context.Context, name any) (found *node, err error) {
-	if number, ok := name.(float64); ok && number >= 1 && int(number) <= len(d.nodes) {
-		return d.nodes[int(number)-1], nil
+func (cc *clusterCase) findNode(ctx context.Context, name any) (found *node, err error) {
+	if number, ok := name.(float64); ok && number >= 1 && int(number) <= len(cc.nodes) {
+		return cc.nodes[int(number)-1], nil
 	}
 	if name != "leader" {
 		return nil, unknown("node " + toJSON(name))
 	}
 	return found, eventually(ctx, queryTimeout, func() error {
-		for _, n := range d.runningNodes() {
+		for _, n := range cc.runningNodes() {
 			state, err := n.GetCluster(ctx, &samplingv1.GetClusterRequest{})
 			if err == nil && state.GetLeaderId() == state.GetNodeId() {
 				found = n
@@ -184,14 +184,14 @@ func (d *clusterCase) findNode(ctx context.Context, name any) (found *node, err 
 
 // decideConcurrently has several clients request decisions on the same traces with conflicting
 // inputs.
-func (d *clusterCase) decideConcurrently(ctx context.Context, s clusterStep) error {
+func (cc *clusterCase) decideConcurrently(ctx context.Context, s clusterStep) error {
 	var nodeNumbers []int
 	if err := json.Unmarshal(s.Nodes, &nodeNumbers); err != nil {
 		return err
 	}
 	var nodes []*node
 	for _, number := range nodeNumbers {
-		n, err := d.findNode(ctx, float64(number))
+		n, err := cc.findNode(ctx, float64(number))
 		if err != nil {
 			return err
 		}
@@ -200,7 +200,7 @@ func (d *clusterCase) decideConcurrently(ctx context.Context, s clusterStep) err
 	started, failed := time.Now(), make(chan error, s.Clients)
 	for c := range s.Clients {
 		go func() {
-			failed <- eventually(ctx, time.Minute, func() error { return d.decideAll(ctx, nodes[c%len(nodes)], c, s.Traces, started) })
+			failed <- eventually(ctx, time.Minute, func() error { return cc.decideAll(ctx, nodes[c%len(nodes)], c, s.Traces, started) })
 		}()
 	}
 	var errs []error
@@ -213,7 +213,7 @@ func (d *clusterCase) decideConcurrently(ctx context.Context, s clusterStep) err
 // firstConcurrentTrace keeps the traces of decideConcurrently distinct from exported traces.
 const firstConcurrentTrace = 1 << 20
 
-func (d *clusterCase) decideAll(ctx context.Context, n *node, client, traces int, started time.Time) error {
+func (cc *clusterCase) decideAll(ctx context.Context, n *node, client, traces int, started time.Time) error {
 	status := samplingv1.StatusCode_STATUS_CODE_OK
 	if client%2 == 0 {
 		status = samplingv1.StatusCode_STATUS_CODE_ERROR
@@ -225,10 +225,10 @@ func (d *clusterCase) decideAll(ctx context.Context, n *node, client, traces int
 		if err != nil {
 			return err
 		}
-		d.observe(got.GetDecisions()[0])
-		d.mu.Lock()
-		d.history = append(d.history, porcupine.Operation{ClientId: client, Input: trace, Call: call, Output: fingerprint(got.GetDecisions()[0]), Return: int64(time.Since(started))})
-		d.mu.Unlock()
+		cc.observe(got.GetDecisions()[0])
+		cc.mu.Lock()
+		cc.history = append(cc.history, porcupine.Operation{ClientId: client, Input: trace, Call: call, Output: fingerprint(got.GetDecisions()[0]), Return: int64(time.Since(started))})
+		cc.mu.Unlock()
 	}
 	return nil
 }
@@ -239,14 +239,14 @@ func fingerprint(x *samplingv1.Decision) string {
 }
 
 // observe records a decision, and a violation if it differs from the previous one.
-func (d *clusterCase) observe(x *samplingv1.Decision) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
+func (cc *clusterCase) observe(x *samplingv1.Decision) {
+	cc.mu.Lock()
+	defer cc.mu.Unlock()
 	current := fingerprint(x)
-	if previous, known := d.observed[x.GetTraceId()]; known && previous != current {
-		d.violations = append(d.violations, fmt.Errorf("decision for trace %s changed from %s to %s", x.GetTraceId(), previous, current))
+	if previous, known := cc.observed[x.GetTraceId()]; known && previous != current {
+		cc.violations = append(cc.violations, fmt.Errorf("decision for trace %s changed from %s to %s", x.GetTraceId(), previous, current))
 	}
-	d.observed[x.GetTraceId()] = current
+	cc.observed[x.GetTraceId()] = current
 }
 
 // numbers returns the sorted elements of a list, or keys of a map such as {"1": "keep"}.

@@ -20,7 +20,7 @@ import (
 )
 
 // checkOutcome retries each check of o until it passes or times out, and returns the failures.
-func (d *clusterCase) checkOutcome(ctx context.Context, o outcome) []error {
+func (cc *clusterCase) checkOutcome(ctx context.Context, o outcome) []error {
 	var failures []error
 	for key, want := range o {
 		if key == "after" || key == "notes" {
@@ -31,7 +31,7 @@ func (d *clusterCase) checkOutcome(ctx context.Context, o outcome) []error {
 			failures = append(failures, unknown("check "+key))
 			continue
 		}
-		if err := eventually(ctx, 2*queryTimeout, func() error { return check(ctx, d, want) }); err != nil {
+		if err := eventually(ctx, 2*queryTimeout, func() error { return check(ctx, cc, want) }); err != nil {
 			failures = append(failures, fmt.Errorf("%s: %w", key, err))
 		}
 	}
@@ -128,12 +128,12 @@ var writeOnceRegister = porcupine.Model{
 }
 
 // invariant returns the check for an invariant, or for the absence of a forbidden behavior.
-func (d *clusterCase) invariant(key string) func(context.Context) error {
+func (cc *clusterCase) invariant(key string) func(context.Context) error {
 	switch key {
 	case "no_acked_decision_lost", "decision_changed", "second_decision_after_restart":
-		return d.checkDecisionsUnchanged
+		return cc.checkDecisionsUnchanged
 	case "half_kept_trace", "every_span_follows_the_decision":
-		return d.checkAllFollowDecisions
+		return cc.checkAllFollowDecisions
 	}
 	return func(context.Context) error { return unknown("check " + key) }
 }
@@ -153,13 +153,13 @@ func perTrace(check func(ctx context.Context, d *clusterCase, trace int, want an
 }
 
 // decisions applies check to the trace's decision on each running node.
-func (d *clusterCase) decisions(ctx context.Context, trace int, check func(*samplingv1.Decision) error) error {
-	for _, n := range d.runningNodes() {
+func (cc *clusterCase) decisions(ctx context.Context, trace int, check func(*samplingv1.Decision) error) error {
+	for _, n := range cc.runningNodes() {
 		got, err := n.GetDecision(ctx, &samplingv1.GetDecisionRequest{TraceId: hex.EncodeToString(traceOf(trace))})
 		if err != nil {
 			return err
 		}
-		d.observe(got.GetDecision())
+		cc.observe(got.GetDecision())
 		if err := check(got.GetDecision()); err != nil {
 			return err
 		}
@@ -168,8 +168,8 @@ func (d *clusterCase) decisions(ctx context.Context, trace int, check func(*samp
 }
 
 // stored returns the span numbers of a trace across all nodes. It fails while any span is pending.
-func (d *clusterCase) stored(ctx context.Context, trace int) (spans []int, err error) {
-	for _, n := range d.runningNodes() {
+func (cc *clusterCase) stored(ctx context.Context, trace int) (spans []int, err error) {
+	for _, n := range cc.runningNodes() {
 		ledger, err := n.GetLedger(ctx, &assemblyv1.GetLedgerRequest{})
 		if err != nil {
 			return nil, err
@@ -197,24 +197,24 @@ func (d *clusterCase) stored(ctx context.Context, trace int) (spans []int, err e
 }
 
 // checkFollowsDecision checks that a kept trace is complete and a dropped trace is absent.
-func (d *clusterCase) checkFollowsDecision(ctx context.Context, trace int) error {
-	got, err := d.stored(ctx, trace)
+func (cc *clusterCase) checkFollowsDecision(ctx context.Context, trace int) error {
+	got, err := cc.stored(ctx, trace)
 	if err != nil {
 		return err
 	}
-	return d.decisions(ctx, trace, func(x *samplingv1.Decision) error {
+	return cc.decisions(ctx, trace, func(x *samplingv1.Decision) error {
 		var want []int
 		if x.GetVerdict() == samplingv1.Verdict_VERDICT_KEEP {
-			want = slices.Sorted(maps.Keys(d.sent[trace]))
+			want = slices.Sorted(maps.Keys(cc.sent[trace]))
 		}
 		return errorUnless(slices.Equal(got, want), "%v, spans %v are stored, want %v", x.GetVerdict(), got, want)
 	})
 }
 
-func (d *clusterCase) checkAllFollowDecisions(ctx context.Context) error {
+func (cc *clusterCase) checkAllFollowDecisions(ctx context.Context) error {
 	return eventually(ctx, 2*queryTimeout, func() error {
-		for trace := range d.sent {
-			if err := d.checkFollowsDecision(ctx, trace); err != nil {
+		for trace := range cc.sent {
+			if err := cc.checkFollowsDecision(ctx, trace); err != nil {
 				return fmt.Errorf("trace %d: %w", trace, err)
 			}
 		}
@@ -223,16 +223,16 @@ func (d *clusterCase) checkAllFollowDecisions(ctx context.Context) error {
 }
 
 // checkDecisionsUnchanged checks that every node still returns every observed decision.
-func (d *clusterCase) checkDecisionsUnchanged(ctx context.Context) error {
+func (cc *clusterCase) checkDecisionsUnchanged(ctx context.Context) error {
 	err := eventually(ctx, 2*queryTimeout, func() error {
-		for _, n := range d.runningNodes() {
-			for ids := range slices.Chunk(slices.Sorted(maps.Keys(d.observed)), 4096) {
+		for _, n := range cc.runningNodes() {
+			for ids := range slices.Chunk(slices.Sorted(maps.Keys(cc.observed)), 4096) {
 				got, err := n.BatchGetDecisions(ctx, &samplingv1.BatchGetDecisionsRequest{TraceIds: ids})
 				if err != nil {
 					return err
 				}
 				for _, x := range got.GetDecisions() {
-					d.observe(x)
+					cc.observe(x)
 				}
 				if lost := got.GetUnknownTraceIds(); len(lost) > 0 {
 					return fmt.Errorf("%d of %d decisions are missing, including %s", len(lost), len(ids), lost[0])
@@ -241,5 +241,5 @@ func (d *clusterCase) checkDecisionsUnchanged(ctx context.Context) error {
 		}
 		return nil
 	})
-	return errors.Join(append(d.violations, err)...)
+	return errors.Join(append(cc.violations, err)...)
 }

@@ -27,7 +27,7 @@ func traceOf(number int) []byte {
 }
 
 // send exports spans, retrying like an SDK until they are acknowledged.
-func (d *clusterCase) send(ctx context.Context, n *node, spans []shortSpan) error {
+func (cc *clusterCase) send(ctx context.Context, n *node, spans []shortSpan) error {
 	request := &collectorpb.ExportTraceServiceRequest{}
 	for _, s := range spans {
 		status, known := tracepb.Status_StatusCode_value["STATUS_CODE_"+s.Status]
@@ -46,12 +46,12 @@ func (d *clusterCase) send(ctx context.Context, n *node, spans []shortSpan) erro
 		for key, value := range s.Attributes {
 			span.Attributes = append(span.Attributes, attribute(key, value))
 		}
-		if _, has := d.padded[n][s.Trace]; !has && d.config.paddingBytes() > 0 {
-			if d.padded[n] == nil {
-				d.padded[n] = map[int]struct{}{}
+		if _, has := cc.padded[n][s.Trace]; !has && cc.config.paddingBytes() > 0 {
+			if cc.padded[n] == nil {
+				cc.padded[n] = map[int]struct{}{}
 			}
-			d.padded[n][s.Trace] = struct{}{}
-			span.Attributes = append(span.Attributes, attribute("padding", string(bytes.Repeat([]byte{'x'}, d.config.paddingBytes()))))
+			cc.padded[n][s.Trace] = struct{}{}
+			span.Attributes = append(span.Attributes, attribute("padding", string(bytes.Repeat([]byte{'x'}, cc.config.paddingBytes()))))
 		}
 		service := attribute("service.name", "case")
 		if s.Service != "" {
@@ -60,10 +60,10 @@ func (d *clusterCase) send(ctx context.Context, n *node, spans []shortSpan) erro
 		request.ResourceSpans = append(request.ResourceSpans, &tracepb.ResourceSpans{
 			Resource: &resourcepb.Resource{Attributes: []*commonpb.KeyValue{service}}, ScopeSpans: []*tracepb.ScopeSpans{{Spans: []*tracepb.Span{span}}},
 		})
-		if d.sent[s.Trace] == nil {
-			d.sent[s.Trace] = map[int]bool{}
+		if cc.sent[s.Trace] == nil {
+			cc.sent[s.Trace] = map[int]bool{}
 		}
-		d.sent[s.Trace][s.Span] = true
+		cc.sent[s.Trace][s.Span] = true
 	}
 	return eventually(ctx, time.Minute, func() error {
 		limited, cancel := context.WithTimeout(ctx, 5*time.Second)

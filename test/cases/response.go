@@ -22,28 +22,28 @@ type partialSuccess struct {
 	message  string
 }
 
-func (a response) isJSON() bool { return a.header.Get("Content-Type") == "application/json" }
+func (r response) isJSON() bool { return r.header.Get("Content-Type") == "application/json" }
 
-func (a response) ok() bool {
-	if a.grpc != nil {
-		return a.grpc.Code() == codes.OK
+func (r response) ok() bool {
+	if r.grpc != nil {
+		return r.grpc.Code() == codes.OK
 	}
-	return a.http == http.StatusOK
+	return r.http == http.StatusOK
 }
 
 // partial decodes the partial_success of a successful response. It is unset for errors.
-func (a response) partial() (partialSuccess, error) {
-	if !a.ok() {
+func (r response) partial() (partialSuccess, error) {
+	if !r.ok() {
 		return partialSuccess{}, nil
 	}
-	if a.isJSON() {
+	if r.isJSON() {
 		var m struct {
 			PartialSuccess *struct {
 				RejectedSpans, RejectedLogRecords, RejectedDataPoints json.Number
 				ErrorMessage                                          string
 			}
 		}
-		if err := json.Unmarshal(a.body, &m); err != nil || m.PartialSuccess == nil {
+		if err := json.Unmarshal(r.body, &m); err != nil || m.PartialSuccess == nil {
 			return partialSuccess{}, err
 		}
 		s := m.PartialSuccess
@@ -51,35 +51,35 @@ func (a response) partial() (partialSuccess, error) {
 		return partialSuccess{true, rejected, s.ErrorMessage}, nil
 	}
 	var m tracecollector.ExportTraceServiceResponse
-	if err := proto.Unmarshal(a.body, &m); err != nil || m.PartialSuccess == nil {
+	if err := proto.Unmarshal(r.body, &m); err != nil || m.PartialSuccess == nil {
 		return partialSuccess{}, err
 	}
 	return partialSuccess{true, int(m.PartialSuccess.GetRejectedSpans()), m.PartialSuccess.GetErrorMessage()}, nil
 }
 
 // status decodes the google.rpc.Status of an error response.
-func (a response) status() (*status.Status, error) {
-	if a.grpc != nil {
-		return a.grpc, nil
+func (r response) status() (*status.Status, error) {
+	if r.grpc != nil {
+		return r.grpc, nil
 	}
 	var s rpcstatus.Status
 	unmarshal := proto.Unmarshal
-	if a.isJSON() {
+	if r.isJSON() {
 		unmarshal = protojson.Unmarshal
 	}
-	if err := unmarshal(a.body, &s); err != nil {
-		return nil, fmt.Errorf("body %q: want a google.rpc.Status: %w", a.body, err)
+	if err := unmarshal(r.body, &s); err != nil {
+		return nil, fmt.Errorf("body %q: want a google.rpc.Status: %w", r.body, err)
 	}
 	return status.FromProto(&s), nil
 }
 
 // message returns the error or partial success message, including field violations.
-func (a response) message() string {
-	if a.ok() {
-		p, _ := a.partial() // an undecodable body has no message
+func (r response) message() string {
+	if r.ok() {
+		p, _ := r.partial() // an undecodable body has no message
 		return p.message
 	}
-	s, err := a.status()
+	s, err := r.status()
 	if err != nil {
 		return ""
 	}
@@ -95,11 +95,11 @@ func (a response) message() string {
 }
 
 // hasRetryDelay reports whether the response has Retry-After or RetryInfo.
-func (a response) hasRetryDelay() bool {
-	if a.grpc == nil {
-		return a.header.Get("Retry-After") != ""
+func (r response) hasRetryDelay() bool {
+	if r.grpc == nil {
+		return r.header.Get("Retry-After") != ""
 	}
-	for _, d := range a.grpc.Details() {
+	for _, d := range r.grpc.Details() {
 		if _, ok := d.(*errdetails.RetryInfo); ok {
 			return true
 		}
@@ -108,30 +108,30 @@ func (a response) hasRetryDelay() bool {
 }
 
 // retryable reports whether OTLP allows the client to retry.
-func (a response) retryable() bool {
-	if a.grpc == nil {
-		switch a.http {
+func (r response) retryable() bool {
+	if r.grpc == nil {
+		switch r.http {
 		case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 			return true
 		}
 		return false
 	}
-	switch a.grpc.Code() {
+	switch r.grpc.Code() {
 	case codes.Canceled, codes.DeadlineExceeded, codes.Aborted, codes.OutOfRange, codes.Unavailable, codes.DataLoss:
 		return true
 	case codes.ResourceExhausted:
-		return a.hasRetryDelay()
+		return r.hasRetryDelay()
 	}
 	return false
 }
 
 // mentions checks that the message contains all words, ignoring case.
-func (a response) mentions(words any) error {
+func (r response) mentions(words any) error {
 	list, ok := words.([]any)
 	if !ok {
 		list = []any{words}
 	}
-	message := a.message()
+	message := r.message()
 	for _, key := range list {
 		if !strings.Contains(strings.ToLower(message), strings.ToLower(fmt.Sprint(key))) {
 			return fmt.Errorf("message %q does not contain %q", message, key)
@@ -141,17 +141,17 @@ func (a response) mentions(words any) error {
 }
 
 // checkBodyFormat checks the encoding of an error body.
-func (a response) checkBodyFormat(want string) error {
+func (r response) checkBodyFormat(want string) error {
 	isJSON := strings.HasSuffix(want, "as JSON")
 	if want != "google.rpc.Status as JSON" && want != "google.rpc.Status as protobuf" {
 		return unknown("response_body " + want)
 	}
-	if isJSON != a.isJSON() {
-		return fmt.Errorf("content-type %q, want %s", a.header.Get("Content-Type"), want)
+	if isJSON != r.isJSON() {
+		return fmt.Errorf("content-type %q, want %s", r.header.Get("Content-Type"), want)
 	}
-	s, err := a.status()
+	s, err := r.status()
 	if err == nil && s.Message() == "" {
-		err = fmt.Errorf("body %q: empty message, want %s", a.body, want)
+		err = fmt.Errorf("body %q: empty message, want %s", r.body, want)
 	}
 	return err
 }

@@ -19,7 +19,7 @@ func (u unknown) Error() string { return "the harness does not support " + strin
 type notExposed string
 
 // Error implements error.
-func (u notExposed) Error() string { return "the API does not expose " + string(u) }
+func (e notExposed) Error() string { return "the API does not expose " + string(e) }
 
 // run is one execution of a case.
 type run struct {

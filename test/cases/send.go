@@ -102,14 +102,14 @@ func (s step) body() []byte {
 	return s.Body
 }
 
-func (p *server) sendHTTP(ctx context.Context, s step) (response, error) {
+func (srv *server) sendHTTP(ctx context.Context, s step) (response, error) {
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
 	method := s.Method
 	if method == "" {
 		method = http.MethodPost
 	}
-	req, err := http.NewRequestWithContext(ctx, method, p.http+s.Path, bytes.NewReader(s.body()))
+	req, err := http.NewRequestWithContext(ctx, method, srv.http+s.Path, bytes.NewReader(s.body()))
 	if err != nil {
 		return response{}, err
 	}
@@ -126,7 +126,7 @@ func (p *server) sendHTTP(ctx context.Context, s step) (response, error) {
 	return response{http: resp.StatusCode, header: resp.Header, body: body}, err
 }
 
-func (p *server) sendGRPC(ctx context.Context, s step) (response, error) {
+func (srv *server) sendGRPC(ctx context.Context, s step) (response, error) {
 	ctx, cancel := context.WithTimeout(metadata.NewOutgoingContext(ctx, metadata.New(s.Headers)), sendTimeout)
 	defer cancel()
 	_, method := signalOf(s.Path)
@@ -134,7 +134,7 @@ func (p *server) sendGRPC(ctx context.Context, s step) (response, error) {
 		method = s.Path
 	}
 	var a response
-	err := p.conn.Invoke(ctx, method, s.body(), &a.body, grpc.WaitForReady(true))
+	err := srv.conn.Invoke(ctx, method, s.body(), &a.body, grpc.WaitForReady(true))
 	if a.grpc = status.Convert(err); a.grpc == nil {
 		a.grpc = status.New(codes.OK, "")
 	}
@@ -143,9 +143,9 @@ func (p *server) sendGRPC(ctx context.Context, s step) (response, error) {
 
 // sendTCP writes raw bytes to the OTLP/HTTP port and reads until EOF. It returns everything read as
 // the body, with the status code if there is a status line.
-func (p *server) sendTCP(ctx context.Context, s step) (response, error) {
+func (srv *server) sendTCP(ctx context.Context, s step) (response, error) {
 	var dialer net.Dialer
-	conn, err := dialer.DialContext(ctx, "tcp", strings.TrimPrefix(p.http, "http://"))
+	conn, err := dialer.DialContext(ctx, "tcp", strings.TrimPrefix(srv.http, "http://"))
 	if err != nil {
 		return response{}, err
 	}

@@ -56,16 +56,16 @@ func start(ctx context.Context, binary, dir string) (_ *server, err error) {
 }
 
 // close stops the process and requires a clean exit.
-func (p *server) close() error {
-	if err := p.conn.Close(); err != nil {
+func (srv *server) close() error {
+	if err := srv.conn.Close(); err != nil {
 		return err
 	}
-	return p.Stop()
+	return srv.Stop()
 }
 
-func (p *server) alive() bool {
+func (srv *server) alive() bool {
 	select {
-	case <-p.Exited():
+	case <-srv.Exited():
 		return false
 	default:
 		return true
@@ -73,10 +73,10 @@ func (p *server) alive() bool {
 }
 
 // getRaw returns the status code and body of a REST request.
-func (p *server) getRaw(path string) (code int, body []byte, err error) {
+func (srv *server) getRaw(path string) (code int, body []byte, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Second)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, p.rest+path, nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, srv.rest+path, nil)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -90,8 +90,8 @@ func (p *server) getRaw(path string) (code int, body []byte, err error) {
 }
 
 // getJSON decodes a REST response into out. found is false for 404.
-func (p *server) getJSON(path string, out any) (found bool, err error) {
-	code, body, err := p.getRaw(path)
+func (srv *server) getJSON(path string, out any) (found bool, err error) {
+	code, body, err := srv.getRaw(path)
 	switch {
 	case err != nil:
 		return false, err
@@ -112,18 +112,18 @@ type ledger struct {
 	received, duplicates        int // spans, counted by assembly
 }
 
-func (p *server) ledger() (ledger, error) {
+func (srv *server) ledger() (ledger, error) {
 	var in struct {
 		Signals []struct {
 			Accepted, Backlog string
 			Rejected          []struct{ Items string }
 		}
 	}
-	if _, err := p.getJSON("/api/v1/ingestion/ledger", &in); err != nil {
+	if _, err := srv.getJSON("/api/v1/ingestion/ledger", &in); err != nil {
 		return ledger{}, err
 	}
 	var out struct{ Received, Duplicates string }
-	if _, err := p.getJSON("/api/v1/ledger", &out); err != nil {
+	if _, err := srv.getJSON("/api/v1/ledger", &out); err != nil {
 		return ledger{}, err
 	}
 	a := ledger{received: number(out.Received), duplicates: number(out.Duplicates)}
@@ -144,9 +144,9 @@ func number(s string) int {
 }
 
 // drain waits until ingestion has forwarded everything it accepted.
-func (p *server) drain(ctx context.Context) error {
+func (srv *server) drain(ctx context.Context) error {
 	return eventually(ctx, time.Minute, func() error {
-		a, err := p.ledger()
+		a, err := srv.ledger()
 		if err == nil && a.backlog != 0 {
 			err = fmt.Errorf("ingestion still has a backlog of %d items", a.backlog)
 		}

@@ -36,8 +36,8 @@ type cluster struct {
 // capabilities lists the fault types available on this machine.
 type capabilities struct{ links, disks bool }
 
-func (a capabilities) supports(k faultKind) bool {
-	return (a.links || !k.onLinks()) && (a.disks || !k.onDisk())
+func (c capabilities) supports(k faultKind) bool {
+	return (c.links || !k.onLinks()) && (c.disks || !k.onDisk())
 }
 
 // newCluster starts size voters with their data under home. number selects a unique subnet.

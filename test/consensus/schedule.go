@@ -48,7 +48,7 @@ const (
 	numTargets
 )
 
-func (v target) String() string { return [numTargets]string{"leader", "follower", "everyone"}[v] }
+func (t target) String() string { return [numTargets]string{"leader", "follower", "everyone"}[t] }
 
 // fault is one event of a run.
 type fault struct {

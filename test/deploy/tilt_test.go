@@ -112,9 +112,9 @@ func run(t *testing.T, flag string) *fakeTilt {
 	return w
 }
 
-func (w *fakeTilt) parse(*starlark.Thread, *starlark.Builtin, starlark.Tuple, []starlark.Tuple) (starlark.Value, error) {
-	d := starlark.NewDict(len(w.flags))
-	for f := range w.flags {
+func (ft *fakeTilt) parse(*starlark.Thread, *starlark.Builtin, starlark.Tuple, []starlark.Tuple) (starlark.Value, error) {
+	d := starlark.NewDict(len(ft.flags))
+	for f := range ft.flags {
 		if err := d.SetKey(starlark.String(f), starlark.True); err != nil {
 			return nil, err
 		}
@@ -123,7 +123,7 @@ func (w *fakeTilt) parse(*starlark.Thread, *starlark.Builtin, starlark.Tuple, []
 }
 
 // record implements every stub builtin. It returns the builtin's name as a placeholder value.
-func (w *fakeTilt) record(_ *starlark.Thread, b *starlark.Builtin, args starlark.Tuple, named []starlark.Tuple) (starlark.Value, error) {
+func (ft *fakeTilt) record(_ *starlark.Thread, b *starlark.Builtin, args starlark.Tuple, named []starlark.Tuple) (starlark.Value, error) {
 	known := params[b.Name()]
 	given := map[string]starlark.Value{}
 	for i, v := range args {
@@ -133,42 +133,42 @@ func (w *fakeTilt) record(_ *starlark.Thread, b *starlark.Builtin, args starlark
 		given[string(kv[0].(starlark.String))] = kv[1]
 	}
 	for name := range given {
-		require.Contains(w.t, known, name, "argument of %s", b.Name())
+		require.Contains(ft.t, known, name, "argument of %s", b.Name())
 	}
-	w.calls[b.Name()]++
+	ft.calls[b.Name()]++
 	switch b.Name() {
 	case "local_resource", "k8s_resource":
-		w.resource(text(given["name"])+text(given["workload"]), given)
+		ft.resource(text(given["name"])+text(given["workload"]), given)
 	}
 	for _, param := range []string{"dir", "serve_dir", "context", "dockerfile", "pathToDir"} {
-		w.exists(text(given[param]))
+		ft.exists(text(given[param]))
 	}
 	if deps, ok := given["deps"].(*starlark.List); ok {
 		for v := range deps.Elements() {
-			w.exists(text(v))
+			ft.exists(text(v))
 		}
 	}
 	return starlark.String(b.Name()), nil
 }
 
-func (w *fakeTilt) resource(name string, given map[string]starlark.Value) {
-	require.NotEmpty(w.t, name)
-	require.False(w.t, w.resources[name], "%s is defined twice", name)
-	w.resources[name] = true
-	w.commands = append(w.commands, text(given["serve_cmd"]))
+func (ft *fakeTilt) resource(name string, given map[string]starlark.Value) {
+	require.NotEmpty(ft.t, name)
+	require.False(ft.t, ft.resources[name], "%s is defined twice", name)
+	ft.resources[name] = true
+	ft.commands = append(ft.commands, text(given["serve_cmd"]))
 	if needs, ok := given["resource_deps"].(*starlark.List); ok {
 		for v := range needs.Elements() {
-			w.deps = append(w.deps, [2]string{name, text(v)})
+			ft.deps = append(ft.deps, [2]string{name, text(v)})
 		}
 	}
 }
 
-func (w *fakeTilt) exists(path string) {
+func (ft *fakeTilt) exists(path string) {
 	if path == "" {
 		return
 	}
-	_, err := os.Stat(filepath.Join(w.dir, path))
-	require.NoError(w.t, err, fmt.Sprintf("the Tiltfile refers to %s", path))
+	_, err := os.Stat(filepath.Join(ft.dir, path))
+	require.NoError(ft.t, err, fmt.Sprintf("the Tiltfile refers to %s", path))
 }
 
 func text(v starlark.Value) string {

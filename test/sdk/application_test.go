@@ -94,11 +94,11 @@ type blockingExporter struct {
 	release chan struct{}
 }
 
-func (g blockingExporter) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan) error {
+func (e blockingExporter) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan) error {
 	select {
-	case g.entered <- struct{}{}:
+	case e.entered <- struct{}{}:
 	default:
 	}
-	<-g.release
-	return g.SpanExporter.ExportSpans(ctx, spans)
+	<-e.release
+	return e.SpanExporter.ExportSpans(ctx, spans)
 }

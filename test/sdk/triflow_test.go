@@ -40,31 +40,31 @@ func startTriflow(t *testing.T) *triflow {
 	return s
 }
 
-func (s *triflow) start() {
-	s.t.Helper()
+func (t *triflow) start() {
+	t.t.Helper()
 	var err error
-	s.process, err = program.Start(binaryPath, nil, "all", "--data", s.data, "--ingestion-grpc", s.grpc, "--ingestion-http", s.http,
+	t.process, err = program.Start(binaryPath, nil, "all", "--data", t.data, "--ingestion-grpc", t.grpc, "--ingestion-http", t.http,
 		"--gateway-listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--sampling-opamp", "127.0.0.1:0")
-	require.NoError(s.t, err)
-	ctx, cancel := context.WithTimeout(s.t.Context(), waitTimeout)
+	require.NoError(t.t, err)
+	ctx, cancel := context.WithTimeout(t.t.Context(), waitTimeout)
 	defer cancel()
-	match, err := s.process.Match(ctx, regexp.MustCompile(`Web UI +(http://\S+)`))
-	require.NoError(s.t, err)
-	s.rest = match[0]
+	match, err := t.process.Match(ctx, regexp.MustCompile(`Web UI +(http://\S+)`))
+	require.NoError(t.t, err)
+	t.rest = match[0]
 }
 
-func (s *triflow) kill() { require.NoError(s.t, s.process.Kill()) }
+func (t *triflow) kill() { require.NoError(t.t, t.process.Kill()) }
 
 // get decodes the JSON response to a GET request.
-func (s *triflow) get(path string, out any) {
-	s.t.Helper()
-	r, err := http.NewRequestWithContext(s.t.Context(), http.MethodGet, s.rest+path, nil)
-	require.NoError(s.t, err)
+func (t *triflow) get(path string, out any) {
+	t.t.Helper()
+	r, err := http.NewRequestWithContext(t.t.Context(), http.MethodGet, t.rest+path, nil)
+	require.NoError(t.t, err)
 	resp, err := http.DefaultClient.Do(r)
-	require.NoError(s.t, err)
+	require.NoError(t.t, err)
 	defer resp.Body.Close()
-	require.Equal(s.t, http.StatusOK, resp.StatusCode, path)
-	require.NoError(s.t, json.NewDecoder(resp.Body).Decode(out))
+	require.Equal(t.t, http.StatusOK, resp.StatusCode, path)
+	require.NoError(t.t, json.NewDecoder(resp.Body).Decode(out))
 }
 
 // sender is an entry of /api/v1/ingestion/senders.
@@ -75,10 +75,10 @@ type sender struct {
 }
 
 // sender returns the entry for a service, or the zero value if there is none.
-func (s *triflow) sender(service string) sender {
-	s.t.Helper()
+func (t *triflow) sender(service string) sender {
+	t.t.Helper()
 	var list struct{ Senders []sender }
-	s.get("/api/v1/ingestion/senders", &list)
+	t.get("/api/v1/ingestion/senders", &list)
 	for _, row := range list.Senders {
 		if row.Service == service {
 			return row
@@ -88,18 +88,18 @@ func (s *triflow) sender(service string) sender {
 }
 
 // missing returns the number of spans that the API reports as lost by a service.
-func (s *triflow) missing(service string) (items uint64) {
-	s.t.Helper()
+func (t *triflow) missing(service string) (items uint64) {
+	t.t.Helper()
 	var list struct {
 		Faults []struct {
 			Class, Kind, Subject, Signal string
 			Items                        uint64 `json:",string"`
 		}
 	}
-	s.get("/api/v1/ingestion/faults?class=FAULT_CLASS_OMISSION", &list)
+	t.get("/api/v1/ingestion/faults?class=FAULT_CLASS_OMISSION", &list)
 	for _, f := range list.Faults {
 		if f.Kind == "gap" && f.Subject == "default/"+service {
-			require.Equal(s.t, "SIGNAL_TRACES", f.Signal)
+			require.Equal(t.t, "SIGNAL_TRACES", f.Signal)
 			items += f.Items
 		}
 	}

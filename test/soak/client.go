@@ -55,13 +55,13 @@ func (r *rejection) Error() string {
 }
 
 // open returns a client that connects on its first export.
-func (w protocol) open(target *program.Ingestion) (client, error) {
-	if w.http {
-		return &httpClient{base: "http://" + target.HTTP, encoding: w.encoding, transport: &http.Transport{MaxConnsPerHost: 1, DisableCompression: true}}, nil
+func (p protocol) open(target *program.Ingestion) (client, error) {
+	if p.http {
+		return &httpClient{base: "http://" + target.HTTP, encoding: p.encoding, transport: &http.Transport{MaxConnsPerHost: 1, DisableCompression: true}}, nil
 	}
 	options := []grpc.CallOption{grpc.ForceCodecV2(codec.Codec{})}
-	if w.encoding != "" {
-		options = append(options, grpc.UseCompressor(w.encoding))
+	if p.encoding != "" {
+		options = append(options, grpc.UseCompressor(p.encoding))
 	}
 	conn, err := grpc.NewClient("passthrough:///"+target.GRPC, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDefaultCallOptions(options...))
 	if err != nil {
@@ -72,16 +72,16 @@ func (w protocol) open(target *program.Ingestion) (client, error) {
 
 type grpcClient struct{ conn *grpc.ClientConn }
 
-func (o grpcClient) close() { _ = o.conn.Close() }
+func (c grpcClient) close() { _ = c.conn.Close() }
 
-func (o grpcClient) send(ctx context.Context, e *export) error {
+func (c grpcClient) send(ctx context.Context, e *export) error {
 	method := [numSignals]string{
 		traces:  "/opentelemetry.proto.collector.trace.v1.TraceService/Export",
 		logs:    "/opentelemetry.proto.collector.logs.v1.LogsService/Export",
 		metrics: "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export",
 	}[e.signal]
 	var respBody []byte
-	if err := o.conn.Invoke(ctx, method, e.body, &respBody); err != nil {
+	if err := c.conn.Invoke(ctx, method, e.body, &respBody); err != nil {
 		return classifyGRPCError(err)
 	}
 	return checkFullSuccess(respBody)
@@ -105,26 +105,26 @@ type httpClient struct {
 	compressed bytes.Buffer
 }
 
-func (o *httpClient) close() { o.transport.CloseIdleConnections() }
+func (c *httpClient) close() { c.transport.CloseIdleConnections() }
 
-func (o *httpClient) send(ctx context.Context, e *export) error {
-	body, err := o.compress(e.body)
+func (c *httpClient) send(ctx context.Context, e *export) error {
+	body, err := c.compress(e.body)
 	if err != nil {
 		return err
 	}
 	path := [numSignals]string{traces: "/v1/traces", logs: "/v1/logs", metrics: "/v1/metrics"}[e.signal]
 	reqBody := &trackedBody{Reader: bytes.NewReader(body), closed: make(chan struct{})}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, o.base+path, reqBody)
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.base+path, reqBody)
 	if err != nil {
 		return err
 	}
 	defer func() { <-reqBody.closed }() // the response can arrive before the body has been sent
 	req.ContentLength = int64(len(body))
 	req.Header.Set("Content-Type", "application/x-protobuf")
-	if o.encoding != "" {
-		req.Header.Set("Content-Encoding", o.encoding)
+	if c.encoding != "" {
+		req.Header.Set("Content-Encoding", c.encoding)
 	}
-	resp, err := o.transport.RoundTrip(req)
+	resp, err := c.transport.RoundTrip(req)
 	if err != nil {
 		return err
 	}
@@ -147,29 +147,29 @@ type trackedBody struct {
 }
 
 // Close implements io.Closer.
-func (l *trackedBody) Close() error {
-	l.once.Do(func() { close(l.closed) })
+func (b *trackedBody) Close() error {
+	b.once.Do(func() { close(b.closed) })
 	return nil
 }
 
-func (o *httpClient) compress(body []byte) ([]byte, error) {
-	o.compressed.Reset()
+func (c *httpClient) compress(body []byte) ([]byte, error) {
+	c.compressed.Reset()
 	var w io.WriteCloser
 	var err error
-	switch o.encoding {
+	switch c.encoding {
 	case "":
 		return body, nil
 	case "gzip":
-		w, err = gzip.NewWriterLevel(&o.compressed, gzip.BestSpeed)
+		w, err = gzip.NewWriterLevel(&c.compressed, gzip.BestSpeed)
 	default:
-		w, err = zstd.NewWriter(&o.compressed, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest))
+		w, err = zstd.NewWriter(&c.compressed, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest))
 	}
 	if err != nil {
 		return nil, err
 	}
 	_, err = w.Write(body)
 	err = errors.Join(err, w.Close())
-	return o.compressed.Bytes(), err
+	return c.compressed.Bytes(), err
 }
 
 func classifyHTTPError(resp *http.Response, respBody []byte) error {

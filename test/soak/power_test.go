@@ -31,9 +31,9 @@ type failingPower struct {
 }
 
 // cut ignores later acknowledgements, which a machine without power could not send.
-func (w failingPower) cut(l *load) {
+func (p failingPower) cut(l *load) {
 	l.powerOff.Store(true)
-	require.NoError(w.t, w.disk.CutPower())
+	require.NoError(p.t, p.disk.CutPower())
 }
 
-func (w failingPower) restore() { require.NoError(w.t, w.disk.Remount()) }
+func (p failingPower) restore() { require.NoError(p.t, p.disk.Remount()) }

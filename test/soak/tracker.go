@@ -97,22 +97,22 @@ type bitset struct {
 }
 
 // add inserts n and reports whether it was absent.
-func (s *bitset) add(n uint64) bool {
+func (b *bitset) add(n uint64) bool {
 	i, bit := int(n/64), uint64(1)<<(n%64)
-	if i >= len(s.words) {
-		s.words = append(s.words, make([]uint64, i+1-len(s.words)+len(s.words)/2)...)
+	if i >= len(b.words) {
+		b.words = append(b.words, make([]uint64, i+1-len(b.words)+len(b.words)/2)...)
 	}
-	if s.words[i]&bit != 0 {
+	if b.words[i]&bit != 0 {
 		return false
 	}
-	s.words[i] |= bit
-	s.size++
+	b.words[i] |= bit
+	b.size++
 	return true
 }
 
-func (s *bitset) word(i int) uint64 {
-	if i < len(s.words) {
-		return s.words[i]
+func (b *bitset) word(i int) uint64 {
+	if i < len(b.words) {
+		return b.words[i]
 	}
 	return 0
 }

@@ -127,6 +127,6 @@ func (e *teeExporter) Shutdown(ctx context.Context) error {
 // modifiedSpan adds an attribute to a span.
 type modifiedSpan struct{ sdktrace.ReadOnlySpan }
 
-func (c modifiedSpan) Attributes() []attribute.KeyValue {
-	return append(slices.Clone(c.ReadOnlySpan.Attributes()), attribute.Bool("changed", true))
+func (s modifiedSpan) Attributes() []attribute.KeyValue {
+	return append(slices.Clone(s.ReadOnlySpan.Attributes()), attribute.Bool("changed", true))
 }

@@ -50,10 +50,10 @@ type emitLog struct {
 
 func (w work) do(ctx context.Context, s *service, _ job) error { return s.compute(ctx, w.median) }
 
-func (t parallel) do(ctx context.Context, s *service, j job) error {
-	errs := make([]error, len(t))
+func (p parallel) do(ctx context.Context, s *service, j job) error {
+	errs := make([]error, len(p))
 	var wg sync.WaitGroup
-	for i, st := range t {
+	for i, st := range p {
 		wg.Go(func() { errs[i] = st.do(ctx, s, j) })
 	}
 	wg.Wait()
@@ -65,8 +65,8 @@ func (t parallel) do(ctx context.Context, s *service, j job) error {
 	return nil
 }
 
-func (a notFound) do(_ context.Context, s *service, _ job) error {
-	if s.rand.chance(a.probability) {
+func (f notFound) do(_ context.Context, s *service, _ job) error {
+	if s.rand.chance(f.probability) {
 		return errNotFound
 	}
 	return nil

@@ -87,8 +87,8 @@ type conditionalPropagator struct {
 	shouldInject func() bool
 }
 
-func (l conditionalPropagator) Inject(ctx context.Context, carrier propagation.TextMapCarrier) {
-	if l.shouldInject() {
-		l.TextMapPropagator.Inject(ctx, carrier)
+func (p conditionalPropagator) Inject(ctx context.Context, carrier propagation.TextMapCarrier) {
+	if p.shouldInject() {
+		p.TextMapPropagator.Inject(ctx, carrier)
 	}
 }

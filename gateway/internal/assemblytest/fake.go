@@ -100,20 +100,20 @@ func trace(resources []*tracev1.ResourceSpans) *assemblyv1.GetTraceResponse {
 }
 
 // SearchTraces ignores all filters and returns one trace per page.
-func (s *Fake) SearchTraces(_ context.Context, in *assemblyv1.SearchTracesRequest, _ ...grpc.CallOption) (*assemblyv1.SearchTracesResponse, error) {
-	s.LastSearch = in
+func (f *Fake) SearchTraces(_ context.Context, in *assemblyv1.SearchTracesRequest, _ ...grpc.CallOption) (*assemblyv1.SearchTracesResponse, error) {
+	f.LastSearch = in
 	at, _ := strconv.Atoi(in.GetPageToken())
-	if at >= len(s.Traces) {
+	if at >= len(f.Traces) {
 		return new(assemblyv1.SearchTracesResponse), nil
 	}
 	return &assemblyv1.SearchTracesResponse{
-		Traces: []*assemblyv1.TraceSummary{s.Traces[at].GetSummary()}, NextPageToken: strconv.Itoa(at + 1),
+		Traces: []*assemblyv1.TraceSummary{f.Traces[at].GetSummary()}, NextPageToken: strconv.Itoa(at + 1),
 	}, nil
 }
 
 // GetTrace returns a copy of a trace.
-func (s *Fake) GetTrace(_ context.Context, in *assemblyv1.GetTraceRequest, _ ...grpc.CallOption) (*assemblyv1.GetTraceResponse, error) {
-	for _, t := range s.Traces {
+func (f *Fake) GetTrace(_ context.Context, in *assemblyv1.GetTraceRequest, _ ...grpc.CallOption) (*assemblyv1.GetTraceResponse, error) {
+	for _, t := range f.Traces {
 		if t.GetSummary().GetTraceId() == in.GetTraceId() {
 			return proto.CloneOf(t), nil
 		}
@@ -122,21 +122,21 @@ func (s *Fake) GetTrace(_ context.Context, in *assemblyv1.GetTraceRequest, _ ...
 }
 
 // ListServices returns a service without traces and a database.
-func (s *Fake) ListServices(context.Context, *assemblyv1.ListServicesRequest, ...grpc.CallOption) (*assemblyv1.ListServicesResponse, error) {
+func (f *Fake) ListServices(context.Context, *assemblyv1.ListServicesRequest, ...grpc.CallOption) (*assemblyv1.ListServicesResponse, error) {
 	return &assemblyv1.ListServicesResponse{Services: []*assemblyv1.Service{
 		{Name: "quiet", Kind: assemblyv1.NodeKind_NODE_KIND_SERVICE}, {Name: "postgresql", Kind: assemblyv1.NodeKind_NODE_KIND_DATABASE},
 	}}, nil
 }
 
 // GetService returns cart's operations, one of which occurs in no trace.
-func (s *Fake) GetService(_ context.Context, in *assemblyv1.GetServiceRequest, _ ...grpc.CallOption) (*assemblyv1.GetServiceResponse, error) {
+func (f *Fake) GetService(_ context.Context, in *assemblyv1.GetServiceRequest, _ ...grpc.CallOption) (*assemblyv1.GetServiceResponse, error) {
 	if in.GetService() != "cart" {
 		return nil, rpc.NotFound("service", in.GetService())
 	}
 	return &assemblyv1.GetServiceResponse{Operations: []*assemblyv1.Operation{{Name: "add"}, {Name: "rare"}}}, nil
 }
 
-// GetGraph returns s.Edges.
-func (s *Fake) GetGraph(context.Context, *assemblyv1.GetGraphRequest, ...grpc.CallOption) (*assemblyv1.GetGraphResponse, error) {
-	return &assemblyv1.GetGraphResponse{Edges: s.Edges}, nil
+// GetGraph returns f.Edges.
+func (f *Fake) GetGraph(context.Context, *assemblyv1.GetGraphRequest, ...grpc.CallOption) (*assemblyv1.GetGraphResponse, error) {
+	return &assemblyv1.GetGraphResponse{Edges: f.Edges}, nil
 }

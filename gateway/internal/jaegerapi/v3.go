@@ -159,19 +159,19 @@ type v3Writer struct {
 	text    []byte
 }
 
-func (o *v3Writer) trace(t *assemblyv1.GetTraceResponse) {
+func (w *v3Writer) trace(t *assemblyv1.GetTraceResponse) {
 	b, _ := proto.Marshal(&tracev1.TracesData{ResourceSpans: t.GetResourceSpans()}) // cannot fail for a decoded message
-	o.text, _ = otlp.AppendJSON(o.text[:0], otlp.SignalTraces, b)
+	w.text, _ = otlp.AppendJSON(w.text[:0], otlp.SignalTraces, b)
 	before := ","
-	if !o.started {
-		o.w.Header().Set("Content-Type", "application/json")
-		before, o.started = `{"result":{"resourceSpans":[`, true
+	if !w.started {
+		w.w.Header().Set("Content-Type", "application/json")
+		before, w.started = `{"result":{"resourceSpans":[`, true
 	}
-	_, _ = io.WriteString(o.w, before)
-	_, _ = o.w.Write(bytes.TrimSuffix(bytes.TrimPrefix(o.text, []byte(`{"resourceSpans":[`)), []byte("]}")))
+	_, _ = io.WriteString(w.w, before)
+	_, _ = w.w.Write(bytes.TrimSuffix(bytes.TrimPrefix(w.text, []byte(`{"resourceSpans":[`)), []byte("]}")))
 }
 
-func (o *v3Writer) end() { _, _ = io.WriteString(o.w, "]}}") }
+func (w *v3Writer) end() { _, _ = io.WriteString(w.w, "]}}") }
 
 func writeV3Error(w http.ResponseWriter, err error) {
 	s := status.Convert(err)

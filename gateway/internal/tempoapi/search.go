@@ -127,10 +127,10 @@ func parseDuration(q *params.Values, name string) *durationpb.Duration {
 const maxSets = 1000
 
 // bySpans collects the results of a TraceQL search.
-func (f *searchResponse) bySpans(hits iter.Seq2[*lookup.Hit, error], query *traceql.Query, maxSpans int) error {
+func (r *searchResponse) bySpans(hits iter.Seq2[*lookup.Hit, error], query *traceql.Query, maxSpans int) error {
 	for hit, err := range hits {
 		if tooMany, ok := isPartial(err); ok && tooMany.Found > 0 {
-			f.Metrics.Total++
+			r.Metrics.Total++
 			break
 		}
 		if err != nil {
@@ -145,7 +145,7 @@ func (f *searchResponse) bySpans(hits iter.Seq2[*lookup.Hit, error], query *trac
 			}
 			one.SpanSets = append(one.SpanSets, set)
 		}
-		f.Traces, f.Metrics.Traces = append(f.Traces, one), hit.Read
+		r.Traces, r.Metrics.Traces = append(r.Traces, one), hit.Read
 	}
 	return nil
 }
@@ -179,15 +179,15 @@ func rowOf(t *assemblyv1.TraceSummary) row {
 }
 
 // byTags collects the results of a tag search.
-func (f *searchResponse) byTags(ctx context.Context, client lookup.Assembly, search *assemblyv1.SearchTracesRequest, matches func(*assemblyv1.TraceSummary) bool, limit int) error {
+func (r *searchResponse) byTags(ctx context.Context, client lookup.Assembly, search *assemblyv1.SearchTracesRequest, matches func(*assemblyv1.TraceSummary) bool, limit int) error {
 	for t, err := range lookup.Summaries(ctx, client, search, limit) {
 		if err != nil {
 			return err
 		}
-		if f.Metrics.Traces++; !matches(t) {
+		if r.Metrics.Traces++; !matches(t) {
 			continue
 		}
-		if f.Traces = append(f.Traces, rowOf(t)); len(f.Traces) == limit {
+		if r.Traces = append(r.Traces, rowOf(t)); len(r.Traces) == limit {
 			break
 		}
 	}

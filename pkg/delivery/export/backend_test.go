@@ -198,7 +198,7 @@ type traceService struct {
 	b *backend
 }
 
-func (o traceService) Export(
+func (s traceService) Export(
 	ctx context.Context, r *collectorv1.ExportTraceServiceRequest,
 ) (*collectorv1.ExportTraceServiceResponse, error) {
 	md, _ := metadata.FromIncomingContext(ctx)
@@ -206,7 +206,7 @@ func (o traceService) Export(
 	for name, values := range md {
 		header[http.CanonicalHeaderKey(name)] = values
 	}
-	p := o.b.handle(r, header, "")
+	p := s.b.handle(r, header, "")
 	if p.hang {
 		<-ctx.Done()
 		return nil, status.FromContextError(ctx.Err()).Err()

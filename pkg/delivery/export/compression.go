@@ -56,29 +56,29 @@ func newCompressor(kind Compression) *compressor {
 }
 
 // compressTo compresses the concatenation of fragments to out.
-func (p *compressor) compressTo(out io.Writer, fragments ...[]byte) error {
-	w := p.pool.Get().(compressWriter)
-	defer p.pool.Put(w)
+func (c *compressor) compressTo(out io.Writer, fragments ...[]byte) error {
+	w := c.pool.Get().(compressWriter)
+	defer c.pool.Put(w)
 	w.Reset(out)
 	for _, b := range fragments {
 		if _, err := w.Write(b); err != nil {
-			return fmt.Errorf("compress with %s: %w", p.kind, err)
+			return fmt.Errorf("compress with %s: %w", c.kind, err)
 		}
 	}
 	if err := w.Close(); err != nil {
-		return fmt.Errorf("compress with %s: %w", p.kind, err)
+		return fmt.Errorf("compress with %s: %w", c.kind, err)
 	}
 	return nil
 }
 
-func (p *compressor) compress(fragments ...[]byte) []byte {
+func (c *compressor) compress(fragments ...[]byte) []byte {
 	var out bytes.Buffer
-	_ = p.compressTo(&out, fragments...) // writes to a bytes.Buffer cannot fail
+	_ = c.compressTo(&out, fragments...) // writes to a bytes.Buffer cannot fail
 	return out.Bytes()
 }
 
 // Type implements grpc.Compressor.
-func (p *compressor) Type() string { return string(p.kind) }
+func (c *compressor) Type() string { return string(c.kind) }
 
 // Do implements grpc.Compressor.
-func (p *compressor) Do(w io.Writer, message []byte) error { return p.compressTo(w, message) }
+func (c *compressor) Do(w io.Writer, message []byte) error { return c.compressTo(w, message) }

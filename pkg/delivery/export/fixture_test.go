@@ -89,11 +89,11 @@ func runWith(t *testing.T, cfg export.Config, d export.Deps) *fixture {
 }
 
 // push returns a channel that is closed by Done. A second Done panics.
-func (r *fixture) push(payload []byte, items int) <-chan struct{} {
-	r.t.Helper()
+func (fi *fixture) push(payload []byte, items int) <-chan struct{} {
+	fi.t.Helper()
 	done := make(chan struct{})
 	own := bytes.Clone(payload)
-	require.NoError(r.t, r.Push(r.t.Context(), handoff.Batch{
+	require.NoError(fi.t, fi.Push(fi.t.Context(), handoff.Batch{
 		Sender: "a", Position: 1, Items: items, Signal: traces, Payload: own,
 		Done: func() { clear(own); close(done) }, // simulate buffer reuse
 	}))
@@ -101,16 +101,16 @@ func (r *fixture) push(payload []byte, items int) <-chan struct{} {
 }
 
 // waitFault returns the next fault of the given kind.
-func (r *fixture) waitFault(kind string) export.Fault {
-	r.t.Helper()
+func (fi *fixture) waitFault(kind string) export.Fault {
+	fi.t.Helper()
 	for {
 		select {
-		case f := <-r.faults:
+		case f := <-fi.faults:
 			if f.Kind == kind {
 				return f
 			}
-		case <-r.t.Context().Done():
-			r.t.FailNow()
+		case <-fi.t.Context().Done():
+			fi.t.FailNow()
 		}
 	}
 }

@@ -53,23 +53,23 @@ type sliceSource struct {
 	released chan uint64
 }
 
-func (l *sliceSource) Next(ctx context.Context, after uint64) (handoff.Entry, error) {
-	if after < uint64(len(l.entries)) {
-		return l.entries[after], nil
+func (s *sliceSource) Next(ctx context.Context, after uint64) (handoff.Entry, error) {
+	if after < uint64(len(s.entries)) {
+		return s.entries[after], nil
 	}
 	<-ctx.Done()
 	return handoff.Entry{}, ctx.Err()
 }
 
 // Read implements handoff.Source.
-func (l *sliceSource) Read(context.Context, uint64) ([]byte, error) {
+func (s *sliceSource) Read(context.Context, uint64) ([]byte, error) {
 	return nil, handoff.ErrSourceClosed
 }
 
-func (l *sliceSource) Released() uint64 { return 0 }
+func (s *sliceSource) Released() uint64 { return 0 }
 
-func (l *sliceSource) Release(position uint64) error {
-	l.released <- position
+func (s *sliceSource) Release(position uint64) error {
+	s.released <- position
 	return nil
 }
 

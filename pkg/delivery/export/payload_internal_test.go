@@ -14,8 +14,8 @@ import (
 // retainingRoundTripper keeps the request body, as net/http may after an early response.
 type retainingRoundTripper struct{ body io.Reader }
 
-func (k *retainingRoundTripper) RoundTrip(r *http.Request) (*http.Response, error) {
-	k.body = r.Body
+func (rrt *retainingRoundTripper) RoundTrip(r *http.Request) (*http.Response, error) {
+	rrt.body = r.Body
 	return nil, errors.New("connection reset")
 }
 

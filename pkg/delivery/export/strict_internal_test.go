@@ -17,7 +17,7 @@ type strictTransport struct {
 	got map[string]int // accepted spans by name
 }
 
-func (b *strictTransport) send(_ context.Context, p exportRequest, _ bool) outcome {
+func (st *strictTransport) send(_ context.Context, p exportRequest, _ bool) outcome {
 	data, err := rawCodec{}.Marshal(p)
 	if err != nil {
 		return classifyGRPCError(err)
@@ -37,12 +37,12 @@ func (b *strictTransport) send(_ context.Context, p exportRequest, _ bool) outco
 			}
 		}
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
+	st.mu.Lock()
+	defer st.mu.Unlock()
 	for name, n := range names {
-		b.got[name] += n
+		st.got[name] += n
 	}
 	return outcome{result: resultAccepted}
 }
 
-func (b *strictTransport) close() error { return nil }
+func (st *strictTransport) close() error { return nil }

@@ -58,24 +58,24 @@ func loadTLS(t TLS, deps Deps, protocols ...string) (*reloadingTLS, error) {
 type reloadingCredentials struct{ config *reloadingTLS }
 
 // ClientHandshake implements credentials.TransportCredentials.
-func (h reloadingCredentials) ClientHandshake(ctx context.Context, authority string, c net.Conn) (net.Conn, credentials.AuthInfo, error) {
-	return credentials.NewTLS(h.config.Get()).ClientHandshake(ctx, authority, c)
+func (rc reloadingCredentials) ClientHandshake(ctx context.Context, authority string, c net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	return credentials.NewTLS(rc.config.Get()).ClientHandshake(ctx, authority, c)
 }
 
 // ServerHandshake implements credentials.TransportCredentials.
-func (h reloadingCredentials) ServerHandshake(net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (rc reloadingCredentials) ServerHandshake(net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	return nil, nil, errors.New("server handshake is not supported by client credentials")
 }
 
 // Info implements credentials.TransportCredentials.
-func (h reloadingCredentials) Info() credentials.ProtocolInfo {
+func (rc reloadingCredentials) Info() credentials.ProtocolInfo {
 	return credentials.ProtocolInfo{SecurityProtocol: "tls"}
 }
 
 // Clone implements credentials.TransportCredentials.
-func (h reloadingCredentials) Clone() credentials.TransportCredentials { return h }
+func (rc reloadingCredentials) Clone() credentials.TransportCredentials { return rc }
 
 // OverrideServerName implements credentials.TransportCredentials. gRPC no longer calls it.
-func (h reloadingCredentials) OverrideServerName(string) error {
+func (rc reloadingCredentials) OverrideServerName(string) error {
 	return errors.New("OverrideServerName is not supported; set tls.server_name")
 }

@@ -109,29 +109,29 @@ func newTestServer(t testing.TB, r handoff.Consumer) *testServer {
 	return w
 }
 
-func (w *testServer) start(t testing.TB, r handoff.Consumer) {
+func (srv *testServer) start(t testing.TB, r handoff.Consumer) {
 	t.Helper()
 	service, err := handoff.NewServer(r, traces, noop.Meter{})
 	require.NoError(t, err)
-	w.serve(service)
+	srv.serve(service)
 }
 
-func (w *testServer) serve(service *handoff.Server) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.listener, w.server, w.service = bufconn.Listen(1<<20), grpc.NewServer(), service
-	if w.intercept != nil {
-		w.server = grpc.NewServer(grpc.StreamInterceptor(w.intercept))
+func (srv *testServer) serve(service *handoff.Server) {
+	srv.mu.Lock()
+	defer srv.mu.Unlock()
+	srv.listener, srv.server, srv.service = bufconn.Listen(1<<20), grpc.NewServer(), service
+	if srv.intercept != nil {
+		srv.server = grpc.NewServer(grpc.StreamInterceptor(srv.intercept))
 	}
-	handoffv1.RegisterHandoffServiceServer(w.server, service)
-	server, listener := w.server, w.listener
+	handoffv1.RegisterHandoffServiceServer(srv.server, service)
+	server, listener := srv.server, srv.listener
 	go func() { _ = server.Serve(listener) }() // returns when killed
 }
 
-func (w *testServer) kill() {
-	w.mu.Lock()
-	server := w.server
-	w.mu.Unlock()
+func (srv *testServer) kill() {
+	srv.mu.Lock()
+	server := srv.server
+	srv.mu.Unlock()
 	server.Stop()
 }
 

@@ -54,46 +54,46 @@ func newInstance(address string) *instance {
 	return &instance{address: address, listener: bufconn.Listen(1 << 20), committed: make(map[string]uint64), stored: make(map[span]int)}
 }
 
-func (p *instance) start(t *testing.T) {
+func (i *instance) start(t *testing.T) {
 	t.Helper()
-	l := &consumer{instance: p, jobs: make(chan handoff.Batch, 64), ended: make(chan struct{})}
+	l := &consumer{instance: i, jobs: make(chan handoff.Batch, 64), ended: make(chan struct{})}
 	service, err := handoff.NewServer(l, traces, noop.Meter{})
 	require.NoError(t, err)
-	p.mu.Lock()
-	defer p.mu.Unlock()
+	i.mu.Lock()
+	defer i.mu.Unlock()
 	listener, server := bufconn.Listen(1<<20), grpc.NewServer()
 	handoffv1.RegisterHandoffServiceServer(server, service)
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = server.Serve(listener) })
 	wg.Go(l.write)
-	p.listener, p.kill = listener, func() {
+	i.listener, i.kill = listener, func() {
 		close(l.ended)
 		server.Stop()
 		wg.Wait()
 	}
 }
 
-func (p *instance) stop() {
-	p.mu.Lock()
-	kill := p.kill
-	p.kill = nil
-	p.mu.Unlock()
+func (i *instance) stop() {
+	i.mu.Lock()
+	kill := i.kill
+	i.kill = nil
+	i.mu.Unlock()
 	if kill != nil {
 		kill()
 	}
 }
 
-func (p *instance) up() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.kill != nil
+func (i *instance) up() bool {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.kill != nil
 }
 
-func (p *instance) senders() []string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
+func (i *instance) senders() []string {
+	i.mu.Lock()
+	defer i.mu.Unlock()
 	var all []string
-	for s := range p.committed {
+	for s := range i.committed {
 		all = append(all, s)
 	}
 	return all
@@ -107,48 +107,48 @@ type consumer struct {
 	ended    chan struct{}
 }
 
-func (l *consumer) Push(ctx context.Context, b handoff.Batch) error {
+func (c *consumer) Push(ctx context.Context, b handoff.Batch) error {
 	b.Payload = bytes.Clone(b.Payload)
 	select {
-	case l.jobs <- b:
+	case c.jobs <- b:
 		return nil
-	case <-l.ended:
+	case <-c.ended:
 		return errors.New("instance is stopped")
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-func (l *consumer) write() {
+func (c *consumer) write() {
 	var held []handoff.Batch
 	linger := time.NewTicker(time.Millisecond)
 	defer linger.Stop()
 	for {
 		select {
-		case b := <-l.jobs:
+		case b := <-c.jobs:
 			if held = append(held, b); len(held) < 20 {
 				continue
 			}
 		case <-linger.C:
-		case <-l.ended:
+		case <-c.ended:
 			return
 		}
-		l.instance.commit(held)
+		c.instance.commit(held)
 		held = nil
 	}
 }
 
-func (p *instance) commit(held []handoff.Batch) {
-	p.mu.Lock()
+func (i *instance) commit(held []handoff.Batch) {
+	i.mu.Lock()
 	for _, b := range held {
-		if b.Position > p.committed[b.Sender] {
-			p.committed[b.Sender] = b.Position
+		if b.Position > i.committed[b.Sender] {
+			i.committed[b.Sender] = b.Position
 			for _, s := range spansOf(b.Payload) {
-				p.stored[s]++
+				i.stored[s]++
 			}
 		}
 	}
-	p.mu.Unlock()
+	i.mu.Unlock()
 	for _, b := range held {
 		b.Done()
 	}
@@ -203,10 +203,10 @@ func newCluster(t *testing.T, instances, known, records int) *cluster {
 
 // fillTo appends records until the WAL has n. Tests append after a membership change so that the
 // sender cannot finish before the change takes effect.
-func (e *cluster) fillTo(n int) {
-	for i := e.log.Stats().Position; i < uint64(n); i++ {
-		_, err := e.log.Append(context.Background(), 1, record(e.t, i))
-		require.NoError(e.t, err)
+func (c *cluster) fillTo(n int) {
+	for i := c.log.Stats().Position; i < uint64(n); i++ {
+		_, err := c.log.Append(context.Background(), 1, record(c.t, i))
+		require.NoError(c.t, err)
 	}
 }
 
@@ -229,15 +229,15 @@ func (*cluster) state(known []*instance) (s resolver.State) {
 	return s
 }
 
-func (e *cluster) setMembers(known ...*instance) { e.resolver.UpdateState(e.state(known)) }
+func (c *cluster) setMembers(known ...*instance) { c.resolver.UpdateState(c.state(known)) }
 
-func (e *cluster) dial(address string) (grpc.ClientConnInterface, func() error, error) {
-	i := slices.IndexFunc(e.instances, func(p *instance) bool { return p.address == address })
+func (c *cluster) dial(address string) (grpc.ClientConnInterface, func() error, error) {
+	i := slices.IndexFunc(c.instances, func(p *instance) bool { return p.address == address })
 	conn, err := grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
-			e.instances[i].mu.Lock()
-			listener := e.instances[i].listener
-			e.instances[i].mu.Unlock()
+			c.instances[i].mu.Lock()
+			listener := c.instances[i].listener
+			c.instances[i].mu.Unlock()
 			return listener.DialContext(ctx)
 		}),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: backoff.Config{BaseDelay: time.Millisecond, MaxDelay: 10 * time.Millisecond}, MinConnectTimeout: time.Minute}))
@@ -248,40 +248,40 @@ func (e *cluster) dial(address string) (grpc.ClientConnInterface, func() error, 
 }
 
 // startSender dispatches the WAL until stop is called.
-func (e *cluster) startSender() (stop func()) {
-	e.distributor = partition.New(partition.Config{
-		Signal: traces, Members: e.members, Dial: e.dial, Health: balance.HealthSettings{Interval: 5 * time.Millisecond, Timeout: time.Minute},
+func (c *cluster) startSender() (stop func()) {
+	c.distributor = partition.New(partition.Config{
+		Signal: traces, Members: c.members, Dial: c.dial, Health: balance.HealthSettings{Interval: 5 * time.Millisecond, Timeout: time.Minute},
 	})
 	dispatcher, err := handoff.NewDispatcher(handoff.DispatcherConfig{
-		Sender: "log", Signal: traces, Source: source{e.log}, Consumer: e.distributor, DrainTimeout: time.Nanosecond, MaxBatches: 200,
-		OnDone: func(position uint64) { e.reached <- position },
+		Sender: "log", Signal: traces, Source: source{c.log}, Consumer: c.distributor, DrainTimeout: time.Nanosecond, MaxBatches: 200,
+		OnDone: func(position uint64) { c.reached <- position },
 	})
-	require.NoError(e.t, err)
+	require.NoError(c.t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
-	wg.Go(func() { _ = e.distributor.Run(ctx) })
+	wg.Go(func() { _ = c.distributor.Run(ctx) })
 	wg.Go(func() { _ = dispatcher.Run(ctx) })
 	stop = sync.OnceFunc(func() { cancel(); wg.Wait() })
-	e.t.Cleanup(stop)
+	c.t.Cleanup(stop)
 	return stop
 }
 
 // await waits until the WAL checkpoint reaches position.
-func (e *cluster) await(position uint64) {
-	e.t.Helper()
-	for e.log.Released() < position {
+func (c *cluster) await(position uint64) {
+	c.t.Helper()
+	for c.log.Released() < position {
 		select {
-		case <-e.reached:
+		case <-c.reached:
 		case <-time.After(time.Minute):
-			e.t.Fatalf("checkpoint is at %d, want %d: %+v", e.log.Released(), position, e.distributor.Members())
+			c.t.Fatalf("checkpoint is at %d, want %d: %+v", c.log.Released(), position, c.distributor.Members())
 		}
 	}
 }
 
 // stored returns, per span, the number of instances that have it and the total number of copies.
-func (e *cluster) stored() (holders, copies map[span]int) {
+func (c *cluster) stored() (holders, copies map[span]int) {
 	holders, copies = make(map[span]int), make(map[span]int)
-	for _, p := range e.instances {
+	for _, p := range c.instances {
 		p.mu.Lock()
 		for s, n := range p.stored {
 			holders[s]++

@@ -25,84 +25,84 @@ type partitioner struct {
 
 // assign computes the partition of each item. It returns the first item's partition and whether all
 // items share it. Empty and malformed requests go to partition 0, where the consumer handles them.
-func (d *partitioner) assign(request []byte, tenant string) (first int, single bool) {
-	d.partitions, d.items = d.partitions[:0], [Count]int{}
-	if err := d.scan(request, tenant); err != nil || len(d.partitions) == 0 {
+func (p *partitioner) assign(request []byte, tenant string) (first int, single bool) {
+	p.partitions, p.items = p.partitions[:0], [Count]int{}
+	if err := p.scan(request, tenant); err != nil || len(p.partitions) == 0 {
 		return 0, true
 	}
-	for _, s := range d.partitions {
-		d.items[s]++
+	for _, s := range p.partitions {
+		p.items[s]++
 	}
-	first = int(d.partitions[0])
-	return first, d.items[first] == len(d.partitions)
+	first = int(p.partitions[0])
+	return first, p.items[first] == len(p.partitions)
 }
 
-func (d *partitioner) scan(request []byte, tenant string) error {
-	switch d.signal {
+func (p *partitioner) scan(request []byte, tenant string) error {
+	switch p.signal {
 	case handoffv1.Signal_SIGNAL_TRACES:
-		if err := d.traces.Scan(request, otlp.LevelFraming); err != nil {
+		if err := p.traces.Scan(request, otlp.LevelFraming); err != nil {
 			return err
 		}
-		for i := range d.traces.Spans {
-			d.partitions = append(d.partitions, uint8(xxhash.Sum64(d.traces.Spans[i].Trace[:])%Count))
+		for i := range p.traces.Spans {
+			p.partitions = append(p.partitions, uint8(xxhash.Sum64(p.traces.Spans[i].Trace[:])%Count))
 		}
 	case handoffv1.Signal_SIGNAL_LOGS:
-		if err := d.logs.Scan(request, otlp.LevelFraming); err != nil {
+		if err := p.logs.Scan(request, otlp.LevelFraming); err != nil {
 			return err
 		}
-		d.assignResources(&d.logs.Groups, tenant)
-		for i := range d.logs.Records {
-			d.partitions = append(d.partitions, d.resourcePartitions[d.logs.Records[i].Resource])
+		p.assignResources(&p.logs.Groups, tenant)
+		for i := range p.logs.Records {
+			p.partitions = append(p.partitions, p.resourcePartitions[p.logs.Records[i].Resource])
 		}
 	case handoffv1.Signal_SIGNAL_METRICS:
-		if err := d.metrics.Scan(request, otlp.LevelFraming); err != nil {
+		if err := p.metrics.Scan(request, otlp.LevelFraming); err != nil {
 			return err
 		}
-		d.assignResources(&d.metrics.Groups, tenant)
-		for i := range d.metrics.Points {
-			d.partitions = append(d.partitions, d.resourcePartitions[d.metrics.Metrics[d.metrics.Points[i].Metric].Resource])
+		p.assignResources(&p.metrics.Groups, tenant)
+		for i := range p.metrics.Points {
+			p.partitions = append(p.partitions, p.resourcePartitions[p.metrics.Metrics[p.metrics.Points[i].Metric].Resource])
 		}
 	default:
-		return fmt.Errorf("cannot partition signal %v", d.signal)
+		return fmt.Errorf("cannot partition signal %v", p.signal)
 	}
 	return nil
 }
 
 // assignResources partitions resources by tenant and service name.
-func (d *partitioner) assignResources(g *otlp.Groups, tenant string) {
-	d.resourcePartitions = d.resourcePartitions[:0]
+func (p *partitioner) assignResources(g *otlp.Groups, tenant string) {
+	p.resourcePartitions = p.resourcePartitions[:0]
 	for i := range g.Resources {
-		d.key.Reset()
-		_, _ = d.key.WriteString(tenant) // cannot fail
-		_, _ = d.key.Write([]byte{0})
+		p.key.Reset()
+		_, _ = p.key.WriteString(tenant) // cannot fail
+		_, _ = p.key.Write([]byte{0})
 		if v, ok := g.ResourceAttr(int32(i), "service.name"); ok {
 			name, _ := v.Bytes()
-			_, _ = d.key.Write(name)
+			_, _ = p.key.Write(name)
 		}
-		d.resourcePartitions = append(d.resourcePartitions, uint8(d.key.Sum64()%Count))
+		p.resourcePartitions = append(p.resourcePartitions, uint8(p.key.Sum64()%Count))
 	}
 }
 
 // writeTo writes each item of the current request to its partition's writer, skipping nil writers.
-func (d *partitioner) writeTo(writers *[Count]*otlp.Writer) {
-	for i, s := range d.partitions {
+func (p *partitioner) writeTo(writers *[Count]*otlp.Writer) {
+	for i, s := range p.partitions {
 		w := writers[s]
 		if w == nil {
 			continue
 		}
-		switch d.signal {
+		switch p.signal {
 		case handoffv1.Signal_SIGNAL_TRACES:
-			w.AddSpan(&d.traces, &d.traces.Spans[i])
+			w.AddSpan(&p.traces, &p.traces.Spans[i])
 		case handoffv1.Signal_SIGNAL_LOGS:
-			w.AddRecord(&d.logs, &d.logs.Records[i])
+			w.AddRecord(&p.logs, &p.logs.Records[i])
 		default:
-			w.AddPoint(&d.metrics, &d.metrics.Points[i])
+			w.AddPoint(&p.metrics, &p.metrics.Points[i])
 		}
 	}
 }
 
 // reset drops references to the request.
-func (d *partitioner) reset() { d.traces.Bytes, d.logs.Bytes, d.metrics.Bytes = nil, nil, nil }
+func (p *partitioner) reset() { p.traces.Bytes, p.logs.Bytes, p.metrics.Bytes = nil, nil, nil }
 
 // partitionerPool serves concurrent payload reloads.
 type partitionerPool struct {

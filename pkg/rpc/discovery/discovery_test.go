@@ -59,18 +59,18 @@ type recordingConn struct {
 	errors chan error
 }
 
-func (l *recordingConn) UpdateState(s resolver.State) error {
+func (c *recordingConn) UpdateState(s resolver.State) error {
 	set := make([]string, 0)
 	for _, a := range s.Addresses {
 		set = append(set, a.Addr)
 	}
-	l.states <- set
+	c.states <- set
 	return nil
 }
 
-func (l *recordingConn) ReportError(err error)                                { l.errors <- err }
-func (l *recordingConn) NewAddress([]resolver.Address)                        {}
-func (l *recordingConn) ParseServiceConfig(string) *serviceconfig.ParseResult { return nil }
+func (c *recordingConn) ReportError(err error)                                { c.errors <- err }
+func (c *recordingConn) NewAddress([]resolver.Address)                        {}
+func (c *recordingConn) ParseServiceConfig(string) *serviceconfig.ParseResult { return nil }
 func target(t *testing.T, raw string) resolver.Target {
 	t.Helper()
 	u, err := url.Parse(raw)
@@ -89,7 +89,7 @@ func watch(t *testing.T, client *api.Client) *recordingConn {
 }
 
 // await waits until exactly these instances are resolved.
-func (l *recordingConn) await(t *testing.T, services ...testService) {
+func (c *recordingConn) await(t *testing.T, services ...testService) {
 	t.Helper()
 	want := make([]string, 0)
 	for _, s := range services {
@@ -98,7 +98,7 @@ func (l *recordingConn) await(t *testing.T, services ...testService) {
 	slices.Sort(want)
 	for {
 		select {
-		case got := <-l.states:
+		case got := <-c.states:
 			if slices.Equal(got, want) {
 				return
 			}
@@ -157,9 +157,9 @@ func testDialByServiceName(t *testing.T, client *api.Client) {
 	require.NoError(t, err)
 }
 
-func (l *recordingConn) awaitSome(t *testing.T) {
+func (c *recordingConn) awaitSome(t *testing.T) {
 	t.Helper()
-	for len(<-l.states) == 0 {
+	for len(<-c.states) == 0 {
 		require.NoError(t, t.Context().Err())
 	}
 }

@@ -54,17 +54,17 @@ type tokenBucket struct {
 
 // allow refills the bucket and returns the available amount, which is always positive. matched is
 // the adjusted count of the batch.
-func (p *tokenBucket) allow(b *budget, share float64, now time.Time, matched float64) float64 {
+func (tb *tokenBucket) allow(b *budget, share float64, now time.Time, matched float64) float64 {
 	if b.unit == ratioOfMatched {
-		p.spent -= b.amount * matched
-		return max(burstTraces-p.spent, b.amount)
+		tb.spent -= b.amount * matched
+		return max(burstTraces-tb.spent, b.amount)
 	}
 	rate := b.amount * share
-	if passed := now.Sub(p.updated); passed > 0 {
-		p.spent = max(0, p.spent-rate*passed.Seconds())
-		p.updated = now
+	if passed := now.Sub(tb.updated); passed > 0 {
+		tb.spent = max(0, tb.spent-rate*passed.Seconds())
+		tb.updated = now
 	}
-	return max(rate*burst.Seconds()-p.spent, rate*minAllowance.Seconds())
+	return max(rate*burst.Seconds()-tb.spent, rate*minAllowance.Seconds())
 }
 
 // claim records that a trace matched a policy with a budget.
@@ -92,10 +92,10 @@ func (k *keyState) count(t *Trace) {
 }
 
 // applyBudget assigns thresholds to the traces that claim budget b.
-func (m *State) applyBudget(b int, now time.Time, traces []Trace) {
-	budget, matched := &m.set.budgets[b], 0.0
-	m.items = m.items[:0]
-	for _, c := range m.claims {
+func (st *State) applyBudget(b int, now time.Time, traces []Trace) {
+	budget, matched := &st.set.budgets[b], 0.0
+	st.items = st.items[:0]
+	for _, c := range st.claims {
 		if c.budget != b {
 			continue
 		}
@@ -103,58 +103,58 @@ func (m *State) applyBudget(b int, now time.Time, traces []Trace) {
 		c.key.count(t)
 		matched += t.Incoming.AdjustedCount()
 		if base := max(c.key.threshold, t.Incoming); base.Keeps(t.Randomness) {
-			m.items = append(m.items, limit.Item{Randomness: t.Randomness, Base: base, Cost: budget.cost(t)})
+			st.items = append(st.items, limit.Item{Randomness: t.Randomness, Base: base, Cost: budget.cost(t)})
 		}
 	}
 	if matched == 0 {
 		return
 	}
-	bucket := &m.buckets[b]
-	cut, spent := limit.Find(m.items, bucket.allow(budget, m.effectiveShare(), now, matched))
+	bucket := &st.buckets[b]
+	cut, spent := limit.Find(st.items, bucket.allow(budget, st.effectiveShare(), now, matched))
 	bucket.spent += spent
 	if budget.unit == ratioOfMatched {
 		bucket.spent = max(0, bucket.spent)
 	}
-	for _, c := range m.claims {
+	for _, c := range st.claims {
 		if c.budget == b {
 			t := cut.Threshold(max(c.key.threshold, traces[c.trace].Incoming))
-			m.verdicts[c.trace].offer(c.policy, t)
+			st.verdicts[c.trace].offer(c.policy, t)
 		}
 	}
 }
 
-func (m *State) effectiveShare() float64 {
-	if m.Share > 0 {
-		return m.Share
+func (st *State) effectiveShare() float64 {
+	if st.Share > 0 {
+		return st.Share
 	}
 	return 1
 }
 
 // keyOf returns the state of the trace's key under p, creating it if necessary.
-func (m *State) keyOf(p *policy, t *Trace) *keyState {
-	m.keyBuf = p.appendKey(m.keyBuf[:0], t)
-	if k, known := m.keys[keyName{p.name, string(m.keyBuf)}]; known {
+func (st *State) keyOf(p *policy, t *Trace) *keyState {
+	st.keyBuf = p.appendKey(st.keyBuf[:0], t)
+	if k, known := st.keys[keyName{p.name, string(st.keyBuf)}]; known {
 		return k
 	}
-	name := keyName{p.name, string(m.keyBuf)}
-	if m.counts[p.name] >= maxKeys {
-		if name.key = OverflowKey; m.keys[name] != nil {
-			return m.keys[name]
+	name := keyName{p.name, string(st.keyBuf)}
+	if st.counts[p.name] >= maxKeys {
+		if name.key = OverflowKey; st.keys[name] != nil {
+			return st.keys[name]
 		}
 	}
-	k := &keyState{name: name, threshold: m.set.threshold(name)}
-	m.keys[name] = k
-	m.counts[p.name]++
+	k := &keyState{name: name, threshold: st.set.threshold(name)}
+	st.keys[name] = k
+	st.counts[p.name]++
 	return k
 }
 
 // Traffic returns and resets the per-key traffic of policies with a budget. It evicts idle keys.
-func (m *State) Traffic() []*samplingv1.KeyTraffic {
+func (st *State) Traffic() []*samplingv1.KeyTraffic {
 	var list []*samplingv1.KeyTraffic
-	for name, k := range m.keys {
+	for name, k := range st.keys {
 		if k.traces == 0 {
-			delete(m.keys, name)
-			m.counts[name.policy]--
+			delete(st.keys, name)
+			st.counts[name.policy]--
 			continue
 		}
 		list = append(list, &samplingv1.KeyTraffic{Policy: name.policy, Key: name.key, Traces: k.traces, Spans: k.spans, Bytes: k.bytes})

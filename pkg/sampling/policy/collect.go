@@ -59,38 +59,38 @@ func Collect(views ...*otlp.Traces) []Trace {
 
 // findRoot locates the root and estimates the critical path as its duration, or as that of the
 // earliest orphan if there is no root.
-func (r *scannedSpans) findRoot() {
+func (ss *scannedSpans) findRoot() {
 	present := map[id.Span]bool{}
-	for _, p := range r.spans {
+	for _, p := range ss.spans {
 		present[p.view.Spans[p.index].ID] = true
 	}
-	r.root = -1
+	ss.root = -1
 	var first *otlp.Span
-	for i, p := range r.spans {
+	for i, p := range ss.spans {
 		s := &p.view.Spans[p.index]
-		if s.Parent.IsZero() && (r.root < 0 || s.Start < r.span(r.root).Start) {
-			r.root = i
+		if s.Parent.IsZero() && (ss.root < 0 || s.Start < ss.span(ss.root).Start) {
+			ss.root = i
 		}
 		if !present[s.Parent] && (first == nil || s.Start < first.Start) {
 			first = s
 		}
 	}
-	if r.root >= 0 {
-		first = r.span(r.root)
+	if ss.root >= 0 {
+		first = ss.span(ss.root)
 	}
 	if first != nil {
-		r.path = elapsed(first.Start, first.End)
+		ss.path = elapsed(first.Start, first.End)
 	}
 }
 
-func (r *scannedSpans) span(i int) *otlp.Span { return &r.spans[i].view.Spans[r.spans[i].index] }
+func (ss *scannedSpans) span(i int) *otlp.Span { return &ss.spans[i].view.Spans[ss.spans[i].index] }
 
-func (r *scannedSpans) Len() int { return len(r.spans) }
+func (ss *scannedSpans) Len() int { return len(ss.spans) }
 
-func (r *scannedSpans) At(i int) (*otlp.Traces, *otlp.Span) { return r.spans[i].view, r.span(i) }
+func (ss *scannedSpans) At(i int) (*otlp.Traces, *otlp.Span) { return ss.spans[i].view, ss.span(i) }
 
-func (r *scannedSpans) Service(i int) string { return r.spans[i].service }
+func (ss *scannedSpans) Service(i int) string { return ss.spans[i].service }
 
-func (r *scannedSpans) Root() int { return r.root }
+func (ss *scannedSpans) Root() int { return ss.root }
 
-func (r *scannedSpans) CriticalPath() time.Duration { return r.path }
+func (ss *scannedSpans) CriticalPath() time.Duration { return ss.path }

@@ -59,14 +59,14 @@ func newEstimates() estimates {
 	return estimates{map[string]float64{}, map[string]float64{}, map[string]float64{}}
 }
 
-func (c estimates) add(class string, t *policy.Trace, o policy.Outcome) {
+func (e estimates) add(class string, t *policy.Trace, o policy.Outcome) {
 	n, in := o.Threshold.AdjustedCount(), t.Incoming.AdjustedCount()
 	for _, key := range []string{class, "all"} {
-		c.truth[key] += in
+		e.truth[key] += in
 		// A trace with weight in is kept with probability in/n, and then has weight n.
-		c.variance[key] += in * (n - in)
+		e.variance[key] += in * (n - in)
 		if o.Keep {
-			c.estimate[key] += n
+			e.estimate[key] += n
 		}
 	}
 }

@@ -72,24 +72,24 @@ func (s *Set) Evaluate(m *State, now time.Time, traces []Trace) []Outcome {
 	return m.outcomes
 }
 
-// use switches m to s, carrying over budget allowances by name.
-func (m *State) use(s *Set) {
-	if m.set == s {
+// use switches st to s, carrying over budget allowances by name.
+func (st *State) use(s *Set) {
+	if st.set == s {
 		return
 	}
 	buckets := make([]tokenBucket, len(s.budgets))
 	for i, b := range s.budgets {
-		for j := range m.buckets {
-			if m.set.budgets[j].name == b.name {
-				buckets[i] = m.buckets[j]
+		for j := range st.buckets {
+			if st.set.budgets[j].name == b.name {
+				buckets[i] = st.buckets[j]
 			}
 		}
 	}
-	m.set, m.buckets = s, buckets
-	if m.keys == nil {
-		m.keys, m.counts = map[keyName]*keyState{}, map[string]int{}
+	st.set, st.buckets = s, buckets
+	if st.keys == nil {
+		st.keys, st.counts = map[keyName]*keyState{}, map[string]int{}
 	}
-	for name, k := range m.keys {
+	for name, k := range st.keys {
 		k.threshold = s.threshold(name)
 	}
 }

@@ -78,10 +78,10 @@ func (c *compiler) expression(path, text string, sc scope) predicate {
 	}
 }
 
-func (l *celEnv) compile(text string, sc scope) (cel.Program, error) {
-	env := l.trace
+func (e *celEnv) compile(text string, sc scope) (cel.Program, error) {
+	env := e.trace
 	if sc == spanScope {
-		env = l.span
+		env = e.span
 	}
 	tree, issues := env.Compile(text)
 	if issues.Err() != nil {
@@ -101,20 +101,20 @@ type activation struct {
 }
 
 // ResolveName implements cel.Activation.
-func (n *activation) ResolveName(name string) (any, bool) {
+func (a *activation) ResolveName(name string) (any, bool) {
 	switch name {
 	case "trace":
-		return object{traceType, n.trace}, true
+		return object{traceType, a.trace}, true
 	case "span":
-		return object{spanType, spanOf(n.trace, n.at)}, true
+		return object{spanType, spanOf(a.trace, a.at)}, true
 	case "root":
-		if root := n.trace.Spans.Root(); root >= 0 {
-			return object{spanType, spanOf(n.trace, root)}, true
+		if root := a.trace.Spans.Root(); root >= 0 {
+			return object{spanType, spanOf(a.trace, root)}, true
 		}
 	case "spans":
-		list := make([]ref.Val, n.trace.Spans.Len())
+		list := make([]ref.Val, a.trace.Spans.Len())
 		for i := range list {
-			list[i] = object{spanType, spanOf(n.trace, i)}
+			list[i] = object{spanType, spanOf(a.trace, i)}
 		}
 		return types.NewRefValList(types.DefaultTypeAdapter, list), true
 	}
@@ -122,7 +122,7 @@ func (n *activation) ResolveName(name string) (any, bool) {
 }
 
 // Parent implements cel.Activation.
-func (n *activation) Parent() cel.Activation { return nil }
+func (a *activation) Parent() cel.Activation { return nil }
 
 // provider adds the Trace, Span and Event types to CEL's registry.
 type provider struct {

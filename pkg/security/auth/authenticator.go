@@ -89,78 +89,78 @@ func configureServerTLS(c *tls.Config, clients *x509.CertPool) {
 
 // Listen listens on a TCP address. If TLS is enabled, accepted connections are *tls.Conn values
 // whose handshake has not yet run.
-func (c *Authenticator) Listen(address string) (net.Listener, error) {
+func (a *Authenticator) Listen(address string) (net.Listener, error) {
 	l, err := net.Listen("tcp", address)
 	if err != nil {
 		return nil, err
 	}
-	return c.WrapListener(l), nil
+	return a.WrapListener(l), nil
 }
 
 // WrapListener adds TLS, if enabled, to an existing listener.
-func (c *Authenticator) WrapListener(l net.Listener) net.Listener {
-	if !c.TLSEnabled() {
+func (a *Authenticator) WrapListener(l net.Listener) net.Listener {
+	if !a.TLSEnabled() {
 		return l
 	}
 	return tls.NewListener(l, &tls.Config{
 		MinVersion:         tls.VersionTLS12,
-		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return c.tlsConfig.Get(), nil },
+		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return a.tlsConfig.Get(), nil },
 	})
 }
 
 // TLSEnabled reports whether listeners use TLS.
-func (c *Authenticator) TLSEnabled() bool { return c != nil && c.tlsConfig != nil }
+func (a *Authenticator) TLSEnabled() bool { return a != nil && a.tlsConfig != nil }
 
 // RequiresToken reports whether authentication is enabled.
-func (c *Authenticator) RequiresToken() bool { return c != nil && c.credentials != nil }
+func (a *Authenticator) RequiresToken() bool { return a != nil && a.credentials != nil }
 
 // Authenticate returns the caller for an Authorization header, or an *Error. It may block for up to
 // 3s while contacting an OIDC issuer. It must be called only if RequiresToken is true.
-func (c *Authenticator) Authenticate(ctx context.Context, authorization string) (Caller, error) {
-	caller, err := c.authenticate(ctx, authorization)
-	return caller, c.countRejection(ctx, err)
+func (a *Authenticator) Authenticate(ctx context.Context, authorization string) (Caller, error) {
+	caller, err := a.authenticate(ctx, authorization)
+	return caller, a.countRejection(ctx, err)
 }
 
-func (c *Authenticator) authenticate(ctx context.Context, authorization string) (Caller, error) {
+func (a *Authenticator) authenticate(ctx context.Context, authorization string) (Caller, error) {
 	scheme, token, _ := strings.Cut(authorization, " ")
 	if token = strings.Trim(token, " "); !strings.EqualFold(scheme, "bearer") || token == "" {
 		return Caller{}, errNoToken
 	}
-	return c.credentials.Get().authenticate(ctx, token)
+	return a.credentials.Get().authenticate(ctx, token)
 }
 
 // Authorize returns an *Error unless the caller has the required role.
-func (c *Authenticator) Authorize(ctx context.Context, caller Caller, required Role) error {
+func (a *Authenticator) Authorize(ctx context.Context, caller Caller, required Role) error {
 	if caller.Role.Includes(required) {
 		return nil
 	}
-	return c.countRejection(ctx, &Error{"role", codes.PermissionDenied, fmt.Sprintf("%s has role %q, but %s is required", caller.Name, caller.Role, required)})
+	return a.countRejection(ctx, &Error{"role", codes.PermissionDenied, fmt.Sprintf("%s has role %q, but %s is required", caller.Name, caller.Role, required)})
 }
 
 // AuthorizeSender authenticates a telemetry request and returns the token's tenant. It returns an
 // *Error if the request names a different tenant. If authentication is disabled, it returns the
 // requested tenant.
-func (c *Authenticator) AuthorizeSender(ctx context.Context, authorization, tenant string) (string, error) {
-	if !c.RequiresToken() {
+func (a *Authenticator) AuthorizeSender(ctx context.Context, authorization, tenant string) (string, error) {
+	if !a.RequiresToken() {
 		return tenant, nil
 	}
-	caller, err := c.Authenticate(ctx, authorization)
+	caller, err := a.Authenticate(ctx, authorization)
 	if err != nil {
 		return "", err
 	}
-	if err := c.Authorize(ctx, caller, Send); err != nil {
+	if err := a.Authorize(ctx, caller, Send); err != nil {
 		return "", err
 	}
 	if tenant != "" && tenant != caller.Tenant {
-		return "", c.countRejection(ctx, &Error{"tenant", codes.PermissionDenied, fmt.Sprintf("%s may send only as tenant %q, not %.100q", caller.Name, caller.Tenant, tenant)})
+		return "", a.countRejection(ctx, &Error{"tenant", codes.PermissionDenied, fmt.Sprintf("%s may send only as tenant %q, not %.100q", caller.Name, caller.Tenant, tenant)})
 	}
 	return caller.Tenant, nil
 }
 
 // countRejection updates the metric if err is an *Error, and returns err.
-func (c *Authenticator) countRejection(ctx context.Context, err error) error {
+func (a *Authenticator) countRejection(ctx context.Context, err error) error {
 	if authErr := new(Error); errors.As(err, &authErr) {
-		c.rejected.Add(ctx, 1, metric.WithAttributes(attribute.String("reason", authErr.Reason)))
+		a.rejected.Add(ctx, 1, metric.WithAttributes(attribute.String("reason", authErr.Reason)))
 	}
 	return err
 }

@@ -108,23 +108,23 @@ func (c *credentials) add(e tokenConfig, read reload.ReadFunc, deps Deps) error 
 }
 
 // digest loads the token and returns its hash. Errors never include the token.
-func (e tokenConfig) digest(read reload.ReadFunc, deps Deps) (digest, error) {
+func (c tokenConfig) digest(read reload.ReadFunc, deps Deps) (digest, error) {
 	var token string
 	switch {
-	case e.SHA256 != "" && e.Env == "" && e.File == "":
-		b, err := hex.DecodeString(e.SHA256)
+	case c.SHA256 != "" && c.Env == "" && c.File == "":
+		b, err := hex.DecodeString(c.SHA256)
 		if err != nil || len(b) != sha256.Size {
-			return digest{}, fmt.Errorf("sha256 must be 64 hex digits, got %d characters", len(e.SHA256))
+			return digest{}, fmt.Errorf("sha256 must be 64 hex digits, got %d characters", len(c.SHA256))
 		}
 		return digest(b), nil
-	case e.Env != "" && e.SHA256 == "" && e.File == "":
-		value, ok := deps.LookupEnv(e.Env)
+	case c.Env != "" && c.SHA256 == "" && c.File == "":
+		value, ok := deps.LookupEnv(c.Env)
 		if !ok {
-			return digest{}, fmt.Errorf("env: %s is not set", e.Env)
+			return digest{}, fmt.Errorf("env: %s is not set", c.Env)
 		}
 		token = value
-	case e.File != "" && e.SHA256 == "" && e.Env == "":
-		content, err := read(e.File)
+	case c.File != "" && c.SHA256 == "" && c.Env == "":
+		content, err := read(c.File)
 		if err != nil {
 			return digest{}, fmt.Errorf("file: %w", err)
 		}

@@ -25,7 +25,7 @@ var (
 const Challenge = `Bearer realm="triflow"`
 
 // Error implements error.
-func (r *Error) Error() string { return r.message }
+func (e *Error) Error() string { return e.message }
 
 // GRPCStatus returns the error as a gRPC status.
-func (r *Error) GRPCStatus() *status.Status { return status.New(r.code, r.message) }
+func (e *Error) GRPCStatus() *status.Status { return status.New(e.code, e.message) }

@@ -216,8 +216,8 @@ type fetchErrorKeySet struct{ oidc.KeySet }
 type fetchErrorKey struct{}
 
 // VerifySignature implements oidc.KeySet.
-func (h fetchErrorKeySet) VerifySignature(ctx context.Context, token string) ([]byte, error) {
-	payload, err := h.KeySet.VerifySignature(ctx, token)
+func (s fetchErrorKeySet) VerifySignature(ctx context.Context, token string) ([]byte, error) {
+	payload, err := s.KeySet.VerifySignature(ctx, token)
 	fetchFailed := err != nil && strings.HasPrefix(err.Error(), "fetching keys ") // go-oidc's prefix for all fetch errors
 	if to, ok := ctx.Value(fetchErrorKey{}).(*error); ok && (fetchFailed || ctx.Err() != nil) {
 		*to = err
@@ -233,11 +233,11 @@ type rateLimitedTransport struct {
 }
 
 // RoundTrip implements http.RoundTripper.
-func (p *rateLimitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
-	if !p.limit.Allow() {
+func (t *rateLimitedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if !t.limit.Allow() {
 		return nil, errors.New("issuer request rate limit exceeded")
 	}
-	resp, err := p.next.RoundTrip(r)
+	resp, err := t.next.RoundTrip(r)
 	if err == nil && resp.StatusCode >= http.StatusBadRequest {
 		return nil, errors.Join(fmt.Errorf("issuer returned %s", resp.Status), resp.Body.Close())
 	}

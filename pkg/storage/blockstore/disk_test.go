@@ -16,28 +16,28 @@ type faultyFS struct {
 	fail int        // operations until the failure; 0 for none
 }
 
-func (d *faultyFS) step() bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.fail = max(d.fail-1, -1)
-	return d.fail != 0
+func (ff *faultyFS) step() bool {
+	ff.mu.Lock()
+	defer ff.mu.Unlock()
+	ff.fail = max(ff.fail-1, -1)
+	return ff.fail != 0
 }
 
-func (d *faultyFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	f, err := d.MemFS.Create(name, c)
-	return &faultyFile{f, d}, err
+func (ff *faultyFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	f, err := ff.MemFS.Create(name, c)
+	return &faultyFile{f, ff}, err
 }
 
-func (d *faultyFS) OpenReadWrite(name string, c vfs.DiskWriteCategory, o ...vfs.OpenOption) (vfs.File, error) {
-	f, err := d.MemFS.OpenReadWrite(name, c, o...)
-	return &faultyFile{f, d}, err
+func (ff *faultyFS) OpenReadWrite(name string, c vfs.DiskWriteCategory, o ...vfs.OpenOption) (vfs.File, error) {
+	f, err := ff.MemFS.OpenReadWrite(name, c, o...)
+	return &faultyFile{f, ff}, err
 }
 
-func (d *faultyFS) Remove(name string) error {
-	if !d.step() {
+func (ff *faultyFS) Remove(name string) error {
+	if !ff.step() {
 		return errDisk
 	}
-	return d.MemFS.Remove(name)
+	return ff.MemFS.Remove(name)
 }
 
 type faultyFile struct {

@@ -259,13 +259,13 @@ const (
 // expanded before chunks with the same start time are returned.
 type candidateHeap []candidate
 
-func (f candidateHeap) Len() int           { return len(f) }
-func (f candidateHeap) Less(i, j int) bool { return f[i].Before(f[j].Position) }
-func (f candidateHeap) Swap(i, j int)      { f[i], f[j] = f[j], f[i] }
-func (f *candidateHeap) Push(c any)        { *f = append(*f, c.(candidate)) }
-func (f *candidateHeap) Pop() any {
-	old := *f
+func (h candidateHeap) Len() int           { return len(h) }
+func (h candidateHeap) Less(i, j int) bool { return h[i].Before(h[j].Position) }
+func (h candidateHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *candidateHeap) Push(c any)        { *h = append(*h, c.(candidate)) }
+func (h *candidateHeap) Pop() any {
+	old := *h
 	c := old[len(old)-1]
-	*f = old[:len(old)-1]
+	*h = old[:len(old)-1]
 	return c
 }

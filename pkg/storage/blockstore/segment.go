@@ -24,8 +24,8 @@ type CorruptionError struct {
 }
 
 // Error implements error.
-func (d *CorruptionError) Error() string {
-	return fmt.Sprintf("segment %d is corrupt at byte %d: %s", d.Segment, d.Offset, d.Reason)
+func (e *CorruptionError) Error() string {
+	return fmt.Sprintf("segment %d is corrupt at byte %d: %s", e.Segment, e.Offset, e.Reason)
 }
 
 // IsLost reports whether err indicates dropped or corrupt data rather than an I/O error.

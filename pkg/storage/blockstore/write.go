@@ -76,11 +76,11 @@ func (st *Store) Write(now time.Time, chunks []Chunk) (*PendingWrite, error) {
 }
 
 // buffer copies chunks that will follow n existing unflushed chunks.
-func (d *PendingWrite) buffer(at Location, n int, chunks []Chunk) {
+func (w *PendingWrite) buffer(at Location, n int, chunks []Chunk) {
 	for i, p := range chunks {
 		p.Data, p.Terms = slices.Clone(p.Data), slices.Clone(p.Terms)
 		at.Index = uint32(n + i)
-		d.unflushed, d.Locations = append(d.unflushed, p), append(d.Locations, at)
+		w.unflushed, w.Locations = append(w.unflushed, p), append(w.Locations, at)
 	}
 }
 

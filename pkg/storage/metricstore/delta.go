@@ -26,11 +26,11 @@ type total struct {
 }
 
 // add returns the total after adding a delta. fresh is false if t is not after the last sample.
-func (s *deltaAccumulator) add(ls labels.Labels, t int64, v float64, h *histogram.Histogram) (next total, fresh bool) {
-	s.key = ls.Bytes(s.key[:0])
-	prev, known := s.last[string(s.key)]
+func (a *deltaAccumulator) add(ls labels.Labels, t int64, v float64, h *histogram.Histogram) (next total, fresh bool) {
+	a.key = ls.Bytes(a.key[:0])
+	prev, known := a.last[string(a.key)]
 	if !known {
-		prev = s.load(ls)
+		prev = a.load(ls)
 	}
 	next = total{at: t, value: prev.value + v, first: prev.at == 0}
 	if h != nil {
@@ -47,15 +47,15 @@ func (s *deltaAccumulator) add(ls labels.Labels, t int64, v float64, h *histogra
 }
 
 // set caches a stored total, ignoring staleness markers.
-func (s *deltaAccumulator) set(ls labels.Labels, t total) {
+func (a *deltaAccumulator) set(ls labels.Labels, t total) {
 	if value.IsStaleNaN(t.value) || t.distribution != nil && value.IsStaleNaN(t.distribution.Sum) {
 		return
 	}
-	if s.last == nil || len(s.last) >= s.max {
-		s.last = make(map[string]total)
+	if a.last == nil || len(a.last) >= a.max {
+		a.last = make(map[string]total)
 	}
-	s.last[string(ls.Bytes(s.key[:0]))] = t
+	a.last[string(ls.Bytes(a.key[:0]))] = t
 }
 
 // invalidate clears the cache after a failed write.
-func (s *deltaAccumulator) invalidate() { s.last = nil }
+func (a *deltaAccumulator) invalidate() { a.last = nil }

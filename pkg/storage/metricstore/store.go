@@ -106,8 +106,8 @@ type seriesLimiter struct {
 var errSeriesLimit = errors.New("too many series")
 
 // PreCreation implements tsdb.SeriesLifecycleCallback.
-func (b *seriesLimiter) PreCreation(labels.Labels) error {
-	if h := b.head.Load(); h != nil && h.NumSeries() >= b.max {
+func (l *seriesLimiter) PreCreation(labels.Labels) error {
+	if h := l.head.Load(); h != nil && h.NumSeries() >= l.max {
 		return errSeriesLimit
 	}
 	return nil
@@ -123,18 +123,18 @@ func (*seriesLimiter) PostDeletion(map[chunks.HeadSeriesRef]labels.Labels) {}
 type warnHandler struct{ slog.Handler }
 
 // Enabled implements slog.Handler.
-func (q warnHandler) Enabled(ctx context.Context, l slog.Level) bool {
-	return l >= slog.LevelWarn && q.Handler.Enabled(ctx, l)
+func (h warnHandler) Enabled(ctx context.Context, l slog.Level) bool {
+	return l >= slog.LevelWarn && h.Handler.Enabled(ctx, l)
 }
 
 // WithAttrs implements slog.Handler.
-func (q warnHandler) WithAttrs(a []slog.Attr) slog.Handler {
-	return warnHandler{q.Handler.WithAttrs(a)}
+func (h warnHandler) WithAttrs(a []slog.Attr) slog.Handler {
+	return warnHandler{h.Handler.WithAttrs(a)}
 }
 
 // WithGroup implements slog.Handler.
-func (q warnHandler) WithGroup(name string) slog.Handler {
-	return warnHandler{q.Handler.WithGroup(name)}
+func (h warnHandler) WithGroup(name string) slog.Handler {
+	return warnHandler{h.Handler.WithGroup(name)}
 }
 
 // millisRange converts a time range to Unix milliseconds. A zero time is unbounded.

@@ -169,14 +169,14 @@ type metadataCache struct {
 	byName map[string]metadata.Metadata
 }
 
-func (f *metadataCache) set(name string, m metadata.Metadata) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if _, known := f.byName[name]; !known && len(f.byName) >= maxFamilies {
+func (c *metadataCache) set(name string, m metadata.Metadata) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if _, known := c.byName[name]; !known && len(c.byName) >= maxFamilies {
 		return
 	}
-	if f.byName == nil {
-		f.byName = make(map[string]metadata.Metadata)
+	if c.byName == nil {
+		c.byName = make(map[string]metadata.Metadata)
 	}
-	f.byName[name] = m
+	c.byName[name] = m
 }

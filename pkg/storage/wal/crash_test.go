@@ -96,7 +96,7 @@ func (s *script) expectedAt(steps int) expectation {
 }
 
 // verify recovers the log on d and compares it with the expectation.
-func (p expectation) verify(d *memDisk) error {
+func (e expectation) verify(d *memDisk) error {
 	o := modelOptions
 	if err := o.normalize(); err != nil {
 		return err
@@ -112,20 +112,20 @@ func (p expectation) verify(d *memDisk) error {
 	}
 	read := make(map[uint64]bool)
 	for _, r := range records {
-		want, ok := p.attempted[r.Position]
+		want, ok := e.attempted[r.Position]
 		if !ok || string(want.Data) != string(r.Data) || want.Weight != r.Weight {
 			return fmt.Errorf("record %d has unexpected content (%d bytes)", r.Position, len(r.Data))
 		}
 		read[r.Position] = true
 	}
-	for position := min(p.released[0], p.released[1]) + 1; position <= p.acked; position++ {
+	for position := min(e.released[0], e.released[1]) + 1; position <= e.acked; position++ {
 		if !read[position] {
 			return fmt.Errorf("acknowledged record %d is missing", position)
 		}
 	}
 	for i, m := range l.Checkpoints() {
-		if m.Released > p.released[i] {
-			return fmt.Errorf("checkpoint %q is at %d, want at most %d", m.Name, m.Released, p.released[i])
+		if m.Released > e.released[i] {
+			return fmt.Errorf("checkpoint %q is at %d, want at most %d", m.Name, m.Released, e.released[i])
 		}
 	}
 	if s := l.Stats(); s.Corruptions+s.LostRecords+s.LostWeight > 0 {
@@ -135,8 +135,8 @@ func (p expectation) verify(d *memDisk) error {
 	if err != nil {
 		return err
 	}
-	if next <= p.acked {
-		return fmt.Errorf("position %d was assigned after %d", next, p.acked)
+	if next <= e.acked {
+		return fmt.Errorf("position %d was assigned after %d", next, e.acked)
 	}
 	for _, r := range records {
 		if next <= r.Position {

@@ -26,70 +26,70 @@ type workload struct {
 }
 
 // run appends until power is lost.
-func (l *workload) run(log *Log, appender int) {
-	rng := rand.New(rand.NewPCG(l.seed, uint64(appender)))
+func (w *workload) run(log *Log, appender int) {
+	rng := rand.New(rand.NewPCG(w.seed, uint64(appender)))
 	checkpoints := [2]*Checkpoint{log.defaultCheckpoint, log.defaultCheckpoint}
 	if m, err := log.Checkpoint("second"); err == nil {
 		checkpoints[1] = m
 	}
 	for i := 0; ; i++ {
-		data := fmt.Sprintf("%d/%d/%d %s", l.seed, appender, i, strings.Repeat("x", rng.IntN(700)))
-		l.mu.Lock()
-		l.attempted[data] = struct{}{}
-		l.mu.Unlock()
+		data := fmt.Sprintf("%d/%d/%d %s", w.seed, appender, i, strings.Repeat("x", rng.IntN(700)))
+		w.mu.Lock()
+		w.attempted[data] = struct{}{}
+		w.mu.Unlock()
 		p, err := log.Append(context.Background(), rng.IntN(5), []byte(data))
 		if err == nil {
-			l.acknowledge(p, data)
+			w.acknowledge(p, data)
 		} else if !errors.Is(err, ErrFull) {
 			return
 		}
 		if err == nil && rng.IntN(4) > 0 {
 			continue
 		}
-		if err := l.release(checkpoints, rng); err != nil {
+		if err := w.release(checkpoints, rng); err != nil {
 			return
 		}
 	}
 }
 
-func (l *workload) acknowledge(p uint64, data string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if previous, ok := l.acked[p]; ok && l.err == nil {
-		l.err = fmt.Errorf("position %d was assigned to both %.20q and %.20q", p, previous, data)
+func (w *workload) acknowledge(p uint64, data string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if previous, ok := w.acked[p]; ok && w.err == nil {
+		w.err = fmt.Errorf("position %d was assigned to both %.20q and %.20q", p, previous, data)
 	}
-	l.acked[p] = data
-	l.highest = max(l.highest, p)
+	w.acked[p] = data
+	w.highest = max(w.highest, p)
 }
 
-func (l *workload) release(checkpoints [2]*Checkpoint, rng *rand.Rand) error {
+func (w *workload) release(checkpoints [2]*Checkpoint, rng *rand.Rand) error {
 	i := rng.IntN(len(checkpoints))
-	l.mu.Lock()
-	to := l.highest - min(l.highest, rng.Uint64N(20))
-	l.released[i] = max(l.released[i], to)
+	w.mu.Lock()
+	to := w.highest - min(w.highest, rng.Uint64N(20))
+	w.released[i] = max(w.released[i], to)
 	if checkpoints[0] == checkpoints[1] { // power was lost before the second checkpoint was created
-		l.released[0] = max(l.released[0], to)
+		w.released[0] = max(w.released[0], to)
 	}
-	l.mu.Unlock()
+	w.mu.Unlock()
 	return checkpoints[i].Release(to)
 }
 
 // check verifies the records recovered after a crash.
-func (l *workload) check(records []Record) error {
-	if l.err != nil {
-		return l.err
+func (w *workload) check(records []Record) error {
+	if w.err != nil {
+		return w.err
 	}
 	read := make(map[uint64]string)
 	for _, r := range records {
-		if _, ok := l.attempted[string(r.Data)]; !ok {
+		if _, ok := w.attempted[string(r.Data)]; !ok {
 			return fmt.Errorf("record %d has unexpected content %.20q", r.Position, r.Data)
 		}
 		read[r.Position] = string(r.Data)
-		l.highest = max(l.highest, r.Position)
+		w.highest = max(w.highest, r.Position)
 	}
-	for p, data := range l.acked {
-		if previous, ok := read[p]; ok && previous != data || !ok && p > min(l.released[0], l.released[1]) {
-			return fmt.Errorf("record %d is %.20q, stored %.20q, released %v", p, previous, data, l.released)
+	for p, data := range w.acked {
+		if previous, ok := read[p]; ok && previous != data || !ok && p > min(w.released[0], w.released[1]) {
+			return fmt.Errorf("record %d is %.20q, stored %.20q, released %v", p, previous, data, w.released)
 		}
 	}
 	return nil

@@ -146,19 +146,19 @@ type lossCounter struct {
 	lostRecords, lostWeight uint64
 }
 
-func (t *lossCounter) add(h recordHeader) {
-	t.advanceTo(h.position-1, h.total-h.weight)
-	t.position, t.total, t.totalKnown = h.position, h.total, true
+func (c *lossCounter) add(h recordHeader) {
+	c.advanceTo(h.position-1, h.total-h.weight)
+	c.position, c.total, c.totalKnown = h.position, h.total, true
 }
 
 // advanceTo counts the unseen records up to and including position as lost.
-func (t *lossCounter) advanceTo(position, total uint64) {
-	if position <= t.position {
+func (c *lossCounter) advanceTo(position, total uint64) {
+	if position <= c.position {
 		return
 	}
-	t.lostRecords += position - t.position
-	if t.totalKnown {
-		t.lostWeight += total - min(total, t.total)
+	c.lostRecords += position - c.position
+	if c.totalKnown {
+		c.lostWeight += total - min(total, c.total)
 	}
-	t.position, t.total = position, max(t.total, total)
+	c.position, c.total = position, max(c.total, total)
 }

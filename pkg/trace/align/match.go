@@ -53,27 +53,27 @@ func matchMoved(before, after *callTree, a int32, join func(a, b int32)) (joined
 }
 
 // unmatched yields the descendants of n breadth-first, skipping subtrees rooted at a matched node.
-func (s *callTree) unmatched(n int32) func(yield func(int32) bool) {
+func (t *callTree) unmatched(n int32) func(yield func(int32) bool) {
 	return func(yield func(int32) bool) {
-		for queue := slices.Clone(s.nodes[n].children); len(queue) > 0; queue = queue[1:] {
+		for queue := slices.Clone(t.nodes[n].children); len(queue) > 0; queue = queue[1:] {
 			i := queue[0]
-			if s.nodes[i].partner != tree.None {
+			if t.nodes[i].partner != tree.None {
 				continue
 			}
 			if !yield(i) {
 				return
 			}
-			if s.nodes[i].partner == tree.None {
-				queue = append(queue, s.nodes[i].children...)
+			if t.nodes[i].partner == tree.None {
+				queue = append(queue, t.nodes[i].children...)
 			}
 		}
 	}
 }
 
 // pathUnmatched reports whether i and all its ancestors below top are unmatched.
-func (s *callTree) pathUnmatched(i, top int32) bool {
-	for ; i != top; i = s.nodes[i].parent {
-		if s.nodes[i].partner != tree.None {
+func (t *callTree) pathUnmatched(i, top int32) bool {
+	for ; i != top; i = t.nodes[i].parent {
+		if t.nodes[i].partner != tree.None {
 			return false
 		}
 	}

@@ -39,9 +39,9 @@ type total struct{ weight, square, time, timeSquare float64 }
 type sums struct{ time, square, product float64 }
 
 // Add records the path of a trace with adjusted count weight. For gaps, key receives tree.None.
-func (t *Aggregator[K]) Add(p critical.Path, weight float64, isSlow bool, key func(span int32) K) {
-	if t.index == nil {
-		t.index = make(map[K]int)
+func (ag *Aggregator[K]) Add(p critical.Path, weight float64, isSlow bool, key func(span int32) K) {
+	if ag.index == nil {
+		ag.index = make(map[K]int)
 	}
 	set, duration := rest, 0.0
 	if isSlow {
@@ -50,26 +50,26 @@ func (t *Aggregator[K]) Add(p critical.Path, weight float64, isSlow bool, key fu
 	var seen []int
 	for _, s := range p.Segments {
 		k, elapsed := key(s.Span), float64(s.End-s.Start)
-		i, known := t.index[k]
+		i, known := ag.index[k]
 		if !known {
-			i = len(t.groups)
-			t.index[k], t.groups = i, append(t.groups, group[K]{key: k})
+			i = len(ag.groups)
+			ag.index[k], ag.groups = i, append(ag.groups, group[K]{key: k})
 		}
-		if t.groups[i].current == 0 {
+		if ag.groups[i].current == 0 {
 			seen = append(seen, i)
 		}
-		t.groups[i].current += elapsed
+		ag.groups[i].current += elapsed
 		duration += elapsed
 	}
 	for _, i := range seen {
-		g := &t.groups[i]
+		g := &ag.groups[i]
 		ns := g.current
 		g.current = 0
 		g.sums[set].time += weight * ns
 		g.sums[set].square += weight * weight * ns * ns
 		g.sums[set].product += weight * weight * ns * duration
 	}
-	a := &t.all[set]
+	a := &ag.all[set]
 	a.weight += weight
 	a.square += weight * weight
 	a.time += weight * duration
@@ -94,16 +94,16 @@ type Bottleneck[K comparable] struct {
 }
 
 // List returns the groups by descending slow share, then overall share, then first appearance.
-func (t *Aggregator[K]) List() []Bottleneck[K] {
-	list := make([]Bottleneck[K], 0, len(t.groups))
-	for i := range t.groups {
-		g := t.groups[i].sums
-		b := Bottleneck[K]{Key: t.groups[i].key, Slow: t.all[slow].contribution(g[slow].time), Rest: t.all[rest].contribution(g[rest].time)}
-		both := total{weight: t.all[slow].weight + t.all[rest].weight, time: t.all[slow].time + t.all[rest].time}
+func (ag *Aggregator[K]) List() []Bottleneck[K] {
+	list := make([]Bottleneck[K], 0, len(ag.groups))
+	for i := range ag.groups {
+		g := ag.groups[i].sums
+		b := Bottleneck[K]{Key: ag.groups[i].key, Slow: ag.all[slow].contribution(g[slow].time), Rest: ag.all[rest].contribution(g[rest].time)}
+		both := total{weight: ag.all[slow].weight + ag.all[rest].weight, time: ag.all[slow].time + ag.all[rest].time}
 		b.All = both.contribution(g[slow].time + g[rest].time)
 		b.Difference, b.Low, b.High = b.Slow.Share-b.Rest.Share, -1, 1
-		if n := min(t.all[slow].size(), t.all[rest].size()); n >= 2 {
-			half := studentQuantile(n-1) * math.Sqrt(t.all[slow].variance(g[slow])+t.all[rest].variance(g[rest]))
+		if n := min(ag.all[slow].size(), ag.all[rest].size()); n >= 2 {
+			half := studentQuantile(n-1) * math.Sqrt(ag.all[slow].variance(g[slow])+ag.all[rest].variance(g[rest]))
 			b.Low, b.High = max(b.Difference-half, -1), min(b.Difference+half, 1)
 		}
 		list = append(list, b)

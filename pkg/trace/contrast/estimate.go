@@ -19,15 +19,15 @@ func (s size) proportion(weight, square float64) proportion {
 }
 
 // count rounds the proportion to integer counts.
-func (s proportion) count() (hits, total int) {
-	total = max(int(math.Round(s.size)), 1)
-	return int(math.Round(s.value * float64(total))), total
+func (p proportion) count() (hits, total int) {
+	total = max(int(math.Round(p.size)), 1)
+	return int(math.Round(p.value * float64(total))), total
 }
 
 // wilson returns the Wilson score interval (JASA 22, 1927).
-func (s proportion) wilson(z float64) (low, high float64) {
-	q := z * z / s.size
-	middle, half := s.value+q/2, z*math.Sqrt(s.value*(1-s.value)/s.size+q/(4*s.size))
+func (p proportion) wilson(z float64) (low, high float64) {
+	q := z * z / p.size
+	middle, half := p.value+q/2, z*math.Sqrt(p.value*(1-p.value)/p.size+q/(4*p.size))
 	return (middle - half) / (1 + q), (middle + half) / (1 + q)
 }
 

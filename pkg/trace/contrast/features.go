@@ -43,14 +43,14 @@ type resource struct {
 	index   int32
 }
 
-func (r *traceState) begin(set Set, weight float64) {
-	r.number++
-	r.set, r.weight, r.hash = set, weight, splitMix64(uint64(r.number))
-	if r.usage == nil {
-		r.usage, r.resources = make(map[int32]*operationUsage), make(map[resource]bool)
+func (s *traceState) begin(set Set, weight float64) {
+	s.number++
+	s.set, s.weight, s.hash = set, weight, splitMix64(uint64(s.number))
+	if s.usage == nil {
+		s.usage, s.resources = make(map[int32]*operationUsage), make(map[resource]bool)
 	}
-	clear(r.usage)
-	clear(r.resources)
+	clear(s.usage)
+	clear(s.resources)
 }
 
 // splitMix64 hashes x with the SplitMix64 finalizer.

@@ -60,9 +60,9 @@ func newTimeline(t *tree.Tree, links []order.Link, guessed []int32) timeline {
 }
 
 // addTree computes the intervals of one tree in pre-order and returns the next rank.
-func (s *timeline) addTree(top, rank int32) int32 {
-	t := s.tree
-	s.last[top] = tree.None
+func (ti *timeline) addTree(top, rank int32) int32 {
+	t := ti.tree
+	ti.last[top] = tree.None
 	for stack := []int32{top}; len(stack) > 0; rank++ {
 		i := stack[len(stack)-1]
 		stack = stack[:len(stack)-1]
@@ -70,25 +70,25 @@ func (s *timeline) addTree(top, rank int32) int32 {
 			stack = append(stack, c)
 		}
 		span := &t.Spans[i]
-		s.top[i], s.from[i], s.until[i], s.rank[i] = top, span.Start, span.End, rank
+		ti.top[i], ti.from[i], ti.until[i], ti.rank[i] = top, span.Start, span.End, rank
 		if p := t.Parent[i]; p != tree.None {
-			s.warnings[i] |= s.warnings[p]
-			s.from[i] = max(span.Start, s.from[p])
+			ti.warnings[i] |= ti.warnings[p]
+			ti.from[i] = max(span.Start, ti.from[p])
 			if span.Kind == tree.Server && t.Spans[p].Kind == tree.Client && t.Timed(p) {
-				s.until[i] = min(span.End, t.Spans[p].End)
+				ti.until[i] = min(span.End, t.Spans[p].End)
 			}
 		}
 		if !t.Timed(i) {
 			continue
 		}
-		if s.misplaced(i) {
-			s.warnings[i] |= Skewed
+		if ti.misplaced(i) {
+			ti.warnings[i] |= Skewed
 		}
-		if l := s.last[top]; l == tree.None || s.compareEnds(i, l) < 0 {
-			s.last[top] = i
+		if l := ti.last[top]; l == tree.None || ti.compareEnds(i, l) < 0 {
+			ti.last[top] = i
 		}
-		if s.treeStart[top] == 0 || s.from[i] < s.treeStart[top] {
-			s.treeStart[top] = s.from[i]
+		if ti.treeStart[top] == 0 || ti.from[i] < ti.treeStart[top] {
+			ti.treeStart[top] = ti.from[i]
 		}
 	}
 	return rank
@@ -96,89 +96,89 @@ func (s *timeline) addTree(top, rank int32) int32 {
 
 // misplaced reports whether more than a tenth of span i was clipped, which indicates skew. Small
 // overruns are normal, and a server that takes longer than its client indicates a timeout instead.
-func (s *timeline) misplaced(i int32) bool {
-	duration, p := s.tree.Duration(i), s.tree.Parent[i]
-	out := s.from[i] - s.tree.Spans[i].Start
-	if p != tree.None && duration <= s.tree.Duration(p) {
-		out += s.tree.Spans[i].End - s.until[i]
+func (ti *timeline) misplaced(i int32) bool {
+	duration, p := ti.tree.Duration(i), ti.tree.Parent[i]
+	out := ti.from[i] - ti.tree.Spans[i].Start
+	if p != tree.None && duration <= ti.tree.Duration(p) {
+		out += ti.tree.Spans[i].End - ti.until[i]
 	}
 	return duration > 0 && out > duration/10
 }
 
 // link records the links that point forward in time, which keeps the graph acyclic.
-func (s *timeline) link(links []order.Link) {
+func (ti *timeline) link(links []order.Link) {
 	for _, l := range links {
-		if !s.tree.Timed(l.From) || !s.tree.Timed(l.To) || s.compareStarts(l.From, l.To) >= 0 {
+		if !ti.tree.Timed(l.From) || !ti.tree.Timed(l.To) || ti.compareStarts(l.From, l.To) >= 0 {
 			continue
 		}
-		if s.causes == nil {
-			s.causes = make(map[int32][]int32)
+		if ti.causes == nil {
+			ti.causes = make(map[int32][]int32)
 		}
-		s.causes[l.To] = append(s.causes[l.To], l.From)
-		if x, y := s.top[l.From], s.top[l.To]; x != y {
-			s.linked[x], s.linked[y] = true, true
+		ti.causes[l.To] = append(ti.causes[l.To], l.From)
+		if x, y := ti.top[l.From], ti.top[l.To]; x != y {
+			ti.linked[x], ti.linked[y] = true, true
 		}
 	}
 }
 
 // markSkewAndCycles flags the parents of misplaced spans and the members of cycles.
-func (s *timeline) markSkewAndCycles() {
-	for i, p := range s.tree.Parent {
-		if p != tree.None && s.tree.Timed(int32(i)) && s.misplaced(int32(i)) {
-			s.warnings[p] |= Skewed
+func (ti *timeline) markSkewAndCycles() {
+	for i, p := range ti.tree.Parent {
+		if p != tree.None && ti.tree.Timed(int32(i)) && ti.misplaced(int32(i)) {
+			ti.warnings[p] |= Skewed
 		}
 	}
-	for _, c := range s.tree.Cycles {
+	for _, c := range ti.tree.Cycles {
 		for _, i := range c {
 			if len(c) > 1 {
-				s.warnings[i] |= Circular
+				ti.warnings[i] |= Circular
 			}
 		}
 	}
 }
 
 // markUnmeasured flags spans without a valid duration and records when they affect their parents.
-func (s *timeline) markUnmeasured() {
-	for _, f := range s.tree.Findings {
+func (ti *timeline) markUnmeasured() {
+	for _, f := range ti.tree.Findings {
 		if f.Kind != tree.NoStart && f.Kind != tree.NoEnd && f.Kind != tree.NegativeDuration {
 			continue
 		}
-		s.warnings[f.Span] |= Unmeasured
-		p := s.tree.Parent[f.Span]
+		ti.warnings[f.Span] |= Unmeasured
+		p := ti.tree.Parent[f.Span]
 		if p == tree.None {
 			continue
 		}
-		since := s.from[f.Span]
+		since := ti.from[f.Span]
 		if f.Kind == tree.NoStart {
 			since = 0
 		}
-		if s.unmeasuredSince == nil {
-			s.unmeasuredSince = make(map[int32]uint64)
+		if ti.unmeasuredSince == nil {
+			ti.unmeasuredSince = make(map[int32]uint64)
 		}
-		if before, ok := s.unmeasuredSince[p]; !ok || since < before {
-			s.unmeasuredSince[p] = since
+		if before, ok := ti.unmeasuredSince[p]; !ok || since < before {
+			ti.unmeasuredSince[p] = since
 		}
 	}
 }
 
 // consumesFrom reports whether i consumes a message sent by parent, as opposed to being a nested
 // processing span.
-func (s *timeline) consumesFrom(i, parent int32) bool {
-	to, from := &s.tree.Spans[i], &s.tree.Spans[parent]
+func (ti *timeline) consumesFrom(i, parent int32) bool {
+	to, from := &ti.tree.Spans[i], &ti.tree.Spans[parent]
 	return to.Kind == tree.Consumer && (from.Kind.Sends() || from.Service != to.Service)
 }
 
 // end returns the end of span i, no earlier than its clipped start.
-func (s *timeline) end(i int32) uint64 { return max(s.tree.Spans[i].End, s.from[i]) }
+func (ti *timeline) end(i int32) uint64 { return max(ti.tree.Spans[i].End, ti.from[i]) }
 
 // cause returns the most recently active of i's parent and linked spans, or tree.None.
-func (s *timeline) cause(i int32, now uint64) int32 {
-	best := s.tree.Parent[i]
-	for best != tree.None && !s.tree.Timed(best) {
-		best = s.tree.Parent[best]
+func (ti *timeline) cause(i int32, now uint64) int32 {
+	best := ti.tree.Parent[i]
+	for best != tree.None && !ti.tree.Timed(best) {
+		best = ti.tree.Parent[best]
 	}
-	for _, c := range s.causes[i] {
-		if best == tree.None || min(s.end(c), now) > min(s.end(best), now) {
+	for _, c := range ti.causes[i] {
+		if best == tree.None || min(ti.end(c), now) > min(ti.end(best), now) {
 			best = c
 		}
 	}
@@ -193,53 +193,53 @@ type treeCursor struct {
 
 // latest returns the earliest-starting span of a tree that is running at now, or else the last to
 // have ended. The tree must start before now, and now must not increase between calls.
-func (s *timeline) latest(top int32, now uint64) int32 {
-	if l := s.last[top]; s.end(l) <= now && s.from[l] < now {
+func (ti *timeline) latest(top int32, now uint64) int32 {
+	if l := ti.last[top]; ti.end(l) <= now && ti.from[l] < now {
 		return l
 	}
-	p := s.cursors[top]
+	p := ti.cursors[top]
 	if p == nil {
-		if s.cursors == nil {
-			s.cursors = make(map[int32]*treeCursor)
+		if ti.cursors == nil {
+			ti.cursors = make(map[int32]*treeCursor)
 		}
-		p = &treeCursor{ended: s.byEnd(top), first: tree.None}
-		s.cursors[top] = p
+		p = &treeCursor{ended: ti.byEnd(top), first: tree.None}
+		ti.cursors[top] = p
 	}
-	for len(p.ended) > 0 && s.end(p.ended[0]) >= now {
-		if i := p.ended[0]; p.first == tree.None || s.compareStarts(i, p.first) < 0 {
+	for len(p.ended) > 0 && ti.end(p.ended[0]) >= now {
+		if i := p.ended[0]; p.first == tree.None || ti.compareStarts(i, p.first) < 0 {
 			p.first = i
 		}
 		p.ended = p.ended[1:]
 	}
-	if p.first != tree.None && s.from[p.first] < now {
+	if p.first != tree.None && ti.from[p.first] < now {
 		return p.first
 	}
 	return p.ended[0]
 }
 
 // byEnd returns the timed spans of a tree by descending end.
-func (s *timeline) byEnd(top int32) []int32 {
+func (ti *timeline) byEnd(top int32) []int32 {
 	var all []int32
 	for stack := []int32{top}; len(stack) > 0; {
 		i := stack[len(stack)-1]
-		stack = append(stack[:len(stack)-1], s.tree.Children(i)...)
-		if s.tree.Timed(i) {
+		stack = append(stack[:len(stack)-1], ti.tree.Children(i)...)
+		if ti.tree.Timed(i) {
 			all = append(all, i)
 		}
 	}
-	slices.SortFunc(all, s.compareEnds)
+	slices.SortFunc(all, ti.compareEnds)
 	return all
 }
 
 // compareEnds orders spans by descending end, then by compareStarts.
-func (s *timeline) compareEnds(x, y int32) int {
-	if c := cmp.Compare(s.end(y), s.end(x)); c != 0 {
+func (ti *timeline) compareEnds(x, y int32) int {
+	if c := cmp.Compare(ti.end(y), ti.end(x)); c != 0 {
 		return c
 	}
-	return s.compareStarts(x, y)
+	return ti.compareStarts(x, y)
 }
 
 // compareStarts orders spans by start, then in pre-order.
-func (s *timeline) compareStarts(x, y int32) int {
-	return cmp.Or(cmp.Compare(s.from[x], s.from[y]), cmp.Compare(s.rank[x], s.rank[y]))
+func (ti *timeline) compareStarts(x, y int32) int {
+	return cmp.Or(cmp.Compare(ti.from[x], ti.from[y]), cmp.Compare(ti.rank[x], ti.rank[y]))
 }

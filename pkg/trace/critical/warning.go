@@ -33,10 +33,10 @@ var reasons = [...]string{
 }
 
 // String returns the reasons separated by semicolons.
-func (d Warning) String() string {
+func (w Warning) String() string {
 	var all []string
 	for k, reason := range reasons {
-		if d>>k&1 == 1 {
+		if w>>k&1 == 1 {
 			all = append(all, reason)
 		}
 	}
@@ -44,20 +44,20 @@ func (d Warning) String() string {
 }
 
 // origin returns the reason why a top-level span is detached.
-func (s *timeline) origin(top int32) Warning {
+func (ti *timeline) origin(top int32) Warning {
 	switch {
-	case !s.tree.Timed(top):
+	case !ti.tree.Timed(top):
 		return Unmeasured
-	case s.positions[top] == tree.Orphaned:
+	case ti.positions[top] == tree.Orphaned:
 		return Orphaned
-	case s.positions[top] == tree.CycleRoot:
+	case ti.positions[top] == tree.CycleRoot:
 		return Circular
 	}
 	return Unlinked
 }
 
 // isFirst reports whether top is the earliest root.
-func (s *timeline) isFirst(top int32) bool { return len(s.tree.Roots) > 0 && s.tree.Roots[0] == top }
+func (ti *timeline) isFirst(top int32) bool { return len(ti.tree.Roots) > 0 && ti.tree.Roots[0] == top }
 
 // warnDetached marks the segments that overlap a detached tree.
 func (w *walk) warnDetached() {

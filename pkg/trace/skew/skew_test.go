@@ -38,37 +38,37 @@ func driftingClock(ahead time.Duration, ppm float64) func(uint64) uint64 {
 	}
 }
 
-func (w *simulation) host(name string) Host {
-	h, ok := w.estimator.Host([]byte(name), w.now())
+func (s *simulation) host(name string) Host {
+	h, ok := s.estimator.Host([]byte(name), s.now())
 	if !ok {
 		panic("too many hosts")
 	}
 	return h
 }
 
-func (w *simulation) now() time.Time { return time.Unix(0, int64(w.truth)) }
+func (s *simulation) now() time.Time { return time.Unix(0, int64(s.truth)) }
 
 // call simulates a call and returns it with the server's true offset.
-func (w *simulation) call(client, server string) (Call, time.Duration) {
-	sent := w.truth
-	received := sent + uint64(w.delay(client, server))
-	replied := received + uint64(w.rng.IntN(5_000_000))
-	returned := replied + uint64(w.delay(server, client))
+func (s *simulation) call(client, server string) (Call, time.Duration) {
+	sent := s.truth
+	received := sent + uint64(s.delay(client, server))
+	replied := received + uint64(s.rng.IntN(5_000_000))
+	returned := replied + uint64(s.delay(server, client))
 	c := Call{
-		Client: w.host(client), Server: w.host(server),
-		Sent: w.clock[client](sent), Received: w.clock[server](received), Replied: w.clock[server](replied), Returned: w.clock[client](returned),
+		Client: s.host(client), Server: s.host(server),
+		Sent: s.clock[client](sent), Received: s.clock[server](received), Replied: s.clock[server](replied), Returned: s.clock[client](returned),
 	}
-	return c, time.Duration(w.clock[server](sent) - w.clock[client](sent))
+	return c, time.Duration(s.clock[server](sent) - s.clock[client](sent))
 }
 
 // run observes one call per step for d. The fraction wrong of them has inaccurate timestamps.
-func (w *simulation) run(d, step time.Duration, wrong float64, client, server string) {
-	for end := w.truth + uint64(d); w.truth < end; w.truth += uint64(step) {
-		c, _ := w.call(client, server)
-		if w.rng.Float64() < wrong {
-			c.Replied += uint64(w.rng.IntN(1_000_000)) // the span ends after the response is sent
+func (s *simulation) run(d, step time.Duration, wrong float64, client, server string) {
+	for end := s.truth + uint64(d); s.truth < end; s.truth += uint64(step) {
+		c, _ := s.call(client, server)
+		if s.rng.Float64() < wrong {
+			c.Replied += uint64(s.rng.IntN(1_000_000)) // the span ends after the response is sent
 		}
-		w.estimator.Observe(&c, w.now())
+		s.estimator.Observe(&c, s.now())
 	}
 }
 

@@ -39,8 +39,8 @@ const (
 )
 
 // String describes the status for an error message.
-func (r Status) String() string {
-	switch r {
+func (s Status) String() string {
+	switch s {
 	case BadVarint:
 		return "truncated or overlong varint"
 	case BadTag:

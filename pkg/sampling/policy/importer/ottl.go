@@ -70,30 +70,30 @@ func translate(text string, inEvent bool) (string, error) {
 	return cel, err
 }
 
-func (s *ottlParser) unknown() error {
-	if len(s.tokens) == 0 {
-		return fmt.Errorf("%q: unexpected end of condition", s.source)
+func (p *ottlParser) unknown() error {
+	if len(p.tokens) == 0 {
+		return fmt.Errorf("%q: unexpected end of condition", p.source)
 	}
-	return fmt.Errorf("%q: %s is unsupported", s.source, s.tokens[0])
+	return fmt.Errorf("%q: %s is unsupported", p.source, p.tokens[0])
 }
 
 // accept consumes the next token if it equals token.
-func (s *ottlParser) accept(token string) bool {
-	if len(s.tokens) == 0 || s.tokens[0] != token {
+func (p *ottlParser) accept(token string) bool {
+	if len(p.tokens) == 0 || p.tokens[0] != token {
 		return false
 	}
-	s.tokens = s.tokens[1:]
+	p.tokens = p.tokens[1:]
 	return true
 }
 
-func (s *ottlParser) join(word, operator string, next func() (string, error)) (string, error) {
+func (p *ottlParser) join(word, operator string, next func() (string, error)) (string, error) {
 	var parts []string
 	for {
 		part, err := next()
 		if err != nil {
 			return "", err
 		}
-		if parts = append(parts, part); !s.accept(word) {
+		if parts = append(parts, part); !p.accept(word) {
 			break
 		}
 	}
@@ -103,42 +103,42 @@ func (s *ottlParser) join(word, operator string, next func() (string, error)) (s
 	return "(" + strings.Join(parts, operator) + ")", nil
 }
 
-func (s *ottlParser) negation() (string, error) {
-	if s.accept("not") {
-		cel, err := s.negation()
+func (p *ottlParser) negation() (string, error) {
+	if p.accept("not") {
+		cel, err := p.negation()
 		return "!(" + cel + ")", err
 	}
-	if s.accept("(") {
-		cel, err := s.join("or", " || ", func() (string, error) { return s.join("and", " && ", s.negation) })
-		if err == nil && !s.accept(")") {
-			err = s.unknown()
+	if p.accept("(") {
+		cel, err := p.join("or", " || ", func() (string, error) { return p.join("and", " && ", p.negation) })
+		if err == nil && !p.accept(")") {
+			err = p.unknown()
 		}
 		return cel, err
 	}
-	return s.comparison()
+	return p.comparison()
 }
 
-func (s *ottlParser) comparison() (string, error) {
-	left, err := s.operand()
+func (p *ottlParser) comparison() (string, error) {
+	left, err := p.operand()
 	if err != nil {
 		return "", err
 	}
-	if len(s.tokens) == 0 || !strings.Contains("== != <= >= < >", s.tokens[0]) {
+	if len(p.tokens) == 0 || !strings.Contains("== != <= >= < >", p.tokens[0]) {
 		if !left.isBool {
-			return "", s.unknown()
+			return "", p.unknown()
 		}
 		return left.cel, nil
 	}
-	operator := s.tokens[0]
-	s.tokens = s.tokens[1:]
-	right, err := s.operand()
+	operator := p.tokens[0]
+	p.tokens = p.tokens[1:]
+	right, err := p.operand()
 	if err != nil {
 		return "", err
 	}
 	if left.enum != nil {
 		word, known := left.enum[right.cel]
 		if !known {
-			return "", fmt.Errorf("%q: %s is unsupported", s.source, right.cel)
+			return "", fmt.Errorf("%q: %s is unsupported", p.source, right.cel)
 		}
 		right.cel = word
 	}
@@ -149,7 +149,7 @@ func (s *ottlParser) comparison() (string, error) {
 		return left.exists, nil
 	}
 	if right.null || right.exists != "" || right.enum != nil {
-		return "", fmt.Errorf("%q: %s is unsupported as a right operand", s.source, right.cel)
+		return "", fmt.Errorf("%q: %s is unsupported as a right operand", p.source, right.cel)
 	}
 	equal := operator
 	if operator == "!=" { // in OTTL, != is true for a missing attribute
@@ -176,14 +176,14 @@ var (
 	}
 )
 
-func (s *ottlParser) operand() (operand, error) {
-	if len(s.tokens) == 0 {
-		return operand{}, s.unknown()
+func (p *ottlParser) operand() (operand, error) {
+	if len(p.tokens) == 0 {
+		return operand{}, p.unknown()
 	}
-	t := s.tokens[0]
+	t := p.tokens[0]
 	path, key, indexed := strings.Cut(strings.TrimSuffix(t, "]"), "[")
 	self := "span"
-	if s.inEvent {
+	if p.inEvent {
 		self = "event"
 	}
 	path = strings.TrimPrefix(path, "spanevent.")
@@ -203,27 +203,27 @@ func (s *ottlParser) operand() (operand, error) {
 		found.cel = self + ".name"
 	case path == "span.name":
 		found.cel = path
-	case path == "span.kind" || path == "kind" && !s.inEvent:
+	case path == "span.kind" || path == "kind" && !p.inEvent:
 		found = operand{cel: "span.kind", enum: kinds}
-	case path == "span.status.code" || path == "status.code" && !s.inEvent:
+	case path == "span.status.code" || path == "status.code" && !p.inEvent:
 		found = operand{cel: "span.status", enum: codes}
-	case path == "span.status.message" || path == "status.message" && !s.inEvent:
+	case path == "span.status.message" || path == "status.message" && !p.inEvent:
 		found.cel = "span.status_message"
 	case strings.HasPrefix(t, "SPAN_KIND_") || strings.HasPrefix(t, "STATUS_CODE_"):
 		found.cel = t
 	case t == "IsMatch":
-		s.tokens = s.tokens[1:]
-		return s.match()
+		p.tokens = p.tokens[1:]
+		return p.match()
 	case t == "IsRootSpan":
-		if len(s.tokens) < 3 || s.tokens[1] != "(" || s.tokens[2] != ")" {
-			return operand{}, s.unknown()
+		if len(p.tokens) < 3 || p.tokens[1] != "(" || p.tokens[2] != ")" {
+			return operand{}, p.unknown()
 		}
-		s.tokens = s.tokens[2:]
+		p.tokens = p.tokens[2:]
 		found = operand{cel: "span.is_root", isBool: true}
 	default:
-		return operand{}, s.unknown()
+		return operand{}, p.unknown()
 	}
-	s.tokens = s.tokens[1:]
+	p.tokens = p.tokens[1:]
 	return found, nil
 }
 
@@ -232,21 +232,21 @@ func member(container, key string) operand {
 }
 
 // match parses the arguments of IsMatch.
-func (s *ottlParser) match() (operand, error) {
-	if !s.accept("(") {
-		return operand{}, s.unknown()
+func (p *ottlParser) match() (operand, error) {
+	if !p.accept("(") {
+		return operand{}, p.unknown()
 	}
-	operandExpr, err := s.operand()
+	operandExpr, err := p.operand()
 	if err != nil {
 		return operand{}, err
 	}
-	if !s.accept(",") || len(s.tokens) < 2 || s.tokens[0][0] != '"' || s.tokens[1] != ")" || operandExpr.cel == "" || operandExpr.enum != nil {
-		return operand{}, s.unknown()
+	if !p.accept(",") || len(p.tokens) < 2 || p.tokens[0][0] != '"' || p.tokens[1] != ")" || operandExpr.cel == "" || operandExpr.enum != nil {
+		return operand{}, p.unknown()
 	}
-	cel := fmt.Sprintf("string(%s).matches(%s)", operandExpr.cel, s.tokens[0])
+	cel := fmt.Sprintf("string(%s).matches(%s)", operandExpr.cel, p.tokens[0])
 	if operandExpr.exists != "" {
 		cel = "(" + operandExpr.exists + " && " + cel + ")"
 	}
-	s.tokens = s.tokens[2:]
+	p.tokens = p.tokens[2:]
 	return operand{cel: cel, isBool: true}, nil
 }

@@ -31,15 +31,15 @@ type ReportEntry struct {
 }
 
 // String formats the entry as one line.
-func (l ReportEntry) String() string {
-	at := l.Path
-	if l.Line > 0 {
-		at = fmt.Sprintf("%d: %s", l.Line, at)
+func (e ReportEntry) String() string {
+	at := e.Path
+	if e.Line > 0 {
+		at = fmt.Sprintf("%d: %s", e.Line, at)
 	}
-	if l.Text == "" {
-		return fmt.Sprintf("%s: %s", at, l.Status)
+	if e.Text == "" {
+		return fmt.Sprintf("%s: %s", at, e.Status)
 	}
-	return fmt.Sprintf("%s: %s: %s", at, l.Status, l.Text)
+	return fmt.Sprintf("%s: %s: %s", at, e.Status, e.Text)
 }
 
 // builder accumulates a policy set and its report.
@@ -48,38 +48,38 @@ type builder struct {
 	lines []ReportEntry
 }
 
-func (d *builder) report(s setting, result Status, format string, args ...any) {
+func (bu *builder) report(s setting, result Status, format string, args ...any) {
 	if s.path == "" {
 		s.path = "(top level)"
 	}
-	d.lines = append(d.lines, ReportEntry{s.line(), s.path, result, fmt.Sprintf(format, args...)})
+	bu.lines = append(bu.lines, ReportEntry{s.line(), s.path, result, fmt.Sprintf(format, args...)})
 }
 
 // finish removes invalid policies and unused budgets, reports unread settings and sorts the report.
-func (d *builder) finish(root setting) (*samplingv1.PolicySet, []ReportEntry) {
-	d.set.Policies = slices.DeleteFunc(d.set.GetPolicies(), func(p *samplingv1.Policy) bool {
+func (bu *builder) finish(root setting) (*samplingv1.PolicySet, []ReportEntry) {
+	bu.set.Policies = slices.DeleteFunc(bu.set.GetPolicies(), func(p *samplingv1.Policy) bool {
 		alone := &samplingv1.PolicySet{Policies: []*samplingv1.Policy{p}}
-		for _, b := range d.set.GetBudgets() {
+		for _, b := range bu.set.GetBudgets() {
 			if b.GetName() == p.GetBudget() {
 				alone.Budgets = append(alone.Budgets, b)
 			}
 		}
 		errs := policy.Validate(alone)
 		for _, f := range errs {
-			d.lines = append(d.lines, ReportEntry{0, p.GetName(), Skipped, f.Path + ": " + f.Text})
+			bu.lines = append(bu.lines, ReportEntry{0, p.GetName(), Skipped, f.Path + ": " + f.Text})
 		}
 		return len(errs) > 0
 	})
-	d.set.Budgets = slices.DeleteFunc(d.set.GetBudgets(), func(b *samplingv1.Budget) bool {
-		return !slices.ContainsFunc(d.set.GetPolicies(), func(p *samplingv1.Policy) bool { return p.GetBudget() == b.GetName() })
+	bu.set.Budgets = slices.DeleteFunc(bu.set.GetBudgets(), func(b *samplingv1.Budget) bool {
+		return !slices.ContainsFunc(bu.set.GetPolicies(), func(p *samplingv1.Policy) bool { return p.GetBudget() == b.GetName() })
 	})
-	root.unread(func(s setting) { d.report(s, Skipped, "no equivalent policy setting") })
-	slices.SortStableFunc(d.lines, func(a, b ReportEntry) int { return a.Line - b.Line })
-	return &d.set, d.lines
+	root.unread(func(s setting) { bu.report(s, Skipped, "no equivalent policy setting") })
+	slices.SortStableFunc(bu.lines, func(a, b ReportEntry) int { return a.Line - b.Line })
+	return &bu.set, bu.lines
 }
 
 // name returns a valid, unique policy or budget name.
-func (d *builder) name(parts ...string) string {
+func (bu *builder) name(parts ...string) string {
 	text := strings.ToLower(strings.Join(parts, "/"))
 	name := strings.Join(strings.FieldsFunc(text, func(r rune) bool {
 		return (r < 'a' || r > 'z') && (r < '0' || r > '9') && !strings.ContainsRune("_./", r)
@@ -89,8 +89,8 @@ func (d *builder) name(parts ...string) string {
 	}
 	name = name[:min(len(name), 60)]
 	taken := func(name string) bool {
-		return slices.ContainsFunc(d.set.GetPolicies(), func(p *samplingv1.Policy) bool { return p.GetName() == name }) ||
-			slices.ContainsFunc(d.set.GetBudgets(), func(b *samplingv1.Budget) bool { return b.GetName() == name })
+		return slices.ContainsFunc(bu.set.GetPolicies(), func(p *samplingv1.Policy) bool { return p.GetName() == name }) ||
+			slices.ContainsFunc(bu.set.GetBudgets(), func(b *samplingv1.Budget) bool { return b.GetName() == name })
 	}
 	for base, n := name, 2; taken(name); n++ {
 		name = fmt.Sprintf("%s-%d", base, n)

@@ -15,22 +15,22 @@ type selection struct {
 }
 
 // partial reports whether only some of the matching traces are selected.
-func (c selection) partial() bool { return c.ratio != 0 || c.limit != nil }
+func (s selection) partial() bool { return s.ratio != 0 || s.limit != nil }
 
 // policy converts the selection to a policy, ignoring its limit.
-func (c selection) policy(name string) *samplingv1.Policy {
+func (s selection) policy(name string) *samplingv1.Policy {
 	p := &samplingv1.Policy{Name: name}
 	switch {
-	case len(c.conditions) == 0 && c.ratio != 0:
-		p.Rule = &samplingv1.Policy_Probabilistic{Probabilistic: &samplingv1.ProbabilisticRule{Ratio: c.ratio}}
+	case len(s.conditions) == 0 && s.ratio != 0:
+		p.Rule = &samplingv1.Policy_Probabilistic{Probabilistic: &samplingv1.ProbabilisticRule{Ratio: s.ratio}}
 		return p
-	case len(c.conditions) == 0:
+	case len(s.conditions) == 0:
 		p.Rule = &samplingv1.Policy_Always{Always: &samplingv1.AlwaysRule{}}
 	default:
-		setRule(p, allOf(c.conditions))
+		setRule(p, allOf(s.conditions))
 	}
-	if c.ratio != 0 {
-		p.Share = &samplingv1.Policy_Ratio{Ratio: c.ratio}
+	if s.ratio != 0 {
+		p.Share = &samplingv1.Policy_Ratio{Ratio: s.ratio}
 	}
 	return p
 }

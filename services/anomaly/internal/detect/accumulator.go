@@ -10,19 +10,19 @@ type accumulator struct {
 
 // add adds a point and returns the accumulated observation once it is large enough. gap is the
 // seconds since the previous point, or 0.
-func (l *accumulator) add(k Kind, p Point, gap float64) (observation, bool) {
+func (a *accumulator) add(k Kind, p Point, gap float64) (observation, bool) {
 	if p.Weight > 0 && noiseFloors[k].minWeight > 0 {
-		l.weighted = true
-		l.weight += p.Weight
-		l.sum += p.Value * p.Weight
-		if l.weight < noiseFloors[k].minWeight {
+		a.weighted = true
+		a.weight += p.Weight
+		a.sum += p.Value * p.Weight
+		if a.weight < noiseFloors[k].minWeight {
 			return observation{}, false
 		}
-		p.Value, p.Weight = l.sum/l.weight, l.weight
-	} else if p.Weight == 0 && l.weighted {
+		p.Value, p.Weight = a.sum/a.weight, a.weight
+	} else if p.Weight == 0 && a.weighted {
 		return observation{}, false
 	}
-	*l = accumulator{weighted: l.weighted}
+	*a = accumulator{weighted: a.weighted}
 	o := observation{at: p.At, value: p.Value, weight: p.Weight, interval: interval(k, p, gap)}
 	o.y = k.transform(p.Value)
 	switch {

@@ -26,9 +26,9 @@ func validName(name string) bool {
 	return len(name) > 0 && len(name) <= MaxName-longestSuffix && !isReserved(name)
 }
 
-// key uniquely encodes d.
-func (d Identity) key() string {
-	return fmt.Sprintf("%q%q%q%d%t%t", d.Name, d.Unit, d.Scope, d.Type, d.Delta, d.Monotonic)
+// key uniquely encodes i.
+func (i Identity) key() string {
+	return fmt.Sprintf("%q%q%q%d%t%t", i.Name, i.Unit, i.Scope, i.Type, i.Delta, i.Monotonic)
 }
 
 // identify returns a point's labels and their unique key, or false if they are invalid. It includes

@@ -31,12 +31,12 @@ type Identity struct {
 }
 
 // isGaugeLike reports whether points are used directly rather than converted to rates.
-func (d Identity) isGaugeLike() bool {
-	return d.Type == Gauge || d.Type == Sum && !d.Monotonic && !d.Delta
+func (i Identity) isGaugeLike() bool {
+	return i.Type == Gauge || i.Type == Sum && !i.Monotonic && !i.Delta
 }
 
 // IsNumeric reports whether points are numbers rather than distributions.
-func (d Identity) IsNumeric() bool { return d.Type == Gauge || d.Type == Sum }
+func (i Identity) IsNumeric() bool { return i.Type == Gauge || i.Type == Sum }
 
 // Stream is one metric with one label set. It is read-only and valid until the next Meter.Read.
 type Stream struct {

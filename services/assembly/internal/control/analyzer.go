@@ -30,12 +30,12 @@ const maxOrphans = 8
 type Analyzer struct{ loops loopDetector }
 
 // Analyze checks t in time linear in its number of spans.
-func (e *Analyzer) Analyze(t Trace) Analysis {
+func (a *Analyzer) Analyze(t Trace) Analysis {
 	var s Analysis
 	if c := t.Tree().Cycles; len(c) > 0 {
 		s.Faults = append(s.Faults, parentCycle(t, c[0]))
 	}
-	s.Faults = e.loops.find(t, s.Faults)
+	s.Faults = a.loops.find(t, s.Faults)
 	s.Faults = checkOwnExport(t, s.Faults)
 	s.Faults, s.Unsampled = checkFlags(t, s.Faults)
 	s.Faults = checkThresholds(t, s.Faults)

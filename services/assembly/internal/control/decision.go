@@ -35,18 +35,18 @@ type DecisionInfo struct {
 
 // Conflict returns the most significant disagreement between decisions, or empty strings. Dropping
 // a head-sampled trace is not a conflict, nor is a different proposal based only on late spans.
-func (r *DecisionInfo) Conflict() (cause Cause, detail string) {
-	differs := r.Proposed != Undecided && r.Final != Undecided && r.Proposed != r.Final
+func (i *DecisionInfo) Conflict() (cause Cause, detail string) {
+	differs := i.Proposed != Undecided && i.Final != Undecided && i.Proposed != i.Final
 	switch {
-	case r.Provisional && differs:
-		return ProvisionalChanged, fmt.Sprintf("provisional decision %v was made while no voter was reachable, but the final decision is %v", r.Proposed, r.Final)
-	case r.Upgraded:
+	case i.Provisional && differs:
+		return ProvisionalChanged, fmt.Sprintf("provisional decision %v was made while no voter was reachable, but the final decision is %v", i.Proposed, i.Final)
+	case i.Upgraded:
 		return UpgradedDrop, "the decision was upgraded from drop to keep"
-	case r.Late && r.Failed && r.Final == Drop:
+	case i.Late && i.Failed && i.Final == Drop:
 		return LateError, "an error span arrived after the trace was dropped"
-	case !r.Late && differs:
-		return EarlierDecision, fmt.Sprintf("this instance proposed %v, but another had already decided %v", r.Proposed, r.Final)
-	case !r.Late && r.Unsampled && r.Final == Keep:
+	case !i.Late && differs:
+		return EarlierDecision, fmt.Sprintf("this instance proposed %v, but another had already decided %v", i.Proposed, i.Final)
+	case !i.Late && i.Unsampled && i.Final == Keep:
 		return FlagAgainstDecision, "the trace was kept although its spans are flagged as not sampled"
 	}
 	return "", ""

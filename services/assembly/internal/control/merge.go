@@ -56,19 +56,19 @@ func sortKeyOf(f *assemblyv1.ControlFault) sortKey {
 	return sortKey{f.GetLastTime().AsTime().UnixNano(), xxhash.Sum64String(text)}
 }
 
-func (r sortKey) compare(o sortKey) int {
-	return cmp.Or(cmp.Compare(o.last, r.last), cmp.Compare(r.digest, o.digest))
+func (k sortKey) compare(o sortKey) int {
+	return cmp.Or(cmp.Compare(o.last, k.last), cmp.Compare(k.digest, o.digest))
 }
 
 // List is like FaultRegistry.List.
-func (j MergedFaults) List(q Query) (page []*assemblyv1.ControlFault, next string, err error) {
+func (mf MergedFaults) List(q Query) (page []*assemblyv1.ControlFault, next string, err error) {
 	var after sortKey
 	if q.Cursor != "" {
 		if _, err := fmt.Sscanf(q.Cursor, "%d-%x", &after.last, &after.digest); err != nil {
 			return nil, "", fmt.Errorf("%w: expected a timestamp and a hash, got %q", ErrCursor, q.Cursor)
 		}
 	}
-	for _, f := range j {
+	for _, f := range mf {
 		if q.Cursor != "" && sortKeyOf(f).compare(after) <= 0 || !q.matches(f) {
 			continue
 		}

@@ -36,50 +36,50 @@ func NewOrphanTracker(timeout time.Duration, maxTraces int) *OrphanTracker {
 }
 
 // Watch starts waiting for the parents of orphans. It takes ownership of the slice.
-func (a *OrphanTracker) Watch(t id.Trace, orphans []Orphan, now time.Time) {
-	if a.Watched(t) || len(orphans) == 0 {
+func (ot *OrphanTracker) Watch(t id.Trace, orphans []Orphan, now time.Time) {
+	if ot.Watched(t) || len(orphans) == 0 {
 		return
 	}
-	if len(a.tracked) >= a.maxTraces {
-		a.Dropped++
+	if len(ot.tracked) >= ot.maxTraces {
+		ot.Dropped++
 		return
 	}
-	deadline := now.Add(a.timeout)
-	a.tracked[t] = &orphanedTrace{orphans, deadline}
-	a.checks = append(a.checks, scheduledCheck{t, deadline})
+	deadline := now.Add(ot.timeout)
+	ot.tracked[t] = &orphanedTrace{orphans, deadline}
+	ot.checks = append(ot.checks, scheduledCheck{t, deadline})
 }
 
 // Watched reports whether t is tracked, in which case its late spans must be passed to ObserveSpan.
-func (a *OrphanTracker) Watched(t id.Trace) bool {
-	_, ok := a.tracked[t]
+func (ot *OrphanTracker) Watched(t id.Trace) bool {
+	_, ok := ot.tracked[t]
 	return ok
 }
 
 // ObserveSpan resolves the orphans of a late span and restarts the trace's timeout.
-func (a *OrphanTracker) ObserveSpan(t id.Trace, span id.Span, now time.Time) {
-	if w := a.tracked[t]; w != nil {
-		w.deadline = now.Add(a.timeout)
+func (ot *OrphanTracker) ObserveSpan(t id.Trace, span id.Span, now time.Time) {
+	if w := ot.tracked[t]; w != nil {
+		w.deadline = now.Add(ot.timeout)
 		w.orphans = slices.DeleteFunc(w.orphans, func(o Orphan) bool { return o.Parent == span })
 	}
 }
 
 // Expire stops tracking timed-out traces and returns a fault for each missing parent.
-func (a *OrphanTracker) Expire(now time.Time) []Fault {
+func (ot *OrphanTracker) Expire(now time.Time) []Fault {
 	var faults []Fault
 	n := 0
-	for ; n < len(a.checks) && !a.checks[n].at.After(now); n++ {
-		t := a.checks[n].trace
-		w := a.tracked[t]
+	for ; n < len(ot.checks) && !ot.checks[n].at.After(now); n++ {
+		t := ot.checks[n].trace
+		w := ot.tracked[t]
 		if len(w.orphans) > 0 && w.deadline.After(now) {
-			a.checks = append(a.checks, scheduledCheck{t, w.deadline})
+			ot.checks = append(ot.checks, scheduledCheck{t, w.deadline})
 			continue
 		}
-		delete(a.tracked, t)
+		delete(ot.tracked, t)
 		for _, o := range w.orphans {
-			faults = append(faults, o.fault(t, a.timeout))
+			faults = append(faults, o.fault(t, ot.timeout))
 		}
 	}
-	a.checks = slices.Delete(a.checks, 0, n)
+	ot.checks = slices.Delete(ot.checks, 0, n)
 	return faults
 }
 

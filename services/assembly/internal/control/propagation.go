@@ -78,54 +78,54 @@ func NewPropagationDetector(closeDelay time.Duration) *PropagationDetector {
 
 // WantsCall reports whether AddCall would record a call in this interval, so that callers can skip
 // building it. It opens a window for a new callee.
-func (s *PropagationDetector) WantsCall(to string, start, end uint64, now time.Time) bool {
-	window := s.callees[to]
+func (d *PropagationDetector) WantsCall(to string, start, end uint64, now time.Time) bool {
+	window := d.callees[to]
 	if window == nil {
-		if len(s.callees) >= maxCallees {
+		if len(d.callees) >= maxCallees {
 			return false
 		}
 		window = &callee{}
 		window.begin(now)
-		s.callees[to] = window
-		s.updateRange()
+		d.callees[to] = window
+		d.updateRange()
 	}
 	return window.within(start, end)
 }
 
 // AddCall records an unmatched call to a service or address.
-func (s *PropagationDetector) AddCall(to string, c Call, now time.Time) {
-	if s.WantsCall(to, c.Start, c.End, now) {
-		window := s.callees[to]
+func (d *PropagationDetector) AddCall(to string, c Call, now time.Time) {
+	if d.WantsCall(to, c.Start, c.End, now) {
+		window := d.callees[to]
 		window.calls = append(window.calls, c)
-		s.shrink(window)
+		d.shrink(window)
 	}
 }
 
 // WantsRequest reports whether a request in this interval may fall into an open window.
-func (s *PropagationDetector) WantsRequest(start, end uint64) bool {
-	return s.from <= start && end < s.to
+func (d *PropagationDetector) WantsRequest(start, end uint64) bool {
+	return d.from <= start && end < d.to
 }
 
 // updateRange recomputes from and to.
-func (s *PropagationDetector) updateRange() {
-	s.from, s.to = math.MaxUint64, 0
-	for _, c := range s.callees {
-		s.from, s.to = min(s.from, c.from), max(s.to, c.to)
+func (d *PropagationDetector) updateRange() {
+	d.from, d.to = math.MaxUint64, 0
+	for _, c := range d.callees {
+		d.from, d.to = min(d.from, c.from), max(d.to, c.to)
 	}
 }
 
-func (s *PropagationDetector) shrink(c *callee) {
+func (d *PropagationDetector) shrink(c *callee) {
 	if c.shrink() {
-		s.updateRange()
+		d.updateRange()
 	}
 }
 
 // AddRequest records a request that started a new trace.
-func (s *PropagationDetector) AddRequest(r Request) {
+func (d *PropagationDetector) AddRequest(r Request) {
 	for _, name := range []string{r.Service, r.Address} {
-		if window := s.callees[name]; window != nil && window.within(r.Start, r.End) {
+		if window := d.callees[name]; window != nil && window.within(r.Start, r.End) {
 			window.requests = append(window.requests, r)
-			s.shrink(window)
+			d.shrink(window)
 		}
 		if r.Address == r.Service {
 			return
@@ -151,25 +151,25 @@ func (c *callee) shrink() (cut bool) {
 }
 
 // Detect returns the faults in all finished windows and opens new ones.
-func (s *PropagationDetector) Detect(now time.Time) []Fault {
+func (d *PropagationDetector) Detect(now time.Time) []Fault {
 	var faults []Fault
-	defer s.updateRange()
-	for name, c := range s.callees {
-		if now.Before(time.Unix(0, int64(c.to)).Add(s.closeDelay)) {
+	defer d.updateRange()
+	for name, c := range d.callees {
+		if now.Before(time.Unix(0, int64(c.to)).Add(d.closeDelay)) {
 			continue
 		}
 		if len(c.calls) == 0 {
-			delete(s.callees, name)
+			delete(d.callees, name)
 			continue
 		}
-		faults = s.evaluate(name, c, faults)
+		faults = d.evaluate(name, c, faults)
 		c.begin(now)
 	}
 	return faults
 }
 
 // evaluate matches a window's calls to its requests in time order.
-func (s *PropagationDetector) evaluate(name string, c *callee, faults []Fault) []Fault {
+func (d *PropagationDetector) evaluate(name string, c *callee, faults []Fault) []Fault {
 	slices.SortFunc(c.calls, func(x, y Call) int { return cmp.Compare(x.Start, y.Start) })
 	slices.SortFunc(c.requests, func(x, y Request) int { return cmp.Compare(x.Start, y.Start) })
 	inside := make([]int, len(c.requests)) // number of calls that contain each request
@@ -181,10 +181,10 @@ func (s *PropagationDetector) evaluate(name string, c *callee, faults []Fault) [
 		call, r := &c.calls[i], only[i]
 		key := pair{call.Client, name}
 		if r < 0 || inside[r] != 1 || c.requests[r].Service == call.Client {
-			s.add(key, math.Log((1-matchIfLost)/(1-matchByChance)))
+			d.add(key, math.Log((1-matchIfLost)/(1-matchByChance)))
 			continue
 		}
-		if s.add(key, math.Log(matchIfLost/matchByChance)) {
+		if d.add(key, math.Log(matchIfLost/matchByChance)) {
 			faults = append(faults, contextDroppedFault(call, &c.requests[r]))
 		}
 	}
@@ -212,16 +212,16 @@ func (c *callee) match(call *Call, inside []int) int {
 
 // add updates a pair's statistic and reports whether it reached the threshold. The statistic is
 // capped there so that it falls promptly on recovery.
-func (s *PropagationDetector) add(p pair, evidence float64) bool {
-	sum := s.score[p] + evidence
+func (d *PropagationDetector) add(p pair, evidence float64) bool {
+	sum := d.score[p] + evidence
 	if sum <= 0 {
-		delete(s.score, p)
+		delete(d.score, p)
 		return false
 	}
-	if _, ok := s.score[p]; !ok && len(s.score) >= maxPairs {
+	if _, ok := d.score[p]; !ok && len(d.score) >= maxPairs {
 		return false
 	}
-	s.score[p] = min(sum, alarm)
+	d.score[p] = min(sum, alarm)
 	return sum >= alarm
 }
 

@@ -20,7 +20,7 @@ type traffic struct {
 }
 
 // simulate runs the given number of windows and returns the fault count.
-func (c traffic) simulate(seed uint64, windows int) int {
+func (t traffic) simulate(seed uint64, windows int) int {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	s := NewPropagationDetector(testCloseDelay)
 	now, faults := noon(), 0
@@ -30,15 +30,15 @@ func (c traffic) simulate(seed uint64, windows int) int {
 	}
 	for range windows {
 		end := now.Add(windowLength)
-		for at := now; at.Before(end); at = at.Add(time.Duration(rng.ExpFloat64() / c.calls * 1e9)) {
-			s.AddCall("price", Call{Client: "cart", URL: "http://price/price", Start: uint64(at.UnixNano()), End: uint64(at.Add(c.length).UnixNano())}, at)
-			if c.broken && (!c.halfSampled || rng.IntN(2) == 0) {
-				request(at.Add(c.length/4), c.length/2, "/price")
+		for at := now; at.Before(end); at = at.Add(time.Duration(rng.ExpFloat64() / t.calls * 1e9)) {
+			s.AddCall("price", Call{Client: "cart", URL: "http://price/price", Start: uint64(at.UnixNano()), End: uint64(at.Add(t.length).UnixNano())}, at)
+			if t.broken && (!t.halfSampled || rng.IntN(2) == 0) {
+				request(at.Add(t.length/4), t.length/2, "/price")
 			}
 		}
-		if c.external > 0 {
-			for at := now; at.Before(end); at = at.Add(time.Duration(rng.ExpFloat64() / c.external * 1e9)) {
-				request(at, c.length/10, c.path)
+		if t.external > 0 {
+			for at := now; at.Before(end); at = at.Add(time.Duration(rng.ExpFloat64() / t.external * 1e9)) {
+				request(at, t.length/10, t.path)
 			}
 		}
 		now = end.Add(testCloseDelay)

@@ -61,18 +61,18 @@ func trace(spans ...span) *fakeTrace {
 	return m
 }
 
-func (m *fakeTrace) ID() id.Trace           { return m.id }
-func (m *fakeTrace) Tree() *tree.Tree       { return m.tree }
-func (m *fakeTrace) Service(i int32) string { return m.spans[i].service }
-func (m *fakeTrace) Name(i int32) []byte    { return m.names[i] }
-func (m *fakeTrace) Flags(i int32) uint32   { return m.spans[i].flags }
-func (m *fakeTrace) State(i int32) []byte   { return m.states[i] }
+func (ft *fakeTrace) ID() id.Trace           { return ft.id }
+func (ft *fakeTrace) Tree() *tree.Tree       { return ft.tree }
+func (ft *fakeTrace) Service(i int32) string { return ft.spans[i].service }
+func (ft *fakeTrace) Name(i int32) []byte    { return ft.names[i] }
+func (ft *fakeTrace) Flags(i int32) uint32   { return ft.spans[i].flags }
+func (ft *fakeTrace) State(i int32) []byte   { return ft.states[i] }
 
-func (m *fakeTrace) Argument(i int32) (uint64, bool) {
-	return xxhash.Sum64String(m.spans[i].argument), m.spans[i].argument != ""
+func (ft *fakeTrace) Argument(i int32) (uint64, bool) {
+	return xxhash.Sum64String(ft.spans[i].argument), ft.spans[i].argument != ""
 }
 
-func (m *fakeTrace) Text(i int32, _ ...string) string { return m.spans[i].url }
+func (ft *fakeTrace) Text(i int32, _ ...string) string { return ft.spans[i].url }
 
 // causes returns the causes of the faults in m.
 func causes(m *fakeTrace) []Cause {

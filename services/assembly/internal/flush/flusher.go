@@ -220,14 +220,14 @@ type roundSelection struct {
 	more      bool // some traces were deferred to the next round
 }
 
-func (c *roundSelection) reset() {
-	if c.ids == nil {
-		c.ids = make(map[id.Trace]struct{}, MaxRoundTraces)
+func (s *roundSelection) reset() {
+	if s.ids == nil {
+		s.ids = make(map[id.Trace]struct{}, MaxRoundTraces)
 	}
-	clear(c.ids)
-	clear(c.traces)
-	clear(c.followers)
-	c.next, c.followers, c.more = 0, c.followers[:0], false
+	clear(s.ids)
+	clear(s.traces)
+	clear(s.followers)
+	s.next, s.followers, s.more = 0, s.followers[:0], false
 }
 
 // nextBatch returns the next waiting traces, oldest first. A round includes each trace ID only

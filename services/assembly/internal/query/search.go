@@ -105,7 +105,7 @@ type peerPage struct {
 }
 
 // GetNode implements fanout.Response.
-func (r *peerPage) GetNode() string { return r.node }
+func (p *peerPage) GetNode() string { return p.node }
 
 // mergePages merges pages for the same query and cursor. The result ends at the first of their
 // cursors, because not every source has been searched beyond it.
@@ -251,12 +251,12 @@ func (qr *Querier) mergedSummary(ctx context.Context, q *tracestore.Query, part 
 }
 
 // matches evaluates q against a merged trace.
-func (r *Trace) matches(q *tracestore.Query) bool {
+func (t *Trace) matches(q *tracestore.Query) bool {
 	m := q.Matcher()
-	for i := range int32(len(r.View.Entries)) {
-		m.AddEntry(r.View.Request(i), &r.View.Entries[i], r.View.Service(i))
+	for i := range int32(len(t.View.Entries)) {
+		m.AddEntry(t.View.Request(i), &t.View.Entries[i], t.View.Service(i))
 	}
-	return m.Matches() && q.MatchesTimes(r.Summary.Start().UnixNano(), r.Summary.Proto.GetDuration().AsDuration())
+	return m.Matches() && q.MatchesTimes(t.Summary.Start().UnixNano(), t.Summary.Proto.GetDuration().AsDuration())
 }
 
 // newestFirst sorts positions in search order and keeps the first of each trace.

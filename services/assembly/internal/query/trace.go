@@ -179,8 +179,8 @@ func joinParts(t id.Trace, all []traceResult) (*Trace, error) {
 }
 
 // Stored reports whether the trace has been flushed.
-func (r *Trace) Stored() bool {
-	return r.Summary.Proto.GetPhase() != assemblyv1.TracePhase_TRACE_PHASE_OPEN
+func (t *Trace) Stored() bool {
+	return t.Summary.Proto.GetPhase() != assemblyv1.TracePhase_TRACE_PHASE_OPEN
 }
 
 // mergeParts deduplicates the spans of several parts and summarizes the result, independently of

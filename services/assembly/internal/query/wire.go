@@ -148,7 +148,7 @@ type peerStats struct {
 }
 
 // GetNode implements fanout.Response.
-func (r *peerStats) GetNode() string { return r.node }
+func (s *peerStats) GetNode() string { return s.node }
 
 func parseStats(resp *assemblyv1.GetRedMetricsResponse) (*peerStats, error) {
 	r, valid := &peerStats{node: resp.GetNode(), partial: resp.GetPartial()}, true

@@ -17,10 +17,10 @@ type Window struct {
 func Last(length time.Duration, now time.Time) Window { return Window{now: now, length: length} }
 
 // Length returns the window's duration.
-func (s Window) Length() time.Duration { return s.length }
+func (w Window) Length() time.Duration { return w.length }
 
 // Seconds returns the window's duration in seconds.
-func (s Window) Seconds() float64 { return s.length.Seconds() }
+func (w Window) Seconds() float64 { return w.length.Seconds() }
 
 // NodeStats holds the statistics of one node.
 type NodeStats struct {

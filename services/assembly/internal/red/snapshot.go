@@ -23,8 +23,8 @@ func (a *Aggregator) Snapshot(s Window, service string) Snapshot {
 }
 
 // Merge adds a snapshot of the same window that covers different requests. It takes ownership of o.
-func (r *Snapshot) Merge(o Snapshot) {
-	r.Nodes = mergeSorted(r.Nodes, o.Nodes, func(x, y NodeStats) int { return cmp.Compare(x.Name, y.Name) }, func(x, y *NodeStats) {
+func (s *Snapshot) Merge(o Snapshot) {
+	s.Nodes = mergeSorted(s.Nodes, o.Nodes, func(x, y NodeStats) int { return cmp.Compare(x.Name, y.Name) }, func(x, y *NodeStats) {
 		last := max(x.Last, y.Last)
 		switch {
 		case x.Kind < y.Kind: // x inferred from client spans the same requests that y counted directly
@@ -34,15 +34,15 @@ func (r *Snapshot) Merge(o Snapshot) {
 		}
 		x.Last = last
 	})
-	r.Edges = mergeSorted(r.Edges, o.Edges, compareEdges, func(x, y *EdgeStats) { x.merge(&y.Stats) })
+	s.Edges = mergeSorted(s.Edges, o.Edges, compareEdges, func(x, y *EdgeStats) { x.merge(&y.Stats) })
 	byName := func(x, y OperationStats) int { return cmp.Compare(x.Name, y.Name) }
-	r.Operations = mergeSorted(r.Operations, o.Operations, byName, func(x, y *OperationStats) {
+	s.Operations = mergeSorted(s.Operations, o.Operations, byName, func(x, y *OperationStats) {
 		if y.Requests > x.Requests {
 			x.LongRunning = y.LongRunning
 		}
 		x.merge(&y.Stats)
 	})
-	slices.SortFunc(r.Operations, compareOperations)
+	slices.SortFunc(s.Operations, compareOperations)
 }
 
 // mergeSorted returns the sorted union of a and b, merging equal elements.

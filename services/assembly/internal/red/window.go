@@ -16,22 +16,22 @@ type Stats struct {
 	Load Load
 }
 
-func (f *Stats) merge(g *Stats) {
-	f.Requests += g.Requests
-	f.Errors += g.Errors
-	f.Asynchronous += g.Asynchronous
-	f.Done += g.Done
-	f.OwnErrors += g.OwnErrors
-	f.Roots += g.Roots
-	f.Duration.Merge(&g.Duration)
-	f.Self.Merge(&g.Self)
-	f.Load.merge(g.Load)
+func (s *Stats) merge(g *Stats) {
+	s.Requests += g.Requests
+	s.Errors += g.Errors
+	s.Asynchronous += g.Asynchronous
+	s.Done += g.Done
+	s.OwnErrors += g.OwnErrors
+	s.Roots += g.Roots
+	s.Duration.Merge(&g.Duration)
+	s.Self.Merge(&g.Self)
+	s.Load.merge(g.Load)
 }
 
-func (f *Stats) reset() {
-	f.Duration.reset()
-	f.Self.reset()
-	*f = Stats{Duration: f.Duration, Self: f.Self}
+func (s *Stats) reset() {
+	s.Duration.reset()
+	s.Self.reset()
+	*s = Stats{Duration: s.Duration, Self: s.Self}
 }
 
 // slot holds one step of a ring.

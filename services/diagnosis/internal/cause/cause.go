@@ -86,11 +86,11 @@ type background struct {
 	leak, slowLeak float64 // leak of other and of latency symptoms
 }
 
-func (a background) leakFor(s Symptom) float64 {
+func (b background) leakFor(s Symptom) float64 {
 	if s.Family() == Slow {
-		return a.slowLeak
+		return b.slowLeak
 	}
-	return a.leak
+	return b.leak
 }
 
 func backgrounds(symptoms map[Symptom]bool, leak, disturbance, slowLeak float64) []background {
@@ -106,7 +106,7 @@ func backgrounds(symptoms map[Symptom]bool, leak, disturbance, slowLeak float64)
 
 // unexplained returns log P(symptoms) under the leak alone. Counting first makes it independent of
 // map order.
-func (a background) unexplained(symptoms map[Symptom]bool) float64 {
+func (b background) unexplained(symptoms map[Symptom]bool) float64 {
 	var others, delays [2]float64
 	for s, seen := range symptoms {
 		n := &others
@@ -119,7 +119,7 @@ func (a background) unexplained(symptoms map[Symptom]bool) float64 {
 			n[0]++
 		}
 	}
-	return others[1]*math.Log(a.leak) + others[0]*math.Log(1-a.leak) + delays[1]*math.Log(a.slowLeak) + delays[0]*math.Log(1-a.slowLeak)
+	return others[1]*math.Log(b.leak) + others[0]*math.Log(1-b.leak) + delays[1]*math.Log(b.slowLeak) + delays[0]*math.Log(1-b.slowLeak)
 }
 
 // logLikelihood returns log P(symptoms | cause), marginalized over the background states.
@@ -137,11 +137,11 @@ func logLikelihood(expect map[Symptom]float64, symptoms map[Symptom]bool, states
 
 // logRatio returns the log-likelihood ratio of a cause to the leak alone. Summing in sorted order
 // preserves ties.
-func (a background) logRatio(expect map[Symptom]float64, symptoms map[Symptom]bool) float64 {
+func (b background) logRatio(expect map[Symptom]float64, symptoms map[Symptom]bool) float64 {
 	terms := make([]float64, 0, len(expect))
 	for s, p := range expect {
 		seen, known := symptoms[s]
-		leak := a.leakFor(s)
+		leak := b.leakFor(s)
 		q := 1 - (1-leak)*(1-p)
 		switch {
 		case !known:

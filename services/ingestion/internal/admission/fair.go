@@ -46,23 +46,23 @@ type rateMeter struct {
 // meterInterval is longer than a typical request and shorter than an overload.
 const meterInterval = time.Second
 
-func (f *rateMeter) add(now time.Time, amount float64) {
-	f.rotate(now)
-	f.current += amount
+func (m *rateMeter) add(now time.Time, amount float64) {
+	m.rotate(now)
+	m.current += amount
 }
 
-func (f *rateMeter) perSecond(now time.Time) float64 {
-	f.rotate(now)
-	elapsed := max(0, now.Sub(f.since))
-	return (f.previous + f.current) / (meterInterval + elapsed).Seconds()
+func (m *rateMeter) perSecond(now time.Time) float64 {
+	m.rotate(now)
+	elapsed := max(0, now.Sub(m.since))
+	return (m.previous + m.current) / (meterInterval + elapsed).Seconds()
 }
 
-func (f *rateMeter) rotate(now time.Time) {
-	switch elapsed := now.Sub(f.since); {
+func (m *rateMeter) rotate(now time.Time) {
+	switch elapsed := now.Sub(m.since); {
 	case elapsed < meterInterval:
 	case elapsed < 2*meterInterval:
-		*f = rateMeter{since: f.since.Add(meterInterval), previous: f.current}
+		*m = rateMeter{since: m.since.Add(meterInterval), previous: m.current}
 	default:
-		*f = rateMeter{since: now}
+		*m = rateMeter{since: now}
 	}
 }

@@ -50,8 +50,8 @@ type fakePeer struct {
 	err error
 }
 
-func (a fakePeer) Compare(context.Context, *ingestionv1.CompareRequest, ...grpc.CallOption) (*ingestionv1.CompareResponse, error) {
-	return a.out, a.err
+func (p fakePeer) Compare(context.Context, *ingestionv1.CompareRequest, ...grpc.CallOption) (*ingestionv1.CompareResponse, error) {
+	return p.out, p.err
 }
 
 func TestPeerErrorsAreReported(t *testing.T) {

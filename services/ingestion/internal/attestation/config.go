@@ -84,25 +84,25 @@ func parsePeers(text []byte, local *receipt.Signer) (peerSet, error) {
 
 // validate returns errors that start with a field name. owners maps earlier keys to their
 // instances.
-func (c instance) validate(local *receipt.Signer, owners map[string]string) []error {
+func (i instance) validate(local *receipt.Signer, owners map[string]string) []error {
 	var errs []error
-	if _, err := receipt.NewKeyring(map[string]string{c.Name: c.PublicKey}); err != nil {
+	if _, err := receipt.NewKeyring(map[string]string{i.Name: i.PublicKey}); err != nil {
 		errs = append(errs, fmt.Errorf("public_key: %w", err))
 	}
-	if owner, taken := owners[c.PublicKey]; taken {
+	if owner, taken := owners[i.PublicKey]; taken {
 		errs = append(errs, fmt.Errorf("public_key is already used by %q", owner))
 	}
-	if c.Name == local.Instance() {
-		if c.PublicKey != local.PublicKey() {
-			errs = append(errs, fmt.Errorf("public_key %s does not match the local key %s", c.PublicKey, local.PublicKey()))
+	if i.Name == local.Instance() {
+		if i.PublicKey != local.PublicKey() {
+			errs = append(errs, fmt.Errorf("public_key %s does not match the local key %s", i.PublicKey, local.PublicKey()))
 		}
 		return errs
 	}
-	if c.PublicKey == local.PublicKey() {
+	if i.PublicKey == local.PublicKey() {
 		errs = append(errs, errors.New("public_key is already used by the local instance"))
 	}
-	if _, port, err := net.SplitHostPort(c.Address); err != nil || port == "" {
-		errs = append(errs, fmt.Errorf("address must be host:port, got %q", c.Address))
+	if _, port, err := net.SplitHostPort(i.Address); err != nil || port == "" {
+		errs = append(errs, fmt.Errorf("address must be host:port, got %q", i.Address))
 	}
 	return errs
 }

@@ -66,14 +66,14 @@ type reachability struct {
 }
 
 // reaches reports whether an item entering stages can reach the destination. Routes are acyclic.
-func (w *reachability) reaches(stages []*stage) bool {
+func (re *reachability) reaches(stages []*stage) bool {
 	for _, st := range stages {
 		r, ok := st.op.(*route)
 		if !ok {
 			continue
 		}
 		for i := range r.to {
-			if w.target(&r.to[i]) {
+			if re.target(&r.to[i]) {
 				return true
 			}
 		}
@@ -81,17 +81,17 @@ func (w *reachability) reaches(stages []*stage) bool {
 			return false
 		}
 	}
-	return w.to == DefaultDestination
+	return re.to == DefaultDestination
 }
 
-func (w *reachability) target(t *target) bool {
+func (re *reachability) target(t *target) bool {
 	if t.pipeline == nil {
-		return w.set.destinations[t.destination] == w.to
+		return re.set.destinations[t.destination] == re.to
 	}
-	reaches, ok := w.memo[t.pipeline]
+	reaches, ok := re.memo[t.pipeline]
 	if !ok {
-		reaches = w.reaches(t.pipeline.stages)
-		w.memo[t.pipeline] = reaches
+		reaches = re.reaches(t.pipeline.stages)
+		re.memo[t.pipeline] = reaches
 	}
 	return reaches
 }
@@ -128,14 +128,14 @@ func newAccumulators() accumulators {
 	return accumulators{byKey: map[string]int32{}, byContent: map[string]int32{}, canonical: [3]map[int32]int32{{}, {}, {}}}
 }
 
-func (p *accumulators) reset() {
-	clear(p.byKey)
-	clear(p.byContent)
-	clear(p.points)
-	clear(p.records)
-	p.points, p.records = p.points[:0], p.records[:0]
-	for level := range p.canonical {
-		clear(p.canonical[level])
+func (a *accumulators) reset() {
+	clear(a.byKey)
+	clear(a.byContent)
+	clear(a.points)
+	clear(a.records)
+	a.points, a.records = a.points[:0], a.records[:0]
+	for level := range a.canonical {
+		clear(a.canonical[level])
 	}
 }
 

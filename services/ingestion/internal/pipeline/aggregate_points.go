@@ -134,9 +134,9 @@ func (p *pointAggregator) strip(r *run, e *entry) (raw []byte, changed bool) {
 }
 
 // appendPairs appends the retained attributes to key in canonical order.
-func (p *accumulators) appendPairs(key []byte) []byte {
-	slices.SortFunc(p.pairs, bytes.Compare)
-	for _, kv := range p.pairs {
+func (a *accumulators) appendPairs(key []byte) []byte {
+	slices.SortFunc(a.pairs, bytes.Compare)
+	for _, kv := range a.pairs {
 		key = append(binary.AppendUvarint(key, uint64(len(kv))), kv...)
 	}
 	return key

@@ -150,22 +150,22 @@ type configErrors struct {
 	all  *[]error
 }
 
-func (f *configErrors) at(format string, args ...any) *configErrors {
+func (e *configErrors) at(format string, args ...any) *configErrors {
 	path := fmt.Sprintf(format, args...)
-	if f.path != "" && !strings.HasPrefix(path, "[") {
+	if e.path != "" && !strings.HasPrefix(path, "[") {
 		path = "." + path
 	}
-	return &configErrors{f.path + path, f.all}
+	return &configErrors{e.path + path, e.all}
 }
 
-func (f *configErrors) add(format string, args ...any) {
-	*f.all = append(*f.all, fmt.Errorf("%s: %w", f.path, fmt.Errorf(format, args...)))
+func (e *configErrors) add(format string, args ...any) {
+	*e.all = append(*e.all, fmt.Errorf("%s: %w", e.path, fmt.Errorf(format, args...)))
 }
 
 // checkLen reports whether n is within limit, and records an error if not.
-func (f *configErrors) checkLen(n, limit int) bool {
+func (e *configErrors) checkLen(n, limit int) bool {
 	if n > limit {
-		f.add("%d entries, want at most %d", n, limit)
+		e.add("%d entries, want at most %d", n, limit)
 	}
 	return n <= limit
 }

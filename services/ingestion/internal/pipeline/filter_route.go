@@ -123,10 +123,10 @@ func (c *compiler) route(s otlp.Signal, cfg *routeConfig, f *configErrors) opera
 	return r
 }
 
-func (t *route) apply(r *run, e *entry) outcome {
-	if t.when != nil {
+func (ro *route) apply(r *run, e *entry) outcome {
+	if ro.when != nil {
 		r.bind(e)
-		matched, ok := r.evalCondition(t.when)
+		matched, ok := r.evalCondition(ro.when)
 		if !ok {
 			return outcomeOverLimit
 		}
@@ -134,11 +134,11 @@ func (t *route) apply(r *run, e *entry) outcome {
 			return outcomeKept
 		}
 	}
-	if !r.charge(int64(len(t.to))) {
+	if !r.charge(int64(len(ro.to))) {
 		return outcomeOverLimit
 	}
-	for i := range t.to {
-		to := &t.to[i]
+	for i := range ro.to {
+		to := &ro.to[i]
 		to.routed.add(volumeOf(e.Raw))
 		if to.pipeline == nil {
 			r.deliver(to.destination, *e)

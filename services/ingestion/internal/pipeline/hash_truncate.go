@@ -65,9 +65,9 @@ func newTruncator(cfg *truncateConfig, f *configErrors) *truncator {
 	return &truncator{newKeySet(cfg.Keys, f.at("keys")), cfg.Bytes}
 }
 
-func (a *messageEditor) hash(h *hasher) {
+func (e *messageEditor) hash(h *hasher) {
 	if h != nil {
-		a.mapLeaves(&h.keySet, h.leaf)
+		e.mapLeaves(&h.keySet, h.leaf)
 	}
 }
 
@@ -97,46 +97,46 @@ func leafText(f *record.Field) ([]byte, bool) {
 	return nil, false
 }
 
-func (a *messageEditor) truncate(c *truncator) {
+func (e *messageEditor) truncate(c *truncator) {
 	if c != nil {
-		a.mapLeaves(&c.keySet, c.leaf)
+		e.mapLeaves(&c.keySet, c.leaf)
 	}
 }
 
-func (c *truncator) leaf(f *record.Field) ([]byte, bool) {
+func (t *truncator) leaf(f *record.Field) ([]byte, bool) {
 	switch {
-	case len(f.Value) <= c.bytes:
+	case len(f.Value) <= t.bytes:
 		return nil, false
 	case f.Is(record.ValueString):
-		return expr.Truncate(f.Value, c.bytes), true
+		return expr.Truncate(f.Value, t.bytes), true
 	case f.Is(record.ValueBytes):
-		return f.Value[:c.bytes], true
+		return f.Value[:t.bytes], true
 	}
 	return nil, false
 }
 
 // mapLeaves applies leaf to the scalars of the selected attributes, including those nested in
 // arrays and maps. leaf may set f.Num to change the value's type.
-func (a *messageEditor) mapLeaves(selected *keySet, leaf func(f *record.Field) ([]byte, bool)) {
-	a.each(func(key, pair []byte) ([]byte, editAction) {
+func (e *messageEditor) mapLeaves(selected *keySet, leaf func(f *record.Field) ([]byte, bool)) {
+	e.each(func(key, pair []byte) ([]byte, editAction) {
 		if !selected.contains(key) {
 			return nil, unchanged
 		}
-		return a.within(pair, record.PairValue, 0, leaf)
+		return e.within(pair, record.PairValue, 0, leaf)
 	})
 }
 
 // within applies leaf to the AnyValues in field num of message.
-func (a *messageEditor) within(message []byte, num protowire.Number, depth int, leaf func(f *record.Field) ([]byte, bool)) ([]byte, editAction) {
+func (e *messageEditor) within(message []byte, num protowire.Number, depth int, leaf func(f *record.Field) ([]byte, bool)) ([]byte, editAction) {
 	s := record.Splice{Message: message}
 	c := record.NewCursor(message)
 	for c.Next() {
 		if c.Is(num) {
-			v, action := a.value(c.Value, depth+1, leaf)
+			v, action := e.value(c.Value, depth+1, leaf)
 			applyEdit(&s, &c.Field, v, action)
 		}
 	}
-	a.malformed = a.malformed || c.Err() != nil || depth > otlp.MaxDepth
+	e.malformed = e.malformed || c.Err() != nil || depth > otlp.MaxDepth
 	if v, changed := s.Result(); changed {
 		return v, replaced
 	}
@@ -144,9 +144,9 @@ func (a *messageEditor) within(message []byte, num protowire.Number, depth int, 
 }
 
 // value applies leaf to an AnyValue recursively.
-func (a *messageEditor) value(raw []byte, depth int, leaf func(f *record.Field) ([]byte, bool)) ([]byte, editAction) {
+func (e *messageEditor) value(raw []byte, depth int, leaf func(f *record.Field) ([]byte, bool)) ([]byte, editAction) {
 	if depth > otlp.MaxDepth {
-		a.malformed = true
+		e.malformed = true
 		return nil, unchanged
 	}
 	s := record.Splice{Message: raw}
@@ -155,19 +155,19 @@ func (a *messageEditor) value(raw []byte, depth int, leaf func(f *record.Field) 
 		f := c.Field
 		switch {
 		case f.Is(record.ValueArray):
-			v, action := a.within(f.Value, record.ListElement, depth, leaf)
+			v, action := e.within(f.Value, record.ListElement, depth, leaf)
 			applyEdit(&s, &f, v, action)
 		case f.Is(record.ValueMap):
-			v, action := a.entries(f.Value, depth, leaf)
+			v, action := e.entries(f.Value, depth, leaf)
 			applyEdit(&s, &f, v, action)
 		default:
 			if v, ok := leaf(&f); ok {
-				a.steps += int64(len(f.Value) / bytesPerStep)
+				e.steps += int64(len(f.Value) / bytesPerStep)
 				s.Replace(&f, v)
 			}
 		}
 	}
-	a.malformed = a.malformed || c.Err() != nil
+	e.malformed = e.malformed || c.Err() != nil
 	if v, changed := s.Result(); changed {
 		return v, replaced
 	}
@@ -175,16 +175,16 @@ func (a *messageEditor) value(raw []byte, depth int, leaf func(f *record.Field) 
 }
 
 // entries applies leaf to the values of a KeyValueList.
-func (a *messageEditor) entries(raw []byte, depth int, leaf func(f *record.Field) ([]byte, bool)) ([]byte, editAction) {
+func (e *messageEditor) entries(raw []byte, depth int, leaf func(f *record.Field) ([]byte, bool)) ([]byte, editAction) {
 	s := record.Splice{Message: raw}
 	c := record.NewCursor(raw)
 	for c.Next() {
 		if c.Is(record.ListElement) {
-			v, action := a.within(c.Value, record.PairValue, depth, leaf)
+			v, action := e.within(c.Value, record.PairValue, depth, leaf)
 			applyEdit(&s, &c.Field, v, action)
 		}
 	}
-	a.malformed = a.malformed || c.Err() != nil
+	e.malformed = e.malformed || c.Err() != nil
 	if v, changed := s.Result(); changed {
 		return v, replaced
 	}

@@ -20,19 +20,19 @@ type ItemCounts struct {
 	Copied uint64
 }
 
-// Add adds o to f.
-func (f *ItemCounts) Add(o ItemCounts) {
-	f.Routed += o.Routed
-	f.Aggregated += o.Aggregated
-	f.Filtered += o.Filtered
-	f.Dropped += o.Dropped
-	f.RoutedElsewhere += o.RoutedElsewhere
-	f.Copied += o.Copied
+// Add adds o to c.
+func (c *ItemCounts) Add(o ItemCounts) {
+	c.Routed += o.Routed
+	c.Aggregated += o.Aggregated
+	c.Filtered += o.Filtered
+	c.Dropped += o.Dropped
+	c.RoutedElsewhere += o.RoutedElsewhere
+	c.Copied += o.Copied
 }
 
 // Items returns the number of input items.
-func (f ItemCounts) Items() uint64 {
-	return f.Routed + f.Aggregated + f.Filtered + f.Dropped + f.RoutedElsewhere - f.Copied
+func (c ItemCounts) Items() uint64 {
+	return c.Routed + c.Aggregated + c.Filtered + c.Dropped + c.RoutedElsewhere - c.Copied
 }
 
 // itemResult records what happened to one input item.

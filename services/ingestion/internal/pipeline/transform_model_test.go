@@ -302,15 +302,15 @@ func hashed(v *commonv1.AnyValue) {
 	v.Value = &commonv1.AnyValue_StringValue{StringValue: hex.EncodeToString(mac.Sum(nil))}
 }
 
-func (c *keyOptions) shortened(v *commonv1.AnyValue) {
+func (o *keyOptions) shortened(v *commonv1.AnyValue) {
 	switch x := v.Value.(type) {
 	case *commonv1.AnyValue_StringValue:
-		for len(x.StringValue) > c.Bytes {
+		for len(x.StringValue) > o.Bytes {
 			_, size := utf8.DecodeLastRuneInString(x.StringValue)
 			x.StringValue = x.StringValue[:len(x.StringValue)-size]
 		}
 	case *commonv1.AnyValue_BytesValue:
-		x.BytesValue = x.BytesValue[:min(len(x.BytesValue), c.Bytes)]
+		x.BytesValue = x.BytesValue[:min(len(x.BytesValue), o.Bytes)]
 	}
 }
 

@@ -1,8 +1,8 @@
 package receipt
 
 // Has reports whether a receipt of the instance for b is retained.
-func (w *Store) Has(instance string, b Batch) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return len(w.receipts(instance, b)) > 0
+func (s *Store) Has(instance string, b Batch) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.receipts(instance, b)) > 0
 }

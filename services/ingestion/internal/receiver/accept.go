@@ -96,20 +96,20 @@ func (req *exportRequest) recordSender(r *otlp.Request, reason string) {
 	}
 }
 
-func (o exportResult) json(signal otlp.Signal) []byte {
-	if o.rejected == 0 && o.message == "" {
+func (r exportResult) json(signal otlp.Signal) []byte {
+	if r.rejected == 0 && r.message == "" {
 		return []byte("{}")
 	}
-	message, _ := json.Marshal(o.message) // cannot fail for a string
+	message, _ := json.Marshal(r.message) // cannot fail for a string
 	name := [...]string{"rejectedSpans", "rejectedLogRecords", "rejectedDataPoints"}[signal]
-	return fmt.Appendf(nil, `{"partialSuccess":{%q:"%d","errorMessage":%s}}`, name, o.rejected, message)
+	return fmt.Appendf(nil, `{"partialSuccess":{%q:"%d","errorMessage":%s}}`, name, r.rejected, message)
 }
 
 // proto returns the OTLP export response for a signal.
-func (o exportResult) proto(signal otlp.Signal) proto.Message {
-	rejected, message := int64(o.rejected), strings.ToValidUTF8(o.message, "")
+func (r exportResult) proto(signal otlp.Signal) proto.Message {
+	rejected, message := int64(r.rejected), strings.ToValidUTF8(r.message, "")
 	switch {
-	case o == exportResult{}:
+	case r == exportResult{}:
 		return &emptypb.Empty{} // full success is an empty message for every signal
 	case signal == otlp.SignalLogs:
 		return &logscollectorv1.ExportLogsServiceResponse{

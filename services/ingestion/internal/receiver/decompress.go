@@ -67,6 +67,6 @@ func newDecompressorPool(n int) (decompressorPool, error) {
 	return all, nil
 }
 
-func (u decompressorPool) get() *decompressor { return <-u }
+func (dp decompressorPool) get() *decompressor { return <-dp }
 
-func (u decompressorPool) put(p *decompressor) { u <- p }
+func (dp decompressorPool) put(p *decompressor) { dp <- p }

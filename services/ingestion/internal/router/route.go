@@ -97,11 +97,11 @@ type countingConsumer struct {
 	route *Route
 }
 
-func (t countingConsumer) Push(ctx context.Context, b handoff.Batch) error {
-	err := t.Consumer.Push(ctx, b)
+func (c countingConsumer) Push(ctx context.Context, b handoff.Batch) error {
+	err := c.Consumer.Push(ctx, b)
 	if err == nil {
-		t.route.sentItems.Add(uint64(b.Items))
-		t.route.sentBytes.Add(uint64(len(b.Payload)))
+		c.route.sentItems.Add(uint64(b.Items))
+		c.route.sentBytes.Add(uint64(len(b.Payload)))
 	}
 	return err
 }

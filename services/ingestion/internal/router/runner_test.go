@@ -38,89 +38,89 @@ type simulation struct {
 }
 
 // Push implements the destination.
-func (j *simulation) Push(_ context.Context, b handoff.Batch) error {
-	if j.outcome == nil {
-		j.pending = append(j.pending, b)
+func (s *simulation) Push(_ context.Context, b handoff.Batch) error {
+	if s.outcome == nil {
+		s.pending = append(s.pending, b)
 	}
-	return j.outcome
+	return s.outcome
 }
 
-func (j *simulation) Released() uint64 { return j.released }
+func (s *simulation) Released() uint64 { return s.released }
 
-func (j *simulation) Release(position uint64) error {
-	j.released = max(j.released, min(position, uint64(len(j.batches))))
+func (s *simulation) Release(position uint64) error {
+	s.released = max(s.released, min(position, uint64(len(s.batches))))
 	return nil
 }
 
-func (j *simulation) total(position uint64) uint64 {
+func (s *simulation) total(position uint64) uint64 {
 	if position == 0 {
 		return 0
 	}
-	return j.batches[position-1].TotalItems
+	return s.batches[position-1].TotalItems
 }
 
-func (j *simulation) stats() wal.CheckpointStats {
-	m := wal.CheckpointStats{Released: j.released, ReleasedTotal: j.total(j.released)}
-	m.Weight = j.total(uint64(len(j.batches))) - m.ReleasedTotal
+func (s *simulation) stats() wal.CheckpointStats {
+	m := wal.CheckpointStats{Released: s.released, ReleasedTotal: s.total(s.released)}
+	m.Weight = s.total(uint64(len(s.batches))) - m.ReleasedTotal
 	return m
 }
 
-func (j *simulation) append(t *rapid.T) {
+func (s *simulation) append(t *rapid.T) {
 	bodies := rapid.SliceOfN(rapid.SampledFrom([]string{"x", "y", "z", "card 4111"}), 1, 5).Draw(t, "records")
-	position := uint64(len(j.batches) + 1)
-	j.batches = append(j.batches, handoff.Batch{
-		Position: position, TotalItems: j.total(position-1) + uint64(len(bodies)), Items: len(bodies), Payload: ingesttest.LogRequest(t, bodies...),
-		ReceiveTime: time.Unix(int64(position), 0), Done: func() { j.tracker.Done(position) },
+	position := uint64(len(s.batches) + 1)
+	s.batches = append(s.batches, handoff.Batch{
+		Position: position, TotalItems: s.total(position-1) + uint64(len(bodies)), Items: len(bodies), Payload: ingesttest.LogRequest(t, bodies...),
+		ReceiveTime: time.Unix(int64(position), 0), Done: func() { s.tracker.Done(position) },
 	})
 }
 
 // push retries the current batches or dispatches the next group.
-func (j *simulation) push(t *rapid.T) {
-	for n := rapid.IntRange(1, 3).Draw(t, "requests"); len(j.current) == 0 || n > len(j.current) && j.runner.position != j.current[len(j.current)-1].Position; {
-		if j.at == uint64(len(j.batches)) {
+func (s *simulation) push(t *rapid.T) {
+	for n := rapid.IntRange(1, 3).Draw(t, "requests"); len(s.current) == 0 || n > len(s.current) && s.runner.position != s.current[len(s.current)-1].Position; {
+		if s.at == uint64(len(s.batches)) {
 			break
 		}
-		b := j.batches[j.at]
-		j.at++
-		j.tracker.Begin(b.Position)
+		b := s.batches[s.at]
+		s.at++
+		s.tracker.Begin(b.Position)
 		if rapid.IntRange(0, 9).Draw(t, "damaged") == 0 { // the dispatcher skips corrupt records
 			b.Done()
 			continue
 		}
-		j.ledger.begin(b)
-		j.current = append(j.current, b)
-		j.processed += b.Items
+		s.ledger.begin(b)
+		s.current = append(s.current, b)
+		s.processed += b.Items
 	}
-	if len(j.current) == 0 {
+	if len(s.current) == 0 {
 		return
 	}
-	err := j.runner.push(context.Background(), j.current, j)
+	err := s.runner.push(context.Background(), s.current, s)
 	if handoff.IsPermanent(err) {
-		for _, b := range j.current {
-			j.ledger.reject(b.Position)
+		for _, b := range s.current {
+			s.ledger.reject(b.Position)
 			b.Done()
 		}
 	}
 	if err == nil || handoff.IsPermanent(err) {
-		j.current = nil
+		s.current = nil
 	}
 }
 
-func (j *simulation) finish(i int) {
-	b := j.pending[i]
-	j.pending = slices.Delete(j.pending, i, i+1)
-	j.acked += b.Items
+func (s *simulation) finish(i int) {
+	b := s.pending[i]
+	s.pending = slices.Delete(s.pending, i, i+1)
+	s.acked += b.Items
 	b.Done()
 }
 
 // skip mimics Route.trimBacklog.
-func (j *simulation) skip(t *rapid.T, position uint64) {
-	_, err := j.ledger.skip(position)
+func (s *simulation) skip(t *rapid.T, position uint64) {
+	_, err := s.ledger.skip(position)
 	require.NoError(t, err)
-	if position > j.at {
-		j.at = position
+	if position > s.at {
+		s.at = position
 	}
-	j.skipped = true
+	s.skipped = true
 }
 
 const simulationPipelines = `

@@ -20,9 +20,9 @@ type scriptedSource struct{ texts []string }
 
 func (*scriptedSource) String() string { return "scripted" }
 
-func (l *scriptedSource) read() (text []byte, version string, err error) {
-	text = []byte(l.texts[0])
-	l.texts = l.texts[1:]
+func (s *scriptedSource) read() (text []byte, version string, err error) {
+	text = []byte(s.texts[0])
+	s.texts = s.texts[1:]
 	return text, "", nil
 }
 

@@ -78,15 +78,15 @@ func (t *Tracker) selectRows(q *Query) (rows []*row, list uint64, at int, err er
 	return rows, 0, 0, nil
 }
 
-func (l *snapshots) add(rows []*row) uint64 {
-	l.latest++
-	l.lists[l.latest%uint64(len(l.lists))] = rows
-	return l.latest
+func (s *snapshots) add(rows []*row) uint64 {
+	s.latest++
+	s.lists[s.latest%uint64(len(s.lists))] = rows
+	return s.latest
 }
 
-func (l *snapshots) get(n uint64) ([]*row, bool) {
-	if n == 0 || n > l.latest || l.latest-n >= uint64(len(l.lists)) {
+func (s *snapshots) get(n uint64) ([]*row, bool) {
+	if n == 0 || n > s.latest || s.latest-n >= uint64(len(s.lists)) {
 		return nil, false
 	}
-	return l.lists[n%uint64(len(l.lists))], true
+	return s.lists[n%uint64(len(s.lists))], true
 }

@@ -18,12 +18,12 @@ func newLRU(limit int) lru {
 }
 
 // find returns the row for key, or nil, and marks it as most recent.
-func (s *lru) find(now time.Time, key []byte) *row {
-	e, ok := s.known[string(key)]
+func (l *lru) find(now time.Time, key []byte) *row {
+	e, ok := l.known[string(key)]
 	if !ok {
 		return nil
 	}
-	s.recent.MoveToFront(e)
+	l.recent.MoveToFront(e)
 	r := e.Value.(*row)
 	if now.After(r.last) { // ignore backward clock steps
 		r.last = now
@@ -32,20 +32,20 @@ func (s *lru) find(now time.Time, key []byte) *row {
 }
 
 // put inserts a new row.
-func (s *lru) put(r *row) *row {
-	if len(s.known) >= s.limit {
-		oldest := s.recent.Remove(s.recent.Back()).(*row)
-		delete(s.known, oldest.key)
-		s.evicted++
+func (l *lru) put(r *row) *row {
+	if len(l.known) >= l.limit {
+		oldest := l.recent.Remove(l.recent.Back()).(*row)
+		delete(l.known, oldest.key)
+		l.evicted++
 	}
-	s.known[r.key] = s.recent.PushFront(r)
+	l.known[r.key] = l.recent.PushFront(r)
 	return r
 }
 
 // rows returns all rows, most recent first.
-func (s *lru) rows() []*row {
-	all := make([]*row, 0, len(s.known))
-	for e := s.recent.Front(); e != nil; e = e.Next() {
+func (l *lru) rows() []*row {
+	all := make([]*row, 0, len(l.known))
+	for e := l.recent.Front(); e != nil; e = e.Next() {
 		all = append(all, e.Value.(*row))
 	}
 	return all

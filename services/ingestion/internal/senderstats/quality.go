@@ -66,11 +66,11 @@ type ewma struct {
 	seconds float64
 }
 
-func (m *ewma) add(d time.Duration) {
-	if s := d.Seconds(); m.known {
-		m.seconds += (s - m.seconds) / 8
+func (e *ewma) add(d time.Duration) {
+	if s := d.Seconds(); e.known {
+		e.seconds += (s - e.seconds) / 8
 	} else {
-		m.known, m.seconds = true, s
+		e.known, e.seconds = true, s
 	}
 }
 

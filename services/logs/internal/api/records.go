@@ -16,12 +16,12 @@ import (
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
 
-func (v *server) SearchLogs(_ context.Context, in *logsv1.SearchLogsRequest) (*logsv1.SearchLogsResponse, error) {
-	q, violations := v.parseQuery(in)
+func (srv *server) SearchLogs(_ context.Context, in *logsv1.SearchLogsRequest) (*logsv1.SearchLogsResponse, error) {
+	q, violations := srv.parseQuery(in)
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	found, err := v.store.Search(q)
+	found, err := srv.store.Search(q)
 	if err != nil {
 		return nil, toStatus(err)
 	}
@@ -29,8 +29,8 @@ func (v *server) SearchLogs(_ context.Context, in *logsv1.SearchLogsRequest) (*l
 }
 
 // parseQuery converts a request to a query and collects its field violations.
-func (v *server) parseQuery(in *logsv1.SearchLogsRequest) (q logstore.Query, violations rpc.Violations) {
-	q = logstore.Query{Tenant: in.GetTenant(), Service: in.GetService(), MinSeverity: in.GetMinSeverityNumber(), ScanLimit: v.scanLimit}
+func (srv *server) parseQuery(in *logsv1.SearchLogsRequest) (q logstore.Query, violations rpc.Violations) {
+	q = logstore.Query{Tenant: in.GetTenant(), Service: in.GetService(), MinSeverity: in.GetMinSeverityNumber(), ScanLimit: srv.scanLimit}
 	var err error
 	if in.GetTraceId() != "" {
 		q.Trace, err = id.ParseTrace(in.GetTraceId())
@@ -60,7 +60,7 @@ func (v *server) parseQuery(in *logsv1.SearchLogsRequest) (q logstore.Query, vio
 		err = t.UnmarshalText([]byte(in.GetTemplateId()))
 		violations.Check("template_id", err)
 		if err == nil {
-			q.Templates = v.templates.ResolveTemplate(q.Service, t)
+			q.Templates = srv.templates.ResolveTemplate(q.Service, t)
 		}
 	}
 	violations.Check("service", checkLength(in.GetService(), logstore.MaxServiceName))
@@ -84,24 +84,24 @@ func (v *server) parseQuery(in *logsv1.SearchLogsRequest) (q logstore.Query, vio
 	return q, violations
 }
 
-func (v *server) GetLog(_ context.Context, in *logsv1.GetLogRequest) (*logsv1.GetLogResponse, error) {
+func (srv *server) GetLog(_ context.Context, in *logsv1.GetLogRequest) (*logsv1.GetLogResponse, error) {
 	r, err := id.ParseTrace(in.GetId())
 	if err != nil {
 		return nil, rpc.InvalidArgument("id", err.Error())
 	}
-	log, err := v.store.Record(r)
+	log, err := srv.store.Record(r)
 	if err != nil {
 		return nil, toStatus(err)
 	}
 	return &logsv1.GetLogResponse{Log: log}, nil
 }
 
-func (v *server) AggregateLogs(ctx context.Context, in *logsv1.AggregateLogsRequest) (*logsv1.AggregateLogsResponse, error) {
-	q, by, groups, err := v.parseAggregation(in)
+func (srv *server) AggregateLogs(ctx context.Context, in *logsv1.AggregateLogsRequest) (*logsv1.AggregateLogsResponse, error) {
+	q, by, groups, err := srv.parseAggregation(in)
 	if err != nil {
 		return nil, err
 	}
-	table, err := v.store.Aggregate(ctx, q, by)
+	table, err := srv.store.Aggregate(ctx, q, by)
 	if err != nil {
 		return nil, toStatus(err)
 	}
@@ -116,11 +116,11 @@ func (v *server) AggregateLogs(ctx context.Context, in *logsv1.AggregateLogsRequ
 	return out, nil
 }
 
-func (v *server) DeleteLogs(ctx context.Context, in *logsv1.DeleteLogsRequest) (*logsv1.DeleteLogsResponse, error) {
+func (srv *server) DeleteLogs(ctx context.Context, in *logsv1.DeleteLogsRequest) (*logsv1.DeleteLogsResponse, error) {
 	if in.GetTenant() == "" {
 		return nil, rpc.InvalidArgument("tenant", "must not be empty")
 	}
-	n, err := v.store.Delete(ctx, in.GetTenant())
+	n, err := srv.store.Delete(ctx, in.GetTenant())
 	if err != nil {
 		return nil, toStatus(err)
 	}
@@ -128,8 +128,8 @@ func (v *server) DeleteLogs(ctx context.Context, in *logsv1.DeleteLogsRequest) (
 }
 
 // parseAggregation validates and converts a request. The error lists every invalid field.
-func (v *server) parseAggregation(in *logsv1.AggregateLogsRequest) (q logstore.Query, by logstore.Grouping, groups int, err error) {
-	q, found := v.parseQuery(in.GetLogs())
+func (srv *server) parseAggregation(in *logsv1.AggregateLogsRequest) (q logstore.Query, by logstore.Grouping, groups int, err error) {
+	q, found := srv.parseQuery(in.GetLogs())
 	var violations rpc.Violations
 	for _, f := range found {
 		violations.Add("logs."+f.GetField(), f.GetDescription())

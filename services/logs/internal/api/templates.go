@@ -12,7 +12,7 @@ import (
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
 
-func (v *server) ListTemplates(_ context.Context, in *logsv1.ListTemplatesRequest) (*logsv1.ListTemplatesResponse, error) {
+func (srv *server) ListTemplates(_ context.Context, in *logsv1.ListTemplatesRequest) (*logsv1.ListTemplatesResponse, error) {
 	var violations rpc.Violations
 	violations.Check("service", checkLength(in.GetService(), logstore.MaxServiceName))
 	violations.Check("min_severity_number", checkSeverity(in.GetMinSeverityNumber()))
@@ -27,7 +27,7 @@ func (v *server) ListTemplates(_ context.Context, in *logsv1.ListTemplatesReques
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	rows := v.templates.ListTemplates(func(t *logsv1.LogTemplate) bool {
+	rows := srv.templates.ListTemplates(func(t *logsv1.LogTemplate) bool {
 		return (in.GetService() == "" || t.GetService() == in.GetService()) &&
 			t.GetMaxSeverityNumber() >= in.GetMinSeverityNumber() &&
 			!t.GetFirstTime().AsTime().Before(after) &&

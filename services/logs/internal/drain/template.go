@@ -14,18 +14,18 @@ import (
 type ID [8]byte
 
 // String returns 16 lower-case hex digits.
-func (d ID) String() string { return hex.EncodeToString(d[:]) }
+func (id ID) String() string { return hex.EncodeToString(id[:]) }
 
 // MarshalText implements encoding.TextMarshaler.
-func (d ID) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, d[:]), nil }
+func (id ID) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, id[:]), nil }
 
 // UnmarshalText reads 16 hex digits.
-func (d *ID) UnmarshalText(text []byte) error {
-	if len(text) != 2*len(d) {
-		return fmt.Errorf("must be %d hex digits, got %d characters", 2*len(d), len(text))
+func (id *ID) UnmarshalText(text []byte) error {
+	if len(text) != 2*len(id) {
+		return fmt.Errorf("must be %d hex digits, got %d characters", 2*len(id), len(text))
 	}
-	if _, err := hex.Decode(d[:], text); err != nil {
-		return fmt.Errorf("must be %d hex digits, got %q", 2*len(d), text)
+	if _, err := hex.Decode(id[:], text); err != nil {
+		return fmt.Errorf("must be %d hex digits, got %q", 2*len(id), text)
 	}
 	return nil
 }

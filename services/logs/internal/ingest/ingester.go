@@ -104,25 +104,25 @@ func New(cfg Config, deps Deps, st logstore.Store) (*Ingester, error) {
 // Push takes ownership of b, decodes it and queues it, blocking while the queue is full. An
 // undecodable payload is counted and acknowledged, because a retry would fail too. A batch accepted
 // during shutdown may never be acknowledged and is redelivered after the restart.
-func (s *Ingester) Push(ctx context.Context, b handoff.Batch) error {
+func (in *Ingester) Push(ctx context.Context, b handoff.Batch) error {
 	if b.Signal != handoffv1.Signal_SIGNAL_LOGS {
 		return handoff.Permanent(fmt.Errorf("push %s/%d: signal must be logs, got %v", b.Sender, b.Position, b.Signal))
 	}
-	if err := s.Ready(); err != nil {
+	if err := in.Ready(); err != nil {
 		return err
 	}
 	if b.ReceiveTime.IsZero() {
-		b.ReceiveTime = s.deps.Now()
+		b.ReceiveTime = in.deps.Now()
 	}
 	records, lines, err := decode(b.Payload, b.ReceiveTime)
 	if err != nil {
-		s.metrics.undecodable.Add(ctx, 1)
-		s.deps.Log.Error("log batch dropped", "sender", b.Sender, "position", b.Position, "error", err)
+		in.metrics.undecodable.Add(ctx, 1)
+		in.deps.Log.Error("log batch dropped", "sender", b.Sender, "position", b.Position, "error", err)
 	}
 	select {
-	case s.jobs <- job{b.Sender, b.Position, logstore.Batch{Tenant: b.Tenant, Received: b.ReceiveTime, Logs: records}, lines, b.Done}:
+	case in.jobs <- job{b.Sender, b.Position, logstore.Batch{Tenant: b.Tenant, Received: b.ReceiveTime, Logs: records}, lines, b.Done}:
 		return nil
-	case <-s.stopped:
+	case <-in.stopped:
 		return ErrStopped
 	case <-ctx.Done():
 		return fmt.Errorf("push %s/%d: %w", b.Sender, b.Position, ctx.Err())
@@ -130,12 +130,12 @@ func (s *Ingester) Push(ctx context.Context, b handoff.Batch) error {
 }
 
 // Ready returns nil while batches are accepted.
-func (s *Ingester) Ready() error {
-	if err := s.failure.Load(); err != nil {
+func (in *Ingester) Ready() error {
+	if err := in.failure.Load(); err != nil {
 		return *err
 	}
 	select {
-	case <-s.stopped:
+	case <-in.stopped:
 		return ErrStopped
 	default:
 		return nil
@@ -144,29 +144,29 @@ func (s *Ingester) Ready() error {
 
 // Run commits batches, applies retention and reports rates until ctx is canceled, then drains the
 // queue. A failed commit is fatal, because the miners are then ahead of the store.
-func (s *Ingester) Run(ctx context.Context) error {
+func (in *Ingester) Run(ctx context.Context) error {
 	reports := make(chan []sample, 1)
 	var wg sync.WaitGroup
-	wg.Go(func() { s.report(ctx, reports) })
-	err := s.write(ctx, reports)
-	close(s.stopped)
+	wg.Go(func() { in.report(ctx, reports) })
+	err := in.write(ctx, reports)
+	close(in.stopped)
 	close(reports)
 	if err == nil {
-		err = s.drain(context.WithoutCancel(ctx))
+		err = in.drain(context.WithoutCancel(ctx))
 	}
 	if err != nil {
-		s.failure.CompareAndSwap(nil, &err)
+		in.failure.CompareAndSwap(nil, &err)
 	}
 	wg.Wait()
 	return err
 }
 
 // usage returns the gauge values.
-func (s *Ingester) usage() (records, bytes, templates int64) {
-	records, bytes = s.store.Size()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, m := range s.catalog.miners {
+func (in *Ingester) usage() (records, bytes, templates int64) {
+	records, bytes = in.store.Size()
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	for _, m := range in.catalog.miners {
 		templates += int64(m.Len())
 	}
 	return records, bytes, templates
@@ -174,16 +174,16 @@ func (s *Ingester) usage() (records, bytes, templates int64) {
 
 // ResolveTemplate returns all IDs under which records of template t may be stored. An empty service
 // searches all services.
-func (s *Ingester) ResolveTemplate(service string, t drain.ID) []drain.ID {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.catalog.resolve(service, t)
+func (in *Ingester) ResolveTemplate(service string, t drain.ID) []drain.ID {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return in.catalog.resolve(service, t)
 }
 
 // ListTemplates returns the templates that keep accepts, by descending count and then by ID.
 // keep runs under a lock and must not block.
-func (s *Ingester) ListTemplates(keep func(*logsv1.LogTemplate) bool) []*logsv1.LogTemplate {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.catalog.list(keep)
+func (in *Ingester) ListTemplates(keep func(*logsv1.LogTemplate) bool) []*logsv1.LogTemplate {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return in.catalog.list(keep)
 }

@@ -14,30 +14,30 @@ const maxObserve = 5000
 
 // step closes the current rate interval and queues its samples. If the previous samples are still
 // queued, the new ones are dropped and counted.
-func (s *Ingester) step(ctx context.Context, reports chan<- []sample) {
-	s.mu.Lock()
-	samples := s.catalog.advance(s.deps.Now())
-	s.mu.Unlock()
+func (in *Ingester) step(ctx context.Context, reports chan<- []sample) {
+	in.mu.Lock()
+	samples := in.catalog.advance(in.deps.Now())
+	in.mu.Unlock()
 	select {
 	case reports <- samples:
 	default:
-		s.metrics.pointsDropped.Add(ctx, int64(len(samples)))
+		in.metrics.pointsDropped.Add(ctx, int64(len(samples)))
 	}
 }
 
 // report sends samples to the anomaly service until reports is closed.
-func (s *Ingester) report(ctx context.Context, reports <-chan []sample) {
+func (in *Ingester) report(ctx context.Context, reports <-chan []sample) {
 	for samples := range reports {
-		points := s.points(samples, s.deps.Now())
+		points := in.points(samples, in.deps.Now())
 		for len(points) > 0 {
 			n := min(len(points), maxObserve)
-			s.send(ctx, points[:n])
+			in.send(ctx, points[:n])
 			points = points[n:]
 		}
 	}
 }
 
-func (s *Ingester) points(samples []sample, now time.Time) []*anomalyv1.Point {
+func (in *Ingester) points(samples []sample, now time.Time) []*anomalyv1.Point {
 	at := timestamppb.New(now)
 	points := make([]*anomalyv1.Point, len(samples))
 	for i, p := range samples {
@@ -46,7 +46,7 @@ func (s *Ingester) points(samples []sample, now time.Time) []*anomalyv1.Point {
 				"service": p.service, "template_id": p.template.String(), "severity": p.severity,
 			}},
 			Time:   at,
-			Value:  float64(p.lines) / s.cfg.Step.Seconds(),
+			Value:  float64(p.lines) / in.cfg.Step.Seconds(),
 			Weight: float64(p.lines),
 		}
 	}
@@ -54,11 +54,11 @@ func (s *Ingester) points(samples []sample, now time.Time) []*anomalyv1.Point {
 }
 
 // send makes one Observe call. The timeout keeps an unresponsive peer from delaying later steps.
-func (s *Ingester) send(ctx context.Context, points []*anomalyv1.Point) {
-	ctx, cancel := context.WithTimeout(ctx, min(s.cfg.Step, 2*time.Second))
+func (in *Ingester) send(ctx context.Context, points []*anomalyv1.Point) {
+	ctx, cancel := context.WithTimeout(ctx, min(in.cfg.Step, 2*time.Second))
 	defer cancel()
-	if _, err := s.deps.Anomaly.Observe(ctx, &anomalyv1.ObserveRequest{Points: points}); err != nil {
-		s.metrics.pointsDropped.Add(ctx, int64(len(points)))
-		s.deps.Log.Warn("failed to report template rates", "points", len(points), "error", err)
+	if _, err := in.deps.Anomaly.Observe(ctx, &anomalyv1.ObserveRequest{Points: points}); err != nil {
+		in.metrics.pointsDropped.Add(ctx, int64(len(points)))
+		in.deps.Log.Warn("failed to report template rates", "points", len(points), "error", err)
 	}
 }

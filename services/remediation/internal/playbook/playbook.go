@@ -155,12 +155,12 @@ func Parse(text []byte) (*Set, error) {
 	return set, errors.Join(c.errs...)
 }
 
-// WithDefaults returns the playbooks of b followed by the defaults that b does not override by
+// WithDefaults returns the playbooks of s followed by the defaults that s does not override by
 // name.
-func (b *Set) WithDefaults(defaults *Set) *Set {
+func (s *Set) WithDefaults(defaults *Set) *Set {
 	names := map[string]bool{}
 	out := &Set{}
-	for _, r := range b.playbooks {
+	for _, r := range s.playbooks {
 		names[r.name] = true
 		out.playbooks = append(out.playbooks, r)
 	}
@@ -174,9 +174,9 @@ func (b *Set) WithDefaults(defaults *Set) *Set {
 
 // Match returns the name and steps of the first matching playbook, or "". An evaluation error ends
 // the search, so that a later playbook does not run by accident.
-func (b *Set) Match(f Facts) (name string, steps []*remediationv1.Step, err error) {
+func (s *Set) Match(f Facts) (name string, steps []*remediationv1.Step, err error) {
 	vars := f.variables()
-	for _, r := range b.playbooks {
+	for _, r := range s.playbooks {
 		if f.Tied && !r.ties {
 			continue
 		}

@@ -38,36 +38,36 @@ func newFixture(t *testing.T, b *fakeStore) *fixture {
 }
 
 // advance simulates the given number of seconds, with one node reporting every ten.
-func (d *fixture) advance(t *testing.T, seconds int, keys ...*samplingv1.KeyTraffic) {
+func (f *fixture) advance(t *testing.T, seconds int, keys ...*samplingv1.KeyTraffic) {
 	t.Helper()
 	for range seconds {
-		d.clock = d.clock.Add(time.Second)
-		if d.clock.Unix()%10 == 0 {
-			d.sent++
-			part, isLeader := d.Report(d.report(keys...))
+		f.clock = f.clock.Add(time.Second)
+		if f.clock.Unix()%10 == 0 {
+			f.sent++
+			part, isLeader := f.Report(f.report(keys...))
 			require.True(t, isLeader)
 			require.InDelta(t, 1, part, 0, "a single node gets the entire budget")
 		}
-		d.step()
+		f.step()
 	}
 }
 
 // accepts submits r and reports whether the controller is the leader.
-func (d *fixture) accepts(r *samplingv1.ReportTrafficRequest) bool {
-	_, isLeader := d.Report(r)
+func (f *fixture) accepts(r *samplingv1.ReportTrafficRequest) bool {
+	_, isLeader := f.Report(r)
 	return isLeader
 }
 
-func (d *fixture) report(keys ...*samplingv1.KeyTraffic) *samplingv1.ReportTrafficRequest {
+func (f *fixture) report(keys ...*samplingv1.KeyTraffic) *samplingv1.ReportTrafficRequest {
 	return &samplingv1.ReportTrafficRequest{
-		Node: "n", StartNanos: 1, Sequence: d.sent, Period: durationpb.New(10 * time.Second), Keys: keys, Epoch: d.store.Policies().GetEpoch(),
+		Node: "n", StartNanos: 1, Sequence: f.sent, Period: durationpb.New(10 * time.Second), Keys: keys, Epoch: f.store.Policies().GetEpoch(),
 		Roots:  []*samplingv1.RootTraffic{{Service: "cart", Operation: "pay", Traces: 100, Adjusted: 100}},
 		Shadow: []*samplingv1.ShadowCount{{Verdict: samplingv1.Verdict_VERDICT_KEEP, Policy: "p", ShadowVerdict: samplingv1.Verdict_VERDICT_DROP, Traces: 3, Spans: 9}},
 	}
 }
 
-func (d *fixture) probability(policy, key string) float64 {
-	return budget.DecodeThresholds(d.store.Document(document.Thresholds).GetContent()).Lookup(budget.Key{Policy: policy, Key: key}).Probability()
+func (f *fixture) probability(policy, key string) float64 {
+	return budget.DecodeThresholds(f.store.Document(document.Thresholds).GetContent()).Lookup(budget.Key{Policy: policy, Key: key}).Probability()
 }
 
 func TestNewLeaderResumesFromStoredThresholds(t *testing.T) {
@@ -177,47 +177,47 @@ type fakeStore struct {
 	documents map[string]*samplingv1.Document
 }
 
-func (b *fakeStore) IsLeader() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return !b.follower
+func (s *fakeStore) IsLeader() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !s.follower
 }
 
-func (b *fakeStore) Policies() *samplingv1.PolicySet {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.set
+func (s *fakeStore) Policies() *samplingv1.PolicySet {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.set
 }
 
-func (b *fakeStore) Document(name string) *samplingv1.Document {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if name == document.Policies && b.documents[name] == nil {
+func (s *fakeStore) Document(name string) *samplingv1.Document {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if name == document.Policies && s.documents[name] == nil {
 		return &samplingv1.Document{Name: name}
 	}
-	return b.documents[name]
+	return s.documents[name]
 }
 
-func (b *fakeStore) PutDocument(name, etag, content string) (*samplingv1.Document, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.follower {
+func (s *fakeStore) PutDocument(name, etag, content string) (*samplingv1.Document, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.follower {
 		return nil, errors.New("not the leader")
 	}
-	if b.documents[name].GetEtag() != etag {
+	if s.documents[name].GetEtag() != etag {
 		return nil, document.ErrStale
 	}
-	next := b.documents[name].GetVersion() + 1
-	if b.documents == nil {
-		b.documents = map[string]*samplingv1.Document{}
+	next := s.documents[name].GetVersion() + 1
+	if s.documents == nil {
+		s.documents = map[string]*samplingv1.Document{}
 	}
-	b.documents[name] = &samplingv1.Document{Name: name, Content: content, Version: next, Etag: strconv.FormatUint(next, 10)}
-	return b.documents[name], nil
+	s.documents[name] = &samplingv1.Document{Name: name, Content: content, Version: next, Etag: strconv.FormatUint(next, 10)}
+	return s.documents[name], nil
 }
 
 // write replaces a document.
-func (b *fakeStore) write(t testing.TB, name, content string) {
+func (s *fakeStore) write(t testing.TB, name, content string) {
 	t.Helper()
-	_, err := b.PutDocument(name, b.Document(name).GetEtag(), content)
+	_, err := s.PutDocument(name, s.Document(name).GetEtag(), content)
 	require.NoError(t, err)
 }

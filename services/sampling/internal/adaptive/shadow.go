@@ -37,58 +37,58 @@ type outcomePair struct {
 
 // refresh resets the counts when the shadow policy set changes, resuming from a matching
 // checkpoint.
-func (t *shadow) refresh(d Store) {
+func (s *shadow) refresh(d Store) {
 	now := d.Policies()
-	if now.GetShadow().GetEtag() == t.set.GetEtag() {
+	if now.GetShadow().GetEtag() == s.set.GetEtag() {
 		return
 	}
-	*t = shadow{set: now.GetShadow(), epoch: now.GetEpoch(), counts: map[outcomePair]*samplingv1.ShadowCount{}}
+	*s = shadow{set: now.GetShadow(), epoch: now.GetEpoch(), counts: map[outcomePair]*samplingv1.ShadowCount{}}
 	saved := &samplingv1.GetShadowResponse{}
 	content := d.Document(shadowCountsDocument).GetContent()
-	if content == "" || (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal([]byte(content), saved) != nil || saved.GetPolicySet().GetEtag() != t.set.GetEtag() {
+	if content == "" || (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal([]byte(content), saved) != nil || saved.GetPolicySet().GetEtag() != s.set.GetEtag() {
 		return
 	}
-	t.epoch = saved.GetPolicySet().GetEpoch()
+	s.epoch = saved.GetPolicySet().GetEpoch()
 	for _, c := range saved.GetCounts() {
-		t.count(c)
+		s.count(c)
 	}
-	t.changed = false
+	s.changed = false
 }
 
 // add counts a report unless it belongs to an earlier shadow evaluation.
-func (t *shadow) add(in *samplingv1.ReportTrafficRequest) {
-	if t.set == nil || in.GetEpoch() < t.epoch {
+func (s *shadow) add(in *samplingv1.ReportTrafficRequest) {
+	if s.set == nil || in.GetEpoch() < s.epoch {
 		return
 	}
 	for _, c := range in.GetShadow() {
-		t.count(c)
+		s.count(c)
 	}
 }
 
-func (t *shadow) count(c *samplingv1.ShadowCount) {
+func (s *shadow) count(c *samplingv1.ShadowCount) {
 	k := outcomePair{c.GetVerdict(), c.GetShadowVerdict(), c.GetPolicy(), c.GetShadowPolicy()}
-	if t.counts[k] == nil && len(t.counts) >= maxOutcomes {
+	if s.counts[k] == nil && len(s.counts) >= maxOutcomes {
 		k.policy, k.shadowPolicy = "*", "*"
 	}
-	sum := t.counts[k]
+	sum := s.counts[k]
 	if sum == nil {
 		sum = &samplingv1.ShadowCount{
 			Verdict: k.verdict, Policy: k.policy, ShadowVerdict: k.shadowVerdict, ShadowPolicy: k.shadowPolicy, ExampleTraceId: c.GetExampleTraceId(),
 		}
-		t.counts[k] = sum
+		s.counts[k] = sum
 	}
 	sum.Traces += c.GetTraces()
 	sum.Spans += c.GetSpans()
-	t.changed = true
+	s.changed = true
 }
 
 // response returns the counts, or nil if there is no shadow evaluation.
-func (t *shadow) response() *samplingv1.GetShadowResponse {
-	if t.set == nil {
+func (s *shadow) response() *samplingv1.GetShadowResponse {
+	if s.set == nil {
 		return nil
 	}
-	out := &samplingv1.GetShadowResponse{PolicySet: proto.CloneOf(t.set), StartTime: t.set.GetUpdateTime()}
-	for _, c := range slices.SortedFunc(maps.Values(t.counts), func(a, b *samplingv1.ShadowCount) int {
+	out := &samplingv1.GetShadowResponse{PolicySet: proto.CloneOf(s.set), StartTime: s.set.GetUpdateTime()}
+	for _, c := range slices.SortedFunc(maps.Values(s.counts), func(a, b *samplingv1.ShadowCount) int {
 		return cmp.Or(cmp.Compare(b.GetTraces(), a.GetTraces()), cmp.Compare(a.GetPolicy(), b.GetPolicy()), cmp.Compare(a.GetShadowPolicy(), b.GetShadowPolicy()),
 			cmp.Compare(a.GetVerdict(), b.GetVerdict()), cmp.Compare(a.GetShadowVerdict(), b.GetShadowVerdict()))
 	}) {
@@ -98,12 +98,12 @@ func (t *shadow) response() *samplingv1.GetShadowResponse {
 }
 
 // checkpoint returns the encoded counts if a checkpoint is due, and "" otherwise.
-func (t *shadow) checkpoint(now time.Time) string {
-	if !t.changed || now.Sub(t.written) < checkpointInterval {
+func (s *shadow) checkpoint(now time.Time) string {
+	if !s.changed || now.Sub(s.written) < checkpointInterval {
 		return ""
 	}
-	t.changed, t.written = false, now
-	out := t.response()
-	out.PolicySet = &samplingv1.PolicySet{Etag: t.set.GetEtag(), Epoch: t.epoch}
+	s.changed, s.written = false, now
+	out := s.response()
+	out.PolicySet = &samplingv1.PolicySet{Etag: s.set.GetEtag(), Epoch: s.epoch}
 	return protojson.Format(out)
 }

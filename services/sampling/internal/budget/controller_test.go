@@ -56,62 +56,62 @@ func poisson(r *rand.Rand, n float64) int {
 	return count
 }
 
-func (w *simulation) now() time.Time { return start.Add(time.Duration(w.second) * time.Second) }
+func (s *simulation) now() time.Time { return start.Add(time.Duration(s.second) * time.Second) }
 
 // run simulates the given number of seconds.
-func (w *simulation) run(seconds int) {
-	w.kept, w.keptTotal = map[Key]float64{}, Amount{}
+func (s *simulation) run(seconds int) {
+	s.kept, s.keptTotal = map[Key]float64{}, Amount{}
 	for range seconds {
-		w.second++
-		for _, b := range w.budgets {
+		s.second++
+		for _, b := range s.budgets {
 			for _, p := range b.Policies {
-				w.generate(p.Name)
+				s.generate(p.Name)
 			}
 		}
-		for n := range w.nodes {
-			if (w.second+n)%reportEvery == 0 { // stagger the reports
-				w.report(n)
+		for n := range s.nodes {
+			if (s.second+n)%reportEvery == 0 { // stagger the reports
+				s.report(n)
 			}
 		}
-		if next := w.controller.Step(w.budgets, w.now()); next != nil {
-			w.controller.SetActive(next, w.now())
-			w.active = next
-			w.changes++
+		if next := s.controller.Step(s.budgets, s.now()); next != nil {
+			s.controller.SetActive(next, s.now())
+			s.active = next
+			s.changes++
 		}
 	}
 }
 
-func (w *simulation) generate(policy string) {
-	for _, k := range sorted(w.rates) {
+func (s *simulation) generate(policy string) {
+	for _, k := range sorted(s.rates) {
 		if k.Policy != policy {
 			continue
 		}
-		each := w.rates[k]
-		t := w.active.Lookup(k)
+		each := s.rates[k]
+		t := s.active.Lookup(k)
 		p := t.Probability()
-		for _, at := range w.pending {
+		for _, at := range s.pending {
 			// Thinning a Poisson process yields two independent Poisson processes.
-			rate := each.Traces / float64(w.nodes)
-			kept := poisson(w.random, rate*p)
-			n := kept + poisson(w.random, rate*(1-p))
+			rate := each.Traces / float64(s.nodes)
+			kept := poisson(s.random, rate*p)
+			n := kept + poisson(s.random, rate*(1-p))
 			one := Amount{1, each.Spans, each.Bytes}
 			at[k] = at[k].plus(one, float64(n))
-			w.truth[k] += float64(n)
-			w.kept[k] += float64(kept)
-			w.keptTotal = w.keptTotal.plus(one, float64(kept))
-			w.estimated[k] += float64(kept) * t.AdjustedCount()
+			s.truth[k] += float64(n)
+			s.kept[k] += float64(kept)
+			s.keptTotal = s.keptTotal.plus(one, float64(kept))
+			s.estimated[k] += float64(kept) * t.AdjustedCount()
 		}
 	}
 }
 
-func (w *simulation) report(n int) {
-	w.sequence++
-	r := Report{Node: fmt.Sprint("node-", n), Incarnation: 1, Sequence: w.sequence, Period: reportEvery * time.Second}
-	for _, k := range sorted(w.pending[n]) {
-		r.Traffic = append(r.Traffic, Traffic{Key: k, Amount: w.pending[n][k]})
+func (s *simulation) report(n int) {
+	s.sequence++
+	r := Report{Node: fmt.Sprint("node-", n), Incarnation: 1, Sequence: s.sequence, Period: reportEvery * time.Second}
+	for _, k := range sorted(s.pending[n]) {
+		r.Traffic = append(r.Traffic, Traffic{Key: k, Amount: s.pending[n][k]})
 	}
-	require.True(w.t, w.controller.Add(r, w.now()))
-	clear(w.pending[n])
+	require.True(s.t, s.controller.Add(r, s.now()))
+	clear(s.pending[n])
 }
 
 func TestBudgetHoldsUnderChangingLoad(t *testing.T) {

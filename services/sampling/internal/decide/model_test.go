@@ -22,10 +22,10 @@ type proposal struct {
 	start   uint32
 }
 
-func (w proposal) proposals() *decide.Proposals {
+func (p proposal) proposals() *decide.Proposals {
 	return &decide.Proposals{
-		Kind: w.kind, Epoch: w.epoch, Outcomes: []decide.Outcome{w.outcome},
-		Traces: w.trace[:], OutcomeIndexes: []uint32{0}, Starts: []uint32{w.start},
+		Kind: p.kind, Epoch: p.epoch, Outcomes: []decide.Outcome{p.outcome},
+		Traces: p.trace[:], OutcomeIndexes: []uint32{0}, Starts: []uint32{p.start},
 	}
 }
 

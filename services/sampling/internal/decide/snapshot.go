@@ -80,8 +80,8 @@ func (t *table) write(out *blockWriter) {
 	out.b = b
 }
 
-func (m timestamp) append(b []byte) []byte {
-	return binary.AppendVarint(binary.AppendVarint(b, m.nanos), m.age)
+func (t timestamp) append(b []byte) []byte {
+	return binary.AppendVarint(binary.AppendVarint(b, t.nanos), t.age)
 }
 
 func (c *Cause) append(b []byte) []byte {

@@ -126,10 +126,10 @@ type checksumWriter struct {
 	n   int64
 }
 
-func (s *checksumWriter) Write(b []byte) (int, error) {
-	n, err := s.w.Write(b)
-	s.sum.Write(b[:n])
-	s.n += int64(n)
+func (w *checksumWriter) Write(b []byte) (int, error) {
+	n, err := w.w.Write(b)
+	w.sum.Write(b[:n])
+	w.n += int64(n)
 	return n, err
 }
 
@@ -138,16 +138,16 @@ type checksumReader struct {
 	sum hash.Hash32
 }
 
-func (s *checksumReader) Read(b []byte) (int, error) {
-	n, err := s.r.Read(b)
-	s.sum.Write(b[:n])
+func (r *checksumReader) Read(b []byte) (int, error) {
+	n, err := r.r.Read(b)
+	r.sum.Write(b[:n])
 	return n, err
 }
 
-func (s *checksumReader) ReadByte() (byte, error) {
-	b, err := s.r.ReadByte()
+func (r *checksumReader) ReadByte() (byte, error) {
+	b, err := r.r.ReadByte()
 	if err == nil {
-		s.sum.Write([]byte{b})
+		r.sum.Write([]byte{b})
 	}
 	return b, err
 }

@@ -58,25 +58,25 @@ func Validate(request proto.Message) []Violation {
 
 type validator struct{ violations []Violation }
 
-func (c *validator) add(path, format string, args ...any) {
-	c.violations = append(c.violations, Violation{path, fmt.Sprintf(format, args...)})
+func (v *validator) add(path, format string, args ...any) {
+	v.violations = append(v.violations, Violation{path, fmt.Sprintf(format, args...)})
 }
 
-func (c *validator) name(name string) {
-	c.length("name", name, 1, maxNameBytes)
+func (v *validator) name(name string) {
+	v.length("name", name, 1, maxNameBytes)
 	if i := strings.IndexFunc(name, func(r rune) bool { return !strings.ContainsRune(nameAlphabet, r) }); i >= 0 {
-		c.add("name", "invalid character %q at offset %d; use a-z, 0-9, '-', '_' or '.'", []rune(name[i:])[0], i)
+		v.add("name", "invalid character %q at offset %d; use a-z, 0-9, '-', '_' or '.'", []rune(name[i:])[0], i)
 	}
 }
 
-func (c *validator) length(path, text string, minBytes, limit int) {
+func (v *validator) length(path, text string, minBytes, limit int) {
 	if n := len(text); n < minBytes || n > limit {
-		c.add(path, "must be %d to %d bytes, got %d", minBytes, limit, n)
+		v.add(path, "must be %d to %d bytes, got %d", minBytes, limit, n)
 	}
 }
 
-func (c *validator) etag(etag string) {
+func (v *validator) etag(etag string) {
 	if etag == "" {
-		c.add("etag", "is required; use the etag of the current version")
+		v.add("etag", "is required; use the etag of the current version")
 	}
 }

@@ -17,25 +17,25 @@ type ChangeResult struct {
 
 // applyChange applies a document or lease command. It compiles new policies outside the lock to
 // avoid blocking readers.
-func (m *FSM) applyChange(term uint64, command []byte) ChangeResult {
-	m.mu.Lock()
-	response, err := m.documents.Apply(term, command)
-	m.mu.Unlock()
-	r := m.rules
-	if r.Epoch != m.documents.Epoch() {
-		r = newRules(m.documents)
+func (f *FSM) applyChange(term uint64, command []byte) ChangeResult {
+	f.mu.Lock()
+	response, err := f.documents.Apply(term, command)
+	f.mu.Unlock()
+	r := f.rules
+	if r.Epoch != f.documents.Epoch() {
+		r = newRules(f.documents)
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.rules = r
-	m.notifyDocumentWatchers()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.rules = r
+	f.notifyDocumentWatchers()
 	return ChangeResult{response, r.Proto, err}
 }
 
-// notifyDocumentWatchers requires m.mu to be held.
-func (m *FSM) notifyDocumentWatchers() {
-	close(m.documentsChanged)
-	m.documentsChanged = make(chan struct{})
+// notifyDocumentWatchers requires f.mu to be held.
+func (f *FSM) notifyDocumentWatchers() {
+	close(f.documentsChanged)
+	f.documentsChanged = make(chan struct{})
 }
 
 // ReadDocuments calls find under the read lock. find must not retain its argument.
@@ -47,15 +47,15 @@ func ReadDocuments[T any](m *FSM, find func(*document.State) (T, error)) (T, err
 
 // DocumentChanges returns the documents that changed relative to seen, which it updates, and a
 // channel that is closed at the next change.
-func (m *FSM) DocumentChanges(prefix string, seen map[string]uint64) ([]*samplingv1.Document, <-chan struct{}) {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return m.documents.Changes(prefix, seen), m.documentsChanged
+func (f *FSM) DocumentChanges(prefix string, seen map[string]uint64) ([]*samplingv1.Document, <-chan struct{}) {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.documents.Changes(prefix, seen), f.documentsChanged
 }
 
 // Documents returns the current version of each document with the name prefix, including content.
-func (m *FSM) Documents(prefix string) []*samplingv1.Document {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return m.documents.Changes(prefix, map[string]uint64{})
+func (f *FSM) Documents(prefix string) []*samplingv1.Document {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.documents.Changes(prefix, map[string]uint64{})
 }

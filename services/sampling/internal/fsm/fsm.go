@@ -42,86 +42,86 @@ func New() *FSM {
 	return m
 }
 
-func (m *FSM) replaceState(state *decide.State, documents *document.State) {
+func (f *FSM) replaceState(state *decide.State, documents *document.State) {
 	r := newRules(documents)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.state, m.documents, m.rules, m.generation = state, documents, r, m.generation+1
-	m.notifyDecisionWatchers()
-	m.notifyDocumentWatchers()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.state, f.documents, f.rules, f.generation = state, documents, r, f.generation+1
+	f.notifyDecisionWatchers()
+	f.notifyDocumentWatchers()
 }
 
 // Apply implements raft.FSM. It returns an ApplyResult or a ChangeResult. A malformed command
 // leaves the state unchanged on every voter.
-func (m *FSM) Apply(entry *raft.Log) any {
+func (f *FSM) Apply(entry *raft.Log) any {
 	if document.IsCommand(entry.Data) {
-		return m.applyChange(entry.Term, entry.Data)
+		return f.applyChange(entry.Term, entry.Data)
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	result, err := m.state.Apply(entry.Term, entry.Data)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	result, err := f.state.Apply(entry.Term, entry.Data)
 	if err != nil {
 		return ApplyResult{Err: fmt.Errorf("entry %d of term %d: %w", entry.Index, entry.Term, err)}
 	}
-	m.notifyDecisionWatchers()
+	f.notifyDecisionWatchers()
 	return ApplyResult{Result: result}
 }
 
 // Snapshot implements raft.FSM. The snapshot may be persisted concurrently with Apply.
-func (m *FSM) Snapshot() (raft.FSMSnapshot, error) {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return snapshot{m.documents.Snapshot(), m.state.Snapshot()}, nil
+func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return snapshot{f.documents.Snapshot(), f.state.Snapshot()}, nil
 }
 
 // Restore implements raft.FSM. A corrupt snapshot leaves the state unchanged.
-func (m *FSM) Restore(from io.ReadCloser) error {
+func (f *FSM) Restore(from io.ReadCloser) error {
 	defer func() { _ = from.Close() }()
 	in := bufio.NewReaderSize(from, 1<<16)
 	documents, err := document.Restore(in)
 	if err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
-	state, err := decide.Restore(in, m.seed)
+	state, err := decide.Restore(in, f.seed)
 	if err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
-	m.replaceState(state, documents)
+	f.replaceState(state, documents)
 	return nil
 }
 
 // Lookup returns the decision of each trace, in order, with a nil Cause if there is none. final
 // reports whether all are keeps, which never change and can therefore be served by a stale replica.
-func (m *FSM) Lookup(traces []id.Trace) (found []decide.Decision, final bool) {
+func (f *FSM) Lookup(traces []id.Trace) (found []decide.Decision, final bool) {
 	found, final = make([]decide.Decision, len(traces)), true
-	m.mu.RLock()
-	defer m.mu.RUnlock()
+	f.mu.RLock()
+	defer f.mu.RUnlock()
 	for i, t := range traces {
-		found[i], _ = m.state.Get(t)
+		found[i], _ = f.state.Get(t)
 		final = final && found[i].Cause != nil && found[i].Keep
 	}
 	return found, final
 }
 
 // Rules returns the policies of the current epoch.
-func (m *FSM) Rules() Rules {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return m.rules
+func (f *FSM) Rules() Rules {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.rules
 }
 
 // Limits returns the replicated retention limits.
-func (m *FSM) Limits() decide.Limits {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return m.state.Limits()
+func (f *FSM) Limits() decide.Limits {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.state.Limits()
 }
 
 // Size returns the number of retained decisions and their memory usage.
-func (m *FSM) Size() (decisions, bytes int) {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return m.state.Len(), m.state.SizeBytes()
+func (f *FSM) Size() (decisions, bytes int) {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.state.Len(), f.state.SizeBytes()
 }
 
 type snapshot struct {

@@ -17,23 +17,23 @@ type Cursor struct {
 
 // Watch returns a cursor after the latest decision and signals wake whenever more may be available.
 // wake must have a buffer of one.
-func (m *FSM) Watch(wake chan struct{}) Cursor {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.watchers[wake] = struct{}{}
-	return Cursor{m.generation, m.state.Next()}
+func (f *FSM) Watch(wake chan struct{}) Cursor {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.watchers[wake] = struct{}{}
+	return Cursor{f.generation, f.state.Next()}
 }
 
 // Unwatch stops signaling wake.
-func (m *FSM) Unwatch(wake chan struct{}) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	delete(m.watchers, wake)
+func (f *FSM) Unwatch(wake chan struct{}) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	delete(f.watchers, wake)
 }
 
-// notifyDecisionWatchers requires m.mu to be held.
-func (m *FSM) notifyDecisionWatchers() {
-	for r := range m.watchers {
+// notifyDecisionWatchers requires f.mu to be held.
+func (f *FSM) notifyDecisionWatchers() {
+	for r := range f.watchers {
 		select {
 		case r <- struct{}{}:
 		default: // a signal is already pending
@@ -43,16 +43,16 @@ func (m *FSM) notifyDecisionWatchers() {
 
 // ReadDecisions returns about one log entry's worth of decisions and advances c. It returns nil at
 // the end of the table, or ErrWatcherBehind.
-func (m *FSM) ReadDecisions(c *Cursor) ([]decide.Decision, error) {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	if c.generation != m.generation {
+func (f *FSM) ReadDecisions(c *Cursor) ([]decide.Decision, error) {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	if c.generation != f.generation {
 		return nil, ErrWatcherBehind
 	}
-	if c.next == m.state.Next() {
+	if c.next == f.state.Next() {
 		return nil, nil
 	}
-	decisions := m.state.From(c.next)
+	decisions := f.state.From(c.next)
 	if len(decisions) == 0 {
 		return nil, ErrWatcherBehind
 	}

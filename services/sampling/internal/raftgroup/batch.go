@@ -140,10 +140,10 @@ func (r *Replica) nextBatch(first commitRequest) []commitRequest {
 }
 
 // bytes estimates the encoded size of the request.
-func (a *commitRequest) bytes() int {
-	n := a.proposals.Len() * decide.TraceBytes
-	for i := range a.proposals.Outcomes {
-		n += len(a.proposals.Outcomes[i].Policy) + len(a.proposals.Outcomes[i].Reason)
+func (r *commitRequest) bytes() int {
+	n := r.proposals.Len() * decide.TraceBytes
+	for i := range r.proposals.Outcomes {
+		n += len(r.proposals.Outcomes[i].Policy) + len(r.proposals.Outcomes[i].Reason)
 	}
 	return n
 }

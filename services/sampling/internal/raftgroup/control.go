@@ -39,17 +39,17 @@ type leaderRequirements = struct {
 type controlService struct{ r *Replica }
 
 // Status returns the status of this replica.
-func (q controlService) Status(_ string, out *peerStatus) error {
-	if q.r.state.Load() == nil {
+func (s controlService) Status(_ string, out *peerStatus) error {
+	if s.r.state.Load() == nil {
 		return ErrNotStarted
 	}
-	*out = q.r.status()
+	*out = s.r.status()
 	return nil
 }
 
 // Leader returns the Raft address of the leader, or "" if it is unknown.
-func (q controlService) Leader(_ string, address *string) error {
-	node := q.r.node.Load()
+func (s controlService) Leader(_ string, address *string) error {
+	node := s.r.node.Load()
 	if node == nil {
 		return ErrNotStarted
 	}
@@ -59,28 +59,28 @@ func (q controlService) Leader(_ string, address *string) error {
 }
 
 // ReadIndex returns an index that covers every decision acknowledged before the call.
-func (q controlService) ReadIndex(_ string, index *uint64) error {
-	*index = q.r.Driver.AppliedIndex()
-	return q.r.verifyLeader()
+func (s controlService) ReadIndex(_ string, index *uint64) error {
+	*index = s.r.Driver.AppliedIndex()
+	return s.r.verifyLeader()
 }
 
 // CanLead succeeds if this replica could take over leadership immediately.
-func (q controlService) CanLead(required leaderRequirements, _ *bool) error {
-	return q.r.canLead(required)
+func (s controlService) CanLead(required leaderRequirements, _ *bool) error {
+	return s.r.canLead(required)
 }
 
 // Admit performs the next step of adding the caller to the group. It succeeds once the caller
 // votes.
-func (q controlService) Admit(joiner peerStatus, _ *bool) error {
-	return q.r.admit(joiner, selfInitiated)
+func (s controlService) Admit(joiner peerStatus, _ *bool) error {
+	return s.r.admit(joiner, selfInitiated)
 }
 
 // Reconfigure performs the next step of a membership change. It succeeds once the change is
 // complete.
-func (q controlService) Reconfigure(wanted []transport.Member, _ *bool) error {
+func (s controlService) Reconfigure(wanted []transport.Member, _ *bool) error {
 	ctx, cancel := context.WithTimeout(context.Background(), controlTimeout)
 	defer cancel()
-	return q.r.reconfigureStep(ctx, wanted)
+	return s.r.reconfigureStep(ctx, wanted)
 }
 
 // ServeControl serves control RPCs on c until the connection closes.

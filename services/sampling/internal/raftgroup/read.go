@@ -46,23 +46,23 @@ type barrier struct {
 	err  error
 }
 
-func (p *barrierGroup) do(commit func() error) error {
-	p.mu.Lock()
-	pending := p.waiting
+func (g *barrierGroup) do(commit func() error) error {
+	g.mu.Lock()
+	pending := g.waiting
 	if pending != nil {
-		p.mu.Unlock()
+		g.mu.Unlock()
 		<-pending.done
 		return pending.err
 	}
 	pending = &barrier{done: make(chan struct{})}
-	p.waiting = pending
-	p.mu.Unlock()
-	p.running <- struct{}{}
-	p.mu.Lock()
-	p.waiting = nil
-	p.mu.Unlock()
+	g.waiting = pending
+	g.mu.Unlock()
+	g.running <- struct{}{}
+	g.mu.Lock()
+	g.waiting = nil
+	g.mu.Unlock()
 	pending.err = commit()
-	<-p.running
+	<-g.running
 	close(pending.done)
 	return pending.err
 }

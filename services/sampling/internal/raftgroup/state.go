@@ -128,14 +128,14 @@ func (r *Replica) initState(c *replicaState, store *raftlog.Store, previous erro
 }
 
 // hasState reports whether this or a quarantined incarnation has stored any data.
-func (c *replicaState) hasState() bool {
-	last, err := c.guard.LastIndex()
-	if err != nil || last > 0 || c.quarantined {
+func (s *replicaState) hasState() bool {
+	last, err := s.guard.LastIndex()
+	if err != nil || last > 0 || s.quarantined {
 		return true
 	}
-	list, err := c.snaps.List()
+	list, err := s.snaps.List()
 	return err != nil || len(list) > 0
 }
 
 // close is idempotent.
-func (c *replicaState) close() error { return errors.Join(c.stream.Close(), c.guard.Close()) }
+func (s *replicaState) close() error { return errors.Join(s.stream.Close(), s.guard.Close()) }

@@ -25,54 +25,54 @@ func newFaultyFS() *faultyFS {
 }
 
 // step returns how many of n bytes may be written.
-func (p *faultyFS) step(n int) (int, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.steps++
-	p.sizes = append(p.sizes, n)
-	switch offset := p.steps - 1; {
-	case offset == p.failStep:
+func (ff *faultyFS) step(n int) (int, error) {
+	ff.mu.Lock()
+	defer ff.mu.Unlock()
+	ff.steps++
+	ff.sizes = append(ff.sizes, n)
+	switch offset := ff.steps - 1; {
+	case offset == ff.failStep:
 		return 0, errPowerLoss
-	case p.crashStep < 0 || offset < p.crashStep:
+	case ff.crashStep < 0 || offset < ff.crashStep:
 		return n, nil
-	case offset == p.crashStep:
-		return min(n, p.torn), errPowerLoss
+	case offset == ff.crashStep:
+		return min(n, ff.torn), errPowerLoss
 	}
 	return 0, errPowerLoss
 }
 
-func (p *faultyFS) file(f vfs.File, err error) (vfs.File, error) {
+func (ff *faultyFS) file(f vfs.File, err error) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &faultyFile{f, p}, nil
+	return &faultyFile{f, ff}, nil
 }
 
-func (p *faultyFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	if _, err := p.step(0); err != nil {
+func (ff *faultyFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	if _, err := ff.step(0); err != nil {
 		return nil, err
 	}
-	return p.file(p.FS.Create(name, c))
+	return ff.file(ff.FS.Create(name, c))
 }
 
-func (p *faultyFS) OpenReadWrite(name string, c vfs.DiskWriteCategory, o ...vfs.OpenOption) (vfs.File, error) {
-	return p.file(p.FS.OpenReadWrite(name, c, o...))
+func (ff *faultyFS) OpenReadWrite(name string, c vfs.DiskWriteCategory, o ...vfs.OpenOption) (vfs.File, error) {
+	return ff.file(ff.FS.OpenReadWrite(name, c, o...))
 }
 
-func (p *faultyFS) OpenDir(name string) (vfs.File, error) { return p.file(p.FS.OpenDir(name)) }
+func (ff *faultyFS) OpenDir(name string) (vfs.File, error) { return ff.file(ff.FS.OpenDir(name)) }
 
-func (p *faultyFS) Rename(from, to string) error {
-	if _, err := p.step(0); err != nil {
+func (ff *faultyFS) Rename(from, to string) error {
+	if _, err := ff.step(0); err != nil {
 		return err
 	}
-	return p.FS.Rename(from, to)
+	return ff.FS.Rename(from, to)
 }
 
-func (p *faultyFS) Remove(name string) error {
-	if _, err := p.step(0); err != nil {
+func (ff *faultyFS) Remove(name string) error {
+	if _, err := ff.step(0); err != nil {
 		return err
 	}
-	return p.FS.Remove(name)
+	return ff.FS.Remove(name)
 }
 
 type faultyFile struct {

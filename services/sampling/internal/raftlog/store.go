@@ -49,8 +49,8 @@ type Store struct {
 // wait.
 type chanMutex chan struct{}
 
-func (t chanMutex) lock()   { t <- struct{}{} }
-func (t chanMutex) unlock() { <-t }
+func (m chanMutex) lock()   { m <- struct{}{} }
+func (m chanMutex) unlock() { <-m }
 
 type payload struct {
 	segment *segment

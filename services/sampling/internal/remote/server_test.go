@@ -191,23 +191,23 @@ type fakeStore struct {
 	documents     map[string]*samplingv1.Document
 }
 
-func (b *fakeStore) Document(name string) *samplingv1.Document {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if name == document.Policies && b.documents[name] == nil && !b.uninitialized {
+func (s *fakeStore) Document(name string) *samplingv1.Document {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if name == document.Policies && s.documents[name] == nil && !s.uninitialized {
 		return &samplingv1.Document{Name: name}
 	}
-	return b.documents[name]
+	return s.documents[name]
 }
 
-func (b *fakeStore) write(name, content string) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.documents == nil {
-		b.documents = map[string]*samplingv1.Document{}
+func (s *fakeStore) write(name, content string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.documents == nil {
+		s.documents = map[string]*samplingv1.Document{}
 	}
-	next := b.documents[name].GetVersion() + 1
-	b.documents[name] = &samplingv1.Document{Name: name, Content: content, Version: next, Etag: strconv.FormatUint(next, 10)}
+	next := s.documents[name].GetVersion() + 1
+	s.documents[name] = &samplingv1.Document{Name: name, Content: content, Version: next, Etag: strconv.FormatUint(next, 10)}
 }
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -32,8 +32,8 @@ func newSimulation(s *Settings, rates map[budget.Key]float64) *simulation {
 	return f
 }
 
-func (f *simulation) probability(k budget.Key) float64 {
-	got := f.settings.For(k.Policy, f.polled, f.now)
+func (s *simulation) probability(k budget.Key) float64 {
+	got := s.settings.For(k.Policy, s.polled, s.now)
 	for _, o := range got.Operations.List {
 		if o.Name == k.Key {
 			return o.Probability.Rate
@@ -43,29 +43,29 @@ func (f *simulation) probability(k budget.Key) float64 {
 }
 
 // run simulates the given minutes and returns the sampled traces per second of each operation.
-func (f *simulation) run(minutes int) map[budget.Key]float64 {
+func (s *simulation) run(minutes int) map[budget.Key]float64 {
 	const nodes = 3
 	received := map[budget.Key]float64{}
 	for range minutes {
-		f.polled = f.active
+		s.polled = s.active
 		for range 6 {
-			f.now = f.now.Add(10 * time.Second)
-			f.sequence++
-			f.adaptive.SetSettings(f.settings, f.now)
+			s.now = s.now.Add(10 * time.Second)
+			s.sequence++
+			s.adaptive.SetSettings(s.settings, s.now)
 			for n := range nodes {
-				r := Report{Report: budget.Report{Node: fmt.Sprint(n), Incarnation: 1, Sequence: f.sequence, Period: 10 * time.Second}}
-				for _, k := range slices.SortedFunc(maps.Keys(f.rates), byName) {
-					rate, lowerBound := f.rates[k], f.settings.Adaptive.MinTracesPerSecond
-					sampled := max(rate*f.probability(k), min(rate, lowerBound)) // SDKs enforce the per-operation lower bound
-					count := poisson(f.random, sampled*10/nodes)
+				r := Report{Report: budget.Report{Node: fmt.Sprint(n), Incarnation: 1, Sequence: s.sequence, Period: 10 * time.Second}}
+				for _, k := range slices.SortedFunc(maps.Keys(s.rates), byName) {
+					rate, lowerBound := s.rates[k], s.settings.Adaptive.MinTracesPerSecond
+					sampled := max(rate*s.probability(k), min(rate, lowerBound)) // SDKs enforce the per-operation lower bound
+					count := poisson(s.random, sampled*10/nodes)
 					received[k] += count / float64(60*minutes)
 					r.Roots = append(r.Roots, Root{k.Policy, k.Key, count, count})
 				}
-				f.adaptive.Add(r, f.now)
+				s.adaptive.Add(r, s.now)
 			}
-			if next := f.adaptive.Step(f.now); next != nil {
-				f.adaptive.SetActive(next, f.now)
-				f.active = ToProbabilities(next)
+			if next := s.adaptive.Step(s.now); next != nil {
+				s.adaptive.SetActive(next, s.now)
+				s.active = ToProbabilities(next)
 			}
 		}
 	}

@@ -105,9 +105,9 @@ func Parse(text []byte) (*Settings, error) {
 
 type violations []error
 
-func (f *violations) check(ok bool, format string, args ...any) {
+func (v *violations) check(ok bool, format string, args ...any) {
 	if !ok {
-		*f = append(*f, fmt.Errorf(format, args...))
+		*v = append(*v, fmt.Errorf(format, args...))
 	}
 }
 

@@ -31,7 +31,7 @@ type liveTraces struct {
 }
 
 // measure sends the traces and reads memory usage before any times out.
-func (o *liveTraces) measure(ctx context.Context, binary, dir string, c *harness.Cluster) (err error) {
+func (t *liveTraces) measure(ctx context.Context, binary, dir string, c *harness.Cluster) (err error) {
 	a, err := startAssembly(ctx, binary, dir, c, 2, "--assembly-trace-idle-timeout", "50s", "--assembly-trace-max-wait", "50s", "--assembly-max-pending-bytes", fmt.Sprint(feedWindow))
 	if err != nil {
 		return err
@@ -41,7 +41,7 @@ func (o *liveTraces) measure(ctx context.Context, binary, dir string, c *harness
 	if err != nil {
 		return err
 	}
-	for want, end := o.traces*loadgen.SpansPerTrace, time.Now().Add(fillTimeout); a.spans < want && time.Now().Before(end); {
+	for want, end := t.traces*loadgen.SpansPerTrace, time.Now().Add(fillTimeout); a.spans < want && time.Now().Before(end); {
 		if err := a.push(ctx, time.Now()); err != nil {
 			return err
 		}
@@ -57,9 +57,9 @@ func (o *liveTraces) measure(ctx context.Context, binary, dir string, c *harness
 	if err != nil {
 		return err
 	}
-	o.traces, o.gcTime = l.GetTracesOpen(), gcTime
-	o.spanBytes, o.heap = float64(len(a.sample))/float64(a.request.Shape.Spans), (after-before)/float64(max(l.GetPending(), 1))
-	o.rss, err = a.RSS()
+	t.traces, t.gcTime = l.GetTracesOpen(), gcTime
+	t.spanBytes, t.heap = float64(len(a.sample))/float64(a.request.Shape.Spans), (after-before)/float64(max(l.GetPending(), 1))
+	t.rss, err = a.RSS()
 	return err
 }
 

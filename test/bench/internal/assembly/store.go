@@ -139,17 +139,17 @@ func (s *storeBenchmark) newQueries(a *process, begin time.Time) []*query {
 	}
 }
 
-func (r *query) measure(ctx context.Context) error {
-	for end := time.Now().Add(queryBudget); len(r.latencies) < queryCalls && (len(r.latencies) == 0 || time.Now().Before(end)); {
+func (q *query) measure(ctx context.Context) error {
+	for end := time.Now().Add(queryBudget); len(q.latencies) < queryCalls && (len(q.latencies) == 0 || time.Now().Before(end)); {
 		ctx, cancel := context.WithTimeout(ctx, harness.ReadyTimeout)
 		start := time.Now()
-		rows, err := r.call(ctx)
-		r.latencies = append(r.latencies, time.Since(start))
+		rows, err := q.call(ctx)
+		q.latencies = append(q.latencies, time.Since(start))
 		cancel()
 		if err != nil {
 			return err
 		}
-		r.rows += rows
+		q.rows += rows
 	}
 	return nil
 }

@@ -109,9 +109,9 @@ func (p *throughput) String() string {
 	return fmt.Sprintf("| %s | %s | %.2f | %.2f | %s |", p.title, report.Thousands(p.perSecond()), p.micros(p.cpu), p.micros(p.voters), report.Mebibytes(p.rss))
 }
 
-func (o *liveTraces) String() string {
+func (t *liveTraces) String() string {
 	return fmt.Sprintf("%s live traces of %d spans (%.0f bytes per span) have an overhead of %.0f bytes per span and use %s of RSS; a full GC takes %s ms",
-		report.Thousands(float64(o.traces)), loadgen.SpansPerTrace, o.spanBytes, o.heap-o.spanBytes, report.Mebibytes(o.rss), report.Millis(o.gcTime))
+		report.Thousands(float64(t.traces)), loadgen.SpansPerTrace, t.spanBytes, t.heap-t.spanBytes, report.Mebibytes(t.rss), report.Millis(t.gcTime))
 }
 
 // String formats the query latencies as a table.

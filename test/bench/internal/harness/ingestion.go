@@ -53,8 +53,8 @@ func StartIngestion(ctx context.Context, binary, dir, durability string, cores i
 }
 
 // SpanLedger returns the ledger for traces.
-func (g *Ingestion) SpanLedger(ctx context.Context) (*ingestionv1.SignalLedger, error) {
-	all, err := g.Ledger(ctx)
+func (i *Ingestion) SpanLedger(ctx context.Context) (*ingestionv1.SignalLedger, error) {
+	all, err := i.Ledger(ctx)
 	switch {
 	case err != nil:
 		return nil, err
@@ -65,12 +65,12 @@ func (g *Ingestion) SpanLedger(ctx context.Context) (*ingestionv1.SignalLedger, 
 }
 
 // Close stops the process and the sink and removes the data.
-func (g *Ingestion) Close() (err error) {
-	if g.Ingestion != nil {
-		err = g.Stop()
+func (i *Ingestion) Close() (err error) {
+	if i.Ingestion != nil {
+		err = i.Stop()
 	}
-	if g.Sink != nil {
-		g.Sink.Close()
+	if i.Sink != nil {
+		i.Sink.Close()
 	}
-	return errors.Join(err, os.RemoveAll(g.data))
+	return errors.Join(err, os.RemoveAll(i.data))
 }

@@ -21,8 +21,8 @@ type Usage struct {
 }
 
 // Usage returns the current counters. It reads CPU time first to exclude the cost of the scrape.
-func (g *Ingestion) Usage(ctx context.Context) (c Usage, err error) {
-	if c.CPU, err = g.CPU(); err != nil {
+func (i *Ingestion) Usage(ctx context.Context) (c Usage, err error) {
+	if c.CPU, err = i.CPU(); err != nil {
 		return Usage{}, err
 	}
 	var own syscall.Rusage
@@ -30,15 +30,15 @@ func (g *Ingestion) Usage(ctx context.Context) (c Usage, err error) {
 		return Usage{}, fmt.Errorf("read own cpu time: %w", err)
 	}
 	c.ClientCPU = time.Duration(own.Utime.Nano() + own.Stime.Nano())
-	c.Heap, err = scrapeHeap(ctx, g.admin)
+	c.Heap, err = scrapeHeap(ctx, i.admin)
 	return c, err
 }
 
 // Since returns the usage accumulated after an earlier reading.
-func (c Usage) Since(before Usage) Usage {
+func (u Usage) Since(before Usage) Usage {
 	return Usage{
-		CPU: c.CPU - before.CPU, ClientCPU: c.ClientCPU - before.ClientCPU,
-		Heap: Heap{c.Heap.Bytes - before.Heap.Bytes, c.Heap.Objects - before.Heap.Objects},
+		CPU: u.CPU - before.CPU, ClientCPU: u.ClientCPU - before.ClientCPU,
+		Heap: Heap{u.Heap.Bytes - before.Heap.Bytes, u.Heap.Objects - before.Heap.Objects},
 	}
 }
 

@@ -50,20 +50,20 @@ func NewSuite(duration time.Duration) *Suite {
 	return s
 }
 
-func (s *Suite) all() []*benchmark {
-	rows := append(append([]*benchmark{}, s.closedLoop...), s.compressed...)
-	return append(append(rows, s.fixedRate), s.scaling...)
+func (su *Suite) all() []*benchmark {
+	rows := append(append([]*benchmark{}, su.closedLoop...), su.compressed...)
+	return append(append(rows, su.fixedRate), su.scaling...)
 }
 
 // Measure runs the benchmarks that match Filter and prints each result to progress.
-func (s *Suite) Measure(ctx context.Context, binary, dir string, progress io.Writer) error {
+func (su *Suite) Measure(ctx context.Context, binary, dir string, progress io.Writer) error {
 	sample, err := loadgen.NewRequest(loadgen.WideShape(512))
 	if err != nil {
 		return err
 	}
-	s.requestBytes = len(sample.Body)
-	for _, bm := range s.all() {
-		if s.Filter != nil && !s.Filter.MatchString(bm.String()) {
+	su.requestBytes = len(sample.Body)
+	for _, bm := range su.all() {
+		if su.Filter != nil && !su.Filter.MatchString(bm.String()) {
 			continue
 		}
 		if err := bm.measure(ctx, binary, dir); err != nil {

@@ -52,19 +52,19 @@ func table(rows []*benchmark) string {
 }
 
 // Section formats the results.
-func (m *Suite) Section(env report.Environment) report.Section {
+func (su *Suite) Section(env report.Environment) report.Section {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s\n%s\n\n%s\n", env, m.description(), table(m.closedLoop))
-	fmt.Fprintf(&b, "Compressed requests (each connection cycles through %d precompressed bodies):\n\n%s\n", loadgen.CompressedBodies, table(m.compressed))
+	fmt.Fprintf(&b, "%s\n%s\n\n%s\n", env, su.description(), table(su.closedLoop))
+	fmt.Fprintf(&b, "Compressed requests (each connection cycles through %d precompressed bodies):\n\n%s\n", loadgen.CompressedBodies, table(su.compressed))
 	fmt.Fprintf(&b, "Fixed rate, with latency measured from the scheduled send time (%d of %d exports accepted):\n\n%s\n",
-		len(m.fixedRate.sent.Latencies), m.fixedRate.load.ScheduledExports(), table([]*benchmark{m.fixedRate}))
-	b.WriteString("Throughput cost of fsync (durability always versus none) at 64 connections: " + strings.Join(m.fsyncCosts(), "; ") + ".\n")
-	fmt.Fprintf(&b, "\n### Speedup\n\n%s\n", m.speedup())
+		len(su.fixedRate.sent.Latencies), su.fixedRate.load.ScheduledExports(), table([]*benchmark{su.fixedRate}))
+	b.WriteString("Throughput cost of fsync (durability always versus none) at 64 connections: " + strings.Join(su.fsyncCosts(), "; ") + ".\n")
+	fmt.Fprintf(&b, "\n### Speedup\n\n%s\n", su.speedup())
 	return report.Section{Title: "Ingestion", Text: b.String()}
 }
 
-func (m *Suite) description() string {
-	spec := m.fixedRate.load.Shape
+func (su *Suite) description() string {
+	spec := su.fixedRate.load.Shape
 	return fmt.Sprintf(`Each row starts `+"`triflow ingestion`"+` with an empty WAL. Fake downstream services acknowledge batches
 immediately, so the results cover receiving, persisting and forwarding. Each connection sends for %v
 with one export in flight. With durability `+"`always`"+`, exports are acknowledged after fsync; with `+"`none`"+`,
@@ -78,14 +78,14 @@ CPU, allocations and memory are those of the ingestion process, from the first e
 span is acknowledged downstream. The client column covers the load generator and the fake services,
 which run on the same cores. In every row, the ledger and the downstream count match the
 acknowledged spans exactly.`,
-		m.fixedRate.load.Duration, spec.Spans, m.requestBytes/spec.Spans, loadgen.SpansPerTrace, spec.Resources, spec.ResourceAttributes)
+		su.fixedRate.load.Duration, spec.Spans, su.requestBytes/spec.Spans, loadgen.SpansPerTrace, spec.Resources, spec.ResourceAttributes)
 }
 
 // fsyncCosts returns the throughput lost to fsync at 64 connections, for each transport and size.
-func (m *Suite) fsyncCosts() (texts []string) {
+func (su *Suite) fsyncCosts() (texts []string) {
 	const maxConnections = 64
-	for _, always := range m.closedLoop {
-		for _, none := range m.closedLoop {
+	for _, always := range su.closedLoop {
+		for _, none := range su.closedLoop {
 			if always.load == none.load && always.load.Connections == maxConnections && always.durability == "always" && none.durability == "none" {
 				texts = append(texts, fmt.Sprintf("%s, %d spans: %.0f %%", always.load.Transport, always.load.Shape.Spans,
 					100*(1-always.perSecond()/none.perSecond())))
@@ -96,12 +96,12 @@ func (m *Suite) fsyncCosts() (texts []string) {
 }
 
 // speedup formats the scaling results and the predictions of each law.
-func (m *Suite) speedup() string {
-	one, many := m.scaling[0], m.scaling[len(m.scaling)-1]
+func (su *Suite) speedup() string {
+	one, many := su.scaling[0], su.scaling[len(su.scaling)-1]
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s, %d spans, %d connections, durability %s, by GOMAXPROCS:\n\n| GOMAXPROCS | spans/s | CPU µs/span |\n|---:|---:|---:|\n",
 		one.load.Transport, one.load.Shape.Spans, one.load.Connections, one.durability)
-	for _, bm := range m.scaling {
+	for _, bm := range su.scaling {
 		fmt.Fprintf(&b, "| %d | %s | %.2f |\n", bm.cores, report.Thousands(bm.perSecond()), bm.micros(bm.usage.CPU))
 	}
 	b.WriteString("\nf is the serial fraction fitted to the measured speedup, clamped to [0, 1]. The N columns are\n" +

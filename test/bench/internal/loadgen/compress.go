@@ -51,8 +51,8 @@ func compressor(to io.Writer, encoding string) (io.WriteCloser, error) {
 }
 
 // Next implements Source. It does not update timestamps.
-func (p *compressedSource) Next(time.Time) []byte {
-	body := p.bodies[p.index]
-	p.index = (p.index + 1) % len(p.bodies)
+func (s *compressedSource) Next(time.Time) []byte {
+	body := s.bodies[s.index]
+	s.index = (s.index + 1) % len(s.bodies)
 	return body
 }

@@ -187,33 +187,33 @@ type requestBuilder struct {
 	times    map[time.Duration]struct{}
 }
 
-func (d *requestBuilder) message() *collectortracev1.ExportTraceServiceRequest {
-	d.times = map[time.Duration]struct{}{}
+func (b *requestBuilder) message() *collectortracev1.ExportTraceServiceRequest {
+	b.times = map[time.Duration]struct{}{}
 	m := &collectortracev1.ExportTraceServiceRequest{}
 	scopes := map[string]*tracev1.ScopeSpans{} // by service
 	for _, s := range Steps() {
 		switch {
 		case scopes[s.Service] != nil:
-		case len(m.ResourceSpans) < d.shape.Resources:
+		case len(m.ResourceSpans) < b.shape.Resources:
 			scopes[s.Service] = &tracev1.ScopeSpans{Scope: &commonv1.InstrumentationScope{Name: "shop/" + s.Service, Version: "1.4.2"}}
 			m.ResourceSpans = append(m.ResourceSpans, &tracev1.ResourceSpans{
-				Resource:   &resourcev1.Resource{Attributes: resourceAttributes(s.Service)[:d.shape.ResourceAttributes]},
+				Resource:   &resourcev1.Resource{Attributes: resourceAttributes(s.Service)[:b.shape.ResourceAttributes]},
 				ScopeSpans: []*tracev1.ScopeSpans{scopes[s.Service]},
 			})
 		default:
 			scopes[s.Service] = m.ResourceSpans[0].ScopeSpans[0]
 		}
 	}
-	for len(d.spanIDs) < d.shape.Spans {
-		trace, first := d.id(16), len(d.spanIDs)
-		d.traceIDs = append(d.traceIDs, trace)
-		for _, s := range Steps()[:min(SpansPerTrace, d.shape.Spans-first)] {
-			n := len(d.spanIDs)
-			d.spanIDs = append(d.spanIDs, d.id(8))
-			span := d.span(n, s)
-			span.TraceId, span.SpanId = trace, d.spanIDs[n]
+	for len(b.spanIDs) < b.shape.Spans {
+		trace, first := b.id(16), len(b.spanIDs)
+		b.traceIDs = append(b.traceIDs, trace)
+		for _, s := range Steps()[:min(SpansPerTrace, b.shape.Spans-first)] {
+			n := len(b.spanIDs)
+			b.spanIDs = append(b.spanIDs, b.id(8))
+			span := b.span(n, s)
+			span.TraceId, span.SpanId = trace, b.spanIDs[n]
 			if s.parent >= 0 {
-				span.ParentSpanId = d.spanIDs[first+s.parent]
+				span.ParentSpanId = b.spanIDs[first+s.parent]
 			}
 			scopes[s.Service].Spans = append(scopes[s.Service].Spans, span)
 		}
@@ -233,26 +233,26 @@ func resourceAttributes(service string) []*commonv1.KeyValue {
 
 // span returns span n without IDs. It has ten attributes; 20% of spans have an event and 2% an
 // error.
-func (d *requestBuilder) span(n int, s Step) *tracev1.Span {
+func (b *requestBuilder) span(n int, s Step) *tracev1.Span {
 	skew := time.Duration(n/SpansPerTrace) * 131 * time.Microsecond // varies start time and duration between traces
-	path, user := fmt.Sprintf("/orders/%06d", d.rand.IntN(1e6)), UserName(uint64(d.rand.Uint32()))
-	d.users = append(d.users, user)
+	path, user := fmt.Sprintf("/orders/%06d", b.rand.IntN(1e6)), UserName(uint64(b.rand.Uint32()))
+	b.users = append(b.users, user)
 	span := &tracev1.Span{
 		Name: s.Name, Kind: s.kind, Flags: 1,
-		StartTimeUnixNano: d.time(s.from + skew), EndTimeUnixNano: d.time(s.to + 2*skew),
+		StartTimeUnixNano: b.time(s.from + skew), EndTimeUnixNano: b.time(s.to + 2*skew),
 		Attributes: []*commonv1.KeyValue{
 			StringAttribute("http.request.method", "POST"), StringAttribute("url.path", path),
 			StringAttribute("server.address", s.Service+".shop.svc"), intAttribute("server.port", 8080),
 			StringAttribute("user.id", user), StringAttribute("user_agent.original", "Mozilla/5.0 (Linux; Android 16; Pixel 9) shop/5.12.0 Mobile Safari"),
-			StringAttribute("network.peer.address", fmt.Sprintf("10.0.%d.%d", d.rand.IntN(256), d.rand.IntN(256))),
-			StringAttribute("thread.name", fmt.Sprintf("worker-%02d", d.rand.IntN(100))),
+			StringAttribute("network.peer.address", fmt.Sprintf("10.0.%d.%d", b.rand.IntN(256), b.rand.IntN(256))),
+			StringAttribute("thread.name", fmt.Sprintf("worker-%02d", b.rand.IntN(100))),
 			intAttribute("http.response.status_code", 200), StringAttribute("shop.region", "eu-central-1"),
 		},
 	}
 	if n%5 == 0 {
 		span.Events = []*tracev1.Span_Event{{
-			TimeUnixNano: d.time(s.from + skew + time.Millisecond), Name: "cache.miss",
-			Attributes: []*commonv1.KeyValue{StringAttribute("cache.key", fmt.Sprintf("order:%06d", d.rand.IntN(1e6)))},
+			TimeUnixNano: b.time(s.from + skew + time.Millisecond), Name: "cache.miss",
+			Attributes: []*commonv1.KeyValue{StringAttribute("cache.key", fmt.Sprintf("order:%06d", b.rand.IntN(1e6)))},
 		}}
 	}
 	if n%50 == 0 {
@@ -261,15 +261,15 @@ func (d *requestBuilder) span(n int, s Step) *tracev1.Span {
 	return span
 }
 
-func (d *requestBuilder) time(offset time.Duration) uint64 {
-	d.times[offset] = struct{}{}
-	return d.base + uint64(offset)
+func (b *requestBuilder) time(offset time.Duration) uint64 {
+	b.times[offset] = struct{}{}
+	return b.base + uint64(offset)
 }
 
-func (d *requestBuilder) id(size int) []byte {
+func (b *requestBuilder) id(size int) []byte {
 	id := make([]byte, 0, 16)
 	for len(id) < size {
-		id = binary.BigEndian.AppendUint64(id, d.rand.Uint64())
+		id = binary.BigEndian.AppendUint64(id, b.rand.Uint64())
 	}
 	return id
 }

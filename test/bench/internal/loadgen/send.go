@@ -75,11 +75,11 @@ func (t Transport) open(address string) (sender, error) {
 
 type grpcSender struct{ conn *grpc.ClientConn }
 
-func (o grpcSender) close() { _ = o.conn.Close() }
+func (s grpcSender) close() { _ = s.conn.Close() }
 
-func (o grpcSender) send(ctx context.Context, body []byte) error {
+func (s grpcSender) send(ctx context.Context, body []byte) error {
 	var response []byte
-	if err := o.conn.Invoke(ctx, exportMethod, body, &response); err != nil {
+	if err := s.conn.Invoke(ctx, exportMethod, body, &response); err != nil {
 		return classifyGRPCError(err)
 	}
 	return checkFullSuccess(response)
@@ -107,18 +107,18 @@ type httpSender struct {
 	transport *http.Transport // not shared, so that each sender has its own connection
 }
 
-func (o *httpSender) close() { o.transport.CloseIdleConnections() }
+func (s *httpSender) close() { s.transport.CloseIdleConnections() }
 
-func (o *httpSender) send(ctx context.Context, body []byte) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, o.url, bytes.NewReader(body))
+func (s *httpSender) send(ctx context.Context, body []byte) error {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.url, bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
 	req.Header.Set("Content-Type", "application/x-protobuf")
-	if o.encoding != "" {
-		req.Header.Set("Content-Encoding", o.encoding)
+	if s.encoding != "" {
+		req.Header.Set("Content-Encoding", s.encoding)
 	}
-	resp, err := o.transport.RoundTrip(req)
+	resp, err := s.transport.RoundTrip(req)
 	if err != nil {
 		return err
 	}

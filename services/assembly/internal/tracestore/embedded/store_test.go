@@ -33,11 +33,11 @@ type stuckFS struct {
 	stuck bool
 }
 
-func (k *stuckFS) Remove(name string) error {
-	if k.stuck && strings.Contains(name, "spans") {
+func (f *stuckFS) Remove(name string) error {
+	if f.stuck && strings.Contains(name, "spans") {
 		return fs.ErrPermission
 	}
-	return k.FS.Remove(name)
+	return f.FS.Remove(name)
 }
 
 func TestRetainRetriesFailedRemoval(t *testing.T) {

@@ -104,25 +104,25 @@ func Times(raw []byte) (start, time uint64) {
 
 // Reset starts a merge with its first point. kind must be Mergeable. Reset returns false if the
 // point is invalid.
-func (p *Merger) Reset(kind protowire.Number, method Method, raw []byte) bool {
-	*p = Merger{kind: kind, method: method, body: newBody(kind), next: newBody(kind)}
-	return p.common.read(p.body, kind, raw)
+func (m *Merger) Reset(kind protowire.Number, method Method, raw []byte) bool {
+	*m = Merger{kind: kind, method: method, body: newBody(kind), next: newBody(kind)}
+	return m.common.read(m.body, kind, raw)
 }
 
-// read decodes a point into h and the empty body b.
-func (h *common) read(b body, kind protowire.Number, raw []byte) bool {
+// read decodes a point into co and the empty body b.
+func (co *common) read(b body, kind protowire.Number, raw []byte) bool {
 	flags, exemplars := fieldsOf(kind)
 	c := record.NewCursor(raw)
 	for c.Next() {
 		switch {
 		case c.Num == fieldStart && c.Type == protowire.Fixed64Type:
-			h.start = c.Bits
+			co.start = c.Bits
 		case c.Num == fieldTime && c.Type == protowire.Fixed64Type:
-			h.time = c.Bits
+			co.time = c.Bits
 		case c.Num == flags && c.Type == protowire.VarintType:
-			h.flags = c.Bits
+			co.flags = c.Bits
 		case c.Is(exemplars):
-			h.exemplars = append(h.exemplars, c.Value)
+			co.exemplars = append(co.exemplars, c.Value)
 		case !b.field(&c.Field):
 			return false
 		}
@@ -131,37 +131,37 @@ func (h *common) read(b body, kind protowire.Number, raw []byte) bool {
 }
 
 // Add merges a point and reports whether it could. raw must not change until Append.
-func (p *Merger) Add(raw []byte) bool {
-	p.next.reset()
+func (m *Merger) Add(raw []byte) bool {
+	m.next.reset()
 	var next common
-	if !next.read(p.next, p.kind, raw) {
+	if !next.read(m.next, m.kind, raw) {
 		return false
 	}
 	switch {
-	case next.flags&noRecordedValue != 0 || p.next.empty():
-	case p.flags&noRecordedValue != 0 || p.empty():
-		p.body, p.next, p.flags = p.next, p.body, next.flags
-	case !p.add(p.next, p.method):
+	case next.flags&noRecordedValue != 0 || m.next.empty():
+	case m.flags&noRecordedValue != 0 || m.empty():
+		m.body, m.next, m.flags = m.next, m.body, next.flags
+	case !m.add(m.next, m.method):
 		return false
 	}
-	p.start = min(p.start, next.start) // 0 means unknown and takes precedence
-	p.time = max(p.time, next.time)
-	p.exemplars = append(p.exemplars, next.exemplars...)
+	m.start = min(m.start, next.start) // 0 means unknown and takes precedence
+	m.time = max(m.time, next.time)
+	m.exemplars = append(m.exemplars, next.exemplars...)
 	return true
 }
 
 // Append appends the merged point without attributes. Add must not be called afterward.
-func (p *Merger) Append(dst []byte) []byte {
-	p.finish(p.method)
-	flags, exemplars := fieldsOf(p.kind)
-	dst = appendFixed(dst, fieldStart, p.start)
-	dst = appendFixed(dst, fieldTime, p.time)
-	dst = p.append(dst)
-	for _, e := range p.exemplars {
+func (m *Merger) Append(dst []byte) []byte {
+	m.finish(m.method)
+	flags, exemplars := fieldsOf(m.kind)
+	dst = appendFixed(dst, fieldStart, m.start)
+	dst = appendFixed(dst, fieldTime, m.time)
+	dst = m.append(dst)
+	for _, e := range m.exemplars {
 		dst = record.AppendBytes(dst, exemplars, e)
 	}
-	if p.flags != 0 {
-		dst = protowire.AppendVarint(protowire.AppendTag(dst, flags, protowire.VarintType), p.flags)
+	if m.flags != 0 {
+		dst = protowire.AppendVarint(protowire.AppendTag(dst, flags, protowire.VarintType), m.flags)
 	}
 	return dst
 }

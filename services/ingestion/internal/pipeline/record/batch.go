@@ -172,22 +172,22 @@ type fieldBuffer struct {
 	own        []byte // used once the fields are not contiguous
 }
 
-func (r *fieldBuffer) add(f *Field) {
+func (b *fieldBuffer) add(f *Field) {
 	switch {
-	case r.own != nil:
-		r.own = append(r.own, r.b[f.Start:f.End]...)
-	case r.end == 0:
-		r.start, r.end = f.Start, f.End
-	case r.end == f.Start:
-		r.end = f.End
+	case b.own != nil:
+		b.own = append(b.own, b.b[f.Start:f.End]...)
+	case b.end == 0:
+		b.start, b.end = f.Start, f.End
+	case b.end == f.Start:
+		b.end = f.End
 	default:
-		r.own = append(append(r.own, r.b[r.start:r.end]...), r.b[f.Start:f.End]...)
+		b.own = append(append(b.own, b.b[b.start:b.end]...), b.b[f.Start:f.End]...)
 	}
 }
 
-func (r *fieldBuffer) bytes() []byte {
-	if r.own != nil {
-		return r.own
+func (b *fieldBuffer) bytes() []byte {
+	if b.own != nil {
+		return b.own
 	}
-	return r.b[r.start:r.end:r.end]
+	return b.b[b.start:b.end:b.end]
 }

@@ -49,54 +49,54 @@ func (s *Store) newSearcher(q *logstore.Query, without *tombstones) (*searcher, 
 }
 
 // open decodes a chunk, unless its raw bytes or its tenant rule out a match.
-func (l *searcher) open(h *blockstore.Hit) (data []byte, candidate bool, err error) {
+func (s *searcher) open(h *blockstore.Hit) (data []byte, candidate bool, err error) {
 	number, _ := splitRecordID(h.ID)
-	if l.numberLimit != 0 && number >= l.numberLimit {
+	if s.numberLimit != 0 && number >= s.numberLimit {
 		return nil, false, nil
 	}
 	data, err = h.Data()
-	if err != nil || l.canSkip(data) {
+	if err != nil || s.canSkip(data) {
 		return data, false, err
 	}
-	if err := l.chunk.read(h.ID, data); err != nil {
+	if err := s.chunk.read(h.ID, data); err != nil {
 		return data, false, err
 	}
-	tenant := l.chunk.tenant
-	if l.deleted.has(tenant, number) || l.query.Tenant != "" && string(tenant) != l.query.Tenant {
+	tenant := s.chunk.tenant
+	if s.deleted.has(tenant, number) || s.query.Tenant != "" && string(tenant) != s.query.Tenant {
 		return data, false, nil
 	}
-	l.services = l.services[:0]
-	for i := range l.chunk.logs.Resources {
-		l.services = append(l.services, l.query.Service == "" || logstore.ServiceName(&l.chunk.logs, int32(i)) == l.query.Service)
+	s.services = s.services[:0]
+	for i := range s.chunk.logs.Resources {
+		s.services = append(s.services, s.query.Service == "" || logstore.ServiceName(&s.chunk.logs, int32(i)) == s.query.Service)
 	}
 	return data, true, nil
 }
 
 // canSkip reports whether a substring search of the raw chunk rules out a match. This is much
 // cheaper than decoding the records.
-func (l *searcher) canSkip(data []byte) bool {
-	for _, forms := range l.literals {
+func (s *searcher) canSkip(data []byte) bool {
+	for _, forms := range s.literals {
 		if !slices.ContainsFunc(forms, func(f []byte) bool { return bytes.Contains(data, f) }) {
 			return true
 		}
 	}
-	if len(l.contains) == 0 || !l.ascii || isStructured(data) {
+	if len(s.contains) == 0 || !s.ascii || isStructured(data) {
 		return false
 	}
-	l.text = fold.Append(l.text[:0], data)
-	return !bytes.Contains(l.text, l.contains)
+	s.text = fold.Append(s.text[:0], data)
+	return !bytes.Contains(s.text, s.contains)
 }
 
 // matches reports whether record i passes all filters except the time range.
-func (l *searcher) matches(i int) bool {
-	q, v := l.query, &l.chunk.logs
+func (s *searcher) matches(i int) bool {
+	q, v := s.query, &s.chunk.logs
 	r := &v.Records[i]
 	switch {
-	case !l.services[r.Resource],
+	case !s.services[r.Resource],
 		!q.Trace.IsZero() && r.Trace != q.Trace,
 		!q.Span.IsZero() && r.Span != q.Span,
 		q.MinSeverity > 0 && logstore.SeverityRank(v, r) < q.MinSeverity,
-		len(q.Templates) > 0 && !slices.Contains(q.Templates, l.chunk.templates[i]):
+		len(q.Templates) > 0 && !slices.Contains(q.Templates, s.chunk.templates[i]):
 		return false
 	}
 	for _, a := range q.Attributes {
@@ -109,20 +109,20 @@ func (l *searcher) matches(i int) bool {
 			return false
 		}
 	}
-	return len(l.contains) == 0 || l.bodyContains(v.BytesOf(r.Body))
+	return len(s.contains) == 0 || s.bodyContains(v.BytesOf(r.Body))
 }
 
-func (l *searcher) bodyContains(value []byte) bool {
+func (s *searcher) bodyContains(value []byte) bool {
 	text, ok := otlp.ValueOf(value).StringBytes()
 	switch {
-	case ok && l.ascii:
-		l.text = fold.Append(l.text[:0], text)
-		return bytes.Contains(l.text, l.contains)
+	case ok && s.ascii:
+		s.text = fold.Append(s.text[:0], text)
+		return bytes.Contains(s.text, s.contains)
 	case ok:
-		return strings.Contains(strings.ToLower(string(text)), l.query.Contains)
+		return strings.Contains(strings.ToLower(string(text)), s.query.Contains)
 	}
 	var b commonv1.AnyValue
-	return proto.Unmarshal(value, &b) == nil && strings.Contains(strings.ToLower(body.Text(&b)), l.query.Contains)
+	return proto.Unmarshal(value, &b) == nil && strings.Contains(strings.ToLower(body.Text(&b)), s.query.Contains)
 }
 
 // hasAttribute reports whether the record, its resource or its scope has attribute a.
