@@ -186,9 +186,3 @@ require (
 	sigs.k8s.io/structured-merge-diff/v6 v6.4.2 // indirect
 	sigs.k8s.io/yaml v1.6.0 // indirect
 )
-
-// Prometheus depends on these versions; see docs/decisions/0008.
-exclude (
-	github.com/hashicorp/consul/api v1.34.5
-	github.com/hashicorp/serf v0.10.4
-)

@@ -92,7 +92,3 @@ require (
 	sigs.k8s.io/randfill v1.0.0 // indirect
 	sigs.k8s.io/structured-merge-diff/v6 v6.4.2 // indirect
 )
-
-exclude github.com/hashicorp/consul/api v1.34.5
-
-exclude github.com/hashicorp/serf v0.10.4
