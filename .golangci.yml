@@ -45,7 +45,7 @@ linters:
     paths: [proto/gen, node_modules]
     rules:
       # Tests are short-lived, so leaks and missing contexts are harmless.
-      - path: _test\.go
+      - path: _test\.go|/ingesttest/
         linters: [noctx, errcheck, bodyclose]
       # Tests of invalid input misspell words on purpose.
       - path: _test\.go

@@ -23,10 +23,10 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		return c
 	}
 	out := &metrics{
-		repeated:       counter("batches.repeated", "{batch}", "Batches pushed again while pending or after being acknowledged."),
+		repeated:       counter("batches.duplicate", "{batch}", "Batches pushed again while pending or after being acknowledged."),
 		decideFailures: counter("decide.failures", "{call}", "Failed decision calls to the sampling service."),
 		lateErrors:     counter("decision.conflicts", "{trace}", "Dropped traces that later received an error span."),
-		pointsLost:     counter("series.lost", "{point}", "Points dropped because the anomaly service was unavailable."),
+		pointsLost:     counter("points.dropped", "{point}", "Points dropped because the anomaly service was unavailable."),
 		expired:        counter("store.expired", "{trace}", "Traces deleted by the age or size limit."),
 		forwardDropped: counter("forward.dropped", "{span}", "Kept spans not forwarded because the backlog was full or the span was too large."),
 

@@ -364,7 +364,7 @@ func TestInvalidReceiptsAreRejected(t *testing.T) {
 	}
 	found := all["a"].faults(t, byzantine)
 	require.Len(t, found, 1, "unknown instances are not reported as faults")
-	require.Equal(t, []string{"refused", "b"}, []string{found[0].GetKind(), found[0].GetSubject()})
+	require.Equal(t, []string{"rejected", "b"}, []string{found[0].GetKind(), found[0].GetSubject()})
 	require.Contains(t, found[0].GetText(), "sent by 127.0.0.1")
 	require.EqualValues(t, 2, all["a"].counterSum(t, "triflow.ingestion.attestation.rejected"))
 	out, err := all["a"].client.Compare(t.Context(), &ingestionv1.CompareRequest{})

@@ -72,7 +72,7 @@ func TestRemoteFaultsAreReported(t *testing.T) {
 	r := startWithConsumer(t, smallConfig(), t.TempDir(), owner, owner.Sink, meters.Meter("test"))
 	for kind, want := range map[handoff.FaultKind][2]string{
 		handoff.Unreachable: {"crash", "unreachable"}, handoff.Gap: {"omission", "gap"}, handoff.Duplicate: {"omission", "duplicate"},
-		handoff.Reordered: {"omission", "reordering"}, handoff.Corrupt: {"response", "digest"}, handoff.Rejected: {"response", "refused"},
+		handoff.Reordered: {"omission", "reordering"}, handoff.Corrupt: {"response", "digest"}, handoff.Rejected: {"response", "rejected"},
 	} {
 		owner.report(handoff.Fault{Kind: kind, Message: "batch 7"})
 		list, err := r.api.ListFaults(t.Context(), &ingestionv1.ListFaultsRequest{PageSize: 1})
@@ -117,6 +117,6 @@ func TestPermanentRejectionIsReported(t *testing.T) {
 	_, err := r.Export(t, ingesttest.Request(t, ingesttest.Span(1), ingesttest.Span(2)))
 	require.NoError(t, err)
 	f := r.waitForFault(t, ingestionv1.FaultClass_FAULT_CLASS_RESPONSE)
-	require.Equal(t, []string{"refused", "assembly"}, []string{f.GetKind(), f.GetSubject()})
+	require.Equal(t, []string{"rejected", "assembly"}, []string{f.GetKind(), f.GetSubject()})
 	require.EqualValues(t, 2, f.GetItems())
 }

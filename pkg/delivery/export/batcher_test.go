@@ -69,7 +69,7 @@ func TestPoisonBatchIsIsolated(t *testing.T) {
 			}
 			require.ElementsMatch(t, want, b.names())
 			require.Equal(t, map[string]uint64{reason: 1}, r.Stats().Dropped)
-			require.Equal(t, uint64(1), r.waitFault("refused").Items)
+			require.Equal(t, uint64(1), r.waitFault("rejected").Items)
 		})
 	}
 }
@@ -84,7 +84,7 @@ func TestPartialSuccessOfMergedRequestIsCountedOnce(t *testing.T) {
 	<-one
 	<-two
 	require.Equal(t, uint64(2), r.Stats().Rejected)
-	require.Equal(t, uint64(2), r.waitFault("refused").Items)
+	require.Equal(t, uint64(2), r.waitFault("rejected").Items)
 	require.Equal(t, 1, b.requests)
 }
 

@@ -19,7 +19,7 @@ import (
 // Fault describes a problem with an endpoint.
 type Fault struct {
 	Class ingestionv1.FaultClass
-	// Kind is "unreachable", "slow", "validation" or "refused".
+	// Kind is "unreachable", "slow", "validation" or "rejected".
 	Kind string
 	// Subject is the destination name and endpoint URL.
 	Subject string

@@ -103,7 +103,7 @@ func TestEchoedSecretIsRedacted(t *testing.T) {
 			log := &syncBuffer{}
 			r := runWith(t, cfg, deps(slog.NewJSONHandler(log, nil)))
 			<-r.push(request(t, "one", 1), 1)
-			fault := r.waitFault("refused")
+			fault := r.waitFault("rejected")
 			require.Contains(t, fault.Message, "invalid token Bearer ***?")
 			r.stop()
 			b.wait(t, func() bool { return b.header.Get("Authorization") == "Bearer hunter2" })

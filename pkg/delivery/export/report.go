@@ -15,7 +15,7 @@ func (x *Exporter) reportOutcome(e *endpoint, o outcome, group *batchGroup, item
 	switch o.result {
 	case resultRejected:
 		log.Error("batch permanently rejected", "items", items, "error", o.err)
-		x.reportFault(e, classResponse, "refused", items, o.err.Error())
+		x.reportFault(e, classResponse, "rejected", items, o.err.Error())
 	case resultSplit:
 		log.Warn("merged request rejected; splitting it", "items", items, "error", o.err)
 	case resultRetry:
@@ -23,7 +23,7 @@ func (x *Exporter) reportOutcome(e *endpoint, o outcome, group *batchGroup, item
 	case resultAccepted:
 		if o.rejected > 0 {
 			log.Error("items rejected", "items", o.rejected, "error", o.message)
-			x.reportFault(e, classResponse, "refused", int(o.rejected), o.message)
+			x.reportFault(e, classResponse, "rejected", int(o.rejected), o.message)
 		} else if o.message != "" {
 			log.Warn("backend returned a warning", "warning", o.message)
 		}

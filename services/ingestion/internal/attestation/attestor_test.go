@@ -62,8 +62,8 @@ func TestPeerErrorsAreReported(t *testing.T) {
 		kind, text string
 		lost, left int
 	}{
-		"rejects":        {fakePeer{err: status.Error(codes.PermissionDenied, "not known")}, response, "refused", "not known", 1, 0},
-		"unimplemented":  {fakePeer{err: status.Error(codes.Unimplemented, "unknown service")}, response, "refused", "unknown service", 1, 0},
+		"rejects":        {fakePeer{err: status.Error(codes.PermissionDenied, "not known")}, response, "rejected", "not known", 1, 0},
+		"unimplemented":  {fakePeer{err: status.Error(codes.Unimplemented, "unknown service")}, response, "rejected", "unknown service", 1, 0},
 		"unreachable":    {fakePeer{err: errors.New("no route")}, crash, "unreachable", "no route", 0, 1},
 		"forged receipt": {fakePeer{out: &ingestionv1.CompareResponse{Conflicts: []*ingestionv1.Receipt{forged}}}, response, "validation", "signature", 0, 0},
 		"too many receipts": {

@@ -21,7 +21,7 @@ const (
 	Clock         = "clock"
 	Validation    = "validation"
 	Digest        = "digest"
-	Rejected      = "refused"
+	Rejected      = "rejected"
 	Contradiction = "contradiction"
 )
 

@@ -80,8 +80,8 @@ func (rcv *Receiver) exportGRPC(ctx context.Context, signal otlp.Signal) (_ expo
 	return req.accept(ctx, signal, b, nil, otlpProtobuf)
 }
 
-func (rcv *Receiver) newGRPCRequest(ctx context.Context, target *signalState) exportRequest {
-	req := exportRequest{rcv: rcv, target: target, sender: sender{
+func (rcv *Receiver) newGRPCRequest(ctx context.Context, target *signalState) *exportRequest {
+	req := &exportRequest{rcv: rcv, target: target, sender: sender{
 		tenant:     header(ctx, rcv.tenantHeader),
 		credential: fingerprint(header(ctx, "authorization")),
 		userAgent:  header(ctx, "user-agent"),
