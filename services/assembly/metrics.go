@@ -19,10 +19,10 @@ type metrics struct {
 func newMetrics(m metric.Meter) (*metrics, error) {
 	inst := instrument.NewSet(m, "triflow.assembly.")
 	out := &metrics{
-		repeated:       inst.Counter("batches.repeated", "{batch}", "Batches pushed again while pending or after being acknowledged."),
+		repeated:       inst.Counter("batches.duplicate", "{batch}", "Batches pushed again while pending or after being acknowledged."),
 		decideFailures: inst.Counter("decide.failures", "{call}", "Failed decision calls to the sampling service."),
 		lateErrors:     inst.Counter("decision.conflicts", "{trace}", "Dropped traces that later received an error span."),
-		pointsLost:     inst.Counter("series.lost", "{point}", "Points dropped because the anomaly service was unavailable."),
+		pointsLost:     inst.Counter("points.dropped", "{point}", "Points dropped because the anomaly service was unavailable."),
 		expired:        inst.Counter("store.expired", "{trace}", "Traces deleted by the age or size limit."),
 		forwardDropped: inst.Counter("forward.dropped", "{span}", "Kept spans not forwarded because the backlog was full or the span was too large."),
 

@@ -105,7 +105,7 @@ type peerPage struct {
 }
 
 // GetNode implements fanout.Response.
-func (r *peerPage) GetNode() string { return r.node }
+func (p *peerPage) GetNode() string { return p.node }
 
 // mergePages merges pages for the same query and cursor. The result ends at the first of their
 // cursors, because not every source has been searched beyond it.
@@ -140,7 +140,7 @@ func mergePages(pages []tracestore.Page, limit int) tracestore.Page {
 
 // searchLive returns up to q.Limit+1 live traces after the cursor and reports whether the scan was
 // truncated. A split trace is positioned at its latest matching part, so that no page skips it.
-func (qr *Querier) searchLive(ctx context.Context, q tracestore.Query) (open []*model.TraceSummary, more bool, err error) {
+func (qr *Querier) searchLive(ctx context.Context, q tracestore.Query) (live []*model.TraceSummary, more bool, err error) {
 	var found []blockstore.Position
 	remote, err := fanout.Call(ctx, qr.peers, fanout.QueryTimeout, func() error {
 		found, more = qr.local.Live.Search(&q)
@@ -162,11 +162,11 @@ func (qr *Querier) searchLive(ctx context.Context, q tracestore.Query) (open []*
 	// Deduplicate before applying the cursor, or each part of a split trace would be listed.
 	found = slices.DeleteFunc(newestFirst(found), func(at blockstore.Position) bool { return tracestore.FormatCursor(at) <= q.Cursor })
 	if len(remote) > 0 {
-		open, err = qr.mergedLiveSummaries(ctx, &q, found, q.Limit+1)
+		live, err = qr.mergedLiveSummaries(ctx, &q, found, q.Limit+1)
 	} else {
-		open, err = qr.local.liveSummaries(found, q.Limit+1)
+		live, err = qr.local.liveSummaries(found, q.Limit+1)
 	}
-	return open, more, err
+	return live, more, err
 }
 
 // mergedLiveSummaries is liveSummaries for traces that may be split. The merged trace must match
@@ -251,12 +251,12 @@ func (qr *Querier) mergedSummary(ctx context.Context, q *tracestore.Query, part 
 }
 
 // matches evaluates q against a merged trace.
-func (r *Trace) matches(q *tracestore.Query) bool {
+func (t *Trace) matches(q *tracestore.Query) bool {
 	m := q.Matcher()
-	for i := range int32(len(r.View.Entries)) {
-		m.AddEntry(r.View.Request(i), &r.View.Entries[i], r.View.Service(i))
+	for i := range int32(len(t.View.Entries)) {
+		m.AddEntry(t.View.Request(i), &t.View.Entries[i], t.View.Service(i))
 	}
-	return m.Matches() && q.MatchesTimes(r.Summary.Start().UnixNano(), r.Summary.Proto.GetDuration().AsDuration())
+	return m.Matches() && q.MatchesTimes(t.Summary.Start().UnixNano(), t.Summary.Proto.GetDuration().AsDuration())
 }
 
 // newestFirst sorts positions in search order and keeps the first of each trace.

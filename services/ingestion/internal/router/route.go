@@ -97,11 +97,11 @@ type countingConsumer struct {
 	route *Route
 }
 
-func (t countingConsumer) Push(ctx context.Context, b handoff.Batch) error {
-	err := t.Consumer.Push(ctx, b)
+func (c countingConsumer) Push(ctx context.Context, b handoff.Batch) error {
+	err := c.Consumer.Push(ctx, b)
 	if err == nil {
-		t.route.sentItems.Add(uint64(b.Items))
-		t.route.sentBytes.Add(uint64(len(b.Payload)))
+		c.route.sentItems.Add(uint64(b.Items))
+		c.route.sentBytes.Add(uint64(len(b.Payload)))
 	}
 	return err
 }
@@ -191,7 +191,7 @@ func breakerState(s breaker.State) ingestionv1.BreakerState {
 	return ingestionv1.BreakerState_BREAKER_STATE_UNSPECIFIED
 }
 
-// Sent returns what the destination's exporter has accepted.
+// Sent returns the totals accepted by the destination's exporter.
 func (rt *Route) Sent() (items, bytes uint64) { return rt.sentItems.Load(), rt.sentBytes.Load() }
 
 // DispatchStats returns the counters of the route's dispatcher.

@@ -64,5 +64,5 @@ func (r *Replica) leaderExited(ctx context.Context, node *raft.Raft, leader raft
 			_, err = c.Read(make([]byte, 1)) // the peer never writes
 		}
 	}
-	return false // the next call tells a broken connection from an exited process
+	return false // the next call distinguishes a broken connection from an exited process
 }

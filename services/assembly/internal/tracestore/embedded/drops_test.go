@@ -51,11 +51,11 @@ func TestDropsAreCompactedAndExpire(t *testing.T) {
 	for _, prefix := range []byte{prefixDropRound, prefixDropBucket} {
 		db, done, err := s.db.Acquire()
 		require.NoError(t, err)
-		defer done()
 		require.NoError(t, blockdb.Scan(db, prefix, func(key, _ []byte) error {
 			require.Fail(t, "left over", "%q", key)
 			return nil
 		}))
+		done()
 	}
 	require.NoError(t, s.Close())
 }
