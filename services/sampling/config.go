@@ -30,10 +30,7 @@ type Config struct {
 
 // Validate returns an error that lists every invalid field.
 func (c Config) Validate() error {
-	errs := []error{
-		settings.CheckRange("sampling.max-decisions", c.MaxDecisions, 1, decide.MaxLimit),
-		settings.CheckRange("sampling.retention", c.Retention, time.Second, decide.MaxRetention),
-	}
+	var errs []error
 	add := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if n := len(c.Node); n < 1 || n > 64 {
 		add("sampling.node must be 1 to 64 characters, got %d", n)
@@ -50,6 +47,10 @@ func (c Config) Validate() error {
 	if _, _, err := net.SplitHostPort(c.RemoteHTTP); c.RemoteHTTP != "" && err != nil {
 		add("sampling.remote-http must be host:port or empty, got %q", c.RemoteHTTP)
 	}
+	errs = append(errs,
+		settings.CheckRange("sampling.max-decisions", c.MaxDecisions, 1, decide.MaxLimit),
+		settings.CheckRange("sampling.retention", c.Retention, time.Second, decide.MaxRetention),
+	)
 	if c.RaftGroups < 1 || c.RaftGroups > cluster.MaxGroups || c.RaftGroups&(c.RaftGroups-1) != 0 {
 		add("sampling.raft-groups must be 1, 2, 4, 8 or %d, got %d", cluster.MaxGroups, c.RaftGroups)
 	}
