@@ -203,13 +203,13 @@ func TestPaginationSurvivesReordering(t *testing.T) {
 		seen += strings.Join(page, "")
 		q.PageToken = token
 	}
-	require.Equal(t, "abdcefg", seen)
+	require.Equal(t, "abfdgec", seen)
 	require.Empty(t, q.GetPageToken())
 }
 
 func TestRejectsSingleInstanceToken(t *testing.T) {
 	q := &ingestionv1.ListSendersRequest{}
-	for _, cursor := range []string{"3.100", "1234"} {
+	for _, cursor := range []string{"3.100", "1234", cursorPrefix + "abc"} {
 		q.PageToken = pagination.Encode(q, cursor)
 		_, err := newPager(q)
 		require.ErrorContains(t, err, "request the first page again", cursor)

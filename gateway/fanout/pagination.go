@@ -1,11 +1,12 @@
 package fanout
 
 import (
+	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 
+	"github.com/cespare/xxhash/v2"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/rpc"
@@ -17,9 +18,19 @@ const (
 	maxPageSize     = 1000
 )
 
+// rowHash is a 40-bit hash of a row key. A collision, which skips a row, occurs in about one of
+// 10,000 lists of 10,000 rows.
+type rowHash [5]byte
+
+func hashKey[K comparable](key K) rowHash {
+	var h [8]byte
+	binary.BigEndian.PutUint64(h[:], xxhash.Sum64String(fmt.Sprintf("%#v", key)))
+	return rowHash(h[:])
+}
+
 // cursorPrefix distinguishes these cursors from those of a single instance, which start with a
 // digit.
-const cursorPrefix = "after:"
+const cursorPrefix = "seen"
 
 // errStaleToken rejects a token issued when there was only one instance.
 var errStaleToken = errors.New("token has expired, request the first page again")
@@ -34,7 +45,7 @@ type pageRequest interface {
 type pager struct {
 	request pageRequest
 	size    int
-	after   string // greatest key returned so far
+	seen    []byte // concatenated row hashes
 }
 
 func newPager(q pageRequest) (pager, error) {
@@ -42,36 +53,32 @@ func newPager(q pageRequest) (pager, error) {
 	size, err := pagination.Size(q.GetPageSize(), defaultPageSize, maxPageSize)
 	errs.Check("page_size", err)
 	cursor, err := pagination.Decode(q, q.GetPageToken())
-	after, ok := strings.CutPrefix(cursor, cursorPrefix)
-	if err == nil && cursor != "" && !ok {
+	seen, ours := bytes.CutPrefix([]byte(cursor), []byte(cursorPrefix))
+	if err == nil && cursor != "" && (!ours || len(seen)%len(rowHash{}) != 0) {
 		err = errStaleToken
 	}
 	errs.Check("page_token", err)
-	return pager{q, size, after}, errs.Err()
+	return pager{q, size, seen}, errs.Err()
 }
 
-// nextPage returns the rows with the smallest keys after the cursor, in their original order, and
-// the token of the following page. Keys must be unique.
-func nextPage[R any, K comparable](p pager, rows []R, key func(R) K) (page []R, token string) {
-	keys := make([]string, len(rows))
-	for i, row := range rows {
-		keys[i] = fmt.Sprintf("%#v", key(row))
+// nextPage returns the first rows not yet seen and the token of the following page.
+func nextPage[R any, K comparable](r pager, rows []R, key func(R) K) (page []R, token string) {
+	known := make(map[rowHash]bool, len(r.seen)/len(rowHash{}))
+	for at := 0; at < len(r.seen); at += len(rowHash{}) {
+		known[rowHash(r.seen[at:])] = true
 	}
-	remaining := slices.DeleteFunc(slices.Clone(keys), func(k string) bool { return k <= p.after })
-	if len(remaining) == 0 {
-		return nil, ""
-	}
-	slices.Sort(remaining)
-	last := remaining[min(p.size, len(remaining))-1]
-	for i, row := range rows {
-		if p.after < keys[i] && keys[i] <= last {
-			page = append(page, row)
+	seen := append([]byte(cursorPrefix), r.seen...)
+	for _, row := range rows {
+		m := hashKey(key(row))
+		if known[m] {
+			continue
 		}
+		if len(page) == r.size {
+			return page, pagination.Encode(r.request, string(seen))
+		}
+		page, seen = append(page, row), append(seen, m[:]...)
 	}
-	if len(remaining) > p.size {
-		token = pagination.Encode(p.request, cursorPrefix+last)
-	}
-	return page, token
+	return page, ""
 }
 
 // readAllPages calls read until it returns an empty token.

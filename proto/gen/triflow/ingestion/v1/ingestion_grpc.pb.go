@@ -41,7 +41,6 @@ const (
 // The gateway merges the responses of all instances. It sums counts and rates, combines entries
 // with the same key, and averages ratios and quantiles weighted by item count. The coverage field
 // identifies partial results.
-// Merged senders and faults are paginated by key and ordered by recency only within a page.
 type IngestionServiceClient interface {
 	// GetLedger returns item counts per signal. Accepted counts are exact across restarts; rejections
 	// are counted since startup.
@@ -166,7 +165,6 @@ func (c *ingestionServiceClient) ListFaults(ctx context.Context, in *ListFaultsR
 // The gateway merges the responses of all instances. It sums counts and rates, combines entries
 // with the same key, and averages ratios and quantiles weighted by item count. The coverage field
 // identifies partial results.
-// Merged senders and faults are paginated by key and ordered by recency only within a page.
 type IngestionServiceServer interface {
 	// GetLedger returns item counts per signal. Accepted counts are exact across restarts; rejections
 	// are counted since startup.

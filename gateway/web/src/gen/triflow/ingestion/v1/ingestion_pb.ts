@@ -1740,7 +1740,6 @@ export const FaultClassSchema: GenEnum<FaultClass> = /*@__PURE__*/
  * The gateway merges the responses of all instances. It sums counts and rates, combines entries
  * with the same key, and averages ratios and quantiles weighted by item count. The coverage field
  * identifies partial results.
- * Merged senders and faults are paginated by key and ordered by recency only within a page.
  *
  * @generated from service triflow.ingestion.v1.IngestionService
  */
