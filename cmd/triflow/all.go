@@ -99,14 +99,14 @@ func (c *allCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) (err e
 		if p.auth.TLSEnabled() {
 			scheme = "https"
 		}
-		fmt.Fprintf(out, "  Web UI   %s://%s\n", scheme, g.Addr())
-		fmt.Fprintf(out, "  REST     %s://%s/api/v1/services (OpenAPI: /openapi.json)\n", scheme, g.Addr())
-		fmt.Fprintf(out, "  OTLP     %s over gRPC, %s://%s over HTTP\n", grpcAddr, scheme, httpAddr)
+		fmt.Fprintf(out, "  Home page  %s://%s\n", scheme, g.Addr())
+		fmt.Fprintf(out, "  REST       %s://%s/api/v1/services (OpenAPI: /openapi.json)\n", scheme, g.Addr())
+		fmt.Fprintf(out, "  OTLP       %s over gRPC, %s://%s over HTTP\n", grpcAddr, scheme, httpAddr)
 		note := ""
 		if c.Data == "" {
 			note = " (temporary, removed on exit)"
 		}
-		fmt.Fprintf(out, "  Data     %s%s\n", p.flags.Data, note)
+		fmt.Fprintf(out, "  Data       %s%s\n", p.flags.Data, note)
 		if c.Demo {
 			c.printBanner(out, controlURL)
 		}
@@ -115,7 +115,7 @@ func (c *allCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) (err e
 
 // printBanner prints the fault injection URL and the scheduled fault.
 func (d demoFlags) printBanner(out io.Writer, controlURL string) {
-	fmt.Fprintf(out, "  Shop     %s (fault injection API)\n", controlURL)
+	fmt.Fprintf(out, "  Shop       %s (fault injection API)\n", controlURL)
 	if d.DemoFault != "none" {
 		outcome := "an incident will appear in the web UI"
 		if d.DemoFaultAfter < time.Minute {

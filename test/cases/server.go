@@ -41,7 +41,7 @@ func start(ctx context.Context, binary, dir string) (_ *server, err error) {
 	}()
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	match, err := p.Match(ctx, regexp.MustCompile(`Web UI +(http://\S+)[\s\S]*OTLP +(\S+) over gRPC, (\S+) over HTTP[\s\S]*Data `))
+	match, err := p.Match(ctx, regexp.MustCompile(`Home page +(http://\S+)[\s\S]*OTLP +(\S+) over gRPC, (\S+) over HTTP[\s\S]*Data `))
 	if err != nil {
 		return nil, err
 	}

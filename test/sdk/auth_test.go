@@ -49,7 +49,7 @@ func startSecureServer(t *testing.T) *secureServer {
 	t.Cleanup(func() { require.NoError(t, p.Stop()) })
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
-	match, err := p.Match(ctx, regexp.MustCompile(`(?s)Web UI +https://(\S+).*OTLP +(\S+) over gRPC, https://(\S+) over HTTP`))
+	match, err := p.Match(ctx, regexp.MustCompile(`(?s)Home page +https://(\S+).*OTLP +(\S+) over gRPC, https://(\S+) over HTTP`))
 	require.NoError(t, err)
 	tlsConfig := &tls.Config{RootCAs: x509.NewCertPool()}
 	tlsConfig.RootCAs.AddCert(a.Cert)

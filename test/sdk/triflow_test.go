@@ -48,7 +48,7 @@ func (t *triflow) start() {
 	require.NoError(t.t, err)
 	ctx, cancel := context.WithTimeout(t.t.Context(), waitTimeout)
 	defer cancel()
-	match, err := t.process.Match(ctx, regexp.MustCompile(`Web UI +(http://\S+)`))
+	match, err := t.process.Match(ctx, regexp.MustCompile(`Home page +(http://\S+)`))
 	require.NoError(t.t, err)
 	t.rest = match[0]
 }

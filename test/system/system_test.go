@@ -28,7 +28,7 @@ func startAll(t *testing.T, data string, args ...string) *system {
 	}, args...)...)
 	return &system{
 		t: t, gateway: p,
-		rest: p.match(`Web UI +(http://\S+)`)[0],
+		rest: p.match(`Home page +(http://\S+)`)[0],
 		otlp: p.match(`OTLP +(\S+) over gRPC`)[0],
 	}
 }
