@@ -70,6 +70,13 @@ func run(args []string, stdout, stderr io.Writer) int {
 		}
 		return exitUsage
 	}
+	// Ignoring one of these variables would silently disable authentication or TLS.
+	for name, want := range map[string]string{"TRIFLOW_ACCESS": "TRIFLOW_AUTH_FILE", "TRIFLOW_ROLES_CA_FILE": "TRIFLOW_INTERNAL_TLS_CA_FILE"} {
+		if os.Getenv(name) != "" {
+			fmt.Fprintf(stderr, "triflow: %s is not supported; use %s\n", name, want)
+			return exitUsage
+		}
+	}
 	signalCtx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(signalCtx, stop) // a second Ctrl-C exits immediately

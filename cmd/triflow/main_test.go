@@ -106,3 +106,14 @@ func TestCLIReferenceIsUpToDate(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, string(want), string(have), "docs/reference/commands.md is out of date: run make generate")
 }
+
+func TestRejectsUnsupportedSecurityVariables(t *testing.T) {
+	for _, name := range []string{"TRIFLOW_ACCESS", "TRIFLOW_ROLES_CA_FILE"} {
+		t.Run(name, func(t *testing.T) {
+			t.Setenv(name, "file")
+			code, _, stderr := triflow("config")
+			require.Equal(t, exitUsage, code)
+			require.Contains(t, stderr, name+" is not supported")
+		})
+	}
+}
