@@ -31,7 +31,7 @@ import (
 
 const (
 	// streamWindowBytes is how much a client can send on a stream ahead of the handler's reads.
-	streamWindowBytes = 1 << 20
+	streamWindowBytes = 256 << 10
 	// connWindowBytes only affects how often window updates are sent: grpc-go replenishes the
 	// connection window on receipt, so it does not bound memory.
 	connWindowBytes = 16 << 20
