@@ -121,7 +121,7 @@ func (d demoFlags) printBanner(out io.Writer, controlURL string) {
 		if d.DemoFaultAfter < time.Minute {
 			outcome = "too early to raise an incident, because the baseline takes a minute to learn"
 		}
-		fmt.Fprintf(out, "           %s starts in %v; %s\n", d.DemoFault, d.DemoFaultAfter, outcome)
+		fmt.Fprintf(out, "             %s starts in %v; %s\n", d.DemoFault, d.DemoFaultAfter, outcome)
 	}
 }
 
