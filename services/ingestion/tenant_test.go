@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -113,7 +114,11 @@ func TestIntegrationInstancesShareTenantLimits(t *testing.T) {
 	t.Parallel()
 	rdb, _ := ingesttest.StartRedis(t)
 	reader, meters := newMeter()
-	share := func(d *Deps) { d.Redis = rdb }
+	var offset atomic.Int64
+	share := func(d *Deps) {
+		d.Redis = rdb
+		d.Now = func() time.Time { return time.Now().Add(time.Duration(offset.Load())) }
+	}
 	limit := func() float64 {
 		v, _ := gaugeValue(t, reader, "tenant.limit", attribute.String("tenant", "acme"), attribute.String("resource", "items"))
 		return v
@@ -121,6 +126,7 @@ func TestIntegrationInstancesShareTenantLimits(t *testing.T) {
 	r := startWith(t, limitsConfig(t, "tenants: {acme: {items_per_second: 100}}"), t.TempDir(), ingesttest.NewSink(), meters.Meter("test"), share)
 	require.InDelta(t, 100, limit(), 0)
 	startWith(t, smallConfig(), t.TempDir(), ingesttest.NewSink(), noop.Meter{}, share)
+	offset.Store(int64(time.Minute)) // the tenant becomes idle and reverts to an equal share
 	require.Eventually(t, func() bool { return limit() == 50 }, 10*time.Second, time.Millisecond)
 	list, err := r.api.ListTenants(t.Context(), nil)
 	require.NoError(t, err)
