@@ -12,6 +12,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/triflow/triflow/pkg/tenant"
 )
 
 // Interceptors are the server interceptors for local and network calls. They apply a default
@@ -59,14 +61,20 @@ func (i *Interceptors) finish(ctx context.Context, method string, start time.Tim
 		attribute.String("rpc.method", method), attribute.String("rpc.grpc.status_code", status.Code(*err).String())))
 }
 
-// withDeadline applies timeout to outgoing unary calls without a deadline.
-func withDeadline(timeout time.Duration) grpc.UnaryClientInterceptor {
+// unaryDefaults sends the tenant with outgoing unary calls, and applies timeout to those without a
+// deadline.
+func unaryDefaults(timeout time.Duration) grpc.UnaryClientInterceptor {
 	return func(ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 		if _, ok := ctx.Deadline(); !ok {
 			var cancel context.CancelFunc
 			ctx, cancel = context.WithTimeout(ctx, timeout)
 			defer cancel()
 		}
-		return invoke(ctx, method, req, reply, cc, opts...)
+		return invoke(tenant.Propagate(ctx), method, req, reply, cc, opts...)
 	}
+}
+
+// streamDefaults sends the tenant with outgoing streams.
+func streamDefaults(ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+	return open(tenant.Propagate(ctx), desc, cc, method, opts...)
 }

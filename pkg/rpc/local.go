@@ -31,7 +31,7 @@ func (l *Local) RegisterService(desc *grpc.ServiceDesc, impl any) {
 
 // Conn returns the client connection. It is safe for concurrent use.
 func (l *Local) Conn() grpc.ClientConnInterface {
-	return grpchan.InterceptClientConn(l.channel, withDeadline(l.timeout), nil)
+	return grpchan.InterceptClientConn(l.channel, unaryDefaults(l.timeout), streamDefaults)
 }
 
 // cloner copies messages by descriptor so that dynamic and generated messages interoperate.

@@ -45,7 +45,7 @@ func NewServer(i *Interceptors) *grpc.Server {
 func Dial(target string, timeout time.Duration, options ...grpc.DialOption) (*grpc.ClientConn, error) {
 	conn, err := grpc.NewClient(target, append([]grpc.DialOption{
 		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDefaultServiceConfig(serviceConfig),
-		grpc.WithChainUnaryInterceptor(withDeadline(timeout)),
+		grpc.WithChainUnaryInterceptor(unaryDefaults(timeout)), grpc.WithChainStreamInterceptor(streamDefaults),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessageBytes), grpc.MaxCallSendMsgSize(maxMessageBytes)),
 		grpc.WithWriteBufferSize(256 << 10), // cuts write syscalls for handoff batches by about 90%
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: reconnect, MinConnectTimeout: 5 * time.Second}),
