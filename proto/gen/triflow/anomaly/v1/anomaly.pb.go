@@ -9,6 +9,7 @@
 package anomalyv1
 
 import (
+	v1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -518,7 +519,9 @@ type Anomaly struct {
 	// When the series returned to normal. Unset while the anomaly is active.
 	EndTime *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
 	// Confidence from 0 to 1.
-	Confidence    float64 `protobuf:"fixed64,12,opt,name=confidence,proto3" json:"confidence,omitempty"`
+	Confidence float64 `protobuf:"fixed64,12,opt,name=confidence,proto3" json:"confidence,omitempty"`
+	// ID of the affected service, which includes its namespace and environment.
+	ServiceId     string `protobuf:"bytes,13,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -635,6 +638,13 @@ func (x *Anomaly) GetConfidence() float64 {
 		return x.Confidence
 	}
 	return 0
+}
+
+func (x *Anomaly) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
 }
 
 // ListAnomaliesRequest contains optional filters.
@@ -1496,11 +1506,502 @@ func (x *QueryMetricsResponse) GetNextPageToken() string {
 	return ""
 }
 
+// ReportProgressRequest describes the progress of one assembly or logs replica.
+type ReportProgressRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in AddIncrementsRequest.
+	Source string    `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
+	Signal v1.Signal `protobuf:"varint,2,opt,name=signal,proto3,enum=triflow.handoff.v1.Signal" json:"signal,omitempty"`
+	// When ingestion received the oldest batch that the replica holds and whose increments are not
+	// yet stored. Unset if there is none.
+	PendingReceiveTime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=pending_receive_time,json=pendingReceiveTime,proto3" json:"pending_receive_time,omitempty"`
+	// When ingestion received the newest batch that the replica has accepted.
+	LastReceiveTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=last_receive_time,json=lastReceiveTime,proto3" json:"last_receive_time,omitempty"`
+	// The senders with pending data or with data received in the last 10 minutes.
+	Senders       []*SenderProgress `protobuf:"bytes,5,rep,name=senders,proto3" json:"senders,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportProgressRequest) Reset() {
+	*x = ReportProgressRequest{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportProgressRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportProgressRequest) ProtoMessage() {}
+
+func (x *ReportProgressRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportProgressRequest.ProtoReflect.Descriptor instead.
+func (*ReportProgressRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *ReportProgressRequest) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *ReportProgressRequest) GetSignal() v1.Signal {
+	if x != nil {
+		return x.Signal
+	}
+	return v1.Signal(0)
+}
+
+func (x *ReportProgressRequest) GetPendingReceiveTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.PendingReceiveTime
+	}
+	return nil
+}
+
+func (x *ReportProgressRequest) GetLastReceiveTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.LastReceiveTime
+	}
+	return nil
+}
+
+func (x *ReportProgressRequest) GetSenders() []*SenderProgress {
+	if x != nil {
+		return x.Senders
+	}
+	return nil
+}
+
+// SenderProgress is the progress of one service instance. Event times are the end times of spans
+// and the timestamps of log records.
+type SenderProgress struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Tenant    string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	ServiceId string                 `protobuf:"bytes,2,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	Instance  string                 `protobuf:"bytes,3,opt,name=instance,proto3" json:"instance,omitempty"`
+	// Latest event time that has been received, whether or not it is pending.
+	LatestTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=latest_time,json=latestTime,proto3" json:"latest_time,omitempty"`
+	// When ingestion received the data with that event time.
+	ReceiveTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=receive_time,json=receiveTime,proto3" json:"receive_time,omitempty"`
+	// Lower bound of the event times that have been received but whose increments are not yet stored.
+	// Unset if there are none.
+	PendingTime   *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=pending_time,json=pendingTime,proto3" json:"pending_time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SenderProgress) Reset() {
+	*x = SenderProgress{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SenderProgress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SenderProgress) ProtoMessage() {}
+
+func (x *SenderProgress) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SenderProgress.ProtoReflect.Descriptor instead.
+func (*SenderProgress) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *SenderProgress) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *SenderProgress) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
+}
+
+func (x *SenderProgress) GetInstance() string {
+	if x != nil {
+		return x.Instance
+	}
+	return ""
+}
+
+func (x *SenderProgress) GetLatestTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.LatestTime
+	}
+	return nil
+}
+
+func (x *SenderProgress) GetReceiveTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ReceiveTime
+	}
+	return nil
+}
+
+func (x *SenderProgress) GetPendingTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.PendingTime
+	}
+	return nil
+}
+
+// ReportProgressResponse is empty.
+type ReportProgressResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportProgressResponse) Reset() {
+	*x = ReportProgressResponse{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportProgressResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportProgressResponse) ProtoMessage() {}
+
+func (x *ReportProgressResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportProgressResponse.ProtoReflect.Descriptor instead.
+func (*ReportProgressResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{17}
+}
+
+// ListWatermarksRequest is empty.
+type ListWatermarksRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListWatermarksRequest) Reset() {
+	*x = ListWatermarksRequest{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListWatermarksRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListWatermarksRequest) ProtoMessage() {}
+
+func (x *ListWatermarksRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListWatermarksRequest.ProtoReflect.Descriptor instead.
+func (*ListWatermarksRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{18}
+}
+
+// ListWatermarksResponse lists the tenants that have data.
+type ListWatermarksResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Watermarks    []*Watermark           `protobuf:"bytes,1,rep,name=watermarks,proto3" json:"watermarks,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListWatermarksResponse) Reset() {
+	*x = ListWatermarksResponse{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListWatermarksResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListWatermarksResponse) ProtoMessage() {}
+
+func (x *ListWatermarksResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListWatermarksResponse.ProtoReflect.Descriptor instead.
+func (*ListWatermarksResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *ListWatermarksResponse) GetWatermarks() []*Watermark {
+	if x != nil {
+		return x.Watermarks
+	}
+	return nil
+}
+
+// Watermark is the event time up to which the anomalies of a tenant are known. Only senders that lag
+// behind the others can still add anomalies before it.
+type Watermark struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Time          *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Watermark) Reset() {
+	*x = Watermark{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Watermark) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Watermark) ProtoMessage() {}
+
+func (x *Watermark) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Watermark.ProtoReflect.Descriptor instead.
+func (*Watermark) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *Watermark) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *Watermark) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+// ListCoverageRequest is empty.
+type ListCoverageRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListCoverageRequest) Reset() {
+	*x = ListCoverageRequest{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListCoverageRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListCoverageRequest) ProtoMessage() {}
+
+func (x *ListCoverageRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListCoverageRequest.ProtoReflect.Descriptor instead.
+func (*ListCoverageRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{21}
+}
+
+// ListCoverageResponse lists the services of the caller's tenant, ordered by ID.
+type ListCoverageResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Services      []*Coverage            `protobuf:"bytes,1,rep,name=services,proto3" json:"services,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListCoverageResponse) Reset() {
+	*x = ListCoverageResponse{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListCoverageResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListCoverageResponse) ProtoMessage() {}
+
+func (x *ListCoverageResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListCoverageResponse.ProtoReflect.Descriptor instead.
+func (*ListCoverageResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *ListCoverageResponse) GetServices() []*Coverage {
+	if x != nil {
+		return x.Services
+	}
+	return nil
+}
+
+// Coverage describes anomaly detection for one service or dependency.
+type Coverage struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	ServiceId string                 `protobuf:"bytes,1,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	// Event time up to which its series have been evaluated.
+	EvaluatedTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=evaluated_time,json=evaluatedTime,proto3" json:"evaluated_time,omitempty"`
+	// Why a fault could go undetected, such as a series limit, a missing baseline or no recent data.
+	// Empty if the service is monitored.
+	UnmonitoredReason string `protobuf:"bytes,3,opt,name=unmonitored_reason,json=unmonitoredReason,proto3" json:"unmonitored_reason,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *Coverage) Reset() {
+	*x = Coverage{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Coverage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Coverage) ProtoMessage() {}
+
+func (x *Coverage) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Coverage.ProtoReflect.Descriptor instead.
+func (*Coverage) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *Coverage) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
+}
+
+func (x *Coverage) GetEvaluatedTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.EvaluatedTime
+	}
+	return nil
+}
+
+func (x *Coverage) GetUnmonitoredReason() string {
+	if x != nil {
+		return x.UnmonitoredReason
+	}
+	return ""
+}
+
 var File_triflow_anomaly_v1_anomaly_proto protoreflect.FileDescriptor
 
 const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\n" +
-	" triflow/anomaly/v1/anomaly.proto\x12\x12triflow.anomaly.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x97\x01\n" +
+	" triflow/anomaly/v1/anomaly.proto\x12\x12triflow.anomaly.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/handoff/v1/handoff.proto\"\x97\x01\n" +
 	"\x06Series\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12>\n" +
 	"\x06labels\x18\x02 \x03(\v2&.triflow.anomaly.v1.Series.LabelsEntryR\x06labels\x1a9\n" +
@@ -1516,7 +2017,7 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x06points\x18\x01 \x03(\v2\x19.triflow.anomaly.v1.PointR\x06points\"G\n" +
 	"\x0fObserveResponse\x12\x1a\n" +
 	"\baccepted\x18\x01 \x01(\rR\baccepted\x12\x18\n" +
-	"\aignored\x18\x02 \x01(\rR\aignored\"\xcd\x03\n" +
+	"\aignored\x18\x02 \x01(\rR\aignored\"\xec\x03\n" +
 	"\aAnomaly\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x122\n" +
 	"\x06series\x18\x02 \x01(\v2\x1a.triflow.anomaly.v1.SeriesR\x06series\x12\x18\n" +
@@ -1533,7 +2034,9 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\bend_time\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12\x1e\n" +
 	"\n" +
 	"confidence\x18\f \x01(\x01R\n" +
-	"confidence\"\xf6\x01\n" +
+	"confidence\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\r \x01(\tR\tserviceId\"\xf6\x01\n" +
 	"\x14ListAnomaliesRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x129\n" +
 	"\n" +
@@ -1619,7 +2122,39 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"page_token\x18\x06 \x01(\tR\tpageToken\"z\n" +
 	"\x14QueryMetricsResponse\x12:\n" +
 	"\astreams\x18\x01 \x03(\v2 .triflow.anomaly.v1.MetricStreamR\astreams\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken*L\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xb7\x02\n" +
+	"\x15ReportProgressRequest\x12\x16\n" +
+	"\x06source\x18\x01 \x01(\tR\x06source\x122\n" +
+	"\x06signal\x18\x02 \x01(\x0e2\x1a.triflow.handoff.v1.SignalR\x06signal\x12L\n" +
+	"\x14pending_receive_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x12pendingReceiveTime\x12F\n" +
+	"\x11last_receive_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x0flastReceiveTime\x12<\n" +
+	"\asenders\x18\x05 \x03(\v2\".triflow.anomaly.v1.SenderProgressR\asenders\"\x9e\x02\n" +
+	"\x0eSenderProgress\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\x02 \x01(\tR\tserviceId\x12\x1a\n" +
+	"\binstance\x18\x03 \x01(\tR\binstance\x12;\n" +
+	"\vlatest_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"latestTime\x12=\n" +
+	"\freceive_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\vreceiveTime\x12=\n" +
+	"\fpending_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\vpendingTime\"\x18\n" +
+	"\x16ReportProgressResponse\"\x17\n" +
+	"\x15ListWatermarksRequest\"W\n" +
+	"\x16ListWatermarksResponse\x12=\n" +
+	"\n" +
+	"watermarks\x18\x01 \x03(\v2\x1d.triflow.anomaly.v1.WatermarkR\n" +
+	"watermarks\"S\n" +
+	"\tWatermark\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12.\n" +
+	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\"\x15\n" +
+	"\x13ListCoverageRequest\"P\n" +
+	"\x14ListCoverageResponse\x128\n" +
+	"\bservices\x18\x01 \x03(\v2\x1c.triflow.anomaly.v1.CoverageR\bservices\"\x9b\x01\n" +
+	"\bCoverage\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\x01 \x01(\tR\tserviceId\x12A\n" +
+	"\x0eevaluated_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\revaluatedTime\x12-\n" +
+	"\x12unmonitored_reason\x18\x03 \x01(\tR\x11unmonitoredReason*L\n" +
 	"\tDirection\x12\x19\n" +
 	"\x15DIRECTION_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fDIRECTION_UP\x10\x01\x12\x12\n" +
@@ -1641,12 +2176,15 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x0ePOINT_MARK_GAP\x10\x01\x12\x19\n" +
 	"\x15POINT_MARK_NON_FINITE\x10\x02\x12\x14\n" +
 	"\x10POINT_MARK_FIRST\x10\x03\x12\x14\n" +
-	"\x10POINT_MARK_RESET\x10\x042\xd9\x03\n" +
+	"\x10POINT_MARK_RESET\x10\x042\x8e\x06\n" +
 	"\x0eAnomalyService\x12R\n" +
 	"\aObserve\x12\".triflow.anomaly.v1.ObserveRequest\x1a#.triflow.anomaly.v1.ObserveResponse\x12\x7f\n" +
 	"\rListAnomalies\x12(.triflow.anomaly.v1.ListAnomaliesRequest\x1a).triflow.anomaly.v1.ListAnomaliesResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/anomalies\x12v\n" +
 	"\vQuerySeries\x12&.triflow.anomaly.v1.QuerySeriesRequest\x1a'.triflow.anomaly.v1.QuerySeriesResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/series\x12z\n" +
-	"\fQueryMetrics\x12'.triflow.anomaly.v1.QueryMetricsRequest\x1a(.triflow.anomaly.v1.QueryMetricsResponse\"\x17\x82\xd3\xe4\x93\x02\x11\x12\x0f/api/v1/metricsB\xd3\x01\n" +
+	"\fQueryMetrics\x12'.triflow.anomaly.v1.QueryMetricsRequest\x1a(.triflow.anomaly.v1.QueryMetricsResponse\"\x17\x82\xd3\xe4\x93\x02\x11\x12\x0f/api/v1/metrics\x12g\n" +
+	"\x0eReportProgress\x12).triflow.anomaly.v1.ReportProgressRequest\x1a*.triflow.anomaly.v1.ReportProgressResponse\x12g\n" +
+	"\x0eListWatermarks\x12).triflow.anomaly.v1.ListWatermarksRequest\x1a*.triflow.anomaly.v1.ListWatermarksResponse\x12a\n" +
+	"\fListCoverage\x12'.triflow.anomaly.v1.ListCoverageRequest\x1a(.triflow.anomaly.v1.ListCoverageResponseB\xd3\x01\n" +
 	"\x16com.triflow.anomaly.v1B\fAnomalyProtoP\x01ZAgithub.com/triflow/triflow/proto/gen/triflow/anomaly/v1;anomalyv1\xa2\x02\x03TAX\xaa\x02\x12Triflow.Anomaly.V1\xca\x02\x12Triflow\\Anomaly\\V1\xe2\x02\x1eTriflow\\Anomaly\\V1\\GPBMetadata\xea\x02\x14Triflow::Anomaly::V1b\x06proto3"
 
 var (
@@ -1662,73 +2200,100 @@ func file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_anomaly_v1_anomaly_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_triflow_anomaly_v1_anomaly_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_triflow_anomaly_v1_anomaly_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_triflow_anomaly_v1_anomaly_proto_goTypes = []any{
-	(Direction)(0),                // 0: triflow.anomaly.v1.Direction
-	(MetricType)(0),               // 1: triflow.anomaly.v1.MetricType
-	(Temporality)(0),              // 2: triflow.anomaly.v1.Temporality
-	(PointMark)(0),                // 3: triflow.anomaly.v1.PointMark
-	(*Series)(nil),                // 4: triflow.anomaly.v1.Series
-	(*Point)(nil),                 // 5: triflow.anomaly.v1.Point
-	(*ObserveRequest)(nil),        // 6: triflow.anomaly.v1.ObserveRequest
-	(*ObserveResponse)(nil),       // 7: triflow.anomaly.v1.ObserveResponse
-	(*Anomaly)(nil),               // 8: triflow.anomaly.v1.Anomaly
-	(*ListAnomaliesRequest)(nil),  // 9: triflow.anomaly.v1.ListAnomaliesRequest
-	(*ListAnomaliesResponse)(nil), // 10: triflow.anomaly.v1.ListAnomaliesResponse
-	(*QuerySeriesRequest)(nil),    // 11: triflow.anomaly.v1.QuerySeriesRequest
-	(*SeriesPoints)(nil),          // 12: triflow.anomaly.v1.SeriesPoints
-	(*QuerySeriesResponse)(nil),   // 13: triflow.anomaly.v1.QuerySeriesResponse
-	(*MetricStream)(nil),          // 14: triflow.anomaly.v1.MetricStream
-	(*MetricPoint)(nil),           // 15: triflow.anomaly.v1.MetricPoint
-	(*StreamStats)(nil),           // 16: triflow.anomaly.v1.StreamStats
-	(*QueryMetricsRequest)(nil),   // 17: triflow.anomaly.v1.QueryMetricsRequest
-	(*QueryMetricsResponse)(nil),  // 18: triflow.anomaly.v1.QueryMetricsResponse
-	nil,                           // 19: triflow.anomaly.v1.Series.LabelsEntry
-	nil,                           // 20: triflow.anomaly.v1.MetricStream.LabelsEntry
-	(*timestamppb.Timestamp)(nil), // 21: google.protobuf.Timestamp
+	(Direction)(0),                 // 0: triflow.anomaly.v1.Direction
+	(MetricType)(0),                // 1: triflow.anomaly.v1.MetricType
+	(Temporality)(0),               // 2: triflow.anomaly.v1.Temporality
+	(PointMark)(0),                 // 3: triflow.anomaly.v1.PointMark
+	(*Series)(nil),                 // 4: triflow.anomaly.v1.Series
+	(*Point)(nil),                  // 5: triflow.anomaly.v1.Point
+	(*ObserveRequest)(nil),         // 6: triflow.anomaly.v1.ObserveRequest
+	(*ObserveResponse)(nil),        // 7: triflow.anomaly.v1.ObserveResponse
+	(*Anomaly)(nil),                // 8: triflow.anomaly.v1.Anomaly
+	(*ListAnomaliesRequest)(nil),   // 9: triflow.anomaly.v1.ListAnomaliesRequest
+	(*ListAnomaliesResponse)(nil),  // 10: triflow.anomaly.v1.ListAnomaliesResponse
+	(*QuerySeriesRequest)(nil),     // 11: triflow.anomaly.v1.QuerySeriesRequest
+	(*SeriesPoints)(nil),           // 12: triflow.anomaly.v1.SeriesPoints
+	(*QuerySeriesResponse)(nil),    // 13: triflow.anomaly.v1.QuerySeriesResponse
+	(*MetricStream)(nil),           // 14: triflow.anomaly.v1.MetricStream
+	(*MetricPoint)(nil),            // 15: triflow.anomaly.v1.MetricPoint
+	(*StreamStats)(nil),            // 16: triflow.anomaly.v1.StreamStats
+	(*QueryMetricsRequest)(nil),    // 17: triflow.anomaly.v1.QueryMetricsRequest
+	(*QueryMetricsResponse)(nil),   // 18: triflow.anomaly.v1.QueryMetricsResponse
+	(*ReportProgressRequest)(nil),  // 19: triflow.anomaly.v1.ReportProgressRequest
+	(*SenderProgress)(nil),         // 20: triflow.anomaly.v1.SenderProgress
+	(*ReportProgressResponse)(nil), // 21: triflow.anomaly.v1.ReportProgressResponse
+	(*ListWatermarksRequest)(nil),  // 22: triflow.anomaly.v1.ListWatermarksRequest
+	(*ListWatermarksResponse)(nil), // 23: triflow.anomaly.v1.ListWatermarksResponse
+	(*Watermark)(nil),              // 24: triflow.anomaly.v1.Watermark
+	(*ListCoverageRequest)(nil),    // 25: triflow.anomaly.v1.ListCoverageRequest
+	(*ListCoverageResponse)(nil),   // 26: triflow.anomaly.v1.ListCoverageResponse
+	(*Coverage)(nil),               // 27: triflow.anomaly.v1.Coverage
+	nil,                            // 28: triflow.anomaly.v1.Series.LabelsEntry
+	nil,                            // 29: triflow.anomaly.v1.MetricStream.LabelsEntry
+	(*timestamppb.Timestamp)(nil),  // 30: google.protobuf.Timestamp
+	(v1.Signal)(0),                 // 31: triflow.handoff.v1.Signal
 }
 var file_triflow_anomaly_v1_anomaly_proto_depIdxs = []int32{
-	19, // 0: triflow.anomaly.v1.Series.labels:type_name -> triflow.anomaly.v1.Series.LabelsEntry
+	28, // 0: triflow.anomaly.v1.Series.labels:type_name -> triflow.anomaly.v1.Series.LabelsEntry
 	4,  // 1: triflow.anomaly.v1.Point.series:type_name -> triflow.anomaly.v1.Series
-	21, // 2: triflow.anomaly.v1.Point.time:type_name -> google.protobuf.Timestamp
+	30, // 2: triflow.anomaly.v1.Point.time:type_name -> google.protobuf.Timestamp
 	5,  // 3: triflow.anomaly.v1.ObserveRequest.points:type_name -> triflow.anomaly.v1.Point
 	4,  // 4: triflow.anomaly.v1.Anomaly.series:type_name -> triflow.anomaly.v1.Series
 	0,  // 5: triflow.anomaly.v1.Anomaly.direction:type_name -> triflow.anomaly.v1.Direction
-	21, // 6: triflow.anomaly.v1.Anomaly.start_time:type_name -> google.protobuf.Timestamp
-	21, // 7: triflow.anomaly.v1.Anomaly.last_time:type_name -> google.protobuf.Timestamp
-	21, // 8: triflow.anomaly.v1.Anomaly.end_time:type_name -> google.protobuf.Timestamp
-	21, // 9: triflow.anomaly.v1.ListAnomaliesRequest.start_time:type_name -> google.protobuf.Timestamp
-	21, // 10: triflow.anomaly.v1.ListAnomaliesRequest.end_time:type_name -> google.protobuf.Timestamp
+	30, // 6: triflow.anomaly.v1.Anomaly.start_time:type_name -> google.protobuf.Timestamp
+	30, // 7: triflow.anomaly.v1.Anomaly.last_time:type_name -> google.protobuf.Timestamp
+	30, // 8: triflow.anomaly.v1.Anomaly.end_time:type_name -> google.protobuf.Timestamp
+	30, // 9: triflow.anomaly.v1.ListAnomaliesRequest.start_time:type_name -> google.protobuf.Timestamp
+	30, // 10: triflow.anomaly.v1.ListAnomaliesRequest.end_time:type_name -> google.protobuf.Timestamp
 	8,  // 11: triflow.anomaly.v1.ListAnomaliesResponse.anomalies:type_name -> triflow.anomaly.v1.Anomaly
-	21, // 12: triflow.anomaly.v1.QuerySeriesRequest.start_time:type_name -> google.protobuf.Timestamp
-	21, // 13: triflow.anomaly.v1.QuerySeriesRequest.end_time:type_name -> google.protobuf.Timestamp
+	30, // 12: triflow.anomaly.v1.QuerySeriesRequest.start_time:type_name -> google.protobuf.Timestamp
+	30, // 13: triflow.anomaly.v1.QuerySeriesRequest.end_time:type_name -> google.protobuf.Timestamp
 	4,  // 14: triflow.anomaly.v1.SeriesPoints.series:type_name -> triflow.anomaly.v1.Series
-	21, // 15: triflow.anomaly.v1.SeriesPoints.times:type_name -> google.protobuf.Timestamp
+	30, // 15: triflow.anomaly.v1.SeriesPoints.times:type_name -> google.protobuf.Timestamp
 	12, // 16: triflow.anomaly.v1.QuerySeriesResponse.series:type_name -> triflow.anomaly.v1.SeriesPoints
-	20, // 17: triflow.anomaly.v1.MetricStream.labels:type_name -> triflow.anomaly.v1.MetricStream.LabelsEntry
+	29, // 17: triflow.anomaly.v1.MetricStream.labels:type_name -> triflow.anomaly.v1.MetricStream.LabelsEntry
 	1,  // 18: triflow.anomaly.v1.MetricStream.type:type_name -> triflow.anomaly.v1.MetricType
 	2,  // 19: triflow.anomaly.v1.MetricStream.temporality:type_name -> triflow.anomaly.v1.Temporality
 	15, // 20: triflow.anomaly.v1.MetricStream.points:type_name -> triflow.anomaly.v1.MetricPoint
 	16, // 21: triflow.anomaly.v1.MetricStream.stats:type_name -> triflow.anomaly.v1.StreamStats
-	21, // 22: triflow.anomaly.v1.MetricPoint.start_time:type_name -> google.protobuf.Timestamp
-	21, // 23: triflow.anomaly.v1.MetricPoint.time:type_name -> google.protobuf.Timestamp
+	30, // 22: triflow.anomaly.v1.MetricPoint.start_time:type_name -> google.protobuf.Timestamp
+	30, // 23: triflow.anomaly.v1.MetricPoint.time:type_name -> google.protobuf.Timestamp
 	3,  // 24: triflow.anomaly.v1.MetricPoint.marks:type_name -> triflow.anomaly.v1.PointMark
-	21, // 25: triflow.anomaly.v1.QueryMetricsRequest.start_time:type_name -> google.protobuf.Timestamp
-	21, // 26: triflow.anomaly.v1.QueryMetricsRequest.end_time:type_name -> google.protobuf.Timestamp
+	30, // 25: triflow.anomaly.v1.QueryMetricsRequest.start_time:type_name -> google.protobuf.Timestamp
+	30, // 26: triflow.anomaly.v1.QueryMetricsRequest.end_time:type_name -> google.protobuf.Timestamp
 	14, // 27: triflow.anomaly.v1.QueryMetricsResponse.streams:type_name -> triflow.anomaly.v1.MetricStream
-	6,  // 28: triflow.anomaly.v1.AnomalyService.Observe:input_type -> triflow.anomaly.v1.ObserveRequest
-	9,  // 29: triflow.anomaly.v1.AnomalyService.ListAnomalies:input_type -> triflow.anomaly.v1.ListAnomaliesRequest
-	11, // 30: triflow.anomaly.v1.AnomalyService.QuerySeries:input_type -> triflow.anomaly.v1.QuerySeriesRequest
-	17, // 31: triflow.anomaly.v1.AnomalyService.QueryMetrics:input_type -> triflow.anomaly.v1.QueryMetricsRequest
-	7,  // 32: triflow.anomaly.v1.AnomalyService.Observe:output_type -> triflow.anomaly.v1.ObserveResponse
-	10, // 33: triflow.anomaly.v1.AnomalyService.ListAnomalies:output_type -> triflow.anomaly.v1.ListAnomaliesResponse
-	13, // 34: triflow.anomaly.v1.AnomalyService.QuerySeries:output_type -> triflow.anomaly.v1.QuerySeriesResponse
-	18, // 35: triflow.anomaly.v1.AnomalyService.QueryMetrics:output_type -> triflow.anomaly.v1.QueryMetricsResponse
-	32, // [32:36] is the sub-list for method output_type
-	28, // [28:32] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	31, // 28: triflow.anomaly.v1.ReportProgressRequest.signal:type_name -> triflow.handoff.v1.Signal
+	30, // 29: triflow.anomaly.v1.ReportProgressRequest.pending_receive_time:type_name -> google.protobuf.Timestamp
+	30, // 30: triflow.anomaly.v1.ReportProgressRequest.last_receive_time:type_name -> google.protobuf.Timestamp
+	20, // 31: triflow.anomaly.v1.ReportProgressRequest.senders:type_name -> triflow.anomaly.v1.SenderProgress
+	30, // 32: triflow.anomaly.v1.SenderProgress.latest_time:type_name -> google.protobuf.Timestamp
+	30, // 33: triflow.anomaly.v1.SenderProgress.receive_time:type_name -> google.protobuf.Timestamp
+	30, // 34: triflow.anomaly.v1.SenderProgress.pending_time:type_name -> google.protobuf.Timestamp
+	24, // 35: triflow.anomaly.v1.ListWatermarksResponse.watermarks:type_name -> triflow.anomaly.v1.Watermark
+	30, // 36: triflow.anomaly.v1.Watermark.time:type_name -> google.protobuf.Timestamp
+	27, // 37: triflow.anomaly.v1.ListCoverageResponse.services:type_name -> triflow.anomaly.v1.Coverage
+	30, // 38: triflow.anomaly.v1.Coverage.evaluated_time:type_name -> google.protobuf.Timestamp
+	6,  // 39: triflow.anomaly.v1.AnomalyService.Observe:input_type -> triflow.anomaly.v1.ObserveRequest
+	9,  // 40: triflow.anomaly.v1.AnomalyService.ListAnomalies:input_type -> triflow.anomaly.v1.ListAnomaliesRequest
+	11, // 41: triflow.anomaly.v1.AnomalyService.QuerySeries:input_type -> triflow.anomaly.v1.QuerySeriesRequest
+	17, // 42: triflow.anomaly.v1.AnomalyService.QueryMetrics:input_type -> triflow.anomaly.v1.QueryMetricsRequest
+	19, // 43: triflow.anomaly.v1.AnomalyService.ReportProgress:input_type -> triflow.anomaly.v1.ReportProgressRequest
+	22, // 44: triflow.anomaly.v1.AnomalyService.ListWatermarks:input_type -> triflow.anomaly.v1.ListWatermarksRequest
+	25, // 45: triflow.anomaly.v1.AnomalyService.ListCoverage:input_type -> triflow.anomaly.v1.ListCoverageRequest
+	7,  // 46: triflow.anomaly.v1.AnomalyService.Observe:output_type -> triflow.anomaly.v1.ObserveResponse
+	10, // 47: triflow.anomaly.v1.AnomalyService.ListAnomalies:output_type -> triflow.anomaly.v1.ListAnomaliesResponse
+	13, // 48: triflow.anomaly.v1.AnomalyService.QuerySeries:output_type -> triflow.anomaly.v1.QuerySeriesResponse
+	18, // 49: triflow.anomaly.v1.AnomalyService.QueryMetrics:output_type -> triflow.anomaly.v1.QueryMetricsResponse
+	21, // 50: triflow.anomaly.v1.AnomalyService.ReportProgress:output_type -> triflow.anomaly.v1.ReportProgressResponse
+	23, // 51: triflow.anomaly.v1.AnomalyService.ListWatermarks:output_type -> triflow.anomaly.v1.ListWatermarksResponse
+	26, // 52: triflow.anomaly.v1.AnomalyService.ListCoverage:output_type -> triflow.anomaly.v1.ListCoverageResponse
+	46, // [46:53] is the sub-list for method output_type
+	39, // [39:46] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_triflow_anomaly_v1_anomaly_proto_init() }
@@ -1747,7 +2312,7 @@ func file_triflow_anomaly_v1_anomaly_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_anomaly_v1_anomaly_proto_rawDesc), len(file_triflow_anomaly_v1_anomaly_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   17,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -21,10 +21,13 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	AnomalyService_Observe_FullMethodName       = "/triflow.anomaly.v1.AnomalyService/Observe"
-	AnomalyService_ListAnomalies_FullMethodName = "/triflow.anomaly.v1.AnomalyService/ListAnomalies"
-	AnomalyService_QuerySeries_FullMethodName   = "/triflow.anomaly.v1.AnomalyService/QuerySeries"
-	AnomalyService_QueryMetrics_FullMethodName  = "/triflow.anomaly.v1.AnomalyService/QueryMetrics"
+	AnomalyService_Observe_FullMethodName        = "/triflow.anomaly.v1.AnomalyService/Observe"
+	AnomalyService_ListAnomalies_FullMethodName  = "/triflow.anomaly.v1.AnomalyService/ListAnomalies"
+	AnomalyService_QuerySeries_FullMethodName    = "/triflow.anomaly.v1.AnomalyService/QuerySeries"
+	AnomalyService_QueryMetrics_FullMethodName   = "/triflow.anomaly.v1.AnomalyService/QueryMetrics"
+	AnomalyService_ReportProgress_FullMethodName = "/triflow.anomaly.v1.AnomalyService/ReportProgress"
+	AnomalyService_ListWatermarks_FullMethodName = "/triflow.anomaly.v1.AnomalyService/ListWatermarks"
+	AnomalyService_ListCoverage_FullMethodName   = "/triflow.anomaly.v1.AnomalyService/ListCoverage"
 )
 
 // AnomalyServiceClient is the client API for AnomalyService service.
@@ -44,6 +47,14 @@ type AnomalyServiceClient interface {
 	// QueryMetrics lists OTLP metric streams with their most recent points, ordered by name and then
 	// by first arrival. Errors: INVALID_ARGUMENT.
 	QueryMetrics(ctx context.Context, in *QueryMetricsRequest, opts ...grpc.CallOption) (*QueryMetricsResponse, error)
+	// ReportProgress tells the service which windows are complete. Assembly and logs call it about
+	// every second, even when idle, after the increments that it describes have been stored.
+	ReportProgress(ctx context.Context, in *ReportProgressRequest, opts ...grpc.CallOption) (*ReportProgressResponse, error)
+	// ListWatermarks returns how far detection has advanced in event time, for all tenants. It is not
+	// exposed by the gateway.
+	ListWatermarks(ctx context.Context, in *ListWatermarksRequest, opts ...grpc.CallOption) (*ListWatermarksResponse, error)
+	// ListCoverage reports which services anomaly detection is evaluating.
+	ListCoverage(ctx context.Context, in *ListCoverageRequest, opts ...grpc.CallOption) (*ListCoverageResponse, error)
 }
 
 type anomalyServiceClient struct {
@@ -94,6 +105,36 @@ func (c *anomalyServiceClient) QueryMetrics(ctx context.Context, in *QueryMetric
 	return out, nil
 }
 
+func (c *anomalyServiceClient) ReportProgress(ctx context.Context, in *ReportProgressRequest, opts ...grpc.CallOption) (*ReportProgressResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReportProgressResponse)
+	err := c.cc.Invoke(ctx, AnomalyService_ReportProgress_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *anomalyServiceClient) ListWatermarks(ctx context.Context, in *ListWatermarksRequest, opts ...grpc.CallOption) (*ListWatermarksResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListWatermarksResponse)
+	err := c.cc.Invoke(ctx, AnomalyService_ListWatermarks_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *anomalyServiceClient) ListCoverage(ctx context.Context, in *ListCoverageRequest, opts ...grpc.CallOption) (*ListCoverageResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListCoverageResponse)
+	err := c.cc.Invoke(ctx, AnomalyService_ListCoverage_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // AnomalyServiceServer is the server API for AnomalyService service.
 // All implementations must embed UnimplementedAnomalyServiceServer
 // for forward compatibility.
@@ -111,6 +152,14 @@ type AnomalyServiceServer interface {
 	// QueryMetrics lists OTLP metric streams with their most recent points, ordered by name and then
 	// by first arrival. Errors: INVALID_ARGUMENT.
 	QueryMetrics(context.Context, *QueryMetricsRequest) (*QueryMetricsResponse, error)
+	// ReportProgress tells the service which windows are complete. Assembly and logs call it about
+	// every second, even when idle, after the increments that it describes have been stored.
+	ReportProgress(context.Context, *ReportProgressRequest) (*ReportProgressResponse, error)
+	// ListWatermarks returns how far detection has advanced in event time, for all tenants. It is not
+	// exposed by the gateway.
+	ListWatermarks(context.Context, *ListWatermarksRequest) (*ListWatermarksResponse, error)
+	// ListCoverage reports which services anomaly detection is evaluating.
+	ListCoverage(context.Context, *ListCoverageRequest) (*ListCoverageResponse, error)
 	mustEmbedUnimplementedAnomalyServiceServer()
 }
 
@@ -132,6 +181,15 @@ func (UnimplementedAnomalyServiceServer) QuerySeries(context.Context, *QuerySeri
 }
 func (UnimplementedAnomalyServiceServer) QueryMetrics(context.Context, *QueryMetricsRequest) (*QueryMetricsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method QueryMetrics not implemented")
+}
+func (UnimplementedAnomalyServiceServer) ReportProgress(context.Context, *ReportProgressRequest) (*ReportProgressResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReportProgress not implemented")
+}
+func (UnimplementedAnomalyServiceServer) ListWatermarks(context.Context, *ListWatermarksRequest) (*ListWatermarksResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListWatermarks not implemented")
+}
+func (UnimplementedAnomalyServiceServer) ListCoverage(context.Context, *ListCoverageRequest) (*ListCoverageResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListCoverage not implemented")
 }
 func (UnimplementedAnomalyServiceServer) mustEmbedUnimplementedAnomalyServiceServer() {}
 func (UnimplementedAnomalyServiceServer) testEmbeddedByValue()                        {}
@@ -226,6 +284,60 @@ func _AnomalyService_QueryMetrics_Handler(srv interface{}, ctx context.Context, 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _AnomalyService_ReportProgress_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReportProgressRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AnomalyServiceServer).ReportProgress(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AnomalyService_ReportProgress_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AnomalyServiceServer).ReportProgress(ctx, req.(*ReportProgressRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _AnomalyService_ListWatermarks_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListWatermarksRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AnomalyServiceServer).ListWatermarks(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AnomalyService_ListWatermarks_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AnomalyServiceServer).ListWatermarks(ctx, req.(*ListWatermarksRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _AnomalyService_ListCoverage_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListCoverageRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AnomalyServiceServer).ListCoverage(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AnomalyService_ListCoverage_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AnomalyServiceServer).ListCoverage(ctx, req.(*ListCoverageRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // AnomalyService_ServiceDesc is the grpc.ServiceDesc for AnomalyService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -248,6 +360,18 @@ var AnomalyService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "QueryMetrics",
 			Handler:    _AnomalyService_QueryMetrics_Handler,
+		},
+		{
+			MethodName: "ReportProgress",
+			Handler:    _AnomalyService_ReportProgress_Handler,
+		},
+		{
+			MethodName: "ListWatermarks",
+			Handler:    _AnomalyService_ListWatermarks_Handler,
+		},
+		{
+			MethodName: "ListCoverage",
+			Handler:    _AnomalyService_ListCoverage_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -1657,6 +1657,434 @@ func (x *WriteMetricsResponse) GetRejected() uint32 {
 	return 0
 }
 
+// IncrementSeries holds increases of one counter or histogram.
+type IncrementSeries struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Prometheus metric name.
+	Name   string            `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Labels map[string]string `protobuf:"bytes,2,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Ordered by time. Intervals without an increase are omitted.
+	Increments []*Increment `protobuf:"bytes,3,rep,name=increments,proto3" json:"increments,omitempty"`
+	// Set only when writing.
+	Exemplars     []*Exemplar `protobuf:"bytes,4,rep,name=exemplars,proto3" json:"exemplars,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IncrementSeries) Reset() {
+	*x = IncrementSeries{}
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IncrementSeries) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IncrementSeries) ProtoMessage() {}
+
+func (x *IncrementSeries) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IncrementSeries.ProtoReflect.Descriptor instead.
+func (*IncrementSeries) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *IncrementSeries) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *IncrementSeries) GetLabels() map[string]string {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
+func (x *IncrementSeries) GetIncrements() []*Increment {
+	if x != nil {
+		return x.Increments
+	}
+	return nil
+}
+
+func (x *IncrementSeries) GetExemplars() []*Exemplar {
+	if x != nil {
+		return x.Exemplars
+	}
+	return nil
+}
+
+// Increment is the increase of a series during one interval. When writing, negative values retract
+// an earlier increment of the same interval.
+type Increment struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// End of the interval in Unix ms, a multiple of 5000.
+	Time int64 `protobuf:"varint,1,opt,name=time,proto3" json:"time,omitempty"`
+	// Increase of a counter, or the number of observations of a histogram.
+	Count float64 `protobuf:"fixed64,2,opt,name=count,proto3" json:"count,omitempty"`
+	// Set if the series is a histogram.
+	Distribution  *Distribution `protobuf:"bytes,3,opt,name=distribution,proto3" json:"distribution,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Increment) Reset() {
+	*x = Increment{}
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Increment) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Increment) ProtoMessage() {}
+
+func (x *Increment) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Increment.ProtoReflect.Descriptor instead.
+func (*Increment) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *Increment) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
+func (x *Increment) GetCount() float64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *Increment) GetDistribution() *Distribution {
+	if x != nil {
+		return x.Distribution
+	}
+	return nil
+}
+
+// Distribution holds non-negative observations in the buckets of a Prometheus native histogram with
+// schema 3: bucket i covers (2^((i-1)/8), 2^(i/8)].
+type Distribution struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Sum   float64                `protobuf:"fixed64,1,opt,name=sum,proto3" json:"sum,omitempty"`
+	// Observations equal to zero.
+	ZeroCount float64 `protobuf:"fixed64,2,opt,name=zero_count,json=zeroCount,proto3" json:"zero_count,omitempty"`
+	// Parallel lists, ordered by index.
+	BucketIndexes []int32   `protobuf:"zigzag32,3,rep,packed,name=bucket_indexes,json=bucketIndexes,proto3" json:"bucket_indexes,omitempty"`
+	BucketCounts  []float64 `protobuf:"fixed64,4,rep,packed,name=bucket_counts,json=bucketCounts,proto3" json:"bucket_counts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Distribution) Reset() {
+	*x = Distribution{}
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Distribution) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Distribution) ProtoMessage() {}
+
+func (x *Distribution) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Distribution.ProtoReflect.Descriptor instead.
+func (*Distribution) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *Distribution) GetSum() float64 {
+	if x != nil {
+		return x.Sum
+	}
+	return 0
+}
+
+func (x *Distribution) GetZeroCount() float64 {
+	if x != nil {
+		return x.ZeroCount
+	}
+	return 0
+}
+
+func (x *Distribution) GetBucketIndexes() []int32 {
+	if x != nil {
+		return x.BucketIndexes
+	}
+	return nil
+}
+
+func (x *Distribution) GetBucketCounts() []float64 {
+	if x != nil {
+		return x.BucketCounts
+	}
+	return nil
+}
+
+// AddIncrementsRequest contains increments of the caller's tenant.
+type AddIncrementsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Identifies the writer's sequence. It is stable across restarts.
+	Source string `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
+	// Increases with each request of a source, possibly with gaps. A request whose sequence is not
+	// above the last one applied for its tenant and source is ignored.
+	Sequence      uint64             `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	Series        []*IncrementSeries `protobuf:"bytes,3,rep,name=series,proto3" json:"series,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddIncrementsRequest) Reset() {
+	*x = AddIncrementsRequest{}
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddIncrementsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddIncrementsRequest) ProtoMessage() {}
+
+func (x *AddIncrementsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddIncrementsRequest.ProtoReflect.Descriptor instead.
+func (*AddIncrementsRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *AddIncrementsRequest) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *AddIncrementsRequest) GetSequence() uint64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
+func (x *AddIncrementsRequest) GetSeries() []*IncrementSeries {
+	if x != nil {
+		return x.Series
+	}
+	return nil
+}
+
+// AddIncrementsResponse is empty. Increments that cannot be stored are counted in the ledger.
+type AddIncrementsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddIncrementsResponse) Reset() {
+	*x = AddIncrementsResponse{}
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddIncrementsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddIncrementsResponse) ProtoMessage() {}
+
+func (x *AddIncrementsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddIncrementsResponse.ProtoReflect.Descriptor instead.
+func (*AddIncrementsResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{31}
+}
+
+// ReadIncrementsRequest selects series and intervals.
+type ReadIncrementsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 1 to 100 PromQL selectors. A series must match at least one.
+	Selectors []string `protobuf:"bytes,1,rep,name=selectors,proto3" json:"selectors,omitempty"`
+	// Selects the windows that end in (start_time, end_time]. Both are required.
+	StartTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	EndTime   *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
+	// Length of the returned intervals, which are aligned to the Unix epoch. It must be a multiple of
+	// 5 s. If unset, each series has one increment, at the time of its last increase in the range.
+	Step          *durationpb.Duration `protobuf:"bytes,4,opt,name=step,proto3" json:"step,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadIncrementsRequest) Reset() {
+	*x = ReadIncrementsRequest{}
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadIncrementsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadIncrementsRequest) ProtoMessage() {}
+
+func (x *ReadIncrementsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadIncrementsRequest.ProtoReflect.Descriptor instead.
+func (*ReadIncrementsRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *ReadIncrementsRequest) GetSelectors() []string {
+	if x != nil {
+		return x.Selectors
+	}
+	return nil
+}
+
+func (x *ReadIncrementsRequest) GetStartTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StartTime
+	}
+	return nil
+}
+
+func (x *ReadIncrementsRequest) GetEndTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.EndTime
+	}
+	return nil
+}
+
+func (x *ReadIncrementsRequest) GetStep() *durationpb.Duration {
+	if x != nil {
+		return x.Step
+	}
+	return nil
+}
+
+// ReadIncrementsResponse lists the series that increased.
+type ReadIncrementsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Series        []*IncrementSeries     `protobuf:"bytes,1,rep,name=series,proto3" json:"series,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReadIncrementsResponse) Reset() {
+	*x = ReadIncrementsResponse{}
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadIncrementsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadIncrementsResponse) ProtoMessage() {}
+
+func (x *ReadIncrementsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadIncrementsResponse.ProtoReflect.Descriptor instead.
+func (*ReadIncrementsResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *ReadIncrementsResponse) GetSeries() []*IncrementSeries {
+	if x != nil {
+		return x.Series
+	}
+	return nil
+}
+
 var File_triflow_anomaly_v1_series_proto protoreflect.FileDescriptor
 
 const file_triflow_anomaly_v1_series_proto_rawDesc = "" +
@@ -1773,14 +2201,47 @@ const file_triflow_anomaly_v1_series_proto_rawDesc = "" +
 	"\ametrics\x18\x01 \x01(\fR\ametrics\"J\n" +
 	"\x14WriteMetricsResponse\x12\x16\n" +
 	"\x06stored\x18\x01 \x01(\rR\x06stored\x12\x1a\n" +
-	"\brejected\x18\x02 \x01(\rR\brejected*\x89\x01\n" +
+	"\brejected\x18\x02 \x01(\rR\brejected\"\xa4\x02\n" +
+	"\x0fIncrementSeries\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12G\n" +
+	"\x06labels\x18\x02 \x03(\v2/.triflow.anomaly.v1.IncrementSeries.LabelsEntryR\x06labels\x12=\n" +
+	"\n" +
+	"increments\x18\x03 \x03(\v2\x1d.triflow.anomaly.v1.IncrementR\n" +
+	"increments\x12:\n" +
+	"\texemplars\x18\x04 \x03(\v2\x1c.triflow.anomaly.v1.ExemplarR\texemplars\x1a9\n" +
+	"\vLabelsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"{\n" +
+	"\tIncrement\x12\x12\n" +
+	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x14\n" +
+	"\x05count\x18\x02 \x01(\x01R\x05count\x12D\n" +
+	"\fdistribution\x18\x03 \x01(\v2 .triflow.anomaly.v1.DistributionR\fdistribution\"\x8b\x01\n" +
+	"\fDistribution\x12\x10\n" +
+	"\x03sum\x18\x01 \x01(\x01R\x03sum\x12\x1d\n" +
+	"\n" +
+	"zero_count\x18\x02 \x01(\x01R\tzeroCount\x12%\n" +
+	"\x0ebucket_indexes\x18\x03 \x03(\x11R\rbucketIndexes\x12#\n" +
+	"\rbucket_counts\x18\x04 \x03(\x01R\fbucketCounts\"\x87\x01\n" +
+	"\x14AddIncrementsRequest\x12\x16\n" +
+	"\x06source\x18\x01 \x01(\tR\x06source\x12\x1a\n" +
+	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12;\n" +
+	"\x06series\x18\x03 \x03(\v2#.triflow.anomaly.v1.IncrementSeriesR\x06series\"\x17\n" +
+	"\x15AddIncrementsResponse\"\xd6\x01\n" +
+	"\x15ReadIncrementsRequest\x12\x1c\n" +
+	"\tselectors\x18\x01 \x03(\tR\tselectors\x129\n" +
+	"\n" +
+	"start_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
+	"\bend_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12-\n" +
+	"\x04step\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x04step\"U\n" +
+	"\x16ReadIncrementsResponse\x12;\n" +
+	"\x06series\x18\x01 \x03(\v2#.triflow.anomaly.v1.IncrementSeriesR\x06series*\x89\x01\n" +
 	"\n" +
 	"ResultType\x12\x1b\n" +
 	"\x17RESULT_TYPE_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12RESULT_TYPE_SCALAR\x10\x01\x12\x16\n" +
 	"\x12RESULT_TYPE_STRING\x10\x02\x12\x16\n" +
 	"\x12RESULT_TYPE_VECTOR\x10\x03\x12\x16\n" +
-	"\x12RESULT_TYPE_MATRIX\x10\x042\xfb\x06\n" +
+	"\x12RESULT_TYPE_MATRIX\x10\x042\xca\b\n" +
 	"\rSeriesService\x12L\n" +
 	"\x05Query\x12 .triflow.anomaly.v1.QueryRequest\x1a!.triflow.anomaly.v1.QueryResponse\x12[\n" +
 	"\n" +
@@ -1792,7 +2253,9 @@ const file_triflow_anomaly_v1_series_proto_rawDesc = "" +
 	"\fListMetadata\x12'.triflow.anomaly.v1.ListMetadataRequest\x1a(.triflow.anomaly.v1.ListMetadataResponse\x12g\n" +
 	"\x0eQueryExemplars\x12).triflow.anomaly.v1.QueryExemplarsRequest\x1a*.triflow.anomaly.v1.QueryExemplarsResponse\x12^\n" +
 	"\vFormatQuery\x12&.triflow.anomaly.v1.FormatQueryRequest\x1a'.triflow.anomaly.v1.FormatQueryResponse\x12a\n" +
-	"\fWriteMetrics\x12'.triflow.anomaly.v1.WriteMetricsRequest\x1a(.triflow.anomaly.v1.WriteMetricsResponseB\xd2\x01\n" +
+	"\fWriteMetrics\x12'.triflow.anomaly.v1.WriteMetricsRequest\x1a(.triflow.anomaly.v1.WriteMetricsResponse\x12d\n" +
+	"\rAddIncrements\x12(.triflow.anomaly.v1.AddIncrementsRequest\x1a).triflow.anomaly.v1.AddIncrementsResponse\x12g\n" +
+	"\x0eReadIncrements\x12).triflow.anomaly.v1.ReadIncrementsRequest\x1a*.triflow.anomaly.v1.ReadIncrementsResponseB\xd2\x01\n" +
 	"\x16com.triflow.anomaly.v1B\vSeriesProtoP\x01ZAgithub.com/triflow/triflow/proto/gen/triflow/anomaly/v1;anomalyv1\xa2\x02\x03TAX\xaa\x02\x12Triflow.Anomaly.V1\xca\x02\x12Triflow\\Anomaly\\V1\xe2\x02\x1eTriflow\\Anomaly\\V1\\GPBMetadata\xea\x02\x14Triflow::Anomaly::V1b\x06proto3"
 
 var (
@@ -1808,7 +2271,7 @@ func file_triflow_anomaly_v1_series_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_anomaly_v1_series_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_triflow_anomaly_v1_series_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
+var file_triflow_anomaly_v1_series_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_triflow_anomaly_v1_series_proto_goTypes = []any{
 	(ResultType)(0),                 // 0: triflow.anomaly.v1.ResultType
 	(*Selection)(nil),               // 1: triflow.anomaly.v1.Selection
@@ -1838,66 +2301,87 @@ var file_triflow_anomaly_v1_series_proto_goTypes = []any{
 	(*FormatQueryResponse)(nil),     // 25: triflow.anomaly.v1.FormatQueryResponse
 	(*WriteMetricsRequest)(nil),     // 26: triflow.anomaly.v1.WriteMetricsRequest
 	(*WriteMetricsResponse)(nil),    // 27: triflow.anomaly.v1.WriteMetricsResponse
-	nil,                             // 28: triflow.anomaly.v1.SampleStream.LabelsEntry
-	nil,                             // 29: triflow.anomaly.v1.LabelSet.LabelsEntry
-	nil,                             // 30: triflow.anomaly.v1.SeriesExemplars.SeriesLabelsEntry
-	nil,                             // 31: triflow.anomaly.v1.Exemplar.LabelsEntry
-	(*timestamppb.Timestamp)(nil),   // 32: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),     // 33: google.protobuf.Duration
+	(*IncrementSeries)(nil),         // 28: triflow.anomaly.v1.IncrementSeries
+	(*Increment)(nil),               // 29: triflow.anomaly.v1.Increment
+	(*Distribution)(nil),            // 30: triflow.anomaly.v1.Distribution
+	(*AddIncrementsRequest)(nil),    // 31: triflow.anomaly.v1.AddIncrementsRequest
+	(*AddIncrementsResponse)(nil),   // 32: triflow.anomaly.v1.AddIncrementsResponse
+	(*ReadIncrementsRequest)(nil),   // 33: triflow.anomaly.v1.ReadIncrementsRequest
+	(*ReadIncrementsResponse)(nil),  // 34: triflow.anomaly.v1.ReadIncrementsResponse
+	nil,                             // 35: triflow.anomaly.v1.SampleStream.LabelsEntry
+	nil,                             // 36: triflow.anomaly.v1.LabelSet.LabelsEntry
+	nil,                             // 37: triflow.anomaly.v1.SeriesExemplars.SeriesLabelsEntry
+	nil,                             // 38: triflow.anomaly.v1.Exemplar.LabelsEntry
+	nil,                             // 39: triflow.anomaly.v1.IncrementSeries.LabelsEntry
+	(*timestamppb.Timestamp)(nil),   // 40: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),     // 41: google.protobuf.Duration
 }
 var file_triflow_anomaly_v1_series_proto_depIdxs = []int32{
-	32, // 0: triflow.anomaly.v1.Selection.start_time:type_name -> google.protobuf.Timestamp
-	32, // 1: triflow.anomaly.v1.Selection.end_time:type_name -> google.protobuf.Timestamp
-	32, // 2: triflow.anomaly.v1.QueryRequest.time:type_name -> google.protobuf.Timestamp
-	33, // 3: triflow.anomaly.v1.QueryRequest.timeout:type_name -> google.protobuf.Duration
-	33, // 4: triflow.anomaly.v1.QueryRequest.lookback:type_name -> google.protobuf.Duration
+	40, // 0: triflow.anomaly.v1.Selection.start_time:type_name -> google.protobuf.Timestamp
+	40, // 1: triflow.anomaly.v1.Selection.end_time:type_name -> google.protobuf.Timestamp
+	40, // 2: triflow.anomaly.v1.QueryRequest.time:type_name -> google.protobuf.Timestamp
+	41, // 3: triflow.anomaly.v1.QueryRequest.timeout:type_name -> google.protobuf.Duration
+	41, // 4: triflow.anomaly.v1.QueryRequest.lookback:type_name -> google.protobuf.Duration
 	6,  // 5: triflow.anomaly.v1.QueryResponse.result:type_name -> triflow.anomaly.v1.QueryResult
-	32, // 6: triflow.anomaly.v1.QueryRangeRequest.start_time:type_name -> google.protobuf.Timestamp
-	32, // 7: triflow.anomaly.v1.QueryRangeRequest.end_time:type_name -> google.protobuf.Timestamp
-	33, // 8: triflow.anomaly.v1.QueryRangeRequest.step:type_name -> google.protobuf.Duration
-	33, // 9: triflow.anomaly.v1.QueryRangeRequest.timeout:type_name -> google.protobuf.Duration
-	33, // 10: triflow.anomaly.v1.QueryRangeRequest.lookback:type_name -> google.protobuf.Duration
+	40, // 6: triflow.anomaly.v1.QueryRangeRequest.start_time:type_name -> google.protobuf.Timestamp
+	40, // 7: triflow.anomaly.v1.QueryRangeRequest.end_time:type_name -> google.protobuf.Timestamp
+	41, // 8: triflow.anomaly.v1.QueryRangeRequest.step:type_name -> google.protobuf.Duration
+	41, // 9: triflow.anomaly.v1.QueryRangeRequest.timeout:type_name -> google.protobuf.Duration
+	41, // 10: triflow.anomaly.v1.QueryRangeRequest.lookback:type_name -> google.protobuf.Duration
 	6,  // 11: triflow.anomaly.v1.QueryRangeResponse.result:type_name -> triflow.anomaly.v1.QueryResult
 	0,  // 12: triflow.anomaly.v1.QueryResult.type:type_name -> triflow.anomaly.v1.ResultType
 	7,  // 13: triflow.anomaly.v1.QueryResult.series:type_name -> triflow.anomaly.v1.SampleStream
-	28, // 14: triflow.anomaly.v1.SampleStream.labels:type_name -> triflow.anomaly.v1.SampleStream.LabelsEntry
+	35, // 14: triflow.anomaly.v1.SampleStream.labels:type_name -> triflow.anomaly.v1.SampleStream.LabelsEntry
 	8,  // 15: triflow.anomaly.v1.SampleStream.histograms:type_name -> triflow.anomaly.v1.HistogramSample
 	9,  // 16: triflow.anomaly.v1.HistogramSample.buckets:type_name -> triflow.anomaly.v1.HistogramBucket
-	29, // 17: triflow.anomaly.v1.LabelSet.labels:type_name -> triflow.anomaly.v1.LabelSet.LabelsEntry
+	36, // 17: triflow.anomaly.v1.LabelSet.labels:type_name -> triflow.anomaly.v1.LabelSet.LabelsEntry
 	1,  // 18: triflow.anomaly.v1.ListSeriesRequest.selection:type_name -> triflow.anomaly.v1.Selection
 	10, // 19: triflow.anomaly.v1.ListSeriesResponse.series:type_name -> triflow.anomaly.v1.LabelSet
 	1,  // 20: triflow.anomaly.v1.ListLabelNamesRequest.selection:type_name -> triflow.anomaly.v1.Selection
 	1,  // 21: triflow.anomaly.v1.ListLabelValuesRequest.selection:type_name -> triflow.anomaly.v1.Selection
 	19, // 22: triflow.anomaly.v1.ListMetadataResponse.metrics:type_name -> triflow.anomaly.v1.MetricMetadata
-	32, // 23: triflow.anomaly.v1.QueryExemplarsRequest.start_time:type_name -> google.protobuf.Timestamp
-	32, // 24: triflow.anomaly.v1.QueryExemplarsRequest.end_time:type_name -> google.protobuf.Timestamp
+	40, // 23: triflow.anomaly.v1.QueryExemplarsRequest.start_time:type_name -> google.protobuf.Timestamp
+	40, // 24: triflow.anomaly.v1.QueryExemplarsRequest.end_time:type_name -> google.protobuf.Timestamp
 	22, // 25: triflow.anomaly.v1.QueryExemplarsResponse.series:type_name -> triflow.anomaly.v1.SeriesExemplars
-	30, // 26: triflow.anomaly.v1.SeriesExemplars.series_labels:type_name -> triflow.anomaly.v1.SeriesExemplars.SeriesLabelsEntry
+	37, // 26: triflow.anomaly.v1.SeriesExemplars.series_labels:type_name -> triflow.anomaly.v1.SeriesExemplars.SeriesLabelsEntry
 	23, // 27: triflow.anomaly.v1.SeriesExemplars.exemplars:type_name -> triflow.anomaly.v1.Exemplar
-	31, // 28: triflow.anomaly.v1.Exemplar.labels:type_name -> triflow.anomaly.v1.Exemplar.LabelsEntry
-	2,  // 29: triflow.anomaly.v1.SeriesService.Query:input_type -> triflow.anomaly.v1.QueryRequest
-	4,  // 30: triflow.anomaly.v1.SeriesService.QueryRange:input_type -> triflow.anomaly.v1.QueryRangeRequest
-	11, // 31: triflow.anomaly.v1.SeriesService.ListSeries:input_type -> triflow.anomaly.v1.ListSeriesRequest
-	13, // 32: triflow.anomaly.v1.SeriesService.ListLabelNames:input_type -> triflow.anomaly.v1.ListLabelNamesRequest
-	15, // 33: triflow.anomaly.v1.SeriesService.ListLabelValues:input_type -> triflow.anomaly.v1.ListLabelValuesRequest
-	17, // 34: triflow.anomaly.v1.SeriesService.ListMetadata:input_type -> triflow.anomaly.v1.ListMetadataRequest
-	20, // 35: triflow.anomaly.v1.SeriesService.QueryExemplars:input_type -> triflow.anomaly.v1.QueryExemplarsRequest
-	24, // 36: triflow.anomaly.v1.SeriesService.FormatQuery:input_type -> triflow.anomaly.v1.FormatQueryRequest
-	26, // 37: triflow.anomaly.v1.SeriesService.WriteMetrics:input_type -> triflow.anomaly.v1.WriteMetricsRequest
-	3,  // 38: triflow.anomaly.v1.SeriesService.Query:output_type -> triflow.anomaly.v1.QueryResponse
-	5,  // 39: triflow.anomaly.v1.SeriesService.QueryRange:output_type -> triflow.anomaly.v1.QueryRangeResponse
-	12, // 40: triflow.anomaly.v1.SeriesService.ListSeries:output_type -> triflow.anomaly.v1.ListSeriesResponse
-	14, // 41: triflow.anomaly.v1.SeriesService.ListLabelNames:output_type -> triflow.anomaly.v1.ListLabelNamesResponse
-	16, // 42: triflow.anomaly.v1.SeriesService.ListLabelValues:output_type -> triflow.anomaly.v1.ListLabelValuesResponse
-	18, // 43: triflow.anomaly.v1.SeriesService.ListMetadata:output_type -> triflow.anomaly.v1.ListMetadataResponse
-	21, // 44: triflow.anomaly.v1.SeriesService.QueryExemplars:output_type -> triflow.anomaly.v1.QueryExemplarsResponse
-	25, // 45: triflow.anomaly.v1.SeriesService.FormatQuery:output_type -> triflow.anomaly.v1.FormatQueryResponse
-	27, // 46: triflow.anomaly.v1.SeriesService.WriteMetrics:output_type -> triflow.anomaly.v1.WriteMetricsResponse
-	38, // [38:47] is the sub-list for method output_type
-	29, // [29:38] is the sub-list for method input_type
-	29, // [29:29] is the sub-list for extension type_name
-	29, // [29:29] is the sub-list for extension extendee
-	0,  // [0:29] is the sub-list for field type_name
+	38, // 28: triflow.anomaly.v1.Exemplar.labels:type_name -> triflow.anomaly.v1.Exemplar.LabelsEntry
+	39, // 29: triflow.anomaly.v1.IncrementSeries.labels:type_name -> triflow.anomaly.v1.IncrementSeries.LabelsEntry
+	29, // 30: triflow.anomaly.v1.IncrementSeries.increments:type_name -> triflow.anomaly.v1.Increment
+	23, // 31: triflow.anomaly.v1.IncrementSeries.exemplars:type_name -> triflow.anomaly.v1.Exemplar
+	30, // 32: triflow.anomaly.v1.Increment.distribution:type_name -> triflow.anomaly.v1.Distribution
+	28, // 33: triflow.anomaly.v1.AddIncrementsRequest.series:type_name -> triflow.anomaly.v1.IncrementSeries
+	40, // 34: triflow.anomaly.v1.ReadIncrementsRequest.start_time:type_name -> google.protobuf.Timestamp
+	40, // 35: triflow.anomaly.v1.ReadIncrementsRequest.end_time:type_name -> google.protobuf.Timestamp
+	41, // 36: triflow.anomaly.v1.ReadIncrementsRequest.step:type_name -> google.protobuf.Duration
+	28, // 37: triflow.anomaly.v1.ReadIncrementsResponse.series:type_name -> triflow.anomaly.v1.IncrementSeries
+	2,  // 38: triflow.anomaly.v1.SeriesService.Query:input_type -> triflow.anomaly.v1.QueryRequest
+	4,  // 39: triflow.anomaly.v1.SeriesService.QueryRange:input_type -> triflow.anomaly.v1.QueryRangeRequest
+	11, // 40: triflow.anomaly.v1.SeriesService.ListSeries:input_type -> triflow.anomaly.v1.ListSeriesRequest
+	13, // 41: triflow.anomaly.v1.SeriesService.ListLabelNames:input_type -> triflow.anomaly.v1.ListLabelNamesRequest
+	15, // 42: triflow.anomaly.v1.SeriesService.ListLabelValues:input_type -> triflow.anomaly.v1.ListLabelValuesRequest
+	17, // 43: triflow.anomaly.v1.SeriesService.ListMetadata:input_type -> triflow.anomaly.v1.ListMetadataRequest
+	20, // 44: triflow.anomaly.v1.SeriesService.QueryExemplars:input_type -> triflow.anomaly.v1.QueryExemplarsRequest
+	24, // 45: triflow.anomaly.v1.SeriesService.FormatQuery:input_type -> triflow.anomaly.v1.FormatQueryRequest
+	26, // 46: triflow.anomaly.v1.SeriesService.WriteMetrics:input_type -> triflow.anomaly.v1.WriteMetricsRequest
+	31, // 47: triflow.anomaly.v1.SeriesService.AddIncrements:input_type -> triflow.anomaly.v1.AddIncrementsRequest
+	33, // 48: triflow.anomaly.v1.SeriesService.ReadIncrements:input_type -> triflow.anomaly.v1.ReadIncrementsRequest
+	3,  // 49: triflow.anomaly.v1.SeriesService.Query:output_type -> triflow.anomaly.v1.QueryResponse
+	5,  // 50: triflow.anomaly.v1.SeriesService.QueryRange:output_type -> triflow.anomaly.v1.QueryRangeResponse
+	12, // 51: triflow.anomaly.v1.SeriesService.ListSeries:output_type -> triflow.anomaly.v1.ListSeriesResponse
+	14, // 52: triflow.anomaly.v1.SeriesService.ListLabelNames:output_type -> triflow.anomaly.v1.ListLabelNamesResponse
+	16, // 53: triflow.anomaly.v1.SeriesService.ListLabelValues:output_type -> triflow.anomaly.v1.ListLabelValuesResponse
+	18, // 54: triflow.anomaly.v1.SeriesService.ListMetadata:output_type -> triflow.anomaly.v1.ListMetadataResponse
+	21, // 55: triflow.anomaly.v1.SeriesService.QueryExemplars:output_type -> triflow.anomaly.v1.QueryExemplarsResponse
+	25, // 56: triflow.anomaly.v1.SeriesService.FormatQuery:output_type -> triflow.anomaly.v1.FormatQueryResponse
+	27, // 57: triflow.anomaly.v1.SeriesService.WriteMetrics:output_type -> triflow.anomaly.v1.WriteMetricsResponse
+	32, // 58: triflow.anomaly.v1.SeriesService.AddIncrements:output_type -> triflow.anomaly.v1.AddIncrementsResponse
+	34, // 59: triflow.anomaly.v1.SeriesService.ReadIncrements:output_type -> triflow.anomaly.v1.ReadIncrementsResponse
+	49, // [49:60] is the sub-list for method output_type
+	38, // [38:49] is the sub-list for method input_type
+	38, // [38:38] is the sub-list for extension type_name
+	38, // [38:38] is the sub-list for extension extendee
+	0,  // [0:38] is the sub-list for field type_name
 }
 
 func init() { file_triflow_anomaly_v1_series_proto_init() }
@@ -1911,7 +2395,7 @@ func file_triflow_anomaly_v1_series_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_anomaly_v1_series_proto_rawDesc), len(file_triflow_anomaly_v1_series_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   31,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

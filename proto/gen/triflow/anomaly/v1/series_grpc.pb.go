@@ -28,6 +28,8 @@ const (
 	SeriesService_QueryExemplars_FullMethodName  = "/triflow.anomaly.v1.SeriesService/QueryExemplars"
 	SeriesService_FormatQuery_FullMethodName     = "/triflow.anomaly.v1.SeriesService/FormatQuery"
 	SeriesService_WriteMetrics_FullMethodName    = "/triflow.anomaly.v1.SeriesService/WriteMetrics"
+	SeriesService_AddIncrements_FullMethodName   = "/triflow.anomaly.v1.SeriesService/AddIncrements"
+	SeriesService_ReadIncrements_FullMethodName  = "/triflow.anomaly.v1.SeriesService/ReadIncrements"
 )
 
 // SeriesServiceClient is the client API for SeriesService service.
@@ -62,6 +64,13 @@ type SeriesServiceClient interface {
 	// WriteMetrics stores metrics without running anomaly detection on them. It is idempotent.
 	// Errors: INTERNAL if the caller should retry.
 	WriteMetrics(ctx context.Context, in *WriteMetricsRequest, opts ...grpc.CallOption) (*WriteMetricsResponse, error)
+	// AddIncrements adds to counters and histograms that Triflow derives from spans and logs. Addition
+	// is commutative, so the stored series do not depend on the order or grouping of requests. The
+	// request is durable on return and is applied once, however often it is retried.
+	AddIncrements(ctx context.Context, in *AddIncrementsRequest, opts ...grpc.CallOption) (*AddIncrementsResponse, error)
+	// ReadIncrements returns the exact increases of series written by AddIncrements, without the
+	// extrapolation of PromQL's increase(). Errors: RESOURCE_EXHAUSTED if a limit is exceeded.
+	ReadIncrements(ctx context.Context, in *ReadIncrementsRequest, opts ...grpc.CallOption) (*ReadIncrementsResponse, error)
 }
 
 type seriesServiceClient struct {
@@ -162,6 +171,26 @@ func (c *seriesServiceClient) WriteMetrics(ctx context.Context, in *WriteMetrics
 	return out, nil
 }
 
+func (c *seriesServiceClient) AddIncrements(ctx context.Context, in *AddIncrementsRequest, opts ...grpc.CallOption) (*AddIncrementsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AddIncrementsResponse)
+	err := c.cc.Invoke(ctx, SeriesService_AddIncrements_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *seriesServiceClient) ReadIncrements(ctx context.Context, in *ReadIncrementsRequest, opts ...grpc.CallOption) (*ReadIncrementsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReadIncrementsResponse)
+	err := c.cc.Invoke(ctx, SeriesService_ReadIncrements_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // SeriesServiceServer is the server API for SeriesService service.
 // All implementations must embed UnimplementedSeriesServiceServer
 // for forward compatibility.
@@ -194,6 +223,13 @@ type SeriesServiceServer interface {
 	// WriteMetrics stores metrics without running anomaly detection on them. It is idempotent.
 	// Errors: INTERNAL if the caller should retry.
 	WriteMetrics(context.Context, *WriteMetricsRequest) (*WriteMetricsResponse, error)
+	// AddIncrements adds to counters and histograms that Triflow derives from spans and logs. Addition
+	// is commutative, so the stored series do not depend on the order or grouping of requests. The
+	// request is durable on return and is applied once, however often it is retried.
+	AddIncrements(context.Context, *AddIncrementsRequest) (*AddIncrementsResponse, error)
+	// ReadIncrements returns the exact increases of series written by AddIncrements, without the
+	// extrapolation of PromQL's increase(). Errors: RESOURCE_EXHAUSTED if a limit is exceeded.
+	ReadIncrements(context.Context, *ReadIncrementsRequest) (*ReadIncrementsResponse, error)
 	mustEmbedUnimplementedSeriesServiceServer()
 }
 
@@ -230,6 +266,12 @@ func (UnimplementedSeriesServiceServer) FormatQuery(context.Context, *FormatQuer
 }
 func (UnimplementedSeriesServiceServer) WriteMetrics(context.Context, *WriteMetricsRequest) (*WriteMetricsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method WriteMetrics not implemented")
+}
+func (UnimplementedSeriesServiceServer) AddIncrements(context.Context, *AddIncrementsRequest) (*AddIncrementsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method AddIncrements not implemented")
+}
+func (UnimplementedSeriesServiceServer) ReadIncrements(context.Context, *ReadIncrementsRequest) (*ReadIncrementsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReadIncrements not implemented")
 }
 func (UnimplementedSeriesServiceServer) mustEmbedUnimplementedSeriesServiceServer() {}
 func (UnimplementedSeriesServiceServer) testEmbeddedByValue()                       {}
@@ -414,6 +456,42 @@ func _SeriesService_WriteMetrics_Handler(srv interface{}, ctx context.Context, d
 	return interceptor(ctx, in, info, handler)
 }
 
+func _SeriesService_AddIncrements_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AddIncrementsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(SeriesServiceServer).AddIncrements(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: SeriesService_AddIncrements_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(SeriesServiceServer).AddIncrements(ctx, req.(*AddIncrementsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _SeriesService_ReadIncrements_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReadIncrementsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(SeriesServiceServer).ReadIncrements(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: SeriesService_ReadIncrements_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(SeriesServiceServer).ReadIncrements(ctx, req.(*ReadIncrementsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // SeriesService_ServiceDesc is the grpc.ServiceDesc for SeriesService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -456,6 +534,14 @@ var SeriesService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "WriteMetrics",
 			Handler:    _SeriesService_WriteMetrics_Handler,
+		},
+		{
+			MethodName: "AddIncrements",
+			Handler:    _SeriesService_AddIncrements_Handler,
+		},
+		{
+			MethodName: "ReadIncrements",
+			Handler:    _SeriesService_ReadIncrements_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

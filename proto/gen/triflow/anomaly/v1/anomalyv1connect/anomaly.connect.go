@@ -45,6 +45,15 @@ const (
 	// AnomalyServiceQueryMetricsProcedure is the fully-qualified name of the AnomalyService's
 	// QueryMetrics RPC.
 	AnomalyServiceQueryMetricsProcedure = "/triflow.anomaly.v1.AnomalyService/QueryMetrics"
+	// AnomalyServiceReportProgressProcedure is the fully-qualified name of the AnomalyService's
+	// ReportProgress RPC.
+	AnomalyServiceReportProgressProcedure = "/triflow.anomaly.v1.AnomalyService/ReportProgress"
+	// AnomalyServiceListWatermarksProcedure is the fully-qualified name of the AnomalyService's
+	// ListWatermarks RPC.
+	AnomalyServiceListWatermarksProcedure = "/triflow.anomaly.v1.AnomalyService/ListWatermarks"
+	// AnomalyServiceListCoverageProcedure is the fully-qualified name of the AnomalyService's
+	// ListCoverage RPC.
+	AnomalyServiceListCoverageProcedure = "/triflow.anomaly.v1.AnomalyService/ListCoverage"
 )
 
 // AnomalyServiceClient is a client for the triflow.anomaly.v1.AnomalyService service.
@@ -60,6 +69,14 @@ type AnomalyServiceClient interface {
 	// QueryMetrics lists OTLP metric streams with their most recent points, ordered by name and then
 	// by first arrival. Errors: INVALID_ARGUMENT.
 	QueryMetrics(context.Context, *connect.Request[v1.QueryMetricsRequest]) (*connect.Response[v1.QueryMetricsResponse], error)
+	// ReportProgress tells the service which windows are complete. Assembly and logs call it about
+	// every second, even when idle, after the increments that it describes have been stored.
+	ReportProgress(context.Context, *connect.Request[v1.ReportProgressRequest]) (*connect.Response[v1.ReportProgressResponse], error)
+	// ListWatermarks returns how far detection has advanced in event time, for all tenants. It is not
+	// exposed by the gateway.
+	ListWatermarks(context.Context, *connect.Request[v1.ListWatermarksRequest]) (*connect.Response[v1.ListWatermarksResponse], error)
+	// ListCoverage reports which services anomaly detection is evaluating.
+	ListCoverage(context.Context, *connect.Request[v1.ListCoverageRequest]) (*connect.Response[v1.ListCoverageResponse], error)
 }
 
 // NewAnomalyServiceClient constructs a client for the triflow.anomaly.v1.AnomalyService service. By
@@ -97,15 +114,36 @@ func NewAnomalyServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(anomalyServiceMethods.ByName("QueryMetrics")),
 			connect.WithClientOptions(opts...),
 		),
+		reportProgress: connect.NewClient[v1.ReportProgressRequest, v1.ReportProgressResponse](
+			httpClient,
+			baseURL+AnomalyServiceReportProgressProcedure,
+			connect.WithSchema(anomalyServiceMethods.ByName("ReportProgress")),
+			connect.WithClientOptions(opts...),
+		),
+		listWatermarks: connect.NewClient[v1.ListWatermarksRequest, v1.ListWatermarksResponse](
+			httpClient,
+			baseURL+AnomalyServiceListWatermarksProcedure,
+			connect.WithSchema(anomalyServiceMethods.ByName("ListWatermarks")),
+			connect.WithClientOptions(opts...),
+		),
+		listCoverage: connect.NewClient[v1.ListCoverageRequest, v1.ListCoverageResponse](
+			httpClient,
+			baseURL+AnomalyServiceListCoverageProcedure,
+			connect.WithSchema(anomalyServiceMethods.ByName("ListCoverage")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
 // anomalyServiceClient implements AnomalyServiceClient.
 type anomalyServiceClient struct {
-	observe       *connect.Client[v1.ObserveRequest, v1.ObserveResponse]
-	listAnomalies *connect.Client[v1.ListAnomaliesRequest, v1.ListAnomaliesResponse]
-	querySeries   *connect.Client[v1.QuerySeriesRequest, v1.QuerySeriesResponse]
-	queryMetrics  *connect.Client[v1.QueryMetricsRequest, v1.QueryMetricsResponse]
+	observe        *connect.Client[v1.ObserveRequest, v1.ObserveResponse]
+	listAnomalies  *connect.Client[v1.ListAnomaliesRequest, v1.ListAnomaliesResponse]
+	querySeries    *connect.Client[v1.QuerySeriesRequest, v1.QuerySeriesResponse]
+	queryMetrics   *connect.Client[v1.QueryMetricsRequest, v1.QueryMetricsResponse]
+	reportProgress *connect.Client[v1.ReportProgressRequest, v1.ReportProgressResponse]
+	listWatermarks *connect.Client[v1.ListWatermarksRequest, v1.ListWatermarksResponse]
+	listCoverage   *connect.Client[v1.ListCoverageRequest, v1.ListCoverageResponse]
 }
 
 // Observe calls triflow.anomaly.v1.AnomalyService.Observe.
@@ -128,6 +166,21 @@ func (c *anomalyServiceClient) QueryMetrics(ctx context.Context, req *connect.Re
 	return c.queryMetrics.CallUnary(ctx, req)
 }
 
+// ReportProgress calls triflow.anomaly.v1.AnomalyService.ReportProgress.
+func (c *anomalyServiceClient) ReportProgress(ctx context.Context, req *connect.Request[v1.ReportProgressRequest]) (*connect.Response[v1.ReportProgressResponse], error) {
+	return c.reportProgress.CallUnary(ctx, req)
+}
+
+// ListWatermarks calls triflow.anomaly.v1.AnomalyService.ListWatermarks.
+func (c *anomalyServiceClient) ListWatermarks(ctx context.Context, req *connect.Request[v1.ListWatermarksRequest]) (*connect.Response[v1.ListWatermarksResponse], error) {
+	return c.listWatermarks.CallUnary(ctx, req)
+}
+
+// ListCoverage calls triflow.anomaly.v1.AnomalyService.ListCoverage.
+func (c *anomalyServiceClient) ListCoverage(ctx context.Context, req *connect.Request[v1.ListCoverageRequest]) (*connect.Response[v1.ListCoverageResponse], error) {
+	return c.listCoverage.CallUnary(ctx, req)
+}
+
 // AnomalyServiceHandler is an implementation of the triflow.anomaly.v1.AnomalyService service.
 type AnomalyServiceHandler interface {
 	// Observe appends points. It counts and ignores points that are NaN, infinite, or not newer than
@@ -141,6 +194,14 @@ type AnomalyServiceHandler interface {
 	// QueryMetrics lists OTLP metric streams with their most recent points, ordered by name and then
 	// by first arrival. Errors: INVALID_ARGUMENT.
 	QueryMetrics(context.Context, *connect.Request[v1.QueryMetricsRequest]) (*connect.Response[v1.QueryMetricsResponse], error)
+	// ReportProgress tells the service which windows are complete. Assembly and logs call it about
+	// every second, even when idle, after the increments that it describes have been stored.
+	ReportProgress(context.Context, *connect.Request[v1.ReportProgressRequest]) (*connect.Response[v1.ReportProgressResponse], error)
+	// ListWatermarks returns how far detection has advanced in event time, for all tenants. It is not
+	// exposed by the gateway.
+	ListWatermarks(context.Context, *connect.Request[v1.ListWatermarksRequest]) (*connect.Response[v1.ListWatermarksResponse], error)
+	// ListCoverage reports which services anomaly detection is evaluating.
+	ListCoverage(context.Context, *connect.Request[v1.ListCoverageRequest]) (*connect.Response[v1.ListCoverageResponse], error)
 }
 
 // NewAnomalyServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -174,6 +235,24 @@ func NewAnomalyServiceHandler(svc AnomalyServiceHandler, opts ...connect.Handler
 		connect.WithSchema(anomalyServiceMethods.ByName("QueryMetrics")),
 		connect.WithHandlerOptions(opts...),
 	)
+	anomalyServiceReportProgressHandler := connect.NewUnaryHandler(
+		AnomalyServiceReportProgressProcedure,
+		svc.ReportProgress,
+		connect.WithSchema(anomalyServiceMethods.ByName("ReportProgress")),
+		connect.WithHandlerOptions(opts...),
+	)
+	anomalyServiceListWatermarksHandler := connect.NewUnaryHandler(
+		AnomalyServiceListWatermarksProcedure,
+		svc.ListWatermarks,
+		connect.WithSchema(anomalyServiceMethods.ByName("ListWatermarks")),
+		connect.WithHandlerOptions(opts...),
+	)
+	anomalyServiceListCoverageHandler := connect.NewUnaryHandler(
+		AnomalyServiceListCoverageProcedure,
+		svc.ListCoverage,
+		connect.WithSchema(anomalyServiceMethods.ByName("ListCoverage")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/triflow.anomaly.v1.AnomalyService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case AnomalyServiceObserveProcedure:
@@ -184,6 +263,12 @@ func NewAnomalyServiceHandler(svc AnomalyServiceHandler, opts ...connect.Handler
 			anomalyServiceQuerySeriesHandler.ServeHTTP(w, r)
 		case AnomalyServiceQueryMetricsProcedure:
 			anomalyServiceQueryMetricsHandler.ServeHTTP(w, r)
+		case AnomalyServiceReportProgressProcedure:
+			anomalyServiceReportProgressHandler.ServeHTTP(w, r)
+		case AnomalyServiceListWatermarksProcedure:
+			anomalyServiceListWatermarksHandler.ServeHTTP(w, r)
+		case AnomalyServiceListCoverageProcedure:
+			anomalyServiceListCoverageHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -207,4 +292,16 @@ func (UnimplementedAnomalyServiceHandler) QuerySeries(context.Context, *connect.
 
 func (UnimplementedAnomalyServiceHandler) QueryMetrics(context.Context, *connect.Request[v1.QueryMetricsRequest]) (*connect.Response[v1.QueryMetricsResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.AnomalyService.QueryMetrics is not implemented"))
+}
+
+func (UnimplementedAnomalyServiceHandler) ReportProgress(context.Context, *connect.Request[v1.ReportProgressRequest]) (*connect.Response[v1.ReportProgressResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.AnomalyService.ReportProgress is not implemented"))
+}
+
+func (UnimplementedAnomalyServiceHandler) ListWatermarks(context.Context, *connect.Request[v1.ListWatermarksRequest]) (*connect.Response[v1.ListWatermarksResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.AnomalyService.ListWatermarks is not implemented"))
+}
+
+func (UnimplementedAnomalyServiceHandler) ListCoverage(context.Context, *connect.Request[v1.ListCoverageRequest]) (*connect.Response[v1.ListCoverageResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.AnomalyService.ListCoverage is not implemented"))
 }

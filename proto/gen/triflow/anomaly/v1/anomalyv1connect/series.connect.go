@@ -59,6 +59,12 @@ const (
 	// SeriesServiceWriteMetricsProcedure is the fully-qualified name of the SeriesService's
 	// WriteMetrics RPC.
 	SeriesServiceWriteMetricsProcedure = "/triflow.anomaly.v1.SeriesService/WriteMetrics"
+	// SeriesServiceAddIncrementsProcedure is the fully-qualified name of the SeriesService's
+	// AddIncrements RPC.
+	SeriesServiceAddIncrementsProcedure = "/triflow.anomaly.v1.SeriesService/AddIncrements"
+	// SeriesServiceReadIncrementsProcedure is the fully-qualified name of the SeriesService's
+	// ReadIncrements RPC.
+	SeriesServiceReadIncrementsProcedure = "/triflow.anomaly.v1.SeriesService/ReadIncrements"
 )
 
 // SeriesServiceClient is a client for the triflow.anomaly.v1.SeriesService service.
@@ -83,6 +89,13 @@ type SeriesServiceClient interface {
 	// WriteMetrics stores metrics without running anomaly detection on them. It is idempotent.
 	// Errors: INTERNAL if the caller should retry.
 	WriteMetrics(context.Context, *connect.Request[v1.WriteMetricsRequest]) (*connect.Response[v1.WriteMetricsResponse], error)
+	// AddIncrements adds to counters and histograms that Triflow derives from spans and logs. Addition
+	// is commutative, so the stored series do not depend on the order or grouping of requests. The
+	// request is durable on return and is applied once, however often it is retried.
+	AddIncrements(context.Context, *connect.Request[v1.AddIncrementsRequest]) (*connect.Response[v1.AddIncrementsResponse], error)
+	// ReadIncrements returns the exact increases of series written by AddIncrements, without the
+	// extrapolation of PromQL's increase(). Errors: RESOURCE_EXHAUSTED if a limit is exceeded.
+	ReadIncrements(context.Context, *connect.Request[v1.ReadIncrementsRequest]) (*connect.Response[v1.ReadIncrementsResponse], error)
 }
 
 // NewSeriesServiceClient constructs a client for the triflow.anomaly.v1.SeriesService service. By
@@ -150,6 +163,18 @@ func NewSeriesServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithSchema(seriesServiceMethods.ByName("WriteMetrics")),
 			connect.WithClientOptions(opts...),
 		),
+		addIncrements: connect.NewClient[v1.AddIncrementsRequest, v1.AddIncrementsResponse](
+			httpClient,
+			baseURL+SeriesServiceAddIncrementsProcedure,
+			connect.WithSchema(seriesServiceMethods.ByName("AddIncrements")),
+			connect.WithClientOptions(opts...),
+		),
+		readIncrements: connect.NewClient[v1.ReadIncrementsRequest, v1.ReadIncrementsResponse](
+			httpClient,
+			baseURL+SeriesServiceReadIncrementsProcedure,
+			connect.WithSchema(seriesServiceMethods.ByName("ReadIncrements")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
@@ -164,6 +189,8 @@ type seriesServiceClient struct {
 	queryExemplars  *connect.Client[v1.QueryExemplarsRequest, v1.QueryExemplarsResponse]
 	formatQuery     *connect.Client[v1.FormatQueryRequest, v1.FormatQueryResponse]
 	writeMetrics    *connect.Client[v1.WriteMetricsRequest, v1.WriteMetricsResponse]
+	addIncrements   *connect.Client[v1.AddIncrementsRequest, v1.AddIncrementsResponse]
+	readIncrements  *connect.Client[v1.ReadIncrementsRequest, v1.ReadIncrementsResponse]
 }
 
 // Query calls triflow.anomaly.v1.SeriesService.Query.
@@ -211,6 +238,16 @@ func (c *seriesServiceClient) WriteMetrics(ctx context.Context, req *connect.Req
 	return c.writeMetrics.CallUnary(ctx, req)
 }
 
+// AddIncrements calls triflow.anomaly.v1.SeriesService.AddIncrements.
+func (c *seriesServiceClient) AddIncrements(ctx context.Context, req *connect.Request[v1.AddIncrementsRequest]) (*connect.Response[v1.AddIncrementsResponse], error) {
+	return c.addIncrements.CallUnary(ctx, req)
+}
+
+// ReadIncrements calls triflow.anomaly.v1.SeriesService.ReadIncrements.
+func (c *seriesServiceClient) ReadIncrements(ctx context.Context, req *connect.Request[v1.ReadIncrementsRequest]) (*connect.Response[v1.ReadIncrementsResponse], error) {
+	return c.readIncrements.CallUnary(ctx, req)
+}
+
 // SeriesServiceHandler is an implementation of the triflow.anomaly.v1.SeriesService service.
 type SeriesServiceHandler interface {
 	// Query evaluates an instant query. Errors: FAILED_PRECONDITION if evaluation fails;
@@ -233,6 +270,13 @@ type SeriesServiceHandler interface {
 	// WriteMetrics stores metrics without running anomaly detection on them. It is idempotent.
 	// Errors: INTERNAL if the caller should retry.
 	WriteMetrics(context.Context, *connect.Request[v1.WriteMetricsRequest]) (*connect.Response[v1.WriteMetricsResponse], error)
+	// AddIncrements adds to counters and histograms that Triflow derives from spans and logs. Addition
+	// is commutative, so the stored series do not depend on the order or grouping of requests. The
+	// request is durable on return and is applied once, however often it is retried.
+	AddIncrements(context.Context, *connect.Request[v1.AddIncrementsRequest]) (*connect.Response[v1.AddIncrementsResponse], error)
+	// ReadIncrements returns the exact increases of series written by AddIncrements, without the
+	// extrapolation of PromQL's increase(). Errors: RESOURCE_EXHAUSTED if a limit is exceeded.
+	ReadIncrements(context.Context, *connect.Request[v1.ReadIncrementsRequest]) (*connect.Response[v1.ReadIncrementsResponse], error)
 }
 
 // NewSeriesServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -296,6 +340,18 @@ func NewSeriesServiceHandler(svc SeriesServiceHandler, opts ...connect.HandlerOp
 		connect.WithSchema(seriesServiceMethods.ByName("WriteMetrics")),
 		connect.WithHandlerOptions(opts...),
 	)
+	seriesServiceAddIncrementsHandler := connect.NewUnaryHandler(
+		SeriesServiceAddIncrementsProcedure,
+		svc.AddIncrements,
+		connect.WithSchema(seriesServiceMethods.ByName("AddIncrements")),
+		connect.WithHandlerOptions(opts...),
+	)
+	seriesServiceReadIncrementsHandler := connect.NewUnaryHandler(
+		SeriesServiceReadIncrementsProcedure,
+		svc.ReadIncrements,
+		connect.WithSchema(seriesServiceMethods.ByName("ReadIncrements")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/triflow.anomaly.v1.SeriesService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case SeriesServiceQueryProcedure:
@@ -316,6 +372,10 @@ func NewSeriesServiceHandler(svc SeriesServiceHandler, opts ...connect.HandlerOp
 			seriesServiceFormatQueryHandler.ServeHTTP(w, r)
 		case SeriesServiceWriteMetricsProcedure:
 			seriesServiceWriteMetricsHandler.ServeHTTP(w, r)
+		case SeriesServiceAddIncrementsProcedure:
+			seriesServiceAddIncrementsHandler.ServeHTTP(w, r)
+		case SeriesServiceReadIncrementsProcedure:
+			seriesServiceReadIncrementsHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -359,4 +419,12 @@ func (UnimplementedSeriesServiceHandler) FormatQuery(context.Context, *connect.R
 
 func (UnimplementedSeriesServiceHandler) WriteMetrics(context.Context, *connect.Request[v1.WriteMetricsRequest]) (*connect.Response[v1.WriteMetricsResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.SeriesService.WriteMetrics is not implemented"))
+}
+
+func (UnimplementedSeriesServiceHandler) AddIncrements(context.Context, *connect.Request[v1.AddIncrementsRequest]) (*connect.Response[v1.AddIncrementsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.SeriesService.AddIncrements is not implemented"))
+}
+
+func (UnimplementedSeriesServiceHandler) ReadIncrements(context.Context, *connect.Request[v1.ReadIncrementsRequest]) (*connect.Response[v1.ReadIncrementsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.SeriesService.ReadIncrements is not implemented"))
 }

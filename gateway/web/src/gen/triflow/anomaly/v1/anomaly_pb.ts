@@ -9,13 +9,15 @@ import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf
 import { file_google_api_annotations } from "../../../google/api/annotations_pb";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import { file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
+import type { Signal } from "../../handoff/v1/handoff_pb";
+import { file_triflow_handoff_v1_handoff } from "../../handoff/v1/handoff_pb";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file triflow/anomaly/v1/anomaly.proto.
  */
 export const file_triflow_anomaly_v1_anomaly: GenFile = /*@__PURE__*/
-  fileDesc("CiB0cmlmbG93L2Fub21hbHkvdjEvYW5vbWFseS5wcm90bxISdHJpZmxvdy5hbm9tYWx5LnYxIn0KBlNlcmllcxIMCgRuYW1lGAEgASgJEjYKBmxhYmVscxgCIAMoCzImLnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXMuTGFiZWxzRW50cnkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASJ8CgVQb2ludBIqCgZzZXJpZXMYASABKAsyGi50cmlmbG93LmFub21hbHkudjEuU2VyaWVzEigKBHRpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg0KBXZhbHVlGAMgASgBEg4KBndlaWdodBgEIAEoASI7Cg5PYnNlcnZlUmVxdWVzdBIpCgZwb2ludHMYASADKAsyGS50cmlmbG93LmFub21hbHkudjEuUG9pbnQiNAoPT2JzZXJ2ZVJlc3BvbnNlEhAKCGFjY2VwdGVkGAEgASgNEg8KB2lnbm9yZWQYAiABKA0i5AIKB0Fub21hbHkSCgoCaWQYASABKAkSKgoGc2VyaWVzGAIgASgLMhoudHJpZmxvdy5hbm9tYWx5LnYxLlNlcmllcxIPCgdzZXJ2aWNlGAMgASgJEjAKCWRpcmVjdGlvbhgEIAEoDjIdLnRyaWZsb3cuYW5vbWFseS52MS5EaXJlY3Rpb24SDQoFc2NvcmUYBSABKAESDQoFdmFsdWUYBiABKAESEAoIZXhwZWN0ZWQYByABKAESDQoFc2NhbGUYCCABKAESLgoKc3RhcnRfdGltZRgJIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLQoJbGFzdF90aW1lGAogASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgLIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEgoKY29uZmlkZW5jZRgMIAEoASK8AQoUTGlzdEFub21hbGllc1JlcXVlc3QSDwoHc2VydmljZRgBIAEoCRIuCgpzdGFydF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDgoGYWN0aXZlGAQgASgIEhEKCXBhZ2Vfc2l6ZRgFIAEoBRISCgpwYWdlX3Rva2VuGAYgASgJImAKFUxpc3RBbm9tYWxpZXNSZXNwb25zZRIuCglhbm9tYWxpZXMYASADKAsyGy50cmlmbG93LmFub21hbHkudjEuQW5vbWFseRIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkikQEKElF1ZXJ5U2VyaWVzUmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB3NlcnZpY2UYAiABKAkSLgoKc3RhcnRfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wInUKDFNlcmllc1BvaW50cxIqCgZzZXJpZXMYASABKAsyGi50cmlmbG93LmFub21hbHkudjEuU2VyaWVzEikKBXRpbWVzGAIgAygLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZ2YWx1ZXMYAyADKAEiRwoTUXVlcnlTZXJpZXNSZXNwb25zZRIwCgZzZXJpZXMYASADKAsyIC50cmlmbG93LmFub21hbHkudjEuU2VyaWVzUG9pbnRzIv4CCgxNZXRyaWNTdHJlYW0SDAoEbmFtZRgBIAEoCRI8CgZsYWJlbHMYAiADKAsyLC50cmlmbG93LmFub21hbHkudjEuTWV0cmljU3RyZWFtLkxhYmVsc0VudHJ5Eg0KBXNjb3BlGAMgASgJEgwKBHVuaXQYBCABKAkSLAoEdHlwZRgFIAEoDjIeLnRyaWZsb3cuYW5vbWFseS52MS5NZXRyaWNUeXBlEjQKC3RlbXBvcmFsaXR5GAYgASgOMh8udHJpZmxvdy5hbm9tYWx5LnYxLlRlbXBvcmFsaXR5EhEKCW1vbm90b25pYxgHIAEoCBIvCgZwb2ludHMYCCADKAsyHy50cmlmbG93LmFub21hbHkudjEuTWV0cmljUG9pbnQSLgoFc3RhdHMYCSABKAsyHy50cmlmbG93LmFub21hbHkudjEuU3RyZWFtU3RhdHMaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASLNAgoLTWV0cmljUG9pbnQSLgoKc3RhcnRfdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKAoEdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEwoJYXNfZG91YmxlGAMgASgBSAASEAoGYXNfaW50GAQgASgDSAASEgoFY291bnQYBSABKARIAYgBARIQCgNzdW0YBiABKAFIAogBARIYCgtkZWx0YV9jb3VudBgHIAEoBEgDiAEBEhYKCWRlbHRhX3N1bRgIIAEoAUgEiAEBEiwKBW1hcmtzGAkgAygOMh0udHJpZmxvdy5hbm9tYWx5LnYxLlBvaW50TWFya0IHCgV2YWx1ZUIICgZfY291bnRCBgoEX3N1bUIOCgxfZGVsdGFfY291bnRCDAoKX2RlbHRhX3N1bSL1AQoLU3RyZWFtU3RhdHMSFAoMZmluaXRlX2NvdW50GAEgASgEEhgKC2Zpbml0ZV9tZWFuGAIgASgBSACIAQESGAoQbm9uX2Zpbml0ZV9jb3VudBgDIAEoBBIMCgRnYXBzGAQgASgEEg4KBnJlc2V0cxgFIAEoBBISCgpkdXBsaWNhdGVzGAYgASgEEgwKBGxhdGUYByABKAQSEAoDcDUwGAggASgBSAGIAQESEAoDcDkwGAkgASgBSAKIAQESEAoDcDk5GAogASgBSAOIAQFCDgoMX2Zpbml0ZV9tZWFuQgYKBF9wNTBCBgoEX3A5MEIGCgRfcDk5IrkBChNRdWVyeU1ldHJpY3NSZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHc2VydmljZRgCIAEoCRIuCgpzdGFydF90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEQoJcGFnZV9zaXplGAUgASgFEhIKCnBhZ2VfdG9rZW4YBiABKAkiYgoUUXVlcnlNZXRyaWNzUmVzcG9uc2USMQoHc3RyZWFtcxgBIAMoCzIgLnRyaWZsb3cuYW5vbWFseS52MS5NZXRyaWNTdHJlYW0SFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJKkwKCURpcmVjdGlvbhIZChVESVJFQ1RJT05fVU5TUEVDSUZJRUQQABIQCgxESVJFQ1RJT05fVVAQARISCg5ESVJFQ1RJT05fRE9XThACKrABCgpNZXRyaWNUeXBlEhsKF01FVFJJQ19UWVBFX1VOU1BFQ0lGSUVEEAASFQoRTUVUUklDX1RZUEVfR0FVR0UQARITCg9NRVRSSUNfVFlQRV9TVU0QAhIZChVNRVRSSUNfVFlQRV9ISVNUT0dSQU0QAxIlCiFNRVRSSUNfVFlQRV9FWFBPTkVOVElBTF9ISVNUT0dSQU0QBBIXChNNRVRSSUNfVFlQRV9TVU1NQVJZEAUqXQoLVGVtcG9yYWxpdHkSGwoXVEVNUE9SQUxJVFlfVU5TUEVDSUZJRUQQABIVChFURU1QT1JBTElUWV9ERUxUQRABEhoKFlRFTVBPUkFMSVRZX0NVTVVMQVRJVkUQAiqCAQoJUG9pbnRNYXJrEhoKFlBPSU5UX01BUktfVU5TUEVDSUZJRUQQABISCg5QT0lOVF9NQVJLX0dBUBABEhkKFVBPSU5UX01BUktfTk9OX0ZJTklURRACEhQKEFBPSU5UX01BUktfRklSU1QQAxIUChBQT0lOVF9NQVJLX1JFU0VUEAQy2QMKDkFub21hbHlTZXJ2aWNlElIKB09ic2VydmUSIi50cmlmbG93LmFub21hbHkudjEuT2JzZXJ2ZVJlcXVlc3QaIy50cmlmbG93LmFub21hbHkudjEuT2JzZXJ2ZVJlc3BvbnNlEn8KDUxpc3RBbm9tYWxpZXMSKC50cmlmbG93LmFub21hbHkudjEuTGlzdEFub21hbGllc1JlcXVlc3QaKS50cmlmbG93LmFub21hbHkudjEuTGlzdEFub21hbGllc1Jlc3BvbnNlIhmC0+STAhMSES9hcGkvdjEvYW5vbWFsaWVzEnYKC1F1ZXJ5U2VyaWVzEiYudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5U2VyaWVzUmVxdWVzdBonLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeVNlcmllc1Jlc3BvbnNlIhaC0+STAhASDi9hcGkvdjEvc2VyaWVzEnoKDFF1ZXJ5TWV0cmljcxInLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeU1ldHJpY3NSZXF1ZXN0GigudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5TWV0cmljc1Jlc3BvbnNlIheC0+STAhESDy9hcGkvdjEvbWV0cmljc0LTAQoWY29tLnRyaWZsb3cuYW5vbWFseS52MUIMQW5vbWFseVByb3RvUAFaQWdpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2Fub21hbHkvdjE7YW5vbWFseXYxogIDVEFYqgISVHJpZmxvdy5Bbm9tYWx5LlYxygISVHJpZmxvd1xBbm9tYWx5XFYx4gIeVHJpZmxvd1xBbm9tYWx5XFYxXEdQQk1ldGFkYXRh6gIUVHJpZmxvdzo6QW5vbWFseTo6VjFiBnByb3RvMw", [file_google_api_annotations, file_google_protobuf_timestamp]);
+  fileDesc("CiB0cmlmbG93L2Fub21hbHkvdjEvYW5vbWFseS5wcm90bxISdHJpZmxvdy5hbm9tYWx5LnYxIn0KBlNlcmllcxIMCgRuYW1lGAEgASgJEjYKBmxhYmVscxgCIAMoCzImLnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXMuTGFiZWxzRW50cnkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASJ8CgVQb2ludBIqCgZzZXJpZXMYASABKAsyGi50cmlmbG93LmFub21hbHkudjEuU2VyaWVzEigKBHRpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg0KBXZhbHVlGAMgASgBEg4KBndlaWdodBgEIAEoASI7Cg5PYnNlcnZlUmVxdWVzdBIpCgZwb2ludHMYASADKAsyGS50cmlmbG93LmFub21hbHkudjEuUG9pbnQiNAoPT2JzZXJ2ZVJlc3BvbnNlEhAKCGFjY2VwdGVkGAEgASgNEg8KB2lnbm9yZWQYAiABKA0i+AIKB0Fub21hbHkSCgoCaWQYASABKAkSKgoGc2VyaWVzGAIgASgLMhoudHJpZmxvdy5hbm9tYWx5LnYxLlNlcmllcxIPCgdzZXJ2aWNlGAMgASgJEjAKCWRpcmVjdGlvbhgEIAEoDjIdLnRyaWZsb3cuYW5vbWFseS52MS5EaXJlY3Rpb24SDQoFc2NvcmUYBSABKAESDQoFdmFsdWUYBiABKAESEAoIZXhwZWN0ZWQYByABKAESDQoFc2NhbGUYCCABKAESLgoKc3RhcnRfdGltZRgJIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLQoJbGFzdF90aW1lGAogASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgLIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEgoKY29uZmlkZW5jZRgMIAEoARISCgpzZXJ2aWNlX2lkGA0gASgJIrwBChRMaXN0QW5vbWFsaWVzUmVxdWVzdBIPCgdzZXJ2aWNlGAEgASgJEi4KCnN0YXJ0X3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCGVuZF90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZhY3RpdmUYBCABKAgSEQoJcGFnZV9zaXplGAUgASgFEhIKCnBhZ2VfdG9rZW4YBiABKAkiYAoVTGlzdEFub21hbGllc1Jlc3BvbnNlEi4KCWFub21hbGllcxgBIAMoCzIbLnRyaWZsb3cuYW5vbWFseS52MS5Bbm9tYWx5EhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSKRAQoSUXVlcnlTZXJpZXNSZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHc2VydmljZRgCIAEoCRIuCgpzdGFydF90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAidQoMU2VyaWVzUG9pbnRzEioKBnNlcmllcxgBIAEoCzIaLnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXMSKQoFdGltZXMYAiADKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBnZhbHVlcxgDIAMoASJHChNRdWVyeVNlcmllc1Jlc3BvbnNlEjAKBnNlcmllcxgBIAMoCzIgLnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXNQb2ludHMi/gIKDE1ldHJpY1N0cmVhbRIMCgRuYW1lGAEgASgJEjwKBmxhYmVscxgCIAMoCzIsLnRyaWZsb3cuYW5vbWFseS52MS5NZXRyaWNTdHJlYW0uTGFiZWxzRW50cnkSDQoFc2NvcGUYAyABKAkSDAoEdW5pdBgEIAEoCRIsCgR0eXBlGAUgASgOMh4udHJpZmxvdy5hbm9tYWx5LnYxLk1ldHJpY1R5cGUSNAoLdGVtcG9yYWxpdHkYBiABKA4yHy50cmlmbG93LmFub21hbHkudjEuVGVtcG9yYWxpdHkSEQoJbW9ub3RvbmljGAcgASgIEi8KBnBvaW50cxgIIAMoCzIfLnRyaWZsb3cuYW5vbWFseS52MS5NZXRyaWNQb2ludBIuCgVzdGF0cxgJIAEoCzIfLnRyaWZsb3cuYW5vbWFseS52MS5TdHJlYW1TdGF0cxotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIs0CCgtNZXRyaWNQb2ludBIuCgpzdGFydF90aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIoCgR0aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBITCglhc19kb3VibGUYAyABKAFIABIQCgZhc19pbnQYBCABKANIABISCgVjb3VudBgFIAEoBEgBiAEBEhAKA3N1bRgGIAEoAUgCiAEBEhgKC2RlbHRhX2NvdW50GAcgASgESAOIAQESFgoJZGVsdGFfc3VtGAggASgBSASIAQESLAoFbWFya3MYCSADKA4yHS50cmlmbG93LmFub21hbHkudjEuUG9pbnRNYXJrQgcKBXZhbHVlQggKBl9jb3VudEIGCgRfc3VtQg4KDF9kZWx0YV9jb3VudEIMCgpfZGVsdGFfc3VtIvUBCgtTdHJlYW1TdGF0cxIUCgxmaW5pdGVfY291bnQYASABKAQSGAoLZmluaXRlX21lYW4YAiABKAFIAIgBARIYChBub25fZmluaXRlX2NvdW50GAMgASgEEgwKBGdhcHMYBCABKAQSDgoGcmVzZXRzGAUgASgEEhIKCmR1cGxpY2F0ZXMYBiABKAQSDAoEbGF0ZRgHIAEoBBIQCgNwNTAYCCABKAFIAYgBARIQCgNwOTAYCSABKAFIAogBARIQCgNwOTkYCiABKAFIA4gBAUIOCgxfZmluaXRlX21lYW5CBgoEX3A1MEIGCgRfcDkwQgYKBF9wOTkiuQEKE1F1ZXJ5TWV0cmljc1JlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgdzZXJ2aWNlGAIgASgJEi4KCnN0YXJ0X3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCGVuZF90aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIRCglwYWdlX3NpemUYBSABKAUSEgoKcGFnZV90b2tlbhgGIAEoCSJiChRRdWVyeU1ldHJpY3NSZXNwb25zZRIxCgdzdHJlYW1zGAEgAygLMiAudHJpZmxvdy5hbm9tYWx5LnYxLk1ldHJpY1N0cmVhbRIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAki+QEKFVJlcG9ydFByb2dyZXNzUmVxdWVzdBIOCgZzb3VyY2UYASABKAkSKgoGc2lnbmFsGAIgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBI4ChRwZW5kaW5nX3JlY2VpdmVfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASNQoRbGFzdF9yZWNlaXZlX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjMKB3NlbmRlcnMYBSADKAsyIi50cmlmbG93LmFub21hbHkudjEuU2VuZGVyUHJvZ3Jlc3Mi2wEKDlNlbmRlclByb2dyZXNzEg4KBnRlbmFudBgBIAEoCRISCgpzZXJ2aWNlX2lkGAIgASgJEhAKCGluc3RhbmNlGAMgASgJEi8KC2xhdGVzdF90aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIwCgxyZWNlaXZlX3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjAKDHBlbmRpbmdfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiGAoWUmVwb3J0UHJvZ3Jlc3NSZXNwb25zZSIXChVMaXN0V2F0ZXJtYXJrc1JlcXVlc3QiSwoWTGlzdFdhdGVybWFya3NSZXNwb25zZRIxCgp3YXRlcm1hcmtzGAEgAygLMh0udHJpZmxvdy5hbm9tYWx5LnYxLldhdGVybWFyayJFCglXYXRlcm1hcmsSDgoGdGVuYW50GAEgASgJEigKBHRpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIhUKE0xpc3RDb3ZlcmFnZVJlcXVlc3QiRgoUTGlzdENvdmVyYWdlUmVzcG9uc2USLgoIc2VydmljZXMYASADKAsyHC50cmlmbG93LmFub21hbHkudjEuQ292ZXJhZ2UibgoIQ292ZXJhZ2USEgoKc2VydmljZV9pZBgBIAEoCRIyCg5ldmFsdWF0ZWRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASGgoSdW5tb25pdG9yZWRfcmVhc29uGAMgASgJKkwKCURpcmVjdGlvbhIZChVESVJFQ1RJT05fVU5TUEVDSUZJRUQQABIQCgxESVJFQ1RJT05fVVAQARISCg5ESVJFQ1RJT05fRE9XThACKrABCgpNZXRyaWNUeXBlEhsKF01FVFJJQ19UWVBFX1VOU1BFQ0lGSUVEEAASFQoRTUVUUklDX1RZUEVfR0FVR0UQARITCg9NRVRSSUNfVFlQRV9TVU0QAhIZChVNRVRSSUNfVFlQRV9ISVNUT0dSQU0QAxIlCiFNRVRSSUNfVFlQRV9FWFBPTkVOVElBTF9ISVNUT0dSQU0QBBIXChNNRVRSSUNfVFlQRV9TVU1NQVJZEAUqXQoLVGVtcG9yYWxpdHkSGwoXVEVNUE9SQUxJVFlfVU5TUEVDSUZJRUQQABIVChFURU1QT1JBTElUWV9ERUxUQRABEhoKFlRFTVBPUkFMSVRZX0NVTVVMQVRJVkUQAiqCAQoJUG9pbnRNYXJrEhoKFlBPSU5UX01BUktfVU5TUEVDSUZJRUQQABISCg5QT0lOVF9NQVJLX0dBUBABEhkKFVBPSU5UX01BUktfTk9OX0ZJTklURRACEhQKEFBPSU5UX01BUktfRklSU1QQAxIUChBQT0lOVF9NQVJLX1JFU0VUEAQyjgYKDkFub21hbHlTZXJ2aWNlElIKB09ic2VydmUSIi50cmlmbG93LmFub21hbHkudjEuT2JzZXJ2ZVJlcXVlc3QaIy50cmlmbG93LmFub21hbHkudjEuT2JzZXJ2ZVJlc3BvbnNlEn8KDUxpc3RBbm9tYWxpZXMSKC50cmlmbG93LmFub21hbHkudjEuTGlzdEFub21hbGllc1JlcXVlc3QaKS50cmlmbG93LmFub21hbHkudjEuTGlzdEFub21hbGllc1Jlc3BvbnNlIhmC0+STAhMSES9hcGkvdjEvYW5vbWFsaWVzEnYKC1F1ZXJ5U2VyaWVzEiYudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5U2VyaWVzUmVxdWVzdBonLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeVNlcmllc1Jlc3BvbnNlIhaC0+STAhASDi9hcGkvdjEvc2VyaWVzEnoKDFF1ZXJ5TWV0cmljcxInLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeU1ldHJpY3NSZXF1ZXN0GigudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5TWV0cmljc1Jlc3BvbnNlIheC0+STAhESDy9hcGkvdjEvbWV0cmljcxJnCg5SZXBvcnRQcm9ncmVzcxIpLnRyaWZsb3cuYW5vbWFseS52MS5SZXBvcnRQcm9ncmVzc1JlcXVlc3QaKi50cmlmbG93LmFub21hbHkudjEuUmVwb3J0UHJvZ3Jlc3NSZXNwb25zZRJnCg5MaXN0V2F0ZXJtYXJrcxIpLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0V2F0ZXJtYXJrc1JlcXVlc3QaKi50cmlmbG93LmFub21hbHkudjEuTGlzdFdhdGVybWFya3NSZXNwb25zZRJhCgxMaXN0Q292ZXJhZ2USJy50cmlmbG93LmFub21hbHkudjEuTGlzdENvdmVyYWdlUmVxdWVzdBooLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0Q292ZXJhZ2VSZXNwb25zZULTAQoWY29tLnRyaWZsb3cuYW5vbWFseS52MUIMQW5vbWFseVByb3RvUAFaQWdpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2Fub21hbHkvdjE7YW5vbWFseXYxogIDVEFYqgISVHJpZmxvdy5Bbm9tYWx5LlYxygISVHJpZmxvd1xBbm9tYWx5XFYx4gIeVHJpZmxvd1xBbm9tYWx5XFYxXEdQQk1ldGFkYXRh6gIUVHJpZmxvdzo6QW5vbWFseTo6VjFiBnByb3RvMw", [file_google_api_annotations, file_google_protobuf_timestamp, file_triflow_handoff_v1_handoff]);
 
 /**
  * Series identifies a time series. Triflow generates these series:
@@ -235,6 +237,13 @@ export type Anomaly = Message<"triflow.anomaly.v1.Anomaly"> & {
    * @generated from field: double confidence = 12;
    */
   confidence: number;
+
+  /**
+   * ID of the affected service, which includes its namespace and environment.
+   *
+   * @generated from field: string service_id = 13;
+   */
+  serviceId: string;
 };
 
 /**
@@ -732,6 +741,248 @@ export const QueryMetricsResponseSchema: GenMessage<QueryMetricsResponse> = /*@_
   messageDesc(file_triflow_anomaly_v1_anomaly, 14);
 
 /**
+ * ReportProgressRequest describes the progress of one assembly or logs replica.
+ *
+ * @generated from message triflow.anomaly.v1.ReportProgressRequest
+ */
+export type ReportProgressRequest = Message<"triflow.anomaly.v1.ReportProgressRequest"> & {
+  /**
+   * As in AddIncrementsRequest.
+   *
+   * @generated from field: string source = 1;
+   */
+  source: string;
+
+  /**
+   * @generated from field: triflow.handoff.v1.Signal signal = 2;
+   */
+  signal: Signal;
+
+  /**
+   * When ingestion received the oldest batch that the replica holds and whose increments are not
+   * yet stored. Unset if there is none.
+   *
+   * @generated from field: google.protobuf.Timestamp pending_receive_time = 3;
+   */
+  pendingReceiveTime?: Timestamp | undefined;
+
+  /**
+   * When ingestion received the newest batch that the replica has accepted.
+   *
+   * @generated from field: google.protobuf.Timestamp last_receive_time = 4;
+   */
+  lastReceiveTime?: Timestamp | undefined;
+
+  /**
+   * The senders with pending data or with data received in the last 10 minutes.
+   *
+   * @generated from field: repeated triflow.anomaly.v1.SenderProgress senders = 5;
+   */
+  senders: SenderProgress[];
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.ReportProgressRequest.
+ * Use `create(ReportProgressRequestSchema)` to create a new message.
+ */
+export const ReportProgressRequestSchema: GenMessage<ReportProgressRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_anomaly, 15);
+
+/**
+ * SenderProgress is the progress of one service instance. Event times are the end times of spans
+ * and the timestamps of log records.
+ *
+ * @generated from message triflow.anomaly.v1.SenderProgress
+ */
+export type SenderProgress = Message<"triflow.anomaly.v1.SenderProgress"> & {
+  /**
+   * @generated from field: string tenant = 1;
+   */
+  tenant: string;
+
+  /**
+   * @generated from field: string service_id = 2;
+   */
+  serviceId: string;
+
+  /**
+   * @generated from field: string instance = 3;
+   */
+  instance: string;
+
+  /**
+   * Latest event time that has been received, whether or not it is pending.
+   *
+   * @generated from field: google.protobuf.Timestamp latest_time = 4;
+   */
+  latestTime?: Timestamp | undefined;
+
+  /**
+   * When ingestion received the data with that event time.
+   *
+   * @generated from field: google.protobuf.Timestamp receive_time = 5;
+   */
+  receiveTime?: Timestamp | undefined;
+
+  /**
+   * Lower bound of the event times that have been received but whose increments are not yet stored.
+   * Unset if there are none.
+   *
+   * @generated from field: google.protobuf.Timestamp pending_time = 6;
+   */
+  pendingTime?: Timestamp | undefined;
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.SenderProgress.
+ * Use `create(SenderProgressSchema)` to create a new message.
+ */
+export const SenderProgressSchema: GenMessage<SenderProgress> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_anomaly, 16);
+
+/**
+ * ReportProgressResponse is empty.
+ *
+ * @generated from message triflow.anomaly.v1.ReportProgressResponse
+ */
+export type ReportProgressResponse = Message<"triflow.anomaly.v1.ReportProgressResponse"> & {
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.ReportProgressResponse.
+ * Use `create(ReportProgressResponseSchema)` to create a new message.
+ */
+export const ReportProgressResponseSchema: GenMessage<ReportProgressResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_anomaly, 17);
+
+/**
+ * ListWatermarksRequest is empty.
+ *
+ * @generated from message triflow.anomaly.v1.ListWatermarksRequest
+ */
+export type ListWatermarksRequest = Message<"triflow.anomaly.v1.ListWatermarksRequest"> & {
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.ListWatermarksRequest.
+ * Use `create(ListWatermarksRequestSchema)` to create a new message.
+ */
+export const ListWatermarksRequestSchema: GenMessage<ListWatermarksRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_anomaly, 18);
+
+/**
+ * ListWatermarksResponse lists the tenants that have data.
+ *
+ * @generated from message triflow.anomaly.v1.ListWatermarksResponse
+ */
+export type ListWatermarksResponse = Message<"triflow.anomaly.v1.ListWatermarksResponse"> & {
+  /**
+   * @generated from field: repeated triflow.anomaly.v1.Watermark watermarks = 1;
+   */
+  watermarks: Watermark[];
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.ListWatermarksResponse.
+ * Use `create(ListWatermarksResponseSchema)` to create a new message.
+ */
+export const ListWatermarksResponseSchema: GenMessage<ListWatermarksResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_anomaly, 19);
+
+/**
+ * Watermark is the event time up to which the anomalies of a tenant are known. Only senders that lag
+ * behind the others can still add anomalies before it.
+ *
+ * @generated from message triflow.anomaly.v1.Watermark
+ */
+export type Watermark = Message<"triflow.anomaly.v1.Watermark"> & {
+  /**
+   * @generated from field: string tenant = 1;
+   */
+  tenant: string;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp time = 2;
+   */
+  time?: Timestamp | undefined;
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.Watermark.
+ * Use `create(WatermarkSchema)` to create a new message.
+ */
+export const WatermarkSchema: GenMessage<Watermark> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_anomaly, 20);
+
+/**
+ * ListCoverageRequest is empty.
+ *
+ * @generated from message triflow.anomaly.v1.ListCoverageRequest
+ */
+export type ListCoverageRequest = Message<"triflow.anomaly.v1.ListCoverageRequest"> & {
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.ListCoverageRequest.
+ * Use `create(ListCoverageRequestSchema)` to create a new message.
+ */
+export const ListCoverageRequestSchema: GenMessage<ListCoverageRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_anomaly, 21);
+
+/**
+ * ListCoverageResponse lists the services of the caller's tenant, ordered by ID.
+ *
+ * @generated from message triflow.anomaly.v1.ListCoverageResponse
+ */
+export type ListCoverageResponse = Message<"triflow.anomaly.v1.ListCoverageResponse"> & {
+  /**
+   * @generated from field: repeated triflow.anomaly.v1.Coverage services = 1;
+   */
+  services: Coverage[];
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.ListCoverageResponse.
+ * Use `create(ListCoverageResponseSchema)` to create a new message.
+ */
+export const ListCoverageResponseSchema: GenMessage<ListCoverageResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_anomaly, 22);
+
+/**
+ * Coverage describes anomaly detection for one service or dependency.
+ *
+ * @generated from message triflow.anomaly.v1.Coverage
+ */
+export type Coverage = Message<"triflow.anomaly.v1.Coverage"> & {
+  /**
+   * @generated from field: string service_id = 1;
+   */
+  serviceId: string;
+
+  /**
+   * Event time up to which its series have been evaluated.
+   *
+   * @generated from field: google.protobuf.Timestamp evaluated_time = 2;
+   */
+  evaluatedTime?: Timestamp | undefined;
+
+  /**
+   * Why a fault could go undetected, such as a series limit, a missing baseline or no recent data.
+   * Empty if the service is monitored.
+   *
+   * @generated from field: string unmonitored_reason = 3;
+   */
+  unmonitoredReason: string;
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.Coverage.
+ * Use `create(CoverageSchema)` to create a new message.
+ */
+export const CoverageSchema: GenMessage<Coverage> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_anomaly, 23);
+
+/**
  * Direction indicates whether a value is above or below its baseline.
  *
  * @generated from enum triflow.anomaly.v1.Direction
@@ -931,6 +1182,38 @@ export const AnomalyService: GenService<{
     methodKind: "unary";
     input: typeof QueryMetricsRequestSchema;
     output: typeof QueryMetricsResponseSchema;
+  },
+  /**
+   * ReportProgress tells the service which windows are complete. Assembly and logs call it about
+   * every second, even when idle, after the increments that it describes have been stored.
+   *
+   * @generated from rpc triflow.anomaly.v1.AnomalyService.ReportProgress
+   */
+  reportProgress: {
+    methodKind: "unary";
+    input: typeof ReportProgressRequestSchema;
+    output: typeof ReportProgressResponseSchema;
+  },
+  /**
+   * ListWatermarks returns how far detection has advanced in event time, for all tenants. It is not
+   * exposed by the gateway.
+   *
+   * @generated from rpc triflow.anomaly.v1.AnomalyService.ListWatermarks
+   */
+  listWatermarks: {
+    methodKind: "unary";
+    input: typeof ListWatermarksRequestSchema;
+    output: typeof ListWatermarksResponseSchema;
+  },
+  /**
+   * ListCoverage reports which services anomaly detection is evaluating.
+   *
+   * @generated from rpc triflow.anomaly.v1.AnomalyService.ListCoverage
+   */
+  listCoverage: {
+    methodKind: "unary";
+    input: typeof ListCoverageRequestSchema;
+    output: typeof ListCoverageResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_triflow_anomaly_v1_anomaly, 0);

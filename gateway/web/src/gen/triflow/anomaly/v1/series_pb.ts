@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/anomaly/v1/series.proto.
  */
 export const file_triflow_anomaly_v1_series: GenFile = /*@__PURE__*/
-  fileDesc("Ch90cmlmbG93L2Fub21hbHkvdjEvc2VyaWVzLnByb3RvEhJ0cmlmbG93LmFub21hbHkudjEiiwEKCVNlbGVjdGlvbhIRCglzZWxlY3RvcnMYASADKAkSLgoKc3RhcnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg0KBWxpbWl0GAQgASgFIq8BCgxRdWVyeVJlcXVlc3QSDQoFcXVlcnkYASABKAkSKAoEdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKgoHdGltZW91dBgDIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhINCgVsaW1pdBgEIAEoBRIrCghsb29rYmFjaxgFIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiJACg1RdWVyeVJlc3BvbnNlEi8KBnJlc3VsdBgBIAEoCzIfLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeVJlc3VsdCKRAgoRUXVlcnlSYW5nZVJlcXVlc3QSDQoFcXVlcnkYASABKAkSLgoKc3RhcnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEicKBHN0ZXAYBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SKgoHdGltZW91dBgFIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhINCgVsaW1pdBgGIAEoBRIrCghsb29rYmFjaxgHIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiJFChJRdWVyeVJhbmdlUmVzcG9uc2USLwoGcmVzdWx0GAEgASgLMh8udHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5UmVzdWx0IpwBCgtRdWVyeVJlc3VsdBIsCgR0eXBlGAEgASgOMh4udHJpZmxvdy5hbm9tYWx5LnYxLlJlc3VsdFR5cGUSMAoGc2VyaWVzGAIgAygLMiAudHJpZmxvdy5hbm9tYWx5LnYxLlNhbXBsZVN0cmVhbRIMCgR0ZXh0GAMgASgJEhAKCHdhcm5pbmdzGAQgAygJEg0KBWluZm9zGAUgAygJItMBCgxTYW1wbGVTdHJlYW0SPAoGbGFiZWxzGAEgAygLMiwudHJpZmxvdy5hbm9tYWx5LnYxLlNhbXBsZVN0cmVhbS5MYWJlbHNFbnRyeRINCgV0aW1lcxgCIAMoAxIOCgZ2YWx1ZXMYAyADKAESNwoKaGlzdG9ncmFtcxgEIAMoCzIjLnRyaWZsb3cuYW5vbWFseS52MS5IaXN0b2dyYW1TYW1wbGUaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASJxCg9IaXN0b2dyYW1TYW1wbGUSDAoEdGltZRgBIAEoAxINCgVjb3VudBgCIAEoARILCgNzdW0YAyABKAESNAoHYnVja2V0cxgEIAMoCzIjLnRyaWZsb3cuYW5vbWFseS52MS5IaXN0b2dyYW1CdWNrZXQicAoPSGlzdG9ncmFtQnVja2V0Eg0KBWxvd2VyGAEgASgBEg0KBXVwcGVyGAIgASgBEhcKD2xvd2VyX2luY2x1c2l2ZRgDIAEoCBIXCg91cHBlcl9pbmNsdXNpdmUYBCABKAgSDQoFY291bnQYBSABKAEicwoITGFiZWxTZXQSOAoGbGFiZWxzGAEgAygLMigudHJpZmxvdy5hbm9tYWx5LnYxLkxhYmVsU2V0LkxhYmVsc0VudHJ5Gi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiRQoRTGlzdFNlcmllc1JlcXVlc3QSMAoJc2VsZWN0aW9uGAEgASgLMh0udHJpZmxvdy5hbm9tYWx5LnYxLlNlbGVjdGlvbiJUChJMaXN0U2VyaWVzUmVzcG9uc2USLAoGc2VyaWVzGAEgAygLMhwudHJpZmxvdy5hbm9tYWx5LnYxLkxhYmVsU2V0EhAKCHdhcm5pbmdzGAIgAygJIkkKFUxpc3RMYWJlbE5hbWVzUmVxdWVzdBIwCglzZWxlY3Rpb24YASABKAsyHS50cmlmbG93LmFub21hbHkudjEuU2VsZWN0aW9uIjkKFkxpc3RMYWJlbE5hbWVzUmVzcG9uc2USDQoFbmFtZXMYASADKAkSEAoId2FybmluZ3MYAiADKAkiWQoWTGlzdExhYmVsVmFsdWVzUmVxdWVzdBINCgVsYWJlbBgBIAEoCRIwCglzZWxlY3Rpb24YAiABKAsyHS50cmlmbG93LmFub21hbHkudjEuU2VsZWN0aW9uIjsKF0xpc3RMYWJlbFZhbHVlc1Jlc3BvbnNlEg4KBnZhbHVlcxgBIAMoCRIQCgh3YXJuaW5ncxgCIAMoCSI0ChNMaXN0TWV0YWRhdGFSZXF1ZXN0Eg4KBm1ldHJpYxgBIAEoCRINCgVsaW1pdBgCIAEoBSJLChRMaXN0TWV0YWRhdGFSZXNwb25zZRIzCgdtZXRyaWNzGAEgAygLMiIudHJpZmxvdy5hbm9tYWx5LnYxLk1ldHJpY01ldGFkYXRhIkgKDk1ldHJpY01ldGFkYXRhEgwKBG5hbWUYASABKAkSDAoEdHlwZRgCIAEoCRIMCgR1bml0GAMgASgJEgwKBGhlbHAYBCABKAkihAEKFVF1ZXJ5RXhlbXBsYXJzUmVxdWVzdBINCgVxdWVyeRgBIAEoCRIuCgpzdGFydF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiTQoWUXVlcnlFeGVtcGxhcnNSZXNwb25zZRIzCgZzZXJpZXMYASADKAsyIy50cmlmbG93LmFub21hbHkudjEuU2VyaWVzRXhlbXBsYXJzIsUBCg9TZXJpZXNFeGVtcGxhcnMSTAoNc2VyaWVzX2xhYmVscxgBIAMoCzI1LnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXNFeGVtcGxhcnMuU2VyaWVzTGFiZWxzRW50cnkSLwoJZXhlbXBsYXJzGAIgAygLMhwudHJpZmxvdy5hbm9tYWx5LnYxLkV4ZW1wbGFyGjMKEVNlcmllc0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEikAEKCEV4ZW1wbGFyEjgKBmxhYmVscxgBIAMoCzIoLnRyaWZsb3cuYW5vbWFseS52MS5FeGVtcGxhci5MYWJlbHNFbnRyeRINCgV2YWx1ZRgCIAEoARIMCgR0aW1lGAMgASgDGi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiIwoSRm9ybWF0UXVlcnlSZXF1ZXN0Eg0KBXF1ZXJ5GAEgASgJIiQKE0Zvcm1hdFF1ZXJ5UmVzcG9uc2USDQoFcXVlcnkYASABKAkiJgoTV3JpdGVNZXRyaWNzUmVxdWVzdBIPCgdtZXRyaWNzGAEgASgMIjgKFFdyaXRlTWV0cmljc1Jlc3BvbnNlEg4KBnN0b3JlZBgBIAEoDRIQCghyZWplY3RlZBgCIAEoDSqJAQoKUmVzdWx0VHlwZRIbChdSRVNVTFRfVFlQRV9VTlNQRUNJRklFRBAAEhYKElJFU1VMVF9UWVBFX1NDQUxBUhABEhYKElJFU1VMVF9UWVBFX1NUUklORxACEhYKElJFU1VMVF9UWVBFX1ZFQ1RPUhADEhYKElJFU1VMVF9UWVBFX01BVFJJWBAEMvsGCg1TZXJpZXNTZXJ2aWNlEkwKBVF1ZXJ5EiAudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5UmVxdWVzdBohLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeVJlc3BvbnNlElsKClF1ZXJ5UmFuZ2USJS50cmlmbG93LmFub21hbHkudjEuUXVlcnlSYW5nZVJlcXVlc3QaJi50cmlmbG93LmFub21hbHkudjEuUXVlcnlSYW5nZVJlc3BvbnNlElsKCkxpc3RTZXJpZXMSJS50cmlmbG93LmFub21hbHkudjEuTGlzdFNlcmllc1JlcXVlc3QaJi50cmlmbG93LmFub21hbHkudjEuTGlzdFNlcmllc1Jlc3BvbnNlEmcKDkxpc3RMYWJlbE5hbWVzEikudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RMYWJlbE5hbWVzUmVxdWVzdBoqLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0TGFiZWxOYW1lc1Jlc3BvbnNlEmoKD0xpc3RMYWJlbFZhbHVlcxIqLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0TGFiZWxWYWx1ZXNSZXF1ZXN0GisudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RMYWJlbFZhbHVlc1Jlc3BvbnNlEmEKDExpc3RNZXRhZGF0YRInLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0TWV0YWRhdGFSZXF1ZXN0GigudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RNZXRhZGF0YVJlc3BvbnNlEmcKDlF1ZXJ5RXhlbXBsYXJzEikudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5RXhlbXBsYXJzUmVxdWVzdBoqLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeUV4ZW1wbGFyc1Jlc3BvbnNlEl4KC0Zvcm1hdFF1ZXJ5EiYudHJpZmxvdy5hbm9tYWx5LnYxLkZvcm1hdFF1ZXJ5UmVxdWVzdBonLnRyaWZsb3cuYW5vbWFseS52MS5Gb3JtYXRRdWVyeVJlc3BvbnNlEmEKDFdyaXRlTWV0cmljcxInLnRyaWZsb3cuYW5vbWFseS52MS5Xcml0ZU1ldHJpY3NSZXF1ZXN0GigudHJpZmxvdy5hbm9tYWx5LnYxLldyaXRlTWV0cmljc1Jlc3BvbnNlQtIBChZjb20udHJpZmxvdy5hbm9tYWx5LnYxQgtTZXJpZXNQcm90b1ABWkFnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9hbm9tYWx5L3YxO2Fub21hbHl2MaICA1RBWKoCElRyaWZsb3cuQW5vbWFseS5WMcoCElRyaWZsb3dcQW5vbWFseVxWMeICHlRyaWZsb3dcQW5vbWFseVxWMVxHUEJNZXRhZGF0YeoCFFRyaWZsb3c6OkFub21hbHk6OlYxYgZwcm90bzM", [file_google_protobuf_duration, file_google_protobuf_timestamp]);
+  fileDesc("Ch90cmlmbG93L2Fub21hbHkvdjEvc2VyaWVzLnByb3RvEhJ0cmlmbG93LmFub21hbHkudjEiiwEKCVNlbGVjdGlvbhIRCglzZWxlY3RvcnMYASADKAkSLgoKc3RhcnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg0KBWxpbWl0GAQgASgFIq8BCgxRdWVyeVJlcXVlc3QSDQoFcXVlcnkYASABKAkSKAoEdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKgoHdGltZW91dBgDIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhINCgVsaW1pdBgEIAEoBRIrCghsb29rYmFjaxgFIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiJACg1RdWVyeVJlc3BvbnNlEi8KBnJlc3VsdBgBIAEoCzIfLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeVJlc3VsdCKRAgoRUXVlcnlSYW5nZVJlcXVlc3QSDQoFcXVlcnkYASABKAkSLgoKc3RhcnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEicKBHN0ZXAYBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SKgoHdGltZW91dBgFIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhINCgVsaW1pdBgGIAEoBRIrCghsb29rYmFjaxgHIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiJFChJRdWVyeVJhbmdlUmVzcG9uc2USLwoGcmVzdWx0GAEgASgLMh8udHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5UmVzdWx0IpwBCgtRdWVyeVJlc3VsdBIsCgR0eXBlGAEgASgOMh4udHJpZmxvdy5hbm9tYWx5LnYxLlJlc3VsdFR5cGUSMAoGc2VyaWVzGAIgAygLMiAudHJpZmxvdy5hbm9tYWx5LnYxLlNhbXBsZVN0cmVhbRIMCgR0ZXh0GAMgASgJEhAKCHdhcm5pbmdzGAQgAygJEg0KBWluZm9zGAUgAygJItMBCgxTYW1wbGVTdHJlYW0SPAoGbGFiZWxzGAEgAygLMiwudHJpZmxvdy5hbm9tYWx5LnYxLlNhbXBsZVN0cmVhbS5MYWJlbHNFbnRyeRINCgV0aW1lcxgCIAMoAxIOCgZ2YWx1ZXMYAyADKAESNwoKaGlzdG9ncmFtcxgEIAMoCzIjLnRyaWZsb3cuYW5vbWFseS52MS5IaXN0b2dyYW1TYW1wbGUaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASJxCg9IaXN0b2dyYW1TYW1wbGUSDAoEdGltZRgBIAEoAxINCgVjb3VudBgCIAEoARILCgNzdW0YAyABKAESNAoHYnVja2V0cxgEIAMoCzIjLnRyaWZsb3cuYW5vbWFseS52MS5IaXN0b2dyYW1CdWNrZXQicAoPSGlzdG9ncmFtQnVja2V0Eg0KBWxvd2VyGAEgASgBEg0KBXVwcGVyGAIgASgBEhcKD2xvd2VyX2luY2x1c2l2ZRgDIAEoCBIXCg91cHBlcl9pbmNsdXNpdmUYBCABKAgSDQoFY291bnQYBSABKAEicwoITGFiZWxTZXQSOAoGbGFiZWxzGAEgAygLMigudHJpZmxvdy5hbm9tYWx5LnYxLkxhYmVsU2V0LkxhYmVsc0VudHJ5Gi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiRQoRTGlzdFNlcmllc1JlcXVlc3QSMAoJc2VsZWN0aW9uGAEgASgLMh0udHJpZmxvdy5hbm9tYWx5LnYxLlNlbGVjdGlvbiJUChJMaXN0U2VyaWVzUmVzcG9uc2USLAoGc2VyaWVzGAEgAygLMhwudHJpZmxvdy5hbm9tYWx5LnYxLkxhYmVsU2V0EhAKCHdhcm5pbmdzGAIgAygJIkkKFUxpc3RMYWJlbE5hbWVzUmVxdWVzdBIwCglzZWxlY3Rpb24YASABKAsyHS50cmlmbG93LmFub21hbHkudjEuU2VsZWN0aW9uIjkKFkxpc3RMYWJlbE5hbWVzUmVzcG9uc2USDQoFbmFtZXMYASADKAkSEAoId2FybmluZ3MYAiADKAkiWQoWTGlzdExhYmVsVmFsdWVzUmVxdWVzdBINCgVsYWJlbBgBIAEoCRIwCglzZWxlY3Rpb24YAiABKAsyHS50cmlmbG93LmFub21hbHkudjEuU2VsZWN0aW9uIjsKF0xpc3RMYWJlbFZhbHVlc1Jlc3BvbnNlEg4KBnZhbHVlcxgBIAMoCRIQCgh3YXJuaW5ncxgCIAMoCSI0ChNMaXN0TWV0YWRhdGFSZXF1ZXN0Eg4KBm1ldHJpYxgBIAEoCRINCgVsaW1pdBgCIAEoBSJLChRMaXN0TWV0YWRhdGFSZXNwb25zZRIzCgdtZXRyaWNzGAEgAygLMiIudHJpZmxvdy5hbm9tYWx5LnYxLk1ldHJpY01ldGFkYXRhIkgKDk1ldHJpY01ldGFkYXRhEgwKBG5hbWUYASABKAkSDAoEdHlwZRgCIAEoCRIMCgR1bml0GAMgASgJEgwKBGhlbHAYBCABKAkihAEKFVF1ZXJ5RXhlbXBsYXJzUmVxdWVzdBINCgVxdWVyeRgBIAEoCRIuCgpzdGFydF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiTQoWUXVlcnlFeGVtcGxhcnNSZXNwb25zZRIzCgZzZXJpZXMYASADKAsyIy50cmlmbG93LmFub21hbHkudjEuU2VyaWVzRXhlbXBsYXJzIsUBCg9TZXJpZXNFeGVtcGxhcnMSTAoNc2VyaWVzX2xhYmVscxgBIAMoCzI1LnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXNFeGVtcGxhcnMuU2VyaWVzTGFiZWxzRW50cnkSLwoJZXhlbXBsYXJzGAIgAygLMhwudHJpZmxvdy5hbm9tYWx5LnYxLkV4ZW1wbGFyGjMKEVNlcmllc0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEikAEKCEV4ZW1wbGFyEjgKBmxhYmVscxgBIAMoCzIoLnRyaWZsb3cuYW5vbWFseS52MS5FeGVtcGxhci5MYWJlbHNFbnRyeRINCgV2YWx1ZRgCIAEoARIMCgR0aW1lGAMgASgDGi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiIwoSRm9ybWF0UXVlcnlSZXF1ZXN0Eg0KBXF1ZXJ5GAEgASgJIiQKE0Zvcm1hdFF1ZXJ5UmVzcG9uc2USDQoFcXVlcnkYASABKAkiJgoTV3JpdGVNZXRyaWNzUmVxdWVzdBIPCgdtZXRyaWNzGAEgASgMIjgKFFdyaXRlTWV0cmljc1Jlc3BvbnNlEg4KBnN0b3JlZBgBIAEoDRIQCghyZWplY3RlZBgCIAEoDSLzAQoPSW5jcmVtZW50U2VyaWVzEgwKBG5hbWUYASABKAkSPwoGbGFiZWxzGAIgAygLMi8udHJpZmxvdy5hbm9tYWx5LnYxLkluY3JlbWVudFNlcmllcy5MYWJlbHNFbnRyeRIxCgppbmNyZW1lbnRzGAMgAygLMh0udHJpZmxvdy5hbm9tYWx5LnYxLkluY3JlbWVudBIvCglleGVtcGxhcnMYBCADKAsyHC50cmlmbG93LmFub21hbHkudjEuRXhlbXBsYXIaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASJgCglJbmNyZW1lbnQSDAoEdGltZRgBIAEoAxINCgVjb3VudBgCIAEoARI2CgxkaXN0cmlidXRpb24YAyABKAsyIC50cmlmbG93LmFub21hbHkudjEuRGlzdHJpYnV0aW9uIl4KDERpc3RyaWJ1dGlvbhILCgNzdW0YASABKAESEgoKemVyb19jb3VudBgCIAEoARIWCg5idWNrZXRfaW5kZXhlcxgDIAMoERIVCg1idWNrZXRfY291bnRzGAQgAygBIm0KFEFkZEluY3JlbWVudHNSZXF1ZXN0Eg4KBnNvdXJjZRgBIAEoCRIQCghzZXF1ZW5jZRgCIAEoBBIzCgZzZXJpZXMYAyADKAsyIy50cmlmbG93LmFub21hbHkudjEuSW5jcmVtZW50U2VyaWVzIhcKFUFkZEluY3JlbWVudHNSZXNwb25zZSKxAQoVUmVhZEluY3JlbWVudHNSZXF1ZXN0EhEKCXNlbGVjdG9ycxgBIAMoCRIuCgpzdGFydF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASJwoEc3RlcBgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiJNChZSZWFkSW5jcmVtZW50c1Jlc3BvbnNlEjMKBnNlcmllcxgBIAMoCzIjLnRyaWZsb3cuYW5vbWFseS52MS5JbmNyZW1lbnRTZXJpZXMqiQEKClJlc3VsdFR5cGUSGwoXUkVTVUxUX1RZUEVfVU5TUEVDSUZJRUQQABIWChJSRVNVTFRfVFlQRV9TQ0FMQVIQARIWChJSRVNVTFRfVFlQRV9TVFJJTkcQAhIWChJSRVNVTFRfVFlQRV9WRUNUT1IQAxIWChJSRVNVTFRfVFlQRV9NQVRSSVgQBDLKCAoNU2VyaWVzU2VydmljZRJMCgVRdWVyeRIgLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeVJlcXVlc3QaIS50cmlmbG93LmFub21hbHkudjEuUXVlcnlSZXNwb25zZRJbCgpRdWVyeVJhbmdlEiUudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5UmFuZ2VSZXF1ZXN0GiYudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5UmFuZ2VSZXNwb25zZRJbCgpMaXN0U2VyaWVzEiUudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RTZXJpZXNSZXF1ZXN0GiYudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RTZXJpZXNSZXNwb25zZRJnCg5MaXN0TGFiZWxOYW1lcxIpLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0TGFiZWxOYW1lc1JlcXVlc3QaKi50cmlmbG93LmFub21hbHkudjEuTGlzdExhYmVsTmFtZXNSZXNwb25zZRJqCg9MaXN0TGFiZWxWYWx1ZXMSKi50cmlmbG93LmFub21hbHkudjEuTGlzdExhYmVsVmFsdWVzUmVxdWVzdBorLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0TGFiZWxWYWx1ZXNSZXNwb25zZRJhCgxMaXN0TWV0YWRhdGESJy50cmlmbG93LmFub21hbHkudjEuTGlzdE1ldGFkYXRhUmVxdWVzdBooLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0TWV0YWRhdGFSZXNwb25zZRJnCg5RdWVyeUV4ZW1wbGFycxIpLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeUV4ZW1wbGFyc1JlcXVlc3QaKi50cmlmbG93LmFub21hbHkudjEuUXVlcnlFeGVtcGxhcnNSZXNwb25zZRJeCgtGb3JtYXRRdWVyeRImLnRyaWZsb3cuYW5vbWFseS52MS5Gb3JtYXRRdWVyeVJlcXVlc3QaJy50cmlmbG93LmFub21hbHkudjEuRm9ybWF0UXVlcnlSZXNwb25zZRJhCgxXcml0ZU1ldHJpY3MSJy50cmlmbG93LmFub21hbHkudjEuV3JpdGVNZXRyaWNzUmVxdWVzdBooLnRyaWZsb3cuYW5vbWFseS52MS5Xcml0ZU1ldHJpY3NSZXNwb25zZRJkCg1BZGRJbmNyZW1lbnRzEigudHJpZmxvdy5hbm9tYWx5LnYxLkFkZEluY3JlbWVudHNSZXF1ZXN0GikudHJpZmxvdy5hbm9tYWx5LnYxLkFkZEluY3JlbWVudHNSZXNwb25zZRJnCg5SZWFkSW5jcmVtZW50cxIpLnRyaWZsb3cuYW5vbWFseS52MS5SZWFkSW5jcmVtZW50c1JlcXVlc3QaKi50cmlmbG93LmFub21hbHkudjEuUmVhZEluY3JlbWVudHNSZXNwb25zZULSAQoWY29tLnRyaWZsb3cuYW5vbWFseS52MUILU2VyaWVzUHJvdG9QAVpBZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvYW5vbWFseS92MTthbm9tYWx5djGiAgNUQViqAhJUcmlmbG93LkFub21hbHkuVjHKAhJUcmlmbG93XEFub21hbHlcVjHiAh5UcmlmbG93XEFub21hbHlcVjFcR1BCTWV0YWRhdGHqAhRUcmlmbG93OjpBbm9tYWx5OjpWMWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp]);
 
 /**
  * Selection filters series by labels and time.
@@ -794,6 +794,230 @@ export const WriteMetricsResponseSchema: GenMessage<WriteMetricsResponse> = /*@_
   messageDesc(file_triflow_anomaly_v1_series, 26);
 
 /**
+ * IncrementSeries holds increases of one counter or histogram.
+ *
+ * @generated from message triflow.anomaly.v1.IncrementSeries
+ */
+export type IncrementSeries = Message<"triflow.anomaly.v1.IncrementSeries"> & {
+  /**
+   * Prometheus metric name.
+   *
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * @generated from field: map<string, string> labels = 2;
+   */
+  labels: { [key: string]: string };
+
+  /**
+   * Ordered by time. Intervals without an increase are omitted.
+   *
+   * @generated from field: repeated triflow.anomaly.v1.Increment increments = 3;
+   */
+  increments: Increment[];
+
+  /**
+   * Set only when writing.
+   *
+   * @generated from field: repeated triflow.anomaly.v1.Exemplar exemplars = 4;
+   */
+  exemplars: Exemplar[];
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.IncrementSeries.
+ * Use `create(IncrementSeriesSchema)` to create a new message.
+ */
+export const IncrementSeriesSchema: GenMessage<IncrementSeries> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_series, 27);
+
+/**
+ * Increment is the increase of a series during one interval. When writing, negative values retract
+ * an earlier increment of the same interval.
+ *
+ * @generated from message triflow.anomaly.v1.Increment
+ */
+export type Increment = Message<"triflow.anomaly.v1.Increment"> & {
+  /**
+   * End of the interval in Unix ms, a multiple of 5000.
+   *
+   * @generated from field: int64 time = 1;
+   */
+  time: bigint;
+
+  /**
+   * Increase of a counter, or the number of observations of a histogram.
+   *
+   * @generated from field: double count = 2;
+   */
+  count: number;
+
+  /**
+   * Set if the series is a histogram.
+   *
+   * @generated from field: triflow.anomaly.v1.Distribution distribution = 3;
+   */
+  distribution?: Distribution | undefined;
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.Increment.
+ * Use `create(IncrementSchema)` to create a new message.
+ */
+export const IncrementSchema: GenMessage<Increment> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_series, 28);
+
+/**
+ * Distribution holds non-negative observations in the buckets of a Prometheus native histogram with
+ * schema 3: bucket i covers (2^((i-1)/8), 2^(i/8)].
+ *
+ * @generated from message triflow.anomaly.v1.Distribution
+ */
+export type Distribution = Message<"triflow.anomaly.v1.Distribution"> & {
+  /**
+   * @generated from field: double sum = 1;
+   */
+  sum: number;
+
+  /**
+   * Observations equal to zero.
+   *
+   * @generated from field: double zero_count = 2;
+   */
+  zeroCount: number;
+
+  /**
+   * Parallel lists, ordered by index.
+   *
+   * @generated from field: repeated sint32 bucket_indexes = 3;
+   */
+  bucketIndexes: number[];
+
+  /**
+   * @generated from field: repeated double bucket_counts = 4;
+   */
+  bucketCounts: number[];
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.Distribution.
+ * Use `create(DistributionSchema)` to create a new message.
+ */
+export const DistributionSchema: GenMessage<Distribution> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_series, 29);
+
+/**
+ * AddIncrementsRequest contains increments of the caller's tenant.
+ *
+ * @generated from message triflow.anomaly.v1.AddIncrementsRequest
+ */
+export type AddIncrementsRequest = Message<"triflow.anomaly.v1.AddIncrementsRequest"> & {
+  /**
+   * Identifies the writer's sequence. It is stable across restarts.
+   *
+   * @generated from field: string source = 1;
+   */
+  source: string;
+
+  /**
+   * Increases with each request of a source, possibly with gaps. A request whose sequence is not
+   * above the last one applied for its tenant and source is ignored.
+   *
+   * @generated from field: uint64 sequence = 2;
+   */
+  sequence: bigint;
+
+  /**
+   * @generated from field: repeated triflow.anomaly.v1.IncrementSeries series = 3;
+   */
+  series: IncrementSeries[];
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.AddIncrementsRequest.
+ * Use `create(AddIncrementsRequestSchema)` to create a new message.
+ */
+export const AddIncrementsRequestSchema: GenMessage<AddIncrementsRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_series, 30);
+
+/**
+ * AddIncrementsResponse is empty. Increments that cannot be stored are counted in the ledger.
+ *
+ * @generated from message triflow.anomaly.v1.AddIncrementsResponse
+ */
+export type AddIncrementsResponse = Message<"triflow.anomaly.v1.AddIncrementsResponse"> & {
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.AddIncrementsResponse.
+ * Use `create(AddIncrementsResponseSchema)` to create a new message.
+ */
+export const AddIncrementsResponseSchema: GenMessage<AddIncrementsResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_series, 31);
+
+/**
+ * ReadIncrementsRequest selects series and intervals.
+ *
+ * @generated from message triflow.anomaly.v1.ReadIncrementsRequest
+ */
+export type ReadIncrementsRequest = Message<"triflow.anomaly.v1.ReadIncrementsRequest"> & {
+  /**
+   * 1 to 100 PromQL selectors. A series must match at least one.
+   *
+   * @generated from field: repeated string selectors = 1;
+   */
+  selectors: string[];
+
+  /**
+   * Selects the windows that end in (start_time, end_time]. Both are required.
+   *
+   * @generated from field: google.protobuf.Timestamp start_time = 2;
+   */
+  startTime?: Timestamp | undefined;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp end_time = 3;
+   */
+  endTime?: Timestamp | undefined;
+
+  /**
+   * Length of the returned intervals, which are aligned to the Unix epoch. It must be a multiple of
+   * 5 s. If unset, each series has one increment, at the time of its last increase in the range.
+   *
+   * @generated from field: google.protobuf.Duration step = 4;
+   */
+  step?: Duration | undefined;
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.ReadIncrementsRequest.
+ * Use `create(ReadIncrementsRequestSchema)` to create a new message.
+ */
+export const ReadIncrementsRequestSchema: GenMessage<ReadIncrementsRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_series, 32);
+
+/**
+ * ReadIncrementsResponse lists the series that increased.
+ *
+ * @generated from message triflow.anomaly.v1.ReadIncrementsResponse
+ */
+export type ReadIncrementsResponse = Message<"triflow.anomaly.v1.ReadIncrementsResponse"> & {
+  /**
+   * @generated from field: repeated triflow.anomaly.v1.IncrementSeries series = 1;
+   */
+  series: IncrementSeries[];
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.ReadIncrementsResponse.
+ * Use `create(ReadIncrementsResponseSchema)` to create a new message.
+ */
+export const ReadIncrementsResponseSchema: GenMessage<ReadIncrementsResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_series, 33);
+
+/**
  * ResultType is the type of an expression's value.
  *
  * @generated from enum triflow.anomaly.v1.ResultType
@@ -942,6 +1166,29 @@ export const SeriesService: GenService<{
     methodKind: "unary";
     input: typeof WriteMetricsRequestSchema;
     output: typeof WriteMetricsResponseSchema;
+  },
+  /**
+   * AddIncrements adds to counters and histograms that Triflow derives from spans and logs. Addition
+   * is commutative, so the stored series do not depend on the order or grouping of requests. The
+   * request is durable on return and is applied once, however often it is retried.
+   *
+   * @generated from rpc triflow.anomaly.v1.SeriesService.AddIncrements
+   */
+  addIncrements: {
+    methodKind: "unary";
+    input: typeof AddIncrementsRequestSchema;
+    output: typeof AddIncrementsResponseSchema;
+  },
+  /**
+   * ReadIncrements returns the exact increases of series written by AddIncrements, without the
+   * extrapolation of PromQL's increase(). Errors: RESOURCE_EXHAUSTED if a limit is exceeded.
+   *
+   * @generated from rpc triflow.anomaly.v1.SeriesService.ReadIncrements
+   */
+  readIncrements: {
+    methodKind: "unary";
+    input: typeof ReadIncrementsRequestSchema;
+    output: typeof ReadIncrementsResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_triflow_anomaly_v1_series, 0);

@@ -1,0 +1,82 @@
+// Package spanseries defines the series that assembly derives from spans and the metric store
+// holds. Service statistics, the service graph, the span metrics in PromQL and anomaly detection
+// all read these series, so they agree.
+//
+// A span is counted in the window of its end time, weighted by its adjusted count.
+package spanseries
+
+// Schema is the native histogram schema of all durations: 8 buckets per power of two.
+const Schema = 3
+
+// Histograms of durations in seconds.
+const (
+	// Spans covers all spans, by Service, Version, SpanName, SpanKind, StatusCode and LongRunning.
+	// The requests of a service are its server and consumer spans.
+	Spans = "triflow_span_duration_seconds"
+	// InstanceRequests covers requests, by Service, Instance, Version, Failed and LongRunning.
+	InstanceRequests = "triflow_instance_request_duration_seconds"
+	// SelfTime is the time that a request spent outside its outgoing calls, by Service, OwnError,
+	// Root and LongRunning.
+	SelfTime = "triflow_request_self_time_seconds"
+	// EdgeClient covers all calls as the caller measured them, or the callee if there is no client
+	// span. Like the other edge series, it has the labels Client, ClientKind, Server, ServerKind,
+	// Connection, Failed and LongRunning.
+	EdgeClient = "triflow_edge_client_duration_seconds"
+	// EdgeServer covers the calls that have a server span, as the callee measured them.
+	EdgeServer = "triflow_edge_server_duration_seconds"
+	// EdgeTransit is network and queueing time: the client's duration minus the server's, or the
+	// delay between publishing a message and processing it.
+	EdgeTransit = "triflow_edge_transit_duration_seconds"
+	// EdgeConnect is the time spent waiting for a pooled or new connection. These are not calls.
+	EdgeConnect = "triflow_edge_connect_duration_seconds"
+)
+
+// Counters of seconds, spread over the windows during which a request ran. They are labeled by
+// Service, by Service and SpanName, or by Client and Server.
+const (
+	// InFlight sums the time of all requests. Its rate is the mean concurrency.
+	InFlight = "triflow_in_flight_seconds_total"
+	// Busy is the time with at least one request in flight. Its rate, capped at 1 in each window, is
+	// the utilization.
+	Busy = "triflow_busy_seconds_total"
+)
+
+// Label names.
+const (
+	// Service, Client and Server hold service IDs; see entity.Service. A dependency has the ID of a
+	// service with its name.
+	Service = "service_id"
+	Client  = "client_id"
+	Server  = "server_id"
+	// Instance and Version are as in entity.Resource.
+	Instance = "service_instance_id"
+	Version  = "service_version"
+	// SpanKind and StatusCode hold OTLP enum names, such as SPAN_KIND_SERVER and STATUS_CODE_ERROR.
+	SpanName   = "span_name"
+	SpanKind   = "span_kind"
+	StatusCode = "status_code"
+	// ClientKind and ServerKind are "database", "queue" or "external", and absent for a service.
+	ClientKind = "client_kind"
+	ServerKind = "server_kind"
+	// Connection is "database", "messaging_system" or "virtual_node", and absent for a synchronous
+	// call between services.
+	Connection = "connection_type"
+)
+
+// Names of labels that are either True or absent.
+const (
+	Failed = "failed"
+	// OwnError marks a request that failed although none of its calls did.
+	OwnError = "own_error"
+	// Root marks a request that started its trace.
+	Root = "root"
+	// LongRunning marks long polls, streams and subscriptions, which latency statistics exclude.
+	LongRunning = "long_running"
+)
+
+// Label values.
+const (
+	True = "true"
+	// Overflow replaces values beyond a cardinality limit.
+	Overflow = "other"
+)
