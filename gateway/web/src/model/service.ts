@@ -1,0 +1,32 @@
+/** The parts of a service ID such as "api,namespace=shop,environment=prod". */
+export type ServiceParts = { name: string; namespace: string; environment: string };
+
+// Commas within a part are doubled.
+const part = "((?:[^,]|,,)*)";
+const idPattern = new RegExp(`^${part}(?:,namespace=${part})?(?:,environment=${part})?$`);
+
+/** Splits a service ID. Text that is not an ID is returned as the name. */
+export function parseServiceId(id: string): ServiceParts {
+  const [, name = id, namespace = "", environment = ""] = (idPattern.exec(id) ?? []).map((text) =>
+    text?.replaceAll(",,", ","),
+  );
+  return { name, namespace, environment };
+}
+
+/** Returns the namespace and environment for display, such as "shop, prod", or "". */
+export function serviceQualifiers(id: string): string {
+  const { namespace, environment } = parseServiceId(id);
+  return [namespace, environment].filter(Boolean).join(", ");
+}
+
+/** Returns a service ID as plain text for display, such as "api (shop, prod)". */
+export function serviceLabel(id: string): string {
+  const { name } = parseServiceId(id);
+  const qualifiers = serviceQualifiers(id);
+  return qualifiers ? `${name} (${qualifiers})` : name;
+}
+
+/** Returns the path of a service's page. */
+export function serviceHref(id: string): string {
+  return `/services/${encodeURIComponent(id)}`;
+}
