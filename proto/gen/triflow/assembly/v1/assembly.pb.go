@@ -857,20 +857,23 @@ type Red struct {
 	Rate float64 `protobuf:"fixed64,1,opt,name=rate,proto3" json:"rate,omitempty"`
 	// Fraction of requests with error status, 0 to 1.
 	ErrorRatio float64 `protobuf:"fixed64,2,opt,name=error_ratio,json=errorRatio,proto3" json:"error_ratio,omitempty"`
-	// Quantiles of duration; unset without requests. Relative error at most 5 %.
+	// Quantiles of duration; unset without requests. They equal histogram_quantile() in PromQL and are
+	// interpolated within buckets that are 9 % wide.
 	P50 *durationpb.Duration `protobuf:"bytes,3,opt,name=p50,proto3" json:"p50,omitempty"`
 	P90 *durationpb.Duration `protobuf:"bytes,4,opt,name=p90,proto3" json:"p90,omitempty"`
 	P99 *durationpb.Duration `protobuf:"bytes,5,opt,name=p99,proto3" json:"p99,omitempty"`
-	// Requests counted.
+	// Number of requests, adjusted for upstream sampling and rounded.
 	Requests uint64 `protobuf:"varint,6,opt,name=requests,proto3" json:"requests,omitempty"`
 	// Mean number of requests in flight (Little's law: rate times mean duration). This and the
 	// following fields include a request only after it ends.
 	MeanConcurrency float64 `protobuf:"fixed64,7,opt,name=mean_concurrency,json=meanConcurrency,proto3" json:"mean_concurrency,omitempty"`
-	// Mean concurrency of the busiest 5 s, or of the busiest minute for windows over 2 minutes. The
+	// Mean concurrency of the busiest interval: 5 s, or about 1/120 of a range over 10 minutes. The
 	// instantaneous peak may be higher.
 	PeakConcurrency float64 `protobuf:"fixed64,8,opt,name=peak_concurrency,json=peakConcurrency,proto3" json:"peak_concurrency,omitempty"`
 	// Fraction of time with at least one request in flight, 0 to 1.
-	Utilisation   float64 `protobuf:"fixed64,9,opt,name=utilisation,proto3" json:"utilisation,omitempty"`
+	Utilisation float64 `protobuf:"fixed64,9,opt,name=utilisation,proto3" json:"utilisation,omitempty"`
+	// Number of failed requests, adjusted like requests.
+	Errors        uint64 `protobuf:"varint,10,opt,name=errors,proto3" json:"errors,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -968,6 +971,91 @@ func (x *Red) GetUtilisation() float64 {
 	return 0
 }
 
+func (x *Red) GetErrors() uint64 {
+	if x != nil {
+		return x.Errors
+	}
+	return 0
+}
+
+// DurationStats summarizes a set of durations.
+type DurationStats struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in Red.requests.
+	Count         uint64               `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	Mean          *durationpb.Duration `protobuf:"bytes,2,opt,name=mean,proto3" json:"mean,omitempty"`
+	P50           *durationpb.Duration `protobuf:"bytes,3,opt,name=p50,proto3" json:"p50,omitempty"`
+	P90           *durationpb.Duration `protobuf:"bytes,4,opt,name=p90,proto3" json:"p90,omitempty"`
+	P99           *durationpb.Duration `protobuf:"bytes,5,opt,name=p99,proto3" json:"p99,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DurationStats) Reset() {
+	*x = DurationStats{}
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DurationStats) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DurationStats) ProtoMessage() {}
+
+func (x *DurationStats) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DurationStats.ProtoReflect.Descriptor instead.
+func (*DurationStats) Descriptor() ([]byte, []int) {
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *DurationStats) GetCount() uint64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *DurationStats) GetMean() *durationpb.Duration {
+	if x != nil {
+		return x.Mean
+	}
+	return nil
+}
+
+func (x *DurationStats) GetP50() *durationpb.Duration {
+	if x != nil {
+		return x.P50
+	}
+	return nil
+}
+
+func (x *DurationStats) GetP90() *durationpb.Duration {
+	if x != nil {
+		return x.P90
+	}
+	return nil
+}
+
+func (x *DurationStats) GetP99() *durationpb.Duration {
+	if x != nil {
+		return x.P99
+	}
+	return nil
+}
+
 // Service is a graph node with its statistics over the requested window.
 type Service struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -976,15 +1064,22 @@ type Service struct {
 	Kind NodeKind `protobuf:"varint,2,opt,name=kind,proto3,enum=triflow.assembly.v1.NodeKind" json:"kind,omitempty"`
 	// Request statistics. For a dependency, they are measured by its callers.
 	Red *Red `protobuf:"bytes,3,opt,name=red,proto3" json:"red,omitempty"`
-	// Time of its latest span.
-	LastSeenTime  *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=last_seen_time,json=lastSeenTime,proto3" json:"last_seen_time,omitempty"`
+	// Time of its latest span, rounded up to 5 s but not in the future.
+	LastSeenTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=last_seen_time,json=lastSeenTime,proto3" json:"last_seen_time,omitempty"`
+	// Unique within the tenant, such as "api,namespace=shop,environment=prod". Without a namespace and
+	// an environment, it is the name.
+	Id string `protobuf:"bytes,5,opt,name=id,proto3" json:"id,omitempty"`
+	// The service.namespace, else the Kubernetes namespace.
+	Namespace string `protobuf:"bytes,6,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	// The deployment.environment.name.
+	Environment   string `protobuf:"bytes,7,opt,name=environment,proto3" json:"environment,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Service) Reset() {
 	*x = Service{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[1]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -996,7 +1091,7 @@ func (x *Service) String() string {
 func (*Service) ProtoMessage() {}
 
 func (x *Service) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[1]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1009,7 +1104,7 @@ func (x *Service) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Service.ProtoReflect.Descriptor instead.
 func (*Service) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{1}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Service) GetName() string {
@@ -1040,6 +1135,163 @@ func (x *Service) GetLastSeenTime() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *Service) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Service) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *Service) GetEnvironment() string {
+	if x != nil {
+		return x.Environment
+	}
+	return ""
+}
+
+// ServiceInstance is one replica of a service, running one version.
+type ServiceInstance struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The service.instance.id, else the pod, container or host. Empty if unknown, and "other" for the
+	// instances beyond the cardinality limit.
+	Id      string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Version string `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	// Request statistics, without concurrency and utilization.
+	Red *Red `protobuf:"bytes,3,opt,name=red,proto3" json:"red,omitempty"`
+	// Time of its latest request, as in Service.
+	LastSeenTime  *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=last_seen_time,json=lastSeenTime,proto3" json:"last_seen_time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ServiceInstance) Reset() {
+	*x = ServiceInstance{}
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ServiceInstance) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ServiceInstance) ProtoMessage() {}
+
+func (x *ServiceInstance) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ServiceInstance.ProtoReflect.Descriptor instead.
+func (*ServiceInstance) Descriptor() ([]byte, []int) {
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ServiceInstance) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *ServiceInstance) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *ServiceInstance) GetRed() *Red {
+	if x != nil {
+		return x.Red
+	}
+	return nil
+}
+
+func (x *ServiceInstance) GetLastSeenTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.LastSeenTime
+	}
+	return nil
+}
+
+// ServiceVersion is one service.version of a service.
+type ServiceVersion struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty if unknown.
+	Version string `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
+	// As in ServiceInstance.
+	Red           *Red                   `protobuf:"bytes,2,opt,name=red,proto3" json:"red,omitempty"`
+	LastSeenTime  *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=last_seen_time,json=lastSeenTime,proto3" json:"last_seen_time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ServiceVersion) Reset() {
+	*x = ServiceVersion{}
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ServiceVersion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ServiceVersion) ProtoMessage() {}
+
+func (x *ServiceVersion) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ServiceVersion.ProtoReflect.Descriptor instead.
+func (*ServiceVersion) Descriptor() ([]byte, []int) {
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ServiceVersion) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *ServiceVersion) GetRed() *Red {
+	if x != nil {
+		return x.Red
+	}
+	return nil
+}
+
+func (x *ServiceVersion) GetLastSeenTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.LastSeenTime
+	}
+	return nil
+}
+
 // Operation is one span name of a service.
 type Operation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1056,7 +1308,7 @@ type Operation struct {
 
 func (x *Operation) Reset() {
 	*x = Operation{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[2]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1068,7 +1320,7 @@ func (x *Operation) String() string {
 func (*Operation) ProtoMessage() {}
 
 func (x *Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[2]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1081,7 +1333,7 @@ func (x *Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operation.ProtoReflect.Descriptor instead.
 func (*Operation) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{2}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Operation) GetName() string {
@@ -1108,22 +1360,30 @@ func (x *Operation) GetWaitsByDesign() bool {
 // Edge summarizes the calls from one node to another.
 type Edge struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Calling node.
+	// Name of the calling node.
 	Client string `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
-	// Called node.
+	// Name of the called node.
 	Server string `protobuf:"bytes,2,opt,name=server,proto3" json:"server,omitempty"`
 	// Whether the caller does not wait for completion, as with a queue.
 	Asynchronous bool `protobuf:"varint,3,opt,name=asynchronous,proto3" json:"asynchronous,omitempty"`
 	// Client-side statistics, or server-side where the client span is missing. Durations exclude
 	// operations with waits_by_design.
-	Red           *Red `protobuf:"bytes,4,opt,name=red,proto3" json:"red,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Red *Red `protobuf:"bytes,4,opt,name=red,proto3" json:"red,omitempty"`
+	// Service.id of the two nodes.
+	ClientId string `protobuf:"bytes,5,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
+	ServerId string `protobuf:"bytes,6,opt,name=server_id,json=serverId,proto3" json:"server_id,omitempty"`
+	// Network and queueing time: the client's duration minus the server's, or the delay between
+	// publishing and processing a message. Unset unless both sides are instrumented.
+	Transit *DurationStats `protobuf:"bytes,7,opt,name=transit,proto3" json:"transit,omitempty"`
+	// Time spent waiting for a pooled or new connection. Unset without such spans.
+	ConnectionWait *DurationStats `protobuf:"bytes,8,opt,name=connection_wait,json=connectionWait,proto3" json:"connection_wait,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Edge) Reset() {
 	*x = Edge{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[3]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1135,7 +1395,7 @@ func (x *Edge) String() string {
 func (*Edge) ProtoMessage() {}
 
 func (x *Edge) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[3]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1148,7 +1408,7 @@ func (x *Edge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Edge.ProtoReflect.Descriptor instead.
 func (*Edge) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{3}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Edge) GetClient() string {
@@ -1179,18 +1439,56 @@ func (x *Edge) GetRed() *Red {
 	return nil
 }
 
-// ListServicesRequest sets the window.
+func (x *Edge) GetClientId() string {
+	if x != nil {
+		return x.ClientId
+	}
+	return ""
+}
+
+func (x *Edge) GetServerId() string {
+	if x != nil {
+		return x.ServerId
+	}
+	return ""
+}
+
+func (x *Edge) GetTransit() *DurationStats {
+	if x != nil {
+		return x.Transit
+	}
+	return nil
+}
+
+func (x *Edge) GetConnectionWait() *DurationStats {
+	if x != nil {
+		return x.ConnectionWait
+	}
+	return nil
+}
+
+// ListServicesRequest selects a time range.
+//
+// With end_time, the result covers exactly the 5 s windows that end in (start_time, end_time], like
+// a PromQL range, and lists only the nodes and edges that were active in it.
+//
+// Without end_time, nodes and edges that were active in the last hour are listed too. If start_time
+// is also unset, the window of a service that is still sending ends at its latest span, so that
+// clock skew and delays of up to 10 minutes do not change its statistics.
 type ListServicesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Lookback window, 1 s to 1 h. Defaults to 60 s.
-	Window        *durationpb.Duration `protobuf:"bytes,1,opt,name=window,proto3" json:"window,omitempty"`
+	// Length of the range, at least 1 s and rounded up to 5 s. Defaults to 60 s. It cannot be combined
+	// with start_time.
+	Window        *durationpb.Duration   `protobuf:"bytes,1,opt,name=window,proto3" json:"window,omitempty"`
+	StartTime     *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	EndTime       *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListServicesRequest) Reset() {
 	*x = ListServicesRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[4]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1202,7 +1500,7 @@ func (x *ListServicesRequest) String() string {
 func (*ListServicesRequest) ProtoMessage() {}
 
 func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[4]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1215,12 +1513,26 @@ func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesRequest.ProtoReflect.Descriptor instead.
 func (*ListServicesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{4}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ListServicesRequest) GetWindow() *durationpb.Duration {
 	if x != nil {
 		return x.Window
+	}
+	return nil
+}
+
+func (x *ListServicesRequest) GetStartTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StartTime
+	}
+	return nil
+}
+
+func (x *ListServicesRequest) GetEndTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.EndTime
 	}
 	return nil
 }
@@ -1236,7 +1548,7 @@ type ListServicesResponse struct {
 
 func (x *ListServicesResponse) Reset() {
 	*x = ListServicesResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[5]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1248,7 +1560,7 @@ func (x *ListServicesResponse) String() string {
 func (*ListServicesResponse) ProtoMessage() {}
 
 func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[5]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1261,7 +1573,7 @@ func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesResponse.ProtoReflect.Descriptor instead.
 func (*ListServicesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{5}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListServicesResponse) GetServices() []*Service {
@@ -1273,17 +1585,20 @@ func (x *ListServicesResponse) GetServices() []*Service {
 
 // GetServiceRequest identifies a service.
 type GetServiceRequest struct {
-	state   protoimpl.MessageState `protogen:"open.v1"`
-	Service string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// An ID, or a name that only one service has.
+	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
 	// As in ListServicesRequest.
-	Window        *durationpb.Duration `protobuf:"bytes,2,opt,name=window,proto3" json:"window,omitempty"`
+	Window        *durationpb.Duration   `protobuf:"bytes,2,opt,name=window,proto3" json:"window,omitempty"`
+	StartTime     *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	EndTime       *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetServiceRequest) Reset() {
 	*x = GetServiceRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[6]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1295,7 +1610,7 @@ func (x *GetServiceRequest) String() string {
 func (*GetServiceRequest) ProtoMessage() {}
 
 func (x *GetServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[6]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1308,7 +1623,7 @@ func (x *GetServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetServiceRequest.ProtoReflect.Descriptor instead.
 func (*GetServiceRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{6}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *GetServiceRequest) GetService() string {
@@ -1325,6 +1640,20 @@ func (x *GetServiceRequest) GetWindow() *durationpb.Duration {
 	return nil
 }
 
+func (x *GetServiceRequest) GetStartTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StartTime
+	}
+	return nil
+}
+
+func (x *GetServiceRequest) GetEndTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.EndTime
+	}
+	return nil
+}
+
 // GetServiceResponse describes the service.
 type GetServiceResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
@@ -1334,14 +1663,17 @@ type GetServiceResponse struct {
 	// Incoming edges.
 	Callers []*Edge `protobuf:"bytes,3,rep,name=callers,proto3" json:"callers,omitempty"`
 	// Outgoing edges.
-	Callees       []*Edge `protobuf:"bytes,4,rep,name=callees,proto3" json:"callees,omitempty"`
+	Callees []*Edge `protobuf:"bytes,4,rep,name=callees,proto3" json:"callees,omitempty"`
+	// The instances and versions that served requests in the range, ordered by ID and version.
+	Instances     []*ServiceInstance `protobuf:"bytes,5,rep,name=instances,proto3" json:"instances,omitempty"`
+	Versions      []*ServiceVersion  `protobuf:"bytes,6,rep,name=versions,proto3" json:"versions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetServiceResponse) Reset() {
 	*x = GetServiceResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[7]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1353,7 +1685,7 @@ func (x *GetServiceResponse) String() string {
 func (*GetServiceResponse) ProtoMessage() {}
 
 func (x *GetServiceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[7]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1366,7 +1698,7 @@ func (x *GetServiceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetServiceResponse.ProtoReflect.Descriptor instead.
 func (*GetServiceResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{7}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *GetServiceResponse) GetService() *Service {
@@ -1397,18 +1729,34 @@ func (x *GetServiceResponse) GetCallees() []*Edge {
 	return nil
 }
 
-// GetGraphRequest sets the window.
+func (x *GetServiceResponse) GetInstances() []*ServiceInstance {
+	if x != nil {
+		return x.Instances
+	}
+	return nil
+}
+
+func (x *GetServiceResponse) GetVersions() []*ServiceVersion {
+	if x != nil {
+		return x.Versions
+	}
+	return nil
+}
+
+// GetGraphRequest selects a time range.
 type GetGraphRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// As in ListServicesRequest.
-	Window        *durationpb.Duration `protobuf:"bytes,1,opt,name=window,proto3" json:"window,omitempty"`
+	Window        *durationpb.Duration   `protobuf:"bytes,1,opt,name=window,proto3" json:"window,omitempty"`
+	StartTime     *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	EndTime       *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetGraphRequest) Reset() {
 	*x = GetGraphRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[8]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1420,7 +1768,7 @@ func (x *GetGraphRequest) String() string {
 func (*GetGraphRequest) ProtoMessage() {}
 
 func (x *GetGraphRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[8]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1433,12 +1781,26 @@ func (x *GetGraphRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGraphRequest.ProtoReflect.Descriptor instead.
 func (*GetGraphRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{8}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *GetGraphRequest) GetWindow() *durationpb.Duration {
 	if x != nil {
 		return x.Window
+	}
+	return nil
+}
+
+func (x *GetGraphRequest) GetStartTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StartTime
+	}
+	return nil
+}
+
+func (x *GetGraphRequest) GetEndTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.EndTime
 	}
 	return nil
 }
@@ -1456,7 +1818,7 @@ type GetGraphResponse struct {
 
 func (x *GetGraphResponse) Reset() {
 	*x = GetGraphResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[9]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1468,7 +1830,7 @@ func (x *GetGraphResponse) String() string {
 func (*GetGraphResponse) ProtoMessage() {}
 
 func (x *GetGraphResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[9]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1481,7 +1843,7 @@ func (x *GetGraphResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGraphResponse.ProtoReflect.Descriptor instead.
 func (*GetGraphResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{9}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GetGraphResponse) GetServices() []*Service {
@@ -1553,7 +1915,7 @@ type TraceSummary struct {
 
 func (x *TraceSummary) Reset() {
 	*x = TraceSummary{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[10]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1565,7 +1927,7 @@ func (x *TraceSummary) String() string {
 func (*TraceSummary) ProtoMessage() {}
 
 func (x *TraceSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[10]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1578,7 +1940,7 @@ func (x *TraceSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceSummary.ProtoReflect.Descriptor instead.
 func (*TraceSummary) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{10}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *TraceSummary) GetTraceId() string {
@@ -1765,7 +2127,7 @@ type SearchTracesRequest struct {
 
 func (x *SearchTracesRequest) Reset() {
 	*x = SearchTracesRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[11]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1777,7 +2139,7 @@ func (x *SearchTracesRequest) String() string {
 func (*SearchTracesRequest) ProtoMessage() {}
 
 func (x *SearchTracesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[11]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1790,7 +2152,7 @@ func (x *SearchTracesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchTracesRequest.ProtoReflect.Descriptor instead.
 func (*SearchTracesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{11}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SearchTracesRequest) GetService() string {
@@ -1885,7 +2247,7 @@ type SearchTracesResponse struct {
 
 func (x *SearchTracesResponse) Reset() {
 	*x = SearchTracesResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[12]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1897,7 +2259,7 @@ func (x *SearchTracesResponse) String() string {
 func (*SearchTracesResponse) ProtoMessage() {}
 
 func (x *SearchTracesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[12]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1910,7 +2272,7 @@ func (x *SearchTracesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchTracesResponse.ProtoReflect.Descriptor instead.
 func (*SearchTracesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{12}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SearchTracesResponse) GetTraces() []*TraceSummary {
@@ -1947,7 +2309,7 @@ type GetTraceRequest struct {
 
 func (x *GetTraceRequest) Reset() {
 	*x = GetTraceRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[13]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1959,7 +2321,7 @@ func (x *GetTraceRequest) String() string {
 func (*GetTraceRequest) ProtoMessage() {}
 
 func (x *GetTraceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[13]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1972,7 +2334,7 @@ func (x *GetTraceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTraceRequest.ProtoReflect.Descriptor instead.
 func (*GetTraceRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{13}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *GetTraceRequest) GetTraceId() string {
@@ -2005,7 +2367,7 @@ type Finding struct {
 
 func (x *Finding) Reset() {
 	*x = Finding{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[14]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2017,7 +2379,7 @@ func (x *Finding) String() string {
 func (*Finding) ProtoMessage() {}
 
 func (x *Finding) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[14]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2030,7 +2392,7 @@ func (x *Finding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Finding.ProtoReflect.Descriptor instead.
 func (*Finding) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{14}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Finding) GetKind() FindingKind {
@@ -2094,7 +2456,7 @@ type SpanNote struct {
 
 func (x *SpanNote) Reset() {
 	*x = SpanNote{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[15]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2106,7 +2468,7 @@ func (x *SpanNote) String() string {
 func (*SpanNote) ProtoMessage() {}
 
 func (x *SpanNote) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[15]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2119,7 +2481,7 @@ func (x *SpanNote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SpanNote.ProtoReflect.Descriptor instead.
 func (*SpanNote) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{15}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SpanNote) GetSpanId() string {
@@ -2211,7 +2573,7 @@ type Cycle struct {
 
 func (x *Cycle) Reset() {
 	*x = Cycle{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[16]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2223,7 +2585,7 @@ func (x *Cycle) String() string {
 func (*Cycle) ProtoMessage() {}
 
 func (x *Cycle) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[16]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2236,7 +2598,7 @@ func (x *Cycle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cycle.ProtoReflect.Descriptor instead.
 func (*Cycle) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{16}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Cycle) GetSpanIds() []string {
@@ -2260,7 +2622,7 @@ type ControlAnomaly struct {
 
 func (x *ControlAnomaly) Reset() {
 	*x = ControlAnomaly{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[17]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2272,7 +2634,7 @@ func (x *ControlAnomaly) String() string {
 func (*ControlAnomaly) ProtoMessage() {}
 
 func (x *ControlAnomaly) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[17]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2285,7 +2647,7 @@ func (x *ControlAnomaly) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlAnomaly.ProtoReflect.Descriptor instead.
 func (*ControlAnomaly) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{17}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ControlAnomaly) GetPattern() ControlPattern {
@@ -2332,7 +2694,7 @@ type GetTraceResponse struct {
 
 func (x *GetTraceResponse) Reset() {
 	*x = GetTraceResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[18]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2344,7 +2706,7 @@ func (x *GetTraceResponse) String() string {
 func (*GetTraceResponse) ProtoMessage() {}
 
 func (x *GetTraceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[18]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2357,7 +2719,7 @@ func (x *GetTraceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTraceResponse.ProtoReflect.Descriptor instead.
 func (*GetTraceResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{18}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *GetTraceResponse) GetSummary() *TraceSummary {
@@ -2420,7 +2782,7 @@ type GetCriticalPathRequest struct {
 
 func (x *GetCriticalPathRequest) Reset() {
 	*x = GetCriticalPathRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[19]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2432,7 +2794,7 @@ func (x *GetCriticalPathRequest) String() string {
 func (*GetCriticalPathRequest) ProtoMessage() {}
 
 func (x *GetCriticalPathRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[19]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2445,7 +2807,7 @@ func (x *GetCriticalPathRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCriticalPathRequest.ProtoReflect.Descriptor instead.
 func (*GetCriticalPathRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{19}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *GetCriticalPathRequest) GetTraceId() string {
@@ -2474,7 +2836,7 @@ type Segment struct {
 
 func (x *Segment) Reset() {
 	*x = Segment{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[20]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2486,7 +2848,7 @@ func (x *Segment) String() string {
 func (*Segment) ProtoMessage() {}
 
 func (x *Segment) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[20]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2499,7 +2861,7 @@ func (x *Segment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Segment.ProtoReflect.Descriptor instead.
 func (*Segment) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{20}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Segment) GetSpanId() string {
@@ -2560,7 +2922,7 @@ type PathShare struct {
 
 func (x *PathShare) Reset() {
 	*x = PathShare{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[21]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2572,7 +2934,7 @@ func (x *PathShare) String() string {
 func (*PathShare) ProtoMessage() {}
 
 func (x *PathShare) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[21]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2585,7 +2947,7 @@ func (x *PathShare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathShare.ProtoReflect.Descriptor instead.
 func (*PathShare) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{21}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *PathShare) GetService() string {
@@ -2631,7 +2993,7 @@ type GetCriticalPathResponse struct {
 
 func (x *GetCriticalPathResponse) Reset() {
 	*x = GetCriticalPathResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[22]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2643,7 +3005,7 @@ func (x *GetCriticalPathResponse) String() string {
 func (*GetCriticalPathResponse) ProtoMessage() {}
 
 func (x *GetCriticalPathResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[22]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2656,7 +3018,7 @@ func (x *GetCriticalPathResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCriticalPathResponse.ProtoReflect.Descriptor instead.
 func (*GetCriticalPathResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{22}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *GetCriticalPathResponse) GetSegments() []*Segment {
@@ -2707,7 +3069,7 @@ type GetExecutionOrderRequest struct {
 
 func (x *GetExecutionOrderRequest) Reset() {
 	*x = GetExecutionOrderRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[23]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2719,7 +3081,7 @@ func (x *GetExecutionOrderRequest) String() string {
 func (*GetExecutionOrderRequest) ProtoMessage() {}
 
 func (x *GetExecutionOrderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[23]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2732,7 +3094,7 @@ func (x *GetExecutionOrderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExecutionOrderRequest.ProtoReflect.Descriptor instead.
 func (*GetExecutionOrderRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{23}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *GetExecutionOrderRequest) GetTraceId() string {
@@ -2793,7 +3155,7 @@ type Section struct {
 
 func (x *Section) Reset() {
 	*x = Section{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[24]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2805,7 +3167,7 @@ func (x *Section) String() string {
 func (*Section) ProtoMessage() {}
 
 func (x *Section) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[24]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2818,7 +3180,7 @@ func (x *Section) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Section.ProtoReflect.Descriptor instead.
 func (*Section) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{24}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Section) GetParentSpanId() string {
@@ -2873,7 +3235,7 @@ type ServiceLoad struct {
 
 func (x *ServiceLoad) Reset() {
 	*x = ServiceLoad{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[25]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2885,7 +3247,7 @@ func (x *ServiceLoad) String() string {
 func (*ServiceLoad) ProtoMessage() {}
 
 func (x *ServiceLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[25]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2898,7 +3260,7 @@ func (x *ServiceLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceLoad.ProtoReflect.Descriptor instead.
 func (*ServiceLoad) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{25}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ServiceLoad) GetService() string {
@@ -2996,7 +3358,7 @@ type OperationLoad struct {
 
 func (x *OperationLoad) Reset() {
 	*x = OperationLoad{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[26]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3008,7 +3370,7 @@ func (x *OperationLoad) String() string {
 func (*OperationLoad) ProtoMessage() {}
 
 func (x *OperationLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[26]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3021,7 +3383,7 @@ func (x *OperationLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationLoad.ProtoReflect.Descriptor instead.
 func (*OperationLoad) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{26}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *OperationLoad) GetService() string {
@@ -3120,7 +3482,7 @@ type GetExecutionOrderResponse struct {
 
 func (x *GetExecutionOrderResponse) Reset() {
 	*x = GetExecutionOrderResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[27]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3132,7 +3494,7 @@ func (x *GetExecutionOrderResponse) String() string {
 func (*GetExecutionOrderResponse) ProtoMessage() {}
 
 func (x *GetExecutionOrderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[27]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3145,7 +3507,7 @@ func (x *GetExecutionOrderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetExecutionOrderResponse.ProtoReflect.Descriptor instead.
 func (*GetExecutionOrderResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{27}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *GetExecutionOrderResponse) GetSections() []*Section {
@@ -3202,7 +3564,7 @@ type GetFlameGraphRequest struct {
 
 func (x *GetFlameGraphRequest) Reset() {
 	*x = GetFlameGraphRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[28]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3214,7 +3576,7 @@ func (x *GetFlameGraphRequest) String() string {
 func (*GetFlameGraphRequest) ProtoMessage() {}
 
 func (x *GetFlameGraphRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[28]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3227,7 +3589,7 @@ func (x *GetFlameGraphRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetFlameGraphRequest.ProtoReflect.Descriptor instead.
 func (*GetFlameGraphRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{28}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *GetFlameGraphRequest) GetTraceId() string {
@@ -3288,7 +3650,7 @@ type FlameFrame struct {
 
 func (x *FlameFrame) Reset() {
 	*x = FlameFrame{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[29]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3300,7 +3662,7 @@ func (x *FlameFrame) String() string {
 func (*FlameFrame) ProtoMessage() {}
 
 func (x *FlameFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[29]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3313,7 +3675,7 @@ func (x *FlameFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlameFrame.ProtoReflect.Descriptor instead.
 func (*FlameFrame) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{29}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *FlameFrame) GetService() string {
@@ -3391,7 +3753,7 @@ type GetFlameGraphResponse struct {
 
 func (x *GetFlameGraphResponse) Reset() {
 	*x = GetFlameGraphResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[30]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3403,7 +3765,7 @@ func (x *GetFlameGraphResponse) String() string {
 func (*GetFlameGraphResponse) ProtoMessage() {}
 
 func (x *GetFlameGraphResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[30]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3416,7 +3778,7 @@ func (x *GetFlameGraphResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetFlameGraphResponse.ProtoReflect.Descriptor instead.
 func (*GetFlameGraphResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{30}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *GetFlameGraphResponse) GetFrames() []*FlameFrame {
@@ -3478,7 +3840,7 @@ type CompareTracesRequest struct {
 
 func (x *CompareTracesRequest) Reset() {
 	*x = CompareTracesRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[31]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3490,7 +3852,7 @@ func (x *CompareTracesRequest) String() string {
 func (*CompareTracesRequest) ProtoMessage() {}
 
 func (x *CompareTracesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[31]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3503,7 +3865,7 @@ func (x *CompareTracesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareTracesRequest.ProtoReflect.Descriptor instead.
 func (*CompareTracesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{31}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CompareTracesRequest) GetSelected() *SearchTracesRequest {
@@ -3545,7 +3907,7 @@ type GetBottlenecksRequest struct {
 
 func (x *GetBottlenecksRequest) Reset() {
 	*x = GetBottlenecksRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[32]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3557,7 +3919,7 @@ func (x *GetBottlenecksRequest) String() string {
 func (*GetBottlenecksRequest) ProtoMessage() {}
 
 func (x *GetBottlenecksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[32]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3570,7 +3932,7 @@ func (x *GetBottlenecksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBottlenecksRequest.ProtoReflect.Descriptor instead.
 func (*GetBottlenecksRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{32}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *GetBottlenecksRequest) GetTraces() *SearchTracesRequest {
@@ -3612,7 +3974,7 @@ type GetControlFlowRequest struct {
 
 func (x *GetControlFlowRequest) Reset() {
 	*x = GetControlFlowRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[33]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3624,7 +3986,7 @@ func (x *GetControlFlowRequest) String() string {
 func (*GetControlFlowRequest) ProtoMessage() {}
 
 func (x *GetControlFlowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[33]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3637,7 +3999,7 @@ func (x *GetControlFlowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetControlFlowRequest.ProtoReflect.Descriptor instead.
 func (*GetControlFlowRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{33}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *GetControlFlowRequest) GetTraceId() string {
@@ -3661,7 +4023,7 @@ type GetControlFlowResponse struct {
 
 func (x *GetControlFlowResponse) Reset() {
 	*x = GetControlFlowResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[34]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3673,7 +4035,7 @@ func (x *GetControlFlowResponse) String() string {
 func (*GetControlFlowResponse) ProtoMessage() {}
 
 func (x *GetControlFlowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[34]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3686,7 +4048,7 @@ func (x *GetControlFlowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetControlFlowResponse.ProtoReflect.Descriptor instead.
 func (*GetControlFlowResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{34}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *GetControlFlowResponse) GetState() ControlState {
@@ -3724,7 +4086,7 @@ type ControlFlow struct {
 
 func (x *ControlFlow) Reset() {
 	*x = ControlFlow{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[35]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3736,7 +4098,7 @@ func (x *ControlFlow) String() string {
 func (*ControlFlow) ProtoMessage() {}
 
 func (x *ControlFlow) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[35]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3749,7 +4111,7 @@ func (x *ControlFlow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlFlow.ProtoReflect.Descriptor instead.
 func (*ControlFlow) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{35}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ControlFlow) GetKind() FlowKind {
@@ -3787,7 +4149,7 @@ type ControlTransition struct {
 
 func (x *ControlTransition) Reset() {
 	*x = ControlTransition{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[36]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3799,7 +4161,7 @@ func (x *ControlTransition) String() string {
 func (*ControlTransition) ProtoMessage() {}
 
 func (x *ControlTransition) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[36]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3812,7 +4174,7 @@ func (x *ControlTransition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlTransition.ProtoReflect.Descriptor instead.
 func (*ControlTransition) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{36}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ControlTransition) GetEvent() ControlEvent {
@@ -3856,7 +4218,7 @@ type ListControlFaultsRequest struct {
 
 func (x *ListControlFaultsRequest) Reset() {
 	*x = ListControlFaultsRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[37]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3868,7 +4230,7 @@ func (x *ListControlFaultsRequest) String() string {
 func (*ListControlFaultsRequest) ProtoMessage() {}
 
 func (x *ListControlFaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[37]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3881,7 +4243,7 @@ func (x *ListControlFaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListControlFaultsRequest.ProtoReflect.Descriptor instead.
 func (*ListControlFaultsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{37}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ListControlFaultsRequest) GetPattern() ControlPattern {
@@ -3940,7 +4302,7 @@ type ListControlFaultsResponse struct {
 
 func (x *ListControlFaultsResponse) Reset() {
 	*x = ListControlFaultsResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[38]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3952,7 +4314,7 @@ func (x *ListControlFaultsResponse) String() string {
 func (*ListControlFaultsResponse) ProtoMessage() {}
 
 func (x *ListControlFaultsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[38]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3965,7 +4327,7 @@ func (x *ListControlFaultsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListControlFaultsResponse.ProtoReflect.Descriptor instead.
 func (*ListControlFaultsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{38}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ListControlFaultsResponse) GetFaults() []*ControlFault {
@@ -4013,7 +4375,7 @@ type ControlFault struct {
 
 func (x *ControlFault) Reset() {
 	*x = ControlFault{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[39]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4025,7 +4387,7 @@ func (x *ControlFault) String() string {
 func (*ControlFault) ProtoMessage() {}
 
 func (x *ControlFault) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[39]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4038,7 +4400,7 @@ func (x *ControlFault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControlFault.ProtoReflect.Descriptor instead.
 func (*ControlFault) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{39}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ControlFault) GetPattern() ControlPattern {
@@ -4127,7 +4489,7 @@ type ListQualityRequest struct {
 
 func (x *ListQualityRequest) Reset() {
 	*x = ListQualityRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[40]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4139,7 +4501,7 @@ func (x *ListQualityRequest) String() string {
 func (*ListQualityRequest) ProtoMessage() {}
 
 func (x *ListQualityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[40]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4152,7 +4514,7 @@ func (x *ListQualityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQualityRequest.ProtoReflect.Descriptor instead.
 func (*ListQualityRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{40}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{43}
 }
 
 // ListQualityResponse lists up to 1000 services, ordered by name.
@@ -4165,7 +4527,7 @@ type ListQualityResponse struct {
 
 func (x *ListQualityResponse) Reset() {
 	*x = ListQualityResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[41]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4177,7 +4539,7 @@ func (x *ListQualityResponse) String() string {
 func (*ListQualityResponse) ProtoMessage() {}
 
 func (x *ListQualityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[41]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4190,7 +4552,7 @@ func (x *ListQualityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQualityResponse.ProtoReflect.Descriptor instead.
 func (*ListQualityResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{41}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ListQualityResponse) GetServices() []*TraceQuality {
@@ -4216,7 +4578,7 @@ type TraceQuality struct {
 
 func (x *TraceQuality) Reset() {
 	*x = TraceQuality{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[42]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4228,7 +4590,7 @@ func (x *TraceQuality) String() string {
 func (*TraceQuality) ProtoMessage() {}
 
 func (x *TraceQuality) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[42]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4241,7 +4603,7 @@ func (x *TraceQuality) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceQuality.ProtoReflect.Descriptor instead.
 func (*TraceQuality) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{42}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *TraceQuality) GetService() string {
@@ -4281,7 +4643,7 @@ type GetLedgerRequest struct {
 
 func (x *GetLedgerRequest) Reset() {
 	*x = GetLedgerRequest{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[43]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4293,7 +4655,7 @@ func (x *GetLedgerRequest) String() string {
 func (*GetLedgerRequest) ProtoMessage() {}
 
 func (x *GetLedgerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[43]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4306,7 +4668,7 @@ func (x *GetLedgerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLedgerRequest.ProtoReflect.Descriptor instead.
 func (*GetLedgerRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{43}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{46}
 }
 
 // GetLedgerResponse counts spans over the lifetime of the store. Counts remain exact across
@@ -4339,7 +4701,7 @@ type GetLedgerResponse struct {
 
 func (x *GetLedgerResponse) Reset() {
 	*x = GetLedgerResponse{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[44]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4351,7 +4713,7 @@ func (x *GetLedgerResponse) String() string {
 func (*GetLedgerResponse) ProtoMessage() {}
 
 func (x *GetLedgerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[44]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4364,7 +4726,7 @@ func (x *GetLedgerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLedgerResponse.ProtoReflect.Descriptor instead.
 func (*GetLedgerResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{44}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *GetLedgerResponse) GetReceived() uint64 {
@@ -4450,7 +4812,7 @@ type DroppedCount struct {
 
 func (x *DroppedCount) Reset() {
 	*x = DroppedCount{}
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[45]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4462,7 +4824,7 @@ func (x *DroppedCount) String() string {
 func (*DroppedCount) ProtoMessage() {}
 
 func (x *DroppedCount) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[45]
+	mi := &file_triflow_assembly_v1_assembly_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4475,7 +4837,7 @@ func (x *DroppedCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DroppedCount.ProtoReflect.Descriptor instead.
 func (*DroppedCount) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{45}
+	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *DroppedCount) GetReason() string {
@@ -4496,7 +4858,7 @@ var File_triflow_assembly_v1_assembly_proto protoreflect.FileDescriptor
 
 const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\n" +
-	"\"triflow/assembly/v1/assembly.proto\x12\x13triflow.assembly.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a(opentelemetry/proto/trace/v1/trace.proto\x1a!triflow/assembly/v1/compare.proto\x1a\x1ftriflow/assembly/v1/clock.proto\"\xd5\x02\n" +
+	"\"triflow/assembly/v1/assembly.proto\x12\x13triflow.assembly.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a(opentelemetry/proto/trace/v1/trace.proto\x1a!triflow/assembly/v1/compare.proto\x1a\x1ftriflow/assembly/v1/clock.proto\"\xed\x02\n" +
 	"\x03Red\x12\x12\n" +
 	"\x04rate\x18\x01 \x01(\x01R\x04rate\x12\x1f\n" +
 	"\verror_ratio\x18\x02 \x01(\x01R\n" +
@@ -4507,37 +4869,72 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\brequests\x18\x06 \x01(\x04R\brequests\x12)\n" +
 	"\x10mean_concurrency\x18\a \x01(\x01R\x0fmeanConcurrency\x12)\n" +
 	"\x10peak_concurrency\x18\b \x01(\x01R\x0fpeakConcurrency\x12 \n" +
-	"\vutilisation\x18\t \x01(\x01R\vutilisation\"\xbe\x01\n" +
+	"\vutilisation\x18\t \x01(\x01R\vutilisation\x12\x16\n" +
+	"\x06errors\x18\n" +
+	" \x01(\x04R\x06errors\"\xdb\x01\n" +
+	"\rDurationStats\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\x04R\x05count\x12-\n" +
+	"\x04mean\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x04mean\x12+\n" +
+	"\x03p50\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x03p50\x12+\n" +
+	"\x03p90\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x03p90\x12+\n" +
+	"\x03p99\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\x03p99\"\x8e\x02\n" +
 	"\aService\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1d.triflow.assembly.v1.NodeKindR\x04kind\x12*\n" +
 	"\x03red\x18\x03 \x01(\v2\x18.triflow.assembly.v1.RedR\x03red\x12@\n" +
-	"\x0elast_seen_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\flastSeenTime\"s\n" +
+	"\x0elast_seen_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\flastSeenTime\x12\x0e\n" +
+	"\x02id\x18\x05 \x01(\tR\x02id\x12\x1c\n" +
+	"\tnamespace\x18\x06 \x01(\tR\tnamespace\x12 \n" +
+	"\venvironment\x18\a \x01(\tR\venvironment\"\xa9\x01\n" +
+	"\x0fServiceInstance\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\x12*\n" +
+	"\x03red\x18\x03 \x01(\v2\x18.triflow.assembly.v1.RedR\x03red\x12@\n" +
+	"\x0elast_seen_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\flastSeenTime\"\x98\x01\n" +
+	"\x0eServiceVersion\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\tR\aversion\x12*\n" +
+	"\x03red\x18\x02 \x01(\v2\x18.triflow.assembly.v1.RedR\x03red\x12@\n" +
+	"\x0elast_seen_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\flastSeenTime\"s\n" +
 	"\tOperation\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12*\n" +
 	"\x03red\x18\x02 \x01(\v2\x18.triflow.assembly.v1.RedR\x03red\x12&\n" +
-	"\x0fwaits_by_design\x18\x03 \x01(\bR\rwaitsByDesign\"\x86\x01\n" +
+	"\x0fwaits_by_design\x18\x03 \x01(\bR\rwaitsByDesign\"\xcb\x02\n" +
 	"\x04Edge\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x16\n" +
 	"\x06server\x18\x02 \x01(\tR\x06server\x12\"\n" +
 	"\fasynchronous\x18\x03 \x01(\bR\fasynchronous\x12*\n" +
-	"\x03red\x18\x04 \x01(\v2\x18.triflow.assembly.v1.RedR\x03red\"H\n" +
+	"\x03red\x18\x04 \x01(\v2\x18.triflow.assembly.v1.RedR\x03red\x12\x1b\n" +
+	"\tclient_id\x18\x05 \x01(\tR\bclientId\x12\x1b\n" +
+	"\tserver_id\x18\x06 \x01(\tR\bserverId\x12<\n" +
+	"\atransit\x18\a \x01(\v2\".triflow.assembly.v1.DurationStatsR\atransit\x12K\n" +
+	"\x0fconnection_wait\x18\b \x01(\v2\".triflow.assembly.v1.DurationStatsR\x0econnectionWait\"\xba\x01\n" +
 	"\x13ListServicesRequest\x121\n" +
-	"\x06window\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x06window\"P\n" +
+	"\x06window\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x06window\x129\n" +
+	"\n" +
+	"start_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
+	"\bend_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\"P\n" +
 	"\x14ListServicesResponse\x128\n" +
-	"\bservices\x18\x01 \x03(\v2\x1c.triflow.assembly.v1.ServiceR\bservices\"`\n" +
+	"\bservices\x18\x01 \x03(\v2\x1c.triflow.assembly.v1.ServiceR\bservices\"\xd2\x01\n" +
 	"\x11GetServiceRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x121\n" +
-	"\x06window\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x06window\"\xf6\x01\n" +
+	"\x06window\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x06window\x129\n" +
+	"\n" +
+	"start_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
+	"\bend_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\"\xfb\x02\n" +
 	"\x12GetServiceResponse\x126\n" +
 	"\aservice\x18\x01 \x01(\v2\x1c.triflow.assembly.v1.ServiceR\aservice\x12>\n" +
 	"\n" +
 	"operations\x18\x02 \x03(\v2\x1e.triflow.assembly.v1.OperationR\n" +
 	"operations\x123\n" +
 	"\acallers\x18\x03 \x03(\v2\x19.triflow.assembly.v1.EdgeR\acallers\x123\n" +
-	"\acallees\x18\x04 \x03(\v2\x19.triflow.assembly.v1.EdgeR\acallees\"D\n" +
+	"\acallees\x18\x04 \x03(\v2\x19.triflow.assembly.v1.EdgeR\acallees\x12B\n" +
+	"\tinstances\x18\x05 \x03(\v2$.triflow.assembly.v1.ServiceInstanceR\tinstances\x12?\n" +
+	"\bversions\x18\x06 \x03(\v2#.triflow.assembly.v1.ServiceVersionR\bversions\"\xb6\x01\n" +
 	"\x0fGetGraphRequest\x121\n" +
-	"\x06window\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x06window\"}\n" +
+	"\x06window\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x06window\x129\n" +
+	"\n" +
+	"start_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
+	"\bend_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\"}\n" +
 	"\x10GetGraphResponse\x128\n" +
 	"\bservices\x18\x01 \x03(\v2\x1c.triflow.assembly.v1.ServiceR\bservices\x12/\n" +
 	"\x05edges\x18\x02 \x03(\v2\x19.triflow.assembly.v1.EdgeR\x05edges\"\xa5\a\n" +
@@ -4922,7 +5319,7 @@ func file_triflow_assembly_v1_assembly_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_assembly_v1_assembly_proto_enumTypes = make([]protoimpl.EnumInfo, 14)
-var file_triflow_assembly_v1_assembly_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
+var file_triflow_assembly_v1_assembly_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
 var file_triflow_assembly_v1_assembly_proto_goTypes = []any{
 	(NodeKind)(0),                     // 0: triflow.assembly.v1.NodeKind
 	(TraceState)(0),                   // 1: triflow.assembly.v1.TraceState
@@ -4939,189 +5336,210 @@ var file_triflow_assembly_v1_assembly_proto_goTypes = []any{
 	(ControlEvent)(0),                 // 12: triflow.assembly.v1.ControlEvent
 	(FlowKind)(0),                     // 13: triflow.assembly.v1.FlowKind
 	(*Red)(nil),                       // 14: triflow.assembly.v1.Red
-	(*Service)(nil),                   // 15: triflow.assembly.v1.Service
-	(*Operation)(nil),                 // 16: triflow.assembly.v1.Operation
-	(*Edge)(nil),                      // 17: triflow.assembly.v1.Edge
-	(*ListServicesRequest)(nil),       // 18: triflow.assembly.v1.ListServicesRequest
-	(*ListServicesResponse)(nil),      // 19: triflow.assembly.v1.ListServicesResponse
-	(*GetServiceRequest)(nil),         // 20: triflow.assembly.v1.GetServiceRequest
-	(*GetServiceResponse)(nil),        // 21: triflow.assembly.v1.GetServiceResponse
-	(*GetGraphRequest)(nil),           // 22: triflow.assembly.v1.GetGraphRequest
-	(*GetGraphResponse)(nil),          // 23: triflow.assembly.v1.GetGraphResponse
-	(*TraceSummary)(nil),              // 24: triflow.assembly.v1.TraceSummary
-	(*SearchTracesRequest)(nil),       // 25: triflow.assembly.v1.SearchTracesRequest
-	(*SearchTracesResponse)(nil),      // 26: triflow.assembly.v1.SearchTracesResponse
-	(*GetTraceRequest)(nil),           // 27: triflow.assembly.v1.GetTraceRequest
-	(*Finding)(nil),                   // 28: triflow.assembly.v1.Finding
-	(*SpanNote)(nil),                  // 29: triflow.assembly.v1.SpanNote
-	(*Cycle)(nil),                     // 30: triflow.assembly.v1.Cycle
-	(*ControlAnomaly)(nil),            // 31: triflow.assembly.v1.ControlAnomaly
-	(*GetTraceResponse)(nil),          // 32: triflow.assembly.v1.GetTraceResponse
-	(*GetCriticalPathRequest)(nil),    // 33: triflow.assembly.v1.GetCriticalPathRequest
-	(*Segment)(nil),                   // 34: triflow.assembly.v1.Segment
-	(*PathShare)(nil),                 // 35: triflow.assembly.v1.PathShare
-	(*GetCriticalPathResponse)(nil),   // 36: triflow.assembly.v1.GetCriticalPathResponse
-	(*GetExecutionOrderRequest)(nil),  // 37: triflow.assembly.v1.GetExecutionOrderRequest
-	(*Section)(nil),                   // 38: triflow.assembly.v1.Section
-	(*ServiceLoad)(nil),               // 39: triflow.assembly.v1.ServiceLoad
-	(*OperationLoad)(nil),             // 40: triflow.assembly.v1.OperationLoad
-	(*GetExecutionOrderResponse)(nil), // 41: triflow.assembly.v1.GetExecutionOrderResponse
-	(*GetFlameGraphRequest)(nil),      // 42: triflow.assembly.v1.GetFlameGraphRequest
-	(*FlameFrame)(nil),                // 43: triflow.assembly.v1.FlameFrame
-	(*GetFlameGraphResponse)(nil),     // 44: triflow.assembly.v1.GetFlameGraphResponse
-	(*CompareTracesRequest)(nil),      // 45: triflow.assembly.v1.CompareTracesRequest
-	(*GetBottlenecksRequest)(nil),     // 46: triflow.assembly.v1.GetBottlenecksRequest
-	(*GetControlFlowRequest)(nil),     // 47: triflow.assembly.v1.GetControlFlowRequest
-	(*GetControlFlowResponse)(nil),    // 48: triflow.assembly.v1.GetControlFlowResponse
-	(*ControlFlow)(nil),               // 49: triflow.assembly.v1.ControlFlow
-	(*ControlTransition)(nil),         // 50: triflow.assembly.v1.ControlTransition
-	(*ListControlFaultsRequest)(nil),  // 51: triflow.assembly.v1.ListControlFaultsRequest
-	(*ListControlFaultsResponse)(nil), // 52: triflow.assembly.v1.ListControlFaultsResponse
-	(*ControlFault)(nil),              // 53: triflow.assembly.v1.ControlFault
-	(*ListQualityRequest)(nil),        // 54: triflow.assembly.v1.ListQualityRequest
-	(*ListQualityResponse)(nil),       // 55: triflow.assembly.v1.ListQualityResponse
-	(*TraceQuality)(nil),              // 56: triflow.assembly.v1.TraceQuality
-	(*GetLedgerRequest)(nil),          // 57: triflow.assembly.v1.GetLedgerRequest
-	(*GetLedgerResponse)(nil),         // 58: triflow.assembly.v1.GetLedgerResponse
-	(*DroppedCount)(nil),              // 59: triflow.assembly.v1.DroppedCount
-	(*durationpb.Duration)(nil),       // 60: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),     // 61: google.protobuf.Timestamp
-	(*ClockOffset)(nil),               // 62: triflow.assembly.v1.ClockOffset
-	(*v1.ResourceSpans)(nil),          // 63: opentelemetry.proto.trace.v1.ResourceSpans
-	(*CompareTwoTracesRequest)(nil),   // 64: triflow.assembly.v1.CompareTwoTracesRequest
-	(*ListClockOffsetsRequest)(nil),   // 65: triflow.assembly.v1.ListClockOffsetsRequest
-	(*CompareTracesResponse)(nil),     // 66: triflow.assembly.v1.CompareTracesResponse
-	(*CompareTwoTracesResponse)(nil),  // 67: triflow.assembly.v1.CompareTwoTracesResponse
-	(*GetBottlenecksResponse)(nil),    // 68: triflow.assembly.v1.GetBottlenecksResponse
-	(*ListClockOffsetsResponse)(nil),  // 69: triflow.assembly.v1.ListClockOffsetsResponse
+	(*DurationStats)(nil),             // 15: triflow.assembly.v1.DurationStats
+	(*Service)(nil),                   // 16: triflow.assembly.v1.Service
+	(*ServiceInstance)(nil),           // 17: triflow.assembly.v1.ServiceInstance
+	(*ServiceVersion)(nil),            // 18: triflow.assembly.v1.ServiceVersion
+	(*Operation)(nil),                 // 19: triflow.assembly.v1.Operation
+	(*Edge)(nil),                      // 20: triflow.assembly.v1.Edge
+	(*ListServicesRequest)(nil),       // 21: triflow.assembly.v1.ListServicesRequest
+	(*ListServicesResponse)(nil),      // 22: triflow.assembly.v1.ListServicesResponse
+	(*GetServiceRequest)(nil),         // 23: triflow.assembly.v1.GetServiceRequest
+	(*GetServiceResponse)(nil),        // 24: triflow.assembly.v1.GetServiceResponse
+	(*GetGraphRequest)(nil),           // 25: triflow.assembly.v1.GetGraphRequest
+	(*GetGraphResponse)(nil),          // 26: triflow.assembly.v1.GetGraphResponse
+	(*TraceSummary)(nil),              // 27: triflow.assembly.v1.TraceSummary
+	(*SearchTracesRequest)(nil),       // 28: triflow.assembly.v1.SearchTracesRequest
+	(*SearchTracesResponse)(nil),      // 29: triflow.assembly.v1.SearchTracesResponse
+	(*GetTraceRequest)(nil),           // 30: triflow.assembly.v1.GetTraceRequest
+	(*Finding)(nil),                   // 31: triflow.assembly.v1.Finding
+	(*SpanNote)(nil),                  // 32: triflow.assembly.v1.SpanNote
+	(*Cycle)(nil),                     // 33: triflow.assembly.v1.Cycle
+	(*ControlAnomaly)(nil),            // 34: triflow.assembly.v1.ControlAnomaly
+	(*GetTraceResponse)(nil),          // 35: triflow.assembly.v1.GetTraceResponse
+	(*GetCriticalPathRequest)(nil),    // 36: triflow.assembly.v1.GetCriticalPathRequest
+	(*Segment)(nil),                   // 37: triflow.assembly.v1.Segment
+	(*PathShare)(nil),                 // 38: triflow.assembly.v1.PathShare
+	(*GetCriticalPathResponse)(nil),   // 39: triflow.assembly.v1.GetCriticalPathResponse
+	(*GetExecutionOrderRequest)(nil),  // 40: triflow.assembly.v1.GetExecutionOrderRequest
+	(*Section)(nil),                   // 41: triflow.assembly.v1.Section
+	(*ServiceLoad)(nil),               // 42: triflow.assembly.v1.ServiceLoad
+	(*OperationLoad)(nil),             // 43: triflow.assembly.v1.OperationLoad
+	(*GetExecutionOrderResponse)(nil), // 44: triflow.assembly.v1.GetExecutionOrderResponse
+	(*GetFlameGraphRequest)(nil),      // 45: triflow.assembly.v1.GetFlameGraphRequest
+	(*FlameFrame)(nil),                // 46: triflow.assembly.v1.FlameFrame
+	(*GetFlameGraphResponse)(nil),     // 47: triflow.assembly.v1.GetFlameGraphResponse
+	(*CompareTracesRequest)(nil),      // 48: triflow.assembly.v1.CompareTracesRequest
+	(*GetBottlenecksRequest)(nil),     // 49: triflow.assembly.v1.GetBottlenecksRequest
+	(*GetControlFlowRequest)(nil),     // 50: triflow.assembly.v1.GetControlFlowRequest
+	(*GetControlFlowResponse)(nil),    // 51: triflow.assembly.v1.GetControlFlowResponse
+	(*ControlFlow)(nil),               // 52: triflow.assembly.v1.ControlFlow
+	(*ControlTransition)(nil),         // 53: triflow.assembly.v1.ControlTransition
+	(*ListControlFaultsRequest)(nil),  // 54: triflow.assembly.v1.ListControlFaultsRequest
+	(*ListControlFaultsResponse)(nil), // 55: triflow.assembly.v1.ListControlFaultsResponse
+	(*ControlFault)(nil),              // 56: triflow.assembly.v1.ControlFault
+	(*ListQualityRequest)(nil),        // 57: triflow.assembly.v1.ListQualityRequest
+	(*ListQualityResponse)(nil),       // 58: triflow.assembly.v1.ListQualityResponse
+	(*TraceQuality)(nil),              // 59: triflow.assembly.v1.TraceQuality
+	(*GetLedgerRequest)(nil),          // 60: triflow.assembly.v1.GetLedgerRequest
+	(*GetLedgerResponse)(nil),         // 61: triflow.assembly.v1.GetLedgerResponse
+	(*DroppedCount)(nil),              // 62: triflow.assembly.v1.DroppedCount
+	(*durationpb.Duration)(nil),       // 63: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),     // 64: google.protobuf.Timestamp
+	(*ClockOffset)(nil),               // 65: triflow.assembly.v1.ClockOffset
+	(*v1.ResourceSpans)(nil),          // 66: opentelemetry.proto.trace.v1.ResourceSpans
+	(*CompareTwoTracesRequest)(nil),   // 67: triflow.assembly.v1.CompareTwoTracesRequest
+	(*ListClockOffsetsRequest)(nil),   // 68: triflow.assembly.v1.ListClockOffsetsRequest
+	(*CompareTracesResponse)(nil),     // 69: triflow.assembly.v1.CompareTracesResponse
+	(*CompareTwoTracesResponse)(nil),  // 70: triflow.assembly.v1.CompareTwoTracesResponse
+	(*GetBottlenecksResponse)(nil),    // 71: triflow.assembly.v1.GetBottlenecksResponse
+	(*ListClockOffsetsResponse)(nil),  // 72: triflow.assembly.v1.ListClockOffsetsResponse
 }
 var file_triflow_assembly_v1_assembly_proto_depIdxs = []int32{
-	60,  // 0: triflow.assembly.v1.Red.p50:type_name -> google.protobuf.Duration
-	60,  // 1: triflow.assembly.v1.Red.p90:type_name -> google.protobuf.Duration
-	60,  // 2: triflow.assembly.v1.Red.p99:type_name -> google.protobuf.Duration
-	0,   // 3: triflow.assembly.v1.Service.kind:type_name -> triflow.assembly.v1.NodeKind
-	14,  // 4: triflow.assembly.v1.Service.red:type_name -> triflow.assembly.v1.Red
-	61,  // 5: triflow.assembly.v1.Service.last_seen_time:type_name -> google.protobuf.Timestamp
-	14,  // 6: triflow.assembly.v1.Operation.red:type_name -> triflow.assembly.v1.Red
-	14,  // 7: triflow.assembly.v1.Edge.red:type_name -> triflow.assembly.v1.Red
-	60,  // 8: triflow.assembly.v1.ListServicesRequest.window:type_name -> google.protobuf.Duration
-	15,  // 9: triflow.assembly.v1.ListServicesResponse.services:type_name -> triflow.assembly.v1.Service
-	60,  // 10: triflow.assembly.v1.GetServiceRequest.window:type_name -> google.protobuf.Duration
-	15,  // 11: triflow.assembly.v1.GetServiceResponse.service:type_name -> triflow.assembly.v1.Service
-	16,  // 12: triflow.assembly.v1.GetServiceResponse.operations:type_name -> triflow.assembly.v1.Operation
-	17,  // 13: triflow.assembly.v1.GetServiceResponse.callers:type_name -> triflow.assembly.v1.Edge
-	17,  // 14: triflow.assembly.v1.GetServiceResponse.callees:type_name -> triflow.assembly.v1.Edge
-	60,  // 15: triflow.assembly.v1.GetGraphRequest.window:type_name -> google.protobuf.Duration
-	15,  // 16: triflow.assembly.v1.GetGraphResponse.services:type_name -> triflow.assembly.v1.Service
-	17,  // 17: triflow.assembly.v1.GetGraphResponse.edges:type_name -> triflow.assembly.v1.Edge
-	61,  // 18: triflow.assembly.v1.TraceSummary.start_time:type_name -> google.protobuf.Timestamp
-	60,  // 19: triflow.assembly.v1.TraceSummary.duration:type_name -> google.protobuf.Duration
-	1,   // 20: triflow.assembly.v1.TraceSummary.state:type_name -> triflow.assembly.v1.TraceState
-	2,   // 21: triflow.assembly.v1.TraceSummary.phase:type_name -> triflow.assembly.v1.TracePhase
-	61,  // 22: triflow.assembly.v1.TraceSummary.settle_time:type_name -> google.protobuf.Timestamp
-	62,  // 23: triflow.assembly.v1.TraceSummary.clocks:type_name -> triflow.assembly.v1.ClockOffset
-	60,  // 24: triflow.assembly.v1.SearchTracesRequest.min_duration:type_name -> google.protobuf.Duration
-	60,  // 25: triflow.assembly.v1.SearchTracesRequest.max_duration:type_name -> google.protobuf.Duration
-	3,   // 26: triflow.assembly.v1.SearchTracesRequest.status:type_name -> triflow.assembly.v1.StatusFilter
-	61,  // 27: triflow.assembly.v1.SearchTracesRequest.start_time:type_name -> google.protobuf.Timestamp
-	61,  // 28: triflow.assembly.v1.SearchTracesRequest.end_time:type_name -> google.protobuf.Timestamp
-	24,  // 29: triflow.assembly.v1.SearchTracesResponse.traces:type_name -> triflow.assembly.v1.TraceSummary
-	4,   // 30: triflow.assembly.v1.Finding.kind:type_name -> triflow.assembly.v1.FindingKind
-	5,   // 31: triflow.assembly.v1.SpanNote.place:type_name -> triflow.assembly.v1.SpanPlace
-	61,  // 32: triflow.assembly.v1.SpanNote.event_time:type_name -> google.protobuf.Timestamp
-	61,  // 33: triflow.assembly.v1.SpanNote.receive_time:type_name -> google.protobuf.Timestamp
-	60,  // 34: triflow.assembly.v1.SpanNote.duration:type_name -> google.protobuf.Duration
-	61,  // 35: triflow.assembly.v1.SpanNote.corrected_start_time:type_name -> google.protobuf.Timestamp
-	60,  // 36: triflow.assembly.v1.SpanNote.clock_uncertainty:type_name -> google.protobuf.Duration
-	6,   // 37: triflow.assembly.v1.ControlAnomaly.pattern:type_name -> triflow.assembly.v1.ControlPattern
-	24,  // 38: triflow.assembly.v1.GetTraceResponse.summary:type_name -> triflow.assembly.v1.TraceSummary
-	63,  // 39: triflow.assembly.v1.GetTraceResponse.resource_spans:type_name -> opentelemetry.proto.trace.v1.ResourceSpans
-	28,  // 40: triflow.assembly.v1.GetTraceResponse.findings:type_name -> triflow.assembly.v1.Finding
-	29,  // 41: triflow.assembly.v1.GetTraceResponse.span_notes:type_name -> triflow.assembly.v1.SpanNote
-	30,  // 42: triflow.assembly.v1.GetTraceResponse.cycles:type_name -> triflow.assembly.v1.Cycle
-	31,  // 43: triflow.assembly.v1.GetTraceResponse.anomalies:type_name -> triflow.assembly.v1.ControlAnomaly
-	61,  // 44: triflow.assembly.v1.Segment.start_time:type_name -> google.protobuf.Timestamp
-	60,  // 45: triflow.assembly.v1.Segment.duration:type_name -> google.protobuf.Duration
-	60,  // 46: triflow.assembly.v1.PathShare.duration:type_name -> google.protobuf.Duration
-	34,  // 47: triflow.assembly.v1.GetCriticalPathResponse.segments:type_name -> triflow.assembly.v1.Segment
-	35,  // 48: triflow.assembly.v1.GetCriticalPathResponse.shares:type_name -> triflow.assembly.v1.PathShare
-	7,   // 49: triflow.assembly.v1.GetCriticalPathResponse.status:type_name -> triflow.assembly.v1.CriticalPathStatus
-	9,   // 50: triflow.assembly.v1.Section.shape:type_name -> triflow.assembly.v1.SectionShape
-	60,  // 51: triflow.assembly.v1.ServiceLoad.p50:type_name -> google.protobuf.Duration
-	60,  // 52: triflow.assembly.v1.ServiceLoad.p90:type_name -> google.protobuf.Duration
-	60,  // 53: triflow.assembly.v1.ServiceLoad.p99:type_name -> google.protobuf.Duration
-	60,  // 54: triflow.assembly.v1.ServiceLoad.max:type_name -> google.protobuf.Duration
-	60,  // 55: triflow.assembly.v1.OperationLoad.p50:type_name -> google.protobuf.Duration
-	60,  // 56: triflow.assembly.v1.OperationLoad.p90:type_name -> google.protobuf.Duration
-	60,  // 57: triflow.assembly.v1.OperationLoad.p99:type_name -> google.protobuf.Duration
-	60,  // 58: triflow.assembly.v1.OperationLoad.max:type_name -> google.protobuf.Duration
-	38,  // 59: triflow.assembly.v1.GetExecutionOrderResponse.sections:type_name -> triflow.assembly.v1.Section
-	40,  // 60: triflow.assembly.v1.GetExecutionOrderResponse.operations:type_name -> triflow.assembly.v1.OperationLoad
-	8,   // 61: triflow.assembly.v1.GetExecutionOrderResponse.relation:type_name -> triflow.assembly.v1.SpanRelation
-	39,  // 62: triflow.assembly.v1.GetExecutionOrderResponse.services:type_name -> triflow.assembly.v1.ServiceLoad
-	25,  // 63: triflow.assembly.v1.GetFlameGraphRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
-	25,  // 64: triflow.assembly.v1.GetFlameGraphRequest.base:type_name -> triflow.assembly.v1.SearchTracesRequest
-	10,  // 65: triflow.assembly.v1.GetFlameGraphRequest.format:type_name -> triflow.assembly.v1.FlameFormat
-	60,  // 66: triflow.assembly.v1.FlameFrame.self:type_name -> google.protobuf.Duration
-	60,  // 67: triflow.assembly.v1.FlameFrame.total:type_name -> google.protobuf.Duration
-	60,  // 68: triflow.assembly.v1.FlameFrame.base_self:type_name -> google.protobuf.Duration
-	60,  // 69: triflow.assembly.v1.FlameFrame.base_total:type_name -> google.protobuf.Duration
-	43,  // 70: triflow.assembly.v1.GetFlameGraphResponse.frames:type_name -> triflow.assembly.v1.FlameFrame
-	25,  // 71: triflow.assembly.v1.CompareTracesRequest.selected:type_name -> triflow.assembly.v1.SearchTracesRequest
-	25,  // 72: triflow.assembly.v1.CompareTracesRequest.baseline:type_name -> triflow.assembly.v1.SearchTracesRequest
-	25,  // 73: triflow.assembly.v1.GetBottlenecksRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
-	11,  // 74: triflow.assembly.v1.GetControlFlowResponse.state:type_name -> triflow.assembly.v1.ControlState
-	49,  // 75: triflow.assembly.v1.GetControlFlowResponse.flows:type_name -> triflow.assembly.v1.ControlFlow
-	50,  // 76: triflow.assembly.v1.GetControlFlowResponse.moves:type_name -> triflow.assembly.v1.ControlTransition
-	13,  // 77: triflow.assembly.v1.ControlFlow.kind:type_name -> triflow.assembly.v1.FlowKind
-	12,  // 78: triflow.assembly.v1.ControlTransition.event:type_name -> triflow.assembly.v1.ControlEvent
-	61,  // 79: triflow.assembly.v1.ControlTransition.time:type_name -> google.protobuf.Timestamp
-	6,   // 80: triflow.assembly.v1.ListControlFaultsRequest.pattern:type_name -> triflow.assembly.v1.ControlPattern
-	61,  // 81: triflow.assembly.v1.ListControlFaultsRequest.start_time:type_name -> google.protobuf.Timestamp
-	61,  // 82: triflow.assembly.v1.ListControlFaultsRequest.end_time:type_name -> google.protobuf.Timestamp
-	53,  // 83: triflow.assembly.v1.ListControlFaultsResponse.faults:type_name -> triflow.assembly.v1.ControlFault
-	6,   // 84: triflow.assembly.v1.ControlFault.pattern:type_name -> triflow.assembly.v1.ControlPattern
-	61,  // 85: triflow.assembly.v1.ControlFault.first_time:type_name -> google.protobuf.Timestamp
-	61,  // 86: triflow.assembly.v1.ControlFault.last_time:type_name -> google.protobuf.Timestamp
-	56,  // 87: triflow.assembly.v1.ListQualityResponse.services:type_name -> triflow.assembly.v1.TraceQuality
-	59,  // 88: triflow.assembly.v1.GetLedgerResponse.dropped:type_name -> triflow.assembly.v1.DroppedCount
-	18,  // 89: triflow.assembly.v1.AssemblyService.ListServices:input_type -> triflow.assembly.v1.ListServicesRequest
-	20,  // 90: triflow.assembly.v1.AssemblyService.GetService:input_type -> triflow.assembly.v1.GetServiceRequest
-	22,  // 91: triflow.assembly.v1.AssemblyService.GetGraph:input_type -> triflow.assembly.v1.GetGraphRequest
-	25,  // 92: triflow.assembly.v1.AssemblyService.SearchTraces:input_type -> triflow.assembly.v1.SearchTracesRequest
-	27,  // 93: triflow.assembly.v1.AssemblyService.GetTrace:input_type -> triflow.assembly.v1.GetTraceRequest
-	33,  // 94: triflow.assembly.v1.AssemblyService.GetCriticalPath:input_type -> triflow.assembly.v1.GetCriticalPathRequest
-	37,  // 95: triflow.assembly.v1.AssemblyService.GetExecutionOrder:input_type -> triflow.assembly.v1.GetExecutionOrderRequest
-	42,  // 96: triflow.assembly.v1.AssemblyService.GetFlameGraph:input_type -> triflow.assembly.v1.GetFlameGraphRequest
-	45,  // 97: triflow.assembly.v1.AssemblyService.CompareTraces:input_type -> triflow.assembly.v1.CompareTracesRequest
-	64,  // 98: triflow.assembly.v1.AssemblyService.CompareTwoTraces:input_type -> triflow.assembly.v1.CompareTwoTracesRequest
-	46,  // 99: triflow.assembly.v1.AssemblyService.GetBottlenecks:input_type -> triflow.assembly.v1.GetBottlenecksRequest
-	47,  // 100: triflow.assembly.v1.AssemblyService.GetControlFlow:input_type -> triflow.assembly.v1.GetControlFlowRequest
-	51,  // 101: triflow.assembly.v1.AssemblyService.ListControlFaults:input_type -> triflow.assembly.v1.ListControlFaultsRequest
-	65,  // 102: triflow.assembly.v1.AssemblyService.ListClockOffsets:input_type -> triflow.assembly.v1.ListClockOffsetsRequest
-	54,  // 103: triflow.assembly.v1.AssemblyService.ListQuality:input_type -> triflow.assembly.v1.ListQualityRequest
-	57,  // 104: triflow.assembly.v1.AssemblyService.GetLedger:input_type -> triflow.assembly.v1.GetLedgerRequest
-	19,  // 105: triflow.assembly.v1.AssemblyService.ListServices:output_type -> triflow.assembly.v1.ListServicesResponse
-	21,  // 106: triflow.assembly.v1.AssemblyService.GetService:output_type -> triflow.assembly.v1.GetServiceResponse
-	23,  // 107: triflow.assembly.v1.AssemblyService.GetGraph:output_type -> triflow.assembly.v1.GetGraphResponse
-	26,  // 108: triflow.assembly.v1.AssemblyService.SearchTraces:output_type -> triflow.assembly.v1.SearchTracesResponse
-	32,  // 109: triflow.assembly.v1.AssemblyService.GetTrace:output_type -> triflow.assembly.v1.GetTraceResponse
-	36,  // 110: triflow.assembly.v1.AssemblyService.GetCriticalPath:output_type -> triflow.assembly.v1.GetCriticalPathResponse
-	41,  // 111: triflow.assembly.v1.AssemblyService.GetExecutionOrder:output_type -> triflow.assembly.v1.GetExecutionOrderResponse
-	44,  // 112: triflow.assembly.v1.AssemblyService.GetFlameGraph:output_type -> triflow.assembly.v1.GetFlameGraphResponse
-	66,  // 113: triflow.assembly.v1.AssemblyService.CompareTraces:output_type -> triflow.assembly.v1.CompareTracesResponse
-	67,  // 114: triflow.assembly.v1.AssemblyService.CompareTwoTraces:output_type -> triflow.assembly.v1.CompareTwoTracesResponse
-	68,  // 115: triflow.assembly.v1.AssemblyService.GetBottlenecks:output_type -> triflow.assembly.v1.GetBottlenecksResponse
-	48,  // 116: triflow.assembly.v1.AssemblyService.GetControlFlow:output_type -> triflow.assembly.v1.GetControlFlowResponse
-	52,  // 117: triflow.assembly.v1.AssemblyService.ListControlFaults:output_type -> triflow.assembly.v1.ListControlFaultsResponse
-	69,  // 118: triflow.assembly.v1.AssemblyService.ListClockOffsets:output_type -> triflow.assembly.v1.ListClockOffsetsResponse
-	55,  // 119: triflow.assembly.v1.AssemblyService.ListQuality:output_type -> triflow.assembly.v1.ListQualityResponse
-	58,  // 120: triflow.assembly.v1.AssemblyService.GetLedger:output_type -> triflow.assembly.v1.GetLedgerResponse
-	105, // [105:121] is the sub-list for method output_type
-	89,  // [89:105] is the sub-list for method input_type
-	89,  // [89:89] is the sub-list for extension type_name
-	89,  // [89:89] is the sub-list for extension extendee
-	0,   // [0:89] is the sub-list for field type_name
+	63,  // 0: triflow.assembly.v1.Red.p50:type_name -> google.protobuf.Duration
+	63,  // 1: triflow.assembly.v1.Red.p90:type_name -> google.protobuf.Duration
+	63,  // 2: triflow.assembly.v1.Red.p99:type_name -> google.protobuf.Duration
+	63,  // 3: triflow.assembly.v1.DurationStats.mean:type_name -> google.protobuf.Duration
+	63,  // 4: triflow.assembly.v1.DurationStats.p50:type_name -> google.protobuf.Duration
+	63,  // 5: triflow.assembly.v1.DurationStats.p90:type_name -> google.protobuf.Duration
+	63,  // 6: triflow.assembly.v1.DurationStats.p99:type_name -> google.protobuf.Duration
+	0,   // 7: triflow.assembly.v1.Service.kind:type_name -> triflow.assembly.v1.NodeKind
+	14,  // 8: triflow.assembly.v1.Service.red:type_name -> triflow.assembly.v1.Red
+	64,  // 9: triflow.assembly.v1.Service.last_seen_time:type_name -> google.protobuf.Timestamp
+	14,  // 10: triflow.assembly.v1.ServiceInstance.red:type_name -> triflow.assembly.v1.Red
+	64,  // 11: triflow.assembly.v1.ServiceInstance.last_seen_time:type_name -> google.protobuf.Timestamp
+	14,  // 12: triflow.assembly.v1.ServiceVersion.red:type_name -> triflow.assembly.v1.Red
+	64,  // 13: triflow.assembly.v1.ServiceVersion.last_seen_time:type_name -> google.protobuf.Timestamp
+	14,  // 14: triflow.assembly.v1.Operation.red:type_name -> triflow.assembly.v1.Red
+	14,  // 15: triflow.assembly.v1.Edge.red:type_name -> triflow.assembly.v1.Red
+	15,  // 16: triflow.assembly.v1.Edge.transit:type_name -> triflow.assembly.v1.DurationStats
+	15,  // 17: triflow.assembly.v1.Edge.connection_wait:type_name -> triflow.assembly.v1.DurationStats
+	63,  // 18: triflow.assembly.v1.ListServicesRequest.window:type_name -> google.protobuf.Duration
+	64,  // 19: triflow.assembly.v1.ListServicesRequest.start_time:type_name -> google.protobuf.Timestamp
+	64,  // 20: triflow.assembly.v1.ListServicesRequest.end_time:type_name -> google.protobuf.Timestamp
+	16,  // 21: triflow.assembly.v1.ListServicesResponse.services:type_name -> triflow.assembly.v1.Service
+	63,  // 22: triflow.assembly.v1.GetServiceRequest.window:type_name -> google.protobuf.Duration
+	64,  // 23: triflow.assembly.v1.GetServiceRequest.start_time:type_name -> google.protobuf.Timestamp
+	64,  // 24: triflow.assembly.v1.GetServiceRequest.end_time:type_name -> google.protobuf.Timestamp
+	16,  // 25: triflow.assembly.v1.GetServiceResponse.service:type_name -> triflow.assembly.v1.Service
+	19,  // 26: triflow.assembly.v1.GetServiceResponse.operations:type_name -> triflow.assembly.v1.Operation
+	20,  // 27: triflow.assembly.v1.GetServiceResponse.callers:type_name -> triflow.assembly.v1.Edge
+	20,  // 28: triflow.assembly.v1.GetServiceResponse.callees:type_name -> triflow.assembly.v1.Edge
+	17,  // 29: triflow.assembly.v1.GetServiceResponse.instances:type_name -> triflow.assembly.v1.ServiceInstance
+	18,  // 30: triflow.assembly.v1.GetServiceResponse.versions:type_name -> triflow.assembly.v1.ServiceVersion
+	63,  // 31: triflow.assembly.v1.GetGraphRequest.window:type_name -> google.protobuf.Duration
+	64,  // 32: triflow.assembly.v1.GetGraphRequest.start_time:type_name -> google.protobuf.Timestamp
+	64,  // 33: triflow.assembly.v1.GetGraphRequest.end_time:type_name -> google.protobuf.Timestamp
+	16,  // 34: triflow.assembly.v1.GetGraphResponse.services:type_name -> triflow.assembly.v1.Service
+	20,  // 35: triflow.assembly.v1.GetGraphResponse.edges:type_name -> triflow.assembly.v1.Edge
+	64,  // 36: triflow.assembly.v1.TraceSummary.start_time:type_name -> google.protobuf.Timestamp
+	63,  // 37: triflow.assembly.v1.TraceSummary.duration:type_name -> google.protobuf.Duration
+	1,   // 38: triflow.assembly.v1.TraceSummary.state:type_name -> triflow.assembly.v1.TraceState
+	2,   // 39: triflow.assembly.v1.TraceSummary.phase:type_name -> triflow.assembly.v1.TracePhase
+	64,  // 40: triflow.assembly.v1.TraceSummary.settle_time:type_name -> google.protobuf.Timestamp
+	65,  // 41: triflow.assembly.v1.TraceSummary.clocks:type_name -> triflow.assembly.v1.ClockOffset
+	63,  // 42: triflow.assembly.v1.SearchTracesRequest.min_duration:type_name -> google.protobuf.Duration
+	63,  // 43: triflow.assembly.v1.SearchTracesRequest.max_duration:type_name -> google.protobuf.Duration
+	3,   // 44: triflow.assembly.v1.SearchTracesRequest.status:type_name -> triflow.assembly.v1.StatusFilter
+	64,  // 45: triflow.assembly.v1.SearchTracesRequest.start_time:type_name -> google.protobuf.Timestamp
+	64,  // 46: triflow.assembly.v1.SearchTracesRequest.end_time:type_name -> google.protobuf.Timestamp
+	27,  // 47: triflow.assembly.v1.SearchTracesResponse.traces:type_name -> triflow.assembly.v1.TraceSummary
+	4,   // 48: triflow.assembly.v1.Finding.kind:type_name -> triflow.assembly.v1.FindingKind
+	5,   // 49: triflow.assembly.v1.SpanNote.place:type_name -> triflow.assembly.v1.SpanPlace
+	64,  // 50: triflow.assembly.v1.SpanNote.event_time:type_name -> google.protobuf.Timestamp
+	64,  // 51: triflow.assembly.v1.SpanNote.receive_time:type_name -> google.protobuf.Timestamp
+	63,  // 52: triflow.assembly.v1.SpanNote.duration:type_name -> google.protobuf.Duration
+	64,  // 53: triflow.assembly.v1.SpanNote.corrected_start_time:type_name -> google.protobuf.Timestamp
+	63,  // 54: triflow.assembly.v1.SpanNote.clock_uncertainty:type_name -> google.protobuf.Duration
+	6,   // 55: triflow.assembly.v1.ControlAnomaly.pattern:type_name -> triflow.assembly.v1.ControlPattern
+	27,  // 56: triflow.assembly.v1.GetTraceResponse.summary:type_name -> triflow.assembly.v1.TraceSummary
+	66,  // 57: triflow.assembly.v1.GetTraceResponse.resource_spans:type_name -> opentelemetry.proto.trace.v1.ResourceSpans
+	31,  // 58: triflow.assembly.v1.GetTraceResponse.findings:type_name -> triflow.assembly.v1.Finding
+	32,  // 59: triflow.assembly.v1.GetTraceResponse.span_notes:type_name -> triflow.assembly.v1.SpanNote
+	33,  // 60: triflow.assembly.v1.GetTraceResponse.cycles:type_name -> triflow.assembly.v1.Cycle
+	34,  // 61: triflow.assembly.v1.GetTraceResponse.anomalies:type_name -> triflow.assembly.v1.ControlAnomaly
+	64,  // 62: triflow.assembly.v1.Segment.start_time:type_name -> google.protobuf.Timestamp
+	63,  // 63: triflow.assembly.v1.Segment.duration:type_name -> google.protobuf.Duration
+	63,  // 64: triflow.assembly.v1.PathShare.duration:type_name -> google.protobuf.Duration
+	37,  // 65: triflow.assembly.v1.GetCriticalPathResponse.segments:type_name -> triflow.assembly.v1.Segment
+	38,  // 66: triflow.assembly.v1.GetCriticalPathResponse.shares:type_name -> triflow.assembly.v1.PathShare
+	7,   // 67: triflow.assembly.v1.GetCriticalPathResponse.status:type_name -> triflow.assembly.v1.CriticalPathStatus
+	9,   // 68: triflow.assembly.v1.Section.shape:type_name -> triflow.assembly.v1.SectionShape
+	63,  // 69: triflow.assembly.v1.ServiceLoad.p50:type_name -> google.protobuf.Duration
+	63,  // 70: triflow.assembly.v1.ServiceLoad.p90:type_name -> google.protobuf.Duration
+	63,  // 71: triflow.assembly.v1.ServiceLoad.p99:type_name -> google.protobuf.Duration
+	63,  // 72: triflow.assembly.v1.ServiceLoad.max:type_name -> google.protobuf.Duration
+	63,  // 73: triflow.assembly.v1.OperationLoad.p50:type_name -> google.protobuf.Duration
+	63,  // 74: triflow.assembly.v1.OperationLoad.p90:type_name -> google.protobuf.Duration
+	63,  // 75: triflow.assembly.v1.OperationLoad.p99:type_name -> google.protobuf.Duration
+	63,  // 76: triflow.assembly.v1.OperationLoad.max:type_name -> google.protobuf.Duration
+	41,  // 77: triflow.assembly.v1.GetExecutionOrderResponse.sections:type_name -> triflow.assembly.v1.Section
+	43,  // 78: triflow.assembly.v1.GetExecutionOrderResponse.operations:type_name -> triflow.assembly.v1.OperationLoad
+	8,   // 79: triflow.assembly.v1.GetExecutionOrderResponse.relation:type_name -> triflow.assembly.v1.SpanRelation
+	42,  // 80: triflow.assembly.v1.GetExecutionOrderResponse.services:type_name -> triflow.assembly.v1.ServiceLoad
+	28,  // 81: triflow.assembly.v1.GetFlameGraphRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
+	28,  // 82: triflow.assembly.v1.GetFlameGraphRequest.base:type_name -> triflow.assembly.v1.SearchTracesRequest
+	10,  // 83: triflow.assembly.v1.GetFlameGraphRequest.format:type_name -> triflow.assembly.v1.FlameFormat
+	63,  // 84: triflow.assembly.v1.FlameFrame.self:type_name -> google.protobuf.Duration
+	63,  // 85: triflow.assembly.v1.FlameFrame.total:type_name -> google.protobuf.Duration
+	63,  // 86: triflow.assembly.v1.FlameFrame.base_self:type_name -> google.protobuf.Duration
+	63,  // 87: triflow.assembly.v1.FlameFrame.base_total:type_name -> google.protobuf.Duration
+	46,  // 88: triflow.assembly.v1.GetFlameGraphResponse.frames:type_name -> triflow.assembly.v1.FlameFrame
+	28,  // 89: triflow.assembly.v1.CompareTracesRequest.selected:type_name -> triflow.assembly.v1.SearchTracesRequest
+	28,  // 90: triflow.assembly.v1.CompareTracesRequest.baseline:type_name -> triflow.assembly.v1.SearchTracesRequest
+	28,  // 91: triflow.assembly.v1.GetBottlenecksRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
+	11,  // 92: triflow.assembly.v1.GetControlFlowResponse.state:type_name -> triflow.assembly.v1.ControlState
+	52,  // 93: triflow.assembly.v1.GetControlFlowResponse.flows:type_name -> triflow.assembly.v1.ControlFlow
+	53,  // 94: triflow.assembly.v1.GetControlFlowResponse.moves:type_name -> triflow.assembly.v1.ControlTransition
+	13,  // 95: triflow.assembly.v1.ControlFlow.kind:type_name -> triflow.assembly.v1.FlowKind
+	12,  // 96: triflow.assembly.v1.ControlTransition.event:type_name -> triflow.assembly.v1.ControlEvent
+	64,  // 97: triflow.assembly.v1.ControlTransition.time:type_name -> google.protobuf.Timestamp
+	6,   // 98: triflow.assembly.v1.ListControlFaultsRequest.pattern:type_name -> triflow.assembly.v1.ControlPattern
+	64,  // 99: triflow.assembly.v1.ListControlFaultsRequest.start_time:type_name -> google.protobuf.Timestamp
+	64,  // 100: triflow.assembly.v1.ListControlFaultsRequest.end_time:type_name -> google.protobuf.Timestamp
+	56,  // 101: triflow.assembly.v1.ListControlFaultsResponse.faults:type_name -> triflow.assembly.v1.ControlFault
+	6,   // 102: triflow.assembly.v1.ControlFault.pattern:type_name -> triflow.assembly.v1.ControlPattern
+	64,  // 103: triflow.assembly.v1.ControlFault.first_time:type_name -> google.protobuf.Timestamp
+	64,  // 104: triflow.assembly.v1.ControlFault.last_time:type_name -> google.protobuf.Timestamp
+	59,  // 105: triflow.assembly.v1.ListQualityResponse.services:type_name -> triflow.assembly.v1.TraceQuality
+	62,  // 106: triflow.assembly.v1.GetLedgerResponse.dropped:type_name -> triflow.assembly.v1.DroppedCount
+	21,  // 107: triflow.assembly.v1.AssemblyService.ListServices:input_type -> triflow.assembly.v1.ListServicesRequest
+	23,  // 108: triflow.assembly.v1.AssemblyService.GetService:input_type -> triflow.assembly.v1.GetServiceRequest
+	25,  // 109: triflow.assembly.v1.AssemblyService.GetGraph:input_type -> triflow.assembly.v1.GetGraphRequest
+	28,  // 110: triflow.assembly.v1.AssemblyService.SearchTraces:input_type -> triflow.assembly.v1.SearchTracesRequest
+	30,  // 111: triflow.assembly.v1.AssemblyService.GetTrace:input_type -> triflow.assembly.v1.GetTraceRequest
+	36,  // 112: triflow.assembly.v1.AssemblyService.GetCriticalPath:input_type -> triflow.assembly.v1.GetCriticalPathRequest
+	40,  // 113: triflow.assembly.v1.AssemblyService.GetExecutionOrder:input_type -> triflow.assembly.v1.GetExecutionOrderRequest
+	45,  // 114: triflow.assembly.v1.AssemblyService.GetFlameGraph:input_type -> triflow.assembly.v1.GetFlameGraphRequest
+	48,  // 115: triflow.assembly.v1.AssemblyService.CompareTraces:input_type -> triflow.assembly.v1.CompareTracesRequest
+	67,  // 116: triflow.assembly.v1.AssemblyService.CompareTwoTraces:input_type -> triflow.assembly.v1.CompareTwoTracesRequest
+	49,  // 117: triflow.assembly.v1.AssemblyService.GetBottlenecks:input_type -> triflow.assembly.v1.GetBottlenecksRequest
+	50,  // 118: triflow.assembly.v1.AssemblyService.GetControlFlow:input_type -> triflow.assembly.v1.GetControlFlowRequest
+	54,  // 119: triflow.assembly.v1.AssemblyService.ListControlFaults:input_type -> triflow.assembly.v1.ListControlFaultsRequest
+	68,  // 120: triflow.assembly.v1.AssemblyService.ListClockOffsets:input_type -> triflow.assembly.v1.ListClockOffsetsRequest
+	57,  // 121: triflow.assembly.v1.AssemblyService.ListQuality:input_type -> triflow.assembly.v1.ListQualityRequest
+	60,  // 122: triflow.assembly.v1.AssemblyService.GetLedger:input_type -> triflow.assembly.v1.GetLedgerRequest
+	22,  // 123: triflow.assembly.v1.AssemblyService.ListServices:output_type -> triflow.assembly.v1.ListServicesResponse
+	24,  // 124: triflow.assembly.v1.AssemblyService.GetService:output_type -> triflow.assembly.v1.GetServiceResponse
+	26,  // 125: triflow.assembly.v1.AssemblyService.GetGraph:output_type -> triflow.assembly.v1.GetGraphResponse
+	29,  // 126: triflow.assembly.v1.AssemblyService.SearchTraces:output_type -> triflow.assembly.v1.SearchTracesResponse
+	35,  // 127: triflow.assembly.v1.AssemblyService.GetTrace:output_type -> triflow.assembly.v1.GetTraceResponse
+	39,  // 128: triflow.assembly.v1.AssemblyService.GetCriticalPath:output_type -> triflow.assembly.v1.GetCriticalPathResponse
+	44,  // 129: triflow.assembly.v1.AssemblyService.GetExecutionOrder:output_type -> triflow.assembly.v1.GetExecutionOrderResponse
+	47,  // 130: triflow.assembly.v1.AssemblyService.GetFlameGraph:output_type -> triflow.assembly.v1.GetFlameGraphResponse
+	69,  // 131: triflow.assembly.v1.AssemblyService.CompareTraces:output_type -> triflow.assembly.v1.CompareTracesResponse
+	70,  // 132: triflow.assembly.v1.AssemblyService.CompareTwoTraces:output_type -> triflow.assembly.v1.CompareTwoTracesResponse
+	71,  // 133: triflow.assembly.v1.AssemblyService.GetBottlenecks:output_type -> triflow.assembly.v1.GetBottlenecksResponse
+	51,  // 134: triflow.assembly.v1.AssemblyService.GetControlFlow:output_type -> triflow.assembly.v1.GetControlFlowResponse
+	55,  // 135: triflow.assembly.v1.AssemblyService.ListControlFaults:output_type -> triflow.assembly.v1.ListControlFaultsResponse
+	72,  // 136: triflow.assembly.v1.AssemblyService.ListClockOffsets:output_type -> triflow.assembly.v1.ListClockOffsetsResponse
+	58,  // 137: triflow.assembly.v1.AssemblyService.ListQuality:output_type -> triflow.assembly.v1.ListQualityResponse
+	61,  // 138: triflow.assembly.v1.AssemblyService.GetLedger:output_type -> triflow.assembly.v1.GetLedgerResponse
+	123, // [123:139] is the sub-list for method output_type
+	107, // [107:123] is the sub-list for method input_type
+	107, // [107:107] is the sub-list for extension type_name
+	107, // [107:107] is the sub-list for extension extendee
+	0,   // [0:107] is the sub-list for field type_name
 }
 
 func init() { file_triflow_assembly_v1_assembly_proto_init() }
@@ -5131,16 +5549,16 @@ func file_triflow_assembly_v1_assembly_proto_init() {
 	}
 	file_triflow_assembly_v1_compare_proto_init()
 	file_triflow_assembly_v1_clock_proto_init()
-	file_triflow_assembly_v1_assembly_proto_msgTypes[15].OneofWrappers = []any{}
-	file_triflow_assembly_v1_assembly_proto_msgTypes[23].OneofWrappers = []any{}
-	file_triflow_assembly_v1_assembly_proto_msgTypes[32].OneofWrappers = []any{}
+	file_triflow_assembly_v1_assembly_proto_msgTypes[18].OneofWrappers = []any{}
+	file_triflow_assembly_v1_assembly_proto_msgTypes[26].OneofWrappers = []any{}
+	file_triflow_assembly_v1_assembly_proto_msgTypes[35].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_assembly_v1_assembly_proto_rawDesc), len(file_triflow_assembly_v1_assembly_proto_rawDesc)),
 			NumEnums:      14,
-			NumMessages:   46,
+			NumMessages:   49,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

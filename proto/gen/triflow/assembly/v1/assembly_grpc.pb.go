@@ -51,12 +51,14 @@ const (
 // a trace across replicas: reads merge the parts, but searches match and count each part
 // separately.
 type AssemblyServiceClient interface {
-	// ListServices lists the services and dependencies seen within the span metrics retention,
-	// ordered by name.
+	// ListServices lists the services and dependencies with their statistics over a time range.
+	// Errors: INVALID_ARGUMENT; UNAVAILABLE if the metric store is unreachable.
 	ListServices(ctx context.Context, in *ListServicesRequest, opts ...grpc.CallOption) (*ListServicesResponse, error)
-	// GetService returns one service with its operations. Errors: NOT_FOUND.
+	// GetService returns one service with its operations, instances, versions and edges. Errors: same
+	// as ListServices; NOT_FOUND; INVALID_ARGUMENT if several services have the requested name.
 	GetService(ctx context.Context, in *GetServiceRequest, opts ...grpc.CallOption) (*GetServiceResponse, error)
-	// GetGraph returns the service graph, computed from all spans in the window.
+	// GetGraph returns the service graph, computed from all spans in the range. Errors: same as
+	// ListServices.
 	GetGraph(ctx context.Context, in *GetGraphRequest, opts ...grpc.CallOption) (*GetGraphResponse, error)
 	// SearchTraces lists stored and live traces, newest first. A live trace (state OPEN) is matched
 	// against the spans received so far. Errors: INVALID_ARGUMENT.
@@ -285,12 +287,14 @@ func (c *assemblyServiceClient) GetLedger(ctx context.Context, in *GetLedgerRequ
 // a trace across replicas: reads merge the parts, but searches match and count each part
 // separately.
 type AssemblyServiceServer interface {
-	// ListServices lists the services and dependencies seen within the span metrics retention,
-	// ordered by name.
+	// ListServices lists the services and dependencies with their statistics over a time range.
+	// Errors: INVALID_ARGUMENT; UNAVAILABLE if the metric store is unreachable.
 	ListServices(context.Context, *ListServicesRequest) (*ListServicesResponse, error)
-	// GetService returns one service with its operations. Errors: NOT_FOUND.
+	// GetService returns one service with its operations, instances, versions and edges. Errors: same
+	// as ListServices; NOT_FOUND; INVALID_ARGUMENT if several services have the requested name.
 	GetService(context.Context, *GetServiceRequest) (*GetServiceResponse, error)
-	// GetGraph returns the service graph, computed from all spans in the window.
+	// GetGraph returns the service graph, computed from all spans in the range. Errors: same as
+	// ListServices.
 	GetGraph(context.Context, *GetGraphRequest) (*GetGraphResponse, error)
 	// SearchTraces lists stored and live traces, newest first. A live trace (state OPEN) is matched
 	// against the spans received so far. Errors: INVALID_ARGUMENT.

@@ -86,12 +86,14 @@ const (
 
 // AssemblyServiceClient is a client for the triflow.assembly.v1.AssemblyService service.
 type AssemblyServiceClient interface {
-	// ListServices lists the services and dependencies seen within the span metrics retention,
-	// ordered by name.
+	// ListServices lists the services and dependencies with their statistics over a time range.
+	// Errors: INVALID_ARGUMENT; UNAVAILABLE if the metric store is unreachable.
 	ListServices(context.Context, *connect.Request[v1.ListServicesRequest]) (*connect.Response[v1.ListServicesResponse], error)
-	// GetService returns one service with its operations. Errors: NOT_FOUND.
+	// GetService returns one service with its operations, instances, versions and edges. Errors: same
+	// as ListServices; NOT_FOUND; INVALID_ARGUMENT if several services have the requested name.
 	GetService(context.Context, *connect.Request[v1.GetServiceRequest]) (*connect.Response[v1.GetServiceResponse], error)
-	// GetGraph returns the service graph, computed from all spans in the window.
+	// GetGraph returns the service graph, computed from all spans in the range. Errors: same as
+	// ListServices.
 	GetGraph(context.Context, *connect.Request[v1.GetGraphRequest]) (*connect.Response[v1.GetGraphResponse], error)
 	// SearchTraces lists stored and live traces, newest first. A live trace (state OPEN) is matched
 	// against the spans received so far. Errors: INVALID_ARGUMENT.
@@ -352,12 +354,14 @@ func (c *assemblyServiceClient) GetLedger(ctx context.Context, req *connect.Requ
 
 // AssemblyServiceHandler is an implementation of the triflow.assembly.v1.AssemblyService service.
 type AssemblyServiceHandler interface {
-	// ListServices lists the services and dependencies seen within the span metrics retention,
-	// ordered by name.
+	// ListServices lists the services and dependencies with their statistics over a time range.
+	// Errors: INVALID_ARGUMENT; UNAVAILABLE if the metric store is unreachable.
 	ListServices(context.Context, *connect.Request[v1.ListServicesRequest]) (*connect.Response[v1.ListServicesResponse], error)
-	// GetService returns one service with its operations. Errors: NOT_FOUND.
+	// GetService returns one service with its operations, instances, versions and edges. Errors: same
+	// as ListServices; NOT_FOUND; INVALID_ARGUMENT if several services have the requested name.
 	GetService(context.Context, *connect.Request[v1.GetServiceRequest]) (*connect.Response[v1.GetServiceResponse], error)
-	// GetGraph returns the service graph, computed from all spans in the window.
+	// GetGraph returns the service graph, computed from all spans in the range. Errors: same as
+	// ListServices.
 	GetGraph(context.Context, *connect.Request[v1.GetGraphRequest]) (*connect.Response[v1.GetGraphResponse], error)
 	// SearchTraces lists stored and live traces, newest first. A live trace (state OPEN) is matched
 	// against the spans received so far. Errors: INVALID_ARGUMENT.
