@@ -1,0 +1,152 @@
+package spanclass
+
+import (
+	"bytes"
+	"cmp"
+	"strconv"
+)
+
+// PeerKind is the type of a dependency.
+type PeerKind uint8
+
+const (
+	// NoPeer means that the attributes do not identify a dependency.
+	NoPeer PeerKind = iota
+	// Endpoint is an address or a peer.service. It may belong to an instrumented service.
+	Endpoint
+	// Database is a database or cache.
+	Database
+	// Queue is a destination of a messaging system.
+	Queue
+)
+
+// Peer is the remote side of a span.
+type Peer struct {
+	Kind PeerKind
+	// Port is the port at Location. It is 0 if it is unknown or Location is not a host.
+	Port uint16
+	// System is the database or messaging product. It is empty for an Endpoint.
+	System []byte
+	// Location is a host, a peer.service, a database name or a messaging destination. It may be
+	// empty if System is not.
+	Location []byte
+}
+
+// temporaryDestination replaces generated destination names, whose number is unbounded.
+var temporaryDestination = []byte("(temporary)")
+
+// AppendName appends the name of the dependency, such as "postgresql@db", "redis@cache:6380",
+// "kafka@orders" or "api.example.com". It omits the default port of the system, as many
+// instrumentations do. It appends nothing for NoPeer.
+func (p *Peer) AppendName(dst []byte) []byte {
+	dst = append(dst, p.System...)
+	if len(p.System) > 0 && len(p.Location) > 0 {
+		dst = append(dst, '@')
+	}
+	switch {
+	case p.Port == 0 || p.hasDefaultPort():
+		return append(dst, p.Location...)
+	case bytes.IndexByte(p.Location, ':') >= 0:
+		dst = append(append(append(dst, '['), p.Location...), ']')
+	default:
+		dst = append(dst, p.Location...)
+	}
+	return strconv.AppendUint(append(dst, ':'), uint64(p.Port), 10)
+}
+
+func (p *Peer) hasDefaultPort() bool {
+	switch string(p.System) {
+	case "postgresql":
+		return p.Port == 5432
+	case "mysql", "mariadb":
+		return p.Port == 3306
+	case "redis", "valkey":
+		return p.Port == 6379
+	case "mongodb":
+		return p.Port == 27017
+	case "microsoft.sql_server", "mssql":
+		return p.Port == 1433
+	case "oracle.db", "oracle":
+		return p.Port == 1521
+	case "cassandra":
+		return p.Port == 9042
+	case "memcached":
+		return p.Port == 11211
+	case "elasticsearch", "opensearch":
+		return p.Port == 9200
+	case "kafka":
+		return p.Port == 9092
+	case "rabbitmq":
+		return p.Port == 5672
+	}
+	return p.Port == 80 || p.Port == 443
+}
+
+func (a *attributes) describePeer(p *Peer) {
+	switch {
+	case a.dbSystem != nil:
+		p.Kind, p.System = Database, a.dbSystem
+		if a.address == nil {
+			p.Location = a.dbNamespace
+		}
+	case a.broker != nil:
+		p.Kind, p.System, p.Location = Queue, a.broker, a.destinationName()
+	default:
+		p.Location = a.peerService
+	}
+	if p.Location == nil {
+		if host, port := a.hostPort(); len(host) > 0 {
+			p.Location, p.Port = host, uint16(port)
+		}
+	}
+	if p.Kind == NoPeer && p.Location != nil {
+		p.Kind = Endpoint
+	}
+}
+
+func (a *attributes) destinationName() []byte {
+	switch {
+	case a.template != nil:
+		return a.template
+	case a.temporary, hasPrefix(a.destination, "amq.gen-"), hasPrefix(a.destination, "_INBOX."): // RabbitMQ, NATS
+		return temporaryDestination
+	}
+	return a.destination
+}
+
+// hostPort prefers the logical address to that of the socket, which may be a proxy's.
+func (a *attributes) hostPort() (host []byte, port int) {
+	if a.address != nil {
+		host, port = splitHostPort(a.address)
+	} else if host, port = splitHostPort(authority(a.url)); len(host) == 0 {
+		host, port = a.socketAddress, a.socketPort
+	}
+	return host, cmp.Or(a.port, port)
+}
+
+// authority returns the host and port of an absolute URL, without credentials.
+func authority(url []byte) []byte {
+	slash := bytes.IndexByte(url, '/')
+	if slash < 1 || !hasPrefix(url[slash-1:], "://") {
+		return nil
+	}
+	url = url[slash+2:]
+	if end := bytes.IndexAny(url, "/?#"); end >= 0 {
+		url = url[:end]
+	}
+	return url[bytes.LastIndexByte(url, '@')+1:]
+}
+
+// splitHostPort is like net.SplitHostPort, but the port is optional.
+func splitHostPort(address []byte) (host []byte, port int) {
+	if hasPrefix(address, "[") {
+		host, rest, _ := bytes.Cut(address[1:], []byte("]"))
+		return host, parseNumber(bytes.TrimPrefix(rest, []byte(":")))
+	}
+	if colon := bytes.IndexByte(address, ':'); colon >= 0 {
+		if port = parseNumber(address[colon+1:]); port != 0 {
+			return address[:colon], port
+		}
+	}
+	return address, 0
+}

@@ -1,0 +1,135 @@
+// Package spanclass classifies spans by the current and the deprecated OpenTelemetry semantic
+// conventions. The span kind and status alone are not sufficient: a pool wait is a client span but
+// not a call, a 404 response has an error status, and an aborted call may have none.
+//
+// All functions are safe for concurrent use and do not allocate.
+package spanclass
+
+import "github.com/triflow/triflow/pkg/otlp"
+
+// Role is the part that a span has in the communication between services.
+type Role uint8
+
+const (
+	// Internal is any span without another role. It includes the phases of a call that has its own
+	// span, and the creation and settlement of messages.
+	Internal Role = iota
+	// Request is the handling of an incoming call or message.
+	Request
+	// Call is an outgoing request, a query, or the sending of a message.
+	Call
+	// Connect is a wait for a pooled or new connection, including DNS and TLS. Such spans can nest.
+	Connect
+	// Poll is a client span that fetches messages from a broker.
+	Poll
+)
+
+// Operation is the type of a messaging operation.
+type Operation uint8
+
+// Values of messaging.operation.type.
+const (
+	NoOperation Operation = iota
+	Create
+	Send
+	Receive
+	Process
+	Settle
+)
+
+// Outcome is the result of a span.
+type Outcome uint8
+
+const (
+	// OK means that nothing indicates an error.
+	OK Outcome = iota
+	// CallerError is a response that rejects the request itself, such as HTTP 404 or gRPC
+	// INVALID_ARGUMENT. The callee is working.
+	CallerError
+	// Error is an error status or a response that reports a server error.
+	Error
+	// NoResponse is an HTTP call that ended without a response, with or without an error status.
+	NoResponse
+)
+
+// Class describes a span. It aliases the request that contains the span.
+type Class struct {
+	Role      Role
+	Operation Operation
+	Outcome   Outcome
+	// Peer is the target of a call or connection, or the source of a message.
+	Peer Peer
+}
+
+// Failed reports whether the span counts as an error.
+func (c *Class) Failed() bool { return c.Outcome >= Error }
+
+// Classify returns the class of s, of which it uses Raw, Name, Kind and Status. It reads the
+// attributes once, and not at all for server spans and ordinary internal spans.
+func Classify(t *otlp.Traces, s *otlp.Span) (c Class) {
+	if s.Status == otlp.StatusError {
+		c.Outcome = Error
+	}
+	name := t.BytesOf(s.Name)
+	switch {
+	case s.Kind == otlp.KindServer:
+		c.Role = Request
+		return c
+	case s.Kind == otlp.KindConsumer:
+		c.Role = Request
+	case IsConnect(s.Kind, name):
+		c.Role = Connect
+	case s.Kind == otlp.KindProducer, s.Kind == otlp.KindClient && !isCallPhase(name):
+		c.Role = Call
+	default:
+		return c
+	}
+	var a attributes
+	for key, value := range t.SpanAttrs(s) {
+		a.add(key, value)
+	}
+	a.describePeer(&c.Peer)
+	if c.Role == Call && s.Kind == otlp.KindClient && !a.isRequest() && isGenericConnect(name) {
+		c.Role = Connect
+	}
+	if c.Peer.Kind == Queue && c.Role != Connect {
+		c.Operation = messagingOperation(a.operation, s.Kind)
+		c.Role = messagingRole(c.Operation, s.Kind)
+	}
+	if s.Kind == otlp.KindClient && s.Status != otlp.StatusOK && c.Role != Connect {
+		c.Outcome = a.outcome(c.Outcome)
+	}
+	return c
+}
+
+// messagingOperation parses an operation type or name. The span kind provides the default.
+func messagingOperation(text []byte, kind uint8) Operation {
+	switch string(text) {
+	case "create":
+		return Create
+	case "send", "publish":
+		return Send
+	case "receive", "poll":
+		return Receive
+	case "process", "deliver":
+		return Process
+	case "settle", "ack", "nack", "commit":
+		return Settle
+	}
+	if kind == otlp.KindConsumer {
+		return Process
+	}
+	return Send
+}
+
+func messagingRole(op Operation, kind uint8) Role {
+	switch {
+	case op == Create, op == Settle:
+		return Internal
+	case op == Process, kind == otlp.KindConsumer:
+		return Request
+	case op == Receive:
+		return Poll
+	}
+	return Call
+}
