@@ -15,6 +15,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
+	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/meter"
 )
@@ -95,7 +96,7 @@ func (srv *server) ListAnomalies(_ context.Context, in *anomalyv1.ListAnomaliesR
 	if err := srv.s.Ready(); err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
-	rows, next, err := srv.s.table.List(before, size, func(a *anomalyv1.Anomaly) bool {
+	rows, next, err := srv.s.table.List(tenant.Default, before, size, func(a *anomalyv1.Anomaly) bool {
 		return (in.GetService() == "" || a.GetService() == in.GetService() || involves(a.GetSeries(), in.GetService())) &&
 			(!in.GetActive() || a.GetEndTime() == nil) &&
 			(to.IsZero() || a.GetStartTime().AsTime().Before(to)) &&

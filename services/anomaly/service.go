@@ -16,6 +16,7 @@ import (
 	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/storage/table"
+	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/meter"
 )
@@ -40,8 +41,8 @@ const sweepInterval = 5 * time.Second
 
 // anomalyStore is the subset of table.Table that the service uses.
 type anomalyStore interface {
-	Put(id string, a *anomalyv1.Anomaly) error
-	List(before string, limit int, keep func(*anomalyv1.Anomaly) bool) ([]*anomalyv1.Anomaly, string, error)
+	Put(tenant, id string, a *anomalyv1.Anomaly) error
+	List(tenant, before string, limit int, keep func(*anomalyv1.Anomaly) bool) ([]*anomalyv1.Anomaly, string, error)
 	Close() error
 }
 
@@ -116,7 +117,7 @@ func (s *Service) restore() error {
 			open[t.id] = true
 		}
 	}
-	stale, _, err := s.table.List("", s.cfg.MaxAnomalies, func(a *anomalyv1.Anomaly) bool { return a.GetEndTime() == nil && !open[a.GetId()] })
+	stale, _, err := s.table.List(tenant.Default, "", s.cfg.MaxAnomalies, func(a *anomalyv1.Anomaly) bool { return a.GetEndTime() == nil && !open[a.GetId()] })
 	if err != nil {
 		return err
 	}
@@ -216,7 +217,7 @@ func (s *Service) put(changed []*anomalyv1.Anomaly) (stored []string, err error)
 			delete(s.unsaved, id) // the table would evict it anyway
 			continue
 		}
-		if err := s.table.Put(id, s.unsaved[id]); err != nil {
+		if err := s.table.Put(tenant.Default, id, s.unsaved[id]); err != nil {
 			errs = append(errs, err)
 			continue
 		}

@@ -70,11 +70,11 @@ type fullDisk struct {
 	full bool
 }
 
-func (d *fullDisk) Put(id string, a *anomalyv1.Anomaly) error {
+func (d *fullDisk) Put(tenant, id string, a *anomalyv1.Anomaly) error {
 	if d.full {
 		return errors.New("no space left")
 	}
-	return d.anomalyStore.Put(id, a)
+	return d.anomalyStore.Put(tenant, id, a)
 }
 
 func TestFailedWriteIsRetried(t *testing.T) {

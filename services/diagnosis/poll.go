@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/cause"
@@ -94,7 +95,7 @@ func (s *Service) updateIncident(ctx context.Context, g *group.Incident, seen ma
 	if f == nil {
 		f = newIncidentState(g)
 		before := s.history.before(g.Start)
-		if err := s.graphs.Put(g.ID, before.raw); err != nil {
+		if err := s.graphs.Put(tenant.Default, g.ID, before.raw); err != nil {
 			return fmt.Errorf("store graph of incident %s: %w", g.ID, err)
 		}
 		f.graph = before.graph
@@ -117,7 +118,7 @@ func (s *Service) updateIncident(ctx context.Context, g *group.Incident, seen ma
 func (s *Service) put(f *incidentState, next *diagnosisv1.Incident, now time.Time) error {
 	stored := proto.CloneOf(next)
 	stored.UpdateTime = timestamppb.New(now)
-	if err := s.table.Put(stored.GetId(), stored); err != nil {
+	if err := s.table.Put(tenant.Default, stored.GetId(), stored); err != nil {
 		return fmt.Errorf("store incident %s: %w", stored.GetId(), err)
 	}
 	if next.GetState() != f.record.GetState() {

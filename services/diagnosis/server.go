@@ -13,6 +13,7 @@ import (
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
 	"github.com/triflow/triflow/pkg/storage/table"
+	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -40,7 +41,7 @@ func (srv *server) ListIncidents(_ context.Context, in *diagnosisv1.ListIncident
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	rows, next, err := srv.s.table.List(before, size, func(i *diagnosisv1.Incident) bool {
+	rows, next, err := srv.s.table.List(tenant.Default, before, size, func(i *diagnosisv1.Incident) bool {
 		return (in.GetState() == 0 || i.GetState() == in.GetState()) &&
 			(in.GetService() == "" || slices.Contains(i.GetServices(), in.GetService()))
 	})
@@ -57,7 +58,7 @@ func (srv *server) ListIncidents(_ context.Context, in *diagnosisv1.ListIncident
 }
 
 func (srv *server) GetIncident(_ context.Context, in *diagnosisv1.GetIncidentRequest) (*diagnosisv1.GetIncidentResponse, error) {
-	row, err := srv.s.table.Get(in.GetId())
+	row, err := srv.s.table.Get(tenant.Default, in.GetId())
 	if errors.Is(err, table.ErrNotFound) {
 		return nil, rpc.NotFound("incident", in.GetId())
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/storage/table"
+	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -129,7 +130,7 @@ func (s *Service) close() error { return errors.Join(s.table.Close(), s.graphs.C
 
 // restore loads the open incidents.
 func (s *Service) restore() error {
-	rows, _, err := s.table.List("", s.cfg.MaxIncidents, func(i *diagnosisv1.Incident) bool {
+	rows, _, err := s.table.List(tenant.Default, "", s.cfg.MaxIncidents, func(i *diagnosisv1.Incident) bool {
 		return i.GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_OPEN
 	})
 	if err != nil {
@@ -141,7 +142,7 @@ func (s *Service) restore() error {
 			s.lookback = at
 		}
 		f := restoreIncident(row) // clears row.UpdateTime
-		before, err := s.graphs.Get(row.GetId())
+		before, err := s.graphs.Get(tenant.Default, row.GetId())
 		switch {
 		case err == nil:
 			f.graph = newGraph(before)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
+	"github.com/triflow/triflow/pkg/tenant"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/plan"
 )
@@ -45,7 +46,7 @@ func (srv *server) ListRemediations(_ context.Context, in *remediationv1.ListRem
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	rows, next, err := srv.s.table.List(before, size, func(p *remediationv1.Remediation) bool {
+	rows, next, err := srv.s.table.List(tenant.Default, before, size, func(p *remediationv1.Remediation) bool {
 		return (in.GetIncidentId() == "" || p.GetIncidentId() == in.GetIncidentId()) &&
 			(in.GetState() == 0 || p.GetState() == in.GetState())
 	})

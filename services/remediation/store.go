@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/pkg/truncate"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/plan"
@@ -77,7 +78,7 @@ func (s *Service) store(next *remediationv1.Remediation, to remediationv1.Remedi
 
 // put saves a plan and mirrors the table's eviction in memory. The caller holds mu, except in New.
 func (s *Service) put(p *remediationv1.Remediation) error {
-	if err := s.table.Put(p.GetId(), p); err != nil {
+	if err := s.table.Put(tenant.Default, p.GetId(), p); err != nil {
 		// The audit log is now ahead of the plans. A restart reconciles them.
 		s.audit.Fail(err)
 		return err
@@ -112,7 +113,7 @@ func (s *Service) all() []*remediationv1.Remediation {
 // reconcile loads the plans and advances them to their audited state. A plan that is ahead of the
 // audit log means that the log was truncated.
 func (s *Service) reconcile() error {
-	rows, _, err := s.table.List("", maxPlans, nil)
+	rows, _, err := s.table.List(tenant.Default, "", maxPlans, nil)
 	if err != nil {
 		return fmt.Errorf("load plans: %w", err)
 	}

@@ -1,18 +1,30 @@
-// Package table stores a bounded number of protobuf messages in Pebble under time-ordered IDs.
+// Package table stores a bounded number of protobuf messages per tenant in Pebble, under
+// time-ordered IDs.
 //
-// Writes are durable on return, and the oldest rows are evicted first. The key of a row is "r"
-// followed by its ID. Only one process may open a directory at a time.
+// Writes are durable on return, and a tenant's oldest rows are evicted first. The key of a row is
+// "t", the length-prefixed tenant and the ID. The key of a checkpoint is "c" and the tenant. Only one
+// process may open a directory at a time.
 package table
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/pkg/storage/codec"
 	"github.com/triflow/triflow/pkg/storage/pebblelog"
+)
+
+const (
+	prefixRow, prefixCheckpoint = 't', 'c'
+	// maxID sorts after every UTF-8 string.
+	maxID = "\xff"
 )
 
 // ErrNotFound is returned when no row has the requested ID.
@@ -24,67 +36,108 @@ type Table[T proto.Message] struct {
 	newMessage func() T
 	limit      int
 
-	mu   sync.Mutex // guards rows and makes insertion and eviction atomic
-	rows int
+	mu   sync.Mutex     // guards rows and makes insertion and eviction atomic
+	rows map[string]int // row count by tenant
 }
 
-// Open opens or creates the table in dir. limit is the maximum row count and must be positive.
+// Open opens or creates the table in dir. limit is the maximum row count per tenant and must be
+// positive.
 func Open[T proto.Message](dir string, limit int, newMessage func() T) (*Table[T], error) {
 	db, err := pebble.Open(dir, &pebble.Options{MemTableSize: 4 << 20, Logger: pebblelog.Silent{}})
 	if err != nil {
 		return nil, fmt.Errorf("open table %s: %w", dir, err)
 	}
-	t := &Table[T]{db: db, newMessage: newMessage, limit: limit}
-	err = t.scan("", func(string, []byte) (bool, error) { t.rows++; return true, nil })
+	t := &Table[T]{db: db, newMessage: newMessage, limit: limit, rows: map[string]int{}}
+	err = t.scan([]byte{prefixRow}, []byte{prefixRow + 1}, func(key, _ []byte) (bool, error) {
+		r := codec.Reader{Buf: key[1:]}
+		t.rows[string(r.Bytes())]++
+		return true, nil
+	})
 	if err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
 	return t, nil
 }
 
-// Put inserts or replaces a row and evicts the oldest rows over the limit.
-func (t *Table[T]) Put(id string, m T) error {
-	value, err := proto.Marshal(m)
-	if err != nil {
-		return fmt.Errorf("put %s: %w", id, err)
-	}
+// Tenants returns the sorted tenants that have rows.
+func (t *Table[T]) Tenants() []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	batch := t.db.NewBatch()
+	return slices.Sorted(maps.Keys(t.rows))
+}
+
+// Put inserts or replaces a row and evicts the tenant's oldest rows over the limit.
+func (t *Table[T]) Put(tenant, id string, m T) error {
+	return t.Commit(tenant, map[string]T{id: m}, nil)
+}
+
+// Commit is like Put for several rows, keyed by ID. Unless checkpoint is nil, it also replaces the
+// tenant's checkpoint. All changes are applied atomically.
+func (t *Table[T]) Commit(tenant string, rows map[string]T, checkpoint []byte) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	batch := t.db.NewIndexedBatch()
 	defer batch.Close()
-	if err := batch.Set(key(id), value, nil); err != nil {
-		return fmt.Errorf("put %s: %w", id, err)
+	count := t.rows[tenant]
+	for id, m := range rows {
+		added, err := set(batch, key(tenant, id), m)
+		if err != nil {
+			return fmt.Errorf("put %s: %w", id, err)
+		}
+		if added {
+			count++
+		}
 	}
-	_, closer, err := t.db.Get(key(id))
-	added := errors.Is(err, pebble.ErrNotFound)
+	err := dropOldest(batch, tenant, count-t.limit)
+	if err == nil && checkpoint != nil {
+		err = batch.Set(checkpointKey(tenant), checkpoint, nil)
+	}
+	if err == nil {
+		err = batch.Commit(pebble.Sync)
+	}
+	if err != nil {
+		return fmt.Errorf("commit %d rows: %w", len(rows), err)
+	}
+	if count > 0 {
+		t.rows[tenant] = min(count, t.limit)
+	}
+	return nil
+}
+
+// set writes a row and reports whether it is new.
+func set(batch *pebble.Batch, key []byte, m proto.Message) (added bool, err error) {
+	value, err := proto.Marshal(m)
+	if err != nil {
+		return false, err
+	}
+	_, closer, err := batch.Get(key)
+	added = errors.Is(err, pebble.ErrNotFound)
 	if err == nil {
 		err = closer.Close()
 	}
 	if err != nil && !added {
-		return fmt.Errorf("put %s: %w", id, err)
+		return false, err
 	}
-	rows := t.rows
-	if added {
-		rows++
-	}
-	if rows > t.limit {
-		n, err := t.dropOldest(batch, rows-t.limit)
-		if err != nil {
-			return fmt.Errorf("put %s: %w", id, err)
-		}
-		rows -= n
-	}
-	if err := batch.Commit(pebble.Sync); err != nil {
-		return fmt.Errorf("put %s: %w", id, err)
-	}
-	t.rows = rows
-	return nil
+	return added, batch.Set(key, value, nil)
 }
 
-// Get returns the row with the given ID, or ErrNotFound.
-func (t *Table[T]) Get(id string) (T, error) {
+// Checkpoint returns the tenant's last committed checkpoint, or nil if there is none.
+func (t *Table[T]) Checkpoint(tenant string) ([]byte, error) {
+	value, closer, err := t.db.Get(checkpointKey(tenant))
+	if errors.Is(err, pebble.ErrNotFound) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("get checkpoint: %w", err)
+	}
+	defer closer.Close()
+	return slices.Clone(value), nil
+}
+
+// Get returns the tenant's row with the given ID, or ErrNotFound.
+func (t *Table[T]) Get(tenant, id string) (T, error) {
 	var zero T
-	value, closer, err := t.db.Get(key(id))
+	value, closer, err := t.db.Get(key(tenant, id))
 	if errors.Is(err, pebble.ErrNotFound) {
 		return zero, ErrNotFound
 	}
@@ -101,10 +154,11 @@ func (t *Table[T]) Get(id string) (T, error) {
 
 // List returns up to limit rows with IDs less than before ("" for all), newest first, filtered by
 // keep if it is not nil. next is the value of before for the next page, or "" on the last page.
-func (t *Table[T]) List(before string, limit int, keep func(T) bool) (rows []T, next string, err error) {
+func (t *Table[T]) List(tenant, before string, limit int, keep func(T) bool) (rows []T, next string, err error) {
 	var last string
-	err = t.scan(before, func(id string, value []byte) (bool, error) {
-		m := t.newMessage()
+	prefix := key(tenant, "")
+	err = t.scan(prefix, key(tenant, cmp.Or(before, maxID)), func(key, value []byte) (bool, error) {
+		id, m := string(key[len(prefix):]), t.newMessage()
 		if err := proto.Unmarshal(value, m); err != nil {
 			return false, fmt.Errorf("read row %s: %w", id, err)
 		}
@@ -129,13 +183,9 @@ func (t *Table[T]) Close() error {
 	return nil
 }
 
-// scan visits rows with IDs less than before, newest first, until visit returns false.
-func (t *Table[T]) scan(before string, visit func(id string, value []byte) (bool, error)) error {
-	upper := []byte{'r' + 1}
-	if before != "" {
-		upper = key(before)
-	}
-	it, err := t.db.NewIter(&pebble.IterOptions{LowerBound: []byte{'r'}, UpperBound: upper})
+// scan visits the keys in [lower, upper) in descending order until visit returns false.
+func (t *Table[T]) scan(lower, upper []byte, visit func(key, value []byte) (bool, error)) error {
+	it, err := t.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 	if err != nil {
 		return fmt.Errorf("scan table: %w", err)
 	}
@@ -144,7 +194,7 @@ func (t *Table[T]) scan(before string, visit func(id string, value []byte) (bool
 		if err != nil {
 			return errors.Join(fmt.Errorf("scan table: %w", err), it.Close())
 		}
-		more, err := visit(string(it.Key()[1:]), value)
+		more, err := visit(it.Key(), value)
 		if err != nil {
 			return errors.Join(err, it.Close())
 		}
@@ -158,20 +208,23 @@ func (t *Table[T]) scan(before string, visit func(id string, value []byte) (bool
 	return nil
 }
 
-// dropOldest deletes up to n of the oldest committed rows and returns the number deleted.
-func (t *Table[T]) dropOldest(batch *pebble.Batch, n int) (int, error) {
-	it, err := t.db.NewIter(&pebble.IterOptions{LowerBound: []byte{'r'}, UpperBound: []byte{'r' + 1}})
+// dropOldest deletes the tenant's n oldest rows.
+func dropOldest(batch *pebble.Batch, tenant string, n int) error {
+	if n <= 0 {
+		return nil
+	}
+	it, err := batch.NewIter(&pebble.IterOptions{LowerBound: key(tenant, ""), UpperBound: key(tenant, maxID)})
 	if err != nil {
-		return 0, err
+		return err
 	}
-	dropped := 0
-	for ok := it.First(); ok && dropped < n; ok = it.Next() {
-		if err := batch.Delete(it.Key(), nil); err != nil {
-			return 0, errors.Join(err, it.Close())
-		}
-		dropped++
+	for ok := it.First(); ok && n > 0 && err == nil; ok, n = it.Next(), n-1 {
+		err = batch.Delete(it.Key(), nil)
 	}
-	return dropped, it.Close()
+	return errors.Join(err, it.Close())
 }
 
-func key(id string) []byte { return append([]byte{'r'}, id...) }
+func key(tenant, id string) []byte {
+	return append(codec.AppendBytes([]byte{prefixRow}, tenant), id...)
+}
+
+func checkpointKey(tenant string) []byte { return append([]byte{prefixCheckpoint}, tenant...) }

@@ -22,7 +22,7 @@ func open(t *testing.T, dir string, limit int) *table.Table[*diagnosisv1.Inciden
 
 func put(t *testing.T, tb *table.Table[*diagnosisv1.Incident], id, title string) {
 	t.Helper()
-	require.NoError(t, tb.Put(id, &diagnosisv1.Incident{Id: id, Title: title}))
+	require.NoError(t, tb.Put("shop", id, &diagnosisv1.Incident{Id: id, Title: title}))
 }
 
 func titles(rows []*diagnosisv1.Incident) (out []string) {
@@ -38,19 +38,19 @@ func TestListPaginatesNewestFirst(t *testing.T) {
 	for i := range 5 {
 		put(t, tb, fmt.Sprintf("%02d", i), fmt.Sprint(i))
 	}
-	rows, next, err := tb.List("", 2, nil)
+	rows, next, err := tb.List("shop", "", 2, nil)
 	require.NoError(t, err)
 	require.Equal(t, []string{"4", "3"}, titles(rows))
-	rows, next, err = tb.List(next, 3, nil)
+	rows, next, err = tb.List("shop", next, 3, nil)
 	require.NoError(t, err)
 	require.Equal(t, []string{"2", "1", "0"}, titles(rows))
 	require.Empty(t, next)
 
 	odd := func(i *diagnosisv1.Incident) bool { return i.GetTitle() == "1" || i.GetTitle() == "3" }
-	rows, next, err = tb.List("", 1, odd)
+	rows, next, err = tb.List("shop", "", 1, odd)
 	require.NoError(t, err)
 	require.Equal(t, []string{"3"}, titles(rows))
-	rows, next, err = tb.List(next, 1, odd)
+	rows, next, err = tb.List("shop", next, 1, odd)
 	require.NoError(t, err)
 	require.Equal(t, []string{"1"}, titles(rows))
 	require.Empty(t, next)
@@ -65,10 +65,10 @@ func TestPutReplacesAndPersists(t *testing.T) {
 
 	tb = open(t, dir, 100)
 	defer func() { require.NoError(t, tb.Close()) }()
-	got, err := tb.Get("a")
+	got, err := tb.Get("shop", "a")
 	require.NoError(t, err)
 	require.Equal(t, "second", got.GetTitle())
-	_, err = tb.Get("b")
+	_, err = tb.Get("shop", "b")
 	require.ErrorIs(t, err, table.ErrNotFound)
 }
 
@@ -79,7 +79,7 @@ func TestOldestRowsAreEvicted(t *testing.T) {
 		put(t, tb, fmt.Sprintf("%02d", i), fmt.Sprint(i))
 	}
 	put(t, tb, "05", "five")
-	rows, _, err := tb.List("", 10, nil)
+	rows, _, err := tb.List("shop", "", 10, nil)
 	require.NoError(t, err)
 	require.Equal(t, []string{"five", "4", "3"}, titles(rows))
 	require.NoError(t, tb.Close())
@@ -87,7 +87,30 @@ func TestOldestRowsAreEvicted(t *testing.T) {
 	tb = open(t, dir, 2)
 	defer func() { require.NoError(t, tb.Close()) }()
 	put(t, tb, "06", "6")
-	rows, _, err = tb.List("", 10, nil)
+	rows, _, err = tb.List("shop", "", 10, nil)
 	require.NoError(t, err)
 	require.Equal(t, []string{"6", "five"}, titles(rows), "a lower limit applies from the next Put")
+}
+
+func TestTenantsHaveSeparateRowsLimitsAndCheckpoints(t *testing.T) {
+	dir := t.TempDir()
+	tb := open(t, dir, 2)
+	put(t, tb, "0", "kept")
+	many := map[string]*diagnosisv1.Incident{"p1": {Title: "1"}, "p2": {Title: "2"}, "p3": {Title: "3"}}
+	require.NoError(t, tb.Commit("sho", many, []byte("position")))
+	require.NoError(t, tb.Close())
+
+	tb = open(t, dir, 2)
+	defer func() { require.NoError(t, tb.Close()) }()
+	require.Equal(t, []string{"sho", "shop"}, tb.Tenants())
+	for tenant, want := range map[string][]string{"sho": {"3", "2"}, "shop": {"kept"}, "bank": nil} {
+		rows, _, err := tb.List(tenant, "", 10, nil)
+		require.NoError(t, err)
+		require.Equal(t, want, titles(rows))
+		checkpoint, err := tb.Checkpoint(tenant)
+		require.NoError(t, err)
+		require.Equal(t, tenant == "sho", string(checkpoint) == "position")
+	}
+	_, err := tb.Get("shop", "3")
+	require.ErrorIs(t, err, table.ErrNotFound)
 }
