@@ -101,10 +101,10 @@ func (Mining) EnumDescriptor() ([]byte, []int) {
 // LogRecord is one stored record.
 type LogRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Timestamp used for search and retention: the first plausible of the event time, observed time
+	// Timestamp used for search and counts: the first plausible of the event time, observed time
 	// and receive time. Plausible times range from the year 2000 to one day after receipt.
 	Time *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=time,proto3" json:"time,omitempty"`
-	// service.name.
+	// Name of the service: service.name, else the Kubernetes workload, else "unknown_service".
 	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
 	// OTLP severity number, inferred from severity_text if missing. A number outside 0 to 24 is
 	// preserved, but comparisons then use severity_text.
@@ -144,11 +144,16 @@ type LogRecord struct {
 	Flags                  uint32 `protobuf:"varint,19,opt,name=flags,proto3" json:"flags,omitempty"`
 	// Identifies the record for GetLog.
 	Id string `protobuf:"bytes,20,opt,name=id,proto3" json:"id,omitempty"`
-	// Empty if unknown.
+	// The tenant that sent the record.
 	Tenant string `protobuf:"bytes,21,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	// Set only by GetLog.
-	Resource      *v11.Resource            `protobuf:"bytes,22,opt,name=resource,proto3" json:"resource,omitempty"`
-	Scope         *v1.InstrumentationScope `protobuf:"bytes,23,opt,name=scope,proto3" json:"scope,omitempty"`
+	Resource *v11.Resource            `protobuf:"bytes,22,opt,name=resource,proto3" json:"resource,omitempty"`
+	Scope    *v1.InstrumentationScope `protobuf:"bytes,23,opt,name=scope,proto3" json:"scope,omitempty"`
+	// ID of the service, which includes its namespace and environment.
+	ServiceId string `protobuf:"bytes,24,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	// The service instance and the host or Kubernetes node. Empty if the resource names none.
+	Instance      string `protobuf:"bytes,25,opt,name=instance,proto3" json:"instance,omitempty"`
+	Host          string `protobuf:"bytes,26,opt,name=host,proto3" json:"host,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -344,10 +349,31 @@ func (x *LogRecord) GetScope() *v1.InstrumentationScope {
 	return nil
 }
 
+func (x *LogRecord) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
+}
+
+func (x *LogRecord) GetInstance() string {
+	if x != nil {
+		return x.Instance
+	}
+	return ""
+}
+
+func (x *LogRecord) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
 // SearchLogsRequest contains optional filters, all of which must match.
 type SearchLogsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// service.name.
+	// Name or ID of a service.
 	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
 	// 32 hex digits.
 	TraceId string `protobuf:"bytes,2,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
@@ -370,7 +396,7 @@ type SearchLogsRequest struct {
 	Attribute []string `protobuf:"bytes,10,rep,name=attribute,proto3" json:"attribute,omitempty"`
 	// 16 hex digits.
 	SpanId string `protobuf:"bytes,11,opt,name=span_id,json=spanId,proto3" json:"span_id,omitempty"`
-	// Tenant that sent the record.
+	// If set to a tenant other than the caller's, no records match.
 	Tenant        string `protobuf:"bytes,12,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -643,8 +669,9 @@ type AggregateLogsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Selects records, all by default. Pagination fields are ignored.
 	Logs *SearchLogsRequest `protobuf:"bytes,1,opt,name=logs,proto3" json:"logs,omitempty"`
-	// Up to 4 of tenant, service, severity (trace, debug, info, warn, error or fatal), template (ID),
-	// event (name), time, resource.KEY, scope.KEY and record.KEY. Empty produces a single group.
+	// Up to 4 of tenant, service (name), service_id, instance, host, severity (trace, debug, info,
+	// warn, error or fatal), template (ID), event (name), time, resource.KEY, scope.KEY and
+	// record.KEY. Empty produces a single group.
 	GroupBy []string `protobuf:"bytes,2,rep,name=group_by,json=groupBy,proto3" json:"group_by,omitempty"`
 	// Time bucket width, 1 s to 24 h. Defaults to 1 minute.
 	Step *durationpb.Duration `protobuf:"bytes,3,opt,name=step,proto3" json:"step,omitempty"`
@@ -824,7 +851,7 @@ func (x *AggregateLogsResponse) GetOther() uint64 {
 // DeleteLogsRequest identifies a tenant.
 type DeleteLogsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Tenant name assigned at ingestion.
+	// Must be the caller's tenant.
 	Tenant        string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -870,7 +897,7 @@ func (x *DeleteLogsRequest) GetTenant() string {
 // DeleteLogsResponse reports the result of a deletion.
 type DeleteLogsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Number of deleted records, or 0 if counting them timed out.
+	// Number of deleted records, including expired ones that were still on disk.
 	Records       uint64 `protobuf:"varint,1,opt,name=records,proto3" json:"records,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -918,7 +945,7 @@ type LogTemplate struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Stable ID derived from the service and the template's initial text.
 	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// service.name.
+	// Name of the service: service.name, else the Kubernetes workload, else "unknown_service".
 	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
 	// The pattern, or "other" for records beyond the template limit.
 	Template string `protobuf:"bytes,3,opt,name=template,proto3" json:"template,omitempty"`
@@ -931,8 +958,13 @@ type LogTemplate struct {
 	MaxSeverityNumber int32 `protobuf:"varint,7,opt,name=max_severity_number,json=maxSeverityNumber,proto3" json:"max_severity_number,omitempty"`
 	// An example body, truncated to 1 KiB.
 	Example string `protobuf:"bytes,8,opt,name=example,proto3" json:"example,omitempty"`
-	// Records per second over the last 60 s.
-	Rate          float64 `protobuf:"fixed64,9,opt,name=rate,proto3" json:"rate,omitempty"`
+	// Records per second in the minute of event time up to the service's latest record. That minute
+	// advances with the clock while the service sends nothing.
+	Rate float64 `protobuf:"fixed64,9,opt,name=rate,proto3" json:"rate,omitempty"`
+	// ID of the service, which includes its namespace and environment.
+	ServiceId string `protobuf:"bytes,10,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	// IDs of the templates that were merged into this one. Their earlier records and counts keep them.
+	MergedIds     []string `protobuf:"bytes,11,rep,name=merged_ids,json=mergedIds,proto3" json:"merged_ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1030,10 +1062,24 @@ func (x *LogTemplate) GetRate() float64 {
 	return 0
 }
 
+func (x *LogTemplate) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
+}
+
+func (x *LogTemplate) GetMergedIds() []string {
+	if x != nil {
+		return x.MergedIds
+	}
+	return nil
+}
+
 // ListTemplatesRequest contains optional filters.
 type ListTemplatesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// service.name. Empty matches all.
+	// Name or ID of a service. Empty matches all.
 	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
 	// Minimum value of max_severity_number.
 	MinSeverityNumber int32 `protobuf:"varint,2,opt,name=min_severity_number,json=minSeverityNumber,proto3" json:"min_severity_number,omitempty"`
@@ -1167,11 +1213,123 @@ func (x *ListTemplatesResponse) GetNextPageToken() string {
 	return ""
 }
 
+// GetLedgerRequest has no fields.
+type GetLedgerRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetLedgerRequest) Reset() {
+	*x = GetLedgerRequest{}
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetLedgerRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetLedgerRequest) ProtoMessage() {}
+
+func (x *GetLedgerRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetLedgerRequest.ProtoReflect.Descriptor instead.
+func (*GetLedgerRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{13}
+}
+
+// GetLedgerResponse counts a tenant's records over the lifetime of the store. Counts are exact across
+// restarts and unaffected by retention and deletion. received = stored + the sum of discarded.
+type GetLedgerResponse struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Received uint64                 `protobuf:"varint,1,opt,name=received,proto3" json:"received,omitempty"`
+	Stored   uint64                 `protobuf:"varint,2,opt,name=stored,proto3" json:"stored,omitempty"`
+	// Records that were not stored, by reason:
+	//   - duplicate: the client repeated a request
+	//   - undecodable: the request is not valid OTLP
+	Discarded map[string]uint64 `protobuf:"bytes,3,rep,name=discarded,proto3" json:"discarded,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// Stored records that triflow_log_records_total does not include, by reason:
+	//   - future_timestamp: the record is more than 10 minutes ahead of its receive time
+	Uncounted     map[string]uint64 `protobuf:"bytes,4,rep,name=uncounted,proto3" json:"uncounted,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetLedgerResponse) Reset() {
+	*x = GetLedgerResponse{}
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetLedgerResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetLedgerResponse) ProtoMessage() {}
+
+func (x *GetLedgerResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetLedgerResponse.ProtoReflect.Descriptor instead.
+func (*GetLedgerResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *GetLedgerResponse) GetReceived() uint64 {
+	if x != nil {
+		return x.Received
+	}
+	return 0
+}
+
+func (x *GetLedgerResponse) GetStored() uint64 {
+	if x != nil {
+		return x.Stored
+	}
+	return 0
+}
+
+func (x *GetLedgerResponse) GetDiscarded() map[string]uint64 {
+	if x != nil {
+		return x.Discarded
+	}
+	return nil
+}
+
+func (x *GetLedgerResponse) GetUncounted() map[string]uint64 {
+	if x != nil {
+		return x.Uncounted
+	}
+	return nil
+}
+
 var File_triflow_logs_v1_logs_proto protoreflect.FileDescriptor
 
 const file_triflow_logs_v1_logs_proto_rawDesc = "" +
 	"\n" +
-	"\x1atriflow/logs/v1/logs.proto\x12\x0ftriflow.logs.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a*opentelemetry/proto/common/v1/common.proto\x1a.opentelemetry/proto/resource/v1/resource.proto\"\xb9\a\n" +
+	"\x1atriflow/logs/v1/logs.proto\x12\x0ftriflow.logs.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a*opentelemetry/proto/common/v1/common.proto\x1a.opentelemetry/proto/resource/v1/resource.proto\"\x88\b\n" +
 	"\tLogRecord\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12'\n" +
@@ -1203,7 +1361,11 @@ const file_triflow_logs_v1_logs_proto_rawDesc = "" +
 	"\x02id\x18\x14 \x01(\tR\x02id\x12\x16\n" +
 	"\x06tenant\x18\x15 \x01(\tR\x06tenant\x12E\n" +
 	"\bresource\x18\x16 \x01(\v2).opentelemetry.proto.resource.v1.ResourceR\bresource\x12I\n" +
-	"\x05scope\x18\x17 \x01(\v23.opentelemetry.proto.common.v1.InstrumentationScopeR\x05scope\"\xb2\x03\n" +
+	"\x05scope\x18\x17 \x01(\v23.opentelemetry.proto.common.v1.InstrumentationScopeR\x05scope\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\x18 \x01(\tR\tserviceId\x12\x1a\n" +
+	"\binstance\x18\x19 \x01(\tR\binstance\x12\x12\n" +
+	"\x04host\x18\x1a \x01(\tR\x04host\"\xb2\x03\n" +
 	"\x11SearchLogsRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x19\n" +
 	"\btrace_id\x18\x02 \x01(\tR\atraceId\x12\x1f\n" +
@@ -1243,7 +1405,7 @@ const file_triflow_logs_v1_logs_proto_rawDesc = "" +
 	"\x11DeleteLogsRequest\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\".\n" +
 	"\x12DeleteLogsResponse\x12\x18\n" +
-	"\arecords\x18\x01 \x01(\x04R\arecords\"\xbb\x02\n" +
+	"\arecords\x18\x01 \x01(\x04R\arecords\"\xf9\x02\n" +
 	"\vLogTemplate\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x1a\n" +
@@ -1254,7 +1416,12 @@ const file_triflow_logs_v1_logs_proto_rawDesc = "" +
 	"\tlast_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\blastTime\x12.\n" +
 	"\x13max_severity_number\x18\a \x01(\x05R\x11maxSeverityNumber\x12\x18\n" +
 	"\aexample\x18\b \x01(\tR\aexample\x12\x12\n" +
-	"\x04rate\x18\t \x01(\x01R\x04rate\"\xe2\x01\n" +
+	"\x04rate\x18\t \x01(\x01R\x04rate\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\n" +
+	" \x01(\tR\tserviceId\x12\x1d\n" +
+	"\n" +
+	"merged_ids\x18\v \x03(\tR\tmergedIds\"\xe2\x01\n" +
 	"\x14ListTemplatesRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12.\n" +
 	"\x13min_severity_number\x18\x02 \x01(\x05R\x11minSeverityNumber\x12D\n" +
@@ -1264,7 +1431,19 @@ const file_triflow_logs_v1_logs_proto_rawDesc = "" +
 	"page_token\x18\x05 \x01(\tR\tpageToken\"{\n" +
 	"\x15ListTemplatesResponse\x12:\n" +
 	"\ttemplates\x18\x01 \x03(\v2\x1c.triflow.logs.v1.LogTemplateR\ttemplates\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken*\x93\x01\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x12\n" +
+	"\x10GetLedgerRequest\"\xe5\x02\n" +
+	"\x11GetLedgerResponse\x12\x1a\n" +
+	"\breceived\x18\x01 \x01(\x04R\breceived\x12\x16\n" +
+	"\x06stored\x18\x02 \x01(\x04R\x06stored\x12O\n" +
+	"\tdiscarded\x18\x03 \x03(\v21.triflow.logs.v1.GetLedgerResponse.DiscardedEntryR\tdiscarded\x12O\n" +
+	"\tuncounted\x18\x04 \x03(\v21.triflow.logs.v1.GetLedgerResponse.UncountedEntryR\tuncounted\x1a<\n" +
+	"\x0eDiscardedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a<\n" +
+	"\x0eUncountedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01*\x93\x01\n" +
 	"\x06Mining\x12\x16\n" +
 	"\x12MINING_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vMINING_TEXT\x10\x01\x12\x10\n" +
@@ -1272,7 +1451,7 @@ const file_triflow_logs_v1_logs_proto_rawDesc = "" +
 	"\x10MINING_STRUCTURE\x10\x03\x12\x10\n" +
 	"\fMINING_VALUE\x10\x04\x12\x15\n" +
 	"\x11MINING_EVENT_NAME\x10\x05\x12\x0f\n" +
-	"\vMINING_NONE\x10\x062\xdd\x04\n" +
+	"\vMINING_NONE\x10\x062\xb1\x05\n" +
 	"\vLogsService\x12k\n" +
 	"\n" +
 	"SearchLogs\x12\".triflow.logs.v1.SearchLogsRequest\x1a#.triflow.logs.v1.SearchLogsResponse\"\x14\x82\xd3\xe4\x93\x02\x0e\x12\f/api/v1/logs\x12d\n" +
@@ -1280,7 +1459,8 @@ const file_triflow_logs_v1_logs_proto_rawDesc = "" +
 	"\rAggregateLogs\x12%.triflow.logs.v1.AggregateLogsRequest\x1a&.triflow.logs.v1.AggregateLogsResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/aggregate-logs\x12|\n" +
 	"\n" +
 	"DeleteLogs\x12\".triflow.logs.v1.DeleteLogsRequest\x1a#.triflow.logs.v1.DeleteLogsResponse\"%\x82\xd3\xe4\x93\x02\x1f*\x1d/api/v1/tenants/{tenant}/logs\x12}\n" +
-	"\rListTemplates\x12%.triflow.logs.v1.ListTemplatesRequest\x1a&.triflow.logs.v1.ListTemplatesResponse\"\x1d\x82\xd3\xe4\x93\x02\x17\x12\x15/api/v1/log-templatesB\xbb\x01\n" +
+	"\rListTemplates\x12%.triflow.logs.v1.ListTemplatesRequest\x1a&.triflow.logs.v1.ListTemplatesResponse\"\x1d\x82\xd3\xe4\x93\x02\x17\x12\x15/api/v1/log-templates\x12R\n" +
+	"\tGetLedger\x12!.triflow.logs.v1.GetLedgerRequest\x1a\".triflow.logs.v1.GetLedgerResponseB\xbb\x01\n" +
 	"\x13com.triflow.logs.v1B\tLogsProtoP\x01Z;github.com/triflow/triflow/proto/gen/triflow/logs/v1;logsv1\xa2\x02\x03TLX\xaa\x02\x0fTriflow.Logs.V1\xca\x02\x0fTriflow\\Logs\\V1\xe2\x02\x1bTriflow\\Logs\\V1\\GPBMetadata\xea\x02\x11Triflow::Logs::V1b\x06proto3"
 
 var (
@@ -1296,7 +1476,7 @@ func file_triflow_logs_v1_logs_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_logs_v1_logs_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_triflow_logs_v1_logs_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_triflow_logs_v1_logs_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
 var file_triflow_logs_v1_logs_proto_goTypes = []any{
 	(Mining)(0),                     // 0: triflow.logs.v1.Mining
 	(*LogRecord)(nil),               // 1: triflow.logs.v1.LogRecord
@@ -1312,46 +1492,54 @@ var file_triflow_logs_v1_logs_proto_goTypes = []any{
 	(*LogTemplate)(nil),             // 11: triflow.logs.v1.LogTemplate
 	(*ListTemplatesRequest)(nil),    // 12: triflow.logs.v1.ListTemplatesRequest
 	(*ListTemplatesResponse)(nil),   // 13: triflow.logs.v1.ListTemplatesResponse
-	(*timestamppb.Timestamp)(nil),   // 14: google.protobuf.Timestamp
-	(*v1.KeyValue)(nil),             // 15: opentelemetry.proto.common.v1.KeyValue
-	(*v1.AnyValue)(nil),             // 16: opentelemetry.proto.common.v1.AnyValue
-	(*v11.Resource)(nil),            // 17: opentelemetry.proto.resource.v1.Resource
-	(*v1.InstrumentationScope)(nil), // 18: opentelemetry.proto.common.v1.InstrumentationScope
-	(*durationpb.Duration)(nil),     // 19: google.protobuf.Duration
+	(*GetLedgerRequest)(nil),        // 14: triflow.logs.v1.GetLedgerRequest
+	(*GetLedgerResponse)(nil),       // 15: triflow.logs.v1.GetLedgerResponse
+	nil,                             // 16: triflow.logs.v1.GetLedgerResponse.DiscardedEntry
+	nil,                             // 17: triflow.logs.v1.GetLedgerResponse.UncountedEntry
+	(*timestamppb.Timestamp)(nil),   // 18: google.protobuf.Timestamp
+	(*v1.KeyValue)(nil),             // 19: opentelemetry.proto.common.v1.KeyValue
+	(*v1.AnyValue)(nil),             // 20: opentelemetry.proto.common.v1.AnyValue
+	(*v11.Resource)(nil),            // 21: opentelemetry.proto.resource.v1.Resource
+	(*v1.InstrumentationScope)(nil), // 22: opentelemetry.proto.common.v1.InstrumentationScope
+	(*durationpb.Duration)(nil),     // 23: google.protobuf.Duration
 }
 var file_triflow_logs_v1_logs_proto_depIdxs = []int32{
-	14, // 0: triflow.logs.v1.LogRecord.time:type_name -> google.protobuf.Timestamp
-	15, // 1: triflow.logs.v1.LogRecord.attributes:type_name -> opentelemetry.proto.common.v1.KeyValue
-	16, // 2: triflow.logs.v1.LogRecord.body_value:type_name -> opentelemetry.proto.common.v1.AnyValue
+	18, // 0: triflow.logs.v1.LogRecord.time:type_name -> google.protobuf.Timestamp
+	19, // 1: triflow.logs.v1.LogRecord.attributes:type_name -> opentelemetry.proto.common.v1.KeyValue
+	20, // 2: triflow.logs.v1.LogRecord.body_value:type_name -> opentelemetry.proto.common.v1.AnyValue
 	0,  // 3: triflow.logs.v1.LogRecord.mining:type_name -> triflow.logs.v1.Mining
-	17, // 4: triflow.logs.v1.LogRecord.resource:type_name -> opentelemetry.proto.resource.v1.Resource
-	18, // 5: triflow.logs.v1.LogRecord.scope:type_name -> opentelemetry.proto.common.v1.InstrumentationScope
-	14, // 6: triflow.logs.v1.SearchLogsRequest.start_time:type_name -> google.protobuf.Timestamp
-	14, // 7: triflow.logs.v1.SearchLogsRequest.end_time:type_name -> google.protobuf.Timestamp
+	21, // 4: triflow.logs.v1.LogRecord.resource:type_name -> opentelemetry.proto.resource.v1.Resource
+	22, // 5: triflow.logs.v1.LogRecord.scope:type_name -> opentelemetry.proto.common.v1.InstrumentationScope
+	18, // 6: triflow.logs.v1.SearchLogsRequest.start_time:type_name -> google.protobuf.Timestamp
+	18, // 7: triflow.logs.v1.SearchLogsRequest.end_time:type_name -> google.protobuf.Timestamp
 	1,  // 8: triflow.logs.v1.SearchLogsResponse.logs:type_name -> triflow.logs.v1.LogRecord
 	1,  // 9: triflow.logs.v1.GetLogResponse.log:type_name -> triflow.logs.v1.LogRecord
 	2,  // 10: triflow.logs.v1.AggregateLogsRequest.logs:type_name -> triflow.logs.v1.SearchLogsRequest
-	19, // 11: triflow.logs.v1.AggregateLogsRequest.step:type_name -> google.protobuf.Duration
+	23, // 11: triflow.logs.v1.AggregateLogsRequest.step:type_name -> google.protobuf.Duration
 	7,  // 12: triflow.logs.v1.AggregateLogsResponse.groups:type_name -> triflow.logs.v1.LogGroup
-	14, // 13: triflow.logs.v1.LogTemplate.first_time:type_name -> google.protobuf.Timestamp
-	14, // 14: triflow.logs.v1.LogTemplate.last_time:type_name -> google.protobuf.Timestamp
-	14, // 15: triflow.logs.v1.ListTemplatesRequest.first_seen_after:type_name -> google.protobuf.Timestamp
+	18, // 13: triflow.logs.v1.LogTemplate.first_time:type_name -> google.protobuf.Timestamp
+	18, // 14: triflow.logs.v1.LogTemplate.last_time:type_name -> google.protobuf.Timestamp
+	18, // 15: triflow.logs.v1.ListTemplatesRequest.first_seen_after:type_name -> google.protobuf.Timestamp
 	11, // 16: triflow.logs.v1.ListTemplatesResponse.templates:type_name -> triflow.logs.v1.LogTemplate
-	2,  // 17: triflow.logs.v1.LogsService.SearchLogs:input_type -> triflow.logs.v1.SearchLogsRequest
-	4,  // 18: triflow.logs.v1.LogsService.GetLog:input_type -> triflow.logs.v1.GetLogRequest
-	6,  // 19: triflow.logs.v1.LogsService.AggregateLogs:input_type -> triflow.logs.v1.AggregateLogsRequest
-	9,  // 20: triflow.logs.v1.LogsService.DeleteLogs:input_type -> triflow.logs.v1.DeleteLogsRequest
-	12, // 21: triflow.logs.v1.LogsService.ListTemplates:input_type -> triflow.logs.v1.ListTemplatesRequest
-	3,  // 22: triflow.logs.v1.LogsService.SearchLogs:output_type -> triflow.logs.v1.SearchLogsResponse
-	5,  // 23: triflow.logs.v1.LogsService.GetLog:output_type -> triflow.logs.v1.GetLogResponse
-	8,  // 24: triflow.logs.v1.LogsService.AggregateLogs:output_type -> triflow.logs.v1.AggregateLogsResponse
-	10, // 25: triflow.logs.v1.LogsService.DeleteLogs:output_type -> triflow.logs.v1.DeleteLogsResponse
-	13, // 26: triflow.logs.v1.LogsService.ListTemplates:output_type -> triflow.logs.v1.ListTemplatesResponse
-	22, // [22:27] is the sub-list for method output_type
-	17, // [17:22] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	16, // 17: triflow.logs.v1.GetLedgerResponse.discarded:type_name -> triflow.logs.v1.GetLedgerResponse.DiscardedEntry
+	17, // 18: triflow.logs.v1.GetLedgerResponse.uncounted:type_name -> triflow.logs.v1.GetLedgerResponse.UncountedEntry
+	2,  // 19: triflow.logs.v1.LogsService.SearchLogs:input_type -> triflow.logs.v1.SearchLogsRequest
+	4,  // 20: triflow.logs.v1.LogsService.GetLog:input_type -> triflow.logs.v1.GetLogRequest
+	6,  // 21: triflow.logs.v1.LogsService.AggregateLogs:input_type -> triflow.logs.v1.AggregateLogsRequest
+	9,  // 22: triflow.logs.v1.LogsService.DeleteLogs:input_type -> triflow.logs.v1.DeleteLogsRequest
+	12, // 23: triflow.logs.v1.LogsService.ListTemplates:input_type -> triflow.logs.v1.ListTemplatesRequest
+	14, // 24: triflow.logs.v1.LogsService.GetLedger:input_type -> triflow.logs.v1.GetLedgerRequest
+	3,  // 25: triflow.logs.v1.LogsService.SearchLogs:output_type -> triflow.logs.v1.SearchLogsResponse
+	5,  // 26: triflow.logs.v1.LogsService.GetLog:output_type -> triflow.logs.v1.GetLogResponse
+	8,  // 27: triflow.logs.v1.LogsService.AggregateLogs:output_type -> triflow.logs.v1.AggregateLogsResponse
+	10, // 28: triflow.logs.v1.LogsService.DeleteLogs:output_type -> triflow.logs.v1.DeleteLogsResponse
+	13, // 29: triflow.logs.v1.LogsService.ListTemplates:output_type -> triflow.logs.v1.ListTemplatesResponse
+	15, // 30: triflow.logs.v1.LogsService.GetLedger:output_type -> triflow.logs.v1.GetLedgerResponse
+	25, // [25:31] is the sub-list for method output_type
+	19, // [19:25] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_triflow_logs_v1_logs_proto_init() }
@@ -1365,7 +1553,7 @@ func file_triflow_logs_v1_logs_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_logs_v1_logs_proto_rawDesc), len(file_triflow_logs_v1_logs_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   13,
+			NumMessages:   17,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

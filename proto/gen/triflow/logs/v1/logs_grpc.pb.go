@@ -26,13 +26,15 @@ const (
 	LogsService_AggregateLogs_FullMethodName = "/triflow.logs.v1.LogsService/AggregateLogs"
 	LogsService_DeleteLogs_FullMethodName    = "/triflow.logs.v1.LogsService/DeleteLogs"
 	LogsService_ListTemplates_FullMethodName = "/triflow.logs.v1.LogsService/ListTemplates"
+	LogsService_GetLedger_FullMethodName     = "/triflow.logs.v1.LogsService/GetLedger"
 )
 
 // LogsServiceClient is the client API for LogsService service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// LogsService stores every record and counts every template.
+// LogsService stores every record and counts every template. All methods are scoped to the caller's
+// tenant.
 type LogsServiceClient interface {
 	// SearchLogs lists records, newest first. Errors: INVALID_ARGUMENT.
 	SearchLogs(ctx context.Context, in *SearchLogsRequest, opts ...grpc.CallOption) (*SearchLogsResponse, error)
@@ -42,14 +44,15 @@ type LogsServiceClient interface {
 	// AggregateLogs counts records by group. Errors: INVALID_ARGUMENT; DEADLINE_EXCEEDED (narrow the
 	// time range).
 	AggregateLogs(ctx context.Context, in *AggregateLogsRequest, opts ...grpc.CallOption) (*AggregateLogsResponse, error)
-	// DeleteLogs deletes a tenant's records. They disappear from queries immediately and from disk
-	// when their segment expires. Records in flight are still stored, so call it again a minute after
-	// the tenant's last record. Templates and their counts remain. Errors: INVALID_ARGUMENT without a
-	// tenant.
+	// DeleteLogs deletes the records and templates of the caller's tenant from memory and disk.
+	// Records in flight are still stored, so call it again a minute after the tenant's last record.
+	// Errors: INVALID_ARGUMENT without a tenant; NOT_FOUND for another tenant.
 	DeleteLogs(ctx context.Context, in *DeleteLogsRequest, opts ...grpc.CallOption) (*DeleteLogsResponse, error)
 	// ListTemplates lists templates, most records first. The counts of a service add up to the
 	// records it sent. Errors: INVALID_ARGUMENT.
 	ListTemplates(ctx context.Context, in *ListTemplatesRequest, opts ...grpc.CallOption) (*ListTemplatesResponse, error)
+	// GetLedger accounts for every record that ingestion has delivered.
+	GetLedger(ctx context.Context, in *GetLedgerRequest, opts ...grpc.CallOption) (*GetLedgerResponse, error)
 }
 
 type logsServiceClient struct {
@@ -110,11 +113,22 @@ func (c *logsServiceClient) ListTemplates(ctx context.Context, in *ListTemplates
 	return out, nil
 }
 
+func (c *logsServiceClient) GetLedger(ctx context.Context, in *GetLedgerRequest, opts ...grpc.CallOption) (*GetLedgerResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetLedgerResponse)
+	err := c.cc.Invoke(ctx, LogsService_GetLedger_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // LogsServiceServer is the server API for LogsService service.
 // All implementations must embed UnimplementedLogsServiceServer
 // for forward compatibility.
 //
-// LogsService stores every record and counts every template.
+// LogsService stores every record and counts every template. All methods are scoped to the caller's
+// tenant.
 type LogsServiceServer interface {
 	// SearchLogs lists records, newest first. Errors: INVALID_ARGUMENT.
 	SearchLogs(context.Context, *SearchLogsRequest) (*SearchLogsResponse, error)
@@ -124,14 +138,15 @@ type LogsServiceServer interface {
 	// AggregateLogs counts records by group. Errors: INVALID_ARGUMENT; DEADLINE_EXCEEDED (narrow the
 	// time range).
 	AggregateLogs(context.Context, *AggregateLogsRequest) (*AggregateLogsResponse, error)
-	// DeleteLogs deletes a tenant's records. They disappear from queries immediately and from disk
-	// when their segment expires. Records in flight are still stored, so call it again a minute after
-	// the tenant's last record. Templates and their counts remain. Errors: INVALID_ARGUMENT without a
-	// tenant.
+	// DeleteLogs deletes the records and templates of the caller's tenant from memory and disk.
+	// Records in flight are still stored, so call it again a minute after the tenant's last record.
+	// Errors: INVALID_ARGUMENT without a tenant; NOT_FOUND for another tenant.
 	DeleteLogs(context.Context, *DeleteLogsRequest) (*DeleteLogsResponse, error)
 	// ListTemplates lists templates, most records first. The counts of a service add up to the
 	// records it sent. Errors: INVALID_ARGUMENT.
 	ListTemplates(context.Context, *ListTemplatesRequest) (*ListTemplatesResponse, error)
+	// GetLedger accounts for every record that ingestion has delivered.
+	GetLedger(context.Context, *GetLedgerRequest) (*GetLedgerResponse, error)
 	mustEmbedUnimplementedLogsServiceServer()
 }
 
@@ -156,6 +171,9 @@ func (UnimplementedLogsServiceServer) DeleteLogs(context.Context, *DeleteLogsReq
 }
 func (UnimplementedLogsServiceServer) ListTemplates(context.Context, *ListTemplatesRequest) (*ListTemplatesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListTemplates not implemented")
+}
+func (UnimplementedLogsServiceServer) GetLedger(context.Context, *GetLedgerRequest) (*GetLedgerResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetLedger not implemented")
 }
 func (UnimplementedLogsServiceServer) mustEmbedUnimplementedLogsServiceServer() {}
 func (UnimplementedLogsServiceServer) testEmbeddedByValue()                     {}
@@ -268,6 +286,24 @@ func _LogsService_ListTemplates_Handler(srv interface{}, ctx context.Context, de
 	return interceptor(ctx, in, info, handler)
 }
 
+func _LogsService_GetLedger_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetLedgerRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LogsServiceServer).GetLedger(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: LogsService_GetLedger_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LogsServiceServer).GetLedger(ctx, req.(*GetLedgerRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // LogsService_ServiceDesc is the grpc.ServiceDesc for LogsService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -294,6 +330,10 @@ var LogsService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ListTemplates",
 			Handler:    _LogsService_ListTemplates_Handler,
+		},
+		{
+			MethodName: "GetLedger",
+			Handler:    _LogsService_GetLedger_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

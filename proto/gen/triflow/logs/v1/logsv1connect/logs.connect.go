@@ -46,6 +46,8 @@ const (
 	// LogsServiceListTemplatesProcedure is the fully-qualified name of the LogsService's ListTemplates
 	// RPC.
 	LogsServiceListTemplatesProcedure = "/triflow.logs.v1.LogsService/ListTemplates"
+	// LogsServiceGetLedgerProcedure is the fully-qualified name of the LogsService's GetLedger RPC.
+	LogsServiceGetLedgerProcedure = "/triflow.logs.v1.LogsService/GetLedger"
 )
 
 // LogsServiceClient is a client for the triflow.logs.v1.LogsService service.
@@ -58,14 +60,15 @@ type LogsServiceClient interface {
 	// AggregateLogs counts records by group. Errors: INVALID_ARGUMENT; DEADLINE_EXCEEDED (narrow the
 	// time range).
 	AggregateLogs(context.Context, *connect.Request[v1.AggregateLogsRequest]) (*connect.Response[v1.AggregateLogsResponse], error)
-	// DeleteLogs deletes a tenant's records. They disappear from queries immediately and from disk
-	// when their segment expires. Records in flight are still stored, so call it again a minute after
-	// the tenant's last record. Templates and their counts remain. Errors: INVALID_ARGUMENT without a
-	// tenant.
+	// DeleteLogs deletes the records and templates of the caller's tenant from memory and disk.
+	// Records in flight are still stored, so call it again a minute after the tenant's last record.
+	// Errors: INVALID_ARGUMENT without a tenant; NOT_FOUND for another tenant.
 	DeleteLogs(context.Context, *connect.Request[v1.DeleteLogsRequest]) (*connect.Response[v1.DeleteLogsResponse], error)
 	// ListTemplates lists templates, most records first. The counts of a service add up to the
 	// records it sent. Errors: INVALID_ARGUMENT.
 	ListTemplates(context.Context, *connect.Request[v1.ListTemplatesRequest]) (*connect.Response[v1.ListTemplatesResponse], error)
+	// GetLedger accounts for every record that ingestion has delivered.
+	GetLedger(context.Context, *connect.Request[v1.GetLedgerRequest]) (*connect.Response[v1.GetLedgerResponse], error)
 }
 
 // NewLogsServiceClient constructs a client for the triflow.logs.v1.LogsService service. By default,
@@ -109,6 +112,12 @@ func NewLogsServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			connect.WithSchema(logsServiceMethods.ByName("ListTemplates")),
 			connect.WithClientOptions(opts...),
 		),
+		getLedger: connect.NewClient[v1.GetLedgerRequest, v1.GetLedgerResponse](
+			httpClient,
+			baseURL+LogsServiceGetLedgerProcedure,
+			connect.WithSchema(logsServiceMethods.ByName("GetLedger")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
@@ -119,6 +128,7 @@ type logsServiceClient struct {
 	aggregateLogs *connect.Client[v1.AggregateLogsRequest, v1.AggregateLogsResponse]
 	deleteLogs    *connect.Client[v1.DeleteLogsRequest, v1.DeleteLogsResponse]
 	listTemplates *connect.Client[v1.ListTemplatesRequest, v1.ListTemplatesResponse]
+	getLedger     *connect.Client[v1.GetLedgerRequest, v1.GetLedgerResponse]
 }
 
 // SearchLogs calls triflow.logs.v1.LogsService.SearchLogs.
@@ -146,6 +156,11 @@ func (c *logsServiceClient) ListTemplates(ctx context.Context, req *connect.Requ
 	return c.listTemplates.CallUnary(ctx, req)
 }
 
+// GetLedger calls triflow.logs.v1.LogsService.GetLedger.
+func (c *logsServiceClient) GetLedger(ctx context.Context, req *connect.Request[v1.GetLedgerRequest]) (*connect.Response[v1.GetLedgerResponse], error) {
+	return c.getLedger.CallUnary(ctx, req)
+}
+
 // LogsServiceHandler is an implementation of the triflow.logs.v1.LogsService service.
 type LogsServiceHandler interface {
 	// SearchLogs lists records, newest first. Errors: INVALID_ARGUMENT.
@@ -156,14 +171,15 @@ type LogsServiceHandler interface {
 	// AggregateLogs counts records by group. Errors: INVALID_ARGUMENT; DEADLINE_EXCEEDED (narrow the
 	// time range).
 	AggregateLogs(context.Context, *connect.Request[v1.AggregateLogsRequest]) (*connect.Response[v1.AggregateLogsResponse], error)
-	// DeleteLogs deletes a tenant's records. They disappear from queries immediately and from disk
-	// when their segment expires. Records in flight are still stored, so call it again a minute after
-	// the tenant's last record. Templates and their counts remain. Errors: INVALID_ARGUMENT without a
-	// tenant.
+	// DeleteLogs deletes the records and templates of the caller's tenant from memory and disk.
+	// Records in flight are still stored, so call it again a minute after the tenant's last record.
+	// Errors: INVALID_ARGUMENT without a tenant; NOT_FOUND for another tenant.
 	DeleteLogs(context.Context, *connect.Request[v1.DeleteLogsRequest]) (*connect.Response[v1.DeleteLogsResponse], error)
 	// ListTemplates lists templates, most records first. The counts of a service add up to the
 	// records it sent. Errors: INVALID_ARGUMENT.
 	ListTemplates(context.Context, *connect.Request[v1.ListTemplatesRequest]) (*connect.Response[v1.ListTemplatesResponse], error)
+	// GetLedger accounts for every record that ingestion has delivered.
+	GetLedger(context.Context, *connect.Request[v1.GetLedgerRequest]) (*connect.Response[v1.GetLedgerResponse], error)
 }
 
 // NewLogsServiceHandler builds an HTTP handler from the service implementation. It returns the path
@@ -203,6 +219,12 @@ func NewLogsServiceHandler(svc LogsServiceHandler, opts ...connect.HandlerOption
 		connect.WithSchema(logsServiceMethods.ByName("ListTemplates")),
 		connect.WithHandlerOptions(opts...),
 	)
+	logsServiceGetLedgerHandler := connect.NewUnaryHandler(
+		LogsServiceGetLedgerProcedure,
+		svc.GetLedger,
+		connect.WithSchema(logsServiceMethods.ByName("GetLedger")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/triflow.logs.v1.LogsService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case LogsServiceSearchLogsProcedure:
@@ -215,6 +237,8 @@ func NewLogsServiceHandler(svc LogsServiceHandler, opts ...connect.HandlerOption
 			logsServiceDeleteLogsHandler.ServeHTTP(w, r)
 		case LogsServiceListTemplatesProcedure:
 			logsServiceListTemplatesHandler.ServeHTTP(w, r)
+		case LogsServiceGetLedgerProcedure:
+			logsServiceGetLedgerHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -242,4 +266,8 @@ func (UnimplementedLogsServiceHandler) DeleteLogs(context.Context, *connect.Requ
 
 func (UnimplementedLogsServiceHandler) ListTemplates(context.Context, *connect.Request[v1.ListTemplatesRequest]) (*connect.Response[v1.ListTemplatesResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.logs.v1.LogsService.ListTemplates is not implemented"))
+}
+
+func (UnimplementedLogsServiceHandler) GetLedger(context.Context, *connect.Request[v1.GetLedgerRequest]) (*connect.Response[v1.GetLedgerResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.logs.v1.LogsService.GetLedger is not implemented"))
 }

@@ -19,7 +19,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/logs/v1/logs.proto.
  */
 export const file_triflow_logs_v1_logs: GenFile = /*@__PURE__*/
-  fileDesc("Chp0cmlmbG93L2xvZ3MvdjEvbG9ncy5wcm90bxIPdHJpZmxvdy5sb2dzLnYxIroFCglMb2dSZWNvcmQSKAoEdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDwoHc2VydmljZRgCIAEoCRIXCg9zZXZlcml0eV9udW1iZXIYAyABKAUSFQoNc2V2ZXJpdHlfdGV4dBgEIAEoCRIMCgRib2R5GAUgASgJEhAKCHRyYWNlX2lkGAYgASgJEg8KB3NwYW5faWQYByABKAkSEwoLdGVtcGxhdGVfaWQYCCABKAkSOwoKYXR0cmlidXRlcxgJIAMoCzInLm9wZW50ZWxlbWV0cnkucHJvdG8uY29tbW9uLnYxLktleVZhbHVlEhIKCmV2ZW50X25hbWUYCiABKAkSFgoOdGltZV91bml4X25hbm8YCyABKAQSHwoXb2JzZXJ2ZWRfdGltZV91bml4X25hbm8YDCABKAQSFQoNcXVhbGl0eV9mbGFncxgNIAMoCRI7Cgpib2R5X3ZhbHVlGA4gASgLMicub3BlbnRlbGVtZXRyeS5wcm90by5jb21tb24udjEuQW55VmFsdWUSJwoGbWluaW5nGA8gASgOMhcudHJpZmxvdy5sb2dzLnYxLk1pbmluZxITCgttaW5lZF9maWVsZBgQIAEoCRISCgpzY29wZV9uYW1lGBEgASgJEiAKGGRyb3BwZWRfYXR0cmlidXRlc19jb3VudBgSIAEoDRINCgVmbGFncxgTIAEoDRIKCgJpZBgUIAEoCRIOCgZ0ZW5hbnQYFSABKAkSOwoIcmVzb3VyY2UYFiABKAsyKS5vcGVudGVsZW1ldHJ5LnByb3RvLnJlc291cmNlLnYxLlJlc291cmNlEkIKBXNjb3BlGBcgASgLMjMub3BlbnRlbGVtZXRyeS5wcm90by5jb21tb24udjEuSW5zdHJ1bWVudGF0aW9uU2NvcGUiswIKEVNlYXJjaExvZ3NSZXF1ZXN0Eg8KB3NlcnZpY2UYASABKAkSEAoIdHJhY2VfaWQYAiABKAkSEwoLdGVtcGxhdGVfaWQYAyABKAkSGwoTbWluX3NldmVyaXR5X251bWJlchgEIAEoBRIQCghjb250YWlucxgFIAEoCRIuCgpzdGFydF90aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgHIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEQoJcGFnZV9zaXplGAggASgFEhIKCnBhZ2VfdG9rZW4YCSABKAkSEQoJYXR0cmlidXRlGAogAygJEg8KB3NwYW5faWQYCyABKAkSDgoGdGVuYW50GAwgASgJIlcKElNlYXJjaExvZ3NSZXNwb25zZRIoCgRsb2dzGAEgAygLMhoudHJpZmxvdy5sb2dzLnYxLkxvZ1JlY29yZBIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiGwoNR2V0TG9nUmVxdWVzdBIKCgJpZBgBIAEoCSI5Cg5HZXRMb2dSZXNwb25zZRInCgNsb2cYASABKAsyGi50cmlmbG93LmxvZ3MudjEuTG9nUmVjb3JkIpcBChRBZ2dyZWdhdGVMb2dzUmVxdWVzdBIwCgRsb2dzGAEgASgLMiIudHJpZmxvdy5sb2dzLnYxLlNlYXJjaExvZ3NSZXF1ZXN0EhAKCGdyb3VwX2J5GAIgAygJEicKBHN0ZXAYAyABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SEgoKbWF4X2dyb3VwcxgEIAEoBSIpCghMb2dHcm91cBIOCgZ2YWx1ZXMYASADKAkSDQoFY291bnQYAiABKAQiUQoVQWdncmVnYXRlTG9nc1Jlc3BvbnNlEikKBmdyb3VwcxgBIAMoCzIZLnRyaWZsb3cubG9ncy52MS5Mb2dHcm91cBINCgVvdGhlchgCIAEoBCIjChFEZWxldGVMb2dzUmVxdWVzdBIOCgZ0ZW5hbnQYASABKAkiJQoSRGVsZXRlTG9nc1Jlc3BvbnNlEg8KB3JlY29yZHMYASABKAQi5gEKC0xvZ1RlbXBsYXRlEgoKAmlkGAEgASgJEg8KB3NlcnZpY2UYAiABKAkSEAoIdGVtcGxhdGUYAyABKAkSDQoFY291bnQYBCABKAQSLgoKZmlyc3RfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLQoJbGFzdF90aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIbChNtYXhfc2V2ZXJpdHlfbnVtYmVyGAcgASgFEg8KB2V4YW1wbGUYCCABKAkSDAoEcmF0ZRgJIAEoASKhAQoUTGlzdFRlbXBsYXRlc1JlcXVlc3QSDwoHc2VydmljZRgBIAEoCRIbChNtaW5fc2V2ZXJpdHlfbnVtYmVyGAIgASgFEjQKEGZpcnN0X3NlZW5fYWZ0ZXIYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhEKCXBhZ2Vfc2l6ZRgEIAEoBRISCgpwYWdlX3Rva2VuGAUgASgJImEKFUxpc3RUZW1wbGF0ZXNSZXNwb25zZRIvCgl0ZW1wbGF0ZXMYASADKAsyHC50cmlmbG93LmxvZ3MudjEuTG9nVGVtcGxhdGUSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJKpMBCgZNaW5pbmcSFgoSTUlOSU5HX1VOU1BFQ0lGSUVEEAASDwoLTUlOSU5HX1RFWFQQARIQCgxNSU5JTkdfRklFTEQQAhIUChBNSU5JTkdfU1RSVUNUVVJFEAMSEAoMTUlOSU5HX1ZBTFVFEAQSFQoRTUlOSU5HX0VWRU5UX05BTUUQBRIPCgtNSU5JTkdfTk9ORRAGMt0ECgtMb2dzU2VydmljZRJrCgpTZWFyY2hMb2dzEiIudHJpZmxvdy5sb2dzLnYxLlNlYXJjaExvZ3NSZXF1ZXN0GiMudHJpZmxvdy5sb2dzLnYxLlNlYXJjaExvZ3NSZXNwb25zZSIUgtPkkwIOEgwvYXBpL3YxL2xvZ3MSZAoGR2V0TG9nEh4udHJpZmxvdy5sb2dzLnYxLkdldExvZ1JlcXVlc3QaHy50cmlmbG93LmxvZ3MudjEuR2V0TG9nUmVzcG9uc2UiGYLT5JMCExIRL2FwaS92MS9sb2dzL3tpZH0SfgoNQWdncmVnYXRlTG9ncxIlLnRyaWZsb3cubG9ncy52MS5BZ2dyZWdhdGVMb2dzUmVxdWVzdBomLnRyaWZsb3cubG9ncy52MS5BZ2dyZWdhdGVMb2dzUmVzcG9uc2UiHoLT5JMCGBIWL2FwaS92MS9hZ2dyZWdhdGUtbG9ncxJ8CgpEZWxldGVMb2dzEiIudHJpZmxvdy5sb2dzLnYxLkRlbGV0ZUxvZ3NSZXF1ZXN0GiMudHJpZmxvdy5sb2dzLnYxLkRlbGV0ZUxvZ3NSZXNwb25zZSIlgtPkkwIfKh0vYXBpL3YxL3RlbmFudHMve3RlbmFudH0vbG9ncxJ9Cg1MaXN0VGVtcGxhdGVzEiUudHJpZmxvdy5sb2dzLnYxLkxpc3RUZW1wbGF0ZXNSZXF1ZXN0GiYudHJpZmxvdy5sb2dzLnYxLkxpc3RUZW1wbGF0ZXNSZXNwb25zZSIdgtPkkwIXEhUvYXBpL3YxL2xvZy10ZW1wbGF0ZXNCuwEKE2NvbS50cmlmbG93LmxvZ3MudjFCCUxvZ3NQcm90b1ABWjtnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9sb2dzL3YxO2xvZ3N2MaICA1RMWKoCD1RyaWZsb3cuTG9ncy5WMcoCD1RyaWZsb3dcTG9nc1xWMeICG1RyaWZsb3dcTG9nc1xWMVxHUEJNZXRhZGF0YeoCEVRyaWZsb3c6OkxvZ3M6OlYxYgZwcm90bzM", [file_google_api_annotations, file_google_protobuf_duration, file_google_protobuf_timestamp, file_opentelemetry_proto_common_v1_common, file_opentelemetry_proto_resource_v1_resource]);
+  fileDesc("Chp0cmlmbG93L2xvZ3MvdjEvbG9ncy5wcm90bxIPdHJpZmxvdy5sb2dzLnYxIu4FCglMb2dSZWNvcmQSKAoEdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDwoHc2VydmljZRgCIAEoCRIXCg9zZXZlcml0eV9udW1iZXIYAyABKAUSFQoNc2V2ZXJpdHlfdGV4dBgEIAEoCRIMCgRib2R5GAUgASgJEhAKCHRyYWNlX2lkGAYgASgJEg8KB3NwYW5faWQYByABKAkSEwoLdGVtcGxhdGVfaWQYCCABKAkSOwoKYXR0cmlidXRlcxgJIAMoCzInLm9wZW50ZWxlbWV0cnkucHJvdG8uY29tbW9uLnYxLktleVZhbHVlEhIKCmV2ZW50X25hbWUYCiABKAkSFgoOdGltZV91bml4X25hbm8YCyABKAQSHwoXb2JzZXJ2ZWRfdGltZV91bml4X25hbm8YDCABKAQSFQoNcXVhbGl0eV9mbGFncxgNIAMoCRI7Cgpib2R5X3ZhbHVlGA4gASgLMicub3BlbnRlbGVtZXRyeS5wcm90by5jb21tb24udjEuQW55VmFsdWUSJwoGbWluaW5nGA8gASgOMhcudHJpZmxvdy5sb2dzLnYxLk1pbmluZxITCgttaW5lZF9maWVsZBgQIAEoCRISCgpzY29wZV9uYW1lGBEgASgJEiAKGGRyb3BwZWRfYXR0cmlidXRlc19jb3VudBgSIAEoDRINCgVmbGFncxgTIAEoDRIKCgJpZBgUIAEoCRIOCgZ0ZW5hbnQYFSABKAkSOwoIcmVzb3VyY2UYFiABKAsyKS5vcGVudGVsZW1ldHJ5LnByb3RvLnJlc291cmNlLnYxLlJlc291cmNlEkIKBXNjb3BlGBcgASgLMjMub3BlbnRlbGVtZXRyeS5wcm90by5jb21tb24udjEuSW5zdHJ1bWVudGF0aW9uU2NvcGUSEgoKc2VydmljZV9pZBgYIAEoCRIQCghpbnN0YW5jZRgZIAEoCRIMCgRob3N0GBogASgJIrMCChFTZWFyY2hMb2dzUmVxdWVzdBIPCgdzZXJ2aWNlGAEgASgJEhAKCHRyYWNlX2lkGAIgASgJEhMKC3RlbXBsYXRlX2lkGAMgASgJEhsKE21pbl9zZXZlcml0eV9udW1iZXIYBCABKAUSEAoIY29udGFpbnMYBSABKAkSLgoKc3RhcnRfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhEKCXBhZ2Vfc2l6ZRgIIAEoBRISCgpwYWdlX3Rva2VuGAkgASgJEhEKCWF0dHJpYnV0ZRgKIAMoCRIPCgdzcGFuX2lkGAsgASgJEg4KBnRlbmFudBgMIAEoCSJXChJTZWFyY2hMb2dzUmVzcG9uc2USKAoEbG9ncxgBIAMoCzIaLnRyaWZsb3cubG9ncy52MS5Mb2dSZWNvcmQSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIhsKDUdldExvZ1JlcXVlc3QSCgoCaWQYASABKAkiOQoOR2V0TG9nUmVzcG9uc2USJwoDbG9nGAEgASgLMhoudHJpZmxvdy5sb2dzLnYxLkxvZ1JlY29yZCKXAQoUQWdncmVnYXRlTG9nc1JlcXVlc3QSMAoEbG9ncxgBIAEoCzIiLnRyaWZsb3cubG9ncy52MS5TZWFyY2hMb2dzUmVxdWVzdBIQCghncm91cF9ieRgCIAMoCRInCgRzdGVwGAMgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhIKCm1heF9ncm91cHMYBCABKAUiKQoITG9nR3JvdXASDgoGdmFsdWVzGAEgAygJEg0KBWNvdW50GAIgASgEIlEKFUFnZ3JlZ2F0ZUxvZ3NSZXNwb25zZRIpCgZncm91cHMYASADKAsyGS50cmlmbG93LmxvZ3MudjEuTG9nR3JvdXASDQoFb3RoZXIYAiABKAQiIwoRRGVsZXRlTG9nc1JlcXVlc3QSDgoGdGVuYW50GAEgASgJIiUKEkRlbGV0ZUxvZ3NSZXNwb25zZRIPCgdyZWNvcmRzGAEgASgEIo4CCgtMb2dUZW1wbGF0ZRIKCgJpZBgBIAEoCRIPCgdzZXJ2aWNlGAIgASgJEhAKCHRlbXBsYXRlGAMgASgJEg0KBWNvdW50GAQgASgEEi4KCmZpcnN0X3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi0KCWxhc3RfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASGwoTbWF4X3NldmVyaXR5X251bWJlchgHIAEoBRIPCgdleGFtcGxlGAggASgJEgwKBHJhdGUYCSABKAESEgoKc2VydmljZV9pZBgKIAEoCRISCgptZXJnZWRfaWRzGAsgAygJIqEBChRMaXN0VGVtcGxhdGVzUmVxdWVzdBIPCgdzZXJ2aWNlGAEgASgJEhsKE21pbl9zZXZlcml0eV9udW1iZXIYAiABKAUSNAoQZmlyc3Rfc2Vlbl9hZnRlchgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEQoJcGFnZV9zaXplGAQgASgFEhIKCnBhZ2VfdG9rZW4YBSABKAkiYQoVTGlzdFRlbXBsYXRlc1Jlc3BvbnNlEi8KCXRlbXBsYXRlcxgBIAMoCzIcLnRyaWZsb3cubG9ncy52MS5Mb2dUZW1wbGF0ZRIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiEgoQR2V0TGVkZ2VyUmVxdWVzdCKlAgoRR2V0TGVkZ2VyUmVzcG9uc2USEAoIcmVjZWl2ZWQYASABKAQSDgoGc3RvcmVkGAIgASgEEkQKCWRpc2NhcmRlZBgDIAMoCzIxLnRyaWZsb3cubG9ncy52MS5HZXRMZWRnZXJSZXNwb25zZS5EaXNjYXJkZWRFbnRyeRJECgl1bmNvdW50ZWQYBCADKAsyMS50cmlmbG93LmxvZ3MudjEuR2V0TGVkZ2VyUmVzcG9uc2UuVW5jb3VudGVkRW50cnkaMAoORGlzY2FyZGVkRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgEOgI4ARowCg5VbmNvdW50ZWRFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAQ6AjgBKpMBCgZNaW5pbmcSFgoSTUlOSU5HX1VOU1BFQ0lGSUVEEAASDwoLTUlOSU5HX1RFWFQQARIQCgxNSU5JTkdfRklFTEQQAhIUChBNSU5JTkdfU1RSVUNUVVJFEAMSEAoMTUlOSU5HX1ZBTFVFEAQSFQoRTUlOSU5HX0VWRU5UX05BTUUQBRIPCgtNSU5JTkdfTk9ORRAGMrEFCgtMb2dzU2VydmljZRJrCgpTZWFyY2hMb2dzEiIudHJpZmxvdy5sb2dzLnYxLlNlYXJjaExvZ3NSZXF1ZXN0GiMudHJpZmxvdy5sb2dzLnYxLlNlYXJjaExvZ3NSZXNwb25zZSIUgtPkkwIOEgwvYXBpL3YxL2xvZ3MSZAoGR2V0TG9nEh4udHJpZmxvdy5sb2dzLnYxLkdldExvZ1JlcXVlc3QaHy50cmlmbG93LmxvZ3MudjEuR2V0TG9nUmVzcG9uc2UiGYLT5JMCExIRL2FwaS92MS9sb2dzL3tpZH0SfgoNQWdncmVnYXRlTG9ncxIlLnRyaWZsb3cubG9ncy52MS5BZ2dyZWdhdGVMb2dzUmVxdWVzdBomLnRyaWZsb3cubG9ncy52MS5BZ2dyZWdhdGVMb2dzUmVzcG9uc2UiHoLT5JMCGBIWL2FwaS92MS9hZ2dyZWdhdGUtbG9ncxJ8CgpEZWxldGVMb2dzEiIudHJpZmxvdy5sb2dzLnYxLkRlbGV0ZUxvZ3NSZXF1ZXN0GiMudHJpZmxvdy5sb2dzLnYxLkRlbGV0ZUxvZ3NSZXNwb25zZSIlgtPkkwIfKh0vYXBpL3YxL3RlbmFudHMve3RlbmFudH0vbG9ncxJ9Cg1MaXN0VGVtcGxhdGVzEiUudHJpZmxvdy5sb2dzLnYxLkxpc3RUZW1wbGF0ZXNSZXF1ZXN0GiYudHJpZmxvdy5sb2dzLnYxLkxpc3RUZW1wbGF0ZXNSZXNwb25zZSIdgtPkkwIXEhUvYXBpL3YxL2xvZy10ZW1wbGF0ZXMSUgoJR2V0TGVkZ2VyEiEudHJpZmxvdy5sb2dzLnYxLkdldExlZGdlclJlcXVlc3QaIi50cmlmbG93LmxvZ3MudjEuR2V0TGVkZ2VyUmVzcG9uc2VCuwEKE2NvbS50cmlmbG93LmxvZ3MudjFCCUxvZ3NQcm90b1ABWjtnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9sb2dzL3YxO2xvZ3N2MaICA1RMWKoCD1RyaWZsb3cuTG9ncy5WMcoCD1RyaWZsb3dcTG9nc1xWMeICG1RyaWZsb3dcTG9nc1xWMVxHUEJNZXRhZGF0YeoCEVRyaWZsb3c6OkxvZ3M6OlYxYgZwcm90bzM", [file_google_api_annotations, file_google_protobuf_duration, file_google_protobuf_timestamp, file_opentelemetry_proto_common_v1_common, file_opentelemetry_proto_resource_v1_resource]);
 
 /**
  * LogRecord is one stored record.
@@ -28,7 +28,7 @@ export const file_triflow_logs_v1_logs: GenFile = /*@__PURE__*/
  */
 export type LogRecord = Message<"triflow.logs.v1.LogRecord"> & {
   /**
-   * Timestamp used for search and retention: the first plausible of the event time, observed time
+   * Timestamp used for search and counts: the first plausible of the event time, observed time
    * and receive time. Plausible times range from the year 2000 to one day after receipt.
    *
    * @generated from field: google.protobuf.Timestamp time = 1;
@@ -36,7 +36,7 @@ export type LogRecord = Message<"triflow.logs.v1.LogRecord"> & {
   time?: Timestamp | undefined;
 
   /**
-   * service.name.
+   * Name of the service: service.name, else the Kubernetes workload, else "unknown_service".
    *
    * @generated from field: string service = 2;
    */
@@ -168,7 +168,7 @@ export type LogRecord = Message<"triflow.logs.v1.LogRecord"> & {
   id: string;
 
   /**
-   * Empty if unknown.
+   * The tenant that sent the record.
    *
    * @generated from field: string tenant = 21;
    */
@@ -185,6 +185,25 @@ export type LogRecord = Message<"triflow.logs.v1.LogRecord"> & {
    * @generated from field: opentelemetry.proto.common.v1.InstrumentationScope scope = 23;
    */
   scope?: InstrumentationScope | undefined;
+
+  /**
+   * ID of the service, which includes its namespace and environment.
+   *
+   * @generated from field: string service_id = 24;
+   */
+  serviceId: string;
+
+  /**
+   * The service instance and the host or Kubernetes node. Empty if the resource names none.
+   *
+   * @generated from field: string instance = 25;
+   */
+  instance: string;
+
+  /**
+   * @generated from field: string host = 26;
+   */
+  host: string;
 };
 
 /**
@@ -201,7 +220,7 @@ export const LogRecordSchema: GenMessage<LogRecord> = /*@__PURE__*/
  */
 export type SearchLogsRequest = Message<"triflow.logs.v1.SearchLogsRequest"> & {
   /**
-   * service.name.
+   * Name or ID of a service.
    *
    * @generated from field: string service = 1;
    */
@@ -278,7 +297,7 @@ export type SearchLogsRequest = Message<"triflow.logs.v1.SearchLogsRequest"> & {
   spanId: string;
 
   /**
-   * Tenant that sent the record.
+   * If set to a tenant other than the caller's, no records match.
    *
    * @generated from field: string tenant = 12;
    */
@@ -377,8 +396,9 @@ export type AggregateLogsRequest = Message<"triflow.logs.v1.AggregateLogsRequest
   logs?: SearchLogsRequest | undefined;
 
   /**
-   * Up to 4 of tenant, service, severity (trace, debug, info, warn, error or fatal), template (ID),
-   * event (name), time, resource.KEY, scope.KEY and record.KEY. Empty produces a single group.
+   * Up to 4 of tenant, service (name), service_id, instance, host, severity (trace, debug, info,
+   * warn, error or fatal), template (ID), event (name), time, resource.KEY, scope.KEY and
+   * record.KEY. Empty produces a single group.
    *
    * @generated from field: repeated string group_by = 2;
    */
@@ -467,7 +487,7 @@ export const AggregateLogsResponseSchema: GenMessage<AggregateLogsResponse> = /*
  */
 export type DeleteLogsRequest = Message<"triflow.logs.v1.DeleteLogsRequest"> & {
   /**
-   * Tenant name assigned at ingestion.
+   * Must be the caller's tenant.
    *
    * @generated from field: string tenant = 1;
    */
@@ -488,7 +508,7 @@ export const DeleteLogsRequestSchema: GenMessage<DeleteLogsRequest> = /*@__PURE_
  */
 export type DeleteLogsResponse = Message<"triflow.logs.v1.DeleteLogsResponse"> & {
   /**
-   * Number of deleted records, or 0 if counting them timed out.
+   * Number of deleted records, including expired ones that were still on disk.
    *
    * @generated from field: uint64 records = 1;
    */
@@ -516,7 +536,7 @@ export type LogTemplate = Message<"triflow.logs.v1.LogTemplate"> & {
   id: string;
 
   /**
-   * service.name.
+   * Name of the service: service.name, else the Kubernetes workload, else "unknown_service".
    *
    * @generated from field: string service = 2;
    */
@@ -563,11 +583,26 @@ export type LogTemplate = Message<"triflow.logs.v1.LogTemplate"> & {
   example: string;
 
   /**
-   * Records per second over the last 60 s.
+   * Records per second in the minute of event time up to the service's latest record. That minute
+   * advances with the clock while the service sends nothing.
    *
    * @generated from field: double rate = 9;
    */
   rate: number;
+
+  /**
+   * ID of the service, which includes its namespace and environment.
+   *
+   * @generated from field: string service_id = 10;
+   */
+  serviceId: string;
+
+  /**
+   * IDs of the templates that were merged into this one. Their earlier records and counts keep them.
+   *
+   * @generated from field: repeated string merged_ids = 11;
+   */
+  mergedIds: string[];
 };
 
 /**
@@ -584,7 +619,7 @@ export const LogTemplateSchema: GenMessage<LogTemplate> = /*@__PURE__*/
  */
 export type ListTemplatesRequest = Message<"triflow.logs.v1.ListTemplatesRequest"> & {
   /**
-   * service.name. Empty matches all.
+   * Name or ID of a service. Empty matches all.
    *
    * @generated from field: string service = 1;
    */
@@ -655,6 +690,63 @@ export const ListTemplatesResponseSchema: GenMessage<ListTemplatesResponse> = /*
   messageDesc(file_triflow_logs_v1_logs, 12);
 
 /**
+ * GetLedgerRequest has no fields.
+ *
+ * @generated from message triflow.logs.v1.GetLedgerRequest
+ */
+export type GetLedgerRequest = Message<"triflow.logs.v1.GetLedgerRequest"> & {
+};
+
+/**
+ * Describes the message triflow.logs.v1.GetLedgerRequest.
+ * Use `create(GetLedgerRequestSchema)` to create a new message.
+ */
+export const GetLedgerRequestSchema: GenMessage<GetLedgerRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_logs_v1_logs, 13);
+
+/**
+ * GetLedgerResponse counts a tenant's records over the lifetime of the store. Counts are exact across
+ * restarts and unaffected by retention and deletion. received = stored + the sum of discarded.
+ *
+ * @generated from message triflow.logs.v1.GetLedgerResponse
+ */
+export type GetLedgerResponse = Message<"triflow.logs.v1.GetLedgerResponse"> & {
+  /**
+   * @generated from field: uint64 received = 1;
+   */
+  received: bigint;
+
+  /**
+   * @generated from field: uint64 stored = 2;
+   */
+  stored: bigint;
+
+  /**
+   * Records that were not stored, by reason:
+   *   - duplicate: the client repeated a request
+   *   - undecodable: the request is not valid OTLP
+   *
+   * @generated from field: map<string, uint64> discarded = 3;
+   */
+  discarded: { [key: string]: bigint };
+
+  /**
+   * Stored records that triflow_log_records_total does not include, by reason:
+   *   - future_timestamp: the record is more than 10 minutes ahead of its receive time
+   *
+   * @generated from field: map<string, uint64> uncounted = 4;
+   */
+  uncounted: { [key: string]: bigint };
+};
+
+/**
+ * Describes the message triflow.logs.v1.GetLedgerResponse.
+ * Use `create(GetLedgerResponseSchema)` to create a new message.
+ */
+export const GetLedgerResponseSchema: GenMessage<GetLedgerResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_logs_v1_logs, 14);
+
+/**
  * Mining identifies the part of a record from which its template was mined.
  *
  * @generated from enum triflow.logs.v1.Mining
@@ -717,7 +809,8 @@ export const MiningSchema: GenEnum<Mining> = /*@__PURE__*/
   enumDesc(file_triflow_logs_v1_logs, 0);
 
 /**
- * LogsService stores every record and counts every template.
+ * LogsService stores every record and counts every template. All methods are scoped to the caller's
+ * tenant.
  *
  * @generated from service triflow.logs.v1.LogsService
  */
@@ -755,10 +848,9 @@ export const LogsService: GenService<{
     output: typeof AggregateLogsResponseSchema;
   },
   /**
-   * DeleteLogs deletes a tenant's records. They disappear from queries immediately and from disk
-   * when their segment expires. Records in flight are still stored, so call it again a minute after
-   * the tenant's last record. Templates and their counts remain. Errors: INVALID_ARGUMENT without a
-   * tenant.
+   * DeleteLogs deletes the records and templates of the caller's tenant from memory and disk.
+   * Records in flight are still stored, so call it again a minute after the tenant's last record.
+   * Errors: INVALID_ARGUMENT without a tenant; NOT_FOUND for another tenant.
    *
    * @generated from rpc triflow.logs.v1.LogsService.DeleteLogs
    */
@@ -777,6 +869,16 @@ export const LogsService: GenService<{
     methodKind: "unary";
     input: typeof ListTemplatesRequestSchema;
     output: typeof ListTemplatesResponseSchema;
+  },
+  /**
+   * GetLedger accounts for every record that ingestion has delivered.
+   *
+   * @generated from rpc triflow.logs.v1.LogsService.GetLedger
+   */
+  getLedger: {
+    methodKind: "unary";
+    input: typeof GetLedgerRequestSchema;
+    output: typeof GetLedgerResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_triflow_logs_v1_logs, 0);
