@@ -78,7 +78,7 @@ func (ps *policySpans) At(i int) (*otlp.Traces, *otlp.Span) {
 // Service implements policy.Spans.
 func (ps *policySpans) Service(i int) string {
 	e := &ps.Entries[i]
-	return ps.Parts[e.Part].Batch.Services[e.Resource]
+	return ps.Parts[e.Part].Batch.Resources[e.Resource].Service.Name
 }
 
 // Root implements policy.Spans.

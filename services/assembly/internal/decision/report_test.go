@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/sampling/policy"
 	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
 	"github.com/triflow/triflow/services/assembly/internal/livetraces"
@@ -17,7 +18,7 @@ func TestReportBoundsRootOperations(t *testing.T) {
 	p := &New(Config{Now: time.Now}).proposer
 	p.traces = make([]policy.Trace, 2*maxRoots)
 	for i := range p.traces {
-		b := &checkpoint.Batch{Source: model.Source{Services: []string{fmt.Sprint("service-", i)}}}
+		b := &checkpoint.Batch{Source: model.Source{Resources: []*entity.Resolved{{Resource: entity.Resource{Service: entity.Service{Name: fmt.Sprint("service-", i)}}}}}}
 		p.spans = append(p.spans, policySpans{Trace: &livetraces.Trace{Parts: []checkpoint.Part{{Batch: b}}, Entries: []model.Entry{{}}}})
 	}
 	p.report.observe(p)

@@ -9,10 +9,12 @@ import (
 
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
 	"github.com/triflow/triflow/services/assembly/internal/control"
+	"github.com/triflow/triflow/services/assembly/internal/model"
 )
 
 // shardCount is the number of independently locked shards.
@@ -20,7 +22,7 @@ const shardCount = 16
 
 // SpanRecorder counts spans as they arrive.
 type SpanRecorder interface {
-	RecordSpans(request *otlp.Traces, services []string, indexes []int32, now time.Time)
+	RecordSpans(request *otlp.Traces, source *model.Source, indexes []int32, now time.Time)
 }
 
 // Deps holds the dependencies of a Buffer.
@@ -36,12 +38,12 @@ type Deps struct {
 // when it closes until it is committed. CloseDue, Waiting, Advance and Release must be called from
 // a single flushing goroutine; the other methods are safe for concurrent use.
 type Buffer struct {
-	deps    Deps
-	limits  Limits
-	memory  *memoryLimiter
-	shards  [shardCount]shard
-	parsers sync.Pool // of *batchParser
-	names   nameInterner
+	deps     Deps
+	limits   Limits
+	memory   *memoryLimiter
+	shards   [shardCount]shard
+	parsers  sync.Pool // of *batchParser
+	entities entity.Cache
 
 	waitingMu sync.Mutex // guards writes to waiting, and reads outside the flushing goroutine
 	waiting   []*Trace   // oldest first
@@ -52,7 +54,6 @@ func New(limits Limits, deps Deps) *Buffer {
 	return &Buffer{
 		deps: deps, limits: limits, memory: newMemoryLimiter(limits.MaxPendingBytes),
 		parsers: sync.Pool{New: func() any { return new(batchParser) }},
-		names:   nameInterner{all: make(map[string]string)},
 	}
 }
 

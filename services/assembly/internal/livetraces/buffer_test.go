@@ -14,13 +14,14 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
+	"github.com/triflow/triflow/services/assembly/internal/model"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
 type discardSpans struct{}
 
-func (discardSpans) RecordSpans(*otlp.Traces, []string, []int32, time.Time) {}
+func (discardSpans) RecordSpans(*otlp.Traces, *model.Source, []int32, time.Time) {}
 
 func TestReleaseLeavesBoundedState(t *testing.T) {
 	for name, reserved := range map[string]int64{"no pressure": 0, "memory pressure": 1<<30/4*3 + 1} {
@@ -49,7 +50,6 @@ func TestReleaseLeavesBoundedState(t *testing.T) {
 			}
 			require.Zero(t, b.Len())
 			require.Equal(t, reserved, b.SizeBytes())
-			require.Len(t, b.names.all, maxNames)
 			for i := range b.shards {
 				require.LessOrEqual(t, len(b.shards[i].slots.spare), maxSpares)
 				for _, timers := range b.shards[i].wheel.slots {

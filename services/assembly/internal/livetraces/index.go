@@ -6,7 +6,7 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 )
 
-// traceIndex maps trace IDs to slots. It is a pointer-free hash table with linear probing and
+// traceIndex maps traces to slots. It is a pointer-free hash table with linear probing and
 // backward-shift deletion (Knuth, "The Art of Computer Programming", vol. 3, 6.4, algorithm R). A
 // slot is read only when its hash matches. The zero value is ready to use.
 type traceIndex struct {
@@ -22,13 +22,13 @@ const minIndexSize = 64
 // indexHash discards the bits that select the shard.
 func indexHash(t *id.Trace) uint32 { return hashTrace(t) / shardCount }
 
-func (x *traceIndex) find(s *slotTable, t *id.Trace) (slot uint32, ok bool) {
+func (x *traceIndex) find(s *slotTable, tenant string, t *id.Trace) (slot uint32, ok bool) {
 	if x.count == 0 {
 		return 0, false
 	}
 	h, mask := indexHash(t), uint32(len(x.table)-1)
 	for at := h & mask; x.table[at].slot != 0; at = (at + 1) & mask {
-		if e := x.table[at]; e.hash == h && s.at(e.slot-1).id == *t {
+		if e := x.table[at]; e.hash == h && s.at(e.slot-1).id == *t && s.tenant(e.slot-1) == tenant {
 			return e.slot - 1, true
 		}
 	}

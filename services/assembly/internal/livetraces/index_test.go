@@ -35,17 +35,20 @@ func TestIndexMatchesMap(t *testing.T) {
 				delete(want, key)
 			} else {
 				want[key] = s.alloc(key, 0, 1)
+				s.promote(s.at(want[key])).Tenant = "acme"
 				x.add(&key, want[key])
 			}
-			slot, found := x.find(&s, &key)
+			slot, found := x.find(&s, "acme", &key)
 			require.Equal(t, !known, found)
 			require.Equal(t, want[key], slot)
 			require.Equal(t, len(want), x.count)
 		}
 		for key, slot := range want {
-			got, found := x.find(&s, &key)
+			got, found := x.find(&s, "acme", &key)
 			require.True(t, found)
 			require.Equal(t, slot, got)
+			_, found = x.find(&s, "globex", &key)
+			require.False(t, found)
 		}
 		require.ElementsMatch(t, slices.Collect(maps.Values(want)), slices.Collect(x.all()))
 	})

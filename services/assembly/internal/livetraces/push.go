@@ -1,14 +1,16 @@
 package livetraces
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 )
@@ -44,8 +46,8 @@ func (buf *Buffer) Push(ctx context.Context, hb handoff.Batch) error {
 		buf.deps.Ledger.EndMalformed(b)
 	default:
 		// b is not shared until its first group is in a shard.
-		b.Source = parser.source(&buf.names)
-		b.Tenant = hb.Tenant
+		b.Source = parser.source(&buf.entities)
+		b.Tenant = cmp.Or(hb.Tenant, tenant.Default)
 		if !hb.ReceiveTime.IsZero() {
 			b.Received = hb.ReceiveTime.UnixNano()
 		}
@@ -66,7 +68,7 @@ func (buf *Buffer) insert(b *checkpoint.Batch, parser *batchParser, replay *chec
 		t := &parser.view.Spans[g.first].Trace
 		parser.fresh = buf.shardOf(t).insert(b, parser, g, now.UnixNano(), &buf.limits, parser.fresh)
 	}
-	buf.deps.Spans.RecordSpans(&parser.view, b.Services, parser.fresh, now)
+	buf.deps.Spans.RecordSpans(&parser.view, &b.Source, parser.fresh, now)
 }
 
 // batchParser groups the spans of a request by trace. Parsers are pooled.
@@ -80,9 +82,9 @@ type batchParser struct {
 	keyIndex []int32    // per span: index into keys
 	keyCache [128]int32 // by hash: index + 1 into keys
 	fresh    []int32
-	names    []string
+	resolved []*entity.Resolved
 
-	services []string // shared with the previous batch; must not be modified
+	resources []*entity.Resolved // shared with the previous batch; must not be modified
 }
 
 // spanGroup is the list of one trace's spans in a batch. first is -1 for a malformed batch.
@@ -155,46 +157,17 @@ func (parser *batchParser) addToGroup(i int32) {
 }
 
 // source returns a view of the payload that remains valid when the parser is reused.
-func (parser *batchParser) source(names *nameInterner) model.Source {
+func (parser *batchParser) source(entities *entity.Cache) model.Source {
 	s := model.Source{View: otlp.Traces{Groups: parser.view.Clone()}, Keys: slices.Clone(parser.keys)}
-	parser.names = parser.names[:0]
+	parser.resolved = parser.resolved[:0]
 	for r := range s.View.Resources {
-		parser.names = append(parser.names, names.serviceName(&s.View, int32(r)))
+		parser.resolved = append(parser.resolved, entities.Resolve(&s.View.Groups, int32(r)))
 	}
-	if !slices.Equal(parser.names, parser.services) { // consecutive batches usually have the same services
-		parser.services = slices.Clone(parser.names)
+	if !slices.Equal(parser.resolved, parser.resources) { // consecutive batches usually have the same resources
+		parser.resources = slices.Clone(parser.resolved)
 	}
-	s.Services = parser.services
+	s.Resources = parser.resources
 	return s
-}
-
-// nameInterner interns up to maxNames service names. Further names are allocated per batch.
-type nameInterner struct {
-	mu  sync.RWMutex // guards all
-	all map[string]string
-}
-
-const maxNames = 10_000
-
-// serviceName returns the service.name of a resource.
-func (n *nameInterner) serviceName(v *otlp.Traces, resource int32) string {
-	if value, ok := v.ResourceAttr(resource, "service.name"); ok {
-		if b, ok := value.Bytes(); ok {
-			n.mu.RLock()
-			name := n.all[string(b)]
-			n.mu.RUnlock()
-			if name != "" {
-				return name
-			}
-		}
-	}
-	name := v.Service(resource)
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if len(n.all) < maxNames {
-		n.all[name] = name
-	}
-	return name
 }
 
 // Size implements checkpoint.Groups.

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
+	"github.com/triflow/triflow/services/assembly/internal/model"
 )
 
 // shard holds the open traces for a subset of trace IDs.
@@ -18,7 +18,7 @@ type shard struct {
 	wheel timingWheel
 	due   []uint32 // reused by close
 	// failed lists open traces that received their first error since the last DrainFailed.
-	failed []id.Trace
+	failed []model.TraceKey
 }
 
 // insert adds a group to its trace. It appends to fresh the spans that metrics should count: new
@@ -27,7 +27,7 @@ func (s *shard) insert(b *checkpoint.Batch, parser *batchParser, g spanGroup, no
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	key := &parser.view.Spans[g.first].Trace
-	at, known := s.index.find(&s.slots, key)
+	at, known := s.index.find(&s.slots, b.Tenant, key)
 	if !known {
 		at = s.slots.alloc(*key, b.Received, now)
 		s.index.add(key, at)
@@ -36,11 +36,11 @@ func (s *shard) insert(b *checkpoint.Batch, parser *batchParser, g spanGroup, no
 	fresh = s.slots.add(at, b, parser, g, fresh)
 	p := s.slots.progress(at)
 	if p.Failed && !before.Failed && len(s.failed) < maxEarlyTraces {
-		s.failed = append(s.failed, *key)
+		s.failed = append(s.failed, model.TraceKey{Tenant: b.Tenant, ID: *key})
 	}
 	if len(limits.ServiceMaxWait) > 0 {
 		for i := g.first; i >= 0; i = parser.next[i] {
-			p.maxWait = max(p.maxWait, limits.ServiceMaxWait[b.Services[parser.view.Spans[i].Resource]])
+			p.maxWait = max(p.maxWait, limits.ServiceMaxWait[b.Resources[parser.view.Spans[i].Resource].Service.Name])
 		}
 	}
 	p.lastPush = now
@@ -153,7 +153,7 @@ func (s *shard) drainFailed(visit func(*Trace)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i := 0; visit != nil && i < len(s.failed); i++ {
-		if at, open := s.index.find(&s.slots, &s.failed[i]); open && s.slots.progress(at).spans <= maxEarlySpans {
+		if at, open := s.index.find(&s.slots, s.failed[i].Tenant, &s.failed[i].ID); open && s.slots.progress(at).spans <= maxEarlySpans {
 			visit(s.slots.peek(at, new(Trace)))
 		}
 	}

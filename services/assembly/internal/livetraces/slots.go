@@ -113,6 +113,16 @@ func (s *spanRef) entry(parts []checkpoint.Part) model.Entry {
 
 func (s *slotTable) at(i uint32) *slot { return &s.pages[i/slotsPerPage][i%slotsPerPage] }
 
+// tenant returns the tenant of an occupied slot. It is read from a batch, which keeps slots free of
+// pointers.
+func (s *slotTable) tenant(i uint32) string {
+	l := s.at(i)
+	if l.large != 0 {
+		return s.large[l.large-1].Tenant
+	}
+	return s.batches.all[l.batch[0]].Tenant
+}
+
 // alloc returns a slot for a new trace. received is the ingestion time, or 0 if unknown.
 func (s *slotTable) alloc(key id.Trace, received, now int64) uint32 {
 	i := s.count
@@ -165,6 +175,7 @@ func (s *slotTable) add(i uint32, b *checkpoint.Batch, parser *batchParser, g sp
 	}
 	t := s.promote(l)
 	if !small {
+		t.Tenant = b.Tenant
 		t.Parts = append(t.Parts, checkpoint.Part{Batch: b, Spans: uint64(g.spans)})
 	}
 	for ; at >= 0; at = parser.next[at] {
@@ -248,6 +259,9 @@ func (s *slotTable) detach(l *slot) *Trace {
 // decode fills the empty t from a small trace.
 func (s *slotTable) decode(l *slot, t *Trace) {
 	t.ID, t.progress = l.id, l.progress
+	if l.parts > 0 {
+		t.Tenant = s.batches.all[l.batch[0]].Tenant
+	}
 	for i, b := range l.batch[:l.parts] {
 		t.Parts = append(t.Parts, checkpoint.Part{Batch: s.batches.all[b], Spans: uint64(l.counts[i])})
 	}

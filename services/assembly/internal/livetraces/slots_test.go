@@ -8,6 +8,7 @@ import (
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 	"pgregory.net/rapid"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
 	"github.com/triflow/triflow/services/assembly/internal/model"
@@ -89,7 +90,7 @@ func TestSlotsMatchTraceObjects(t *testing.T) {
 
 func TestTraceDetectsDuplicates(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		tr := Trace{Parts: []checkpoint.Part{{Batch: &checkpoint.Batch{Source: model.Source{Services: []string{"a", "b"}}}}}}
+		tr := Trace{Parts: []checkpoint.Part{{Batch: &checkpoint.Batch{Source: model.Source{Resources: []*entity.Resolved{{ServiceID: "a"}, {ServiceID: "b"}}}}}}}
 		seen := make(map[[10]byte]bool)
 		for range rapid.IntRange(0, 300).Draw(t, "n") {
 			e := model.Entry{ID: id.Span{1, rapid.Byte().Draw(t, "id")}, Kind: rapid.Uint8Range(0, 5).Draw(t, "kind"), Resource: rapid.Int32Range(0, 1).Draw(t, "service")}

@@ -16,15 +16,15 @@ type Snapshot struct {
 
 // Snapshots copies the given traces; unknown ones have no spans. It reads the shards before the
 // waiting list, so that a closing trace is not missed.
-func (buf *Buffer) Snapshots(traces ...id.Trace) []Snapshot {
+func (buf *Buffer) Snapshots(tenant string, traces ...id.Trace) []Snapshot {
 	all, at := make([]Snapshot, len(traces)), make(map[id.Trace]int, len(traces))
 	for i, t := range traces {
-		all[i].Spans, at[t] = buf.copyOpen(t), i
+		all[i].Spans, at[t] = buf.copyOpen(tenant, t), i
 	}
 	buf.waitingMu.Lock()
 	defer buf.waitingMu.Unlock()
 	for _, w := range buf.waiting {
-		if i, wanted := at[w.ID]; wanted {
+		if i, wanted := at[w.ID]; wanted && w.Tenant == tenant {
 			all[i].Spans, all[i].State = append(all[i].Spans, w.encode(0, len(w.Entries))), max(all[i].State, w.State)
 		}
 	}
@@ -35,12 +35,12 @@ func (buf *Buffer) Snapshots(traces ...id.Trace) []Snapshot {
 const copyBatch = 4096
 
 // copyOpen copies the spans of an open trace. The result is partial if the trace closes meanwhile.
-func (buf *Buffer) copyOpen(t id.Trace) (all []model.Spans) {
+func (buf *Buffer) copyOpen(tenant string, t id.Trace) (all []model.Spans) {
 	shard := buf.shardOf(&t)
 	step := func(from int) (more bool) {
 		shard.mu.Lock()
 		defer shard.mu.Unlock()
-		at, open := shard.index.find(&shard.slots, &t)
+		at, open := shard.index.find(&shard.slots, tenant, &t)
 		if !open {
 			return false
 		}

@@ -19,7 +19,8 @@ import (
 // Trace holds the spans received since a trace was opened. Once closed, it belongs to the flushing
 // goroutine until Buffer.Release recycles it. Queries still read its spans, which must not change.
 type Trace struct {
-	ID id.Trace
+	Tenant string
+	ID     id.Trace
 	progress
 	Parts []checkpoint.Part
 	// Entries holds the deduplicated spans.
@@ -45,6 +46,9 @@ type Trace struct {
 	Signs control.Analysis
 	State control.State
 }
+
+// Key returns the tenant and ID of the trace.
+func (t *Trace) Key() model.TraceKey { return model.TraceKey{Tenant: t.Tenant, ID: t.ID} }
 
 // reset clears a trace and keeps its buffers.
 func (t *Trace) reset() {
@@ -194,7 +198,9 @@ func (t *Trace) sameSpan(e, f *model.Entry) bool {
 	return e.ID == f.ID && e.Kind == f.Kind && t.service(e) == t.service(f)
 }
 
-func (t *Trace) service(e *model.Entry) string { return t.Parts[e.Part].Batch.Services[e.Resource] }
+func (t *Trace) service(e *model.Entry) string {
+	return t.Parts[e.Part].Batch.Resources[e.Resource].ServiceID
+}
 
 // supersedes reports whether e replaces its copy f. Ties are broken by the encoded bytes, so the
 // result does not depend on arrival order.

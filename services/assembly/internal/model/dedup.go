@@ -25,7 +25,7 @@ func (e *Entry) Compare(f *Entry) int {
 
 // Key returns the identity of span i.
 func (tv *TraceView) Key(i int32) SpanKey {
-	return SpanKey{tv.Entries[i].ID, tv.Entries[i].Kind, tv.Service(i)}
+	return SpanKey{tv.Entries[i].ID, tv.Entries[i].Kind, tv.ServiceID(i)}
 }
 
 // IndexByKey maps the key of each span to its index.

@@ -3,21 +3,27 @@ package model
 import (
 	"math"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
 )
 
+// TraceKey identifies a trace. The same ID in two tenants denotes two unrelated traces.
+type TraceKey struct {
+	Tenant string
+	ID     id.Trace
+}
+
 // Source is a scanned OTLP request. View.Spans is empty; entries locate the spans instead.
 type Source struct {
 	View otlp.Traces
-	// Services holds the service name of each resource.
-	Services []string
+	// Resources holds the entities of each resource.
+	Resources []*entity.Resolved
 	// Keys holds the distinct attribute key filters of the spans.
 	Keys []otlp.KeyFilter
 	// Received is the ingestion time in Unix nanoseconds, or 0 if unknown.
 	Received int64
-	// Tenant is empty if unknown.
-	Tenant string
+	Tenant   string
 }
 
 // Entry holds the frequently used fields of a span and the location of its encoding.
@@ -80,7 +86,6 @@ const minSpanBytes = 28
 type Arrival struct {
 	Spans uint64
 	// Time is in Unix nanoseconds, or 0 if unknown.
-	Time int64
-	// Tenant is empty if unknown.
+	Time   int64
 	Tenant string
 }

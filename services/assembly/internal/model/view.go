@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/sampling/threshold"
@@ -21,7 +22,7 @@ import (
 type TraceView struct {
 	Sources []*Source
 	Entries []Entry
-	// Services is sorted and indexed by tree.Span.Service.
+	// Services holds the service IDs, sorted and indexed by tree.Span.Service.
 	Services []string
 	spans    []tree.Span
 	Tree     *tree.Tree
@@ -56,16 +57,16 @@ func (tv *TraceView) Reset(sources []*Source, entries []Entry) {
 		if i > 0 && entries[i].sameResource(&entries[i-1]) {
 			continue
 		}
-		name := tv.Service(int32(i))
-		if at, found := slices.BinarySearch(tv.Services, name); !found {
-			tv.Services = slices.Insert(tv.Services, at, name)
+		service := tv.ServiceID(int32(i))
+		if at, found := slices.BinarySearch(tv.Services, service); !found {
+			tv.Services = slices.Insert(tv.Services, at, service)
 		}
 	}
 	number := 0
 	for i := range entries {
 		e := &entries[i]
 		if i == 0 || !e.sameResource(&entries[i-1]) {
-			number, _ = slices.BinarySearch(tv.Services, tv.Service(int32(i)))
+			number, _ = slices.BinarySearch(tv.Services, tv.ServiceID(int32(i)))
 		}
 		tv.spans = append(tv.spans, tree.Span{
 			ID: e.ID, Parent: e.Parent, Start: e.Start, End: e.End, Service: int32(number), Kind: tree.Kind(e.Kind), Error: e.Failed(),
@@ -77,11 +78,20 @@ func (tv *TraceView) Reset(sources []*Source, entries []Entry) {
 // Request returns the OTLP request that contains span i.
 func (tv *TraceView) Request(i int32) *otlp.Traces { return &tv.Sources[tv.Entries[i].Part].View }
 
-// Service returns the service name of span i.
-func (tv *TraceView) Service(i int32) string {
+// Tenant returns the tenant of the trace, which must have at least one span.
+func (tv *TraceView) Tenant() string { return tv.Sources[0].Tenant }
+
+// Resource returns the entities of span i.
+func (tv *TraceView) Resource(i int32) *entity.Resolved {
 	e := &tv.Entries[i]
-	return tv.Sources[e.Part].Services[e.Resource]
+	return tv.Sources[e.Part].Resources[e.Resource]
 }
+
+// Service returns the plain service name of span i, for display.
+func (tv *TraceView) Service(i int32) string { return tv.Resource(i).Service.Name }
+
+// ServiceID returns the service ID of span i, for keys and comparisons.
+func (tv *TraceView) ServiceID(i int32) string { return tv.Resource(i).ServiceID }
 
 // Operation returns the name of span i.
 func (tv *TraceView) Operation(i int32) string { return tv.Request(i).Text(tv.Entries[i].Name) }
@@ -162,6 +172,7 @@ func SamplingState(d *samplingv1.Decision) threshold.State {
 // ParseView scans encoded spans into a new view, preserving their order.
 func ParseView(fragments []Spans) (*TraceView, error) {
 	var sources []*Source
+	var entities entity.Cache
 	count := 0
 	for _, f := range fragments {
 		count += f.Count()
@@ -173,7 +184,7 @@ func ParseView(fragments []Spans) (*TraceView, error) {
 			return nil, err
 		}
 		for r := range s.View.Resources {
-			s.Services = append(s.Services, s.View.Service(int32(r)))
+			s.Resources = append(s.Resources, entities.Resolve(&s.View.Groups, int32(r)))
 		}
 		spans := s.View.Spans
 		s.View.Spans = nil

@@ -8,6 +8,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/pkg/trace/skew"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/control"
@@ -35,7 +36,7 @@ type Local struct {
 // Trace reads a live or stored trace. Once a trace is stored, its late spans are visible only after
 // they are flushed too. It returns tracestore.ErrNotFound for an unknown trace.
 func (l *Local) Trace(t id.Trace) (*Trace, error) {
-	live := l.Live.Snapshots(t)[0] // read first, so that a concurrent flush cannot hide the trace
+	live := l.Live.Snapshots(tenant.Default, t)[0] // read first, so that a concurrent flush cannot hide the trace
 	summary, spans, err := l.Store.Trace(t)
 	if errors.Is(err, tracestore.ErrNotFound) && len(live.Spans) > 0 {
 		return newLiveTrace(t, live.Spans, live.State)
@@ -112,7 +113,7 @@ func (l *Local) liveSummaries(found []blockstore.Position, limit int) (summaries
 				return nil, err
 			}
 		}
-		for i, u := range l.Live.Snapshots(fresh...) {
+		for i, u := range l.Live.Snapshots(tenant.Default, fresh...) {
 			if len(u.Spans) == 0 {
 				continue // flushed concurrently
 			}

@@ -34,12 +34,12 @@ func NewRecorder(limits red.Limits, now time.Time) *Recorder {
 }
 
 // RecordSpans counts the spans of request at the given indexes. services is indexed by resource.
-func (rec *Recorder) RecordSpans(request *otlp.Traces, services []string, indexes []int32, now time.Time) {
+func (rec *Recorder) RecordSpans(request *otlp.Traces, source *model.Source, indexes []int32, now time.Time) {
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
 	rec.nodes = rec.nodes[:0]
-	for _, name := range services {
-		rec.nodes = append(rec.nodes, rec.stats.Node(name, red.Service))
+	for _, r := range source.Resources {
+		rec.nodes = append(rec.nodes, rec.stats.Node(r.Service.Name, red.Service))
 	}
 	for _, i := range indexes {
 		sp := &request.Spans[i]
