@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -15,10 +16,10 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/triflow/triflow/pkg/security/auth"
+	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
-
-	"github.com/triflow/triflow/pkg/security/auth"
 )
 
 // authorizer checks roles per RPC method rather than per URL, so that every protocol and every
@@ -26,6 +27,8 @@ import (
 type authorizer struct {
 	control  *auth.Authenticator
 	required map[string]auth.Role // by procedure; unlisted procedures are denied
+	// tenantHeaders lists the request headers that can name the tenant.
+	tenantHeaders []string
 }
 
 // methodRoles derives the required roles from the HTTP bindings: methods bound to GET are read-only
@@ -70,7 +73,21 @@ func isGet(m protoreflect.MethodDescriptor) bool {
 	return rule.GetGet() != ""
 }
 
-// authorizedConn checks the caller's role before each call.
+// authorize returns an error unless the caller may call method. request is nil for streams.
+func (a authorizer) authorize(ctx context.Context, method string, request any) error {
+	caller := auth.CallerFromContext(ctx)
+	if a.control.RequiresToken() {
+		if err := a.control.Authorize(ctx, caller, a.required[method]); err != nil {
+			return err
+		}
+	}
+	if isClusterWide(method, caller.Tenant, request) && !a.control.HasClusterAccess(caller) {
+		return errClusterAccess
+	}
+	return checkTenantField(caller.Tenant, request)
+}
+
+// authorizedConn authorizes each call.
 type authorizedConn struct {
 	grpc.ClientConnInterface
 	authorizer
@@ -78,7 +95,7 @@ type authorizedConn struct {
 
 // Invoke implements grpc.ClientConnInterface.
 func (c authorizedConn) Invoke(ctx context.Context, method string, in, out any, opts ...grpc.CallOption) error {
-	if err := c.control.Authorize(ctx, auth.CallerFromContext(ctx), c.required[method]); err != nil {
+	if err := c.authorize(ctx, method, in); err != nil {
 		return err
 	}
 	return c.ClientConnInterface.Invoke(ctx, method, in, out, opts...)
@@ -86,15 +103,17 @@ func (c authorizedConn) Invoke(ctx context.Context, method string, in, out any, 
 
 // NewStream implements grpc.ClientConnInterface.
 func (c authorizedConn) NewStream(ctx context.Context, d *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
-	if err := c.control.Authorize(ctx, auth.CallerFromContext(ctx), c.required[method]); err != nil {
+	if err := c.authorize(ctx, method, nil); err != nil {
 		return nil, err
 	}
 	return c.ClientConnInterface.NewStream(ctx, d, method, opts...)
 }
 
-func getCaller(ctx context.Context, _ *gatewayv1.GetCallerRequest) (*gatewayv1.GetCallerResponse, error) {
+func (a authorizer) getCaller(ctx context.Context, _ *gatewayv1.GetCallerRequest) (*gatewayv1.GetCallerResponse, error) {
 	caller := auth.CallerFromContext(ctx)
-	return &gatewayv1.GetCallerResponse{Name: caller.Name, Role: caller.Role.String()}, nil
+	return &gatewayv1.GetCallerResponse{
+		Name: caller.Name, Role: caller.Role.String(), Tenant: caller.Tenant, ClusterAccess: a.control.HasClusterAccess(caller),
+	}, nil
 }
 
 // isPublic reports whether a route is served without authentication: the web UI's static files and
@@ -103,34 +122,52 @@ func isPublic(pattern string) bool {
 	return slices.Contains([]string{"/", "/healthz", "/readyz"}, pattern)
 }
 
-// authenticate requires at least the read role for every non-public route.
-func authenticate(mux *http.ServeMux, control *auth.Authenticator) http.Handler {
-	rpcErrors := connect.NewErrorWriter(connect.WithRequireConnectProtocolHeader())
+// authenticate sets the caller and tenant of every request to a non-public route.
+func (a authorizer) authenticate(mux *http.ServeMux) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if _, pattern := mux.Handler(r); isPublic(pattern) {
+		_, pattern := mux.Handler(r)
+		if isPublic(pattern) {
 			mux.ServeHTTP(w, r)
 			return
 		}
-		caller, err := control.Authenticate(r.Context(), r.Header.Get("Authorization"))
-		if err == nil {
-			err = control.Authorize(r.Context(), caller, auth.Read)
+		w.Header().Set("Cache-Control", "no-store") // the response depends on the tenant
+		caller, err := a.identify(r)
+		if err == nil && pattern == "/metrics" && !a.control.HasClusterAccess(caller) {
+			err = errClusterAccess
 		}
-		if err == nil {
-			r.Header.Del("Authorization") // do not leak the token to backends
-			mux.ServeHTTP(w, r.WithContext(auth.WithCaller(r.Context(), caller)))
+		if err != nil {
+			writeAuthError(w, r, err)
 			return
 		}
-		s := status.Convert(err)
-		if s.Code() == codes.Unauthenticated {
-			w.Header().Set("WWW-Authenticate", auth.Challenge)
-		}
-		if rpcErrors.IsSupported(r) {
-			_ = rpcErrors.Write(w, r, toConnectError(err))
-			return
-		}
-		body, _ := protojson.Marshal(s.Proto()) // marshaling a status cannot fail
-		w.Header().Set("Content-Type", "application/json")
-		w.WriteHeader(runtime.HTTPStatusFromCode(s.Code()))
-		_, _ = w.Write(body)
+		r.Header.Del("Authorization") // do not leak the token to backends
+		mux.ServeHTTP(w, r.WithContext(tenant.NewContext(auth.WithCaller(r.Context(), caller), caller.Tenant)))
 	})
+}
+
+// identify returns the caller, who has at least the read role if authentication is enabled.
+func (a authorizer) identify(r *http.Request) (auth.Caller, error) {
+	requested, err := requestedTenant(r.Header, a.tenantHeaders)
+	if err != nil {
+		return auth.Caller{}, err
+	}
+	if !a.control.RequiresToken() {
+		return auth.Caller{Tenant: cmp.Or(requested, tenant.Default)}, nil
+	}
+	return a.control.AuthorizeRequest(r.Context(), r.Header.Get("Authorization"), requested, auth.Read)
+}
+
+// writeAuthError writes err in the protocol of the request.
+func writeAuthError(w http.ResponseWriter, r *http.Request, err error) {
+	s := status.Convert(err)
+	if s.Code() == codes.Unauthenticated {
+		w.Header().Set("WWW-Authenticate", auth.Challenge)
+	}
+	if rpcErrors := connect.NewErrorWriter(connect.WithRequireConnectProtocolHeader()); rpcErrors.IsSupported(r) {
+		_ = rpcErrors.Write(w, r, toConnectError(err))
+		return
+	}
+	body, _ := protojson.Marshal(s.Proto()) // marshaling a status cannot fail
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(runtime.HTTPStatusFromCode(s.Code()))
+	_, _ = w.Write(body)
 }

@@ -40,7 +40,7 @@ var tokens = map[string]string{"send": "send-0123456789abcdef", "read": "read-01
 // startWithAuth starts a gateway that requires tokens.
 func startWithAuth(t *testing.T) (base string) {
 	path := filepath.Join(t.TempDir(), "access.yaml")
-	authority.WriteFile(t, path, []byte("tokens: [{name: s, role: send, tenant: a, env: send}, {name: r, role: read, env: read}, {name: o, role: operate, env: operate}]"))
+	authority.WriteFile(t, path, []byte("tokens: [{name: s, role: send, env: send}, {name: r, role: read, env: read}, {name: o, role: operate, env: operate}]"))
 	control, err := auth.New(auth.Config{File: path}, auth.Deps{
 		Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now,
 		LookupEnv: func(role string) (string, bool) { return tokens[role], true },

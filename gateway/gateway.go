@@ -16,6 +16,7 @@ import (
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pubsub"
 	"github.com/triflow/triflow/pkg/security/auth"
+	"github.com/triflow/triflow/pkg/tenant"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 )
 
@@ -71,7 +72,7 @@ func New(cfg Config, deps Deps) (*Gateway, error) {
 		return nil, fmt.Errorf("gateway.listen: %w", err)
 	}
 	streams := newStreamLimiter()
-	handler, err := newHandler(deps, streams)
+	handler, err := newHandler(cfg, deps, streams)
 	if err != nil {
 		return nil, errors.Join(err, listener.Close())
 	}
@@ -125,17 +126,15 @@ func (g *Gateway) Run(ctx context.Context) error {
 	return nil
 }
 
-func newHandler(deps Deps, streams *streamLimiter) (http.Handler, error) {
+func newHandler(cfg Config, deps Deps, streams *streamLimiter) (http.Handler, error) {
 	local := newLocalConns(deps.Settings, deps.Changes, deps.Interceptors)
+	access := authorizer{control: deps.Access, required: methodRoles(), tenantHeaders: []string{tenant.Header, cfg.TenantHeader}}
 	conn := func(service string) grpc.ClientConnInterface {
-		if c, ok := local[service]; ok {
-			return streams.wrap(c)
+		c, ok := local[service]
+		if !ok {
+			c = partialHeaderConn{deps.Conn(service)}
 		}
-		return streams.wrap(partialHeaderConn{deps.Conn(service)})
-	}
-	if deps.Access.RequiresToken() {
-		open, g := conn, authorizer{deps.Access, methodRoles()}
-		conn = func(service string) grpc.ClientConnInterface { return authorizedConn{open(service), g} }
+		return authorizedConn{streams.wrap(c), access}
 	}
 	mux := http.NewServeMux()
 	if err := mountREST(mux, conn); err != nil {
@@ -143,16 +142,12 @@ func newHandler(deps Deps, streams *streamLimiter) (http.Handler, error) {
 	}
 	mountConnect(mux, conn)
 	mountCompat(mux, conn)
-	handleUnary(mux, gatewayv1.CallerService_GetCaller_FullMethodName, getCaller)
+	handleUnary(mux, gatewayv1.CallerService_GetCaller_FullMethodName, access.getCaller)
 	for _, path := range []string{"/healthz", "/readyz", "/metrics"} {
 		mux.Handle(path, deps.Admin)
 	}
 	mountUI(mux, deps.UI)
-	var handler http.Handler = mux
-	if deps.Access.RequiresToken() {
-		handler = authenticate(mux, deps.Access)
-	}
-	handler = http.NewCrossOriginProtection().Handler(handler)
+	handler := http.NewCrossOriginProtection().Handler(access.authenticate(mux))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		setSecurityHeaders(w.Header())
 		r.Body = http.MaxBytesReader(w, r.Body, bodyLimit(r))

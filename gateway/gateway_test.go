@@ -27,6 +27,7 @@ import (
 	"github.com/triflow/triflow/gateway"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pubsub"
+	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/assembly/v1/assemblyv1connect"
@@ -346,7 +347,7 @@ func TestWatchSendsResyncThenChanges(t *testing.T) {
 	defer stream.Close()
 	require.True(t, stream.Receive(), "%v", stream.Err())
 	require.Equal(t, gatewayv1.ChangeKind_CHANGE_KIND_RESYNC, stream.Msg().GetKind())
-	bus.Publish(ctx, pubsub.Change{Kind: gateway.ChangedIncident, ID: "i1"})
+	bus.Publish(ctx, pubsub.Change{Tenant: tenant.Default, Kind: gateway.ChangedIncident, ID: "i1"})
 	require.True(t, stream.Receive(), "%v", stream.Err())
 	require.Equal(t, gatewayv1.ChangeKind_CHANGE_KIND_INCIDENT, stream.Msg().GetKind())
 	require.Equal(t, "i1", stream.Msg().GetId())

@@ -33,6 +33,7 @@ func mountREST(mux *http.ServeMux, conn func(string) grpc.ClientConnInterface) e
 		runtime.SetQueryParameterParser(strictQuery{}),
 		runtime.WithErrorHandler(writeError),
 		runtime.WithRoutingErrorHandler(writeRoutingError),
+		runtime.WithIncomingHeaderMatcher(func(string) (string, bool) { return "", false }), // backends trust metadata
 		runtime.WithOutgoingHeaderMatcher(func(string) (string, bool) { return "", false }), // partialHeaderConn forwards the only public header
 	)
 	for _, s := range services() {

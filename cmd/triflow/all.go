@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,6 +77,7 @@ func (c *allCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) (err e
 	if err != nil {
 		return err
 	}
+	c.Gateway.TenantHeader = cmp.Or(c.Gateway.TenantHeader, c.Ingestion.TenantHeader)
 	g, err := p.gateway(c.Gateway, effectiveSettings(k))
 	if err != nil {
 		return err

@@ -149,8 +149,8 @@ func now() time.Time                                  { return time.Now() }
 func random() uint32                                  { return rand.Uint32() }
 
 // publishChange notifies connected web UI clients.
-func (p *process) publishChange(kind, id string) {
-	p.bus.Publish(context.Background(), pubsub.Change{Kind: kind, ID: id})
+func (p *process) publishChange(tenant, kind, id string) {
+	p.bus.Publish(context.Background(), pubsub.Change{Tenant: tenant, Kind: kind, ID: id})
 }
 
 // ready returns nil if all components are ready.

@@ -8,12 +8,33 @@ package tenant
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"strings"
 
 	"google.golang.org/grpc/metadata"
 )
 
 // Default is the tenant of requests that name none.
 const Default = "default"
+
+// Header is the HTTP header or gRPC metadata key with which clients name their tenant.
+const Header = "X-Scope-OrgID"
+
+// NameRule describes the valid tenant names, for error messages.
+const NameRule = "1 to 64 characters of A-Z, a-z, 0-9, _, . and -, other than . and .."
+
+// Validate returns an error unless id follows NameRule, which makes it safe to use in metric
+// labels, storage keys and paths.
+func Validate(id string) error {
+	if id == "" || len(id) > 64 || id == "." || id == ".." || strings.ContainsFunc(id, isInvalid) {
+		return fmt.Errorf("tenant %.100q must be %s", id, NameRule)
+	}
+	return nil
+}
+
+func isInvalid(c rune) bool {
+	return !('a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '_' || c == '.' || c == '-')
+}
 
 const metadataKey = "triflow-tenant-bin"
 

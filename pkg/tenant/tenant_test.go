@@ -2,6 +2,7 @@ package tenant
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -28,4 +29,13 @@ func TestTenantCrossesSeveralCalls(t *testing.T) {
 func TestPropagateOverridesForwardedMetadata(t *testing.T) {
 	ctx := metadata.NewOutgoingContext(NewContext(t.Context(), "acme"), metadata.Pairs(metadataKey, "other"))
 	assert.Equal(t, "acme", FromContext(received(Propagate(ctx))))
+}
+
+func TestValidate(t *testing.T) {
+	for _, id := range []string{Default, "Team-1_a.b", strings.Repeat("a", 64)} {
+		assert.NoError(t, Validate(id))
+	}
+	for _, id := range []string{"", ".", "..", "a/b", "a|b", "a b", "a\x00", "é", strings.Repeat("a", 65)} {
+		assert.Error(t, Validate(id), "%q", id)
+	}
 }

@@ -28,9 +28,9 @@ type Deps struct {
 	Now   func() time.Time
 	// Dir is the service's data directory. It must exist.
 	Dir string
-	// OnChange, if set, is called with ("anomaly", id) when an anomaly opens, changes or ends. It
+	// OnChange, if set, is called with (tenant, "anomaly", id) when an anomaly opens, changes or ends. It
 	// is called without locks held and possibly concurrently.
-	OnChange func(kind, id string)
+	OnChange func(tenant, kind, id string)
 }
 
 // ErrStopped is returned after Run has ended.
@@ -198,7 +198,7 @@ func (s *Service) update(ctx context.Context, do func() []*anomalyv1.Anomaly) er
 	s.metrics.changes.Add(ctx, int64(len(ids)))
 	if s.deps.OnChange != nil {
 		for _, id := range ids {
-			s.deps.OnChange("anomaly", id)
+			s.deps.OnChange(tenant.Default, "anomaly", id)
 		}
 	}
 	return err

@@ -52,7 +52,7 @@ func TestRestartRestoresBaselineAndDeduplication(t *testing.T) {
 func TestOnChangeRunsWithoutLocks(t *testing.T) {
 	r := newHarness(t, nil)
 	var notified []string
-	r.s.deps.OnChange = func(kind, id string) {
+	r.s.deps.OnChange = func(_, kind, id string) {
 		require.True(t, r.s.writeMu.TryLock())
 		r.s.writeMu.Unlock()
 		require.True(t, r.s.mu.TryLock())

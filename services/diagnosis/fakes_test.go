@@ -71,7 +71,7 @@ func (h *harness) open() *Service {
 		Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: func() time.Time { return h.now }, Dir: h.dir,
 		Rand:    func() uint32 { h.rand++; return h.rand },
 		Anomaly: h, Assembly: h, Logs: h,
-		OnChange: func(_, id string) { h.changed = append(h.changed, id) },
+		OnChange: func(_, _, id string) { h.changed = append(h.changed, id) },
 	})
 	require.NoError(h, err)
 	if h.s == nil {

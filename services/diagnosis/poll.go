@@ -129,7 +129,7 @@ func (s *Service) put(f *incidentState, next *diagnosisv1.Incident, now time.Tim
 		delete(s.incidents, f.group.ID)
 	}
 	if s.deps.OnChange != nil {
-		s.deps.OnChange("incident", stored.GetId())
+		s.deps.OnChange(tenant.Default, "incident", stored.GetId())
 	}
 	return nil
 }

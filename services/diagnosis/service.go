@@ -49,9 +49,9 @@ type Deps struct {
 	Anomaly  anomalyClient
 	Assembly assemblyClient
 	Logs     logsClient
-	// OnChange, if set, is called with ("incident", id) when an incident opens, changes or ends. It
+	// OnChange, if set, is called with (tenant, "incident", id) when an incident opens, changes or ends. It
 	// must not block.
-	OnChange func(kind, id string)
+	OnChange func(tenant, kind, id string)
 }
 
 // requestTimeout limits each request to a peer service.

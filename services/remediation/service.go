@@ -40,8 +40,8 @@ type Deps struct {
 	Diagnosis diagnosisClient
 	Sampling  policyClient
 	Leases    leaseClient
-	// OnChange, if set, is called with ("remediation", id) when a plan changes. It must not block.
-	OnChange func(kind, id string)
+	// OnChange, if set, is called with (tenant, "remediation", id) when a plan changes. It must not block.
+	OnChange func(tenant, kind, id string)
 	// HTTP, if set, replaces the transport that blocks private addresses. It is intended for tests.
 	HTTP http.RoundTripper
 }

@@ -93,7 +93,7 @@ func (s *Service) put(p *remediationv1.Remediation) error {
 		s.audit.Evict(oldest)
 	}
 	if s.deps.OnChange != nil {
-		s.deps.OnChange("remediation", p.GetId())
+		s.deps.OnChange(tenant.Default, "remediation", p.GetId())
 	}
 	return nil
 }

@@ -5,12 +5,15 @@ package pubsub
 import (
 	"context"
 	"sync"
+
+	"github.com/triflow/triflow/pkg/tenant"
 )
 
 // Change identifies a changed resource. The zero value means that anything may have changed.
 type Change struct {
-	Kind string `json:"kind"`
-	ID   string `json:"id"`
+	Tenant string `json:"tenant"`
+	Kind   string `json:"kind"`
+	ID     string `json:"id"`
 }
 
 const watcherBufferSize = 64
@@ -18,16 +21,19 @@ const watcherBufferSize = 64
 // Bus delivers changes within a process. The zero value is ready to use. It is safe for concurrent
 // use.
 type Bus struct {
-	mu       sync.Mutex // guards watchers
-	watchers map[chan Change]struct{}
+	mu       sync.Mutex             // guards watchers
+	watchers map[chan Change]string // tenant of each watcher
 }
 
-// Publish sends c to all watchers without blocking. If a watcher's buffer is full, its contents are
-// replaced by the zero Change.
+// Publish sends c to the watchers of its tenant, or the zero Change to all, without blocking. If a
+// watcher's buffer is full, its contents are replaced by the zero Change.
 func (b *Bus) Publish(_ context.Context, c Change) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for w := range b.watchers {
+	for w, watched := range b.watchers {
+		if c.Tenant != watched && c != (Change{}) {
+			continue
+		}
 		select {
 		case w <- c:
 		default:
@@ -37,14 +43,14 @@ func (b *Bus) Publish(_ context.Context, c Change) {
 	}
 }
 
-// Watch returns a channel of future changes that is closed when ctx is done.
+// Watch returns the future changes of the tenant of ctx. The channel is closed when ctx is done.
 func (b *Bus) Watch(ctx context.Context) <-chan Change {
 	w := make(chan Change, watcherBufferSize)
 	b.mu.Lock()
 	if b.watchers == nil {
-		b.watchers = make(map[chan Change]struct{})
+		b.watchers = make(map[chan Change]string)
 	}
-	b.watchers[w] = struct{}{}
+	b.watchers[w] = tenant.FromContext(ctx)
 	b.mu.Unlock()
 	context.AfterFunc(ctx, func() {
 		b.mu.Lock()

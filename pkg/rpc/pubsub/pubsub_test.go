@@ -16,6 +16,7 @@ import (
 	"github.com/triflow/triflow/internal/loopback"
 	"github.com/triflow/triflow/internal/testenv"
 	"github.com/triflow/triflow/pkg/rpc/pubsub"
+	"github.com/triflow/triflow/pkg/tenant"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -35,12 +36,22 @@ func TestAllWatchersAreNotified(t *testing.T) {
 	var bus pubsub.Bus
 	ctx, cancel := context.WithCancel(context.Background())
 	a, b := bus.Watch(ctx), bus.Watch(ctx)
-	bus.Publish(ctx, pubsub.Change{Kind: "incident", ID: "1"})
-	require.Equal(t, pubsub.Change{Kind: "incident", ID: "1"}, next(t, a))
-	require.Equal(t, pubsub.Change{Kind: "incident", ID: "1"}, next(t, b))
+	bus.Publish(ctx, pubsub.Change{Tenant: tenant.Default, Kind: "incident", ID: "1"})
+	require.Equal(t, pubsub.Change{Tenant: tenant.Default, Kind: "incident", ID: "1"}, next(t, a))
+	require.Equal(t, pubsub.Change{Tenant: tenant.Default, Kind: "incident", ID: "1"}, next(t, b))
 	cancel()
 	_, open := <-a
 	require.False(t, open)
+}
+
+func TestWatcherSeesOnlyItsTenant(t *testing.T) {
+	var bus pubsub.Bus
+	w := bus.Watch(tenant.NewContext(t.Context(), "acme"))
+	for range 100 { // would overflow the buffer
+		bus.Publish(t.Context(), pubsub.Change{Tenant: tenant.Default, Kind: "incident", ID: "1"})
+	}
+	bus.Publish(t.Context(), pubsub.Change{Tenant: "acme", Kind: "incident", ID: "2"})
+	require.Equal(t, "2", next(t, w).ID)
 }
 
 func TestSlowWatcherGetsResync(t *testing.T) {
@@ -49,7 +60,7 @@ func TestSlowWatcherGetsResync(t *testing.T) {
 	defer cancel()
 	w := bus.Watch(ctx)
 	for i := range 100 {
-		bus.Publish(ctx, pubsub.Change{Kind: "incident", ID: fmt.Sprint(i)})
+		bus.Publish(ctx, pubsub.Change{Tenant: tenant.Default, Kind: "incident", ID: fmt.Sprint(i)})
 	}
 	require.Equal(t, pubsub.Change{}, next(t, w), "expected the zero Change after an overflow")
 	require.Equal(t, "65", next(t, w).ID)
@@ -88,20 +99,20 @@ func TestIntegrationRedisDeliversAndResyncs(t *testing.T) {
 	for _, w := range watches {
 		require.Equal(t, pubsub.Change{}, next(t, w), "expected the zero Change after connecting")
 	}
-	buses[0].Publish(ctx, pubsub.Change{Kind: "incident", ID: "1"})
+	buses[0].Publish(ctx, pubsub.Change{Tenant: tenant.Default, Kind: "incident", ID: "1"})
 	for _, w := range watches {
 		require.Equal(t, "1", next(t, w).ID)
 	}
 
 	stop()
-	buses[0].Publish(ctx, pubsub.Change{Kind: "incident", ID: "2"})
+	buses[0].Publish(ctx, pubsub.Change{Tenant: tenant.Default, Kind: "incident", ID: "2"})
 	require.Equal(t, "2", next(t, watches[0]).ID, "local watchers are still notified")
 
 	stop = startRedis(t, port)
 	for _, w := range watches {
 		require.Equal(t, pubsub.Change{}, next(t, w))
 	}
-	buses[1].Publish(ctx, pubsub.Change{Kind: "incident", ID: "3"})
+	buses[1].Publish(ctx, pubsub.Change{Tenant: tenant.Default, Kind: "incident", ID: "3"})
 	for _, w := range watches {
 		require.Equal(t, "3", next(t, w).ID)
 	}

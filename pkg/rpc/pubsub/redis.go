@@ -69,7 +69,7 @@ func (r *Redis) publishRemote(ctx context.Context, c Change) error {
 	return r.rdb.Publish(ctx, channel, body).Err()
 }
 
-// Watch returns a channel of future changes that is closed when ctx is done.
+// Watch returns the future changes of the tenant of ctx. The channel is closed when ctx is done.
 func (r *Redis) Watch(ctx context.Context) <-chan Change { return r.bus.Watch(ctx) }
 
 // Run publishes and receives changes until ctx is done.

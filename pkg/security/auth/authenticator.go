@@ -17,6 +17,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/config/reload"
 	"github.com/triflow/triflow/pkg/security/certificate"
+	"github.com/triflow/triflow/pkg/tenant"
 )
 
 // Deps holds the dependencies of an Authenticator.
@@ -137,24 +138,41 @@ func (a *Authenticator) Authorize(ctx context.Context, caller Caller, required R
 	return a.countRejection(ctx, &Error{"role", codes.PermissionDenied, fmt.Sprintf("%s has role %q, but %s is required", caller.Name, caller.Role, required)})
 }
 
-// AuthorizeSender authenticates a telemetry request and returns the token's tenant. It returns an
-// *Error if the request names a different tenant. If authentication is disabled, it returns the
-// requested tenant.
-func (a *Authenticator) AuthorizeSender(ctx context.Context, authorization, tenant string) (string, error) {
-	if !a.RequiresToken() {
-		return tenant, nil
-	}
+// AuthorizeRequest authenticates a request and returns its caller. It returns an *Error if the
+// caller lacks the required role, or if requestedTenant is neither empty nor the caller's tenant.
+// It must be called only if RequiresToken is true.
+func (a *Authenticator) AuthorizeRequest(ctx context.Context, authorization, requestedTenant string, required Role) (Caller, error) {
 	caller, err := a.Authenticate(ctx, authorization)
 	if err != nil {
-		return "", err
+		return Caller{}, err
 	}
-	if err := a.Authorize(ctx, caller, Send); err != nil {
-		return "", err
+	if err := a.Authorize(ctx, caller, required); err != nil {
+		return Caller{}, err
 	}
-	if tenant != "" && tenant != caller.Tenant {
-		return "", a.countRejection(ctx, &Error{"tenant", codes.PermissionDenied, fmt.Sprintf("%s may send only as tenant %q, not %.100q", caller.Name, caller.Tenant, tenant)})
+	if requestedTenant != "" && requestedTenant != caller.Tenant {
+		return Caller{}, a.countRejection(ctx, &Error{"tenant", codes.PermissionDenied, fmt.Sprintf("%s belongs to tenant %q, but the request names another", caller.Name, caller.Tenant)})
 	}
-	return caller.Tenant, nil
+	return caller, nil
+}
+
+// AuthorizeSender calls AuthorizeRequest for the Send role and returns the caller's tenant. If
+// authentication is disabled, it returns requestedTenant, which may be empty or invalid.
+func (a *Authenticator) AuthorizeSender(ctx context.Context, authorization, requestedTenant string) (string, error) {
+	if !a.RequiresToken() {
+		return requestedTenant, nil
+	}
+	caller, err := a.AuthorizeRequest(ctx, authorization, requestedTenant, Send)
+	return caller.Tenant, err
+}
+
+// HasClusterAccess reports whether the caller may access state that all tenants share, and that can
+// therefore reveal their names and volumes. Only callers of the default tenant may, and they need
+// the Operate role if the auth file allows other tenants.
+func (a *Authenticator) HasClusterAccess(caller Caller) bool {
+	if caller.Tenant != tenant.Default {
+		return false
+	}
+	return !a.RequiresToken() || !a.credentials.Get().multiTenant || caller.Role.Includes(Operate)
 }
 
 // countRejection updates the metric if err is an *Error, and returns err.

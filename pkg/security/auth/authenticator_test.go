@@ -83,8 +83,8 @@ func TestAuthenticateStaticToken(t *testing.T) {
 	c := withStaticTokens(t)
 	for token, want := range map[string]auth.Caller{
 		shopToken:    {Name: "shop", Role: auth.Send, Tenant: "acme"},
-		grafanaToken: {Name: "grafana", Role: auth.Read},
-		adminToken:   {Name: "ann", Role: auth.Operate},
+		grafanaToken: {Name: "grafana", Role: auth.Read, Tenant: "default"},
+		adminToken:   {Name: "ann", Role: auth.Operate, Tenant: "default"},
 	} {
 		for _, scheme := range []string{"Bearer ", "bearer ", "BEARER  "} {
 			got, err := c.Authenticate(t.Context(), scheme+token)
@@ -154,8 +154,7 @@ func TestInvalidAuthFile(t *testing.T) {
 		"tokens: [{role: read}]":           "tokens[0].name is required",
 		"tokens: [{name: a}]":              `tokens[0].role: must be send, read or operate, got ""`,
 		"tokens: [{name: a, role: admin}]": `tokens[0].role: must be send, read or operate, got "admin"`,
-		"tokens: [{name: a, role: send, sha256: " + sum + "}]":                                                  "tokens[0].tenant is required",
-		"tokens: [{name: a, role: read, tenant: b, sha256: " + sum + "}]":                                       "applies to all tenants",
+		"tokens: [{name: a, role: read, tenant: b/c, sha256: " + sum + "}]":                                     `tokens[0].tenant "b/c" must be`,
 		"tokens: [{name: a, role: read}]":                                                                       "sha256, env, file: exactly one must be set",
 		"tokens: [{name: a, role: read, env: ADMIN, sha256: " + sum + "}]":                                      "exactly one must be set",
 		"tokens: [{name: a, role: read, sha256: abc}]":                                                          "tokens[0].sha256 must be 64 hex digits, got 3",
@@ -166,7 +165,6 @@ func TestInvalidAuthFile(t *testing.T) {
 		"issuers: [{url: https://login.example, role_claim: r, roles: {a: read}}]":                              "issuers[0].audience",
 		"issuers: [{url: https://login.example, audience: a}]":                                                  "role_claim and roles",
 		"issuers: [{url: https://login.example, audience: a, role_claim: r, roles: {a: root}}]":                 `roles["a"]: must be send, read or operate, got "root"`,
-		"issuers: [{url: https://login.example, audience: a, role_claim: r, roles: {a: send}}]":                 "tenant_claim is required",
 		"issuers: [{url: https://login.example, audience: a, role_claim: r, roles: {a: read}, ca_file: /none}]": "ca_file: stat /none",
 	} {
 		path := filepath.Join(t.TempDir(), "auth.yaml")

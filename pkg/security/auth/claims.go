@@ -5,6 +5,8 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"strings"
+
+	"github.com/triflow/triflow/pkg/tenant"
 )
 
 // unverifiedIssuer returns the iss claim of a JWT without verifying it, or "" for any other token.
@@ -27,14 +29,17 @@ func unverifiedIssuer(token string) string {
 	return claims.Issuer
 }
 
-// caller maps verified claims to a Caller.
+// caller maps verified claims to a Caller. A tenant claim that is not a valid name grants no role,
+// because falling back to the default tenant would expose that tenant's data.
 func (i *issuer) caller(subject string, claims map[string]any) Caller {
-	c := Caller{Name: cmp.Or(asString(claims["preferred_username"]), asString(claims["email"]), subject)}
+	c := Caller{Name: cmp.Or(asString(claims["preferred_username"]), asString(claims["email"]), subject), Tenant: tenant.Default}
+	if claim := lookupClaim(claims, i.TenantClaim); claim != nil && i.TenantClaim != "" {
+		if c.Tenant = asString(claim); tenant.Validate(c.Tenant) != nil {
+			return Caller{Name: c.Name}
+		}
+	}
 	for _, value := range claimValues(claims, i.RoleClaim) {
 		c.Role |= i.roles[value]
-	}
-	if c.Tenant = asString(lookupClaim(claims, i.TenantClaim)); c.Tenant == "" {
-		c.Role &^= Send
 	}
 	return c
 }

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/subtle"
@@ -14,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/triflow/triflow/pkg/config/reload"
+	"github.com/triflow/triflow/pkg/tenant"
 )
 
 // minTokenLength applies to plaintext tokens. 128 bits in hex or base64 exceed it.
@@ -41,6 +43,8 @@ type staticToken struct {
 type credentials struct {
 	tokens  map[[4]byte][]staticToken // keyed by digest prefix
 	issuers map[string]*issuer        // by URL
+	// multiTenant is set if any credential can belong to a tenant other than the default.
+	multiTenant bool
 }
 
 // loadCredentials reads the auth file and the secrets it references. Unchanged issuers are reused
@@ -79,6 +83,7 @@ func loadCredentials(path string, read reload.ReadFunc, deps Deps, previous map[
 			continue
 		}
 		c.issuers[cfg.URL] = issuer.reuseIfUnchanged(previous[cfg.URL])
+		c.multiTenant = c.multiTenant || cfg.TenantClaim != ""
 	}
 	return c, errors.Join(errs...)
 }
@@ -90,11 +95,12 @@ func (c *credentials) add(e tokenConfig, read reload.ReadFunc, deps Deps) error 
 		return errors.New("name is required")
 	case err != nil:
 		return fmt.Errorf("role: %w", err)
-	case role == Send && e.Tenant == "":
-		return errors.New("tenant is required for the send role")
-	case role != Send && e.Tenant != "":
-		return fmt.Errorf("tenant %q is not allowed with role %s, which applies to all tenants", e.Tenant, role)
 	}
+	e.Tenant = cmp.Or(e.Tenant, tenant.Default)
+	if err := tenant.Validate(e.Tenant); err != nil {
+		return err
+	}
+	c.multiTenant = c.multiTenant || e.Tenant != tenant.Default
 	d, err := e.digest(read, deps)
 	if err != nil {
 		return err

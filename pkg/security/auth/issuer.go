@@ -85,9 +85,6 @@ func newIssuer(c issuerConfig, read reload.ReadFunc, deps Deps) (*issuer, error)
 		if err != nil {
 			return nil, fmt.Errorf("roles[%q]: %w", value, err)
 		}
-		if role == Send && c.TenantClaim == "" {
-			return nil, errors.New("tenant_claim is required for the send role")
-		}
 		i.roles[value] = role
 	}
 	caPool, err := certificate.LoadCAPool(read, c.CAFile)

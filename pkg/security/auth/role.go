@@ -10,9 +10,9 @@ import (
 type Role uint8
 
 const (
-	// Send allows sending telemetry as one tenant.
+	// Send allows sending telemetry.
 	Send Role = 1 << iota
-	// Read allows reading the data of all tenants.
+	// Read allows reading data.
 	Read
 	write
 	// Operate allows reading, changing policies and documents, approving plans and deleting data.
@@ -54,7 +54,7 @@ func (r Role) String() string {
 type Caller struct {
 	Name string
 	Role Role
-	// Tenant is the tenant for which the caller may send telemetry.
+	// Tenant is the only tenant to which Role applies.
 	Tenant string
 }
 

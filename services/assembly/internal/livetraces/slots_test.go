@@ -35,8 +35,7 @@ func drawSpan(t *rapid.T) *tracev1.Span {
 func TestSlotsMatchTraceObjects(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var s slotTable
-		var services nameInterner
-		services.all = map[string]string{}
+		var services entity.Cache
 		in := new(batchParser)
 		existing := make(map[uint32]*Trace) // by slot
 		check := func(got, want *Trace) {

@@ -71,13 +71,13 @@ func (ctrl *Controller) SetInstances(now time.Time, instances int) {
 	}
 }
 
-func (ctrl *Controller) grantEqualShare(now time.Time, t *tenant) {
+func (ctrl *Controller) grantEqualShare(now time.Time, t *tenantState) {
 	for _, a := range t.allowances(ctrl.settings.Burst) {
 		a.Grant(now, a.Rate/float64(ctrl.instances.Load()))
 	}
 }
 
-func (t *tenant) allowances(burst time.Duration) (all []Allowance) {
+func (t *tenantState) allowances(burst time.Duration) (all []Allowance) {
 	for _, a := range [...]Allowance{
 		{t.name, "requests", t.limit.RequestsPerSecond, t.requests, burst},
 		{t.name, "items", t.limit.ItemsPerSecond, t.items, burst},

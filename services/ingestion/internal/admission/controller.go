@@ -22,16 +22,16 @@ type Controller struct {
 	instances atomic.Int64 // instances that share the limits
 
 	mu      sync.Mutex // guards the fields below and all tenants
-	tenants map[string]*tenant
-	other   *tenant
+	tenants map[string]*tenantState
+	other   *tenantState
 	lru     *list.List // evictable tenants, least recently used first
 
-	held     int64     // bytes reserved by all requests
-	holders  []*tenant // tenants with held > 0
-	weight   float64   // total weight of holders
-	level    float64   // cached fair level, in bytes per unit of weight
-	turnover float64   // bytes reserved or released since level was computed
-	drained  rateMeter // bytes released
+	held     int64          // bytes reserved by all requests
+	holders  []*tenantState // tenants with held > 0
+	weight   float64        // total weight of holders
+	level    float64        // cached fair level, in bytes per unit of weight
+	turnover float64        // bytes reserved or released since level was computed
+	drained  rateMeter      // bytes released
 
 	wals        [numSignals]walState
 	periodStart time.Time
@@ -56,7 +56,7 @@ func New(cfg Settings) (*Controller, error) {
 	pool := float64(cfg.Bytes) * (1 - cfg.Reserve)
 	ctrl := &Controller{
 		settings: cfg, poolBytes: pool, thresholdBytes: cfg.Threshold * pool,
-		tenants: map[string]*tenant{}, lru: list.New(), turnover: math.Inf(1),
+		tenants: map[string]*tenantState{}, lru: list.New(), turnover: math.Inf(1),
 	}
 	ctrl.instances.Store(1)
 	for _, name := range slices.Sorted(maps.Keys(cfg.Limits.Tenants)) {
@@ -109,7 +109,7 @@ func (ctrl *Controller) Begin(now time.Time, name string, signal otlp.Signal) (R
 	return Request{controller: ctrl, tenant: t, rates: t.rates, signal: signal, random: random, requests: 1}, Verdict{}
 }
 
-func (ctrl *Controller) takeRequest(now time.Time, t *tenant, random float64) Verdict {
+func (ctrl *Controller) takeRequest(now time.Time, t *tenantState, random float64) Verdict {
 	wait, ok := t.requests.take(now, 1)
 	if ok {
 		return Verdict{}
@@ -121,7 +121,7 @@ func (ctrl *Controller) takeRequest(now time.Time, t *tenant, random float64) Ve
 }
 
 // checkMemory decides whether a tenant may reserve n more bytes.
-func (ctrl *Controller) checkMemory(now time.Time, t *tenant, n int64, random float64) Verdict {
+func (ctrl *Controller) checkMemory(now time.Time, t *tenantState, n int64, random float64) Verdict {
 	all, own := float64(ctrl.held+n), float64(t.held+n)
 	if ctrl.held+n > ctrl.settings.Bytes {
 		return Verdict{
@@ -140,7 +140,7 @@ func (ctrl *Controller) checkMemory(now time.Time, t *tenant, n int64, random fl
 }
 
 // checkBacklog sheds load according to WAL utilization.
-func (ctrl *Controller) checkBacklog(now time.Time, t *tenant, signal otlp.Signal, random float64) Verdict {
+func (ctrl *Controller) checkBacklog(now time.Time, t *tenantState, signal otlp.Signal, random float64) Verdict {
 	l := &ctrl.wals[signal]
 	p := shedProbability(l.utilization, ctrl.settings.Threshold)
 	if random >= p || max(t.previous[signal], t.current[signal]) <= l.level*t.limit.Weight {
@@ -153,7 +153,7 @@ func (ctrl *Controller) checkBacklog(now time.Time, t *tenant, signal otlp.Signa
 }
 
 // share returns the memory guaranteed to a tenant.
-func (ctrl *Controller) share(t *tenant) float64 {
+func (ctrl *Controller) share(t *tenantState) float64 {
 	weight := ctrl.weight
 	if t.held == 0 {
 		weight += t.limit.Weight
@@ -178,7 +178,7 @@ func (ctrl *Controller) fairLevel() float64 {
 }
 
 // hold adds n, which may be negative, to a tenant's reserved bytes.
-func (ctrl *Controller) hold(t *tenant, n int64) {
+func (ctrl *Controller) hold(t *tenantState, n int64) {
 	before := t.held
 	t.held += n
 	ctrl.held += n

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/triflow/triflow/pkg/tenant"
 )
 
 // Limit holds the rate limits of one tenant. Zero means unlimited.
@@ -70,8 +72,8 @@ func (f field) check(path string, v float64) error {
 }
 
 func checkName(name string) error {
-	if !validName(name) {
-		return fmt.Errorf("tenants: name %q must be %s", name, nameRule)
+	if tenant.Validate(name) != nil {
+		return fmt.Errorf("tenants: name %q must be %s", name, tenant.NameRule)
 	}
 	return nil
 }
@@ -85,21 +87,4 @@ func (l Limits) forTenant(name string) Limit {
 		limit.Weight = 1
 	}
 	return limit
-}
-
-const nameRule = "1 to 64 characters of A-Z, a-z, 0-9, _, . and -"
-
-// validName reports whether name is safe to use in metric labels and paths.
-func validName(name string) bool {
-	if len(name) < 1 || len(name) > 64 {
-		return false
-	}
-	for _, c := range []byte(name) {
-		switch {
-		case c >= 'a' && c <= 'z', c >= 'A' && c <= 'Z', c >= '0' && c <= '9', c == '_', c == '.', c == '-':
-		default:
-			return false
-		}
-	}
-	return true
 }

@@ -61,7 +61,7 @@ func (ctrl *Controller) SetLimits(now time.Time, limits Limits) error {
 }
 
 // updateEvictable puts a tenant on the LRU list unless it has explicit limits.
-func (ctrl *Controller) updateEvictable(t *tenant) {
+func (ctrl *Controller) updateEvictable(t *tenantState) {
 	_, explicit := ctrl.settings.Limits.Tenants[t.name]
 	switch explicit = explicit || t == ctrl.other; {
 	case explicit && t.lruEntry != nil:

@@ -12,7 +12,7 @@ type Request struct {
 	_ noCopy
 
 	controller *Controller // nil after End
-	tenant     *tenant
+	tenant     *tenantState
 	rates      *rates // as of admission
 	signal     otlp.Signal
 	random     float64 // drawn once per request

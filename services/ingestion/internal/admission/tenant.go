@@ -4,6 +4,8 @@ import (
 	"container/list"
 	"strings"
 	"time"
+
+	"github.com/triflow/triflow/pkg/tenant"
 )
 
 // Other is the tenant under which untracked and evicted tenants are counted.
@@ -11,8 +13,8 @@ const Other = "other"
 
 const numSignals = 3
 
-// tenant is the state of one tenant, guarded by Controller.mu except for the limiters.
-type tenant struct {
+// tenantState is the state of one tenant, guarded by Controller.mu except for the limiters.
+type tenantState struct {
 	name string
 	*rates
 
@@ -31,7 +33,7 @@ type tenant struct {
 
 // find returns the named tenant, adding it or falling back to Other. It returns nil for an invalid
 // name.
-func (ctrl *Controller) find(now time.Time, name string) *tenant {
+func (ctrl *Controller) find(now time.Time, name string) *tenantState {
 	if t := ctrl.tenants[name]; t != nil {
 		if t.lruEntry != nil {
 			ctrl.lru.MoveToBack(t.lruEntry)
@@ -39,7 +41,7 @@ func (ctrl *Controller) find(now time.Time, name string) *tenant {
 		t.lastSeen = now
 		return t
 	}
-	if !validName(name) {
+	if tenant.Validate(name) != nil {
 		return nil
 	}
 	for ctrl.lru.Len() >= ctrl.settings.Tenants { // can exceed the limit after a reload removes overrides
@@ -53,8 +55,8 @@ func (ctrl *Controller) find(now time.Time, name string) *tenant {
 	return t
 }
 
-func (ctrl *Controller) add(now time.Time, name string) *tenant {
-	t := &tenant{name: name, lastSeen: now, rates: newRates(ctrl.settings.Limits.forTenant(name), ctrl.settings.Burst, &rates{})}
+func (ctrl *Controller) add(now time.Time, name string) *tenantState {
+	t := &tenantState{name: name, lastSeen: now, rates: newRates(ctrl.settings.Limits.forTenant(name), ctrl.settings.Burst, &rates{})}
 	ctrl.grantEqualShare(now, t)
 	ctrl.tenants[name] = t
 	return t
@@ -71,7 +73,7 @@ func (ctrl *Controller) evict(now time.Time) bool {
 		if e == nil {
 			return false
 		}
-		t := e.Value.(*tenant)
+		t := e.Value.(*tenantState)
 		if t.open == 0 && t.requests.full(now) && t.items.full(now) && t.bytes.full(now) {
 			ctrl.lru.Remove(e)
 			delete(ctrl.tenants, t.name)
@@ -84,7 +86,7 @@ func (ctrl *Controller) evict(now time.Time) bool {
 }
 
 // inherit adds the counters of an evicted tenant.
-func (t *tenant) inherit(from *tenant) {
+func (t *tenantState) inherit(from *tenantState) {
 	t.accepted += from.accepted
 	for r, n := range from.rejected {
 		t.rejected[r] += n

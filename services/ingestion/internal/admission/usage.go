@@ -29,11 +29,11 @@ func (ctrl *Controller) Usage(now time.Time) []Usage {
 	ctrl.mu.Lock()
 	defer ctrl.mu.Unlock()
 	ctrl.rotate(now)
-	busiest := make([]*tenant, 0, len(ctrl.tenants))
+	busiest := make([]*tenantState, 0, len(ctrl.tenants))
 	for _, t := range ctrl.tenants {
 		busiest = append(busiest, t)
 	}
-	slices.SortFunc(busiest, func(a, b *tenant) int {
+	slices.SortFunc(busiest, func(a, b *tenantState) int {
 		return cmp.Or(cmp.Compare(b.recentBytes(), a.recentBytes()), cmp.Compare(b.accepted, a.accepted), cmp.Compare(a.name, b.name))
 	})
 	all := make([]Usage, 0, len(busiest))
@@ -46,14 +46,14 @@ func (ctrl *Controller) Usage(now time.Time) []Usage {
 	return all
 }
 
-func (t *tenant) recentBytes() (bytes float64) {
+func (t *tenantState) recentBytes() (bytes float64) {
 	for s := range numSignals {
 		bytes += t.previous[s] + t.current[s]
 	}
 	return bytes
 }
 
-func (t *tenant) counts() (all []Count) {
+func (t *tenantState) counts() (all []Count) {
 	for r, n := range t.rejected {
 		if n > 0 {
 			all = append(all, Count{Reason(r), n})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/tenant"
 )
 
 // Reason is the cause of a rejection. The values match the reasons in the protobuf API.
@@ -71,7 +72,7 @@ func (v Verdict) String() string {
 	var detail string
 	switch v.limit {
 	case nameLimit:
-		return fmt.Sprintf("tenant must be %s, got %.64q (%d bytes)", nameRule, v.Tenant, int(v.actual))
+		return fmt.Sprintf("tenant must be %s, got %.64q (%d bytes)", tenant.NameRule, v.Tenant, int(v.actual))
 	case requestLimit:
 		detail = fmt.Sprintf("exceeded the limit of %g requests per second", v.allowed)
 	case itemLimit:

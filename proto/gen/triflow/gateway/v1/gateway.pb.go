@@ -362,13 +362,17 @@ func (*GetCallerRequest) Descriptor() ([]byte, []int) {
 	return file_triflow_gateway_v1_gateway_proto_rawDescGZIP(), []int{5}
 }
 
-// GetCallerResponse describes the caller. It is empty when authentication is disabled.
+// GetCallerResponse describes the caller. Name and role are empty if authentication is disabled.
 type GetCallerResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name of the static token, or the user name from the OIDC token.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Roles separated by ", ": operate, read, send. The operate role includes read.
-	Role          string `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`
+	Role string `protobuf:"bytes,2,opt,name=role,proto3" json:"role,omitempty"`
+	// Tenant to which the caller's requests are scoped.
+	Tenant string `protobuf:"bytes,3,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// Whether the caller may access state that all tenants share, such as the configuration.
+	ClusterAccess bool `protobuf:"varint,4,opt,name=cluster_access,json=clusterAccess,proto3" json:"cluster_access,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -417,6 +421,20 @@ func (x *GetCallerResponse) GetRole() string {
 	return ""
 }
 
+func (x *GetCallerResponse) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *GetCallerResponse) GetClusterAccess() bool {
+	if x != nil {
+		return x.ClusterAccess
+	}
+	return false
+}
+
 var File_triflow_gateway_v1_gateway_proto protoreflect.FileDescriptor
 
 const file_triflow_gateway_v1_gateway_proto_rawDesc = "" +
@@ -434,10 +452,12 @@ const file_triflow_gateway_v1_gateway_proto_rawDesc = "" +
 	"\rWatchResponse\x122\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1e.triflow.gateway.v1.ChangeKindR\x04kind\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\"\x12\n" +
-	"\x10GetCallerRequest\";\n" +
+	"\x10GetCallerRequest\"z\n" +
 	"\x11GetCallerResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04role\x18\x02 \x01(\tR\x04role*x\n" +
+	"\x04role\x18\x02 \x01(\tR\x04role\x12\x16\n" +
+	"\x06tenant\x18\x03 \x01(\tR\x06tenant\x12%\n" +
+	"\x0ecluster_access\x18\x04 \x01(\bR\rclusterAccess*x\n" +
 	"\n" +
 	"ChangeKind\x12\x1b\n" +
 	"\x17CHANGE_KIND_UNSPECIFIED\x10\x00\x12\x16\n" +
