@@ -260,12 +260,18 @@ func (PointMark) EnumDescriptor() ([]byte, []int) {
 //   - edge.request.rate {client, server}: calls per second
 //   - edge.error.ratio {client, server}: fraction of calls with error status
 //   - edge.latency.p90 {client, server}: call duration in seconds
+//   - edge.transit.p90 {client, server}: network and queueing time in seconds
+//   - edge.connect.p90 {client, server}: wait for a connection in seconds
 //   - edge.fanout {client, server}: calls per request served by the client
 //   - log.template.rate {service, template_id, severity}: records per second; severity is info,
 //     warn or error
 //
-// OTLP metrics keep their names and are labelled with service, service.instance.id and the point's
-// attributes. A monotonic sum becomes a per-second rate. A histogram becomes <name>.rate,
+// The labels service, client and server hold plain names. Where the ID of a service differs from its
+// name, it is in service_id, client_id or server_id.
+//
+// OTLP metrics keep their names and are labeled with service, the point's attributes and the
+// resource attributes that name an instance, host, pod or container. A hash of any other resource
+// attributes is in resource_id. A monotonic sum becomes a per-second rate. A histogram becomes <name>.rate,
 // <name>.mean and, if it has buckets, <name>.p90. Missing, NaN and infinite values appear only in
 // QueryMetrics. The prefixes "service.", "edge." and "log.template." are reserved; OTLP metrics
 // that use them are rejected.
@@ -496,10 +502,11 @@ func (x *ObserveResponse) GetIgnored() uint32 {
 	return 0
 }
 
-// Anomaly is an interval during which a series deviated from its baseline.
+// Anomaly is an interval during which a series deviated from its baseline. Late data can revise
+// an anomaly, or delete it if it was caused by the absence of that data.
 type Anomaly struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Unique ID that sorts by creation time.
+	// Unique ID, derived from the series and start_time. IDs sort by start_time.
 	Id     string  `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Series *Series `protobuf:"bytes,2,opt,name=series,proto3" json:"series,omitempty"`
 	// The affected service. For an edge, the server.
@@ -521,7 +528,15 @@ type Anomaly struct {
 	// Confidence from 0 to 1.
 	Confidence float64 `protobuf:"fixed64,12,opt,name=confidence,proto3" json:"confidence,omitempty"`
 	// ID of the affected service, which includes its namespace and environment.
-	ServiceId     string `protobuf:"bytes,13,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	ServiceId string `protobuf:"bytes,13,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	// Event time of the point that opened the anomaly.
+	DetectTime *timestamppb.Timestamp `protobuf:"bytes,14,opt,name=detect_time,json=detectTime,proto3" json:"detect_time,omitempty"`
+	// Event time at which end_time was decided. It is later than end_time after a timeout.
+	EndDetectTime *timestamppb.Timestamp `protobuf:"bytes,15,opt,name=end_detect_time,json=endDetectTime,proto3" json:"end_detect_time,omitempty"`
+	// The state at detect_time and after each later change of score or confidence, oldest first.
+	Peaks []*Peak `protobuf:"bytes,16,rep,name=peaks,proto3" json:"peaks,omitempty"`
+	// The entities that the series describes.
+	Entities      *Entities `protobuf:"bytes,17,opt,name=entities,proto3" json:"entities,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -647,6 +662,231 @@ func (x *Anomaly) GetServiceId() string {
 	return ""
 }
 
+func (x *Anomaly) GetDetectTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.DetectTime
+	}
+	return nil
+}
+
+func (x *Anomaly) GetEndDetectTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.EndDetectTime
+	}
+	return nil
+}
+
+func (x *Anomaly) GetPeaks() []*Peak {
+	if x != nil {
+		return x.Peaks
+	}
+	return nil
+}
+
+func (x *Anomaly) GetEntities() *Entities {
+	if x != nil {
+		return x.Entities
+	}
+	return nil
+}
+
+// Peak holds fields of an Anomaly as they were from an event time on.
+type Peak struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Time          *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=time,proto3" json:"time,omitempty"`
+	Score         float64                `protobuf:"fixed64,2,opt,name=score,proto3" json:"score,omitempty"`
+	Value         float64                `protobuf:"fixed64,3,opt,name=value,proto3" json:"value,omitempty"`
+	Confidence    float64                `protobuf:"fixed64,4,opt,name=confidence,proto3" json:"confidence,omitempty"`
+	Expected      float64                `protobuf:"fixed64,5,opt,name=expected,proto3" json:"expected,omitempty"`
+	Scale         float64                `protobuf:"fixed64,6,opt,name=scale,proto3" json:"scale,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Peak) Reset() {
+	*x = Peak{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Peak) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Peak) ProtoMessage() {}
+
+func (x *Peak) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Peak.ProtoReflect.Descriptor instead.
+func (*Peak) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Peak) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *Peak) GetScore() float64 {
+	if x != nil {
+		return x.Score
+	}
+	return 0
+}
+
+func (x *Peak) GetValue() float64 {
+	if x != nil {
+		return x.Value
+	}
+	return 0
+}
+
+func (x *Peak) GetConfidence() float64 {
+	if x != nil {
+		return x.Confidence
+	}
+	return 0
+}
+
+func (x *Peak) GetExpected() float64 {
+	if x != nil {
+		return x.Expected
+	}
+	return 0
+}
+
+func (x *Peak) GetScale() float64 {
+	if x != nil {
+		return x.Scale
+	}
+	return 0
+}
+
+// Entities names the entities of a resource. Unknown fields are empty.
+type Entities struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Includes the namespace and environment of the service.
+	ServiceId string `protobuf:"bytes,1,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	Instance  string `protobuf:"bytes,2,opt,name=instance,proto3" json:"instance,omitempty"`
+	Version   string `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	// Kubernetes node or host.
+	Host string `protobuf:"bytes,4,opt,name=host,proto3" json:"host,omitempty"`
+	// Location in Kubernetes. The workload is written as kind/name, such as Deployment/cart.
+	Cluster       string `protobuf:"bytes,5,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Namespace     string `protobuf:"bytes,6,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Workload      string `protobuf:"bytes,7,opt,name=workload,proto3" json:"workload,omitempty"`
+	Pod           string `protobuf:"bytes,8,opt,name=pod,proto3" json:"pod,omitempty"`
+	Container     string `protobuf:"bytes,9,opt,name=container,proto3" json:"container,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Entities) Reset() {
+	*x = Entities{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Entities) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Entities) ProtoMessage() {}
+
+func (x *Entities) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Entities.ProtoReflect.Descriptor instead.
+func (*Entities) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Entities) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
+}
+
+func (x *Entities) GetInstance() string {
+	if x != nil {
+		return x.Instance
+	}
+	return ""
+}
+
+func (x *Entities) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *Entities) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *Entities) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *Entities) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *Entities) GetWorkload() string {
+	if x != nil {
+		return x.Workload
+	}
+	return ""
+}
+
+func (x *Entities) GetPod() string {
+	if x != nil {
+		return x.Pod
+	}
+	return ""
+}
+
+func (x *Entities) GetContainer() string {
+	if x != nil {
+		return x.Container
+	}
+	return ""
+}
+
 // ListAnomaliesRequest contains optional filters.
 type ListAnomaliesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -667,7 +907,7 @@ type ListAnomaliesRequest struct {
 
 func (x *ListAnomaliesRequest) Reset() {
 	*x = ListAnomaliesRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[5]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -679,7 +919,7 @@ func (x *ListAnomaliesRequest) String() string {
 func (*ListAnomaliesRequest) ProtoMessage() {}
 
 func (x *ListAnomaliesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[5]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -692,7 +932,7 @@ func (x *ListAnomaliesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAnomaliesRequest.ProtoReflect.Descriptor instead.
 func (*ListAnomaliesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{5}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ListAnomaliesRequest) GetService() string {
@@ -750,7 +990,7 @@ type ListAnomaliesResponse struct {
 
 func (x *ListAnomaliesResponse) Reset() {
 	*x = ListAnomaliesResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[6]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -762,7 +1002,7 @@ func (x *ListAnomaliesResponse) String() string {
 func (*ListAnomaliesResponse) ProtoMessage() {}
 
 func (x *ListAnomaliesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[6]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -775,7 +1015,7 @@ func (x *ListAnomaliesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAnomaliesResponse.ProtoReflect.Descriptor instead.
 func (*ListAnomaliesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{6}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListAnomaliesResponse) GetAnomalies() []*Anomaly {
@@ -808,7 +1048,7 @@ type QuerySeriesRequest struct {
 
 func (x *QuerySeriesRequest) Reset() {
 	*x = QuerySeriesRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[7]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -820,7 +1060,7 @@ func (x *QuerySeriesRequest) String() string {
 func (*QuerySeriesRequest) ProtoMessage() {}
 
 func (x *QuerySeriesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[7]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -833,7 +1073,7 @@ func (x *QuerySeriesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuerySeriesRequest.ProtoReflect.Descriptor instead.
 func (*QuerySeriesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{7}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *QuerySeriesRequest) GetName() string {
@@ -878,7 +1118,7 @@ type SeriesPoints struct {
 
 func (x *SeriesPoints) Reset() {
 	*x = SeriesPoints{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[8]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -890,7 +1130,7 @@ func (x *SeriesPoints) String() string {
 func (*SeriesPoints) ProtoMessage() {}
 
 func (x *SeriesPoints) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[8]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -903,7 +1143,7 @@ func (x *SeriesPoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeriesPoints.ProtoReflect.Descriptor instead.
 func (*SeriesPoints) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{8}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SeriesPoints) GetSeries() *Series {
@@ -937,7 +1177,7 @@ type QuerySeriesResponse struct {
 
 func (x *QuerySeriesResponse) Reset() {
 	*x = QuerySeriesResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[9]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -949,7 +1189,7 @@ func (x *QuerySeriesResponse) String() string {
 func (*QuerySeriesResponse) ProtoMessage() {}
 
 func (x *QuerySeriesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[9]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -962,7 +1202,7 @@ func (x *QuerySeriesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuerySeriesResponse.ProtoReflect.Descriptor instead.
 func (*QuerySeriesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{9}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *QuerySeriesResponse) GetSeries() []*SeriesPoints {
@@ -972,7 +1212,7 @@ func (x *QuerySeriesResponse) GetSeries() []*SeriesPoints {
 	return nil
 }
 
-// MetricStream is identified by metric name, labels, scope, type, temporality and unit.
+// MetricStream is identified by resource, scope, metric name, attributes, type, temporality and unit.
 type MetricStream struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// As received.
@@ -990,14 +1230,17 @@ type MetricStream struct {
 	// The most recent points, oldest first.
 	Points []*MetricPoint `protobuf:"bytes,8,rep,name=points,proto3" json:"points,omitempty"`
 	// Statistics over all points since the stream was first seen.
-	Stats         *StreamStats `protobuf:"bytes,9,opt,name=stats,proto3" json:"stats,omitempty"`
+	Stats *StreamStats `protobuf:"bytes,9,opt,name=stats,proto3" json:"stats,omitempty"`
+	// All attributes of the resource, as text.
+	Resource      map[string]string `protobuf:"bytes,10,rep,name=resource,proto3" json:"resource,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Entities      *Entities         `protobuf:"bytes,11,opt,name=entities,proto3" json:"entities,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MetricStream) Reset() {
 	*x = MetricStream{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[10]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1009,7 +1252,7 @@ func (x *MetricStream) String() string {
 func (*MetricStream) ProtoMessage() {}
 
 func (x *MetricStream) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[10]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1022,7 +1265,7 @@ func (x *MetricStream) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetricStream.ProtoReflect.Descriptor instead.
 func (*MetricStream) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{10}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *MetricStream) GetName() string {
@@ -1088,6 +1331,20 @@ func (x *MetricStream) GetStats() *StreamStats {
 	return nil
 }
 
+func (x *MetricStream) GetResource() map[string]string {
+	if x != nil {
+		return x.Resource
+	}
+	return nil
+}
+
+func (x *MetricStream) GetEntities() *Entities {
+	if x != nil {
+		return x.Entities
+	}
+	return nil
+}
+
 // MetricPoint is a received point and its increase over the previous one. In JSON, non-finite
 // doubles are "NaN", "Infinity" or "-Infinity", and 64-bit integers are strings.
 type MetricPoint struct {
@@ -1118,7 +1375,7 @@ type MetricPoint struct {
 
 func (x *MetricPoint) Reset() {
 	*x = MetricPoint{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[11]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1130,7 +1387,7 @@ func (x *MetricPoint) String() string {
 func (*MetricPoint) ProtoMessage() {}
 
 func (x *MetricPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[11]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1143,7 +1400,7 @@ func (x *MetricPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetricPoint.ProtoReflect.Descriptor instead.
 func (*MetricPoint) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{11}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *MetricPoint) GetStartTime() *timestamppb.Timestamp {
@@ -1263,7 +1520,7 @@ type StreamStats struct {
 
 func (x *StreamStats) Reset() {
 	*x = StreamStats{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[12]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1275,7 +1532,7 @@ func (x *StreamStats) String() string {
 func (*StreamStats) ProtoMessage() {}
 
 func (x *StreamStats) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[12]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1288,7 +1545,7 @@ func (x *StreamStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamStats.ProtoReflect.Descriptor instead.
 func (*StreamStats) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{12}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *StreamStats) GetFiniteCount() uint64 {
@@ -1382,7 +1639,7 @@ type QueryMetricsRequest struct {
 
 func (x *QueryMetricsRequest) Reset() {
 	*x = QueryMetricsRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[13]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1394,7 +1651,7 @@ func (x *QueryMetricsRequest) String() string {
 func (*QueryMetricsRequest) ProtoMessage() {}
 
 func (x *QueryMetricsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[13]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1407,7 +1664,7 @@ func (x *QueryMetricsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryMetricsRequest.ProtoReflect.Descriptor instead.
 func (*QueryMetricsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{13}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *QueryMetricsRequest) GetName() string {
@@ -1464,7 +1721,7 @@ type QueryMetricsResponse struct {
 
 func (x *QueryMetricsResponse) Reset() {
 	*x = QueryMetricsResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[14]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1476,7 +1733,7 @@ func (x *QueryMetricsResponse) String() string {
 func (*QueryMetricsResponse) ProtoMessage() {}
 
 func (x *QueryMetricsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[14]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1489,7 +1746,7 @@ func (x *QueryMetricsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryMetricsResponse.ProtoReflect.Descriptor instead.
 func (*QueryMetricsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{14}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *QueryMetricsResponse) GetStreams() []*MetricStream {
@@ -1525,7 +1782,7 @@ type ReportProgressRequest struct {
 
 func (x *ReportProgressRequest) Reset() {
 	*x = ReportProgressRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[15]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1537,7 +1794,7 @@ func (x *ReportProgressRequest) String() string {
 func (*ReportProgressRequest) ProtoMessage() {}
 
 func (x *ReportProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[15]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1550,7 +1807,7 @@ func (x *ReportProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportProgressRequest.ProtoReflect.Descriptor instead.
 func (*ReportProgressRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{15}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReportProgressRequest) GetSource() string {
@@ -1595,20 +1852,22 @@ type SenderProgress struct {
 	Tenant    string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	ServiceId string                 `protobuf:"bytes,2,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
 	Instance  string                 `protobuf:"bytes,3,opt,name=instance,proto3" json:"instance,omitempty"`
-	// Latest event time that has been received, whether or not it is pending.
+	// Latest event time that has been received, whether or not it is pending, ignoring outliers.
 	LatestTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=latest_time,json=latestTime,proto3" json:"latest_time,omitempty"`
 	// When ingestion received the data with that event time.
 	ReceiveTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=receive_time,json=receiveTime,proto3" json:"receive_time,omitempty"`
 	// Lower bound of the event times that have been received but whose increments are not yet stored.
 	// Unset if there are none.
-	PendingTime   *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=pending_time,json=pendingTime,proto3" json:"pending_time,omitempty"`
+	PendingTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=pending_time,json=pendingTime,proto3" json:"pending_time,omitempty"`
+	// Set if there is too little data to rule out that latest_time is an outlier.
+	Tentative     bool `protobuf:"varint,7,opt,name=tentative,proto3" json:"tentative,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SenderProgress) Reset() {
 	*x = SenderProgress{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[16]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1620,7 +1879,7 @@ func (x *SenderProgress) String() string {
 func (*SenderProgress) ProtoMessage() {}
 
 func (x *SenderProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[16]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1633,7 +1892,7 @@ func (x *SenderProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SenderProgress.ProtoReflect.Descriptor instead.
 func (*SenderProgress) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{16}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SenderProgress) GetTenant() string {
@@ -1678,6 +1937,13 @@ func (x *SenderProgress) GetPendingTime() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *SenderProgress) GetTentative() bool {
+	if x != nil {
+		return x.Tentative
+	}
+	return false
+}
+
 // ReportProgressResponse is empty.
 type ReportProgressResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1687,7 +1953,7 @@ type ReportProgressResponse struct {
 
 func (x *ReportProgressResponse) Reset() {
 	*x = ReportProgressResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[17]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1699,7 +1965,7 @@ func (x *ReportProgressResponse) String() string {
 func (*ReportProgressResponse) ProtoMessage() {}
 
 func (x *ReportProgressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[17]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1712,7 +1978,162 @@ func (x *ReportProgressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportProgressResponse.ProtoReflect.Descriptor instead.
 func (*ReportProgressResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{17}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{19}
+}
+
+// ReportBacklogRequest describes the WALs of one ingestion instance.
+type ReportBacklogRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Identifies the instance across restarts.
+	Source string `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
+	// When the instance started.
+	StartTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	// The signals with batches that their consumer has not acknowledged.
+	Backlogs      []*Backlog `protobuf:"bytes,3,rep,name=backlogs,proto3" json:"backlogs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportBacklogRequest) Reset() {
+	*x = ReportBacklogRequest{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportBacklogRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportBacklogRequest) ProtoMessage() {}
+
+func (x *ReportBacklogRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportBacklogRequest.ProtoReflect.Descriptor instead.
+func (*ReportBacklogRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *ReportBacklogRequest) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *ReportBacklogRequest) GetStartTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StartTime
+	}
+	return nil
+}
+
+func (x *ReportBacklogRequest) GetBacklogs() []*Backlog {
+	if x != nil {
+		return x.Backlogs
+	}
+	return nil
+}
+
+// Backlog describes the unacknowledged batches of one signal.
+type Backlog struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Signal v1.Signal              `protobuf:"varint,1,opt,name=signal,proto3,enum=triflow.handoff.v1.Signal" json:"signal,omitempty"`
+	// Lower bound of their receive times. Unset if unknown.
+	ReceiveTime   *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=receive_time,json=receiveTime,proto3" json:"receive_time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Backlog) Reset() {
+	*x = Backlog{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Backlog) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Backlog) ProtoMessage() {}
+
+func (x *Backlog) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Backlog.ProtoReflect.Descriptor instead.
+func (*Backlog) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *Backlog) GetSignal() v1.Signal {
+	if x != nil {
+		return x.Signal
+	}
+	return v1.Signal(0)
+}
+
+func (x *Backlog) GetReceiveTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.ReceiveTime
+	}
+	return nil
+}
+
+// ReportBacklogResponse is empty.
+type ReportBacklogResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportBacklogResponse) Reset() {
+	*x = ReportBacklogResponse{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportBacklogResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportBacklogResponse) ProtoMessage() {}
+
+func (x *ReportBacklogResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportBacklogResponse.ProtoReflect.Descriptor instead.
+func (*ReportBacklogResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{22}
 }
 
 // ListWatermarksRequest is empty.
@@ -1724,7 +2145,7 @@ type ListWatermarksRequest struct {
 
 func (x *ListWatermarksRequest) Reset() {
 	*x = ListWatermarksRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[18]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1736,7 +2157,7 @@ func (x *ListWatermarksRequest) String() string {
 func (*ListWatermarksRequest) ProtoMessage() {}
 
 func (x *ListWatermarksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[18]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1749,7 +2170,7 @@ func (x *ListWatermarksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWatermarksRequest.ProtoReflect.Descriptor instead.
 func (*ListWatermarksRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{18}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{23}
 }
 
 // ListWatermarksResponse lists the tenants that have data.
@@ -1762,7 +2183,7 @@ type ListWatermarksResponse struct {
 
 func (x *ListWatermarksResponse) Reset() {
 	*x = ListWatermarksResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[19]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1774,7 +2195,7 @@ func (x *ListWatermarksResponse) String() string {
 func (*ListWatermarksResponse) ProtoMessage() {}
 
 func (x *ListWatermarksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[19]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1787,7 +2208,7 @@ func (x *ListWatermarksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWatermarksResponse.ProtoReflect.Descriptor instead.
 func (*ListWatermarksResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{19}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListWatermarksResponse) GetWatermarks() []*Watermark {
@@ -1809,7 +2230,7 @@ type Watermark struct {
 
 func (x *Watermark) Reset() {
 	*x = Watermark{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[20]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1821,7 +2242,7 @@ func (x *Watermark) String() string {
 func (*Watermark) ProtoMessage() {}
 
 func (x *Watermark) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[20]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1834,7 +2255,7 @@ func (x *Watermark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watermark.ProtoReflect.Descriptor instead.
 func (*Watermark) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{20}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Watermark) GetTenant() string {
@@ -1860,7 +2281,7 @@ type ListCoverageRequest struct {
 
 func (x *ListCoverageRequest) Reset() {
 	*x = ListCoverageRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[21]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1872,7 +2293,7 @@ func (x *ListCoverageRequest) String() string {
 func (*ListCoverageRequest) ProtoMessage() {}
 
 func (x *ListCoverageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[21]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1885,7 +2306,7 @@ func (x *ListCoverageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCoverageRequest.ProtoReflect.Descriptor instead.
 func (*ListCoverageRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{21}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{26}
 }
 
 // ListCoverageResponse lists the services of the caller's tenant, ordered by ID.
@@ -1898,7 +2319,7 @@ type ListCoverageResponse struct {
 
 func (x *ListCoverageResponse) Reset() {
 	*x = ListCoverageResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[22]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1910,7 +2331,7 @@ func (x *ListCoverageResponse) String() string {
 func (*ListCoverageResponse) ProtoMessage() {}
 
 func (x *ListCoverageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[22]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1923,7 +2344,7 @@ func (x *ListCoverageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCoverageResponse.ProtoReflect.Descriptor instead.
 func (*ListCoverageResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{22}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListCoverageResponse) GetServices() []*Coverage {
@@ -1948,7 +2369,7 @@ type Coverage struct {
 
 func (x *Coverage) Reset() {
 	*x = Coverage{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[23]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1960,7 +2381,7 @@ func (x *Coverage) String() string {
 func (*Coverage) ProtoMessage() {}
 
 func (x *Coverage) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[23]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1973,7 +2394,7 @@ func (x *Coverage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Coverage.ProtoReflect.Descriptor instead.
 func (*Coverage) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{23}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Coverage) GetServiceId() string {
@@ -2017,7 +2438,7 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x06points\x18\x01 \x03(\v2\x19.triflow.anomaly.v1.PointR\x06points\"G\n" +
 	"\x0fObserveResponse\x12\x1a\n" +
 	"\baccepted\x18\x01 \x01(\rR\baccepted\x12\x18\n" +
-	"\aignored\x18\x02 \x01(\rR\aignored\"\xec\x03\n" +
+	"\aignored\x18\x02 \x01(\rR\aignored\"\xd7\x05\n" +
 	"\aAnomaly\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x122\n" +
 	"\x06series\x18\x02 \x01(\v2\x1a.triflow.anomaly.v1.SeriesR\x06series\x12\x18\n" +
@@ -2036,7 +2457,32 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"confidence\x18\f \x01(\x01R\n" +
 	"confidence\x12\x1d\n" +
 	"\n" +
-	"service_id\x18\r \x01(\tR\tserviceId\"\xf6\x01\n" +
+	"service_id\x18\r \x01(\tR\tserviceId\x12;\n" +
+	"\vdetect_time\x18\x0e \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"detectTime\x12B\n" +
+	"\x0fend_detect_time\x18\x0f \x01(\v2\x1a.google.protobuf.TimestampR\rendDetectTime\x12.\n" +
+	"\x05peaks\x18\x10 \x03(\v2\x18.triflow.anomaly.v1.PeakR\x05peaks\x128\n" +
+	"\bentities\x18\x11 \x01(\v2\x1c.triflow.anomaly.v1.EntitiesR\bentities\"\xb4\x01\n" +
+	"\x04Peak\x12.\n" +
+	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
+	"\x05score\x18\x02 \x01(\x01R\x05score\x12\x14\n" +
+	"\x05value\x18\x03 \x01(\x01R\x05value\x12\x1e\n" +
+	"\n" +
+	"confidence\x18\x04 \x01(\x01R\n" +
+	"confidence\x12\x1a\n" +
+	"\bexpected\x18\x05 \x01(\x01R\bexpected\x12\x14\n" +
+	"\x05scale\x18\x06 \x01(\x01R\x05scale\"\xf7\x01\n" +
+	"\bEntities\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x1a\n" +
+	"\binstance\x18\x02 \x01(\tR\binstance\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\tR\aversion\x12\x12\n" +
+	"\x04host\x18\x04 \x01(\tR\x04host\x12\x18\n" +
+	"\acluster\x18\x05 \x01(\tR\acluster\x12\x1c\n" +
+	"\tnamespace\x18\x06 \x01(\tR\tnamespace\x12\x1a\n" +
+	"\bworkload\x18\a \x01(\tR\bworkload\x12\x10\n" +
+	"\x03pod\x18\b \x01(\tR\x03pod\x12\x1c\n" +
+	"\tcontainer\x18\t \x01(\tR\tcontainer\"\xf6\x01\n" +
 	"\x14ListAnomaliesRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x129\n" +
 	"\n" +
@@ -2060,7 +2506,7 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x05times\x18\x02 \x03(\v2\x1a.google.protobuf.TimestampR\x05times\x12\x16\n" +
 	"\x06values\x18\x03 \x03(\x01R\x06values\"O\n" +
 	"\x13QuerySeriesResponse\x128\n" +
-	"\x06series\x18\x01 \x03(\v2 .triflow.anomaly.v1.SeriesPointsR\x06series\"\xd2\x03\n" +
+	"\x06series\x18\x01 \x03(\v2 .triflow.anomaly.v1.SeriesPointsR\x06series\"\x95\x05\n" +
 	"\fMetricStream\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12D\n" +
 	"\x06labels\x18\x02 \x03(\v2,.triflow.anomaly.v1.MetricStream.LabelsEntryR\x06labels\x12\x14\n" +
@@ -2070,8 +2516,14 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\vtemporality\x18\x06 \x01(\x0e2\x1f.triflow.anomaly.v1.TemporalityR\vtemporality\x12\x1c\n" +
 	"\tmonotonic\x18\a \x01(\bR\tmonotonic\x127\n" +
 	"\x06points\x18\b \x03(\v2\x1f.triflow.anomaly.v1.MetricPointR\x06points\x125\n" +
-	"\x05stats\x18\t \x01(\v2\x1f.triflow.anomaly.v1.StreamStatsR\x05stats\x1a9\n" +
+	"\x05stats\x18\t \x01(\v2\x1f.triflow.anomaly.v1.StreamStatsR\x05stats\x12J\n" +
+	"\bresource\x18\n" +
+	" \x03(\v2..triflow.anomaly.v1.MetricStream.ResourceEntryR\bresource\x128\n" +
+	"\bentities\x18\v \x01(\v2\x1c.triflow.anomaly.v1.EntitiesR\bentities\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a;\n" +
+	"\rResourceEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x98\x03\n" +
 	"\vMetricPoint\x129\n" +
@@ -2128,7 +2580,7 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x06signal\x18\x02 \x01(\x0e2\x1a.triflow.handoff.v1.SignalR\x06signal\x12L\n" +
 	"\x14pending_receive_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x12pendingReceiveTime\x12F\n" +
 	"\x11last_receive_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x0flastReceiveTime\x12<\n" +
-	"\asenders\x18\x05 \x03(\v2\".triflow.anomaly.v1.SenderProgressR\asenders\"\x9e\x02\n" +
+	"\asenders\x18\x05 \x03(\v2\".triflow.anomaly.v1.SenderProgressR\asenders\"\xbc\x02\n" +
 	"\x0eSenderProgress\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1d\n" +
 	"\n" +
@@ -2137,8 +2589,18 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\vlatest_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"latestTime\x12=\n" +
 	"\freceive_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\vreceiveTime\x12=\n" +
-	"\fpending_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\vpendingTime\"\x18\n" +
-	"\x16ReportProgressResponse\"\x17\n" +
+	"\fpending_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\vpendingTime\x12\x1c\n" +
+	"\ttentative\x18\a \x01(\bR\ttentative\"\x18\n" +
+	"\x16ReportProgressResponse\"\xa2\x01\n" +
+	"\x14ReportBacklogRequest\x12\x16\n" +
+	"\x06source\x18\x01 \x01(\tR\x06source\x129\n" +
+	"\n" +
+	"start_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x127\n" +
+	"\bbacklogs\x18\x03 \x03(\v2\x1b.triflow.anomaly.v1.BacklogR\bbacklogs\"|\n" +
+	"\aBacklog\x122\n" +
+	"\x06signal\x18\x01 \x01(\x0e2\x1a.triflow.handoff.v1.SignalR\x06signal\x12=\n" +
+	"\freceive_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\vreceiveTime\"\x17\n" +
+	"\x15ReportBacklogResponse\"\x17\n" +
 	"\x15ListWatermarksRequest\"W\n" +
 	"\x16ListWatermarksResponse\x12=\n" +
 	"\n" +
@@ -2176,13 +2638,14 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x0ePOINT_MARK_GAP\x10\x01\x12\x19\n" +
 	"\x15POINT_MARK_NON_FINITE\x10\x02\x12\x14\n" +
 	"\x10POINT_MARK_FIRST\x10\x03\x12\x14\n" +
-	"\x10POINT_MARK_RESET\x10\x042\x8e\x06\n" +
+	"\x10POINT_MARK_RESET\x10\x042\xf4\x06\n" +
 	"\x0eAnomalyService\x12R\n" +
 	"\aObserve\x12\".triflow.anomaly.v1.ObserveRequest\x1a#.triflow.anomaly.v1.ObserveResponse\x12\x7f\n" +
 	"\rListAnomalies\x12(.triflow.anomaly.v1.ListAnomaliesRequest\x1a).triflow.anomaly.v1.ListAnomaliesResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/anomalies\x12v\n" +
 	"\vQuerySeries\x12&.triflow.anomaly.v1.QuerySeriesRequest\x1a'.triflow.anomaly.v1.QuerySeriesResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/series\x12z\n" +
 	"\fQueryMetrics\x12'.triflow.anomaly.v1.QueryMetricsRequest\x1a(.triflow.anomaly.v1.QueryMetricsResponse\"\x17\x82\xd3\xe4\x93\x02\x11\x12\x0f/api/v1/metrics\x12g\n" +
-	"\x0eReportProgress\x12).triflow.anomaly.v1.ReportProgressRequest\x1a*.triflow.anomaly.v1.ReportProgressResponse\x12g\n" +
+	"\x0eReportProgress\x12).triflow.anomaly.v1.ReportProgressRequest\x1a*.triflow.anomaly.v1.ReportProgressResponse\x12d\n" +
+	"\rReportBacklog\x12(.triflow.anomaly.v1.ReportBacklogRequest\x1a).triflow.anomaly.v1.ReportBacklogResponse\x12g\n" +
 	"\x0eListWatermarks\x12).triflow.anomaly.v1.ListWatermarksRequest\x1a*.triflow.anomaly.v1.ListWatermarksResponse\x12a\n" +
 	"\fListCoverage\x12'.triflow.anomaly.v1.ListCoverageRequest\x1a(.triflow.anomaly.v1.ListCoverageResponseB\xd3\x01\n" +
 	"\x16com.triflow.anomaly.v1B\fAnomalyProtoP\x01ZAgithub.com/triflow/triflow/proto/gen/triflow/anomaly/v1;anomalyv1\xa2\x02\x03TAX\xaa\x02\x12Triflow.Anomaly.V1\xca\x02\x12Triflow\\Anomaly\\V1\xe2\x02\x1eTriflow\\Anomaly\\V1\\GPBMetadata\xea\x02\x14Triflow::Anomaly::V1b\x06proto3"
@@ -2200,7 +2663,7 @@ func file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_anomaly_v1_anomaly_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_triflow_anomaly_v1_anomaly_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_triflow_anomaly_v1_anomaly_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_triflow_anomaly_v1_anomaly_proto_goTypes = []any{
 	(Direction)(0),                 // 0: triflow.anomaly.v1.Direction
 	(MetricType)(0),                // 1: triflow.anomaly.v1.MetricType
@@ -2211,89 +2674,108 @@ var file_triflow_anomaly_v1_anomaly_proto_goTypes = []any{
 	(*ObserveRequest)(nil),         // 6: triflow.anomaly.v1.ObserveRequest
 	(*ObserveResponse)(nil),        // 7: triflow.anomaly.v1.ObserveResponse
 	(*Anomaly)(nil),                // 8: triflow.anomaly.v1.Anomaly
-	(*ListAnomaliesRequest)(nil),   // 9: triflow.anomaly.v1.ListAnomaliesRequest
-	(*ListAnomaliesResponse)(nil),  // 10: triflow.anomaly.v1.ListAnomaliesResponse
-	(*QuerySeriesRequest)(nil),     // 11: triflow.anomaly.v1.QuerySeriesRequest
-	(*SeriesPoints)(nil),           // 12: triflow.anomaly.v1.SeriesPoints
-	(*QuerySeriesResponse)(nil),    // 13: triflow.anomaly.v1.QuerySeriesResponse
-	(*MetricStream)(nil),           // 14: triflow.anomaly.v1.MetricStream
-	(*MetricPoint)(nil),            // 15: triflow.anomaly.v1.MetricPoint
-	(*StreamStats)(nil),            // 16: triflow.anomaly.v1.StreamStats
-	(*QueryMetricsRequest)(nil),    // 17: triflow.anomaly.v1.QueryMetricsRequest
-	(*QueryMetricsResponse)(nil),   // 18: triflow.anomaly.v1.QueryMetricsResponse
-	(*ReportProgressRequest)(nil),  // 19: triflow.anomaly.v1.ReportProgressRequest
-	(*SenderProgress)(nil),         // 20: triflow.anomaly.v1.SenderProgress
-	(*ReportProgressResponse)(nil), // 21: triflow.anomaly.v1.ReportProgressResponse
-	(*ListWatermarksRequest)(nil),  // 22: triflow.anomaly.v1.ListWatermarksRequest
-	(*ListWatermarksResponse)(nil), // 23: triflow.anomaly.v1.ListWatermarksResponse
-	(*Watermark)(nil),              // 24: triflow.anomaly.v1.Watermark
-	(*ListCoverageRequest)(nil),    // 25: triflow.anomaly.v1.ListCoverageRequest
-	(*ListCoverageResponse)(nil),   // 26: triflow.anomaly.v1.ListCoverageResponse
-	(*Coverage)(nil),               // 27: triflow.anomaly.v1.Coverage
-	nil,                            // 28: triflow.anomaly.v1.Series.LabelsEntry
-	nil,                            // 29: triflow.anomaly.v1.MetricStream.LabelsEntry
-	(*timestamppb.Timestamp)(nil),  // 30: google.protobuf.Timestamp
-	(v1.Signal)(0),                 // 31: triflow.handoff.v1.Signal
+	(*Peak)(nil),                   // 9: triflow.anomaly.v1.Peak
+	(*Entities)(nil),               // 10: triflow.anomaly.v1.Entities
+	(*ListAnomaliesRequest)(nil),   // 11: triflow.anomaly.v1.ListAnomaliesRequest
+	(*ListAnomaliesResponse)(nil),  // 12: triflow.anomaly.v1.ListAnomaliesResponse
+	(*QuerySeriesRequest)(nil),     // 13: triflow.anomaly.v1.QuerySeriesRequest
+	(*SeriesPoints)(nil),           // 14: triflow.anomaly.v1.SeriesPoints
+	(*QuerySeriesResponse)(nil),    // 15: triflow.anomaly.v1.QuerySeriesResponse
+	(*MetricStream)(nil),           // 16: triflow.anomaly.v1.MetricStream
+	(*MetricPoint)(nil),            // 17: triflow.anomaly.v1.MetricPoint
+	(*StreamStats)(nil),            // 18: triflow.anomaly.v1.StreamStats
+	(*QueryMetricsRequest)(nil),    // 19: triflow.anomaly.v1.QueryMetricsRequest
+	(*QueryMetricsResponse)(nil),   // 20: triflow.anomaly.v1.QueryMetricsResponse
+	(*ReportProgressRequest)(nil),  // 21: triflow.anomaly.v1.ReportProgressRequest
+	(*SenderProgress)(nil),         // 22: triflow.anomaly.v1.SenderProgress
+	(*ReportProgressResponse)(nil), // 23: triflow.anomaly.v1.ReportProgressResponse
+	(*ReportBacklogRequest)(nil),   // 24: triflow.anomaly.v1.ReportBacklogRequest
+	(*Backlog)(nil),                // 25: triflow.anomaly.v1.Backlog
+	(*ReportBacklogResponse)(nil),  // 26: triflow.anomaly.v1.ReportBacklogResponse
+	(*ListWatermarksRequest)(nil),  // 27: triflow.anomaly.v1.ListWatermarksRequest
+	(*ListWatermarksResponse)(nil), // 28: triflow.anomaly.v1.ListWatermarksResponse
+	(*Watermark)(nil),              // 29: triflow.anomaly.v1.Watermark
+	(*ListCoverageRequest)(nil),    // 30: triflow.anomaly.v1.ListCoverageRequest
+	(*ListCoverageResponse)(nil),   // 31: triflow.anomaly.v1.ListCoverageResponse
+	(*Coverage)(nil),               // 32: triflow.anomaly.v1.Coverage
+	nil,                            // 33: triflow.anomaly.v1.Series.LabelsEntry
+	nil,                            // 34: triflow.anomaly.v1.MetricStream.LabelsEntry
+	nil,                            // 35: triflow.anomaly.v1.MetricStream.ResourceEntry
+	(*timestamppb.Timestamp)(nil),  // 36: google.protobuf.Timestamp
+	(v1.Signal)(0),                 // 37: triflow.handoff.v1.Signal
 }
 var file_triflow_anomaly_v1_anomaly_proto_depIdxs = []int32{
-	28, // 0: triflow.anomaly.v1.Series.labels:type_name -> triflow.anomaly.v1.Series.LabelsEntry
+	33, // 0: triflow.anomaly.v1.Series.labels:type_name -> triflow.anomaly.v1.Series.LabelsEntry
 	4,  // 1: triflow.anomaly.v1.Point.series:type_name -> triflow.anomaly.v1.Series
-	30, // 2: triflow.anomaly.v1.Point.time:type_name -> google.protobuf.Timestamp
+	36, // 2: triflow.anomaly.v1.Point.time:type_name -> google.protobuf.Timestamp
 	5,  // 3: triflow.anomaly.v1.ObserveRequest.points:type_name -> triflow.anomaly.v1.Point
 	4,  // 4: triflow.anomaly.v1.Anomaly.series:type_name -> triflow.anomaly.v1.Series
 	0,  // 5: triflow.anomaly.v1.Anomaly.direction:type_name -> triflow.anomaly.v1.Direction
-	30, // 6: triflow.anomaly.v1.Anomaly.start_time:type_name -> google.protobuf.Timestamp
-	30, // 7: triflow.anomaly.v1.Anomaly.last_time:type_name -> google.protobuf.Timestamp
-	30, // 8: triflow.anomaly.v1.Anomaly.end_time:type_name -> google.protobuf.Timestamp
-	30, // 9: triflow.anomaly.v1.ListAnomaliesRequest.start_time:type_name -> google.protobuf.Timestamp
-	30, // 10: triflow.anomaly.v1.ListAnomaliesRequest.end_time:type_name -> google.protobuf.Timestamp
-	8,  // 11: triflow.anomaly.v1.ListAnomaliesResponse.anomalies:type_name -> triflow.anomaly.v1.Anomaly
-	30, // 12: triflow.anomaly.v1.QuerySeriesRequest.start_time:type_name -> google.protobuf.Timestamp
-	30, // 13: triflow.anomaly.v1.QuerySeriesRequest.end_time:type_name -> google.protobuf.Timestamp
-	4,  // 14: triflow.anomaly.v1.SeriesPoints.series:type_name -> triflow.anomaly.v1.Series
-	30, // 15: triflow.anomaly.v1.SeriesPoints.times:type_name -> google.protobuf.Timestamp
-	12, // 16: triflow.anomaly.v1.QuerySeriesResponse.series:type_name -> triflow.anomaly.v1.SeriesPoints
-	29, // 17: triflow.anomaly.v1.MetricStream.labels:type_name -> triflow.anomaly.v1.MetricStream.LabelsEntry
-	1,  // 18: triflow.anomaly.v1.MetricStream.type:type_name -> triflow.anomaly.v1.MetricType
-	2,  // 19: triflow.anomaly.v1.MetricStream.temporality:type_name -> triflow.anomaly.v1.Temporality
-	15, // 20: triflow.anomaly.v1.MetricStream.points:type_name -> triflow.anomaly.v1.MetricPoint
-	16, // 21: triflow.anomaly.v1.MetricStream.stats:type_name -> triflow.anomaly.v1.StreamStats
-	30, // 22: triflow.anomaly.v1.MetricPoint.start_time:type_name -> google.protobuf.Timestamp
-	30, // 23: triflow.anomaly.v1.MetricPoint.time:type_name -> google.protobuf.Timestamp
-	3,  // 24: triflow.anomaly.v1.MetricPoint.marks:type_name -> triflow.anomaly.v1.PointMark
-	30, // 25: triflow.anomaly.v1.QueryMetricsRequest.start_time:type_name -> google.protobuf.Timestamp
-	30, // 26: triflow.anomaly.v1.QueryMetricsRequest.end_time:type_name -> google.protobuf.Timestamp
-	14, // 27: triflow.anomaly.v1.QueryMetricsResponse.streams:type_name -> triflow.anomaly.v1.MetricStream
-	31, // 28: triflow.anomaly.v1.ReportProgressRequest.signal:type_name -> triflow.handoff.v1.Signal
-	30, // 29: triflow.anomaly.v1.ReportProgressRequest.pending_receive_time:type_name -> google.protobuf.Timestamp
-	30, // 30: triflow.anomaly.v1.ReportProgressRequest.last_receive_time:type_name -> google.protobuf.Timestamp
-	20, // 31: triflow.anomaly.v1.ReportProgressRequest.senders:type_name -> triflow.anomaly.v1.SenderProgress
-	30, // 32: triflow.anomaly.v1.SenderProgress.latest_time:type_name -> google.protobuf.Timestamp
-	30, // 33: triflow.anomaly.v1.SenderProgress.receive_time:type_name -> google.protobuf.Timestamp
-	30, // 34: triflow.anomaly.v1.SenderProgress.pending_time:type_name -> google.protobuf.Timestamp
-	24, // 35: triflow.anomaly.v1.ListWatermarksResponse.watermarks:type_name -> triflow.anomaly.v1.Watermark
-	30, // 36: triflow.anomaly.v1.Watermark.time:type_name -> google.protobuf.Timestamp
-	27, // 37: triflow.anomaly.v1.ListCoverageResponse.services:type_name -> triflow.anomaly.v1.Coverage
-	30, // 38: triflow.anomaly.v1.Coverage.evaluated_time:type_name -> google.protobuf.Timestamp
-	6,  // 39: triflow.anomaly.v1.AnomalyService.Observe:input_type -> triflow.anomaly.v1.ObserveRequest
-	9,  // 40: triflow.anomaly.v1.AnomalyService.ListAnomalies:input_type -> triflow.anomaly.v1.ListAnomaliesRequest
-	11, // 41: triflow.anomaly.v1.AnomalyService.QuerySeries:input_type -> triflow.anomaly.v1.QuerySeriesRequest
-	17, // 42: triflow.anomaly.v1.AnomalyService.QueryMetrics:input_type -> triflow.anomaly.v1.QueryMetricsRequest
-	19, // 43: triflow.anomaly.v1.AnomalyService.ReportProgress:input_type -> triflow.anomaly.v1.ReportProgressRequest
-	22, // 44: triflow.anomaly.v1.AnomalyService.ListWatermarks:input_type -> triflow.anomaly.v1.ListWatermarksRequest
-	25, // 45: triflow.anomaly.v1.AnomalyService.ListCoverage:input_type -> triflow.anomaly.v1.ListCoverageRequest
-	7,  // 46: triflow.anomaly.v1.AnomalyService.Observe:output_type -> triflow.anomaly.v1.ObserveResponse
-	10, // 47: triflow.anomaly.v1.AnomalyService.ListAnomalies:output_type -> triflow.anomaly.v1.ListAnomaliesResponse
-	13, // 48: triflow.anomaly.v1.AnomalyService.QuerySeries:output_type -> triflow.anomaly.v1.QuerySeriesResponse
-	18, // 49: triflow.anomaly.v1.AnomalyService.QueryMetrics:output_type -> triflow.anomaly.v1.QueryMetricsResponse
-	21, // 50: triflow.anomaly.v1.AnomalyService.ReportProgress:output_type -> triflow.anomaly.v1.ReportProgressResponse
-	23, // 51: triflow.anomaly.v1.AnomalyService.ListWatermarks:output_type -> triflow.anomaly.v1.ListWatermarksResponse
-	26, // 52: triflow.anomaly.v1.AnomalyService.ListCoverage:output_type -> triflow.anomaly.v1.ListCoverageResponse
-	46, // [46:53] is the sub-list for method output_type
-	39, // [39:46] is the sub-list for method input_type
-	39, // [39:39] is the sub-list for extension type_name
-	39, // [39:39] is the sub-list for extension extendee
-	0,  // [0:39] is the sub-list for field type_name
+	36, // 6: triflow.anomaly.v1.Anomaly.start_time:type_name -> google.protobuf.Timestamp
+	36, // 7: triflow.anomaly.v1.Anomaly.last_time:type_name -> google.protobuf.Timestamp
+	36, // 8: triflow.anomaly.v1.Anomaly.end_time:type_name -> google.protobuf.Timestamp
+	36, // 9: triflow.anomaly.v1.Anomaly.detect_time:type_name -> google.protobuf.Timestamp
+	36, // 10: triflow.anomaly.v1.Anomaly.end_detect_time:type_name -> google.protobuf.Timestamp
+	9,  // 11: triflow.anomaly.v1.Anomaly.peaks:type_name -> triflow.anomaly.v1.Peak
+	10, // 12: triflow.anomaly.v1.Anomaly.entities:type_name -> triflow.anomaly.v1.Entities
+	36, // 13: triflow.anomaly.v1.Peak.time:type_name -> google.protobuf.Timestamp
+	36, // 14: triflow.anomaly.v1.ListAnomaliesRequest.start_time:type_name -> google.protobuf.Timestamp
+	36, // 15: triflow.anomaly.v1.ListAnomaliesRequest.end_time:type_name -> google.protobuf.Timestamp
+	8,  // 16: triflow.anomaly.v1.ListAnomaliesResponse.anomalies:type_name -> triflow.anomaly.v1.Anomaly
+	36, // 17: triflow.anomaly.v1.QuerySeriesRequest.start_time:type_name -> google.protobuf.Timestamp
+	36, // 18: triflow.anomaly.v1.QuerySeriesRequest.end_time:type_name -> google.protobuf.Timestamp
+	4,  // 19: triflow.anomaly.v1.SeriesPoints.series:type_name -> triflow.anomaly.v1.Series
+	36, // 20: triflow.anomaly.v1.SeriesPoints.times:type_name -> google.protobuf.Timestamp
+	14, // 21: triflow.anomaly.v1.QuerySeriesResponse.series:type_name -> triflow.anomaly.v1.SeriesPoints
+	34, // 22: triflow.anomaly.v1.MetricStream.labels:type_name -> triflow.anomaly.v1.MetricStream.LabelsEntry
+	1,  // 23: triflow.anomaly.v1.MetricStream.type:type_name -> triflow.anomaly.v1.MetricType
+	2,  // 24: triflow.anomaly.v1.MetricStream.temporality:type_name -> triflow.anomaly.v1.Temporality
+	17, // 25: triflow.anomaly.v1.MetricStream.points:type_name -> triflow.anomaly.v1.MetricPoint
+	18, // 26: triflow.anomaly.v1.MetricStream.stats:type_name -> triflow.anomaly.v1.StreamStats
+	35, // 27: triflow.anomaly.v1.MetricStream.resource:type_name -> triflow.anomaly.v1.MetricStream.ResourceEntry
+	10, // 28: triflow.anomaly.v1.MetricStream.entities:type_name -> triflow.anomaly.v1.Entities
+	36, // 29: triflow.anomaly.v1.MetricPoint.start_time:type_name -> google.protobuf.Timestamp
+	36, // 30: triflow.anomaly.v1.MetricPoint.time:type_name -> google.protobuf.Timestamp
+	3,  // 31: triflow.anomaly.v1.MetricPoint.marks:type_name -> triflow.anomaly.v1.PointMark
+	36, // 32: triflow.anomaly.v1.QueryMetricsRequest.start_time:type_name -> google.protobuf.Timestamp
+	36, // 33: triflow.anomaly.v1.QueryMetricsRequest.end_time:type_name -> google.protobuf.Timestamp
+	16, // 34: triflow.anomaly.v1.QueryMetricsResponse.streams:type_name -> triflow.anomaly.v1.MetricStream
+	37, // 35: triflow.anomaly.v1.ReportProgressRequest.signal:type_name -> triflow.handoff.v1.Signal
+	36, // 36: triflow.anomaly.v1.ReportProgressRequest.pending_receive_time:type_name -> google.protobuf.Timestamp
+	36, // 37: triflow.anomaly.v1.ReportProgressRequest.last_receive_time:type_name -> google.protobuf.Timestamp
+	22, // 38: triflow.anomaly.v1.ReportProgressRequest.senders:type_name -> triflow.anomaly.v1.SenderProgress
+	36, // 39: triflow.anomaly.v1.SenderProgress.latest_time:type_name -> google.protobuf.Timestamp
+	36, // 40: triflow.anomaly.v1.SenderProgress.receive_time:type_name -> google.protobuf.Timestamp
+	36, // 41: triflow.anomaly.v1.SenderProgress.pending_time:type_name -> google.protobuf.Timestamp
+	36, // 42: triflow.anomaly.v1.ReportBacklogRequest.start_time:type_name -> google.protobuf.Timestamp
+	25, // 43: triflow.anomaly.v1.ReportBacklogRequest.backlogs:type_name -> triflow.anomaly.v1.Backlog
+	37, // 44: triflow.anomaly.v1.Backlog.signal:type_name -> triflow.handoff.v1.Signal
+	36, // 45: triflow.anomaly.v1.Backlog.receive_time:type_name -> google.protobuf.Timestamp
+	29, // 46: triflow.anomaly.v1.ListWatermarksResponse.watermarks:type_name -> triflow.anomaly.v1.Watermark
+	36, // 47: triflow.anomaly.v1.Watermark.time:type_name -> google.protobuf.Timestamp
+	32, // 48: triflow.anomaly.v1.ListCoverageResponse.services:type_name -> triflow.anomaly.v1.Coverage
+	36, // 49: triflow.anomaly.v1.Coverage.evaluated_time:type_name -> google.protobuf.Timestamp
+	6,  // 50: triflow.anomaly.v1.AnomalyService.Observe:input_type -> triflow.anomaly.v1.ObserveRequest
+	11, // 51: triflow.anomaly.v1.AnomalyService.ListAnomalies:input_type -> triflow.anomaly.v1.ListAnomaliesRequest
+	13, // 52: triflow.anomaly.v1.AnomalyService.QuerySeries:input_type -> triflow.anomaly.v1.QuerySeriesRequest
+	19, // 53: triflow.anomaly.v1.AnomalyService.QueryMetrics:input_type -> triflow.anomaly.v1.QueryMetricsRequest
+	21, // 54: triflow.anomaly.v1.AnomalyService.ReportProgress:input_type -> triflow.anomaly.v1.ReportProgressRequest
+	24, // 55: triflow.anomaly.v1.AnomalyService.ReportBacklog:input_type -> triflow.anomaly.v1.ReportBacklogRequest
+	27, // 56: triflow.anomaly.v1.AnomalyService.ListWatermarks:input_type -> triflow.anomaly.v1.ListWatermarksRequest
+	30, // 57: triflow.anomaly.v1.AnomalyService.ListCoverage:input_type -> triflow.anomaly.v1.ListCoverageRequest
+	7,  // 58: triflow.anomaly.v1.AnomalyService.Observe:output_type -> triflow.anomaly.v1.ObserveResponse
+	12, // 59: triflow.anomaly.v1.AnomalyService.ListAnomalies:output_type -> triflow.anomaly.v1.ListAnomaliesResponse
+	15, // 60: triflow.anomaly.v1.AnomalyService.QuerySeries:output_type -> triflow.anomaly.v1.QuerySeriesResponse
+	20, // 61: triflow.anomaly.v1.AnomalyService.QueryMetrics:output_type -> triflow.anomaly.v1.QueryMetricsResponse
+	23, // 62: triflow.anomaly.v1.AnomalyService.ReportProgress:output_type -> triflow.anomaly.v1.ReportProgressResponse
+	26, // 63: triflow.anomaly.v1.AnomalyService.ReportBacklog:output_type -> triflow.anomaly.v1.ReportBacklogResponse
+	28, // 64: triflow.anomaly.v1.AnomalyService.ListWatermarks:output_type -> triflow.anomaly.v1.ListWatermarksResponse
+	31, // 65: triflow.anomaly.v1.AnomalyService.ListCoverage:output_type -> triflow.anomaly.v1.ListCoverageResponse
+	58, // [58:66] is the sub-list for method output_type
+	50, // [50:58] is the sub-list for method input_type
+	50, // [50:50] is the sub-list for extension type_name
+	50, // [50:50] is the sub-list for extension extendee
+	0,  // [0:50] is the sub-list for field type_name
 }
 
 func init() { file_triflow_anomaly_v1_anomaly_proto_init() }
@@ -2301,18 +2783,18 @@ func file_triflow_anomaly_v1_anomaly_proto_init() {
 	if File_triflow_anomaly_v1_anomaly_proto != nil {
 		return
 	}
-	file_triflow_anomaly_v1_anomaly_proto_msgTypes[11].OneofWrappers = []any{
+	file_triflow_anomaly_v1_anomaly_proto_msgTypes[13].OneofWrappers = []any{
 		(*MetricPoint_AsDouble)(nil),
 		(*MetricPoint_AsInt)(nil),
 	}
-	file_triflow_anomaly_v1_anomaly_proto_msgTypes[12].OneofWrappers = []any{}
+	file_triflow_anomaly_v1_anomaly_proto_msgTypes[14].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_anomaly_v1_anomaly_proto_rawDesc), len(file_triflow_anomaly_v1_anomaly_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   26,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -26,6 +26,7 @@ const (
 	AnomalyService_QuerySeries_FullMethodName    = "/triflow.anomaly.v1.AnomalyService/QuerySeries"
 	AnomalyService_QueryMetrics_FullMethodName   = "/triflow.anomaly.v1.AnomalyService/QueryMetrics"
 	AnomalyService_ReportProgress_FullMethodName = "/triflow.anomaly.v1.AnomalyService/ReportProgress"
+	AnomalyService_ReportBacklog_FullMethodName  = "/triflow.anomaly.v1.AnomalyService/ReportBacklog"
 	AnomalyService_ListWatermarks_FullMethodName = "/triflow.anomaly.v1.AnomalyService/ListWatermarks"
 	AnomalyService_ListCoverage_FullMethodName   = "/triflow.anomaly.v1.AnomalyService/ListCoverage"
 )
@@ -50,6 +51,9 @@ type AnomalyServiceClient interface {
 	// ReportProgress tells the service which windows are complete. Assembly and logs call it about
 	// every second, even when idle, after the increments that it describes have been stored.
 	ReportProgress(ctx context.Context, in *ReportProgressRequest, opts ...grpc.CallOption) (*ReportProgressResponse, error)
+	// ReportBacklog tells the service how much telemetry is queued in ingestion, so that a backlog is
+	// not mistaken for silence. Each ingestion instance calls it about every second.
+	ReportBacklog(ctx context.Context, in *ReportBacklogRequest, opts ...grpc.CallOption) (*ReportBacklogResponse, error)
 	// ListWatermarks returns how far detection has advanced in event time, for all tenants. It is not
 	// exposed by the gateway.
 	ListWatermarks(ctx context.Context, in *ListWatermarksRequest, opts ...grpc.CallOption) (*ListWatermarksResponse, error)
@@ -115,6 +119,16 @@ func (c *anomalyServiceClient) ReportProgress(ctx context.Context, in *ReportPro
 	return out, nil
 }
 
+func (c *anomalyServiceClient) ReportBacklog(ctx context.Context, in *ReportBacklogRequest, opts ...grpc.CallOption) (*ReportBacklogResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReportBacklogResponse)
+	err := c.cc.Invoke(ctx, AnomalyService_ReportBacklog_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *anomalyServiceClient) ListWatermarks(ctx context.Context, in *ListWatermarksRequest, opts ...grpc.CallOption) (*ListWatermarksResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListWatermarksResponse)
@@ -155,6 +169,9 @@ type AnomalyServiceServer interface {
 	// ReportProgress tells the service which windows are complete. Assembly and logs call it about
 	// every second, even when idle, after the increments that it describes have been stored.
 	ReportProgress(context.Context, *ReportProgressRequest) (*ReportProgressResponse, error)
+	// ReportBacklog tells the service how much telemetry is queued in ingestion, so that a backlog is
+	// not mistaken for silence. Each ingestion instance calls it about every second.
+	ReportBacklog(context.Context, *ReportBacklogRequest) (*ReportBacklogResponse, error)
 	// ListWatermarks returns how far detection has advanced in event time, for all tenants. It is not
 	// exposed by the gateway.
 	ListWatermarks(context.Context, *ListWatermarksRequest) (*ListWatermarksResponse, error)
@@ -184,6 +201,9 @@ func (UnimplementedAnomalyServiceServer) QueryMetrics(context.Context, *QueryMet
 }
 func (UnimplementedAnomalyServiceServer) ReportProgress(context.Context, *ReportProgressRequest) (*ReportProgressResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReportProgress not implemented")
+}
+func (UnimplementedAnomalyServiceServer) ReportBacklog(context.Context, *ReportBacklogRequest) (*ReportBacklogResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReportBacklog not implemented")
 }
 func (UnimplementedAnomalyServiceServer) ListWatermarks(context.Context, *ListWatermarksRequest) (*ListWatermarksResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListWatermarks not implemented")
@@ -302,6 +322,24 @@ func _AnomalyService_ReportProgress_Handler(srv interface{}, ctx context.Context
 	return interceptor(ctx, in, info, handler)
 }
 
+func _AnomalyService_ReportBacklog_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReportBacklogRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AnomalyServiceServer).ReportBacklog(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AnomalyService_ReportBacklog_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AnomalyServiceServer).ReportBacklog(ctx, req.(*ReportBacklogRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _AnomalyService_ListWatermarks_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListWatermarksRequest)
 	if err := dec(in); err != nil {
@@ -364,6 +402,10 @@ var AnomalyService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ReportProgress",
 			Handler:    _AnomalyService_ReportProgress_Handler,
+		},
+		{
+			MethodName: "ReportBacklog",
+			Handler:    _AnomalyService_ReportBacklog_Handler,
 		},
 		{
 			MethodName: "ListWatermarks",

@@ -48,6 +48,9 @@ const (
 	// AnomalyServiceReportProgressProcedure is the fully-qualified name of the AnomalyService's
 	// ReportProgress RPC.
 	AnomalyServiceReportProgressProcedure = "/triflow.anomaly.v1.AnomalyService/ReportProgress"
+	// AnomalyServiceReportBacklogProcedure is the fully-qualified name of the AnomalyService's
+	// ReportBacklog RPC.
+	AnomalyServiceReportBacklogProcedure = "/triflow.anomaly.v1.AnomalyService/ReportBacklog"
 	// AnomalyServiceListWatermarksProcedure is the fully-qualified name of the AnomalyService's
 	// ListWatermarks RPC.
 	AnomalyServiceListWatermarksProcedure = "/triflow.anomaly.v1.AnomalyService/ListWatermarks"
@@ -72,6 +75,9 @@ type AnomalyServiceClient interface {
 	// ReportProgress tells the service which windows are complete. Assembly and logs call it about
 	// every second, even when idle, after the increments that it describes have been stored.
 	ReportProgress(context.Context, *connect.Request[v1.ReportProgressRequest]) (*connect.Response[v1.ReportProgressResponse], error)
+	// ReportBacklog tells the service how much telemetry is queued in ingestion, so that a backlog is
+	// not mistaken for silence. Each ingestion instance calls it about every second.
+	ReportBacklog(context.Context, *connect.Request[v1.ReportBacklogRequest]) (*connect.Response[v1.ReportBacklogResponse], error)
 	// ListWatermarks returns how far detection has advanced in event time, for all tenants. It is not
 	// exposed by the gateway.
 	ListWatermarks(context.Context, *connect.Request[v1.ListWatermarksRequest]) (*connect.Response[v1.ListWatermarksResponse], error)
@@ -120,6 +126,12 @@ func NewAnomalyServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(anomalyServiceMethods.ByName("ReportProgress")),
 			connect.WithClientOptions(opts...),
 		),
+		reportBacklog: connect.NewClient[v1.ReportBacklogRequest, v1.ReportBacklogResponse](
+			httpClient,
+			baseURL+AnomalyServiceReportBacklogProcedure,
+			connect.WithSchema(anomalyServiceMethods.ByName("ReportBacklog")),
+			connect.WithClientOptions(opts...),
+		),
 		listWatermarks: connect.NewClient[v1.ListWatermarksRequest, v1.ListWatermarksResponse](
 			httpClient,
 			baseURL+AnomalyServiceListWatermarksProcedure,
@@ -142,6 +154,7 @@ type anomalyServiceClient struct {
 	querySeries    *connect.Client[v1.QuerySeriesRequest, v1.QuerySeriesResponse]
 	queryMetrics   *connect.Client[v1.QueryMetricsRequest, v1.QueryMetricsResponse]
 	reportProgress *connect.Client[v1.ReportProgressRequest, v1.ReportProgressResponse]
+	reportBacklog  *connect.Client[v1.ReportBacklogRequest, v1.ReportBacklogResponse]
 	listWatermarks *connect.Client[v1.ListWatermarksRequest, v1.ListWatermarksResponse]
 	listCoverage   *connect.Client[v1.ListCoverageRequest, v1.ListCoverageResponse]
 }
@@ -171,6 +184,11 @@ func (c *anomalyServiceClient) ReportProgress(ctx context.Context, req *connect.
 	return c.reportProgress.CallUnary(ctx, req)
 }
 
+// ReportBacklog calls triflow.anomaly.v1.AnomalyService.ReportBacklog.
+func (c *anomalyServiceClient) ReportBacklog(ctx context.Context, req *connect.Request[v1.ReportBacklogRequest]) (*connect.Response[v1.ReportBacklogResponse], error) {
+	return c.reportBacklog.CallUnary(ctx, req)
+}
+
 // ListWatermarks calls triflow.anomaly.v1.AnomalyService.ListWatermarks.
 func (c *anomalyServiceClient) ListWatermarks(ctx context.Context, req *connect.Request[v1.ListWatermarksRequest]) (*connect.Response[v1.ListWatermarksResponse], error) {
 	return c.listWatermarks.CallUnary(ctx, req)
@@ -197,6 +215,9 @@ type AnomalyServiceHandler interface {
 	// ReportProgress tells the service which windows are complete. Assembly and logs call it about
 	// every second, even when idle, after the increments that it describes have been stored.
 	ReportProgress(context.Context, *connect.Request[v1.ReportProgressRequest]) (*connect.Response[v1.ReportProgressResponse], error)
+	// ReportBacklog tells the service how much telemetry is queued in ingestion, so that a backlog is
+	// not mistaken for silence. Each ingestion instance calls it about every second.
+	ReportBacklog(context.Context, *connect.Request[v1.ReportBacklogRequest]) (*connect.Response[v1.ReportBacklogResponse], error)
 	// ListWatermarks returns how far detection has advanced in event time, for all tenants. It is not
 	// exposed by the gateway.
 	ListWatermarks(context.Context, *connect.Request[v1.ListWatermarksRequest]) (*connect.Response[v1.ListWatermarksResponse], error)
@@ -241,6 +262,12 @@ func NewAnomalyServiceHandler(svc AnomalyServiceHandler, opts ...connect.Handler
 		connect.WithSchema(anomalyServiceMethods.ByName("ReportProgress")),
 		connect.WithHandlerOptions(opts...),
 	)
+	anomalyServiceReportBacklogHandler := connect.NewUnaryHandler(
+		AnomalyServiceReportBacklogProcedure,
+		svc.ReportBacklog,
+		connect.WithSchema(anomalyServiceMethods.ByName("ReportBacklog")),
+		connect.WithHandlerOptions(opts...),
+	)
 	anomalyServiceListWatermarksHandler := connect.NewUnaryHandler(
 		AnomalyServiceListWatermarksProcedure,
 		svc.ListWatermarks,
@@ -265,6 +292,8 @@ func NewAnomalyServiceHandler(svc AnomalyServiceHandler, opts ...connect.Handler
 			anomalyServiceQueryMetricsHandler.ServeHTTP(w, r)
 		case AnomalyServiceReportProgressProcedure:
 			anomalyServiceReportProgressHandler.ServeHTTP(w, r)
+		case AnomalyServiceReportBacklogProcedure:
+			anomalyServiceReportBacklogHandler.ServeHTTP(w, r)
 		case AnomalyServiceListWatermarksProcedure:
 			anomalyServiceListWatermarksHandler.ServeHTTP(w, r)
 		case AnomalyServiceListCoverageProcedure:
@@ -296,6 +325,10 @@ func (UnimplementedAnomalyServiceHandler) QueryMetrics(context.Context, *connect
 
 func (UnimplementedAnomalyServiceHandler) ReportProgress(context.Context, *connect.Request[v1.ReportProgressRequest]) (*connect.Response[v1.ReportProgressResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.AnomalyService.ReportProgress is not implemented"))
+}
+
+func (UnimplementedAnomalyServiceHandler) ReportBacklog(context.Context, *connect.Request[v1.ReportBacklogRequest]) (*connect.Response[v1.ReportBacklogResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.AnomalyService.ReportBacklog is not implemented"))
 }
 
 func (UnimplementedAnomalyServiceHandler) ListWatermarks(context.Context, *connect.Request[v1.ListWatermarksRequest]) (*connect.Response[v1.ListWatermarksResponse], error) {

@@ -17,7 +17,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/anomaly/v1/anomaly.proto.
  */
 export const file_triflow_anomaly_v1_anomaly: GenFile = /*@__PURE__*/
-  fileDesc("CiB0cmlmbG93L2Fub21hbHkvdjEvYW5vbWFseS5wcm90bxISdHJpZmxvdy5hbm9tYWx5LnYxIn0KBlNlcmllcxIMCgRuYW1lGAEgASgJEjYKBmxhYmVscxgCIAMoCzImLnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXMuTGFiZWxzRW50cnkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASJ8CgVQb2ludBIqCgZzZXJpZXMYASABKAsyGi50cmlmbG93LmFub21hbHkudjEuU2VyaWVzEigKBHRpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg0KBXZhbHVlGAMgASgBEg4KBndlaWdodBgEIAEoASI7Cg5PYnNlcnZlUmVxdWVzdBIpCgZwb2ludHMYASADKAsyGS50cmlmbG93LmFub21hbHkudjEuUG9pbnQiNAoPT2JzZXJ2ZVJlc3BvbnNlEhAKCGFjY2VwdGVkGAEgASgNEg8KB2lnbm9yZWQYAiABKA0i+AIKB0Fub21hbHkSCgoCaWQYASABKAkSKgoGc2VyaWVzGAIgASgLMhoudHJpZmxvdy5hbm9tYWx5LnYxLlNlcmllcxIPCgdzZXJ2aWNlGAMgASgJEjAKCWRpcmVjdGlvbhgEIAEoDjIdLnRyaWZsb3cuYW5vbWFseS52MS5EaXJlY3Rpb24SDQoFc2NvcmUYBSABKAESDQoFdmFsdWUYBiABKAESEAoIZXhwZWN0ZWQYByABKAESDQoFc2NhbGUYCCABKAESLgoKc3RhcnRfdGltZRgJIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLQoJbGFzdF90aW1lGAogASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgLIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEgoKY29uZmlkZW5jZRgMIAEoARISCgpzZXJ2aWNlX2lkGA0gASgJIrwBChRMaXN0QW5vbWFsaWVzUmVxdWVzdBIPCgdzZXJ2aWNlGAEgASgJEi4KCnN0YXJ0X3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCGVuZF90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZhY3RpdmUYBCABKAgSEQoJcGFnZV9zaXplGAUgASgFEhIKCnBhZ2VfdG9rZW4YBiABKAkiYAoVTGlzdEFub21hbGllc1Jlc3BvbnNlEi4KCWFub21hbGllcxgBIAMoCzIbLnRyaWZsb3cuYW5vbWFseS52MS5Bbm9tYWx5EhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSKRAQoSUXVlcnlTZXJpZXNSZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHc2VydmljZRgCIAEoCRIuCgpzdGFydF90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAidQoMU2VyaWVzUG9pbnRzEioKBnNlcmllcxgBIAEoCzIaLnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXMSKQoFdGltZXMYAiADKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBnZhbHVlcxgDIAMoASJHChNRdWVyeVNlcmllc1Jlc3BvbnNlEjAKBnNlcmllcxgBIAMoCzIgLnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXNQb2ludHMi/gIKDE1ldHJpY1N0cmVhbRIMCgRuYW1lGAEgASgJEjwKBmxhYmVscxgCIAMoCzIsLnRyaWZsb3cuYW5vbWFseS52MS5NZXRyaWNTdHJlYW0uTGFiZWxzRW50cnkSDQoFc2NvcGUYAyABKAkSDAoEdW5pdBgEIAEoCRIsCgR0eXBlGAUgASgOMh4udHJpZmxvdy5hbm9tYWx5LnYxLk1ldHJpY1R5cGUSNAoLdGVtcG9yYWxpdHkYBiABKA4yHy50cmlmbG93LmFub21hbHkudjEuVGVtcG9yYWxpdHkSEQoJbW9ub3RvbmljGAcgASgIEi8KBnBvaW50cxgIIAMoCzIfLnRyaWZsb3cuYW5vbWFseS52MS5NZXRyaWNQb2ludBIuCgVzdGF0cxgJIAEoCzIfLnRyaWZsb3cuYW5vbWFseS52MS5TdHJlYW1TdGF0cxotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIs0CCgtNZXRyaWNQb2ludBIuCgpzdGFydF90aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIoCgR0aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBITCglhc19kb3VibGUYAyABKAFIABIQCgZhc19pbnQYBCABKANIABISCgVjb3VudBgFIAEoBEgBiAEBEhAKA3N1bRgGIAEoAUgCiAEBEhgKC2RlbHRhX2NvdW50GAcgASgESAOIAQESFgoJZGVsdGFfc3VtGAggASgBSASIAQESLAoFbWFya3MYCSADKA4yHS50cmlmbG93LmFub21hbHkudjEuUG9pbnRNYXJrQgcKBXZhbHVlQggKBl9jb3VudEIGCgRfc3VtQg4KDF9kZWx0YV9jb3VudEIMCgpfZGVsdGFfc3VtIvUBCgtTdHJlYW1TdGF0cxIUCgxmaW5pdGVfY291bnQYASABKAQSGAoLZmluaXRlX21lYW4YAiABKAFIAIgBARIYChBub25fZmluaXRlX2NvdW50GAMgASgEEgwKBGdhcHMYBCABKAQSDgoGcmVzZXRzGAUgASgEEhIKCmR1cGxpY2F0ZXMYBiABKAQSDAoEbGF0ZRgHIAEoBBIQCgNwNTAYCCABKAFIAYgBARIQCgNwOTAYCSABKAFIAogBARIQCgNwOTkYCiABKAFIA4gBAUIOCgxfZmluaXRlX21lYW5CBgoEX3A1MEIGCgRfcDkwQgYKBF9wOTkiuQEKE1F1ZXJ5TWV0cmljc1JlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgdzZXJ2aWNlGAIgASgJEi4KCnN0YXJ0X3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCGVuZF90aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIRCglwYWdlX3NpemUYBSABKAUSEgoKcGFnZV90b2tlbhgGIAEoCSJiChRRdWVyeU1ldHJpY3NSZXNwb25zZRIxCgdzdHJlYW1zGAEgAygLMiAudHJpZmxvdy5hbm9tYWx5LnYxLk1ldHJpY1N0cmVhbRIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAki+QEKFVJlcG9ydFByb2dyZXNzUmVxdWVzdBIOCgZzb3VyY2UYASABKAkSKgoGc2lnbmFsGAIgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBI4ChRwZW5kaW5nX3JlY2VpdmVfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASNQoRbGFzdF9yZWNlaXZlX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjMKB3NlbmRlcnMYBSADKAsyIi50cmlmbG93LmFub21hbHkudjEuU2VuZGVyUHJvZ3Jlc3Mi2wEKDlNlbmRlclByb2dyZXNzEg4KBnRlbmFudBgBIAEoCRISCgpzZXJ2aWNlX2lkGAIgASgJEhAKCGluc3RhbmNlGAMgASgJEi8KC2xhdGVzdF90aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIwCgxyZWNlaXZlX3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjAKDHBlbmRpbmdfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiGAoWUmVwb3J0UHJvZ3Jlc3NSZXNwb25zZSIXChVMaXN0V2F0ZXJtYXJrc1JlcXVlc3QiSwoWTGlzdFdhdGVybWFya3NSZXNwb25zZRIxCgp3YXRlcm1hcmtzGAEgAygLMh0udHJpZmxvdy5hbm9tYWx5LnYxLldhdGVybWFyayJFCglXYXRlcm1hcmsSDgoGdGVuYW50GAEgASgJEigKBHRpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIhUKE0xpc3RDb3ZlcmFnZVJlcXVlc3QiRgoUTGlzdENvdmVyYWdlUmVzcG9uc2USLgoIc2VydmljZXMYASADKAsyHC50cmlmbG93LmFub21hbHkudjEuQ292ZXJhZ2UibgoIQ292ZXJhZ2USEgoKc2VydmljZV9pZBgBIAEoCRIyCg5ldmFsdWF0ZWRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASGgoSdW5tb25pdG9yZWRfcmVhc29uGAMgASgJKkwKCURpcmVjdGlvbhIZChVESVJFQ1RJT05fVU5TUEVDSUZJRUQQABIQCgxESVJFQ1RJT05fVVAQARISCg5ESVJFQ1RJT05fRE9XThACKrABCgpNZXRyaWNUeXBlEhsKF01FVFJJQ19UWVBFX1VOU1BFQ0lGSUVEEAASFQoRTUVUUklDX1RZUEVfR0FVR0UQARITCg9NRVRSSUNfVFlQRV9TVU0QAhIZChVNRVRSSUNfVFlQRV9ISVNUT0dSQU0QAxIlCiFNRVRSSUNfVFlQRV9FWFBPTkVOVElBTF9ISVNUT0dSQU0QBBIXChNNRVRSSUNfVFlQRV9TVU1NQVJZEAUqXQoLVGVtcG9yYWxpdHkSGwoXVEVNUE9SQUxJVFlfVU5TUEVDSUZJRUQQABIVChFURU1QT1JBTElUWV9ERUxUQRABEhoKFlRFTVBPUkFMSVRZX0NVTVVMQVRJVkUQAiqCAQoJUG9pbnRNYXJrEhoKFlBPSU5UX01BUktfVU5TUEVDSUZJRUQQABISCg5QT0lOVF9NQVJLX0dBUBABEhkKFVBPSU5UX01BUktfTk9OX0ZJTklURRACEhQKEFBPSU5UX01BUktfRklSU1QQAxIUChBQT0lOVF9NQVJLX1JFU0VUEAQyjgYKDkFub21hbHlTZXJ2aWNlElIKB09ic2VydmUSIi50cmlmbG93LmFub21hbHkudjEuT2JzZXJ2ZVJlcXVlc3QaIy50cmlmbG93LmFub21hbHkudjEuT2JzZXJ2ZVJlc3BvbnNlEn8KDUxpc3RBbm9tYWxpZXMSKC50cmlmbG93LmFub21hbHkudjEuTGlzdEFub21hbGllc1JlcXVlc3QaKS50cmlmbG93LmFub21hbHkudjEuTGlzdEFub21hbGllc1Jlc3BvbnNlIhmC0+STAhMSES9hcGkvdjEvYW5vbWFsaWVzEnYKC1F1ZXJ5U2VyaWVzEiYudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5U2VyaWVzUmVxdWVzdBonLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeVNlcmllc1Jlc3BvbnNlIhaC0+STAhASDi9hcGkvdjEvc2VyaWVzEnoKDFF1ZXJ5TWV0cmljcxInLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeU1ldHJpY3NSZXF1ZXN0GigudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5TWV0cmljc1Jlc3BvbnNlIheC0+STAhESDy9hcGkvdjEvbWV0cmljcxJnCg5SZXBvcnRQcm9ncmVzcxIpLnRyaWZsb3cuYW5vbWFseS52MS5SZXBvcnRQcm9ncmVzc1JlcXVlc3QaKi50cmlmbG93LmFub21hbHkudjEuUmVwb3J0UHJvZ3Jlc3NSZXNwb25zZRJnCg5MaXN0V2F0ZXJtYXJrcxIpLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0V2F0ZXJtYXJrc1JlcXVlc3QaKi50cmlmbG93LmFub21hbHkudjEuTGlzdFdhdGVybWFya3NSZXNwb25zZRJhCgxMaXN0Q292ZXJhZ2USJy50cmlmbG93LmFub21hbHkudjEuTGlzdENvdmVyYWdlUmVxdWVzdBooLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0Q292ZXJhZ2VSZXNwb25zZULTAQoWY29tLnRyaWZsb3cuYW5vbWFseS52MUIMQW5vbWFseVByb3RvUAFaQWdpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2Fub21hbHkvdjE7YW5vbWFseXYxogIDVEFYqgISVHJpZmxvdy5Bbm9tYWx5LlYxygISVHJpZmxvd1xBbm9tYWx5XFYx4gIeVHJpZmxvd1xBbm9tYWx5XFYxXEdQQk1ldGFkYXRh6gIUVHJpZmxvdzo6QW5vbWFseTo6VjFiBnByb3RvMw", [file_google_api_annotations, file_google_protobuf_timestamp, file_triflow_handoff_v1_handoff]);
+  fileDesc("CiB0cmlmbG93L2Fub21hbHkvdjEvYW5vbWFseS5wcm90bxISdHJpZmxvdy5hbm9tYWx5LnYxIn0KBlNlcmllcxIMCgRuYW1lGAEgASgJEjYKBmxhYmVscxgCIAMoCzImLnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXMuTGFiZWxzRW50cnkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASJ8CgVQb2ludBIqCgZzZXJpZXMYASABKAsyGi50cmlmbG93LmFub21hbHkudjEuU2VyaWVzEigKBHRpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg0KBXZhbHVlGAMgASgBEg4KBndlaWdodBgEIAEoASI7Cg5PYnNlcnZlUmVxdWVzdBIpCgZwb2ludHMYASADKAsyGS50cmlmbG93LmFub21hbHkudjEuUG9pbnQiNAoPT2JzZXJ2ZVJlc3BvbnNlEhAKCGFjY2VwdGVkGAEgASgNEg8KB2lnbm9yZWQYAiABKA0itwQKB0Fub21hbHkSCgoCaWQYASABKAkSKgoGc2VyaWVzGAIgASgLMhoudHJpZmxvdy5hbm9tYWx5LnYxLlNlcmllcxIPCgdzZXJ2aWNlGAMgASgJEjAKCWRpcmVjdGlvbhgEIAEoDjIdLnRyaWZsb3cuYW5vbWFseS52MS5EaXJlY3Rpb24SDQoFc2NvcmUYBSABKAESDQoFdmFsdWUYBiABKAESEAoIZXhwZWN0ZWQYByABKAESDQoFc2NhbGUYCCABKAESLgoKc3RhcnRfdGltZRgJIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLQoJbGFzdF90aW1lGAogASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgLIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEgoKY29uZmlkZW5jZRgMIAEoARISCgpzZXJ2aWNlX2lkGA0gASgJEi8KC2RldGVjdF90aW1lGA4gASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIzCg9lbmRfZGV0ZWN0X3RpbWUYDyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEicKBXBlYWtzGBAgAygLMhgudHJpZmxvdy5hbm9tYWx5LnYxLlBlYWsSLgoIZW50aXRpZXMYESABKAsyHC50cmlmbG93LmFub21hbHkudjEuRW50aXRpZXMigwEKBFBlYWsSKAoEdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDQoFc2NvcmUYAiABKAESDQoFdmFsdWUYAyABKAESEgoKY29uZmlkZW5jZRgEIAEoARIQCghleHBlY3RlZBgFIAEoARINCgVzY2FsZRgGIAEoASKlAQoIRW50aXRpZXMSEgoKc2VydmljZV9pZBgBIAEoCRIQCghpbnN0YW5jZRgCIAEoCRIPCgd2ZXJzaW9uGAMgASgJEgwKBGhvc3QYBCABKAkSDwoHY2x1c3RlchgFIAEoCRIRCgluYW1lc3BhY2UYBiABKAkSEAoId29ya2xvYWQYByABKAkSCwoDcG9kGAggASgJEhEKCWNvbnRhaW5lchgJIAEoCSK8AQoUTGlzdEFub21hbGllc1JlcXVlc3QSDwoHc2VydmljZRgBIAEoCRIuCgpzdGFydF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDgoGYWN0aXZlGAQgASgIEhEKCXBhZ2Vfc2l6ZRgFIAEoBRISCgpwYWdlX3Rva2VuGAYgASgJImAKFUxpc3RBbm9tYWxpZXNSZXNwb25zZRIuCglhbm9tYWxpZXMYASADKAsyGy50cmlmbG93LmFub21hbHkudjEuQW5vbWFseRIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkikQEKElF1ZXJ5U2VyaWVzUmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB3NlcnZpY2UYAiABKAkSLgoKc3RhcnRfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wInUKDFNlcmllc1BvaW50cxIqCgZzZXJpZXMYASABKAsyGi50cmlmbG93LmFub21hbHkudjEuU2VyaWVzEikKBXRpbWVzGAIgAygLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZ2YWx1ZXMYAyADKAEiRwoTUXVlcnlTZXJpZXNSZXNwb25zZRIwCgZzZXJpZXMYASADKAsyIC50cmlmbG93LmFub21hbHkudjEuU2VyaWVzUG9pbnRzIqEECgxNZXRyaWNTdHJlYW0SDAoEbmFtZRgBIAEoCRI8CgZsYWJlbHMYAiADKAsyLC50cmlmbG93LmFub21hbHkudjEuTWV0cmljU3RyZWFtLkxhYmVsc0VudHJ5Eg0KBXNjb3BlGAMgASgJEgwKBHVuaXQYBCABKAkSLAoEdHlwZRgFIAEoDjIeLnRyaWZsb3cuYW5vbWFseS52MS5NZXRyaWNUeXBlEjQKC3RlbXBvcmFsaXR5GAYgASgOMh8udHJpZmxvdy5hbm9tYWx5LnYxLlRlbXBvcmFsaXR5EhEKCW1vbm90b25pYxgHIAEoCBIvCgZwb2ludHMYCCADKAsyHy50cmlmbG93LmFub21hbHkudjEuTWV0cmljUG9pbnQSLgoFc3RhdHMYCSABKAsyHy50cmlmbG93LmFub21hbHkudjEuU3RyZWFtU3RhdHMSQAoIcmVzb3VyY2UYCiADKAsyLi50cmlmbG93LmFub21hbHkudjEuTWV0cmljU3RyZWFtLlJlc291cmNlRW50cnkSLgoIZW50aXRpZXMYCyABKAsyHC50cmlmbG93LmFub21hbHkudjEuRW50aXRpZXMaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ARovCg1SZXNvdXJjZUVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEizQIKC01ldHJpY1BvaW50Ei4KCnN0YXJ0X3RpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEigKBHRpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhMKCWFzX2RvdWJsZRgDIAEoAUgAEhAKBmFzX2ludBgEIAEoA0gAEhIKBWNvdW50GAUgASgESAGIAQESEAoDc3VtGAYgASgBSAKIAQESGAoLZGVsdGFfY291bnQYByABKARIA4gBARIWCglkZWx0YV9zdW0YCCABKAFIBIgBARIsCgVtYXJrcxgJIAMoDjIdLnRyaWZsb3cuYW5vbWFseS52MS5Qb2ludE1hcmtCBwoFdmFsdWVCCAoGX2NvdW50QgYKBF9zdW1CDgoMX2RlbHRhX2NvdW50QgwKCl9kZWx0YV9zdW0i9QEKC1N0cmVhbVN0YXRzEhQKDGZpbml0ZV9jb3VudBgBIAEoBBIYCgtmaW5pdGVfbWVhbhgCIAEoAUgAiAEBEhgKEG5vbl9maW5pdGVfY291bnQYAyABKAQSDAoEZ2FwcxgEIAEoBBIOCgZyZXNldHMYBSABKAQSEgoKZHVwbGljYXRlcxgGIAEoBBIMCgRsYXRlGAcgASgEEhAKA3A1MBgIIAEoAUgBiAEBEhAKA3A5MBgJIAEoAUgCiAEBEhAKA3A5ORgKIAEoAUgDiAEBQg4KDF9maW5pdGVfbWVhbkIGCgRfcDUwQgYKBF9wOTBCBgoEX3A5OSK5AQoTUXVlcnlNZXRyaWNzUmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB3NlcnZpY2UYAiABKAkSLgoKc3RhcnRfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhEKCXBhZ2Vfc2l6ZRgFIAEoBRISCgpwYWdlX3Rva2VuGAYgASgJImIKFFF1ZXJ5TWV0cmljc1Jlc3BvbnNlEjEKB3N0cmVhbXMYASADKAsyIC50cmlmbG93LmFub21hbHkudjEuTWV0cmljU3RyZWFtEhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSL5AQoVUmVwb3J0UHJvZ3Jlc3NSZXF1ZXN0Eg4KBnNvdXJjZRgBIAEoCRIqCgZzaWduYWwYAiABKA4yGi50cmlmbG93LmhhbmRvZmYudjEuU2lnbmFsEjgKFHBlbmRpbmdfcmVjZWl2ZV90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBI1ChFsYXN0X3JlY2VpdmVfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMwoHc2VuZGVycxgFIAMoCzIiLnRyaWZsb3cuYW5vbWFseS52MS5TZW5kZXJQcm9ncmVzcyLuAQoOU2VuZGVyUHJvZ3Jlc3MSDgoGdGVuYW50GAEgASgJEhIKCnNlcnZpY2VfaWQYAiABKAkSEAoIaW5zdGFuY2UYAyABKAkSLwoLbGF0ZXN0X3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjAKDHJlY2VpdmVfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMAoMcGVuZGluZ190aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIRCgl0ZW50YXRpdmUYByABKAgiGAoWUmVwb3J0UHJvZ3Jlc3NSZXNwb25zZSKFAQoUUmVwb3J0QmFja2xvZ1JlcXVlc3QSDgoGc291cmNlGAEgASgJEi4KCnN0YXJ0X3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi0KCGJhY2tsb2dzGAMgAygLMhsudHJpZmxvdy5hbm9tYWx5LnYxLkJhY2tsb2ciZwoHQmFja2xvZxIqCgZzaWduYWwYASABKA4yGi50cmlmbG93LmhhbmRvZmYudjEuU2lnbmFsEjAKDHJlY2VpdmVfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiFwoVUmVwb3J0QmFja2xvZ1Jlc3BvbnNlIhcKFUxpc3RXYXRlcm1hcmtzUmVxdWVzdCJLChZMaXN0V2F0ZXJtYXJrc1Jlc3BvbnNlEjEKCndhdGVybWFya3MYASADKAsyHS50cmlmbG93LmFub21hbHkudjEuV2F0ZXJtYXJrIkUKCVdhdGVybWFyaxIOCgZ0ZW5hbnQYASABKAkSKAoEdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiFQoTTGlzdENvdmVyYWdlUmVxdWVzdCJGChRMaXN0Q292ZXJhZ2VSZXNwb25zZRIuCghzZXJ2aWNlcxgBIAMoCzIcLnRyaWZsb3cuYW5vbWFseS52MS5Db3ZlcmFnZSJuCghDb3ZlcmFnZRISCgpzZXJ2aWNlX2lkGAEgASgJEjIKDmV2YWx1YXRlZF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIaChJ1bm1vbml0b3JlZF9yZWFzb24YAyABKAkqTAoJRGlyZWN0aW9uEhkKFURJUkVDVElPTl9VTlNQRUNJRklFRBAAEhAKDERJUkVDVElPTl9VUBABEhIKDkRJUkVDVElPTl9ET1dOEAIqsAEKCk1ldHJpY1R5cGUSGwoXTUVUUklDX1RZUEVfVU5TUEVDSUZJRUQQABIVChFNRVRSSUNfVFlQRV9HQVVHRRABEhMKD01FVFJJQ19UWVBFX1NVTRACEhkKFU1FVFJJQ19UWVBFX0hJU1RPR1JBTRADEiUKIU1FVFJJQ19UWVBFX0VYUE9ORU5USUFMX0hJU1RPR1JBTRAEEhcKE01FVFJJQ19UWVBFX1NVTU1BUlkQBSpdCgtUZW1wb3JhbGl0eRIbChdURU1QT1JBTElUWV9VTlNQRUNJRklFRBAAEhUKEVRFTVBPUkFMSVRZX0RFTFRBEAESGgoWVEVNUE9SQUxJVFlfQ1VNVUxBVElWRRACKoIBCglQb2ludE1hcmsSGgoWUE9JTlRfTUFSS19VTlNQRUNJRklFRBAAEhIKDlBPSU5UX01BUktfR0FQEAESGQoVUE9JTlRfTUFSS19OT05fRklOSVRFEAISFAoQUE9JTlRfTUFSS19GSVJTVBADEhQKEFBPSU5UX01BUktfUkVTRVQQBDL0BgoOQW5vbWFseVNlcnZpY2USUgoHT2JzZXJ2ZRIiLnRyaWZsb3cuYW5vbWFseS52MS5PYnNlcnZlUmVxdWVzdBojLnRyaWZsb3cuYW5vbWFseS52MS5PYnNlcnZlUmVzcG9uc2USfwoNTGlzdEFub21hbGllcxIoLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0QW5vbWFsaWVzUmVxdWVzdBopLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0QW5vbWFsaWVzUmVzcG9uc2UiGYLT5JMCExIRL2FwaS92MS9hbm9tYWxpZXMSdgoLUXVlcnlTZXJpZXMSJi50cmlmbG93LmFub21hbHkudjEuUXVlcnlTZXJpZXNSZXF1ZXN0GicudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5U2VyaWVzUmVzcG9uc2UiFoLT5JMCEBIOL2FwaS92MS9zZXJpZXMSegoMUXVlcnlNZXRyaWNzEicudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5TWV0cmljc1JlcXVlc3QaKC50cmlmbG93LmFub21hbHkudjEuUXVlcnlNZXRyaWNzUmVzcG9uc2UiF4LT5JMCERIPL2FwaS92MS9tZXRyaWNzEmcKDlJlcG9ydFByb2dyZXNzEikudHJpZmxvdy5hbm9tYWx5LnYxLlJlcG9ydFByb2dyZXNzUmVxdWVzdBoqLnRyaWZsb3cuYW5vbWFseS52MS5SZXBvcnRQcm9ncmVzc1Jlc3BvbnNlEmQKDVJlcG9ydEJhY2tsb2cSKC50cmlmbG93LmFub21hbHkudjEuUmVwb3J0QmFja2xvZ1JlcXVlc3QaKS50cmlmbG93LmFub21hbHkudjEuUmVwb3J0QmFja2xvZ1Jlc3BvbnNlEmcKDkxpc3RXYXRlcm1hcmtzEikudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RXYXRlcm1hcmtzUmVxdWVzdBoqLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0V2F0ZXJtYXJrc1Jlc3BvbnNlEmEKDExpc3RDb3ZlcmFnZRInLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0Q292ZXJhZ2VSZXF1ZXN0GigudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RDb3ZlcmFnZVJlc3BvbnNlQtMBChZjb20udHJpZmxvdy5hbm9tYWx5LnYxQgxBbm9tYWx5UHJvdG9QAVpBZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvYW5vbWFseS92MTthbm9tYWx5djGiAgNUQViqAhJUcmlmbG93LkFub21hbHkuVjHKAhJUcmlmbG93XEFub21hbHlcVjHiAh5UcmlmbG93XEFub21hbHlcVjFcR1BCTWV0YWRhdGHqAhRUcmlmbG93OjpBbm9tYWx5OjpWMWIGcHJvdG8z", [file_google_api_annotations, file_google_protobuf_timestamp, file_triflow_handoff_v1_handoff]);
 
 /**
  * Series identifies a time series. Triflow generates these series:
@@ -31,12 +31,18 @@ export const file_triflow_anomaly_v1_anomaly: GenFile = /*@__PURE__*/
  *   - edge.request.rate {client, server}: calls per second
  *   - edge.error.ratio {client, server}: fraction of calls with error status
  *   - edge.latency.p90 {client, server}: call duration in seconds
+ *   - edge.transit.p90 {client, server}: network and queueing time in seconds
+ *   - edge.connect.p90 {client, server}: wait for a connection in seconds
  *   - edge.fanout {client, server}: calls per request served by the client
  *   - log.template.rate {service, template_id, severity}: records per second; severity is info,
  *     warn or error
  *
- * OTLP metrics keep their names and are labelled with service, service.instance.id and the point's
- * attributes. A monotonic sum becomes a per-second rate. A histogram becomes <name>.rate,
+ * The labels service, client and server hold plain names. Where the ID of a service differs from its
+ * name, it is in service_id, client_id or server_id.
+ *
+ * OTLP metrics keep their names and are labeled with service, the point's attributes and the
+ * resource attributes that name an instance, host, pod or container. A hash of any other resource
+ * attributes is in resource_id. A monotonic sum becomes a per-second rate. A histogram becomes <name>.rate,
  * <name>.mean and, if it has buckets, <name>.p90. Missing, NaN and infinite values appear only in
  * QueryMetrics. The prefixes "service.", "edge." and "log.template." are reserved; OTLP metrics
  * that use them are rejected.
@@ -155,13 +161,14 @@ export const ObserveResponseSchema: GenMessage<ObserveResponse> = /*@__PURE__*/
   messageDesc(file_triflow_anomaly_v1_anomaly, 3);
 
 /**
- * Anomaly is an interval during which a series deviated from its baseline.
+ * Anomaly is an interval during which a series deviated from its baseline. Late data can revise
+ * an anomaly, or delete it if it was caused by the absence of that data.
  *
  * @generated from message triflow.anomaly.v1.Anomaly
  */
 export type Anomaly = Message<"triflow.anomaly.v1.Anomaly"> & {
   /**
-   * Unique ID that sorts by creation time.
+   * Unique ID, derived from the series and start_time. IDs sort by start_time.
    *
    * @generated from field: string id = 1;
    */
@@ -244,6 +251,34 @@ export type Anomaly = Message<"triflow.anomaly.v1.Anomaly"> & {
    * @generated from field: string service_id = 13;
    */
   serviceId: string;
+
+  /**
+   * Event time of the point that opened the anomaly.
+   *
+   * @generated from field: google.protobuf.Timestamp detect_time = 14;
+   */
+  detectTime?: Timestamp | undefined;
+
+  /**
+   * Event time at which end_time was decided. It is later than end_time after a timeout.
+   *
+   * @generated from field: google.protobuf.Timestamp end_detect_time = 15;
+   */
+  endDetectTime?: Timestamp | undefined;
+
+  /**
+   * The state at detect_time and after each later change of score or confidence, oldest first.
+   *
+   * @generated from field: repeated triflow.anomaly.v1.Peak peaks = 16;
+   */
+  peaks: Peak[];
+
+  /**
+   * The entities that the series describes.
+   *
+   * @generated from field: triflow.anomaly.v1.Entities entities = 17;
+   */
+  entities?: Entities | undefined;
 };
 
 /**
@@ -252,6 +287,115 @@ export type Anomaly = Message<"triflow.anomaly.v1.Anomaly"> & {
  */
 export const AnomalySchema: GenMessage<Anomaly> = /*@__PURE__*/
   messageDesc(file_triflow_anomaly_v1_anomaly, 4);
+
+/**
+ * Peak holds fields of an Anomaly as they were from an event time on.
+ *
+ * @generated from message triflow.anomaly.v1.Peak
+ */
+export type Peak = Message<"triflow.anomaly.v1.Peak"> & {
+  /**
+   * @generated from field: google.protobuf.Timestamp time = 1;
+   */
+  time?: Timestamp | undefined;
+
+  /**
+   * @generated from field: double score = 2;
+   */
+  score: number;
+
+  /**
+   * @generated from field: double value = 3;
+   */
+  value: number;
+
+  /**
+   * @generated from field: double confidence = 4;
+   */
+  confidence: number;
+
+  /**
+   * @generated from field: double expected = 5;
+   */
+  expected: number;
+
+  /**
+   * @generated from field: double scale = 6;
+   */
+  scale: number;
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.Peak.
+ * Use `create(PeakSchema)` to create a new message.
+ */
+export const PeakSchema: GenMessage<Peak> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_anomaly, 5);
+
+/**
+ * Entities names the entities of a resource. Unknown fields are empty.
+ *
+ * @generated from message triflow.anomaly.v1.Entities
+ */
+export type Entities = Message<"triflow.anomaly.v1.Entities"> & {
+  /**
+   * Includes the namespace and environment of the service.
+   *
+   * @generated from field: string service_id = 1;
+   */
+  serviceId: string;
+
+  /**
+   * @generated from field: string instance = 2;
+   */
+  instance: string;
+
+  /**
+   * @generated from field: string version = 3;
+   */
+  version: string;
+
+  /**
+   * Kubernetes node or host.
+   *
+   * @generated from field: string host = 4;
+   */
+  host: string;
+
+  /**
+   * Location in Kubernetes. The workload is written as kind/name, such as Deployment/cart.
+   *
+   * @generated from field: string cluster = 5;
+   */
+  cluster: string;
+
+  /**
+   * @generated from field: string namespace = 6;
+   */
+  namespace: string;
+
+  /**
+   * @generated from field: string workload = 7;
+   */
+  workload: string;
+
+  /**
+   * @generated from field: string pod = 8;
+   */
+  pod: string;
+
+  /**
+   * @generated from field: string container = 9;
+   */
+  container: string;
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.Entities.
+ * Use `create(EntitiesSchema)` to create a new message.
+ */
+export const EntitiesSchema: GenMessage<Entities> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_anomaly, 6);
 
 /**
  * ListAnomaliesRequest contains optional filters.
@@ -305,7 +449,7 @@ export type ListAnomaliesRequest = Message<"triflow.anomaly.v1.ListAnomaliesRequ
  * Use `create(ListAnomaliesRequestSchema)` to create a new message.
  */
 export const ListAnomaliesRequestSchema: GenMessage<ListAnomaliesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 5);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 7);
 
 /**
  * ListAnomaliesResponse is a page of anomalies.
@@ -333,7 +477,7 @@ export type ListAnomaliesResponse = Message<"triflow.anomaly.v1.ListAnomaliesRes
  * Use `create(ListAnomaliesResponseSchema)` to create a new message.
  */
 export const ListAnomaliesResponseSchema: GenMessage<ListAnomaliesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 6);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 8);
 
 /**
  * QuerySeriesRequest selects series.
@@ -373,7 +517,7 @@ export type QuerySeriesRequest = Message<"triflow.anomaly.v1.QuerySeriesRequest"
  * Use `create(QuerySeriesRequestSchema)` to create a new message.
  */
 export const QuerySeriesRequestSchema: GenMessage<QuerySeriesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 7);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 9);
 
 /**
  * SeriesPoints is a series with points.
@@ -406,7 +550,7 @@ export type SeriesPoints = Message<"triflow.anomaly.v1.SeriesPoints"> & {
  * Use `create(SeriesPointsSchema)` to create a new message.
  */
 export const SeriesPointsSchema: GenMessage<SeriesPoints> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 8);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 10);
 
 /**
  * QuerySeriesResponse lists series by name and labels.
@@ -425,10 +569,10 @@ export type QuerySeriesResponse = Message<"triflow.anomaly.v1.QuerySeriesRespons
  * Use `create(QuerySeriesResponseSchema)` to create a new message.
  */
 export const QuerySeriesResponseSchema: GenMessage<QuerySeriesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 9);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 11);
 
 /**
- * MetricStream is identified by metric name, labels, scope, type, temporality and unit.
+ * MetricStream is identified by resource, scope, metric name, attributes, type, temporality and unit.
  *
  * @generated from message triflow.anomaly.v1.MetricStream
  */
@@ -491,6 +635,18 @@ export type MetricStream = Message<"triflow.anomaly.v1.MetricStream"> & {
    * @generated from field: triflow.anomaly.v1.StreamStats stats = 9;
    */
   stats?: StreamStats | undefined;
+
+  /**
+   * All attributes of the resource, as text.
+   *
+   * @generated from field: map<string, string> resource = 10;
+   */
+  resource: { [key: string]: string };
+
+  /**
+   * @generated from field: triflow.anomaly.v1.Entities entities = 11;
+   */
+  entities?: Entities | undefined;
 };
 
 /**
@@ -498,7 +654,7 @@ export type MetricStream = Message<"triflow.anomaly.v1.MetricStream"> & {
  * Use `create(MetricStreamSchema)` to create a new message.
  */
 export const MetricStreamSchema: GenMessage<MetricStream> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 10);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 12);
 
 /**
  * MetricPoint is a received point and its increase over the previous one. In JSON, non-finite
@@ -579,7 +735,7 @@ export type MetricPoint = Message<"triflow.anomaly.v1.MetricPoint"> & {
  * Use `create(MetricPointSchema)` to create a new message.
  */
 export const MetricPointSchema: GenMessage<MetricPoint> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 11);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 13);
 
 /**
  * StreamStats summarizes the distinct points of a stream.
@@ -657,7 +813,7 @@ export type StreamStats = Message<"triflow.anomaly.v1.StreamStats"> & {
  * Use `create(StreamStatsSchema)` to create a new message.
  */
 export const StreamStatsSchema: GenMessage<StreamStats> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 12);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 14);
 
 /**
  * QueryMetricsRequest selects streams.
@@ -712,7 +868,7 @@ export type QueryMetricsRequest = Message<"triflow.anomaly.v1.QueryMetricsReques
  * Use `create(QueryMetricsRequestSchema)` to create a new message.
  */
 export const QueryMetricsRequestSchema: GenMessage<QueryMetricsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 13);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 15);
 
 /**
  * QueryMetricsResponse is a page of streams.
@@ -738,7 +894,7 @@ export type QueryMetricsResponse = Message<"triflow.anomaly.v1.QueryMetricsRespo
  * Use `create(QueryMetricsResponseSchema)` to create a new message.
  */
 export const QueryMetricsResponseSchema: GenMessage<QueryMetricsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 14);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 16);
 
 /**
  * ReportProgressRequest describes the progress of one assembly or logs replica.
@@ -786,7 +942,7 @@ export type ReportProgressRequest = Message<"triflow.anomaly.v1.ReportProgressRe
  * Use `create(ReportProgressRequestSchema)` to create a new message.
  */
 export const ReportProgressRequestSchema: GenMessage<ReportProgressRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 15);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 17);
 
 /**
  * SenderProgress is the progress of one service instance. Event times are the end times of spans
@@ -811,7 +967,7 @@ export type SenderProgress = Message<"triflow.anomaly.v1.SenderProgress"> & {
   instance: string;
 
   /**
-   * Latest event time that has been received, whether or not it is pending.
+   * Latest event time that has been received, whether or not it is pending, ignoring outliers.
    *
    * @generated from field: google.protobuf.Timestamp latest_time = 4;
    */
@@ -831,6 +987,13 @@ export type SenderProgress = Message<"triflow.anomaly.v1.SenderProgress"> & {
    * @generated from field: google.protobuf.Timestamp pending_time = 6;
    */
   pendingTime?: Timestamp | undefined;
+
+  /**
+   * Set if there is too little data to rule out that latest_time is an outlier.
+   *
+   * @generated from field: bool tentative = 7;
+   */
+  tentative: boolean;
 };
 
 /**
@@ -838,7 +1001,7 @@ export type SenderProgress = Message<"triflow.anomaly.v1.SenderProgress"> & {
  * Use `create(SenderProgressSchema)` to create a new message.
  */
 export const SenderProgressSchema: GenMessage<SenderProgress> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 16);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 18);
 
 /**
  * ReportProgressResponse is empty.
@@ -853,7 +1016,83 @@ export type ReportProgressResponse = Message<"triflow.anomaly.v1.ReportProgressR
  * Use `create(ReportProgressResponseSchema)` to create a new message.
  */
 export const ReportProgressResponseSchema: GenMessage<ReportProgressResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 17);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 19);
+
+/**
+ * ReportBacklogRequest describes the WALs of one ingestion instance.
+ *
+ * @generated from message triflow.anomaly.v1.ReportBacklogRequest
+ */
+export type ReportBacklogRequest = Message<"triflow.anomaly.v1.ReportBacklogRequest"> & {
+  /**
+   * Identifies the instance across restarts.
+   *
+   * @generated from field: string source = 1;
+   */
+  source: string;
+
+  /**
+   * When the instance started.
+   *
+   * @generated from field: google.protobuf.Timestamp start_time = 2;
+   */
+  startTime?: Timestamp | undefined;
+
+  /**
+   * The signals with batches that their consumer has not acknowledged.
+   *
+   * @generated from field: repeated triflow.anomaly.v1.Backlog backlogs = 3;
+   */
+  backlogs: Backlog[];
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.ReportBacklogRequest.
+ * Use `create(ReportBacklogRequestSchema)` to create a new message.
+ */
+export const ReportBacklogRequestSchema: GenMessage<ReportBacklogRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_anomaly, 20);
+
+/**
+ * Backlog describes the unacknowledged batches of one signal.
+ *
+ * @generated from message triflow.anomaly.v1.Backlog
+ */
+export type Backlog = Message<"triflow.anomaly.v1.Backlog"> & {
+  /**
+   * @generated from field: triflow.handoff.v1.Signal signal = 1;
+   */
+  signal: Signal;
+
+  /**
+   * Lower bound of their receive times. Unset if unknown.
+   *
+   * @generated from field: google.protobuf.Timestamp receive_time = 2;
+   */
+  receiveTime?: Timestamp | undefined;
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.Backlog.
+ * Use `create(BacklogSchema)` to create a new message.
+ */
+export const BacklogSchema: GenMessage<Backlog> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_anomaly, 21);
+
+/**
+ * ReportBacklogResponse is empty.
+ *
+ * @generated from message triflow.anomaly.v1.ReportBacklogResponse
+ */
+export type ReportBacklogResponse = Message<"triflow.anomaly.v1.ReportBacklogResponse"> & {
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.ReportBacklogResponse.
+ * Use `create(ReportBacklogResponseSchema)` to create a new message.
+ */
+export const ReportBacklogResponseSchema: GenMessage<ReportBacklogResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_anomaly, 22);
 
 /**
  * ListWatermarksRequest is empty.
@@ -868,7 +1107,7 @@ export type ListWatermarksRequest = Message<"triflow.anomaly.v1.ListWatermarksRe
  * Use `create(ListWatermarksRequestSchema)` to create a new message.
  */
 export const ListWatermarksRequestSchema: GenMessage<ListWatermarksRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 18);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 23);
 
 /**
  * ListWatermarksResponse lists the tenants that have data.
@@ -887,7 +1126,7 @@ export type ListWatermarksResponse = Message<"triflow.anomaly.v1.ListWatermarksR
  * Use `create(ListWatermarksResponseSchema)` to create a new message.
  */
 export const ListWatermarksResponseSchema: GenMessage<ListWatermarksResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 19);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 24);
 
 /**
  * Watermark is the event time up to which the anomalies of a tenant are known. Only senders that lag
@@ -912,7 +1151,7 @@ export type Watermark = Message<"triflow.anomaly.v1.Watermark"> & {
  * Use `create(WatermarkSchema)` to create a new message.
  */
 export const WatermarkSchema: GenMessage<Watermark> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 20);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 25);
 
 /**
  * ListCoverageRequest is empty.
@@ -927,7 +1166,7 @@ export type ListCoverageRequest = Message<"triflow.anomaly.v1.ListCoverageReques
  * Use `create(ListCoverageRequestSchema)` to create a new message.
  */
 export const ListCoverageRequestSchema: GenMessage<ListCoverageRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 21);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 26);
 
 /**
  * ListCoverageResponse lists the services of the caller's tenant, ordered by ID.
@@ -946,7 +1185,7 @@ export type ListCoverageResponse = Message<"triflow.anomaly.v1.ListCoverageRespo
  * Use `create(ListCoverageResponseSchema)` to create a new message.
  */
 export const ListCoverageResponseSchema: GenMessage<ListCoverageResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 22);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 27);
 
 /**
  * Coverage describes anomaly detection for one service or dependency.
@@ -980,7 +1219,7 @@ export type Coverage = Message<"triflow.anomaly.v1.Coverage"> & {
  * Use `create(CoverageSchema)` to create a new message.
  */
 export const CoverageSchema: GenMessage<Coverage> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 23);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 28);
 
 /**
  * Direction indicates whether a value is above or below its baseline.
@@ -1193,6 +1432,17 @@ export const AnomalyService: GenService<{
     methodKind: "unary";
     input: typeof ReportProgressRequestSchema;
     output: typeof ReportProgressResponseSchema;
+  },
+  /**
+   * ReportBacklog tells the service how much telemetry is queued in ingestion, so that a backlog is
+   * not mistaken for silence. Each ingestion instance calls it about every second.
+   *
+   * @generated from rpc triflow.anomaly.v1.AnomalyService.ReportBacklog
+   */
+  reportBacklog: {
+    methodKind: "unary";
+    input: typeof ReportBacklogRequestSchema;
+    output: typeof ReportBacklogResponseSchema;
   },
   /**
    * ListWatermarks returns how far detection has advanced in event time, for all tenants. It is not

@@ -1,0 +1,178 @@
+// Package progress tracks how far each sender has advanced in event time and which of its data is
+// still being processed. The anomaly service derives watermarks from the resulting reports.
+//
+// A consumer records the timestamps of each batch in a Batch, passes it to Tracker.Accept, and
+// calls Tracker.Release once everything derived from it is stored.
+package progress
+
+import (
+	"math"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/eventtime"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
+)
+
+const (
+	// Beyond maxInstances senders of a tenant, the new instances of a service are tracked as one.
+	// Beyond maxSenders, new services are not tracked and follow the watermark of their tenant.
+	maxInstances, maxSenders = 5000, 10_000
+	// idleTimeout is how long a sender without new or pending data is reported.
+	idleTimeout = 10 * time.Minute
+)
+
+type senderKey struct{ serviceID, instance string }
+
+// Batch collects the event times of one export request. It is not safe for concurrent use and must
+// not be modified after Accept.
+type Batch struct {
+	tenant   string
+	received int64
+	senders  map[senderKey]*Sender
+}
+
+// NewBatch returns an empty batch that ingestion received at the given time.
+func NewBatch(tenant string, received time.Time) *Batch {
+	return &Batch{tenant: tenant, received: received.UnixNano(), senders: map[senderKey]*Sender{}}
+}
+
+// Sender returns the recorder for one service instance. Call it once per resource.
+func (b *Batch) Sender(serviceID, instance string) *Sender {
+	key := senderKey{serviceID, instance}
+	s := b.senders[key]
+	if s == nil {
+		s = &Sender{received: b.received, earliest: math.MaxInt64}
+		b.senders[key] = s
+	}
+	return s
+}
+
+// Sender records the event times of one service instance within a batch.
+type Sender struct {
+	received, earliest int64
+	windows            recentWindows
+	state              *senderState // set by Accept; nil if the sender is not tracked
+}
+
+// Observe records an event time in Unix nanoseconds. It ignores zero and times more than
+// eventtime.MaxSkew ahead of the receive time.
+func (s *Sender) Observe(unixNano uint64) {
+	if unixNano == 0 || unixNano > uint64(s.received+int64(eventtime.MaxSkew)) {
+		return
+	}
+	s.earliest = min(s.earliest, int64(unixNano))
+	s.windows.add(event{int64(unixNano), s.received})
+}
+
+type senderState struct {
+	windows  recentWindows
+	received int64 // of the last batch
+}
+
+// Tracker holds the progress of one consumer. The zero value is ready to use and safe for
+// concurrent use.
+type Tracker struct {
+	mu       sync.Mutex // guards the fields below
+	tenants  map[string]map[senderKey]*senderState
+	pending  map[*Batch]struct{}
+	received int64
+}
+
+// Accept records a batch, which is pending until Release.
+func (t *Tracker) Accept(b *Batch) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.pending == nil {
+		t.tenants, t.pending = map[string]map[senderKey]*senderState{}, map[*Batch]struct{}{}
+	}
+	t.pending[b] = struct{}{}
+	t.received = max(t.received, b.received)
+	for key, s := range b.senders {
+		if len(s.windows) == 0 {
+			continue
+		}
+		if s.state = t.state(b.tenant, key); s.state == nil {
+			continue
+		}
+		s.state.received = max(s.state.received, b.received)
+		for _, e := range s.windows {
+			s.state.windows.add(e)
+		}
+	}
+}
+
+func (t *Tracker) state(tenant string, key senderKey) *senderState {
+	senders := t.tenants[tenant]
+	if senders == nil {
+		senders = map[senderKey]*senderState{}
+		t.tenants[tenant] = senders
+	}
+	if senders[key] == nil && len(senders) >= maxInstances {
+		key.instance = ""
+	}
+	if senders[key] == nil && len(senders) < maxSenders {
+		senders[key] = &senderState{}
+	}
+	return senders[key]
+}
+
+// Release records that all increments of the batches are stored. It is idempotent.
+func (t *Tracker) Release(batches ...*Batch) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, b := range batches {
+		delete(t.pending, b)
+	}
+}
+
+// Report returns the current progress and removes idle senders.
+func (t *Tracker) Report(source string, signal handoffv1.Signal) *anomalyv1.ReportProgressRequest {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var oldest int64
+	pending := map[*senderState]int64{}
+	for b := range t.pending {
+		oldest = earlier(oldest, b.received)
+		for _, s := range b.senders {
+			pending[s.state] = earlier(pending[s.state], s.earliest)
+		}
+	}
+	out := &anomalyv1.ReportProgressRequest{
+		Source: source, Signal: signal, PendingReceiveTime: timestamp(oldest), LastReceiveTime: timestamp(t.received),
+	}
+	for tenant, senders := range t.tenants {
+		for key, s := range senders {
+			latest, confirmed := s.windows.latest()
+			out.Senders = append(out.Senders, &anomalyv1.SenderProgress{
+				Tenant: tenant, ServiceId: key.serviceID, Instance: key.instance, Tentative: !confirmed,
+				LatestTime: timestamp(latest.at), ReceiveTime: timestamp(latest.received), PendingTime: timestamp(pending[s]),
+			})
+			if pending[s] == 0 && t.received-s.received > int64(idleTimeout) {
+				delete(senders, key)
+			}
+		}
+		if len(senders) == 0 {
+			delete(t.tenants, tenant)
+		}
+	}
+	return out
+}
+
+// earlier returns the minimum of a and b, or b if a is unset.
+func earlier(a, b int64) int64 {
+	if a == 0 {
+		return b
+	}
+	return min(a, b)
+}
+
+func timestamp(unixNano int64) *timestamppb.Timestamp {
+	if unixNano == 0 {
+		return nil
+	}
+	return timestamppb.New(time.Unix(0, unixNano))
+}
