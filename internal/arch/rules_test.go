@@ -82,6 +82,7 @@ var ioPackages = []string{
 	"github.com/cockroachdb/pebble", "github.com/hashicorp", "github.com/redis", "github.com/ClickHouse",
 	module + "pkg/rpc", module + "pkg/storage/wal", module + "pkg/storage/table", module + "pkg/storage/metricstore",
 	module + "pkg/storage/blockstore/blockdb", module + "pkg/ctxtime", module + "pkg/instrument",
+	module + "pkg/storage/diskspace", module + "pkg/storage/pebbledb",
 }
 
 var (

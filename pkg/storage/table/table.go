@@ -15,10 +15,11 @@ import (
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/storage/codec"
-	"github.com/triflow/triflow/pkg/storage/pebblelog"
+	"github.com/triflow/triflow/pkg/storage/pebbledb"
 )
 
 const (
@@ -43,7 +44,7 @@ type Table[T proto.Message] struct {
 // Open opens or creates the table in dir. limit is the maximum row count per tenant and must be
 // positive.
 func Open[T proto.Message](dir string, limit int, newMessage func() T) (*Table[T], error) {
-	db, err := pebble.Open(dir, &pebble.Options{MemTableSize: 4 << 20, Logger: pebblelog.Silent{}})
+	db, err := pebbledb.Open(vfs.Default, dir, &pebble.Options{MemTableSize: 4 << 20})
 	if err != nil {
 		return nil, fmt.Errorf("open table %s: %w", dir, err)
 	}

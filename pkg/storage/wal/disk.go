@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/triflow/triflow/pkg/storage/diskspace"
 )
 
 // disk abstracts the log directory so that tests can inject faults. Names are base names.
@@ -77,10 +79,20 @@ func (d osDir) Create(name string, size int64) (file, error) {
 	if err != nil {
 		return nil, err
 	}
+	allocate := diskspace.Allocate
+	if isSmallVolume(d.path, size) {
+		allocate = (*os.File).Truncate
+	}
 	if err := allocate(f, size); err != nil {
 		return nil, errors.Join(fmt.Errorf("allocate %s: %w", path, err), f.Close(), os.Remove(path))
 	}
 	return &osFile{File: f, fresh: true, size: size}, nil
+}
+
+// isSmallVolume reports whether preallocated and spare files of the given size would take too much
+// of the volume that holds dir.
+func isSmallVolume(dir string, size int64) bool {
+	return diskspace.Stat(dir).LimitFileBytes(size) < size
 }
 
 func (d osDir) Open(name string) (file, error) {

@@ -8,21 +8,6 @@ import (
 	"unsafe"
 )
 
-// allocate preallocates blocks so that a full disk is detected before any record is written.
-func allocate(f *os.File, size int64) error {
-	for {
-		err := syscall.Fallocate(int(f.Fd()), 0, 0, size)
-		switch {
-		case errors.Is(err, syscall.EINTR):
-			continue
-		case errors.Is(err, syscall.EOPNOTSUPP), errors.Is(err, syscall.ENOSYS):
-			return f.Truncate(size)
-		default:
-			return err
-		}
-	}
-}
-
 // datasync skips metadata such as mtime, which saves one journal write compared with fsync.
 func datasync(f *os.File) error {
 	for {

@@ -7,9 +7,6 @@ import (
 	"os"
 )
 
-// allocate only sets the size. A full disk is detected by a later write, which seals the segment.
-func allocate(f *os.File, size int64) error { return f.Truncate(size) }
-
 // datasync falls back to a full sync, which on darwin also flushes the drive cache.
 func datasync(f *os.File) error { return f.Sync() }
 

@@ -84,6 +84,7 @@ func Open(dir string, o Options) (*Log, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open WAL %s: %w", dir, err)
 	}
+	o.noSpares = isSmallVolume(dir, o.SegmentBytes)
 	l, err := open(d, o)
 	if err != nil {
 		return nil, fmt.Errorf("open WAL %s: %w", dir, errors.Join(err, d.Close()))

@@ -47,6 +47,7 @@ func (s *SyncPolicy) UnmarshalText(text []byte) error {
 // Options configures a Log. Zero values select the defaults.
 type Options struct {
 	// SegmentBytes is the size of a segment file, from 4 KiB to 32 GiB. The default is 64 MiB.
+	// Segments are preallocated and recycled, unless the volume holds fewer than 64 of them.
 	SegmentBytes int64
 	// MaxBytes limits the size of segments and spares. The default is 4 GiB; the minimum is two
 	// segments.
@@ -62,6 +63,8 @@ type Options struct {
 	SyncPeriod time.Duration
 	// Log, if set, receives reports of corruption and I/O errors.
 	Log *slog.Logger
+
+	noSpares bool // set by Open
 }
 
 func (o *Options) normalize() error {

@@ -55,7 +55,7 @@ func (l *Log) prepareSpare() {
 	size := l.opts.SegmentBytes
 	l.mu.Lock()
 	last := len(l.segments) - 1
-	if len(l.spares) > 0 || last < 0 || l.spareBase == l.segments[last].base || l.bytes()+2*size > l.opts.MaxBytes {
+	if l.opts.noSpares || len(l.spares) > 0 || last < 0 || l.spareBase == l.segments[last].base || l.bytes()+2*size > l.opts.MaxBytes {
 		l.mu.Unlock()
 		return
 	}
@@ -129,7 +129,7 @@ func (l *Log) dispose(s *segment) error {
 // canRecycle reports whether a file may be kept as a spare. It checks MaxBytes, which may have been
 // lowered, so that spares never keep the log full. The caller must hold mu.
 func (l *Log) canRecycle(size int64) bool {
-	return size == l.opts.SegmentBytes && len(l.spares) < maxSpares && l.bytes()+size <= l.opts.MaxBytes
+	return !l.opts.noSpares && size == l.opts.SegmentBytes && len(l.spares) < maxSpares && l.bytes()+size <= l.opts.MaxBytes
 }
 
 // retire closes the segment's file, or defers that to its last reader.

@@ -1,10 +1,10 @@
 package wal
 
 import (
-	"errors"
 	"fmt"
-	"syscall"
 	"time"
+
+	"github.com/triflow/triflow/pkg/storage/diskspace"
 )
 
 // groupBytes caps a commit group so that a stream of appends cannot delay a sync indefinitely.
@@ -209,7 +209,7 @@ func (w *writer) abandon(err error) {
 
 // wrapFull wraps out-of-space errors with ErrFull.
 func wrapFull(err error) error {
-	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
+	if diskspace.IsNoSpace(err) {
 		return fmt.Errorf("%w: %w", ErrFull, err)
 	}
 	return err

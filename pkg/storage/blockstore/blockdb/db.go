@@ -15,7 +15,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/triflow/triflow/pkg/storage/blockstore"
-	"github.com/triflow/triflow/pkg/storage/pebblelog"
+	"github.com/triflow/triflow/pkg/storage/diskspace"
+	"github.com/triflow/triflow/pkg/storage/pebbledb"
 )
 
 const prefixUnflushed = 'b'
@@ -37,18 +38,18 @@ type DB struct {
 
 	closeMu      sync.RWMutex // read-locked by every operation so that Close waits
 	kv           *pebble.DB   // nil once closed
+	dir          string
 	errClosed    error
 	hasUnflushed bool // Pebble may hold chunks of a partial block
 }
 
 // Open opens or creates the Pebble database in dir and the block store in o.Blocks.Dir.
 func Open(dir string, o Options) (*DB, error) {
-	o.Pebble.FS, o.Pebble.Logger = o.Blocks.FS, pebblelog.Silent{}
-	kv, err := pebble.Open(dir, o.Pebble)
+	kv, err := pebbledb.Open(o.Blocks.FS, dir, o.Pebble)
 	if err != nil {
 		return nil, err
 	}
-	d := &DB{kv: kv, errClosed: o.ErrClosed}
+	d := &DB{kv: kv, dir: dir, errClosed: o.ErrClosed}
 	if err := d.openBlocks(o); err != nil {
 		return nil, errors.Join(err, kv.Close())
 	}
@@ -102,6 +103,11 @@ func (d *DB) Acquire() (kv *pebble.DB, done func(), err error) {
 // Stage writes chunks to the block store, or to b if they do not fill a block. The caller must
 // record the End of the result in b before calling Commit.
 func (d *DB) Stage(b *Batch, now time.Time, chunks []blockstore.Chunk) (*blockstore.PendingWrite, error) {
+	if len(chunks) > 0 { // deletions must work on a full disk
+		if err := diskspace.CheckWritable(d.dir); err != nil {
+			return nil, err
+		}
+	}
 	w, err := d.Blocks.Write(now, chunks)
 	if err != nil {
 		return nil, err
