@@ -157,7 +157,9 @@ func (c *allCmd) addServices(p *process) (*ingestion.Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	ingestionSvc, err := p.ingestion(c.Ingestion, consumers{traces: assemblySvc, logs: logsSvc, metrics: anomalySvc})
+	ingestionSvc, err := p.ingestion(c.Ingestion, consumers{
+		traces: p.pauseWhenFull(assemblySvc), logs: p.pauseWhenFull(logsSvc), metrics: p.pauseWhenFull(anomalySvc),
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -70,7 +70,9 @@ func (p *process) run(ctx context.Context, started func()) error {
 	start := time.Now()
 	for s := range numStages {
 		cancels[s]()
-		groups[s].Wait()
+		if err := p.waitUnlessDiskFull(&groups[s]); err != nil {
+			return err
+		}
 	}
 	p.log.Info("shutdown complete", "duration", time.Since(start).Round(time.Millisecond))
 	return errors.Join(slices.Concat(errs)...)

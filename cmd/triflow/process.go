@@ -24,6 +24,7 @@ import (
 	"github.com/triflow/triflow/pkg/rpc/pubsub"
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/security/certificate"
+	"github.com/triflow/triflow/pkg/storage/diskspace"
 )
 
 // rpcTimeout applies to calls between services that have no deadline.
@@ -60,6 +61,7 @@ type process struct {
 	members      func(service string) (*discovery.Members, error) // caller closes the result; nil in "triflow all"
 	auth         *auth.Authenticator                              // nil disables public TLS and authentication
 	internalTLS  *certificate.PeerTLS                             // nil disables internal TLS
+	disk         *diskspace.Monitor                               // nil until a service asks for its data directory
 	components   []component
 	closers      []func() error
 }
@@ -136,6 +138,11 @@ func (p *process) close() error {
 
 // dir creates and returns the data directory of a service.
 func (p *process) dir(service string) (string, error) {
+	if p.disk == nil {
+		if err := p.monitorDisk(); err != nil {
+			return "", err
+		}
+	}
 	dir := filepath.Join(p.flags.Data, service)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", fmt.Errorf("create data directory for %s: %w", service, err)
@@ -153,12 +160,13 @@ func (p *process) publishChange(tenant, kind, id string) {
 	p.bus.Publish(context.Background(), pubsub.Change{Tenant: tenant, Kind: kind, ID: id})
 }
 
-// ready returns nil if all components are ready.
+// ready returns nil if all components are ready. A full disk does not count, because queries still
+// work.
 func (p *process) ready() error {
 	var errs []error
 	for _, c := range p.components {
 		if c.ready != nil {
-			if err := c.ready(); err != nil {
+			if err := c.ready(); err != nil && !errors.Is(err, diskspace.ErrFull) {
 				errs = append(errs, fmt.Errorf("%s: %w", c.name, err))
 			}
 		}
@@ -172,8 +180,12 @@ func (p *process) admin() http.Handler {
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, "ok\n")
 	})
-	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
-		if err := p.ready(); err != nil {
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
+		err := p.ready()
+		if r.URL.Query().Get("exclude") != "disk" {
+			err = errors.Join(p.diskErr(), err)
+		}
+		if err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 			return
 		}

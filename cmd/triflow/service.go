@@ -270,7 +270,7 @@ func newRPCServer(p *process, service string, svc rpcService) (*rpcServer, error
 			"assembly": handoffv1.Signal_SIGNAL_TRACES, "logs": handoffv1.Signal_SIGNAL_LOGS, "anomaly": handoffv1.Signal_SIGNAL_METRICS,
 		}
 		var err error
-		if s.streams, err = handoff.NewServer(receiver, signals[service], p.meter(service)); err != nil {
+		if s.streams, err = handoff.NewServer(p.pauseWhenFull(receiver), signals[service], p.meter(service)); err != nil {
 			return nil, err
 		}
 		handoffv1.RegisterHandoffServiceServer(s.server, s.streams)

@@ -166,7 +166,7 @@ func (p *process) ingestion(cfg ingestion.Config, downstream consumers) (*ingest
 		return nil, err
 	}
 	s, err := ingestion.New(cfg, ingestion.Deps{
-		Log: p.logger("ingestion"), Meter: p.meter("ingestion"), Now: now, Rand: rand.Float64, Dir: dir,
+		Log: p.logger("ingestion"), Meter: p.meter("ingestion"), Now: now, Rand: rand.Float64, Dir: dir, DiskErr: p.diskErr,
 		LookupEnv: os.LookupEnv, Auth: p.auth, Traces: downstream.traces, Logs: downstream.logs, Metrics: downstream.metrics, Dial: p.dialAddress,
 		Assembly: assemblyv1.NewAssemblyServiceClient(p.conn("assembly")),
 		Sampling: samplingv1.NewAgentServiceClient(p.conn("sampling")), Redis: p.redis,

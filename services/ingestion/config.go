@@ -20,7 +20,7 @@ type Config struct {
 	WALQuarantineWarnBytes int64    `name:"wal-quarantine-warn-bytes" default:"1073741824" help:"Log an error when the quarantined (corrupt) files of a WAL exceed this size. They are never deleted automatically."`
 	Durability             string   `name:"durability" default:"always" enum:"always,interval,none" help:"WAL fsync policy: always (before acknowledging a request), interval (within one second) or none."`
 	MaxUnackedBytes        int64    `name:"max-unacked-bytes" default:"268435456" help:"Maximum unacknowledged bytes per signal, held in the memory of the consuming service. Must cover the traffic that arrives while a trace awaits its sampling decision, and be at least max-bytes."`
-	SegmentBytes           int64    `name:"segment-bytes" default:"67108864" help:"WAL segment size. At least max-bytes + 4096."`
+	SegmentBytes           int64    `name:"segment-bytes" default:"67108864" help:"WAL segment size. At least max-bytes + 4096. Reduced automatically on a small volume."`
 	TenantHeader           string   `name:"tenant-header" default:"x-scope-orgid" help:"Header that carries the tenant ID. Requests without it belong to the tenant 'default'."`
 	Limits                 string   `name:"limits" help:"Per-tenant limits: a YAML or JSON file, or document:NAME (see 'triflow documents'). Reloaded on change. Unlimited by default."`
 	Tenants                int      `name:"tenants" default:"1000" help:"Maximum number of tracked tenants without explicit limits, 1 to 100000. Additional tenants are counted as 'other'."`
@@ -61,6 +61,12 @@ func (c Config) Validate() error {
 		check(strings.Count(o, "*") <= 1 && o != "", "cors-origins[%d] must be an origin with at most one *, got %q", i, o)
 	}
 	return errors.Join(errs...)
+}
+
+// minSegmentBytes returns a WAL segment size, in whole pages, that holds the largest request.
+func (c Config) minSegmentBytes() int64 {
+	const pageBytes = 4096
+	return (int64(c.MaxBytes)/pageBytes + 2) * pageBytes
 }
 
 // syncPolicy returns the WAL fsync policy. c must be valid.

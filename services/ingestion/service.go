@@ -19,6 +19,7 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/security/auth"
+	"github.com/triflow/triflow/pkg/storage/diskspace"
 	"github.com/triflow/triflow/pkg/storage/wal"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 	"github.com/triflow/triflow/services/ingestion/internal/admission"
@@ -41,6 +42,8 @@ type Deps struct {
 	Now   func() time.Time
 	// Dir is the service's data directory. It must exist.
 	Dir string
+	// DiskErr returns an error while the disk is too full to accept requests. Optional.
+	DiskErr func() error
 	// Rand returns numbers in [0, 1) for load shedding and jitter. It must be safe for concurrent
 	// use.
 	Rand func() float64
@@ -164,8 +167,9 @@ func (s *Service) listen() (err error) {
 }
 
 func (s *Service) openQueues() (err error) {
+	segmentBytes := max(diskspace.Stat(s.deps.Dir).LimitFileBytes(s.cfg.SegmentBytes), min(s.cfg.SegmentBytes, s.cfg.minSegmentBytes()))
 	opts := wal.Options{
-		SegmentBytes: s.cfg.SegmentBytes, MaxBytes: s.cfg.WALBytes, QuarantineWarnBytes: s.cfg.WALQuarantineWarnBytes,
+		SegmentBytes: segmentBytes, MaxBytes: s.cfg.WALBytes, QuarantineWarnBytes: s.cfg.WALQuarantineWarnBytes,
 		Sync: s.cfg.syncPolicy(), Log: s.deps.Log,
 	}
 	for i := range s.queues {
@@ -193,7 +197,7 @@ func (s *Service) initReceiver() (err error) {
 		MaxBytes: s.cfg.MaxBytes, TenantHeader: s.cfg.TenantHeader, CORSOrigins: s.cfg.CORSOrigins,
 	}, receiver.Deps{
 		Log: s.deps.Log, Meter: s.deps.Meter, Now: s.deps.Now, Auth: s.deps.Auth,
-		Admission: s.admission, Queues: s.queues, Buffers: s.buffers,
+		Admission: s.admission, Queues: s.queues, Buffers: s.buffers, DiskErr: s.deps.DiskErr,
 		Senders: s.senders, Faults: s.faults, OnAccept: s.attestor.Offer,
 	})
 	return err

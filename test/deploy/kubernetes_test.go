@@ -177,7 +177,7 @@ func checkPod(t *testing.T, pod corev1.PodSpec) {
 		require.NotNil(t, probe)
 		require.True(t, names[probe.HTTPGet.Port.StrVal], "the probe's port %s is not open", probe.HTTPGet.Port.StrVal)
 	}
-	require.Equal(t, "/readyz", c.ReadinessProbe.HTTPGet.Path)
+	require.Equal(t, "/readyz", strings.TrimSuffix(c.ReadinessProbe.HTTPGet.Path, "?exclude=disk"))
 	require.Equal(t, "/healthz", c.LivenessProbe.HTTPGet.Path)
 }
 

@@ -6,6 +6,7 @@ import { Help } from "./components/help";
 import { Icon, type IconName } from "./components/icons";
 import { lazy } from "./components/lazy";
 import { Page } from "./components/page";
+import { ReadinessWarning } from "./components/readiness";
 import { Empty } from "./components/states";
 import { IncidentState } from "./gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "./gen/triflow/gateway/v1/gateway_pb";
@@ -149,6 +150,7 @@ function MainRegion({ path, children }: { path: string; children: ComponentChild
   }, [path]);
   return (
     <main id="main" class="main" tabIndex={-1} ref={main}>
+      <ReadinessWarning />
       {children}
     </main>
   );

@@ -18,12 +18,13 @@ spec:
         - name: triflow
           envFrom:
             - configMapRef: {name: triflow}
+          # A pod with a full disk stays in service, because it still answers queries.
           startupProbe:
-            httpGet: {path: /readyz, port: admin}
+            httpGet: {path: "/readyz?exclude=disk", port: admin}
             periodSeconds: 2
             failureThreshold: 60
           readinessProbe:
-            httpGet: {path: /readyz, port: admin}
+            httpGet: {path: "/readyz?exclude=disk", port: admin}
           livenessProbe:
             httpGet: {path: /healthz, port: admin}
             failureThreshold: 6

@@ -35,12 +35,13 @@ spec:
             - {name: opamp, containerPort: 4320}
             - {name: http, containerPort: 8080}
             - {name: admin, containerPort: 7508}
+          # A pod with a full disk stays in service, because it still answers queries.
           startupProbe:
-            httpGet: {path: /readyz, port: admin}
+            httpGet: {path: "/readyz?exclude=disk", port: admin}
             periodSeconds: 2
             failureThreshold: 60
           readinessProbe:
-            httpGet: {path: /readyz, port: admin}
+            httpGet: {path: "/readyz?exclude=disk", port: admin}
           livenessProbe:
             httpGet: {path: /healthz, port: admin}
             failureThreshold: 6

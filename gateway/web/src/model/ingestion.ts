@@ -28,6 +28,7 @@ export const rejectionLabels: Record<string, string> = {
   rate: "Tenant rate limit exceeded (retryable)",
   overload: "Memory limit reached (retryable)",
   full: "WAL is full (retryable)",
+  disk_full: "Disk is full (retryable)",
   draining: "Server was shutting down (retryable)",
   not_stored: "WAL write failed (retryable)",
   deadline: "Client deadline exceeded",

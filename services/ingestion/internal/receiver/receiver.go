@@ -55,6 +55,8 @@ type Deps struct {
 	// OnAccept is called after a request is stored. body is nil unless the request arrived as
 	// protobuf. OnAccept must not block or keep r.
 	OnAccept func(tenant string, r *otlp.Request, body *buffer.Buffer)
+	// DiskErr, if set, returns an error while the disk is too full to accept requests.
+	DiskErr func() error
 }
 
 // Receiver serves the ingestion endpoints. It is safe for concurrent use.

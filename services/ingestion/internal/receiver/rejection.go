@@ -41,6 +41,7 @@ var (
 	rateLimited     = rejectionClass{"rate", codes.ResourceExhausted, http.StatusTooManyRequests}
 	overload        = rejectionClass{"overload", codes.Unavailable, http.StatusServiceUnavailable}
 	walFull         = rejectionClass{"full", codes.Unavailable, http.StatusServiceUnavailable}
+	diskFull        = rejectionClass{"disk_full", codes.Unavailable, http.StatusServiceUnavailable}
 	draining        = rejectionClass{"draining", codes.Unavailable, http.StatusServiceUnavailable}
 	notStored       = rejectionClass{"not_stored", codes.Unavailable, http.StatusServiceUnavailable}
 	timedOut        = rejectionClass{"deadline", codes.DeadlineExceeded, http.StatusServiceUnavailable}
@@ -106,6 +107,12 @@ func admissionRejection(v admission.Verdict) *rejection {
 		k = malformed
 	}
 	return &rejection{rejectionClass: k, text: v.String(), delay: v.Wait, counted: true}
+}
+
+func diskRejection(err error) *rejection {
+	r := rejectf(diskFull, "request not stored: %v", err)
+	r.delay = 5 * time.Second
+	return r
 }
 
 func sizeRejection(bytes int) *rejection {

@@ -56,6 +56,11 @@ func (req *exportRequest) begin(ctx context.Context, authorization string) *reje
 	req.tenant = cmp.Or(tenant, defaultTenant)
 	var v admission.Verdict
 	req.ticket, v = req.rcv.deps.Admission.Begin(req.rcv.deps.Now(), req.tenant, req.target.signal)
+	if v.Reason == admission.Admitted && req.rcv.deps.DiskErr != nil {
+		if err := req.rcv.deps.DiskErr(); err != nil {
+			return diskRejection(err)
+		}
+	}
 	return admissionRejection(v)
 }
 

@@ -1,0 +1,90 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"sync"
+	"time"
+
+	"go.opentelemetry.io/otel/metric"
+
+	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/instrument"
+	"github.com/triflow/triflow/pkg/storage/diskspace"
+)
+
+// monitorDisk creates the data directory and starts monitoring its volume.
+func (p *process) monitorDisk() error {
+	if err := os.MkdirAll(p.flags.Data, 0o700); err != nil {
+		return fmt.Errorf("create data directory: %w", err)
+	}
+	p.disk = diskspace.NewMonitor(p.flags.Data, p.log)
+	p.add(stageAdmin, "disk", p.disk.Run, nil)
+	set := instrument.NewSet(p.meter("disk"), "triflow.disk.")
+	free := set.Gauge("free", "By", "Free space on the volume of the data directory.")
+	headroom := set.Gauge("headroom", "By", "Free space below which the disk counts as full.")
+	full := set.Gauge("full", "", "1 while the disk counts as full, otherwise 0.")
+	_, err := set.Observe(func(_ context.Context, o metric.Observer) error {
+		usage, isFull := diskspace.Stat(p.flags.Data), int64(0)
+		if p.diskErr() != nil {
+			isFull = 1
+		}
+		o.ObserveInt64(free, usage.FreeBytes)
+		o.ObserveInt64(headroom, usage.HeadroomBytes())
+		o.ObserveInt64(full, isFull)
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("register disk metrics: %w", err)
+	}
+	return nil
+}
+
+// diskErr returns an error while the disk is full. It is nil for a process that stores nothing.
+func (p *process) diskErr() error {
+	if p.disk == nil {
+		return nil
+	}
+	return p.disk.Err()
+}
+
+// pauseWhenFull returns a consumer that rejects batches while there is no room to store them. They
+// stay in the ingestion WAL and are retried.
+func (p *process) pauseWhenFull(c handoff.Consumer) handoff.Consumer {
+	return diskCheckedConsumer{c, p.flags.Data}
+}
+
+type diskCheckedConsumer struct {
+	next handoff.Consumer
+	dir  string
+}
+
+// Push implements handoff.Consumer.
+func (c diskCheckedConsumer) Push(ctx context.Context, b handoff.Batch) error {
+	if err := diskspace.CheckWritable(c.dir); err != nil {
+		return err
+	}
+	return c.next.Push(ctx, b)
+}
+
+// waitUnlessDiskFull waits for a stage to stop. It gives up if the stage appears to be blocked in a
+// write that waits for disk space. Exiting is then as safe as a crash.
+func (p *process) waitUnlessDiskFull(stage *sync.WaitGroup) error {
+	const blockedAfter = 5 * time.Second
+	stopped := make(chan struct{})
+	go func() {
+		defer close(stopped)
+		stage.Wait()
+	}()
+	for {
+		select {
+		case <-stopped:
+			return nil
+		case <-time.After(blockedAfter):
+		}
+		if err := diskspace.CheckWritable(p.flags.Data); err != nil {
+			return fmt.Errorf("shut down: %w", err)
+		}
+	}
+}
