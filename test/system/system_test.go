@@ -13,10 +13,11 @@ import (
 
 // system is a running Triflow deployment of one or more processes.
 type system struct {
-	t       *testing.T
-	gateway *process // serves the REST API
-	rest    string   // http://host:port of the gateway
-	otlp    string   // host:port of OTLP over gRPC
+	t        *testing.T
+	gateway  *process // serves the REST API
+	rest     string   // http://host:port of the gateway
+	otlp     string   // host:port of OTLP over gRPC
+	otlpHTTP string   // http://host:port of OTLP over HTTP; set by startAll
 }
 
 // startAll starts `triflow all` on free ports.
@@ -28,8 +29,9 @@ func startAll(t *testing.T, data string, args ...string) *system {
 	}, args...)...)
 	return &system{
 		t: t, gateway: p,
-		rest: p.match(`Home page +(http://\S+)`)[0],
-		otlp: p.match(`OTLP +(\S+) over gRPC`)[0],
+		rest:     p.match(`Home page +(http://\S+)`)[0],
+		otlp:     p.match(`OTLP +(\S+) over gRPC`)[0],
+		otlpHTTP: p.match(`(http://\S+) over HTTP`)[0],
 	}
 }
 
