@@ -41,6 +41,15 @@ const (
 	Busy = "triflow_busy_seconds_total"
 )
 
+// Counters of w·(w-1) over spans with adjusted count w, which estimates the variance that upstream
+// sampling adds to a count (Horvitz and Thompson 1952). Unsampled traffic does not create them.
+const (
+	// RequestVariance covers requests, by Service.
+	RequestVariance = "triflow_request_sampling_variance_total"
+	// EdgeVariance covers the calls in EdgeClient and has the same labels.
+	EdgeVariance = "triflow_edge_sampling_variance_total"
+)
+
 // Label names.
 const (
 	// Service, Client and Server hold service IDs; see entity.Service. A dependency has the ID of a
