@@ -81,7 +81,7 @@ type CauseKind int32
 
 const (
 	CauseKind_CAUSE_KIND_UNSPECIFIED CauseKind = 0
-	// The service's self time increased.
+	// The service's self time increased, or the network and queueing time of calls to it.
 	CauseKind_CAUSE_KIND_SLOW CauseKind = 1
 	// Errors originate in the service.
 	CauseKind_CAUSE_KIND_FAILING CauseKind = 2
@@ -148,11 +148,12 @@ func (CauseKind) EnumDescriptor() ([]byte, []int) {
 type HealthState int32
 
 const (
-	// There is not enough data.
 	HealthState_HEALTH_STATE_UNSPECIFIED HealthState = 0
 	HealthState_HEALTH_STATE_HEALTHY     HealthState = 1
 	HealthState_HEALTH_STATE_DEGRADED    HealthState = 2
 	HealthState_HEALTH_STATE_FAILING     HealthState = 3
+	// A fault of the service could go undetected. ServiceState.reason says why.
+	HealthState_HEALTH_STATE_UNKNOWN HealthState = 4
 )
 
 // Enum value maps for HealthState.
@@ -162,12 +163,14 @@ var (
 		1: "HEALTH_STATE_HEALTHY",
 		2: "HEALTH_STATE_DEGRADED",
 		3: "HEALTH_STATE_FAILING",
+		4: "HEALTH_STATE_UNKNOWN",
 	}
 	HealthState_value = map[string]int32{
 		"HEALTH_STATE_UNSPECIFIED": 0,
 		"HEALTH_STATE_HEALTHY":     1,
 		"HEALTH_STATE_DEGRADED":    2,
 		"HEALTH_STATE_FAILING":     3,
+		"HEALTH_STATE_UNKNOWN":     4,
 	}
 )
 
@@ -198,10 +201,11 @@ func (HealthState) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{2}
 }
 
-// Incident is a group of anomalies that are close in time and in the graph.
+// Incident is a group of anomalies that are close in time and in the graph. Its times, except
+// update_time, come from the telemetry.
 type Incident struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Unique ID that sorts by creation time.
+	// ID that is unique within the tenant and sorts by start time.
 	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	// One-line summary.
 	Title string `protobuf:"bytes,2,opt,name=title,proto3" json:"title,omitempty"`
@@ -213,13 +217,17 @@ type Incident struct {
 	EndTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
 	// Last change of this record.
 	UpdateTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
-	// Services with an anomaly, sorted.
+	// Names of the services with an anomaly, sorted.
 	Services []string `protobuf:"bytes,7,rep,name=services,proto3" json:"services,omitempty"`
 	// Most probable first; equal confidence is a tie. The remaining probability is that of an
 	// unlisted cause.
 	Causes []*Cause `protobuf:"bytes,8,rep,name=causes,proto3" json:"causes,omitempty"`
 	// The anomalies of the group.
-	Anomalies     []*v1.Anomaly `protobuf:"bytes,9,rep,name=anomalies,proto3" json:"anomalies,omitempty"`
+	Anomalies []*v1.Anomaly `protobuf:"bytes,9,rep,name=anomalies,proto3" json:"anomalies,omitempty"`
+	// IDs of the services with an anomaly, sorted. An ID includes the namespace and environment.
+	ServiceIds []string `protobuf:"bytes,10,rep,name=service_ids,json=serviceIds,proto3" json:"service_ids,omitempty"`
+	// Latest anomalous point of a symptom.
+	LastTime      *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=last_time,json=lastTime,proto3" json:"last_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -317,10 +325,24 @@ func (x *Incident) GetAnomalies() []*v1.Anomaly {
 	return nil
 }
 
+func (x *Incident) GetServiceIds() []string {
+	if x != nil {
+		return x.ServiceIds
+	}
+	return nil
+}
+
+func (x *Incident) GetLastTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.LastTime
+	}
+	return nil
+}
+
 // Cause is a candidate root cause.
 type Cause struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The service at fault.
+	// Name of the service at fault.
 	Service string    `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
 	Kind    CauseKind `protobuf:"varint,2,opt,name=kind,proto3,enum=triflow.diagnosis.v1.CauseKind" json:"kind,omitempty"`
 	// Probability that this is the cause, 0 to 1.
@@ -328,7 +350,9 @@ type Cause struct {
 	// Short explanation derived from the evidence.
 	Explanation string `protobuf:"bytes,4,opt,name=explanation,proto3" json:"explanation,omitempty"`
 	// Supporting evidence, strongest first.
-	Evidence      []*Evidence `protobuf:"bytes,5,rep,name=evidence,proto3" json:"evidence,omitempty"`
+	Evidence []*Evidence `protobuf:"bytes,5,rep,name=evidence,proto3" json:"evidence,omitempty"`
+	// ID of the service at fault.
+	ServiceId     string `protobuf:"bytes,6,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -396,6 +420,13 @@ func (x *Cause) GetEvidence() []*Evidence {
 		return x.Evidence
 	}
 	return nil
+}
+
+func (x *Cause) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
 }
 
 // Evidence is an observation that supports a cause.
@@ -531,9 +562,11 @@ func (*Evidence_LogTemplate) isEvidence_Fact() {}
 // EdgeEvidence is an edge along which the fault propagated.
 type EdgeEvidence struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Calling and called service.
+	// Names and IDs of the calling and called service.
 	Client        string `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
 	Server        string `protobuf:"bytes,2,opt,name=server,proto3" json:"server,omitempty"`
+	ClientId      string `protobuf:"bytes,3,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
+	ServerId      string `protobuf:"bytes,4,opt,name=server_id,json=serverId,proto3" json:"server_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -578,6 +611,20 @@ func (x *EdgeEvidence) GetClient() string {
 func (x *EdgeEvidence) GetServer() string {
 	if x != nil {
 		return x.Server
+	}
+	return ""
+}
+
+func (x *EdgeEvidence) GetClientId() string {
+	if x != nil {
+		return x.ClientId
+	}
+	return ""
+}
+
+func (x *EdgeEvidence) GetServerId() string {
+	if x != nil {
+		return x.ServerId
 	}
 	return ""
 }
@@ -631,7 +678,7 @@ func (x *TraceEvidence) GetTraceId() string {
 // LogTemplateEvidence is a template that is new or more frequent.
 type LogTemplateEvidence struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Template ID and text.
+	// Template ID and current text. The text is empty if the template was deleted or cannot be read.
 	TemplateId    string `protobuf:"bytes,1,opt,name=template_id,json=templateId,proto3" json:"template_id,omitempty"`
 	Template      string `protobuf:"bytes,2,opt,name=template,proto3" json:"template,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -687,7 +734,7 @@ type ListIncidentsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Filter by state. UNSPECIFIED matches all.
 	State IncidentState `protobuf:"varint,1,opt,name=state,proto3,enum=triflow.diagnosis.v1.IncidentState" json:"state,omitempty"`
-	// Return only incidents that involve this service.
+	// Return only incidents that involve the service with this name or ID.
 	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
 	// Page size, 1 to 200. Defaults to 50.
 	PageSize int32 `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
@@ -909,7 +956,9 @@ type ServiceState struct {
 	// Explains the state. Empty when healthy.
 	Reason string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	// The open incident that involves the service, if any.
-	IncidentId    string `protobuf:"bytes,4,opt,name=incident_id,json=incidentId,proto3" json:"incident_id,omitempty"`
+	IncidentId string `protobuf:"bytes,4,opt,name=incident_id,json=incidentId,proto3" json:"incident_id,omitempty"`
+	// ID of the service, which includes its namespace and environment.
+	ServiceId     string `protobuf:"bytes,5,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -972,6 +1021,13 @@ func (x *ServiceState) GetIncidentId() string {
 	return ""
 }
 
+func (x *ServiceState) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
+}
+
 // ListServiceStatesRequest has no fields.
 type ListServiceStatesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1012,7 +1068,7 @@ func (*ListServiceStatesRequest) Descriptor() ([]byte, []int) {
 // ListServiceStatesResponse lists states by service.
 type ListServiceStatesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Ordered by name.
+	// Ordered by name, then by ID.
 	States        []*ServiceState `protobuf:"bytes,1,rep,name=states,proto3" json:"states,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1055,11 +1111,93 @@ func (x *ListServiceStatesResponse) GetStates() []*ServiceState {
 	return nil
 }
 
+// ListTenantsRequest has no fields.
+type ListTenantsRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListTenantsRequest) Reset() {
+	*x = ListTenantsRequest{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListTenantsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListTenantsRequest) ProtoMessage() {}
+
+func (x *ListTenantsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListTenantsRequest.ProtoReflect.Descriptor instead.
+func (*ListTenantsRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{13}
+}
+
+// ListTenantsResponse lists tenants in sorted order.
+type ListTenantsResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenants       []string               `protobuf:"bytes,1,rep,name=tenants,proto3" json:"tenants,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListTenantsResponse) Reset() {
+	*x = ListTenantsResponse{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListTenantsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListTenantsResponse) ProtoMessage() {}
+
+func (x *ListTenantsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListTenantsResponse.ProtoReflect.Descriptor instead.
+func (*ListTenantsResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *ListTenantsResponse) GetTenants() []string {
+	if x != nil {
+		return x.Tenants
+	}
+	return nil
+}
+
 var File_triflow_diagnosis_v1_diagnosis_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\n" +
-	"$triflow/diagnosis/v1/diagnosis.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/anomaly/v1/anomaly.proto\"\xa6\x03\n" +
+	"$triflow/diagnosis/v1/diagnosis.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/anomaly/v1/anomaly.proto\"\x80\x04\n" +
 	"\bIncident\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x129\n" +
@@ -1071,7 +1209,11 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"updateTime\x12\x1a\n" +
 	"\bservices\x18\a \x03(\tR\bservices\x123\n" +
 	"\x06causes\x18\b \x03(\v2\x1b.triflow.diagnosis.v1.CauseR\x06causes\x129\n" +
-	"\tanomalies\x18\t \x03(\v2\x1b.triflow.anomaly.v1.AnomalyR\tanomalies\"\xd4\x01\n" +
+	"\tanomalies\x18\t \x03(\v2\x1b.triflow.anomaly.v1.AnomalyR\tanomalies\x12\x1f\n" +
+	"\vservice_ids\x18\n" +
+	" \x03(\tR\n" +
+	"serviceIds\x127\n" +
+	"\tlast_time\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\blastTime\"\xf3\x01\n" +
 	"\x05Cause\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x123\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1f.triflow.diagnosis.v1.CauseKindR\x04kind\x12\x1e\n" +
@@ -1079,17 +1221,21 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"confidence\x18\x03 \x01(\x01R\n" +
 	"confidence\x12 \n" +
 	"\vexplanation\x18\x04 \x01(\tR\vexplanation\x12:\n" +
-	"\bevidence\x18\x05 \x03(\v2\x1e.triflow.diagnosis.v1.EvidenceR\bevidence\"\xae\x02\n" +
+	"\bevidence\x18\x05 \x03(\v2\x1e.triflow.diagnosis.v1.EvidenceR\bevidence\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\x06 \x01(\tR\tserviceId\"\xae\x02\n" +
 	"\bEvidence\x12\x1c\n" +
 	"\tstatement\x18\x01 \x01(\tR\tstatement\x125\n" +
 	"\x06series\x18\x02 \x01(\v2\x1b.triflow.anomaly.v1.AnomalyH\x00R\x06series\x128\n" +
 	"\x04edge\x18\x03 \x01(\v2\".triflow.diagnosis.v1.EdgeEvidenceH\x00R\x04edge\x12;\n" +
 	"\x05trace\x18\x04 \x01(\v2#.triflow.diagnosis.v1.TraceEvidenceH\x00R\x05trace\x12N\n" +
 	"\flog_template\x18\x05 \x01(\v2).triflow.diagnosis.v1.LogTemplateEvidenceH\x00R\vlogTemplateB\x06\n" +
-	"\x04fact\">\n" +
+	"\x04fact\"x\n" +
 	"\fEdgeEvidence\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x16\n" +
-	"\x06server\x18\x02 \x01(\tR\x06server\"*\n" +
+	"\x06server\x18\x02 \x01(\tR\x06server\x12\x1b\n" +
+	"\tclient_id\x18\x03 \x01(\tR\bclientId\x12\x1b\n" +
+	"\tserver_id\x18\x04 \x01(\tR\bserverId\"*\n" +
 	"\rTraceEvidence\x12\x19\n" +
 	"\btrace_id\x18\x01 \x01(\tR\atraceId\"R\n" +
 	"\x13LogTemplateEvidence\x12\x1f\n" +
@@ -1108,16 +1254,21 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x12GetIncidentRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"Q\n" +
 	"\x13GetIncidentResponse\x12:\n" +
-	"\bincident\x18\x01 \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\bincident\"\x9a\x01\n" +
+	"\bincident\x18\x01 \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\bincident\"\xb9\x01\n" +
 	"\fServiceState\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x127\n" +
 	"\x05state\x18\x02 \x01(\x0e2!.triflow.diagnosis.v1.HealthStateR\x05state\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x1f\n" +
 	"\vincident_id\x18\x04 \x01(\tR\n" +
-	"incidentId\"\x1a\n" +
+	"incidentId\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\x05 \x01(\tR\tserviceId\"\x1a\n" +
 	"\x18ListServiceStatesRequest\"W\n" +
 	"\x19ListServiceStatesResponse\x12:\n" +
-	"\x06states\x18\x01 \x03(\v2\".triflow.diagnosis.v1.ServiceStateR\x06states*e\n" +
+	"\x06states\x18\x01 \x03(\v2\".triflow.diagnosis.v1.ServiceStateR\x06states\"\x14\n" +
+	"\x12ListTenantsRequest\"/\n" +
+	"\x13ListTenantsResponse\x12\x18\n" +
+	"\atenants\x18\x01 \x03(\tR\atenants*e\n" +
 	"\rIncidentState\x12\x1e\n" +
 	"\x1aINCIDENT_STATE_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13INCIDENT_STATE_OPEN\x10\x01\x12\x1b\n" +
@@ -1129,16 +1280,18 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x14CAUSE_KIND_SATURATED\x10\x03\x12\x1b\n" +
 	"\x17CAUSE_KIND_CONTEXT_LOST\x10\x04\x12\x1a\n" +
 	"\x16CAUSE_KIND_RETRY_STORM\x10\x05\x12\x16\n" +
-	"\x12CAUSE_KIND_TRAFFIC\x10\x06*z\n" +
+	"\x12CAUSE_KIND_TRAFFIC\x10\x06*\x94\x01\n" +
 	"\vHealthState\x12\x1c\n" +
 	"\x18HEALTH_STATE_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14HEALTH_STATE_HEALTHY\x10\x01\x12\x19\n" +
 	"\x15HEALTH_STATE_DEGRADED\x10\x02\x12\x18\n" +
-	"\x14HEALTH_STATE_FAILING\x10\x032\xb4\x03\n" +
+	"\x14HEALTH_STATE_FAILING\x10\x03\x12\x18\n" +
+	"\x14HEALTH_STATE_UNKNOWN\x10\x042\x98\x04\n" +
 	"\x10DiagnosisService\x12\x83\x01\n" +
 	"\rListIncidents\x12*.triflow.diagnosis.v1.ListIncidentsRequest\x1a+.triflow.diagnosis.v1.ListIncidentsResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/incidents\x12\x82\x01\n" +
 	"\vGetIncident\x12(.triflow.diagnosis.v1.GetIncidentRequest\x1a).triflow.diagnosis.v1.GetIncidentResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/incidents/{id}\x12\x94\x01\n" +
-	"\x11ListServiceStates\x12..triflow.diagnosis.v1.ListServiceStatesRequest\x1a/.triflow.diagnosis.v1.ListServiceStatesResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/service-statesB\xe3\x01\n" +
+	"\x11ListServiceStates\x12..triflow.diagnosis.v1.ListServiceStatesRequest\x1a/.triflow.diagnosis.v1.ListServiceStatesResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/service-states\x12b\n" +
+	"\vListTenants\x12(.triflow.diagnosis.v1.ListTenantsRequest\x1a).triflow.diagnosis.v1.ListTenantsResponseB\xe3\x01\n" +
 	"\x18com.triflow.diagnosis.v1B\x0eDiagnosisProtoP\x01ZEgithub.com/triflow/triflow/proto/gen/triflow/diagnosis/v1;diagnosisv1\xa2\x02\x03TDX\xaa\x02\x14Triflow.Diagnosis.V1\xca\x02\x14Triflow\\Diagnosis\\V1\xe2\x02 Triflow\\Diagnosis\\V1\\GPBMetadata\xea\x02\x16Triflow::Diagnosis::V1b\x06proto3"
 
 var (
@@ -1154,7 +1307,7 @@ func file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_diagnosis_v1_diagnosis_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_triflow_diagnosis_v1_diagnosis_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_triflow_diagnosis_v1_diagnosis_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_triflow_diagnosis_v1_diagnosis_proto_goTypes = []any{
 	(IncidentState)(0),                // 0: triflow.diagnosis.v1.IncidentState
 	(CauseKind)(0),                    // 1: triflow.diagnosis.v1.CauseKind
@@ -1172,38 +1325,43 @@ var file_triflow_diagnosis_v1_diagnosis_proto_goTypes = []any{
 	(*ServiceState)(nil),              // 13: triflow.diagnosis.v1.ServiceState
 	(*ListServiceStatesRequest)(nil),  // 14: triflow.diagnosis.v1.ListServiceStatesRequest
 	(*ListServiceStatesResponse)(nil), // 15: triflow.diagnosis.v1.ListServiceStatesResponse
-	(*timestamppb.Timestamp)(nil),     // 16: google.protobuf.Timestamp
-	(*v1.Anomaly)(nil),                // 17: triflow.anomaly.v1.Anomaly
+	(*ListTenantsRequest)(nil),        // 16: triflow.diagnosis.v1.ListTenantsRequest
+	(*ListTenantsResponse)(nil),       // 17: triflow.diagnosis.v1.ListTenantsResponse
+	(*timestamppb.Timestamp)(nil),     // 18: google.protobuf.Timestamp
+	(*v1.Anomaly)(nil),                // 19: triflow.anomaly.v1.Anomaly
 }
 var file_triflow_diagnosis_v1_diagnosis_proto_depIdxs = []int32{
 	0,  // 0: triflow.diagnosis.v1.Incident.state:type_name -> triflow.diagnosis.v1.IncidentState
-	16, // 1: triflow.diagnosis.v1.Incident.start_time:type_name -> google.protobuf.Timestamp
-	16, // 2: triflow.diagnosis.v1.Incident.end_time:type_name -> google.protobuf.Timestamp
-	16, // 3: triflow.diagnosis.v1.Incident.update_time:type_name -> google.protobuf.Timestamp
+	18, // 1: triflow.diagnosis.v1.Incident.start_time:type_name -> google.protobuf.Timestamp
+	18, // 2: triflow.diagnosis.v1.Incident.end_time:type_name -> google.protobuf.Timestamp
+	18, // 3: triflow.diagnosis.v1.Incident.update_time:type_name -> google.protobuf.Timestamp
 	4,  // 4: triflow.diagnosis.v1.Incident.causes:type_name -> triflow.diagnosis.v1.Cause
-	17, // 5: triflow.diagnosis.v1.Incident.anomalies:type_name -> triflow.anomaly.v1.Anomaly
-	1,  // 6: triflow.diagnosis.v1.Cause.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	5,  // 7: triflow.diagnosis.v1.Cause.evidence:type_name -> triflow.diagnosis.v1.Evidence
-	17, // 8: triflow.diagnosis.v1.Evidence.series:type_name -> triflow.anomaly.v1.Anomaly
-	6,  // 9: triflow.diagnosis.v1.Evidence.edge:type_name -> triflow.diagnosis.v1.EdgeEvidence
-	7,  // 10: triflow.diagnosis.v1.Evidence.trace:type_name -> triflow.diagnosis.v1.TraceEvidence
-	8,  // 11: triflow.diagnosis.v1.Evidence.log_template:type_name -> triflow.diagnosis.v1.LogTemplateEvidence
-	0,  // 12: triflow.diagnosis.v1.ListIncidentsRequest.state:type_name -> triflow.diagnosis.v1.IncidentState
-	3,  // 13: triflow.diagnosis.v1.ListIncidentsResponse.incidents:type_name -> triflow.diagnosis.v1.Incident
-	3,  // 14: triflow.diagnosis.v1.GetIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	2,  // 15: triflow.diagnosis.v1.ServiceState.state:type_name -> triflow.diagnosis.v1.HealthState
-	13, // 16: triflow.diagnosis.v1.ListServiceStatesResponse.states:type_name -> triflow.diagnosis.v1.ServiceState
-	9,  // 17: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
-	11, // 18: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
-	14, // 19: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
-	10, // 20: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
-	12, // 21: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
-	15, // 22: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
-	20, // [20:23] is the sub-list for method output_type
-	17, // [17:20] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	19, // 5: triflow.diagnosis.v1.Incident.anomalies:type_name -> triflow.anomaly.v1.Anomaly
+	18, // 6: triflow.diagnosis.v1.Incident.last_time:type_name -> google.protobuf.Timestamp
+	1,  // 7: triflow.diagnosis.v1.Cause.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	5,  // 8: triflow.diagnosis.v1.Cause.evidence:type_name -> triflow.diagnosis.v1.Evidence
+	19, // 9: triflow.diagnosis.v1.Evidence.series:type_name -> triflow.anomaly.v1.Anomaly
+	6,  // 10: triflow.diagnosis.v1.Evidence.edge:type_name -> triflow.diagnosis.v1.EdgeEvidence
+	7,  // 11: triflow.diagnosis.v1.Evidence.trace:type_name -> triflow.diagnosis.v1.TraceEvidence
+	8,  // 12: triflow.diagnosis.v1.Evidence.log_template:type_name -> triflow.diagnosis.v1.LogTemplateEvidence
+	0,  // 13: triflow.diagnosis.v1.ListIncidentsRequest.state:type_name -> triflow.diagnosis.v1.IncidentState
+	3,  // 14: triflow.diagnosis.v1.ListIncidentsResponse.incidents:type_name -> triflow.diagnosis.v1.Incident
+	3,  // 15: triflow.diagnosis.v1.GetIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	2,  // 16: triflow.diagnosis.v1.ServiceState.state:type_name -> triflow.diagnosis.v1.HealthState
+	13, // 17: triflow.diagnosis.v1.ListServiceStatesResponse.states:type_name -> triflow.diagnosis.v1.ServiceState
+	9,  // 18: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
+	11, // 19: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
+	14, // 20: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
+	16, // 21: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
+	10, // 22: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
+	12, // 23: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
+	15, // 24: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
+	17, // 25: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
+	22, // [22:26] is the sub-list for method output_type
+	18, // [18:22] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_triflow_diagnosis_v1_diagnosis_proto_init() }
@@ -1223,7 +1381,7 @@ func file_triflow_diagnosis_v1_diagnosis_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_diagnosis_v1_diagnosis_proto_rawDesc), len(file_triflow_diagnosis_v1_diagnosis_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   13,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

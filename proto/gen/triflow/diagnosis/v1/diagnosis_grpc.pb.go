@@ -24,20 +24,25 @@ const (
 	DiagnosisService_ListIncidents_FullMethodName     = "/triflow.diagnosis.v1.DiagnosisService/ListIncidents"
 	DiagnosisService_GetIncident_FullMethodName       = "/triflow.diagnosis.v1.DiagnosisService/GetIncident"
 	DiagnosisService_ListServiceStates_FullMethodName = "/triflow.diagnosis.v1.DiagnosisService/ListServiceStates"
+	DiagnosisService_ListTenants_FullMethodName       = "/triflow.diagnosis.v1.DiagnosisService/ListTenants"
 )
 
 // DiagnosisServiceClient is the client API for DiagnosisService service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// DiagnosisService groups anomalies into incidents and ranks their causes.
+// DiagnosisService groups anomalies into incidents and ranks their causes. All methods except
+// ListTenants are scoped to the caller's tenant.
 type DiagnosisServiceClient interface {
 	// ListIncidents lists incidents, latest first. Errors: INVALID_ARGUMENT.
 	ListIncidents(ctx context.Context, in *ListIncidentsRequest, opts ...grpc.CallOption) (*ListIncidentsResponse, error)
 	// GetIncident returns one incident with all evidence. Errors: NOT_FOUND.
 	GetIncident(ctx context.Context, in *GetIncidentRequest, opts ...grpc.CallOption) (*GetIncidentResponse, error)
-	// ListServiceStates returns the state of every service of the graph.
+	// ListServiceStates returns the state of every known service. While the anomaly service is
+	// unreachable, no service is HEALTHY. Errors: UNAVAILABLE if no services are known in that case.
 	ListServiceStates(ctx context.Context, in *ListServiceStatesRequest, opts ...grpc.CallOption) (*ListServiceStatesResponse, error)
+	// ListTenants lists the tenants that have an open incident. It is not exposed by the gateway.
+	ListTenants(ctx context.Context, in *ListTenantsRequest, opts ...grpc.CallOption) (*ListTenantsResponse, error)
 }
 
 type diagnosisServiceClient struct {
@@ -78,18 +83,32 @@ func (c *diagnosisServiceClient) ListServiceStates(ctx context.Context, in *List
 	return out, nil
 }
 
+func (c *diagnosisServiceClient) ListTenants(ctx context.Context, in *ListTenantsRequest, opts ...grpc.CallOption) (*ListTenantsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListTenantsResponse)
+	err := c.cc.Invoke(ctx, DiagnosisService_ListTenants_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // DiagnosisServiceServer is the server API for DiagnosisService service.
 // All implementations must embed UnimplementedDiagnosisServiceServer
 // for forward compatibility.
 //
-// DiagnosisService groups anomalies into incidents and ranks their causes.
+// DiagnosisService groups anomalies into incidents and ranks their causes. All methods except
+// ListTenants are scoped to the caller's tenant.
 type DiagnosisServiceServer interface {
 	// ListIncidents lists incidents, latest first. Errors: INVALID_ARGUMENT.
 	ListIncidents(context.Context, *ListIncidentsRequest) (*ListIncidentsResponse, error)
 	// GetIncident returns one incident with all evidence. Errors: NOT_FOUND.
 	GetIncident(context.Context, *GetIncidentRequest) (*GetIncidentResponse, error)
-	// ListServiceStates returns the state of every service of the graph.
+	// ListServiceStates returns the state of every known service. While the anomaly service is
+	// unreachable, no service is HEALTHY. Errors: UNAVAILABLE if no services are known in that case.
 	ListServiceStates(context.Context, *ListServiceStatesRequest) (*ListServiceStatesResponse, error)
+	// ListTenants lists the tenants that have an open incident. It is not exposed by the gateway.
+	ListTenants(context.Context, *ListTenantsRequest) (*ListTenantsResponse, error)
 	mustEmbedUnimplementedDiagnosisServiceServer()
 }
 
@@ -108,6 +127,9 @@ func (UnimplementedDiagnosisServiceServer) GetIncident(context.Context, *GetInci
 }
 func (UnimplementedDiagnosisServiceServer) ListServiceStates(context.Context, *ListServiceStatesRequest) (*ListServiceStatesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListServiceStates not implemented")
+}
+func (UnimplementedDiagnosisServiceServer) ListTenants(context.Context, *ListTenantsRequest) (*ListTenantsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListTenants not implemented")
 }
 func (UnimplementedDiagnosisServiceServer) mustEmbedUnimplementedDiagnosisServiceServer() {}
 func (UnimplementedDiagnosisServiceServer) testEmbeddedByValue()                          {}
@@ -184,6 +206,24 @@ func _DiagnosisService_ListServiceStates_Handler(srv interface{}, ctx context.Co
 	return interceptor(ctx, in, info, handler)
 }
 
+func _DiagnosisService_ListTenants_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListTenantsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DiagnosisServiceServer).ListTenants(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DiagnosisService_ListTenants_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DiagnosisServiceServer).ListTenants(ctx, req.(*ListTenantsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // DiagnosisService_ServiceDesc is the grpc.ServiceDesc for DiagnosisService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -202,6 +242,10 @@ var DiagnosisService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ListServiceStates",
 			Handler:    _DiagnosisService_ListServiceStates_Handler,
+		},
+		{
+			MethodName: "ListTenants",
+			Handler:    _DiagnosisService_ListTenants_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -33,7 +33,7 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // RemediationService creates plans by matching playbooks against an incident's top cause. Every
-// plan requires approval.
+// plan requires approval. All methods are scoped to the caller's tenant.
 type RemediationServiceClient interface {
 	// ListRemediations lists plans, latest first. Errors: INVALID_ARGUMENT.
 	ListRemediations(ctx context.Context, in *ListRemediationsRequest, opts ...grpc.CallOption) (*ListRemediationsResponse, error)
@@ -100,7 +100,7 @@ func (c *remediationServiceClient) RejectRemediation(ctx context.Context, in *Re
 // for forward compatibility.
 //
 // RemediationService creates plans by matching playbooks against an incident's top cause. Every
-// plan requires approval.
+// plan requires approval. All methods are scoped to the caller's tenant.
 type RemediationServiceServer interface {
 	// ListRemediations lists plans, latest first. Errors: INVALID_ARGUMENT.
 	ListRemediations(context.Context, *ListRemediationsRequest) (*ListRemediationsResponse, error)

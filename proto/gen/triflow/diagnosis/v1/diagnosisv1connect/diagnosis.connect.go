@@ -43,6 +43,9 @@ const (
 	// DiagnosisServiceListServiceStatesProcedure is the fully-qualified name of the DiagnosisService's
 	// ListServiceStates RPC.
 	DiagnosisServiceListServiceStatesProcedure = "/triflow.diagnosis.v1.DiagnosisService/ListServiceStates"
+	// DiagnosisServiceListTenantsProcedure is the fully-qualified name of the DiagnosisService's
+	// ListTenants RPC.
+	DiagnosisServiceListTenantsProcedure = "/triflow.diagnosis.v1.DiagnosisService/ListTenants"
 )
 
 // DiagnosisServiceClient is a client for the triflow.diagnosis.v1.DiagnosisService service.
@@ -51,8 +54,11 @@ type DiagnosisServiceClient interface {
 	ListIncidents(context.Context, *connect.Request[v1.ListIncidentsRequest]) (*connect.Response[v1.ListIncidentsResponse], error)
 	// GetIncident returns one incident with all evidence. Errors: NOT_FOUND.
 	GetIncident(context.Context, *connect.Request[v1.GetIncidentRequest]) (*connect.Response[v1.GetIncidentResponse], error)
-	// ListServiceStates returns the state of every service of the graph.
+	// ListServiceStates returns the state of every known service. While the anomaly service is
+	// unreachable, no service is HEALTHY. Errors: UNAVAILABLE if no services are known in that case.
 	ListServiceStates(context.Context, *connect.Request[v1.ListServiceStatesRequest]) (*connect.Response[v1.ListServiceStatesResponse], error)
+	// ListTenants lists the tenants that have an open incident. It is not exposed by the gateway.
+	ListTenants(context.Context, *connect.Request[v1.ListTenantsRequest]) (*connect.Response[v1.ListTenantsResponse], error)
 }
 
 // NewDiagnosisServiceClient constructs a client for the triflow.diagnosis.v1.DiagnosisService
@@ -84,6 +90,12 @@ func NewDiagnosisServiceClient(httpClient connect.HTTPClient, baseURL string, op
 			connect.WithSchema(diagnosisServiceMethods.ByName("ListServiceStates")),
 			connect.WithClientOptions(opts...),
 		),
+		listTenants: connect.NewClient[v1.ListTenantsRequest, v1.ListTenantsResponse](
+			httpClient,
+			baseURL+DiagnosisServiceListTenantsProcedure,
+			connect.WithSchema(diagnosisServiceMethods.ByName("ListTenants")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
@@ -92,6 +104,7 @@ type diagnosisServiceClient struct {
 	listIncidents     *connect.Client[v1.ListIncidentsRequest, v1.ListIncidentsResponse]
 	getIncident       *connect.Client[v1.GetIncidentRequest, v1.GetIncidentResponse]
 	listServiceStates *connect.Client[v1.ListServiceStatesRequest, v1.ListServiceStatesResponse]
+	listTenants       *connect.Client[v1.ListTenantsRequest, v1.ListTenantsResponse]
 }
 
 // ListIncidents calls triflow.diagnosis.v1.DiagnosisService.ListIncidents.
@@ -109,6 +122,11 @@ func (c *diagnosisServiceClient) ListServiceStates(ctx context.Context, req *con
 	return c.listServiceStates.CallUnary(ctx, req)
 }
 
+// ListTenants calls triflow.diagnosis.v1.DiagnosisService.ListTenants.
+func (c *diagnosisServiceClient) ListTenants(ctx context.Context, req *connect.Request[v1.ListTenantsRequest]) (*connect.Response[v1.ListTenantsResponse], error) {
+	return c.listTenants.CallUnary(ctx, req)
+}
+
 // DiagnosisServiceHandler is an implementation of the triflow.diagnosis.v1.DiagnosisService
 // service.
 type DiagnosisServiceHandler interface {
@@ -116,8 +134,11 @@ type DiagnosisServiceHandler interface {
 	ListIncidents(context.Context, *connect.Request[v1.ListIncidentsRequest]) (*connect.Response[v1.ListIncidentsResponse], error)
 	// GetIncident returns one incident with all evidence. Errors: NOT_FOUND.
 	GetIncident(context.Context, *connect.Request[v1.GetIncidentRequest]) (*connect.Response[v1.GetIncidentResponse], error)
-	// ListServiceStates returns the state of every service of the graph.
+	// ListServiceStates returns the state of every known service. While the anomaly service is
+	// unreachable, no service is HEALTHY. Errors: UNAVAILABLE if no services are known in that case.
 	ListServiceStates(context.Context, *connect.Request[v1.ListServiceStatesRequest]) (*connect.Response[v1.ListServiceStatesResponse], error)
+	// ListTenants lists the tenants that have an open incident. It is not exposed by the gateway.
+	ListTenants(context.Context, *connect.Request[v1.ListTenantsRequest]) (*connect.Response[v1.ListTenantsResponse], error)
 }
 
 // NewDiagnosisServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -145,6 +166,12 @@ func NewDiagnosisServiceHandler(svc DiagnosisServiceHandler, opts ...connect.Han
 		connect.WithSchema(diagnosisServiceMethods.ByName("ListServiceStates")),
 		connect.WithHandlerOptions(opts...),
 	)
+	diagnosisServiceListTenantsHandler := connect.NewUnaryHandler(
+		DiagnosisServiceListTenantsProcedure,
+		svc.ListTenants,
+		connect.WithSchema(diagnosisServiceMethods.ByName("ListTenants")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/triflow.diagnosis.v1.DiagnosisService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case DiagnosisServiceListIncidentsProcedure:
@@ -153,6 +180,8 @@ func NewDiagnosisServiceHandler(svc DiagnosisServiceHandler, opts ...connect.Han
 			diagnosisServiceGetIncidentHandler.ServeHTTP(w, r)
 		case DiagnosisServiceListServiceStatesProcedure:
 			diagnosisServiceListServiceStatesHandler.ServeHTTP(w, r)
+		case DiagnosisServiceListTenantsProcedure:
+			diagnosisServiceListTenantsHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -172,4 +201,8 @@ func (UnimplementedDiagnosisServiceHandler) GetIncident(context.Context, *connec
 
 func (UnimplementedDiagnosisServiceHandler) ListServiceStates(context.Context, *connect.Request[v1.ListServiceStatesRequest]) (*connect.Response[v1.ListServiceStatesResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.ListServiceStates is not implemented"))
+}
+
+func (UnimplementedDiagnosisServiceHandler) ListTenants(context.Context, *connect.Request[v1.ListTenantsRequest]) (*connect.Response[v1.ListTenantsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.ListTenants is not implemented"))
 }

@@ -17,16 +17,17 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/diagnosis/v1/diagnosis.proto.
  */
 export const file_triflow_diagnosis_v1_diagnosis: GenFile = /*@__PURE__*/
-  fileDesc("CiR0cmlmbG93L2RpYWdub3Npcy92MS9kaWFnbm9zaXMucHJvdG8SFHRyaWZsb3cuZGlhZ25vc2lzLnYxItcCCghJbmNpZGVudBIKCgJpZBgBIAEoCRINCgV0aXRsZRgCIAEoCRIyCgVzdGF0ZRgDIAEoDjIjLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50U3RhdGUSLgoKc3RhcnRfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi8KC3VwZGF0ZV90aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIQCghzZXJ2aWNlcxgHIAMoCRIrCgZjYXVzZXMYCCADKAsyGy50cmlmbG93LmRpYWdub3Npcy52MS5DYXVzZRIuCglhbm9tYWxpZXMYCSADKAsyGy50cmlmbG93LmFub21hbHkudjEuQW5vbWFseSKiAQoFQ2F1c2USDwoHc2VydmljZRgBIAEoCRItCgRraW5kGAIgASgOMh8udHJpZmxvdy5kaWFnbm9zaXMudjEuQ2F1c2VLaW5kEhIKCmNvbmZpZGVuY2UYAyABKAESEwoLZXhwbGFuYXRpb24YBCABKAkSMAoIZXZpZGVuY2UYBSADKAsyHi50cmlmbG93LmRpYWdub3Npcy52MS5FdmlkZW5jZSKBAgoIRXZpZGVuY2USEQoJc3RhdGVtZW50GAEgASgJEi0KBnNlcmllcxgCIAEoCzIbLnRyaWZsb3cuYW5vbWFseS52MS5Bbm9tYWx5SAASMgoEZWRnZRgDIAEoCzIiLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkVkZ2VFdmlkZW5jZUgAEjQKBXRyYWNlGAQgASgLMiMudHJpZmxvdy5kaWFnbm9zaXMudjEuVHJhY2VFdmlkZW5jZUgAEkEKDGxvZ190ZW1wbGF0ZRgFIAEoCzIpLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkxvZ1RlbXBsYXRlRXZpZGVuY2VIAEIGCgRmYWN0Ii4KDEVkZ2VFdmlkZW5jZRIOCgZjbGllbnQYASABKAkSDgoGc2VydmVyGAIgASgJIiEKDVRyYWNlRXZpZGVuY2USEAoIdHJhY2VfaWQYASABKAkiPAoTTG9nVGVtcGxhdGVFdmlkZW5jZRITCgt0ZW1wbGF0ZV9pZBgBIAEoCRIQCgh0ZW1wbGF0ZRgCIAEoCSKCAQoUTGlzdEluY2lkZW50c1JlcXVlc3QSMgoFc3RhdGUYASABKA4yIy50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudFN0YXRlEg8KB3NlcnZpY2UYAiABKAkSEQoJcGFnZV9zaXplGAMgASgFEhIKCnBhZ2VfdG9rZW4YBCABKAkiYwoVTGlzdEluY2lkZW50c1Jlc3BvbnNlEjEKCWluY2lkZW50cxgBIAMoCzIeLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50EhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSIgChJHZXRJbmNpZGVudFJlcXVlc3QSCgoCaWQYASABKAkiRwoTR2V0SW5jaWRlbnRSZXNwb25zZRIwCghpbmNpZGVudBgBIAEoCzIeLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50InYKDFNlcnZpY2VTdGF0ZRIPCgdzZXJ2aWNlGAEgASgJEjAKBXN0YXRlGAIgASgOMiEudHJpZmxvdy5kaWFnbm9zaXMudjEuSGVhbHRoU3RhdGUSDgoGcmVhc29uGAMgASgJEhMKC2luY2lkZW50X2lkGAQgASgJIhoKGExpc3RTZXJ2aWNlU3RhdGVzUmVxdWVzdCJPChlMaXN0U2VydmljZVN0YXRlc1Jlc3BvbnNlEjIKBnN0YXRlcxgBIAMoCzIiLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlNlcnZpY2VTdGF0ZSplCg1JbmNpZGVudFN0YXRlEh4KGklOQ0lERU5UX1NUQVRFX1VOU1BFQ0lGSUVEEAASFwoTSU5DSURFTlRfU1RBVEVfT1BFThABEhsKF0lOQ0lERU5UX1NUQVRFX1JFU09MVkVEEAIqvwEKCUNhdXNlS2luZBIaChZDQVVTRV9LSU5EX1VOU1BFQ0lGSUVEEAASEwoPQ0FVU0VfS0lORF9TTE9XEAESFgoSQ0FVU0VfS0lORF9GQUlMSU5HEAISGAoUQ0FVU0VfS0lORF9TQVRVUkFURUQQAxIbChdDQVVTRV9LSU5EX0NPTlRFWFRfTE9TVBAEEhoKFkNBVVNFX0tJTkRfUkVUUllfU1RPUk0QBRIWChJDQVVTRV9LSU5EX1RSQUZGSUMQBip6CgtIZWFsdGhTdGF0ZRIcChhIRUFMVEhfU1RBVEVfVU5TUEVDSUZJRUQQABIYChRIRUFMVEhfU1RBVEVfSEVBTFRIWRABEhkKFUhFQUxUSF9TVEFURV9ERUdSQURFRBACEhgKFEhFQUxUSF9TVEFURV9GQUlMSU5HEAMytAMKEERpYWdub3Npc1NlcnZpY2USgwEKDUxpc3RJbmNpZGVudHMSKi50cmlmbG93LmRpYWdub3Npcy52MS5MaXN0SW5jaWRlbnRzUmVxdWVzdBorLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkxpc3RJbmNpZGVudHNSZXNwb25zZSIZgtPkkwITEhEvYXBpL3YxL2luY2lkZW50cxKCAQoLR2V0SW5jaWRlbnQSKC50cmlmbG93LmRpYWdub3Npcy52MS5HZXRJbmNpZGVudFJlcXVlc3QaKS50cmlmbG93LmRpYWdub3Npcy52MS5HZXRJbmNpZGVudFJlc3BvbnNlIh6C0+STAhgSFi9hcGkvdjEvaW5jaWRlbnRzL3tpZH0SlAEKEUxpc3RTZXJ2aWNlU3RhdGVzEi4udHJpZmxvdy5kaWFnbm9zaXMudjEuTGlzdFNlcnZpY2VTdGF0ZXNSZXF1ZXN0Gi8udHJpZmxvdy5kaWFnbm9zaXMudjEuTGlzdFNlcnZpY2VTdGF0ZXNSZXNwb25zZSIegtPkkwIYEhYvYXBpL3YxL3NlcnZpY2Utc3RhdGVzQuMBChhjb20udHJpZmxvdy5kaWFnbm9zaXMudjFCDkRpYWdub3Npc1Byb3RvUAFaRWdpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2RpYWdub3Npcy92MTtkaWFnbm9zaXN2MaICA1REWKoCFFRyaWZsb3cuRGlhZ25vc2lzLlYxygIUVHJpZmxvd1xEaWFnbm9zaXNcVjHiAiBUcmlmbG93XERpYWdub3Npc1xWMVxHUEJNZXRhZGF0YeoCFlRyaWZsb3c6OkRpYWdub3Npczo6VjFiBnByb3RvMw", [file_google_api_annotations, file_google_protobuf_timestamp, file_triflow_anomaly_v1_anomaly]);
+  fileDesc("CiR0cmlmbG93L2RpYWdub3Npcy92MS9kaWFnbm9zaXMucHJvdG8SFHRyaWZsb3cuZGlhZ25vc2lzLnYxIpsDCghJbmNpZGVudBIKCgJpZBgBIAEoCRINCgV0aXRsZRgCIAEoCRIyCgVzdGF0ZRgDIAEoDjIjLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50U3RhdGUSLgoKc3RhcnRfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi8KC3VwZGF0ZV90aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIQCghzZXJ2aWNlcxgHIAMoCRIrCgZjYXVzZXMYCCADKAsyGy50cmlmbG93LmRpYWdub3Npcy52MS5DYXVzZRIuCglhbm9tYWxpZXMYCSADKAsyGy50cmlmbG93LmFub21hbHkudjEuQW5vbWFseRITCgtzZXJ2aWNlX2lkcxgKIAMoCRItCglsYXN0X3RpbWUYCyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIrYBCgVDYXVzZRIPCgdzZXJ2aWNlGAEgASgJEi0KBGtpbmQYAiABKA4yHy50cmlmbG93LmRpYWdub3Npcy52MS5DYXVzZUtpbmQSEgoKY29uZmlkZW5jZRgDIAEoARITCgtleHBsYW5hdGlvbhgEIAEoCRIwCghldmlkZW5jZRgFIAMoCzIeLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkV2aWRlbmNlEhIKCnNlcnZpY2VfaWQYBiABKAkigQIKCEV2aWRlbmNlEhEKCXN0YXRlbWVudBgBIAEoCRItCgZzZXJpZXMYAiABKAsyGy50cmlmbG93LmFub21hbHkudjEuQW5vbWFseUgAEjIKBGVkZ2UYAyABKAsyIi50cmlmbG93LmRpYWdub3Npcy52MS5FZGdlRXZpZGVuY2VIABI0CgV0cmFjZRgEIAEoCzIjLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlRyYWNlRXZpZGVuY2VIABJBCgxsb2dfdGVtcGxhdGUYBSABKAsyKS50cmlmbG93LmRpYWdub3Npcy52MS5Mb2dUZW1wbGF0ZUV2aWRlbmNlSABCBgoEZmFjdCJUCgxFZGdlRXZpZGVuY2USDgoGY2xpZW50GAEgASgJEg4KBnNlcnZlchgCIAEoCRIRCgljbGllbnRfaWQYAyABKAkSEQoJc2VydmVyX2lkGAQgASgJIiEKDVRyYWNlRXZpZGVuY2USEAoIdHJhY2VfaWQYASABKAkiPAoTTG9nVGVtcGxhdGVFdmlkZW5jZRITCgt0ZW1wbGF0ZV9pZBgBIAEoCRIQCgh0ZW1wbGF0ZRgCIAEoCSKCAQoUTGlzdEluY2lkZW50c1JlcXVlc3QSMgoFc3RhdGUYASABKA4yIy50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudFN0YXRlEg8KB3NlcnZpY2UYAiABKAkSEQoJcGFnZV9zaXplGAMgASgFEhIKCnBhZ2VfdG9rZW4YBCABKAkiYwoVTGlzdEluY2lkZW50c1Jlc3BvbnNlEjEKCWluY2lkZW50cxgBIAMoCzIeLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50EhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSIgChJHZXRJbmNpZGVudFJlcXVlc3QSCgoCaWQYASABKAkiRwoTR2V0SW5jaWRlbnRSZXNwb25zZRIwCghpbmNpZGVudBgBIAEoCzIeLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50IooBCgxTZXJ2aWNlU3RhdGUSDwoHc2VydmljZRgBIAEoCRIwCgVzdGF0ZRgCIAEoDjIhLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkhlYWx0aFN0YXRlEg4KBnJlYXNvbhgDIAEoCRITCgtpbmNpZGVudF9pZBgEIAEoCRISCgpzZXJ2aWNlX2lkGAUgASgJIhoKGExpc3RTZXJ2aWNlU3RhdGVzUmVxdWVzdCJPChlMaXN0U2VydmljZVN0YXRlc1Jlc3BvbnNlEjIKBnN0YXRlcxgBIAMoCzIiLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlNlcnZpY2VTdGF0ZSIUChJMaXN0VGVuYW50c1JlcXVlc3QiJgoTTGlzdFRlbmFudHNSZXNwb25zZRIPCgd0ZW5hbnRzGAEgAygJKmUKDUluY2lkZW50U3RhdGUSHgoaSU5DSURFTlRfU1RBVEVfVU5TUEVDSUZJRUQQABIXChNJTkNJREVOVF9TVEFURV9PUEVOEAESGwoXSU5DSURFTlRfU1RBVEVfUkVTT0xWRUQQAiq/AQoJQ2F1c2VLaW5kEhoKFkNBVVNFX0tJTkRfVU5TUEVDSUZJRUQQABITCg9DQVVTRV9LSU5EX1NMT1cQARIWChJDQVVTRV9LSU5EX0ZBSUxJTkcQAhIYChRDQVVTRV9LSU5EX1NBVFVSQVRFRBADEhsKF0NBVVNFX0tJTkRfQ09OVEVYVF9MT1NUEAQSGgoWQ0FVU0VfS0lORF9SRVRSWV9TVE9STRAFEhYKEkNBVVNFX0tJTkRfVFJBRkZJQxAGKpQBCgtIZWFsdGhTdGF0ZRIcChhIRUFMVEhfU1RBVEVfVU5TUEVDSUZJRUQQABIYChRIRUFMVEhfU1RBVEVfSEVBTFRIWRABEhkKFUhFQUxUSF9TVEFURV9ERUdSQURFRBACEhgKFEhFQUxUSF9TVEFURV9GQUlMSU5HEAMSGAoUSEVBTFRIX1NUQVRFX1VOS05PV04QBDKYBAoQRGlhZ25vc2lzU2VydmljZRKDAQoNTGlzdEluY2lkZW50cxIqLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkxpc3RJbmNpZGVudHNSZXF1ZXN0GisudHJpZmxvdy5kaWFnbm9zaXMudjEuTGlzdEluY2lkZW50c1Jlc3BvbnNlIhmC0+STAhMSES9hcGkvdjEvaW5jaWRlbnRzEoIBCgtHZXRJbmNpZGVudBIoLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkdldEluY2lkZW50UmVxdWVzdBopLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkdldEluY2lkZW50UmVzcG9uc2UiHoLT5JMCGBIWL2FwaS92MS9pbmNpZGVudHMve2lkfRKUAQoRTGlzdFNlcnZpY2VTdGF0ZXMSLi50cmlmbG93LmRpYWdub3Npcy52MS5MaXN0U2VydmljZVN0YXRlc1JlcXVlc3QaLy50cmlmbG93LmRpYWdub3Npcy52MS5MaXN0U2VydmljZVN0YXRlc1Jlc3BvbnNlIh6C0+STAhgSFi9hcGkvdjEvc2VydmljZS1zdGF0ZXMSYgoLTGlzdFRlbmFudHMSKC50cmlmbG93LmRpYWdub3Npcy52MS5MaXN0VGVuYW50c1JlcXVlc3QaKS50cmlmbG93LmRpYWdub3Npcy52MS5MaXN0VGVuYW50c1Jlc3BvbnNlQuMBChhjb20udHJpZmxvdy5kaWFnbm9zaXMudjFCDkRpYWdub3Npc1Byb3RvUAFaRWdpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2RpYWdub3Npcy92MTtkaWFnbm9zaXN2MaICA1REWKoCFFRyaWZsb3cuRGlhZ25vc2lzLlYxygIUVHJpZmxvd1xEaWFnbm9zaXNcVjHiAiBUcmlmbG93XERpYWdub3Npc1xWMVxHUEJNZXRhZGF0YeoCFlRyaWZsb3c6OkRpYWdub3Npczo6VjFiBnByb3RvMw", [file_google_api_annotations, file_google_protobuf_timestamp, file_triflow_anomaly_v1_anomaly]);
 
 /**
- * Incident is a group of anomalies that are close in time and in the graph.
+ * Incident is a group of anomalies that are close in time and in the graph. Its times, except
+ * update_time, come from the telemetry.
  *
  * @generated from message triflow.diagnosis.v1.Incident
  */
 export type Incident = Message<"triflow.diagnosis.v1.Incident"> & {
   /**
-   * Unique ID that sorts by creation time.
+   * ID that is unique within the tenant and sorts by start time.
    *
    * @generated from field: string id = 1;
    */
@@ -68,7 +69,7 @@ export type Incident = Message<"triflow.diagnosis.v1.Incident"> & {
   updateTime?: Timestamp | undefined;
 
   /**
-   * Services with an anomaly, sorted.
+   * Names of the services with an anomaly, sorted.
    *
    * @generated from field: repeated string services = 7;
    */
@@ -88,6 +89,20 @@ export type Incident = Message<"triflow.diagnosis.v1.Incident"> & {
    * @generated from field: repeated triflow.anomaly.v1.Anomaly anomalies = 9;
    */
   anomalies: Anomaly[];
+
+  /**
+   * IDs of the services with an anomaly, sorted. An ID includes the namespace and environment.
+   *
+   * @generated from field: repeated string service_ids = 10;
+   */
+  serviceIds: string[];
+
+  /**
+   * Latest anomalous point of a symptom.
+   *
+   * @generated from field: google.protobuf.Timestamp last_time = 11;
+   */
+  lastTime?: Timestamp | undefined;
 };
 
 /**
@@ -104,7 +119,7 @@ export const IncidentSchema: GenMessage<Incident> = /*@__PURE__*/
  */
 export type Cause = Message<"triflow.diagnosis.v1.Cause"> & {
   /**
-   * The service at fault.
+   * Name of the service at fault.
    *
    * @generated from field: string service = 1;
    */
@@ -135,6 +150,13 @@ export type Cause = Message<"triflow.diagnosis.v1.Cause"> & {
    * @generated from field: repeated triflow.diagnosis.v1.Evidence evidence = 5;
    */
   evidence: Evidence[];
+
+  /**
+   * ID of the service at fault.
+   *
+   * @generated from field: string service_id = 6;
+   */
+  serviceId: string;
 };
 
 /**
@@ -211,7 +233,7 @@ export const EvidenceSchema: GenMessage<Evidence> = /*@__PURE__*/
  */
 export type EdgeEvidence = Message<"triflow.diagnosis.v1.EdgeEvidence"> & {
   /**
-   * Calling and called service.
+   * Names and IDs of the calling and called service.
    *
    * @generated from field: string client = 1;
    */
@@ -221,6 +243,16 @@ export type EdgeEvidence = Message<"triflow.diagnosis.v1.EdgeEvidence"> & {
    * @generated from field: string server = 2;
    */
   server: string;
+
+  /**
+   * @generated from field: string client_id = 3;
+   */
+  clientId: string;
+
+  /**
+   * @generated from field: string server_id = 4;
+   */
+  serverId: string;
 };
 
 /**
@@ -258,7 +290,7 @@ export const TraceEvidenceSchema: GenMessage<TraceEvidence> = /*@__PURE__*/
  */
 export type LogTemplateEvidence = Message<"triflow.diagnosis.v1.LogTemplateEvidence"> & {
   /**
-   * Template ID and text.
+   * Template ID and current text. The text is empty if the template was deleted or cannot be read.
    *
    * @generated from field: string template_id = 1;
    */
@@ -291,7 +323,7 @@ export type ListIncidentsRequest = Message<"triflow.diagnosis.v1.ListIncidentsRe
   state: IncidentState;
 
   /**
-   * Return only incidents that involve this service.
+   * Return only incidents that involve the service with this name or ID.
    *
    * @generated from field: string service = 2;
    */
@@ -416,6 +448,13 @@ export type ServiceState = Message<"triflow.diagnosis.v1.ServiceState"> & {
    * @generated from field: string incident_id = 4;
    */
   incidentId: string;
+
+  /**
+   * ID of the service, which includes its namespace and environment.
+   *
+   * @generated from field: string service_id = 5;
+   */
+  serviceId: string;
 };
 
 /**
@@ -447,7 +486,7 @@ export const ListServiceStatesRequestSchema: GenMessage<ListServiceStatesRequest
  */
 export type ListServiceStatesResponse = Message<"triflow.diagnosis.v1.ListServiceStatesResponse"> & {
   /**
-   * Ordered by name.
+   * Ordered by name, then by ID.
    *
    * @generated from field: repeated triflow.diagnosis.v1.ServiceState states = 1;
    */
@@ -460,6 +499,40 @@ export type ListServiceStatesResponse = Message<"triflow.diagnosis.v1.ListServic
  */
 export const ListServiceStatesResponseSchema: GenMessage<ListServiceStatesResponse> = /*@__PURE__*/
   messageDesc(file_triflow_diagnosis_v1_diagnosis, 12);
+
+/**
+ * ListTenantsRequest has no fields.
+ *
+ * @generated from message triflow.diagnosis.v1.ListTenantsRequest
+ */
+export type ListTenantsRequest = Message<"triflow.diagnosis.v1.ListTenantsRequest"> & {
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.ListTenantsRequest.
+ * Use `create(ListTenantsRequestSchema)` to create a new message.
+ */
+export const ListTenantsRequestSchema: GenMessage<ListTenantsRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 13);
+
+/**
+ * ListTenantsResponse lists tenants in sorted order.
+ *
+ * @generated from message triflow.diagnosis.v1.ListTenantsResponse
+ */
+export type ListTenantsResponse = Message<"triflow.diagnosis.v1.ListTenantsResponse"> & {
+  /**
+   * @generated from field: repeated string tenants = 1;
+   */
+  tenants: string[];
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.ListTenantsResponse.
+ * Use `create(ListTenantsResponseSchema)` to create a new message.
+ */
+export const ListTenantsResponseSchema: GenMessage<ListTenantsResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 14);
 
 /**
  * IncidentState indicates whether an incident is ongoing.
@@ -501,7 +574,7 @@ export enum CauseKind {
   UNSPECIFIED = 0,
 
   /**
-   * The service's self time increased.
+   * The service's self time increased, or the network and queueing time of calls to it.
    *
    * @generated from enum value: CAUSE_KIND_SLOW = 1;
    */
@@ -556,8 +629,6 @@ export const CauseKindSchema: GenEnum<CauseKind> = /*@__PURE__*/
  */
 export enum HealthState {
   /**
-   * There is not enough data.
-   *
    * @generated from enum value: HEALTH_STATE_UNSPECIFIED = 0;
    */
   UNSPECIFIED = 0,
@@ -576,6 +647,13 @@ export enum HealthState {
    * @generated from enum value: HEALTH_STATE_FAILING = 3;
    */
   FAILING = 3,
+
+  /**
+   * A fault of the service could go undetected. ServiceState.reason says why.
+   *
+   * @generated from enum value: HEALTH_STATE_UNKNOWN = 4;
+   */
+  UNKNOWN = 4,
 }
 
 /**
@@ -585,7 +663,8 @@ export const HealthStateSchema: GenEnum<HealthState> = /*@__PURE__*/
   enumDesc(file_triflow_diagnosis_v1_diagnosis, 2);
 
 /**
- * DiagnosisService groups anomalies into incidents and ranks their causes.
+ * DiagnosisService groups anomalies into incidents and ranks their causes. All methods except
+ * ListTenants are scoped to the caller's tenant.
  *
  * @generated from service triflow.diagnosis.v1.DiagnosisService
  */
@@ -611,7 +690,8 @@ export const DiagnosisService: GenService<{
     output: typeof GetIncidentResponseSchema;
   },
   /**
-   * ListServiceStates returns the state of every service of the graph.
+   * ListServiceStates returns the state of every known service. While the anomaly service is
+   * unreachable, no service is HEALTHY. Errors: UNAVAILABLE if no services are known in that case.
    *
    * @generated from rpc triflow.diagnosis.v1.DiagnosisService.ListServiceStates
    */
@@ -619,6 +699,16 @@ export const DiagnosisService: GenService<{
     methodKind: "unary";
     input: typeof ListServiceStatesRequestSchema;
     output: typeof ListServiceStatesResponseSchema;
+  },
+  /**
+   * ListTenants lists the tenants that have an open incident. It is not exposed by the gateway.
+   *
+   * @generated from rpc triflow.diagnosis.v1.DiagnosisService.ListTenants
+   */
+  listTenants: {
+    methodKind: "unary";
+    input: typeof ListTenantsRequestSchema;
+    output: typeof ListTenantsResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_triflow_diagnosis_v1_diagnosis, 0);
