@@ -46,3 +46,10 @@ func (c *Cache) Resolve(g *otlp.Groups, resource int32) *Resolved {
 	c.sizeBytes += 2*len(key) + entryOverhead
 	return r
 }
+
+// Clear empties the cache.
+func (c *Cache) Clear() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.entries = nil
+}

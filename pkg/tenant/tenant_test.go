@@ -39,3 +39,12 @@ func TestValidate(t *testing.T) {
 		assert.Error(t, Validate(id), "%q", id)
 	}
 }
+
+func TestMapAddsTenantsOnlyOnGet(t *testing.T) {
+	m := NewMap(func() *int { return new(int) })
+	*m.Get("acme") = 1
+	assert.Equal(t, 1, *m.Peek("acme"))
+	assert.Zero(t, *m.Peek("globex"))
+	m.Delete("acme")
+	assert.Empty(t, m.All())
+}

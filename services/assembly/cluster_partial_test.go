@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/fanout"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
@@ -26,7 +27,6 @@ func TestUnreachablePeerYieldsPartialResults(t *testing.T) {
 				cl := newCluster(t, 3)
 				defer cl.close()
 				for i, b := range cl.nodes {
-					b.tenant = "ann"
 					b.push(1, ShopTrace(uint64(i+1))...)
 				}
 				cl.wait(3 * time.Second)
@@ -54,13 +54,13 @@ func TestUnreachablePeerYieldsPartialResults(t *testing.T) {
 				_, err = client.GetTrace(t.Context(), &assemblyv1.GetTraceRequest{TraceId: TraceID(3).String()})
 				require.Equal(t, codes.Unavailable, status.Code(err))
 				require.ErrorContains(t, err, "may be on unreachable replica 10.0.0.3:7403")
-				_, err = store.DeleteTraces(t.Context(), &assemblyv1.DeleteTracesRequest{Tenant: "ann"})
+				_, err = store.DeleteTraces(t.Context(), &assemblyv1.DeleteTracesRequest{Tenant: tenant.Default})
 				require.Equal(t, codes.Unavailable, status.Code(err))
 				require.ErrorContains(t, err, "unreachable: 10.0.0.3:7403; deleted 2 traces on the other replicas, retry to delete the rest")
 
 				third.set(false, false)
 				cl.advance(fanout.BreakerTimeout)
-				gone, err := store.DeleteTraces(t.Context(), &assemblyv1.DeleteTracesRequest{Tenant: "ann"})
+				gone, err := store.DeleteTraces(t.Context(), &assemblyv1.DeleteTracesRequest{Tenant: tenant.Default})
 				require.NoError(t, err)
 				require.Equal(t, uint64(1), gone.GetTraces())
 				require.Zero(t, search())

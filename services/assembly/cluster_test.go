@@ -18,9 +18,9 @@ import (
 	"google.golang.org/grpc/status"
 	"pgregory.net/rapid"
 
-	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/storage/groupby"
+	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/api"
 	"github.com/triflow/triflow/services/assembly/internal/model"
@@ -171,8 +171,8 @@ func (s clusterStore) Commit(c *tracestore.Commit) error {
 }
 
 // Trace implements tracestore.Store.
-func (s clusterStore) Trace(t id.Trace) (*model.TraceSummary, []model.Spans, error) {
-	found, err := s.nodes[0].querier.Trace(context.Background(), t)
+func (s clusterStore) Trace(t model.TraceKey) (*model.TraceSummary, []model.Spans, error) {
+	found, err := s.nodes[0].querier.Trace(tenant.NewContext(context.Background(), t.Tenant), t.ID)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -181,7 +181,7 @@ func (s clusterStore) Trace(t id.Trace) (*model.TraceSummary, []model.Spans, err
 
 // Search implements tracestore.Store.
 func (s clusterStore) Search(q tracestore.Query) (tracestore.Page, error) {
-	return s.nodes[0].querier.SearchStored(context.Background(), q)
+	return s.nodes[0].querier.SearchStored(tenant.NewContext(context.Background(), q.Tenant), q)
 }
 
 // Aggregate implements tracestore.Store.
@@ -190,8 +190,8 @@ func (s clusterStore) Aggregate(ctx context.Context, q tracestore.Query, by trac
 }
 
 // Delete implements tracestore.Store.
-func (s clusterStore) Delete(ctx context.Context, _ time.Time, tenant string) (int, error) {
-	n, err := s.nodes[0].querier.DeleteTenant(ctx, tenant)
+func (s clusterStore) Delete(ctx context.Context, name string) (int, error) {
+	n, err := s.nodes[0].querier.DeleteTenant(tenant.NewContext(ctx, name))
 	return int(n), err
 }
 

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
@@ -88,7 +89,7 @@ func TestBaselineIsStratifiedByTime(t *testing.T) {
 	h := newHarness(t)
 	defer h.close()
 	failingNode(h, 90)
-	q := tracestore.Query{Status: assemblyv1.StatusFilter_STATUS_FILTER_ERROR}
+	q := tracestore.Query{Tenant: tenant.Default, Status: assemblyv1.StatusFilter_STATUS_FILTER_ERROR}
 	selected, err := h.querier.Select(context.Background(), q, 500, nil)
 	require.NoError(t, err)
 	others, err := h.querier.SelectBaseline(context.Background(), tracestore.Query{}, selected, 20)

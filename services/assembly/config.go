@@ -17,8 +17,8 @@ type Config struct {
 	MaxPendingBytes   int64                    `name:"max-pending-bytes" default:"268435456" help:"Memory limit for undecided spans (at least 1 MiB). Ingestion is backpressured at the limit."`
 	ProvisionalAfter  time.Duration            `name:"provisional-after" default:"1m" help:"Duration of a sampling service outage after which the last known policies decide provisionally (1s to 24h)."`
 	OrphanTimeout     time.Duration            `name:"orphan-timeout" default:"5m" help:"Time without new spans after which a missing parent is reported as a control-flow fault (1s to 1h)."`
-	Retention         time.Duration            `name:"retention" default:"72h" help:"Retention period for kept traces (at least 1m)."`
-	MaxStoreBytes     int64                    `name:"max-store-bytes" default:"21474836480" help:"Maximum compressed size of kept traces (at least 1 MiB). The oldest are deleted first."`
+	Retention         time.Duration            `name:"retention" default:"72h" help:"Retention period for kept traces, counted from when they are stored (at least 1m)."`
+	MaxStoreBytes     int64                    `name:"max-store-bytes" default:"21474836480" help:"Maximum compressed size of kept traces, counted from when they are stored (at least 1 MiB). The oldest are deleted first."`
 	Step              time.Duration            `name:"step" default:"5s" help:"Resolution of the span metrics sent to anomaly detection (at least 1s and a divisor of 1m)."`
 	SeriesGrace       time.Duration            `name:"series-grace" default:"10s" help:"Time to wait for late spans before publishing a metric step (0s to 1m)."`
 	MaxServices       int                      `name:"max-services" default:"1000" help:"Maximum services and dependencies in span metrics. The rest are aggregated as other."`

@@ -13,6 +13,7 @@ import (
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 	"pgregory.net/rapid"
 
+	"github.com/triflow/triflow/pkg/tenant"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
@@ -139,6 +140,7 @@ func testAggregation(t *testing.T, s tracestore.Store, _ func() tracestore.Store
 		}
 		keys := rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"service", "operation", "status", "time", "resource.service.name", "span.user", "event.exception.message", "kind"}), 0, 3, rapid.ID).Draw(t, "keys")
 		q := tracestore.Query{
+			Tenant:  tenant.Default,
 			Service: rapid.SampledFrom([]string{"", "", "cart"}).Draw(t, "service"), Operation: rapid.SampledFrom([]string{"", "", "get"}).Draw(t, "operation"),
 			MinDuration: time.Duration(rapid.SampledFrom([]int{0, 0, 1000}).Draw(t, "at least")) * time.Millisecond,
 		}

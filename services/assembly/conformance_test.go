@@ -12,8 +12,9 @@ import (
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
-	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	"github.com/triflow/triflow/services/assembly/internal/control"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
@@ -59,7 +60,7 @@ func runConformance(t *testing.T, fresh func() (tracestore.Store, func() tracest
 }
 
 func testLedgerRecovery(t *testing.T, s tracestore.Store, reopen func() tracestore.Store) {
-	totals := tracestore.Totals{Kept: 1, Duplicates: 2, TracesKept: 3, TracesDropped: 4, Dropped: map[string]uint64{"sampled_out": 5}}
+	totals := map[string]tracestore.Totals{"acme": {Kept: 1, Conflicting: 6, Forwarded: 7, Duplicates: 2, TracesKept: 3, TracesDropped: 4, Dropped: map[string]uint64{"sampled_out": 5}}}
 	mark := func(sender string, position, trace uint64) tracestore.Marker {
 		return tracestore.Marker{Sender: sender, Position: position, Trace: TraceID(trace), Spans: position}
 	}
@@ -74,12 +75,13 @@ func testLedgerRecovery(t *testing.T, s tracestore.Store, reopen func() tracesto
 	rec, err := s.Recover()
 	require.NoError(t, err)
 	require.Equal(t, tracestore.Recovered{
+		Faults: map[string][]control.SavedFault{},
 		Totals: totals, Senders: []tracestore.SenderOffset{{Sender: "a", Position: 4, Spans: 34}, {Sender: "b", Position: 1, Spans: 10}}, Markers: []tracestore.Marker{mark("a", 7, 1), mark("b", 2, 2), mark("b", 2, 3)},
 	}, rec)
 }
 
 func testFragments(t *testing.T, s tracestore.Store, reopen func() tracestore.Store) {
-	_, _, err := s.Trace(TraceID(1))
+	_, _, err := s.Trace(Key(1))
 	require.ErrorIs(t, err, tracestore.ErrNotFound)
 	late := EncodeRequest(t, ServiceSpans("cart", NewSpan(1, 2, 1, "late", KindServer, 50, 60)))
 	early := EncodeRequest(t, ServiceSpans("front", NewSpan(1, 1, 0, "GET", KindServer, 10, 90)))
@@ -88,13 +90,13 @@ func testFragments(t *testing.T, s tracestore.Store, reopen func() tracestore.St
 	require.NoError(t, s.Close())
 	s = reopen()
 	defer s.Close()
-	summary, spans, err := s.Trace(TraceID(1))
+	summary, spans, err := s.Trace(Key(1))
 	require.NoError(t, err)
-	arrivals := []model.Arrival{{Spans: 1, Time: BaseTime().UnixNano(), Tenant: "shop"}}
-	require.Equal(t, []model.Spans{{Request: late, Arrivals: arrivals}, {Request: early, Arrivals: arrivals}}, spans)
+	arrivals := []model.Arrival{{Spans: 1, Time: BaseTime().UnixNano()}}
+	require.Equal(t, []model.Spans{{Tenant: tenant.Default, Request: late, Arrivals: arrivals}, {Tenant: tenant.Default, Request: early, Arrivals: arrivals}}, spans)
 	require.Equal(t, "front", summary.Proto.GetRootService())
 	for _, service := range []string{"front", "cart", ""} {
-		found, err := s.Search(tracestore.Query{Service: service, Limit: 10})
+		found, err := s.Search(tracestore.Query{Tenant: tenant.Default, Service: service, Limit: 10})
 		require.NoError(t, err)
 		require.Len(t, found.Traces, 1, "listed once, at its new start")
 		require.True(t, proto.Equal(summary.Proto, found.Traces[0].Proto))
@@ -103,14 +105,14 @@ func testFragments(t *testing.T, s tracestore.Store, reopen func() tracestore.St
 
 func testDropExpiry(t *testing.T, s tracestore.Store, _ func() tracestore.Store) {
 	defer s.Close()
-	require.NoError(t, s.Commit(&tracestore.Commit{Time: BaseTime(), Dropped: []id.Trace{TraceID(1)}}))
+	require.NoError(t, s.Commit(&tracestore.Commit{Time: BaseTime(), Dropped: []model.TraceKey{Key(1)}}))
 	for d, want := range map[time.Duration]bool{0: true, time.Hour: true} {
-		got, err := s.Dropped(TraceID(1), BaseTime().Add(d))
+		got, err := s.Dropped(Key(1), BaseTime().Add(d))
 		require.NoError(t, err)
 		require.Equal(t, want, got)
 	}
 	require.NoError(t, s.Commit(&tracestore.Commit{Time: BaseTime().Add(5 * time.Hour)}))
-	got, err := s.Dropped(TraceID(1), BaseTime())
+	got, err := s.Dropped(Key(1), BaseTime())
 	require.NoError(t, err)
 	require.False(t, got)
 }
@@ -146,7 +148,7 @@ func testSearchFilters(t *testing.T, s tracestore.Store, _ func() tracestore.Sto
 		{"all attributes must match", tracestore.Query{Attributes: []tracestore.Attribute{{Key: "service.name", Value: "cart"}, {Key: "user", Value: "2"}}}, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			c.q.Limit = 10
+			c.q.Tenant, c.q.Limit = tenant.Default, 10
 			page, err := s.Search(c.q)
 			require.NoError(t, err)
 			require.Empty(t, page.Cursor)
@@ -173,7 +175,7 @@ func testAttributeTypes(t *testing.T, s tracestore.Store, _ func() tracestore.St
 	for _, f := range []tracestore.Fragment{NewFragment(t, 1, first), NewFragment(t, 1, late, first)} {
 		require.NoError(t, s.Commit(&tracestore.Commit{Time: BaseTime(), Fragments: []tracestore.Fragment{f}}))
 		for want := range values {
-			page, err := s.Search(tracestore.Query{Limit: 5, Attributes: []tracestore.Attribute{{Key: "is " + want, Value: want}}})
+			page, err := s.Search(tracestore.Query{Tenant: tenant.Default, Limit: 5, Attributes: []tracestore.Attribute{{Key: "is " + want, Value: want}}})
 			require.NoError(t, err)
 			require.Equal(t, []uint64{1}, TraceNumbers(page), want)
 		}
@@ -188,7 +190,7 @@ func testStablePagination(t *testing.T, s tracestore.Store, _ func() tracestore.
 		for i := range n {
 			PutTrace(t, s, uint64(i+1)|rapid.Uint64Range(1, 1<<40).Draw(t, "run")<<16, service, "op", rapid.IntRange(0, 5).Draw(t, "start"), 1)
 		}
-		q := tracestore.Query{Service: service, Limit: rapid.IntRange(1, 5).Draw(t, "limit")}
+		q := tracestore.Query{Tenant: tenant.Default, Service: service, Limit: rapid.IntRange(1, 5).Draw(t, "limit")}
 		var seen []uint64
 		for {
 			page, err := s.Search(q)
@@ -212,15 +214,20 @@ func testStablePagination(t *testing.T, s tracestore.Store, _ func() tracestore.
 func testRetention(t *testing.T, s tracestore.Store, _ func() tracestore.Store) {
 	defer s.Close()
 	for i := range 10 {
-		PutTrace(t, s, uint64(i+1), "front", "GET", i*1000, 10)
+		start := (i - 8) * 365 * 24 * 3600 * 1000 // from years ago to next year
+		f := NewFragment(t, uint64(i+1), EncodeRequest(t, ServiceSpans("front", NewSpan(uint64(i+1), 1, 0, "GET", KindServer, start, start+10))))
+		require.NoError(t, s.Commit(&tracestore.Commit{Time: BaseTime().Add(time.Duration(i) * time.Second), Fragments: []tracestore.Fragment{f}}))
+		n, err := s.Retain(BaseTime(), 1<<40)
+		require.NoError(t, err)
+		require.Zero(t, n, "age is counted from the commit")
 	}
 	n, err := s.Retain(BaseTime().Add(4*time.Second), 1<<40)
 	require.NoError(t, err)
 	require.Equal(t, 4, n)
-	page, err := s.Search(tracestore.Query{Service: "front", Limit: 20})
+	page, err := s.Search(tracestore.Query{Tenant: tenant.Default, Service: "front", Limit: 20})
 	require.NoError(t, err)
 	require.Equal(t, []uint64{10, 9, 8, 7, 6, 5}, TraceNumbers(page))
-	_, _, err = s.Trace(TraceID(1))
+	_, _, err = s.Trace(Key(1))
 	require.ErrorIs(t, err, tracestore.ErrNotFound)
 	n, err = s.Retain(BaseTime(), 0)
 	require.NoError(t, err)
@@ -234,8 +241,8 @@ func testClosedStore(t *testing.T, s tracestore.Store, _ func() tracestore.Store
 	require.NoError(t, s.Close())
 	require.NoError(t, s.Close())
 	require.Error(t, s.Commit(&tracestore.Commit{}))
-	_, _, err := s.Trace(TraceID(1))
+	_, _, err := s.Trace(Key(1))
 	require.Error(t, err)
-	_, err = s.Search(tracestore.Query{Limit: 1})
+	_, err = s.Search(tracestore.Query{Tenant: tenant.Default, Limit: 1})
 	require.Error(t, err)
 }

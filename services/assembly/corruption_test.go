@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
@@ -48,7 +49,7 @@ func TestCorruptSpansAreReportedAndSkipped(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, []uint64{7}, TraceNumbers(page), "the summary is intact")
 	}
-	page, err := h.store.Search(tracestore.Query{Limit: 5, Attributes: []tracestore.Attribute{{Key: "db.system.name", Value: "postgresql"}}})
+	page, err := h.store.Search(tracestore.Query{Tenant: tenant.Default, Limit: 5, Attributes: []tracestore.Attribute{{Key: "db.system.name", Value: "postgresql"}}})
 	require.NoError(t, err)
 	require.Empty(t, page.Traces)
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
@@ -168,7 +169,7 @@ func (sim *simulation) checkPending() {
 			n += p.Spans
 		}
 	}
-	require.Equal(sim.t, n, sim.ledgerSnapshot().GetPending())
+	require.Equal(sim.t, n, sim.ledgerSnapshot(tenant.Default).GetPending())
 }
 
 // drain pushes and flushes all remaining batches.

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 
+	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
@@ -67,7 +68,7 @@ func TestMostCompleteCopyReplacesStoredSpan(t *testing.T) {
 			require.Equal(t, uint32(test.conflicting), got.GetSummary().GetConflictingCopies())
 			require.Equal(t, uint32(2), got.GetSummary().GetSpanCount())
 
-			page, err := h.store.Search(tracestore.Query{Limit: 5})
+			page, err := h.store.Search(tracestore.Query{Tenant: tenant.Default, Limit: 5})
 			require.NoError(t, err)
 			require.Equal(t, uint32(test.conflicting), page.Traces[0].Proto.GetConflictingCopies())
 			table, err := h.store.Aggregate(t.Context(), tracestore.Query{}, tracestore.Grouping{Keys: []tracestore.GroupKey{{Field: tracestore.BySpan, Attribute: "note"}}})

@@ -79,8 +79,12 @@ func observeLimits(m metric.Meter, s *Service) error {
 		"Calls excluded from clock skew estimation by the limit on hosts or host pairs.")
 	_, err := inst.Observe(func(_ context.Context, o metric.Observer) error {
 		overflowed, outOfRange := s.spanMetrics.Discarded()
-		o.ObserveInt64(conflicting, int64(s.flusher.ConflictingCopies()))
-		o.ObserveInt64(rejected, int64(s.local.Clocks.Rejected()))
+		o.ObserveInt64(conflicting, int64(s.ledger.Balance().Conflicting))
+		var excluded uint64
+		for _, estimator := range s.local.Clocks.All() {
+			excluded += estimator.Rejected()
+		}
+		o.ObserveInt64(rejected, int64(excluded))
 		o.ObserveInt64(used, s.live.SizeBytes())
 		o.ObserveInt64(overflow, int64(overflowed))
 		o.ObserveInt64(outside, int64(outOfRange))

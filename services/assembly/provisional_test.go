@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/tenant"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/assembly/internal/decision"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
@@ -170,7 +171,7 @@ func TestReconcileAdoptsWinningThreshold(t *testing.T) {
 	for _, state := range traceStates(got) {
 		require.Contains(t, state, "th:0")
 	}
-	found, err := h.store.Search(tracestore.Query{Limit: 10})
+	found, err := h.store.Search(tracestore.Query{Tenant: tenant.Default, Limit: 10})
 	require.NoError(t, err)
 	require.Len(t, found.Traces, 1)
 }

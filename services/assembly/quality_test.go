@@ -24,8 +24,8 @@ func TestQualityIsCountedByService(t *testing.T) {
 	got, err := h.server.ListQuality(t.Context(), nil)
 	require.NoError(t, err)
 	require.EqualExportedValues(t, []*assemblyv1.TraceQuality{
-		{Service: "cart", Traces: 2, Incomplete: 1, Inconsistent: 1},
-		{Service: "front", Traces: 1},
-		{Service: "stock", Traces: 1, Inconsistent: 1},
+		{ServiceId: "cart", Traces: 2, Incomplete: 1, Inconsistent: 1},
+		{ServiceId: "front", Traces: 1},
+		{ServiceId: "stock", Traces: 1, Inconsistent: 1},
 	}, got.GetServices())
 }

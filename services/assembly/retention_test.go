@@ -26,7 +26,7 @@ func fillStore(h *harness, n uint64) *embedded.Store {
 		c.Fragments = append(c.Fragments, NewFragment(h.t, trace+1, EncodeRequest(h.t, ServiceSpans("front", one))))
 		if len(c.Fragments) == 1000 || trace == n-1 {
 			require.NoError(h.t, h.store.Commit(c))
-			c.Fragments = c.Fragments[:0]
+			c.Fragments, c.Time = c.Fragments[:0], c.Time.Add(time.Millisecond)
 		}
 	}
 	return h.engine

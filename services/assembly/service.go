@@ -221,15 +221,13 @@ func (s *Service) Register(r grpc.ServiceRegistrar) {
 	assemblyv1.RegisterStoreServiceServer(r, s.server)
 }
 
-// ledgerSnapshot returns the span and trace counts of this replica.
-func (s *Service) ledgerSnapshot() *assemblyv1.GetLedgerResponse {
-	b := s.ledger.Balance()
+// ledgerSnapshot returns the span and trace counts of a tenant on this replica.
+func (s *Service) ledgerSnapshot(tenant string) *assemblyv1.GetLedgerResponse {
+	b := s.ledger.TenantBalance(tenant)
 	resp := &assemblyv1.GetLedgerResponse{
 		Received: b.Received, Kept: b.Kept, Duplicates: b.Duplicates, Pending: b.Pending,
-		TracesKept: b.TracesKept, TracesDropped: b.TracesDropped, TracesOpen: uint64(s.live.Len()), ConflictingCopies: s.flusher.ConflictingCopies(),
-	}
-	if s.forwarder != nil {
-		resp.Forwarded = s.forwarder.Total()
+		TracesKept: b.TracesKept, TracesDropped: b.TracesDropped, TracesOpen: uint64(s.live.TenantLen(tenant)),
+		ConflictingCopies: b.Conflicting, Forwarded: b.Forwarded,
 	}
 	resp.Dropped = query.DroppedCounts(b.Dropped)
 	return resp

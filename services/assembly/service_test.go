@@ -1,6 +1,7 @@
 package assembly
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,7 @@ import (
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
@@ -67,7 +69,7 @@ func spanIdentity(service string, s *tracev1.Span) string {
 
 // checkLedger verifies that the ledger balances and returns it.
 func (h *harness) checkLedger() *assemblyv1.GetLedgerResponse {
-	l := h.ledgerSnapshot()
+	l := h.ledgerSnapshot(cmp.Or(h.tenant, tenant.Default))
 	dropped := uint64(0)
 	for _, d := range l.GetDropped() {
 		dropped += d.GetSpans()
@@ -480,7 +482,7 @@ func TestRestartOnRealDisk(t *testing.T) {
 			Payload: EncodeRequest(t, ShopTrace(position)...), Done: func() { close(done) },
 		}))
 		<-done
-		require.Equal(t, 4*(position+1), s.ledgerSnapshot().GetKept())
+		require.Equal(t, 4*(position+1), s.ledgerSnapshot(tenant.Default).GetKept())
 		require.NoError(t, s.Ready())
 		cancel()
 		require.NoError(t, <-ended)

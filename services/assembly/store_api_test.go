@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
@@ -50,30 +48,5 @@ func TestAggregateValidatesRequest(t *testing.T) {
 		"group_by[2]: must be service,", "group_by: must have at most 4 elements, got 5", "step: must be between 1s and 24h, got 1ms", "max_groups: ", "10001",
 	} {
 		require.ErrorContains(t, err, want)
-	}
-}
-
-func TestDeleteTenantKeepsLedger(t *testing.T) {
-	h := newHarness(t)
-	defer h.close()
-	for i, tenant := range []string{"ann", "bob"} {
-		h.tenant = tenant
-		h.push(uint64(i+1), ShopTrace(uint64(i+1))...)
-	}
-	h.wait(3 * time.Second)
-	before := h.checkLedger().String()
-	server := h.server
-	_, err := server.DeleteTraces(context.Background(), new(assemblyv1.DeleteTracesRequest))
-	require.Equal(t, codes.InvalidArgument, status.Code(err))
-	resp, err := server.DeleteTraces(context.Background(), &assemblyv1.DeleteTracesRequest{Tenant: "ann"})
-	require.NoError(t, err)
-	require.Equal(t, uint64(1), resp.GetTraces())
-	for range 2 {
-		_, err = h.trace(1)
-		require.ErrorContains(t, err, "later deleted")
-		_, err = h.trace(2)
-		require.NoError(t, err)
-		require.Equal(t, before, h.checkLedger().String())
-		h.crash()
 	}
 }

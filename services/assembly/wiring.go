@@ -11,6 +11,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/triflow/triflow/pkg/delivery/export"
+	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/pkg/trace/skew"
 	"github.com/triflow/triflow/services/assembly/internal/api"
 	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
@@ -33,10 +34,13 @@ func newWithStore(cfg Config, deps Deps, store tracestore.Store) (*Service, erro
 	if err != nil {
 		return nil, fmt.Errorf("recover ledger: %w", err)
 	}
-	registry, estimator := control.NewFaultRegistry(query.MaxFaults), newSkewEstimator()
-	if err := registry.Restore(rec.Faults); err != nil {
-		return nil, err
+	faults := tenant.NewMap(func() *control.FaultRegistry { return control.NewFaultRegistry(query.MaxFaults) })
+	for name, saved := range rec.Faults {
+		if err := faults.Get(name).Restore(saved); err != nil {
+			return nil, err
+		}
 	}
+	clocks := tenant.NewMap(newSkewEstimator)
 	s := &Service{
 		cfg: cfg, deps: deps, store: store, ledger: checkpoint.NewLedger(rec),
 		flushTask:     periodic.Task{Name: "flush traces"},
@@ -63,10 +67,10 @@ func newWithStore(cfg Config, deps Deps, store tracestore.Store) (*Service, erro
 		return nil, err
 	}
 	s.wireSpanMetrics()
-	s.wireWritePath(registry, estimator)
+	s.wireWritePath(faults, clocks)
 	s.local = &query.Local{
-		Live: s.live, Store: store, SpanMetrics: s.spanMetrics, FaultRegistry: registry, Clocks: estimator,
-		Ledger: s.ledgerSnapshot, Quality: s.flusher.Quality, Now: deps.Now,
+		Live: s.live, Store: store, SpanMetrics: s.spanMetrics, FaultRegistry: faults, Clocks: clocks,
+		Ledger: s.ledgerSnapshot, Quality: s.flusher.Quality, Forget: s.flusher.Forget, Now: deps.Now,
 	}
 	s.server = api.NewServer(query.New(s.local, s.peers), deps.Sampling, deps.Now)
 	// Register the callbacks last, because a scrape can run them immediately.
@@ -92,10 +96,10 @@ func (s *Service) wireSpanMetrics() {
 	}
 }
 
-func (s *Service) wireWritePath(registry *control.FaultRegistry, estimator *skew.Estimator) {
+func (s *Service) wireWritePath(faults *tenant.Map[*control.FaultRegistry], clocks *tenant.Map[*skew.Estimator]) {
 	cfg, deps, m := &s.cfg, &s.deps, s.metrics
 	reportFault := func(f control.Fault, now time.Time) {
-		registry.Add(&f, now)
+		faults.Get(f.Tenant).Add(&f, now)
 		m.controlFaults.Add(context.Background(), 1, metric.WithAttributes(attribute.String("cause", string(f.Cause))))
 	}
 	s.live = livetraces.New(livetraces.Limits{
@@ -110,7 +114,7 @@ func (s *Service) wireWritePath(registry *control.FaultRegistry, estimator *skew
 		TraceIdleTimeout: cfg.TraceIdleTimeout, TraceMaxWait: cfg.TraceMaxWait,
 		OrphanTimeout: cfg.OrphanTimeout, MaxTraceSpans: cfg.MaxTraceSpans,
 		Live: s.live, Decider: s.decider, Ledger: s.ledger, Store: s.store, Forwarder: s.forwarder,
-		SpanMetrics: s.spanMetrics, Clocks: estimator, Faults: registry, ReportFault: reportFault,
+		SpanMetrics: s.spanMetrics, Clocks: clocks, Faults: faults, ReportFault: reportFault,
 		Now: deps.Now, Log: deps.Log, Lag: m.lag, LateErrors: m.lateErrors,
 	})
 }

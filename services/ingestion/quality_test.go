@@ -55,7 +55,7 @@ func TestQualityFallsBackToTraceStatistics(t *testing.T) {
 	close(to.Open)
 	reader, meters := newMeter()
 	r := startWithConsumer(t, smallConfig(), t.TempDir(), to, to, meters.Meter("test"), func(d *Deps) {
-		d.Assembly = &fakeAssembly{quality: []*assemblyv1.TraceQuality{{Service: "unknown_service", Traces: 8, Incomplete: 2, Inconsistent: 1}}}
+		d.Assembly = &fakeAssembly{quality: []*assemblyv1.TraceQuality{{ServiceId: "unknown_service", Traces: 8, Incomplete: 2, Inconsistent: 1}}}
 	})
 	r.RequireServing(t)
 	_, err := r.Export(t, []byte{0xff})

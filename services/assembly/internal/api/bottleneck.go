@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/trace/bottleneck"
 	"github.com/triflow/triflow/pkg/trace/critical"
@@ -79,7 +80,8 @@ func (srv *Server) GetBottlenecks(ctx context.Context, req *assemblyv1.GetBottle
 	resp.More = len(list) > maxBottlenecks
 	for _, b := range list[:min(len(list), maxBottlenecks)] {
 		resp.Bottlenecks = append(resp.Bottlenecks, &assemblyv1.Bottleneck{
-			Service: b.Key.Service, Operation: b.Key.Operation, Share: b.All.Share, SlowShare: b.Slow.Share, RestShare: b.Rest.Share,
+			Service: entity.ServiceName(b.Key.Service), ServiceId: b.Key.Service,
+			Operation: b.Key.Operation, Share: b.All.Share, SlowShare: b.Slow.Share, RestShare: b.Rest.Share,
 			Difference: b.Difference, Low: b.Low, High: b.High, SlowTime: roundedDuration(b.Slow.Mean), RestTime: roundedDuration(b.Rest.Mean),
 		})
 	}

@@ -5,6 +5,7 @@ import (
 
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/trace/align"
@@ -95,7 +96,8 @@ func fillComparison(resp *assemblyv1.CompareTracesResponse, r contrast.Report) {
 		switch {
 		case s.Calls && len(resp.GetCalls()) < maxDifferences:
 			resp.Calls = append(resp.Calls, &assemblyv1.CallShift{
-				Service: s.Frame.Service, Operation: s.Frame.Operation, Selected: s.Selected, Baseline: s.Baseline, Difference: estimate(s.Difference),
+				Service: entity.ServiceName(s.Frame.Service), ServiceId: s.Frame.Service,
+				Operation: s.Frame.Operation, Selected: s.Selected, Baseline: s.Baseline, Difference: estimate(s.Difference),
 			})
 		case !s.Calls && len(resp.GetTimes()) < maxDifferences:
 			resp.Times = append(resp.Times, timeShift(s))
@@ -106,7 +108,8 @@ func fillComparison(resp *assemblyv1.CompareTracesResponse, r contrast.Report) {
 
 func timeShift(s contrast.Shift) *assemblyv1.TimeShift {
 	return &assemblyv1.TimeShift{
-		Service: s.Frame.Service, Operation: s.Frame.Operation, Selected: roundedDuration(s.Selected), Baseline: roundedDuration(s.Baseline),
+		Service: entity.ServiceName(s.Frame.Service), ServiceId: s.Frame.Service,
+		Operation: s.Frame.Operation, Selected: roundedDuration(s.Selected), Baseline: roundedDuration(s.Baseline),
 		Difference: estimate(s.Difference),
 	}
 }
@@ -118,12 +121,12 @@ func estimate(e contrast.Estimate) *assemblyv1.Difference {
 // factsToProto converts up to limit facts.
 func factsToProto(all []contrast.Feature, limit int) (list []*assemblyv1.Fact) {
 	for _, f := range all[:min(len(all), limit)] {
-		fact := &assemblyv1.Fact{Kind: factKinds[f.Kind], Service: f.Service, Name: f.Name}
+		fact := &assemblyv1.Fact{Kind: factKinds[f.Kind], Service: entity.ServiceName(f.Service), ServiceId: f.Service, Name: f.Name}
 		if f.HasValue {
 			fact.Value = &f.Value
 		}
 		for _, c := range f.Ancestors {
-			fact.Callers = append(fact.Callers, &assemblyv1.Caller{Service: c.Service, Operation: c.Operation})
+			fact.Callers = append(fact.Callers, &assemblyv1.Caller{Service: entity.ServiceName(c.Service), ServiceId: c.Service, Operation: c.Operation})
 		}
 		list = append(list, fact)
 	}
@@ -178,7 +181,8 @@ func (srv *Server) CompareTwoTraces(ctx context.Context, req *assemblyv1.Compare
 	}
 	for _, n := range nodes {
 		s := &assemblyv1.AlignedSpans{
-			Service: n.Service, Operation: n.Operation, Kind: tracev1.Span_SpanKind(n.Kind), Depth: uint32(n.Depth),
+			Service: entity.ServiceName(n.Service), ServiceId: n.Service,
+			Operation: n.Operation, Kind: tracev1.Span_SpanKind(n.Kind), Depth: uint32(n.Depth),
 			Count: uint32(n.Spans[0]), OtherCount: uint32(n.Spans[1]), PathTime: durationProto(n.Path[0]), OtherPathTime: durationProto(n.Path[1]), Moved: n.Moved,
 		}
 		if n.Pair[0] != tree.None {

@@ -76,7 +76,7 @@ func controlFlow(state control.State, r *query.Trace, d *samplingv1.Decision) *a
 		moves[control.EventExport].Detail = "no spans stored"
 	} else {
 		s := r.Summary.Proto
-		spans, services := s.GetSpanCount(), len(s.GetServices())
+		spans, services := s.GetSpanCount(), len(s.GetServiceIds())
 		moves[control.EventCreateSpan].Time = timestampOrNil(r.View.Received())
 		moves[control.EventCreateSpan].Detail = fmt.Sprintf("spans: %d, services: %d", spans, services)
 		moves[control.EventExport].Detail = fmt.Sprintf("spans stored: %d", spans)

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/trace/flame"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
@@ -83,7 +84,8 @@ func renderProfile(resp *assemblyv1.GetFlameGraphResponse, p flame.Profile, form
 	default:
 		for _, n := range p.Nodes {
 			f := &assemblyv1.FlameFrame{
-				Service: n.Service, Operation: n.Operation, Depth: uint32(n.Depth),
+				Service: entity.ServiceName(n.Service), ServiceId: n.Service,
+				Operation: n.Operation, Depth: uint32(n.Depth),
 				Self: roundedDuration(n.Self), Total: roundedDuration(n.Total), Spans: n.Spans,
 			}
 			if p.Compared {
@@ -93,12 +95,29 @@ func renderProfile(resp *assemblyv1.GetFlameGraphResponse, p flame.Profile, form
 		}
 		return nil
 	}
+	shortenServices(p)
 	var file bytes.Buffer
 	if err := write(&file); err != nil {
 		return toStatus(err)
 	}
 	resp.File = file.Bytes()
 	return nil
+}
+
+// shortenServices replaces each service ID in p with the plain name, unless that is ambiguous.
+func shortenServices(p flame.Profile) {
+	seen, idsByName := make(map[string]bool), make(map[string]int)
+	for _, n := range p.Nodes {
+		if !seen[n.Service] {
+			seen[n.Service] = true
+			idsByName[entity.ServiceName(n.Service)]++
+		}
+	}
+	for i := range p.Nodes {
+		if name := entity.ServiceName(p.Nodes[i].Service); idsByName[name] == 1 {
+			p.Nodes[i].Service = name
+		}
+	}
 }
 
 // roundedDuration converts a non-negative number of nanoseconds.

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/rpc"
@@ -137,7 +138,8 @@ func operationLoads(tv *model.TraceView) (all []*assemblyv1.OperationLoad) {
 	}
 	for _, l := range occupancy.Compute(intervals) {
 		all = append(all, &assemblyv1.OperationLoad{
-			Service: l.Key.Service, Operation: l.Key.Operation, Spans: uint32(l.Count),
+			Service: entity.ServiceName(l.Key.Service), ServiceId: l.Key.Service,
+			Operation: l.Key.Operation, Spans: uint32(l.Count),
 			P50: durationProto(l.P50), P90: durationProto(l.P90), P99: durationProto(l.P99), Max: durationProto(l.Max),
 			Rate: l.Rate, MaxConcurrency: uint32(l.Peak), MeanConcurrency: l.Mean, Utilisation: l.Busy,
 		})
@@ -151,13 +153,14 @@ func serviceLoads(tv *model.TraceView) (all []*assemblyv1.ServiceLoad) {
 	var intervals []occupancy.Interval[string]
 	for _, r := range tv.Workload.Requests {
 		if s := &tv.Tree.Spans[r.Root]; tv.Tree.Timed(r.Root) {
-			intervals = append(intervals, occupancy.Interval[string]{Key: tv.Service(r.Root), Start: s.Start, End: s.End})
+			intervals = append(intervals, occupancy.Interval[string]{Key: tv.ServiceID(r.Root), Start: s.Start, End: s.End})
 		}
 	}
 	for _, l := range occupancy.ComputeWithin(tv.Tree.Start, tv.Tree.End, intervals) {
 		all = append(all, &assemblyv1.ServiceLoad{
-			Service: l.Key, Requests: uint32(l.Count),
-			P50: durationProto(l.P50), P90: durationProto(l.P90), P99: durationProto(l.P99), Max: durationProto(l.Max),
+			Service: entity.ServiceName(l.Key), ServiceId: l.Key,
+			Requests: uint32(l.Count),
+			P50:      durationProto(l.P50), P90: durationProto(l.P90), P99: durationProto(l.P99), Max: durationProto(l.Max),
 			Rate: l.Rate, MaxConcurrency: uint32(l.Peak), MeanConcurrency: l.Mean, Utilisation: l.Busy,
 		})
 	}

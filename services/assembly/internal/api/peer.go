@@ -6,6 +6,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/query"
@@ -43,7 +44,7 @@ func (srv *peerServer) ReadTraces(ctx context.Context, req *assemblyv1.ReadTrace
 	}
 	resp := &assemblyv1.ReadTracesResponse{Node: srv.node}
 	for bytes := 0; len(resp.Parts) < len(traces) && bytes < maxPartBytes && ctx.Err() == nil; {
-		part, err := query.EncodePart(read(traces[len(resp.Parts)]))
+		part, err := query.EncodePart(read(model.TraceKey{Tenant: tenant.FromContext(ctx), ID: traces[len(resp.Parts)]}))
 		if err != nil {
 			return nil, toStatus(err)
 		}
@@ -70,13 +71,13 @@ func parseTraceIDs(ids [][]byte) ([]id.Trace, error) {
 	return traces, nil
 }
 
-func (srv *peerServer) FindTraces(_ context.Context, req *assemblyv1.FindTracesRequest) (*assemblyv1.FindTracesResponse, error) {
+func (srv *peerServer) FindTraces(ctx context.Context, req *assemblyv1.FindTracesRequest) (*assemblyv1.FindTracesResponse, error) {
 	traces, err := parseTraceIDs(req.GetTraceIds())
 	if err != nil {
 		return nil, err
 	}
 	resp := &assemblyv1.FindTracesResponse{Node: srv.node}
-	err = srv.local.StartTimes(traces, func(i int, start int64) {
+	err = srv.local.StartTimes(tenant.FromContext(ctx), traces, func(i int, start int64) {
 		resp.Positions = append(resp.Positions, &assemblyv1.TracePosition{Index: uint32(i), Start: start})
 	})
 	if err != nil {
@@ -85,12 +86,12 @@ func (srv *peerServer) FindTraces(_ context.Context, req *assemblyv1.FindTracesR
 	return resp, nil
 }
 
-func (srv *peerServer) SearchStored(_ context.Context, req *assemblyv1.SearchStoredRequest) (*assemblyv1.SearchStoredResponse, error) {
+func (srv *peerServer) SearchStored(ctx context.Context, req *assemblyv1.SearchStoredRequest) (*assemblyv1.SearchStoredResponse, error) {
 	q, violations := parseQuery(req.GetTraces())
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	q.Cursor = string(req.GetCursor())
+	q.Tenant, q.Cursor = tenant.FromContext(ctx), string(req.GetCursor())
 	page, err := srv.local.Store.Search(q)
 	if err != nil {
 		return nil, toStatus(err)
@@ -107,15 +108,16 @@ func (srv *peerServer) SearchStored(_ context.Context, req *assemblyv1.SearchSto
 	return resp, nil
 }
 
-func (srv *peerServer) SearchLive(_ context.Context, req *assemblyv1.SearchLiveRequest) (*assemblyv1.SearchLiveResponse, error) {
+func (srv *peerServer) SearchLive(ctx context.Context, req *assemblyv1.SearchLiveRequest) (*assemblyv1.SearchLiveResponse, error) {
 	q, violations := parseQuery(req.GetTraces())
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
+	q.Tenant = tenant.FromContext(ctx)
 	found, more := srv.local.Live.Search(&q)
 	resp := &assemblyv1.SearchLiveResponse{Node: srv.node, More: more}
 	for _, at := range found {
-		resp.Positions = append(resp.Positions, &assemblyv1.LiveTracePosition{TraceId: at.ID[:], Start: at.Start})
+		resp.Positions = append(resp.Positions, &assemblyv1.LiveTracePosition{TraceId: at.Trace[:], Start: at.Position.Start})
 	}
 	return resp, nil
 }
@@ -125,6 +127,7 @@ func (srv *peerServer) AggregateTraces(ctx context.Context, req *assemblyv1.Peer
 	if err != nil {
 		return nil, err
 	}
+	q.Tenant = tenant.FromContext(ctx)
 	table, err := srv.local.Store.Aggregate(ctx, q, by)
 	if err != nil {
 		return nil, toStatus(err)
@@ -168,23 +171,20 @@ func (srv *peerServer) GetRedMetrics(_ context.Context, req *assemblyv1.GetRedMe
 	return resp, nil
 }
 
-func (srv *peerServer) ReadCounts(context.Context, *assemblyv1.ReadCountsRequest) (*assemblyv1.ReadCountsResponse, error) {
-	return &assemblyv1.ReadCountsResponse{Node: srv.node, Ledger: srv.local.Ledger(), Quality: srv.local.Quality()}, nil
+func (srv *peerServer) ReadCounts(ctx context.Context, _ *assemblyv1.ReadCountsRequest) (*assemblyv1.ReadCountsResponse, error) {
+	return &assemblyv1.ReadCountsResponse{Node: srv.node, Ledger: srv.local.Ledger(tenant.FromContext(ctx)), Quality: srv.local.Quality(tenant.FromContext(ctx))}, nil
 }
 
-func (srv *peerServer) ReadFaults(context.Context, *assemblyv1.ReadFaultsRequest) (*assemblyv1.ReadFaultsResponse, error) {
-	all, err := srv.local.Faults()
+func (srv *peerServer) ReadFaults(ctx context.Context, _ *assemblyv1.ReadFaultsRequest) (*assemblyv1.ReadFaultsResponse, error) {
+	all, err := srv.local.Faults(tenant.FromContext(ctx))
 	if err != nil {
 		return nil, toStatus(err)
 	}
 	return &assemblyv1.ReadFaultsResponse{Node: srv.node, Faults: all}, nil
 }
 
-func (srv *peerServer) DeleteSpans(ctx context.Context, req *assemblyv1.DeleteSpansRequest) (*assemblyv1.DeleteSpansResponse, error) {
-	if req.GetTenant() == "" {
-		return nil, rpc.InvalidArgument("tenant", "must not be empty")
-	}
-	n, err := srv.local.Store.Delete(ctx, srv.local.Now(), req.GetTenant())
+func (srv *peerServer) DeleteSpans(ctx context.Context, _ *assemblyv1.DeleteSpansRequest) (*assemblyv1.DeleteSpansResponse, error) {
+	n, err := srv.local.Delete(ctx, tenant.FromContext(ctx))
 	if err != nil {
 		return nil, toStatus(err)
 	}

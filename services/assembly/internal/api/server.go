@@ -176,8 +176,8 @@ func (srv *Server) ListQuality(ctx context.Context, _ *assemblyv1.ListQualityReq
 	return quality, nil
 }
 
-func (srv *Server) ListClockOffsets(_ context.Context, req *assemblyv1.ListClockOffsetsRequest) (*assemblyv1.ListClockOffsetsResponse, error) {
-	reference, all := srv.querier.ClockOffsets(req.GetReference())
+func (srv *Server) ListClockOffsets(ctx context.Context, req *assemblyv1.ListClockOffsetsRequest) (*assemblyv1.ListClockOffsetsResponse, error) {
+	reference, all := srv.querier.ClockOffsets(ctx, req.GetReference())
 	if reference != req.GetReference() && req.GetReference() != "" {
 		return nil, rpc.NotFound("host", req.GetReference())
 	}

@@ -7,11 +7,14 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
 	"github.com/triflow/triflow/pkg/storage/groupby"
+	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
@@ -44,7 +47,10 @@ func (srv *Server) DeleteTraces(ctx context.Context, req *assemblyv1.DeleteTrace
 	if req.GetTenant() == "" {
 		return nil, rpc.InvalidArgument("tenant", "must not be empty")
 	}
-	n, err := srv.querier.DeleteTenant(ctx, req.GetTenant())
+	if req.GetTenant() != tenant.FromContext(ctx) {
+		return nil, status.Error(codes.PermissionDenied, "tenant must be the caller's tenant")
+	}
+	n, err := srv.querier.DeleteTenant(ctx)
 	if err != nil {
 		return nil, toStatus(err)
 	}

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/trace/critical"
@@ -68,15 +69,16 @@ func criticalPath(r *query.Trace) *assemblyv1.GetCriticalPathResponse {
 		}
 		if s.Span != tree.None {
 			seg.SpanId = r.View.Entries[s.Span].ID.String()
-			seg.Service, seg.Operation = r.View.Service(s.Span), r.View.Operation(s.Span)
+			seg.Service, seg.ServiceId, seg.Operation = r.View.Service(s.Span), r.View.ServiceID(s.Span), r.View.Operation(s.Span)
 		}
 		resp.Segments = append(resp.Segments, seg)
 	}
 	type group struct{ service, operation string }
-	groupOf := func(i int32) group { return group{r.View.Service(i), r.View.Operation(i)} }
+	groupOf := func(i int32) group { return group{r.View.ServiceID(i), r.View.Operation(i)} }
 	for _, s := range critical.Shares(path, groupOf) {
 		resp.Shares = append(resp.Shares, &assemblyv1.PathShare{
-			Service: s.Key.service, Operation: s.Key.operation, Duration: durationpb.New(time.Duration(s.Nanoseconds)), Share: s.Fraction,
+			Service: entity.ServiceName(s.Key.service), ServiceId: s.Key.service,
+			Operation: s.Key.operation, Duration: durationpb.New(time.Duration(s.Nanoseconds)), Share: s.Fraction,
 		})
 	}
 	warnings := path.Warnings(r.View.Tree)
@@ -104,7 +106,7 @@ func spanNotes(r *query.Trace) []*assemblyv1.SpanNote {
 		at := int32(i)
 		e, received := &tv.Entries[i], tv.Sources[tv.Entries[i].Part].Received
 		n := &assemblyv1.SpanNote{
-			SpanId: e.ID.String(), Service: tv.Service(at), Place: spanPlace(place),
+			SpanId: e.ID.String(), Service: tv.Service(at), ServiceId: tv.ServiceID(at), Place: spanPlace(place),
 			EventTime: timestampOrNil(cmp.Or(e.Start, e.End, uint64(received))), ReceiveTime: timestampOrNil(uint64(received)),
 			Duration: durationpb.New(model.Duration(tv.Tree.Duration(at))), QualityFlags: qualityFlags(tv, at),
 			Host: timed.HostName(at),

@@ -2,7 +2,6 @@ package checkpoint
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"sync"
 
@@ -25,17 +24,17 @@ const (
 // its sender's queue until all earlier batches are complete and committed. Each flush commits the
 // totals, the offset of each sender and a marker for every finished group beyond that offset. After
 // a crash, senders replay unacknowledged batches and groups with a marker are skipped. A malformed
-// batch counts as one group with a zero trace ID.
+// batch counts as one group with a zero trace ID. A batch has one tenant, so markers need none.
 //
-// At all times, received = kept + dropped + duplicates + pending.
+// At all times and for each tenant, received = kept + dropped + duplicates + pending.
 type Ledger struct {
 	mu        sync.Mutex // guards all fields, the sender queues and the batch counters
 	senders   map[string]*sender
-	totals    tracestore.Totals
-	received  uint64
-	malformed []*Batch  // batches that failed to parse
-	finished  []*Batch  // batches completed by the next commit
-	dirty     []*sender // senders of the finished batches
+	accounts  map[string]*account // by tenant
+	received  uint64              // of all tenants; restored from the offsets and markers
+	malformed []*Batch            // batches that failed to parse
+	finished  []*Batch            // batches completed by the next commit
+	dirty     []*sender           // senders of the finished batches
 }
 
 // sender tracks the batches of one ingestion instance.
@@ -68,6 +67,7 @@ func (r *Replay) Has(t id.Trace) bool {
 type Batch struct {
 	model.Source
 	sender   *sender
+	account  *account
 	Position uint64
 	Bytes    int64 // memory reserved for the batch
 
@@ -82,7 +82,10 @@ type Batch struct {
 
 // NewLedger restores a ledger from its last committed state.
 func NewLedger(rec tracestore.Recovered) *Ledger {
-	a := &Ledger{senders: make(map[string]*sender), totals: rec.Totals}
+	a := &Ledger{senders: make(map[string]*sender), accounts: make(map[string]*account)}
+	for tenant, totals := range rec.Totals {
+		a.account(tenant).restore(totals)
+	}
 	for _, s := range rec.Senders {
 		at := a.sender(s.Sender)
 		at.position, at.spans = s.Position, s.Spans
@@ -153,6 +156,8 @@ func (l *Ledger) Begin(name string, b *Batch, in Groups, done func()) (r *Replay
 	}
 	b.spans += b.pending
 	l.received += b.pending
+	b.account = l.account(b.Tenant)
+	b.account.received += b.pending
 	return r, true, false
 }
 
@@ -191,8 +196,10 @@ type Outcome struct {
 	// Kept, Dropped and Duplicates add up to the spans of Parts.
 	Kept, Dropped, Duplicates uint64
 	Reason                    string
-	// Conflicting counts duplicates that contradict a stored span.
+	// Conflicting counts duplicates that contradict another copy.
 	Conflicting uint64
+	// Forwarded counts the spans queued for forwarding.
+	Forwarded uint64
 	// NewKept and NewDropped are set for the first decision applied to a trace.
 	NewKept, NewDropped bool
 }
@@ -203,7 +210,7 @@ func (l *Ledger) Apply(c *tracestore.Commit, round []Outcome) []*Batch {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for i := range round {
-		l.count(&round[i])
+		round[i].Parts[0].Batch.account.count(&round[i])
 		for _, p := range round[i].Parts {
 			l.finishGroups(p.Batch, 1, p.Spans)
 		}
@@ -212,7 +219,7 @@ func (l *Ledger) Apply(c *tracestore.Commit, round []Outcome) []*Batch {
 	l.malformed = nil
 	for _, b := range malformed {
 		if b.pending > 0 { // otherwise a marker was committed before a crash
-			l.totals.Dropped[ReasonMalformed] += b.pending
+			b.account.count(&Outcome{Dropped: b.pending, Reason: ReasonMalformed})
 			c.Markers = append(c.Markers, tracestore.Marker{Sender: b.sender.name, Position: b.Position, Spans: b.pending})
 		}
 		l.finishGroups(b, b.groups, b.pending)
@@ -232,22 +239,10 @@ func (l *Ledger) Apply(c *tracestore.Commit, round []Outcome) []*Batch {
 			}
 		}
 	}
-	c.Totals = l.totals
-	c.Totals.Dropped = maps.Clone(l.totals.Dropped)
+	c.Totals = l.changedTotals()
 	done := l.finished
 	l.finished = nil
 	return done
-}
-
-func (l *Ledger) count(o *Outcome) {
-	t := &l.totals
-	t.Kept += o.Kept
-	t.Duplicates += o.Duplicates
-	if o.Dropped > 0 {
-		t.Dropped[o.Reason] += o.Dropped
-	}
-	t.TracesKept += uint64(model.BoolToInt(o.NewKept))
-	t.TracesDropped += uint64(model.BoolToInt(o.NewDropped))
 }
 
 // advance moves the position past complete batches and reports whether there were any. They stay
@@ -294,31 +289,6 @@ func (l *Ledger) Idle() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.finished) == 0 && len(l.malformed) == 0
-}
-
-// Balance is a consistent snapshot of the ledger.
-type Balance struct {
-	tracestore.Totals
-	Received, Pending uint64
-	// Malformed is the part of Pending that the next commit drops as unparsable.
-	Malformed uint64
-}
-
-// Balance returns the current counts.
-func (l *Ledger) Balance() Balance {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	b := Balance{Totals: l.totals, Received: l.received}
-	b.Dropped = maps.Clone(l.totals.Dropped)
-	for _, q := range l.malformed {
-		b.Malformed += q.pending
-	}
-	for _, s := range l.senders {
-		for _, q := range s.queue {
-			b.Pending += q.pending
-		}
-	}
-	return b
 }
 
 // Late reports whether an earlier fragment of the trace was already decided.

@@ -44,7 +44,7 @@ func (a *Analyzer) Analyze(t Trace) Analysis {
 }
 
 func parentCycle(t Trace, cycle []int32) Fault {
-	p := Location{Client: t.Service(cycle[len(cycle)-1]), Service: t.Service(cycle[0]), Operation: string(t.Name(cycle[0]))}
+	p := Location{Client: t.ServiceID(cycle[len(cycle)-1]), Service: t.ServiceID(cycle[0]), Operation: string(t.Name(cycle[0]))}
 	detail := fmt.Sprintf("%s %s is its own parent", p.Service, p.Operation)
 	if len(cycle) > 1 {
 		detail = fmt.Sprintf("%s %s is part of a parent cycle of %d spans", p.Service, p.Operation, len(cycle))

@@ -36,7 +36,7 @@ const (
 	ReusedID            Cause = "reused_trace_id"
 )
 
-// Location is the call at which a fault occurred.
+// Location is the call at which a fault occurred. Client and Service are service IDs.
 type Location struct {
 	// Client is the calling service, or empty if unknown.
 	Client             string
@@ -45,7 +45,9 @@ type Location struct {
 
 // Fault is one occurrence of a control flow fault.
 type Fault struct {
-	Cause Cause
+	// Tenant is set by the caller of a detector.
+	Tenant string
+	Cause  Cause
 	Location
 	Trace id.Trace
 	// Spans lists up to MaxSpans spans as evidence.
@@ -62,7 +64,7 @@ const MaxSpans = 16
 type Trace interface {
 	ID() id.Trace
 	Tree() *tree.Tree
-	Service(span int32) string
+	ServiceID(span int32) string
 	Name(span int32) []byte
 	// Flags returns the OTLP span flags.
 	Flags(span int32) uint32
@@ -83,9 +85,9 @@ const (
 
 // locate returns the location of a span, with its parent's service as the client.
 func locate(t Trace, span int32) Location {
-	p := Location{Service: t.Service(span), Operation: string(t.Name(span))}
+	p := Location{Service: t.ServiceID(span), Operation: string(t.Name(span))}
 	if parent := t.Tree().Parent[span]; parent != tree.None {
-		p.Client = t.Service(parent)
+		p.Client = t.ServiceID(parent)
 	}
 	return p
 }

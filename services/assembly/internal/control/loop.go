@@ -163,7 +163,7 @@ func (l *loopDetector) explain(t Trace, last int32) Fault {
 	f := Fault{Location: locate(t, last), Trace: t.ID(), Spans: ids(t, spans)}
 	via := ""
 	for i := tr.Parent[last]; i != tree.None && i != l.visits[last].previous; i = tr.Parent[i] {
-		if s := t.Service(i); s != f.Service {
+		if s := t.ServiceID(i); s != f.Service {
 			f.Client, via = s, ", via "+s
 			break
 		}

@@ -17,7 +17,7 @@ type MergedFaults []*assemblyv1.ControlFault
 func MergeFaults(lists ...[]*assemblyv1.ControlFault) MergedFaults {
 	known := make(map[faultKey]*assemblyv1.ControlFault)
 	for _, f := range slices.Concat(lists...) {
-		key := faultKey{Cause(f.GetCause()), Location{f.GetClient(), f.GetService(), f.GetOperation()}}
+		key := faultKey{Cause(f.GetCause()), Location{f.GetClientId(), f.GetServiceId(), f.GetOperation()}}
 		merged := known[key]
 		if merged == nil {
 			known[key] = f
@@ -52,7 +52,7 @@ type sortKey struct {
 }
 
 func sortKeyOf(f *assemblyv1.ControlFault) sortKey {
-	text := fmt.Sprintf("%q %q %q %q", f.GetCause(), f.GetClient(), f.GetService(), f.GetOperation())
+	text := fmt.Sprintf("%q %q %q %q", f.GetCause(), f.GetClientId(), f.GetServiceId(), f.GetOperation())
 	return sortKey{f.GetLastTime().AsTime().UnixNano(), xxhash.Sum64String(text)}
 }
 

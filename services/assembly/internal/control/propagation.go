@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
 )
 
@@ -122,13 +123,10 @@ func (d *PropagationDetector) shrink(c *callee) {
 
 // AddRequest records a request that started a new trace.
 func (d *PropagationDetector) AddRequest(r Request) {
-	for _, name := range []string{r.Service, r.Address} {
+	for _, name := range slices.Compact([]string{r.Service, entity.ServiceName(r.Service), r.Address}) {
 		if window := d.callees[name]; window != nil && window.within(r.Start, r.End) {
 			window.requests = append(window.requests, r)
 			d.shrink(window)
-		}
-		if r.Address == r.Service {
-			return
 		}
 	}
 }

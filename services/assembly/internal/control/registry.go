@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/truncate"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
@@ -26,8 +27,8 @@ const (
 	maxText     = 512 // bytes per string
 )
 
-// FaultRegistry aggregates recent faults by cause and location, evicting the least recently seen
-// when full. It is safe for concurrent use.
+// FaultRegistry aggregates one tenant's recent faults by cause and location, evicting the least
+// recently seen when full. It is safe for concurrent use.
 type FaultRegistry struct {
 	capacity int
 
@@ -79,7 +80,8 @@ func (b *FaultRegistry) Add(f *Fault, now time.Time) {
 		e = b.pushFront(&entry{
 			key: key, slot: b.allocateSlot(),
 			ControlFault: &assemblyv1.ControlFault{
-				Pattern: f.Cause.Pattern(), Cause: string(f.Cause), Client: at.Client, Service: at.Service, Operation: at.Operation,
+				Pattern: f.Cause.Pattern(), Cause: string(f.Cause), ClientId: at.Client, ServiceId: at.Service,
+				Client: entity.ServiceName(at.Client), Service: entity.ServiceName(at.Service), Operation: at.Operation,
 				FirstTime: timestamppb.New(now), LastTime: timestamppb.New(now),
 			},
 		})
@@ -160,7 +162,7 @@ func (b *FaultRegistry) List(q Query) (page []*assemblyv1.ControlFault, next str
 func (q *Query) matches(f *assemblyv1.ControlFault) bool {
 	at := f.GetLastTime().AsTime()
 	return (q.Pattern == 0 || f.GetPattern() == q.Pattern) &&
-		(q.Service == "" || f.GetClient() == q.Service || f.GetService() == q.Service) &&
+		(entity.MatchService(q.Service, f.GetClientId()) || entity.MatchService(q.Service, f.GetServiceId())) &&
 		(q.From.IsZero() || !at.Before(q.From)) && (q.Until.IsZero() || at.Before(q.Until))
 }
 
@@ -200,7 +202,7 @@ func (b *FaultRegistry) Restore(saved []SavedFault) error {
 			return fmt.Errorf("decode control fault %d: %w", s.Slot, err)
 		}
 		r.sequence = sequence
-		r.key = faultKey{Cause(r.GetCause()), Location{r.GetClient(), r.GetService(), r.GetOperation()}}
+		r.key = faultKey{Cause(r.GetCause()), Location{r.GetClientId(), r.GetServiceId(), r.GetOperation()}}
 		rows = append(rows, r)
 	}
 	slices.SortFunc(rows, func(x, y *entry) int { return cmp.Compare(x.sequence, y.sequence) })

@@ -57,13 +57,13 @@ func checkThresholds(t Trace, faults []Fault) []Fault {
 
 // conflict returns a fault for span b contradicting span a, or itself if a is tree.None.
 func conflict(t Trace, cause Cause, a, b int32, reason string) Fault {
-	f := Fault{Cause: cause, Location: Location{Service: t.Service(b), Operation: string(t.Name(b))}, Trace: t.ID()}
+	f := Fault{Cause: cause, Location: Location{Service: t.ServiceID(b), Operation: string(t.Name(b))}, Trace: t.ID()}
 	if a == tree.None {
 		f.Spans = ids(t, []int32{b})
 		f.Detail = fmt.Sprintf("%s %s: %s", f.Service, f.Operation, reason)
 		return f
 	}
-	f.Client, f.Spans = t.Service(a), ids(t, []int32{a, b})
+	f.Client, f.Spans = t.ServiceID(a), ids(t, []int32{a, b})
 	f.Detail = fmt.Sprintf("%s %s and %s %s: %s", f.Client, t.Name(a), f.Service, f.Operation, reason)
 	return f
 }

@@ -61,12 +61,12 @@ func trace(spans ...span) *fakeTrace {
 	return m
 }
 
-func (ft *fakeTrace) ID() id.Trace           { return ft.id }
-func (ft *fakeTrace) Tree() *tree.Tree       { return ft.tree }
-func (ft *fakeTrace) Service(i int32) string { return ft.spans[i].service }
-func (ft *fakeTrace) Name(i int32) []byte    { return ft.names[i] }
-func (ft *fakeTrace) Flags(i int32) uint32   { return ft.spans[i].flags }
-func (ft *fakeTrace) State(i int32) []byte   { return ft.states[i] }
+func (ft *fakeTrace) ID() id.Trace             { return ft.id }
+func (ft *fakeTrace) Tree() *tree.Tree         { return ft.tree }
+func (ft *fakeTrace) ServiceID(i int32) string { return ft.spans[i].service }
+func (ft *fakeTrace) Name(i int32) []byte      { return ft.names[i] }
+func (ft *fakeTrace) Flags(i int32) uint32     { return ft.spans[i].flags }
+func (ft *fakeTrace) State(i int32) []byte     { return ft.states[i] }
 
 func (ft *fakeTrace) Argument(i int32) (uint64, bool) {
 	return xxhash.Sum64String(ft.spans[i].argument), ft.spans[i].argument != ""

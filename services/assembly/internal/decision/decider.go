@@ -14,6 +14,7 @@ import (
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/assembly/internal/control"
 	"github.com/triflow/triflow/services/assembly/internal/livetraces"
+	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
@@ -140,7 +141,7 @@ func (dc *Decider) propose(ctx context.Context, traces []*livetraces.Trace) ([]D
 
 // Recall reconstructs the decision on a trace from the store, for when the sampling service is
 // unavailable or has expired it. It returns nil for an unknown trace.
-func (dc *Decider) Recall(t id.Trace, now time.Time) (*samplingv1.Decision, error) {
+func (dc *Decider) Recall(t model.TraceKey, now time.Time) (*samplingv1.Decision, error) {
 	summary, view, err := tracestore.ReadView(dc.cfg.Store, t)
 	if errors.Is(err, tracestore.ErrNotFound) {
 		if dropped, err := dc.cfg.Store.Dropped(t, now); err != nil || !dropped {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/tenant"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/assembly/internal/control"
 	"github.com/triflow/triflow/services/assembly/internal/livetraces"
@@ -31,7 +32,7 @@ func (dc *Decider) decideProvisionally(now time.Time, traces []*livetraces.Trace
 	decided := p.localResults(traces)
 	for i := range decided {
 		r := &decided[i]
-		known, err := dc.Recall(r.Trace.ID, now)
+		known, err := dc.Recall(r.Trace.Key(), now)
 		if err != nil {
 			return nil, err
 		}
@@ -140,12 +141,12 @@ func (dc *Decider) submitProvisional(ctx context.Context, q *samplingv1.Proposal
 		}
 		t := id.Trace(q.GetTraceIds()[16*at:])
 		if cause, detail := r.Conflict(); cause != "" {
-			dc.cfg.ReportFault(control.Fault{Cause: cause, Trace: t, Detail: detail}, dc.cfg.Now())
+			dc.cfg.ReportFault(control.Fault{Tenant: tenant.FromContext(ctx), Cause: cause, Trace: t, Detail: detail}, dc.cfg.Now())
 		}
 		if r.Proposed != control.Keep || r.Final != control.Keep {
 			continue
 		}
-		f, err := dc.amend(t, e.GetDecision())
+		f, err := dc.amend(model.TraceKey{Tenant: tenant.FromContext(ctx), ID: t}, e.GetDecision())
 		if errors.Is(err, tracestore.ErrNotFound) { // deleted by retention
 			continue
 		}
@@ -154,15 +155,15 @@ func (dc *Decider) submitProvisional(ctx context.Context, q *samplingv1.Proposal
 		}
 		amended = append(amended, f)
 	}
-	traces := make([]id.Trace, len(q.GetOutcomeIndexes()))
+	traces := make([]model.TraceKey, len(q.GetOutcomeIndexes()))
 	for i := range traces {
-		copy(traces[i][:], q.GetTraceIds()[16*i:])
+		traces[i] = model.TraceKey{Tenant: tenant.FromContext(ctx), ID: id.Trace(q.GetTraceIds()[16*i:])}
 	}
 	return dc.cfg.Store.MarkReconciled(dc.cfg.Now(), traces, amended)
 }
 
 // amend rewrites a stored trace with the threshold of d, so that all replicas agree on it.
-func (dc *Decider) amend(t id.Trace, d *samplingv1.Decision) (tracestore.Fragment, error) {
+func (dc *Decider) amend(t model.TraceKey, d *samplingv1.Decision) (tracestore.Fragment, error) {
 	summary, view, err := tracestore.ReadView(dc.cfg.Store, t)
 	if err != nil {
 		return tracestore.Fragment{}, err
@@ -172,5 +173,5 @@ func (dc *Decider) amend(t id.Trace, d *samplingv1.Decision) (tracestore.Fragmen
 	}
 	spans := model.Encode(new(otlp.Writer), view.Sources, view.Entries, model.SamplingState(d))
 	summary.Proto.Policy, summary.Proto.AdjustedCount, summary.Proto.Provisional = d.GetPolicy(), d.GetAdjustedCount(), false
-	return tracestore.Fragment{Trace: t, Summary: summary, Spans: spans, ReplacesAll: true}, nil
+	return tracestore.Fragment{Trace: t.ID, Summary: summary, Spans: spans, ReplacesAll: true}, nil
 }

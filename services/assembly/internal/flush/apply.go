@@ -21,9 +21,9 @@ const maxGrowth = 4
 
 // applyDecision keeps or drops the spans of a trace and adds the resulting writes to c.
 func (fl *Flusher) applyDecision(r decision.DecidedTrace, c *tracestore.Commit) (checkpoint.Outcome, error) {
-	o := checkpoint.Outcome{Trace: r.Trace.ID, Parts: r.Trace.Parts, Duplicates: r.Trace.Duplicates}
+	o := checkpoint.Outcome{Trace: r.Trace.ID, Parts: r.Trace.Parts, Duplicates: r.Trace.Duplicates, Conflicting: r.Trace.Conflicting}
 	if r.Decision.GetVerdict() == samplingv1.Verdict_VERDICT_FORGOTTEN {
-		known, err := fl.cfg.Decider.Recall(r.Trace.ID, c.Time)
+		known, err := fl.cfg.Decider.Recall(r.Trace.Key(), c.Time)
 		if err != nil {
 			return o, err
 		}
@@ -37,7 +37,7 @@ func (fl *Flusher) applyDecision(r decision.DecidedTrace, c *tracestore.Commit) 
 	late := false
 	if r.Proposed != nil { // a trace without an earlier decision cannot have been dropped
 		var err error
-		if late, err = fl.cfg.Store.Dropped(r.Trace.ID, c.Time); err != nil {
+		if late, err = fl.cfg.Store.Dropped(r.Trace.Key(), c.Time); err != nil {
 			return o, err
 		}
 	}
@@ -48,7 +48,7 @@ func (fl *Flusher) applyDecision(r decision.DecidedTrace, c *tracestore.Commit) 
 			fl.cfg.LateErrors.Add(context.Background(), 1)
 		}
 	}
-	c.Dropped = append(c.Dropped, r.Trace.ID)
+	c.Dropped = append(c.Dropped, r.Trace.Key())
 	return o, nil
 }
 
@@ -61,7 +61,7 @@ func (fl *Flusher) keep(r decision.DecidedTrace, o *checkpoint.Outcome, c *trace
 	}
 	m := mergeResult{view: &fl.view, fresh: t.Entries}
 	phase, provisional := assemblyv1.TracePhase_TRACE_PHASE_SETTLED, r.Provisional != nil
-	key, stored, err := fl.storageID(t, c.Time)
+	key, stored, err := fl.storageKey(t, c.Time)
 	switch {
 	case errors.Is(err, tracestore.ErrNotFound):
 		o.NewKept = true
@@ -79,8 +79,11 @@ func (fl *Flusher) keep(r decision.DecidedTrace, o *checkpoint.Outcome, c *trace
 	}
 	o.Kept = uint64(len(m.fresh) - m.replaced)
 	o.Duplicates += uint64(m.copies)
-	o.Conflicting = uint64(m.conflicting)
-	conflicting := uint32(t.Conflicting) + uint32(m.conflicting)
+	o.Conflicting += uint64(m.conflicting)
+	if fl.cfg.Forwarder != nil {
+		o.Forwarded = uint64(len(m.fresh))
+	}
+	conflicting := uint32(o.Conflicting)
 	if len(m.fresh) == 0 {
 		if conflicting > 0 {
 			c.Annotations = append(c.Annotations, tracestore.Annotation{Trace: key, Conflicting: conflicting})
@@ -94,15 +97,15 @@ func (fl *Flusher) keep(r decision.DecidedTrace, o *checkpoint.Outcome, c *trace
 	if spans.Request = fl.retain(spans.Request); len(spans.Request) > MaxRoundBytes {
 		fl.out = otlp.Writer{} // release its equally large buffer
 	}
-	summary := model.Summarize(key, m.view, phase, r.Decision)
+	summary := model.Summarize(key.ID, m.view, phase, r.Decision)
 	summary.Proto.Provisional = provisional
-	summary.SetClocks(fl.cfg.Clocks, stored, m.view, c.Time)
+	summary.SetClocks(fl.cfg.Clocks.Get(t.Tenant), stored, m.view, c.Time)
 	summary.Proto.SettleTime = timestamppb.New(c.Time)
 	if stored != nil {
 		summary.Annotate(stored.Proto.GetTruncatedSpanCount(), stored.Proto.GetConflictingCopies())
 	}
 	summary.Annotate(0, conflicting)
-	f := tracestore.Fragment{Trace: key, Summary: summary, Spans: spans, ReplacesSome: m.replaced > 0}
+	f := tracestore.Fragment{Trace: key.ID, Summary: summary, Spans: spans, ReplacesSome: m.replaced > 0}
 	rewriteID(&f, t.ID)
 	c.Fragments = append(c.Fragments, f)
 	return nil

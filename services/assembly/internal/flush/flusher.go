@@ -5,13 +5,12 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
 
-	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/pkg/trace/skew"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
@@ -46,8 +45,8 @@ type Config struct {
 	Store       tracestore.Store
 	Forwarder   *forwarder.Forwarder // optional
 	SpanMetrics *spanmetrics.Recorder
-	Clocks      *skew.Estimator
-	Faults      *control.FaultRegistry // changes are committed with each round
+	Clocks      *tenant.Map[*skew.Estimator]
+	Faults      *tenant.Map[*control.FaultRegistry] // changes are committed with each round
 	ReportFault func(control.Fault, time.Time)
 
 	Now        func() time.Time
@@ -56,13 +55,14 @@ type Config struct {
 	LateErrors metric.Int64Counter     // dropped traces with a late error span
 }
 
-// Flusher moves traces from the live buffer to the store. Only Quality and ConflictingCopies are
+// Flusher moves traces from the live buffer to the store. Only Quality and Forget are
 // safe for concurrent use.
 type Flusher struct {
-	cfg         Config
-	detectors   faultDetectors
-	quality     qualityCounter
-	conflicting atomic.Uint64
+	cfg       Config
+	detectors *tenant.Map[*faultDetectors]
+	quality   *tenant.Map[*qualityCounter]
+	analyzer  control.Analyzer
+	analyzed  model.ControlTrace // reused input of analyzer
 
 	view      model.TraceView
 	loaded    *livetraces.Trace // the trace in view
@@ -76,16 +76,30 @@ type Flusher struct {
 }
 
 // New returns a Flusher.
-func New(cfg Config) *Flusher { return &Flusher{cfg: cfg, detectors: newFaultDetectors(&cfg)} }
+func New(cfg Config) *Flusher {
+	return &Flusher{
+		cfg:       cfg,
+		detectors: tenant.NewMap(func() *faultDetectors { return newFaultDetectors(&cfg) }),
+		quality:   tenant.NewMap(func() *qualityCounter { return new(qualityCounter) }),
+	}
+}
 
 // Stalled reports whether the last commit failed and has yet to be retried successfully.
 func (fl *Flusher) Stalled() bool { return fl.uncommitted != nil }
 
 // Quality returns the data quality counts, sorted by service.
-func (fl *Flusher) Quality() *assemblyv1.ListQualityResponse { return fl.quality.list() }
+func (fl *Flusher) Quality(tenant string) *assemblyv1.ListQualityResponse {
+	return fl.quality.Peek(tenant).list()
+}
 
-// ConflictingCopies returns the number of duplicate spans that contradicted another copy.
-func (fl *Flusher) ConflictingCopies() uint64 { return fl.conflicting.Load() }
+// Forget discards the in-memory results of inspecting the traces of a tenant.
+func (fl *Flusher) Forget(tenant string) {
+	fl.detectors.Delete(tenant)
+	fl.quality.Delete(tenant)
+	fl.cfg.Faults.Delete(tenant)
+	fl.cfg.Clocks.Delete(tenant)
+	fl.cfg.Live.ClearCache()
+}
 
 func (fl *Flusher) load(t *livetraces.Trace) {
 	t.Load(&fl.view)
@@ -213,7 +227,7 @@ func (fl *Flusher) decideBatch(ctx context.Context, r *round, traces []*livetrac
 // roundSelection tracks which waiting traces are in the current round.
 type roundSelection struct {
 	next   int // position in the waiting list
-	ids    map[id.Trace]struct{}
+	ids    map[model.TraceKey]struct{}
 	traces []*livetraces.Trace
 	// followers link to another trace, possibly in the same round, and are decided last.
 	followers []*livetraces.Trace
@@ -222,7 +236,7 @@ type roundSelection struct {
 
 func (s *roundSelection) reset() {
 	if s.ids == nil {
-		s.ids = make(map[id.Trace]struct{}, MaxRoundTraces)
+		s.ids = make(map[model.TraceKey]struct{}, MaxRoundTraces)
 	}
 	clear(s.ids)
 	clear(s.traces)
@@ -238,11 +252,11 @@ func (fl *Flusher) nextBatch() []*livetraces.Trace {
 	waiting, bytes := fl.cfg.Live.Waiting(), int64(0)
 	for ; c.next < len(waiting) && len(c.traces) < decideBatchSize && len(c.ids) < MaxRoundTraces && bytes < MaxRoundBytes; c.next++ {
 		t := waiting[c.next]
-		if _, ok := c.ids[t.ID]; ok {
+		if _, ok := c.ids[t.Key()]; ok {
 			c.more = true
 			continue
 		}
-		c.ids[t.ID] = struct{}{}
+		c.ids[t.Key()] = struct{}{}
 		bytes += t.Bytes
 		if _, follows := t.LinkTarget(); follows {
 			c.followers = append(c.followers, t)
@@ -268,7 +282,7 @@ func (fl *Flusher) addToRound(r *round, decided []decision.DecidedTrace) error {
 			return err
 		}
 		if d.Provisional != nil {
-			r.commit.Provisional = append(r.commit.Provisional, tracestore.Provisional{Trace: d.Trace.ID, Proposal: d.Provisional})
+			r.commit.Provisional = append(r.commit.Provisional, tracestore.Provisional{Tenant: d.Trace.Tenant, Trace: d.Trace.ID, Proposal: d.Provisional})
 		}
 		r.decided, r.traces, r.outcomes = append(r.decided, d), append(r.traces, d.Trace), append(r.outcomes, o)
 	}
@@ -280,7 +294,11 @@ func (fl *Flusher) commit(r *round) error {
 	r.done = fl.cfg.Ledger.Apply(&r.commit, r.outcomes)
 	fl.cfg.Live.Advance(r.traces, control.EventSample, control.EventPropagate)
 	fl.detectControlFaults(r.decided, r.outcomes, &r.commit)
-	fl.quality.record(r.traces, r.outcomes)
+	for i, t := range r.traces {
+		if t.Quality != nil {
+			fl.quality.Get(t.Tenant).record(t.Quality, &r.outcomes[i])
+		}
+	}
 	if err := fl.persist(r); err != nil {
 		fl.uncommitted = r
 		return err

@@ -32,7 +32,7 @@ func (fl *Flusher) inspect(traces []*livetraces.Trace) {
 		fl.load(t)
 		fl.examine(t, fl.cfg.SpanMetrics.RecordTrace(&fl.view, now), now)
 		if i < inspectSample {
-			clocks.Observe(fl.cfg.Clocks, fl.view.ClockTrace(), now)
+			clocks.Observe(fl.cfg.Clocks.Get(t.Tenant), fl.view.ClockTrace(), now)
 			t.Quality = &model.TraceQuality{
 				Services: slices.Clone(fl.view.Services), Complete: model.MissingSpans(fl.view.Tree) == 0, Conflicting: t.Conflicting > 0,
 			}
@@ -54,16 +54,14 @@ func (fl *Flusher) inspectRemaining() {
 // maxOrphanedTraces bounds the traces tracked while waiting for a missing parent.
 const maxOrphanedTraces = 10_000
 
-// faultDetectors holds the state of control-flow fault detection.
+// faultDetectors holds one tenant's state of control-flow fault detection.
 type faultDetectors struct {
-	perTrace    control.Analyzer
 	orphans     *control.OrphanTracker
 	propagation *control.PropagationDetector
-	trace       model.ControlTrace
 }
 
-func newFaultDetectors(cfg *Config) faultDetectors {
-	return faultDetectors{
+func newFaultDetectors(cfg *Config) *faultDetectors {
+	return &faultDetectors{
 		orphans: control.NewOrphanTracker(cfg.OrphanTimeout, maxOrphanedTraces),
 		// Spans arrive soon after they end, and a trace closes when idle or at its maximum wait.
 		propagation: control.NewPropagationDetector(cfg.TraceMaxWait + 2*cfg.TraceIdleTimeout),
@@ -72,24 +70,21 @@ func newFaultDetectors(cfg *Config) faultDetectors {
 
 // examine runs the fault detectors on t, which must be loaded in the view.
 func (fl *Flusher) examine(t *livetraces.Trace, unmatched []spanmetrics.UnmatchedCall, now time.Time) {
-	w, tv := &fl.detectors, &fl.view
-	w.trace = model.ControlTrace{TraceView: tv, TraceID: t.ID}
-	t.Signs = w.perTrace.Analyze(&w.trace)
-	for i := range t.Signs.Faults {
-		fl.cfg.ReportFault(t.Signs.Faults[i], now)
-	}
+	w, tv := fl.detectors.Get(t.Tenant), &fl.view
+	fl.analyzed = model.ControlTrace{TraceView: tv, TraceID: t.ID}
+	t.Signs = fl.analyzer.Analyze(&fl.analyzed)
+	fl.report(t.Tenant, now, t.Signs.Faults...)
 	t.Signs.Faults = nil
 	if f, ok := tv.ReuseFault(t.ID); ok {
-		fl.cfg.ReportFault(f, now)
+		fl.report(t.Tenant, now, f)
 	}
-	fl.conflicting.Add(t.Conflicting)
 	for _, c := range unmatched {
 		e := &tv.Entries[c.Span]
 		if !w.propagation.WantsCall(c.Server, e.Start, e.End, now) {
 			continue
 		}
 		w.propagation.AddCall(c.Server, control.Call{
-			Trace: t.ID, Span: e.ID, Client: tv.Service(c.Span), Start: e.Start, End: e.End,
+			Trace: t.ID, Span: e.ID, Client: tv.ServiceID(c.Span), Start: e.Start, End: e.End,
 			URL: tv.AttrText(c.Span, "url.full", "http.url", "url.path", "http.target"),
 		}, now)
 	}
@@ -97,7 +92,7 @@ func (fl *Flusher) examine(t *livetraces.Trace, unmatched []spanmetrics.Unmatche
 		// A root with a link started a new trace deliberately.
 		if e := &tv.Entries[i]; tree.Kind(e.Kind) == tree.Server && e.Links == 0 && w.propagation.WantsRequest(e.Start, e.End) {
 			w.propagation.AddRequest(control.Request{
-				Trace: t.ID, Span: e.ID, Service: tv.Service(i), Operation: tv.Operation(i), Start: e.Start, End: e.End,
+				Trace: t.ID, Span: e.ID, Service: tv.ServiceID(i), Operation: tv.Operation(i), Start: e.Start, End: e.End,
 				Address: tv.AttrText(i, "server.address", "net.host.name"), Path: tv.AttrText(i, "url.path", "http.target"),
 			})
 		}
@@ -108,19 +103,21 @@ func (fl *Flusher) examine(t *livetraces.Trace, unmatched []spanmetrics.Unmatche
 func (fl *Flusher) detectControlFaults(decided []decision.DecidedTrace, outcomes []checkpoint.Outcome, c *tracestore.Commit) {
 	for i, r := range decided {
 		t, late := r.Trace, outcomes[i].Late()
-		if !late {
-			fl.detectors.orphans.Watch(t.ID, t.Signs.Orphans, c.Time)
-		} else if fl.detectors.orphans.Watched(t.ID) {
+		if orphans := fl.detectors.Get(t.Tenant).orphans; !late {
+			orphans.Watch(t.ID, t.Signs.Orphans, c.Time)
+		} else if orphans.Watched(t.ID) {
 			for j := range t.Entries {
-				fl.detectors.orphans.ObserveSpan(t.ID, t.Entries[j].ID, c.Time)
+				orphans.ObserveSpan(t.ID, t.Entries[j].ID, c.Time)
 			}
 		}
-		fl.conflicting.Add(outcomes[i].Conflicting)
 		fl.detectConflict(r, &outcomes[i], c.Time)
 	}
-	var err error
-	if c.Faults, err = fl.cfg.Faults.Changes(); err != nil {
-		fl.cfg.Log.Error("failed to encode control faults", "error", err)
+	c.Faults = make(map[string][]control.SavedFault)
+	for tenant, registry := range fl.cfg.Faults.All() {
+		var err error
+		if c.Faults[tenant], err = registry.Changes(); err != nil {
+			fl.cfg.Log.Error("failed to encode control faults", "error", err)
+		}
 	}
 }
 
@@ -144,16 +141,22 @@ func (fl *Flusher) detectConflict(r decision.DecidedTrace, o *checkpoint.Outcome
 	fl.load(r.Trace)
 	tv := &fl.view
 	at, _ := tv.First()
-	f := control.Fault{Cause: cause, Trace: r.Trace.ID, Location: control.Location{Service: tv.Service(at), Operation: tv.Operation(at)}}
+	f := control.Fault{Cause: cause, Trace: r.Trace.ID, Location: control.Location{Service: tv.ServiceID(at), Operation: tv.Operation(at)}}
 	f.Detail = fmt.Sprintf("%s %s: %s", f.Service, f.Operation, detail)
-	fl.cfg.ReportFault(f, now)
+	fl.report(r.Trace.Tenant, now, f)
 }
 
 // reportOverdue reports parents and propagated contexts that have not arrived in time.
 func (fl *Flusher) reportOverdue(now time.Time) {
-	for _, found := range [][]control.Fault{fl.detectors.orphans.Expire(now), fl.detectors.propagation.Detect(now)} {
-		for i := range found {
-			fl.cfg.ReportFault(found[i], now)
-		}
+	for tenant, d := range fl.detectors.All() {
+		fl.report(tenant, now, d.orphans.Expire(now)...)
+		fl.report(tenant, now, d.propagation.Detect(now)...)
+	}
+}
+
+func (fl *Flusher) report(tenant string, now time.Time, faults ...control.Fault) {
+	for _, f := range faults {
+		f.Tenant = tenant
+		fl.cfg.ReportFault(f, now)
 	}
 }

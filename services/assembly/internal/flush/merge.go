@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/services/assembly/internal/livetraces"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
@@ -25,7 +24,7 @@ const maxConflicts = 1000
 
 // merge combines the trace stored under key with t, which must be loaded in the view. The most
 // complete copy of a span wins, and the stored copy wins ties.
-func (fl *Flusher) merge(t *livetraces.Trace, key id.Trace) (m mergeResult, err error) {
+func (fl *Flusher) merge(t *livetraces.Trace, key model.TraceKey) (m mergeResult, err error) {
 	summary, view, err := tracestore.ReadView(fl.cfg.Store, key)
 	if err != nil {
 		return m, err
@@ -39,7 +38,7 @@ func (fl *Flusher) merge(t *livetraces.Trace, key id.Trace) (m mergeResult, err 
 			m.copies++
 			prev := &m.view.Entries[at]
 			order := e.Compare(prev)
-			if e.End != 0 && prev.End != 0 && (order != 0 || !bytes.Equal(m.view.Content(at), bytes.ReplaceAll(late.Content(int32(i)), t.ID[:], key[:]))) {
+			if e.End != 0 && prev.End != 0 && (order != 0 || !bytes.Equal(m.view.Content(at), bytes.ReplaceAll(late.Content(int32(i)), t.ID[:], key.ID[:]))) {
 				m.conflicting++
 			}
 			if order <= 0 || prev.End != 0 && summary.Proto.GetConflictingCopies() >= maxConflicts {

@@ -9,7 +9,6 @@ import (
 
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
-	"github.com/triflow/triflow/services/assembly/internal/livetraces"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 )
 
@@ -19,35 +18,29 @@ type qualityCounter struct {
 	byService map[string]*assemblyv1.TraceQuality
 }
 
-// record counts the sampled traces of a round. Late fragments count as inconsistent, not
-// incomplete.
-func (q *qualityCounter) record(traces []*livetraces.Trace, outcomes []checkpoint.Outcome) {
+// record counts a sampled trace. A late fragment counts as inconsistent, not incomplete.
+func (q *qualityCounter) record(t *model.TraceQuality, o *checkpoint.Outcome) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for i, t := range traces {
-		if t.Quality == nil {
-			continue
-		}
-		late := outcomes[i].Late()
-		for _, name := range t.Quality.Services {
-			if n := q.service(name); n != nil {
-				n.Traces += uint64(model.BoolToInt(!late))
-				n.Incomplete += uint64(model.BoolToInt(!late && !t.Quality.Complete))
-				n.Inconsistent += uint64(model.BoolToInt(late || t.Quality.Conflicting))
-			}
+	late := o.Late()
+	for _, service := range t.Services {
+		if n := q.service(service); n != nil {
+			n.Traces += uint64(model.BoolToInt(!late))
+			n.Incomplete += uint64(model.BoolToInt(!late && !t.Complete))
+			n.Inconsistent += uint64(model.BoolToInt(late || t.Conflicting))
 		}
 	}
 }
 
 // service returns the counts of a service, or nil at the limit. The caller holds mu.
-func (q *qualityCounter) service(name string) *assemblyv1.TraceQuality {
-	n := q.byService[name]
+func (q *qualityCounter) service(serviceID string) *assemblyv1.TraceQuality {
+	n := q.byService[serviceID]
 	if n == nil && len(q.byService) < model.MaxQualityServices {
 		if q.byService == nil {
 			q.byService = map[string]*assemblyv1.TraceQuality{}
 		}
-		n = &assemblyv1.TraceQuality{Service: name}
-		q.byService[name] = n
+		n = &assemblyv1.TraceQuality{ServiceId: serviceID}
+		q.byService[serviceID] = n
 	}
 	return n
 }
@@ -60,6 +53,6 @@ func (q *qualityCounter) list() *assemblyv1.ListQualityResponse {
 	for _, n := range q.byService {
 		resp.Services = append(resp.Services, proto.CloneOf(n))
 	}
-	slices.SortFunc(resp.Services, func(a, b *assemblyv1.TraceQuality) int { return cmp.Compare(a.GetService(), b.GetService()) })
+	slices.SortFunc(resp.Services, func(a, b *assemblyv1.TraceQuality) int { return cmp.Compare(a.GetServiceId(), b.GetServiceId()) })
 	return resp
 }

@@ -14,23 +14,23 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
-// storageID returns the ID under which t is stored and the existing summary. For a new trace it
-// returns the ID with tracestore.ErrNotFound.
-func (fl *Flusher) storageID(t *livetraces.Trace, now time.Time) (id.Trace, *model.TraceSummary, error) {
-	key := t.ID
+// storageKey returns the key under which t is stored and the existing summary. For a new trace it
+// returns the key with tracestore.ErrNotFound.
+func (fl *Flusher) storageKey(t *livetraces.Trace, now time.Time) (model.TraceKey, *model.TraceSummary, error) {
+	key := t.Key()
 	for range model.MaxReuses {
 		summary, err := fl.cfg.Store.Summary(key)
 		if err != nil || !startsAfterGap(summary, t) {
 			return key, summary, err
 		}
-		next := model.SuccessorID(key)
+		next := model.TraceKey{Tenant: t.Tenant, ID: model.SuccessorID(key.ID)}
 		if _, err := fl.cfg.Store.Summary(next); errors.Is(err, tracestore.ErrNotFound) {
 			f, reused, err := fl.collision(t, key)
 			if err != nil || !reused {
 				return key, summary, err
 			}
-			f.Detail += fmt.Sprintf("; the second is stored as trace %s", next)
-			fl.cfg.ReportFault(f, now)
+			f.Detail += fmt.Sprintf("; the second is stored as trace %s", next.ID)
+			fl.report(t.Tenant, now, f)
 			return next, nil, tracestore.ErrNotFound
 		}
 		key = next
@@ -46,7 +46,7 @@ func startsAfterGap(stored *model.TraceSummary, t *livetraces.Trace) bool {
 }
 
 // collision reports whether t is a different trace from the one stored under key.
-func (fl *Flusher) collision(t *livetraces.Trace, key id.Trace) (f control.Fault, reused bool, err error) {
+func (fl *Flusher) collision(t *livetraces.Trace, key model.TraceKey) (f control.Fault, reused bool, err error) {
 	_, combined, err := tracestore.ReadView(fl.cfg.Store, key)
 	if err != nil {
 		return f, false, err
@@ -60,7 +60,7 @@ func (fl *Flusher) collision(t *livetraces.Trace, key id.Trace) (f control.Fault
 		all = append(all, e)
 	}
 	combined.Reset(slices.Concat(sources, fl.view.Sources), all)
-	f, reused = combined.ReuseFault(key)
+	f, reused = combined.ReuseFault(key.ID)
 	return f, reused, nil
 }
 

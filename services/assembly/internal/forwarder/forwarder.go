@@ -1,6 +1,7 @@
 package forwarder
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/storage/codec"
 	"github.com/triflow/triflow/pkg/storage/wal"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
@@ -49,8 +51,10 @@ type destination struct {
 	dispatcher *handoff.Dispatcher
 }
 
-// record is a WAL record being built. Concatenated OTLP requests form a valid request.
+// record is a WAL record being built: a length-prefixed tenant and OTLP requests, whose
+// concatenation is a valid request.
 type record struct {
+	tenant      string
 	requests    [][]byte
 	spans, size int
 	// trace identifies the last request in log messages.
@@ -129,6 +133,9 @@ func (f *Forwarder) Run(ctx context.Context) error {
 // Append writes fragments to the WAL. Spans too large for a record are dropped, because retrying
 // them would block all commits.
 func (f *Forwarder) Append(ctx context.Context, fragments []tracestore.Fragment) error {
+	// Each record holds one tenant and costs a sync.
+	fragments = slices.Clone(fragments)
+	slices.SortStableFunc(fragments, func(a, b tracestore.Fragment) int { return cmp.Compare(a.Spans.Tenant, b.Spans.Tenant) })
 	var next record
 	for i := range fragments {
 		spans := &fragments[i].Spans
@@ -141,12 +148,12 @@ func (f *Forwarder) Append(ctx context.Context, fragments []tracestore.Fragment)
 			f.drop(ctx, fragments[i].Trace, request.Items, err)
 		}
 		for _, p := range parts {
-			if next.size+len(p.Bytes) > recordBytes {
+			if next.size+len(p.Bytes) > recordBytes || next.tenant != spans.Tenant {
 				if err := f.write(ctx, &next); err != nil {
 					return err
 				}
 			}
-			next.requests, next.trace = append(next.requests, p.Bytes), fragments[i].Trace
+			next.tenant, next.requests, next.trace = spans.Tenant, append(next.requests, p.Bytes), fragments[i].Trace
 			next.spans, next.size = next.spans+p.Items, next.size+len(p.Bytes)
 		}
 	}
@@ -177,7 +184,7 @@ func (f *Forwarder) write(ctx context.Context, r *record) error {
 	if len(r.requests) == 0 {
 		return nil
 	}
-	err := f.append(ctx, r.spans, r.requests)
+	err := f.append(ctx, r.spans, append([][]byte{codec.AppendBytes(nil, []byte(r.tenant))}, r.requests...))
 	if errors.Is(err, wal.ErrTooLarge) { // only possible for a single request
 		f.drop(ctx, r.trace, r.spans, err)
 		err = nil
@@ -257,8 +264,7 @@ func (s *walSource) entry(r wal.Record, err error) (handoff.Entry, error) {
 	if errors.Is(err, wal.ErrClosed) {
 		err = handoff.ErrSourceClosed
 	}
-	return handoff.Entry{Position: r.Position, Total: r.Total, Items: int(r.Weight), Payload: r.Data}, err
+	data := codec.Reader{Buf: r.Data}
+	tenant := string(data.Bytes())
+	return handoff.Entry{Position: r.Position, Total: r.Total, Items: int(r.Weight), Tenant: tenant, Payload: data.Buf}, err
 }
-
-// Total returns the number of spans appended since the WAL was created.
-func (f *Forwarder) Total() uint64 { return f.wal.Stats().Total }

@@ -112,6 +112,24 @@ func (buf *Buffer) Len() int {
 	return n
 }
 
+// TenantLen returns the number of open and waiting traces of one tenant.
+func (buf *Buffer) TenantLen(tenant string) (n int) {
+	buf.waitingMu.Lock()
+	for _, t := range buf.waiting {
+		n += model.BoolToInt(t.Tenant == tenant)
+	}
+	buf.waitingMu.Unlock()
+	for i := range buf.shards {
+		buf.shards[i].mu.Lock()
+		n += buf.shards[i].open[tenant]
+		buf.shards[i].mu.Unlock()
+	}
+	return n
+}
+
+// ClearCache discards the cached resources of all tenants.
+func (buf *Buffer) ClearCache() { buf.entities.Clear() }
+
 // Advance applies control-flow events to closed traces. An invalid transition is a bug and is
 // logged.
 func (buf *Buffer) Advance(traces []*Trace, events ...control.Event) {

@@ -24,6 +24,7 @@ const entrySize = 96
 // or counted as dropped. Different senders may push concurrently.
 func (buf *Buffer) Push(ctx context.Context, hb handoff.Batch) error {
 	b := &checkpoint.Batch{Position: hb.Position, Bytes: int64(len(hb.Payload) + hb.Items*entrySize)}
+	b.Tenant = cmp.Or(hb.Tenant, tenant.Default)
 	if err := buf.memory.acquire(ctx, b.Bytes); err != nil {
 		return fmt.Errorf("push batch %d of %s: %w", hb.Position, hb.Sender, err)
 	}
@@ -46,8 +47,7 @@ func (buf *Buffer) Push(ctx context.Context, hb handoff.Batch) error {
 		buf.deps.Ledger.EndMalformed(b)
 	default:
 		// b is not shared until its first group is in a shard.
-		b.Source = parser.source(&buf.entities)
-		b.Tenant = cmp.Or(hb.Tenant, tenant.Default)
+		b.Source = parser.source(b.Tenant, &buf.entities)
 		if !hb.ReceiveTime.IsZero() {
 			b.Received = hb.ReceiveTime.UnixNano()
 		}
@@ -157,8 +157,8 @@ func (parser *batchParser) addToGroup(i int32) {
 }
 
 // source returns a view of the payload that remains valid when the parser is reused.
-func (parser *batchParser) source(entities *entity.Cache) model.Source {
-	s := model.Source{View: otlp.Traces{Groups: parser.view.Clone()}, Keys: slices.Clone(parser.keys)}
+func (parser *batchParser) source(tenant string, entities *entity.Cache) model.Source {
+	s := model.Source{Tenant: tenant, View: otlp.Traces{Groups: parser.view.Clone()}, Keys: slices.Clone(parser.keys)}
 	parser.resolved = parser.resolved[:0]
 	for r := range s.View.Resources {
 		parser.resolved = append(parser.resolved, entities.Resolve(&s.View.Groups, int32(r)))

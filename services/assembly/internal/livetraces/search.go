@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/id"
-	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
@@ -29,7 +29,8 @@ type slotRef struct {
 
 // newestTraces collects the most recently opened traces.
 type newestTraces struct {
-	all []slotRef
+	tenant string
+	all    []slotRef
 	// since is the opening time of the oldest trace retained.
 	since int64
 	// more is set once traces have been discarded.
@@ -54,7 +55,8 @@ func (n *newestTraces) truncate() {
 }
 
 // newest returns the most recently opened traces.
-func (buf *Buffer) newest() (l newestTraces) {
+func (buf *Buffer) newest(tenant string) newestTraces {
+	l := newestTraces{tenant: tenant}
 	for n := range buf.shards {
 		for from := uint32(0); buf.shards[n].collect(from, uint32(n), &l); {
 			from += scanBatch
@@ -70,7 +72,7 @@ func (s *shard) collect(from, number uint32, to *newestTraces) (more bool) {
 	defer s.mu.Unlock()
 	until := min(from+scanBatch, s.slots.count)
 	for i := from; i < until; i++ {
-		if at := s.slots.at(i).Opened; at != 0 {
+		if at := s.slots.at(i).Opened; at != 0 && s.slots.tenant(i) == to.tenant {
 			to.add(slotRef{opened: at, shard: number, slot: i})
 		}
 	}
@@ -82,15 +84,15 @@ type liveTraceScanner struct {
 	query   *tracestore.Query
 	matcher tracestore.Matcher
 	// The start and end of the spans scanned so far, in Unix nanoseconds.
-	position blockstore.Position
-	end      uint64
-	next     int // index of the next span
-	scratch  Trace
-	found    []blockstore.Position
+	start   int64
+	end     uint64
+	next    int // index of the next span
+	scratch Trace
+	found   []model.Match
 }
 
 func (sc *liveTraceScanner) reset() {
-	sc.matcher, sc.position, sc.end, sc.next = sc.query.Matcher(), blockstore.Position{Start: math.MaxInt64}, 0, 0
+	sc.matcher, sc.start, sc.end, sc.next = sc.query.Matcher(), math.MaxInt64, 0, 0
 }
 
 // scan examines up to limit more spans and reports whether any remain.
@@ -100,7 +102,7 @@ func (sc *liveTraceScanner) scan(t *Trace, limit int) (more bool) {
 		e := &t.Entries[sc.next]
 		sc.matcher.AddEntry(&t.Parts[e.Part].Batch.View, e, t.service(e))
 		if at := cmp.Or(e.Start, e.End); at != 0 {
-			sc.position.Start = min(sc.position.Start, int64(at))
+			sc.start = min(sc.start, int64(at))
 		}
 		sc.end = max(sc.end, e.Start, e.End)
 	}
@@ -109,15 +111,14 @@ func (sc *liveTraceScanner) scan(t *Trace, limit int) (more bool) {
 
 // finish records a fully scanned trace if it matches.
 func (sc *liveTraceScanner) finish(t id.Trace, opened int64) {
-	sc.position.ID = t
 	duration := int64(0)
 	if sc.end == 0 {
-		sc.position.Start = opened
+		sc.start = opened
 	} else {
-		duration = int64(sc.end) - sc.position.Start
+		duration = int64(sc.end) - sc.start
 	}
-	if sc.matcher.Matches() && sc.query.MatchesTimes(sc.position.Start, time.Duration(duration)) {
-		sc.found = append(sc.found, sc.position)
+	if sc.matcher.Matches() && sc.query.MatchesTimes(sc.start, time.Duration(duration)) {
+		sc.found = append(sc.found, model.TraceKey{Tenant: sc.query.Tenant, ID: t}.Match(sc.start))
 	}
 }
 
@@ -128,7 +129,7 @@ func (sc *liveTraceScanner) scanOpen(s *shard, o slotRef) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		l := s.slots.at(o.slot)
-		if l.Opened != o.opened {
+		if l.Opened != o.opened || s.slots.tenant(o.slot) != sc.query.Tenant {
 			return false
 		}
 		if more = sc.scan(s.slots.peek(o.slot, &sc.scratch), scanBatch); !more {
@@ -143,6 +144,7 @@ func (sc *liveTraceScanner) scanOpen(s *shard, o slotRef) {
 // scanWaiting scans closed traces, newest first, and reports whether it stopped early. A concurrent
 // flush can cause a trace to be scanned twice, but never skipped.
 func (buf *Buffer) scanWaiting(g *liveTraceScanner) (more bool) {
+	scanned := 0
 	step := func(until int) (from int) {
 		buf.waitingMu.Lock()
 		defer buf.waitingMu.Unlock()
@@ -150,6 +152,11 @@ func (buf *Buffer) scanWaiting(g *liveTraceScanner) (more bool) {
 		for spans := 0; from > 0 && spans < scanBatch; {
 			from--
 			t := buf.waiting[from]
+			if t.Tenant != g.query.Tenant {
+				spans++
+				continue
+			}
+			scanned++
 			g.reset()
 			g.scan(t, len(t.Entries))
 			g.finish(t.ID, t.Opened)
@@ -158,7 +165,7 @@ func (buf *Buffer) scanWaiting(g *liveTraceScanner) (more bool) {
 		return from
 	}
 	until := step(math.MaxInt)
-	for first := until; until > 0 && first-until < MaxScannedTraces; {
+	for until > 0 && scanned < MaxScannedTraces {
 		until = step(until)
 	}
 	return until > 0
@@ -166,9 +173,9 @@ func (buf *Buffer) scanWaiting(g *liveTraceScanner) (more bool) {
 
 // Search returns the positions of the live traces that match q, unordered and possibly repeated,
 // and reports whether the scan was truncated. It ignores the limit and cursor of q.
-func (buf *Buffer) Search(q *tracestore.Query) (found []blockstore.Position, more bool) {
+func (buf *Buffer) Search(q *tracestore.Query) (found []model.Match, more bool) {
 	g := liveTraceScanner{query: q}
-	last := buf.newest()
+	last := buf.newest(q.Tenant)
 	for _, o := range last.all {
 		g.scanOpen(&buf.shards[o.shard], o)
 	}

@@ -16,7 +16,8 @@ type shard struct {
 	index traceIndex
 	slots slotTable
 	wheel timingWheel
-	due   []uint32 // reused by close
+	open  map[string]int // number of traces by tenant
+	due   []uint32       // reused by close
 	// failed lists open traces that received their first error since the last DrainFailed.
 	failed []model.TraceKey
 }
@@ -31,6 +32,10 @@ func (s *shard) insert(b *checkpoint.Batch, parser *batchParser, g spanGroup, no
 	if !known {
 		at = s.slots.alloc(*key, b.Received, now)
 		s.index.add(key, at)
+		if s.open == nil {
+			s.open = make(map[string]int)
+		}
+		s.open[b.Tenant]++
 	}
 	before := *s.slots.progress(at)
 	fresh = s.slots.add(at, b, parser, g, fresh)
@@ -95,6 +100,7 @@ func (s *shard) closeSlots(due []uint32, now int64, limits *Limits, dst []*Trace
 				t.Due, t.EarlyReason = now, "; decided early: memory pressure"
 			}
 			s.index.remove(&t.ID, slot)
+			s.open[t.Tenant]--
 			dst = append(dst, t)
 		}
 	}

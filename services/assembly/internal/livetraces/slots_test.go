@@ -66,7 +66,7 @@ func TestSlotsMatchTraceObjects(t *testing.T) {
 			}
 			require.NoError(t, in.parse(EncodeRequest(t, ServiceSpans("a", rapid.SliceOfN(rapid.Custom(drawSpan), 1, 9).Draw(t, "spans")...),
 				ServiceSpans("b", rapid.SliceOfN(rapid.Custom(drawSpan), 0, 2).Draw(t, "more")...))))
-			b := &checkpoint.Batch{Source: in.source(&services)}
+			b := &checkpoint.Batch{Source: in.source("", &services)}
 			want := existing[at]
 			want.Parts = append(want.Parts, checkpoint.Part{Batch: b, Spans: uint64(in.groups[0].spans)})
 			var fresh []int32

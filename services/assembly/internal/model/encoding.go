@@ -17,8 +17,8 @@ var ErrCorruptSummary = errors.New("corrupt trace summary")
 
 // SummaryVersion is the first byte of an encoded summary:
 //
-//	version, protobuf summary, groups × (service, operation, failed), more, tenants, outline
-const SummaryVersion = 2
+//	version, protobuf summary, groups × (service, operation, failed), more, tenant, outline
+const SummaryVersion = 3
 
 // AppendSummary encodes a summary for storage or for a peer.
 func AppendSummary(dst []byte, r *TraceSummary) ([]byte, error) {
@@ -32,10 +32,7 @@ func AppendSummary(dst []byte, r *TraceSummary) ([]byte, error) {
 		dst = codec.AppendBytes(codec.AppendBytes(dst, []byte(g.Service)), []byte(g.Operation))
 		dst = codec.AppendBool(dst, g.Failed)
 	}
-	dst = binary.AppendUvarint(codec.AppendBool(dst, r.MoreGroups), uint64(len(r.Tenants)))
-	for _, t := range r.Tenants {
-		dst = codec.AppendBytes(dst, []byte(t))
-	}
+	dst = codec.AppendBytes(codec.AppendBool(dst, r.MoreGroups), []byte(r.Tenant))
 	return codec.AppendBytes(dst, r.Outline), nil
 }
 
@@ -57,9 +54,7 @@ func ParseSummary(b []byte) (*TraceSummary, error) {
 		summary.Groups = append(summary.Groups, Group{Service: string(r.Bytes()), Operation: string(r.Bytes()), Failed: r.Bool()})
 	}
 	summary.MoreGroups = r.Bool()
-	for n := r.Uvarint(); n > 0 && !r.Failed; n-- {
-		summary.Tenants = append(summary.Tenants, string(r.Bytes()))
-	}
+	summary.Tenant = string(r.Bytes())
 	summary.Outline = slices.Clone(r.Bytes())
 	if r.Failed {
 		return nil, ErrCorruptSummary
@@ -69,8 +64,8 @@ func ParseSummary(b []byte) (*TraceSummary, error) {
 
 // chunkVersion is the first byte of a chunk:
 //
-//	version, kind, arrival count, arrivals × (spans, time, tenant), OTLP request
-const chunkVersion = 3
+//	version, kind, tenant, arrival count, arrivals × (spans, time), OTLP request
+const chunkVersion = 4
 
 // ChunkKind is the relation of a chunk to the earlier chunks of its trace.
 type ChunkKind uint8
@@ -86,9 +81,10 @@ const (
 
 // AppendChunk encodes spans for storage or for a peer.
 func AppendChunk(dst []byte, spans *Spans, kind ChunkKind) []byte {
-	dst = binary.AppendUvarint(append(dst, chunkVersion, byte(kind)), uint64(len(spans.Arrivals)))
+	dst = codec.AppendBytes(append(dst, chunkVersion, byte(kind)), []byte(spans.Tenant))
+	dst = binary.AppendUvarint(dst, uint64(len(spans.Arrivals)))
 	for _, a := range spans.Arrivals {
-		dst = codec.AppendBytes(binary.AppendVarint(binary.AppendUvarint(dst, a.Spans), a.Time), []byte(a.Tenant))
+		dst = binary.AppendVarint(binary.AppendUvarint(dst, a.Spans), a.Time)
 	}
 	return append(dst, spans.Request...)
 }
@@ -100,9 +96,9 @@ func ParseChunk(b []byte) (spans Spans, kind ChunkKind, err error) {
 	}
 	r := codec.Reader{Buf: b[1:]}
 	kind = ChunkKind(r.Byte())
+	spans.Tenant = string(r.Bytes())
 	for n := r.Uvarint(); n > 0 && !r.Failed; n-- {
 		a := Arrival{Spans: r.Uvarint(), Time: r.Varint()}
-		a.Tenant = string(r.Bytes())
 		spans.Arrivals = append(spans.Arrivals, a)
 	}
 	if r.Failed {

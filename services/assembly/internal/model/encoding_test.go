@@ -32,7 +32,8 @@ func TestChunkRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		spans := Spans{Request: rapid.SliceOf(rapid.Byte()).Draw(t, "request")}
 		for range rapid.IntRange(0, 4).Draw(t, "arrivals") {
-			spans.Arrivals = append(spans.Arrivals, Arrival{rapid.Uint64().Draw(t, "spans"), rapid.Int64().Draw(t, "time"), rapid.String().Draw(t, "tenant")})
+			spans.Arrivals = append(spans.Arrivals, Arrival{rapid.Uint64().Draw(t, "spans"), rapid.Int64().Draw(t, "time")})
+			spans.Tenant = rapid.String().Draw(t, "tenant")
 		}
 		kind := ChunkKind(rapid.IntRange(0, 2).Draw(t, "kind"))
 		got, gotKind, err := ParseChunk(AppendChunk(nil, &spans, kind))

@@ -100,7 +100,7 @@ func (tv *TraceView) ReuseFault(t id.Trace) (f control.Fault, ok bool) {
 		return f, false
 	}
 	f = control.Fault{Cause: control.ReusedID, Trace: t, Spans: []id.Span{tv.Entries[earlier].ID, tv.Entries[later].ID}}
-	f.Client, f.Service, f.Operation = tv.Service(earlier), tv.Service(later), tv.Operation(later)
+	f.Client, f.Service, f.Operation = tv.ServiceID(earlier), tv.ServiceID(later), tv.Operation(later)
 	f.Detail = fmt.Sprintf("%s and %s share a trace ID but are unconnected and started %v apart",
 		tv.Title(earlier), tv.Title(later), Duration(tv.Tree.Spans[later].Start-tv.Tree.Spans[earlier].Start).Round(time.Second))
 	return f, true

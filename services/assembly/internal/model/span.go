@@ -8,12 +8,6 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 )
 
-// TraceKey identifies a trace. The same ID in two tenants denotes two unrelated traces.
-type TraceKey struct {
-	Tenant string
-	ID     id.Trace
-}
-
 // Source is a scanned OTLP request. View.Spans is empty; entries locate the spans instead.
 type Source struct {
 	View otlp.Traces
@@ -64,6 +58,7 @@ func (e *Entry) Failed() bool { return e.Status == otlp.StatusError }
 
 // Spans is an encoded set of spans of one trace.
 type Spans struct {
+	Tenant string
 	// Request is an OTLP export request.
 	Request []byte
 	// Arrivals covers the spans in request order. It may cover only a prefix.
@@ -86,6 +81,5 @@ const minSpanBytes = 28
 type Arrival struct {
 	Spans uint64
 	// Time is in Unix nanoseconds, or 0 if unknown.
-	Time   int64
-	Tenant string
+	Time int64
 }

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
@@ -20,13 +21,12 @@ import (
 
 // TraceSummary describes a trace for listing, searching and aggregation.
 type TraceSummary struct {
-	Proto *assemblyv1.TraceSummary
+	Tenant string
+	Proto  *assemblyv1.TraceSummary
 	// Groups holds up to MaxGroups distinct pairs of service and operation, sorted.
 	Groups []Group
 	// MoreGroups is set if Groups was truncated.
 	MoreGroups bool
-	// Tenants lists the known senders, sorted.
-	Tenants []string
 	// Outline holds an encoded SpanOutline per span, or is empty for a large trace.
 	Outline []byte
 	// Corrupt is set on read if some spans are unreadable. It is not stored.
@@ -35,7 +35,7 @@ type TraceSummary struct {
 	FoundAt blockstore.Position
 }
 
-// Group represents the spans that share a service and an operation.
+// Group represents the spans that share a service ID and an operation.
 type Group struct {
 	Service, Operation string
 	// Failed is set if any of the spans has an error.
@@ -59,7 +59,7 @@ func (ts *TraceSummary) Position() blockstore.Position {
 	if ts.FoundAt != (blockstore.Position{}) {
 		return ts.FoundAt
 	}
-	return blockstore.Position{Start: ts.Start().UnixNano(), ID: ts.ID()}
+	return TraceKey{ts.Tenant, ts.ID()}.Match(ts.Start().UnixNano()).Position
 }
 
 // Summarize builds the summary of a trace. d is nil for a live trace.
@@ -69,11 +69,13 @@ func Summarize(t id.Trace, tv *TraceView, phase assemblyv1.TracePhase, d *sampli
 	s := &assemblyv1.TraceSummary{
 		TraceId:       t.String(),
 		RootService:   tv.Service(first),
+		RootServiceId: tv.ServiceID(first),
 		RootOperation: tv.Operation(first),
 		StartTime:     timestamppb.New(tv.start()),
 		Duration:      durationpb.New(Duration(tv.Tree.End - tv.Tree.Start)),
 		SpanCount:     uint32(len(tv.Entries)),
-		Services:      slices.Clone(tv.Services),
+		Services:      serviceNames(tv.Services),
+		ServiceIds:    slices.Clone(tv.Services),
 		State:         assemblyv1.TraceState_TRACE_STATE_OPEN,
 		Phase:         phase,
 
@@ -92,9 +94,9 @@ func Summarize(t id.Trace, tv *TraceView, phase assemblyv1.TracePhase, d *sampli
 		s.Policy, s.AdjustedCount = d.GetPolicy(), d.GetAdjustedCount()
 		s.State, s.IncompleteReason = completeness(tv.Tree)
 	}
-	result := &TraceSummary{Proto: s}
+	result := &TraceSummary{Tenant: tv.Tenant(), Proto: s}
 	result.Groups, result.MoreGroups = tv.groups()
-	result.Tenants, result.Outline = tv.tenants(), tv.outline(result)
+	result.Outline = tv.outline(result)
 	return result
 }
 
@@ -133,15 +135,14 @@ func (ts *TraceSummary) markIncomplete(reason string) {
 	}
 }
 
-// tenants returns the known senders, sorted.
-func (tv *TraceView) tenants() (all []string) {
-	for i := range tv.Entries {
-		t := tv.Sources[tv.Entries[i].Part].Tenant
-		if at, found := slices.BinarySearch(all, t); !found && t != "" {
-			all = slices.Insert(all, at, t)
-		}
+// serviceNames returns the distinct names of service IDs, sorted.
+func serviceNames(ids []string) []string {
+	names := make([]string, len(ids))
+	for i, service := range ids {
+		names[i] = entity.ServiceName(service)
 	}
-	return all
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // errorMessage returns the status message of span i, or its name if there is none.
@@ -260,5 +261,5 @@ type TraceQuality struct {
 	Complete, Conflicting bool
 }
 
-// MaxQualityServices bounds the services with data quality counts. Further services are ignored.
+// MaxQualityServices bounds the services per tenant with data quality counts. Others are ignored.
 const MaxQualityServices = 1000

@@ -197,7 +197,7 @@ func ParseView(fragments []Spans) (*TraceView, error) {
 				entries = append(entries, NewEntry(&spans[i], int32(len(sources))))
 			}
 			source := s
-			source.Received, source.Tenant = a.Time, a.Tenant
+			source.Received, source.Tenant = a.Time, f.Tenant
 			sources, spans = append(sources, &source), spans[n:]
 		}
 	}
@@ -225,13 +225,15 @@ func Encode(w *otlp.Writer, sources []*Source, entries []Entry, sampled threshol
 		bytes += int(entries[i].Raw.Len) + spanOverhead
 	}
 	w.Grow(bytes)
+	var tenant string
 	var arrivals []Arrival
 	var state []byte
 	for _, i := range order {
 		e := &entries[i]
 		from := sources[e.Part]
-		if n := len(arrivals); n == 0 || arrivals[n-1].Time != from.Received || arrivals[n-1].Tenant != from.Tenant {
-			arrivals = append(arrivals, Arrival{Time: from.Received, Tenant: from.Tenant})
+		tenant = from.Tenant
+		if n := len(arrivals); n == 0 || arrivals[n-1].Time != from.Received {
+			arrivals = append(arrivals, Arrival{Time: from.Received})
 		}
 		arrivals[len(arrivals)-1].Spans++
 		v, span := &sources[e.Part].View, otlp.Span{Raw: e.Raw, Scope: e.Scope, TraceState: e.State}
@@ -242,15 +244,15 @@ func Encode(w *otlp.Writer, sources []*Source, entries []Entry, sampled threshol
 		state = threshold.AppendState(state[:0], v.BytesOf(e.State), sampled)
 		w.AddSpanWithTraceState(v, &span, state)
 	}
-	return Spans{Request: w.Bytes(), Arrivals: arrivals}
+	return Spans{Tenant: tenant, Request: w.Bytes(), Arrivals: arrivals}
 }
 
 // Title returns the service and name of span i, for messages.
 func (tv *TraceView) Title(i int32) string { return tv.Service(i) + " " + tv.Operation(i) }
 
-// Frame returns the service and operation of span i.
+// Frame returns the service ID and operation of span i.
 func (tv *TraceView) Frame(i int32) flame.Frame {
-	return flame.Frame{Service: tv.Service(i), Operation: tv.Operation(i)}
+	return flame.Frame{Service: tv.ServiceID(i), Operation: tv.Operation(i)}
 }
 
 // Span returns the request that contains span i and a reference for reading its attributes.

@@ -1,6 +1,7 @@
 package query
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -18,7 +19,7 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
-// MaxFaults is the capacity of each replica's control-flow fault registry.
+// MaxFaults is the number of control-flow faults that a replica keeps per tenant.
 const MaxFaults = 1000
 
 // Local reads the data of this replica only. It is safe for concurrent use.
@@ -26,26 +27,27 @@ type Local struct {
 	Live          *livetraces.Buffer
 	Store         tracestore.Store
 	SpanMetrics   *spanmetrics.Recorder
-	FaultRegistry *control.FaultRegistry
-	Clocks        *skew.Estimator
-	Ledger        func() *assemblyv1.GetLedgerResponse
-	Quality       func() *assemblyv1.ListQualityResponse
+	FaultRegistry *tenant.Map[*control.FaultRegistry]
+	Clocks        *tenant.Map[*skew.Estimator]
+	Ledger        func(tenant string) *assemblyv1.GetLedgerResponse
+	Quality       func(tenant string) *assemblyv1.ListQualityResponse
+	Forget        func(tenant string) // discards in-memory data derived from traces
 	Now           func() time.Time
 }
 
 // Trace reads a live or stored trace. Once a trace is stored, its late spans are visible only after
 // they are flushed too. It returns tracestore.ErrNotFound for an unknown trace.
-func (l *Local) Trace(t id.Trace) (*Trace, error) {
-	live := l.Live.Snapshots(tenant.Default, t)[0] // read first, so that a concurrent flush cannot hide the trace
+func (l *Local) Trace(t model.TraceKey) (*Trace, error) {
+	live := l.Live.Snapshots(t.Tenant, t.ID)[0] // read first, so that a concurrent flush cannot hide the trace
 	summary, spans, err := l.Store.Trace(t)
 	if errors.Is(err, tracestore.ErrNotFound) && len(live.Spans) > 0 {
-		return newLiveTrace(t, live.Spans, live.State)
+		return newLiveTrace(t.ID, live.Spans, live.State)
 	}
 	if err != nil {
 		return nil, err
 	}
 	if len(spans) == 0 {
-		return nil, fmt.Errorf("read trace %s: stored spans are corrupt", t)
+		return nil, fmt.Errorf("read trace %s: stored spans are corrupt", t.ID)
 	}
 	r := &Trace{Summary: summary, Spans: spans}
 	r.View, err = model.ParseView(spans)
@@ -64,7 +66,7 @@ func newLiveTrace(t id.Trace, spans []model.Spans, state control.State) (*Trace,
 const liveCopyBatch = 20
 
 // StoredTrace reads a trace from the store, ignoring live spans.
-func (l *Local) StoredTrace(t id.Trace) (*Trace, error) {
+func (l *Local) StoredTrace(t model.TraceKey) (*Trace, error) {
 	summary, spans, err := l.Store.Trace(t)
 	if err != nil {
 		return nil, err
@@ -76,16 +78,23 @@ func (l *Local) StoredTrace(t id.Trace) (*Trace, error) {
 	return &Trace{Summary: summary, Spans: spans, View: view}, nil
 }
 
-// Faults returns all control-flow faults of this replica.
-func (l *Local) Faults() ([]*assemblyv1.ControlFault, error) {
-	all, _, err := l.FaultRegistry.List(control.Query{Limit: MaxFaults})
+// Faults returns a tenant's control-flow faults on this replica.
+func (l *Local) Faults(tenant string) ([]*assemblyv1.ControlFault, error) {
+	all, _, err := l.FaultRegistry.Peek(tenant).List(control.Query{Limit: MaxFaults})
 	return all, err
 }
 
+// Delete deletes the stored traces of a tenant and the data derived from them, and returns the
+// number of traces.
+func (l *Local) Delete(ctx context.Context, tenant string) (int, error) {
+	l.Forget(tenant) // first, so that later commits do not store the faults again
+	return l.Store.Delete(ctx, tenant)
+}
+
 // StartTimes calls visit with the index and start of each trace that is stored locally.
-func (l *Local) StartTimes(traces []id.Trace, visit func(i int, start int64)) error {
+func (l *Local) StartTimes(tenant string, traces []id.Trace, visit func(i int, start int64)) error {
 	for i, t := range traces {
-		summary, err := l.Store.Summary(t)
+		summary, err := l.Store.Summary(model.TraceKey{Tenant: tenant, ID: t})
 		if errors.Is(err, tracestore.ErrNotFound) {
 			continue
 		}
@@ -99,7 +108,7 @@ func (l *Local) StartTimes(traces []id.Trace, visit func(i int, start int64)) er
 
 // liveSummaries summarizes up to limit live traces in order. It skips those that are partly stored,
 // because the store search finds them.
-func (l *Local) liveSummaries(found []blockstore.Position, limit int) (summaries []*model.TraceSummary, err error) {
+func (l *Local) liveSummaries(tenant string, found []model.Match, limit int) (summaries []*model.TraceSummary, err error) {
 	for chunk := range slices.Chunk(found, liveCopyBatch) {
 		if len(summaries) >= limit {
 			break
@@ -107,13 +116,13 @@ func (l *Local) liveSummaries(found []blockstore.Position, limit int) (summaries
 		var fresh []id.Trace
 		var places []blockstore.Position
 		for _, at := range chunk {
-			if _, err := l.Store.Summary(at.ID); errors.Is(err, tracestore.ErrNotFound) {
-				fresh, places = append(fresh, at.ID), append(places, at)
+			if _, err := l.Store.Summary(model.TraceKey{Tenant: tenant, ID: at.Trace}); errors.Is(err, tracestore.ErrNotFound) {
+				fresh, places = append(fresh, at.Trace), append(places, at.Position)
 			} else if err != nil {
 				return nil, err
 			}
 		}
-		for i, u := range l.Live.Snapshots(tenant.Default, fresh...) {
+		for i, u := range l.Live.Snapshots(tenant, fresh...) {
 			if len(u.Spans) == 0 {
 				continue // flushed concurrently
 			}
@@ -121,7 +130,7 @@ func (l *Local) liveSummaries(found []blockstore.Position, limit int) (summaries
 			if err != nil {
 				return nil, err
 			}
-			r.Summary.SetClocks(l.Clocks, nil, r.View, l.Now())
+			r.Summary.SetClocks(l.Clocks.Peek(tenant), nil, r.View, l.Now())
 			r.Summary.FoundAt = places[i]
 			summaries = append(summaries, r.Summary)
 		}

@@ -1,12 +1,16 @@
 package query
 
 import (
+	"context"
+
+	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/pkg/trace/skew"
 	"github.com/triflow/triflow/services/assembly/internal/fanout"
 )
 
 // Querier merges the data of all replicas. Unreachable peers do not fail a read but are recorded in
-// the fanout.Missing of its context. It is safe for concurrent use.
+// the fanout.Missing of its context. Every method is scoped to the tenant of its context, which
+// overrides Query.Tenant. It is safe for concurrent use.
 type Querier struct {
 	local *Local
 	peers *fanout.Peers
@@ -17,8 +21,8 @@ func New(local *Local, peers *fanout.Peers) *Querier { return &Querier{local: lo
 
 // ClockOffsets returns the locally estimated offset of each host from reference, and the reference
 // that was used. An empty or unknown reference selects a default.
-func (qr *Querier) ClockOffsets(reference string) (string, []skew.Clock) {
-	return qr.local.Clocks.Clocks(reference, qr.local.Now())
+func (qr *Querier) ClockOffsets(ctx context.Context, reference string) (string, []skew.Clock) {
+	return qr.local.Clocks.Peek(tenant.FromContext(ctx)).Clocks(reference, qr.local.Now())
 }
 
 // readScope selects the traces that a read considers.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/id"
-	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/fanout"
 	"github.com/triflow/triflow/services/assembly/internal/model"
@@ -16,10 +16,11 @@ import (
 )
 
 // Search returns one page of stored and live traces, ordered by start time (newest first) and trace
-// ID, and reports whether some live traces were not scanned. Live traces are searched first so that
+// digest, and reports whether some live traces were not scanned. Live traces are searched first so that
 // a concurrent flush cannot hide a trace. A trace whose start moves back between two pages, as when
 // an earlier span arrives, may be listed again.
 func (qr *Querier) Search(ctx context.Context, q tracestore.Query) (tracestore.Page, bool, error) {
+	q.Tenant = tenant.FromContext(ctx)
 	live, more, err := qr.searchLive(ctx, q)
 	if err != nil {
 		return tracestore.Page{}, false, err
@@ -39,6 +40,7 @@ func (qr *Querier) Search(ctx context.Context, q tracestore.Query) (tracestore.P
 // SearchStored runs Store.Search on all replicas. A split trace matches if one part and the merged
 // trace both match. It is listed once, at its earliest matching part, which keeps pages stable.
 func (qr *Querier) SearchStored(ctx context.Context, q tracestore.Query) (tracestore.Page, error) {
+	q.Tenant = tenant.FromContext(ctx)
 	page, multiReplica, err := qr.scan(ctx, q)
 	if err != nil || !multiReplica {
 		return page, err
@@ -141,7 +143,7 @@ func mergePages(pages []tracestore.Page, limit int) tracestore.Page {
 // searchLive returns up to q.Limit+1 live traces after the cursor and reports whether the scan was
 // truncated. A split trace is positioned at its latest matching part, so that no page skips it.
 func (qr *Querier) searchLive(ctx context.Context, q tracestore.Query) (live []*model.TraceSummary, more bool, err error) {
-	var found []blockstore.Position
+	var found []model.Match
 	remote, err := fanout.Call(ctx, qr.peers, fanout.QueryTimeout, func() error {
 		found, more = qr.local.Live.Search(&q)
 		return nil
@@ -154,31 +156,31 @@ func (qr *Querier) searchLive(ctx context.Context, q tracestore.Query) (live []*
 	for _, o := range remote {
 		for _, p := range o.GetPositions() {
 			if t := p.GetTraceId(); len(t) == len(id.Trace{}) {
-				found = append(found, blockstore.Position{Start: p.GetStart(), ID: id.Trace(t)})
+				found = append(found, model.TraceKey{Tenant: q.Tenant, ID: id.Trace(t)}.Match(p.GetStart()))
 			}
 		}
 		more = more || o.GetMore()
 	}
 	// Deduplicate before applying the cursor, or each part of a split trace would be listed.
-	found = slices.DeleteFunc(newestFirst(found), func(at blockstore.Position) bool { return tracestore.FormatCursor(at) <= q.Cursor })
+	found = slices.DeleteFunc(newestFirst(found), func(at model.Match) bool { return tracestore.FormatCursor(at.Position) <= q.Cursor })
 	if len(remote) > 0 {
 		live, err = qr.mergedLiveSummaries(ctx, &q, found, q.Limit+1)
 	} else {
-		live, err = qr.local.liveSummaries(found, q.Limit+1)
+		live, err = qr.local.liveSummaries(q.Tenant, found, q.Limit+1)
 	}
 	return live, more, err
 }
 
 // mergedLiveSummaries is liveSummaries for traces that may be split. The merged trace must match
 // too.
-func (qr *Querier) mergedLiveSummaries(ctx context.Context, q *tracestore.Query, found []blockstore.Position, limit int) (summaries []*model.TraceSummary, err error) {
+func (qr *Querier) mergedLiveSummaries(ctx context.Context, q *tracestore.Query, found []model.Match, limit int) (summaries []*model.TraceSummary, err error) {
 	for chunk := range slices.Chunk(found, liveCopyBatch) {
 		if len(summaries) >= limit {
 			break
 		}
 		traces := make([]id.Trace, len(chunk))
 		for i, at := range chunk {
-			traces[i] = at.ID
+			traces[i] = at.Trace
 		}
 		results, err := qr.gather(ctx, traces, liveAndStored)
 		if err != nil {
@@ -189,7 +191,7 @@ func (qr *Querier) mergedLiveSummaries(ctx context.Context, q *tracestore.Query,
 				continue // flushed concurrently, or unreadable
 			}
 			if merged.matches(q) {
-				merged.Summary.FoundAt = chunk[i]
+				merged.Summary.FoundAt = chunk[i].Position
 				summaries = append(summaries, merged.Summary)
 			}
 		}
@@ -201,7 +203,7 @@ func (qr *Querier) mergedLiveSummaries(ctx context.Context, q *tracestore.Query,
 func (qr *Querier) StartTimes(ctx context.Context, traces []id.Trace) (starts [][]int64, err error) {
 	starts = make([][]int64, len(traces))
 	remote, err := fanout.Call(ctx, qr.peers, fanout.QueryTimeout, func() error {
-		return qr.local.StartTimes(traces, func(i int, start int64) { starts[i] = append(starts[i], start) })
+		return qr.local.StartTimes(tenant.FromContext(ctx), traces, func(i int, start int64) { starts[i] = append(starts[i], start) })
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.FindTracesResponse, error) {
 		return c.FindTraces(ctx, &assemblyv1.FindTracesRequest{TraceIds: encodeIDs(traces)})
 	})
@@ -254,20 +256,20 @@ func (qr *Querier) mergedSummary(ctx context.Context, q *tracestore.Query, part 
 func (t *Trace) matches(q *tracestore.Query) bool {
 	m := q.Matcher()
 	for i := range int32(len(t.View.Entries)) {
-		m.AddEntry(t.View.Request(i), &t.View.Entries[i], t.View.Service(i))
+		m.AddEntry(t.View.Request(i), &t.View.Entries[i], t.View.ServiceID(i))
 	}
 	return m.Matches() && q.MatchesTimes(t.Summary.Start().UnixNano(), t.Summary.Proto.GetDuration().AsDuration())
 }
 
 // newestFirst sorts positions in search order and keeps the first of each trace.
-func newestFirst(found []blockstore.Position) []blockstore.Position {
-	slices.SortFunc(found, func(a, b blockstore.Position) int {
-		return cmp.Or(cmp.Compare(b.Start, a.Start), a.ID.Compare(b.ID))
+func newestFirst(found []model.Match) []model.Match {
+	slices.SortFunc(found, func(a, b model.Match) int {
+		return cmp.Or(cmp.Compare(b.Position.Start, a.Position.Start), a.Position.ID.Compare(b.Position.ID))
 	})
 	seen := make(map[id.Trace]bool, len(found))
-	return slices.DeleteFunc(found, func(at blockstore.Position) bool {
-		prev := seen[at.ID]
-		seen[at.ID] = true
+	return slices.DeleteFunc(found, func(at model.Match) bool {
+		prev := seen[at.Trace]
+		seen[at.Trace] = true
 		return prev
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/triflow/triflow/pkg/storage/groupby"
+	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/control"
 	"github.com/triflow/triflow/services/assembly/internal/fanout"
@@ -20,6 +21,7 @@ import (
 
 // Aggregate runs Store.Aggregate on all replicas. A split trace counts once per replica.
 func (qr *Querier) Aggregate(ctx context.Context, q tracestore.Query, by tracestore.Grouping) (table *groupby.Table, err error) {
+	q.Tenant = tenant.FromContext(ctx)
 	remote, err := fanout.Call(ctx, qr.peers, fanout.QueryTimeout, func() (err error) {
 		table, err = qr.local.Store.Aggregate(ctx, q, by)
 		return err
@@ -59,7 +61,7 @@ func (qr *Querier) Stats(ctx context.Context, window red.Window, service string)
 func (qr *Querier) Counts(ctx context.Context) (*assemblyv1.GetLedgerResponse, *assemblyv1.ListQualityResponse, error) {
 	ledger, quality := new(assemblyv1.GetLedgerResponse), new(assemblyv1.ListQualityResponse)
 	remote, err := fanout.Call(ctx, qr.peers, fanout.QueryTimeout, func() error {
-		ledger, quality = qr.local.Ledger(), qr.local.Quality()
+		ledger, quality = qr.local.Ledger(tenant.FromContext(ctx)), qr.local.Quality(tenant.FromContext(ctx))
 		return nil
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.ReadCountsResponse, error) {
 		return c.ReadCounts(ctx, new(assemblyv1.ReadCountsRequest))
@@ -101,9 +103,9 @@ func DroppedCounts(dropped map[string]uint64) (all []*assemblyv1.DroppedCount) {
 
 // sumQuality merges the counts of each service and sorts them by name.
 func sumQuality(all []*assemblyv1.TraceQuality) (sums []*assemblyv1.TraceQuality) {
-	slices.SortStableFunc(all, func(a, b *assemblyv1.TraceQuality) int { return strings.Compare(a.GetService(), b.GetService()) })
+	slices.SortStableFunc(all, func(a, b *assemblyv1.TraceQuality) int { return strings.Compare(a.GetServiceId(), b.GetServiceId()) })
 	for _, q := range all {
-		if n := len(sums); n == 0 || sums[n-1].GetService() != q.GetService() {
+		if n := len(sums); n == 0 || sums[n-1].GetServiceId() != q.GetServiceId() {
 			sums = append(sums, q)
 			continue
 		}
@@ -118,11 +120,11 @@ func sumQuality(all []*assemblyv1.TraceQuality) (sums []*assemblyv1.TraceQuality
 // Faults returns one page of the control-flow faults of all replicas.
 func (qr *Querier) Faults(ctx context.Context, q control.Query) (page []*assemblyv1.ControlFault, next string, err error) {
 	if qr.peers == nil {
-		return qr.local.FaultRegistry.List(q)
+		return qr.local.FaultRegistry.Peek(tenant.FromContext(ctx)).List(q)
 	}
 	var lists [][]*assemblyv1.ControlFault
 	remote, err := fanout.Call(ctx, qr.peers, fanout.QueryTimeout, func() error {
-		local, err := qr.local.Faults()
+		local, err := qr.local.Faults(tenant.FromContext(ctx))
 		lists = append(lists, local)
 		return err
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.ReadFaultsResponse, error) {
@@ -139,14 +141,14 @@ func (qr *Querier) Faults(ctx context.Context, q control.Query) (page []*assembl
 
 // DeleteTenant deletes a tenant's spans on all replicas and returns the sum of affected traces. If
 // peers are unreachable, it returns fanout.ErrUnreachable and does not undo the other deletions.
-func (qr *Querier) DeleteTenant(ctx context.Context, tenant string) (traces uint64, err error) {
+func (qr *Querier) DeleteTenant(ctx context.Context) (traces uint64, err error) {
 	ctx, missing := fanout.WithMissing(ctx)
 	remote, err := fanout.Call(ctx, qr.peers, fanout.DeleteTimeout, func() error {
-		n, err := qr.local.Store.Delete(ctx, qr.local.Now(), tenant)
+		n, err := qr.local.Delete(ctx, tenant.FromContext(ctx))
 		traces = uint64(n)
 		return err
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.DeleteSpansResponse, error) {
-		return c.DeleteSpans(ctx, &assemblyv1.DeleteSpansRequest{Tenant: tenant})
+		return c.DeleteSpans(ctx, new(assemblyv1.DeleteSpansRequest))
 	})
 	for _, o := range remote {
 		traces += o.GetTraces()

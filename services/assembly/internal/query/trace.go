@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/assembly/internal/control"
@@ -36,7 +37,7 @@ func (qr *Querier) Trace(ctx context.Context, t id.Trace) (*Trace, error) {
 	}
 	r, err := found[0].Trace, found[0].err
 	if err == nil && !r.Stored() {
-		r.Summary.SetClocks(qr.local.Clocks, nil, r.View, qr.local.Now())
+		r.Summary.SetClocks(qr.local.Clocks.Peek(tenant.FromContext(ctx)), nil, r.View, qr.local.Now())
 	}
 	return r, err
 }
@@ -68,7 +69,7 @@ func (qr *Querier) gather(ctx context.Context, traces []id.Trace, scope readScop
 	results := make([]traceResult, len(traces))
 	remote, err := fanout.Call(ctx, qr.peers, fanout.QueryTimeout, func() error {
 		for i, t := range traces {
-			results[i].Trace, results[i].err = read(t)
+			results[i].Trace, results[i].err = read(model.TraceKey{Tenant: tenant.FromContext(ctx), ID: t})
 		}
 		return nil
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*peerTraces, error) {

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/assembly/internal/model"
@@ -37,6 +38,9 @@ func TraceID(n uint64) (t id.Trace) {
 	t[0] = 1
 	return t
 }
+
+// Key returns the key of trace number n in the default tenant.
+func Key(n uint64) model.TraceKey { return model.TraceKey{Tenant: tenant.Default, ID: TraceID(n)} }
 
 // NewSpan builds a span from numeric IDs. Times are in milliseconds after BaseTime.
 func NewSpan(trace, n, parent uint64, name string, kind tracev1.Span_SpanKind, from, to int) *tracev1.Span {
@@ -107,9 +111,9 @@ func ShopTraceAt(trace uint64, ms int) []*tracev1.ResourceSpans {
 
 // NewFragment wraps a request as a kept fragment whose summary also covers the earlier requests.
 func NewFragment(t require.TestingT, trace uint64, request []byte, earlier ...[]byte) tracestore.Fragment {
-	spans := []model.Spans{{Request: request, Arrivals: []model.Arrival{{Spans: 1, Time: BaseTime().UnixNano(), Tenant: "shop"}}}}
+	spans := []model.Spans{{Tenant: tenant.Default, Request: request, Arrivals: []model.Arrival{{Spans: 1, Time: BaseTime().UnixNano()}}}}
 	for _, w := range earlier {
-		spans = append(spans, model.Spans{Request: w})
+		spans = append(spans, model.Spans{Tenant: tenant.Default, Request: w})
 	}
 	tv, err := model.ParseView(spans)
 	require.NoError(t, err)

@@ -33,6 +33,7 @@ type Field uint8
 // Fields to group by.
 const (
 	ByService Field = iota
+	ByServiceID
 	ByOperation
 	ByKind
 	ByStatus
@@ -43,7 +44,10 @@ const (
 )
 
 // fieldNames holds the API name of each field. Attribute fields are prefixes.
-var fieldNames = []string{ByService: "service", ByOperation: "operation", ByKind: "kind", ByStatus: "status", ByTime: "time", ByResource: "resource.", BySpan: "span.", ByEvent: "event."}
+var fieldNames = []string{
+	ByService: "service", ByServiceID: "service_id", ByOperation: "operation", ByKind: "kind", ByStatus: "status",
+	ByTime: "time", ByResource: "resource.", BySpan: "span.", ByEvent: "event.",
+}
 
 // ParseGroupKey parses a key such as "service" or "span.http.route".
 func ParseGroupKey(text string) (GroupKey, error) {
@@ -53,7 +57,7 @@ func ParseGroupKey(text string) (GroupKey, error) {
 			return GroupKey{Field: Field(field), Attribute: rest}, nil
 		}
 	}
-	return GroupKey{}, fmt.Errorf("must be service, operation, kind, status, time, resource.KEY, span.KEY or event.KEY, got %q", text)
+	return GroupKey{}, fmt.Errorf("must be service, service_id, operation, kind, status, time, resource.KEY, span.KEY or event.KEY, got %q", text)
 }
 
 // HasAttributes reports whether any key is an attribute.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/otlp"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/model"
@@ -23,13 +24,13 @@ func (q *Query) Matcher() Matcher {
 	return Matcher{query: q, hasService: q.Service == "", hasOperation: q.Operation == "", missing: slices.Clone(q.Attributes)}
 }
 
-// Add examines a span, whose Raw, Name, Keys, Resource and Status must be set. service may be empty
-// if the query has no service.
+// Add examines a span, whose Raw, Name, Keys, Resource and Status must be set. service is its
+// service ID and may be empty if the query has no service.
 func (m *Matcher) Add(v *otlp.Traces, s *otlp.Span, service string) {
 	if len(m.missing) > 0 {
 		m.missing = slices.DeleteFunc(m.missing, func(a Attribute) bool { return hasAttribute(v, s, a) })
 	}
-	if m.query.Service != "" && service != m.query.Service {
+	if !entity.MatchService(m.query.Service, service) {
 		return
 	}
 	m.hasService = true

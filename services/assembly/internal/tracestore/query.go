@@ -11,9 +11,11 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/model"
 )
 
-// Query selects traces. Zero fields match any trace.
+// Query selects traces of one tenant. Other fields match any trace if they are zero.
 type Query struct {
-	// Service and Operation must match the same span. Status applies to the spans of Service.
+	Tenant string
+	// Service and Operation must match the same span. Status applies to the spans of Service, which
+	// is a filter for entity.MatchService.
 	Service, Operation string
 	Status             assemblyv1.StatusFilter
 	// MinDuration and MaxDuration are inclusive.
@@ -39,7 +41,7 @@ type Page struct {
 	Cursor string
 }
 
-// cursorLen is the length of a search cursor: the inverted start time and the trace ID.
+// cursorLen is the length of a search cursor: the inverted start time and the trace digest.
 const cursorLen = 8 + 16
 
 // FormatCursor returns the cursor that resumes a search after a position. Cursors compare bytewise

@@ -28,41 +28,41 @@ type Store interface {
 	// Commit writes c durably and atomically. It can be retried after an error.
 	Commit(c *Commit) error
 	// Summary returns the summary of a trace, or ErrNotFound.
-	Summary(t id.Trace) (*model.TraceSummary, error)
+	Summary(t model.TraceKey) (*model.TraceSummary, error)
 	// Trace returns the summary and the fragments of a trace in commit order, or ErrNotFound.
 	// Corrupt fragments are omitted and flagged in the summary.
-	Trace(t id.Trace) (*model.TraceSummary, []model.Spans, error)
+	Trace(t model.TraceKey) (*model.TraceSummary, []model.Spans, error)
 	// Dropped reports whether the trace was dropped. Drops are retained for at least an hour.
-	Dropped(t id.Trace, now time.Time) (bool, error)
+	Dropped(t model.TraceKey, now time.Time) (bool, error)
 	// Provisional returns up to limit unreconciled decisions.
 	Provisional(limit int) ([]Provisional, error)
 	// MarkReconciled removes the provisional decisions on traces and writes the amended fragments.
-	MarkReconciled(now time.Time, traces []id.Trace, amended []Fragment) error
+	MarkReconciled(now time.Time, traces []model.TraceKey, amended []Fragment) error
 	// Search returns one page of trace summaries, newest first.
 	Search(q Query) (Page, error)
 	// Aggregate groups the traces that match q, or their spans of the queried service and
 	// operation. It ignores Limit and Cursor. Calls use all CPUs and run one at a time.
 	Aggregate(ctx context.Context, q Query, by Grouping) (*groupby.Table, error)
-	// Retain deletes traces that started before the given time, then the oldest segments while the
+	// Retain deletes traces last written before the given time, then the oldest segments while the
 	// store exceeds maxBytes. It returns the number of traces deleted, with ErrMoreWork if it
 	// stopped at its per-call limit.
 	Retain(before time.Time, maxBytes int64) (int, error)
-	// Delete removes a tenant's existing spans and returns the number of affected traces. Other
-	// tenants' spans and the totals are unchanged. It can be retried after an error.
-	Delete(ctx context.Context, now time.Time, tenant string) (traces int, err error)
+	// Delete removes a tenant's traces and control faults and returns the number of traces. The
+	// totals are unchanged. It can be retried after an error.
+	Delete(ctx context.Context, tenant string) (traces int, err error)
 	// Close closes the store. Later operations return ErrClosed.
 	Close() error
 }
 
 // ReadView reads a stored trace and indexes its spans.
-func ReadView(s Store, t id.Trace) (*model.TraceSummary, *model.TraceView, error) {
+func ReadView(s Store, t model.TraceKey) (*model.TraceSummary, *model.TraceView, error) {
 	summary, spans, err := s.Trace(t)
 	if err != nil {
 		return nil, nil, err
 	}
 	view, err := model.ParseView(spans)
 	if err != nil {
-		return nil, nil, fmt.Errorf("read stored trace %s: %w", t, err)
+		return nil, nil, fmt.Errorf("read stored trace %s: %w", t.ID, err)
 	}
 	return summary, view, nil
 }
@@ -74,17 +74,17 @@ type Commit struct {
 	Fragments []Fragment
 	// Annotations update stored traces that have no fragment in this commit.
 	Annotations []Annotation
-	Dropped     []id.Trace
+	Dropped     []model.TraceKey
 	// Provisional lists the decisions of this commit that need reconciling.
 	Provisional []Provisional
-	// Totals replaces the stored totals.
-	Totals Totals
+	// Totals holds the new totals of the tenants whose counts changed.
+	Totals map[string]Totals
 	// Senders holds the offsets that advanced.
 	Senders []SenderOffset
 	// Markers record finished groups beyond their sender's offset.
 	Markers []Marker
 	// Faults holds the control-flow faults that changed.
-	Faults []control.SavedFault
+	Faults map[string][]control.SavedFault // by tenant
 }
 
 // Fragment is a set of spans added to a kept trace.
@@ -102,16 +102,20 @@ type Fragment struct {
 
 // Annotation counts spans that arrived for a stored trace but were not written.
 type Annotation struct {
-	Trace id.Trace
+	Trace model.TraceKey
 	// Truncated spans exceeded the size limit, and Conflicting spans contradict stored ones.
 	Truncated, Conflicting uint32
 }
 
-// Totals counts spans and traces since the store was created.
+// Totals counts a tenant's spans and traces since the store was created.
 type Totals struct {
 	Kept, Duplicates          uint64
 	Dropped                   map[string]uint64
 	TracesKept, TracesDropped uint64
+	// Conflicting counts duplicates that contradict another copy.
+	Conflicting uint64
+	// Forwarded counts the spans queued for forwarding.
+	Forwarded uint64
 }
 
 // SenderOffset is the checkpoint of one sender.
@@ -133,11 +137,14 @@ type Marker struct {
 
 // Recovered is the state restored at startup.
 type Recovered struct {
-	Totals  Totals
+	Totals  map[string]Totals // by tenant
 	Senders []SenderOffset
 	Markers []Marker
-	Faults  []control.SavedFault
+	Faults  map[string][]control.SavedFault // by tenant
 }
+
+// Key returns the tenant and ID of the trace.
+func (f *Fragment) Key() model.TraceKey { return model.TraceKey{Tenant: f.Summary.Tenant, ID: f.Trace} }
 
 // Start returns the start of the trace in Unix nanoseconds.
 func (f *Fragment) Start() int64 { return f.Summary.Start().UnixNano() }
@@ -145,7 +152,8 @@ func (f *Fragment) Start() int64 { return f.Summary.Start().UnixNano() }
 // Provisional is a decision made while the sampling service was unavailable. It is stored until it
 // has been reconciled.
 type Provisional struct {
-	Trace id.Trace
+	Tenant string
+	Trace  id.Trace
 	// Proposal is an encoded samplingv1.Proposals for this trace.
 	Proposal []byte
 }

@@ -59,7 +59,7 @@ func pollPeers(ctx context.Context, deps Deps) *peerStats {
 	if deps.Assembly != nil {
 		if got, err := deps.Assembly.ListQuality(ctx, &assemblyv1.ListQualityRequest{}); err == nil {
 			for _, q := range got.GetServices() {
-				t.traces[q.GetService()] = q
+				t.traces[q.GetServiceId()] = q
 			}
 		}
 		if got, err := deps.Assembly.GetLedger(ctx, &assemblyv1.GetLedgerRequest{}); err == nil {

@@ -1909,8 +1909,12 @@ type TraceSummary struct {
 	TruncatedSpanCount uint32 `protobuf:"varint,27,opt,name=truncated_span_count,json=truncatedSpanCount,proto3" json:"truncated_span_count,omitempty"`
 	// Duplicates of finished spans whose content differed. The most complete copy is kept.
 	ConflictingCopies uint32 `protobuf:"varint,28,opt,name=conflicting_copies,json=conflictingCopies,proto3" json:"conflicting_copies,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// Service ID of root_service.
+	RootServiceId string `protobuf:"bytes,29,opt,name=root_service_id,json=rootServiceId,proto3" json:"root_service_id,omitempty"`
+	// IDs of the services in the trace, sorted. Several can have the same name.
+	ServiceIds    []string `protobuf:"bytes,30,rep,name=service_ids,json=serviceIds,proto3" json:"service_ids,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TraceSummary) Reset() {
@@ -2095,6 +2099,20 @@ func (x *TraceSummary) GetConflictingCopies() uint32 {
 		return x.ConflictingCopies
 	}
 	return 0
+}
+
+func (x *TraceSummary) GetRootServiceId() string {
+	if x != nil {
+		return x.RootServiceId
+	}
+	return ""
+}
+
+func (x *TraceSummary) GetServiceIds() []string {
+	if x != nil {
+		return x.ServiceIds
+	}
+	return nil
 }
 
 // SearchTracesRequest contains optional filters, all of which must match.
@@ -2450,8 +2468,10 @@ type SpanNote struct {
 	CorrectedStartTime *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=corrected_start_time,json=correctedStartTime,proto3" json:"corrected_start_time,omitempty"`
 	// Maximum error of corrected_start_time in either direction.
 	ClockUncertainty *durationpb.Duration `protobuf:"bytes,11,opt,name=clock_uncertainty,json=clockUncertainty,proto3" json:"clock_uncertainty,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// Service name qualified by namespace and environment.
+	ServiceId     string `protobuf:"bytes,12,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SpanNote) Reset() {
@@ -2559,6 +2579,13 @@ func (x *SpanNote) GetClockUncertainty() *durationpb.Duration {
 		return x.ClockUncertainty
 	}
 	return nil
+}
+
+func (x *SpanNote) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
 }
 
 // Cycle is a set of spans whose parent references form a loop.
@@ -2829,7 +2856,9 @@ type Segment struct {
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	Duration  *durationpb.Duration   `protobuf:"bytes,5,opt,name=duration,proto3" json:"duration,omitempty"`
 	// Explains why the segment may be off the path or belong to another span. Usually empty.
-	Warning       string `protobuf:"bytes,6,opt,name=warning,proto3" json:"warning,omitempty"`
+	Warning string `protobuf:"bytes,6,opt,name=warning,proto3" json:"warning,omitempty"`
+	// Service name qualified by namespace and environment.
+	ServiceId     string `protobuf:"bytes,7,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2906,6 +2935,13 @@ func (x *Segment) GetWarning() string {
 	return ""
 }
 
+func (x *Segment) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
+}
+
 // PathShare is one operation's contribution to the critical path.
 type PathShare struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2915,7 +2951,9 @@ type PathShare struct {
 	// Sum of its segments.
 	Duration *durationpb.Duration `protobuf:"bytes,3,opt,name=duration,proto3" json:"duration,omitempty"`
 	// Fraction of the path, 0 to 1.
-	Share         float64 `protobuf:"fixed64,4,opt,name=share,proto3" json:"share,omitempty"`
+	Share float64 `protobuf:"fixed64,4,opt,name=share,proto3" json:"share,omitempty"`
+	// Service name qualified by namespace and environment.
+	ServiceId     string `protobuf:"bytes,5,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2976,6 +3014,13 @@ func (x *PathShare) GetShare() float64 {
 		return x.Share
 	}
 	return 0
+}
+
+func (x *PathShare) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
 }
 
 // GetCriticalPathResponse contains non-overlapping segments in chronological order.
@@ -3228,7 +3273,9 @@ type ServiceLoad struct {
 	MaxConcurrency  uint32  `protobuf:"varint,8,opt,name=max_concurrency,json=maxConcurrency,proto3" json:"max_concurrency,omitempty"`
 	MeanConcurrency float64 `protobuf:"fixed64,9,opt,name=mean_concurrency,json=meanConcurrency,proto3" json:"mean_concurrency,omitempty"`
 	// Fraction of time with at least one request in flight, 0 to 1.
-	Utilisation   float64 `protobuf:"fixed64,10,opt,name=utilisation,proto3" json:"utilisation,omitempty"`
+	Utilisation float64 `protobuf:"fixed64,10,opt,name=utilisation,proto3" json:"utilisation,omitempty"`
+	// Service name qualified by namespace and environment.
+	ServiceId     string `protobuf:"bytes,11,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3333,6 +3380,13 @@ func (x *ServiceLoad) GetUtilisation() float64 {
 	return 0
 }
 
+func (x *ServiceLoad) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
+}
+
 // OperationLoad describes the load on an operation during one trace.
 type OperationLoad struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3351,7 +3405,9 @@ type OperationLoad struct {
 	MaxConcurrency  uint32  `protobuf:"varint,9,opt,name=max_concurrency,json=maxConcurrency,proto3" json:"max_concurrency,omitempty"`
 	MeanConcurrency float64 `protobuf:"fixed64,10,opt,name=mean_concurrency,json=meanConcurrency,proto3" json:"mean_concurrency,omitempty"`
 	// Fraction of time with at least one span running, 0 to 1.
-	Utilisation   float64 `protobuf:"fixed64,11,opt,name=utilisation,proto3" json:"utilisation,omitempty"`
+	Utilisation float64 `protobuf:"fixed64,11,opt,name=utilisation,proto3" json:"utilisation,omitempty"`
+	// Service name qualified by namespace and environment.
+	ServiceId     string `protobuf:"bytes,12,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3461,6 +3517,13 @@ func (x *OperationLoad) GetUtilisation() float64 {
 		return x.Utilisation
 	}
 	return 0
+}
+
+func (x *OperationLoad) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
 }
 
 // GetExecutionOrderResponse summarizes the partial order of a trace.
@@ -3643,7 +3706,9 @@ type FlameFrame struct {
 	BaseSelf  *durationpb.Duration `protobuf:"bytes,6,opt,name=base_self,json=baseSelf,proto3" json:"base_self,omitempty"`
 	BaseTotal *durationpb.Duration `protobuf:"bytes,7,opt,name=base_total,json=baseTotal,proto3" json:"base_total,omitempty"`
 	// Spans that had this stack.
-	Spans         float64 `protobuf:"fixed64,8,opt,name=spans,proto3" json:"spans,omitempty"`
+	Spans float64 `protobuf:"fixed64,8,opt,name=spans,proto3" json:"spans,omitempty"`
+	// Service name qualified by namespace and environment.
+	ServiceId     string `protobuf:"bytes,9,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3732,6 +3797,13 @@ func (x *FlameFrame) GetSpans() float64 {
 		return x.Spans
 	}
 	return 0
+}
+
+func (x *FlameFrame) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
 }
 
 // GetFlameGraphResponse is a flame graph.
@@ -4368,7 +4440,11 @@ type ControlFault struct {
 	// Description of the most recent occurrence.
 	Detail string `protobuf:"bytes,10,opt,name=detail,proto3" json:"detail,omitempty"`
 	// Spans in the latest evidence, 16 lowercase hex digits each, at most 16.
-	SpanIds       []string `protobuf:"bytes,11,rep,name=span_ids,json=spanIds,proto3" json:"span_ids,omitempty"`
+	SpanIds []string `protobuf:"bytes,11,rep,name=span_ids,json=spanIds,proto3" json:"span_ids,omitempty"`
+	// Service name qualified by namespace and environment.
+	ServiceId string `protobuf:"bytes,12,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	// Service ID of the client.
+	ClientId      string `protobuf:"bytes,13,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4480,6 +4556,20 @@ func (x *ControlFault) GetSpanIds() []string {
 	return nil
 }
 
+func (x *ControlFault) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
+}
+
+func (x *ControlFault) GetClientId() string {
+	if x != nil {
+		return x.ClientId
+	}
+	return ""
+}
+
 // ListQualityRequest has no fields.
 type ListQualityRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4564,8 +4654,8 @@ func (x *ListQualityResponse) GetServices() []*TraceQuality {
 
 // TraceQuality counts the traces that a service took part in.
 type TraceQuality struct {
-	state   protoimpl.MessageState `protogen:"open.v1"`
-	Service string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	ServiceId string                 `protobuf:"bytes,1,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
 	// Traces examined.
 	Traces uint64 `protobuf:"varint,2,opt,name=traces,proto3" json:"traces,omitempty"`
 	// Traces with missing parent spans.
@@ -4606,9 +4696,9 @@ func (*TraceQuality) Descriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_assembly_proto_rawDescGZIP(), []int{45}
 }
 
-func (x *TraceQuality) GetService() string {
+func (x *TraceQuality) GetServiceId() string {
 	if x != nil {
-		return x.Service
+		return x.ServiceId
 	}
 	return ""
 }
@@ -4690,8 +4780,7 @@ type GetLedgerResponse struct {
 	TracesKept    uint64 `protobuf:"varint,6,opt,name=traces_kept,json=tracesKept,proto3" json:"traces_kept,omitempty"`
 	TracesDropped uint64 `protobuf:"varint,7,opt,name=traces_dropped,json=tracesDropped,proto3" json:"traces_dropped,omitempty"`
 	TracesOpen    uint64 `protobuf:"varint,8,opt,name=traces_open,json=tracesOpen,proto3" json:"traces_open,omitempty"`
-	// Duplicates of finished spans whose content differed, since startup. The most complete copy is
-	// kept.
+	// Duplicates of finished spans whose content differed. The most complete copy is kept.
 	ConflictingCopies uint64 `protobuf:"varint,9,opt,name=conflicting_copies,json=conflictingCopies,proto3" json:"conflicting_copies,omitempty"`
 	// Kept spans written to the forwarding WAL over its lifetime.
 	Forwarded     uint64 `protobuf:"varint,10,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
@@ -4937,7 +5026,7 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\bend_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\"}\n" +
 	"\x10GetGraphResponse\x128\n" +
 	"\bservices\x18\x01 \x03(\v2\x1c.triflow.assembly.v1.ServiceR\bservices\x12/\n" +
-	"\x05edges\x18\x02 \x03(\v2\x19.triflow.assembly.v1.EdgeR\x05edges\"\xa5\a\n" +
+	"\x05edges\x18\x02 \x03(\v2\x19.triflow.assembly.v1.EdgeR\x05edges\"\xee\a\n" +
 	"\fTraceSummary\x12\x19\n" +
 	"\btrace_id\x18\x01 \x01(\tR\atraceId\x12!\n" +
 	"\froot_service\x18\x02 \x01(\tR\vrootService\x12%\n" +
@@ -4965,7 +5054,10 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\x06clocks\x18\x19 \x03(\v2 .triflow.assembly.v1.ClockOffsetR\x06clocks\x12&\n" +
 	"\x0freused_trace_id\x18\x1a \x01(\tR\rreusedTraceId\x120\n" +
 	"\x14truncated_span_count\x18\x1b \x01(\rR\x12truncatedSpanCount\x12-\n" +
-	"\x12conflicting_copies\x18\x1c \x01(\rR\x11conflictingCopies\"\xf3\x03\n" +
+	"\x12conflicting_copies\x18\x1c \x01(\rR\x11conflictingCopies\x12&\n" +
+	"\x0froot_service_id\x18\x1d \x01(\tR\rrootServiceId\x12\x1f\n" +
+	"\vservice_ids\x18\x1e \x03(\tR\n" +
+	"serviceIds\"\xf3\x03\n" +
 	"\x13SearchTracesRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
 	"\toperation\x18\x02 \x01(\tR\toperation\x12<\n" +
@@ -4992,7 +5084,7 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\x04kind\x18\x01 \x01(\x0e2 .triflow.assembly.v1.FindingKindR\x04kind\x12\x17\n" +
 	"\aspan_id\x18\x02 \x01(\tR\x06spanId\x12\x16\n" +
 	"\x06detail\x18\x03 \x01(\tR\x06detail\x12.\n" +
-	"\x13explained_by_clocks\x18\x04 \x01(\bR\x11explainedByClocks\"\x9b\x04\n" +
+	"\x13explained_by_clocks\x18\x04 \x01(\bR\x11explainedByClocks\"\xba\x04\n" +
 	"\bSpanNote\x12\x17\n" +
 	"\aspan_id\x18\x01 \x01(\tR\x06spanId\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x124\n" +
@@ -5006,7 +5098,9 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\x04host\x18\t \x01(\tR\x04host\x12L\n" +
 	"\x14corrected_start_time\x18\n" +
 	" \x01(\v2\x1a.google.protobuf.TimestampR\x12correctedStartTime\x12F\n" +
-	"\x11clock_uncertainty\x18\v \x01(\v2\x19.google.protobuf.DurationR\x10clockUncertaintyB\t\n" +
+	"\x11clock_uncertainty\x18\v \x01(\v2\x19.google.protobuf.DurationR\x10clockUncertainty\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\f \x01(\tR\tserviceIdB\t\n" +
 	"\a_parent\"\"\n" +
 	"\x05Cycle\x12\x19\n" +
 	"\bspan_ids\x18\x01 \x03(\tR\aspanIds\"\x82\x01\n" +
@@ -5024,7 +5118,7 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\x12missing_parent_ids\x18\x06 \x03(\tR\x10missingParentIds\x12A\n" +
 	"\tanomalies\x18\a \x03(\v2#.triflow.assembly.v1.ControlAnomalyR\tanomalies\"3\n" +
 	"\x16GetCriticalPathRequest\x12\x19\n" +
-	"\btrace_id\x18\x01 \x01(\tR\atraceId\"\xe6\x01\n" +
+	"\btrace_id\x18\x01 \x01(\tR\atraceId\"\x85\x02\n" +
 	"\aSegment\x12\x17\n" +
 	"\aspan_id\x18\x01 \x01(\tR\x06spanId\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x1c\n" +
@@ -5032,12 +5126,16 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\n" +
 	"start_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
 	"\bduration\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\bduration\x12\x18\n" +
-	"\awarning\x18\x06 \x01(\tR\awarning\"\x90\x01\n" +
+	"\awarning\x18\x06 \x01(\tR\awarning\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\a \x01(\tR\tserviceId\"\xaf\x01\n" +
 	"\tPathShare\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
 	"\toperation\x18\x02 \x01(\tR\toperation\x125\n" +
 	"\bduration\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\bduration\x12\x14\n" +
-	"\x05share\x18\x04 \x01(\x01R\x05share\"\xe4\x01\n" +
+	"\x05share\x18\x04 \x01(\x01R\x05share\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\x05 \x01(\tR\tserviceId\"\xe4\x01\n" +
 	"\x17GetCriticalPathResponse\x128\n" +
 	"\bsegments\x18\x01 \x03(\v2\x1c.triflow.assembly.v1.SegmentR\bsegments\x126\n" +
 	"\x06shares\x18\x02 \x03(\v2\x1e.triflow.assembly.v1.PathShareR\x06shares\x12?\n" +
@@ -5057,7 +5155,7 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\x0eparent_span_id\x18\x01 \x01(\tR\fparentSpanId\x12\x19\n" +
 	"\bspan_ids\x18\x02 \x03(\tR\aspanIds\x127\n" +
 	"\x05shape\x18\x03 \x01(\x0e2!.triflow.assembly.v1.SectionShapeR\x05shape\x12 \n" +
-	"\vdistributed\x18\x04 \x01(\bR\vdistributed\"\x81\x03\n" +
+	"\vdistributed\x18\x04 \x01(\bR\vdistributed\"\xa0\x03\n" +
 	"\vServiceLoad\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1a\n" +
 	"\brequests\x18\x02 \x01(\rR\brequests\x12+\n" +
@@ -5069,7 +5167,9 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\x0fmax_concurrency\x18\b \x01(\rR\x0emaxConcurrency\x12)\n" +
 	"\x10mean_concurrency\x18\t \x01(\x01R\x0fmeanConcurrency\x12 \n" +
 	"\vutilisation\x18\n" +
-	" \x01(\x01R\vutilisation\"\x9b\x03\n" +
+	" \x01(\x01R\vutilisation\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\v \x01(\tR\tserviceId\"\xba\x03\n" +
 	"\rOperationLoad\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
 	"\toperation\x18\x02 \x01(\tR\toperation\x12\x14\n" +
@@ -5082,7 +5182,9 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\x0fmax_concurrency\x18\t \x01(\rR\x0emaxConcurrency\x12)\n" +
 	"\x10mean_concurrency\x18\n" +
 	" \x01(\x01R\x0fmeanConcurrency\x12 \n" +
-	"\vutilisation\x18\v \x01(\x01R\vutilisation\"\xb6\x02\n" +
+	"\vutilisation\x18\v \x01(\x01R\vutilisation\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\f \x01(\tR\tserviceId\"\xb6\x02\n" +
 	"\x19GetExecutionOrderResponse\x128\n" +
 	"\bsections\x18\x01 \x03(\v2\x1c.triflow.assembly.v1.SectionR\bsections\x12B\n" +
 	"\n" +
@@ -5099,7 +5201,7 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\x04base\x18\x03 \x01(\v2(.triflow.assembly.v1.SearchTracesRequestR\x04base\x12\x1d\n" +
 	"\n" +
 	"max_traces\x18\x04 \x01(\x05R\tmaxTraces\x128\n" +
-	"\x06format\x18\x05 \x01(\x0e2 .triflow.assembly.v1.FlameFormatR\x06format\"\xc2\x02\n" +
+	"\x06format\x18\x05 \x01(\x0e2 .triflow.assembly.v1.FlameFormatR\x06format\"\xe1\x02\n" +
 	"\n" +
 	"FlameFrame\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
@@ -5110,7 +5212,9 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\tbase_self\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\bbaseSelf\x128\n" +
 	"\n" +
 	"base_total\x18\a \x01(\v2\x19.google.protobuf.DurationR\tbaseTotal\x12\x14\n" +
-	"\x05spans\x18\b \x01(\x01R\x05spans\"\xd0\x01\n" +
+	"\x05spans\x18\b \x01(\x01R\x05spans\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\t \x01(\tR\tserviceId\"\xd0\x01\n" +
 	"\x15GetFlameGraphResponse\x127\n" +
 	"\x06frames\x18\x01 \x03(\v2\x1f.triflow.assembly.v1.FlameFrameR\x06frames\x12\x16\n" +
 	"\x06traces\x18\x02 \x01(\rR\x06traces\x12\x1f\n" +
@@ -5158,7 +5262,7 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"page_token\x18\x06 \x01(\tR\tpageToken\"~\n" +
 	"\x19ListControlFaultsResponse\x129\n" +
 	"\x06faults\x18\x01 \x03(\v2!.triflow.assembly.v1.ControlFaultR\x06faults\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x8d\x03\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xc9\x03\n" +
 	"\fControlFault\x12=\n" +
 	"\apattern\x18\x01 \x01(\x0e2#.triflow.assembly.v1.ControlPatternR\apattern\x12\x14\n" +
 	"\x05cause\x18\x02 \x01(\tR\x05cause\x12\x16\n" +
@@ -5172,12 +5276,16 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\ttrace_ids\x18\t \x03(\tR\btraceIds\x12\x16\n" +
 	"\x06detail\x18\n" +
 	" \x01(\tR\x06detail\x12\x19\n" +
-	"\bspan_ids\x18\v \x03(\tR\aspanIds\"\x14\n" +
+	"\bspan_ids\x18\v \x03(\tR\aspanIds\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\f \x01(\tR\tserviceId\x12\x1b\n" +
+	"\tclient_id\x18\r \x01(\tR\bclientId\"\x14\n" +
 	"\x12ListQualityRequest\"T\n" +
 	"\x13ListQualityResponse\x12=\n" +
-	"\bservices\x18\x01 \x03(\v2!.triflow.assembly.v1.TraceQualityR\bservices\"\x84\x01\n" +
-	"\fTraceQuality\x12\x18\n" +
-	"\aservice\x18\x01 \x01(\tR\aservice\x12\x16\n" +
+	"\bservices\x18\x01 \x03(\v2!.triflow.assembly.v1.TraceQualityR\bservices\"\x89\x01\n" +
+	"\fTraceQuality\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x16\n" +
 	"\x06traces\x18\x02 \x01(\x04R\x06traces\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\x03 \x01(\x04R\n" +

@@ -288,7 +288,9 @@ type Fact struct {
 	// The first 256 bytes of the value. Unset matches any value.
 	Value *string `protobuf:"bytes,4,opt,name=value,proto3,oneof" json:"value,omitempty"`
 	// For PATH, the callers starting at the root.
-	Callers       []*Caller `protobuf:"bytes,5,rep,name=callers,proto3" json:"callers,omitempty"`
+	Callers []*Caller `protobuf:"bytes,5,rep,name=callers,proto3" json:"callers,omitempty"`
+	// Service name qualified by namespace and environment.
+	ServiceId     string `protobuf:"bytes,6,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -358,12 +360,21 @@ func (x *Fact) GetCallers() []*Caller {
 	return nil
 }
 
+func (x *Fact) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
+}
+
 // Caller is an ancestor in a call path.
 type Caller struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Service and span name.
-	Service       string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
-	Operation     string `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
+	Service   string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	Operation string `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
+	// Service name qualified by namespace and environment.
+	ServiceId     string `protobuf:"bytes,3,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -408,6 +419,13 @@ func (x *Caller) GetService() string {
 func (x *Caller) GetOperation() string {
 	if x != nil {
 		return x.Operation
+	}
+	return ""
+}
+
+func (x *Caller) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
 	}
 	return ""
 }
@@ -586,7 +604,9 @@ type TimeShift struct {
 	Selected *durationpb.Duration `protobuf:"bytes,3,opt,name=selected,proto3" json:"selected,omitempty"`
 	Baseline *durationpb.Duration `protobuf:"bytes,4,opt,name=baseline,proto3" json:"baseline,omitempty"`
 	// Cliff's delta: P(selected is longer) minus P(selected is shorter).
-	Difference    *Difference `protobuf:"bytes,5,opt,name=difference,proto3" json:"difference,omitempty"`
+	Difference *Difference `protobuf:"bytes,5,opt,name=difference,proto3" json:"difference,omitempty"`
+	// Service name qualified by namespace and environment.
+	ServiceId     string `protobuf:"bytes,6,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -656,6 +676,13 @@ func (x *TimeShift) GetDifference() *Difference {
 	return nil
 }
 
+func (x *TimeShift) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
+}
+
 // CallShift is a difference in how often an operation is called.
 type CallShift struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -666,7 +693,9 @@ type CallShift struct {
 	Selected float64 `protobuf:"fixed64,3,opt,name=selected,proto3" json:"selected,omitempty"`
 	Baseline float64 `protobuf:"fixed64,4,opt,name=baseline,proto3" json:"baseline,omitempty"`
 	// As for TimeShift.
-	Difference    *Difference `protobuf:"bytes,5,opt,name=difference,proto3" json:"difference,omitempty"`
+	Difference *Difference `protobuf:"bytes,5,opt,name=difference,proto3" json:"difference,omitempty"`
+	// Service name qualified by namespace and environment.
+	ServiceId     string `protobuf:"bytes,6,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -734,6 +763,13 @@ func (x *CallShift) GetDifference() *Difference {
 		return x.Difference
 	}
 	return nil
+}
+
+func (x *CallShift) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
 }
 
 // CompareTwoTracesRequest identifies two traces.
@@ -901,8 +937,10 @@ type AlignedSpans struct {
 	Moved bool `protobuf:"varint,9,opt,name=moved,proto3" json:"moved,omitempty"`
 	// IDs of the pair, matched by order, whose durations differ most. Empty if either trace has no
 	// such span.
-	SpanId        string `protobuf:"bytes,10,opt,name=span_id,json=spanId,proto3" json:"span_id,omitempty"`
-	OtherSpanId   string `protobuf:"bytes,11,opt,name=other_span_id,json=otherSpanId,proto3" json:"other_span_id,omitempty"`
+	SpanId      string `protobuf:"bytes,10,opt,name=span_id,json=spanId,proto3" json:"span_id,omitempty"`
+	OtherSpanId string `protobuf:"bytes,11,opt,name=other_span_id,json=otherSpanId,proto3" json:"other_span_id,omitempty"`
+	// Service name qualified by namespace and environment.
+	ServiceId     string `protobuf:"bytes,12,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1014,6 +1052,13 @@ func (x *AlignedSpans) GetOtherSpanId() string {
 	return ""
 }
 
+func (x *AlignedSpans) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
+}
+
 // GetBottlenecksResponse lists the operations that dominate critical paths.
 type GetBottlenecksResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1111,8 +1156,10 @@ type Bottleneck struct {
 	Low        float64 `protobuf:"fixed64,7,opt,name=low,proto3" json:"low,omitempty"`
 	High       float64 `protobuf:"fixed64,8,opt,name=high,proto3" json:"high,omitempty"`
 	// Mean critical path time per slow trace and per remaining trace.
-	SlowTime      *durationpb.Duration `protobuf:"bytes,9,opt,name=slow_time,json=slowTime,proto3" json:"slow_time,omitempty"`
-	RestTime      *durationpb.Duration `protobuf:"bytes,10,opt,name=rest_time,json=restTime,proto3" json:"rest_time,omitempty"`
+	SlowTime *durationpb.Duration `protobuf:"bytes,9,opt,name=slow_time,json=slowTime,proto3" json:"slow_time,omitempty"`
+	RestTime *durationpb.Duration `protobuf:"bytes,10,opt,name=rest_time,json=restTime,proto3" json:"rest_time,omitempty"`
+	// Service name qualified by namespace and environment.
+	ServiceId     string `protobuf:"bytes,11,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1217,6 +1264,13 @@ func (x *Bottleneck) GetRestTime() *durationpb.Duration {
 	return nil
 }
 
+func (x *Bottleneck) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
+}
+
 var File_triflow_assembly_v1_compare_proto protoreflect.FileDescriptor
 
 const file_triflow_assembly_v1_compare_proto_rawDesc = "" +
@@ -1235,17 +1289,21 @@ const file_triflow_assembly_v1_compare_proto_rawDesc = "" +
 	"\bTraceSet\x12\x16\n" +
 	"\x06traces\x18\x01 \x01(\rR\x06traces\x12%\n" +
 	"\x0eadjusted_count\x18\x02 \x01(\x01R\radjustedCount\x12\x12\n" +
-	"\x04more\x18\x03 \x01(\bR\x04more\"\xc3\x01\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\"\xe2\x01\n" +
 	"\x04Fact\x121\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1d.triflow.assembly.v1.FactKindR\x04kind\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x19\n" +
 	"\x05value\x18\x04 \x01(\tH\x00R\x05value\x88\x01\x01\x125\n" +
-	"\acallers\x18\x05 \x03(\v2\x1b.triflow.assembly.v1.CallerR\acallersB\b\n" +
-	"\x06_value\"@\n" +
+	"\acallers\x18\x05 \x03(\v2\x1b.triflow.assembly.v1.CallerR\acallers\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\x06 \x01(\tR\tserviceIdB\b\n" +
+	"\x06_value\"_\n" +
 	"\x06Caller\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
-	"\toperation\x18\x02 \x01(\tR\toperation\"\x92\x02\n" +
+	"\toperation\x18\x02 \x01(\tR\toperation\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\x03 \x01(\tR\tserviceId\"\x92\x02\n" +
 	"\x0eFactDifference\x12/\n" +
 	"\x05facts\x18\x01 \x03(\v2\x19.triflow.assembly.v1.FactR\x05facts\x123\n" +
 	"\ainstead\x18\x02 \x03(\v2\x19.triflow.assembly.v1.FactR\ainstead\x12\x1a\n" +
@@ -1260,7 +1318,7 @@ const file_triflow_assembly_v1_compare_proto_rawDesc = "" +
 	"\x05value\x18\x01 \x01(\x01R\x05value\x12\x10\n" +
 	"\x03low\x18\x02 \x01(\x01R\x03low\x12\x12\n" +
 	"\x04high\x18\x03 \x01(\x01R\x04high\x120\n" +
-	"\x14false_discovery_rate\x18\x04 \x01(\x01R\x12falseDiscoveryRate\"\xf2\x01\n" +
+	"\x14false_discovery_rate\x18\x04 \x01(\x01R\x12falseDiscoveryRate\"\x91\x02\n" +
 	"\tTimeShift\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
 	"\toperation\x18\x02 \x01(\tR\toperation\x125\n" +
@@ -1268,7 +1326,9 @@ const file_triflow_assembly_v1_compare_proto_rawDesc = "" +
 	"\bbaseline\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\bbaseline\x12?\n" +
 	"\n" +
 	"difference\x18\x05 \x01(\v2\x1f.triflow.assembly.v1.DifferenceR\n" +
-	"difference\"\xbc\x01\n" +
+	"difference\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\x06 \x01(\tR\tserviceId\"\xdb\x01\n" +
 	"\tCallShift\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
 	"\toperation\x18\x02 \x01(\tR\toperation\x12\x1a\n" +
@@ -1276,7 +1336,9 @@ const file_triflow_assembly_v1_compare_proto_rawDesc = "" +
 	"\bbaseline\x18\x04 \x01(\x01R\bbaseline\x12?\n" +
 	"\n" +
 	"difference\x18\x05 \x01(\v2\x1f.triflow.assembly.v1.DifferenceR\n" +
-	"difference\"Z\n" +
+	"difference\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\x06 \x01(\tR\tserviceId\"Z\n" +
 	"\x17CompareTwoTracesRequest\x12\x19\n" +
 	"\btrace_id\x18\x01 \x01(\tR\atraceId\x12$\n" +
 	"\x0eother_trace_id\x18\x02 \x01(\tR\fotherTraceId\"\xc5\x02\n" +
@@ -1286,7 +1348,7 @@ const file_triflow_assembly_v1_compare_proto_rawDesc = "" +
 	"\x0eother_duration\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\rotherDuration\x12+\n" +
 	"\x03gap\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x03gap\x126\n" +
 	"\tother_gap\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\botherGap\x12\x12\n" +
-	"\x04more\x18\x06 \x01(\bR\x04more\"\xa2\x03\n" +
+	"\x04more\x18\x06 \x01(\bR\x04more\"\xc1\x03\n" +
 	"\fAlignedSpans\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
 	"\toperation\x18\x02 \x01(\tR\toperation\x12?\n" +
@@ -1300,13 +1362,15 @@ const file_triflow_assembly_v1_compare_proto_rawDesc = "" +
 	"\x05moved\x18\t \x01(\bR\x05moved\x12\x17\n" +
 	"\aspan_id\x18\n" +
 	" \x01(\tR\x06spanId\x12\"\n" +
-	"\rother_span_id\x18\v \x01(\tR\votherSpanId\"\x99\x02\n" +
+	"\rother_span_id\x18\v \x01(\tR\votherSpanId\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\f \x01(\tR\tserviceId\"\x99\x02\n" +
 	"\x16GetBottlenecksResponse\x12A\n" +
 	"\vbottlenecks\x18\x01 \x03(\v2\x1f.triflow.assembly.v1.BottleneckR\vbottlenecks\x125\n" +
 	"\x06traces\x18\x02 \x01(\v2\x1d.triflow.assembly.v1.TraceSetR\x06traces\x121\n" +
 	"\x04slow\x18\x03 \x01(\v2\x1d.triflow.assembly.v1.TraceSetR\x04slow\x12>\n" +
 	"\rslow_duration\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\fslowDuration\x12\x12\n" +
-	"\x04more\x18\x05 \x01(\bR\x04more\"\xce\x02\n" +
+	"\x04more\x18\x05 \x01(\bR\x04more\"\xed\x02\n" +
 	"\n" +
 	"Bottleneck\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
@@ -1323,7 +1387,9 @@ const file_triflow_assembly_v1_compare_proto_rawDesc = "" +
 	"\x04high\x18\b \x01(\x01R\x04high\x126\n" +
 	"\tslow_time\x18\t \x01(\v2\x19.google.protobuf.DurationR\bslowTime\x126\n" +
 	"\trest_time\x18\n" +
-	" \x01(\v2\x19.google.protobuf.DurationR\brestTime*\xf4\x01\n" +
+	" \x01(\v2\x19.google.protobuf.DurationR\brestTime\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\v \x01(\tR\tserviceId*\xf4\x01\n" +
 	"\bFactKind\x12\x19\n" +
 	"\x15FACT_KIND_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11FACT_KIND_SERVICE\x10\x01\x12\x17\n" +

@@ -1376,10 +1376,9 @@ func (x *ReadFaultsResponse) GetFaults() []*ControlFault {
 	return nil
 }
 
-// DeleteSpansRequest identifies a tenant.
+// DeleteSpansRequest has no fields. It applies to the tenant of the call.
 type DeleteSpansRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1412,13 +1411,6 @@ func (x *DeleteSpansRequest) ProtoReflect() protoreflect.Message {
 // Deprecated: Use DeleteSpansRequest.ProtoReflect.Descriptor instead.
 func (*DeleteSpansRequest) Descriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{21}
-}
-
-func (x *DeleteSpansRequest) GetTenant() string {
-	if x != nil {
-		return x.Tenant
-	}
-	return ""
 }
 
 // DeleteSpansResponse reports the result of a deletion.
@@ -1571,9 +1563,8 @@ const file_triflow_assembly_v1_peer_proto_rawDesc = "" +
 	"\x11ReadFaultsRequest\"c\n" +
 	"\x12ReadFaultsResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x129\n" +
-	"\x06faults\x18\x02 \x03(\v2!.triflow.assembly.v1.ControlFaultR\x06faults\",\n" +
-	"\x12DeleteSpansRequest\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\"A\n" +
+	"\x06faults\x18\x02 \x03(\v2!.triflow.assembly.v1.ControlFaultR\x06faults\"\x14\n" +
+	"\x12DeleteSpansRequest\"A\n" +
 	"\x13DeleteSpansResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06traces\x18\x02 \x01(\x04R\x06traces2\x9c\a\n" +

@@ -85,7 +85,8 @@ type AggregateTracesRequest struct {
 	// Up to 4 of service, operation, kind (spans only), status, time, resource.KEY, span.KEY and
 	// event.KEY. A trace takes its service and operation from the root and has error status if any
 	// span does. An attribute comes from the first span or event that has it, roots first. Empty
-	// produces a single group.
+	// produces a single group. Use service_id instead of service to separate services that have the
+	// same name in different namespaces or environments.
 	GroupBy []string `protobuf:"bytes,3,rep,name=group_by,json=groupBy,proto3" json:"group_by,omitempty"`
 	// Time bucket width, 1 s to 24 h. Defaults to 1 minute.
 	Step *durationpb.Duration `protobuf:"bytes,4,opt,name=step,proto3" json:"step,omitempty"`
@@ -326,7 +327,7 @@ func (x *AggregateTracesResponse) GetOther() *AggregateGroup {
 // DeleteTracesRequest identifies a tenant.
 type DeleteTracesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Tenant name assigned at ingestion.
+	// Must be the caller's tenant.
 	Tenant        string `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -33,11 +33,12 @@ type StoreServiceClient interface {
 	// error ratio and duration quantiles. Errors: INVALID_ARGUMENT; DEADLINE_EXCEEDED (narrow the
 	// time range).
 	AggregateTraces(ctx context.Context, in *AggregateTracesRequest, opts ...grpc.CallOption) (*AggregateTracesResponse, error)
-	// DeleteTraces deletes a tenant's stored spans. They disappear from queries immediately and from
-	// disk when their segment expires. Other tenants' spans and the ledger are unaffected. Live
-	// traces are still flushed, so call it again a minute after the tenant's last span. Errors:
-	// INVALID_ARGUMENT without a tenant; UNAVAILABLE, listing unreachable replicas, after a partial
-	// deletion (retry).
+	// DeleteTraces deletes the stored traces, control faults, clock offsets and quality counts of the
+	// caller's tenant. Traces disappear from queries immediately and from disk when their segment
+	// expires. The ledger and span metrics are unaffected. Live traces are still flushed, so call it
+	// again a minute after the tenant's last span. Errors: INVALID_ARGUMENT without a tenant;
+	// PERMISSION_DENIED for another tenant; UNAVAILABLE, listing unreachable replicas, after a
+	// partial deletion (retry).
 	DeleteTraces(ctx context.Context, in *DeleteTracesRequest, opts ...grpc.CallOption) (*DeleteTracesResponse, error)
 }
 
@@ -79,11 +80,12 @@ type StoreServiceServer interface {
 	// error ratio and duration quantiles. Errors: INVALID_ARGUMENT; DEADLINE_EXCEEDED (narrow the
 	// time range).
 	AggregateTraces(context.Context, *AggregateTracesRequest) (*AggregateTracesResponse, error)
-	// DeleteTraces deletes a tenant's stored spans. They disappear from queries immediately and from
-	// disk when their segment expires. Other tenants' spans and the ledger are unaffected. Live
-	// traces are still flushed, so call it again a minute after the tenant's last span. Errors:
-	// INVALID_ARGUMENT without a tenant; UNAVAILABLE, listing unreachable replicas, after a partial
-	// deletion (retry).
+	// DeleteTraces deletes the stored traces, control faults, clock offsets and quality counts of the
+	// caller's tenant. Traces disappear from queries immediately and from disk when their segment
+	// expires. The ledger and span metrics are unaffected. Live traces are still flushed, so call it
+	// again a minute after the tenant's last span. Errors: INVALID_ARGUMENT without a tenant;
+	// PERMISSION_DENIED for another tenant; UNAVAILABLE, listing unreachable replicas, after a
+	// partial deletion (retry).
 	DeleteTraces(context.Context, *DeleteTracesRequest) (*DeleteTracesResponse, error)
 	mustEmbedUnimplementedStoreServiceServer()
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
@@ -165,7 +166,7 @@ func (a *aggregator) countSpans(all []model.Spans, checkSpans bool) error {
 		return a.eachSpan(all, func(v *otlp.Traces, s *otlp.Span) {
 			clear(a.values)
 			a.by.ReadAttributes(v, s, a.values)
-			a.addSpan(serviceName(v, s.Resource), v.BytesOf(s.Name), &model.SpanOutline{
+			a.addSpan([]byte(a.serviceID(v, s)), v.BytesOf(s.Name), &model.SpanOutline{
 				Kind: model.ValidEnum(s.Kind, otlp.KindConsumer), Status: model.ValidEnum(s.Status, otlp.StatusError),
 				Start: model.EventTime(s.Start, s.End, a.summary.start), Duration: model.SpanDuration(s.Start, s.End),
 			})
@@ -199,7 +200,7 @@ func (a *aggregator) eachSpan(all []model.Spans, visit func(*otlp.Traces, *otlp.
 
 // addSpan counts a span if it has the queried service and operation.
 func (a *aggregator) addSpan(service, operation []byte, o *model.SpanOutline) {
-	if a.query.Service != "" && string(service) != a.query.Service || a.query.Operation != "" && string(operation) != a.query.Operation {
+	if !matchesService(a.query, service) || a.query.Operation != "" && string(operation) != a.query.Operation {
 		return
 	}
 	a.add(service, operation, o)
@@ -219,6 +220,8 @@ func (a *aggregator) add(service, operation []byte, o *model.SpanOutline) {
 	for i := range a.by.Keys {
 		switch a.by.Keys[i].Field {
 		case tracestore.ByService:
+			a.key = codec.AppendBytes(a.key, truncateValue(serviceName(service)))
+		case tracestore.ByServiceID:
 			a.key = codec.AppendBytes(a.key, truncateValue(service))
 		case tracestore.ByOperation:
 			a.key = codec.AppendBytes(a.key, truncateValue(operation))
@@ -236,14 +239,12 @@ func (a *aggregator) add(service, operation []byte, o *model.SpanOutline) {
 	a.table.Add(a.key, &groupby.Sample{Weight: a.summary.weight, Duration: o.Duration, Failed: o.Status == otlp.StatusError})
 }
 
-// serviceName returns the service name of a resource without copying it.
-func serviceName(v *otlp.Traces, resource int32) []byte {
-	if value, ok := v.ResourceAttr(resource, "service.name"); ok {
-		if b := tracestore.ValueText(value); len(b) > 0 {
-			return b
-		}
+// serviceName returns the name in a service ID. It does not copy an unqualified name.
+func serviceName(service []byte) []byte {
+	if bytes.IndexByte(service, ',') < 0 {
+		return service
 	}
-	return []byte(otlp.UnknownService)
+	return []byte(entity.ServiceName(string(service)))
 }
 
 // maxGroupValueBytes is the length at which group values are truncated.

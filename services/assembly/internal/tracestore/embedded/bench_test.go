@@ -26,6 +26,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/storage/codec"
+	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
@@ -178,7 +179,7 @@ func BenchmarkStored(b *testing.B) {
 		return s
 	}
 	s := open()
-	if newest, err := s.Search(tracestore.Query{Limit: 1}); err != nil || len(newest.Traces) == 0 {
+	if newest, err := s.Search(tracestore.Query{Tenant: tenant.Default, Limit: 1}); err != nil || len(newest.Traces) == 0 {
 		require.NoError(b, err)
 		fill(b, s, traces)
 		require.NoError(b, s.Close())
@@ -222,10 +223,10 @@ func BenchmarkStored(b *testing.B) {
 			return len(groups)
 		}
 	}
-	everything := func() tracestore.Query { return tracestore.Query{} }
+	everything := func() tracestore.Query { return tracestore.Query{Tenant: tenant.Default} }
 	minute := func() tracestore.Query {
 		from := BaseTime().Add(time.Duration(rng.IntN(traces)) * time.Second / storedRate)
-		return tracestore.Query{From: from, Until: from.Add(time.Minute)}
+		return tracestore.Query{Tenant: tenant.Default, From: from, Until: from.Add(time.Minute)}
 	}
 	for _, c := range []struct {
 		name string
@@ -233,40 +234,42 @@ func BenchmarkStored(b *testing.B) {
 	}{
 		{"count spans by service", count(everything, "service", false)},
 		{"count spans by service, operation, status", count(everything, "service operation status", false)},
-		{"count spans of a service by time", count(func() tracestore.Query { return tracestore.Query{Service: service()} }, "time", false)},
+		{"count spans of a service by time", count(func() tracestore.Query { return tracestore.Query{Tenant: tenant.Default, Service: service()} }, "time", false)},
 		{"count traces by service", count(everything, "service", true)},
 		{"count spans of a minute by address", count(minute, "span.server.address", false)},
 		{"by id", func() int {
-			_, spans, err := s.Trace(storedTrace(rng.IntN(traces)))
+			_, spans, err := s.Trace(model.TraceKey{Tenant: tenant.Default, ID: storedTrace(rng.IntN(traces))})
 			require.NoError(b, err)
 			return len(spans)
 		}},
 		{"unknown id", func() int {
-			_, err := s.Summary(storedTrace(traces + rng.IntN(traces)))
+			_, err := s.Summary(model.TraceKey{Tenant: tenant.Default, ID: storedTrace(traces + rng.IntN(traces))})
 			require.ErrorIs(b, err, tracestore.ErrNotFound)
 			return 0
 		}},
-		{"newest", search(func() tracestore.Query { return tracestore.Query{} })},
-		{"service", search(func() tracestore.Query { return tracestore.Query{Service: service()} })},
-		{"service, operation", search(func() tracestore.Query { return tracestore.Query{Service: service(), Operation: operation()} })},
+		{"newest", search(func() tracestore.Query { return tracestore.Query{Tenant: tenant.Default} })},
+		{"service", search(func() tracestore.Query { return tracestore.Query{Tenant: tenant.Default, Service: service()} })},
+		{"service, operation", search(func() tracestore.Query {
+			return tracestore.Query{Tenant: tenant.Default, Service: service(), Operation: operation()}
+		})},
 		{"service, failed, in an hour", search(func() tracestore.Query {
 			from := BaseTime().Add(time.Duration(rng.IntN(traces)) * time.Second / storedRate)
-			return tracestore.Query{Service: service(), Status: failed, From: from, Until: from.Add(time.Hour)}
+			return tracestore.Query{Tenant: tenant.Default, Service: service(), Status: failed, From: from, Until: from.Add(time.Hour)}
 		})},
 		{"service, slow", search(func() tracestore.Query {
-			return tracestore.Query{Service: service(), MinDuration: 500 * time.Millisecond}
+			return tracestore.Query{Tenant: tenant.Default, Service: service(), MinDuration: 500 * time.Millisecond}
 		})},
 		{"user", search(func() tracestore.Query {
-			return tracestore.Query{Attributes: []tracestore.Attribute{{Key: "user.id", Value: storedUser(rng.IntN(storedUsers))}}}
+			return tracestore.Query{Tenant: tenant.Default, Attributes: []tracestore.Attribute{{Key: "user.id", Value: storedUser(rng.IntN(storedUsers))}}}
 		})},
 		{"order", search(func() tracestore.Query {
-			return tracestore.Query{Attributes: []tracestore.Attribute{{Key: "order.id", Value: storedOrder(rng.IntN(traces))}}}
+			return tracestore.Query{Tenant: tenant.Default, Attributes: []tracestore.Attribute{{Key: "order.id", Value: storedOrder(rng.IntN(traces))}}}
 		})},
 		{"unknown order", search(func() tracestore.Query {
-			return tracestore.Query{Attributes: []tracestore.Attribute{{Key: "order.id", Value: storedOrder(traces + rng.IntN(traces))}}}
+			return tracestore.Query{Tenant: tenant.Default, Attributes: []tracestore.Attribute{{Key: "order.id", Value: storedOrder(traces + rng.IntN(traces))}}}
 		})},
 		{"service, status code, address", search(func() tracestore.Query {
-			return tracestore.Query{Service: service(), Attributes: []tracestore.Attribute{{Key: "http.response.status_code", Value: "500"}, {Key: "server.address", Value: fmt.Sprintf("10.0.1.%d", rng.IntN(250))}}}
+			return tracestore.Query{Tenant: tenant.Default, Service: service(), Attributes: []tracestore.Attribute{{Key: "http.response.status_code", Value: "500"}, {Key: "server.address", Value: fmt.Sprintf("10.0.1.%d", rng.IntN(250))}}}
 		})},
 	} {
 		b.Run(c.name, func(b *testing.B) {

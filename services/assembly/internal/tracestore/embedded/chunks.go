@@ -3,7 +3,9 @@ package embedded
 import (
 	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
@@ -38,15 +40,13 @@ func (b *chunkBuilder) reset() {
 }
 
 // add appends the chunk of f. Its index terms also cover the earlier spans of the trace.
-func (b *chunkBuilder) add(f *tracestore.Fragment, earlier []model.Spans) error {
+func (b *chunkBuilder) add(digest id.Trace, f *tracestore.Fragment, earlier []model.Spans) error {
 	from, terms := len(b.bytes), len(b.terms)
 	b.bytes = model.AppendChunk(b.bytes, &f.Spans, chunkKind(f, earlier))
 	known := !f.Summary.MoreGroups
 	if known {
 		b.groups(f.Summary.Groups)
-		for _, t := range f.Summary.Tenants {
-			b.terms = append(b.terms, blockstore.Term(termTenant, []byte(t), nil))
-		}
+		b.terms = append(b.terms, tenantTerm(f.Summary.Tenant))
 		for _, spans := range append(earlier, f.Spans) {
 			if err := b.attributes(&spans); err != nil {
 				return fmt.Errorf("index trace %s: %w", f.Trace, err)
@@ -54,7 +54,7 @@ func (b *chunkBuilder) add(f *tracestore.Fragment, earlier []model.Spans) error 
 		}
 	}
 	chunk := blockstore.Chunk{
-		ID: f.Trace, Start: f.Start(), Duration: int64(f.Summary.Proto.GetDuration().AsDuration()),
+		ID: digest, Start: f.Start(), Duration: int64(f.Summary.Proto.GetDuration().AsDuration()),
 		Data: b.bytes[from:len(b.bytes):len(b.bytes)],
 	}
 	if known {
@@ -84,9 +84,17 @@ const (
 	termTenant
 )
 
+func tenantTerm(tenant string) uint64 { return blockstore.Term(termTenant, []byte(tenant), nil) }
+
+// serviceTerm returns the prefix that a service ID shares with every filter that matches it.
+func serviceTerm(service string) []byte {
+	prefix, _, _ := strings.Cut(service, ",")
+	return []byte(prefix)
+}
+
 func (b *chunkBuilder) groups(groups []model.Group) {
 	for _, g := range groups {
-		service, operation := []byte(g.Service), []byte(g.Operation)
+		service, operation := serviceTerm(g.Service), []byte(g.Operation)
 		b.terms = append(b.terms, blockstore.Term(termService, service, nil), blockstore.Term(termOperation, nil, operation), blockstore.Term(termServiceOperation, service, operation))
 		if g.Failed {
 			b.terms = append(b.terms, blockstore.Term(termFailed, service, nil), blockstore.Term(termFailed, nil, nil))
@@ -151,8 +159,8 @@ func (b *chunkBuilder) attribute(key []byte, v otlp.Value) {
 
 // queryTerms returns the index terms that a matching trace must have.
 func queryTerms(q *tracestore.Query) []uint64 {
-	service, operation := []byte(q.Service), []byte(q.Operation)
-	var all []uint64
+	service, operation := serviceTerm(q.Service), []byte(q.Operation)
+	all := []uint64{tenantTerm(q.Tenant)}
 	switch {
 	case q.Service != "" && q.Operation != "":
 		all = append(all, blockstore.Term(termServiceOperation, service, operation))

@@ -8,11 +8,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/cespare/xxhash/v2"
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/storage/blockstore/blockdb"
+	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
@@ -41,12 +40,15 @@ const (
 	maxRounds, maxDigests = 256, 1 << 18
 )
 
-func digestOf(t id.Trace) uint64 { return xxhash.Sum64(t[:]) }
+func digestOf(t model.TraceKey) uint64 {
+	d := t.Digest()
+	return binary.LittleEndian.Uint64(d[:])
+}
 
 func bucketOf(digest uint64) uint64 { return digest >> (64 - bucketBits) }
 
 // put adds drops to w and returns a function to call once w is durable.
-func (d *dropSet) put(w *blockdb.Batch, now time.Time, traces []id.Trace) (done func()) {
+func (d *dropSet) put(w *blockdb.Batch, now time.Time, traces []model.TraceKey) (done func()) {
 	rounds, next, hour := d.rounds, d.next, d.hour
 	round := dropRound{hour: hourOf(now)}
 	if round.hour > hour+1 {
@@ -141,7 +143,7 @@ func appendDigests(dst []byte, digests []uint64) []byte {
 
 // Dropped implements tracestore.Store. Hash collisions affect about one in 10⁹ lookups at 10⁹
 // drops.
-func (s *Store) Dropped(t id.Trace, now time.Time) (found bool, err error) {
+func (s *Store) Dropped(t model.TraceKey, now time.Time) (found bool, err error) {
 	db, done, err := s.db.Acquire()
 	if err != nil {
 		return false, err
@@ -159,7 +161,7 @@ func (s *Store) Dropped(t id.Trace, now time.Time) (found bool, err error) {
 			return nil
 		})
 		if err != nil && !errors.Is(err, tracestore.ErrNotFound) {
-			return false, fmt.Errorf("look up trace %s: %w", t, err)
+			return false, fmt.Errorf("look up trace %s: %w", t.ID, err)
 		}
 		if found {
 			return true, nil

@@ -7,8 +7,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/storage/blockstore/blockdb"
+	"github.com/triflow/triflow/services/assembly/internal/model"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
@@ -17,7 +17,7 @@ import (
 func requireDropped(t *testing.T, s tracestore.Store, n int, now time.Time) {
 	t.Helper()
 	for i := 1; i <= n+100; i++ {
-		got, err := s.Dropped(TraceID(uint64(i)), now)
+		got, err := s.Dropped(Key(uint64(i)), now)
 		require.NoError(t, err)
 		require.Equal(t, i <= n, got, i)
 	}
@@ -35,7 +35,7 @@ func TestDropsAreCompactedAndExpire(t *testing.T) {
 		c := tracestore.Commit{Time: BaseTime()}
 		for range i % 5 {
 			n++
-			c.Dropped = append(c.Dropped, TraceID(uint64(n)))
+			c.Dropped = append(c.Dropped, Key(uint64(n)))
 		}
 		require.NoError(t, s.Commit(&c))
 	}
@@ -44,7 +44,7 @@ func TestDropsAreCompactedAndExpire(t *testing.T) {
 	require.NoError(t, s.Close())
 	s = open()
 	requireDropped(t, s, n, BaseTime().Add(time.Hour))
-	require.NoError(t, s.Commit(&tracestore.Commit{Time: BaseTime().Add(time.Hour), Dropped: []id.Trace{TraceID(uint64(n + 1))}}))
+	require.NoError(t, s.Commit(&tracestore.Commit{Time: BaseTime().Add(time.Hour), Dropped: []model.TraceKey{Key(uint64(n + 1))}}))
 	requireDropped(t, s, n+1, BaseTime().Add(time.Hour))
 	require.NoError(t, s.Commit(&tracestore.Commit{Time: BaseTime().Add(3 * time.Hour)}))
 	requireDropped(t, s, 0, BaseTime().Add(3*time.Hour))
@@ -65,18 +65,18 @@ func BenchmarkDropped(b *testing.B) {
 	s, err := Open(vfs.NewMem(), "traces", Options{})
 	require.NoError(b, err)
 	const drops = 10_000_000
-	c := tracestore.Commit{Time: BaseTime(), Dropped: make([]id.Trace, 4096)}
+	c := tracestore.Commit{Time: BaseTime(), Dropped: make([]model.TraceKey, 4096)}
 	for n := uint64(0); n < drops; {
 		for i := range c.Dropped {
 			n++
-			c.Dropped[i] = TraceID(n)
+			c.Dropped[i] = Key(n)
 		}
 		require.NoError(b, s.Commit(&c))
 	}
 	for name, from := range map[string]uint64{"dropped": 0, "unknown": 2 * drops} {
 		b.Run(name, func(b *testing.B) {
 			for n := uint64(1); b.Loop(); n++ {
-				found, err := s.Dropped(TraceID(from+n*7919%drops), BaseTime())
+				found, err := s.Dropped(Key(from+n*7919%drops), BaseTime())
 				require.NoError(b, err)
 				require.Equal(b, from == 0, found)
 			}

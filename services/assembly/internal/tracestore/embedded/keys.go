@@ -13,17 +13,20 @@ import (
 
 // Pebble key layout. Numbers are big-endian, and ^start sorts the newest trace first.
 //
-//	"r" ^start trace             → chunk locations, summary
+//	"r" ^start digest            → chunk locations, summary
 //	"x" hour number              → sorted digests of the traces dropped by one commit
 //	"y" hour bucket              → unsorted digests from many commits
-//	"p" trace                    → provisional proposal
+//	"e" segment time             → start and digest of each trace written by one commit
+//	"p" trace tenant             → provisional proposal
 //	"a" sender                   → position, spans
 //	"m" sender 0 position trace  → spans
-//	"c" slot                     → last report number, ControlFault
+//	"c" tenant 0 slot            → last report number, ControlFault
 //	"b" index                    → unflushed chunk (written by blockdb)
-//	"l"                          → totals, end of the block store
+//	"l" tenant                   → totals
+//	"s"                          → end of the block store
 //
-// The block store maps a trace ID to its newest chunk, whose start completes the summary key.
+// A digest is model.TraceKey.Digest. The block store maps it to the newest chunk, whose start
+// completes the summary key.
 const (
 	prefixSummary     = 'r'
 	prefixDropRound   = 'x'
@@ -33,6 +36,8 @@ const (
 	prefixMarker      = 'm'
 	prefixFault       = 'c'
 	prefixTotals      = 'l'
+	prefixEnd         = 's'
+	prefixExpiry      = 'e'
 )
 
 func summaryKey(start int64, t id.Trace) []byte {
@@ -53,11 +58,18 @@ func numbersKey(prefix byte, a, b uint64) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte{prefix}, a), b)
 }
 
-func provisionalKey(t id.Trace) []byte { return append([]byte{prefixProvisional}, t[:]...) }
+func provisionalKey(t model.TraceKey) []byte {
+	return append(append([]byte{prefixProvisional}, t.ID[:]...), t.Tenant...)
+}
+
+func totalsKey(tenant string) []byte { return append([]byte{prefixTotals}, tenant...) }
 
 func offsetKey(sender string) []byte { return append([]byte{prefixOffset}, sender...) }
 
-func faultKey(slot uint64) []byte { return binary.BigEndian.AppendUint64([]byte{prefixFault}, slot) }
+func faultKey(tenant string, slot uint64) []byte {
+	key := append(append([]byte{prefixFault}, tenant...), 0)
+	return binary.BigEndian.AppendUint64(key, slot)
+}
 
 func markerKey(sender string, position uint64, t id.Trace) []byte {
 	return append(markerPrefix(sender, position), t[:]...)

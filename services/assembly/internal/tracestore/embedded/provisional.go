@@ -22,22 +22,21 @@ func (s *Store) Provisional(limit int) ([]tracestore.Provisional, error) {
 	}
 	defer done()
 	var all []tracestore.Provisional
-	errStop := errors.New("stop iteration")
 	err = blockdb.Scan(db, prefixProvisional, func(key, value []byte) error {
-		all = append(all, tracestore.Provisional{Trace: id.Trace(key[1:]), Proposal: append([]byte(nil), value...)})
+		all = append(all, tracestore.Provisional{Trace: id.Trace(key[1:]), Tenant: string(key[1+len(id.Trace{}):]), Proposal: slices.Clone(value)})
 		if len(all) == limit {
-			return errStop
+			return errStopScan
 		}
 		return nil
 	})
-	if err != nil && !errors.Is(err, errStop) {
+	if err != nil && !errors.Is(err, errStopScan) {
 		return nil, fmt.Errorf("read provisional decisions: %w", err)
 	}
 	return all, nil
 }
 
 // MarkReconciled implements tracestore.Store.
-func (s *Store) MarkReconciled(now time.Time, traces []id.Trace, amended []tracestore.Fragment) error {
+func (s *Store) MarkReconciled(now time.Time, traces []model.TraceKey, amended []tracestore.Fragment) error {
 	if len(traces) == 0 {
 		return nil
 	}
@@ -49,11 +48,11 @@ func (s *Store) MarkReconciled(now time.Time, traces []id.Trace, amended []trace
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
 	amended = slices.DeleteFunc(amended, func(f tracestore.Fragment) bool { // do not restore deleted traces
-		_, ok := s.spans.Find(f.Trace)
-		return !ok
+		_, err := s.lookup(db, f.Key().Digest())
+		return errors.Is(err, tracestore.ErrNotFound)
 	})
 	if len(amended) > 0 { // a crash after this commit only repeats the amendment
-		if err := s.commit(db, &tracestore.Commit{Time: now, Fragments: amended, Totals: s.totals}); err != nil {
+		if err := s.commit(db, &tracestore.Commit{Time: now, Fragments: amended}); err != nil {
 			return err
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -19,12 +20,19 @@ import (
 
 // Recover implements tracestore.Store.
 func (s *Store) Recover() (tracestore.Recovered, error) {
-	rec := tracestore.Recovered{Totals: s.totals}
+	rec := tracestore.Recovered{Totals: make(map[string]tracestore.Totals), Faults: make(map[string][]control.SavedFault)}
 	db, done, err := s.db.Acquire()
 	if err != nil {
 		return rec, err
 	}
 	defer done()
+	err = blockdb.Scan(db, prefixTotals, func(key, value []byte) (err error) {
+		rec.Totals[string(key[1:])], err = parseTotals(value)
+		return err
+	})
+	if err != nil {
+		return rec, err
+	}
 	err = blockdb.Scan(db, prefixOffset, func(key, value []byte) error {
 		r := codec.Reader{Buf: value}
 		rec.Senders = append(rec.Senders, tracestore.SenderOffset{Sender: string(key[1:]), Position: r.Uvarint(), Spans: r.Uvarint()})
@@ -44,14 +52,18 @@ func (s *Store) Recover() (tracestore.Recovered, error) {
 		return rec, err
 	}
 	err = blockdb.Scan(db, prefixFault, func(key, value []byte) error {
-		if len(key) != 1+8 {
+		tenant, slot, _ := strings.Cut(string(key[1:]), "\x00")
+		if len(slot) != 8 {
 			return corruptIf(true, "control fault")
 		}
-		rec.Faults = append(rec.Faults, control.SavedFault{Slot: binary.BigEndian.Uint64(key[1:]), Data: slices.Clone(value)})
+		rec.Faults[tenant] = append(rec.Faults[tenant], control.SavedFault{Slot: binary.BigEndian.Uint64([]byte(slot)), Data: slices.Clone(value)})
 		return nil
 	})
 	return rec, err
 }
+
+// errStopScan ends a blockdb.Scan early.
+var errStopScan = errors.New("stop scan")
 
 func corruptIf(bad bool, item string) error {
 	if bad {
@@ -61,13 +73,13 @@ func corruptIf(bad bool, item string) error {
 }
 
 // Summary implements tracestore.Store.
-func (s *Store) Summary(t id.Trace) (*model.TraceSummary, error) {
+func (s *Store) Summary(t model.TraceKey) (*model.TraceSummary, error) {
 	db, done, err := s.db.Acquire()
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	found, err := s.find(db, t)
+	found, err := s.find(db, t.Digest())
 	if err != nil {
 		return nil, err
 	}
@@ -75,13 +87,13 @@ func (s *Store) Summary(t id.Trace) (*model.TraceSummary, error) {
 }
 
 // Trace implements tracestore.Store.
-func (s *Store) Trace(t id.Trace) (*model.TraceSummary, []model.Spans, error) {
+func (s *Store) Trace(t model.TraceKey) (*model.TraceSummary, []model.Spans, error) {
 	db, done, err := s.db.Acquire()
 	if err != nil {
 		return nil, nil, err
 	}
 	defer done()
-	found, err := s.find(db, t)
+	found, err := s.find(db, t.Digest())
 	if err != nil {
 		return nil, nil, err
 	}
@@ -93,36 +105,36 @@ func (s *Store) Trace(t id.Trace) (*model.TraceSummary, []model.Spans, error) {
 }
 
 // find returns the record of a trace, retrying if a concurrent commit is changing its key.
-func (s *Store) find(db *pebble.DB, t id.Trace) (*traceRecord, error) {
-	found, err := s.lookup(db, t)
+func (s *Store) find(db *pebble.DB, digest id.Trace) (*traceRecord, error) {
+	found, err := s.lookup(db, digest)
 	if !errors.Is(err, tracestore.ErrNotFound) {
 		return found, err
 	}
-	if _, ok := s.spans.Find(t); !ok {
+	if _, ok := s.spans.Find(digest); !ok {
 		return nil, err
 	}
 	s.publishMu.RLock()
 	defer s.publishMu.RUnlock()
-	return s.lookup(db, t)
+	return s.lookup(db, digest)
 }
 
 // lookup returns the record of a trace. It can miss one whose key is being changed.
-func (s *Store) lookup(r pebble.Reader, t id.Trace) (*traceRecord, error) {
-	newest, ok := s.spans.Find(t)
+func (s *Store) lookup(r pebble.Reader, digest id.Trace) (*traceRecord, error) {
+	newest, ok := s.spans.Find(digest)
 	if !ok {
 		return nil, tracestore.ErrNotFound
 	}
-	return readRecord(r, newest.Start, t)
+	return readRecord(r, newest.Start, digest)
 }
 
 // readRecord reads the record of a trace with a known start.
-func readRecord(r pebble.Reader, start int64, t id.Trace) (found *traceRecord, err error) {
-	err = get(r, summaryKey(start, t), func(v []byte) error {
+func readRecord(r pebble.Reader, start int64, digest id.Trace) (found *traceRecord, err error) {
+	err = get(r, summaryKey(start, digest), func(v []byte) error {
 		found, err = parseRecord(v)
 		return err
 	})
 	if err != nil && !errors.Is(err, tracestore.ErrNotFound) {
-		err = fmt.Errorf("read summary of trace %s: %w", t, err)
+		err = fmt.Errorf("read summary with digest %s: %w", digest, err)
 	}
 	return found, err
 }

@@ -7,18 +7,12 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/storage/blockstore/blockdb"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
-const (
-	// Retain blocks flushing, so each call expires or scans a limited number of items.
-	maxExpiredPerCall, maxSweptPerCall = 10_000, 3000
-	// maxClockAhead is how far a trace may start after its write time before its clock is
-	// distrusted.
-	maxClockAhead = time.Hour
-)
+// Retain blocks flushing, so each call expires or scans a limited number of items.
+const maxExpiredPerCall, maxSweptPerCall = 10_000, 3000
 
 // sweep tracks the progress of deleting the summaries that refer to a segment.
 type sweep struct {
@@ -37,16 +31,17 @@ func (s *Store) Retain(before time.Time, maxBytes int64) (int, error) {
 	defer done()
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
-	n, err := s.expire(db, before.UnixNano())
-	if err == nil && n == maxExpiredPerCall {
-		return n, tracestore.ErrMoreWork
+	n, unexpired, err := expire(db, before)
+	if errors.Is(err, tracestore.ErrMoreWork) {
+		return n, err
 	}
 	for scanned := 0; err == nil; {
 		if scanned >= maxSweptPerCall {
 			return n, tracestore.ErrMoreWork
 		}
 		oldest, ok := s.spans.Oldest()
-		if !ok || oldest.Written >= before.Add(-maxClockAhead).UnixNano() && int64(s.spans.Size()) <= maxBytes {
+		expired := oldest.Number < unexpired && oldest.Written < before.UnixNano()
+		if !ok || !expired && int64(s.spans.Size()) <= maxBytes {
 			return n, nil
 		}
 		if s.swept.segment != oldest.Number {
@@ -61,28 +56,6 @@ func (s *Store) Retain(before time.Time, maxBytes int64) (int, error) {
 		}
 	}
 	return n, fmt.Errorf("retain: %w", err)
-}
-
-// expire deletes the summaries of traces that started before the given time, oldest first.
-func (s *Store) expire(db *pebble.DB, before int64) (n int, err error) {
-	it, err := db.NewIter(&pebble.IterOptions{LowerBound: summaryKey(before-1, id.Trace{}), UpperBound: []byte{prefixSummary + 1}})
-	if err != nil {
-		return 0, err
-	}
-	defer func() { err = errors.Join(err, it.Close()) }()
-	w := blockdb.NewBatch(db)
-	defer w.Close()
-	var newest []byte
-	for ok := it.Last(); ok && n < maxExpiredPerCall; ok = it.Prev() {
-		newest = append(newest[:0], it.Key()...)
-		n++
-	}
-	if n == 0 {
-		return 0, it.Error()
-	}
-	// Use a range deletion, because later calls would have to skip individual tombstones.
-	w.DeleteRange(newest, []byte{prefixSummary + 1})
-	return n, errors.Join(it.Error(), w.Commit(pebble.Sync))
 }
 
 // sweepBlock deletes the summaries of the traces in a block and returns the chunks scanned and
@@ -105,6 +78,9 @@ func (s *Store) sweepBlock(db *pebble.DB, at sweep, last bool) (scanned, summari
 		}
 		w.Delete(summaryKey(found.summary.Start().UnixNano(), f.ID))
 		summaries++
+	}
+	if last {
+		w.DeleteRange([]byte{prefixExpiry}, numbersKey(prefixExpiry, at.segment+1, 0))
 	}
 	if last && len(chunks) > 0 {
 		w.DeleteUnflushed()

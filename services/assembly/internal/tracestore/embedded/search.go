@@ -8,6 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/services/assembly/internal/model"
@@ -81,6 +82,7 @@ type searcher struct {
 	store    *Store
 	snapshot pebble.Reader
 	query    *tracestore.Query
+	entities *entity.Cache
 	// literals holds the possible encodings of each attribute value. A match contains one of each.
 	literals [][][]byte
 	// Reused for each chunk.
@@ -89,7 +91,7 @@ type searcher struct {
 }
 
 func newSearcher(s *Store, snapshot pebble.Reader, q *tracestore.Query) searcher {
-	l := searcher{store: s, snapshot: snapshot, query: q}
+	l := searcher{store: s, snapshot: snapshot, query: q, entities: new(entity.Cache)}
 	for _, a := range q.Attributes {
 		if encodings := otlp.Literals(a.Value); encodings != nil {
 			l.literals = append(l.literals, encodings)
@@ -175,10 +177,14 @@ func (sr *searcher) spansMatch(all []model.Spans) (bool, error) {
 		for i := range v.Spans {
 			service := ""
 			if sr.query.Service != "" {
-				service = v.Service(v.Spans[i].Resource)
+				service = sr.serviceID(v, &v.Spans[i])
 			}
 			seen.Add(v, &v.Spans[i], service)
 		}
 	}
 	return seen.Matches(), nil
+}
+
+func (sr *searcher) serviceID(v *otlp.Traces, s *otlp.Span) string {
+	return sr.entities.Resolve(&v.Groups, s.Resource).ServiceID
 }

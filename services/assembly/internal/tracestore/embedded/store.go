@@ -14,7 +14,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/pkg/storage/blockstore/blockdb"
 	"github.com/triflow/triflow/pkg/storage/codec"
@@ -44,7 +43,6 @@ type Store struct {
 	aggregating chan struct{}
 
 	writeMu sync.Mutex // serializes writes and guards the fields below
-	totals  tracestore.Totals
 	swept   sweep
 	chunks  chunkBuilder
 }
@@ -106,12 +104,12 @@ func (s *Store) commit(db *pebble.DB, c *tracestore.Commit) error {
 	for _, a := range c.Annotations {
 		err := s.updateSummary(db, w, a.Trace, func(ts *model.TraceSummary) { ts.Annotate(a.Truncated, a.Conflicting) })
 		if err != nil {
-			return fmt.Errorf("annotate trace %s: %w", a.Trace, err)
+			return fmt.Errorf("annotate trace %s: %w", a.Trace.ID, err)
 		}
 	}
 	dropped := s.drops.put(w, c.Time, c.Dropped)
 	for _, p := range c.Provisional {
-		w.Set(provisionalKey(p.Trace), p.Proposal)
+		w.Set(provisionalKey(model.TraceKey{Tenant: p.Tenant, ID: p.Trace}), p.Proposal)
 	}
 	for _, m := range c.Markers {
 		w.Set(markerKey(m.Sender, m.Position, m.Trace), binary.AppendUvarint(nil, m.Spans))
@@ -120,16 +118,20 @@ func (s *Store) commit(db *pebble.DB, c *tracestore.Commit) error {
 		w.Set(offsetKey(a.Sender), binary.AppendUvarint(binary.AppendUvarint(nil, a.Position), a.Spans))
 		w.DeleteRange(markerPrefix(a.Sender, 0), markerPrefix(a.Sender, a.Position+1))
 	}
-	for _, f := range c.Faults {
-		w.Set(faultKey(f.Slot), f.Data)
+	for tenant, faults := range c.Faults {
+		for _, f := range faults {
+			w.Set(faultKey(tenant, f.Slot), f.Data)
+		}
 	}
-	w.Set([]byte{prefixTotals}, appendTotals(nil, c.Totals, draft.End))
+	for tenant, totals := range c.Totals {
+		w.Set(totalsKey(tenant), appendTotals(nil, totals))
+	}
+	w.Set([]byte{prefixEnd}, binary.AppendUvarint(binary.AppendUvarint(nil, draft.End.Segment), draft.End.Offset))
 	s.publishMu.Lock()
 	defer s.publishMu.Unlock()
 	if err := s.db.Commit(w, draft); err != nil {
 		return fmt.Errorf("commit %d traces: %w", len(c.Fragments), err)
 	}
-	s.totals = c.Totals
 	dropped()
 	return nil
 }
@@ -143,7 +145,8 @@ func (s *Store) putFragments(db *pebble.DB, w *blockdb.Batch, c *tracestore.Comm
 	var err error
 	s.chunks.reset()
 	for i := range fragments {
-		if before[i], err = s.lookup(db, fragments[i].Trace); err != nil && !errors.Is(err, tracestore.ErrNotFound) {
+		digest := fragments[i].Key().Digest()
+		if before[i], err = s.lookup(db, digest); err != nil && !errors.Is(err, tracestore.ErrNotFound) {
 			return nil, err
 		}
 		var earlier []model.Spans
@@ -152,7 +155,7 @@ func (s *Store) putFragments(db *pebble.DB, w *blockdb.Batch, c *tracestore.Comm
 				return nil, err
 			}
 		}
-		if err := s.chunks.add(&fragments[i], earlier); err != nil {
+		if err := s.chunks.add(digest, &fragments[i], earlier); err != nil {
 			return nil, err
 		}
 	}
@@ -160,29 +163,30 @@ func (s *Store) putFragments(db *pebble.DB, w *blockdb.Batch, c *tracestore.Comm
 	if err != nil {
 		return nil, err
 	}
+	putExpiry(w, c.Time, s.chunks.all, draft.Locations)
 	var value []byte
 	for i, f := range fragments {
-		now := traceRecord{summary: f.Summary}
+		now, digest := traceRecord{summary: f.Summary}, s.chunks.all[i].ID
 		if prev := before[i]; prev != nil {
 			if !f.ReplacesAll {
 				now.locations = prev.locations
 			}
 			if start := prev.summary.Start().UnixNano(); start != f.Start() {
-				w.Delete(summaryKey(start, f.Trace))
+				w.Delete(summaryKey(start, digest))
 			}
 		}
 		now.locations = append(now.locations, draft.Locations[i])
 		if value, err = appendRecord(value[:0], &now); err != nil {
 			return nil, err
 		}
-		w.Set(summaryKey(f.Start(), f.Trace), value)
+		w.Set(summaryKey(f.Start(), digest), value)
 	}
 	return draft, nil
 }
 
 // updateSummary modifies the summary of a trace if it still exists.
-func (s *Store) updateSummary(db *pebble.DB, w *blockdb.Batch, t id.Trace, update func(*model.TraceSummary)) error {
-	found, err := s.lookup(db, t)
+func (s *Store) updateSummary(db *pebble.DB, w *blockdb.Batch, t model.TraceKey, update func(*model.TraceSummary)) error {
+	found, err := s.lookup(db, t.Digest())
 	if errors.Is(err, tracestore.ErrNotFound) {
 		return nil
 	}
@@ -191,22 +195,16 @@ func (s *Store) updateSummary(db *pebble.DB, w *blockdb.Batch, t id.Trace, updat
 	}
 	update(found.summary)
 	b, err := appendRecord(nil, found)
-	w.Set(summaryKey(found.summary.Start().UnixNano(), t), b)
+	w.Set(summaryKey(found.summary.Start().UnixNano(), t.Digest()), b)
 	return err
 }
 
-// load reads the totals and drops and returns the committed end of the block store.
+// load reads the drops and returns the committed end of the block store.
 func (s *Store) load(db *pebble.DB) (end blockstore.End, err error) {
-	s.totals.Dropped = make(map[string]uint64)
-	err = get(db, []byte{prefixTotals}, func(v []byte) error {
-		r, t := codec.Reader{Buf: v}, &s.totals
-		t.Kept, t.Duplicates, t.TracesKept, t.TracesDropped = r.Uvarint(), r.Uvarint(), r.Uvarint(), r.Uvarint()
+	err = get(db, []byte{prefixEnd}, func(v []byte) error {
+		r := codec.Reader{Buf: v}
 		end = blockstore.End{Segment: r.Uvarint(), Offset: r.Uvarint()}
-		for len(r.Buf) > 0 {
-			reason := string(r.Bytes())
-			t.Dropped[reason] = r.Uvarint()
-		}
-		return corruptIf(r.Failed, "total")
+		return corruptIf(r.Failed, "end of the block store")
 	})
 	if err != nil && !errors.Is(err, tracestore.ErrNotFound) {
 		return end, err
@@ -214,14 +212,27 @@ func (s *Store) load(db *pebble.DB) (end blockstore.End, err error) {
 	return end, s.drops.load(db)
 }
 
-func appendTotals(dst []byte, t tracestore.Totals, end blockstore.End) []byte {
-	for _, v := range []uint64{t.Kept, t.Duplicates, t.TracesKept, t.TracesDropped, end.Segment, end.Offset} {
+func appendTotals(dst []byte, t tracestore.Totals) []byte {
+	for _, v := range []uint64{t.Kept, t.Duplicates, t.TracesKept, t.TracesDropped, t.Conflicting, t.Forwarded} {
 		dst = binary.AppendUvarint(dst, v)
 	}
 	for _, reason := range slices.Sorted(maps.Keys(t.Dropped)) {
 		dst = binary.AppendUvarint(codec.AppendBytes(dst, []byte(reason)), t.Dropped[reason])
 	}
 	return dst
+}
+
+// parseTotals is the inverse of appendTotals.
+func parseTotals(b []byte) (tracestore.Totals, error) {
+	r, t := codec.Reader{Buf: b}, tracestore.Totals{Dropped: make(map[string]uint64)}
+	for _, v := range []*uint64{&t.Kept, &t.Duplicates, &t.TracesKept, &t.TracesDropped, &t.Conflicting, &t.Forwarded} {
+		*v = r.Uvarint()
+	}
+	for len(r.Buf) > 0 {
+		reason := string(r.Bytes())
+		t.Dropped[reason] = r.Uvarint()
+	}
+	return t, corruptIf(r.Failed, "totals")
 }
 
 // SizeBytes returns the size of the stored spans.

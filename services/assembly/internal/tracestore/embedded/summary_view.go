@@ -2,8 +2,10 @@ package embedded
 
 import (
 	"math"
+	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/pkg/storage/codec"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
@@ -23,7 +25,7 @@ type summaryView struct {
 	services        [][]byte
 	groups          []groupView
 	more            bool
-	tenants         [][]byte
+	tenant          []byte
 	outline         []byte
 
 	names []byte // buffer for detach
@@ -44,7 +46,7 @@ type groupView struct {
 
 // parse decodes a value written by appendRecord.
 func (v *summaryView) parse(start int64, value []byte) error {
-	*v = summaryView{locations: v.locations[:0], services: v.services[:0], groups: v.groups[:0], tenants: v.tenants[:0], names: v.names, start: start}
+	*v = summaryView{locations: v.locations[:0], services: v.services[:0], groups: v.groups[:0], names: v.names, start: start}
 	r := codec.Reader{Buf: value}
 	v.locations = readLocations(&r, v.locations)
 	version := r.Byte()
@@ -53,9 +55,7 @@ func (v *summaryView) parse(start int64, value []byte) error {
 		v.groups = append(v.groups, groupView{r.Bytes(), r.Bytes(), r.Bool()})
 	}
 	v.more = r.Bool()
-	for n := r.Uvarint(); n > 0 && !r.Failed; n-- {
-		v.tenants = append(v.tenants, r.Bytes())
-	}
+	v.tenant = r.Bytes()
 	v.outline = r.Bytes()
 	v.weight = max(v.weight, 1)
 	if r.Failed || len(v.locations) == 0 || version != model.SummaryVersion {
@@ -66,9 +66,9 @@ func (v *summaryView) parse(start int64, value []byte) error {
 
 // Protobuf tags of TraceSummary and Duration: field number × 8 + wire type.
 const (
-	summaryRoot, summaryOperation, summaryDuration = 2<<3 | codec.WireBytes, 3<<3 | codec.WireBytes, 5<<3 | codec.WireBytes
-	summaryErrors, summaryServices, summaryWeight  = 7<<3 | codec.WireVarint, 8<<3 | codec.WireBytes, 13<<3 | codec.WireFixed64
-	durationSeconds, durationNanos                 = 1<<3 | codec.WireVarint, 2<<3 | codec.WireVarint
+	summaryRootID, summaryOperation, summaryDuration = 29<<3 | codec.WireBytes, 3<<3 | codec.WireBytes, 5<<3 | codec.WireBytes
+	summaryErrors, summaryServiceIDs, summaryWeight  = 7<<3 | codec.WireVarint, 30<<3 | codec.WireBytes, 13<<3 | codec.WireFixed64
+	durationSeconds, durationNanos                   = 1<<3 | codec.WireVarint, 2<<3 | codec.WireVarint
 )
 
 // parseProto decodes the searchable fields of an assemblyv1.TraceSummary.
@@ -77,11 +77,11 @@ func (v *summaryView) parseProto(m []byte) (ok bool) {
 	for len(r.Buf) > 0 {
 		tag, number, text := r.Field()
 		switch tag {
-		case summaryRoot:
+		case summaryRootID:
 			v.root = text
 		case summaryOperation:
 			v.operation = text
-		case summaryServices:
+		case summaryServiceIDs:
 			v.services = append(v.services, text)
 		case summaryErrors:
 			v.errors = number
@@ -104,13 +104,14 @@ func (v *summaryView) parseProto(m []byte) (ok bool) {
 // matches reports whether the summary may match q, and whether the spans must be read to confirm
 // it.
 func (v *summaryView) matches(q *tracestore.Query) (match, checkSpans bool) {
-	if !q.MatchesTimes(v.start, time.Duration(v.duration)) || q.Service != "" && !contains(v.services, q.Service) {
+	if string(v.tenant) != q.Tenant || !q.MatchesTimes(v.start, time.Duration(v.duration)) ||
+		!slices.ContainsFunc(v.services, func(service []byte) bool { return matchesService(q, service) }) {
 		return false, false
 	}
 	hasOperation, failed := q.Operation == "", false
 	for i := range v.groups {
 		g := &v.groups[i]
-		if q.Service != "" && string(g.service) != q.Service {
+		if !matchesService(q, g.service) {
 			continue
 		}
 		failed = failed || g.failed
@@ -131,11 +132,6 @@ func (v *summaryView) matches(q *tracestore.Query) (match, checkSpans bool) {
 	return true, inconclusive || len(q.Attributes) > 0
 }
 
-func contains(texts [][]byte, text string) bool {
-	for _, t := range texts {
-		if string(t) == text {
-			return true
-		}
-	}
-	return false
+func matchesService(q *tracestore.Query, serviceID []byte) bool {
+	return q.Service == "" || entity.MatchService(q.Service, string(serviceID))
 }

@@ -47,11 +47,12 @@ type StoreServiceClient interface {
 	// error ratio and duration quantiles. Errors: INVALID_ARGUMENT; DEADLINE_EXCEEDED (narrow the
 	// time range).
 	AggregateTraces(context.Context, *connect.Request[v1.AggregateTracesRequest]) (*connect.Response[v1.AggregateTracesResponse], error)
-	// DeleteTraces deletes a tenant's stored spans. They disappear from queries immediately and from
-	// disk when their segment expires. Other tenants' spans and the ledger are unaffected. Live
-	// traces are still flushed, so call it again a minute after the tenant's last span. Errors:
-	// INVALID_ARGUMENT without a tenant; UNAVAILABLE, listing unreachable replicas, after a partial
-	// deletion (retry).
+	// DeleteTraces deletes the stored traces, control faults, clock offsets and quality counts of the
+	// caller's tenant. Traces disappear from queries immediately and from disk when their segment
+	// expires. The ledger and span metrics are unaffected. Live traces are still flushed, so call it
+	// again a minute after the tenant's last span. Errors: INVALID_ARGUMENT without a tenant;
+	// PERMISSION_DENIED for another tenant; UNAVAILABLE, listing unreachable replicas, after a
+	// partial deletion (retry).
 	DeleteTraces(context.Context, *connect.Request[v1.DeleteTracesRequest]) (*connect.Response[v1.DeleteTracesResponse], error)
 }
 
@@ -103,11 +104,12 @@ type StoreServiceHandler interface {
 	// error ratio and duration quantiles. Errors: INVALID_ARGUMENT; DEADLINE_EXCEEDED (narrow the
 	// time range).
 	AggregateTraces(context.Context, *connect.Request[v1.AggregateTracesRequest]) (*connect.Response[v1.AggregateTracesResponse], error)
-	// DeleteTraces deletes a tenant's stored spans. They disappear from queries immediately and from
-	// disk when their segment expires. Other tenants' spans and the ledger are unaffected. Live
-	// traces are still flushed, so call it again a minute after the tenant's last span. Errors:
-	// INVALID_ARGUMENT without a tenant; UNAVAILABLE, listing unreachable replicas, after a partial
-	// deletion (retry).
+	// DeleteTraces deletes the stored traces, control faults, clock offsets and quality counts of the
+	// caller's tenant. Traces disappear from queries immediately and from disk when their segment
+	// expires. The ledger and span metrics are unaffected. Live traces are still flushed, so call it
+	// again a minute after the tenant's last span. Errors: INVALID_ARGUMENT without a tenant;
+	// PERMISSION_DENIED for another tenant; UNAVAILABLE, listing unreachable replicas, after a
+	// partial deletion (retry).
 	DeleteTraces(context.Context, *connect.Request[v1.DeleteTracesRequest]) (*connect.Response[v1.DeleteTracesResponse], error)
 }
 

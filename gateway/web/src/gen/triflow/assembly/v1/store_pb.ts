@@ -41,7 +41,8 @@ export type AggregateTracesRequest = Message<"triflow.assembly.v1.AggregateTrace
    * Up to 4 of service, operation, kind (spans only), status, time, resource.KEY, span.KEY and
    * event.KEY. A trace takes its service and operation from the root and has error status if any
    * span does. An attribute comes from the first span or event that has it, roots first. Empty
-   * produces a single group.
+   * produces a single group. Use service_id instead of service to separate services that have the
+   * same name in different namespaces or environments.
    *
    * @generated from field: repeated string group_by = 3;
    */
@@ -171,7 +172,7 @@ export const AggregateTracesResponseSchema: GenMessage<AggregateTracesResponse> 
  */
 export type DeleteTracesRequest = Message<"triflow.assembly.v1.DeleteTracesRequest"> & {
   /**
-   * Tenant name assigned at ingestion.
+   * Must be the caller's tenant.
    *
    * @generated from field: string tenant = 1;
    */
@@ -257,11 +258,12 @@ export const StoreService: GenService<{
     output: typeof AggregateTracesResponseSchema;
   },
   /**
-   * DeleteTraces deletes a tenant's stored spans. They disappear from queries immediately and from
-   * disk when their segment expires. Other tenants' spans and the ledger are unaffected. Live
-   * traces are still flushed, so call it again a minute after the tenant's last span. Errors:
-   * INVALID_ARGUMENT without a tenant; UNAVAILABLE, listing unreachable replicas, after a partial
-   * deletion (retry).
+   * DeleteTraces deletes the stored traces, control faults, clock offsets and quality counts of the
+   * caller's tenant. Traces disappear from queries immediately and from disk when their segment
+   * expires. The ledger and span metrics are unaffected. Live traces are still flushed, so call it
+   * again a minute after the tenant's last span. Errors: INVALID_ARGUMENT without a tenant;
+   * PERMISSION_DENIED for another tenant; UNAVAILABLE, listing unreachable replicas, after a
+   * partial deletion (retry).
    *
    * @generated from rpc triflow.assembly.v1.StoreService.DeleteTraces
    */

@@ -1,0 +1,120 @@
+package checkpoint
+
+import (
+	"maps"
+
+	"github.com/triflow/triflow/services/assembly/internal/model"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+)
+
+// account holds the counts of one tenant. It is guarded by Ledger.mu.
+type account struct {
+	totals   tracestore.Totals
+	received uint64
+	changed  bool // totals differs from the last commit
+}
+
+func (l *Ledger) account(tenant string) *account {
+	a := l.accounts[tenant]
+	if a == nil {
+		a = &account{totals: tracestore.Totals{Dropped: make(map[string]uint64)}}
+		l.accounts[tenant] = a
+	}
+	return a
+}
+
+// restore loads committed totals. No spans are pending after a restart.
+func (a *account) restore(t tracestore.Totals) {
+	addTotals(&a.totals, t)
+	a.received = t.Kept + t.Duplicates
+	for _, n := range t.Dropped {
+		a.received += n
+	}
+}
+
+func (a *account) count(o *Outcome) {
+	a.changed = true
+	t := &a.totals
+	t.Kept += o.Kept
+	t.Duplicates += o.Duplicates
+	t.Conflicting += o.Conflicting
+	t.Forwarded += o.Forwarded
+	if o.Dropped > 0 {
+		t.Dropped[o.Reason] += o.Dropped
+	}
+	t.TracesKept += uint64(model.BoolToInt(o.NewKept))
+	t.TracesDropped += uint64(model.BoolToInt(o.NewDropped))
+}
+
+func addTotals(to *tracestore.Totals, t tracestore.Totals) {
+	to.Kept += t.Kept
+	to.Duplicates += t.Duplicates
+	to.Conflicting += t.Conflicting
+	to.Forwarded += t.Forwarded
+	to.TracesKept += t.TracesKept
+	to.TracesDropped += t.TracesDropped
+	for reason, n := range t.Dropped {
+		to.Dropped[reason] += n
+	}
+}
+
+// changedTotals returns copies of the totals that changed since the last call. The caller holds mu.
+func (l *Ledger) changedTotals() map[string]tracestore.Totals {
+	changed := make(map[string]tracestore.Totals)
+	for tenant, a := range l.accounts {
+		if a.changed {
+			t := a.totals
+			t.Dropped = maps.Clone(t.Dropped)
+			changed[tenant], a.changed = t, false
+		}
+	}
+	return changed
+}
+
+// Balance is a consistent snapshot of the ledger.
+type Balance struct {
+	tracestore.Totals
+	Received, Pending uint64
+	// Malformed is the part of Pending that the next commit drops as unparsable.
+	Malformed uint64
+}
+
+// Balance returns the counts of all tenants.
+func (l *Ledger) Balance() Balance {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.balance(l.received, func(*account) bool { return true })
+}
+
+// TenantBalance returns the counts of one tenant.
+func (l *Ledger) TenantBalance(tenant string) Balance {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	own := l.accounts[tenant]
+	if own == nil {
+		return Balance{}
+	}
+	return l.balance(own.received, func(a *account) bool { return a == own })
+}
+
+// balance sums the selected accounts. The caller holds mu.
+func (l *Ledger) balance(received uint64, selected func(*account) bool) Balance {
+	pending := func(batches []*Batch) (n uint64) {
+		for _, b := range batches {
+			if selected(b.account) {
+				n += b.pending
+			}
+		}
+		return n
+	}
+	b := Balance{Totals: tracestore.Totals{Dropped: make(map[string]uint64)}, Received: received, Malformed: pending(l.malformed)}
+	for _, a := range l.accounts {
+		if selected(a) {
+			addTotals(&b.Totals, a.totals)
+		}
+	}
+	for _, s := range l.senders {
+		b.Pending += pending(s.queue)
+	}
+	return b
+}
