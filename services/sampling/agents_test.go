@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"net/http"
 	"sync"
 	"testing"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/open-telemetry/opamp-go/protobufs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/tenant"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/sampling/internal/opamp"
 )
@@ -58,6 +60,11 @@ func (c *collector) effective(context.Context) (*protobufs.EffectiveConfig, erro
 // startCollector connects an agent to v for the duration of the test.
 func startCollector(t *testing.T, v *voter, scheme string, id byte) *collector {
 	t.Helper()
+	return startTenantCollector(t, v, "", scheme, id)
+}
+
+func startTenantCollector(t *testing.T, v *voter, owner, scheme string, id byte) *collector {
+	t.Helper()
 	c := &collector{client: client.NewWebSocket(nil)}
 	if scheme == "http" {
 		c.client = client.NewHTTP(nil)
@@ -73,7 +80,7 @@ func startCollector(t *testing.T, v *voter, scheme string, id byte) *collector {
 	beat := 20 * time.Millisecond
 	require.NoError(t, c.client.Start(t.Context(), types.StartSettings{
 		OpAMPServerURL: scheme + "://" + v.agents.Addr().String() + opamp.Path, InstanceUid: types.InstanceUid{id},
-		HeartbeatInterval: &beat, Callbacks: types.Callbacks{OnMessage: c.onMessage, GetEffectiveConfig: c.effective},
+		Header: http.Header{tenant.Header: {owner}}, HeartbeatInterval: &beat, Callbacks: types.Callbacks{OnMessage: c.onMessage, GetEffectiveConfig: c.effective},
 	}))
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), testTimeout)

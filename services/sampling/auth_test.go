@@ -16,10 +16,12 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/security/certificate/authority"
+	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/sampling/internal/opamp"
 )
 
@@ -62,6 +64,9 @@ func TestListenersUseTLSAndAuthentication(t *testing.T) {
 		return response.StatusCode
 	}
 	require.Equal(t, http.StatusOK, request(http.MethodGet, cfg.RemoteHTTP, "/sampling?service=shop", ""))
+	require.Equal(t, http.StatusUnauthorized, request(http.MethodGet, cfg.RemoteHTTP, "/sampling?service=shop", "wrong"))
+	require.Equal(t, http.StatusOK, request(http.MethodGet, cfg.RemoteHTTP, "/sampling?service=own", "a-long-random-text-of-a-collector"))
+	require.Equal(t, "own", v.remote.Samplers("any")[0].GetService(), "the token selects the tenant")
 	agents := v.agents.Addr().String()
 	require.Equal(t, http.StatusUnauthorized, request(http.MethodPost, agents, opamp.Path, ""))
 	require.Equal(t, http.StatusForbidden, request(http.MethodPost, agents, opamp.Path, "a-long-random-text-of-a-read-only-user"))
@@ -72,4 +77,7 @@ func TestListenersUseTLSAndAuthentication(t *testing.T) {
 	defer conn.Close()
 	_, err = jaegerv2.NewSamplingManagerClient(conn).GetSamplingStrategy(t.Context(), &jaegerv2.SamplingStrategyParameters{ServiceName: "shop"})
 	require.Equal(t, codes.OK, status.Code(err), "%v", err)
+	claimed := metadata.AppendToOutgoingContext(t.Context(), tenant.Header, "any")
+	_, err = jaegerv2.NewSamplingManagerClient(conn).GetSamplingStrategy(claimed, &jaegerv2.SamplingStrategyParameters{ServiceName: "shop"})
+	require.Equal(t, codes.Unauthenticated, status.Code(err), "the header alone must not select a tenant")
 }

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/tenant"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/sampling/internal/api"
 )
@@ -108,7 +109,7 @@ func (c *cachedClient) load(ctx context.Context, traceIDs []string) []*samplingv
 		if err != nil {
 			return nil
 		}
-		keys[i] = cachePrefix + trace.String()
+		keys[i] = cacheKey(ctx, trace.String())
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
@@ -121,7 +122,7 @@ func (c *cachedClient) load(ctx context.Context, traceIDs []string) []*samplingv
 	for i, v := range values {
 		text, ok := v.(string)
 		d := &samplingv1.Decision{}
-		if ok && proto.Unmarshal([]byte(text), d) == nil && cachePrefix+d.GetTraceId() == keys[i] {
+		if ok && proto.Unmarshal([]byte(text), d) == nil && cacheKey(ctx, d.GetTraceId()) == keys[i] {
 			found[i] = d
 		}
 	}
@@ -146,13 +147,18 @@ func (c *cachedClient) store(ctx context.Context, decisions []*samplingv1.Decisi
 			if err != nil {
 				return err
 			}
-			p.Set(ctx, cachePrefix+d.GetTraceId(), b, cacheTTL)
+			p.Set(ctx, cacheKey(ctx, d.GetTraceId()), b, cacheTTL)
 		}
 		return nil
 	})
 	if err != nil {
 		c.pause(ctx, err)
 	}
+}
+
+// cacheKey is unambiguous for any tenant, because trace IDs have a fixed length.
+func cacheKey(ctx context.Context, traceID string) string {
+	return cachePrefix + tenant.FromContext(ctx) + ":" + traceID
 }
 
 func (c *cachedClient) usable() bool { return c.now().UnixNano() >= c.pausedUntil.Load() }

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/tenant"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/sampling/internal/api"
 )
@@ -74,7 +75,7 @@ func (l *ledger) check(t *testing.T, v *voter) {
 	for text, want := range l.acks {
 		trace, err := id.ParseTrace(text)
 		require.NoError(t, err)
-		got, _ := v.node.Primary().FSM.Lookup([]id.Trace{trace})
+		got, _ := v.node.Primary().FSM.Lookup(tenant.Default, []id.Trace{trace})
 		require.NotNil(t, got[0].Cause, "trace %s is lost on %s", text, v.cfg.Node)
 		require.True(t, proto.Equal(want, api.DecisionToProto(got[0])), "trace %s differs on %s", text, v.cfg.Node)
 	}
@@ -91,7 +92,7 @@ func (c *testCluster) awaitConvergence(t *testing.T) {
 			if v == nil {
 				continue
 			}
-			if n, _ := v.node.Primary().FSM.Size(); n != want || v.node.Primary().FSM.Rules().Epoch != leader.node.Primary().FSM.Rules().Epoch {
+			if n, _ := v.node.Primary().FSM.Size(); n != want || v.node.Primary().FSM.Rules(tenant.Default).Epoch != leader.node.Primary().FSM.Rules(tenant.Default).Epoch {
 				return false
 			}
 		}
@@ -133,7 +134,7 @@ func TestDecisionsSurviveLeaderCrash(t *testing.T) {
 	c.awaitConvergence(t)
 	l.check(t, c.voters[first])
 	c.voters[first].awaitReady(t)
-	require.Equal(t, uint64(2), c.voters[first].node.Primary().FSM.Rules().Epoch)
+	require.Equal(t, uint64(2), c.voters[first].node.Primary().FSM.Rules(tenant.Default).Epoch)
 }
 
 func TestLaggingVoterCatchesUpFromSnapshot(t *testing.T) {

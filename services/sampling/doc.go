@@ -14,6 +14,11 @@
 //     starts a new epoch. The initial policies keep every trace.
 //   - A lease has one holder and expires according to the timestamps in the log.
 //
+// # Tenants
+//
+// Decisions, policies, documents, leases and agents belong to the tenant of the request. Only the
+// Raft membership and the retention limits are shared.
+//
 // # Consistency
 //
 // Any voter accepts requests and forwards writes to the leader at most once. Keep decisions are final

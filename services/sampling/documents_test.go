@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/triflow/triflow/pkg/tenant"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/sampling/internal/fsm"
 )
@@ -90,14 +91,14 @@ func TestOnlyPolicyDocumentsAdvanceEpoch(t *testing.T) {
 	set := setPolicies(t, v.client, halfPolicySet())
 	_, err := v.client.UpdateShadow(t.Context(), &samplingv1.UpdateShadowRequest{PolicySet: fsm.DefaultPolicies()})
 	require.NoError(t, err)
-	thresholds, err := v.node.Primary().PutDocument("thresholds", "", `{"thresholds": [{"policy": "half", "threshold": "8"}]}`)
+	thresholds, err := v.node.Primary().Tenant(tenant.Default).PutDocument("thresholds", "", `{"thresholds": [{"policy": "half", "threshold": "8"}]}`)
 	require.NoError(t, err)
 	now := get()
 	require.Equal(t, uint64(4), now.GetEpoch())
 	require.Equal(t, set.GetEtag(), now.GetEtag(), "shadow and threshold updates must not change the etag")
 	require.Equal(t, "everything", now.GetShadow().GetPolicies()[0].GetName())
 	require.Equal(t, "8", now.GetThresholds()[0].GetThreshold())
-	require.True(t, proto.Equal(thresholds, v.node.Primary().Document("thresholds")))
+	require.True(t, proto.Equal(thresholds, v.node.Primary().Tenant(tenant.Default).Document("thresholds")))
 
 	for range 2 { // ending a shadow evaluation is idempotent
 		_, err = v.client.UpdateShadow(t.Context(), &samplingv1.UpdateShadowRequest{})
@@ -116,13 +117,13 @@ func TestOnlyPolicyDocumentsAdvanceEpoch(t *testing.T) {
 
 func TestUnknownPolicyFieldsAreIgnored(t *testing.T) {
 	v := startSingle(t, t.TempDir(), nil)
-	etag := v.node.Primary().Document("policies").GetEtag()
-	d, err := v.node.Primary().PutDocument("policies", etag, `{"horizon": 3, "policies": [{"name": "moon", "phase": {}}, {"name": "all", "always": {}}]}`)
+	etag := v.node.Primary().Tenant(tenant.Default).Document("policies").GetEtag()
+	d, err := v.node.Primary().Tenant(tenant.Default).PutDocument("policies", etag, `{"horizon": 3, "policies": [{"name": "moon", "phase": {}}, {"name": "all", "always": {}}]}`)
 	require.NoError(t, err)
 	got, err := v.client.Decide(t.Context(), facts(0, 1))
 	require.NoError(t, err)
 	require.Equal(t, "all", got.GetDecisions()[0].GetPolicy())
-	_, err = v.node.Primary().PutDocument("policies", d.GetEtag(), "policies: none of ours")
+	_, err = v.node.Primary().Tenant(tenant.Default).PutDocument("policies", d.GetEtag(), "policies: none of ours")
 	require.NoError(t, err)
 	got, err = v.client.Decide(t.Context(), facts(1, 1))
 	require.NoError(t, err)
@@ -152,7 +153,7 @@ func TestWatchDocumentsOnFollower(t *testing.T) {
 	leader := c.leader(t)
 	follower := c.voters[(leader+1)%len(c.voters)]
 	one := update(t, c.voters[leader].documents, "agent.one", "", "1")
-	require.Eventually(t, func() bool { return follower.node.Primary().Document("agent.one") != nil }, testTimeout, testTick)
+	require.Eventually(t, func() bool { return follower.node.Primary().Tenant(tenant.Default).Document("agent.one") != nil }, testTimeout, testTick)
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	watch, err := follower.documents.WatchDocuments(ctx, &samplingv1.WatchDocumentsRequest{Prefix: "agent."})

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/pkg/tenant"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
@@ -32,7 +33,7 @@ func TestDecisionsArePartitionedAcrossGroups(t *testing.T) {
 	leader := c.leader(t)
 	set := setPolicies(t, c.voters[leader].client, halfPolicySet())
 	for _, v := range c.voters {
-		require.Eventually(t, func() bool { return v.node.Primary().FSM.Rules().Epoch == set.GetEpoch() }, testTimeout, testTick)
+		require.Eventually(t, func() bool { return v.node.Primary().FSM.Rules(tenant.Default).Epoch == set.GetEpoch() }, testTimeout, testTick)
 	}
 	first := retry(t, func() (*samplingv1.DecideResponse, error) {
 		return c.voters[0].client.Decide(t.Context(), facts(0, 1000))

@@ -40,7 +40,7 @@ type Deps struct {
 // Service is one voter of the sampling cluster. Its RPCs and Ready are safe for concurrent use.
 type Service struct {
 	node     *cluster.Node
-	adaptive *adaptive.Controller
+	adaptive *adaptive.Tenants
 	remote   *remote.Server
 	agents   *opamp.Server
 	api      *api.Server
@@ -70,15 +70,15 @@ func newWithHost(host raftgroup.Host, cfg Config, deps Deps) (*Service, error) {
 		return nil, errors.Join(err, node.Close())
 	}
 	s := &Service{node: node}
-	strategies := remote.NewStrategies(node.Primary(), deps.Now)
-	if s.adaptive, err = adaptive.NewController(node.Primary(), strategies, deps.Meter, deps.Log, deps.Now); err != nil {
+	store := func(tenant string) adaptive.Store { return node.Primary().Tenant(tenant) }
+	if s.adaptive, err = adaptive.NewTenants(store, deps.Meter, deps.Log, deps.Now); err != nil {
 		return nil, errors.Join(err, node.Close())
 	}
 	listeners := remote.Config{GRPC: cfg.RemoteGRPC, HTTP: cfg.RemoteHTTP, Access: deps.Access}
-	if s.remote, err = remote.NewServer(listeners, strategies, deps.Log); err != nil {
+	if s.remote, err = remote.NewServer(listeners, s.adaptive.Strategies, deps.Log); err != nil {
 		return nil, errors.Join(err, node.Close())
 	}
-	if s.agents, err = opamp.NewServer(cfg.OpAMP, deps.Access, deps.Log, deps.Now); err != nil {
+	if s.agents, err = opamp.NewServer(cfg.OpAMP, node.Primary().FSM, deps.Access, deps.Log, deps.Now); err != nil {
 		s.remote.Close()
 		return nil, errors.Join(err, node.Close())
 	}
@@ -107,7 +107,7 @@ func (s *Service) Run(ctx context.Context) error {
 	var agentsErr error
 	wg.Go(func() { s.adaptive.Run(ctx) })
 	wg.Go(func() { s.remote.Run(ctx) })
-	wg.Go(func() { agentsErr = s.agents.Run(ctx, s.node.Primary().FSM) })
+	wg.Go(func() { agentsErr = s.agents.Run(ctx) })
 	err := s.node.Run(ctx)
 	wg.Wait()
 	return errors.Join(err, agentsErr, s.api.Close())

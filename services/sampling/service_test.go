@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/pkg/tenant"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/sampling/internal/api"
 	"github.com/triflow/triflow/services/sampling/internal/document"
@@ -235,8 +236,8 @@ func TestUpdatePolicySetReturnsItsOwnVersion(t *testing.T) {
 	var shadowEpochs sync.Map
 	wg.Go(func() {
 		for primary := v.node.Primary(); ctx.Err() == nil; {
-			in := &samplingv1.UpdateDocumentRequest{Name: document.Shadow, Content: "{}", Etag: primary.Document(document.Shadow).GetEtag()}
-			if result, err := primary.Change(in); err == nil {
+			in := &samplingv1.UpdateDocumentRequest{Name: document.Shadow, Content: "{}", Etag: primary.Tenant(tenant.Default).Document(document.Shadow).GetEtag()}
+			if result, err := primary.Tenant(tenant.Default).Change(in); err == nil {
 				shadowEpochs.Store(result.Policies.GetEpoch(), true)
 			}
 		}

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -163,6 +164,19 @@ func (a *Authenticator) AuthorizeSender(ctx context.Context, authorization, requ
 	}
 	caller, err := a.AuthorizeRequest(ctx, authorization, requestedTenant, Send)
 	return caller.Tenant, err
+}
+
+// SenderTenant is like AuthorizeSender but always returns a valid tenant or an error.
+func (a *Authenticator) SenderTenant(ctx context.Context, authorization, requestedTenant string) (string, error) {
+	id, err := a.AuthorizeSender(ctx, authorization, requestedTenant)
+	if err != nil {
+		return "", err
+	}
+	id = cmp.Or(id, tenant.Default)
+	if err := tenant.Validate(id); err != nil {
+		return "", &Error{"tenant", codes.InvalidArgument, err.Error()}
+	}
+	return id, nil
 }
 
 // HasClusterAccess reports whether the caller may access state that all tenants share, and that can

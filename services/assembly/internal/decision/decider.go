@@ -9,7 +9,6 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/grpc"
 
-	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/sampling/threshold"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/assembly/internal/control"
@@ -56,8 +55,8 @@ type Config struct {
 // Decider obtains sampling decisions for closed traces. It is not safe for concurrent use.
 type Decider struct {
 	cfg          Config
-	proposer     proposer
-	unreconciled bool // the store may hold provisional decisions
+	proposers    map[string]*proposer // by tenant, at most maxTenants
+	unreconciled bool                 // the store may hold provisional decisions
 
 	lastErr     error
 	outageStart time.Time
@@ -67,15 +66,10 @@ type Decider struct {
 
 // New returns a Decider. It loads the policies on first use.
 func New(cfg Config) *Decider {
-	return &Decider{cfg: cfg, unreconciled: true, proposer: proposer{
-		sampling:     cfg.Sampling,
-		outcomeIndex: make(map[evaluation]uint32),
-		linked:       make(map[id.Trace]*samplingv1.Decision),
-		report:       trafficReport{since: cfg.Now(), roots: make(map[string]*samplingv1.RootTraffic)},
-	}}
+	return &Decider{cfg: cfg, unreconciled: true, proposers: map[string]*proposer{}}
 }
 
-// Decide returns one decision per trace. If the sampling service fails, it returns an error until
+// Decide returns one decision per trace, grouped by tenant. If the sampling service fails, it returns an error until
 // the outage has lasted for ProvisionalAfter, and then provisional decisions, which the caller must
 // commit to the store and report with ProvisionalCommitted.
 func (dc *Decider) Decide(ctx context.Context, traces []*livetraces.Trace) ([]DecidedTrace, error) {
@@ -104,11 +98,6 @@ func (dc *Decider) Reconcile(ctx context.Context) {
 // Err returns the error of the last decision call, or nil if it succeeded.
 func (dc *Decider) Err() error { return dc.lastErr }
 
-// ReportTraffic sends the traffic report if it is due.
-func (dc *Decider) ReportTraffic(ctx context.Context) error {
-	return dc.proposer.report.send(ctx, dc.cfg.Now(), dc.cfg.Node, &dc.proposer)
-}
-
 // propose reconciles provisional decisions, which late spans must follow, and then proposes traces.
 // After a failure it returns the same error until the backoff expires.
 func (dc *Decider) propose(ctx context.Context, traces []*livetraces.Trace) ([]DecidedTrace, error) {
@@ -121,7 +110,7 @@ func (dc *Decider) propose(ctx context.Context, traces []*livetraces.Trace) ([]D
 	if err == nil && len(traces) > 0 {
 		bounded, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
-		if decided, err = dc.proposer.propose(bounded, now, traces); err != nil {
+		if decided, err = dc.proposeByTenant(bounded, now, traces); err != nil {
 			err = fmt.Errorf("decide %d traces: %w", len(traces), err)
 		}
 	}

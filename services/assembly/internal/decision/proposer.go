@@ -21,9 +21,11 @@ import (
 // maxReasonBytes is the longest reason that the sampling service accepts.
 const maxReasonBytes = 256
 
-// proposer evaluates the policies of one epoch and proposes the outcomes to the sampling service.
+// proposer evaluates the policies of one tenant and proposes the outcomes to the sampling service.
 type proposer struct {
 	sampling SamplingClient
+	tenant   string
+	lastUsed time.Time
 	epoch    uint64 // 0 until the policies are loaded
 	// outdated is set when the sampling service reports another epoch.
 	outdated bool
@@ -48,6 +50,15 @@ type proposer struct {
 	decisions    []*samplingv1.Decision
 	// evaluated is the current batch. A retry reuses its outcomes, so that traces count only once.
 	evaluated []*livetraces.Trace
+}
+
+func newProposer(sampling SamplingClient, owner string, now time.Time) *proposer {
+	return &proposer{
+		sampling: sampling, tenant: owner, lastUsed: now,
+		outcomeIndex: make(map[evaluation]uint32),
+		linked:       make(map[id.Trace]*samplingv1.Decision),
+		report:       trafficReport{started: now, since: now, roots: make(map[string]*samplingv1.RootTraffic)},
+	}
 }
 
 // evaluation is the result of evaluating one trace.
@@ -125,7 +136,6 @@ func (p *proposer) propose(ctx context.Context, now time.Time, traces []*livetra
 	if err := p.upgrade(ctx, decided); err != nil {
 		return nil, err
 	}
-	p.evaluated = nil
 	p.outdated = resp.GetEpoch() != p.epoch
 	return decided, nil
 }
@@ -272,9 +282,12 @@ func (p *proposer) loadPolicies(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("read policies: %w", err)
 	}
-	m := resp.GetPolicySet()
+	p.setPolicies(resp.GetPolicySet())
+	return nil
+}
+
+func (p *proposer) setPolicies(m *samplingv1.PolicySet) {
 	p.set, _ = policy.Compile(m) // unknown rules match nothing
 	p.epoch, p.upgrades = m.GetEpoch(), m.GetUpgradeLateErrors()
 	p.shadow = p.shadow.update(m.GetShadow())
-	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -24,9 +26,28 @@ const reconcileBatch = 4096
 // decideProvisionally applies the last known policies. It returns nil until the outage has lasted
 // for ProvisionalAfter. Late spans follow the locally stored decision.
 func (dc *Decider) decideProvisionally(now time.Time, traces []*livetraces.Trace) ([]DecidedTrace, error) {
-	p := &dc.proposer
-	if p.set == nil || now.Sub(dc.outageStart) < dc.cfg.ProvisionalAfter {
+	loaded := func(p *proposer) bool { return p.set != nil }
+	if now.Sub(dc.outageStart) < dc.cfg.ProvisionalAfter || !slices.ContainsFunc(slices.Collect(maps.Values(dc.proposers)), loaded) {
 		return nil, nil
+	}
+	var all []DecidedTrace
+	for _, b := range dc.splitByTenant(traces, now) {
+		decided, err := dc.decideLocally(b.proposer, now, b.traces)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, decided...)
+	}
+	return all, nil
+}
+
+// decideLocally decides the traces of one tenant. If its policies were never loaded, it keeps all
+// traces, because waiting would block the other tenants.
+func (dc *Decider) decideLocally(p *proposer, now time.Time, traces []*livetraces.Trace) ([]DecidedTrace, error) {
+	if p.set == nil {
+		keepAll := &samplingv1.Policy{Name: "policies-unavailable", Rule: &samplingv1.Policy_Always{Always: &samplingv1.AlwaysRule{}}}
+		p.setPolicies(&samplingv1.PolicySet{Epoch: 1, Policies: []*samplingv1.Policy{keepAll}})
+		p.outdated = true
 	}
 	p.evaluate(now, traces)
 	decided := p.localResults(traces)
@@ -69,14 +90,28 @@ func (dc *Decider) reconcile(ctx context.Context) error {
 			return err
 		}
 		dc.unreconciled = len(waiting) > 0
-		all, err := groupProposals(waiting)
-		if err != nil {
-			return err
+		byTenant := map[string][]tracestore.Provisional{}
+		for _, w := range waiting {
+			byTenant[w.Tenant] = append(byTenant[w.Tenant], w)
 		}
-		for _, q := range all {
-			if err := dc.submitProvisional(ctx, q); err != nil {
+		for owner, own := range byTenant {
+			if err := dc.reconcileTenant(tenant.NewContext(ctx, owner), own); err != nil {
 				return err
 			}
+		}
+	}
+	return nil
+}
+
+// reconcileTenant submits provisional decisions of the tenant of ctx.
+func (dc *Decider) reconcileTenant(ctx context.Context, waiting []tracestore.Provisional) error {
+	all, err := groupProposals(waiting)
+	if err != nil {
+		return err
+	}
+	for _, q := range all {
+		if err := dc.submitProvisional(ctx, q); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -20,6 +20,7 @@ const (
 
 // trafficReport accumulates the evaluated traffic for adaptive sampling.
 type trafficReport struct {
+	started  time.Time // distinguishes this sequence from that of an earlier process
 	since    time.Time
 	sequence uint64
 	roots    map[string]*samplingv1.RootTraffic // keyed by service, U+001F and operation
@@ -51,16 +52,17 @@ func (r *trafficReport) observe(p *proposer) {
 	}
 }
 
-// send submits the report if it is due.
+func (r *trafficReport) due(now time.Time) bool {
+	return r.unacked != nil || now.Sub(r.since) >= ReportInterval
+}
+
+// send submits a report that is due.
 func (r *trafficReport) send(ctx context.Context, now time.Time, node string, p *proposer) error {
 	if r.unacked == nil {
-		period := now.Sub(r.since)
-		if period < ReportInterval {
-			return nil
-		}
 		r.sequence++
 		m := &samplingv1.ReportTrafficRequest{
-			Node: node, Sequence: r.sequence, Period: durationpb.New(period), Keys: p.memory.Traffic(), Shadow: p.shadow.drain(), Epoch: p.epoch,
+			Node: node, Sequence: r.sequence, StartNanos: r.started.UnixNano(), Period: durationpb.New(now.Sub(r.since)),
+			Keys: p.memory.Traffic(), Shadow: p.shadow.drain(), Epoch: p.epoch,
 		}
 		for _, t := range r.roots {
 			m.Roots = append(m.Roots, t)
@@ -68,8 +70,6 @@ func (r *trafficReport) send(ctx context.Context, now time.Time, node string, p 
 		clear(r.roots)
 		r.since, r.unacked = now, m
 	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
 	resp, err := p.sampling.ReportTraffic(ctx, r.unacked)
 	if code := status.Code(err); code == codes.InvalidArgument || code == codes.ResourceExhausted {
 		r.unacked = nil // a retry would be rejected too

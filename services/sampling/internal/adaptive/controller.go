@@ -1,15 +1,11 @@
 package adaptive
 
 import (
-	"context"
 	"log/slog"
 	"slices"
 	"sync"
 	"time"
 
-	"go.opentelemetry.io/otel/metric"
-
-	"github.com/triflow/triflow/pkg/ctxtime"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/sampling/internal/budget"
 	"github.com/triflow/triflow/services/sampling/internal/document"
@@ -19,8 +15,10 @@ import (
 
 const stepInterval = time.Second
 
-// Store provides access to the replicated documents.
+// Store provides access to the replicated documents of one tenant.
 type Store interface {
+	// Configured reports whether the tenant has its own documents.
+	Configured() bool
 	// IsLeader reports whether this voter may write documents.
 	IsLeader() bool
 	// Policies returns the active policy set, or nil. The caller must not modify it.
@@ -49,25 +47,15 @@ type Controller struct {
 	overflowed []string
 }
 
-// NewController returns a Controller and registers its metrics.
-func NewController(d Store, s *remote.Strategies, meter metric.Meter, log *slog.Logger, now func() time.Time) (*Controller, error) {
-	c := &Controller{documents: d, strategies: s, now: now, log: log}
-	_, err := meter.Int64ObservableGauge("triflow.sampling.budget.overflow", metric.WithUnit("{policy}"),
-		metric.WithDescription("Policies whose keys exceed the limit and share an overflow threshold. Always 0 on followers."),
-		metric.WithInt64Callback(func(_ context.Context, o metric.Int64Observer) error {
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			o.Observe(int64(len(c.overflowed)))
-			return nil
-		}))
-	return c, err
+func newController(d Store, log *slog.Logger, now func() time.Time) *Controller {
+	return &Controller{documents: d, strategies: remote.NewStrategies(d, now), now: now, log: log}
 }
 
-// Run updates the documents periodically until ctx ends.
-func (c *Controller) Run(ctx context.Context) {
-	for range ctxtime.Ticks(ctx, stepInterval) {
-		c.step()
-	}
+// overflowCount returns the number of policies that exceed a key limit.
+func (c *Controller) overflowCount() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.overflowed)
 }
 
 // step computes and commits the updates that are due.

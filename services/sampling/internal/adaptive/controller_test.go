@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"go.opentelemetry.io/otel/metric/noop"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -31,9 +30,7 @@ type fixture struct {
 func newFixture(t *testing.T, b *fakeStore) *fixture {
 	d := &fixture{store: b, clock: time.Unix(1_767_225_600, 0)}
 	now := func() time.Time { return d.clock }
-	var err error
-	d.Controller, err = NewController(b, remote.NewStrategies(b, now), noop.Meter{}, slog.New(slog.DiscardHandler), now)
-	require.NoError(t, err)
+	d.Controller = newController(b, slog.New(slog.DiscardHandler), now)
 	return d
 }
 
@@ -176,6 +173,8 @@ type fakeStore struct {
 	set       *samplingv1.PolicySet
 	documents map[string]*samplingv1.Document
 }
+
+func (s *fakeStore) Configured() bool { return true }
 
 func (s *fakeStore) IsLeader() bool {
 	s.mu.Lock()

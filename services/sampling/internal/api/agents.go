@@ -12,6 +12,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
+	"github.com/triflow/triflow/pkg/tenant"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
@@ -31,12 +32,12 @@ func (s *Server) ListAgents(ctx context.Context, in *samplingv1.ListAgentsReques
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	out := &samplingv1.ListAgentsResponse{Agents: s.deps.Agents.List(after, size+1)}
+	out := &samplingv1.ListAgentsResponse{Agents: s.deps.Agents.List(tenant.FromContext(ctx), after, size+1)}
 	for _, a := range out.GetAgents() {
 		a.NodeId = s.deps.Node.Name()
 	}
 	if in.GetPageToken() == "" {
-		out.RemoteSamplers = s.deps.Remote.Samplers()
+		out.RemoteSamplers = s.deps.Remote.Samplers(tenant.FromContext(ctx))
 	}
 	more := false
 	if len(metadata.ValueFromIncomingContext(ctx, ForwardedKey)) == 0 {
@@ -69,7 +70,7 @@ func mergeSamplers(all []*samplingv1.RemoteSampler) (sums []*samplingv1.RemoteSa
 
 // queryPeers appends the same page from every other voter and reports whether any has more pages.
 func (s *Server) queryPeers(ctx context.Context, in *samplingv1.ListAgentsRequest, out *samplingv1.ListAgentsResponse) (more bool) {
-	ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(ctx, ForwardedKey, s.deps.Node.Name()), fanoutTimeout)
+	ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(tenant.Propagate(ctx), ForwardedKey, s.deps.Node.Name()), fanoutTimeout)
 	defer cancel()
 	var mu sync.Mutex // guards out and more
 	var group sync.WaitGroup

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -14,6 +15,7 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/sampling/policy"
+	"github.com/triflow/triflow/pkg/tenant"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/sampling/internal/decide"
 	"github.com/triflow/triflow/services/sampling/internal/fsm"
@@ -35,7 +37,7 @@ func (s *Server) Decide(ctx context.Context, in *samplingv1.DecideRequest) (*sam
 	if err != nil {
 		return nil, err
 	}
-	out.Epoch = s.primary.FSM.Rules().Epoch
+	out.Epoch = s.primary.FSM.Rules(tenant.FromContext(ctx)).Epoch
 	return out, nil
 }
 
@@ -56,10 +58,10 @@ func (s *Server) decide(ctx context.Context, list []*samplingv1.TraceFacts) (*sa
 }
 
 func (s *Server) decideInGroup(ctx context.Context, r *raftgroup.Replica, facts []policy.Trace, list []*samplingv1.TraceFacts) ([]*samplingv1.Decision, error) {
-	decisions, final := r.FSM.Lookup(raftgroup.TraceIDs(facts))
+	decisions, final := r.FSM.Lookup(tenant.FromContext(ctx), raftgroup.TraceIDs(facts))
 	if !final {
 		var err error
-		decisions, err = r.Decide(ctx, facts)
+		decisions, err = r.Decide(ctx, tenant.FromContext(ctx), facts)
 		if errors.Is(err, raftgroup.ErrNotLeader) {
 			out, err := forward(ctx, s, r, &samplingv1.DecideRequest{Traces: list}, (*peerClient).Decide)
 			return out.GetDecisions(), err
@@ -82,6 +84,7 @@ func (s *Server) propose(ctx context.Context, m *samplingv1.Proposals) (*samplin
 	if err != nil {
 		return nil, err
 	}
+	all.Tenant = tenant.FromContext(ctx)
 	earlier := make([]*samplingv1.Decision, len(ids))
 	err = s.deps.Node.Partition(ids, func(r *raftgroup.Replica, indexes []int) error {
 		p := pickProposals(all, indexes)
@@ -116,6 +119,7 @@ func (s *Server) propose(ctx context.Context, m *samplingv1.Proposals) (*samplin
 // WatchDecisions streams directly from the decision tables, so a slow watcher needs no buffer and
 // delays no other client.
 func (s *Server) WatchDecisions(_ *samplingv1.WatchDecisionsRequest, stream grpc.ServerStreamingServer[samplingv1.WatchDecisionsResponse]) error {
+	owner := tenant.FromContext(stream.Context())
 	wake := make(chan struct{}, 1)
 	cursors := make([]fsm.Cursor, len(s.deps.Node.Replicas()))
 	for i, r := range s.deps.Node.Replicas() {
@@ -132,15 +136,16 @@ func (s *Server) WatchDecisions(_ *samplingv1.WatchDecisionsRequest, stream grpc
 			if err != nil {
 				return status.Error(codes.DataLoss, err.Error())
 			}
+			more = more || len(decisions) > 0
+			decisions = slices.DeleteFunc(decisions, func(d decide.Decision) bool { return d.Tenant != owner })
 			if len(decisions) == 0 {
 				continue
 			}
 			if err := stream.Send(&samplingv1.WatchDecisionsResponse{Decisions: decisionsToProto(decisions)}); err != nil {
 				return err
 			}
-			more = true
 		}
-		if more {
+		if more && stream.Context().Err() == nil {
 			continue
 		}
 		select {
@@ -221,12 +226,12 @@ func (s *Server) GetDecision(ctx context.Context, in *samplingv1.GetDecisionRequ
 
 // lookup reads the decisions of traces in one group. Undecided traces yield nil.
 func lookup(ctx context.Context, r *raftgroup.Replica, ids []id.Trace) ([]*samplingv1.Decision, error) {
-	known, final := r.FSM.Lookup(ids)
+	known, final := r.FSM.Lookup(tenant.FromContext(ctx), ids)
 	if !final {
 		if err := r.ReadBarrier(ctx); err != nil {
 			return nil, toStatus(err)
 		}
-		known, _ = r.FSM.Lookup(ids)
+		known, _ = r.FSM.Lookup(tenant.FromContext(ctx), ids)
 	}
 	return decisionsToProto(known), nil
 }

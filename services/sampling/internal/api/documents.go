@@ -14,6 +14,7 @@ import (
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/sampling/policy"
 	"github.com/triflow/triflow/pkg/sampling/threshold"
+	"github.com/triflow/triflow/pkg/tenant"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/sampling/internal/document"
 	"github.com/triflow/triflow/services/sampling/internal/fleet"
@@ -24,26 +25,26 @@ import (
 )
 
 // GetDocument returns one version of a document.
-func (s *Server) GetDocument(_ context.Context, in *samplingv1.GetDocumentRequest) (*samplingv1.GetDocumentResponse, error) {
-	d, err := s.get(in.GetName(), in.GetVersion())
+func (s *Server) GetDocument(ctx context.Context, in *samplingv1.GetDocumentRequest) (*samplingv1.GetDocumentResponse, error) {
+	d, err := s.get(ctx, in.GetName(), in.GetVersion())
 	return &samplingv1.GetDocumentResponse{Document: d}, err
 }
 
 // ListDocuments returns the metadata of the documents with a name prefix.
-func (s *Server) ListDocuments(_ context.Context, in *samplingv1.ListDocumentsRequest) (*samplingv1.ListDocumentsResponse, error) {
-	list, err := readDocuments(s, func(d *document.State) ([]*samplingv1.Document, error) { return d.List(in.GetPrefix()), nil })
+func (s *Server) ListDocuments(ctx context.Context, in *samplingv1.ListDocumentsRequest) (*samplingv1.ListDocumentsResponse, error) {
+	list, err := readDocuments(ctx, s, func(d *document.State) ([]*samplingv1.Document, error) { return d.List(in.GetPrefix()), nil })
 	return &samplingv1.ListDocumentsResponse{Documents: list}, err
 }
 
 // ListDocumentVersions returns the metadata of a document's versions, newest first.
-func (s *Server) ListDocumentVersions(_ context.Context, in *samplingv1.ListDocumentVersionsRequest) (*samplingv1.ListDocumentVersionsResponse, error) {
-	list, err := readDocuments(s, func(d *document.State) ([]*samplingv1.Document, error) { return d.Versions(in.GetName()) })
+func (s *Server) ListDocumentVersions(ctx context.Context, in *samplingv1.ListDocumentVersionsRequest) (*samplingv1.ListDocumentVersionsResponse, error) {
+	list, err := readDocuments(ctx, s, func(d *document.State) ([]*samplingv1.Document, error) { return d.Versions(in.GetName()) })
 	return &samplingv1.ListDocumentVersionsResponse{Versions: list}, err
 }
 
 // DiffDocument returns a unified diff, by default between the last two versions.
-func (s *Server) DiffDocument(_ context.Context, in *samplingv1.DiffDocumentRequest) (*samplingv1.DiffDocumentResponse, error) {
-	to, err := s.get(in.GetName(), in.GetToVersion())
+func (s *Server) DiffDocument(ctx context.Context, in *samplingv1.DiffDocumentRequest) (*samplingv1.DiffDocumentResponse, error) {
+	to, err := s.get(ctx, in.GetName(), in.GetToVersion())
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +53,7 @@ func (s *Server) DiffDocument(_ context.Context, in *samplingv1.DiffDocumentRequ
 		if number == 0 {
 			number = to.GetVersion() - 1
 		}
-		if from, err = s.get(in.GetName(), number); err != nil {
+		if from, err = s.get(ctx, in.GetName(), number); err != nil {
 			return nil, err
 		}
 	}
@@ -83,12 +84,12 @@ func (s *Server) RollbackDocument(ctx context.Context, in *samplingv1.RollbackDo
 
 // WatchDocuments streams document changes. A slow watcher skips intermediate versions.
 func (s *Server) WatchDocuments(in *samplingv1.WatchDocumentsRequest, to grpc.ServerStreamingServer[samplingv1.WatchDocumentsResponse]) error {
-	if s.primary.FSM.Rules().Epoch == 0 {
+	if !s.primary.FSM.Initialized() {
 		return notCaughtUp()
 	}
 	seen := map[string]uint64{}
 	for {
-		changes, updated := s.primary.FSM.DocumentChanges(in.GetPrefix(), seen)
+		changes, updated := s.primary.FSM.DocumentChanges(tenant.FromContext(to.Context()), in.GetPrefix(), seen)
 		for _, d := range changes {
 			if err := to.Send(&samplingv1.WatchDocumentsResponse{Document: d}); err != nil {
 				return err
@@ -104,18 +105,18 @@ func (s *Server) WatchDocuments(in *samplingv1.WatchDocumentsRequest, to grpc.Se
 	}
 }
 
-func (s *Server) get(name string, version uint64) (*samplingv1.Document, error) {
-	return readDocuments(s, func(d *document.State) (*samplingv1.Document, error) { return d.Get(name, version) })
+func (s *Server) get(ctx context.Context, name string, version uint64) (*samplingv1.Document, error) {
+	return readDocuments(ctx, s, func(d *document.State) (*samplingv1.Document, error) { return d.Get(name, version) })
 }
 
 // readDocuments reads local state. It fails until the replica has applied the initial policies, to
 // avoid reporting existing documents as missing.
-func readDocuments[T any](s *Server, find func(*document.State) (T, error)) (T, error) {
+func readDocuments[T any](ctx context.Context, s *Server, find func(*document.State) (T, error)) (T, error) {
 	var none T
-	if s.primary.FSM.Rules().Epoch == 0 {
+	if !s.primary.FSM.Initialized() {
 		return none, notCaughtUp()
 	}
-	found, err := fsm.ReadDocuments(s.primary.FSM, find)
+	found, err := fsm.ReadDocuments(s.primary.FSM, tenant.FromContext(ctx), find)
 	if err != nil {
 		return none, toStatus(err)
 	}
@@ -132,7 +133,7 @@ func commitOrForward[In, Out proto.Message](ctx context.Context, s *Server, in I
 	if err := validateChange(in); err != nil {
 		return none, err
 	}
-	result, err := s.primary.Change(in)
+	result, err := s.documents(ctx).Change(in)
 	if errors.Is(err, raftgroup.ErrNotLeader) {
 		return forward(ctx, s, s.primary, in, call)
 	}

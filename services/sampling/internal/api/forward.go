@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/tenant"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/sampling/internal/raftgroup"
 	"github.com/triflow/triflow/services/sampling/internal/transport"
@@ -98,7 +99,7 @@ func (s *Server) dialLeader(ctx context.Context, r *raftgroup.Replica) (c *peerC
 		return nil, nil, nil, err
 	}
 	s.deps.Forwarded.Add(ctx, 1)
-	marked, cancel = context.WithTimeout(metadata.AppendToOutgoingContext(ctx, ForwardedKey, s.deps.Node.Name()), forwardTimeout)
+	marked, cancel = context.WithTimeout(metadata.AppendToOutgoingContext(tenant.Propagate(ctx), ForwardedKey, s.deps.Node.Name()), forwardTimeout)
 	return c, marked, cancel, nil
 }
 

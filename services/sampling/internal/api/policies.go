@@ -8,6 +8,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/sampling/policy"
+	"github.com/triflow/triflow/pkg/tenant"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/sampling/internal/document"
 	"github.com/triflow/triflow/services/sampling/internal/fsm"
@@ -15,8 +16,8 @@ import (
 )
 
 // GetPolicySet returns the active policies with their thresholds and shadow evaluation.
-func (s *Server) GetPolicySet(context.Context, *samplingv1.GetPolicySetRequest) (*samplingv1.GetPolicySetResponse, error) {
-	r := s.primary.FSM.Rules()
+func (s *Server) GetPolicySet(ctx context.Context, _ *samplingv1.GetPolicySetRequest) (*samplingv1.GetPolicySetResponse, error) {
+	r := s.primary.FSM.Rules(tenant.FromContext(ctx))
 	if r.Proto == nil {
 		return nil, notCaughtUp()
 	}
@@ -35,7 +36,7 @@ func (s *Server) UpdatePolicySet(ctx context.Context, in *samplingv1.UpdatePolic
 	if err := validatePolicySet(violations, in.GetPolicySet()); err != nil {
 		return nil, err
 	}
-	committed, err := s.putPolicySet(in.GetPolicySet(), &samplingv1.UpdateDocumentRequest{
+	committed, err := s.putPolicySet(ctx, in.GetPolicySet(), &samplingv1.UpdateDocumentRequest{
 		Name: document.Policies, Etag: in.GetEtag(), Author: in.GetAuthor(), Comment: in.GetComment(),
 	})
 	if errors.Is(err, raftgroup.ErrNotLeader) {
@@ -52,14 +53,14 @@ func (s *Server) UpdateShadow(ctx context.Context, in *samplingv1.UpdateShadowRe
 	if err := validatePolicySet(nil, in.GetPolicySet()); err != nil {
 		return nil, err
 	}
-	etag, err := s.primary.Document(document.Shadow).GetEtag(), error(nil)
+	etag, err := s.documents(ctx).Document(document.Shadow).GetEtag(), error(nil)
 	switch {
 	case len(in.GetPolicySet().GetPolicies()) > 0:
-		_, err = s.putPolicySet(in.GetPolicySet(), &samplingv1.UpdateDocumentRequest{
+		_, err = s.putPolicySet(ctx, in.GetPolicySet(), &samplingv1.UpdateDocumentRequest{
 			Name: document.Shadow, Etag: etag, Author: in.GetAuthor(), Comment: in.GetComment(),
 		})
 	case etag != "":
-		_, err = s.primary.Change(&samplingv1.DeleteDocumentRequest{Name: document.Shadow, Etag: etag})
+		_, err = s.documents(ctx).Change(&samplingv1.DeleteDocumentRequest{Name: document.Shadow, Etag: etag})
 	case !s.primary.IsLeader():
 		err = raftgroup.ErrNotLeader // the leader may have a shadow evaluation that is not yet applied here
 	}
@@ -88,13 +89,13 @@ func withoutOutputFields(m *samplingv1.PolicySet) *samplingv1.PolicySet {
 
 // putPolicySet commits change with set as its content. It returns the policies as of that commit,
 // even if another change has followed.
-func (s *Server) putPolicySet(set *samplingv1.PolicySet, change *samplingv1.UpdateDocumentRequest) (_ *samplingv1.PolicySet, err error) {
+func (s *Server) putPolicySet(ctx context.Context, set *samplingv1.PolicySet, change *samplingv1.UpdateDocumentRequest) (_ *samplingv1.PolicySet, err error) {
 	if change.Content, err = fsm.EncodePolicySet(withoutOutputFields(set)); err != nil {
 		return nil, err
 	}
 	if err := validateChange(change); err != nil {
 		return nil, err
 	}
-	result, err := s.primary.Change(change)
+	result, err := s.documents(ctx).Change(change)
 	return result.Policies, err
 }

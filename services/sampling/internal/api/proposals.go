@@ -76,7 +76,7 @@ func pickProposals(p *decide.Proposals, indexes []int) *decide.Proposals {
 	if len(indexes) == p.Len() {
 		return p
 	}
-	part := &decide.Proposals{Kind: p.Kind, Epoch: p.Epoch, Outcomes: p.Outcomes, OutcomeIndexes: pick(p.OutcomeIndexes, indexes), Starts: pick(p.Starts, indexes)}
+	part := &decide.Proposals{Tenant: p.Tenant, Kind: p.Kind, Epoch: p.Epoch, Outcomes: p.Outcomes, OutcomeIndexes: pick(p.OutcomeIndexes, indexes), Starts: pick(p.Starts, indexes)}
 	part.Traces = make([]byte, 0, len(indexes)*decide.TraceBytes)
 	for _, idx := range indexes {
 		part.Traces = append(part.Traces, p.Traces[idx*decide.TraceBytes:(idx+1)*decide.TraceBytes]...)

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/tenant"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/sampling/internal/adaptive"
 	"github.com/triflow/triflow/services/sampling/internal/cluster"
@@ -32,7 +33,7 @@ type Deps struct {
 	Node     *cluster.Node
 	Agents   *opamp.Server
 	Remote   *remote.Server
-	Adaptive *adaptive.Controller
+	Adaptive *adaptive.Tenants
 	// VoterRPC maps voter names to gRPC addresses. It is used when Raft has no address for a voter.
 	VoterRPC map[string]string
 	// Dial connects to another voter and returns a close function. It may be nil for a single voter.
@@ -61,6 +62,11 @@ func NewServer(deps Deps) *Server {
 
 // Close closes the connections to other voters.
 func (s *Server) Close() error { return s.peers.close() }
+
+// documents returns the documents and leases of the caller's tenant.
+func (s *Server) documents(ctx context.Context) raftgroup.Tenant {
+	return s.primary.Tenant(tenant.FromContext(ctx))
+}
 
 // toStatus maps an error to a gRPC status. Errors caused by a leader change are retryable.
 func toStatus(err error) error {

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/tenant"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
@@ -16,16 +17,16 @@ func (s *Server) ReportTraffic(ctx context.Context, in *samplingv1.ReportTraffic
 	if err := validateReport(in); err != nil {
 		return nil, err
 	}
-	share, isLeader := s.deps.Adaptive.Report(in)
+	share, isLeader := s.deps.Adaptive.For(tenant.FromContext(ctx)).Report(in)
 	if !isLeader {
 		return forward(ctx, s, s.primary, in, (*peerClient).ReportTraffic)
 	}
-	return &samplingv1.ReportTrafficResponse{Epoch: s.primary.Policies().GetEpoch(), BudgetFraction: share}, nil
+	return &samplingv1.ReportTrafficResponse{Epoch: s.documents(ctx).Policies().GetEpoch(), BudgetFraction: share}, nil
 }
 
 // GetShadow compares the verdicts of the shadow and active policy sets.
 func (s *Server) GetShadow(ctx context.Context, in *samplingv1.GetShadowRequest) (*samplingv1.GetShadowResponse, error) {
-	out, isLeader := s.deps.Adaptive.Shadow()
+	out, isLeader := s.deps.Adaptive.For(tenant.FromContext(ctx)).Shadow()
 	if !isLeader {
 		return forward(ctx, s, s.primary, in, (*peerClient).GetShadow)
 	}

@@ -127,7 +127,7 @@ func (n *Node) Ready() error {
 			return fmt.Errorf("sampling: Raft group %d: %w", r.Group, err)
 		}
 	}
-	if n.Primary().FSM.Rules().Epoch == 0 {
+	if !n.Primary().FSM.Initialized() {
 		return fmt.Errorf("sampling: %w", raftgroup.ErrNoPolicies)
 	}
 	return nil

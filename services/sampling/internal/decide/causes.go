@@ -14,7 +14,7 @@ func newCausePool() causePool { return causePool{known: map[Cause]uint32{}} }
 func (c *causePool) retain(v rawCause) uint32 {
 	idx, ok := c.known[Cause{
 		Outcome: Outcome{Keep: v.keep, Matched: v.matched, Threshold: v.threshold, Policy: string(v.policy), Reason: string(v.reason), Completeness: v.completeness},
-		Epoch:   v.epoch, Term: v.term, Upgraded: v.upgraded,
+		Tenant:  string(v.tenant), Epoch: v.epoch, Term: v.term, Upgraded: v.upgraded,
 	}]
 	if !ok {
 		cause := v.cause()

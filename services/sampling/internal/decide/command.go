@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	commandVersion = 2
+	commandVersion = 3
 
 	kindProposals = 1
 	kindLimits    = 3
@@ -31,7 +31,7 @@ func EncodeProposals(now time.Time, all ...*Proposals) []byte {
 	const perTrace, perOutcome = TraceBytes + 2 + startBytes, 128
 	size := 16
 	for _, p := range all {
-		size += 16 + perTrace*p.Len() + perOutcome*len(p.Outcomes)
+		size += 16 + len(p.Tenant) + perTrace*p.Len() + perOutcome*len(p.Outcomes)
 	}
 	b := append(make([]byte, 0, size), commandVersion, kindProposals)
 	b = binary.AppendVarint(b, now.UnixNano())
@@ -42,7 +42,7 @@ func EncodeProposals(now time.Time, all ...*Proposals) []byte {
 }
 
 func (p *Proposals) append(b []byte) []byte {
-	b = append(b, byte(p.Kind))
+	b = appendText(append(b, byte(p.Kind)), p.Tenant)
 	b = binary.AppendUvarint(b, p.Epoch)
 	b = binary.AppendUvarint(b, uint64(len(p.Outcomes)))
 	for i := range p.Outcomes {
@@ -110,12 +110,12 @@ type rawCause struct {
 	keep, matched, upgraded bool
 	completeness            uint8
 	threshold               threshold.Threshold
-	policy, reason          []byte
+	tenant, policy, reason  []byte
 	epoch, term             uint64
 }
 
 func (r rawCause) cause() Cause {
-	return Cause{Outcome{r.keep, r.matched, r.threshold, string(r.policy), string(r.reason), r.completeness}, r.epoch, r.term, r.upgraded}
+	return Cause{Outcome{r.keep, r.matched, r.threshold, string(r.policy), string(r.reason), r.completeness}, string(r.tenant), r.epoch, r.term, r.upgraded}
 }
 
 func (s *section) len() int { return len(s.traces) / TraceBytes }
@@ -133,6 +133,7 @@ func (s *section) read(r *reader, term uint64) {
 	if s.kind > Upgrade {
 		r.fail(fmt.Errorf("proposal kind must be 0 or 1, got %d", s.kind))
 	}
+	tenant := r.text(maxTextBytes)
 	s.epoch = r.uvarint()
 	n := r.uvarint()
 	if n > MaxOutcomes {
@@ -142,7 +143,7 @@ func (s *section) read(r *reader, term uint64) {
 	s.outcomes = s.outcomes[:0]
 	for range n {
 		c := r.cause()
-		c.epoch, c.term, c.upgraded = s.epoch, term, false
+		c.tenant, c.epoch, c.term, c.upgraded = tenant, s.epoch, term, false
 		s.outcomes = append(s.outcomes, c)
 	}
 	width := indexBytes(len(s.outcomes))

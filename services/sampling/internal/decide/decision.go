@@ -47,7 +47,9 @@ const (
 // Proposals is a batch of proposed decisions from one policy set. Traces, OutcomeIndexes and Starts
 // have one element per trace.
 type Proposals struct {
-	Kind Kind
+	// Tenant owns the traces.
+	Tenant string
+	Kind   Kind
 	// Epoch identifies the policy set.
 	Epoch uint64
 	// Outcomes holds up to MaxOutcomes distinct outcomes.
@@ -66,6 +68,8 @@ func (p *Proposals) Len() int { return len(p.OutcomeIndexes) }
 // Cause holds the fields shared by many decisions.
 type Cause struct {
 	Outcome
+	// Tenant owns the trace. Storing it here adds no memory per decision.
+	Tenant string
 	// Epoch identifies the evaluated policy set.
 	Epoch uint64
 	// Term is the Raft term of the proposal.

@@ -2,6 +2,7 @@
 // clock. The same proposals in the same order produce the same state, regardless of batching.
 //
 // Invariants:
+//   - A trace is identified by its tenant and its ID. All tenants share the Limits.
 //   - The first decision of a trace wins for as long as it is retained. The only exception is an
 //     Upgrade proposal, which can replace a drop with a keep.
 //   - Each new decision evicts up to two of the oldest if they exceed the Limits. Limits are set by
@@ -22,9 +23,9 @@
 //
 // A command is encoded as:
 //
-//	version 1 byte = 2, kind 1 byte, body
+//	version 1 byte = 3, kind 1 byte, body
 //	1 proposals: time varint, sections to the end, each
-//	  kind 1 byte (0 first, 1 upgrade), epoch uvarint,
+//	  kind 1 byte (0 first, 1 upgrade), tenant text, epoch uvarint,
 //	  n uvarint, n outcomes, each: flags 1 byte, threshold uvarint, policy text, reason text
 //	  m uvarint, m trace ids of 16, m outcome indexes (1 byte each, or 2 if n > 256), m starts u32 in s
 //	3 limits:    decisions uvarint, retention uvarint in ns
@@ -34,9 +35,10 @@
 // nanoseconds. A snapshot is a sequence of blocks, each holding complete records:
 //
 //	each block: length u32, CRC-32C u32 of all contents so far, contents
-//	first:      magic "TRIFDECS", version 1 byte = 2, decisions uvarint, retention uvarint, timestamp,
+//	first:      magic "TRIFDECS", version 1 byte = 3, decisions uvarint, retention uvarint, timestamp,
 //	            horizon varint
-//	then:       0 end | 1 timestamp | 2 cause: outcome, epoch uvarint, term uvarint | 3 + n uvarint: trace 16
+//	then:       0 end | 1 timestamp | 2 cause: outcome, tenant text, epoch uvarint, term uvarint |
+//	            3 + n uvarint: trace 16
 //
 // The last record type is a decision with the n-th cause and the preceding timestamp. A timestamp is
 // two varints: leader time and logical time. Decisions are written oldest first and causes at their

@@ -173,7 +173,7 @@ func TestStateMatchesModel(t *testing.T) {
 			require.NoError(t, err)
 		}
 		for n := range uint64(61) {
-			got, ok := right.Get(trace(n))
+			got, ok := right.Get("", trace(n))
 			require.Equal(t, m.find(trace(n)), got)
 			require.Equal(t, got.Cause != nil, ok)
 		}
@@ -201,7 +201,7 @@ func TestLargeTable(t *testing.T) {
 	}
 	require.Equal(t, limit, s.Len())
 	for n := range uint64(batch * steps) {
-		d, ok := s.Get(trace(n))
+		d, ok := s.Get("", trace(n))
 		require.Equal(t, n >= batch*steps-limit, ok)
 		if ok {
 			require.Equal(t, []string{"a", "b"}[n%2], d.Reason)

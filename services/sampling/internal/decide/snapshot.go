@@ -13,7 +13,7 @@ import (
 
 const (
 	snapshotMagic   = "TRIFDECS"
-	snapshotVersion = 2
+	snapshotVersion = 3
 
 	blockBytes    = 1 << 16
 	maxBlockBytes = blockBytes + 4*maxTextBytes
@@ -89,7 +89,7 @@ func (c *Cause) append(b []byte) []byte {
 	if c.Upgraded {
 		flags = upgradedFlag
 	}
-	b = c.Outcome.append(b, flags)
+	b = appendText(c.Outcome.append(b, flags), c.Tenant)
 	return binary.AppendUvarint(binary.AppendUvarint(b, c.Epoch), c.Term)
 }
 
@@ -126,7 +126,7 @@ func (s *State) restore(in *blockReader) error {
 				decidedAt = block.timestamp()
 			case causeRecord:
 				c := block.cause()
-				c.epoch, c.term = block.uvarint(), block.uvarint()
+				c.tenant, c.epoch, c.term = block.text(maxTextBytes), block.uvarint(), block.uvarint()
 				causes = append(causes, s.table.causes.retain(c))
 			default:
 				trace := block.bytes(TraceBytes)
@@ -138,7 +138,7 @@ func (s *State) restore(in *blockReader) error {
 				}
 				idx := causes[record-firstDecision]
 				s.table.causes.refs[idx]++
-				s.table.add(s.table.find((*id.Trace)(trace)), (*id.Trace)(trace), decidedAt, idx)
+				s.table.add(s.table.find(s.table.causes.list[idx].Tenant, (*id.Trace)(trace)), (*id.Trace)(trace), decidedAt, idx)
 			}
 		}
 		if block.err != nil {

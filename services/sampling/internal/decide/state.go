@@ -13,7 +13,7 @@ const (
 	MaxLimit = 1 << 30
 	// MaxRetention is the upper bound of Limits.Retention.
 	MaxRetention = 10 * 365 * 24 * time.Hour
-	// maxTextBytes limits the policy name and reason.
+	// maxTextBytes limits the tenant, policy name and reason.
 	maxTextBytes = 1 << 10
 	// maxClockStep limits how far one command advances logical time.
 	maxClockStep = time.Minute
@@ -71,8 +71,8 @@ func (s *State) Apply(term uint64, command []byte) (Result, error) {
 }
 
 // Get returns the decision of a trace and whether there is one.
-func (s *State) Get(trace id.Trace) (Decision, bool) {
-	p := s.table.find(&trace)
+func (s *State) Get(tenant string, trace id.Trace) (Decision, bool) {
+	p := s.table.find(tenant, &trace)
 	if !p.found {
 		return Decision{}, false
 	}
@@ -149,7 +149,7 @@ func (s *State) applySection(sec *section, from int, result *Result) {
 		idx := sec.outcomeIndex(i)
 		cause := s.causeSlots[idx]
 		proposed := s.table.causes.list[cause]
-		p := s.table.find(trace)
+		p := s.table.find(proposed.Tenant, trace)
 		if p.found {
 			existing := s.table.decision(p.number)
 			if sec.kind != Upgrade || existing.Keep || !proposed.Keep {

@@ -98,12 +98,13 @@ type position struct {
 	number uint64
 }
 
-func (t *table) find(trace *id.Trace) position {
+func (t *table) find(tenant string, trace *id.Trace) position {
 	p := position{}
 	p.shard, p.hash = t.index.locate(trace)
 	cells := p.shard.cells
 	for p.cell = p.shard.seek(p.hash); p.cell < len(cells) && cells[p.cell].hash() == p.hash; p.cell++ {
-		if p.number = t.number(cells[p.cell].ref()); t.slot(p.number).trace == *trace {
+		p.number = t.number(cells[p.cell].ref())
+		if s := t.slot(p.number); s.trace == *trace && t.causes.list[s.cause].Tenant == tenant {
 			p.found = true
 			break
 		}
@@ -147,7 +148,7 @@ func (t *table) prefetch(traces []byte) {
 // evict removes the oldest decision. The trace stays indexed if it has a newer one.
 func (t *table) evict() {
 	s := t.slot(t.first)
-	if p := t.find(&s.trace); p.number == t.first {
+	if p := t.find(t.causes.list[s.cause].Tenant, &s.trace); p.number == t.first {
 		p.shard.remove(p.cell)
 	}
 	t.causes.release(s.cause)

@@ -30,4 +30,8 @@
 //	CRC-32C u32 of the preceding bytes
 //
 // Integers are big-endian. Equal states produce identical snapshots.
+//
+// All of the above applies per tenant. [Tenants] prefixes a command with the byte 0x82 and the
+// length-prefixed tenant. Its snapshot is a line with the number of states, then for each a line
+// with the quoted tenant and the snapshot above.
 package document

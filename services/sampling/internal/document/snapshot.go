@@ -33,10 +33,16 @@ func magic() [8]byte { return [8]byte([]byte("TRIFDOCS")) }
 type Snapshot struct{ state State }
 
 // Snapshot returns a view of the current state without copying document contents.
-func (s *State) Snapshot() *Snapshot {
+func (s *State) Snapshot() *Snapshot { return &Snapshot{*s.clone()} }
+
+// clone returns an independent State that shares the immutable versions.
+func (s *State) clone() *State {
 	clone := *s
 	clone.documents, clone.leases = maps.Clone(s.documents), maps.Clone(s.leases)
-	return &Snapshot{clone}
+	for name, versions := range clone.documents {
+		clone.documents[name] = slices.Clip(versions)
+	}
+	return &clone
 }
 
 // WriteTo streams the snapshot.

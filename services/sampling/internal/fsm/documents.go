@@ -19,15 +19,15 @@ type ChangeResult struct {
 // avoid blocking readers.
 func (f *FSM) applyChange(term uint64, command []byte) ChangeResult {
 	f.mu.Lock()
-	response, err := f.documents.Apply(term, command)
+	owner, response, err := f.documents.Apply(term, command)
 	f.mu.Unlock()
-	r := f.rules
-	if r.Epoch != f.documents.Epoch() {
-		r = newRules(f.documents)
+	r := f.rules[owner]
+	if d := f.documents.For(owner); r.Epoch != d.Epoch() {
+		r = newRules(d)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.rules = r
+	f.rules[owner] = r
 	f.notifyDocumentWatchers()
 	return ChangeResult{response, r.Proto, err}
 }
@@ -39,23 +39,30 @@ func (f *FSM) notifyDocumentWatchers() {
 }
 
 // ReadDocuments calls find under the read lock. find must not retain its argument.
-func ReadDocuments[T any](m *FSM, find func(*document.State) (T, error)) (T, error) {
+func ReadDocuments[T any](m *FSM, tenant string, find func(*document.State) (T, error)) (T, error) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return find(m.documents)
+	return find(m.documents.For(tenant))
 }
 
 // DocumentChanges returns the documents that changed relative to seen, which it updates, and a
 // channel that is closed at the next change.
-func (f *FSM) DocumentChanges(prefix string, seen map[string]uint64) ([]*samplingv1.Document, <-chan struct{}) {
+func (f *FSM) DocumentChanges(tenant, prefix string, seen map[string]uint64) ([]*samplingv1.Document, <-chan struct{}) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	return f.documents.Changes(prefix, seen), f.documentsChanged
+	return f.documents.For(tenant).Changes(prefix, seen), f.documentsChanged
 }
 
 // Documents returns the current version of each document with the name prefix, including content.
-func (f *FSM) Documents(prefix string) []*samplingv1.Document {
+func (f *FSM) Documents(tenant, prefix string) []*samplingv1.Document {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	return f.documents.Changes(prefix, map[string]uint64{})
+	return f.documents.For(tenant).Changes(prefix, map[string]uint64{})
+}
+
+// DocumentsChanged returns a channel that is closed at the next change by any tenant.
+func (f *FSM) DocumentsChanged() <-chan struct{} {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.documentsChanged
 }

@@ -33,7 +33,7 @@ func (d *Driver) Reset(storageErr func() error) {
 	d.mu.Lock()
 	d.storageErr, d.applied = storageErr, 0
 	d.mu.Unlock()
-	d.fsm.replaceState(decide.New(d.fsm.seed), document.New())
+	d.fsm.replaceState(decide.New(d.fsm.seed), document.NewTenants())
 }
 
 // Apply implements raft.FSM. It rejects entries after a storage failure, because some may be

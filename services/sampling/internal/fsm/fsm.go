@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"hash/maphash"
 	"io"
@@ -21,10 +22,10 @@ type FSM struct {
 
 	mu               sync.RWMutex // guards the fields below
 	state            *decide.State
-	documents        *document.State // empty except in group 0
-	rules            Rules
-	documentsChanged chan struct{} // closed at the next document change
-	generation       uint64        // incremented whenever the state is replaced
+	documents        *document.Tenants // empty except in group 0
+	rules            map[string]Rules  // by owner of the documents
+	documentsChanged chan struct{}     // closed at the next document change
+	generation       uint64            // incremented whenever the state is replaced
 	watchers         map[chan struct{}]struct{}
 }
 
@@ -38,12 +39,15 @@ type ApplyResult struct {
 func New() *FSM {
 	seed := maphash.Bytes(maphash.MakeSeed(), nil)
 	m := &FSM{seed: seed, documentsChanged: make(chan struct{}), watchers: map[chan struct{}]struct{}{}}
-	m.replaceState(decide.New(seed), document.New())
+	m.replaceState(decide.New(seed), document.NewTenants())
 	return m
 }
 
-func (f *FSM) replaceState(state *decide.State, documents *document.State) {
-	r := newRules(documents)
+func (f *FSM) replaceState(state *decide.State, documents *document.Tenants) {
+	r := map[string]Rules{}
+	for _, owner := range documents.Owners() {
+		r[owner] = newRules(documents.For(owner))
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.state, f.documents, f.rules, f.generation = state, documents, r, f.generation+1
@@ -71,14 +75,14 @@ func (f *FSM) Apply(entry *raft.Log) any {
 func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	return snapshot{f.documents.Snapshot(), f.state.Snapshot()}, nil
+	return snapshot{f.documents.Clone(), f.state.Snapshot()}, nil
 }
 
 // Restore implements raft.FSM. A corrupt snapshot leaves the state unchanged.
 func (f *FSM) Restore(from io.ReadCloser) error {
 	defer func() { _ = from.Close() }()
 	in := bufio.NewReaderSize(from, 1<<16)
-	documents, err := document.Restore(in)
+	documents, err := document.RestoreTenants(in)
 	if err != nil {
 		return fmt.Errorf("restore snapshot: %w", err)
 	}
@@ -92,22 +96,34 @@ func (f *FSM) Restore(from io.ReadCloser) error {
 
 // Lookup returns the decision of each trace, in order, with a nil Cause if there is none. final
 // reports whether all are keeps, which never change and can therefore be served by a stale replica.
-func (f *FSM) Lookup(traces []id.Trace) (found []decide.Decision, final bool) {
+func (f *FSM) Lookup(tenant string, traces []id.Trace) (found []decide.Decision, final bool) {
 	found, final = make([]decide.Decision, len(traces)), true
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	for i, t := range traces {
-		found[i], _ = f.state.Get(t)
+		found[i], _ = f.state.Get(tenant, t)
 		final = final && found[i].Cause != nil && found[i].Keep
 	}
 	return found, final
 }
 
-// Rules returns the policies of the current epoch.
-func (f *FSM) Rules() Rules {
+// Rules returns the policies of a tenant's current epoch.
+func (f *FSM) Rules(tenant string) Rules {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	return f.rules
+	return cmp.Or(f.rules[tenant], f.rules[document.Template])
+}
+
+// Initialized reports whether the initial policies have been applied.
+func (f *FSM) Initialized() bool { return f.Rules(document.Template).Epoch > 0 }
+
+// Configured reports whether a tenant has its own documents. document.MaxTenants bounds the number
+// of such tenants.
+func (f *FSM) Configured(tenant string) bool {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	_, ok := f.rules[tenant]
+	return ok
 }
 
 // Limits returns the replicated retention limits.
@@ -125,7 +141,7 @@ func (f *FSM) Size() (decisions, bytes int) {
 }
 
 type snapshot struct {
-	documents *document.Snapshot
+	documents *document.Tenants
 	state     *decide.Snapshot
 }
 

@@ -18,7 +18,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/pkg/security/auth"
+	"github.com/triflow/triflow/pkg/tenant"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/sampling/internal/document"
 	"github.com/triflow/triflow/services/sampling/internal/fleet"
 	"github.com/triflow/triflow/services/sampling/internal/fsm"
 )
@@ -35,19 +37,26 @@ const (
 
 // Server serves OpAMP over WebSocket and HTTP polling. It is safe for concurrent use.
 type Server struct {
-	log      *slog.Logger
-	now      func() time.Time
-	access   *auth.Authenticator
-	listener *trackingListener
+	log       *slog.Logger
+	now       func() time.Time
+	access    *auth.Authenticator
+	listener  *trackingListener
+	documents *fsm.FSM
 
-	mu    sync.Mutex // guards the fields below
+	mu      sync.Mutex // guards tenants and its values
+	tenants map[string]*tenantAgents
+}
+
+// tenantAgents holds the agents of one tenant.
+type tenantAgents struct {
 	fleet *fleet.Fleet
 	conns map[fleet.ID]types.Connection // open WebSockets
+	seen  map[string]uint64             // revisions of the documents in fleet
 }
 
 // NewServer listens on address. An empty address disables the server.
-func NewServer(address string, access *auth.Authenticator, log *slog.Logger, now func() time.Time) (*Server, error) {
-	s := &Server{log: log, now: now, access: access, fleet: fleet.New(), conns: map[fleet.ID]types.Connection{}}
+func NewServer(address string, documents *fsm.FSM, access *auth.Authenticator, log *slog.Logger, now func() time.Time) (*Server, error) {
+	s := &Server{log: log, now: now, access: access, documents: documents, tenants: map[string]*tenantAgents{}}
 	if address == "" {
 		return s, nil
 	}
@@ -63,7 +72,7 @@ func NewServer(address string, access *auth.Authenticator, log *slog.Logger, now
 func (s *Server) Addr() net.Addr { return s.listener.Addr() }
 
 // Run serves agents and pushes configuration changes over their WebSockets until ctx ends.
-func (s *Server) Run(ctx context.Context, m *fsm.FSM) error {
+func (s *Server) Run(ctx context.Context) error {
 	if s.listener == nil {
 		return nil
 	}
@@ -79,7 +88,7 @@ func (s *Server) Run(ctx context.Context, m *fsm.FSM) error {
 	}
 	var group errgroup.Group
 	group.Go(func() error { return srv.Serve(s.access.WrapListener(s.listener)) })
-	s.watchDocuments(ctx, m)
+	s.watchDocuments(ctx)
 	stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
 	if srv.Shutdown(stop) != nil {
@@ -93,13 +102,10 @@ func (s *Server) Run(ctx context.Context, m *fsm.FSM) error {
 }
 
 // watchDocuments pushes the agent documents whenever they change.
-func (s *Server) watchDocuments(ctx context.Context, m *fsm.FSM) {
-	seen := map[string]uint64{}
+func (s *Server) watchDocuments(ctx context.Context) {
 	for {
-		changes, updated := m.DocumentChanges(fleet.Prefix, seen)
-		if len(changes) > 0 {
-			s.pushConfigs(ctx, m.Documents(fleet.Prefix))
-		}
+		updated := s.documents.DocumentsChanged()
+		s.pushConfigs(ctx)
 		select {
 		case <-ctx.Done():
 			return
@@ -108,21 +114,53 @@ func (s *Server) watchDocuments(ctx context.Context, m *fsm.FSM) {
 	}
 }
 
-// pushConfigs sends the documents to connected agents that lack them. An agent whose send fails is
-// disconnected and receives them when it reconnects.
-func (s *Server) pushConfigs(ctx context.Context, documents []*samplingv1.Document) {
+// pendingOffers loads changed documents and returns the messages to push.
+func (s *Server) pendingOffers() map[types.Connection][]*protobufs.ServerToAgent {
 	s.mu.Lock()
-	s.fleet.SetDocuments(documents)
+	defer s.mu.Unlock()
 	offers := map[types.Connection][]*protobufs.ServerToAgent{}
-	for id, conn := range s.conns {
-		if offer := s.fleet.Offer(id, s.now()); offer != nil {
-			offers[conn] = append(offers[conn], offer)
+	for owner, a := range s.tenants {
+		if !s.loadDocuments(owner, a) {
+			continue
+		}
+		for id, conn := range a.conns {
+			if offer := a.fleet.Offer(id, s.now()); offer != nil {
+				offers[conn] = append(offers[conn], offer)
+			}
 		}
 	}
-	s.mu.Unlock()
+	return offers
+}
+
+// loadDocuments updates a tenant's configurations and reports whether they changed. s.mu must be held.
+func (s *Server) loadDocuments(owner string, a *tenantAgents) bool {
+	changes, _ := s.documents.DocumentChanges(owner, fleet.Prefix, a.seen)
+	if len(changes) > 0 {
+		a.fleet.SetDocuments(s.documents.Documents(owner, fleet.Prefix))
+	}
+	return len(changes) > 0
+}
+
+// agentsOf returns the agents of a tenant, or nil if the tenant limit is reached.
+func (s *Server) agentsOf(owner string) *tenantAgents {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	a := s.tenants[owner]
+	// Tenants with documents are bounded separately, so unknown tenants cannot exclude them.
+	if a == nil && (len(s.tenants) < document.MaxTenants || s.documents.Configured(owner)) {
+		a = &tenantAgents{fleet.New(), map[fleet.ID]types.Connection{}, map[string]uint64{}}
+		s.tenants[owner] = a
+		s.loadDocuments(owner, a)
+	}
+	return a
+}
+
+// pushConfigs sends the documents to connected agents that lack them. An agent whose send fails is
+// disconnected and receives them when it reconnects.
+func (s *Server) pushConfigs(ctx context.Context) {
 	var group errgroup.Group
 	group.SetLimit(maxConcurrentPushes)
-	for conn, all := range offers {
+	for conn, all := range s.pendingOffers() {
 		group.Go(func() error {
 			for _, offer := range all {
 				if err := conn.Send(ctx, offer); err != nil {
@@ -138,15 +176,20 @@ func (s *Server) pushConfigs(ctx context.Context, documents []*samplingv1.Docume
 
 // accept requires the send role. The content type distinguishes HTTP polling from WebSocket.
 func (s *Server) accept(r *http.Request) types.ConnectionResponse {
-	if _, err := s.access.AuthorizeSender(r.Context(), r.Header.Get("Authorization"), ""); err != nil {
+	owner, err := s.access.SenderTenant(r.Context(), r.Header.Get("Authorization"), r.Header.Get(tenant.Header))
+	if err != nil {
 		return types.ConnectionResponse{
 			HTTPStatusCode: runtime.HTTPStatusFromCode(status.Code(err)), HTTPResponseHeader: map[string]string{"WWW-Authenticate": auth.Challenge},
 		}
 	}
+	agents := s.agentsOf(owner)
+	if agents == nil {
+		return types.ConnectionResponse{HTTPStatusCode: http.StatusTooManyRequests}
+	}
 	persistent, responded := r.Header.Get("Content-Type") != "application/x-protobuf", false
 	callbacks := types.ConnectionCallbacks{
 		OnMessage: func(_ context.Context, conn types.Connection, m *protobufs.AgentToServer) *protobufs.ServerToAgent {
-			response := s.receive(conn, persistent, m)
+			response := s.receive(agents, conn, persistent, m)
 			if persistent && responded && response.GetFlags() == 0 && response.GetRemoteConfig() == nil && response.GetErrorResponse() == nil {
 				return nil // the response would be empty
 			}
@@ -155,36 +198,39 @@ func (s *Server) accept(r *http.Request) types.ConnectionResponse {
 		},
 	}
 	if persistent {
-		callbacks.OnConnectionClose = s.disconnect
+		callbacks.OnConnectionClose = func(conn types.Connection) { s.disconnect(agents, conn) }
 	}
 	return types.ConnectionResponse{Accept: true, ConnectionCallbacks: callbacks}
 }
 
-func (s *Server) receive(conn types.Connection, persistent bool, m *protobufs.AgentToServer) *protobufs.ServerToAgent {
+func (s *Server) receive(a *tenantAgents, conn types.Connection, persistent bool, m *protobufs.AgentToServer) *protobufs.ServerToAgent {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	id, response := s.fleet.Receive(m, persistent, s.now())
+	id, response := a.fleet.Receive(m, persistent, s.now())
 	if persistent && response.GetErrorResponse() == nil {
-		s.conns[id] = conn
+		a.conns[id] = conn
 	}
 	return response
 }
 
 // disconnect marks the agents on conn as disconnected, unless they have already reconnected.
-func (s *Server) disconnect(conn types.Connection) {
+func (s *Server) disconnect(a *tenantAgents, conn types.Connection) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for id, current := range s.conns {
+	for id, current := range a.conns {
 		if current == conn {
-			delete(s.conns, id)
-			s.fleet.Disconnect(id)
+			delete(a.conns, id)
+			a.fleet.Disconnect(id)
 		}
 	}
 }
 
-// List returns up to n agents whose instance IDs sort after the given ID.
-func (s *Server) List(after string, n int) []*samplingv1.Agent {
+// List returns up to n agents of a tenant whose instance IDs sort after the given ID.
+func (s *Server) List(owner, after string, n int) []*samplingv1.Agent {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.fleet.List(after, n, s.now())
+	if a := s.tenants[owner]; a != nil {
+		return a.fleet.List(after, n, s.now())
+	}
+	return nil
 }

@@ -46,20 +46,20 @@ type commitResult struct {
 // Decide evaluates the active policies for undecided traces, commits the results and returns one
 // decision per trace, in order. A decision with a nil Cause has expired. Followers return
 // ErrNotLeader. After any other error some traces may have been decided; retrying is safe.
-func (r *Replica) Decide(ctx context.Context, facts []policy.Trace) ([]decide.Decision, error) {
+func (r *Replica) Decide(ctx context.Context, tenant string, facts []policy.Trace) ([]decide.Decision, error) {
 	if !r.IsLeader() {
 		return nil, ErrNotLeader
 	}
 	ids := TraceIDs(facts)
-	decisions, final := r.FSM.Lookup(ids)
+	decisions, final := r.FSM.Lookup(tenant, ids)
 	if final {
 		return decisions, nil
 	}
-	rules := r.policies.Rules()
+	rules := r.policies.Rules(tenant)
 	if rules.Epoch == 0 {
 		return nil, ErrNoPolicies
 	}
-	p := &decide.Proposals{Epoch: rules.Epoch}
+	p := &decide.Proposals{Tenant: tenant, Epoch: rules.Epoch}
 	var undecided []policy.Trace
 	for i, f := range facts {
 		if decisions[i].Cause == nil {
@@ -68,7 +68,7 @@ func (r *Replica) Decide(ctx context.Context, facts []policy.Trace) ([]decide.De
 	}
 	indexes := map[decide.Outcome]uint32{}
 	r.evalMu.Lock()
-	for i, o := range rules.Compiled.Evaluate(&r.evalState, r.deps.Now(), undecided) {
+	for i, o := range rules.Compiled.Evaluate(r.evalState(tenant), r.deps.Now(), undecided) {
 		outcome := decide.Outcome{Keep: o.Keep, Matched: o.Matched, Threshold: o.Threshold, Policy: o.Policy, Reason: o.Reason}
 		idx, ok := indexes[outcome]
 		if !ok {
@@ -83,8 +83,22 @@ func (r *Replica) Decide(ctx context.Context, facts []policy.Trace) ([]decide.De
 	if _, err := r.Propose(ctx, p); err != nil {
 		return nil, err
 	}
-	decisions, _ = r.FSM.Lookup(ids)
+	decisions, _ = r.FSM.Lookup(tenant, ids)
 	return decisions, nil
+}
+
+// evalState returns the budget state of a tenant. r.evalMu must be held.
+func (r *Replica) evalState(tenant string) *policy.State {
+	if !r.policies.Configured(tenant) {
+		return new(policy.State) // the initial policies have no budgets
+	}
+	if r.evalStates == nil {
+		r.evalStates = map[string]*policy.State{}
+	}
+	if r.evalStates[tenant] == nil {
+		r.evalStates[tenant] = new(policy.State)
+	}
+	return r.evalStates[tenant]
 }
 
 // Propose blocks until p is committed and applied locally, or ctx ends. It returns the earlier

@@ -12,23 +12,38 @@ import (
 	"github.com/triflow/triflow/services/sampling/internal/fsm"
 )
 
+// Tenant provides access to the documents and leases of one tenant. It is safe for concurrent use.
+type Tenant struct {
+	replica *Replica
+	id      string
+}
+
+// Tenant returns the view of the tenant with the given ID.
+func (r *Replica) Tenant(id string) Tenant { return Tenant{r, id} }
+
+// IsLeader reports whether this voter may commit changes.
+func (t Tenant) IsLeader() bool { return t.replica.IsLeader() }
+
+// Configured reports whether the tenant has ever written a document or acquired a lease.
+func (t Tenant) Configured() bool { return t.replica.FSM.Configured(t.id) }
+
 // Change commits a document or lease request and returns its result. Followers return
 // ErrNotLeader.
-func (r *Replica) Change(request proto.Message) (fsm.ChangeResult, error) {
-	if !r.IsLeader() {
+func (t Tenant) Change(request proto.Message) (fsm.ChangeResult, error) {
+	if !t.IsLeader() {
 		return fsm.ChangeResult{}, ErrNotLeader
 	}
-	return applyChange(r.node.Load(), r.deps.Now(), request)
+	return applyChange(t.replica.node.Load(), t.replica.deps.Now(), t.id, request)
 }
 
 // PutDocument writes a new version of a document. etag must match the current version, or be empty
 // for a new document. Followers return ErrNotLeader.
-func (r *Replica) PutDocument(name, etag, content string) (*samplingv1.Document, error) {
+func (t Tenant) PutDocument(name, etag, content string) (*samplingv1.Document, error) {
 	in := &samplingv1.UpdateDocumentRequest{Name: name, Etag: etag, Content: content}
 	if v := document.Validate(in); len(v) > 0 { // keep invalid commands out of the log
 		return nil, fmt.Errorf("%s: %s", v[0].Path, v[0].Text)
 	}
-	got, err := r.Change(in)
+	got, err := t.Change(in)
 	if err != nil {
 		return nil, err
 	}
@@ -36,8 +51,8 @@ func (r *Replica) PutDocument(name, etag, content string) (*samplingv1.Document,
 }
 
 // Document returns the locally applied version of a document, or nil if it does not exist.
-func (r *Replica) Document(name string) *samplingv1.Document {
-	d, err := fsm.ReadDocuments(r.FSM, func(d *document.State) (*samplingv1.Document, error) { return d.Get(name, 0) })
+func (t Tenant) Document(name string) *samplingv1.Document {
+	d, err := fsm.ReadDocuments(t.replica.FSM, t.id, func(d *document.State) (*samplingv1.Document, error) { return d.Get(name, 0) })
 	if err != nil {
 		return nil
 	}
@@ -45,16 +60,16 @@ func (r *Replica) Document(name string) *samplingv1.Document {
 }
 
 // Policies returns the locally applied policy set, or nil. The caller must not modify it.
-func (r *Replica) Policies() *samplingv1.PolicySet { return r.FSM.Rules().Proto }
+func (t Tenant) Policies() *samplingv1.PolicySet { return t.replica.FSM.Rules(t.id).Proto }
 
 // applyChange blocks until the request is applied locally. After an error it may still be
 // committed.
-func applyChange(node *raft.Raft, now time.Time, request proto.Message) (fsm.ChangeResult, error) {
+func applyChange(node *raft.Raft, now time.Time, owner string, request proto.Message) (fsm.ChangeResult, error) {
 	command, err := document.Encode(now, request)
 	if err != nil {
 		return fsm.ChangeResult{}, err
 	}
-	f := node.Apply(command, enqueueTimeout)
+	f := node.Apply(document.Scope(owner, command), enqueueTimeout)
 	if err := f.Error(); err != nil {
 		return fsm.ChangeResult{}, err
 	}

@@ -45,12 +45,12 @@ type Replica struct {
 	server   *rpc.Server
 	policies *fsm.FSM // state of group 0, whose policies apply to all groups
 
-	evalMu    sync.Mutex // guards evalState
-	evalState policy.State
-	queue     chan commitRequest
-	stopped   chan struct{} // closed by Stop
-	state     atomic.Pointer[replicaState]
-	node      atomic.Pointer[raft.Raft]
+	evalMu     sync.Mutex               // guards evalStates
+	evalStates map[string]*policy.State // by configured tenant
+	queue      chan commitRequest
+	stopped    chan struct{} // closed by Stop
+	state      atomic.Pointer[replicaState]
+	node       atomic.Pointer[raft.Raft]
 	// readyTerm is the latest term in which this replica completed initLeader, or 0.
 	readyTerm atomic.Uint64
 	offline   atomic.Pointer[string] // reason the replica is offline, or nil
@@ -211,7 +211,7 @@ func (r *Replica) watchLeadership(ctx context.Context, node *raft.Raft) {
 			continue
 		}
 		r.readyTerm.Store(term)
-		r.deps.Log.Info("became leader", "raft_group", r.Group, "term", term, "epoch", r.policies.Rules().Epoch)
+		r.deps.Log.Info("became leader", "raft_group", r.Group, "term", term)
 	}
 }
 
@@ -230,14 +230,14 @@ func (r *Replica) initLeader(node *raft.Raft) error {
 	if err := r.updateOwnAddress(node); err != nil {
 		return err
 	}
-	if r.Group > 0 || r.FSM.Rules().Epoch > 0 {
+	if r.Group > 0 || r.FSM.Initialized() {
 		return nil
 	}
 	first, err := fsm.EncodePolicySet(fsm.DefaultPolicies())
 	if err != nil {
 		return err
 	}
-	if _, err := applyChange(node, r.deps.Now(), &samplingv1.UpdateDocumentRequest{
+	if _, err := applyChange(node, r.deps.Now(), document.Template, &samplingv1.UpdateDocumentRequest{
 		Name: document.Policies, Content: first, Author: "triflow", Comment: "default policy: keep all traces",
 	}); err != nil {
 		return fmt.Errorf("set default policies: %w", err)

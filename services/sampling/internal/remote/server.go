@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,13 +13,17 @@ import (
 	"sync"
 	"time"
 
+	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
 	jaegerv2 "github.com/jaegertracing/jaeger-idl/proto-gen/api_v2"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/pkg/security/auth"
+	"github.com/triflow/triflow/pkg/tenant"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/sampling/internal/document"
 	"github.com/triflow/triflow/services/sampling/internal/strategy"
 )
 
@@ -31,52 +36,75 @@ const (
 type Config struct {
 	// GRPC and HTTP are listen addresses.
 	GRPC, HTTP string
-	// Access provides TLS. Nil disables it.
+	// Access provides TLS and authentication. Nil disables both.
 	Access *auth.Authenticator
 }
 
-// Server implements Jaeger's remote sampling protocol over gRPC and HTTP. Requests are not
-// authenticated, because SDKs cannot attach a token to them.
+// Server implements Jaeger's remote sampling protocol over gRPC and HTTP. Most SDKs cannot attach a
+// token, so a request that has none and names no tenant receives the default tenant's strategies.
 type Server struct {
-	strategies   *Strategies
+	strategies   func(tenant string) *Strategies
 	log          *slog.Logger
+	access       *auth.Authenticator
 	grpcListener net.Listener
 	httpListener net.Listener
 
-	mu       sync.Mutex        // guards requests
-	requests map[string]uint64 // successful requests by service
+	mu       sync.Mutex                   // guards requests
+	requests map[string]map[string]uint64 // successful requests by tenant and service
 }
 
 // Limits on the services for which requests are counted.
 const maxServices, maxServiceNameBytes = 1000, 256
 
-// strategyFor returns the strategy of a service and counts the request.
-func (s *Server) strategyFor(service string) (strategy.Response, error) {
-	a, err := s.strategies.For(service)
+// strategyFor returns the strategy of a service of the request's tenant, or a gRPC status error.
+func (s *Server) strategyFor(ctx context.Context, header func(name string) string, service string) (response strategy.Response, err error) {
+	owner := tenant.Default
+	if token, named := header("authorization"), header(tenant.Header); token != "" || named != "" {
+		if owner, err = s.access.SenderTenant(ctx, token, named); err != nil {
+			return response, err
+		}
+	}
+	response, err = s.strategies(owner).For(service)
+	if errors.Is(err, errNotReady) {
+		return response, status.Error(codes.Unavailable, err.Error())
+	}
 	if err != nil {
-		return a, err
+		return response, status.Error(codes.Internal, err.Error())
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if _, known := s.requests[service]; known || len(s.requests) < maxServices && len(service) <= maxServiceNameBytes {
-		s.requests[strings.Clone(service)]++
-	}
-	return a, nil
+	s.count(owner, service)
+	return response, nil
 }
 
-// Samplers returns the request count of each service.
-func (s *Server) Samplers() (all []*samplingv1.RemoteSampler) {
+// count records a successful request, unless that would exceed a limit.
+func (s *Server) count(owner, service string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for service, n := range s.requests {
+	counts := s.requests[owner]
+	if counts == nil {
+		if len(s.requests) >= document.MaxTenants {
+			return
+		}
+		counts = map[string]uint64{}
+		s.requests[owner] = counts
+	}
+	if _, known := counts[service]; known || len(counts) < maxServices && len(service) <= maxServiceNameBytes {
+		counts[strings.Clone(service)]++
+	}
+}
+
+// Samplers returns the request count of each service of a tenant.
+func (s *Server) Samplers(owner string) (all []*samplingv1.RemoteSampler) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for service, n := range s.requests[owner] {
 		all = append(all, &samplingv1.RemoteSampler{Service: strings.ToValidUTF8(service, ""), Responses: n})
 	}
 	return all
 }
 
 // NewServer opens the listeners. An empty address disables that protocol.
-func NewServer(cfg Config, strategies *Strategies, log *slog.Logger) (*Server, error) {
-	s := &Server{strategies: strategies, log: log, requests: map[string]uint64{}}
+func NewServer(cfg Config, strategies func(tenant string) *Strategies, log *slog.Logger) (*Server, error) {
+	s := &Server{strategies: strategies, log: log, access: cfg.Access, requests: map[string]map[string]uint64{}}
 	var err error
 	if cfg.GRPC != "" {
 		if s.grpcListener, err = cfg.Access.Listen(cfg.GRPC); err != nil {
@@ -140,13 +168,9 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, fmt.Sprintf("exactly one service parameter is required, got %d", len(services)), http.StatusBadRequest)
 		return
 	}
-	response, err := s.strategyFor(services[0])
-	if errors.Is(err, errNotReady) {
-		http.Error(w, err.Error(), http.StatusServiceUnavailable)
-		return
-	}
+	response, err := s.strategyFor(r.Context(), r.Header.Get, services[0])
 	if err != nil {
-		http.Error(w, err.Error(), http.StatusInternalServerError)
+		http.Error(w, status.Convert(err).Message(), runtime.HTTPStatusFromCode(status.Code(err)))
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
@@ -154,13 +178,11 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // GetSamplingStrategy implements Jaeger's SamplingManager gRPC service.
-func (s *Server) GetSamplingStrategy(_ context.Context, in *jaegerv2.SamplingStrategyParameters) (*jaegerv2.SamplingStrategyResponse, error) {
-	response, err := s.strategyFor(in.GetServiceName())
-	if errors.Is(err, errNotReady) {
-		return nil, status.Error(codes.Unavailable, err.Error())
-	}
+func (s *Server) GetSamplingStrategy(ctx context.Context, in *jaegerv2.SamplingStrategyParameters) (*jaegerv2.SamplingStrategyResponse, error) {
+	header := func(name string) string { return cmp.Or(metadata.ValueFromIncomingContext(ctx, name)...) }
+	response, err := s.strategyFor(ctx, header, in.GetServiceName())
 	if err != nil {
-		return nil, status.Error(codes.Internal, err.Error())
+		return nil, err
 	}
 	return toJaeger(response), nil
 }

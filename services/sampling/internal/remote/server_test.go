@@ -22,6 +22,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
+	"github.com/triflow/triflow/pkg/tenant"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/sampling/internal/document"
 )
@@ -42,7 +43,7 @@ func TestUnavailableBeforePoliciesLoad(t *testing.T) {
 
 func serveSDKs(t *testing.T, b *fakeStore) (grpcAddr, httpAddr string) {
 	t.Helper()
-	v, err := NewServer(Config{GRPC: "127.0.0.1:0", HTTP: "127.0.0.1:0"}, &Strategies{documents: b, now: time.Now}, slog.New(slog.DiscardHandler))
+	v, err := NewServer(Config{GRPC: "127.0.0.1:0", HTTP: "127.0.0.1:0"}, b.strategies, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	var group sync.WaitGroup
@@ -172,13 +173,13 @@ func TestNewServerReportsPortInUse(t *testing.T) {
 func TestRequestsAreCountedByService(t *testing.T) {
 	b := &fakeStore{}
 	b.write(SettingsDocument, `{"default_strategy": {"type": "probabilistic", "param": 1}}`)
-	v := &Server{strategies: &Strategies{documents: b, now: time.Now}, requests: map[string]uint64{}}
+	v := &Server{strategies: b.strategies, requests: map[string]map[string]uint64{}}
 	for _, service := range []string{"cart", "stock", "cart"} {
 		_, err := v.GetSamplingStrategy(t.Context(), &jaegerv2.SamplingStrategyParameters{ServiceName: service})
 		require.NoError(t, err)
 	}
 	got := map[string]uint64{}
-	for _, s := range v.Samplers() {
+	for _, s := range v.Samplers(tenant.Default) {
 		got[s.GetService()] += s.GetResponses()
 	}
 	require.Equal(t, map[string]uint64{"cart": 2, "stock": 1}, got)
@@ -199,6 +200,8 @@ func (s *fakeStore) Document(name string) *samplingv1.Document {
 	}
 	return s.documents[name]
 }
+
+func (s *fakeStore) strategies(string) *Strategies { return NewStrategies(s, time.Now) }
 
 func (s *fakeStore) write(name, content string) {
 	s.mu.Lock()
