@@ -9,7 +9,9 @@ import (
 const (
 	maxCacheBytes = 16 << 20
 	// entryOverhead approximates the size of a cache entry without its strings.
-	entryOverhead = 256
+	entryOverhead = 320
+	// anySystem is the cacheKey.system of resources that do not depend on their scope.
+	anySystem = "*"
 )
 
 // Resolved is a Resource with its service ID. It is shared and must not be modified.
@@ -22,29 +24,43 @@ type Resolved struct {
 // emptied when it reaches 16 MiB. The zero value is ready to use and safe for concurrent use.
 type Cache struct {
 	mu        sync.RWMutex // guards the fields below
-	entries   map[string]*Resolved
+	entries   map[cacheKey]*Resolved
 	sizeBytes int
 }
 
-// Resolve returns the entities of a resource. It does not allocate if the resource is cached.
+// cacheKey is an encoded resource and, if the result depends on it, the system of its receiver.
+type cacheKey struct{ resource, system string }
+
+// Resolve returns the entities of a resource. It does not allocate if the resource is cached and has
+// a service.name.
 func (c *Cache) Resolve(g *otlp.Groups, resource int32) *Resolved {
-	key := g.BytesOf(g.Resources[resource].Self)
-	c.mu.RLock()
-	r := c.entries[string(key)]
-	c.mu.RUnlock()
-	if r != nil {
+	encoded := g.BytesOf(g.Resources[resource].Self)
+	if r := c.get(encoded, anySystem); r != nil {
 		return r
 	}
-	r = &Resolved{Resource: FromOTLP(g, resource)}
+	system, _ := receiverSystem(firstScopeName(g, resource))
+	if r := c.get(encoded, system); r != nil {
+		return r
+	}
+	if isServiceName(g.Service(resource)) {
+		system = anySystem
+	}
+	r := &Resolved{Resource: FromOTLP(g, resource)}
 	r.ServiceID = r.Service.ID()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.entries == nil || c.sizeBytes > maxCacheBytes {
-		c.entries, c.sizeBytes = make(map[string]*Resolved), 0
+		c.entries, c.sizeBytes = make(map[cacheKey]*Resolved), 0
 	}
-	c.entries[string(key)] = r
-	c.sizeBytes += 2*len(key) + entryOverhead
+	c.entries[cacheKey{string(encoded), system}] = r
+	c.sizeBytes += 2*len(encoded) + entryOverhead
 	return r
+}
+
+func (c *Cache) get(resource []byte, system string) *Resolved {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.entries[cacheKey{string(resource), system}]
 }
 
 // Clear empties the cache.

@@ -2,6 +2,8 @@ package entity
 
 import (
 	"cmp"
+	"slices"
+	"strings"
 
 	"github.com/triflow/triflow/pkg/otlp"
 )
@@ -12,6 +14,9 @@ type Resource struct {
 	// Service is named by service.name, else by the Kubernetes workload, else UnknownService. Its
 	// namespace is service.namespace, else the Kubernetes namespace.
 	Service Service
+	// Dependency is Database or Queue if a Collector receiver reports on such a system without a
+	// service.name. Service is then its node in the service graph, such as "postgresql@db".
+	Dependency string
 	// Instance distinguishes the replicas of the service: service.instance.id, else the pod, the
 	// container, or the host with the process ID.
 	Instance string
@@ -25,6 +30,8 @@ type Resource struct {
 	Pod                string
 	// Container is the name of the container, else its ID.
 	Container string
+	// ContainerID is container.id.
+	ContainerID string
 }
 
 // Workload is the Kubernetes controller of a pod. Kind is spelled as in the Kubernetes API.
@@ -33,29 +40,36 @@ type Workload struct {
 }
 
 // FromAttributes maps a resource to its entities. attr returns the text of a resource attribute, or
-// "" if it is absent.
+// "" if it is absent. It is also called with ScopeName.
 func FromAttributes(attr func(key string) string) Resource {
 	r := Resource{
-		Version:   attr("service.version"),
-		Host:      cmp.Or(attr("k8s.node.name"), attr("host.name"), attr("host.id")),
-		Cluster:   cmp.Or(attr("k8s.cluster.name"), attr("k8s.cluster.uid")),
-		Namespace: attr("k8s.namespace.name"),
-		Workload:  workload(attr),
-		Pod:       cmp.Or(attr("k8s.pod.name"), attr("k8s.pod.uid")),
-		Container: cmp.Or(attr("k8s.container.name"), attr("container.name"), attr("container.id")),
+		Version:     attr("service.version"),
+		Host:        cmp.Or(attr("k8s.node.name"), attr("host.name"), attr("host.id"), scrapedHost(attr)),
+		Cluster:     cmp.Or(attr("k8s.cluster.name"), attr("k8s.cluster.uid")),
+		Namespace:   attr("k8s.namespace.name"),
+		Workload:    workload(attr),
+		Pod:         cmp.Or(attr("k8s.pod.name"), attr("k8s.pod.uid")),
+		Container:   cmp.Or(attr("k8s.container.name"), attr("container.name"), attr("container.id")),
+		ContainerID: attr("container.id"),
 	}
 	r.Service = Service{
 		Name:        cmp.Or(attr("service.name"), r.Workload.Name, UnknownService),
 		Namespace:   cmp.Or(attr("service.namespace"), r.Namespace),
 		Environment: cmp.Or(attr("deployment.environment.name"), attr("deployment.environment")),
 	}
+	if name, dependency := monitored(attr); name != "" && !isServiceName(attr("service.name")) {
+		r.Service, r.Dependency = Service{Name: name}, dependency
+	}
 	process := cmp.Or(attr("host.name"), attr("host.id"))
 	if pid := attr("process.pid"); process != "" && pid != "" {
 		process += ":" + pid
 	}
-	r.Instance = cmp.Or(attr("service.instance.id"), r.Pod, attr("container.id"), process)
+	r.Instance = cmp.Or(attr("service.instance.id"), r.Pod, r.ContainerID, process)
 	return r
 }
+
+// isServiceName reports whether service.name was configured rather than absent or defaulted.
+func isServiceName(name string) bool { return name != "" && !strings.HasPrefix(name, UnknownService) }
 
 // workload returns the outermost controller that the resource names.
 func workload(attr func(key string) string) Workload {
@@ -65,13 +79,35 @@ func workload(attr func(key string) string) Workload {
 		{"DaemonSet", "k8s.daemonset.name"},
 		{"CronJob", "k8s.cronjob.name"},
 		{"Job", "k8s.job.name"},
-		{"ReplicaSet", "k8s.replicaset.name"},
 	} {
 		if name := attr(w.key); name != "" {
 			return Workload{w.kind, name}
 		}
 	}
-	return Workload{}
+	return replicaSetOwner(attr("k8s.replicaset.name"))
+}
+
+// replicaSetOwner returns the Deployment of a ReplicaSet whose name ends with a pod template hash,
+// so that a rollout does not create a new workload and service.
+func replicaSetOwner(name string) Workload {
+	const hashAlphabet, minHashLength, maxHashLength = "456789bcdf", 6, 10
+	dash := strings.LastIndexByte(name, '-')
+	switch hash := name[dash+1:]; {
+	case name == "":
+		return Workload{}
+	case dash > 0 && len(hash) >= minHashLength && len(hash) <= maxHashLength && strings.Trim(hash, hashAlphabet) == "":
+		return Workload{"Deployment", name[:dash]}
+	}
+	return Workload{"ReplicaSet", name}
+}
+
+// firstScopeName returns the name of the first scope of a resource, or "".
+func firstScopeName(g *otlp.Groups, resource int32) string {
+	i, ok := slices.BinarySearchFunc(g.Scopes, resource, func(s otlp.Group, r int32) int { return cmp.Compare(s.Parent, r) })
+	if !ok {
+		return ""
+	}
+	return g.ScopeName(int32(i))
 }
 
 // FromOTLP maps a resource of an encoded request to its entities. The result does not alias the
@@ -86,6 +122,9 @@ func FromOTLP(g *otlp.Groups, resource int32) Resource {
 		attrs = append(attrs, attribute{key, value})
 	}
 	return FromAttributes(func(key string) string {
+		if key == ScopeName {
+			return firstScopeName(g, resource)
+		}
 		for _, a := range attrs {
 			if string(a.key) == key {
 				return a.value.Text()

@@ -1,0 +1,76 @@
+package entity
+
+import (
+	"cmp"
+	"strconv"
+	"strings"
+
+	"github.com/triflow/triflow/pkg/trace/spanclass"
+)
+
+// ScopeName is the key under which FromAttributes looks up the name of the resource's first
+// instrumentation scope. Some Collector receivers identify the monitored system only by their scope.
+const ScopeName = "otel.scope.name"
+
+// Values of Resource.Dependency. They equal the node kinds of the edge series.
+const (
+	Database = "database"
+	Queue    = "queue"
+)
+
+// receiverSystem returns the system that a Collector receiver monitors, as client spans name it, or
+// "" if scope is not that of a known receiver.
+func receiverSystem(scope string) (system, dependency string) {
+	receiver, ok := strings.CutSuffix(scope[strings.LastIndexByte(scope, '/')+1:], "receiver")
+	if !ok {
+		return "", ""
+	}
+	switch receiver {
+	case "postgresql", "mysql", "redis", "mongodb", "memcached", "elasticsearch":
+		return receiver, Database
+	case "kafkametrics":
+		return "kafka", Queue
+	case "rabbitmq":
+		return receiver, Queue
+	}
+	return "", ""
+}
+
+func monitoredSystem(attr func(key string) string) (system, dependency string) {
+	switch system = cmp.Or(attr("db.system.name"), attr("db.system")); {
+	case system != "":
+		return system, Database
+	case attr("postgresql.database.name") != "":
+		return "postgresql", Database
+	case attr("redis.version") != "":
+		return "redis", Database
+	}
+	return receiverSystem(attr(ScopeName))
+}
+
+// monitored returns the database or broker that a receiver's resource describes, or "". The name is
+// the one derived from client spans that use the same address.
+func monitored(attr func(key string) string) (name, dependency string) {
+	system, dependency := monitoredSystem(attr)
+	if system == "" {
+		return "", ""
+	}
+	host, port := attr("server.address"), attr("server.port")
+	endpoint := cmp.Or(attr("mysql.instance.endpoint"), attr("service.instance.id"))
+	if colon := strings.LastIndexByte(endpoint, ':'); host == "" && colon > 0 {
+		host, port = strings.Trim(endpoint[:colon], "[]"), endpoint[colon+1:]
+	}
+	peer := spanclass.Peer{System: []byte(system), Location: []byte(cmp.Or(host, attr("rabbitmq.queue.name")))}
+	if number, err := strconv.ParseUint(port, 10, 16); err == nil && host != "" {
+		peer.Port = uint16(number)
+	}
+	return string(peer.AppendName(nil)), dependency
+}
+
+// scrapedHost returns the host of a Prometheus target outside Kubernetes, or "".
+func scrapedHost(attr func(key string) string) string {
+	if attr("url.scheme") == "" || attr("k8s.namespace.name") != "" {
+		return ""
+	}
+	return attr("server.address")
+}
