@@ -45,6 +45,7 @@ func TestCorruptSpansAreReportedAndSkipped(t *testing.T) {
 	_, err := h.trace(7)
 	require.ErrorContains(t, err, "stored spans are corrupt")
 	for _, q := range []tracestore.Query{{Limit: 5}, {Limit: 5, Service: "cart"}} {
+		q.Tenant = tenant.Default
 		page, err := h.store.Search(q)
 		require.NoError(t, err)
 		require.Equal(t, []uint64{7}, TraceNumbers(page), "the summary is intact")

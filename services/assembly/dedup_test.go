@@ -71,7 +71,7 @@ func TestMostCompleteCopyReplacesStoredSpan(t *testing.T) {
 			page, err := h.store.Search(tracestore.Query{Tenant: tenant.Default, Limit: 5})
 			require.NoError(t, err)
 			require.Equal(t, uint32(test.conflicting), page.Traces[0].Proto.GetConflictingCopies())
-			table, err := h.store.Aggregate(t.Context(), tracestore.Query{}, tracestore.Grouping{Keys: []tracestore.GroupKey{{Field: tracestore.BySpan, Attribute: "note"}}})
+			table, err := h.store.Aggregate(t.Context(), tracestore.Query{Tenant: tenant.Default}, tracestore.Grouping{Keys: []tracestore.GroupKey{{Field: tracestore.BySpan, Attribute: "note"}}})
 			require.NoError(t, err)
 			groups, other := table.Top(10)
 			count := other.Count

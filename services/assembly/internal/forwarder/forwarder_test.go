@@ -3,6 +3,7 @@ package forwarder
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"log/slog"
 	"strings"
@@ -82,7 +83,7 @@ func TestLargeTraceIsSplit(t *testing.T) {
 	var logged bytes.Buffer
 	f, reader := newOfflineForwarder(t, 1<<30, &logged)
 	kept := func(trace, spans uint64, parts ...*tracev1.ResourceSpans) tracestore.Fragment {
-		return tracestore.Fragment{Trace: TraceID(trace), Spans: model.Spans{Request: EncodeRequest(t, parts...), Arrivals: []model.Arrival{{Spans: spans}}}}
+		return tracestore.Fragment{Trace: TraceID(trace), Spans: model.Spans{Tenant: fmt.Sprint("tenant-", trace), Request: EncodeRequest(t, parts...), Arrivals: []model.Arrival{{Spans: spans}}}}
 	}
 	blob := func(trace, n uint64, size int) *tracev1.Span {
 		return WithAttrs(NewSpan(trace, n, n-1, "big", KindInternal, 0, 10), StringAttr("blob", strings.Repeat("x", size)))
@@ -101,13 +102,14 @@ func TestLargeTraceIsSplit(t *testing.T) {
 	spans := make(map[id.Trace]int)
 	from := f.wal.Reader(1)
 	for total := 0; total < 17+2+4; {
-		r, err := from.Next(t.Context())
+		r, err := new(walSource).entry(from.Next(t.Context()))
 		require.NoError(t, err)
 		var view otlp.Traces
-		require.NoError(t, view.Scan(r.Data, otlp.LevelFraming))
-		require.Len(t, view.Spans, int(r.Weight))
-		require.LessOrEqual(t, len(r.Data), maxRequestBytes)
+		require.NoError(t, view.Scan(r.Payload, otlp.LevelFraming))
+		require.Len(t, view.Spans, r.Items)
+		require.LessOrEqual(t, len(r.Payload), maxRequestBytes)
 		for _, s := range view.Spans {
+			require.Equal(t, fmt.Sprint("tenant-", s.Trace[15]), r.Tenant)
 			spans[s.Trace]++
 		}
 		total += len(view.Spans)
