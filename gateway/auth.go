@@ -98,6 +98,9 @@ func (c authorizedConn) Invoke(ctx context.Context, method string, in, out any, 
 	if err := c.authorize(ctx, method, in); err != nil {
 		return err
 	}
+	if !c.control.HasClusterAccess(auth.CallerFromContext(ctx)) {
+		ctx = tenant.DenyClusterAccess(ctx)
+	}
 	return c.ClientConnInterface.Invoke(ctx, method, in, out, opts...)
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/tenant"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
+	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
 
 const (
@@ -129,10 +130,11 @@ func (g *Gateway) Run(ctx context.Context) error {
 func newHandler(cfg Config, deps Deps, streams *streamLimiter) (http.Handler, error) {
 	local := newLocalConns(deps.Settings, deps.Changes, deps.Interceptors)
 	access := authorizer{control: deps.Access, required: methodRoles(), tenantHeaders: []string{tenant.Header, cfg.TenantHeader}}
+	ingestion := ingestionv1.NewIngestionServiceClient(deps.Conn(ingestionv1.IngestionService_ServiceDesc.ServiceName))
 	conn := func(service string) grpc.ClientConnInterface {
 		c, ok := local[service]
 		if !ok {
-			c = partialHeaderConn{deps.Conn(service)}
+			c = sampleDeletingConn{partialHeaderConn{deps.Conn(service)}, ingestion}
 		}
 		return authorizedConn{streams.wrap(c), access}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pubsub"
+	"github.com/triflow/triflow/pkg/tenant"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 )
 
@@ -33,6 +34,8 @@ func TestStreamLimit(t *testing.T) {
 	}
 	_, err = client.Watch(t.Context(), &gatewayv1.WatchRequest{})
 	require.Equal(t, codes.ResourceExhausted, status.Code(err))
+	_, err = client.Watch(tenant.NewContext(t.Context(), "acme"), &gatewayv1.WatchRequest{})
+	require.NoError(t, err, "each tenant has its own limit")
 	cancel()
 	require.Eventually(t, func() bool {
 		_, err := client.Watch(t.Context(), &gatewayv1.WatchRequest{})

@@ -2,26 +2,54 @@ package gateway
 
 import (
 	"context"
+	"sync"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/triflow/triflow/pkg/tenant"
 )
 
-// maxStreams limits concurrent streams. Most are long-lived, such as one per open browser tab.
-const maxStreams = 1024
+// Limits on concurrent streams, per tenant and in total. Most streams are long-lived, such as one
+// per open browser tab.
+const maxStreams, maxTotalStreams = 1024, 8192
 
 // streamLimiter bounds the number of proxied streams and cancels them on shutdown.
 type streamLimiter struct {
 	shutdown context.Context
 	close    context.CancelFunc
-	open     chan struct{} // semaphore
+
+	mu    sync.Mutex     // guards the fields below
+	open  map[string]int // by tenant
+	total int
 }
 
 func newStreamLimiter() *streamLimiter {
-	s := &streamLimiter{open: make(chan struct{}, maxStreams)}
+	s := &streamLimiter{open: make(map[string]int)}
 	s.shutdown, s.close = context.WithCancel(context.Background())
 	return s
+}
+
+// acquire counts a stream of the tenant of ctx until ctx ends.
+func (s *streamLimiter) acquire(ctx context.Context) error {
+	name := tenant.FromContext(ctx)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.open[name] >= maxStreams || s.total >= maxTotalStreams {
+		return status.Errorf(codes.ResourceExhausted, "too many open streams (limit %d per tenant, %d in total)", maxStreams, maxTotalStreams)
+	}
+	s.open[name]++
+	s.total++
+	context.AfterFunc(ctx, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.total--
+		if s.open[name]--; s.open[name] == 0 {
+			delete(s.open, name)
+		}
+	})
+	return nil
 }
 
 // wrap returns a connection whose streams are subject to the limit.
@@ -36,12 +64,9 @@ type limitedConn struct {
 
 // NewStream implements grpc.ClientConnInterface. The stream counts as open until ctx ends.
 func (c limitedConn) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
-	select {
-	case c.limiter.open <- struct{}{}:
-	default:
-		return nil, status.Errorf(codes.ResourceExhausted, "too many open streams (limit %d)", maxStreams)
+	if err := c.limiter.acquire(ctx); err != nil {
+		return nil, err
 	}
-	context.AfterFunc(ctx, func() { <-c.limiter.open })
 	ctx, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(c.limiter.shutdown, cancel)
 	context.AfterFunc(ctx, func() { stop() })

@@ -133,7 +133,7 @@ func TestMergedInstancesMatchSingleInstance(t *testing.T) {
 		compareTenants(t, reference, merged)
 		compareLists(t, reference, merged, int32(1+rng.IntN(30)))
 
-		page, err := merged.ListSenders(t.Context(), &ingestionv1.ListSendersRequest{PageSize: 5, PageToken: token})
+		page, err := merged.ListSenders(t.Context(), &ingestionv1.ListSendersRequest{PageSize: 2, PageToken: token})
 		require.NoError(t, err)
 		listed, token = append(listed, page.GetSenders()...), page.GetNextPageToken()
 		require.NotEmpty(t, token)
@@ -162,6 +162,13 @@ func compareCounts(t *testing.T, reference, merged ingestionv1.IngestionServiceC
 		require.NoError(t, err)
 		got, err = merged.GetLedger(t.Context(), &ingestionv1.GetLedgerRequest{})
 		require.NoError(t, err)
+		for _, c := range []ingestionv1.IngestionServiceClient{reference, merged} { // wait for all tenants
+			all, err := c.ListDestinations(t.Context(), &ingestionv1.ListDestinationsRequest{})
+			require.NoError(t, err)
+			if slices.ContainsFunc(all.GetDestinations(), func(d *ingestionv1.Destination) bool { return d.GetBacklogItems() > 0 }) {
+				return false
+			}
+		}
 		return !slices.ContainsFunc(append(want.GetSignals(), got.GetSignals()...), func(s *ingestionv1.SignalLedger) bool { return s.GetDone() < s.GetAccepted() })
 	}, time.Minute, 5*time.Millisecond)
 	require.EqualValues(t, 3, got.GetCoverage().GetInstances())
@@ -193,9 +200,9 @@ func compareCounts(t *testing.T, reference, merged ingestionv1.IngestionServiceC
 
 func compareTenants(t *testing.T, reference, merged ingestionv1.IngestionServiceClient) {
 	t.Helper()
-	want, err := reference.ListTenants(t.Context(), &ingestionv1.ListTenantsRequest{})
+	want, err := reference.ListTenants(t.Context(), &ingestionv1.ListTenantsRequest{AllTenants: true})
 	require.NoError(t, err)
-	got, err := merged.ListTenants(t.Context(), &ingestionv1.ListTenantsRequest{})
+	got, err := merged.ListTenants(t.Context(), &ingestionv1.ListTenantsRequest{AllTenants: true})
 	require.NoError(t, err)
 	for _, row := range append(want.GetTenants(), got.GetTenants()...) {
 		row.InFlightShareBytes = 0 // each instance has its own memory budget
@@ -206,7 +213,7 @@ func compareTenants(t *testing.T, reference, merged ingestionv1.IngestionService
 
 func compareLists(t *testing.T, reference, merged ingestionv1.IngestionServiceClient, size int32) {
 	t.Helper()
-	for _, filter := range []*ingestionv1.ListSendersRequest{{}, {Signal: 1}, {Tenant: "acme"}, {Service: "service-3"}, {Tenant: "nobody"}} {
+	for _, filter := range []*ingestionv1.ListSendersRequest{{}, {Signal: 1}, {Service: "service-3"}, {Service: "nobody"}} {
 		filter.PageSize = size
 		want, got := &ingestionv1.ListSendersResponse{}, &ingestionv1.ListSendersResponse{}
 		for c, to := range map[ingestionv1.IngestionServiceClient]*ingestionv1.ListSendersResponse{reference: want, merged: got} {

@@ -33,14 +33,15 @@ func mergeServiceQuality(responses []*ingestionv1.ListQualityResponse, coverage 
 		signal  handoffv1.Signal
 		service string
 	}
-	rows := mergeByKey(flatten(responses, (*response).GetServices), func(r *row) key { return key{r.GetSignal(), r.GetService()} }, func(p []*row) *row {
+	rows := mergeByKey(flatten(responses, (*response).GetServices), func(r *row) key { return key{r.GetSignal(), r.GetServiceId()} }, func(p []*row) *row {
 		return &row{
-			Signal: p[0].GetSignal(), Service: p[0].GetService(), Items: sum(p, (*row).GetItems), FutureItems: sum(p, (*row).GetFutureItems),
+			Signal: p[0].GetSignal(), Service: p[0].GetService(), ServiceId: p[0].GetServiceId(),
+			Items: sum(p, (*row).GetItems), FutureItems: sum(p, (*row).GetFutureItems),
 			Lag: mergeLag(p, (*row).GetLag), Quality: mergeQuality(p, (*row).GetItems),
 		}
 	})
 	slices.SortFunc(rows, func(a, b *row) int {
-		return cmp.Or(cmp.Compare(b.GetItems(), a.GetItems()), cmp.Compare(a.GetSignal(), b.GetSignal()), cmp.Compare(a.GetService(), b.GetService()))
+		return cmp.Or(cmp.Compare(b.GetItems(), a.GetItems()), cmp.Compare(a.GetSignal(), b.GetSignal()), cmp.Compare(a.GetServiceId(), b.GetServiceId()))
 	})
 	return &response{Services: rows[:min(len(rows), maxServices)], Coverage: coverage}
 }
@@ -60,4 +61,8 @@ func mergeTenants(responses []*ingestionv1.ListTenantsResponse, coverage *ingest
 	})
 	global := !slices.ContainsFunc(responses, func(a *response) bool { return !a.GetGlobalLimits() })
 	return &response{Tenants: rows, GlobalLimits: global, Coverage: coverage}
+}
+
+func mergeDeletions(_ []*ingestionv1.DeleteSamplesResponse, coverage *ingestionv1.Coverage) *ingestionv1.DeleteSamplesResponse {
+	return &ingestionv1.DeleteSamplesResponse{Coverage: coverage}
 }

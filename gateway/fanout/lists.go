@@ -47,7 +47,7 @@ type senderKey struct {
 }
 
 func senderOf(s *ingestionv1.Sender) senderKey {
-	return senderKey{s.GetSignal(), s.GetTenant(), s.GetService(), s.GetSdk(), s.GetAddress(), s.GetCredential()}
+	return senderKey{s.GetSignal(), s.GetTenant(), s.GetServiceId(), s.GetSdk(), s.GetAddress(), s.GetCredential()}
 }
 
 func mergeSender(p []*ingestionv1.Sender) *ingestionv1.Sender {
@@ -56,7 +56,7 @@ func mergeSender(p []*ingestionv1.Sender) *ingestionv1.Sender {
 		return r.GetAccepted() + sum(r.GetRejected(), (*ingestionv1.RejectedCount).GetItems)
 	}
 	return &row{
-		Signal: p[0].GetSignal(), Tenant: p[0].GetTenant(), Service: p[0].GetService(), Sdk: p[0].GetSdk(),
+		Signal: p[0].GetSignal(), Tenant: p[0].GetTenant(), Service: p[0].GetService(), ServiceId: p[0].GetServiceId(), Sdk: p[0].GetSdk(),
 		Address: p[0].GetAddress(), Credential: p[0].GetCredential(),
 		FirstTime: earliest(p, (*row).GetFirstTime).GetFirstTime(), LastTime: latest(p, (*row).GetLastTime).GetLastTime(),
 		Batches: sum(p, (*row).GetBatches), Accepted: sum(p, (*row).GetAccepted), FutureItems: sum(p, (*row).GetFutureItems),

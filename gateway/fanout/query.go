@@ -31,6 +31,7 @@ var methods = map[string]method{
 	ingestionv1.IngestionService_ListRuntimeConfigs_FullMethodName: merged(client.ListRuntimeConfigs, mergeRuntimeConfigs),
 	ingestionv1.IngestionService_ListSenders_FullMethodName:        typed(listSenders),
 	ingestionv1.IngestionService_ListFaults_FullMethodName:         typed(listFaults),
+	ingestionv1.IngestionService_DeleteSamples_FullMethodName:      merged(client.DeleteSamples, mergeDeletions),
 }
 
 // merged returns a method that sends the unmodified request to every member.

@@ -49,6 +49,24 @@ type Sequence struct {
 // Scan.
 func (r *Request) Sources() []Source { return r.sources }
 
+// Resources resets g to the resources of the request, in the order of Sources. The result supports
+// only ResourceAttrs, whose strings may be invalid UTF-8.
+func (r *Request) Resources(g *Groups) {
+	*g = Groups{Bytes: r.Bytes, Resources: g.Resources[:0]}
+	for groups := (wire.Cursor{Buf: r.Bytes, End: len(r.Bytes)}); groups.Next(); {
+		if groups.Num != 1 || groups.Type != wire.Bytes {
+			continue
+		}
+		var resource Group
+		for c := wire.NewCursor(r.Bytes, groups.Range()); c.Next(); {
+			if c.Num == 1 && c.Type == wire.Bytes {
+				resource.Self = c.Range()
+			}
+		}
+		g.Resources = append(g.Resources, resource)
+	}
+}
+
 // MeanTime returns the mean timestamp in Unix nanoseconds, or 0 if there is none.
 func (s *Source) MeanTime() uint64 {
 	if s.Timestamped == 0 {

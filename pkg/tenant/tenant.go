@@ -36,7 +36,10 @@ func isInvalid(c rune) bool {
 	return !('a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '_' || c == '.' || c == '-')
 }
 
-const metadataKey = "triflow-tenant-bin"
+const (
+	metadataKey        = "triflow-tenant-bin"
+	noClusterAccessKey = "triflow-no-cluster-access"
+)
 
 type contextKey struct{}
 
@@ -67,3 +70,14 @@ func FromContext(ctx context.Context) string {
 // Propagate returns a context whose outgoing calls carry the tenant of ctx, even if its outgoing
 // metadata was replaced or names another tenant.
 func Propagate(ctx context.Context) context.Context { return NewContext(ctx, FromContext(ctx)) }
+
+// DenyClusterAccess returns a context for whose outgoing calls HasClusterAccess is false.
+func DenyClusterAccess(ctx context.Context) context.Context {
+	return metadata.AppendToOutgoingContext(ctx, noClusterAccessKey, "true")
+}
+
+// HasClusterAccess reports whether the response to an incoming call may include state that all
+// tenants share. That requires the Default tenant and a caller that did not use DenyClusterAccess.
+func HasClusterAccess(ctx context.Context) bool {
+	return FromContext(ctx) == Default && len(metadata.ValueFromIncomingContext(ctx, noClusterAccessKey)) == 0
+}

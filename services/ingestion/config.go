@@ -23,7 +23,7 @@ type Config struct {
 	SegmentBytes           int64    `name:"segment-bytes" default:"67108864" help:"WAL segment size. At least max-bytes + 4096. Reduced automatically on a small volume."`
 	TenantHeader           string   `name:"tenant-header" default:"x-scope-orgid" help:"Header that carries the tenant ID. Requests without it belong to the tenant 'default'."`
 	Limits                 string   `name:"limits" help:"Per-tenant limits: a YAML or JSON file, or document:NAME (see 'triflow documents'). Reloaded on change. Unlimited by default."`
-	Tenants                int      `name:"tenants" default:"1000" help:"Maximum number of tracked tenants without explicit limits, 1 to 100000. Additional tenants are counted as 'other'."`
+	Tenants                int      `name:"tenants" default:"1000" help:"Maximum number of tenants per signal besides 'default', 1 to 100000. Requests of additional tenants are rejected."`
 	LoadShedThreshold      float64  `name:"load-shed-threshold" default:"0.8" help:"Utilization of request memory or of a WAL at which load shedding starts, 0.1 to 0.99."`
 	Routes                 string   `name:"routes" help:"Pipelines and external OTLP destinations: a YAML file, or document:NAME (see 'triflow documents'). Reloaded on change."`
 	AttestationPeers       string   `name:"attestation-peers" help:"YAML file listing the ingestion instances that compare signed receipts. Attestation is disabled without it." type:"path"`

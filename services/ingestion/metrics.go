@@ -7,10 +7,12 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/instrument"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 	"github.com/triflow/triflow/services/ingestion/internal/router"
+	"github.com/triflow/triflow/services/ingestion/internal/senderstats"
 )
 
 // instruments holds the observable metrics. They read the same counters as the API.
@@ -57,7 +59,8 @@ func registerMetrics(m metric.Meter, s *Service) error {
 		for _, st := range s.router.Streams() {
 			i.observeStream(o, s, st)
 		}
-		i.observeRejections(o, "unspecified", s.receiver.Unrouted())
+		_, unrouted := s.receiver.Unrouted().Total()
+		i.observeRejections(o, "unspecified", unrouted)
 		i.observeFaults(o, s)
 		i.observeQuality(o, s)
 		i.observeLimits(o, s)
@@ -81,8 +84,9 @@ func (i *instruments) observeStream(o metric.Observer, s *Service, st *router.St
 	o.ObserveInt64(i.quarantined, disk.QuarantineBytes, attrs)
 	o.ObserveInt64(i.accepted, int64(l.GetAccepted()), attrs)
 	o.ObserveInt64(i.done, int64(l.GetDone()), attrs)
-	o.ObserveInt64(i.requests, int64(s.receiver.Requests(st.Signal)), attrs)
-	i.observeRejections(o, st.Signal.String(), s.receiver.Rejected(st.Signal))
+	requests, rejected := s.receiver.Counts(st.Signal).Total()
+	o.ObserveInt64(i.requests, int64(requests), attrs)
+	i.observeRejections(o, st.Signal.String(), rejected)
 	o.ObserveInt64(i.corrupt, int64(disk.Corruptions), attrs)
 	o.ObserveInt64(i.lost, int64(disk.LostWeight), attrs)
 	o.ObserveInt64(i.torn, int64(disk.TornTails), attrs)
@@ -131,8 +135,11 @@ func (i *instruments) observeFaults(o metric.Observer, s *Service) {
 const maxSeries = 100
 
 func (i *instruments) observeQuality(o metric.Observer, s *Service) {
-	for _, f := range s.api.ServiceStats(maxSeries, handoffv1.Signal_SIGNAL_UNSPECIFIED, "") {
-		attrs := []attribute.KeyValue{attribute.String("service", f.Service), attribute.String("signal", signalLabel(f.Signal))}
+	for _, f := range s.api.ServiceStats(senderstats.Query{Limit: maxSeries}) {
+		attrs := []attribute.KeyValue{
+			attribute.String("tenant", f.Tenant), attribute.String("signal", signalLabel(f.Signal)),
+			attribute.String("service", entity.ServiceName(f.Service)), attribute.String("service_id", f.Service),
+		}
 		for name, share := range map[string]*float64{
 			"completeness": f.Quality.Completeness, "accuracy": f.Quality.Accuracy, "consistency": f.Quality.Consistency,
 		} {

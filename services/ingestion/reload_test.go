@@ -206,7 +206,7 @@ func TestInvalidReloadKeepsActiveVersion(t *testing.T) {
 	const limits = "tenants: {acme: {items_per_second: 9}}"
 	mount(t, cfg.Limits, limits)
 	r.waitForActive(t, "ingestion.limits", limits)
-	tenants, err := r.api.ListTenants(t.Context(), nil)
+	tenants, err := r.api.ListTenants(t.Context(), &ingestionv1.ListTenantsRequest{AllTenants: true})
 	require.NoError(t, err)
 	for _, one := range tenants.GetTenants() {
 		require.Equal(t, one.GetName() == "acme", one.GetItemsPerSecond() == 9)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/tenant"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 	"github.com/triflow/triflow/services/ingestion/internal/ingesttest"
@@ -59,7 +60,7 @@ func TestUnparsedRequestsAreAttributed(t *testing.T) {
 
 			var from *ingestionv1.Sender
 			require.Eventually(t, func() bool { // grpc-go may respond before the request is counted
-				list, err := r.api.ListSenders(t.Context(), &ingestionv1.ListSendersRequest{Tenant: name})
+				list, err := r.api.ListSenders(tenant.NewContext(t.Context(), name), &ingestionv1.ListSendersRequest{Tenant: name})
 				require.NoError(t, err)
 				if len(list.GetSenders()) == 1 {
 					from = list.GetSenders()[0]
@@ -73,7 +74,7 @@ func TestUnparsedRequestsAreAttributed(t *testing.T) {
 			rejected := []*ingestionv1.RejectedCount{{Reason: c.reason, Items: 1}}
 			require.EqualExportedValues(t, rejected, from.GetRejected())
 
-			tenants, err := r.api.ListTenants(t.Context(), nil)
+			tenants, err := r.api.ListTenants(t.Context(), &ingestionv1.ListTenantsRequest{AllTenants: true})
 			require.NoError(t, err)
 			for _, one := range tenants.GetTenants() {
 				if one.GetName() == name {
@@ -83,7 +84,7 @@ func TestUnparsedRequestsAreAttributed(t *testing.T) {
 			require.EqualValues(t, before+1, signalMetric(t, reader, signalLabel(c.signal), "rejected", "reason", c.reason))
 		})
 	}
-	all, err := r.api.GetLedger(t.Context(), nil)
+	all, err := r.api.GetLedger(tenant.NewContext(t.Context(), "path"), nil)
 	require.NoError(t, err)
-	require.EqualExportedValues(t, []*ingestionv1.RejectedCount{{Reason: "unsupported", Items: 3}}, all.GetRejected())
+	require.EqualExportedValues(t, []*ingestionv1.RejectedCount{{Reason: "unsupported", Items: 1}}, all.GetRejected())
 }

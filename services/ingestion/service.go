@@ -174,7 +174,7 @@ func (s *Service) openQueues() (err error) {
 	}
 	for i := range s.queues {
 		signal := otlp.Signal(i).String()
-		if s.queues[i], err = queue.Open(filepath.Join(s.deps.Dir, signal), opts, s.buffers); err != nil {
+		if s.queues[i], err = queue.Open(filepath.Join(s.deps.Dir, signal), opts, s.cfg.Tenants, s.buffers); err != nil {
 			return fmt.Errorf("open %s WAL: %w", signal, err)
 		}
 	}

@@ -84,7 +84,7 @@ func TestListTenants(t *testing.T) {
 	ctx = metadata.AppendToOutgoingContext(t.Context(), "x-scope-orgid", "no such/tenant")
 	require.Equal(t, codes.InvalidArgument, status.Code(r.Conn.Invoke(ctx, ingesttest.TraceExport, ingesttest.Request(t, ingesttest.Span(1)), &out, grpc.ForceCodecV2(ingesttest.RawCodec{}))))
 
-	list, err := r.api.ListTenants(t.Context(), nil)
+	list, err := r.api.ListTenants(t.Context(), &ingestionv1.ListTenantsRequest{AllTenants: true})
 	require.NoError(t, err)
 	found := map[string]*ingestionv1.Tenant{}
 	for _, t := range list.GetTenants() {
@@ -128,7 +128,7 @@ func TestIntegrationInstancesShareTenantLimits(t *testing.T) {
 	startWith(t, smallConfig(), t.TempDir(), ingesttest.NewSink(), noop.Meter{}, share)
 	offset.Store(int64(time.Minute)) // the tenant becomes idle and reverts to an equal share
 	require.Eventually(t, func() bool { return limit() == 50 }, 10*time.Second, time.Millisecond)
-	list, err := r.api.ListTenants(t.Context(), nil)
+	list, err := r.api.ListTenants(t.Context(), &ingestionv1.ListTenantsRequest{AllTenants: true})
 	require.NoError(t, err)
 	require.True(t, list.GetGlobalLimits())
 }

@@ -41,7 +41,7 @@ func startSecureServer(t *testing.T) *secureServer {
 	a := authority.New(t, "acme")
 	a.Issue(dir, "triflow")
 	sum := sha256.Sum256([]byte(sendToken))
-	authority.WriteFile(t, filepath.Join(dir, "access.yaml"), []byte("tokens: [{name: shop, role: send, tenant: acme, sha256: "+hex.EncodeToString(sum[:])+"}, {name: ann, role: read, env: ANN}]"))
+	authority.WriteFile(t, filepath.Join(dir, "access.yaml"), []byte("tokens: [{name: shop, role: send, tenant: acme, sha256: "+hex.EncodeToString(sum[:])+"}, {name: ann, role: read, tenant: acme, env: ANN}]"))
 	p, err := program.Start(binaryPath, []string{"ANN=" + readToken}, "all", "--data", filepath.Join(dir, "data"), "--ingestion-grpc", "127.0.0.1:0", "--ingestion-http", "127.0.0.1:0",
 		"--gateway-listen", "127.0.0.1:0", "--admin", "127.0.0.1:0",
 		"--tls-cert-file", filepath.Join(dir, "cert.pem"), "--tls-key-file", filepath.Join(dir, "key.pem"), "--auth-file", filepath.Join(dir, "access.yaml"))

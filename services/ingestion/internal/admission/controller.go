@@ -62,9 +62,7 @@ func New(cfg Settings) (*Controller, error) {
 	for _, name := range slices.Sorted(maps.Keys(cfg.Limits.Tenants)) {
 		ctrl.add(time.Time{}, name)
 	}
-	if ctrl.other = ctrl.tenants[Other]; ctrl.other == nil {
-		ctrl.other = ctrl.add(time.Time{}, Other)
-	}
+	ctrl.other = ctrl.add(time.Time{}, Other)
 	return ctrl, nil
 }
 

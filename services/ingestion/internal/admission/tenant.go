@@ -8,8 +8,9 @@ import (
 	"github.com/triflow/triflow/pkg/tenant"
 )
 
-// Other is the tenant under which untracked and evicted tenants are counted.
-const Other = "other"
+// Other is the tenant under which untracked and evicted tenants are counted. It is not a valid
+// name, so no real tenant sees these counts.
+const Other = "(other)"
 
 const numSignals = 3
 
@@ -34,7 +35,7 @@ type tenantState struct {
 // find returns the named tenant, adding it or falling back to Other. It returns nil for an invalid
 // name.
 func (ctrl *Controller) find(now time.Time, name string) *tenantState {
-	if t := ctrl.tenants[name]; t != nil {
+	if t := ctrl.tenants[name]; t != nil && t != ctrl.other {
 		if t.lruEntry != nil {
 			ctrl.lru.MoveToBack(t.lruEntry)
 		}

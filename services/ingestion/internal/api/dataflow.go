@@ -5,10 +5,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/otlp"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline"
 	"github.com/triflow/triflow/services/ingestion/internal/router"
+	"github.com/triflow/triflow/services/ingestion/internal/senderstats"
 )
 
 // maxProducers limits the number of producer nodes in the data flow graph.
@@ -69,22 +71,25 @@ func (r *edgeRates) update(now time.Time, edges []*ingestionv1.FlowEdge) {
 }
 
 // dataFlow returns the current data flow graph, without rates.
-func (s *Server) dataFlow() ([]*ingestionv1.FlowNode, []*ingestionv1.FlowEdge) {
+func (s *Server) dataFlow(v view) ([]*ingestionv1.FlowNode, []*ingestionv1.FlowEdge) {
 	g := &graph{known: map[string]bool{}}
-	for _, f := range s.deps.Senders.ServiceStats(s.deps.Now()) {
+	for _, f := range s.deps.Senders.ServiceStats(s.deps.Now(), senderstats.Query{Tenant: v.tenant}) {
 		signal, id := otlp.Signal(f.Signal-1), "producer/"+f.Service
 		if !g.known[id] && g.producers < maxProducers {
 			g.producers++
-			g.addNode(id, ingestionv1.FlowRole_FLOW_ROLE_PRODUCER, f.Service)
+			g.addNode(id, ingestionv1.FlowRole_FLOW_ROLE_PRODUCER, entity.ServiceName(f.Service))
 		}
 		if g.known[id] {
 			g.edges = append(g.edges, edge(id, "received/"+signal.String(), signal, f.Accepted, f.Bytes))
 		}
 	}
 	for _, st := range s.deps.Router.Streams() {
-		g.addStream(st)
+		g.addStream(st, v)
 	}
-	s.peers.stats().addTo(g)
+	s.tenants.Peek(v.tenant).peerStats().addTo(g)
+	if !v.shared {
+		return g.nodes, g.edges
+	}
 	n, e := s.deps.Attestor.DataFlow()
 	return append(g.nodes, n...), append(g.edges, e...)
 }
@@ -106,13 +111,13 @@ func (g *graph) addNode(id string, role ingestionv1.FlowRole, name string) {
 
 // addStream adds the pipelines and destinations of one signal. Edges to an external destination use
 // the counters of that destination's own pipeline set.
-func (g *graph) addStream(st *router.Stream) {
+func (g *graph) addStream(st *router.Stream, v view) {
 	received, consumer := "received/"+st.Signal.String(), "sink/"+st.ServiceName()
 	g.addNode(received, ingestionv1.FlowRole_FLOW_ROLE_STAGE, st.Signal.String()+" received")
 	g.addNode(consumer, ingestionv1.FlowRole_FLOW_ROLE_SINK, st.ServiceName())
 	sets := st.Pipelines()
-	if len(sets) == 0 {
-		items, bytes := st.Sent()
+	if len(sets) == 0 || !v.shared {
+		items, bytes := st.Sent(v.tenant)
 		g.edges = append(g.edges, edge(received, consumer, st.Signal, items, bytes))
 		return
 	}

@@ -4,13 +4,14 @@ import (
 	"cmp"
 	"context"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
 
 	"github.com/triflow/triflow/pkg/ctxtime"
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
@@ -32,9 +33,6 @@ const (
 	peerTimeout      = 5 * time.Second
 )
 
-// peerServices caches statistics from assembly and sampling. It is safe for concurrent use.
-type peerServices struct{ latest atomic.Pointer[peerStats] }
-
 // peerStats is the result of one poll. A failed call leaves its field empty.
 type peerStats struct {
 	traces map[string]*assemblyv1.TraceQuality // by service
@@ -42,12 +40,14 @@ type peerStats struct {
 	agents *samplingv1.ListAgentsResponse
 }
 
-func (n *peerServices) stats() *peerStats { return cmp.Or(n.latest.Load(), &peerStats{}) }
+func (t *tenantState) peerStats() *peerStats { return cmp.Or(t.peers.Load(), &peerStats{}) }
 
-// run polls until ctx is canceled.
-func (n *peerServices) run(ctx context.Context, deps Deps) error {
+// Run polls the peer services for each tenant until ctx is canceled.
+func (s *Server) Run(ctx context.Context) error {
 	for range ctxtime.TicksFromNow(ctx, peerPollInterval) {
-		n.latest.Store(pollPeers(ctx, deps))
+		for _, name := range s.deps.Router.Tenants() {
+			s.tenants.Get(name).peers.Store(pollPeers(tenant.NewContext(ctx, name), s.deps))
+		}
 	}
 	return nil
 }
@@ -81,7 +81,7 @@ func (t *peerStats) addTo(g *graph) {
 	}
 	const remote, opamp = "configuration/remote-sampling", "configuration/opamp"
 	for _, s := range t.agents.GetRemoteSamplers() {
-		g.addConfigEdge(remote, "remote sampling", s.GetService(), s.GetResponses())
+		g.addConfigEdge(remote, "remote sampling", g.resolve(s.GetService()), s.GetResponses())
 	}
 	configured := map[string]uint64{}
 	for _, a := range t.agents.GetAgents() {
@@ -90,7 +90,7 @@ func (t *peerStats) addTo(g *graph) {
 		}
 	}
 	for service, agents := range configured {
-		g.addConfigEdge(opamp, "OpAMP", service, agents)
+		g.addConfigEdge(opamp, "OpAMP", g.resolve(service), agents)
 	}
 }
 
@@ -122,6 +122,20 @@ func (t *peerStats) addSampling(g *graph) {
 	}
 }
 
+// resolve returns the ID of the only producer with the given plain name, or else the name.
+func (g *graph) resolve(name string) string {
+	var ids []string
+	for _, n := range g.nodes {
+		if id, ok := strings.CutPrefix(n.GetId(), "producer/"); ok && n.GetName() == name {
+			ids = append(ids, id)
+		}
+	}
+	if len(ids) == 1 {
+		return ids[0]
+	}
+	return name
+}
+
 // addConfigEdge adds a reverse edge for configuration sent to a service, subject to maxProducers.
 func (g *graph) addConfigEdge(from, name, service string, count uint64) {
 	id := "producer/" + service
@@ -130,7 +144,7 @@ func (g *graph) addConfigEdge(from, name, service string, count uint64) {
 			return
 		}
 		g.producers++
-		g.addNode(id, ingestionv1.FlowRole_FLOW_ROLE_PRODUCER, service)
+		g.addNode(id, ingestionv1.FlowRole_FLOW_ROLE_PRODUCER, entity.ServiceName(service))
 	}
 	g.addNode(from, ingestionv1.FlowRole_FLOW_ROLE_STAGE, name)
 	g.edges = append(g.edges, &ingestionv1.FlowEdge{

@@ -11,11 +11,11 @@ import (
 
 // fillQuality estimates the missing fields of q from assembled traces. Values derived from SDK
 // sequence numbers are exact and take precedence.
-func (n *peerServices) fillQuality(signal handoffv1.Signal, service string, q *ingestionv1.Quality) {
+func (s *Server) fillQuality(tenant string, signal handoffv1.Signal, service string, q *ingestionv1.Quality) {
 	if signal != handoffv1.Signal_SIGNAL_TRACES || q.Accuracy == nil {
 		return
 	}
-	traces := n.stats().traces[service]
+	traces := s.tenants.Peek(tenant).peerStats().traces[service]
 	if traces.GetTraces() == 0 {
 		return
 	}
@@ -27,16 +27,13 @@ func (n *peerServices) fillQuality(signal handoffv1.Signal, service string, q *i
 	q.Consistency = cmp.Or(q.Consistency, complement(traces.GetInconsistent()))
 }
 
-// ServiceStats returns statistics for up to limit service and signal pairs, busiest first. signal
-// and service are optional filters.
-func (s *Server) ServiceStats(limit int, signal handoffv1.Signal, service string) []senderstats.ServiceStats {
-	all := slices.DeleteFunc(s.deps.Senders.ServiceStats(s.deps.Now()), func(f senderstats.ServiceStats) bool {
-		return signal != handoffv1.Signal_SIGNAL_UNSPECIFIED && f.Signal != signal || service != "" && f.Service != service
-	})
+// ServiceStats returns statistics for up to q.Limit service and signal pairs, busiest first.
+func (s *Server) ServiceStats(q senderstats.Query) []senderstats.ServiceStats {
+	all := s.deps.Senders.ServiceStats(s.deps.Now(), q)
 	slices.SortStableFunc(all, func(a, b senderstats.ServiceStats) int { return cmp.Compare(b.Items, a.Items) })
-	all = all[:min(limit, len(all))]
+	all = all[:min(q.Limit, len(all))]
 	for _, f := range all {
-		s.peers.fillQuality(f.Signal, f.Service, f.Quality)
+		s.fillQuality(f.Tenant, f.Signal, f.Service, f.Quality)
 	}
 	return all
 }

@@ -1,14 +1,17 @@
-// Package api implements the read-only gRPC API of the ingestion service.
+// Package api implements the gRPC API of the ingestion service.
 package api
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
+	"github.com/triflow/triflow/pkg/tenant"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 	"github.com/triflow/triflow/services/ingestion/internal/admission"
 	"github.com/triflow/triflow/services/ingestion/internal/attestation"
@@ -37,40 +40,64 @@ type Deps struct {
 // Server implements the ingestion gRPC service. It is safe for concurrent use.
 type Server struct {
 	ingestionv1.UnimplementedIngestionServiceServer
-	deps  Deps
+	deps        Deps
+	tenants     *tenant.Map[*tenantState]
+	sharedRates edgeRates // of the view with cluster access
+}
+
+// tenantState holds the statistics that are sampled for each tenant.
+type tenantState struct {
 	rates edgeRates
-	peers peerServices
+	peers atomic.Pointer[peerStats]
+}
+
+// view is the part of the statistics that a caller may read.
+type view struct {
+	tenant string
+	shared bool // includes components that all tenants share
+}
+
+func viewOf(ctx context.Context) view {
+	return view{tenant: tenant.FromContext(ctx), shared: tenant.HasClusterAccess(ctx)}
 }
 
 // New returns a Server.
-func New(deps Deps) *Server { return &Server{deps: deps} }
-
-// Run polls the peer services until ctx is canceled.
-func (s *Server) Run(ctx context.Context) error { return s.peers.run(ctx, s.deps) }
+func New(deps Deps) *Server {
+	return &Server{deps: deps, tenants: tenant.NewMap(func() *tenantState { return new(tenantState) })}
+}
 
 // SampleRates snapshots the data flow counters when due, so that the first GetDataFlow call already
 // has rates. Call it periodically.
 func (s *Server) SampleRates(now time.Time) {
-	if s.rates.due(now) {
-		_, edges := s.dataFlow()
-		s.rates.update(now, edges)
+	sample := func(v view, rates *edgeRates) {
+		if rates.due(now) {
+			_, edges := s.dataFlow(v)
+			rates.update(now, edges)
+		}
+	}
+	sample(view{tenant: tenant.Default, shared: true}, &s.sharedRates)
+	for _, name := range s.deps.Router.Tenants() {
+		sample(view{tenant: name}, &s.tenants.Get(name).rates)
 	}
 }
 
 // GetLedger returns the item counters of each signal.
-func (s *Server) GetLedger(context.Context, *ingestionv1.GetLedgerRequest) (*ingestionv1.GetLedgerResponse, error) {
-	out := &ingestionv1.GetLedgerResponse{}
+func (s *Server) GetLedger(ctx context.Context, _ *ingestionv1.GetLedgerRequest) (*ingestionv1.GetLedgerResponse, error) {
+	out, v := &ingestionv1.GetLedgerResponse{}, viewOf(ctx)
 	for _, st := range s.deps.Router.Streams() {
-		l := st.Ledger()
-		l.Requests, l.Rejected = s.deps.Receiver.Requests(st.Signal), s.deps.Receiver.Rejected(st.Signal)
+		l := st.TenantLedger(v.tenant)
+		if !v.shared {
+			l.WalBytes = 0
+		}
+		l.Requests, l.Rejected = s.deps.Receiver.Counts(st.Signal).Tenant(v.tenant)
 		out.Signals = append(out.Signals, l)
 	}
-	out.Rejected = s.deps.Receiver.Unrouted()
+	_, out.Rejected = s.deps.Receiver.Unrouted().Tenant(v.tenant)
 	return out, nil
 }
 
 // ListSenders returns a page of senders, most recently active first.
-func (s *Server) ListSenders(_ context.Context, req *ingestionv1.ListSendersRequest) (*ingestionv1.ListSendersResponse, error) {
+func (s *Server) ListSenders(ctx context.Context, req *ingestionv1.ListSendersRequest) (*ingestionv1.ListSendersResponse, error) {
 	var errs rpc.Violations
 	size, err := pagination.Size(req.GetPageSize(), 100, 1000)
 	errs.Check("page_size", err)
@@ -79,34 +106,40 @@ func (s *Server) ListSenders(_ context.Context, req *ingestionv1.ListSendersRequ
 	if err := errs.Err(); err != nil {
 		return nil, err
 	}
+	v := viewOf(ctx)
 	found, next, err := s.deps.Senders.List(s.deps.Now(), senderstats.Query{
-		Signal: req.GetSignal(), Tenant: req.GetTenant(), Service: req.GetService(), Cursor: cursor, Limit: size,
+		Signal: req.GetSignal(), Tenant: v.tenant, Shared: v.shared && req.GetTenant() == "", Service: req.GetService(), Cursor: cursor, Limit: size,
 	})
 	if err != nil {
 		return nil, rpc.InvalidArgument("page_token", err.Error())
 	}
 	for _, sender := range found {
-		s.peers.fillQuality(sender.GetSignal(), sender.GetService(), sender.GetQuality())
+		s.fillQuality(v.tenant, sender.GetSignal(), sender.GetServiceId(), sender.GetQuality())
 	}
-	return &ingestionv1.ListSendersResponse{Senders: found, NextPageToken: pagination.Encode(req, next), Evicted: s.deps.Senders.Evicted()}, nil
+	return &ingestionv1.ListSendersResponse{Senders: found, NextPageToken: pagination.Encode(req, next), Evicted: s.deps.Senders.Evicted(v.tenant)}, nil
 }
 
 // ListQuality returns the data quality of the busiest services.
-func (s *Server) ListQuality(_ context.Context, req *ingestionv1.ListQualityRequest) (*ingestionv1.ListQualityResponse, error) {
+func (s *Server) ListQuality(ctx context.Context, req *ingestionv1.ListQualityRequest) (*ingestionv1.ListQualityResponse, error) {
 	out := &ingestionv1.ListQualityResponse{}
-	for _, f := range s.ServiceStats(1000, req.GetSignal(), req.GetService()) {
+	q := senderstats.Query{Tenant: tenant.FromContext(ctx), Signal: req.GetSignal(), Service: req.GetService(), Limit: 1000}
+	for _, f := range s.ServiceStats(q) {
 		out.Services = append(out.Services, &ingestionv1.ServiceQuality{
-			Signal: f.Signal, Service: f.Service, Items: f.Items, FutureItems: f.FutureItems, Lag: f.Lag, Quality: f.Quality,
+			Signal: f.Signal, Service: entity.ServiceName(f.Service), ServiceId: f.Service,
+			Items: f.Items, FutureItems: f.FutureItems, Lag: f.Lag, Quality: f.Quality,
 		})
 	}
 	return out, nil
 }
 
-// ListTenants returns the limits and usage of each tenant.
-func (s *Server) ListTenants(context.Context, *ingestionv1.ListTenantsRequest) (*ingestionv1.ListTenantsResponse, error) {
+// ListTenants returns the limits and usage of the caller's tenant, or of all tenants.
+func (s *Server) ListTenants(ctx context.Context, req *ingestionv1.ListTenantsRequest) (*ingestionv1.ListTenantsResponse, error) {
 	out := &ingestionv1.ListTenantsResponse{GlobalLimits: s.deps.GlobalLimits}
+	v := viewOf(ctx)
 	for _, u := range s.deps.Admission.Usage(s.deps.Now()) {
-		out.Tenants = append(out.Tenants, tenantOf(u))
+		if u.Name == v.tenant || v.shared && req.GetAllTenants() {
+			out.Tenants = append(out.Tenants, tenantOf(u))
+		}
 	}
 	return out, nil
 }
@@ -138,9 +171,13 @@ func (s *Server) ListDestinations(context.Context, *ingestionv1.ListDestinations
 }
 
 // GetDataFlow returns the data flow graph with current rates.
-func (s *Server) GetDataFlow(context.Context, *ingestionv1.GetDataFlowRequest) (*ingestionv1.GetDataFlowResponse, error) {
-	nodes, edges := s.dataFlow()
-	s.rates.update(s.deps.Now(), edges)
+func (s *Server) GetDataFlow(ctx context.Context, _ *ingestionv1.GetDataFlowRequest) (*ingestionv1.GetDataFlowResponse, error) {
+	v, rates := viewOf(ctx), &s.sharedRates
+	if !v.shared {
+		rates = &s.tenants.Peek(v.tenant).rates
+	}
+	nodes, edges := s.dataFlow(v)
+	rates.update(s.deps.Now(), edges)
 	return &ingestionv1.GetDataFlowResponse{Nodes: nodes, Edges: edges}, nil
 }
 
@@ -155,7 +192,7 @@ func (s *Server) ListRuntimeConfigs(context.Context, *ingestionv1.ListRuntimeCon
 }
 
 // ListFaults returns a page of detected faults, newest first.
-func (s *Server) ListFaults(_ context.Context, req *ingestionv1.ListFaultsRequest) (*ingestionv1.ListFaultsResponse, error) {
+func (s *Server) ListFaults(ctx context.Context, req *ingestionv1.ListFaultsRequest) (*ingestionv1.ListFaultsResponse, error) {
 	var errs rpc.Violations
 	size, err := pagination.Size(req.GetPageSize(), 100, 1000)
 	errs.Check("page_size", err)
@@ -164,7 +201,8 @@ func (s *Server) ListFaults(_ context.Context, req *ingestionv1.ListFaultsReques
 	if err := errs.Err(); err != nil {
 		return nil, err
 	}
-	found, next, err := s.deps.Faults.List(fault.Query{Class: req.GetClass(), Cursor: cursor, Limit: size})
+	v := viewOf(ctx)
+	found, next, err := s.deps.Faults.List(fault.Query{Tenant: v.tenant, Shared: v.shared, Class: req.GetClass(), Cursor: cursor, Limit: size})
 	if err != nil {
 		return nil, rpc.InvalidArgument("page_token", err.Error())
 	}
@@ -176,4 +214,11 @@ func (s *Server) ListFaults(_ context.Context, req *ingestionv1.ListFaultsReques
 		})
 	}
 	return out, nil
+}
+
+// DeleteSamples discards the samples of a tenant's rejected items and the faults that quote them.
+func (s *Server) DeleteSamples(ctx context.Context, req *ingestionv1.DeleteSamplesRequest) (*ingestionv1.DeleteSamplesResponse, error) {
+	s.deps.Senders.DeleteSamples(tenant.FromContext(ctx), req.GetSignal())
+	s.deps.Faults.Delete(tenant.FromContext(ctx), req.GetSignal())
+	return &ingestionv1.DeleteSamplesResponse{}, nil
 }

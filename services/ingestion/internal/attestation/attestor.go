@@ -202,7 +202,8 @@ func (a *Attestor) sign(q signRequest) {
 func (a *Attestor) reportChanged(b receipt.Batch, err error) {
 	tenant, service, _ := parseStream(b.Stream)
 	a.deps.Faults.Report(a.deps.Now(), fault.Finding{
-		Class: ingestionv1.FaultClass_FAULT_CLASS_RESPONSE, Kind: fault.Digest, Subject: tenant + "/" + service, Signal: b.Signal, Text: err.Error(),
+		Class: ingestionv1.FaultClass_FAULT_CLASS_RESPONSE, Kind: fault.Digest, Subject: tenant + "/" + service, Signal: b.Signal,
+		Tenant: tenant, Text: err.Error(),
 	})
 }
 
@@ -212,8 +213,9 @@ func (a *Attestor) report(c *receipt.Contradiction) {
 		return
 	}
 	a.contradictions.Add(1)
+	tenant, service, stream := parseStream(c.Batch.Stream)
 	if c.First {
-		a.deps.Senders.RecordContradiction(parseStream(c.Batch.Stream))
+		a.deps.Senders.RecordContradiction(tenant, service, stream)
 	}
 	subjects := c.Suspects
 	if len(subjects) == 0 {
@@ -221,7 +223,7 @@ func (a *Attestor) report(c *receipt.Contradiction) {
 	}
 	a.deps.Faults.Report(a.deps.Now(), fault.Finding{
 		Class: ingestionv1.FaultClass_FAULT_CLASS_BYZANTINE, Kind: fault.Contradiction, Subject: strings.Join(subjects, ", "), Signal: c.Batch.Signal,
-		Text: c.String() + ". " + c.Evidence(),
+		Tenant: tenant, Text: c.String() + ". " + c.Evidence(),
 	})
 }
 

@@ -9,6 +9,9 @@ import (
 
 // Query selects a page of faults.
 type Query struct {
+	Tenant string
+	// Shared adds the faults that have no tenant.
+	Shared bool
 	// Class is an optional filter.
 	Class ingestionv1.FaultClass
 	// Cursor comes from the previous page. It is empty for the first page.
@@ -31,7 +34,8 @@ func (r *Registry) List(q Query) (page []Fault, next string, err error) {
 	defer r.mu.Unlock()
 	for e := r.recent.Front(); e != nil; e = e.Next() {
 		f := e.Value.(*Fault)
-		if f.rank >= below || q.Class != ingestionv1.FaultClass_FAULT_CLASS_UNSPECIFIED && f.Class != q.Class {
+		visible := f.Tenant == q.Tenant || q.Shared && f.Tenant == ""
+		if !visible || f.rank >= below || q.Class != ingestionv1.FaultClass_FAULT_CLASS_UNSPECIFIED && f.Class != q.Class {
 			continue
 		}
 		if len(page) == q.Limit {

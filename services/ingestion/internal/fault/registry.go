@@ -33,7 +33,9 @@ const (
 
 // Finding is a single detection.
 type Finding struct {
-	Class ingestionv1.FaultClass
+	// Tenant is empty for faults of components that all tenants share.
+	Tenant string
+	Class  ingestionv1.FaultClass
 	// Kind is one of the fault kinds above.
 	Kind string
 	// Subject is the affected sender, destination or ingestion instance.
@@ -46,7 +48,7 @@ type Finding struct {
 	Text string
 }
 
-// Fault merges the findings with the same class, kind, subject and signal.
+// Fault merges the findings with the same tenant, class, kind, subject and signal.
 type Fault struct {
 	// Finding is the latest finding, except that Items is cumulative.
 	Finding
@@ -70,6 +72,7 @@ type Registry struct {
 	known   map[identity]*list.Element
 	recent  *list.List // of *Fault, newest first
 	counts  map[Detector]Count
+	held    map[string]int // number of faults by tenant
 	reports uint64
 }
 
@@ -84,14 +87,17 @@ type Detector struct {
 type Count struct{ Findings, Items uint64 }
 
 type identity struct {
-	class         ingestionv1.FaultClass
-	signal        handoffv1.Signal
-	kind, subject string
+	class                 ingestionv1.FaultClass
+	signal                handoffv1.Signal
+	tenant, kind, subject string
 }
 
 // NewRegistry returns a registry with the given capacity, at least 1. onReport may be nil.
 func NewRegistry(capacity int, onReport OnReport) *Registry {
-	return &Registry{capacity: capacity, onReport: onReport, known: map[identity]*list.Element{}, recent: list.New(), counts: map[Detector]Count{}}
+	return &Registry{
+		capacity: capacity, onReport: onReport, held: map[string]int{},
+		known: map[identity]*list.Element{}, recent: list.New(), counts: map[Detector]Count{},
+	}
 }
 
 // Report records a finding.
@@ -112,12 +118,13 @@ func (r *Registry) record(now time.Time, f Finding) (first bool) {
 	detector := Detector{f.Class, f.Kind, f.Signal}
 	count := r.counts[detector]
 	r.counts[detector] = Count{count.Findings + 1, count.Items + f.Items}
-	key := identity{f.Class, f.Signal, f.Kind, f.Subject}
+	key := identity{f.Class, f.Signal, f.Tenant, f.Kind, f.Subject}
 	e, ok := r.known[key]
 	if !ok {
 		if len(r.known) >= r.capacity {
-			r.evictOldest()
+			r.evict()
 		}
+		r.held[f.Tenant]++
 		r.known[key] = r.recent.PushFront(&Fault{Finding: f, First: now, Last: now, Count: 1, rank: r.reports})
 		return true
 	}
@@ -133,9 +140,32 @@ func (r *Registry) record(now time.Time, f Finding) (first bool) {
 	return false
 }
 
-func (r *Registry) evictOldest() {
-	f := r.recent.Remove(r.recent.Back()).(*Fault)
-	delete(r.known, identity{f.Class, f.Signal, f.Kind, f.Subject})
+// evict removes the oldest fault among the tenants that hold at least an equal share.
+func (r *Registry) evict() {
+	e := r.recent.Back()
+	for r.held[e.Value.(*Fault).Tenant]*len(r.held) < len(r.known) {
+		e = e.Prev()
+	}
+	r.remove(e)
+}
+
+func (r *Registry) remove(e *list.Element) {
+	f := r.recent.Remove(e).(*Fault)
+	delete(r.known, identity{f.Class, f.Signal, f.Tenant, f.Kind, f.Subject})
+	if r.held[f.Tenant]--; r.held[f.Tenant] == 0 {
+		delete(r.held, f.Tenant)
+	}
+}
+
+// Delete removes a tenant's faults of one signal.
+func (r *Registry) Delete(tenant string, signal handoffv1.Signal) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for key, e := range r.known {
+		if key.tenant == tenant && key.signal == signal {
+			r.remove(e)
+		}
+	}
 }
 
 // Counts returns the totals by detector, including evicted faults.

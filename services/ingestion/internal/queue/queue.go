@@ -8,6 +8,7 @@ package queue
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/triflow/triflow/pkg/delivery/handoff"
@@ -22,22 +23,28 @@ const tailBytes = 32 << 20
 
 // Queue is the durable queue of one signal. It is safe for concurrent use.
 type Queue struct {
-	wal     *wal.Log
-	tail    *tailCache
-	buffers *buffer.Pool
+	wal      *wal.Log
+	tail     *tailCache
+	accounts *accounts
+	buffers  *buffer.Pool
 }
 
-// Open opens or creates the queue in dir.
-func Open(dir string, opts wal.Options, buffers *buffer.Pool) (*Queue, error) {
+// Open opens or creates the queue in dir. maxTenants limits the tenants other than the default over
+// the lifetime of the queue.
+func Open(dir string, opts wal.Options, maxTenants int, buffers *buffer.Pool) (*Queue, error) {
 	log, err := wal.Open(dir, opts)
 	if err != nil {
 		return nil, err
+	}
+	accounts, err := openAccounts(dir+".tenants.json", log, maxTenants)
+	if err != nil {
+		return nil, errors.Join(err, log.Close())
 	}
 	cacheBytes := int64(tailBytes)
 	if opts.Sync == wal.SyncInterval {
 		cacheBytes = 0 // never deliver a record that a power failure could still undo
 	}
-	return &Queue{wal: log, tail: newTailCache(log.Stats().Position, cacheBytes, 1), buffers: buffers}, nil
+	return &Queue{wal: log, accounts: accounts, tail: newTailCache(log.Stats().Position, cacheBytes, 1), buffers: buffers}, nil
 }
 
 // WAL returns the underlying log, for its checkpoints and statistics.
@@ -47,13 +54,18 @@ func (q *Queue) WAL() *wal.Log { return q.wal }
 func (q *Queue) SetReaders(n int) { q.tail.setReaders(n) }
 
 // Append writes a nonempty payload and waits as the fsync policy requires. If payload is a prefix of
-// b, the queue retains b; otherwise it takes ownership of payload. Errors are those of the WAL.
+// b, the queue retains b; otherwise it takes ownership of payload. Errors are ErrTenantLimit and
+// those of the WAL.
 func (q *Queue) Append(ctx context.Context, now time.Time, tenant string, items int, b *buffer.Buffer, payload []byte) error {
+	if err := q.accounts.register(tenant); err != nil {
+		return err
+	}
 	digest := handoff.Checksum(payload) // computed once, while the payload is in the CPU cache
 	position, err := q.wal.AppendWithChecksum(ctx, items, digest, payload, appendTrailer(make([]byte, 0, 96), now, items, tenant))
 	if err != nil {
 		return err
 	}
+	q.accounts.accept(tenant, items)
 	if &payload[0] != &b.Bytes[0] {
 		b = q.buffers.Adopt(payload)
 		defer b.Release()

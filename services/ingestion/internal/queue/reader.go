@@ -59,6 +59,14 @@ func (r *Reader) SkipTo(position uint64) { r.skipTo.Store(position) }
 
 // Next implements handoff.Source.
 func (r *Reader) Next(ctx context.Context, after uint64) (handoff.Entry, error) {
+	e, err := r.nextEntry(ctx, after)
+	if err == nil && r.primary {
+		r.queue.accounts.read(&e)
+	}
+	return e, err
+}
+
+func (r *Reader) nextEntry(ctx context.Context, after uint64) (handoff.Entry, error) {
 	if r.skipTo.Load() > after {
 		after, r.totalKnown = r.skipTo.Load(), false
 	}
@@ -135,7 +143,13 @@ func (r *Reader) Read(ctx context.Context, position uint64) ([]byte, error) {
 func (r *Reader) Released() uint64 { return r.cursor.Released() }
 
 // Release implements handoff.Source.
-func (r *Reader) Release(position uint64) error { return r.cursor.Release(position) }
+func (r *Reader) Release(position uint64) error {
+	var err error
+	if r.primary {
+		err = r.queue.accounts.release(position)
+	}
+	return errors.Join(err, r.cursor.Release(position)) // even after an error, to free a full disk
+}
 
 // appendTrailer appends a record's metadata to b. See the package comment for the layout.
 func appendTrailer(b []byte, at time.Time, items int, tenant string) []byte {

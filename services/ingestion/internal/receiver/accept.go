@@ -51,10 +51,10 @@ func (req *exportRequest) accept(ctx context.Context, signal otlp.Signal, b *buf
 	if f != otlpProtobuf {
 		b = nil // transcoded
 	}
-	rcv.deps.OnAccept(req.ticket.Tenant(), r, b)
+	rcv.deps.OnAccept(req.tenant, r, b)
 	if r.Rejected > 0 {
 		for _, invalid := range r.Rejections() {
-			st.rejected.add(invalid.Violation.String(), invalid.Items)
+			st.counts.addRejected(req.tenant, invalid.Violation.String(), invalid.Items)
 			req.ticket.Reject(reasonOf(invalid.Violation.String()), invalid.Items)
 		}
 	}
@@ -74,7 +74,7 @@ func (req *exportRequest) store(ctx context.Context, r *otlp.Request, b *buffer.
 	kept := r.Sanitized()
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	if err := req.target.queue.Append(ctx, now, req.ticket.Tenant(), items, b, kept); err != nil {
+	if err := req.target.queue.Append(ctx, now, req.tenant, items, b, kept); err != nil {
 		return req.reject(walRejection(err), items)
 	}
 	req.ticket.Accept(items, len(kept))
@@ -85,7 +85,7 @@ func (req *exportRequest) store(ctx context.Context, r *otlp.Request, b *buffer.
 // unless the entire request was rejected.
 func (req *exportRequest) recordSender(r *otlp.Request, reason string) {
 	now := req.rcv.deps.Now()
-	b := senderstats.Batch{Tenant: req.ticket.Tenant(), Address: req.address, Credential: req.credential, Request: r, Rejected: reason}
+	b := senderstats.Batch{Tenant: req.tenant, Address: req.address, Credential: req.credential, Request: r, Rejected: reason}
 	if r.Rejected > 0 {
 		b.Item = func(f otlp.Rejection) string {
 			return string(otlp.AppendItemJSON(nil, r.MessageTypeAt(f.Item), r.Bytes[f.Item.Off:f.Item.Off+f.Item.Len], sampleBytes))

@@ -101,7 +101,7 @@ func TestTokenDeterminesTenantOverTLS(t *testing.T) {
 		}
 	}
 	rejected := map[string]uint64{}
-	for _, c := range r.Rejected(otlp.SignalTraces) {
+	for _, c := range r.rejected(otlp.SignalTraces) {
 		rejected[c.GetReason()] = c.GetItems()
 	}
 	require.Equal(t, map[string]uint64{"unauthenticated": 9, "forbidden": 6}, rejected)

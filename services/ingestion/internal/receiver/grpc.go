@@ -160,11 +160,11 @@ func (g *grpcServer) openStream(ctx context.Context, info *tap.Info) (context.Co
 // rejectUnhandled counts a call that never reaches an export handler, and returns rej.
 func (g *grpcServer) rejectUnhandled(ctx context.Context, method string, rej *rejection) *rejection {
 	req := g.rcv.newGRPCRequest(ctx, nil)
+	req.tenant = g.rcv.unverifiedTenant(req.tenant)
 	if signal, ok := g.signals[method]; ok {
 		req.target = g.rcv.signals[signal]
-		req.target.requests.Add(1)
+		req.target.counts.addRequest(req.tenant)
 	}
-	req.tenant = g.rcv.unverifiedTenant(req.tenant)
 	return req.rejectUnparsed(rej)
 }
 

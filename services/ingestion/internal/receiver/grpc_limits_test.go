@@ -174,7 +174,7 @@ func TestIncompleteMessageIsCountedAndReleased(t *testing.T) {
 			require.EqualValues(t, callOverheadBytes+100, s.reserved())
 			c.end(body)
 			require.Zero(t, s.reserved(), reason)
-			require.Equal(t, map[string]uint64{reason: 1}, s.signals[otlp.SignalTraces].rejected.items)
+			require.Equal(t, map[string]uint64{reason: 1}, s.signals[otlp.SignalTraces].counts.total.rejected)
 		})
 	}
 }

@@ -71,7 +71,7 @@ func TestPanicFailsOnlyItsRequest(t *testing.T) {
 
 	_, err := r.Export(t, []byte{})
 	require.Equal(t, codes.Internal, status.Code(err))
-	require.EqualExportedValues(t, []*ingestionv1.RejectedCount{{Reason: "internal", Items: 2}}, r.Rejected(otlp.SignalTraces))
+	require.EqualExportedValues(t, []*ingestionv1.RejectedCount{{Reason: "internal", Items: 2}}, r.rejected(otlp.SignalTraces))
 }
 
 func TestHealthAndReflection(t *testing.T) {

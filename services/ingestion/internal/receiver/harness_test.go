@@ -16,6 +16,7 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/wal"
+	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 	"github.com/triflow/triflow/services/ingestion/internal/admission"
 	"github.com/triflow/triflow/services/ingestion/internal/buffer"
 	"github.com/triflow/triflow/services/ingestion/internal/fault"
@@ -47,7 +48,7 @@ func newReceiver(t testing.TB, cfg Config, options ...func(*Deps)) *Receiver {
 		OnAccept:  func(string, *otlp.Request, *buffer.Buffer) {},
 	}
 	for i := range deps.Queues {
-		q, err := queue.Open(t.TempDir(), wal.Options{SegmentBytes: 4 << 20, MaxBytes: 64 << 20, Log: deps.Log}, deps.Buffers)
+		q, err := queue.Open(t.TempDir(), wal.Options{SegmentBytes: 4 << 20, MaxBytes: 64 << 20, Log: deps.Log}, 1000, deps.Buffers)
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, q.Close()) })
 		deps.Queues[i] = q
@@ -86,4 +87,9 @@ func start(t testing.TB, cfg Config, sink *ingesttest.Sink, options ...func(*Dep
 	client := ingesttest.NewClient(t, g.Addr(), h.Addr(), sink)
 	t.Cleanup(func() { require.NoError(t, errors.Join(client.Close(), group.Wait())) })
 	return &testReceiver{rcv, client, g.Addr(), h.Addr()}
+}
+
+func (r *testReceiver) rejected(signal otlp.Signal) []*ingestionv1.RejectedCount {
+	_, rejected := r.Counts(signal).Total()
+	return rejected
 }

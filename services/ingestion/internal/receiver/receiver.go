@@ -18,7 +18,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/security/auth"
-	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 	"github.com/triflow/triflow/services/ingestion/internal/admission"
 	"github.com/triflow/triflow/services/ingestion/internal/buffer"
 	"github.com/triflow/triflow/services/ingestion/internal/fault"
@@ -27,7 +26,6 @@ import (
 )
 
 const (
-	defaultTenant = "default"
 	// requestTimeout separately limits reading a gRPC message and waiting for the WAL.
 	requestTimeout = time.Minute
 	// drainTimeout is how long requests in progress may take at shutdown.
@@ -66,7 +64,7 @@ type Receiver struct {
 	tenantHeader  string // lowercase, for gRPC metadata
 	metrics       *requestMetrics
 	signals       [3]*signalState
-	unrouted      rejectionCounts
+	unrouted      RequestCounts
 	decompressors decompressorPool
 	requests      sync.Pool // of *otlp.Request
 	draining      atomic.Bool
@@ -74,10 +72,9 @@ type Receiver struct {
 
 // signalState holds the queue and the request counters of one signal.
 type signalState struct {
-	signal   otlp.Signal
-	queue    *queue.Queue
-	requests atomic.Uint64
-	rejected rejectionCounts
+	signal otlp.Signal
+	queue  *queue.Queue
+	counts RequestCounts
 }
 
 // New returns a Receiver.
@@ -122,13 +119,8 @@ func (rcv *Receiver) Drain() { rcv.draining.Store(true) }
 // Draining reports whether Drain has been called.
 func (rcv *Receiver) Draining() bool { return rcv.draining.Load() }
 
-// Requests returns the number of requests for a signal, including rejected ones.
-func (rcv *Receiver) Requests(signal otlp.Signal) uint64 { return rcv.signals[signal].requests.Load() }
-
-// Rejected returns a signal's rejected items, sorted by reason.
-func (rcv *Receiver) Rejected(signal otlp.Signal) []*ingestionv1.RejectedCount {
-	return rcv.signals[signal].rejected.list()
-}
+// Counts returns the request counts of a signal.
+func (rcv *Receiver) Counts(signal otlp.Signal) *RequestCounts { return &rcv.signals[signal].counts }
 
 // Unrouted returns the rejected requests whose path or method matched no signal.
-func (rcv *Receiver) Unrouted() []*ingestionv1.RejectedCount { return rcv.unrouted.list() }
+func (rcv *Receiver) Unrouted() *RequestCounts { return &rcv.unrouted }

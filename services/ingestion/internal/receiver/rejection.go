@@ -4,10 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
-	"slices"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -16,8 +13,8 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/storage/wal"
-	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 	"github.com/triflow/triflow/services/ingestion/internal/admission"
+	"github.com/triflow/triflow/services/ingestion/internal/queue"
 )
 
 // defaultRetryDelay applies when there is no better estimate.
@@ -49,6 +46,7 @@ var (
 	canceled        = rejectionClass{"canceled", codes.Canceled, http.StatusServiceUnavailable}
 	unauthenticated = rejectionClass{"unauthenticated", codes.Unauthenticated, http.StatusUnauthorized}
 	authUnavailable = rejectionClass{"unauthenticated", codes.Unavailable, http.StatusServiceUnavailable}
+	tenantLimit     = rejectionClass{"tenant_limit", codes.PermissionDenied, http.StatusForbidden}
 	forbidden       = rejectionClass{"forbidden", codes.PermissionDenied, http.StatusForbidden}
 )
 
@@ -130,6 +128,8 @@ func parseRejection(err error) *rejection {
 
 func walRejection(err error) *rejection {
 	switch {
+	case errors.Is(err, queue.ErrTenantLimit):
+		return rejectf(tenantLimit, "%v", err)
 	case errors.Is(err, wal.ErrTooLarge):
 		return rejectf(tooLarge, "%v", err)
 	case errors.Is(err, wal.ErrFull):
@@ -142,29 +142,4 @@ func walRejection(err error) *rejection {
 		return rejectf(timedOut, "request not stored: %v", err)
 	}
 	return rejectf(notStored, "request not stored: %v", err)
-}
-
-// rejectionCounts counts items by reason. The zero value is ready for concurrent use.
-type rejectionCounts struct {
-	mu    sync.Mutex // guards items
-	items map[string]uint64
-}
-
-func (r *rejectionCounts) add(reason string, items int) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.items == nil {
-		r.items = map[string]uint64{}
-	}
-	r.items[reason] += uint64(items)
-}
-
-// list returns the counts sorted by reason.
-func (r *rejectionCounts) list() (all []*ingestionv1.RejectedCount) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, reason := range slices.Sorted(maps.Keys(r.items)) {
-		all = append(all, &ingestionv1.RejectedCount{Reason: reason, Items: r.items[reason]})
-	}
-	return all
 }

@@ -13,6 +13,7 @@ import (
 	"runtime/debug"
 
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/ingestion/internal/admission"
 	"github.com/triflow/triflow/services/ingestion/internal/buffer"
 	"github.com/triflow/triflow/services/ingestion/internal/queue"
@@ -46,14 +47,14 @@ type sender struct {
 
 // begin authenticates and admits the request. The caller must call end, even on rejection.
 func (req *exportRequest) begin(ctx context.Context, authorization string) *rejection {
-	req.target.requests.Add(1)
+	defer func() { req.target.counts.addRequest(req.tenant) }()
 	claimed := req.tenant
 	req.tenant = "" // unknown until authenticated
-	tenant, err := req.rcv.deps.Auth.AuthorizeSender(ctx, authorization, claimed)
+	name, err := req.rcv.deps.Auth.AuthorizeSender(ctx, authorization, claimed)
 	if err != nil {
 		return authRejection(err)
 	}
-	req.tenant = cmp.Or(tenant, defaultTenant)
+	req.tenant = cmp.Or(name, tenant.Default)
 	var v admission.Verdict
 	req.ticket, v = req.rcv.deps.Admission.Begin(req.rcv.deps.Now(), req.tenant, req.target.signal)
 	if v.Reason == admission.Admitted && req.rcv.deps.DiskErr != nil {
@@ -66,11 +67,11 @@ func (req *exportRequest) begin(ctx context.Context, authorization string) *reje
 
 // unverifiedTenant returns the tenant to which an unauthenticated request is attributed. With
 // authentication enabled that is none, because the header could be forged.
-func (rcv *Receiver) unverifiedTenant(tenant string) string {
+func (rcv *Receiver) unverifiedTenant(name string) string {
 	if rcv.deps.Auth.RequiresToken() {
 		return ""
 	}
-	return cmp.Or(tenant, defaultTenant)
+	return cmp.Or(name, tenant.Default)
 }
 
 // reserve charges n bytes to the in-flight memory limit.
@@ -84,7 +85,7 @@ func (req *exportRequest) end() { req.ticket.End(req.rcv.deps.Now()) }
 // rejectUnparsed counts the rejection of a request whose items are unknown, and returns rej.
 func (req *exportRequest) rejectUnparsed(rej *rejection) *rejection {
 	u := senderstats.Unparsed{
-		Tenant: cmp.Or(req.ticket.Tenant(), req.tenant), Address: req.address, Credential: req.credential, Agent: req.userAgent,
+		Tenant: validTenant(req.tenant), Address: req.address, Credential: req.credential, Agent: req.userAgent,
 		Reason: rej.reason, Path: rej.field, Text: rej.text,
 	}
 	if req.target != nil {
@@ -105,9 +106,9 @@ func (req *exportRequest) rejectPanic(via transport, recovered any) *rejection {
 // reject counts items as rejected and returns rej. Retryable rejections refund rate limit tokens.
 func (req *exportRequest) reject(rej *rejection, items int) *rejection {
 	if req.target != nil {
-		req.target.rejected.add(rej.reason, items)
+		req.target.counts.addRejected(req.tenant, rej.reason, items)
 	} else {
-		req.rcv.unrouted.add(rej.reason, items)
+		req.rcv.unrouted.addRejected(req.tenant, rej.reason, items)
 	}
 	switch reason := reasonOf(rej.reason); {
 	case rej.counted, req.tenant == "":

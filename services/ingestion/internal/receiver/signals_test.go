@@ -88,8 +88,8 @@ func TestSizeLimitIsExact(t *testing.T) {
 			require.Equal(t, code, resp.StatusCode, text)
 		}
 	}
-	require.EqualValues(t, 3, r.Rejected(otlp.SignalTraces)[0].GetItems())
-	require.Equal(t, "too_large", r.Rejected(otlp.SignalTraces)[0].GetReason())
+	require.EqualValues(t, 3, r.rejected(otlp.SignalTraces)[0].GetItems())
+	require.Equal(t, "too_large", r.rejected(otlp.SignalTraces)[0].GetReason())
 	require.Zero(t, r.deps.Admission.InFlightBytes())
 }
 

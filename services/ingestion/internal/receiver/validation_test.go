@@ -64,8 +64,8 @@ func TestInvalidLogsAndPointsAreRejectedIndividually(t *testing.T) {
 			resp, text := r.Do(t, http.MethodPost, "/v1/"+c.signal.String(), typeProtobuf, "gzip", ingesttest.Gzip(t, b))
 			require.Equal(t, http.StatusOK, resp.StatusCode, text)
 			require.Contains(t, text, c.field)
-			require.EqualValues(t, 2, r.signals[c.signal].rejected.items[c.reason])
-			clear(r.signals[c.signal].rejected.items)
+			require.EqualValues(t, 2, r.signals[c.signal].counts.total.rejected[c.reason])
+			clear(r.signals[c.signal].counts.total.rejected)
 			require.Zero(t, r.signals[c.signal].queue.WAL().Stats().Records, "no valid items to store")
 		})
 	}

@@ -54,7 +54,7 @@ func TestInvalidZipkinSpanIsRejectedIndividually(t *testing.T) {
 	require.Equal(t, http.StatusAccepted, resp.StatusCode, text)
 	require.Equal(t, 1, (<-sink.Got).Items)
 	require.EqualValues(t, 1, r.deps.Queues[otlp.SignalTraces].WAL().Stats().Total)
-	require.Equal(t, map[string]uint64{"span_id": 1}, r.signals[0].rejected.items)
+	require.Equal(t, map[string]uint64{"span_id": 1}, r.signals[0].counts.total.rejected)
 }
 
 func TestMalformedZipkinRequests(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -89,6 +90,15 @@ func (r *Router) Load(text []byte) error {
 
 // Streams returns the streams, indexed by signal.
 func (r *Router) Streams() []*Stream { return r.streams }
+
+// Tenants returns the default tenant and all others that have sent data, sorted.
+func (r *Router) Tenants() (all []string) {
+	for _, st := range r.streams {
+		all = append(all, st.queue.Tenants()...)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
 
 // TrimBacklogs enforces the backlog limit of every external destination. Call it periodically.
 func (r *Router) TrimBacklogs() {

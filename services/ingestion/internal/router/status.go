@@ -21,7 +21,7 @@ func (s *Stream) reportPushError(b handoff.Batch, err error) {
 	if handoff.IsPermanent(err) {
 		f = fault.Finding{
 			Class: ingestionv1.FaultClass_FAULT_CLASS_RESPONSE, Kind: fault.Rejected, Items: uint64(b.Items),
-			Text: fmt.Sprintf("batch rejected permanently: %v", err),
+			Tenant: b.Tenant, Text: fmt.Sprintf("batch rejected permanently: %v", err),
 		}
 	}
 	s.report(f)
@@ -94,5 +94,8 @@ func (s *Stream) Partitioned() bool {
 // Pipelines returns the active pipelines by destination. The caller must not modify them.
 func (s *Stream) Pipelines() map[string]*pipeline.Set { return s.history.sets() }
 
-// Sent returns the totals accepted by the consuming service while the signal had no pipelines.
-func (s *Stream) Sent() (items, bytes uint64) { return s.sentItems.Load(), s.sentBytes.Load() }
+// Sent returns the totals dispatched for a tenant since startup, measured before any pipeline.
+func (s *Stream) Sent(tenant string) (items, bytes uint64) {
+	sent := s.sent.Peek(tenant)
+	return sent.items.Load(), sent.bytes.Load()
+}

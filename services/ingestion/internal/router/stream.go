@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/wal"
+	"github.com/triflow/triflow/pkg/tenant"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 	"github.com/triflow/triflow/services/ingestion/internal/pipeline"
 	"github.com/triflow/triflow/services/ingestion/internal/queue"
@@ -29,14 +31,17 @@ type Stream struct {
 	runner     *pipelineRunner
 	routes     atomic.Pointer[[]*Route]
 	dispatched atomic.Uint64 // cumulative item count of the last batch pushed
-	sentItems  atomic.Uint64
-	sentBytes  atomic.Uint64
+	sent       *tenant.Map[*sentCounts]
 }
+
+// sentCounts holds the dispatched requests of one tenant, measured before any pipeline.
+type sentCounts struct{ items, bytes atomic.Uint64 }
 
 func newStream(opts *Options, signal otlp.Signal, q *queue.Queue, to handoff.Consumer) (_ *Stream, err error) {
 	log := q.WAL()
 	st := &Stream{
 		Signal: signal, opts: opts, queue: q, wal: log, consumer: to,
+		sent:    tenant.NewMap(func() *sentCounts { return new(sentCounts) }),
 		history: versionHistory{file: filepath.Join(opts.Dir, signal.String()+".pipelines.json"), walID: log.ID(), log: opts.Log},
 	}
 	st.history.restore(log.Stats().Position, signal, opts.LookupEnv)
@@ -66,16 +71,15 @@ func (s *Stream) Push(ctx context.Context, b handoff.Batch) error {
 	var err error
 	if s.runner.pipelinesAt(b.Position) == nil {
 		s.ledger.record(b.Position, pipeline.ItemCounts{Routed: uint64(b.Items)})
-		items, bytes := uint64(b.Items), uint64(len(b.Payload))
-		if err = s.consumer.Push(ctx, b); err == nil {
-			s.sentItems.Add(items)
-			s.sentBytes.Add(bytes)
-		}
+		err = s.consumer.Push(ctx, b)
 	} else {
 		err = s.runner.push(ctx, []handoff.Batch{b}, s.consumer)
 	}
 	switch {
 	case err == nil:
+		sent := s.sent.Get(b.Tenant)
+		sent.items.Add(uint64(b.Items))
+		sent.bytes.Add(uint64(len(b.Payload)))
 		s.dispatched.Store(b.TotalItems)
 	case handoff.IsPermanent(err):
 		s.ledger.reject(b.Position)
@@ -95,4 +99,15 @@ func (s *Stream) Ledger() *ingestionv1.SignalLedger {
 		Signal: queue.ProtoSignal(s.Signal), Accepted: stats.Total, Done: done, Backlog: stats.Total - dispatched,
 		WalBytes: uint64(stats.Bytes), Lost: stats.LostWeight,
 	}
+}
+
+// TenantLedger is like Ledger but counts the items of one tenant.
+func (s *Stream) TenantLedger(name string) *ingestionv1.SignalLedger {
+	l := s.Ledger()
+	if slices.Equal(s.queue.Tenants(), []string{name}) {
+		return l // also accounts for corrupt records, whose tenant is unknown
+	}
+	c := s.queue.Counts(name)
+	l.Accepted, l.Done, l.Backlog, l.Lost = c.Accepted, c.Done, c.Accepted-c.Read, min(l.GetLost(), c.Accepted)
+	return l
 }

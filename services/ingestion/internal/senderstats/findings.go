@@ -94,6 +94,6 @@ func (r *row) finding(kind string, items uint64, text string) fault.Finding {
 	}
 	return fault.Finding{
 		Class: class, Kind: kind, Subject: r.tenant + "/" + r.service, Signal: r.signal, Items: items,
-		Text: text + ", from " + r.address,
+		Tenant: r.tenant, Text: text + ", from " + r.address,
 	}
 }

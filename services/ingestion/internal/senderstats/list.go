@@ -3,8 +3,10 @@ package senderstats
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/entity"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
@@ -14,9 +16,11 @@ var ErrCursor = errors.New("invalid or expired; request the first page again")
 
 // Query selects a page of senders.
 type Query struct {
-	// Signal, Tenant and Service are optional filters.
+	// Signal, Tenant and Service are optional filters. Service is a name or an ID.
 	Signal          handoffv1.Signal
 	Tenant, Service string
+	// Shared adds the senders whose tenant is unknown.
+	Shared bool
 	// Cursor comes from the previous page. It is empty for the first page.
 	Cursor string
 	// Limit is the page size, at least 1.
@@ -25,7 +29,7 @@ type Query struct {
 
 func (q *Query) matches(r *row) bool {
 	return (q.Signal == handoffv1.Signal_SIGNAL_UNSPECIFIED || q.Signal == r.signal) &&
-		(q.Tenant == "" || q.Tenant == r.tenant) && (q.Service == "" || q.Service == r.service)
+		(q.Tenant == "" || q.Tenant == r.tenant || q.Shared && r.tenant == "") && entity.MatchService(q.Service, r.service)
 }
 
 // snapshots preserves the row order of paginated listings. Without it a client would miss senders
@@ -65,7 +69,9 @@ func (t *Tracker) selectRows(q *Query) (rows []*row, list uint64, at int, err er
 			return nil, 0, 0, fmt.Errorf("cursor %q: %w", q.Cursor, ErrCursor)
 		}
 		rows, known := t.snapshots.get(list)
-		if !known || at < 0 || at >= len(rows) {
+		// Clients can forge the cursor of a listing that belongs to another tenant.
+		foreign := slices.ContainsFunc(rows, func(r *row) bool { return !q.matches(r) })
+		if !known || foreign || at < 0 || at >= len(rows) {
 			return nil, 0, 0, fmt.Errorf("cursor %q: %w", q.Cursor, ErrCursor)
 		}
 		return rows, list, at, nil

@@ -1,6 +1,7 @@
 package senderstats_test
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -83,4 +84,23 @@ func TestInvalidCursor(t *testing.T) {
 		_, _, err = b.List(start, senderstats.Query{Limit: 1, Cursor: cursor})
 		require.ErrorIs(t, err, senderstats.ErrCursor, cursor)
 	}
+}
+
+func TestTenantsAreIsolated(t *testing.T) {
+	limits := senderstats.DefaultLimits()
+	limits.Unidentified = 6
+	b := senderstats.NewTracker(limits)
+	for i := range 20 {
+		name := "globex"
+		if i < 2 {
+			name = "acme"
+		}
+		b.RecordUnparsed(start, senderstats.Unparsed{Tenant: name, Address: fmt.Sprint(i)})
+	}
+	require.Zero(t, b.Evicted("acme"))
+	_, next, err := b.List(start, senderstats.Query{Tenant: "acme", Limit: 1})
+	require.NoError(t, err)
+	require.NotEmpty(t, next, "a tenant within its share keeps its rows")
+	_, _, err = b.List(start, senderstats.Query{Tenant: "globex", Limit: 1, Cursor: next})
+	require.ErrorIs(t, err, senderstats.ErrCursor)
 }

@@ -77,7 +77,8 @@ func (e *ewma) add(d time.Duration) {
 // ServiceStats aggregates all senders of one service and signal.
 type ServiceStats struct {
 	Signal  handoffv1.Signal
-	Service string
+	Tenant  string
+	Service string // ID
 	// The counters cover the senders still tracked. FutureItems counts items with future
 	// timestamps, and Bytes the size of accepted resources.
 	Batches, Items, Accepted, FutureItems, Bytes uint64
@@ -87,8 +88,8 @@ type ServiceStats struct {
 }
 
 type serviceKey struct {
-	signal  handoffv1.Signal
-	service string
+	signal          handoffv1.Signal
+	tenant, service string
 }
 
 // rowsPerLock limits how long aggregation blocks Record.
@@ -99,26 +100,28 @@ type sum struct {
 	lags histogram
 }
 
-// ServiceStats returns statistics sorted by signal and service. It takes a few microseconds per
-// sender.
-func (tr *Tracker) ServiceStats(now time.Time) []ServiceStats {
-	sums, delivery := tr.sums(now)
+// ServiceStats returns the statistics of the senders that match the filters of q, sorted by signal
+// and service. It takes a few microseconds per sender.
+func (tr *Tracker) ServiceStats(now time.Time, q Query) []ServiceStats {
+	sums, delivery := tr.sums(now, &q)
 	keys := slices.SortedFunc(maps.Keys(sums), func(x, y serviceKey) int {
-		return cmp.Or(cmp.Compare(x.signal, y.signal), cmp.Compare(x.service, y.service))
+		return cmp.Or(cmp.Compare(x.signal, y.signal), cmp.Compare(x.service, y.service), cmp.Compare(x.tenant, y.tenant))
 	})
 	all := make([]ServiceStats, len(keys))
 	for i, k := range keys {
 		s := sums[k]
 		all[i] = ServiceStats{
-			Signal: k.signal, Service: k.service, Batches: s.batches, Items: s.items, Accepted: s.accepted, FutureItems: s.futureItems, Bytes: s.bytes,
+			Signal: k.signal, Tenant: k.tenant, Service: k.service,
+			Batches: s.batches, Items: s.items, Accepted: s.accepted, FutureItems: s.futureItems, Bytes: s.bytes,
 			Lag: s.lags.proto(), Quality: s.quality(&s.lags, delivery[k.signal]),
 		}
 	}
 	return all
 }
 
-func (tr *Tracker) sums(now time.Time) (map[serviceKey]*sum, map[handoffv1.Signal]ewma) {
+func (tr *Tracker) sums(now time.Time, q *Query) (map[serviceKey]*sum, map[handoffv1.Signal]ewma) {
 	rows, delivery := tr.snapshot()
+	rows = slices.DeleteFunc(rows, func(r *row) bool { return !q.matches(r) })
 	sums := map[serviceKey]*sum{}
 	for chunk := range slices.Chunk(rows, rowsPerLock) {
 		tr.accumulate(sums, chunk, now)
@@ -136,7 +139,7 @@ func (tr *Tracker) accumulate(sums map[serviceKey]*sum, rows []*row, now time.Ti
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 	for _, r := range rows {
-		k := serviceKey{r.signal, r.service}
+		k := serviceKey{r.signal, r.tenant, r.service}
 		s := sums[k]
 		if s == nil {
 			s = &sum{}

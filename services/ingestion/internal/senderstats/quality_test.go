@@ -42,7 +42,7 @@ func TestLag(t *testing.T) {
 			}
 			near(test.p50, lag.GetP50().AsDuration())
 			near(test.p99, lag.GetP99().AsDuration())
-			require.Equal(t, test.futureItems, b.ServiceStats(start)[0].FutureItems)
+			require.Equal(t, test.futureItems, b.ServiceStats(start, senderstats.Query{})[0].FutureItems)
 			require.Nil(t, onlySender(t, b, start.Add(3*time.Minute)).GetLag(), "the window has expired")
 		})
 	}
@@ -151,7 +151,7 @@ func TestServiceStatsMergeSenders(t *testing.T) {
 	in.Address, in.Request = "10.0.0.2", request(t, resourceSpans("cart", span(start.Add(-time.Second)), &tracev1.Span{}))
 	b.Record(start, in)
 
-	all := b.ServiceStats(start)
+	all := b.ServiceStats(start, senderstats.Query{})
 	require.Len(t, all, 2)
 	cart := all[0]
 	require.Equal(t, "cart", cart.Service)
@@ -159,7 +159,7 @@ func TestServiceStatsMergeSenders(t *testing.T) {
 	require.EqualValues(t, 2, cart.Lag.GetItems())
 	require.InDelta(t, 2./3, cart.Quality.GetAccuracy(), 1e-9)
 	require.Equal(t, "stock", all[1].Service)
-	require.Empty(t, senderstats.NewTracker(senderstats.DefaultLimits()).ServiceStats(start))
+	require.Empty(t, senderstats.NewTracker(senderstats.DefaultLimits()).ServiceStats(start, senderstats.Query{}))
 }
 
 func TestFutureTimestampTolerance(t *testing.T) {
@@ -171,5 +171,5 @@ func TestFutureTimestampTolerance(t *testing.T) {
 		Items: 1, Text: "1 items have timestamps up to 1h0m0s in the future, from 10.0.0.1",
 	}}, found)
 	require.EqualValues(t, 2, onlySender(t, b, start).GetFutureItems())
-	require.EqualValues(t, 2, b.ServiceStats(start)[0].FutureItems)
+	require.EqualValues(t, 2, b.ServiceStats(start, senderstats.Query{})[0].FutureItems)
 }

@@ -9,14 +9,12 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/truncate"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
-
-// unknownService is the default service name in the OpenTelemetry semantic conventions.
-const unknownService = "unknown_service"
 
 // String length limits, in bytes.
 const (
@@ -30,7 +28,8 @@ type row struct {
 	key         string
 	signal      handoffv1.Signal
 	tenant      string
-	service     string
+	service     string // ID
+	streamName  string // see ServiceOf
 	sdk         string
 	address     string
 	credential  string
@@ -43,16 +42,12 @@ type row struct {
 }
 
 // appendKey appends the identity of a sender to key.
-func appendKey(key []byte, b *Batch, s *otlp.Source) []byte {
+func appendKey(key []byte, b *Batch, s *otlp.Source, service entity.Service) []byte {
 	key = append(key, byte(b.Request.Signal))
 	key = appendText(key, b.Tenant)
 	key = appendText(key, b.Address)
 	key = appendText(key, b.Credential)
-	if len(s.Service) == 0 {
-		key = appendText(key, unknownService)
-	} else {
-		key = appendText(key, s.Service)
-	}
+	key = appendText(appendText(appendText(key, service.Name), service.Namespace), service.Environment)
 	key = appendText(key, s.SDKLanguage)
 	key = appendText(key, s.SDKName)
 	return appendText(key, s.SDKVersion)
@@ -66,11 +61,15 @@ func appendText[T string | []byte](key []byte, text T) []byte {
 }
 
 // newRow creates a row, copying all strings out of the request.
-func newRow(key string, now time.Time, b *Batch, s *otlp.Source) *row {
+func newRow(key string, now time.Time, b *Batch, s *otlp.Source, service entity.Service) *row {
 	r := &row{
 		key: key, signal: signalOf(b.Request), first: now, last: now,
 		tenant: truncate.Valid(b.Tenant, maxName), address: truncate.Valid(b.Address, maxName), credential: truncate.Valid(b.Credential, maxName),
-		service: ServiceOf(s),
+		streamName: ServiceOf(s),
+		service: entity.Service{
+			Name: truncate.Valid(service.Name, maxName), Namespace: truncate.Valid(service.Namespace, maxName),
+			Environment: truncate.Valid(service.Environment, maxName),
+		}.ID(),
 	}
 	var sdk []string
 	for _, part := range [][]byte{s.SDKLanguage, s.SDKName, s.SDKVersion} {
@@ -82,10 +81,10 @@ func newRow(key string, now time.Time, b *Batch, s *otlp.Source) *row {
 	return r
 }
 
-// ServiceOf returns the service name under which a source is tracked.
+// ServiceOf returns the service name under which the streams of a source are tracked.
 func ServiceOf(s *otlp.Source) string {
 	if len(s.Service) == 0 {
-		return unknownService
+		return entity.UnknownService
 	}
 	return truncate.Valid(string(s.Service), maxName)
 }
@@ -141,7 +140,8 @@ func (r *row) proto(now time.Time, delivery ewma) *ingestionv1.Sender {
 	var lags histogram
 	r.lags.mergeInto(&lags, now)
 	s := &ingestionv1.Sender{
-		Signal: r.signal, Tenant: r.tenant, Service: r.service, Sdk: r.sdk, Address: r.address, Credential: r.credential,
+		Signal: r.signal, Tenant: r.tenant, Service: entity.ServiceName(r.service), ServiceId: r.service,
+		Sdk: r.sdk, Address: r.address, Credential: r.credential,
 		FirstTime: timestamppb.New(r.first), LastTime: timestamppb.New(r.last),
 		Batches: r.batches, Accepted: r.accepted, Sample: r.sample, Lag: lags.proto(), Quality: r.quality(&lags, delivery), FutureItems: r.futureItems,
 	}

@@ -2,9 +2,11 @@ package senderstats
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/otlp"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	"github.com/triflow/triflow/services/ingestion/internal/fault"
@@ -51,7 +53,9 @@ type Tracker struct {
 	delivery     map[handoffv1.Signal]ewma
 	snapshots    snapshots
 	batches      uint64
-	key          []byte // scratch space for lookups
+	key          []byte      // scratch space for lookups
+	resources    otlp.Groups // scratch space for Record
+	entities     entity.Cache
 }
 
 // streamKey identifies a stream. It omits the address, which may change.
@@ -80,12 +84,13 @@ func (t *Tracker) Record(now time.Time, batch Batch) []fault.Finding {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.batches++
+	batch.Request.Resources(&t.resources)
 	for i := range sources {
 		s := &sources[i]
 		if s.Items == 0 {
 			continue
 		}
-		r := t.row(now, &batch, s)
+		r := t.row(now, &batch, s, t.entities.Resolve(&t.resources, int32(i)).Service)
 		r.countBatch(t.batches)
 		r.items += uint64(s.Items)
 		r.invalid += uint64(s.Rejected)
@@ -106,16 +111,17 @@ func (t *Tracker) Record(now time.Time, batch Batch) []fault.Finding {
 			found = t.checkSequence(found, now, r, mark)
 		}
 	}
+	t.resources.Bytes = nil
 	return found
 }
 
 // row finds or creates the row of a source and marks it as most recent.
-func (t *Tracker) row(now time.Time, batch *Batch, s *otlp.Source) *row {
-	t.key = appendKey(t.key[:0], batch, s)
+func (t *Tracker) row(now time.Time, batch *Batch, s *otlp.Source, service entity.Service) *row {
+	t.key = appendKey(t.key[:0], batch, s, service)
 	if r := t.services.find(now, t.key); r != nil {
 		return r
 	}
-	return t.services.put(newRow(string(t.key), now, batch, s))
+	return t.services.put(newRow(string(t.key), now, batch, s, service))
 }
 
 // checkSequence appends the findings for one sequence marker. Malformed stream IDs are ignored.
@@ -123,7 +129,7 @@ func (t *Tracker) checkSequence(found []fault.Finding, now time.Time, r *row, ma
 	if len(mark.Stream) != streamIDLen {
 		return found
 	}
-	k := streamKey{tenant: r.tenant, service: r.service, stream: [streamIDLen]byte(mark.Stream)}
+	k := streamKey{tenant: r.tenant, service: r.streamName, stream: [streamIDLen]byte(mark.Stream)}
 	f := t.streams.Observe(now, k, r, mark.First, mark.Count)
 	r.sequenced++
 	if f.IsDuplicate() {
@@ -167,11 +173,24 @@ func (t *Tracker) RecordDelivery(signal handoffv1.Signal, delay time.Duration) {
 	t.delivery[signal] = m
 }
 
-// Evicted returns the number of rows evicted so far.
-func (t *Tracker) Evicted() uint64 {
+// Evicted returns the number of a tenant's rows evicted so far.
+func (t *Tracker) Evicted(tenant string) uint64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.services.evicted + t.unidentified.evicted
+	return t.services.tenants[tenant].evicted + t.unidentified.tenants[tenant].evicted
+}
+
+// DeleteSamples discards the samples of a tenant's rejected items of one signal.
+func (t *Tracker) DeleteSamples(tenant string, signal handoffv1.Signal) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.entities.Clear()
+	// Snapshots can hold rows that were evicted since.
+	for _, r := range append(slices.Concat(t.snapshots.lists[:]...), t.recentRows()...) {
+		if r.tenant == tenant && r.signal == signal {
+			r.sample = nil
+		}
+	}
 }
 
 // Streams returns the cumulative findings of all streams.

@@ -91,7 +91,7 @@ func TestLeastRecentSenderIsEvicted(t *testing.T) {
 		b.Record(start.Add(time.Duration(i)*time.Second), batch(t, resourceSpans(service, span(start))))
 	}
 	require.Equal(t, []string{"c", "a"}, services(senders(t, b, start)))
-	require.EqualValues(t, 1, b.Evicted())
+	require.EqualValues(t, 1, b.Evicted("default"))
 }
 
 func TestRejectedItemsAreReported(t *testing.T) {
@@ -204,7 +204,7 @@ func TestConcurrentUse(t *testing.T) {
 				b.Record(start, in)
 				b.RecordDelivery(handoffv1.Signal_SIGNAL_TRACES, time.Second)
 			}
-			b.ServiceStats(start)
+			b.ServiceStats(start, senderstats.Query{})
 			b.Expire(start)
 			_, _, err := b.List(start, senderstats.Query{Limit: 3})
 			require.NoError(t, err)
@@ -262,6 +262,6 @@ func BenchmarkServiceStats(b *testing.B) {
 	tracker.Record(start, manySources(b, 5000))
 	b.ReportAllocs()
 	for b.Loop() {
-		tracker.ServiceStats(start)
+		tracker.ServiceStats(start, senderstats.Query{})
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/truncate"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
@@ -37,7 +38,7 @@ func (t *Tracker) RecordUnparsed(now time.Time, u Unparsed) {
 	r := t.unidentified.find(now, t.key)
 	if r == nil {
 		r = t.unidentified.put(&row{
-			key: string(t.key), signal: u.Signal, first: now, last: now, service: unknownService, sdk: agent,
+			key: string(t.key), signal: u.Signal, first: now, last: now, service: entity.UnknownService, sdk: agent,
 			tenant: truncate.Valid(u.Tenant, maxName), address: truncate.Valid(u.Address, maxName), credential: truncate.Valid(u.Credential, maxName),
 		})
 	}

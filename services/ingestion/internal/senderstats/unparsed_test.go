@@ -34,6 +34,6 @@ func TestUnidentifiedSendersDoNotEvictServices(t *testing.T) {
 	require.Len(t, again.GetRejected(), 2)
 	require.Equal(t, "too much", again.GetSample().GetText())
 	require.True(t, again.GetLastTime().AsTime().Equal(start.Add(time.Minute)))
-	require.EqualValues(t, 3, b.Evicted())
-	require.Len(t, b.ServiceStats(start), 2, "unidentified senders have no service statistics")
+	require.EqualValues(t, 3, b.Evicted("default"))
+	require.Len(t, b.ServiceStats(start, senderstats.Query{}), 2, "unidentified senders have no service statistics")
 }

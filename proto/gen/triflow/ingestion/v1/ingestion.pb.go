@@ -600,9 +600,10 @@ type SignalLedger struct {
 	Rejected []*RejectedCount `protobuf:"bytes,5,rep,name=rejected,proto3" json:"rejected,omitempty"`
 	// Export requests served since startup, rejected ones included.
 	Requests uint64 `protobuf:"varint,6,opt,name=requests,proto3" json:"requests,omitempty"`
-	// WAL size on disk.
+	// Size on disk of the WAL, which all tenants share. Requires cluster access.
 	WalBytes uint64 `protobuf:"varint,7,opt,name=wal_bytes,json=walBytes,proto3" json:"wal_bytes,omitempty"`
-	// Items lost to WAL corruption since startup, estimated from the adjacent records.
+	// Items lost to WAL corruption since startup, estimated from the adjacent records. Their
+	// tenant is unknown, so they are reported to every tenant that has sent the signal.
 	Lost          uint64 `protobuf:"varint,8,opt,name=lost,proto3" json:"lost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -699,7 +700,7 @@ type RejectedCount struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// For an item: trace_id, span_id, parent_id, utf8, depth, count, buckets or value. For a request:
 	// malformed, too_large, unsupported, rate, overload, full, draining, not_stored, deadline,
-	// canceled, unauthenticated, forbidden or internal.
+	// canceled, unauthenticated, forbidden, tenant_limit or internal.
 	Reason string `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Items rejected; a request that cannot be read counts as one.
 	Items         uint64 `protobuf:"varint,2,opt,name=items,proto3" json:"items,omitempty"`
@@ -756,9 +757,9 @@ type ListSendersRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Filter by signal. UNSPECIFIED matches all.
 	Signal v1.Signal `protobuf:"varint,1,opt,name=signal,proto3,enum=triflow.handoff.v1.Signal" json:"signal,omitempty"`
-	// Filter by tenant. Empty matches all.
+	// If set, it must be the caller's tenant.
 	Tenant string `protobuf:"bytes,2,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	// Filter by service. Empty matches all.
+	// Filter by service name or ID. Empty matches all.
 	Service string `protobuf:"bytes,3,opt,name=service,proto3" json:"service,omitempty"`
 	// Page size, 1 to 1000. Defaults to 100.
 	PageSize int32 `protobuf:"varint,4,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
@@ -931,7 +932,9 @@ type Sender struct {
 	Lag     *Lag     `protobuf:"bytes,13,opt,name=lag,proto3" json:"lag,omitempty"`
 	Quality *Quality `protobuf:"bytes,14,opt,name=quality,proto3" json:"quality,omitempty"`
 	// Accepted items with a future timestamp, which indicates that the sender's clock is ahead.
-	FutureItems   uint64 `protobuf:"varint,15,opt,name=future_items,json=futureItems,proto3" json:"future_items,omitempty"`
+	FutureItems uint64 `protobuf:"varint,15,opt,name=future_items,json=futureItems,proto3" json:"future_items,omitempty"`
+	// Service name qualified by namespace and environment.
+	ServiceId     string `protobuf:"bytes,16,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1071,6 +1074,13 @@ func (x *Sender) GetFutureItems() uint64 {
 	return 0
 }
 
+func (x *Sender) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
+}
+
 // RejectedItem is an example of a rejection.
 type RejectedItem struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -1151,6 +1161,96 @@ func (x *RejectedItem) GetItem() string {
 	return ""
 }
 
+// DeleteSamplesRequest selects the samples of one signal.
+type DeleteSamplesRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Signal        v1.Signal              `protobuf:"varint,1,opt,name=signal,proto3,enum=triflow.handoff.v1.Signal" json:"signal,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteSamplesRequest) Reset() {
+	*x = DeleteSamplesRequest{}
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteSamplesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteSamplesRequest) ProtoMessage() {}
+
+func (x *DeleteSamplesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteSamplesRequest.ProtoReflect.Descriptor instead.
+func (*DeleteSamplesRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *DeleteSamplesRequest) GetSignal() v1.Signal {
+	if x != nil {
+		return x.Signal
+	}
+	return v1.Signal(0)
+}
+
+// DeleteSamplesResponse reports which instances deleted their samples.
+type DeleteSamplesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Coverage      *Coverage              `protobuf:"bytes,15,opt,name=coverage,proto3" json:"coverage,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteSamplesResponse) Reset() {
+	*x = DeleteSamplesResponse{}
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteSamplesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteSamplesResponse) ProtoMessage() {}
+
+func (x *DeleteSamplesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteSamplesResponse.ProtoReflect.Descriptor instead.
+func (*DeleteSamplesResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *DeleteSamplesResponse) GetCoverage() *Coverage {
+	if x != nil {
+		return x.Coverage
+	}
+	return nil
+}
+
 // Lag is a distribution of delays.
 type Lag struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1164,7 +1264,7 @@ type Lag struct {
 
 func (x *Lag) Reset() {
 	*x = Lag{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[9]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1176,7 +1276,7 @@ func (x *Lag) String() string {
 func (*Lag) ProtoMessage() {}
 
 func (x *Lag) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[9]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1189,7 +1289,7 @@ func (x *Lag) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lag.ProtoReflect.Descriptor instead.
 func (*Lag) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{9}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Lag) GetP50() *durationpb.Duration {
@@ -1233,7 +1333,7 @@ type Quality struct {
 
 func (x *Quality) Reset() {
 	*x = Quality{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[10]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1245,7 +1345,7 @@ func (x *Quality) String() string {
 func (*Quality) ProtoMessage() {}
 
 func (x *Quality) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[10]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1258,7 +1358,7 @@ func (x *Quality) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quality.ProtoReflect.Descriptor instead.
 func (*Quality) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{10}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Quality) GetCompleteness() float64 {
@@ -1294,7 +1394,7 @@ type ListQualityRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Filter by signal. UNSPECIFIED matches all.
 	Signal v1.Signal `protobuf:"varint,1,opt,name=signal,proto3,enum=triflow.handoff.v1.Signal" json:"signal,omitempty"`
-	// Filter by service. Empty matches all.
+	// Filter by service name or ID. Empty matches all.
 	Service       string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1302,7 +1402,7 @@ type ListQualityRequest struct {
 
 func (x *ListQualityRequest) Reset() {
 	*x = ListQualityRequest{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[11]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1314,7 +1414,7 @@ func (x *ListQualityRequest) String() string {
 func (*ListQualityRequest) ProtoMessage() {}
 
 func (x *ListQualityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[11]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1327,7 +1427,7 @@ func (x *ListQualityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQualityRequest.ProtoReflect.Descriptor instead.
 func (*ListQualityRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{11}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListQualityRequest) GetSignal() v1.Signal {
@@ -1355,7 +1455,7 @@ type ListQualityResponse struct {
 
 func (x *ListQualityResponse) Reset() {
 	*x = ListQualityResponse{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[12]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1367,7 +1467,7 @@ func (x *ListQualityResponse) String() string {
 func (*ListQualityResponse) ProtoMessage() {}
 
 func (x *ListQualityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[12]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1380,7 +1480,7 @@ func (x *ListQualityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQualityResponse.ProtoReflect.Descriptor instead.
 func (*ListQualityResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{12}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListQualityResponse) GetServices() []*ServiceQuality {
@@ -1403,17 +1503,19 @@ type ServiceQuality struct {
 	Signal  v1.Signal              `protobuf:"varint,1,opt,name=signal,proto3,enum=triflow.handoff.v1.Signal" json:"signal,omitempty"`
 	Service string                 `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
 	// Received items, including rejected ones, and accepted items with a future timestamp.
-	Items         uint64   `protobuf:"varint,3,opt,name=items,proto3" json:"items,omitempty"`
-	FutureItems   uint64   `protobuf:"varint,4,opt,name=future_items,json=futureItems,proto3" json:"future_items,omitempty"`
-	Lag           *Lag     `protobuf:"bytes,5,opt,name=lag,proto3" json:"lag,omitempty"`
-	Quality       *Quality `protobuf:"bytes,6,opt,name=quality,proto3" json:"quality,omitempty"`
+	Items       uint64   `protobuf:"varint,3,opt,name=items,proto3" json:"items,omitempty"`
+	FutureItems uint64   `protobuf:"varint,4,opt,name=future_items,json=futureItems,proto3" json:"future_items,omitempty"`
+	Lag         *Lag     `protobuf:"bytes,5,opt,name=lag,proto3" json:"lag,omitempty"`
+	Quality     *Quality `protobuf:"bytes,6,opt,name=quality,proto3" json:"quality,omitempty"`
+	// Service name qualified by namespace and environment.
+	ServiceId     string `protobuf:"bytes,7,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ServiceQuality) Reset() {
 	*x = ServiceQuality{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[13]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1425,7 +1527,7 @@ func (x *ServiceQuality) String() string {
 func (*ServiceQuality) ProtoMessage() {}
 
 func (x *ServiceQuality) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[13]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1438,7 +1540,7 @@ func (x *ServiceQuality) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceQuality.ProtoReflect.Descriptor instead.
 func (*ServiceQuality) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{13}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ServiceQuality) GetSignal() v1.Signal {
@@ -1483,16 +1585,25 @@ func (x *ServiceQuality) GetQuality() *Quality {
 	return nil
 }
 
-// ListTenantsRequest has no fields.
+func (x *ServiceQuality) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
+}
+
+// ListTenantsRequest selects tenants.
 type ListTenantsRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Whether to list all tenants instead of the caller's. Requires cluster access.
+	AllTenants    bool `protobuf:"varint,1,opt,name=all_tenants,json=allTenants,proto3" json:"all_tenants,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListTenantsRequest) Reset() {
 	*x = ListTenantsRequest{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[14]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1504,7 +1615,7 @@ func (x *ListTenantsRequest) String() string {
 func (*ListTenantsRequest) ProtoMessage() {}
 
 func (x *ListTenantsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[14]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1517,10 +1628,17 @@ func (x *ListTenantsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsRequest.ProtoReflect.Descriptor instead.
 func (*ListTenantsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{14}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{16}
 }
 
-// ListTenantsResponse lists all known tenants.
+func (x *ListTenantsRequest) GetAllTenants() bool {
+	if x != nil {
+		return x.AllTenants
+	}
+	return false
+}
+
+// ListTenantsResponse lists tenants that have limits or recent requests.
 type ListTenantsResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Tenants []*Tenant              `protobuf:"bytes,1,rep,name=tenants,proto3" json:"tenants,omitempty"`
@@ -1533,7 +1651,7 @@ type ListTenantsResponse struct {
 
 func (x *ListTenantsResponse) Reset() {
 	*x = ListTenantsResponse{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[15]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1545,7 +1663,7 @@ func (x *ListTenantsResponse) String() string {
 func (*ListTenantsResponse) ProtoMessage() {}
 
 func (x *ListTenantsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[15]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1558,7 +1676,7 @@ func (x *ListTenantsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsResponse.ProtoReflect.Descriptor instead.
 func (*ListTenantsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{15}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListTenantsResponse) GetTenants() []*Tenant {
@@ -1603,7 +1721,7 @@ type Tenant struct {
 
 func (x *Tenant) Reset() {
 	*x = Tenant{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[16]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1615,7 +1733,7 @@ func (x *Tenant) String() string {
 func (*Tenant) ProtoMessage() {}
 
 func (x *Tenant) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[16]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1628,7 +1746,7 @@ func (x *Tenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tenant.ProtoReflect.Descriptor instead.
 func (*Tenant) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{16}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Tenant) GetName() string {
@@ -1703,7 +1821,7 @@ type ListDestinationsRequest struct {
 
 func (x *ListDestinationsRequest) Reset() {
 	*x = ListDestinationsRequest{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[17]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1715,7 +1833,7 @@ func (x *ListDestinationsRequest) String() string {
 func (*ListDestinationsRequest) ProtoMessage() {}
 
 func (x *ListDestinationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[17]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1728,7 +1846,7 @@ func (x *ListDestinationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDestinationsRequest.ProtoReflect.Descriptor instead.
 func (*ListDestinationsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{17}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{19}
 }
 
 // ListDestinationsResponse lists Triflow's own services first, then external backends.
@@ -1742,7 +1860,7 @@ type ListDestinationsResponse struct {
 
 func (x *ListDestinationsResponse) Reset() {
 	*x = ListDestinationsResponse{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[18]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1754,7 +1872,7 @@ func (x *ListDestinationsResponse) String() string {
 func (*ListDestinationsResponse) ProtoMessage() {}
 
 func (x *ListDestinationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[18]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1767,7 +1885,7 @@ func (x *ListDestinationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDestinationsResponse.ProtoReflect.Descriptor instead.
 func (*ListDestinationsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{18}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListDestinationsResponse) GetDestinations() []*Destination {
@@ -1819,7 +1937,7 @@ type Destination struct {
 
 func (x *Destination) Reset() {
 	*x = Destination{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[19]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1831,7 +1949,7 @@ func (x *Destination) String() string {
 func (*Destination) ProtoMessage() {}
 
 func (x *Destination) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[19]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1844,7 +1962,7 @@ func (x *Destination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destination.ProtoReflect.Descriptor instead.
 func (*Destination) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{19}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Destination) GetName() string {
@@ -1973,7 +2091,7 @@ type Endpoint struct {
 
 func (x *Endpoint) Reset() {
 	*x = Endpoint{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[20]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1985,7 +2103,7 @@ func (x *Endpoint) String() string {
 func (*Endpoint) ProtoMessage() {}
 
 func (x *Endpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[20]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1998,7 +2116,7 @@ func (x *Endpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Endpoint.ProtoReflect.Descriptor instead.
 func (*Endpoint) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{20}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Endpoint) GetAddress() string {
@@ -2101,7 +2219,7 @@ type ListRuntimeConfigsRequest struct {
 
 func (x *ListRuntimeConfigsRequest) Reset() {
 	*x = ListRuntimeConfigsRequest{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[21]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2113,7 +2231,7 @@ func (x *ListRuntimeConfigsRequest) String() string {
 func (*ListRuntimeConfigsRequest) ProtoMessage() {}
 
 func (x *ListRuntimeConfigsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[21]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2126,7 +2244,7 @@ func (x *ListRuntimeConfigsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRuntimeConfigsRequest.ProtoReflect.Descriptor instead.
 func (*ListRuntimeConfigsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{21}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{23}
 }
 
 // ListRuntimeConfigsResponse has one entry per configuration, or one per distinct state if
@@ -2141,7 +2259,7 @@ type ListRuntimeConfigsResponse struct {
 
 func (x *ListRuntimeConfigsResponse) Reset() {
 	*x = ListRuntimeConfigsResponse{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[22]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2153,7 +2271,7 @@ func (x *ListRuntimeConfigsResponse) String() string {
 func (*ListRuntimeConfigsResponse) ProtoMessage() {}
 
 func (x *ListRuntimeConfigsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[22]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2166,7 +2284,7 @@ func (x *ListRuntimeConfigsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRuntimeConfigsResponse.ProtoReflect.Descriptor instead.
 func (*ListRuntimeConfigsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{22}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListRuntimeConfigsResponse) GetSettings() []*RuntimeConfig {
@@ -2205,7 +2323,7 @@ type RuntimeConfig struct {
 
 func (x *RuntimeConfig) Reset() {
 	*x = RuntimeConfig{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[23]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2217,7 +2335,7 @@ func (x *RuntimeConfig) String() string {
 func (*RuntimeConfig) ProtoMessage() {}
 
 func (x *RuntimeConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[23]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2230,7 +2348,7 @@ func (x *RuntimeConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuntimeConfig.ProtoReflect.Descriptor instead.
 func (*RuntimeConfig) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{23}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RuntimeConfig) GetName() string {
@@ -2284,7 +2402,7 @@ type GetDataFlowRequest struct {
 
 func (x *GetDataFlowRequest) Reset() {
 	*x = GetDataFlowRequest{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[24]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2296,7 +2414,7 @@ func (x *GetDataFlowRequest) String() string {
 func (*GetDataFlowRequest) ProtoMessage() {}
 
 func (x *GetDataFlowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[24]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2309,7 +2427,7 @@ func (x *GetDataFlowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDataFlowRequest.ProtoReflect.Descriptor instead.
 func (*GetDataFlowRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{24}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{26}
 }
 
 // GetDataFlowResponse is the data flow graph.
@@ -2324,7 +2442,7 @@ type GetDataFlowResponse struct {
 
 func (x *GetDataFlowResponse) Reset() {
 	*x = GetDataFlowResponse{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[25]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2336,7 +2454,7 @@ func (x *GetDataFlowResponse) String() string {
 func (*GetDataFlowResponse) ProtoMessage() {}
 
 func (x *GetDataFlowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[25]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2349,7 +2467,7 @@ func (x *GetDataFlowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDataFlowResponse.ProtoReflect.Descriptor instead.
 func (*GetDataFlowResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{25}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *GetDataFlowResponse) GetNodes() []*FlowNode {
@@ -2387,7 +2505,7 @@ type FlowNode struct {
 
 func (x *FlowNode) Reset() {
 	*x = FlowNode{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[26]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2399,7 +2517,7 @@ func (x *FlowNode) String() string {
 func (*FlowNode) ProtoMessage() {}
 
 func (x *FlowNode) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[26]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2412,7 +2530,7 @@ func (x *FlowNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlowNode.ProtoReflect.Descriptor instead.
 func (*FlowNode) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{26}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *FlowNode) GetId() string {
@@ -2463,7 +2581,7 @@ type FlowEdge struct {
 
 func (x *FlowEdge) Reset() {
 	*x = FlowEdge{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[27]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2475,7 +2593,7 @@ func (x *FlowEdge) String() string {
 func (*FlowEdge) ProtoMessage() {}
 
 func (x *FlowEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[27]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2488,7 +2606,7 @@ func (x *FlowEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlowEdge.ProtoReflect.Descriptor instead.
 func (*FlowEdge) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{27}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *FlowEdge) GetFrom() string {
@@ -2583,7 +2701,7 @@ type ListFaultsRequest struct {
 
 func (x *ListFaultsRequest) Reset() {
 	*x = ListFaultsRequest{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[28]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2595,7 +2713,7 @@ func (x *ListFaultsRequest) String() string {
 func (*ListFaultsRequest) ProtoMessage() {}
 
 func (x *ListFaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[28]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2608,7 +2726,7 @@ func (x *ListFaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFaultsRequest.ProtoReflect.Descriptor instead.
 func (*ListFaultsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{28}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ListFaultsRequest) GetClass() FaultClass {
@@ -2645,7 +2763,7 @@ type ListFaultsResponse struct {
 
 func (x *ListFaultsResponse) Reset() {
 	*x = ListFaultsResponse{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[29]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2657,7 +2775,7 @@ func (x *ListFaultsResponse) String() string {
 func (*ListFaultsResponse) ProtoMessage() {}
 
 func (x *ListFaultsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[29]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2670,7 +2788,7 @@ func (x *ListFaultsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFaultsResponse.ProtoReflect.Descriptor instead.
 func (*ListFaultsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{29}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ListFaultsResponse) GetFaults() []*Fault {
@@ -2717,7 +2835,7 @@ type Fault struct {
 
 func (x *Fault) Reset() {
 	*x = Fault{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[30]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2729,7 +2847,7 @@ func (x *Fault) String() string {
 func (*Fault) ProtoMessage() {}
 
 func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[30]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2742,7 +2860,7 @@ func (x *Fault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fault.ProtoReflect.Descriptor instead.
 func (*Fault) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{30}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Fault) GetClass() FaultClass {
@@ -2835,7 +2953,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[31]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2847,7 +2965,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[31]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2860,7 +2978,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{31}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Receipt) GetInstance() string {
@@ -2923,7 +3041,7 @@ type CompareRequest struct {
 
 func (x *CompareRequest) Reset() {
 	*x = CompareRequest{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[32]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2935,7 +3053,7 @@ func (x *CompareRequest) String() string {
 func (*CompareRequest) ProtoMessage() {}
 
 func (x *CompareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[32]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2948,7 +3066,7 @@ func (x *CompareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequest.ProtoReflect.Descriptor instead.
 func (*CompareRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{32}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CompareRequest) GetReceipts() []*Receipt {
@@ -2969,7 +3087,7 @@ type CompareResponse struct {
 
 func (x *CompareResponse) Reset() {
 	*x = CompareResponse{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[33]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2981,7 +3099,7 @@ func (x *CompareResponse) String() string {
 func (*CompareResponse) ProtoMessage() {}
 
 func (x *CompareResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[33]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2994,7 +3112,7 @@ func (x *CompareResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareResponse.ProtoReflect.Descriptor instead.
 func (*CompareResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{33}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CompareResponse) GetConflicts() []*Receipt {
@@ -3040,7 +3158,7 @@ const file_triflow_ingestion_v1_ingestion_proto_rawDesc = "" +
 	"\asenders\x18\x01 \x03(\v2\x1c.triflow.ingestion.v1.SenderR\asenders\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x18\n" +
 	"\aevicted\x18\x03 \x01(\x04R\aevicted\x12:\n" +
-	"\bcoverage\x18\x0f \x01(\v2\x1e.triflow.ingestion.v1.CoverageR\bcoverage\"\xea\x04\n" +
+	"\bcoverage\x18\x0f \x01(\v2\x1e.triflow.ingestion.v1.CoverageR\bcoverage\"\x89\x05\n" +
 	"\x06Sender\x122\n" +
 	"\x06signal\x18\x01 \x01(\x0e2\x1a.triflow.handoff.v1.SignalR\x06signal\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x18\n" +
@@ -3060,13 +3178,19 @@ const file_triflow_ingestion_v1_ingestion_proto_rawDesc = "" +
 	"\x06sample\x18\f \x01(\v2\".triflow.ingestion.v1.RejectedItemR\x06sample\x12+\n" +
 	"\x03lag\x18\r \x01(\v2\x19.triflow.ingestion.v1.LagR\x03lag\x127\n" +
 	"\aquality\x18\x0e \x01(\v2\x1d.triflow.ingestion.v1.QualityR\aquality\x12!\n" +
-	"\ffuture_items\x18\x0f \x01(\x04R\vfutureItems\"\x92\x01\n" +
+	"\ffuture_items\x18\x0f \x01(\x04R\vfutureItems\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\x10 \x01(\tR\tserviceId\"\x92\x01\n" +
 	"\fRejectedItem\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x12\n" +
 	"\x04path\x18\x03 \x01(\tR\x04path\x12\x12\n" +
 	"\x04text\x18\x04 \x01(\tR\x04text\x12\x12\n" +
-	"\x04item\x18\x05 \x01(\tR\x04item\"u\n" +
+	"\x04item\x18\x05 \x01(\tR\x04item\"J\n" +
+	"\x14DeleteSamplesRequest\x122\n" +
+	"\x06signal\x18\x01 \x01(\x0e2\x1a.triflow.handoff.v1.SignalR\x06signal\"S\n" +
+	"\x15DeleteSamplesResponse\x12:\n" +
+	"\bcoverage\x18\x0f \x01(\v2\x1e.triflow.ingestion.v1.CoverageR\bcoverage\"u\n" +
 	"\x03Lag\x12+\n" +
 	"\x03p50\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x03p50\x12+\n" +
 	"\x03p99\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03p99\x12\x14\n" +
@@ -3085,15 +3209,19 @@ const file_triflow_ingestion_v1_ingestion_proto_rawDesc = "" +
 	"\aservice\x18\x02 \x01(\tR\aservice\"\x93\x01\n" +
 	"\x13ListQualityResponse\x12@\n" +
 	"\bservices\x18\x01 \x03(\v2$.triflow.ingestion.v1.ServiceQualityR\bservices\x12:\n" +
-	"\bcoverage\x18\x0f \x01(\v2\x1e.triflow.ingestion.v1.CoverageR\bcoverage\"\xfd\x01\n" +
+	"\bcoverage\x18\x0f \x01(\v2\x1e.triflow.ingestion.v1.CoverageR\bcoverage\"\x9c\x02\n" +
 	"\x0eServiceQuality\x122\n" +
 	"\x06signal\x18\x01 \x01(\x0e2\x1a.triflow.handoff.v1.SignalR\x06signal\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x14\n" +
 	"\x05items\x18\x03 \x01(\x04R\x05items\x12!\n" +
 	"\ffuture_items\x18\x04 \x01(\x04R\vfutureItems\x12+\n" +
 	"\x03lag\x18\x05 \x01(\v2\x19.triflow.ingestion.v1.LagR\x03lag\x127\n" +
-	"\aquality\x18\x06 \x01(\v2\x1d.triflow.ingestion.v1.QualityR\aquality\"\x14\n" +
-	"\x12ListTenantsRequest\"\xae\x01\n" +
+	"\aquality\x18\x06 \x01(\v2\x1d.triflow.ingestion.v1.QualityR\aquality\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\a \x01(\tR\tserviceId\"5\n" +
+	"\x12ListTenantsRequest\x12\x1f\n" +
+	"\vall_tenants\x18\x01 \x01(\bR\n" +
+	"allTenants\"\xae\x01\n" +
 	"\x13ListTenantsResponse\x126\n" +
 	"\atenants\x18\x01 \x03(\v2\x1c.triflow.ingestion.v1.TenantR\atenants\x12#\n" +
 	"\rglobal_limits\x18\x02 \x01(\bR\fglobalLimits\x12:\n" +
@@ -3257,7 +3385,7 @@ const file_triflow_ingestion_v1_ingestion_proto_rawDesc = "" +
 	"\x14FAULT_CLASS_OMISSION\x10\x02\x12\x16\n" +
 	"\x12FAULT_CLASS_TIMING\x10\x03\x12\x18\n" +
 	"\x14FAULT_CLASS_RESPONSE\x10\x04\x12\x19\n" +
-	"\x15FAULT_CLASS_BYZANTINE\x10\x052\xf1\b\n" +
+	"\x15FAULT_CLASS_BYZANTINE\x10\x052\xdb\t\n" +
 	"\x10IngestionService\x12~\n" +
 	"\tGetLedger\x12&.triflow.ingestion.v1.GetLedgerRequest\x1a'.triflow.ingestion.v1.GetLedgerResponse\" \x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/ingestion/ledger\x12\x85\x01\n" +
 	"\vListSenders\x12(.triflow.ingestion.v1.ListSendersRequest\x1a).triflow.ingestion.v1.ListSendersResponse\"!\x82\xd3\xe4\x93\x02\x1b\x12\x19/api/v1/ingestion/senders\x12\x85\x01\n" +
@@ -3267,7 +3395,8 @@ const file_triflow_ingestion_v1_ingestion_proto_rawDesc = "" +
 	"\vGetDataFlow\x12(.triflow.ingestion.v1.GetDataFlowRequest\x1a).triflow.ingestion.v1.GetDataFlowResponse\"\"\x82\xd3\xe4\x93\x02\x1c\x12\x1a/api/v1/ingestion/dataflow\x12\x9b\x01\n" +
 	"\x12ListRuntimeConfigs\x12/.triflow.ingestion.v1.ListRuntimeConfigsRequest\x1a0.triflow.ingestion.v1.ListRuntimeConfigsResponse\"\"\x82\xd3\xe4\x93\x02\x1c\x12\x1a/api/v1/ingestion/settings\x12\x81\x01\n" +
 	"\n" +
-	"ListFaults\x12'.triflow.ingestion.v1.ListFaultsRequest\x1a(.triflow.ingestion.v1.ListFaultsResponse\" \x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/ingestion/faults2l\n" +
+	"ListFaults\x12'.triflow.ingestion.v1.ListFaultsRequest\x1a(.triflow.ingestion.v1.ListFaultsResponse\" \x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/ingestion/faults\x12h\n" +
+	"\rDeleteSamples\x12*.triflow.ingestion.v1.DeleteSamplesRequest\x1a+.triflow.ingestion.v1.DeleteSamplesResponse2l\n" +
 	"\x12AttestationService\x12V\n" +
 	"\aCompare\x12$.triflow.ingestion.v1.CompareRequest\x1a%.triflow.ingestion.v1.CompareResponseB\xe3\x01\n" +
 	"\x18com.triflow.ingestion.v1B\x0eIngestionProtoP\x01ZEgithub.com/triflow/triflow/proto/gen/triflow/ingestion/v1;ingestionv1\xa2\x02\x03TIX\xaa\x02\x14Triflow.Ingestion.V1\xca\x02\x14Triflow\\Ingestion\\V1\xe2\x02 Triflow\\Ingestion\\V1\\GPBMetadata\xea\x02\x16Triflow::Ingestion::V1b\x06proto3"
@@ -3285,7 +3414,7 @@ func file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_ingestion_v1_ingestion_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_triflow_ingestion_v1_ingestion_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_triflow_ingestion_v1_ingestion_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_triflow_ingestion_v1_ingestion_proto_goTypes = []any{
 	(BreakerState)(0),                  // 0: triflow.ingestion.v1.BreakerState
 	(FlowRole)(0),                      // 1: triflow.ingestion.v1.FlowRole
@@ -3303,117 +3432,123 @@ var file_triflow_ingestion_v1_ingestion_proto_goTypes = []any{
 	(*ListSendersResponse)(nil),        // 13: triflow.ingestion.v1.ListSendersResponse
 	(*Sender)(nil),                     // 14: triflow.ingestion.v1.Sender
 	(*RejectedItem)(nil),               // 15: triflow.ingestion.v1.RejectedItem
-	(*Lag)(nil),                        // 16: triflow.ingestion.v1.Lag
-	(*Quality)(nil),                    // 17: triflow.ingestion.v1.Quality
-	(*ListQualityRequest)(nil),         // 18: triflow.ingestion.v1.ListQualityRequest
-	(*ListQualityResponse)(nil),        // 19: triflow.ingestion.v1.ListQualityResponse
-	(*ServiceQuality)(nil),             // 20: triflow.ingestion.v1.ServiceQuality
-	(*ListTenantsRequest)(nil),         // 21: triflow.ingestion.v1.ListTenantsRequest
-	(*ListTenantsResponse)(nil),        // 22: triflow.ingestion.v1.ListTenantsResponse
-	(*Tenant)(nil),                     // 23: triflow.ingestion.v1.Tenant
-	(*ListDestinationsRequest)(nil),    // 24: triflow.ingestion.v1.ListDestinationsRequest
-	(*ListDestinationsResponse)(nil),   // 25: triflow.ingestion.v1.ListDestinationsResponse
-	(*Destination)(nil),                // 26: triflow.ingestion.v1.Destination
-	(*Endpoint)(nil),                   // 27: triflow.ingestion.v1.Endpoint
-	(*ListRuntimeConfigsRequest)(nil),  // 28: triflow.ingestion.v1.ListRuntimeConfigsRequest
-	(*ListRuntimeConfigsResponse)(nil), // 29: triflow.ingestion.v1.ListRuntimeConfigsResponse
-	(*RuntimeConfig)(nil),              // 30: triflow.ingestion.v1.RuntimeConfig
-	(*GetDataFlowRequest)(nil),         // 31: triflow.ingestion.v1.GetDataFlowRequest
-	(*GetDataFlowResponse)(nil),        // 32: triflow.ingestion.v1.GetDataFlowResponse
-	(*FlowNode)(nil),                   // 33: triflow.ingestion.v1.FlowNode
-	(*FlowEdge)(nil),                   // 34: triflow.ingestion.v1.FlowEdge
-	(*ListFaultsRequest)(nil),          // 35: triflow.ingestion.v1.ListFaultsRequest
-	(*ListFaultsResponse)(nil),         // 36: triflow.ingestion.v1.ListFaultsResponse
-	(*Fault)(nil),                      // 37: triflow.ingestion.v1.Fault
-	(*Receipt)(nil),                    // 38: triflow.ingestion.v1.Receipt
-	(*CompareRequest)(nil),             // 39: triflow.ingestion.v1.CompareRequest
-	(*CompareResponse)(nil),            // 40: triflow.ingestion.v1.CompareResponse
-	(v1.Signal)(0),                     // 41: triflow.handoff.v1.Signal
-	(*timestamppb.Timestamp)(nil),      // 42: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 43: google.protobuf.Duration
+	(*DeleteSamplesRequest)(nil),       // 16: triflow.ingestion.v1.DeleteSamplesRequest
+	(*DeleteSamplesResponse)(nil),      // 17: triflow.ingestion.v1.DeleteSamplesResponse
+	(*Lag)(nil),                        // 18: triflow.ingestion.v1.Lag
+	(*Quality)(nil),                    // 19: triflow.ingestion.v1.Quality
+	(*ListQualityRequest)(nil),         // 20: triflow.ingestion.v1.ListQualityRequest
+	(*ListQualityResponse)(nil),        // 21: triflow.ingestion.v1.ListQualityResponse
+	(*ServiceQuality)(nil),             // 22: triflow.ingestion.v1.ServiceQuality
+	(*ListTenantsRequest)(nil),         // 23: triflow.ingestion.v1.ListTenantsRequest
+	(*ListTenantsResponse)(nil),        // 24: triflow.ingestion.v1.ListTenantsResponse
+	(*Tenant)(nil),                     // 25: triflow.ingestion.v1.Tenant
+	(*ListDestinationsRequest)(nil),    // 26: triflow.ingestion.v1.ListDestinationsRequest
+	(*ListDestinationsResponse)(nil),   // 27: triflow.ingestion.v1.ListDestinationsResponse
+	(*Destination)(nil),                // 28: triflow.ingestion.v1.Destination
+	(*Endpoint)(nil),                   // 29: triflow.ingestion.v1.Endpoint
+	(*ListRuntimeConfigsRequest)(nil),  // 30: triflow.ingestion.v1.ListRuntimeConfigsRequest
+	(*ListRuntimeConfigsResponse)(nil), // 31: triflow.ingestion.v1.ListRuntimeConfigsResponse
+	(*RuntimeConfig)(nil),              // 32: triflow.ingestion.v1.RuntimeConfig
+	(*GetDataFlowRequest)(nil),         // 33: triflow.ingestion.v1.GetDataFlowRequest
+	(*GetDataFlowResponse)(nil),        // 34: triflow.ingestion.v1.GetDataFlowResponse
+	(*FlowNode)(nil),                   // 35: triflow.ingestion.v1.FlowNode
+	(*FlowEdge)(nil),                   // 36: triflow.ingestion.v1.FlowEdge
+	(*ListFaultsRequest)(nil),          // 37: triflow.ingestion.v1.ListFaultsRequest
+	(*ListFaultsResponse)(nil),         // 38: triflow.ingestion.v1.ListFaultsResponse
+	(*Fault)(nil),                      // 39: triflow.ingestion.v1.Fault
+	(*Receipt)(nil),                    // 40: triflow.ingestion.v1.Receipt
+	(*CompareRequest)(nil),             // 41: triflow.ingestion.v1.CompareRequest
+	(*CompareResponse)(nil),            // 42: triflow.ingestion.v1.CompareResponse
+	(v1.Signal)(0),                     // 43: triflow.handoff.v1.Signal
+	(*timestamppb.Timestamp)(nil),      // 44: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 45: google.protobuf.Duration
 }
 var file_triflow_ingestion_v1_ingestion_proto_depIdxs = []int32{
 	10, // 0: triflow.ingestion.v1.GetLedgerResponse.signals:type_name -> triflow.ingestion.v1.SignalLedger
 	11, // 1: triflow.ingestion.v1.GetLedgerResponse.rejected:type_name -> triflow.ingestion.v1.RejectedCount
 	7,  // 2: triflow.ingestion.v1.GetLedgerResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
-	41, // 3: triflow.ingestion.v1.SignalLedger.signal:type_name -> triflow.handoff.v1.Signal
+	43, // 3: triflow.ingestion.v1.SignalLedger.signal:type_name -> triflow.handoff.v1.Signal
 	11, // 4: triflow.ingestion.v1.SignalLedger.rejected:type_name -> triflow.ingestion.v1.RejectedCount
-	41, // 5: triflow.ingestion.v1.ListSendersRequest.signal:type_name -> triflow.handoff.v1.Signal
+	43, // 5: triflow.ingestion.v1.ListSendersRequest.signal:type_name -> triflow.handoff.v1.Signal
 	14, // 6: triflow.ingestion.v1.ListSendersResponse.senders:type_name -> triflow.ingestion.v1.Sender
 	7,  // 7: triflow.ingestion.v1.ListSendersResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
-	41, // 8: triflow.ingestion.v1.Sender.signal:type_name -> triflow.handoff.v1.Signal
-	42, // 9: triflow.ingestion.v1.Sender.first_time:type_name -> google.protobuf.Timestamp
-	42, // 10: triflow.ingestion.v1.Sender.last_time:type_name -> google.protobuf.Timestamp
+	43, // 8: triflow.ingestion.v1.Sender.signal:type_name -> triflow.handoff.v1.Signal
+	44, // 9: triflow.ingestion.v1.Sender.first_time:type_name -> google.protobuf.Timestamp
+	44, // 10: triflow.ingestion.v1.Sender.last_time:type_name -> google.protobuf.Timestamp
 	11, // 11: triflow.ingestion.v1.Sender.rejected:type_name -> triflow.ingestion.v1.RejectedCount
 	15, // 12: triflow.ingestion.v1.Sender.sample:type_name -> triflow.ingestion.v1.RejectedItem
-	16, // 13: triflow.ingestion.v1.Sender.lag:type_name -> triflow.ingestion.v1.Lag
-	17, // 14: triflow.ingestion.v1.Sender.quality:type_name -> triflow.ingestion.v1.Quality
-	42, // 15: triflow.ingestion.v1.RejectedItem.time:type_name -> google.protobuf.Timestamp
-	43, // 16: triflow.ingestion.v1.Lag.p50:type_name -> google.protobuf.Duration
-	43, // 17: triflow.ingestion.v1.Lag.p99:type_name -> google.protobuf.Duration
-	41, // 18: triflow.ingestion.v1.ListQualityRequest.signal:type_name -> triflow.handoff.v1.Signal
-	20, // 19: triflow.ingestion.v1.ListQualityResponse.services:type_name -> triflow.ingestion.v1.ServiceQuality
-	7,  // 20: triflow.ingestion.v1.ListQualityResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
-	41, // 21: triflow.ingestion.v1.ServiceQuality.signal:type_name -> triflow.handoff.v1.Signal
-	16, // 22: triflow.ingestion.v1.ServiceQuality.lag:type_name -> triflow.ingestion.v1.Lag
-	17, // 23: triflow.ingestion.v1.ServiceQuality.quality:type_name -> triflow.ingestion.v1.Quality
-	23, // 24: triflow.ingestion.v1.ListTenantsResponse.tenants:type_name -> triflow.ingestion.v1.Tenant
-	7,  // 25: triflow.ingestion.v1.ListTenantsResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
-	11, // 26: triflow.ingestion.v1.Tenant.rejected:type_name -> triflow.ingestion.v1.RejectedCount
-	26, // 27: triflow.ingestion.v1.ListDestinationsResponse.destinations:type_name -> triflow.ingestion.v1.Destination
-	7,  // 28: triflow.ingestion.v1.ListDestinationsResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
-	41, // 29: triflow.ingestion.v1.Destination.signal:type_name -> triflow.handoff.v1.Signal
-	27, // 30: triflow.ingestion.v1.Destination.endpoints:type_name -> triflow.ingestion.v1.Endpoint
-	0,  // 31: triflow.ingestion.v1.Endpoint.breaker:type_name -> triflow.ingestion.v1.BreakerState
-	42, // 32: triflow.ingestion.v1.Endpoint.changed_time:type_name -> google.protobuf.Timestamp
-	43, // 33: triflow.ingestion.v1.Endpoint.latency:type_name -> google.protobuf.Duration
-	43, // 34: triflow.ingestion.v1.Endpoint.baseline_latency:type_name -> google.protobuf.Duration
-	30, // 35: triflow.ingestion.v1.ListRuntimeConfigsResponse.settings:type_name -> triflow.ingestion.v1.RuntimeConfig
-	7,  // 36: triflow.ingestion.v1.ListRuntimeConfigsResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
-	42, // 37: triflow.ingestion.v1.RuntimeConfig.activate_time:type_name -> google.protobuf.Timestamp
-	42, // 38: triflow.ingestion.v1.RuntimeConfig.error_time:type_name -> google.protobuf.Timestamp
-	33, // 39: triflow.ingestion.v1.GetDataFlowResponse.nodes:type_name -> triflow.ingestion.v1.FlowNode
-	34, // 40: triflow.ingestion.v1.GetDataFlowResponse.edges:type_name -> triflow.ingestion.v1.FlowEdge
-	7,  // 41: triflow.ingestion.v1.GetDataFlowResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
-	1,  // 42: triflow.ingestion.v1.FlowNode.role:type_name -> triflow.ingestion.v1.FlowRole
-	2,  // 43: triflow.ingestion.v1.FlowEdge.type:type_name -> triflow.ingestion.v1.FlowType
-	3,  // 44: triflow.ingestion.v1.FlowEdge.transform:type_name -> triflow.ingestion.v1.FlowTransform
-	4,  // 45: triflow.ingestion.v1.FlowEdge.effect:type_name -> triflow.ingestion.v1.FlowEffect
-	5,  // 46: triflow.ingestion.v1.FlowEdge.direction:type_name -> triflow.ingestion.v1.FlowDirection
-	6,  // 47: triflow.ingestion.v1.ListFaultsRequest.class:type_name -> triflow.ingestion.v1.FaultClass
-	37, // 48: triflow.ingestion.v1.ListFaultsResponse.faults:type_name -> triflow.ingestion.v1.Fault
-	7,  // 49: triflow.ingestion.v1.ListFaultsResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
-	6,  // 50: triflow.ingestion.v1.Fault.class:type_name -> triflow.ingestion.v1.FaultClass
-	41, // 51: triflow.ingestion.v1.Fault.signal:type_name -> triflow.handoff.v1.Signal
-	42, // 52: triflow.ingestion.v1.Fault.first_time:type_name -> google.protobuf.Timestamp
-	42, // 53: triflow.ingestion.v1.Fault.last_time:type_name -> google.protobuf.Timestamp
-	41, // 54: triflow.ingestion.v1.Receipt.signal:type_name -> triflow.handoff.v1.Signal
-	42, // 55: triflow.ingestion.v1.Receipt.sign_time:type_name -> google.protobuf.Timestamp
-	38, // 56: triflow.ingestion.v1.CompareRequest.receipts:type_name -> triflow.ingestion.v1.Receipt
-	38, // 57: triflow.ingestion.v1.CompareResponse.conflicts:type_name -> triflow.ingestion.v1.Receipt
-	8,  // 58: triflow.ingestion.v1.IngestionService.GetLedger:input_type -> triflow.ingestion.v1.GetLedgerRequest
-	12, // 59: triflow.ingestion.v1.IngestionService.ListSenders:input_type -> triflow.ingestion.v1.ListSendersRequest
-	18, // 60: triflow.ingestion.v1.IngestionService.ListQuality:input_type -> triflow.ingestion.v1.ListQualityRequest
-	21, // 61: triflow.ingestion.v1.IngestionService.ListTenants:input_type -> triflow.ingestion.v1.ListTenantsRequest
-	24, // 62: triflow.ingestion.v1.IngestionService.ListDestinations:input_type -> triflow.ingestion.v1.ListDestinationsRequest
-	31, // 63: triflow.ingestion.v1.IngestionService.GetDataFlow:input_type -> triflow.ingestion.v1.GetDataFlowRequest
-	28, // 64: triflow.ingestion.v1.IngestionService.ListRuntimeConfigs:input_type -> triflow.ingestion.v1.ListRuntimeConfigsRequest
-	35, // 65: triflow.ingestion.v1.IngestionService.ListFaults:input_type -> triflow.ingestion.v1.ListFaultsRequest
-	39, // 66: triflow.ingestion.v1.AttestationService.Compare:input_type -> triflow.ingestion.v1.CompareRequest
-	9,  // 67: triflow.ingestion.v1.IngestionService.GetLedger:output_type -> triflow.ingestion.v1.GetLedgerResponse
-	13, // 68: triflow.ingestion.v1.IngestionService.ListSenders:output_type -> triflow.ingestion.v1.ListSendersResponse
-	19, // 69: triflow.ingestion.v1.IngestionService.ListQuality:output_type -> triflow.ingestion.v1.ListQualityResponse
-	22, // 70: triflow.ingestion.v1.IngestionService.ListTenants:output_type -> triflow.ingestion.v1.ListTenantsResponse
-	25, // 71: triflow.ingestion.v1.IngestionService.ListDestinations:output_type -> triflow.ingestion.v1.ListDestinationsResponse
-	32, // 72: triflow.ingestion.v1.IngestionService.GetDataFlow:output_type -> triflow.ingestion.v1.GetDataFlowResponse
-	29, // 73: triflow.ingestion.v1.IngestionService.ListRuntimeConfigs:output_type -> triflow.ingestion.v1.ListRuntimeConfigsResponse
-	36, // 74: triflow.ingestion.v1.IngestionService.ListFaults:output_type -> triflow.ingestion.v1.ListFaultsResponse
-	40, // 75: triflow.ingestion.v1.AttestationService.Compare:output_type -> triflow.ingestion.v1.CompareResponse
-	67, // [67:76] is the sub-list for method output_type
-	58, // [58:67] is the sub-list for method input_type
-	58, // [58:58] is the sub-list for extension type_name
-	58, // [58:58] is the sub-list for extension extendee
-	0,  // [0:58] is the sub-list for field type_name
+	18, // 13: triflow.ingestion.v1.Sender.lag:type_name -> triflow.ingestion.v1.Lag
+	19, // 14: triflow.ingestion.v1.Sender.quality:type_name -> triflow.ingestion.v1.Quality
+	44, // 15: triflow.ingestion.v1.RejectedItem.time:type_name -> google.protobuf.Timestamp
+	43, // 16: triflow.ingestion.v1.DeleteSamplesRequest.signal:type_name -> triflow.handoff.v1.Signal
+	7,  // 17: triflow.ingestion.v1.DeleteSamplesResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
+	45, // 18: triflow.ingestion.v1.Lag.p50:type_name -> google.protobuf.Duration
+	45, // 19: triflow.ingestion.v1.Lag.p99:type_name -> google.protobuf.Duration
+	43, // 20: triflow.ingestion.v1.ListQualityRequest.signal:type_name -> triflow.handoff.v1.Signal
+	22, // 21: triflow.ingestion.v1.ListQualityResponse.services:type_name -> triflow.ingestion.v1.ServiceQuality
+	7,  // 22: triflow.ingestion.v1.ListQualityResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
+	43, // 23: triflow.ingestion.v1.ServiceQuality.signal:type_name -> triflow.handoff.v1.Signal
+	18, // 24: triflow.ingestion.v1.ServiceQuality.lag:type_name -> triflow.ingestion.v1.Lag
+	19, // 25: triflow.ingestion.v1.ServiceQuality.quality:type_name -> triflow.ingestion.v1.Quality
+	25, // 26: triflow.ingestion.v1.ListTenantsResponse.tenants:type_name -> triflow.ingestion.v1.Tenant
+	7,  // 27: triflow.ingestion.v1.ListTenantsResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
+	11, // 28: triflow.ingestion.v1.Tenant.rejected:type_name -> triflow.ingestion.v1.RejectedCount
+	28, // 29: triflow.ingestion.v1.ListDestinationsResponse.destinations:type_name -> triflow.ingestion.v1.Destination
+	7,  // 30: triflow.ingestion.v1.ListDestinationsResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
+	43, // 31: triflow.ingestion.v1.Destination.signal:type_name -> triflow.handoff.v1.Signal
+	29, // 32: triflow.ingestion.v1.Destination.endpoints:type_name -> triflow.ingestion.v1.Endpoint
+	0,  // 33: triflow.ingestion.v1.Endpoint.breaker:type_name -> triflow.ingestion.v1.BreakerState
+	44, // 34: triflow.ingestion.v1.Endpoint.changed_time:type_name -> google.protobuf.Timestamp
+	45, // 35: triflow.ingestion.v1.Endpoint.latency:type_name -> google.protobuf.Duration
+	45, // 36: triflow.ingestion.v1.Endpoint.baseline_latency:type_name -> google.protobuf.Duration
+	32, // 37: triflow.ingestion.v1.ListRuntimeConfigsResponse.settings:type_name -> triflow.ingestion.v1.RuntimeConfig
+	7,  // 38: triflow.ingestion.v1.ListRuntimeConfigsResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
+	44, // 39: triflow.ingestion.v1.RuntimeConfig.activate_time:type_name -> google.protobuf.Timestamp
+	44, // 40: triflow.ingestion.v1.RuntimeConfig.error_time:type_name -> google.protobuf.Timestamp
+	35, // 41: triflow.ingestion.v1.GetDataFlowResponse.nodes:type_name -> triflow.ingestion.v1.FlowNode
+	36, // 42: triflow.ingestion.v1.GetDataFlowResponse.edges:type_name -> triflow.ingestion.v1.FlowEdge
+	7,  // 43: triflow.ingestion.v1.GetDataFlowResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
+	1,  // 44: triflow.ingestion.v1.FlowNode.role:type_name -> triflow.ingestion.v1.FlowRole
+	2,  // 45: triflow.ingestion.v1.FlowEdge.type:type_name -> triflow.ingestion.v1.FlowType
+	3,  // 46: triflow.ingestion.v1.FlowEdge.transform:type_name -> triflow.ingestion.v1.FlowTransform
+	4,  // 47: triflow.ingestion.v1.FlowEdge.effect:type_name -> triflow.ingestion.v1.FlowEffect
+	5,  // 48: triflow.ingestion.v1.FlowEdge.direction:type_name -> triflow.ingestion.v1.FlowDirection
+	6,  // 49: triflow.ingestion.v1.ListFaultsRequest.class:type_name -> triflow.ingestion.v1.FaultClass
+	39, // 50: triflow.ingestion.v1.ListFaultsResponse.faults:type_name -> triflow.ingestion.v1.Fault
+	7,  // 51: triflow.ingestion.v1.ListFaultsResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
+	6,  // 52: triflow.ingestion.v1.Fault.class:type_name -> triflow.ingestion.v1.FaultClass
+	43, // 53: triflow.ingestion.v1.Fault.signal:type_name -> triflow.handoff.v1.Signal
+	44, // 54: triflow.ingestion.v1.Fault.first_time:type_name -> google.protobuf.Timestamp
+	44, // 55: triflow.ingestion.v1.Fault.last_time:type_name -> google.protobuf.Timestamp
+	43, // 56: triflow.ingestion.v1.Receipt.signal:type_name -> triflow.handoff.v1.Signal
+	44, // 57: triflow.ingestion.v1.Receipt.sign_time:type_name -> google.protobuf.Timestamp
+	40, // 58: triflow.ingestion.v1.CompareRequest.receipts:type_name -> triflow.ingestion.v1.Receipt
+	40, // 59: triflow.ingestion.v1.CompareResponse.conflicts:type_name -> triflow.ingestion.v1.Receipt
+	8,  // 60: triflow.ingestion.v1.IngestionService.GetLedger:input_type -> triflow.ingestion.v1.GetLedgerRequest
+	12, // 61: triflow.ingestion.v1.IngestionService.ListSenders:input_type -> triflow.ingestion.v1.ListSendersRequest
+	20, // 62: triflow.ingestion.v1.IngestionService.ListQuality:input_type -> triflow.ingestion.v1.ListQualityRequest
+	23, // 63: triflow.ingestion.v1.IngestionService.ListTenants:input_type -> triflow.ingestion.v1.ListTenantsRequest
+	26, // 64: triflow.ingestion.v1.IngestionService.ListDestinations:input_type -> triflow.ingestion.v1.ListDestinationsRequest
+	33, // 65: triflow.ingestion.v1.IngestionService.GetDataFlow:input_type -> triflow.ingestion.v1.GetDataFlowRequest
+	30, // 66: triflow.ingestion.v1.IngestionService.ListRuntimeConfigs:input_type -> triflow.ingestion.v1.ListRuntimeConfigsRequest
+	37, // 67: triflow.ingestion.v1.IngestionService.ListFaults:input_type -> triflow.ingestion.v1.ListFaultsRequest
+	16, // 68: triflow.ingestion.v1.IngestionService.DeleteSamples:input_type -> triflow.ingestion.v1.DeleteSamplesRequest
+	41, // 69: triflow.ingestion.v1.AttestationService.Compare:input_type -> triflow.ingestion.v1.CompareRequest
+	9,  // 70: triflow.ingestion.v1.IngestionService.GetLedger:output_type -> triflow.ingestion.v1.GetLedgerResponse
+	13, // 71: triflow.ingestion.v1.IngestionService.ListSenders:output_type -> triflow.ingestion.v1.ListSendersResponse
+	21, // 72: triflow.ingestion.v1.IngestionService.ListQuality:output_type -> triflow.ingestion.v1.ListQualityResponse
+	24, // 73: triflow.ingestion.v1.IngestionService.ListTenants:output_type -> triflow.ingestion.v1.ListTenantsResponse
+	27, // 74: triflow.ingestion.v1.IngestionService.ListDestinations:output_type -> triflow.ingestion.v1.ListDestinationsResponse
+	34, // 75: triflow.ingestion.v1.IngestionService.GetDataFlow:output_type -> triflow.ingestion.v1.GetDataFlowResponse
+	31, // 76: triflow.ingestion.v1.IngestionService.ListRuntimeConfigs:output_type -> triflow.ingestion.v1.ListRuntimeConfigsResponse
+	38, // 77: triflow.ingestion.v1.IngestionService.ListFaults:output_type -> triflow.ingestion.v1.ListFaultsResponse
+	17, // 78: triflow.ingestion.v1.IngestionService.DeleteSamples:output_type -> triflow.ingestion.v1.DeleteSamplesResponse
+	42, // 79: triflow.ingestion.v1.AttestationService.Compare:output_type -> triflow.ingestion.v1.CompareResponse
+	70, // [70:80] is the sub-list for method output_type
+	60, // [60:70] is the sub-list for method input_type
+	60, // [60:60] is the sub-list for extension type_name
+	60, // [60:60] is the sub-list for extension extendee
+	0,  // [0:60] is the sub-list for field type_name
 }
 
 func init() { file_triflow_ingestion_v1_ingestion_proto_init() }
@@ -3421,14 +3556,14 @@ func file_triflow_ingestion_v1_ingestion_proto_init() {
 	if File_triflow_ingestion_v1_ingestion_proto != nil {
 		return
 	}
-	file_triflow_ingestion_v1_ingestion_proto_msgTypes[10].OneofWrappers = []any{}
+	file_triflow_ingestion_v1_ingestion_proto_msgTypes[12].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_ingestion_v1_ingestion_proto_rawDesc), len(file_triflow_ingestion_v1_ingestion_proto_rawDesc)),
 			NumEnums:      7,
-			NumMessages:   34,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -30,6 +30,7 @@ const (
 	IngestionService_GetDataFlow_FullMethodName        = "/triflow.ingestion.v1.IngestionService/GetDataFlow"
 	IngestionService_ListRuntimeConfigs_FullMethodName = "/triflow.ingestion.v1.IngestionService/ListRuntimeConfigs"
 	IngestionService_ListFaults_FullMethodName         = "/triflow.ingestion.v1.IngestionService/ListFaults"
+	IngestionService_DeleteSamples_FullMethodName      = "/triflow.ingestion.v1.IngestionService/DeleteSamples"
 )
 
 // IngestionServiceClient is the client API for IngestionService service.
@@ -37,6 +38,8 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // IngestionService reports ingestion statistics. Counts are since startup unless noted otherwise.
+// They cover the caller's tenant. Pipelines, destinations, their faults and the senders of
+// unauthenticated requests are shared by all tenants and require cluster access.
 //
 // The gateway merges the responses of all instances. It sums counts and rates, combines entries
 // with the same key, and averages ratios and quantiles weighted by item count. The coverage field
@@ -66,6 +69,9 @@ type IngestionServiceClient interface {
 	// ListFaults returns a bounded list of detected faults, one per kind and subject, most recent
 	// first. Errors: INVALID_ARGUMENT for invalid pagination.
 	ListFaults(ctx context.Context, in *ListFaultsRequest, opts ...grpc.CallOption) (*ListFaultsResponse, error)
+	// DeleteSamples discards the samples of a tenant's rejected items and the faults that quote them.
+	// The gateway calls it after deleting traces or logs.
+	DeleteSamples(ctx context.Context, in *DeleteSamplesRequest, opts ...grpc.CallOption) (*DeleteSamplesResponse, error)
 }
 
 type ingestionServiceClient struct {
@@ -156,11 +162,23 @@ func (c *ingestionServiceClient) ListFaults(ctx context.Context, in *ListFaultsR
 	return out, nil
 }
 
+func (c *ingestionServiceClient) DeleteSamples(ctx context.Context, in *DeleteSamplesRequest, opts ...grpc.CallOption) (*DeleteSamplesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeleteSamplesResponse)
+	err := c.cc.Invoke(ctx, IngestionService_DeleteSamples_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // IngestionServiceServer is the server API for IngestionService service.
 // All implementations must embed UnimplementedIngestionServiceServer
 // for forward compatibility.
 //
 // IngestionService reports ingestion statistics. Counts are since startup unless noted otherwise.
+// They cover the caller's tenant. Pipelines, destinations, their faults and the senders of
+// unauthenticated requests are shared by all tenants and require cluster access.
 //
 // The gateway merges the responses of all instances. It sums counts and rates, combines entries
 // with the same key, and averages ratios and quantiles weighted by item count. The coverage field
@@ -190,6 +208,9 @@ type IngestionServiceServer interface {
 	// ListFaults returns a bounded list of detected faults, one per kind and subject, most recent
 	// first. Errors: INVALID_ARGUMENT for invalid pagination.
 	ListFaults(context.Context, *ListFaultsRequest) (*ListFaultsResponse, error)
+	// DeleteSamples discards the samples of a tenant's rejected items and the faults that quote them.
+	// The gateway calls it after deleting traces or logs.
+	DeleteSamples(context.Context, *DeleteSamplesRequest) (*DeleteSamplesResponse, error)
 	mustEmbedUnimplementedIngestionServiceServer()
 }
 
@@ -223,6 +244,9 @@ func (UnimplementedIngestionServiceServer) ListRuntimeConfigs(context.Context, *
 }
 func (UnimplementedIngestionServiceServer) ListFaults(context.Context, *ListFaultsRequest) (*ListFaultsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListFaults not implemented")
+}
+func (UnimplementedIngestionServiceServer) DeleteSamples(context.Context, *DeleteSamplesRequest) (*DeleteSamplesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteSamples not implemented")
 }
 func (UnimplementedIngestionServiceServer) mustEmbedUnimplementedIngestionServiceServer() {}
 func (UnimplementedIngestionServiceServer) testEmbeddedByValue()                          {}
@@ -389,6 +413,24 @@ func _IngestionService_ListFaults_Handler(srv interface{}, ctx context.Context, 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _IngestionService_DeleteSamples_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteSamplesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(IngestionServiceServer).DeleteSamples(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: IngestionService_DeleteSamples_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(IngestionServiceServer).DeleteSamples(ctx, req.(*DeleteSamplesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // IngestionService_ServiceDesc is the grpc.ServiceDesc for IngestionService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -427,6 +469,10 @@ var IngestionService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ListFaults",
 			Handler:    _IngestionService_ListFaults_Handler,
+		},
+		{
+			MethodName: "DeleteSamples",
+			Handler:    _IngestionService_DeleteSamples_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -61,6 +61,9 @@ const (
 	// IngestionServiceListFaultsProcedure is the fully-qualified name of the IngestionService's
 	// ListFaults RPC.
 	IngestionServiceListFaultsProcedure = "/triflow.ingestion.v1.IngestionService/ListFaults"
+	// IngestionServiceDeleteSamplesProcedure is the fully-qualified name of the IngestionService's
+	// DeleteSamples RPC.
+	IngestionServiceDeleteSamplesProcedure = "/triflow.ingestion.v1.IngestionService/DeleteSamples"
 	// AttestationServiceCompareProcedure is the fully-qualified name of the AttestationService's
 	// Compare RPC.
 	AttestationServiceCompareProcedure = "/triflow.ingestion.v1.AttestationService/Compare"
@@ -92,6 +95,9 @@ type IngestionServiceClient interface {
 	// ListFaults returns a bounded list of detected faults, one per kind and subject, most recent
 	// first. Errors: INVALID_ARGUMENT for invalid pagination.
 	ListFaults(context.Context, *connect.Request[v1.ListFaultsRequest]) (*connect.Response[v1.ListFaultsResponse], error)
+	// DeleteSamples discards the samples of a tenant's rejected items and the faults that quote them.
+	// The gateway calls it after deleting traces or logs.
+	DeleteSamples(context.Context, *connect.Request[v1.DeleteSamplesRequest]) (*connect.Response[v1.DeleteSamplesResponse], error)
 }
 
 // NewIngestionServiceClient constructs a client for the triflow.ingestion.v1.IngestionService
@@ -153,6 +159,12 @@ func NewIngestionServiceClient(httpClient connect.HTTPClient, baseURL string, op
 			connect.WithSchema(ingestionServiceMethods.ByName("ListFaults")),
 			connect.WithClientOptions(opts...),
 		),
+		deleteSamples: connect.NewClient[v1.DeleteSamplesRequest, v1.DeleteSamplesResponse](
+			httpClient,
+			baseURL+IngestionServiceDeleteSamplesProcedure,
+			connect.WithSchema(ingestionServiceMethods.ByName("DeleteSamples")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
@@ -166,6 +178,7 @@ type ingestionServiceClient struct {
 	getDataFlow        *connect.Client[v1.GetDataFlowRequest, v1.GetDataFlowResponse]
 	listRuntimeConfigs *connect.Client[v1.ListRuntimeConfigsRequest, v1.ListRuntimeConfigsResponse]
 	listFaults         *connect.Client[v1.ListFaultsRequest, v1.ListFaultsResponse]
+	deleteSamples      *connect.Client[v1.DeleteSamplesRequest, v1.DeleteSamplesResponse]
 }
 
 // GetLedger calls triflow.ingestion.v1.IngestionService.GetLedger.
@@ -208,6 +221,11 @@ func (c *ingestionServiceClient) ListFaults(ctx context.Context, req *connect.Re
 	return c.listFaults.CallUnary(ctx, req)
 }
 
+// DeleteSamples calls triflow.ingestion.v1.IngestionService.DeleteSamples.
+func (c *ingestionServiceClient) DeleteSamples(ctx context.Context, req *connect.Request[v1.DeleteSamplesRequest]) (*connect.Response[v1.DeleteSamplesResponse], error) {
+	return c.deleteSamples.CallUnary(ctx, req)
+}
+
 // IngestionServiceHandler is an implementation of the triflow.ingestion.v1.IngestionService
 // service.
 type IngestionServiceHandler interface {
@@ -235,6 +253,9 @@ type IngestionServiceHandler interface {
 	// ListFaults returns a bounded list of detected faults, one per kind and subject, most recent
 	// first. Errors: INVALID_ARGUMENT for invalid pagination.
 	ListFaults(context.Context, *connect.Request[v1.ListFaultsRequest]) (*connect.Response[v1.ListFaultsResponse], error)
+	// DeleteSamples discards the samples of a tenant's rejected items and the faults that quote them.
+	// The gateway calls it after deleting traces or logs.
+	DeleteSamples(context.Context, *connect.Request[v1.DeleteSamplesRequest]) (*connect.Response[v1.DeleteSamplesResponse], error)
 }
 
 // NewIngestionServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -292,6 +313,12 @@ func NewIngestionServiceHandler(svc IngestionServiceHandler, opts ...connect.Han
 		connect.WithSchema(ingestionServiceMethods.ByName("ListFaults")),
 		connect.WithHandlerOptions(opts...),
 	)
+	ingestionServiceDeleteSamplesHandler := connect.NewUnaryHandler(
+		IngestionServiceDeleteSamplesProcedure,
+		svc.DeleteSamples,
+		connect.WithSchema(ingestionServiceMethods.ByName("DeleteSamples")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/triflow.ingestion.v1.IngestionService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case IngestionServiceGetLedgerProcedure:
@@ -310,6 +337,8 @@ func NewIngestionServiceHandler(svc IngestionServiceHandler, opts ...connect.Han
 			ingestionServiceListRuntimeConfigsHandler.ServeHTTP(w, r)
 		case IngestionServiceListFaultsProcedure:
 			ingestionServiceListFaultsHandler.ServeHTTP(w, r)
+		case IngestionServiceDeleteSamplesProcedure:
+			ingestionServiceDeleteSamplesHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -349,6 +378,10 @@ func (UnimplementedIngestionServiceHandler) ListRuntimeConfigs(context.Context, 
 
 func (UnimplementedIngestionServiceHandler) ListFaults(context.Context, *connect.Request[v1.ListFaultsRequest]) (*connect.Response[v1.ListFaultsResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.ingestion.v1.IngestionService.ListFaults is not implemented"))
+}
+
+func (UnimplementedIngestionServiceHandler) DeleteSamples(context.Context, *connect.Request[v1.DeleteSamplesRequest]) (*connect.Response[v1.DeleteSamplesResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.ingestion.v1.IngestionService.DeleteSamples is not implemented"))
 }
 
 // AttestationServiceClient is a client for the triflow.ingestion.v1.AttestationService service.

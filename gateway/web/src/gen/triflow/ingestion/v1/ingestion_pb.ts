@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/ingestion/v1/ingestion.proto.
  */
 export const file_triflow_ingestion_v1_ingestion: GenFile = /*@__PURE__*/
-  fileDesc("CiR0cmlmbG93L2luZ2VzdGlvbi92MS9pbmdlc3Rpb24ucHJvdG8SFHRyaWZsb3cuaW5nZXN0aW9uLnYxIjIKCENvdmVyYWdlEhEKCWluc3RhbmNlcxgBIAEoDRITCgt1bnJlYWNoYWJsZRgCIAMoCSISChBHZXRMZWRnZXJSZXF1ZXN0IrEBChFHZXRMZWRnZXJSZXNwb25zZRIzCgdzaWduYWxzGAEgAygLMiIudHJpZmxvdy5pbmdlc3Rpb24udjEuU2lnbmFsTGVkZ2VyEjUKCHJlamVjdGVkGAIgAygLMiMudHJpZmxvdy5pbmdlc3Rpb24udjEuUmVqZWN0ZWRDb3VudBIwCghjb3ZlcmFnZRgPIAEoCzIeLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkNvdmVyYWdlItUBCgxTaWduYWxMZWRnZXISKgoGc2lnbmFsGAEgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIQCghhY2NlcHRlZBgCIAEoBBIMCgRkb25lGAMgASgEEg8KB2JhY2tsb2cYBCABKAQSNQoIcmVqZWN0ZWQYBSADKAsyIy50cmlmbG93LmluZ2VzdGlvbi52MS5SZWplY3RlZENvdW50EhAKCHJlcXVlc3RzGAYgASgEEhEKCXdhbF9ieXRlcxgHIAEoBBIMCgRsb3N0GAggASgEIi4KDVJlamVjdGVkQ291bnQSDgoGcmVhc29uGAEgASgJEg0KBWl0ZW1zGAIgASgEIogBChJMaXN0U2VuZGVyc1JlcXVlc3QSKgoGc2lnbmFsGAEgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIOCgZ0ZW5hbnQYAiABKAkSDwoHc2VydmljZRgDIAEoCRIRCglwYWdlX3NpemUYBCABKAUSEgoKcGFnZV90b2tlbhgFIAEoCSKgAQoTTGlzdFNlbmRlcnNSZXNwb25zZRItCgdzZW5kZXJzGAEgAygLMhwudHJpZmxvdy5pbmdlc3Rpb24udjEuU2VuZGVyEhcKD25leHRfcGFnZV90b2tlbhgCIAEoCRIPCgdldmljdGVkGAMgASgEEjAKCGNvdmVyYWdlGA8gASgLMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuQ292ZXJhZ2Ui4gMKBlNlbmRlchIqCgZzaWduYWwYASABKA4yGi50cmlmbG93LmhhbmRvZmYudjEuU2lnbmFsEg4KBnRlbmFudBgCIAEoCRIPCgdzZXJ2aWNlGAMgASgJEgsKA3NkaxgEIAEoCRIPCgdhZGRyZXNzGAUgASgJEhIKCmNyZWRlbnRpYWwYBiABKAkSLgoKZmlyc3RfdGltZRgHIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLQoJbGFzdF90aW1lGAggASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIPCgdiYXRjaGVzGAkgASgEEhAKCGFjY2VwdGVkGAogASgEEjUKCHJlamVjdGVkGAsgAygLMiMudHJpZmxvdy5pbmdlc3Rpb24udjEuUmVqZWN0ZWRDb3VudBIyCgZzYW1wbGUYDCABKAsyIi50cmlmbG93LmluZ2VzdGlvbi52MS5SZWplY3RlZEl0ZW0SJgoDbGFnGA0gASgLMhkudHJpZmxvdy5pbmdlc3Rpb24udjEuTGFnEi4KB3F1YWxpdHkYDiABKAsyHS50cmlmbG93LmluZ2VzdGlvbi52MS5RdWFsaXR5EhQKDGZ1dHVyZV9pdGVtcxgPIAEoBCJyCgxSZWplY3RlZEl0ZW0SKAoEdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDgoGcmVhc29uGAIgASgJEgwKBHBhdGgYAyABKAkSDAoEdGV4dBgEIAEoCRIMCgRpdGVtGAUgASgJImQKA0xhZxImCgNwNTAYASABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SJgoDcDk5GAIgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEg0KBWl0ZW1zGAMgASgEIrsBCgdRdWFsaXR5EhkKDGNvbXBsZXRlbmVzcxgBIAEoAUgAiAEBEhUKCGFjY3VyYWN5GAIgASgBSAGIAQESHwoSdGltZWxpbmVzc19zZWNvbmRzGAMgASgBSAKIAQESGAoLY29uc2lzdGVuY3kYBCABKAFIA4gBAUIPCg1fY29tcGxldGVuZXNzQgsKCV9hY2N1cmFjeUIVChNfdGltZWxpbmVzc19zZWNvbmRzQg4KDF9jb25zaXN0ZW5jeSJRChJMaXN0UXVhbGl0eVJlcXVlc3QSKgoGc2lnbmFsGAEgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIPCgdzZXJ2aWNlGAIgASgJIn8KE0xpc3RRdWFsaXR5UmVzcG9uc2USNgoIc2VydmljZXMYASADKAsyJC50cmlmbG93LmluZ2VzdGlvbi52MS5TZXJ2aWNlUXVhbGl0eRIwCghjb3ZlcmFnZRgPIAEoCzIeLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkNvdmVyYWdlIsoBCg5TZXJ2aWNlUXVhbGl0eRIqCgZzaWduYWwYASABKA4yGi50cmlmbG93LmhhbmRvZmYudjEuU2lnbmFsEg8KB3NlcnZpY2UYAiABKAkSDQoFaXRlbXMYAyABKAQSFAoMZnV0dXJlX2l0ZW1zGAQgASgEEiYKA2xhZxgFIAEoCzIZLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkxhZxIuCgdxdWFsaXR5GAYgASgLMh0udHJpZmxvdy5pbmdlc3Rpb24udjEuUXVhbGl0eSIUChJMaXN0VGVuYW50c1JlcXVlc3QijQEKE0xpc3RUZW5hbnRzUmVzcG9uc2USLQoHdGVuYW50cxgBIAMoCzIcLnRyaWZsb3cuaW5nZXN0aW9uLnYxLlRlbmFudBIVCg1nbG9iYWxfbGltaXRzGAIgASgIEjAKCGNvdmVyYWdlGA8gASgLMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuQ292ZXJhZ2Ui/gEKBlRlbmFudBIMCgRuYW1lGAEgASgJEhsKE3JlcXVlc3RzX3Blcl9zZWNvbmQYAiABKAESGAoQaXRlbXNfcGVyX3NlY29uZBgDIAEoARIYChBieXRlc19wZXJfc2Vjb25kGAQgASgBEhcKD2luX2ZsaWdodF9ieXRlcxgFIAEoBBIdChVpbl9mbGlnaHRfc2hhcmVfYnl0ZXMYBiABKAQSEAoIYWNjZXB0ZWQYByABKAQSNQoIcmVqZWN0ZWQYCCADKAsyIy50cmlmbG93LmluZ2VzdGlvbi52MS5SZWplY3RlZENvdW50EhQKDHJlY2VudF9ieXRlcxgPIAEoBCIZChdMaXN0RGVzdGluYXRpb25zUmVxdWVzdCKFAQoYTGlzdERlc3RpbmF0aW9uc1Jlc3BvbnNlEjcKDGRlc3RpbmF0aW9ucxgBIAMoCzIhLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkRlc3RpbmF0aW9uEjAKCGNvdmVyYWdlGA8gASgLMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuQ292ZXJhZ2Ui0AIKC0Rlc3RpbmF0aW9uEgwKBG5hbWUYASABKAkSKgoGc2lnbmFsGAIgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIMCgRkb25lGAMgASgEEhUKDWJhY2tsb2dfaXRlbXMYBCABKAQSFQoNYmFja2xvZ19ieXRlcxgFIAEoBBIPCgdkcm9wcGVkGAYgASgEEg8KB3JldHJpZXMYByABKAQSMQoJZW5kcG9pbnRzGAggAygLMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuRW5kcG9pbnQSEwoLZG9uZV9iZWZvcmUYCSABKAQSEQoJZGVsaXZlcmVkGAogASgEEhAKCGZpbHRlcmVkGAsgASgEEhIKCmFnZ3JlZ2F0ZWQYDCABKAQSGAoQcm91dGVkX2Vsc2V3aGVyZRgNIAEoBBIOCgZjb3BpZWQYDiABKAQi+QIKCEVuZHBvaW50Eg8KB2FkZHJlc3MYASABKAkSEAoIcHJpb3JpdHkYAiABKAUSDwoHaGVhbHRoeRgDIAEoCBIzCgdicmVha2VyGAQgASgOMiIudHJpZmxvdy5pbmdlc3Rpb24udjEuQnJlYWtlclN0YXRlEhEKCWluX2ZsaWdodBgFIAEoDRIMCgRzZW50GAYgASgEEg4KBmZhaWxlZBgHIAEoBBISCgpsYXN0X2Vycm9yGAggASgJEjAKDGNoYW5nZWRfdGltZRgJIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKgoHbGF0ZW5jeRgKIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIzChBiYXNlbGluZV9sYXRlbmN5GAsgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhIKCnBhcnRpdGlvbnMYDCABKA0SGAoQdG90YWxfcGFydGl0aW9ucxgNIAEoDSIbChlMaXN0UnVudGltZUNvbmZpZ3NSZXF1ZXN0IoUBChpMaXN0UnVudGltZUNvbmZpZ3NSZXNwb25zZRI1CghzZXR0aW5ncxgBIAMoCzIjLnRyaWZsb3cuaW5nZXN0aW9uLnYxLlJ1bnRpbWVDb25maWcSMAoIY292ZXJhZ2UYDyABKAsyHi50cmlmbG93LmluZ2VzdGlvbi52MS5Db3ZlcmFnZSKwAQoNUnVudGltZUNvbmZpZxIMCgRuYW1lGAEgASgJEg4KBnNvdXJjZRgCIAEoCRIPCgd2ZXJzaW9uGAMgASgJEjEKDWFjdGl2YXRlX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg0KBWVycm9yGAUgASgJEi4KCmVycm9yX3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIhQKEkdldERhdGFGbG93UmVxdWVzdCKlAQoTR2V0RGF0YUZsb3dSZXNwb25zZRItCgVub2RlcxgBIAMoCzIeLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkZsb3dOb2RlEi0KBWVkZ2VzGAIgAygLMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuRmxvd0VkZ2USMAoIY292ZXJhZ2UYDyABKAsyHi50cmlmbG93LmluZ2VzdGlvbi52MS5Db3ZlcmFnZSJSCghGbG93Tm9kZRIKCgJpZBgBIAEoCRIsCgRyb2xlGAIgASgOMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuRmxvd1JvbGUSDAoEbmFtZRgDIAEoCSLcAgoIRmxvd0VkZ2USDAoEZnJvbRgBIAEoCRIKCgJ0bxgCIAEoCRIsCgR0eXBlGAMgASgOMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuRmxvd1R5cGUSNgoJdHJhbnNmb3JtGAQgASgOMiMudHJpZmxvdy5pbmdlc3Rpb24udjEuRmxvd1RyYW5zZm9ybRIwCgZlZmZlY3QYBSABKA4yIC50cmlmbG93LmluZ2VzdGlvbi52MS5GbG93RWZmZWN0EjYKCWRpcmVjdGlvbhgGIAEoDjIjLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkZsb3dEaXJlY3Rpb24SGAoQaXRlbXNfcGVyX3NlY29uZBgHIAEoARIYChBieXRlc19wZXJfc2Vjb25kGAggASgBEg0KBWl0ZW1zGAkgASgEEg0KBWJ5dGVzGAogASgEEhQKDGNsdXN0ZXJfd2lkZRgPIAEoCCJrChFMaXN0RmF1bHRzUmVxdWVzdBIvCgVjbGFzcxgBIAEoDjIgLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkZhdWx0Q2xhc3MSEQoJcGFnZV9zaXplGAIgASgFEhIKCnBhZ2VfdG9rZW4YAyABKAkijAEKEkxpc3RGYXVsdHNSZXNwb25zZRIrCgZmYXVsdHMYASADKAsyGy50cmlmbG93LmluZ2VzdGlvbi52MS5GYXVsdBIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkSMAoIY292ZXJhZ2UYDyABKAsyHi50cmlmbG93LmluZ2VzdGlvbi52MS5Db3ZlcmFnZSKOAgoFRmF1bHQSLwoFY2xhc3MYASABKA4yIC50cmlmbG93LmluZ2VzdGlvbi52MS5GYXVsdENsYXNzEgwKBGtpbmQYAiABKAkSDwoHc3ViamVjdBgDIAEoCRIqCgZzaWduYWwYBCABKA4yGi50cmlmbG93LmhhbmRvZmYudjEuU2lnbmFsEi4KCmZpcnN0X3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi0KCWxhc3RfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDQoFY291bnQYByABKAQSDQoFaXRlbXMYCCABKAQSDAoEdGV4dBgJIAEoCSK7AQoHUmVjZWlwdBIQCghpbnN0YW5jZRgBIAEoCRIOCgZzdHJlYW0YAiABKAkSEAoIc2VxdWVuY2UYAyABKAQSKgoGc2lnbmFsGAQgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIOCgZkaWdlc3QYBSABKAwSLQoJc2lnbl90aW1lGAcgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIRCglzaWduYXR1cmUYBiABKAwiQQoOQ29tcGFyZVJlcXVlc3QSLwoIcmVjZWlwdHMYASADKAsyHS50cmlmbG93LmluZ2VzdGlvbi52MS5SZWNlaXB0IkMKD0NvbXBhcmVSZXNwb25zZRIwCgljb25mbGljdHMYASADKAsyHS50cmlmbG93LmluZ2VzdGlvbi52MS5SZWNlaXB0KnwKDEJyZWFrZXJTdGF0ZRIdChlCUkVBS0VSX1NUQVRFX1VOU1BFQ0lGSUVEEAASGAoUQlJFQUtFUl9TVEFURV9DTE9TRUQQARIWChJCUkVBS0VSX1NUQVRFX09QRU4QAhIbChdCUkVBS0VSX1NUQVRFX0hBTEZfT1BFThADKmYKCEZsb3dSb2xlEhkKFUZMT1dfUk9MRV9VTlNQRUNJRklFRBAAEhYKEkZMT1dfUk9MRV9QUk9EVUNFUhABEhMKD0ZMT1dfUk9MRV9TVEFHRRACEhIKDkZMT1dfUk9MRV9TSU5LEAMqiwEKCEZsb3dUeXBlEhkKFUZMT1dfVFlQRV9VTlNQRUNJRklFRBAAEhIKDkZMT1dfVFlQRV9TUEFOEAESFAoQRkxPV19UWVBFX01FVFJJQxACEhEKDUZMT1dfVFlQRV9MT0cQAxITCg9GTE9XX1RZUEVfRVZFTlQQBBISCg5GTE9XX1RZUEVfTElOSxAFKrgBCg1GbG93VHJhbnNmb3JtEh4KGkZMT1dfVFJBTlNGT1JNX1VOU1BFQ0lGSUVEEAASGQoVRkxPV19UUkFOU0ZPUk1fRklMVEVSEAESHAoYRkxPV19UUkFOU0ZPUk1fQUdHUkVHQVRFEAISGQoVRkxPV19UUkFOU0ZPUk1fRU5SSUNIEAMSGQoVRkxPV19UUkFOU0ZPUk1fU0FNUExFEAQSGAoURkxPV19UUkFOU0ZPUk1fQkFUQ0gQBSp1CgpGbG93RWZmZWN0EhsKF0ZMT1dfRUZGRUNUX1VOU1BFQ0lGSUVEEAASGAoURkxPV19FRkZFQ1RfTE9TU0xFU1MQARIVChFGTE9XX0VGRkVDVF9MT1NTWRACEhkKFUZMT1dfRUZGRUNUX0VOUklDSElORxADKoMBCg1GbG93RGlyZWN0aW9uEh4KGkZMT1dfRElSRUNUSU9OX1VOU1BFQ0lGSUVEEAASGgoWRkxPV19ESVJFQ1RJT05fRk9SV0FSRBABEhoKFkZMT1dfRElSRUNUSU9OX1JFVkVSU0UQAhIaChZGTE9XX0RJUkVDVElPTl9MQVRFUkFMEAMqpwEKCkZhdWx0Q2xhc3MSGwoXRkFVTFRfQ0xBU1NfVU5TUEVDSUZJRUQQABIVChFGQVVMVF9DTEFTU19DUkFTSBABEhgKFEZBVUxUX0NMQVNTX09NSVNTSU9OEAISFgoSRkFVTFRfQ0xBU1NfVElNSU5HEAMSGAoURkFVTFRfQ0xBU1NfUkVTUE9OU0UQBBIZChVGQVVMVF9DTEFTU19CWVpBTlRJTkUQBTLxCAoQSW5nZXN0aW9uU2VydmljZRJ+CglHZXRMZWRnZXISJi50cmlmbG93LmluZ2VzdGlvbi52MS5HZXRMZWRnZXJSZXF1ZXN0GicudHJpZmxvdy5pbmdlc3Rpb24udjEuR2V0TGVkZ2VyUmVzcG9uc2UiIILT5JMCGhIYL2FwaS92MS9pbmdlc3Rpb24vbGVkZ2VyEoUBCgtMaXN0U2VuZGVycxIoLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkxpc3RTZW5kZXJzUmVxdWVzdBopLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkxpc3RTZW5kZXJzUmVzcG9uc2UiIYLT5JMCGxIZL2FwaS92MS9pbmdlc3Rpb24vc2VuZGVycxKFAQoLTGlzdFF1YWxpdHkSKC50cmlmbG93LmluZ2VzdGlvbi52MS5MaXN0UXVhbGl0eVJlcXVlc3QaKS50cmlmbG93LmluZ2VzdGlvbi52MS5MaXN0UXVhbGl0eVJlc3BvbnNlIiGC0+STAhsSGS9hcGkvdjEvaW5nZXN0aW9uL3F1YWxpdHkShQEKC0xpc3RUZW5hbnRzEigudHJpZmxvdy5pbmdlc3Rpb24udjEuTGlzdFRlbmFudHNSZXF1ZXN0GikudHJpZmxvdy5pbmdlc3Rpb24udjEuTGlzdFRlbmFudHNSZXNwb25zZSIhgtPkkwIbEhkvYXBpL3YxL2luZ2VzdGlvbi90ZW5hbnRzEpkBChBMaXN0RGVzdGluYXRpb25zEi0udHJpZmxvdy5pbmdlc3Rpb24udjEuTGlzdERlc3RpbmF0aW9uc1JlcXVlc3QaLi50cmlmbG93LmluZ2VzdGlvbi52MS5MaXN0RGVzdGluYXRpb25zUmVzcG9uc2UiJoLT5JMCIBIeL2FwaS92MS9pbmdlc3Rpb24vZGVzdGluYXRpb25zEoYBCgtHZXREYXRhRmxvdxIoLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkdldERhdGFGbG93UmVxdWVzdBopLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkdldERhdGFGbG93UmVzcG9uc2UiIoLT5JMCHBIaL2FwaS92MS9pbmdlc3Rpb24vZGF0YWZsb3cSmwEKEkxpc3RSdW50aW1lQ29uZmlncxIvLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkxpc3RSdW50aW1lQ29uZmlnc1JlcXVlc3QaMC50cmlmbG93LmluZ2VzdGlvbi52MS5MaXN0UnVudGltZUNvbmZpZ3NSZXNwb25zZSIigtPkkwIcEhovYXBpL3YxL2luZ2VzdGlvbi9zZXR0aW5ncxKBAQoKTGlzdEZhdWx0cxInLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkxpc3RGYXVsdHNSZXF1ZXN0GigudHJpZmxvdy5pbmdlc3Rpb24udjEuTGlzdEZhdWx0c1Jlc3BvbnNlIiCC0+STAhoSGC9hcGkvdjEvaW5nZXN0aW9uL2ZhdWx0czJsChJBdHRlc3RhdGlvblNlcnZpY2USVgoHQ29tcGFyZRIkLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkNvbXBhcmVSZXF1ZXN0GiUudHJpZmxvdy5pbmdlc3Rpb24udjEuQ29tcGFyZVJlc3BvbnNlQuMBChhjb20udHJpZmxvdy5pbmdlc3Rpb24udjFCDkluZ2VzdGlvblByb3RvUAFaRWdpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2luZ2VzdGlvbi92MTtpbmdlc3Rpb252MaICA1RJWKoCFFRyaWZsb3cuSW5nZXN0aW9uLlYxygIUVHJpZmxvd1xJbmdlc3Rpb25cVjHiAiBUcmlmbG93XEluZ2VzdGlvblxWMVxHUEJNZXRhZGF0YeoCFlRyaWZsb3c6OkluZ2VzdGlvbjo6VjFiBnByb3RvMw", [file_google_api_annotations, file_google_protobuf_duration, file_google_protobuf_timestamp, file_triflow_handoff_v1_handoff]);
+  fileDesc("CiR0cmlmbG93L2luZ2VzdGlvbi92MS9pbmdlc3Rpb24ucHJvdG8SFHRyaWZsb3cuaW5nZXN0aW9uLnYxIjIKCENvdmVyYWdlEhEKCWluc3RhbmNlcxgBIAEoDRITCgt1bnJlYWNoYWJsZRgCIAMoCSISChBHZXRMZWRnZXJSZXF1ZXN0IrEBChFHZXRMZWRnZXJSZXNwb25zZRIzCgdzaWduYWxzGAEgAygLMiIudHJpZmxvdy5pbmdlc3Rpb24udjEuU2lnbmFsTGVkZ2VyEjUKCHJlamVjdGVkGAIgAygLMiMudHJpZmxvdy5pbmdlc3Rpb24udjEuUmVqZWN0ZWRDb3VudBIwCghjb3ZlcmFnZRgPIAEoCzIeLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkNvdmVyYWdlItUBCgxTaWduYWxMZWRnZXISKgoGc2lnbmFsGAEgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIQCghhY2NlcHRlZBgCIAEoBBIMCgRkb25lGAMgASgEEg8KB2JhY2tsb2cYBCABKAQSNQoIcmVqZWN0ZWQYBSADKAsyIy50cmlmbG93LmluZ2VzdGlvbi52MS5SZWplY3RlZENvdW50EhAKCHJlcXVlc3RzGAYgASgEEhEKCXdhbF9ieXRlcxgHIAEoBBIMCgRsb3N0GAggASgEIi4KDVJlamVjdGVkQ291bnQSDgoGcmVhc29uGAEgASgJEg0KBWl0ZW1zGAIgASgEIogBChJMaXN0U2VuZGVyc1JlcXVlc3QSKgoGc2lnbmFsGAEgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIOCgZ0ZW5hbnQYAiABKAkSDwoHc2VydmljZRgDIAEoCRIRCglwYWdlX3NpemUYBCABKAUSEgoKcGFnZV90b2tlbhgFIAEoCSKgAQoTTGlzdFNlbmRlcnNSZXNwb25zZRItCgdzZW5kZXJzGAEgAygLMhwudHJpZmxvdy5pbmdlc3Rpb24udjEuU2VuZGVyEhcKD25leHRfcGFnZV90b2tlbhgCIAEoCRIPCgdldmljdGVkGAMgASgEEjAKCGNvdmVyYWdlGA8gASgLMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuQ292ZXJhZ2Ui9gMKBlNlbmRlchIqCgZzaWduYWwYASABKA4yGi50cmlmbG93LmhhbmRvZmYudjEuU2lnbmFsEg4KBnRlbmFudBgCIAEoCRIPCgdzZXJ2aWNlGAMgASgJEgsKA3NkaxgEIAEoCRIPCgdhZGRyZXNzGAUgASgJEhIKCmNyZWRlbnRpYWwYBiABKAkSLgoKZmlyc3RfdGltZRgHIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLQoJbGFzdF90aW1lGAggASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIPCgdiYXRjaGVzGAkgASgEEhAKCGFjY2VwdGVkGAogASgEEjUKCHJlamVjdGVkGAsgAygLMiMudHJpZmxvdy5pbmdlc3Rpb24udjEuUmVqZWN0ZWRDb3VudBIyCgZzYW1wbGUYDCABKAsyIi50cmlmbG93LmluZ2VzdGlvbi52MS5SZWplY3RlZEl0ZW0SJgoDbGFnGA0gASgLMhkudHJpZmxvdy5pbmdlc3Rpb24udjEuTGFnEi4KB3F1YWxpdHkYDiABKAsyHS50cmlmbG93LmluZ2VzdGlvbi52MS5RdWFsaXR5EhQKDGZ1dHVyZV9pdGVtcxgPIAEoBBISCgpzZXJ2aWNlX2lkGBAgASgJInIKDFJlamVjdGVkSXRlbRIoCgR0aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZyZWFzb24YAiABKAkSDAoEcGF0aBgDIAEoCRIMCgR0ZXh0GAQgASgJEgwKBGl0ZW0YBSABKAkiQgoURGVsZXRlU2FtcGxlc1JlcXVlc3QSKgoGc2lnbmFsGAEgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbCJJChVEZWxldGVTYW1wbGVzUmVzcG9uc2USMAoIY292ZXJhZ2UYDyABKAsyHi50cmlmbG93LmluZ2VzdGlvbi52MS5Db3ZlcmFnZSJkCgNMYWcSJgoDcDUwGAEgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEiYKA3A5ORgCIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhINCgVpdGVtcxgDIAEoBCK7AQoHUXVhbGl0eRIZCgxjb21wbGV0ZW5lc3MYASABKAFIAIgBARIVCghhY2N1cmFjeRgCIAEoAUgBiAEBEh8KEnRpbWVsaW5lc3Nfc2Vjb25kcxgDIAEoAUgCiAEBEhgKC2NvbnNpc3RlbmN5GAQgASgBSAOIAQFCDwoNX2NvbXBsZXRlbmVzc0ILCglfYWNjdXJhY3lCFQoTX3RpbWVsaW5lc3Nfc2Vjb25kc0IOCgxfY29uc2lzdGVuY3kiUQoSTGlzdFF1YWxpdHlSZXF1ZXN0EioKBnNpZ25hbBgBIAEoDjIaLnRyaWZsb3cuaGFuZG9mZi52MS5TaWduYWwSDwoHc2VydmljZRgCIAEoCSJ/ChNMaXN0UXVhbGl0eVJlc3BvbnNlEjYKCHNlcnZpY2VzGAEgAygLMiQudHJpZmxvdy5pbmdlc3Rpb24udjEuU2VydmljZVF1YWxpdHkSMAoIY292ZXJhZ2UYDyABKAsyHi50cmlmbG93LmluZ2VzdGlvbi52MS5Db3ZlcmFnZSLeAQoOU2VydmljZVF1YWxpdHkSKgoGc2lnbmFsGAEgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIPCgdzZXJ2aWNlGAIgASgJEg0KBWl0ZW1zGAMgASgEEhQKDGZ1dHVyZV9pdGVtcxgEIAEoBBImCgNsYWcYBSABKAsyGS50cmlmbG93LmluZ2VzdGlvbi52MS5MYWcSLgoHcXVhbGl0eRgGIAEoCzIdLnRyaWZsb3cuaW5nZXN0aW9uLnYxLlF1YWxpdHkSEgoKc2VydmljZV9pZBgHIAEoCSIpChJMaXN0VGVuYW50c1JlcXVlc3QSEwoLYWxsX3RlbmFudHMYASABKAgijQEKE0xpc3RUZW5hbnRzUmVzcG9uc2USLQoHdGVuYW50cxgBIAMoCzIcLnRyaWZsb3cuaW5nZXN0aW9uLnYxLlRlbmFudBIVCg1nbG9iYWxfbGltaXRzGAIgASgIEjAKCGNvdmVyYWdlGA8gASgLMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuQ292ZXJhZ2Ui/gEKBlRlbmFudBIMCgRuYW1lGAEgASgJEhsKE3JlcXVlc3RzX3Blcl9zZWNvbmQYAiABKAESGAoQaXRlbXNfcGVyX3NlY29uZBgDIAEoARIYChBieXRlc19wZXJfc2Vjb25kGAQgASgBEhcKD2luX2ZsaWdodF9ieXRlcxgFIAEoBBIdChVpbl9mbGlnaHRfc2hhcmVfYnl0ZXMYBiABKAQSEAoIYWNjZXB0ZWQYByABKAQSNQoIcmVqZWN0ZWQYCCADKAsyIy50cmlmbG93LmluZ2VzdGlvbi52MS5SZWplY3RlZENvdW50EhQKDHJlY2VudF9ieXRlcxgPIAEoBCIZChdMaXN0RGVzdGluYXRpb25zUmVxdWVzdCKFAQoYTGlzdERlc3RpbmF0aW9uc1Jlc3BvbnNlEjcKDGRlc3RpbmF0aW9ucxgBIAMoCzIhLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkRlc3RpbmF0aW9uEjAKCGNvdmVyYWdlGA8gASgLMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuQ292ZXJhZ2Ui0AIKC0Rlc3RpbmF0aW9uEgwKBG5hbWUYASABKAkSKgoGc2lnbmFsGAIgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIMCgRkb25lGAMgASgEEhUKDWJhY2tsb2dfaXRlbXMYBCABKAQSFQoNYmFja2xvZ19ieXRlcxgFIAEoBBIPCgdkcm9wcGVkGAYgASgEEg8KB3JldHJpZXMYByABKAQSMQoJZW5kcG9pbnRzGAggAygLMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuRW5kcG9pbnQSEwoLZG9uZV9iZWZvcmUYCSABKAQSEQoJZGVsaXZlcmVkGAogASgEEhAKCGZpbHRlcmVkGAsgASgEEhIKCmFnZ3JlZ2F0ZWQYDCABKAQSGAoQcm91dGVkX2Vsc2V3aGVyZRgNIAEoBBIOCgZjb3BpZWQYDiABKAQi+QIKCEVuZHBvaW50Eg8KB2FkZHJlc3MYASABKAkSEAoIcHJpb3JpdHkYAiABKAUSDwoHaGVhbHRoeRgDIAEoCBIzCgdicmVha2VyGAQgASgOMiIudHJpZmxvdy5pbmdlc3Rpb24udjEuQnJlYWtlclN0YXRlEhEKCWluX2ZsaWdodBgFIAEoDRIMCgRzZW50GAYgASgEEg4KBmZhaWxlZBgHIAEoBBISCgpsYXN0X2Vycm9yGAggASgJEjAKDGNoYW5nZWRfdGltZRgJIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKgoHbGF0ZW5jeRgKIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIzChBiYXNlbGluZV9sYXRlbmN5GAsgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhIKCnBhcnRpdGlvbnMYDCABKA0SGAoQdG90YWxfcGFydGl0aW9ucxgNIAEoDSIbChlMaXN0UnVudGltZUNvbmZpZ3NSZXF1ZXN0IoUBChpMaXN0UnVudGltZUNvbmZpZ3NSZXNwb25zZRI1CghzZXR0aW5ncxgBIAMoCzIjLnRyaWZsb3cuaW5nZXN0aW9uLnYxLlJ1bnRpbWVDb25maWcSMAoIY292ZXJhZ2UYDyABKAsyHi50cmlmbG93LmluZ2VzdGlvbi52MS5Db3ZlcmFnZSKwAQoNUnVudGltZUNvbmZpZxIMCgRuYW1lGAEgASgJEg4KBnNvdXJjZRgCIAEoCRIPCgd2ZXJzaW9uGAMgASgJEjEKDWFjdGl2YXRlX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg0KBWVycm9yGAUgASgJEi4KCmVycm9yX3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIhQKEkdldERhdGFGbG93UmVxdWVzdCKlAQoTR2V0RGF0YUZsb3dSZXNwb25zZRItCgVub2RlcxgBIAMoCzIeLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkZsb3dOb2RlEi0KBWVkZ2VzGAIgAygLMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuRmxvd0VkZ2USMAoIY292ZXJhZ2UYDyABKAsyHi50cmlmbG93LmluZ2VzdGlvbi52MS5Db3ZlcmFnZSJSCghGbG93Tm9kZRIKCgJpZBgBIAEoCRIsCgRyb2xlGAIgASgOMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuRmxvd1JvbGUSDAoEbmFtZRgDIAEoCSLcAgoIRmxvd0VkZ2USDAoEZnJvbRgBIAEoCRIKCgJ0bxgCIAEoCRIsCgR0eXBlGAMgASgOMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuRmxvd1R5cGUSNgoJdHJhbnNmb3JtGAQgASgOMiMudHJpZmxvdy5pbmdlc3Rpb24udjEuRmxvd1RyYW5zZm9ybRIwCgZlZmZlY3QYBSABKA4yIC50cmlmbG93LmluZ2VzdGlvbi52MS5GbG93RWZmZWN0EjYKCWRpcmVjdGlvbhgGIAEoDjIjLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkZsb3dEaXJlY3Rpb24SGAoQaXRlbXNfcGVyX3NlY29uZBgHIAEoARIYChBieXRlc19wZXJfc2Vjb25kGAggASgBEg0KBWl0ZW1zGAkgASgEEg0KBWJ5dGVzGAogASgEEhQKDGNsdXN0ZXJfd2lkZRgPIAEoCCJrChFMaXN0RmF1bHRzUmVxdWVzdBIvCgVjbGFzcxgBIAEoDjIgLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkZhdWx0Q2xhc3MSEQoJcGFnZV9zaXplGAIgASgFEhIKCnBhZ2VfdG9rZW4YAyABKAkijAEKEkxpc3RGYXVsdHNSZXNwb25zZRIrCgZmYXVsdHMYASADKAsyGy50cmlmbG93LmluZ2VzdGlvbi52MS5GYXVsdBIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkSMAoIY292ZXJhZ2UYDyABKAsyHi50cmlmbG93LmluZ2VzdGlvbi52MS5Db3ZlcmFnZSKOAgoFRmF1bHQSLwoFY2xhc3MYASABKA4yIC50cmlmbG93LmluZ2VzdGlvbi52MS5GYXVsdENsYXNzEgwKBGtpbmQYAiABKAkSDwoHc3ViamVjdBgDIAEoCRIqCgZzaWduYWwYBCABKA4yGi50cmlmbG93LmhhbmRvZmYudjEuU2lnbmFsEi4KCmZpcnN0X3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi0KCWxhc3RfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDQoFY291bnQYByABKAQSDQoFaXRlbXMYCCABKAQSDAoEdGV4dBgJIAEoCSK7AQoHUmVjZWlwdBIQCghpbnN0YW5jZRgBIAEoCRIOCgZzdHJlYW0YAiABKAkSEAoIc2VxdWVuY2UYAyABKAQSKgoGc2lnbmFsGAQgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIOCgZkaWdlc3QYBSABKAwSLQoJc2lnbl90aW1lGAcgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIRCglzaWduYXR1cmUYBiABKAwiQQoOQ29tcGFyZVJlcXVlc3QSLwoIcmVjZWlwdHMYASADKAsyHS50cmlmbG93LmluZ2VzdGlvbi52MS5SZWNlaXB0IkMKD0NvbXBhcmVSZXNwb25zZRIwCgljb25mbGljdHMYASADKAsyHS50cmlmbG93LmluZ2VzdGlvbi52MS5SZWNlaXB0KnwKDEJyZWFrZXJTdGF0ZRIdChlCUkVBS0VSX1NUQVRFX1VOU1BFQ0lGSUVEEAASGAoUQlJFQUtFUl9TVEFURV9DTE9TRUQQARIWChJCUkVBS0VSX1NUQVRFX09QRU4QAhIbChdCUkVBS0VSX1NUQVRFX0hBTEZfT1BFThADKmYKCEZsb3dSb2xlEhkKFUZMT1dfUk9MRV9VTlNQRUNJRklFRBAAEhYKEkZMT1dfUk9MRV9QUk9EVUNFUhABEhMKD0ZMT1dfUk9MRV9TVEFHRRACEhIKDkZMT1dfUk9MRV9TSU5LEAMqiwEKCEZsb3dUeXBlEhkKFUZMT1dfVFlQRV9VTlNQRUNJRklFRBAAEhIKDkZMT1dfVFlQRV9TUEFOEAESFAoQRkxPV19UWVBFX01FVFJJQxACEhEKDUZMT1dfVFlQRV9MT0cQAxITCg9GTE9XX1RZUEVfRVZFTlQQBBISCg5GTE9XX1RZUEVfTElOSxAFKrgBCg1GbG93VHJhbnNmb3JtEh4KGkZMT1dfVFJBTlNGT1JNX1VOU1BFQ0lGSUVEEAASGQoVRkxPV19UUkFOU0ZPUk1fRklMVEVSEAESHAoYRkxPV19UUkFOU0ZPUk1fQUdHUkVHQVRFEAISGQoVRkxPV19UUkFOU0ZPUk1fRU5SSUNIEAMSGQoVRkxPV19UUkFOU0ZPUk1fU0FNUExFEAQSGAoURkxPV19UUkFOU0ZPUk1fQkFUQ0gQBSp1CgpGbG93RWZmZWN0EhsKF0ZMT1dfRUZGRUNUX1VOU1BFQ0lGSUVEEAASGAoURkxPV19FRkZFQ1RfTE9TU0xFU1MQARIVChFGTE9XX0VGRkVDVF9MT1NTWRACEhkKFUZMT1dfRUZGRUNUX0VOUklDSElORxADKoMBCg1GbG93RGlyZWN0aW9uEh4KGkZMT1dfRElSRUNUSU9OX1VOU1BFQ0lGSUVEEAASGgoWRkxPV19ESVJFQ1RJT05fRk9SV0FSRBABEhoKFkZMT1dfRElSRUNUSU9OX1JFVkVSU0UQAhIaChZGTE9XX0RJUkVDVElPTl9MQVRFUkFMEAMqpwEKCkZhdWx0Q2xhc3MSGwoXRkFVTFRfQ0xBU1NfVU5TUEVDSUZJRUQQABIVChFGQVVMVF9DTEFTU19DUkFTSBABEhgKFEZBVUxUX0NMQVNTX09NSVNTSU9OEAISFgoSRkFVTFRfQ0xBU1NfVElNSU5HEAMSGAoURkFVTFRfQ0xBU1NfUkVTUE9OU0UQBBIZChVGQVVMVF9DTEFTU19CWVpBTlRJTkUQBTLbCQoQSW5nZXN0aW9uU2VydmljZRJ+CglHZXRMZWRnZXISJi50cmlmbG93LmluZ2VzdGlvbi52MS5HZXRMZWRnZXJSZXF1ZXN0GicudHJpZmxvdy5pbmdlc3Rpb24udjEuR2V0TGVkZ2VyUmVzcG9uc2UiIILT5JMCGhIYL2FwaS92MS9pbmdlc3Rpb24vbGVkZ2VyEoUBCgtMaXN0U2VuZGVycxIoLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkxpc3RTZW5kZXJzUmVxdWVzdBopLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkxpc3RTZW5kZXJzUmVzcG9uc2UiIYLT5JMCGxIZL2FwaS92MS9pbmdlc3Rpb24vc2VuZGVycxKFAQoLTGlzdFF1YWxpdHkSKC50cmlmbG93LmluZ2VzdGlvbi52MS5MaXN0UXVhbGl0eVJlcXVlc3QaKS50cmlmbG93LmluZ2VzdGlvbi52MS5MaXN0UXVhbGl0eVJlc3BvbnNlIiGC0+STAhsSGS9hcGkvdjEvaW5nZXN0aW9uL3F1YWxpdHkShQEKC0xpc3RUZW5hbnRzEigudHJpZmxvdy5pbmdlc3Rpb24udjEuTGlzdFRlbmFudHNSZXF1ZXN0GikudHJpZmxvdy5pbmdlc3Rpb24udjEuTGlzdFRlbmFudHNSZXNwb25zZSIhgtPkkwIbEhkvYXBpL3YxL2luZ2VzdGlvbi90ZW5hbnRzEpkBChBMaXN0RGVzdGluYXRpb25zEi0udHJpZmxvdy5pbmdlc3Rpb24udjEuTGlzdERlc3RpbmF0aW9uc1JlcXVlc3QaLi50cmlmbG93LmluZ2VzdGlvbi52MS5MaXN0RGVzdGluYXRpb25zUmVzcG9uc2UiJoLT5JMCIBIeL2FwaS92MS9pbmdlc3Rpb24vZGVzdGluYXRpb25zEoYBCgtHZXREYXRhRmxvdxIoLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkdldERhdGFGbG93UmVxdWVzdBopLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkdldERhdGFGbG93UmVzcG9uc2UiIoLT5JMCHBIaL2FwaS92MS9pbmdlc3Rpb24vZGF0YWZsb3cSmwEKEkxpc3RSdW50aW1lQ29uZmlncxIvLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkxpc3RSdW50aW1lQ29uZmlnc1JlcXVlc3QaMC50cmlmbG93LmluZ2VzdGlvbi52MS5MaXN0UnVudGltZUNvbmZpZ3NSZXNwb25zZSIigtPkkwIcEhovYXBpL3YxL2luZ2VzdGlvbi9zZXR0aW5ncxKBAQoKTGlzdEZhdWx0cxInLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkxpc3RGYXVsdHNSZXF1ZXN0GigudHJpZmxvdy5pbmdlc3Rpb24udjEuTGlzdEZhdWx0c1Jlc3BvbnNlIiCC0+STAhoSGC9hcGkvdjEvaW5nZXN0aW9uL2ZhdWx0cxJoCg1EZWxldGVTYW1wbGVzEioudHJpZmxvdy5pbmdlc3Rpb24udjEuRGVsZXRlU2FtcGxlc1JlcXVlc3QaKy50cmlmbG93LmluZ2VzdGlvbi52MS5EZWxldGVTYW1wbGVzUmVzcG9uc2UybAoSQXR0ZXN0YXRpb25TZXJ2aWNlElYKB0NvbXBhcmUSJC50cmlmbG93LmluZ2VzdGlvbi52MS5Db21wYXJlUmVxdWVzdBolLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkNvbXBhcmVSZXNwb25zZULjAQoYY29tLnRyaWZsb3cuaW5nZXN0aW9uLnYxQg5Jbmdlc3Rpb25Qcm90b1ABWkVnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9pbmdlc3Rpb24vdjE7aW5nZXN0aW9udjGiAgNUSViqAhRUcmlmbG93LkluZ2VzdGlvbi5WMcoCFFRyaWZsb3dcSW5nZXN0aW9uXFYx4gIgVHJpZmxvd1xJbmdlc3Rpb25cVjFcR1BCTWV0YWRhdGHqAhZUcmlmbG93OjpJbmdlc3Rpb246OlYxYgZwcm90bzM", [file_google_api_annotations, file_google_protobuf_duration, file_google_protobuf_timestamp, file_triflow_handoff_v1_handoff]);
 
 /**
  * Coverage reports which ingestion instances contributed to a merged response. It is unset for a
@@ -147,14 +147,15 @@ export type SignalLedger = Message<"triflow.ingestion.v1.SignalLedger"> & {
   requests: bigint;
 
   /**
-   * WAL size on disk.
+   * Size on disk of the WAL, which all tenants share. Requires cluster access.
    *
    * @generated from field: uint64 wal_bytes = 7;
    */
   walBytes: bigint;
 
   /**
-   * Items lost to WAL corruption since startup, estimated from the adjacent records.
+   * Items lost to WAL corruption since startup, estimated from the adjacent records. Their
+   * tenant is unknown, so they are reported to every tenant that has sent the signal.
    *
    * @generated from field: uint64 lost = 8;
    */
@@ -177,7 +178,7 @@ export type RejectedCount = Message<"triflow.ingestion.v1.RejectedCount"> & {
   /**
    * For an item: trace_id, span_id, parent_id, utf8, depth, count, buckets or value. For a request:
    * malformed, too_large, unsupported, rate, overload, full, draining, not_stored, deadline,
-   * canceled, unauthenticated, forbidden or internal.
+   * canceled, unauthenticated, forbidden, tenant_limit or internal.
    *
    * @generated from field: string reason = 1;
    */
@@ -212,14 +213,14 @@ export type ListSendersRequest = Message<"triflow.ingestion.v1.ListSendersReques
   signal: Signal;
 
   /**
-   * Filter by tenant. Empty matches all.
+   * If set, it must be the caller's tenant.
    *
    * @generated from field: string tenant = 2;
    */
   tenant: string;
 
   /**
-   * Filter by service. Empty matches all.
+   * Filter by service name or ID. Empty matches all.
    *
    * @generated from field: string service = 3;
    */
@@ -383,6 +384,13 @@ export type Sender = Message<"triflow.ingestion.v1.Sender"> & {
    * @generated from field: uint64 future_items = 15;
    */
   futureItems: bigint;
+
+  /**
+   * Service name qualified by namespace and environment.
+   *
+   * @generated from field: string service_id = 16;
+   */
+  serviceId: string;
 };
 
 /**
@@ -438,6 +446,44 @@ export const RejectedItemSchema: GenMessage<RejectedItem> = /*@__PURE__*/
   messageDesc(file_triflow_ingestion_v1_ingestion, 8);
 
 /**
+ * DeleteSamplesRequest selects the samples of one signal.
+ *
+ * @generated from message triflow.ingestion.v1.DeleteSamplesRequest
+ */
+export type DeleteSamplesRequest = Message<"triflow.ingestion.v1.DeleteSamplesRequest"> & {
+  /**
+   * @generated from field: triflow.handoff.v1.Signal signal = 1;
+   */
+  signal: Signal;
+};
+
+/**
+ * Describes the message triflow.ingestion.v1.DeleteSamplesRequest.
+ * Use `create(DeleteSamplesRequestSchema)` to create a new message.
+ */
+export const DeleteSamplesRequestSchema: GenMessage<DeleteSamplesRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_ingestion_v1_ingestion, 9);
+
+/**
+ * DeleteSamplesResponse reports which instances deleted their samples.
+ *
+ * @generated from message triflow.ingestion.v1.DeleteSamplesResponse
+ */
+export type DeleteSamplesResponse = Message<"triflow.ingestion.v1.DeleteSamplesResponse"> & {
+  /**
+   * @generated from field: triflow.ingestion.v1.Coverage coverage = 15;
+   */
+  coverage?: Coverage | undefined;
+};
+
+/**
+ * Describes the message triflow.ingestion.v1.DeleteSamplesResponse.
+ * Use `create(DeleteSamplesResponseSchema)` to create a new message.
+ */
+export const DeleteSamplesResponseSchema: GenMessage<DeleteSamplesResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_ingestion_v1_ingestion, 10);
+
+/**
  * Lag is a distribution of delays.
  *
  * @generated from message triflow.ingestion.v1.Lag
@@ -466,7 +512,7 @@ export type Lag = Message<"triflow.ingestion.v1.Lag"> & {
  * Use `create(LagSchema)` to create a new message.
  */
 export const LagSchema: GenMessage<Lag> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 9);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 11);
 
 /**
  * Quality holds the data quality measures of a sender or service. Unknown measures are unset.
@@ -511,7 +557,7 @@ export type Quality = Message<"triflow.ingestion.v1.Quality"> & {
  * Use `create(QualitySchema)` to create a new message.
  */
 export const QualitySchema: GenMessage<Quality> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 10);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 12);
 
 /**
  * ListQualityRequest selects services.
@@ -527,7 +573,7 @@ export type ListQualityRequest = Message<"triflow.ingestion.v1.ListQualityReques
   signal: Signal;
 
   /**
-   * Filter by service. Empty matches all.
+   * Filter by service name or ID. Empty matches all.
    *
    * @generated from field: string service = 2;
    */
@@ -539,7 +585,7 @@ export type ListQualityRequest = Message<"triflow.ingestion.v1.ListQualityReques
  * Use `create(ListQualityRequestSchema)` to create a new message.
  */
 export const ListQualityRequestSchema: GenMessage<ListQualityRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 11);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 13);
 
 /**
  * ListQualityResponse has one entry per service and signal.
@@ -563,7 +609,7 @@ export type ListQualityResponse = Message<"triflow.ingestion.v1.ListQualityRespo
  * Use `create(ListQualityResponseSchema)` to create a new message.
  */
 export const ListQualityResponseSchema: GenMessage<ListQualityResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 12);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 14);
 
 /**
  * ServiceQuality is the data quality of one signal across all senders of a service.
@@ -602,6 +648,13 @@ export type ServiceQuality = Message<"triflow.ingestion.v1.ServiceQuality"> & {
    * @generated from field: triflow.ingestion.v1.Quality quality = 6;
    */
   quality?: Quality | undefined;
+
+  /**
+   * Service name qualified by namespace and environment.
+   *
+   * @generated from field: string service_id = 7;
+   */
+  serviceId: string;
 };
 
 /**
@@ -609,14 +662,20 @@ export type ServiceQuality = Message<"triflow.ingestion.v1.ServiceQuality"> & {
  * Use `create(ServiceQualitySchema)` to create a new message.
  */
 export const ServiceQualitySchema: GenMessage<ServiceQuality> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 13);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 15);
 
 /**
- * ListTenantsRequest has no fields.
+ * ListTenantsRequest selects tenants.
  *
  * @generated from message triflow.ingestion.v1.ListTenantsRequest
  */
 export type ListTenantsRequest = Message<"triflow.ingestion.v1.ListTenantsRequest"> & {
+  /**
+   * Whether to list all tenants instead of the caller's. Requires cluster access.
+   *
+   * @generated from field: bool all_tenants = 1;
+   */
+  allTenants: boolean;
 };
 
 /**
@@ -624,10 +683,10 @@ export type ListTenantsRequest = Message<"triflow.ingestion.v1.ListTenantsReques
  * Use `create(ListTenantsRequestSchema)` to create a new message.
  */
 export const ListTenantsRequestSchema: GenMessage<ListTenantsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 14);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 16);
 
 /**
- * ListTenantsResponse lists all known tenants.
+ * ListTenantsResponse lists tenants that have limits or recent requests.
  *
  * @generated from message triflow.ingestion.v1.ListTenantsResponse
  */
@@ -655,7 +714,7 @@ export type ListTenantsResponse = Message<"triflow.ingestion.v1.ListTenantsRespo
  * Use `create(ListTenantsResponseSchema)` to create a new message.
  */
 export const ListTenantsResponseSchema: GenMessage<ListTenantsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 15);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 17);
 
 /**
  * Tenant holds the limits and usage of one tenant.
@@ -720,7 +779,7 @@ export type Tenant = Message<"triflow.ingestion.v1.Tenant"> & {
  * Use `create(TenantSchema)` to create a new message.
  */
 export const TenantSchema: GenMessage<Tenant> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 16);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 18);
 
 /**
  * ListDestinationsRequest has no fields.
@@ -735,7 +794,7 @@ export type ListDestinationsRequest = Message<"triflow.ingestion.v1.ListDestinat
  * Use `create(ListDestinationsRequestSchema)` to create a new message.
  */
 export const ListDestinationsRequestSchema: GenMessage<ListDestinationsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 17);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 19);
 
 /**
  * ListDestinationsResponse lists Triflow's own services first, then external backends.
@@ -759,7 +818,7 @@ export type ListDestinationsResponse = Message<"triflow.ingestion.v1.ListDestina
  * Use `create(ListDestinationsResponseSchema)` to create a new message.
  */
 export const ListDestinationsResponseSchema: GenMessage<ListDestinationsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 18);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 20);
 
 /**
  * Destination reports the delivery of one signal to one consumer or backend.
@@ -863,7 +922,7 @@ export type Destination = Message<"triflow.ingestion.v1.Destination"> & {
  * Use `create(DestinationSchema)` to create a new message.
  */
 export const DestinationSchema: GenMessage<Destination> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 19);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 21);
 
 /**
  * Endpoint is one address of a destination.
@@ -952,7 +1011,7 @@ export type Endpoint = Message<"triflow.ingestion.v1.Endpoint"> & {
  * Use `create(EndpointSchema)` to create a new message.
  */
 export const EndpointSchema: GenMessage<Endpoint> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 20);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 22);
 
 /**
  * ListRuntimeConfigsRequest has no fields.
@@ -967,7 +1026,7 @@ export type ListRuntimeConfigsRequest = Message<"triflow.ingestion.v1.ListRuntim
  * Use `create(ListRuntimeConfigsRequestSchema)` to create a new message.
  */
 export const ListRuntimeConfigsRequestSchema: GenMessage<ListRuntimeConfigsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 21);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 23);
 
 /**
  * ListRuntimeConfigsResponse has one entry per configuration, or one per distinct state if
@@ -992,7 +1051,7 @@ export type ListRuntimeConfigsResponse = Message<"triflow.ingestion.v1.ListRunti
  * Use `create(ListRuntimeConfigsResponseSchema)` to create a new message.
  */
 export const ListRuntimeConfigsResponseSchema: GenMessage<ListRuntimeConfigsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 22);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 24);
 
 /**
  * RuntimeConfig is the status of a configuration that can be reloaded without a restart.
@@ -1049,7 +1108,7 @@ export type RuntimeConfig = Message<"triflow.ingestion.v1.RuntimeConfig"> & {
  * Use `create(RuntimeConfigSchema)` to create a new message.
  */
 export const RuntimeConfigSchema: GenMessage<RuntimeConfig> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 23);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 25);
 
 /**
  * GetDataFlowRequest has no fields.
@@ -1064,7 +1123,7 @@ export type GetDataFlowRequest = Message<"triflow.ingestion.v1.GetDataFlowReques
  * Use `create(GetDataFlowRequestSchema)` to create a new message.
  */
 export const GetDataFlowRequestSchema: GenMessage<GetDataFlowRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 24);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 26);
 
 /**
  * GetDataFlowResponse is the data flow graph.
@@ -1093,7 +1152,7 @@ export type GetDataFlowResponse = Message<"triflow.ingestion.v1.GetDataFlowRespo
  * Use `create(GetDataFlowResponseSchema)` to create a new message.
  */
 export const GetDataFlowResponseSchema: GenMessage<GetDataFlowResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 25);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 27);
 
 /**
  * FlowNode is a producer, a stage or a sink.
@@ -1126,7 +1185,7 @@ export type FlowNode = Message<"triflow.ingestion.v1.FlowNode"> & {
  * Use `create(FlowNodeSchema)` to create a new message.
  */
 export const FlowNodeSchema: GenMessage<FlowNode> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 26);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 28);
 
 /**
  * FlowEdge is a flow of one telemetry type between two nodes.
@@ -1207,7 +1266,7 @@ export type FlowEdge = Message<"triflow.ingestion.v1.FlowEdge"> & {
  * Use `create(FlowEdgeSchema)` to create a new message.
  */
 export const FlowEdgeSchema: GenMessage<FlowEdge> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 27);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 29);
 
 /**
  * ListFaultsRequest selects faults.
@@ -1242,7 +1301,7 @@ export type ListFaultsRequest = Message<"triflow.ingestion.v1.ListFaultsRequest"
  * Use `create(ListFaultsRequestSchema)` to create a new message.
  */
 export const ListFaultsRequestSchema: GenMessage<ListFaultsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 28);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 30);
 
 /**
  * ListFaultsResponse is a page of results.
@@ -1273,7 +1332,7 @@ export type ListFaultsResponse = Message<"triflow.ingestion.v1.ListFaultsRespons
  * Use `create(ListFaultsResponseSchema)` to create a new message.
  */
 export const ListFaultsResponseSchema: GenMessage<ListFaultsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 29);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 31);
 
 /**
  * Fault aggregates the detections of one kind of fault for one subject.
@@ -1341,7 +1400,7 @@ export type Fault = Message<"triflow.ingestion.v1.Fault"> & {
  * Use `create(FaultSchema)` to create a new message.
  */
 export const FaultSchema: GenMessage<Fault> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 30);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 32);
 
 /**
  * Receipt is an ingestion instance's signed digest of a batch. Receipts are issued only for
@@ -1407,7 +1466,7 @@ export type Receipt = Message<"triflow.ingestion.v1.Receipt"> & {
  * Use `create(ReceiptSchema)` to create a new message.
  */
 export const ReceiptSchema: GenMessage<Receipt> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 31);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 33);
 
 /**
  * CompareRequest contains receipts.
@@ -1428,7 +1487,7 @@ export type CompareRequest = Message<"triflow.ingestion.v1.CompareRequest"> & {
  * Use `create(CompareRequestSchema)` to create a new message.
  */
 export const CompareRequestSchema: GenMessage<CompareRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 32);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 34);
 
 /**
  * CompareResponse reports conflicts with the server's own receipts.
@@ -1449,7 +1508,7 @@ export type CompareResponse = Message<"triflow.ingestion.v1.CompareResponse"> & 
  * Use `create(CompareResponseSchema)` to create a new message.
  */
 export const CompareResponseSchema: GenMessage<CompareResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 33);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 35);
 
 /**
  * BreakerState is the state of a circuit breaker.
@@ -1736,6 +1795,8 @@ export const FaultClassSchema: GenEnum<FaultClass> = /*@__PURE__*/
 
 /**
  * IngestionService reports ingestion statistics. Counts are since startup unless noted otherwise.
+ * They cover the caller's tenant. Pipelines, destinations, their faults and the senders of
+ * unauthenticated requests are shared by all tenants and require cluster access.
  *
  * The gateway merges the responses of all instances. It sums counts and rates, combines entries
  * with the same key, and averages ratios and quantiles weighted by item count. The coverage field
@@ -1831,6 +1892,17 @@ export const IngestionService: GenService<{
     methodKind: "unary";
     input: typeof ListFaultsRequestSchema;
     output: typeof ListFaultsResponseSchema;
+  },
+  /**
+   * DeleteSamples discards the samples of a tenant's rejected items and the faults that quote them.
+   * The gateway calls it after deleting traces or logs.
+   *
+   * @generated from rpc triflow.ingestion.v1.IngestionService.DeleteSamples
+   */
+  deleteSamples: {
+    methodKind: "unary";
+    input: typeof DeleteSamplesRequestSchema;
+    output: typeof DeleteSamplesResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_triflow_ingestion_v1_ingestion, 0);

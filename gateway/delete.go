@@ -1,0 +1,44 @@
+package gateway
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/triflow/triflow/pkg/rpc"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
+	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
+	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
+)
+
+// deletedSignals lists the methods that delete a tenant's telemetry.
+var deletedSignals = map[string]handoffv1.Signal{
+	assemblyv1.StoreService_DeleteTraces_FullMethodName: handoffv1.Signal_SIGNAL_TRACES,
+	logsv1.LogsService_DeleteLogs_FullMethodName:        handoffv1.Signal_SIGNAL_LOGS,
+}
+
+// sampleDeletingConn extends each deletion to the samples of rejected items that ingestion keeps.
+type sampleDeletingConn struct {
+	grpc.ClientConnInterface
+	ingestion ingestionv1.IngestionServiceClient
+}
+
+// Invoke implements grpc.ClientConnInterface.
+func (c sampleDeletingConn) Invoke(ctx context.Context, method string, in, out any, opts ...grpc.CallOption) error {
+	signal, deletes := deletedSignals[method]
+	if err := c.ClientConnInterface.Invoke(ctx, method, in, out, opts...); err != nil || !deletes {
+		return err
+	}
+	resp, err := c.ingestion.DeleteSamples(ctx, &ingestionv1.DeleteSamplesRequest{Signal: signal})
+	if unreachable := resp.GetCoverage().GetUnreachable(); len(unreachable) > 0 {
+		err = fmt.Errorf("unreachable: %s", strings.Join(unreachable, ", "))
+	}
+	if err != nil {
+		return rpc.Unavailable(time.Second, fmt.Sprintf("stored data was deleted; retry to delete the samples of rejected items in ingestion: %v", err))
+	}
+	return nil
+}
