@@ -27,7 +27,8 @@ var allowedImports = map[string][]string{
 // entire service may import. Storage engines appear in no list: only the service root imports them.
 var serviceImports = map[string]map[string][]string{
 	"assembly": {
-		"api":                 {"query", "fanout", "tracestore"},
+		"api":                 {"query", "history", "fanout", "tracestore"},
+		"history":             nil,
 		"query":               {"fanout", "livetraces", "spanmetrics", "tracestore"},
 		"flush":               {"livetraces", "decision", "spanmetrics", "forwarder", "checkpoint", "tracestore", "periodic"},
 		"decision":            {"livetraces", "tracestore", "periodic"},

@@ -170,6 +170,7 @@ func (s *fakeSampler) ReportTraffic(_ context.Context, in *samplingv1.ReportTraf
 
 // fakeAnomaly records the points and metrics that it receives.
 type fakeAnomaly struct {
+	anomalyv1.SeriesServiceClient
 	mu     sync.Mutex // guards all fields
 	points []*anomalyv1.Point
 	down   bool

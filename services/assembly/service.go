@@ -25,6 +25,7 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/fanout"
 	"github.com/triflow/triflow/services/assembly/internal/flush"
 	"github.com/triflow/triflow/services/assembly/internal/forwarder"
+	"github.com/triflow/triflow/services/assembly/internal/history"
 	"github.com/triflow/triflow/services/assembly/internal/livetraces"
 	"github.com/triflow/triflow/services/assembly/internal/periodic"
 	"github.com/triflow/triflow/services/assembly/internal/query"
@@ -60,7 +61,10 @@ type Deps struct {
 	Instance string
 	Sampling decision.SamplingClient
 	Anomaly  spanmetrics.AnomalyClient
-	Series   spanmetrics.SeriesClient
+	Series   interface {
+		spanmetrics.SeriesClient
+		history.SeriesClient
+	}
 	// Members and Dial discover and connect to replicas, and require Node. Both are nil for a
 	// single replica.
 	Members Members

@@ -20,6 +20,7 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/fanout"
 	"github.com/triflow/triflow/services/assembly/internal/flush"
 	"github.com/triflow/triflow/services/assembly/internal/forwarder"
+	"github.com/triflow/triflow/services/assembly/internal/history"
 	"github.com/triflow/triflow/services/assembly/internal/livetraces"
 	"github.com/triflow/triflow/services/assembly/internal/periodic"
 	"github.com/triflow/triflow/services/assembly/internal/query"
@@ -72,7 +73,7 @@ func newWithStore(cfg Config, deps Deps, store tracestore.Store) (*Service, erro
 		Live: s.live, Store: store, SpanMetrics: s.spanMetrics, FaultRegistry: faults, Clocks: clocks,
 		Ledger: s.ledgerSnapshot, Quality: s.flusher.Quality, Forget: s.flusher.Forget, Now: deps.Now,
 	}
-	s.server = api.NewServer(query.New(s.local, s.peers), deps.Sampling, deps.Now)
+	s.server = api.NewServer(query.New(s.local, s.peers), &history.Reader{Series: deps.Series, Now: deps.Now}, deps.Sampling, deps.Now)
 	// Register the callbacks last, because a scrape can run them immediately.
 	if err := errors.Join(observeLedger(deps.Meter, s), observeLimits(deps.Meter, s)); err != nil {
 		return nil, fmt.Errorf("create instruments: %w", err)
@@ -86,9 +87,11 @@ func (s *Service) wireSpanMetrics() {
 		Step: cfg.Step, Services: cfg.MaxServices, Operations: cfg.MaxOperations,
 		Edges: cfg.MaxEdges, Series: cfg.MaxSpanSeries,
 	}, deps.Now())
-	merger := &query.StepMerger{Recorder: s.spanMetrics, Peers: s.peers, Now: deps.Now}
 	s.publisher = &spanmetrics.Publisher{
-		Recorder: s.spanMetrics, ReadStep: merger.Step, Grace: cfg.SeriesGrace, Instance: deps.Instance,
+		Recorder: s.spanMetrics, ReadStep: func(_ context.Context, end time.Time) (red.Step, bool, error) {
+			step, ok := s.spanMetrics.Step(end)
+			return step, ok, nil
+		}, Grace: cfg.SeriesGrace, Instance: deps.Instance,
 		Anomaly: deps.Anomaly, Series: deps.Series, Now: deps.Now, PointsLost: s.metrics.pointsLost,
 	}
 	if s.peers != nil {

@@ -10,7 +10,6 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/query"
-	"github.com/triflow/triflow/services/assembly/internal/red"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
@@ -136,37 +135,6 @@ func (srv *peerServer) AggregateTraces(ctx context.Context, req *assemblyv1.Peer
 	resp := &assemblyv1.PeerServiceAggregateTracesResponse{Node: srv.node, Other: query.EncodeGroup("", &other)}
 	for _, r := range groups {
 		resp.Groups = append(resp.Groups, query.EncodeGroup(r.Key, r.Group))
-	}
-	return resp, nil
-}
-
-func (srv *peerServer) GetRedMetrics(_ context.Context, req *assemblyv1.GetRedMetricsRequest) (*assemblyv1.GetRedMetricsResponse, error) {
-	resp := &assemblyv1.GetRedMetricsResponse{Node: srv.node}
-	var r red.Snapshot
-	if end := req.GetStepEnd(); end != nil {
-		step, complete := srv.local.SpanMetrics.Step(end.AsTime())
-		r, resp.Partial = step.Snapshot, !complete
-	} else {
-		window, err := parseWindow(req.GetWindow(), srv.local.Now())
-		if err != nil {
-			return nil, err
-		}
-		r = srv.local.SpanMetrics.Stats(window, req.GetService())
-	}
-	for i := range r.Nodes {
-		m := query.EncodeStats(r.Nodes[i].Name, &r.Nodes[i].Stats)
-		m.Kind, m.LastEndTime = query.NodeKind(r.Nodes[i].Kind), r.Nodes[i].Last
-		resp.Services = append(resp.Services, m)
-	}
-	for i := range r.Operations {
-		m := query.EncodeStats(r.Operations[i].Name, &r.Operations[i].Stats)
-		m.WaitsByDesign = r.Operations[i].LongRunning
-		resp.Operations = append(resp.Operations, m)
-	}
-	for i := range r.Edges {
-		m := query.EncodeStats(r.Edges[i].Server, &r.Edges[i].Stats)
-		m.Client = r.Edges[i].Client
-		resp.Edges = append(resp.Edges, m)
 	}
 	return resp, nil
 }

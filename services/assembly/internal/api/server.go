@@ -17,6 +17,7 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/assembly/internal/fanout"
+	"github.com/triflow/triflow/services/assembly/internal/history"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/query"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
@@ -27,6 +28,7 @@ type Server struct {
 	assemblyv1.UnimplementedAssemblyServiceServer
 	assemblyv1.UnimplementedStoreServiceServer
 	querier  *query.Querier
+	history  *history.Reader
 	sampling DecisionReader
 	now      func() time.Time
 }
@@ -37,8 +39,8 @@ type DecisionReader interface {
 }
 
 // NewServer returns a Server.
-func NewServer(querier *query.Querier, sampling DecisionReader, now func() time.Time) *Server {
-	return &Server{querier: querier, sampling: sampling, now: now}
+func NewServer(querier *query.Querier, stats *history.Reader, sampling DecisionReader, now func() time.Time) *Server {
+	return &Server{querier: querier, history: stats, sampling: sampling, now: now}
 }
 
 // decisionTimeout bounds the lookup of a sampling decision.

@@ -6,13 +6,11 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
-	"github.com/triflow/triflow/services/assembly/internal/red"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
@@ -78,18 +76,6 @@ func parseTime(violations *rpc.Violations, field string, t *timestamppb.Timestam
 		return time.Time{}
 	}
 	return t.AsTime()
-}
-
-// parseWindow validates a lookback window, which defaults to one minute.
-func parseWindow(d *durationpb.Duration, now time.Time) (red.Window, error) {
-	length := time.Minute
-	if d != nil {
-		length = d.AsDuration()
-	}
-	if length < time.Second || length > red.Retention {
-		return red.Window{}, rpc.InvalidArgument("window", fmt.Sprintf("must be between 1s and 1h, got %v", length))
-	}
-	return red.Last(length, now), nil
 }
 
 // The limit and default of max_traces.

@@ -7,15 +7,12 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/types/known/durationpb"
-
 	"github.com/triflow/triflow/pkg/storage/groupby"
 	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/control"
 	"github.com/triflow/triflow/services/assembly/internal/fanout"
 	"github.com/triflow/triflow/services/assembly/internal/model"
-	"github.com/triflow/triflow/services/assembly/internal/red"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
@@ -36,25 +33,6 @@ func (qr *Querier) Aggregate(ctx context.Context, q tracestore.Query, by tracest
 		table.Merge(o.Table)
 	}
 	return table, err
-}
-
-// Stats returns the RED statistics of all replicas over a window, including the operations of
-// service if it is not empty.
-func (qr *Querier) Stats(ctx context.Context, window red.Window, service string) (all red.Snapshot, err error) {
-	remote, err := fanout.Call(ctx, qr.peers, fanout.QueryTimeout, func() error {
-		all = qr.local.SpanMetrics.Stats(window, service)
-		return nil
-	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*peerStats, error) {
-		resp, err := c.GetRedMetrics(ctx, &assemblyv1.GetRedMetricsRequest{Window: durationpb.New(window.Length()), Service: service})
-		if err != nil {
-			return nil, err
-		}
-		return parseStats(resp)
-	})
-	for _, o := range remote {
-		all.Merge(o.Snapshot)
-	}
-	return all, err
 }
 
 // Counts sums the ledgers and data quality counts of all replicas.

@@ -10,7 +10,6 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/control"
 	"github.com/triflow/triflow/services/assembly/internal/model"
-	"github.com/triflow/triflow/services/assembly/internal/red"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
@@ -138,75 +137,4 @@ func EncodeGroup(key string, g *groupby.Group) *assemblyv1.PartialAggregate {
 		m.Buckets, m.Weights, before = append(m.Buckets, uint32(at-before)), append(m.Weights, weight), at
 	}
 	return m
-}
-
-// peerStats holds the RED statistics of one peer.
-type peerStats struct {
-	node    string
-	partial bool // the peer started during the step
-	red.Snapshot
-}
-
-// GetNode implements fanout.Response.
-func (s *peerStats) GetNode() string { return s.node }
-
-func parseStats(resp *assemblyv1.GetRedMetricsResponse) (*peerStats, error) {
-	r, valid := &peerStats{node: resp.GetNode(), partial: resp.GetPartial()}, true
-	parse := func(m *assemblyv1.RedStats) red.Stats {
-		all, ok := red.SketchFromBuckets(m.GetFirstBucket(), m.GetBuckets())
-		own, selfOK := red.SketchFromBuckets(m.GetFirstSelfTimeBucket(), m.GetSelfTimeBuckets())
-		valid = valid && ok && selfOK
-		return red.Stats{
-			Requests: m.GetRequests(), Errors: m.GetErrors(), Asynchronous: m.GetAsynchronous(), Duration: all,
-			Done: m.GetSelfTimeRequests(), OwnErrors: m.GetOwnErrors(), Roots: m.GetRoots(), Self: own,
-			Load: red.Load{Mean: m.GetMeanConcurrency(), Peak: m.GetPeakConcurrency(), Utilisation: m.GetUtilisation()},
-		}
-	}
-	for _, m := range resp.GetServices() {
-		r.Nodes = append(r.Nodes, red.NodeStats{Name: m.GetName(), Kind: parseNodeKind(m.GetKind()), Last: m.GetLastEndTime(), Stats: parse(m)})
-	}
-	for _, m := range resp.GetOperations() {
-		r.Operations = append(r.Operations, red.OperationStats{Name: m.GetName(), LongRunning: m.GetWaitsByDesign(), Stats: parse(m)})
-	}
-	for _, m := range resp.GetEdges() {
-		r.Edges = append(r.Edges, red.EdgeStats{Edge: red.Edge{Client: m.GetClient(), Server: m.GetName()}, Stats: parse(m)})
-	}
-	if !valid {
-		return nil, errors.New("invalid histogram bucket in RED statistics")
-	}
-	return r, nil
-}
-
-// EncodeStats converts RED statistics for a peer response.
-func EncodeStats(name string, f *red.Stats) *assemblyv1.RedStats {
-	m := &assemblyv1.RedStats{
-		Name: name, Requests: f.Requests, Errors: f.Errors, Asynchronous: f.Asynchronous, SelfTimeRequests: f.Done, OwnErrors: f.OwnErrors, Roots: f.Roots,
-		MeanConcurrency: f.Load.Mean, PeakConcurrency: f.Load.Peak, Utilisation: f.Load.Utilisation,
-	}
-	m.FirstBucket, m.Buckets = f.Duration.Buckets()
-	m.FirstSelfTimeBucket, m.SelfTimeBuckets = f.Self.Buckets()
-	return m
-}
-
-// NodeKind converts a node kind to its protobuf form.
-func NodeKind(k red.Kind) assemblyv1.NodeKind {
-	switch k {
-	case red.Service:
-		return assemblyv1.NodeKind_NODE_KIND_SERVICE
-	case red.Database:
-		return assemblyv1.NodeKind_NODE_KIND_DATABASE
-	case red.Queue:
-		return assemblyv1.NodeKind_NODE_KIND_QUEUE
-	}
-	return assemblyv1.NodeKind_NODE_KIND_EXTERNAL
-}
-
-// parseNodeKind is the inverse of NodeKind.
-func parseNodeKind(k assemblyv1.NodeKind) red.Kind {
-	for _, kind := range []red.Kind{red.Service, red.Database, red.Queue} {
-		if NodeKind(kind) == k {
-			return kind
-		}
-	}
-	return red.External
 }

@@ -1666,7 +1666,11 @@ type IncrementSeries struct {
 	// Ordered by time. Intervals without an increase are omitted.
 	Increments []*Increment `protobuf:"bytes,3,rep,name=increments,proto3" json:"increments,omitempty"`
 	// Set only when writing.
-	Exemplars     []*Exemplar `protobuf:"bytes,4,rep,name=exemplars,proto3" json:"exemplars,omitempty"`
+	Exemplars []*Exemplar `protobuf:"bytes,4,rep,name=exemplars,proto3" json:"exemplars,omitempty"`
+	// Set only when reading without a step, in Unix ms: the end of the first window with an increase
+	// in the range, and the wall-clock time of the last write (0 if unknown).
+	FirstTime     int64 `protobuf:"varint,5,opt,name=first_time,json=firstTime,proto3" json:"first_time,omitempty"`
+	UpdateTime    int64 `protobuf:"varint,6,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1727,6 +1731,20 @@ func (x *IncrementSeries) GetExemplars() []*Exemplar {
 		return x.Exemplars
 	}
 	return nil
+}
+
+func (x *IncrementSeries) GetFirstTime() int64 {
+	if x != nil {
+		return x.FirstTime
+	}
+	return 0
+}
+
+func (x *IncrementSeries) GetUpdateTime() int64 {
+	if x != nil {
+		return x.UpdateTime
+	}
+	return 0
 }
 
 // Increment is the increase of a series during one interval. When writing, negative values retract
@@ -2201,14 +2219,18 @@ const file_triflow_anomaly_v1_series_proto_rawDesc = "" +
 	"\ametrics\x18\x01 \x01(\fR\ametrics\"J\n" +
 	"\x14WriteMetricsResponse\x12\x16\n" +
 	"\x06stored\x18\x01 \x01(\rR\x06stored\x12\x1a\n" +
-	"\brejected\x18\x02 \x01(\rR\brejected\"\xa4\x02\n" +
+	"\brejected\x18\x02 \x01(\rR\brejected\"\xe4\x02\n" +
 	"\x0fIncrementSeries\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12G\n" +
 	"\x06labels\x18\x02 \x03(\v2/.triflow.anomaly.v1.IncrementSeries.LabelsEntryR\x06labels\x12=\n" +
 	"\n" +
 	"increments\x18\x03 \x03(\v2\x1d.triflow.anomaly.v1.IncrementR\n" +
 	"increments\x12:\n" +
-	"\texemplars\x18\x04 \x03(\v2\x1c.triflow.anomaly.v1.ExemplarR\texemplars\x1a9\n" +
+	"\texemplars\x18\x04 \x03(\v2\x1c.triflow.anomaly.v1.ExemplarR\texemplars\x12\x1d\n" +
+	"\n" +
+	"first_time\x18\x05 \x01(\x03R\tfirstTime\x12\x1f\n" +
+	"\vupdate_time\x18\x06 \x01(\x03R\n" +
+	"updateTime\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"{\n" +

@@ -867,8 +867,9 @@ type Red struct {
 	// Mean number of requests in flight (Little's law: rate times mean duration). This and the
 	// following fields include a request only after it ends.
 	MeanConcurrency float64 `protobuf:"fixed64,7,opt,name=mean_concurrency,json=meanConcurrency,proto3" json:"mean_concurrency,omitempty"`
-	// Mean concurrency of the busiest interval: 5 s, or about 1/120 of a range over 10 minutes. The
-	// instantaneous peak may be higher.
+	// Mean concurrency of the busiest interval: 5 s for ranges up to 6 minutes, then 1 minute up to 72
+	// minutes, 5 minutes up to 6 hours, 1 hour up to 3 days, and 6 hours.
+	// The instantaneous peak may be higher.
 	PeakConcurrency float64 `protobuf:"fixed64,8,opt,name=peak_concurrency,json=peakConcurrency,proto3" json:"peak_concurrency,omitempty"`
 	// Fraction of time with at least one request in flight, 0 to 1.
 	Utilisation float64 `protobuf:"fixed64,9,opt,name=utilisation,proto3" json:"utilisation,omitempty"`
@@ -4947,7 +4948,7 @@ var File_triflow_assembly_v1_assembly_proto protoreflect.FileDescriptor
 
 const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\n" +
-	"\"triflow/assembly/v1/assembly.proto\x12\x13triflow.assembly.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a(opentelemetry/proto/trace/v1/trace.proto\x1a!triflow/assembly/v1/compare.proto\x1a\x1ftriflow/assembly/v1/clock.proto\"\xed\x02\n" +
+	"\"triflow/assembly/v1/assembly.proto\x12\x13triflow.assembly.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a(opentelemetry/proto/trace/v1/trace.proto\x1a!triflow/assembly/v1/compare.proto\x1a\x1ftriflow/assembly/v1/clock.proto\x1a triflow/assembly/v1/entity.proto\"\xed\x02\n" +
 	"\x03Red\x12\x12\n" +
 	"\x04rate\x18\x01 \x01(\x01R\x04rate\x12\x1f\n" +
 	"\verror_ratio\x18\x02 \x01(\x01R\n" +
@@ -5393,12 +5394,13 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\x17FLOW_KIND_MESSAGE_QUEUE\x10\x02\x12\x1d\n" +
 	"\x19FLOW_KIND_BACKGROUND_TASK\x10\x03\x12\x13\n" +
 	"\x0fFLOW_KIND_BATCH\x10\x04\x12\x19\n" +
-	"\x15FLOW_KIND_DISTRIBUTED\x10\x052\xa4\x11\n" +
+	"\x15FLOW_KIND_DISTRIBUTED\x10\x052\xa3\x12\n" +
 	"\x0fAssemblyService\x12}\n" +
 	"\fListServices\x12(.triflow.assembly.v1.ListServicesRequest\x1a).triflow.assembly.v1.ListServicesResponse\"\x18\x82\xd3\xe4\x93\x02\x12\x12\x10/api/v1/services\x12\x81\x01\n" +
 	"\n" +
 	"GetService\x12&.triflow.assembly.v1.GetServiceRequest\x1a'.triflow.assembly.v1.GetServiceResponse\"\"\x82\xd3\xe4\x93\x02\x1c\x12\x1a/api/v1/services/{service}\x12n\n" +
-	"\bGetGraph\x12$.triflow.assembly.v1.GetGraphRequest\x1a%.triflow.assembly.v1.GetGraphResponse\"\x15\x82\xd3\xe4\x93\x02\x0f\x12\r/api/v1/graph\x12{\n" +
+	"\bGetGraph\x12$.triflow.assembly.v1.GetGraphRequest\x1a%.triflow.assembly.v1.GetGraphResponse\"\x15\x82\xd3\xe4\x93\x02\x0f\x12\r/api/v1/graph\x12}\n" +
+	"\fListEntities\x12(.triflow.assembly.v1.ListEntitiesRequest\x1a).triflow.assembly.v1.ListEntitiesResponse\"\x18\x82\xd3\xe4\x93\x02\x12\x12\x10/api/v1/entities\x12{\n" +
 	"\fSearchTraces\x12(.triflow.assembly.v1.SearchTracesRequest\x1a).triflow.assembly.v1.SearchTracesResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/traces\x12z\n" +
 	"\bGetTrace\x12$.triflow.assembly.v1.GetTraceRequest\x1a%.triflow.assembly.v1.GetTraceResponse\"!\x82\xd3\xe4\x93\x02\x1b\x12\x19/api/v1/traces/{trace_id}\x12\x9d\x01\n" +
 	"\x0fGetCriticalPath\x12+.triflow.assembly.v1.GetCriticalPathRequest\x1a,.triflow.assembly.v1.GetCriticalPathResponse\"/\x82\xd3\xe4\x93\x02)\x12'/api/v1/traces/{trace_id}/critical-path\x12\x9b\x01\n" +
@@ -5496,12 +5498,14 @@ var file_triflow_assembly_v1_assembly_proto_goTypes = []any{
 	(*timestamppb.Timestamp)(nil),     // 64: google.protobuf.Timestamp
 	(*ClockOffset)(nil),               // 65: triflow.assembly.v1.ClockOffset
 	(*v1.ResourceSpans)(nil),          // 66: opentelemetry.proto.trace.v1.ResourceSpans
-	(*CompareTwoTracesRequest)(nil),   // 67: triflow.assembly.v1.CompareTwoTracesRequest
-	(*ListClockOffsetsRequest)(nil),   // 68: triflow.assembly.v1.ListClockOffsetsRequest
-	(*CompareTracesResponse)(nil),     // 69: triflow.assembly.v1.CompareTracesResponse
-	(*CompareTwoTracesResponse)(nil),  // 70: triflow.assembly.v1.CompareTwoTracesResponse
-	(*GetBottlenecksResponse)(nil),    // 71: triflow.assembly.v1.GetBottlenecksResponse
-	(*ListClockOffsetsResponse)(nil),  // 72: triflow.assembly.v1.ListClockOffsetsResponse
+	(*ListEntitiesRequest)(nil),       // 67: triflow.assembly.v1.ListEntitiesRequest
+	(*CompareTwoTracesRequest)(nil),   // 68: triflow.assembly.v1.CompareTwoTracesRequest
+	(*ListClockOffsetsRequest)(nil),   // 69: triflow.assembly.v1.ListClockOffsetsRequest
+	(*ListEntitiesResponse)(nil),      // 70: triflow.assembly.v1.ListEntitiesResponse
+	(*CompareTracesResponse)(nil),     // 71: triflow.assembly.v1.CompareTracesResponse
+	(*CompareTwoTracesResponse)(nil),  // 72: triflow.assembly.v1.CompareTwoTracesResponse
+	(*GetBottlenecksResponse)(nil),    // 73: triflow.assembly.v1.GetBottlenecksResponse
+	(*ListClockOffsetsResponse)(nil),  // 74: triflow.assembly.v1.ListClockOffsetsResponse
 }
 var file_triflow_assembly_v1_assembly_proto_depIdxs = []int32{
 	63,  // 0: triflow.assembly.v1.Red.p50:type_name -> google.protobuf.Duration
@@ -5614,37 +5618,39 @@ var file_triflow_assembly_v1_assembly_proto_depIdxs = []int32{
 	21,  // 107: triflow.assembly.v1.AssemblyService.ListServices:input_type -> triflow.assembly.v1.ListServicesRequest
 	23,  // 108: triflow.assembly.v1.AssemblyService.GetService:input_type -> triflow.assembly.v1.GetServiceRequest
 	25,  // 109: triflow.assembly.v1.AssemblyService.GetGraph:input_type -> triflow.assembly.v1.GetGraphRequest
-	28,  // 110: triflow.assembly.v1.AssemblyService.SearchTraces:input_type -> triflow.assembly.v1.SearchTracesRequest
-	30,  // 111: triflow.assembly.v1.AssemblyService.GetTrace:input_type -> triflow.assembly.v1.GetTraceRequest
-	36,  // 112: triflow.assembly.v1.AssemblyService.GetCriticalPath:input_type -> triflow.assembly.v1.GetCriticalPathRequest
-	40,  // 113: triflow.assembly.v1.AssemblyService.GetExecutionOrder:input_type -> triflow.assembly.v1.GetExecutionOrderRequest
-	45,  // 114: triflow.assembly.v1.AssemblyService.GetFlameGraph:input_type -> triflow.assembly.v1.GetFlameGraphRequest
-	48,  // 115: triflow.assembly.v1.AssemblyService.CompareTraces:input_type -> triflow.assembly.v1.CompareTracesRequest
-	67,  // 116: triflow.assembly.v1.AssemblyService.CompareTwoTraces:input_type -> triflow.assembly.v1.CompareTwoTracesRequest
-	49,  // 117: triflow.assembly.v1.AssemblyService.GetBottlenecks:input_type -> triflow.assembly.v1.GetBottlenecksRequest
-	50,  // 118: triflow.assembly.v1.AssemblyService.GetControlFlow:input_type -> triflow.assembly.v1.GetControlFlowRequest
-	54,  // 119: triflow.assembly.v1.AssemblyService.ListControlFaults:input_type -> triflow.assembly.v1.ListControlFaultsRequest
-	68,  // 120: triflow.assembly.v1.AssemblyService.ListClockOffsets:input_type -> triflow.assembly.v1.ListClockOffsetsRequest
-	57,  // 121: triflow.assembly.v1.AssemblyService.ListQuality:input_type -> triflow.assembly.v1.ListQualityRequest
-	60,  // 122: triflow.assembly.v1.AssemblyService.GetLedger:input_type -> triflow.assembly.v1.GetLedgerRequest
-	22,  // 123: triflow.assembly.v1.AssemblyService.ListServices:output_type -> triflow.assembly.v1.ListServicesResponse
-	24,  // 124: triflow.assembly.v1.AssemblyService.GetService:output_type -> triflow.assembly.v1.GetServiceResponse
-	26,  // 125: triflow.assembly.v1.AssemblyService.GetGraph:output_type -> triflow.assembly.v1.GetGraphResponse
-	29,  // 126: triflow.assembly.v1.AssemblyService.SearchTraces:output_type -> triflow.assembly.v1.SearchTracesResponse
-	35,  // 127: triflow.assembly.v1.AssemblyService.GetTrace:output_type -> triflow.assembly.v1.GetTraceResponse
-	39,  // 128: triflow.assembly.v1.AssemblyService.GetCriticalPath:output_type -> triflow.assembly.v1.GetCriticalPathResponse
-	44,  // 129: triflow.assembly.v1.AssemblyService.GetExecutionOrder:output_type -> triflow.assembly.v1.GetExecutionOrderResponse
-	47,  // 130: triflow.assembly.v1.AssemblyService.GetFlameGraph:output_type -> triflow.assembly.v1.GetFlameGraphResponse
-	69,  // 131: triflow.assembly.v1.AssemblyService.CompareTraces:output_type -> triflow.assembly.v1.CompareTracesResponse
-	70,  // 132: triflow.assembly.v1.AssemblyService.CompareTwoTraces:output_type -> triflow.assembly.v1.CompareTwoTracesResponse
-	71,  // 133: triflow.assembly.v1.AssemblyService.GetBottlenecks:output_type -> triflow.assembly.v1.GetBottlenecksResponse
-	51,  // 134: triflow.assembly.v1.AssemblyService.GetControlFlow:output_type -> triflow.assembly.v1.GetControlFlowResponse
-	55,  // 135: triflow.assembly.v1.AssemblyService.ListControlFaults:output_type -> triflow.assembly.v1.ListControlFaultsResponse
-	72,  // 136: triflow.assembly.v1.AssemblyService.ListClockOffsets:output_type -> triflow.assembly.v1.ListClockOffsetsResponse
-	58,  // 137: triflow.assembly.v1.AssemblyService.ListQuality:output_type -> triflow.assembly.v1.ListQualityResponse
-	61,  // 138: triflow.assembly.v1.AssemblyService.GetLedger:output_type -> triflow.assembly.v1.GetLedgerResponse
-	123, // [123:139] is the sub-list for method output_type
-	107, // [107:123] is the sub-list for method input_type
+	67,  // 110: triflow.assembly.v1.AssemblyService.ListEntities:input_type -> triflow.assembly.v1.ListEntitiesRequest
+	28,  // 111: triflow.assembly.v1.AssemblyService.SearchTraces:input_type -> triflow.assembly.v1.SearchTracesRequest
+	30,  // 112: triflow.assembly.v1.AssemblyService.GetTrace:input_type -> triflow.assembly.v1.GetTraceRequest
+	36,  // 113: triflow.assembly.v1.AssemblyService.GetCriticalPath:input_type -> triflow.assembly.v1.GetCriticalPathRequest
+	40,  // 114: triflow.assembly.v1.AssemblyService.GetExecutionOrder:input_type -> triflow.assembly.v1.GetExecutionOrderRequest
+	45,  // 115: triflow.assembly.v1.AssemblyService.GetFlameGraph:input_type -> triflow.assembly.v1.GetFlameGraphRequest
+	48,  // 116: triflow.assembly.v1.AssemblyService.CompareTraces:input_type -> triflow.assembly.v1.CompareTracesRequest
+	68,  // 117: triflow.assembly.v1.AssemblyService.CompareTwoTraces:input_type -> triflow.assembly.v1.CompareTwoTracesRequest
+	49,  // 118: triflow.assembly.v1.AssemblyService.GetBottlenecks:input_type -> triflow.assembly.v1.GetBottlenecksRequest
+	50,  // 119: triflow.assembly.v1.AssemblyService.GetControlFlow:input_type -> triflow.assembly.v1.GetControlFlowRequest
+	54,  // 120: triflow.assembly.v1.AssemblyService.ListControlFaults:input_type -> triflow.assembly.v1.ListControlFaultsRequest
+	69,  // 121: triflow.assembly.v1.AssemblyService.ListClockOffsets:input_type -> triflow.assembly.v1.ListClockOffsetsRequest
+	57,  // 122: triflow.assembly.v1.AssemblyService.ListQuality:input_type -> triflow.assembly.v1.ListQualityRequest
+	60,  // 123: triflow.assembly.v1.AssemblyService.GetLedger:input_type -> triflow.assembly.v1.GetLedgerRequest
+	22,  // 124: triflow.assembly.v1.AssemblyService.ListServices:output_type -> triflow.assembly.v1.ListServicesResponse
+	24,  // 125: triflow.assembly.v1.AssemblyService.GetService:output_type -> triflow.assembly.v1.GetServiceResponse
+	26,  // 126: triflow.assembly.v1.AssemblyService.GetGraph:output_type -> triflow.assembly.v1.GetGraphResponse
+	70,  // 127: triflow.assembly.v1.AssemblyService.ListEntities:output_type -> triflow.assembly.v1.ListEntitiesResponse
+	29,  // 128: triflow.assembly.v1.AssemblyService.SearchTraces:output_type -> triflow.assembly.v1.SearchTracesResponse
+	35,  // 129: triflow.assembly.v1.AssemblyService.GetTrace:output_type -> triflow.assembly.v1.GetTraceResponse
+	39,  // 130: triflow.assembly.v1.AssemblyService.GetCriticalPath:output_type -> triflow.assembly.v1.GetCriticalPathResponse
+	44,  // 131: triflow.assembly.v1.AssemblyService.GetExecutionOrder:output_type -> triflow.assembly.v1.GetExecutionOrderResponse
+	47,  // 132: triflow.assembly.v1.AssemblyService.GetFlameGraph:output_type -> triflow.assembly.v1.GetFlameGraphResponse
+	71,  // 133: triflow.assembly.v1.AssemblyService.CompareTraces:output_type -> triflow.assembly.v1.CompareTracesResponse
+	72,  // 134: triflow.assembly.v1.AssemblyService.CompareTwoTraces:output_type -> triflow.assembly.v1.CompareTwoTracesResponse
+	73,  // 135: triflow.assembly.v1.AssemblyService.GetBottlenecks:output_type -> triflow.assembly.v1.GetBottlenecksResponse
+	51,  // 136: triflow.assembly.v1.AssemblyService.GetControlFlow:output_type -> triflow.assembly.v1.GetControlFlowResponse
+	55,  // 137: triflow.assembly.v1.AssemblyService.ListControlFaults:output_type -> triflow.assembly.v1.ListControlFaultsResponse
+	74,  // 138: triflow.assembly.v1.AssemblyService.ListClockOffsets:output_type -> triflow.assembly.v1.ListClockOffsetsResponse
+	58,  // 139: triflow.assembly.v1.AssemblyService.ListQuality:output_type -> triflow.assembly.v1.ListQualityResponse
+	61,  // 140: triflow.assembly.v1.AssemblyService.GetLedger:output_type -> triflow.assembly.v1.GetLedgerResponse
+	124, // [124:141] is the sub-list for method output_type
+	107, // [107:124] is the sub-list for method input_type
 	107, // [107:107] is the sub-list for extension type_name
 	107, // [107:107] is the sub-list for extension extendee
 	0,   // [0:107] is the sub-list for field type_name
@@ -5657,6 +5663,7 @@ func file_triflow_assembly_v1_assembly_proto_init() {
 	}
 	file_triflow_assembly_v1_compare_proto_init()
 	file_triflow_assembly_v1_clock_proto_init()
+	file_triflow_assembly_v1_entity_proto_init()
 	file_triflow_assembly_v1_assembly_proto_msgTypes[18].OneofWrappers = []any{}
 	file_triflow_assembly_v1_assembly_proto_msgTypes[26].OneofWrappers = []any{}
 	file_triflow_assembly_v1_assembly_proto_msgTypes[35].OneofWrappers = []any{}

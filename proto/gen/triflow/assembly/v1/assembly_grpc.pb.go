@@ -24,6 +24,7 @@ const (
 	AssemblyService_ListServices_FullMethodName      = "/triflow.assembly.v1.AssemblyService/ListServices"
 	AssemblyService_GetService_FullMethodName        = "/triflow.assembly.v1.AssemblyService/GetService"
 	AssemblyService_GetGraph_FullMethodName          = "/triflow.assembly.v1.AssemblyService/GetGraph"
+	AssemblyService_ListEntities_FullMethodName      = "/triflow.assembly.v1.AssemblyService/ListEntities"
 	AssemblyService_SearchTraces_FullMethodName      = "/triflow.assembly.v1.AssemblyService/SearchTraces"
 	AssemblyService_GetTrace_FullMethodName          = "/triflow.assembly.v1.AssemblyService/GetTrace"
 	AssemblyService_GetCriticalPath_FullMethodName   = "/triflow.assembly.v1.AssemblyService/GetCriticalPath"
@@ -60,6 +61,9 @@ type AssemblyServiceClient interface {
 	// GetGraph returns the service graph, computed from all spans in the range. Errors: same as
 	// ListServices.
 	GetGraph(ctx context.Context, in *GetGraphRequest, opts ...grpc.CallOption) (*GetGraphResponse, error)
+	// ListEntities lists the services, infrastructure and dependencies seen in spans, logs and
+	// metrics. Errors: same as ListServices.
+	ListEntities(ctx context.Context, in *ListEntitiesRequest, opts ...grpc.CallOption) (*ListEntitiesResponse, error)
 	// SearchTraces lists stored and live traces, newest first. A live trace (state OPEN) is matched
 	// against the spans received so far. Errors: INVALID_ARGUMENT.
 	//
@@ -139,6 +143,16 @@ func (c *assemblyServiceClient) GetGraph(ctx context.Context, in *GetGraphReques
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(GetGraphResponse)
 	err := c.cc.Invoke(ctx, AssemblyService_GetGraph_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *assemblyServiceClient) ListEntities(ctx context.Context, in *ListEntitiesRequest, opts ...grpc.CallOption) (*ListEntitiesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListEntitiesResponse)
+	err := c.cc.Invoke(ctx, AssemblyService_ListEntities_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -296,6 +310,9 @@ type AssemblyServiceServer interface {
 	// GetGraph returns the service graph, computed from all spans in the range. Errors: same as
 	// ListServices.
 	GetGraph(context.Context, *GetGraphRequest) (*GetGraphResponse, error)
+	// ListEntities lists the services, infrastructure and dependencies seen in spans, logs and
+	// metrics. Errors: same as ListServices.
+	ListEntities(context.Context, *ListEntitiesRequest) (*ListEntitiesResponse, error)
 	// SearchTraces lists stored and live traces, newest first. A live trace (state OPEN) is matched
 	// against the spans received so far. Errors: INVALID_ARGUMENT.
 	//
@@ -359,6 +376,9 @@ func (UnimplementedAssemblyServiceServer) GetService(context.Context, *GetServic
 }
 func (UnimplementedAssemblyServiceServer) GetGraph(context.Context, *GetGraphRequest) (*GetGraphResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetGraph not implemented")
+}
+func (UnimplementedAssemblyServiceServer) ListEntities(context.Context, *ListEntitiesRequest) (*ListEntitiesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListEntities not implemented")
 }
 func (UnimplementedAssemblyServiceServer) SearchTraces(context.Context, *SearchTracesRequest) (*SearchTracesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SearchTraces not implemented")
@@ -470,6 +490,24 @@ func _AssemblyService_GetGraph_Handler(srv interface{}, ctx context.Context, dec
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(AssemblyServiceServer).GetGraph(ctx, req.(*GetGraphRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _AssemblyService_ListEntities_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListEntitiesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AssemblyServiceServer).ListEntities(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AssemblyService_ListEntities_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AssemblyServiceServer).ListEntities(ctx, req.(*ListEntitiesRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -726,6 +764,10 @@ var AssemblyService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetGraph",
 			Handler:    _AssemblyService_GetGraph_Handler,
+		},
+		{
+			MethodName: "ListEntities",
+			Handler:    _AssemblyService_ListEntities_Handler,
 		},
 		{
 			MethodName: "SearchTraces",

@@ -9,8 +9,6 @@ package assemblyv1
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
-	durationpb "google.golang.org/protobuf/types/known/durationpb"
-	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -853,341 +851,6 @@ func (x *PartialAggregate) GetWeights() []float64 {
 	return nil
 }
 
-// GetRedMetricsRequest selects a window or a step.
-type GetRedMetricsRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Lookback window, as in ListServicesRequest.
-	Window *durationpb.Duration `protobuf:"bytes,1,opt,name=window,proto3" json:"window,omitempty"`
-	// If set, the response includes this service's operations.
-	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
-	// If set, selects the step ending at this time instead of a window.
-	StepEnd       *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=step_end,json=stepEnd,proto3" json:"step_end,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *GetRedMetricsRequest) Reset() {
-	*x = GetRedMetricsRequest{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[14]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *GetRedMetricsRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*GetRedMetricsRequest) ProtoMessage() {}
-
-func (x *GetRedMetricsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[14]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use GetRedMetricsRequest.ProtoReflect.Descriptor instead.
-func (*GetRedMetricsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{14}
-}
-
-func (x *GetRedMetricsRequest) GetWindow() *durationpb.Duration {
-	if x != nil {
-		return x.Window
-	}
-	return nil
-}
-
-func (x *GetRedMetricsRequest) GetService() string {
-	if x != nil {
-		return x.Service
-	}
-	return ""
-}
-
-func (x *GetRedMetricsRequest) GetStepEnd() *timestamppb.Timestamp {
-	if x != nil {
-		return x.StepEnd
-	}
-	return nil
-}
-
-// GetRedMetricsResponse contains mergeable request statistics.
-type GetRedMetricsResponse struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Node     string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	Services []*RedStats            `protobuf:"bytes,2,rep,name=services,proto3" json:"services,omitempty"`
-	// Busiest first.
-	Operations []*RedStats `protobuf:"bytes,3,rep,name=operations,proto3" json:"operations,omitempty"`
-	Edges      []*RedStats `protobuf:"bytes,4,rep,name=edges,proto3" json:"edges,omitempty"`
-	// Whether the replica started after the step began.
-	Partial       bool `protobuf:"varint,5,opt,name=partial,proto3" json:"partial,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *GetRedMetricsResponse) Reset() {
-	*x = GetRedMetricsResponse{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[15]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *GetRedMetricsResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*GetRedMetricsResponse) ProtoMessage() {}
-
-func (x *GetRedMetricsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[15]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use GetRedMetricsResponse.ProtoReflect.Descriptor instead.
-func (*GetRedMetricsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{15}
-}
-
-func (x *GetRedMetricsResponse) GetNode() string {
-	if x != nil {
-		return x.Node
-	}
-	return ""
-}
-
-func (x *GetRedMetricsResponse) GetServices() []*RedStats {
-	if x != nil {
-		return x.Services
-	}
-	return nil
-}
-
-func (x *GetRedMetricsResponse) GetOperations() []*RedStats {
-	if x != nil {
-		return x.Operations
-	}
-	return nil
-}
-
-func (x *GetRedMetricsResponse) GetEdges() []*RedStats {
-	if x != nil {
-		return x.Edges
-	}
-	return nil
-}
-
-func (x *GetRedMetricsResponse) GetPartial() bool {
-	if x != nil {
-		return x.Partial
-	}
-	return false
-}
-
-// RedStats holds the request statistics of a service, operation or edge.
-type RedStats struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// For an edge, the server.
-	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// The caller of an edge.
-	Client string `protobuf:"bytes,2,opt,name=client,proto3" json:"client,omitempty"`
-	// Set for services.
-	Kind NodeKind `protobuf:"varint,3,opt,name=kind,proto3,enum=triflow.assembly.v1.NodeKind" json:"kind,omitempty"`
-	// When the latest span of a service ended, in Unix ns.
-	LastEndTime uint64 `protobuf:"fixed64,4,opt,name=last_end_time,json=lastEndTime,proto3" json:"last_end_time,omitempty"`
-	// See Operation.waits_by_design.
-	WaitsByDesign bool `protobuf:"varint,5,opt,name=waits_by_design,json=waitsByDesign,proto3" json:"waits_by_design,omitempty"`
-	// Total, failed and asynchronous request counts.
-	Requests     uint64 `protobuf:"varint,6,opt,name=requests,proto3" json:"requests,omitempty"`
-	Errors       uint64 `protobuf:"varint,7,opt,name=errors,proto3" json:"errors,omitempty"`
-	Asynchronous uint64 `protobuf:"varint,8,opt,name=asynchronous,proto3" json:"asynchronous,omitempty"`
-	// Duration histogram, starting at the first non-empty bucket.
-	FirstBucket uint32   `protobuf:"varint,9,opt,name=first_bucket,json=firstBucket,proto3" json:"first_bucket,omitempty"`
-	Buckets     []uint32 `protobuf:"varint,10,rep,packed,name=buckets,proto3" json:"buckets,omitempty"`
-	// Steps only: requests with a known self time, and among them those that originated an error and
-	// those that started a trace.
-	SelfTimeRequests uint64 `protobuf:"varint,11,opt,name=self_time_requests,json=selfTimeRequests,proto3" json:"self_time_requests,omitempty"`
-	OwnErrors        uint64 `protobuf:"varint,12,opt,name=own_errors,json=ownErrors,proto3" json:"own_errors,omitempty"`
-	Roots            uint64 `protobuf:"varint,13,opt,name=roots,proto3" json:"roots,omitempty"`
-	// Self time histogram, encoded like the duration histogram.
-	FirstSelfTimeBucket uint32   `protobuf:"varint,14,opt,name=first_self_time_bucket,json=firstSelfTimeBucket,proto3" json:"first_self_time_bucket,omitempty"`
-	SelfTimeBuckets     []uint32 `protobuf:"varint,15,rep,packed,name=self_time_buckets,json=selfTimeBuckets,proto3" json:"self_time_buckets,omitempty"`
-	// Windows only. See Red.
-	MeanConcurrency float64 `protobuf:"fixed64,16,opt,name=mean_concurrency,json=meanConcurrency,proto3" json:"mean_concurrency,omitempty"`
-	PeakConcurrency float64 `protobuf:"fixed64,17,opt,name=peak_concurrency,json=peakConcurrency,proto3" json:"peak_concurrency,omitempty"`
-	Utilisation     float64 `protobuf:"fixed64,18,opt,name=utilisation,proto3" json:"utilisation,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
-}
-
-func (x *RedStats) Reset() {
-	*x = RedStats{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[16]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *RedStats) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*RedStats) ProtoMessage() {}
-
-func (x *RedStats) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[16]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use RedStats.ProtoReflect.Descriptor instead.
-func (*RedStats) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{16}
-}
-
-func (x *RedStats) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *RedStats) GetClient() string {
-	if x != nil {
-		return x.Client
-	}
-	return ""
-}
-
-func (x *RedStats) GetKind() NodeKind {
-	if x != nil {
-		return x.Kind
-	}
-	return NodeKind_NODE_KIND_UNSPECIFIED
-}
-
-func (x *RedStats) GetLastEndTime() uint64 {
-	if x != nil {
-		return x.LastEndTime
-	}
-	return 0
-}
-
-func (x *RedStats) GetWaitsByDesign() bool {
-	if x != nil {
-		return x.WaitsByDesign
-	}
-	return false
-}
-
-func (x *RedStats) GetRequests() uint64 {
-	if x != nil {
-		return x.Requests
-	}
-	return 0
-}
-
-func (x *RedStats) GetErrors() uint64 {
-	if x != nil {
-		return x.Errors
-	}
-	return 0
-}
-
-func (x *RedStats) GetAsynchronous() uint64 {
-	if x != nil {
-		return x.Asynchronous
-	}
-	return 0
-}
-
-func (x *RedStats) GetFirstBucket() uint32 {
-	if x != nil {
-		return x.FirstBucket
-	}
-	return 0
-}
-
-func (x *RedStats) GetBuckets() []uint32 {
-	if x != nil {
-		return x.Buckets
-	}
-	return nil
-}
-
-func (x *RedStats) GetSelfTimeRequests() uint64 {
-	if x != nil {
-		return x.SelfTimeRequests
-	}
-	return 0
-}
-
-func (x *RedStats) GetOwnErrors() uint64 {
-	if x != nil {
-		return x.OwnErrors
-	}
-	return 0
-}
-
-func (x *RedStats) GetRoots() uint64 {
-	if x != nil {
-		return x.Roots
-	}
-	return 0
-}
-
-func (x *RedStats) GetFirstSelfTimeBucket() uint32 {
-	if x != nil {
-		return x.FirstSelfTimeBucket
-	}
-	return 0
-}
-
-func (x *RedStats) GetSelfTimeBuckets() []uint32 {
-	if x != nil {
-		return x.SelfTimeBuckets
-	}
-	return nil
-}
-
-func (x *RedStats) GetMeanConcurrency() float64 {
-	if x != nil {
-		return x.MeanConcurrency
-	}
-	return 0
-}
-
-func (x *RedStats) GetPeakConcurrency() float64 {
-	if x != nil {
-		return x.PeakConcurrency
-	}
-	return 0
-}
-
-func (x *RedStats) GetUtilisation() float64 {
-	if x != nil {
-		return x.Utilisation
-	}
-	return 0
-}
-
 // ReadCountsRequest has no fields.
 type ReadCountsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1197,7 +860,7 @@ type ReadCountsRequest struct {
 
 func (x *ReadCountsRequest) Reset() {
 	*x = ReadCountsRequest{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[17]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1209,7 +872,7 @@ func (x *ReadCountsRequest) String() string {
 func (*ReadCountsRequest) ProtoMessage() {}
 
 func (x *ReadCountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[17]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1222,7 +885,7 @@ func (x *ReadCountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadCountsRequest.ProtoReflect.Descriptor instead.
 func (*ReadCountsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{14}
 }
 
 // ReadCountsResponse contains one replica's GetLedger and ListQuality results.
@@ -1237,7 +900,7 @@ type ReadCountsResponse struct {
 
 func (x *ReadCountsResponse) Reset() {
 	*x = ReadCountsResponse{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[18]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1249,7 +912,7 @@ func (x *ReadCountsResponse) String() string {
 func (*ReadCountsResponse) ProtoMessage() {}
 
 func (x *ReadCountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[18]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1262,7 +925,7 @@ func (x *ReadCountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadCountsResponse.ProtoReflect.Descriptor instead.
 func (*ReadCountsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{18}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ReadCountsResponse) GetNode() string {
@@ -1295,7 +958,7 @@ type ReadFaultsRequest struct {
 
 func (x *ReadFaultsRequest) Reset() {
 	*x = ReadFaultsRequest{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[19]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1307,7 +970,7 @@ func (x *ReadFaultsRequest) String() string {
 func (*ReadFaultsRequest) ProtoMessage() {}
 
 func (x *ReadFaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[19]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1320,7 +983,7 @@ func (x *ReadFaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadFaultsRequest.ProtoReflect.Descriptor instead.
 func (*ReadFaultsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{19}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{16}
 }
 
 // ReadFaultsResponse contains the faults, latest first.
@@ -1334,7 +997,7 @@ type ReadFaultsResponse struct {
 
 func (x *ReadFaultsResponse) Reset() {
 	*x = ReadFaultsResponse{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[20]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1346,7 +1009,7 @@ func (x *ReadFaultsResponse) String() string {
 func (*ReadFaultsResponse) ProtoMessage() {}
 
 func (x *ReadFaultsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[20]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1359,7 +1022,7 @@ func (x *ReadFaultsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadFaultsResponse.ProtoReflect.Descriptor instead.
 func (*ReadFaultsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{20}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReadFaultsResponse) GetNode() string {
@@ -1385,7 +1048,7 @@ type DeleteSpansRequest struct {
 
 func (x *DeleteSpansRequest) Reset() {
 	*x = DeleteSpansRequest{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[21]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1397,7 +1060,7 @@ func (x *DeleteSpansRequest) String() string {
 func (*DeleteSpansRequest) ProtoMessage() {}
 
 func (x *DeleteSpansRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[21]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1410,7 +1073,7 @@ func (x *DeleteSpansRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSpansRequest.ProtoReflect.Descriptor instead.
 func (*DeleteSpansRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{21}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{18}
 }
 
 // DeleteSpansResponse reports the result of a deletion.
@@ -1425,7 +1088,7 @@ type DeleteSpansResponse struct {
 
 func (x *DeleteSpansResponse) Reset() {
 	*x = DeleteSpansResponse{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[22]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1437,7 +1100,7 @@ func (x *DeleteSpansResponse) String() string {
 func (*DeleteSpansResponse) ProtoMessage() {}
 
 func (x *DeleteSpansResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[22]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1450,7 +1113,7 @@ func (x *DeleteSpansResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSpansResponse.ProtoReflect.Descriptor instead.
 func (*DeleteSpansResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{22}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *DeleteSpansResponse) GetNode() string {
@@ -1471,7 +1134,7 @@ var File_triflow_assembly_v1_peer_proto protoreflect.FileDescriptor
 
 const file_triflow_assembly_v1_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x1etriflow/assembly/v1/peer.proto\x12\x13triflow.assembly.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\"triflow/assembly/v1/assembly.proto\x1a\x1ftriflow/assembly/v1/store.proto\"H\n" +
+	"\x1etriflow/assembly/v1/peer.proto\x12\x13triflow.assembly.v1\x1a\"triflow/assembly/v1/assembly.proto\x1a\x1ftriflow/assembly/v1/store.proto\"H\n" +
 	"\x11ReadTracesRequest\x12\x1b\n" +
 	"\ttrace_ids\x18\x01 \x03(\fR\btraceIds\x12\x16\n" +
 	"\x06stored\x18\x02 \x01(\bR\x06stored\"^\n" +
@@ -1521,40 +1184,7 @@ const file_triflow_assembly_v1_peer_proto_rawDesc = "" +
 	"\x06failed\x18\x04 \x01(\x01R\x06failed\x12\x10\n" +
 	"\x03max\x18\x05 \x01(\x04R\x03max\x12\x18\n" +
 	"\abuckets\x18\x06 \x03(\rR\abuckets\x12\x18\n" +
-	"\aweights\x18\a \x03(\x01R\aweights\"\x9a\x01\n" +
-	"\x14GetRedMetricsRequest\x121\n" +
-	"\x06window\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x06window\x12\x18\n" +
-	"\aservice\x18\x02 \x01(\tR\aservice\x125\n" +
-	"\bstep_end\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\astepEnd\"\xf4\x01\n" +
-	"\x15GetRedMetricsResponse\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\x129\n" +
-	"\bservices\x18\x02 \x03(\v2\x1d.triflow.assembly.v1.RedStatsR\bservices\x12=\n" +
-	"\n" +
-	"operations\x18\x03 \x03(\v2\x1d.triflow.assembly.v1.RedStatsR\n" +
-	"operations\x123\n" +
-	"\x05edges\x18\x04 \x03(\v2\x1d.triflow.assembly.v1.RedStatsR\x05edges\x12\x18\n" +
-	"\apartial\x18\x05 \x01(\bR\apartial\"\x86\x05\n" +
-	"\bRedStats\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
-	"\x06client\x18\x02 \x01(\tR\x06client\x121\n" +
-	"\x04kind\x18\x03 \x01(\x0e2\x1d.triflow.assembly.v1.NodeKindR\x04kind\x12\"\n" +
-	"\rlast_end_time\x18\x04 \x01(\x06R\vlastEndTime\x12&\n" +
-	"\x0fwaits_by_design\x18\x05 \x01(\bR\rwaitsByDesign\x12\x1a\n" +
-	"\brequests\x18\x06 \x01(\x04R\brequests\x12\x16\n" +
-	"\x06errors\x18\a \x01(\x04R\x06errors\x12\"\n" +
-	"\fasynchronous\x18\b \x01(\x04R\fasynchronous\x12!\n" +
-	"\ffirst_bucket\x18\t \x01(\rR\vfirstBucket\x12\x18\n" +
-	"\abuckets\x18\n" +
-	" \x03(\rR\abuckets\x12,\n" +
-	"\x12self_time_requests\x18\v \x01(\x04R\x10selfTimeRequests\x12\x1d\n" +
-	"\n" +
-	"own_errors\x18\f \x01(\x04R\townErrors\x12\x14\n" +
-	"\x05roots\x18\r \x01(\x04R\x05roots\x123\n" +
-	"\x16first_self_time_bucket\x18\x0e \x01(\rR\x13firstSelfTimeBucket\x12*\n" +
-	"\x11self_time_buckets\x18\x0f \x03(\rR\x0fselfTimeBuckets\x12)\n" +
-	"\x10mean_concurrency\x18\x10 \x01(\x01R\x0fmeanConcurrency\x12)\n" +
-	"\x10peak_concurrency\x18\x11 \x01(\x01R\x0fpeakConcurrency\x12 \n" +
-	"\vutilisation\x18\x12 \x01(\x01R\vutilisation\"\x13\n" +
+	"\aweights\x18\a \x03(\x01R\aweights\"\x13\n" +
 	"\x11ReadCountsRequest\"\xac\x01\n" +
 	"\x12ReadCountsResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12>\n" +
@@ -1567,7 +1197,7 @@ const file_triflow_assembly_v1_peer_proto_rawDesc = "" +
 	"\x12DeleteSpansRequest\"A\n" +
 	"\x13DeleteSpansResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
-	"\x06traces\x18\x02 \x01(\x04R\x06traces2\x9c\a\n" +
+	"\x06traces\x18\x02 \x01(\x04R\x06traces2\xb4\x06\n" +
 	"\vPeerService\x12]\n" +
 	"\n" +
 	"ReadTraces\x12&.triflow.assembly.v1.ReadTracesRequest\x1a'.triflow.assembly.v1.ReadTracesResponse\x12]\n" +
@@ -1576,8 +1206,7 @@ const file_triflow_assembly_v1_peer_proto_rawDesc = "" +
 	"\fSearchStored\x12(.triflow.assembly.v1.SearchStoredRequest\x1a).triflow.assembly.v1.SearchStoredResponse\x12]\n" +
 	"\n" +
 	"SearchLive\x12&.triflow.assembly.v1.SearchLiveRequest\x1a'.triflow.assembly.v1.SearchLiveResponse\x12\x82\x01\n" +
-	"\x0fAggregateTraces\x126.triflow.assembly.v1.PeerServiceAggregateTracesRequest\x1a7.triflow.assembly.v1.PeerServiceAggregateTracesResponse\x12f\n" +
-	"\rGetRedMetrics\x12).triflow.assembly.v1.GetRedMetricsRequest\x1a*.triflow.assembly.v1.GetRedMetricsResponse\x12]\n" +
+	"\x0fAggregateTraces\x126.triflow.assembly.v1.PeerServiceAggregateTracesRequest\x1a7.triflow.assembly.v1.PeerServiceAggregateTracesResponse\x12]\n" +
 	"\n" +
 	"ReadCounts\x12&.triflow.assembly.v1.ReadCountsRequest\x1a'.triflow.assembly.v1.ReadCountsResponse\x12]\n" +
 	"\n" +
@@ -1597,7 +1226,7 @@ func file_triflow_assembly_v1_peer_proto_rawDescGZIP() []byte {
 	return file_triflow_assembly_v1_peer_proto_rawDescData
 }
 
-var file_triflow_assembly_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_triflow_assembly_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_triflow_assembly_v1_peer_proto_goTypes = []any{
 	(*ReadTracesRequest)(nil),                  // 0: triflow.assembly.v1.ReadTracesRequest
 	(*ReadTracesResponse)(nil),                 // 1: triflow.assembly.v1.ReadTracesResponse
@@ -1613,67 +1242,53 @@ var file_triflow_assembly_v1_peer_proto_goTypes = []any{
 	(*PeerServiceAggregateTracesRequest)(nil),  // 11: triflow.assembly.v1.PeerServiceAggregateTracesRequest
 	(*PeerServiceAggregateTracesResponse)(nil), // 12: triflow.assembly.v1.PeerServiceAggregateTracesResponse
 	(*PartialAggregate)(nil),                   // 13: triflow.assembly.v1.PartialAggregate
-	(*GetRedMetricsRequest)(nil),               // 14: triflow.assembly.v1.GetRedMetricsRequest
-	(*GetRedMetricsResponse)(nil),              // 15: triflow.assembly.v1.GetRedMetricsResponse
-	(*RedStats)(nil),                           // 16: triflow.assembly.v1.RedStats
-	(*ReadCountsRequest)(nil),                  // 17: triflow.assembly.v1.ReadCountsRequest
-	(*ReadCountsResponse)(nil),                 // 18: triflow.assembly.v1.ReadCountsResponse
-	(*ReadFaultsRequest)(nil),                  // 19: triflow.assembly.v1.ReadFaultsRequest
-	(*ReadFaultsResponse)(nil),                 // 20: triflow.assembly.v1.ReadFaultsResponse
-	(*DeleteSpansRequest)(nil),                 // 21: triflow.assembly.v1.DeleteSpansRequest
-	(*DeleteSpansResponse)(nil),                // 22: triflow.assembly.v1.DeleteSpansResponse
-	(ControlState)(0),                          // 23: triflow.assembly.v1.ControlState
-	(*SearchTracesRequest)(nil),                // 24: triflow.assembly.v1.SearchTracesRequest
-	(*AggregateTracesRequest)(nil),             // 25: triflow.assembly.v1.AggregateTracesRequest
-	(*durationpb.Duration)(nil),                // 26: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),              // 27: google.protobuf.Timestamp
-	(NodeKind)(0),                              // 28: triflow.assembly.v1.NodeKind
-	(*GetLedgerResponse)(nil),                  // 29: triflow.assembly.v1.GetLedgerResponse
-	(*ListQualityResponse)(nil),                // 30: triflow.assembly.v1.ListQualityResponse
-	(*ControlFault)(nil),                       // 31: triflow.assembly.v1.ControlFault
+	(*ReadCountsRequest)(nil),                  // 14: triflow.assembly.v1.ReadCountsRequest
+	(*ReadCountsResponse)(nil),                 // 15: triflow.assembly.v1.ReadCountsResponse
+	(*ReadFaultsRequest)(nil),                  // 16: triflow.assembly.v1.ReadFaultsRequest
+	(*ReadFaultsResponse)(nil),                 // 17: triflow.assembly.v1.ReadFaultsResponse
+	(*DeleteSpansRequest)(nil),                 // 18: triflow.assembly.v1.DeleteSpansRequest
+	(*DeleteSpansResponse)(nil),                // 19: triflow.assembly.v1.DeleteSpansResponse
+	(ControlState)(0),                          // 20: triflow.assembly.v1.ControlState
+	(*SearchTracesRequest)(nil),                // 21: triflow.assembly.v1.SearchTracesRequest
+	(*AggregateTracesRequest)(nil),             // 22: triflow.assembly.v1.AggregateTracesRequest
+	(*GetLedgerResponse)(nil),                  // 23: triflow.assembly.v1.GetLedgerResponse
+	(*ListQualityResponse)(nil),                // 24: triflow.assembly.v1.ListQualityResponse
+	(*ControlFault)(nil),                       // 25: triflow.assembly.v1.ControlFault
 }
 var file_triflow_assembly_v1_peer_proto_depIdxs = []int32{
 	2,  // 0: triflow.assembly.v1.ReadTracesResponse.parts:type_name -> triflow.assembly.v1.TracePart
-	23, // 1: triflow.assembly.v1.TracePart.state:type_name -> triflow.assembly.v1.ControlState
+	20, // 1: triflow.assembly.v1.TracePart.state:type_name -> triflow.assembly.v1.ControlState
 	5,  // 2: triflow.assembly.v1.FindTracesResponse.positions:type_name -> triflow.assembly.v1.TracePosition
-	24, // 3: triflow.assembly.v1.SearchStoredRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
-	24, // 4: triflow.assembly.v1.SearchLiveRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
+	21, // 3: triflow.assembly.v1.SearchStoredRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
+	21, // 4: triflow.assembly.v1.SearchLiveRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
 	10, // 5: triflow.assembly.v1.SearchLiveResponse.positions:type_name -> triflow.assembly.v1.LiveTracePosition
-	25, // 6: triflow.assembly.v1.PeerServiceAggregateTracesRequest.traces:type_name -> triflow.assembly.v1.AggregateTracesRequest
+	22, // 6: triflow.assembly.v1.PeerServiceAggregateTracesRequest.traces:type_name -> triflow.assembly.v1.AggregateTracesRequest
 	13, // 7: triflow.assembly.v1.PeerServiceAggregateTracesResponse.groups:type_name -> triflow.assembly.v1.PartialAggregate
 	13, // 8: triflow.assembly.v1.PeerServiceAggregateTracesResponse.other:type_name -> triflow.assembly.v1.PartialAggregate
-	26, // 9: triflow.assembly.v1.GetRedMetricsRequest.window:type_name -> google.protobuf.Duration
-	27, // 10: triflow.assembly.v1.GetRedMetricsRequest.step_end:type_name -> google.protobuf.Timestamp
-	16, // 11: triflow.assembly.v1.GetRedMetricsResponse.services:type_name -> triflow.assembly.v1.RedStats
-	16, // 12: triflow.assembly.v1.GetRedMetricsResponse.operations:type_name -> triflow.assembly.v1.RedStats
-	16, // 13: triflow.assembly.v1.GetRedMetricsResponse.edges:type_name -> triflow.assembly.v1.RedStats
-	28, // 14: triflow.assembly.v1.RedStats.kind:type_name -> triflow.assembly.v1.NodeKind
-	29, // 15: triflow.assembly.v1.ReadCountsResponse.ledger:type_name -> triflow.assembly.v1.GetLedgerResponse
-	30, // 16: triflow.assembly.v1.ReadCountsResponse.quality:type_name -> triflow.assembly.v1.ListQualityResponse
-	31, // 17: triflow.assembly.v1.ReadFaultsResponse.faults:type_name -> triflow.assembly.v1.ControlFault
-	0,  // 18: triflow.assembly.v1.PeerService.ReadTraces:input_type -> triflow.assembly.v1.ReadTracesRequest
-	3,  // 19: triflow.assembly.v1.PeerService.FindTraces:input_type -> triflow.assembly.v1.FindTracesRequest
-	6,  // 20: triflow.assembly.v1.PeerService.SearchStored:input_type -> triflow.assembly.v1.SearchStoredRequest
-	8,  // 21: triflow.assembly.v1.PeerService.SearchLive:input_type -> triflow.assembly.v1.SearchLiveRequest
-	11, // 22: triflow.assembly.v1.PeerService.AggregateTraces:input_type -> triflow.assembly.v1.PeerServiceAggregateTracesRequest
-	14, // 23: triflow.assembly.v1.PeerService.GetRedMetrics:input_type -> triflow.assembly.v1.GetRedMetricsRequest
-	17, // 24: triflow.assembly.v1.PeerService.ReadCounts:input_type -> triflow.assembly.v1.ReadCountsRequest
-	19, // 25: triflow.assembly.v1.PeerService.ReadFaults:input_type -> triflow.assembly.v1.ReadFaultsRequest
-	21, // 26: triflow.assembly.v1.PeerService.DeleteSpans:input_type -> triflow.assembly.v1.DeleteSpansRequest
-	1,  // 27: triflow.assembly.v1.PeerService.ReadTraces:output_type -> triflow.assembly.v1.ReadTracesResponse
-	4,  // 28: triflow.assembly.v1.PeerService.FindTraces:output_type -> triflow.assembly.v1.FindTracesResponse
-	7,  // 29: triflow.assembly.v1.PeerService.SearchStored:output_type -> triflow.assembly.v1.SearchStoredResponse
-	9,  // 30: triflow.assembly.v1.PeerService.SearchLive:output_type -> triflow.assembly.v1.SearchLiveResponse
-	12, // 31: triflow.assembly.v1.PeerService.AggregateTraces:output_type -> triflow.assembly.v1.PeerServiceAggregateTracesResponse
-	15, // 32: triflow.assembly.v1.PeerService.GetRedMetrics:output_type -> triflow.assembly.v1.GetRedMetricsResponse
-	18, // 33: triflow.assembly.v1.PeerService.ReadCounts:output_type -> triflow.assembly.v1.ReadCountsResponse
-	20, // 34: triflow.assembly.v1.PeerService.ReadFaults:output_type -> triflow.assembly.v1.ReadFaultsResponse
-	22, // 35: triflow.assembly.v1.PeerService.DeleteSpans:output_type -> triflow.assembly.v1.DeleteSpansResponse
-	27, // [27:36] is the sub-list for method output_type
-	18, // [18:27] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	23, // 9: triflow.assembly.v1.ReadCountsResponse.ledger:type_name -> triflow.assembly.v1.GetLedgerResponse
+	24, // 10: triflow.assembly.v1.ReadCountsResponse.quality:type_name -> triflow.assembly.v1.ListQualityResponse
+	25, // 11: triflow.assembly.v1.ReadFaultsResponse.faults:type_name -> triflow.assembly.v1.ControlFault
+	0,  // 12: triflow.assembly.v1.PeerService.ReadTraces:input_type -> triflow.assembly.v1.ReadTracesRequest
+	3,  // 13: triflow.assembly.v1.PeerService.FindTraces:input_type -> triflow.assembly.v1.FindTracesRequest
+	6,  // 14: triflow.assembly.v1.PeerService.SearchStored:input_type -> triflow.assembly.v1.SearchStoredRequest
+	8,  // 15: triflow.assembly.v1.PeerService.SearchLive:input_type -> triflow.assembly.v1.SearchLiveRequest
+	11, // 16: triflow.assembly.v1.PeerService.AggregateTraces:input_type -> triflow.assembly.v1.PeerServiceAggregateTracesRequest
+	14, // 17: triflow.assembly.v1.PeerService.ReadCounts:input_type -> triflow.assembly.v1.ReadCountsRequest
+	16, // 18: triflow.assembly.v1.PeerService.ReadFaults:input_type -> triflow.assembly.v1.ReadFaultsRequest
+	18, // 19: triflow.assembly.v1.PeerService.DeleteSpans:input_type -> triflow.assembly.v1.DeleteSpansRequest
+	1,  // 20: triflow.assembly.v1.PeerService.ReadTraces:output_type -> triflow.assembly.v1.ReadTracesResponse
+	4,  // 21: triflow.assembly.v1.PeerService.FindTraces:output_type -> triflow.assembly.v1.FindTracesResponse
+	7,  // 22: triflow.assembly.v1.PeerService.SearchStored:output_type -> triflow.assembly.v1.SearchStoredResponse
+	9,  // 23: triflow.assembly.v1.PeerService.SearchLive:output_type -> triflow.assembly.v1.SearchLiveResponse
+	12, // 24: triflow.assembly.v1.PeerService.AggregateTraces:output_type -> triflow.assembly.v1.PeerServiceAggregateTracesResponse
+	15, // 25: triflow.assembly.v1.PeerService.ReadCounts:output_type -> triflow.assembly.v1.ReadCountsResponse
+	17, // 26: triflow.assembly.v1.PeerService.ReadFaults:output_type -> triflow.assembly.v1.ReadFaultsResponse
+	19, // 27: triflow.assembly.v1.PeerService.DeleteSpans:output_type -> triflow.assembly.v1.DeleteSpansResponse
+	20, // [20:28] is the sub-list for method output_type
+	12, // [12:20] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_triflow_assembly_v1_peer_proto_init() }
@@ -1689,7 +1304,7 @@ func file_triflow_assembly_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_assembly_v1_peer_proto_rawDesc), len(file_triflow_assembly_v1_peer_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   23,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

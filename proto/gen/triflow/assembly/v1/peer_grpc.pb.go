@@ -24,7 +24,6 @@ const (
 	PeerService_SearchStored_FullMethodName    = "/triflow.assembly.v1.PeerService/SearchStored"
 	PeerService_SearchLive_FullMethodName      = "/triflow.assembly.v1.PeerService/SearchLive"
 	PeerService_AggregateTraces_FullMethodName = "/triflow.assembly.v1.PeerService/AggregateTraces"
-	PeerService_GetRedMetrics_FullMethodName   = "/triflow.assembly.v1.PeerService/GetRedMetrics"
 	PeerService_ReadCounts_FullMethodName      = "/triflow.assembly.v1.PeerService/ReadCounts"
 	PeerService_ReadFaults_FullMethodName      = "/triflow.assembly.v1.PeerService/ReadFaults"
 	PeerService_DeleteSpans_FullMethodName     = "/triflow.assembly.v1.PeerService/DeleteSpans"
@@ -53,9 +52,6 @@ type PeerServiceClient interface {
 	// AggregateTraces returns mergeable partial results for StoreService.AggregateTraces, and the
 	// same errors.
 	AggregateTraces(ctx context.Context, in *PeerServiceAggregateTracesRequest, opts ...grpc.CallOption) (*PeerServiceAggregateTracesResponse, error)
-	// GetRedMetrics returns request statistics for a window or a single step. Errors:
-	// INVALID_ARGUMENT for an invalid window.
-	GetRedMetrics(ctx context.Context, in *GetRedMetricsRequest, opts ...grpc.CallOption) (*GetRedMetricsResponse, error)
 	// ReadCounts returns the ledger and quality counters.
 	ReadCounts(ctx context.Context, in *ReadCountsRequest, opts ...grpc.CallOption) (*ReadCountsResponse, error)
 	// ReadFaults returns the detected control flow faults.
@@ -122,16 +118,6 @@ func (c *peerServiceClient) AggregateTraces(ctx context.Context, in *PeerService
 	return out, nil
 }
 
-func (c *peerServiceClient) GetRedMetrics(ctx context.Context, in *GetRedMetricsRequest, opts ...grpc.CallOption) (*GetRedMetricsResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(GetRedMetricsResponse)
-	err := c.cc.Invoke(ctx, PeerService_GetRedMetrics_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 func (c *peerServiceClient) ReadCounts(ctx context.Context, in *ReadCountsRequest, opts ...grpc.CallOption) (*ReadCountsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ReadCountsResponse)
@@ -185,9 +171,6 @@ type PeerServiceServer interface {
 	// AggregateTraces returns mergeable partial results for StoreService.AggregateTraces, and the
 	// same errors.
 	AggregateTraces(context.Context, *PeerServiceAggregateTracesRequest) (*PeerServiceAggregateTracesResponse, error)
-	// GetRedMetrics returns request statistics for a window or a single step. Errors:
-	// INVALID_ARGUMENT for an invalid window.
-	GetRedMetrics(context.Context, *GetRedMetricsRequest) (*GetRedMetricsResponse, error)
 	// ReadCounts returns the ledger and quality counters.
 	ReadCounts(context.Context, *ReadCountsRequest) (*ReadCountsResponse, error)
 	// ReadFaults returns the detected control flow faults.
@@ -218,9 +201,6 @@ func (UnimplementedPeerServiceServer) SearchLive(context.Context, *SearchLiveReq
 }
 func (UnimplementedPeerServiceServer) AggregateTraces(context.Context, *PeerServiceAggregateTracesRequest) (*PeerServiceAggregateTracesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method AggregateTraces not implemented")
-}
-func (UnimplementedPeerServiceServer) GetRedMetrics(context.Context, *GetRedMetricsRequest) (*GetRedMetricsResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method GetRedMetrics not implemented")
 }
 func (UnimplementedPeerServiceServer) ReadCounts(context.Context, *ReadCountsRequest) (*ReadCountsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReadCounts not implemented")
@@ -342,24 +322,6 @@ func _PeerService_AggregateTraces_Handler(srv interface{}, ctx context.Context, 
 	return interceptor(ctx, in, info, handler)
 }
 
-func _PeerService_GetRedMetrics_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(GetRedMetricsRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(PeerServiceServer).GetRedMetrics(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: PeerService_GetRedMetrics_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(PeerServiceServer).GetRedMetrics(ctx, req.(*GetRedMetricsRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 func _PeerService_ReadCounts_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ReadCountsRequest)
 	if err := dec(in); err != nil {
@@ -440,10 +402,6 @@ var PeerService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "AggregateTraces",
 			Handler:    _PeerService_AggregateTraces_Handler,
-		},
-		{
-			MethodName: "GetRedMetrics",
-			Handler:    _PeerService_GetRedMetrics_Handler,
 		},
 		{
 			MethodName: "ReadCounts",

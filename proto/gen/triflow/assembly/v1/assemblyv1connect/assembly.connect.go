@@ -43,6 +43,9 @@ const (
 	// AssemblyServiceGetGraphProcedure is the fully-qualified name of the AssemblyService's GetGraph
 	// RPC.
 	AssemblyServiceGetGraphProcedure = "/triflow.assembly.v1.AssemblyService/GetGraph"
+	// AssemblyServiceListEntitiesProcedure is the fully-qualified name of the AssemblyService's
+	// ListEntities RPC.
+	AssemblyServiceListEntitiesProcedure = "/triflow.assembly.v1.AssemblyService/ListEntities"
 	// AssemblyServiceSearchTracesProcedure is the fully-qualified name of the AssemblyService's
 	// SearchTraces RPC.
 	AssemblyServiceSearchTracesProcedure = "/triflow.assembly.v1.AssemblyService/SearchTraces"
@@ -95,6 +98,9 @@ type AssemblyServiceClient interface {
 	// GetGraph returns the service graph, computed from all spans in the range. Errors: same as
 	// ListServices.
 	GetGraph(context.Context, *connect.Request[v1.GetGraphRequest]) (*connect.Response[v1.GetGraphResponse], error)
+	// ListEntities lists the services, infrastructure and dependencies seen in spans, logs and
+	// metrics. Errors: same as ListServices.
+	ListEntities(context.Context, *connect.Request[v1.ListEntitiesRequest]) (*connect.Response[v1.ListEntitiesResponse], error)
 	// SearchTraces lists stored and live traces, newest first. A live trace (state OPEN) is matched
 	// against the spans received so far. Errors: INVALID_ARGUMENT.
 	//
@@ -169,6 +175,12 @@ func NewAssemblyServiceClient(httpClient connect.HTTPClient, baseURL string, opt
 			httpClient,
 			baseURL+AssemblyServiceGetGraphProcedure,
 			connect.WithSchema(assemblyServiceMethods.ByName("GetGraph")),
+			connect.WithClientOptions(opts...),
+		),
+		listEntities: connect.NewClient[v1.ListEntitiesRequest, v1.ListEntitiesResponse](
+			httpClient,
+			baseURL+AssemblyServiceListEntitiesProcedure,
+			connect.WithSchema(assemblyServiceMethods.ByName("ListEntities")),
 			connect.WithClientOptions(opts...),
 		),
 		searchTraces: connect.NewClient[v1.SearchTracesRequest, v1.SearchTracesResponse](
@@ -257,6 +269,7 @@ type assemblyServiceClient struct {
 	listServices      *connect.Client[v1.ListServicesRequest, v1.ListServicesResponse]
 	getService        *connect.Client[v1.GetServiceRequest, v1.GetServiceResponse]
 	getGraph          *connect.Client[v1.GetGraphRequest, v1.GetGraphResponse]
+	listEntities      *connect.Client[v1.ListEntitiesRequest, v1.ListEntitiesResponse]
 	searchTraces      *connect.Client[v1.SearchTracesRequest, v1.SearchTracesResponse]
 	getTrace          *connect.Client[v1.GetTraceRequest, v1.GetTraceResponse]
 	getCriticalPath   *connect.Client[v1.GetCriticalPathRequest, v1.GetCriticalPathResponse]
@@ -285,6 +298,11 @@ func (c *assemblyServiceClient) GetService(ctx context.Context, req *connect.Req
 // GetGraph calls triflow.assembly.v1.AssemblyService.GetGraph.
 func (c *assemblyServiceClient) GetGraph(ctx context.Context, req *connect.Request[v1.GetGraphRequest]) (*connect.Response[v1.GetGraphResponse], error) {
 	return c.getGraph.CallUnary(ctx, req)
+}
+
+// ListEntities calls triflow.assembly.v1.AssemblyService.ListEntities.
+func (c *assemblyServiceClient) ListEntities(ctx context.Context, req *connect.Request[v1.ListEntitiesRequest]) (*connect.Response[v1.ListEntitiesResponse], error) {
+	return c.listEntities.CallUnary(ctx, req)
 }
 
 // SearchTraces calls triflow.assembly.v1.AssemblyService.SearchTraces.
@@ -363,6 +381,9 @@ type AssemblyServiceHandler interface {
 	// GetGraph returns the service graph, computed from all spans in the range. Errors: same as
 	// ListServices.
 	GetGraph(context.Context, *connect.Request[v1.GetGraphRequest]) (*connect.Response[v1.GetGraphResponse], error)
+	// ListEntities lists the services, infrastructure and dependencies seen in spans, logs and
+	// metrics. Errors: same as ListServices.
+	ListEntities(context.Context, *connect.Request[v1.ListEntitiesRequest]) (*connect.Response[v1.ListEntitiesResponse], error)
 	// SearchTraces lists stored and live traces, newest first. A live trace (state OPEN) is matched
 	// against the spans received so far. Errors: INVALID_ARGUMENT.
 	//
@@ -433,6 +454,12 @@ func NewAssemblyServiceHandler(svc AssemblyServiceHandler, opts ...connect.Handl
 		AssemblyServiceGetGraphProcedure,
 		svc.GetGraph,
 		connect.WithSchema(assemblyServiceMethods.ByName("GetGraph")),
+		connect.WithHandlerOptions(opts...),
+	)
+	assemblyServiceListEntitiesHandler := connect.NewUnaryHandler(
+		AssemblyServiceListEntitiesProcedure,
+		svc.ListEntities,
+		connect.WithSchema(assemblyServiceMethods.ByName("ListEntities")),
 		connect.WithHandlerOptions(opts...),
 	)
 	assemblyServiceSearchTracesHandler := connect.NewUnaryHandler(
@@ -521,6 +548,8 @@ func NewAssemblyServiceHandler(svc AssemblyServiceHandler, opts ...connect.Handl
 			assemblyServiceGetServiceHandler.ServeHTTP(w, r)
 		case AssemblyServiceGetGraphProcedure:
 			assemblyServiceGetGraphHandler.ServeHTTP(w, r)
+		case AssemblyServiceListEntitiesProcedure:
+			assemblyServiceListEntitiesHandler.ServeHTTP(w, r)
 		case AssemblyServiceSearchTracesProcedure:
 			assemblyServiceSearchTracesHandler.ServeHTTP(w, r)
 		case AssemblyServiceGetTraceProcedure:
@@ -566,6 +595,10 @@ func (UnimplementedAssemblyServiceHandler) GetService(context.Context, *connect.
 
 func (UnimplementedAssemblyServiceHandler) GetGraph(context.Context, *connect.Request[v1.GetGraphRequest]) (*connect.Response[v1.GetGraphResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.AssemblyService.GetGraph is not implemented"))
+}
+
+func (UnimplementedAssemblyServiceHandler) ListEntities(context.Context, *connect.Request[v1.ListEntitiesRequest]) (*connect.Response[v1.ListEntitiesResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.AssemblyService.ListEntities is not implemented"))
 }
 
 func (UnimplementedAssemblyServiceHandler) SearchTraces(context.Context, *connect.Request[v1.SearchTracesRequest]) (*connect.Response[v1.SearchTracesResponse], error) {

@@ -45,9 +45,6 @@ const (
 	// PeerServiceAggregateTracesProcedure is the fully-qualified name of the PeerService's
 	// AggregateTraces RPC.
 	PeerServiceAggregateTracesProcedure = "/triflow.assembly.v1.PeerService/AggregateTraces"
-	// PeerServiceGetRedMetricsProcedure is the fully-qualified name of the PeerService's GetRedMetrics
-	// RPC.
-	PeerServiceGetRedMetricsProcedure = "/triflow.assembly.v1.PeerService/GetRedMetrics"
 	// PeerServiceReadCountsProcedure is the fully-qualified name of the PeerService's ReadCounts RPC.
 	PeerServiceReadCountsProcedure = "/triflow.assembly.v1.PeerService/ReadCounts"
 	// PeerServiceReadFaultsProcedure is the fully-qualified name of the PeerService's ReadFaults RPC.
@@ -71,9 +68,6 @@ type PeerServiceClient interface {
 	// AggregateTraces returns mergeable partial results for StoreService.AggregateTraces, and the
 	// same errors.
 	AggregateTraces(context.Context, *connect.Request[v1.PeerServiceAggregateTracesRequest]) (*connect.Response[v1.PeerServiceAggregateTracesResponse], error)
-	// GetRedMetrics returns request statistics for a window or a single step. Errors:
-	// INVALID_ARGUMENT for an invalid window.
-	GetRedMetrics(context.Context, *connect.Request[v1.GetRedMetricsRequest]) (*connect.Response[v1.GetRedMetricsResponse], error)
 	// ReadCounts returns the ledger and quality counters.
 	ReadCounts(context.Context, *connect.Request[v1.ReadCountsRequest]) (*connect.Response[v1.ReadCountsResponse], error)
 	// ReadFaults returns the detected control flow faults.
@@ -123,12 +117,6 @@ func NewPeerServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			connect.WithSchema(peerServiceMethods.ByName("AggregateTraces")),
 			connect.WithClientOptions(opts...),
 		),
-		getRedMetrics: connect.NewClient[v1.GetRedMetricsRequest, v1.GetRedMetricsResponse](
-			httpClient,
-			baseURL+PeerServiceGetRedMetricsProcedure,
-			connect.WithSchema(peerServiceMethods.ByName("GetRedMetrics")),
-			connect.WithClientOptions(opts...),
-		),
 		readCounts: connect.NewClient[v1.ReadCountsRequest, v1.ReadCountsResponse](
 			httpClient,
 			baseURL+PeerServiceReadCountsProcedure,
@@ -157,7 +145,6 @@ type peerServiceClient struct {
 	searchStored    *connect.Client[v1.SearchStoredRequest, v1.SearchStoredResponse]
 	searchLive      *connect.Client[v1.SearchLiveRequest, v1.SearchLiveResponse]
 	aggregateTraces *connect.Client[v1.PeerServiceAggregateTracesRequest, v1.PeerServiceAggregateTracesResponse]
-	getRedMetrics   *connect.Client[v1.GetRedMetricsRequest, v1.GetRedMetricsResponse]
 	readCounts      *connect.Client[v1.ReadCountsRequest, v1.ReadCountsResponse]
 	readFaults      *connect.Client[v1.ReadFaultsRequest, v1.ReadFaultsResponse]
 	deleteSpans     *connect.Client[v1.DeleteSpansRequest, v1.DeleteSpansResponse]
@@ -186,11 +173,6 @@ func (c *peerServiceClient) SearchLive(ctx context.Context, req *connect.Request
 // AggregateTraces calls triflow.assembly.v1.PeerService.AggregateTraces.
 func (c *peerServiceClient) AggregateTraces(ctx context.Context, req *connect.Request[v1.PeerServiceAggregateTracesRequest]) (*connect.Response[v1.PeerServiceAggregateTracesResponse], error) {
 	return c.aggregateTraces.CallUnary(ctx, req)
-}
-
-// GetRedMetrics calls triflow.assembly.v1.PeerService.GetRedMetrics.
-func (c *peerServiceClient) GetRedMetrics(ctx context.Context, req *connect.Request[v1.GetRedMetricsRequest]) (*connect.Response[v1.GetRedMetricsResponse], error) {
-	return c.getRedMetrics.CallUnary(ctx, req)
 }
 
 // ReadCounts calls triflow.assembly.v1.PeerService.ReadCounts.
@@ -223,9 +205,6 @@ type PeerServiceHandler interface {
 	// AggregateTraces returns mergeable partial results for StoreService.AggregateTraces, and the
 	// same errors.
 	AggregateTraces(context.Context, *connect.Request[v1.PeerServiceAggregateTracesRequest]) (*connect.Response[v1.PeerServiceAggregateTracesResponse], error)
-	// GetRedMetrics returns request statistics for a window or a single step. Errors:
-	// INVALID_ARGUMENT for an invalid window.
-	GetRedMetrics(context.Context, *connect.Request[v1.GetRedMetricsRequest]) (*connect.Response[v1.GetRedMetricsResponse], error)
 	// ReadCounts returns the ledger and quality counters.
 	ReadCounts(context.Context, *connect.Request[v1.ReadCountsRequest]) (*connect.Response[v1.ReadCountsResponse], error)
 	// ReadFaults returns the detected control flow faults.
@@ -271,12 +250,6 @@ func NewPeerServiceHandler(svc PeerServiceHandler, opts ...connect.HandlerOption
 		connect.WithSchema(peerServiceMethods.ByName("AggregateTraces")),
 		connect.WithHandlerOptions(opts...),
 	)
-	peerServiceGetRedMetricsHandler := connect.NewUnaryHandler(
-		PeerServiceGetRedMetricsProcedure,
-		svc.GetRedMetrics,
-		connect.WithSchema(peerServiceMethods.ByName("GetRedMetrics")),
-		connect.WithHandlerOptions(opts...),
-	)
 	peerServiceReadCountsHandler := connect.NewUnaryHandler(
 		PeerServiceReadCountsProcedure,
 		svc.ReadCounts,
@@ -307,8 +280,6 @@ func NewPeerServiceHandler(svc PeerServiceHandler, opts ...connect.HandlerOption
 			peerServiceSearchLiveHandler.ServeHTTP(w, r)
 		case PeerServiceAggregateTracesProcedure:
 			peerServiceAggregateTracesHandler.ServeHTTP(w, r)
-		case PeerServiceGetRedMetricsProcedure:
-			peerServiceGetRedMetricsHandler.ServeHTTP(w, r)
 		case PeerServiceReadCountsProcedure:
 			peerServiceReadCountsHandler.ServeHTTP(w, r)
 		case PeerServiceReadFaultsProcedure:
@@ -342,10 +313,6 @@ func (UnimplementedPeerServiceHandler) SearchLive(context.Context, *connect.Requ
 
 func (UnimplementedPeerServiceHandler) AggregateTraces(context.Context, *connect.Request[v1.PeerServiceAggregateTracesRequest]) (*connect.Response[v1.PeerServiceAggregateTracesResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.PeerService.AggregateTraces is not implemented"))
-}
-
-func (UnimplementedPeerServiceHandler) GetRedMetrics(context.Context, *connect.Request[v1.GetRedMetricsRequest]) (*connect.Response[v1.GetRedMetricsResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.PeerService.GetRedMetrics is not implemented"))
 }
 
 func (UnimplementedPeerServiceHandler) ReadCounts(context.Context, *connect.Request[v1.ReadCountsRequest]) (*connect.Response[v1.ReadCountsResponse], error) {

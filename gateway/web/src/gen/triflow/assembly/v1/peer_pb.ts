@@ -4,9 +4,7 @@
 
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
-import type { Duration, Timestamp } from "@bufbuild/protobuf/wkt";
-import { file_google_protobuf_duration, file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
-import type { ControlFault, ControlState, GetLedgerResponse, ListQualityResponse, NodeKind, SearchTracesRequest } from "./assembly_pb";
+import type { ControlFault, ControlState, GetLedgerResponse, ListQualityResponse, SearchTracesRequest } from "./assembly_pb";
 import { file_triflow_assembly_v1_assembly } from "./assembly_pb";
 import type { AggregateTracesRequest } from "./store_pb";
 import { file_triflow_assembly_v1_store } from "./store_pb";
@@ -16,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/assembly/v1/peer.proto.
  */
 export const file_triflow_assembly_v1_peer: GenFile = /*@__PURE__*/
-  fileDesc("Ch50cmlmbG93L2Fzc2VtYmx5L3YxL3BlZXIucHJvdG8SE3RyaWZsb3cuYXNzZW1ibHkudjEiNgoRUmVhZFRyYWNlc1JlcXVlc3QSEQoJdHJhY2VfaWRzGAEgAygMEg4KBnN0b3JlZBgCIAEoCCJRChJSZWFkVHJhY2VzUmVzcG9uc2USDAoEbm9kZRgBIAEoCRItCgVwYXJ0cxgCIAMoCzIeLnRyaWZsb3cuYXNzZW1ibHkudjEuVHJhY2VQYXJ0In0KCVRyYWNlUGFydBIPCgdzdW1tYXJ5GAEgASgMEg0KBXNwYW5zGAIgAygMEg8KB2NvcnJ1cHQYAyABKAgSDQoFZXJyb3IYBCABKAkSMAoFc3RhdGUYBSABKA4yIS50cmlmbG93LmFzc2VtYmx5LnYxLkNvbnRyb2xTdGF0ZSImChFGaW5kVHJhY2VzUmVxdWVzdBIRCgl0cmFjZV9pZHMYASADKAwiWQoSRmluZFRyYWNlc1Jlc3BvbnNlEgwKBG5vZGUYASABKAkSNQoJcG9zaXRpb25zGAIgAygLMiIudHJpZmxvdy5hc3NlbWJseS52MS5UcmFjZVBvc2l0aW9uIi0KDVRyYWNlUG9zaXRpb24SDQoFaW5kZXgYASABKA0SDQoFc3RhcnQYAiABKBAiXwoTU2VhcmNoU3RvcmVkUmVxdWVzdBI4CgZ0cmFjZXMYASABKAsyKC50cmlmbG93LmFzc2VtYmx5LnYxLlNlYXJjaFRyYWNlc1JlcXVlc3QSDgoGY3Vyc29yGAIgASgMIkcKFFNlYXJjaFN0b3JlZFJlc3BvbnNlEgwKBG5vZGUYASABKAkSEQoJc3VtbWFyaWVzGAIgAygMEg4KBmN1cnNvchgDIAEoDCJNChFTZWFyY2hMaXZlUmVxdWVzdBI4CgZ0cmFjZXMYASABKAsyKC50cmlmbG93LmFzc2VtYmx5LnYxLlNlYXJjaFRyYWNlc1JlcXVlc3QiawoSU2VhcmNoTGl2ZVJlc3BvbnNlEgwKBG5vZGUYASABKAkSOQoJcG9zaXRpb25zGAIgAygLMiYudHJpZmxvdy5hc3NlbWJseS52MS5MaXZlVHJhY2VQb3NpdGlvbhIMCgRtb3JlGAMgASgIIjQKEUxpdmVUcmFjZVBvc2l0aW9uEhAKCHRyYWNlX2lkGAEgASgMEg0KBXN0YXJ0GAIgASgQImAKIVBlZXJTZXJ2aWNlQWdncmVnYXRlVHJhY2VzUmVxdWVzdBI7CgZ0cmFjZXMYASABKAsyKy50cmlmbG93LmFzc2VtYmx5LnYxLkFnZ3JlZ2F0ZVRyYWNlc1JlcXVlc3QinwEKIlBlZXJTZXJ2aWNlQWdncmVnYXRlVHJhY2VzUmVzcG9uc2USDAoEbm9kZRgBIAEoCRI1CgZncm91cHMYAiADKAsyJS50cmlmbG93LmFzc2VtYmx5LnYxLlBhcnRpYWxBZ2dyZWdhdGUSNAoFb3RoZXIYAyABKAsyJS50cmlmbG93LmFzc2VtYmx5LnYxLlBhcnRpYWxBZ2dyZWdhdGUiewoQUGFydGlhbEFnZ3JlZ2F0ZRILCgNrZXkYASABKAwSDAoEa2VwdBgCIAEoBBINCgVjb3VudBgDIAEoARIOCgZmYWlsZWQYBCABKAESCwoDbWF4GAUgASgEEg8KB2J1Y2tldHMYBiADKA0SDwoHd2VpZ2h0cxgHIAMoASKAAQoUR2V0UmVkTWV0cmljc1JlcXVlc3QSKQoGd2luZG93GAEgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEg8KB3NlcnZpY2UYAiABKAkSLAoIc3RlcF9lbmQYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIsgBChVHZXRSZWRNZXRyaWNzUmVzcG9uc2USDAoEbm9kZRgBIAEoCRIvCghzZXJ2aWNlcxgCIAMoCzIdLnRyaWZsb3cuYXNzZW1ibHkudjEuUmVkU3RhdHMSMQoKb3BlcmF0aW9ucxgDIAMoCzIdLnRyaWZsb3cuYXNzZW1ibHkudjEuUmVkU3RhdHMSLAoFZWRnZXMYBCADKAsyHS50cmlmbG93LmFzc2VtYmx5LnYxLlJlZFN0YXRzEg8KB3BhcnRpYWwYBSABKAgipwMKCFJlZFN0YXRzEgwKBG5hbWUYASABKAkSDgoGY2xpZW50GAIgASgJEisKBGtpbmQYAyABKA4yHS50cmlmbG93LmFzc2VtYmx5LnYxLk5vZGVLaW5kEhUKDWxhc3RfZW5kX3RpbWUYBCABKAYSFwoPd2FpdHNfYnlfZGVzaWduGAUgASgIEhAKCHJlcXVlc3RzGAYgASgEEg4KBmVycm9ycxgHIAEoBBIUCgxhc3luY2hyb25vdXMYCCABKAQSFAoMZmlyc3RfYnVja2V0GAkgASgNEg8KB2J1Y2tldHMYCiADKA0SGgoSc2VsZl90aW1lX3JlcXVlc3RzGAsgASgEEhIKCm93bl9lcnJvcnMYDCABKAQSDQoFcm9vdHMYDSABKAQSHgoWZmlyc3Rfc2VsZl90aW1lX2J1Y2tldBgOIAEoDRIZChFzZWxmX3RpbWVfYnVja2V0cxgPIAMoDRIYChBtZWFuX2NvbmN1cnJlbmN5GBAgASgBEhgKEHBlYWtfY29uY3VycmVuY3kYESABKAESEwoLdXRpbGlzYXRpb24YEiABKAEiEwoRUmVhZENvdW50c1JlcXVlc3QilQEKElJlYWRDb3VudHNSZXNwb25zZRIMCgRub2RlGAEgASgJEjYKBmxlZGdlchgCIAEoCzImLnRyaWZsb3cuYXNzZW1ibHkudjEuR2V0TGVkZ2VyUmVzcG9uc2USOQoHcXVhbGl0eRgDIAEoCzIoLnRyaWZsb3cuYXNzZW1ibHkudjEuTGlzdFF1YWxpdHlSZXNwb25zZSITChFSZWFkRmF1bHRzUmVxdWVzdCJVChJSZWFkRmF1bHRzUmVzcG9uc2USDAoEbm9kZRgBIAEoCRIxCgZmYXVsdHMYAiADKAsyIS50cmlmbG93LmFzc2VtYmx5LnYxLkNvbnRyb2xGYXVsdCIUChJEZWxldGVTcGFuc1JlcXVlc3QiMwoTRGVsZXRlU3BhbnNSZXNwb25zZRIMCgRub2RlGAEgASgJEg4KBnRyYWNlcxgCIAEoBDKcBwoLUGVlclNlcnZpY2USXQoKUmVhZFRyYWNlcxImLnRyaWZsb3cuYXNzZW1ibHkudjEuUmVhZFRyYWNlc1JlcXVlc3QaJy50cmlmbG93LmFzc2VtYmx5LnYxLlJlYWRUcmFjZXNSZXNwb25zZRJdCgpGaW5kVHJhY2VzEiYudHJpZmxvdy5hc3NlbWJseS52MS5GaW5kVHJhY2VzUmVxdWVzdBonLnRyaWZsb3cuYXNzZW1ibHkudjEuRmluZFRyYWNlc1Jlc3BvbnNlEmMKDFNlYXJjaFN0b3JlZBIoLnRyaWZsb3cuYXNzZW1ibHkudjEuU2VhcmNoU3RvcmVkUmVxdWVzdBopLnRyaWZsb3cuYXNzZW1ibHkudjEuU2VhcmNoU3RvcmVkUmVzcG9uc2USXQoKU2VhcmNoTGl2ZRImLnRyaWZsb3cuYXNzZW1ibHkudjEuU2VhcmNoTGl2ZVJlcXVlc3QaJy50cmlmbG93LmFzc2VtYmx5LnYxLlNlYXJjaExpdmVSZXNwb25zZRKCAQoPQWdncmVnYXRlVHJhY2VzEjYudHJpZmxvdy5hc3NlbWJseS52MS5QZWVyU2VydmljZUFnZ3JlZ2F0ZVRyYWNlc1JlcXVlc3QaNy50cmlmbG93LmFzc2VtYmx5LnYxLlBlZXJTZXJ2aWNlQWdncmVnYXRlVHJhY2VzUmVzcG9uc2USZgoNR2V0UmVkTWV0cmljcxIpLnRyaWZsb3cuYXNzZW1ibHkudjEuR2V0UmVkTWV0cmljc1JlcXVlc3QaKi50cmlmbG93LmFzc2VtYmx5LnYxLkdldFJlZE1ldHJpY3NSZXNwb25zZRJdCgpSZWFkQ291bnRzEiYudHJpZmxvdy5hc3NlbWJseS52MS5SZWFkQ291bnRzUmVxdWVzdBonLnRyaWZsb3cuYXNzZW1ibHkudjEuUmVhZENvdW50c1Jlc3BvbnNlEl0KClJlYWRGYXVsdHMSJi50cmlmbG93LmFzc2VtYmx5LnYxLlJlYWRGYXVsdHNSZXF1ZXN0GicudHJpZmxvdy5hc3NlbWJseS52MS5SZWFkRmF1bHRzUmVzcG9uc2USYAoLRGVsZXRlU3BhbnMSJy50cmlmbG93LmFzc2VtYmx5LnYxLkRlbGV0ZVNwYW5zUmVxdWVzdBooLnRyaWZsb3cuYXNzZW1ibHkudjEuRGVsZXRlU3BhbnNSZXNwb25zZULXAQoXY29tLnRyaWZsb3cuYXNzZW1ibHkudjFCCVBlZXJQcm90b1ABWkNnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9hc3NlbWJseS92MTthc3NlbWJseXYxogIDVEFYqgITVHJpZmxvdy5Bc3NlbWJseS5WMcoCE1RyaWZsb3dcQXNzZW1ibHlcVjHiAh9UcmlmbG93XEFzc2VtYmx5XFYxXEdQQk1ldGFkYXRh6gIVVHJpZmxvdzo6QXNzZW1ibHk6OlYxYgZwcm90bzM", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_triflow_assembly_v1_assembly, file_triflow_assembly_v1_store]);
+  fileDesc("Ch50cmlmbG93L2Fzc2VtYmx5L3YxL3BlZXIucHJvdG8SE3RyaWZsb3cuYXNzZW1ibHkudjEiNgoRUmVhZFRyYWNlc1JlcXVlc3QSEQoJdHJhY2VfaWRzGAEgAygMEg4KBnN0b3JlZBgCIAEoCCJRChJSZWFkVHJhY2VzUmVzcG9uc2USDAoEbm9kZRgBIAEoCRItCgVwYXJ0cxgCIAMoCzIeLnRyaWZsb3cuYXNzZW1ibHkudjEuVHJhY2VQYXJ0In0KCVRyYWNlUGFydBIPCgdzdW1tYXJ5GAEgASgMEg0KBXNwYW5zGAIgAygMEg8KB2NvcnJ1cHQYAyABKAgSDQoFZXJyb3IYBCABKAkSMAoFc3RhdGUYBSABKA4yIS50cmlmbG93LmFzc2VtYmx5LnYxLkNvbnRyb2xTdGF0ZSImChFGaW5kVHJhY2VzUmVxdWVzdBIRCgl0cmFjZV9pZHMYASADKAwiWQoSRmluZFRyYWNlc1Jlc3BvbnNlEgwKBG5vZGUYASABKAkSNQoJcG9zaXRpb25zGAIgAygLMiIudHJpZmxvdy5hc3NlbWJseS52MS5UcmFjZVBvc2l0aW9uIi0KDVRyYWNlUG9zaXRpb24SDQoFaW5kZXgYASABKA0SDQoFc3RhcnQYAiABKBAiXwoTU2VhcmNoU3RvcmVkUmVxdWVzdBI4CgZ0cmFjZXMYASABKAsyKC50cmlmbG93LmFzc2VtYmx5LnYxLlNlYXJjaFRyYWNlc1JlcXVlc3QSDgoGY3Vyc29yGAIgASgMIkcKFFNlYXJjaFN0b3JlZFJlc3BvbnNlEgwKBG5vZGUYASABKAkSEQoJc3VtbWFyaWVzGAIgAygMEg4KBmN1cnNvchgDIAEoDCJNChFTZWFyY2hMaXZlUmVxdWVzdBI4CgZ0cmFjZXMYASABKAsyKC50cmlmbG93LmFzc2VtYmx5LnYxLlNlYXJjaFRyYWNlc1JlcXVlc3QiawoSU2VhcmNoTGl2ZVJlc3BvbnNlEgwKBG5vZGUYASABKAkSOQoJcG9zaXRpb25zGAIgAygLMiYudHJpZmxvdy5hc3NlbWJseS52MS5MaXZlVHJhY2VQb3NpdGlvbhIMCgRtb3JlGAMgASgIIjQKEUxpdmVUcmFjZVBvc2l0aW9uEhAKCHRyYWNlX2lkGAEgASgMEg0KBXN0YXJ0GAIgASgQImAKIVBlZXJTZXJ2aWNlQWdncmVnYXRlVHJhY2VzUmVxdWVzdBI7CgZ0cmFjZXMYASABKAsyKy50cmlmbG93LmFzc2VtYmx5LnYxLkFnZ3JlZ2F0ZVRyYWNlc1JlcXVlc3QinwEKIlBlZXJTZXJ2aWNlQWdncmVnYXRlVHJhY2VzUmVzcG9uc2USDAoEbm9kZRgBIAEoCRI1CgZncm91cHMYAiADKAsyJS50cmlmbG93LmFzc2VtYmx5LnYxLlBhcnRpYWxBZ2dyZWdhdGUSNAoFb3RoZXIYAyABKAsyJS50cmlmbG93LmFzc2VtYmx5LnYxLlBhcnRpYWxBZ2dyZWdhdGUiewoQUGFydGlhbEFnZ3JlZ2F0ZRILCgNrZXkYASABKAwSDAoEa2VwdBgCIAEoBBINCgVjb3VudBgDIAEoARIOCgZmYWlsZWQYBCABKAESCwoDbWF4GAUgASgEEg8KB2J1Y2tldHMYBiADKA0SDwoHd2VpZ2h0cxgHIAMoASITChFSZWFkQ291bnRzUmVxdWVzdCKVAQoSUmVhZENvdW50c1Jlc3BvbnNlEgwKBG5vZGUYASABKAkSNgoGbGVkZ2VyGAIgASgLMiYudHJpZmxvdy5hc3NlbWJseS52MS5HZXRMZWRnZXJSZXNwb25zZRI5CgdxdWFsaXR5GAMgASgLMigudHJpZmxvdy5hc3NlbWJseS52MS5MaXN0UXVhbGl0eVJlc3BvbnNlIhMKEVJlYWRGYXVsdHNSZXF1ZXN0IlUKElJlYWRGYXVsdHNSZXNwb25zZRIMCgRub2RlGAEgASgJEjEKBmZhdWx0cxgCIAMoCzIhLnRyaWZsb3cuYXNzZW1ibHkudjEuQ29udHJvbEZhdWx0IhQKEkRlbGV0ZVNwYW5zUmVxdWVzdCIzChNEZWxldGVTcGFuc1Jlc3BvbnNlEgwKBG5vZGUYASABKAkSDgoGdHJhY2VzGAIgASgEMrQGCgtQZWVyU2VydmljZRJdCgpSZWFkVHJhY2VzEiYudHJpZmxvdy5hc3NlbWJseS52MS5SZWFkVHJhY2VzUmVxdWVzdBonLnRyaWZsb3cuYXNzZW1ibHkudjEuUmVhZFRyYWNlc1Jlc3BvbnNlEl0KCkZpbmRUcmFjZXMSJi50cmlmbG93LmFzc2VtYmx5LnYxLkZpbmRUcmFjZXNSZXF1ZXN0GicudHJpZmxvdy5hc3NlbWJseS52MS5GaW5kVHJhY2VzUmVzcG9uc2USYwoMU2VhcmNoU3RvcmVkEigudHJpZmxvdy5hc3NlbWJseS52MS5TZWFyY2hTdG9yZWRSZXF1ZXN0GikudHJpZmxvdy5hc3NlbWJseS52MS5TZWFyY2hTdG9yZWRSZXNwb25zZRJdCgpTZWFyY2hMaXZlEiYudHJpZmxvdy5hc3NlbWJseS52MS5TZWFyY2hMaXZlUmVxdWVzdBonLnRyaWZsb3cuYXNzZW1ibHkudjEuU2VhcmNoTGl2ZVJlc3BvbnNlEoIBCg9BZ2dyZWdhdGVUcmFjZXMSNi50cmlmbG93LmFzc2VtYmx5LnYxLlBlZXJTZXJ2aWNlQWdncmVnYXRlVHJhY2VzUmVxdWVzdBo3LnRyaWZsb3cuYXNzZW1ibHkudjEuUGVlclNlcnZpY2VBZ2dyZWdhdGVUcmFjZXNSZXNwb25zZRJdCgpSZWFkQ291bnRzEiYudHJpZmxvdy5hc3NlbWJseS52MS5SZWFkQ291bnRzUmVxdWVzdBonLnRyaWZsb3cuYXNzZW1ibHkudjEuUmVhZENvdW50c1Jlc3BvbnNlEl0KClJlYWRGYXVsdHMSJi50cmlmbG93LmFzc2VtYmx5LnYxLlJlYWRGYXVsdHNSZXF1ZXN0GicudHJpZmxvdy5hc3NlbWJseS52MS5SZWFkRmF1bHRzUmVzcG9uc2USYAoLRGVsZXRlU3BhbnMSJy50cmlmbG93LmFzc2VtYmx5LnYxLkRlbGV0ZVNwYW5zUmVxdWVzdBooLnRyaWZsb3cuYXNzZW1ibHkudjEuRGVsZXRlU3BhbnNSZXNwb25zZULXAQoXY29tLnRyaWZsb3cuYXNzZW1ibHkudjFCCVBlZXJQcm90b1ABWkNnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9hc3NlbWJseS92MTthc3NlbWJseXYxogIDVEFYqgITVHJpZmxvdy5Bc3NlbWJseS5WMcoCE1RyaWZsb3dcQXNzZW1ibHlcVjHiAh9UcmlmbG93XEFzc2VtYmx5XFYxXEdQQk1ldGFkYXRh6gIVVHJpZmxvdzo6QXNzZW1ibHk6OlYxYgZwcm90bzM", [file_triflow_assembly_v1_assembly, file_triflow_assembly_v1_store]);
 
 /**
  * ReadTracesRequest identifies traces.
@@ -442,209 +440,6 @@ export const PartialAggregateSchema: GenMessage<PartialAggregate> = /*@__PURE__*
   messageDesc(file_triflow_assembly_v1_peer, 13);
 
 /**
- * GetRedMetricsRequest selects a window or a step.
- *
- * @generated from message triflow.assembly.v1.GetRedMetricsRequest
- */
-export type GetRedMetricsRequest = Message<"triflow.assembly.v1.GetRedMetricsRequest"> & {
-  /**
-   * Lookback window, as in ListServicesRequest.
-   *
-   * @generated from field: google.protobuf.Duration window = 1;
-   */
-  window?: Duration | undefined;
-
-  /**
-   * If set, the response includes this service's operations.
-   *
-   * @generated from field: string service = 2;
-   */
-  service: string;
-
-  /**
-   * If set, selects the step ending at this time instead of a window.
-   *
-   * @generated from field: google.protobuf.Timestamp step_end = 3;
-   */
-  stepEnd?: Timestamp | undefined;
-};
-
-/**
- * Describes the message triflow.assembly.v1.GetRedMetricsRequest.
- * Use `create(GetRedMetricsRequestSchema)` to create a new message.
- */
-export const GetRedMetricsRequestSchema: GenMessage<GetRedMetricsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 14);
-
-/**
- * GetRedMetricsResponse contains mergeable request statistics.
- *
- * @generated from message triflow.assembly.v1.GetRedMetricsResponse
- */
-export type GetRedMetricsResponse = Message<"triflow.assembly.v1.GetRedMetricsResponse"> & {
-  /**
-   * @generated from field: string node = 1;
-   */
-  node: string;
-
-  /**
-   * @generated from field: repeated triflow.assembly.v1.RedStats services = 2;
-   */
-  services: RedStats[];
-
-  /**
-   * Busiest first.
-   *
-   * @generated from field: repeated triflow.assembly.v1.RedStats operations = 3;
-   */
-  operations: RedStats[];
-
-  /**
-   * @generated from field: repeated triflow.assembly.v1.RedStats edges = 4;
-   */
-  edges: RedStats[];
-
-  /**
-   * Whether the replica started after the step began.
-   *
-   * @generated from field: bool partial = 5;
-   */
-  partial: boolean;
-};
-
-/**
- * Describes the message triflow.assembly.v1.GetRedMetricsResponse.
- * Use `create(GetRedMetricsResponseSchema)` to create a new message.
- */
-export const GetRedMetricsResponseSchema: GenMessage<GetRedMetricsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 15);
-
-/**
- * RedStats holds the request statistics of a service, operation or edge.
- *
- * @generated from message triflow.assembly.v1.RedStats
- */
-export type RedStats = Message<"triflow.assembly.v1.RedStats"> & {
-  /**
-   * For an edge, the server.
-   *
-   * @generated from field: string name = 1;
-   */
-  name: string;
-
-  /**
-   * The caller of an edge.
-   *
-   * @generated from field: string client = 2;
-   */
-  client: string;
-
-  /**
-   * Set for services.
-   *
-   * @generated from field: triflow.assembly.v1.NodeKind kind = 3;
-   */
-  kind: NodeKind;
-
-  /**
-   * When the latest span of a service ended, in Unix ns.
-   *
-   * @generated from field: fixed64 last_end_time = 4;
-   */
-  lastEndTime: bigint;
-
-  /**
-   * See Operation.waits_by_design.
-   *
-   * @generated from field: bool waits_by_design = 5;
-   */
-  waitsByDesign: boolean;
-
-  /**
-   * Total, failed and asynchronous request counts.
-   *
-   * @generated from field: uint64 requests = 6;
-   */
-  requests: bigint;
-
-  /**
-   * @generated from field: uint64 errors = 7;
-   */
-  errors: bigint;
-
-  /**
-   * @generated from field: uint64 asynchronous = 8;
-   */
-  asynchronous: bigint;
-
-  /**
-   * Duration histogram, starting at the first non-empty bucket.
-   *
-   * @generated from field: uint32 first_bucket = 9;
-   */
-  firstBucket: number;
-
-  /**
-   * @generated from field: repeated uint32 buckets = 10;
-   */
-  buckets: number[];
-
-  /**
-   * Steps only: requests with a known self time, and among them those that originated an error and
-   * those that started a trace.
-   *
-   * @generated from field: uint64 self_time_requests = 11;
-   */
-  selfTimeRequests: bigint;
-
-  /**
-   * @generated from field: uint64 own_errors = 12;
-   */
-  ownErrors: bigint;
-
-  /**
-   * @generated from field: uint64 roots = 13;
-   */
-  roots: bigint;
-
-  /**
-   * Self time histogram, encoded like the duration histogram.
-   *
-   * @generated from field: uint32 first_self_time_bucket = 14;
-   */
-  firstSelfTimeBucket: number;
-
-  /**
-   * @generated from field: repeated uint32 self_time_buckets = 15;
-   */
-  selfTimeBuckets: number[];
-
-  /**
-   * Windows only. See Red.
-   *
-   * @generated from field: double mean_concurrency = 16;
-   */
-  meanConcurrency: number;
-
-  /**
-   * @generated from field: double peak_concurrency = 17;
-   */
-  peakConcurrency: number;
-
-  /**
-   * @generated from field: double utilisation = 18;
-   */
-  utilisation: number;
-};
-
-/**
- * Describes the message triflow.assembly.v1.RedStats.
- * Use `create(RedStatsSchema)` to create a new message.
- */
-export const RedStatsSchema: GenMessage<RedStats> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 16);
-
-/**
  * ReadCountsRequest has no fields.
  *
  * @generated from message triflow.assembly.v1.ReadCountsRequest
@@ -657,7 +452,7 @@ export type ReadCountsRequest = Message<"triflow.assembly.v1.ReadCountsRequest">
  * Use `create(ReadCountsRequestSchema)` to create a new message.
  */
 export const ReadCountsRequestSchema: GenMessage<ReadCountsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 17);
+  messageDesc(file_triflow_assembly_v1_peer, 14);
 
 /**
  * ReadCountsResponse contains one replica's GetLedger and ListQuality results.
@@ -686,7 +481,7 @@ export type ReadCountsResponse = Message<"triflow.assembly.v1.ReadCountsResponse
  * Use `create(ReadCountsResponseSchema)` to create a new message.
  */
 export const ReadCountsResponseSchema: GenMessage<ReadCountsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 18);
+  messageDesc(file_triflow_assembly_v1_peer, 15);
 
 /**
  * ReadFaultsRequest has no fields.
@@ -701,7 +496,7 @@ export type ReadFaultsRequest = Message<"triflow.assembly.v1.ReadFaultsRequest">
  * Use `create(ReadFaultsRequestSchema)` to create a new message.
  */
 export const ReadFaultsRequestSchema: GenMessage<ReadFaultsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 19);
+  messageDesc(file_triflow_assembly_v1_peer, 16);
 
 /**
  * ReadFaultsResponse contains the faults, latest first.
@@ -725,7 +520,7 @@ export type ReadFaultsResponse = Message<"triflow.assembly.v1.ReadFaultsResponse
  * Use `create(ReadFaultsResponseSchema)` to create a new message.
  */
 export const ReadFaultsResponseSchema: GenMessage<ReadFaultsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 20);
+  messageDesc(file_triflow_assembly_v1_peer, 17);
 
 /**
  * DeleteSpansRequest has no fields. It applies to the tenant of the call.
@@ -740,7 +535,7 @@ export type DeleteSpansRequest = Message<"triflow.assembly.v1.DeleteSpansRequest
  * Use `create(DeleteSpansRequestSchema)` to create a new message.
  */
 export const DeleteSpansRequestSchema: GenMessage<DeleteSpansRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 21);
+  messageDesc(file_triflow_assembly_v1_peer, 18);
 
 /**
  * DeleteSpansResponse reports the result of a deletion.
@@ -766,7 +561,7 @@ export type DeleteSpansResponse = Message<"triflow.assembly.v1.DeleteSpansRespon
  * Use `create(DeleteSpansResponseSchema)` to create a new message.
  */
 export const DeleteSpansResponseSchema: GenMessage<DeleteSpansResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 22);
+  messageDesc(file_triflow_assembly_v1_peer, 19);
 
 /**
  * PeerService is the internal API for query fan-out between assembly replicas. Every method uses
@@ -830,17 +625,6 @@ export const PeerService: GenService<{
     methodKind: "unary";
     input: typeof PeerServiceAggregateTracesRequestSchema;
     output: typeof PeerServiceAggregateTracesResponseSchema;
-  },
-  /**
-   * GetRedMetrics returns request statistics for a window or a single step. Errors:
-   * INVALID_ARGUMENT for an invalid window.
-   *
-   * @generated from rpc triflow.assembly.v1.PeerService.GetRedMetrics
-   */
-  getRedMetrics: {
-    methodKind: "unary";
-    input: typeof GetRedMetricsRequestSchema;
-    output: typeof GetRedMetricsResponseSchema;
   },
   /**
    * ReadCounts returns the ledger and quality counters.

@@ -1,0 +1,194 @@
+package history
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/spanseries"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+)
+
+// Graph returns the services, dependencies and edges of a range.
+func (rd *Reader) Graph(ctx context.Context, r Range) (*assemblyv1.GetGraphResponse, error) {
+	q, err := rd.discover(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	if err := q.measure(ctx); err != nil {
+		return nil, err
+	}
+	resp := &assemblyv1.GetGraphResponse{Edges: q.graph.sortedEdges()}
+	for id := range q.graph.nodes {
+		resp.Services = append(resp.Services, q.graph.service(id))
+	}
+	slices.SortFunc(resp.Services, func(a, b *assemblyv1.Service) int {
+		return cmp.Or(cmp.Compare(a.GetName(), b.GetName()), cmp.Compare(a.GetId(), b.GetId()))
+	})
+	return resp, nil
+}
+
+// graph sums series by node and edge.
+type graph struct {
+	now, length int64
+	nodes       map[string]*node
+	edges       map[edgeKey]*edge
+}
+
+type node struct {
+	stats
+	kind     assemblyv1.NodeKind
+	lastSeen int64
+	// operations holds the names of the node's requests, including idle ones.
+	operations map[string]*operation
+	// byInstance holds the node's InstanceRequests series.
+	byInstance []*series
+}
+
+type edgeKey struct{ client, server string }
+
+type edge struct {
+	stats
+	transit, connect spanseries.Histogram
+	// asynchronous is the number of asynchronous calls minus the number of synchronous ones.
+	asynchronous float64
+}
+
+func newGraph(now, length int64) *graph {
+	return &graph{now: now, length: length, nodes: make(map[string]*node), edges: make(map[edgeKey]*edge)}
+}
+
+// entry returns the value for key, which it creates if necessary.
+func entry[K comparable, V any](m map[K]*V, key K) *V {
+	if m[key] == nil {
+		m[key] = new(V)
+	}
+	return m[key]
+}
+
+// declare creates the nodes, edge or operation that a series refers to.
+func (g *graph) declare(s *series) {
+	l := s.GetLabels()
+	if s.GetName() == spanseries.Spans {
+		if n := g.declareNode(l[spanseries.Service], "", lastTime(s)); isRequest(s) {
+			o := entry(n.operations, l[spanseries.SpanName])
+			o.longRunning = o.longRunning || l[spanseries.LongRunning] != ""
+		}
+		return
+	}
+	for id, kind := range map[string]string{l[spanseries.Client]: l[spanseries.ClientKind], l[spanseries.Server]: l[spanseries.ServerKind]} {
+		if kind == "" {
+			g.declareNode(id, kind, 0) // a call to a service does not show that it is running
+		} else {
+			g.declareNode(id, kind, lastTime(s))
+		}
+	}
+	e := entry(g.edges, edgeKey{l[spanseries.Client], l[spanseries.Server]})
+	for _, inc := range s.GetIncrements() {
+		if l[spanseries.Connection] == "messaging_system" {
+			e.asynchronous += inc.GetCount()
+		} else {
+			e.asynchronous -= inc.GetCount()
+		}
+	}
+}
+
+func (g *graph) declareNode(id, kind string, seen int64) *node {
+	n := g.nodes[id]
+	if n == nil {
+		n = &node{kind: nodeKind(kind), operations: make(map[string]*operation)}
+		g.nodes[id] = n
+	}
+	n.kind = min(n.kind, nodeKind(kind)) // a service takes precedence over a dependency of its name
+	n.lastSeen = max(n.lastSeen, seen)
+	return n
+}
+
+func nodeKind(label string) assemblyv1.NodeKind {
+	switch label {
+	case "":
+		return assemblyv1.NodeKind_NODE_KIND_SERVICE
+	case "database":
+		return assemblyv1.NodeKind_NODE_KIND_DATABASE
+	case "queue":
+		return assemblyv1.NodeKind_NODE_KIND_QUEUE
+	}
+	return assemblyv1.NodeKind_NODE_KIND_EXTERNAL
+}
+
+func isRequest(s *series) bool {
+	kind := s.GetLabels()[spanseries.SpanKind]
+	return kind == "SPAN_KIND_SERVER" || kind == "SPAN_KIND_CONSUMER"
+}
+
+// add adds a series to the statistics. It ignores nodes and edges that were not declared.
+func (g *graph) add(s *series) {
+	l := s.GetLabels()
+	if e := g.edges[edgeKey{l[spanseries.Client], l[spanseries.Server]}]; e != nil {
+		e.addSeries(s, g.nodes[l[spanseries.Server]])
+	} else if n := g.nodes[l[spanseries.Service]]; n != nil {
+		n.addSeries(s)
+	}
+}
+
+func (e *edge) addSeries(s *series, server *node) {
+	switch s.GetName() {
+	case spanseries.EdgeTransit:
+		addDurations(&e.transit, s)
+	case spanseries.EdgeConnect:
+		addDurations(&e.connect, s)
+	default:
+		e.add(s)
+		if server.kind != assemblyv1.NodeKind_NODE_KIND_SERVICE {
+			server.add(s)
+		}
+	}
+}
+
+func (n *node) addSeries(s *series) {
+	name := s.GetLabels()[spanseries.SpanName]
+	switch {
+	case s.GetName() == spanseries.InstanceRequests:
+		n.add(s)
+		n.byInstance = append(n.byInstance, s)
+	case s.GetName() == spanseries.Spans:
+		if isRequest(s) {
+			entry(n.operations, name).addRequests(s)
+		}
+	case name != "":
+		entry(n.operations, name).add(s)
+	default:
+		n.add(s)
+	}
+}
+
+func (g *graph) service(id string) *assemblyv1.Service {
+	n, parts := g.nodes[id], entity.ParseService(id)
+	s := &assemblyv1.Service{
+		Id: id, Name: parts.Name, Namespace: parts.Namespace, Environment: parts.Environment,
+		Kind: n.kind, Red: n.red(g.length),
+	}
+	if n.lastSeen > 0 {
+		s.LastSeenTime = seenTime(n.lastSeen, g.now)
+	}
+	return s
+}
+
+func (g *graph) sortedEdges() (all []*assemblyv1.Edge) {
+	for key, e := range g.edges {
+		all = append(all, &assemblyv1.Edge{
+			ClientId: key.client, Client: entity.ServiceName(key.client),
+			ServerId: key.server, Server: entity.ServiceName(key.server),
+			Asynchronous: e.asynchronous > 0, Red: e.red(g.length),
+			Transit: durationStats(&e.transit), ConnectionWait: durationStats(&e.connect),
+		})
+	}
+	slices.SortFunc(all, func(a, b *assemblyv1.Edge) int {
+		return cmp.Or(
+			cmp.Compare(a.GetClient(), b.GetClient()), cmp.Compare(a.GetServer(), b.GetServer()),
+			cmp.Compare(a.GetClientId(), b.GetClientId()), cmp.Compare(a.GetServerId(), b.GetServerId()),
+		)
+	})
+	return all
+}

@@ -1,0 +1,168 @@
+package history
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/triflow/triflow/pkg/spanseries"
+)
+
+// punctual is the largest offset from the current time for which services share one read.
+const punctual = 6 * step
+
+// query is one read of service statistics.
+type query struct {
+	*Reader
+	aligner
+	in interval
+	// relative reports that each sender has its own range; see aligner.
+	relative bool
+	// operationsOf is the ID of the service whose operations are read, if any.
+	operationsOf string
+	graph        *graph
+}
+
+// discover returns a query whose graph has the nodes and edges to list, without statistics.
+func (rd *Reader) discover(ctx context.Context, r Range) (*query, error) {
+	now := rd.Now().UnixMilli()
+	in, length := r.resolve(now)
+	q := &query{
+		Reader: rd, aligner: aligner{now, length, make(map[string]progress)}, in: in,
+		relative: r.Start.IsZero() && r.End.IsZero(), graph: newGraph(now, length),
+	}
+	if r.End.IsZero() {
+		in.start = min(in.start, roundDown(now-idleListing, step))
+	}
+	found, err := rd.read(ctx, in, total, spanseries.Spans, spanseries.EdgeClient, spanseries.EdgeConnect)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range found {
+		q.graph.declare(s)
+		p := q.progress[senderOf(s)]
+		q.progress[senderOf(s)] = progress{max(p.latest, lastTime(s)), max(p.updated, s.GetUpdateTime())}
+	}
+	return q, nil
+}
+
+// measure adds the statistics to the graph.
+func (q *query) measure(ctx context.Context) error {
+	all, err := q.readAll(ctx)
+	for _, s := range all {
+		q.graph.add(s)
+	}
+	return err
+}
+
+func (q *query) readAll(ctx context.Context) (all []*series, err error) {
+	if !q.relative {
+		return q.readTotals(ctx, q.in, q.selectors(""))
+	}
+	for senders, ends := range q.groups() {
+		found, err := q.readAround(ctx, ends, q.selectors(senders))
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, found...)
+	}
+	q.trim(all)
+	return all, nil
+}
+
+// groups returns the possible ends of the range by sender condition; see selectors. Services with a
+// large delay or skew form a separate group because they need many more individual windows.
+func (q *query) groups() map[string]interval {
+	current := roundUp(q.now, step)
+	near, far := interval{current, current}, interval{current, current}
+	var patterns []string
+	for service, p := range q.progress {
+		ends, group := p.ends(q.now), &near
+		if ends.start < current-punctual || ends.end > current+punctual {
+			group, patterns = &far, append(patterns, regexp.QuoteMeta(service))
+		}
+		*group = interval{min(group.start, ends.start), max(group.end, ends.end)}
+	}
+	if len(patterns) == 0 {
+		return map[string]interval{"": near}
+	}
+	pattern := strings.Join(patterns, "|")
+	return map[string]interval{fmt.Sprintf("!~%q", pattern): near, fmt.Sprintf("=~%q", pattern): far}
+}
+
+// readAround returns the increments of every range that ends within ends. Only the windows at which
+// a range may start or end are read individually.
+func (q *query) readAround(ctx context.Context, ends interval, sel selection) ([]*series, error) {
+	head := interval{ends.start - step, ends.end}
+	tail := interval{ends.start - q.length, min(ends.end-q.length, head.start)}
+	all, err := q.readTotals(ctx, interval{tail.end, head.start}, sel)
+	if err != nil {
+		return nil, err
+	}
+	for _, in := range []interval{tail, head} {
+		found, err := q.read(ctx, in, step, slices.Concat(sel.durations, sel.load)...)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, found...)
+	}
+	return all, nil
+}
+
+func (q *query) readTotals(ctx context.Context, in interval, sel selection) ([]*series, error) {
+	durations, err := q.read(ctx, in, total, sel.durations...)
+	if err != nil {
+		return nil, err
+	}
+	load, err := q.read(ctx, in, peakResolution(q.length), sel.load...)
+	return append(durations, load...), err
+}
+
+// peakResolution returns the length of the intervals among which peak concurrency is the highest.
+// The longer ones match the rollups of the metric store.
+func peakResolution(length int64) int64 {
+	const maxIntervals = 72
+	for _, d := range []time.Duration{5 * time.Second, time.Minute, 5 * time.Minute, time.Hour} {
+		if length <= maxIntervals*d.Milliseconds() {
+			return d.Milliseconds()
+		}
+	}
+	return (6 * time.Hour).Milliseconds()
+}
+
+// selection holds the selectors of duration histograms and of load counters.
+type selection struct{ durations, load []string }
+
+// selectors selects the series whose sender, as defined by senderOf, satisfies a condition such as
+// =~"a|b". An empty condition selects all.
+func (q *query) selectors(senders string) (sel selection) {
+	add := func(to *[]string, name, senderLabel string, matchers ...string) {
+		matchers = append(matchers, senderLabel+`!=""`)
+		if senders != "" {
+			matchers = append(matchers, senderLabel+senders)
+		}
+		*to = append(*to, name+"{"+strings.Join(matchers, ",")+"}")
+	}
+	addEdges := func(to *[]string, name string) {
+		add(to, name, spanseries.Client, spanseries.ClientKind+`=""`)
+		add(to, name, spanseries.Server, spanseries.ClientKind+`!=""`)
+	}
+	add(&sel.durations, spanseries.InstanceRequests, spanseries.Service)
+	for _, name := range []string{spanseries.EdgeClient, spanseries.EdgeTransit, spanseries.EdgeConnect} {
+		addEdges(&sel.durations, name)
+	}
+	for _, name := range []string{spanseries.InFlight, spanseries.Busy} {
+		add(&sel.load, name, spanseries.Service, spanseries.SpanName+`=""`)
+		addEdges(&sel.load, name)
+	}
+	if q.operationsOf != "" {
+		service := fmt.Sprintf("%s=%q", spanseries.Service, q.operationsOf)
+		add(&sel.durations, spanseries.Spans, spanseries.Service, service)
+		add(&sel.load, spanseries.InFlight, spanseries.Service, service, spanseries.SpanName+`!=""`)
+		add(&sel.load, spanseries.Busy, spanseries.Service, service, spanseries.SpanName+`!=""`)
+	}
+	return sel
+}

@@ -1,0 +1,123 @@
+package history
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/spanseries"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+)
+
+const maxOperations = 500
+
+// Errors of Reader.Service.
+var (
+	ErrNotFound  = errors.New("service not found")
+	ErrAmbiguous = errors.New("several services have this name")
+)
+
+// Service returns the service with the given ID, else the only service with that name.
+func (rd *Reader) Service(ctx context.Context, idOrName string, r Range) (*assemblyv1.GetServiceResponse, error) {
+	q, err := rd.discover(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	g := q.graph
+	id, err := g.find(idOrName)
+	if err != nil {
+		return nil, err
+	}
+	q.operationsOf = id
+	if err := q.measure(ctx); err != nil {
+		return nil, err
+	}
+	n := g.nodes[id]
+	resp := &assemblyv1.GetServiceResponse{
+		Service: g.service(id), Operations: g.operations(n), Instances: g.instances(n), Versions: g.versions(n),
+	}
+	for _, e := range g.sortedEdges() {
+		if e.GetServerId() == id {
+			resp.Callers = append(resp.Callers, e)
+		}
+		if e.GetClientId() == id {
+			resp.Callees = append(resp.Callees, e)
+		}
+	}
+	return resp, nil
+}
+
+func (g *graph) find(idOrName string) (id string, err error) {
+	if g.nodes[idOrName] != nil {
+		return idOrName, nil
+	}
+	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(g.nodes)), func(id string) bool { return !entity.MatchService(idOrName, id) })
+	switch {
+	case len(ids) == 0 || idOrName == "":
+		return "", ErrNotFound
+	case len(ids) > 1:
+		return "", fmt.Errorf("%w; use one of the IDs %q", ErrAmbiguous, ids)
+	}
+	return ids[0], nil
+}
+
+type operation struct {
+	stats
+	longRunning bool
+}
+
+// addRequests is like add, but an operation's own latency includes its long-running requests.
+func (o *operation) addRequests(s *series) {
+	o.add(s)
+	if s.GetLabels()[spanseries.LongRunning] != "" {
+		addDurations(&o.latency, s)
+	}
+}
+
+func (g *graph) operations(n *node) (all []*assemblyv1.Operation) {
+	for name, o := range n.operations {
+		all = append(all, &assemblyv1.Operation{Name: name, WaitsByDesign: o.longRunning, Red: o.red(g.length)})
+	}
+	slices.SortFunc(all, func(a, b *assemblyv1.Operation) int {
+		return cmp.Or(cmp.Compare(b.GetRed().GetRequests(), a.GetRed().GetRequests()), cmp.Compare(a.GetName(), b.GetName()))
+	})
+	return all[:min(len(all), maxOperations)]
+}
+
+// sumBy sums the non-empty series by a key derived from their labels.
+func sumBy[K comparable](all []*series, key func(labels map[string]string) K) map[K]*stats {
+	sums := make(map[K]*stats)
+	for _, s := range all {
+		if len(s.GetIncrements()) > 0 {
+			entry(sums, key(s.GetLabels())).add(s)
+		}
+	}
+	return sums
+}
+
+func (g *graph) instances(n *node) (all []*assemblyv1.ServiceInstance) {
+	type instance struct{ id, version string }
+	key := func(l map[string]string) instance { return instance{l[spanseries.Instance], l[spanseries.Version]} }
+	for in, st := range sumBy(n.byInstance, key) {
+		all = append(all, &assemblyv1.ServiceInstance{
+			Id: in.id, Version: in.version, Red: st.red(g.length), LastSeenTime: seenTime(st.last, g.now),
+		})
+	}
+	slices.SortFunc(all, func(a, b *assemblyv1.ServiceInstance) int {
+		return cmp.Or(cmp.Compare(a.GetId(), b.GetId()), cmp.Compare(a.GetVersion(), b.GetVersion()))
+	})
+	return all
+}
+
+func (g *graph) versions(n *node) (all []*assemblyv1.ServiceVersion) {
+	sums := sumBy(n.byInstance, func(l map[string]string) string { return l[spanseries.Version] })
+	for _, version := range slices.Sorted(maps.Keys(sums)) {
+		st := sums[version]
+		all = append(all, &assemblyv1.ServiceVersion{Version: version, Red: st.red(g.length), LastSeenTime: seenTime(st.last, g.now)})
+	}
+	return all
+}
