@@ -121,16 +121,19 @@ func (f *Fake) GetTrace(_ context.Context, in *assemblyv1.GetTraceRequest, _ ...
 	return nil, rpc.NotFound("trace", in.GetTraceId())
 }
 
-// ListServices returns a service without traces and a database.
+// ListServices returns two services named cart, a service without traces and a database.
 func (f *Fake) ListServices(context.Context, *assemblyv1.ListServicesRequest, ...grpc.CallOption) (*assemblyv1.ListServicesResponse, error) {
 	return &assemblyv1.ListServicesResponse{Services: []*assemblyv1.Service{
-		{Name: "quiet", Kind: assemblyv1.NodeKind_NODE_KIND_SERVICE}, {Name: "postgresql", Kind: assemblyv1.NodeKind_NODE_KIND_DATABASE},
+		{Id: "cart,namespace=a", Name: "cart", Kind: assemblyv1.NodeKind_NODE_KIND_SERVICE},
+		{Id: "cart,namespace=b", Name: "cart", Kind: assemblyv1.NodeKind_NODE_KIND_SERVICE},
+		{Name: "quiet", Kind: assemblyv1.NodeKind_NODE_KIND_SERVICE},
+		{Name: "postgresql", Kind: assemblyv1.NodeKind_NODE_KIND_DATABASE},
 	}}, nil
 }
 
 // GetService returns cart's operations, one of which occurs in no trace.
 func (f *Fake) GetService(_ context.Context, in *assemblyv1.GetServiceRequest, _ ...grpc.CallOption) (*assemblyv1.GetServiceResponse, error) {
-	if in.GetService() != "cart" {
+	if in.GetService() != "cart,namespace=b" {
 		return nil, rpc.NotFound("service", in.GetService())
 	}
 	return &assemblyv1.GetServiceResponse{Operations: []*assemblyv1.Operation{{Name: "add"}, {Name: "rare"}}}, nil

@@ -18,7 +18,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/types/known/durationpb"
 
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
@@ -46,12 +45,12 @@ type API struct {
 
 // Services lists services by name.
 func (a *API) Services(ctx context.Context, _ *gatewayv1.JaegerGetServicesRequest) (*gatewayv1.JaegerGetServicesResponse, error) {
-	names, err := lookup.Services(ctx, a.Assembly)
+	names, err := lookup.Services(ctx, a.Assembly, nil, nil)
 	return &gatewayv1.JaegerGetServicesResponse{Services: names}, err
 }
 
-// Operations lists the span names in a service's newest traces and the operations in the last hour
-// of span metrics. The latter have no kind and are omitted when filtering by kind.
+// Operations lists the span names in a service's newest traces and the operations in the retained
+// span metrics. The latter have no kind and are omitted when filtering by kind.
 func (a *API) Operations(ctx context.Context, req *gatewayv1.JaegerGetOperationsRequest) (*gatewayv1.JaegerGetOperationsResponse, error) {
 	if req.GetService() == "" {
 		return nil, rpc.InvalidArgument("service", "required")
@@ -73,11 +72,11 @@ func (a *API) Operations(ctx context.Context, req *gatewayv1.JaegerGetOperations
 			}
 		}
 	}
-	counted, err := a.Assembly.GetService(ctx, &assemblyv1.GetServiceRequest{Service: req.GetService(), Window: durationpb.New(lookup.StatsRetention)})
-	if err != nil && status.Code(err) != codes.NotFound {
+	counted, err := a.countedOperations(ctx, req.GetService())
+	if err != nil {
 		return nil, err
 	}
-	for _, o := range counted.GetOperations() {
+	for _, o := range counted {
 		if req.GetSpanKind() == "" && !named[o.GetName()] {
 			known[operation{o.GetName(), ""}] = true
 		}
@@ -91,26 +90,48 @@ func (a *API) Operations(ctx context.Context, req *gatewayv1.JaegerGetOperations
 	return resp, nil
 }
 
-// Dependencies returns the service graph from the start time until now, truncated to one hour. It
-// rejects ranges that ended more than an hour ago.
-func (a *API) Dependencies(ctx context.Context, req *gatewayv1.JaegerGetDependenciesRequest) (*gatewayv1.JaegerGetDependenciesResponse, error) {
-	now, start, end := a.Now(), req.GetStartTime().AsTime(), req.GetEndTime().AsTime()
-	switch {
-	case !start.Before(end):
-		return nil, rpc.InvalidArgument("end_time", fmt.Sprintf("%s, want after the start", end.Format(time.RFC3339)))
-	case now.Sub(end) >= lookup.StatsRetention:
-		return nil, rpc.InvalidArgument("end_time", fmt.Sprintf("%s, want within the last hour (the service graph retention)", end.Format(time.RFC3339)))
+// countedOperations returns the operations in the span metrics of all services with a name.
+func (a *API) countedOperations(ctx context.Context, name string) (all []*assemblyv1.Operation, err error) {
+	list, err := a.Assembly.ListServices(ctx, &assemblyv1.ListServicesRequest{StartTime: lookup.Earliest()})
+	if err != nil {
+		return nil, err
 	}
-	window := min(max(now.Sub(start), time.Second), lookup.StatsRetention)
-	graph, err := a.Assembly.GetGraph(ctx, &assemblyv1.GetGraphRequest{Window: durationpb.New(window)})
+	for _, s := range list.GetServices() {
+		if s.GetName() != name {
+			continue
+		}
+		resp, err := a.Assembly.GetService(ctx, &assemblyv1.GetServiceRequest{Service: s.GetId(), StartTime: lookup.Earliest()})
+		if err != nil && status.Code(err) != codes.NotFound {
+			return nil, err
+		}
+		all = append(all, resp.GetOperations()...)
+	}
+	return all, nil
+}
+
+// Dependencies returns the calls in a time range. Jaeger identifies services by name, so the calls
+// of all namespaces and environments are added up.
+func (a *API) Dependencies(ctx context.Context, req *gatewayv1.JaegerGetDependenciesRequest) (*gatewayv1.JaegerGetDependenciesResponse, error) {
+	start, end := req.GetStartTime().AsTime(), req.GetEndTime().AsTime()
+	if !start.Before(end) {
+		return nil, rpc.InvalidArgument("end_time", fmt.Sprintf("%s, want after the start", end.Format(time.RFC3339)))
+	}
+	in := &assemblyv1.GetGraphRequest{StartTime: lookup.Earliest(), EndTime: lookup.Including(req.GetEndTime())}
+	if start.Unix() > 0 {
+		in.StartTime = req.GetStartTime()
+	}
+	graph, err := a.Assembly.GetGraph(ctx, in)
 	if err != nil {
 		return nil, err
 	}
 	resp := new(gatewayv1.JaegerGetDependenciesResponse)
-	for _, e := range graph.GetEdges() {
-		resp.Dependencies = append(resp.Dependencies, &gatewayv1.JaegerDependency{
-			Parent: e.GetClient(), Child: e.GetServer(), CallCount: e.GetRed().GetRequests(),
-		})
+	var last *gatewayv1.JaegerDependency
+	for _, e := range graph.GetEdges() { // sorted by client and server name
+		if last == nil || last.GetParent() != e.GetClient() || last.GetChild() != e.GetServer() {
+			last = &gatewayv1.JaegerDependency{Parent: e.GetClient(), Child: e.GetServer()}
+			resp.Dependencies = append(resp.Dependencies, last)
+		}
+		last.CallCount += e.GetRed().GetRequests()
 	}
 	return resp, nil
 }

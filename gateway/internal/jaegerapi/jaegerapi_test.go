@@ -172,7 +172,7 @@ func TestErrorsNameParameter(t *testing.T) {
 		"/api/traces/xyz":                           `trace_id: \"xyz\", want up to 32 hex digits`,
 		"/api/traces/0":                             `not all zero`,
 		"/api/operations":                           `service: required`,
-		"/api/dependencies?endTs=1":                 `want within the last hour`,
+		"/api/dependencies?lookback=0":              `want after the start`,
 		"/api/v3/traces":                            `query.start_time_min: required`,
 		"/api/v3/traces?query.filter={}&query.start_time_min=2025-12-31T23:00:00Z&query.start_time_max=2026-01-02T00:00:00Z": "query.filter: structured filters",
 		"/api/v3/traces/1?start_time=now&raw_traces=2": `rawTraces: \"2\", want true or false`,

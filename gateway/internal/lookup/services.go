@@ -1,37 +1,47 @@
 package lookup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
-	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 
+	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/rpc"
 )
 
-// StatsRetention is how long assembly retains service, operation and edge statistics.
-const StatsRetention = time.Hour
+// Earliest returns a start time that selects all retained data.
+func Earliest() *timestamppb.Timestamp { return new(timestamppb.Timestamp) }
 
-// Services returns the sorted names of services seen in the last hour or in the newest traces.
-func Services(ctx context.Context, client Assembly) ([]string, error) {
+// Including returns the end time for statistics that include the spans up to end, which may be nil.
+func Including(end *timestamppb.Timestamp) *timestamppb.Timestamp {
+	if end == nil {
+		return nil
+	}
+	return timestamppb.New(end.AsTime().Add(eventtime.Step - 1).Truncate(eventtime.Step))
+}
+
+// Services returns the sorted names of the services with span metrics or among the newest traces in
+// a time range. A nil bound is unlimited.
+func Services(ctx context.Context, client Assembly, start, end *timestamppb.Timestamp) ([]string, error) {
 	known := make(map[string]bool)
-	active, err := client.ListServices(ctx, &assemblyv1.ListServicesRequest{Window: durationpb.New(StatsRetention)})
+	active, err := client.ListServices(ctx, &assemblyv1.ListServicesRequest{StartTime: cmp.Or(start, Earliest()), EndTime: Including(end)})
 	if err != nil {
 		return nil, err
 	}
 	for _, s := range active.GetServices() {
-		if s.GetKind() == assemblyv1.NodeKind_NODE_KIND_SERVICE {
+		if s.GetKind() == assemblyv1.NodeKind_NODE_KIND_SERVICE && !s.GetLastSeenTime().AsTime().Before(start.AsTime()) {
 			known[s.GetName()] = true
 		}
 	}
-	newest, err := client.SearchTraces(ctx, &assemblyv1.SearchTracesRequest{PageSize: maxPage})
+	newest, err := client.SearchTraces(ctx, &assemblyv1.SearchTracesRequest{PageSize: maxPage, StartTime: start, EndTime: end})
 	if err != nil {
 		return nil, err
 	}

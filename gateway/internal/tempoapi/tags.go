@@ -182,8 +182,8 @@ func (a *API) valuesV2(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, map[string]any{"tagValues": values, "metrics": struct{}{}})
 }
 
-// valuesOf returns a field's values in the newest traces. For service.name it returns all known
-// services.
+// valuesOf returns a field's values in the newest traces. For service.name it returns all services
+// in the time range.
 func (a *API) valuesOf(r *http.Request, field string) ([]tagValue, error) {
 	q := params.Values{Values: r.URL.Query()}
 	limit := q.Number("limit", math.MaxInt32)
@@ -199,8 +199,12 @@ func (a *API) valuesOf(r *http.Request, field string) ([]tagValue, error) {
 			all = append(all, tagValue{"keyword", word})
 		}
 		return all, nil
-	case strings.TrimPrefix(field, "resource") == ".service.name" && optionalQuery(&q).All() && q.Err() == nil:
-		names, err := lookup.Services(r.Context(), a.Assembly)
+	case strings.TrimPrefix(field, "resource") == ".service.name" && optionalQuery(&q).All():
+		times := parseTimeRange(&q)
+		if err := q.Err(); err != nil {
+			return nil, err
+		}
+		names, err := lookup.Services(r.Context(), a.Assembly, times.GetStartTime(), times.GetEndTime())
 		if err != nil {
 			return nil, err
 		}
