@@ -39,6 +39,9 @@ type cli struct {
 	Shop           shopCmd           `cmd:"" help:"Run the demo shop, which generates telemetry for twelve services."`
 	Policies       policiesCmd       `cmd:"" help:"Import, validate, test and apply sampling policies."`
 	Documents      documentsCmd      `cmd:"" help:"Manage versioned documents, such as policies and agent configuration."`
+	Services       servicesCmd       `cmd:"" help:"Print request statistics of all services, or the details of one."`
+	Graph          graphCmd          `cmd:"" help:"Print the calls between services and to their dependencies."`
+	Entities       entitiesCmd       `cmd:"" help:"List the services, instances, hosts, workloads and dependencies seen in telemetry."`
 	Trace          traceCmd          `cmd:"" help:"Analyze trace files: span tree, critical path, flame graph and warnings."`
 	Availability   availabilityCmd   `cmd:"" help:"Calculate availability from MTBF and MTTR."`
 	AttestationKey attestationKeyCmd `cmd:"" help:"Print an ingestion instance's public attestation key, generating it if needed."`
