@@ -23,13 +23,20 @@ const red = {
   utilisation: 0.34,
 };
 const names = ["cart", "cart-db", "frontend"];
-const services = names.map((name, i) => ({ name, kind: i === 1 ? 2 : 1, red, lastSeenTime: at(60) }));
+const services = names.map((name, i) => ({ id: name, name, kind: i === 1 ? 2 : 1, red, lastSeenTime: at(60) }));
 const edges = [
-  { client: "cart", server: "cart-db", red },
-  { client: "frontend", server: "cart", red, asynchronous: true },
+  {
+    client: "cart",
+    server: "cart-db",
+    clientId: "cart",
+    serverId: "cart-db",
+    connectionWait: { p90: duration(7) },
+    red,
+  },
+  { client: "frontend", server: "cart", clientId: "frontend", serverId: "cart", red, asynchronous: true },
 ];
 
-const series = { name: "service.latency.p90", labels: { service: "cart" } };
+const series = { name: "service.latency.p90", labels: { service: "cart", service_id: "cart" } };
 const anomaly = {
   id: "a1",
   series,
@@ -205,8 +212,24 @@ export function shopHandlers(): Handlers {
         { name: "GET /cart", red },
         { name: "GET /cart/changes", red, waitsByDesign: true },
       ],
+      instances: [{ id: "cart-0", version: "1.2", red, lastSeenTime: at(60) }],
+      versions: [{ version: "1.2", red, lastSeenTime: at(60) }],
       callers: [edges[1]],
       callees: [edges[0]],
+    }),
+    "AssemblyService/ListEntities": () => ({
+      entities: [
+        {
+          id: "pod:cart-0",
+          kind: 6,
+          name: "cart-0",
+          serviceIds: ["cart"],
+          signals: ["metrics"],
+          firstSeenTime: at(0),
+          lastSeenTime: at(60),
+          relations: [{ kind: 2, entityId: "host:node-1" }],
+        },
+      ],
     }),
     "AssemblyService/GetGraph": () => ({ services, edges }),
     "AssemblyService/SearchTraces": () => ({
@@ -353,7 +376,12 @@ export function shopHandlers(): Handlers {
     "DiagnosisService/ListIncidents": () => ({ incidents: [incident] }),
     "DiagnosisService/GetIncident": () => ({ incident }),
     "DiagnosisService/ListServiceStates": () => ({
-      states: names.map((service, i) => ({ service, state: [3, 2, 1][i], reason: i < 2 ? "Latency increased." : "" })),
+      states: names.map((service, i) => ({
+        service,
+        serviceId: service,
+        state: [3, 2, 1][i],
+        reason: i < 2 ? "Latency increased." : "",
+      })),
     }),
     "AnomalyService/ListAnomalies": () => ({ anomalies: [anomaly] }),
     "AnomalyService/QuerySeries": () => ({

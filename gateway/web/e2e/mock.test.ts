@@ -11,6 +11,7 @@ const paths = [
   "/",
   "/services/cart",
   "/map",
+  "/entities?from=2026-01-02T09:00:00Z&to=2026-01-02T11:00:00Z",
   "/traces",
   ...["comparison", "bottlenecks", "flame"].map((view) => `/traces?status=error&view=${view}`),
   "/traces?view=control",

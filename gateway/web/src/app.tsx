@@ -42,6 +42,7 @@ const navItems: NavItem[] = [
   { path: "/", label: "Overview", icon: "overview", key: "o", prefixes: ["services"] },
   { path: "/incidents", label: "Incidents", icon: "incident", key: "i", prefixes: ["incidents"] },
   { path: "/map", label: "Service map", icon: "map", key: "m", prefixes: ["map"] },
+  { path: "/entities", label: "Entities", icon: "entity", key: "e", prefixes: ["entities"] },
   { path: "/traces", label: "Traces", icon: "trace", key: "t", prefixes: ["traces"] },
   { path: "/logs", label: "Logs", icon: "log", key: "l", prefixes: ["logs"] },
   { path: "/anomalies", label: "Anomalies", icon: "anomaly", key: "a", prefixes: ["anomalies"] },
@@ -86,6 +87,8 @@ function renderPage([first = "", second, ...rest]: string[]): ComponentChildren 
         return <ServicePage key={second} name={second!} />;
       case "map":
         return <MapPage />;
+      case "entities":
+        return <EntitiesPage />;
       case "traces":
         return <TracesPage />;
       case "traces/*":
@@ -123,6 +126,11 @@ function renderPage([first = "", second, ...rest]: string[]): ComponentChildren 
 }
 
 const pageFallback = (title: string) => (fallback: ComponentChildren) => <Page title={title}>{fallback}</Page>;
+const EntitiesPage = lazy(
+  "entities",
+  async () => (await import("./pages/entities")).EntitiesPage,
+  pageFallback("Entities"),
+);
 const IngestionPage = lazy(
   "ingestion",
   async () => (await import("./pages/ingestion")).IngestionPage,

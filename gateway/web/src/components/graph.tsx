@@ -4,6 +4,7 @@ import { curve } from "../model/curve";
 import { layout, type Point, type PositionedNode } from "../model/graph";
 import { nodeLabels, type Tone } from "../model/labels";
 import { formatPercent, formatRate } from "../model/number";
+import { serviceLabel } from "../model/service";
 import { durationMillis, formatDuration } from "../model/time";
 
 const spacing = { nodeWidth: 178, nodeHeight: 40, layerGap: 64, nodeGap: 16 };
@@ -13,16 +14,19 @@ export function ServiceGraph({
   services,
   edges,
   state,
+  href,
 }: {
   services: Service[];
   edges: Edge[];
-  state: (name: string) => [Tone, string];
+  state: (id: string) => [Tone, string];
+  href: (id: string) => string;
 }) {
-  const names = services.map((s) => s.name);
+  const ids = services.map((s) => s.id);
+  const links = edges.map((e) => ({ client: e.clientId, server: e.serverId }));
   // Recompute the layout only when the topology changes, not on every refresh.
-  const topology = JSON.stringify([names, edges.map((e) => [e.client, e.server])]);
-  const graph = useMemo(() => layout(names, edges, spacing), [topology]);
-  const place = (name: string) => graph.nodes.get(name);
+  const topology = JSON.stringify([ids, links]);
+  const graph = useMemo(() => layout(ids, links, spacing), [topology]);
+  const place = (id: string) => graph.nodes.get(id);
   const width = Math.max(graph.width, spacing.nodeWidth);
   return (
     <div class="graph-box">
@@ -30,15 +34,15 @@ export function ServiceGraph({
         <title>Service graph</title>
         {edges.map((e, i) => (
           <Call
-            key={`${e.client} ${e.server}`}
+            key={`${e.clientId} ${e.serverId}`}
             edge={e}
-            from={place(e.client)}
+            from={place(e.clientId)}
             bends={graph.bends[i]!}
-            to={place(e.server)}
+            to={place(e.serverId)}
           />
         ))}
         {services.map((s) => (
-          <Node key={s.name} service={s} position={place(s.name)!} state={state(s.name)} />
+          <Node key={s.id} href={href(s.id)} service={s} position={place(s.id)!} state={state(s.id)} />
         ))}
       </svg>
     </div>
@@ -47,18 +51,21 @@ export function ServiceGraph({
 
 function Node({
   service,
+  href,
   position,
   state: [tone, label],
 }: {
   service: Service;
+  href: string;
   position: PositionedNode;
   state: [Tone, string];
 }) {
   const { nodeWidth: w, nodeHeight: h } = spacing;
-  const name = service.name.length > 19 ? `${service.name.slice(0, 18)}…` : service.name;
+  const fullName = serviceLabel(service.id);
+  const name = fullName.length > 21 ? `${fullName.slice(0, 20)}…` : fullName;
   return (
-    <a href={`/services/${encodeURIComponent(service.name)}`} data-row>
-      <title>{`${service.name}, ${nodeLabels[service.kind]}`}</title>
+    <a href={href} data-row>
+      <title>{`${fullName}, ${nodeLabels[service.kind]}`}</title>
       <g transform={`translate(${position.x - w / 2} ${position.y - h / 2})`}>
         <rect class={`node tone-${tone}`} width={w} height={h} rx="8" />
         <text x="12" y="17" class="node-name">
@@ -92,8 +99,10 @@ function Call({
       d={curve(from, bends, to, spacing)}
     >
       <title>
-        {edge.client} → {edge.server}: {formatRate(edge.red?.rate ?? Number.NaN)},{" "}
+        {serviceLabel(edge.clientId)} → {serviceLabel(edge.serverId)}: {formatRate(edge.red?.rate ?? Number.NaN)},{" "}
         {formatPercent(edge.red?.errorRatio ?? Number.NaN)} errors, p90 {formatDuration(durationMillis(edge.red?.p90))}
+        {edge.transit && `, network and queueing p90 ${formatDuration(durationMillis(edge.transit.p90))}`}
+        {edge.connectionWait && `, connection wait p90 ${formatDuration(durationMillis(edge.connectionWait.p90))}`}
       </title>
     </path>
   );

@@ -7,6 +7,7 @@ const groups: [string, [string[], string][]][] = [
       [["g", "o"], "Overview"],
       [["g", "i"], "Incidents"],
       [["g", "m"], "Service map"],
+      [["g", "e"], "Entities"],
       [["g", "t"], "Traces"],
       [["g", "l"], "Logs"],
       [["g", "a"], "Anomalies"],

@@ -1,28 +1,57 @@
 import { Tabs } from "../components/page";
+import { parseRange, type StatsRange, windows } from "../model/range";
+import { serviceHref } from "../model/service";
 import { formatTimestamp } from "../model/time";
-import { setQuery, useRoute, withQuery } from "../router";
+import { href, setQuery, useRoute, withQuery } from "../router";
 
-const windows: [string, number][] = [
-  ["1m", 60_000],
-  ["5m", 5 * 60_000],
-  ["15m", 15 * 60_000],
-  ["1h", 3_600_000],
-];
-
-/** Returns the statistics window from the URL, in milliseconds. */
-export function useWindow(): number {
-  const selected = useRoute().query.get("window");
-  return windows.find(([id]) => id === selected)?.[1] ?? 60_000;
+/** Returns the time range of statistics from the URL. */
+export function useRange(defaultPreset = "1m"): StatsRange {
+  return parseRange(useRoute().query, defaultPreset);
 }
 
-export function WindowPicker() {
-  const selected = useRoute().query.get("window") ?? "1m";
+/** Returns a function that links to a service and keeps the time range. */
+export function useServiceHref(): (id: string) => string {
+  const { params } = useRange();
+  return (id) => href(serviceHref(id), params);
+}
+
+/** Selects a preset or an absolute time range for useRange. */
+export function RangePicker({ defaultPreset = "1m" }: { defaultPreset?: string }) {
+  const range = useRange(defaultPreset);
+  const now = Date.now();
+  const from = new Date(now - 3_600_000).toISOString();
+  const items = [...windows.keys()].map((id) => ({
+    id,
+    label: id,
+    href: withQuery({ window: id === defaultPreset ? undefined : id, from: undefined, to: undefined }),
+  }));
+  const custom = {
+    id: "",
+    label: "Custom",
+    href: withQuery(range.preset ? { from, to: new Date(now).toISOString() } : {}),
+  };
   return (
-    <Tabs
-      label="Time range"
-      current={selected}
-      items={windows.map(([id]) => ({ id, label: id, href: withQuery({ window: id === "1m" ? undefined : id }) }))}
-    />
+    <div class="range-picker">
+      {!Number.isNaN(range.from) && <TimeInput label="From" param="from" ms={range.from} />}
+      {!Number.isNaN(range.to) && <TimeInput label="To" param="to" ms={range.to} />}
+      <Tabs label="Time range" current={range.preset} items={[...items, custom]} />
+    </div>
+  );
+}
+
+function TimeInput({ label, param, ms }: { label: string; param: string; ms: number }) {
+  return (
+    <label class="field">
+      <span class="sr-only">{label}</span>
+      <input
+        type="datetime-local"
+        value={formatTimestamp(ms).slice(0, 16).replace(" ", "T")}
+        onChange={(e) => {
+          const time = Date.parse(e.currentTarget.value);
+          if (!Number.isNaN(time)) setQuery({ [param]: new Date(time).toISOString() }, "replace");
+        }}
+      />
+    </label>
   );
 }
 

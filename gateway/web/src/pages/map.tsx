@@ -5,15 +5,14 @@ import { Empty, QueryView } from "../components/states";
 import { HealthState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
 import { healthLabels } from "../model/labels";
-import { duration } from "../model/time";
 import { useQuery } from "../query";
-import { useWindow, WindowPicker } from "./filters";
+import { RangePicker, useRange, useServiceHref } from "./filters";
 
 const ServiceGraph = lazy("service graph", async () => (await import("../components/graph")).ServiceGraph);
 
 export function MapPage() {
   return (
-    <Page title="Service map" actions={<WindowPicker />}>
+    <Page title="Service map" actions={<RangePicker />}>
       <GraphSection />
     </Page>
   );
@@ -21,20 +20,24 @@ export function MapPage() {
 
 /** The service dependency graph, colored by health. */
 export function GraphSection() {
-  const windowMillis = useWindow();
+  const range = useRange();
+  const serviceHref = useServiceHref();
   const result = useQuery(
-    `graph ${windowMillis}`,
+    `graph ${range.key}`,
     async (signal) => {
       const [graph, states] = await Promise.all([
-        assembly.getGraph({ window: duration(windowMillis) }, { signal }),
+        assembly.getGraph(range.request, { signal }),
         diagnosis.listServiceStates({}, { signal }),
       ]);
-      return { graph, states: new Map(states.states.map((s) => [s.service, s.state])) };
+      return { graph, states: new Map(states.states.map((s) => [s.serviceId, s.state])) };
     },
     { refreshOn: ChangeKind.INCIDENT, intervalMillis: 10_000 },
   );
   return (
-    <Section title="Service graph" note="Calls flow left to right; dashed lines are asynchronous">
+    <Section
+      title="Service graph"
+      note="Calls flow left to right; dashed lines are asynchronous; colors show the current state"
+    >
       <QueryView query={result}>
         {({ graph, states }) =>
           graph.services.length === 0 ? (
@@ -43,7 +46,8 @@ export function GraphSection() {
             <ServiceGraph
               services={graph.services}
               edges={graph.edges}
-              state={(name) => healthLabels[states.get(name) ?? HealthState.UNSPECIFIED]}
+              href={serviceHref}
+              state={(id) => healthLabels[states.get(id) ?? HealthState.UNSPECIFIED]}
             />
           )
         }

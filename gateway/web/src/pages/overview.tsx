@@ -1,7 +1,8 @@
 import { anomaly, assembly, diagnosis, remediation } from "../api";
 import { Sparkline } from "../components/chart";
 import { Page, RelativeTime, Section, Stat } from "../components/page";
-import { QueryView } from "../components/states";
+import { ServiceName } from "../components/service";
+import { Empty, QueryView } from "../components/states";
 import { Confidence, Status, StatusIcon } from "../components/status";
 import { Table } from "../components/table";
 import type { Service } from "../gen/triflow/assembly/v1/assembly_pb";
@@ -10,38 +11,49 @@ import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
 import { RemediationState } from "../gen/triflow/remediation/v1/remediation_pb";
 import { causeLabels, healthLabels, nodeLabels, pluralize } from "../model/labels";
 import { formatCount, formatPercent, formatRate } from "../model/number";
+import { type StatsRange, trendBounds } from "../model/range";
 import { type Samples, toSamples } from "../model/series";
-import { duration, durationMillis, formatDuration, millis, timestamp } from "../model/time";
+import { durationMillis, formatDuration, millis } from "../model/time";
 import { useQuery } from "../query";
-import { useWindow, WindowPicker } from "./filters";
+import { RangePicker, useRange, useServiceHref } from "./filters";
 import { GettingStarted } from "./getting-started";
 import { GraphSection } from "./map";
 
 const refresh = { refreshOn: ChangeKind.INCIDENT, intervalMillis: 5000 };
-const sparkMillis = 20 * 60_000;
+const mostSevereFirst = [HealthState.FAILING, HealthState.DEGRADED, HealthState.UNKNOWN, HealthState.HEALTHY];
 
 /** Service health, open incidents and plans awaiting approval. */
 export function OverviewPage() {
-  const windowMillis = useWindow();
+  const range = useRange();
   const services = useQuery(
-    `services ${windowMillis}`,
+    `services ${range.key}`,
     async (signal) => {
       const [listed, states] = await Promise.all([
-        assembly.listServices({ window: duration(windowMillis) }, { signal }),
+        assembly.listServices(range.request, { signal }),
         diagnosis.listServiceStates({}, { signal }),
       ]);
       return join(listed.services, states.states);
     },
     refresh,
   );
-  const trends = useQuery("overview lines", fetchTrends, { intervalMillis: 10_000 });
+  const trends = useQuery(`overview lines ${range.to}`, (signal) => fetchTrends(range, signal), {
+    intervalMillis: 10_000,
+  });
   return (
-    <Page title="Overview" actions={<WindowPicker />}>
+    <Page title="Overview" actions={<RangePicker />}>
       <OpenIncidents />
       <OverviewStats services={services.data} />
       <Section title="Services" flush note={services.data && pluralize(services.data.length, "node")}>
         <QueryView query={services} rows={8}>
-          {(rows) => (rows.length === 0 ? <GettingStarted /> : <Services rows={rows} trends={trends.data} />)}
+          {(rows) =>
+            rows.length === 0 && !Number.isNaN(range.to) ? (
+              <Empty title="No services in this time range" />
+            ) : rows.length === 0 ? (
+              <GettingStarted />
+            ) : (
+              <Services rows={rows} trends={trends.data} />
+            )
+          }
         </QueryView>
       </Section>
       <GraphSection />
@@ -54,26 +66,29 @@ interface Row {
   state: ServiceState | undefined;
 }
 
+const healthOf = (row: Row) => row.state?.state || HealthState.UNKNOWN;
+
 /** Joins services with their health, sorted by severity and then by name. */
 function join(services: Service[], states: ServiceState[]): Row[] {
-  const byName = new Map(states.map((s) => [s.service, s]));
-  const rows = services.map((service) => ({ service, state: byName.get(service.name) }));
-  return rows.sort(
-    (a, b) => (b.state?.state ?? 0) - (a.state?.state ?? 0) || (a.service.name < b.service.name ? -1 : 1),
-  );
+  const byId = new Map(states.map((s) => [s.serviceId, s]));
+  const rows = services.map((service) => ({ service, state: byId.get(service.id) }));
+  return rows.sort((a, b) => mostSevereFirst.indexOf(healthOf(a)) - mostSevereFirst.indexOf(healthOf(b)));
 }
 
-/** Fetches request rate and p90 latency, keyed by service. */
-async function fetchTrends(signal: AbortSignal): Promise<Map<string, { rate?: Samples; latency?: Samples }>> {
-  const startTime = timestamp(Date.now() - sparkMillis);
+/** Fetches request rate and p90 latency, keyed by service ID. */
+async function fetchTrends(
+  range: StatsRange,
+  signal: AbortSignal,
+): Promise<Map<string, { rate?: Samples; latency?: Samples }>> {
+  const bounds = trendBounds(range, Date.now());
   const [rates, latencies] = await Promise.all([
-    anomaly.querySeries({ name: "service.request.rate", startTime }, { signal }),
-    anomaly.querySeries({ name: "service.latency.p90", startTime }, { signal }),
+    anomaly.querySeries({ name: "service.request.rate", ...bounds }, { signal }),
+    anomaly.querySeries({ name: "service.latency.p90", ...bounds }, { signal }),
   ]);
   const out = new Map<string, { rate?: Samples; latency?: Samples }>();
-  for (const s of rates.series) out.set(s.series?.labels.service ?? "", { rate: toSamples(s) });
+  for (const s of rates.series) out.set(s.series?.labels.service_id ?? "", { rate: toSamples(s) });
   for (const s of latencies.series) {
-    const name = s.series?.labels.service ?? "";
+    const name = s.series?.labels.service_id ?? "";
     out.set(name, { ...out.get(name), latency: toSamples(s) });
   }
   return out;
@@ -130,7 +145,10 @@ function IncidentCard({ incident, plan }: { incident: Incident; plan: string | u
         <div class="alert-cause">
           <span class="alert-label">Probable cause</span>
           <span>
-            <strong>{cause.service}</strong> <span class="muted">{causeLabels[cause.kind][0].toLowerCase()}</span>
+            <strong>
+              <ServiceName id={cause.serviceId || cause.service} />
+            </strong>{" "}
+            <span class="muted">{causeLabels[cause.kind][0].toLowerCase()}</span>
           </span>
         </div>
       )}
@@ -146,7 +164,7 @@ function IncidentCard({ incident, plan }: { incident: Incident; plan: string | u
 
 function OverviewStats({ services }: { services: Row[] | undefined }) {
   const ledger = useQuery("overview ledger", (signal) => assembly.getLedger({}, { signal }), { intervalMillis: 5000 });
-  const countByState = (state: HealthState) => services?.filter((r) => (r.state?.state ?? 0) === state).length ?? 0;
+  const countByState = (state: HealthState) => services?.filter((r) => healthOf(r) === state).length ?? 0;
   const rate = services?.reduce((sum, r) => sum + (r.service.red?.rate ?? 0), 0);
   const l = ledger.data;
   const dropped = l?.dropped.reduce((sum, d) => sum + d.spans, 0n);
@@ -157,7 +175,7 @@ function OverviewStats({ services }: { services: Row[] | undefined }) {
         note={
           services && (
             <span class="health-counts">
-              {[HealthState.FAILING, HealthState.DEGRADED, HealthState.HEALTHY].map((s) => (
+              {mostSevereFirst.map((s) => (
                 <span key={s} title={healthLabels[s][1]}>
                   <StatusIcon tone={healthLabels[s][0]} />
                   {countByState(s)}
@@ -193,14 +211,23 @@ function Services({
   rows: Row[];
   trends: Map<string, { rate?: Samples; latency?: Samples }> | undefined;
 }) {
+  const serviceHref = useServiceHref();
   return (
     <Table
       label="Services"
       rows={rows}
-      id={(r) => r.service.name}
-      href={(r) => `/services/${encodeURIComponent(r.service.name)}`}
+      id={(r) => r.service.id}
+      href={(r) => serviceHref(r.service.id)}
       columns={[
-        { title: "Service", width: "17%", cell: (r) => <strong class="name">{r.service.name}</strong> },
+        {
+          title: "Service",
+          width: "17%",
+          cell: (r) => (
+            <strong class="name">
+              <ServiceName id={r.service.id} />
+            </strong>
+          ),
+        },
         { title: "State", width: "124px", cell: (r) => <Health state={r.state} /> },
         {
           title: "Kind",
@@ -213,7 +240,7 @@ function Services({
           title: "Rate trend",
           width: "116px",
           hideMedium: true,
-          cell: (r) => <Sparkline samples={trends?.get(r.service.name)?.rate} />,
+          cell: (r) => <Sparkline samples={trends?.get(r.service.id)?.rate} />,
         },
         {
           title: "Errors",
@@ -238,9 +265,17 @@ function Services({
           title: "p90 trend",
           width: "116px",
           hideMedium: true,
-          cell: (r) => <Sparkline samples={trends?.get(r.service.name)?.latency} tone={healthTone(r.state)} />,
+          cell: (r) => <Sparkline samples={trends?.get(r.service.id)?.latency} tone={healthTone(r.state)} />,
         },
-        { title: "Reason", cell: (r) => <span class="clip muted">{r.state?.reason}</span>, hideMedium: true },
+        {
+          title: "Reason",
+          cell: (r) => (
+            <span class="clip muted" title={r.state?.reason}>
+              {r.state?.reason}
+            </span>
+          ),
+          hideMedium: true,
+        },
       ]}
     />
   );

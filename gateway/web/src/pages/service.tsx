@@ -1,44 +1,55 @@
 import { anomaly, assembly, diagnosis } from "../api";
 import { Chart } from "../components/chart";
 import { Page, RelativeTime, Section, Stat } from "../components/page";
+import { ServiceName } from "../components/service";
 import { Empty, QueryView } from "../components/states";
 import { Status } from "../components/status";
 import { Table } from "../components/table";
-import type { Edge, GetServiceResponse, Operation, Red } from "../gen/triflow/assembly/v1/assembly_pb";
+import type {
+  Edge,
+  GetServiceResponse,
+  Operation,
+  Red,
+  ServiceInstance,
+  ServiceVersion,
+} from "../gen/triflow/assembly/v1/assembly_pb";
 import { HealthState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
 import { healthLabels, nodeLabels } from "../model/labels";
 import { formatPercent, formatRate, formatShort } from "../model/number";
+import { trendBounds } from "../model/range";
 import { seriesTitle, toSamples } from "../model/series";
-import { duration, durationMillis, formatDuration, millis, timestamp } from "../model/time";
+import { serviceLabel } from "../model/service";
+import { durationMillis, formatDuration, millis } from "../model/time";
 import { useQuery } from "../query";
 import { href } from "../router";
-import { useWindow, WindowPicker } from "./filters";
+import { RangePicker, useRange, useServiceHref } from "./filters";
 
 const charted = ["service.request.rate", "service.error.ratio", "service.latency.p90"];
 
-/** RED metrics, operations, callers and dependencies of a service. */
+/** RED metrics, operations, instances and edges of a service, given by ID or unique name. */
 export function ServicePage({ name }: { name: string }) {
-  const windowMillis = useWindow();
+  const range = useRange();
   const result = useQuery(
-    `service ${name} ${windowMillis}`,
-    (signal) => assembly.getService({ service: name, window: duration(windowMillis) }, { signal }),
+    `service ${name} ${range.key}`,
+    (signal) => assembly.getService({ service: name, ...range.request }, { signal }),
     { intervalMillis: 5000 },
   );
+  const id = result.data?.service?.id ?? name;
   return (
-    <Page title={name} breadcrumb={{ href: "/", label: "Services" }} actions={<WindowPicker />}>
-      <State name={name} />
-      <QueryView query={result}>{(data) => <Content name={name} data={data} />}</QueryView>
+    <Page title={serviceLabel(id)} breadcrumb={{ href: "/", label: "Services" }} actions={<RangePicker />}>
+      <State id={id} />
+      <QueryView query={result}>{(data) => <Content id={id} data={data} />}</QueryView>
     </Page>
   );
 }
 
-function State({ name }: { name: string }) {
+function State({ id }: { id: string }) {
   const states = useQuery("service states", (signal) => diagnosis.listServiceStates({}, { signal }), {
     refreshOn: ChangeKind.INCIDENT,
     intervalMillis: 10_000,
   });
-  const state = states.data?.states.find((s) => s.service === name);
+  const state = states.data?.states.find((s) => s.serviceId === id);
   const [tone, label] = healthLabels[state?.state ?? HealthState.UNSPECIFIED];
   return (
     <p class="state-line">
@@ -51,7 +62,7 @@ function State({ name }: { name: string }) {
   );
 }
 
-function Content({ name, data }: { name: string; data: GetServiceResponse }) {
+function Content({ id, data }: { id: string; data: GetServiceResponse }) {
   const red = data.service?.red;
   return (
     <>
@@ -70,7 +81,7 @@ function Content({ name, data }: { name: string; data: GetServiceResponse }) {
           <RelativeTime ms={millis(data.service?.lastSeenTime)} />
         </Stat>
       </dl>
-      <Charts name={name} />
+      <Charts id={id} />
       <Section
         title="Operations"
         flush
@@ -80,8 +91,9 @@ function Content({ name, data }: { name: string; data: GetServiceResponse }) {
         }
         actions={
           <>
-            <a href={href("/traces", { service: name })}>Traces</a>
-            <a href={href("/logs", { view: "records", service: name })}>Logs</a>
+            <a href={href("/traces", { service: id })}>Traces</a>
+            <a href={href("/logs", { view: "records", service: id })}>Logs</a>
+            <a href={href("/entities", { service: id })}>Entities</a>
           </>
         }
       >
@@ -92,7 +104,7 @@ function Content({ name, data }: { name: string; data: GetServiceResponse }) {
             label="Operations"
             rows={data.operations}
             id={(o) => o.name}
-            href={(o) => href("/traces", { service: name, operation: o.name })}
+            href={(o) => href("/traces", { service: id, operation: o.name })}
             columns={[
               {
                 title: "Operation",
@@ -120,23 +132,24 @@ function Content({ name, data }: { name: string; data: GetServiceResponse }) {
           />
         )}
       </Section>
-      <div class="two-columns">
-        <Edges title="Callers" edges={data.callers} peer={(e) => e.client} emptyTitle="No callers in this time range" />
-        <Edges
-          title="Dependencies"
-          edges={data.callees}
-          peer={(e) => e.server}
-          emptyTitle="No dependencies in this time range"
-        />
-      </div>
+      <Versions versions={data.versions} />
+      <Instances instances={data.instances} />
+      <Edges title="Callers" edges={data.callers} peer={(e) => e.clientId} emptyTitle="No callers in this time range" />
+      <Edges
+        title="Dependencies"
+        edges={data.callees}
+        peer={(e) => e.serverId}
+        emptyTitle="No dependencies in this time range"
+      />
     </>
   );
 }
 
-function Charts({ name }: { name: string }) {
+function Charts({ id }: { id: string }) {
+  const range = useRange();
   const series = useQuery(
-    `service series ${name}`,
-    (signal) => anomaly.querySeries({ service: name, startTime: timestamp(Date.now() - 20 * 60_000) }, { signal }),
+    `service series ${id} ${range.to}`,
+    (signal) => anomaly.querySeries({ service: id, ...trendBounds(range, Date.now()) }, { signal }),
     { intervalMillis: 10_000 },
   );
   return (
@@ -144,14 +157,14 @@ function Charts({ name }: { name: string }) {
       {(data) => (
         <div class="charts">
           {charted.map((n) => {
-            const found = data.series.find((s) => s.series?.name === n && s.series.labels.service === name);
+            const found = data.series.find((s) => s.series?.name === n && s.series.labels.service_id === id);
             return (
               <Section key={n} title={seriesTitle(n)}>
                 {found ? (
                   <Chart
                     name={n}
                     samples={toSamples(found)}
-                    label={`${seriesTitle(n)} of ${name} over the last 20 minutes`}
+                    label={`${seriesTitle(n)} of ${serviceLabel(id)} over the last 20 minutes of the range`}
                   />
                 ) : (
                   <Empty title="No data" />
@@ -162,6 +175,53 @@ function Charts({ name }: { name: string }) {
         </div>
       )}
     </QueryView>
+  );
+}
+
+const lastRequestColumn = {
+  title: "Last request",
+  alignRight: true,
+  width: "116px",
+  hideSmall: true,
+  cell: (row: ServiceInstance | ServiceVersion) => <RelativeTime ms={millis(row.lastSeenTime)} />,
+};
+
+const nameOrUnknown = (name: string) => <span class={name ? "name" : "muted"}>{name || "unknown"}</span>;
+
+function Versions({ versions }: { versions: ServiceVersion[] }) {
+  if (!versions.some((v) => v.version)) return null;
+  return (
+    <Section title="Versions" flush>
+      <Table
+        label="Versions"
+        rows={versions}
+        id={(v) => v.version}
+        columns={[
+          { title: "Version", cell: (v) => nameOrUnknown(v.version) },
+          ...redColumns<ServiceVersion>((v) => v.red),
+          lastRequestColumn,
+        ]}
+      />
+    </Section>
+  );
+}
+
+function Instances({ instances }: { instances: ServiceInstance[] }) {
+  if (!instances.some((i) => i.id)) return null;
+  return (
+    <Section title="Instances" flush>
+      <Table
+        label="Instances"
+        rows={instances}
+        id={(i) => `${i.id} ${i.version}`}
+        columns={[
+          { title: "Instance", cell: (i) => nameOrUnknown(i.id) },
+          { title: "Version", hideSmall: true, cell: (i) => nameOrUnknown(i.version) },
+          ...redColumns<ServiceInstance>((i) => i.red),
+          lastRequestColumn,
+        ]}
+      />
+    </Section>
   );
 }
 
@@ -176,6 +236,7 @@ function Edges({
   peer: (e: Edge) => string;
   emptyTitle: string;
 }) {
+  const serviceHref = useServiceHref();
   return (
     <Section title={title} flush>
       {edges.length === 0 ? (
@@ -185,18 +246,32 @@ function Edges({
           label={title}
           rows={edges}
           id={peer}
-          href={(e) => `/services/${encodeURIComponent(peer(e))}`}
+          href={(e) => serviceHref(peer(e))}
           columns={[
             {
               title: "Service",
               cell: (e) => (
                 <span class="name">
-                  {peer(e)}
+                  <ServiceName id={peer(e)} />
                   {e.asynchronous && <span class="tag">async</span>}
                 </span>
               ),
             },
-            ...redColumns<Edge>((e) => e.red).filter((c) => c.title !== "p99"),
+            ...redColumns<Edge>((e) => e.red),
+            {
+              title: "Network and queueing p90",
+              alignRight: true,
+              width: "190px",
+              hideSmall: true,
+              cell: (e) => formatDuration(durationMillis(e.transit?.p90)),
+            },
+            {
+              title: "Connection wait p90",
+              alignRight: true,
+              width: "150px",
+              hideSmall: true,
+              cell: (e) => formatDuration(durationMillis(e.connectionWait?.p90)),
+            },
           ]}
         />
       )}

@@ -1,0 +1,120 @@
+import { assembly } from "../api";
+import { Page, RelativeTime, Section } from "../components/page";
+import { Paged } from "../components/paged";
+import { ServiceName } from "../components/service";
+import { Empty, QueryView } from "../components/states";
+import { Table } from "../components/table";
+import { type Entity, EntityKind, RelationKind } from "../gen/triflow/assembly/v1/entity_pb";
+import { millis } from "../model/time";
+import { useQuery } from "../query";
+import { setQuery, useRoute, withQuery } from "../router";
+import { RangePicker, useRange } from "./filters";
+
+const kinds = Object.values(EntityKind).filter((k): k is EntityKind => typeof k === "number" && k > 0);
+const kindName = (kind: EntityKind) => EntityKind[kind].toLowerCase();
+const relationName = (kind: RelationKind) => RelationKind[kind].toLowerCase().replace("_", " ");
+const defaultPreset = "24h";
+
+/** The services, infrastructure and dependencies seen in any signal. */
+export function EntitiesPage() {
+  const { query } = useRoute();
+  const range = useRange(defaultPreset);
+  const service = query.get("service") ?? "";
+  const kind = kinds.find((k) => kindName(k) === query.get("kind")) ?? EntityKind.UNSPECIFIED;
+  const fetchPage = (pageToken: string, signal?: AbortSignal) =>
+    assembly
+      .listEntities({ ...range.request, kind, service, pageToken }, { signal })
+      .then((r) => ({ rows: r.entities, token: r.nextPageToken }));
+  const first = useQuery(`entities ${range.key} ${kind} ${service}`, (signal) => fetchPage("", signal), {
+    intervalMillis: 30_000,
+  });
+  return (
+    <Page title="Entities" actions={<RangePicker defaultPreset={defaultPreset} />}>
+      <div class="filters">
+        <label class="field">
+          <span>Service</span>
+          <input value={service} onChange={(e) => setQuery({ service: e.currentTarget.value })} data-search />
+        </label>
+        <label class="field">
+          <span>Kind</span>
+          <select value={kind ? kindName(kind) : ""} onChange={(e) => setQuery({ kind: e.currentTarget.value })}>
+            <option value="">All kinds</option>
+            {kinds.map((k) => (
+              <option key={k}>{kindName(k)}</option>
+            ))}
+          </select>
+        </label>
+      </div>
+      <Section title="Entities" flush note="From spans, logs and metrics">
+        <QueryView query={first} rows={8}>
+          {(data) =>
+            data.rows.length === 0 ? (
+              <Empty title="No matching entities in this time range" />
+            ) : (
+              <Paged first={data} next={fetchPage}>
+                {(rows) => <Entities rows={rows} />}
+              </Paged>
+            )
+          }
+        </QueryView>
+      </Section>
+    </Page>
+  );
+}
+
+function Entities({ rows }: { rows: Entity[] }) {
+  return (
+    <Table
+      label="Entities"
+      rows={rows}
+      id={(e) => e.id}
+      columns={[
+        {
+          title: "Name",
+          cell: (e) => (
+            <strong class="name" title={e.id}>
+              {e.name}
+            </strong>
+          ),
+        },
+        { title: "Kind", width: "92px", cell: (e) => kindName(e.kind) },
+        {
+          title: "Services",
+          cell: (e) =>
+            e.serviceIds.map((id) => (
+              <div key={id} class="name">
+                <a href={withQuery({ service: id, kind: undefined })}>
+                  <ServiceName id={id} />
+                </a>
+              </div>
+            )),
+        },
+        {
+          title: "Relations",
+          width: "32%",
+          hideSmall: true,
+          cell: (e) =>
+            e.relations.map((r) => (
+              <div key={`${r.kind} ${r.entityId}`} class="name">
+                <span class="muted">{relationName(r.kind)}</span> {r.entityId}
+              </div>
+            )),
+        },
+        { title: "Signals", width: "160px", hideMedium: true, cell: (e) => e.signals.join(", ") },
+        {
+          title: "First seen",
+          alignRight: true,
+          width: "100px",
+          hideSmall: true,
+          cell: (e) => <RelativeTime ms={millis(e.firstSeenTime)} />,
+        },
+        {
+          title: "Last seen",
+          alignRight: true,
+          width: "100px",
+          cell: (e) => <RelativeTime ms={millis(e.lastSeenTime)} />,
+        },
+      ]}
+    />
+  );
+}
