@@ -26,6 +26,9 @@ var allowedImports = map[string][]string{
 // others each may import. Any internal package not listed here is an algorithm package, which the
 // entire service may import. Storage engines appear in no list: only the service root imports them.
 var serviceImports = map[string]map[string][]string{
+	"anomaly": {
+		"seriesapi": nil,
+	},
 	"assembly": {
 		"api":                 {"query", "history", "fanout", "tracestore"},
 		"history":             nil,

@@ -9,6 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/storage/metricstore"
+	"github.com/triflow/triflow/pkg/tenant"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
@@ -43,7 +45,7 @@ func (s *Service) Push(ctx context.Context, b handoff.Batch) error {
 	if _, err := s.ingest(ctx, in); err != nil {
 		return fmt.Errorf("push %s/%d: %w", b.Sender, b.Position, err)
 	}
-	if _, err := s.writeTSDB(ctx, request.Metrics(), in.received); err != nil {
+	if _, err := s.writeTSDB(tenant.NewContext(ctx, b.Tenant), metricstore.Batch{Metrics: request.Metrics(), Received: in.received, Sender: b.Sender, Position: b.Position}); err != nil {
 		return fmt.Errorf("push %s/%d: %w", b.Sender, b.Position, err)
 	}
 	b.Done()

@@ -15,9 +15,11 @@ import (
 
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
+	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/meter"
+	"github.com/triflow/triflow/services/anomaly/internal/seriesapi"
 )
 
 const (
@@ -34,7 +36,7 @@ type server struct {
 // Register registers the AnomalyService and SeriesService with r.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
 	anomalyv1.RegisterAnomalyServiceServer(r, &server{s: s})
-	anomalyv1.RegisterSeriesServiceServer(r, &seriesServer{s: s})
+	anomalyv1.RegisterSeriesServiceServer(r, seriesapi.New(s.store, s.deps.Now))
 }
 
 func (srv *server) Observe(ctx context.Context, in *anomalyv1.ObserveRequest) (*anomalyv1.ObserveResponse, error) {
@@ -50,7 +52,7 @@ func (srv *server) Observe(ctx context.Context, in *anomalyv1.ObserveRequest) (*
 	now := srv.s.deps.Now()
 	got, err := srv.s.ingest(ctx, input{received: now, points: points})
 	if err == nil {
-		_, err = srv.s.writeTSDB(ctx, derivedMetrics(points), now)
+		_, err = srv.s.writeTSDB(ctx, metricstore.Batch{Metrics: derivedMetrics(points), Received: now})
 	}
 	if errors.Is(err, ErrStopped) {
 		return nil, status.Error(codes.Unavailable, err.Error())

@@ -3,7 +3,6 @@ package anomaly
 import (
 	"context"
 	"strings"
-	"time"
 
 	"go.opentelemetry.io/collector/pdata/pcommon"
 	"go.opentelemetry.io/collector/pdata/pmetric"
@@ -15,19 +14,12 @@ import (
 )
 
 // writeTSDB stores metrics for PromQL. It is idempotent, so callers can retry after an error.
-func (s *Service) writeTSDB(ctx context.Context, m pmetric.Metrics, received time.Time) (metricstore.WriteStats, error) {
-	s.closeMu.RLock()
-	defer s.closeMu.RUnlock()
-	if err := s.Ready(); err != nil {
-		return metricstore.WriteStats{}, err
+func (s *Service) writeTSDB(ctx context.Context, b metricstore.Batch) (metricstore.Counts, error) {
+	counts, err := s.store.Write(ctx, b)
+	for outcome, n := range counts {
+		s.metrics.samples.Add(ctx, int64(n), metric.WithAttributes(attribute.String("outcome", string(outcome))))
 	}
-	stats, err := s.store.Write(ctx, m, received)
-	for outcome, n := range map[string]int{"stored": stats.Stored, "late": stats.Late, "over_limit": stats.OverLimit, "invalid": stats.Invalid} {
-		if n > 0 {
-			s.metrics.samples.Add(ctx, int64(n), metric.WithAttributes(attribute.String("outcome", outcome)))
-		}
-	}
-	return stats, err
+	return counts, err
 }
 
 // derivedMetrics converts derived points to OTLP. For example, service.request.rate is queried as

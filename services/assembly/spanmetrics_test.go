@@ -134,8 +134,8 @@ func (a *fakeAnomaly) WriteMetrics(ctx context.Context, in *anomalyv1.WriteMetri
 	if err := request.UnmarshalProto(in.GetMetrics()); err != nil || a.store == nil {
 		return &anomalyv1.WriteMetricsResponse{}, err
 	}
-	counts, err := a.store.Write(ctx, request.Metrics(), a.now())
-	a.rejected += counts.Late + counts.OverLimit + counts.Invalid
+	counts, err := a.store.Write(ctx, metricstore.Batch{Metrics: request.Metrics(), Received: a.now()})
+	a.rejected += request.Metrics().DataPointCount() - int(counts[metricstore.Stored]+counts[metricstore.Duplicate])
 	return &anomalyv1.WriteMetricsResponse{}, err
 }
 

@@ -85,7 +85,7 @@ func spanMetrics(t *testing.T, until time.Time) database {
 			c.SetTimestamp(pcommon.NewTimestampFromTime(at))
 			d.SetTimestamp(c.Timestamp())
 		}
-		_, err := store.Write(t.Context(), all, at)
+		_, err := store.Write(t.Context(), metricstore.Batch{Metrics: all, Received: at})
 		require.NoError(t, err)
 	}
 	return database{store}

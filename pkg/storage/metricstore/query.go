@@ -6,15 +6,14 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/prometheus/model/exemplar"
 	"github.com/prometheus/prometheus/model/labels"
-	"github.com/prometheus/prometheus/model/value"
 	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/promql/parser"
 	"github.com/prometheus/prometheus/storage"
-	"github.com/prometheus/prometheus/tsdb/chunkenc"
 	"github.com/prometheus/prometheus/util/annotations"
 )
 
@@ -25,14 +24,12 @@ const (
 	lookback = 5 * time.Minute
 	// Limits on the samples loaded by one query and on concurrent queries. Further queries wait.
 	maxSamples, maxQueries = 10_000_000, 8
-	// totalLookback is how far back to search for the running total of a delta series.
-	totalLookback = 2 * time.Hour
 )
 
 // InstantQuery prepares a PromQL instant query, which the caller must execute and close. A zero
 // lookback means five minutes. An error indicates an invalid query.
 func (s *Store) InstantQuery(ctx context.Context, query string, at time.Time, lookback time.Duration) (promql.Query, error) {
-	return s.engine.NewInstantQuery(ctx, s.db, promql.NewPrometheusQueryOpts(false, lookback), query, at)
+	return s.engine.NewInstantQuery(ctx, s.source(ctx), promql.NewPrometheusQueryOpts(false, lookback), query, at)
 }
 
 // Range is the inclusive time range and resolution of a range query.
@@ -43,7 +40,7 @@ type Range struct {
 
 // RangeQuery is like InstantQuery for a range query.
 func (s *Store) RangeQuery(ctx context.Context, query string, r Range, lookback time.Duration) (promql.Query, error) {
-	return s.engine.NewRangeQuery(ctx, s.db, promql.NewPrometheusQueryOpts(false, lookback), query, r.Start, r.End, r.Step)
+	return s.engine.NewRangeQuery(ctx, s.source(ctx), promql.NewPrometheusQueryOpts(false, lookback), query, r.Start, r.End, r.Step)
 }
 
 // Parse parses a PromQL expression.
@@ -66,7 +63,7 @@ func (s *Store) ParseSelectors(selectors []string) ([][]*labels.Matcher, error) 
 // Series returns the distinct label sets of the selected series.
 func (s *Store) Series(ctx context.Context, sel Selection) (found []labels.Labels, warnings []string, err error) {
 	start, end := millisRange(sel.Start, sel.End)
-	q, err := s.db.Querier(start, end)
+	q, err := s.source(ctx).Querier(start, end)
 	if err != nil {
 		return nil, nil, fmt.Errorf("read series: %w", err)
 	}
@@ -89,21 +86,21 @@ func (s *Store) Series(ctx context.Context, sel Selection) (found []labels.Label
 
 // LabelNames returns the sorted label names of the selected series, and any warnings.
 func (s *Store) LabelNames(ctx context.Context, sel Selection) ([]string, []string, error) {
-	return s.list(sel, func(q storage.Querier, h *storage.LabelHints, m []*labels.Matcher) ([]string, annotations.Annotations, error) {
+	return s.list(ctx, sel, func(q storage.Querier, h *storage.LabelHints, m []*labels.Matcher) ([]string, annotations.Annotations, error) {
 		return q.LabelNames(ctx, h, m...)
 	})
 }
 
 // LabelValues returns the sorted values of a label in the selected series, and any warnings.
 func (s *Store) LabelValues(ctx context.Context, label string, sel Selection) ([]string, []string, error) {
-	return s.list(sel, func(q storage.Querier, h *storage.LabelHints, m []*labels.Matcher) ([]string, annotations.Annotations, error) {
+	return s.list(ctx, sel, func(q storage.Querier, h *storage.LabelHints, m []*labels.Matcher) ([]string, annotations.Annotations, error) {
 		return q.LabelValues(ctx, label, h, m...)
 	})
 }
 
 // list merges the results of read for each matcher set.
-func (s *Store) list(sel Selection, read func(storage.Querier, *storage.LabelHints, []*labels.Matcher) ([]string, annotations.Annotations, error)) ([]string, []string, error) {
-	q, err := s.db.Querier(millisRange(sel.Start, sel.End))
+func (s *Store) list(ctx context.Context, sel Selection, read func(storage.Querier, *storage.LabelHints, []*labels.Matcher) ([]string, annotations.Annotations, error)) ([]string, []string, error) {
+	q, err := s.source(ctx).Querier(millisRange(sel.Start, sel.End))
 	if err != nil {
 		return nil, nil, fmt.Errorf("read labels: %w", err)
 	}
@@ -119,7 +116,7 @@ func (s *Store) list(sel Selection, read func(storage.Querier, *storage.LabelHin
 		}
 		annos.Merge(more)
 		for _, text := range found {
-			all[text] = struct{}{}
+			all[strings.Clone(text)] = struct{}{} // text may be memory-mapped until q is closed
 		}
 	}
 	sorted, warnings := truncate(slices.Sorted(maps.Keys(all)), sel.Limit, *annos)
@@ -141,7 +138,7 @@ func (s *Store) Exemplars(ctx context.Context, query parser.Expr, from, to time.
 	if len(selectors) == 0 {
 		return nil, nil
 	}
-	q, err := s.db.ExemplarQuerier(ctx)
+	q, err := s.source(ctx).ExemplarQuerier(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("read exemplars: %w", err)
 	}
@@ -150,55 +147,23 @@ func (s *Store) Exemplars(ctx context.Context, query parser.Expr, from, to time.
 }
 
 // Families returns the metadata of the named metric, or of all metrics if name is empty.
-func (s *Store) Families(name string, limit int) []Family {
-	s.metadata.mu.RLock()
-	defer s.metadata.mu.RUnlock()
-	names := []string{name}
-	if name == "" {
-		names = slices.Sorted(maps.Keys(s.metadata.byName))
-	}
-	var found []Family
-	for _, n := range names {
-		if m, known := s.metadata.byName[n]; known && len(found) < limit {
-			found = append(found, Family{n, m})
-		}
-	}
-	return found
+func (s *Store) Families(ctx context.Context, name string, limit int) []Family {
+	found := slices.DeleteFunc(s.source(ctx).Families(), func(f Family) bool { return name != "" && f.Name != name })
+	slices.SortStableFunc(found, func(a, b Family) int { return strings.Compare(a.Name, b.Name) })
+	found = slices.CompactFunc(found, func(a, b Family) bool { return a.Name == b.Name })
+	return found[:min(len(found), limit)]
 }
 
-// lastSample returns the last non-stale sample of a series. If there is none or the read fails, it
-// returns zero, which resets the running total.
-func (s *Store) lastSample(ls labels.Labels) (t total) {
-	var matchers []*labels.Matcher
-	ls.Range(func(l labels.Label) {
-		matchers = append(matchers, labels.MustNewMatcher(labels.MatchEqual, l.Name, l.Value))
-	})
-	q, err := s.db.Querier(s.db.Head().MaxTime()-totalLookback.Milliseconds(), math.MaxInt64)
-	if err != nil {
-		return total{}
+// millisRange converts a time range to Unix milliseconds. A zero time is unbounded.
+func millisRange(from, to time.Time) (start, end int64) {
+	start, end = math.MinInt64, math.MaxInt64
+	if !from.IsZero() {
+		start = from.UnixMilli()
 	}
-	defer q.Close()
-	set := q.Select(context.Background(), false, nil, matchers...)
-	for set.Next() {
-		if !labels.Equal(set.At().Labels(), ls) {
-			continue // the series has additional labels
-		}
-		for it := set.At().Iterator(nil); ; {
-			switch it.Next() {
-			case chunkenc.ValNone:
-				return t
-			case chunkenc.ValFloat:
-				if at, v := it.At(); !value.IsStaleNaN(v) {
-					t = total{at: at, value: v}
-				}
-			default:
-				if at, h := it.AtFloatHistogram(nil); !value.IsStaleNaN(h.Sum) {
-					t = total{at: at, distribution: h}
-				}
-			}
-		}
+	if !to.IsZero() {
+		end = to.UnixMilli()
 	}
-	return t
+	return start, end
 }
 
 // querySemaphore is a promql.QueryTracker that limits concurrent queries.

@@ -1,9 +1,3 @@
-// Package metricstore stores OTLP metrics in an embedded Prometheus TSDB and queries them with
-// PromQL. Metrics are translated with Prometheus's OTLP converter, and deltas are accumulated into
-// cumulative series.
-//
-// Writes are idempotent and survive a process crash. A power loss discards data that the operating
-// system has not flushed.
 package metricstore
 
 import (
@@ -11,140 +5,163 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
+	"os"
+	"path/filepath"
 	"sync"
-	"sync/atomic"
 	"time"
 
-	"github.com/prometheus/prometheus/model/labels"
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/promql/parser"
-	"github.com/prometheus/prometheus/tsdb"
-	"github.com/prometheus/prometheus/tsdb/chunks"
-	"github.com/prometheus/prometheus/util/compression"
+
+	"github.com/triflow/triflow/pkg/storage/pebbledb"
 )
 
-const (
-	outOfOrderWindow = time.Hour
-	// maxExemplars limits the in-memory exemplars across all series.
-	maxExemplars     = 20_000
-	maxBlockDuration = 31 * 24 * time.Hour
-)
+// ErrClosed is returned after Close has been called.
+var ErrClosed = errors.New("metric store is closed")
+
+// maxUnsynced limits the callbacks that wait for a sync. Beyond it, AfterSync blocks.
+const maxUnsynced = 1024
 
 // Options configures a Store, which uses Dir exclusively.
 type Options struct {
 	Dir string
 	Log *slog.Logger
-	// The oldest blocks are deleted when they exceed Retention or the store exceeds MaxBytes.
+	// Now defaults to time.Now.
+	Now func() time.Time
+	// Retention is how long data is kept after it was written, whatever its timestamps.
 	Retention time.Duration
-	MaxBytes  int64
-	// MaxSeries limits the active series. Samples that would create more are rejected.
+	// MaxBytes limits the size on disk. The largest users lose their oldest data first.
+	MaxBytes int64
+	// MaxSeries limits the active series of OTLP metrics, across all tenants. Derived series have
+	// separate capacity.
 	MaxSeries int
+	// View, if set, wraps a tenant's stored series for each query.
+	View func(Source) Source
 }
 
-// Store is a time series database. It is safe for concurrent use.
+// Store is a multi-tenant time series database. It is safe for concurrent use.
 type Store struct {
-	opts    Options
-	db      *tsdb.DB
-	engine  *promql.Engine
-	parser  parser.Parser
-	limiter seriesLimiter
+	opts     Options
+	kv       *pebble.DB
+	engine   *promql.Engine
+	parser   parser.Parser
+	limits   *limiter
+	unsynced chan func()
 
-	mu     sync.Mutex // guards totals and serializes writes
-	totals deltaAccumulator
+	stop       context.CancelFunc
+	background sync.WaitGroup
+	calls      sync.WaitGroup // calls in progress and open queriers
 
-	metadata metadataCache
+	writeMu sync.Mutex // serializes writes and deletions; never taken by reads
+
+	mu      sync.Mutex // guards the fields below
+	closed  bool
+	tenants map[string]*tenantStore
 }
 
-// Open opens or creates the store and starts background compaction, which Close stops.
+// Open opens or creates the store and starts background maintenance, which Close stops.
 func Open(o Options) (*Store, error) {
-	s := &Store{opts: o, parser: parser.NewParser(parser.Options{})}
-	s.limiter.max = uint64(o.MaxSeries)
-	settings := tsdb.DefaultOptions()
-	settings.RetentionDuration = o.Retention.Milliseconds()
-	settings.MaxBytes = o.MaxBytes
-	settings.MaxBlockDuration = max(settings.MinBlockDuration, min(o.Retention/10, maxBlockDuration).Milliseconds())
-	settings.WALCompression = compression.Snappy
-	settings.OutOfOrderTimeWindow = outOfOrderWindow.Milliseconds()
-	settings.EnableExemplarStorage, settings.MaxExemplars = true, maxExemplars
-	settings.EnableSTAsZeroSample = true // otherwise rate() misses the initial value, such as the first errors
-	settings.SeriesLifecycleCallback = &s.limiter
-	settings.StripeSize = 1 << 11 // there is only one writer
-	log := slog.New(warnHandler{o.Log.Handler()})
-	db, err := tsdb.Open(o.Dir, log, nil, settings, nil)
-	if err != nil {
+	if o.Now == nil {
+		o.Now = time.Now
+	}
+	o.Log = slog.New(warnHandler{o.Log.Handler()})
+	s := &Store{
+		opts: o, parser: parser.NewParser(parser.Options{}), limits: newLimiter(o.MaxSeries),
+		unsynced: make(chan func(), maxUnsynced), tenants: map[string]*tenantStore{},
+	}
+	if err := s.openFiles(); err != nil {
 		return nil, fmt.Errorf("open metric store in %s: %w", o.Dir, err)
 	}
-	s.db = db
-	s.limiter.head.Store(db.Head())
-	s.totals.load, s.totals.max = s.lastSample, 2*o.MaxSeries
 	s.engine = promql.NewEngine(promql.EngineOpts{
-		Logger: log, MaxSamples: maxSamples, Timeout: MaxTimeout, LookbackDelta: lookback, Parser: s.parser,
+		Logger: o.Log, MaxSamples: maxSamples, Timeout: MaxTimeout, LookbackDelta: lookback, Parser: s.parser,
 		ActiveQueryTracker: make(querySemaphore, maxQueries), EnableAtModifier: true, EnableNegativeOffset: true,
 		NoStepSubqueryIntervalFn: func(int64) int64 { return time.Minute.Milliseconds() },
 	})
+	ctx, stop := context.WithCancel(context.Background())
+	s.stop = stop
+	s.background.Go(func() { s.maintenanceLoop(ctx) })
+	s.background.Go(s.syncLoop)
 	return s, nil
 }
 
-// NumSeries returns the number of active series: those with samples in the last two to three hours.
-func (s *Store) NumSeries() int64 { return int64(s.db.Head().NumSeries()) }
+func (s *Store) openFiles() (err error) {
+	if err := os.MkdirAll(s.opts.Dir, 0o750); err != nil {
+		return err
+	}
+	// Pebble charges its memtables to the cache.
+	s.kv, err = pebbledb.Open(vfs.Default, filepath.Join(s.opts.Dir, "points"), &pebble.Options{MemTableSize: 8 << 20, CacheSize: 48 << 20})
+	if err != nil {
+		return err
+	}
+	if err := s.loadTenants(); err != nil {
+		return errors.Join(err, s.closeFiles())
+	}
+	return nil
+}
 
-// Close closes the store. No other method may be called concurrently or afterward.
+// Close waits for calls and queries in progress and closes the store.
 func (s *Store) Close() error {
-	if err := errors.Join(s.engine.Close(), s.db.Close()); err != nil {
+	s.mu.Lock()
+	closed := s.closed
+	s.closed = true
+	s.mu.Unlock()
+	if closed {
+		return ErrClosed
+	}
+	s.stop()
+	s.calls.Wait()
+	close(s.unsynced)
+	s.background.Wait()
+	if err := errors.Join(s.engine.Close(), s.closeFiles()); err != nil {
 		return fmt.Errorf("close metric store: %w", err)
 	}
 	return nil
 }
 
-// seriesLimiter enforces MaxSeries. Series replayed during Open are exempt.
-type seriesLimiter struct {
-	max  uint64
-	head atomic.Pointer[tsdb.Head]
+func (s *Store) closeFiles() (err error) {
+	for _, t := range s.allTenants() {
+		err = errors.Join(err, t.samples.close())
+	}
+	return errors.Join(err, s.kv.Close())
 }
 
-var errSeriesLimit = errors.New("too many series")
-
-// PreCreation implements tsdb.SeriesLifecycleCallback.
-func (l *seriesLimiter) PreCreation(labels.Labels) error {
-	if h := l.head.Load(); h != nil && h.NumSeries() >= l.max {
-		return errSeriesLimit
+// enter keeps the store open until s.calls.Done is called.
+func (s *Store) enter() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed {
+		return ErrClosed
 	}
+	s.calls.Add(1)
 	return nil
 }
 
-// PostCreation implements tsdb.SeriesLifecycleCallback.
-func (*seriesLimiter) PostCreation(labels.Labels) {}
-
-// PostDeletion implements tsdb.SeriesLifecycleCallback.
-func (*seriesLimiter) PostDeletion(map[chunks.HeadSeriesRef]labels.Labels) {}
-
-// warnHandler drops the TSDB's verbose log records below warning level.
-type warnHandler struct{ slog.Handler }
-
-// Enabled implements slog.Handler.
-func (h warnHandler) Enabled(ctx context.Context, l slog.Level) bool {
-	return l >= slog.LevelWarn && h.Handler.Enabled(ctx, l)
-}
-
-// WithAttrs implements slog.Handler.
-func (h warnHandler) WithAttrs(a []slog.Attr) slog.Handler {
-	return warnHandler{h.Handler.WithAttrs(a)}
-}
-
-// WithGroup implements slog.Handler.
-func (h warnHandler) WithGroup(name string) slog.Handler {
-	return warnHandler{h.Handler.WithGroup(name)}
-}
-
-// millisRange converts a time range to Unix milliseconds. A zero time is unbounded.
-func millisRange(from, to time.Time) (start, end int64) {
-	start, end = math.MinInt64, math.MaxInt64
-	if !from.IsZero() {
-		start = from.UnixMilli()
+// AfterSync calls done from another goroutine once all preceding writes are durable. It does not
+// call done if the store is already closed or the sync fails.
+func (s *Store) AfterSync(done func()) {
+	if s.enter() == nil {
+		defer s.calls.Done()
+		s.unsynced <- done
 	}
-	if !to.IsZero() {
-		end = to.UnixMilli()
-	}
-	return start, end
 }
+
+// syncLoop serves all waiting callbacks with one sync.
+func (s *Store) syncLoop() {
+	for first := range s.unsynced {
+		group := []func(){first}
+		for range len(s.unsynced) {
+			group = append(group, <-s.unsynced)
+		}
+		if err := s.sync(); err != nil {
+			s.opts.Log.Error("failed to sync the metric store", "error", err)
+			continue
+		}
+		for _, done := range group {
+			done()
+		}
+	}
+}
+
+func (s *Store) sync() error { return s.kv.LogData(nil, pebble.Sync) }

@@ -72,8 +72,8 @@ func (b batch) histogram(name string, temporality pmetric.AggregationTemporality
 	e.SetTraceID(pcommon.TraceID{1})
 }
 
-func write(t testing.TB, s *Store, b batch, at time.Duration) WriteStats {
-	stats, err := s.Write(context.Background(), b.Metrics, baseTime.Add(at))
+func write(t testing.TB, s *Store, b batch, at time.Duration) Counts {
+	stats, err := s.Write(context.Background(), Batch{Metrics: b.Metrics, Received: baseTime.Add(at)})
 	require.NoError(t, err)
 	return stats
 }
@@ -95,14 +95,14 @@ func TestPrometheusNaming(t *testing.T) {
 	b.sum("http.server.requests", "{request}", pmetric.AggregationTemporalityCumulative, 0, 7)
 	b.sum("io", "By", pmetric.AggregationTemporalityCumulative, 0, 8)
 	b.histogram("http.server.duration", pmetric.AggregationTemporalityCumulative, 0, 3)
-	require.Equal(t, WriteStats{Stored: 4}, write(t, s, b, 0))
+	require.Equal(t, Counts{Stored: 3}, write(t, s, b, 0))
 	require.Equal(t, `{__name__="http_server_requests_total", http_route="/cart", instance="c1", job="cart"} => 7 @[1767225600000]`, evaluate(t, s, "http_server_requests_total", 0))
 	require.Contains(t, evaluate(t, s, "io_bytes_total", 0), "=> 8")
 	require.Contains(t, evaluate(t, s, "target_info", 0), `host_name="h1", instance="c1", job="cart"`)
 	require.Contains(t, evaluate(t, s, "histogram_count(http_server_duration_seconds)", 0), "=> 3")
-	families := s.Families("", 10)
-	require.Equal(t, "counter", string(s.Families("io_bytes_total", 10)[0].Type))
-	require.Equal(t, "about io", s.Families("io_bytes_total", 10)[0].Help)
+	families := s.Families(t.Context(), "", 10)
+	require.Equal(t, "counter", string(s.Families(t.Context(), "io_bytes_total", 10)[0].Type))
+	require.Equal(t, "about io", s.Families(t.Context(), "io_bytes_total", 10)[0].Help)
 	require.Len(t, families, 4)
 
 	expr, err := s.Parse("rate(http_server_duration_seconds[1m])")
@@ -156,36 +156,6 @@ func TestWritesSurviveCrash(t *testing.T) {
 		require.NotEmpty(t, evaluate(t, s, query, 9*time.Minute))
 		require.Equal(t, evaluate(t, s, query, 9*time.Minute), evaluate(t, after, query, 9*time.Minute))
 	}
-}
-
-func TestSeriesLimit(t *testing.T) {
-	s := open(t, t.TempDir(), 5)
-	defer func() { require.NoError(t, s.Close()) }()
-	b := newBatch()
-	for i := range 10 {
-		b.sum(fmt.Sprint("m", i), "", pmetric.AggregationTemporalityCumulative, 0, 1)
-	}
-	require.Equal(t, WriteStats{Stored: 5, OverLimit: 6}, write(t, s, b, 0), "target_info counts as a series")
-	require.EqualValues(t, 5, s.NumSeries())
-	require.Equal(t, WriteStats{Stored: 5, OverLimit: 6}, write(t, s, b, 0), "existing series are still accepted")
-}
-
-func TestInvalidSamplesAreSkipped(t *testing.T) {
-	s := open(t, t.TempDir(), 100)
-	defer func() { require.NoError(t, s.Close()) }()
-	b := newBatch()
-	b.sum("unspecified", "", pmetric.AggregationTemporalityUnspecified, 0, 1)
-	b.sum("labels", "", pmetric.AggregationTemporalityCumulative, 0, 1)
-	for i := range maxLabels {
-		b.metrics.At(1).Sum().DataPoints().At(0).Attributes().PutStr(fmt.Sprint("l", i), "v")
-	}
-	b.sum("future", "", pmetric.AggregationTemporalityCumulative, time.Hour, 1)
-	b.sum("past", "", pmetric.AggregationTemporalityCumulative, -25*time.Hour, 1)
-	b.sum("good", "", pmetric.AggregationTemporalityCumulative, 0, 1)
-	stats := write(t, s, b, 0)
-	require.Equal(t, 2, stats.Invalid)
-	require.GreaterOrEqual(t, stats.Late, 2)
-	require.Contains(t, evaluate(t, s, "good_total", 0), "=> 1")
 }
 
 func TestListSeriesAndLabels(t *testing.T) {
@@ -261,7 +231,7 @@ func TestRateIncludesInitialValue(t *testing.T) {
 		for j, start := range []time.Duration{0, time.Duration(i) * time.Minute, 0} {
 			b.metrics.At(j).Sum().DataPoints().At(0).SetStartTimestamp(pcommon.NewTimestampFromTime(baseTime.Add(start)))
 		}
-		require.Equal(t, WriteStats{Stored: 4}, write(t, s, b, time.Duration(i+1)*time.Minute))
+		require.Equal(t, Counts{Stored: 3}, write(t, s, b, time.Duration(i+1)*time.Minute))
 	}
 	for query, want := range map[string]string{
 		"increase(sent_total[2m1s])": "=> 30 @", "increase(added_total[2m1s])": "=> 30 @", "min_over_time(queued[2m1s])": "=> 25 @",

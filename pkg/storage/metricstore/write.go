@@ -2,181 +2,160 @@ package metricstore
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"strings"
-	"sync"
 	"time"
 
 	"github.com/prometheus/common/model"
-	"github.com/prometheus/prometheus/model/histogram"
-	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/metadata"
-	"github.com/prometheus/prometheus/storage"
-	"github.com/prometheus/prometheus/storage/remote/otlptranslator/prometheusremotewrite"
 	"go.opentelemetry.io/collector/pdata/pmetric"
+
+	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
+	"github.com/triflow/triflow/pkg/storage/metricstore/internal/translate"
 )
 
-const (
-	// maxFutureSkew limits future timestamps, which would make subsequent samples out of order.
-	maxFutureSkew = time.Minute
-	// Per-series label limits.
-	maxLabels, maxLabelBytes = 64, 16 << 10
-	// maxFamilies limits the metadata cache.
-	maxFamilies = 20_000
-)
-
-// WriteStats counts samples by outcome. An explicit-bucket histogram has one sample per bucket.
-type WriteStats struct {
-	// Stored includes exact duplicates of existing samples.
-	Stored int
-	// Late counts samples that are too old, too far in the future or conflict with a stored value.
-	Late int
-	// OverLimit counts samples rejected because of Options.MaxSeries.
-	OverLimit int
-	// Invalid counts samples that lack a temporality or exceed the label limits.
-	Invalid int
+// Batch is an OTLP metrics request.
+type Batch struct {
+	// Metrics may be the zero value.
+	Metrics pmetric.Metrics
+	// Undecodable is the number of points that were lost in decoding. They count as Invalid.
+	Undecodable int
+	// Received is when ingestion received the request.
+	Received time.Time
+	// A batch is ignored unless Position is above the last one of its tenant and Sender. An empty
+	// Sender marks Triflow's own metrics, which have reserved capacity and are not in the ledger.
+	Sender   string
+	Position uint64
 }
 
-// Write stores OTLP metrics using Prometheus's default translation: unit and _total suffixes, job,
-// instance and target_info from the resource, and native histograms for exponential ones. Deltas
-// are accumulated. On error the caller should retry the whole batch.
-func (s *Store) Write(ctx context.Context, metrics pmetric.Metrics, received time.Time) (WriteStats, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	w := &writer{
-		AppenderV2: s.db.AppenderV2(ctx), store: s,
-		earliest: received.Add(-s.opts.Retention).UnixMilli(), latest: received.Add(maxFutureSkew).UnixMilli(),
+// Write stores a batch and counts its points by outcome. They are visible on return and durable
+// after AfterSync. On error the caller should retry the batch.
+func (s *Store) Write(ctx context.Context, b Batch) (Counts, error) {
+	if err := s.enter(); err != nil {
+		return nil, err
 	}
-	_, convertErr := prometheusremotewrite.NewPrometheusConverter(w).FromMetrics(ctx, metrics, prometheusremotewrite.Settings{
-		AddMetricSuffixes: true, AllowDeltaTemporality: true, LookbackDelta: lookback,
-		LabelNameUnderscoreSanitization: true, LabelNamePreserveMultipleUnderscores: true,
+	defer s.calls.Done()
+	counts := Counts{}
+	err := s.update(ctx, delivery{keyPosition, b.Sender, b.Position}, func(x *transaction) {
+		counts.add(Invalid, b.Undecodable)
+		switch {
+		case b.Metrics == pmetric.Metrics{}:
+		case x.tenant == nil:
+			counts.add(TenantLimit, b.Metrics.DataPointCount())
+		default:
+			x.writePoints(b, counts)
+		}
+		if b.Sender != "" {
+			for outcome, n := range counts {
+				x.ledger.Points[outcome] += n
+			}
+		}
 	})
-	if err := ctx.Err(); err != nil {
-		s.totals.invalidate()
-		return WriteStats{}, errors.Join(err, w.Rollback())
+	if err != nil {
+		return nil, fmt.Errorf("write metrics: %w", err)
 	}
-	if err := w.Commit(); err != nil {
-		s.totals.invalidate()
-		return WriteStats{}, fmt.Errorf("write samples: %w", err)
-	}
-	w.stats.Invalid += countErrors(convertErr)
-	return w.stats, nil
+	return counts, nil
 }
 
-// countErrors returns the number of leaves in a tree of joined errors.
-func countErrors(err error) (n int) {
-	if err == nil {
-		return 0
-	}
-	joined, ok := err.(interface{ Unwrap() []error })
-	if !ok {
-		return 1
-	}
-	for _, e := range joined.Unwrap() {
-		n += countErrors(e)
-	}
-	return n
+// pointWriter writes the points of one batch.
+type pointWriter struct {
+	sampleWriter
+	class  class
+	latest uint64 // Unix ns
+	// described holds the target_info samples that this batch has written.
+	described map[infoSample]bool
 }
 
-// writer appends the translated samples of one batch, counting and skipping invalid ones.
-type writer struct {
-	storage.AppenderV2
-	store            *Store
-	earliest, latest int64 // Unix ms
-	family           string
-	stats            WriteStats
+type infoSample struct {
+	resource uint64
+	at       int64
 }
 
-// Append implements storage.AppenderV2.
-func (w *writer) Append(ref storage.SeriesRef, ls labels.Labels, start, t int64, v float64, h *histogram.Histogram, fh *histogram.FloatHistogram, o storage.AOptions) (storage.SeriesRef, error) {
+// writePoints commits the TSDB before the transaction. If only the former succeeds, the redelivered
+// samples are recognized by their timestamps.
+func (x *transaction) writePoints(b Batch, counts Counts) {
+	x.rows = x.tenant.points.Begin(x.batch)
+	w := pointWriter{
+		sampleWriter: sampleWriter{transaction: x}, class: classMetrics,
+		latest: uint64(b.Received.Add(eventtime.MaxSkew).UnixNano()), described: map[infoSample]bool{},
+	}
+	if b.Sender == "" {
+		w.class = classInternal
+	}
+	for p := range translate.Points(b.Metrics) {
+		if counts[w.writePoint(p)]++; x.err != nil {
+			break
+		}
+	}
+	w.commitSamples()
+}
+
+func (w *pointWriter) writePoint(p *translate.Point) Outcome {
 	switch {
-	case t < w.earliest || t > w.latest:
-		w.stats.Late++
-		return 0, nil
-	case ls.Len() > maxLabels || ls.ByteSize() > maxLabelBytes:
-		w.stats.Invalid++
-		return 0, nil
+	case p.Invalid:
+		return Invalid
+	case p.Time == 0:
+		return NoTimestamp
+	case p.Time > w.latest:
+		return Future
 	}
-	delta := o.Metadata.Type == model.MetricTypeUnknown // the converter uses this type only for deltas
-	if delta {
-		o.Metadata.Type = typeOf(ls.Get(model.MetricNameLabel), o.MetricFamilyName, h != nil)
+	st := w.activeStream(p.Stream)
+	if st == nil {
+		if p.Name() == "" {
+			return Invalid
+		}
+		if st = w.admit(p.Stream, w.class, p.Resource.Service(), p.Name(), len(p.Values)); st == nil {
+			return SeriesLimit
+		}
+		for i, ls := range p.Labels() {
+			st.series[i].labels = ls
+		}
+		w.tenant.setFamily(p.Name(), p.Metadata())
 	}
-	if o.MetricFamilyName != w.family {
-		w.family = o.MetricFamilyName
-		w.store.metadata.set(w.family, o.Metadata)
+	outcome := w.writeValues(st, p)
+	w.writeTargetInfo(p)
+	switch outcome {
+	case pointdb.Duplicate:
+		return Duplicate
+	case pointdb.Conflict:
+		return Conflict
 	}
-	if o.Metadata.Type != model.MetricTypeCounter && o.Metadata.Type != model.MetricTypeHistogram {
-		start = 0 // other types do not start at zero
+	for i, e := range p.Exemplars {
+		w.addExemplar(st.series[i].labels, e)
 	}
-	if !delta {
-		ref, err := w.AppenderV2.Append(ref, ls, start, t, v, h, fh, o)
-		w.count(err)
-		return ref, nil
-	}
-	next, fresh := w.store.totals.add(ls, t, v, h)
-	if !fresh {
-		w.stats.Late++
-		return 0, nil
-	}
-	if !next.first {
-		start = 0 // the start time applies to the delta, not the total
-	}
-	ref, err := w.AppenderV2.Append(ref, ls, start, t, next.value, nil, next.distribution, o)
-	if w.count(err) {
-		w.store.totals.set(ls, next)
-	}
-	return ref, nil
+	return Stored
 }
 
-// count records the outcome of an append and reports whether the sample was stored.
-func (w *writer) count(err error) bool {
-	var partial *storage.AppendPartialError // only exemplars failed; they are best effort
-	switch {
-	case err == nil, errors.As(err, &partial):
-		w.stats.Stored++
-		return true
-	case errors.Is(err, errSeriesLimit):
-		w.stats.OverLimit++
-	case errors.Is(err, storage.ErrDuplicateSampleForTimestamp), errors.Is(err, storage.ErrOutOfOrderSample),
-		errors.Is(err, storage.ErrOutOfBounds), errors.Is(err, storage.ErrTooOldSample):
-		w.stats.Late++
-	default:
-		w.stats.Invalid++
+func (w *pointWriter) writeValues(st *stream, p *translate.Point) (outcome pointdb.Outcome) {
+	at := int64(p.Time / 1e6)
+	switch p.Temporality {
+	case translate.Delta:
+		for i, v := range p.Values {
+			outcome = max(outcome, w.rows.PutDelta(st.series[i].labels, p.Start, p.Time, v))
+		}
+		return outcome
+	case translate.Cumulative:
+		w.writeStart(st, int64(p.Start/1e6), at, p.Values)
 	}
-	return false
+	return w.writeSamples(st, at, p.Values)
 }
 
-// typeOf infers the type of a delta metric from its translated name.
-func typeOf(name, family string, native bool) model.MetricType {
-	switch {
-	case native || name != family:
-		return model.MetricTypeHistogram
-	case strings.HasSuffix(name, "_total"):
-		return model.MetricTypeCounter
-	}
-	return model.MetricTypeGauge
-}
-
-// Family is the most recent metadata of a metric.
-type Family struct {
-	Name string
-	metadata.Metadata
-}
-
-type metadataCache struct {
-	mu     sync.RWMutex // guards byName
-	byName map[string]metadata.Metadata
-}
-
-func (c *metadataCache) set(name string, m metadata.Metadata) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if _, known := c.byName[name]; !known && len(c.byName) >= maxFamilies {
+// writeTargetInfo describes the point's resource at the preceding multiple of eventtime.Step, so
+// that the samples do not depend on how points are batched.
+func (w *pointWriter) writeTargetInfo(p *translate.Point) {
+	r := p.Resource
+	sample := infoSample{r.ID, int64((p.Time - p.Time%uint64(eventtime.Step)) / 1e6)}
+	if !r.HasInfo || w.described[sample] {
 		return
 	}
-	if c.byName == nil {
-		c.byName = make(map[string]metadata.Metadata)
+	w.described[sample] = true
+	st := w.activeStream(r.ID)
+	if st == nil {
+		if st = w.admit(r.ID, w.class, r.Service(), translate.TargetInfo, 1); st == nil {
+			return
+		}
+		st.series[0].labels = r.InfoLabels()
+		w.tenant.setFamily(translate.TargetInfo, metadata.Metadata{Type: model.MetricTypeGauge, Help: "Target metadata"})
 	}
-	c.byName[name] = m
+	w.writeSamples(st, sample.at, []pointdb.Value{{F: 1}})
 }

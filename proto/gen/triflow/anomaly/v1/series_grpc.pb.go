@@ -30,6 +30,7 @@ const (
 	SeriesService_WriteMetrics_FullMethodName    = "/triflow.anomaly.v1.SeriesService/WriteMetrics"
 	SeriesService_AddIncrements_FullMethodName   = "/triflow.anomaly.v1.SeriesService/AddIncrements"
 	SeriesService_ReadIncrements_FullMethodName  = "/triflow.anomaly.v1.SeriesService/ReadIncrements"
+	SeriesService_GetLedger_FullMethodName       = "/triflow.anomaly.v1.SeriesService/GetLedger"
 )
 
 // SeriesServiceClient is the client API for SeriesService service.
@@ -71,6 +72,8 @@ type SeriesServiceClient interface {
 	// ReadIncrements returns the exact increases of series written by AddIncrements, without the
 	// extrapolation of PromQL's increase(). Errors: RESOURCE_EXHAUSTED if a limit is exceeded.
 	ReadIncrements(ctx context.Context, in *ReadIncrementsRequest, opts ...grpc.CallOption) (*ReadIncrementsResponse, error)
+	// GetLedger accounts for the metric points that ingestion has delivered.
+	GetLedger(ctx context.Context, in *GetLedgerRequest, opts ...grpc.CallOption) (*GetLedgerResponse, error)
 }
 
 type seriesServiceClient struct {
@@ -191,6 +194,16 @@ func (c *seriesServiceClient) ReadIncrements(ctx context.Context, in *ReadIncrem
 	return out, nil
 }
 
+func (c *seriesServiceClient) GetLedger(ctx context.Context, in *GetLedgerRequest, opts ...grpc.CallOption) (*GetLedgerResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetLedgerResponse)
+	err := c.cc.Invoke(ctx, SeriesService_GetLedger_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // SeriesServiceServer is the server API for SeriesService service.
 // All implementations must embed UnimplementedSeriesServiceServer
 // for forward compatibility.
@@ -230,6 +243,8 @@ type SeriesServiceServer interface {
 	// ReadIncrements returns the exact increases of series written by AddIncrements, without the
 	// extrapolation of PromQL's increase(). Errors: RESOURCE_EXHAUSTED if a limit is exceeded.
 	ReadIncrements(context.Context, *ReadIncrementsRequest) (*ReadIncrementsResponse, error)
+	// GetLedger accounts for the metric points that ingestion has delivered.
+	GetLedger(context.Context, *GetLedgerRequest) (*GetLedgerResponse, error)
 	mustEmbedUnimplementedSeriesServiceServer()
 }
 
@@ -272,6 +287,9 @@ func (UnimplementedSeriesServiceServer) AddIncrements(context.Context, *AddIncre
 }
 func (UnimplementedSeriesServiceServer) ReadIncrements(context.Context, *ReadIncrementsRequest) (*ReadIncrementsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReadIncrements not implemented")
+}
+func (UnimplementedSeriesServiceServer) GetLedger(context.Context, *GetLedgerRequest) (*GetLedgerResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetLedger not implemented")
 }
 func (UnimplementedSeriesServiceServer) mustEmbedUnimplementedSeriesServiceServer() {}
 func (UnimplementedSeriesServiceServer) testEmbeddedByValue()                       {}
@@ -492,6 +510,24 @@ func _SeriesService_ReadIncrements_Handler(srv interface{}, ctx context.Context,
 	return interceptor(ctx, in, info, handler)
 }
 
+func _SeriesService_GetLedger_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetLedgerRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(SeriesServiceServer).GetLedger(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: SeriesService_GetLedger_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(SeriesServiceServer).GetLedger(ctx, req.(*GetLedgerRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // SeriesService_ServiceDesc is the grpc.ServiceDesc for SeriesService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -542,6 +578,10 @@ var SeriesService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ReadIncrements",
 			Handler:    _SeriesService_ReadIncrements_Handler,
+		},
+		{
+			MethodName: "GetLedger",
+			Handler:    _SeriesService_GetLedger_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

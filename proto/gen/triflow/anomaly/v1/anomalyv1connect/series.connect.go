@@ -65,6 +65,8 @@ const (
 	// SeriesServiceReadIncrementsProcedure is the fully-qualified name of the SeriesService's
 	// ReadIncrements RPC.
 	SeriesServiceReadIncrementsProcedure = "/triflow.anomaly.v1.SeriesService/ReadIncrements"
+	// SeriesServiceGetLedgerProcedure is the fully-qualified name of the SeriesService's GetLedger RPC.
+	SeriesServiceGetLedgerProcedure = "/triflow.anomaly.v1.SeriesService/GetLedger"
 )
 
 // SeriesServiceClient is a client for the triflow.anomaly.v1.SeriesService service.
@@ -96,6 +98,8 @@ type SeriesServiceClient interface {
 	// ReadIncrements returns the exact increases of series written by AddIncrements, without the
 	// extrapolation of PromQL's increase(). Errors: RESOURCE_EXHAUSTED if a limit is exceeded.
 	ReadIncrements(context.Context, *connect.Request[v1.ReadIncrementsRequest]) (*connect.Response[v1.ReadIncrementsResponse], error)
+	// GetLedger accounts for the metric points that ingestion has delivered.
+	GetLedger(context.Context, *connect.Request[v1.GetLedgerRequest]) (*connect.Response[v1.GetLedgerResponse], error)
 }
 
 // NewSeriesServiceClient constructs a client for the triflow.anomaly.v1.SeriesService service. By
@@ -175,6 +179,12 @@ func NewSeriesServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithSchema(seriesServiceMethods.ByName("ReadIncrements")),
 			connect.WithClientOptions(opts...),
 		),
+		getLedger: connect.NewClient[v1.GetLedgerRequest, v1.GetLedgerResponse](
+			httpClient,
+			baseURL+SeriesServiceGetLedgerProcedure,
+			connect.WithSchema(seriesServiceMethods.ByName("GetLedger")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
@@ -191,6 +201,7 @@ type seriesServiceClient struct {
 	writeMetrics    *connect.Client[v1.WriteMetricsRequest, v1.WriteMetricsResponse]
 	addIncrements   *connect.Client[v1.AddIncrementsRequest, v1.AddIncrementsResponse]
 	readIncrements  *connect.Client[v1.ReadIncrementsRequest, v1.ReadIncrementsResponse]
+	getLedger       *connect.Client[v1.GetLedgerRequest, v1.GetLedgerResponse]
 }
 
 // Query calls triflow.anomaly.v1.SeriesService.Query.
@@ -248,6 +259,11 @@ func (c *seriesServiceClient) ReadIncrements(ctx context.Context, req *connect.R
 	return c.readIncrements.CallUnary(ctx, req)
 }
 
+// GetLedger calls triflow.anomaly.v1.SeriesService.GetLedger.
+func (c *seriesServiceClient) GetLedger(ctx context.Context, req *connect.Request[v1.GetLedgerRequest]) (*connect.Response[v1.GetLedgerResponse], error) {
+	return c.getLedger.CallUnary(ctx, req)
+}
+
 // SeriesServiceHandler is an implementation of the triflow.anomaly.v1.SeriesService service.
 type SeriesServiceHandler interface {
 	// Query evaluates an instant query. Errors: FAILED_PRECONDITION if evaluation fails;
@@ -277,6 +293,8 @@ type SeriesServiceHandler interface {
 	// ReadIncrements returns the exact increases of series written by AddIncrements, without the
 	// extrapolation of PromQL's increase(). Errors: RESOURCE_EXHAUSTED if a limit is exceeded.
 	ReadIncrements(context.Context, *connect.Request[v1.ReadIncrementsRequest]) (*connect.Response[v1.ReadIncrementsResponse], error)
+	// GetLedger accounts for the metric points that ingestion has delivered.
+	GetLedger(context.Context, *connect.Request[v1.GetLedgerRequest]) (*connect.Response[v1.GetLedgerResponse], error)
 }
 
 // NewSeriesServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -352,6 +370,12 @@ func NewSeriesServiceHandler(svc SeriesServiceHandler, opts ...connect.HandlerOp
 		connect.WithSchema(seriesServiceMethods.ByName("ReadIncrements")),
 		connect.WithHandlerOptions(opts...),
 	)
+	seriesServiceGetLedgerHandler := connect.NewUnaryHandler(
+		SeriesServiceGetLedgerProcedure,
+		svc.GetLedger,
+		connect.WithSchema(seriesServiceMethods.ByName("GetLedger")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/triflow.anomaly.v1.SeriesService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case SeriesServiceQueryProcedure:
@@ -376,6 +400,8 @@ func NewSeriesServiceHandler(svc SeriesServiceHandler, opts ...connect.HandlerOp
 			seriesServiceAddIncrementsHandler.ServeHTTP(w, r)
 		case SeriesServiceReadIncrementsProcedure:
 			seriesServiceReadIncrementsHandler.ServeHTTP(w, r)
+		case SeriesServiceGetLedgerProcedure:
+			seriesServiceGetLedgerHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -427,4 +453,8 @@ func (UnimplementedSeriesServiceHandler) AddIncrements(context.Context, *connect
 
 func (UnimplementedSeriesServiceHandler) ReadIncrements(context.Context, *connect.Request[v1.ReadIncrementsRequest]) (*connect.Response[v1.ReadIncrementsResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.SeriesService.ReadIncrements is not implemented"))
+}
+
+func (UnimplementedSeriesServiceHandler) GetLedger(context.Context, *connect.Request[v1.GetLedgerRequest]) (*connect.Response[v1.GetLedgerResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.SeriesService.GetLedger is not implemented"))
 }

@@ -1,4 +1,4 @@
-package anomaly
+package seriesapi
 
 import (
 	"fmt"
@@ -22,8 +22,6 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
-func (h *harness) promQL() *seriesServer { return &seriesServer{s: h.s} }
-
 // latency returns a cumulative histogram with n observations in each of (1, 2] and (2, 4].
 func latency(at time.Time, n uint64) *metricsv1.Metric {
 	return &metricsv1.Metric{Name: "latency", Unit: "s", Data: &metricsv1.Metric_ExponentialHistogram{ExponentialHistogram: &metricsv1.ExponentialHistogram{
@@ -39,18 +37,16 @@ func latency(at time.Time, n uint64) *metricsv1.Metric {
 func TestQueriesMatchPrometheus(t *testing.T) {
 	const load = `
 load 1m
-  up{job="pay"} 1x20 0x20 _x5 1x15
-  orders_total{job="pay"} 0+60x30 0+30x30
-  latency_seconds{job="pay"} {{schema:0 count:2 sum:4 offset:1 buckets:[1 1]}}+{{schema:0 count:2 sum:4 offset:1 buckets:[1 1]}}x60
+  up{job="pay",service_name="pay"} 1x20 0x20 _x5 1x15
+  orders_total{job="pay",service_name="pay"} 0+60x30 0+30x30
+  latency_seconds{job="pay",service_name="pay"} {{schema:0 count:2 sum:4 offset:1 buckets:[1 1]}}+{{schema:0 count:2 sum:4 offset:1 buckets:[1 1]}}x60
 `
 	reference, engine := promqltest.LoadedStorage(t, load), promqltest.NewTestEngine(t, false, 5*time.Minute, 1_000_000)
 	defer func() { require.NoError(t, reference.Close()) }()
-	r := newHarness(t, func(c *Config) { c.SeriesRetention = 200 * time.Hour })
-	zero := time.Unix(0, 0)
-	r.clock.Store(int64(zero.Sub(begin)))
+	r := newHarness(t)
+	zero := time.Unix(0, 1) // a zero timestamp means unset
 	for i := range 61 {
 		at := zero.Add(time.Duration(i) * time.Minute)
-		r.clock.Store(int64(at.Sub(begin)))
 		metrics := []*metricsv1.Metric{latency(at, uint64(i+1))}
 		orders, up := int64(i)*60, 1.0
 		if i > 30 {
@@ -79,7 +75,7 @@ load 1m
 	} {
 		want, err := engine.NewInstantQuery(t.Context(), reference, nil, query, at)
 		require.NoError(t, err)
-		got, err := r.promQL().Query(t.Context(), &anomalyv1.QueryRequest{Query: query, Time: timestamppb.New(at)})
+		got, err := r.Query(t.Context(), &anomalyv1.QueryRequest{Query: query, Time: timestamppb.New(at)})
 		require.NoError(t, err, query)
 		require.Equal(t, linesOf(want.Exec(t.Context()).Value), linesOfMessage(got.GetResult()), query)
 		want.Close()
@@ -88,7 +84,7 @@ load 1m
 		}
 		want, err = engine.NewRangeQuery(t.Context(), reference, nil, query, zero, at, 90*time.Second)
 		require.NoError(t, err)
-		all, err := r.promQL().QueryRange(t.Context(), &anomalyv1.QueryRangeRequest{
+		all, err := r.QueryRange(t.Context(), &anomalyv1.QueryRangeRequest{
 			Query: query, StartTime: timestamppb.New(zero), EndTime: timestamppb.New(at), Step: durationpb.New(90 * time.Second),
 		})
 		require.NoError(t, err, query)
@@ -160,36 +156,25 @@ func linesOfMessage(in *anomalyv1.QueryResult) (lines []string) {
 	return lines
 }
 
-func TestDerivedSeriesAreQueryableAfterRestart(t *testing.T) {
-	r := newHarness(t, nil)
-	r.feed("service.latency.p90", serviceLabels("cart"), 10, 0.1, 0.2, 0.3)
-	r.restart(0)
-	got, err := r.promQL().Query(t.Context(), &anomalyv1.QueryRequest{Query: "triflow_service_latency_p90_seconds[1m]"})
-	require.NoError(t, err)
-	require.Equal(t, []float64{0.1, 0.2, 0.3}, got.GetResult().GetSeries()[0].GetValues())
-	require.Equal(t, map[string]string{"__name__": "triflow_service_latency_p90_seconds", "job": "triflow", "service": "cart"},
-		got.GetResult().GetSeries()[0].GetLabels())
-}
-
 func TestListsAcceptInstantRange(t *testing.T) {
-	r := newHarness(t, nil)
+	r := newHarness(t)
 	r.push(1, gauge("up", begin, 1))
 	at := timestamppb.New(begin)
 	selection := &anomalyv1.Selection{Selectors: []string{"up"}, StartTime: at, EndTime: at}
-	found, err := r.promQL().ListSeries(t.Context(), &anomalyv1.ListSeriesRequest{Selection: selection})
+	found, err := r.ListSeries(t.Context(), &anomalyv1.ListSeriesRequest{Selection: selection})
 	require.NoError(t, err)
 	require.Len(t, found.GetSeries(), 1)
-	names, err := r.promQL().ListLabelNames(t.Context(), &anomalyv1.ListLabelNamesRequest{Selection: selection})
+	names, err := r.ListLabelNames(t.Context(), &anomalyv1.ListLabelNamesRequest{Selection: selection})
 	require.NoError(t, err)
 	require.Contains(t, names.GetNames(), "job")
-	_, err = r.promQL().QueryExemplars(t.Context(), &anomalyv1.QueryExemplarsRequest{Query: "up", StartTime: at, EndTime: at})
+	_, err = r.QueryExemplars(t.Context(), &anomalyv1.QueryExemplarsRequest{Query: "up", StartTime: at, EndTime: at})
 	require.NoError(t, err)
-	_, err = r.promQL().QueryExemplars(t.Context(), &anomalyv1.QueryExemplarsRequest{Query: "up", StartTime: at, EndTime: timestamppb.New(begin.Add(-1))})
+	_, err = r.QueryExemplars(t.Context(), &anomalyv1.QueryExemplarsRequest{Query: "up", StartTime: at, EndTime: timestamppb.New(begin.Add(-1))})
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
 }
 
 func TestQueryErrors(t *testing.T) {
-	r := newHarness(t, nil)
+	r := newHarness(t)
 	ranged := func(step time.Duration, length time.Duration) *anomalyv1.QueryRangeRequest {
 		return &anomalyv1.QueryRangeRequest{
 			Query: "up", StartTime: timestamppb.New(begin), EndTime: timestamppb.New(begin.Add(length)), Step: durationpb.New(step),
@@ -197,26 +182,36 @@ func TestQueryErrors(t *testing.T) {
 	}
 	for text, call := range map[string]func() error{
 		"query: 1:4: parse error: ": func() error {
-			_, err := r.promQL().Query(t.Context(), &anomalyv1.QueryRequest{Query: "up{"})
+			_, err := r.Query(t.Context(), &anomalyv1.QueryRequest{Query: "up{"})
 			return err
 		},
-		"query: must be 1 to 100000 bytes, got 0": func() error { _, err := r.promQL().Query(t.Context(), &anomalyv1.QueryRequest{}); return err },
+		"query: must be 1 to 100000 bytes, got 0": func() error { _, err := r.Query(t.Context(), &anomalyv1.QueryRequest{}); return err },
 		"timeout: must be positive, got 0s": func() error {
-			_, err := r.promQL().Query(t.Context(), &anomalyv1.QueryRequest{Query: "up", Timeout: durationpb.New(0)})
+			_, err := r.Query(t.Context(), &anomalyv1.QueryRequest{Query: "up", Timeout: durationpb.New(0)})
 			return err
 		},
-		"step: must be at least 1ms, got 0s": func() error { _, err := r.promQL().QueryRange(t.Context(), ranged(0, time.Hour)); return err },
+		"step: must be at least 1ms, got 0s": func() error { _, err := r.QueryRange(t.Context(), ranged(0, time.Hour)); return err },
 		"step: 1s results in 86400 steps": func() error {
-			_, err := r.promQL().QueryRange(t.Context(), ranged(time.Second, 24*time.Hour))
+			_, err := r.QueryRange(t.Context(), ranged(time.Second, 24*time.Hour))
 			return err
 		},
 		"end_time: must not be before start_time": func() error {
-			_, err := r.promQL().QueryRange(t.Context(), ranged(time.Second, -time.Hour))
+			_, err := r.QueryRange(t.Context(), ranged(time.Second, -time.Hour))
 			return err
 		},
-		"selection.selectors: must have 1 to 100 entries, got 0": func() error { _, err := r.promQL().ListSeries(t.Context(), &anomalyv1.ListSeriesRequest{}); return err },
+		"selection.selectors: must have 1 to 100 entries, got 0": func() error { _, err := r.ListSeries(t.Context(), &anomalyv1.ListSeriesRequest{}); return err },
+		"source: must not be empty": func() error {
+			_, err := r.AddIncrements(t.Context(), &anomalyv1.AddIncrementsRequest{})
+			return err
+		},
+		"step: must be a positive multiple of 5s, got 7s": func() error {
+			_, err := r.ReadIncrements(t.Context(), &anomalyv1.ReadIncrementsRequest{
+				Selectors: []string{"up"}, StartTime: timestamppb.New(begin), EndTime: timestamppb.New(begin), Step: durationpb.New(7 * time.Second),
+			})
+			return err
+		},
 		"label: must not be empty": func() error {
-			_, err := r.promQL().ListLabelValues(t.Context(), &anomalyv1.ListLabelValuesRequest{})
+			_, err := r.ListLabelValues(t.Context(), &anomalyv1.ListLabelValuesRequest{})
 			return err
 		},
 	} {
@@ -224,10 +219,10 @@ func TestQueryErrors(t *testing.T) {
 		require.Equal(t, codes.InvalidArgument, status.Code(err), text)
 		require.ErrorContains(t, err, text)
 	}
-	_, err := r.promQL().Query(t.Context(), &anomalyv1.QueryRequest{Query: "up + on() group_left() vector(1) + 2 ^ 3", Timeout: durationpb.New(1)})
+	_, err := r.Query(t.Context(), &anomalyv1.QueryRequest{Query: "up + on() group_left() vector(1) + 2 ^ 3", Timeout: durationpb.New(1)})
 	require.Equal(t, codes.DeadlineExceeded, status.Code(err))
-	r.close()
-	_, err = r.promQL().Query(t.Context(), &anomalyv1.QueryRequest{Query: "up"})
+	require.NoError(t, r.store.Close())
+	_, err = r.Query(t.Context(), &anomalyv1.QueryRequest{Query: "up"})
 	require.Equal(t, codes.Unavailable, status.Code(err))
 }
 
@@ -241,17 +236,11 @@ func TestOversizedResultIsRejected(t *testing.T) {
 	require.Equal(t, []string{"results truncated due to limit"}, got.GetWarnings())
 }
 
-func TestWriteMetricsSkipsDetection(t *testing.T) {
-	r := newHarness(t, nil)
-	b := metricsBatch(t, 1, gauge("red", begin, 7), gauge("late", begin.Add(-1000*time.Hour), 7))
-	got, err := r.promQL().WriteMetrics(t.Context(), &anomalyv1.WriteMetricsRequest{Metrics: b.Payload})
+func TestLedgerBalances(t *testing.T) {
+	r := newHarness(t)
+	r.push(1, gauge("up", begin, 1), gauge("up", begin, 1), gauge("up", begin.Add(time.Hour), 1))
+	l, err := r.GetLedger(t.Context(), &anomalyv1.GetLedgerRequest{})
 	require.NoError(t, err)
-	require.EqualValues(t, 1, got.GetStored())
-	require.EqualValues(t, 1, got.GetRejected())
-	require.Empty(t, r.s.series)
-	response, err := r.promQL().Query(t.Context(), &anomalyv1.QueryRequest{Query: "red"})
-	require.NoError(t, err)
-	require.Equal(t, []float64{7}, response.GetResult().GetSeries()[0].GetValues())
-	_, err = r.promQL().WriteMetrics(t.Context(), &anomalyv1.WriteMetricsRequest{Metrics: []byte("\xff")})
-	require.Equal(t, codes.InvalidArgument, status.Code(err))
+	require.Equal(t, []uint64{3, 1, 1}, []uint64{l.GetReceived(), l.GetStored(), l.GetDuplicates()})
+	require.Equal(t, map[string]uint64{"future_timestamp": 1}, l.GetDiscarded())
 }

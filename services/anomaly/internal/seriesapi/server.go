@@ -1,4 +1,5 @@
-package anomaly
+// Package seriesapi implements the SeriesService on a metric store.
+package seriesapi
 
 import (
 	"context"
@@ -26,16 +27,23 @@ const (
 	maxQueryLength = 100_000
 )
 
-// seriesServer serves PromQL. Handlers hold closeMu to keep the store open.
-type seriesServer struct {
+// Server implements anomalyv1.SeriesServiceServer. It is safe for concurrent use.
+type Server struct {
 	anomalyv1.UnimplementedSeriesServiceServer
-	s *Service
+	store *metricstore.Store
+	now   func() time.Time
 }
 
-func (srv *seriesServer) Query(ctx context.Context, in *anomalyv1.QueryRequest) (*anomalyv1.QueryResponse, error) {
+// New returns a Server. After the store is closed, its reads and writes return UNAVAILABLE.
+func New(store *metricstore.Store, now func() time.Time) *Server {
+	return &Server{store: store, now: now}
+}
+
+// Query implements anomalyv1.SeriesServiceServer.
+func (srv *Server) Query(ctx context.Context, in *anomalyv1.QueryRequest) (*anomalyv1.QueryResponse, error) {
 	var violations rpc.Violations
 	o := srv.options(&violations, in)
-	at := srv.s.deps.Now()
+	at := srv.now()
 	if in.GetTime() != nil {
 		violations.Check("time", in.GetTime().CheckValid())
 		at = in.GetTime().AsTime()
@@ -44,12 +52,13 @@ func (srv *seriesServer) Query(ctx context.Context, in *anomalyv1.QueryRequest) 
 		return nil, err
 	}
 	result, err := srv.run(ctx, o, func(ctx context.Context) (promql.Query, error) {
-		return srv.s.store.InstantQuery(ctx, in.GetQuery(), at, o.lookback)
+		return srv.store.InstantQuery(ctx, in.GetQuery(), at, o.lookback)
 	})
 	return &anomalyv1.QueryResponse{Result: result}, err
 }
 
-func (srv *seriesServer) QueryRange(ctx context.Context, in *anomalyv1.QueryRangeRequest) (*anomalyv1.QueryRangeResponse, error) {
+// QueryRange implements anomalyv1.SeriesServiceServer.
+func (srv *Server) QueryRange(ctx context.Context, in *anomalyv1.QueryRangeRequest) (*anomalyv1.QueryRangeResponse, error) {
 	var violations rpc.Violations
 	o := srv.options(&violations, in)
 	violations.Check("start_time", in.GetStartTime().CheckValid())
@@ -67,7 +76,7 @@ func (srv *seriesServer) QueryRange(ctx context.Context, in *anomalyv1.QueryRang
 		return nil, err
 	}
 	result, err := srv.run(ctx, o, func(ctx context.Context) (promql.Query, error) {
-		return srv.s.store.RangeQuery(ctx, in.GetQuery(), r, o.lookback)
+		return srv.store.RangeQuery(ctx, in.GetQuery(), r, o.lookback)
 	})
 	return &anomalyv1.QueryRangeResponse{Result: result}, err
 }
@@ -78,7 +87,7 @@ type queryOptions struct {
 	limit             int
 }
 
-func (srv *seriesServer) options(violations *rpc.Violations, in interface {
+func (srv *Server) options(violations *rpc.Violations, in interface {
 	GetQuery() string
 	GetTimeout() *durationpb.Duration
 	GetLookback() *durationpb.Duration
@@ -113,12 +122,7 @@ func parseLimit(violations *rpc.Violations, field string, n int32) int {
 }
 
 // run prepares and executes a query.
-func (srv *seriesServer) run(ctx context.Context, o queryOptions, prepare func(context.Context) (promql.Query, error)) (*anomalyv1.QueryResult, error) {
-	done, err := srv.acquire()
-	if err != nil {
-		return nil, err
-	}
-	defer done()
+func (srv *Server) run(ctx context.Context, o queryOptions, prepare func(context.Context) (promql.Query, error)) (*anomalyv1.QueryResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 	query, err := prepare(ctx)
@@ -136,17 +140,7 @@ func (srv *seriesServer) run(ctx context.Context, o queryOptions, prepare func(c
 	return toQueryResult(query.String(), result, o.limit)
 }
 
-// acquire keeps the store open until done is called.
-func (srv *seriesServer) acquire() (done func(), err error) {
-	srv.s.closeMu.RLock()
-	if err := srv.s.Ready(); err != nil {
-		srv.s.closeMu.RUnlock()
-		return nil, status.Error(codes.Unavailable, err.Error())
-	}
-	return srv.s.closeMu.RUnlock, nil
-}
-
-// codeOf maps a PromQL engine error to a gRPC code.
+// codeOf maps an error of the PromQL engine or the store to a gRPC code.
 func codeOf(err error) codes.Code {
 	var (
 		canceled promql.ErrQueryCanceled
@@ -159,7 +153,9 @@ func codeOf(err error) codes.Code {
 		return codes.Canceled
 	case errors.As(err, &timeout), errors.Is(err, context.DeadlineExceeded):
 		return codes.DeadlineExceeded
-	case errors.As(err, &samples):
+	case errors.Is(err, metricstore.ErrClosed):
+		return codes.Unavailable
+	case errors.As(err, &samples), errors.Is(err, metricstore.ErrTooManyValues):
 		return codes.ResourceExhausted
 	case errors.As(err, &storage):
 		return codes.Internal
@@ -168,39 +164,42 @@ func codeOf(err error) codes.Code {
 }
 
 // parseSelection validates the parameters of the series and label endpoints.
-func (srv *seriesServer) parseSelection(in *anomalyv1.Selection, minSelectors int) (metricstore.Selection, error) {
+func (srv *Server) parseSelection(in *anomalyv1.Selection, minSelectors int) (metricstore.Selection, error) {
 	var violations rpc.Violations
 	out := metricstore.Selection{Limit: parseLimit(&violations, "selection.limit", in.GetLimit())}
 	if n := len(in.GetSelectors()); n < minSelectors || n > maxSelectors {
 		violations.Add("selection.selectors", fmt.Sprintf("must have %d to %d entries, got %d", minSelectors, maxSelectors, n))
 	}
 	var err error
-	out.Matchers, err = srv.s.store.ParseSelectors(in.GetSelectors())
+	out.Matchers, err = srv.store.ParseSelectors(in.GetSelectors())
 	violations.Check("selection.selectors", err)
 	out.Start, out.End = parseClosedRange(&violations, in.GetStartTime(), in.GetEndTime())
 	return out, violations.Err()
 }
 
-// parseClosedRange is like parseRange but, as in Prometheus, allows start to equal end.
+// parseClosedRange validates an inclusive range. An unset bound is returned as the zero time.
 func parseClosedRange(violations *rpc.Violations, start, end *timestamppb.Timestamp) (from, to time.Time) {
-	if start != nil && end != nil && start.AsTime().Equal(end.AsTime()) {
-		from, _ = parseRange(violations, start, nil)
-		return from, from
+	if start != nil {
+		violations.Check("start_time", start.CheckValid())
+		from = start.AsTime()
 	}
-	return parseRange(violations, start, end)
+	if end != nil {
+		violations.Check("end_time", end.CheckValid())
+		to = end.AsTime()
+	}
+	if start != nil && end != nil && to.Before(from) {
+		violations.Add("end_time", "must not be before start_time")
+	}
+	return from, to
 }
 
-func (srv *seriesServer) ListSeries(ctx context.Context, in *anomalyv1.ListSeriesRequest) (*anomalyv1.ListSeriesResponse, error) {
-	done, err := srv.acquire()
-	if err != nil {
-		return nil, err
-	}
-	defer done()
+// ListSeries implements anomalyv1.SeriesServiceServer.
+func (srv *Server) ListSeries(ctx context.Context, in *anomalyv1.ListSeriesRequest) (*anomalyv1.ListSeriesResponse, error) {
 	selection, err := srv.parseSelection(in.GetSelection(), 1)
 	if err != nil {
 		return nil, err
 	}
-	found, warnings, err := srv.s.store.Series(ctx, selection)
+	found, warnings, err := srv.store.Series(ctx, selection)
 	if err != nil {
 		return nil, status.Error(codeOf(err), err.Error())
 	}
@@ -211,29 +210,21 @@ func (srv *seriesServer) ListSeries(ctx context.Context, in *anomalyv1.ListSerie
 	return out, nil
 }
 
-func (srv *seriesServer) ListLabelNames(ctx context.Context, in *anomalyv1.ListLabelNamesRequest) (*anomalyv1.ListLabelNamesResponse, error) {
-	done, err := srv.acquire()
-	if err != nil {
-		return nil, err
-	}
-	defer done()
+// ListLabelNames implements anomalyv1.SeriesServiceServer.
+func (srv *Server) ListLabelNames(ctx context.Context, in *anomalyv1.ListLabelNamesRequest) (*anomalyv1.ListLabelNamesResponse, error) {
 	selection, err := srv.parseSelection(in.GetSelection(), 0)
 	if err != nil {
 		return nil, err
 	}
-	names, warnings, err := srv.s.store.LabelNames(ctx, selection)
+	names, warnings, err := srv.store.LabelNames(ctx, selection)
 	if err != nil {
 		return nil, status.Error(codeOf(err), err.Error())
 	}
 	return &anomalyv1.ListLabelNamesResponse{Names: names, Warnings: warnings}, nil
 }
 
-func (srv *seriesServer) ListLabelValues(ctx context.Context, in *anomalyv1.ListLabelValuesRequest) (*anomalyv1.ListLabelValuesResponse, error) {
-	done, err := srv.acquire()
-	if err != nil {
-		return nil, err
-	}
-	defer done()
+// ListLabelValues implements anomalyv1.SeriesServiceServer.
+func (srv *Server) ListLabelValues(ctx context.Context, in *anomalyv1.ListLabelValuesRequest) (*anomalyv1.ListLabelValuesResponse, error) {
 	if in.GetLabel() == "" {
 		return nil, rpc.InvalidArgument("label", "must not be empty")
 	}
@@ -241,40 +232,37 @@ func (srv *seriesServer) ListLabelValues(ctx context.Context, in *anomalyv1.List
 	if err != nil {
 		return nil, err
 	}
-	values, warnings, err := srv.s.store.LabelValues(ctx, in.GetLabel(), selection)
+	values, warnings, err := srv.store.LabelValues(ctx, in.GetLabel(), selection)
 	if err != nil {
 		return nil, status.Error(codeOf(err), err.Error())
 	}
 	return &anomalyv1.ListLabelValuesResponse{Values: values, Warnings: warnings}, nil
 }
 
-func (srv *seriesServer) ListMetadata(_ context.Context, in *anomalyv1.ListMetadataRequest) (*anomalyv1.ListMetadataResponse, error) {
+// ListMetadata implements anomalyv1.SeriesServiceServer.
+func (srv *Server) ListMetadata(ctx context.Context, in *anomalyv1.ListMetadataRequest) (*anomalyv1.ListMetadataResponse, error) {
 	var violations rpc.Violations
 	limit := parseLimit(&violations, "limit", in.GetLimit())
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
 	out := new(anomalyv1.ListMetadataResponse)
-	for _, f := range srv.s.store.Families(in.GetMetric(), limit) {
+	for _, f := range srv.store.Families(ctx, in.GetMetric(), limit) {
 		out.Metrics = append(out.Metrics, &anomalyv1.MetricMetadata{Name: f.Name, Type: string(f.Type), Unit: f.Unit, Help: f.Help})
 	}
 	return out, nil
 }
 
-func (srv *seriesServer) QueryExemplars(ctx context.Context, in *anomalyv1.QueryExemplarsRequest) (*anomalyv1.QueryExemplarsResponse, error) {
-	done, err := srv.acquire()
-	if err != nil {
-		return nil, err
-	}
-	defer done()
+// QueryExemplars implements anomalyv1.SeriesServiceServer.
+func (srv *Server) QueryExemplars(ctx context.Context, in *anomalyv1.QueryExemplarsRequest) (*anomalyv1.QueryExemplarsResponse, error) {
 	var violations rpc.Violations
 	from, to := parseClosedRange(&violations, in.GetStartTime(), in.GetEndTime())
-	query, err := srv.s.store.Parse(in.GetQuery())
+	query, err := srv.store.Parse(in.GetQuery())
 	violations.Check("query", err)
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	found, err := srv.s.store.Exemplars(ctx, query, from, to)
+	found, err := srv.store.Exemplars(ctx, query, from, to)
 	if err != nil {
 		return nil, status.Error(codeOf(err), err.Error())
 	}
@@ -289,25 +277,25 @@ func (srv *seriesServer) QueryExemplars(ctx context.Context, in *anomalyv1.Query
 	return out, nil
 }
 
-func (srv *seriesServer) FormatQuery(_ context.Context, in *anomalyv1.FormatQueryRequest) (*anomalyv1.FormatQueryResponse, error) {
-	expr, err := srv.s.store.Parse(in.GetQuery())
+// FormatQuery implements anomalyv1.SeriesServiceServer.
+func (srv *Server) FormatQuery(_ context.Context, in *anomalyv1.FormatQueryRequest) (*anomalyv1.FormatQueryResponse, error) {
+	expr, err := srv.store.Parse(in.GetQuery())
 	if err != nil {
 		return nil, rpc.InvalidArgument("query", err.Error())
 	}
 	return &anomalyv1.FormatQueryResponse{Query: expr.Pretty(0)}, nil
 }
 
-func (srv *seriesServer) WriteMetrics(ctx context.Context, in *anomalyv1.WriteMetricsRequest) (*anomalyv1.WriteMetricsResponse, error) {
+// WriteMetrics implements anomalyv1.SeriesServiceServer.
+func (srv *Server) WriteMetrics(ctx context.Context, in *anomalyv1.WriteMetricsRequest) (*anomalyv1.WriteMetricsResponse, error) {
 	request := pmetricotlp.NewExportRequest()
 	if err := request.UnmarshalProto(in.GetMetrics()); err != nil {
 		return nil, rpc.InvalidArgument("metrics", err.Error())
 	}
-	stats, err := srv.s.writeTSDB(ctx, request.Metrics(), srv.s.deps.Now())
-	switch {
-	case errors.Is(err, ErrStopped):
+	counts, err := srv.store.Write(ctx, metricstore.Batch{Metrics: request.Metrics(), Received: srv.now()})
+	if err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
-	case err != nil:
-		return nil, status.Error(codes.Internal, err.Error())
 	}
-	return &anomalyv1.WriteMetricsResponse{Stored: uint32(stats.Stored), Rejected: uint32(stats.Late + stats.OverLimit + stats.Invalid)}, nil
+	stored := uint32(counts[metricstore.Stored] + counts[metricstore.Duplicate])
+	return &anomalyv1.WriteMetricsResponse{Stored: stored, Rejected: uint32(request.Metrics().DataPointCount()) - stored}, nil
 }

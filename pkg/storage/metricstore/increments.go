@@ -1,0 +1,229 @@
+package metricstore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/exemplar"
+	"github.com/prometheus/prometheus/model/histogram"
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/model/metadata"
+
+	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/spanseries"
+	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
+	"github.com/triflow/triflow/pkg/storage/metricstore/internal/translate"
+	"github.com/triflow/triflow/pkg/tenant"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+)
+
+const (
+	// These prefixes name the series derived from logs and resources. All others derive from spans.
+	logPrefix, resourcePrefix = "triflow_log_", "triflow_resource_"
+	// maxReadValues limits the increments and buckets that ReadIncrements returns.
+	maxReadValues = 4_000_000
+	// maxBucketIndex covers the range of float64.
+	maxBucketIndex = 1075 << spanseries.Schema
+)
+
+// ErrTooManyValues is returned if the result of ReadIncrements would be too large.
+var ErrTooManyValues = fmt.Errorf("result exceeds the limit of %d values", maxReadValues)
+
+// AddIncrements applies a request durably, unless its sequence has been applied. Any window may be
+// revised at any time. Increments that cannot be stored are counted in the ledger, so the caller
+// should retry after every error.
+func (s *Store) AddIncrements(ctx context.Context, in *anomalyv1.AddIncrementsRequest) error {
+	if err := s.enter(); err != nil {
+		return err
+	}
+	defer s.calls.Done()
+	err := s.update(ctx, delivery{keySequence, in.GetSource(), in.GetSequence()}, func(x *transaction) {
+		if x.tenant != nil {
+			x.rows = x.tenant.derived.Begin(x.batch)
+		}
+		for _, series := range in.GetSeries() {
+			x.addSeries(series)
+		}
+	})
+	if err == nil {
+		err = s.sync()
+	}
+	if err != nil {
+		return fmt.Errorf("add increments: %w", err)
+	}
+	return nil
+}
+
+func (x *transaction) addSeries(in *anomalyv1.IncrementSeries) {
+	c, counts := classSpans, x.ledger.SpanIncrements
+	switch {
+	case strings.HasPrefix(in.GetName(), logPrefix):
+		c, counts = classLogs, x.ledger.LogIncrements
+	case strings.HasPrefix(in.GetName(), resourcePrefix):
+		c, counts = classResources, Counts{} // they describe entities, not items in the ledger
+	}
+	ls := labels.NewBuilder(labels.FromMap(in.GetLabels())).Set(model.MetricNameLabel, in.GetName()).Labels()
+	if outcome := x.admitDerived(c, in, ls); outcome != Stored {
+		counts.add(outcome, len(in.GetIncrements()))
+		return
+	}
+	for _, increment := range in.GetIncrements() {
+		at := increment.GetTime()
+		v, ok := incrementValue(increment)
+		if !ok || at < 0 || at > pointdb.MaxTime || at%eventtime.Step.Milliseconds() != 0 {
+			counts[Invalid]++
+			continue
+		}
+		x.rows.AddIncrement(ls, at, v)
+		counts[Stored]++
+	}
+	for _, e := range in.GetExemplars() {
+		x.addExemplar(ls, exemplar.Exemplar{Labels: labels.FromMap(e.GetLabels()), Value: e.GetValue(), Ts: e.GetTime()})
+	}
+}
+
+// admitDerived returns Stored if the series may be written, and otherwise the reason.
+func (x *transaction) admitDerived(c class, in *anomalyv1.IncrementSeries, ls labels.Labels) Outcome {
+	switch {
+	case x.tenant == nil:
+		return TenantLimit
+	case in.GetName() == "":
+		return Invalid
+	case len(in.GetIncrements()) == 0 || x.activeStream(ls.Hash()) != nil:
+		return Stored
+	case x.admit(ls.Hash(), c, cmp.Or(ls.Get(spanseries.Service), ls.Get(spanseries.Client)), in.GetName(), 1) == nil:
+		return SeriesLimit
+	}
+	m := metadata.Metadata{Type: model.MetricTypeCounter}
+	if in.GetIncrements()[0].GetDistribution() != nil {
+		m.Type = model.MetricTypeHistogram
+	}
+	x.tenant.setFamily(in.GetName(), m)
+	return Stored
+}
+
+// incrementValue converts an increment and reports whether it is valid. The result aliases it.
+func incrementValue(in *anomalyv1.Increment) (pointdb.Value, bool) {
+	d := in.GetDistribution()
+	if d == nil {
+		return pointdb.Value{F: in.GetCount()}, translate.Finite(in.GetCount())
+	}
+	h := &histogram.FloatHistogram{
+		Schema: spanseries.Schema, Count: in.GetCount(), Sum: d.GetSum(), ZeroCount: d.GetZeroCount(), PositiveBuckets: d.GetBucketCounts(),
+	}
+	if len(d.GetBucketIndexes()) != len(h.PositiveBuckets) {
+		return pointdb.Value{}, false
+	}
+	var next int32 // the index after the last span
+	for i, index := range d.GetBucketIndexes() {
+		if i > 0 && index < next || index < -maxBucketIndex || index > maxBucketIndex || !translate.Finite(h.PositiveBuckets[i]) {
+			return pointdb.Value{}, false
+		}
+		if i == 0 || index > next {
+			h.PositiveSpans = append(h.PositiveSpans, histogram.Span{Offset: index - next})
+		}
+		h.PositiveSpans[len(h.PositiveSpans)-1].Length++
+		next = index + 1
+	}
+	return pointdb.Value{H: h}, translate.Finite(h.Count + h.Sum + h.ZeroCount)
+}
+
+// IncrementQuery selects the windows that end in (Start, End] of the series that match any of the
+// matcher sets. Equality matchers use an index.
+type IncrementQuery struct {
+	Matchers   [][]*labels.Matcher
+	Start, End time.Time
+	// Step is the length of the returned intervals, which are aligned to the Unix epoch. If it is
+	// zero, each series has one increment, at the time of its last increase. Zero and multiples of
+	// 5 minutes, 1 hour or 6 hours are served from rollups.
+	Step time.Duration
+}
+
+// ReadIncrements returns the exact increases of the series written by AddIncrements, sorted by
+// labels. It omits series and intervals without an increase, and may fail with ErrTooManyValues.
+func (s *Store) ReadIncrements(ctx context.Context, q IncrementQuery) (found []*anomalyv1.IncrementSeries, err error) {
+	if err := s.enter(); err != nil {
+		return nil, err
+	}
+	defer s.calls.Done()
+	t := s.tenant(tenant.FromContext(ctx))
+	if t == nil {
+		return nil, nil
+	}
+	r, err := t.derived.NewReader()
+	if err != nil {
+		return nil, fmt.Errorf("read increments: %w", err)
+	}
+	defer func() { err = errors.Join(err, r.Close()) }()
+	values := 0
+	for _, series := range t.derived.Select(q.Matchers...) {
+		increments := sumIntervals(r, series, q)
+		for _, increment := range increments {
+			values += 1 + len(increment.GetDistribution().GetBucketCounts())
+		}
+		switch {
+		case ctx.Err() != nil:
+			return nil, ctx.Err()
+		case values > maxReadValues:
+			return nil, ErrTooManyValues
+		case len(increments) > 0:
+			out := describeSeries(r, series, q)
+			out.Increments = increments
+			found = append(found, out)
+		}
+	}
+	return found, nil
+}
+
+func describeSeries(r *pointdb.Reader, s pointdb.Series, q IncrementQuery) *anomalyv1.IncrementSeries {
+	out := &anomalyv1.IncrementSeries{Name: s.Labels.Get(model.MetricNameLabel), Labels: s.Labels.Map()}
+	delete(out.Labels, model.MetricNameLabel)
+	if q.Step == 0 {
+		for first := range r.Points(s, q.Start.UnixMilli(), q.End.UnixMilli(), 1) {
+			out.FirstTime, out.UpdateTime = first.Time, s.Modified
+			break
+		}
+	}
+	return out
+}
+
+func sumIntervals(r *pointdb.Reader, s pointdb.Series, q IncrementQuery) (sums []*anomalyv1.Increment) {
+	var sum pointdb.Point
+	step := q.Step.Milliseconds()
+	for p := range r.Points(s, q.Start.UnixMilli(), q.End.UnixMilli(), step) {
+		if step > 0 {
+			if p.Time = pointdb.IntervalEnd(p.Time, step); p.Time != sum.Time && sum.Count() > 0 {
+				sums, sum = append(sums, toIncrement(sum)), pointdb.Point{}
+			}
+		}
+		sum.Time = p.Time
+		sum.Add(p.Value)
+	}
+	if sum.Count() > 0 {
+		sums = append(sums, toIncrement(sum))
+	}
+	return sums
+}
+
+func toIncrement(p pointdb.Point) *anomalyv1.Increment {
+	out := &anomalyv1.Increment{Time: p.Time, Count: p.Count()}
+	if p.H == nil {
+		return out
+	}
+	h := p.H.Compact(0)
+	indexes, next := make([]int32, 0, len(h.PositiveBuckets)), int32(0)
+	for _, span := range h.PositiveSpans {
+		next += span.Offset
+		for range span.Length {
+			indexes = append(indexes, next)
+			next++
+		}
+	}
+	out.Distribution = &anomalyv1.Distribution{Sum: h.Sum, ZeroCount: h.ZeroCount, BucketIndexes: indexes, BucketCounts: h.PositiveBuckets}
+	return out
+}

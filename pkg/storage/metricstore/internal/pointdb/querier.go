@@ -1,0 +1,98 @@
+package pointdb
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/storage"
+	"github.com/prometheus/prometheus/tsdb/chunkenc"
+	"github.com/prometheus/prometheus/util/annotations"
+)
+
+// Querier implements storage.Queryable. Results are always sorted. The querier and its iterators
+// must be used by one goroutine at a time.
+func (t *Table) Querier(mint, maxt int64) (storage.Querier, error) {
+	r, err := t.NewReader()
+	if err != nil {
+		return nil, err
+	}
+	return querier{r, clamp(mint), clamp(maxt)}, nil
+}
+
+func clamp(t int64) int64 { return min(max(t, -window), MaxTime) }
+
+type querier struct {
+	*Reader
+	mint, maxt int64
+}
+
+func (q querier) Select(ctx context.Context, _ bool, hints *storage.SelectHints, matchers ...*labels.Matcher) storage.SeriesSet {
+	if hints != nil {
+		q.mint, q.maxt = clamp(hints.Start), clamp(hints.End)
+	}
+	var found []storage.Series
+	for _, s := range q.table.Select(matchers) {
+		if ctx.Err() == nil && q.hasSamples(s) {
+			found = append(found, &storage.SeriesEntry{Lset: s.Labels, SampleIteratorFn: func(chunkenc.Iterator) chunkenc.Iterator {
+				return &iterator{reader: q.Reader, series: s, mint: q.mint, maxt: q.maxt, at: never, previous: never}
+			}})
+		}
+	}
+	if err := cmp.Or(ctx.Err(), q.err); err != nil {
+		return storage.ErrSeriesSet(err)
+	}
+	return NewSeriesSet(found)
+}
+
+// hasSamples reports whether s exists during the querier's range.
+func (q querier) hasSamples(s Series) bool {
+	margin := int64(idleLimit)
+	if s.kind == kindSample {
+		margin = 0
+	}
+	for p := range q.Points(s, q.mint-margin-1, q.maxt+margin, 1) {
+		return leadTime(p) <= q.maxt
+	}
+	return false
+}
+
+func (q querier) LabelNames(ctx context.Context, _ *storage.LabelHints, matchers ...*labels.Matcher) ([]string, annotations.Annotations, error) {
+	return q.distinct(ctx, matchers, func(l labels.Label) (string, bool) { return l.Name, true })
+}
+
+func (q querier) LabelValues(ctx context.Context, name string, _ *storage.LabelHints, matchers ...*labels.Matcher) ([]string, annotations.Annotations, error) {
+	return q.distinct(ctx, matchers, func(l labels.Label) (string, bool) { return l.Value, l.Name == name })
+}
+
+// distinct returns the sorted strings that pick selects from the labels of the matching series.
+func (q querier) distinct(ctx context.Context, matchers []*labels.Matcher, pick func(labels.Label) (string, bool)) ([]string, annotations.Annotations, error) {
+	found := map[string]bool{}
+	for _, s := range q.table.Select(matchers) {
+		s.Labels.Range(func(l labels.Label) {
+			if text, ok := pick(l); ok && !found[text] && ctx.Err() == nil && q.hasSamples(s) {
+				found[text] = true
+			}
+		})
+	}
+	return slices.Sorted(maps.Keys(found)), nil, cmp.Or(ctx.Err(), q.err)
+}
+
+// NewSeriesSet returns a set that yields the given series.
+func NewSeriesSet(series []storage.Series) storage.SeriesSet { return &seriesSet{series: series} }
+
+type seriesSet struct {
+	series []storage.Series
+	next   int
+}
+
+func (s *seriesSet) Next() bool {
+	s.next++
+	return s.next <= len(s.series)
+}
+
+func (s *seriesSet) At() storage.Series              { return s.series[s.next-1] }
+func (*seriesSet) Err() error                        { return nil }
+func (*seriesSet) Warnings() annotations.Annotations { return nil }

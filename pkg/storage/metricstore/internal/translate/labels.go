@@ -1,0 +1,161 @@
+package translate
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/otlptranslator"
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/model/metadata"
+	"go.opentelemetry.io/collector/pdata/pcommon"
+	"go.opentelemetry.io/collector/pdata/pmetric"
+
+	"github.com/triflow/triflow/pkg/truncate"
+)
+
+const (
+	// StreamLabel holds a hash of the parts of a stream's identity that its other labels may omit,
+	// such as the unit, the original attribute keys and truncated values.
+	StreamLabel = "otel_stream_id"
+
+	scopePrefix = "otel_scope_"
+	// maxAttributes limits the attributes of a point, as SDKs do by default.
+	maxAttributes = 128
+	// maxTextBytes limits a label name or value.
+	maxTextBytes = 2048
+)
+
+// Name returns the Prometheus name of the point's metric, or "" if it has no valid one.
+func (p *Point) Name() string {
+	if p.name == "" {
+		typ, _ := metricType(p.metric)
+		namer := otlptranslator.MetricNamer{WithMetricSuffixes: true}
+		if name, err := namer.Build(otlptranslator.Metric{Name: p.metric.Name(), Unit: p.metric.Unit(), Type: typ}); err == nil {
+			p.name = name
+		}
+	}
+	return p.name
+}
+
+// Metadata returns the type, unit and description of the point's metric.
+func (p *Point) Metadata() metadata.Metadata {
+	var namer otlptranslator.UnitNamer
+	_, typ := metricType(p.metric)
+	return metadata.Metadata{Type: typ, Unit: namer.Build(p.metric.Unit()), Help: clip(p.metric.Description())}
+}
+
+func metricType(m pmetric.Metric) (otlptranslator.MetricType, model.MetricType) {
+	switch m.Type() {
+	case pmetric.MetricTypeSum:
+		if m.Sum().IsMonotonic() {
+			return otlptranslator.MetricTypeMonotonicCounter, model.MetricTypeCounter
+		}
+		return otlptranslator.MetricTypeNonMonotonicCounter, model.MetricTypeGauge
+	case pmetric.MetricTypeHistogram:
+		return otlptranslator.MetricTypeHistogram, model.MetricTypeHistogram
+	case pmetric.MetricTypeExponentialHistogram:
+		return otlptranslator.MetricTypeExponentialHistogram, model.MetricTypeHistogram
+	case pmetric.MetricTypeSummary:
+		return otlptranslator.MetricTypeSummary, model.MetricTypeSummary
+	}
+	return otlptranslator.MetricTypeGauge, model.MetricTypeGauge
+}
+
+// Labels returns the label set of each element of Values.
+func (p *Point) Labels() []labels.Labels {
+	b := p.commonLabels()
+	boundLabel, suffix := p.boundLabel()
+	b.Set(model.MetricNameLabel, p.Name()+suffix)
+	if boundLabel == "" {
+		return []labels.Labels{b.Labels()}
+	}
+	all := make([]labels.Labels, 0, len(p.Values))
+	for _, bound := range p.bounds {
+		all = append(all, b.Set(boundLabel, strconv.FormatFloat(bound, 'f', -1, 64)).Labels())
+	}
+	b.Del(boundLabel)
+	for _, suffix := range []string{"_count", "_sum"}[:len(p.Values)-len(p.bounds)] {
+		all = append(all, b.Set(model.MetricNameLabel, p.Name()+suffix).Labels())
+	}
+	return all
+}
+
+// boundLabel returns the label that holds the bounds, if any, and the suffix of its metric name.
+func (p *Point) boundLabel() (name, suffix string) {
+	switch p.metric.Type() {
+	case pmetric.MetricTypeHistogram:
+		return model.BucketLabel, "_bucket"
+	case pmetric.MetricTypeSummary:
+		return model.QuantileLabel, ""
+	}
+	return "", ""
+}
+
+// commonLabels combines the resource, the scope and the point's attributes, which take precedence.
+func (p *Point) commonLabels() *labels.Builder {
+	b := labels.NewBuilder(p.Resource.seriesLabels())
+	scope, _ := attributeLabels(p.scope.Attributes(), func(name string) string { return scopePrefix + name })
+	for _, l := range scope[:min(len(scope), maxPromoted)] {
+		b.Set(l.Name, l.Value)
+	}
+	b.Set(scopePrefix+"name", clip(p.scope.Name())).Set(scopePrefix+"version", clip(p.scope.Version()))
+	own, lossy := attributeLabels(p.attributes, p.labelName)
+	for _, l := range own {
+		lossy = lossy || p.Resource.seriesLabels().Has(l.Name)
+		b.Set(l.Name, l.Value)
+	}
+	id := mix(p.descriptor, hashKeys(p.attributes))
+	if lossy {
+		id = mix(mix(id, p.Resource.ID), hashMap(p.attributes))
+	}
+	return b.Set(StreamLabel, formatHash(id))
+}
+
+// labelName renames a point attribute that would replace a label with a defined meaning.
+func (p *Point) labelName(name string) string {
+	if bound, _ := p.boundLabel(); name == bound ||
+		name == model.JobLabel && p.Resource.attribute("service.name") != "" ||
+		name == model.InstanceLabel && p.Resource.attribute("service.instance.id") != "" {
+		return model.ExportedLabelPrefix + name
+	}
+	return name
+}
+
+// attributeLabels converts attributes to labels sorted by name. The values of keys that map to the
+// same name are joined with ";" in key order. lossy is set if any were joined or truncated.
+func attributeLabels(attributes pcommon.Map, rename func(string) string) (ls []labels.Label, lossy bool) {
+	type attribute struct{ name, key, value string }
+	sorted := make([]attribute, 0, attributes.Len())
+	for key, v := range attributes.All() {
+		sorted = append(sorted, attribute{rename(normalize(key)), key, v.AsString()})
+	}
+	slices.SortFunc(sorted, func(a, b attribute) int {
+		return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.key, b.key), cmp.Compare(a.value, b.value))
+	})
+	for _, a := range sorted {
+		if last := len(ls) - 1; last >= 0 && ls[last].Name == a.name {
+			a.value, ls, lossy = ls[last].Value+";"+a.value, ls[:last], true
+		}
+		ls = append(ls, labels.Label{Name: a.name, Value: clip(a.value)})
+		lossy = lossy || len(a.value) > maxTextBytes
+	}
+	return ls, lossy
+}
+
+// normalize converts an attribute key to a label name that is not reserved.
+func normalize(key string) string {
+	namer := otlptranslator.LabelNamer{UnderscoreLabelSanitization: true, PreserveMultipleUnderscores: true} //nolint:staticcheck // Prometheus's default
+	name, err := namer.Build(clip(key))
+	if err != nil { // the key has no ASCII letter or digit, but PromQL can quote it
+		return cmp.Or(clip(key), "key_")
+	}
+	switch name {
+	case model.MetricNameLabel, model.MetricTypeLabel, model.MetricUnitLabel, StreamLabel, resourceLabel:
+		return model.ExportedLabelPrefix + name
+	}
+	return name
+}
+
+func clip(s string) string { return truncate.Valid(s, maxTextBytes) }

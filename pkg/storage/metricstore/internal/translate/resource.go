@@ -1,0 +1,126 @@
+package translate
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
+	"go.opentelemetry.io/collector/pdata/pcommon"
+
+	"github.com/triflow/triflow/pkg/entity"
+)
+
+const (
+	// TargetInfo is the metric whose labels are the attributes of a resource.
+	TargetInfo = "target_info"
+	// resourceLabel holds the hash of all attributes of a resource.
+	resourceLabel = "otel_resource_id"
+	// Limits on the resource attributes that are copied to every series.
+	maxPromoted, maxPromotedBytes = 40, 256
+)
+
+// Resource is the resource of a point.
+type Resource struct {
+	// ID is a hash of all attributes.
+	ID uint64
+	// HasInfo is set if the resource has attributes other than those in job and instance.
+	HasInfo bool
+
+	attributes pcommon.Map
+	firstScope string
+	service    string        // empty until first used
+	labels     labels.Labels // empty until first used
+}
+
+func newResource(attributes pcommon.Map) *Resource {
+	r := &Resource{ID: hashMap(attributes), attributes: attributes}
+	for key, v := range attributes.All() {
+		if v.Str() == "" || len(v.Str()) > maxPromotedBytes || key != "service.name" && key != "service.namespace" && key != "service.instance.id" {
+			r.HasInfo = true
+		}
+	}
+	return r
+}
+
+func (r *Resource) attribute(key string) string {
+	if v, ok := r.attributes.Get(key); ok {
+		return v.AsString()
+	}
+	return ""
+}
+
+// Service returns the ID of the resource's service.
+func (r *Resource) Service() string {
+	if r.service == "" {
+		r.service = entity.FromAttributes(func(key string) string {
+			if key == entity.ScopeName {
+				return r.firstScope
+			}
+			return r.attribute(key)
+		}).Service.ID()
+	}
+	return r.service
+}
+
+// InfoLabels returns the labels of the resource's TargetInfo series.
+func (r *Resource) InfoLabels() labels.Labels {
+	all, _ := attributeLabels(r.attributes, resourceLabelName)
+	return r.withIdentity(all[:min(len(all), maxAttributes)]).Set(model.MetricNameLabel, TargetInfo).Labels()
+}
+
+// seriesLabels returns the labels that the resource contributes to each of its series.
+func (r *Resource) seriesLabels() labels.Labels {
+	if r.labels.IsEmpty() {
+		all, _ := attributeLabels(r.attributes, resourceLabelName)
+		all = slices.DeleteFunc(all, func(l labels.Label) bool { return len(l.Value) > maxPromotedBytes || descriptive(l.Name) })
+		slices.SortStableFunc(all, func(a, b labels.Label) int { return rank(a.Name) - rank(b.Name) })
+		r.labels = r.withIdentity(all[:min(len(all), maxPromoted)]).Labels()
+	}
+	return r.labels
+}
+
+// withIdentity adds job, instance and resourceLabel. Without service.instance.id, instance is made
+// unique to the resource, because a join with TargetInfo fails if two resources share it.
+func (r *Resource) withIdentity(ls []labels.Label) *labels.Builder {
+	b := labels.NewBuilder(labels.New(ls...))
+	job, instance := r.attribute("service.name"), clip(r.attribute("service.instance.id"))
+	if namespace := r.attribute("service.namespace"); job != "" && namespace != "" {
+		job = namespace + "/" + job
+	}
+	if r.HasInfo {
+		b.Set(resourceLabel, formatHash(r.ID))
+		if instance == "" {
+			instance = strings.TrimPrefix(clip(entity.FromAttributes(r.attribute).Instance)+"@"+formatHash(r.ID), "@")
+		}
+	}
+	return b.Set(model.JobLabel, clip(job)).Set(model.InstanceLabel, instance)
+}
+
+func resourceLabelName(name string) string {
+	switch name {
+	case model.JobLabel, model.InstanceLabel, model.BucketLabel, model.QuantileLabel:
+		return model.ExportedLabelPrefix + name
+	}
+	return name
+}
+
+// descriptive reports whether a resource attribute is rarely used to select or group series, and
+// therefore appears only in TargetInfo.
+func descriptive(name string) bool {
+	return strings.Contains(name, "_annotation") || hasPrefix(name,
+		"telemetry_", "os_", "process_command", "process_runtime_", "process_executable_path",
+		"host_arch", "host_cpu_", "host_ip", "host_mac", "container_command")
+}
+
+// rank orders the attributes that name an entity before the others.
+func rank(name string) int {
+	if !strings.Contains(name, "_label") && hasPrefix(name, "service_", "deployment_", "k8s_", "host_", "container_", "process_", "cloud_") {
+		return 0
+	}
+	return 1
+}
+
+func hasPrefix(s string, prefixes ...string) bool {
+	return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(s, p) })
+}

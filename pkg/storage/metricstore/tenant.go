@@ -1,0 +1,153 @@
+package metricstore
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/prometheus/prometheus/model/metadata"
+
+	"github.com/triflow/triflow/pkg/storage/codec"
+	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
+)
+
+const (
+	// maxTenants limits the tenants with stored data. Points of further ones are discarded.
+	maxTenants = 1024
+	// maxTSDBs limits the tenants with a TSDB, each of which has a fixed cost in memory and files.
+	// The samples of further tenants are stored in Pebble.
+	maxTSDBs = 64
+	// maxFamilies limits the metadata of a tenant.
+	maxFamilies = 20_000
+)
+
+// A Pebble key consists of one of these bytes, the tenant, and a suffix.
+const (
+	keyTenant    = 't'
+	keyLedger    = 'l'
+	keyPosition  = 'p' // + sender
+	keySequence  = 'q' // + source
+	keyExemplars = 'x' // + slot
+	keyDerived   = 'd' // + pointdb key
+	keyPoints    = 'o' // + pointdb key
+)
+
+func tenantKey(kind byte, tenant string) []byte {
+	return slices.Clip(codec.AppendBytes([]byte{kind}, tenant))
+}
+
+// tenantStore holds the data of one tenant.
+type tenantStore struct {
+	name    string
+	samples *sampleDB      // in-order gauges and cumulative points
+	points  *pointdb.Table // other OTLP points
+	derived *pointdb.Table // increments
+
+	// Guarded by Store.writeMu.
+	streams   map[uint64]*stream
+	lastWrite int64  // wall time in Unix ms
+	exemplars uint64 // number written
+
+	mu       sync.Mutex // guards families
+	families map[string]metadata.Metadata
+}
+
+// tenant returns nil if the tenant has no data.
+func (s *Store) tenant(name string) *tenantStore {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.tenants[name]
+}
+
+func (s *Store) allTenants() []*tenantStore {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Values(s.tenants))
+}
+
+// tenantForWrite creates the tenant if necessary. It returns nil if there are too many.
+func (s *Store) tenantForWrite(name string) (*tenantStore, error) {
+	if t := s.tenant(name); t != nil || len(s.allTenants()) >= maxTenants {
+		return t, nil
+	}
+	return s.openTenant(name)
+}
+
+func (s *Store) openTenant(name string) (t *tenantStore, err error) {
+	dir := filepath.Join(s.opts.Dir, "tsdb", fmt.Sprintf("%.16x", sha256.Sum256([]byte(name))))
+	t = &tenantStore{
+		name: name, samples: newSampleDB(dir, s.opts),
+		streams: map[uint64]*stream{}, families: map[string]metadata.Metadata{},
+	}
+	if t.points, err = pointdb.Open(s.kv, tenantKey(keyPoints, name)); err != nil {
+		return nil, err
+	}
+	if t.derived, err = pointdb.Open(s.kv, tenantKey(keyDerived, name)); err != nil {
+		return nil, err
+	}
+	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
+		if err := t.samples.reopen(); err != nil {
+			return nil, err
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.tenants[name] = t
+	return t, nil
+}
+
+func (s *Store) loadTenants() error {
+	it, err := s.kv.NewIter(&pebble.IterOptions{LowerBound: []byte{keyTenant}, UpperBound: []byte{keyTenant + 1}})
+	if err != nil {
+		return err
+	}
+	for it.First(); it.Valid(); it.Next() {
+		key, state := codec.Reader{Buf: it.Key()[1:]}, codec.Reader{Buf: it.Value()}
+		t, err := s.openTenant(string(key.Bytes()))
+		if err != nil {
+			return errors.Join(err, it.Close())
+		}
+		t.lastWrite, t.exemplars = state.Varint(), state.Uvarint()
+	}
+	return it.Close()
+}
+
+// save adds the state that loadTenants reads to a batch.
+func (t *tenantStore) save(batch *pebble.Batch) error {
+	return batch.Set(tenantKey(keyTenant, t.name), binary.AppendUvarint(binary.AppendVarint(nil, t.lastWrite), t.exemplars), nil)
+}
+
+func (t *tenantStore) setFamily(name string, m metadata.Metadata) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if _, known := t.families[name]; known || len(t.families) < maxFamilies {
+		t.families[name] = m
+	}
+}
+
+// prepareTSDB creates the tenant's TSDB if there is room for it, or repairs it after a failure.
+func (s *Store) prepareTSDB(t *tenantStore) error {
+	if t.samples.damaged.Load() {
+		return t.samples.reopen()
+	}
+	if t.samples.db.Load() != nil {
+		return nil
+	}
+	open := 0
+	for _, other := range s.allTenants() {
+		if other.samples.db.Load() != nil {
+			open++
+		}
+	}
+	if open >= maxTSDBs {
+		return nil
+	}
+	return t.samples.open()
+}

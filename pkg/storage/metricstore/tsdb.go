@@ -1,0 +1,204 @@
+package metricstore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/oklog/ulid/v2"
+	"github.com/prometheus/prometheus/storage"
+	"github.com/prometheus/prometheus/tsdb"
+	"github.com/prometheus/prometheus/tsdb/chunks"
+	"github.com/prometheus/prometheus/util/compression"
+
+	"github.com/triflow/triflow/pkg/storage/diskspace"
+)
+
+const maxBlockDuration = 31 * 24 * time.Hour
+
+var (
+	errBusy    = errors.New("TSDB cannot be closed during a query or compaction")
+	errDamaged = errors.New("TSDB could not be reopened after a failed write")
+)
+
+// sampleDB is the Prometheus TSDB of one tenant. It is opened and closed under Store.writeMu.
+type sampleDB struct {
+	dir  string
+	opts Options
+
+	inUse sync.RWMutex            // read-locked by queriers and compaction
+	db    atomic.Pointer[tsdb.DB] // nil until the first sample
+	// damaged is set after a failed commit, which may leave a partial record in the WAL. Replay
+	// would discard everything appended after it, so the TSDB must be reopened first.
+	damaged    atomic.Bool
+	maxBytes   atomic.Int64
+	lastAppend atomic.Int64 // wall time in Unix ms
+}
+
+func newSampleDB(dir string, o Options) *sampleDB {
+	d := &sampleDB{dir: dir, opts: o}
+	d.maxBytes.Store(o.MaxBytes)
+	d.lastAppend.Store(o.Now().UnixMilli())
+	return d
+}
+
+func (d *sampleDB) open() error {
+	volume := diskspace.Stat(d.opts.Dir)
+	o := tsdb.DefaultOptions()
+	o.BlocksToDelete = d.expiredBlocks
+	o.MaxBlockDuration = max(o.MinBlockDuration, min(d.opts.Retention/10, maxBlockDuration).Milliseconds())
+	o.WALCompression = compression.Snappy
+	o.WALSegmentSize = int(volume.LimitFileBytes(32 << 20))
+	o.MaxBlockChunkSegmentSize = volume.LimitFileBytes(8 << 20) // preallocated
+	o.HeadChunksWriteBufferSize = chunks.MinWriteBufferSize
+	o.StripeSize = 1 << 8 // there is only one writer
+	// The TSDB's own maintenance panics on a full disk, so the store runs it after checking.
+	o.BlockReloadInterval = math.MaxInt64
+	db, err := tsdb.Open(d.dir, d.opts.Log, nil, o, nil)
+	if err != nil {
+		return err
+	}
+	db.DisableCompactions()
+	d.db.Store(db)
+	d.damaged.Store(false)
+	return nil
+}
+
+// close fails with errBusy instead of waiting, which would block the writes of all tenants.
+func (d *sampleDB) close() error {
+	if !d.inUse.TryLock() {
+		return errBusy
+	}
+	defer d.inUse.Unlock()
+	if db := d.db.Swap(nil); db != nil {
+		return db.Close()
+	}
+	return nil
+}
+
+// reopen repairs the WAL and deletes expired blocks. Like close, it may fail with errBusy.
+func (d *sampleDB) reopen() error {
+	if !d.inUse.TryLock() {
+		return errBusy
+	}
+	defer d.inUse.Unlock()
+	d.damaged.Store(true)
+	if db := d.db.Swap(nil); db != nil {
+		if err := db.Close(); err != nil {
+			d.opts.Log.Warn("failed to close the TSDB before reopening it", "error", err)
+		}
+	}
+	return d.open()
+}
+
+// Querier implements storage.Queryable.
+func (d *sampleDB) Querier(mint, maxt int64) (q storage.Querier, err error) {
+	d.inUse.RLock()
+	switch db := d.db.Load(); {
+	case db != nil:
+		q, err = db.Querier(mint, maxt)
+	case d.damaged.Load():
+		err = errDamaged
+	default:
+		q = storage.NoopQuerier()
+	}
+	if err != nil {
+		d.inUse.RUnlock()
+		return nil, err
+	}
+	return releasingQuerier{q, d.inUse.RUnlock}, nil
+}
+
+// compact writes full chunks and completed blocks to disk, and deletes expired blocks if it does.
+func (d *sampleDB) compact(ctx context.Context) error {
+	d.inUse.RLock()
+	defer d.inUse.RUnlock()
+	db := d.db.Load()
+	if db == nil || d.damaged.Load() {
+		return nil
+	}
+	db.ForceHeadMMap()
+	return db.Compact(ctx)
+}
+
+// trimIdle frees the head and the expired blocks of a TSDB that no longer receives samples, which
+// compact does not do. The caller holds Store.writeMu.
+func (d *sampleDB) trimIdle(now time.Time) error {
+	db := d.db.Load()
+	if db == nil || d.lastAppend.Load() >= now.Add(-activePeriod).UnixMilli() {
+		return nil
+	}
+	if head := db.Head(); head.NumSeries() > 0 && head.MinTime() <= head.MaxTime() {
+		if err := diskspace.CheckWritable(d.dir); err != nil {
+			return err
+		}
+		return db.CompactHead(tsdb.NewRangeHead(head, head.MinTime(), head.MaxTime()))
+	}
+	if len(d.expiredBlocks(db.Blocks())) > 0 {
+		return d.reopen()
+	}
+	return nil
+}
+
+func (d *sampleDB) sizeBytes() (size int64) {
+	if db := d.db.Load(); db != nil {
+		size = db.Head().Size()
+		for _, b := range db.Blocks() {
+			size += b.Size()
+		}
+	}
+	return size
+}
+
+// expiredBlocks applies retention by the time at which blocks were written. The TSDB's default
+// compares timestamps, so live data would delete a recording of the past.
+func (d *sampleDB) expiredBlocks(blocks []*tsdb.Block) map[ulid.ULID]struct{} {
+	var size int64
+	if db := d.db.Load(); db != nil {
+		size = db.Head().Size()
+	}
+	replaced := map[ulid.ULID]struct{}{}
+	for _, b := range blocks {
+		for _, parent := range b.Meta().Compaction.Parents {
+			replaced[parent.ULID] = struct{}{}
+		}
+	}
+	expired := map[ulid.ULID]struct{}{}
+	cutoff := d.opts.Now().Add(-d.opts.Retention).UnixMilli()
+	newestFirst := func(a, b *tsdb.Block) int { return cmp.Compare(b.MaxTime(), a.MaxTime()) }
+	for _, b := range slices.SortedFunc(slices.Values(blocks), newestFirst) {
+		meta := b.Meta()
+		if _, ok := replaced[meta.ULID]; ok {
+			continue // the TSDB deletes it
+		}
+		recent := slices.ContainsFunc(meta.Compaction.Sources, func(id ulid.ULID) bool { return int64(id.Time()) >= cutoff })
+		if size += b.Size(); !recent || meta.Compaction.Deletable || size > d.maxBytes.Load() {
+			expired[meta.ULID] = struct{}{}
+		}
+	}
+	return expired
+}
+
+// warnHandler drops the TSDB's verbose log records below warning level.
+type warnHandler struct{ slog.Handler }
+
+// Enabled implements slog.Handler.
+func (h warnHandler) Enabled(ctx context.Context, l slog.Level) bool {
+	return l >= slog.LevelWarn && h.Handler.Enabled(ctx, l)
+}
+
+// WithAttrs implements slog.Handler.
+func (h warnHandler) WithAttrs(a []slog.Attr) slog.Handler {
+	return warnHandler{h.Handler.WithAttrs(a)}
+}
+
+// WithGroup implements slog.Handler.
+func (h warnHandler) WithGroup(name string) slog.Handler {
+	return warnHandler{h.Handler.WithGroup(name)}
+}

@@ -1,0 +1,56 @@
+package seriesapi
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/collector/pdata/pmetric"
+	metricsv1 "go.opentelemetry.io/proto/otlp/metrics/v1"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/triflow/triflow/pkg/storage/metricstore"
+)
+
+var begin = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+
+type harness struct {
+	*Server
+	t *testing.T
+}
+
+func newHarness(t *testing.T) harness {
+	store, err := metricstore.Open(metricstore.Options{
+		Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Retention: 24 * time.Hour, MaxBytes: 1 << 30, MaxSeries: 100,
+	})
+	require.NoError(t, err)
+	t.Cleanup(func() { store.Close() })
+	return harness{New(store, func() time.Time { return begin }), t}
+}
+
+// push writes metrics of the service "pay".
+func (h harness) push(position uint64, metrics ...*metricsv1.Metric) {
+	payload, err := proto.Marshal(&metricsv1.MetricsData{ResourceMetrics: []*metricsv1.ResourceMetrics{{ScopeMetrics: []*metricsv1.ScopeMetrics{{Metrics: metrics}}}}})
+	require.NoError(h.t, err)
+	request, err := new(pmetric.ProtoUnmarshaler).UnmarshalMetrics(payload)
+	require.NoError(h.t, err)
+	request.ResourceMetrics().At(0).Resource().Attributes().PutStr("service.name", "pay")
+	_, err = h.store.Write(h.t.Context(), metricstore.Batch{Metrics: request, Received: begin, Sender: "a", Position: position})
+	require.NoError(h.t, err)
+}
+
+func gauge(name string, at time.Time, value float64) *metricsv1.Metric {
+	return &metricsv1.Metric{Name: name, Data: &metricsv1.Metric_Gauge{Gauge: &metricsv1.Gauge{DataPoints: []*metricsv1.NumberDataPoint{
+		{TimeUnixNano: uint64(at.UnixNano()), Value: &metricsv1.NumberDataPoint_AsDouble{AsDouble: value}},
+	}}}}
+}
+
+func counter(name string, at time.Time, value int64) *metricsv1.Metric {
+	return &metricsv1.Metric{Name: name, Data: &metricsv1.Metric_Sum{Sum: &metricsv1.Sum{
+		IsMonotonic: true, AggregationTemporality: metricsv1.AggregationTemporality_AGGREGATION_TEMPORALITY_CUMULATIVE,
+		DataPoints: []*metricsv1.NumberDataPoint{
+			{TimeUnixNano: uint64(at.UnixNano()), Value: &metricsv1.NumberDataPoint_AsInt{AsInt: value}},
+		},
+	}}}
+}
