@@ -28,13 +28,19 @@ type Program struct {
 // Start runs the binary at path with env added to the current environment. The caller must call
 // Stop or Kill.
 func Start(path string, env []string, args ...string) (*Program, error) {
-	p := &Program{cmd: exec.CommandContext(context.Background(), path, args...), output: output{changed: make(chan struct{})}, exited: make(chan struct{})}
+	cmd := exec.CommandContext(context.Background(), path, args...)
 	// Tests run many processes at once, so move the rarely used listeners off their default ports.
-	p.cmd.Env = append(append(os.Environ(), "TRIFLOW_SAMPLING_REMOTE_GRPC=127.0.0.1:0", "TRIFLOW_SAMPLING_REMOTE_HTTP=127.0.0.1:0",
+	cmd.Env = append(append(os.Environ(), "TRIFLOW_SAMPLING_REMOTE_GRPC=127.0.0.1:0", "TRIFLOW_SAMPLING_REMOTE_HTTP=127.0.0.1:0",
 		"TRIFLOW_SAMPLING_OPAMP=127.0.0.1:0"), env...)
+	return StartCommand(cmd)
+}
+
+// StartCommand is like Start for a prepared command, whose output it captures.
+func StartCommand(cmd *exec.Cmd) (*Program, error) {
+	p := &Program{cmd: cmd, output: output{changed: make(chan struct{})}, exited: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr = &p.output, &p.output
 	if err := p.cmd.Start(); err != nil {
-		return nil, fmt.Errorf("start %s: %w", path, err)
+		return nil, fmt.Errorf("start %s: %w", cmd.Path, err)
 	}
 	go func() {
 		defer close(p.exited)

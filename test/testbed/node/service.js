@@ -1,0 +1,36 @@
+// Code shared by the Node.js services. None of them imports OpenTelemetry.
+const os = require("node:os");
+const express = require("express");
+const pino = require("pino");
+
+// The instrumentation exports every record, so no local copy is needed.
+const log = pino(pino.destination(os.devNull));
+
+class UpstreamError extends Error {}
+
+// Returns the JSON response of another service, or null for status 404.
+async function call(url, options) {
+  const response = await fetch(url, { signal: AbortSignal.timeout(20_000), ...options });
+  const body = await response.text();
+  if (response.status === 404) return null;
+  if (!response.ok) throw new UpstreamError(`upstream returned status ${response.status}`);
+  return JSON.parse(body);
+}
+
+// Serves the routes that addRoutes registers on an unused port, and prints the URL.
+function serve(addRoutes) {
+  const app = express();
+  app.use(express.json());
+  addRoutes(app);
+  app.use((err, req, res, _next) => {
+    log.error({ err }, "request failed");
+    res.status(500).json({ error: err.message });
+  });
+  const server = app.listen(0, "127.0.0.1", () => {
+    console.log(`listening on http://127.0.0.1:${server.address().port}`);
+  });
+  // Closing idle connections would race with the load balancer's next request.
+  server.keepAliveTimeout = 0;
+}
+
+module.exports = { call, log, serve };
