@@ -5,6 +5,7 @@ BIN       := $(CURDIR)/.bin
 CONDA     := $(BIN)/conda
 WEB       := gateway/web
 WEB_DEPS  := $(WEB)/node_modules/.package-lock.json
+TESTBED   := test/testbed
 BUF       := tools/node_modules/.bin/buf
 BUF_DEPS  := tools/node_modules/.package-lock.json
 MODULES   := . sdk test
@@ -33,6 +34,11 @@ help: ## List the targets
 .PHONY: run
 run: build ## Run all services with the demo shop (DATA=dir keeps the data)
 	@exec $(BIN)/triflow all --demo $(if $(DATA),--data "$(DATA)")
+
+.PHONY: testbed
+testbed: testbed-packages build ## Run Triflow with real Node.js and Go services under load (DURATION=1h RECORD=dir)
+	go -C $(TESTBED) build -o $(BIN)/testbed ./cmd/testbed
+	@exec $(BIN)/testbed $(if $(DURATION),-duration $(DURATION)) $(if $(RECORD),-record "$(RECORD)")
 
 .PHONY: build
 build: web ## Build .bin/triflow with the web UI embedded
@@ -87,7 +93,7 @@ test-go: build $(BIN)/gotestsum ## Run only the Go part of make test
 	$(GO_TEST) unit
 
 .PHONY: test-integration
-test-integration: apt-packages conda-packages build $(BIN)/gotestsum ## Run Consul, Redis, Kubernetes, browser, crash, consensus and model tests
+test-integration: apt-packages conda-packages testbed-packages build $(BIN)/gotestsum ## Run Consul, Redis, Kubernetes, browser, testbed, crash, consensus and model tests
 	$(GO_TEST) integration
 
 .PHONY: check-models
@@ -187,7 +193,7 @@ $(BIN)/golangci-lint: tools/golangci/go.mod tools/golangci/go.sum
 	npm --prefix $* ci --no-audit --no-fund
 	@touch $@
 
-# The next two targets only warn if they cannot install something. The tests that need it then fail
+# The next three targets only warn if they cannot install something. The tests that need it then fail
 # in CI and are skipped elsewhere (see internal/testenv).
 
 # Each entry is a package name, or program:package if the two differ.
@@ -199,6 +205,12 @@ apt-packages:
 	install="apt-get install -y --no-install-recommends fonts-dejavu-core$$missing"; \
 	test "$$(id -u)" = 0 && apt-get update -q && DEBIAN_FRONTEND=noninteractive $$install || \
 		echo "warning: packages are missing; run: sudo $$install"
+
+# Debian does not put initdb on PATH.
+INITDB := $(lastword initdb $(wildcard /usr/lib/postgresql/*/bin/initdb))
+.PHONY: testbed-packages
+testbed-packages: $(TESTBED)/node/node_modules/.package-lock.json
+	@$(MAKE) --no-print-directory apt-packages APT_PACKAGES='redis-server $(INITDB):postgresql'
 
 # Debian 12 lacks these packages or has versions that are too old.
 CONDA_PACKAGES := consul=1.7.3 etcd=3.4.16 kubernetes-client=1.34.3 kubernetes-server=1.34.3 tilt=0.36.3
