@@ -28,7 +28,7 @@ func (p *tracePrinter) bottlenecks(traces []*recording.Trace) {
 			if span == tree.None {
 				return "(idle)"
 			}
-			return traces[i].Frame(span).String()
+			return traces[i].PathLabel(span)
 		})
 	}
 	all := totals.List()

@@ -84,7 +84,7 @@ func (p *tracePrinter) trace(t *recording.Trace) {
 	p.table("critical path", "START\tDURATION\tSHARE\tSPAN", len(path.Segments), func(i int) string {
 		s, name := path.Segments[i], "(idle)"
 		if s.Span != tree.None {
-			name = t.Frame(s.Span).String()
+			name = t.PathLabel(s.Span)
 		}
 		fraction := 100 * float64(s.End-s.Start) / float64(t.Tree.End-t.Tree.Start)
 		if s.Warning != 0 {

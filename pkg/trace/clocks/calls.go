@@ -39,17 +39,31 @@ func (t *Trace) calls(estimator *skew.Estimator, now time.Time) iter.Seq[*call] 
 			if !ok || !serverOK {
 				continue
 			}
-			from, to := &t.Spans[parent], &t.Spans[i]
-			c.Sent, c.Received = from.Start, to.Start
-			// A failed client may have stopped waiting before the response.
-			if to.Kind == tree.Server && from.Kind == tree.Client && !from.Error {
-				c.Replied, c.Returned = to.End, from.End
-			}
+			c.setTimes(&t.Spans[parent], &t.Spans[i])
 			if left--; !yield(&c) || left == 0 {
 				return
 			}
 		}
 	}
+}
+
+// setTimes records the times of a call, widened so that imprecise timestamps cannot imply skew.
+func (c *call) setTimes(client, server *tree.Span) {
+	c.Sent, c.Received = client.Start, server.Start+truncation(server)
+	// A failed client may have stopped waiting before the response.
+	if server.Kind == tree.Server && client.Kind == tree.Client && !client.Error && !client.Failed {
+		// Replied must not precede Received, so the server's truncation is added on both sides.
+		c.Replied = tree.EarliestReply(server.Start, server.End) + truncation(server)
+		c.Returned = client.End + truncation(client) + truncation(server)
+	}
+}
+
+// truncation returns the nanoseconds by which the timestamps of s may be early.
+func truncation(s *tree.Span) uint64 {
+	if tree.Truncated(s.Start, s.End) {
+		return uint64(time.Millisecond)
+	}
+	return 0
 }
 
 // Observe feeds the cross-host calls of t to the estimator.

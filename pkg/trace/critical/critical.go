@@ -13,7 +13,12 @@
 //   - At the start of a top-level span without such a link, it guesses: of the trees that started
 //     earlier, it continues in the one that ends last.
 //
-// A child that outlives its parent is therefore on the path only if it leads to the end of the
+// Real timestamps are imprecise. A child that ends slightly after its parent (tree.EndsWithin) or
+// after the start of the next child still counts as awaited, and the walk looks through middleware
+// spans that end before their descendants. After a client timeout, it descends into the spans that
+// the server was running at that time.
+//
+// Any other child that outlives its parent is on the path only if it leads to the end of the
 // trace. To tolerate clock skew, spans are clipped to their parent's start, and server spans to
 // their client's end. Segments that rest on incomplete data carry a Warning.
 //
@@ -56,6 +61,7 @@ func Find(t *tree.Tree, links []order.Link, guessed ...int32) Path {
 	w.run()
 	slices.Reverse(w.segments)
 	w.warnDetached()
+	w.warnOmitted()
 	return Path{Segments: w.segments, Clipped: w.clipped}
 }
 
@@ -65,7 +71,8 @@ type walk struct {
 	segments []Segment // latest first
 	clipped  int
 
-	queue [][]int32 // remaining children per span by ascending end; built lazily
+	candidates []candidates // per span; built lazily
+	visited    []bool
 	// guess accumulates warnings that apply to all earlier segments.
 	guess Warning
 	// message is the enclosing consumer span that its producer may not have awaited, or tree.None.
@@ -73,50 +80,52 @@ type walk struct {
 }
 
 func newWalk(t *tree.Tree, links []order.Link, guessed []int32) *walk {
-	return &walk{timeline: newTimeline(t, links, guessed), queue: make([][]int32, len(t.Spans)), message: tree.None}
+	n := len(t.Spans)
+	return &walk{timeline: newTimeline(t, links, guessed), candidates: make([]candidates, n), visited: make([]bool, n), message: tree.None}
 }
 
 func (w *walk) run() {
-	at, now := w.enter(w.tree.End, tree.None)
-	for at != tree.None {
-		if c := w.waitedFor(at, now); c != tree.None {
+	at, now := w.enter(w.addOverrun(), tree.None)
+	// next is the span that the walk has just left, or at if it has just descended.
+	for next, descended := at, false; at != tree.None; {
+		w.visited[at] = true
+		c := tree.None
+		if descended {
+			c = w.runningAt(at, now)
+		}
+		if c == tree.None {
+			c = w.waitedFor(at, next, now)
+		}
+		if descended = c != tree.None; descended {
 			now = w.addSelfTime(at, w.until[c], now)
 			if w.message == tree.None && w.consumesFrom(c, at) {
 				w.message = c
 			}
-			at = c
+			at, next = c, c
 			continue
 		}
-		now = w.addSelfTime(at, min(w.from[at], now), now)
+		now, next = w.addSelfTime(at, min(w.from[at], now), now), at
 		at, now = w.leave(at, now)
 	}
-	w.add(Segment{Span: tree.None, Start: w.tree.Start, End: now, Warning: Skewed}) // covers spans that start before their parent
+	lead := Segment{Span: tree.None, Start: w.tree.Start, End: now} // covers spans that start before their parent
+	if now-w.tree.Start > w.tree.RoundingError(w.tree.Order[0]) {
+		lead.Warning = Skewed
+	}
+	w.add(lead)
 }
 
-// waitedFor returns the child of i that ended last at or before now. Ties go to the earliest start.
-func (w *walk) waitedFor(i int32, now uint64) int32 {
-	q := w.queue[i]
-	if q == nil {
-		q = append(make([]int32, 0, len(w.tree.Children(i))), w.tree.Children(i)...)
-		slices.SortFunc(q, func(x, y int32) int {
-			return cmp.Or(cmp.Compare(w.until[x], w.until[y]), w.compareStarts(y, x))
-		})
-	}
-	found := tree.None
-	for len(q) > 0 && found == tree.None {
-		c := q[len(q)-1]
-		q = q[:len(q)-1]
-		if w.until[c] <= now && w.from[c] < w.until[c] {
-			found = c
-		}
-	}
-	w.queue[i] = q
-	return found
+// addOverrun covers the time by which an awaited span outlasts the rest of the trace, and returns
+// the time at which the walk starts.
+func (w *walk) addOverrun() uint64 {
+	t := w.tree
+	end := w.end(w.last[w.best[len(w.best)-1]])
+	last := t.Order[slices.IndexFunc(t.Order, func(i int32) bool { return t.Spans[i].End == t.End })]
+	return w.addSelfTime(last, max(end, t.Spans[last].Start), t.End)
 }
 
 // leave moves from the start of i to its cause or, failing that, to another tree.
 func (w *walk) leave(i int32, now uint64) (int32, uint64) {
-	if w.from[i] > w.tree.Spans[i].Start {
+	if w.clippedStart(i) > 0 {
 		w.clipped++
 	}
 	if w.message == i {
@@ -155,7 +164,7 @@ func (w *walk) resumeAt(i int32, now uint64) (int32, uint64) {
 	return i, w.add(Segment{Span: tree.None, Start: min(w.end(i), now), End: now, Warning: w.warnings[i] & Unmeasured})
 }
 
-// addSelfTime attributes [from, to) to span i and returns from.
+// addSelfTime attributes [from, to) to span i and returns the path's new start.
 func (w *walk) addSelfTime(i int32, from, to uint64) uint64 {
 	warnings := w.warnings[i] &^ Unmeasured
 	if since, ok := w.unmeasuredSince[i]; ok && since < to {

@@ -14,7 +14,8 @@ import (
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
-const base = 1_000_000
+// base is not a whole millisecond, so that timestamps count as precise.
+const base = 1_000_500
 
 // span returns a span with times relative to base.
 func span(n, parent uint64, kind tree.Kind, start, end uint64) tree.Span {
@@ -283,22 +284,7 @@ func TestPathCoversTrace(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		spans := rapid.SliceOfN(anySpan(), 1, 14).Draw(t, "spans")
 		tr, p := find(spans)
-		if tr.Start == tr.End {
-			require.Empty(t, p.Segments)
-			return
-		}
-		require.NotEmpty(t, p.Segments)
-		at := tr.Start
-		for _, s := range p.Segments {
-			require.Equal(t, at, s.Start)
-			require.Less(t, s.Start, s.End)
-			if s.Span != tree.None {
-				require.LessOrEqual(t, tr.Spans[s.Span].Start, s.Start)
-				require.GreaterOrEqual(t, tr.Spans[s.Span].End, s.End)
-			}
-			at = s.End
-		}
-		require.Equal(t, tr.End, at)
+		requireCovers(t, tr, p)
 	})
 }
 

@@ -108,7 +108,12 @@ func (r *reference) run() {
 			continue
 		}
 		if c := r.pick(func(i int32) bool { return r.tree.Parent[i] == at && r.from(i) < r.until(i) && r.until(i) == now }, nil); c != tree.None {
-			at = c
+			for c != tree.None { // a server that outlives its client may be in the middle of a call
+				at = c
+				c = r.pick(func(i int32) bool {
+					return r.tree.Parent[i] == at && r.from(i) < now && now <= r.until(i) && r.until(i) <= r.end(at)
+				}, nil)
+			}
 			continue
 		}
 		if r.from(at) == now {

@@ -13,9 +13,13 @@ type timeline struct {
 	tree            *tree.Tree
 	positions       []tree.Position
 	from            []uint64         // start, clipped to the parent's start
+	to              []uint64         // end, without the overrun of an awaited span
 	until           []uint64         // end as seen by the parent
 	warnings        []Warning        // per span
 	unmeasuredSince map[int32]uint64 // by parent: earliest start of a child without a valid duration
+
+	waiter   []int32           // result of findWaiter per span
+	indirect map[int32][]int32 // by waiter: the spans that are not its children
 
 	causes map[int32][]int32 // linked predecessors per span
 	rank   []int32           // pre-order position
@@ -35,6 +39,7 @@ func newTimeline(t *tree.Tree, links []order.Link, guessed []int32) timeline {
 	s := timeline{
 		tree: t, positions: t.Positions(), from: times[:n], until: times[n : 2*n], treeStart: times[2*n:], warnings: make([]Warning, n),
 		top: indexes[:n], last: indexes[n : 2*n], rank: indexes[2*n:], linked: make([]bool, n),
+		to: make([]uint64, n), waiter: make([]int32, n), indirect: make(map[int32][]int32),
 	}
 	for _, i := range guessed {
 		s.warnings[i] = Skewed
@@ -69,16 +74,9 @@ func (ti *timeline) addTree(top, rank int32) int32 {
 		for _, c := range slices.Backward(t.Children(i)) {
 			stack = append(stack, c)
 		}
-		span := &t.Spans[i]
-		ti.top[i], ti.from[i], ti.until[i], ti.rank[i] = top, span.Start, span.End, rank
-		if p := t.Parent[i]; p != tree.None {
-			ti.warnings[i] |= ti.warnings[p]
-			ti.from[i] = max(span.Start, ti.from[p])
-			if span.Kind == tree.Server && t.Spans[p].Kind == tree.Client && t.Timed(p) {
-				ti.until[i] = min(span.End, t.Spans[p].End)
-			}
-		}
-		if !t.Timed(i) {
+		ti.top[i], ti.rank[i] = top, rank
+		ti.clip(i)
+		if !t.Timed(i) || t.Background(i) {
 			continue
 		}
 		if ti.misplaced(i) {
@@ -94,12 +92,43 @@ func (ti *timeline) addTree(top, rank int32) int32 {
 	return rank
 }
 
+// clip computes the interval of span i. Its ancestors must already be clipped.
+func (ti *timeline) clip(i int32) {
+	t := ti.tree
+	span, p, waiter := &t.Spans[i], t.Parent[i], findWaiter(t, i)
+	ti.from[i], ti.to[i], ti.waiter[i] = span.Start, span.End, waiter
+	if p != tree.None {
+		ti.warnings[i] |= ti.warnings[p]
+		ti.from[i] = max(span.Start, ti.from[p])
+	}
+	if waiter != tree.None {
+		ti.to[i] = min(span.End, ti.to[waiter])
+		ti.from[i] = min(ti.from[i], ti.end(waiter))
+		if waiter != p {
+			ti.indirect[waiter] = append(ti.indirect[waiter], i)
+		}
+	}
+	ti.until[i] = ti.to[i]
+	if t.Serves(i) && t.Timed(p) {
+		ti.until[i] = min(span.End, ti.to[p])
+	}
+}
+
+// clippedStart returns the time by which span i starts before an ancestor, or 0 if rounding
+// explains it.
+func (ti *timeline) clippedStart(i int32) uint64 {
+	if start := ti.tree.Spans[i].Start; ti.from[i] > start+ti.tree.RoundingError(i) {
+		return ti.from[i] - start
+	}
+	return 0
+}
+
 // misplaced reports whether more than a tenth of span i was clipped, which indicates skew. Small
 // overruns are normal, and a server that takes longer than its client indicates a timeout instead.
 func (ti *timeline) misplaced(i int32) bool {
 	duration, p := ti.tree.Duration(i), ti.tree.Parent[i]
-	out := ti.from[i] - ti.tree.Spans[i].Start
-	if p != tree.None && duration <= ti.tree.Duration(p) {
+	out := ti.clippedStart(i)
+	if p != tree.None && duration <= ti.tree.Duration(p) && ti.waiter[i] == tree.None && !ti.tree.Abandoned(i) {
 		out += ti.tree.Spans[i].End - ti.until[i]
 	}
 	return duration > 0 && out > duration/10
@@ -169,11 +198,14 @@ func (ti *timeline) consumesFrom(i, parent int32) bool {
 }
 
 // end returns the end of span i, no earlier than its clipped start.
-func (ti *timeline) end(i int32) uint64 { return max(ti.tree.Spans[i].End, ti.from[i]) }
+func (ti *timeline) end(i int32) uint64 { return max(ti.to[i], ti.from[i]) }
 
 // cause returns the most recently active of i's parent and linked spans, or tree.None.
 func (ti *timeline) cause(i int32, now uint64) int32 {
-	best := ti.tree.Parent[i]
+	best := ti.waiter[i]
+	if best == tree.None {
+		best = ti.tree.Parent[i]
+	}
 	for best != tree.None && !ti.tree.Timed(best) {
 		best = ti.tree.Parent[best]
 	}
@@ -223,7 +255,7 @@ func (ti *timeline) byEnd(top int32) []int32 {
 	for stack := []int32{top}; len(stack) > 0; {
 		i := stack[len(stack)-1]
 		stack = append(stack[:len(stack)-1], ti.tree.Children(i)...)
-		if ti.tree.Timed(i) {
+		if ti.tree.Timed(i) && !ti.tree.Background(i) {
 			all = append(all, i)
 		}
 	}

@@ -25,11 +25,13 @@ const (
 	Unmeasured
 	// Unawaited means that a consumer ran during its producer, which may not have waited for it.
 	Unawaited
+	// Overlapping means that the timestamps do not show whether an overlapping span was awaited.
+	Overlapping
 )
 
 var reasons = [...]string{
 	"missing parent span", "unlinked root spans", "parent cycle", "clock skew",
-	"invalid span duration", "message may be asynchronous",
+	"invalid span duration", "message may be asynchronous", "overlapping span may or may not be awaited",
 }
 
 // String returns the reasons separated by semicolons.
@@ -139,6 +141,9 @@ func (p Path) Warnings(t *tree.Tree) []string {
 	}
 	if union&Unawaited != 0 {
 		warnings = append(warnings, "a message on the path may be asynchronous")
+	}
+	if union&Overlapping != 0 {
+		warnings = append(warnings, "an overlapping span may or may not have been awaited")
 	}
 	return warnings
 }

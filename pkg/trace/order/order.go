@@ -13,6 +13,9 @@
 //     never joins it.
 //   - A linked span's start precedes the start of the linking span. Messages count as links.
 //
+// The rules allow for imprecise instrumentation: a child that ends slightly after its parent joins
+// it (tree.EndsWithin), and siblings that overlap only by the rounding of a start time are ordered.
+//
 // Timestamps alone do not order other spans. A span without an end never ends, and one without a
 // start starts with its parent.
 //
@@ -156,6 +159,7 @@ func (o *Order) addSiblings(siblings []int32, findings []tree.FindingKind) []int
 	}
 	for k, i := range siblings {
 		o.rank[i] = int32(k)
+		o.trimOverlap(i, siblings[k+1:])
 	}
 	return siblings
 }
@@ -170,11 +174,10 @@ func (o *Order) correctTimes(i int32, finding tree.FindingKind) {
 	from, to := o.moment(i, s.Start), o.moment(i, s.End)
 	clock := o.clock(i)
 	by := -int64(clock.Ahead)
-	within := finding == 0 && p != tree.None && s.Kind == tree.Server && o.tree.Spans[p].Kind == tree.Client &&
-		o.to[p] != never && to-from <= o.to[p]-o.from[p]
+	within := finding == 0 && o.tree.Serves(i) && !o.tree.Abandoned(i) && o.to[p] != never && to-from <= o.to[p]-o.from[p]
 	if within {
 		first, last := o.from[p]-from, o.to[p]-to
-		if minShift := min(max(0, first), last); minShift != 0 {
+		if minShift := min(max(0, first), last); minShift != 0 && !o.imprecise(i, minShift) {
 			o.Moved = append(o.Moved, Move{Span: i, By: minShift})
 		}
 		by = min(max(by, first), last)
@@ -191,6 +194,9 @@ func (o *Order) correctTimes(i int32, finding tree.FindingKind) {
 	case finding == tree.NoEnd || finding == tree.NegativeDuration:
 		to = never
 	}
+	if finding == 0 && o.awaited(i) {
+		within, to = true, min(to, o.to[p])
+	}
 	o.from[i] = max(from, earliest)
 	o.to[i] = max(to, o.from[i])
 	if o.clocks == nil {
@@ -201,7 +207,7 @@ func (o *Order) correctTimes(i int32, finding tree.FindingKind) {
 		o.late[i] += int64(clock.Uncertainty)
 	}
 	if within {
-		o.late[i] = min(o.late[i], o.to[p])
+		o.late[i] = max(min(o.late[i], o.to[p]), o.to[i])
 	}
 }
 

@@ -77,7 +77,7 @@ func (o *Order) nextRun(siblings []int32) (n int, shape Shape) {
 		from, to := o.from[c]+uncertainty, o.to[c]-uncertainty
 		if k > 0 {
 			shape = max(shape, Concurrent)
-			if from < running && begun <= to {
+			if from+int64(o.tree.RoundingError(c)) < running && begun+int64(o.tree.RoundingError(c)) <= to {
 				shape = Parallel
 			}
 		}

@@ -5,12 +5,14 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/trace/clocks"
 	"github.com/triflow/triflow/pkg/trace/critical"
 	"github.com/triflow/triflow/pkg/trace/flame"
 	"github.com/triflow/triflow/pkg/trace/order"
+	"github.com/triflow/triflow/pkg/trace/spanclass"
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
@@ -35,6 +37,9 @@ type Span struct {
 	otlp.Span
 	Request *otlp.Traces
 	Service string
+
+	serviceID string
+	instance  uint32
 }
 
 // Operation returns the span name.
@@ -43,6 +48,14 @@ func (s *Span) Operation() string { return s.Request.Text(s.Name) }
 // Frame returns the service and operation of span i.
 func (t *Trace) Frame(i int32) flame.Frame {
 	return flame.Frame{Service: t.Spans[i].Service, Operation: t.Spans[i].Operation()}
+}
+
+// PathLabel describes the self time of span i on the critical path.
+func (t *Trace) PathLabel(i int32) string {
+	if callee := t.Tree.Callee(i); callee != tree.None {
+		return t.Frame(i).String() + " (network or queueing to " + t.Spans[callee].Service + ")"
+	}
+	return t.Frame(i).String()
 }
 
 // Linked yields the IDs of the spans in this trace that span i links to.
@@ -88,22 +101,24 @@ func (t *Trace) message(i int32) string {
 	})
 }
 
-// Traces groups the spans into traces sorted by start. Of spans with the same ID, kind and service,
-// it keeps the one that ends last.
+// Traces groups the spans into traces sorted by start. Of spans with the same ID, kind, service and
+// instance, it keeps the one that ends last.
 func (r *Recording) Traces() []*Trace {
 	type name struct {
-		trace   id.Trace
-		span    id.Span
-		kind    uint8
-		service string
+		trace    id.Trace
+		span     id.Span
+		kind     uint8
+		service  string
+		instance uint32
 	}
 	traces := make(map[id.Trace]*Trace)
 	seen := make(map[name]int)
 	var all []*Trace
+	var entities entity.Cache
 	for _, request := range r.Requests {
-		services := make([]string, len(request.Resources))
-		for i := range services {
-			services[i] = request.Service(int32(i))
+		resources := make([]*entity.Resolved, len(request.Resources))
+		for i := range resources {
+			resources[i] = entities.Resolve(&request.Groups, int32(i))
 		}
 		for _, s := range request.Spans {
 			t := traces[s.Trace]
@@ -111,8 +126,9 @@ func (r *Recording) Traces() []*Trace {
 				t = &Trace{ID: s.Trace}
 				traces[s.Trace], all = t, append(all, t)
 			}
-			span := Span{s, request, services[s.Resource]}
-			key := name{s.Trace, s.ID, s.Kind, span.Service}
+			from := resources[s.Resource]
+			span := Span{s, request, from.Service.Name, from.ServiceID, spanclass.Instance(request, &s, from.Instance)}
+			key := name{s.Trace, s.ID, s.Kind, span.serviceID, span.instance}
 			at, duplicate := seen[key]
 			switch {
 			case !duplicate:
@@ -138,14 +154,16 @@ func (t *Trace) build() {
 	spans := make([]tree.Span, len(t.Spans))
 	for i := range t.Spans {
 		s := &t.Spans[i]
-		number, known := services[s.Service]
+		number, known := services[s.serviceID]
 		if !known {
 			number = int32(len(services))
-			services[s.Service] = number
+			services[s.serviceID] = number
 		}
+		class := spanclass.Classify(s.Request, &s.Span)
 		spans[i] = tree.Span{
 			ID: s.ID, Parent: s.Parent, Start: s.Start, End: s.End,
 			Service: number, Kind: tree.Kind(s.Kind), Error: s.Status == otlp.StatusError,
+			Instance: s.instance, Failed: class.Failed(), Connect: class.Role == spanclass.Connect,
 		}
 	}
 	t.Tree = new(tree.Builder).Build(spans)

@@ -9,7 +9,7 @@ type attributes struct {
 	broker, destination, template, operation []byte
 	rpcStatus                                []byte
 
-	port, socketPort, httpStatus, grpcStatus int
+	port, socketPort, httpStatus, grpcStatus, errorCode int
 
 	httpMethod, rpcMethod, temporary bool
 }
@@ -43,6 +43,8 @@ func (a *attributes) add(key []byte, v otlp.Value) {
 		a.httpMethod = true
 	case "http.response.status_code", "http.status_code":
 		a.httpStatus = max(a.httpStatus, number(v))
+	case "error.type":
+		a.errorCode = number(v)
 	case "rpc.method", "rpc.system", "rpc.system.name":
 		a.rpcMethod = true
 	case "rpc.grpc.status_code":

@@ -1,5 +1,17 @@
 package spanclass
 
+import "github.com/triflow/triflow/pkg/otlp"
+
+// MayLackResponse is a fast prefilter for the outcome NoResponse. False positives of the key filter
+// make it miss about 1% of operations, so code that counts errors must call Classify.
+func MayLackResponse(keys *otlp.KeyFilter) bool {
+	if *keys == (otlp.KeyFilter{}) { // not built
+		return true
+	}
+	return (keys.MayContain("http.request.method") || keys.MayContain("http.method")) &&
+		!keys.MayContain("http.response.status_code") && !keys.MayContain("http.status_code")
+}
+
 // outcome refines the outcome that the status of a client span implies.
 func (a *attributes) outcome(status Outcome) Outcome {
 	switch {
@@ -9,6 +21,8 @@ func (a *attributes) outcome(status Outcome) Outcome {
 		return grpcOutcome(grpcCode(a.rpcStatus), status)
 	case a.httpStatus != 0:
 		return httpOutcome(a.httpStatus, status)
+	case a.errorCode/100 == 4 && a.dbSystem == nil && a.broker == nil: // error.type holds the HTTP status
+		return httpOutcome(a.errorCode, status)
 	case a.expectsHTTPStatus():
 		return NoResponse
 	}

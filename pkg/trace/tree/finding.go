@@ -17,7 +17,7 @@ const (
 	SeveralRoots
 	// Cycle marks a member of a parent cycle. Other is the member at which it was cut.
 	Cycle
-	// StartsBeforeParent marks a span that starts before its parent, Other.
+	// StartsBeforeParent marks a span that starts before its parent, Other, by more than rounding.
 	StartsBeforeParent
 	// NegativeDuration marks a span that ends before it starts.
 	NegativeDuration
@@ -46,7 +46,7 @@ func (b *Builder) checkParents() {
 	for i := range t.Spans {
 		s, at := &t.Spans[i], int32(i)
 		switch p := t.Parent[i]; {
-		case p != None && t.Timed(at) && t.Timed(p) && s.Start < t.Spans[p].Start:
+		case p != None && t.Timed(at) && t.Timed(p) && s.Start < t.Spans[p].Start && t.Spans[p].Start-s.Start > t.RoundingError(at):
 			t.Findings = append(t.Findings, Finding{
 				Kind: StartsBeforeParent, Span: at, Other: p, By: toDuration(t.Spans[p].Start - s.Start),
 			})

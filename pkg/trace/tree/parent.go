@@ -48,6 +48,9 @@ func (b *Builder) parent(i int32) int32 {
 		}
 		if p.Service == s.Service {
 			r += 2
+			if p.Instance == s.Instance {
+				r += 2
+			}
 		}
 		if r > rank {
 			best, rank = k.span, r

@@ -7,12 +7,12 @@
 //   - A parent cycle is cut at the member with the earliest start and then the lowest ID, which
 //     becomes a top. Spans without timestamps sort last.
 //   - If a client and a server span share an ID, as in Zipkin, the server is the client's child.
-//     Other children attach to the span from their own service, or else to the server. Any other
-//     self-reference is a cycle of length one.
+//     Other children attach to the span from their own instance or service, or else to the server.
+//     Any other self-reference is a cycle of length one.
 //   - Negative durations become zero. Spans without timestamps do not affect the trace's bounds.
 //
-// Spans are identified by ID, kind and service. Callers should remove duplicates; otherwise all are
-// kept and children attach to the earliest.
+// Spans are identified by ID, kind, service and instance. Callers should remove duplicates;
+// otherwise all are kept and children attach to the earliest.
 //
 // Build takes O(n log n), does not recurse and does not allocate in steady state.
 package tree
@@ -50,9 +50,14 @@ type Span struct {
 	Start, End uint64
 	// Service is an opaque identifier chosen by the caller.
 	Service int32
-	Kind    Kind
+	// Instance is an opaque identifier of the replica. It may be 0 unless Tree.Ambiguous is set.
+	Instance uint32
+	Kind     Kind
 	// Error reports an error status.
 	Error bool
+	// Failed reports a call that counts as an error, and Connect a wait for a connection. See
+	// package spanclass.
+	Failed, Connect bool
 }
 
 // None is the null span index.
@@ -74,8 +79,10 @@ type Tree struct {
 	Cycles [][]int32
 	// Findings is sorted by span, following Order.
 	Findings []Finding
-	// Start and End enclose all timed spans, or are 0 if there are none.
+	// Start and End enclose all timed spans except Background ones, or are 0 if there are none.
 	Start, End uint64
+	// Ambiguous reports that several spans have the same ID, kind and service.
+	Ambiguous bool
 
 	first  []int32 // first[i]:first[i+1] bounds the children of i in child
 	child  []int32
@@ -117,6 +124,7 @@ func (b *Builder) Build(spans []Span) *Tree {
 	}
 	b.sanitizeTimes()
 	b.sort()
+	t.excludeBackground()
 	for i := range t.Spans {
 		t.Parent = append(t.Parent, b.parent(int32(i)))
 	}
@@ -162,6 +170,12 @@ func (b *Builder) sort() {
 		b.byStart = append(b.byStart, keyed{s.startKey(), int32(i)})
 	}
 	slices.SortFunc(b.byID, b.compareKeyed)
+	for k := 1; k < len(b.byID); k++ {
+		if x, y := b.byID[k-1], b.byID[k]; x.key == y.key {
+			p, q := &t.Spans[x.span], &t.Spans[y.span]
+			t.Ambiguous = t.Ambiguous || p.Kind == q.Kind && p.Service == q.Service
+		}
+	}
 	slices.SortFunc(b.byStart, b.compareKeyed)
 	for _, k := range b.byStart {
 		t.Order = append(t.Order, k.span)
@@ -192,7 +206,7 @@ func (b *Builder) compareID(x, y int32) int {
 		return c
 	}
 	return cmp.Or(cmp.Compare(p.Kind, q.Kind), cmp.Compare(p.Service, q.Service), cmp.Compare(p.Start, q.Start),
-		cmp.Compare(p.End, q.End), cmp.Compare(number(p.Parent), number(q.Parent)))
+		cmp.Compare(p.End, q.End), cmp.Compare(number(p.Parent), number(q.Parent)), cmp.Compare(p.Instance, q.Instance))
 }
 
 // link builds the lists of children, roots and tops.

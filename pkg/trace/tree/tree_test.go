@@ -149,7 +149,7 @@ func TestRequestSelfTimeExcludesCallees(t *testing.T) {
 	var w Workload
 	w.Measure(tr)
 	require.Len(t, w.Requests, 2)
-	require.Equal(t, uint64(30+20+10), w.Requests[0].Self)
+	require.Equal(t, uint64(30+20), w.Requests[0].Self)
 	require.Equal(t, uint64(10), w.Requests[1].Self)
 	require.Equal(t, []int32{0, 0, 0, 1, 1, None}, w.RequestOf)
 }
@@ -160,7 +160,7 @@ func TestOwnErrorBelongsToDeepestRequest(t *testing.T) {
 			span(101, 0, Server, 0, 100), span(103, 101, Client, 20, 70), span(201, 103, Server, 25, 65), span(202, 201, Client, 30, 60),
 		}
 		for i, bad := range []bool{front, client, back, query} {
-			spans[i].Error = bad
+			spans[i].Error, spans[i].Failed = bad, bad
 		}
 		var w Workload
 		w.Measure(new(Builder).Build(spans))
@@ -209,4 +209,14 @@ func BenchmarkBuildAndMeasure8Spans(b *testing.B) {
 		w.Measure(build.Build(spans))
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/8, "ns/span")
+}
+
+func TestRequestSelfTimeExcludesCallsBelowMiddleware(t *testing.T) {
+	spans := []Span{span(101, 0, Server, 0, 100), span(102, 101, Internal, 1, 2), span(103, 102, Internal, 2, 30), span(104, 102, Client, 30, 90)}
+	spans[2].Connect = true
+	spans[0].Error, spans[3].Error = true, true // the call returned 404
+	var w Workload
+	w.Measure(new(Builder).Build(spans))
+	require.Equal(t, uint64(12), w.Requests[0].Self)
+	require.True(t, w.Requests[0].OwnError)
 }

@@ -4,10 +4,13 @@ package tree
 type Request struct {
 	// Root is the local root; see Tree.LocalRoot.
 	Root int32
-	// Self is the total self time in nanoseconds, excluding outgoing calls that have no child span.
+	// Self is the time in nanoseconds during which the root ran and no call or wait for a connection
+	// was in progress. The network and queueing time of a call is not included.
 	Self uint64
 	// OwnError reports that the request failed although none of its calls did.
 	OwnError bool
+
+	waitedUntil uint64 // end of the waits that have been subtracted from Self
 }
 
 // Workload computes self times and requests, reusing its buffers. The zero value is ready to use.
@@ -30,14 +33,14 @@ func (w *Workload) Measure(t *Tree) {
 		if t.LocalRoot(i) {
 			w.RequestOf[i] = int32(len(w.Requests))
 			s := &t.Spans[i]
-			w.Requests = append(w.Requests, Request{Root: i, OwnError: s.Error})
+			w.Requests = append(w.Requests, Request{Root: i, Self: s.End - s.Start, OwnError: s.Error, waitedUntil: s.Start})
 		}
 	}
 	for _, i := range t.Order {
 		w.assign(t, i)
 	}
-	for i := range t.Spans {
-		w.accumulate(t, int32(i))
+	for _, i := range t.Order {
+		w.accumulate(t, i)
 	}
 }
 
@@ -59,29 +62,37 @@ func (w *Workload) assign(t *Tree, i int32) {
 	}
 }
 
-// accumulate applies the self time and error status of span i to the affected requests.
+// accumulate applies span i to the request that waited for it, if any. It must be called in Order.
 func (w *Workload) accumulate(t *Tree, i int32) {
-	request, s := w.RequestOf[i], &t.Spans[i]
-	if request != None && (!s.Kind.Sends() || len(t.Children(i)) > 0) {
-		w.Requests[request].Self += w.Self[i]
+	request, s, p := w.RequestOf[i], &t.Spans[i], t.Parent[i]
+	if request != None && (s.Kind.Sends() || s.Connect) {
+		r := &w.Requests[request]
+		r.subtractWait(t, s)
+		r.OwnError = r.OwnError && !s.Failed && i != r.Root
 	}
-	if !s.Error {
-		return
+	if p != None && w.RequestOf[p] != None && w.RequestOf[p] != request {
+		caller := &w.Requests[w.RequestOf[p]]
+		if !t.Spans[p].Kind.Sends() { // the call has no client span
+			caller.subtractWait(t, s)
+		}
+		caller.OwnError = caller.OwnError && !s.Error
 	}
-	// Attribute a failed call to the callee, even if that is uninstrumented.
-	p := t.Parent[i]
-	switch {
-	case p != None && w.RequestOf[p] != None && w.RequestOf[p] != request:
-		w.Requests[w.RequestOf[p]].OwnError = false
-	case request != None && s.Kind.Sends() && i != w.Requests[request].Root:
-		w.Requests[request].OwnError = false
+}
+
+func (r *Request) subtractWait(t *Tree, wait *Span) {
+	if from, to := max(wait.Start, r.waitedUntil), min(wait.End, t.Spans[r.Root].End); from < to {
+		r.Self -= to - from
+		r.waitedUntil = to
 	}
 }
 
 // LocalRoot reports whether span i is an entry point of its service: a server, consumer or root
-// span, or one whose parent is in another service.
+// span, or one whose parent is in another service. Opening a connection is not a request.
 func (t *Tree) LocalRoot(i int32) bool {
 	s, p := &t.Spans[i], t.Parent[i]
+	if s.Connect {
+		return false
+	}
 	return s.Kind.Receives() || s.Parent.IsZero() && p == None || p != None && t.Spans[p].Service != s.Service
 }
 
