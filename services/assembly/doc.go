@@ -21,7 +21,8 @@
 //   - Span metrics cover all spans. They are held in memory and reset on restart.
 //   - At MaxPendingBytes, traces are decided early and Push blocks.
 //
-// A span is identified by its ID, kind and service. Deduplication keeps the most complete copy,
+// A span is identified by its ID, kind, service and instance.
+// Deduplication keeps the most complete copy,
 // even after the trace is stored, so results do not depend on the order in which spans arrived
 // before the decision. Span timestamps are never modified; derived times and quality flags are
 // returned alongside them.

@@ -93,12 +93,16 @@ export interface CriticalRows {
 /** Maps segments to rows. Segments of unknown spans become gaps. */
 export function criticalRows(trace: Trace, segments: readonly Segment[]): CriticalRows {
   const out: CriticalRows = { byRow: new Map(), order: [], gaps: [] };
-  const key = (id: string, service: string) => `${id} ${service}`; // client and server spans may share an ID
-  const rows = new Map(trace.ids.map((id, row) => [key(id, trace.services[trace.service[row]!]!), row]));
+  const key = (id: string, service: string) => `${id} ${service}`; // a client and its servers may share an ID
+  const rows = new Map<string, number[]>();
+  trace.ids.forEach((id, row) => {
+    const k = key(id, trace.services[trace.service[row]!]!);
+    rows.set(k, [...(rows.get(k) ?? []), row]);
+  });
   for (const s of segments) {
-    const row = rows.get(key(s.spanId, s.service)) ?? trace.rowByKey.get(s.spanId);
-    const { clockOffset, shift } = (row !== undefined && trace.sources[row]) || { clockOffset: 0n, shift: 0n };
-    const from = Number(nanos(s.startTime) + clockOffset - shift - trace.baseNano) / 1e6; // segments use adjusted time
+    const candidates = rows.get(key(s.spanId, s.service)) ?? [];
+    const row = candidates.find((r) => containsSegment(trace, r, s)) ?? candidates[0] ?? trace.rowByKey.get(s.spanId);
+    const from = segmentStart(trace, row, s);
     const segment = { from, to: from + durationMillis(s.duration), warning: s.warning };
     if (row === undefined) {
       out.gaps.push(segment);
@@ -116,4 +120,16 @@ export function criticalRows(trace: Trace, segments: readonly Segment[]): Critic
 export function findRow(trace: Trace, from: number, step: 1 | -1, test: (row: number) => boolean): number {
   for (let row = from + step; row >= 0 && row < trace.size; row += step) if (test(row)) return row;
   return -1;
+}
+
+/** Returns the start of a segment on the clock of a row. Segments use adjusted time. */
+function segmentStart(trace: Trace, row: number | undefined, s: Segment): number {
+  const { clockOffset, shift } = (row !== undefined && trace.sources[row]) || { clockOffset: 0n, shift: 0n };
+  return Number(nanos(s.startTime) + clockOffset - shift - trace.baseNano) / 1e6;
+}
+
+function containsSegment(trace: Trace, row: number, s: Segment): boolean {
+  const nanosecond = 1e-6;
+  const offset = segmentStart(trace, row, s) - trace.start[row]!;
+  return offset > -nanosecond && offset + durationMillis(s.duration) < trace.duration[row]! + nanosecond;
 }

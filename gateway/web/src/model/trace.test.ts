@@ -140,3 +140,14 @@ test("resolves shared span IDs on the critical path by service", () => {
   expect(criticalRows(t, [{ ...segment, service: "back" }] as never).order).toEqual([1]);
   expect(criticalRows(t, [{ ...segment, service: "front" }] as never).order).toEqual([0]);
 });
+
+test("resolves replicas that share a span ID by time", () => {
+  const t = build(span(1, 0, 0, 8), span(1, 0, 10, 30));
+  const segments = [0, 10e6].map((nanos) => ({
+    spanId: "01".repeat(8),
+    service: t.services[0],
+    startTime: { seconds: 1n, nanos },
+    duration: { seconds: 0n, nanos: 5e6 },
+  }));
+  expect(criticalRows(t, segments as never).order).toEqual([0, 1]);
+});

@@ -217,7 +217,7 @@ export function Bottlenecks({ name, search }: { name: string; search: Search }) 
                 <Table
                   label="Bottlenecks"
                   rows={rows}
-                  id={(b) => `${b.service} ${b.operation}`}
+                  id={(b) => `${b.serviceId} ${b.operation} ${b.transitTo}`}
                   columns={[
                     { title: "Operation", cell: (b) => <Operation value={b} /> },
                     { title: "Slow", alignRight: true, width: "80px", cell: (b) => formatPercent(b.slowShare) },

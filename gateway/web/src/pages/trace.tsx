@@ -2,6 +2,7 @@ import { useMemo, useState } from "preact/hooks";
 import { assembly, logs } from "../api";
 import { openWithToken } from "../auth";
 import { lazy } from "../components/lazy";
+import { Operation } from "../components/operation";
 import { CopyButton, Page, Section, Stat, Tabs } from "../components/page";
 import { Empty, QueryView } from "../components/states";
 import { Table } from "../components/table";
@@ -137,18 +138,11 @@ function Timeline({ data, path }: { data: GetTraceResponse; path: GetCriticalPat
           <Table
             label="Critical path"
             rows={path.shares}
-            id={(s) => `${s.service} ${s.operation}`}
+            id={(s) => `${s.serviceId} ${s.operation} ${s.transitTo}`}
             columns={[
+              { title: "Operation", cell: (s) => <Operation value={s} /> },
               {
-                title: "Operation",
-                cell: (s) => (
-                  <>
-                    <strong>{s.service}</strong> {s.operation}
-                  </>
-                ),
-              },
-              {
-                title: "Self time",
+                title: "Time",
                 alignRight: true,
                 width: "120px",
                 cell: (s) => formatDuration(durationMillis(s.duration)),

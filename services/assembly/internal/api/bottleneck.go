@@ -12,8 +12,6 @@ import (
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/trace/bottleneck"
 	"github.com/triflow/triflow/pkg/trace/critical"
-	"github.com/triflow/triflow/pkg/trace/flame"
-	"github.com/triflow/triflow/pkg/trace/tree"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 )
@@ -53,15 +51,10 @@ func (srv *Server) GetBottlenecks(ctx context.Context, req *assemblyv1.GetBottle
 	}
 	slow := bottleneck.Slowest(durations, share)
 	resp := &assemblyv1.GetBottlenecksResponse{Traces: &assemblyv1.TraceSet{More: found.More}, Slow: new(assemblyv1.TraceSet)}
-	var shares bottleneck.Aggregator[flame.Frame]
+	var shares bottleneck.Aggregator[pathGroup]
 	all, err := srv.querier.Visit(ctx, found.Traces, func(i int, tv *model.TraceView) {
 		t := found.Traces[i]
-		shares.Add(critical.Find(tv.Tree, tv.Links(t.ID)), t.Weight, slow[i], func(span int32) flame.Frame {
-			if span == tree.None {
-				return flame.Frame{}
-			}
-			return tv.Frame(span)
-		})
+		shares.Add(critical.Find(tv.Tree, tv.Links(t.ID)), t.Weight, slow[i], func(span int32) pathGroup { return pathGroupOf(tv, span) })
 		resp.Traces.Traces++
 		resp.Traces.AdjustedCount += t.Weight
 		if slow[i] {
@@ -76,12 +69,12 @@ func (srv *Server) GetBottlenecks(ctx context.Context, req *assemblyv1.GetBottle
 		return nil, toStatus(err)
 	}
 	resp.Traces.More = found.More || !all
-	list := slices.DeleteFunc(shares.List(), func(b bottleneck.Bottleneck[flame.Frame]) bool { return max(b.All.Share, b.Slow.Share) < minShare })
+	list := slices.DeleteFunc(shares.List(), func(b bottleneck.Bottleneck[pathGroup]) bool { return max(b.All.Share, b.Slow.Share) < minShare })
 	resp.More = len(list) > maxBottlenecks
 	for _, b := range list[:min(len(list), maxBottlenecks)] {
 		resp.Bottlenecks = append(resp.Bottlenecks, &assemblyv1.Bottleneck{
-			Service: entity.ServiceName(b.Key.Service), ServiceId: b.Key.Service,
-			Operation: b.Key.Operation, Share: b.All.Share, SlowShare: b.Slow.Share, RestShare: b.Rest.Share,
+			Service: entity.ServiceName(b.Key.service), ServiceId: b.Key.service, TransitTo: b.Key.transitTo,
+			Operation: b.Key.operation, Share: b.All.Share, SlowShare: b.Slow.Share, RestShare: b.Rest.Share,
 			Difference: b.Difference, Low: b.Low, High: b.High, SlowTime: roundedDuration(b.Slow.Mean), RestTime: roundedDuration(b.Rest.Mean),
 		})
 	}

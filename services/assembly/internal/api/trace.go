@@ -59,6 +59,16 @@ var findingKinds = map[tree.FindingKind]assemblyv1.FindingKind{
 	tree.NoStart:            assemblyv1.FindingKind_FINDING_KIND_MISSING_START,
 }
 
+// pathGroup is the key by which critical path time is summed. It is zero for a gap.
+type pathGroup struct{ service, operation, transitTo string }
+
+func pathGroupOf(tv *model.TraceView, i int32) pathGroup {
+	if i == tree.None {
+		return pathGroup{}
+	}
+	return pathGroup{tv.ServiceID(i), tv.Operation(i), tv.TransitTo(i)}
+}
+
 func criticalPath(r *query.Trace) *assemblyv1.GetCriticalPathResponse {
 	guessed := r.View.Align(r.Summary.Clocks())
 	path := critical.Find(r.View.Tree, r.View.Links(r.Summary.ID()), guessed...)
@@ -70,14 +80,14 @@ func criticalPath(r *query.Trace) *assemblyv1.GetCriticalPathResponse {
 		if s.Span != tree.None {
 			seg.SpanId = r.View.Entries[s.Span].ID.String()
 			seg.Service, seg.ServiceId, seg.Operation = r.View.Service(s.Span), r.View.ServiceID(s.Span), r.View.Operation(s.Span)
+			seg.TransitTo = r.View.TransitTo(s.Span)
 		}
 		resp.Segments = append(resp.Segments, seg)
 	}
-	type group struct{ service, operation string }
-	groupOf := func(i int32) group { return group{r.View.ServiceID(i), r.View.Operation(i)} }
+	groupOf := func(i int32) pathGroup { return pathGroupOf(r.View, i) }
 	for _, s := range critical.Shares(path, groupOf) {
 		resp.Shares = append(resp.Shares, &assemblyv1.PathShare{
-			Service: entity.ServiceName(s.Key.service), ServiceId: s.Key.service,
+			Service: entity.ServiceName(s.Key.service), ServiceId: s.Key.service, TransitTo: s.Key.transitTo,
 			Operation: s.Key.operation, Duration: durationpb.New(time.Duration(s.Nanoseconds)), Share: s.Fraction,
 		})
 	}

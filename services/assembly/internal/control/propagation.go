@@ -10,6 +10,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
 // Call is a client span without a matching server span.
@@ -196,7 +197,7 @@ func (c *callee) match(call *Call, inside []int) int {
 	found := -1
 	for i := from; i < len(c.requests) && c.requests[i].Start <= call.End; i++ {
 		r := &c.requests[i]
-		if r.End > call.End || call.URL != "" && !strings.Contains(call.URL, r.Path) {
+		if tree.EarliestReply(r.Start, r.End) > call.End || call.URL != "" && !strings.Contains(call.URL, r.Path) {
 			continue
 		}
 		if inside[i]++; found == -1 {

@@ -15,6 +15,7 @@ type traffic struct {
 	calls, external float64       // per second
 	length          time.Duration // call duration
 	broken          bool          // each call starts a new trace at the callee
+	lateEnd         bool          // the callee has the timestamps of Node.js
 	halfSampled     bool          // the callee drops half of its spans
 	path            string        // path of external requests; calls use /price
 }
@@ -26,6 +27,9 @@ func (t traffic) simulate(seed uint64, windows int) int {
 	now, faults := noon(), 0
 	s.AddCall("price", Call{Client: "cart"}, now) // opens the first window
 	request := func(at time.Time, length time.Duration, path string) {
+		if t.lateEnd {
+			at, length = at.Truncate(time.Millisecond), t.length+time.Microsecond
+		}
 		s.AddRequest(Request{Service: "price", Operation: "GET", Path: path, Start: uint64(at.UnixNano()), End: uint64(at.Add(length).UnixNano())})
 	}
 	for range windows {
@@ -50,6 +54,7 @@ func (t traffic) simulate(seed uint64, windows int) int {
 func TestDetectsLostContext(t *testing.T) {
 	for name, c := range map[string]traffic{
 		"low call rate":                          {calls: 0.2, length: 20 * time.Millisecond, broken: true},
+		"server ends after client":               {calls: 2, length: 20 * time.Millisecond, broken: true, lateEnd: true},
 		"high call rate":                         {calls: 20, length: 2 * time.Millisecond, broken: true},
 		"external traffic":                       {calls: 2, length: 20 * time.Millisecond, broken: true, external: 1},
 		"heavy external traffic on another path": {calls: 5, length: 10 * time.Millisecond, broken: true, external: 200, path: "/health"},

@@ -195,7 +195,7 @@ func (t *Trace) LinkTarget() (target id.Trace, ok bool) {
 
 // sameSpan reports whether two entries are copies of one span.
 func (t *Trace) sameSpan(e, f *model.Entry) bool {
-	return e.ID == f.ID && e.Kind == f.Kind && t.service(e) == t.service(f)
+	return e.ID == f.ID && e.Kind == f.Kind && t.Parts[e.Part].Batch.SpanKey(e) == t.Parts[f.Part].Batch.SpanKey(f)
 }
 
 func (t *Trace) service(e *model.Entry) string {

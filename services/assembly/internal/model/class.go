@@ -3,10 +3,31 @@ package model
 import (
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
+	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
 // Class classifies span i. The result aliases the span's request.
 func (tv *TraceView) Class(i int32) spanclass.Class {
 	e := &tv.Entries[i]
 	return spanclass.Classify(tv.Request(i), &otlp.Span{Raw: e.Raw, Name: e.Name, Kind: e.Kind, Status: e.Status})
+}
+
+// failed reports whether span i has an error other than a response such as 404, or is a call
+// without a response. It does not read the attributes of most successful spans.
+func (tv *TraceView) failed(i int32) bool {
+	e := &tv.Entries[i]
+	if e.Kind != otlp.KindClient || !e.Failed() && !spanclass.MayLackResponse(&e.Keys) {
+		return e.Failed()
+	}
+	class := tv.Class(i)
+	return class.Failed()
+}
+
+// TransitTo returns the name of the service that client span i called, or "" if it has no server
+// span. The self time of such a span is network or queueing time.
+func (tv *TraceView) TransitTo(i int32) string {
+	if callee := tv.Tree.Callee(i); callee != tree.None {
+		return tv.Service(callee)
+	}
+	return ""
 }

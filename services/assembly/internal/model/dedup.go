@@ -6,14 +6,17 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/sampling/threshold"
+	"github.com/triflow/triflow/pkg/trace/spanclass"
 )
 
 // SpanKey identifies a span within a trace. It includes the kind because Zipkin clients and servers
-// share a span ID, and the service because some senders omit kinds or use non-random IDs.
+// share a span ID, the instance because so do all replicas that receive one call, and the service
+// because some senders omit kinds or use non-random IDs.
 type SpanKey struct {
-	id      id.Span
-	kind    uint8
-	service string
+	id       id.Span
+	kind     uint8
+	service  string
+	instance uint32
 }
 
 // Compare returns a positive number if e is more complete than its copy f: it has a later end or,
@@ -25,7 +28,13 @@ func (e *Entry) Compare(f *Entry) int {
 
 // Key returns the identity of span i.
 func (tv *TraceView) Key(i int32) SpanKey {
-	return SpanKey{tv.Entries[i].ID, tv.Entries[i].Kind, tv.ServiceID(i)}
+	return tv.Sources[tv.Entries[i].Part].SpanKey(&tv.Entries[i])
+}
+
+// SpanKey returns the identity of one of the source's spans.
+func (s *Source) SpanKey(e *Entry) SpanKey {
+	r, span := s.Resources[e.Resource], otlp.Span{Raw: e.Raw, Keys: e.Keys, Resource: e.Resource}
+	return SpanKey{e.ID, e.Kind, r.ServiceID, spanclass.Instance(&s.View, &span, r.Instance)}
 }
 
 // IndexByKey maps the key of each span to its index.

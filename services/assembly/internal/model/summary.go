@@ -12,7 +12,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
-	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/pkg/trace/tree"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
@@ -143,12 +142,6 @@ func serviceNames(ids []string) []string {
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
-}
-
-// errorMessage returns the status message of span i, or its name if there is none.
-func (tv *TraceView) errorMessage(i int32) string {
-	v := tv.Request(i)
-	return cmp.Or(v.StatusMessage(&otlp.Span{Raw: tv.Entries[i].Raw}), tv.Operation(i))
 }
 
 // start returns the earliest span timestamp, or the receive time if there is none.

@@ -13,6 +13,7 @@ import (
 	"github.com/triflow/triflow/pkg/trace/critical"
 	"github.com/triflow/triflow/pkg/trace/flame"
 	"github.com/triflow/triflow/pkg/trace/order"
+	"github.com/triflow/triflow/pkg/trace/spanclass"
 	"github.com/triflow/triflow/pkg/trace/tree"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
@@ -70,9 +71,16 @@ func (tv *TraceView) Reset(sources []*Source, entries []Entry) {
 		}
 		tv.spans = append(tv.spans, tree.Span{
 			ID: e.ID, Parent: e.Parent, Start: e.Start, End: e.End, Service: int32(number), Kind: tree.Kind(e.Kind), Error: e.Failed(),
+			Failed: tv.failed(int32(i)), Connect: spanclass.IsConnect(e.Kind, tv.Request(int32(i)).BytesOf(e.Name)),
 		})
 	}
 	tv.Tree = tv.builder.Build(tv.spans)
+	if tv.Tree.Ambiguous { // rare, so instances are not computed in advance
+		for i := range entries {
+			tv.spans[i].Instance = tv.Key(int32(i)).instance
+		}
+		tv.Tree = tv.builder.Build(tv.spans)
+	}
 }
 
 // Request returns the OTLP request that contains span i.
@@ -139,28 +147,6 @@ func (tv *TraceView) CriticalPathTime(trace id.Trace) time.Duration {
 		}
 	}
 	return Duration(ns)
-}
-
-// deepestFailure returns the first of the deepest error spans, or tree.None.
-func (tv *TraceView) deepestFailure() int32 {
-	if !slices.ContainsFunc(tv.Entries, func(e Entry) bool { return e.Failed() }) {
-		return tree.None
-	}
-	depth := make([]int32, len(tv.Entries))
-	for stack := slices.Clone(tv.Tree.Tops); len(stack) > 0; {
-		i := stack[len(stack)-1]
-		stack = append(stack[:len(stack)-1], tv.Tree.Children(i)...)
-		if parentIndex := tv.Tree.Parent[i]; parentIndex != tree.None {
-			depth[i] = depth[parentIndex] + 1
-		}
-	}
-	best := tree.None
-	for _, i := range tv.Tree.Order {
-		if tv.Entries[i].Failed() && (best == tree.None || depth[i] > depth[best]) {
-			best = i
-		}
-	}
-	return best
 }
 
 // SamplingState returns the tracestate values for spans kept by d.

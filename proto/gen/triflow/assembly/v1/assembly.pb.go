@@ -2445,8 +2445,8 @@ func (x *Finding) GetExplainedByClocks() bool {
 // SpanNote holds metadata derived for a span.
 type SpanNote struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// 16 lowercase hex digits. Span ID, kind and service together identify a span, because a client
-	// and its server may share an ID.
+	// 16 lowercase hex digits. Span ID, kind, service and instance together identify a span, because
+	// a client and its servers may share an ID.
 	SpanId string `protobuf:"bytes,1,opt,name=span_id,json=spanId,proto3" json:"span_id,omitempty"`
 	// Service that sent it.
 	Service string    `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
@@ -2859,7 +2859,10 @@ type Segment struct {
 	// Explains why the segment may be off the path or belong to another span. Usually empty.
 	Warning string `protobuf:"bytes,6,opt,name=warning,proto3" json:"warning,omitempty"`
 	// Service name qualified by namespace and environment.
-	ServiceId     string `protobuf:"bytes,7,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	ServiceId string `protobuf:"bytes,7,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	// If set, the time is not the service's own work but the network and queueing time of a call to
+	// the service with this name.
+	TransitTo     string `protobuf:"bytes,8,opt,name=transit_to,json=transitTo,proto3" json:"transit_to,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2943,6 +2946,13 @@ func (x *Segment) GetServiceId() string {
 	return ""
 }
 
+func (x *Segment) GetTransitTo() string {
+	if x != nil {
+		return x.TransitTo
+	}
+	return ""
+}
+
 // PathShare is one operation's contribution to the critical path.
 type PathShare struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2954,7 +2964,10 @@ type PathShare struct {
 	// Fraction of the path, 0 to 1.
 	Share float64 `protobuf:"fixed64,4,opt,name=share,proto3" json:"share,omitempty"`
 	// Service name qualified by namespace and environment.
-	ServiceId     string `protobuf:"bytes,5,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	ServiceId string `protobuf:"bytes,5,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	// If set, the time is not the service's own work but the network and queueing time of a call to
+	// the service with this name.
+	TransitTo     string `protobuf:"bytes,6,opt,name=transit_to,json=transitTo,proto3" json:"transit_to,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3020,6 +3033,13 @@ func (x *PathShare) GetShare() float64 {
 func (x *PathShare) GetServiceId() string {
 	if x != nil {
 		return x.ServiceId
+	}
+	return ""
+}
+
+func (x *PathShare) GetTransitTo() string {
+	if x != nil {
+		return x.TransitTo
 	}
 	return ""
 }
@@ -5119,7 +5139,7 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\x12missing_parent_ids\x18\x06 \x03(\tR\x10missingParentIds\x12A\n" +
 	"\tanomalies\x18\a \x03(\v2#.triflow.assembly.v1.ControlAnomalyR\tanomalies\"3\n" +
 	"\x16GetCriticalPathRequest\x12\x19\n" +
-	"\btrace_id\x18\x01 \x01(\tR\atraceId\"\x85\x02\n" +
+	"\btrace_id\x18\x01 \x01(\tR\atraceId\"\xa4\x02\n" +
 	"\aSegment\x12\x17\n" +
 	"\aspan_id\x18\x01 \x01(\tR\x06spanId\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x1c\n" +
@@ -5129,14 +5149,18 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\bduration\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\bduration\x12\x18\n" +
 	"\awarning\x18\x06 \x01(\tR\awarning\x12\x1d\n" +
 	"\n" +
-	"service_id\x18\a \x01(\tR\tserviceId\"\xaf\x01\n" +
+	"service_id\x18\a \x01(\tR\tserviceId\x12\x1d\n" +
+	"\n" +
+	"transit_to\x18\b \x01(\tR\ttransitTo\"\xce\x01\n" +
 	"\tPathShare\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
 	"\toperation\x18\x02 \x01(\tR\toperation\x125\n" +
 	"\bduration\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\bduration\x12\x14\n" +
 	"\x05share\x18\x04 \x01(\x01R\x05share\x12\x1d\n" +
 	"\n" +
-	"service_id\x18\x05 \x01(\tR\tserviceId\"\xe4\x01\n" +
+	"service_id\x18\x05 \x01(\tR\tserviceId\x12\x1d\n" +
+	"\n" +
+	"transit_to\x18\x06 \x01(\tR\ttransitTo\"\xe4\x01\n" +
 	"\x17GetCriticalPathResponse\x128\n" +
 	"\bsegments\x18\x01 \x03(\v2\x1c.triflow.assembly.v1.SegmentR\bsegments\x126\n" +
 	"\x06shares\x18\x02 \x03(\v2\x1e.triflow.assembly.v1.PathShareR\x06shares\x12?\n" +

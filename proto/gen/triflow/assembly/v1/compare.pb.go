@@ -1159,7 +1159,10 @@ type Bottleneck struct {
 	SlowTime *durationpb.Duration `protobuf:"bytes,9,opt,name=slow_time,json=slowTime,proto3" json:"slow_time,omitempty"`
 	RestTime *durationpb.Duration `protobuf:"bytes,10,opt,name=rest_time,json=restTime,proto3" json:"rest_time,omitempty"`
 	// Service name qualified by namespace and environment.
-	ServiceId     string `protobuf:"bytes,11,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	ServiceId string `protobuf:"bytes,11,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	// If set, the time is not the service's own work but the network and queueing time of a call to
+	// the service with this name.
+	TransitTo     string `protobuf:"bytes,12,opt,name=transit_to,json=transitTo,proto3" json:"transit_to,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1271,6 +1274,13 @@ func (x *Bottleneck) GetServiceId() string {
 	return ""
 }
 
+func (x *Bottleneck) GetTransitTo() string {
+	if x != nil {
+		return x.TransitTo
+	}
+	return ""
+}
+
 var File_triflow_assembly_v1_compare_proto protoreflect.FileDescriptor
 
 const file_triflow_assembly_v1_compare_proto_rawDesc = "" +
@@ -1370,7 +1380,7 @@ const file_triflow_assembly_v1_compare_proto_rawDesc = "" +
 	"\x06traces\x18\x02 \x01(\v2\x1d.triflow.assembly.v1.TraceSetR\x06traces\x121\n" +
 	"\x04slow\x18\x03 \x01(\v2\x1d.triflow.assembly.v1.TraceSetR\x04slow\x12>\n" +
 	"\rslow_duration\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\fslowDuration\x12\x12\n" +
-	"\x04more\x18\x05 \x01(\bR\x04more\"\xed\x02\n" +
+	"\x04more\x18\x05 \x01(\bR\x04more\"\x8c\x03\n" +
 	"\n" +
 	"Bottleneck\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
@@ -1389,7 +1399,9 @@ const file_triflow_assembly_v1_compare_proto_rawDesc = "" +
 	"\trest_time\x18\n" +
 	" \x01(\v2\x19.google.protobuf.DurationR\brestTime\x12\x1d\n" +
 	"\n" +
-	"service_id\x18\v \x01(\tR\tserviceId*\xf4\x01\n" +
+	"service_id\x18\v \x01(\tR\tserviceId\x12\x1d\n" +
+	"\n" +
+	"transit_to\x18\f \x01(\tR\ttransitTo*\xf4\x01\n" +
 	"\bFactKind\x12\x19\n" +
 	"\x15FACT_KIND_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11FACT_KIND_SERVICE\x10\x01\x12\x17\n" +
