@@ -89,10 +89,12 @@ func TestSlotsMatchTraceObjects(t *testing.T) {
 
 func TestTraceDetectsDuplicates(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		tr := Trace{Parts: []checkpoint.Part{{Batch: &checkpoint.Batch{Source: model.Source{Resources: []*entity.Resolved{{ServiceID: "a"}, {ServiceID: "b"}}}}}}}
+		one, two := entity.Resource{Instance: "1"}, entity.Resource{Instance: "2"}
+		resources := []*entity.Resolved{{ServiceID: "a", Resource: one}, {ServiceID: "a", Resource: two}, {ServiceID: "b", Resource: one}}
+		tr := Trace{Parts: []checkpoint.Part{{Batch: &checkpoint.Batch{Source: model.Source{Resources: resources}}}}}
 		seen := make(map[[10]byte]bool)
 		for range rapid.IntRange(0, 300).Draw(t, "n") {
-			e := model.Entry{ID: id.Span{1, rapid.Byte().Draw(t, "id")}, Kind: rapid.Uint8Range(0, 5).Draw(t, "kind"), Resource: rapid.Int32Range(0, 1).Draw(t, "service")}
+			e := model.Entry{ID: id.Span{1, rapid.Byte().Draw(t, "id")}, Kind: rapid.Uint8Range(0, 5).Draw(t, "kind"), Resource: rapid.Int32Range(0, 2).Draw(t, "resource")}
 			key := [10]byte(append(e.ID[:], e.Kind, byte(e.Resource)))
 			require.Equal(t, !seen[key], tr.add(e))
 			seen[key] = true
