@@ -110,6 +110,7 @@ func (p *process) logs(cfg logs.Config) (*logs.Service, error) {
 	}
 	s, err := logs.New(cfg, logs.Deps{
 		Log: p.logger("logs"), Meter: p.meter("logs"), Now: now, Dir: dir,
+		Series:  anomalyv1.NewSeriesServiceClient(p.conn("anomaly")),
 		Anomaly: anomalyv1.NewAnomalyServiceClient(p.conn("anomaly")),
 	})
 	if err != nil {

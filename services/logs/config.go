@@ -9,13 +9,12 @@ import (
 
 // Config configures log retention, template mining and search.
 type Config struct {
-	Retention    time.Duration `name:"retention" default:"72h" help:"Retention period, measured from the record timestamp (1m to 8760h)."`
-	MaxBytes     int64         `name:"max-bytes" default:"4294967296" help:"Maximum size of stored records, excluding the index (at least 1048576). The oldest are deleted first."`
+	Retention    time.Duration `name:"retention" default:"72h" help:"Retention period, measured from when a record was received (1m to 8760h)."`
+	MaxBytes     int64         `name:"max-bytes" default:"4294967296" help:"Maximum size of stored records, excluding the index (at least 1048576). The oldest records of the largest tenant are deleted first."`
 	MaxTemplates int           `name:"max-templates" default:"1000" help:"Maximum templates per service (1 to 100000). Further lines are counted under \"other\"."`
-	MaxServices  int           `name:"max-services" default:"500" help:"Maximum services mined separately (1 to 100000). Further services share one set of templates."`
+	MaxServices  int           `name:"max-services" default:"500" help:"Maximum services mined separately per tenant (1 to 100000). Further services share one set of templates."`
 	MaxTokens    int           `name:"max-tokens" default:"128" help:"Maximum tokens per line used for template mining (4 to 1024)."`
 	QueueSize    int           `name:"queue-size" default:"64" help:"Write queue capacity in batches (1 to 4096). A full queue applies backpressure to ingestion."`
-	Step         time.Duration `name:"step" default:"5s" help:"Interval at which template rates are reported (1s to 1m)."`
 	ScanLimit    int           `name:"scan-limit" default:"1000000" help:"Approximate maximum of records scanned per search page (1000 to 10000000). The next page resumes the scan."`
 }
 
@@ -28,7 +27,6 @@ func (c Config) Validate() error {
 		settings.CheckRange("logs.max-services", c.MaxServices, 1, 100_000),
 		settings.CheckRange("logs.max-tokens", c.MaxTokens, 4, 1024),
 		settings.CheckRange("logs.queue-size", c.QueueSize, 1, 4096),
-		settings.CheckRange("logs.step", c.Step, time.Second, time.Minute),
 		settings.CheckRange("logs.scan-limit", c.ScanLimit, 1000, 10_000_000),
 	)
 }

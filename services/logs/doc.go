@@ -1,12 +1,15 @@
 // Package logs implements the logs service, which stores log records, mines templates from them and
 // serves queries over both.
 //
-// Once a batch is acknowledged, its records are searchable and counted in their templates exactly
-// once, even across crashes. The template counts of a service sum to the records it sent. Records
-// are deleted by age, by size or by tenant; templates and their counts remain.
+// Each tenant has its own store and templates. Once a batch is acknowledged, its records are
+// searchable and counted in their templates exactly once, even across crashes, or the ledger says
+// why not. Counts per template and event-time window are sent to the metric store.
+//
+// Retention deletes records by receive time or by size, and keeps the templates. Deleting a tenant's
+// logs removes its records and templates from memory and disk.
 //
 // This package wires together the following internal packages:
-//   - ingest: decoding, template mining and rate reporting
+//   - ingest: decoding, template mining and delivery of counts
 //   - logstore: the storage interface, implemented by logstore/embedded
 //   - api: gRPC handlers
 package logs

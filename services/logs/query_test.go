@@ -17,33 +17,6 @@ import (
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 )
 
-func TestAggregateGetAndDeleteByTenant(t *testing.T) {
-	s, err := New(settings.Defaults[Config](), deps(t.TempDir()))
-	require.NoError(t, err)
-	start(t, s)
-	v, done := s.server, make(chan struct{})
-	b := batch("a", 1, payload(t, "cart", "one", "two"), func() { close(done) })
-	b.Tenant = "shop"
-	require.NoError(t, s.Push(t.Context(), b))
-	<-done
-	push(t, s, "b", 1, payload(t, "pay", "three"))
-	counted, err := v.AggregateLogs(t.Context(), &logsv1.AggregateLogsRequest{GroupBy: []string{"service", "time"}, MaxGroups: 1})
-	require.NoError(t, err)
-	require.Equal(t, []string{"cart", "2026-01-01T00:00:00Z"}, counted.GetGroups()[0].GetValues())
-	require.Equal(t, []uint64{2, 1}, []uint64{counted.GetGroups()[0].GetCount(), counted.GetOther()})
-
-	in := &logsv1.GetLogRequest{Id: search(t, s, &logsv1.SearchLogsRequest{Tenant: "shop", Contains: "TWO"})[0].GetId()}
-	got, err := v.GetLog(t.Context(), in)
-	require.NoError(t, err)
-	require.Equal(t, "service.name", got.GetLog().GetResource().GetAttributes()[0].GetKey())
-	deleted, err := v.DeleteLogs(t.Context(), &logsv1.DeleteLogsRequest{Tenant: "shop"})
-	require.NoError(t, err)
-	require.EqualValues(t, 2, deleted.GetRecords())
-	_, err = v.GetLog(t.Context(), in)
-	require.Equal(t, codes.NotFound, status.Code(err))
-	require.Equal(t, "three", search(t, s, &logsv1.SearchLogsRequest{})[0].GetBody())
-}
-
 func violation(t *testing.T, err error) string {
 	t.Helper()
 	s := status.Convert(err)
@@ -109,7 +82,7 @@ func TestRejectsPageTokenOfOtherQuery(t *testing.T) {
 
 func TestConfigValidation(t *testing.T) {
 	err := Config{}.Validate()
-	for _, name := range []string{"retention", "max-bytes", "max-templates", "max-services", "max-tokens", "queue-size", "step", "scan-limit"} {
+	for _, name := range []string{"retention", "max-bytes", "max-templates", "max-services", "max-tokens", "queue-size", "scan-limit"} {
 		require.Regexp(t, `logs\.`+name+" must be between .*, got 0", err)
 	}
 	require.NoError(t, settings.Defaults[Config]().Validate())

@@ -11,11 +11,11 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/delivery/increments"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/services/logs/internal/api"
 	"github.com/triflow/triflow/services/logs/internal/ingest"
-	"github.com/triflow/triflow/services/logs/internal/logstore"
 	"github.com/triflow/triflow/services/logs/internal/logstore/embedded"
 )
 
@@ -26,34 +26,35 @@ type Deps struct {
 	Now   func() time.Time
 	// Dir is the service's data directory. It must exist.
 	Dir string
-	// Anomaly receives template rates.
-	Anomaly ingest.Observer
+	// Series receives template counts, and Anomaly the progress in event time.
+	Series  increments.Client
+	Anomaly ingest.ProgressClient
 }
 
 // Service is the logs service. It is safe for concurrent use.
 type Service struct {
-	store    logstore.Store
 	ingester *ingest.Ingester
 	server   logsv1.LogsServiceServer
 }
 
-// New opens the store in deps.Dir. Call Run to start processing.
+// New opens the stores in deps.Dir. Call Run to start processing.
 func New(cfg Config, deps Deps) (*Service, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	store, err := embedded.Open(vfs.Default, deps.Dir, embedded.Options{SegmentBytes: blockstore.SegmentBytesFor(cfg.MaxBytes), Log: deps.Log})
+	stores, err := embedded.NewProvider(vfs.Default, deps.Dir, embedded.Options{SegmentBytes: blockstore.SegmentBytesFor(cfg.MaxBytes), Log: deps.Log})
 	if err != nil {
 		return nil, err
 	}
 	ingester, err := ingest.New(ingest.Config{
-		Retention: cfg.Retention, Step: cfg.Step, MaxBytes: cfg.MaxBytes, QueueSize: cfg.QueueSize,
+		Retention: cfg.Retention, MaxBytes: cfg.MaxBytes, QueueSize: cfg.QueueSize,
 		MaxTemplates: cfg.MaxTemplates, MaxServices: cfg.MaxServices, MaxTokens: cfg.MaxTokens,
-	}, ingest.Deps{Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Anomaly: deps.Anomaly}, store)
+	}, ingest.Deps{Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Series: deps.Series, Anomaly: deps.Anomaly}, stores)
 	if err != nil {
-		return nil, errors.Join(err, store.Close())
+		return nil, err
 	}
-	return &Service{store: store, ingester: ingester, server: api.NewServer(store, ingester, cfg.ScanLimit)}, nil
+	lookup := func(name string) (api.Tenant, bool) { return ingester.Tenant(name) }
+	return &Service{ingester: ingester, server: api.NewServer(lookup, cfg.ScanLimit)}, nil
 }
 
 // Register registers the LogsService with r.
@@ -65,7 +66,7 @@ func (s *Service) Push(ctx context.Context, b handoff.Batch) error { return s.in
 // Ready returns nil while the service accepts batches.
 func (s *Service) Ready() error { return s.ingester.Ready() }
 
-// Run processes batches until ctx is canceled or a write fails, then closes the store.
+// Run processes batches until ctx is canceled or a write fails, then closes the stores.
 func (s *Service) Run(ctx context.Context) error {
-	return errors.Join(s.ingester.Run(ctx), s.store.Close())
+	return errors.Join(s.ingester.Run(ctx), s.ingester.Close())
 }

@@ -29,23 +29,21 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var received = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// sink is a fake anomaly service that records the points it receives.
-type sink struct {
-	mu     sync.Mutex // guards points
-	points []*anomalyv1.Point
+// sink is a fake anomaly service that discards its input.
+type sink struct{}
+
+func (sink) AddIncrements(context.Context, *anomalyv1.AddIncrementsRequest, ...grpc.CallOption) (*anomalyv1.AddIncrementsResponse, error) {
+	return &anomalyv1.AddIncrementsResponse{}, nil
 }
 
-func (s *sink) Observe(_ context.Context, in *anomalyv1.ObserveRequest, _ ...grpc.CallOption) (*anomalyv1.ObserveResponse, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.points = append(s.points, in.GetPoints()...)
-	return &anomalyv1.ObserveResponse{}, nil
+func (sink) ReportProgress(context.Context, *anomalyv1.ReportProgressRequest, ...grpc.CallOption) (*anomalyv1.ReportProgressResponse, error) {
+	return &anomalyv1.ReportProgressResponse{}, nil
 }
 
 func deps(dir string) Deps {
 	return Deps{
 		Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: func() time.Time { return received },
-		Dir: dir, Anomaly: &sink{},
+		Dir: dir, Series: sink{}, Anomaly: sink{},
 	}
 }
 

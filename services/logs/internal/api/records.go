@@ -11,26 +11,45 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
+	"github.com/triflow/triflow/pkg/tenant"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/services/logs/internal/drain"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
 
-func (srv *server) SearchLogs(_ context.Context, in *logsv1.SearchLogsRequest) (*logsv1.SearchLogsResponse, error) {
+func (srv *server) SearchLogs(ctx context.Context, in *logsv1.SearchLogsRequest) (*logsv1.SearchLogsResponse, error) {
 	q, violations := srv.parseQuery(in)
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	found, err := srv.store.Search(q)
+	records, ok := srv.bind(ctx, in.GetTenant(), &q)
+	if !ok {
+		return &logsv1.SearchLogsResponse{}, nil
+	}
+	found, err := records.Search(q)
 	if err != nil {
 		return nil, toStatus(err)
 	}
 	return &logsv1.SearchLogsResponse{Logs: found.Logs, NextPageToken: pagination.Encode(in, found.Cursor)}, nil
 }
 
+// bind returns the records of the caller's tenant and adds merged templates to q. It returns false
+// if the tenant has no logs or tenantFilter excludes it.
+func (srv *server) bind(ctx context.Context, tenantFilter string, q *logstore.Query) (logstore.Reader, bool) {
+	name := tenant.FromContext(ctx)
+	t, ok := srv.lookup(name)
+	if !ok || cmp.Or(tenantFilter, name) != name {
+		return nil, false
+	}
+	if len(q.Templates) > 0 {
+		q.Templates = t.ResolveTemplate(q.Templates[0])
+	}
+	return t.Records(), true
+}
+
 // parseQuery converts a request to a query and collects its field violations.
 func (srv *server) parseQuery(in *logsv1.SearchLogsRequest) (q logstore.Query, violations rpc.Violations) {
-	q = logstore.Query{Tenant: in.GetTenant(), Service: in.GetService(), MinSeverity: in.GetMinSeverityNumber(), ScanLimit: srv.scanLimit}
+	q = logstore.Query{Service: in.GetService(), MinSeverity: in.GetMinSeverityNumber(), ScanLimit: srv.scanLimit}
 	var err error
 	if in.GetTraceId() != "" {
 		q.Trace, err = id.ParseTrace(in.GetTraceId())
@@ -59,11 +78,9 @@ func (srv *server) parseQuery(in *logsv1.SearchLogsRequest) (q logstore.Query, v
 		var t drain.ID
 		err = t.UnmarshalText([]byte(in.GetTemplateId()))
 		violations.Check("template_id", err)
-		if err == nil {
-			q.Templates = srv.templates.ResolveTemplate(q.Service, t)
-		}
+		q.Templates = []drain.ID{t}
 	}
-	violations.Check("service", checkLength(in.GetService(), logstore.MaxServiceName))
+	violations.Check("service", checkLength(in.GetService(), maxService))
 	violations.Check("contains", checkLength(in.GetContains(), maxContains))
 	q.Contains = strings.ToLower(in.GetContains())
 	violations.Check("min_severity_number", checkSeverity(in.GetMinSeverityNumber()))
@@ -84,12 +101,16 @@ func (srv *server) parseQuery(in *logsv1.SearchLogsRequest) (q logstore.Query, v
 	return q, violations
 }
 
-func (srv *server) GetLog(_ context.Context, in *logsv1.GetLogRequest) (*logsv1.GetLogResponse, error) {
+func (srv *server) GetLog(ctx context.Context, in *logsv1.GetLogRequest) (*logsv1.GetLogResponse, error) {
 	r, err := id.ParseTrace(in.GetId())
 	if err != nil {
 		return nil, rpc.InvalidArgument("id", err.Error())
 	}
-	log, err := srv.store.Record(r)
+	t, ok := srv.lookup(tenant.FromContext(ctx))
+	if !ok {
+		return nil, toStatus(logstore.ErrNotFound)
+	}
+	log, err := t.Records().Record(r)
 	if err != nil {
 		return nil, toStatus(err)
 	}
@@ -101,7 +122,11 @@ func (srv *server) AggregateLogs(ctx context.Context, in *logsv1.AggregateLogsRe
 	if err != nil {
 		return nil, err
 	}
-	table, err := srv.store.Aggregate(ctx, q, by)
+	records, ok := srv.bind(ctx, in.GetLogs().GetTenant(), &q)
+	if !ok {
+		return &logsv1.AggregateLogsResponse{}, nil
+	}
+	table, err := records.Aggregate(ctx, q, by)
 	if err != nil {
 		return nil, toStatus(err)
 	}
@@ -120,7 +145,14 @@ func (srv *server) DeleteLogs(ctx context.Context, in *logsv1.DeleteLogsRequest)
 	if in.GetTenant() == "" {
 		return nil, rpc.InvalidArgument("tenant", "must not be empty")
 	}
-	n, err := srv.store.Delete(ctx, in.GetTenant())
+	if in.GetTenant() != tenant.FromContext(ctx) {
+		return nil, rpc.NotFound("tenant", in.GetTenant())
+	}
+	t, ok := srv.lookup(tenant.FromContext(ctx))
+	if !ok {
+		return &logsv1.DeleteLogsResponse{}, nil
+	}
+	n, err := t.Delete()
 	if err != nil {
 		return nil, toStatus(err)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/pkg/tenant"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/services/logs/internal/drain"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
@@ -22,25 +23,38 @@ const (
 	defaultPage = 100
 	maxPage     = 1000
 	maxContains = 1024
+	maxService  = 1024
 	maxAttrs    = 10
 )
 
-// Templates provides concurrent read access to mined templates.
-type Templates interface {
-	ResolveTemplate(service string, t drain.ID) []drain.ID
+// Tenant provides concurrent access to the logs of one tenant.
+type Tenant interface {
+	Records() logstore.Reader
+	ResolveTemplate(t drain.ID) []drain.ID
 	ListTemplates(keep func(*logsv1.LogTemplate) bool) []*logsv1.LogTemplate
+	Ledger() logstore.Ledger
+	Delete() (records int, err error)
 }
 
 type server struct {
 	logsv1.UnimplementedLogsServiceServer
-	store     logstore.Store
-	templates Templates
+	lookup    func(name string) (Tenant, bool)
 	scanLimit int
 }
 
-// NewServer returns a LogsService that scans about scanLimit records at most per search page.
-func NewServer(store logstore.Store, templates Templates, scanLimit int) logsv1.LogsServiceServer {
-	return &server{store: store, templates: templates, scanLimit: scanLimit}
+// NewServer returns a LogsService that scans about scanLimit records at most per search page. lookup
+// returns false for a tenant that has sent no logs.
+func NewServer(lookup func(name string) (Tenant, bool), scanLimit int) logsv1.LogsServiceServer {
+	return &server{lookup: lookup, scanLimit: scanLimit}
+}
+
+func (srv *server) GetLedger(ctx context.Context, _ *logsv1.GetLedgerRequest) (*logsv1.GetLedgerResponse, error) {
+	t, ok := srv.lookup(tenant.FromContext(ctx))
+	if !ok {
+		return &logsv1.GetLedgerResponse{}, nil
+	}
+	l := t.Ledger()
+	return &logsv1.GetLedgerResponse{Received: l.Received, Stored: l.Stored, Discarded: l.Discarded, Uncounted: l.Uncounted}, nil
 }
 
 // toStatus maps a store error to a gRPC status.

@@ -25,7 +25,7 @@ func TestSearchAndListValidation(t *testing.T) {
 		"attribute":           {Attribute: slices.Repeat([]string{"a=b"}, 11)},
 		"attribute[1]":        {Attribute: []string{"a!=b=c", "!=b"}},
 		"template_id":         {TemplateId: "zzzzzzzzzzzzzzzz"},
-		"service":             {Service: strings.Repeat("x", 257)},
+		"service":             {Service: strings.Repeat("x", 1025)},
 		"contains":            {Contains: strings.Repeat("x", 1025)},
 		"min_severity_number": {MinSeverityNumber: 25},
 		"start_time":          {StartTime: &timestamppb.Timestamp{Nanos: -1}},
@@ -37,7 +37,7 @@ func TestSearchAndListValidation(t *testing.T) {
 		require.Equal(t, field, violation(t, err), err)
 	}
 	for field, in := range map[string]*logsv1.ListTemplatesRequest{
-		"service":             {Service: strings.Repeat("x", 257)},
+		"service":             {Service: strings.Repeat("x", 1025)},
 		"min_severity_number": {MinSeverityNumber: -1},
 		"first_seen_after":    {FirstSeenAfter: &timestamppb.Timestamp{Nanos: -1}},
 		"page_size":           {PageSize: -1},

@@ -6,15 +6,16 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
+	"github.com/triflow/triflow/pkg/tenant"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
-	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
 
-func (srv *server) ListTemplates(_ context.Context, in *logsv1.ListTemplatesRequest) (*logsv1.ListTemplatesResponse, error) {
+func (srv *server) ListTemplates(ctx context.Context, in *logsv1.ListTemplatesRequest) (*logsv1.ListTemplatesResponse, error) {
 	var violations rpc.Violations
-	violations.Check("service", checkLength(in.GetService(), logstore.MaxServiceName))
+	violations.Check("service", checkLength(in.GetService(), maxService))
 	violations.Check("min_severity_number", checkSeverity(in.GetMinSeverityNumber()))
 	after, err := parseTime(in.GetFirstSeenAfter())
 	violations.Check("first_seen_after", err)
@@ -27,8 +28,12 @@ func (srv *server) ListTemplates(_ context.Context, in *logsv1.ListTemplatesRequ
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	rows := srv.templates.ListTemplates(func(t *logsv1.LogTemplate) bool {
-		return (in.GetService() == "" || t.GetService() == in.GetService()) &&
+	logs, ok := srv.lookup(tenant.FromContext(ctx))
+	if !ok {
+		return &logsv1.ListTemplatesResponse{}, nil
+	}
+	rows := logs.ListTemplates(func(t *logsv1.LogTemplate) bool {
+		return entity.MatchService(in.GetService(), t.GetServiceId()) &&
 			t.GetMaxSeverityNumber() >= in.GetMinSeverityNumber() &&
 			!t.GetFirstTime().AsTime().Before(after) &&
 			last.precedes(t)

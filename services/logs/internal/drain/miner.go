@@ -69,7 +69,7 @@ func New(service string, limits Limits) *Miner {
 
 // Restore loads a template returned by Changed. Call it before the first Add.
 func (m *Miner) Restore(t Template) {
-	t.Hits, t.changed = 0, false
+	t.changed = false
 	if t.ID == m.other.ID {
 		*m.other = t
 		return
@@ -83,7 +83,6 @@ func (m *Miner) Add(line Line) *Template {
 	m.lines++
 	t := m.find(m.scan.Scan(line.Text, m.limits.Tokens), line)
 	t.Count++
-	t.Hits++
 	t.observe(line.Time, line.Time, line.Severity)
 	m.touch(t)
 	m.markChanged(t)
@@ -189,7 +188,6 @@ func winsTie(a, b *Template) bool {
 func (m *Miner) merge(t, u *Template) {
 	m.remove(u)
 	t.Count += u.Count
-	t.Hits += u.Hits
 	t.observe(u.First, u.Last, u.Severity)
 	t.Aliases = append(append(t.Aliases, u.Aliases...), u.ID)
 	if over := len(t.Aliases) - maxAliases; over > 0 {
@@ -241,7 +239,6 @@ func (m *Miner) evict() {
 	}
 	m.remove(victim)
 	m.other.Count += victim.Count
-	m.other.Hits += victim.Hits
 	m.other.observe(victim.First, victim.Last, victim.Severity)
 	m.markChanged(m.other)
 	m.removed = append(m.removed, victim.ID)

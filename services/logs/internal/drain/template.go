@@ -44,8 +44,6 @@ type Template struct {
 	Floor int
 	// Count is the number of matched lines. For Other, it includes evicted templates.
 	Count uint64
-	// Hits counts lines since the caller last reset it.
-	Hits uint64
 	// First and Last are the earliest and latest line timestamps.
 	First, Last time.Time
 	// Severity is the highest severity number seen.

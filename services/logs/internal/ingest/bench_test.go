@@ -3,7 +3,6 @@ package ingest
 import (
 	"encoding/binary"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"syscall"
@@ -22,10 +21,8 @@ import (
 
 // BenchmarkApply measures decoding and committing eight batches of 512 records to disk.
 func BenchmarkApply(b *testing.B) {
-	st, err := embedded.Open(vfs.Default, b.TempDir(), embedded.Options{Log: slog.New(slog.DiscardHandler)})
-	require.NoError(b, err)
-	s, err := New(testConfig(), deps(), st)
-	require.NoError(b, err)
+	s := newIngester(b, testConfig(), vfs.Default, b.TempDir(), embedded.Options{}, newSink())
+	st := defaultTenant(b, s).store
 	var lines []string
 	for i := range 512 {
 		lines = append(lines, fmt.Sprintf("consumed message topic=orders partition=%d offset=%d lag=%d in %dms", i%8, i*977, i, i%50))
@@ -36,9 +33,8 @@ func BenchmarkApply(b *testing.B) {
 		var jobs []job
 		for range 8 {
 			position++
-			records, lines, err := decode(body, received)
-			require.NoError(b, err)
-			jobs = append(jobs, job{"a", position, logstore.Batch{Received: received, Logs: records}, lines, func() {}})
+			jobs = append(jobs, s.newJob(b.Context(), batch(position, received, body)))
+			jobs[len(jobs)-1].digest = position // the payloads are equal
 		}
 		require.NoError(b, s.apply(b.Context(), jobs))
 	}
@@ -50,10 +46,8 @@ const million = 1 << 20
 
 // BenchmarkMillion queries one million records spaced 1 ms apart. Run it with -benchtime 100x.
 func BenchmarkMillion(b *testing.B) {
-	st, err := embedded.Open(vfs.Default, b.TempDir(), embedded.Options{Log: slog.New(slog.DiscardHandler)})
-	require.NoError(b, err)
-	s, err := New(testConfig(), deps(), st)
-	require.NoError(b, err)
+	s := newIngester(b, testConfig(), vfs.Default, b.TempDir(), embedded.Options{}, newSink())
+	st := defaultTenant(b, s).store
 	raw := fillMillion(b, s)
 	all := logstore.Query{Limit: 100, ScanLimit: million}
 	for name, draw := range map[string]func(q *logstore.Query, n int){
@@ -146,9 +140,7 @@ func fillMillion(b *testing.B, s *Ingester) (raw int) {
 			}
 			payload := request(b, service, records...)
 			raw += len(payload)
-			logs, lines, err := decode(payload, received.Add(time.Duration(n)*time.Millisecond))
-			require.NoError(b, err)
-			jobs = append(jobs, job{"a", uint64(n), logstore.Batch{Received: received.Add(time.Duration(n) * time.Millisecond), Logs: logs}, lines, func() {}})
+			jobs = append(jobs, s.newJob(b.Context(), batch(uint64(n), received.Add(time.Duration(n)*time.Millisecond), payload)))
 		}
 		require.NoError(b, s.apply(b.Context(), jobs))
 	}

@@ -1,28 +1,80 @@
 package ingest
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
 	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/eventtime/progress"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/logs/internal/body"
 	"github.com/triflow/triflow/services/logs/internal/drain"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
+	"github.com/triflow/triflow/services/logs/internal/timestamp"
 )
 
-// line is the input to template mining for one record.
+// job is a decoded batch queued for the writer.
+type job struct {
+	tenant, sender string
+	position       uint64
+	batch          logstore.Batch
+	lines          []line // one per record
+	undecodable    uint64 // number of records if the payload is invalid
+	digest         uint64 // hash of the payload, or 0 if an equal payload is not necessarily a retry
+	progress       *progress.Batch
+	done           func()
+}
+
+// line is the input to template mining and counting for one record.
 type line struct {
-	service string
 	drain.Line
+	resource *entity.Resolved
+	untimed  bool   // the record has no timestamps, so Time is the receive time
+	unusable string // ledger reason if Time cannot be used for counting
+}
+
+func (in *Ingester) newJob(ctx context.Context, b handoff.Batch) job {
+	j := job{tenant: cmp.Or(b.Tenant, tenant.Default), sender: b.Sender, position: b.Position, done: b.Done}
+	records, lines, err := decode(b.Payload, b.ReceiveTime, &in.entities)
+	if err != nil {
+		j.undecodable = uint64(b.Items)
+		in.metrics.undecodable.Add(ctx, 1)
+		in.deps.Log.Error("log batch dropped", "sender", b.Sender, "position", b.Position, "error", err)
+	}
+	j.batch, j.lines = logstore.Batch{Received: b.ReceiveTime, Logs: records}, lines
+	timed := slices.ContainsFunc(lines, func(l line) bool { return !l.untimed })
+	if timed {
+		j.digest = xxhash.Sum64(b.Payload)
+	}
+	j.progress = progress.NewBatch(j.tenant, b.ReceiveTime)
+	var sender *progress.Sender
+	for i := range lines {
+		l := &lines[i]
+		if i == 0 || l.resource != lines[i-1].resource {
+			sender = j.progress.Sender(l.resource.ServiceID, l.resource.Instance)
+		}
+		// The receive time says nothing about the progress of a sender that has its own timestamps.
+		if l.unusable == "" && (!l.untimed || !timed) {
+			sender.Observe(uint64(l.Time.UnixNano()))
+		}
+	}
+	return j
 }
 
 // decode parses an OTLP export request and returns a view of it and one line per record. The view
 // aliases payload, unless the request has to be sanitized (for example, for invalid UTF-8).
-func decode(payload []byte, received time.Time) (*otlp.Logs, []line, error) {
+func decode(payload []byte, received time.Time, entities *entity.Cache) (*otlp.Logs, []line, error) {
 	v := new(otlp.Logs)
 	err := v.Scan(payload, otlp.LevelAll)
 	if err == nil && slices.ContainsFunc(v.Records, func(r otlp.LogRecord) bool { return r.Violation != 0 }) {
@@ -34,20 +86,43 @@ func decode(payload []byte, received time.Time) (*otlp.Logs, []line, error) {
 	if err != nil {
 		return new(otlp.Logs), nil, fmt.Errorf("decode %d bytes of logs: %w", len(payload), err)
 	}
-	services := make([]string, len(v.Resources))
-	for i := range services {
-		services[i] = logstore.ServiceName(v, int32(i))
+	resources := make([]*entity.Resolved, len(v.Resources))
+	for i := range resources {
+		resources[i] = entities.Resolve(&v.Groups, int32(i))
 	}
 	lines := make([]line, len(v.Records))
 	for i := range v.Records {
 		r := &v.Records[i]
-		lines[i] = line{services[r.Resource], drain.Line{Text: miningText(v, r), Time: time.Unix(0, logstore.Timestamp(r, received)).UTC(), Severity: logstore.SeverityRank(v, r)}}
+		lines[i] = newLine(v, r, resources[r.Resource], received)
 	}
 	return v, lines, nil
 }
 
-// miningText returns the text from which the record's template is mined.
+func newLine(v *otlp.Logs, r *otlp.LogRecord, resource *entity.Resolved, received time.Time) line {
+	t := timestamp.Times{Event: r.Time, Observed: r.Observed}.Resolve(received)
+	l := line{Line: drain.Line{Text: miningText(v, r), Time: t.At, Severity: logstore.SeverityRank(v, r)}, resource: resource}
+	switch {
+	case r.Time == 0 && r.Observed == 0:
+		l.untimed = true
+	case (r.Time == 0 || t.BadEvent) && (r.Observed == 0 || t.BadObserved):
+		l.unusable = reasonInvalidTimestamp
+	case t.At.Sub(received) > eventtime.MaxSkew:
+		l.unusable = reasonFutureTimestamp
+	}
+	return l
+}
+
+// miningText returns the text from which the record's template is mined. Structured loggers often
+// use one body for unrelated errors, so it includes the exception type.
 func miningText(v *otlp.Logs, r *otlp.LogRecord) string {
+	text := bodyText(v, r)
+	if value, ok := v.RecordAttr(r, "exception.type"); ok && !strings.Contains(text, value.Text()) {
+		return strings.TrimSpace(value.Text() + ": " + text)
+	}
+	return text
+}
+
+func bodyText(v *otlp.Logs, r *otlp.LogRecord) string {
 	if text, ok := v.Body(r).StringBytes(); ok && len(text) > 0 {
 		return string(text)
 	}

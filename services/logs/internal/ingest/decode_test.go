@@ -8,6 +8,7 @@ import (
 	otlplogsv1 "go.opentelemetry.io/proto/otlp/logs/v1"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
 
@@ -27,7 +28,7 @@ func TestSeverityFallsBackToText(t *testing.T) {
 	} {
 		r := &otlplogsv1.LogRecord{SeverityNumber: otlplogsv1.SeverityNumber(c.number), SeverityText: c.text}
 		require.Equal(t, c.kept, logstore.SeverityNumber(r))
-		_, lines, err := decode(request(t, "s", r), received)
+		_, lines, err := decode(request(t, "s", r), received, new(entity.Cache))
 		require.NoError(t, err)
 		require.Equal(t, c.ranked, lines[0].Severity)
 	}
@@ -37,14 +38,14 @@ func FuzzDecode(f *testing.F) {
 	f.Add(payload(f, "cart", "a", "b"))
 	f.Add([]byte{0xff})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		records, lines, err := decode(b, received)
+		records, lines, err := decode(b, received, new(entity.Cache))
 		require.Len(t, lines, len(records.Records))
 		if err != nil {
 			require.Empty(t, lines)
 		}
 		for i, l := range lines {
 			require.GreaterOrEqual(t, l.Time.Year(), 1999)
-			require.LessOrEqual(t, len(l.service), logstore.MaxServiceName)
+			require.NotEmpty(t, l.resource.ServiceID)
 			var r otlplogsv1.LogRecord
 			require.NoError(t, proto.Unmarshal(records.BytesOf(records.Records[i].Raw), &r), "decoded records must be valid protobuf")
 		}
@@ -54,7 +55,7 @@ func FuzzDecode(f *testing.F) {
 func TestDecodeSanitizesInvalidUTF8(t *testing.T) {
 	b := payload(t, "cart", "bad x", "good")
 	b[bytes.IndexByte(b, 'x')] = 0xff
-	records, lines, err := decode(b, received)
+	records, lines, err := decode(b, received, new(entity.Cache))
 	require.NoError(t, err)
 	require.Equal(t, []string{"bad \uFFFD", "good"}, []string{lines[0].Text, lines[1].Text})
 	require.Len(t, records.Records, 2)

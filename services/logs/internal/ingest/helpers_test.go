@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/metric/noop"
 	collectorv1 "go.opentelemetry.io/proto/otlp/collector/logs/v1"
@@ -18,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
@@ -28,24 +30,69 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var received = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// sink is a fake anomaly service that records the points it receives.
+// sink is a fake anomaly service.
 type sink struct {
-	mu     sync.Mutex // guards points
-	points []*anomalyv1.Point
+	mu        sync.Mutex // guards the fields below during a report
+	sequences map[string]uint64
+	counts    map[sample]float64
+	progress  *anomalyv1.ReportProgressRequest
+	err       error // returned by AddIncrements after it has applied the request
 }
 
-func (s *sink) Observe(_ context.Context, in *anomalyv1.ObserveRequest, _ ...grpc.CallOption) (*anomalyv1.ObserveResponse, error) {
+type sample struct {
+	tenant, service, template, severity string
+	end                                 int64
+}
+
+func newSink() *sink { return &sink{sequences: map[string]uint64{}, counts: map[sample]float64{}} }
+
+func (s *sink) AddIncrements(ctx context.Context, in *anomalyv1.AddIncrementsRequest, _ ...grpc.CallOption) (*anomalyv1.AddIncrementsResponse, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.points = append(s.points, in.GetPoints()...)
-	return &anomalyv1.ObserveResponse{}, nil
+	if in.GetSequence() > s.sequences[in.GetSource()] {
+		s.sequences[in.GetSource()] = in.GetSequence()
+		for _, series := range in.GetSeries() {
+			l := series.GetLabels()
+			for _, i := range series.GetIncrements() {
+				s.counts[sample{tenant.FromContext(ctx), l["service_id"], l["template_id"], l["severity"], i.GetTime()}] += i.GetCount()
+			}
+		}
+	}
+	return &anomalyv1.AddIncrementsResponse{}, s.err
 }
 
-func deps() Deps {
-	return Deps{
-		Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: func() time.Time { return received },
-		Anomaly: &sink{},
+func (s *sink) ReportProgress(_ context.Context, in *anomalyv1.ReportProgressRequest, _ ...grpc.CallOption) (*anomalyv1.ReportProgressResponse, error) {
+	s.progress = in
+	return &anomalyv1.ReportProgressResponse{}, nil
+}
+
+func newIngester(t require.TestingT, cfg Config, fs vfs.FS, dir string, o embedded.Options, out *sink) *Ingester {
+	o.Log = slog.New(slog.DiscardHandler)
+	stores, err := embedded.NewProvider(fs, dir, o)
+	require.NoError(t, err)
+	in, err := New(cfg, Deps{Log: o.Log, Meter: noop.Meter{}, Now: func() time.Time { return received }, Series: out, Anomaly: out}, stores)
+	require.NoError(t, err)
+	return in
+}
+
+func inMemory(t *testing.T, cfg Config, out *sink) *Ingester {
+	in := newIngester(t, cfg, vfs.NewMem(), "logs", smallOptions, out)
+	t.Cleanup(func() { require.NoError(t, in.Close()) })
+	return in
+}
+
+func defaultTenant(t require.TestingT, in *Ingester) *Tenant {
+	logs, err := in.open(tenant.Default)
+	require.NoError(t, err)
+	return logs
+}
+
+// deliver pushes batches and commits them as one group.
+func deliver(t require.TestingT, in *Ingester, batches ...handoff.Batch) {
+	for _, b := range batches {
+		require.NoError(t, in.Push(context.Background(), b))
 	}
+	require.NoError(t, in.drain(context.Background()))
 }
 
 // payload returns an export request with one record per body.
@@ -66,8 +113,12 @@ func request(t require.TestingT, service string, records ...*otlplogsv1.LogRecor
 	return b
 }
 
-func batch(sender string, position uint64, p []byte, done func()) handoff.Batch {
-	return handoff.Batch{Sender: sender, Position: position, Signal: handoffv1.Signal_SIGNAL_LOGS, ReceiveTime: received, Payload: p, Done: done}
+func batch(position uint64, at time.Time, p []byte) handoff.Batch {
+	return handoff.Batch{Sender: "a", Position: position, Signal: handoffv1.Signal_SIGNAL_LOGS, ReceiveTime: at, Payload: p, Done: func() {}}
+}
+
+func record(at time.Time, body string) *otlplogsv1.LogRecord {
+	return &otlplogsv1.LogRecord{TimeUnixNano: uint64(at.UnixNano()), Body: text(body)}
 }
 
 func text(s string) *commonv1.AnyValue {
@@ -75,20 +126,16 @@ func text(s string) *commonv1.AnyValue {
 }
 
 // smallOptions makes segments and blocks hold only a few records.
-var smallOptions = embedded.Options{SegmentBytes: 6000, BlockBytes: 1500, Log: slog.New(slog.DiscardHandler)}
+var smallOptions = embedded.Options{SegmentBytes: 6000, BlockBytes: 1500}
 
 func attribute(key, value string) []*commonv1.KeyValue {
 	return []*commonv1.KeyValue{{Key: key, Value: text(value)}}
 }
 
 func testConfig() Config {
-	return Config{Retention: 72 * time.Hour, Step: 5 * time.Second, MaxBytes: 4 << 30, MaxTemplates: 1000, MaxServices: 500, MaxTokens: 128, QueueSize: 64}
+	return Config{Retention: 72 * time.Hour, MaxBytes: 4 << 30, MaxTemplates: 1000, MaxServices: 500, MaxTokens: 128, QueueSize: 64}
 }
 
-func counts(s *Ingester) map[string]uint64 {
-	n := map[string]uint64{}
-	for _, tmpl := range s.ListTemplates(func(*logsv1.LogTemplate) bool { return true }) {
-		n[tmpl.GetService()] += tmpl.GetCount()
-	}
-	return n
+func templates(t require.TestingT, in *Ingester) []*logsv1.LogTemplate {
+	return defaultTenant(t, in).ListTemplates(func(*logsv1.LogTemplate) bool { return true })
 }

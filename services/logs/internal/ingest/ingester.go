@@ -1,8 +1,9 @@
-// Package ingest decodes log batches, mines their templates and reports template rates.
+// Package ingest decodes log batches, mines their templates and counts them by event time.
 //
-// A single writer goroutine takes queued batches as a group, skips those already applied, and
-// commits records, templates and sender positions atomically. A group lost in a crash is
+// The writer takes queued batches as a group and skips those already applied. For each tenant, it
+// commits records, templates, counts and sender positions atomically. A group lost in a crash is
 // redelivered and mined again from the stored templates, so each record is counted exactly once.
+// The reporter sends the committed counts to the metric store.
 package ingest
 
 import (
@@ -10,6 +11,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,21 +21,23 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/delivery/increments"
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/eventtime/progress"
+	"github.com/triflow/triflow/pkg/storage/diskspace"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
-	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
-	"github.com/triflow/triflow/services/logs/internal/drain"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
 
-// Observer receives template rates.
-type Observer interface {
-	Observe(ctx context.Context, in *anomalyv1.ObserveRequest, opts ...grpc.CallOption) (*anomalyv1.ObserveResponse, error)
+// ProgressClient is the part of AnomalyService that an Ingester uses.
+type ProgressClient interface {
+	ReportProgress(ctx context.Context, in *anomalyv1.ReportProgressRequest, opts ...grpc.CallOption) (*anomalyv1.ReportProgressResponse, error)
 }
 
 // Config holds the ingestion settings. The fields are documented in logs.Config.
 type Config struct {
-	Retention, Step                      time.Duration
+	Retention                            time.Duration
 	MaxBytes                             int64
 	MaxTemplates, MaxServices, MaxTokens int
 	QueueSize                            int
@@ -40,65 +45,54 @@ type Config struct {
 
 // Deps holds the Ingester's dependencies.
 type Deps struct {
-	Log   *slog.Logger
-	Meter metric.Meter
-	Now   func() time.Time
-	// Anomaly receives template rates.
-	Anomaly Observer
+	Log     *slog.Logger
+	Meter   metric.Meter
+	Now     func() time.Time
+	Series  increments.Client
+	Anomaly ProgressClient
 }
 
 // ErrStopped is returned by Push and Ready after shutdown.
 var ErrStopped = errors.New("logs service has stopped")
 
-const (
-	// maxGroup limits the batches per commit.
-	maxGroup = 64
-	// retentionInterval is how often retention runs.
-	retentionInterval = 5 * time.Second
-)
-
 // Ingester mines and stores log batches. It is safe for concurrent use.
 type Ingester struct {
-	cfg     Config
-	deps    Deps
-	store   logstore.Store
-	metrics *metrics
-	jobs    chan job
-	stopped chan struct{}
-	failure atomic.Pointer[error]
+	cfg      Config
+	deps     Deps
+	stores   logstore.Provider
+	entities entity.Cache
+	progress progress.Tracker
+	metrics  *metrics
+	jobs     chan job
+	stopped  chan struct{}
+	failure  atomic.Pointer[error]
 
-	positions map[string]uint64 // last applied position per sender; owned by the writer goroutine
-
-	mu      sync.Mutex // guards catalog
-	catalog *catalog
+	mu      sync.Mutex         // guards tenants
+	tenants map[string]*Tenant // bounded by the tenant limit of ingestion
 }
 
-// job is a decoded batch queued for the writer.
-type job struct {
-	sender   string
-	position uint64
-	batch    logstore.Batch
-	lines    []line // one per record
-	done     func()
-}
-
-// New returns an Ingester that resumes from the state in st. The caller closes st after Run returns.
-func New(cfg Config, deps Deps, st logstore.Store) (*Ingester, error) {
-	rec, err := st.Recover()
+// New opens the existing stores and resumes from their state. The caller must call Close.
+func New(cfg Config, deps Deps, stores logstore.Provider) (*Ingester, error) {
+	in := &Ingester{
+		cfg: cfg, deps: deps, stores: stores,
+		jobs: make(chan job, cfg.QueueSize), stopped: make(chan struct{}), tenants: map[string]*Tenant{},
+	}
+	names, err := stores.Tenants()
 	if err != nil {
 		return nil, err
 	}
-	s := &Ingester{
-		cfg:       cfg,
-		deps:      deps,
-		store:     st,
-		jobs:      make(chan job, cfg.QueueSize),
-		stopped:   make(chan struct{}),
-		positions: rec.Positions,
-		catalog:   newCatalog(cfg, rec),
+	if in.metrics, err = newMetrics(deps.Meter, in.usage); err != nil {
+		return nil, err
 	}
-	s.metrics, err = newMetrics(deps.Meter, s.usage)
-	return s, err
+	for _, name := range names {
+		if _, err := in.open(name); err != nil {
+			return nil, errors.Join(err, in.Close())
+		}
+	}
+	if err := in.retain(context.Background()); err != nil {
+		return nil, errors.Join(err, in.Close())
+	}
+	return in, nil
 }
 
 // Push takes ownership of b, decodes it and queues it, blocking while the queue is full. An
@@ -114,17 +108,15 @@ func (in *Ingester) Push(ctx context.Context, b handoff.Batch) error {
 	if b.ReceiveTime.IsZero() {
 		b.ReceiveTime = in.deps.Now()
 	}
-	records, lines, err := decode(b.Payload, b.ReceiveTime)
-	if err != nil {
-		in.metrics.undecodable.Add(ctx, 1)
-		in.deps.Log.Error("log batch dropped", "sender", b.Sender, "position", b.Position, "error", err)
-	}
+	j := in.newJob(ctx, b)
+	in.progress.Accept(j.progress)
 	select {
-	case in.jobs <- job{b.Sender, b.Position, logstore.Batch{Tenant: b.Tenant, Received: b.ReceiveTime, Logs: records}, lines, b.Done}:
+	case in.jobs <- j:
 		return nil
 	case <-in.stopped:
 		return ErrStopped
 	case <-ctx.Done():
+		in.progress.Release(j.progress)
 		return fmt.Errorf("push %s/%d: %w", b.Sender, b.Position, ctx.Err())
 	}
 }
@@ -142,48 +134,73 @@ func (in *Ingester) Ready() error {
 	}
 }
 
-// Run commits batches, applies retention and reports rates until ctx is canceled, then drains the
-// queue. A failed commit is fatal, because the miners are then ahead of the store.
+// Run commits batches, applies retention and reports counts until ctx is canceled, then drains the
+// queue. A failed commit is fatal unless the disk is full.
 func (in *Ingester) Run(ctx context.Context) error {
-	reports := make(chan []sample, 1)
+	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
-	wg.Go(func() { in.report(ctx, reports) })
-	err := in.write(ctx, reports)
+	defer wg.Wait()
+	defer cancel()
+	wg.Go(func() { in.reportLoop(ctx) })
+	err := in.write(ctx)
 	close(in.stopped)
-	close(reports)
 	if err == nil {
-		err = in.drain(context.WithoutCancel(ctx))
+		err = in.drain(ctx)
 	}
-	if err != nil {
-		in.failure.CompareAndSwap(nil, &err)
+	if err == nil || errors.Is(err, diskspace.ErrFull) { // the batches are redelivered after a restart
+		return nil
 	}
-	wg.Wait()
+	in.failure.Store(&err)
 	return err
+}
+
+// Close closes all stores. Run must have returned.
+func (in *Ingester) Close() error {
+	var errs []error
+	for _, t := range in.allTenants() {
+		errs = append(errs, t.store.Close())
+	}
+	return errors.Join(errs...)
+}
+
+// Tenant returns the logs of a tenant, or false if it has sent none.
+func (in *Ingester) Tenant(name string) (*Tenant, bool) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	t, ok := in.tenants[name]
+	return t, ok
+}
+
+func (in *Ingester) allTenants() []*Tenant {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return slices.Collect(maps.Values(in.tenants))
+}
+
+// open returns a tenant, opening its store if necessary. Calls for one tenant must be serialized.
+func (in *Ingester) open(name string) (*Tenant, error) {
+	if t, ok := in.Tenant(name); ok {
+		return t, nil
+	}
+	store, err := in.stores.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	t := &Tenant{name: name, cfg: in.cfg, now: in.deps.Now, store: store, metrics: in.metrics, progress: &in.progress}
+	if err := t.restore(); err != nil {
+		return nil, errors.Join(err, store.Close())
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.tenants[name] = t
+	return t, nil
 }
 
 // usage returns the gauge values.
 func (in *Ingester) usage() (records, bytes, templates int64) {
-	records, bytes = in.store.Size()
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	for _, m := range in.catalog.miners {
-		templates += int64(m.Len())
+	for _, t := range in.allTenants() {
+		r, b := t.store.Size()
+		records, bytes, templates = records+r, bytes+b, templates+t.templateCount()
 	}
 	return records, bytes, templates
-}
-
-// ResolveTemplate returns all IDs under which records of template t may be stored. An empty service
-// searches all services.
-func (in *Ingester) ResolveTemplate(service string, t drain.ID) []drain.ID {
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	return in.catalog.resolve(service, t)
-}
-
-// ListTemplates returns the templates that keep accepts, by descending count and then by ID.
-// keep runs under a lock and must not block.
-func (in *Ingester) ListTemplates(keep func(*logsv1.LogTemplate) bool) []*logsv1.LogTemplate {
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	return in.catalog.list(keep)
 }

@@ -13,7 +13,7 @@ type metrics struct {
 	duplicates    metric.Int64Counter
 	undecodable   metric.Int64Counter
 	deleted       metric.Int64Counter
-	pointsDropped metric.Int64Counter
+	failedReports metric.Int64Counter
 	group         metric.Int64Histogram
 	commit        metric.Float64Histogram
 }
@@ -23,10 +23,10 @@ func newMetrics(m metric.Meter, observe func() (records, bytes, templates int64)
 	inst := instrument.NewSet(m, "triflow.logs.")
 	out := &metrics{
 		records:       inst.Counter("records", "{record}", "Records stored and counted."),
-		duplicates:    inst.Counter("batches.duplicate", "{batch}", "Redelivered batches that were skipped."),
+		duplicates:    inst.Counter("batches.duplicate", "{batch}", "Redelivered or repeated batches that were skipped."),
 		undecodable:   inst.Counter("batches.undecodable", "{batch}", "Batches dropped because they are not valid OTLP logs requests."),
 		deleted:       inst.Counter("records.deleted", "{record}", "Records removed from disk by time or size retention."),
-		pointsDropped: inst.Counter("points.dropped", "{point}", "Template rate points that could not be delivered to the anomaly service."),
+		failedReports: inst.Counter("reports.failed", "{report}", "Failed attempts to send template counts and progress to the anomaly service."),
 	}
 	out.group = inst.Histogram("commit.batches", "{batch}", "Batches per commit.")
 	out.commit = inst.FloatHistogram("commit.duration", "s", "Commit latency, including fsync.")

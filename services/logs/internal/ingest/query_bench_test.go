@@ -90,9 +90,7 @@ func storedRequest(b *testing.B, rng *rand.Rand, n int) []byte {
 }
 
 // fill ingests records, eight batches per commit, and logs the cost per record.
-func fill(b *testing.B, st logstore.Store, records int) {
-	s, err := New(testConfig(), deps(), st)
-	require.NoError(b, err)
+func fill(b *testing.B, s *Ingester, records int) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	cpu, position, bytes := time.Duration(0), uint64(0), 0
 	for n := 0; n < records; {
@@ -105,10 +103,8 @@ func fill(b *testing.B, st logstore.Store, records int) {
 		from := cpuTime()
 		var jobs []job
 		for _, p := range payloads {
-			logs, lines, err := decode(p, storedAt(n))
-			require.NoError(b, err)
 			position++
-			jobs = append(jobs, job{"a", position, logstore.Batch{Tenant: "shop", Received: storedAt(n), Logs: logs}, lines, func() {}})
+			jobs = append(jobs, s.newJob(b.Context(), batch(position, storedAt(n), p)))
 		}
 		require.NoError(b, s.apply(b.Context(), jobs))
 		cpu += cpuTime() - from
@@ -125,14 +121,14 @@ func BenchmarkStored(b *testing.B) {
 	if n, err := strconv.Atoi(os.Getenv(storedRecords)); err == nil {
 		records = n
 	}
-	open := func() *embedded.Store {
-		s, err := embedded.Open(vfs.Default, dir, embedded.Options{Log: deps().Log})
-		require.NoError(b, err)
-		return s
+	var in *Ingester
+	open := func() logstore.Store {
+		in = newIngester(b, testConfig(), vfs.Default, dir, embedded.Options{}, newSink())
+		return defaultTenant(b, in).store
 	}
 	s := open()
 	if n, _ := s.Size(); n == 0 {
-		fill(b, s, records)
+		fill(b, in, records)
 		require.NoError(b, s.Close())
 		size := int64(0)
 		require.NoError(b, filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {

@@ -2,63 +2,66 @@ package ingest
 
 import (
 	"context"
+	"slices"
 	"time"
 
-	"google.golang.org/protobuf/types/known/timestamppb"
+	"golang.org/x/sync/errgroup"
 
-	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	"github.com/triflow/triflow/pkg/ctxtime"
+	"github.com/triflow/triflow/pkg/delivery/increments"
+	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-// maxObserve limits the points per Observe request.
-const maxObserve = 5000
+const (
+	reportInterval = time.Second
+	reportTimeout  = 5 * time.Second
+)
 
-// step closes the current rate interval and queues its samples. If the previous samples are still
-// queued, the new ones are dropped and counted.
-func (in *Ingester) step(ctx context.Context, reports chan<- []sample) {
-	in.mu.Lock()
-	samples := in.catalog.advance(in.deps.Now())
-	in.mu.Unlock()
-	select {
-	case reports <- samples:
-	default:
-		in.metrics.pointsDropped.Add(ctx, int64(len(samples)))
-	}
-}
-
-// report sends samples to the anomaly service until reports is closed.
-func (in *Ingester) report(ctx context.Context, reports <-chan []sample) {
-	for samples := range reports {
-		points := in.points(samples, in.deps.Now())
-		for len(points) > 0 {
-			n := min(len(points), maxObserve)
-			in.send(ctx, points[:n])
-			points = points[n:]
+// reportLoop reports until ctx is canceled. It logs the first of consecutive failures.
+func (in *Ingester) reportLoop(ctx context.Context) {
+	failing := false
+	for range ctxtime.TicksFromNow(ctx, reportInterval) {
+		err := in.report(ctx)
+		if err != nil && ctx.Err() == nil {
+			in.metrics.failedReports.Add(ctx, 1)
+			if !failing {
+				in.deps.Log.Warn("failed to report template counts", "error", err)
+			}
 		}
+		failing = err != nil
 	}
 }
 
-func (in *Ingester) points(samples []sample, now time.Time) []*anomalyv1.Point {
-	at := timestamppb.New(now)
-	points := make([]*anomalyv1.Point, len(samples))
-	for i, p := range samples {
-		points[i] = &anomalyv1.Point{
-			Series: &anomalyv1.Series{Name: "log.template.rate", Labels: map[string]string{
-				"service": p.service, "template_id": p.template.String(), "severity": p.severity,
-			}},
-			Time:   at,
-			Value:  float64(p.lines) / in.cfg.Step.Seconds(),
-			Weight: float64(p.lines),
-		}
+// report sends the committed counts of all tenants and, once they are stored, the progress.
+func (in *Ingester) report(ctx context.Context) error {
+	var g errgroup.Group
+	g.SetLimit(maxConcurrency)
+	for _, t := range in.allTenants() {
+		g.Go(func() error { return t.send(ctx, in.deps.Series) })
 	}
-	return points
-}
-
-// send makes one Observe call. The timeout keeps an unresponsive peer from delaying later steps.
-func (in *Ingester) send(ctx context.Context, points []*anomalyv1.Point) {
-	ctx, cancel := context.WithTimeout(ctx, min(in.cfg.Step, 2*time.Second))
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
-	if _, err := in.deps.Anomaly.Observe(ctx, &anomalyv1.ObserveRequest{Points: points}); err != nil {
-		in.metrics.pointsDropped.Add(ctx, int64(len(points)))
-		in.deps.Log.Warn("failed to report template rates", "points", len(points), "error", err)
+	_, err := in.deps.Anomaly.ReportProgress(ctx, in.progress.Report("logs-"+in.stores.ID(), handoffv1.Signal_SIGNAL_LOGS))
+	return err
+}
+
+// send delivers the outbox and releases the batches that it covers. Calls must be serialized.
+func (t *Tenant) send(ctx context.Context, client increments.Client) error {
+	t.mu.Lock()
+	checkpoint, sent, batches := t.checkpoint, t.sent, t.unsent
+	t.mu.Unlock()
+	if sent < checkpoint.Sequence {
+		sender := increments.Sender{Source: checkpoint.Source, Outbox: t.store, Client: client}
+		if err := sender.Send(ctx, checkpoint.Sequence); err != nil {
+			return err
+		}
 	}
+	t.progress.Release(batches...)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.sent, t.unsent = checkpoint.Sequence, slices.Delete(t.unsent, 0, len(batches))
+	return nil
 }

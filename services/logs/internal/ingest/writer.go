@@ -2,27 +2,46 @@ package ingest
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"time"
 
-	"github.com/triflow/triflow/services/logs/internal/drain"
-	"github.com/triflow/triflow/services/logs/internal/logstore"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/triflow/triflow/pkg/ctxtime"
+	"github.com/triflow/triflow/pkg/storage/diskspace"
 )
 
-// write runs the writer loop. It returns nil when ctx is canceled.
-func (in *Ingester) write(ctx context.Context, reports chan<- []sample) error {
-	steps, deletions := time.NewTicker(in.cfg.Step), time.NewTicker(retentionInterval)
-	defer steps.Stop()
+const (
+	// maxGroup limits the batches per commit.
+	maxGroup = 64
+	// commitPause follows a group that is not full. Each commit adds an outbox entry, and the pause
+	// keeps their rate below what the metric store can sync.
+	commitPause = 25 * time.Millisecond
+	// maxConcurrency limits the tenants that commit or send counts at the same time.
+	maxConcurrency = 8
+	// retentionInterval is how often retention runs.
+	retentionInterval = 5 * time.Second
+	// diskFullPause is the time between commit attempts while the disk is full.
+	diskFullPause = time.Second
+)
+
+// write runs the writer loop until ctx is canceled.
+func (in *Ingester) write(ctx context.Context) error {
+	deletions := time.NewTicker(retentionInterval)
 	defer deletions.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case j := <-in.jobs:
-			if err := in.apply(ctx, in.collectGroup(j)); err != nil {
+			jobs := in.collectGroup(j)
+			if err := in.apply(ctx, jobs); err != nil {
 				return err
 			}
-		case <-steps.C:
-			in.step(ctx, reports)
+			if len(jobs) < min(maxGroup, in.cfg.QueueSize) && len(in.jobs) < in.cfg.QueueSize/2 {
+				_ = ctxtime.Sleep(ctx, commitPause) // the select handles cancellation
+			}
 		case <-deletions.C:
 			if err := in.retain(ctx); err != nil {
 				return err
@@ -59,36 +78,16 @@ func (in *Ingester) collectGroup(first job) []job {
 	return jobs
 }
 
-// apply mines and commits the new batches, then acknowledges all jobs, including duplicates.
+// apply commits and acknowledges jobs. While the disk is full, it retries until ctx is canceled.
 func (in *Ingester) apply(ctx context.Context, jobs []job) error {
-	c := &logstore.Commit{Time: in.deps.Now(), Positions: map[string]uint64{}}
-	records := 0
-	in.mu.Lock()
-	for _, j := range jobs {
-		if j.position <= in.positions[j.sender] {
-			in.metrics.duplicates.Add(ctx, 1)
-			continue
+	err := in.commit(ctx, jobs)
+	for errors.Is(err, diskspace.ErrFull) && ctxtime.Sleep(ctx, diskFullPause) == nil {
+		if err = in.retain(ctx); err == nil {
+			err = in.commit(ctx, jobs)
 		}
-		j.batch.Templates = make([]drain.ID, len(j.lines))
-		for i := range j.lines {
-			j.batch.Templates[i] = in.catalog.mine(&j.lines[i])
-		}
-		c.Batches = append(c.Batches, j.batch)
-		records += len(j.lines)
-		in.positions[j.sender] = j.position
-		c.Positions[j.sender] = j.position
 	}
-	c.Templates, c.Removed = in.catalog.changed()
-	in.mu.Unlock()
-
-	if len(c.Positions) > 0 {
-		start := in.deps.Now()
-		if err := in.store.Commit(c); err != nil {
-			return err
-		}
-		in.metrics.commit.Record(ctx, in.deps.Now().Sub(start).Seconds())
-		in.metrics.group.Record(ctx, int64(len(jobs)))
-		in.metrics.records.Add(ctx, int64(records))
+	if err != nil {
+		return err
 	}
 	for _, j := range jobs {
 		j.done()
@@ -96,8 +95,48 @@ func (in *Ingester) apply(ctx context.Context, jobs []job) error {
 	return nil
 }
 
+// commit makes one commit per tenant. It is idempotent.
+func (in *Ingester) commit(ctx context.Context, jobs []job) error {
+	byTenant := map[string][]job{}
+	for _, j := range jobs {
+		byTenant[j.tenant] = append(byTenant[j.tenant], j)
+	}
+	var g errgroup.Group
+	g.SetLimit(maxConcurrency)
+	for name, jobs := range byTenant {
+		g.Go(func() error {
+			t, err := in.open(name)
+			if err != nil {
+				return err
+			}
+			return t.commit(ctx, jobs)
+		})
+	}
+	return g.Wait()
+}
+
+// retain deletes expired records. It then deletes the oldest records of the largest tenant until the
+// total is within the limit, so a tenant within its equal share loses nothing.
 func (in *Ingester) retain(ctx context.Context) error {
-	n, err := in.store.Retain(in.deps.Now().Add(-in.cfg.Retention), in.cfg.MaxBytes)
-	in.metrics.deleted.Add(ctx, int64(n))
-	return err
+	cutoff, tenants := in.deps.Now().Add(-in.cfg.Retention), in.allTenants()
+	sizes, total := make([]int64, len(tenants)), int64(0)
+	shrink := func(i int, maxBytes int64) error {
+		n, err := tenants[i].store.Retain(cutoff, maxBytes)
+		in.metrics.deleted.Add(ctx, int64(n))
+		_, size := tenants[i].store.Size()
+		sizes[i], total = size, total-sizes[i]+size
+		return err
+	}
+	for i := range tenants {
+		if err := shrink(i, in.cfg.MaxBytes); err != nil {
+			return err
+		}
+	}
+	for total > in.cfg.MaxBytes {
+		largest := slices.Max(sizes)
+		if err := shrink(slices.Index(sizes, largest), largest-1); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -2,103 +2,171 @@ package ingest
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
+	otlplogsv1 "go.opentelemetry.io/proto/otlp/logs/v1"
 	"pgregory.net/rapid"
 
+	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/storage/diskspace"
+	"github.com/triflow/triflow/pkg/tenant"
+	"github.com/triflow/triflow/services/logs/internal/drain"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
-	"github.com/triflow/triflow/services/logs/internal/logstore/embedded"
 )
 
-// Each crash loses a random part of the unsynced data, after which all unacknowledged batches are
-// redelivered.
-func TestExactlyOnceAcrossCrashes(t *testing.T) {
-	cfg := testConfig()
-	cfg.MaxTemplates = 3
+// Records are rebatched, reordered, delayed, repeated by the client and redelivered after crashes
+// that lose unsynced data, while responses of the metric store get lost.
+func TestCountsDoNotDependOnDelivery(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		fs := vfs.NewCrashableMem()
-		open := func() *Ingester {
-			st, err := embedded.Open(fs, "logs", smallOptions)
-			require.NoError(t, err)
-			s, err := New(cfg, deps(), st)
-			require.NoError(t, err)
-			return s
+		records, want := drawRecords(t)
+		fs, out := vfs.NewCrashableMem(), newSink()
+		in := newIngester(t, testConfig(), fs, "logs", smallOptions, out)
+		defer func() { require.NoError(t, in.Close()) }()
+		var wal []handoff.Batch
+		send := func(p []byte) {
+			delay := time.Duration(rapid.IntRange(0, 300).Draw(t, "delay")) * time.Second
+			wal = append(wal, batch(uint64(len(wal)+1), received.Add(delay), p))
+			deliver(t, in, wal[rapid.IntRange(0, len(wal)-1).Draw(t, "redeliver from"):]...)
 		}
-		s := open()
-		senders := []string{"a", "b"}
-		sent, done := map[string]uint64{}, map[string]uint64{}
-		bodies := map[string][]byte{}
-		records := uint64(0)
-		crashes := 0
-		newJob := func(sender string, position uint64) job {
-			records, lines, err := decode(bodies[fmt.Sprint(sender, position)], received)
-			require.NoError(t, err)
-			return job{sender: sender, position: position, batch: logstore.Batch{Received: received, Logs: records}, lines: lines, done: func() { done[sender] = max(done[sender], position) }}
-		}
-		for range rapid.IntRange(1, 12).Draw(t, "steps") {
-			if crashes < 3 && rapid.IntRange(0, 6).Draw(t, "crash") == 0 {
-				crashes++
-				after := fs.CrashClone(vfs.CrashCloneCfg{
-					UnsyncedDataPercent: rapid.IntRange(0, 100).Draw(t, "unsynced"),
-					RNG:                 rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 1)),
-				})
-				require.NoError(t, s.store.Close())
-				fs = after
-				s = open()
-				for _, sender := range senders {
-					for p := done[sender] + 1; p <= sent[sender]; p++ {
-						require.NoError(t, s.apply(context.Background(), []job{newJob(sender, p)}))
-					}
-				}
-			}
-			var group []job
-			for range rapid.IntRange(1, 3).Draw(t, "group") {
-				sender := rapid.SampledFrom(senders).Draw(t, "sender")
-				sent[sender]++
-				lines := rapid.SliceOfN(rapid.SampledFrom([]string{"ann in", "bob out", "x y z", "7", "a b c d", "q=1", ""}), 0, 4).Draw(t, "lines")
-				records += uint64(len(lines))
-				bodies[fmt.Sprint(sender, sent[sender])] = payload(t, "s", lines...)
-				group = append(group, newJob(sender, sent[sender]))
-			}
-			if rapid.IntRange(0, 4).Draw(t, "lost in the queue") > 0 {
-				require.NoError(t, s.apply(context.Background(), group))
-				continue
-			}
-			crashes = min(crashes, 2) // lost batches are only redelivered after a restart
-			require.NoError(t, s.store.Close())
-			s = open()
-			for _, sender := range senders {
-				for p := done[sender] + 1; p <= sent[sender]; p++ {
-					require.NoError(t, s.apply(context.Background(), []job{newJob(sender, p)}))
-				}
+		for part := range slices.Chunk(records, rapid.IntRange(2, 8).Draw(t, "batch size")) {
+			send(request(t, "s", part...))
+			switch rapid.IntRange(0, 3).Draw(t, "event") {
+			case 1:
+				send(rapid.SampledFrom(wal).Draw(t, "retry").Payload)
+			case 2:
+				out.err = rapid.SampledFrom([]error{nil, errors.New("response lost")}).Draw(t, "response")
+				require.ErrorIs(t, in.report(context.Background()), out.err)
+			case 3:
+				fs = fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 1))})
+				require.NoError(t, in.Close())
+				in = newIngester(t, testConfig(), fs, "logs", smallOptions, out)
 			}
 		}
-		stored, _ := s.store.Size()
-		require.EqualValues(t, records, stored)
-		require.Equal(t, records, counts(s)["s"])
-		page, err := s.store.Search(logstore.Query{Limit: 10_000, ScanLimit: 10_000})
+		out.err = nil
+		require.NoError(t, in.report(context.Background()))
+		require.Equal(t, want, out.counts)
+
+		page, err := defaultTenant(t, in).Records().Search(logstore.Query{Limit: 100, ScanLimit: 10_000})
 		require.NoError(t, err)
-		require.Len(t, page.Logs, int(records))
-		require.NoError(t, s.store.Close())
+		require.Len(t, page.Logs, len(records))
+		ledger, mined := defaultTenant(t, in).Ledger(), uint64(0)
+		for _, row := range templates(t, in) {
+			mined += row.GetCount()
+		}
+		require.EqualValues(t, len(records), mined)
+		require.Equal(t, mined, ledger.Stored)
+		require.Equal(t, ledger.Received, ledger.Stored+ledger.Discarded[reasonDuplicate])
 	})
 }
 
-type failingStore struct{ logstore.Store }
+// drawRecords returns the shuffled records of a three-year-old recording and their counts.
+func drawRecords(t *rapid.T) (records []*otlplogsv1.LogRecord, counts map[sample]float64) {
+	start, miner := received.AddDate(-3, 0, 0), drain.New("s", drain.Limits{Templates: 10, Tokens: 10})
+	counts = map[sample]float64{}
+	for i := range int64(rapid.IntRange(1, 20).Draw(t, "records")) {
+		body := fmt.Sprintf(rapid.SampledFrom([]string{"took %d ms", "user %d logged in"}).Draw(t, "body"), i)
+		r, severity := record(start.Add(time.Duration(i+1)*time.Second), body), rapid.SampledFrom([]string{"info", "warn", "error"}).Draw(t, "severity")
+		r.SeverityText = severity
+		records = append(records, r)
+		counts[sample{tenant.Default, "s", miner.Add(drain.Line{Text: body}).ID.String(), severity, start.UnixMilli() + (i/5+1)*5000}]++
+	}
+	return rapid.Permutation(records).Draw(t, "order"), counts
+}
 
-func (failingStore) Commit(*logstore.Commit) error { return errors.New("disk is gone") }
+func TestLedgerAccountsForEveryRecord(t *testing.T) {
+	out := newSink()
+	in := inMemory(t, testConfig(), out)
+	mixed := request(t, "s", record(received.Add(5*time.Minute), "x"), record(received.Add(time.Hour), "x"),
+		record(time.Unix(1, 0), "x"), record(received.AddDate(73, 0, 0), "x"))
+	untimed := request(t, "s", &otlplogsv1.LogRecord{Body: text("x")})
+	invalid := batch(5, received, []byte{0xff})
+	invalid.Items = 3
+	deliver(t, in, batch(1, received, mixed), batch(2, received, mixed), batch(3, received, untimed), batch(4, received, untimed), invalid)
+	logs := defaultTenant(t, in)
+	logs.checkpoint.Sequence += maxOutbox
+	deliver(t, in, batch(6, received, payload(t, "s", "y")))
+	require.Equal(t, logstore.Ledger{
+		Received: 14, Stored: 7,
+		Discarded: map[string]uint64{"duplicate": 4, "undecodable": 3},
+		Uncounted: map[string]uint64{"future_timestamp": 1, "invalid_timestamp": 2, "outbox_full": 1},
+	}, logs.Ledger())
+	require.NoError(t, in.report(t.Context()))
+	require.ElementsMatch(t, []float64{1, 2}, slices.Collect(maps.Values(out.counts)))
+}
+
+func TestProgressFollowsStoredCounts(t *testing.T) {
+	out := newSink()
+	in := inMemory(t, testConfig(), out)
+	require.NoError(t, in.Push(t.Context(), batch(1, received, payload(t, "cart", "x"))))
+	require.NoError(t, in.report(t.Context()))
+	require.Equal(t, received, out.progress.GetSenders()[0].GetPendingTime().AsTime())
+
+	deliver(t, in)
+	out.err, out.progress = errors.New("unreachable"), nil
+	require.Error(t, in.report(t.Context()))
+	require.Nil(t, out.progress)
+
+	out.err = nil
+	require.NoError(t, in.report(t.Context()))
+	require.Nil(t, out.progress.GetSenders()[0].GetPendingTime())
+}
+
+func TestSizeLimitDeletesFromLargestTenant(t *testing.T) {
+	cfg := testConfig()
+	cfg.MaxBytes = 20_000
+	in := inMemory(t, cfg, newSink())
+	deliver(t, in, batch(1, received, payload(t, "cart", "the oldest record")))
+	for i := range uint64(400) {
+		b := batch(i+2, received, payload(t, "cart", fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, i)))))
+		b.Tenant = fmt.Sprint("large-", i%2)
+		deliver(t, in, b)
+	}
+	require.NoError(t, in.retain(t.Context()))
+	records, size, _ := in.usage()
+	require.Less(t, records, int64(400))
+	require.LessOrEqual(t, size, cfg.MaxBytes)
+	records, _ = defaultTenant(t, in).store.Size()
+	require.EqualValues(t, 1, records)
+}
+
+// failingStore fails its next commit.
+type failingStore struct {
+	logstore.Store
+	err error
+}
+
+func (s *failingStore) Commit(c *logstore.Commit) (err error) {
+	if err, s.err = s.err, nil; err != nil {
+		return err
+	}
+	return s.Store.Commit(c)
+}
 
 func TestFailedCommitStopsWithoutAcknowledging(t *testing.T) {
-	st, err := embedded.Open(vfs.Default, t.TempDir(), smallOptions)
-	require.NoError(t, err)
-	s, err := New(testConfig(), deps(), failingStore{st})
-	require.NoError(t, err)
-	require.NoError(t, s.Push(t.Context(), batch("a", 1, payload(t, "cart", "x"), func() { t.Error("batch was acknowledged") })))
-	require.ErrorContains(t, s.Run(t.Context()), "disk is gone")
-	require.ErrorContains(t, s.Ready(), "disk is gone")
-	require.NoError(t, st.Close())
+	in := inMemory(t, testConfig(), newSink())
+	logs := defaultTenant(t, in)
+	logs.store = &failingStore{logs.store, errors.New("disk is gone")}
+	b := batch(1, received, payload(t, "cart", "x"))
+	b.Done = func() { t.Error("batch was acknowledged") }
+	require.NoError(t, in.Push(t.Context(), b))
+	require.ErrorContains(t, in.Run(t.Context()), "disk is gone")
+	require.ErrorContains(t, in.Ready(), "disk is gone")
+}
+
+func TestCommitIsRetriedWhenDiskIsFull(t *testing.T) {
+	in := inMemory(t, testConfig(), newSink())
+	logs := defaultTenant(t, in)
+	logs.store = &failingStore{logs.store, diskspace.ErrFull}
+	deliver(t, in, batch(1, received, payload(t, "cart", "x")))
+	require.EqualValues(t, 1, logs.Ledger().Stored)
+	require.EqualValues(t, 1, templates(t, in)[0].GetCount())
 }

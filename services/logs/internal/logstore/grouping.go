@@ -29,6 +29,9 @@ type Field uint8
 const (
 	ByTenant Field = iota
 	ByService
+	ByServiceID
+	ByInstance
+	ByHost
 	BySeverity
 	ByTemplate
 	ByEvent
@@ -40,7 +43,8 @@ const (
 
 // keyNames maps fields to their API names. The names of attribute fields are prefixes.
 var keyNames = [...]string{
-	ByTenant: "tenant", ByService: "service", BySeverity: "severity", ByTemplate: "template", ByEvent: "event", ByTime: "time",
+	ByTenant: "tenant", ByService: "service", ByServiceID: "service_id", ByInstance: "instance", ByHost: "host",
+	BySeverity: "severity", ByTemplate: "template", ByEvent: "event", ByTime: "time",
 	ByResource: "resource.", ByScope: "scope.", ByRecord: "record.",
 }
 
@@ -52,7 +56,7 @@ func ParseGroupKey(text string) (GroupKey, error) {
 			return GroupKey{Field: Field(field), Attribute: rest}, nil
 		}
 	}
-	return GroupKey{}, fmt.Errorf("must be tenant, service, severity, template, event, time, resource.KEY, scope.KEY or record.KEY, got %q", text)
+	return GroupKey{}, fmt.Errorf("must be tenant, service, service_id, instance, host, severity, template, event, time, resource.KEY, scope.KEY or record.KEY, got %q", text)
 }
 
 // severityNames lists the OTLP severity ranges, each of which covers four numbers.

@@ -4,8 +4,10 @@ package logstore
 import (
 	"context"
 	"errors"
+	"maps"
 	"time"
 
+	"github.com/triflow/triflow/pkg/delivery/increments"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/groupby"
@@ -22,16 +24,24 @@ var ErrClosed = errors.New("store is closed")
 // MaxGroups limits the distinct groups of an aggregation.
 const MaxGroups = 10_000
 
+// MaxDigests is the number of recent requests of a tenant whose repetition is detected.
+const MaxDigests = 1 << 16
+
 // CursorSize is the length of a non-empty Page.Cursor: an inverted timestamp and a record ID.
 const CursorSize = 8 + len(RecordID{})
 
-// Store persists log records, templates and the last applied position of each sender.
-// Implementations are safe for concurrent use.
-type Store interface {
-	// Recover returns the committed templates and positions.
-	Recover() (Recovered, error)
-	// Commit writes c atomically and durably. A failed commit may be retried.
-	Commit(c *Commit) error
+// Provider opens one Store per tenant.
+type Provider interface {
+	// ID identifies this set of stores. It is stable across restarts.
+	ID() string
+	// Tenants returns the tenants that have a store.
+	Tenants() ([]string, error)
+	// Open opens or creates the store of a tenant.
+	Open(tenant string) (Store, error)
+}
+
+// Reader queries the records of one tenant.
+type Reader interface {
 	// Record returns a record with its resource and scope. It returns ErrNotFound if there is none,
 	// or a blockstore corruption error if it is unreadable.
 	Record(r RecordID) (*logsv1.LogRecord, error)
@@ -40,11 +50,24 @@ type Store interface {
 	// Aggregate counts matching records by group, ignoring Limit, ScanLimit and Cursor. Each call
 	// uses all CPUs, so concurrent calls are serialized.
 	Aggregate(ctx context.Context, q Query, by Grouping) (*groupby.Table, error)
-	// Retain deletes records older than before, then deletes in insertion order until at most
-	// maxBytes remain. It returns the number of records whose space was reclaimed.
+}
+
+// Store persists the records, templates, outbox and checkpoint of one tenant. Implementations are
+// safe for concurrent use.
+type Store interface {
+	Reader
+	increments.Outbox
+	// Recover returns the committed state.
+	Recover() (Recovered, error)
+	// Commit writes c atomically and durably. A failed commit may be retried.
+	Commit(c *Commit) error
+	// Retain deletes records received before the given time, then deletes in insertion order until
+	// at most maxBytes remain. It returns the number of records whose space was reclaimed. The
+	// others can reappear after a restart, until the next call.
 	Retain(before time.Time, maxBytes int64) (records int, err error)
-	// Delete deletes the tenant's existing records and returns their number.
-	Delete(ctx context.Context, tenant string) (records int, err error)
+	// Clear removes all records, templates and digests from disk and returns the number of records.
+	// It keeps the checkpoint, positions and outbox, which contain no log text.
+	Clear() (records int, err error)
 	// Size returns the number and size of the records on disk.
 	Size() (records, bytes int64)
 	// Close closes the store. Later operations return ErrClosed.
@@ -55,17 +78,42 @@ type Store interface {
 type Commit struct {
 	Time    time.Time
 	Batches []Batch
-	// Templates and Removed hold the updated and deleted templates, by service.
+	// Templates and Removed hold the updated and deleted templates, by service ID.
 	Templates map[string][]drain.Template
 	Removed   map[string][]drain.ID
 	// Positions holds the last applied position of each sender in this commit.
 	Positions map[string]uint64
+	// Digests holds hashes of the requests. The store keeps the last MaxDigests.
+	Digests []uint64
+	// Outbox holds the entries to append to the outbox.
+	Outbox     []increments.Entry
+	Checkpoint Checkpoint
+}
+
+// Checkpoint is the state that each commit replaces.
+type Checkpoint struct {
+	// Source identifies the outbox, and Sequence is the number of its last entry.
+	Source   string
+	Sequence uint64
+	Ledger   Ledger
+}
+
+// Ledger counts records. The fields are documented in logsv1.GetLedgerResponse.
+type Ledger struct {
+	Received, Stored     uint64
+	Discarded, Uncounted map[string]uint64
+}
+
+// Clone returns a deep copy whose maps are not nil.
+func (l Ledger) Clone() Ledger {
+	c := Ledger{l.Received, l.Stored, map[string]uint64{}, map[string]uint64{}}
+	maps.Copy(c.Discarded, l.Discarded)
+	maps.Copy(c.Uncounted, l.Uncounted)
+	return c
 }
 
 // Batch holds the records of one export request.
 type Batch struct {
-	// Tenant is empty if unknown.
-	Tenant   string
 	Received time.Time
 	// Logs holds the records. Templates is parallel to Logs.Records.
 	Logs      *otlp.Logs
@@ -74,8 +122,10 @@ type Batch struct {
 
 // Recovered is the state that ingestion resumes from after a restart.
 type Recovered struct {
-	Templates map[string][]drain.Template
-	Positions map[string]uint64
+	Templates  map[string][]drain.Template
+	Positions  map[string]uint64
+	Digests    []uint64 // oldest first
+	Checkpoint Checkpoint
 }
 
 // RecordID identifies a stored record.
@@ -83,11 +133,11 @@ type RecordID = id.Trace
 
 // Query selects records. Zero-valued filters match everything.
 type Query struct {
-	Tenant, Service string
-	Trace           id.Trace
-	Span            id.Span
-	Templates       []drain.ID // matches any
-	MinSeverity     int32
+	Service     string // see entity.MatchService
+	Trace       id.Trace
+	Span        id.Span
+	Templates   []drain.ID // matches any
+	MinSeverity int32
 	// Attributes must all be present on the record, its resource or its scope.
 	Attributes []Attribute
 	// Without lists attributes that must be absent from the record, its resource and its scope.

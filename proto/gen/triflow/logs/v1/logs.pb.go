@@ -1262,6 +1262,8 @@ type GetLedgerResponse struct {
 	Discarded map[string]uint64 `protobuf:"bytes,3,rep,name=discarded,proto3" json:"discarded,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// Stored records that triflow_log_records_total does not include, by reason:
 	//   - future_timestamp: the record is more than 10 minutes ahead of its receive time
+	//   - invalid_timestamp: its timestamps are set but implausible; see LogRecord.time
+	//   - outbox_full: the metric store was unreachable for too long
 	Uncounted     map[string]uint64 `protobuf:"bytes,4,rep,name=uncounted,proto3" json:"uncounted,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

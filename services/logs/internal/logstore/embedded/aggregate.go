@@ -14,12 +14,8 @@ import (
 
 // Aggregate implements logstore.Store.
 func (s *Store) Aggregate(ctx context.Context, q logstore.Query, by logstore.Grouping) (*groupby.Table, error) {
-	return s.aggregate(ctx, q, by, 0, s.tombstones.Load())
-}
-
-func (s *Store) aggregate(ctx context.Context, q logstore.Query, by logstore.Grouping, numberLimit uint64, without *tombstones) (*groupby.Table, error) {
 	q.Cursor = ""
-	_, done, err := s.db.Acquire()
+	_, done, err := s.acquire()
 	if err != nil {
 		return nil, err
 	}
@@ -30,11 +26,10 @@ func (s *Store) aggregate(ctx context.Context, q logstore.Query, by logstore.Gro
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	searcher, err := s.newSearcher(&q, without)
+	searcher, err := s.newSearcher(&q)
 	if err != nil {
 		return nil, err
 	}
-	searcher.numberLimit = numberLimit
 	blocks := s.records.SelectBlocks(searcher.blockQuery)
 	table, err := groupby.Parallel(ctx, len(blocks), logstore.MaxGroups, func(t *groupby.Table) func(part int) error {
 		local := *searcher
@@ -77,10 +72,19 @@ func appendGroupKey(dst []byte, g *logstore.Grouping, o *chunkView, i int, at in
 		var value otlp.Value
 		switch k.Field {
 		case logstore.ByTenant:
-			dst = codec.AppendBytes(dst, o.tenant)
+			dst = codec.AppendBytes(dst, o.store.tenant)
 			continue
 		case logstore.ByService:
-			dst = codec.AppendBytes(dst, logstore.ServiceName(v, r.Resource))
+			dst = codec.AppendBytes(dst, o.resource(r.Resource).Service.Name)
+			continue
+		case logstore.ByServiceID:
+			dst = codec.AppendBytes(dst, o.resource(r.Resource).ServiceID)
+			continue
+		case logstore.ByInstance:
+			dst = codec.AppendBytes(dst, o.resource(r.Resource).Instance)
+			continue
+		case logstore.ByHost:
+			dst = codec.AppendBytes(dst, o.resource(r.Resource).Host)
 			continue
 		case logstore.BySeverity:
 			dst = append(dst, 1, byte(logstore.SeverityRank(v, r)+3)/4)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
@@ -16,8 +17,8 @@ import (
 )
 
 const (
-	// A chunk holds records of one tenant and is bounded in size and time range, so that time-range
-	// searches read few unrelated records.
+	// A chunk is bounded in size and time range, so that time-range searches
+	// read few unrelated records.
 	maxChunkBytes    = 32 << 10
 	maxChunkDuration = time.Minute
 	// maxRetainedBytes limits the buffer kept between commits.
@@ -39,7 +40,6 @@ type chunkBuilder struct {
 
 // recordRef locates a record in a batch.
 type recordRef struct {
-	tenant        string
 	time          int64
 	batch, record int32
 }
@@ -55,15 +55,15 @@ func (p *chunkBuilder) build(batches []logstore.Batch, next uint64) uint64 {
 	for b := range batches {
 		from := &batches[b]
 		for i := range from.Logs.Records {
-			p.refs = append(p.refs, recordRef{from.Tenant, logstore.Timestamp(&from.Logs.Records[i], from.Received), int32(b), int32(i)})
+			p.refs = append(p.refs, recordRef{logstore.Timestamp(&from.Logs.Records[i], from.Received), int32(b), int32(i)})
 		}
 	}
 	slices.SortFunc(p.refs, func(a, b recordRef) int {
-		return cmp.Or(cmp.Compare(a.tenant, b.tenant), cmp.Compare(a.time, b.time), cmp.Compare(a.batch, b.batch), cmp.Compare(a.record, b.record))
+		return cmp.Or(cmp.Compare(a.time, b.time), cmp.Compare(a.batch, b.batch), cmp.Compare(a.record, b.record))
 	})
 	for remaining := p.refs; len(remaining) > 0; {
 		n, size := 0, 0
-		for n < len(remaining) && remaining[n].tenant == remaining[0].tenant && remaining[n].time-remaining[0].time <= int64(maxChunkDuration) && size < maxChunkBytes {
+		for n < len(remaining) && remaining[n].time-remaining[0].time <= int64(maxChunkDuration) && size < maxChunkBytes {
 			size += int(batches[remaining[n].batch].Logs.Records[remaining[n].record].Raw.Len)
 			n++
 		}
@@ -80,11 +80,11 @@ func (p *chunkBuilder) add(batches []logstore.Batch, refs []recordRef, first uin
 	slices.SortFunc(refs, func(a, b recordRef) int {
 		return cmp.Or(cmp.Compare(a.batch, b.batch), cmp.Compare(a.record, b.record))
 	})
-	p.terms.begin(refs[0].tenant)
+	p.terms.begin()
 	t := &p.tables
 	t.index, t.templates = t.index[:0], t.templates[:0]
 	from := len(p.bytes)
-	p.bytes = codec.AppendBytes(append(p.bytes, chunkVersion, 0), refs[0].tenant)
+	p.bytes = append(p.bytes, chunkVersion, 0)
 	structured := byte(0)
 	for i := 0; i < len(refs); {
 		b, n := &batches[refs[i].batch], 0
@@ -131,20 +131,20 @@ func (p *chunkBuilder) addTemplate(template drain.ID) {
 //
 //	version
 //	1 if any body is structured, else 0
-//	tenant
 //	(record count, receive time) per batch, terminated by 0
 //	template count, template IDs, template index per record
 //	records as an OTLP export request
 //
-// Receive times are stored because logstore.Timestamp depends on them.
-const chunkVersion = 1
+// Receive times are stored because logstore.Timestamp and retention depend on them.
+const chunkVersion = 2
 
 // chunkView is a decoded chunk. It can be reused.
 type chunkView struct {
-	first     uint64 // sequence number of the first record
-	tenant    []byte
-	received  []time.Time // per record
-	templates []drain.ID  // per record
+	store     *Store
+	first     uint64             // sequence number of the first record
+	resources []*entity.Resolved // resolved on first use
+	received  []time.Time        // per record
+	templates []drain.ID         // per record
 	logs      otlp.Logs
 }
 
@@ -157,7 +157,6 @@ func (o *chunkView) read(chunk id.Trace, b []byte) error {
 	}
 	o.first, _ = splitRecordID(chunk)
 	r := codec.Reader{Buf: b[2:]}
-	o.tenant = r.Bytes()
 	o.received, o.templates = o.received[:0], o.templates[:0]
 	for n := r.Uvarint(); n > 0 && !r.Failed; n = r.Uvarint() {
 		at := time.Unix(0, r.Varint())
@@ -180,8 +179,20 @@ func (o *chunkView) read(chunk id.Trace, b []byte) error {
 	if r.Failed || o.logs.Scan(r.Buf, otlp.LevelFraming) != nil || len(o.logs.Records) != len(o.received) {
 		return errCorruptChunk
 	}
+	o.resources = append(o.resources[:0], make([]*entity.Resolved, len(o.logs.Resources))...)
 	return nil
 }
+
+// resource returns the entities of resource i.
+func (o *chunkView) resource(i int32) *entity.Resolved {
+	if o.resources[i] == nil {
+		o.resources[i] = o.store.provider.entities.Resolve(&o.logs.Groups, i)
+	}
+	return o.resources[i]
+}
+
+// expired reports whether retention has deleted record i.
+func (o *chunkView) expired(i int) bool { return o.received[i].UnixNano() < o.store.cutoff.Load() }
 
 // isStructured reports whether a chunk has a non-empty body that is not a string.
 func isStructured(b []byte) bool { return len(b) < 2 || b[1] != 0 }

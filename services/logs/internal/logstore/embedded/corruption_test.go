@@ -19,8 +19,7 @@ func TestCorruptBlockIsIsolatedAndLogged(t *testing.T) {
 	fs := vfs.NewMem()
 	var logged strings.Builder
 	o := Options{SegmentBytes: 1 << 20, BlockBytes: 10, Log: slog.New(slog.NewTextHandler(&logged, nil))}
-	s, err := Open(fs, "logs", o)
-	require.NoError(t, err)
+	s := openStore(t, fs, "logs", o)
 	for i := range 20 {
 		commit(t, s, entry{service: "cart", body: fmt.Sprint(i, " ", strings.Repeat("x", 200))})
 	}
@@ -29,18 +28,18 @@ func TestCorruptBlockIsIsolatedAndLogged(t *testing.T) {
 	require.Len(t, full.Logs, 20)
 	require.NoError(t, s.Close())
 
-	names, err := fs.List("logs/records")
+	dir := fs.PathJoin(s.path(currentDir), recordsDir)
+	names, err := fs.List(dir)
 	require.NoError(t, err)
-	f, err := fs.OpenReadWrite(fs.PathJoin("logs/records", names[0]), vfs.WriteCategoryUnspecified)
+	f, err := fs.OpenReadWrite(fs.PathJoin(dir, names[0]), vfs.WriteCategoryUnspecified)
 	require.NoError(t, err)
 	info, err := f.Stat()
 	require.NoError(t, err)
-	_, err = f.WriteAt(make([]byte, 30), info.Size()/2)
+	_, err = f.WriteAt(make([]byte, 30), info.Size()/2+300)
 	require.NoError(t, err)
 	require.NoError(t, f.Close())
 
-	s, err = Open(fs, "logs", o)
-	require.NoError(t, err)
+	s = openStore(t, fs, "logs", o)
 	defer s.Close()
 	remaining, err := s.Search(logstore.Query{Limit: 100, ScanLimit: 1000})
 	require.NoError(t, err)

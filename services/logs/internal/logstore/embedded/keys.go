@@ -8,64 +8,71 @@ import (
 	"github.com/triflow/triflow/services/logs/internal/drain"
 )
 
-// Pebble key prefixes. Integers are big-endian and lengths take two bytes.
+// Pebble key prefixes. Integers are big-endian.
 //
-//	'p' length service templateID → template as JSON
+//	'p' serviceID templateID      → template as JSON
 //	'a' sender                    → last applied position
-//	'd' tenant                    → sequence number below which its records are deleted
+//	'd' number                    → digest of a request
+//	'o' sequence                  → outbox entry
+//	'c'                           → checkpoint as JSON
 //	'b' index                     → unflushed chunk (written by blockdb)
-//	'm'                           → magic and version, record count, block store end, retention cutoff
+//	'm'                           → magic and version, then the fields of meta
 const (
-	kindTemplate = 'p'
-	kindPosition = 'a'
-	kindDeleted  = 'd'
-	kindMeta     = 'm'
+	kindTemplate   = 'p'
+	kindPosition   = 'a'
+	kindDigest     = 'd'
+	kindOutbox     = 'o'
+	kindCheckpoint = 'c'
+	kindMeta       = 'm'
 
-	magic = "tfLOG\x02"
+	magic = "tfLOG\x03"
 )
 
 // meta is the value stored under kindMeta.
 type meta struct {
-	// stored counts all records ever written. Records are numbered sequentially from 0.
+	// stored is the sequence number of the next record.
 	stored uint64
 	end    blockstore.End
-	// before is the retention cutoff in Unix nanoseconds.
-	before int64
+	// written is the time of the last commit in Unix nanoseconds.
+	written int64
+	// digests counts the digests written.
+	digests uint64
 }
 
 func (m *meta) append(dst []byte) []byte {
 	dst = append(dst, magic...)
-	for _, n := range []uint64{m.stored, m.end.Segment, m.end.Offset, uint64(m.before)} {
+	for _, n := range []uint64{m.stored, m.end.Segment, m.end.Offset, uint64(m.written), m.digests} {
 		dst = binary.BigEndian.AppendUint64(dst, n)
 	}
 	return dst
 }
 
 func (m *meta) parse(b []byte) error {
-	if len(b) != len(magic)+4*8 || string(b[:len(magic)]) != magic {
+	if len(b) != len(magic)+5*8 || string(b[:len(magic)]) != magic {
 		return fmt.Errorf("unsupported metadata format (%d bytes), expected version %d", len(b), magic[len(magic)-1])
 	}
 	b = b[len(magic):]
 	m.stored = binary.BigEndian.Uint64(b)
 	m.end = blockstore.End{Segment: binary.BigEndian.Uint64(b[8:]), Offset: binary.BigEndian.Uint64(b[16:])}
-	m.before = int64(binary.BigEndian.Uint64(b[24:]))
+	m.written = int64(binary.BigEndian.Uint64(b[24:]))
+	m.digests = binary.BigEndian.Uint64(b[32:])
 	return nil
 }
 
 func templateKey(service string, t drain.ID) []byte {
-	key := binary.BigEndian.AppendUint16([]byte{kindTemplate}, uint16(len(service)))
-	return append(append(key, service...), t[:]...)
+	return append(append([]byte{kindTemplate}, service...), t[:]...)
 }
 
-// parseTemplateKey returns the service name in a template key.
+// parseTemplateKey returns the service ID in a template key.
 func parseTemplateKey(key []byte) (string, error) {
-	if len(key) < 3 || len(key) < 3+int(binary.BigEndian.Uint16(key[1:])) {
+	end := len(key) - len(drain.ID{})
+	if end < 1 {
 		return "", fmt.Errorf("template key truncated at %d bytes", len(key))
 	}
-	return string(key[3 : 3+binary.BigEndian.Uint16(key[1:])]), nil
+	return string(key[1:end]), nil
 }
 
-func deletedKey(tenant string) []byte { return append([]byte{kindDeleted}, tenant...) }
+func numberKey(kind byte, n uint64) []byte { return binary.BigEndian.AppendUint64([]byte{kind}, n) }
 
 func parseUint64(value []byte, name string) (uint64, error) {
 	if len(value) != 8 {

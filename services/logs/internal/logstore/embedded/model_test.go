@@ -32,9 +32,7 @@ type storeModel struct {
 }
 
 func (m *storeModel) open() {
-	var err error
-	m.store, err = Open(m.fs, "logs", smallOptions)
-	require.NoError(m.t, err)
+	m.store = openStore(m.t, m.fs, "logs", smallOptions)
 }
 
 func (m *storeModel) draw(name string, values ...string) string {
@@ -50,7 +48,7 @@ func (m *storeModel) append() {
 	for range rapid.IntRange(0, 5).Draw(m.t, "records") {
 		m.created++
 		e := entry{
-			tenant: m.draw("tenant", "", "shop", "bank"), service: m.draw("service", "cart", "pay"), at: m.second("time"),
+			service: m.draw("service", "cart", "pay"), at: m.second("time"),
 			body:     fmt.Sprintf("%s %d%s", m.draw("text", "Disk FULL", "ok", "été"), m.created, strings.Repeat(" more", rapid.IntRange(0, 60).Draw(m.t, "length"))),
 			severity: rapid.Int32Range(0, 24).Draw(m.t, "severity"), template: rapid.ByteRange(0, 2).Draw(m.t, "template"),
 			resource: m.draw("region", "north", "south"), scope: m.draw("library", "a", "b"), user: m.draw("user", "7", "ann", ""),
@@ -111,10 +109,10 @@ func (m *storeModel) remove(matches func(entry) bool) int {
 }
 
 func (m *storeModel) delete() {
-	tenant := m.draw("tenant", "shop", "bank", "none")
-	n, err := m.store.Delete(context.Background(), tenant)
+	n, err := m.store.Clear()
 	require.NoError(m.t, err)
-	require.Equal(m.t, m.remove(func(e entry) bool { return e.tenant == tenant }), n)
+	require.GreaterOrEqual(m.t, n, len(m.kept))
+	m.kept = nil
 }
 
 // all returns the concatenated pages of a search.
@@ -141,9 +139,6 @@ func (m *storeModel) query() (logstore.Query, func(entry) bool) {
 		}
 		rules = append(rules, matches)
 		return true
-	}
-	if rule("by tenant", func(e entry) bool { return e.tenant == q.Tenant }) {
-		q.Tenant = m.draw("tenant", "shop", "bank")
 	}
 	if rule("by service", func(e entry) bool { return e.service == q.Service }) {
 		q.Service = m.draw("service", "cart", "pay", "none")

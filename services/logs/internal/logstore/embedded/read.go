@@ -11,7 +11,7 @@ import (
 
 // Record implements logstore.Store.
 func (s *Store) Record(r logstore.RecordID) (*logsv1.LogRecord, error) {
-	_, done, err := s.db.Acquire()
+	_, done, err := s.acquire()
 	if err != nil {
 		return nil, err
 	}
@@ -26,15 +26,14 @@ func (s *Store) Record(r logstore.RecordID) (*logsv1.LogRecord, error) {
 	if errors.Is(err, blockstore.ErrDropped) {
 		return nil, logstore.ErrNotFound
 	}
-	var o chunkView
+	o := chunkView{store: s}
 	if err == nil {
 		err = o.read(chunk.ID, data)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read log record %s: %w", r, err)
 	}
-	deleted := s.tombstones.Load()
-	if index >= uint64(len(o.logs.Records)) || deleted.has(o.tenant, first) || o.position(int(index)).Start < deleted.before {
+	if index >= uint64(len(o.logs.Records)) || o.expired(int(index)) {
 		return nil, logstore.ErrNotFound
 	}
 	return o.fullRecord(int(index))

@@ -36,8 +36,10 @@ func (o *chunkView) record(i int) (*logsv1.LogRecord, error) {
 	}
 	log := toAPIRecord(&raw, o.received[i])
 	log.Id = o.position(i).ID.String()
-	log.Tenant = string(o.tenant)
-	log.Service = logstore.ServiceName(&o.logs, r.Resource)
+	log.Tenant = o.store.tenant
+	resource := o.resource(r.Resource)
+	log.Service, log.ServiceId = resource.Service.Name, resource.ServiceID
+	log.Instance, log.Host = resource.Instance, resource.Host
 	log.ScopeName = o.logs.ScopeName(r.Scope)
 	log.TemplateId = o.templates[i].String()
 	return log, nil

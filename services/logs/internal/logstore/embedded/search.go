@@ -12,12 +12,12 @@ import (
 
 // Search implements logstore.Store.
 func (s *Store) Search(q logstore.Query) (page logstore.Page, err error) {
-	_, done, err := s.db.Acquire()
+	_, done, err := s.acquire()
 	if err != nil {
 		return logstore.Page{}, err
 	}
 	defer done()
-	searcher, err := s.newSearcher(&q, s.tombstones.Load())
+	searcher, err := s.newSearcher(&q)
 	if err != nil {
 		return logstore.Page{}, err
 	}
@@ -41,7 +41,7 @@ func (s *Store) Search(q logstore.Query) (page logstore.Page, err error) {
 		return logstore.Page{}, fmt.Errorf("search logs: %w", err)
 	}
 	for _, h := range hits {
-		log, err := found[h.Location].record(h.ID)
+		log, err := found[h.Location].record(s, h.ID)
 		if err != nil {
 			return logstore.Page{}, fmt.Errorf("search logs: %w", err)
 		}
@@ -63,9 +63,9 @@ type matchedChunk struct {
 	view  *chunkView
 }
 
-func (s *matchedChunk) record(r logstore.RecordID) (*logsv1.LogRecord, error) {
+func (s *matchedChunk) record(store *Store, r logstore.RecordID) (*logsv1.LogRecord, error) {
 	if s.view == nil {
-		s.view = new(chunkView)
+		s.view = &chunkView{store: store}
 		if err := s.view.read(s.chunk, s.data); err != nil {
 			return nil, err
 		}

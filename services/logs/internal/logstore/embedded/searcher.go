@@ -8,6 +8,7 @@ import (
 	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/services/logs/internal/body"
@@ -19,9 +20,6 @@ import (
 type searcher struct {
 	query      *logstore.Query
 	blockQuery blockstore.Query
-	deleted    *tombstones
-	// numberLimit, if non-zero, excludes records with this or a higher sequence number.
-	numberLimit uint64
 	// literals holds the possible encodings of each required attribute value.
 	literals [][][]byte
 	// contains is the required body substring; ascii reports whether it is pure ASCII.
@@ -33,13 +31,12 @@ type searcher struct {
 	text     []byte
 }
 
-func (s *Store) newSearcher(q *logstore.Query, without *tombstones) (*searcher, error) {
+func (s *Store) newSearcher(q *logstore.Query) (*searcher, error) {
 	bq, err := blockQuery(q)
 	if err != nil {
 		return nil, err
 	}
-	l := &searcher{query: q, blockQuery: bq, deleted: without, contains: []byte(q.Contains), ascii: fold.IsASCII(q.Contains)}
-	l.blockQuery.MinStart = max(bq.MinStart, l.deleted.before)
+	l := &searcher{query: q, blockQuery: bq, chunk: chunkView{store: s}, contains: []byte(q.Contains), ascii: fold.IsASCII(q.Contains)}
 	for _, a := range q.Attributes {
 		if forms := otlp.Literals(a.Value); forms != nil {
 			l.literals = append(l.literals, forms)
@@ -48,12 +45,8 @@ func (s *Store) newSearcher(q *logstore.Query, without *tombstones) (*searcher, 
 	return l, nil
 }
 
-// open decodes a chunk, unless its raw bytes or its tenant rule out a match.
+// open decodes a chunk, unless its raw bytes rule out a match.
 func (s *searcher) open(h *blockstore.Hit) (data []byte, candidate bool, err error) {
-	number, _ := splitRecordID(h.ID)
-	if s.numberLimit != 0 && number >= s.numberLimit {
-		return nil, false, nil
-	}
 	data, err = h.Data()
 	if err != nil || s.canSkip(data) {
 		return data, false, err
@@ -61,13 +54,9 @@ func (s *searcher) open(h *blockstore.Hit) (data []byte, candidate bool, err err
 	if err := s.chunk.read(h.ID, data); err != nil {
 		return data, false, err
 	}
-	tenant := s.chunk.tenant
-	if s.deleted.has(tenant, number) || s.query.Tenant != "" && string(tenant) != s.query.Tenant {
-		return data, false, nil
-	}
 	s.services = s.services[:0]
 	for i := range s.chunk.logs.Resources {
-		s.services = append(s.services, s.query.Service == "" || logstore.ServiceName(&s.chunk.logs, int32(i)) == s.query.Service)
+		s.services = append(s.services, s.query.Service == "" || entity.MatchService(s.query.Service, s.chunk.resource(int32(i)).ServiceID))
 	}
 	return data, true, nil
 }
@@ -92,7 +81,7 @@ func (s *searcher) matches(i int) bool {
 	q, v := s.query, &s.chunk.logs
 	r := &v.Records[i]
 	switch {
-	case !s.services[r.Resource],
+	case !s.services[r.Resource], s.chunk.expired(i),
 		!q.Trace.IsZero() && r.Trace != q.Trace,
 		!q.Span.IsZero() && r.Span != q.Span,
 		q.MinSeverity > 0 && logstore.SeverityRank(v, r) < q.MinSeverity,

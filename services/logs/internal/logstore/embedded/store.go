@@ -1,7 +1,7 @@
-// Package embedded implements logstore.Store on local disk.
+// Package embedded implements logstore.Store on local disk, with one directory per tenant.
 //
 // Records are stored as their original OTLP bytes in an append-only block store. Pebble holds
-// templates, sender positions, tombstones and chunks that do not yet fill a block. A commit syncs
+// templates, the outbox, the checkpoint and chunks that do not yet fill a block. A commit syncs
 // the block store first and then records its end offset in Pebble, so the two agree after a crash.
 package embedded
 
@@ -10,12 +10,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/pkg/storage/blockstore/blockdb"
@@ -23,15 +22,23 @@ import (
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
 
-// Store is a log store on local disk. It is safe for concurrent use.
+const recordsDir = "records"
+
+// Store is the log store of one tenant. It is safe for concurrent use.
 type Store struct {
+	provider    *Provider
+	tenant, dir string
+
+	openMu  sync.RWMutex // guards db and records; read-locked for the duration of each operation
 	db      *blockdb.DB
 	records *blockstore.Store // db.Blocks
 
-	// tombstones is copy-on-write.
-	tombstones atomic.Pointer[tombstones]
+	// cutoff hides the records received earlier, in Unix nanoseconds, until their segment is dropped.
+	cutoff atomic.Int64
 	// first is the sequence number of the oldest record on disk; stored is the next to assign.
 	first, stored atomic.Uint64
+	// removed is the sequence number of the last outbox entry removed.
+	removed atomic.Uint64
 
 	// aggregateSlot is a semaphore that serializes aggregations.
 	aggregateSlot chan struct{}
@@ -41,66 +48,70 @@ type Store struct {
 	chunks  chunkBuilder
 }
 
-// Options configures a Store.
-type Options struct {
-	// SegmentBytes is the unit of deletion and BlockBytes the unit of compression. Zero selects the
-	// block store's default.
-	SegmentBytes uint64
-	BlockBytes   int
-	Log          *slog.Logger
+// pebbleOptions keeps the memory and WAL files of each tenant small.
+func pebbleOptions() *pebble.Options {
+	return &pebble.Options{MemTableSize: 2 << 20, CacheSize: 1 << 20}
 }
 
-// Open opens the store in dir, creating it if necessary.
-func Open(fs vfs.FS, dir string, o Options) (*Store, error) {
-	s := &Store{aggregateSlot: make(chan struct{}, 1)}
+func (s *Store) open() error {
+	p, dir := s.provider, s.path(currentDir)
+	if err := errors.Join(p.mkdir(s.dir), s.finishClear()); err != nil {
+		return err
+	}
 	db, err := blockdb.Open(dir, blockdb.Options{
-		Pebble: &pebble.Options{MemTableSize: 16 << 20},
+		Pebble: pebbleOptions(),
 		Blocks: blockstore.Options{
-			FS: fs, Dir: fs.PathJoin(dir, "records"), SegmentBytes: o.SegmentBytes, BlockBytes: o.BlockBytes,
-			OnCorruption: func(d *blockstore.CorruptionError) { o.Log.Error("stored log records cannot be read", "error", d) },
+			FS: p.fs, Dir: p.fs.PathJoin(dir, recordsDir), SegmentBytes: p.options.SegmentBytes, BlockBytes: p.options.BlockBytes,
+			OnCorruption: func(d *blockstore.CorruptionError) {
+				p.options.Log.Error("stored log records cannot be read", "tenant", s.tenant, "error", d)
+			},
 		},
 		Load: s.load, ErrClosed: logstore.ErrClosed,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("open log store %s: %w", dir, err)
+		return err
 	}
 	s.db, s.records = db, db.Blocks
 	s.stored.Store(s.meta.stored)
-	s.first.Store(s.oldest())
-	return s, nil
+	s.first.Store(s.firstOnDisk())
+	return nil
 }
 
-// load reads the metadata and tombstones, if any, and returns the committed end of the block store.
+// load reads the metadata, if any, and returns the committed end of the block store.
 func (s *Store) load(db *pebble.DB) (blockstore.End, error) {
-	value, closer, err := db.Get([]byte{kindMeta})
-	if err == nil {
-		err = errors.Join(s.meta.parse(value), closer.Close())
-	}
-	if err != nil && !errors.Is(err, pebble.ErrNotFound) {
-		return blockstore.End{}, err
-	}
-	deleted := tombstones{before: s.meta.before, tenants: make(map[string]uint64)}
-	err = blockdb.Scan(db, kindDeleted, func(key, value []byte) error {
-		n, err := parseUint64(value, "deleted tenant "+string(key[1:]))
-		deleted.tenants[string(key[1:])] = n
-		return err
-	})
-	s.tombstones.Store(&deleted)
+	err := blockdb.Scan(db, kindMeta, func(_, value []byte) error { return s.meta.parse(value) })
 	return s.meta.end, err
 }
 
+// acquire returns the database and delays Clear and Close until done is called.
+func (s *Store) acquire() (db *pebble.DB, done func(), err error) {
+	s.openMu.RLock()
+	db, release, err := s.db.Acquire()
+	if err != nil {
+		s.openMu.RUnlock()
+		return nil, nil, err
+	}
+	return db, func() { release(); s.openMu.RUnlock() }, nil
+}
+
 // Close implements logstore.Store.
-func (s *Store) Close() error { return s.db.Close() }
+func (s *Store) Close() error {
+	s.openMu.Lock()
+	defer s.openMu.Unlock()
+	return s.db.Close()
+}
 
 // Size implements logstore.Store.
 func (s *Store) Size() (records, bytes int64) {
+	s.openMu.RLock()
+	defer s.openMu.RUnlock()
 	return int64(s.stored.Load() - s.first.Load()), int64(s.records.Size())
 }
 
 // Recover implements logstore.Store.
 func (s *Store) Recover() (logstore.Recovered, error) {
 	rec := logstore.Recovered{Templates: map[string][]drain.Template{}, Positions: map[string]uint64{}}
-	db, done, err := s.db.Acquire()
+	db, done, err := s.acquire()
 	if err != nil {
 		return rec, err
 	}
@@ -127,12 +138,23 @@ func (s *Store) Recover() (logstore.Recovered, error) {
 	if err != nil {
 		return logstore.Recovered{}, fmt.Errorf("recover sender positions: %w", err)
 	}
+	err = errors.Join(
+		blockdb.Scan(db, kindCheckpoint, func(_, value []byte) error { return json.Unmarshal(value, &rec.Checkpoint) }),
+		blockdb.Scan(db, kindDigest, func(_, value []byte) error {
+			digest, err := parseUint64(value, "request digest")
+			rec.Digests = append(rec.Digests, digest)
+			return err
+		}),
+	)
+	if err != nil {
+		return logstore.Recovered{}, fmt.Errorf("recover checkpoint: %w", err)
+	}
 	return rec, nil
 }
 
 // Commit implements logstore.Store.
 func (s *Store) Commit(c *logstore.Commit) error {
-	db, done, err := s.db.Acquire()
+	db, done, err := s.acquire()
 	if err != nil {
 		return err
 	}
@@ -142,16 +164,16 @@ func (s *Store) Commit(c *logstore.Commit) error {
 	w := blockdb.NewBatch(db)
 	defer w.Close()
 	updated := s.meta
+	updated.written = max(updated.written, blockstore.UnixNano(c.Time))
 	updated.stored = s.chunks.build(c.Batches, updated.stored)
-	draft, err := s.db.Stage(w, c.Time, s.chunks.all)
+	draft, err := s.db.Stage(w, time.Unix(0, updated.written), s.chunks.all)
 	if err != nil {
 		return fmt.Errorf("commit %d batches of logs: %w", len(c.Batches), err)
 	}
 	updated.end = draft.End
 	putTemplates(w, c)
-	for sender, position := range c.Positions {
-		w.Set(append([]byte{kindPosition}, sender...), binary.BigEndian.AppendUint64(nil, position))
-	}
+	putCheckpoint(w, c)
+	updated.digests = putDigests(w, c.Digests, updated.digests)
 	w.Set([]byte{kindMeta}, updated.append(nil))
 	if err := s.db.Commit(w, draft); err != nil {
 		return fmt.Errorf("commit %d batches of logs: %w", len(c.Batches), err)
@@ -176,4 +198,30 @@ func putTemplates(w *blockdb.Batch, c *logstore.Commit) {
 			w.Set(templateKey(service, t.ID), value)
 		}
 	}
+}
+
+// putCheckpoint writes the checkpoint, positions and outbox entries.
+func putCheckpoint(w *blockdb.Batch, c *logstore.Commit) {
+	value, err := json.Marshal(c.Checkpoint)
+	w.Check(err)
+	w.Set([]byte{kindCheckpoint}, value)
+	for sender, position := range c.Positions {
+		w.Set(append([]byte{kindPosition}, sender...), binary.BigEndian.AppendUint64(nil, position))
+	}
+	for _, e := range c.Outbox {
+		w.Set(numberKey(kindOutbox, e.Sequence), e.Value())
+	}
+}
+
+// putDigests writes digests numbered from next, deletes those over the limit and returns the next
+// unused number.
+func putDigests(w *blockdb.Batch, digests []uint64, next uint64) uint64 {
+	for _, digest := range digests {
+		w.Set(numberKey(kindDigest, next), binary.BigEndian.AppendUint64(nil, digest))
+		if next >= logstore.MaxDigests {
+			w.Delete(numberKey(kindDigest, next-logstore.MaxDigests))
+		}
+		next++
+	}
+	return next
 }

@@ -15,6 +15,7 @@ import (
 	resourcev1 "go.opentelemetry.io/proto/otlp/resource/v1"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/pkg/delivery/increments"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
@@ -27,15 +28,41 @@ var smallOptions = Options{SegmentBytes: 6000, BlockBytes: 1500, Log: slog.New(s
 
 func TestStoreConformance(t *testing.T) {
 	testStore(t, func(t *testing.T, dir string) logstore.Store {
-		s, err := Open(vfs.Default, dir, smallOptions)
-		require.NoError(t, err)
-		return s
+		return openStore(t, vfs.Default, dir, smallOptions)
 	})
+}
+
+func openStore(t require.TestingT, fs vfs.FS, dir string, o Options) *Store {
+	p, err := NewProvider(fs, dir, o)
+	require.NoError(t, err)
+	s, err := p.Open("shop")
+	require.NoError(t, err)
+	return s.(*Store)
+}
+
+func TestInterruptedClearIsCompletedOrRolledBack(t *testing.T) {
+	for renames, want := range []string{"9876543210", "", ""} {
+		fs := vfs.NewMem()
+		s := openStore(t, fs, "logs", smallOptions)
+		commit(t, s, tenEntries()...)
+		require.NoError(t, s.createNext())
+		require.NoError(t, s.Close())
+		for _, names := range [][2]string{{currentDir, deletedDir}, {nextDir, currentDir}}[:renames] {
+			require.NoError(t, s.rename(names[0], names[1]))
+		}
+		s = openStore(t, fs, "logs", smallOptions)
+		require.Equal(t, want, searchAll(t, s))
+		names, err := fs.List(s.dir)
+		require.NoError(t, err)
+		require.Equal(t, []string{currentDir}, names)
+		require.NoError(t, s.Close())
+	}
 }
 
 // entry describes a test record.
 type entry struct {
-	tenant, service, body string
+	service, body         string
+	delay                 time.Duration // receive time minus event time
 	at                    time.Duration // since received
 	severity              int32
 	trace                 id.Trace
@@ -66,13 +93,17 @@ func batchOf(t require.TestingT, e entry) logstore.Batch {
 	require.NoError(t, err)
 	records := new(otlp.Logs)
 	require.NoError(t, records.Scan(request, otlp.LevelAll))
-	return logstore.Batch{Tenant: e.tenant, Received: received, Logs: records, Templates: []drain.ID{{e.template}}}
+	return logstore.Batch{Received: received.Add(e.at + e.delay), Logs: records, Templates: []drain.ID{{e.template}}}
 }
 
 func commit(t require.TestingT, s logstore.Store, entries ...entry) {
 	c := logstore.Commit{Time: received}
 	for _, e := range entries {
-		c.Batches = append(c.Batches, batchOf(t, e))
+		b := batchOf(t, e)
+		c.Batches = append(c.Batches, b)
+		if b.Received.After(c.Time) {
+			c.Time = b.Received
+		}
 	}
 	require.NoError(t, s.Commit(&c))
 }
@@ -81,11 +112,11 @@ func commit(t require.TestingT, s logstore.Store, entries ...entry) {
 func tenEntries() (all []entry) {
 	for n := range 10 {
 		e := entry{
-			tenant: "shop", service: "cart", body: fmt.Sprintf("%d Line", n), at: time.Duration(n) * time.Second, severity: int32(n), template: byte(n % 2),
+			service: "cart", body: fmt.Sprintf("%d Line", n), at: time.Duration(n) * time.Second, severity: int32(n), template: byte(n % 2),
 			resource: "north", scope: "a", user: fmt.Sprint("u", n%4),
 		}
 		if n%3 == 0 {
-			e.tenant, e.service, e.trace, e.span, e.resource = "bank", "cartography", id.Trace{1}, id.Span{byte(n + 1)}, "south"
+			e.service, e.trace, e.span, e.resource = "cartography", id.Trace{1}, id.Span{byte(n + 1)}, "south"
 		}
 		all = append(all, e)
 	}
@@ -103,14 +134,14 @@ func numbers(logs []*logsv1.LogRecord) (out string) {
 // testStore runs the store conformance suite. open must be able to reopen dir after Close.
 func testStore(t *testing.T, open func(t *testing.T, dir string) logstore.Store) {
 	for name, check := range map[string]func(t *testing.T, s logstore.Store, reopen func() logstore.Store){
-		"filters":       testFilters,
-		"pagination":    testPagination,
-		"recovery":      testRecovery,
-		"get record":    testRecord,
-		"aggregation":   testAggregate,
-		"retention":     testRetention,
-		"delete tenant": testDeleteTenant,
-		"closed store":  testClosed,
+		"filters":      testFilters,
+		"pagination":   testPagination,
+		"recovery":     testRecovery,
+		"get record":   testRecord,
+		"aggregation":  testAggregate,
+		"retention":    testRetention,
+		"clear":        testClear,
+		"closed store": testClosed,
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -135,8 +166,8 @@ func testFilters(t *testing.T, s logstore.Store, reopen func() logstore.Store) {
 			{logstore.Query{}, "9876543210"},
 			{logstore.Query{Service: "cart"}, "875421"},
 			{logstore.Query{Service: "car"}, ""},
-			{logstore.Query{Tenant: "bank"}, "9630"},
-			{logstore.Query{Tenant: "bank", Service: "cart"}, ""},
+			{logstore.Query{Service: "cartography"}, "9630"},
+			{logstore.Query{Service: "cart,namespace=a"}, ""},
 			{logstore.Query{Trace: id.Trace{1}}, "9630"},
 			{logstore.Query{Trace: id.Trace{1}, Span: id.Span{4}}, "3"},
 			{logstore.Query{Span: id.Span{7}}, "6"},
@@ -150,7 +181,7 @@ func testFilters(t *testing.T, s logstore.Store, reopen func() logstore.Store) {
 			{logstore.Query{Attributes: []logstore.Attribute{{Key: "library", Value: "a"}, {Key: "user", Value: "u3"}}}, "73"},
 			{logstore.Query{Attributes: []logstore.Attribute{{Key: "region", Value: "u1"}}}, ""},
 			{logstore.Query{Attributes: []logstore.Attribute{{Key: "user", Value: "u1"}}, Without: []logstore.Attribute{{Key: "region", Value: "north"}}}, "9"},
-			{logstore.Query{Tenant: "bank", Without: []logstore.Attribute{{Key: "none", Value: "u1"}, {Key: "user", Value: ""}}}, "9630"},
+			{logstore.Query{Service: "cartography", Without: []logstore.Attribute{{Key: "none", Value: "u1"}, {Key: "user", Value: ""}}}, "9630"},
 			{logstore.Query{Contains: "4 line"}, "4"},
 			{logstore.Query{Contains: "é"}, ""},
 			{logstore.Query{From: received.Add(2 * time.Second), Until: received.Add(4 * time.Second)}, "32"},
@@ -229,7 +260,7 @@ func testRecord(t *testing.T, s logstore.Store, reopen func() logstore.Store) {
 		require.NoError(t, err)
 		require.Equal(t, listed.GetService(), full.GetResource().GetAttributes()[0].GetValue().GetStringValue())
 		require.Equal(t, "a", full.GetScope().GetAttributes()[0].GetValue().GetStringValue())
-		require.Contains(t, []string{"shop", "bank"}, full.GetTenant())
+		require.Equal(t, "shop", full.GetTenant())
 		full.Resource, full.Scope = nil, nil
 		require.True(t, proto.Equal(listed, full))
 	}
@@ -247,7 +278,7 @@ func testAggregate(t *testing.T, s logstore.Store, _ func() logstore.Store) {
 		want map[string]uint64
 	}{
 		{nil, logstore.Query{}, map[string]uint64{"[]": 10}},
-		{[]string{"service", "tenant"}, logstore.Query{}, map[string]uint64{"[cart shop]": 6, "[cartography bank]": 4}},
+		{[]string{"service", "tenant"}, logstore.Query{}, map[string]uint64{"[cart shop]": 6, "[cartography shop]": 4}},
 		{[]string{"severity"}, logstore.Query{}, map[string]uint64{"[]": 1, "[trace]": 4, "[debug]": 4, "[info]": 1}},
 		{[]string{"time"}, logstore.Query{Service: "cart"}, map[string]uint64{"[2026-01-01T00:00:00Z]": 2, "[2026-01-01T00:00:04Z]": 3, "[2026-01-01T00:00:08Z]": 1}},
 		{[]string{"template"}, logstore.Query{MinSeverity: 7}, map[string]uint64{"[0000000000000000]": 1, "[0100000000000000]": 2}},
@@ -287,10 +318,11 @@ func testRetention(t *testing.T, s logstore.Store, reopen func() logstore.Store)
 	require.NoError(t, err)
 	require.Zero(t, n, "the segment still holds live records")
 	require.Equal(t, "987654", searchAll(t, s))
+	commit(t, s, entry{body: "old", at: -1000 * time.Hour, delay: 1000*time.Hour + 5*time.Second})
 	s = reopen()
-	require.Equal(t, "987654", searchAll(t, s))
-	commit(t, s, entry{body: "late"})
-	require.Equal(t, "987654", searchAll(t, s), "a record that is expired on arrival must be hidden")
+	_, err = s.Retain(received.Add(4*time.Second), 1<<40)
+	require.NoError(t, err)
+	require.Equal(t, "987654o", searchAll(t, s), "retention is measured from the receive time")
 	n, err = s.Retain(time.Time{}, 0)
 	require.NoError(t, err)
 	require.Equal(t, 11, n)
@@ -306,21 +338,26 @@ func testRetention(t *testing.T, s logstore.Store, reopen func() logstore.Store)
 	require.Equal(t, 2, n)
 }
 
-func testDeleteTenant(t *testing.T, s logstore.Store, reopen func() logstore.Store) {
+func testClear(t *testing.T, s logstore.Store, reopen func() logstore.Store) {
 	commit(t, s, tenEntries()...)
-	n, err := s.Delete(t.Context(), "bank")
-	require.NoError(t, err)
-	require.Equal(t, 4, n)
-	require.Equal(t, "875421", searchAll(t, s))
-	s = reopen()
-	commit(t, s, tenEntries()[9])
-	require.Equal(t, "9875421", searchAll(t, s), "records written after the deletion must remain")
-	for _, want := range []int{1, 0} {
-		n, err = s.Delete(t.Context(), "bank")
-		require.NoError(t, err)
-		require.Equal(t, want, n)
+	c := &logstore.Commit{
+		Templates: map[string][]drain.Template{"cart": {{Example: "text"}}}, Digests: []uint64{1},
+		Positions: map[string]uint64{"a": 7}, Checkpoint: logstore.Checkpoint{Source: "s", Sequence: 1},
+		Outbox: []increments.Entry{{Sequence: 1, Tenant: "shop", Data: []byte{1}}},
 	}
-	require.Equal(t, "875421", searchAll(t, s))
+	require.NoError(t, s.Commit(c))
+	n, err := s.Clear()
+	require.NoError(t, err)
+	require.Equal(t, 10, n)
+	s = reopen()
+	rec, err := s.Recover()
+	require.NoError(t, err)
+	require.Equal(t, logstore.Recovered{Templates: map[string][]drain.Template{}, Positions: c.Positions, Checkpoint: c.Checkpoint}, rec)
+	oldest, _, err := s.Oldest()
+	require.NoError(t, err)
+	require.Equal(t, c.Outbox[0], oldest)
+	commit(t, s, tenEntries()[9])
+	require.Equal(t, "9", searchAll(t, s))
 }
 
 func testClosed(t *testing.T, s logstore.Store, _ func() logstore.Store) {
@@ -328,7 +365,7 @@ func testClosed(t *testing.T, s logstore.Store, _ func() logstore.Store) {
 	_, err := s.Search(logstore.Query{Limit: 1, ScanLimit: 1})
 	require.ErrorIs(t, err, logstore.ErrClosed)
 	require.ErrorIs(t, s.Commit(&logstore.Commit{}), logstore.ErrClosed)
-	_, err = s.Delete(t.Context(), "a")
+	_, err = s.Clear()
 	require.ErrorIs(t, err, logstore.ErrClosed)
 	_, err = s.Retain(received, 1)
 	require.ErrorIs(t, err, logstore.ErrClosed)

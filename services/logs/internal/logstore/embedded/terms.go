@@ -2,7 +2,9 @@ package embedded
 
 import (
 	"slices"
+	"strings"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/services/logs/internal/drain"
@@ -11,8 +13,7 @@ import (
 
 // Kinds of index terms.
 const (
-	termTenant uint64 = iota + 1
-	termService
+	termService uint64 = iota + 1
 	termTemplate
 	termTrace
 	termSpan
@@ -25,8 +26,9 @@ var levels = [...]int32{5, 9, 13, 17, 21}
 
 // termBuilder collects the index terms of a commit's chunks.
 type termBuilder struct {
-	all  []uint64
-	from int // offset of the current chunk's terms
+	entities *entity.Cache
+	all      []uint64
+	from     int // offset of the current chunk's terms
 	// seen is a direct-mapped cache that removes most duplicates within a chunk.
 	seen [1024]uint64
 	// The last scope and the highest severity indexed for the current chunk.
@@ -43,10 +45,9 @@ func (t *termBuilder) reset() {
 	}
 }
 
-func (t *termBuilder) begin(tenant string) {
+func (t *termBuilder) begin() {
 	clear(t.seen[:])
 	t.from, t.logs, t.severity = len(t.all), nil, 0
-	t.add(blockstore.Term(termTenant, []byte(tenant), nil))
 }
 
 // end returns the current chunk's terms.
@@ -62,7 +63,7 @@ func (t *termBuilder) add(term uint64) {
 func (t *termBuilder) record(v *otlp.Logs, r *otlp.LogRecord, template drain.ID) {
 	if t.logs != v || t.scope != r.Scope {
 		t.logs, t.scope = v, r.Scope
-		t.add(blockstore.Term(termService, []byte(logstore.ServiceName(v, r.Resource)), nil))
+		t.add(serviceTerm(t.entities.Resolve(&v.Groups, r.Resource).ServiceID))
 		for key, value := range v.ResourceAttrs(r.Resource) {
 			t.attribute(key, value)
 		}
@@ -99,13 +100,16 @@ func (t *termBuilder) attribute(key []byte, v otlp.Value) {
 	t.add(blockstore.Term(termAttribute, key, text))
 }
 
+// serviceTerm returns the same term for the name and the ID of a service.
+func serviceTerm(service string) uint64 {
+	prefix, _, _ := strings.Cut(service, ",")
+	return blockstore.Term(termService, []byte(prefix), nil)
+}
+
 // queryTerms returns the terms that a chunk must have to match q.
 func queryTerms(q *logstore.Query) (all []uint64) {
-	if q.Tenant != "" {
-		all = append(all, blockstore.Term(termTenant, []byte(q.Tenant), nil))
-	}
 	if q.Service != "" {
-		all = append(all, blockstore.Term(termService, []byte(q.Service), nil))
+		all = append(all, serviceTerm(q.Service))
 	}
 	if len(q.Templates) == 1 {
 		all = append(all, blockstore.Term(termTemplate, q.Templates[0][:], nil))

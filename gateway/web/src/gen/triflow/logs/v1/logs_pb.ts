@@ -733,6 +733,8 @@ export type GetLedgerResponse = Message<"triflow.logs.v1.GetLedgerResponse"> & {
   /**
    * Stored records that triflow_log_records_total does not include, by reason:
    *   - future_timestamp: the record is more than 10 minutes ahead of its receive time
+   *   - invalid_timestamp: its timestamps are set but implausible; see LogRecord.time
+   *   - outbox_full: the metric store was unreachable for too long
    *
    * @generated from field: map<string, uint64> uncounted = 4;
    */

@@ -1,0 +1,139 @@
+package ingest
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/triflow/triflow/pkg/delivery/increments"
+	"github.com/triflow/triflow/services/logs/internal/drain"
+	"github.com/triflow/triflow/services/logs/internal/logstore"
+)
+
+// Reasons in the ledger; see logsv1.GetLedgerResponse.
+const (
+	reasonDuplicate        = "duplicate"
+	reasonUndecodable      = "undecodable"
+	reasonFutureTimestamp  = "future_timestamp"
+	reasonInvalidTimestamp = "invalid_timestamp"
+	reasonOutboxFull       = "outbox_full"
+)
+
+const (
+	// maxOutbox limits the undelivered outbox entries of a tenant. At the limit, records are stored
+	// but not counted in the metric store.
+	maxOutbox = 100_000
+	// maxUnsent limits the batches of a tenant that are tracked as pending. The older ones that are
+	// tracked keep the watermark from advancing.
+	maxUnsent = 10_000
+)
+
+// commit mines and stores the jobs that are new. After an error, it may be retried.
+func (t *Tenant) commit(ctx context.Context, jobs []job) error {
+	t.writeMu.Lock()
+	defer t.writeMu.Unlock()
+	c, err := t.prepare(jobs)
+	if err == nil && len(c.Positions) > 0 {
+		start := t.now()
+		err = t.store.Commit(c)
+		t.metrics.commit.Record(ctx, t.now().Sub(start).Seconds())
+		t.metrics.group.Record(ctx, int64(len(jobs)))
+	}
+	if err != nil {
+		return cmp.Or(t.restore(), err)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.metrics.duplicates.Add(ctx, int64(len(jobs)-len(c.Batches)))
+	t.metrics.records.Add(ctx, int64(c.Checkpoint.Ledger.Stored-t.checkpoint.Ledger.Stored))
+	t.checkpoint = c.Checkpoint
+	for _, j := range jobs {
+		if len(t.unsent) < maxUnsent {
+			t.unsent = append(t.unsent, j.progress)
+		} else {
+			t.progress.Release(j.progress)
+		}
+	}
+	return nil
+}
+
+// prepare applies jobs to the state in memory and returns the changes to store.
+func (t *Tenant) prepare(jobs []job) (c *logstore.Commit, err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	c = &logstore.Commit{Time: t.now(), Positions: map[string]uint64{}, Checkpoint: t.checkpoint}
+	c.Checkpoint.Ledger = t.checkpoint.Ledger.Clone()
+	counts := &counter{tenant: t.name, series: map[seriesKey]*increments.Series{}}
+	for _, j := range jobs {
+		if t.admit(c, &j) {
+			j.batch.Templates = t.mine(&j, counts, &c.Checkpoint.Ledger)
+			c.Batches = append(c.Batches, j.batch)
+		}
+	}
+	c.Templates, c.Removed = t.catalog.changed()
+	c.Outbox, err = counts.sums.Flush(c.Checkpoint.Sequence)
+	c.Checkpoint.Sequence += uint64(len(c.Outbox))
+	return c, err
+}
+
+// admit accounts for a job and reports whether to store it. A redelivery from the WAL is already in
+// the ledger, unlike a request that the client repeated.
+func (t *Tenant) admit(c *logstore.Commit, j *job) bool {
+	if j.position <= t.positions[j.sender] {
+		return false
+	}
+	t.positions[j.sender], c.Positions[j.sender] = j.position, j.position
+	ledger, records := &c.Checkpoint.Ledger, uint64(len(j.lines))
+	ledger.Received += records + j.undecodable
+	if j.undecodable > 0 {
+		ledger.Discarded[reasonUndecodable] += j.undecodable
+	}
+	if j.digest != 0 {
+		if !t.digests.add(j.digest) {
+			ledger.Discarded[reasonDuplicate] += records
+			return false
+		}
+		c.Digests = append(c.Digests, j.digest)
+	}
+	ledger.Stored += records
+	return true
+}
+
+// mine counts the records of a job and returns their templates.
+func (t *Tenant) mine(j *job, counts *counter, ledger *logstore.Ledger) []drain.ID {
+	templates := make([]drain.ID, len(j.lines))
+	for i := range j.lines {
+		l := &j.lines[i]
+		templates[i] = t.catalog.mine(l, j.batch.Received)
+		switch {
+		case l.unusable != "":
+			ledger.Uncounted[l.unusable]++
+		case t.checkpoint.Sequence-t.sent >= maxOutbox:
+			ledger.Uncounted[reasonOutboxFull]++
+		default:
+			counts.add(l, templates[i])
+		}
+	}
+	return templates
+}
+
+// digestSet holds the last logstore.MaxDigests digests. The zero value is empty.
+type digestSet struct {
+	members map[uint64]struct{}
+	order   []uint64 // oldest first
+}
+
+// add inserts a digest and reports whether it is new.
+func (s *digestSet) add(digest uint64) bool {
+	if _, ok := s.members[digest]; ok {
+		return false
+	}
+	if s.members == nil {
+		s.members = map[uint64]struct{}{}
+	}
+	if len(s.order) == logstore.MaxDigests {
+		delete(s.members, s.order[0])
+		s.order = s.order[1:]
+	}
+	s.members[digest], s.order = struct{}{}, append(s.order, digest)
+	return true
+}

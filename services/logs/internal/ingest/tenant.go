@@ -1,0 +1,101 @@
+package ingest
+
+import (
+	"crypto/rand"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/triflow/triflow/pkg/eventtime/progress"
+	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
+	"github.com/triflow/triflow/services/logs/internal/drain"
+	"github.com/triflow/triflow/services/logs/internal/logstore"
+)
+
+// Tenant holds the logs of one tenant. It is safe for concurrent use.
+type Tenant struct {
+	name     string
+	cfg      Config
+	now      func() time.Time
+	store    logstore.Store
+	metrics  *metrics
+	progress *progress.Tracker
+
+	writeMu   sync.Mutex        // serializes commits and deletions, and guards the two fields below
+	positions map[string]uint64 // last applied position per sender
+	digests   digestSet
+
+	mu         sync.Mutex // guards the fields below; acquired after writeMu
+	catalog    *catalog
+	checkpoint logstore.Checkpoint // as committed
+	sent       uint64              // sequence number of the last outbox entry known to be delivered
+	unsent     []*progress.Batch   // committed batches whose counts may be in the outbox
+}
+
+// restore resets the state in memory to that of the store. The caller holds writeMu.
+func (t *Tenant) restore() error {
+	rec, err := t.store.Recover()
+	if err != nil {
+		return err
+	}
+	oldest, pending, err := t.store.Oldest()
+	if err != nil {
+		return err
+	}
+	t.positions, t.digests = rec.Positions, digestSet{}
+	for _, digest := range rec.Digests {
+		t.digests.add(digest)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.catalog, t.checkpoint, t.sent = newCatalog(t.cfg, rec), rec.Checkpoint, rec.Checkpoint.Sequence
+	if pending {
+		t.sent = oldest.Sequence - 1
+	}
+	if t.checkpoint.Source == "" {
+		t.checkpoint.Source = "logs-" + rand.Text()
+	}
+	return nil
+}
+
+// Records returns the tenant's records.
+func (t *Tenant) Records() logstore.Reader { return t.store }
+
+// Delete removes all records and templates from memory and disk, and returns the number of records.
+func (t *Tenant) Delete() (int, error) {
+	t.writeMu.Lock()
+	defer t.writeMu.Unlock()
+	n, err := t.store.Clear()
+	return n, errors.Join(err, t.restore())
+}
+
+// Ledger returns a copy of the committed ledger.
+func (t *Tenant) Ledger() logstore.Ledger {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.checkpoint.Ledger.Clone()
+}
+
+// ResolveTemplate returns all IDs under which records of a template may be stored.
+func (t *Tenant) ResolveTemplate(template drain.ID) []drain.ID {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.catalog.resolve(template)
+}
+
+// ListTemplates returns the templates that keep accepts, by descending count and then by ID.
+// keep runs under a lock and must not block.
+func (t *Tenant) ListTemplates(keep func(*logsv1.LogTemplate) bool) []*logsv1.LogTemplate {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.catalog.list(t.now(), keep)
+}
+
+func (t *Tenant) templateCount() (n int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, m := range t.catalog.miners {
+		n += int64(m.Len())
+	}
+	return n
+}
