@@ -15,6 +15,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
+	"github.com/triflow/triflow/pkg/storage/metricstore/spanview"
 	"github.com/triflow/triflow/pkg/storage/table"
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
@@ -87,7 +88,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 	s.store, err = metricstore.Open(metricstore.Options{
 		Dir: filepath.Join(deps.Dir, "series"), Log: deps.Log,
-		Retention: cfg.SeriesRetention, MaxBytes: cfg.SeriesBytes, MaxSeries: cfg.SeriesActive,
+		Retention: cfg.SeriesRetention, MaxBytes: cfg.SeriesBytes, MaxSeries: cfg.SeriesActive, View: spanview.New(),
 	})
 	if err != nil {
 		return nil, errors.Join(err, s.journal.close(), s.table.Close())

@@ -1,0 +1,107 @@
+// Package spanview presents the stored span series under the metric names of the Collector's
+// spanmetrics and servicegraph connectors and of Tempo. The views are computed at query time, so
+// they use no storage and always agree with the service statistics.
+package spanview
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/prometheus/prometheus/model/exemplar"
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/storage"
+
+	"github.com/triflow/triflow/pkg/storage/metricstore"
+)
+
+// New returns a function for metricstore.Options.View. It is safe for concurrent use.
+func New() func(metricstore.Source) metricstore.Source {
+	c := newCatalog()
+	return func(base metricstore.Source) metricstore.Source { return &source{c, base} }
+}
+
+// source adds the views to the series of base.
+type source struct {
+	*catalog
+	base metricstore.Source
+}
+
+// Families implements metricstore.Source.
+func (s *source) Families() []metricstore.Family {
+	all := slices.Concat(s.base.Families(), s.families)
+	slices.SortStableFunc(all, func(a, b metricstore.Family) int { return cmp.Compare(a.Name, b.Name) })
+	return slices.CompactFunc(all, func(a, b metricstore.Family) bool { return a.Name == b.Name })
+}
+
+// Querier implements storage.Queryable.
+func (s *source) Querier(start, end int64) (storage.Querier, error) {
+	base, err := s.base.Querier(start, end)
+	if err != nil {
+		return nil, err
+	}
+	return &querier{Querier: base, source: s, start: start, end: end}, nil
+}
+
+// ExemplarQuerier implements storage.ExemplarQueryable.
+func (s *source) ExemplarQuerier(ctx context.Context) (storage.ExemplarQuerier, error) {
+	base, err := s.base.ExemplarQuerier(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &exemplarQuerier{s.catalog, base}, nil
+}
+
+type exemplarQuerier struct {
+	*catalog
+	base storage.ExemplarQuerier
+}
+
+// Select implements storage.ExemplarQuerier.
+func (q *exemplarQuerier) Select(start, end int64, selectors ...[]*labels.Matcher) ([]exemplar.QueryResult, error) {
+	all, err := q.base.Select(start, end, selectors...)
+	if err != nil {
+		return nil, err
+	}
+	for _, v := range q.views {
+		if v.form != formNative && v.form != formBucket || !slices.ContainsFunc(selectors, v.named) {
+			continue
+		}
+		found, err := q.base.Select(start, end, v.selectors...)
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range found {
+			all = append(all, v.exemplars(r, selectors)...)
+		}
+	}
+	return mergeExemplars(all), nil
+}
+
+// exemplars assigns the exemplars of a stored series to the selected series of v.
+func (v *view) exemplars(stored exemplar.QueryResult, selectors [][]*labels.Matcher) (all []exemplar.QueryResult) {
+	for _, o := range v.outputs(stored.SeriesLabels) {
+		within := slices.DeleteFunc(slices.Clone(stored.Exemplars), func(e exemplar.Exemplar) bool {
+			return e.Value <= o.lower || e.Value > o.upper
+		})
+		if len(within) > 0 && slices.ContainsFunc(selectors, o.matches) {
+			all = append(all, exemplar.QueryResult{SeriesLabels: o.labels, Exemplars: within})
+		}
+	}
+	return all
+}
+
+// mergeExemplars sorts results by series and combines those of the same series.
+func mergeExemplars(all []exemplar.QueryResult) (merged []exemplar.QueryResult) {
+	slices.SortFunc(all, func(a, b exemplar.QueryResult) int { return labels.Compare(a.SeriesLabels, b.SeriesLabels) })
+	for _, r := range all {
+		if n := len(merged); n == 0 || !labels.Equal(merged[n-1].SeriesLabels, r.SeriesLabels) {
+			merged = append(merged, r)
+			continue
+		}
+		last := &merged[len(merged)-1]
+		last.Exemplars = slices.Concat(last.Exemplars, r.Exemplars)
+		slices.SortFunc(last.Exemplars, exemplar.Compare)
+	}
+	return merged
+}
