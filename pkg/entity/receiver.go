@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/triflow/triflow/pkg/trace/spanclass"
+	"github.com/triflow/triflow/pkg/truncate"
 )
 
 // ScopeName is the key under which FromAttributes looks up the name of the resource's first
@@ -73,4 +74,13 @@ func scrapedHost(attr func(key string) string) string {
 		return ""
 	}
 	return attr("server.address")
+}
+
+// WithTopic returns the resource of one topic of a Queue, or r if topic is empty.
+func (r Resource) WithTopic(topic string) Resource {
+	if topic != "" {
+		system, _, _ := strings.Cut(r.Service.Name, "@")
+		r.Service.Name = system + "@" + truncate.Valid(topic, maxLabelBytes)
+	}
+	return r
 }

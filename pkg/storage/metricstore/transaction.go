@@ -37,13 +37,14 @@ type delivery struct {
 
 // transaction commits the rows of a request together with its position and the ledger.
 type transaction struct {
-	store  *Store
-	tenant *tenantStore // nil if the tenant exceeds maxTenants
-	batch  *pebble.Batch
-	rows   *pointdb.Txn // nil if there are none
-	ledger Ledger
-	now    int64 // wall time in Unix ms
-	err    error // the first failure, which prevents the commit
+	store     *Store
+	tenant    *tenantStore // nil if the tenant exceeds maxTenants
+	batch     *pebble.Batch
+	rows      *pointdb.Txn   // nil if there are none
+	otherRows []*pointdb.Txn // of other tables, committed with rows
+	ledger    Ledger
+	now       int64 // wall time in Unix ms
+	err       error // the first failure, which prevents the commit
 }
 
 // update runs apply in a transaction, unless d has already been applied. It does not sync.
@@ -84,7 +85,7 @@ func (x *transaction) commit(tenant string) error {
 		return err
 	}
 	if x.rows != nil {
-		return x.rows.Commit(x.now)
+		return x.rows.Commit(x.now, x.otherRows...)
 	}
 	return x.batch.Commit(pebble.NoSync)
 }

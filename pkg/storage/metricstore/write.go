@@ -82,12 +82,18 @@ func (x *transaction) writePoints(b Batch, counts Counts) {
 	if b.Sender == "" {
 		w.class = classInternal
 	}
+	resources := resourceCounts{}
 	for p := range translate.Points(b.Metrics) {
-		if counts[w.writePoint(p)]++; x.err != nil {
+		outcome := w.writePoint(p)
+		if outcome == Stored && b.Sender != "" {
+			resources.add(p)
+		}
+		if counts[outcome]++; x.err != nil {
 			break
 		}
 	}
 	w.commitSamples()
+	x.countResources(resources)
 }
 
 func (w *pointWriter) writePoint(p *translate.Point) Outcome {

@@ -174,7 +174,25 @@ func (x *Txn) put(c *change, key []byte, point Point) {
 }
 
 // Commit updates the rollups and commits the batch without syncing it. now is the wall time.
-func (x *Txn) Commit(now int64) error {
+// others are transactions of other tables in the same batch.
+func (x *Txn) Commit(now int64, others ...*Txn) error {
+	all := append([]*Txn{x}, others...)
+	for _, txn := range all {
+		if txn.prepare(now); txn.err != nil {
+			return txn.err
+		}
+	}
+	if err := x.batch.Commit(pebble.NoSync); err != nil {
+		return err
+	}
+	for _, txn := range all {
+		txn.publish(now)
+	}
+	return nil
+}
+
+// prepare adds the rollups and modification times to the batch.
+func (x *Txn) prepare(now int64) {
 	for level := byte(1); level <= topLevel && len(x.changes) > 0; level++ {
 		x.rollUp(level)
 	}
@@ -182,9 +200,11 @@ func (x *Txn) Commit(now int64) error {
 	for p := range x.touched {
 		x.check(x.batch.Set(append(t.partitionKey(p), sectionModified), binary.AppendVarint(nil, now), nil))
 	}
-	if x.err != nil || !x.check(x.batch.Commit(pebble.NoSync)) {
-		return x.err
-	}
+}
+
+// publish updates the index after the batch has been committed.
+func (x *Txn) publish(now int64) {
+	t := x.table
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for p := range x.touched {
@@ -198,7 +218,6 @@ func (x *Txn) Commit(now int64) error {
 			t.index(new(c.entry))
 		}
 	}
-	return nil
 }
 
 // rollUp recomputes the stale rollups of one level from the level below.

@@ -29,8 +29,8 @@ type Resource struct {
 
 	attributes pcommon.Map
 	firstScope string
-	service    string        // empty until first used
-	labels     labels.Labels // empty until first used
+	entities   *entity.Resolved // nil until first used
+	labels     labels.Labels    // empty until first used
 }
 
 func newResource(attributes pcommon.Map) *Resource {
@@ -50,17 +50,31 @@ func (r *Resource) attribute(key string) string {
 	return ""
 }
 
-// Service returns the ID of the resource's service.
-func (r *Resource) Service() string {
-	if r.service == "" {
-		r.service = entity.FromAttributes(func(key string) string {
+// Entities returns the entities of the resource.
+func (r *Resource) Entities() *entity.Resolved {
+	if r.entities == nil {
+		found := entity.FromAttributes(func(key string) string {
 			if key == entity.ScopeName {
 				return r.firstScope
 			}
 			return r.attribute(key)
-		}).Service.ID()
+		})
+		r.entities = &entity.Resolved{Resource: found, ServiceID: found.Service.ID()}
 	}
-	return r.service
+	return r.entities
+}
+
+// Service returns the ID of the resource's service.
+func (r *Resource) Service() string { return r.Entities().ServiceID }
+
+// Topic returns the topic that a point of a message broker describes, or "".
+func (p *Point) Topic() string {
+	if p.Resource.Entities().Dependency == entity.Queue {
+		if topic, ok := p.attributes.Get("topic"); ok {
+			return topic.Str()
+		}
+	}
+	return ""
 }
 
 // InfoLabels returns the labels of the resource's TargetInfo series.
@@ -91,7 +105,7 @@ func (r *Resource) withIdentity(ls []labels.Label) *labels.Builder {
 	if r.HasInfo {
 		b.Set(resourceLabel, formatHash(r.ID))
 		if instance == "" {
-			instance = strings.TrimPrefix(clip(entity.FromAttributes(r.attribute).Instance)+"@"+formatHash(r.ID), "@")
+			instance = strings.TrimPrefix(clip(r.Entities().Instance)+"@"+formatHash(r.ID), "@")
 		}
 	}
 	return b.Set(model.JobLabel, clip(job)).Set(model.InstanceLabel, instance)

@@ -1,0 +1,38 @@
+package metricstore
+
+import (
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
+	"github.com/triflow/triflow/pkg/storage/metricstore/internal/translate"
+)
+
+// resourceWindow identifies an increment of entity.ItemsSeries.
+type resourceWindow struct {
+	resource *translate.Resource
+	topic    string
+	end      int64
+}
+
+// resourceCounts holds the numbers of points that a batch stored.
+type resourceCounts map[resourceWindow]float64
+
+func (c resourceCounts) add(p *translate.Point) {
+	c[resourceWindow{p.Resource, p.Topic(), eventtime.WindowEnd(p.Time)}]++
+}
+
+// countResources adds to entity.ItemsSeries. It skips resources beyond the series limit.
+func (x *transaction) countResources(counts resourceCounts) {
+	rows := x.tenant.derived.Begin(x.batch)
+	x.otherRows = append(x.otherRows, rows)
+	for w, points := range counts {
+		r := w.resource.Entities().WithTopic(w.topic)
+		ls := labels.FromStrings(append(r.Labels(entity.Metrics), model.MetricNameLabel, entity.ItemsSeries)...)
+		if x.activeStream(ls.Hash()) != nil || x.admit(ls.Hash(), classResources, w.resource.Service(), entity.ItemsSeries, 1) != nil {
+			rows.AddIncrement(ls, w.end, pointdb.Value{F: points})
+		}
+	}
+}
