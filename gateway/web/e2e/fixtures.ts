@@ -85,12 +85,13 @@ const incident = {
 const summary = {
   traceId,
   rootService: "frontend",
+  rootServiceId: "frontend",
   rootOperation: "GET /cart",
   startTime: at(30),
   duration: duration(120),
   spanCount: 3,
   errorCount: 1,
-  services: names,
+  serviceIds: names,
   state: 3,
   incompleteReason: "1 span has a missing parent",
   phase: 3,
@@ -137,8 +138,8 @@ const segment = (id: string, operation: string, from: number, length: number) =>
   duration: duration(length),
 });
 
-const frame = (service: string, operation: string, depth: number, self: number, total: number) => ({
-  service,
+const frame = (serviceId: string, operation: string, depth: number, self: number, total: number) => ({
+  serviceId,
   operation,
   depth,
   self: duration(self),
@@ -203,6 +204,7 @@ function plans(): Handlers {
 export function shopHandlers(): Handlers {
   return {
     ...plans(),
+    "CallerService/GetCaller": () => ({ tenant: "default", clusterAccess: true }),
     ...ingestionHandlers(),
     ...samplingHandlers(traceId),
     "AssemblyService/ListServices": () => ({ services }),
@@ -238,11 +240,11 @@ export function shopHandlers(): Handlers {
     }),
     "AssemblyService/CompareTwoTraces": () => ({
       spans: [
-        { service: "frontend", operation: "GET /cart", count: 1, otherCount: 1 },
-        { service: "frontend", operation: "render", depth: 1, count: 1, otherCount: 1 },
-        { service: "cart", operation: "cart.Get", depth: 1, count: 1, otherCount: 1 },
+        { serviceId: "frontend", operation: "GET /cart", count: 1, otherCount: 1 },
+        { serviceId: "frontend", operation: "render", depth: 1, count: 1, otherCount: 1 },
+        { serviceId: "cart", operation: "cart.Get", depth: 1, count: 1, otherCount: 1 },
         {
-          service: "cart-db",
+          serviceId: "cart-db",
           operation: "SELECT cart",
           depth: 2,
           count: 3,
@@ -262,7 +264,7 @@ export function shopHandlers(): Handlers {
       duration: { selected: duration(120), baseline: duration(20) },
       facts: [
         {
-          facts: [{ kind: 4, service: "cart-db", name: "host.name", value: "db-3" }],
+          facts: [{ kind: 4, serviceId: "cart-db", name: "host.name", value: "db-3" }],
           selected: 0.95,
           baseline: 0.3,
           difference: { value: 0.65, low: 0.5, high: 0.7 },
@@ -270,14 +272,14 @@ export function shopHandlers(): Handlers {
       ],
       times: [
         {
-          service: "cart-db",
+          serviceId: "cart-db",
           operation: "SELECT cart",
           selected: duration(80),
           baseline: duration(4),
           difference: { value: 0.9, low: 0.7, high: 0.98 },
         },
       ],
-      calls: [{ service: "cart", operation: "cart.Get", selected: 3, baseline: 1 }],
+      calls: [{ serviceId: "cart", operation: "cart.Get", selected: 3, baseline: 1 }],
     }),
     "AssemblyService/GetBottlenecks": () => ({
       traces: { traces: 40 },
@@ -285,7 +287,7 @@ export function shopHandlers(): Handlers {
       slowDuration: duration(110),
       bottlenecks: [
         {
-          service: "cart-db",
+          serviceId: "cart-db",
           operation: "SELECT cart",
           slowShare: 0.7,
           restShare: 0.1,
@@ -319,7 +321,7 @@ export function shopHandlers(): Handlers {
     }),
     "AssemblyService/GetCriticalPath": () => ({
       segments: [segment("01", "GET /cart", 0, 10), segment("03", "SELECT cart", 20, 80)],
-      shares: [{ service: "cart-db", operation: "SELECT cart", duration: duration(80), share: 0.8 }],
+      shares: [{ serviceId: "cart-db", operation: "SELECT cart", duration: duration(80), share: 0.8 }],
       status: 1,
     }),
     "AssemblyService/GetExecutionOrder": () => ({
@@ -329,7 +331,7 @@ export function shopHandlers(): Handlers {
       ],
       operations: [
         {
-          service: "cart-db",
+          serviceId: "cart-db",
           operation: "SELECT cart",
           spans: 4,
           p50: duration(20),
@@ -355,8 +357,8 @@ export function shopHandlers(): Handlers {
         {
           pattern: 1,
           cause: "context_dropped",
-          client: "frontend",
-          service: "cart",
+          clientId: "frontend",
+          serviceId: "cart",
           operation: "GET /cart",
           count: 12n,
           firstTime: at(0),

@@ -10,6 +10,7 @@ const cart = {
   signal: 1,
   tenant: "default",
   service: "cart",
+  serviceId: "cart",
   sdk: "go opentelemetry 1.47.0",
   address: "10.0.0.7",
   credential: "c355dce9",
@@ -36,6 +37,7 @@ const minimalSender: Partial<typeof cart> & { service: string } = {
   signal: 2,
   tenant: "acme",
   service: "mailer",
+  serviceId: "mailer",
   address: "10.0.0.8",
   firstTime: at(1),
   lastTime: at(2),
@@ -71,7 +73,8 @@ const open = {
 /** Serves total senders (at least two) in pages of 100. */
 export function senders(total: number): Handlers {
   const all = [cart, minimalSender];
-  for (let i = all.length; i < total; i++) all.push({ ...cart, service: `edge-${i}`, rejected: [] });
+  for (let i = all.length; i < total; i++)
+    all.push({ ...cart, service: `edge-${i}`, serviceId: `edge-${i}`, rejected: [] });
   return {
     "IngestionService/ListSenders": (request) => {
       const r = request as unknown as { signal: number; tenant: string; service: string; pageToken: string };

@@ -40,7 +40,13 @@ test("shows the path, reason and payload of a rejected span", async () => {
     .getByRole("row", { name: /traces, go opentelemetry/ })
     .first()
     .waitFor();
-  await page.getByLabel("Tenant").selectOption("acme");
+  await page.goto("/ingestion?view=destinations");
+  await page.getByRole("row", { name: /assembly Spans/ }).waitFor();
+  await page.getByRole("button", { name: "Tenant: default" }).click();
+  await page.getByRole("textbox", { name: "Tenant" }).fill("acme");
+  await page.keyboard.press("Enter");
+  await page.getByRole("button", { name: "Tenant: acme" }).waitFor();
+  await page.goto("/ingestion");
   await senders.getByRole("row", { name: /billing.* 1 span_id / }).waitFor();
   await senders.getByRole("link").click();
 
@@ -54,8 +60,6 @@ test("shows the path, reason and payload of a rejected span", async () => {
   await page.getByRole("row", { name: /Response validation acme\/billing.*spans\[1\]\.span_id/ }).waitFor();
   await page.goto("/ingestion?view=tenants");
   await page.getByRole("row", { name: /acme.*1 span_id/ }).waitFor();
-  await page.goto("/ingestion?view=destinations");
-  await page.getByRole("row", { name: /assembly Spans/ }).waitFor();
   expect(errors).toEqual([]);
 });
 

@@ -298,8 +298,20 @@ test("filters senders and keeps loaded pages on refresh", async () => {
   await page.getByLabel("Signal").selectOption("logs");
   await page.getByRole("row", { name: /mailer/ }).waitFor();
   await rows.nth(1).waitFor({ state: "detached" });
-  await page.getByLabel("Tenant").selectOption("default");
+  await page.getByLabel("Signal").selectOption("metrics");
   await page.getByText("No matching senders").waitFor();
+});
+
+test("sends the selected tenant with requests", async () => {
+  const { page } = await openPage(browser, mock.url);
+  await page.goto("/");
+  await page.getByRole("button", { name: "Tenant: default" }).click();
+  await page.getByRole("textbox", { name: "Tenant" }).fill("acme");
+  const scoped = page.waitForRequest(
+    (r) => r.url().endsWith("/ListServices") && r.headers()["x-scope-orgid"] === "acme",
+  );
+  await page.keyboard.press("Enter");
+  await scoped;
 });
 
 test("warns about unreachable ingestion instances", async () => {

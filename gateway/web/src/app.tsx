@@ -1,7 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { diagnosis, remediation } from "./api";
-import { CurrentUser, SignIn } from "./components/auth";
+import { CurrentTenant, CurrentUser, SignIn } from "./components/auth";
 import { Help } from "./components/help";
 import { Icon, type IconName } from "./components/icons";
 import { lazy } from "./components/lazy";
@@ -213,6 +213,7 @@ function Sidebar({ first, onHelp }: { first: string; onHelp: () => void }) {
           );
         })}
       </nav>
+      <CurrentTenant />
       <div class="sidebar-foot">
         <LiveIndicator />
         <CurrentUser />

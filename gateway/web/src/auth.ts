@@ -1,17 +1,27 @@
-// Bearer token authentication. The token is kept in sessionStorage, so it is scoped to the tab.
+// The bearer token and the selected tenant. Both are kept in sessionStorage, so they are scoped to the tab.
 
 import { Code, ConnectError, type Interceptor } from "@connectrpc/connect";
 import { createStore } from "./store";
 
 const storageKey = "triflow.token";
+const tenantKey = "triflow.tenant";
 
 /** The gateway's authentication error. A non-empty value opens the sign-in dialog. */
 export const authError = createStore("");
 
-/** Returns the Authorization header, or no headers if there is no token. */
+/** Returns the header that identifies the tenant: the token, else the selected tenant, else none. */
 export function authorization(): Record<string, string> {
   const token = sessionStorage.getItem(storageKey);
-  return token ? { Authorization: `Bearer ${token}` } : {};
+  if (token) return { Authorization: `Bearer ${token}` };
+  const tenant = sessionStorage.getItem(tenantKey);
+  return tenant ? { "X-Scope-OrgID": tenant } : {};
+}
+
+/** Selects a tenant while authentication is disabled, then loads the overview to discard all data. */
+export function setTenant(tenant: string): void {
+  sessionStorage.setItem(tenantKey, tenant);
+  sessionStorage.removeItem(storageKey);
+  location.assign("/");
 }
 
 /** Stores or clears the token, then reloads to discard data fetched as the previous user. */
@@ -21,7 +31,7 @@ export function setToken(token: string): void {
   location.reload();
 }
 
-/** Adds the token to every request and records authentication failures. */
+/** Adds the token or tenant to every request and records authentication failures. */
 export const withToken: Interceptor = (next) => async (request) => {
   for (const [name, value] of Object.entries(authorization())) request.header.set(name, value);
   try {
@@ -34,11 +44,11 @@ export const withToken: Interceptor = (next) => async (request) => {
   }
 };
 
-/** Opens or downloads an API link with the token, which a plain navigation would not send. */
+/** Opens or downloads an API link with the token or tenant, which a plain navigation would not send. */
 export async function openWithToken(event: MouseEvent): Promise<void> {
   const headers = authorization();
   const link = event.currentTarget as HTMLAnchorElement;
-  if (!headers.Authorization) return;
+  if (Object.keys(headers).length === 0) return;
   event.preventDefault();
   const response = await fetch(link.href, { headers });
   if (response.status === 401) return authError.set("the token is no longer valid");

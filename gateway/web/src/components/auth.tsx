@@ -1,5 +1,6 @@
+import { useState } from "preact/hooks";
 import { caller } from "../api";
-import { authError, setToken } from "../auth";
+import { authError, setTenant, setToken } from "../auth";
 import { useQuery } from "../query";
 import { useStore } from "../store";
 import { Dialog } from "./dialog";
@@ -32,7 +33,7 @@ export function SignIn() {
 
 /** Shows the signed-in user, if authentication is enabled. Clicking signs out. */
 export function CurrentUser() {
-  const { name, role } = useQuery("caller", (signal) => caller.getCaller({}, { signal })).data ?? {};
+  const { name, role } = useCaller() ?? {};
   if (!name) return null;
   return (
     <button
@@ -43,5 +44,57 @@ export function CurrentUser() {
     >
       {name}
     </button>
+  );
+}
+
+/** Returns the caller's identity, tenant and cluster access, or undefined until they are known. */
+export function useCaller() {
+  return useQuery("caller", (signal) => caller.getCaller({}, { signal })).data;
+}
+
+/** Shows the tenant. If authentication is disabled, clicking selects another. */
+export function CurrentTenant() {
+  const { role, tenant } = useCaller() ?? {};
+  const [open, setOpen] = useState(false);
+  if (!tenant) return null;
+  const label = (
+    <>
+      <span class="sidebar-label">Tenant: </span>
+      {tenant}
+    </>
+  );
+  if (role)
+    return (
+      <span class="sidebar-tenant muted" title={`Tenant ${tenant}`}>
+        {label}
+      </span>
+    );
+  return (
+    <>
+      <button type="button" class="button sidebar-tenant" title="Switch tenant" onClick={() => setOpen(true)}>
+        {label}
+      </button>
+      {open && (
+        <Dialog title="Switch tenant" onClose={() => setOpen(false)}>
+          <form
+            class="form-stack"
+            onSubmit={(e) => {
+              e.preventDefault();
+              setTenant(String(new FormData(e.currentTarget).get("tenant")));
+            }}
+          >
+            <label>
+              Tenant <input name="tenant" placeholder="default" pattern="(?!\.\.?$)[\w.\-]{1,64}" />
+            </label>
+            <p class="muted">
+              Enter the X-Scope-OrgID with which the telemetry is sent. It applies to this browser tab.
+            </p>
+            <button type="submit" class="button is-primary">
+              Switch
+            </button>
+          </form>
+        </Dialog>
+      )}
+    </>
   );
 }

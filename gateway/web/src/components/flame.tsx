@@ -2,6 +2,7 @@ import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { assignHues } from "../model/colors";
 import { adjacentBox, type Box, type Flame, fullFlameViewport, visibleBoxes } from "../model/flame";
 import { formatCount, formatPercent } from "../model/number";
+import { serviceLabel } from "../model/service";
 import { formatDuration } from "../model/time";
 import type { Viewport } from "../model/timeline";
 
@@ -19,7 +20,7 @@ export function FlameGraph({ flame }: { flame: Flame }) {
   const scroll = useRef<HTMLDivElement>(null);
   useEffect(() => setView(fullFlameViewport(flame)), [flame]);
 
-  const hues = useMemo(() => assignHues(flame.frames.map((f) => f.service)), [flame]);
+  const hues = useMemo(() => assignHues(flame.frames.map((f) => f.serviceId)), [flame]);
   const boxes = useMemo(() => visibleBoxes(flame, view, minBoxFraction), [flame, view]);
   const rows = useMemo(() => boxes.reduce((max, b) => Math.max(max, b.depth + 1), 1), [boxes]);
   const height = Math.min(rows * rowHeight, 560);
@@ -31,7 +32,7 @@ export function FlameGraph({ flame }: { flame: Flame }) {
         (b, i) =>
           b.depth >= first &&
           b.depth <= last && (
-            <Frame flame={flame} box={b} view={view} id={i} hue={hues.get(flame.frames[b.row]!.service) ?? 0} />
+            <Frame flame={flame} box={b} view={view} id={i} hue={hues.get(flame.frames[b.row]!.serviceId) ?? 0} />
           ),
       ),
     [flame, view, boxes, first, last],
@@ -106,7 +107,7 @@ function boxStyle(box: Box, view: Viewport) {
 }
 
 function Frame({ flame, box, view, id, hue }: { flame: Flame; box: Box; view: Viewport; id: number; hue: number }) {
-  const { service, operation } = flame.frames[box.row]!;
+  const { serviceId, operation } = flame.frames[box.row]!;
   const hasLabel = box.frames === 1 && box.to - box.from >= (view.to - view.from) * minLabelFraction;
   return (
     // biome-ignore lint/a11y/useFocusableInteractive: the tree uses aria-activedescendant
@@ -119,7 +120,7 @@ function Frame({ flame, box, view, id, hue }: { flame: Flame; box: Box; view: Vi
       aria-label={boxText(flame, box).join(": ")}
       style={boxStyle(box, view)}
     >
-      {hasLabel && `${service} ${operation}`}
+      {hasLabel && `${serviceLabel(serviceId)} ${operation}`}
     </div>
   );
 }
@@ -138,9 +139,9 @@ function boxText(flame: Flame, box: Box): [string, string] {
   const formatTiming = (ms: number) => `${formatDuration(ms)} (${formatPercent(ms / flame.length)})`;
   if (box.frames > 1)
     return [`${formatCount(box.frames)} merged frames`, `${formatTiming(box.to - box.from)}, zoom in to expand`];
-  const { service, operation, spans } = flame.frames[box.row]!;
+  const { serviceId, operation, spans } = flame.frames[box.row]!;
   return [
-    `${service} ${operation}`,
+    `${serviceLabel(serviceId)} ${operation}`,
     `total ${formatTiming(flame.total[box.row]!)}, self ${formatTiming(flame.self[box.row]!)}, ${formatCount(spans)}×`,
   ];
 }

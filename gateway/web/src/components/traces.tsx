@@ -1,5 +1,6 @@
 import { TracePhase, type TraceSummary } from "../gen/triflow/assembly/v1/assembly_pb";
 import { phaseLabels, pluralize, traceLabels } from "../model/labels";
+import { serviceLabel } from "../model/service";
 import { durationMillis, formatDuration, formatTime, millis } from "../model/time";
 import { Stat, TimeOfDay } from "./page";
 import { Status, StatusIcon } from "./status";
@@ -48,7 +49,7 @@ export function TraceTable({
           title: "Trace",
           cell: (r) => (
             <span class="trace-name">
-              <strong>{r.rootService || "no root"}</strong> <span>{r.rootOperation}</span>
+              <strong>{serviceLabel(r.rootServiceId) || "no root"}</strong> <span>{r.rootOperation}</span>
               {r.error && (
                 <span class="trace-error">
                   <StatusIcon tone="bad" /> {r.error}
@@ -81,7 +82,7 @@ export function TraceTable({
           alignRight: true,
           width: "76px",
           hideMedium: true,
-          cell: (r) => <span title={r.services.join(", ")}>{r.services.length}</span>,
+          cell: (r) => <span title={r.serviceIds.map(serviceLabel).join(", ")}>{r.serviceIds.length}</span>,
         },
         {
           title: "State",

@@ -11,13 +11,13 @@ import { differenceText, differingSpans, factFilters, factText, withEarlierBasel
 import { duration, millis, timestamp } from "./time";
 
 test("formats each fact kind", () => {
-  const format = (f: MessageInitShape<typeof FactSchema>) => factText(create(FactSchema, { service: "cart", ...f }));
+  const format = (f: MessageInitShape<typeof FactSchema>) => factText(create(FactSchema, { serviceId: "cart", ...f }));
   expect(format({ kind: FactKind.SERVICE })).toBe("present");
   expect(format({ kind: FactKind.OPERATION, name: "get" })).toBe("get");
   expect(format({ kind: FactKind.FAILURE, name: "get", value: "no cart" })).toBe("get fails: no cart");
   expect(format({ kind: FactKind.SPAN_ATTRIBUTE, name: "flag" })).toBe("flag=any");
   expect(format({ kind: FactKind.RESOURCE_ATTRIBUTE, name: "host", value: "" })).toBe("host=");
-  expect(format({ kind: FactKind.PATH, name: "get", callers: [{ service: "web", operation: "GET /" }] })).toBe(
+  expect(format({ kind: FactKind.PATH, name: "get", callers: [{ serviceId: "web", operation: "GET /" }] })).toBe(
     "web GET / › get",
   );
 });
@@ -37,7 +37,8 @@ test("shifts the baseline time range and preserves its length", () => {
 
 test("converts a fact to filters unless they conflict with the search", () => {
   const filters = { service: "", operation: "", status: "", attribute: "" };
-  const fact = (f: MessageInitShape<typeof FactSchema>) => create(FactSchema, { service: "cart", name: "host", ...f });
+  const fact = (f: MessageInitShape<typeof FactSchema>) =>
+    create(FactSchema, { serviceId: "cart", name: "host", ...f });
   const host = fact({ kind: FactKind.RESOURCE_ATTRIBUTE, value: "db 3" });
   expect(factFilters(host, { ...filters, service: "web", attribute: "a=1" })).toEqual({ attribute: 'a=1 host="db 3"' });
   expect(factFilters(fact({ kind: FactKind.RESOURCE_ATTRIBUTE }), filters)).toBeUndefined();

@@ -14,6 +14,7 @@ import {
 } from "../gen/triflow/assembly/v1/compare_pb";
 import { formatPercent, formatShort, formatSigned } from "./number";
 import { withAttribute } from "./search";
+import { serviceLabel } from "./service";
 import { durationMillis, formatDuration, millis, timestamp } from "./time";
 
 /** Formats a fact without its service name. */
@@ -26,7 +27,7 @@ export function factText(f: Fact): string {
     case FactKind.EVENT:
       return `event ${f.name}`;
     case FactKind.PATH:
-      return [...f.callers.map((c) => `${c.service} ${c.operation}`), f.name].join(" › ");
+      return [...f.callers.map((c) => `${serviceLabel(c.serviceId)} ${c.operation}`), f.name].join(" › ");
     case FactKind.OPERATION:
       return f.name;
     default:
@@ -61,11 +62,11 @@ export function factFilters(f: Fact, filters: Filters): Partial<Filters> | undef
   const unscoped = !filters.service && !filters.operation; // each takes one value and scopes the status filter
   switch (f.kind) {
     case FactKind.SERVICE:
-      return unscoped && !filters.status ? { service: f.service } : undefined;
+      return unscoped && !filters.status ? { service: f.serviceId } : undefined;
     case FactKind.OPERATION:
-      return unscoped ? { operation: f.name, ...(filters.status ? {} : { service: f.service }) } : undefined;
+      return unscoped ? { operation: f.name, ...(filters.status ? {} : { service: f.serviceId }) } : undefined;
     case FactKind.FAILURE:
-      return unscoped ? { service: f.service, operation: f.name, status: "error" } : undefined;
+      return unscoped ? { service: f.serviceId, operation: f.name, status: "error" } : undefined;
     case FactKind.EVENT:
     case FactKind.PATH:
       return undefined;

@@ -6,7 +6,7 @@ import { duration } from "./time";
 
 const frame = (operation: string, depth: number, total: number, self: number) =>
   create(FlameFrameSchema, {
-    service: "shop",
+    serviceId: "shop",
     operation,
     depth,
     total: duration(total),
@@ -73,7 +73,7 @@ test("export URLs include the search filters", () => {
     "/api/v1/traces/ab/flame-graph?format=FLAME_FORMAT_PPROF",
   );
   const traces = {
-    service: "cart",
+    serviceId: "cart",
     status: StatusFilter.ERROR,
     minDuration: duration(250),
     attribute: ["a=1", "b=2"],

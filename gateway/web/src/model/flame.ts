@@ -121,7 +121,7 @@ export function adjacentBox(boxes: readonly Box[], index: number, key: string): 
 
 /** An operation's self time, summed across call paths. */
 export interface SelfTime {
-  service: string;
+  serviceId: string;
   operation: string;
   /** Milliseconds; share is the fraction of total time. */
   self: number;
@@ -132,9 +132,9 @@ export interface SelfTime {
 /** Returns operations by descending self time. */
 export function selfTimes(f: Flame): SelfTime[] {
   const out = new Map<string, SelfTime>();
-  f.frames.forEach(({ service, operation, spans }, row) => {
-    const key = `${service}\n${operation}`;
-    const sum = out.get(key) ?? { service, operation, self: 0, share: 0, spans: 0 };
+  f.frames.forEach(({ serviceId, operation, spans }, row) => {
+    const key = `${serviceId}\n${operation}`;
+    const sum = out.get(key) ?? { serviceId, operation, self: 0, share: 0, spans: 0 };
     sum.self += f.self[row]!;
     sum.spans += spans;
     out.set(key, sum);

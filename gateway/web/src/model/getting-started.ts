@@ -9,6 +9,8 @@ export interface Endpoints {
 export interface SecurityOptions {
   tls: boolean;
   token: boolean;
+  /** The tenant to name in a header if there is no token. */
+  tenant?: string;
 }
 
 /**
@@ -29,8 +31,9 @@ const scheme = (security: SecurityOptions) => (security.tls ? "https" : "http");
 
 /** Returns a shell command that configures an OpenTelemetry SDK. */
 export function sdkCommand(endpoints: Endpoints, security: SecurityOptions): string {
-  const token = security.token ? ' OTEL_EXPORTER_OTLP_HEADERS="authorization=Bearer%20TOKEN"' : "";
-  return `export OTEL_EXPORTER_OTLP_PROTOCOL=grpc OTEL_EXPORTER_OTLP_ENDPOINT=${scheme(security)}://${endpoints.grpc} OTEL_SERVICE_NAME=my-service${token}`;
+  const tenant = security.tenant ? ` OTEL_EXPORTER_OTLP_HEADERS=x-scope-orgid=${security.tenant}` : "";
+  const header = security.token ? ' OTEL_EXPORTER_OTLP_HEADERS="authorization=Bearer%20TOKEN"' : tenant;
+  return `export OTEL_EXPORTER_OTLP_PROTOCOL=grpc OTEL_EXPORTER_OTLP_ENDPOINT=${scheme(security)}://${endpoints.grpc} OTEL_SERVICE_NAME=my-service${header}`;
 }
 
 /** Returns a curl command that sends one 20 ms span. traceId and spanId are 32 and 16 hex digits. */
@@ -52,6 +55,7 @@ export function spanCommand(
   };
   const resource = { attributes: [{ key: "service.name", value: { stringValue: "my-service" } }] };
   const body = JSON.stringify({ resourceSpans: [{ resource, scopeSpans: [{ spans: [span] }] }] });
-  const token = security.token ? "-H 'Authorization: Bearer TOKEN' " : "";
-  return `curl ${token}-H 'Content-Type: application/json' -d '${body}' ${scheme(security)}://${endpoints.http}/v1/traces`;
+  const tenant = security.tenant ? `-H 'X-Scope-OrgID: ${security.tenant}' ` : "";
+  const header = security.token ? "-H 'Authorization: Bearer TOKEN' " : tenant;
+  return `curl ${header}-H 'Content-Type: application/json' -d '${body}' ${scheme(security)}://${endpoints.http}/v1/traces`;
 }

@@ -35,6 +35,7 @@ export const rejectionLabels: Record<string, string> = {
   canceled: "Canceled by the client",
   internal: "Internal error; see the server logs",
   unauthenticated: "Missing or invalid token",
+  tenant_limit: "Too many tenants",
   forbidden: "Token is not authorized to write to this tenant",
 };
 

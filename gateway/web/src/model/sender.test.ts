@@ -18,7 +18,7 @@ import { timestamp } from "./time";
 const specialChars: SenderKey = {
   signal: Signal.LOGS,
   tenant: "a & b",
-  service: "käse/%2F?x=1",
+  serviceId: "käse/%2F?x=1",
   sdk: "go opentelemetry 1.47.0",
   address: "::1",
   credential: "",

@@ -6,7 +6,7 @@ import { formatCount } from "./number";
 import { millis } from "./time";
 
 /** The fields that identify a sender. */
-export type SenderKey = Pick<Sender, "signal" | "tenant" | "service" | "sdk" | "address" | "credential">;
+export type SenderKey = Pick<Sender, "signal" | "tenant" | "serviceId" | "sdk" | "address" | "credential">;
 
 const signalNames: Record<Signal, string> = {
   [Signal.UNSPECIFIED]: "",
@@ -26,7 +26,14 @@ export function parseSignal(name: string | null): Signal {
   return found ? Number(found[0]) : Signal.UNSPECIFIED;
 }
 
-export function senderQuery({ signal, tenant, service, sdk, address, credential }: SenderKey): Record<string, string> {
+export function senderQuery({
+  signal,
+  tenant,
+  serviceId: service,
+  sdk,
+  address,
+  credential,
+}: SenderKey): Record<string, string> {
   return { signal: signalName(signal), tenant, service, sdk, address, credential };
 }
 
@@ -35,7 +42,7 @@ export function parseSenderKey(query: URLSearchParams): SenderKey {
   return {
     signal: parseSignal(query.get("signal")),
     tenant: text("tenant"),
-    service: text("service"),
+    serviceId: text("service"),
     sdk: text("sdk"),
     address: text("address"),
     credential: text("credential"),
@@ -44,7 +51,7 @@ export function parseSenderKey(query: URLSearchParams): SenderKey {
 
 /** Returns a unique string key for a sender. */
 export function senderId(s: SenderKey): string {
-  return JSON.stringify([s.signal, s.tenant, s.service, s.sdk, s.address, s.credential]);
+  return JSON.stringify([s.signal, s.tenant, s.serviceId, s.sdk, s.address, s.credential]);
 }
 
 const activeWindowMillis = 60_000;

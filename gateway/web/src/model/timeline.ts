@@ -2,6 +2,7 @@
 
 import type { Segment } from "../gen/triflow/assembly/v1/assembly_pb";
 import { niceStep } from "./number";
+import { serviceLabel } from "./service";
 import { durationMillis, nanos } from "./time";
 import type { Trace } from "./trace";
 
@@ -100,7 +101,7 @@ export function criticalRows(trace: Trace, segments: readonly Segment[]): Critic
     rows.set(k, [...(rows.get(k) ?? []), row]);
   });
   for (const s of segments) {
-    const candidates = rows.get(key(s.spanId, s.service)) ?? [];
+    const candidates = rows.get(key(s.spanId, serviceLabel(s.serviceId))) ?? [];
     const row = candidates.find((r) => containsSegment(trace, r, s)) ?? candidates[0] ?? trace.rowByKey.get(s.spanId);
     const from = segmentStart(trace, row, s);
     const segment = { from, to: from + durationMillis(s.duration), warning: s.warning };

@@ -137,8 +137,8 @@ test("resolves shared span IDs on the critical path by service", () => {
     startTime: { seconds: 1n, nanos: 10e6 },
     duration: { seconds: 0n, nanos: 5e6 },
   };
-  expect(criticalRows(t, [{ ...segment, service: "back" }] as never).order).toEqual([1]);
-  expect(criticalRows(t, [{ ...segment, service: "front" }] as never).order).toEqual([0]);
+  expect(criticalRows(t, [{ ...segment, serviceId: "back" }] as never).order).toEqual([1]);
+  expect(criticalRows(t, [{ ...segment, serviceId: "front" }] as never).order).toEqual([0]);
 });
 
 test("resolves replicas that share a span ID by time", () => {

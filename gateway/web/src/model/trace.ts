@@ -10,6 +10,7 @@ import type { SpanNote } from "../gen/triflow/assembly/v1/assembly_pb";
 import type { ClockOffset } from "../gen/triflow/assembly/v1/clock_pb";
 import { attribute } from "./attributes";
 import { hex } from "./hex";
+import { serviceLabel } from "./service";
 import { durationMillis, nanos } from "./time";
 
 /** An OTLP span with its scope, resource and server annotations. */
@@ -158,7 +159,7 @@ function columns(sources: SpanData[], parents: Int32Array, order: number[]): Tra
     rowByKey: new Map(),
   };
   order.forEach((i, row) => {
-    const { span, resource } = sources[i]!;
+    const { span, resource, note } = sources[i]!;
     const end = endOf(sources[i]!);
     const start = startOf(sources[i]!);
     if (start !== 0n) {
@@ -170,7 +171,8 @@ function columns(sources: SpanData[], parents: Int32Array, order: number[]): Tra
     t.depth[row] = t.parent[row]! < 0 ? 0 : t.depth[t.parent[row]!]! + 1;
     let service = resourceService.get(resource);
     if (service === undefined) {
-      const name = attribute(resource?.attributes ?? [], "service.name") ?? "unknown";
+      const name =
+        serviceLabel(note?.serviceId ?? "") || attribute(resource?.attributes ?? [], "service.name") || "unknown";
       service = services.get(name) ?? services.size;
       services.set(name, service);
       resourceService.set(resource, service);

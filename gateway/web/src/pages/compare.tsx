@@ -23,6 +23,7 @@ import {
 } from "../model/comparison";
 import { pluralize } from "../model/labels";
 import { formatPercent, formatSigned } from "../model/number";
+import { serviceLabel } from "../model/service";
 import { durationMillis, formatDuration } from "../model/time";
 import { useQuery } from "../query";
 import { setQuery, useRoute, withQuery } from "../router";
@@ -98,7 +99,7 @@ function ComparisonResults({ data }: { data: CompareTracesResponse }) {
         <Table
           label="Changes in duration and call count"
           rows={shifts}
-          id={(s) => `${s.service} ${s.operation} ${s.$typeName}`}
+          id={(s) => `${s.serviceId} ${s.operation} ${s.$typeName}`}
           columns={[
             { title: "Operation", cell: (s) => <Operation value={s} /> },
             { title: "Per trace", alignRight: true, width: "240px", cell: (s) => s.summary },
@@ -133,8 +134,8 @@ const maxVisibleFacts = 3;
 
 function FactLines({ facts }: { facts: Fact[] }) {
   return facts.map((f) => (
-    <div key={`${f.kind} ${f.service} ${factText(f)}`}>
-      <strong>{f.service}</strong> {factText(f)}
+    <div key={`${f.kind} ${f.serviceId} ${factText(f)}`}>
+      <strong>{serviceLabel(f.serviceId)}</strong> {factText(f)}
     </div>
   ));
 }
@@ -144,7 +145,7 @@ function Facts({ rows }: { rows: FactDifference[] }) {
     <Table
       label="Differences in frequency"
       rows={rows}
-      id={(d) => d.facts.map((f) => `${f.kind} ${f.service} ${factText(f)}`).join()}
+      id={(d) => d.facts.map((f) => `${f.kind} ${f.serviceId} ${factText(f)}`).join()}
       columns={[
         {
           title: "Property",

@@ -7,6 +7,7 @@ import { Table } from "../components/table";
 import { type ControlFault, ControlPattern } from "../gen/triflow/assembly/v1/assembly_pb";
 import { controlCauseLabels, flowText, patternLabels, stateLabels } from "../model/control";
 import { formatCount } from "../model/number";
+import { serviceLabel } from "../model/service";
 import { formatTime, millis, timestamp } from "../model/time";
 import { useQuery } from "../query";
 import { setQuery, useRoute } from "../router";
@@ -81,7 +82,7 @@ function ControlFaultTable({ rows }: { rows: ControlFault[] }) {
     <Table
       label="Control faults"
       rows={rows}
-      id={(f) => `${f.cause} ${f.client} ${f.service} ${f.operation}`}
+      id={(f) => `${f.cause} ${f.clientId} ${f.serviceId} ${f.operation}`}
       columns={[
         {
           title: "Pattern",
@@ -101,9 +102,9 @@ function ControlFaultTable({ rows }: { rows: ControlFault[] }) {
           cell: (f) => (
             <>
               <span class="name">
-                {f.client && f.client !== f.service && `${f.client} → `}
-                <a href={`/services/${encodeURIComponent(f.service)}`}>
-                  <strong>{f.service}</strong>
+                {f.clientId && f.clientId !== f.serviceId && `${serviceLabel(f.clientId)} → `}
+                <a href={`/services/${encodeURIComponent(f.serviceId)}`}>
+                  <strong>{serviceLabel(f.serviceId)}</strong>
                 </a>{" "}
                 {f.operation}
               </span>

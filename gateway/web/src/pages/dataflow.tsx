@@ -74,7 +74,7 @@ function Producers({ producers }: { producers: FlowBox[] }) {
 /** Returns the URL of a node's detail view, if it has one. */
 function nodeHref(box: FlowBox): string | undefined {
   if (box.id === collapsedId) return withQuery({ producers: "all" });
-  if (box.role === FlowRole.PRODUCER) return href("/ingestion", { service: box.name });
+  if (box.role === FlowRole.PRODUCER) return href("/ingestion", { service: box.id.slice("producer/".length) });
   if (box.id === "assembly/kept") return href("/traces");
   if (box.id === "assembly/sampled-out") return href("/sampling");
   // Assembly is a destination, although its role is STAGE because it has outgoing edges.

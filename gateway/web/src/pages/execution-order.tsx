@@ -165,7 +165,7 @@ function ConcurrencyTable({ order }: { order: GetExecutionOrderResponse }) {
             <Table
               label="Concurrency"
               rows={rows}
-              id={(o) => `${o.service} ${o.operation}`}
+              id={(o) => `${o.serviceId} ${o.operation}`}
               columns={[
                 { title: "Operation", cell: (o) => <Operation value={o} /> },
                 { title: "Spans", alignRight: true, width: "72px", cell: (o) => o.spans },

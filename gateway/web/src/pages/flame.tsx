@@ -66,7 +66,7 @@ function Graph({ data, source }: { data: GetFlameGraphResponse; source: FlameSou
         <Table
           label="Self time"
           rows={totals.slice(0, maxOperations)}
-          id={(o) => `${o.service} ${o.operation}`}
+          id={(o) => `${o.serviceId} ${o.operation}`}
           columns={[
             {
               title: "Operation",

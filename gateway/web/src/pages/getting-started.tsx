@@ -1,5 +1,6 @@
 import { useState } from "preact/hooks";
 import { config } from "../api";
+import { useCaller } from "../components/auth";
 import { CopyButton } from "../components/page";
 import { Empty } from "../components/states";
 import { otlpEndpoints, sdkCommand, spanCommand } from "../model/getting-started";
@@ -8,12 +9,18 @@ import { useQuery } from "../query";
 /** Empty state with commands for sending telemetry to this instance. */
 export function GettingStarted() {
   const settings = useQuery("receiver settings", (signal) => config.getConfig({}, { signal }));
+  const { role, tenant } = useCaller() ?? {};
   const [span] = useState(() => ({ at: Date.now(), traceId: randomHex(16), spanId: randomHex(8) }));
   const setting = (name: string) => settings.data?.settings.find((s) => s.name === name)?.value;
   // Wait for the configuration so that the user cannot copy a wrong address.
   if (settings.loading) return <Empty title="No telemetry received yet" />;
   const endpoints = otlpEndpoints(setting("ingestion-grpc"), setting("ingestion-http"), location.hostname);
-  const security = { tls: Boolean(setting("tls-cert-file")), token: Boolean(setting("auth-file")) };
+  const security = {
+    // Reading the configuration requires cluster access.
+    tls: settings.data ? Boolean(setting("tls-cert-file")) : location.protocol === "https:",
+    token: Boolean(setting("auth-file") || role),
+    tenant: tenant === "default" ? undefined : tenant,
+  };
   return (
     <Empty title="No telemetry received yet">
       <ol class="commands">

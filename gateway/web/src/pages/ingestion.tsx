@@ -1,5 +1,6 @@
 import type { ComponentChildren } from "preact";
 import { ingestion } from "../api";
+import { useCaller } from "../components/auth";
 import { Page, RelativeTime, Stat, Tabs } from "../components/page";
 import { PartialResultsWarning } from "../components/partial-results";
 import { ErrorAlert } from "../components/states";
@@ -29,11 +30,14 @@ const views: { id: string; label: string; show: () => ComponentChildren }[] = [
 /** Ingestion status: senders, data flow, destinations, tenants and faults. */
 export function IngestionPage() {
   const view = useView(views);
-  const tabs = views.map(({ id, label }) => ({
-    id,
-    label,
-    href: href("/ingestion", { view: id === "senders" ? "" : id }),
-  }));
+  const restricted = useCaller()?.clusterAccess === false;
+  const tabs = views
+    .filter(({ id }) => !restricted || id !== "destinations")
+    .map(({ id, label }) => ({
+      id,
+      label,
+      href: href("/ingestion", { view: id === "senders" ? "" : id }),
+    }));
   return (
     <Page title="Ingestion" actions={<Tabs label="View" current={view.id} items={tabs} />}>
       <IngestionStats />

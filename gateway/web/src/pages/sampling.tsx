@@ -1,5 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 import { useState } from "preact/hooks";
+import { useCaller } from "../components/auth";
 import { Page, Tabs } from "../components/page";
 import { QueryView } from "../components/states";
 import { type PolicySet, PolicySetSchema } from "../gen/triflow/sampling/v1/sampling_pb";
@@ -33,8 +34,10 @@ export function SamplingPage() {
   const requested = useRoute().query.get("view");
   const view = tabs.find((t) => t.id === requested)?.id ?? "policies";
   const [draft, setDraft] = useState<Draft>();
+  const restricted = useCaller()?.clusterAccess === false;
+  const items = tabs.filter(({ id }) => !restricted || id !== "cluster");
   return (
-    <Page title="Sampling" actions={<Tabs label="View" current={view} items={tabs} />}>
+    <Page title="Sampling" actions={<Tabs label="View" current={view} items={items} />}>
       {view === "cluster" ? (
         <ClusterView />
       ) : view === "agents" ? (

@@ -9,6 +9,7 @@ import { indentJson } from "../model/json";
 import { signalLabels } from "../model/labels";
 import { formatCount, formatPercent } from "../model/number";
 import { batchesText, parseSenderKey, rejectedItems, senderId } from "../model/sender";
+import { serviceLabel } from "../model/service";
 import { durationMillis, formatDuration, millis } from "../model/time";
 import { useQuery } from "../query";
 import { useRoute } from "../router";
@@ -20,7 +21,7 @@ export function SenderPage() {
   const result = useQuery(
     `sender ${id}`,
     async (signal) => {
-      const { signal: signalType, tenant, service } = key;
+      const { signal: signalType, tenant, serviceId: service } = key;
       const { senders, coverage } = await ingestion.listSenders(
         { signal: signalType, tenant, service, pageSize: 1000 },
         { signal },
@@ -30,7 +31,7 @@ export function SenderPage() {
     { intervalMillis: 5000 },
   );
   return (
-    <Page title={key.service || "Sender"} breadcrumb={{ href: "/ingestion", label: "Ingestion" }}>
+    <Page title={serviceLabel(key.serviceId) || "Sender"} breadcrumb={{ href: "/ingestion", label: "Ingestion" }}>
       <QueryView query={result}>
         {({ sender, coverage }) => (
           <>

@@ -1,6 +1,7 @@
 import { ingestion } from "../api";
 import { OptionalNumber, RelativeTime, Section } from "../components/page";
 import { Paged } from "../components/paged";
+import { ServiceName } from "../components/service";
 import { Empty, QueryView } from "../components/states";
 import { type Column, Table } from "../components/table";
 import type { Sender } from "../gen/triflow/ingestion/v1/ingestion_pb";
@@ -25,7 +26,6 @@ export function Senders() {
   const { query } = useRoute();
   const filter = {
     signal: parseSignal(query.get("signal")),
-    tenant: query.get("tenant") ?? "",
     service: query.get("service") ?? "",
   };
   const key = `senders ${JSON.stringify(filter)}`;
@@ -34,7 +34,7 @@ export function Senders() {
       .listSenders({ ...filter, pageSize: 100, pageToken }, { signal })
       .then((r) => ({ rows: r.senders, token: r.nextPageToken, forgotten: r.evicted }));
   const first = useQuery(key, (signal) => fetchPage("", signal), { intervalMillis: 5000 });
-  const filtered = filter.signal !== 0 || filter.tenant !== "" || filter.service !== "";
+  const filtered = filter.signal !== 0 || filter.service !== "";
   return (
     <>
       <Filters />
@@ -66,11 +66,7 @@ function note(forgotten: bigint | undefined): string {
 
 function Filters() {
   const { query } = useRoute();
-  const tenants = useQuery("sender tenants", (signal) => ingestion.listTenants({}, { signal }), {
-    intervalMillis: 30_000,
-  });
-  const [signal, tenant, service] = ["signal", "tenant", "service"].map((k) => query.get(k) ?? "");
-  const names = new Set([...(tenants.data?.tenants.map((t) => t.name) ?? []), tenant].filter(Boolean));
+  const [signal, service] = ["signal", "service"].map((k) => query.get(k) ?? "");
   return (
     <form class="filters" onSubmit={(e) => e.preventDefault()}>
       <label class="field">
@@ -82,17 +78,7 @@ function Filters() {
           <option value="metrics">Metrics</option>
         </select>
       </label>
-      <label class="field">
-        Tenant
-        <select value={tenant} onChange={(e) => setQuery({ tenant: e.currentTarget.value })}>
-          <option value="">Any</option>
-          {[...names].map((n) => (
-            <option key={n} value={n}>
-              {n}
-            </option>
-          ))}
-        </select>
-      </label>
+
       <label class="field">
         Service
         <input value={service} onChange={(e) => setQuery({ service: e.currentTarget.value })} data-search />
@@ -122,7 +108,9 @@ function SenderTable({ rows }: { rows: Sender[] }) {
           title: "Service",
           cell: (s) => (
             <>
-              <strong class="name">{s.service}</strong>
+              <strong class="name">
+                <ServiceName id={s.serviceId} />
+              </strong>
               <span class="secondary">
                 {signalName(s.signal)}
                 {s.sdk && `, ${s.sdk}`}

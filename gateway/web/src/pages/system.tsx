@@ -1,4 +1,5 @@
 import { assembly, config, ingestion } from "../api";
+import { useCaller } from "../components/auth";
 import { Page, Section, Stat } from "../components/page";
 import { Empty, QueryView } from "../components/states";
 import { Status } from "../components/status";
@@ -11,7 +12,7 @@ import { useQuery } from "../query";
 /** The span ledger, ingestion totals and effective configuration. */
 export function SystemPage() {
   const ledger = useQuery("ledger", (signal) => assembly.getLedger({}, { signal }), { intervalMillis: 5000 });
-  const settings = useQuery("settings", (signal) => config.getConfig({}, { signal }));
+  const clusterAccess = useCaller()?.clusterAccess;
   return (
     <Page title="System">
       <Section title="Span ledger" note="received = kept + dropped + duplicates + pending">
@@ -20,36 +21,43 @@ export function SystemPage() {
         </QueryView>
       </Section>
       <IngestionTotals />
-      <Section title="Settings" flush note="Effective values; secrets are masked">
-        <QueryView query={settings}>
-          {(data) =>
-            data.settings.length === 0 ? (
-              <Empty title="No settings available" />
-            ) : (
-              <Table
-                label="Settings"
-                rows={data.settings}
-                id={(s) => s.name}
-                columns={[
-                  { title: "Name", width: "28%", cell: (s) => <code>{s.name}</code> },
-                  {
-                    title: "Value",
-                    width: "22%",
-                    cell: (s) => (
-                      <>
-                        <code>{s.value || "–"}</code>
-                        {s.value !== s.default && <span class="tag">default {s.default || "empty"}</span>}
-                      </>
-                    ),
-                  },
-                  { title: "Description", hideSmall: true, cell: (s) => <span class="muted">{s.help}</span> },
-                ]}
-              />
-            )
-          }
-        </QueryView>
-      </Section>
+      {clusterAccess && <Settings />}
     </Page>
+  );
+}
+
+function Settings() {
+  const settings = useQuery("settings", (signal) => config.getConfig({}, { signal }));
+  return (
+    <Section title="Settings" flush note="Effective values; secrets are masked">
+      <QueryView query={settings}>
+        {(data) =>
+          data.settings.length === 0 ? (
+            <Empty title="No settings available" />
+          ) : (
+            <Table
+              label="Settings"
+              rows={data.settings}
+              id={(s) => s.name}
+              columns={[
+                { title: "Name", width: "28%", cell: (s) => <code>{s.name}</code> },
+                {
+                  title: "Value",
+                  width: "22%",
+                  cell: (s) => (
+                    <>
+                      <code>{s.value || "–"}</code>
+                      {s.value !== s.default && <span class="tag">default {s.default || "empty"}</span>}
+                    </>
+                  ),
+                },
+                { title: "Description", hideSmall: true, cell: (s) => <span class="muted">{s.help}</span> },
+              ]}
+            />
+          )
+        }
+      </QueryView>
+    </Section>
   );
 }
 

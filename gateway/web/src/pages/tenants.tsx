@@ -1,4 +1,5 @@
 import { ingestion } from "../api";
+import { useCaller } from "../components/auth";
 import { Section } from "../components/page";
 import { Empty, QueryView } from "../components/states";
 import { Table } from "../components/table";
@@ -6,11 +7,13 @@ import type { Tenant } from "../gen/triflow/ingestion/v1/ingestion_pb";
 import { formatBytes, formatCount, formatShort } from "../model/number";
 import { rejectionSummary } from "../model/sender";
 import { useQuery } from "../query";
-import { href } from "../router";
 
 /** Limits, usage and rejections per tenant. */
 export function Tenants() {
-  const result = useQuery("tenants", (signal) => ingestion.listTenants({}, { signal }), { intervalMillis: 5000 });
+  const allTenants = useCaller()?.clusterAccess ?? false;
+  const result = useQuery(`tenants ${allTenants}`, (signal) => ingestion.listTenants({ allTenants }, { signal }), {
+    intervalMillis: 5000,
+  });
   return (
     <Section title="Tenants" flush note="Sorted by volume; totals since startup">
       <QueryView query={result} rows={6}>
@@ -36,8 +39,6 @@ function TenantTable({ rows, limitScope }: { rows: Tenant[]; limitScope: string 
       label="Tenants"
       rows={rows}
       id={(t) => t.name}
-      href={(t) => href("/ingestion", { tenant: t.name })}
-      linkLabel={(t) => `Senders of ${t.name}`}
       columns={[
         { title: "Tenant", cell: (t) => <strong class="name">{t.name}</strong> },
         { title: "Memory in use", width: "250px", cell: (t) => <MemoryUsage tenant={t} /> },

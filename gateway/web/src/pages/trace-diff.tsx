@@ -25,7 +25,7 @@ export function TraceDiffView({ id, summary }: { id: string; summary: TraceSumma
 }
 
 function BaselinePicker({ id, summary }: { id: string; summary: TraceSummary | undefined }) {
-  const { rootService: service = "", rootOperation: operation = "" } = summary ?? {};
+  const { rootServiceId: service = "", rootOperation: operation = "" } = summary ?? {};
   const similar = useQuery(`similar ${id}`, (signal) =>
     assembly.searchTraces({ service, operation, pageSize: 200 }, { signal }),
   );
@@ -38,7 +38,7 @@ function BaselinePicker({ id, summary }: { id: string; summary: TraceSummary | u
       <QueryView query={similar} rows={5}>
         {(data) => {
           const others = data.traces.filter(
-            (t) => t.traceId !== id && t.rootService === service && t.rootOperation === operation,
+            (t) => t.traceId !== id && t.rootServiceId === service && t.rootOperation === operation,
           );
           if (others.length === 0) return <Empty title="No other traces with this root operation" />;
           return <TraceTable rows={others} href={(t) => withQuery({ with: t.traceId })} />;

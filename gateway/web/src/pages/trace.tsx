@@ -175,7 +175,7 @@ function Summary({ data, path }: { data: GetTraceResponse; path: GetCriticalPath
       <Stat label="Errors" note={s?.error}>
         {s?.errorCount ?? "–"}
       </Stat>
-      <Stat label="Services">{s?.services.length ?? "–"}</Stat>
+      <Stat label="Services">{s?.serviceIds.length ?? "–"}</Stat>
       <Stat label="Critical path" note={path?.reason}>
         {path ? (path.status === CriticalPathStatus.COMPLETE ? "Complete" : "Partial") : "–"}
       </Stat>

@@ -7,6 +7,7 @@ import { Empty, QueryView, Search } from "../components/states";
 import { TraceTable } from "../components/traces";
 import { StatusFilter } from "../gen/triflow/assembly/v1/assembly_pb";
 import { attributeList, parseSearch, searchKeys, searchText } from "../model/search";
+import { serviceLabel } from "../model/service";
 import { duration, parseDuration, timestamp } from "../model/time";
 import { useQuery } from "../query";
 import { navigate, setQuery, useRoute, useView, withQuery } from "../router";
@@ -179,11 +180,11 @@ function FilterBar({ filters }: { filters: Filters }) {
         <span class="sr-only">Service</span>
         <select value={filters.service} onChange={(e) => setQuery({ service: e.currentTarget.value })}>
           <option value="">All services</option>
-          {[...new Set([...(services.data?.services.map((s) => s.name) ?? []), filters.service])]
+          {[...new Set([...(services.data?.services.flatMap((s) => [s.name, s.id]) ?? []), filters.service])]
             .filter(Boolean)
             .map((n) => (
               <option key={n} value={n}>
-                {n}
+                {serviceLabel(n)}
               </option>
             ))}
         </select>
