@@ -61,7 +61,7 @@ func TestSettingsValidation(t *testing.T) {
 		"burst must be positive, got 0s",
 		"random is required",
 		"default.weight must not be negative, got -1",
-		`tenants: name "a b" must be 1 to 64 characters of A-Z, a-z, 0-9, _, . and -`,
+		`tenants: name "a b" must be 1 to 64 characters of A-Z, a-z, 0-9, _, . and -, other than . and ..`,
 	}, "\n"))
 }
 

@@ -67,7 +67,7 @@ func TestParseListsAllErrors(t *testing.T) {
 			`tenants: duplicate key c`,
 		},
 		"tenants: {'a b': {}, [1]: {}}": {
-			`tenants: name "a b" must be 1 to 64 characters of A-Z, a-z, 0-9, _, . and -`,
+			`tenants: name "a b" must be 1 to 64 characters of A-Z, a-z, 0-9, _, . and -, other than . and ..`,
 			`tenants: key must be a string, got a list`,
 		},
 		"default: &d {weight: 1}\ntenants: {a: *d}": {`tenants.a must be a mapping, got an alias`},

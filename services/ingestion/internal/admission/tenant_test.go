@@ -62,6 +62,6 @@ func TestUsageIsSortedByVolume(t *testing.T) {
 		r.Accept(i, 100*i)
 	}
 	all := ctrl.Usage(start)
-	require.Equal(t, []string{"c", "b", "a", admission.Other}, []string{all[0].Name, all[1].Name, all[2].Name, all[3].Name})
+	require.Equal(t, []string{"c", "b", admission.Other, "a"}, []string{all[0].Name, all[1].Name, all[2].Name, all[3].Name})
 	require.Equal(t, admission.Usage{Name: "c", Limit: admission.Limit{Weight: 1}, InFlight: 10, Share: 213, Accepted: 2, Recent: 200}, all[0])
 }

@@ -167,7 +167,7 @@ func TestFutureTimestampTolerance(t *testing.T) {
 	require.Empty(t, kinds(t, b, start, resourceSpans("cart", span(start.Add(time.Second/2)))))
 	found := b.Record(start, batch(t, resourceSpans("cart", span(start.Add(time.Hour)), span(start))))
 	require.Equal(t, []fault.Finding{{
-		Class: ingestionv1.FaultClass_FAULT_CLASS_TIMING, Kind: fault.Clock, Subject: "default/cart", Signal: handoffv1.Signal_SIGNAL_TRACES,
+		Class: ingestionv1.FaultClass_FAULT_CLASS_TIMING, Kind: fault.Clock, Tenant: "default", Subject: "default/cart", Signal: handoffv1.Signal_SIGNAL_TRACES,
 		Items: 1, Text: "1 items have timestamps up to 1h0m0s in the future, from 10.0.0.1",
 	}}, found)
 	require.EqualValues(t, 2, onlySender(t, b, start).GetFutureItems())

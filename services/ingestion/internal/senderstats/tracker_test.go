@@ -120,7 +120,7 @@ func TestRejectedItemsAreReported(t *testing.T) {
 
 	require.Len(t, found, 2)
 	require.Equal(t, fault.Finding{
-		Class: ingestionv1.FaultClass_FAULT_CLASS_RESPONSE, Kind: fault.Validation, Subject: "default/cart",
+		Class: ingestionv1.FaultClass_FAULT_CLASS_RESPONSE, Kind: fault.Validation, Tenant: "default", Subject: "default/cart",
 		Signal: handoffv1.Signal_SIGNAL_TRACES, Items: 1, Text: path + ": missing, want 8 bytes, from 10.0.0.1",
 	}, found[1])
 }
