@@ -15,6 +15,7 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/triflow/triflow/pkg/security/certificate"
+	"github.com/triflow/triflow/pkg/tenant"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/sampling/v1/samplingv1connect"
 )
@@ -25,6 +26,7 @@ const requestTimeout = 10 * time.Second
 type clientFlags struct {
 	Server    string `default:"http://127.0.0.1:8080" help:"URL of the gateway."`
 	TokenFile string `type:"path" help:"File containing the bearer token, if the gateway requires authentication." placeholder:"FILE"`
+	Tenant    string `help:"Tenant to act as. Defaults to the tenant of the token, or 'default'."`
 	CAFile    string `name:"ca-file" type:"path" help:"PEM CA bundle for verifying the gateway. Defaults to the system roots." placeholder:"FILE"`
 }
 
@@ -32,18 +34,21 @@ func (f clientFlags) client() *http.Client {
 	return &http.Client{Timeout: requestTimeout, Transport: f}
 }
 
-// RoundTrip implements http.RoundTripper using the configured token and CA bundle.
+// RoundTrip implements http.RoundTripper using the configured token, tenant and CA bundle.
 func (f clientFlags) RoundTrip(r *http.Request) (*http.Response, error) {
 	authorities, err := certificate.LoadCAPool(os.ReadFile, f.CAFile)
 	if err != nil {
 		return nil, fmt.Errorf("ca-file: %w", err)
+	}
+	r = r.Clone(r.Context())
+	if f.Tenant != "" {
+		r.Header.Set(tenant.Header, f.Tenant)
 	}
 	if f.TokenFile != "" {
 		token, err := os.ReadFile(f.TokenFile)
 		if err != nil {
 			return nil, fmt.Errorf("token-file: %w", err)
 		}
-		r = r.Clone(r.Context())
 		r.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
 	}
 	transport := &http.Transport{

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -85,7 +86,27 @@ func loadCredentials(path string, read reload.ReadFunc, deps Deps, previous map[
 		c.issuers[cfg.URL] = issuer.reuseIfUnchanged(previous[cfg.URL])
 		c.multiTenant = c.multiTenant || cfg.TenantClaim != ""
 	}
+	c.warnUnreadable(deps.Log)
 	return c, errors.Join(errs...)
+}
+
+// warnUnreadable logs each tenant that has a token for sending but none for reading, which usually
+// means that its readers lack the tenant field.
+func (c *credentials) warnUnreadable(log *slog.Logger) {
+	if len(c.issuers) > 0 {
+		return // an issuer may authenticate the readers
+	}
+	roles := make(map[string]Role)
+	for _, tokens := range c.tokens {
+		for _, t := range tokens {
+			roles[t.Tenant] |= t.Role
+		}
+	}
+	for name, role := range roles {
+		if !role.Includes(Read) && roles[tenant.Default].Includes(Read) {
+			log.Warn("no token can read the data of this tenant; set tenant on a read or operate token", "tenant", name)
+		}
+	}
 }
 
 func (c *credentials) add(e tokenConfig, read reload.ReadFunc, deps Deps) error {
