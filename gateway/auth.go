@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/triflow/triflow/gateway/internal/route"
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
@@ -126,7 +127,7 @@ func isPublic(pattern string) bool {
 }
 
 // authenticate sets the caller and tenant of every request to a non-public route.
-func (a authorizer) authenticate(mux *http.ServeMux) http.Handler {
+func (a authorizer) authenticate(mux *route.Mux) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, pattern := mux.Handler(r)
 		if isPublic(pattern) {

@@ -11,6 +11,7 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 
 	"github.com/triflow/triflow/gateway/internal/jaegerapi"
+	"github.com/triflow/triflow/gateway/internal/route"
 	"github.com/triflow/triflow/gateway/internal/tempoapi"
 )
 
@@ -29,25 +30,34 @@ func bodyLimit(r *http.Request) int64 {
 }
 
 // mountCompat serves the Jaeger, Tempo and Prometheus query APIs.
-func mountCompat(mux *http.ServeMux, conn func(string) grpc.ClientConnInterface) {
+func mountCompat(mux *route.Mux, conn func(string) grpc.ClientConnInterface) {
 	assembly := assemblyv1.NewAssemblyServiceClient(conn(assemblyv1.AssemblyService_ServiceDesc.ServiceName))
 	series := anomalyv1.NewSeriesServiceClient(conn(anomalyv1.SeriesService_ServiceDesc.ServiceName))
 	jaeger := &jaegerapi.API{Assembly: assembly, Series: series, Now: time.Now}
 	mountQueryService(mux, jaeger)
 	mountPrometheus(mux, series)
-	mux.Handle(jaegerPath+"/", withPrefix(jaegerPath, jaeger.Mount))
-	mux.Handle("/tempo/", withPrefix("/tempo", (&tempoapi.API{Assembly: assembly}).Mount))
+	jaegerHandler := mountPrefixed(mux, jaegerPath, jaeger.Mount)
+	mountPrefixed(mux, "/tempo", (&tempoapi.API{Assembly: assembly}).Mount)
 	// Grafana 12.1 omits the data source's path prefix when searching.
-	mux.Handle("GET /api/traces", withPrefix("", jaeger.Mount))
+	mux.HandleFunc("GET /api/traces", func(w http.ResponseWriter, r *http.Request) {
+		r = r.Clone(r.Context())
+		r.URL.Path = jaegerPath + r.URL.Path
+		jaegerHandler.ServeHTTP(w, r)
+	})
 }
 
-// withPrefix mounts an API under prefix and applies compatTimeout.
-func withPrefix(prefix string, mount func(*http.ServeMux, string)) http.Handler {
-	local := http.NewServeMux()
+// mountPrefixed registers the routes of an API under prefix and returns their handler, which
+// applies compatTimeout.
+func mountPrefixed(mux *route.Mux, prefix string, mount func(*route.Mux, string)) http.Handler {
+	local := new(route.Mux)
 	mount(local, prefix)
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), compatTimeout)
 		defer cancel()
 		local.ServeHTTP(w, r.WithContext(ctx))
 	})
+	for _, pattern := range local.Patterns {
+		mux.Handle(pattern, handler)
+	}
+	return handler
 }

@@ -8,6 +8,7 @@ import (
 	"net/http"
 
 	"connectrpc.com/connect"
+	"github.com/triflow/triflow/gateway/internal/route"
 	"google.golang.org/genproto/googleapis/api/annotations"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
@@ -20,7 +21,7 @@ import (
 type message = dynamicpb.Message
 
 // mountConnect serves every method that has an HTTP binding over Connect, gRPC and gRPC-Web.
-func mountConnect(mux *http.ServeMux, conn func(string) grpc.ClientConnInterface) {
+func mountConnect(mux *route.Mux, conn func(string) grpc.ClientConnInterface) {
 	for _, s := range services() {
 		methods := s.descriptor.Methods()
 		for i := range methods.Len() {

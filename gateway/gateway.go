@@ -8,11 +8,13 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
 
+	"github.com/triflow/triflow/gateway/internal/route"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pubsub"
 	"github.com/triflow/triflow/pkg/security/auth"
@@ -60,6 +62,7 @@ type Gateway struct {
 	listener net.Listener
 	server   *http.Server
 	streams  *streamLimiter
+	routes   []string
 	running  atomic.Bool
 }
 
@@ -72,8 +75,8 @@ func New(cfg Config, deps Deps) (*Gateway, error) {
 	if err != nil {
 		return nil, fmt.Errorf("gateway.listen: %w", err)
 	}
-	streams := newStreamLimiter()
-	handler, err := newHandler(cfg, deps, streams)
+	streams, mux := newStreamLimiter(), new(route.Mux)
+	handler, err := newHandler(cfg, deps, streams, mux)
 	if err != nil {
 		return nil, errors.Join(err, listener.Close())
 	}
@@ -82,7 +85,7 @@ func New(cfg Config, deps Deps) (*Gateway, error) {
 	protocols.SetHTTP2(true)
 	protocols.SetUnencryptedHTTP2(true)
 	return &Gateway{
-		log: deps.Log, listener: listener, streams: streams,
+		log: deps.Log, listener: listener, streams: streams, routes: mux.Patterns,
 		server: &http.Server{
 			Handler: handler, Protocols: protocols,
 			ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
@@ -93,6 +96,10 @@ func New(cfg Config, deps Deps) (*Gateway, error) {
 
 // Addr returns the listen address.
 func (g *Gateway) Addr() net.Addr { return g.listener.Addr() }
+
+// Routes returns the registered http.ServeMux patterns. "/api/" stands for the REST bindings of the
+// listed RPC methods.
+func (g *Gateway) Routes() []string { return slices.Clone(g.routes) }
 
 // Ready returns nil while the gateway is serving.
 func (g *Gateway) Ready() error {
@@ -127,7 +134,7 @@ func (g *Gateway) Run(ctx context.Context) error {
 	return nil
 }
 
-func newHandler(cfg Config, deps Deps, streams *streamLimiter) (http.Handler, error) {
+func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (http.Handler, error) {
 	local := newLocalConns(deps.Settings, deps.Changes, deps.Interceptors)
 	access := authorizer{control: deps.Access, required: methodRoles(), tenantHeaders: []string{tenant.Header, cfg.TenantHeader}}
 	ingestion := ingestionv1.NewIngestionServiceClient(deps.Conn(ingestionv1.IngestionService_ServiceDesc.ServiceName))
@@ -138,7 +145,6 @@ func newHandler(cfg Config, deps Deps, streams *streamLimiter) (http.Handler, er
 		}
 		return authorizedConn{streams.wrap(c), access}
 	}
-	mux := http.NewServeMux()
 	if err := mountREST(mux, conn); err != nil {
 		return nil, err
 	}

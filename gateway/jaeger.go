@@ -3,7 +3,6 @@ package gateway
 import (
 	"context"
 	"iter"
-	"net/http"
 
 	"connectrpc.com/connect"
 
@@ -13,10 +12,11 @@ import (
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 
 	"github.com/triflow/triflow/gateway/internal/jaegerapi"
+	"github.com/triflow/triflow/gateway/internal/route"
 )
 
 // mountQueryService serves jaeger.api_v3.QueryService over Connect, gRPC and gRPC-Web.
-func mountQueryService(mux *http.ServeMux, api *jaegerapi.API) {
+func mountQueryService(mux *route.Mux, api *jaegerapi.API) {
 	const service = "/jaeger.api_v3.QueryService/"
 	handleUnary(mux, service+"GetServices", api.Services)
 	handleUnary(mux, service+"GetOperations", api.Operations)
@@ -49,7 +49,7 @@ func findTraces[Out any](api *jaegerapi.API, convert func(*assemblyv1.GetTraceRe
 }
 
 // handleUnary registers a unary method implemented by the gateway.
-func handleUnary[In, Out any](mux *http.ServeMux, procedure string, call func(context.Context, *In) (*Out, error)) {
+func handleUnary[In, Out any](mux *route.Mux, procedure string, call func(context.Context, *In) (*Out, error)) {
 	mux.Handle("POST "+procedure, connect.NewUnaryHandler(procedure, func(ctx context.Context, req *connect.Request[In]) (*connect.Response[Out], error) {
 		out, err := call(ctx, req.Msg)
 		if err != nil {
@@ -60,7 +60,7 @@ func handleUnary[In, Out any](mux *http.ServeMux, procedure string, call func(co
 }
 
 // handleStream registers a server-streaming method. The stream ends at the first error.
-func handleStream[In, Out any](mux *http.ServeMux, procedure string, call func(context.Context, *In) iter.Seq2[*Out, error]) {
+func handleStream[In, Out any](mux *route.Mux, procedure string, call func(context.Context, *In) iter.Seq2[*Out, error]) {
 	mux.Handle("POST "+procedure, connect.NewServerStreamHandler(procedure, func(ctx context.Context, req *connect.Request[In], to *connect.ServerStream[Out]) error {
 		for out, err := range call(ctx, req.Msg) {
 			if err != nil {

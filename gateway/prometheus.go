@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/triflow/triflow/gateway/internal/route"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
@@ -30,7 +31,7 @@ type promHandler func(*http.Request) (data any, notes promAnnotations, err error
 type promAnnotations struct{ warnings, infos []string }
 
 // mountPrometheus registers the endpoints used by Prometheus data sources.
-func mountPrometheus(mux *http.ServeMux, client anomalyv1.SeriesServiceClient) {
+func mountPrometheus(mux *route.Mux, client anomalyv1.SeriesServiceClient) {
 	p := &prometheus{client}
 	for path, handler := range map[string]promHandler{
 		"query": p.query, "query_range": p.queryRange, "query_exemplars": p.exemplars, "format_query": p.format,

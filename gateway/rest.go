@@ -19,13 +19,14 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/triflow/triflow/gateway/internal/route"
 	"github.com/triflow/triflow/gateway/openapi"
 	"github.com/triflow/triflow/pkg/rpc"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
 // mountREST serves the google.api.http bindings under /api/, and the OpenAPI description.
-func mountREST(mux *http.ServeMux, conn func(string) grpc.ClientConnInterface) error {
+func mountREST(mux *route.Mux, conn func(string) grpc.ClientConnInterface) error {
 	rest := runtime.NewServeMux(
 		runtime.WithMarshalerOption(runtime.MIMEWildcard, &marshaler{runtime.JSONPb{
 			MarshalOptions: protojson.MarshalOptions{EmitDefaultValues: true},

@@ -49,9 +49,12 @@ func isClusterWide(method, callerTenant string, request any) bool {
 		samplingv1.SamplingService_UpdateVoters_FullMethodName:
 		return true
 	}
-	// The documents of the default tenant include the ingestion limits and routes of all tenants.
+	// Apart from its sampling and agent configuration, any document of the default tenant can hold
+	// the ingestion limits or routes of all tenants.
 	if strings.HasPrefix(method, "/"+samplingv1.DocumentService_ServiceDesc.ServiceName+"/") {
-		return callerTenant == tenant.Default
+		name := requestField(request, "name").String()
+		isTenantDocument := name == "policies" || name == "shadow" || strings.HasPrefix(name, "agent.")
+		return callerTenant == tenant.Default && !isTenantDocument
 	}
 	return requestField(request, "all_tenants").IsValid()
 }

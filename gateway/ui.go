@@ -5,12 +5,14 @@ import (
 	"net/http"
 	"path"
 	"strings"
+
+	"github.com/triflow/triflow/gateway/internal/route"
 )
 
 const noUIMessage = "This binary does not include the web UI; build it with `make build`. The REST API is at /api/v1 and is described at /openapi.json.\n"
 
 // mountUI serves the web UI on all otherwise unmatched paths. files may be nil.
-func mountUI(mux *http.ServeMux, files fs.FS) {
+func mountUI(mux *route.Mux, files fs.FS) {
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.Method != http.MethodGet && r.Method != http.MethodHead:

@@ -23,6 +23,7 @@ import (
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 
 	"github.com/triflow/triflow/gateway/internal/lookup"
+	"github.com/triflow/triflow/gateway/internal/route"
 	"github.com/triflow/triflow/pkg/rpc"
 )
 
@@ -174,7 +175,7 @@ func (a *API) Find(ctx context.Context, q *gatewayv1.JaegerQuery) iter.Seq2[*ass
 }
 
 // Mount registers the HTTP handlers under prefix.
-func (a *API) Mount(mux *http.ServeMux, prefix string) {
+func (a *API) Mount(mux *route.Mux, prefix string) {
 	a.mountV1(mux, prefix)
 	a.mountMonitor(mux, prefix)
 	mux.HandleFunc("POST "+prefix+"/api/transform", transform)

@@ -13,6 +13,7 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 
 	"github.com/triflow/triflow/gateway/internal/assemblytest"
+	"github.com/triflow/triflow/gateway/internal/route"
 	"github.com/triflow/triflow/pkg/trace/recording"
 )
 
@@ -29,7 +30,7 @@ func serveWith(t *testing.T, series Series) (*assemblytest.Fake, func(path strin
 	require.NoError(t, err)
 	s.Traces[1].Findings = []*assemblyv1.Finding{{SpanId: "00000000000000b3", Detail: "parent is missing"}}
 	s.Edges = []*assemblyv1.Edge{{Client: "web", Server: "cart", Red: &assemblyv1.Red{Requests: 7}}, {Client: "cart", Server: "db", Red: &assemblyv1.Red{Requests: 5}}}
-	mux := http.NewServeMux()
+	mux := new(route.Mux)
 	(&API{Assembly: s, Series: series, Now: func() time.Time { return now }}).Mount(mux, "/jaeger")
 	return s, func(path string) (int, string) {
 		w := httptest.NewRecorder()

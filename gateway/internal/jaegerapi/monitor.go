@@ -19,6 +19,7 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 
 	"github.com/triflow/triflow/gateway/internal/params"
+	"github.com/triflow/triflow/gateway/internal/route"
 )
 
 // Defaults for the Monitor tab's parameters.
@@ -53,7 +54,7 @@ var monitorMetrics = map[string]monitorMetric{
 }
 
 // mountMonitor serves the Monitor tab from span metrics, which are computed before sampling.
-func (a *API) mountMonitor(mux *http.ServeMux, prefix string) {
+func (a *API) mountMonitor(mux *route.Mux, prefix string) {
 	for path, f := range monitorMetrics {
 		mux.HandleFunc("GET "+prefix+"/api/metrics/"+path, func(w http.ResponseWriter, r *http.Request) { a.serveMetric(w, r, f) })
 	}

@@ -8,11 +8,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/gateway/internal/route"
 	"github.com/triflow/triflow/pkg/trace/recording"
 )
 
 func upload(text string) (int, string) {
-	mux := http.NewServeMux()
+	mux := new(route.Mux)
 	new(API).Mount(mux, "")
 	w := httptest.NewRecorder()
 	mux.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/api/transform", strings.NewReader(text)))

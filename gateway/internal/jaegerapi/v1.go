@@ -19,6 +19,7 @@ import (
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 
 	"github.com/triflow/triflow/gateway/internal/params"
+	"github.com/triflow/triflow/gateway/internal/route"
 	"github.com/triflow/triflow/pkg/translator/jaeger"
 )
 
@@ -45,7 +46,7 @@ type apiError struct {
 }
 
 // mountV1 serves the JSON API used by Jaeger UI.
-func (a *API) mountV1(mux *http.ServeMux, prefix string) {
+func (a *API) mountV1(mux *route.Mux, prefix string) {
 	mux.HandleFunc("GET "+prefix+"/api/services", a.v1Services)
 	mux.HandleFunc("GET "+prefix+"/api/services/{service}/operations", a.v1OperationNames)
 	mux.HandleFunc("GET "+prefix+"/api/operations", a.v1Operations)

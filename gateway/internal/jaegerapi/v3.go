@@ -25,11 +25,12 @@ import (
 
 	"github.com/triflow/triflow/gateway/internal/lookup"
 	"github.com/triflow/triflow/gateway/internal/params"
+	"github.com/triflow/triflow/gateway/internal/route"
 	"github.com/triflow/triflow/pkg/otlp"
 )
 
 // mountV3 serves api_v3 over HTTP.
-func (a *API) mountV3(mux *http.ServeMux, prefix string) {
+func (a *API) mountV3(mux *route.Mux, prefix string) {
 	handle := func(path string, handler func(context.Context, *params.Values) (proto.Message, error)) {
 		mux.HandleFunc("GET "+prefix+"/api/v3/"+path, func(w http.ResponseWriter, r *http.Request) {
 			resp, err := handler(r.Context(), v3Params(r))

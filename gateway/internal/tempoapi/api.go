@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/gateway/internal/lookup"
+	"github.com/triflow/triflow/gateway/internal/route"
 )
 
 // version is the last Tempo release without gRPC streaming search, which makes Grafana use HTTP.
@@ -23,7 +24,7 @@ type API struct {
 }
 
 // Mount registers the HTTP handlers under prefix.
-func (a *API) Mount(mux *http.ServeMux, prefix string) {
+func (a *API) Mount(mux *route.Mux, prefix string) {
 	for path, handle := range map[string]http.HandlerFunc{
 		"/api/echo":                    echo,
 		"/api/status/buildinfo":        buildInfo,

@@ -18,6 +18,7 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 
 	"github.com/triflow/triflow/gateway/internal/assemblytest"
+	"github.com/triflow/triflow/gateway/internal/route"
 )
 
 // serve returns a fake backend and a function that sends a GET request with an Accept header.
@@ -25,7 +26,7 @@ func serve(t *testing.T) (*assemblytest.Fake, func(path, accept string) (int, st
 	s, err := assemblytest.New()
 	require.NoError(t, err)
 	s.Traces[1].Summary.State, s.Traces[1].Summary.IncompleteReason = assemblyv1.TraceState_TRACE_STATE_INCOMPLETE, "1 parent is missing"
-	mux := http.NewServeMux()
+	mux := new(route.Mux)
 	(&API{Assembly: s}).Mount(mux, "/tempo")
 	return s, func(path, accept string) (int, string) {
 		r := httptest.NewRequest(http.MethodGet, "/tempo"+path, nil)
