@@ -67,7 +67,7 @@ func bindings(m protoreflect.MethodDescriptor) (all []binding) {
 			http.MethodGet: r.GetGet(), http.MethodPost: r.GetPost(), http.MethodPut: r.GetPut(), http.MethodDelete: r.GetDelete(), http.MethodPatch: r.GetPatch(),
 		} {
 			if path != "" {
-				all = append(all, binding{method, variable.ReplaceAllString(path, "x")})
+				all = append(all, binding{method, variable.ReplaceAllString(path, "default")})
 			}
 		}
 	}

@@ -74,7 +74,10 @@ func TestQualityFallsBackToTraceStatistics(t *testing.T) {
 	require.InDelta(t, 7./8, q.GetQuality().GetConsistency(), 1e-9)
 	require.Zero(t, q.GetQuality().GetAccuracy(), "the spans have no timestamps")
 
-	attrs := []attribute.KeyValue{attribute.String("service", "unknown_service"), attribute.String("signal", "traces")}
+	attrs := []attribute.KeyValue{
+		attribute.String("tenant", "default"), attribute.String("signal", "traces"),
+		attribute.String("service", "unknown_service"), attribute.String("service_id", "unknown_service"),
+	}
 	for name, want := range map[string]float64{"completeness": 6. / 8, "consistency": 7. / 8, "accuracy": 0} {
 		got, known := gaugeValue(t, reader, "quality", append(attrs, attribute.String("dimension", name))...)
 		require.True(t, known)

@@ -101,7 +101,7 @@ func TestRoutingResumesAfterRestart(t *testing.T) {
 	for range 3 {
 		require.Equal(t, 1, (<-to.Got).Items)
 	}
-	require.Eventually(t, func() bool { return traceLedger(t, r.Service).GetDone() == 5 }, 10*time.Second, time.Millisecond)
+	require.Eventually(t, func() bool { return r.router.Streams()[0].Ledger().GetDone() == 5 }, 10*time.Second, time.Millisecond)
 
 	require.Eventually(t, func() bool { return r.router.Streams()[0].Routes()[0].Status().GetBacklogItems() == 0 }, 10*time.Second, time.Millisecond)
 	stop() // a backend outage must not affect the consuming service

@@ -145,7 +145,7 @@ test("resolves replicas that share a span ID by time", () => {
   const t = build(span(1, 0, 0, 8), span(1, 0, 10, 30));
   const segments = [0, 10e6].map((nanos) => ({
     spanId: "01".repeat(8),
-    service: t.services[0],
+    serviceId: t.services[0],
     startTime: { seconds: 1n, nanos },
     duration: { seconds: 0n, nanos: 5e6 },
   }));
