@@ -51,12 +51,12 @@ type pendingSeries struct {
 }
 
 type window struct {
-	series     *Series
-	end        int64
-	count, sum float64
-	histogram  bool
-	buckets    exphist.Histogram[float64]
-	exemplar   *anomalyv1.Exemplar
+	series       *Series
+	end          int64
+	count, nanos float64
+	histogram    bool
+	buckets      exphist.Histogram[float64]
+	exemplar     *anomalyv1.Exemplar
 }
 
 // Accumulator sums increments. Windows are identified by their end; see eventtime.WindowEnd. Its
@@ -67,10 +67,13 @@ type Accumulator struct {
 	windows []*window
 }
 
-// Seconds returns a weighted duration in seconds, rounded to a multiple of 2^-36. Sums of such
-// values are exact up to 2^17 s, so they do not depend on the order of addition.
-func Seconds(nanos uint64, weight float64) float64 {
-	return math.RoundToEven(float64(nanos)*weight*(0x1p36/1e9)) * 0x1p-36
+// weighted rounds a weighted duration to whole nanoseconds. Sums of integers are exact, so they do
+// not depend on the order of addition.
+func weighted(nanos uint64, weight float64) float64 {
+	if weight == 1 {
+		return float64(nanos)
+	}
+	return math.RoundToEven(float64(nanos) * weight)
 }
 
 // Add increases a counter. A negative value retracts an earlier increase.
@@ -78,12 +81,17 @@ func (a *Accumulator) Add(s *Series, windowEnd int64, value float64) {
 	a.window(s, windowEnd).count += value
 }
 
+// AddDuration increases a counter of seconds. A negative weight retracts an earlier increase.
+func (a *Accumulator) AddDuration(s *Series, windowEnd int64, nanos uint64, weight float64) {
+	a.window(s, windowEnd).nanos += weighted(nanos, weight)
+}
+
 // Observe adds a duration to a histogram. A negative weight retracts an earlier observation.
 func (a *Accumulator) Observe(s *Series, windowEnd int64, nanos uint64, weight float64) {
 	w := a.window(s, windowEnd)
 	w.histogram = true
 	w.count += weight
-	w.sum += Seconds(nanos, weight)
+	w.nanos += weighted(nanos, weight)
 	w.buckets.Add(nanos, weight)
 }
 

@@ -72,19 +72,19 @@ func nextRequest(windows []*window) (request *anomalyv1.AddIncrementsRequest, n 
 
 // increment returns nil if the window has no net change.
 func (w *window) increment() *anomalyv1.Increment {
-	var d *anomalyv1.Distribution
-	if w.histogram {
-		d = &anomalyv1.Distribution{Sum: w.sum, ZeroCount: w.buckets.Zero}
-		for i, n := range w.buckets.Buckets {
-			if n != 0 {
-				// Prometheus numbers a bucket by its upper bound, and exphist by its lower bound.
-				d.BucketIndexes = append(d.BucketIndexes, int32(w.buckets.First+i+1))
-				d.BucketCounts = append(d.BucketCounts, n)
-			}
-		}
-	}
-	if w.count == 0 && w.sum == 0 && len(d.GetBucketCounts()) == 0 {
+	if w.count == 0 && w.nanos == 0 && !slices.ContainsFunc(w.buckets.Buckets, func(n float64) bool { return n != 0 }) {
 		return nil
+	}
+	if !w.histogram {
+		return &anomalyv1.Increment{Time: w.end, Count: w.count + w.nanos/1e9}
+	}
+	d := &anomalyv1.Distribution{Sum: w.nanos / 1e9, ZeroCount: w.buckets.Zero}
+	for i, n := range w.buckets.Buckets {
+		if n != 0 {
+			// Prometheus numbers a bucket by its upper bound, and exphist by its lower bound.
+			d.BucketIndexes = append(d.BucketIndexes, int32(w.buckets.First+i+1))
+			d.BucketCounts = append(d.BucketCounts, n)
+		}
 	}
 	return &anomalyv1.Increment{Time: w.end, Count: w.count, Distribution: d}
 }
