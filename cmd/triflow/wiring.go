@@ -82,7 +82,7 @@ func (p *process) assembly(cfg assembly.Config, members assembly.Members) (*asse
 	s, err := assembly.New(cfg, assembly.Deps{
 		Log: p.logger("assembly"), Meter: p.meter("assembly"), Now: now, Rand: rand.Float64, Dir: dir, Node: newNodeID(),
 		Sampling: p.samplingClient(), LookupEnv: os.LookupEnv,
-		Instance: hostname(), Anomaly: anomalyv1.NewAnomalyServiceClient(p.conn("anomaly")), Series: anomalyv1.NewSeriesServiceClient(p.conn("anomaly")),
+		Anomaly: anomalyv1.NewAnomalyServiceClient(p.conn("anomaly")), Series: anomalyv1.NewSeriesServiceClient(p.conn("anomaly")),
 		Members: members, Dial: p.dialAddress,
 	})
 	if err != nil {

@@ -18,7 +18,11 @@ import (
 func TestClusterCountsMatchSingleReplica(t *testing.T) {
 	cl := newCluster(t, 3)
 	defer cl.close()
-	reference := cl.standalone(t)
+	reference := cl.standalone(t).withMetricStore(t)
+	cl.nodes[0].withMetricStore(t)
+	for _, node := range cl.nodes {
+		node.anomaly.store = cl.nodes[0].anomaly.store
+	}
 	defer reference.close()
 	for i := range uint64(12) {
 		spans := ShopTraceAt(i+1, int(i*i)*10)
@@ -33,6 +37,7 @@ func TestClusterCountsMatchSingleReplica(t *testing.T) {
 	}
 	for range 40 {
 		cl.wait(time.Second)
+		reference.publish()
 		require.NoError(t, reference.flusher.Flush(context.Background()))
 	}
 	ctx := context.Background()
@@ -100,92 +105,4 @@ func faultTexts(page *assemblyv1.ListControlFaultsResponse) (all []string) {
 		all = append(all, fmt.Sprint(f.GetCause(), f.GetClient(), f.GetService(), f.GetOperation(), f.GetCount(), f.GetFirstTime(), f.GetLastTime(), len(f.GetTraceIds())))
 	}
 	return all
-}
-
-// tick advances the clock, flushing and publishing on the given replicas every second.
-func (cl *cluster) tick(seconds int, in ...*harness) {
-	for range seconds {
-		cl.advance(time.Second)
-		for _, b := range in {
-			require.NoError(b.t, b.flusher.Flush(context.Background()))
-			require.NoError(b.t, b.publisher.PublishSteps(context.Background()))
-		}
-	}
-}
-
-// publishedRates returns front's request rates by step end, in seconds, starting at from.
-func (h *harness) publishedRates(from int) map[int]float64 {
-	rates := make(map[int]float64)
-	for _, p := range h.anomaly.points {
-		if at := int(p.GetTime().AsTime().Sub(BaseTime()).Seconds()); at >= from && p.GetSeries().GetName() == "service.request.rate" && p.GetSeries().GetLabels()["service"] == "front" {
-			rates[at] = p.GetValue()
-		}
-	}
-	return rates
-}
-
-func TestOneReplicaPublishesMergedSteps(t *testing.T) {
-	cl := newCluster(t, 3)
-	defer cl.close()
-	reference := cl.standalone(t)
-	defer reference.close()
-	all := append([]*harness{reference}, cl.nodes...)
-	cl.tick(10, all...)
-	for i := range uint64(12) {
-		spans := ShopTraceAt(i+1, 20_000+int(i*i))
-		if i%4 == 0 {
-			WithError(spans[0].ScopeSpans[0].Spans[0], "late")
-		}
-		reference.push(i+1, spans...)
-		cl.nodes[i%3].push(i+1, spans...)
-	}
-	cl.tick(20, all...)
-	want, got := reference.anomaly.at(BaseTime().Add(25*time.Second)), cl.nodes[0].anomaly.at(BaseTime().Add(25*time.Second))
-	require.InDelta(t, 12.0/5, want["service.request.rate front "].GetValue(), 1e-9)
-	require.Len(t, got, len(want))
-	for name, p := range want {
-		require.Equal(t, p.String(), got[name].String())
-	}
-	require.Empty(t, cl.nodes[1].anomaly.points)
-	require.Empty(t, cl.nodes[2].anomaly.points)
-}
-
-// Each of three replicas receives one request per second.
-func TestReplicaFailureDoesNotLowerRates(t *testing.T) {
-	cl := newCluster(t, 3)
-	defer cl.close()
-	trace, second := uint64(0), 10
-	pass := func(seconds int, in ...*harness) {
-		for range seconds {
-			cl.tick(1, in...)
-			second++
-			for _, b := range in {
-				trace++
-				b.push(trace, ShopTraceAt(trace, (second-1)*1000)...)
-			}
-		}
-	}
-	first, next, third := cl.nodes[0], cl.nodes[1], cl.nodes[2]
-	pass(60, cl.nodes...)
-	for _, rate := range first.publishedRates(25) {
-		require.InDelta(t, 3, rate, 1e-9)
-	}
-
-	third.close()
-	cl.start(third)
-	began := second
-	pass(30, cl.nodes...)
-	for at, rate := range first.publishedRates(25) {
-		require.InDelta(t, 3, rate, 1e-9, "the step that ends at %d s", at)
-	}
-	require.Contains(t, first.publishedRates(began), began+10)
-
-	cl.conns[first.node].set(true, false)
-	gone := second
-	pass(120, next, third)
-	require.NotEmpty(t, next.publishedRates(0), "the next replica takes over")
-	for at := range next.publishedRates(0) {
-		require.Greater(t, at, gone+40, "publishing pauses until traffic is rebalanced")
-	}
-	require.Empty(t, third.anomaly.points)
 }

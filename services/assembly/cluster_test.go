@@ -148,6 +148,7 @@ func (cl *cluster) wait(d time.Duration) {
 	for ; d > 0; d -= time.Second {
 		cl.advance(min(d, time.Second))
 		for _, b := range cl.nodes {
+			b.publish()
 			require.NoError(b.t, b.flusher.Flush(context.Background()))
 		}
 	}

@@ -2,7 +2,6 @@ package assembly
 
 import (
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/triflow/triflow/pkg/config/settings"
@@ -19,17 +18,16 @@ type Config struct {
 	OrphanTimeout     time.Duration            `name:"orphan-timeout" default:"5m" help:"Time without new spans after which a missing parent is reported as a control-flow fault (1s to 1h)."`
 	Retention         time.Duration            `name:"retention" default:"72h" help:"Retention period for kept traces, counted from when they are stored (at least 1m)."`
 	MaxStoreBytes     int64                    `name:"max-store-bytes" default:"21474836480" help:"Maximum compressed size of kept traces, counted from when they are stored (at least 1 MiB). The oldest are deleted first."`
-	Step              time.Duration            `name:"step" default:"5s" help:"Resolution of the span metrics sent to anomaly detection (at least 1s and a divisor of 1m)."`
-	SeriesGrace       time.Duration            `name:"series-grace" default:"10s" help:"Time to wait for late spans before publishing a metric step (0s to 1m)."`
-	MaxServices       int                      `name:"max-services" default:"1000" help:"Maximum services and dependencies in span metrics. The rest are aggregated as other."`
+	MaxJournalBytes   int64                    `name:"max-journal-bytes" default:"1073741824" help:"Disk space for matching late and repeated spans in span metrics (1 MiB to 8 GiB), at most 5% of the volume. A quarter as much buffers metrics while the anomaly service is down."`
+	MaxServices       int                      `name:"max-services" default:"1000" help:"Maximum services per tenant in span metrics. The rest are aggregated as other."`
 	MaxOperations     int                      `name:"max-operations" default:"500" help:"Maximum operations per service in span metrics (1 to 500). The rest are aggregated as other."`
-	MaxEdges          int                      `name:"max-edges" default:"10000" help:"Maximum service graph edges. The rest are aggregated as other."`
+	MaxEdges          int                      `name:"max-edges" default:"10000" help:"Maximum service graph edges per tenant. The rest are aggregated as other."`
 	ServiceMaxWait    map[string]time.Duration `name:"service-max-wait" help:"Per-service overrides of trace-max-wait. The longest override among a trace's services applies." placeholder:"SERVICE=DURATION;…"`
 	Forward           []string                 `name:"forward" help:"OTLP endpoints to forward kept traces to, in failover order (grpc://, grpcs://, http:// or https:// with host and port)." placeholder:"URL,…"`
 	ForwardTokenFile  string                   `name:"forward-token-file" type:"path" help:"File containing the bearer token for the forwarding endpoints." placeholder:"FILE"`
 	ForwardConfigFile string                   `name:"forward-config-file" type:"path" help:"YAML file of additional OTLP destinations, in the format of ingestion-routes. Each receives all kept traces." placeholder:"FILE"`
 	ForwardMaxBytes   int64                    `name:"forward-max-bytes" default:"1073741824" help:"Maximum forwarding backlog on disk (at least 64 MiB). The older half is dropped when it is full."`
-	MaxSpanSeries     int                      `name:"max-span-series" default:"20000" help:"Maximum span histograms by service, name, kind and status (1 to 1000000). The rest are aggregated as other."`
+	MaxSpanSeries     int                      `name:"max-span-series" default:"20000" help:"Maximum combinations of service, version, span name and kind per tenant (1 to 1000000). The rest are aggregated as other."`
 }
 
 // Validate returns all configuration errors, joined.
@@ -44,15 +42,12 @@ func (c Config) Validate() error {
 		settings.CheckRange("assembly.provisional-after", c.ProvisionalAfter, time.Second, 24*time.Hour),
 		settings.CheckMin("assembly.retention", c.Retention, time.Minute),
 		settings.CheckMin("assembly.max-store-bytes", c.MaxStoreBytes, 1<<20),
-		settings.CheckRange("assembly.series-grace", c.SeriesGrace, 0, time.Minute),
+		settings.CheckRange("assembly.max-journal-bytes", c.MaxJournalBytes, 1<<20, 8<<30),
 		settings.CheckMin("assembly.max-services", c.MaxServices, 1),
 		settings.CheckRange("assembly.max-operations", c.MaxOperations, 1, 500),
 		settings.CheckMin("assembly.max-edges", c.MaxEdges, 1),
 		settings.CheckMin("assembly.forward-max-bytes", c.ForwardMaxBytes, 64<<20),
 		settings.CheckRange("assembly.max-span-series", c.MaxSpanSeries, 1, 1_000_000),
-	}
-	if c.Step < time.Second || time.Minute%c.Step != 0 {
-		errs = append(errs, fmt.Errorf("assembly.step must be at least 1s and a divisor of 1m, got %v", c.Step))
 	}
 	for service, d := range c.ServiceMaxWait {
 		errs = append(errs, settings.CheckRange("assembly.service-max-wait["+service+"]", d, c.TraceIdleTimeout, 50*time.Second))

@@ -11,10 +11,10 @@ import (
 func TestConfigValidate(t *testing.T) {
 	c := settings.Defaults[Config]()
 	require.NoError(t, c.Validate())
-	c.TraceIdleTimeout, c.Step, c.MaxEdges = 0, 7e9, 0
+	c.TraceIdleTimeout, c.MaxJournalBytes, c.MaxEdges = 0, 7, 0
 	err := c.Validate()
 	require.ErrorContains(t, err, "assembly.trace-idle-timeout must be between 100ms and 1m0s, got 0s")
-	require.ErrorContains(t, err, "assembly.step must be at least 1s and a divisor of 1m, got 7s")
+	require.ErrorContains(t, err, "assembly.max-journal-bytes must be between")
 	require.ErrorContains(t, err, "assembly.max-edges must be at least 1, got 0")
 	require.Error(t, Config{}.Validate())
 }

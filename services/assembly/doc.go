@@ -5,7 +5,7 @@
 //	Push ─► livetraces ─► flush ─► tracestore, forwarder
 //	            │           ├────► decision ◄─► sampling service
 //	            └───────────┴────► checkpoint, spanmetrics
-//	api ─► query ─► fanout, livetraces, tracestore, spanmetrics
+//	api ─► query ─► fanout, livetraces, tracestore
 //
 // # Guarantees
 //
@@ -18,7 +18,8 @@
 //     These decisions are reconciled later, and a keep wins over a drop.
 //   - If a decision has expired, late spans join the stored trace or are evaluated on their own.
 //   - Kept spans carry their sampling threshold in the tracestate (ot=th).
-//   - Span metrics cover all spans. They are held in memory and reset on restart.
+//   - Span metrics cover all spans. They do not depend on delay, batching, repetition or
+//     restarts within the lateness bound.
 //   - At MaxPendingBytes, traces are decided early and Push blocks.
 //
 // A span is identified by its ID, kind, service and instance.

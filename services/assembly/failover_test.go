@@ -56,7 +56,7 @@ func TestFailoverPreservesMaxWait(t *testing.T) {
 	old.wait(old.cfg.TraceMaxWait - 10*time.Second)
 	require.Equal(t, map[uint64]bool{2: true}, log.done)
 	require.Equal(t, uint64(1), old.checkLedger().GetTracesOpen())
-	require.NoError(t, old.store.Close()) // permanent failure
+	old.close() // permanent failure
 
 	b := old.newReplica()
 	defer b.close()

@@ -24,8 +24,6 @@ import (
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/id"
-	"github.com/triflow/triflow/pkg/storage/metricstore"
-	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/assembly/internal/fanout"
@@ -168,28 +166,6 @@ func (s *fakeSampler) ReportTraffic(_ context.Context, in *samplingv1.ReportTraf
 	return &samplingv1.ReportTrafficResponse{Epoch: s.policies.GetEpoch(), BudgetFraction: s.budgetShare}, nil
 }
 
-// fakeAnomaly records the points and metrics that it receives.
-type fakeAnomaly struct {
-	anomalyv1.SeriesServiceClient
-	mu     sync.Mutex // guards all fields
-	points []*anomalyv1.Point
-	down   bool
-	// store is optional.
-	store    *metricstore.Store
-	now      func() time.Time
-	rejected int
-}
-
-func (a *fakeAnomaly) Observe(_ context.Context, in *anomalyv1.ObserveRequest, _ ...grpc.CallOption) (*anomalyv1.ObserveResponse, error) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.down {
-		return nil, errDown
-	}
-	a.points = append(a.points, in.GetPoints()...)
-	return &anomalyv1.ObserveResponse{Accepted: uint32(len(in.GetPoints()))}, nil
-}
-
 // harness runs a service on a crashable in-memory disk with fake dependencies.
 type harness struct {
 	t       require.TestingT
@@ -224,7 +200,7 @@ func newHarness(t require.TestingT, change ...func(*Config)) *harness {
 	if m, measured := t.(*testing.B); measured {
 		b.dir, b.segment, b.block = m.TempDir(), 0, 0
 	}
-	b.cfg.TraceIdleTimeout, b.cfg.SeriesGrace = 2*time.Second, 5*time.Second // the tests assume these values
+	b.cfg.TraceIdleTimeout = 2 * time.Second // the tests assume this value
 	for _, c := range change {
 		c(&b.cfg)
 	}
@@ -242,8 +218,8 @@ func (h *harness) start() {
 	h.engine, h.faulty = store, &faultyStore{Store: store}
 	h.Service, err = newWithStore(h.cfg, Deps{
 		Log: h.log, Meter: h.meter, Now: h.clock.read, Sampling: h.sampler, Anomaly: h.anomaly, Series: h.anomaly,
-		Node: h.node, Members: h.members, Dial: h.dial,
-	}, h.faulty)
+		Dir: h.dir, Node: h.node, Members: h.members, Dial: h.dial,
+	}, fs, h.faulty)
 	require.NoError(h.t, err)
 	h.querier = query.New(h.local, h.peers)
 }
@@ -251,17 +227,18 @@ func (h *harness) start() {
 // crash restarts the service, keeping only the given percentage of unsynced data (default 0).
 func (h *harness) crash(unsynced ...int) {
 	disk := h.disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: append(unsynced, 0)[0], RNG: rand.New(rand.NewPCG(1, 1))})
-	require.NoError(h.t, h.store.Close())
+	h.close()
 	h.disk = disk
 	h.start()
 }
 
-func (h *harness) close() { require.NoError(h.t, h.store.Close()) }
+func (h *harness) close() { require.NoError(h.t, errors.Join(h.spanMetrics.Close(), h.store.Close())) }
 
-// wait advances the clock, flushing every second.
+// wait advances the clock, publishing and flushing every second.
 func (h *harness) wait(d time.Duration) {
 	for ; d > 0; d -= time.Second {
 		h.clock.advance(min(d, time.Second))
+		h.publish()
 		require.NoError(h.t, h.flusher.Flush(context.Background()))
 	}
 }

@@ -12,8 +12,8 @@ import (
 
 // metrics holds the synchronous instruments. Ledger metrics are observed, so they match the API.
 type metrics struct {
-	repeated, decideFailures, lateErrors, pointsLost, expired, controlFaults, forwardDropped metric.Int64Counter
-	lag                                                                                      metric.Float64Histogram
+	repeated, decideFailures, lateErrors, expired, controlFaults, forwardDropped metric.Int64Counter
+	lag                                                                          metric.Float64Histogram
 }
 
 func newMetrics(m metric.Meter) (*metrics, error) {
@@ -22,7 +22,6 @@ func newMetrics(m metric.Meter) (*metrics, error) {
 		repeated:       inst.Counter("batches.duplicate", "{batch}", "Batches pushed again while pending or after being acknowledged."),
 		decideFailures: inst.Counter("decide.failures", "{call}", "Failed decision calls to the sampling service."),
 		lateErrors:     inst.Counter("decision.conflicts", "{trace}", "Dropped traces that later received an error span."),
-		pointsLost:     inst.Counter("points.dropped", "{point}", "Points dropped because the anomaly service was unavailable."),
 		expired:        inst.Counter("store.expired", "{trace}", "Traces deleted by the age or size limit."),
 		forwardDropped: inst.Counter("forward.dropped", "{span}", "Kept spans not forwarded because the backlog was full or the span was too large."),
 
@@ -70,15 +69,16 @@ func observeLimits(m metric.Meter, s *Service) error {
 	used := inst.Gauge("pending.size", "By",
 		"Memory held by unacknowledged batches. Pushes block at max-pending-bytes.")
 	overflow := inst.ObservableCounter("series.overflow", "{item}",
-		"Items aggregated as other because max-services, max-operations, max-edges or max-span-series was reached.")
-	outside := inst.ObservableCounter("series.out_of_range", "{span}",
-		"Spans excluded from span metrics because they ended over an hour ago or in the future.")
+		"Spans and calls aggregated as other because of a cardinality limit.")
+	outbox := inst.Gauge("outbox.size", "By", "Span metrics that the anomaly service has not yet stored.")
+	journal := inst.Gauge("journal.age", "s",
+		"Time for which span metrics can match late and repeated spans. Below 600 after startup or at max-journal-bytes.")
 	conflicting := inst.ObservableCounter("copies.conflicting", "{span}",
 		"Duplicate spans that contradict another copy. The most complete copy is kept.")
 	rejected := inst.ObservableCounter("clocks.rejected", "{call}",
 		"Calls excluded from clock skew estimation by the limit on hosts or host pairs.")
 	_, err := inst.Observe(func(_ context.Context, o metric.Observer) error {
-		overflowed, outOfRange := s.spanMetrics.Discarded()
+		stats := s.spanMetrics.Stats()
 		o.ObserveInt64(conflicting, int64(s.ledger.Balance().Conflicting))
 		var excluded uint64
 		for _, estimator := range s.local.Clocks.All() {
@@ -86,8 +86,9 @@ func observeLimits(m metric.Meter, s *Service) error {
 		}
 		o.ObserveInt64(rejected, int64(excluded))
 		o.ObserveInt64(used, s.live.SizeBytes())
-		o.ObserveInt64(overflow, int64(overflowed))
-		o.ObserveInt64(outside, int64(outOfRange))
+		o.ObserveInt64(overflow, stats.Overflow)
+		o.ObserveInt64(outbox, stats.OutboxBytes)
+		o.ObserveInt64(journal, int64(s.deps.Now().Sub(stats.JournalStart).Seconds()))
 		return nil
 	})
 	return err

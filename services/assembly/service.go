@@ -16,6 +16,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/delivery/increments"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
@@ -47,7 +48,7 @@ type Members interface{ fanout.Members }
 type Deps struct {
 	Log   *slog.Logger
 	Meter metric.Meter
-	// Now is the clock for timeouts and metric steps. Span timestamps come from the senders.
+	// Now is the clock for timeouts. Span timestamps come from the senders.
 	Now func() time.Time
 	// Dir is an existing directory owned by the service.
 	Dir string
@@ -56,13 +57,11 @@ type Deps struct {
 	// LookupEnv resolves environment variables in the forwarding configuration.
 	LookupEnv func(name string) (value string, ok bool)
 	// Node uniquely identifies this run of the process to the sampling service.
-	Node string
-	// Instance labels the exported series and is stable across restarts.
-	Instance string
+	Node     string
 	Sampling decision.SamplingClient
 	Anomaly  spanmetrics.AnomalyClient
 	Series   interface {
-		spanmetrics.SeriesClient
+		increments.Client
 		history.SeriesClient
 	}
 	// Members and Dial discover and connect to replicas, and require Node. Both are nil for a
@@ -72,6 +71,7 @@ type Deps struct {
 }
 
 const (
+	countInterval     = time.Second
 	publishInterval   = 500 * time.Millisecond
 	retentionInterval = time.Second
 	drainTimeout      = 3 * time.Second
@@ -89,13 +89,12 @@ type Service struct {
 	decider     *decision.Decider
 	flusher     *flush.Flusher
 	spanMetrics *spanmetrics.Recorder
-	publisher   *spanmetrics.Publisher
 	forwarder   *forwarder.Forwarder // nil without destinations
 	peers       *fanout.Peers        // nil for a single replica
 	local       *query.Local
 	server      *api.Server
 
-	flushTask, reportTask, retentionTask, stepsTask, totalsTask periodic.Task
+	flushTask, reportTask, retentionTask, countTask, publishTask periodic.Task
 
 	lastRetention time.Time             // when retention last finished
 	commitErr     atomic.Pointer[error] // nil while commits succeed
@@ -114,7 +113,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := newWithStore(cfg, deps, store)
+	s, err := newWithStore(cfg, deps, vfs.Default, store)
 	if err != nil {
 		return nil, errors.Join(err, store.Close())
 	}
@@ -141,13 +140,15 @@ func (s *Service) Run(ctx context.Context) error {
 	stopForwarder := s.startForwarder(context.WithoutCancel(ctx))
 	g, run := errgroup.WithContext(ctx)
 	g.Go(func() error { return every(run, livetraces.Tick, s.flushOnce) })
+	g.Go(func() error { return every(run, countInterval, s.countOnce) })
 	g.Go(func() error { return every(run, publishInterval, s.publishOnce) })
 	err := g.Wait()
 	s.stopped.Store(true)
 	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTimeout)
 	defer cancel()
 	s.flushOnce(drain)
-	return errors.Join(err, stopForwarder(), s.peers.Close(), s.store.Close())
+	s.publishOnce(drain)
+	return errors.Join(err, stopForwarder(), s.peers.Close(), s.spanMetrics.Close(), s.store.Close())
 }
 
 // startForwarder runs the forwarder, if any, and returns a function that stops it.
@@ -199,9 +200,12 @@ func (s *Service) flushOnce(ctx context.Context) {
 	s.metrics.expired.Add(ctx, int64(n))
 }
 
+func (s *Service) countOnce(ctx context.Context) {
+	s.countTask.Report(ctx, s.deps.Log, s.spanMetrics.Commit())
+}
+
 func (s *Service) publishOnce(ctx context.Context) {
-	s.stepsTask.Report(ctx, s.deps.Log, s.publisher.PublishSteps(ctx))
-	s.totalsTask.Report(ctx, s.deps.Log, s.publisher.PublishTotals(ctx))
+	s.publishTask.Report(ctx, s.deps.Log, s.spanMetrics.Publish(ctx))
 }
 
 // Ready returns nil if the service is running and the store accepts commits.
@@ -231,7 +235,7 @@ func (s *Service) ledgerSnapshot(tenant string) *assemblyv1.GetLedgerResponse {
 	resp := &assemblyv1.GetLedgerResponse{
 		Received: b.Received, Kept: b.Kept, Duplicates: b.Duplicates, Pending: b.Pending,
 		TracesKept: b.TracesKept, TracesDropped: b.TracesDropped, TracesOpen: uint64(s.live.TenantLen(tenant)),
-		ConflictingCopies: b.Conflicting, Forwarded: b.Forwarded,
+		ConflictingCopies: b.Conflicting, Forwarded: b.Forwarded, Uncounted: s.spanMetrics.Uncounted(tenant),
 	}
 	resp.Dropped = query.DroppedCounts(b.Dropped)
 	return resp

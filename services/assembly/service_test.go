@@ -164,7 +164,7 @@ func TestLateSpansJoinStoredTrace(t *testing.T) {
 }
 
 func TestSharedSpanIDIsNotDuplicate(t *testing.T) {
-	h := newHarness(t)
+	h := newHarness(t).withMetricStore(t)
 	defer h.close()
 	request := []*tracev1.ResourceSpans{
 		ServiceSpans("front", NewSpan(1, 1, 0, "call", KindClient, 0, 100)),
@@ -284,7 +284,7 @@ func TestActivePoliciesAreApplied(t *testing.T) {
 }
 
 func TestGraphIncludesDroppedTracesAndDependencies(t *testing.T) {
-	h := newHarness(t)
+	h := newHarness(t).withMetricStore(t)
 	defer h.close()
 	h.sampler.drop = func(id.Trace) bool { return true }
 	h.push(1, ShopTrace(1)...)
@@ -307,7 +307,7 @@ func TestGraphIncludesDroppedTracesAndDependencies(t *testing.T) {
 }
 
 func TestUnmatchedCallResolvesKnownAddress(t *testing.T) {
-	h := newHarness(t)
+	h := newHarness(t).withMetricStore(t)
 	defer h.close()
 	call := func(trace uint64) *tracev1.Span {
 		return WithAttrs(NewSpan(trace, 2, 1, "call", KindClient, 10, 80), StringAttr("server.address", "10.0.0.7"))
@@ -323,7 +323,7 @@ func TestUnmatchedCallResolvesKnownAddress(t *testing.T) {
 }
 
 func TestProxyAddressIsNotResolved(t *testing.T) {
-	h := newHarness(t)
+	h := newHarness(t).withMetricStore(t)
 	defer h.close()
 	call := func(trace, n uint64) *tracev1.Span {
 		return WithAttrs(NewSpan(trace, n, 1, "call", KindClient, 10, 80), StringAttr("server.address", "proxy"), StringAttr("server.port", "80"))
@@ -355,7 +355,7 @@ func TestCriticalPath(t *testing.T) {
 }
 
 func TestInvalidTimestampsAreExcludedFromStats(t *testing.T) {
-	h := newHarness(t)
+	h := newHarness(t).withMetricStore(t)
 	defer h.close()
 	endless, timeless := NewSpan(1, 3, 1, "endless", KindInternal, 20, 0), NewSpan(1, 4, 1, "timeless", KindServer, 0, 0)
 	endless.EndTimeUnixNano, timeless.StartTimeUnixNano, timeless.EndTimeUnixNano = 0, 0, 0
@@ -388,16 +388,17 @@ func TestMalformedBatchIsCounted(t *testing.T) {
 }
 
 func TestServiceStats(t *testing.T) {
-	h := newHarness(t)
+	h := newHarness(t).withMetricStore(t)
 	defer h.close()
-	_, err := h.server.ListServices(context.Background(), &assemblyv1.ListServicesRequest{Window: durationpb.New(2 * time.Hour)})
+	_, err := h.server.ListServices(context.Background(), &assemblyv1.ListServicesRequest{Window: durationpb.New(-time.Hour)})
 	require.Equal(t, codes.InvalidArgument, status.Code(err))
 	_, err = h.server.GetService(context.Background(), &assemblyv1.GetServiceRequest{Service: "none"})
 	require.Equal(t, codes.NotFound, status.Code(err))
 	h.push(1, ShopTrace(7)...)
+	h.publish()
 	list, err := h.server.ListServices(context.Background(), &assemblyv1.ListServicesRequest{})
 	require.NoError(t, err)
-	require.Len(t, list.GetServices(), 2)
+	require.Len(t, list.GetServices(), 3)
 	require.InEpsilon(t, 1.0/60, list.GetServices()[0].GetRed().GetRate(), 1e-9)
 	svc, err := h.server.GetService(context.Background(), &assemblyv1.GetServiceRequest{Service: "front"})
 	require.NoError(t, err)
@@ -419,7 +420,8 @@ func TestConcurrentPushReadAndFlush(t *testing.T) {
 			}
 			h.clock.advance(time.Second)
 			assert.NoError(t, h.flusher.Flush(context.Background()))
-			assert.NoError(t, h.publisher.PublishSteps(context.Background()))
+			assert.NoError(t, h.spanMetrics.Commit())
+			assert.NoError(t, h.spanMetrics.Publish(context.Background()))
 		}
 	})
 	for sender := range 3 {

@@ -79,7 +79,7 @@ func TestUntimedTraceStartsAtReceiveTime(t *testing.T) {
 }
 
 func TestFinishedCopyReplacesUnfinished(t *testing.T) {
-	h := newHarness(t)
+	h := newHarness(t).withMetricStore(t)
 	defer h.close()
 	begun, ended := NewSpan(1, 1, 0, "GET", KindServer, 0, 0), NewSpan(1, 1, 0, "GET", KindServer, 0, 80)
 	begun.EndTimeUnixNano = 0
@@ -207,7 +207,7 @@ func assemble(t *rapid.T, all []sentSpan) *assemblyv1.GetTraceResponse {
 	}
 	open, err := h.trace(1)
 	require.NoError(t, err)
-	h.tick(35)
+	h.wait(35 * time.Second)
 	flushed, err := h.trace(1)
 	require.NoError(t, err)
 	require.Equal(t, canonicalForm(open), canonicalForm(flushed))
@@ -292,8 +292,11 @@ func TestMalformedTreeIsServedWithFindings(t *testing.T) {
 }
 
 func TestArbitrarySpansYieldValidResponses(t *testing.T) {
+	shared := newHarness(t).withMetricStore(t)
+	defer shared.close()
 	rapid.Check(t, func(t *rapid.T) {
 		h := newHarness(t)
+		h.anomaly.store = shared.anomaly.store
 		defer h.close()
 		instant := rapid.OneOf(rapid.Uint64(), rapid.Just(uint64(0)), rapid.Map(rapid.Uint64Range(0, 100), func(ms uint64) uint64 {
 			return uint64(BaseTime().UnixNano()) + ms*1e6
@@ -308,7 +311,7 @@ func TestArbitrarySpansYieldValidResponses(t *testing.T) {
 		h.push(1, ServiceSpans("a", spans[:cut]...), ServiceSpans("b", spans[cut:]...))
 		open, err := h.trace(1)
 		require.NoError(t, err)
-		h.tick(35)
+		h.wait(35 * time.Second)
 		got, err := h.trace(1)
 		require.NoError(t, err)
 		require.Len(t, spansOf(got), len(spans))

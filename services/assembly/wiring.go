@@ -7,10 +7,12 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/triflow/triflow/pkg/delivery/export"
+	"github.com/triflow/triflow/pkg/storage/diskspace"
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/pkg/trace/skew"
 	"github.com/triflow/triflow/services/assembly/internal/api"
@@ -24,13 +26,13 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/livetraces"
 	"github.com/triflow/triflow/services/assembly/internal/periodic"
 	"github.com/triflow/triflow/services/assembly/internal/query"
-	"github.com/triflow/triflow/services/assembly/internal/red"
+	"github.com/triflow/triflow/services/assembly/internal/spancount"
 	"github.com/triflow/triflow/services/assembly/internal/spanmetrics"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
 // newWithStore wires the components around an open store.
-func newWithStore(cfg Config, deps Deps, store tracestore.Store) (*Service, error) {
+func newWithStore(cfg Config, deps Deps, fs vfs.FS, store tracestore.Store) (*Service, error) {
 	rec, err := store.Recover()
 	if err != nil {
 		return nil, fmt.Errorf("recover ledger: %w", err)
@@ -47,8 +49,8 @@ func newWithStore(cfg Config, deps Deps, store tracestore.Store) (*Service, erro
 		flushTask:     periodic.Task{Name: "flush traces"},
 		reportTask:    periodic.Task{Name: "report traffic"},
 		retentionTask: periodic.Task{Name: "apply retention"},
-		stepsTask:     periodic.Task{Name: "publish metric steps"},
-		totalsTask:    periodic.Task{Name: "publish span metrics"},
+		countTask:     periodic.Task{Name: "count spans"},
+		publishTask:   periodic.Task{Name: "publish span metrics"},
 	}
 	if s.metrics, err = newMetrics(deps.Meter); err != nil {
 		return nil, err
@@ -67,36 +69,33 @@ func newWithStore(cfg Config, deps Deps, store tracestore.Store) (*Service, erro
 	if err != nil {
 		return nil, err
 	}
-	s.wireSpanMetrics()
+	if s.spanMetrics, err = openSpanMetrics(&cfg, &deps, fs); err != nil {
+		return nil, err
+	}
 	s.wireWritePath(faults, clocks)
 	s.local = &query.Local{
-		Live: s.live, Store: store, SpanMetrics: s.spanMetrics, FaultRegistry: faults, Clocks: clocks,
+		Live: s.live, Store: store, FaultRegistry: faults, Clocks: clocks,
 		Ledger: s.ledgerSnapshot, Quality: s.flusher.Quality, Forget: s.flusher.Forget, Now: deps.Now,
 	}
 	s.server = api.NewServer(query.New(s.local, s.peers), &history.Reader{Series: deps.Series, Now: deps.Now}, deps.Sampling, deps.Now)
 	// Register the callbacks last, because a scrape can run them immediately.
 	if err := errors.Join(observeLedger(deps.Meter, s), observeLimits(deps.Meter, s)); err != nil {
-		return nil, fmt.Errorf("create instruments: %w", err)
+		return nil, errors.Join(fmt.Errorf("create instruments: %w", err), s.spanMetrics.Close())
 	}
 	return s, nil
 }
 
-func (s *Service) wireSpanMetrics() {
-	cfg, deps := &s.cfg, &s.deps
-	s.spanMetrics = spanmetrics.NewRecorder(red.Limits{
-		Step: cfg.Step, Services: cfg.MaxServices, Operations: cfg.MaxOperations,
-		Edges: cfg.MaxEdges, Series: cfg.MaxSpanSeries,
-	}, deps.Now())
-	s.publisher = &spanmetrics.Publisher{
-		Recorder: s.spanMetrics, ReadStep: func(_ context.Context, end time.Time) (red.Step, bool, error) {
-			step, ok := s.spanMetrics.Step(end)
-			return step, ok, nil
-		}, Grace: cfg.SeriesGrace, Instance: deps.Instance,
-		Anomaly: deps.Anomaly, Series: deps.Series, Now: deps.Now, PointsLost: s.metrics.pointsLost,
+func openSpanMetrics(cfg *Config, deps *Deps, fs vfs.FS) (*spanmetrics.Recorder, error) {
+	journalBytes := cfg.MaxJournalBytes
+	if volume := diskspace.Stat(deps.Dir).TotalBytes; volume > 0 {
+		journalBytes = min(journalBytes, volume/20)
 	}
-	if s.peers != nil {
-		s.publisher.Instance = s.peers.Node() // distinguishes replicas on one host
-	}
+	return spanmetrics.Open(spanmetrics.Config{
+		Limits:          spancount.Limits{Services: cfg.MaxServices, Operations: cfg.MaxOperations, Series: cfg.MaxSpanSeries, Edges: cfg.MaxEdges},
+		MaxJournalBytes: journalBytes, MaxOutboxBytes: journalBytes / 4,
+		FS: fs, Dir: filepath.Join(deps.Dir, "spanmetrics"),
+		Series: deps.Series, Anomaly: deps.Anomaly, Now: deps.Now, Log: deps.Log,
+	})
 }
 
 func (s *Service) wireWritePath(faults *tenant.Map[*control.FaultRegistry], clocks *tenant.Map[*skew.Estimator]) {

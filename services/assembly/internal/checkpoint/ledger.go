@@ -70,6 +70,8 @@ type Batch struct {
 	account  *account
 	Position uint64
 	Bytes    int64 // memory reserved for the batch
+	// MetricsRound is the round of span metrics that must be committed before the batch.
+	MetricsRound uint64
 
 	spans   uint64 // accounted for (including before a crash) or pending
 	pending uint64 // spans without an outcome

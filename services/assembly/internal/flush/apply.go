@@ -90,7 +90,7 @@ func (fl *Flusher) keep(r decision.DecidedTrace, o *checkpoint.Outcome, c *trace
 		}
 		return nil
 	}
-	fl.cfg.SpanMetrics.RecordExemplars(t.ID, &fl.view, t.Quality != nil)
+	fl.cfg.SpanMetrics.OfferExemplars(t.Key(), t.Failed)
 	state := model.SamplingState(r.Decision)
 	state.Randomness, state.HasRandomness = t.Randomness, t.Follows
 	spans := model.Encode(&fl.out, fl.view.Sources, m.fresh, state)

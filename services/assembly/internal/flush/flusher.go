@@ -308,6 +308,12 @@ func (fl *Flusher) commit(r *round) error {
 
 // persist writes a round and releases its traces and batches. It can be retried.
 func (fl *Flusher) persist(r *round) error {
+	// This commit ends the redelivery of these batches. Normally they were counted seconds ago.
+	for _, b := range r.done {
+		if err := fl.cfg.SpanMetrics.Sync(b.MetricsRound); err != nil {
+			return err
+		}
+	}
 	if fl.cfg.Forwarder != nil && !r.forwarded {
 		if err := fl.cfg.Forwarder.Append(context.Background(), r.commit.Fragments); err != nil {
 			return err

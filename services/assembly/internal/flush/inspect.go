@@ -1,11 +1,13 @@
 package flush
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/triflow/triflow/pkg/trace/clocks"
+	"github.com/triflow/triflow/pkg/trace/spanclass"
 	"github.com/triflow/triflow/pkg/trace/tree"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
@@ -13,7 +15,6 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/decision"
 	"github.com/triflow/triflow/services/assembly/internal/livetraces"
 	"github.com/triflow/triflow/services/assembly/internal/model"
-	"github.com/triflow/triflow/services/assembly/internal/spanmetrics"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
@@ -30,7 +31,7 @@ func (fl *Flusher) inspect(traces []*livetraces.Trace) {
 		}
 		t.Inspected = true
 		fl.load(t)
-		fl.examine(t, fl.cfg.SpanMetrics.RecordTrace(&fl.view, now), now)
+		fl.examine(t, now)
 		if i < inspectSample {
 			clocks.Observe(fl.cfg.Clocks.Get(t.Tenant), fl.view.ClockTrace(), now)
 			t.Quality = &model.TraceQuality{
@@ -69,7 +70,7 @@ func newFaultDetectors(cfg *Config) *faultDetectors {
 }
 
 // examine runs the fault detectors on t, which must be loaded in the view.
-func (fl *Flusher) examine(t *livetraces.Trace, unmatched []spanmetrics.UnmatchedCall, now time.Time) {
+func (fl *Flusher) examine(t *livetraces.Trace, now time.Time) {
 	w, tv := fl.detectors.Get(t.Tenant), &fl.view
 	fl.analyzed = model.ControlTrace{TraceView: tv, TraceID: t.ID}
 	t.Signs = fl.analyzer.Analyze(&fl.analyzed)
@@ -78,14 +79,14 @@ func (fl *Flusher) examine(t *livetraces.Trace, unmatched []spanmetrics.Unmatche
 	if f, ok := tv.ReuseFault(t.ID); ok {
 		fl.report(t.Tenant, now, f)
 	}
-	for _, c := range unmatched {
-		e := &tv.Entries[c.Span]
-		if !w.propagation.WantsCall(c.Server, e.Start, e.End, now) {
+	for _, i := range tv.Tree.Order {
+		e, server := &tv.Entries[i], fl.unmatchedTarget(i)
+		if server == "" || !w.propagation.WantsCall(server, e.Start, e.End, now) {
 			continue
 		}
-		w.propagation.AddCall(c.Server, control.Call{
-			Trace: t.ID, Span: e.ID, Client: tv.ServiceID(c.Span), Start: e.Start, End: e.End,
-			URL: tv.AttrText(c.Span, "url.full", "http.url", "url.path", "http.target"),
+		w.propagation.AddCall(server, control.Call{
+			Trace: t.ID, Span: e.ID, Client: tv.ServiceID(i), Start: e.Start, End: e.End,
+			URL: tv.AttrText(i, "url.full", "http.url", "url.path", "http.target"),
 		}, now)
 	}
 	for _, i := range tv.Tree.Roots {
@@ -97,6 +98,27 @@ func (fl *Flusher) examine(t *livetraces.Trace, unmatched []spanmetrics.Unmatche
 			})
 		}
 	}
+}
+
+// unmatchedTarget returns the service or host that span i called if it has no server span, or "".
+func (fl *Flusher) unmatchedTarget(i int32) string {
+	tv := &fl.view
+	continues := func(child int32) bool {
+		return tv.Tree.Spans[child].Kind > tree.Internal && !tv.Tree.Spans[child].Connect
+	}
+	if !tv.Tree.Spans[i].Kind.Sends() || slices.ContainsFunc(tv.Tree.Children(i), continues) {
+		return ""
+	}
+	class := tv.Class(i)
+	if class.Role != spanclass.Call || class.Peer.Kind != spanclass.Endpoint {
+		return ""
+	}
+	var name [64]byte
+	target := fl.cfg.SpanMetrics.ServiceAt(tv.Tenant(), tv.ServiceID(i), string(class.Peer.AppendName(name[:0])))
+	if target = cmp.Or(target, string(class.Peer.Location)); target == tv.ServiceID(i) || target == tv.Service(i) {
+		return ""
+	}
+	return target
 }
 
 // detectControlFaults checks the decisions of a round and adds changed faults to c.

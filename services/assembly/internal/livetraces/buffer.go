@@ -1,6 +1,7 @@
 package livetraces
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -11,18 +12,19 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
-	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
 	"github.com/triflow/triflow/services/assembly/internal/control"
 	"github.com/triflow/triflow/services/assembly/internal/model"
+	"github.com/triflow/triflow/services/assembly/internal/spancount"
 )
 
 // shardCount is the number of independently locked shards.
 const shardCount = 16
 
-// SpanRecorder counts spans as they arrive.
+// SpanRecorder counts spans as they arrive; see spanmetrics.Recorder.
 type SpanRecorder interface {
-	RecordSpans(request *otlp.Traces, source *model.Source, indexes []int32, now time.Time)
+	Reserve(ctx context.Context) error
+	Record(sender string, position uint64, r *spancount.Request) (round uint64)
 }
 
 // Deps holds the dependencies of a Buffer.

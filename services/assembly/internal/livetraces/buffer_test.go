@@ -1,6 +1,7 @@
 package livetraces
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"math"
@@ -12,16 +13,16 @@ import (
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 
 	"github.com/triflow/triflow/pkg/delivery/handoff"
-	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
-	"github.com/triflow/triflow/services/assembly/internal/model"
+	"github.com/triflow/triflow/services/assembly/internal/spancount"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
 type discardSpans struct{}
 
-func (discardSpans) RecordSpans(*otlp.Traces, *model.Source, []int32, time.Time) {}
+func (discardSpans) Reserve(context.Context) error                    { return nil }
+func (discardSpans) Record(string, uint64, *spancount.Request) uint64 { return 0 }
 
 func TestReleaseLeavesBoundedState(t *testing.T) {
 	for name, reserved := range map[string]int64{"no pressure": 0, "memory pressure": 1<<30/4*3 + 1} {

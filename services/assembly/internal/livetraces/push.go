@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/entity"
@@ -13,6 +14,7 @@ import (
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
 	"github.com/triflow/triflow/services/assembly/internal/model"
+	"github.com/triflow/triflow/services/assembly/internal/spancount"
 )
 
 // entrySize is the approximate memory per span in addition to its encoding. Spans of small traces
@@ -25,6 +27,9 @@ const entrySize = 96
 func (buf *Buffer) Push(ctx context.Context, hb handoff.Batch) error {
 	b := &checkpoint.Batch{Position: hb.Position, Bytes: int64(len(hb.Payload) + hb.Items*entrySize)}
 	b.Tenant = cmp.Or(hb.Tenant, tenant.Default)
+	if err := buf.deps.Spans.Reserve(ctx); err != nil {
+		return fmt.Errorf("push batch %d of %s: %w", hb.Position, hb.Sender, err)
+	}
 	if err := buf.memory.acquire(ctx, b.Bytes); err != nil {
 		return fmt.Errorf("push batch %d of %s: %w", hb.Position, hb.Sender, err)
 	}
@@ -51,24 +56,25 @@ func (buf *Buffer) Push(ctx context.Context, hb handoff.Batch) error {
 		if !hb.ReceiveTime.IsZero() {
 			b.Received = hb.ReceiveTime.UnixNano()
 		}
-		buf.insert(b, parser, replay)
+		buf.insert(hb.Sender, b, parser, replay)
 		buf.deps.Ledger.End(b)
 	}
 	return nil
 }
 
-// insert adds the groups of b to their traces, skipping committed ones, and records span metrics.
-func (buf *Buffer) insert(b *checkpoint.Batch, parser *batchParser, replay *checkpoint.Replay) {
-	now := buf.deps.Now()
-	parser.fresh = parser.fresh[:0]
+// insert records the span metrics of b and adds its groups to their traces, skipping committed ones.
+// Span metrics have their own checkpoint, so they receive all groups.
+func (buf *Buffer) insert(sender string, b *checkpoint.Batch, parser *batchParser, replay *checkpoint.Replay) {
+	now := buf.deps.Now().UnixNano()
+	b.MetricsRound = buf.deps.Spans.Record(sender, b.Position, &spancount.Request{
+		Tenant: b.Tenant, Received: time.Unix(0, cmp.Or(b.Received, now)),
+		View: &parser.view, Resources: b.Resources, Spans: parser.spansByTrace(),
+	})
 	for _, g := range parser.groups {
-		if replay.Has(parser.traceID(g)) {
-			continue
+		if !replay.Has(parser.traceID(g)) {
+			buf.shardOf(&parser.view.Spans[g.first].Trace).insert(b, parser, g, now, &buf.limits)
 		}
-		t := &parser.view.Spans[g.first].Trace
-		parser.fresh = buf.shardOf(t).insert(b, parser, g, now.UnixNano(), &buf.limits, parser.fresh)
 	}
-	buf.deps.Spans.RecordSpans(&parser.view, &b.Source, parser.fresh, now)
 }
 
 // batchParser groups the spans of a request by trace. Parsers are pooled.
@@ -81,7 +87,7 @@ type batchParser struct {
 	keys     []otlp.KeyFilter
 	keyIndex []int32    // per span: index into keys
 	keyCache [128]int32 // by hash: index + 1 into keys
-	fresh    []int32
+	order    []int32    // reused by spansByTrace
 	resolved []*entity.Resolved
 
 	resources []*entity.Resolved // shared with the previous batch; must not be modified
@@ -124,6 +130,17 @@ func (parser *batchParser) parse(payload []byte) error {
 		}
 	}
 	return nil
+}
+
+// spansByTrace returns the indexes of the valid spans, group by group.
+func (parser *batchParser) spansByTrace() []int32 {
+	parser.order = parser.order[:0]
+	for _, g := range parser.groups {
+		for i := g.first; i >= 0; i = parser.next[i] {
+			parser.order = append(parser.order, i)
+		}
+	}
+	return parser.order
 }
 
 // internKeys returns the index of an attribute key filter. Most spans of a batch share a few.

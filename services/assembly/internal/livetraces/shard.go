@@ -22,9 +22,8 @@ type shard struct {
 	failed []model.TraceKey
 }
 
-// insert adds a group to its trace. It appends to fresh the spans that metrics should count: new
-// spans and finished copies of unfinished ones.
-func (s *shard) insert(b *checkpoint.Batch, parser *batchParser, g spanGroup, now int64, limits *Limits, fresh []int32) []int32 {
+// insert adds a group to its trace.
+func (s *shard) insert(b *checkpoint.Batch, parser *batchParser, g spanGroup, now int64, limits *Limits) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	key := &parser.view.Spans[g.first].Trace
@@ -38,7 +37,7 @@ func (s *shard) insert(b *checkpoint.Batch, parser *batchParser, g spanGroup, no
 		s.open[b.Tenant]++
 	}
 	before := *s.slots.progress(at)
-	fresh = s.slots.add(at, b, parser, g, fresh)
+	s.slots.add(at, b, parser, g)
 	p := s.slots.progress(at)
 	if p.Failed && !before.Failed && len(s.failed) < maxEarlyTraces {
 		s.failed = append(s.failed, model.TraceKey{Tenant: b.Tenant, ID: *key})
@@ -52,7 +51,6 @@ func (s *shard) insert(b *checkpoint.Batch, parser *batchParser, g spanGroup, no
 	if due := limits.due(p, pressureNone); !known || due < now || p.rooted && !before.rooted || p.maxWait != before.maxWait {
 		s.schedule(at, due)
 	}
-	return fresh
 }
 
 // schedule sets the timer of a slot and invalidates its previous one.

@@ -159,18 +159,18 @@ func (s *slotTable) progress(i uint32) *progress {
 	return &s.at(i).progress
 }
 
-// add inserts a group into slot i. See shard.insert for fresh.
-func (s *slotTable) add(i uint32, b *checkpoint.Batch, parser *batchParser, g spanGroup, fresh []int32) []int32 {
+// add inserts a group into slot i.
+func (s *slotTable) add(i uint32, b *checkpoint.Batch, parser *batchParser, g spanGroup) {
 	l, at := s.at(i), g.first
 	small := l.large == 0 && l.parts < slotParts && l.spans+g.spans <= maxLinearScan
 	if small {
 		l.batch[l.parts], l.counts[l.parts] = s.batches.acquire(b), uint16(g.spans)
 		l.parts++
-		for ; at >= 0 && s.addRef(l, parser, at); at = parser.next[at] {
-			fresh = append(fresh, at)
+		for at >= 0 && s.addRef(l, parser, at) {
+			at = parser.next[at]
 		}
 		if at < 0 {
-			return fresh
+			return
 		}
 	}
 	t := s.promote(l)
@@ -179,11 +179,8 @@ func (s *slotTable) add(i uint32, b *checkpoint.Batch, parser *batchParser, g sp
 		t.Parts = append(t.Parts, checkpoint.Part{Batch: b, Spans: uint64(g.spans)})
 	}
 	for ; at >= 0; at = parser.next[at] {
-		if t.add(model.NewEntry(&parser.view.Spans[at], int32(len(t.Parts)-1))) {
-			fresh = append(fresh, at)
-		}
+		t.add(model.NewEntry(&parser.view.Spans[at], int32(len(t.Parts)-1)))
 	}
-	return fresh
 }
 
 // addRef stores a span of the latest part. It returns false if the span does not fit a spanRef or

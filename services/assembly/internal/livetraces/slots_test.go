@@ -69,13 +69,10 @@ func TestSlotsMatchTraceObjects(t *testing.T) {
 			b := &checkpoint.Batch{Source: in.source("", &services)}
 			want := existing[at]
 			want.Parts = append(want.Parts, checkpoint.Part{Batch: b, Spans: uint64(in.groups[0].spans)})
-			var fresh []int32
 			for i := in.groups[0].first; i >= 0; i = in.next[i] {
-				if want.add(model.NewEntry(&in.view.Spans[i], int32(len(want.Parts)-1))) {
-					fresh = append(fresh, i)
-				}
+				want.add(model.NewEntry(&in.view.Spans[i], int32(len(want.Parts)-1)))
 			}
-			require.Equal(t, fresh, s.add(at, b, in, in.groups[0], nil))
+			s.add(at, b, in, in.groups[0])
 			for i, w := range existing {
 				check(s.peek(i, new(Trace)), w)
 			}
@@ -96,7 +93,7 @@ func TestTraceDetectsDuplicates(t *testing.T) {
 		for range rapid.IntRange(0, 300).Draw(t, "n") {
 			e := model.Entry{ID: id.Span{1, rapid.Byte().Draw(t, "id")}, Kind: rapid.Uint8Range(0, 5).Draw(t, "kind"), Resource: rapid.Int32Range(0, 2).Draw(t, "resource")}
 			key := [10]byte(append(e.ID[:], e.Kind, byte(e.Resource)))
-			require.Equal(t, !seen[key], tr.add(e))
+			tr.add(e)
 			seen[key] = true
 		}
 		require.Len(t, tr.Entries, len(seen))

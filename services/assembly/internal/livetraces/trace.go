@@ -59,9 +59,8 @@ func (t *Trace) reset() {
 // maxLinearScan is the number of entries above which a hash table is used.
 const maxLinearScan = 16
 
-// add inserts a span of the latest part. It reports whether the span is new or the first finished
-// copy.
-func (t *Trace) add(e model.Entry) bool {
+// add inserts a span of the latest part.
+func (t *Trace) add(e model.Entry) {
 	t.rooted = t.rooted || e.Parent.IsZero()
 	t.Failed = t.Failed || e.Failed()
 	t.Linked = t.Linked || e.Links > 0
@@ -73,17 +72,15 @@ func (t *Trace) add(e model.Entry) bool {
 		if len(t.Entries) > maxLinearScan {
 			t.indexLast()
 		}
-		return true
+		return
 	}
 	t.Duplicates++
 	t.Conflicting += uint64(model.BoolToInt(t.contradicts(&e, existing)))
 	if !t.supersedes(&e, existing) {
-		return false
+		return
 	}
-	ended := existing.End == 0 && e.End != 0
 	t.Bytes += int64(e.Raw.Len) - int64(existing.Raw.Len)
 	*existing = e
-	return ended
 }
 
 // Completeness classifies an inspected trace by its missing spans.

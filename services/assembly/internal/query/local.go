@@ -15,7 +15,6 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/control"
 	"github.com/triflow/triflow/services/assembly/internal/livetraces"
 	"github.com/triflow/triflow/services/assembly/internal/model"
-	"github.com/triflow/triflow/services/assembly/internal/spanmetrics"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
@@ -26,7 +25,6 @@ const MaxFaults = 1000
 type Local struct {
 	Live          *livetraces.Buffer
 	Store         tracestore.Store
-	SpanMetrics   *spanmetrics.Recorder
 	FaultRegistry *tenant.Map[*control.FaultRegistry]
 	Clocks        *tenant.Map[*skew.Estimator]
 	Ledger        func(tenant string) *assemblyv1.GetLedgerResponse

@@ -64,6 +64,12 @@ func addLedger(to, l *assemblyv1.GetLedgerResponse) {
 	to.TracesOpen += l.GetTracesOpen()
 	to.ConflictingCopies += l.GetConflictingCopies()
 	to.Forwarded += l.GetForwarded()
+	for reason, spans := range l.GetUncounted() {
+		if to.Uncounted == nil {
+			to.Uncounted = make(map[string]uint64)
+		}
+		to.Uncounted[reason] += spans
+	}
 	dropped := make(map[string]uint64)
 	for _, d := range slices.Concat(to.GetDropped(), l.GetDropped()) {
 		dropped[d.GetReason()] += d.GetSpans()

@@ -1,101 +1,213 @@
 package spanmetrics
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/pkg/trace/tree"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/triflow/triflow/pkg/ctxtime"
+	"github.com/triflow/triflow/pkg/delivery/increments"
+	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/eventtime/progress"
+	"github.com/triflow/triflow/services/assembly/internal/journal"
 	"github.com/triflow/triflow/services/assembly/internal/model"
-	"github.com/triflow/triflow/services/assembly/internal/red"
+	"github.com/triflow/triflow/services/assembly/internal/spancount"
 )
 
-// Recorder aggregates span metrics in memory. It is safe for concurrent use, except that only one
-// goroutine may call RecordTrace.
+// ReasonOutboxFull counts spans that arrived while the anomaly service was unavailable and the outbox
+// was full.
+const ReasonOutboxFull = "outbox_full"
+
+const (
+	// maxRoundCost is the cost of pending batches at which Reserve starts a round.
+	maxRoundCost = 1 << 15
+	// maxExemplarTraces bounds the traces per round that provide exemplars. It is doubled for errors.
+	maxExemplarTraces = 128
+	// outboxPollInterval is how often Reserve checks a full outbox.
+	outboxPollInterval = 50 * time.Millisecond
+)
+
+// Config holds the settings and dependencies of a Recorder.
+type Config struct {
+	Limits                          spancount.Limits
+	MaxJournalBytes, MaxOutboxBytes int64
+
+	FS      vfs.FS
+	Dir     string
+	Series  increments.Client
+	Anomaly AnomalyClient
+	Now     func() time.Time
+	Log     *slog.Logger
+}
+
+// Recorder counts spans and publishes their metrics. It is safe for concurrent use, except that only
+// one goroutine may call Publish.
 type Recorder struct {
-	step    time.Duration
-	started time.Time
+	cfg       Config
+	store     *store
+	publisher publisher
+	// recovered holds the position of each sender at startup. The ledger rejects later repetitions.
+	recovered map[string]uint64
+	batches   sync.Pool     // of *spancount.Batch
+	committed atomic.Uint64 // number of the last committed round
 
-	mu         sync.Mutex // guards the fields below
-	stats      *red.Aggregator
-	calls      callCounter
-	nodes      []*red.Node // reused by RecordSpans
-	outOfRange uint64
+	mu        sync.Mutex // guards the fields below
+	extractor *spancount.Extractor
+	next      *round
+	stats     Stats
+	uncounted spancount.Uncounted
+
+	roundMu    sync.Mutex // serializes rounds and guards the fields below; acquired before mu
+	journal    *journal.Journal
+	counter    *spancount.Counter
+	checkpoint checkpoint
+	unfinished *round // counted but not committed
+	closed     bool
 }
 
-// NewRecorder returns a recorder whose counts start at now.
-func NewRecorder(limits red.Limits, now time.Time) *Recorder {
-	stats := red.New(limits)
-	stats.MarkCollected(now)
-	return &Recorder{
-		step: limits.Step, started: now, stats: stats,
-		calls: callCounter{stats: stats, services: make(map[string]string)},
-	}
+// Stats describes how close a Recorder is to its limits.
+type Stats struct {
+	// Overflow is the number of spans and calls with a label beyond a limit, since startup.
+	Overflow    int64
+	OutboxBytes int64
+	// JournalStart is the arrival time since which traces are known.
+	JournalStart time.Time
 }
 
-// RecordSpans counts the spans of request at the given indexes. services is indexed by resource.
-func (rec *Recorder) RecordSpans(request *otlp.Traces, source *model.Source, indexes []int32, now time.Time) {
-	rec.mu.Lock()
-	defer rec.mu.Unlock()
-	rec.nodes = rec.nodes[:0]
-	for _, r := range source.Resources {
-		rec.nodes = append(rec.nodes, rec.stats.Node(r.Service.Name, red.Service))
+// Open restores the state in cfg.Dir. It starts no goroutines of its own.
+func Open(cfg Config) (*Recorder, error) {
+	s, err := openStore(cfg.FS, cfg.Dir)
+	if err != nil {
+		return nil, err
 	}
-	for _, i := range indexes {
-		sp := &request.Spans[i]
-		node := rec.nodes[sp.Resource]
-		if !red.InRange(sp.End, now) {
-			rec.outOfRange++
-			continue
+	cp, facts, err := s.load()
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("load span metrics: %w", err), s.db.Close())
+	}
+	j, err := journal.Open(journal.Options{
+		FS: cfg.FS, Dir: cfg.Dir, Retention: eventtime.MaxLateness, MaxBytes: cfg.MaxJournalBytes,
+		OnCorruption: func(err error) { cfg.Log.Error("span metrics journal is corrupt", "error", err) },
+	}, cp.Journal, cfg.Now())
+	if err != nil {
+		return nil, errors.Join(err, s.db.Close())
+	}
+	rec := &Recorder{
+		cfg: cfg, store: s, journal: j, checkpoint: cp, recovered: maps.Clone(cp.Positions), next: &round{number: 1},
+		extractor: spancount.NewExtractor(cfg.Limits, cp.Salt), counter: spancount.NewCounter(cfg.Limits, cp.Salt, j, facts),
+		publisher: publisher{sender: increments.Sender{Source: cp.Source, Outbox: s, Client: cfg.Series}, untracked: cp.Sequence},
+		batches:   sync.Pool{New: func() any { return new(spancount.Batch) }},
+		stats:     Stats{JournalStart: j.Oldest()}, uncounted: spancount.Uncounted{},
+	}
+	rec.uncounted.Merge(cp.Uncounted)
+	// Save a new source before it is reported.
+	if err := s.commit(&cp, &spancount.Changes{}); err != nil {
+		return nil, errors.Join(err, rec.Close())
+	}
+	return rec, nil
+}
+
+// Close closes the files. Batches that are not committed must be delivered again. Publish must not be
+// called afterwards. Close is idempotent.
+func (rec *Recorder) Close() error {
+	rec.roundMu.Lock()
+	defer rec.roundMu.Unlock()
+	if rec.closed {
+		return nil
+	}
+	rec.closed = true
+	return errors.Join(rec.journal.Close(), rec.store.db.Close())
+}
+
+// Reserve makes room for one call of Record. It counts the pending spans if there are many, and waits
+// while the outbox is full but draining.
+func (rec *Recorder) Reserve(ctx context.Context) error {
+	for rec.outboxFull() && !rec.publisher.failing.Load() {
+		if err := ctxtime.Sleep(ctx, outboxPollInterval); err != nil {
+			return err
 		}
-		node.Touch(sp.End)
-		if r := newRequest(sp.Start, sp.End, sp.Kind, sp.Status); tree.Kind(sp.Kind).Receives() {
-			rec.stats.RecordRequest(node, request.BytesOf(sp.Name), r)
-		} else {
-			rec.stats.RecordSpan(node, request.BytesOf(sp.Name), r)
+	}
+	rec.mu.Lock()
+	number, full := rec.next.number, rec.next.cost >= maxRoundCost
+	rec.mu.Unlock()
+	if !full {
+		return nil
+	}
+	return rec.Sync(number)
+}
+
+func (rec *Recorder) outboxFull() bool { return rec.store.outboxBytes.Load() >= rec.cfg.MaxOutboxBytes }
+
+// Record adds a batch to the next round and returns the number of that round, or 0 if the batch was
+// counted before a restart. The positions of a sender must increase. It does not retain r.
+func (rec *Recorder) Record(sender string, position uint64, r *spancount.Request) uint64 {
+	times := eventTimes(r)
+	rec.publisher.tracker.Accept(times)
+	if position <= rec.recovered[sender] {
+		rec.publisher.tracker.Release(times)
+		return 0
+	}
+	b := rec.batches.Get().(*spancount.Batch)
+	rec.mu.Lock()
+	defer rec.mu.Unlock()
+	rec.extractor.Extract(b, r)
+	next := rec.next
+	next.batches, next.times = append(next.batches, b), append(next.times, times)
+	next.origins = append(next.origins, origin{r.Tenant, sender, position})
+	next.cost += b.Cost
+	return next.number
+}
+
+func eventTimes(r *spancount.Request) *progress.Batch {
+	times := progress.NewBatch(r.Tenant, r.Received)
+	senders := make([]*progress.Sender, len(r.Resources))
+	for i, res := range r.Resources {
+		senders[i] = times.Sender(res.ServiceID, res.Instance)
+	}
+	for _, i := range r.Spans {
+		senders[r.View.Spans[i].Resource].Observe(r.View.Spans[i].End)
+	}
+	return times
+}
+
+// OfferExemplars offers the spans of a kept trace as exemplars.
+func (rec *Recorder) OfferExemplars(t model.TraceKey, failed bool) {
+	rec.mu.Lock()
+	defer rec.mu.Unlock()
+	if n := len(rec.next.kept); n < maxExemplarTraces || failed && n < 2*maxExemplarTraces {
+		rec.next.kept = append(rec.next.kept, t)
+	}
+}
+
+// ServiceAt returns the ID of the service that responds to a client service at an endpoint, or "".
+func (rec *Recorder) ServiceAt(tenant, client, endpoint string) string {
+	return rec.counter.ServiceAt(tenant, client, endpoint)
+}
+
+// Uncounted returns the numbers of a tenant's spans that span metrics exclude, by reason.
+func (rec *Recorder) Uncounted(tenant string) map[string]uint64 {
+	rec.mu.Lock()
+	defer rec.mu.Unlock()
+	reasons := make(map[string]uint64)
+	for reason, n := range rec.uncounted[tenant] {
+		if n > 0 {
+			reasons[reason] = uint64(n)
 		}
 	}
+	return reasons
 }
 
-// RecordTrace counts the calls and self time of a closed trace. It returns the calls without a
-// server span, which are valid until the next RecordTrace.
-func (rec *Recorder) RecordTrace(tv *model.TraceView, now time.Time) []UnmatchedCall {
+// Stats returns the current statistics.
+func (rec *Recorder) Stats() Stats {
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
-	rec.calls.count(tv, now)
-	return rec.calls.unmatched
-}
-
-// Discarded returns the number of items beyond a cardinality limit and of spans outside the
-// accepted time range.
-func (rec *Recorder) Discarded() (overflow, outOfRange uint64) {
-	rec.mu.Lock()
-	defer rec.mu.Unlock()
-	return rec.stats.Overflow(), rec.outOfRange
-}
-
-// Stats returns the RED statistics over a window, including the operations of service.
-func (rec *Recorder) Stats(window red.Window, service string) red.Snapshot {
-	rec.mu.Lock()
-	defer rec.mu.Unlock()
-	return rec.stats.Snapshot(window, service)
-}
-
-// Step returns the statistics of a step and reports whether the recorder ran for all of it.
-func (rec *Recorder) Step(end time.Time) (step red.Step, complete bool) {
-	rec.mu.Lock()
-	defer rec.mu.Unlock()
-	return rec.stats.Step(end), !end.Add(-rec.step).Before(rec.started)
-}
-
-// newRequest converts span fields to a RED observation.
-func newRequest(start, end uint64, kind, status uint8) red.Request {
-	r := red.Request{
-		End: end, Error: status == otlp.StatusError, Asynchronous: kind == otlp.KindConsumer || kind == otlp.KindProducer,
-		Kind: kind, Status: status,
-	}
-	if start != 0 && start < end {
-		r.Duration = end - start
-	}
-	return r
+	stats := rec.stats
+	stats.OutboxBytes = rec.store.outboxBytes.Load()
+	return stats
 }

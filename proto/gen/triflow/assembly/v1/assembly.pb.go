@@ -4804,7 +4804,12 @@ type GetLedgerResponse struct {
 	// Duplicates of finished spans whose content differed. The most complete copy is kept.
 	ConflictingCopies uint64 `protobuf:"varint,9,opt,name=conflicting_copies,json=conflictingCopies,proto3" json:"conflicting_copies,omitempty"`
 	// Kept spans written to the forwarding WAL over its lifetime.
-	Forwarded     uint64 `protobuf:"varint,10,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
+	Forwarded uint64 `protobuf:"varint,10,opt,name=forwarded,proto3" json:"forwarded,omitempty"`
+	// Spans that span metrics exclude, by reason. They are sampled and stored like any other.
+	//   - missing_end_time
+	//   - future_timestamp: the span ends more than 10 minutes after its receive time
+	//   - outbox_full: the anomaly service was unavailable for too long
+	Uncounted     map[string]uint64 `protobuf:"bytes,15,rep,name=uncounted,proto3" json:"uncounted,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4907,6 +4912,13 @@ func (x *GetLedgerResponse) GetForwarded() uint64 {
 		return x.Forwarded
 	}
 	return 0
+}
+
+func (x *GetLedgerResponse) GetUncounted() map[string]uint64 {
+	if x != nil {
+		return x.Uncounted
+	}
+	return nil
 }
 
 // DroppedCount is the number of spans dropped for one reason.
@@ -5316,7 +5328,7 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"incomplete\x18\x03 \x01(\x04R\n" +
 	"incomplete\x12\"\n" +
 	"\finconsistent\x18\x04 \x01(\x04R\finconsistent\"\x12\n" +
-	"\x10GetLedgerRequest\"\xf0\x02\n" +
+	"\x10GetLedgerRequest\"\x83\x04\n" +
 	"\x11GetLedgerResponse\x12\x1a\n" +
 	"\breceived\x18\x01 \x01(\x04R\breceived\x12\x12\n" +
 	"\x04kept\x18\x02 \x01(\x04R\x04kept\x12;\n" +
@@ -5332,7 +5344,11 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"tracesOpen\x12-\n" +
 	"\x12conflicting_copies\x18\t \x01(\x04R\x11conflictingCopies\x12\x1c\n" +
 	"\tforwarded\x18\n" +
-	" \x01(\x04R\tforwarded\"<\n" +
+	" \x01(\x04R\tforwarded\x12S\n" +
+	"\tuncounted\x18\x0f \x03(\v25.triflow.assembly.v1.GetLedgerResponse.UncountedEntryR\tuncounted\x1a<\n" +
+	"\x0eUncountedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"<\n" +
 	"\fDroppedCount\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x14\n" +
 	"\x05spans\x18\x02 \x01(\x04R\x05spans*\x81\x01\n" +
@@ -5453,7 +5469,7 @@ func file_triflow_assembly_v1_assembly_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_assembly_v1_assembly_proto_enumTypes = make([]protoimpl.EnumInfo, 14)
-var file_triflow_assembly_v1_assembly_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
+var file_triflow_assembly_v1_assembly_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
 var file_triflow_assembly_v1_assembly_proto_goTypes = []any{
 	(NodeKind)(0),                     // 0: triflow.assembly.v1.NodeKind
 	(TraceState)(0),                   // 1: triflow.assembly.v1.TraceState
@@ -5518,97 +5534,98 @@ var file_triflow_assembly_v1_assembly_proto_goTypes = []any{
 	(*GetLedgerRequest)(nil),          // 60: triflow.assembly.v1.GetLedgerRequest
 	(*GetLedgerResponse)(nil),         // 61: triflow.assembly.v1.GetLedgerResponse
 	(*DroppedCount)(nil),              // 62: triflow.assembly.v1.DroppedCount
-	(*durationpb.Duration)(nil),       // 63: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),     // 64: google.protobuf.Timestamp
-	(*ClockOffset)(nil),               // 65: triflow.assembly.v1.ClockOffset
-	(*v1.ResourceSpans)(nil),          // 66: opentelemetry.proto.trace.v1.ResourceSpans
-	(*ListEntitiesRequest)(nil),       // 67: triflow.assembly.v1.ListEntitiesRequest
-	(*CompareTwoTracesRequest)(nil),   // 68: triflow.assembly.v1.CompareTwoTracesRequest
-	(*ListClockOffsetsRequest)(nil),   // 69: triflow.assembly.v1.ListClockOffsetsRequest
-	(*ListEntitiesResponse)(nil),      // 70: triflow.assembly.v1.ListEntitiesResponse
-	(*CompareTracesResponse)(nil),     // 71: triflow.assembly.v1.CompareTracesResponse
-	(*CompareTwoTracesResponse)(nil),  // 72: triflow.assembly.v1.CompareTwoTracesResponse
-	(*GetBottlenecksResponse)(nil),    // 73: triflow.assembly.v1.GetBottlenecksResponse
-	(*ListClockOffsetsResponse)(nil),  // 74: triflow.assembly.v1.ListClockOffsetsResponse
+	nil,                               // 63: triflow.assembly.v1.GetLedgerResponse.UncountedEntry
+	(*durationpb.Duration)(nil),       // 64: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),     // 65: google.protobuf.Timestamp
+	(*ClockOffset)(nil),               // 66: triflow.assembly.v1.ClockOffset
+	(*v1.ResourceSpans)(nil),          // 67: opentelemetry.proto.trace.v1.ResourceSpans
+	(*ListEntitiesRequest)(nil),       // 68: triflow.assembly.v1.ListEntitiesRequest
+	(*CompareTwoTracesRequest)(nil),   // 69: triflow.assembly.v1.CompareTwoTracesRequest
+	(*ListClockOffsetsRequest)(nil),   // 70: triflow.assembly.v1.ListClockOffsetsRequest
+	(*ListEntitiesResponse)(nil),      // 71: triflow.assembly.v1.ListEntitiesResponse
+	(*CompareTracesResponse)(nil),     // 72: triflow.assembly.v1.CompareTracesResponse
+	(*CompareTwoTracesResponse)(nil),  // 73: triflow.assembly.v1.CompareTwoTracesResponse
+	(*GetBottlenecksResponse)(nil),    // 74: triflow.assembly.v1.GetBottlenecksResponse
+	(*ListClockOffsetsResponse)(nil),  // 75: triflow.assembly.v1.ListClockOffsetsResponse
 }
 var file_triflow_assembly_v1_assembly_proto_depIdxs = []int32{
-	63,  // 0: triflow.assembly.v1.Red.p50:type_name -> google.protobuf.Duration
-	63,  // 1: triflow.assembly.v1.Red.p90:type_name -> google.protobuf.Duration
-	63,  // 2: triflow.assembly.v1.Red.p99:type_name -> google.protobuf.Duration
-	63,  // 3: triflow.assembly.v1.DurationStats.mean:type_name -> google.protobuf.Duration
-	63,  // 4: triflow.assembly.v1.DurationStats.p50:type_name -> google.protobuf.Duration
-	63,  // 5: triflow.assembly.v1.DurationStats.p90:type_name -> google.protobuf.Duration
-	63,  // 6: triflow.assembly.v1.DurationStats.p99:type_name -> google.protobuf.Duration
+	64,  // 0: triflow.assembly.v1.Red.p50:type_name -> google.protobuf.Duration
+	64,  // 1: triflow.assembly.v1.Red.p90:type_name -> google.protobuf.Duration
+	64,  // 2: triflow.assembly.v1.Red.p99:type_name -> google.protobuf.Duration
+	64,  // 3: triflow.assembly.v1.DurationStats.mean:type_name -> google.protobuf.Duration
+	64,  // 4: triflow.assembly.v1.DurationStats.p50:type_name -> google.protobuf.Duration
+	64,  // 5: triflow.assembly.v1.DurationStats.p90:type_name -> google.protobuf.Duration
+	64,  // 6: triflow.assembly.v1.DurationStats.p99:type_name -> google.protobuf.Duration
 	0,   // 7: triflow.assembly.v1.Service.kind:type_name -> triflow.assembly.v1.NodeKind
 	14,  // 8: triflow.assembly.v1.Service.red:type_name -> triflow.assembly.v1.Red
-	64,  // 9: triflow.assembly.v1.Service.last_seen_time:type_name -> google.protobuf.Timestamp
+	65,  // 9: triflow.assembly.v1.Service.last_seen_time:type_name -> google.protobuf.Timestamp
 	14,  // 10: triflow.assembly.v1.ServiceInstance.red:type_name -> triflow.assembly.v1.Red
-	64,  // 11: triflow.assembly.v1.ServiceInstance.last_seen_time:type_name -> google.protobuf.Timestamp
+	65,  // 11: triflow.assembly.v1.ServiceInstance.last_seen_time:type_name -> google.protobuf.Timestamp
 	14,  // 12: triflow.assembly.v1.ServiceVersion.red:type_name -> triflow.assembly.v1.Red
-	64,  // 13: triflow.assembly.v1.ServiceVersion.last_seen_time:type_name -> google.protobuf.Timestamp
+	65,  // 13: triflow.assembly.v1.ServiceVersion.last_seen_time:type_name -> google.protobuf.Timestamp
 	14,  // 14: triflow.assembly.v1.Operation.red:type_name -> triflow.assembly.v1.Red
 	14,  // 15: triflow.assembly.v1.Edge.red:type_name -> triflow.assembly.v1.Red
 	15,  // 16: triflow.assembly.v1.Edge.transit:type_name -> triflow.assembly.v1.DurationStats
 	15,  // 17: triflow.assembly.v1.Edge.connection_wait:type_name -> triflow.assembly.v1.DurationStats
-	63,  // 18: triflow.assembly.v1.ListServicesRequest.window:type_name -> google.protobuf.Duration
-	64,  // 19: triflow.assembly.v1.ListServicesRequest.start_time:type_name -> google.protobuf.Timestamp
-	64,  // 20: triflow.assembly.v1.ListServicesRequest.end_time:type_name -> google.protobuf.Timestamp
+	64,  // 18: triflow.assembly.v1.ListServicesRequest.window:type_name -> google.protobuf.Duration
+	65,  // 19: triflow.assembly.v1.ListServicesRequest.start_time:type_name -> google.protobuf.Timestamp
+	65,  // 20: triflow.assembly.v1.ListServicesRequest.end_time:type_name -> google.protobuf.Timestamp
 	16,  // 21: triflow.assembly.v1.ListServicesResponse.services:type_name -> triflow.assembly.v1.Service
-	63,  // 22: triflow.assembly.v1.GetServiceRequest.window:type_name -> google.protobuf.Duration
-	64,  // 23: triflow.assembly.v1.GetServiceRequest.start_time:type_name -> google.protobuf.Timestamp
-	64,  // 24: triflow.assembly.v1.GetServiceRequest.end_time:type_name -> google.protobuf.Timestamp
+	64,  // 22: triflow.assembly.v1.GetServiceRequest.window:type_name -> google.protobuf.Duration
+	65,  // 23: triflow.assembly.v1.GetServiceRequest.start_time:type_name -> google.protobuf.Timestamp
+	65,  // 24: triflow.assembly.v1.GetServiceRequest.end_time:type_name -> google.protobuf.Timestamp
 	16,  // 25: triflow.assembly.v1.GetServiceResponse.service:type_name -> triflow.assembly.v1.Service
 	19,  // 26: triflow.assembly.v1.GetServiceResponse.operations:type_name -> triflow.assembly.v1.Operation
 	20,  // 27: triflow.assembly.v1.GetServiceResponse.callers:type_name -> triflow.assembly.v1.Edge
 	20,  // 28: triflow.assembly.v1.GetServiceResponse.callees:type_name -> triflow.assembly.v1.Edge
 	17,  // 29: triflow.assembly.v1.GetServiceResponse.instances:type_name -> triflow.assembly.v1.ServiceInstance
 	18,  // 30: triflow.assembly.v1.GetServiceResponse.versions:type_name -> triflow.assembly.v1.ServiceVersion
-	63,  // 31: triflow.assembly.v1.GetGraphRequest.window:type_name -> google.protobuf.Duration
-	64,  // 32: triflow.assembly.v1.GetGraphRequest.start_time:type_name -> google.protobuf.Timestamp
-	64,  // 33: triflow.assembly.v1.GetGraphRequest.end_time:type_name -> google.protobuf.Timestamp
+	64,  // 31: triflow.assembly.v1.GetGraphRequest.window:type_name -> google.protobuf.Duration
+	65,  // 32: triflow.assembly.v1.GetGraphRequest.start_time:type_name -> google.protobuf.Timestamp
+	65,  // 33: triflow.assembly.v1.GetGraphRequest.end_time:type_name -> google.protobuf.Timestamp
 	16,  // 34: triflow.assembly.v1.GetGraphResponse.services:type_name -> triflow.assembly.v1.Service
 	20,  // 35: triflow.assembly.v1.GetGraphResponse.edges:type_name -> triflow.assembly.v1.Edge
-	64,  // 36: triflow.assembly.v1.TraceSummary.start_time:type_name -> google.protobuf.Timestamp
-	63,  // 37: triflow.assembly.v1.TraceSummary.duration:type_name -> google.protobuf.Duration
+	65,  // 36: triflow.assembly.v1.TraceSummary.start_time:type_name -> google.protobuf.Timestamp
+	64,  // 37: triflow.assembly.v1.TraceSummary.duration:type_name -> google.protobuf.Duration
 	1,   // 38: triflow.assembly.v1.TraceSummary.state:type_name -> triflow.assembly.v1.TraceState
 	2,   // 39: triflow.assembly.v1.TraceSummary.phase:type_name -> triflow.assembly.v1.TracePhase
-	64,  // 40: triflow.assembly.v1.TraceSummary.settle_time:type_name -> google.protobuf.Timestamp
-	65,  // 41: triflow.assembly.v1.TraceSummary.clocks:type_name -> triflow.assembly.v1.ClockOffset
-	63,  // 42: triflow.assembly.v1.SearchTracesRequest.min_duration:type_name -> google.protobuf.Duration
-	63,  // 43: triflow.assembly.v1.SearchTracesRequest.max_duration:type_name -> google.protobuf.Duration
+	65,  // 40: triflow.assembly.v1.TraceSummary.settle_time:type_name -> google.protobuf.Timestamp
+	66,  // 41: triflow.assembly.v1.TraceSummary.clocks:type_name -> triflow.assembly.v1.ClockOffset
+	64,  // 42: triflow.assembly.v1.SearchTracesRequest.min_duration:type_name -> google.protobuf.Duration
+	64,  // 43: triflow.assembly.v1.SearchTracesRequest.max_duration:type_name -> google.protobuf.Duration
 	3,   // 44: triflow.assembly.v1.SearchTracesRequest.status:type_name -> triflow.assembly.v1.StatusFilter
-	64,  // 45: triflow.assembly.v1.SearchTracesRequest.start_time:type_name -> google.protobuf.Timestamp
-	64,  // 46: triflow.assembly.v1.SearchTracesRequest.end_time:type_name -> google.protobuf.Timestamp
+	65,  // 45: triflow.assembly.v1.SearchTracesRequest.start_time:type_name -> google.protobuf.Timestamp
+	65,  // 46: triflow.assembly.v1.SearchTracesRequest.end_time:type_name -> google.protobuf.Timestamp
 	27,  // 47: triflow.assembly.v1.SearchTracesResponse.traces:type_name -> triflow.assembly.v1.TraceSummary
 	4,   // 48: triflow.assembly.v1.Finding.kind:type_name -> triflow.assembly.v1.FindingKind
 	5,   // 49: triflow.assembly.v1.SpanNote.place:type_name -> triflow.assembly.v1.SpanPlace
-	64,  // 50: triflow.assembly.v1.SpanNote.event_time:type_name -> google.protobuf.Timestamp
-	64,  // 51: triflow.assembly.v1.SpanNote.receive_time:type_name -> google.protobuf.Timestamp
-	63,  // 52: triflow.assembly.v1.SpanNote.duration:type_name -> google.protobuf.Duration
-	64,  // 53: triflow.assembly.v1.SpanNote.corrected_start_time:type_name -> google.protobuf.Timestamp
-	63,  // 54: triflow.assembly.v1.SpanNote.clock_uncertainty:type_name -> google.protobuf.Duration
+	65,  // 50: triflow.assembly.v1.SpanNote.event_time:type_name -> google.protobuf.Timestamp
+	65,  // 51: triflow.assembly.v1.SpanNote.receive_time:type_name -> google.protobuf.Timestamp
+	64,  // 52: triflow.assembly.v1.SpanNote.duration:type_name -> google.protobuf.Duration
+	65,  // 53: triflow.assembly.v1.SpanNote.corrected_start_time:type_name -> google.protobuf.Timestamp
+	64,  // 54: triflow.assembly.v1.SpanNote.clock_uncertainty:type_name -> google.protobuf.Duration
 	6,   // 55: triflow.assembly.v1.ControlAnomaly.pattern:type_name -> triflow.assembly.v1.ControlPattern
 	27,  // 56: triflow.assembly.v1.GetTraceResponse.summary:type_name -> triflow.assembly.v1.TraceSummary
-	66,  // 57: triflow.assembly.v1.GetTraceResponse.resource_spans:type_name -> opentelemetry.proto.trace.v1.ResourceSpans
+	67,  // 57: triflow.assembly.v1.GetTraceResponse.resource_spans:type_name -> opentelemetry.proto.trace.v1.ResourceSpans
 	31,  // 58: triflow.assembly.v1.GetTraceResponse.findings:type_name -> triflow.assembly.v1.Finding
 	32,  // 59: triflow.assembly.v1.GetTraceResponse.span_notes:type_name -> triflow.assembly.v1.SpanNote
 	33,  // 60: triflow.assembly.v1.GetTraceResponse.cycles:type_name -> triflow.assembly.v1.Cycle
 	34,  // 61: triflow.assembly.v1.GetTraceResponse.anomalies:type_name -> triflow.assembly.v1.ControlAnomaly
-	64,  // 62: triflow.assembly.v1.Segment.start_time:type_name -> google.protobuf.Timestamp
-	63,  // 63: triflow.assembly.v1.Segment.duration:type_name -> google.protobuf.Duration
-	63,  // 64: triflow.assembly.v1.PathShare.duration:type_name -> google.protobuf.Duration
+	65,  // 62: triflow.assembly.v1.Segment.start_time:type_name -> google.protobuf.Timestamp
+	64,  // 63: triflow.assembly.v1.Segment.duration:type_name -> google.protobuf.Duration
+	64,  // 64: triflow.assembly.v1.PathShare.duration:type_name -> google.protobuf.Duration
 	37,  // 65: triflow.assembly.v1.GetCriticalPathResponse.segments:type_name -> triflow.assembly.v1.Segment
 	38,  // 66: triflow.assembly.v1.GetCriticalPathResponse.shares:type_name -> triflow.assembly.v1.PathShare
 	7,   // 67: triflow.assembly.v1.GetCriticalPathResponse.status:type_name -> triflow.assembly.v1.CriticalPathStatus
 	9,   // 68: triflow.assembly.v1.Section.shape:type_name -> triflow.assembly.v1.SectionShape
-	63,  // 69: triflow.assembly.v1.ServiceLoad.p50:type_name -> google.protobuf.Duration
-	63,  // 70: triflow.assembly.v1.ServiceLoad.p90:type_name -> google.protobuf.Duration
-	63,  // 71: triflow.assembly.v1.ServiceLoad.p99:type_name -> google.protobuf.Duration
-	63,  // 72: triflow.assembly.v1.ServiceLoad.max:type_name -> google.protobuf.Duration
-	63,  // 73: triflow.assembly.v1.OperationLoad.p50:type_name -> google.protobuf.Duration
-	63,  // 74: triflow.assembly.v1.OperationLoad.p90:type_name -> google.protobuf.Duration
-	63,  // 75: triflow.assembly.v1.OperationLoad.p99:type_name -> google.protobuf.Duration
-	63,  // 76: triflow.assembly.v1.OperationLoad.max:type_name -> google.protobuf.Duration
+	64,  // 69: triflow.assembly.v1.ServiceLoad.p50:type_name -> google.protobuf.Duration
+	64,  // 70: triflow.assembly.v1.ServiceLoad.p90:type_name -> google.protobuf.Duration
+	64,  // 71: triflow.assembly.v1.ServiceLoad.p99:type_name -> google.protobuf.Duration
+	64,  // 72: triflow.assembly.v1.ServiceLoad.max:type_name -> google.protobuf.Duration
+	64,  // 73: triflow.assembly.v1.OperationLoad.p50:type_name -> google.protobuf.Duration
+	64,  // 74: triflow.assembly.v1.OperationLoad.p90:type_name -> google.protobuf.Duration
+	64,  // 75: triflow.assembly.v1.OperationLoad.p99:type_name -> google.protobuf.Duration
+	64,  // 76: triflow.assembly.v1.OperationLoad.max:type_name -> google.protobuf.Duration
 	41,  // 77: triflow.assembly.v1.GetExecutionOrderResponse.sections:type_name -> triflow.assembly.v1.Section
 	43,  // 78: triflow.assembly.v1.GetExecutionOrderResponse.operations:type_name -> triflow.assembly.v1.OperationLoad
 	8,   // 79: triflow.assembly.v1.GetExecutionOrderResponse.relation:type_name -> triflow.assembly.v1.SpanRelation
@@ -5616,10 +5633,10 @@ var file_triflow_assembly_v1_assembly_proto_depIdxs = []int32{
 	28,  // 81: triflow.assembly.v1.GetFlameGraphRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
 	28,  // 82: triflow.assembly.v1.GetFlameGraphRequest.base:type_name -> triflow.assembly.v1.SearchTracesRequest
 	10,  // 83: triflow.assembly.v1.GetFlameGraphRequest.format:type_name -> triflow.assembly.v1.FlameFormat
-	63,  // 84: triflow.assembly.v1.FlameFrame.self:type_name -> google.protobuf.Duration
-	63,  // 85: triflow.assembly.v1.FlameFrame.total:type_name -> google.protobuf.Duration
-	63,  // 86: triflow.assembly.v1.FlameFrame.base_self:type_name -> google.protobuf.Duration
-	63,  // 87: triflow.assembly.v1.FlameFrame.base_total:type_name -> google.protobuf.Duration
+	64,  // 84: triflow.assembly.v1.FlameFrame.self:type_name -> google.protobuf.Duration
+	64,  // 85: triflow.assembly.v1.FlameFrame.total:type_name -> google.protobuf.Duration
+	64,  // 86: triflow.assembly.v1.FlameFrame.base_self:type_name -> google.protobuf.Duration
+	64,  // 87: triflow.assembly.v1.FlameFrame.base_total:type_name -> google.protobuf.Duration
 	46,  // 88: triflow.assembly.v1.GetFlameGraphResponse.frames:type_name -> triflow.assembly.v1.FlameFrame
 	28,  // 89: triflow.assembly.v1.CompareTracesRequest.selected:type_name -> triflow.assembly.v1.SearchTracesRequest
 	28,  // 90: triflow.assembly.v1.CompareTracesRequest.baseline:type_name -> triflow.assembly.v1.SearchTracesRequest
@@ -5629,55 +5646,56 @@ var file_triflow_assembly_v1_assembly_proto_depIdxs = []int32{
 	53,  // 94: triflow.assembly.v1.GetControlFlowResponse.moves:type_name -> triflow.assembly.v1.ControlTransition
 	13,  // 95: triflow.assembly.v1.ControlFlow.kind:type_name -> triflow.assembly.v1.FlowKind
 	12,  // 96: triflow.assembly.v1.ControlTransition.event:type_name -> triflow.assembly.v1.ControlEvent
-	64,  // 97: triflow.assembly.v1.ControlTransition.time:type_name -> google.protobuf.Timestamp
+	65,  // 97: triflow.assembly.v1.ControlTransition.time:type_name -> google.protobuf.Timestamp
 	6,   // 98: triflow.assembly.v1.ListControlFaultsRequest.pattern:type_name -> triflow.assembly.v1.ControlPattern
-	64,  // 99: triflow.assembly.v1.ListControlFaultsRequest.start_time:type_name -> google.protobuf.Timestamp
-	64,  // 100: triflow.assembly.v1.ListControlFaultsRequest.end_time:type_name -> google.protobuf.Timestamp
+	65,  // 99: triflow.assembly.v1.ListControlFaultsRequest.start_time:type_name -> google.protobuf.Timestamp
+	65,  // 100: triflow.assembly.v1.ListControlFaultsRequest.end_time:type_name -> google.protobuf.Timestamp
 	56,  // 101: triflow.assembly.v1.ListControlFaultsResponse.faults:type_name -> triflow.assembly.v1.ControlFault
 	6,   // 102: triflow.assembly.v1.ControlFault.pattern:type_name -> triflow.assembly.v1.ControlPattern
-	64,  // 103: triflow.assembly.v1.ControlFault.first_time:type_name -> google.protobuf.Timestamp
-	64,  // 104: triflow.assembly.v1.ControlFault.last_time:type_name -> google.protobuf.Timestamp
+	65,  // 103: triflow.assembly.v1.ControlFault.first_time:type_name -> google.protobuf.Timestamp
+	65,  // 104: triflow.assembly.v1.ControlFault.last_time:type_name -> google.protobuf.Timestamp
 	59,  // 105: triflow.assembly.v1.ListQualityResponse.services:type_name -> triflow.assembly.v1.TraceQuality
 	62,  // 106: triflow.assembly.v1.GetLedgerResponse.dropped:type_name -> triflow.assembly.v1.DroppedCount
-	21,  // 107: triflow.assembly.v1.AssemblyService.ListServices:input_type -> triflow.assembly.v1.ListServicesRequest
-	23,  // 108: triflow.assembly.v1.AssemblyService.GetService:input_type -> triflow.assembly.v1.GetServiceRequest
-	25,  // 109: triflow.assembly.v1.AssemblyService.GetGraph:input_type -> triflow.assembly.v1.GetGraphRequest
-	67,  // 110: triflow.assembly.v1.AssemblyService.ListEntities:input_type -> triflow.assembly.v1.ListEntitiesRequest
-	28,  // 111: triflow.assembly.v1.AssemblyService.SearchTraces:input_type -> triflow.assembly.v1.SearchTracesRequest
-	30,  // 112: triflow.assembly.v1.AssemblyService.GetTrace:input_type -> triflow.assembly.v1.GetTraceRequest
-	36,  // 113: triflow.assembly.v1.AssemblyService.GetCriticalPath:input_type -> triflow.assembly.v1.GetCriticalPathRequest
-	40,  // 114: triflow.assembly.v1.AssemblyService.GetExecutionOrder:input_type -> triflow.assembly.v1.GetExecutionOrderRequest
-	45,  // 115: triflow.assembly.v1.AssemblyService.GetFlameGraph:input_type -> triflow.assembly.v1.GetFlameGraphRequest
-	48,  // 116: triflow.assembly.v1.AssemblyService.CompareTraces:input_type -> triflow.assembly.v1.CompareTracesRequest
-	68,  // 117: triflow.assembly.v1.AssemblyService.CompareTwoTraces:input_type -> triflow.assembly.v1.CompareTwoTracesRequest
-	49,  // 118: triflow.assembly.v1.AssemblyService.GetBottlenecks:input_type -> triflow.assembly.v1.GetBottlenecksRequest
-	50,  // 119: triflow.assembly.v1.AssemblyService.GetControlFlow:input_type -> triflow.assembly.v1.GetControlFlowRequest
-	54,  // 120: triflow.assembly.v1.AssemblyService.ListControlFaults:input_type -> triflow.assembly.v1.ListControlFaultsRequest
-	69,  // 121: triflow.assembly.v1.AssemblyService.ListClockOffsets:input_type -> triflow.assembly.v1.ListClockOffsetsRequest
-	57,  // 122: triflow.assembly.v1.AssemblyService.ListQuality:input_type -> triflow.assembly.v1.ListQualityRequest
-	60,  // 123: triflow.assembly.v1.AssemblyService.GetLedger:input_type -> triflow.assembly.v1.GetLedgerRequest
-	22,  // 124: triflow.assembly.v1.AssemblyService.ListServices:output_type -> triflow.assembly.v1.ListServicesResponse
-	24,  // 125: triflow.assembly.v1.AssemblyService.GetService:output_type -> triflow.assembly.v1.GetServiceResponse
-	26,  // 126: triflow.assembly.v1.AssemblyService.GetGraph:output_type -> triflow.assembly.v1.GetGraphResponse
-	70,  // 127: triflow.assembly.v1.AssemblyService.ListEntities:output_type -> triflow.assembly.v1.ListEntitiesResponse
-	29,  // 128: triflow.assembly.v1.AssemblyService.SearchTraces:output_type -> triflow.assembly.v1.SearchTracesResponse
-	35,  // 129: triflow.assembly.v1.AssemblyService.GetTrace:output_type -> triflow.assembly.v1.GetTraceResponse
-	39,  // 130: triflow.assembly.v1.AssemblyService.GetCriticalPath:output_type -> triflow.assembly.v1.GetCriticalPathResponse
-	44,  // 131: triflow.assembly.v1.AssemblyService.GetExecutionOrder:output_type -> triflow.assembly.v1.GetExecutionOrderResponse
-	47,  // 132: triflow.assembly.v1.AssemblyService.GetFlameGraph:output_type -> triflow.assembly.v1.GetFlameGraphResponse
-	71,  // 133: triflow.assembly.v1.AssemblyService.CompareTraces:output_type -> triflow.assembly.v1.CompareTracesResponse
-	72,  // 134: triflow.assembly.v1.AssemblyService.CompareTwoTraces:output_type -> triflow.assembly.v1.CompareTwoTracesResponse
-	73,  // 135: triflow.assembly.v1.AssemblyService.GetBottlenecks:output_type -> triflow.assembly.v1.GetBottlenecksResponse
-	51,  // 136: triflow.assembly.v1.AssemblyService.GetControlFlow:output_type -> triflow.assembly.v1.GetControlFlowResponse
-	55,  // 137: triflow.assembly.v1.AssemblyService.ListControlFaults:output_type -> triflow.assembly.v1.ListControlFaultsResponse
-	74,  // 138: triflow.assembly.v1.AssemblyService.ListClockOffsets:output_type -> triflow.assembly.v1.ListClockOffsetsResponse
-	58,  // 139: triflow.assembly.v1.AssemblyService.ListQuality:output_type -> triflow.assembly.v1.ListQualityResponse
-	61,  // 140: triflow.assembly.v1.AssemblyService.GetLedger:output_type -> triflow.assembly.v1.GetLedgerResponse
-	124, // [124:141] is the sub-list for method output_type
-	107, // [107:124] is the sub-list for method input_type
-	107, // [107:107] is the sub-list for extension type_name
-	107, // [107:107] is the sub-list for extension extendee
-	0,   // [0:107] is the sub-list for field type_name
+	63,  // 107: triflow.assembly.v1.GetLedgerResponse.uncounted:type_name -> triflow.assembly.v1.GetLedgerResponse.UncountedEntry
+	21,  // 108: triflow.assembly.v1.AssemblyService.ListServices:input_type -> triflow.assembly.v1.ListServicesRequest
+	23,  // 109: triflow.assembly.v1.AssemblyService.GetService:input_type -> triflow.assembly.v1.GetServiceRequest
+	25,  // 110: triflow.assembly.v1.AssemblyService.GetGraph:input_type -> triflow.assembly.v1.GetGraphRequest
+	68,  // 111: triflow.assembly.v1.AssemblyService.ListEntities:input_type -> triflow.assembly.v1.ListEntitiesRequest
+	28,  // 112: triflow.assembly.v1.AssemblyService.SearchTraces:input_type -> triflow.assembly.v1.SearchTracesRequest
+	30,  // 113: triflow.assembly.v1.AssemblyService.GetTrace:input_type -> triflow.assembly.v1.GetTraceRequest
+	36,  // 114: triflow.assembly.v1.AssemblyService.GetCriticalPath:input_type -> triflow.assembly.v1.GetCriticalPathRequest
+	40,  // 115: triflow.assembly.v1.AssemblyService.GetExecutionOrder:input_type -> triflow.assembly.v1.GetExecutionOrderRequest
+	45,  // 116: triflow.assembly.v1.AssemblyService.GetFlameGraph:input_type -> triflow.assembly.v1.GetFlameGraphRequest
+	48,  // 117: triflow.assembly.v1.AssemblyService.CompareTraces:input_type -> triflow.assembly.v1.CompareTracesRequest
+	69,  // 118: triflow.assembly.v1.AssemblyService.CompareTwoTraces:input_type -> triflow.assembly.v1.CompareTwoTracesRequest
+	49,  // 119: triflow.assembly.v1.AssemblyService.GetBottlenecks:input_type -> triflow.assembly.v1.GetBottlenecksRequest
+	50,  // 120: triflow.assembly.v1.AssemblyService.GetControlFlow:input_type -> triflow.assembly.v1.GetControlFlowRequest
+	54,  // 121: triflow.assembly.v1.AssemblyService.ListControlFaults:input_type -> triflow.assembly.v1.ListControlFaultsRequest
+	70,  // 122: triflow.assembly.v1.AssemblyService.ListClockOffsets:input_type -> triflow.assembly.v1.ListClockOffsetsRequest
+	57,  // 123: triflow.assembly.v1.AssemblyService.ListQuality:input_type -> triflow.assembly.v1.ListQualityRequest
+	60,  // 124: triflow.assembly.v1.AssemblyService.GetLedger:input_type -> triflow.assembly.v1.GetLedgerRequest
+	22,  // 125: triflow.assembly.v1.AssemblyService.ListServices:output_type -> triflow.assembly.v1.ListServicesResponse
+	24,  // 126: triflow.assembly.v1.AssemblyService.GetService:output_type -> triflow.assembly.v1.GetServiceResponse
+	26,  // 127: triflow.assembly.v1.AssemblyService.GetGraph:output_type -> triflow.assembly.v1.GetGraphResponse
+	71,  // 128: triflow.assembly.v1.AssemblyService.ListEntities:output_type -> triflow.assembly.v1.ListEntitiesResponse
+	29,  // 129: triflow.assembly.v1.AssemblyService.SearchTraces:output_type -> triflow.assembly.v1.SearchTracesResponse
+	35,  // 130: triflow.assembly.v1.AssemblyService.GetTrace:output_type -> triflow.assembly.v1.GetTraceResponse
+	39,  // 131: triflow.assembly.v1.AssemblyService.GetCriticalPath:output_type -> triflow.assembly.v1.GetCriticalPathResponse
+	44,  // 132: triflow.assembly.v1.AssemblyService.GetExecutionOrder:output_type -> triflow.assembly.v1.GetExecutionOrderResponse
+	47,  // 133: triflow.assembly.v1.AssemblyService.GetFlameGraph:output_type -> triflow.assembly.v1.GetFlameGraphResponse
+	72,  // 134: triflow.assembly.v1.AssemblyService.CompareTraces:output_type -> triflow.assembly.v1.CompareTracesResponse
+	73,  // 135: triflow.assembly.v1.AssemblyService.CompareTwoTraces:output_type -> triflow.assembly.v1.CompareTwoTracesResponse
+	74,  // 136: triflow.assembly.v1.AssemblyService.GetBottlenecks:output_type -> triflow.assembly.v1.GetBottlenecksResponse
+	51,  // 137: triflow.assembly.v1.AssemblyService.GetControlFlow:output_type -> triflow.assembly.v1.GetControlFlowResponse
+	55,  // 138: triflow.assembly.v1.AssemblyService.ListControlFaults:output_type -> triflow.assembly.v1.ListControlFaultsResponse
+	75,  // 139: triflow.assembly.v1.AssemblyService.ListClockOffsets:output_type -> triflow.assembly.v1.ListClockOffsetsResponse
+	58,  // 140: triflow.assembly.v1.AssemblyService.ListQuality:output_type -> triflow.assembly.v1.ListQualityResponse
+	61,  // 141: triflow.assembly.v1.AssemblyService.GetLedger:output_type -> triflow.assembly.v1.GetLedgerResponse
+	125, // [125:142] is the sub-list for method output_type
+	108, // [108:125] is the sub-list for method input_type
+	108, // [108:108] is the sub-list for extension type_name
+	108, // [108:108] is the sub-list for extension extendee
+	0,   // [0:108] is the sub-list for field type_name
 }
 
 func init() { file_triflow_assembly_v1_assembly_proto_init() }
@@ -5697,7 +5715,7 @@ func file_triflow_assembly_v1_assembly_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_assembly_v1_assembly_proto_rawDesc), len(file_triflow_assembly_v1_assembly_proto_rawDesc)),
 			NumEnums:      14,
-			NumMessages:   49,
+			NumMessages:   50,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

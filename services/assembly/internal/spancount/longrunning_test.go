@@ -1,4 +1,4 @@
-package spanmetrics
+package spancount
 
 import (
 	"testing"

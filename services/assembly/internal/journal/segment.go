@@ -1,0 +1,138 @@
+package journal
+
+import (
+	"bufio"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// A record is a checksum of the rest (4 bytes), its total size (4), the key (8), the number of tags
+// (4), the tags (8 each) and the value. Integers are little-endian.
+type record []byte
+
+const headerBytes = 20
+
+func appendRecord(dst []byte, key uint64, value []byte, tags []uint64) []byte {
+	from, le := len(dst), binary.LittleEndian
+	dst = le.AppendUint32(le.AppendUint32(dst, 0), uint32(headerBytes+8*len(tags)+len(value)))
+	dst = le.AppendUint32(le.AppendUint64(dst, key), uint32(len(tags)))
+	for _, tag := range tags {
+		dst = le.AppendUint64(dst, tag)
+	}
+	dst = append(dst, value...)
+	le.PutUint32(dst[from:], record(dst[from:]).checksum())
+	return dst
+}
+
+func (r record) checksum() uint32 { return uint32(xxhash.Sum64(r[4:])) }
+func (r record) valid() bool      { return binary.LittleEndian.Uint32(r) == r.checksum() }
+func (r record) size() int        { return int(binary.LittleEndian.Uint32(r[4:])) }
+func (r record) key() uint64      { return binary.LittleEndian.Uint64(r[8:]) }
+func (r record) tagCount() int    { return int(binary.LittleEndian.Uint32(r[16:])) }
+func (r record) tag(i int) uint64 { return binary.LittleEndian.Uint64(r[headerBytes+8*i:]) }
+func (r record) value() []byte    { return r[headerBytes+8*r.tagCount():] }
+
+type location struct{ offset, size uint32 }
+
+// segment is one file and its index.
+type segment struct {
+	Extent
+	file     vfs.File
+	maxBytes int64
+	index    map[uint64]location
+	tagged   map[uint64][]uint64
+}
+
+func segmentName(number uint64) string { return fmt.Sprintf("%016x.journal", number) }
+func isSegmentName(name string) bool   { return strings.HasSuffix(name, ".journal") }
+
+// openSegment opens or creates a file.
+func openSegment(opts *Options, e Extent) (*segment, error) {
+	dir, err := opts.FS.OpenDir(opts.Dir)
+	if err != nil {
+		return nil, fmt.Errorf("open journal: %w", err)
+	}
+	defer dir.Close()
+	file, err := opts.FS.OpenReadWrite(opts.FS.PathJoin(opts.Dir, segmentName(e.Number)), vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return nil, fmt.Errorf("open journal: %w", err)
+	}
+	if err := dir.Sync(); err != nil {
+		return nil, errors.Join(fmt.Errorf("sync journal directory: %w", err), file.Close())
+	}
+	return &segment{
+		Extent: e, file: file, maxBytes: opts.MaxBytes / segmentCount,
+		index: make(map[uint64]location), tagged: make(map[uint64][]uint64),
+	}, nil
+}
+
+func (s *segment) full() bool {
+	return s.SizeBytes >= s.maxBytes || int64(len(s.index)) >= s.maxBytes/bytesPerKey
+}
+
+// add indexes a record.
+func (s *segment) add(offset int64, r record) {
+	s.index[r.key()] = location{uint32(offset), uint32(len(r))}
+	for i := range r.tagCount() {
+		keys, known := s.tagged[r.tag(i)]
+		if len(keys) < maxTaggedKeys && (known || int64(len(s.tagged)) < s.maxBytes/bytesPerTag) {
+			s.tagged[r.tag(i)] = append(keys, r.key())
+		}
+	}
+}
+
+// load indexes the file. It shortens the extent to end before the first invalid record.
+func (s *segment) load() error {
+	end := s.SizeBytes
+	in := bufio.NewReaderSize(io.NewSectionReader(s.file, 0, end), 64<<10)
+	var r record
+	for s.SizeBytes = 0; s.SizeBytes < end; s.SizeBytes += int64(len(r)) {
+		header, err := in.Peek(headerBytes)
+		if err != nil {
+			return s.corrupt(s.SizeBytes, err)
+		}
+		size := record(header).size()
+		if size < headerBytes || int64(size) > end-s.SizeBytes {
+			return s.corrupt(s.SizeBytes, nil)
+		}
+		r = slices.Grow(r[:0], size)[:size]
+		if _, err := io.ReadFull(in, r); err != nil || !r.valid() {
+			return s.corrupt(s.SizeBytes, err)
+		}
+		s.add(s.SizeBytes, r)
+	}
+	return nil
+}
+
+func (s *segment) readAt(r record, at location) error {
+	if n, err := s.file.ReadAt(r, int64(at.offset)); n < len(r) || !r.valid() {
+		return s.corrupt(int64(at.offset), err)
+	}
+	return nil
+}
+
+func (s *segment) corrupt(offset int64, cause error) error {
+	return errors.Join(fmt.Errorf("invalid record in %s at offset %d", segmentName(s.Number), offset), cause)
+}
+
+// append writes and syncs records. A retry overwrites the same range.
+func (s *segment) append(records []byte) error {
+	if len(records) == 0 {
+		return nil
+	}
+	if _, err := s.file.WriteAt(records, s.SizeBytes); err != nil {
+		return err
+	}
+	if err := s.file.SyncData(); err != nil {
+		return err
+	}
+	s.SizeBytes += int64(len(records))
+	return nil
+}

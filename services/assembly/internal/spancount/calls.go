@@ -1,0 +1,126 @@
+package spancount
+
+import (
+	"github.com/triflow/triflow/pkg/trace/spanclass"
+	"github.com/triflow/triflow/pkg/trace/tree"
+)
+
+// matchServer pairs server span i with its call. A call with several server spans of one service, as
+// when a proxy retries, is paired with the last. A server span without a call is counted by itself.
+func (g *graphBuilder) matchServer(i int32) {
+	s, parent := &g.spans[i], g.tree.Parent[i]
+	if parent == tree.None {
+		return
+	}
+	call := parent
+	if g.spans[parent].op.Role == spanclass.Internal {
+		call = g.enclosingCall(parent)
+	}
+	client := &g.spans[parent].op.service
+	if call != tree.None && g.spans[call].op.Role == spanclass.Call {
+		caller, state := &g.spans[call], &g.states[call]
+		if caller.op.produces() { // a push subscription
+			g.countConsumer(i)
+			return
+		}
+		if caller.op.PeerKind == spanclass.Endpoint {
+			g.facts.learn(caller.op.peerFact, caller, &s.op.service)
+		}
+		if state.server == tree.None || g.spans[state.server].op.ServiceKey == s.op.ServiceKey {
+			state.server = i
+			return
+		}
+	}
+	g.setEdge(i, route{client: client, server: &s.op.service})
+	g.setServerTime(i, s)
+}
+
+// enclosingCall returns the call or poll of the same service during which span i started, or None.
+func (g *graphBuilder) enclosingCall(i int32) int32 {
+	if outer := g.states[i].outer; outer != tree.None {
+		if s := &g.spans[outer]; (s.op.Role == spanclass.Call || s.op.Role == spanclass.Poll) && g.spans[i].start < s.end {
+			return outer
+		}
+	}
+	return tree.None
+}
+
+// identifiesTarget reports whether more than an address is known about the target of call i.
+func (g *graphBuilder) identifiesTarget(i int32) bool {
+	return g.states[i].server != tree.None || g.spans[i].op.PeerKind > spanclass.Endpoint
+}
+
+// markTransport marks call i if it only carries an enclosing call, like the HTTP request of a database
+// client. Enclosing calls must have been marked.
+func (g *graphBuilder) markTransport(i int32) {
+	if outer := g.enclosingCall(i); outer != tree.None && !g.identifiesTarget(i) {
+		g.states[i].transport = g.states[outer].transport || g.identifiesTarget(outer)
+	}
+}
+
+// countCall counts call i unless a nested call, which must have been visited, was counted instead.
+func (g *graphBuilder) countCall(i int32) {
+	s, state := &g.spans[i], &g.states[i]
+	switch {
+	case state.server != tree.None:
+		server := &g.spans[state.server]
+		state.target = &server.op.service
+		g.setEdge(i, route{client: &s.op.service, server: state.target, longRunning: server.op.LongRunning})
+		if server.end != 0 {
+			g.setServerTime(i, server)
+			g.setTransit(i, server.duration(), s.duration())
+		}
+	case state.transport:
+		return
+	case !state.replaced:
+		if state.target == nil {
+			state.target = g.targetOf(s)
+		}
+		if state.target.id == "" {
+			return
+		}
+		g.setEdge(i, route{client: &s.op.service, server: state.target, messaging: s.op.produces()})
+	}
+	// A query or request made while sending a message does not replace the message.
+	if outer := g.enclosingCall(i); outer != tree.None && (s.op.produces() || !g.spans[outer].op.produces()) {
+		g.states[outer].replaced, g.states[outer].target = true, state.target
+	}
+}
+
+// targetOf returns the target of a call without a server span.
+func (g *graphBuilder) targetOf(s *span) *node {
+	switch {
+	case s.op.PeerKind == spanclass.Endpoint:
+		if service := g.lookup(s.op.peerFact); service != nil {
+			return service
+		}
+	case s.op.PeerKind == spanclass.Database && s.op.PeerHost != "":
+		g.facts.learn(s.op.hostFact, s, &s.op.peer)
+	}
+	return &s.op.peer
+}
+
+// countConnect counts the outermost span of a connection wait. Background reconnects are ignored.
+func (g *graphBuilder) countConnect(i int32) {
+	s, outer := &g.spans[i], g.states[i].outer
+	if s.parent.IsZero() || outer != tree.None && g.spans[outer].op.Role == spanclass.Connect {
+		return
+	}
+	var target *node
+	switch call := g.enclosingCall(i); {
+	case call != tree.None:
+		target = g.states[call].target
+	case s.op.PeerKind == spanclass.Endpoint:
+		target = g.lookup(s.op.peerFact)
+	case s.op.PeerKind == spanclass.Database:
+		if s.op.PeerHost == "" {
+			target = g.lookup(s.op.peerFact)
+		}
+		if target == nil {
+			target = &s.op.peer
+		}
+	}
+	if target != nil {
+		g.setEdge(i, route{client: &s.op.service, server: target})
+	}
+}

@@ -1,0 +1,159 @@
+package spancount
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/delivery/increments"
+)
+
+// Uncounted holds numbers of spans by tenant and reason.
+type Uncounted map[string]map[string]int64
+
+// Add changes one number.
+func (u Uncounted) Add(tenant, reason string, spans int64) {
+	if u[tenant] == nil {
+		u[tenant] = make(map[string]int64)
+	}
+	u[tenant][reason] += spans
+}
+
+// Merge adds the numbers of o.
+func (u Uncounted) Merge(o Uncounted) {
+	for tenant, reasons := range o {
+		for reason, spans := range reasons {
+			u.Add(tenant, reason, spans)
+		}
+	}
+}
+
+// Changes is the outcome of a round. It must be committed atomically with the journal.
+type Changes struct {
+	Entries []increments.Entry
+	// Facts holds the facts to save, and nil for those to delete.
+	Facts map[uint64]*Fact
+	// Uncounted can be negative, because a finished copy replaces a span without an end time.
+	Uncounted Uncounted
+	// Overflow is the number of spans and calls with a label beyond a limit.
+	Overflow int64
+}
+
+// Counter counts spans in rounds, each of which ends with Flush. It is not safe for concurrent use.
+type Counter struct {
+	salt    string
+	journal Journal
+	traces  traceStore
+	facts   *factTable
+	graph   graphBuilder
+	loads   cache[uint64, *loadSeries]
+
+	// The state of the current round.
+	sums        increments.Accumulator
+	loadWindows map[uint64]*loadWindow
+	changes     Changes
+	consumers   []uint64 // traces that link to a producer that has now arrived
+
+	// Reused buffers.
+	current, part trace
+	byTrace       map[uint64]*fragment
+	arrived       []span
+}
+
+// NewCounter returns a counter that continues from a journal and the saved facts. salt must be that of
+// the Extractor, and must not change during the life of the journal.
+func NewCounter(limits Limits, salt string, journal Journal, facts map[uint64]*Fact) *Counter {
+	c := &Counter{
+		salt: salt, journal: journal, traces: traceStore{journal: journal, salt: salt}, facts: newFactTable(facts),
+		loadWindows: make(map[uint64]*loadWindow), changes: Changes{Uncounted: Uncounted{}},
+		byTrace: make(map[uint64]*fragment),
+	}
+	c.graph = graphBuilder{facts: c.facts, traces: &c.traces, edges: edgeTable{limits: limits}}
+	return c
+}
+
+// Count counts the spans of batches. It does not retain them.
+func (c *Counter) Count(batches []*Batch) {
+	// Chain the fragments of each trace, so that it is read and written once.
+	for _, b := range batches {
+		for i := range b.fragments {
+			f := &b.fragments[i]
+			if last := c.byTrace[f.trace]; last != nil {
+				last.next, f.chained = f, true
+			}
+			c.byTrace[f.trace] = f
+		}
+	}
+	clear(c.byTrace)
+	for _, b := range batches {
+		for i := range b.fragments {
+			if f := &b.fragments[i]; !f.chained {
+				c.countTrace(f)
+			}
+		}
+	}
+	c.recountDependents()
+}
+
+func (c *Counter) countTrace(first *fragment) {
+	arrived := first.spans
+	if first.next != nil {
+		c.arrived = c.arrived[:0]
+		for f := first; f != nil; f = f.next {
+			c.arrived = append(c.arrived, f.spans...)
+		}
+		arrived = c.arrived
+	}
+	key, t := first.trace, &c.current
+	c.traces.get(key, t)
+	if !c.merge(t, c.removeCopiesInParts(key, t, arrived)) {
+		return
+	}
+	c.update(key, t, 0)
+	c.split(key, t)
+	c.traces.put(key, t, c.graph.tags)
+	if c.graph.hasProducer {
+		c.consumers = c.journal.AppendTagged(c.consumers, key)
+	}
+}
+
+// update computes the results of the spans that end after since, and reports whether any changed.
+func (c *Counter) update(key uint64, t *trace, since uint64) (changed bool) {
+	results := c.graph.build(key, t.spans)
+	for i := range t.spans {
+		if s := &t.spans[i]; s.end > since && s.counted != results[i] {
+			c.countResult(s, retract)
+			s.counted, changed = results[i], true
+			c.countResult(s, add)
+		}
+	}
+	return changed
+}
+
+// recountDependents updates the traces that were counted before a fact or a linked producer was known.
+func (c *Counter) recountDependents() {
+	changed := maps.Clone(c.facts.changed)
+	clear(c.facts.changed)
+	for key, at := range changed {
+		c.recount(c.journal.AppendTagged(nil, key), at-min(at, factLookback))
+	}
+	c.recount(c.consumers, 0)
+	c.consumers, c.graph.producers = c.consumers[:0], nil
+}
+
+func (c *Counter) recount(keys []uint64, since uint64) {
+	slices.Sort(keys)
+	for _, key := range slices.Compact(keys) {
+		if c.traces.get(key, &c.current); c.update(key, &c.current, since) {
+			c.traces.put(key, &c.current, c.graph.tags)
+		}
+	}
+}
+
+// Flush ends a round. Its entries are numbered from lastSequence+1.
+func (c *Counter) Flush(lastSequence uint64) (changes Changes, err error) {
+	c.countBusy()
+	changes, c.changes = c.changes, Changes{Uncounted: Uncounted{}}
+	changes.Facts, c.facts.dirty = c.facts.dirty, make(map[uint64]*Fact)
+	changes.Entries, err = c.sums.Flush(lastSequence)
+	return changes, err
+}

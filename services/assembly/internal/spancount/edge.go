@@ -1,0 +1,100 @@
+package spancount
+
+import (
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/spanseries"
+	"github.com/triflow/triflow/pkg/trace/spanclass"
+)
+
+// node is a service, which has the kind NoPeer, or a dependency. The zero value is no node.
+type node struct {
+	id   string
+	kind spanclass.PeerKind
+	key  uint64
+}
+
+func newNode(id string, kind spanclass.PeerKind) node {
+	if id == "" {
+		return node{}
+	}
+	return node{id, kind, hash(uint64(kind), id)}
+}
+
+func dependencyNode(name string, kind spanclass.PeerKind) node {
+	return newNode(entity.Service{Name: name}.ID(), kind)
+}
+
+// edgeFields holds the labels of the edge series.
+type edgeFields struct {
+	Tenant, Client, Server         string
+	ClientKind, ServerKind         spanclass.PeerKind
+	Messaging, Failed, LongRunning bool
+}
+
+type edge struct {
+	edgeFields
+	symbol symbol
+	series *edgeSeries
+}
+
+// route describes an edge before limits are applied.
+type route struct {
+	client, server         *node
+	messaging, longRunning bool
+}
+
+type edgeKey struct {
+	tenant, client, server         uint64
+	period                         uint32
+	messaging, failed, longRunning bool
+}
+
+// edgeTable interns edges and limits their number.
+type edgeTable struct {
+	limits   Limits
+	limiter  limiter
+	byKey    cache[edgeKey, *edge]
+	byFields cache[edgeFields, *edge]
+}
+
+// get returns the edge on which s is counted, or nil if an end is unknown or both are the same.
+func (t *edgeTable) get(s *span, r route) *edge {
+	if r.client.id == "" || r.server.id == "" || r.client.id == r.server.id || s.end == 0 {
+		return nil
+	}
+	key := edgeKey{
+		s.op.TenantKey, r.client.key, r.server.key, uint32(s.end >> periodBits),
+		r.messaging, s.op.failed(), r.longRunning || s.op.LongRunning,
+	}
+	e := t.byKey[key]
+	if e != nil {
+		return e
+	}
+	f := edgeFields{s.op.Tenant, r.client.id, r.server.id, r.client.kind, r.server.kind, key.messaging, key.failed, key.longRunning}
+	switch {
+	case t.admit(s, r):
+	case r.client.kind == spanclass.Queue:
+		f.Client = spanseries.Overflow
+	default:
+		f.Server = spanseries.Overflow
+	}
+	if e = t.byFields[f]; e == nil {
+		e = &edge{edgeFields: f}
+		t.byFields.put(f, e)
+	}
+	t.byKey.put(key, e)
+	return e
+}
+
+// admit charges an edge to its client, or to its server if the client is a queue.
+func (t *edgeTable) admit(s *span, r route) bool {
+	owner, other := r.client, r.server
+	if owner.kind == spanclass.Queue {
+		owner, other = other, owner
+	}
+	service := combine(s.op.TenantKey, owner.key)
+	if other.kind != spanclass.NoPeer && !t.limiter.admit(combine(service, uint64(other.kind)), other.key, s.end, maxDependencies) {
+		return false
+	}
+	return t.limiter.admitShared(s.op.TenantKey, service, combine(r.client.key, r.server.key), s.end, t.limits.Edges, t.limits.Services)
+}

@@ -1,0 +1,155 @@
+package spancount
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"math"
+
+	"github.com/triflow/triflow/pkg/storage/codec"
+)
+
+// Journal holds recent values. It is implemented by journal.Journal, which documents the methods.
+type Journal interface {
+	Generation() uint64
+	Put(key uint64, value []byte, tags ...uint64)
+	Get(key uint64) []byte
+	AppendTagged(keys []uint64, tag uint64) []uint64
+}
+
+// trace holds the counted spans of one trace.
+type trace struct {
+	spans []span
+	// written is the total number of spans in all versions of this record.
+	written uint64
+	// parts is the number of earlier parts (see Counter.split), and partsEnd their latest end time.
+	parts, partsEnd uint64
+}
+
+// symbol is the journal entry of an operation or edge, which spans refer to by key. It is written
+// once per generation, so it expires no earlier than those spans.
+type symbol struct{ key, generation uint64 }
+
+// traceStore encodes traces in a journal.
+type traceStore struct {
+	journal    Journal
+	salt       string
+	operations cache[uint64, *operation]
+	edges      cache[uint64, *edge]
+	buffer     []byte
+}
+
+func (ts *traceStore) put(key uint64, t *trace, tags []uint64) {
+	t.written += uint64(len(t.spans))
+	b := binary.AppendUvarint(binary.AppendUvarint(binary.AppendUvarint(ts.buffer[:0], t.written), t.parts), t.partsEnd)
+	generation, previousEnd := ts.journal.Generation(), uint64(0)
+	for i := range t.spans {
+		s := &t.spans[i]
+		if s.op.symbol.generation != generation {
+			s.op.symbol = ts.putSymbol(&s.op.operationFields)
+			ts.operations.put(s.op.symbol.key, s.op)
+		}
+		if e := s.counted.edge; e != nil && e.symbol.generation != generation {
+			e.symbol = ts.putSymbol(&e.edgeFields)
+			ts.edges.put(e.symbol.key, e)
+		}
+		b, previousEnd = appendSpan(b, s, previousEnd), s.end
+	}
+	ts.journal.Put(key, b, tags...)
+	ts.buffer = b
+}
+
+func (ts *traceStore) putSymbol(fields any) symbol {
+	value, _ := json.Marshal(fields) // cannot fail for strings, integers and booleans
+	key := hash(0, ts.salt, string(value))
+	ts.journal.Put(key, value)
+	return symbol{key, ts.journal.Generation()}
+}
+
+func appendSpan(b []byte, s *span, previousEnd uint64) []byte {
+	le, r, flagsAt := binary.LittleEndian, &s.counted, len(b)
+	b = le.AppendUint64(append(b, r.flags), s.op.symbol.key)
+	b = le.AppendUint64(le.AppendUint64(b, le.Uint64(s.id[:])), le.Uint64(s.parent[:]))
+	b = binary.AppendUvarint(binary.AppendVarint(b, int64(s.end-previousEnd)), s.duration())
+	if s.weight != 1 {
+		b[flagsAt] |= hasWeight
+		b = le.AppendUint64(b, math.Float64bits(s.weight))
+	}
+	if s.linkTrace != 0 {
+		b[flagsAt] |= hasLink
+		b = append(le.AppendUint64(b, s.linkTrace), s.linkSpan[:]...)
+	}
+	if r.edge != nil {
+		b[flagsAt] |= hasEdge
+		b = binary.AppendUvarint(binary.AppendUvarint(le.AppendUint64(b, r.edge.symbol.key), r.server), r.transit)
+	}
+	if r.flags&hasSelf != 0 {
+		b = binary.AppendUvarint(b, r.self)
+	}
+	return b
+}
+
+// get replaces t with the trace at key. t is empty if that is unknown or unreadable.
+func (ts *traceStore) get(key uint64, t *trace) {
+	*t = trace{spans: t.spans[:0]}
+	// Copy the value, because reading symbols invalidates it.
+	if ts.buffer = append(ts.buffer[:0], ts.journal.Get(key)...); len(ts.buffer) == 0 {
+		return
+	}
+	r := codec.Reader{Buf: ts.buffer}
+	t.written, t.parts, t.partsEnd = r.Uvarint(), r.Uvarint(), r.Uvarint()
+	for previousEnd := uint64(0); len(r.Buf) > 0 && !r.Failed; {
+		s := ts.readSpan(&r, previousEnd)
+		t.spans, previousEnd = append(t.spans, s), s.end
+	}
+	if r.Failed {
+		*t = trace{spans: t.spans[:0]}
+	}
+}
+
+func (ts *traceStore) readSpan(r *codec.Reader, previousEnd uint64) span {
+	flags := r.Byte()
+	s := span{op: readSymbol(r, ts.journal, &ts.operations, newOperation), weight: 1}
+	copy(s.id[:], r.Next(8))
+	copy(s.parent[:], r.Next(8))
+	s.end = previousEnd + uint64(r.Varint())
+	s.start = s.end - r.Uvarint()
+	if flags&hasWeight != 0 {
+		s.weight = math.Float64frombits(readUint64(r))
+	}
+	if flags&hasLink != 0 {
+		s.linkTrace = readUint64(r)
+		copy(s.linkSpan[:], r.Next(8))
+	}
+	if flags&hasEdge != 0 {
+		s.counted.edge = readSymbol(r, ts.journal, &ts.edges, func(f edgeFields) *edge { return &edge{edgeFields: f} })
+		s.counted.server, s.counted.transit = r.Uvarint(), r.Uvarint()
+	}
+	if flags&hasSelf != 0 {
+		s.counted.self = r.Uvarint()
+	}
+	s.counted.flags = flags &^ (hasEdge | hasWeight | hasLink)
+	return s
+}
+
+// readSymbol reads a key and returns its value from the cache or the journal.
+func readSymbol[F, T any](r *codec.Reader, j Journal, known *cache[uint64, *T], build func(F) *T) *T {
+	key := readUint64(r)
+	if value := (*known)[key]; value != nil {
+		return value
+	}
+	var fields F
+	if json.Unmarshal(j.Get(key), &fields) != nil {
+		r.Failed = true
+		return nil
+	}
+	value := build(fields)
+	known.put(key, value)
+	return value
+}
+
+func readUint64(r *codec.Reader) uint64 {
+	if b := r.Next(8); b != nil {
+		return binary.LittleEndian.Uint64(b)
+	}
+	return 0
+}

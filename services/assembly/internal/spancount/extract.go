@@ -1,0 +1,175 @@
+package spancount
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/sampling/threshold"
+	"github.com/triflow/triflow/pkg/storage/codec"
+	"github.com/triflow/triflow/pkg/trace/spanclass"
+	"github.com/triflow/triflow/pkg/truncate"
+)
+
+// maxDuration is the longest plausible span. A start before that is wrong, such as a time in seconds.
+const maxDuration = uint64(365 * 24 * time.Hour)
+
+// Request is a scanned export request.
+type Request struct {
+	Tenant string
+	// Received is when ingestion received the request.
+	Received  time.Time
+	View      *otlp.Traces
+	Resources []*entity.Resolved
+	// Spans holds indexes into View.Spans. Counting is faster if the spans of a trace are adjacent.
+	Spans []int32
+}
+
+// Batch holds the spans of a request until they are counted. It does not alias the request.
+type Batch struct {
+	// Cost is proportional to the memory needed to count the batch. It is one for a typical span.
+	Cost      int
+	spans     []span
+	fragments []fragment
+}
+
+// Len returns the number of spans.
+func (b *Batch) Len() int { return len(b.spans) }
+
+// fragment is a run of spans of one trace.
+type fragment struct {
+	trace   uint64
+	spans   []span
+	next    *fragment
+	chained bool // another fragment points to this one
+}
+
+// Extractor converts requests to batches and applies the limits on labels. It is not safe for
+// concurrent use, but may be used concurrently with a Counter.
+type Extractor struct {
+	limits   Limits
+	salt     string
+	limiter  limiter
+	byKey    cache[string, *operation]
+	byFields cache[operationFields, *operation]
+
+	key       []byte
+	resources []resource
+	// lastWeight is the weight of the tracestate lastState.
+	lastState  []byte
+	lastWeight float64
+}
+
+// resource holds the hashes of a resource.
+type resource struct {
+	tenant, service, all uint64
+	process              uint32
+}
+
+// NewExtractor returns an extractor. salt is a secret random string.
+func NewExtractor(limits Limits, salt string) *Extractor {
+	return &Extractor{limits: limits, salt: salt}
+}
+
+// Extract replaces the contents of b with the spans of r.
+func (x *Extractor) Extract(b *Batch, r *Request) {
+	tenant := tenantKey(x.salt, r.Tenant)
+	x.resources = x.resources[:0]
+	for i, res := range r.Resources {
+		process := spanclass.Instance(r.View, &otlp.Span{Resource: int32(i)}, res.Instance)
+		service := hash(tenant, res.ServiceID)
+		x.resources = append(x.resources, resource{tenant, service, hash(service, res.Instance, res.Version), process})
+	}
+	*b = Batch{spans: slices.Grow(b.spans[:0], len(r.Spans))[:len(r.Spans)], fragments: b.fragments[:0]}
+	latest, from := uint64(r.Received.Add(eventtime.MaxSkew).UnixNano()), 0
+	for n, i := range r.Spans {
+		in, s := &r.View.Spans[i], &b.spans[n]
+		*s = span{id: in.ID, parent: in.Parent, weight: x.weight(r.View.BytesOf(in.TraceState))}
+		if in.End <= latest {
+			s.start, s.end = in.End, in.End
+			if in.Start != 0 && in.Start < in.End && in.End-in.Start <= maxDuration {
+				s.start = in.Start
+			}
+		}
+		if s.op = x.operation(r, in, s); in.Links > 0 && s.op.consumes() {
+			s.setLink(r.View, in)
+		}
+		b.Cost += 1 + int(min(s.duration(), maxLoadDuration)/step)
+		if n+1 == len(r.Spans) || r.View.Spans[r.Spans[n+1]].Trace != in.Trace {
+			b.fragments = append(b.fragments, fragment{trace: traceKey(tenant, in.Trace), spans: b.spans[from : n+1]})
+			from = n + 1
+		}
+	}
+}
+
+func (s *span) setLink(view *otlp.Traces, in *otlp.Span) {
+	for link := range view.Links(in) {
+		if t, target := view.LinkTarget(link); !t.IsZero() {
+			s.linkTrace, s.linkSpan = traceKey(s.op.TenantKey, t), target
+			return
+		}
+	}
+}
+
+// weight returns the adjusted count of a span as a multiple of 2^-16, so that sums are exact.
+func (x *Extractor) weight(tracestate []byte) float64 {
+	if len(tracestate) == 0 {
+		return 1
+	}
+	if !bytes.Equal(tracestate, x.lastState) {
+		x.lastState, x.lastWeight = append(x.lastState[:0], tracestate...), 1
+		if state := threshold.ParseState(tracestate); state.HasThreshold {
+			x.lastWeight = math.Round(state.Threshold.AdjustedCount()*0x1p16) * 0x1p-16
+		}
+	}
+	return x.lastWeight
+}
+
+// traits holds the properties of a span that select its operation within a resource.
+type traits struct {
+	spanclass.Class
+	name                    []byte
+	process                 uint32
+	longRunning, emptyBatch bool
+}
+
+// operation returns the operation of a span. It does not allocate if that was used in the same period.
+func (x *Extractor) operation(r *Request, in *otlp.Span, s *span) *operation {
+	t := traits{Class: spanclass.Classify(r.View, in), name: truncate.Prefix(r.View.BytesOf(in.Name), maxLabelBytes)}
+	t.longRunning = s.duration() >= slowThreshold && isLongRunning(r.View, in, &t.Class)
+	t.emptyBatch = t.Operation == spanclass.Receive && attrText(r.View, in, "messaging.batch.message_count") == "0"
+	t.process = x.resources[in.Resource].process
+	if r.Resources[in.Resource].Instance == "" && (in.Keys.MayContain("network.local.address") || in.Keys.MayContain("net.host.ip")) {
+		t.process = spanclass.Instance(r.View, in, "")
+	}
+	le := binary.LittleEndian
+	key := le.AppendUint64(x.key[:0], x.resources[in.Resource].all)
+	key = le.AppendUint32(le.AppendUint32(key, uint32(s.end>>periodBits)), t.process)
+	key = append(key, in.Kind, in.Status, byte(t.Role), byte(t.Operation), byte(t.Outcome), byte(t.Peer.Kind), byte(min(in.End, 1)+min(s.end, 1)))
+	key = codec.AppendBool(codec.AppendBool(key, t.longRunning), t.emptyBatch)
+	if p := &t.Peer; p.Kind != spanclass.NoPeer {
+		p.System, p.Location = truncate.Prefix(p.System, maxLabelBytes), truncate.Prefix(p.Location, maxLabelBytes)
+		key = codec.AppendBytes(codec.AppendBytes(le.AppendUint16(key, p.Port), p.System), p.Location)
+	}
+	x.key = append(key, t.name...)
+	op := x.byKey[string(x.key)]
+	if op == nil {
+		op = x.intern(x.describe(r, in, s.end, &t))
+		x.byKey.put(string(x.key), op)
+	}
+	return op
+}
+
+func (x *Extractor) intern(f operationFields) *operation {
+	op := x.byFields[f]
+	if op == nil {
+		op = newOperation(f)
+		x.byFields.put(f, op)
+	}
+	return op
+}

@@ -1,0 +1,154 @@
+package spancount
+
+import (
+	"slices"
+
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/trace/spanclass"
+	"github.com/triflow/triflow/pkg/trace/tree"
+)
+
+// maxTags bounds the facts and traces whose changes cause one trace to be counted again.
+const maxTags = 64
+
+// graphBuilder computes the results of the spans of a trace, reusing its buffers.
+type graphBuilder struct {
+	facts  *factTable
+	traces *traceStore
+	edges  edgeTable
+	// producers holds the producer spans of linked traces during one round.
+	producers cache[uint64, map[id.Span]*span]
+
+	// tags lists the facts and traces on which the last results depend.
+	tags []uint64
+	// hasProducer reports whether other traces may depend on the last one.
+	hasProducer bool
+
+	key       uint64
+	spans     []span
+	results   []result
+	states    []spanState
+	topDown   []int32 // parents precede their children
+	treeSpans []tree.Span
+	tree      *tree.Tree
+	builder   tree.Builder
+	workload  tree.Workload
+	linked    trace
+}
+
+type spanState struct {
+	// outer is the nearest ancestor in the same service whose role is not Internal.
+	outer int32
+	// server is the server span of a call.
+	server int32
+	target *node
+	// A call is not counted if it is the transport of an enclosing call, or if a nested call or a
+	// consumer span replaces it.
+	transport, replaced bool
+}
+
+// build returns one result per span. They are valid until the next call.
+func (g *graphBuilder) build(key uint64, spans []span) []result {
+	g.reset(key, spans)
+	for _, i := range g.topDown {
+		switch op := spans[i].op; {
+		case op.Kind == otlp.KindServer:
+			g.matchServer(i)
+		case op.consumes():
+			g.countConsumer(i)
+		}
+	}
+	for _, i := range g.topDown {
+		if spans[i].op.Role == spanclass.Call {
+			g.markTransport(i)
+		}
+	}
+	for _, i := range slices.Backward(g.topDown) {
+		if spans[i].op.Role == spanclass.Call {
+			g.countCall(i)
+		}
+	}
+	for _, i := range g.topDown {
+		if spans[i].op.Role == spanclass.Connect {
+			g.countConnect(i)
+		}
+	}
+	g.measureRequests()
+	return g.results
+}
+
+func (g *graphBuilder) reset(key uint64, spans []span) {
+	g.key, g.spans, g.tags, g.hasProducer = key, spans, g.tags[:0], false
+	g.results, g.states, g.treeSpans = g.results[:0], g.states[:0], g.treeSpans[:0]
+	delete(g.producers, key)
+	for i := range spans {
+		s, op := &spans[i], spans[i].op
+		g.hasProducer = g.hasProducer || op.produces()
+		g.results, g.states = append(g.results, result{}), append(g.states, spanState{outer: tree.None, server: tree.None})
+		g.treeSpans = append(g.treeSpans, tree.Span{
+			ID: s.id, Parent: s.parent, Start: s.start, End: s.end, Kind: tree.Kind(op.Kind),
+			Service: int32(op.service.key), Instance: op.Process,
+			Error: op.Status == otlp.StatusError, Failed: op.failed(), Connect: op.Role == spanclass.Connect,
+		})
+	}
+	g.tree = g.builder.Build(g.treeSpans)
+	g.topDown = append(g.topDown[:0], g.tree.Tops...)
+	for next := 0; next < len(g.topDown); next++ {
+		parent := g.topDown[next]
+		outer := parent
+		if spans[parent].op.Role == spanclass.Internal {
+			outer = g.states[parent].outer
+		}
+		for _, child := range g.tree.Children(parent) {
+			if spans[child].op.ServiceKey == spans[parent].op.ServiceKey {
+				g.states[child].outer = outer
+			}
+			g.topDown = append(g.topDown, child)
+		}
+	}
+}
+
+func (g *graphBuilder) measureRequests() {
+	g.workload.Measure(g.tree)
+	for _, request := range g.workload.Requests {
+		r := &g.results[request.Root]
+		r.self = request.Self
+		r.flags |= hasSelf
+		if request.OwnError {
+			r.flags |= isOwnError
+		}
+		if g.tree.Parent[request.Root] == tree.None && g.spans[request.Root].parent.IsZero() {
+			r.flags |= isRoot
+		}
+	}
+}
+
+func (g *graphBuilder) setEdge(i int32, r route) { g.results[i].edge = g.edges.get(&g.spans[i], r) }
+
+func (g *graphBuilder) setServerTime(i int32, server *span) {
+	if r := &g.results[i]; r.edge != nil {
+		r.server = server.duration()
+		r.flags |= hasServer
+	}
+}
+
+// setTransit records to - from, or zero if that is negative.
+func (g *graphBuilder) setTransit(i int32, from, to uint64) {
+	if r := &g.results[i]; r.edge != nil {
+		r.transit = to - min(from, to)
+		r.flags |= hasTransit
+	}
+}
+
+// lookup returns the value of a fact, or nil, and records the dependency on it.
+func (g *graphBuilder) lookup(fact uint64) *node {
+	g.tag(fact)
+	return g.facts.all[fact].value()
+}
+
+func (g *graphBuilder) tag(key uint64) {
+	if len(g.tags) < maxTags && !slices.Contains(g.tags, key) {
+		g.tags = append(g.tags, key)
+	}
+}

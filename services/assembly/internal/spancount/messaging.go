@@ -1,0 +1,112 @@
+package spancount
+
+import (
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/trace/spanclass"
+	"github.com/triflow/triflow/pkg/trace/tree"
+)
+
+// countConsumer counts the delivery of a message, or of a batch, to span i. The edge starts at the
+// queue, or at the producing service if neither side names a queue.
+func (g *graphBuilder) countConsumer(i int32) {
+	s := &g.spans[i]
+	if !g.isDelivery(i) {
+		return
+	}
+	var from *node
+	if s.op.PeerKind == spanclass.Queue {
+		from = &s.op.peer
+	}
+	parent := g.upstream(i)
+	var producer *span
+	if parent != tree.None && (g.spans[parent].op.produces() || g.spans[parent].op.Role == spanclass.Call) {
+		producer = &g.spans[parent]
+		switch {
+		case producer.op.PeerKind == spanclass.Queue:
+			from = &producer.op.peer // connects the graph if a subscription is named differently from its topic
+		case from != nil:
+			g.states[parent].target = from
+		default:
+			g.states[parent].replaced = true
+		}
+	} else if s.linkTrace != 0 {
+		producer = g.linkedProducer(s)
+	}
+	switch {
+	case from != nil:
+	case producer != nil && producer.op.PeerKind == spanclass.Queue:
+		from = &producer.op.peer
+	case producer != nil:
+		from = &producer.op.service
+	case parent != tree.None:
+		from = &g.spans[parent].op.service
+	default:
+		return
+	}
+	g.setEdge(i, route{client: from, server: &s.op.service, messaging: true})
+	g.setServerTime(i, s)
+	if producer != nil && producer.end != 0 {
+		g.setTransit(i, producer.end, s.deliveryTime())
+	}
+}
+
+// deliveryTime returns when a consumer had the message.
+func (s *span) deliveryTime() uint64 {
+	if s.op.Messaging == spanclass.Receive {
+		return s.end
+	}
+	return s.start
+}
+
+// isDelivery selects one of the spans that a consumer creates for a message: the outermost process
+// span, or the receive span if the service has no process spans for the queue.
+func (g *graphBuilder) isDelivery(i int32) bool {
+	s := &g.spans[i]
+	switch s.op.Messaging {
+	case spanclass.Receive:
+		return s.op.Role == spanclass.Poll && s.op.failed() || !s.op.EmptyBatch && g.lookup(s.op.peerFact) == nil
+	case spanclass.Process:
+		g.facts.learn(s.op.peerFact, s, &s.op.peer)
+		if outer := g.states[i].outer; outer != tree.None {
+			return g.spans[outer].op.Messaging != spanclass.Process || g.spans[outer].op.Peer != s.op.Peer
+		}
+	}
+	return true
+}
+
+// upstream returns the parent of consumer span i, skipping its receive span.
+func (g *graphBuilder) upstream(i int32) int32 {
+	if outer := g.states[i].outer; outer != tree.None && g.spans[i].op.Messaging == spanclass.Process && g.spans[outer].op.Messaging == spanclass.Receive {
+		i = outer
+	}
+	return g.tree.Parent[i]
+}
+
+// linkedProducer returns the producer span that s links to, or nil.
+func (g *graphBuilder) linkedProducer(s *span) *span {
+	producers, cached := g.producers[s.linkTrace]
+	if !cached {
+		producers = g.loadProducers(s.linkTrace)
+	}
+	if producers[s.linkSpan] == nil {
+		g.tag(s.linkTrace)
+	}
+	return producers[s.linkSpan]
+}
+
+// loadProducers caches the producer spans of a trace, to which many other traces may link.
+func (g *graphBuilder) loadProducers(key uint64) map[id.Span]*span {
+	spans := g.spans
+	if key != g.key {
+		g.traces.get(key, &g.linked)
+		spans = g.linked.spans
+	}
+	producers := make(map[id.Span]*span)
+	for i := range spans {
+		if spans[i].op.produces() {
+			producers[spans[i].id] = new(spans[i])
+		}
+	}
+	g.producers.put(key, producers)
+	return producers
+}

@@ -1,0 +1,152 @@
+package spancount
+
+import (
+	"math"
+
+	"github.com/triflow/triflow/pkg/delivery/increments"
+	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/spanseries"
+	"github.com/triflow/triflow/pkg/trace/spanclass"
+)
+
+var (
+	spanKinds   = [...]string{"UNSPECIFIED", "INTERNAL", "SERVER", "CLIENT", "PRODUCER", "CONSUMER"}
+	statusCodes = [...]string{"UNSET", "OK", "ERROR"}
+	nodeKinds   = [...]string{spanclass.Endpoint: "external", spanclass.Database: "database", spanclass.Queue: "queue"}
+	connections = [...]string{spanclass.Endpoint: "virtual_node", spanclass.Database: "database", spanclass.Queue: "messaging_system"}
+)
+
+// The sign of a contribution.
+const add, retract = 1.0, -1.0
+
+func flag(set bool) string {
+	if set {
+		return spanseries.True
+	}
+	return ""
+}
+
+type operationSeries struct {
+	spans *increments.Series
+	// self is indexed by the flags isOwnError and isRoot.
+	self [4]*increments.Series
+	// These are set for requests.
+	instance, variance         *increments.Series
+	serviceLoad, operationLoad *loadSeries
+}
+
+func (c *Counter) operationSeries(o *operation) *operationSeries {
+	if o.series != nil {
+		return o.series
+	}
+	o.series = &operationSeries{spans: increments.NewSeries(o.Tenant, spanseries.Spans,
+		spanseries.Service, o.Service, spanseries.Version, o.Version, spanseries.SpanName, o.Name,
+		spanseries.SpanKind, "SPAN_KIND_"+spanKinds[o.Kind], spanseries.StatusCode, "STATUS_CODE_"+statusCodes[o.Status],
+		spanseries.LongRunning, flag(o.LongRunning))}
+	if o.isRequest() {
+		o.series.instance = increments.NewSeries(o.Tenant, spanseries.InstanceRequests,
+			spanseries.Service, o.Service, spanseries.Instance, o.Instance, spanseries.Version, o.Version,
+			spanseries.Failed, flag(o.Status == otlp.StatusError), spanseries.LongRunning, flag(o.LongRunning))
+		o.series.variance = increments.NewSeries(o.Tenant, spanseries.RequestVariance, spanseries.Service, o.Service)
+		o.series.serviceLoad = c.loadSeries(o.Tenant, spanseries.Service, o.Service)
+		o.series.operationLoad = c.loadSeries(o.Tenant, spanseries.Service, o.Service, spanseries.SpanName, o.Name)
+	}
+	return o.series
+}
+
+func (c *Counter) selfSeries(o *operation, flags uint8) *increments.Series {
+	s := &c.operationSeries(o).self[flags&(isOwnError|isRoot)]
+	if *s == nil {
+		*s = increments.NewSeries(o.Tenant, spanseries.SelfTime,
+			spanseries.Service, o.Service, spanseries.OwnError, flag(flags&isOwnError != 0),
+			spanseries.Root, flag(flags&isRoot != 0), spanseries.LongRunning, flag(o.LongRunning))
+	}
+	return *s
+}
+
+type edgeSeries struct {
+	client, server, transit, connect, variance *increments.Series
+	load                                       *loadSeries
+}
+
+func (c *Counter) edgeSeries(e *edge) *edgeSeries {
+	if e.series != nil {
+		return e.series
+	}
+	connection := connections[e.ServerKind]
+	if e.Messaging {
+		connection = connections[spanclass.Queue]
+	}
+	labels := []string{
+		spanseries.Client, e.Client, spanseries.ClientKind, nodeKinds[e.ClientKind],
+		spanseries.Server, e.Server, spanseries.ServerKind, nodeKinds[e.ServerKind],
+		spanseries.Connection, connection, spanseries.Failed, flag(e.Failed), spanseries.LongRunning, flag(e.LongRunning),
+	}
+	e.series = &edgeSeries{
+		client:   increments.NewSeries(e.Tenant, spanseries.EdgeClient, labels...),
+		server:   increments.NewSeries(e.Tenant, spanseries.EdgeServer, labels...),
+		transit:  increments.NewSeries(e.Tenant, spanseries.EdgeTransit, labels...),
+		connect:  increments.NewSeries(e.Tenant, spanseries.EdgeConnect, labels...),
+		variance: increments.NewSeries(e.Tenant, spanseries.EdgeVariance, labels...),
+		load:     c.loadSeries(e.Tenant, spanseries.Client, e.Client, spanseries.Server, e.Server),
+	}
+	return e.series
+}
+
+// countSpan adds or retracts the contribution of s that does not depend on other spans.
+func (c *Counter) countSpan(s *span, sign float64) {
+	if s.end == 0 {
+		c.changes.Uncounted.Add(s.op.Tenant, s.op.Unusable, int64(sign))
+		return
+	}
+	if s.op.Overflow && sign == add {
+		c.changes.Overflow++
+	}
+	series, window, weight := c.operationSeries(s.op), eventtime.WindowEnd(s.end), sign*s.weight
+	c.sums.Observe(series.spans, window, s.duration(), weight)
+	if series.instance != nil {
+		c.sums.Observe(series.instance, window, s.duration(), weight)
+		c.countVariance(s, sign, series.variance)
+		c.countLoad(s, sign, series.serviceLoad, series.operationLoad)
+	}
+}
+
+func (c *Counter) countVariance(s *span, sign float64, series *increments.Series) {
+	if s.weight > 1 {
+		// Multiples of 2^-9 are exact both in binary and in the nine decimals of the metric store.
+		c.sums.Add(series, eventtime.WindowEnd(s.end), sign*math.Round(s.weight*(s.weight-1)*0x1p9)*0x1p-9)
+	}
+}
+
+// countResult adds or retracts s.counted.
+func (c *Counter) countResult(s *span, sign float64) {
+	r := &s.counted
+	if r.edge == nil && r.flags == 0 {
+		return
+	}
+	window, weight := eventtime.WindowEnd(s.end), sign*s.weight
+	if r.flags&hasSelf != 0 {
+		c.sums.Observe(c.selfSeries(s.op, r.flags), window, r.self, weight)
+	}
+	if r.edge == nil {
+		return
+	}
+	series := c.edgeSeries(r.edge)
+	if s.op.Role == spanclass.Connect {
+		c.sums.Observe(series.connect, window, s.duration(), weight)
+		return
+	}
+	if sign == add && (r.edge.Client == spanseries.Overflow || r.edge.Server == spanseries.Overflow) {
+		c.changes.Overflow++
+	}
+	c.sums.Observe(series.client, window, s.duration(), weight)
+	c.countVariance(s, sign, series.variance)
+	c.countLoad(s, sign, series.load)
+	if r.flags&hasServer != 0 {
+		c.sums.Observe(series.server, window, r.server, weight)
+	}
+	if r.flags&hasTransit != 0 {
+		c.sums.Observe(series.transit, window, r.transit, weight)
+	}
+}

@@ -1,0 +1,138 @@
+package spancount
+
+import (
+	"cmp"
+	"encoding/binary"
+
+	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/trace/spanclass"
+	"github.com/triflow/triflow/pkg/trace/tree"
+)
+
+// Reasons why a span is not counted.
+const (
+	ReasonNoEndTime = "missing_end_time"
+	ReasonFuture    = "future_timestamp"
+)
+
+// span holds the fields of a span that metrics depend on.
+type span struct {
+	op         *operation
+	id, parent id.Span
+	// start and end are in Unix nanoseconds, with start <= end. Both are 0 if op.Unusable is set.
+	start, end uint64
+	weight     float64
+	// linkTrace and linkSpan are the first link of a span that receives a message.
+	linkTrace uint64
+	linkSpan  id.Span
+	// counted is the result that has been added to the series.
+	counted result
+}
+
+// result is the part of a span's contribution that depends on other spans. Durations are in
+// nanoseconds and are valid if the corresponding flag is set.
+type result struct {
+	edge                  *edge
+	server, transit, self uint64
+	flags                 uint8
+}
+
+const (
+	isOwnError = 1 << iota
+	isRoot
+	hasSelf
+	hasServer
+	hasTransit
+	// The remaining flags occur only in the encoding.
+	hasEdge
+	hasWeight
+	hasLink
+)
+
+func (s *span) duration() uint64 { return s.end - s.start }
+
+// sameAs reports whether s and o are copies of one span. Spans that are far apart in time come from a
+// generator that repeats IDs.
+func (s *span) sameAs(o *span) bool {
+	if s.id != o.id || s.op.Identity != o.op.Identity {
+		return false
+	}
+	return s.end == 0 || o.end == 0 || max(s.start, o.start) <= min(s.end, o.end)+uint64(eventtime.MaxLateness)
+}
+
+// supersedes reports whether s is more complete than its copy o. Ties are broken by content.
+func (s *span) supersedes(o *span) bool {
+	return cmp.Or(
+		cmp.Compare(s.end, o.end), cmp.Compare(o.start, s.start), cmp.Compare(s.op.Status, o.op.Status),
+		cmp.Compare(s.op.Outcome, o.op.Outcome), cmp.Compare(s.op.Name, o.op.Name), cmp.Compare(o.weight, s.weight),
+	) > 0
+}
+
+// operationFields holds the properties that many spans share. Labels are already limited, so a
+// retraction goes to the series that was incremented.
+type operationFields struct {
+	Tenant, Service, Instance, Version, Name string
+	// TenantKey and ServiceKey are hashes. ServiceKey is distinct even if Service is the overflow value.
+	TenantKey, ServiceKey uint64
+	// Process is as in spanclass.Instance. Identity combines it with the service and the kind, and
+	// distinguishes spans that share an ID.
+	Process      uint32
+	Identity     uint64
+	Kind, Status uint8
+	Role         spanclass.Role
+	Messaging    spanclass.Operation
+	Outcome      spanclass.Outcome
+	PeerKind     spanclass.PeerKind
+	// Peer is the name of the dependency. PeerHost omits the port, and is set only if that is known.
+	Peer, PeerHost string
+	LongRunning    bool
+	// EmptyBatch marks a receive operation that returned no messages.
+	EmptyBatch bool
+	// Overflow is set if a label was replaced.
+	Overflow bool
+	// Unusable is the reason why the spans are not counted, if any.
+	Unusable string
+}
+
+type operation struct {
+	operationFields
+	service, peer node
+	// peerFact and hostFact are the keys of the facts about Peer and PeerHost.
+	peerFact, hostFact uint64
+	// The remaining fields belong to the Counter.
+	symbol symbol
+	series *operationSeries
+}
+
+func newOperation(f operationFields) *operation {
+	return &operation{
+		operationFields: f,
+		service:         newNode(f.Service, spanclass.NoPeer),
+		peer:            dependencyNode(f.Peer, f.PeerKind),
+		peerFact:        hash(f.ServiceKey, f.Peer),
+		hostFact:        hash(f.ServiceKey, f.PeerHost),
+	}
+}
+
+func (o *operation) failed() bool    { return o.Outcome >= spanclass.Error }
+func (o *operation) isRequest() bool { return tree.Kind(o.Kind).Receives() }
+
+// consumes reports whether the spans receive or process messages.
+func (o *operation) consumes() bool {
+	return o.Role == spanclass.Poll || o.Role == spanclass.Request && o.Kind != otlp.KindServer
+}
+
+// produces reports whether the spans create or send messages.
+func (o *operation) produces() bool {
+	return o.Kind == otlp.KindProducer || o.Messaging == spanclass.Send
+}
+
+// tenantKey is the hash from which all keys of a tenant are derived. The salt is secret, so one
+// tenant cannot choose IDs that collide with those of another.
+func tenantKey(salt, tenant string) uint64 { return hash(0, salt, tenant) }
+
+func traceKey(tenant uint64, t id.Trace) uint64 {
+	return combine(combine(tenant, binary.LittleEndian.Uint64(t[:])), binary.LittleEndian.Uint64(t[8:]))
+}
