@@ -20,7 +20,7 @@ import (
 )
 
 // auditMagic is the first line of the file.
-const auditMagic = "triflow-audit 1\n"
+const auditMagic = "triflow-audit 2\n"
 
 // maxAuditLine limits the length of a line in bytes.
 const maxAuditLine = 1 << 16
@@ -37,10 +37,11 @@ var ErrAudit = errors.New("audit log is corrupt or unwritable")
 type auditLog struct {
 	file *os.File
 
-	mu      sync.Mutex // guards the fields below and serializes appends
-	last    *remediationv1.AuditEntry
-	entries map[string][]*remediationv1.AuditEntry // by plan
-	err     error
+	mu        sync.Mutex // guards the fields below and serializes appends
+	last      *remediationv1.AuditEntry
+	entries   map[string][]*remediationv1.AuditEntry // by plan
+	sequences map[string]uint64                      // last sequence number by tenant
+	err       error
 }
 
 // openAudit opens or creates the log and verifies it. Verification failures are reported by Err.
@@ -49,7 +50,7 @@ func openAudit(path string) (*auditLog, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open audit log: %w", err)
 	}
-	a := &auditLog{file: file, entries: map[string][]*remediationv1.AuditEntry{}, last: &remediationv1.AuditEntry{}}
+	a := &auditLog{file: file, sequences: map[string]uint64{}, entries: map[string][]*remediationv1.AuditEntry{}, last: &remediationv1.AuditEntry{}}
 	end, err := a.load()
 	if err != nil {
 		a.err = fmt.Errorf("%w: %w", ErrAudit, err)
@@ -73,14 +74,14 @@ func openAudit(path string) (*auditLog, error) {
 
 // Append writes an entry durably. After a failure the file's state is unknown, so all later calls
 // fail too. Errors wrap ErrAudit.
-func (a *auditLog) Append(now time.Time, plan, event, actor, detail string) error {
+func (a *auditLog) Append(now time.Time, p *remediationv1.Remediation, event, actor, detail string) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.err != nil {
 		return a.err
 	}
 	e := &remediationv1.AuditEntry{
-		Sequence: a.last.GetSequence() + 1, Time: timestamppb.New(now), RemediationId: plan,
+		Tenant: p.GetTenant(), Sequence: a.sequences[p.GetTenant()] + 1, Time: timestamppb.New(now), RemediationId: p.GetId(),
 		Event: event, Actor: actor, Detail: detail,
 	}
 	e.Hash = entryHash(a.last.GetHash(), e)
@@ -98,8 +99,7 @@ func (a *auditLog) Append(now time.Time, plan, event, actor, detail string) erro
 		a.err = fmt.Errorf("%w: append entry %d: %w", ErrAudit, e.GetSequence(), err)
 		return a.err
 	}
-	a.last = e
-	a.entries[plan] = append(a.entries[plan], e)
+	a.index(e)
 	return nil
 }
 
@@ -148,7 +148,7 @@ func (a *auditLog) load() (end int64, err error) {
 		}
 		if number == 1 {
 			if string(line) != auditMagic {
-				return 0, fmt.Errorf("line 1: not a version 1 audit log")
+				return 0, fmt.Errorf("line 1: not a version 2 audit log")
 			}
 		} else if err := a.loadEntry(line); err != nil {
 			return 0, fmt.Errorf("line %d: %w", number, err)
@@ -163,15 +163,20 @@ func (a *auditLog) loadEntry(line []byte) error {
 	if err := protojson.Unmarshal(line, e); err != nil {
 		return err
 	}
-	if want := a.last.GetSequence() + 1; e.GetSequence() != want {
+	if want := a.sequences[e.GetTenant()] + 1; e.GetSequence() != want {
 		return fmt.Errorf("found entry %d, expected %d", e.GetSequence(), want)
 	}
 	if entryHash(a.last.GetHash(), e) != e.GetHash() {
 		return fmt.Errorf("hash mismatch in entry %d", e.GetSequence())
 	}
-	a.last = e
-	a.entries[e.GetRemediationId()] = append(a.entries[e.GetRemediationId()], e)
+	a.index(e)
 	return nil
+}
+
+// index makes e the latest entry.
+func (a *auditLog) index(e *remediationv1.AuditEntry) {
+	a.last, a.sequences[e.GetTenant()] = e, e.GetSequence()
+	a.entries[e.GetRemediationId()] = append(a.entries[e.GetRemediationId()], e)
 }
 
 // entryHash returns the hex SHA-256 of the previous hash and the other fields of e, each
@@ -180,7 +185,7 @@ func entryHash(before string, e *remediationv1.AuditEntry) string {
 	h := sha256.New()
 	for _, part := range []string{
 		before, fmt.Sprint(e.GetSequence()), e.GetTime().AsTime().Format(time.RFC3339Nano),
-		e.GetRemediationId(), e.GetEvent(), e.GetActor(), e.GetDetail(),
+		e.GetTenant(), e.GetRemediationId(), e.GetEvent(), e.GetActor(), e.GetDetail(),
 	} {
 		h.Write(binary.BigEndian.AppendUint64(nil, uint64(len(part))))
 		h.Write([]byte(part))

@@ -11,6 +11,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
+
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 )
 
 func stamp(t time.Time) *timestamppb.Timestamp { return timestamppb.New(t) }
@@ -20,7 +22,7 @@ func TestAuditLogDetectsTampering(t *testing.T) {
 	a, err := openAudit(path)
 	require.NoError(t, err)
 	for _, e := range []string{"proposed", "approved", "step_started"} {
-		require.NoError(t, a.Append(time.Unix(1, 5), "p1", e, "ann", "détail"))
+		require.NoError(t, a.Append(time.Unix(1, 5), &remediationv1.Remediation{Tenant: "shop", Id: "p1"}, e, "ann", "détail"))
 	}
 	require.NoError(t, a.Close())
 	original, err := os.ReadFile(path)
@@ -36,6 +38,7 @@ func TestAuditLogDetectsTampering(t *testing.T) {
 		"a torn last line":    {original[:len(original)-3], false},
 		"a torn first line":   {original[:5], false},
 		"another detail":      {bytes.Replace(original, []byte("détail"), []byte("detail"), 1), true},
+		"another tenant":      {bytes.ReplaceAll(original, []byte("shop"), []byte("bank")), true},
 		"another actor":       {bytes.Replace(original, []byte("ann"), []byte("bob"), 1), true},
 		"removed line":        {bytes.Join([][]byte{lines[0], lines[1], lines[3]}, nil), true},
 		"removed first entry": {bytes.Join([][]byte{lines[0], lines[2], lines[3]}, nil), true},
@@ -52,14 +55,14 @@ func TestAuditLogDetectsTampering(t *testing.T) {
 			defer func() { require.NoError(t, a.Close()) }()
 			if c.corrupt {
 				require.ErrorIs(t, a.Err(), ErrAudit)
-				require.ErrorIs(t, a.Append(time.Unix(2, 0), "p1", "approved", "ann", ""), ErrAudit)
+				require.ErrorIs(t, a.Append(time.Unix(2, 0), &remediationv1.Remediation{Tenant: "shop", Id: "p1"}, "approved", "ann", ""), ErrAudit)
 				after, err := os.ReadFile(path)
 				require.NoError(t, err)
 				require.Equal(t, c.text, after, "a corrupt log must not be modified")
 				return
 			}
 			require.NoError(t, a.Err())
-			require.NoError(t, a.Append(time.Unix(2, 0), "p1", "succeeded", "ann", ""))
+			require.NoError(t, a.Append(time.Unix(2, 0), &remediationv1.Remediation{Tenant: "shop", Id: "p1"}, "succeeded", "ann", ""))
 			b, err := openAudit(path)
 			require.NoError(t, err)
 			require.NoError(t, b.Err())

@@ -33,7 +33,7 @@ type Config struct {
 	PollInterval    time.Duration `name:"poll-interval" default:"2s" help:"How often incidents are polled (100ms to 1m)."`
 	ApprovalTimeout time.Duration `name:"approval-timeout" default:"1h" help:"Time after which an unapproved plan expires (1m to 168h)."`
 	Cooldown        time.Duration `name:"cooldown" default:"10m" help:"Minimum time between plans for the same service (0s to 24h)."`
-	MaxPending      int           `name:"max-pending" default:"20" help:"Maximum unfinished plans (1 to 1000). No plans are proposed at the limit."`
+	MaxPending      int           `name:"max-pending" default:"20" help:"Maximum unfinished plans per tenant (1 to 1000). No plans are proposed at the limit."`
 	StepTimeout     time.Duration `name:"step-timeout" default:"30s" help:"Timeout for one step, including retries (1s to 10m)."`
 	WebhookURL      string        `name:"webhook-url" help:"URL available to playbooks as webhook_url. Its host is added to the allowlist."`
 	WebhookSecret   Secret        `name:"webhook-secret" help:"HMAC-SHA256 key for signing webhook requests. Requests are unsigned if empty."`

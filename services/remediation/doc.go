@@ -10,6 +10,8 @@
 //     corrupt, nothing is proposed or executed.
 //   - Each service has one plan at a time, followed by a cooldown. A Raft lease enforces this
 //     across instances, so execution requires a Raft leader.
+//   - Plans, limits, leases and actions are scoped to the tenant of the incident.
+//   - An incident without a recent symptom, such as a replayed one, gets no plan.
 //   - A proposal expires when its incident ends, the top cause changes or approval times out.
 //
 // After a crash, stored plans are reconciled with the audit log, and approved or running plans

@@ -9,6 +9,7 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
+	"github.com/triflow/triflow/pkg/tenant"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/plan"
 )
@@ -83,7 +84,7 @@ func (s *Service) runAction(ctx context.Context, c call) (string, error) {
 	if s.deps.Now().After(c.plan.GetExpireTime().AsTime().Add(executionGrace)) {
 		return "", errors.New("approval expired before this step started")
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.StepTimeout)
+	ctx, cancel := context.WithTimeout(tenant.NewContext(ctx, c.plan.GetTenant()), s.cfg.StepTimeout)
 	defer cancel()
 	if err := s.acquireLease(ctx, c.plan); err != nil {
 		return "", err

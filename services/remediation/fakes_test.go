@@ -19,6 +19,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/config/settings"
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
@@ -31,9 +33,15 @@ const (
 	failing = diagnosisv1.CauseKind_CAUSE_KIND_FAILING
 )
 
-// fakeDiagnosis serves the incidents that a test sets.
+// fakeDiagnosis serves the incidents that a test sets, to each of its tenants.
 type fakeDiagnosis struct {
 	incidents map[string]*diagnosisv1.Incident
+	tenants   []string
+	lastTime  func() time.Time
+}
+
+func (d *fakeDiagnosis) ListTenants(context.Context, *diagnosisv1.ListTenantsRequest, ...grpc.CallOption) (*diagnosisv1.ListTenantsResponse, error) {
+	return &diagnosisv1.ListTenantsResponse{Tenants: slices.Clone(d.tenants)}, nil
 }
 
 func (d *fakeDiagnosis) set(id string, causes ...*diagnosisv1.Cause) {
@@ -45,13 +53,15 @@ func (d *fakeDiagnosis) resolve(id string) {
 }
 
 func cause(service string, kind diagnosisv1.CauseKind, confidence float64) *diagnosisv1.Cause {
-	return &diagnosisv1.Cause{Service: service, Kind: kind, Confidence: confidence}
+	return &diagnosisv1.Cause{Service: entity.ServiceName(service), ServiceId: service, Kind: kind, Confidence: confidence}
 }
 
 func (d *fakeDiagnosis) ListIncidents(_ context.Context, in *diagnosisv1.ListIncidentsRequest, _ ...grpc.CallOption) (*diagnosisv1.ListIncidentsResponse, error) {
 	out := &diagnosisv1.ListIncidentsResponse{}
 	for _, i := range d.incidents {
 		if i.GetState() == in.GetState() {
+			i = proto.CloneOf(i)
+			i.LastTime = timestamppb.New(d.lastTime())
 			out.Incidents = append(out.Incidents, i)
 		}
 	}
@@ -70,15 +80,17 @@ type fakeSampling struct {
 	mu      sync.Mutex // guards the fields below
 	set     *samplingv1.PolicySet
 	updates int
+	callers []string               // tenants of the lease and update calls
 	before  func(update int) error // optional hook, called with the 1-based update number
 	fail    error                  // if set, returned by GetPolicySet
 	now     func() time.Time
 	leases  map[string]*samplingv1.Lease
 }
 
-func (s *fakeSampling) AcquireLease(_ context.Context, in *samplingv1.AcquireLeaseRequest, _ ...grpc.CallOption) (*samplingv1.AcquireLeaseResponse, error) {
+func (s *fakeSampling) AcquireLease(ctx context.Context, in *samplingv1.AcquireLeaseRequest, _ ...grpc.CallOption) (*samplingv1.AcquireLeaseResponse, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.callers = append(s.callers, tenant.FromContext(ctx))
 	l := s.leases[in.GetName()]
 	if l.GetHolder() != in.GetHolder() && s.now().Before(l.GetExpireTime().AsTime()) {
 		return nil, status.Error(codes.Aborted, "held by "+l.GetHolder())
@@ -97,9 +109,10 @@ func (s *fakeSampling) GetPolicySet(context.Context, *samplingv1.GetPolicySetReq
 	return &samplingv1.GetPolicySetResponse{PolicySet: proto.CloneOf(s.set)}, nil
 }
 
-func (s *fakeSampling) UpdatePolicySet(_ context.Context, in *samplingv1.UpdatePolicySetRequest, _ ...grpc.CallOption) (*samplingv1.UpdatePolicySetResponse, error) {
+func (s *fakeSampling) UpdatePolicySet(ctx context.Context, in *samplingv1.UpdatePolicySetRequest, _ ...grpc.CallOption) (*samplingv1.UpdatePolicySetResponse, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.callers = append(s.callers, tenant.FromContext(ctx))
 	s.updates++
 	if s.before != nil {
 		if err := s.before(s.updates); err != nil {
@@ -146,6 +159,7 @@ func newHarness(t *testing.T) *harness {
 		sampling:  &fakeSampling{set: &samplingv1.PolicySet{}, leases: map[string]*samplingv1.Lease{}},
 	}
 	h.sampling.now = func() time.Time { return h.now }
+	h.diagnosis.tenants, h.diagnosis.lastTime = []string{tenant.Default}, h.sampling.now
 	h.sampling.put([]*samplingv1.Policy{{Name: "errors"}})
 	return h
 }

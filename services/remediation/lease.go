@@ -23,7 +23,7 @@ type leaseClient interface {
 // cooldown, whichever is longer. It retries until ctx ends.
 func (s *Service) acquireLease(ctx context.Context, p *remediationv1.Remediation) error {
 	in := &samplingv1.AcquireLeaseRequest{
-		Name: "remediation/" + sanitizeText(p.GetService(), 200), Holder: p.GetId(), Ttl: durationpb.New(max(s.cfg.StepTimeout, s.cfg.Cooldown)),
+		Name: "remediation/" + sanitizeText(p.GetServiceId(), 200), Holder: p.GetId(), Ttl: durationpb.New(max(s.cfg.StepTimeout, s.cfg.Cooldown)),
 	}
 	err := s.retry.do(ctx, func() error {
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)

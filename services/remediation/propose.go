@@ -5,12 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/plan"
@@ -21,7 +24,7 @@ const (
 	// causeChangePolls is how many consecutive polls must report a different top cause before a
 	// proposal expires. It prevents flapping between similarly likely causes.
 	causeChangePolls = 3
-	// maxOpen limits the open incidents fetched per poll.
+	// maxOpen limits the open incidents fetched per tenant and poll.
 	maxOpen = 1000
 )
 
@@ -30,19 +33,46 @@ func (s *Service) poll(ctx context.Context) error {
 	if err := s.audit.Err(); err != nil {
 		return err
 	}
+	tenants, err := s.tenantsWithIncidents(ctx)
+	if err != nil {
+		return err
+	}
+	changes := map[string]int{}
+	for _, p := range s.all() {
+		if p.GetState() == plan.Proposed {
+			tenants = append(tenants, p.GetTenant())
+			changes[p.GetId()] = s.causeChanges[p.GetId()]
+		}
+	}
+	s.causeChanges = changes
+	slices.Sort(tenants)
+	var errs []error
+	for _, name := range slices.Compact(tenants) {
+		errs = append(errs, s.pollTenant(tenant.NewContext(ctx, name)))
+	}
+	return errors.Join(errs...)
+}
+
+func (s *Service) tenantsWithIncidents(ctx context.Context) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	out, err := s.deps.Diagnosis.ListTenants(ctx, &diagnosisv1.ListTenantsRequest{})
+	if err != nil {
+		return nil, fmt.Errorf("list tenants with open incidents: %w", err)
+	}
+	return out.GetTenants(), nil
+}
+
+// pollTenant updates the proposals of the tenant of ctx.
+func (s *Service) pollTenant(ctx context.Context) error {
 	open, err := s.openIncidents(ctx)
 	if err != nil {
 		return err
 	}
 	var errs []error
-	for _, p := range s.all() {
+	for _, p := range s.tenantPlans(ctx) {
 		if p.GetState() == plan.Proposed {
 			errs = append(errs, s.expire(ctx, p, open[p.GetIncidentId()]))
-		}
-	}
-	for incident := range s.causeChanges {
-		if open[incident] == nil {
-			delete(s.causeChanges, incident)
 		}
 	}
 	for _, incident := range open {
@@ -95,14 +125,14 @@ func (s *Service) expire(ctx context.Context, p *remediationv1.Remediation, inci
 		reason = "the incident ended before approval"
 	default:
 		top, _ := topCause(incident)
-		if top == nil || top.GetService() == p.GetService() && top.GetKind() == p.GetCauseKind() {
-			delete(s.causeChanges, incident.GetId())
+		if top == nil || top.GetServiceId() == p.GetServiceId() && top.GetKind() == p.GetCauseKind() {
+			delete(s.causeChanges, p.GetId())
 			return nil
 		}
-		if s.causeChanges[incident.GetId()]++; s.causeChanges[incident.GetId()] < causeChangePolls {
+		if s.causeChanges[p.GetId()]++; s.causeChanges[p.GetId()] < causeChangePolls {
 			return nil
 		}
-		delete(s.causeChanges, incident.GetId())
+		delete(s.causeChanges, p.GetId())
 		reason = fmt.Sprintf("the top cause changed to %s in %s", causeName(top.GetKind()), top.GetService())
 	}
 	_, err := s.record(p.GetId(), event{name: "expired", actor: systemActor, detail: reason})
@@ -126,22 +156,23 @@ func (s *Service) incidentEnded(ctx context.Context, incident string) (bool, err
 	return out.GetIncident().GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED, nil
 }
 
-// propose creates a plan for the incident's top cause if a playbook matches and the limits allow
-// it.
+// propose creates a plan for the incident's top cause if it has a recent symptom, a playbook matches
+// and the limits allow it.
 func (s *Service) propose(ctx context.Context, incident *diagnosisv1.Incident) error {
 	top, tied := topCause(incident)
-	if top == nil {
+	if top == nil || s.deps.Now().Sub(incident.GetLastTime().AsTime()) > eventtime.MaxLateness {
 		return nil
 	}
 	next := &remediationv1.Remediation{
-		IncidentId: incident.GetId(), Service: top.GetService(), CauseKind: top.GetKind(), Confidence: top.GetConfidence(),
+		Tenant: tenant.FromContext(ctx), IncidentId: incident.GetId(),
+		Service: top.GetService(), ServiceId: top.GetServiceId(), CauseKind: top.GetKind(), Confidence: top.GetConfidence(),
 	}
-	name, steps, err := s.playbooks.Match(s.facts(incident, top, tied))
+	name, steps, err := s.playbooks.Match(s.facts(next.GetTenant(), incident, top, tied))
 	if err != nil || len(steps) == 0 {
 		return err
 	}
 	next.Playbook, next.Steps = name, steps
-	plans := s.all()
+	plans := s.tenantPlans(ctx)
 	for _, p := range plans {
 		if p.GetIncidentId() == incident.GetId() && !plan.IsTerminal(p.GetState()) {
 			return nil // one unfinished plan per incident
@@ -178,10 +209,11 @@ func (s *Service) dryRun(ctx context.Context, p *remediationv1.Remediation) {
 	}
 }
 
-func (s *Service) facts(incident *diagnosisv1.Incident, top *diagnosisv1.Cause, tied bool) playbook.Facts {
+func (s *Service) facts(tenantID string, incident *diagnosisv1.Incident, top *diagnosisv1.Cause, tied bool) playbook.Facts {
 	return playbook.Facts{
+		Tenant: tenantID,
 		Cause: playbook.Cause{
-			Service: top.GetService(), Kind: causeName(top.GetKind()),
+			Service: top.GetService(), ServiceID: top.GetServiceId(), Kind: causeName(top.GetKind()),
 			Confidence: top.GetConfidence(), Explanation: top.GetExplanation(),
 		},
 		Incident: playbook.Incident{

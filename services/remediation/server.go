@@ -34,7 +34,7 @@ func (s *Service) Register(r grpc.ServiceRegistrar) {
 	remediationv1.RegisterRemediationServiceServer(r, &server{s: s})
 }
 
-func (srv *server) ListRemediations(_ context.Context, in *remediationv1.ListRemediationsRequest) (*remediationv1.ListRemediationsResponse, error) {
+func (srv *server) ListRemediations(ctx context.Context, in *remediationv1.ListRemediationsRequest) (*remediationv1.ListRemediationsResponse, error) {
 	var violations rpc.Violations
 	size, err := pagination.Size(in.GetPageSize(), defaultPage, maxPage)
 	violations.Check("page_size", err)
@@ -46,7 +46,7 @@ func (srv *server) ListRemediations(_ context.Context, in *remediationv1.ListRem
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	rows, next, err := srv.s.table.List(tenant.Default, before, size, func(p *remediationv1.Remediation) bool {
+	rows, next, err := srv.s.table.List(tenant.FromContext(ctx), before, size, func(p *remediationv1.Remediation) bool {
 		return (in.GetIncidentId() == "" || p.GetIncidentId() == in.GetIncidentId()) &&
 			(in.GetState() == 0 || p.GetState() == in.GetState())
 	})
@@ -56,17 +56,15 @@ func (srv *server) ListRemediations(_ context.Context, in *remediationv1.ListRem
 	return &remediationv1.ListRemediationsResponse{Remediations: rows, NextPageToken: pagination.Encode(in, next)}, nil
 }
 
-func (srv *server) GetRemediation(_ context.Context, in *remediationv1.GetRemediationRequest) (*remediationv1.GetRemediationResponse, error) {
-	srv.s.mu.Lock()
-	p := srv.s.plans[in.GetId()]
-	srv.s.mu.Unlock()
+func (srv *server) GetRemediation(ctx context.Context, in *remediationv1.GetRemediationRequest) (*remediationv1.GetRemediationResponse, error) {
+	p := srv.s.find(ctx, in.GetId())
 	if p == nil {
 		return nil, rpc.NotFound("remediation", in.GetId())
 	}
 	return &remediationv1.GetRemediationResponse{Remediation: p, Audit: srv.s.audit.Entries(in.GetId())}, nil
 }
 
-func (srv *server) ApproveRemediation(_ context.Context, in *remediationv1.ApproveRemediationRequest) (*remediationv1.ApproveRemediationResponse, error) {
+func (srv *server) ApproveRemediation(ctx context.Context, in *remediationv1.ApproveRemediationRequest) (*remediationv1.ApproveRemediationResponse, error) {
 	var violations rpc.Violations
 	violations.Check("approver", checkApprover(in.GetApprover()))
 	if in.GetPlanHash() == "" {
@@ -75,6 +73,9 @@ func (srv *server) ApproveRemediation(_ context.Context, in *remediationv1.Appro
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
+	if srv.s.find(ctx, in.GetId()) == nil {
+		return nil, rpc.NotFound("remediation", in.GetId())
+	}
 	p, err := srv.s.approve(in)
 	if err != nil {
 		return nil, decisionError(in.GetId(), err)
@@ -82,7 +83,7 @@ func (srv *server) ApproveRemediation(_ context.Context, in *remediationv1.Appro
 	return &remediationv1.ApproveRemediationResponse{Remediation: p}, nil
 }
 
-func (srv *server) RejectRemediation(_ context.Context, in *remediationv1.RejectRemediationRequest) (*remediationv1.RejectRemediationResponse, error) {
+func (srv *server) RejectRemediation(ctx context.Context, in *remediationv1.RejectRemediationRequest) (*remediationv1.RejectRemediationResponse, error) {
 	var violations rpc.Violations
 	violations.Check("approver", checkApprover(in.GetApprover()))
 	if len(in.GetReason()) > maxReason {
@@ -90,6 +91,9 @@ func (srv *server) RejectRemediation(_ context.Context, in *remediationv1.Reject
 	}
 	if err := violations.Err(); err != nil {
 		return nil, err
+	}
+	if srv.s.find(ctx, in.GetId()) == nil {
+		return nil, rpc.NotFound("remediation", in.GetId())
 	}
 	p, err := srv.s.record(in.GetId(), event{
 		name: "rejected", actor: in.GetApprover(), detail: in.GetReason(),

@@ -23,6 +23,7 @@ import (
 )
 
 type diagnosisClient interface {
+	ListTenants(ctx context.Context, in *diagnosisv1.ListTenantsRequest, opts ...grpc.CallOption) (*diagnosisv1.ListTenantsResponse, error)
 	ListIncidents(ctx context.Context, in *diagnosisv1.ListIncidentsRequest, opts ...grpc.CallOption) (*diagnosisv1.ListIncidentsResponse, error)
 	GetIncident(ctx context.Context, in *diagnosisv1.GetIncidentRequest, opts ...grpc.CallOption) (*diagnosisv1.GetIncidentResponse, error)
 }
@@ -47,7 +48,7 @@ type Deps struct {
 }
 
 const (
-	// maxPlans limits the stored plans. The oldest are deleted first.
+	// maxPlans limits the stored plans per tenant. The oldest are deleted first.
 	maxPlans = 2000
 	// requestTimeout limits each request to a peer service.
 	requestTimeout = 5 * time.Second
@@ -68,10 +69,10 @@ type Service struct {
 	metrics   *metrics
 	wake      chan struct{} // signals an approval to the executor
 
-	causeChanges map[string]int // consecutive polls with a new top cause, by incident; owned by pollLoop
+	causeChanges map[string]int // consecutive polls with a new top cause, by plan; owned by pollLoop
 
 	mu    sync.Mutex                            // guards plans and writes to table
-	plans map[string]*remediationv1.Remediation // mirrors table; values are immutable
+	plans map[string]*remediationv1.Remediation // mirrors table by globally unique ID; values are immutable
 }
 
 // New loads the playbooks and opens the stores in deps.Dir. A corrupt audit log is not an error,

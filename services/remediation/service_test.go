@@ -265,7 +265,7 @@ func (h *harness) crashAfter(n int, p *remediationv1.Remediation) {
 				return
 			}
 		}
-		require.NoError(h, h.s.audit.Append(h.now, p.GetId(), e, systemActor, "step"))
+		require.NoError(h, h.s.audit.Append(h.now, p, e, systemActor, "step"))
 		if writes++; writes > n {
 			return // audited but not yet stored
 		}
@@ -285,7 +285,7 @@ func TestApprovalIsRecoveredFromAuditLog(t *testing.T) {
 	s := h.open()
 	h.diagnosis.set("i1", cause("cart", slow, 0.9))
 	h.poll(1)
-	require.NoError(t, s.audit.Append(h.now, h.last().GetId(), "approved", "ann", "plan"))
+	require.NoError(t, s.audit.Append(h.now, h.last(), "approved", "ann", "plan"))
 	h.open()
 	require.Equal(t, []string{"cart APPROVED"}, h.plans())
 	require.Equal(t, "ann", h.last().GetDecidedBy())

@@ -65,7 +65,7 @@ func (s *Service) recordLocked(id string, e event) (*remediationv1.Remediation, 
 // store appends the event and saves the plan in state to. The caller holds mu.
 func (s *Service) store(next *remediationv1.Remediation, to remediationv1.RemediationState, e event) error {
 	now := s.deps.Now()
-	if err := s.audit.Append(now, next.GetId(), e.name, e.actor, sanitizeText(e.detail, maxDetail)); err != nil {
+	if err := s.audit.Append(now, next, e.name, e.actor, sanitizeText(e.detail, maxDetail)); err != nil {
 		return err
 	}
 	if to != next.GetState() {
@@ -78,27 +78,51 @@ func (s *Service) store(next *remediationv1.Remediation, to remediationv1.Remedi
 
 // put saves a plan and mirrors the table's eviction in memory. The caller holds mu, except in New.
 func (s *Service) put(p *remediationv1.Remediation) error {
-	if err := s.table.Put(tenant.Default, p.GetId(), p); err != nil {
+	if err := s.table.Put(p.GetTenant(), p.GetId(), p); err != nil {
 		// The audit log is now ahead of the plans. A restart reconciles them.
 		s.audit.Fail(err)
 		return err
 	}
 	s.plans[p.GetId()] = p
-	for len(s.plans) > maxPlans {
-		oldest := p.GetId()
-		for id := range s.plans {
-			oldest = min(oldest, id)
-		}
-		delete(s.plans, oldest)
-		s.audit.Evict(oldest)
-	}
+	s.evict(p.GetTenant())
 	if s.deps.OnChange != nil {
-		s.deps.OnChange(tenant.Default, "remediation", p.GetId())
+		s.deps.OnChange(p.GetTenant(), "remediation", p.GetId())
 	}
 	return nil
 }
 
-// all returns the plans, oldest first. The caller must not modify them.
+// evict removes the tenant's oldest plan from memory if it has too many. The caller holds mu.
+func (s *Service) evict(tenantID string) {
+	var ids []string
+	for id, p := range s.plans {
+		if p.GetTenant() == tenantID {
+			ids = append(ids, id)
+		}
+	}
+	if len(ids) > maxPlans {
+		oldest := slices.Min(ids)
+		delete(s.plans, oldest)
+		s.audit.Evict(oldest)
+	}
+}
+
+// find returns a plan of the tenant of ctx, or nil.
+func (s *Service) find(ctx context.Context, id string) *remediationv1.Remediation {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if p := s.plans[id]; p.GetTenant() == tenant.FromContext(ctx) {
+		return p
+	}
+	return nil
+}
+
+// tenantPlans is like all for the tenant of ctx.
+func (s *Service) tenantPlans(ctx context.Context) []*remediationv1.Remediation {
+	name := tenant.FromContext(ctx)
+	return slices.DeleteFunc(s.all(), func(p *remediationv1.Remediation) bool { return p.GetTenant() != name })
+}
+
+// all returns the plans of all tenants, oldest first. The caller must not modify them.
 func (s *Service) all() []*remediationv1.Remediation {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -113,15 +137,17 @@ func (s *Service) all() []*remediationv1.Remediation {
 // reconcile loads the plans and advances them to their audited state. A plan that is ahead of the
 // audit log means that the log was truncated.
 func (s *Service) reconcile() error {
-	rows, _, err := s.table.List(tenant.Default, "", maxPlans, nil)
-	if err != nil {
-		return fmt.Errorf("load plans: %w", err)
-	}
-	for _, p := range rows {
-		s.plans[p.GetId()] = p
+	for _, name := range s.table.Tenants() {
+		rows, _, err := s.table.List(name, "", maxPlans, nil)
+		if err != nil {
+			return fmt.Errorf("load plans of tenant %s: %w", name, err)
+		}
+		for _, p := range rows {
+			s.plans[p.GetId()] = p
+		}
 	}
 	if s.audit.Err() == nil {
-		for _, p := range rows {
+		for _, p := range s.all() {
 			if err := s.reconcilePlan(p); err != nil {
 				return err
 			}

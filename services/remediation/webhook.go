@@ -115,6 +115,8 @@ func (w *webhook) body(c call) []byte {
 		"playbook":       c.plan.GetPlaybook(),
 		"step":           c.index + 1,
 		"service":        c.plan.GetService(),
+		"service_id":     c.plan.GetServiceId(),
+		"tenant":         c.plan.GetTenant(),
 		"cause":          causeName(c.plan.GetCauseKind()),
 		"confidence":     c.plan.GetConfidence(),
 		"message":        c.parameters()["message"],

@@ -130,7 +130,7 @@ type Limits struct {
 
 // CheckProposal returns an error if next would violate limits, overlap another plan for its service,
 // or repeat a plan for the same incident, service and playbook. A superseded plan may be repeated
-// after the cooldown.
+// after the cooldown. All plans must belong to one tenant.
 func CheckProposal(plans []*remediationv1.Remediation, next *remediationv1.Remediation, now time.Time, limits Limits) error {
 	pending := 0
 	for _, p := range plans {
@@ -140,7 +140,7 @@ func CheckProposal(plans []*remediationv1.Remediation, next *remediationv1.Remed
 		same := p.GetIncidentId() == next.GetIncidentId()
 		inCooldown := now.Sub(p.GetUpdateTime().AsTime()) < limits.Cooldown
 		switch {
-		case p.GetService() != next.GetService():
+		case p.GetServiceId() != next.GetServiceId():
 		case !IsTerminal(p.GetState()):
 			return fmt.Errorf("plan %s for %s is %s", p.GetId(), p.GetService(), Name(p.GetState()))
 		case same && p.GetState() == Expired && p.GetCauseKind() != next.GetCauseKind():

@@ -78,7 +78,7 @@ func TestCheckProposal(t *testing.T) {
 	limits := Limits{Cooldown: 10 * time.Minute, Pending: 3}
 	newPlan := func(id, incident, service string, state remediationv1.RemediationState, ago time.Duration) *remediationv1.Remediation {
 		return &remediationv1.Remediation{
-			Id: id, IncidentId: incident, Service: service, Playbook: "p", CauseKind: diagnosisv1.CauseKind_CAUSE_KIND_SLOW,
+			Id: id, IncidentId: incident, Service: service, ServiceId: service, Playbook: "p", CauseKind: diagnosisv1.CauseKind_CAUSE_KIND_SLOW,
 			State: state, UpdateTime: timestamppb.New(now.Add(-ago)),
 		}
 	}

@@ -37,7 +37,7 @@ type part struct {
 }
 
 func (f Facts) variables() map[string]any {
-	return map[string]any{"cause": f.Cause, "incident": f.Incident, "webhook_url": f.WebhookURL}
+	return map[string]any{"tenant": f.Tenant, "cause": f.Cause, "incident": f.Incident, "webhook_url": f.WebhookURL}
 }
 
 func (c condition) eval(vars map[string]any) (bool, error) {
@@ -94,6 +94,7 @@ func newCompiler(root *yaml.Node) (*compiler, error) {
 		ext.NativeTypes(cause, incident, ext.ParseStructTags(true)),
 		cel.Variable("cause", cel.ObjectType(cause.String())),
 		cel.Variable("incident", cel.ObjectType(incident.String())),
+		cel.Variable("tenant", cel.StringType),
 		cel.Variable("webhook_url", cel.StringType),
 		ext.Strings(),
 	)

@@ -4,6 +4,6 @@ playbooks:
   - name: boost-root-cause-sampling
     when: cause.confidence >= 0.3 && cause.kind in ["SLOW", "FAILING", "SATURATED", "CONTEXT_LOST", "RETRY_STORM"]
     steps:
-      - sampling_boost: {service: "${cause.service}", ratio: "1", for: 10m}
+      - sampling_boost: {service: "${cause.service_id}", ratio: "1", for: 10m}
       - when: webhook_url != ""
         webhook: {url: "${webhook_url}", message: "${incident.title}: ${cause.explanation}"}

@@ -5,13 +5,15 @@
 //	    when: cause.confidence >= 0.5 && cause.kind in ["SLOW", "FAILING"]
 //	    ties: false                       # true also matches tied causes
 //	    steps:
-//	      - sampling_boost: {service: "${cause.service}", ratio: "1", for: 10m}
+//	      - sampling_boost: {service: "${cause.service_id}", ratio: "1", for: 10m}
 //	      - when: webhook_url != ""       # optional step condition
 //	        webhook: {url: "${webhook_url}", message: "${incident.title}"}
 //
 // Conditions and ${…} placeholders are cost-limited CEL expressions over these variables:
 //
-//	cause.service, cause.explanation   string
+//	tenant                             string
+//	cause.service, cause.service_id    string; the ID includes the namespace and environment
+//	cause.explanation                  string
 //	cause.kind                         SLOW, FAILING, SATURATED, CONTEXT_LOST, RETRY_STORM or TRAFFIC
 //	cause.confidence                   double
 //	incident.id, incident.title        string
@@ -50,6 +52,7 @@ const (
 // Cause is the type of the CEL variable cause.
 type Cause struct {
 	Service     string  `cel:"service"`
+	ServiceID   string  `cel:"service_id"`
 	Kind        string  `cel:"kind"`
 	Confidence  float64 `cel:"confidence"`
 	Explanation string  `cel:"explanation"`
@@ -65,6 +68,7 @@ type Incident struct {
 
 // Facts is the input to Match. Tied reports that another cause is equally probable.
 type Facts struct {
+	Tenant     string
 	Cause      Cause
 	Incident   Incident
 	WebhookURL string

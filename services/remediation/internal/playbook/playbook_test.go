@@ -11,7 +11,7 @@ import (
 
 func facts() Facts {
 	return Facts{
-		Cause:    Cause{Service: "cart", Kind: "SLOW", Confidence: 0.8, Explanation: "its self time has increased"},
+		Cause:    Cause{Service: "cart", ServiceID: "cart", Kind: "SLOW", Confidence: 0.8, Explanation: "its self time has increased"},
 		Incident: Incident{ID: "i1", Title: "cart is slow", Services: []string{"cart", "web"}},
 	}
 }
