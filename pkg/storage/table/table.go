@@ -72,8 +72,8 @@ func (t *Table[T]) Put(tenant, id string, m T) error {
 	return t.Commit(tenant, map[string]T{id: m}, nil)
 }
 
-// Commit is like Put for several rows, keyed by ID. Unless checkpoint is nil, it also replaces the
-// tenant's checkpoint. All changes are applied atomically.
+// Commit is like Put for several rows, keyed by ID. A nil message deletes its row. Unless checkpoint
+// is nil, it also replaces the tenant's checkpoint. All changes are applied atomically.
 func (t *Table[T]) Commit(tenant string, rows map[string]T, checkpoint []byte) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -85,9 +85,7 @@ func (t *Table[T]) Commit(tenant string, rows map[string]T, checkpoint []byte) e
 		if err != nil {
 			return fmt.Errorf("put %s: %w", id, err)
 		}
-		if added {
-			count++
-		}
+		count += added
 	}
 	err := dropOldest(batch, tenant, count-t.limit)
 	if err == nil && checkpoint != nil {
@@ -99,27 +97,29 @@ func (t *Table[T]) Commit(tenant string, rows map[string]T, checkpoint []byte) e
 	if err != nil {
 		return fmt.Errorf("commit %d rows: %w", len(rows), err)
 	}
-	if count > 0 {
-		t.rows[tenant] = min(count, t.limit)
+	if t.rows[tenant] = min(count, t.limit); count == 0 {
+		delete(t.rows, tenant)
 	}
 	return nil
 }
 
-// set writes a row and reports whether it is new.
-func set(batch *pebble.Batch, key []byte, m proto.Message) (added bool, err error) {
+// set writes or deletes a row and returns the change in the row count.
+func set(batch *pebble.Batch, key []byte, m proto.Message) (added int, err error) {
 	value, err := proto.Marshal(m)
 	if err != nil {
-		return false, err
+		return 0, err
 	}
 	_, closer, err := batch.Get(key)
-	added = errors.Is(err, pebble.ErrNotFound)
 	if err == nil {
-		err = closer.Close()
+		added, err = -1, closer.Close()
 	}
-	if err != nil && !added {
-		return false, err
+	if err != nil && !errors.Is(err, pebble.ErrNotFound) {
+		return 0, err
 	}
-	return added, batch.Set(key, value, nil)
+	if !m.ProtoReflect().IsValid() {
+		return added, batch.Delete(key, nil)
+	}
+	return added + 1, batch.Set(key, value, nil)
 }
 
 // Checkpoint returns the tenant's last committed checkpoint, or nil if there is none.
