@@ -126,7 +126,7 @@ func (p *process) diagnosis(cfg diagnosis.Config) (*diagnosis.Service, error) {
 		return nil, err
 	}
 	s, err := diagnosis.New(cfg, diagnosis.Deps{
-		Log: p.logger("diagnosis"), Meter: p.meter("diagnosis"), Now: now, Dir: dir, Rand: random,
+		Log: p.logger("diagnosis"), Meter: p.meter("diagnosis"), Now: now, Dir: dir,
 		Anomaly:  anomalyv1.NewAnomalyServiceClient(p.conn("anomaly")),
 		Assembly: assemblyv1.NewAssemblyServiceClient(p.conn("assembly")),
 		Logs:     logsv1.NewLogsServiceClient(p.conn("logs")),

@@ -69,6 +69,13 @@ var serviceImports = map[string]map[string][]string{
 		"transport": nil,
 		"raftlog":   nil,
 	},
+	"diagnosis": {
+		"api":      {"health", "peers"},
+		"monitor":  {"analysis", "peers"},
+		"analysis": {"peers"},
+		"health":   {"peers"},
+		"peers":    nil,
+	},
 	"logs": {
 		"api":               {"logstore"},
 		"ingest":            {"logstore"},

@@ -55,6 +55,14 @@ func MatchService(filter, id string) bool {
 	return filter == service.Name || ParseService(filter) == service
 }
 
+// ExactFilter returns a filter for MatchService that selects only the service with the given ID.
+func ExactFilter(id string) string {
+	if s := ParseService(id); s.Namespace == "" && s.Environment == "" {
+		return id + namespaceTag
+	}
+	return id
+}
+
 func escape(part string) string   { return strings.ReplaceAll(part, ",", ",,") }
 func unescape(part string) string { return strings.ReplaceAll(part, ",,", ",") }
 

@@ -1,12 +1,17 @@
-// Package diagnosis implements the diagnosis service, which groups anomalies into incidents
-// (internal/group), ranks their root causes (internal/cause) and attaches evidence.
+// Package diagnosis implements the diagnosis service, which groups the anomalies of each tenant into
+// incidents, ranks their root causes and attaches evidence.
+//
+// It runs on event time, up to the tenant's watermark, so live and replayed telemetry give the same
+// incidents, also across restarts. Anomalies that arrive late still open or join incidents.
 //
 // Causes are ranked by probability. Ties are preserved, and the remainder to 1 is the probability
-// that none applies. A missing symptom counts against a cause only if its series was evaluated.
-// Ranking uses the service graph from before the incident, because a fault can remove edges. It is
-// repeated when the incident's anomalies change and every few seconds while it is open.
+// that none applies. While anomalies, series or the service graph are unavailable, incidents do not
+// change and no service is reported as healthy. Without traces or logs, they have less evidence.
 //
-// Incidents survive restarts: they and their graphs are stored by incident ID in incidents/ and
-// graphs/, and only the Run goroutine modifies them. While the anomaly service is unavailable,
-// incidents do not change. Without assembly or logs, they have less evidence.
+// This package wires together the following internal packages:
+//   - monitor: follows the watermarks and stores incidents, using timeline and group
+//   - analysis: ranks causes with the model in cause and gathers evidence
+//   - health: derives service states from incidents and detection coverage
+//   - peers: reads from the anomaly, assembly and logs services
+//   - api: gRPC handlers
 package diagnosis

@@ -3,6 +3,8 @@ package diagnosis
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
@@ -68,6 +71,10 @@ func TestSlowServiceIsIdentifiedWithEvidence(t *testing.T) {
 	require.ElementsMatch(t, []string{"shop>store", "front>shop"}, edges)
 	require.Equal(t, "self time (p90) of store rose from 5 ms to 400 ms", top.GetEvidence()[0].GetStatement())
 	require.Contains(t, h.changed, i.GetId())
+
+	require.Contains(t, top.String(), "new log template in store: disk died")
+	h.templates = nil
+	require.NotContains(t, h.incidents()[0].String(), "disk", "deleted log text must not remain in the evidence")
 }
 
 func TestListOmitsAnomaliesAndEvidence(t *testing.T) {
@@ -75,7 +82,7 @@ func TestListOmitsAnomaliesAndEvidence(t *testing.T) {
 	h.open()
 	h.storeSlow()
 	h.advance(5 * time.Second)
-	out, err := (&server{s: h.s}).ListIncidents(t.Context(), &diagnosisv1.ListIncidentsRequest{State: open, Service: "shop"})
+	out, err := h.s.server.ListIncidents(t.Context(), &diagnosisv1.ListIncidentsRequest{State: open, Service: "shop"})
 	require.NoError(t, err)
 	require.Len(t, out.GetIncidents(), 1)
 	require.Empty(t, out.GetIncidents()[0].GetAnomalies())
@@ -83,7 +90,7 @@ func TestListOmitsAnomaliesAndEvidence(t *testing.T) {
 	for _, c := range out.GetIncidents()[0].GetCauses() {
 		require.Empty(t, c.GetEvidence())
 	}
-	out, err = (&server{s: h.s}).ListIncidents(t.Context(), &diagnosisv1.ListIncidentsRequest{Service: "nobody"})
+	out, err = h.s.server.ListIncidents(t.Context(), &diagnosisv1.ListIncidentsRequest{Service: "nobody"})
 	require.NoError(t, err)
 	require.Empty(t, out.GetIncidents())
 }
@@ -123,7 +130,6 @@ func TestIncidentSurvivesRestart(t *testing.T) {
 	h.storeSlow()
 	h.advance(20 * time.Second)
 	id := h.incidents()[0].GetId()
-	h.graph.Edges = nil // the graph from before the incident was stored
 	h.open()
 	h.advance(10 * time.Second)
 	require.Len(t, h.incidents(), 1)
@@ -131,22 +137,11 @@ func TestIncidentSurvivesRestart(t *testing.T) {
 	require.Greater(t, h.incidents()[0].GetCauses()[0].GetConfidence(), 0.9)
 
 	h.open()
-	h.anomalies = nil
+	h.endAnomalies()
 	h.advance(h.cfg.ResolveTimeout + time.Second)
 	require.Len(t, h.incidents(), 1)
 	require.Equal(t, id, h.incidents()[0].GetId())
 	require.Equal(t, resolved, h.incidents()[0].GetState())
-}
-
-func TestRestartResumesFromLastUpdate(t *testing.T) {
-	h := newHarness(t)
-	h.open()
-	h.storeSlow()
-	h.advance(20 * time.Second)
-	updated := h.incidents()[0].GetUpdateTime().AsTime()
-	h.now = h.now.Add(time.Hour)
-	require.NoError(t, h.open().poll(t.Context()))
-	require.Equal(t, updated.Add(-h.cfg.GroupWindow-h.cfg.ResolveTimeout), h.since)
 }
 
 func TestPeerOutageLeavesIncidentsUnchanged(t *testing.T) {
@@ -158,7 +153,7 @@ func TestPeerOutageLeavesIncidentsUnchanged(t *testing.T) {
 	h.down = errors.New("gone")
 	for range 120 {
 		h.tick()
-		require.ErrorContains(t, s.poll(t.Context()), "list anomalies: gone")
+		require.ErrorContains(t, s.monitor.Poll(t.Context()), "list anomalies: gone")
 	}
 	require.Equal(t, before.GetUpdateTime().AsTime(), h.incidents()[0].GetUpdateTime().AsTime())
 	require.NoError(t, s.Ready())
@@ -169,7 +164,7 @@ func TestPeerOutageLeavesIncidentsUnchanged(t *testing.T) {
 
 func TestOverlappingIncidentsMergeIntoOldest(t *testing.T) {
 	h := newHarness(t)
-	h.graph.Edges = append(h.graph.Edges, &assemblyv1.Edge{Client: "left", Server: "front", Red: &assemblyv1.Red{Requests: 1}})
+	h.graph.Edges = append(h.graph.Edges, &assemblyv1.Edge{ClientId: "left", ServerId: "front", Red: &assemblyv1.Red{Requests: 1}})
 	h.open()
 	h.openAnomaly("service.own_error.ratio left", 20, 0, 0.5)
 	h.openAnomaly("service.latency.p90 left", 20, 0.01, 0.5)
@@ -189,36 +184,9 @@ func TestOverlappingIncidentsMergeIntoOldest(t *testing.T) {
 	require.Len(t, all[1].GetAnomalies(), 6)
 }
 
-func TestListServiceStates(t *testing.T) {
-	h := newHarness(t)
-	h.open()
-	h.graph.Services[0].Red.Requests = 0
-	h.openAnomaly("service.own_error.ratio store", 30, 0, 0.5)
-	h.openAnomaly("service.error.ratio shop", 20, 0, 0.05)
-	h.advance(10 * time.Second)
-	out, err := (&server{s: h.s}).ListServiceStates(t.Context(), &diagnosisv1.ListServiceStatesRequest{})
-	require.NoError(t, err)
-	id := h.incidents()[0].GetId()
-	want := []struct {
-		service, incident string
-		state             diagnosisv1.HealthState
-	}{
-		{"front", "", diagnosisv1.HealthState_HEALTH_STATE_UNSPECIFIED},
-		{"shop", id, diagnosisv1.HealthState_HEALTH_STATE_DEGRADED},
-		{"store", id, diagnosisv1.HealthState_HEALTH_STATE_FAILING},
-	}
-	require.Len(t, out.GetStates(), len(want))
-	for i, s := range out.GetStates() {
-		require.Equal(t, want[i].service, s.GetService())
-		require.Equal(t, want[i].state, s.GetState(), s.GetService())
-		require.Equal(t, want[i].incident, s.GetIncidentId())
-		require.Equal(t, want[i].incident == "", s.GetReason() == "")
-	}
-}
-
 func TestRequestValidation(t *testing.T) {
 	h := newHarness(t)
-	v := &server{s: h.open()}
+	v := h.open().server
 	for field, in := range map[string]*diagnosisv1.ListIncidentsRequest{
 		"page_size":  {PageSize: -1},
 		"page_token": {PageToken: "?"},
@@ -234,7 +202,7 @@ func TestRequestValidation(t *testing.T) {
 
 func TestConfigValidation(t *testing.T) {
 	err := Config{}.Validate()
-	for _, field := range []string{"poll-interval", "graph-interval", "threshold", "group-window", "resolve-timeout", "max-causes", "max-incidents"} {
+	for _, field := range []string{"poll-interval", "threshold", "group-window", "resolve-timeout", "max-causes", "max-incidents"} {
 		require.ErrorContains(t, err, "diagnosis."+field+" must be")
 	}
 	_, err = New(Config{}, Deps{})
@@ -250,4 +218,88 @@ func TestRunStopsOnCancel(t *testing.T) {
 	go func() { done <- s.Run(ctx) }()
 	cancel()
 	require.NoError(t, <-done)
+}
+
+func TestServiceStates(t *testing.T) {
+	h := newHarness(t)
+	h.open()
+	states := func() (lines []string) {
+		out, err := h.s.server.ListServiceStates(t.Context(), &diagnosisv1.ListServiceStatesRequest{})
+		require.NoError(t, err)
+		for _, s := range out.GetStates() {
+			lines = append(lines, strings.TrimPrefix(s.GetState().String(), "HEALTH_STATE_")+" "+s.GetReason())
+		}
+		return lines
+	}
+	h.graph.Services[0].Red.Requests = 0
+	h.unmonitored = map[string]string{"shop": "series limit reached"}
+	require.Equal(t, []string{"UNKNOWN no recent requests", "UNKNOWN series limit reached", "HEALTHY "}, states())
+
+	h.openAnomaly("service.own_error.ratio store", 30, 0, 0.5)
+	h.openAnomaly("service.error.ratio shop", 20, 0, 0.05)
+	h.advance(time.Second)
+	require.Equal(t, []string{
+		"DEGRADED error ratio of shop rose from 0% to 5%", "FAILING ratio of errors originating in store rose from 0% to 50%",
+	}, states()[1:])
+
+	h.down = errors.New("gone")
+	require.Equal(t, slices.Repeat([]string{"UNKNOWN the anomaly service is unreachable"}, 3), states())
+	_, err := h.open().server.ListServiceStates(t.Context(), &diagnosisv1.ListServiceStatesRequest{})
+	require.Equal(t, codes.Unavailable, status.Code(err))
+}
+
+func TestTenantsAreIsolated(t *testing.T) {
+	h := newHarness(t)
+	srv, other := h.open().server, tenant.NewContext(t.Context(), "other")
+	h.storeSlow()
+	h.advance(time.Second)
+	list, err := srv.ListIncidents(other, &diagnosisv1.ListIncidentsRequest{})
+	require.NoError(t, err)
+	require.Empty(t, list.GetIncidents())
+	_, err = srv.GetIncident(other, &diagnosisv1.GetIncidentRequest{Id: h.incidents()[0].GetId()})
+	require.Equal(t, codes.NotFound, status.Code(err))
+	states, err := srv.ListServiceStates(other, &diagnosisv1.ListServiceStatesRequest{})
+	require.NoError(t, err)
+	require.Equal(t, diagnosisv1.HealthState_HEALTH_STATE_HEALTHY, states.GetStates()[2].GetState())
+	tenants, err := srv.ListTenants(t.Context(), &diagnosisv1.ListTenantsRequest{})
+	require.NoError(t, err)
+	require.Equal(t, []string{tenant.Default}, tenants.GetTenants())
+}
+
+func TestNamespacesGetSeparateIncidents(t *testing.T) {
+	h := newHarness(t)
+	h.open()
+	ids := []string{"api,namespace=a", "api,namespace=b"}
+	for _, id := range ids {
+		h.graph.Services = append(h.graph.Services, &assemblyv1.Service{Id: id, Kind: assemblyv1.NodeKind_NODE_KIND_SERVICE})
+		h.openAnomaly("service.error.ratio "+id, 30, 0, 0.5)
+		h.openAnomaly("service.own_error.ratio "+id, 30, 0, 0.5)
+	}
+	h.advance(h.cfg.SingleAnomalyDuration)
+	require.Len(t, h.incidents(), 2)
+	for _, id := range ids {
+		out, err := h.s.server.ListIncidents(t.Context(), &diagnosisv1.ListIncidentsRequest{Service: id})
+		require.NoError(t, err)
+		require.Len(t, out.GetIncidents(), 1)
+		require.Equal(t, "api is failing", out.GetIncidents()[0].GetTitle())
+		require.Equal(t, id, out.GetIncidents()[0].GetCauses()[0].GetServiceId())
+	}
+}
+
+func TestWaitsOnEdgesHaveTheirOwnCauses(t *testing.T) {
+	for want, series := range map[string][]string{
+		"store is slow: requests wait longer in the network": {"edge.transit.p90 shop>store", "edge.latency.p90 shop>store"},
+		"shop is saturated":            {"edge.connect.p90 shop>store"},
+		"store is slow: its self time": {"edge.connect.p90 shop>store", "edge.latency.p90 shop>store", "service.latency.p90 store", "service.self_time.p90 store"},
+	} {
+		h := newHarness(t)
+		h.open()
+		for _, s := range append(series, "service.latency.p90 shop", "edge.latency.p90 front>shop", "service.latency.p90 front") {
+			h.openAnomaly(s, 20, 0.01, 0.4)
+		}
+		h.advance(15 * time.Second)
+		top := h.incidents()[0].GetCauses()[0]
+		require.Contains(t, top.GetExplanation(), want)
+		require.Greater(t, top.GetConfidence(), 0.8, want)
+	}
 }

@@ -29,6 +29,7 @@ func Hypotheses(g *Graph, symptoms map[Symptom]bool, keep func(node string) bool
 			Candidate{name, diagnosisv1.CauseKind_CAUSE_KIND_SLOW, 1, g.slow(name, up)},
 			Candidate{name, diagnosisv1.CauseKind_CAUSE_KIND_FAILING, 1, g.failing(name, up)},
 		)
+		out = append(out, g.delayedCalls(name, symptoms)...)
 		if g.nodes[name].Virtual {
 			continue
 		}
@@ -38,6 +39,7 @@ func Hypotheses(g *Graph, symptoms map[Symptom]bool, keep func(node string) bool
 		if lost := g.contextLost(name); len(lost) > 0 {
 			out = append(out, Candidate{name, diagnosisv1.CauseKind_CAUSE_KIND_CONTEXT_LOST, rareWeight, lost})
 		}
+		out = append(out, g.exhaustedPools(name, up, symptoms)...)
 		out = append(out, g.retryStorms(name, up)...)
 		if _, evaluated := symptoms[Symptom{Series: RequestRate, Server: name}]; evaluated && len(g.callers[name]) == 0 {
 			out = append(out, Candidate{name, diagnosisv1.CauseKind_CAUSE_KIND_TRAFFIC, rareWeight, g.traffic(name)})
@@ -51,7 +53,44 @@ func (g *Graph) slow(s string, up map[string]float64) map[Symptom]float64 {
 	e := effects{}
 	e.addNode(s, SelfTime, almostCertain)
 	g.addUpstream(e, up, Latency, EdgeLatency, almostCertain)
+	for _, in := range g.callers[s] { // slow calls fill queues and connection pools
+		e.addEdge(in, EdgeTransit, possible)
+		e.addEdge(in, EdgeConnect, possible)
+	}
 	return e
+}
+
+// delayedCalls returns a candidate if calls to s spend longer in the network or in a queue. That
+// delays the callers although s responds as fast as before.
+func (g *Graph) delayedCalls(s string, symptoms map[Symptom]bool) []Candidate {
+	e := effects{}
+	for _, in := range g.callers[s] {
+		if !symptoms[Symptom{EdgeTransit, in.Client, s}] {
+			continue
+		}
+		e.addEdge(in, EdgeTransit, almostCertain)
+		if !in.Asynchronous {
+			e.addEdge(in, EdgeLatency, almostCertain)
+			g.addUpstream(e, g.upstream(in.Client), Latency, EdgeLatency, almostCertain*visibility(share(in.Calls, g.nodes[in.Client].Requests)))
+		}
+	}
+	if len(e) == 0 {
+		return nil
+	}
+	return []Candidate{{s, diagnosisv1.CauseKind_CAUSE_KIND_SLOW, 1, e}}
+}
+
+// exhaustedPools returns a candidate for each callee whose connections s waits longer for.
+func (g *Graph) exhaustedPools(s string, up map[string]float64, symptoms map[Symptom]bool) (out []Candidate) {
+	for _, edge := range g.callees[s] {
+		if symptoms[Symptom{EdgeConnect, s, edge.Server}] {
+			e := effects{}
+			e.addEdge(edge, EdgeConnect, almostCertain)
+			g.addUpstream(e, up, Latency, EdgeLatency, almostCertain)
+			out = append(out, Candidate{s, diagnosisv1.CauseKind_CAUSE_KIND_SATURATED, rareWeight, e})
+		}
+	}
+	return out
 }
 
 // failing models errors that propagate to callers.

@@ -12,6 +12,10 @@
 //
 // An incident ends after Rules.ResolveTimeout without an open symptom. Overlapping incidents are
 // merged into the oldest.
+//
+// All times are event times. Anomalies and resolved incidents stay revisable for Rules.Horizon, so an
+// anomaly that arrives late joins the incident that it would have joined on time, and reopens it if
+// necessary.
 package group
 
 import (
@@ -19,6 +23,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/services/diagnosis/internal/cause"
 )
 
@@ -29,12 +34,14 @@ type Anomaly struct {
 	Series string
 	// Symptom is zero if the model does not cover the series.
 	Symptom cause.Symptom
-	// Service is the affected service. Client is set only for edges.
+	// Service is the ID of the affected service. Client is set only for edges.
 	Service, Client string
 	Up              bool
 	Score           float64
 	// Start and Last are the times of the first and latest points. End is zero while open.
 	Start, Last, End time.Time
+	// Detected is the time of the point that opened the anomaly.
+	Detected time.Time
 }
 
 // Rules holds the parameters described in the package comment.
@@ -47,7 +54,14 @@ type Rules struct {
 	ResolveTimeout time.Duration
 }
 
-func (r Rules) isSymptom(a *Anomaly) bool {
+// Horizon returns how long after its end an anomaly or incident can be affected by late data.
+func (r Rules) Horizon() time.Duration { return eventtime.MaxLateness + r.ResolveTimeout }
+
+// NearFunc reports whether the services of two anomalies are close in the service graph.
+type NearFunc func(a, b *Anomaly) bool
+
+// IsSymptom reports whether a can open an incident and keep it open.
+func (r Rules) IsSymptom(a *Anomaly) bool {
 	switch a.Symptom.Family() {
 	case cause.Slow, cause.Errors, cause.Fanout, cause.Roots:
 		return a.Up && a.Score >= r.Threshold
@@ -55,9 +69,12 @@ func (r Rules) isSymptom(a *Anomaly) bool {
 	return false
 }
 
-// fresh reports whether a is open or ended within ResolveTimeout.
-func (r Rules) fresh(a *Anomaly, now time.Time) bool {
-	return a.End.IsZero() || now.Sub(a.End) < r.ResolveTimeout
+// recent reports whether end is zero or less than ResolveTimeout before at.
+func (r Rules) recent(end, at time.Time) bool { return end.IsZero() || at.Sub(end) < r.ResolveTimeout }
+
+// concurrent reports whether each anomaly was open or had recently ended when the other was detected.
+func (r Rules) concurrent(a, b *Anomaly) bool {
+	return r.recent(a.End, b.Detected) && r.recent(b.End, a.Detected)
 }
 
 // signal groups symptoms that are not independent evidence.
@@ -84,24 +101,12 @@ func (r Rules) opensIncident(symptoms []*Anomaly) bool {
 }
 
 // related reports whether two anomalies share a series or are close in time and in the graph.
-func (r Rules) related(a, b *Anomaly, near func(a, b string) bool) bool {
-	if a.Series == b.Series {
-		return true
-	}
-	if gap := a.Start.Sub(b.Start).Abs(); gap > r.Window {
-		return false
-	}
-	for _, m := range a.nodes() {
-		for _, n := range b.nodes() {
-			if near(m, n) {
-				return true
-			}
-		}
-	}
-	return false
+func (r Rules) related(a, b *Anomaly, near NearFunc) bool {
+	return a.Series == b.Series || a.Start.Sub(b.Start).Abs() <= r.Window && near(a, b)
 }
 
-func (a *Anomaly) nodes() []string {
+// Nodes returns the services that the series describes.
+func (a *Anomaly) Nodes() []string {
 	if a.Client != "" {
 		return []string{a.Service, a.Client}
 	}

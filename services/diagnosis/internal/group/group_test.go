@@ -22,8 +22,15 @@ var (
 func at(seconds int) time.Time { return epoch.Add(time.Duration(seconds) * time.Second) }
 
 // near models two call chains: a-b-c and x-y.
-func near(m, n string) bool {
-	return m == n || slices.Contains([]string{"ab", "ba", "bc", "cb", "xy", "yx"}, m+n)
+func near(a, b *Anomaly) bool {
+	for _, m := range a.Nodes() {
+		for _, n := range b.Nodes() {
+			if m == n || slices.Contains([]string{"ab", "ba", "bc", "cb", "xy", "yx"}, m+n) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // up returns an open upward anomaly for a service or a "client>server" edge.
@@ -34,7 +41,7 @@ func up(series, subject string, score float64, start, last int) Anomaly {
 	}
 	return Anomaly{
 		ID: fmt.Sprintf("%d %s %s", start, series, subject), Series: series + subject, Symptom: cause.Symptom{Series: series, Client: client, Server: server},
-		Service: server, Client: client, Up: true, Score: score, Start: at(start), Last: at(last),
+		Service: server, Client: client, Up: true, Score: score, Start: at(start), Detected: at(start), Last: at(last),
 	}
 }
 
@@ -70,7 +77,7 @@ func TestOpeningRules(t *testing.T) {
 		"unknown series":           {[]Anomaly{{ID: "1", Service: "a", Up: true, Score: 50, Start: at(0), Last: at(60)}}, 0},
 		"brief strong symptom":     {[]Anomaly{up(cause.ErrorRatio, "a", 30, 0, 15)}, 0},
 		"sustained strong symptom": {[]Anomaly{up(cause.ErrorRatio, "a", 18, 0, 20)}, 1},
-		"two that ended long ago":  {[]Anomaly{ended(up(cause.Latency, "a", 20, -100, -60), -60), ended(up(cause.Latency, "b", 20, -100, -60), -60)}, 0},
+		"two that ended long ago":  {[]Anomaly{ended(up(cause.Latency, "a", 20, -800, -700), -700), ended(up(cause.Latency, "b", 20, -800, -700), -700)}, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := newScript().step(0, tt.anomalies...)
@@ -79,16 +86,17 @@ func TestOpeningRules(t *testing.T) {
 	}
 }
 
-// script drives a tracker and names its incidents i1, i2, …
-type script struct {
-	*Tracker
-	names int
-}
+// script drives a tracker with times in seconds.
+type script struct{ *Tracker }
 
-func newScript() *script { return &script{Tracker: NewTracker(rules, nil)} }
+func newScript() *script { return &script{NewTracker(rules, nil)} }
 
 func (s *script) step(now int, anomalies ...Anomaly) []*Incident {
-	return s.Step(at(now), anomalies, near, func(time.Time) string { s.names++; return fmt.Sprint("i", s.names) })
+	return s.Step(at(now), anomalies, near)
+}
+
+func (s *script) Open() []*Incident {
+	return slices.DeleteFunc(slices.Clone(s.Incidents()), func(i *Incident) bool { return !i.End.IsZero() })
 }
 
 func members(i *Incident) []string { return slices.Sorted(maps.Keys(i.Members)) }
@@ -117,13 +125,12 @@ func TestIncidentGrowsAndResolves(t *testing.T) {
 	require.Empty(t, s.step(176, a, b, late, load), "a resolved incident must not reopen")
 }
 
-func TestMissingMemberEnds(t *testing.T) {
+func TestEvictedMemberEnds(t *testing.T) {
 	s := newScript()
-	got := s.step(5, up(cause.Latency, "a", 9, 0, 5), up(cause.Latency, "b", 9, 0, 5))
-	s.step(6)
-	require.Empty(t, s.step(64)[0].End)
-	require.Len(t, s.step(65), 1)
-	require.Equal(t, at(5), got[0].End)
+	got := s.step(1005, up(cause.Latency, "a", 9, 0, 1005), up(cause.Latency, "b", 9, 0, 1005))
+	require.Empty(t, s.step(1064)[0].End)
+	require.Len(t, s.step(1065), 1)
+	require.Equal(t, at(1005), got[0].End)
 }
 
 func TestRecurringSeriesJoinsSameIncident(t *testing.T) {
@@ -144,7 +151,7 @@ func TestIncidentsMergeIntoOldest(t *testing.T) {
 	bridge := up(cause.Latency, "b", 6, 50, 61)
 	got := s.step(61, append(append(slices.Clone(first), second...), bridge)...)
 	require.Len(t, got, 2)
-	require.Equal(t, "i1", got[1].MergedInto)
+	require.Equal(t, got[0].ID, got[1].MergedInto)
 	require.False(t, got[1].End.IsZero())
 	require.Len(t, s.Open(), 1)
 	require.Len(t, s.Open()[0].Members, 5)

@@ -1,8 +1,13 @@
 package group
 
 import (
+	"cmp"
+	"hash/crc32"
+	"maps"
 	"slices"
 	"time"
+
+	"github.com/triflow/triflow/pkg/id"
 )
 
 // Incident is a group of related anomalies.
@@ -14,90 +19,90 @@ type Incident struct {
 	Members map[string]Anomaly
 	// MergedInto is the ID of the incident that absorbed this one, if any.
 	MergedInto string
-	// Changed reports that the last Step changed a member or the end.
+	// Withdrawn reports that late data has removed the symptoms that opened the incident.
+	Withdrawn bool
+	// Changed reports that the last Step changed the set of members, a symptom or the end.
 	Changed bool
 }
 
-// Tracker holds the open incidents. It is not safe for concurrent use.
+// Tracker holds the open and recently resolved incidents. It is not safe for concurrent use.
 type Tracker struct {
-	rules Rules
-	open  []*Incident // oldest first
+	rules     Rules
+	incidents []*Incident // in the order in which they opened
 }
 
-// NewTracker returns a tracker that resumes the incidents in open, oldest first.
-func NewTracker(rules Rules, open []*Incident) *Tracker { return &Tracker{rules, open} }
+// NewTracker returns a tracker that resumes from copies of the result of Incidents.
+func NewTracker(rules Rules, incidents []*Incident) *Tracker {
+	t := &Tracker{rules: rules}
+	for _, i := range incidents {
+		c := *i
+		c.Members = maps.Clone(i.Members)
+		t.incidents = append(t.incidents, &c)
+	}
+	return t
+}
 
-// Open returns the open incidents, oldest first. The tracker retains ownership.
-func (t *Tracker) Open() []*Incident { return t.open }
+// Incidents returns the open and recently resolved incidents. The next Step modifies them.
+func (t *Tracker) Incidents() []*Incident { return t.incidents }
 
-// Step applies all open and recently ended anomalies, treating missing members as ended. It returns
-// the open and newly ended incidents, oldest first. near reports whether two services are related,
-// and name generates an incident ID from its start.
-func (t *Tracker) Step(now time.Time, anomalies []Anomaly, near func(a, b string) bool, name func(time.Time) string) []*Incident {
-	t.update(anomalies)
-	unassigned := t.unassigned(now, anomalies)
+// Step applies the anomalies as they were known at now. It returns the incidents that are open or
+// changed, in the order in which they opened. now must not decrease between calls.
+func (t *Tracker) Step(now time.Time, anomalies []Anomaly, near NearFunc) []*Incident {
+	horizon := now.Add(-t.rules.Horizon())
+	t.incidents = slices.DeleteFunc(t.incidents, func(i *Incident) bool { return !i.End.IsZero() && i.End.Before(horizon) })
 	var symptoms, support []*Anomaly
-	for _, a := range unassigned {
-		if t.rules.isSymptom(a) {
+	for _, a := range t.update(horizon, anomalies) {
+		if t.rules.IsSymptom(a) {
 			symptoms = append(symptoms, a)
 		} else {
 			support = append(support, a)
 		}
 	}
-	all := slices.Clone(t.open)
-	for _, set := range t.cluster(sorted(symptoms), near) {
-		if opened := t.assign(set, near, name); opened != nil {
-			all = append(all, opened)
-		}
+	for _, set := range t.cluster(symptoms, near) {
+		t.assign(now, set, near)
+	}
+	for _, i := range t.incidents {
+		t.updateState(now, i)
 	}
 	for _, a := range support {
-		for _, i := range t.open {
-			if t.isRelated(i, a, near) {
-				i.add(a)
-				break
-			}
+		if at := slices.IndexFunc(t.incidents, func(i *Incident) bool { return t.isRelated(i, a, near) }); at >= 0 {
+			t.incidents[at].add(a)
 		}
 	}
-	t.end(now)
-	return all
-}
-
-// update brings members up to date.
-func (t *Tracker) update(anomalies []Anomaly) {
-	latest := make(map[string]*Anomaly, len(anomalies))
-	for i := range anomalies {
-		latest[anomalies[i].ID] = &anomalies[i]
-	}
-	for _, i := range t.open {
-		i.Changed = false
-		for id, m := range i.Members {
-			a := latest[id]
-			switch {
-			case a != nil && *a != m:
-				i.add(a)
-			case a == nil && m.End.IsZero():
-				m.End = m.Last
-				i.add(&m)
-			}
-		}
-	}
-}
-
-// unassigned returns the fresh anomalies that belong to no open incident.
-func (t *Tracker) unassigned(now time.Time, anomalies []Anomaly) []*Anomaly {
-	var out []*Anomaly
-	for i := range anomalies {
-		a := &anomalies[i]
-		assigned := slices.ContainsFunc(t.open, func(i *Incident) bool { _, in := i.Members[a.ID]; return in })
-		if !assigned && t.rules.fresh(a, now) {
-			out = append(out, a)
-		}
-	}
+	out := slices.DeleteFunc(slices.Clone(t.incidents), func(i *Incident) bool { return !i.Changed && !i.End.IsZero() })
+	t.incidents = slices.DeleteFunc(t.incidents, (*Incident).removed)
 	return out
 }
 
+// update brings members up to date and returns the other anomalies within the horizon, oldest first.
+func (t *Tracker) update(horizon time.Time, anomalies []Anomaly) []*Anomaly {
+	unassigned := make(map[string]*Anomaly, len(anomalies))
+	for i := range anomalies {
+		unassigned[anomalies[i].ID] = &anomalies[i]
+	}
+	for _, i := range t.incidents {
+		i.Changed = false
+		for id, m := range i.Members {
+			switch a := unassigned[id]; {
+			case a != nil:
+				i.Members[id] = *a
+				i.Changed = i.Changed || *a != m && (t.rules.IsSymptom(a) || t.rules.IsSymptom(&m))
+			case m.Start.After(horizon): // deleted because of late data
+				delete(i.Members, id)
+				i.Changed = true
+			case m.End.IsZero(): // evicted by the anomaly service
+				m.End = m.Last
+				i.add(&m)
+			}
+			delete(unassigned, id)
+		}
+	}
+	maps.DeleteFunc(unassigned, func(_ string, a *Anomaly) bool { return !a.End.IsZero() && a.End.Before(horizon) })
+	return sorted(slices.Collect(maps.Values(unassigned)))
+}
+
 // cluster partitions anomalies into transitively related sets.
-func (t *Tracker) cluster(all []*Anomaly, near func(a, b string) bool) [][]*Anomaly {
+func (t *Tracker) cluster(all []*Anomaly, near NearFunc) [][]*Anomaly {
 	var sets [][]*Anomaly
 	placed := make([]bool, len(all))
 	for first := range all {
@@ -108,7 +113,7 @@ func (t *Tracker) cluster(all []*Anomaly, near func(a, b string) bool) [][]*Anom
 		set := []*Anomaly{all[first]}
 		for next := 0; next < len(set); next++ {
 			for i, a := range all {
-				if !placed[i] && t.rules.related(set[next], a, near) {
+				if !placed[i] && t.rules.concurrent(set[next], a) && t.rules.related(set[next], a, near) {
 					placed[i] = true
 					set = append(set, a)
 				}
@@ -119,65 +124,74 @@ func (t *Tracker) cluster(all []*Anomaly, near func(a, b string) bool) [][]*Anom
 	return sets
 }
 
-// assign adds set to the related incidents, merging them. If there are none, it may open and return
-// a new one.
-func (t *Tracker) assign(set []*Anomaly, near func(a, b string) bool, name func(time.Time) string) *Incident {
-	var target, opened *Incident
-	for _, i := range t.open {
-		if !slices.ContainsFunc(set, func(a *Anomaly) bool { return t.isRelated(i, a, near) }) {
-			continue
-		}
-		if target == nil {
+// assign adds set to the related incidents, merging them. If there are none, it may open one, whose
+// ID depends only on its first symptom.
+func (t *Tracker) assign(now time.Time, set []*Anomaly, near NearFunc) {
+	var target *Incident
+	for _, i := range t.incidents {
+		switch {
+		case !slices.ContainsFunc(set, func(a *Anomaly) bool { return t.isRelated(i, a, near) }):
+		case target == nil:
 			target = i
-			continue
+		default:
+			target.merge(now, i)
 		}
-		target.merge(i)
 	}
 	if target == nil {
 		if !t.rules.opensIncident(set) {
-			return nil
+			return
 		}
-		start := sorted(set)[0].Start
-		opened = &Incident{ID: name(start), Start: start, Members: map[string]Anomaly{}}
-		target = opened
-		t.open = append(t.open, opened)
+		first := sorted(set)[0]
+		target = &Incident{ID: id.New(first.Start, crc32.ChecksumIEEE([]byte(first.Series))), Start: first.Start, Members: map[string]Anomaly{}}
+		t.incidents = append(t.incidents, target)
 	}
 	for _, a := range set {
 		target.add(a)
 	}
-	t.open = slices.DeleteFunc(t.open, func(i *Incident) bool { return i.MergedInto != "" })
-	return opened
 }
 
-// isRelated reports whether a is related to a symptom of i.
-func (t *Tracker) isRelated(i *Incident, a *Anomaly, near func(a, b string) bool) bool {
+// isRelated reports whether a occurred during i and is related to one of its symptoms.
+func (t *Tracker) isRelated(i *Incident, a *Anomaly, near NearFunc) bool {
+	if i.removed() || !t.rules.recent(i.End, a.Detected) || !t.rules.recent(a.End, i.Start) {
+		return false
+	}
 	for _, m := range i.Members {
-		if t.rules.isSymptom(&m) && t.rules.related(&m, a, near) {
+		if t.rules.IsSymptom(&m) && t.rules.related(&m, a, near) {
 			return true
 		}
 	}
 	return false
 }
 
-// end resolves the incidents that have timed out.
-func (t *Tracker) end(now time.Time) {
-	for _, i := range t.open {
-		last, active := i.Start, false
-		for _, m := range i.Members {
-			if !t.rules.isSymptom(&m) {
-				continue
-			}
-			active = active || m.End.IsZero()
-			if m.End.After(last) {
-				last = m.End
-			}
-		}
-		if !active && now.Sub(last) >= t.rules.ResolveTimeout {
-			i.End, i.Changed = last, true
+// updateState derives the start, the end and Withdrawn from the symptoms.
+func (t *Tracker) updateState(now time.Time, i *Incident) {
+	if i.removed() {
+		return
+	}
+	symptoms := t.rules.Symptoms(i)
+	if i.Withdrawn = !t.rules.opensIncident(symptoms); i.Withdrawn {
+		i.Changed = true
+		return
+	}
+	var end time.Time
+	if !slices.ContainsFunc(symptoms, func(a *Anomaly) bool { return t.rules.recent(a.End, now) }) {
+		end = slices.MaxFunc(symptoms, func(a, b *Anomaly) int { return a.End.Compare(b.End) }).End
+	}
+	i.Changed = i.Changed || !end.Equal(i.End)
+	i.Start, i.End = symptoms[0].Start, end
+}
+
+// Symptoms returns copies of the members of i that are symptoms, oldest first.
+func (r Rules) Symptoms(i *Incident) (symptoms []*Anomaly) {
+	for _, m := range i.Members {
+		if r.IsSymptom(&m) {
+			symptoms = append(symptoms, &m)
 		}
 	}
-	t.open = slices.DeleteFunc(t.open, func(i *Incident) bool { return !i.End.IsZero() })
+	return sorted(symptoms)
 }
+
+func (i *Incident) removed() bool { return i.Withdrawn || i.MergedInto != "" }
 
 // add inserts or updates a member.
 func (i *Incident) add(a *Anomaly) {
@@ -185,13 +199,8 @@ func (i *Incident) add(a *Anomaly) {
 	i.Changed = true
 }
 
-// merge absorbs other, which ends at its latest point.
-func (i *Incident) merge(other *Incident) {
-	for _, m := range other.Members {
-		i.add(&m)
-		if m.Last.After(other.End) {
-			other.End = m.Last
-		}
-	}
-	other.MergedInto, other.Changed = i.ID, true
+// merge absorbs other, which ends at now unless it has ended.
+func (i *Incident) merge(now time.Time, other *Incident) {
+	maps.Copy(i.Members, other.Members)
+	other.End, other.MergedInto, other.Changed = cmp.Or(other.End, now), i.ID, true
 }

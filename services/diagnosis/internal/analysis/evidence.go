@@ -1,4 +1,4 @@
-package diagnosis
+package analysis
 
 import (
 	"cmp"
@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/entity"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/cause"
+	"github.com/triflow/triflow/services/diagnosis/internal/describe"
 )
 
 const (
@@ -20,34 +22,25 @@ const (
 	maxSeries, maxEdges = 8, 5
 )
 
-// observations holds the data from which an incident's evidence is built.
-type observations struct {
-	incident *incidentState
-	graph    *cause.Graph
-	symptoms map[cause.Symptom]bool               // observable symptoms, and whether each is present
-	present  map[cause.Symptom]*anomalyv1.Anomaly // the anomaly behind each present symptom
-	seen     map[string]*anomalyv1.Anomaly        // anomalies from the last poll, by ID
-}
-
 // buildCauses attaches evidence to the suspects. Traces and logs are queried only for the first.
-func (s *Service) buildCauses(ctx context.Context, a *observations, suspects []*suspect) ([]*diagnosisv1.Cause, error) {
+func (an *Analyzer) buildCauses(ctx context.Context, a *observations, suspects []*suspect) ([]*diagnosisv1.Cause, error) {
 	var causes []*diagnosisv1.Cause
 	var errs []error
 	for i, suspect := range suspects {
 		explained, edges, missing := a.evidence(suspect)
 		c := &diagnosisv1.Cause{
-			Service: suspect.service, Kind: suspect.kind, Confidence: suspect.confidence,
-			Explanation: explain(suspect, explained, missing),
+			Service: entity.ServiceName(suspect.service), ServiceId: suspect.service, Kind: suspect.kind, Confidence: suspect.confidence,
 		}
+		c.Explanation = explain(c, suspect, explained, missing)
 		for _, anomaly := range explained[:min(len(explained), maxSeries)] {
 			c.Evidence = append(c.Evidence, &diagnosisv1.Evidence{
-				Statement: describeAnomaly(anomaly), Fact: &diagnosisv1.Evidence_Series{Series: anomaly},
+				Statement: describe.Anomaly(anomaly), Fact: &diagnosisv1.Evidence_Series{Series: anomaly},
 			})
 		}
 		c.Evidence = append(c.Evidence, edges[:min(len(edges), maxEdges)]...)
 		if i == 0 {
-			traces, err1 := s.traceEvidence(ctx, a, suspect)
-			logs, err2 := s.logEvidence(ctx, a, suspect)
+			traces, err1 := an.traceEvidence(ctx, a, suspect)
+			logs, err2 := an.logEvidence(ctx, a, suspect)
 			c.Evidence = append(append(c.Evidence, traces...), logs...)
 			errs = append(errs, err1, err2)
 		}
@@ -77,14 +70,14 @@ func (o *observations) evidence(s *suspect) (explained []*anomalyv1.Anomaly, edg
 	listed := map[[2]string]bool{}
 	for _, anomaly := range explained {
 		l := anomaly.GetSeries().GetLabels()
-		edge := [2]string{l["client"], l["server"]}
+		edge := [2]string{cause.ServiceID(l, "client"), cause.ServiceID(l, "server")}
 		if edge[0] == "" || listed[edge] {
 			continue
 		}
 		listed[edge] = true
 		edges = append(edges, &diagnosisv1.Evidence{
-			Statement: fmt.Sprintf("calls from %s to %s are affected", edge[0], edge[1]),
-			Fact:      &diagnosisv1.Evidence_Edge{Edge: &diagnosisv1.EdgeEvidence{Client: edge[0], Server: edge[1]}},
+			Statement: fmt.Sprintf("calls from %s to %s are affected", l["client"], l["server"]),
+			Fact:      &diagnosisv1.Evidence_Edge{Edge: &diagnosisv1.EdgeEvidence{Client: l["client"], Server: l["server"], ClientId: edge[0], ServerId: edge[1]}},
 		})
 	}
 	return explained, edges, o.absent(s)

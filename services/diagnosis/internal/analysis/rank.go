@@ -1,16 +1,13 @@
-package diagnosis
+package analysis
 
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/cause"
 )
@@ -31,32 +28,25 @@ const (
 func symptomSeries() []string {
 	return []string{
 		cause.RequestRate, cause.ErrorRatio, cause.Latency, cause.SelfTime, cause.OwnError, cause.RootRatio,
-		cause.EdgeRate, cause.EdgeError, cause.EdgeLatency, cause.EdgeFanout,
+		cause.EdgeRate, cause.EdgeError, cause.EdgeLatency, cause.EdgeFanout, cause.EdgeTransit, cause.EdgeConnect,
 		"process.cpu.utilization", "container.cpu.utilization", "system.cpu.utilization", "system.memory.utilization",
 	}
 }
 
 // suspect combines all hypotheses for one service and cause kind.
 type suspect struct {
-	service    string
+	service    string // ID
 	kind       diagnosisv1.CauseKind
 	confidence float64
 	expect     map[cause.Symptom]float64 // from the most probable hypothesis
 }
 
-// rankCauses ranks an incident's causes and gathers evidence. On error, it still updates the causes
-// from the available data.
-func (s *Service) rankCauses(ctx context.Context, f *incidentState, seen map[string]*anomalyv1.Anomaly) error {
-	graph := f.graph
-	if graph == nil {
-		graph = s.history.latest().graph
-	}
-	symptoms, errSeries := s.observableSymptoms(ctx, f.group.Start)
-	present := f.presentSymptoms(seen)
+// suspects ranks the services at or near the symptoms of the incident.
+func (o *observations) suspects() []*suspect {
 	scores := map[string]float64{}
-	for symptom, a := range present {
-		symptoms[symptom] = true
-		if _, member := f.anomalies[a.GetId()]; !member {
+	for _, a := range o.Members {
+		symptom, ok := cause.Increase(a)
+		if !ok {
 			continue
 		}
 		scores[symptom.Server] = max(scores[symptom.Server], a.GetScore())
@@ -64,12 +54,8 @@ func (s *Service) rankCauses(ctx context.Context, f *incidentState, seen map[str
 			scores[symptom.Client] = max(scores[symptom.Client], a.GetScore())
 		}
 	}
-	around := graph.Around(scores, maxSuspected)
-	suspects := rank(graph, symptoms, func(node string) bool { return around[node] })
-	suspects = suspects[:min(len(suspects), s.cfg.MaxCauses)]
-	causes, errEvidence := s.buildCauses(ctx, &observations{f, graph, symptoms, present, seen}, suspects)
-	f.causes = causes
-	return errors.Join(errSeries, errEvidence)
+	around := o.graph.Around(scores, maxSuspected)
+	return rank(o.graph, o.symptoms, func(node string) bool { return around[node] })
 }
 
 // rank returns the suspects that reach minConfidence, most probable first.
@@ -95,53 +81,24 @@ func rank(graph *cause.Graph, symptoms map[cause.Symptom]bool, keep func(string)
 	return out
 }
 
-// presentSymptoms maps each symptom to its strongest upward anomaly during the incident.
-func (s *incidentState) presentSymptoms(seen map[string]*anomalyv1.Anomaly) map[cause.Symptom]*anomalyv1.Anomaly {
-	out := map[cause.Symptom]*anomalyv1.Anomaly{}
-	add := func(a *anomalyv1.Anomaly) {
-		m := toMember(a)
-		if m.Up && m.Symptom != (cause.Symptom{}) && (out[m.Symptom] == nil || out[m.Symptom].GetScore() < a.GetScore()) {
-			out[m.Symptom] = a
-		}
-	}
-	for _, a := range s.anomalies {
-		add(a)
-	}
-	for _, a := range seen {
-		if a.GetEndTime() == nil || !a.GetEndTime().AsTime().Before(s.group.Start) {
-			add(a)
-		}
-	}
-	return out
-}
-
-// observableSymptoms returns the symptoms whose series were evaluated since start, all mapped to
-// false.
-func (s *Service) observableSymptoms(ctx context.Context, start time.Time) (map[cause.Symptom]bool, error) {
+// observableSymptoms returns the symptoms whose series were evaluated around the start, all mapped
+// to false.
+func (an *Analyzer) observableSymptoms(ctx context.Context, in Input) (map[cause.Symptom]bool, error) {
+	until := in.Start.Add(min(in.End.Sub(in.Start), baselineLookback) + time.Millisecond)
 	out := map[cause.Symptom]bool{}
 	for _, name := range symptomSeries() {
-		series, err := s.series(ctx, name, start.Add(-baselineLookback))
+		series, err := an.peers.Series(ctx, name, in.Start.Add(-baselineLookback), until)
 		if err != nil {
 			return out, err
 		}
 		for _, row := range series {
 			symptom, ok := cause.SymptomOf(row.GetSeries().GetName(), row.GetSeries().GetLabels())
-			if ok && wasEvaluated(row.GetTimes(), start) {
+			if ok && wasEvaluated(row.GetTimes(), in.Start) {
 				out[symptom] = false
 			}
 		}
 	}
 	return out, nil
-}
-
-func (s *Service) series(ctx context.Context, name string, from time.Time) ([]*anomalyv1.SeriesPoints, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	out, err := s.deps.Anomaly.QuerySeries(ctx, &anomalyv1.QuerySeriesRequest{Name: name, StartTime: timestamppb.New(from)})
-	if err != nil {
-		return nil, fmt.Errorf("query series %s: %w", name, err)
-	}
-	return out.GetSeries(), nil
 }
 
 func wasEvaluated(times []*timestamppb.Timestamp, start time.Time) bool {

@@ -1,4 +1,4 @@
-package diagnosis
+package analysis
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/entity"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/cause"
@@ -26,9 +27,9 @@ const (
 )
 
 // traceEvidence returns example traces from the first query that has results.
-func (s *Service) traceEvidence(ctx context.Context, a *observations, suspect *suspect) ([]*diagnosisv1.Evidence, error) {
+func (an *Analyzer) traceEvidence(ctx context.Context, a *observations, suspect *suspect) ([]*diagnosisv1.Evidence, error) {
 	for _, in := range a.traceQueries(suspect) {
-		found, err := s.traces(ctx, in)
+		found, err := an.peers.Traces(ctx, in)
 		if err != nil {
 			return nil, err
 		}
@@ -52,7 +53,8 @@ func (s *Service) traceEvidence(ctx context.Context, a *observations, suspect *s
 func (o *observations) traceQueries(s *suspect) []*assemblyv1.SearchTracesRequest {
 	newQuery := func(service string) *assemblyv1.SearchTracesRequest {
 		return &assemblyv1.SearchTracesRequest{
-			Service: service, StartTime: timestamppb.New(o.incident.group.Start.Add(-startMargin)), PageSize: traceRows,
+			Service: entity.ExactFilter(service), PageSize: traceRows,
+			StartTime: timestamppb.New(o.Start.Add(-startMargin)), EndTime: timestamppb.New(o.End),
 			SettledOnly: true, // a live trace may still be dropped
 		}
 	}
@@ -98,16 +100,6 @@ func (o *observations) slowThreshold(service string) time.Duration {
 	return time.Duration(seconds * float64(time.Second))
 }
 
-func (s *Service) traces(ctx context.Context, in *assemblyv1.SearchTracesRequest) ([]*assemblyv1.TraceSummary, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	out, err := s.deps.Assembly.SearchTraces(ctx, in)
-	if err != nil {
-		return nil, fmt.Errorf("search traces of %s: %w", in.GetService(), err)
-	}
-	return out.GetTraces(), nil
-}
-
 // sortByRelevance puts the best examples first. The sort is stable, so ties stay newest first.
 func sortByRelevance(found []*assemblyv1.TraceSummary, s *suspect) {
 	slices.SortStableFunc(found, func(a, b *assemblyv1.TraceSummary) int { return relevance(b, s) - relevance(a, s) })
@@ -117,14 +109,14 @@ func sortByRelevance(found []*assemblyv1.TraceSummary, s *suspect) {
 func relevance(t *assemblyv1.TraceSummary, s *suspect) int {
 	switch s.kind {
 	case diagnosisv1.CauseKind_CAUSE_KIND_FAILING:
-		if strings.HasPrefix(t.GetError(), s.service+":") {
+		if strings.HasPrefix(t.GetError(), entity.ServiceName(s.service)+":") {
 			return 1
 		}
 		return 0
 	case diagnosisv1.CauseKind_CAUSE_KIND_RETRY_STORM:
 		return int(t.GetErrorCount())
 	case diagnosisv1.CauseKind_CAUSE_KIND_CONTEXT_LOST:
-		if slices.Contains(t.GetServices(), s.service) {
+		if slices.Contains(t.GetServiceIds(), s.service) {
 			return 0
 		}
 		return 1
