@@ -41,6 +41,7 @@ const anomaly = {
   id: "a1",
   series,
   service: "cart",
+  serviceId: "cart",
   direction: 1,
   score: 9.2,
   value: 0.4,
@@ -58,9 +59,11 @@ const incident = {
   startTime: at(20),
   updateTime: at(50),
   services: ["cart", "frontend"],
+  serviceIds: ["cart", "frontend"],
   causes: [
     {
       service: "cart",
+      serviceId: "cart",
       kind: 1,
       confidence: 0.72,
       explanation: "Self time increased 12x before its callers slowed down.",
@@ -69,7 +72,10 @@ const incident = {
         { statement: "A slow request was sampled.", fact: { case: "trace" as const, value: { traceId } } },
         {
           statement: "Latency propagates to callers.",
-          fact: { case: "edge" as const, value: { client: "frontend", server: "cart" } },
+          fact: {
+            case: "edge" as const,
+            value: { client: "frontend", server: "cart", clientId: "frontend", serverId: "cart" },
+          },
         },
         {
           statement: "A new log template appeared.",
@@ -77,7 +83,14 @@ const incident = {
         },
       ],
     },
-    { service: "frontend", kind: 2, confidence: 0.1, explanation: "The error rate also increased.", evidence: [] },
+    {
+      service: "frontend",
+      serviceId: "frontend",
+      kind: 2,
+      confidence: 0.1,
+      explanation: "The error rate also increased.",
+      evidence: [],
+    },
   ],
   anomalies: [anomaly],
 };
@@ -133,6 +146,7 @@ const resourceSpans = (service: string, ...spans: ReturnType<typeof span>[]) => 
 const segment = (id: string, operation: string, from: number, length: number) => ({
   spanId: id.repeat(8),
   service: "cart",
+  serviceId: "cart",
   operation,
   startTime: timestamp(start + 30_000 + from),
   duration: duration(length),
@@ -151,6 +165,7 @@ const record = {
   id: "0e".repeat(16),
   time: at(31),
   service: "cart",
+  serviceId: "cart",
   severityNumber: 17,
   body: "lock wait 42",
   traceId,
@@ -166,6 +181,7 @@ function plans(): Handlers {
     incidentId: "i1",
     playbook: "boost-sampling",
     service: "cart",
+    serviceId: "cart",
     causeKind: 1,
     confidence: 0.72,
     state: by ? 4 : 1,
@@ -411,6 +427,7 @@ export function shopHandlers(): Handlers {
         {
           id: "t1",
           service: "cart",
+          serviceId: "cart",
           template: "lock wait <*>",
           count: 12n,
           firstTime: at(21),

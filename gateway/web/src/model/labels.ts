@@ -15,11 +15,12 @@ export const healthLabels: Record<HealthState, [Tone, string]> = {
   [HealthState.HEALTHY]: ["good", "Healthy"],
   [HealthState.DEGRADED]: ["warn", "Degraded"],
   [HealthState.FAILING]: ["bad", "Failing"],
+  [HealthState.UNKNOWN]: ["off", "Unknown"],
 };
 
 export const causeLabels: Record<CauseKind, [string, string]> = {
   [CauseKind.UNSPECIFIED]: ["Unknown", "unknown failure type"],
-  [CauseKind.SLOW]: ["Slow", "self time increased"],
+  [CauseKind.SLOW]: ["Slow", "self time or queueing time increased"],
   [CauseKind.FAILING]: ["Failing", "errors originate in this service"],
   [CauseKind.SATURATED]: ["Saturated", "a resource is exhausted"],
   [CauseKind.CONTEXT_LOST]: ["Context lost", "trace context is not propagated"],

@@ -11,7 +11,6 @@ export function logFilters(query: URLSearchParams) {
     return Number.isFinite(ms) ? ms : undefined;
   };
   return {
-    tenant: text("tenant"),
     service: text("service"),
     traceId: text("trace"),
     templateId: text("template"),

@@ -4,6 +4,7 @@ import { Empty, QueryView } from "../components/states";
 import type { Anomaly } from "../gen/triflow/anomaly/v1/anomaly_pb";
 import type { Evidence, Incident } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { formatValue, sameSeries, seriesSubject, seriesTitle, toSamples } from "../model/series";
+import { serviceHref, serviceLabel } from "../model/service";
 import { millis, timestamp } from "../model/time";
 import { useQuery } from "../query";
 import { href } from "../router";
@@ -29,18 +30,20 @@ function EvidenceDetail({ evidence, incident }: { evidence: Evidence; incident: 
     case "trace":
       return <a href={`/traces/${fact.value.traceId}`}>Example trace {fact.value.traceId.slice(0, 8)}</a>;
     case "logTemplate": {
+      if (!fact.value.template) return null;
+      const to = incident.endTime && new Date(millis(incident.endTime) + paddingMillis).toISOString();
       const from = new Date(millis(incident.startTime) - paddingMillis).toISOString();
       return (
         <>
           <code class="template">{fact.value.template}</code>{" "}
-          <a href={href("/logs", { template: fact.value.templateId, from })}>Log records</a>
+          <a href={href("/logs", { template: fact.value.templateId, from, to })}>Log records</a>
         </>
       );
     }
     case "edge":
       return (
-        <a href={`/services/${encodeURIComponent(fact.value.client)}`}>
-          {fact.value.client} → {fact.value.server}
+        <a href={serviceHref(fact.value.clientId)}>
+          {serviceLabel(fact.value.clientId)} → {serviceLabel(fact.value.serverId)}
         </a>
       );
     case "series":

@@ -1,5 +1,6 @@
 import { diagnosis, remediation } from "../api";
 import { Page, RelativeTime, Section, Stat, TimeOfDay } from "../components/page";
+import { ServiceLink } from "../components/service";
 import { Empty, QueryView } from "../components/states";
 import { Confidence } from "../components/status";
 import type { Cause, Incident } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
@@ -39,8 +40,8 @@ function Content({ incident }: { incident: Incident }) {
         <Stat label="Duration">
           {incident.endTime ? formatDuration(millis(incident.endTime) - millis(incident.startTime)) : "Ongoing"}
         </Stat>
-        <Stat label="Affected" note={<ServiceLinks names={incident.services} />}>
-          {pluralize(incident.services.length, "service")}
+        <Stat label="Affected" note={<ServiceLinks ids={incident.serviceIds} />}>
+          {pluralize(incident.serviceIds.length, "service")}
         </Stat>
       </dl>
       <Causes causes={incident.causes} incident={incident} />
@@ -56,13 +57,11 @@ function Content({ incident }: { incident: Incident }) {
   );
 }
 
-function ServiceLinks({ names }: { names: string[] }) {
+function ServiceLinks({ ids }: { ids: string[] }) {
   return (
     <span class="links">
-      {names.map((n) => (
-        <a key={n} href={`/services/${encodeURIComponent(n)}`}>
-          {n}
-        </a>
+      {ids.map((id) => (
+        <ServiceLink key={id} id={id} />
       ))}
     </span>
   );
@@ -77,10 +76,10 @@ function Causes({ causes, incident }: { causes: Cause[]; incident: Incident }) {
       ) : (
         <ol class="causes">
           {causes.map((c, i) => (
-            <li key={`${c.service} ${c.kind}`} class="cause">
+            <li key={`${c.serviceId} ${c.kind}`} class="cause">
               <div class="cause-head">
                 <h3>
-                  <a href={`/services/${encodeURIComponent(c.service)}`}>{c.service}</a>{" "}
+                  <ServiceLink id={c.serviceId} />{" "}
                   <span title={causeLabels[c.kind][1]}>{causeLabels[c.kind][0].toLowerCase()}</span>
                 </h3>
                 <Confidence value={c.confidence} />
@@ -119,7 +118,7 @@ function Plans({ incident }: { incident: string }) {
       {(data) =>
         data.remediations.length === 0 ? (
           <Section title="Plan">
-            <Empty title="No matching playbook">No remediation is planned for this incident.</Empty>
+            <Empty title="No remediation plan">A plan requires a recent symptom and a matching playbook.</Empty>
           </Section>
         ) : (
           data.remediations.map((r) => <Plan key={r.id} id={r.id} />)

@@ -7,6 +7,7 @@ import { Table } from "../components/table";
 import { type Incident, IncidentState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
 import { causeLabels } from "../model/labels";
+import { serviceLabel } from "../model/service";
 import { formatDuration, millis } from "../model/time";
 import { useQuery } from "../query";
 import { useRoute, withQuery } from "../router";
@@ -64,7 +65,11 @@ function Incidents({ rows }: { rows: Incident[] }) {
           width: "230px",
           hideSmall: true,
           cell: ({ causes: [c] }) =>
-            c ? `${c.service}, ${causeLabels[c.kind][0].toLowerCase()}` : <span class="muted">unknown</span>,
+            c ? (
+              `${serviceLabel(c.serviceId)}, ${causeLabels[c.kind][0].toLowerCase()}`
+            ) : (
+              <span class="muted">unknown</span>
+            ),
         },
         {
           title: "Confidence",

@@ -14,7 +14,14 @@ const maxGroups = 10;
 /** The most frequent values of a log field, each linked to its records. */
 export function LogCounts({ by, filters }: { by: string; filters: LogFilters }) {
   const found = useQuery(`log values ${by} ${JSON.stringify(filters)}`, (signal) =>
-    logs.aggregateLogs({ logs: logRequest(withTimeBounds(filters, Date.now())), groupBy: [by], maxGroups }, { signal }),
+    logs.aggregateLogs(
+      {
+        logs: logRequest(withTimeBounds(filters, Date.now())),
+        groupBy: [by === "service" ? "service_id" : by],
+        maxGroups,
+      },
+      { signal },
+    ),
   );
   return (
     <Section
@@ -62,5 +69,5 @@ function filter(by: string, value: string): Record<string, string> | undefined {
   const [, attribute] = /^(?:record|resource|scope)\.(.+)$/.exec(by) ?? [];
   const current = new URLSearchParams(location.search).get("attribute") ?? "";
   if (attribute) return { attribute: withAttribute(current, attribute, value) };
-  return ["service", "tenant", "template"].includes(by) ? { [by]: value } : undefined;
+  return ["service", "template"].includes(by) ? { [by]: value } : undefined;
 }

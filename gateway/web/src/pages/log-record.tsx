@@ -4,6 +4,7 @@ import { QueryView } from "../components/states";
 import type { LogRecord } from "../gen/triflow/logs/v1/logs_pb";
 import { attributes } from "../model/attributes";
 import { withAttribute } from "../model/search";
+import { serviceLabel } from "../model/service";
 import { formatTimestamp, millis } from "../model/time";
 import { useQuery } from "../query";
 import { href, withQuery } from "../router";
@@ -28,13 +29,13 @@ function RecordFields({ record: r }: { record: LogRecord }) {
     <>
       <p class="links">
         <span class="muted">{formatTimestamp(at)}</span>
-        <a href={filteredLogsHref({ service: r.service })}>{r.service}</a>
-        {r.tenant && <a href={filteredLogsHref({ tenant: r.tenant })}>tenant {r.tenant}</a>}
+        <a href={filteredLogsHref({ service: r.serviceId })}>{serviceLabel(r.serviceId)}</a>
+        {r.instance && <span class="muted">Instance {r.instance}</span>}
         {r.traceId && <a href={href(`/traces/${r.traceId}`, { span: r.spanId })}>View trace</a>}
         {r.templateId && <a href={filteredLogsHref({ template: r.templateId })}>Similar logs</a>}
         <a
           href={href("/logs", {
-            service: r.service,
+            service: r.serviceId,
             from: iso(at - contextMillis),
             to: iso(at + contextMillis),
             show: r.id,

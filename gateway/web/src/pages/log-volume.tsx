@@ -30,7 +30,7 @@ export function LogHistogram({ filters }: { filters: LogFilters }) {
     <Section
       title="Log volume"
       note={volume.data && summarize(volume.data)}
-      actions={["service", "severity", "tenant"].map((by) => (
+      actions={["service", "severity", "instance"].map((by) => (
         <a key={by} href={withQuery({ by })}>
           By {by}
         </a>

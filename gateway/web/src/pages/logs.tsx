@@ -7,6 +7,7 @@ import { Table } from "../components/table";
 import type { LogRecord, LogTemplate } from "../gen/triflow/logs/v1/logs_pb";
 import { logFilters, logRequest } from "../model/logs";
 import { formatCount, formatRate } from "../model/number";
+import { serviceLabel } from "../model/service";
 import { millis } from "../model/time";
 import { useQuery } from "../query";
 import { href, setQuery, useRoute, withQuery } from "../router";
@@ -71,7 +72,7 @@ function FilterBar({ records }: { records: boolean }) {
         </select>
       </label>
       {records && <TimeRangePicker label="Time range" />}
-      {["tenant", "template", "trace"].map(
+      {["template", "trace"].map(
         (k) => query.get(k) && <FilterChip key={k} name={k} value={query.get(k)!} query={k} />,
       )}
     </form>
@@ -130,7 +131,7 @@ export function LogTable({ rows }: { rows: LogRecord[] }) {
       columns={[
         { title: "Time", width: "96px", cell: (r) => <TimeOfDay ms={millis(r.time)} /> },
         { title: "Severity", width: "92px", cell: (r) => <Severity number={r.severityNumber} /> },
-        { title: "Service", width: "150px", hideSmall: true, cell: (r) => r.service },
+        { title: "Service", width: "150px", hideSmall: true, cell: (r) => serviceLabel(r.serviceId) },
         { title: "Body", cell: (r) => <span class="body">{r.body || r.eventName}</span> },
         {
           title: "Trace",
@@ -178,10 +179,10 @@ function TemplateTable({ rows }: { rows: LogTemplate[] }) {
       label="Log templates"
       rows={rows}
       id={(t) => t.id}
-      href={(t) => href("/logs", { view: "records", service: t.service, template: t.id })}
+      href={(t) => href("/logs", { view: "records", service: t.serviceId, template: t.id })}
       columns={[
         { title: "Template", cell: (t) => <code class="body">{t.template}</code> },
-        { title: "Service", width: "150px", cell: (t) => t.service },
+        { title: "Service", width: "150px", cell: (t) => serviceLabel(t.serviceId) },
         { title: "Severity", width: "92px", hideSmall: true, cell: (t) => <Severity number={t.maxSeverityNumber} /> },
         { title: "Records", alignRight: true, width: "100px", cell: (t) => formatCount(t.count) },
         { title: "Rate", alignRight: true, width: "90px", hideSmall: true, cell: (t) => formatRate(t.rate) },

@@ -14,6 +14,7 @@ import {
 import { useKeys } from "../keys";
 import { actionLabels, causeLabels, remediationLabels } from "../model/labels";
 import { formatPercent } from "../model/number";
+import { serviceLabel } from "../model/service";
 import { millis } from "../model/time";
 import { useQuery } from "../query";
 import { ReviewDialog } from "./review-dialog";
@@ -46,7 +47,7 @@ function Proposal({ plan, onDecided }: { plan: Remediation; onDecided: () => voi
       title="Plan"
       note={
         <>
-          <a href={`/remediations/${plan.id}`}>{plan.playbook}</a> for {plan.service},{" "}
+          <a href={`/remediations/${plan.id}`}>{plan.playbook}</a> for {serviceLabel(plan.serviceId)},{" "}
           {causeLabels[plan.causeKind][0].toLowerCase()} with {formatPercent(plan.confidence)} confidence
         </>
       }

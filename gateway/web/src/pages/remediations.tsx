@@ -7,6 +7,7 @@ import { Table } from "../components/table";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
 import type { Remediation } from "../gen/triflow/remediation/v1/remediation_pb";
 import { causeLabels, pluralize, remediationLabels } from "../model/labels";
+import { serviceLabel } from "../model/service";
 import { millis } from "../model/time";
 import { useQuery } from "../query";
 import { Plan } from "./plan";
@@ -52,7 +53,11 @@ function Plans({ rows }: { rows: Remediation[] }) {
           width: "150px",
           cell: (r) => <Status tone={remediationLabels[r.state][0]}>{remediationLabels[r.state][1]}</Status>,
         },
-        { title: "Cause", width: "220px", cell: (r) => `${r.service}, ${causeLabels[r.causeKind][0].toLowerCase()}` },
+        {
+          title: "Cause",
+          width: "220px",
+          cell: (r) => `${serviceLabel(r.serviceId)}, ${causeLabels[r.causeKind][0].toLowerCase()}`,
+        },
         { title: "Confidence", width: "170px", hideSmall: true, cell: (r) => <Confidence value={r.confidence} /> },
         { title: "Steps", width: "90px", hideSmall: true, cell: (r) => pluralize(r.steps.length, "step") },
         { title: "Created", alignRight: true, width: "110px", cell: (r) => <RelativeTime ms={millis(r.createTime)} /> },
