@@ -170,6 +170,7 @@ func (p *process) ingestion(cfg ingestion.Config, downstream consumers) (*ingest
 		Log: p.logger("ingestion"), Meter: p.meter("ingestion"), Now: now, Rand: rand.Float64, Dir: dir, DiskErr: p.diskErr,
 		LookupEnv: os.LookupEnv, Auth: p.auth, Traces: downstream.traces, Logs: downstream.logs, Metrics: downstream.metrics, Dial: p.dialAddress,
 		Assembly: assemblyv1.NewAssemblyServiceClient(p.conn("assembly")),
+		Anomaly:  anomalyv1.NewAnomalyServiceClient(p.conn("anomaly")),
 		Sampling: samplingv1.NewAgentServiceClient(p.conn("sampling")), Redis: p.redis,
 		Documents: samplingv1.NewDocumentServiceClient(p.conn("sampling")),
 	})

@@ -27,7 +27,13 @@ var allowedImports = map[string][]string{
 // entire service may import. Storage engines appear in no list: only the service root imports them.
 var serviceImports = map[string]map[string][]string{
 	"anomaly": {
-		"seriesapi": nil,
+		"api":          {"monitor", "anomalystore"},
+		"ingest":       {"monitor", "journal"},
+		"promview":     {"monitor"},
+		"monitor":      {"anomalystore"},
+		"anomalystore": nil,
+		"journal":      nil,
+		"seriesapi":    nil,
 	},
 	"assembly": {
 		"api":                 {"query", "history", "fanout", "tracestore"},

@@ -13,18 +13,18 @@ type Config struct {
 	Threshold      float64       `name:"threshold" default:"6" help:"Score, in standard deviations, at which an anomaly opens (3 to 100)."`
 	BaselinePoints int           `name:"baseline-points" default:"240" help:"Number of recent points in a baseline (8 to 10000)."`
 	MinBaseline    int           `name:"min-baseline" default:"8" help:"Points required before a series is evaluated (5 to baseline-points)."`
-	HistoryPoints  int           `name:"history-points" default:"720" help:"Points per series kept in memory for display (10 to 100000)."`
-	StreamPoints   int           `name:"stream-points" default:"60" help:"Raw points kept per OTLP stream (10 to 10000). Each uses 80 bytes."`
-	MaxSeries      int           `name:"max-series" default:"20000" help:"Maximum monitored series, and separately OTLP streams (1 to 1000000). Points of further ones are ignored and counted."`
-	MaxAnomalies   int           `name:"max-anomalies" default:"10000" help:"Maximum stored anomalies (1 to 1000000). The oldest are deleted first."`
-	ResolveTimeout time.Duration `name:"resolve-timeout" default:"1m" help:"Time without points after which an anomaly is resolved (1s to 1h). Extended to three reporting intervals for sparse series."`
-	SeriesTTL      time.Duration `name:"series-ttl" default:"1h" help:"Time without points after which a series is no longer monitored (resolve-timeout to 168h)."`
-	ReplayWindow   time.Duration `name:"replay-window" default:"20m" help:"History replayed on startup to restore baselines (1m to 24h)."`
+	HistoryPoints  int           `name:"history-points" default:"720" help:"Points per series that /api/v1/series returns by default, and at most for OTLP metrics (10 to 100000)."`
+	StreamPoints   int           `name:"stream-points" default:"120" help:"Raw points kept per OTLP stream (10 to 10000). A point that is older than all of them is not evaluated."`
+	MaxSeries      int           `name:"max-series" default:"20000" help:"Maximum series in anomaly detection (1 to 1000000), separately for spans, logs, evaluated metrics and other metrics. Tenants and services share it fairly."`
+	MaxAnomalies   int           `name:"max-anomalies" default:"10000" help:"Maximum stored anomalies per tenant (1 to 1000000). The oldest are deleted first."`
+	ResolveTimeout time.Duration `name:"resolve-timeout" default:"1m" help:"Event time without points after which an anomaly is resolved (1s to 1h). Extended to three reporting intervals for sparse series."`
+	SeriesTTL      time.Duration `name:"series-ttl" default:"1h" help:"Time without points after which the baseline of a series is discarded (resolve-timeout to 168h)."`
+	ReplayWindow   time.Duration `name:"replay-window" default:"1h" help:"History of OTLP metrics replayed on startup to restore baselines (1m to 24h)."`
 	JournalBytes   int64         `name:"journal-bytes" default:"67108864" help:"Maximum size of the replay journal (1 MiB to 16 GiB). The oldest points are deleted first."`
 
-	SeriesRetention time.Duration `name:"series-retention" default:"360h" help:"Retention period of the TSDB that serves PromQL (3h to 87600h)."`
+	SeriesRetention time.Duration `name:"series-retention" default:"360h" help:"Retention period of the metric store, counted from the write (3h to 87600h)."`
 	SeriesBytes     int64         `name:"series-bytes" default:"3221225472" help:"Maximum TSDB size on disk (64 MiB to 16 TiB). The oldest samples are deleted first."`
-	SeriesActive    int           `name:"series-active" default:"100000" help:"Maximum TSDB series with samples in the last two hours (1000 to 50000000). Each uses about 5 KiB of memory. Samples of further series are rejected and counted."`
+	SeriesActive    int           `name:"series-active" default:"150000" help:"Maximum stored series written in the last two hours (1000 to 50000000). Tenants, services and metrics share it fairly, and one metric of one service may use 80%. Series derived from spans and logs have separate capacity."`
 }
 
 // Validate returns an error that lists every out-of-range field.
@@ -49,7 +49,7 @@ func (c Config) Validate() error {
 
 func (c Config) options() detect.Options {
 	return detect.Options{
-		Threshold: c.Threshold, Window: c.BaselinePoints, MinBaseline: c.MinBaseline, History: c.HistoryPoints,
+		Threshold: c.Threshold, Window: c.BaselinePoints, MinBaseline: c.MinBaseline,
 		Guard: 2, Alpha: 0.1, CloseAfter: 3, AcceptAfter: 360,
 	}
 }

@@ -1,12 +1,18 @@
-// Package anomaly implements the anomaly service, which detects deviations of time series from
-// their baselines (internal/detect) and stores all metrics for PromQL (pkg/storage/metricstore).
-// OTLP metrics are converted to series by internal/meter.
+// Package anomaly implements the anomaly service, which stores all metrics for PromQL and detects
+// deviations of time series from their baselines.
+//
+//	OTLP metrics ──► ingest ──► meter ──────────┐
+//	                   ▼                        ▼
+//	increments ──► metricstore ──► derive ──► monitor (track, detect) ──► anomalystore
+//	                                            ▲
+//	progress reports ──────────► watermark ─────┘
 //
 // The service guarantees that:
-//   - Ingestion is idempotent. Duplicate and out-of-order points do not change a series.
+//   - Series and anomalies depend on event time only. Delaying, reordering or repeating telemetry
+//     within the lateness bound changes when they are known, but not the final result.
 //   - Series contain only finite values. NaN, infinities and gaps appear only in the raw streams.
-//   - A changed anomaly is on disk before OnChange is called and the request succeeds.
-//   - Inputs are journaled before the request returns. A restart replays Config.ReplayWindow to
-//     restore baselines and open anomalies; other anomalies are resolved at their last point.
+//   - An anomaly is on disk before OnChange is called.
+//   - A restart rebuilds baselines and open anomalies from the metric store, or from the journal
+//     for OTLP metrics.
 //   - All memory and disk usage is bounded.
 package anomaly

@@ -1,8 +1,11 @@
 package anomaly
 
 import (
-	"context"
+	"cmp"
+	"fmt"
 	"log/slog"
+	"math"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -10,87 +13,222 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/metric/noop"
 	"go.uber.org/goleak"
+	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/config/settings"
+	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/eventtime/progress"
+	"github.com/triflow/triflow/pkg/spanseries"
+	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var begin = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// harness runs a service in a temporary directory with a manual clock.
+// windowEnd returns the end of the nth window after begin. Tests measure time in windows.
+func windowEnd(n int) time.Time { return begin.Add(time.Duration(n) * eventtime.Step) }
+
+func windowOf(t *timestamppb.Timestamp) int { return int(t.AsTime().Sub(begin) / eventtime.Step) }
+
+// harness runs a service with a manual clock and acts as ingestion, assembly and logs.
 type harness struct {
+	anomalyv1.AnomalyServiceServer
+	series anomalyv1.SeriesServiceServer
+
 	t     testing.TB
+	s     *Service
 	cfg   Config
 	deps  Deps
 	clock atomic.Int64 // since begin
-	*server
+
+	tenant      string // of the telemetry that is sent
+	sequence    uint64
+	spans, logs progress.Tracker
+	backlog     *anomalyv1.ReportBacklogRequest
+	changes     atomic.Int64
 }
 
 func newHarness(t testing.TB, change func(*Config)) *harness {
-	r := &harness{t: t, cfg: settings.Defaults[Config]()}
+	h := &harness{t: t, cfg: settings.Defaults[Config](), tenant: tenant.Default, backlog: &anomalyv1.ReportBacklogRequest{}}
 	if change != nil {
-		change(&r.cfg)
+		change(&h.cfg)
 	}
-	r.deps = Deps{
+	h.deps = Deps{
 		Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Dir: t.TempDir(),
-		Now: func() time.Time { return begin.Add(time.Duration(r.clock.Load())) },
+		Now:      func() time.Time { return begin.Add(time.Duration(h.clock.Load())) },
+		OnChange: func(_, _, _ string) { h.changes.Add(1) },
 	}
-	r.open()
-	t.Cleanup(r.close)
-	return r
+	h.open()
+	t.Cleanup(func() {
+		if h.s.Ready() == nil {
+			require.NoError(t, h.s.close())
+		}
+	})
+	return h
 }
 
 func (h *harness) open() {
-	s, err := New(h.cfg, h.deps)
+	var err error
+	h.s, err = New(h.cfg, h.deps)
 	require.NoError(h.t, err)
-	h.server = &server{s: s}
+	h.s.Register(h)
 }
 
-// close closes the service if it is still open.
-func (h *harness) close() {
-	if h.s.stopped.CompareAndSwap(false, true) {
-		require.NoError(h.t, h.s.close())
+func (h *harness) RegisterService(_ *grpc.ServiceDesc, server any) {
+	switch s := server.(type) {
+	case anomalyv1.AnomalyServiceServer:
+		h.AnomalyServiceServer = s
+	case anomalyv1.SeriesServiceServer:
+		h.series = s
 	}
 }
 
-// restart closes the service, advances the clock and reopens it.
+// restart restarts all services after a pause.
 func (h *harness) restart(pause time.Duration) {
 	require.NoError(h.t, h.s.close())
 	h.clock.Add(int64(pause))
+	h.spans, h.logs = progress.Tracker{}, progress.Tracker{}
+	h.backlog = &anomalyv1.ReportBacklogRequest{StartTime: timestamppb.New(h.deps.Now())}
 	h.open()
 }
 
-// feed observes the values at 5 s intervals, advancing the clock.
-func (h *harness) feed(name string, labels map[string]string, weight float64, values ...float64) {
-	for _, v := range values {
-		h.clock.Add(int64(5 * time.Second))
-		out, err := h.Observe(h.t.Context(), &anomalyv1.ObserveRequest{Points: []*anomalyv1.Point{
-			{Series: &anomalyv1.Series{Name: name, Labels: labels}, Time: timestamppb.New(h.deps.Now()), Value: v, Weight: weight},
-		}})
+// wait advances the clock, reports progress and evaluates. A backlog report takes two rounds.
+func (h *harness) wait(d time.Duration) {
+	h.clock.Add(int64(d))
+	_, err := h.ReportBacklog(h.t.Context(), h.backlog)
+	require.NoError(h.t, err)
+	for range 2 {
+		_, err = h.ReportProgress(h.t.Context(), h.spans.Report("assembly", handoffv1.Signal_SIGNAL_TRACES))
 		require.NoError(h.t, err)
-		require.EqualValues(h.t, 1, out.GetAccepted())
+		_, err = h.ReportProgress(h.t.Context(), h.logs.Report("logs", handoffv1.Signal_SIGNAL_LOGS))
+		require.NoError(h.t, err)
+		require.NoError(h.t, h.s.evaluate(h.t.Context()))
 	}
 }
 
+// live calls traffic at the end of each window in [from, to] and sends the result.
+func (h *harness) live(from, to int, traffic func(window int) []load) {
+	for n := from; n <= to; n++ {
+		h.clock.Store(int64(windowEnd(n).Sub(begin)))
+		h.send(traffic(n)...)
+		h.wait(0)
+	}
+}
+
+// replay sends the windows in [from, to] at once.
+func (h *harness) replay(from, to int, traffic func(window int) []load) {
+	var all []load
+	for n := from; n <= to; n++ {
+		all = append(all, traffic(n)...)
+	}
+	h.send(all...)
+}
+
+// load is the telemetry of one instance in one window: requests, calls if server is set, or log
+// records if severity is set.
+type load struct {
+	window                              int
+	service, instance, server, severity string
+	ok, failed                          float64 // as received
+	weight                              float64 // adjusted count; defaults to 1
+}
+
+func (l load) series() (out []*anomalyv1.IncrementSeries) {
+	add := func(name string, count float64, labels map[string]string) *anomalyv1.Increment {
+		inc := &anomalyv1.Increment{Time: windowEnd(l.window).UnixMilli(), Count: count}
+		if count > 0 {
+			out = append(out, &anomalyv1.IncrementSeries{Name: name, Labels: labels, Increments: []*anomalyv1.Increment{inc}})
+		}
+		return inc
+	}
+	if l.severity != "" {
+		add("triflow_log_records_total", l.ok, map[string]string{spanseries.Service: l.service, "template_id": "t1", "severity": l.severity})
+		return out
+	}
+	w := cmp.Or(l.weight, 1)
+	add(spanseries.RequestVariance, (l.ok+l.failed)*w*(w-1), map[string]string{spanseries.Service: l.service})
+	for i, count := range []float64{l.ok * w, l.failed * w} {
+		name, labels := spanseries.InstanceRequests, map[string]string{spanseries.Service: l.service}
+		if l.server != "" {
+			name, labels = spanseries.EdgeClient, map[string]string{spanseries.Client: l.service, spanseries.Server: l.server}
+		}
+		if i == 1 {
+			labels[spanseries.Failed] = spanseries.True
+		}
+		add(name, count, labels).Distribution = &anomalyv1.Distribution{Sum: count * math.Exp2(-5), BucketIndexes: []int32{-40}, BucketCounts: []float64{count}}
+	}
+	return out
+}
+
+func (h *harness) send(loads ...load) {
+	if len(loads) == 0 {
+		return
+	}
+	h.sequence++
+	in := &anomalyv1.AddIncrementsRequest{Source: "test", Sequence: h.sequence}
+	for _, l := range loads {
+		tracker, batch := &h.spans, progress.NewBatch(h.tenant, h.deps.Now())
+		if l.severity != "" {
+			tracker = &h.logs
+		}
+		batch.Sender(l.service, l.instance).Observe(uint64(windowEnd(l.window).UnixNano()))
+		tracker.Accept(batch)
+		tracker.Release(batch)
+		in.Series = append(in.Series, l.series()...)
+	}
+	_, err := h.series.AddIncrements(tenant.NewContext(h.t.Context(), h.tenant), in)
+	require.NoError(h.t, err)
+}
+
+// failing returns traffic of which half fails in the windows [from, to].
+func failing(service string, from, to int) func(window int) []load {
+	return func(n int) []load {
+		l := load{window: n, service: service, ok: float64(200 + n%7)}
+		if from <= n && n <= to {
+			l.ok, l.failed = l.ok-100, 100
+		}
+		return []load{l}
+	}
+}
+
+func healthy(service string) func(window int) []load { return failing(service, 1, 0) }
+
 func (h *harness) list(in *anomalyv1.ListAnomaliesRequest) *anomalyv1.ListAnomaliesResponse {
-	out, err := h.ListAnomalies(context.Background(), in)
+	out, err := h.ListAnomalies(tenant.NewContext(h.t.Context(), h.tenant), in)
 	require.NoError(h.t, err)
 	return out
 }
 
-func serviceLabels(service string) map[string]string { return map[string]string{"service": service} }
+// anomalies returns all anomalies as "service series start-end", sorted.
+func (h *harness) anomalies() (out []string) {
+	for _, a := range h.list(&anomalyv1.ListAnomaliesRequest{}).GetAnomalies() {
+		text := fmt.Sprintf("%s %s %d-", a.GetServiceId(), a.GetSeries().GetName(), windowOf(a.GetStartTime()))
+		if a.GetEndTime() != nil {
+			text += fmt.Sprint(windowOf(a.GetEndTime()))
+		}
+		out = append(out, text)
+	}
+	slices.Sort(out)
+	return out
+}
 
-func repeat(v float64, n int) []float64 {
-	out := make([]float64, n)
-	for i := range out {
-		out[i] = v
+// coverage returns the reason why each service is unmonitored.
+func (h *harness) coverage() map[string]string {
+	got, err := h.ListCoverage(tenant.NewContext(h.t.Context(), h.tenant), &anomalyv1.ListCoverageRequest{})
+	require.NoError(h.t, err)
+	out := map[string]string{}
+	for _, c := range got.GetServices() {
+		out[c.GetServiceId()] = c.GetUnmonitoredReason()
 	}
 	return out
 }
 
-func point(name string, labels map[string]string, at time.Time, value float64) *anomalyv1.Point {
-	return &anomalyv1.Point{Series: &anomalyv1.Series{Name: name, Labels: labels}, Time: timestamppb.New(at), Value: value}
+func (h *harness) unevaluated() map[string]uint64 {
+	got, err := h.series.GetLedger(tenant.NewContext(h.t.Context(), h.tenant), &anomalyv1.GetLedgerRequest{})
+	require.NoError(h.t, err)
+	return got.GetUnevaluated()
 }

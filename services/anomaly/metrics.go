@@ -3,44 +3,50 @@ package anomaly
 import (
 	"context"
 
+	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/triflow/triflow/pkg/instrument"
+	"github.com/triflow/triflow/pkg/storage/metricstore"
+	"github.com/triflow/triflow/services/anomaly/internal/ingest"
+	"github.com/triflow/triflow/services/anomaly/internal/monitor"
 )
 
 type metrics struct {
-	accepted       metric.Int64Counter
-	ignored        metric.Int64Counter
-	journalDropped metric.Int64Counter
-	undecodable    metric.Int64Counter
-	changes        metric.Int64Counter
-	samples        metric.Int64Counter
-	sizes          metric.Registration
+	set     *instrument.Set
+	ingest  ingest.Metrics
+	changes metric.Int64Counter
 }
 
-// newMetrics creates the instruments. The sizes callback supplies the gauge values.
-func newMetrics(m metric.Meter, sizes func() (series, open, active int64)) (*metrics, error) {
-	inst := instrument.NewSet(m, "triflow.anomaly.")
-	out := &metrics{
-		accepted:       inst.Counter("points.accepted", "{point}", "Points accepted for anomaly detection."),
-		ignored:        inst.Counter("points.ignored", "{point}", "Points ignored because they were late, not finite or over a limit."),
-		journalDropped: inst.Counter("journal.dropped", "{point}", "Points that could not be journaled and will not be replayed after a restart."),
-		undecodable:    inst.Counter("batches.undecodable", "{batch}", "Batches dropped because they are not valid OTLP metrics requests."),
-		changes:        inst.Counter("changes", "{change}", "Anomalies opened, updated or resolved."),
-		samples:        inst.Counter("samples", "{sample}", "TSDB samples by outcome: stored, late, over_limit or invalid."),
+// newMetrics creates the counters. observe reports any error.
+func newMetrics(m metric.Meter) *metrics {
+	set := instrument.NewSet(m, "triflow.anomaly.")
+	return &metrics{
+		set:     set,
+		changes: set.Counter("changes", "{change}", "Anomalies opened, updated, resolved or deleted."),
+		ingest: ingest.Metrics{
+			Accepted:       set.Counter("points.accepted", "{point}", "OTLP points added to their stream."),
+			JournalDropped: set.Counter("journal.dropped", "{point}", "Points that could not be journaled and will not be replayed after a restart."),
+			Undecodable:    set.Counter("batches.undecodable", "{batch}", "Batches dropped because they are not valid OTLP metrics requests."),
+			Samples:        set.Counter("samples", "{sample}", "Points written to the metric store, by outcome."),
+		},
 	}
-	series := inst.Gauge("series", "{series}", "Series monitored for anomalies.")
-	open := inst.Gauge("open", "{anomaly}", "Open anomalies.")
-	active := inst.Gauge("series.active", "{series}", "TSDB series with samples in the last two hours, limited by anomaly.series-active.")
-	var err error
-	out.sizes, err = inst.Observe(func(_ context.Context, o metric.Observer) error {
-		n, openCount, stored := sizes()
-		o.ObserveInt64(series, n)
-		o.ObserveInt64(open, openCount)
-		o.ObserveInt64(active, stored)
+}
+
+// observe registers the asynchronous instruments.
+func (m *metrics) observe(mon *monitor.Monitor, store *metricstore.Store) (metric.Registration, error) {
+	ignored := m.set.ObservableCounter("points.ignored", "{point}", "Points that anomaly detection could not evaluate, by reason.")
+	series := m.set.Gauge("series", "{series}", "Series held by anomaly detection.")
+	open := m.set.Gauge("open", "{anomaly}", "Open anomalies.")
+	active := m.set.Gauge("series.active", "{series}", "Stored series that were written in the last two hours.")
+	return m.set.Observe(func(_ context.Context, o metric.Observer) error {
+		stats := mon.Stats()
+		for reason, n := range stats.Unevaluated {
+			o.ObserveInt64(ignored, n, metric.WithAttributes(attribute.String("reason", reason)))
+		}
+		o.ObserveInt64(series, stats.Series)
+		o.ObserveInt64(open, stats.OpenAnomalies)
+		o.ObserveInt64(active, store.NumSeries())
 		return nil
 	})
-	return out, err
 }
-
-func (m *metrics) close() error { return m.sizes.Unregister() }

@@ -45,12 +45,15 @@ func metricsBatch(t testing.TB, position uint64, metrics ...*metricsv1.Metric) h
 // acknowledged.
 func (h *harness) push(position uint64, metrics ...*metricsv1.Metric) {
 	for range 2 {
-		b, done := metricsBatch(h.t, position, metrics...), 0
-		b.ReceiveTime = h.deps.Now()
-		b.Done = func() { done++ }
-		require.NoError(h.t, h.s.Push(h.t.Context(), b))
-		require.Equal(h.t, 1, done)
+		h.deliver(metricsBatch(h.t, position, metrics...))
 	}
+}
+
+func (h *harness) deliver(b handoff.Batch) {
+	done := make(chan struct{})
+	b.Tenant, b.ReceiveTime, b.Done = h.tenant, h.deps.Now(), func() { close(done) }
+	require.NoError(h.t, h.s.Push(h.t.Context(), b))
+	<-done
 }
 
 func (h *harness) values(name string) []float64 {
@@ -92,13 +95,13 @@ func TestDetectsUtilizationButNotPlainCounters(t *testing.T) {
 func TestSparseSeriesDoesNotTimeOut(t *testing.T) {
 	r := newHarness(t, nil)
 	for i := range 30 {
-		r.clock.Add(int64(70 * time.Second))
+		r.wait(time.Second)
 		busy := 0.2
 		if i >= 20 {
 			busy = 0.9
 		}
 		r.push(uint64(i+1), gauge("process.cpu.utilization", r.deps.Now(), busy))
-		require.NoError(t, r.s.sweep(t.Context(), r.deps.Now().Add(69*time.Second)))
+		r.wait(79 * time.Second)
 	}
 	got := r.list(&anomalyv1.ListAnomaliesRequest{}).GetAnomalies()
 	require.Len(t, got, 1)
@@ -108,15 +111,15 @@ func TestSparseSeriesDoesNotTimeOut(t *testing.T) {
 func TestReservedMetricNamesAreIgnored(t *testing.T) {
 	r := newHarness(t, nil)
 	r.push(1, gauge("service.error.ratio", begin, 1), gauge("edge.fanout", begin, 1), gauge("log.template.rate", begin, 1))
-	require.Empty(t, r.s.series)
+	require.Empty(t, r.values("service.error.ratio"))
+	require.Contains(t, r.unevaluated(), "reserved_name")
 }
 
 func TestUndecodableBatchIsAcknowledged(t *testing.T) {
 	r := newHarness(t, nil)
-	b, done := metricsBatch(t, 1), 0
-	b.Payload, b.Done = []byte("\xff\xff"), func() { done++ }
-	require.NoError(t, r.s.Push(t.Context(), b))
-	require.Equal(t, 1, done)
+	b := metricsBatch(t, 1)
+	b.Payload = []byte("\xff\xff")
+	r.deliver(b)
 }
 
 func TestWrongSignalIsRejectedPermanently(t *testing.T) {

@@ -2,7 +2,6 @@ package anomaly
 
 import (
 	"math"
-	"strings"
 	"testing"
 	"time"
 
@@ -18,20 +17,6 @@ import (
 
 func TestRequestValidation(t *testing.T) {
 	r := newHarness(t, nil)
-	observe := func(change func(*anomalyv1.Point)) func() error {
-		return func() error {
-			good, bad := point("a", nil, begin, 1), point("b", map[string]string{}, begin, 1)
-			change(bad)
-			_, err := r.Observe(t.Context(), &anomalyv1.ObserveRequest{Points: []*anomalyv1.Point{good, bad}})
-			return err
-		}
-	}
-	count := func(n int) func() error {
-		return func() error {
-			_, err := r.Observe(t.Context(), &anomalyv1.ObserveRequest{Points: make([]*anomalyv1.Point, n)})
-			return err
-		}
-	}
 	list := func(in *anomalyv1.ListAnomaliesRequest) func() error {
 		return func() error { _, err := r.ListAnomalies(t.Context(), in); return err }
 	}
@@ -46,14 +31,6 @@ func TestRequestValidation(t *testing.T) {
 		call func() error
 		want string
 	}{
-		"no points":       {count(0), "points: must have 1 to 10000 entries, got 0"},
-		"many points":     {count(10_001), "points: must have 1 to 10000 entries, got 10001"},
-		"no name":         {observe(func(p *anomalyv1.Point) { p.Series.Name = "" }), "points[1].series.name: must be 1 to 256 bytes, got 0"},
-		"no series":       {observe(func(p *anomalyv1.Point) { p.Series = nil }), "points[1].series.name: must be 1 to 256 bytes, got 0"},
-		"long name":       {observe(func(p *anomalyv1.Point) { p.Series.Name = strings.Repeat("x", 257) }), "points[1].series.name: must be 1 to 256 bytes, got 257"},
-		"no time":         {observe(func(p *anomalyv1.Point) { p.Time = nil }), "points[1].time: missing or out of range"},
-		"long value":      {observe(func(p *anomalyv1.Point) { p.Series.Labels["k"] = strings.Repeat("x", 1025) }), "points[1].series.labels: key and value must be at most 256 and 1024 bytes, got 1 and 1025"},
-		"long key":        {observe(func(p *anomalyv1.Point) { p.Series.Labels[strings.Repeat("x", 257)] = "" }), "points[1].series.labels: key and value must be at most 256 and 1024 bytes, got 257"},
 		"page size":       {list(&anomalyv1.ListAnomaliesRequest{PageSize: 1001}), "page_size: must be between 1 and 1000, got 1001"},
 		"page token":      {list(&anomalyv1.ListAnomaliesRequest{PageToken: "?"}), "page_token"},
 		"start time":      {list(&anomalyv1.ListAnomaliesRequest{StartTime: outside}), "start_time"},
@@ -62,11 +39,6 @@ func TestRequestValidation(t *testing.T) {
 		"metrics start":   {metrics(&anomalyv1.QueryMetricsRequest{StartTime: outside}), "start_time"},
 		"metrics size":    {metrics(&anomalyv1.QueryMetricsRequest{PageSize: -1}), "page_size: must be between 1 and 1000, got -1"},
 		"metrics token":   {metrics(&anomalyv1.QueryMetricsRequest{PageToken: pagination.Encode(&anomalyv1.QueryMetricsRequest{}, "bad cursor")}), "page_token"},
-		"many labels": {observe(func(p *anomalyv1.Point) {
-			for i := range 33 {
-				p.Series.Labels[strings.Repeat("x", i+1)] = ""
-			}
-		}), "points[1].series.labels: must have at most 32 entries, got 33"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			err := c.call()
@@ -74,24 +46,18 @@ func TestRequestValidation(t *testing.T) {
 			require.ErrorContains(t, err, c.want)
 		})
 	}
-	require.Empty(t, r.s.series, "an invalid request must not be partially applied")
-}
-
-func TestNonFinitePointsAreIgnored(t *testing.T) {
-	r := newHarness(t, nil)
-	out, err := r.Observe(t.Context(), &anomalyv1.ObserveRequest{Points: []*anomalyv1.Point{
-		point("a", nil, begin, math.NaN()), point("a", nil, begin, math.Inf(1)), point("a", nil, begin, 1),
-	}})
-	require.NoError(t, err)
-	require.EqualValues(t, 1, out.GetAccepted())
-	require.EqualValues(t, 2, out.GetIgnored())
 }
 
 func TestListAnomaliesPaginationAndFilters(t *testing.T) {
 	r := newHarness(t, nil)
-	for _, s := range []string{"a", "b", "c"} {
-		r.feed("edge.error.ratio", map[string]string{"client": "front", "server": s}, 50, append(repeat(0, 20), repeat(0.5, 3)...)...)
+	for i, server := range []string{"a", "b", "c"} {
+		r.replay(-50, 0, func(n int) []load {
+			calls := failing("front", 10*i-25, 10*i-20)(n)
+			calls[0].server = server
+			return calls
+		})
 	}
+	r.wait(time.Second)
 	var got []string
 	in := &anomalyv1.ListAnomaliesRequest{PageSize: 2, Service: "front"}
 	for {
@@ -108,21 +74,10 @@ func TestListAnomaliesPaginationAndFilters(t *testing.T) {
 	count := func(in *anomalyv1.ListAnomaliesRequest) int { return len(r.list(in).GetAnomalies()) }
 	require.Equal(t, 1, count(&anomalyv1.ListAnomaliesRequest{Service: "b"}))
 	require.Equal(t, 0, count(&anomalyv1.ListAnomaliesRequest{Service: "d"}))
-	require.NoError(t, r.s.sweep(t.Context(), r.deps.Now())) // resolves the anomaly of a
-	first := begin.Add(23 * 5 * time.Second)
+	require.Equal(t, 1, count(&anomalyv1.ListAnomaliesRequest{Active: true}))
+	first := windowEnd(-17) // the end of the anomaly of a
 	require.Equal(t, 1, count(&anomalyv1.ListAnomaliesRequest{EndTime: timestamppb.New(first)}))
 	require.Equal(t, 2, count(&anomalyv1.ListAnomaliesRequest{StartTime: timestamppb.New(first.Add(1))}))
-}
-
-func TestQuerySeriesTimeRange(t *testing.T) {
-	r := newHarness(t, nil)
-	r.feed("service.request.rate", serviceLabels("pay"), 50, 1, 2, 3, 4)
-	out, err := r.QuerySeries(t.Context(), &anomalyv1.QuerySeriesRequest{
-		Service: "pay", StartTime: timestamppb.New(begin.Add(10 * time.Second)), EndTime: timestamppb.New(begin.Add(20 * time.Second)),
-	})
-	require.NoError(t, err)
-	require.Len(t, out.GetSeries(), 1)
-	require.Equal(t, []float64{2, 3}, out.GetSeries()[0].GetValues())
 }
 
 func TestConfigValidation(t *testing.T) {
@@ -135,4 +90,29 @@ func TestConfigValidation(t *testing.T) {
 	}
 	_, err = New(Config{}, Deps{})
 	require.Error(t, err)
+}
+
+func TestSeriesAgreeInRESTAndPromQL(t *testing.T) {
+	r := newHarness(t, nil)
+	r.send(load{window: -9, service: "pay", ok: 5}, load{window: -6, service: "pay", ok: 10}, load{window: -4, service: "pay", ok: 15}, load{window: -6, service: "cart", ok: 1})
+	r.wait(time.Minute)
+	r.restart(time.Second)
+	want := []float64{0, 2, 0}
+	rest, err := r.QuerySeries(t.Context(), &anomalyv1.QuerySeriesRequest{
+		Name: "service.request.rate", Service: "pay", StartTime: timestamppb.New(windowEnd(-7)), EndTime: timestamppb.New(windowEnd(-4)),
+	})
+	require.NoError(t, err)
+	require.Len(t, rest.GetSeries(), 1)
+	require.Equal(t, want, rest.GetSeries()[0].GetValues())
+
+	prom, err := r.series.Query(t.Context(), &anomalyv1.QueryRequest{
+		Query: `triflow_service_request_rate{job="triflow",service="pay"}[15s]`, Time: timestamppb.New(windowEnd(-5)),
+	})
+	require.NoError(t, err)
+	require.Len(t, prom.GetResult().GetSeries(), 1)
+	require.Equal(t, want, prom.GetResult().GetSeries()[0].GetValues())
+
+	names, err := r.series.ListLabelValues(t.Context(), &anomalyv1.ListLabelValuesRequest{Label: "__name__"})
+	require.NoError(t, err)
+	require.Contains(t, names.GetValues(), "triflow_service_latency_p90_seconds")
 }

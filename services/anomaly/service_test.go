@@ -2,185 +2,155 @@ package anomaly
 
 import (
 	"context"
-	"errors"
-	"strconv"
+	"fmt"
+	"slices"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"golang.org/x/sync/errgroup"
+	metricsv1 "go.opentelemetry.io/proto/otlp/metrics/v1"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
-func TestOpenAnomalySurvivesOnlyShortRestart(t *testing.T) {
-	r := newHarness(t, nil)
-	r.feed("service.error.ratio", serviceLabels("pay"), 50, append(repeat(0, 27), repeat(0.5, 3)...)...)
-	active := &anomalyv1.ListAnomaliesRequest{Active: true, Service: "pay"}
-	before := r.list(active).GetAnomalies()
-	require.Len(t, before, 1)
-	require.Equal(t, anomalyv1.Direction_DIRECTION_UP, before[0].GetDirection())
-	for range 2 {
-		r.restart(time.Second)
-		after := r.list(active).GetAnomalies()
-		require.Len(t, after, 1)
-		require.True(t, proto.Equal(before[0], after[0]))
+// utilization returns 20 points up to begin, of which the last five are high.
+func utilization() (all []*metricsv1.Metric) {
+	for n := -19; n <= 0; n++ {
+		all = append(all, gauge("cpu.utilization", windowEnd(n), 0.2+0.7*float64((n+19)/15)))
 	}
-	r.restart(time.Hour)
-	require.Empty(t, r.list(active).GetAnomalies())
-	ended := r.list(&anomalyv1.ListAnomaliesRequest{}).GetAnomalies()
-	require.Len(t, ended, 1)
-	require.True(t, proto.Equal(before[0].GetLastTime(), ended[0].GetEndTime()))
+	return all
 }
 
-func TestRestartRestoresBaselineAndDeduplication(t *testing.T) {
-	r := newHarness(t, nil)
-	r.feed("service.error.ratio", serviceLabels("pay"), 50, repeat(0, 20)...)
-	r.restart(time.Second)
-	r.clock.Add(-int64(6 * time.Second))
-	out, err := r.Observe(t.Context(), &anomalyv1.ObserveRequest{Points: []*anomalyv1.Point{point("service.error.ratio", serviceLabels("pay"), r.deps.Now(), 1)}})
-	require.NoError(t, err)
-	require.Zero(t, out.GetAccepted())
-	r.clock.Add(int64(6 * time.Second))
-	r.feed("service.error.ratio", serviceLabels("pay"), 50, 0.5, 0.5)
-	require.Len(t, r.list(&anomalyv1.ListAnomaliesRequest{Active: true}).GetAnomalies(), 1)
+func TestOpenAnomaliesSurviveRestartAndTimeOut(t *testing.T) {
+	h := newHarness(t, nil)
+	h.push(1, utilization()...)
+	h.replay(-20, 0, failing("pay", -5, 3))
+	h.wait(time.Second)
+	h.restart(time.Second)
+	h.wait(time.Second)
+	require.Equal(t, []string{"pay cpu.utilization -4-", "pay service.error.ratio -5-"}, h.anomalies())
+	h.live(1, 15, failing("pay", -5, 3))
+	require.Equal(t, []string{"pay cpu.utilization -4-0", "pay service.error.ratio -5-6"}, h.anomalies())
 }
 
-func TestOnChangeRunsWithoutLocks(t *testing.T) {
-	r := newHarness(t, nil)
-	var notified []string
-	r.s.deps.OnChange = func(_, kind, id string) {
-		require.True(t, r.s.writeMu.TryLock())
-		r.s.writeMu.Unlock()
-		require.True(t, r.s.mu.TryLock())
-		r.s.mu.Unlock()
-		require.Equal(t, id, r.list(&anomalyv1.ListAnomaliesRequest{}).GetAnomalies()[0].GetId())
-		notified = append(notified, kind)
+func TestReorderedMetricsAreEvaluated(t *testing.T) {
+	h := newHarness(t, nil)
+	for i, m := range slices.Backward(append(utilization(), gauge("cpu.utilization", windowEnd(100), 0.2))) {
+		h.push(uint64(100-i), m)
 	}
-	r.feed("service.error.ratio", serviceLabels("pay"), 50, append(repeat(0, 27), repeat(0.5, 3)...)...)
-	require.Equal(t, []string{"anomaly", "anomaly"}, notified)
+	h.wait(time.Second)
+	require.Equal(t, []string{"pay cpu.utilization -4-"}, h.anomalies(), "the future point must not end the anomaly")
 }
 
-// fullDisk fails writes while full is set.
-type fullDisk struct {
-	anomalyStore
-	full bool
+func TestTenantsAndNamespacesAreSeparate(t *testing.T) {
+	h := newHarness(t, nil)
+	h.replay(-20, 0, healthy("pay"))
+	h.tenant = "acme"
+	h.replay(-20, 0, failing("pay,namespace=eu", -5, 0))
+	h.replay(-20, 0, healthy("pay,namespace=us"))
+	h.push(1, utilization()...)
+	h.wait(time.Second)
+	h.restart(time.Second)
+	h.wait(time.Second)
+	require.Equal(t, []string{"pay cpu.utilization -4-", "pay,namespace=eu service.error.ratio -5-"}, h.anomalies())
+	eu := h.list(&anomalyv1.ListAnomaliesRequest{Service: "pay,namespace=eu"}).GetAnomalies()
+	require.Len(t, eu, 1)
+	require.Equal(t, map[string]string{"service": "pay", "service_id": "pay,namespace=eu"}, eu[0].GetSeries().GetLabels())
+
+	h.tenant = "default"
+	require.Empty(t, h.anomalies())
+	require.Empty(t, h.streams(&anomalyv1.QueryMetricsRequest{}))
+	require.Zero(t, slices.Max(h.values("service.error.ratio")))
+	require.Equal(t, map[string]string{"pay": ""}, h.coverage())
 }
 
-func (d *fullDisk) Put(tenant, id string, a *anomalyv1.Anomaly) error {
-	if d.full {
-		return errors.New("no space left")
-	}
-	return d.anomalyStore.Put(tenant, id, a)
-}
-
-func TestFailedWriteIsRetried(t *testing.T) {
-	r := newHarness(t, nil)
-	disk := &fullDisk{anomalyStore: r.s.table}
-	r.s.table = disk
-	r.feed("service.error.ratio", serviceLabels("pay"), 50, append(repeat(0, 20), 0.5)...)
-	disk.full = true
-	r.clock.Add(int64(5 * time.Second))
-	last := point("service.error.ratio", serviceLabels("pay"), r.deps.Now(), 0.5)
-	last.Weight = 50
-	_, err := r.Observe(t.Context(), &anomalyv1.ObserveRequest{Points: []*anomalyv1.Point{last}})
-	require.Equal(t, codes.Internal, status.Code(err))
-	disk.full = false
-	out, err := r.Observe(t.Context(), &anomalyv1.ObserveRequest{Points: []*anomalyv1.Point{last}})
-	require.NoError(t, err)
-	require.Zero(t, out.GetAccepted())
-	require.Len(t, r.list(&anomalyv1.ListAnomaliesRequest{Active: true}).GetAnomalies(), 1)
-}
-
-func TestIdleSeriesResolvesThenExpires(t *testing.T) {
-	r := newHarness(t, nil)
-	r.feed("service.error.ratio", serviceLabels("pay"), 50, append(repeat(0, 27), repeat(0.5, 3)...)...)
-	last := r.deps.Now()
-	require.NoError(t, r.s.sweep(t.Context(), last.Add(r.cfg.ResolveTimeout-1)))
-	require.Len(t, r.list(&anomalyv1.ListAnomaliesRequest{Active: true}).GetAnomalies(), 1)
-	require.NoError(t, r.s.sweep(t.Context(), last.Add(r.cfg.ResolveTimeout)))
-	require.Empty(t, r.list(&anomalyv1.ListAnomaliesRequest{Active: true}).GetAnomalies())
-	require.Len(t, r.s.series, 1)
-	require.NoError(t, r.s.sweep(t.Context(), last.Add(r.cfg.SeriesTTL+1)))
-	require.Empty(t, r.s.series)
-	require.Empty(t, r.s.firstSeen)
-}
-
-func TestGapResolvesAnomalyWithoutSweep(t *testing.T) {
-	r := newHarness(t, nil)
-	r.feed("service.error.ratio", serviceLabels("pay"), 50, append(repeat(0, 27), repeat(0.5, 3)...)...)
-	last := r.deps.Now()
-	r.clock.Add(int64(r.cfg.ResolveTimeout))
-	r.feed("service.error.ratio", serviceLabels("pay"), 50, 0)
-	all := r.list(&anomalyv1.ListAnomaliesRequest{}).GetAnomalies()
-	require.Len(t, all, 1)
-	require.Equal(t, last, all[0].GetEndTime().AsTime())
-}
-
-func TestNewWarningOrErrorTemplateIsAnomalous(t *testing.T) {
-	for severity, want := range map[string]int{"error": 1, "warn": 1, "info": 0} {
-		t.Run(severity, func(t *testing.T) {
-			r := newHarness(t, nil)
-			r.feed("service.request.rate", serviceLabels("pay"), 100, repeat(20, 30)...)
-			labels := map[string]string{"service": "pay", "template_id": "7", "severity": severity}
-			r.feed("log.template.rate", labels, 20, 4, 4, 4)
-			got := r.list(&anomalyv1.ListAnomaliesRequest{Active: true}).GetAnomalies()
-			require.Len(t, got, want)
+func TestOnlyNewWarningOrErrorTemplatesAreAnomalous(t *testing.T) {
+	h := newHarness(t, nil)
+	for _, severity := range []string{"info", "warn", "error"} {
+		h.replay(-5, 0, func(n int) []load {
+			return []load{{window: n, service: severity, severity: severity, ok: 20}, {window: n, service: "just started", severity: severity, ok: 20}}
 		})
+		h.replay(-30, 0, healthy(severity))
 	}
+	h.wait(time.Second)
+	require.Equal(t, []string{"error log.template.rate -5-", "warn log.template.rate -5-"}, h.anomalies())
 }
 
-func TestSeriesLimit(t *testing.T) {
-	r := newHarness(t, func(c *Config) { c.MaxSeries = 2 })
-	points := []*anomalyv1.Point{point("a", nil, begin, 1), point("b", nil, begin, 1), point("c", nil, begin, 1)}
-	out, err := r.Observe(t.Context(), &anomalyv1.ObserveRequest{Points: points})
-	require.NoError(t, err)
-	require.EqualValues(t, 2, out.GetAccepted())
-	require.EqualValues(t, 1, out.GetIgnored())
+func TestMetricFloodDoesNotStopDetection(t *testing.T) {
+	h := newHarness(t, func(c *Config) { c.MaxSeries = 100 })
+	flood := func(format string) (all []*metricsv1.Metric) {
+		for i := range 300 {
+			all = append(all, gauge(fmt.Sprintf(format, i), begin, 1))
+		}
+		return all
+	}
+	h.tenant = "noisy"
+	h.push(1, flood("m%d.utilization")...)
+	require.Contains(t, h.coverage()["pay"], "anomaly.max-series")
+	require.NotZero(t, h.unevaluated()["series_limit"])
+
+	h.tenant = "default"
+	require.Empty(t, h.unevaluated())
+	h.push(2, append(flood("m%d"), utilization()...)...)
+	h.replay(-20, 0, failing("pay", -5, 0))
+	h.wait(time.Second)
+	require.Equal(t, []string{"pay cpu.utilization -4-", "pay service.error.ratio -5-"}, h.anomalies())
+}
+
+func TestCoverageGivesTheReason(t *testing.T) {
+	h := newHarness(t, func(c *Config) { c.MaxSeries = 30 })
+	h.replay(-200, -100, healthy("gone"))
+	h.replay(-3, 0, healthy("new"))
+	h.replay(-20, 0, func(n int) []load { return []load{{window: n, service: "pay", server: "db", ok: 10}} })
+	h.wait(time.Second)
+	h.replay(1, 30, func(n int) []load { return []load{{service: "proxy", server: fmt.Sprint(n), ok: 1}} })
+	h.wait(12 * time.Second)
+	require.Subset(t, h.coverage(), map[string]string{
+		"pay": "", "db": "", "gone": "No data in the last 5 minutes.", "new": "Not enough data for a baseline yet.",
+		"proxy": "Series are not evaluated because the limit anomaly.max-series was reached.",
+	})
+	h.wait(time.Hour)
+	h.wait(time.Hour)
+	require.Zero(t, h.s.monitor.Stats().Series, "idle series must release their capacity")
+}
+
+func TestDataBeyondTheLatenessBoundIsCounted(t *testing.T) {
+	h := newHarness(t, nil)
+	records := func(n int) []load { return []load{{window: n, service: "pay", severity: "info", ok: 5}} }
+	h.replay(-200, 0, records)
+	h.wait(13 * time.Second)
+	h.replay(-190, -189, records)
+	h.wait(5 * time.Second)
+	require.Equal(t, map[string]uint64{"late": 2}, h.unevaluated())
+	require.Equal(t, []float64{1, 2, 2, 1}, h.values("log.template.rate")[9:13])
 }
 
 func TestStoppedServiceRejectsRequests(t *testing.T) {
-	r := newHarness(t, nil)
+	h := newHarness(t, nil)
 	ctx, cancel := context.WithCancel(t.Context())
-	ended := make(chan error)
-	go func() { ended <- r.s.Run(ctx) }()
-	require.NoError(t, r.s.Ready())
 	cancel()
-	require.NoError(t, <-ended)
-	require.ErrorIs(t, r.s.Ready(), ErrStopped)
-	_, err := r.Observe(t.Context(), &anomalyv1.ObserveRequest{Points: []*anomalyv1.Point{point("a", nil, begin, 1)}})
+	require.NoError(t, h.s.Run(ctx))
+	require.ErrorIs(t, h.s.Push(t.Context(), metricsBatch(t, 1)), ErrStopped)
+	_, err := h.ListAnomalies(t.Context(), &anomalyv1.ListAnomaliesRequest{})
 	require.Equal(t, codes.Unavailable, status.Code(err))
-	_, err = r.ListAnomalies(t.Context(), &anomalyv1.ListAnomaliesRequest{})
-	require.Equal(t, codes.Unavailable, status.Code(err))
-	b := metricsBatch(t, 1, gauge("cpu.utilization", begin, 1))
-	b.Done = func() { t.Error("rejected batch was acknowledged") }
-	require.ErrorIs(t, r.s.Push(t.Context(), b), ErrStopped)
-	require.ErrorIs(t, r.s.sweep(t.Context(), begin), ErrStopped)
 }
 
 func TestConcurrentUse(t *testing.T) {
-	r := newHarness(t, nil)
-	var calls errgroup.Group
-	for caller := range 4 {
-		calls.Go(func() error {
-			for step := range 20 {
-				at := begin.Add(time.Duration(step) * 5 * time.Second)
-				_, err := r.Observe(t.Context(), &anomalyv1.ObserveRequest{Points: []*anomalyv1.Point{point("a", serviceLabels("pay"), at, 1)}})
-				b := metricsBatch(t, uint64(step+1), gauge("cpu.utilization", at, 0.5))
-				b.Sender, b.ReceiveTime = strconv.Itoa(caller), at
-				_, listing := r.ListAnomalies(t.Context(), &anomalyv1.ListAnomaliesRequest{})
-				_, querying := r.QuerySeries(t.Context(), &anomalyv1.QuerySeriesRequest{})
-				_, reading := r.QueryMetrics(t.Context(), &anomalyv1.QueryMetricsRequest{})
-				if err := errors.Join(err, r.s.Push(t.Context(), b), listing, querying, reading, r.s.sweep(t.Context(), begin)); err != nil {
-					return err
-				}
-			}
-			return nil
+	h := newHarness(t, nil)
+	var wg sync.WaitGroup
+	for i, m := range utilization() {
+		batch := metricsBatch(t, uint64(i+1), m)
+		wg.Go(func() {
+			assert.NoError(t, h.s.Push(t.Context(), batch))
+			_, err := h.QuerySeries(t.Context(), &anomalyv1.QuerySeriesRequest{})
+			assert.NoError(t, err)
 		})
 	}
-	require.NoError(t, calls.Wait())
-	require.Len(t, r.s.series, 2)
+	h.live(1, 5, healthy("pay"))
+	wg.Wait()
+	require.Equal(t, []string{"pay cpu.utilization -4-"}, h.anomalies())
 }

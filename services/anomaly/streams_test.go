@@ -34,14 +34,16 @@ func TestQueryMetricsReturnsRawPoints(t *testing.T) {
 		require.Len(t, streams, 2)
 		text, err := protojson.Marshal(streams[0])
 		require.NoError(t, err)
-		require.JSONEq(t, `{"name": "lb.limit", "labels": {"service": "pay"}, "type": "METRIC_TYPE_GAUGE", "points": [
+		require.JSONEq(t, `{"name": "lb.limit", "labels": {"service": "pay"},
+			"resource": {"service.name": "pay"}, "entities": {"serviceId": "pay"}, "type": "METRIC_TYPE_GAUGE", "points": [
 			{"time": "2026-01-01T00:00:01Z", "asDouble": 1.5},
 			{"time": "2026-01-01T00:00:02Z", "asDouble": "-Infinity", "marks": ["POINT_MARK_NON_FINITE"]},
 			{"time": "2026-01-01T00:00:03Z", "marks": ["POINT_MARK_GAP"]}
 		], "stats": {"finiteCount": "1", "finiteMean": 1.5, "nonFiniteCount": "1", "gaps": "1", "duplicates": "3"}}`, withDuplicates(t, text, "3"))
 		text, err = protojson.Marshal(streams[1])
 		require.NoError(t, err)
-		require.JSONEq(t, `{"name": "orders", "labels": {"service": "pay"}, "type": "METRIC_TYPE_SUM", "temporality": "TEMPORALITY_CUMULATIVE",
+		require.JSONEq(t, `{"name": "orders", "labels": {"service": "pay"},
+			"resource": {"service.name": "pay"}, "entities": {"serviceId": "pay"}, "type": "METRIC_TYPE_SUM", "temporality": "TEMPORALITY_CUMULATIVE",
 			"monotonic": true, "points": [
 			{"time": "2026-01-01T00:00:01Z", "asInt": "1152921504606846976", "marks": ["POINT_MARK_FIRST"]},
 			{"startTime": "2026-01-01T00:00:00Z", "time": "2026-01-01T00:00:02Z", "asInt": "1152921504606846977", "deltaSum": 1}

@@ -75,7 +75,7 @@ func TestProgressWaitsOnlyForDelivery(t *testing.T) {
 	h.push(1, ShopTrace(1)[1]) // no root
 	h.countOnce(t.Context())
 	h.publishOnce(t.Context())
-	require.Equal(t, BaseTime().Add(60*time.Millisecond), h.anomaly.progress.GetSenders()[0].GetPendingTime().AsTime())
+	require.NotNil(t, h.anomaly.progress.GetPendingReceiveTime())
 
 	h.crash()
 	h.anomaly.progress = nil
@@ -85,7 +85,7 @@ func TestProgressWaitsOnlyForDelivery(t *testing.T) {
 	h.anomaly.down = false
 	h.push(1, ShopTrace(1)[1])
 	require.Equal(t, []string{"1 50ms"}, h.totals(spanseries.InstanceRequests))
-	require.Nil(t, h.anomaly.progress.GetSenders()[0].GetPendingTime())
+	require.Nil(t, h.anomaly.progress.GetPendingReceiveTime())
 }
 
 // expireJournal advances the clock until no trace is remembered.

@@ -56,6 +56,8 @@ type Deps struct {
 	// Assembly and Sampling add detail to the quality and data flow APIs. Optional.
 	Assembly api.AssemblyClient
 	Sampling api.SamplingClient
+	// Anomaly receives the backlog, without which it cannot detect silence. Optional.
+	Anomaly router.AnomalyClient
 	// Redis makes tenant limits global. Without it they apply per instance.
 	Redis *redis.Client
 	// Documents is required for settings of the form document:NAME.
@@ -267,6 +269,9 @@ func (s *Service) Run(ctx context.Context) error {
 	start(backgroundCtx, &background, s.router.Run)
 	start(backgroundCtx, &background, s.api.Run)
 	start(backgroundCtx, &background, s.maintain)
+	if s.deps.Anomaly != nil {
+		start(ctx, &background, func(ctx context.Context) error { return s.router.ReportBacklogs(ctx, s.deps.Anomaly) })
+	}
 	if s.deps.Redis != nil {
 		start(backgroundCtx, &background, limits.NewQuotaSyncer(s.admission, s.deps.Redis, s.deps.Log, s.deps.Now, s.deps.Rand).Run)
 	}

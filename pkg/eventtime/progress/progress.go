@@ -1,4 +1,4 @@
-// Package progress tracks how far each sender has advanced in event time and which of its data is
+// Package progress tracks how far each sender has advanced in event time and which batches are
 // still being processed. The anomaly service derives watermarks from the resulting reports.
 //
 // A consumer records the timestamps of each batch in a Batch, passes it to Tracker.Accept, and
@@ -6,7 +6,7 @@
 package progress
 
 import (
-	"math"
+	"cmp"
 	"sync"
 	"time"
 
@@ -21,7 +21,7 @@ const (
 	// Beyond maxInstances senders of a tenant, the new instances of a service are tracked as one.
 	// Beyond maxSenders, new services are not tracked and follow the watermark of their tenant.
 	maxInstances, maxSenders = 5000, 10_000
-	// idleTimeout is how long a sender without new or pending data is reported.
+	// idleTimeout is how long a sender without new data is reported.
 	idleTimeout = 10 * time.Minute
 )
 
@@ -45,7 +45,7 @@ func (b *Batch) Sender(serviceID, instance string) *Sender {
 	key := senderKey{serviceID, instance}
 	s := b.senders[key]
 	if s == nil {
-		s = &Sender{received: b.received, earliest: math.MaxInt64}
+		s = &Sender{received: b.received}
 		b.senders[key] = s
 	}
 	return s
@@ -53,9 +53,8 @@ func (b *Batch) Sender(serviceID, instance string) *Sender {
 
 // Sender records the event times of one service instance within a batch.
 type Sender struct {
-	received, earliest int64
-	windows            recentWindows
-	state              *senderState // set by Accept; nil if the sender is not tracked
+	received int64
+	windows  recentWindows
 }
 
 // Observe records an event time in Unix nanoseconds. It ignores zero and times more than
@@ -64,7 +63,6 @@ func (s *Sender) Observe(unixNano uint64) {
 	if unixNano == 0 || unixNano > uint64(s.received+int64(eventtime.MaxSkew)) {
 		return
 	}
-	s.earliest = min(s.earliest, int64(unixNano))
 	s.windows.add(event{int64(unixNano), s.received})
 }
 
@@ -95,12 +93,13 @@ func (t *Tracker) Accept(b *Batch) {
 		if len(s.windows) == 0 {
 			continue
 		}
-		if s.state = t.state(b.tenant, key); s.state == nil {
+		state := t.state(b.tenant, key)
+		if state == nil {
 			continue
 		}
-		s.state.received = max(s.state.received, b.received)
+		state.received = max(state.received, b.received)
 		for _, e := range s.windows {
-			s.state.windows.add(e)
+			state.windows.add(e)
 		}
 	}
 }
@@ -134,12 +133,8 @@ func (t *Tracker) Report(source string, signal handoffv1.Signal) *anomalyv1.Repo
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var oldest int64
-	pending := map[*senderState]int64{}
 	for b := range t.pending {
-		oldest = earlier(oldest, b.received)
-		for _, s := range b.senders {
-			pending[s.state] = earlier(pending[s.state], s.earliest)
-		}
+		oldest = min(cmp.Or(oldest, b.received), b.received)
 	}
 	out := &anomalyv1.ReportProgressRequest{
 		Source: source, Signal: signal, PendingReceiveTime: timestamp(oldest), LastReceiveTime: timestamp(t.received),
@@ -149,9 +144,9 @@ func (t *Tracker) Report(source string, signal handoffv1.Signal) *anomalyv1.Repo
 			latest, confirmed := s.windows.latest()
 			out.Senders = append(out.Senders, &anomalyv1.SenderProgress{
 				Tenant: tenant, ServiceId: key.serviceID, Instance: key.instance, Tentative: !confirmed,
-				LatestTime: timestamp(latest.at), ReceiveTime: timestamp(latest.received), PendingTime: timestamp(pending[s]),
+				LatestTime: timestamp(latest.at), ReceiveTime: timestamp(latest.received),
 			})
-			if pending[s] == 0 && t.received-s.received > int64(idleTimeout) {
+			if t.received-s.received > int64(idleTimeout) {
 				delete(senders, key)
 			}
 		}
@@ -160,14 +155,6 @@ func (t *Tracker) Report(source string, signal handoffv1.Signal) *anomalyv1.Repo
 		}
 	}
 	return out
-}
-
-// earlier returns the minimum of a and b, or b if a is unset.
-func earlier(a, b int64) int64 {
-	if a == 0 {
-		return b
-	}
-	return min(a, b)
 }
 
 func timestamp(unixNano int64) *timestamppb.Timestamp {

@@ -35,6 +35,9 @@ type Stream[T Total[T]] struct {
 	open []sequence[T] // by start
 }
 
+// Clone returns an independent copy.
+func (s *Stream[T]) Clone() Stream[T] { return Stream[T]{slices.Clone(s.open)} }
+
 // sequence holds the latest point for one start time. Times are in Unix nanoseconds.
 type sequence[T any] struct {
 	start int64 // 0 if unknown

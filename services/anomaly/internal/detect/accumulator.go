@@ -34,9 +34,11 @@ func (a *accumulator) add(k Kind, p Point, gap float64) (observation, bool) {
 	return o, true
 }
 
-// interval returns the seconds that a rate point covers, derived from its count or else from gap.
+// interval returns the seconds that a rate point covers, from its exposure, its count or gap.
 func interval(k Kind, p Point, gap float64) float64 {
 	switch {
+	case p.Exposure > 0:
+		return p.Exposure
 	case k == Rate && p.Weight > 0 && p.Value > 0:
 		return p.Weight / p.Value
 	case gap > 0:

@@ -9,5 +9,4 @@ type Options struct {
 	Alpha       float64 // weight of the latest point in the EWMA
 	CloseAfter  int     // consecutive normal points that close an anomaly
 	AcceptAfter int     // anomalous points after which they become the new baseline
-	History     int     // points retained for display
 }

@@ -1,12 +1,20 @@
 package detect
 
-import "math"
+import (
+	"math"
+	"slices"
+)
+
+// recentPoints is the number of points from which the reporting interval is estimated.
+const recentPoints = 10
 
 // Point is one value at the end of its interval.
 type Point struct {
 	At     int64 // Unix ns
 	Value  float64
 	Weight float64 // number of observations, or 0 if unknown
+	// Exposure is the seconds that a rate covers times its sampling probability, or 0 if unknown.
+	Exposure float64
 }
 
 // Result reports whether a point was accepted.
@@ -49,7 +57,7 @@ type Series struct {
 	kind         Kind
 	options      Options
 	base         baseline
-	points       []Point // oldest first, at most options.History
+	points       []Point // oldest first, at most recentPoints
 	accumulator  accumulator
 	guard        []guardedPoint
 	recent       []verdict // most recent evaluated points
@@ -79,8 +87,23 @@ func New(k Kind, o Options) *Series {
 	return &Series{kind: k, options: o, base: baseline{window: o.Window}}
 }
 
-// Points returns the retained points, oldest first. They are valid until the next Add.
-func (s *Series) Points() []Point { return s.points }
+// Clone returns an independent copy.
+func (s *Series) Clone() *Series {
+	c := *s
+	c.base.fifo, c.base.sorted = slices.Clone(s.base.fifo), slices.Clone(s.base.sorted)
+	c.points, c.guard = slices.Clone(s.points), slices.Clone(s.guard)
+	c.recent, c.excluded = slices.Clone(s.recent), slices.Clone(s.excluded)
+	if s.open != nil {
+		open := *s.open
+		c.open = &open
+	}
+	return &c
+}
+
+// Expected returns the median of the baseline and whether the baseline is long enough for scoring.
+func (s *Series) Expected() (float64, bool) {
+	return s.kind.untransform(s.base.median()), s.base.size() >= s.options.MinBaseline
+}
 
 // LastAt returns the time of the latest point, or 0 if there is none.
 func (s *Series) LastAt() int64 {
@@ -132,20 +155,8 @@ func (s *Series) Resolve(at int64) (Change, Anomaly) {
 	return Closed, s.end(at)
 }
 
-// BackfillZeros seeds a new rate series with up to one window of zeros before its first point p,
-// which the caller must still add.
-func (s *Series) BackfillZeros(since int64, p Point) {
-	step := int64(interval(s.kind, p, 0) * 1e9)
-	if step <= 0 || len(s.points) > 0 {
-		return
-	}
-	for n := min((p.At-since)/step, int64(s.options.Window)); n > 0; n-- {
-		s.Add(Point{At: p.At - n*step})
-	}
-}
-
 func (s *Series) appendHistory(p Point) {
-	if len(s.points) == s.options.History {
+	if len(s.points) == recentPoints {
 		copy(s.points, s.points[1:])
 		s.points = s.points[:len(s.points)-1]
 	}
@@ -236,11 +247,11 @@ func pointsPerDay(points []Point) float64 {
 
 // meanGap returns the mean nanoseconds between recent points, or 0 if there are fewer than two.
 func meanGap(points []Point) float64 {
-	n := min(len(points), 10)
+	n := len(points)
 	if n < 2 {
 		return 0
 	}
-	return float64(points[len(points)-1].At-points[len(points)-n].At) / float64(n-1)
+	return float64(points[n-1].At-points[0].At) / float64(n-1)
 }
 
 func finite(x float64) bool { return !math.IsNaN(x) && !math.IsInf(x, 0) }

@@ -106,7 +106,7 @@ func TestNonFiniteAndLatePointsAreIgnored(t *testing.T) {
 		require.Equal(t, c.want, got)
 		require.Equal(t, None, change)
 	}
-	require.Len(t, s.Points(), 2)
+	require.Len(t, s.points, 2)
 }
 
 func TestSparsePointsAccumulate(t *testing.T) {
@@ -171,21 +171,10 @@ func TestResolve(t *testing.T) {
 	require.Equal(t, None, change)
 }
 
-func TestBackfillZeros(t *testing.T) {
-	p := Point{At: 1000e9, Value: 4, Weight: 20} // four per second for five seconds
-	for since, want := range map[int64]int{900e9: 20, 998e9: 0, 2000e9: 0, 0: 200} {
-		s := New(Rate, settings())
-		s.BackfillZeros(since, p)
-		require.Len(t, s.Points(), min(want, settings().Window))
-		result, _, _ := s.Add(p)
-		require.Equal(t, Accepted, result)
-	}
-}
-
 func TestHistoryIsBounded(t *testing.T) {
 	f := newFeed(Gauge)
 	f.add(0, repeat(1, 2000)...)
-	require.Len(t, f.s.Points(), settings().History)
+	require.Len(t, f.s.points, recentPoints)
 	require.Equal(t, int64(2000)*5e9, f.s.LastAt())
 	require.Equal(t, settings().Window, f.s.base.size())
 }

@@ -8,7 +8,7 @@ import (
 
 // settings mirrors the service's defaults.
 func settings() Options {
-	return Options{Threshold: 6, Window: 240, MinBaseline: 8, Guard: 2, Alpha: 0.1, CloseAfter: 3, AcceptAfter: 360, History: 720}
+	return Options{Threshold: 6, Window: 240, MinBaseline: 8, Guard: 2, Alpha: 0.1, CloseAfter: 3, AcceptAfter: 360}
 }
 
 // model generates points five seconds apart. level multiplies the normal value.

@@ -10,7 +10,7 @@ import (
 // BenchmarkRead measures the cost per point for 100 exponential histograms of 40 buckets.
 func BenchmarkRead(b *testing.B) {
 	const streams = 100
-	m := New(Limits{Streams: streams, Points: 60})
+	m := New(Limits{Series: 10 * streams, Points: 60})
 	points := make([]*metricsv1.ExponentialHistogramDataPoint, streams)
 	buckets := make([]uint64, 40)
 	b.ReportAllocs()
@@ -22,7 +22,7 @@ func BenchmarkRead(b *testing.B) {
 			points[i] = exponentialPoint(1, 1+at, 5, 0, float64(at), 0, buckets...)
 			points[i].Attributes = append(points[i].Attributes, attribute("route", strconv.Itoa(i)))
 		}
-		m.Read(request(totals(points...)), 1<<62)
+		read(m, request(totals(points...)))
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*streams), "ns/point")
 }

@@ -8,8 +8,9 @@
 //     are converted to seconds.
 //
 // Cumulative values are first converted to deltas, so their first point yields no sample.
-// Non-finite values, gaps and late points are recorded in the stream but yield no sample either.
-// Duplicates are recognized by their timestamps, which makes Read idempotent.
+// Non-finite values and gaps are recorded in the stream but yield no sample either.
+// Duplicates are recognized by their timestamps, which makes Read idempotent. The result does not
+// depend on the order of points, unless one is delayed by more than Limits.Points others.
 //
 // Only utilization, backlog and duration metrics are marked for detection; others are for display.
 // Streams, points, buckets and labels are all bounded.

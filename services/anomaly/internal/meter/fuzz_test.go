@@ -32,17 +32,17 @@ func FuzzRead(f *testing.F) {
 		if proto.Unmarshal(payload, req) != nil {
 			return
 		}
-		m := New(Limits{Streams: 4, Points: 5})
-		samples, recorded, ignored := m.Read(req, latest)
+		m := New(Limits{Series: 4, Points: 5})
+		samples, recorded, ignored := read(m, req)
 		require.True(t, recorded >= 0 && ignored >= 0)
 		for _, r := range samples {
 			require.False(t, math.IsNaN(r.Value) || math.IsInf(r.Value, 0), r)
 			require.False(t, math.IsNaN(r.Weight) || math.IsInf(r.Weight, 0) || r.Weight < 0, r)
 			require.True(t, r.At > 0 && r.At <= latest)
-			require.True(t, len(r.Name) > 0 && len(r.Name) <= MaxName && len(r.Labels) <= MaxLabels)
+			require.True(t, len(r.Name) > 0 && len(r.Name) <= 256)
 		}
-		require.LessOrEqual(t, len(m.streams), 4)
-		again, recorded, _ := m.Read(req, latest)
+		require.LessOrEqual(t, len(m.streams[""]), 4)
+		again, recorded, _ := read(m, req)
 		require.Empty(t, again)
 		require.Zero(t, recorded)
 	})

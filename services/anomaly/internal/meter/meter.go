@@ -1,78 +1,119 @@
 package meter
 
 import (
+	"iter"
+	"maps"
+	"time"
+
 	collectorv1 "go.opentelemetry.io/proto/otlp/collector/metrics/v1"
 
-	"github.com/triflow/triflow/services/anomaly/internal/detect"
+	"github.com/triflow/triflow/pkg/eventtime/progress"
+	"github.com/triflow/triflow/pkg/fairshare"
 )
 
-// Sample is one point of a derived series. Labels is shared and must not be modified.
-type Sample struct {
-	Name   string
-	Labels map[string]string
-	Kind   detect.Kind
-	At     int64 // Unix ns
-	Value  float64
-	Weight float64 // number of observations, or 0 if unknown
+// Reason says why a point yields no sample.
+type Reason string
+
+// Reasons. Points that are NotFinite are recorded in their stream, and the others are ignored.
+const (
+	Duplicate    Reason = "duplicate"
+	Invalid      Reason = "invalid" // no name, no value or an unusable timestamp
+	Late         Reason = "late"
+	NameTooLong  Reason = "name_too_long"
+	NotFinite    Reason = "not_finite"
+	ReservedName Reason = "reserved_name"
+	SeriesLimit  Reason = "series_limit"
+)
+
+// Limits bounds a Meter.
+type Limits struct {
+	// Series applies separately to evaluated and to other streams, and is shared fairly.
+	Series  int
+	Points  int // per stream; at least 1
+	Samples int // per series
 }
 
 // Meter tracks metric streams. It is not safe for concurrent use.
 type Meter struct {
-	limits  Limits
-	streams map[string]*Stream
-	order   uint64
-}
-
-// Limits bounds a Meter.
-type Limits struct {
-	Streams int // points of further streams are ignored
-	Points  int // per stream; at least 1
+	limits               Limits
+	evaluated, displayed *fairshare.Pool
+	streams              map[string]map[uint64]*Stream // by tenant and ID
+	order                uint64
 }
 
 // New returns an empty Meter.
-func New(limits Limits) *Meter { return &Meter{limits: limits, streams: map[string]*Stream{}} }
-
-// Expire removes streams whose last point is older than before, in Unix nanoseconds.
-func (m *Meter) Expire(before int64) {
-	for key, s := range m.streams {
-		if s.last() < before {
-			delete(m.streams, key)
-		}
+func New(limits Limits) *Meter {
+	return &Meter{
+		limits: limits, evaluated: fairshare.New(limits.Series), displayed: fairshare.New(limits.Series),
+		streams: map[string]map[uint64]*Stream{},
 	}
 }
 
-// All yields the streams in unspecified order.
-func (m *Meter) All(yield func(*Stream) bool) {
-	for _, s := range m.streams {
-		if !yield(s) {
-			return
-		}
-	}
+// Result is the outcome of reading a request.
+type Result struct {
+	Accepted int
+	Skipped  map[Reason]int
+	// Limited holds the IDs of the services for which an evaluated stream exceeded the limit.
+	Limited map[string]bool
+	// Progress holds the times of the valid points.
+	Progress *progress.Batch
 }
 
-// Read returns the samples derived from req, the number of points recorded without a sample, and
-// the number ignored. Points are ignored if they are duplicates, too late, incomplete, newer than
-// latest (Unix ns), over a limit or use a reserved name.
-func (m *Meter) Read(req *collectorv1.ExportMetricsServiceRequest, latest int64) (samples []Sample, recorded, ignored int) {
-	r := reader{meter: m, latest: latest}
+// Read adds the points of req, which it retains. It calls changed once for each stream with new
+// points, with the time in Unix nanoseconds from which its samples changed. Samples over the limit
+// are removed afterward.
+func (m *Meter) Read(tenant string, req *collectorv1.ExportMetricsServiceRequest, received time.Time, changed func(s *Stream, from int64)) Result {
+	r := reader{meter: m, tenant: tenant, received: received.UnixNano(), changed: map[*Stream]int64{}}
+	r.Result = Result{Skipped: map[Reason]int{}, Limited: map[string]bool{}, Progress: progress.NewBatch(tenant, received)}
 	for _, resource := range req.GetResourceMetrics() {
-		r.resource = resource.GetResource().GetAttributes()
-		for _, scope := range resource.GetScopeMetrics() {
-			for _, metric := range scope.GetMetrics() {
-				r.read(scope.GetScope().GetName(), metric)
+		r.readResource(resource)
+	}
+	for s, from := range r.changed {
+		changed(s, from)
+		for i, series := range s.Series {
+			s.Series[i].Samples = series.Samples[max(0, len(series.Samples)-m.limits.Samples):]
+		}
+	}
+	return r.Result
+}
+
+// Streams yields the streams of a tenant in unspecified order.
+func (m *Meter) Streams(tenant string) iter.Seq[*Stream] { return maps.Values(m.streams[tenant]) }
+
+// NumSeries returns the number of series of all tenants.
+func (m *Meter) NumSeries() int { return m.evaluated.Used() + m.displayed.Used() }
+
+// Expire removes the streams whose last point was received before the given Unix nanoseconds.
+func (m *Meter) Expire(before int64) {
+	for tenant, streams := range m.streams {
+		for id, s := range streams {
+			if s.received < before {
+				s.pool.Release(owner(tenant, s), len(s.Series))
+				delete(streams, id)
 			}
 		}
+		if len(streams) == 0 {
+			delete(m.streams, tenant)
+		}
 	}
-	return r.samples, r.recorded, r.ignored
 }
 
-// stream returns the stream for key, or nil if it is new and the limit is reached.
-func (m *Meter) stream(key string, identity Identity, labels map[string]string) *Stream {
-	s := m.streams[key]
-	if s == nil && len(m.streams) < m.limits.Streams {
-		m.order++
-		s = &Stream{Identity: identity, Labels: labels, Order: m.order, history: history{capacity: m.limits.Points}}
-		m.streams[key] = s
+// admit adds a new stream unless its owner has used its share of the limit.
+func (m *Meter) admit(tenant string, s *Stream) bool {
+	if s.pool = m.displayed; s.Evaluated() != nil {
+		s.pool = m.evaluated
 	}
-	return s
+	if !s.pool.Acquire(owner(tenant, s), len(s.Series)) {
+		return false
+	}
+	if m.streams[tenant] == nil {
+		m.streams[tenant] = map[uint64]*Stream{}
+	}
+	m.order++
+	s.Order, m.streams[tenant][s.ID] = m.order, s
+	return true
+}
+
+func owner(tenant string, s *Stream) fairshare.Key {
+	return fairshare.Key{Tenant: tenant, Service: s.Resource.Entities.GetServiceId(), Metric: s.Name}
 }

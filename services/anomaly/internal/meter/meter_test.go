@@ -1,8 +1,11 @@
 package meter
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	collectorv1 "go.opentelemetry.io/proto/otlp/collector/metrics/v1"
@@ -10,6 +13,7 @@ import (
 	metricsv1 "go.opentelemetry.io/proto/otlp/metrics/v1"
 	resourcev1 "go.opentelemetry.io/proto/otlp/resource/v1"
 
+	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/services/anomaly/internal/detect"
 )
 
@@ -20,7 +24,29 @@ const (
 	deltaTemporality = metricsv1.AggregationTemporality_AGGREGATION_TEMPORALITY_DELTA
 )
 
-var testLimits = Limits{Streams: 10, Points: 60}
+var testLimits = Limits{Series: 100, Samples: 100, Points: 60}
+
+type namedSample struct {
+	Sample
+	Name   string
+	Kind   detect.Kind
+	Labels map[string]string
+}
+
+// read returns the changed samples and the numbers of accepted and ignored points.
+func read(m *Meter, req *collectorv1.ExportMetricsServiceRequest) (samples []namedSample, accepted, ignored int) {
+	result := m.Read("", req, time.Unix(0, latest).Add(-eventtime.MaxSkew), func(s *Stream, from int64) {
+		for _, series := range s.Series {
+			for _, sample := range series.Since(from) {
+				samples = append(samples, namedSample{sample, series.Name, series.Kind, s.Labels})
+			}
+		}
+	})
+	for _, n := range result.Skipped {
+		ignored += n
+	}
+	return samples, result.Accepted, ignored - result.Skipped[NotFinite]
+}
 
 func attribute(key, value string) *commonv1.KeyValue {
 	return &commonv1.KeyValue{Key: key, Value: &commonv1.AnyValue{Value: &commonv1.AnyValue_StringValue{StringValue: value}}}
@@ -60,8 +86,8 @@ func TestSumYieldsRate(t *testing.T) {
 		"cumulative": {cumulative, []step{
 			{100, 110, 50, nil, 0},
 			{100, 120, 70, []float64{2}, 0},
-			{100, 120, 70, nil, 1}, // duplicate
-			{100, 115, 60, nil, 1}, // late
+			{100, 120, 70, nil, 1},             // duplicate
+			{100, 115, 55, []float64{1, 3}, 0}, // late, so it splits an interval
 			{100, 140, 70, []float64{0}, 0},
 		}},
 		"a later start": {cumulative, []step{
@@ -85,7 +111,7 @@ func TestSumYieldsRate(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			m := New(testLimits)
 			for _, s := range c.steps {
-				samples, _, ignored := m.Read(request(sum(c.temporality, number(s.start, s.at, s.value))), latest)
+				samples, _, ignored := read(m, request(sum(c.temporality, number(s.start, s.at, s.value))))
 				var rates []float64
 				for _, r := range samples {
 					rates = append(rates, r.Value)
@@ -112,9 +138,9 @@ func TestHistogramYieldsRateMeanAndP90(t *testing.T) {
 			}},
 		}}}
 	}
-	samples, _, _ := m.Read(request(histogram(10, 1000, 5, 5, 5)), latest)
+	samples, _, _ := read(m, request(histogram(10, 1000, 5, 5, 5)))
 	require.Empty(t, samples)
-	samples, _, _ = m.Read(request(histogram(20, 2000, 13, 17, 5)), latest)
+	samples, _, _ = read(m, request(histogram(20, 2000, 13, 17, 5)))
 	got := map[string]float64{}
 	for _, r := range samples {
 		got[r.Name] = r.Value
@@ -135,43 +161,28 @@ func TestGaugeKindByName(t *testing.T) {
 		"process.memory.usage":    detect.DisplayOnly,
 		"temperature":             detect.DisplayOnly,
 	} {
-		m := New(Limits{Streams: 1, Points: 10})
-		samples, _, _ := m.Read(request(&metricsv1.Metric{Name: name, Data: &metricsv1.Metric_Gauge{
+		m := New(Limits{Series: 1, Points: 10})
+		samples, _, _ := read(m, request(&metricsv1.Metric{Name: name, Data: &metricsv1.Metric_Gauge{
 			Gauge: &metricsv1.Gauge{DataPoints: []*metricsv1.NumberDataPoint{number(0, 10, 1)}},
-		}}), latest)
+		}}))
 		require.Len(t, samples, 1)
 		require.Equal(t, want, samples[0].Kind, name)
 	}
 }
 
 func TestInvalidPointsAreIgnored(t *testing.T) {
-	many := make([]*commonv1.KeyValue, MaxLabels)
-	for i := range many {
-		many[i] = attribute(strings.Repeat("k", i+1), "")
-	}
-	array := &commonv1.AnyValue{Value: &commonv1.AnyValue_ArrayValue{ArrayValue: &commonv1.ArrayValue{}}}
 	for name, change := range map[string]func(*metricsv1.Metric, *metricsv1.NumberDataPoint){
 		"no name":       func(m *metricsv1.Metric, _ *metricsv1.NumberDataPoint) { m.Name = "" },
-		"long name":     func(m *metricsv1.Metric, _ *metricsv1.NumberDataPoint) { m.Name = strings.Repeat("x", MaxName) },
+		"long name":     func(m *metricsv1.Metric, _ *metricsv1.NumberDataPoint) { m.Name = strings.Repeat("x", maxNameBytes+1) },
 		"reserved name": func(m *metricsv1.Metric, _ *metricsv1.NumberDataPoint) { m.Name = "edge.fanout" },
 		"no time":       func(_ *metricsv1.Metric, p *metricsv1.NumberDataPoint) { p.TimeUnixNano = 0 },
 		"no value":      func(_ *metricsv1.Metric, p *metricsv1.NumberDataPoint) { p.Value = nil },
-		"many labels":   func(_ *metricsv1.Metric, p *metricsv1.NumberDataPoint) { p.Attributes = many },
-		"long key": func(_ *metricsv1.Metric, p *metricsv1.NumberDataPoint) {
-			p.Attributes = []*commonv1.KeyValue{attribute(strings.Repeat("k", MaxKey+1), "")}
-		},
-		"long value": func(_ *metricsv1.Metric, p *metricsv1.NumberDataPoint) {
-			p.Attributes = []*commonv1.KeyValue{attribute("k", strings.Repeat("v", MaxValue+1))}
-		},
-		"an array": func(_ *metricsv1.Metric, p *metricsv1.NumberDataPoint) {
-			p.Attributes = []*commonv1.KeyValue{{Key: "k", Value: array}}
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := number(100, 110, 1)
 			metric := sum(deltaTemporality, p)
 			change(metric, p)
-			samples, recorded, ignored := New(Limits{Streams: 1, Points: 10}).Read(request(metric), latest)
+			samples, recorded, ignored := read(New(Limits{Series: 1, Points: 10}), request(metric))
 			require.Empty(t, samples)
 			require.Zero(t, recorded)
 			require.Equal(t, 1, ignored)
@@ -180,27 +191,15 @@ func TestInvalidPointsAreIgnored(t *testing.T) {
 }
 
 func TestStreamLimitAndExpiry(t *testing.T) {
-	m := New(Limits{Streams: 1, Points: 10})
+	m := New(Limits{Series: 1, Points: 10})
 	one, two := number(100, 110, 1), number(100, 110, 1)
 	two.Attributes = []*commonv1.KeyValue{attribute("k", "v")}
-	samples, _, ignored := m.Read(request(sum(deltaTemporality, one), sum(deltaTemporality, two)), latest)
+	samples, _, ignored := read(m, request(sum(deltaTemporality, one), sum(deltaTemporality, two)))
 	require.Len(t, samples, 1)
 	require.Equal(t, 1, ignored)
-	m.Expire(111 * second)
-	samples, _, _ = m.Read(request(sum(deltaTemporality, two)), latest)
+	m.Expire(latest)
+	samples, _, _ = read(m, request(sum(deltaTemporality, two)))
 	require.Equal(t, map[string]string{"service": "pay", "k": "v"}, samples[0].Labels)
-}
-
-func TestInstancesHaveSeparateStreams(t *testing.T) {
-	m := New(testLimits)
-	for i, total := range []float64{1000, 5} {
-		req := request(sum(cumulative, number(100, 110, total)))
-		resource := req.GetResourceMetrics()[0].GetResource()
-		resource.Attributes = append(resource.Attributes, attribute("service.instance.id", strings.Repeat("i", i+1)))
-		_, recorded, _ := m.Read(req, latest)
-		require.Equal(t, 1, recorded)
-	}
-	require.Len(t, m.streams, 2)
 }
 
 func TestSummaryAndExponentialYieldRateAndMean(t *testing.T) {
@@ -218,10 +217,54 @@ func TestSummaryAndExponentialYieldRateAndMean(t *testing.T) {
 	m := New(testLimits)
 	got := map[string]float64{}
 	for _, metric := range []*metricsv1.Metric{exponential, summary(100, 5, 5), summary(110, 25, 45)} {
-		samples, _, _ := m.Read(request(metric), latest)
+		samples, _, _ := read(m, request(metric))
 		for _, r := range samples {
 			got[r.Name] = r.Value
 		}
 	}
 	require.Equal(t, map[string]float64{"e.rate": 1, "e.mean": 3, "s.rate": 2, "s.mean": 2}, got)
+}
+
+func TestAnyAttributeSeparatesStreams(t *testing.T) {
+	var common []*commonv1.KeyValue
+	for i := range 2 * maxAttributes {
+		common = append(common, attribute(fmt.Sprint("k", i), "v"))
+	}
+	long := strings.Repeat("x", maxValueBytes)
+	one := &commonv1.AnyValue{Value: &commonv1.AnyValue_IntValue{IntValue: 1}}
+	variants := []*commonv1.KeyValue{
+		attribute("host.name", "a"), attribute("host.name", "b"), attribute("service", "a"), attribute("service", "b"),
+		attribute("x", long+"a"), attribute("x", long+"b"), attribute("x", "1"),
+		{Key: "x", Value: one},
+		{Key: "x", Value: &commonv1.AnyValue{Value: &commonv1.AnyValue_ArrayValue{ArrayValue: &commonv1.ArrayValue{Values: []*commonv1.AnyValue{one}}}}},
+	}
+	m := New(testLimits)
+	for _, variant := range variants {
+		for level := range 3 {
+			point, scope := number(1, 2, 3), &commonv1.InstrumentationScope{}
+			req := request(sum(cumulative, point))
+			req.ResourceMetrics[0].ScopeMetrics[0].Scope = scope
+			attributes := []*[]*commonv1.KeyValue{&req.ResourceMetrics[0].Resource.Attributes, &scope.Attributes, &point.Attributes}[level]
+			*attributes = append(slices.Clone(common), variant)
+			_, accepted, _ := read(m, req)
+			require.Equal(t, 1, accepted)
+			slices.Reverse(*attributes)
+			_, accepted, _ = read(m, req)
+			require.Zero(t, accepted, "the order of attributes must not matter")
+		}
+	}
+}
+
+func TestStreamNamesItsEntities(t *testing.T) {
+	m, point := New(testLimits), number(1, 2, 3)
+	point.Attributes = []*commonv1.KeyValue{attribute("service", "dns")}
+	req := request(sum(cumulative, point))
+	req.ResourceMetrics[0].Resource.Attributes = []*commonv1.KeyValue{
+		attribute("k8s.namespace.name", "shop"), attribute("k8s.deployment.name", "cart"), attribute("k8s.pod.name", "cart-0"),
+	}
+	read(m, req)
+	s := onlyStream(t, m)
+	require.Subset(t, s.Labels, map[string]string{"service": "cart", "service_id": "cart,namespace=shop", "k8s.pod.name": "cart-0", "exported_service": "dns"})
+	require.Equal(t, "Deployment/cart", s.Resource.Entities.GetWorkload())
+	require.Equal(t, "cart-0", s.Resource.Entities.GetInstance())
 }

@@ -18,8 +18,8 @@ func TestCumulativeAndDeltaRatesMatch(t *testing.T) {
 			at += int64(rapid.IntRange(1, 90).Draw(t, "seconds"))
 			grown := float64(rapid.IntRange(0, 1000).Draw(t, "grown"))
 			total += grown
-			a, _, _ := totals.Read(request(sum(cumulative, number(100, at, total))), latest)
-			b, _, _ := added.Read(request(sum(deltaTemporality, number(from, at, grown))), latest)
+			a, _, _ := read(totals, request(sum(cumulative, number(100, at, total))))
+			b, _, _ := read(added, request(sum(deltaTemporality, number(from, at, grown))))
 			if i == 0 {
 				require.Empty(t, a) // the first cumulative point has no delta
 				continue
@@ -66,7 +66,7 @@ func deliver(t *rapid.T, m *Meter, points []*metricsv1.ExponentialHistogramDataP
 	again := slices.DeleteFunc(slices.Clone(points), func(*metricsv1.ExponentialHistogramDataPoint) bool { return rapid.Bool().Draw(t, "once") })
 	for order := rapid.Permutation(slices.Concat(points, again)).Draw(t, "order"); len(order) > 0; {
 		n := rapid.IntRange(1, len(order)).Draw(t, "in one request")
-		samples, _, _ := m.Read(request(wrap(order[:n]...)), latest)
+		samples, _, _ := read(m, request(wrap(order[:n]...)))
 		for _, r := range samples {
 			require.GreaterOrEqual(t, r.Value, 0.0)
 		}
@@ -84,6 +84,12 @@ func TestReorderedCumulativePointsSumPerProcess(t *testing.T) {
 		}
 		deliver(t, m, points, totals)
 		s := onlyStream(t, m)
+		ordered := New(testLimits)
+		read(ordered, request(totals(points...)))
+		require.Equal(t, onlyStream(t, ordered).Points, s.Points)
+		for i, series := range onlyStream(t, ordered).Series {
+			require.True(t, slices.Equal(series.Samples, s.Series[i].Samples), series.Name)
+		}
 		for _, p := range all {
 			if len(p.counts) == 0 {
 				continue
@@ -100,7 +106,7 @@ func TestReorderedCumulativePointsSumPerProcess(t *testing.T) {
 			require.Equal(t, p.counts[len(p.counts)-1]-unknown, added)
 			require.Equal(t, float64(p.counts[len(p.counts)-1]-unknown), sum)
 		}
-		gaps := slices.DeleteFunc(points, func(p *metricsv1.ExponentialHistogramDataPoint) bool { return p.Flags == 0 })
+		gaps := slices.DeleteFunc(slices.Clone(points), func(p *metricsv1.ExponentialHistogramDataPoint) bool { return p.Flags == 0 })
 		require.EqualValues(t, len(gaps), s.Stats.Gaps)
 		before := len(s.Points)
 		deliver(t, m, points, totals)
@@ -128,19 +134,19 @@ func TestReorderedDeltaPointsCountOnce(t *testing.T) {
 			got += p.DeltaCount
 		}
 		require.Equal(t, want, got)
-		require.Equal(t, want, s.all.Count)
+		require.Equal(t, want, s.head.all.Count)
 		require.EqualValues(t, len(points), s.Stats.Finite)
 	})
 }
 
 func TestBoundedStreamAcceptsPointsAtMostOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		m := New(Limits{Streams: 1, Points: 3})
+		m := New(Limits{Series: 1, Points: 3})
 		accepted := map[int64]bool{}
 		for range rapid.IntRange(1, 40).Draw(t, "points") {
 			at := rapid.Int64Range(1, 30).Draw(t, "time")
-			samples, recorded, ignored := m.Read(request(sum(deltaTemporality, number(0, at, 1))), latest)
-			require.Equal(t, 1, len(samples)+recorded+ignored)
+			_, recorded, ignored := read(m, request(sum(deltaTemporality, number(0, at, 1))))
+			require.Equal(t, 1, recorded+ignored)
 			if ignored == 0 {
 				require.False(t, accepted[at])
 				accepted[at] = true

@@ -7,157 +7,149 @@ import (
 	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
 	metricsv1 "go.opentelemetry.io/proto/otlp/metrics/v1"
 
+	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/eventtime/progress"
 	"github.com/triflow/triflow/services/anomaly/internal/delta"
-	"github.com/triflow/triflow/services/anomaly/internal/detect"
 	"github.com/triflow/triflow/services/anomaly/internal/histogram"
 )
 
 // reader holds the state for processing one request.
 type reader struct {
+	Result
 	meter    *Meter
-	latest   int64
-	resource []*commonv1.KeyValue
-	identity Identity
-	key      string // identity.key()
-	samples  []Sample
-	recorded int
-	ignored  int
+	tenant   string
+	received int64
+	changed  map[*Stream]int64 // time of the earliest new point
+
+	resource *Resource
+	sender   *progress.Sender
+	scope    uint64 // hash of the resource and scope
 }
 
-// read processes one metric.
-func (r *reader) read(scope string, m *metricsv1.Metric) {
+func (r *reader) readResource(in *metricsv1.ResourceMetrics) {
+	r.resource = newResource(in)
+	r.sender = r.Progress.Sender(r.resource.Entities.GetServiceId(), r.resource.Entities.GetInstance())
+	for _, metrics := range in.GetScopeMetrics() {
+		scope := metrics.GetScope()
+		r.scope = combineStrings(combine(r.resource.hash, hashAttributes(scope.GetAttributes())), scope.GetName(), scope.GetVersion())
+		for _, m := range metrics.GetMetrics() {
+			r.readMetric(scope.GetName(), m)
+		}
+	}
+}
+
+func (r *reader) readMetric(scope string, m *metricsv1.Metric) {
 	const deltaTemporality = metricsv1.AggregationTemporality_AGGREGATION_TEMPORALITY_DELTA
-	r.identity = Identity{Name: m.GetName(), Unit: m.GetUnit(), Scope: scope}
+	id := Identity{Name: m.GetName(), Unit: m.GetUnit(), Scope: scope}
 	switch data := m.GetData().(type) {
 	case *metricsv1.Metric_Gauge:
-		readPoints(r, data.Gauge.GetDataPoints(), r.number)
+		readPoints(r, id, data.Gauge.GetDataPoints())
 	case *metricsv1.Metric_Sum:
-		r.identity.Type, r.identity.Delta, r.identity.Monotonic = Sum, data.Sum.GetAggregationTemporality() == deltaTemporality, data.Sum.GetIsMonotonic()
-		readPoints(r, data.Sum.GetDataPoints(), r.number)
+		id.Type, id.Delta, id.Monotonic = Sum, data.Sum.GetAggregationTemporality() == deltaTemporality, data.Sum.GetIsMonotonic()
+		readPoints(r, id, data.Sum.GetDataPoints())
 	case *metricsv1.Metric_Histogram:
-		r.identity.Type, r.identity.Delta = Histogram, data.Histogram.GetAggregationTemporality() == deltaTemporality
-		readPoints(r, data.Histogram.GetDataPoints(), func(s *Stream, at Point, p *metricsv1.HistogramDataPoint) {
-			r.distribution(s, at, explicit(p))
-		})
+		id.Type, id.Delta = Histogram, data.Histogram.GetAggregationTemporality() == deltaTemporality
+		readPoints(r, id, data.Histogram.GetDataPoints())
 	case *metricsv1.Metric_ExponentialHistogram:
-		r.identity.Type, r.identity.Delta = ExponentialHistogram, data.ExponentialHistogram.GetAggregationTemporality() == deltaTemporality
-		readPoints(r, data.ExponentialHistogram.GetDataPoints(), func(s *Stream, at Point, p *metricsv1.ExponentialHistogramDataPoint) {
-			r.distribution(s, at, exponential(p))
-		})
+		id.Type, id.Delta = ExponentialHistogram, data.ExponentialHistogram.GetAggregationTemporality() == deltaTemporality
+		readPoints(r, id, data.ExponentialHistogram.GetDataPoints())
 	case *metricsv1.Metric_Summary:
-		r.identity.Type = Summary
-		readPoints(r, data.Summary.GetDataPoints(), func(s *Stream, at Point, p *metricsv1.SummaryDataPoint) {
-			r.distribution(s, at, histogram.Distribution{Count: p.GetCount(), Sum: p.GetSum(), HasSum: true})
-		})
+		id.Type = Summary
+		readPoints(r, id, data.Summary.GetDataPoints())
 	}
 }
 
 // dataPoint is any OTLP data point type.
 type dataPoint interface {
-	comparable
-	point
 	GetAttributes() []*commonv1.KeyValue
+	GetStartTimeUnixNano() uint64
+	GetTimeUnixNano() uint64
+	GetFlags() uint32
 }
 
-// readPoints sorts points by time, filters them, records gaps and passes the rest to handle.
-func readPoints[P dataPoint](r *reader, all []P, handle func(*Stream, Point, P)) {
+// readPoints adds the points of one metric in time order.
+func readPoints[P dataPoint](r *reader, id Identity, all []P) {
 	byTime := func(a, b P) int { return cmp.Compare(a.GetTimeUnixNano(), b.GetTimeUnixNano()) }
 	if !slices.IsSortedFunc(all, byTime) {
-		all = slices.Clone(all) // do not reorder the caller's slice
-		slices.SortStableFunc(all, byTime)
+		all = slices.SortedStableFunc(slices.Values(all), byTime)
 	}
-	if !validName(r.identity.Name) {
-		r.ignored += len(all)
-		return
-	}
-	r.key = r.identity.key()
+	hash := id.hash(r.scope)
 	for _, p := range all {
-		at := newPoint(p)
-		var s *Stream
-		if at.At > 0 && at.At <= r.latest {
-			s = r.stream(p.GetAttributes())
+		if reason := r.readPoint(id, hash, p); reason != "" {
+			r.Skipped[reason]++
 		}
-		if s == nil || !s.admit(at) {
-			r.ignored++
-			continue
-		}
-		if at.Gap {
-			s.insert(at)
-			r.recorded++
-			continue
-		}
-		handle(s, at, p)
 	}
 }
 
-// stream returns the stream for a point, or nil if its labels are invalid or the limit is reached.
-func (r *reader) stream(attributes []*commonv1.KeyValue) *Stream {
-	labels, key, ok := identify(r.resource, attributes)
-	if !ok {
+func (r *reader) readPoint(id Identity, hash uint64, in dataPoint) Reason {
+	p, ok := newPoint(in)
+	switch {
+	case !ok || id.Name == "" || p.At <= 0 || p.At > r.received+int64(eventtime.MaxSkew):
+		return Invalid
+	case len(id.Name) > maxNameBytes:
+		return NameTooLong
+	case isReserved(id.Name):
+		return ReservedName
+	}
+	r.sender.Observe(uint64(p.At))
+	s := r.stream(id, combine(hash, hashAttributes(in.GetAttributes())), in.GetAttributes())
+	if s == nil {
+		return SeriesLimit
+	}
+	if reason := s.insert(p, r.meter.limits.Points); reason != "" {
+		return reason
+	}
+	r.Accepted++
+	s.received, r.changed[s] = r.received, min(p.At, cmp.Or(r.changed[s], p.At))
+	if p.NonFinite {
+		return NotFinite
+	}
+	return ""
+}
+
+// stream returns the stream with the given hash, or nil if it is new and exceeds the limit.
+func (r *reader) stream(id Identity, hash uint64, attributes []*commonv1.KeyValue) *Stream {
+	if s := r.meter.streams[r.tenant][hash]; s != nil {
+		return s
+	}
+	s := &Stream{Identity: id, ID: hash, Resource: r.resource, Series: id.series()}
+	if !r.meter.admit(r.tenant, s) {
+		if s.Evaluated() != nil {
+			r.Limited[r.resource.Entities.GetServiceId()] = true
+		}
 		return nil
 	}
-	return r.meter.stream(r.key+key, r.identity, labels)
+	s.Labels = r.resource.labelsOf(attributes)
+	return s
 }
 
-func (r *reader) number(s *Stream, at Point, p *metricsv1.NumberDataPoint) {
-	at.Number = delta.Number{Double: p.GetAsDouble()}
-	switch v := p.GetValue().(type) {
-	case nil:
-		r.ignored++
-		return
-	case *metricsv1.NumberDataPoint_AsInt:
-		at.Number = delta.Number{Int: v.AsInt, IsInt: true}
+// newPoint converts a point, discarding a start that is after its time. It returns false if the
+// point has neither a value nor the flag for a gap.
+func newPoint(in dataPoint) (Point, bool) {
+	const noValue = uint32(metricsv1.DataPointFlags_DATA_POINT_FLAGS_NO_RECORDED_VALUE_MASK)
+	p := Point{At: int64(in.GetTimeUnixNano()), Gap: in.GetFlags()&noValue != 0}
+	if start := in.GetStartTimeUnixNano(); start <= in.GetTimeUnixNano() {
+		p.Start = int64(start)
 	}
-	switch value := at.Number.Float(); {
-	case !finite(value):
-		at.NonFinite = true
-		s.insert(at)
-		r.recorded++
-	case r.identity.isGaugeLike():
-		late := at.At <= s.last()
-		s.insert(at)
-		r.emit(s, !late, Sample{Name: r.identity.Name, Kind: gaugeKind(r.identity.Name), At: at.At, Value: value})
-	default:
-		g, accepted := s.number(at, at.Number)
-		if !accepted {
-			r.ignored++
-			return
-		}
-		r.emit(s, g.seconds > 0, Sample{Name: r.identity.Name, Kind: detect.DisplayOnly, At: at.At, Value: g.added.Float() / g.seconds})
+	if p.Gap {
+		return p, true
 	}
-}
-
-func (r *reader) distribution(s *Stream, at Point, d histogram.Distribution) {
-	g, accepted := s.distribution(at, d.Normalize())
-	if !accepted {
-		r.ignored++
-		return
+	var d histogram.Distribution
+	switch in := in.(type) {
+	case *metricsv1.NumberDataPoint:
+		_, isInt := in.GetValue().(*metricsv1.NumberDataPoint_AsInt)
+		p.Number, p.NonFinite = delta.Number{Int: in.GetAsInt(), Double: in.GetAsDouble(), IsInt: isInt}, !finite(in.GetAsDouble())
+		return p, in.GetValue() != nil
+	case *metricsv1.HistogramDataPoint:
+		d = explicit(in)
+	case *metricsv1.ExponentialHistogramDataPoint:
+		d = exponential(in)
+	case *metricsv1.SummaryDataPoint:
+		d = histogram.Distribution{Count: in.GetCount(), Sum: in.GetSum(), HasSum: true}
 	}
-	unit, kind := 1.0, detect.DisplayOnly
-	if seconds, ok := secondsOf(r.identity.Unit); ok {
-		unit, kind = seconds, detect.Duration
-	}
-	name, count := r.identity.Name, float64(g.added.Count)
-	r.emit(s, g.seconds > 0, Sample{Name: name + ".rate", Kind: detect.DisplayOnly, At: at.At, Value: count / g.seconds, Weight: count})
-	if g.seconds <= 0 || count == 0 {
-		return
-	}
-	if mean := g.added.Sum / count * unit; g.added.HasSum && finite(mean) {
-		r.emit(s, true, Sample{Name: name + ".mean", Kind: detect.DisplayOnly, At: at.At, Value: mean, Weight: count})
-	}
-	if q, ok := g.added.Quantile(0.9); ok {
-		r.emit(s, true, Sample{Name: name + ".p90", Kind: kind, At: at.At, Value: q * unit, Weight: count})
-	}
-}
-
-// emit appends x if it is valid and finite, and otherwise counts the point as only recorded.
-func (r *reader) emit(s *Stream, valid bool, x Sample) {
-	if !valid || !finite(x.Value) {
-		r.recorded++
-		return
-	}
-	x.Labels = s.Labels
-	r.samples = append(r.samples, x)
+	normalized := d.Normalize()
+	p.Distribution, p.NonFinite = &normalized, d.HasSum && !finite(d.Sum)
+	return p, true
 }
 
 func explicit(p *metricsv1.HistogramDataPoint) histogram.Distribution {

@@ -1,134 +1,141 @@
 package meter
 
 import (
+	"cmp"
 	"math"
+	"slices"
 
-	metricsv1 "go.opentelemetry.io/proto/otlp/metrics/v1"
-
+	"github.com/triflow/triflow/pkg/fairshare"
 	"github.com/triflow/triflow/services/anomaly/internal/delta"
+	"github.com/triflow/triflow/services/anomaly/internal/detect"
 	"github.com/triflow/triflow/services/anomaly/internal/histogram"
 )
 
-// Type is an OTLP metric type.
-type Type int
-
-// Metric types.
-const (
-	Gauge Type = iota
-	Sum
-	Histogram
-	ExponentialHistogram
-	Summary
-)
-
-// Identity and labels together identify a stream (OpenTelemetry metrics data model, "Timeseries
-// model"). The scope version is excluded so that streams continue across upgrades.
-type Identity struct {
-	Name, Unit, Scope string
-	Type              Type
-	Delta             bool // delta temporality
-	Monotonic         bool
+// Point is a raw point of a stream. Times are in Unix nanoseconds.
+type Point struct {
+	Start, At               int64
+	Number                  delta.Number // gauges and sums
+	*histogram.Distribution              // other types, unless Gap is set
+	// The increase since the previous point, or a delta point's own value. Sums use DeltaSum.
+	DeltaCount  uint64
+	DeltaSum    float64
+	HasDelta    bool
+	HasDeltaSum bool
+	Gap         bool // no recorded value
+	NonFinite   bool // the value or sum is NaN or infinite
+	First       bool // first cumulative point, so the delta is unknown
+	Reset       bool // the cumulative value was reset
 }
 
-// isGaugeLike reports whether points are used directly rather than converted to rates.
-func (i Identity) isGaugeLike() bool {
-	return i.Type == Gauge || i.Type == Sum && !i.Monotonic && !i.Delta
+func byTime(a, b Point) int { return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.Start, b.Start)) }
+
+// Stats summarizes all points received for a stream.
+type Stats struct {
+	Finite, NonFinite, Gaps uint64
+	Resets                  uint64
+	Duplicates              uint64
+	Late                    uint64  // older than all retained points
+	Mean                    float64 // mean of the finite gauge or sum values
 }
 
-// IsNumeric reports whether points are numbers rather than distributions.
-func (i Identity) IsNumeric() bool { return i.Type == Gauge || i.Type == Sum }
+func (s *Stats) add(p Point) {
+	switch {
+	case p.Gap:
+		s.Gaps++
+	case p.NonFinite:
+		s.NonFinite++
+	default:
+		s.Finite++
+		n := float64(s.Finite)
+		s.Mean += p.Number.Float()/n - s.Mean/n // divide first to avoid overflow
+	}
+}
 
-// Stream is one metric with one label set. It is read-only and valid until the next Meter.Read.
+// Sample is a finite value of a Series.
+type Sample struct {
+	At     int64 // Unix ns
+	Value  float64
+	Weight float64 // number of observations, or 0 if unknown
+}
+
+// Series is a time series computed from a stream.
+type Series struct {
+	Name    string
+	Kind    detect.Kind
+	Samples []Sample // oldest first
+}
+
+// Since returns the samples from the given time on.
+func (s *Series) Since(at int64) []Sample {
+	i, _ := slices.BinarySearchFunc(s.Samples, at, func(x Sample, at int64) int { return cmp.Compare(x.At, at) })
+	return s.Samples[i:]
+}
+
+// Stream is one metric of one resource with one set of attributes. Callers must not modify it.
 type Stream struct {
 	Identity
-	Labels map[string]string
+	// ID is a hash of everything that identifies the stream within its tenant.
+	ID       uint64
+	Resource *Resource
+	Labels   map[string]string
 	// Order is the creation sequence number.
-	Order uint64
-	history
+	Order  uint64
+	Points []Point // the latest ones, by time and then start time
+	Series []Series
+	Stats  Stats
 
-	numbers       delta.Stream[delta.Number]
-	distributions delta.Stream[histogram.Distribution]
-	all           histogram.Distribution
+	pool       *fairshare.Pool
+	received   int64     // receive time of the last point
+	checkpoint converter // before Points[0]
+	head       converter // after all Points
+}
+
+// Evaluated returns the series that is checked for anomalies, or nil.
+func (s *Stream) Evaluated() *Series {
+	if last := &s.Series[len(s.Series)-1]; last.Kind != detect.DisplayOnly {
+		return last
+	}
+	return nil
 }
 
 // Quantile estimates the q-quantile of all observations so far, including the first cumulative
 // point, in the metric's unit. It returns false if there are no buckets or observations.
-func (s *Stream) Quantile(q float64) (float64, bool) { return s.all.Quantile(q) }
+func (s *Stream) Quantile(q float64) (float64, bool) { return s.head.all.Quantile(q) }
 
-// point holds the accessors common to OTLP data points.
-type point interface {
-	GetStartTimeUnixNano() uint64
-	GetTimeUnixNano() uint64
-	GetFlags() uint32
-}
-
-// newPoint copies the timestamps and gap flag of p, discarding a start that is after its time.
-func newPoint(p point) Point {
-	start := p.GetStartTimeUnixNano()
-	if start > p.GetTimeUnixNano() {
-		start = 0
-	}
-	const noValue = uint32(metricsv1.DataPointFlags_DATA_POINT_FLAGS_NO_RECORDED_VALUE_MASK)
-	return Point{Start: int64(start), At: int64(p.GetTimeUnixNano()), Gap: p.GetFlags()&noValue != 0}
-}
-
-// increase is a delta and its interval. seconds is 0 if that is unknown or the point is out of
-// order.
-type increase[T any] struct {
-	added   T
-	seconds float64
-	late    bool // the point must be ignored
-}
-
-// computeIncrease converts value to a delta and sets the corresponding flags of p.
-func computeIncrease[T delta.Total[T]](s *Stream, totals *delta.Stream[T], p *Point, value T) increase[T] {
-	step := delta.Step[T]{Known: true, Delta: value, From: p.Start}
-	if !s.Delta {
-		step = totals.Next(p.Start, p.At, value)
-	} else if p.Start == 0 || p.Start == p.At {
-		step.From = s.before(p.At)
-	}
-	if step.Late {
-		s.Stats.Late++
-		return increase[T]{late: true}
-	}
-	p.First, p.Reset, p.HasDelta = !step.Known && !step.Reset, step.Reset, step.Known
-	g := increase[T]{added: step.Delta}
-	if step.Known && step.From > 0 && p.At > s.last() {
-		g.seconds = float64(p.At-step.From) / 1e9
-	}
-	return g
-}
-
-// number records a finite sum value and reports whether it was accepted.
-func (s *Stream) number(p Point, n delta.Number) (increase[delta.Number], bool) {
-	g := computeIncrease(s, &s.numbers, &p, n)
-	if g.late {
-		return g, false
-	}
-	p.DeltaSum, p.HasDeltaSum, p.HasDelta = g.added.Float(), p.HasDelta, false
-	s.insert(p)
-	return g, true
-}
-
-// distribution records d and reports whether it was accepted.
-func (s *Stream) distribution(p Point, d histogram.Distribution) (increase[histogram.Distribution], bool) {
-	p.Count, p.Sum, p.HasSum = d.Count, d.Sum, d.HasSum
-	p.NonFinite = d.HasSum && !finite(d.Sum)
-	first := len(s.Points) == 0
-	g := computeIncrease(s, &s.distributions, &p, d)
-	if g.late {
-		return g, false
-	}
+// insert adds a point, or returns the reason for ignoring it. After an out-of-order point, the
+// retained points are converted again.
+func (s *Stream) insert(p Point, capacity int) Reason {
+	i, known := slices.BinarySearchFunc(s.Points, p, byTime)
 	switch {
-	case p.HasDelta:
-		p.DeltaCount, p.DeltaSum, p.HasDeltaSum = g.added.Count, g.added.Sum, g.added.HasSum && finite(g.added.Sum)
-		s.all = s.all.Merge(g.added)
-	case first:
-		s.all = d
+	case known:
+		s.Stats.Duplicates++
+		return Duplicate
+	case i == 0 && p.At <= s.checkpoint.last:
+		s.Stats.Late++
+		return Late
 	}
-	s.insert(p)
-	return g, true
+	s.Stats.add(p)
+	if s.Points = slices.Insert(s.Points, i, p); i < len(s.Points)-1 {
+		s.rewind()
+		i = 0
+	}
+	for ; i < len(s.Points); i++ {
+		s.head.convert(s.Identity, &s.Points[i], s.Series)
+	}
+	s.Stats.Resets = s.head.resets
+	if len(s.Points) > capacity {
+		s.checkpoint.convert(s.Identity, &s.Points[0], nil)
+		s.Points = slices.Delete(s.Points, 0, 1)
+	}
+	return ""
+}
+
+func (s *Stream) rewind() {
+	s.head = s.checkpoint.clone()
+	for i := range s.Series {
+		series := &s.Series[i]
+		series.Samples = series.Samples[:len(series.Samples)-len(series.Since(s.checkpoint.last+1))]
+	}
 }
 
 func finite(x float64) bool { return !math.IsNaN(x) && !math.IsInf(x, 0) }

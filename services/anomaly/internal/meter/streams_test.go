@@ -13,7 +13,7 @@ import (
 
 // onlyStream returns the single stream of m.
 func onlyStream(t require.TestingT, m *Meter) *Stream {
-	streams := slices.Collect(m.All)
+	streams := slices.Collect(m.Streams(""))
 	require.Len(t, streams, 1)
 	return streams[0]
 }
@@ -25,9 +25,9 @@ func TestNonFiniteValuesAndGapsAreOnlyRecorded(t *testing.T) {
 	}
 	g.DataPoints[5].Flags = 1
 	m := New(testLimits)
-	samples, recorded, ignored := m.Read(request(&metricsv1.Metric{Name: "lb.limit", Data: &metricsv1.Metric_Gauge{Gauge: g}}), latest)
+	samples, recorded, ignored := read(m, request(&metricsv1.Metric{Name: "lb.limit", Data: &metricsv1.Metric_Gauge{Gauge: g}}))
 	require.Len(t, samples, 2)
-	require.Equal(t, 4, recorded)
+	require.Equal(t, 6, recorded)
 	require.Zero(t, ignored)
 	s := onlyStream(t, m)
 	require.Equal(t, Stats{Finite: 2, NonFinite: 3, Gaps: 1, Mean: 1.5}, s.Stats)
@@ -38,9 +38,9 @@ func TestNonFiniteValuesAndGapsAreOnlyRecorded(t *testing.T) {
 func TestMeanDoesNotOverflow(t *testing.T) {
 	m := New(testLimits)
 	for i, v := range []float64{math.MaxFloat64, math.MaxFloat64, -math.MaxFloat64} {
-		m.Read(request(&metricsv1.Metric{Name: "g", Data: &metricsv1.Metric_Gauge{
+		read(m, request(&metricsv1.Metric{Name: "g", Data: &metricsv1.Metric_Gauge{
 			Gauge: &metricsv1.Gauge{DataPoints: []*metricsv1.NumberDataPoint{number(0, int64(10+i), v)}},
-		}}), latest)
+		}}))
 	}
 	require.InEpsilon(t, math.MaxFloat64/3, onlyStream(t, m).Stats.Mean, 1e-9)
 }
@@ -48,7 +48,7 @@ func TestMeanDoesNotOverflow(t *testing.T) {
 func TestNonFiniteTotalIsSkipped(t *testing.T) {
 	m := New(testLimits)
 	for i, v := range []float64{5, math.NaN(), 7} {
-		m.Read(request(sum(cumulative, number(1, int64(10+i), v))), latest)
+		read(m, request(sum(cumulative, number(1, int64(10+i), v))))
 	}
 	s := onlyStream(t, m)
 	require.EqualValues(t, 1, s.Stats.NonFinite)
@@ -75,14 +75,14 @@ func exponentialPoint(start, at int64, scale, offset int32, sum float64, zero ui
 
 func TestExponentialHistogramAcrossResetsAndScales(t *testing.T) {
 	m := New(testLimits)
-	samples, recorded, _ := m.Read(request(totals( // out of order within the request
+	samples, recorded, _ := read(m, request(totals( // out of order within the request
 		exponentialPoint(100, 120, 3, 0, 30, 2, 6, 7),
 		exponentialPoint(100, 110, 3, 0, 20, 1, 4, 5),
 		exponentialPoint(121, 130, 20, 1<<20-1, 3, 0, 2),
 		exponentialPoint(121, 140, 10, 1023, 9, 0, 5),
 		exponentialPoint(121, 150, 10, 1023, 9, 0, 5),
-	)), latest)
-	require.Equal(t, 1, recorded)
+	)))
+	require.Equal(t, 5, recorded)
 	var counts []uint64
 	var sums, rates []float64
 	s := onlyStream(t, m)
@@ -101,13 +101,13 @@ func TestExponentialHistogramAcrossResetsAndScales(t *testing.T) {
 	}
 	require.Equal(t, []float64{0.5, 2.0 / 9, 0.3, 0}, rates)
 	require.EqualValues(t, 1, s.Stats.Resets)
-	require.EqualValues(t, 20, s.all.Count)
-	require.EqualValues(t, 2, s.all.Exponential.Zero)
+	require.EqualValues(t, 20, s.head.all.Count)
+	require.EqualValues(t, 2, s.head.all.Exponential.Zero)
 }
 
 func TestNonFiniteSumKeepsCount(t *testing.T) {
 	m := New(testLimits)
-	m.Read(request(totals(exponentialPoint(1, 10, 0, 0, 1, 0, 2), exponentialPoint(1, 20, 0, 0, math.NaN(), 0, 5))), latest)
+	read(m, request(totals(exponentialPoint(1, 10, 0, 0, 1, 0, 2), exponentialPoint(1, 20, 0, 0, math.NaN(), 0, 5))))
 	s := onlyStream(t, m)
 	require.True(t, s.Points[1].NonFinite)
 	require.EqualValues(t, 3, s.Points[1].DeltaCount)
@@ -124,8 +124,8 @@ func TestIdentitySeparatesStreams(t *testing.T) {
 	for _, req := range []*collectorv1.ExportMetricsServiceRequest{
 		request(total()), request(sum(deltaTemporality, number(1, 10, 5))), request(inMilliseconds), otherScope,
 	} {
-		_, _, ignored := m.Read(req, latest)
+		_, _, ignored := read(m, req)
 		require.Zero(t, ignored)
 	}
-	require.Len(t, slices.Collect(m.All), 4)
+	require.Len(t, slices.Collect(m.Streams("")), 4)
 }

@@ -270,11 +270,13 @@ func (PointMark) EnumDescriptor() ([]byte, []int) {
 // name, it is in service_id, client_id or server_id.
 //
 // OTLP metrics keep their names and are labeled with service, the point's attributes and the
-// resource attributes that name an instance, host, pod or container. A hash of any other resource
-// attributes is in resource_id. A monotonic sum becomes a per-second rate. A histogram becomes <name>.rate,
+// resource attributes that name an instance, host, pod or container. If the resource has other
+// attributes, resource_id holds a hash of all of them.
+//
+// A monotonic sum becomes a per-second rate. A histogram becomes <name>.rate,
 // <name>.mean and, if it has buckets, <name>.p90. Missing, NaN and infinite values appear only in
 // QueryMetrics. The prefixes "service.", "edge." and "log.template." are reserved; OTLP metrics
-// that use them are rejected.
+// that use them are available only in PromQL.
 type Series struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name, 1 to 256 bytes.
@@ -329,179 +331,6 @@ func (x *Series) GetLabels() map[string]string {
 	return nil
 }
 
-// Point is one value of a series.
-type Point struct {
-	state  protoimpl.MessageState `protogen:"open.v1"`
-	Series *Series                `protobuf:"bytes,1,opt,name=series,proto3" json:"series,omitempty"`
-	// End of the interval that the value covers.
-	Time  *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
-	Value float64                `protobuf:"fixed64,3,opt,name=value,proto3" json:"value,omitempty"`
-	// Sample size: the number of requests for a ratio, quantile or fan-out, or of events for a rate.
-	// 0 if unknown.
-	Weight        float64 `protobuf:"fixed64,4,opt,name=weight,proto3" json:"weight,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Point) Reset() {
-	*x = Point{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[1]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Point) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Point) ProtoMessage() {}
-
-func (x *Point) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[1]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Point.ProtoReflect.Descriptor instead.
-func (*Point) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{1}
-}
-
-func (x *Point) GetSeries() *Series {
-	if x != nil {
-		return x.Series
-	}
-	return nil
-}
-
-func (x *Point) GetTime() *timestamppb.Timestamp {
-	if x != nil {
-		return x.Time
-	}
-	return nil
-}
-
-func (x *Point) GetValue() float64 {
-	if x != nil {
-		return x.Value
-	}
-	return 0
-}
-
-func (x *Point) GetWeight() float64 {
-	if x != nil {
-		return x.Weight
-	}
-	return 0
-}
-
-// ObserveRequest contains points.
-type ObserveRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// 1 to 10000.
-	Points        []*Point `protobuf:"bytes,1,rep,name=points,proto3" json:"points,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ObserveRequest) Reset() {
-	*x = ObserveRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[2]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ObserveRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ObserveRequest) ProtoMessage() {}
-
-func (x *ObserveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[2]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ObserveRequest.ProtoReflect.Descriptor instead.
-func (*ObserveRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{2}
-}
-
-func (x *ObserveRequest) GetPoints() []*Point {
-	if x != nil {
-		return x.Points
-	}
-	return nil
-}
-
-// ObserveResponse reports how many points were accepted.
-type ObserveResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Number of accepted points.
-	Accepted uint32 `protobuf:"varint,1,opt,name=accepted,proto3" json:"accepted,omitempty"`
-	// Number of points that were late, not finite, or over the series limit.
-	Ignored       uint32 `protobuf:"varint,2,opt,name=ignored,proto3" json:"ignored,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ObserveResponse) Reset() {
-	*x = ObserveResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[3]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ObserveResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ObserveResponse) ProtoMessage() {}
-
-func (x *ObserveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[3]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ObserveResponse.ProtoReflect.Descriptor instead.
-func (*ObserveResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{3}
-}
-
-func (x *ObserveResponse) GetAccepted() uint32 {
-	if x != nil {
-		return x.Accepted
-	}
-	return 0
-}
-
-func (x *ObserveResponse) GetIgnored() uint32 {
-	if x != nil {
-		return x.Ignored
-	}
-	return 0
-}
-
 // Anomaly is an interval during which a series deviated from its baseline. Late data can revise
 // an anomaly, or delete it if it was caused by the absence of that data.
 type Anomaly struct {
@@ -543,7 +372,7 @@ type Anomaly struct {
 
 func (x *Anomaly) Reset() {
 	*x = Anomaly{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[4]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -555,7 +384,7 @@ func (x *Anomaly) String() string {
 func (*Anomaly) ProtoMessage() {}
 
 func (x *Anomaly) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[4]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -568,7 +397,7 @@ func (x *Anomaly) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Anomaly.ProtoReflect.Descriptor instead.
 func (*Anomaly) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{4}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *Anomaly) GetId() string {
@@ -705,7 +534,7 @@ type Peak struct {
 
 func (x *Peak) Reset() {
 	*x = Peak{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[5]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -717,7 +546,7 @@ func (x *Peak) String() string {
 func (*Peak) ProtoMessage() {}
 
 func (x *Peak) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[5]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -730,7 +559,7 @@ func (x *Peak) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peak.ProtoReflect.Descriptor instead.
 func (*Peak) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{5}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Peak) GetTime() *timestamppb.Timestamp {
@@ -796,7 +625,7 @@ type Entities struct {
 
 func (x *Entities) Reset() {
 	*x = Entities{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[6]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -808,7 +637,7 @@ func (x *Entities) String() string {
 func (*Entities) ProtoMessage() {}
 
 func (x *Entities) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[6]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -821,7 +650,7 @@ func (x *Entities) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entities.ProtoReflect.Descriptor instead.
 func (*Entities) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{6}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Entities) GetServiceId() string {
@@ -907,7 +736,7 @@ type ListAnomaliesRequest struct {
 
 func (x *ListAnomaliesRequest) Reset() {
 	*x = ListAnomaliesRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[7]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -919,7 +748,7 @@ func (x *ListAnomaliesRequest) String() string {
 func (*ListAnomaliesRequest) ProtoMessage() {}
 
 func (x *ListAnomaliesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[7]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -932,7 +761,7 @@ func (x *ListAnomaliesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAnomaliesRequest.ProtoReflect.Descriptor instead.
 func (*ListAnomaliesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{7}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ListAnomaliesRequest) GetService() string {
@@ -990,7 +819,7 @@ type ListAnomaliesResponse struct {
 
 func (x *ListAnomaliesResponse) Reset() {
 	*x = ListAnomaliesResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[8]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1002,7 +831,7 @@ func (x *ListAnomaliesResponse) String() string {
 func (*ListAnomaliesResponse) ProtoMessage() {}
 
 func (x *ListAnomaliesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[8]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1015,7 +844,7 @@ func (x *ListAnomaliesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAnomaliesResponse.ProtoReflect.Descriptor instead.
 func (*ListAnomaliesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{8}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ListAnomaliesResponse) GetAnomalies() []*Anomaly {
@@ -1037,9 +866,9 @@ type QuerySeriesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name. Empty matches all.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Matches the service, client or server label. Empty matches all.
+	// Name or ID of the service, client or server. Empty matches all.
 	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
-	// [start_time, end_time). Defaults to all retained data.
+	// [start_time, end_time). Defaults to the last anomaly.history-points points.
 	StartTime     *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	EndTime       *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1048,7 +877,7 @@ type QuerySeriesRequest struct {
 
 func (x *QuerySeriesRequest) Reset() {
 	*x = QuerySeriesRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[9]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1060,7 +889,7 @@ func (x *QuerySeriesRequest) String() string {
 func (*QuerySeriesRequest) ProtoMessage() {}
 
 func (x *QuerySeriesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[9]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1073,7 +902,7 @@ func (x *QuerySeriesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuerySeriesRequest.ProtoReflect.Descriptor instead.
 func (*QuerySeriesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{9}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *QuerySeriesRequest) GetName() string {
@@ -1118,7 +947,7 @@ type SeriesPoints struct {
 
 func (x *SeriesPoints) Reset() {
 	*x = SeriesPoints{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[10]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1130,7 +959,7 @@ func (x *SeriesPoints) String() string {
 func (*SeriesPoints) ProtoMessage() {}
 
 func (x *SeriesPoints) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[10]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1143,7 +972,7 @@ func (x *SeriesPoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeriesPoints.ProtoReflect.Descriptor instead.
 func (*SeriesPoints) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{10}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SeriesPoints) GetSeries() *Series {
@@ -1177,7 +1006,7 @@ type QuerySeriesResponse struct {
 
 func (x *QuerySeriesResponse) Reset() {
 	*x = QuerySeriesResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[11]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1189,7 +1018,7 @@ func (x *QuerySeriesResponse) String() string {
 func (*QuerySeriesResponse) ProtoMessage() {}
 
 func (x *QuerySeriesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[11]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1202,7 +1031,7 @@ func (x *QuerySeriesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuerySeriesResponse.ProtoReflect.Descriptor instead.
 func (*QuerySeriesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{11}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *QuerySeriesResponse) GetSeries() []*SeriesPoints {
@@ -1240,7 +1069,7 @@ type MetricStream struct {
 
 func (x *MetricStream) Reset() {
 	*x = MetricStream{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[12]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1252,7 +1081,7 @@ func (x *MetricStream) String() string {
 func (*MetricStream) ProtoMessage() {}
 
 func (x *MetricStream) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[12]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1265,7 +1094,7 @@ func (x *MetricStream) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetricStream.ProtoReflect.Descriptor instead.
 func (*MetricStream) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{12}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *MetricStream) GetName() string {
@@ -1375,7 +1204,7 @@ type MetricPoint struct {
 
 func (x *MetricPoint) Reset() {
 	*x = MetricPoint{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[13]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1387,7 +1216,7 @@ func (x *MetricPoint) String() string {
 func (*MetricPoint) ProtoMessage() {}
 
 func (x *MetricPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[13]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1400,7 +1229,7 @@ func (x *MetricPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetricPoint.ProtoReflect.Descriptor instead.
 func (*MetricPoint) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{13}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *MetricPoint) GetStartTime() *timestamppb.Timestamp {
@@ -1506,8 +1335,7 @@ type StreamStats struct {
 	Resets         uint64 `protobuf:"varint,5,opt,name=resets,proto3" json:"resets,omitempty"`
 	// Points ignored because their start time and time had already been seen.
 	Duplicates uint64 `protobuf:"varint,6,opt,name=duplicates,proto3" json:"duplicates,omitempty"`
-	// Points ignored because they were older than all retained points, or older than another
-	// cumulative point with the same start time.
+	// Points ignored because they were older than all retained points.
 	Late uint64 `protobuf:"varint,7,opt,name=late,proto3" json:"late,omitempty"`
 	// Quantiles of all observations since the first start time. Unset without buckets or
 	// observations.
@@ -1520,7 +1348,7 @@ type StreamStats struct {
 
 func (x *StreamStats) Reset() {
 	*x = StreamStats{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[14]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1532,7 +1360,7 @@ func (x *StreamStats) String() string {
 func (*StreamStats) ProtoMessage() {}
 
 func (x *StreamStats) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[14]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1545,7 +1373,7 @@ func (x *StreamStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamStats.ProtoReflect.Descriptor instead.
 func (*StreamStats) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{14}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *StreamStats) GetFiniteCount() uint64 {
@@ -1623,7 +1451,7 @@ type QueryMetricsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name. Empty matches all.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Matches the service label. Empty matches all.
+	// Name or ID of the service. Empty matches all.
 	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
 	// Restricts points, but not statistics, to [start_time, end_time). Defaults to all retained
 	// points.
@@ -1639,7 +1467,7 @@ type QueryMetricsRequest struct {
 
 func (x *QueryMetricsRequest) Reset() {
 	*x = QueryMetricsRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[15]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1651,7 +1479,7 @@ func (x *QueryMetricsRequest) String() string {
 func (*QueryMetricsRequest) ProtoMessage() {}
 
 func (x *QueryMetricsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[15]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1664,7 +1492,7 @@ func (x *QueryMetricsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryMetricsRequest.ProtoReflect.Descriptor instead.
 func (*QueryMetricsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{15}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *QueryMetricsRequest) GetName() string {
@@ -1721,7 +1549,7 @@ type QueryMetricsResponse struct {
 
 func (x *QueryMetricsResponse) Reset() {
 	*x = QueryMetricsResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[16]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1733,7 +1561,7 @@ func (x *QueryMetricsResponse) String() string {
 func (*QueryMetricsResponse) ProtoMessage() {}
 
 func (x *QueryMetricsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[16]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1746,7 +1574,7 @@ func (x *QueryMetricsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryMetricsResponse.ProtoReflect.Descriptor instead.
 func (*QueryMetricsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{16}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *QueryMetricsResponse) GetStreams() []*MetricStream {
@@ -1774,7 +1602,7 @@ type ReportProgressRequest struct {
 	PendingReceiveTime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=pending_receive_time,json=pendingReceiveTime,proto3" json:"pending_receive_time,omitempty"`
 	// When ingestion received the newest batch that the replica has accepted.
 	LastReceiveTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=last_receive_time,json=lastReceiveTime,proto3" json:"last_receive_time,omitempty"`
-	// The senders with pending data or with data received in the last 10 minutes.
+	// The senders with data received in the last 10 minutes.
 	Senders       []*SenderProgress `protobuf:"bytes,5,rep,name=senders,proto3" json:"senders,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1782,7 +1610,7 @@ type ReportProgressRequest struct {
 
 func (x *ReportProgressRequest) Reset() {
 	*x = ReportProgressRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[17]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1794,7 +1622,7 @@ func (x *ReportProgressRequest) String() string {
 func (*ReportProgressRequest) ProtoMessage() {}
 
 func (x *ReportProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[17]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1807,7 +1635,7 @@ func (x *ReportProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportProgressRequest.ProtoReflect.Descriptor instead.
 func (*ReportProgressRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{17}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ReportProgressRequest) GetSource() string {
@@ -1856,18 +1684,15 @@ type SenderProgress struct {
 	LatestTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=latest_time,json=latestTime,proto3" json:"latest_time,omitempty"`
 	// When ingestion received the data with that event time.
 	ReceiveTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=receive_time,json=receiveTime,proto3" json:"receive_time,omitempty"`
-	// Lower bound of the event times that have been received but whose increments are not yet stored.
-	// Unset if there are none.
-	PendingTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=pending_time,json=pendingTime,proto3" json:"pending_time,omitempty"`
 	// Set if there is too little data to rule out that latest_time is an outlier.
-	Tentative     bool `protobuf:"varint,7,opt,name=tentative,proto3" json:"tentative,omitempty"`
+	Tentative     bool `protobuf:"varint,6,opt,name=tentative,proto3" json:"tentative,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SenderProgress) Reset() {
 	*x = SenderProgress{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[18]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1879,7 +1704,7 @@ func (x *SenderProgress) String() string {
 func (*SenderProgress) ProtoMessage() {}
 
 func (x *SenderProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[18]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1892,7 +1717,7 @@ func (x *SenderProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SenderProgress.ProtoReflect.Descriptor instead.
 func (*SenderProgress) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{18}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SenderProgress) GetTenant() string {
@@ -1930,13 +1755,6 @@ func (x *SenderProgress) GetReceiveTime() *timestamppb.Timestamp {
 	return nil
 }
 
-func (x *SenderProgress) GetPendingTime() *timestamppb.Timestamp {
-	if x != nil {
-		return x.PendingTime
-	}
-	return nil
-}
-
 func (x *SenderProgress) GetTentative() bool {
 	if x != nil {
 		return x.Tentative
@@ -1953,7 +1771,7 @@ type ReportProgressResponse struct {
 
 func (x *ReportProgressResponse) Reset() {
 	*x = ReportProgressResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[19]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1965,7 +1783,7 @@ func (x *ReportProgressResponse) String() string {
 func (*ReportProgressResponse) ProtoMessage() {}
 
 func (x *ReportProgressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[19]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1978,7 +1796,7 @@ func (x *ReportProgressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportProgressResponse.ProtoReflect.Descriptor instead.
 func (*ReportProgressResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{19}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{16}
 }
 
 // ReportBacklogRequest describes the WALs of one ingestion instance.
@@ -1996,7 +1814,7 @@ type ReportBacklogRequest struct {
 
 func (x *ReportBacklogRequest) Reset() {
 	*x = ReportBacklogRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[20]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2008,7 +1826,7 @@ func (x *ReportBacklogRequest) String() string {
 func (*ReportBacklogRequest) ProtoMessage() {}
 
 func (x *ReportBacklogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[20]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2021,7 +1839,7 @@ func (x *ReportBacklogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBacklogRequest.ProtoReflect.Descriptor instead.
 func (*ReportBacklogRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{20}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReportBacklogRequest) GetSource() string {
@@ -2050,14 +1868,16 @@ type Backlog struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Signal v1.Signal              `protobuf:"varint,1,opt,name=signal,proto3,enum=triflow.handoff.v1.Signal" json:"signal,omitempty"`
 	// Lower bound of their receive times. Unset if unknown.
-	ReceiveTime   *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=receive_time,json=receiveTime,proto3" json:"receive_time,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ReceiveTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=receive_time,json=receiveTime,proto3" json:"receive_time,omitempty"`
+	// Receive time of the newest one. Unset if it has not been sent yet.
+	LastReceiveTime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=last_receive_time,json=lastReceiveTime,proto3" json:"last_receive_time,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Backlog) Reset() {
 	*x = Backlog{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[21]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2069,7 +1889,7 @@ func (x *Backlog) String() string {
 func (*Backlog) ProtoMessage() {}
 
 func (x *Backlog) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[21]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2082,7 +1902,7 @@ func (x *Backlog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backlog.ProtoReflect.Descriptor instead.
 func (*Backlog) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{21}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Backlog) GetSignal() v1.Signal {
@@ -2099,6 +1919,13 @@ func (x *Backlog) GetReceiveTime() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *Backlog) GetLastReceiveTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.LastReceiveTime
+	}
+	return nil
+}
+
 // ReportBacklogResponse is empty.
 type ReportBacklogResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2108,7 +1935,7 @@ type ReportBacklogResponse struct {
 
 func (x *ReportBacklogResponse) Reset() {
 	*x = ReportBacklogResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[22]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2120,7 +1947,7 @@ func (x *ReportBacklogResponse) String() string {
 func (*ReportBacklogResponse) ProtoMessage() {}
 
 func (x *ReportBacklogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[22]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2133,7 +1960,7 @@ func (x *ReportBacklogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBacklogResponse.ProtoReflect.Descriptor instead.
 func (*ReportBacklogResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{22}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{19}
 }
 
 // ListWatermarksRequest is empty.
@@ -2145,7 +1972,7 @@ type ListWatermarksRequest struct {
 
 func (x *ListWatermarksRequest) Reset() {
 	*x = ListWatermarksRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[23]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2157,7 +1984,7 @@ func (x *ListWatermarksRequest) String() string {
 func (*ListWatermarksRequest) ProtoMessage() {}
 
 func (x *ListWatermarksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[23]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2170,7 +1997,7 @@ func (x *ListWatermarksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWatermarksRequest.ProtoReflect.Descriptor instead.
 func (*ListWatermarksRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{23}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{20}
 }
 
 // ListWatermarksResponse lists the tenants that have data.
@@ -2183,7 +2010,7 @@ type ListWatermarksResponse struct {
 
 func (x *ListWatermarksResponse) Reset() {
 	*x = ListWatermarksResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[24]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2195,7 +2022,7 @@ func (x *ListWatermarksResponse) String() string {
 func (*ListWatermarksResponse) ProtoMessage() {}
 
 func (x *ListWatermarksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[24]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2208,7 +2035,7 @@ func (x *ListWatermarksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWatermarksResponse.ProtoReflect.Descriptor instead.
 func (*ListWatermarksResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{24}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListWatermarksResponse) GetWatermarks() []*Watermark {
@@ -2230,7 +2057,7 @@ type Watermark struct {
 
 func (x *Watermark) Reset() {
 	*x = Watermark{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[25]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2242,7 +2069,7 @@ func (x *Watermark) String() string {
 func (*Watermark) ProtoMessage() {}
 
 func (x *Watermark) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[25]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2255,7 +2082,7 @@ func (x *Watermark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watermark.ProtoReflect.Descriptor instead.
 func (*Watermark) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{25}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Watermark) GetTenant() string {
@@ -2281,7 +2108,7 @@ type ListCoverageRequest struct {
 
 func (x *ListCoverageRequest) Reset() {
 	*x = ListCoverageRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[26]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2293,7 +2120,7 @@ func (x *ListCoverageRequest) String() string {
 func (*ListCoverageRequest) ProtoMessage() {}
 
 func (x *ListCoverageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[26]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2306,7 +2133,7 @@ func (x *ListCoverageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCoverageRequest.ProtoReflect.Descriptor instead.
 func (*ListCoverageRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{26}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{23}
 }
 
 // ListCoverageResponse lists the services of the caller's tenant, ordered by ID.
@@ -2319,7 +2146,7 @@ type ListCoverageResponse struct {
 
 func (x *ListCoverageResponse) Reset() {
 	*x = ListCoverageResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[27]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2331,7 +2158,7 @@ func (x *ListCoverageResponse) String() string {
 func (*ListCoverageResponse) ProtoMessage() {}
 
 func (x *ListCoverageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[27]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2344,7 +2171,7 @@ func (x *ListCoverageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCoverageResponse.ProtoReflect.Descriptor instead.
 func (*ListCoverageResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{27}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListCoverageResponse) GetServices() []*Coverage {
@@ -2369,7 +2196,7 @@ type Coverage struct {
 
 func (x *Coverage) Reset() {
 	*x = Coverage{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[28]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2381,7 +2208,7 @@ func (x *Coverage) String() string {
 func (*Coverage) ProtoMessage() {}
 
 func (x *Coverage) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[28]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2394,7 +2221,7 @@ func (x *Coverage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Coverage.ProtoReflect.Descriptor instead.
 func (*Coverage) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{28}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Coverage) GetServiceId() string {
@@ -2428,17 +2255,7 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x06labels\x18\x02 \x03(\v2&.triflow.anomaly.v1.Series.LabelsEntryR\x06labels\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x99\x01\n" +
-	"\x05Point\x122\n" +
-	"\x06series\x18\x01 \x01(\v2\x1a.triflow.anomaly.v1.SeriesR\x06series\x12.\n" +
-	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
-	"\x05value\x18\x03 \x01(\x01R\x05value\x12\x16\n" +
-	"\x06weight\x18\x04 \x01(\x01R\x06weight\"C\n" +
-	"\x0eObserveRequest\x121\n" +
-	"\x06points\x18\x01 \x03(\v2\x19.triflow.anomaly.v1.PointR\x06points\"G\n" +
-	"\x0fObserveResponse\x12\x1a\n" +
-	"\baccepted\x18\x01 \x01(\rR\baccepted\x12\x18\n" +
-	"\aignored\x18\x02 \x01(\rR\aignored\"\xd7\x05\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd7\x05\n" +
 	"\aAnomaly\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x122\n" +
 	"\x06series\x18\x02 \x01(\v2\x1a.triflow.anomaly.v1.SeriesR\x06series\x12\x18\n" +
@@ -2580,7 +2397,7 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x06signal\x18\x02 \x01(\x0e2\x1a.triflow.handoff.v1.SignalR\x06signal\x12L\n" +
 	"\x14pending_receive_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x12pendingReceiveTime\x12F\n" +
 	"\x11last_receive_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x0flastReceiveTime\x12<\n" +
-	"\asenders\x18\x05 \x03(\v2\".triflow.anomaly.v1.SenderProgressR\asenders\"\xbc\x02\n" +
+	"\asenders\x18\x05 \x03(\v2\".triflow.anomaly.v1.SenderProgressR\asenders\"\xfd\x01\n" +
 	"\x0eSenderProgress\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1d\n" +
 	"\n" +
@@ -2588,18 +2405,18 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\binstance\x18\x03 \x01(\tR\binstance\x12;\n" +
 	"\vlatest_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"latestTime\x12=\n" +
-	"\freceive_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\vreceiveTime\x12=\n" +
-	"\fpending_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\vpendingTime\x12\x1c\n" +
-	"\ttentative\x18\a \x01(\bR\ttentative\"\x18\n" +
+	"\freceive_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\vreceiveTime\x12\x1c\n" +
+	"\ttentative\x18\x06 \x01(\bR\ttentative\"\x18\n" +
 	"\x16ReportProgressResponse\"\xa2\x01\n" +
 	"\x14ReportBacklogRequest\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x129\n" +
 	"\n" +
 	"start_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x127\n" +
-	"\bbacklogs\x18\x03 \x03(\v2\x1b.triflow.anomaly.v1.BacklogR\bbacklogs\"|\n" +
+	"\bbacklogs\x18\x03 \x03(\v2\x1b.triflow.anomaly.v1.BacklogR\bbacklogs\"\xc4\x01\n" +
 	"\aBacklog\x122\n" +
 	"\x06signal\x18\x01 \x01(\x0e2\x1a.triflow.handoff.v1.SignalR\x06signal\x12=\n" +
-	"\freceive_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\vreceiveTime\"\x17\n" +
+	"\freceive_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\vreceiveTime\x12F\n" +
+	"\x11last_receive_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x0flastReceiveTime\"\x17\n" +
 	"\x15ReportBacklogResponse\"\x17\n" +
 	"\x15ListWatermarksRequest\"W\n" +
 	"\x16ListWatermarksResponse\x12=\n" +
@@ -2638,9 +2455,8 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x0ePOINT_MARK_GAP\x10\x01\x12\x19\n" +
 	"\x15POINT_MARK_NON_FINITE\x10\x02\x12\x14\n" +
 	"\x10POINT_MARK_FIRST\x10\x03\x12\x14\n" +
-	"\x10POINT_MARK_RESET\x10\x042\xf4\x06\n" +
-	"\x0eAnomalyService\x12R\n" +
-	"\aObserve\x12\".triflow.anomaly.v1.ObserveRequest\x1a#.triflow.anomaly.v1.ObserveResponse\x12\x7f\n" +
+	"\x10POINT_MARK_RESET\x10\x042\xa0\x06\n" +
+	"\x0eAnomalyService\x12\x7f\n" +
 	"\rListAnomalies\x12(.triflow.anomaly.v1.ListAnomaliesRequest\x1a).triflow.anomaly.v1.ListAnomaliesResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/anomalies\x12v\n" +
 	"\vQuerySeries\x12&.triflow.anomaly.v1.QuerySeriesRequest\x1a'.triflow.anomaly.v1.QuerySeriesResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/series\x12z\n" +
 	"\fQueryMetrics\x12'.triflow.anomaly.v1.QueryMetricsRequest\x1a(.triflow.anomaly.v1.QueryMetricsResponse\"\x17\x82\xd3\xe4\x93\x02\x11\x12\x0f/api/v1/metrics\x12g\n" +
@@ -2663,119 +2479,111 @@ func file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_anomaly_v1_anomaly_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_triflow_anomaly_v1_anomaly_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_triflow_anomaly_v1_anomaly_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_triflow_anomaly_v1_anomaly_proto_goTypes = []any{
 	(Direction)(0),                 // 0: triflow.anomaly.v1.Direction
 	(MetricType)(0),                // 1: triflow.anomaly.v1.MetricType
 	(Temporality)(0),               // 2: triflow.anomaly.v1.Temporality
 	(PointMark)(0),                 // 3: triflow.anomaly.v1.PointMark
 	(*Series)(nil),                 // 4: triflow.anomaly.v1.Series
-	(*Point)(nil),                  // 5: triflow.anomaly.v1.Point
-	(*ObserveRequest)(nil),         // 6: triflow.anomaly.v1.ObserveRequest
-	(*ObserveResponse)(nil),        // 7: triflow.anomaly.v1.ObserveResponse
-	(*Anomaly)(nil),                // 8: triflow.anomaly.v1.Anomaly
-	(*Peak)(nil),                   // 9: triflow.anomaly.v1.Peak
-	(*Entities)(nil),               // 10: triflow.anomaly.v1.Entities
-	(*ListAnomaliesRequest)(nil),   // 11: triflow.anomaly.v1.ListAnomaliesRequest
-	(*ListAnomaliesResponse)(nil),  // 12: triflow.anomaly.v1.ListAnomaliesResponse
-	(*QuerySeriesRequest)(nil),     // 13: triflow.anomaly.v1.QuerySeriesRequest
-	(*SeriesPoints)(nil),           // 14: triflow.anomaly.v1.SeriesPoints
-	(*QuerySeriesResponse)(nil),    // 15: triflow.anomaly.v1.QuerySeriesResponse
-	(*MetricStream)(nil),           // 16: triflow.anomaly.v1.MetricStream
-	(*MetricPoint)(nil),            // 17: triflow.anomaly.v1.MetricPoint
-	(*StreamStats)(nil),            // 18: triflow.anomaly.v1.StreamStats
-	(*QueryMetricsRequest)(nil),    // 19: triflow.anomaly.v1.QueryMetricsRequest
-	(*QueryMetricsResponse)(nil),   // 20: triflow.anomaly.v1.QueryMetricsResponse
-	(*ReportProgressRequest)(nil),  // 21: triflow.anomaly.v1.ReportProgressRequest
-	(*SenderProgress)(nil),         // 22: triflow.anomaly.v1.SenderProgress
-	(*ReportProgressResponse)(nil), // 23: triflow.anomaly.v1.ReportProgressResponse
-	(*ReportBacklogRequest)(nil),   // 24: triflow.anomaly.v1.ReportBacklogRequest
-	(*Backlog)(nil),                // 25: triflow.anomaly.v1.Backlog
-	(*ReportBacklogResponse)(nil),  // 26: triflow.anomaly.v1.ReportBacklogResponse
-	(*ListWatermarksRequest)(nil),  // 27: triflow.anomaly.v1.ListWatermarksRequest
-	(*ListWatermarksResponse)(nil), // 28: triflow.anomaly.v1.ListWatermarksResponse
-	(*Watermark)(nil),              // 29: triflow.anomaly.v1.Watermark
-	(*ListCoverageRequest)(nil),    // 30: triflow.anomaly.v1.ListCoverageRequest
-	(*ListCoverageResponse)(nil),   // 31: triflow.anomaly.v1.ListCoverageResponse
-	(*Coverage)(nil),               // 32: triflow.anomaly.v1.Coverage
-	nil,                            // 33: triflow.anomaly.v1.Series.LabelsEntry
-	nil,                            // 34: triflow.anomaly.v1.MetricStream.LabelsEntry
-	nil,                            // 35: triflow.anomaly.v1.MetricStream.ResourceEntry
-	(*timestamppb.Timestamp)(nil),  // 36: google.protobuf.Timestamp
-	(v1.Signal)(0),                 // 37: triflow.handoff.v1.Signal
+	(*Anomaly)(nil),                // 5: triflow.anomaly.v1.Anomaly
+	(*Peak)(nil),                   // 6: triflow.anomaly.v1.Peak
+	(*Entities)(nil),               // 7: triflow.anomaly.v1.Entities
+	(*ListAnomaliesRequest)(nil),   // 8: triflow.anomaly.v1.ListAnomaliesRequest
+	(*ListAnomaliesResponse)(nil),  // 9: triflow.anomaly.v1.ListAnomaliesResponse
+	(*QuerySeriesRequest)(nil),     // 10: triflow.anomaly.v1.QuerySeriesRequest
+	(*SeriesPoints)(nil),           // 11: triflow.anomaly.v1.SeriesPoints
+	(*QuerySeriesResponse)(nil),    // 12: triflow.anomaly.v1.QuerySeriesResponse
+	(*MetricStream)(nil),           // 13: triflow.anomaly.v1.MetricStream
+	(*MetricPoint)(nil),            // 14: triflow.anomaly.v1.MetricPoint
+	(*StreamStats)(nil),            // 15: triflow.anomaly.v1.StreamStats
+	(*QueryMetricsRequest)(nil),    // 16: triflow.anomaly.v1.QueryMetricsRequest
+	(*QueryMetricsResponse)(nil),   // 17: triflow.anomaly.v1.QueryMetricsResponse
+	(*ReportProgressRequest)(nil),  // 18: triflow.anomaly.v1.ReportProgressRequest
+	(*SenderProgress)(nil),         // 19: triflow.anomaly.v1.SenderProgress
+	(*ReportProgressResponse)(nil), // 20: triflow.anomaly.v1.ReportProgressResponse
+	(*ReportBacklogRequest)(nil),   // 21: triflow.anomaly.v1.ReportBacklogRequest
+	(*Backlog)(nil),                // 22: triflow.anomaly.v1.Backlog
+	(*ReportBacklogResponse)(nil),  // 23: triflow.anomaly.v1.ReportBacklogResponse
+	(*ListWatermarksRequest)(nil),  // 24: triflow.anomaly.v1.ListWatermarksRequest
+	(*ListWatermarksResponse)(nil), // 25: triflow.anomaly.v1.ListWatermarksResponse
+	(*Watermark)(nil),              // 26: triflow.anomaly.v1.Watermark
+	(*ListCoverageRequest)(nil),    // 27: triflow.anomaly.v1.ListCoverageRequest
+	(*ListCoverageResponse)(nil),   // 28: triflow.anomaly.v1.ListCoverageResponse
+	(*Coverage)(nil),               // 29: triflow.anomaly.v1.Coverage
+	nil,                            // 30: triflow.anomaly.v1.Series.LabelsEntry
+	nil,                            // 31: triflow.anomaly.v1.MetricStream.LabelsEntry
+	nil,                            // 32: triflow.anomaly.v1.MetricStream.ResourceEntry
+	(*timestamppb.Timestamp)(nil),  // 33: google.protobuf.Timestamp
+	(v1.Signal)(0),                 // 34: triflow.handoff.v1.Signal
 }
 var file_triflow_anomaly_v1_anomaly_proto_depIdxs = []int32{
-	33, // 0: triflow.anomaly.v1.Series.labels:type_name -> triflow.anomaly.v1.Series.LabelsEntry
-	4,  // 1: triflow.anomaly.v1.Point.series:type_name -> triflow.anomaly.v1.Series
-	36, // 2: triflow.anomaly.v1.Point.time:type_name -> google.protobuf.Timestamp
-	5,  // 3: triflow.anomaly.v1.ObserveRequest.points:type_name -> triflow.anomaly.v1.Point
-	4,  // 4: triflow.anomaly.v1.Anomaly.series:type_name -> triflow.anomaly.v1.Series
-	0,  // 5: triflow.anomaly.v1.Anomaly.direction:type_name -> triflow.anomaly.v1.Direction
-	36, // 6: triflow.anomaly.v1.Anomaly.start_time:type_name -> google.protobuf.Timestamp
-	36, // 7: triflow.anomaly.v1.Anomaly.last_time:type_name -> google.protobuf.Timestamp
-	36, // 8: triflow.anomaly.v1.Anomaly.end_time:type_name -> google.protobuf.Timestamp
-	36, // 9: triflow.anomaly.v1.Anomaly.detect_time:type_name -> google.protobuf.Timestamp
-	36, // 10: triflow.anomaly.v1.Anomaly.end_detect_time:type_name -> google.protobuf.Timestamp
-	9,  // 11: triflow.anomaly.v1.Anomaly.peaks:type_name -> triflow.anomaly.v1.Peak
-	10, // 12: triflow.anomaly.v1.Anomaly.entities:type_name -> triflow.anomaly.v1.Entities
-	36, // 13: triflow.anomaly.v1.Peak.time:type_name -> google.protobuf.Timestamp
-	36, // 14: triflow.anomaly.v1.ListAnomaliesRequest.start_time:type_name -> google.protobuf.Timestamp
-	36, // 15: triflow.anomaly.v1.ListAnomaliesRequest.end_time:type_name -> google.protobuf.Timestamp
-	8,  // 16: triflow.anomaly.v1.ListAnomaliesResponse.anomalies:type_name -> triflow.anomaly.v1.Anomaly
-	36, // 17: triflow.anomaly.v1.QuerySeriesRequest.start_time:type_name -> google.protobuf.Timestamp
-	36, // 18: triflow.anomaly.v1.QuerySeriesRequest.end_time:type_name -> google.protobuf.Timestamp
-	4,  // 19: triflow.anomaly.v1.SeriesPoints.series:type_name -> triflow.anomaly.v1.Series
-	36, // 20: triflow.anomaly.v1.SeriesPoints.times:type_name -> google.protobuf.Timestamp
-	14, // 21: triflow.anomaly.v1.QuerySeriesResponse.series:type_name -> triflow.anomaly.v1.SeriesPoints
-	34, // 22: triflow.anomaly.v1.MetricStream.labels:type_name -> triflow.anomaly.v1.MetricStream.LabelsEntry
-	1,  // 23: triflow.anomaly.v1.MetricStream.type:type_name -> triflow.anomaly.v1.MetricType
-	2,  // 24: triflow.anomaly.v1.MetricStream.temporality:type_name -> triflow.anomaly.v1.Temporality
-	17, // 25: triflow.anomaly.v1.MetricStream.points:type_name -> triflow.anomaly.v1.MetricPoint
-	18, // 26: triflow.anomaly.v1.MetricStream.stats:type_name -> triflow.anomaly.v1.StreamStats
-	35, // 27: triflow.anomaly.v1.MetricStream.resource:type_name -> triflow.anomaly.v1.MetricStream.ResourceEntry
-	10, // 28: triflow.anomaly.v1.MetricStream.entities:type_name -> triflow.anomaly.v1.Entities
-	36, // 29: triflow.anomaly.v1.MetricPoint.start_time:type_name -> google.protobuf.Timestamp
-	36, // 30: triflow.anomaly.v1.MetricPoint.time:type_name -> google.protobuf.Timestamp
-	3,  // 31: triflow.anomaly.v1.MetricPoint.marks:type_name -> triflow.anomaly.v1.PointMark
-	36, // 32: triflow.anomaly.v1.QueryMetricsRequest.start_time:type_name -> google.protobuf.Timestamp
-	36, // 33: triflow.anomaly.v1.QueryMetricsRequest.end_time:type_name -> google.protobuf.Timestamp
-	16, // 34: triflow.anomaly.v1.QueryMetricsResponse.streams:type_name -> triflow.anomaly.v1.MetricStream
-	37, // 35: triflow.anomaly.v1.ReportProgressRequest.signal:type_name -> triflow.handoff.v1.Signal
-	36, // 36: triflow.anomaly.v1.ReportProgressRequest.pending_receive_time:type_name -> google.protobuf.Timestamp
-	36, // 37: triflow.anomaly.v1.ReportProgressRequest.last_receive_time:type_name -> google.protobuf.Timestamp
-	22, // 38: triflow.anomaly.v1.ReportProgressRequest.senders:type_name -> triflow.anomaly.v1.SenderProgress
-	36, // 39: triflow.anomaly.v1.SenderProgress.latest_time:type_name -> google.protobuf.Timestamp
-	36, // 40: triflow.anomaly.v1.SenderProgress.receive_time:type_name -> google.protobuf.Timestamp
-	36, // 41: triflow.anomaly.v1.SenderProgress.pending_time:type_name -> google.protobuf.Timestamp
-	36, // 42: triflow.anomaly.v1.ReportBacklogRequest.start_time:type_name -> google.protobuf.Timestamp
-	25, // 43: triflow.anomaly.v1.ReportBacklogRequest.backlogs:type_name -> triflow.anomaly.v1.Backlog
-	37, // 44: triflow.anomaly.v1.Backlog.signal:type_name -> triflow.handoff.v1.Signal
-	36, // 45: triflow.anomaly.v1.Backlog.receive_time:type_name -> google.protobuf.Timestamp
-	29, // 46: triflow.anomaly.v1.ListWatermarksResponse.watermarks:type_name -> triflow.anomaly.v1.Watermark
-	36, // 47: triflow.anomaly.v1.Watermark.time:type_name -> google.protobuf.Timestamp
-	32, // 48: triflow.anomaly.v1.ListCoverageResponse.services:type_name -> triflow.anomaly.v1.Coverage
-	36, // 49: triflow.anomaly.v1.Coverage.evaluated_time:type_name -> google.protobuf.Timestamp
-	6,  // 50: triflow.anomaly.v1.AnomalyService.Observe:input_type -> triflow.anomaly.v1.ObserveRequest
-	11, // 51: triflow.anomaly.v1.AnomalyService.ListAnomalies:input_type -> triflow.anomaly.v1.ListAnomaliesRequest
-	13, // 52: triflow.anomaly.v1.AnomalyService.QuerySeries:input_type -> triflow.anomaly.v1.QuerySeriesRequest
-	19, // 53: triflow.anomaly.v1.AnomalyService.QueryMetrics:input_type -> triflow.anomaly.v1.QueryMetricsRequest
-	21, // 54: triflow.anomaly.v1.AnomalyService.ReportProgress:input_type -> triflow.anomaly.v1.ReportProgressRequest
-	24, // 55: triflow.anomaly.v1.AnomalyService.ReportBacklog:input_type -> triflow.anomaly.v1.ReportBacklogRequest
-	27, // 56: triflow.anomaly.v1.AnomalyService.ListWatermarks:input_type -> triflow.anomaly.v1.ListWatermarksRequest
-	30, // 57: triflow.anomaly.v1.AnomalyService.ListCoverage:input_type -> triflow.anomaly.v1.ListCoverageRequest
-	7,  // 58: triflow.anomaly.v1.AnomalyService.Observe:output_type -> triflow.anomaly.v1.ObserveResponse
-	12, // 59: triflow.anomaly.v1.AnomalyService.ListAnomalies:output_type -> triflow.anomaly.v1.ListAnomaliesResponse
-	15, // 60: triflow.anomaly.v1.AnomalyService.QuerySeries:output_type -> triflow.anomaly.v1.QuerySeriesResponse
-	20, // 61: triflow.anomaly.v1.AnomalyService.QueryMetrics:output_type -> triflow.anomaly.v1.QueryMetricsResponse
-	23, // 62: triflow.anomaly.v1.AnomalyService.ReportProgress:output_type -> triflow.anomaly.v1.ReportProgressResponse
-	26, // 63: triflow.anomaly.v1.AnomalyService.ReportBacklog:output_type -> triflow.anomaly.v1.ReportBacklogResponse
-	28, // 64: triflow.anomaly.v1.AnomalyService.ListWatermarks:output_type -> triflow.anomaly.v1.ListWatermarksResponse
-	31, // 65: triflow.anomaly.v1.AnomalyService.ListCoverage:output_type -> triflow.anomaly.v1.ListCoverageResponse
-	58, // [58:66] is the sub-list for method output_type
-	50, // [50:58] is the sub-list for method input_type
-	50, // [50:50] is the sub-list for extension type_name
-	50, // [50:50] is the sub-list for extension extendee
-	0,  // [0:50] is the sub-list for field type_name
+	30, // 0: triflow.anomaly.v1.Series.labels:type_name -> triflow.anomaly.v1.Series.LabelsEntry
+	4,  // 1: triflow.anomaly.v1.Anomaly.series:type_name -> triflow.anomaly.v1.Series
+	0,  // 2: triflow.anomaly.v1.Anomaly.direction:type_name -> triflow.anomaly.v1.Direction
+	33, // 3: triflow.anomaly.v1.Anomaly.start_time:type_name -> google.protobuf.Timestamp
+	33, // 4: triflow.anomaly.v1.Anomaly.last_time:type_name -> google.protobuf.Timestamp
+	33, // 5: triflow.anomaly.v1.Anomaly.end_time:type_name -> google.protobuf.Timestamp
+	33, // 6: triflow.anomaly.v1.Anomaly.detect_time:type_name -> google.protobuf.Timestamp
+	33, // 7: triflow.anomaly.v1.Anomaly.end_detect_time:type_name -> google.protobuf.Timestamp
+	6,  // 8: triflow.anomaly.v1.Anomaly.peaks:type_name -> triflow.anomaly.v1.Peak
+	7,  // 9: triflow.anomaly.v1.Anomaly.entities:type_name -> triflow.anomaly.v1.Entities
+	33, // 10: triflow.anomaly.v1.Peak.time:type_name -> google.protobuf.Timestamp
+	33, // 11: triflow.anomaly.v1.ListAnomaliesRequest.start_time:type_name -> google.protobuf.Timestamp
+	33, // 12: triflow.anomaly.v1.ListAnomaliesRequest.end_time:type_name -> google.protobuf.Timestamp
+	5,  // 13: triflow.anomaly.v1.ListAnomaliesResponse.anomalies:type_name -> triflow.anomaly.v1.Anomaly
+	33, // 14: triflow.anomaly.v1.QuerySeriesRequest.start_time:type_name -> google.protobuf.Timestamp
+	33, // 15: triflow.anomaly.v1.QuerySeriesRequest.end_time:type_name -> google.protobuf.Timestamp
+	4,  // 16: triflow.anomaly.v1.SeriesPoints.series:type_name -> triflow.anomaly.v1.Series
+	33, // 17: triflow.anomaly.v1.SeriesPoints.times:type_name -> google.protobuf.Timestamp
+	11, // 18: triflow.anomaly.v1.QuerySeriesResponse.series:type_name -> triflow.anomaly.v1.SeriesPoints
+	31, // 19: triflow.anomaly.v1.MetricStream.labels:type_name -> triflow.anomaly.v1.MetricStream.LabelsEntry
+	1,  // 20: triflow.anomaly.v1.MetricStream.type:type_name -> triflow.anomaly.v1.MetricType
+	2,  // 21: triflow.anomaly.v1.MetricStream.temporality:type_name -> triflow.anomaly.v1.Temporality
+	14, // 22: triflow.anomaly.v1.MetricStream.points:type_name -> triflow.anomaly.v1.MetricPoint
+	15, // 23: triflow.anomaly.v1.MetricStream.stats:type_name -> triflow.anomaly.v1.StreamStats
+	32, // 24: triflow.anomaly.v1.MetricStream.resource:type_name -> triflow.anomaly.v1.MetricStream.ResourceEntry
+	7,  // 25: triflow.anomaly.v1.MetricStream.entities:type_name -> triflow.anomaly.v1.Entities
+	33, // 26: triflow.anomaly.v1.MetricPoint.start_time:type_name -> google.protobuf.Timestamp
+	33, // 27: triflow.anomaly.v1.MetricPoint.time:type_name -> google.protobuf.Timestamp
+	3,  // 28: triflow.anomaly.v1.MetricPoint.marks:type_name -> triflow.anomaly.v1.PointMark
+	33, // 29: triflow.anomaly.v1.QueryMetricsRequest.start_time:type_name -> google.protobuf.Timestamp
+	33, // 30: triflow.anomaly.v1.QueryMetricsRequest.end_time:type_name -> google.protobuf.Timestamp
+	13, // 31: triflow.anomaly.v1.QueryMetricsResponse.streams:type_name -> triflow.anomaly.v1.MetricStream
+	34, // 32: triflow.anomaly.v1.ReportProgressRequest.signal:type_name -> triflow.handoff.v1.Signal
+	33, // 33: triflow.anomaly.v1.ReportProgressRequest.pending_receive_time:type_name -> google.protobuf.Timestamp
+	33, // 34: triflow.anomaly.v1.ReportProgressRequest.last_receive_time:type_name -> google.protobuf.Timestamp
+	19, // 35: triflow.anomaly.v1.ReportProgressRequest.senders:type_name -> triflow.anomaly.v1.SenderProgress
+	33, // 36: triflow.anomaly.v1.SenderProgress.latest_time:type_name -> google.protobuf.Timestamp
+	33, // 37: triflow.anomaly.v1.SenderProgress.receive_time:type_name -> google.protobuf.Timestamp
+	33, // 38: triflow.anomaly.v1.ReportBacklogRequest.start_time:type_name -> google.protobuf.Timestamp
+	22, // 39: triflow.anomaly.v1.ReportBacklogRequest.backlogs:type_name -> triflow.anomaly.v1.Backlog
+	34, // 40: triflow.anomaly.v1.Backlog.signal:type_name -> triflow.handoff.v1.Signal
+	33, // 41: triflow.anomaly.v1.Backlog.receive_time:type_name -> google.protobuf.Timestamp
+	33, // 42: triflow.anomaly.v1.Backlog.last_receive_time:type_name -> google.protobuf.Timestamp
+	26, // 43: triflow.anomaly.v1.ListWatermarksResponse.watermarks:type_name -> triflow.anomaly.v1.Watermark
+	33, // 44: triflow.anomaly.v1.Watermark.time:type_name -> google.protobuf.Timestamp
+	29, // 45: triflow.anomaly.v1.ListCoverageResponse.services:type_name -> triflow.anomaly.v1.Coverage
+	33, // 46: triflow.anomaly.v1.Coverage.evaluated_time:type_name -> google.protobuf.Timestamp
+	8,  // 47: triflow.anomaly.v1.AnomalyService.ListAnomalies:input_type -> triflow.anomaly.v1.ListAnomaliesRequest
+	10, // 48: triflow.anomaly.v1.AnomalyService.QuerySeries:input_type -> triflow.anomaly.v1.QuerySeriesRequest
+	16, // 49: triflow.anomaly.v1.AnomalyService.QueryMetrics:input_type -> triflow.anomaly.v1.QueryMetricsRequest
+	18, // 50: triflow.anomaly.v1.AnomalyService.ReportProgress:input_type -> triflow.anomaly.v1.ReportProgressRequest
+	21, // 51: triflow.anomaly.v1.AnomalyService.ReportBacklog:input_type -> triflow.anomaly.v1.ReportBacklogRequest
+	24, // 52: triflow.anomaly.v1.AnomalyService.ListWatermarks:input_type -> triflow.anomaly.v1.ListWatermarksRequest
+	27, // 53: triflow.anomaly.v1.AnomalyService.ListCoverage:input_type -> triflow.anomaly.v1.ListCoverageRequest
+	9,  // 54: triflow.anomaly.v1.AnomalyService.ListAnomalies:output_type -> triflow.anomaly.v1.ListAnomaliesResponse
+	12, // 55: triflow.anomaly.v1.AnomalyService.QuerySeries:output_type -> triflow.anomaly.v1.QuerySeriesResponse
+	17, // 56: triflow.anomaly.v1.AnomalyService.QueryMetrics:output_type -> triflow.anomaly.v1.QueryMetricsResponse
+	20, // 57: triflow.anomaly.v1.AnomalyService.ReportProgress:output_type -> triflow.anomaly.v1.ReportProgressResponse
+	23, // 58: triflow.anomaly.v1.AnomalyService.ReportBacklog:output_type -> triflow.anomaly.v1.ReportBacklogResponse
+	25, // 59: triflow.anomaly.v1.AnomalyService.ListWatermarks:output_type -> triflow.anomaly.v1.ListWatermarksResponse
+	28, // 60: triflow.anomaly.v1.AnomalyService.ListCoverage:output_type -> triflow.anomaly.v1.ListCoverageResponse
+	54, // [54:61] is the sub-list for method output_type
+	47, // [47:54] is the sub-list for method input_type
+	47, // [47:47] is the sub-list for extension type_name
+	47, // [47:47] is the sub-list for extension extendee
+	0,  // [0:47] is the sub-list for field type_name
 }
 
 func init() { file_triflow_anomaly_v1_anomaly_proto_init() }
@@ -2783,18 +2591,18 @@ func file_triflow_anomaly_v1_anomaly_proto_init() {
 	if File_triflow_anomaly_v1_anomaly_proto != nil {
 		return
 	}
-	file_triflow_anomaly_v1_anomaly_proto_msgTypes[13].OneofWrappers = []any{
+	file_triflow_anomaly_v1_anomaly_proto_msgTypes[10].OneofWrappers = []any{
 		(*MetricPoint_AsDouble)(nil),
 		(*MetricPoint_AsInt)(nil),
 	}
-	file_triflow_anomaly_v1_anomaly_proto_msgTypes[14].OneofWrappers = []any{}
+	file_triflow_anomaly_v1_anomaly_proto_msgTypes[11].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_anomaly_v1_anomaly_proto_rawDesc), len(file_triflow_anomaly_v1_anomaly_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   32,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

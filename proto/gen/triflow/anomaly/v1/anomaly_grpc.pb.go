@@ -21,7 +21,6 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	AnomalyService_Observe_FullMethodName        = "/triflow.anomaly.v1.AnomalyService/Observe"
 	AnomalyService_ListAnomalies_FullMethodName  = "/triflow.anomaly.v1.AnomalyService/ListAnomalies"
 	AnomalyService_QuerySeries_FullMethodName    = "/triflow.anomaly.v1.AnomalyService/QuerySeries"
 	AnomalyService_QueryMetrics_FullMethodName   = "/triflow.anomaly.v1.AnomalyService/QueryMetrics"
@@ -35,15 +34,12 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// AnomalyService detects anomalies in OTLP metrics and in series reported by other services.
+// AnomalyService detects anomalies in OTLP metrics and in series derived from spans and logs.
 type AnomalyServiceClient interface {
-	// Observe appends points. It counts and ignores points that are NaN, infinite, or not newer than
-	// the last point of their series. Errors: INVALID_ARGUMENT (missing name, more than 32 labels,
-	// more than 10000 points).
-	Observe(ctx context.Context, in *ObserveRequest, opts ...grpc.CallOption) (*ObserveResponse, error)
 	// ListAnomalies lists anomalies, latest start first. Errors: INVALID_ARGUMENT.
 	ListAnomalies(ctx context.Context, in *ListAnomaliesRequest, opts ...grpc.CallOption) (*ListAnomaliesResponse, error)
-	// QuerySeries returns the points of up to 1000 matching series. Errors: INVALID_ARGUMENT.
+	// QuerySeries returns the points of up to 1000 matching series, without windows that are still
+	// open. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if the range holds too many points.
 	QuerySeries(ctx context.Context, in *QuerySeriesRequest, opts ...grpc.CallOption) (*QuerySeriesResponse, error)
 	// QueryMetrics lists OTLP metric streams with their most recent points, ordered by name and then
 	// by first arrival. Errors: INVALID_ARGUMENT.
@@ -67,16 +63,6 @@ type anomalyServiceClient struct {
 
 func NewAnomalyServiceClient(cc grpc.ClientConnInterface) AnomalyServiceClient {
 	return &anomalyServiceClient{cc}
-}
-
-func (c *anomalyServiceClient) Observe(ctx context.Context, in *ObserveRequest, opts ...grpc.CallOption) (*ObserveResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ObserveResponse)
-	err := c.cc.Invoke(ctx, AnomalyService_Observe_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
 }
 
 func (c *anomalyServiceClient) ListAnomalies(ctx context.Context, in *ListAnomaliesRequest, opts ...grpc.CallOption) (*ListAnomaliesResponse, error) {
@@ -153,15 +139,12 @@ func (c *anomalyServiceClient) ListCoverage(ctx context.Context, in *ListCoverag
 // All implementations must embed UnimplementedAnomalyServiceServer
 // for forward compatibility.
 //
-// AnomalyService detects anomalies in OTLP metrics and in series reported by other services.
+// AnomalyService detects anomalies in OTLP metrics and in series derived from spans and logs.
 type AnomalyServiceServer interface {
-	// Observe appends points. It counts and ignores points that are NaN, infinite, or not newer than
-	// the last point of their series. Errors: INVALID_ARGUMENT (missing name, more than 32 labels,
-	// more than 10000 points).
-	Observe(context.Context, *ObserveRequest) (*ObserveResponse, error)
 	// ListAnomalies lists anomalies, latest start first. Errors: INVALID_ARGUMENT.
 	ListAnomalies(context.Context, *ListAnomaliesRequest) (*ListAnomaliesResponse, error)
-	// QuerySeries returns the points of up to 1000 matching series. Errors: INVALID_ARGUMENT.
+	// QuerySeries returns the points of up to 1000 matching series, without windows that are still
+	// open. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if the range holds too many points.
 	QuerySeries(context.Context, *QuerySeriesRequest) (*QuerySeriesResponse, error)
 	// QueryMetrics lists OTLP metric streams with their most recent points, ordered by name and then
 	// by first arrival. Errors: INVALID_ARGUMENT.
@@ -187,9 +170,6 @@ type AnomalyServiceServer interface {
 // pointer dereference when methods are called.
 type UnimplementedAnomalyServiceServer struct{}
 
-func (UnimplementedAnomalyServiceServer) Observe(context.Context, *ObserveRequest) (*ObserveResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method Observe not implemented")
-}
 func (UnimplementedAnomalyServiceServer) ListAnomalies(context.Context, *ListAnomaliesRequest) (*ListAnomaliesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListAnomalies not implemented")
 }
@@ -230,24 +210,6 @@ func RegisterAnomalyServiceServer(s grpc.ServiceRegistrar, srv AnomalyServiceSer
 		t.testEmbeddedByValue()
 	}
 	s.RegisterService(&AnomalyService_ServiceDesc, srv)
-}
-
-func _AnomalyService_Observe_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ObserveRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(AnomalyServiceServer).Observe(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: AnomalyService_Observe_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(AnomalyServiceServer).Observe(ctx, req.(*ObserveRequest))
-	}
-	return interceptor(ctx, in, info, handler)
 }
 
 func _AnomalyService_ListAnomalies_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
@@ -383,10 +345,6 @@ var AnomalyService_ServiceDesc = grpc.ServiceDesc{
 	ServiceName: "triflow.anomaly.v1.AnomalyService",
 	HandlerType: (*AnomalyServiceServer)(nil),
 	Methods: []grpc.MethodDesc{
-		{
-			MethodName: "Observe",
-			Handler:    _AnomalyService_Observe_Handler,
-		},
 		{
 			MethodName: "ListAnomalies",
 			Handler:    _AnomalyService_ListAnomalies_Handler,

@@ -34,8 +34,6 @@ const (
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// AnomalyServiceObserveProcedure is the fully-qualified name of the AnomalyService's Observe RPC.
-	AnomalyServiceObserveProcedure = "/triflow.anomaly.v1.AnomalyService/Observe"
 	// AnomalyServiceListAnomaliesProcedure is the fully-qualified name of the AnomalyService's
 	// ListAnomalies RPC.
 	AnomalyServiceListAnomaliesProcedure = "/triflow.anomaly.v1.AnomalyService/ListAnomalies"
@@ -61,13 +59,10 @@ const (
 
 // AnomalyServiceClient is a client for the triflow.anomaly.v1.AnomalyService service.
 type AnomalyServiceClient interface {
-	// Observe appends points. It counts and ignores points that are NaN, infinite, or not newer than
-	// the last point of their series. Errors: INVALID_ARGUMENT (missing name, more than 32 labels,
-	// more than 10000 points).
-	Observe(context.Context, *connect.Request[v1.ObserveRequest]) (*connect.Response[v1.ObserveResponse], error)
 	// ListAnomalies lists anomalies, latest start first. Errors: INVALID_ARGUMENT.
 	ListAnomalies(context.Context, *connect.Request[v1.ListAnomaliesRequest]) (*connect.Response[v1.ListAnomaliesResponse], error)
-	// QuerySeries returns the points of up to 1000 matching series. Errors: INVALID_ARGUMENT.
+	// QuerySeries returns the points of up to 1000 matching series, without windows that are still
+	// open. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if the range holds too many points.
 	QuerySeries(context.Context, *connect.Request[v1.QuerySeriesRequest]) (*connect.Response[v1.QuerySeriesResponse], error)
 	// QueryMetrics lists OTLP metric streams with their most recent points, ordered by name and then
 	// by first arrival. Errors: INVALID_ARGUMENT.
@@ -96,12 +91,6 @@ func NewAnomalyServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 	baseURL = strings.TrimRight(baseURL, "/")
 	anomalyServiceMethods := v1.File_triflow_anomaly_v1_anomaly_proto.Services().ByName("AnomalyService").Methods()
 	return &anomalyServiceClient{
-		observe: connect.NewClient[v1.ObserveRequest, v1.ObserveResponse](
-			httpClient,
-			baseURL+AnomalyServiceObserveProcedure,
-			connect.WithSchema(anomalyServiceMethods.ByName("Observe")),
-			connect.WithClientOptions(opts...),
-		),
 		listAnomalies: connect.NewClient[v1.ListAnomaliesRequest, v1.ListAnomaliesResponse](
 			httpClient,
 			baseURL+AnomalyServiceListAnomaliesProcedure,
@@ -149,7 +138,6 @@ func NewAnomalyServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 
 // anomalyServiceClient implements AnomalyServiceClient.
 type anomalyServiceClient struct {
-	observe        *connect.Client[v1.ObserveRequest, v1.ObserveResponse]
 	listAnomalies  *connect.Client[v1.ListAnomaliesRequest, v1.ListAnomaliesResponse]
 	querySeries    *connect.Client[v1.QuerySeriesRequest, v1.QuerySeriesResponse]
 	queryMetrics   *connect.Client[v1.QueryMetricsRequest, v1.QueryMetricsResponse]
@@ -157,11 +145,6 @@ type anomalyServiceClient struct {
 	reportBacklog  *connect.Client[v1.ReportBacklogRequest, v1.ReportBacklogResponse]
 	listWatermarks *connect.Client[v1.ListWatermarksRequest, v1.ListWatermarksResponse]
 	listCoverage   *connect.Client[v1.ListCoverageRequest, v1.ListCoverageResponse]
-}
-
-// Observe calls triflow.anomaly.v1.AnomalyService.Observe.
-func (c *anomalyServiceClient) Observe(ctx context.Context, req *connect.Request[v1.ObserveRequest]) (*connect.Response[v1.ObserveResponse], error) {
-	return c.observe.CallUnary(ctx, req)
 }
 
 // ListAnomalies calls triflow.anomaly.v1.AnomalyService.ListAnomalies.
@@ -201,13 +184,10 @@ func (c *anomalyServiceClient) ListCoverage(ctx context.Context, req *connect.Re
 
 // AnomalyServiceHandler is an implementation of the triflow.anomaly.v1.AnomalyService service.
 type AnomalyServiceHandler interface {
-	// Observe appends points. It counts and ignores points that are NaN, infinite, or not newer than
-	// the last point of their series. Errors: INVALID_ARGUMENT (missing name, more than 32 labels,
-	// more than 10000 points).
-	Observe(context.Context, *connect.Request[v1.ObserveRequest]) (*connect.Response[v1.ObserveResponse], error)
 	// ListAnomalies lists anomalies, latest start first. Errors: INVALID_ARGUMENT.
 	ListAnomalies(context.Context, *connect.Request[v1.ListAnomaliesRequest]) (*connect.Response[v1.ListAnomaliesResponse], error)
-	// QuerySeries returns the points of up to 1000 matching series. Errors: INVALID_ARGUMENT.
+	// QuerySeries returns the points of up to 1000 matching series, without windows that are still
+	// open. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if the range holds too many points.
 	QuerySeries(context.Context, *connect.Request[v1.QuerySeriesRequest]) (*connect.Response[v1.QuerySeriesResponse], error)
 	// QueryMetrics lists OTLP metric streams with their most recent points, ordered by name and then
 	// by first arrival. Errors: INVALID_ARGUMENT.
@@ -232,12 +212,6 @@ type AnomalyServiceHandler interface {
 // and JSON codecs. They also support gzip compression.
 func NewAnomalyServiceHandler(svc AnomalyServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
 	anomalyServiceMethods := v1.File_triflow_anomaly_v1_anomaly_proto.Services().ByName("AnomalyService").Methods()
-	anomalyServiceObserveHandler := connect.NewUnaryHandler(
-		AnomalyServiceObserveProcedure,
-		svc.Observe,
-		connect.WithSchema(anomalyServiceMethods.ByName("Observe")),
-		connect.WithHandlerOptions(opts...),
-	)
 	anomalyServiceListAnomaliesHandler := connect.NewUnaryHandler(
 		AnomalyServiceListAnomaliesProcedure,
 		svc.ListAnomalies,
@@ -282,8 +256,6 @@ func NewAnomalyServiceHandler(svc AnomalyServiceHandler, opts ...connect.Handler
 	)
 	return "/triflow.anomaly.v1.AnomalyService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
-		case AnomalyServiceObserveProcedure:
-			anomalyServiceObserveHandler.ServeHTTP(w, r)
 		case AnomalyServiceListAnomaliesProcedure:
 			anomalyServiceListAnomaliesHandler.ServeHTTP(w, r)
 		case AnomalyServiceQuerySeriesProcedure:
@@ -306,10 +278,6 @@ func NewAnomalyServiceHandler(svc AnomalyServiceHandler, opts ...connect.Handler
 
 // UnimplementedAnomalyServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedAnomalyServiceHandler struct{}
-
-func (UnimplementedAnomalyServiceHandler) Observe(context.Context, *connect.Request[v1.ObserveRequest]) (*connect.Response[v1.ObserveResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.AnomalyService.Observe is not implemented"))
-}
 
 func (UnimplementedAnomalyServiceHandler) ListAnomalies(context.Context, *connect.Request[v1.ListAnomaliesRequest]) (*connect.Response[v1.ListAnomaliesResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.AnomalyService.ListAnomalies is not implemented"))

@@ -17,7 +17,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/anomaly/v1/anomaly.proto.
  */
 export const file_triflow_anomaly_v1_anomaly: GenFile = /*@__PURE__*/
-  fileDesc("CiB0cmlmbG93L2Fub21hbHkvdjEvYW5vbWFseS5wcm90bxISdHJpZmxvdy5hbm9tYWx5LnYxIn0KBlNlcmllcxIMCgRuYW1lGAEgASgJEjYKBmxhYmVscxgCIAMoCzImLnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXMuTGFiZWxzRW50cnkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASJ8CgVQb2ludBIqCgZzZXJpZXMYASABKAsyGi50cmlmbG93LmFub21hbHkudjEuU2VyaWVzEigKBHRpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg0KBXZhbHVlGAMgASgBEg4KBndlaWdodBgEIAEoASI7Cg5PYnNlcnZlUmVxdWVzdBIpCgZwb2ludHMYASADKAsyGS50cmlmbG93LmFub21hbHkudjEuUG9pbnQiNAoPT2JzZXJ2ZVJlc3BvbnNlEhAKCGFjY2VwdGVkGAEgASgNEg8KB2lnbm9yZWQYAiABKA0itwQKB0Fub21hbHkSCgoCaWQYASABKAkSKgoGc2VyaWVzGAIgASgLMhoudHJpZmxvdy5hbm9tYWx5LnYxLlNlcmllcxIPCgdzZXJ2aWNlGAMgASgJEjAKCWRpcmVjdGlvbhgEIAEoDjIdLnRyaWZsb3cuYW5vbWFseS52MS5EaXJlY3Rpb24SDQoFc2NvcmUYBSABKAESDQoFdmFsdWUYBiABKAESEAoIZXhwZWN0ZWQYByABKAESDQoFc2NhbGUYCCABKAESLgoKc3RhcnRfdGltZRgJIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLQoJbGFzdF90aW1lGAogASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgLIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEgoKY29uZmlkZW5jZRgMIAEoARISCgpzZXJ2aWNlX2lkGA0gASgJEi8KC2RldGVjdF90aW1lGA4gASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIzCg9lbmRfZGV0ZWN0X3RpbWUYDyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEicKBXBlYWtzGBAgAygLMhgudHJpZmxvdy5hbm9tYWx5LnYxLlBlYWsSLgoIZW50aXRpZXMYESABKAsyHC50cmlmbG93LmFub21hbHkudjEuRW50aXRpZXMigwEKBFBlYWsSKAoEdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDQoFc2NvcmUYAiABKAESDQoFdmFsdWUYAyABKAESEgoKY29uZmlkZW5jZRgEIAEoARIQCghleHBlY3RlZBgFIAEoARINCgVzY2FsZRgGIAEoASKlAQoIRW50aXRpZXMSEgoKc2VydmljZV9pZBgBIAEoCRIQCghpbnN0YW5jZRgCIAEoCRIPCgd2ZXJzaW9uGAMgASgJEgwKBGhvc3QYBCABKAkSDwoHY2x1c3RlchgFIAEoCRIRCgluYW1lc3BhY2UYBiABKAkSEAoId29ya2xvYWQYByABKAkSCwoDcG9kGAggASgJEhEKCWNvbnRhaW5lchgJIAEoCSK8AQoUTGlzdEFub21hbGllc1JlcXVlc3QSDwoHc2VydmljZRgBIAEoCRIuCgpzdGFydF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDgoGYWN0aXZlGAQgASgIEhEKCXBhZ2Vfc2l6ZRgFIAEoBRISCgpwYWdlX3Rva2VuGAYgASgJImAKFUxpc3RBbm9tYWxpZXNSZXNwb25zZRIuCglhbm9tYWxpZXMYASADKAsyGy50cmlmbG93LmFub21hbHkudjEuQW5vbWFseRIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkikQEKElF1ZXJ5U2VyaWVzUmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB3NlcnZpY2UYAiABKAkSLgoKc3RhcnRfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wInUKDFNlcmllc1BvaW50cxIqCgZzZXJpZXMYASABKAsyGi50cmlmbG93LmFub21hbHkudjEuU2VyaWVzEikKBXRpbWVzGAIgAygLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZ2YWx1ZXMYAyADKAEiRwoTUXVlcnlTZXJpZXNSZXNwb25zZRIwCgZzZXJpZXMYASADKAsyIC50cmlmbG93LmFub21hbHkudjEuU2VyaWVzUG9pbnRzIqEECgxNZXRyaWNTdHJlYW0SDAoEbmFtZRgBIAEoCRI8CgZsYWJlbHMYAiADKAsyLC50cmlmbG93LmFub21hbHkudjEuTWV0cmljU3RyZWFtLkxhYmVsc0VudHJ5Eg0KBXNjb3BlGAMgASgJEgwKBHVuaXQYBCABKAkSLAoEdHlwZRgFIAEoDjIeLnRyaWZsb3cuYW5vbWFseS52MS5NZXRyaWNUeXBlEjQKC3RlbXBvcmFsaXR5GAYgASgOMh8udHJpZmxvdy5hbm9tYWx5LnYxLlRlbXBvcmFsaXR5EhEKCW1vbm90b25pYxgHIAEoCBIvCgZwb2ludHMYCCADKAsyHy50cmlmbG93LmFub21hbHkudjEuTWV0cmljUG9pbnQSLgoFc3RhdHMYCSABKAsyHy50cmlmbG93LmFub21hbHkudjEuU3RyZWFtU3RhdHMSQAoIcmVzb3VyY2UYCiADKAsyLi50cmlmbG93LmFub21hbHkudjEuTWV0cmljU3RyZWFtLlJlc291cmNlRW50cnkSLgoIZW50aXRpZXMYCyABKAsyHC50cmlmbG93LmFub21hbHkudjEuRW50aXRpZXMaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ARovCg1SZXNvdXJjZUVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEizQIKC01ldHJpY1BvaW50Ei4KCnN0YXJ0X3RpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEigKBHRpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhMKCWFzX2RvdWJsZRgDIAEoAUgAEhAKBmFzX2ludBgEIAEoA0gAEhIKBWNvdW50GAUgASgESAGIAQESEAoDc3VtGAYgASgBSAKIAQESGAoLZGVsdGFfY291bnQYByABKARIA4gBARIWCglkZWx0YV9zdW0YCCABKAFIBIgBARIsCgVtYXJrcxgJIAMoDjIdLnRyaWZsb3cuYW5vbWFseS52MS5Qb2ludE1hcmtCBwoFdmFsdWVCCAoGX2NvdW50QgYKBF9zdW1CDgoMX2RlbHRhX2NvdW50QgwKCl9kZWx0YV9zdW0i9QEKC1N0cmVhbVN0YXRzEhQKDGZpbml0ZV9jb3VudBgBIAEoBBIYCgtmaW5pdGVfbWVhbhgCIAEoAUgAiAEBEhgKEG5vbl9maW5pdGVfY291bnQYAyABKAQSDAoEZ2FwcxgEIAEoBBIOCgZyZXNldHMYBSABKAQSEgoKZHVwbGljYXRlcxgGIAEoBBIMCgRsYXRlGAcgASgEEhAKA3A1MBgIIAEoAUgBiAEBEhAKA3A5MBgJIAEoAUgCiAEBEhAKA3A5ORgKIAEoAUgDiAEBQg4KDF9maW5pdGVfbWVhbkIGCgRfcDUwQgYKBF9wOTBCBgoEX3A5OSK5AQoTUXVlcnlNZXRyaWNzUmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB3NlcnZpY2UYAiABKAkSLgoKc3RhcnRfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhEKCXBhZ2Vfc2l6ZRgFIAEoBRISCgpwYWdlX3Rva2VuGAYgASgJImIKFFF1ZXJ5TWV0cmljc1Jlc3BvbnNlEjEKB3N0cmVhbXMYASADKAsyIC50cmlmbG93LmFub21hbHkudjEuTWV0cmljU3RyZWFtEhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSL5AQoVUmVwb3J0UHJvZ3Jlc3NSZXF1ZXN0Eg4KBnNvdXJjZRgBIAEoCRIqCgZzaWduYWwYAiABKA4yGi50cmlmbG93LmhhbmRvZmYudjEuU2lnbmFsEjgKFHBlbmRpbmdfcmVjZWl2ZV90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBI1ChFsYXN0X3JlY2VpdmVfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMwoHc2VuZGVycxgFIAMoCzIiLnRyaWZsb3cuYW5vbWFseS52MS5TZW5kZXJQcm9ncmVzcyLuAQoOU2VuZGVyUHJvZ3Jlc3MSDgoGdGVuYW50GAEgASgJEhIKCnNlcnZpY2VfaWQYAiABKAkSEAoIaW5zdGFuY2UYAyABKAkSLwoLbGF0ZXN0X3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjAKDHJlY2VpdmVfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMAoMcGVuZGluZ190aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIRCgl0ZW50YXRpdmUYByABKAgiGAoWUmVwb3J0UHJvZ3Jlc3NSZXNwb25zZSKFAQoUUmVwb3J0QmFja2xvZ1JlcXVlc3QSDgoGc291cmNlGAEgASgJEi4KCnN0YXJ0X3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi0KCGJhY2tsb2dzGAMgAygLMhsudHJpZmxvdy5hbm9tYWx5LnYxLkJhY2tsb2ciZwoHQmFja2xvZxIqCgZzaWduYWwYASABKA4yGi50cmlmbG93LmhhbmRvZmYudjEuU2lnbmFsEjAKDHJlY2VpdmVfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiFwoVUmVwb3J0QmFja2xvZ1Jlc3BvbnNlIhcKFUxpc3RXYXRlcm1hcmtzUmVxdWVzdCJLChZMaXN0V2F0ZXJtYXJrc1Jlc3BvbnNlEjEKCndhdGVybWFya3MYASADKAsyHS50cmlmbG93LmFub21hbHkudjEuV2F0ZXJtYXJrIkUKCVdhdGVybWFyaxIOCgZ0ZW5hbnQYASABKAkSKAoEdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiFQoTTGlzdENvdmVyYWdlUmVxdWVzdCJGChRMaXN0Q292ZXJhZ2VSZXNwb25zZRIuCghzZXJ2aWNlcxgBIAMoCzIcLnRyaWZsb3cuYW5vbWFseS52MS5Db3ZlcmFnZSJuCghDb3ZlcmFnZRISCgpzZXJ2aWNlX2lkGAEgASgJEjIKDmV2YWx1YXRlZF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIaChJ1bm1vbml0b3JlZF9yZWFzb24YAyABKAkqTAoJRGlyZWN0aW9uEhkKFURJUkVDVElPTl9VTlNQRUNJRklFRBAAEhAKDERJUkVDVElPTl9VUBABEhIKDkRJUkVDVElPTl9ET1dOEAIqsAEKCk1ldHJpY1R5cGUSGwoXTUVUUklDX1RZUEVfVU5TUEVDSUZJRUQQABIVChFNRVRSSUNfVFlQRV9HQVVHRRABEhMKD01FVFJJQ19UWVBFX1NVTRACEhkKFU1FVFJJQ19UWVBFX0hJU1RPR1JBTRADEiUKIU1FVFJJQ19UWVBFX0VYUE9ORU5USUFMX0hJU1RPR1JBTRAEEhcKE01FVFJJQ19UWVBFX1NVTU1BUlkQBSpdCgtUZW1wb3JhbGl0eRIbChdURU1QT1JBTElUWV9VTlNQRUNJRklFRBAAEhUKEVRFTVBPUkFMSVRZX0RFTFRBEAESGgoWVEVNUE9SQUxJVFlfQ1VNVUxBVElWRRACKoIBCglQb2ludE1hcmsSGgoWUE9JTlRfTUFSS19VTlNQRUNJRklFRBAAEhIKDlBPSU5UX01BUktfR0FQEAESGQoVUE9JTlRfTUFSS19OT05fRklOSVRFEAISFAoQUE9JTlRfTUFSS19GSVJTVBADEhQKEFBPSU5UX01BUktfUkVTRVQQBDL0BgoOQW5vbWFseVNlcnZpY2USUgoHT2JzZXJ2ZRIiLnRyaWZsb3cuYW5vbWFseS52MS5PYnNlcnZlUmVxdWVzdBojLnRyaWZsb3cuYW5vbWFseS52MS5PYnNlcnZlUmVzcG9uc2USfwoNTGlzdEFub21hbGllcxIoLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0QW5vbWFsaWVzUmVxdWVzdBopLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0QW5vbWFsaWVzUmVzcG9uc2UiGYLT5JMCExIRL2FwaS92MS9hbm9tYWxpZXMSdgoLUXVlcnlTZXJpZXMSJi50cmlmbG93LmFub21hbHkudjEuUXVlcnlTZXJpZXNSZXF1ZXN0GicudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5U2VyaWVzUmVzcG9uc2UiFoLT5JMCEBIOL2FwaS92MS9zZXJpZXMSegoMUXVlcnlNZXRyaWNzEicudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5TWV0cmljc1JlcXVlc3QaKC50cmlmbG93LmFub21hbHkudjEuUXVlcnlNZXRyaWNzUmVzcG9uc2UiF4LT5JMCERIPL2FwaS92MS9tZXRyaWNzEmcKDlJlcG9ydFByb2dyZXNzEikudHJpZmxvdy5hbm9tYWx5LnYxLlJlcG9ydFByb2dyZXNzUmVxdWVzdBoqLnRyaWZsb3cuYW5vbWFseS52MS5SZXBvcnRQcm9ncmVzc1Jlc3BvbnNlEmQKDVJlcG9ydEJhY2tsb2cSKC50cmlmbG93LmFub21hbHkudjEuUmVwb3J0QmFja2xvZ1JlcXVlc3QaKS50cmlmbG93LmFub21hbHkudjEuUmVwb3J0QmFja2xvZ1Jlc3BvbnNlEmcKDkxpc3RXYXRlcm1hcmtzEikudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RXYXRlcm1hcmtzUmVxdWVzdBoqLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0V2F0ZXJtYXJrc1Jlc3BvbnNlEmEKDExpc3RDb3ZlcmFnZRInLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0Q292ZXJhZ2VSZXF1ZXN0GigudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RDb3ZlcmFnZVJlc3BvbnNlQtMBChZjb20udHJpZmxvdy5hbm9tYWx5LnYxQgxBbm9tYWx5UHJvdG9QAVpBZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvYW5vbWFseS92MTthbm9tYWx5djGiAgNUQViqAhJUcmlmbG93LkFub21hbHkuVjHKAhJUcmlmbG93XEFub21hbHlcVjHiAh5UcmlmbG93XEFub21hbHlcVjFcR1BCTWV0YWRhdGHqAhRUcmlmbG93OjpBbm9tYWx5OjpWMWIGcHJvdG8z", [file_google_api_annotations, file_google_protobuf_timestamp, file_triflow_handoff_v1_handoff]);
+  fileDesc("CiB0cmlmbG93L2Fub21hbHkvdjEvYW5vbWFseS5wcm90bxISdHJpZmxvdy5hbm9tYWx5LnYxIn0KBlNlcmllcxIMCgRuYW1lGAEgASgJEjYKBmxhYmVscxgCIAMoCzImLnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXMuTGFiZWxzRW50cnkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASK3BAoHQW5vbWFseRIKCgJpZBgBIAEoCRIqCgZzZXJpZXMYAiABKAsyGi50cmlmbG93LmFub21hbHkudjEuU2VyaWVzEg8KB3NlcnZpY2UYAyABKAkSMAoJZGlyZWN0aW9uGAQgASgOMh0udHJpZmxvdy5hbm9tYWx5LnYxLkRpcmVjdGlvbhINCgVzY29yZRgFIAEoARINCgV2YWx1ZRgGIAEoARIQCghleHBlY3RlZBgHIAEoARINCgVzY2FsZRgIIAEoARIuCgpzdGFydF90aW1lGAkgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBItCglsYXN0X3RpbWUYCiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCGVuZF90aW1lGAsgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBISCgpjb25maWRlbmNlGAwgASgBEhIKCnNlcnZpY2VfaWQYDSABKAkSLwoLZGV0ZWN0X3RpbWUYDiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjMKD2VuZF9kZXRlY3RfdGltZRgPIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASJwoFcGVha3MYECADKAsyGC50cmlmbG93LmFub21hbHkudjEuUGVhaxIuCghlbnRpdGllcxgRIAEoCzIcLnRyaWZsb3cuYW5vbWFseS52MS5FbnRpdGllcyKDAQoEUGVhaxIoCgR0aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBINCgVzY29yZRgCIAEoARINCgV2YWx1ZRgDIAEoARISCgpjb25maWRlbmNlGAQgASgBEhAKCGV4cGVjdGVkGAUgASgBEg0KBXNjYWxlGAYgASgBIqUBCghFbnRpdGllcxISCgpzZXJ2aWNlX2lkGAEgASgJEhAKCGluc3RhbmNlGAIgASgJEg8KB3ZlcnNpb24YAyABKAkSDAoEaG9zdBgEIAEoCRIPCgdjbHVzdGVyGAUgASgJEhEKCW5hbWVzcGFjZRgGIAEoCRIQCgh3b3JrbG9hZBgHIAEoCRILCgNwb2QYCCABKAkSEQoJY29udGFpbmVyGAkgASgJIrwBChRMaXN0QW5vbWFsaWVzUmVxdWVzdBIPCgdzZXJ2aWNlGAEgASgJEi4KCnN0YXJ0X3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCGVuZF90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZhY3RpdmUYBCABKAgSEQoJcGFnZV9zaXplGAUgASgFEhIKCnBhZ2VfdG9rZW4YBiABKAkiYAoVTGlzdEFub21hbGllc1Jlc3BvbnNlEi4KCWFub21hbGllcxgBIAMoCzIbLnRyaWZsb3cuYW5vbWFseS52MS5Bbm9tYWx5EhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSKRAQoSUXVlcnlTZXJpZXNSZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHc2VydmljZRgCIAEoCRIuCgpzdGFydF90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAidQoMU2VyaWVzUG9pbnRzEioKBnNlcmllcxgBIAEoCzIaLnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXMSKQoFdGltZXMYAiADKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBnZhbHVlcxgDIAMoASJHChNRdWVyeVNlcmllc1Jlc3BvbnNlEjAKBnNlcmllcxgBIAMoCzIgLnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXNQb2ludHMioQQKDE1ldHJpY1N0cmVhbRIMCgRuYW1lGAEgASgJEjwKBmxhYmVscxgCIAMoCzIsLnRyaWZsb3cuYW5vbWFseS52MS5NZXRyaWNTdHJlYW0uTGFiZWxzRW50cnkSDQoFc2NvcGUYAyABKAkSDAoEdW5pdBgEIAEoCRIsCgR0eXBlGAUgASgOMh4udHJpZmxvdy5hbm9tYWx5LnYxLk1ldHJpY1R5cGUSNAoLdGVtcG9yYWxpdHkYBiABKA4yHy50cmlmbG93LmFub21hbHkudjEuVGVtcG9yYWxpdHkSEQoJbW9ub3RvbmljGAcgASgIEi8KBnBvaW50cxgIIAMoCzIfLnRyaWZsb3cuYW5vbWFseS52MS5NZXRyaWNQb2ludBIuCgVzdGF0cxgJIAEoCzIfLnRyaWZsb3cuYW5vbWFseS52MS5TdHJlYW1TdGF0cxJACghyZXNvdXJjZRgKIAMoCzIuLnRyaWZsb3cuYW5vbWFseS52MS5NZXRyaWNTdHJlYW0uUmVzb3VyY2VFbnRyeRIuCghlbnRpdGllcxgLIAEoCzIcLnRyaWZsb3cuYW5vbWFseS52MS5FbnRpdGllcxotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBGi8KDVJlc291cmNlRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASLNAgoLTWV0cmljUG9pbnQSLgoKc3RhcnRfdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKAoEdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEwoJYXNfZG91YmxlGAMgASgBSAASEAoGYXNfaW50GAQgASgDSAASEgoFY291bnQYBSABKARIAYgBARIQCgNzdW0YBiABKAFIAogBARIYCgtkZWx0YV9jb3VudBgHIAEoBEgDiAEBEhYKCWRlbHRhX3N1bRgIIAEoAUgEiAEBEiwKBW1hcmtzGAkgAygOMh0udHJpZmxvdy5hbm9tYWx5LnYxLlBvaW50TWFya0IHCgV2YWx1ZUIICgZfY291bnRCBgoEX3N1bUIOCgxfZGVsdGFfY291bnRCDAoKX2RlbHRhX3N1bSL1AQoLU3RyZWFtU3RhdHMSFAoMZmluaXRlX2NvdW50GAEgASgEEhgKC2Zpbml0ZV9tZWFuGAIgASgBSACIAQESGAoQbm9uX2Zpbml0ZV9jb3VudBgDIAEoBBIMCgRnYXBzGAQgASgEEg4KBnJlc2V0cxgFIAEoBBISCgpkdXBsaWNhdGVzGAYgASgEEgwKBGxhdGUYByABKAQSEAoDcDUwGAggASgBSAGIAQESEAoDcDkwGAkgASgBSAKIAQESEAoDcDk5GAogASgBSAOIAQFCDgoMX2Zpbml0ZV9tZWFuQgYKBF9wNTBCBgoEX3A5MEIGCgRfcDk5IrkBChNRdWVyeU1ldHJpY3NSZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHc2VydmljZRgCIAEoCRIuCgpzdGFydF90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEQoJcGFnZV9zaXplGAUgASgFEhIKCnBhZ2VfdG9rZW4YBiABKAkiYgoUUXVlcnlNZXRyaWNzUmVzcG9uc2USMQoHc3RyZWFtcxgBIAMoCzIgLnRyaWZsb3cuYW5vbWFseS52MS5NZXRyaWNTdHJlYW0SFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIvkBChVSZXBvcnRQcm9ncmVzc1JlcXVlc3QSDgoGc291cmNlGAEgASgJEioKBnNpZ25hbBgCIAEoDjIaLnRyaWZsb3cuaGFuZG9mZi52MS5TaWduYWwSOAoUcGVuZGluZ19yZWNlaXZlX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjUKEWxhc3RfcmVjZWl2ZV90aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIzCgdzZW5kZXJzGAUgAygLMiIudHJpZmxvdy5hbm9tYWx5LnYxLlNlbmRlclByb2dyZXNzIrwBCg5TZW5kZXJQcm9ncmVzcxIOCgZ0ZW5hbnQYASABKAkSEgoKc2VydmljZV9pZBgCIAEoCRIQCghpbnN0YW5jZRgDIAEoCRIvCgtsYXRlc3RfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMAoMcmVjZWl2ZV90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIRCgl0ZW50YXRpdmUYBiABKAgiGAoWUmVwb3J0UHJvZ3Jlc3NSZXNwb25zZSKFAQoUUmVwb3J0QmFja2xvZ1JlcXVlc3QSDgoGc291cmNlGAEgASgJEi4KCnN0YXJ0X3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi0KCGJhY2tsb2dzGAMgAygLMhsudHJpZmxvdy5hbm9tYWx5LnYxLkJhY2tsb2cingEKB0JhY2tsb2cSKgoGc2lnbmFsGAEgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIwCgxyZWNlaXZlX3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjUKEWxhc3RfcmVjZWl2ZV90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIXChVSZXBvcnRCYWNrbG9nUmVzcG9uc2UiFwoVTGlzdFdhdGVybWFya3NSZXF1ZXN0IksKFkxpc3RXYXRlcm1hcmtzUmVzcG9uc2USMQoKd2F0ZXJtYXJrcxgBIAMoCzIdLnRyaWZsb3cuYW5vbWFseS52MS5XYXRlcm1hcmsiRQoJV2F0ZXJtYXJrEg4KBnRlbmFudBgBIAEoCRIoCgR0aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIVChNMaXN0Q292ZXJhZ2VSZXF1ZXN0IkYKFExpc3RDb3ZlcmFnZVJlc3BvbnNlEi4KCHNlcnZpY2VzGAEgAygLMhwudHJpZmxvdy5hbm9tYWx5LnYxLkNvdmVyYWdlIm4KCENvdmVyYWdlEhIKCnNlcnZpY2VfaWQYASABKAkSMgoOZXZhbHVhdGVkX3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhoKEnVubW9uaXRvcmVkX3JlYXNvbhgDIAEoCSpMCglEaXJlY3Rpb24SGQoVRElSRUNUSU9OX1VOU1BFQ0lGSUVEEAASEAoMRElSRUNUSU9OX1VQEAESEgoORElSRUNUSU9OX0RPV04QAiqwAQoKTWV0cmljVHlwZRIbChdNRVRSSUNfVFlQRV9VTlNQRUNJRklFRBAAEhUKEU1FVFJJQ19UWVBFX0dBVUdFEAESEwoPTUVUUklDX1RZUEVfU1VNEAISGQoVTUVUUklDX1RZUEVfSElTVE9HUkFNEAMSJQohTUVUUklDX1RZUEVfRVhQT05FTlRJQUxfSElTVE9HUkFNEAQSFwoTTUVUUklDX1RZUEVfU1VNTUFSWRAFKl0KC1RlbXBvcmFsaXR5EhsKF1RFTVBPUkFMSVRZX1VOU1BFQ0lGSUVEEAASFQoRVEVNUE9SQUxJVFlfREVMVEEQARIaChZURU1QT1JBTElUWV9DVU1VTEFUSVZFEAIqggEKCVBvaW50TWFyaxIaChZQT0lOVF9NQVJLX1VOU1BFQ0lGSUVEEAASEgoOUE9JTlRfTUFSS19HQVAQARIZChVQT0lOVF9NQVJLX05PTl9GSU5JVEUQAhIUChBQT0lOVF9NQVJLX0ZJUlNUEAMSFAoQUE9JTlRfTUFSS19SRVNFVBAEMqAGCg5Bbm9tYWx5U2VydmljZRJ/Cg1MaXN0QW5vbWFsaWVzEigudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RBbm9tYWxpZXNSZXF1ZXN0GikudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RBbm9tYWxpZXNSZXNwb25zZSIZgtPkkwITEhEvYXBpL3YxL2Fub21hbGllcxJ2CgtRdWVyeVNlcmllcxImLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeVNlcmllc1JlcXVlc3QaJy50cmlmbG93LmFub21hbHkudjEuUXVlcnlTZXJpZXNSZXNwb25zZSIWgtPkkwIQEg4vYXBpL3YxL3NlcmllcxJ6CgxRdWVyeU1ldHJpY3MSJy50cmlmbG93LmFub21hbHkudjEuUXVlcnlNZXRyaWNzUmVxdWVzdBooLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeU1ldHJpY3NSZXNwb25zZSIXgtPkkwIREg8vYXBpL3YxL21ldHJpY3MSZwoOUmVwb3J0UHJvZ3Jlc3MSKS50cmlmbG93LmFub21hbHkudjEuUmVwb3J0UHJvZ3Jlc3NSZXF1ZXN0GioudHJpZmxvdy5hbm9tYWx5LnYxLlJlcG9ydFByb2dyZXNzUmVzcG9uc2USZAoNUmVwb3J0QmFja2xvZxIoLnRyaWZsb3cuYW5vbWFseS52MS5SZXBvcnRCYWNrbG9nUmVxdWVzdBopLnRyaWZsb3cuYW5vbWFseS52MS5SZXBvcnRCYWNrbG9nUmVzcG9uc2USZwoOTGlzdFdhdGVybWFya3MSKS50cmlmbG93LmFub21hbHkudjEuTGlzdFdhdGVybWFya3NSZXF1ZXN0GioudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RXYXRlcm1hcmtzUmVzcG9uc2USYQoMTGlzdENvdmVyYWdlEicudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RDb3ZlcmFnZVJlcXVlc3QaKC50cmlmbG93LmFub21hbHkudjEuTGlzdENvdmVyYWdlUmVzcG9uc2VC0wEKFmNvbS50cmlmbG93LmFub21hbHkudjFCDEFub21hbHlQcm90b1ABWkFnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9hbm9tYWx5L3YxO2Fub21hbHl2MaICA1RBWKoCElRyaWZsb3cuQW5vbWFseS5WMcoCElRyaWZsb3dcQW5vbWFseVxWMeICHlRyaWZsb3dcQW5vbWFseVxWMVxHUEJNZXRhZGF0YeoCFFRyaWZsb3c6OkFub21hbHk6OlYxYgZwcm90bzM", [file_google_api_annotations, file_google_protobuf_timestamp, file_triflow_handoff_v1_handoff]);
 
 /**
  * Series identifies a time series. Triflow generates these series:
@@ -41,11 +41,13 @@ export const file_triflow_anomaly_v1_anomaly: GenFile = /*@__PURE__*/
  * name, it is in service_id, client_id or server_id.
  *
  * OTLP metrics keep their names and are labeled with service, the point's attributes and the
- * resource attributes that name an instance, host, pod or container. A hash of any other resource
- * attributes is in resource_id. A monotonic sum becomes a per-second rate. A histogram becomes <name>.rate,
+ * resource attributes that name an instance, host, pod or container. If the resource has other
+ * attributes, resource_id holds a hash of all of them.
+ *
+ * A monotonic sum becomes a per-second rate. A histogram becomes <name>.rate,
  * <name>.mean and, if it has buckets, <name>.p90. Missing, NaN and infinite values appear only in
  * QueryMetrics. The prefixes "service.", "edge." and "log.template." are reserved; OTLP metrics
- * that use them are rejected.
+ * that use them are available only in PromQL.
  *
  * @generated from message triflow.anomaly.v1.Series
  */
@@ -71,94 +73,6 @@ export type Series = Message<"triflow.anomaly.v1.Series"> & {
  */
 export const SeriesSchema: GenMessage<Series> = /*@__PURE__*/
   messageDesc(file_triflow_anomaly_v1_anomaly, 0);
-
-/**
- * Point is one value of a series.
- *
- * @generated from message triflow.anomaly.v1.Point
- */
-export type Point = Message<"triflow.anomaly.v1.Point"> & {
-  /**
-   * @generated from field: triflow.anomaly.v1.Series series = 1;
-   */
-  series?: Series | undefined;
-
-  /**
-   * End of the interval that the value covers.
-   *
-   * @generated from field: google.protobuf.Timestamp time = 2;
-   */
-  time?: Timestamp | undefined;
-
-  /**
-   * @generated from field: double value = 3;
-   */
-  value: number;
-
-  /**
-   * Sample size: the number of requests for a ratio, quantile or fan-out, or of events for a rate.
-   * 0 if unknown.
-   *
-   * @generated from field: double weight = 4;
-   */
-  weight: number;
-};
-
-/**
- * Describes the message triflow.anomaly.v1.Point.
- * Use `create(PointSchema)` to create a new message.
- */
-export const PointSchema: GenMessage<Point> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 1);
-
-/**
- * ObserveRequest contains points.
- *
- * @generated from message triflow.anomaly.v1.ObserveRequest
- */
-export type ObserveRequest = Message<"triflow.anomaly.v1.ObserveRequest"> & {
-  /**
-   * 1 to 10000.
-   *
-   * @generated from field: repeated triflow.anomaly.v1.Point points = 1;
-   */
-  points: Point[];
-};
-
-/**
- * Describes the message triflow.anomaly.v1.ObserveRequest.
- * Use `create(ObserveRequestSchema)` to create a new message.
- */
-export const ObserveRequestSchema: GenMessage<ObserveRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 2);
-
-/**
- * ObserveResponse reports how many points were accepted.
- *
- * @generated from message triflow.anomaly.v1.ObserveResponse
- */
-export type ObserveResponse = Message<"triflow.anomaly.v1.ObserveResponse"> & {
-  /**
-   * Number of accepted points.
-   *
-   * @generated from field: uint32 accepted = 1;
-   */
-  accepted: number;
-
-  /**
-   * Number of points that were late, not finite, or over the series limit.
-   *
-   * @generated from field: uint32 ignored = 2;
-   */
-  ignored: number;
-};
-
-/**
- * Describes the message triflow.anomaly.v1.ObserveResponse.
- * Use `create(ObserveResponseSchema)` to create a new message.
- */
-export const ObserveResponseSchema: GenMessage<ObserveResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 3);
 
 /**
  * Anomaly is an interval during which a series deviated from its baseline. Late data can revise
@@ -286,7 +200,7 @@ export type Anomaly = Message<"triflow.anomaly.v1.Anomaly"> & {
  * Use `create(AnomalySchema)` to create a new message.
  */
 export const AnomalySchema: GenMessage<Anomaly> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 4);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 1);
 
 /**
  * Peak holds fields of an Anomaly as they were from an event time on.
@@ -330,7 +244,7 @@ export type Peak = Message<"triflow.anomaly.v1.Peak"> & {
  * Use `create(PeakSchema)` to create a new message.
  */
 export const PeakSchema: GenMessage<Peak> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 5);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 2);
 
 /**
  * Entities names the entities of a resource. Unknown fields are empty.
@@ -395,7 +309,7 @@ export type Entities = Message<"triflow.anomaly.v1.Entities"> & {
  * Use `create(EntitiesSchema)` to create a new message.
  */
 export const EntitiesSchema: GenMessage<Entities> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 6);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 3);
 
 /**
  * ListAnomaliesRequest contains optional filters.
@@ -449,7 +363,7 @@ export type ListAnomaliesRequest = Message<"triflow.anomaly.v1.ListAnomaliesRequ
  * Use `create(ListAnomaliesRequestSchema)` to create a new message.
  */
 export const ListAnomaliesRequestSchema: GenMessage<ListAnomaliesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 7);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 4);
 
 /**
  * ListAnomaliesResponse is a page of anomalies.
@@ -477,7 +391,7 @@ export type ListAnomaliesResponse = Message<"triflow.anomaly.v1.ListAnomaliesRes
  * Use `create(ListAnomaliesResponseSchema)` to create a new message.
  */
 export const ListAnomaliesResponseSchema: GenMessage<ListAnomaliesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 8);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 5);
 
 /**
  * QuerySeriesRequest selects series.
@@ -493,14 +407,14 @@ export type QuerySeriesRequest = Message<"triflow.anomaly.v1.QuerySeriesRequest"
   name: string;
 
   /**
-   * Matches the service, client or server label. Empty matches all.
+   * Name or ID of the service, client or server. Empty matches all.
    *
    * @generated from field: string service = 2;
    */
   service: string;
 
   /**
-   * [start_time, end_time). Defaults to all retained data.
+   * [start_time, end_time). Defaults to the last anomaly.history-points points.
    *
    * @generated from field: google.protobuf.Timestamp start_time = 3;
    */
@@ -517,7 +431,7 @@ export type QuerySeriesRequest = Message<"triflow.anomaly.v1.QuerySeriesRequest"
  * Use `create(QuerySeriesRequestSchema)` to create a new message.
  */
 export const QuerySeriesRequestSchema: GenMessage<QuerySeriesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 9);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 6);
 
 /**
  * SeriesPoints is a series with points.
@@ -550,7 +464,7 @@ export type SeriesPoints = Message<"triflow.anomaly.v1.SeriesPoints"> & {
  * Use `create(SeriesPointsSchema)` to create a new message.
  */
 export const SeriesPointsSchema: GenMessage<SeriesPoints> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 10);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 7);
 
 /**
  * QuerySeriesResponse lists series by name and labels.
@@ -569,7 +483,7 @@ export type QuerySeriesResponse = Message<"triflow.anomaly.v1.QuerySeriesRespons
  * Use `create(QuerySeriesResponseSchema)` to create a new message.
  */
 export const QuerySeriesResponseSchema: GenMessage<QuerySeriesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 11);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 8);
 
 /**
  * MetricStream is identified by resource, scope, metric name, attributes, type, temporality and unit.
@@ -654,7 +568,7 @@ export type MetricStream = Message<"triflow.anomaly.v1.MetricStream"> & {
  * Use `create(MetricStreamSchema)` to create a new message.
  */
 export const MetricStreamSchema: GenMessage<MetricStream> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 12);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 9);
 
 /**
  * MetricPoint is a received point and its increase over the previous one. In JSON, non-finite
@@ -735,7 +649,7 @@ export type MetricPoint = Message<"triflow.anomaly.v1.MetricPoint"> & {
  * Use `create(MetricPointSchema)` to create a new message.
  */
 export const MetricPointSchema: GenMessage<MetricPoint> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 13);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 10);
 
 /**
  * StreamStats summarizes the distinct points of a stream.
@@ -782,8 +696,7 @@ export type StreamStats = Message<"triflow.anomaly.v1.StreamStats"> & {
   duplicates: bigint;
 
   /**
-   * Points ignored because they were older than all retained points, or older than another
-   * cumulative point with the same start time.
+   * Points ignored because they were older than all retained points.
    *
    * @generated from field: uint64 late = 7;
    */
@@ -813,7 +726,7 @@ export type StreamStats = Message<"triflow.anomaly.v1.StreamStats"> & {
  * Use `create(StreamStatsSchema)` to create a new message.
  */
 export const StreamStatsSchema: GenMessage<StreamStats> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 14);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 11);
 
 /**
  * QueryMetricsRequest selects streams.
@@ -829,7 +742,7 @@ export type QueryMetricsRequest = Message<"triflow.anomaly.v1.QueryMetricsReques
   name: string;
 
   /**
-   * Matches the service label. Empty matches all.
+   * Name or ID of the service. Empty matches all.
    *
    * @generated from field: string service = 2;
    */
@@ -868,7 +781,7 @@ export type QueryMetricsRequest = Message<"triflow.anomaly.v1.QueryMetricsReques
  * Use `create(QueryMetricsRequestSchema)` to create a new message.
  */
 export const QueryMetricsRequestSchema: GenMessage<QueryMetricsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 15);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 12);
 
 /**
  * QueryMetricsResponse is a page of streams.
@@ -894,7 +807,7 @@ export type QueryMetricsResponse = Message<"triflow.anomaly.v1.QueryMetricsRespo
  * Use `create(QueryMetricsResponseSchema)` to create a new message.
  */
 export const QueryMetricsResponseSchema: GenMessage<QueryMetricsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 16);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 13);
 
 /**
  * ReportProgressRequest describes the progress of one assembly or logs replica.
@@ -930,7 +843,7 @@ export type ReportProgressRequest = Message<"triflow.anomaly.v1.ReportProgressRe
   lastReceiveTime?: Timestamp | undefined;
 
   /**
-   * The senders with pending data or with data received in the last 10 minutes.
+   * The senders with data received in the last 10 minutes.
    *
    * @generated from field: repeated triflow.anomaly.v1.SenderProgress senders = 5;
    */
@@ -942,7 +855,7 @@ export type ReportProgressRequest = Message<"triflow.anomaly.v1.ReportProgressRe
  * Use `create(ReportProgressRequestSchema)` to create a new message.
  */
 export const ReportProgressRequestSchema: GenMessage<ReportProgressRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 17);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 14);
 
 /**
  * SenderProgress is the progress of one service instance. Event times are the end times of spans
@@ -981,17 +894,9 @@ export type SenderProgress = Message<"triflow.anomaly.v1.SenderProgress"> & {
   receiveTime?: Timestamp | undefined;
 
   /**
-   * Lower bound of the event times that have been received but whose increments are not yet stored.
-   * Unset if there are none.
-   *
-   * @generated from field: google.protobuf.Timestamp pending_time = 6;
-   */
-  pendingTime?: Timestamp | undefined;
-
-  /**
    * Set if there is too little data to rule out that latest_time is an outlier.
    *
-   * @generated from field: bool tentative = 7;
+   * @generated from field: bool tentative = 6;
    */
   tentative: boolean;
 };
@@ -1001,7 +906,7 @@ export type SenderProgress = Message<"triflow.anomaly.v1.SenderProgress"> & {
  * Use `create(SenderProgressSchema)` to create a new message.
  */
 export const SenderProgressSchema: GenMessage<SenderProgress> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 18);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 15);
 
 /**
  * ReportProgressResponse is empty.
@@ -1016,7 +921,7 @@ export type ReportProgressResponse = Message<"triflow.anomaly.v1.ReportProgressR
  * Use `create(ReportProgressResponseSchema)` to create a new message.
  */
 export const ReportProgressResponseSchema: GenMessage<ReportProgressResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 19);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 16);
 
 /**
  * ReportBacklogRequest describes the WALs of one ingestion instance.
@@ -1051,7 +956,7 @@ export type ReportBacklogRequest = Message<"triflow.anomaly.v1.ReportBacklogRequ
  * Use `create(ReportBacklogRequestSchema)` to create a new message.
  */
 export const ReportBacklogRequestSchema: GenMessage<ReportBacklogRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 20);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 17);
 
 /**
  * Backlog describes the unacknowledged batches of one signal.
@@ -1070,6 +975,13 @@ export type Backlog = Message<"triflow.anomaly.v1.Backlog"> & {
    * @generated from field: google.protobuf.Timestamp receive_time = 2;
    */
   receiveTime?: Timestamp | undefined;
+
+  /**
+   * Receive time of the newest one. Unset if it has not been sent yet.
+   *
+   * @generated from field: google.protobuf.Timestamp last_receive_time = 3;
+   */
+  lastReceiveTime?: Timestamp | undefined;
 };
 
 /**
@@ -1077,7 +989,7 @@ export type Backlog = Message<"triflow.anomaly.v1.Backlog"> & {
  * Use `create(BacklogSchema)` to create a new message.
  */
 export const BacklogSchema: GenMessage<Backlog> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 21);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 18);
 
 /**
  * ReportBacklogResponse is empty.
@@ -1092,7 +1004,7 @@ export type ReportBacklogResponse = Message<"triflow.anomaly.v1.ReportBacklogRes
  * Use `create(ReportBacklogResponseSchema)` to create a new message.
  */
 export const ReportBacklogResponseSchema: GenMessage<ReportBacklogResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 22);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 19);
 
 /**
  * ListWatermarksRequest is empty.
@@ -1107,7 +1019,7 @@ export type ListWatermarksRequest = Message<"triflow.anomaly.v1.ListWatermarksRe
  * Use `create(ListWatermarksRequestSchema)` to create a new message.
  */
 export const ListWatermarksRequestSchema: GenMessage<ListWatermarksRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 23);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 20);
 
 /**
  * ListWatermarksResponse lists the tenants that have data.
@@ -1126,7 +1038,7 @@ export type ListWatermarksResponse = Message<"triflow.anomaly.v1.ListWatermarksR
  * Use `create(ListWatermarksResponseSchema)` to create a new message.
  */
 export const ListWatermarksResponseSchema: GenMessage<ListWatermarksResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 24);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 21);
 
 /**
  * Watermark is the event time up to which the anomalies of a tenant are known. Only senders that lag
@@ -1151,7 +1063,7 @@ export type Watermark = Message<"triflow.anomaly.v1.Watermark"> & {
  * Use `create(WatermarkSchema)` to create a new message.
  */
 export const WatermarkSchema: GenMessage<Watermark> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 25);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 22);
 
 /**
  * ListCoverageRequest is empty.
@@ -1166,7 +1078,7 @@ export type ListCoverageRequest = Message<"triflow.anomaly.v1.ListCoverageReques
  * Use `create(ListCoverageRequestSchema)` to create a new message.
  */
 export const ListCoverageRequestSchema: GenMessage<ListCoverageRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 26);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 23);
 
 /**
  * ListCoverageResponse lists the services of the caller's tenant, ordered by ID.
@@ -1185,7 +1097,7 @@ export type ListCoverageResponse = Message<"triflow.anomaly.v1.ListCoverageRespo
  * Use `create(ListCoverageResponseSchema)` to create a new message.
  */
 export const ListCoverageResponseSchema: GenMessage<ListCoverageResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 27);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 24);
 
 /**
  * Coverage describes anomaly detection for one service or dependency.
@@ -1219,7 +1131,7 @@ export type Coverage = Message<"triflow.anomaly.v1.Coverage"> & {
  * Use `create(CoverageSchema)` to create a new message.
  */
 export const CoverageSchema: GenMessage<Coverage> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 28);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 25);
 
 /**
  * Direction indicates whether a value is above or below its baseline.
@@ -1374,23 +1286,11 @@ export const PointMarkSchema: GenEnum<PointMark> = /*@__PURE__*/
   enumDesc(file_triflow_anomaly_v1_anomaly, 3);
 
 /**
- * AnomalyService detects anomalies in OTLP metrics and in series reported by other services.
+ * AnomalyService detects anomalies in OTLP metrics and in series derived from spans and logs.
  *
  * @generated from service triflow.anomaly.v1.AnomalyService
  */
 export const AnomalyService: GenService<{
-  /**
-   * Observe appends points. It counts and ignores points that are NaN, infinite, or not newer than
-   * the last point of their series. Errors: INVALID_ARGUMENT (missing name, more than 32 labels,
-   * more than 10000 points).
-   *
-   * @generated from rpc triflow.anomaly.v1.AnomalyService.Observe
-   */
-  observe: {
-    methodKind: "unary";
-    input: typeof ObserveRequestSchema;
-    output: typeof ObserveResponseSchema;
-  },
   /**
    * ListAnomalies lists anomalies, latest start first. Errors: INVALID_ARGUMENT.
    *
@@ -1402,7 +1302,8 @@ export const AnomalyService: GenService<{
     output: typeof ListAnomaliesResponseSchema;
   },
   /**
-   * QuerySeries returns the points of up to 1000 matching series. Errors: INVALID_ARGUMENT.
+   * QuerySeries returns the points of up to 1000 matching series, without windows that are still
+   * open. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if the range holds too many points.
    *
    * @generated from rpc triflow.anomaly.v1.AnomalyService.QuerySeries
    */

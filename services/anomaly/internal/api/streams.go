@@ -1,7 +1,9 @@
-package anomaly
+package api
 
 import (
 	"cmp"
+	"context"
+	"iter"
 	"slices"
 	"strconv"
 	"strings"
@@ -9,10 +11,36 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
+	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/meter"
 )
+
+func (s *server) QueryMetrics(ctx context.Context, in *anomalyv1.QueryMetricsRequest) (*anomalyv1.QueryMetricsResponse, error) {
+	var violations rpc.Violations
+	q := metricQuery{name: in.GetName(), service: in.GetService()}
+	q.from, q.to = parseRange(&violations, in.GetStartTime(), in.GetEndTime())
+	var err error
+	q.limit, err = pagination.Size(in.GetPageSize(), defaultPage, maxPage)
+	violations.Check("page_size", err)
+	cursor, err := pagination.Decode(in, in.GetPageToken())
+	if err == nil {
+		q.after, err = parseCursor(cursor)
+	}
+	violations.Check("page_token", err)
+	if err := violations.Err(); err != nil {
+		return nil, err
+	}
+	out := &anomalyv1.QueryMetricsResponse{}
+	s.monitor.ViewStreams(tenant.FromContext(ctx), func(streams iter.Seq[*meter.Stream]) {
+		out.Streams, cursor = q.page(streams)
+	})
+	out.NextPageToken = pagination.Encode(in, cursor)
+	return out, nil
+}
 
 // metricQuery selects OTLP streams. Zero-valued filters match everything.
 type metricQuery struct {
@@ -49,13 +77,11 @@ func parseCursor(cursor string) (streamCursor, error) {
 	return streamCursor{name, n}, nil
 }
 
-// metricStreams returns a page of streams and the next cursor, which is empty on the last page.
-func (s *Service) metricStreams(q metricQuery) (rows []*anomalyv1.MetricStream, next string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+// page returns a page of streams and the next cursor, which is empty on the last page.
+func (q metricQuery) page(streams iter.Seq[*meter.Stream]) (rows []*anomalyv1.MetricStream, next string) {
 	var found []*meter.Stream
-	for m := range s.meter.All {
-		if (q.name == "" || m.Name == q.name) && (q.service == "" || m.Labels["service"] == q.service) && cursorOf(m).compare(q.after) > 0 {
+	for m := range streams {
+		if (q.name == "" || m.Name == q.name) && entity.MatchService(q.service, m.Resource.Entities.GetServiceId()) && cursorOf(m).compare(q.after) > 0 {
 			found = append(found, m)
 		}
 	}
@@ -74,6 +100,7 @@ func (q metricQuery) row(m *meter.Stream) *anomalyv1.MetricStream {
 	out := &anomalyv1.MetricStream{
 		Name: m.Name, Labels: m.Labels, Scope: m.Scope, Unit: m.Unit, Monotonic: m.Monotonic,
 		Type: metricTypes[m.Type], Temporality: temporality(m), Stats: streamStats(m),
+		Resource: m.Resource.Attributes, Entities: m.Resource.Entities,
 	}
 	for _, p := range m.Points {
 		at := time.Unix(0, p.At)

@@ -1,12 +1,32 @@
-package anomaly
+package ingest
 
 import (
 	"slices"
 
+	"go.opentelemetry.io/collector/pdata/pmetric"
+	"go.opentelemetry.io/collector/pdata/pmetric/pmetricotlp"
 	collectorv1 "go.opentelemetry.io/proto/otlp/collector/metrics/v1"
 	metricsv1 "go.opentelemetry.io/proto/otlp/metrics/v1"
 	"google.golang.org/protobuf/proto"
 )
+
+// decode decodes a request for detection and, as pdata, for the Prometheus translator. The pdata is
+// empty after an error.
+func decode(payload []byte) (*collectorv1.ExportMetricsServiceRequest, pmetric.Metrics, error) {
+	req, translated := &collectorv1.ExportMetricsServiceRequest{}, pmetricotlp.NewExportRequest()
+	err := proto.Unmarshal(payload, req)
+	if err == nil && translated.UnmarshalProto(payload) != nil {
+		// pdata rejects a request with a single malformed ID, but ingestion has already accepted it.
+		if payload, err = sanitize(payload); err == nil {
+			translated = pmetricotlp.NewExportRequest()
+			err = translated.UnmarshalProto(payload)
+		}
+	}
+	if err != nil {
+		return nil, pmetric.NewMetrics(), err
+	}
+	return req, translated.Metrics(), nil
+}
 
 // sanitize removes unknown fields and wrong-length exemplar IDs from an export request.
 func sanitize(payload []byte) ([]byte, error) {

@@ -1,0 +1,96 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/tenant"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	"github.com/triflow/triflow/services/anomaly/internal/derive"
+	"github.com/triflow/triflow/services/anomaly/internal/meter"
+	"github.com/triflow/triflow/services/anomaly/internal/monitor"
+)
+
+const maxSeries = 1000
+
+func (s *server) QuerySeries(ctx context.Context, in *anomalyv1.QuerySeriesRequest) (*anomalyv1.QuerySeriesResponse, error) {
+	var violations rpc.Violations
+	from, to := parseRange(&violations, in.GetStartTime(), in.GetEndTime())
+	if err := violations.Err(); err != nil {
+		return nil, err
+	}
+	q := monitor.Query{Service: in.GetService(), After: justBefore(from), Until: math.MaxInt64, Limit: maxSeries}
+	if in.GetEndTime() != nil {
+		q.Until = justBefore(to)
+	}
+	rows, err := s.derivedSeries(ctx, in, q)
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	q.Limit -= len(rows)
+	s.monitor.ViewStreams(tenant.FromContext(ctx), func(streams iter.Seq[*meter.Stream]) {
+		rows = append(rows, streamSeries(streams, in.GetName(), q)...)
+	})
+	slices.SortStableFunc(rows, func(a, b *anomalyv1.SeriesPoints) int {
+		return strings.Compare(a.GetSeries().GetName(), b.GetSeries().GetName())
+	})
+	return &anomalyv1.QuerySeriesResponse{Series: rows}, nil
+}
+
+// justBefore returns the Unix nanosecond before t, clamped to the non-negative range of an int64.
+func justBefore(t time.Time) int64 { return max(1, int64(t.Sub(time.Unix(0, 0)))) - 1 }
+
+func (s *server) derivedSeries(ctx context.Context, in *anomalyv1.QuerySeriesRequest, q monitor.Query) (rows []*anomalyv1.SeriesPoints, err error) {
+	q.Names = slices.DeleteFunc(derive.Names(), func(name string) bool { return in.GetName() != "" && name != in.GetName() })
+	if in.GetStartTime() == nil {
+		q.After = s.monitor.DefaultStart(tenant.FromContext(ctx), q.Service, q.Until)
+	}
+	found, err := s.monitor.Derived(ctx, q)
+	for _, key := range slices.SortedFunc(maps.Keys(found), derive.Key.Compare) {
+		row := &anomalyv1.SeriesPoints{Series: &anomalyv1.Series{Name: key.Name, Labels: key.Labels()}}
+		for _, p := range found[key] {
+			appendPoint(row, p.At, p.Value)
+		}
+		rows = append(rows, row)
+	}
+	return rows, err
+}
+
+func streamSeries(streams iter.Seq[*meter.Stream], name string, q monitor.Query) (rows []*anomalyv1.SeriesPoints) {
+	var found []*meter.Stream
+	for s := range streams {
+		if (name == "" || strings.HasPrefix(name, s.Name)) && entity.MatchService(q.Service, s.Resource.Entities.GetServiceId()) {
+			found = append(found, s)
+		}
+	}
+	slices.SortFunc(found, func(a, b *meter.Stream) int { return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
+	for _, s := range found {
+		for _, series := range s.Series {
+			if name != "" && series.Name != name || len(series.Samples) == 0 || len(rows) == q.Limit {
+				continue
+			}
+			row := &anomalyv1.SeriesPoints{Series: &anomalyv1.Series{Name: series.Name, Labels: s.Labels}}
+			for _, p := range series.Since(q.After + 1) {
+				if p.At <= q.Until {
+					appendPoint(row, p.At, p.Value)
+				}
+			}
+			rows = append(rows, row)
+		}
+	}
+	return rows
+}
+
+func appendPoint(row *anomalyv1.SeriesPoints, unixNano int64, value float64) {
+	row.Times, row.Values = append(row.Times, timestamppb.New(time.Unix(0, unixNano))), append(row.Values, value)
+}

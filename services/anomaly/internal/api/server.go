@@ -1,0 +1,121 @@
+// Package api implements the gRPC AnomalyService.
+package api
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/rpc/pagination"
+	"github.com/triflow/triflow/pkg/storage/metricstore"
+	"github.com/triflow/triflow/pkg/tenant"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
+	"github.com/triflow/triflow/services/anomaly/internal/anomalystore"
+	"github.com/triflow/triflow/services/anomaly/internal/monitor"
+)
+
+const defaultPage, maxPage = 100, 1000
+
+type server struct {
+	anomalyv1.UnimplementedAnomalyServiceServer
+	monitor   *monitor.Monitor
+	anomalies *anomalystore.Store
+}
+
+// New returns the handlers, which are safe for concurrent use.
+func New(m *monitor.Monitor, anomalies *anomalystore.Store) anomalyv1.AnomalyServiceServer {
+	return &server{monitor: m, anomalies: anomalies}
+}
+
+func (s *server) ListAnomalies(ctx context.Context, in *anomalyv1.ListAnomaliesRequest) (*anomalyv1.ListAnomaliesResponse, error) {
+	var violations rpc.Violations
+	size, err := pagination.Size(in.GetPageSize(), defaultPage, maxPage)
+	violations.Check("page_size", err)
+	before, err := pagination.Decode(in, in.GetPageToken())
+	violations.Check("page_token", err)
+	from, to := parseRange(&violations, in.GetStartTime(), in.GetEndTime())
+	if err := violations.Err(); err != nil {
+		return nil, err
+	}
+	rows, next, err := s.anomalies.List(tenant.FromContext(ctx), before, size, func(a *anomalyv1.Anomaly) bool {
+		return involves(a, in.GetService()) &&
+			(!in.GetActive() || a.GetEndTime() == nil) &&
+			(to.IsZero() || a.GetStartTime().AsTime().Before(to)) &&
+			(from.IsZero() || a.GetEndTime() == nil || !a.GetEndTime().AsTime().Before(from))
+	})
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	return &anomalyv1.ListAnomaliesResponse{Anomalies: rows, NextPageToken: pagination.Encode(in, next)}, nil
+}
+
+func involves(a *anomalyv1.Anomaly, filter string) bool {
+	labels := a.GetSeries().GetLabels()
+	return entity.MatchService(filter, a.GetServiceId()) ||
+		strings.HasPrefix(a.GetSeries().GetName(), "edge.") && entity.MatchService(filter, cmp.Or(labels["client_id"], labels["client"]))
+}
+
+func (s *server) ReportProgress(_ context.Context, in *anomalyv1.ReportProgressRequest) (*anomalyv1.ReportProgressResponse, error) {
+	if signal := in.GetSignal(); signal != handoffv1.Signal_SIGNAL_TRACES && signal != handoffv1.Signal_SIGNAL_LOGS {
+		return nil, rpc.InvalidArgument("signal", fmt.Sprintf("must be traces or logs, got %v", signal))
+	}
+	s.monitor.AddProgress(in)
+	return &anomalyv1.ReportProgressResponse{}, nil
+}
+
+func (s *server) ReportBacklog(_ context.Context, in *anomalyv1.ReportBacklogRequest) (*anomalyv1.ReportBacklogResponse, error) {
+	s.monitor.AddBacklog(in)
+	return &anomalyv1.ReportBacklogResponse{}, nil
+}
+
+func (s *server) ListWatermarks(context.Context, *anomalyv1.ListWatermarksRequest) (*anomalyv1.ListWatermarksResponse, error) {
+	out, byTenant := &anomalyv1.ListWatermarksResponse{}, s.monitor.Watermarks()
+	for _, id := range slices.Sorted(maps.Keys(byTenant)) {
+		out.Watermarks = append(out.Watermarks, &anomalyv1.Watermark{Tenant: id, Time: timestamppb.New(time.Unix(0, byTenant[id]))})
+	}
+	return out, nil
+}
+
+func (s *server) ListCoverage(ctx context.Context, _ *anomalyv1.ListCoverageRequest) (*anomalyv1.ListCoverageResponse, error) {
+	return &anomalyv1.ListCoverageResponse{Services: s.monitor.Coverage(ctx)}, nil
+}
+
+func toStatus(err error) error {
+	switch {
+	case errors.Is(err, anomalystore.ErrClosed), errors.Is(err, metricstore.ErrClosed):
+		return status.Error(codes.Unavailable, err.Error())
+	case errors.Is(err, monitor.ErrTooManyPoints), errors.Is(err, metricstore.ErrTooManyValues):
+		return status.Error(codes.ResourceExhausted, err.Error())
+	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
+		return status.FromContextError(err).Err()
+	}
+	return status.Error(codes.Internal, err.Error())
+}
+
+// parseRange validates the range [start, end). Unset bounds are returned as zero times.
+func parseRange(violations *rpc.Violations, start, end *timestamppb.Timestamp) (from, to time.Time) {
+	if start != nil {
+		violations.Check("start_time", start.CheckValid())
+		from = start.AsTime()
+	}
+	if end != nil {
+		violations.Check("end_time", end.CheckValid())
+		to = end.AsTime()
+	}
+	if start != nil && end != nil && !from.Before(to) {
+		violations.Add("end_time", "must be after start_time")
+	}
+	return from, to
+}

@@ -1,0 +1,97 @@
+// Package derive computes the service, edge and log template series documented in anomaly.proto from
+// stored increments. Detection, the REST API and PromQL all use it. Times are in Unix nanoseconds.
+package derive
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/triflow/triflow/pkg/entity"
+)
+
+// Series names.
+const (
+	ServiceRate     = "service.request.rate"
+	ServiceErrors   = "service.error.ratio"
+	ServiceLatency  = "service.latency.p90"
+	ServiceSelfTime = "service.self_time.p90"
+	ServiceOwnError = "service.own_error.ratio"
+	ServiceRoot     = "service.root.ratio"
+	EdgeRate        = "edge.request.rate"
+	EdgeErrors      = "edge.error.ratio"
+	EdgeLatency     = "edge.latency.p90"
+	EdgeTransit     = "edge.transit.p90"
+	EdgeConnect     = "edge.connect.p90"
+	EdgeFanout      = "edge.fanout"
+	LogRate         = "log.template.rate"
+)
+
+// Names returns all series names, sorted.
+func Names() []string {
+	return []string{
+		EdgeConnect, EdgeErrors, EdgeFanout, EdgeLatency, EdgeRate, EdgeTransit, LogRate,
+		ServiceErrors, ServiceLatency, ServiceOwnError, ServiceRate, ServiceRoot, ServiceSelfTime,
+	}
+}
+
+// MaxZeroFill is the longest result of Key.ZeroFill.
+const MaxZeroFill = time.Hour
+
+// Key identifies a series within a tenant.
+type Key struct {
+	Name               string
+	Service            string // ID of the service, or of the server of an edge
+	Client             string // ID; edges only
+	Template, Severity string // logs only
+}
+
+// Compare orders keys by name and then by labels.
+func (k Key) Compare(o Key) int {
+	return cmp.Or(strings.Compare(k.Name, o.Name), strings.Compare(k.Client, o.Client),
+		strings.Compare(k.Service, o.Service), strings.Compare(k.Template, o.Template), strings.Compare(k.Severity, o.Severity))
+}
+
+// IsEdge reports whether the series describes calls from Client to Service.
+func (k Key) IsEdge() bool { return strings.HasPrefix(k.Name, "edge.") }
+
+// Involves reports whether a filter, as in entity.MatchService, selects the service or the client.
+func (k Key) Involves(filter string) bool {
+	return entity.MatchService(filter, k.Service) || k.IsEdge() && entity.MatchService(filter, k.Client)
+}
+
+// ZeroFill returns how long after its last event a rate is zero rather than absent.
+func (k Key) ZeroFill() time.Duration {
+	switch k.Name {
+	case ServiceRate, EdgeRate:
+		return MaxZeroFill
+	case LogRate:
+		return 10 * time.Minute
+	}
+	return 0
+}
+
+// Labels returns the public labels.
+func (k Key) Labels() map[string]string {
+	labels := map[string]string{}
+	set := func(label, id string) {
+		if labels[label] = entity.ServiceName(id); labels[label] != id {
+			labels[label+"_id"] = id
+		}
+	}
+	if k.IsEdge() {
+		set("client", k.Client)
+		set("server", k.Service)
+	} else {
+		set("service", k.Service)
+	}
+	if k.Name == LogRate {
+		labels[templateLabel], labels[severityLabel] = k.Template, k.Severity
+	}
+	return labels
+}
+
+func (k Key) named(name string) Key {
+	k.Name = name
+	return k
+}

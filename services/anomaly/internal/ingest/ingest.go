@@ -1,0 +1,97 @@
+// Package ingest passes batches of OTLP metrics to anomaly detection and the metric store.
+package ingest
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/metric"
+	collectorv1 "go.opentelemetry.io/proto/otlp/collector/metrics/v1"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/storage/metricstore"
+	"github.com/triflow/triflow/pkg/tenant"
+	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
+	"github.com/triflow/triflow/services/anomaly/internal/journal"
+	"github.com/triflow/triflow/services/anomaly/internal/monitor"
+)
+
+// Metrics holds the instruments of an Ingester.
+type Metrics struct {
+	Accepted, JournalDropped, Undecodable, Samples metric.Int64Counter
+}
+
+// Ingester is a handoff.Consumer of metrics. It is safe for concurrent use.
+type Ingester struct {
+	monitor *monitor.Monitor
+	store   *metricstore.Store
+	journal *journal.Journal
+	metrics Metrics
+	log     *slog.Logger
+}
+
+// Open replays the journal into m and returns an Ingester that appends to it.
+func Open(opts journal.Options, m *monitor.Monitor, store *metricstore.Store, metrics Metrics) (*Ingester, error) {
+	j, err := journal.Open(opts, func(r journal.Record) error {
+		req := &collectorv1.ExportMetricsServiceRequest{}
+		if err := proto.Unmarshal(r.Payload, req); err != nil {
+			return err
+		}
+		m.ReplayMetrics(r.Tenant, req, r.Received)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	m.FinishReplay()
+	return &Ingester{monitor: m, store: store, journal: j, metrics: metrics, log: opts.Log}, nil
+}
+
+// Push evaluates and stores a batch and is idempotent. An undecodable payload is counted and
+// acknowledged, because a retry would fail too.
+func (in *Ingester) Push(ctx context.Context, b handoff.Batch) error {
+	if b.Signal != handoffv1.Signal_SIGNAL_METRICS {
+		return handoff.Permanent(fmt.Errorf("push %s/%d: signal must be metrics, got %v", b.Sender, b.Position, b.Signal))
+	}
+	b.Tenant = cmp.Or(b.Tenant, tenant.Default)
+	req, metrics, err := decode(b.Payload)
+	batch := metricstore.Batch{Metrics: metrics, Received: b.ReceiveTime, Sender: b.Sender, Position: b.Position}
+	if err != nil {
+		batch.Undecodable = b.Items
+		in.metrics.Undecodable.Add(ctx, 1)
+		in.log.Error("metrics batch dropped", "sender", b.Sender, "position", b.Position, "error", err)
+	} else if err := in.evaluate(ctx, b, req); err != nil {
+		return fmt.Errorf("evaluate %s/%d: %w", b.Sender, b.Position, err)
+	}
+	counts, err := in.store.Write(tenant.NewContext(ctx, b.Tenant), batch)
+	if err != nil {
+		return fmt.Errorf("store %s/%d: %w", b.Sender, b.Position, err)
+	}
+	for outcome, n := range counts {
+		in.metrics.Samples.Add(ctx, int64(n), metric.WithAttributes(attribute.String("outcome", string(outcome))))
+	}
+	in.store.AfterSync(b.Done)
+	return nil
+}
+
+// evaluate runs detection and journals the batch. A journal error only affects a restart, so it is
+// logged rather than returned.
+func (in *Ingester) evaluate(ctx context.Context, b handoff.Batch, req *collectorv1.ExportMetricsServiceRequest) error {
+	accepted, err := in.monitor.AddMetrics(b.Tenant, req, b.ReceiveTime)
+	if accepted == 0 {
+		return err
+	}
+	in.metrics.Accepted.Add(ctx, int64(accepted))
+	if err := in.journal.Append(ctx, journal.Record{Tenant: b.Tenant, Received: b.ReceiveTime, Payload: b.Payload}); err != nil {
+		in.metrics.JournalDropped.Add(ctx, int64(accepted))
+		in.log.Error("failed to journal points", "points", accepted, "error", err)
+	}
+	return err
+}
+
+// Close closes the journal.
+func (in *Ingester) Close() error { return in.journal.Close() }

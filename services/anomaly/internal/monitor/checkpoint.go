@@ -1,0 +1,60 @@
+package monitor
+
+import (
+	"bytes"
+	"encoding/gob"
+	"fmt"
+
+	"github.com/triflow/triflow/services/anomaly/internal/watermark"
+)
+
+// checkpoint tells a restart which windows to read. Baselines are rebuilt from those windows.
+type checkpoint struct {
+	Groups      []groupState
+	Watermarks  watermark.Checkpoint
+	Unevaluated map[string]map[string]uint64
+}
+
+// Save stores the changed anomalies and a checkpoint.
+func (m *Monitor) Save() error {
+	m.saveMu.Lock()
+	defer m.saveMu.Unlock()
+	c := checkpoint{Watermarks: m.watermarks.Checkpoint()}
+	var encoded bytes.Buffer
+	m.mu.Lock()
+	c.Unevaluated = m.unevaluated
+	for _, g := range m.groups {
+		c.Groups = append(c.Groups, g.groupState)
+	}
+	err := gob.NewEncoder(&encoded).Encode(c)
+	m.mu.Unlock()
+	if err != nil {
+		return fmt.Errorf("encode checkpoint: %w", err)
+	}
+	return m.opts.Anomalies.SaveCheckpoint(encoded.Bytes())
+}
+
+func (m *Monitor) load() error {
+	encoded, open, err := m.opts.Anomalies.Load()
+	c := checkpoint{Unevaluated: m.unevaluated}
+	if err == nil && encoded != nil {
+		err = gob.NewDecoder(bytes.NewReader(encoded)).Decode(&c)
+	}
+	if err != nil {
+		return fmt.Errorf("load checkpoint: %w", err)
+	}
+	m.watermarks = watermark.New(m.now(), c.Watermarks)
+	for _, state := range c.Groups {
+		if g := m.group(state.Key); g != nil {
+			g.groupState, g.marks = state, watermark.Marks{Lead: state.Evaluated, Complete: state.Complete}
+			g.storedBefore = max(0, state.Complete-maxLateness)
+			g.Windows.Invalidate()
+		}
+	}
+	for tenant, anomalies := range open {
+		for _, a := range anomalies {
+			m.restored[anomalyKey{tenant, a.GetId()}] = a
+		}
+	}
+	return nil
+}

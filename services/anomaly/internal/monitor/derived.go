@@ -1,0 +1,159 @@
+package monitor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/storage/metricstore"
+	"github.com/triflow/triflow/pkg/tenant"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
+	"github.com/triflow/triflow/services/anomaly/internal/activity"
+	"github.com/triflow/triflow/services/anomaly/internal/derive"
+	"github.com/triflow/triflow/services/anomaly/internal/detect"
+	"github.com/triflow/triflow/services/anomaly/internal/meter"
+	"github.com/triflow/triflow/services/anomaly/internal/track"
+	"github.com/triflow/triflow/services/anomaly/internal/watermark"
+)
+
+const readTimeout = time.Minute
+
+// NotifyIncrements schedules the evaluation of increments that have been stored. The schedule
+// survives a restart.
+func (m *Monitor) NotifyIncrements(tenant string, stored []*anomalyv1.IncrementSeries) error {
+	if m.markWindows(tenant, stored) {
+		return m.Save()
+	}
+	return nil
+}
+
+// markWindows reports whether any window is outside the blocks that a restart would read.
+func (m *Monitor) markWindows(tenant string, stored []*anomalyv1.IncrementSeries) (added bool) {
+	now := m.now()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, s := range stored {
+		signal, service, ok := derive.Owner(s)
+		if !ok || len(s.GetIncrements()) == 0 {
+			continue
+		}
+		g := m.group(watermark.Key{Tenant: tenant, Signal: signal, Service: service})
+		if g == nil {
+			m.countUnevaluated(tenant, meter.SeriesLimit, len(s.GetIncrements()))
+			continue
+		}
+		g.updatedAt = now
+		complete := m.current.Of(g.Key).Complete
+		for _, inc := range s.GetIncrements() {
+			at := inc.GetTime() * int64(time.Millisecond)
+			if at <= 0 {
+				continue
+			}
+			added = g.Windows.Add(at) || added
+			if at <= complete && at > complete-maxLateness && derive.CountsArrivals(s.GetName()) {
+				g.addLate(at, now)
+			}
+		}
+	}
+	return added
+}
+
+// readRange replaces the points of g in r with those in the store.
+func (m *Monitor) readRange(ctx context.Context, g *group, r activity.Range) error {
+	stored, err := m.readWindows(ctx, g.Key, r.From, r.To)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if err != nil {
+		g.Windows.Add(r.From)
+		return fmt.Errorf("read series of service %q of tenant %q: %w", g.Service, g.Tenant, err)
+	}
+	earlier := map[derive.Key]int64{}
+	for key, s := range g.series {
+		if key.Name == derive.EdgeRate {
+			earlier[key.Key] = s.LastBefore(r.From)
+		}
+	}
+	computed := derive.Compute(stored, earlier)
+	// In reverse order, the series of a service are admitted before those of its edges.
+	for _, key := range slices.Backward(slices.SortedFunc(maps.Keys(computed), derive.Key.Compare)) {
+		m.admit(g, key, computed[key], r)
+	}
+	for key, s := range g.series {
+		s.Replace(r.From, r.To, computed[key.Key])
+		m.advance(g, s, r.To)
+	}
+	return nil
+}
+
+// readWindows returns the increments of a group in [from, to], in several reads if necessary.
+func (m *Monitor) readWindows(ctx context.Context, key watermark.Key, from, to int64) ([]*anomalyv1.IncrementSeries, error) {
+	ctx, cancel := context.WithTimeout(tenant.NewContext(ctx, key.Tenant), readTimeout)
+	defer cancel()
+	stored, err := m.opts.Store.ReadIncrements(ctx, metricstore.IncrementQuery{
+		Matchers: derive.OwnedBy(key.Signal, key.Service), Start: time.Unix(0, from-step), End: time.Unix(0, to), Step: eventtime.Step,
+	})
+	if !errors.Is(err, metricstore.ErrTooManyValues) || from == to {
+		return stored, err
+	}
+	middle := from + (to-from)/step/2*step
+	if stored, err = m.readWindows(ctx, key, from, middle); err != nil {
+		return nil, err
+	}
+	rest, err := m.readWindows(ctx, key, middle+step, to)
+	return append(stored, rest...), err
+}
+
+// admit creates the series for points if it is new, and counts the points that it cannot evaluate.
+func (m *Monitor) admit(g *group, key derive.Key, points []detect.Point, r activity.Range) {
+	g.Latest = max(g.Latest, points[len(points)-1].At)
+	s := g.series[seriesKey{Key: key}]
+	if s == nil && m.seriesPools[g.Signal].Acquire(share(g.Key, key.Name), 1) {
+		s = m.newDerived(g.Tenant, key)
+		g.series[s.key] = s
+	}
+	reason, until := meter.SeriesLimit, r.To
+	if s == nil {
+		m.markLimited(g.Key)
+	} else {
+		reason, until, s.updatedAt = meter.Late, s.Final(), m.now()
+	}
+	for _, p := range points {
+		if p.At <= until && r.Changed(p.At) && g.storedBefore == 0 {
+			m.countUnevaluated(g.Tenant, reason, 1)
+		}
+	}
+}
+
+func (m *Monitor) newDerived(tenant string, key derive.Key) *series {
+	cfg := m.trackConfig(detect.KindOf(key.Name))
+	if cfg.Kind == detect.Rate {
+		cfg.ZeroFill, cfg.InOutage = key.ZeroFill(), m.watermarks.InOutage
+	}
+	if key.Severity == "warn" || key.Severity == "error" {
+		// A baseline of zeros makes a new warning or error template an anomaly.
+		cfg.ZeroSince = func(at int64) int64 { return m.activeSince(tenant, key.Service, at) }
+	}
+	return &series{
+		Track: track.New(cfg), key: seriesKey{Key: key}, kind: cfg.Kind,
+		labels: key.Labels(), entities: &anomalyv1.Entities{ServiceId: key.Service},
+	}
+}
+
+// activeSince returns the first window within one baseline before at in which a service sent any
+// signal, or at if there is none.
+func (m *Monitor) activeSince(tenant, service string, at int64) int64 {
+	since := at
+	for _, signal := range []handoffv1.Signal{traces, logs, metrics} {
+		if g := m.groups[watermark.Key{Tenant: tenant, Signal: signal, Service: service}]; g != nil {
+			if first, ok := g.Windows.FirstAfter(at - int64(m.opts.Detector.Window+1)*step); ok {
+				since = min(since, first)
+			}
+		}
+	}
+	return since
+}

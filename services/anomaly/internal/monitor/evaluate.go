@@ -1,0 +1,116 @@
+package monitor
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/triflow/triflow/services/anomaly/internal/activity"
+)
+
+const (
+	// maxReads limits the work for one group in one call to Evaluate to about three hours of data, so
+	// that a recording does not delay live services.
+	maxReads            = 32
+	maintenanceInterval = int64(5 * time.Second)
+)
+
+// Evaluate advances all groups toward their watermarks and stores the changed anomalies. Call it
+// about every second, and again at once if it returns true. Failed work is retried by the next call.
+func (m *Monitor) Evaluate(ctx context.Context) (more bool, err error) {
+	if err := m.opts.Anomalies.Flush(); err != nil {
+		return false, err
+	}
+	now := m.now()
+	m.watermarks.AddProgress(now, m.metricProgress.Report("anomaly", metrics))
+	behind := map[string]bool{} // by tenant
+	for _, g := range m.dueGroups(now) {
+		done, groupErr := m.evaluateGroup(ctx, g, now)
+		if groupErr != nil {
+			err = groupErr
+		}
+		if !done {
+			behind[g.Tenant] = true
+		}
+	}
+	m.endUnreproduced(behind)
+	if flushErr := m.opts.Anomalies.Flush(); flushErr != nil {
+		return false, errors.Join(err, flushErr)
+	}
+	m.publishWatermarks(behind)
+	return len(behind) > 0 && err == nil, errors.Join(err, m.maintain(now))
+}
+
+// dueGroups updates the watermarks and returns the groups that have completed a window or were last
+// evaluated a step ago.
+func (m *Monitor) dueGroups(now int64) (due []*group) {
+	current := m.watermarks.Compute(now)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.current = current
+	for key, g := range m.groups {
+		g.setMarks(current.Of(key), now)
+		if g.marks.Lead > g.Evaluated || g.marks.Complete/step > g.Complete/step || now-g.evaluatedAt >= step {
+			due = append(due, g)
+		}
+	}
+	return due
+}
+
+// evaluateGroup reads the changed windows of g and reports whether it reached the lead watermark.
+func (m *Monitor) evaluateGroup(ctx context.Context, g *group, now int64) (done bool, err error) {
+	for range maxReads {
+		r, ok := m.nextRange(g, now)
+		if !ok {
+			return true, nil
+		}
+		if err := m.readRange(ctx, g, r); err != nil {
+			return false, err
+		}
+	}
+	return false, nil
+}
+
+// nextRange returns the next windows to read. If there are none, it publishes the results of g.
+func (m *Monitor) nextRange(g *group, now int64) (activity.Range, bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for r, ok := g.Windows.Take(g.marks.Lead); ok; r, ok = g.Windows.Take(g.marks.Lead) {
+		if g.Signal != metrics {
+			return r, true
+		}
+	}
+	for _, s := range g.series {
+		m.advance(g, s, g.marks.Lead)
+		m.publish(g, s)
+	}
+	g.Evaluated, g.Complete, g.evaluatedAt, g.storedBefore = g.marks.Lead, g.marks.Complete, now, 0
+	return activity.Range{}, false
+}
+
+// publishWatermarks publishes the watermarks of the tenants that are not behind. A watermark
+// decreases only if it was based on a wrong timestamp.
+func (m *Monitor) publishWatermarks(behind map[string]bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for tenant, at := range m.current.Tenants {
+		at -= at % step
+		if last := m.tenants[tenant]; !behind[tenant] && (at > last || at < last-maxLateness) {
+			m.tenants[tenant] = at
+		}
+	}
+}
+
+func (m *Monitor) maintain(now int64) error {
+	m.mu.Lock()
+	due := now-m.maintained >= maintenanceInterval
+	if due {
+		m.maintained = now
+		m.expire(now)
+	}
+	m.mu.Unlock()
+	if !due {
+		return nil
+	}
+	return m.Save()
+}

@@ -1,0 +1,148 @@
+// Package monitor evaluates series in event time and publishes their anomalies.
+//
+// Series are grouped by tenant, signal and service, and each group has its own watermarks. Series
+// derived from spans and logs are read from the metric store up to the lead watermark, and read again
+// when late data changes a window. OTLP metrics are evaluated on arrival. Results that missing data
+// could explain, namely drops in rate and the ends of anomalies, wait for the complete watermark.
+//
+// Integer times are in Unix nanoseconds.
+package monitor
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/eventtime/progress"
+	"github.com/triflow/triflow/pkg/fairshare"
+	"github.com/triflow/triflow/pkg/storage/metricstore"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
+	"github.com/triflow/triflow/services/anomaly/internal/anomalystore"
+	"github.com/triflow/triflow/services/anomaly/internal/detect"
+	"github.com/triflow/triflow/services/anomaly/internal/meter"
+	"github.com/triflow/triflow/services/anomaly/internal/watermark"
+)
+
+const (
+	step        = int64(eventtime.Step)
+	maxLateness = int64(eventtime.MaxLateness)
+
+	traces  = handoffv1.Signal_SIGNAL_TRACES
+	logs    = handoffv1.Signal_SIGNAL_LOGS
+	metrics = handoffv1.Signal_SIGNAL_METRICS
+)
+
+// MetricStore is the part of metricstore.Store that a Monitor reads.
+type MetricStore interface {
+	ReadIncrements(ctx context.Context, q metricstore.IncrementQuery) ([]*anomalyv1.IncrementSeries, error)
+	Limited(ctx context.Context) map[string]metricstore.Limited
+}
+
+// Options configures a Monitor.
+type Options struct {
+	Detector                  detect.Options
+	ResolveTimeout, SeriesTTL time.Duration
+	// Limits.Series also applies to the series of spans and, separately, to those of logs.
+	Limits    meter.Limits
+	Store     MetricStore
+	Anomalies *anomalystore.Store
+	Now       func() time.Time
+}
+
+// Monitor detects anomalies. It is safe for concurrent use, but calls to Evaluate must not overlap.
+type Monitor struct {
+	opts           Options
+	watermarks     *watermark.Tracker
+	metricProgress progress.Tracker
+	saveMu         sync.Mutex // keeps checkpoints in order
+
+	mu          sync.Mutex // guards the fields below and all groups; never held during I/O
+	groups      map[watermark.Key]*group
+	groupPools  map[handoffv1.Signal]*fairshare.Pool
+	seriesPools map[handoffv1.Signal]*fairshare.Pool // the meter limits the series of metrics
+	limited     map[watermark.Key]int64              // wall clock time at which a series last exceeded the limit
+	meter       *meter.Meter
+	current     watermark.Watermarks
+	tenants     map[string]int64                  // published watermarks
+	unevaluated map[string]map[string]uint64      // points by tenant and reason
+	restored    map[anomalyKey]*anomalyv1.Anomaly // open before the restart and not yet reproduced
+	maintained  int64                             // wall clock time of the last expiry and checkpoint
+}
+
+// New returns a Monitor that continues from the stored checkpoint. Restore earlier metrics with
+// ReplayMetrics and FinishReplay before calling other methods.
+func New(opts Options) (*Monitor, error) {
+	n := opts.Limits.Series
+	m := &Monitor{
+		opts: opts, groups: map[watermark.Key]*group{}, limited: map[watermark.Key]int64{}, meter: meter.New(opts.Limits),
+		groupPools:  map[handoffv1.Signal]*fairshare.Pool{traces: fairshare.New(n), logs: fairshare.New(n)},
+		seriesPools: map[handoffv1.Signal]*fairshare.Pool{traces: fairshare.New(n), logs: fairshare.New(n)},
+		tenants:     map[string]int64{}, unevaluated: map[string]map[string]uint64{}, restored: map[anomalyKey]*anomalyv1.Anomaly{},
+	}
+	if err := m.load(); err != nil {
+		return nil, err
+	}
+	return m, nil
+}
+
+func (m *Monitor) now() int64 { return m.opts.Now().UnixNano() }
+
+// AddProgress records the progress of an assembly or logs replica.
+func (m *Monitor) AddProgress(in *anomalyv1.ReportProgressRequest) {
+	m.watermarks.AddProgress(m.now(), in)
+}
+
+// AddBacklog records the backlog of an ingestion instance.
+func (m *Monitor) AddBacklog(in *anomalyv1.ReportBacklogRequest) {
+	m.watermarks.AddBacklog(m.now(), in)
+}
+
+// Watermarks returns the event time up to which the anomalies of each tenant are stored.
+func (m *Monitor) Watermarks() map[string]int64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return maps.Clone(m.tenants)
+}
+
+// Unevaluated returns the number of a tenant's points that could not be evaluated, by reason.
+func (m *Monitor) Unevaluated(tenant string) map[string]uint64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return maps.Clone(m.unevaluated[tenant])
+}
+
+func (m *Monitor) countUnevaluated(tenant string, reason meter.Reason, points int) {
+	if m.unevaluated[tenant] == nil {
+		m.unevaluated[tenant] = map[string]uint64{}
+	}
+	m.unevaluated[tenant][string(reason)] += uint64(points)
+}
+
+// Stats holds totals over all tenants.
+type Stats struct {
+	Series, OpenAnomalies int64
+	Unevaluated           map[string]int64 // points by reason
+}
+
+// Stats returns the current totals.
+func (m *Monitor) Stats() Stats {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	out := Stats{Series: int64(m.meter.NumSeries() + m.seriesPools[traces].Used() + m.seriesPools[logs].Used()), Unevaluated: map[string]int64{}}
+	for _, g := range m.groups {
+		for _, s := range g.series {
+			if s.hasOpenAnomaly() {
+				out.OpenAnomalies++
+			}
+		}
+	}
+	for _, reasons := range m.unevaluated {
+		for reason, n := range reasons {
+			out.Unevaluated[reason] += int64(n)
+		}
+	}
+	return out
+}

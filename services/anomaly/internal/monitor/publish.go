@@ -1,0 +1,129 @@
+package monitor
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/id"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	"github.com/triflow/triflow/services/anomaly/internal/detect"
+	"github.com/triflow/triflow/services/anomaly/internal/track"
+	"github.com/triflow/triflow/services/anomaly/internal/watermark"
+)
+
+type anomalyKey struct{ tenant, id string }
+
+// advance evaluates s up to a time and stores the anomalies that can no longer change.
+func (m *Monitor) advance(g *group, s *series, until int64) {
+	s.Advance(until)
+	for _, a := range s.Compact(min(g.marks.Complete, m.current.Tenants[g.Tenant])) {
+		m.store(g, s, a)
+		delete(s.published, a.Start)
+	}
+}
+
+// publish makes the stored anomalies of s match its revisable ones. A result that is already
+// published is not withheld again when a watermark decreases.
+func (m *Monitor) publish(g *group, s *series) {
+	anomalies := s.Anomalies()
+	for start := range s.published {
+		if !slices.ContainsFunc(anomalies, func(a track.Anomaly) bool { return a.Start == start }) {
+			m.opts.Anomalies.Stage(g.Tenant, s.anomalyID(start), nil)
+			delete(s.published, start)
+		}
+	}
+	for _, a := range anomalies {
+		previous, known := s.published[a.Start]
+		if !known && m.restored[anomalyKey{g.Tenant, s.anomalyID(a.Start)}] == nil && m.mayBeIncomplete(g, s, a) {
+			continue
+		}
+		// A metric point is complete on arrival, but a window or a timeout is not.
+		certain := a.EndDetect <= g.marks.Complete || g.Signal == metrics && a.EndDetect == a.End
+		if !certain && a.End != previous.End {
+			a.End, a.EndDetect = 0, 0
+		}
+		m.store(g, s, a)
+	}
+}
+
+// mayBeIncomplete reports whether data that has not arrived yet could explain an anomaly.
+func (m *Monitor) mayBeIncomplete(g *group, s *series, a track.Anomaly) bool {
+	if s.kind != detect.Fanout && (s.kind != detect.Rate || a.Up) {
+		return false
+	}
+	delivered := g.marks.Delivered(a.Detect())
+	// A call is attributed to its server only when the server's span arrives.
+	server := m.groups[watermark.Key{Tenant: g.Tenant, Signal: g.Signal, Service: s.key.Service}]
+	if !a.Up && server != nil && a.Detect()-server.marks.Complete <= maxLateness {
+		delivered = min(delivered, server.marks.Delivered(a.Detect()))
+	}
+	// The factor of two allows for uneven load among replicas.
+	return delivered == 0 || delivered < 1 && !a.Up && a.Value >= a.Expected*delivered/2
+}
+
+// store stages an anomaly unless it is already stored.
+func (m *Monitor) store(g *group, s *series, a track.Anomaly) {
+	if old := s.published[a.Start]; old.Anomaly == a.Anomaly && old.EndDetect == a.EndDetect && slices.Equal(old.Peaks, a.Peaks) {
+		return
+	}
+	if s.published == nil {
+		s.published = map[int64]track.Anomaly{}
+	}
+	s.published[a.Start] = a
+	key := anomalyKey{g.Tenant, s.anomalyID(a.Start)}
+	if a.End == 0 || a.EndDetect >= g.storedBefore || m.restored[key] != nil {
+		m.opts.Anomalies.Stage(key.tenant, key.id, s.message(a))
+		delete(m.restored, key)
+	}
+}
+
+// endUnreproduced ends, at their last point, the anomalies that were open before the restart and
+// that rebuilding did not reproduce.
+func (m *Monitor) endUnreproduced(behind map[string]bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for key, a := range m.restored {
+		if !behind[key.tenant] {
+			a.EndTime, a.EndDetectTime = a.GetLastTime(), a.GetLastTime()
+			m.opts.Anomalies.Stage(key.tenant, key.id, a)
+			delete(m.restored, key)
+		}
+	}
+}
+
+func (s *series) anomalyID(start int64) string {
+	return id.New(time.Unix(0, start), uint32(xxhash.Sum64String(fmt.Sprintf("%q%d", s.key.Key, s.key.stream))))
+}
+
+func (s *series) message(a track.Anomaly) *anomalyv1.Anomaly {
+	out := &anomalyv1.Anomaly{
+		Id: s.anomalyID(a.Start), Series: &anomalyv1.Series{Name: s.key.Name, Labels: s.labels},
+		Service: entity.ServiceName(s.key.Service), ServiceId: s.key.Service, Entities: s.entities,
+		Direction: anomalyv1.Direction_DIRECTION_DOWN,
+		Score:     a.Score, Value: a.Value, Expected: a.Expected, Scale: a.Scale, Confidence: a.Confidence,
+		StartTime: timestamp(a.Start), DetectTime: timestamp(a.Detect()), LastTime: timestamp(a.Last),
+		EndTime: timestamp(a.End), EndDetectTime: timestamp(a.EndDetect),
+	}
+	if a.Up {
+		out.Direction = anomalyv1.Direction_DIRECTION_UP
+	}
+	for _, p := range a.Peaks {
+		out.Peaks = append(out.Peaks, &anomalyv1.Peak{
+			Time: timestamp(p.Last), Score: p.Score, Value: p.Value, Confidence: p.Confidence, Expected: p.Expected, Scale: p.Scale,
+		})
+	}
+	return out
+}
+
+// timestamp returns nil for 0.
+func timestamp(unixNano int64) *timestamppb.Timestamp {
+	if unixNano == 0 {
+		return nil
+	}
+	return timestamppb.New(time.Unix(0, unixNano))
+}

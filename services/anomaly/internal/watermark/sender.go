@@ -1,0 +1,86 @@
+package watermark
+
+import (
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/eventtime"
+)
+
+const (
+	// Grace is the wait for data after a window ends. SDKs export spans every 5 s by default.
+	Grace = int64(7 * time.Second)
+	// A sender is punctual if its latest data arrives between minDelay and maxDelay after it occurred.
+	minDelay, maxDelay = int64(-time.Second), int64(6 * time.Second)
+	// A sender is silent after twice its longest recent export interval, within these limits.
+	minSilence, maxSilence = int64(12 * time.Second), int64(150 * time.Second)
+	maxLateness            = int64(eventtime.MaxLateness)
+	maxReports             = 128
+)
+
+// Report is the progress of a sender at one receive time.
+type Report struct {
+	Latest, Received int64
+	Tentative        bool
+}
+
+func (r Report) delay() int64 { return r.Received - r.Latest }
+
+// position extrapolates the report to a later receive time.
+func (r Report) position(frontier int64) int64 {
+	if minDelay <= r.delay() && r.delay() <= maxDelay {
+		return frontier - Grace
+	}
+	return frontier - r.delay() - Grace
+}
+
+// sender is one instance of a service.
+type sender struct {
+	reports   []Report // by receive time; never empty
+	intervals [4]int64 // between the last reports
+	anchor    Report   // first report with the current delay
+}
+
+func newSender(r Report) *sender { return &sender{reports: []Report{r}, anchor: r} }
+
+func (s *sender) last() Report { return s.reports[len(s.reports)-1] }
+
+func (s *sender) add(r Report) {
+	last := s.last()
+	if r.Received < last.Received || r.Received == last.Received && r.Latest <= last.Latest {
+		return
+	}
+	if drift := r.delay() - s.anchor.delay(); max(drift, -drift) > maxDelay {
+		s.anchor = r
+	} else if !last.Tentative {
+		r.Tentative = false // the consumer restarted
+	}
+	copy(s.intervals[1:], s.intervals[:])
+	s.intervals[0] = r.Received - last.Received
+	s.reports = append(s.reports[:min(len(s.reports), maxReports-1)], r)
+}
+
+// asOf returns the last report received up to the given time.
+func (s *sender) asOf(received int64) (Report, bool) {
+	for _, r := range slices.Backward(s.reports) {
+		if r.Received <= received {
+			return r, true
+		}
+	}
+	return Report{}, false
+}
+
+// trim removes the reports that asOf does not need from the given time on.
+func (s *sender) trim(received int64) {
+	for len(s.reports) > 1 && s.reports[1].Received <= received {
+		s.reports = s.reports[1:]
+	}
+}
+
+// silenceTimeout returns the time without data after which the sender is silent.
+func (s *sender) silenceTimeout() int64 {
+	return min(max(minSilence, 2*slices.Max(s.intervals[:])), maxSilence)
+}
+
+// realTime reports whether the sender has a constant delay, unlike a recording at full speed.
+func (s *sender) realTime() bool { return s.last().Received-s.anchor.Received >= minSilence }

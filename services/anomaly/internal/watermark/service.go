@@ -1,0 +1,109 @@
+package watermark
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// maxStall is how long a silent replica of an active service is expected to catch up.
+const maxStall = int64(6 * time.Minute)
+
+// Marks holds the watermarks of one signal of a service.
+type Marks struct {
+	// Lead is the time up to which the most punctual replica has delivered its data.
+	Lead int64
+	// Complete is the time up to which all replicas that are not silent have. It is at most Lead.
+	Complete int64
+
+	active  int
+	stalled []int64 // latest event time of each silent replica
+}
+
+// Delivered returns the fraction of replicas whose data up to the given time is stored. It is 0
+// after Complete.
+func (m Marks) Delivered(at int64) float64 {
+	if at > m.Complete {
+		return 0
+	}
+	missing := 0
+	for _, latest := range m.stalled {
+		if latest < at {
+			missing++
+		}
+	}
+	return 1 - float64(missing)/float64(max(1, m.active+len(m.stalled)))
+}
+
+// service holds the senders of one signal by instance.
+type service map[string]*sender
+
+// replica is a sender as of a frontier.
+type replica struct {
+	Report
+	at       int64 // position
+	silent   bool
+	realTime bool
+}
+
+func (s service) replicas(frontier int64) (all []replica) {
+	for _, sender := range s {
+		if r, ok := sender.asOf(frontier); ok {
+			all = append(all, replica{r, r.position(frontier), frontier-r.Received > sender.silenceTimeout(), sender.realTime()})
+		}
+	}
+	return all
+}
+
+// marks returns the watermarks as of a frontier. tenant is the watermark of the service's tenant.
+func (s service) marks(frontier, tenant int64) Marks {
+	all := s.replicas(frontier)
+	if len(all) == 0 {
+		return Marks{}
+	}
+	current := prefer(all, func(r replica) bool { return !r.silent })
+	current = prefer(current, func(r replica) bool { return !r.Tentative })
+	first := slices.MaxFunc(current, func(a, b replica) int { return cmp.Compare(a.at, b.at) })
+	slowest, complete := first.at, first.at
+	for _, r := range current {
+		if min(first.at, frontier-Grace)-r.at <= maxLateness {
+			slowest, complete = min(slowest, r.at), min(complete, r.at, r.Latest)
+		}
+	}
+	// The watermark passes the wall clock only if all replicas are ahead.
+	m := Marks{Lead: min(first.at, max(slowest, frontier-Grace)), Complete: complete, active: len(current)}
+	if first.Tentative {
+		m.Lead = min(m.Lead, frontier-Grace)
+	}
+	if !slices.ContainsFunc(current, func(r replica) bool { return r.realTime || frontier-r.Received <= minSilence }) {
+		m.Lead = max(m.Lead, tenant) // the service has stopped within a recording
+	}
+	if first.silent {
+		return Marks{Lead: m.Lead, Complete: m.Lead}
+	}
+	m.Complete = min(m.Complete, m.Lead)
+	for _, r := range all {
+		if r.silent && m.Complete-r.Latest <= maxStall {
+			m.stalled = append(m.stalled, r.Latest)
+		}
+	}
+	return m
+}
+
+// prefer returns the replicas that satisfy ok, or all of them if none does.
+func prefer(all []replica, ok func(replica) bool) []replica {
+	if !slices.ContainsFunc(all, ok) {
+		return all
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(r replica) bool { return !ok(r) })
+}
+
+// newest returns the instance that reported last.
+func (s service) newest() (instance string, last Report) {
+	for name, sender := range s {
+		if r := sender.last(); r.Received > last.Received {
+			instance, last = name, r
+		}
+	}
+	return instance, last
+}

@@ -1,0 +1,180 @@
+package watermark
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/triflow/triflow/pkg/tenant"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
+)
+
+const (
+	// Idle times after which a sender, and the last sender of a service, are removed.
+	senderTTL, serviceTTL = int64(15 * time.Minute), int64(2 * time.Hour)
+	maxOutages            = 16
+)
+
+// Key identifies one signal of a service.
+type Key struct {
+	Tenant  string
+	Signal  handoffv1.Signal
+	Service string // ID
+}
+
+// Checkpoint is the state that a Tracker needs after a restart.
+type Checkpoint struct {
+	Senders []SenderCheckpoint
+	// Ingesting is when ingestion last reported. Outages lists the intervals without any instance.
+	Ingesting int64
+	Outages   [][2]int64
+}
+
+// SenderCheckpoint is the last report of a sender.
+type SenderCheckpoint struct {
+	Key
+	Instance string
+	Report
+}
+
+// Tracker computes watermarks from progress reports, whose producers bound the number of senders.
+// It is safe for concurrent use.
+type Tracker struct {
+	mu        sync.Mutex // guards the fields below
+	queues    queues
+	services  map[Key]service
+	ingesting int64
+	outages   [][2]int64
+}
+
+// New returns a Tracker that continues from a checkpoint, which may be empty.
+func New(now int64, from Checkpoint) *Tracker {
+	t := &Tracker{services: map[Key]service{}, ingesting: from.Ingesting, outages: from.Outages}
+	t.queues = queues{started: now, ingesters: map[string]ingester{}, consumers: map[handoffv1.Signal]map[string]consumer{
+		handoffv1.Signal_SIGNAL_TRACES: {}, handoffv1.Signal_SIGNAL_LOGS: {}, handoffv1.Signal_SIGNAL_METRICS: {},
+	}}
+	for _, s := range from.Senders {
+		t.add(s.Key, s.Instance, s.Report)
+	}
+	return t
+}
+
+// Checkpoint returns the outages and the last report of each service.
+func (t *Tracker) Checkpoint() Checkpoint {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	c := Checkpoint{Ingesting: t.ingesting, Outages: slices.Clone(t.outages)}
+	for key, s := range t.services {
+		instance, last := s.newest()
+		c.Senders = append(c.Senders, SenderCheckpoint{key, instance, last})
+	}
+	return c
+}
+
+// AddBacklog records the report of an ingestion instance and retains it.
+func (t *Tracker) AddBacklog(now int64, in *anomalyv1.ReportBacklogRequest) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.queues.addBacklog(now, in)
+	if started := unixNano(in.GetStartTime()); t.ingesting > 0 && started > t.ingesting {
+		t.outages = append(t.outages[max(0, len(t.outages)+1-maxOutages):], [2]int64{t.ingesting, started})
+	}
+	t.ingesting = now
+}
+
+// InOutage reports whether telemetry of the given time could have been lost because no ingestion
+// instance was running.
+func (t *Tracker) InOutage(at int64) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.ContainsFunc(t.outages, func(o [2]int64) bool { return o[0]-Grace <= at && at <= o[1]+Grace })
+}
+
+// AddProgress records the report of a consumer. Its signal must be valid.
+func (t *Tracker) AddProgress(now int64, in *anomalyv1.ReportProgressRequest) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.queues.addProgress(now, in)
+	for _, s := range in.GetSenders() {
+		key := Key{cmp.Or(s.GetTenant(), tenant.Default), in.GetSignal(), s.GetServiceId()}
+		t.add(key, s.GetInstance(), Report{unixNano(s.GetLatestTime()), unixNano(s.GetReceiveTime()), s.GetTentative()})
+	}
+}
+
+func (t *Tracker) add(key Key, instance string, r Report) {
+	switch s := t.services[key]; {
+	case s == nil:
+		t.services[key] = service{instance: newSender(r)}
+	case s[instance] == nil:
+		s[instance] = newSender(r)
+	default:
+		s[instance].add(r)
+	}
+}
+
+// Watermarks is a snapshot of all watermarks.
+type Watermarks struct {
+	// Tenants holds the position of each tenant's most advanced sender, at most the wall clock. It
+	// waits for the queued data of all signals.
+	Tenants  map[string]int64
+	Services map[Key]Marks
+}
+
+// Of returns the watermarks of a service, or those of its tenant if it has no known sender.
+func (w Watermarks) Of(key Key) Marks {
+	if m, ok := w.Services[key]; ok {
+		return m
+	}
+	return Marks{Lead: w.Tenants[key.Tenant], Complete: w.Tenants[key.Tenant]}
+}
+
+// Compute returns the current watermarks and removes idle senders.
+func (t *Tracker) Compute(now int64) Watermarks {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	frontiers, lowest := t.queues.frontiers(now)
+	// Whether a log template is new depends on when the other signals of its service began.
+	frontiers[handoffv1.Signal_SIGNAL_LOGS] = min(frontiers[handoffv1.Signal_SIGNAL_LOGS], lowest)
+	w := Watermarks{Tenants: t.tenants(lowest), Services: make(map[Key]Marks, len(t.services))}
+	for key, s := range t.services {
+		frontier := frontiers[key.Signal]
+		w.Services[key] = s.marks(frontier, w.Tenants[key.Tenant])
+		newest, last := s.newest()
+		for instance, sender := range s {
+			sender.trim(min(frontier, lowest) - minSilence)
+			if instance != newest && frontier-sender.last().Received > senderTTL {
+				delete(s, instance)
+			}
+		}
+		if frontier-last.Received > serviceTTL {
+			delete(t.services, key)
+		}
+	}
+	return w
+}
+
+// tenants returns the watermark of each tenant. It extrapolates reports that are minSilence old,
+// which changes nothing for live senders. In a recording, every service has by then either sent more
+// data or become silent, so none is left behind the result.
+func (t *Tracker) tenants(frontier int64) map[string]int64 {
+	confirmed, tentative := map[string]int64{}, map[string]int64{}
+	for key, s := range t.services {
+		for _, sender := range s {
+			r, ok := sender.asOf(frontier - minSilence)
+			if !ok {
+				continue
+			}
+			positions := confirmed
+			if r.Tentative {
+				positions = tentative
+			}
+			positions[key.Tenant] = max(positions[key.Tenant], min(r.position(frontier), frontier-Grace))
+		}
+	}
+	for id, at := range tentative {
+		confirmed[id] = cmp.Or(confirmed[id], at)
+	}
+	return confirmed
+}
