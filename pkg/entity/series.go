@@ -37,6 +37,14 @@ func (r *Resource) labelFields() map[string]*string {
 	}
 }
 
+// Truncated returns r with the values that Labels uses, which have a bounded length.
+func (r Resource) Truncated() Resource {
+	for _, field := range r.labelFields() {
+		*field = truncate.Valid(*field, maxLabelBytes)
+	}
+	return r
+}
+
 // Labels returns the labels of the resource's ItemsSeries for a signal, as alternating names and
 // values in a fixed order.
 func (r *Resource) Labels(signal Signal) []string {

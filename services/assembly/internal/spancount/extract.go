@@ -83,7 +83,9 @@ func (x *Extractor) Extract(b *Batch, r *Request) {
 	for i, res := range r.Resources {
 		process := spanclass.Instance(r.View, &otlp.Span{Resource: int32(i)}, res.Instance)
 		service := hash(tenant, res.ServiceID)
-		x.resources = append(x.resources, resource{tenant, service, hash(service, res.Instance, res.Version), process})
+		all := hash(service, res.Instance, res.Version, res.Host, res.Cluster, res.Namespace,
+			res.Workload.Kind, res.Workload.Name, res.Pod, res.Container, res.ContainerID)
+		x.resources = append(x.resources, resource{tenant, service, all, process})
 	}
 	*b = Batch{spans: slices.Grow(b.spans[:0], len(r.Spans))[:len(r.Spans)], fragments: b.fragments[:0]}
 	latest, from := uint64(r.Received.Add(eventtime.MaxSkew).UnixNano()), 0

@@ -1,6 +1,7 @@
 package spancount
 
 import (
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/trace/tree"
@@ -37,6 +38,10 @@ func (x *Extractor) describe(r *Request, in *otlp.Span, end uint64, t *traits) o
 		f.Unusable = ReasonFuture
 	}
 	x.limit(&f, end)
+	f.Resource.Service = entity.ParseService(f.Service)
+	if f.Service == res.ServiceID && x.limiter.admit(hash(f.ServiceKey, "resources"), keys.all, end, maxResources) {
+		f.Resource = res.Truncated()
+	}
 	return f
 }
 

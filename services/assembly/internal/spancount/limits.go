@@ -21,7 +21,7 @@ type Limits struct {
 
 const (
 	// These limits are per service.
-	maxInstances, maxVersions, maxDependencies = 100, 10, 200
+	maxInstances, maxVersions, maxDependencies, maxResources = 100, 10, 200, 1000
 	// maxLabelBytes limits span names, instances, versions and dependency names.
 	maxLabelBytes = 256
 	// slotLifetime is the event time after which an unused label value no longer counts toward a limit.

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/triflow/triflow/pkg/delivery/increments"
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/spanseries"
@@ -28,7 +29,7 @@ func flag(set bool) string {
 }
 
 type operationSeries struct {
-	spans *increments.Series
+	spans, resource *increments.Series
 	// self is indexed by the flags isOwnError and isRoot.
 	self [4]*increments.Series
 	// These are set for requests.
@@ -44,6 +45,7 @@ func (c *Counter) operationSeries(o *operation) *operationSeries {
 		spanseries.Service, o.Service, spanseries.Version, o.Version, spanseries.SpanName, o.Name,
 		spanseries.SpanKind, "SPAN_KIND_"+spanKinds[o.Kind], spanseries.StatusCode, "STATUS_CODE_"+statusCodes[o.Status],
 		spanseries.LongRunning, flag(o.LongRunning))}
+	o.series.resource = increments.NewSeries(o.Tenant, entity.ItemsSeries, o.Resource.Labels(entity.Traces)...)
 	if o.isRequest() {
 		o.series.instance = increments.NewSeries(o.Tenant, spanseries.InstanceRequests,
 			spanseries.Service, o.Service, spanseries.Instance, o.Instance, spanseries.Version, o.Version,
@@ -105,6 +107,7 @@ func (c *Counter) countSpan(s *span, sign float64) {
 	}
 	series, window, weight := c.operationSeries(s.op), eventtime.WindowEnd(s.end), sign*s.weight
 	c.sums.Observe(series.spans, window, s.duration(), weight)
+	c.sums.Add(series.resource, window, sign)
 	if series.instance != nil {
 		c.sums.Observe(series.instance, window, s.duration(), weight)
 		c.countVariance(s, sign, series.variance)

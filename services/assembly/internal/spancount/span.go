@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
@@ -74,6 +75,8 @@ func (s *span) supersedes(o *span) bool {
 // retraction goes to the series that was incremented.
 type operationFields struct {
 	Tenant, Service, Instance, Version, Name string
+	// Resource has only the service if that has too many resources.
+	Resource entity.Resource
 	// TenantKey and ServiceKey are hashes. ServiceKey is distinct even if Service is the overflow value.
 	TenantKey, ServiceKey uint64
 	// Process is as in spanclass.Instance. Identity combines it with the service and the kind, and

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/triflow/triflow/pkg/delivery/increments"
 	"github.com/triflow/triflow/services/logs/internal/drain"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
@@ -62,7 +61,7 @@ func (t *Tenant) prepare(jobs []job) (c *logstore.Commit, err error) {
 	defer t.mu.Unlock()
 	c = &logstore.Commit{Time: t.now(), Positions: map[string]uint64{}, Checkpoint: t.checkpoint}
 	c.Checkpoint.Ledger = t.checkpoint.Ledger.Clone()
-	counts := &counter{tenant: t.name, series: map[seriesKey]*increments.Series{}}
+	counts := newCounter(t.name)
 	for _, j := range jobs {
 		if t.admit(c, &j) {
 			j.batch.Templates = t.mine(&j, counts, &c.Checkpoint.Ledger)

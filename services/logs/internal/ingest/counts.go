@@ -24,9 +24,23 @@ type seriesKey struct {
 
 // counter sums the records of one commit by series and event-time window.
 type counter struct {
-	tenant string
-	series map[seriesKey]*increments.Series
-	sums   increments.Accumulator
+	tenant    string
+	series    map[seriesKey]*increments.Series
+	resources map[*entity.Resolved]*increments.Series
+	sums      increments.Accumulator
+}
+
+func newCounter(tenant string) *counter {
+	return &counter{tenant: tenant, series: map[seriesKey]*increments.Series{}, resources: map[*entity.Resolved]*increments.Series{}}
+}
+
+func (c *counter) resourceSeries(r *entity.Resolved) *increments.Series {
+	s := c.resources[r]
+	if s == nil {
+		s = increments.NewSeries(c.tenant, entity.ItemsSeries, r.Labels(entity.Logs)...)
+		c.resources[r] = s
+	}
+	return s
 }
 
 func (c *counter) add(l *line, template drain.ID) {
@@ -38,6 +52,7 @@ func (c *counter) add(l *line, template drain.ID) {
 		c.series[key] = s
 	}
 	c.sums.Add(s, windowEnd(l.Time), 1)
+	c.sums.Add(c.resourceSeries(l.resource), windowEnd(l.Time), 1)
 }
 
 func severityLabel(n int32) string {

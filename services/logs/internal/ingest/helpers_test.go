@@ -52,6 +52,9 @@ func (s *sink) AddIncrements(ctx context.Context, in *anomalyv1.AddIncrementsReq
 	if in.GetSequence() > s.sequences[in.GetSource()] {
 		s.sequences[in.GetSource()] = in.GetSequence()
 		for _, series := range in.GetSeries() {
+			if series.GetName() != recordsSeries {
+				continue
+			}
 			l := series.GetLabels()
 			for _, i := range series.GetIncrements() {
 				s.counts[sample{tenant.FromContext(ctx), l["service_id"], l["template_id"], l["severity"], i.GetTime()}] += i.GetCount()
