@@ -220,7 +220,7 @@ type applyPoliciesCmd struct {
 
 // Run uploads the policies.
 func (c applyPoliciesCmd) Run(ctx context.Context, out io.Writer) error {
-	set, _, err := readPolicies(c.File)
+	set, err := readPolicies(c.File)
 	if err != nil {
 		return err
 	}

@@ -18,11 +18,13 @@ type policiesCmd struct {
 }
 
 type importPoliciesCmd struct {
-	From string `enum:"collector,refinery" required:"" help:"Source format: ${enum}."`
-	File string `arg:"" type:"existingfile" help:"Collector configuration with a tail_sampling processor, or Refinery rules file."`
+	From        string `enum:"collector,refinery" required:"" help:"Source format: ${enum}."`
+	Approximate bool   `help:"Accept settings that have only an approximate equivalent. Unsupported settings still fail."`
+	File        string `arg:"" type:"existingfile" help:"Collector configuration with a tail_sampling processor, or Refinery rules file."`
 }
 
-// Run prints the policies as YAML, preceded by a conversion report in comments.
+// Run prints the policies as YAML, preceded by a conversion report in comments. It prints nothing
+// if the policies would not behave like the original.
 func (c importPoliciesCmd) Run(out io.Writer) error {
 	b, err := os.ReadFile(c.File)
 	if err != nil {
@@ -33,6 +35,11 @@ func (c importPoliciesCmd) Run(out io.Writer) error {
 		translate = importer.Refinery
 	}
 	set, report, err := translate(b)
+	if err == nil && !c.Approximate {
+		if err = report.Err(importer.Approximated); err != nil {
+			err = fmt.Errorf("%w\nuse --approximate to accept these differences", err)
+		}
+	}
 	if err != nil {
 		return fmt.Errorf("import policies from %s: %w", c.File, err)
 	}
@@ -53,7 +60,7 @@ type checkPoliciesCmd struct {
 
 // Run reports every validation error with its field path.
 func (c checkPoliciesCmd) Run(out io.Writer) error {
-	set, _, err := readPolicies(c.File)
+	set, err := readPolicies(c.File)
 	if err != nil {
 		return err
 	}
@@ -61,23 +68,23 @@ func (c checkPoliciesCmd) Run(out io.Writer) error {
 	return err
 }
 
-// readPolicies parses and compiles a policy file.
-func readPolicies(path string) (*samplingv1.PolicySet, *policy.Set, error) {
+// readPolicies parses and validates a policy file.
+func readPolicies(path string) (*samplingv1.PolicySet, error) {
 	b, err := os.ReadFile(path)
 	if err != nil {
-		return nil, nil, fmt.Errorf("read policies: %w", err)
+		return nil, fmt.Errorf("read policies: %w", err)
 	}
 	m, err := policy.Read(b)
 	if err != nil {
-		return nil, nil, fmt.Errorf("%s: %w", path, err)
+		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	set, errs := policy.Compile(m)
+	errs := policy.Validate(m)
 	if len(errs) > 0 {
 		text := fmt.Sprintf("%s: %d errors", path, len(errs))
 		for _, f := range errs {
 			text += fmt.Sprintf("\n  %s: %s", f.Path, f.Text)
 		}
-		return nil, nil, fmt.Errorf("%s", text)
+		return nil, fmt.Errorf("%s", text)
 	}
-	return m, set, nil
+	return m, nil
 }

@@ -80,3 +80,15 @@ func TestInvalidPolicyErrors(t *testing.T) {
 	require.Equal(t, exitFailed, code)
 	require.Contains(t, stderr, path)
 }
+
+func TestImportRequiresConsentToApproximate(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "collector.yaml")
+	require.NoError(t, os.WriteFile(path, []byte("policies: [{name: volume, type: bytes_limiting, bytes_limiting: {bytes_per_second: 9}}]"), 0o600))
+	code, stdout, stderr := triflow("policies", "import", "--from", "collector", path)
+	require.Equal(t, exitFailed, code)
+	require.Empty(t, stdout)
+	require.Contains(t, stderr, `("volume"): approximated`)
+	code, stdout, _ = triflow("policies", "import", "--approximate", "--from", "collector", path)
+	require.Zero(t, code)
+	require.Contains(t, stdout, "bytes_per_second: 9")
+}

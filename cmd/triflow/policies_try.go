@@ -8,7 +8,9 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/triflow/triflow/pkg/sampling/policy"
+	"github.com/triflow/triflow/pkg/trace/recording"
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/assembly"
 )
 
 // tryPoliciesCmd evaluates policies on recorded traces.
@@ -17,6 +19,9 @@ type tryPoliciesCmd struct {
 	Policies string   `arg:"" type:"existingfile" help:"Policies in YAML or JSON."`
 	Files    []string `arg:"" type:"existingfile" help:"Trace files in OTLP (including Collector file exporter output), Jaeger or Zipkin format."`
 }
+
+// defaultTraceIdleTimeout is the default of --assembly-trace-idle-timeout.
+const defaultTraceIdleTimeout = 6 * time.Second
 
 // outcomePair is a trace's verdict and deciding policy under the old and the new policy set.
 type outcomePair struct {
@@ -34,21 +39,21 @@ type outcomeCount struct {
 
 // Run prints trace counts by outcome, followed by the totals.
 func (c tryPoliciesCmd) Run(out io.Writer) error {
-	_, set, err := readPolicies(c.Policies)
+	recorded, err := readTraceFiles(c.Files)
 	if err != nil {
 		return err
 	}
-	baseline := set
+	set, candidate, err := simulatePolicies(c.Policies, recorded)
+	if err != nil {
+		return err
+	}
+	baseline := candidate
 	if c.Baseline != "" {
-		if _, baseline, err = readPolicies(c.Baseline); err != nil {
+		if _, baseline, err = simulatePolicies(c.Baseline, recorded); err != nil {
 			return err
 		}
 	}
-	traces, err := readTraceFiles(c.Files)
-	if err != nil {
-		return err
-	}
-	counts := comparePolicies(baseline, set, policy.Collect(traces.Requests...))
+	counts := countOutcomes(baseline, candidate)
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	if c.Baseline == "" {
 		fmt.Fprintln(w, "VERDICT\tPOLICY\tTRACES\tSPANS\tESTIMATED\tEXAMPLE")
@@ -67,40 +72,62 @@ func (c tryPoliciesCmd) Run(out io.Writer) error {
 	if err := w.Flush(); err != nil {
 		return err
 	}
+	printCaveats(out, set, candidate)
 	return printTotals(out, counts, c.Baseline != "")
 }
 
-// comparePolicies evaluates traces under both sets. It replays them in one-second batches by start
-// time, so that rate limits behave as they would on live traffic.
-func comparePolicies(baseline, candidate *policy.Set, traces []policy.Trace) []*outcomeCount {
-	slices.SortStableFunc(traces, func(a, b policy.Trace) int { return cmp.Compare(a.Start, b.Start) })
-	var baselineState, candidateState policy.State
+// simulatePolicies decides the recorded traces with the policies in a file.
+func simulatePolicies(path string, recorded *recording.Recording) (*samplingv1.PolicySet, []assembly.SimulatedTrace, error) {
+	set, err := readPolicies(path)
+	if err != nil {
+		return nil, nil, err
+	}
+	requests := make([][]byte, len(recorded.Requests))
+	for i, r := range recorded.Requests {
+		requests[i] = r.Bytes
+	}
+	traces, err := assembly.SimulatePolicies(set, requests, time.Now())
+	return set, traces, err
+}
+
+// countOutcomes groups two simulations of the same traces by outcome, largest group first.
+func countOutcomes(baseline, candidate []assembly.SimulatedTrace) (list []*outcomeCount) {
 	counts := map[outcomePair]*outcomeCount{}
-	var list []*outcomeCount
-	for len(traces) > 0 {
-		second := traces[0].Start / uint64(time.Second)
-		n := 1
-		for n < len(traces) && traces[n].Start/uint64(time.Second) == second {
-			n++
+	for i, t := range candidate {
+		key := outcomePair{isKept(baseline[i]), isKept(t), baseline[i].Decision.GetPolicy(), t.Decision.GetPolicy()}
+		c := counts[key]
+		if c == nil {
+			c = &outcomeCount{outcomePair: key, example: t.ID.String()}
+			counts[key], list = c, append(list, c)
 		}
-		at := time.Unix(int64(second), 0)
-		before, after := baseline.Evaluate(&baselineState, at, traces[:n]), candidate.Evaluate(&candidateState, at, traces[:n])
-		for i, o := range after {
-			key := outcomePair{before[i].Keep, o.Keep, before[i].Policy, o.Policy}
-			c := counts[key]
-			if c == nil {
-				c = &outcomeCount{outcomePair: key, example: traces[i].ID.String()}
-				counts[key], list = c, append(list, c)
-			}
-			c.traces, c.spans = c.traces+1, c.spans+traces[i].Count
-			if o.Keep {
-				c.adjustedCount += o.Threshold.AdjustedCount()
-			}
-		}
-		traces = traces[n:]
+		c.traces, c.spans = c.traces+1, c.spans+t.Spans
+		c.adjustedCount += t.Decision.GetAdjustedCount()
 	}
 	slices.SortStableFunc(list, func(a, b *outcomeCount) int { return cmp.Compare(b.traces, a.traces) })
 	return list
+}
+
+func isKept(t assembly.SimulatedTrace) bool {
+	return t.Decision.GetVerdict() == samplingv1.Verdict_VERDICT_KEEP
+}
+
+// printCaveats reports the traces whose live decisions depend on more than the recording.
+func printCaveats(out io.Writer, set *samplingv1.PolicySet, traces []assembly.SimulatedTrace) {
+	hasBudget := map[string]bool{}
+	for _, p := range set.GetPolicies() {
+		hasBudget[p.GetName()] = p.GetBudget() != ""
+	}
+	note := func(text string, applies func(assembly.SimulatedTrace) bool) {
+		if n := len(traces) - len(slices.DeleteFunc(slices.Clone(traces), applies)); n > 0 {
+			fmt.Fprintf(out, "note: %d traces %s\n", n, text)
+		}
+	}
+	note("were already sampled; traces dropped before the recording cannot be evaluated",
+		func(t assembly.SimulatedTrace) bool { return t.SampledUpstream })
+	note("exceed a budget at the recorded pace; live results depend on the arrival rate",
+		func(t assembly.SimulatedTrace) bool { return !isKept(t) && hasBudget[t.Decision.GetPolicy()] })
+	note(fmt.Sprintf("have spans that end more than %v apart; a server may decide them before they are complete", defaultTraceIdleTimeout),
+		func(t assembly.SimulatedTrace) bool { return t.EndSpread > defaultTraceIdleTimeout })
 }
 
 func printTotals(out io.Writer, counts []*outcomeCount, withBaseline bool) error {

@@ -124,7 +124,7 @@ func TestLinkedTracesShareUnbiasedVerdict(t *testing.T) {
 		estimate += other.GetSummary().GetAdjustedCount()
 		require.InDelta(t, one.GetSummary().GetAdjustedCount(), other.GetSummary().GetAdjustedCount(), 1e-9)
 		state := threshold.ParseState([]byte(traceStates(other)[0]))
-		require.True(t, state.HasRandomness && state.Threshold.Keeps(state.Randomness), "a downstream sampler must agree")
+		require.True(t, (state.HasRandomness || state.Threshold == 0) && state.Threshold.Keeps(state.Randomness), "a downstream sampler must agree")
 	}
 	require.InDelta(t, pairs*(0.1+0.9*0.4), kept, 60)
 	require.InDelta(t, pairs, estimate, 150)

@@ -257,12 +257,13 @@ func TestActivePoliciesAreApplied(t *testing.T) {
 		{Name: "gold", Rule: &samplingv1.Policy_Attribute{Attribute: &samplingv1.AttributeRule{Key: "tenant", Values: []string{"gold"}}}},
 		{Name: "half", Rule: &samplingv1.Policy_Probabilistic{Probabilistic: &samplingv1.ProbabilisticRule{Ratio: 0.5}}},
 	}}
-	gold, half := ShopTrace(7), ShopTrace(8)
+	gold, half, low := ShopTrace(7), ShopTrace(8), ShopTrace(9)
+	low[0].ScopeSpans[0].Spans[0].TraceState = "ot=rv:7fffffffffffff"
 	gold[0].Resource.Attributes = append(gold[0].Resource.Attributes, StringAttr("tenant", "gold"))
 	half[0].ScopeSpans[0].Spans[0].TraceState = "vendor=x,ot=rv:f123456789abcd"
 	h.push(1, gold...)
 	h.push(2, half...)
-	h.push(3, ShopTrace(9)...)
+	h.push(3, low...)
 	h.wait(3 * time.Second)
 	require.Equal(t, "gold", h.sampler.decisions[TraceID(7)].GetPolicy())
 	require.Equal(t, "8", h.sampler.decisions[TraceID(8)].GetThreshold())
@@ -273,7 +274,8 @@ func TestActivePoliciesAreApplied(t *testing.T) {
 	kept, err := h.trace(8)
 	require.NoError(t, err)
 	require.Equal(t, 2.0, kept.GetSummary().GetAdjustedCount())
-	require.Equal(t, []string{"ot=th:8", "ot=th:8", "ot=th:8", "ot=th:8;rv:f123456789abcd,vendor=x"}, traceStates(kept), "kept spans carry the threshold")
+	const state = "ot=th:8;rv:f123456789abcd"
+	require.Equal(t, []string{state, state, state, state + ",vendor=x"}, traceStates(kept), "kept spans carry the threshold")
 
 	h.sampler.policies.Epoch, h.sampler.policies.Policies = 5, h.sampler.policies.Policies[1:]
 	h.push(4, ShopTrace(10)...)

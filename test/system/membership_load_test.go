@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -150,7 +151,8 @@ func (l *load) check(decisions map[string]*samplingv1.Decision) {
 			for _, r := range got.GetResourceSpans() {
 				for _, scope := range r.GetScopeSpans() {
 					for _, s := range scope.GetSpans() {
-						require.Equal(t, "ot=th:"+decisions[trace].GetThreshold(), s.GetTraceState(), "trace %s on node %d", trace, i)
+						th, _, _ := strings.Cut(s.GetTraceState(), ";rv:")
+						require.Equal(t, "ot=th:"+decisions[trace].GetThreshold(), th, "trace %s on node %d", trace, i)
 						stored[trace][i]++
 						kept++
 					}

@@ -22,6 +22,7 @@ const (
 type attributeMatcher struct {
 	key      string
 	source   samplingv1.AttributeSource
+	readAs   samplingv1.AttributeType
 	values   map[string]struct{}
 	patterns []*regexp.Regexp
 	// min and max apply if numeric is set.
@@ -32,7 +33,7 @@ type attributeMatcher struct {
 func (c *compiler) attribute(path string, r *samplingv1.AttributeRule, sc scope) predicate {
 	c.checkKey(path+".key", r.GetKey())
 	c.checkValues(path+".values", r.GetValues())
-	a := &attributeMatcher{key: r.GetKey(), source: r.GetSource(), min: math.Inf(-1), max: math.Inf(1), numeric: r.Min != nil || r.Max != nil}
+	a := &attributeMatcher{key: r.GetKey(), source: r.GetSource(), readAs: r.GetReadAs(), min: math.Inf(-1), max: math.Inf(1), numeric: r.Min != nil || r.Max != nil}
 	for _, v := range r.GetValues() {
 		if a.values == nil {
 			a.values = make(map[string]struct{}, len(r.GetValues()))
@@ -51,6 +52,9 @@ func (c *compiler) attribute(path string, r *samplingv1.AttributeRule, sc scope)
 	}
 	if _, known := samplingv1.AttributeSource_name[int32(a.source)]; !known {
 		c.errorf(path+".source", "%v, want SPAN, RESOURCE, SCOPE, EVENT or LINK", a.source)
+	}
+	if _, known := samplingv1.AttributeType_name[int32(a.readAs)]; !known {
+		c.errorf(path+".read_as", "%v, want STRING, INT or BOOL", a.readAs)
 	}
 	found := a.matchTrace
 	if sc == spanScope {
@@ -117,6 +121,9 @@ func (a *attributeMatcher) matchSpan(v *otlp.Traces, s *otlp.Span) bool {
 	switch a.source {
 	case samplingv1.AttributeSource_ATTRIBUTE_SOURCE_UNSPECIFIED, samplingv1.AttributeSource_ATTRIBUTE_SOURCE_SPAN:
 		value, ok := v.SpanAttr(s, a.key)
+		if ok && a.readAs == samplingv1.AttributeType_ATTRIBUTE_TYPE_STRING {
+			ok = len(a.text(nil, value)) > 0
+		}
 		return ok && a.matchValue(value)
 	case samplingv1.AttributeSource_ATTRIBUTE_SOURCE_SCOPE:
 		value, ok := v.ScopeAttr(s.Scope, a.key)
@@ -143,12 +150,12 @@ func (a *attributeMatcher) matchValue(v otlp.Value) bool {
 		return true
 	}
 	var buf [maxNumberLen]byte
-	text := appendText(buf[:0], v)
+	text := a.text(buf[:0], v)
 	if _, ok := a.values[string(text)]; ok {
 		return true
 	}
 	if a.numeric {
-		if f, ok := number(v, text); ok && f >= a.min && f <= a.max {
+		if f, ok := a.number(v, text); ok && f >= a.min && f <= a.max {
 			return true
 		}
 	}
@@ -161,12 +168,36 @@ func (a *attributeMatcher) matchPatterns(v otlp.Value) bool {
 	if len(a.patterns) == 0 {
 		return false
 	}
-	text := appendText(nil, v)
+	text := a.text(nil, v)
 	return slices.ContainsFunc(a.patterns, func(p *regexp.Regexp) bool { return p.Match(text) })
 }
 
+// replacement returns the zero value that is read instead of v if v has the wrong type.
+func (a *attributeMatcher) replacement(v otlp.Value) (zero string, replaced bool) {
+	switch a.readAs {
+	case samplingv1.AttributeType_ATTRIBUTE_TYPE_STRING:
+		return "", v.Kind() != otlp.ValueString
+	case samplingv1.AttributeType_ATTRIBUTE_TYPE_INT:
+		return "0", v.Kind() != otlp.ValueInt
+	case samplingv1.AttributeType_ATTRIBUTE_TYPE_BOOL:
+		return "false", v.Kind() != otlp.ValueBool
+	}
+	return "", false
+}
+
+// text is like appendText but honors readAs.
+func (a *attributeMatcher) text(dst []byte, v otlp.Value) []byte {
+	if zero, replaced := a.replacement(v); replaced {
+		return append(dst, zero...)
+	}
+	return appendText(dst, v)
+}
+
 // number returns the value of a number or numeric string. SDKs send status codes in both forms.
-func number(v otlp.Value, text []byte) (float64, bool) {
+func (a *attributeMatcher) number(v otlp.Value, text []byte) (float64, bool) {
+	if zero, replaced := a.replacement(v); replaced {
+		return 0, zero == "0"
+	}
 	if f, ok := v.Float(); ok {
 		return f, true
 	}

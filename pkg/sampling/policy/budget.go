@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// burst is how long unused budget accumulates. A shorter period would throttle traffic that is
+	// defaultBurst is how long unused budget accumulates. A shorter period would throttle traffic that is
 	// merely uneven.
-	burst = 10 * time.Second
+	defaultBurst = 10 * time.Second
 	// burstTraces is the burst size of a ratio budget.
 	burstTraces = 1000
 	// minAllowance is the budget that is always available, so that no trace has probability zero.
@@ -34,6 +34,7 @@ type budget struct {
 	name   string
 	unit   budgetUnit
 	amount float64
+	burst  time.Duration
 }
 
 func (b *budget) cost(t *Trace) float64 {
@@ -64,7 +65,7 @@ func (tb *tokenBucket) allow(b *budget, share float64, now time.Time, matched fl
 		tb.spent = max(0, tb.spent-rate*passed.Seconds())
 		tb.updated = now
 	}
-	return max(rate*burst.Seconds()-tb.spent, rate*minAllowance.Seconds())
+	return max(rate*b.burst.Seconds()-tb.spent, rate*minAllowance.Seconds())
 }
 
 // claim records that a trace matched a policy with a budget.

@@ -258,7 +258,7 @@ func (c *compiler) span(path string, r *samplingv1.SpanRule, sc scope) predicate
 		c.errorf(path+".kind", "%d, want 1 to %d", r.GetKind(), otlp.KindConsumer)
 	}
 	return anySpan(sc, func(t *Trace, at int) bool {
-		if service != "" && t.Spans.Service(at) != service {
+		if service != "" && !isService(t.Spans, at, service) {
 			return false
 		}
 		if operation == "" && kind == 0 {

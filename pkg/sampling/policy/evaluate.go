@@ -108,7 +108,7 @@ func (s *Set) match(m *State, now time.Time, traces []Trace, i int) verdict {
 			if taken&(1<<p.budget) != 0 {
 				continue
 			}
-		case best.policy != none && p.threshold >= best.threshold:
+		case best.policy != none && p.thresholdFor(t) >= best.threshold:
 			continue
 		}
 		if !p.applies(t, now) {
@@ -123,7 +123,7 @@ func (s *Set) match(m *State, now time.Time, traces []Trace, i int) verdict {
 			taken |= 1 << p.budget
 			m.claims = append(m.claims, claim{i, n, p.budget, m.keyOf(p, t)})
 		default:
-			best.offer(n, p.threshold)
+			best.offer(n, p.thresholdFor(t))
 		}
 	}
 	return best

@@ -11,7 +11,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/sampling/policy"
 	"github.com/triflow/triflow/pkg/sampling/threshold"
-
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
@@ -40,9 +39,9 @@ func TestLowestThresholdWins(t *testing.T) {
 		"lower incoming threshold": {
 			&samplingv1.TraceFacts{IncomingThreshold: "4"}, true, "half", "8", "policy half keeps 50 % of all traces",
 		},
-		"randomness below the incoming threshold": {
-			&samplingv1.TraceFacts{IncomingThreshold: "c", Randomness: "b0000000000000"}, false, "half", "c",
-			"policy half keeps 50 % of all traces; this trace is below the upstream sampling threshold",
+		"incoming threshold that contradicts the randomness": {
+			&samplingv1.TraceFacts{IncomingThreshold: "c", Randomness: "b0000000000000"}, true, "half", "8",
+			"policy half keeps 50 % of all traces",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -145,7 +144,7 @@ func TestPerKeyThresholds(t *testing.T) {
 	other := trace(t, span{service: "cart"})
 	rootless := trace(t, span{service: "cart", parent: 7})
 	traces := []policy.Trace{known, other, rootless, known}
-	traces[3].Incoming = 1 << 55
+	traces[0].Randomness, traces[3].Incoming = 1<<55, 1<<55
 	require.Equal(t, "0", compile(t, m).Evaluate(&state, testTime, traces)[0].Threshold.String(), "unknown keys are kept")
 
 	traffic := map[string]float64{}

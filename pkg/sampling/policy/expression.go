@@ -42,6 +42,7 @@ func newCELEnv() (*celEnv, error) {
 		cel.Variable("trace", traceType),
 		cel.Variable("root", spanType),
 		cel.Variable("spans", cel.ListType(spanType)),
+		cel.Function("text", cel.Overload("text_dyn", []*cel.Type{cel.DynType}, cel.StringType, cel.UnaryBinding(toText))),
 		cel.CrossTypeNumericComparisons(true),
 		cel.ParserExpressionSizeLimit(maxExpressionBytes),
 		cel.ParserRecursionLimit(64),

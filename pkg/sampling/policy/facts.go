@@ -39,18 +39,21 @@ func FromFacts(m *samplingv1.TraceFacts) (Trace, []FieldError) {
 	trace, err := id.ParseTrace(m.GetTraceId())
 	check("trace_id", err)
 	t := Trace{
-		ID: trace, Randomness: threshold.TraceIDRandomness(trace), Status: uint8(max(m.GetStatus()-1, 0)),
+		ID: trace, Status: uint8(max(m.GetStatus()-1, 0)),
 		Root: m.GetRootDuration().AsDuration(), Range: m.GetRangeDuration().AsDuration(),
 		Count: int(m.GetSpanCount()), Bytes: int(m.GetSizeBytes()), Spans: &syntheticSpans{facts: m},
 	}
+	var upstream threshold.Upstream
 	if rv := m.GetRandomness(); rv != "" {
-		t.Randomness, err = threshold.ParseRandomness(rv)
+		upstream.HasRandomness = true
+		upstream.Randomness, err = threshold.ParseRandomness(rv)
 		check("randomness", err)
 	}
 	if th := m.GetIncomingThreshold(); th != "" {
-		t.Incoming, err = threshold.Parse(th)
+		upstream.Threshold, err = threshold.Parse(th)
 		check("incoming_threshold", err)
 	}
+	t.Incoming, t.Randomness = upstream.Resolve(trace)
 	bound := func(path string, n, upper int) {
 		if n > upper {
 			errs = append(errs, FieldError{path, fmt.Sprintf("%d, want at most %d", n, upper)})
@@ -82,6 +85,8 @@ func (s *syntheticSpans) At(i int) (*otlp.Traces, *otlp.Span) {
 }
 
 func (s *syntheticSpans) Service(i int) string { return s.view.Service(s.view.Spans[i].Resource) }
+
+func (s *syntheticSpans) ServiceID(i int) string { return s.Service(i) }
 
 func (s *syntheticSpans) Root() int {
 	if s.facts.GetRootDuration() == nil {

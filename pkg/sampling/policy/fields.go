@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"iter"
@@ -53,6 +54,7 @@ func fields() map[string]map[string]field {
 			"service":     spanField(cel.StringType, func(s *spanView) ref.Val { return types.String(s.trace.Spans.Service(s.index)) }),
 			"duration":    spanField(cel.DurationType, func(s *spanView) ref.Val { return types.Duration{Duration: elapsed(s.span.Start, s.span.End)} }),
 			"is_root":     spanField(cel.BoolType, func(s *spanView) ref.Val { return types.Bool(s.trace.Spans.Root() == s.index) }),
+			"has_parent":  spanField(cel.BoolType, func(s *spanView) ref.Val { return types.Bool(!s.span.Parent.IsZero()) }),
 			"trace_state": spanField(cel.StringType, func(s *spanView) ref.Val { return types.String(s.view.Text(s.span.TraceState)) }),
 			"flags":       spanField(cel.IntType, func(s *spanView) ref.Val { return types.Int(s.span.Flags) }),
 			"status":      spanField(cel.StringType, func(s *spanView) ref.Val { return enumName(s.span.Status, "unset", "ok", "error") }),
@@ -239,6 +241,24 @@ func value(v otlp.Value) ref.Val {
 		return types.NewErr("read value: %v", err)
 	}
 	return types.DefaultTypeAdapter.NativeToValue(plain)
+}
+
+// toText implements the CEL function text: strings are unchanged, bytes are hexadecimal and other
+// values are JSON.
+func toText(v ref.Val) ref.Val {
+	switch v := v.(type) {
+	case types.String:
+		return v
+	case types.Bytes:
+		return types.String(hex.EncodeToString(v))
+	case types.Null:
+		return types.String("null")
+	}
+	encoded, err := json.Marshal(v.Value())
+	if err != nil {
+		return types.WrapErr(err)
+	}
+	return types.String(encoded)
 }
 
 // services returns the distinct service names in span order.

@@ -1,6 +1,7 @@
 package policy_test
 
 import (
+	"cmp"
 	"encoding/binary"
 	"testing"
 	"time"
@@ -14,11 +15,13 @@ import (
 
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/sampling/policy"
-
+	"github.com/triflow/triflow/pkg/sampling/policy/internal/policytest"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
-// traceID has randomness 2^55, the lowest that a ratio of 0.5 keeps.
+// randomness is 2^55, the lowest that a ratio of 0.5 keeps.
+const randomness = "80000000000000"
+
 const traceID = "0123456789abcdef0080000000000000"
 
 var testTime = time.Date(2026, 11, 25, 12, 0, 0, 0, time.UTC)
@@ -74,7 +77,7 @@ func trace(t testing.TB, spans ...span) policy.Trace {
 	require.NoError(t, err)
 	var view otlp.Traces
 	require.NoError(t, view.Scan(b, otlp.LevelAll))
-	all := policy.Collect(&view)
+	all := policytest.Collect(&view)
 	require.Len(t, all, 1)
 	return all[0]
 }
@@ -123,7 +126,7 @@ func evaluate(s *policy.Set, tr policy.Trace) policy.Outcome {
 func facts(t testing.TB, m *samplingv1.TraceFacts) policy.Trace {
 	t.Helper()
 	if m.GetTraceId() == "" {
-		m.TraceId = traceID
+		m.TraceId, m.Randomness = traceID, cmp.Or(m.GetRandomness(), randomness)
 	}
 	tr, errs := policy.FromFacts(m)
 	require.Empty(t, errs)

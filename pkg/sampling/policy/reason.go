@@ -19,7 +19,7 @@ const (
 
 // reasons holds the precomputed explanations of a policy.
 type reasons struct {
-	kept, keptUpstream, dropped, droppedUpstream string
+	kept, keptUpstream, dropped string
 }
 
 // pick returns the explanation. upstream is set if the incoming threshold determined the decision.
@@ -29,8 +29,6 @@ func (r *reasons) pick(keep, upstream bool) string {
 		return r.keptUpstream
 	case keep:
 		return r.kept
-	case upstream:
-		return r.droppedUpstream
 	}
 	return r.dropped
 }
@@ -58,10 +56,9 @@ func explain(p *samplingv1.Policy) reasons {
 	}
 	reason := fmt.Sprintf("policy %s keeps %s", p.GetName(), subject)
 	return reasons{
-		kept:            reason,
-		keptUpstream:    reason + ", limited by upstream sampling",
-		dropped:         reason + "; this trace was not selected",
-		droppedUpstream: reason + "; this trace is below the upstream sampling threshold",
+		kept:         reason,
+		keptUpstream: reason + ", limited by upstream sampling",
+		dropped:      reason + "; this trace was not selected",
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/sampling/threshold"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
@@ -37,6 +38,7 @@ type policy struct {
 	name, service   string
 	expire          time.Time // zero: never
 	drop, otherwise bool
+	proportional    bool
 	decidesEarly    bool                // a match keeps the trace regardless of later spans
 	threshold       threshold.Threshold // used if there is no budget
 	budget          int
@@ -108,6 +110,9 @@ func (c *compiler) policy(path string, p *samplingv1.Policy, budgets []budget) p
 			c.errorf(path, "probabilistic cannot be combined with ratio, budget or drop")
 		}
 	}
+	if compiled.proportional = p.GetProportional(); compiled.proportional && p.GetRatio() == 0 && p.GetProbabilistic() == nil {
+		c.errorf(path+".proportional", "requires a ratio")
+	}
 	c.keyFields(path, p, &compiled)
 	compiled.reasons = explain(p)
 	compiled.decidesEarly = !compiled.drop && !compiled.otherwise && compiled.budget == none && compiled.threshold == 0 && isMonotonic(p)
@@ -167,9 +172,22 @@ func (c *compiler) budgets(list []*samplingv1.Budget) []budget {
 		if !(b.amount > 0 && b.amount <= upper) { // also rejects NaN
 			c.errorf(path+"."+field, "%v, want %s", b.amount, bounds)
 		}
+		if b.burst = defaultBurst; m.GetBurst() != nil {
+			if b.burst = c.duration(path+".burst", m.GetBurst()); b.burst <= 0 || b.unit == ratioOfMatched {
+				c.errorf(path+".burst", "%v, must be positive and requires a per-second limit", b.burst)
+			}
+		}
 		compiled[i] = b
 	}
 	return compiled
+}
+
+// thresholdFor returns the threshold of a policy without a budget.
+func (p *policy) thresholdFor(t *Trace) threshold.Threshold {
+	if p.proportional {
+		return p.threshold.Multiply(t.Incoming)
+	}
+	return p.threshold
 }
 
 func (p *policy) applies(t *Trace, now time.Time) bool {
@@ -184,11 +202,16 @@ func (p *policy) applies(t *Trace, now time.Time) bool {
 
 func hasService(spans Spans, name string) bool {
 	for i := range spans.Len() {
-		if spans.Service(i) == name {
+		if isService(spans, i, name) {
 			return true
 		}
 	}
 	return false
+}
+
+// isService reports whether span i belongs to the service with the given name or ID.
+func isService(spans Spans, i int, filter string) bool {
+	return spans.Service(i) == filter || strings.Contains(filter, ",") && entity.MatchService(filter, spans.ServiceID(i))
 }
 
 // AttributeKeys returns the sorted, distinct attribute keys that the policies use, excluding those

@@ -12,7 +12,7 @@ import (
 type Trace struct {
 	// ID is not used by evaluation.
 	ID id.Trace
-	// Randomness comes from the tracestate or the trace ID.
+	// Randomness is at least Incoming; see threshold.Upstream.Resolve.
 	Randomness threshold.Randomness
 	// Incoming is the upstream sampling threshold, or 0.
 	Incoming threshold.Threshold
@@ -40,6 +40,8 @@ type Spans interface {
 	At(i int) (*otlp.Traces, *otlp.Span)
 	// Service returns the service.name of span i.
 	Service(i int) string
+	// ServiceID returns the entity ID of the service of span i.
+	ServiceID(i int) string
 	// Root returns the index of the root span, or -1.
 	Root() int
 	// CriticalPath returns the duration of the critical path, excluding the time messages spent
@@ -49,9 +51,9 @@ type Spans interface {
 
 // Summarize builds a Trace from its spans.
 func Summarize(trace id.Trace, spans Spans) Trace {
-	t := Trace{ID: trace, Randomness: threshold.TraceIDRandomness(trace), Count: spans.Len(), Spans: spans}
+	t := Trace{ID: trace, Count: spans.Len(), Spans: spans}
 	var end uint64
-	random, sampled := false, false
+	var upstream threshold.Upstream
 	for i := range t.Count {
 		v, s := spans.At(i)
 		t.Status = worse(t.Status, s.Status)
@@ -60,17 +62,11 @@ func Summarize(trace id.Trace, spans Spans) Trace {
 			t.Start = s.Start
 		}
 		end = max(end, s.End)
-		if s.TraceState.Len == 0 {
-			continue
-		}
-		state := threshold.ParseState(v.BytesOf(s.TraceState))
-		if state.HasRandomness && (!random || state.Randomness < t.Randomness) {
-			t.Randomness, random = state.Randomness, true
-		}
-		if state.HasThreshold && (!sampled || state.Threshold < t.Incoming) {
-			t.Incoming, sampled = state.Threshold, true
+		if s.TraceState.Len > 0 {
+			upstream.Add(v.BytesOf(s.TraceState))
 		}
 	}
+	t.Incoming, t.Randomness = upstream.Resolve(trace)
 	if t.Start != 0 {
 		t.Range = elapsed(t.Start, end)
 	}

@@ -79,6 +79,15 @@ func (t Threshold) Probability() float64 { return float64(space-uint64(t)) / spa
 // AdjustedCount returns the number of traces that a kept trace represents, in [1, 2^56].
 func (t Threshold) AdjustedCount() float64 { return space / float64(space-uint64(t)) }
 
+// Multiply returns the threshold whose probability is the product of those of t and other.
+func (t Threshold) Multiply(other Threshold) Threshold {
+	if t == 0 || other == 0 {
+		return max(t, other)
+	}
+	product, _ := FromProbability(max(t.Probability()*other.Probability(), MinProbability), DefaultPrecision) // in range
+	return max(product, t, other)
+}
+
 // ParseRandomness parses an `rv` value: exactly 14 lowercase hex digits.
 func ParseRandomness(s string) (Randomness, error) {
 	if len(s) != Digits {

@@ -14,6 +14,9 @@ type State struct {
 	Threshold  Threshold
 	// HasRandomness and HasThreshold report the presence of `rv` and `th`.
 	HasRandomness, HasThreshold bool
+	// Preserve makes AppendState preserve an existing `rv`, and an existing higher `th` that is
+	// consistent with the randomness.
+	Preserve bool
 }
 
 // ParseState extracts the sampling state from a tracestate.
@@ -37,6 +40,15 @@ func ParseState(tracestate []byte) State {
 // moves to the front, as W3C requires for a modified member. Members beyond the limit are dropped
 // from the end.
 func AppendState(dst, tracestate []byte, s State) []byte {
+	if s.Preserve && len(tracestate) > 0 {
+		own := ParseState(tracestate)
+		if own.HasRandomness {
+			s.Randomness, s.HasRandomness = own.Randomness, true
+		}
+		if own.Threshold.Keeps(s.Randomness) {
+			s.Threshold = max(s.Threshold, own.Threshold)
+		}
+	}
 	dst = s.Threshold.append(append(dst, "ot=th:"...))
 	if s.HasRandomness {
 		dst = s.Randomness.append(append(dst, ";rv:"...))

@@ -3,6 +3,6 @@
 // processor and versions 1 and 2 of Honeycomb Refinery's rules file.
 //
 // A translated setting is statistically equivalent to the original. For an approximated one, the
-// report explains the difference. A partly unsupported policy is skipped entirely, because the
-// remainder would select different traces.
+// report explains the difference. An unsupported, unknown or malformed setting fails the import,
+// because the remaining policies would select different traces.
 package importer

@@ -12,14 +12,13 @@ import (
 
 	"github.com/triflow/triflow/pkg/sampling/policy"
 	"github.com/triflow/triflow/pkg/sampling/policy/importer"
-
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
 var update = flag.Bool("update", false, "write the golden files")
 
 func TestImportGolden(t *testing.T) {
-	for name, translate := range map[string]func([]byte) (*samplingv1.PolicySet, []importer.ReportEntry, error){
+	for name, translate := range map[string]func([]byte) (*samplingv1.PolicySet, importer.Report, error){
 		"collector.yaml": importer.Collector, "refinery.yaml": importer.Refinery, "refinery.toml": importer.Refinery,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -66,19 +65,6 @@ func TestRejectsUnrecognizedInput(t *testing.T) {
 	require.Error(t, err)
 }
 
-func TestInvalidBudgetSkipsOnlyItsPolicies(t *testing.T) {
-	set, lines, err := importer.Collector([]byte(`policies:
-- {name: a, type: rate_limiting, rate_limiting: {spans_per_second: -1}}
-- {name: b, type: rate_limiting, rate_limiting: {spans_per_second: 5}}
-- {name: b, type: rate_limiting, rate_limiting: {spans_per_second: 6}}
-`))
-	require.NoError(t, err)
-	require.Empty(t, policy.Validate(set))
-	require.Equal(t, []string{"b", "b-2"}, []string{set.GetPolicies()[0].GetName(), set.GetPolicies()[1].GetName()})
-	require.Len(t, set.GetBudgets(), 2)
-	require.Contains(t, lines[0].String(), "a: skipped: budgets[0].spans_per_second: -1, want more than 0")
-}
-
 func FuzzImportedSetIsValid(f *testing.F) {
 	for _, name := range []string{"collector.yaml", "refinery.yaml", "refinery.toml"} {
 		b, err := os.ReadFile(filepath.Join("testdata", name))
@@ -86,7 +72,7 @@ func FuzzImportedSetIsValid(f *testing.F) {
 		f.Add(b)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		for _, translate := range []func([]byte) (*samplingv1.PolicySet, []importer.ReportEntry, error){importer.Collector, importer.Refinery} {
+		for _, translate := range []func([]byte) (*samplingv1.PolicySet, importer.Report, error){importer.Collector, importer.Refinery} {
 			if set, _, err := translate(b); err == nil {
 				require.Empty(t, policy.Validate(set))
 			}

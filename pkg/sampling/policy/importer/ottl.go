@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"time"
 
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
 // ottl translates OTTL conditions to a CEL condition that matches if any of them is true for a span
-// or span event. It supports comparisons of span fields, and, or, not, IsMatch and IsRootSpan.
+// or span event. It supports comparisons of span fields and of the span duration with literals,
+// and, or, not, IsMatch and IsRootSpan.
 func ottl(spanConditions, eventConditions []string) (*samplingv1.Condition, error) {
 	var parts []string
 	for _, text := range spanConditions {
@@ -35,6 +37,29 @@ func ottl(spanConditions, eventConditions []string) (*samplingv1.Condition, erro
 // token matches an OTTL string, number, path or operator.
 var token = regexp.MustCompile(`^\s*("(?:[^"\\]|\\.)*"|-?\d+(?:\.\d+)?|[A-Za-z_][\w.]*(?:\["(?:[^"\\]|\\.)*"\])?|==|!=|<=|>=|[<>(),])`)
 
+// durationTest matches a comparison of the span duration at the start of the text.
+var durationTest = regexp.MustCompile(`^\s*(\(?)\s*(?:span\.)?end_time(_unix_nano)?\s*-\s*(?:span\.)?start_time(_unix_nano)?\s*(\)?)\s*([=!<>]=|[<>])\s*(?:(\d+)|Duration\("([^"]*)"\))`)
+
+// durationPrefix starts a token that holds a translated durationTest.
+const durationPrefix = "span.duration "
+
+// durationTokens translates a match of durationTest. It returns nil if the types differ.
+func durationTokens(m []string) []string {
+	opening, endUnit, startUnit, closing, operator, nanos, text := m[1], m[2], m[3], m[4], m[5], m[6], m[7]
+	if endUnit != "" {
+		text = nanos + "ns"
+	}
+	d, err := time.ParseDuration(text)
+	if err != nil || endUnit != startUnit || len(closing) > len(opening) {
+		return nil
+	}
+	test := fmt.Sprintf("%s%s duration(%q)", durationPrefix, operator, d)
+	if len(opening) > len(closing) {
+		return []string{"(", test}
+	}
+	return []string{test}
+}
+
 // operand is a value in CEL.
 type operand struct {
 	cel string
@@ -45,6 +70,8 @@ type operand struct {
 	// isBool is set if the operand is a complete condition.
 	isBool bool
 	null   bool
+	// types lists the CEL types that a string or number literal can be ordered against.
+	types string
 }
 
 // ottlParser is a recursive descent parser that emits CEL.
@@ -57,6 +84,10 @@ type ottlParser struct {
 func translate(text string, inEvent bool) (string, error) {
 	s := &ottlParser{source: text, inEvent: inEvent}
 	for rest := text; strings.TrimSpace(rest) != ""; {
+		if m := durationTest.FindStringSubmatch(rest); m != nil && durationTokens(m) != nil {
+			s.tokens, rest = append(s.tokens, durationTokens(m)...), rest[len(m[0]):]
+			continue
+		}
 		m := token.FindStringSubmatch(rest)
 		if m == nil {
 			return "", fmt.Errorf("%q: %q is unsupported", text, strings.TrimSpace(rest))
@@ -135,6 +166,10 @@ func (p *ottlParser) comparison() (string, error) {
 	if err != nil {
 		return "", err
 	}
+	ordered := operator != "==" && operator != "!="
+	if ordered && (left.enum != nil || right.types == "") {
+		return "", fmt.Errorf("%q: %s is supported only with string and number literals", p.source, operator)
+	}
 	if left.enum != nil {
 		word, known := left.enum[right.cel]
 		if !known {
@@ -146,7 +181,7 @@ func (p *ottlParser) comparison() (string, error) {
 		if operator == "==" {
 			return "!(" + left.exists + ")", nil
 		}
-		return left.exists, nil
+		return "(" + left.exists + ")", nil
 	}
 	if right.null || right.exists != "" || right.enum != nil {
 		return "", fmt.Errorf("%q: %s is unsupported as a right operand", p.source, right.cel)
@@ -157,10 +192,13 @@ func (p *ottlParser) comparison() (string, error) {
 	}
 	cel := left.cel + " " + equal + " " + right.cel
 	if left.exists != "" {
+		if ordered { // different types compare as false in OTTL but are an error in CEL
+			cel = "type(" + left.cel + ") in [" + right.types + "] && " + cel
+		}
 		cel = "(" + left.exists + " && " + cel + ")"
 	}
 	if operator == "!=" {
-		cel = "!(" + strings.TrimSuffix(strings.TrimPrefix(cel, "("), ")") + ")"
+		cel = "!(" + cel + ")"
 	}
 	return cel, nil
 }
@@ -184,13 +222,16 @@ func (p *ottlParser) operand() (operand, error) {
 	path, key, indexed := strings.Cut(strings.TrimSuffix(t, "]"), "[")
 	self := "span"
 	if p.inEvent {
-		self = "event"
+		self, path = "event", strings.TrimPrefix(path, "spanevent.")
 	}
-	path = strings.TrimPrefix(path, "spanevent.")
 	var found operand
 	switch {
-	case t[0] == '"' || t[0] == '-' || t[0] >= '0' && t[0] <= '9' || t == "true" || t == "false":
-		found.cel = t
+	case t[0] == '"':
+		found = operand{cel: t, types: "string"}
+	case t[0] == '-' || t[0] >= '0' && t[0] <= '9':
+		found = operand{cel: t, types: "int, double"}
+	case t == "true" || t == "false" || strings.HasPrefix(t, durationPrefix):
+		found = operand{cel: t, isBool: true}
 	case t == "nil":
 		found.null = true
 	case indexed && path == "attributes":
@@ -199,6 +240,8 @@ func (p *ottlParser) operand() (operand, error) {
 		found = member("span.attributes", key)
 	case indexed && path == "resource.attributes":
 		found = member("span.resource", key)
+	case indexed:
+		return operand{}, p.unknown()
 	case path == "name":
 		found.cel = self + ".name"
 	case path == "span.name":
@@ -219,7 +262,7 @@ func (p *ottlParser) operand() (operand, error) {
 			return operand{}, p.unknown()
 		}
 		p.tokens = p.tokens[2:]
-		found = operand{cel: "span.is_root", isBool: true}
+		found = operand{cel: "!span.has_parent", isBool: true}
 	default:
 		return operand{}, p.unknown()
 	}
@@ -228,7 +271,8 @@ func (p *ottlParser) operand() (operand, error) {
 }
 
 func member(container, key string) operand {
-	return operand{cel: container + "[" + key + "]", exists: key + " in " + container}
+	value := container + "[" + key + "]"
+	return operand{cel: value, exists: key + " in " + container + " && " + value + " != null"}
 }
 
 // match parses the arguments of IsMatch.
@@ -243,7 +287,7 @@ func (p *ottlParser) match() (operand, error) {
 	if !p.accept(",") || len(p.tokens) < 2 || p.tokens[0][0] != '"' || p.tokens[1] != ")" || operandExpr.cel == "" || operandExpr.enum != nil {
 		return operand{}, p.unknown()
 	}
-	cel := fmt.Sprintf("string(%s).matches(%s)", operandExpr.cel, p.tokens[0])
+	cel := fmt.Sprintf("text(%s).matches(%s)", operandExpr.cel, p.tokens[0])
 	if operandExpr.exists != "" {
 		cel = "(" + operandExpr.exists + " && " + cel + ")"
 	}

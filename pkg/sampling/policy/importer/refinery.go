@@ -23,9 +23,9 @@ const (
 // policy after the first sets Otherwise.
 type refinery struct{ builder }
 
-// Refinery translates a Refinery rules file in YAML, JSON or TOML. It returns an error for other
-// input.
-func Refinery(b []byte) (*samplingv1.PolicySet, []ReportEntry, error) {
+// Refinery translates a Refinery rules file in YAML, JSON or TOML. The error lists every
+// unsupported setting.
+func Refinery(b []byte) (*samplingv1.PolicySet, Report, error) {
 	root, err := parse(b)
 	if err != nil {
 		var tree map[string]any
@@ -36,7 +36,7 @@ func Refinery(b []byte) (*samplingv1.PolicySet, []ReportEntry, error) {
 		if err := node.Encode(tree); err != nil {
 			return nil, nil, fmt.Errorf("read Refinery rules: %w", err)
 		}
-		root = setting{node: &node, read: map[*yaml.Node]bool{}}
+		root = setting{node: &node, read: map[*yaml.Node]string{}}
 	}
 	r := &refinery{}
 	root.get("RulesVersion").text()
@@ -65,11 +65,10 @@ func Refinery(b []byte) (*samplingv1.PolicySet, []ReportEntry, error) {
 		return nil, nil, fmt.Errorf("read Refinery rules: no sampler for %s", defaultEnvironment)
 	}
 	r.sampler("default", last, nil)
-	if len(r.set.GetPolicies()) > 0 {
-		r.set.Policies[0].Otherwise = false
+	for i, p := range r.set.GetPolicies() {
+		p.Otherwise = i > 0
 	}
-	set, lines := r.finish(root)
-	return set, lines, nil
+	return r.finish(root)
 }
 
 // sampler translates the sampler of an environment, restricted by the conditions within.
@@ -79,8 +78,10 @@ func (r *refinery) sampler(name string, s setting, within []*samplingv1.Conditio
 		for _, rule := range settings.get("Rules", "rule").list() {
 			r.rule(name, rule, within)
 		}
-		settings.get("CheckNestedFields").text()
-		r.add(s, selection{conditions: within}.policy(r.name(name, "no-rule-matches")), "keeps traces that match no rule")
+		if nested := settings.get("CheckNestedFields"); nested.isTrue() {
+			r.reject(nested, "policies cannot look up fields within JSON values")
+		}
+		r.add(s, selection{conditions: within}.policy(r.name(name, "no-rule-matches")), nil)
 		return
 	}
 	r.sample(name, s, within)
@@ -100,15 +101,6 @@ func samplerOf(s setting) (kind string, settings setting) {
 	return kind, settings
 }
 
-func (r *refinery) add(s setting, p *samplingv1.Policy, note string) {
-	p.Otherwise = true
-	r.set.Policies = append(r.set.Policies, p)
-	if note != "" {
-		note = ": " + note
-	}
-	r.report(s, Translated, "policy %s%s", p.GetName(), note)
-}
-
 func (r *refinery) rule(environment string, s setting, within []*samplingv1.Condition) {
 	name := s.get("Name").text()
 	conditions, ok := r.conditions(s)
@@ -118,24 +110,25 @@ func (r *refinery) rule(environment string, s setting, within []*samplingv1.Cond
 	}
 	conditions = slices.Concat(within, conditions)
 	rate, drop := s.get("SampleRate"), s.get("Drop").isTrue()
+	rate.integer() // Sampler and Drop take precedence
 	switch child := s.get("Sampler"); {
 	case child.exists():
 		r.sample(environment+"/"+name, child, conditions)
 	case drop, rate.exists() && rate.number() < 1:
 		p := selection{conditions: conditions}.policy(r.name(environment, name))
 		p.Share = &samplingv1.Policy_Drop{Drop: true}
-		r.add(s, p, "")
+		r.add(s, p, nil)
 	case !rate.exists():
-		r.report(s, Skipped, "one of SampleRate, Drop or Sampler is required")
+		r.report(s, Unsupported, "one of SampleRate, Drop or Sampler is required")
 	default:
-		r.add(s, oneIn(rate.number(), conditions).policy(r.name(environment, name)), "")
+		r.add(s, oneIn(rate.number(), conditions).policy(r.name(environment, name)), nil)
 	}
 }
 
 func oneIn(rate float64, conditions []*samplingv1.Condition) selection {
 	c := selection{conditions: conditions}
 	if rate > 1 {
-		c.ratio = 1 / rate
+		c.ratios = map[string]float64{"": 1 / rate}
 	}
 	return c
 }
@@ -146,37 +139,29 @@ func (r *refinery) sample(name string, s setting, within []*samplingv1.Condition
 	p, budget := selection{conditions: within}.policy(r.name(name)), &samplingv1.Budget{}
 	switch kind {
 	case "deterministicsampler":
-		r.add(s, oneIn(max(settings.get("SampleRate").number(), 1), within).policy(p.GetName()), "")
+		r.add(s, oneIn(max(settings.get("SampleRate").number(), 1), within).policy(p.GetName()), nil)
 		return
 	case "dynamicsampler", "emadynamicsampler":
-		budget.Target = &samplingv1.Budget_Ratio{Ratio: 1 / max(settings.get("SampleRate", "GoalSampleRate").number(), settings.get("GoalSampleRate").number(), 1)}
+		budget.Target = &samplingv1.Budget_Ratio{Ratio: 1 / settings.get("GoalSampleRate", "SampleRate").number()}
 	case "emathroughputsampler", "windowedthroughputsampler", "totalthroughputsampler":
 		goal := settings.get("GoalThroughputPerSec")
-		budget.Target = &samplingv1.Budget_SpansPerSecond{SpansPerSecond: max(goal.number(), 1)}
+		budget.Target = &samplingv1.Budget_SpansPerSecond{SpansPerSecond: goal.number()}
 		if !settings.get("UseClusterSize").isTrue() {
-			r.report(goal, Approximated, "the goal is cluster-wide, whereas Refinery applies it per node")
+			r.report(goal, Translated, "the goal is that of one Refinery node and applies to the whole cluster")
 		}
 	default:
-		r.report(s, Skipped, "unknown sampler")
-		s.skip()
+		r.reject(s, "unknown sampler %q", kind)
 		return
 	}
-	budget.Name = p.GetName()
-	r.set.Budgets = append(r.set.Budgets, budget)
-	p.Share, p.KeyFields = &samplingv1.Policy_Budget{Budget: budget.GetName()}, r.keyFields(settings.get("FieldList"))
+	p.KeyFields = r.keyFields(settings.get("FieldList"))
 	if length := settings.get("UseTraceLength"); length.isTrue() {
 		r.report(length, Approximated, "trace length is not part of the key")
 	}
-	for _, tuning := range []string{
+	r.ignore(settings, "adaptive thresholds do not need this setting",
 		"AdjustmentInterval", "ClearFrequency", "Weight", "AgeOutValue", "BurstMultiple", "BurstDetectionDelay", "MaxKeys",
 		"InitialSampleRate", "UpdateFrequency", "LookbackFrequency", "AddSampleRateKeyToTrace", "AddSampleRateKeyToTraceField",
-	} {
-		if t := settings.get(tuning); t.exists() {
-			t.skip()
-			r.report(t, Skipped, "adaptive thresholds do not need this setting")
-		}
-	}
-	r.add(s, p, "per-key thresholds adapt to cluster-wide traffic")
+	)
+	r.add(s, p, budget)
 }
 
 // keyFields translates a FieldList.
@@ -196,7 +181,7 @@ func (r *refinery) keyFields(s setting) []string {
 		switch {
 		case slices.Contains(fields, field):
 		case len(fields) == maxKeyFields:
-			r.report(item, Skipped, "more than %d fields", maxKeyFields)
+			r.report(item, Approximated, "only the first %d fields are used", maxKeyFields)
 		default:
 			fields = append(fields, field)
 			if !onRoot {

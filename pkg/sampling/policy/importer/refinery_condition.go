@@ -1,12 +1,15 @@
 package importer
 
 import (
+	"cmp"
+	"fmt"
 	"math"
 	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
+	"go.yaml.in/yaml/v3"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
@@ -15,10 +18,17 @@ import (
 // conditions translates the conditions of a rule. In trace scope, each may match a different span.
 func (r *refinery) conditions(s setting) ([]*samplingv1.Condition, bool) {
 	var spanConditions, traceConditions []*samplingv1.Condition
-	sameSpan := strings.EqualFold(s.get("Scope").text(), "span")
+	scope := cmp.Or(s.get("Scope").text(), "trace")
+	sameSpan := scope == "span"
+	if !sameSpan && scope != "trace" {
+		r.reject(s.get("Scope"), "must be span or trace, got %q", scope)
+	}
 	for _, item := range s.get("Conditions", "condition").list() {
 		operator := strings.ToLower(item.get("Operator").text())
 		if operator == "has-root-span" {
+			if sameSpan {
+				r.reject(item, "has-root-span requires trace scope")
+			}
 			root := &samplingv1.Condition{Rule: &samplingv1.Condition_Root{Root: &samplingv1.RootRule{}}}
 			if !item.get("Value").isTrue() {
 				root = not(root)
@@ -26,23 +36,28 @@ func (r *refinery) conditions(s setting) ([]*samplingv1.Condition, bool) {
 			traceConditions = append(traceConditions, root)
 			continue
 		}
-		item.get("Datatype").text() // ignored: values are compared by their actual type
+		datatype := item.get("Datatype").text()
 		var alternatives []*samplingv1.Condition
 		names := append(item.get("Field").texts(), item.get("Fields").texts()...)
 		for _, name := range names {
 			field, onRoot := strings.CutPrefix(name, "root.")
-			c := fieldCondition(field, operator, item.get("Value"))
+			c := fieldCondition(field, operator, datatype, item.get("Value"))
 			if c == nil {
-				r.report(item, Skipped, "unsupported field %q with operator %q", name, operator)
+				r.report(item, Unsupported, "unsupported field %q with operator %q and datatype %q", name, operator, datatype)
 				return nil, false
 			}
-			if onRoot {
+			if field == "?.NUM_DESCENDANTS" {
+				r.report(item, Approximated, "counts only spans, whereas Refinery also counts span events and links")
+			}
+			if onRoot && operator == "not-exists" { // also true without a root
+				c = not(inScope(samplingv1.Scope_SCOPE_ROOT, not(c)))
+			} else if onRoot {
 				c = inScope(samplingv1.Scope_SCOPE_ROOT, c)
 			}
 			alternatives = append(alternatives, c)
 		}
 		if len(alternatives) == 0 {
-			r.report(item, Skipped, "Field or Fields is required")
+			r.report(item, Unsupported, "Field or Fields is required")
 			return nil, false
 		}
 		if len(alternatives) > 1 {
@@ -69,7 +84,7 @@ func onAnySpan(c *samplingv1.Condition) *samplingv1.Condition {
 }
 
 // fieldCondition translates a condition on a span field. It returns nil if unsupported.
-func fieldCondition(field, operator string, value setting) *samplingv1.Condition {
+func fieldCondition(field, operator, datatype string, value setting) *samplingv1.Condition {
 	switch field {
 	case "?.NUM_DESCENDANTS":
 		return countCondition(operator, value.number())
@@ -84,7 +99,7 @@ func fieldCondition(field, operator string, value setting) *samplingv1.Condition
 			if yes := value.isTrue(); yes == (operator == "=") {
 				return failed
 			}
-			return not(failed)
+			return nil // the field is absent, not false, on other spans
 		}
 		return present(operator, failed, not(failed))
 	case "status_code":
@@ -102,7 +117,47 @@ func fieldCondition(field, operator string, value setting) *samplingv1.Condition
 	if strings.HasPrefix(field, "?.") || strings.HasPrefix(field, "meta.") || strings.HasPrefix(field, "trace.") {
 		return nil
 	}
+	switch operator {
+	case "=", "!=", "<", "<=", ">", ">=":
+		return comparison(field, operator, datatype, value)
+	case "in", "not-in", "matches":
+		if len(value.list()) == 0 {
+			return nil
+		}
+	}
 	return attributeCondition(field, operator, value)
+}
+
+// comparison translates a comparison with an attribute. Without a datatype, Refinery compares only
+// values of the same type.
+func comparison(key, operator, datatype string, value setting) *samplingv1.Condition {
+	if !value.exists() || value.node.Kind != yaml.ScalarNode {
+		return nil
+	}
+	equality := operator == "=" || operator == "!="
+	switch datatype {
+	case "int", "float":
+		value.number()
+		return attributeCondition(key, operator, value)
+	case "string":
+		if equality {
+			return attributeCondition(key, operator, value)
+		}
+	case "":
+		types, literal := "string", strconv.Quote(value.text())
+		switch value.node.ShortTag() {
+		case "!!int", "!!float":
+			types, literal = "int, double", strconv.FormatFloat(value.number(), 'f', -1, 64)
+		case "!!bool":
+			types, literal = "bool", strconv.FormatBool(value.isTrue())
+		}
+		if operator == "=" {
+			operator = "=="
+		}
+		return expression(fmt.Sprintf("[%[1]q in span.attributes ? span.attributes[%[1]q] : span.resource[%[1]q]].exists(v, type(v) in [%[2]s] && v %[3]s %[4]s)",
+			key, types, operator, literal))
+	}
+	return nil
 }
 
 func present(operator string, is, isNot *samplingv1.Condition) *samplingv1.Condition {
@@ -118,7 +173,7 @@ func present(operator string, is, isNot *samplingv1.Condition) *samplingv1.Condi
 func countCondition(operator string, n float64) *samplingv1.Condition {
 	switch operator {
 	case "=":
-		return spanCount(n, n)
+		return allOf([]*samplingv1.Condition{spanCount(n, 0), not(spanCount(n+1, 0))})
 	case ">=":
 		return spanCount(n, 0)
 	case ">":
@@ -184,7 +239,7 @@ func attributeCondition(key, operator string, value setting) *samplingv1.Conditi
 		r.Invert = true
 		return inScope(samplingv1.Scope_SCOPE_UNSPECIFIED, present, attribute(r))
 	}
-	text := regexp.QuoteMeta(value.text())
+	literal := func() string { return regexp.QuoteMeta(value.text()) }
 	switch operator {
 	case "exists":
 		return present
@@ -197,11 +252,11 @@ func attributeCondition(key, operator string, value setting) *samplingv1.Conditi
 	case "!=":
 		return presentAndNot(&samplingv1.AttributeRule{Key: key, Values: value.texts()})
 	case "starts-with":
-		return attribute(&samplingv1.AttributeRule{Key: key, Patterns: []string{"^" + text}})
+		return attribute(&samplingv1.AttributeRule{Key: key, Patterns: []string{"^" + literal()}})
 	case "contains":
-		return attribute(&samplingv1.AttributeRule{Key: key, Patterns: []string{text}})
+		return attribute(&samplingv1.AttributeRule{Key: key, Patterns: []string{literal()}})
 	case "does-not-contain":
-		return presentAndNot(&samplingv1.AttributeRule{Key: key, Patterns: []string{text}})
+		return presentAndNot(&samplingv1.AttributeRule{Key: key, Patterns: []string{literal()}})
 	case "matches":
 		return attribute(&samplingv1.AttributeRule{Key: key, Patterns: value.texts()})
 	}

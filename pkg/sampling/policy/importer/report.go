@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"go.yaml.in/yaml/v3"
+
 	"github.com/triflow/triflow/pkg/sampling/policy"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
@@ -14,9 +16,14 @@ type Status string
 
 // Import statuses.
 const (
-	Translated   Status = "translated"
+	// Translated settings keep the same share of the same kinds of traces.
+	Translated Status = "translated"
+	// Ignored settings have no effect on the policies.
+	Ignored Status = "ignored"
+	// Approximated settings select different traces in the cases that the report describes.
 	Approximated Status = "approximated"
-	Skipped      Status = "skipped"
+	// Unsupported settings fail the import.
+	Unsupported Status = "unsupported"
 )
 
 // ReportEntry describes how one setting was imported.
@@ -24,7 +31,9 @@ type ReportEntry struct {
 	// Line is the 1-based line in the input, or 0 if unknown, as for TOML.
 	Line int
 	// Path locates the setting.
-	Path   string
+	Path string
+	// Policy names the outermost enclosing policy or rule, if any.
+	Policy string
 	Status Status
 	// Text is an optional explanation.
 	Text string
@@ -33,6 +42,9 @@ type ReportEntry struct {
 // String formats the entry as one line.
 func (e ReportEntry) String() string {
 	at := e.Path
+	if e.Policy != "" {
+		at += fmt.Sprintf(" (%q)", e.Policy)
+	}
 	if e.Line > 0 {
 		at = fmt.Sprintf("%d: %s", e.Line, at)
 	}
@@ -42,40 +54,91 @@ func (e ReportEntry) String() string {
 	return fmt.Sprintf("%s: %s: %s", at, e.Status, e.Text)
 }
 
+// Report describes an import, in the order of the input.
+type Report []ReportEntry
+
+// Err returns an error that lists the entries with the given status, or nil if there are none.
+func (r Report) Err(status Status) error {
+	var list strings.Builder
+	for _, e := range r {
+		if e.Status == status {
+			list.WriteString("\n  " + e.String())
+		}
+	}
+	if list.Len() == 0 {
+		return nil
+	}
+	return fmt.Errorf("no equivalent policies exist for these settings:%s", &list)
+}
+
 // builder accumulates a policy set and its report.
 type builder struct {
 	set   samplingv1.PolicySet
-	lines []ReportEntry
+	lines Report
 }
 
 func (bu *builder) report(s setting, result Status, format string, args ...any) {
 	if s.path == "" {
 		s.path = "(top level)"
 	}
-	bu.lines = append(bu.lines, ReportEntry{s.line(), s.path, result, fmt.Sprintf(format, args...)})
+	bu.lines = append(bu.lines, ReportEntry{s.line(), s.path, s.policy, result, fmt.Sprintf(format, args...)})
 }
 
-// finish removes invalid policies and unused budgets, reports unread settings and sorts the report.
-func (bu *builder) finish(root setting) (*samplingv1.PolicySet, []ReportEntry) {
-	bu.set.Policies = slices.DeleteFunc(bu.set.GetPolicies(), func(p *samplingv1.Policy) bool {
-		alone := &samplingv1.PolicySet{Policies: []*samplingv1.Policy{p}}
-		for _, b := range bu.set.GetBudgets() {
-			if b.GetName() == p.GetBudget() {
-				alone.Budgets = append(alone.Budgets, b)
+// add appends a policy that was translated from s, and its budget unless that is nil or already
+// present.
+func (bu *builder) add(s setting, p *samplingv1.Policy, budget *samplingv1.Budget) {
+	alone := &samplingv1.PolicySet{Policies: []*samplingv1.Policy{p}}
+	if budget != nil {
+		if budget.GetName() == "" {
+			budget.Name = p.GetName()
+			bu.set.Budgets = append(bu.set.Budgets, budget)
+		}
+		p.Share, alone.Budgets = &samplingv1.Policy_Budget{Budget: budget.GetName()}, []*samplingv1.Budget{budget}
+	}
+	for _, f := range policy.Validate(alone) {
+		bu.report(s, Unsupported, "%s: %s", f.Path, f.Text)
+	}
+	bu.set.Policies = append(bu.set.Policies, p)
+	bu.report(s, Translated, "policy %s", p.GetName())
+}
+
+// reject reports s as unsupported, without separate entries for the settings within it.
+func (bu *builder) reject(s setting, format string, args ...any) {
+	s.skip()
+	bu.report(s, Unsupported, format, args...)
+}
+
+// ignore reports those of the given keys that s contains.
+func (bu *builder) ignore(s setting, reason string, keys ...string) {
+	for _, key := range keys {
+		if child := s.get(key); child.exists() {
+			child.skip()
+			bu.report(child, Ignored, "%s", reason)
+		}
+	}
+}
+
+// finish returns the set, or an error if any setting within roots is unsupported, unknown or
+// malformed.
+func (bu *builder) finish(roots ...setting) (*samplingv1.PolicySet, Report, error) {
+	for _, root := range roots {
+		root.walk(func(s setting) {
+			if problem, read := s.read[s.node]; problem != "" {
+				bu.report(s, Unsupported, "%s", problem)
+			} else if !read && s.node.Kind == yaml.ScalarNode {
+				bu.report(s, Unsupported, "unknown setting")
 			}
-		}
-		errs := policy.Validate(alone)
-		for _, f := range errs {
-			bu.lines = append(bu.lines, ReportEntry{0, p.GetName(), Skipped, f.Path + ": " + f.Text})
-		}
-		return len(errs) > 0
-	})
-	bu.set.Budgets = slices.DeleteFunc(bu.set.GetBudgets(), func(b *samplingv1.Budget) bool {
-		return !slices.ContainsFunc(bu.set.GetPolicies(), func(p *samplingv1.Policy) bool { return p.GetBudget() == b.GetName() })
-	})
-	root.unread(func(s setting) { bu.report(s, Skipped, "no equivalent policy setting") })
+		})
+	}
 	slices.SortStableFunc(bu.lines, func(a, b ReportEntry) int { return a.Line - b.Line })
-	return &bu.set, bu.lines
+	bu.lines = slices.Compact(bu.lines)
+	if err := bu.lines.Err(Unsupported); err != nil {
+		return nil, nil, err
+	}
+	if errs := policy.Validate(&bu.set); len(errs) > 0 {
+		return nil, nil, fmt.Errorf("translated set exceeds a limit: %s: %s", errs[0].Path, errs[0].Text)
+	}
+	return &bu.set, bu.lines, nil
 }
 
 // name returns a valid, unique policy or budget name.

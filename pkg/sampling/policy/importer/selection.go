@@ -1,6 +1,11 @@
 package importer
 
 import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+
 	"google.golang.org/protobuf/proto"
 
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
@@ -10,27 +15,72 @@ import (
 // rate limit.
 type selection struct {
 	conditions []*samplingv1.Condition
-	ratio      float64 // 0: all
-	limit      *samplingv1.Budget
+	never      bool // selects no trace
+	// ratios holds fractions in (0, 1) by hash salt. Different salts sample independently.
+	ratios map[string]float64
+	limit  *samplingv1.Budget
 }
 
 // partial reports whether only some of the matching traces are selected.
-func (s selection) partial() bool { return s.ratio != 0 || s.limit != nil }
+func (s selection) partial() bool { return len(s.ratios) > 0 || s.limit != nil }
+
+// all reports whether every trace is selected.
+func (s selection) all() bool { return !s.never && !s.partial() && len(s.conditions) == 0 }
+
+func (s selection) ratio() float64 {
+	product := 1.0
+	for _, r := range slices.Sorted(maps.Values(s.ratios)) {
+		product *= r
+	}
+	return product
+}
+
+// sampleWithin reports whether every trace that passes the ratios of s also passes those of other.
+func (s selection) sampleWithin(other selection) bool {
+	for salt, r := range other.ratios {
+		if cmp.Or(s.ratios[salt], 1) > r {
+			return false
+		}
+	}
+	return true
+}
+
+// then returns the result of applying next to the traces that s selects.
+func (s selection) then(next selection) (selection, error) {
+	switch {
+	case s.never || next.never:
+		return selection{never: true}, nil
+	case s.limit != nil && !next.all():
+		return selection{never: true}, errors.New("a rate limit must be the last step, because it also counts traces that later steps drop")
+	case len(s.ratios) > 0 && next.limit != nil:
+		return selection{never: true}, errors.New("a probabilistic policy cannot be combined with a rate limit")
+	}
+	ratios := map[string]float64{}
+	maps.Copy(ratios, s.ratios)
+	for salt, r := range next.ratios {
+		ratios[salt] = min(r, cmp.Or(ratios[salt], 1))
+	}
+	return selection{conditions: slices.Concat(s.conditions, next.conditions), ratios: ratios, limit: cmp.Or(s.limit, next.limit)}, nil
+}
+
+func matching(c *samplingv1.Condition) selection {
+	return selection{conditions: []*samplingv1.Condition{c}}
+}
 
 // policy converts the selection to a policy, ignoring its limit.
 func (s selection) policy(name string) *samplingv1.Policy {
-	p := &samplingv1.Policy{Name: name}
+	p := &samplingv1.Policy{Name: name, Proportional: len(s.ratios) > 0}
 	switch {
-	case len(s.conditions) == 0 && s.ratio != 0:
-		p.Rule = &samplingv1.Policy_Probabilistic{Probabilistic: &samplingv1.ProbabilisticRule{Ratio: s.ratio}}
+	case len(s.conditions) == 0 && p.GetProportional():
+		p.Rule = &samplingv1.Policy_Probabilistic{Probabilistic: &samplingv1.ProbabilisticRule{Ratio: s.ratio()}}
 		return p
 	case len(s.conditions) == 0:
 		p.Rule = &samplingv1.Policy_Always{Always: &samplingv1.AlwaysRule{}}
 	default:
 		setRule(p, allOf(s.conditions))
 	}
-	if s.ratio != 0 {
-		p.Share = &samplingv1.Policy_Ratio{Ratio: s.ratio}
+	if p.GetProportional() {
+		p.Share = &samplingv1.Policy_Ratio{Ratio: s.ratio()}
 	}
 	return p
 }

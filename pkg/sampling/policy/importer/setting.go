@@ -1,7 +1,10 @@
 package importer
 
 import (
+	"cmp"
 	"fmt"
+	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -10,9 +13,10 @@ import (
 
 // setting is a possibly absent node of a configuration file. It tracks which values have been read.
 type setting struct {
-	path string
-	node *yaml.Node
-	read map[*yaml.Node]bool
+	path   string
+	node   *yaml.Node
+	policy string                // name of the outermost enclosing list element that has one
+	read   map[*yaml.Node]string // why each value that was read is invalid, or ""
 }
 
 func parse(b []byte) (setting, error) {
@@ -27,7 +31,7 @@ func parse(b []byte) (setting, error) {
 	if len(doc.Content) == 0 || doc.Content[0].Kind != yaml.MappingNode {
 		return setting{}, fmt.Errorf("top level must be a mapping")
 	}
-	return setting{node: doc.Content[0], read: map[*yaml.Node]bool{}}, nil
+	return setting{node: doc.Content[0], read: map[*yaml.Node]string{}}, nil
 }
 
 func (s setting) exists() bool { return s.node != nil }
@@ -44,23 +48,31 @@ func (s setting) at(path string, node *yaml.Node) setting {
 	if node.Kind == yaml.AliasNode {
 		node = node.Alias
 	}
-	return setting{strings.TrimPrefix(s.path+path, "."), node, s.read}
+	return setting{strings.TrimPrefix(s.path+path, "."), node, s.policy, s.read}
 }
 
-// each calls f for every entry of a mapping.
+// each calls f for every entry of a mapping. Explicit keys override merged ones.
 func (s setting) each(f func(key string, child setting)) {
 	if s.node == nil || s.node.Kind != yaml.MappingNode {
 		return
 	}
-	for i := 0; i+1 < len(s.node.Content); i += 2 {
-		key := s.node.Content[i].Value
-		child := s.at("."+key, s.node.Content[i+1])
-		if key == "<<" && child.node.Kind == yaml.MappingNode {
-			child.path = s.path
-			child.each(f)
-			continue
+	seen := map[string]bool{}
+	once := func(key string, child setting) {
+		if !seen[key] {
+			seen[key] = true
+			f(key, s.at("."+key, child.node))
 		}
-		f(key, child)
+	}
+	var merged []setting
+	for pair := range slices.Chunk(s.node.Content, 2) {
+		if child := s.at("", pair[1]); pair[0].Value == "<<" {
+			merged = child.list()
+		} else {
+			once(pair[0].Value, child)
+		}
+	}
+	for _, m := range merged {
+		m.each(once)
 	}
 }
 
@@ -75,14 +87,14 @@ func (s setting) get(names ...string) setting {
 		})
 	}
 	if !found.exists() {
-		return setting{path: strings.TrimPrefix(s.path+"."+names[0], "."), read: s.read}
+		return setting{path: strings.TrimPrefix(s.path+"."+names[0], "."), policy: s.policy, read: s.read}
 	}
 	return found
 }
 
 // list returns the elements of a sequence. Any other value is a single element.
 func (s setting) list() []setting {
-	if s.node == nil {
+	if s.node == nil || s.node.Tag == "!!null" {
 		return nil
 	}
 	if s.node.Kind != yaml.SequenceNode {
@@ -91,16 +103,28 @@ func (s setting) list() []setting {
 	items := make([]setting, len(s.node.Content))
 	for i, n := range s.node.Content {
 		items[i] = s.at(fmt.Sprintf("[%d]", i), n)
+		if name := items[i].get("name"); s.policy == "" && name.exists() {
+			items[i].policy = name.node.Value
+		}
 	}
 	return items
 }
 
-// text returns a scalar value, or "".
+// mark records that s was read. The first non-empty problem is retained.
+func (s setting) mark(problem string) { s.read[s.node] = cmp.Or(s.read[s.node], problem) }
+
+// text returns a scalar value, or "" if it is absent.
 func (s setting) text() string {
-	if s.node == nil || s.node.Kind != yaml.ScalarNode {
+	switch {
+	case s.node == nil || s.node.Tag == "!!null":
 		return ""
+	case s.node.Kind != yaml.ScalarNode:
+		s.mark("must be a single value")
+	case strings.Contains(s.node.Value, "${") || strings.Contains(s.node.Value, "$$"):
+		s.mark(fmt.Sprintf("variable expansion in %q is unsupported; substitute the value", s.node.Value))
+	default:
+		s.mark("")
 	}
-	s.read[s.node] = true
 	return s.node.Value
 }
 
@@ -112,40 +136,57 @@ func (s setting) texts() []string {
 	return list
 }
 
-// number returns a numeric value, or 0.
-func (s setting) number() float64 {
-	f, err := strconv.ParseFloat(s.text(), 64)
-	if err != nil {
+// number returns a numeric value, or 0 if it is absent or malformed.
+func (s setting) number() (f float64) {
+	text := s.text()
+	if text == "" {
 		return 0
+	}
+	err := s.node.Decode(&f)
+	if err != nil {
+		f, err = strconv.ParseFloat(text, 64)
+	}
+	if err != nil || math.IsNaN(f) || math.IsInf(f, 0) {
+		s.mark(fmt.Sprintf("must be a number, got %q", text))
+		return 0
+	}
+	return f
+}
+
+// integer is like number but rejects fractions.
+func (s setting) integer() float64 {
+	f := s.number()
+	if f != math.Trunc(f) {
+		s.mark(fmt.Sprintf("must be an integer, got %v", f))
 	}
 	return f
 }
 
 func (s setting) isTrue() bool {
 	b, err := strconv.ParseBool(s.text())
-	return err == nil && b
+	if err != nil && s.text() != "" {
+		s.mark(fmt.Sprintf("must be true or false, got %q", s.text()))
+	}
+	return b
 }
 
 // skip marks s and its descendants as read.
 func (s setting) skip() {
-	s.unread(func(child setting) { s.read[child.node] = true })
+	s.walk(func(child setting) { child.mark("") })
 }
 
-// unread calls f for every scalar that has not been read.
-func (s setting) unread(f func(setting)) {
-	if s.node == nil {
+// walk calls f for s and its descendants, except null values.
+func (s setting) walk(f func(setting)) {
+	if s.node == nil || s.node.Tag == "!!null" {
 		return
 	}
+	f(s)
 	switch s.node.Kind {
-	case yaml.ScalarNode:
-		if !s.read[s.node] {
-			f(s)
-		}
 	case yaml.SequenceNode:
 		for _, item := range s.list() {
-			item.unread(f)
+			item.walk(f)
 		}
 	case yaml.MappingNode:
-		s.each(func(_ string, child setting) { child.unread(f) })
+		s.each(func(_ string, child setting) { child.walk(f) })
 	}
 }

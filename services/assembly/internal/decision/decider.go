@@ -9,7 +9,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/grpc"
 
-	"github.com/triflow/triflow/pkg/sampling/threshold"
+	"github.com/triflow/triflow/pkg/tenant"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/assembly/internal/control"
 	"github.com/triflow/triflow/services/assembly/internal/livetraces"
@@ -66,7 +66,9 @@ type Decider struct {
 
 // New returns a Decider. It loads the policies on first use.
 func New(cfg Config) *Decider {
-	return &Decider{cfg: cfg, unreconciled: true, proposers: map[string]*proposer{}}
+	dc := &Decider{cfg: cfg, unreconciled: true, proposers: map[string]*proposer{}}
+	dc.proposerOf(tenant.Default, cfg.Now()) // obtains this node's budget share before the first trace
+	return dc
 }
 
 // Decide returns one decision per trace, grouped by tenant. If the sampling service fails, it returns an error until
@@ -142,10 +144,8 @@ func (dc *Decider) Recall(t model.TraceKey, now time.Time) (*samplingv1.Decision
 		return nil, err
 	}
 	d := &samplingv1.Decision{Verdict: samplingv1.Verdict_VERDICT_KEEP, Policy: summary.Proto.GetPolicy(), AdjustedCount: summary.Proto.GetAdjustedCount()}
-	for i := range view.Entries[:min(1, len(view.Entries))] { // all spans carry the same threshold
-		if state := threshold.ParseState(view.Request(int32(i)).BytesOf(view.Entries[i].State)); state.HasThreshold {
-			d.Threshold = state.Threshold.String()
-		}
+	if stored := view.Upstream(); stored.HasThreshold {
+		d.Threshold = stored.Threshold.String()
 	}
 	return d, nil
 }

@@ -92,6 +92,12 @@ func (ps *policySpans) Service(i int) string {
 	return ps.Parts[e.Part].Batch.Resources[e.Resource].Service.Name
 }
 
+// ServiceID implements policy.Spans.
+func (ps *policySpans) ServiceID(i int) string {
+	e := &ps.Entries[i]
+	return ps.Parts[e.Part].Batch.Resources[e.Resource].ServiceID
+}
+
 // Root implements policy.Spans.
 func (ps *policySpans) Root() int { return ps.root }
 

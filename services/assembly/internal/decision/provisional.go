@@ -206,7 +206,9 @@ func (dc *Decider) amend(t model.TraceKey, d *samplingv1.Decision) (tracestore.F
 	if len(view.Entries) == 0 { // corrupt spans
 		return tracestore.Fragment{}, tracestore.ErrNotFound
 	}
-	spans := model.Encode(new(otlp.Writer), view.Sources, view.Entries, model.SamplingState(d))
+	state := model.SamplingState(t.ID, view.Upstream(), d)
+	state.Preserve = false // the stored threshold was provisional
+	spans := model.Encode(new(otlp.Writer), view.Sources, view.Entries, state)
 	summary.Proto.Policy, summary.Proto.AdjustedCount, summary.Proto.Provisional = d.GetPolicy(), d.GetAdjustedCount(), false
 	return tracestore.Fragment{Trace: t.ID, Summary: summary, Spans: spans, ReplacesAll: true}, nil
 }

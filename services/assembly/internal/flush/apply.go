@@ -91,8 +91,11 @@ func (fl *Flusher) keep(r decision.DecidedTrace, o *checkpoint.Outcome, c *trace
 		return nil
 	}
 	fl.cfg.SpanMetrics.OfferExemplars(t.Key(), t.Failed)
-	state := model.SamplingState(r.Decision)
-	state.Randomness, state.HasRandomness = t.Randomness, t.Follows
+	upstream := m.view.Upstream() // includes stored spans, so that late spans get the same randomness
+	if t.Follows && stored == nil {
+		upstream.Randomness, upstream.HasRandomness = t.Randomness, true
+	}
+	state := model.SamplingState(t.ID, upstream, r.Decision)
 	spans := model.Encode(&fl.out, fl.view.Sources, m.fresh, state)
 	if spans.Request = fl.retain(spans.Request); len(spans.Request) > MaxRoundBytes {
 		fl.out = otlp.Writer{} // release its equally large buffer

@@ -173,7 +173,7 @@ func (t *Trace) LinkTarget() (target id.Trace, ok bool) {
 		e := &t.Entries[i]
 		v := &t.Parts[e.Part].Batch.View
 		if e.State.Len > 0 {
-			if s := threshold.ParseState(v.BytesOf(e.State)); s.HasRandomness || s.HasThreshold {
+			if s := threshold.ParseState(v.BytesOf(e.State)); s.HasRandomness || s.Threshold != 0 {
 				return id.Trace{}, false
 			}
 		}

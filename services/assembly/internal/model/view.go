@@ -15,7 +15,6 @@ import (
 	"github.com/triflow/triflow/pkg/trace/order"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 	"github.com/triflow/triflow/pkg/trace/tree"
-	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
 // TraceView indexes the spans of one trace. Reset reuses its buffers, so callers must not retain
@@ -147,12 +146,6 @@ func (tv *TraceView) CriticalPathTime(trace id.Trace) time.Duration {
 		}
 	}
 	return Duration(ns)
-}
-
-// SamplingState returns the tracestate values for spans kept by d.
-func SamplingState(d *samplingv1.Decision) threshold.State {
-	t, err := threshold.Parse(d.GetThreshold())
-	return threshold.State{Threshold: t, HasThreshold: err == nil}
 }
 
 // ParseView scans encoded spans into a new view, preserving their order.

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/triflow/triflow/pkg/sampling/budget"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
-	"github.com/triflow/triflow/services/sampling/internal/budget"
 	"github.com/triflow/triflow/services/sampling/internal/document"
 	"github.com/triflow/triflow/services/sampling/internal/remote"
 	"github.com/triflow/triflow/services/sampling/internal/strategy"
@@ -67,7 +67,7 @@ func (c *Controller) step() {
 	}
 	now := c.now()
 	next := map[string]string{
-		document.Thresholds:          budget.EncodeThresholds(c.budget.Step(budgets(c.documents.Policies()), now)),
+		document.Thresholds:          budget.EncodeThresholds(c.budget.Step(budget.FromPolicies(c.documents.Policies()), now)),
 		remote.ProbabilitiesDocument: budget.EncodeThresholds(c.sdk.Step(now)),
 		shadowCountsDocument:         c.shadow.checkpoint(now),
 	}
@@ -134,12 +134,7 @@ func (c *Controller) Report(in *samplingv1.ReportTrafficRequest) (share float64,
 		roots[i] = strategy.Root{Service: m.GetService(), Operation: m.GetOperation(), Traces: float64(m.GetTraces()), Adjusted: m.GetAdjusted()}
 	}
 	c.sdk.Add(strategy.Report{Report: r, Roots: roots}, now)
-	for _, m := range in.GetKeys() {
-		r.Traffic = append(r.Traffic, budget.Traffic{
-			Key:    budget.Key{Policy: m.GetPolicy(), Key: m.GetKey()},
-			Amount: budget.Amount{Traces: m.GetTraces(), Spans: m.GetSpans(), Bytes: m.GetBytes()},
-		})
-	}
+	r.Traffic = budget.TrafficFromProto(in.GetKeys())
 	if c.budget.Add(r, now) {
 		c.shadow.add(in)
 	}
@@ -155,33 +150,4 @@ func (c *Controller) Shadow() (*samplingv1.GetShadowResponse, bool) {
 		return nil, false
 	}
 	return c.shadow.response(), true
-}
-
-// budgets returns the budgets of set, each with the policies that share it.
-func budgets(set *samplingv1.PolicySet) []budget.Budget {
-	list := make([]budget.Budget, len(set.GetBudgets()))
-	for i, m := range set.GetBudgets() {
-		b := &list[i]
-		b.Name = m.GetName()
-		switch target := m.GetTarget().(type) {
-		case *samplingv1.Budget_TracesPerSecond:
-			b.Unit, b.Target = budget.Traces, target.TracesPerSecond
-		case *samplingv1.Budget_SpansPerSecond:
-			b.Unit, b.Target = budget.Spans, target.SpansPerSecond
-		case *samplingv1.Budget_BytesPerSecond:
-			b.Unit, b.Target = budget.Bytes, target.BytesPerSecond
-		case *samplingv1.Budget_Ratio:
-			b.Unit, b.Target = budget.Ratio, target.Ratio
-		}
-		for _, p := range set.GetPolicies() {
-			if p.GetBudget() != "" && p.GetBudget() == m.GetName() {
-				weight := p.GetWeight()
-				if weight == 0 {
-					weight = 1
-				}
-				b.Policies = append(b.Policies, budget.Policy{Name: p.GetName(), Weight: weight})
-			}
-		}
-	}
-	return list
 }

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/triflow/triflow/pkg/sampling/budget"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
-	"github.com/triflow/triflow/services/sampling/internal/budget"
 	"github.com/triflow/triflow/services/sampling/internal/document"
 	"github.com/triflow/triflow/services/sampling/internal/strategy"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/triflow/triflow/services/sampling/internal/budget"
+	"github.com/triflow/triflow/pkg/sampling/budget"
 )
 
 const (

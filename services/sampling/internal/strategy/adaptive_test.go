@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/services/sampling/internal/budget"
+	"github.com/triflow/triflow/pkg/sampling/budget"
 )
 
 // simulation models SDKs that poll every minute and nodes that report the received traces.

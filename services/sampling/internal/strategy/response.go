@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/sampling/budget"
 	"github.com/triflow/triflow/pkg/sampling/threshold"
-	"github.com/triflow/triflow/services/sampling/internal/budget"
 )
 
 // Response is a sampling strategy in Jaeger's JSON format: absent strategies are omitted, but zero

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/triflow/triflow/services/sampling/internal/budget"
+	"github.com/triflow/triflow/pkg/sampling/budget"
 )
 
 var start = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)

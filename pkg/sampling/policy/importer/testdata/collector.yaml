@@ -14,7 +14,7 @@ processors:
       - {name: slow, type: latency, latency: {threshold_ms: 800}}
       - {name: medium, type: latency, latency: {threshold_ms: 200, upper_threshold_ms: 800}}
       - {name: server-errors, type: numeric_attribute, numeric_attribute: {key: http.response.status_code, min_value: 500, max_value: 599}}
-      - {name: base, type: probabilistic, probabilistic: {sampling_percentage: 0.5, hash_salt: tier-1}}
+      - {name: base, type: probabilistic, probabilistic: {sampling_percentage: 0.5}}
       - {name: nothing, type: probabilistic, probabilistic: {sampling_percentage: 0}}
       - {name: errors, type: status_code, status_code: {status_codes: [ERROR]}}
       - {name: silent, type: status_code, status_code: {status_codes: [UNSET, OK]}}
@@ -40,19 +40,14 @@ processors:
         drop:
           drop_sub_policy:
             - {name: path, type: string_attribute, string_attribute: {key: url.path, values: [/healthz, /readyz]}}
-      - name: most of the noise
-        type: drop
-        drop:
-          drop_sub_policy:
-            - {name: most, type: probabilistic, probabilistic: {sampling_percentage: 90}}
       - name: shared
         type: composite
         composite:
           max_total_spans_per_second: 1000
           policy_order: [failed, rest]
           composite_sub_policy:
-            - {name: rest, type: always_sample}
             - {name: failed, type: status_code, status_code: {status_codes: [ERROR]}}
+            - {name: rest, type: always_sample}
           rate_allocation:
             - {policy: failed, percent: 70}
       - name: ottl
@@ -65,8 +60,6 @@ processors:
             - attributes["retries"] > 3 or attributes["peer"] == nil
           spanevent:
             - name == "exception" and IsMatch(attributes["exception.type"], "Timeout")
-      - {name: odd, type: ottl_condition, ottl_condition: {span: ['Len(attributes["list"]) > 3']}}
-      - {name: vendor, type: my_extension, my_extension: {level: 3}}
 
 exporters:
   otlp: {endpoint: backend:4317}

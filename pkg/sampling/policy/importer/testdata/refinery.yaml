@@ -33,10 +33,6 @@ Samplers:
             - {Field: name, Operator: starts-with, Value: GET}
             - {Field: user.agent, Operator: does-not-contain, Value: bot}
             - {Field: trace.parent_id, Operator: not-exists}
-        - Name: of the sampler itself
-          SampleRate: 5
-          Conditions:
-            - {Field: meta.refinery.reason, Operator: exists}
         - Name: the rest, by kind
           Sampler:
             EMADynamicSampler:

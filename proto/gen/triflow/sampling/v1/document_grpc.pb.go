@@ -34,6 +34,7 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // DocumentService stores versioned configuration documents in Raft. Any voter accepts requests.
+// Each tenant has its own documents.
 //
 // Reserved names are "policies" and "shadow" (active and shadow policy sets), "thresholds" (computed
 // from budgets), "agent.NAME" (OpAMP configuration) and "remote-sampling" (SDK sampling
@@ -164,6 +165,7 @@ type DocumentService_WatchDocumentsClient = grpc.ServerStreamingClient[WatchDocu
 // for forward compatibility.
 //
 // DocumentService stores versioned configuration documents in Raft. Any voter accepts requests.
+// Each tenant has its own documents.
 //
 // Reserved names are "policies" and "shadow" (active and shadow policy sets), "thresholds" (computed
 // from budgets), "agent.NAME" (OpAMP configuration) and "remote-sampling" (SDK sampling

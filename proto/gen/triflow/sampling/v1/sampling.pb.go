@@ -417,13 +417,69 @@ func (AttributeSource) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{6}
 }
 
+// AttributeType selects how an AttributeRule reads a value. As in the Collector's tail_sampling
+// processor, a value of another type is read as "", 0 or false.
+type AttributeType int32
+
+const (
+	// Convert between strings, numbers and booleans.
+	AttributeType_ATTRIBUTE_TYPE_UNSPECIFIED AttributeType = 0
+	// An empty span attribute counts as absent.
+	AttributeType_ATTRIBUTE_TYPE_STRING AttributeType = 1
+	AttributeType_ATTRIBUTE_TYPE_INT    AttributeType = 2
+	AttributeType_ATTRIBUTE_TYPE_BOOL   AttributeType = 3
+)
+
+// Enum value maps for AttributeType.
+var (
+	AttributeType_name = map[int32]string{
+		0: "ATTRIBUTE_TYPE_UNSPECIFIED",
+		1: "ATTRIBUTE_TYPE_STRING",
+		2: "ATTRIBUTE_TYPE_INT",
+		3: "ATTRIBUTE_TYPE_BOOL",
+	}
+	AttributeType_value = map[string]int32{
+		"ATTRIBUTE_TYPE_UNSPECIFIED": 0,
+		"ATTRIBUTE_TYPE_STRING":      1,
+		"ATTRIBUTE_TYPE_INT":         2,
+		"ATTRIBUTE_TYPE_BOOL":        3,
+	}
+)
+
+func (x AttributeType) Enum() *AttributeType {
+	p := new(AttributeType)
+	*p = x
+	return p
+}
+
+func (x AttributeType) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (AttributeType) Descriptor() protoreflect.EnumDescriptor {
+	return file_triflow_sampling_v1_sampling_proto_enumTypes[7].Descriptor()
+}
+
+func (AttributeType) Type() protoreflect.EnumType {
+	return &file_triflow_sampling_v1_sampling_proto_enumTypes[7]
+}
+
+func (x AttributeType) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use AttributeType.Descriptor instead.
+func (AttributeType) EnumDescriptor() ([]byte, []int) {
+	return file_triflow_sampling_v1_sampling_proto_rawDescGZIP(), []int{7}
+}
+
 // TraceFacts holds the properties of a trace that policies evaluate.
 type TraceFacts struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 32 lowercase hex digits, not all zero.
 	TraceId string `protobuf:"bytes,1,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
 	// Randomness from tracestate `ot=rv:`, 14 hex digits. Defaults to the last 7 bytes of the trace
-	// ID.
+	// ID if they satisfy a non-zero incoming_threshold, and otherwise to a hash of the trace ID.
 	Randomness string `protobuf:"bytes,2,opt,name=randomness,proto3" json:"randomness,omitempty"`
 	// Smallest tracestate `ot=th:` threshold among the spans, 1 to 14 hex digits. Empty if absent.
 	IncomingThreshold string `protobuf:"bytes,3,opt,name=incoming_threshold,json=incomingThreshold,proto3" json:"incoming_threshold,omitempty"`
@@ -1521,7 +1577,9 @@ type Budget struct {
 	//	*Budget_SpansPerSecond
 	//	*Budget_BytesPerSecond
 	//	*Budget_Ratio
-	Target        isBudget_Target `protobuf_oneof:"target"`
+	Target isBudget_Target `protobuf_oneof:"target"`
+	// How long an unused per-second limit accumulates. Must be positive; defaults to 10 seconds.
+	Burst         *durationpb.Duration `protobuf:"bytes,6,opt,name=burst,proto3" json:"burst,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1604,6 +1662,13 @@ func (x *Budget) GetRatio() float64 {
 		}
 	}
 	return 0
+}
+
+func (x *Budget) GetBurst() *durationpb.Duration {
+	if x != nil {
+		return x.Burst
+	}
+	return nil
 }
 
 type isBudget_Target interface {
@@ -1726,7 +1791,7 @@ type Policy struct {
 	//	*Policy_NoneOf
 	//	*Policy_Expression
 	Rule isPolicy_Rule `protobuf_oneof:"rule"`
-	// Limits the policy to traces with a span of this service. Empty matches all.
+	// Limits the policy to traces with a span of this service (name or ID). Empty matches all.
 	Service string `protobuf:"bytes,7,opt,name=service,proto3" json:"service,omitempty"`
 	// Optional time after which the policy stops matching.
 	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
@@ -1746,7 +1811,10 @@ type Policy struct {
 	KeyFields []string `protobuf:"bytes,24,rep,name=key_fields,json=keyFields,proto3" json:"key_fields,omitempty"`
 	// Match only traces that no earlier policy matches. Set it on all policies but the first for
 	// first-match semantics.
-	Otherwise     bool `protobuf:"varint,25,opt,name=otherwise,proto3" json:"otherwise,omitempty"`
+	Otherwise bool `protobuf:"varint,25,opt,name=otherwise,proto3" json:"otherwise,omitempty"`
+	// Apply the ratio to the traces that arrive, multiplying it by the upstream probability in
+	// `ot=th`. By default the ratio is the overall probability, including upstream sampling.
+	Proportional  bool `protobuf:"varint,26,opt,name=proportional,proto3" json:"proportional,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1986,6 +2054,13 @@ func (x *Policy) GetKeyFields() []string {
 func (x *Policy) GetOtherwise() bool {
 	if x != nil {
 		return x.Otherwise
+	}
+	return false
+}
+
+func (x *Policy) GetProportional() bool {
+	if x != nil {
+		return x.Proportional
 	}
 	return false
 }
@@ -2638,8 +2713,10 @@ type AttributeRule struct {
 	// Inclusive numeric lower bound.
 	Min *float64 `protobuf:"fixed64,5,opt,name=min,proto3,oneof" json:"min,omitempty"`
 	// Inclusive numeric upper bound.
-	Max           *float64        `protobuf:"fixed64,6,opt,name=max,proto3,oneof" json:"max,omitempty"`
-	Source        AttributeSource `protobuf:"varint,7,opt,name=source,proto3,enum=triflow.sampling.v1.AttributeSource" json:"source,omitempty"`
+	Max    *float64        `protobuf:"fixed64,6,opt,name=max,proto3,oneof" json:"max,omitempty"`
+	Source AttributeSource `protobuf:"varint,7,opt,name=source,proto3,enum=triflow.sampling.v1.AttributeSource" json:"source,omitempty"`
+	// Reads the attribute as one type, without conversion.
+	ReadAs        AttributeType `protobuf:"varint,8,opt,name=read_as,json=readAs,proto3,enum=triflow.sampling.v1.AttributeType" json:"read_as,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2721,6 +2798,13 @@ func (x *AttributeRule) GetSource() AttributeSource {
 		return x.Source
 	}
 	return AttributeSource_ATTRIBUTE_SOURCE_UNSPECIFIED
+}
+
+func (x *AttributeRule) GetReadAs() AttributeType {
+	if x != nil {
+		return x.ReadAs
+	}
+	return AttributeType_ATTRIBUTE_TYPE_UNSPECIFIED
 }
 
 // SpanCountRule keeps traces of at least min and, if max is set, at most max spans.
@@ -2882,7 +2966,7 @@ func (x *TraceFlagsRule) GetFlags() uint32 {
 // SpanRule keeps traces with a span of these properties; at least one is set.
 type SpanRule struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// service.name. Empty matches all.
+	// Service name or ID. Empty matches all.
 	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
 	// Name of the span. Empty matches all.
 	Operation string `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"`
@@ -4308,18 +4392,19 @@ const file_triflow_sampling_v1_sampling_proto_rawDesc = "" +
 	"\n" +
 	"thresholds\x18\b \x03(\v2!.triflow.sampling.v1.KeyThresholdR\n" +
 	"thresholds\x126\n" +
-	"\x06shadow\x18\t \x01(\v2\x1e.triflow.sampling.v1.PolicySetR\x06shadow\"\xc4\x01\n" +
+	"\x06shadow\x18\t \x01(\v2\x1e.triflow.sampling.v1.PolicySetR\x06shadow\"\xf5\x01\n" +
 	"\x06Budget\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12,\n" +
 	"\x11traces_per_second\x18\x02 \x01(\x01H\x00R\x0ftracesPerSecond\x12*\n" +
 	"\x10spans_per_second\x18\x03 \x01(\x01H\x00R\x0espansPerSecond\x12*\n" +
 	"\x10bytes_per_second\x18\x04 \x01(\x01H\x00R\x0ebytesPerSecond\x12\x16\n" +
-	"\x05ratio\x18\x05 \x01(\x01H\x00R\x05ratioB\b\n" +
+	"\x05ratio\x18\x05 \x01(\x01H\x00R\x05ratio\x12/\n" +
+	"\x05burst\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\x05burstB\b\n" +
 	"\x06target\"V\n" +
 	"\fKeyThreshold\x12\x16\n" +
 	"\x06policy\x18\x01 \x01(\tR\x06policy\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1c\n" +
-	"\tthreshold\x18\x03 \x01(\tR\tthreshold\"\xa8\t\n" +
+	"\tthreshold\x18\x03 \x01(\tR\tthreshold\"\xcc\t\n" +
 	"\x06Policy\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x129\n" +
 	"\x06always\x18\x02 \x01(\v2\x1f.triflow.sampling.v1.AlwaysRuleH\x00R\x06always\x12N\n" +
@@ -4351,7 +4436,8 @@ const file_triflow_sampling_v1_sampling_proto_rawDesc = "" +
 	"\x06weight\x18\x17 \x01(\x01R\x06weight\x12\x1d\n" +
 	"\n" +
 	"key_fields\x18\x18 \x03(\tR\tkeyFields\x12\x1c\n" +
-	"\totherwise\x18\x19 \x01(\bR\totherwiseB\x06\n" +
+	"\totherwise\x18\x19 \x01(\bR\totherwise\x12\"\n" +
+	"\fproportional\x18\x1a \x01(\bR\fproportionalB\x06\n" +
 	"\x04ruleB\a\n" +
 	"\x05share\"\x81\x01\n" +
 	"\rConditionList\x12>\n" +
@@ -4389,7 +4475,7 @@ const file_triflow_sampling_v1_sampling_proto_rawDesc = "" +
 	"\vLatencyRule\x12=\n" +
 	"\ameasure\x18\x01 \x01(\x0e2#.triflow.sampling.v1.LatencyMeasureR\ameasure\x12+\n" +
 	"\x03min\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x03min\x12+\n" +
-	"\x03max\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x03max\"\xe9\x01\n" +
+	"\x03max\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x03max\"\xa6\x02\n" +
 	"\rAttributeRule\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x16\n" +
 	"\x06values\x18\x02 \x03(\tR\x06values\x12\x16\n" +
@@ -4397,7 +4483,8 @@ const file_triflow_sampling_v1_sampling_proto_rawDesc = "" +
 	"\bpatterns\x18\x04 \x03(\tR\bpatterns\x12\x15\n" +
 	"\x03min\x18\x05 \x01(\x01H\x00R\x03min\x88\x01\x01\x12\x15\n" +
 	"\x03max\x18\x06 \x01(\x01H\x01R\x03max\x88\x01\x01\x12<\n" +
-	"\x06source\x18\a \x01(\x0e2$.triflow.sampling.v1.AttributeSourceR\x06sourceB\x06\n" +
+	"\x06source\x18\a \x01(\x0e2$.triflow.sampling.v1.AttributeSourceR\x06source\x12;\n" +
+	"\aread_as\x18\b \x01(\x0e2\".triflow.sampling.v1.AttributeTypeR\x06readAsB\x06\n" +
 	"\x04_minB\x06\n" +
 	"\x04_max\"3\n" +
 	"\rSpanCountRule\x12\x10\n" +
@@ -4539,7 +4626,12 @@ const file_triflow_sampling_v1_sampling_proto_rawDesc = "" +
 	"\x19ATTRIBUTE_SOURCE_RESOURCE\x10\x02\x12\x1a\n" +
 	"\x16ATTRIBUTE_SOURCE_SCOPE\x10\x03\x12\x1a\n" +
 	"\x16ATTRIBUTE_SOURCE_EVENT\x10\x04\x12\x19\n" +
-	"\x15ATTRIBUTE_SOURCE_LINK\x10\x052\x8e\v\n" +
+	"\x15ATTRIBUTE_SOURCE_LINK\x10\x05*{\n" +
+	"\rAttributeType\x12\x1e\n" +
+	"\x1aATTRIBUTE_TYPE_UNSPECIFIED\x10\x00\x12\x19\n" +
+	"\x15ATTRIBUTE_TYPE_STRING\x10\x01\x12\x16\n" +
+	"\x12ATTRIBUTE_TYPE_INT\x10\x02\x12\x17\n" +
+	"\x13ATTRIBUTE_TYPE_BOOL\x10\x032\x8e\v\n" +
 	"\x0fSamplingService\x12Q\n" +
 	"\x06Decide\x12\".triflow.sampling.v1.DecideRequest\x1a#.triflow.sampling.v1.DecideResponse\x12r\n" +
 	"\x11BatchGetDecisions\x12-.triflow.sampling.v1.BatchGetDecisionsRequest\x1a..triflow.sampling.v1.BatchGetDecisionsResponse\x12\x8f\x01\n" +
@@ -4567,7 +4659,7 @@ func file_triflow_sampling_v1_sampling_proto_rawDescGZIP() []byte {
 	return file_triflow_sampling_v1_sampling_proto_rawDescData
 }
 
-var file_triflow_sampling_v1_sampling_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
+var file_triflow_sampling_v1_sampling_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
 var file_triflow_sampling_v1_sampling_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
 var file_triflow_sampling_v1_sampling_proto_goTypes = []any{
 	(Verdict)(0),                      // 0: triflow.sampling.v1.Verdict
@@ -4577,163 +4669,166 @@ var file_triflow_sampling_v1_sampling_proto_goTypes = []any{
 	(Scope)(0),                        // 4: triflow.sampling.v1.Scope
 	(LatencyMeasure)(0),               // 5: triflow.sampling.v1.LatencyMeasure
 	(AttributeSource)(0),              // 6: triflow.sampling.v1.AttributeSource
-	(*TraceFacts)(nil),                // 7: triflow.sampling.v1.TraceFacts
-	(*AttributeFact)(nil),             // 8: triflow.sampling.v1.AttributeFact
-	(*Decision)(nil),                  // 9: triflow.sampling.v1.Decision
-	(*Proposals)(nil),                 // 10: triflow.sampling.v1.Proposals
-	(*Outcome)(nil),                   // 11: triflow.sampling.v1.Outcome
-	(*EarlierDecision)(nil),           // 12: triflow.sampling.v1.EarlierDecision
-	(*DecideRequest)(nil),             // 13: triflow.sampling.v1.DecideRequest
-	(*DecideResponse)(nil),            // 14: triflow.sampling.v1.DecideResponse
-	(*WatchDecisionsRequest)(nil),     // 15: triflow.sampling.v1.WatchDecisionsRequest
-	(*WatchDecisionsResponse)(nil),    // 16: triflow.sampling.v1.WatchDecisionsResponse
-	(*BatchGetDecisionsRequest)(nil),  // 17: triflow.sampling.v1.BatchGetDecisionsRequest
-	(*BatchGetDecisionsResponse)(nil), // 18: triflow.sampling.v1.BatchGetDecisionsResponse
-	(*GetDecisionRequest)(nil),        // 19: triflow.sampling.v1.GetDecisionRequest
-	(*GetDecisionResponse)(nil),       // 20: triflow.sampling.v1.GetDecisionResponse
-	(*PolicySet)(nil),                 // 21: triflow.sampling.v1.PolicySet
-	(*Budget)(nil),                    // 22: triflow.sampling.v1.Budget
-	(*KeyThreshold)(nil),              // 23: triflow.sampling.v1.KeyThreshold
-	(*Policy)(nil),                    // 24: triflow.sampling.v1.Policy
-	(*ConditionList)(nil),             // 25: triflow.sampling.v1.ConditionList
-	(*Condition)(nil),                 // 26: triflow.sampling.v1.Condition
-	(*AlwaysRule)(nil),                // 27: triflow.sampling.v1.AlwaysRule
-	(*ProbabilisticRule)(nil),         // 28: triflow.sampling.v1.ProbabilisticRule
-	(*StatusRule)(nil),                // 29: triflow.sampling.v1.StatusRule
-	(*LatencyRule)(nil),               // 30: triflow.sampling.v1.LatencyRule
-	(*AttributeRule)(nil),             // 31: triflow.sampling.v1.AttributeRule
-	(*SpanCountRule)(nil),             // 32: triflow.sampling.v1.SpanCountRule
-	(*TraceStateRule)(nil),            // 33: triflow.sampling.v1.TraceStateRule
-	(*TraceFlagsRule)(nil),            // 34: triflow.sampling.v1.TraceFlagsRule
-	(*SpanRule)(nil),                  // 35: triflow.sampling.v1.SpanRule
-	(*RootRule)(nil),                  // 36: triflow.sampling.v1.RootRule
-	(*ExpressionRule)(nil),            // 37: triflow.sampling.v1.ExpressionRule
-	(*GetPolicySetRequest)(nil),       // 38: triflow.sampling.v1.GetPolicySetRequest
-	(*GetPolicySetResponse)(nil),      // 39: triflow.sampling.v1.GetPolicySetResponse
-	(*UpdatePolicySetRequest)(nil),    // 40: triflow.sampling.v1.UpdatePolicySetRequest
-	(*UpdatePolicySetResponse)(nil),   // 41: triflow.sampling.v1.UpdatePolicySetResponse
-	(*UpdateShadowRequest)(nil),       // 42: triflow.sampling.v1.UpdateShadowRequest
-	(*UpdateShadowResponse)(nil),      // 43: triflow.sampling.v1.UpdateShadowResponse
-	(*GetShadowRequest)(nil),          // 44: triflow.sampling.v1.GetShadowRequest
-	(*GetShadowResponse)(nil),         // 45: triflow.sampling.v1.GetShadowResponse
-	(*ShadowCount)(nil),               // 46: triflow.sampling.v1.ShadowCount
-	(*ReportTrafficRequest)(nil),      // 47: triflow.sampling.v1.ReportTrafficRequest
-	(*KeyTraffic)(nil),                // 48: triflow.sampling.v1.KeyTraffic
-	(*RootTraffic)(nil),               // 49: triflow.sampling.v1.RootTraffic
-	(*ReportTrafficResponse)(nil),     // 50: triflow.sampling.v1.ReportTrafficResponse
-	(*UpdateVotersRequest)(nil),       // 51: triflow.sampling.v1.UpdateVotersRequest
-	(*UpdateVotersResponse)(nil),      // 52: triflow.sampling.v1.UpdateVotersResponse
-	(*GetClusterRequest)(nil),         // 53: triflow.sampling.v1.GetClusterRequest
-	(*GetClusterResponse)(nil),        // 54: triflow.sampling.v1.GetClusterResponse
-	(*RaftGroup)(nil),                 // 55: triflow.sampling.v1.RaftGroup
-	(*Voter)(nil),                     // 56: triflow.sampling.v1.Voter
-	(*durationpb.Duration)(nil),       // 57: google.protobuf.Duration
-	(*timestamppb.Timestamp)(nil),     // 58: google.protobuf.Timestamp
+	(AttributeType)(0),                // 7: triflow.sampling.v1.AttributeType
+	(*TraceFacts)(nil),                // 8: triflow.sampling.v1.TraceFacts
+	(*AttributeFact)(nil),             // 9: triflow.sampling.v1.AttributeFact
+	(*Decision)(nil),                  // 10: triflow.sampling.v1.Decision
+	(*Proposals)(nil),                 // 11: triflow.sampling.v1.Proposals
+	(*Outcome)(nil),                   // 12: triflow.sampling.v1.Outcome
+	(*EarlierDecision)(nil),           // 13: triflow.sampling.v1.EarlierDecision
+	(*DecideRequest)(nil),             // 14: triflow.sampling.v1.DecideRequest
+	(*DecideResponse)(nil),            // 15: triflow.sampling.v1.DecideResponse
+	(*WatchDecisionsRequest)(nil),     // 16: triflow.sampling.v1.WatchDecisionsRequest
+	(*WatchDecisionsResponse)(nil),    // 17: triflow.sampling.v1.WatchDecisionsResponse
+	(*BatchGetDecisionsRequest)(nil),  // 18: triflow.sampling.v1.BatchGetDecisionsRequest
+	(*BatchGetDecisionsResponse)(nil), // 19: triflow.sampling.v1.BatchGetDecisionsResponse
+	(*GetDecisionRequest)(nil),        // 20: triflow.sampling.v1.GetDecisionRequest
+	(*GetDecisionResponse)(nil),       // 21: triflow.sampling.v1.GetDecisionResponse
+	(*PolicySet)(nil),                 // 22: triflow.sampling.v1.PolicySet
+	(*Budget)(nil),                    // 23: triflow.sampling.v1.Budget
+	(*KeyThreshold)(nil),              // 24: triflow.sampling.v1.KeyThreshold
+	(*Policy)(nil),                    // 25: triflow.sampling.v1.Policy
+	(*ConditionList)(nil),             // 26: triflow.sampling.v1.ConditionList
+	(*Condition)(nil),                 // 27: triflow.sampling.v1.Condition
+	(*AlwaysRule)(nil),                // 28: triflow.sampling.v1.AlwaysRule
+	(*ProbabilisticRule)(nil),         // 29: triflow.sampling.v1.ProbabilisticRule
+	(*StatusRule)(nil),                // 30: triflow.sampling.v1.StatusRule
+	(*LatencyRule)(nil),               // 31: triflow.sampling.v1.LatencyRule
+	(*AttributeRule)(nil),             // 32: triflow.sampling.v1.AttributeRule
+	(*SpanCountRule)(nil),             // 33: triflow.sampling.v1.SpanCountRule
+	(*TraceStateRule)(nil),            // 34: triflow.sampling.v1.TraceStateRule
+	(*TraceFlagsRule)(nil),            // 35: triflow.sampling.v1.TraceFlagsRule
+	(*SpanRule)(nil),                  // 36: triflow.sampling.v1.SpanRule
+	(*RootRule)(nil),                  // 37: triflow.sampling.v1.RootRule
+	(*ExpressionRule)(nil),            // 38: triflow.sampling.v1.ExpressionRule
+	(*GetPolicySetRequest)(nil),       // 39: triflow.sampling.v1.GetPolicySetRequest
+	(*GetPolicySetResponse)(nil),      // 40: triflow.sampling.v1.GetPolicySetResponse
+	(*UpdatePolicySetRequest)(nil),    // 41: triflow.sampling.v1.UpdatePolicySetRequest
+	(*UpdatePolicySetResponse)(nil),   // 42: triflow.sampling.v1.UpdatePolicySetResponse
+	(*UpdateShadowRequest)(nil),       // 43: triflow.sampling.v1.UpdateShadowRequest
+	(*UpdateShadowResponse)(nil),      // 44: triflow.sampling.v1.UpdateShadowResponse
+	(*GetShadowRequest)(nil),          // 45: triflow.sampling.v1.GetShadowRequest
+	(*GetShadowResponse)(nil),         // 46: triflow.sampling.v1.GetShadowResponse
+	(*ShadowCount)(nil),               // 47: triflow.sampling.v1.ShadowCount
+	(*ReportTrafficRequest)(nil),      // 48: triflow.sampling.v1.ReportTrafficRequest
+	(*KeyTraffic)(nil),                // 49: triflow.sampling.v1.KeyTraffic
+	(*RootTraffic)(nil),               // 50: triflow.sampling.v1.RootTraffic
+	(*ReportTrafficResponse)(nil),     // 51: triflow.sampling.v1.ReportTrafficResponse
+	(*UpdateVotersRequest)(nil),       // 52: triflow.sampling.v1.UpdateVotersRequest
+	(*UpdateVotersResponse)(nil),      // 53: triflow.sampling.v1.UpdateVotersResponse
+	(*GetClusterRequest)(nil),         // 54: triflow.sampling.v1.GetClusterRequest
+	(*GetClusterResponse)(nil),        // 55: triflow.sampling.v1.GetClusterResponse
+	(*RaftGroup)(nil),                 // 56: triflow.sampling.v1.RaftGroup
+	(*Voter)(nil),                     // 57: triflow.sampling.v1.Voter
+	(*durationpb.Duration)(nil),       // 58: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),     // 59: google.protobuf.Timestamp
 }
 var file_triflow_sampling_v1_sampling_proto_depIdxs = []int32{
-	57, // 0: triflow.sampling.v1.TraceFacts.root_duration:type_name -> google.protobuf.Duration
-	57, // 1: triflow.sampling.v1.TraceFacts.range_duration:type_name -> google.protobuf.Duration
+	58, // 0: triflow.sampling.v1.TraceFacts.root_duration:type_name -> google.protobuf.Duration
+	58, // 1: triflow.sampling.v1.TraceFacts.range_duration:type_name -> google.protobuf.Duration
 	1,  // 2: triflow.sampling.v1.TraceFacts.status:type_name -> triflow.sampling.v1.StatusCode
-	8,  // 3: triflow.sampling.v1.TraceFacts.attributes:type_name -> triflow.sampling.v1.AttributeFact
-	57, // 4: triflow.sampling.v1.TraceFacts.critical_path_duration:type_name -> google.protobuf.Duration
+	9,  // 3: triflow.sampling.v1.TraceFacts.attributes:type_name -> triflow.sampling.v1.AttributeFact
+	58, // 4: triflow.sampling.v1.TraceFacts.critical_path_duration:type_name -> google.protobuf.Duration
 	0,  // 5: triflow.sampling.v1.Decision.verdict:type_name -> triflow.sampling.v1.Verdict
-	58, // 6: triflow.sampling.v1.Decision.decide_time:type_name -> google.protobuf.Timestamp
+	59, // 6: triflow.sampling.v1.Decision.decide_time:type_name -> google.protobuf.Timestamp
 	2,  // 7: triflow.sampling.v1.Decision.completeness:type_name -> triflow.sampling.v1.Completeness
-	11, // 8: triflow.sampling.v1.Proposals.outcomes:type_name -> triflow.sampling.v1.Outcome
+	12, // 8: triflow.sampling.v1.Proposals.outcomes:type_name -> triflow.sampling.v1.Outcome
 	3,  // 9: triflow.sampling.v1.Proposals.kind:type_name -> triflow.sampling.v1.ProposalKind
 	0,  // 10: triflow.sampling.v1.Outcome.verdict:type_name -> triflow.sampling.v1.Verdict
 	2,  // 11: triflow.sampling.v1.Outcome.completeness:type_name -> triflow.sampling.v1.Completeness
-	9,  // 12: triflow.sampling.v1.EarlierDecision.decision:type_name -> triflow.sampling.v1.Decision
-	7,  // 13: triflow.sampling.v1.DecideRequest.traces:type_name -> triflow.sampling.v1.TraceFacts
-	10, // 14: triflow.sampling.v1.DecideRequest.proposals:type_name -> triflow.sampling.v1.Proposals
-	9,  // 15: triflow.sampling.v1.DecideResponse.decisions:type_name -> triflow.sampling.v1.Decision
-	12, // 16: triflow.sampling.v1.DecideResponse.earlier:type_name -> triflow.sampling.v1.EarlierDecision
-	9,  // 17: triflow.sampling.v1.WatchDecisionsResponse.decisions:type_name -> triflow.sampling.v1.Decision
-	9,  // 18: triflow.sampling.v1.BatchGetDecisionsResponse.decisions:type_name -> triflow.sampling.v1.Decision
-	9,  // 19: triflow.sampling.v1.GetDecisionResponse.decision:type_name -> triflow.sampling.v1.Decision
-	24, // 20: triflow.sampling.v1.PolicySet.policies:type_name -> triflow.sampling.v1.Policy
-	58, // 21: triflow.sampling.v1.PolicySet.update_time:type_name -> google.protobuf.Timestamp
-	22, // 22: triflow.sampling.v1.PolicySet.budgets:type_name -> triflow.sampling.v1.Budget
-	23, // 23: triflow.sampling.v1.PolicySet.thresholds:type_name -> triflow.sampling.v1.KeyThreshold
-	21, // 24: triflow.sampling.v1.PolicySet.shadow:type_name -> triflow.sampling.v1.PolicySet
-	27, // 25: triflow.sampling.v1.Policy.always:type_name -> triflow.sampling.v1.AlwaysRule
-	28, // 26: triflow.sampling.v1.Policy.probabilistic:type_name -> triflow.sampling.v1.ProbabilisticRule
-	29, // 27: triflow.sampling.v1.Policy.status:type_name -> triflow.sampling.v1.StatusRule
-	30, // 28: triflow.sampling.v1.Policy.latency:type_name -> triflow.sampling.v1.LatencyRule
-	31, // 29: triflow.sampling.v1.Policy.attribute:type_name -> triflow.sampling.v1.AttributeRule
-	32, // 30: triflow.sampling.v1.Policy.span_count:type_name -> triflow.sampling.v1.SpanCountRule
-	33, // 31: triflow.sampling.v1.Policy.trace_state:type_name -> triflow.sampling.v1.TraceStateRule
-	34, // 32: triflow.sampling.v1.Policy.trace_flags:type_name -> triflow.sampling.v1.TraceFlagsRule
-	35, // 33: triflow.sampling.v1.Policy.span:type_name -> triflow.sampling.v1.SpanRule
-	36, // 34: triflow.sampling.v1.Policy.root:type_name -> triflow.sampling.v1.RootRule
-	25, // 35: triflow.sampling.v1.Policy.all_of:type_name -> triflow.sampling.v1.ConditionList
-	25, // 36: triflow.sampling.v1.Policy.any_of:type_name -> triflow.sampling.v1.ConditionList
-	25, // 37: triflow.sampling.v1.Policy.none_of:type_name -> triflow.sampling.v1.ConditionList
-	37, // 38: triflow.sampling.v1.Policy.expression:type_name -> triflow.sampling.v1.ExpressionRule
-	58, // 39: triflow.sampling.v1.Policy.expire_time:type_name -> google.protobuf.Timestamp
-	26, // 40: triflow.sampling.v1.ConditionList.conditions:type_name -> triflow.sampling.v1.Condition
-	4,  // 41: triflow.sampling.v1.ConditionList.scope:type_name -> triflow.sampling.v1.Scope
-	29, // 42: triflow.sampling.v1.Condition.status:type_name -> triflow.sampling.v1.StatusRule
-	30, // 43: triflow.sampling.v1.Condition.latency:type_name -> triflow.sampling.v1.LatencyRule
-	31, // 44: triflow.sampling.v1.Condition.attribute:type_name -> triflow.sampling.v1.AttributeRule
-	32, // 45: triflow.sampling.v1.Condition.span_count:type_name -> triflow.sampling.v1.SpanCountRule
-	33, // 46: triflow.sampling.v1.Condition.trace_state:type_name -> triflow.sampling.v1.TraceStateRule
-	34, // 47: triflow.sampling.v1.Condition.trace_flags:type_name -> triflow.sampling.v1.TraceFlagsRule
-	35, // 48: triflow.sampling.v1.Condition.span:type_name -> triflow.sampling.v1.SpanRule
-	36, // 49: triflow.sampling.v1.Condition.root:type_name -> triflow.sampling.v1.RootRule
-	25, // 50: triflow.sampling.v1.Condition.all_of:type_name -> triflow.sampling.v1.ConditionList
-	25, // 51: triflow.sampling.v1.Condition.any_of:type_name -> triflow.sampling.v1.ConditionList
-	25, // 52: triflow.sampling.v1.Condition.none_of:type_name -> triflow.sampling.v1.ConditionList
-	37, // 53: triflow.sampling.v1.Condition.expression:type_name -> triflow.sampling.v1.ExpressionRule
-	1,  // 54: triflow.sampling.v1.StatusRule.codes:type_name -> triflow.sampling.v1.StatusCode
-	5,  // 55: triflow.sampling.v1.LatencyRule.measure:type_name -> triflow.sampling.v1.LatencyMeasure
-	57, // 56: triflow.sampling.v1.LatencyRule.min:type_name -> google.protobuf.Duration
-	57, // 57: triflow.sampling.v1.LatencyRule.max:type_name -> google.protobuf.Duration
-	6,  // 58: triflow.sampling.v1.AttributeRule.source:type_name -> triflow.sampling.v1.AttributeSource
-	21, // 59: triflow.sampling.v1.GetPolicySetResponse.policy_set:type_name -> triflow.sampling.v1.PolicySet
-	21, // 60: triflow.sampling.v1.UpdatePolicySetRequest.policy_set:type_name -> triflow.sampling.v1.PolicySet
-	21, // 61: triflow.sampling.v1.UpdatePolicySetResponse.policy_set:type_name -> triflow.sampling.v1.PolicySet
-	21, // 62: triflow.sampling.v1.UpdateShadowRequest.policy_set:type_name -> triflow.sampling.v1.PolicySet
-	21, // 63: triflow.sampling.v1.GetShadowResponse.policy_set:type_name -> triflow.sampling.v1.PolicySet
-	58, // 64: triflow.sampling.v1.GetShadowResponse.start_time:type_name -> google.protobuf.Timestamp
-	46, // 65: triflow.sampling.v1.GetShadowResponse.counts:type_name -> triflow.sampling.v1.ShadowCount
-	0,  // 66: triflow.sampling.v1.ShadowCount.verdict:type_name -> triflow.sampling.v1.Verdict
-	0,  // 67: triflow.sampling.v1.ShadowCount.shadow_verdict:type_name -> triflow.sampling.v1.Verdict
-	57, // 68: triflow.sampling.v1.ReportTrafficRequest.period:type_name -> google.protobuf.Duration
-	48, // 69: triflow.sampling.v1.ReportTrafficRequest.keys:type_name -> triflow.sampling.v1.KeyTraffic
-	49, // 70: triflow.sampling.v1.ReportTrafficRequest.roots:type_name -> triflow.sampling.v1.RootTraffic
-	46, // 71: triflow.sampling.v1.ReportTrafficRequest.shadow:type_name -> triflow.sampling.v1.ShadowCount
-	56, // 72: triflow.sampling.v1.UpdateVotersRequest.voters:type_name -> triflow.sampling.v1.Voter
-	56, // 73: triflow.sampling.v1.UpdateVotersResponse.voters:type_name -> triflow.sampling.v1.Voter
-	56, // 74: triflow.sampling.v1.GetClusterResponse.voters:type_name -> triflow.sampling.v1.Voter
-	55, // 75: triflow.sampling.v1.GetClusterResponse.raft_groups:type_name -> triflow.sampling.v1.RaftGroup
-	13, // 76: triflow.sampling.v1.SamplingService.Decide:input_type -> triflow.sampling.v1.DecideRequest
-	17, // 77: triflow.sampling.v1.SamplingService.BatchGetDecisions:input_type -> triflow.sampling.v1.BatchGetDecisionsRequest
-	19, // 78: triflow.sampling.v1.SamplingService.GetDecision:input_type -> triflow.sampling.v1.GetDecisionRequest
-	15, // 79: triflow.sampling.v1.SamplingService.WatchDecisions:input_type -> triflow.sampling.v1.WatchDecisionsRequest
-	47, // 80: triflow.sampling.v1.SamplingService.ReportTraffic:input_type -> triflow.sampling.v1.ReportTrafficRequest
-	38, // 81: triflow.sampling.v1.SamplingService.GetPolicySet:input_type -> triflow.sampling.v1.GetPolicySetRequest
-	40, // 82: triflow.sampling.v1.SamplingService.UpdatePolicySet:input_type -> triflow.sampling.v1.UpdatePolicySetRequest
-	42, // 83: triflow.sampling.v1.SamplingService.UpdateShadow:input_type -> triflow.sampling.v1.UpdateShadowRequest
-	44, // 84: triflow.sampling.v1.SamplingService.GetShadow:input_type -> triflow.sampling.v1.GetShadowRequest
-	51, // 85: triflow.sampling.v1.SamplingService.UpdateVoters:input_type -> triflow.sampling.v1.UpdateVotersRequest
-	53, // 86: triflow.sampling.v1.SamplingService.GetCluster:input_type -> triflow.sampling.v1.GetClusterRequest
-	14, // 87: triflow.sampling.v1.SamplingService.Decide:output_type -> triflow.sampling.v1.DecideResponse
-	18, // 88: triflow.sampling.v1.SamplingService.BatchGetDecisions:output_type -> triflow.sampling.v1.BatchGetDecisionsResponse
-	20, // 89: triflow.sampling.v1.SamplingService.GetDecision:output_type -> triflow.sampling.v1.GetDecisionResponse
-	16, // 90: triflow.sampling.v1.SamplingService.WatchDecisions:output_type -> triflow.sampling.v1.WatchDecisionsResponse
-	50, // 91: triflow.sampling.v1.SamplingService.ReportTraffic:output_type -> triflow.sampling.v1.ReportTrafficResponse
-	39, // 92: triflow.sampling.v1.SamplingService.GetPolicySet:output_type -> triflow.sampling.v1.GetPolicySetResponse
-	41, // 93: triflow.sampling.v1.SamplingService.UpdatePolicySet:output_type -> triflow.sampling.v1.UpdatePolicySetResponse
-	43, // 94: triflow.sampling.v1.SamplingService.UpdateShadow:output_type -> triflow.sampling.v1.UpdateShadowResponse
-	45, // 95: triflow.sampling.v1.SamplingService.GetShadow:output_type -> triflow.sampling.v1.GetShadowResponse
-	52, // 96: triflow.sampling.v1.SamplingService.UpdateVoters:output_type -> triflow.sampling.v1.UpdateVotersResponse
-	54, // 97: triflow.sampling.v1.SamplingService.GetCluster:output_type -> triflow.sampling.v1.GetClusterResponse
-	87, // [87:98] is the sub-list for method output_type
-	76, // [76:87] is the sub-list for method input_type
-	76, // [76:76] is the sub-list for extension type_name
-	76, // [76:76] is the sub-list for extension extendee
-	0,  // [0:76] is the sub-list for field type_name
+	10, // 12: triflow.sampling.v1.EarlierDecision.decision:type_name -> triflow.sampling.v1.Decision
+	8,  // 13: triflow.sampling.v1.DecideRequest.traces:type_name -> triflow.sampling.v1.TraceFacts
+	11, // 14: triflow.sampling.v1.DecideRequest.proposals:type_name -> triflow.sampling.v1.Proposals
+	10, // 15: triflow.sampling.v1.DecideResponse.decisions:type_name -> triflow.sampling.v1.Decision
+	13, // 16: triflow.sampling.v1.DecideResponse.earlier:type_name -> triflow.sampling.v1.EarlierDecision
+	10, // 17: triflow.sampling.v1.WatchDecisionsResponse.decisions:type_name -> triflow.sampling.v1.Decision
+	10, // 18: triflow.sampling.v1.BatchGetDecisionsResponse.decisions:type_name -> triflow.sampling.v1.Decision
+	10, // 19: triflow.sampling.v1.GetDecisionResponse.decision:type_name -> triflow.sampling.v1.Decision
+	25, // 20: triflow.sampling.v1.PolicySet.policies:type_name -> triflow.sampling.v1.Policy
+	59, // 21: triflow.sampling.v1.PolicySet.update_time:type_name -> google.protobuf.Timestamp
+	23, // 22: triflow.sampling.v1.PolicySet.budgets:type_name -> triflow.sampling.v1.Budget
+	24, // 23: triflow.sampling.v1.PolicySet.thresholds:type_name -> triflow.sampling.v1.KeyThreshold
+	22, // 24: triflow.sampling.v1.PolicySet.shadow:type_name -> triflow.sampling.v1.PolicySet
+	58, // 25: triflow.sampling.v1.Budget.burst:type_name -> google.protobuf.Duration
+	28, // 26: triflow.sampling.v1.Policy.always:type_name -> triflow.sampling.v1.AlwaysRule
+	29, // 27: triflow.sampling.v1.Policy.probabilistic:type_name -> triflow.sampling.v1.ProbabilisticRule
+	30, // 28: triflow.sampling.v1.Policy.status:type_name -> triflow.sampling.v1.StatusRule
+	31, // 29: triflow.sampling.v1.Policy.latency:type_name -> triflow.sampling.v1.LatencyRule
+	32, // 30: triflow.sampling.v1.Policy.attribute:type_name -> triflow.sampling.v1.AttributeRule
+	33, // 31: triflow.sampling.v1.Policy.span_count:type_name -> triflow.sampling.v1.SpanCountRule
+	34, // 32: triflow.sampling.v1.Policy.trace_state:type_name -> triflow.sampling.v1.TraceStateRule
+	35, // 33: triflow.sampling.v1.Policy.trace_flags:type_name -> triflow.sampling.v1.TraceFlagsRule
+	36, // 34: triflow.sampling.v1.Policy.span:type_name -> triflow.sampling.v1.SpanRule
+	37, // 35: triflow.sampling.v1.Policy.root:type_name -> triflow.sampling.v1.RootRule
+	26, // 36: triflow.sampling.v1.Policy.all_of:type_name -> triflow.sampling.v1.ConditionList
+	26, // 37: triflow.sampling.v1.Policy.any_of:type_name -> triflow.sampling.v1.ConditionList
+	26, // 38: triflow.sampling.v1.Policy.none_of:type_name -> triflow.sampling.v1.ConditionList
+	38, // 39: triflow.sampling.v1.Policy.expression:type_name -> triflow.sampling.v1.ExpressionRule
+	59, // 40: triflow.sampling.v1.Policy.expire_time:type_name -> google.protobuf.Timestamp
+	27, // 41: triflow.sampling.v1.ConditionList.conditions:type_name -> triflow.sampling.v1.Condition
+	4,  // 42: triflow.sampling.v1.ConditionList.scope:type_name -> triflow.sampling.v1.Scope
+	30, // 43: triflow.sampling.v1.Condition.status:type_name -> triflow.sampling.v1.StatusRule
+	31, // 44: triflow.sampling.v1.Condition.latency:type_name -> triflow.sampling.v1.LatencyRule
+	32, // 45: triflow.sampling.v1.Condition.attribute:type_name -> triflow.sampling.v1.AttributeRule
+	33, // 46: triflow.sampling.v1.Condition.span_count:type_name -> triflow.sampling.v1.SpanCountRule
+	34, // 47: triflow.sampling.v1.Condition.trace_state:type_name -> triflow.sampling.v1.TraceStateRule
+	35, // 48: triflow.sampling.v1.Condition.trace_flags:type_name -> triflow.sampling.v1.TraceFlagsRule
+	36, // 49: triflow.sampling.v1.Condition.span:type_name -> triflow.sampling.v1.SpanRule
+	37, // 50: triflow.sampling.v1.Condition.root:type_name -> triflow.sampling.v1.RootRule
+	26, // 51: triflow.sampling.v1.Condition.all_of:type_name -> triflow.sampling.v1.ConditionList
+	26, // 52: triflow.sampling.v1.Condition.any_of:type_name -> triflow.sampling.v1.ConditionList
+	26, // 53: triflow.sampling.v1.Condition.none_of:type_name -> triflow.sampling.v1.ConditionList
+	38, // 54: triflow.sampling.v1.Condition.expression:type_name -> triflow.sampling.v1.ExpressionRule
+	1,  // 55: triflow.sampling.v1.StatusRule.codes:type_name -> triflow.sampling.v1.StatusCode
+	5,  // 56: triflow.sampling.v1.LatencyRule.measure:type_name -> triflow.sampling.v1.LatencyMeasure
+	58, // 57: triflow.sampling.v1.LatencyRule.min:type_name -> google.protobuf.Duration
+	58, // 58: triflow.sampling.v1.LatencyRule.max:type_name -> google.protobuf.Duration
+	6,  // 59: triflow.sampling.v1.AttributeRule.source:type_name -> triflow.sampling.v1.AttributeSource
+	7,  // 60: triflow.sampling.v1.AttributeRule.read_as:type_name -> triflow.sampling.v1.AttributeType
+	22, // 61: triflow.sampling.v1.GetPolicySetResponse.policy_set:type_name -> triflow.sampling.v1.PolicySet
+	22, // 62: triflow.sampling.v1.UpdatePolicySetRequest.policy_set:type_name -> triflow.sampling.v1.PolicySet
+	22, // 63: triflow.sampling.v1.UpdatePolicySetResponse.policy_set:type_name -> triflow.sampling.v1.PolicySet
+	22, // 64: triflow.sampling.v1.UpdateShadowRequest.policy_set:type_name -> triflow.sampling.v1.PolicySet
+	22, // 65: triflow.sampling.v1.GetShadowResponse.policy_set:type_name -> triflow.sampling.v1.PolicySet
+	59, // 66: triflow.sampling.v1.GetShadowResponse.start_time:type_name -> google.protobuf.Timestamp
+	47, // 67: triflow.sampling.v1.GetShadowResponse.counts:type_name -> triflow.sampling.v1.ShadowCount
+	0,  // 68: triflow.sampling.v1.ShadowCount.verdict:type_name -> triflow.sampling.v1.Verdict
+	0,  // 69: triflow.sampling.v1.ShadowCount.shadow_verdict:type_name -> triflow.sampling.v1.Verdict
+	58, // 70: triflow.sampling.v1.ReportTrafficRequest.period:type_name -> google.protobuf.Duration
+	49, // 71: triflow.sampling.v1.ReportTrafficRequest.keys:type_name -> triflow.sampling.v1.KeyTraffic
+	50, // 72: triflow.sampling.v1.ReportTrafficRequest.roots:type_name -> triflow.sampling.v1.RootTraffic
+	47, // 73: triflow.sampling.v1.ReportTrafficRequest.shadow:type_name -> triflow.sampling.v1.ShadowCount
+	57, // 74: triflow.sampling.v1.UpdateVotersRequest.voters:type_name -> triflow.sampling.v1.Voter
+	57, // 75: triflow.sampling.v1.UpdateVotersResponse.voters:type_name -> triflow.sampling.v1.Voter
+	57, // 76: triflow.sampling.v1.GetClusterResponse.voters:type_name -> triflow.sampling.v1.Voter
+	56, // 77: triflow.sampling.v1.GetClusterResponse.raft_groups:type_name -> triflow.sampling.v1.RaftGroup
+	14, // 78: triflow.sampling.v1.SamplingService.Decide:input_type -> triflow.sampling.v1.DecideRequest
+	18, // 79: triflow.sampling.v1.SamplingService.BatchGetDecisions:input_type -> triflow.sampling.v1.BatchGetDecisionsRequest
+	20, // 80: triflow.sampling.v1.SamplingService.GetDecision:input_type -> triflow.sampling.v1.GetDecisionRequest
+	16, // 81: triflow.sampling.v1.SamplingService.WatchDecisions:input_type -> triflow.sampling.v1.WatchDecisionsRequest
+	48, // 82: triflow.sampling.v1.SamplingService.ReportTraffic:input_type -> triflow.sampling.v1.ReportTrafficRequest
+	39, // 83: triflow.sampling.v1.SamplingService.GetPolicySet:input_type -> triflow.sampling.v1.GetPolicySetRequest
+	41, // 84: triflow.sampling.v1.SamplingService.UpdatePolicySet:input_type -> triflow.sampling.v1.UpdatePolicySetRequest
+	43, // 85: triflow.sampling.v1.SamplingService.UpdateShadow:input_type -> triflow.sampling.v1.UpdateShadowRequest
+	45, // 86: triflow.sampling.v1.SamplingService.GetShadow:input_type -> triflow.sampling.v1.GetShadowRequest
+	52, // 87: triflow.sampling.v1.SamplingService.UpdateVoters:input_type -> triflow.sampling.v1.UpdateVotersRequest
+	54, // 88: triflow.sampling.v1.SamplingService.GetCluster:input_type -> triflow.sampling.v1.GetClusterRequest
+	15, // 89: triflow.sampling.v1.SamplingService.Decide:output_type -> triflow.sampling.v1.DecideResponse
+	19, // 90: triflow.sampling.v1.SamplingService.BatchGetDecisions:output_type -> triflow.sampling.v1.BatchGetDecisionsResponse
+	21, // 91: triflow.sampling.v1.SamplingService.GetDecision:output_type -> triflow.sampling.v1.GetDecisionResponse
+	17, // 92: triflow.sampling.v1.SamplingService.WatchDecisions:output_type -> triflow.sampling.v1.WatchDecisionsResponse
+	51, // 93: triflow.sampling.v1.SamplingService.ReportTraffic:output_type -> triflow.sampling.v1.ReportTrafficResponse
+	40, // 94: triflow.sampling.v1.SamplingService.GetPolicySet:output_type -> triflow.sampling.v1.GetPolicySetResponse
+	42, // 95: triflow.sampling.v1.SamplingService.UpdatePolicySet:output_type -> triflow.sampling.v1.UpdatePolicySetResponse
+	44, // 96: triflow.sampling.v1.SamplingService.UpdateShadow:output_type -> triflow.sampling.v1.UpdateShadowResponse
+	46, // 97: triflow.sampling.v1.SamplingService.GetShadow:output_type -> triflow.sampling.v1.GetShadowResponse
+	53, // 98: triflow.sampling.v1.SamplingService.UpdateVoters:output_type -> triflow.sampling.v1.UpdateVotersResponse
+	55, // 99: triflow.sampling.v1.SamplingService.GetCluster:output_type -> triflow.sampling.v1.GetClusterResponse
+	89, // [89:100] is the sub-list for method output_type
+	78, // [78:89] is the sub-list for method input_type
+	78, // [78:78] is the sub-list for extension type_name
+	78, // [78:78] is the sub-list for extension extendee
+	0,  // [0:78] is the sub-list for field type_name
 }
 
 func init() { file_triflow_sampling_v1_sampling_proto_init() }
@@ -4786,7 +4881,7 @@ func file_triflow_sampling_v1_sampling_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_sampling_v1_sampling_proto_rawDesc), len(file_triflow_sampling_v1_sampling_proto_rawDesc)),
-			NumEnums:      7,
+			NumEnums:      8,
 			NumMessages:   50,
 			NumExtensions: 0,
 			NumServices:   1,

@@ -40,7 +40,8 @@ const (
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
 // SamplingService stores sampling decisions and policies. Any voter accepts requests and forwards
-// them to the leader when necessary.
+// them to the leader when necessary. Everything except the cluster membership is scoped to the
+// caller's tenant.
 type SamplingServiceClient interface {
 	// Decide proposes a decision for each trace. The first decision wins and is returned by all later
 	// calls. Errors: INVALID_ARGUMENT (malformed ID, more than 4096 traces); UNAVAILABLE without a
@@ -210,7 +211,8 @@ func (c *samplingServiceClient) GetCluster(ctx context.Context, in *GetClusterRe
 // for forward compatibility.
 //
 // SamplingService stores sampling decisions and policies. Any voter accepts requests and forwards
-// them to the leader when necessary.
+// them to the leader when necessary. Everything except the cluster membership is scoped to the
+// caller's tenant.
 type SamplingServiceServer interface {
 	// Decide proposes a decision for each trace. The first decision wins and is returned by all later
 	// calls. Errors: INVALID_ARGUMENT (malformed ID, more than 4096 traces); UNAVAILABLE without a

@@ -650,6 +650,7 @@ export const ListLeasesResponseSchema: GenMessage<ListLeasesResponse> = /*@__PUR
 
 /**
  * DocumentService stores versioned configuration documents in Raft. Any voter accepts requests.
+ * Each tenant has its own documents.
  *
  * Reserved names are "policies" and "shadow" (active and shadow policy sets), "thresholds" (computed
  * from budgets), "agent.NAME" (OpAMP configuration) and "remote-sampling" (SDK sampling

@@ -1,10 +1,13 @@
-package policy
+// Package policytest builds policy inputs from OTLP requests for tests.
+package policytest
 
 import (
 	"time"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/sampling/policy"
 )
 
 // scannedSpans implements Spans over scanned requests.
@@ -22,7 +25,7 @@ type spanRef struct {
 
 // Collect groups the spans of scanned requests into traces, in order of first appearance. It skips
 // duplicate spans.
-func Collect(views ...*otlp.Traces) []Trace {
+func Collect(views ...*otlp.Traces) []policy.Trace {
 	type name struct {
 		trace id.Trace
 		span  id.Span
@@ -49,10 +52,10 @@ func Collect(views ...*otlp.Traces) []Trace {
 			}
 		}
 	}
-	traces := make([]Trace, len(all))
+	traces := make([]policy.Trace, len(all))
 	for i, r := range all {
 		r.findRoot()
-		traces[i] = Summarize(ids[i], r)
+		traces[i] = policy.Summarize(ids[i], r)
 	}
 	return traces
 }
@@ -79,7 +82,7 @@ func (ss *scannedSpans) findRoot() {
 		first = ss.span(ss.root)
 	}
 	if first != nil {
-		ss.path = elapsed(first.Start, first.End)
+		ss.path = time.Duration(max(first.Start, first.End) - first.Start)
 	}
 }
 
@@ -90,6 +93,10 @@ func (ss *scannedSpans) Len() int { return len(ss.spans) }
 func (ss *scannedSpans) At(i int) (*otlp.Traces, *otlp.Span) { return ss.spans[i].view, ss.span(i) }
 
 func (ss *scannedSpans) Service(i int) string { return ss.spans[i].service }
+
+func (ss *scannedSpans) ServiceID(i int) string {
+	return entity.FromOTLP(&ss.spans[i].view.Groups, ss.span(i).Resource).Service.ID()
+}
 
 func (ss *scannedSpans) Root() int { return ss.root }
 

@@ -12,11 +12,7 @@ func EncodeThresholds(t Thresholds) string {
 	if t == nil {
 		return ""
 	}
-	m := &samplingv1.PolicySet{}
-	for _, k := range t.Keys() {
-		m.Thresholds = append(m.Thresholds, &samplingv1.KeyThreshold{Policy: k.Policy, Key: k.Key, Threshold: t[k].String()})
-	}
-	return protojson.Format(m)
+	return protojson.Format(&samplingv1.PolicySet{Thresholds: t.ToProto()})
 }
 
 // DecodeThresholds reverses EncodeThresholds. It skips invalid thresholds and returns nil for
