@@ -77,6 +77,7 @@ const set = create(PolicySetSchema, {
 
 test("describes a policy's sampling rate and scope", () => {
   expect(set.policies.map((p) => describeRate(p, set.budgets))).toEqual(["all", "10 %", "50 traces/s", "none"]);
+  expect(describeRate({ ...set.policies[1]!, proportional: true }, [])).toBe("10 % of received");
   expect(describePolicy(set.policies[0]!)).toBe(
     "traces with status error, involving cart, if no earlier policy matches",
   );

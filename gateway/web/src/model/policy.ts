@@ -105,10 +105,11 @@ function describeConditions(list: ConditionList, separator: string): string {
 
 /** Describes the fraction or rate of matching traces that a policy keeps. */
 export function describeRate(p: Policy, budgets: readonly Budget[]): string {
-  if (p.rule.case === "probabilistic") return formatPercent(p.rule.value.ratio);
+  const percent = (ratio: number) => formatPercent(ratio) + (p.proportional ? " of received" : "");
+  if (p.rule.case === "probabilistic") return percent(p.rule.value.ratio);
   switch (p.share.case) {
     case "ratio":
-      return formatPercent(p.share.value);
+      return percent(p.share.value);
     case "budget": {
       const name = p.share.value;
       return describeBudget(budgets.find((b) => b.name === name));
@@ -198,8 +199,8 @@ export function policyYaml(set: PolicySet): string {
 
 /** A JSON reviver that shortens enum names: STATUS_CODE_ERROR becomes error. */
 function shortenEnums(field: string, value: unknown): unknown {
-  const prefix = /^(?:STATUS_CODE|SCOPE|LATENCY_MEASURE|ATTRIBUTE_SOURCE)_/;
+  const prefix = /^(?:STATUS_CODE|SCOPE|LATENCY_MEASURE|ATTRIBUTE_SOURCE|ATTRIBUTE_TYPE)_/;
   const short = (v: unknown) => (typeof v === "string" ? v.replace(prefix, "").toLowerCase() : v);
   if (field === "codes" && Array.isArray(value)) return value.map(short);
-  return ["scope", "measure", "source"].includes(field) ? short(value) : value;
+  return ["scope", "measure", "source", "read_as"].includes(field) ? short(value) : value;
 }
