@@ -171,15 +171,9 @@ func (c config) policySet() (*samplingv1.PolicySet, error) {
 	}
 	set := &samplingv1.PolicySet{}
 	if len(list) > 0 {
-		var report []importer.ReportEntry
 		var err error
-		if set, report, err = importer.Collector([]byte(toJSON(map[string]any{"policies": list}))); err != nil {
-			return nil, err
-		}
-		for _, line := range report {
-			if line.Status == importer.Skipped {
-				return nil, unknown("policy " + line.String())
-			}
+		if set, _, err = importer.Collector([]byte(toJSON(map[string]any{"policies": list}))); err != nil {
+			return nil, unknown("policies: " + err.Error())
 		}
 	}
 	switch c.Default {
