@@ -15,11 +15,12 @@ import (
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 )
 
-// drawTrace returns spans with arbitrary parents, kinds and attributes. Some have an unfinished copy.
+// drawTrace returns a forest with arbitrary kinds and attributes. Some have an unfinished copy.
 func drawTrace(t *rapid.T) (spans []*tracev1.ResourceSpans) {
 	for n := range rapid.Uint64Range(1, 8).Draw(t, "spans") {
+		parent := rapid.OneOf(rapid.Uint64Range(0, n), rapid.Just[uint64](99)).Draw(t, "parent")
 		start := rapid.IntRange(0, 50).Draw(t, "start")
-		s := NewSpan(1, n+1, rapid.Uint64Range(0, n+2).Draw(t, "parent"), rapid.SampledFrom([]string{"GET", "watch", "pg.connect"}).Draw(t, "name"),
+		s := NewSpan(1, n+1, parent, rapid.SampledFrom([]string{"GET", "watch", "pg.connect"}).Draw(t, "name"),
 			tracev1.Span_SpanKind(rapid.Int32Range(0, 5).Draw(t, "kind")), start, start+rapid.IntRange(-1, 12_000).Draw(t, "duration"))
 		switch rapid.IntRange(0, 4).Draw(t, "attributes") {
 		case 0:

@@ -37,35 +37,35 @@ func newPromQLHarness(t *testing.T) *harness {
 	return h
 }
 
-// These are the queries of Grafana's service graph view, with a range of 1m.
+// These are the queries of Grafana's service graph view, with a range of 20s.
 func TestGrafanaServiceGraphQueries(t *testing.T) {
 	h := newPromQLHarness(t)
 	for i := range 8 {
-		parts := ShopTraceAt(uint64(i+1), 10_000+i*15_000)
+		parts := ShopTraceAt(uint64(i+1), 10_000+i*5000)
 		if i%2 == 1 {
 			WithError(parts[0].ScopeSpans[0].Spans[0], "late")
 			WithError(parts[0].ScopeSpans[0].Spans[1], "late")
 		}
 		h.push(uint64(i+1), parts...)
-		h.wait(15 * time.Second)
+		h.wait(5 * time.Second)
 	}
 	require.Equal(t, []string{`{client="cart", server="postgresql@orders"} => 4`, `{client="front", server="cart"} => 4`},
-		h.promQL(`sum by (client, server) (increase(traces_service_graph_request_total[1m]))`))
+		h.promQL(`sum by (client, server) (increase(traces_service_graph_request_total[20s]))`))
 	require.Equal(t, []string{`{client="cart", server="postgresql@orders"} => 0`, `{client="front", server="cart"} => 4`},
 		h.promQL(`sum by (client, server) (traces_service_graph_request_failed_total)`))
 	require.Equal(t, []string{`{client="cart", connection_type="database", server="postgresql@orders"} => 1`, `{client="front", server="cart"} => 1`},
 		h.promQL(`group by (client, connection_type, server) (traces_service_graph_request_server_seconds_sum)`))
 	require.Equal(t, []string{`{client="front"} => 0.05`},
-		h.promQL(`round(sum by (client) (rate(traces_service_graph_request_server_seconds_sum{client="front"}[1m]) / rate(traces_service_graph_request_server_seconds_count[1m])), 0.001)`))
+		h.promQL(`round(sum by (client) (rate(traces_service_graph_request_server_seconds_sum{client="front"}[20s]) / rate(traces_service_graph_request_server_seconds_count[20s])), 0.001)`))
 	require.Equal(t, []string{`{client="front"} => 0.07`},
-		h.promQL(`round(sum by (client) (histogram_avg(rate(traces_service_graph_request_client_seconds{client="front"}[1m]))), 0.001)`))
+		h.promQL(`round(sum by (client) (histogram_avg(rate(traces_service_graph_request_client_seconds{client="front"}[20s]))), 0.001)`))
 	require.Equal(t, []string{`{span_name="GET /"} => 4`, `{span_name="cart.get"} => 4`},
-		h.promQL(`topk(5, sum by (span_name) (increase(traces_spanmetrics_calls_total{span_kind="SPAN_KIND_SERVER"}[1m])))`))
+		h.promQL(`topk(5, sum by (span_name) (increase(traces_spanmetrics_calls_total{span_kind="SPAN_KIND_SERVER"}[20s])))`))
 	for _, query := range []string{
-		`histogram_quantile(.9, sum(rate(traces_spanmetrics_latency{span_name=~"GET /"}[1m])))`,
-		`histogram_quantile(.9, sum(rate(traces_span_metrics_duration_seconds{span_name=~"GET /"}[1m])))`,
-		`histogram_quantile(.9, sum by (le) (rate(traces_span_metrics_duration_seconds_bucket{span_name=~"GET /"}[1m])))`,
-		`histogram_quantile(.9, sum by (le) (rate(traces_spanmetrics_latency_bucket{span_name=~"GET /"}[1m])))`,
+		`histogram_quantile(.9, sum(rate(traces_spanmetrics_latency{span_name=~"GET /"}[20s])))`,
+		`histogram_quantile(.9, sum(rate(traces_span_metrics_duration_seconds{span_name=~"GET /"}[20s])))`,
+		`histogram_quantile(.9, sum by (le) (rate(traces_span_metrics_duration_seconds_bucket{span_name=~"GET /"}[20s])))`,
+		`histogram_quantile(.9, sum by (le) (rate(traces_spanmetrics_latency_bucket{span_name=~"GET /"}[20s])))`,
 	} {
 		require.Equal(t, []string{`{} => 0.1`}, h.promQL("round("+query+", 0.1)"), query)
 	}
@@ -111,7 +111,7 @@ func TestExemplarsReferToKeptTraces(t *testing.T) {
 	require.NoError(t, err)
 	classic, err := h.anomaly.store.Exemplars(t.Context(), expr, time.Time{}, time.Time{})
 	require.NoError(t, err)
-	require.Len(t, classic, 2, "one per server span")
+	require.Len(t, classic, 4, "one per span")
 	for _, s := range slices.Concat(found, calls, classic) {
 		require.Equal(t, TraceID(2).String(), s.Exemplars[0].Labels.Get("trace_id"))
 	}

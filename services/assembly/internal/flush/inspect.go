@@ -109,11 +109,14 @@ func (fl *Flusher) unmatchedTarget(i int32) string {
 	if !tv.Tree.Spans[i].Kind.Sends() || slices.ContainsFunc(tv.Tree.Children(i), continues) {
 		return ""
 	}
+	var name [64]byte
+	if len(tv.AppendAttr(name[:0], i, "db.system.name", "db.system")) > 0 { // cheaper than Class
+		return ""
+	}
 	class := tv.Class(i)
 	if class.Role != spanclass.Call || class.Peer.Kind != spanclass.Endpoint {
 		return ""
 	}
-	var name [64]byte
 	target := fl.cfg.SpanMetrics.ServiceAt(tv.Tenant(), tv.ServiceID(i), string(class.Peer.AppendName(name[:0])))
 	if target = cmp.Or(target, string(class.Peer.Location)); target == tv.ServiceID(i) || target == tv.Service(i) {
 		return ""

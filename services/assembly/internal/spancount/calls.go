@@ -37,7 +37,7 @@ func (g *graphBuilder) matchServer(i int32) {
 
 // enclosingCall returns the call or poll of the same service during which span i started, or None.
 func (g *graphBuilder) enclosingCall(i int32) int32 {
-	if outer := g.states[i].outer; outer != tree.None {
+	if outer := g.states[i].outer; outer != tree.None && g.spans[i].end != 0 {
 		if s := &g.spans[outer]; (s.op.Role == spanclass.Call || s.op.Role == spanclass.Poll) && g.spans[i].start < s.end {
 			return outer
 		}
@@ -61,6 +61,9 @@ func (g *graphBuilder) markTransport(i int32) {
 // countCall counts call i unless a nested call, which must have been visited, was counted instead.
 func (g *graphBuilder) countCall(i int32) {
 	s, state := &g.spans[i], &g.states[i]
+	if s.op.PeerKind == spanclass.Database && s.op.PeerHost != "" {
+		g.facts.learn(s.op.hostFact, s, &s.op.peer)
+	}
 	switch {
 	case state.server != tree.None:
 		server := &g.spans[state.server]
@@ -89,13 +92,10 @@ func (g *graphBuilder) countCall(i int32) {
 
 // targetOf returns the target of a call without a server span.
 func (g *graphBuilder) targetOf(s *span) *node {
-	switch {
-	case s.op.PeerKind == spanclass.Endpoint:
+	if s.op.PeerKind == spanclass.Endpoint {
 		if service := g.lookup(s.op.peerFact); service != nil {
 			return service
 		}
-	case s.op.PeerKind == spanclass.Database && s.op.PeerHost != "":
-		g.facts.learn(s.op.hostFact, s, &s.op.peer)
 	}
 	return &s.op.peer
 }

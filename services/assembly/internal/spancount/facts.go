@@ -64,7 +64,8 @@ func newFactTable(saved map[uint64]*Fact) *factTable {
 	return t
 }
 
-// learn records that s observed the value n.
+// learn records that s observed the value n. Facts are not retracted, so the observation must remain
+// true when more spans of the trace arrive.
 func (t *factTable) learn(key uint64, s *span, n *node) {
 	if since, ok := t.changed[key]; ok && s.end != 0 && s.end < since {
 		t.changed[key] = s.end

@@ -88,7 +88,7 @@ func (g *graphBuilder) linkedProducer(s *span) *span {
 	if !cached {
 		producers = g.loadProducers(s.linkTrace)
 	}
-	if producers[s.linkSpan] == nil {
+	if p := producers[s.linkSpan]; p == nil || p.end == 0 {
 		g.tag(s.linkTrace)
 	}
 	return producers[s.linkSpan]
