@@ -3,7 +3,6 @@ package metricstore
 import (
 	"context"
 	"errors"
-	"os"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -89,10 +88,7 @@ func (s *Store) trim(t *tenantStore, now time.Time, limit pointdb.Size) error {
 
 // removeTenant deletes a tenant whose tables are empty. Its ledger and positions remain.
 func (s *Store) removeTenant(t *tenantStore) error {
-	if err := t.samples.close(); err != nil {
-		return err
-	}
-	if err := os.RemoveAll(t.samples.dir); err != nil {
+	if err := t.samples.remove(); err != nil {
 		return err
 	}
 	s.mu.Lock()

@@ -20,7 +20,7 @@ const maxStartAge = time.Hour
 // progress caches what has been written for a stream. Times are Unix ms, and zero if unknown.
 type progress struct {
 	// oldest and newest bound the stream's samples in the TSDB. The appender accepts a sample that
-	// is out of order only within its own batch and then drops it, so it cannot replace newest.
+	// precedes an uncommitted one and drops it silently, so the order is checked against newest.
 	oldest, newest int64
 	newestHash     uint64 // of the values at newest
 	start          int64  // start time of the last zero sample
@@ -31,9 +31,10 @@ type progress struct {
 // order. Its methods take one value for each series of a stream.
 type sampleWriter struct {
 	*transaction
-	prepared bool
-	appender storage.AppenderV2 // nil if the tenant has no TSDB
-	buf      []byte
+	prepared    bool
+	uncommitted bool
+	appender    storage.AppenderV2 // nil if the tenant has no TSDB
+	buf         []byte
 }
 
 // writeStart writes zeros at the start of a cumulative stream. Without them, rate() misses the
@@ -91,21 +92,23 @@ func (w *sampleWriter) prepare() {
 func (w *sampleWriter) tryAppend(s *streamSeries, at int64, v pointdb.Value) bool {
 	ref, err := w.appender.Append(s.ref, s.labels, 0, at, v.F, nil, v.H, storage.AOptions{})
 	if err == nil {
-		s.ref = ref
+		s.ref, w.uncommitted = ref, true
 	}
 	return err == nil
 }
 
 // writeOutOfOrder stores a sample in Pebble unless the TSDB has one with the same timestamp.
 func (w *sampleWriter) writeOutOfOrder(st *stream, ls labels.Labels, at int64, v pointdb.Value) pointdb.Outcome {
+	if w.uncommitted && at < st.newest { // lookups see only committed samples
+		w.commitSamples()
+	}
 	if st.oldest == 0 {
+		st.oldest = math.MaxInt64
 		if first, found := w.firstSample(ls, 0, math.MaxInt64); found {
 			st.oldest = first.Time
-		} else if st.newest == 0 { // otherwise the oldest sample is not yet committed
-			st.oldest = math.MaxInt64
 		}
 	}
-	if st.oldest != 0 && at >= st.oldest && (at <= st.newest || st.newest == 0) {
+	if at >= st.oldest && (at <= st.newest || st.newest == 0) {
 		if stored, found := w.firstSample(ls, at, at); found {
 			return pointdb.Compare(stored.Value, v)
 		}
@@ -157,6 +160,7 @@ func (w *sampleWriter) commitSamples() {
 		err = w.appender.Commit()
 	}
 	w.err = errors.Join(w.err, err)
+	w.appender, w.prepared, w.uncommitted = nil, w.err != nil, false
 	w.tenant.samples.damaged.Store(err != nil)
 	w.tenant.samples.lastAppend.Store(w.now)
 }

@@ -3,196 +3,209 @@ package metricstore
 import (
 	"context"
 	"fmt"
-	"log/slog"
+	"math"
 	"os"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"go.opentelemetry.io/collector/pdata/pcommon"
 	"go.opentelemetry.io/collector/pdata/pmetric"
-	"go.uber.org/goleak"
-	"pgregory.net/rapid"
+
+	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/tenant"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestTenantsAreIsolated(t *testing.T) {
+	h := newHarness(t, 100)
+	for i, name := range []string{"a", "a/../b"} {
+		h.ctx, h.position = tenant.NewContext(t.Context(), name), 0
+		require.Empty(t, h.names())
+		require.Empty(t, h.Families(h.ctx, "", 10))
+		require.Empty(t, h.exemplars("h_classic_bucket"))
+		require.Empty(t, h.read("span_seconds", -day, day, 0))
+		require.Empty(t, h.ledger().Points)
+		require.Len(t, h.allTenants(), i, "reads must not create a tenant")
 
-var baseTime = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-
-func open(t testing.TB, dir string, maxSeries int) *Store {
-	s, err := Open(Options{Dir: dir, Log: slog.New(slog.DiscardHandler), Retention: 24 * time.Hour, MaxBytes: 1 << 30, MaxSeries: maxSeries})
-	require.NoError(t, err)
-	return s
-}
-
-// batch builds metrics for instance c1 of the cart service.
-type batch struct {
-	pmetric.Metrics
-	metrics pmetric.MetricSlice
-}
-
-func newBatch() batch {
-	m := pmetric.NewMetrics()
-	r := m.ResourceMetrics().AppendEmpty()
-	r.Resource().Attributes().PutStr("service.name", "cart")
-	r.Resource().Attributes().PutStr("service.instance.id", "c1")
-	r.Resource().Attributes().PutStr("host.name", "h1")
-	return batch{m, r.ScopeMetrics().AppendEmpty().Metrics()}
-}
-
-func (b batch) sum(name, unit string, temporality pmetric.AggregationTemporality, at time.Duration, value float64) {
-	m := b.metrics.AppendEmpty()
-	m.SetName(name)
-	m.SetUnit(unit)
-	m.SetDescription("about " + name)
-	m.SetEmptySum().SetIsMonotonic(true)
-	m.Sum().SetAggregationTemporality(temporality)
-	p := m.Sum().DataPoints().AppendEmpty()
-	p.SetTimestamp(pcommon.NewTimestampFromTime(baseTime.Add(at)))
-	p.SetDoubleValue(value)
-	p.Attributes().PutStr("http.route", "/cart")
-}
-
-// histogram adds a scale-0 exponential histogram with one observation in each of n buckets.
-func (b batch) histogram(name string, temporality pmetric.AggregationTemporality, at time.Duration, n int) {
-	m := b.metrics.AppendEmpty()
-	m.SetName(name)
-	m.SetUnit("s")
-	m.SetEmptyExponentialHistogram().SetAggregationTemporality(temporality)
-	p := m.ExponentialHistogram().DataPoints().AppendEmpty()
-	p.SetTimestamp(pcommon.NewTimestampFromTime(baseTime.Add(at)))
-	p.SetCount(uint64(n))
-	p.SetSum(float64(n))
-	for range n {
-		p.Positive().BucketCounts().Append(1)
+		n := float64(i + 1)
+		h.write(newBatch().gauge("g", 0, n, nil).histograms("h", delta, 0, 0, uint64(n)))
+		h.add(spans("a", 0, n))
+		h.expect(`{__name__=~"g|h_classic_count"} or histogram_count(span_seconds)`, 0, n, n, n)
+		require.Len(t, h.exemplars("h_classic_bucket"), 1)
 	}
-	e := p.Exemplars().AppendEmpty()
-	e.SetTimestamp(p.Timestamp())
-	e.SetDoubleValue(1.5)
-	e.SetTraceID(pcommon.TraceID{1})
 }
 
-func write(t testing.TB, s *Store, b batch, at time.Duration) Counts {
-	stats, err := s.Write(context.Background(), Batch{Metrics: b.Metrics, Received: baseTime.Add(at)})
-	require.NoError(t, err)
-	return stats
-}
+func TestTenantLimits(t *testing.T) {
+	h := newHarness(t, 100)
+	b := newBatch().gauge("g", 0, 1, nil)
+	h.write(b)
+	for i := range maxTenants - 2 {
+		h.tenants[fmt.Sprint(i)] = h.tenants[tenant.Default]
+	}
+	h.ctx = tenant.NewContext(t.Context(), "last")
+	h.write(b)
+	h.expect("g", 0, 1)
+	require.NoDirExists(t, h.tenant("last").samples.dir)
 
-// evaluate runs an instant query and returns the formatted result.
-func evaluate(t testing.TB, s *Store, query string, at time.Duration) string {
-	q, err := s.InstantQuery(context.Background(), query, baseTime.Add(at), 0)
-	require.NoError(t, err)
-	defer q.Close()
-	result := q.Exec(context.Background())
-	require.NoError(t, result.Err)
-	return result.String()
-}
-
-func TestPrometheusNaming(t *testing.T) {
-	s := open(t, t.TempDir(), 100)
-	defer func() { require.NoError(t, s.Close()) }()
-	b := newBatch()
-	b.sum("http.server.requests", "{request}", pmetric.AggregationTemporalityCumulative, 0, 7)
-	b.sum("io", "By", pmetric.AggregationTemporalityCumulative, 0, 8)
-	b.histogram("http.server.duration", pmetric.AggregationTemporalityCumulative, 0, 3)
-	require.Equal(t, Counts{Stored: 3}, write(t, s, b, 0))
-	require.Equal(t, `{__name__="http_server_requests_total", http_route="/cart", instance="c1", job="cart"} => 7 @[1767225600000]`, evaluate(t, s, "http_server_requests_total", 0))
-	require.Contains(t, evaluate(t, s, "io_bytes_total", 0), "=> 8")
-	require.Contains(t, evaluate(t, s, "target_info", 0), `host_name="h1", instance="c1", job="cart"`)
-	require.Contains(t, evaluate(t, s, "histogram_count(http_server_duration_seconds)", 0), "=> 3")
-	families := s.Families(t.Context(), "", 10)
-	require.Equal(t, "counter", string(s.Families(t.Context(), "io_bytes_total", 10)[0].Type))
-	require.Equal(t, "about io", s.Families(t.Context(), "io_bytes_total", 10)[0].Help)
-	require.Len(t, families, 4)
-
-	expr, err := s.Parse("rate(http_server_duration_seconds[1m])")
-	require.NoError(t, err)
-	exemplars, err := s.Exemplars(context.Background(), expr, time.Time{}, time.Time{})
-	require.NoError(t, err)
-	require.Equal(t, "01000000000000000000000000000000", exemplars[0].Exemplars[0].Labels.Get("trace_id"))
-}
-
-func TestDeltasAccumulateOnceAcrossRestarts(t *testing.T) {
-	rapid.Check(t, func(r *rapid.T) {
-		dir := t.TempDir()
-		s := open(t, dir, 100)
-		defer func() { require.NoError(t, s.Close()) }()
-		var want float64
-		var sent []batch
-		for i := range rapid.IntRange(1, 12).Draw(r, "points") {
-			b, n := newBatch(), rapid.IntRange(1, 9).Draw(r, "added")
-			want += float64(n)
-			at := time.Duration(i+1) * time.Minute
-			b.sum("requests", "", pmetric.AggregationTemporalityDelta, at, float64(n))
-			b.histogram("duration", pmetric.AggregationTemporalityDelta, at, n)
-			sent = append(sent, b)
-			write(t, s, b, at)
-			if rapid.Bool().Draw(r, "restart") {
-				require.NoError(t, s.Close())
-				s = open(t, dir, 100)
-			}
-			write(t, s, sent[rapid.IntRange(0, i).Draw(r, "again")], at)
-			require.Contains(r, evaluate(t, s, "requests_total", at), fmt.Sprintf("=> %v @", want))
-			require.Contains(r, evaluate(t, s, "histogram_count(duration_seconds)", at), fmt.Sprintf("=> %v @", want))
-		}
-	})
+	h.ctx = tenant.NewContext(t.Context(), "excess")
+	h.write(b)
+	h.add(spans("a", 0, 1))
+	require.Equal(t, Ledger{Counts{TenantLimit: 1}, Counts{TenantLimit: 1}, Counts{}}, h.ledger())
 }
 
 // Copying the directory of an open store simulates a process crash.
-func TestWritesSurviveCrash(t *testing.T) {
-	dir, snapshot := t.TempDir(), t.TempDir()
-	s := open(t, dir, 100)
-	defer func() { require.NoError(t, s.Close()) }()
-	for i := range 10 {
-		b, at := newBatch(), time.Duration(i)*time.Minute
-		b.sum("requests", "", pmetric.AggregationTemporalityDelta, at, 1)
-		b.histogram("duration", pmetric.AggregationTemporalityDelta, at, 1)
-		write(t, s, b, at)
+func TestSyncedWritesSurviveCrash(t *testing.T) {
+	h := newHarness(t, 100)
+	h.add(spans("a", 0, 1))
+	b := newBatch().gauge("g", 0, 1, nil).gauge("g", -time.Second, 2, nil).histograms("h", delta, -time.Minute, 0, 1)
+	h.write(b)
+	synced := make(chan struct{})
+	h.AfterSync(func() { close(synced) })
+	<-synced
+	const all = `{__name__=~".+"}[5m]`
+	want, crashed := h.text(all, 0), h.opts
+	crashed.Dir = t.TempDir()
+	require.NoError(t, os.CopyFS(crashed.Dir, os.DirFS(h.opts.Dir)))
+	require.NoError(t, h.Close())
+	h.open(crashed)
+
+	require.Equal(t, want, h.text(all, 0))
+	require.Len(t, h.exemplars("h_classic_bucket"), 1)
+	_, err := h.deliver(b)
+	require.NoError(t, err)
+	require.Equal(t, Counts{Stored: 4}, h.ledger().Points, "a redelivery is not counted")
+}
+
+func TestFailedWriteCanBeRetried(t *testing.T) {
+	h := newHarness(t, 100)
+	h.write(newBatch().gauge("g", 0, 1, nil))
+	require.NoError(t, h.tenant(tenant.Default).samples.db.Load().Head().Close()) // makes WAL writes fail
+	b := newBatch().gauge("g", time.Second, 2, nil).gauge("new", 0, 3, nil).sum("d", delta, 0, 0, 4)
+	h.position++
+	_, err := h.deliver(b)
+	require.ErrorContains(t, err, "write to WAL")
+	require.Equal(t, Counts{Stored: 1}, h.ledger().Points)
+
+	counts, err := h.deliver(b)
+	require.NoError(t, err)
+	require.Equal(t, Counts{Stored: 3}, counts)
+	h.restart()
+	h.expect(`{__name__=~"g|new|d_total"}`, time.Second, 2, 3, 4)
+}
+
+func TestLedgerCountsEveryPoint(t *testing.T) {
+	h := newHarness(t, 100)
+	const now = 10 * day
+	b := newBatch().gauge("ahead", now+eventtime.MaxSkew, 1, nil).gauge("ahead", now+eventtime.MaxSkew+1, 1, nil)
+	b.gauge("unset", time.Unix(0, 0).Sub(baseTime), 1, nil).gauge("", now, 1, nil)
+	b.sum("unspecified", pmetric.AggregationTemporalityUnspecified, now, now, 1).sum("nan", delta, now, now, math.NaN())
+	b.gauge("g", now-time.Second, 1, nil).gauge("g", now, 1, nil).gauge("g", now, 1, nil).gauge("g", now, 2, nil)
+	h.write(b.gauge("g", now-time.Second, 1, nil).gauge("g", now-time.Second, 3, nil))
+	h.write(newBatch().gauge("g", now-time.Second, 1, nil).gauge("g", now-time.Second, 2, nil))
+	_, err := h.Write(h.ctx, Batch{Undecodable: 10, Sender: "other", Position: 1})
+	require.NoError(t, err)
+	require.Equal(t, Counts{Stored: 3, Duplicate: 3, Conflict: 3, Future: 1, NoTimestamp: 1, Invalid: 13}, h.ledger().Points)
+	h.expect("sum_over_time(g[1m])", now, 2)
+}
+
+func TestFloodDoesNotLockOutOthers(t *testing.T) {
+	h := newHarness(t, 100)
+	flood := func(first int) Counts {
+		b := batchOf(attrs{"service.name": "noisy"})
+		for i := range 200 {
+			b.gauge("g", 0, 1, attrs{"id": first + i})
+		}
+		return h.write(b)
 	}
-	require.NoError(t, os.CopyFS(snapshot, os.DirFS(dir)))
-	after := open(t, snapshot, 100)
-	defer func() { require.NoError(t, after.Close()) }()
-	for _, query := range []string{"requests_total[10m]", "duration_seconds[10m]", "target_info"} {
-		require.NotEmpty(t, evaluate(t, s, query, 9*time.Minute))
-		require.Equal(t, evaluate(t, s, query, 9*time.Minute), evaluate(t, after, query, 9*time.Minute))
+	require.Equal(t, Counts{Stored: 80, SeriesLimit: 120}, flood(0))
+	require.Equal(t, Counts{Stored: 2}, h.write(newBatch().histograms("h", cumulative, 0, 0, 1)))
+	for i := range 20 {
+		h.add(spans(fmt.Sprint(i), 0, 1))
 	}
+	h.expect("count(span_seconds)", 0, 20)
+	require.Equal(t, map[string]Limited{"noisy": {Metrics: true}}, h.Limited(h.ctx))
+	require.Empty(t, h.Limited(tenant.NewContext(h.ctx, "other")))
+
+	h.wait(activePeriod + time.Minute)
+	require.Zero(t, h.NumSeries())
+	require.Empty(t, h.Limited(h.ctx))
+	require.Equal(t, Counts{Stored: 80, SeriesLimit: 120}, flood(200))
+	h.expect("count(g)", 0, 160)
+}
+
+func TestRetentionCountsFromTheWrite(t *testing.T) {
+	h := newHarness(t, 100)
+	epoch := time.Unix(5, 0).Sub(baseTime)
+	origins := []time.Duration{-1500 * day, 0, -day, epoch} // a recording, live data, backfill, a wrong clock
+	for _, origin := range origins {
+		for at := origin; at < origin+5*time.Hour; at += time.Hour {
+			require.Equal(t, Counts{Stored: 1}, h.write(newBatch().gauge("g", at, 1, nil)))
+		}
+		h.wait(time.Minute)
+		h.add(spans("a", origin, 1))
+	}
+	require.NotEmpty(t, h.tenant(tenant.Default).samples.db.Load().Blocks())
+	h.wait(20 * time.Hour)
+	h.restart()
+	for _, origin := range origins {
+		h.expect("count_over_time(g[6h])", origin+5*time.Hour, 5)
+		require.Len(t, h.read("span_seconds", origin-time.Minute, origin, 0), 1)
+	}
+
+	h.add(spans("recent", 2*day, 1))
+	h.wait(5 * time.Hour)
+	require.Equal(t, []string{"span_seconds"}, h.names())
+	require.Len(t, h.read("span_seconds", epoch-day, 3*day, 0), 1)
+	dir := h.tenant(tenant.Default).samples.dir
+	h.wait(day)
+	h.restart()
+	require.Empty(t, h.allTenants())
+	require.NoDirExists(t, dir)
+}
+
+func TestSizeLimitTrimsTheLargestUser(t *testing.T) {
+	h := newHarness(t, 100)
+	h.add(spans("a", -day, 1), spans("a", 0, 1))
+	for at := time.Duration(0); at < 3*day; at += day {
+		b := batchOf(nil)
+		for i := range 5000 {
+			b.sum("d", delta, at, at+time.Duration(i+1)*time.Second, math.Sqrt(float64(i)))
+		}
+		h.write(b)
+	}
+	require.NoError(t, h.kv.Flush())
+	h.opts.MaxBytes = 100_000
+	h.wait(0)
+	h.expect("count(d_total)", time.Hour)
+	h.expect("count(d_total)", 2*day+time.Hour, 1)
+	h.expect("histogram_count(span_seconds)", 0, 2)
 }
 
 func TestListSeriesAndLabels(t *testing.T) {
-	s := open(t, t.TempDir(), 100)
-	defer func() { require.NoError(t, s.Close()) }()
-	b := newBatch()
-	for i := range 4 {
-		b.sum(fmt.Sprint("m", i), "", pmetric.AggregationTemporalityCumulative, 0, 1)
-	}
-	write(t, s, b, 0)
-	matchers, err := s.ParseSelectors([]string{`m1_total`, `{__name__=~"m[0-9]_total"}`})
+	h := newHarness(t, 100)
+	h.write(batchOf(nil).gauge("m0", 0, 1, attrs{"a": 1}).gauge("m1", 0, 1, nil).sum("m2", delta, 0, 0, 1))
+	matchers, err := h.ParseSelectors([]string{`m1`, `{__name__=~"m.*"}`})
 	require.NoError(t, err)
-	found, warnings, err := s.Series(t.Context(), Selection{Matchers: matchers, Limit: 10})
+	found, warnings, err := h.Series(h.ctx, Selection{Matchers: matchers, Limit: 10})
 	require.NoError(t, err)
 	require.Empty(t, warnings)
-	require.Len(t, found, 4)
-	found, warnings, err = s.Series(t.Context(), Selection{Matchers: matchers, Limit: 3})
+	require.Len(t, found, 3)
+	found, warnings, err = h.Series(h.ctx, Selection{Matchers: matchers, Limit: 2})
 	require.NoError(t, err)
 	require.Equal(t, []string{"results truncated due to limit"}, warnings)
-	require.Len(t, found, 3)
-	names, _, err := s.LabelNames(t.Context(), Selection{Matchers: matchers, Limit: 10})
+	require.Len(t, found, 2)
+	names, _, err := h.LabelNames(h.ctx, Selection{Matchers: matchers, Limit: 10})
 	require.NoError(t, err)
-	require.Equal(t, []string{"__name__", "http_route", "instance", "job"}, names)
-	values, _, err := s.LabelValues(t.Context(), "__name__", Selection{Limit: 2})
-	require.NoError(t, err)
-	require.Equal(t, []string{"m0_total", "m1_total"}, values)
-	none, _, err := s.LabelNames(t.Context(), Selection{Start: baseTime.Add(5 * time.Hour), Limit: 10})
+	require.Equal(t, []string{"__name__", "a"}, names)
+	none, _, err := h.LabelNames(h.ctx, Selection{Start: baseTime.Add(5 * time.Hour), Limit: 10})
 	require.NoError(t, err)
 	require.Empty(t, none)
 }
 
 func TestQueryCancellation(t *testing.T) {
-	s := open(t, t.TempDir(), 100)
-	defer func() { require.NoError(t, s.Close()) }()
+	h := newHarness(t, 100)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	q, err := s.InstantQuery(ctx, "vector(1)", baseTime, 0)
+	q, err := h.InstantQuery(ctx, "vector(1)", baseTime, 0)
 	if err == nil { // the semaphore was acquired before cancellation was noticed
 		defer q.Close()
 		err = q.Exec(ctx).Err
@@ -201,41 +214,32 @@ func TestQueryCancellation(t *testing.T) {
 }
 
 func BenchmarkWrite(b *testing.B) {
-	s := open(b, b.TempDir(), 100_000)
-	defer func() { require.NoError(b, s.Close()) }()
-	const metrics = 1000
-	var at time.Duration
-	for b.Loop() {
-		b.StopTimer()
-		at += time.Second
-		batch := newBatch()
-		for i := range metrics {
-			batch.sum(fmt.Sprint("http.server.m", i), "s", pmetric.AggregationTemporalityCumulative, at, float64(i))
-		}
-		b.StartTimer()
-		write(b, s, batch, at)
+	for _, temporality := range []pmetric.AggregationTemporality{cumulative, delta} {
+		b.Run(temporality.String(), func(b *testing.B) {
+			const metrics = 1000
+			h, request := newHarness(b, 100_000), newBatch()
+			for i := range metrics {
+				request.sum(fmt.Sprint("http.server.m", i), temporality, 0, 0, float64(i))
+			}
+			for at := time.Second; b.Loop(); at += time.Second {
+				for _, m := range request.scope.Metrics().All() {
+					m.Sum().DataPoints().At(0).SetTimestamp(stamp(at))
+				}
+				h.write(request)
+			}
+			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*metrics), "ns/point")
+		})
 	}
-	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*metrics), "ns/point")
 }
 
-// The first occurrence of an error creates a series that starts above zero.
-func TestRateIncludesInitialValue(t *testing.T) {
-	s := open(t, t.TempDir(), 100)
-	defer func() { require.NoError(t, s.Close()) }()
-	for i, value := range []float64{25, 30} {
-		b := newBatch()
-		b.sum("sent", "", pmetric.AggregationTemporalityCumulative, time.Duration(i+1)*time.Minute, value)
-		b.sum("added", "", pmetric.AggregationTemporalityDelta, time.Duration(i+1)*time.Minute, value-25*float64(i))
-		b.sum("queued", "", pmetric.AggregationTemporalityCumulative, time.Duration(i+1)*time.Minute, value)
-		b.metrics.At(2).Sum().SetIsMonotonic(false)
-		for j, start := range []time.Duration{0, time.Duration(i) * time.Minute, 0} {
-			b.metrics.At(j).Sum().DataPoints().At(0).SetStartTimestamp(pcommon.NewTimestampFromTime(baseTime.Add(start)))
-		}
-		require.Equal(t, Counts{Stored: 3}, write(t, s, b, time.Duration(i+1)*time.Minute))
+// BenchmarkReadIncrements sums a week of one series that increases in every window.
+func BenchmarkReadIncrements(b *testing.B) {
+	h, week := newHarness(b, 100), spans("a", 0, 1)
+	for at := eventtime.Step; at < 7*day; at += eventtime.Step {
+		week.Increments = append(week.Increments, spans("a", at, 1).Increments...)
 	}
-	for query, want := range map[string]string{
-		"increase(sent_total[2m1s])": "=> 30 @", "increase(added_total[2m1s])": "=> 30 @", "min_over_time(queued[2m1s])": "=> 25 @",
-	} {
-		require.Contains(t, evaluate(t, s, "round("+query+")", 2*time.Minute), want, query)
+	h.add(week)
+	for b.Loop() {
+		h.read("span_seconds", time.Minute, 7*day, 0)
 	}
 }

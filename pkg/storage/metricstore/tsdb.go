@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"math"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -140,10 +141,22 @@ func (d *sampleDB) trimIdle(now time.Time) error {
 		}
 		return db.CompactHead(tsdb.NewRangeHead(head, head.MinTime(), head.MaxTime()))
 	}
-	if len(d.expiredBlocks(db.Blocks())) > 0 {
-		return d.reopen()
+	switch blocks := db.Blocks(); len(d.expiredBlocks(blocks)) {
+	case len(blocks):
+		return d.remove() // without blocks, reopening would restore expired samples from the WAL
+	case 0:
+		return nil
 	}
-	return nil
+	return d.reopen()
+}
+
+// remove deletes the TSDB. Like close, it may fail with errBusy.
+func (d *sampleDB) remove() error {
+	if err := d.close(); err != nil {
+		return err
+	}
+	d.damaged.Store(false)
+	return os.RemoveAll(d.dir)
 }
 
 func (d *sampleDB) sizeBytes() (size int64) {
