@@ -141,7 +141,7 @@ func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (
 	conn := func(service string) grpc.ClientConnInterface {
 		c, ok := local[service]
 		if !ok {
-			c = sampleDeletingConn{partialHeaderConn{deps.Conn(service)}, ingestion}
+			c = ledgerConn{sampleDeletingConn{partialHeaderConn{deps.Conn(service)}, ingestion}, deps.Conn}
 		}
 		return authorizedConn{streams.wrap(c), access}
 	}

@@ -43,6 +43,7 @@ type cli struct {
 	Graph          graphCmd          `cmd:"" help:"Print the calls between services and to their dependencies."`
 	Entities       entitiesCmd       `cmd:"" help:"List the services, instances, hosts, workloads and dependencies seen in telemetry."`
 	Incidents      incidentsCmd      `cmd:"" help:"List incidents, or print the causes and evidence of one."`
+	Ledger         ledgerCmd         `cmd:"" help:"Print how many spans, log records and metric points were accepted, stored and discarded."`
 	Trace          traceCmd          `cmd:"" help:"Analyze trace files: span tree, critical path, flame graph and warnings."`
 	Availability   availabilityCmd   `cmd:"" help:"Calculate availability from MTBF and MTTR."`
 	AttestationKey attestationKeyCmd `cmd:"" help:"Print an ingestion instance's public attestation key, generating it if needed."`

@@ -92,7 +92,7 @@ func TestMergePreservesAllFields(t *testing.T) {
 	coverage := &ingestionv1.Coverage{Instances: 2, Unreachable: []string{"a"}}
 	requireAllFieldsSet(t, func(p []*ingestionv1.GetLedgerResponse) *ingestionv1.GetLedgerResponse {
 		return mergeLedgers(p, coverage)
-	})
+	}, "outcomes")
 	requireAllFieldsSet(t, func(p []*ingestionv1.ListQualityResponse) *ingestionv1.ListQualityResponse {
 		return mergeServiceQuality(p, coverage)
 	})

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/otlp/internal/schema"
 	"github.com/triflow/triflow/pkg/otlp/internal/wire"
 )
@@ -68,6 +69,8 @@ func (r *Request) explain(e *edit) Rejection {
 		case ViolationBuckets:
 			name, _ := r.bucketMismatch(e)
 			out.Path += "." + name
+		case ViolationFuture:
+			out.Path += ".time_unix_nano"
 		}
 	}
 	if name, ok := r.metricAt(int(e.start)); ok {
@@ -83,6 +86,8 @@ func (r *Request) reason(e *edit) string {
 		return r.idReason(e, 16)
 	case ViolationSpanID, ViolationParentID:
 		return r.idReason(e, 8)
+	case ViolationFuture:
+		return fmt.Sprintf("more than %v ahead of the server's clock", eventtime.MaxSkew)
 	case ViolationDepth:
 		return fmt.Sprintf("values nested deeper than %d", MaxDepth)
 	case ViolationCount:

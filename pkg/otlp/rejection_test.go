@@ -61,7 +61,7 @@ func TestMessageIsSummarizedAndBounded(t *testing.T) {
 	require.Empty(t, scanned(t, otlp.SignalTraces, checkout()).Message(true))
 
 	var itemErrs []otlp.ItemError
-	for f := otlp.ViolationTraceID; f <= otlp.ViolationValue; f++ {
+	for f := otlp.ViolationTraceID; f <= otlp.ViolationFuture; f++ {
 		itemErrs = append(itemErrs, otlp.ItemError{Item: int(f) - 1, Path: strings.Repeat("array_value.", 99), Text: name + "\xff", Violation: f})
 	}
 	var marked otlp.Request

@@ -2,8 +2,10 @@ package otlp
 
 import (
 	"math"
+	"time"
 	"unicode/utf8"
 
+	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/otlp/internal/schema"
 	"github.com/triflow/triflow/pkg/otlp/internal/wire"
 )
@@ -29,6 +31,8 @@ func (s Signal) root() schema.MessageID {
 // Request validates an incoming export request of any signal. The zero value is ready to use, and
 // buffers are reused across scans. It is not safe for concurrent use.
 type Request struct {
+	// ReceiveTime, if set before Scan, rejects data points more than eventtime.MaxSkew after it.
+	ReceiveTime time.Time
 	// Signal and Bytes are the arguments of the last Scan.
 	Signal Signal
 	Bytes  []byte
@@ -57,7 +61,7 @@ type ItemError struct {
 // order, items already known to be invalid. b must not change while r is in use. Scan returns a
 // *MalformedError if b is not valid protobuf or exceeds MaxViolations or MaxSources.
 func (r *Request) Scan(s Signal, b []byte, itemErrs []ItemError) error {
-	*r = Request{Signal: s, Bytes: b, edits: r.edits[:0], itemErrs: itemErrs, sources: r.sources[:0], sequences: r.sequences[:0]}
+	*r = Request{ReceiveTime: r.ReceiveTime, Signal: s, Bytes: b, edits: r.edits[:0], itemErrs: itemErrs, sources: r.sources[:0], sequences: r.sequences[:0]}
 	if len(b) > math.MaxInt32 {
 		return malformed(b, s.root(), 0, wire.TooLarge)
 	}
@@ -171,6 +175,10 @@ func (r *Request) item(id schema.MessageID, rng Range, start int) (int, wire.Sta
 	}
 	if result.violation != 0 {
 		found.violation, found.at = result.violation, uint32(max(result.at, start))
+		return start, r.addEdit(found)
+	}
+	if r.Signal == SignalMetrics && !r.ReceiveTime.IsZero() && result.times.end > uint64(r.ReceiveTime.UnixNano()+int64(eventtime.MaxSkew)) {
+		found.violation = ViolationFuture
 		return start, r.addEdit(found)
 	}
 	r.source.recordTimes(id, result.timestamps())

@@ -27,6 +27,9 @@ const (
 	ViolationBuckets
 	// ViolationValue is a JSON value of the wrong type or out of range.
 	ViolationValue
+	// ViolationFuture is a data point that is too far ahead of Request.ReceiveTime. Views do not
+	// report it.
+	ViolationFuture
 )
 
 // MaxDepth is the maximum nesting depth of AnyValues.
@@ -62,6 +65,8 @@ func (v Violation) String() string {
 		return "buckets"
 	case ViolationValue:
 		return "value"
+	case ViolationFuture:
+		return "future_timestamp"
 	}
 	return "none"
 }

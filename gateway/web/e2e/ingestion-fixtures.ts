@@ -99,7 +99,14 @@ export function ingestionHandlers(): Handlers {
     "IngestionService/GetLedger": () => ({
       signals: [
         { signal: 1, accepted: 100n, done: 94n, backlog: 6n, requests: 9n, rejected: [{ reason: "rate", items: 20n }] },
-        { signal: 2, accepted: 3n, done: 3n, requests: 1n, lost: 1n },
+        {
+          signal: 2,
+          accepted: 3n,
+          done: 3n,
+          requests: 1n,
+          lost: 1n,
+          outcomes: { received: 2n, stored: 2n, unanalyzed: { future_timestamp: 1n } },
+        },
       ],
     }),
     "IngestionService/ListTenants": () => ({

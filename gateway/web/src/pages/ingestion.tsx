@@ -73,6 +73,7 @@ function IngestionStats() {
 
 function Accepted({ signal, ledger }: { signal: keyof typeof signalLabels; ledger: SignalLedger | undefined }) {
   const rejected = rejectedItems(ledger?.rejected ?? []);
+  const discarded = Object.values(ledger?.outcomes?.discarded ?? {}).reduce((sum, n) => sum + n, 0n);
   return (
     <Stat
       label={`${signalLabels[signal]} accepted`}
@@ -81,6 +82,7 @@ function Accepted({ signal, ledger }: { signal: keyof typeof signalLabels; ledge
           <>
             <span class={rejected > 0n ? "tone-bad" : undefined}>{formatCount(rejected)} rejected</span>,{" "}
             {formatCount(ledger.backlog)} queued{ledger.lost > 0n && `, ${formatCount(ledger.lost)} lost`}
+            {discarded > 0n && `, ${formatCount(discarded)} not stored`}
           </>
         ) : (
           "\u00a0"

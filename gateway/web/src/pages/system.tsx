@@ -5,6 +5,7 @@ import { Empty, QueryView } from "../components/states";
 import { Status } from "../components/status";
 import { Table } from "../components/table";
 import type { GetLedgerResponse } from "../gen/triflow/assembly/v1/assembly_pb";
+import type { SignalLedger } from "../gen/triflow/ingestion/v1/ingestion_pb";
 import { signalLabels } from "../model/labels";
 import { formatCount } from "../model/number";
 import { useQuery } from "../query";
@@ -92,34 +93,75 @@ function IngestionTotals() {
     intervalMillis: 5000,
   });
   return (
-    <Section title="Ingestion" flush note="By signal; rejections since startup">
-      <QueryView query={totals} rows={3}>
-        {(data) => (
-          <Table
-            label="Ingestion"
-            rows={data.signals}
-            id={(s) => String(s.signal)}
-            columns={[
-              { title: "Signal", cell: (s) => <strong>{signalLabels[s.signal]}</strong> },
-              { title: "Accepted", alignRight: true, width: "120px", cell: (s) => formatCount(s.accepted) },
-              { title: "Processed", alignRight: true, width: "120px", cell: (s) => formatCount(s.done) },
-              { title: "Backlog", alignRight: true, width: "100px", cell: (s) => formatCount(s.backlog) },
-              {
-                title: "Requests",
-                alignRight: true,
-                width: "110px",
-                hideSmall: true,
-                cell: (s) => formatCount(s.requests),
-              },
-              {
-                title: "Rejected",
-                width: "280px",
-                cell: (s) => s.rejected.map((r) => `${formatCount(r.items)} ${r.reason}`).join(", ") || "none",
-              },
-            ]}
-          />
-        )}
-      </QueryView>
-    </Section>
+    <>
+      <Section title="Ingestion" flush note="By signal; rejections since startup">
+        <QueryView query={totals} rows={3}>
+          {(data) => (
+            <Table
+              label="Ingestion"
+              rows={data.signals}
+              id={(s) => String(s.signal)}
+              columns={[
+                { title: "Signal", cell: (s) => <strong>{signalLabels[s.signal]}</strong> },
+                { title: "Accepted", alignRight: true, width: "120px", cell: (s) => formatCount(s.accepted) },
+                { title: "Processed", alignRight: true, width: "120px", cell: (s) => formatCount(s.done) },
+                { title: "Backlog", alignRight: true, width: "100px", cell: (s) => formatCount(s.backlog) },
+                {
+                  title: "Requests",
+                  alignRight: true,
+                  width: "110px",
+                  hideSmall: true,
+                  cell: (s) => formatCount(s.requests),
+                },
+                {
+                  title: "Rejected",
+                  width: "280px",
+                  cell: (s) => s.rejected.map((r) => `${formatCount(r.items)} ${r.reason}`).join(", ") || "none",
+                },
+              ]}
+            />
+          )}
+        </QueryView>
+      </Section>
+      <Section title="Outcomes" flush note="Accepted items after delivery">
+        <QueryView query={totals} rows={3}>
+          {(data) => <Outcomes signals={data.signals} />}
+        </QueryView>
+      </Section>
+    </>
+  );
+}
+
+/** Lists each signal's stored items, and every other outcome that occurred. */
+function Outcomes({ signals }: { signals: SignalLedger[] }) {
+  const rows = signals.flatMap(({ signal, outcomes }) => {
+    if (!outcomes) return [];
+    if (outcomes.error) return [{ signal, outcome: "Unknown", reason: outcomes.error, count: "–" }];
+    const byReason = (outcome: string, counts: Record<string, bigint>) =>
+      Object.entries(counts)
+        .filter(([, n]) => n > 0n)
+        .sort(([a], [b]) => a.localeCompare(b))
+        .map(([reason, n]) => ({ signal, outcome, reason: reason.replaceAll("_", " "), count: formatCount(n) }));
+    return [
+      { signal, outcome: "Stored", reason: "", count: formatCount(outcomes.stored) },
+      ...byReason("Pending", { "": outcomes.pending }),
+      ...byReason("Duplicate", { "": outcomes.duplicates }),
+      ...byReason("Discarded", outcomes.discarded),
+      ...byReason("Not analyzed", outcomes.unanalyzed),
+      ...byReason("Discarded increments", outcomes.discardedIncrements),
+    ];
+  });
+  return (
+    <Table
+      label="Outcomes"
+      rows={rows}
+      id={(r) => `${r.signal} ${r.outcome} ${r.reason}`}
+      columns={[
+        { title: "Signal", width: "100px", cell: (r) => <strong>{signalLabels[r.signal]}</strong> },
+        { title: "Outcome", cell: (r) => r.outcome },
+        { title: "Reason", cell: (r) => r.reason },
+        { title: "Count", alignRight: true, width: "100px", cell: (r) => r.count },
+      ]}
+    />
   );
 }

@@ -40,6 +40,7 @@ func (req *exportRequest) accept(ctx context.Context, signal otlp.Signal, b *buf
 		r.Bytes = nil // owned by the buffer pool
 		rcv.requests.Put(r)
 	}()
+	r.ReceiveTime = rcv.deps.Now()
 	if err := r.Scan(signal, b.Bytes, marks); err != nil {
 		return exportResult{}, req.rejectUnparsed(parseRejection(err))
 	}

@@ -54,6 +54,7 @@ func TestInvalidLogsAndPointsAreRejectedIndividually(t *testing.T) {
 		{"long span id", otlp.SignalLogs, logRequest(func(l *logsv1.LogRecord) { l.SpanId = make([]byte, 9) }), "span_id", "resource_logs[0].scope_logs[0].log_records[0].span_id"},
 		{"deep body", otlp.SignalLogs, logRequest(func(l *logsv1.LogRecord) { l.Body = nestedValue(70) }), "depth", "resource_logs[0].scope_logs[0].log_records[0]"},
 		{"too few buckets", otlp.SignalMetrics, pointRequest(&metricsv1.HistogramDataPoint{ExplicitBounds: []float64{1, 2}, BucketCounts: []uint64{1}}), "buckets", "resource_metrics[0].scope_metrics[0].metrics[0].histogram.data_points[0]"},
+		{"point in 2116", otlp.SignalMetrics, pointRequest(&metricsv1.HistogramDataPoint{TimeUnixNano: 1 << 62}), "future_timestamp", "data_points[0].time_unix_nano"},
 		{"deep attribute", otlp.SignalMetrics, pointRequest(&metricsv1.HistogramDataPoint{Attributes: []*commonv1.KeyValue{{Key: "a", Value: nestedValue(70)}}}), "depth", "resource_metrics[0].scope_metrics[0].metrics[0].histogram.data_points[0]"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -604,7 +604,9 @@ type SignalLedger struct {
 	WalBytes uint64 `protobuf:"varint,7,opt,name=wal_bytes,json=walBytes,proto3" json:"wal_bytes,omitempty"`
 	// Items lost to WAL corruption since startup, estimated from the adjacent records. Their
 	// tenant is unknown, so they are reported to every tenant that has sent the signal.
-	Lost          uint64 `protobuf:"varint,8,opt,name=lost,proto3" json:"lost,omitempty"`
+	Lost uint64 `protobuf:"varint,8,opt,name=lost,proto3" json:"lost,omitempty"`
+	// The results of delivering the accepted items. Set by the gateway.
+	Outcomes      *Outcomes `protobuf:"bytes,9,opt,name=outcomes,proto3" json:"outcomes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -695,10 +697,128 @@ func (x *SignalLedger) GetLost() uint64 {
 	return 0
 }
 
+func (x *SignalLedger) GetOutcomes() *Outcomes {
+	if x != nil {
+		return x.Outcomes
+	}
+	return nil
+}
+
+// Outcomes counts the items delivered to the service that stores a signal, after any pipelines.
+// Counts are exact across restarts. received = stored + duplicates + pending + sum(discarded).
+type Outcomes struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Received uint64                 `protobuf:"varint,1,opt,name=received,proto3" json:"received,omitempty"`
+	Stored   uint64                 `protobuf:"varint,2,opt,name=stored,proto3" json:"stored,omitempty"`
+	// Items that a client sent more than once.
+	Duplicates uint64 `protobuf:"varint,3,opt,name=duplicates,proto3" json:"duplicates,omitempty"`
+	// Spans that await a sampling decision.
+	Pending uint64 `protobuf:"varint,4,opt,name=pending,proto3" json:"pending,omitempty"`
+	// Items that were not stored, by reason. This includes spans dropped by sampling.
+	Discarded map[string]uint64 `protobuf:"bytes,5,rep,name=discarded,proto3" json:"discarded,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// Items excluded from span metrics, log counts or anomaly detection, by reason. They are also
+	// counted in one of the fields above.
+	Unanalyzed map[string]uint64 `protobuf:"bytes,6,rep,name=unanalyzed,proto3" json:"unanalyzed,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// Updates to the series derived from this signal that were not stored, by reason. One update
+	// covers any number of items in one series and 5 s window.
+	DiscardedIncrements map[string]uint64 `protobuf:"bytes,7,rep,name=discarded_increments,json=discardedIncrements,proto3" json:"discarded_increments,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// Set if the counts are missing or incomplete, such as when the service is unavailable.
+	Error         string `protobuf:"bytes,8,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Outcomes) Reset() {
+	*x = Outcomes{}
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Outcomes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Outcomes) ProtoMessage() {}
+
+func (x *Outcomes) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Outcomes.ProtoReflect.Descriptor instead.
+func (*Outcomes) Descriptor() ([]byte, []int) {
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Outcomes) GetReceived() uint64 {
+	if x != nil {
+		return x.Received
+	}
+	return 0
+}
+
+func (x *Outcomes) GetStored() uint64 {
+	if x != nil {
+		return x.Stored
+	}
+	return 0
+}
+
+func (x *Outcomes) GetDuplicates() uint64 {
+	if x != nil {
+		return x.Duplicates
+	}
+	return 0
+}
+
+func (x *Outcomes) GetPending() uint64 {
+	if x != nil {
+		return x.Pending
+	}
+	return 0
+}
+
+func (x *Outcomes) GetDiscarded() map[string]uint64 {
+	if x != nil {
+		return x.Discarded
+	}
+	return nil
+}
+
+func (x *Outcomes) GetUnanalyzed() map[string]uint64 {
+	if x != nil {
+		return x.Unanalyzed
+	}
+	return nil
+}
+
+func (x *Outcomes) GetDiscardedIncrements() map[string]uint64 {
+	if x != nil {
+		return x.DiscardedIncrements
+	}
+	return nil
+}
+
+func (x *Outcomes) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
 // RejectedCount is a number of items rejected for one reason.
 type RejectedCount struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// For an item: trace_id, span_id, parent_id, utf8, depth, count, buckets or value. For a request:
+	// For an item: trace_id, span_id, parent_id, utf8, depth, count, buckets, value or
+	// future_timestamp. For a request:
 	// malformed, too_large, unsupported, rate, overload, full, draining, not_stored, deadline,
 	// canceled, unauthenticated, forbidden, tenant_limit or internal.
 	Reason string `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
@@ -710,7 +830,7 @@ type RejectedCount struct {
 
 func (x *RejectedCount) Reset() {
 	*x = RejectedCount{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[4]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -722,7 +842,7 @@ func (x *RejectedCount) String() string {
 func (*RejectedCount) ProtoMessage() {}
 
 func (x *RejectedCount) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[4]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -735,7 +855,7 @@ func (x *RejectedCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RejectedCount.ProtoReflect.Descriptor instead.
 func (*RejectedCount) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{4}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *RejectedCount) GetReason() string {
@@ -771,7 +891,7 @@ type ListSendersRequest struct {
 
 func (x *ListSendersRequest) Reset() {
 	*x = ListSendersRequest{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[5]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -783,7 +903,7 @@ func (x *ListSendersRequest) String() string {
 func (*ListSendersRequest) ProtoMessage() {}
 
 func (x *ListSendersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[5]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -796,7 +916,7 @@ func (x *ListSendersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSendersRequest.ProtoReflect.Descriptor instead.
 func (*ListSendersRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{5}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ListSendersRequest) GetSignal() v1.Signal {
@@ -849,7 +969,7 @@ type ListSendersResponse struct {
 
 func (x *ListSendersResponse) Reset() {
 	*x = ListSendersResponse{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[6]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -861,7 +981,7 @@ func (x *ListSendersResponse) String() string {
 func (*ListSendersResponse) ProtoMessage() {}
 
 func (x *ListSendersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[6]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -874,7 +994,7 @@ func (x *ListSendersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSendersResponse.ProtoReflect.Descriptor instead.
 func (*ListSendersResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{6}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ListSendersResponse) GetSenders() []*Sender {
@@ -941,7 +1061,7 @@ type Sender struct {
 
 func (x *Sender) Reset() {
 	*x = Sender{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[7]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -953,7 +1073,7 @@ func (x *Sender) String() string {
 func (*Sender) ProtoMessage() {}
 
 func (x *Sender) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[7]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -966,7 +1086,7 @@ func (x *Sender) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sender.ProtoReflect.Descriptor instead.
 func (*Sender) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{7}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Sender) GetSignal() v1.Signal {
@@ -1098,7 +1218,7 @@ type RejectedItem struct {
 
 func (x *RejectedItem) Reset() {
 	*x = RejectedItem{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[8]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1110,7 +1230,7 @@ func (x *RejectedItem) String() string {
 func (*RejectedItem) ProtoMessage() {}
 
 func (x *RejectedItem) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[8]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1123,7 +1243,7 @@ func (x *RejectedItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RejectedItem.ProtoReflect.Descriptor instead.
 func (*RejectedItem) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{8}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RejectedItem) GetTime() *timestamppb.Timestamp {
@@ -1171,7 +1291,7 @@ type DeleteSamplesRequest struct {
 
 func (x *DeleteSamplesRequest) Reset() {
 	*x = DeleteSamplesRequest{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[9]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1183,7 +1303,7 @@ func (x *DeleteSamplesRequest) String() string {
 func (*DeleteSamplesRequest) ProtoMessage() {}
 
 func (x *DeleteSamplesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[9]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1196,7 +1316,7 @@ func (x *DeleteSamplesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSamplesRequest.ProtoReflect.Descriptor instead.
 func (*DeleteSamplesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{9}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DeleteSamplesRequest) GetSignal() v1.Signal {
@@ -1216,7 +1336,7 @@ type DeleteSamplesResponse struct {
 
 func (x *DeleteSamplesResponse) Reset() {
 	*x = DeleteSamplesResponse{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[10]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1228,7 +1348,7 @@ func (x *DeleteSamplesResponse) String() string {
 func (*DeleteSamplesResponse) ProtoMessage() {}
 
 func (x *DeleteSamplesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[10]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1241,7 +1361,7 @@ func (x *DeleteSamplesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSamplesResponse.ProtoReflect.Descriptor instead.
 func (*DeleteSamplesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{10}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DeleteSamplesResponse) GetCoverage() *Coverage {
@@ -1264,7 +1384,7 @@ type Lag struct {
 
 func (x *Lag) Reset() {
 	*x = Lag{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[11]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1276,7 +1396,7 @@ func (x *Lag) String() string {
 func (*Lag) ProtoMessage() {}
 
 func (x *Lag) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[11]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1289,7 +1409,7 @@ func (x *Lag) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lag.ProtoReflect.Descriptor instead.
 func (*Lag) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{11}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Lag) GetP50() *durationpb.Duration {
@@ -1333,7 +1453,7 @@ type Quality struct {
 
 func (x *Quality) Reset() {
 	*x = Quality{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[12]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1345,7 +1465,7 @@ func (x *Quality) String() string {
 func (*Quality) ProtoMessage() {}
 
 func (x *Quality) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[12]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1358,7 +1478,7 @@ func (x *Quality) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quality.ProtoReflect.Descriptor instead.
 func (*Quality) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{12}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Quality) GetCompleteness() float64 {
@@ -1402,7 +1522,7 @@ type ListQualityRequest struct {
 
 func (x *ListQualityRequest) Reset() {
 	*x = ListQualityRequest{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[13]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1414,7 +1534,7 @@ func (x *ListQualityRequest) String() string {
 func (*ListQualityRequest) ProtoMessage() {}
 
 func (x *ListQualityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[13]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1427,7 +1547,7 @@ func (x *ListQualityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQualityRequest.ProtoReflect.Descriptor instead.
 func (*ListQualityRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{13}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListQualityRequest) GetSignal() v1.Signal {
@@ -1455,7 +1575,7 @@ type ListQualityResponse struct {
 
 func (x *ListQualityResponse) Reset() {
 	*x = ListQualityResponse{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[14]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1467,7 +1587,7 @@ func (x *ListQualityResponse) String() string {
 func (*ListQualityResponse) ProtoMessage() {}
 
 func (x *ListQualityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[14]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1480,7 +1600,7 @@ func (x *ListQualityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListQualityResponse.ProtoReflect.Descriptor instead.
 func (*ListQualityResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{14}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListQualityResponse) GetServices() []*ServiceQuality {
@@ -1515,7 +1635,7 @@ type ServiceQuality struct {
 
 func (x *ServiceQuality) Reset() {
 	*x = ServiceQuality{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[15]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1527,7 +1647,7 @@ func (x *ServiceQuality) String() string {
 func (*ServiceQuality) ProtoMessage() {}
 
 func (x *ServiceQuality) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[15]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1540,7 +1660,7 @@ func (x *ServiceQuality) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceQuality.ProtoReflect.Descriptor instead.
 func (*ServiceQuality) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{15}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ServiceQuality) GetSignal() v1.Signal {
@@ -1603,7 +1723,7 @@ type ListTenantsRequest struct {
 
 func (x *ListTenantsRequest) Reset() {
 	*x = ListTenantsRequest{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[16]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1615,7 +1735,7 @@ func (x *ListTenantsRequest) String() string {
 func (*ListTenantsRequest) ProtoMessage() {}
 
 func (x *ListTenantsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[16]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1628,7 +1748,7 @@ func (x *ListTenantsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsRequest.ProtoReflect.Descriptor instead.
 func (*ListTenantsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{16}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListTenantsRequest) GetAllTenants() bool {
@@ -1651,7 +1771,7 @@ type ListTenantsResponse struct {
 
 func (x *ListTenantsResponse) Reset() {
 	*x = ListTenantsResponse{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[17]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1663,7 +1783,7 @@ func (x *ListTenantsResponse) String() string {
 func (*ListTenantsResponse) ProtoMessage() {}
 
 func (x *ListTenantsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[17]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1676,7 +1796,7 @@ func (x *ListTenantsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsResponse.ProtoReflect.Descriptor instead.
 func (*ListTenantsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{17}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListTenantsResponse) GetTenants() []*Tenant {
@@ -1721,7 +1841,7 @@ type Tenant struct {
 
 func (x *Tenant) Reset() {
 	*x = Tenant{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[18]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1733,7 +1853,7 @@ func (x *Tenant) String() string {
 func (*Tenant) ProtoMessage() {}
 
 func (x *Tenant) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[18]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1746,7 +1866,7 @@ func (x *Tenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tenant.ProtoReflect.Descriptor instead.
 func (*Tenant) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{18}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Tenant) GetName() string {
@@ -1821,7 +1941,7 @@ type ListDestinationsRequest struct {
 
 func (x *ListDestinationsRequest) Reset() {
 	*x = ListDestinationsRequest{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[19]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1833,7 +1953,7 @@ func (x *ListDestinationsRequest) String() string {
 func (*ListDestinationsRequest) ProtoMessage() {}
 
 func (x *ListDestinationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[19]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1846,7 +1966,7 @@ func (x *ListDestinationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDestinationsRequest.ProtoReflect.Descriptor instead.
 func (*ListDestinationsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{19}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{20}
 }
 
 // ListDestinationsResponse lists Triflow's own services first, then external backends.
@@ -1860,7 +1980,7 @@ type ListDestinationsResponse struct {
 
 func (x *ListDestinationsResponse) Reset() {
 	*x = ListDestinationsResponse{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[20]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1872,7 +1992,7 @@ func (x *ListDestinationsResponse) String() string {
 func (*ListDestinationsResponse) ProtoMessage() {}
 
 func (x *ListDestinationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[20]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1885,7 +2005,7 @@ func (x *ListDestinationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDestinationsResponse.ProtoReflect.Descriptor instead.
 func (*ListDestinationsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{20}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListDestinationsResponse) GetDestinations() []*Destination {
@@ -1937,7 +2057,7 @@ type Destination struct {
 
 func (x *Destination) Reset() {
 	*x = Destination{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[21]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1949,7 +2069,7 @@ func (x *Destination) String() string {
 func (*Destination) ProtoMessage() {}
 
 func (x *Destination) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[21]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1962,7 +2082,7 @@ func (x *Destination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destination.ProtoReflect.Descriptor instead.
 func (*Destination) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{21}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Destination) GetName() string {
@@ -2091,7 +2211,7 @@ type Endpoint struct {
 
 func (x *Endpoint) Reset() {
 	*x = Endpoint{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[22]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2103,7 +2223,7 @@ func (x *Endpoint) String() string {
 func (*Endpoint) ProtoMessage() {}
 
 func (x *Endpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[22]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2116,7 +2236,7 @@ func (x *Endpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Endpoint.ProtoReflect.Descriptor instead.
 func (*Endpoint) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{22}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Endpoint) GetAddress() string {
@@ -2219,7 +2339,7 @@ type ListRuntimeConfigsRequest struct {
 
 func (x *ListRuntimeConfigsRequest) Reset() {
 	*x = ListRuntimeConfigsRequest{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[23]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2231,7 +2351,7 @@ func (x *ListRuntimeConfigsRequest) String() string {
 func (*ListRuntimeConfigsRequest) ProtoMessage() {}
 
 func (x *ListRuntimeConfigsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[23]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2244,7 +2364,7 @@ func (x *ListRuntimeConfigsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRuntimeConfigsRequest.ProtoReflect.Descriptor instead.
 func (*ListRuntimeConfigsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{23}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{24}
 }
 
 // ListRuntimeConfigsResponse has one entry per configuration, or one per distinct state if
@@ -2259,7 +2379,7 @@ type ListRuntimeConfigsResponse struct {
 
 func (x *ListRuntimeConfigsResponse) Reset() {
 	*x = ListRuntimeConfigsResponse{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[24]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2271,7 +2391,7 @@ func (x *ListRuntimeConfigsResponse) String() string {
 func (*ListRuntimeConfigsResponse) ProtoMessage() {}
 
 func (x *ListRuntimeConfigsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[24]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2284,7 +2404,7 @@ func (x *ListRuntimeConfigsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRuntimeConfigsResponse.ProtoReflect.Descriptor instead.
 func (*ListRuntimeConfigsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{24}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListRuntimeConfigsResponse) GetSettings() []*RuntimeConfig {
@@ -2323,7 +2443,7 @@ type RuntimeConfig struct {
 
 func (x *RuntimeConfig) Reset() {
 	*x = RuntimeConfig{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[25]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2335,7 +2455,7 @@ func (x *RuntimeConfig) String() string {
 func (*RuntimeConfig) ProtoMessage() {}
 
 func (x *RuntimeConfig) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[25]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2348,7 +2468,7 @@ func (x *RuntimeConfig) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuntimeConfig.ProtoReflect.Descriptor instead.
 func (*RuntimeConfig) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{25}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RuntimeConfig) GetName() string {
@@ -2402,7 +2522,7 @@ type GetDataFlowRequest struct {
 
 func (x *GetDataFlowRequest) Reset() {
 	*x = GetDataFlowRequest{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[26]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2414,7 +2534,7 @@ func (x *GetDataFlowRequest) String() string {
 func (*GetDataFlowRequest) ProtoMessage() {}
 
 func (x *GetDataFlowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[26]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2427,7 +2547,7 @@ func (x *GetDataFlowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDataFlowRequest.ProtoReflect.Descriptor instead.
 func (*GetDataFlowRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{26}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{27}
 }
 
 // GetDataFlowResponse is the data flow graph.
@@ -2442,7 +2562,7 @@ type GetDataFlowResponse struct {
 
 func (x *GetDataFlowResponse) Reset() {
 	*x = GetDataFlowResponse{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[27]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2454,7 +2574,7 @@ func (x *GetDataFlowResponse) String() string {
 func (*GetDataFlowResponse) ProtoMessage() {}
 
 func (x *GetDataFlowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[27]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2467,7 +2587,7 @@ func (x *GetDataFlowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetDataFlowResponse.ProtoReflect.Descriptor instead.
 func (*GetDataFlowResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{27}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *GetDataFlowResponse) GetNodes() []*FlowNode {
@@ -2505,7 +2625,7 @@ type FlowNode struct {
 
 func (x *FlowNode) Reset() {
 	*x = FlowNode{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[28]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2517,7 +2637,7 @@ func (x *FlowNode) String() string {
 func (*FlowNode) ProtoMessage() {}
 
 func (x *FlowNode) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[28]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2530,7 +2650,7 @@ func (x *FlowNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlowNode.ProtoReflect.Descriptor instead.
 func (*FlowNode) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{28}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *FlowNode) GetId() string {
@@ -2581,7 +2701,7 @@ type FlowEdge struct {
 
 func (x *FlowEdge) Reset() {
 	*x = FlowEdge{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[29]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2593,7 +2713,7 @@ func (x *FlowEdge) String() string {
 func (*FlowEdge) ProtoMessage() {}
 
 func (x *FlowEdge) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[29]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2606,7 +2726,7 @@ func (x *FlowEdge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlowEdge.ProtoReflect.Descriptor instead.
 func (*FlowEdge) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{29}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *FlowEdge) GetFrom() string {
@@ -2701,7 +2821,7 @@ type ListFaultsRequest struct {
 
 func (x *ListFaultsRequest) Reset() {
 	*x = ListFaultsRequest{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[30]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2713,7 +2833,7 @@ func (x *ListFaultsRequest) String() string {
 func (*ListFaultsRequest) ProtoMessage() {}
 
 func (x *ListFaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[30]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2726,7 +2846,7 @@ func (x *ListFaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFaultsRequest.ProtoReflect.Descriptor instead.
 func (*ListFaultsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{30}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ListFaultsRequest) GetClass() FaultClass {
@@ -2763,7 +2883,7 @@ type ListFaultsResponse struct {
 
 func (x *ListFaultsResponse) Reset() {
 	*x = ListFaultsResponse{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[31]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2775,7 +2895,7 @@ func (x *ListFaultsResponse) String() string {
 func (*ListFaultsResponse) ProtoMessage() {}
 
 func (x *ListFaultsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[31]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2788,7 +2908,7 @@ func (x *ListFaultsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFaultsResponse.ProtoReflect.Descriptor instead.
 func (*ListFaultsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{31}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ListFaultsResponse) GetFaults() []*Fault {
@@ -2835,7 +2955,7 @@ type Fault struct {
 
 func (x *Fault) Reset() {
 	*x = Fault{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[32]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2847,7 +2967,7 @@ func (x *Fault) String() string {
 func (*Fault) ProtoMessage() {}
 
 func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[32]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2860,7 +2980,7 @@ func (x *Fault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fault.ProtoReflect.Descriptor instead.
 func (*Fault) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{32}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Fault) GetClass() FaultClass {
@@ -2953,7 +3073,7 @@ type Receipt struct {
 
 func (x *Receipt) Reset() {
 	*x = Receipt{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[33]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2965,7 +3085,7 @@ func (x *Receipt) String() string {
 func (*Receipt) ProtoMessage() {}
 
 func (x *Receipt) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[33]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2978,7 +3098,7 @@ func (x *Receipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receipt.ProtoReflect.Descriptor instead.
 func (*Receipt) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{33}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Receipt) GetInstance() string {
@@ -3041,7 +3161,7 @@ type CompareRequest struct {
 
 func (x *CompareRequest) Reset() {
 	*x = CompareRequest{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[34]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3053,7 +3173,7 @@ func (x *CompareRequest) String() string {
 func (*CompareRequest) ProtoMessage() {}
 
 func (x *CompareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[34]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3066,7 +3186,7 @@ func (x *CompareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareRequest.ProtoReflect.Descriptor instead.
 func (*CompareRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{34}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *CompareRequest) GetReceipts() []*Receipt {
@@ -3087,7 +3207,7 @@ type CompareResponse struct {
 
 func (x *CompareResponse) Reset() {
 	*x = CompareResponse{}
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[35]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3099,7 +3219,7 @@ func (x *CompareResponse) String() string {
 func (*CompareResponse) ProtoMessage() {}
 
 func (x *CompareResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[35]
+	mi := &file_triflow_ingestion_v1_ingestion_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3112,7 +3232,7 @@ func (x *CompareResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompareResponse.ProtoReflect.Descriptor instead.
 func (*CompareResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{35}
+	return file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *CompareResponse) GetConflicts() []*Receipt {
@@ -3134,7 +3254,7 @@ const file_triflow_ingestion_v1_ingestion_proto_rawDesc = "" +
 	"\x11GetLedgerResponse\x12<\n" +
 	"\asignals\x18\x01 \x03(\v2\".triflow.ingestion.v1.SignalLedgerR\asignals\x12?\n" +
 	"\brejected\x18\x02 \x03(\v2#.triflow.ingestion.v1.RejectedCountR\brejected\x12:\n" +
-	"\bcoverage\x18\x0f \x01(\v2\x1e.triflow.ingestion.v1.CoverageR\bcoverage\"\x9a\x02\n" +
+	"\bcoverage\x18\x0f \x01(\v2\x1e.triflow.ingestion.v1.CoverageR\bcoverage\"\xd6\x02\n" +
 	"\fSignalLedger\x122\n" +
 	"\x06signal\x18\x01 \x01(\x0e2\x1a.triflow.handoff.v1.SignalR\x06signal\x12\x1a\n" +
 	"\baccepted\x18\x02 \x01(\x04R\baccepted\x12\x12\n" +
@@ -3143,7 +3263,30 @@ const file_triflow_ingestion_v1_ingestion_proto_rawDesc = "" +
 	"\brejected\x18\x05 \x03(\v2#.triflow.ingestion.v1.RejectedCountR\brejected\x12\x1a\n" +
 	"\brequests\x18\x06 \x01(\x04R\brequests\x12\x1b\n" +
 	"\twal_bytes\x18\a \x01(\x04R\bwalBytes\x12\x12\n" +
-	"\x04lost\x18\b \x01(\x04R\x04lost\"=\n" +
+	"\x04lost\x18\b \x01(\x04R\x04lost\x12:\n" +
+	"\boutcomes\x18\t \x01(\v2\x1e.triflow.ingestion.v1.OutcomesR\boutcomes\"\xdc\x04\n" +
+	"\bOutcomes\x12\x1a\n" +
+	"\breceived\x18\x01 \x01(\x04R\breceived\x12\x16\n" +
+	"\x06stored\x18\x02 \x01(\x04R\x06stored\x12\x1e\n" +
+	"\n" +
+	"duplicates\x18\x03 \x01(\x04R\n" +
+	"duplicates\x12\x18\n" +
+	"\apending\x18\x04 \x01(\x04R\apending\x12K\n" +
+	"\tdiscarded\x18\x05 \x03(\v2-.triflow.ingestion.v1.Outcomes.DiscardedEntryR\tdiscarded\x12N\n" +
+	"\n" +
+	"unanalyzed\x18\x06 \x03(\v2..triflow.ingestion.v1.Outcomes.UnanalyzedEntryR\n" +
+	"unanalyzed\x12j\n" +
+	"\x14discarded_increments\x18\a \x03(\v27.triflow.ingestion.v1.Outcomes.DiscardedIncrementsEntryR\x13discardedIncrements\x12\x14\n" +
+	"\x05error\x18\b \x01(\tR\x05error\x1a<\n" +
+	"\x0eDiscardedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a=\n" +
+	"\x0fUnanalyzedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1aF\n" +
+	"\x18DiscardedIncrementsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"=\n" +
 	"\rRejectedCount\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x14\n" +
 	"\x05items\x18\x02 \x01(\x04R\x05items\"\xb6\x01\n" +
@@ -3414,7 +3557,7 @@ func file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_ingestion_v1_ingestion_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_triflow_ingestion_v1_ingestion_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_triflow_ingestion_v1_ingestion_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_triflow_ingestion_v1_ingestion_proto_goTypes = []any{
 	(BreakerState)(0),                  // 0: triflow.ingestion.v1.BreakerState
 	(FlowRole)(0),                      // 1: triflow.ingestion.v1.FlowRole
@@ -3427,128 +3570,136 @@ var file_triflow_ingestion_v1_ingestion_proto_goTypes = []any{
 	(*GetLedgerRequest)(nil),           // 8: triflow.ingestion.v1.GetLedgerRequest
 	(*GetLedgerResponse)(nil),          // 9: triflow.ingestion.v1.GetLedgerResponse
 	(*SignalLedger)(nil),               // 10: triflow.ingestion.v1.SignalLedger
-	(*RejectedCount)(nil),              // 11: triflow.ingestion.v1.RejectedCount
-	(*ListSendersRequest)(nil),         // 12: triflow.ingestion.v1.ListSendersRequest
-	(*ListSendersResponse)(nil),        // 13: triflow.ingestion.v1.ListSendersResponse
-	(*Sender)(nil),                     // 14: triflow.ingestion.v1.Sender
-	(*RejectedItem)(nil),               // 15: triflow.ingestion.v1.RejectedItem
-	(*DeleteSamplesRequest)(nil),       // 16: triflow.ingestion.v1.DeleteSamplesRequest
-	(*DeleteSamplesResponse)(nil),      // 17: triflow.ingestion.v1.DeleteSamplesResponse
-	(*Lag)(nil),                        // 18: triflow.ingestion.v1.Lag
-	(*Quality)(nil),                    // 19: triflow.ingestion.v1.Quality
-	(*ListQualityRequest)(nil),         // 20: triflow.ingestion.v1.ListQualityRequest
-	(*ListQualityResponse)(nil),        // 21: triflow.ingestion.v1.ListQualityResponse
-	(*ServiceQuality)(nil),             // 22: triflow.ingestion.v1.ServiceQuality
-	(*ListTenantsRequest)(nil),         // 23: triflow.ingestion.v1.ListTenantsRequest
-	(*ListTenantsResponse)(nil),        // 24: triflow.ingestion.v1.ListTenantsResponse
-	(*Tenant)(nil),                     // 25: triflow.ingestion.v1.Tenant
-	(*ListDestinationsRequest)(nil),    // 26: triflow.ingestion.v1.ListDestinationsRequest
-	(*ListDestinationsResponse)(nil),   // 27: triflow.ingestion.v1.ListDestinationsResponse
-	(*Destination)(nil),                // 28: triflow.ingestion.v1.Destination
-	(*Endpoint)(nil),                   // 29: triflow.ingestion.v1.Endpoint
-	(*ListRuntimeConfigsRequest)(nil),  // 30: triflow.ingestion.v1.ListRuntimeConfigsRequest
-	(*ListRuntimeConfigsResponse)(nil), // 31: triflow.ingestion.v1.ListRuntimeConfigsResponse
-	(*RuntimeConfig)(nil),              // 32: triflow.ingestion.v1.RuntimeConfig
-	(*GetDataFlowRequest)(nil),         // 33: triflow.ingestion.v1.GetDataFlowRequest
-	(*GetDataFlowResponse)(nil),        // 34: triflow.ingestion.v1.GetDataFlowResponse
-	(*FlowNode)(nil),                   // 35: triflow.ingestion.v1.FlowNode
-	(*FlowEdge)(nil),                   // 36: triflow.ingestion.v1.FlowEdge
-	(*ListFaultsRequest)(nil),          // 37: triflow.ingestion.v1.ListFaultsRequest
-	(*ListFaultsResponse)(nil),         // 38: triflow.ingestion.v1.ListFaultsResponse
-	(*Fault)(nil),                      // 39: triflow.ingestion.v1.Fault
-	(*Receipt)(nil),                    // 40: triflow.ingestion.v1.Receipt
-	(*CompareRequest)(nil),             // 41: triflow.ingestion.v1.CompareRequest
-	(*CompareResponse)(nil),            // 42: triflow.ingestion.v1.CompareResponse
-	(v1.Signal)(0),                     // 43: triflow.handoff.v1.Signal
-	(*timestamppb.Timestamp)(nil),      // 44: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 45: google.protobuf.Duration
+	(*Outcomes)(nil),                   // 11: triflow.ingestion.v1.Outcomes
+	(*RejectedCount)(nil),              // 12: triflow.ingestion.v1.RejectedCount
+	(*ListSendersRequest)(nil),         // 13: triflow.ingestion.v1.ListSendersRequest
+	(*ListSendersResponse)(nil),        // 14: triflow.ingestion.v1.ListSendersResponse
+	(*Sender)(nil),                     // 15: triflow.ingestion.v1.Sender
+	(*RejectedItem)(nil),               // 16: triflow.ingestion.v1.RejectedItem
+	(*DeleteSamplesRequest)(nil),       // 17: triflow.ingestion.v1.DeleteSamplesRequest
+	(*DeleteSamplesResponse)(nil),      // 18: triflow.ingestion.v1.DeleteSamplesResponse
+	(*Lag)(nil),                        // 19: triflow.ingestion.v1.Lag
+	(*Quality)(nil),                    // 20: triflow.ingestion.v1.Quality
+	(*ListQualityRequest)(nil),         // 21: triflow.ingestion.v1.ListQualityRequest
+	(*ListQualityResponse)(nil),        // 22: triflow.ingestion.v1.ListQualityResponse
+	(*ServiceQuality)(nil),             // 23: triflow.ingestion.v1.ServiceQuality
+	(*ListTenantsRequest)(nil),         // 24: triflow.ingestion.v1.ListTenantsRequest
+	(*ListTenantsResponse)(nil),        // 25: triflow.ingestion.v1.ListTenantsResponse
+	(*Tenant)(nil),                     // 26: triflow.ingestion.v1.Tenant
+	(*ListDestinationsRequest)(nil),    // 27: triflow.ingestion.v1.ListDestinationsRequest
+	(*ListDestinationsResponse)(nil),   // 28: triflow.ingestion.v1.ListDestinationsResponse
+	(*Destination)(nil),                // 29: triflow.ingestion.v1.Destination
+	(*Endpoint)(nil),                   // 30: triflow.ingestion.v1.Endpoint
+	(*ListRuntimeConfigsRequest)(nil),  // 31: triflow.ingestion.v1.ListRuntimeConfigsRequest
+	(*ListRuntimeConfigsResponse)(nil), // 32: triflow.ingestion.v1.ListRuntimeConfigsResponse
+	(*RuntimeConfig)(nil),              // 33: triflow.ingestion.v1.RuntimeConfig
+	(*GetDataFlowRequest)(nil),         // 34: triflow.ingestion.v1.GetDataFlowRequest
+	(*GetDataFlowResponse)(nil),        // 35: triflow.ingestion.v1.GetDataFlowResponse
+	(*FlowNode)(nil),                   // 36: triflow.ingestion.v1.FlowNode
+	(*FlowEdge)(nil),                   // 37: triflow.ingestion.v1.FlowEdge
+	(*ListFaultsRequest)(nil),          // 38: triflow.ingestion.v1.ListFaultsRequest
+	(*ListFaultsResponse)(nil),         // 39: triflow.ingestion.v1.ListFaultsResponse
+	(*Fault)(nil),                      // 40: triflow.ingestion.v1.Fault
+	(*Receipt)(nil),                    // 41: triflow.ingestion.v1.Receipt
+	(*CompareRequest)(nil),             // 42: triflow.ingestion.v1.CompareRequest
+	(*CompareResponse)(nil),            // 43: triflow.ingestion.v1.CompareResponse
+	nil,                                // 44: triflow.ingestion.v1.Outcomes.DiscardedEntry
+	nil,                                // 45: triflow.ingestion.v1.Outcomes.UnanalyzedEntry
+	nil,                                // 46: triflow.ingestion.v1.Outcomes.DiscardedIncrementsEntry
+	(v1.Signal)(0),                     // 47: triflow.handoff.v1.Signal
+	(*timestamppb.Timestamp)(nil),      // 48: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 49: google.protobuf.Duration
 }
 var file_triflow_ingestion_v1_ingestion_proto_depIdxs = []int32{
 	10, // 0: triflow.ingestion.v1.GetLedgerResponse.signals:type_name -> triflow.ingestion.v1.SignalLedger
-	11, // 1: triflow.ingestion.v1.GetLedgerResponse.rejected:type_name -> triflow.ingestion.v1.RejectedCount
+	12, // 1: triflow.ingestion.v1.GetLedgerResponse.rejected:type_name -> triflow.ingestion.v1.RejectedCount
 	7,  // 2: triflow.ingestion.v1.GetLedgerResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
-	43, // 3: triflow.ingestion.v1.SignalLedger.signal:type_name -> triflow.handoff.v1.Signal
-	11, // 4: triflow.ingestion.v1.SignalLedger.rejected:type_name -> triflow.ingestion.v1.RejectedCount
-	43, // 5: triflow.ingestion.v1.ListSendersRequest.signal:type_name -> triflow.handoff.v1.Signal
-	14, // 6: triflow.ingestion.v1.ListSendersResponse.senders:type_name -> triflow.ingestion.v1.Sender
-	7,  // 7: triflow.ingestion.v1.ListSendersResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
-	43, // 8: triflow.ingestion.v1.Sender.signal:type_name -> triflow.handoff.v1.Signal
-	44, // 9: triflow.ingestion.v1.Sender.first_time:type_name -> google.protobuf.Timestamp
-	44, // 10: triflow.ingestion.v1.Sender.last_time:type_name -> google.protobuf.Timestamp
-	11, // 11: triflow.ingestion.v1.Sender.rejected:type_name -> triflow.ingestion.v1.RejectedCount
-	15, // 12: triflow.ingestion.v1.Sender.sample:type_name -> triflow.ingestion.v1.RejectedItem
-	18, // 13: triflow.ingestion.v1.Sender.lag:type_name -> triflow.ingestion.v1.Lag
-	19, // 14: triflow.ingestion.v1.Sender.quality:type_name -> triflow.ingestion.v1.Quality
-	44, // 15: triflow.ingestion.v1.RejectedItem.time:type_name -> google.protobuf.Timestamp
-	43, // 16: triflow.ingestion.v1.DeleteSamplesRequest.signal:type_name -> triflow.handoff.v1.Signal
-	7,  // 17: triflow.ingestion.v1.DeleteSamplesResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
-	45, // 18: triflow.ingestion.v1.Lag.p50:type_name -> google.protobuf.Duration
-	45, // 19: triflow.ingestion.v1.Lag.p99:type_name -> google.protobuf.Duration
-	43, // 20: triflow.ingestion.v1.ListQualityRequest.signal:type_name -> triflow.handoff.v1.Signal
-	22, // 21: triflow.ingestion.v1.ListQualityResponse.services:type_name -> triflow.ingestion.v1.ServiceQuality
-	7,  // 22: triflow.ingestion.v1.ListQualityResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
-	43, // 23: triflow.ingestion.v1.ServiceQuality.signal:type_name -> triflow.handoff.v1.Signal
-	18, // 24: triflow.ingestion.v1.ServiceQuality.lag:type_name -> triflow.ingestion.v1.Lag
-	19, // 25: triflow.ingestion.v1.ServiceQuality.quality:type_name -> triflow.ingestion.v1.Quality
-	25, // 26: triflow.ingestion.v1.ListTenantsResponse.tenants:type_name -> triflow.ingestion.v1.Tenant
-	7,  // 27: triflow.ingestion.v1.ListTenantsResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
-	11, // 28: triflow.ingestion.v1.Tenant.rejected:type_name -> triflow.ingestion.v1.RejectedCount
-	28, // 29: triflow.ingestion.v1.ListDestinationsResponse.destinations:type_name -> triflow.ingestion.v1.Destination
-	7,  // 30: triflow.ingestion.v1.ListDestinationsResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
-	43, // 31: triflow.ingestion.v1.Destination.signal:type_name -> triflow.handoff.v1.Signal
-	29, // 32: triflow.ingestion.v1.Destination.endpoints:type_name -> triflow.ingestion.v1.Endpoint
-	0,  // 33: triflow.ingestion.v1.Endpoint.breaker:type_name -> triflow.ingestion.v1.BreakerState
-	44, // 34: triflow.ingestion.v1.Endpoint.changed_time:type_name -> google.protobuf.Timestamp
-	45, // 35: triflow.ingestion.v1.Endpoint.latency:type_name -> google.protobuf.Duration
-	45, // 36: triflow.ingestion.v1.Endpoint.baseline_latency:type_name -> google.protobuf.Duration
-	32, // 37: triflow.ingestion.v1.ListRuntimeConfigsResponse.settings:type_name -> triflow.ingestion.v1.RuntimeConfig
-	7,  // 38: triflow.ingestion.v1.ListRuntimeConfigsResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
-	44, // 39: triflow.ingestion.v1.RuntimeConfig.activate_time:type_name -> google.protobuf.Timestamp
-	44, // 40: triflow.ingestion.v1.RuntimeConfig.error_time:type_name -> google.protobuf.Timestamp
-	35, // 41: triflow.ingestion.v1.GetDataFlowResponse.nodes:type_name -> triflow.ingestion.v1.FlowNode
-	36, // 42: triflow.ingestion.v1.GetDataFlowResponse.edges:type_name -> triflow.ingestion.v1.FlowEdge
-	7,  // 43: triflow.ingestion.v1.GetDataFlowResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
-	1,  // 44: triflow.ingestion.v1.FlowNode.role:type_name -> triflow.ingestion.v1.FlowRole
-	2,  // 45: triflow.ingestion.v1.FlowEdge.type:type_name -> triflow.ingestion.v1.FlowType
-	3,  // 46: triflow.ingestion.v1.FlowEdge.transform:type_name -> triflow.ingestion.v1.FlowTransform
-	4,  // 47: triflow.ingestion.v1.FlowEdge.effect:type_name -> triflow.ingestion.v1.FlowEffect
-	5,  // 48: triflow.ingestion.v1.FlowEdge.direction:type_name -> triflow.ingestion.v1.FlowDirection
-	6,  // 49: triflow.ingestion.v1.ListFaultsRequest.class:type_name -> triflow.ingestion.v1.FaultClass
-	39, // 50: triflow.ingestion.v1.ListFaultsResponse.faults:type_name -> triflow.ingestion.v1.Fault
-	7,  // 51: triflow.ingestion.v1.ListFaultsResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
-	6,  // 52: triflow.ingestion.v1.Fault.class:type_name -> triflow.ingestion.v1.FaultClass
-	43, // 53: triflow.ingestion.v1.Fault.signal:type_name -> triflow.handoff.v1.Signal
-	44, // 54: triflow.ingestion.v1.Fault.first_time:type_name -> google.protobuf.Timestamp
-	44, // 55: triflow.ingestion.v1.Fault.last_time:type_name -> google.protobuf.Timestamp
-	43, // 56: triflow.ingestion.v1.Receipt.signal:type_name -> triflow.handoff.v1.Signal
-	44, // 57: triflow.ingestion.v1.Receipt.sign_time:type_name -> google.protobuf.Timestamp
-	40, // 58: triflow.ingestion.v1.CompareRequest.receipts:type_name -> triflow.ingestion.v1.Receipt
-	40, // 59: triflow.ingestion.v1.CompareResponse.conflicts:type_name -> triflow.ingestion.v1.Receipt
-	8,  // 60: triflow.ingestion.v1.IngestionService.GetLedger:input_type -> triflow.ingestion.v1.GetLedgerRequest
-	12, // 61: triflow.ingestion.v1.IngestionService.ListSenders:input_type -> triflow.ingestion.v1.ListSendersRequest
-	20, // 62: triflow.ingestion.v1.IngestionService.ListQuality:input_type -> triflow.ingestion.v1.ListQualityRequest
-	23, // 63: triflow.ingestion.v1.IngestionService.ListTenants:input_type -> triflow.ingestion.v1.ListTenantsRequest
-	26, // 64: triflow.ingestion.v1.IngestionService.ListDestinations:input_type -> triflow.ingestion.v1.ListDestinationsRequest
-	33, // 65: triflow.ingestion.v1.IngestionService.GetDataFlow:input_type -> triflow.ingestion.v1.GetDataFlowRequest
-	30, // 66: triflow.ingestion.v1.IngestionService.ListRuntimeConfigs:input_type -> triflow.ingestion.v1.ListRuntimeConfigsRequest
-	37, // 67: triflow.ingestion.v1.IngestionService.ListFaults:input_type -> triflow.ingestion.v1.ListFaultsRequest
-	16, // 68: triflow.ingestion.v1.IngestionService.DeleteSamples:input_type -> triflow.ingestion.v1.DeleteSamplesRequest
-	41, // 69: triflow.ingestion.v1.AttestationService.Compare:input_type -> triflow.ingestion.v1.CompareRequest
-	9,  // 70: triflow.ingestion.v1.IngestionService.GetLedger:output_type -> triflow.ingestion.v1.GetLedgerResponse
-	13, // 71: triflow.ingestion.v1.IngestionService.ListSenders:output_type -> triflow.ingestion.v1.ListSendersResponse
-	21, // 72: triflow.ingestion.v1.IngestionService.ListQuality:output_type -> triflow.ingestion.v1.ListQualityResponse
-	24, // 73: triflow.ingestion.v1.IngestionService.ListTenants:output_type -> triflow.ingestion.v1.ListTenantsResponse
-	27, // 74: triflow.ingestion.v1.IngestionService.ListDestinations:output_type -> triflow.ingestion.v1.ListDestinationsResponse
-	34, // 75: triflow.ingestion.v1.IngestionService.GetDataFlow:output_type -> triflow.ingestion.v1.GetDataFlowResponse
-	31, // 76: triflow.ingestion.v1.IngestionService.ListRuntimeConfigs:output_type -> triflow.ingestion.v1.ListRuntimeConfigsResponse
-	38, // 77: triflow.ingestion.v1.IngestionService.ListFaults:output_type -> triflow.ingestion.v1.ListFaultsResponse
-	17, // 78: triflow.ingestion.v1.IngestionService.DeleteSamples:output_type -> triflow.ingestion.v1.DeleteSamplesResponse
-	42, // 79: triflow.ingestion.v1.AttestationService.Compare:output_type -> triflow.ingestion.v1.CompareResponse
-	70, // [70:80] is the sub-list for method output_type
-	60, // [60:70] is the sub-list for method input_type
-	60, // [60:60] is the sub-list for extension type_name
-	60, // [60:60] is the sub-list for extension extendee
-	0,  // [0:60] is the sub-list for field type_name
+	47, // 3: triflow.ingestion.v1.SignalLedger.signal:type_name -> triflow.handoff.v1.Signal
+	12, // 4: triflow.ingestion.v1.SignalLedger.rejected:type_name -> triflow.ingestion.v1.RejectedCount
+	11, // 5: triflow.ingestion.v1.SignalLedger.outcomes:type_name -> triflow.ingestion.v1.Outcomes
+	44, // 6: triflow.ingestion.v1.Outcomes.discarded:type_name -> triflow.ingestion.v1.Outcomes.DiscardedEntry
+	45, // 7: triflow.ingestion.v1.Outcomes.unanalyzed:type_name -> triflow.ingestion.v1.Outcomes.UnanalyzedEntry
+	46, // 8: triflow.ingestion.v1.Outcomes.discarded_increments:type_name -> triflow.ingestion.v1.Outcomes.DiscardedIncrementsEntry
+	47, // 9: triflow.ingestion.v1.ListSendersRequest.signal:type_name -> triflow.handoff.v1.Signal
+	15, // 10: triflow.ingestion.v1.ListSendersResponse.senders:type_name -> triflow.ingestion.v1.Sender
+	7,  // 11: triflow.ingestion.v1.ListSendersResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
+	47, // 12: triflow.ingestion.v1.Sender.signal:type_name -> triflow.handoff.v1.Signal
+	48, // 13: triflow.ingestion.v1.Sender.first_time:type_name -> google.protobuf.Timestamp
+	48, // 14: triflow.ingestion.v1.Sender.last_time:type_name -> google.protobuf.Timestamp
+	12, // 15: triflow.ingestion.v1.Sender.rejected:type_name -> triflow.ingestion.v1.RejectedCount
+	16, // 16: triflow.ingestion.v1.Sender.sample:type_name -> triflow.ingestion.v1.RejectedItem
+	19, // 17: triflow.ingestion.v1.Sender.lag:type_name -> triflow.ingestion.v1.Lag
+	20, // 18: triflow.ingestion.v1.Sender.quality:type_name -> triflow.ingestion.v1.Quality
+	48, // 19: triflow.ingestion.v1.RejectedItem.time:type_name -> google.protobuf.Timestamp
+	47, // 20: triflow.ingestion.v1.DeleteSamplesRequest.signal:type_name -> triflow.handoff.v1.Signal
+	7,  // 21: triflow.ingestion.v1.DeleteSamplesResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
+	49, // 22: triflow.ingestion.v1.Lag.p50:type_name -> google.protobuf.Duration
+	49, // 23: triflow.ingestion.v1.Lag.p99:type_name -> google.protobuf.Duration
+	47, // 24: triflow.ingestion.v1.ListQualityRequest.signal:type_name -> triflow.handoff.v1.Signal
+	23, // 25: triflow.ingestion.v1.ListQualityResponse.services:type_name -> triflow.ingestion.v1.ServiceQuality
+	7,  // 26: triflow.ingestion.v1.ListQualityResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
+	47, // 27: triflow.ingestion.v1.ServiceQuality.signal:type_name -> triflow.handoff.v1.Signal
+	19, // 28: triflow.ingestion.v1.ServiceQuality.lag:type_name -> triflow.ingestion.v1.Lag
+	20, // 29: triflow.ingestion.v1.ServiceQuality.quality:type_name -> triflow.ingestion.v1.Quality
+	26, // 30: triflow.ingestion.v1.ListTenantsResponse.tenants:type_name -> triflow.ingestion.v1.Tenant
+	7,  // 31: triflow.ingestion.v1.ListTenantsResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
+	12, // 32: triflow.ingestion.v1.Tenant.rejected:type_name -> triflow.ingestion.v1.RejectedCount
+	29, // 33: triflow.ingestion.v1.ListDestinationsResponse.destinations:type_name -> triflow.ingestion.v1.Destination
+	7,  // 34: triflow.ingestion.v1.ListDestinationsResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
+	47, // 35: triflow.ingestion.v1.Destination.signal:type_name -> triflow.handoff.v1.Signal
+	30, // 36: triflow.ingestion.v1.Destination.endpoints:type_name -> triflow.ingestion.v1.Endpoint
+	0,  // 37: triflow.ingestion.v1.Endpoint.breaker:type_name -> triflow.ingestion.v1.BreakerState
+	48, // 38: triflow.ingestion.v1.Endpoint.changed_time:type_name -> google.protobuf.Timestamp
+	49, // 39: triflow.ingestion.v1.Endpoint.latency:type_name -> google.protobuf.Duration
+	49, // 40: triflow.ingestion.v1.Endpoint.baseline_latency:type_name -> google.protobuf.Duration
+	33, // 41: triflow.ingestion.v1.ListRuntimeConfigsResponse.settings:type_name -> triflow.ingestion.v1.RuntimeConfig
+	7,  // 42: triflow.ingestion.v1.ListRuntimeConfigsResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
+	48, // 43: triflow.ingestion.v1.RuntimeConfig.activate_time:type_name -> google.protobuf.Timestamp
+	48, // 44: triflow.ingestion.v1.RuntimeConfig.error_time:type_name -> google.protobuf.Timestamp
+	36, // 45: triflow.ingestion.v1.GetDataFlowResponse.nodes:type_name -> triflow.ingestion.v1.FlowNode
+	37, // 46: triflow.ingestion.v1.GetDataFlowResponse.edges:type_name -> triflow.ingestion.v1.FlowEdge
+	7,  // 47: triflow.ingestion.v1.GetDataFlowResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
+	1,  // 48: triflow.ingestion.v1.FlowNode.role:type_name -> triflow.ingestion.v1.FlowRole
+	2,  // 49: triflow.ingestion.v1.FlowEdge.type:type_name -> triflow.ingestion.v1.FlowType
+	3,  // 50: triflow.ingestion.v1.FlowEdge.transform:type_name -> triflow.ingestion.v1.FlowTransform
+	4,  // 51: triflow.ingestion.v1.FlowEdge.effect:type_name -> triflow.ingestion.v1.FlowEffect
+	5,  // 52: triflow.ingestion.v1.FlowEdge.direction:type_name -> triflow.ingestion.v1.FlowDirection
+	6,  // 53: triflow.ingestion.v1.ListFaultsRequest.class:type_name -> triflow.ingestion.v1.FaultClass
+	40, // 54: triflow.ingestion.v1.ListFaultsResponse.faults:type_name -> triflow.ingestion.v1.Fault
+	7,  // 55: triflow.ingestion.v1.ListFaultsResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
+	6,  // 56: triflow.ingestion.v1.Fault.class:type_name -> triflow.ingestion.v1.FaultClass
+	47, // 57: triflow.ingestion.v1.Fault.signal:type_name -> triflow.handoff.v1.Signal
+	48, // 58: triflow.ingestion.v1.Fault.first_time:type_name -> google.protobuf.Timestamp
+	48, // 59: triflow.ingestion.v1.Fault.last_time:type_name -> google.protobuf.Timestamp
+	47, // 60: triflow.ingestion.v1.Receipt.signal:type_name -> triflow.handoff.v1.Signal
+	48, // 61: triflow.ingestion.v1.Receipt.sign_time:type_name -> google.protobuf.Timestamp
+	41, // 62: triflow.ingestion.v1.CompareRequest.receipts:type_name -> triflow.ingestion.v1.Receipt
+	41, // 63: triflow.ingestion.v1.CompareResponse.conflicts:type_name -> triflow.ingestion.v1.Receipt
+	8,  // 64: triflow.ingestion.v1.IngestionService.GetLedger:input_type -> triflow.ingestion.v1.GetLedgerRequest
+	13, // 65: triflow.ingestion.v1.IngestionService.ListSenders:input_type -> triflow.ingestion.v1.ListSendersRequest
+	21, // 66: triflow.ingestion.v1.IngestionService.ListQuality:input_type -> triflow.ingestion.v1.ListQualityRequest
+	24, // 67: triflow.ingestion.v1.IngestionService.ListTenants:input_type -> triflow.ingestion.v1.ListTenantsRequest
+	27, // 68: triflow.ingestion.v1.IngestionService.ListDestinations:input_type -> triflow.ingestion.v1.ListDestinationsRequest
+	34, // 69: triflow.ingestion.v1.IngestionService.GetDataFlow:input_type -> triflow.ingestion.v1.GetDataFlowRequest
+	31, // 70: triflow.ingestion.v1.IngestionService.ListRuntimeConfigs:input_type -> triflow.ingestion.v1.ListRuntimeConfigsRequest
+	38, // 71: triflow.ingestion.v1.IngestionService.ListFaults:input_type -> triflow.ingestion.v1.ListFaultsRequest
+	17, // 72: triflow.ingestion.v1.IngestionService.DeleteSamples:input_type -> triflow.ingestion.v1.DeleteSamplesRequest
+	42, // 73: triflow.ingestion.v1.AttestationService.Compare:input_type -> triflow.ingestion.v1.CompareRequest
+	9,  // 74: triflow.ingestion.v1.IngestionService.GetLedger:output_type -> triflow.ingestion.v1.GetLedgerResponse
+	14, // 75: triflow.ingestion.v1.IngestionService.ListSenders:output_type -> triflow.ingestion.v1.ListSendersResponse
+	22, // 76: triflow.ingestion.v1.IngestionService.ListQuality:output_type -> triflow.ingestion.v1.ListQualityResponse
+	25, // 77: triflow.ingestion.v1.IngestionService.ListTenants:output_type -> triflow.ingestion.v1.ListTenantsResponse
+	28, // 78: triflow.ingestion.v1.IngestionService.ListDestinations:output_type -> triflow.ingestion.v1.ListDestinationsResponse
+	35, // 79: triflow.ingestion.v1.IngestionService.GetDataFlow:output_type -> triflow.ingestion.v1.GetDataFlowResponse
+	32, // 80: triflow.ingestion.v1.IngestionService.ListRuntimeConfigs:output_type -> triflow.ingestion.v1.ListRuntimeConfigsResponse
+	39, // 81: triflow.ingestion.v1.IngestionService.ListFaults:output_type -> triflow.ingestion.v1.ListFaultsResponse
+	18, // 82: triflow.ingestion.v1.IngestionService.DeleteSamples:output_type -> triflow.ingestion.v1.DeleteSamplesResponse
+	43, // 83: triflow.ingestion.v1.AttestationService.Compare:output_type -> triflow.ingestion.v1.CompareResponse
+	74, // [74:84] is the sub-list for method output_type
+	64, // [64:74] is the sub-list for method input_type
+	64, // [64:64] is the sub-list for extension type_name
+	64, // [64:64] is the sub-list for extension extendee
+	0,  // [0:64] is the sub-list for field type_name
 }
 
 func init() { file_triflow_ingestion_v1_ingestion_proto_init() }
@@ -3556,14 +3707,14 @@ func file_triflow_ingestion_v1_ingestion_proto_init() {
 	if File_triflow_ingestion_v1_ingestion_proto != nil {
 		return
 	}
-	file_triflow_ingestion_v1_ingestion_proto_msgTypes[12].OneofWrappers = []any{}
+	file_triflow_ingestion_v1_ingestion_proto_msgTypes[13].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_ingestion_v1_ingestion_proto_rawDesc), len(file_triflow_ingestion_v1_ingestion_proto_rawDesc)),
 			NumEnums:      7,
-			NumMessages:   36,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/ingestion/v1/ingestion.proto.
  */
 export const file_triflow_ingestion_v1_ingestion: GenFile = /*@__PURE__*/
-  fileDesc("CiR0cmlmbG93L2luZ2VzdGlvbi92MS9pbmdlc3Rpb24ucHJvdG8SFHRyaWZsb3cuaW5nZXN0aW9uLnYxIjIKCENvdmVyYWdlEhEKCWluc3RhbmNlcxgBIAEoDRITCgt1bnJlYWNoYWJsZRgCIAMoCSISChBHZXRMZWRnZXJSZXF1ZXN0IrEBChFHZXRMZWRnZXJSZXNwb25zZRIzCgdzaWduYWxzGAEgAygLMiIudHJpZmxvdy5pbmdlc3Rpb24udjEuU2lnbmFsTGVkZ2VyEjUKCHJlamVjdGVkGAIgAygLMiMudHJpZmxvdy5pbmdlc3Rpb24udjEuUmVqZWN0ZWRDb3VudBIwCghjb3ZlcmFnZRgPIAEoCzIeLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkNvdmVyYWdlItUBCgxTaWduYWxMZWRnZXISKgoGc2lnbmFsGAEgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIQCghhY2NlcHRlZBgCIAEoBBIMCgRkb25lGAMgASgEEg8KB2JhY2tsb2cYBCABKAQSNQoIcmVqZWN0ZWQYBSADKAsyIy50cmlmbG93LmluZ2VzdGlvbi52MS5SZWplY3RlZENvdW50EhAKCHJlcXVlc3RzGAYgASgEEhEKCXdhbF9ieXRlcxgHIAEoBBIMCgRsb3N0GAggASgEIi4KDVJlamVjdGVkQ291bnQSDgoGcmVhc29uGAEgASgJEg0KBWl0ZW1zGAIgASgEIogBChJMaXN0U2VuZGVyc1JlcXVlc3QSKgoGc2lnbmFsGAEgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIOCgZ0ZW5hbnQYAiABKAkSDwoHc2VydmljZRgDIAEoCRIRCglwYWdlX3NpemUYBCABKAUSEgoKcGFnZV90b2tlbhgFIAEoCSKgAQoTTGlzdFNlbmRlcnNSZXNwb25zZRItCgdzZW5kZXJzGAEgAygLMhwudHJpZmxvdy5pbmdlc3Rpb24udjEuU2VuZGVyEhcKD25leHRfcGFnZV90b2tlbhgCIAEoCRIPCgdldmljdGVkGAMgASgEEjAKCGNvdmVyYWdlGA8gASgLMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuQ292ZXJhZ2Ui9gMKBlNlbmRlchIqCgZzaWduYWwYASABKA4yGi50cmlmbG93LmhhbmRvZmYudjEuU2lnbmFsEg4KBnRlbmFudBgCIAEoCRIPCgdzZXJ2aWNlGAMgASgJEgsKA3NkaxgEIAEoCRIPCgdhZGRyZXNzGAUgASgJEhIKCmNyZWRlbnRpYWwYBiABKAkSLgoKZmlyc3RfdGltZRgHIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLQoJbGFzdF90aW1lGAggASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIPCgdiYXRjaGVzGAkgASgEEhAKCGFjY2VwdGVkGAogASgEEjUKCHJlamVjdGVkGAsgAygLMiMudHJpZmxvdy5pbmdlc3Rpb24udjEuUmVqZWN0ZWRDb3VudBIyCgZzYW1wbGUYDCABKAsyIi50cmlmbG93LmluZ2VzdGlvbi52MS5SZWplY3RlZEl0ZW0SJgoDbGFnGA0gASgLMhkudHJpZmxvdy5pbmdlc3Rpb24udjEuTGFnEi4KB3F1YWxpdHkYDiABKAsyHS50cmlmbG93LmluZ2VzdGlvbi52MS5RdWFsaXR5EhQKDGZ1dHVyZV9pdGVtcxgPIAEoBBISCgpzZXJ2aWNlX2lkGBAgASgJInIKDFJlamVjdGVkSXRlbRIoCgR0aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZyZWFzb24YAiABKAkSDAoEcGF0aBgDIAEoCRIMCgR0ZXh0GAQgASgJEgwKBGl0ZW0YBSABKAkiQgoURGVsZXRlU2FtcGxlc1JlcXVlc3QSKgoGc2lnbmFsGAEgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbCJJChVEZWxldGVTYW1wbGVzUmVzcG9uc2USMAoIY292ZXJhZ2UYDyABKAsyHi50cmlmbG93LmluZ2VzdGlvbi52MS5Db3ZlcmFnZSJkCgNMYWcSJgoDcDUwGAEgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEiYKA3A5ORgCIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhINCgVpdGVtcxgDIAEoBCK7AQoHUXVhbGl0eRIZCgxjb21wbGV0ZW5lc3MYASABKAFIAIgBARIVCghhY2N1cmFjeRgCIAEoAUgBiAEBEh8KEnRpbWVsaW5lc3Nfc2Vjb25kcxgDIAEoAUgCiAEBEhgKC2NvbnNpc3RlbmN5GAQgASgBSAOIAQFCDwoNX2NvbXBsZXRlbmVzc0ILCglfYWNjdXJhY3lCFQoTX3RpbWVsaW5lc3Nfc2Vjb25kc0IOCgxfY29uc2lzdGVuY3kiUQoSTGlzdFF1YWxpdHlSZXF1ZXN0EioKBnNpZ25hbBgBIAEoDjIaLnRyaWZsb3cuaGFuZG9mZi52MS5TaWduYWwSDwoHc2VydmljZRgCIAEoCSJ/ChNMaXN0UXVhbGl0eVJlc3BvbnNlEjYKCHNlcnZpY2VzGAEgAygLMiQudHJpZmxvdy5pbmdlc3Rpb24udjEuU2VydmljZVF1YWxpdHkSMAoIY292ZXJhZ2UYDyABKAsyHi50cmlmbG93LmluZ2VzdGlvbi52MS5Db3ZlcmFnZSLeAQoOU2VydmljZVF1YWxpdHkSKgoGc2lnbmFsGAEgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIPCgdzZXJ2aWNlGAIgASgJEg0KBWl0ZW1zGAMgASgEEhQKDGZ1dHVyZV9pdGVtcxgEIAEoBBImCgNsYWcYBSABKAsyGS50cmlmbG93LmluZ2VzdGlvbi52MS5MYWcSLgoHcXVhbGl0eRgGIAEoCzIdLnRyaWZsb3cuaW5nZXN0aW9uLnYxLlF1YWxpdHkSEgoKc2VydmljZV9pZBgHIAEoCSIpChJMaXN0VGVuYW50c1JlcXVlc3QSEwoLYWxsX3RlbmFudHMYASABKAgijQEKE0xpc3RUZW5hbnRzUmVzcG9uc2USLQoHdGVuYW50cxgBIAMoCzIcLnRyaWZsb3cuaW5nZXN0aW9uLnYxLlRlbmFudBIVCg1nbG9iYWxfbGltaXRzGAIgASgIEjAKCGNvdmVyYWdlGA8gASgLMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuQ292ZXJhZ2Ui/gEKBlRlbmFudBIMCgRuYW1lGAEgASgJEhsKE3JlcXVlc3RzX3Blcl9zZWNvbmQYAiABKAESGAoQaXRlbXNfcGVyX3NlY29uZBgDIAEoARIYChBieXRlc19wZXJfc2Vjb25kGAQgASgBEhcKD2luX2ZsaWdodF9ieXRlcxgFIAEoBBIdChVpbl9mbGlnaHRfc2hhcmVfYnl0ZXMYBiABKAQSEAoIYWNjZXB0ZWQYByABKAQSNQoIcmVqZWN0ZWQYCCADKAsyIy50cmlmbG93LmluZ2VzdGlvbi52MS5SZWplY3RlZENvdW50EhQKDHJlY2VudF9ieXRlcxgPIAEoBCIZChdMaXN0RGVzdGluYXRpb25zUmVxdWVzdCKFAQoYTGlzdERlc3RpbmF0aW9uc1Jlc3BvbnNlEjcKDGRlc3RpbmF0aW9ucxgBIAMoCzIhLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkRlc3RpbmF0aW9uEjAKCGNvdmVyYWdlGA8gASgLMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuQ292ZXJhZ2Ui0AIKC0Rlc3RpbmF0aW9uEgwKBG5hbWUYASABKAkSKgoGc2lnbmFsGAIgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIMCgRkb25lGAMgASgEEhUKDWJhY2tsb2dfaXRlbXMYBCABKAQSFQoNYmFja2xvZ19ieXRlcxgFIAEoBBIPCgdkcm9wcGVkGAYgASgEEg8KB3JldHJpZXMYByABKAQSMQoJZW5kcG9pbnRzGAggAygLMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuRW5kcG9pbnQSEwoLZG9uZV9iZWZvcmUYCSABKAQSEQoJZGVsaXZlcmVkGAogASgEEhAKCGZpbHRlcmVkGAsgASgEEhIKCmFnZ3JlZ2F0ZWQYDCABKAQSGAoQcm91dGVkX2Vsc2V3aGVyZRgNIAEoBBIOCgZjb3BpZWQYDiABKAQi+QIKCEVuZHBvaW50Eg8KB2FkZHJlc3MYASABKAkSEAoIcHJpb3JpdHkYAiABKAUSDwoHaGVhbHRoeRgDIAEoCBIzCgdicmVha2VyGAQgASgOMiIudHJpZmxvdy5pbmdlc3Rpb24udjEuQnJlYWtlclN0YXRlEhEKCWluX2ZsaWdodBgFIAEoDRIMCgRzZW50GAYgASgEEg4KBmZhaWxlZBgHIAEoBBISCgpsYXN0X2Vycm9yGAggASgJEjAKDGNoYW5nZWRfdGltZRgJIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKgoHbGF0ZW5jeRgKIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIzChBiYXNlbGluZV9sYXRlbmN5GAsgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhIKCnBhcnRpdGlvbnMYDCABKA0SGAoQdG90YWxfcGFydGl0aW9ucxgNIAEoDSIbChlMaXN0UnVudGltZUNvbmZpZ3NSZXF1ZXN0IoUBChpMaXN0UnVudGltZUNvbmZpZ3NSZXNwb25zZRI1CghzZXR0aW5ncxgBIAMoCzIjLnRyaWZsb3cuaW5nZXN0aW9uLnYxLlJ1bnRpbWVDb25maWcSMAoIY292ZXJhZ2UYDyABKAsyHi50cmlmbG93LmluZ2VzdGlvbi52MS5Db3ZlcmFnZSKwAQoNUnVudGltZUNvbmZpZxIMCgRuYW1lGAEgASgJEg4KBnNvdXJjZRgCIAEoCRIPCgd2ZXJzaW9uGAMgASgJEjEKDWFjdGl2YXRlX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg0KBWVycm9yGAUgASgJEi4KCmVycm9yX3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIhQKEkdldERhdGFGbG93UmVxdWVzdCKlAQoTR2V0RGF0YUZsb3dSZXNwb25zZRItCgVub2RlcxgBIAMoCzIeLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkZsb3dOb2RlEi0KBWVkZ2VzGAIgAygLMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuRmxvd0VkZ2USMAoIY292ZXJhZ2UYDyABKAsyHi50cmlmbG93LmluZ2VzdGlvbi52MS5Db3ZlcmFnZSJSCghGbG93Tm9kZRIKCgJpZBgBIAEoCRIsCgRyb2xlGAIgASgOMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuRmxvd1JvbGUSDAoEbmFtZRgDIAEoCSLcAgoIRmxvd0VkZ2USDAoEZnJvbRgBIAEoCRIKCgJ0bxgCIAEoCRIsCgR0eXBlGAMgASgOMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuRmxvd1R5cGUSNgoJdHJhbnNmb3JtGAQgASgOMiMudHJpZmxvdy5pbmdlc3Rpb24udjEuRmxvd1RyYW5zZm9ybRIwCgZlZmZlY3QYBSABKA4yIC50cmlmbG93LmluZ2VzdGlvbi52MS5GbG93RWZmZWN0EjYKCWRpcmVjdGlvbhgGIAEoDjIjLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkZsb3dEaXJlY3Rpb24SGAoQaXRlbXNfcGVyX3NlY29uZBgHIAEoARIYChBieXRlc19wZXJfc2Vjb25kGAggASgBEg0KBWl0ZW1zGAkgASgEEg0KBWJ5dGVzGAogASgEEhQKDGNsdXN0ZXJfd2lkZRgPIAEoCCJrChFMaXN0RmF1bHRzUmVxdWVzdBIvCgVjbGFzcxgBIAEoDjIgLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkZhdWx0Q2xhc3MSEQoJcGFnZV9zaXplGAIgASgFEhIKCnBhZ2VfdG9rZW4YAyABKAkijAEKEkxpc3RGYXVsdHNSZXNwb25zZRIrCgZmYXVsdHMYASADKAsyGy50cmlmbG93LmluZ2VzdGlvbi52MS5GYXVsdBIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkSMAoIY292ZXJhZ2UYDyABKAsyHi50cmlmbG93LmluZ2VzdGlvbi52MS5Db3ZlcmFnZSKOAgoFRmF1bHQSLwoFY2xhc3MYASABKA4yIC50cmlmbG93LmluZ2VzdGlvbi52MS5GYXVsdENsYXNzEgwKBGtpbmQYAiABKAkSDwoHc3ViamVjdBgDIAEoCRIqCgZzaWduYWwYBCABKA4yGi50cmlmbG93LmhhbmRvZmYudjEuU2lnbmFsEi4KCmZpcnN0X3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi0KCWxhc3RfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDQoFY291bnQYByABKAQSDQoFaXRlbXMYCCABKAQSDAoEdGV4dBgJIAEoCSK7AQoHUmVjZWlwdBIQCghpbnN0YW5jZRgBIAEoCRIOCgZzdHJlYW0YAiABKAkSEAoIc2VxdWVuY2UYAyABKAQSKgoGc2lnbmFsGAQgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIOCgZkaWdlc3QYBSABKAwSLQoJc2lnbl90aW1lGAcgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIRCglzaWduYXR1cmUYBiABKAwiQQoOQ29tcGFyZVJlcXVlc3QSLwoIcmVjZWlwdHMYASADKAsyHS50cmlmbG93LmluZ2VzdGlvbi52MS5SZWNlaXB0IkMKD0NvbXBhcmVSZXNwb25zZRIwCgljb25mbGljdHMYASADKAsyHS50cmlmbG93LmluZ2VzdGlvbi52MS5SZWNlaXB0KnwKDEJyZWFrZXJTdGF0ZRIdChlCUkVBS0VSX1NUQVRFX1VOU1BFQ0lGSUVEEAASGAoUQlJFQUtFUl9TVEFURV9DTE9TRUQQARIWChJCUkVBS0VSX1NUQVRFX09QRU4QAhIbChdCUkVBS0VSX1NUQVRFX0hBTEZfT1BFThADKmYKCEZsb3dSb2xlEhkKFUZMT1dfUk9MRV9VTlNQRUNJRklFRBAAEhYKEkZMT1dfUk9MRV9QUk9EVUNFUhABEhMKD0ZMT1dfUk9MRV9TVEFHRRACEhIKDkZMT1dfUk9MRV9TSU5LEAMqiwEKCEZsb3dUeXBlEhkKFUZMT1dfVFlQRV9VTlNQRUNJRklFRBAAEhIKDkZMT1dfVFlQRV9TUEFOEAESFAoQRkxPV19UWVBFX01FVFJJQxACEhEKDUZMT1dfVFlQRV9MT0cQAxITCg9GTE9XX1RZUEVfRVZFTlQQBBISCg5GTE9XX1RZUEVfTElOSxAFKrgBCg1GbG93VHJhbnNmb3JtEh4KGkZMT1dfVFJBTlNGT1JNX1VOU1BFQ0lGSUVEEAASGQoVRkxPV19UUkFOU0ZPUk1fRklMVEVSEAESHAoYRkxPV19UUkFOU0ZPUk1fQUdHUkVHQVRFEAISGQoVRkxPV19UUkFOU0ZPUk1fRU5SSUNIEAMSGQoVRkxPV19UUkFOU0ZPUk1fU0FNUExFEAQSGAoURkxPV19UUkFOU0ZPUk1fQkFUQ0gQBSp1CgpGbG93RWZmZWN0EhsKF0ZMT1dfRUZGRUNUX1VOU1BFQ0lGSUVEEAASGAoURkxPV19FRkZFQ1RfTE9TU0xFU1MQARIVChFGTE9XX0VGRkVDVF9MT1NTWRACEhkKFUZMT1dfRUZGRUNUX0VOUklDSElORxADKoMBCg1GbG93RGlyZWN0aW9uEh4KGkZMT1dfRElSRUNUSU9OX1VOU1BFQ0lGSUVEEAASGgoWRkxPV19ESVJFQ1RJT05fRk9SV0FSRBABEhoKFkZMT1dfRElSRUNUSU9OX1JFVkVSU0UQAhIaChZGTE9XX0RJUkVDVElPTl9MQVRFUkFMEAMqpwEKCkZhdWx0Q2xhc3MSGwoXRkFVTFRfQ0xBU1NfVU5TUEVDSUZJRUQQABIVChFGQVVMVF9DTEFTU19DUkFTSBABEhgKFEZBVUxUX0NMQVNTX09NSVNTSU9OEAISFgoSRkFVTFRfQ0xBU1NfVElNSU5HEAMSGAoURkFVTFRfQ0xBU1NfUkVTUE9OU0UQBBIZChVGQVVMVF9DTEFTU19CWVpBTlRJTkUQBTLbCQoQSW5nZXN0aW9uU2VydmljZRJ+CglHZXRMZWRnZXISJi50cmlmbG93LmluZ2VzdGlvbi52MS5HZXRMZWRnZXJSZXF1ZXN0GicudHJpZmxvdy5pbmdlc3Rpb24udjEuR2V0TGVkZ2VyUmVzcG9uc2UiIILT5JMCGhIYL2FwaS92MS9pbmdlc3Rpb24vbGVkZ2VyEoUBCgtMaXN0U2VuZGVycxIoLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkxpc3RTZW5kZXJzUmVxdWVzdBopLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkxpc3RTZW5kZXJzUmVzcG9uc2UiIYLT5JMCGxIZL2FwaS92MS9pbmdlc3Rpb24vc2VuZGVycxKFAQoLTGlzdFF1YWxpdHkSKC50cmlmbG93LmluZ2VzdGlvbi52MS5MaXN0UXVhbGl0eVJlcXVlc3QaKS50cmlmbG93LmluZ2VzdGlvbi52MS5MaXN0UXVhbGl0eVJlc3BvbnNlIiGC0+STAhsSGS9hcGkvdjEvaW5nZXN0aW9uL3F1YWxpdHkShQEKC0xpc3RUZW5hbnRzEigudHJpZmxvdy5pbmdlc3Rpb24udjEuTGlzdFRlbmFudHNSZXF1ZXN0GikudHJpZmxvdy5pbmdlc3Rpb24udjEuTGlzdFRlbmFudHNSZXNwb25zZSIhgtPkkwIbEhkvYXBpL3YxL2luZ2VzdGlvbi90ZW5hbnRzEpkBChBMaXN0RGVzdGluYXRpb25zEi0udHJpZmxvdy5pbmdlc3Rpb24udjEuTGlzdERlc3RpbmF0aW9uc1JlcXVlc3QaLi50cmlmbG93LmluZ2VzdGlvbi52MS5MaXN0RGVzdGluYXRpb25zUmVzcG9uc2UiJoLT5JMCIBIeL2FwaS92MS9pbmdlc3Rpb24vZGVzdGluYXRpb25zEoYBCgtHZXREYXRhRmxvdxIoLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkdldERhdGFGbG93UmVxdWVzdBopLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkdldERhdGFGbG93UmVzcG9uc2UiIoLT5JMCHBIaL2FwaS92MS9pbmdlc3Rpb24vZGF0YWZsb3cSmwEKEkxpc3RSdW50aW1lQ29uZmlncxIvLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkxpc3RSdW50aW1lQ29uZmlnc1JlcXVlc3QaMC50cmlmbG93LmluZ2VzdGlvbi52MS5MaXN0UnVudGltZUNvbmZpZ3NSZXNwb25zZSIigtPkkwIcEhovYXBpL3YxL2luZ2VzdGlvbi9zZXR0aW5ncxKBAQoKTGlzdEZhdWx0cxInLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkxpc3RGYXVsdHNSZXF1ZXN0GigudHJpZmxvdy5pbmdlc3Rpb24udjEuTGlzdEZhdWx0c1Jlc3BvbnNlIiCC0+STAhoSGC9hcGkvdjEvaW5nZXN0aW9uL2ZhdWx0cxJoCg1EZWxldGVTYW1wbGVzEioudHJpZmxvdy5pbmdlc3Rpb24udjEuRGVsZXRlU2FtcGxlc1JlcXVlc3QaKy50cmlmbG93LmluZ2VzdGlvbi52MS5EZWxldGVTYW1wbGVzUmVzcG9uc2UybAoSQXR0ZXN0YXRpb25TZXJ2aWNlElYKB0NvbXBhcmUSJC50cmlmbG93LmluZ2VzdGlvbi52MS5Db21wYXJlUmVxdWVzdBolLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkNvbXBhcmVSZXNwb25zZULjAQoYY29tLnRyaWZsb3cuaW5nZXN0aW9uLnYxQg5Jbmdlc3Rpb25Qcm90b1ABWkVnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9pbmdlc3Rpb24vdjE7aW5nZXN0aW9udjGiAgNUSViqAhRUcmlmbG93LkluZ2VzdGlvbi5WMcoCFFRyaWZsb3dcSW5nZXN0aW9uXFYx4gIgVHJpZmxvd1xJbmdlc3Rpb25cVjFcR1BCTWV0YWRhdGHqAhZUcmlmbG93OjpJbmdlc3Rpb246OlYxYgZwcm90bzM", [file_google_api_annotations, file_google_protobuf_duration, file_google_protobuf_timestamp, file_triflow_handoff_v1_handoff]);
+  fileDesc("CiR0cmlmbG93L2luZ2VzdGlvbi92MS9pbmdlc3Rpb24ucHJvdG8SFHRyaWZsb3cuaW5nZXN0aW9uLnYxIjIKCENvdmVyYWdlEhEKCWluc3RhbmNlcxgBIAEoDRITCgt1bnJlYWNoYWJsZRgCIAMoCSISChBHZXRMZWRnZXJSZXF1ZXN0IrEBChFHZXRMZWRnZXJSZXNwb25zZRIzCgdzaWduYWxzGAEgAygLMiIudHJpZmxvdy5pbmdlc3Rpb24udjEuU2lnbmFsTGVkZ2VyEjUKCHJlamVjdGVkGAIgAygLMiMudHJpZmxvdy5pbmdlc3Rpb24udjEuUmVqZWN0ZWRDb3VudBIwCghjb3ZlcmFnZRgPIAEoCzIeLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkNvdmVyYWdlIocCCgxTaWduYWxMZWRnZXISKgoGc2lnbmFsGAEgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIQCghhY2NlcHRlZBgCIAEoBBIMCgRkb25lGAMgASgEEg8KB2JhY2tsb2cYBCABKAQSNQoIcmVqZWN0ZWQYBSADKAsyIy50cmlmbG93LmluZ2VzdGlvbi52MS5SZWplY3RlZENvdW50EhAKCHJlcXVlc3RzGAYgASgEEhEKCXdhbF9ieXRlcxgHIAEoBBIMCgRsb3N0GAggASgEEjAKCG91dGNvbWVzGAkgASgLMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuT3V0Y29tZXMi3gMKCE91dGNvbWVzEhAKCHJlY2VpdmVkGAEgASgEEg4KBnN0b3JlZBgCIAEoBBISCgpkdXBsaWNhdGVzGAMgASgEEg8KB3BlbmRpbmcYBCABKAQSQAoJZGlzY2FyZGVkGAUgAygLMi0udHJpZmxvdy5pbmdlc3Rpb24udjEuT3V0Y29tZXMuRGlzY2FyZGVkRW50cnkSQgoKdW5hbmFseXplZBgGIAMoCzIuLnRyaWZsb3cuaW5nZXN0aW9uLnYxLk91dGNvbWVzLlVuYW5hbHl6ZWRFbnRyeRJVChRkaXNjYXJkZWRfaW5jcmVtZW50cxgHIAMoCzI3LnRyaWZsb3cuaW5nZXN0aW9uLnYxLk91dGNvbWVzLkRpc2NhcmRlZEluY3JlbWVudHNFbnRyeRINCgVlcnJvchgIIAEoCRowCg5EaXNjYXJkZWRFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAQ6AjgBGjEKD1VuYW5hbHl6ZWRFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAQ6AjgBGjoKGERpc2NhcmRlZEluY3JlbWVudHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAQ6AjgBIi4KDVJlamVjdGVkQ291bnQSDgoGcmVhc29uGAEgASgJEg0KBWl0ZW1zGAIgASgEIogBChJMaXN0U2VuZGVyc1JlcXVlc3QSKgoGc2lnbmFsGAEgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIOCgZ0ZW5hbnQYAiABKAkSDwoHc2VydmljZRgDIAEoCRIRCglwYWdlX3NpemUYBCABKAUSEgoKcGFnZV90b2tlbhgFIAEoCSKgAQoTTGlzdFNlbmRlcnNSZXNwb25zZRItCgdzZW5kZXJzGAEgAygLMhwudHJpZmxvdy5pbmdlc3Rpb24udjEuU2VuZGVyEhcKD25leHRfcGFnZV90b2tlbhgCIAEoCRIPCgdldmljdGVkGAMgASgEEjAKCGNvdmVyYWdlGA8gASgLMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuQ292ZXJhZ2Ui9gMKBlNlbmRlchIqCgZzaWduYWwYASABKA4yGi50cmlmbG93LmhhbmRvZmYudjEuU2lnbmFsEg4KBnRlbmFudBgCIAEoCRIPCgdzZXJ2aWNlGAMgASgJEgsKA3NkaxgEIAEoCRIPCgdhZGRyZXNzGAUgASgJEhIKCmNyZWRlbnRpYWwYBiABKAkSLgoKZmlyc3RfdGltZRgHIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLQoJbGFzdF90aW1lGAggASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIPCgdiYXRjaGVzGAkgASgEEhAKCGFjY2VwdGVkGAogASgEEjUKCHJlamVjdGVkGAsgAygLMiMudHJpZmxvdy5pbmdlc3Rpb24udjEuUmVqZWN0ZWRDb3VudBIyCgZzYW1wbGUYDCABKAsyIi50cmlmbG93LmluZ2VzdGlvbi52MS5SZWplY3RlZEl0ZW0SJgoDbGFnGA0gASgLMhkudHJpZmxvdy5pbmdlc3Rpb24udjEuTGFnEi4KB3F1YWxpdHkYDiABKAsyHS50cmlmbG93LmluZ2VzdGlvbi52MS5RdWFsaXR5EhQKDGZ1dHVyZV9pdGVtcxgPIAEoBBISCgpzZXJ2aWNlX2lkGBAgASgJInIKDFJlamVjdGVkSXRlbRIoCgR0aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZyZWFzb24YAiABKAkSDAoEcGF0aBgDIAEoCRIMCgR0ZXh0GAQgASgJEgwKBGl0ZW0YBSABKAkiQgoURGVsZXRlU2FtcGxlc1JlcXVlc3QSKgoGc2lnbmFsGAEgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbCJJChVEZWxldGVTYW1wbGVzUmVzcG9uc2USMAoIY292ZXJhZ2UYDyABKAsyHi50cmlmbG93LmluZ2VzdGlvbi52MS5Db3ZlcmFnZSJkCgNMYWcSJgoDcDUwGAEgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEiYKA3A5ORgCIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhINCgVpdGVtcxgDIAEoBCK7AQoHUXVhbGl0eRIZCgxjb21wbGV0ZW5lc3MYASABKAFIAIgBARIVCghhY2N1cmFjeRgCIAEoAUgBiAEBEh8KEnRpbWVsaW5lc3Nfc2Vjb25kcxgDIAEoAUgCiAEBEhgKC2NvbnNpc3RlbmN5GAQgASgBSAOIAQFCDwoNX2NvbXBsZXRlbmVzc0ILCglfYWNjdXJhY3lCFQoTX3RpbWVsaW5lc3Nfc2Vjb25kc0IOCgxfY29uc2lzdGVuY3kiUQoSTGlzdFF1YWxpdHlSZXF1ZXN0EioKBnNpZ25hbBgBIAEoDjIaLnRyaWZsb3cuaGFuZG9mZi52MS5TaWduYWwSDwoHc2VydmljZRgCIAEoCSJ/ChNMaXN0UXVhbGl0eVJlc3BvbnNlEjYKCHNlcnZpY2VzGAEgAygLMiQudHJpZmxvdy5pbmdlc3Rpb24udjEuU2VydmljZVF1YWxpdHkSMAoIY292ZXJhZ2UYDyABKAsyHi50cmlmbG93LmluZ2VzdGlvbi52MS5Db3ZlcmFnZSLeAQoOU2VydmljZVF1YWxpdHkSKgoGc2lnbmFsGAEgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIPCgdzZXJ2aWNlGAIgASgJEg0KBWl0ZW1zGAMgASgEEhQKDGZ1dHVyZV9pdGVtcxgEIAEoBBImCgNsYWcYBSABKAsyGS50cmlmbG93LmluZ2VzdGlvbi52MS5MYWcSLgoHcXVhbGl0eRgGIAEoCzIdLnRyaWZsb3cuaW5nZXN0aW9uLnYxLlF1YWxpdHkSEgoKc2VydmljZV9pZBgHIAEoCSIpChJMaXN0VGVuYW50c1JlcXVlc3QSEwoLYWxsX3RlbmFudHMYASABKAgijQEKE0xpc3RUZW5hbnRzUmVzcG9uc2USLQoHdGVuYW50cxgBIAMoCzIcLnRyaWZsb3cuaW5nZXN0aW9uLnYxLlRlbmFudBIVCg1nbG9iYWxfbGltaXRzGAIgASgIEjAKCGNvdmVyYWdlGA8gASgLMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuQ292ZXJhZ2Ui/gEKBlRlbmFudBIMCgRuYW1lGAEgASgJEhsKE3JlcXVlc3RzX3Blcl9zZWNvbmQYAiABKAESGAoQaXRlbXNfcGVyX3NlY29uZBgDIAEoARIYChBieXRlc19wZXJfc2Vjb25kGAQgASgBEhcKD2luX2ZsaWdodF9ieXRlcxgFIAEoBBIdChVpbl9mbGlnaHRfc2hhcmVfYnl0ZXMYBiABKAQSEAoIYWNjZXB0ZWQYByABKAQSNQoIcmVqZWN0ZWQYCCADKAsyIy50cmlmbG93LmluZ2VzdGlvbi52MS5SZWplY3RlZENvdW50EhQKDHJlY2VudF9ieXRlcxgPIAEoBCIZChdMaXN0RGVzdGluYXRpb25zUmVxdWVzdCKFAQoYTGlzdERlc3RpbmF0aW9uc1Jlc3BvbnNlEjcKDGRlc3RpbmF0aW9ucxgBIAMoCzIhLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkRlc3RpbmF0aW9uEjAKCGNvdmVyYWdlGA8gASgLMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuQ292ZXJhZ2Ui0AIKC0Rlc3RpbmF0aW9uEgwKBG5hbWUYASABKAkSKgoGc2lnbmFsGAIgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIMCgRkb25lGAMgASgEEhUKDWJhY2tsb2dfaXRlbXMYBCABKAQSFQoNYmFja2xvZ19ieXRlcxgFIAEoBBIPCgdkcm9wcGVkGAYgASgEEg8KB3JldHJpZXMYByABKAQSMQoJZW5kcG9pbnRzGAggAygLMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuRW5kcG9pbnQSEwoLZG9uZV9iZWZvcmUYCSABKAQSEQoJZGVsaXZlcmVkGAogASgEEhAKCGZpbHRlcmVkGAsgASgEEhIKCmFnZ3JlZ2F0ZWQYDCABKAQSGAoQcm91dGVkX2Vsc2V3aGVyZRgNIAEoBBIOCgZjb3BpZWQYDiABKAQi+QIKCEVuZHBvaW50Eg8KB2FkZHJlc3MYASABKAkSEAoIcHJpb3JpdHkYAiABKAUSDwoHaGVhbHRoeRgDIAEoCBIzCgdicmVha2VyGAQgASgOMiIudHJpZmxvdy5pbmdlc3Rpb24udjEuQnJlYWtlclN0YXRlEhEKCWluX2ZsaWdodBgFIAEoDRIMCgRzZW50GAYgASgEEg4KBmZhaWxlZBgHIAEoBBISCgpsYXN0X2Vycm9yGAggASgJEjAKDGNoYW5nZWRfdGltZRgJIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKgoHbGF0ZW5jeRgKIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIzChBiYXNlbGluZV9sYXRlbmN5GAsgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhIKCnBhcnRpdGlvbnMYDCABKA0SGAoQdG90YWxfcGFydGl0aW9ucxgNIAEoDSIbChlMaXN0UnVudGltZUNvbmZpZ3NSZXF1ZXN0IoUBChpMaXN0UnVudGltZUNvbmZpZ3NSZXNwb25zZRI1CghzZXR0aW5ncxgBIAMoCzIjLnRyaWZsb3cuaW5nZXN0aW9uLnYxLlJ1bnRpbWVDb25maWcSMAoIY292ZXJhZ2UYDyABKAsyHi50cmlmbG93LmluZ2VzdGlvbi52MS5Db3ZlcmFnZSKwAQoNUnVudGltZUNvbmZpZxIMCgRuYW1lGAEgASgJEg4KBnNvdXJjZRgCIAEoCRIPCgd2ZXJzaW9uGAMgASgJEjEKDWFjdGl2YXRlX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg0KBWVycm9yGAUgASgJEi4KCmVycm9yX3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIhQKEkdldERhdGFGbG93UmVxdWVzdCKlAQoTR2V0RGF0YUZsb3dSZXNwb25zZRItCgVub2RlcxgBIAMoCzIeLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkZsb3dOb2RlEi0KBWVkZ2VzGAIgAygLMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuRmxvd0VkZ2USMAoIY292ZXJhZ2UYDyABKAsyHi50cmlmbG93LmluZ2VzdGlvbi52MS5Db3ZlcmFnZSJSCghGbG93Tm9kZRIKCgJpZBgBIAEoCRIsCgRyb2xlGAIgASgOMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuRmxvd1JvbGUSDAoEbmFtZRgDIAEoCSLcAgoIRmxvd0VkZ2USDAoEZnJvbRgBIAEoCRIKCgJ0bxgCIAEoCRIsCgR0eXBlGAMgASgOMh4udHJpZmxvdy5pbmdlc3Rpb24udjEuRmxvd1R5cGUSNgoJdHJhbnNmb3JtGAQgASgOMiMudHJpZmxvdy5pbmdlc3Rpb24udjEuRmxvd1RyYW5zZm9ybRIwCgZlZmZlY3QYBSABKA4yIC50cmlmbG93LmluZ2VzdGlvbi52MS5GbG93RWZmZWN0EjYKCWRpcmVjdGlvbhgGIAEoDjIjLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkZsb3dEaXJlY3Rpb24SGAoQaXRlbXNfcGVyX3NlY29uZBgHIAEoARIYChBieXRlc19wZXJfc2Vjb25kGAggASgBEg0KBWl0ZW1zGAkgASgEEg0KBWJ5dGVzGAogASgEEhQKDGNsdXN0ZXJfd2lkZRgPIAEoCCJrChFMaXN0RmF1bHRzUmVxdWVzdBIvCgVjbGFzcxgBIAEoDjIgLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkZhdWx0Q2xhc3MSEQoJcGFnZV9zaXplGAIgASgFEhIKCnBhZ2VfdG9rZW4YAyABKAkijAEKEkxpc3RGYXVsdHNSZXNwb25zZRIrCgZmYXVsdHMYASADKAsyGy50cmlmbG93LmluZ2VzdGlvbi52MS5GYXVsdBIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkSMAoIY292ZXJhZ2UYDyABKAsyHi50cmlmbG93LmluZ2VzdGlvbi52MS5Db3ZlcmFnZSKOAgoFRmF1bHQSLwoFY2xhc3MYASABKA4yIC50cmlmbG93LmluZ2VzdGlvbi52MS5GYXVsdENsYXNzEgwKBGtpbmQYAiABKAkSDwoHc3ViamVjdBgDIAEoCRIqCgZzaWduYWwYBCABKA4yGi50cmlmbG93LmhhbmRvZmYudjEuU2lnbmFsEi4KCmZpcnN0X3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi0KCWxhc3RfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDQoFY291bnQYByABKAQSDQoFaXRlbXMYCCABKAQSDAoEdGV4dBgJIAEoCSK7AQoHUmVjZWlwdBIQCghpbnN0YW5jZRgBIAEoCRIOCgZzdHJlYW0YAiABKAkSEAoIc2VxdWVuY2UYAyABKAQSKgoGc2lnbmFsGAQgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIOCgZkaWdlc3QYBSABKAwSLQoJc2lnbl90aW1lGAcgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIRCglzaWduYXR1cmUYBiABKAwiQQoOQ29tcGFyZVJlcXVlc3QSLwoIcmVjZWlwdHMYASADKAsyHS50cmlmbG93LmluZ2VzdGlvbi52MS5SZWNlaXB0IkMKD0NvbXBhcmVSZXNwb25zZRIwCgljb25mbGljdHMYASADKAsyHS50cmlmbG93LmluZ2VzdGlvbi52MS5SZWNlaXB0KnwKDEJyZWFrZXJTdGF0ZRIdChlCUkVBS0VSX1NUQVRFX1VOU1BFQ0lGSUVEEAASGAoUQlJFQUtFUl9TVEFURV9DTE9TRUQQARIWChJCUkVBS0VSX1NUQVRFX09QRU4QAhIbChdCUkVBS0VSX1NUQVRFX0hBTEZfT1BFThADKmYKCEZsb3dSb2xlEhkKFUZMT1dfUk9MRV9VTlNQRUNJRklFRBAAEhYKEkZMT1dfUk9MRV9QUk9EVUNFUhABEhMKD0ZMT1dfUk9MRV9TVEFHRRACEhIKDkZMT1dfUk9MRV9TSU5LEAMqiwEKCEZsb3dUeXBlEhkKFUZMT1dfVFlQRV9VTlNQRUNJRklFRBAAEhIKDkZMT1dfVFlQRV9TUEFOEAESFAoQRkxPV19UWVBFX01FVFJJQxACEhEKDUZMT1dfVFlQRV9MT0cQAxITCg9GTE9XX1RZUEVfRVZFTlQQBBISCg5GTE9XX1RZUEVfTElOSxAFKrgBCg1GbG93VHJhbnNmb3JtEh4KGkZMT1dfVFJBTlNGT1JNX1VOU1BFQ0lGSUVEEAASGQoVRkxPV19UUkFOU0ZPUk1fRklMVEVSEAESHAoYRkxPV19UUkFOU0ZPUk1fQUdHUkVHQVRFEAISGQoVRkxPV19UUkFOU0ZPUk1fRU5SSUNIEAMSGQoVRkxPV19UUkFOU0ZPUk1fU0FNUExFEAQSGAoURkxPV19UUkFOU0ZPUk1fQkFUQ0gQBSp1CgpGbG93RWZmZWN0EhsKF0ZMT1dfRUZGRUNUX1VOU1BFQ0lGSUVEEAASGAoURkxPV19FRkZFQ1RfTE9TU0xFU1MQARIVChFGTE9XX0VGRkVDVF9MT1NTWRACEhkKFUZMT1dfRUZGRUNUX0VOUklDSElORxADKoMBCg1GbG93RGlyZWN0aW9uEh4KGkZMT1dfRElSRUNUSU9OX1VOU1BFQ0lGSUVEEAASGgoWRkxPV19ESVJFQ1RJT05fRk9SV0FSRBABEhoKFkZMT1dfRElSRUNUSU9OX1JFVkVSU0UQAhIaChZGTE9XX0RJUkVDVElPTl9MQVRFUkFMEAMqpwEKCkZhdWx0Q2xhc3MSGwoXRkFVTFRfQ0xBU1NfVU5TUEVDSUZJRUQQABIVChFGQVVMVF9DTEFTU19DUkFTSBABEhgKFEZBVUxUX0NMQVNTX09NSVNTSU9OEAISFgoSRkFVTFRfQ0xBU1NfVElNSU5HEAMSGAoURkFVTFRfQ0xBU1NfUkVTUE9OU0UQBBIZChVGQVVMVF9DTEFTU19CWVpBTlRJTkUQBTLbCQoQSW5nZXN0aW9uU2VydmljZRJ+CglHZXRMZWRnZXISJi50cmlmbG93LmluZ2VzdGlvbi52MS5HZXRMZWRnZXJSZXF1ZXN0GicudHJpZmxvdy5pbmdlc3Rpb24udjEuR2V0TGVkZ2VyUmVzcG9uc2UiIILT5JMCGhIYL2FwaS92MS9pbmdlc3Rpb24vbGVkZ2VyEoUBCgtMaXN0U2VuZGVycxIoLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkxpc3RTZW5kZXJzUmVxdWVzdBopLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkxpc3RTZW5kZXJzUmVzcG9uc2UiIYLT5JMCGxIZL2FwaS92MS9pbmdlc3Rpb24vc2VuZGVycxKFAQoLTGlzdFF1YWxpdHkSKC50cmlmbG93LmluZ2VzdGlvbi52MS5MaXN0UXVhbGl0eVJlcXVlc3QaKS50cmlmbG93LmluZ2VzdGlvbi52MS5MaXN0UXVhbGl0eVJlc3BvbnNlIiGC0+STAhsSGS9hcGkvdjEvaW5nZXN0aW9uL3F1YWxpdHkShQEKC0xpc3RUZW5hbnRzEigudHJpZmxvdy5pbmdlc3Rpb24udjEuTGlzdFRlbmFudHNSZXF1ZXN0GikudHJpZmxvdy5pbmdlc3Rpb24udjEuTGlzdFRlbmFudHNSZXNwb25zZSIhgtPkkwIbEhkvYXBpL3YxL2luZ2VzdGlvbi90ZW5hbnRzEpkBChBMaXN0RGVzdGluYXRpb25zEi0udHJpZmxvdy5pbmdlc3Rpb24udjEuTGlzdERlc3RpbmF0aW9uc1JlcXVlc3QaLi50cmlmbG93LmluZ2VzdGlvbi52MS5MaXN0RGVzdGluYXRpb25zUmVzcG9uc2UiJoLT5JMCIBIeL2FwaS92MS9pbmdlc3Rpb24vZGVzdGluYXRpb25zEoYBCgtHZXREYXRhRmxvdxIoLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkdldERhdGFGbG93UmVxdWVzdBopLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkdldERhdGFGbG93UmVzcG9uc2UiIoLT5JMCHBIaL2FwaS92MS9pbmdlc3Rpb24vZGF0YWZsb3cSmwEKEkxpc3RSdW50aW1lQ29uZmlncxIvLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkxpc3RSdW50aW1lQ29uZmlnc1JlcXVlc3QaMC50cmlmbG93LmluZ2VzdGlvbi52MS5MaXN0UnVudGltZUNvbmZpZ3NSZXNwb25zZSIigtPkkwIcEhovYXBpL3YxL2luZ2VzdGlvbi9zZXR0aW5ncxKBAQoKTGlzdEZhdWx0cxInLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkxpc3RGYXVsdHNSZXF1ZXN0GigudHJpZmxvdy5pbmdlc3Rpb24udjEuTGlzdEZhdWx0c1Jlc3BvbnNlIiCC0+STAhoSGC9hcGkvdjEvaW5nZXN0aW9uL2ZhdWx0cxJoCg1EZWxldGVTYW1wbGVzEioudHJpZmxvdy5pbmdlc3Rpb24udjEuRGVsZXRlU2FtcGxlc1JlcXVlc3QaKy50cmlmbG93LmluZ2VzdGlvbi52MS5EZWxldGVTYW1wbGVzUmVzcG9uc2UybAoSQXR0ZXN0YXRpb25TZXJ2aWNlElYKB0NvbXBhcmUSJC50cmlmbG93LmluZ2VzdGlvbi52MS5Db21wYXJlUmVxdWVzdBolLnRyaWZsb3cuaW5nZXN0aW9uLnYxLkNvbXBhcmVSZXNwb25zZULjAQoYY29tLnRyaWZsb3cuaW5nZXN0aW9uLnYxQg5Jbmdlc3Rpb25Qcm90b1ABWkVnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9pbmdlc3Rpb24vdjE7aW5nZXN0aW9udjGiAgNUSViqAhRUcmlmbG93LkluZ2VzdGlvbi5WMcoCFFRyaWZsb3dcSW5nZXN0aW9uXFYx4gIgVHJpZmxvd1xJbmdlc3Rpb25cVjFcR1BCTWV0YWRhdGHqAhZUcmlmbG93OjpJbmdlc3Rpb246OlYxYgZwcm90bzM", [file_google_api_annotations, file_google_protobuf_duration, file_google_protobuf_timestamp, file_triflow_handoff_v1_handoff]);
 
 /**
  * Coverage reports which ingestion instances contributed to a merged response. It is unset for a
@@ -160,6 +160,13 @@ export type SignalLedger = Message<"triflow.ingestion.v1.SignalLedger"> & {
    * @generated from field: uint64 lost = 8;
    */
   lost: bigint;
+
+  /**
+   * The results of delivering the accepted items. Set by the gateway.
+   *
+   * @generated from field: triflow.ingestion.v1.Outcomes outcomes = 9;
+   */
+  outcomes?: Outcomes | undefined;
 };
 
 /**
@@ -170,13 +177,83 @@ export const SignalLedgerSchema: GenMessage<SignalLedger> = /*@__PURE__*/
   messageDesc(file_triflow_ingestion_v1_ingestion, 3);
 
 /**
+ * Outcomes counts the items delivered to the service that stores a signal, after any pipelines.
+ * Counts are exact across restarts. received = stored + duplicates + pending + sum(discarded).
+ *
+ * @generated from message triflow.ingestion.v1.Outcomes
+ */
+export type Outcomes = Message<"triflow.ingestion.v1.Outcomes"> & {
+  /**
+   * @generated from field: uint64 received = 1;
+   */
+  received: bigint;
+
+  /**
+   * @generated from field: uint64 stored = 2;
+   */
+  stored: bigint;
+
+  /**
+   * Items that a client sent more than once.
+   *
+   * @generated from field: uint64 duplicates = 3;
+   */
+  duplicates: bigint;
+
+  /**
+   * Spans that await a sampling decision.
+   *
+   * @generated from field: uint64 pending = 4;
+   */
+  pending: bigint;
+
+  /**
+   * Items that were not stored, by reason. This includes spans dropped by sampling.
+   *
+   * @generated from field: map<string, uint64> discarded = 5;
+   */
+  discarded: { [key: string]: bigint };
+
+  /**
+   * Items excluded from span metrics, log counts or anomaly detection, by reason. They are also
+   * counted in one of the fields above.
+   *
+   * @generated from field: map<string, uint64> unanalyzed = 6;
+   */
+  unanalyzed: { [key: string]: bigint };
+
+  /**
+   * Updates to the series derived from this signal that were not stored, by reason. One update
+   * covers any number of items in one series and 5 s window.
+   *
+   * @generated from field: map<string, uint64> discarded_increments = 7;
+   */
+  discardedIncrements: { [key: string]: bigint };
+
+  /**
+   * Set if the counts are missing or incomplete, such as when the service is unavailable.
+   *
+   * @generated from field: string error = 8;
+   */
+  error: string;
+};
+
+/**
+ * Describes the message triflow.ingestion.v1.Outcomes.
+ * Use `create(OutcomesSchema)` to create a new message.
+ */
+export const OutcomesSchema: GenMessage<Outcomes> = /*@__PURE__*/
+  messageDesc(file_triflow_ingestion_v1_ingestion, 4);
+
+/**
  * RejectedCount is a number of items rejected for one reason.
  *
  * @generated from message triflow.ingestion.v1.RejectedCount
  */
 export type RejectedCount = Message<"triflow.ingestion.v1.RejectedCount"> & {
   /**
-   * For an item: trace_id, span_id, parent_id, utf8, depth, count, buckets or value. For a request:
+   * For an item: trace_id, span_id, parent_id, utf8, depth, count, buckets, value or
+   * future_timestamp. For a request:
    * malformed, too_large, unsupported, rate, overload, full, draining, not_stored, deadline,
    * canceled, unauthenticated, forbidden, tenant_limit or internal.
    *
@@ -197,7 +274,7 @@ export type RejectedCount = Message<"triflow.ingestion.v1.RejectedCount"> & {
  * Use `create(RejectedCountSchema)` to create a new message.
  */
 export const RejectedCountSchema: GenMessage<RejectedCount> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 4);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 5);
 
 /**
  * ListSendersRequest filters senders.
@@ -246,7 +323,7 @@ export type ListSendersRequest = Message<"triflow.ingestion.v1.ListSendersReques
  * Use `create(ListSendersRequestSchema)` to create a new message.
  */
 export const ListSendersRequestSchema: GenMessage<ListSendersRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 5);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 6);
 
 /**
  * ListSendersResponse is a page of results.
@@ -284,7 +361,7 @@ export type ListSendersResponse = Message<"triflow.ingestion.v1.ListSendersRespo
  * Use `create(ListSendersResponseSchema)` to create a new message.
  */
 export const ListSendersResponseSchema: GenMessage<ListSendersResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 6);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 7);
 
 /**
  * Sender is a service that sends one signal.
@@ -398,7 +475,7 @@ export type Sender = Message<"triflow.ingestion.v1.Sender"> & {
  * Use `create(SenderSchema)` to create a new message.
  */
 export const SenderSchema: GenMessage<Sender> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 7);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 8);
 
 /**
  * RejectedItem is an example of a rejection.
@@ -443,7 +520,7 @@ export type RejectedItem = Message<"triflow.ingestion.v1.RejectedItem"> & {
  * Use `create(RejectedItemSchema)` to create a new message.
  */
 export const RejectedItemSchema: GenMessage<RejectedItem> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 8);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 9);
 
 /**
  * DeleteSamplesRequest selects the samples of one signal.
@@ -462,7 +539,7 @@ export type DeleteSamplesRequest = Message<"triflow.ingestion.v1.DeleteSamplesRe
  * Use `create(DeleteSamplesRequestSchema)` to create a new message.
  */
 export const DeleteSamplesRequestSchema: GenMessage<DeleteSamplesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 9);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 10);
 
 /**
  * DeleteSamplesResponse reports which instances deleted their samples.
@@ -481,7 +558,7 @@ export type DeleteSamplesResponse = Message<"triflow.ingestion.v1.DeleteSamplesR
  * Use `create(DeleteSamplesResponseSchema)` to create a new message.
  */
 export const DeleteSamplesResponseSchema: GenMessage<DeleteSamplesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 10);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 11);
 
 /**
  * Lag is a distribution of delays.
@@ -512,7 +589,7 @@ export type Lag = Message<"triflow.ingestion.v1.Lag"> & {
  * Use `create(LagSchema)` to create a new message.
  */
 export const LagSchema: GenMessage<Lag> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 11);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 12);
 
 /**
  * Quality holds the data quality measures of a sender or service. Unknown measures are unset.
@@ -557,7 +634,7 @@ export type Quality = Message<"triflow.ingestion.v1.Quality"> & {
  * Use `create(QualitySchema)` to create a new message.
  */
 export const QualitySchema: GenMessage<Quality> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 12);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 13);
 
 /**
  * ListQualityRequest selects services.
@@ -585,7 +662,7 @@ export type ListQualityRequest = Message<"triflow.ingestion.v1.ListQualityReques
  * Use `create(ListQualityRequestSchema)` to create a new message.
  */
 export const ListQualityRequestSchema: GenMessage<ListQualityRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 13);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 14);
 
 /**
  * ListQualityResponse has one entry per service and signal.
@@ -609,7 +686,7 @@ export type ListQualityResponse = Message<"triflow.ingestion.v1.ListQualityRespo
  * Use `create(ListQualityResponseSchema)` to create a new message.
  */
 export const ListQualityResponseSchema: GenMessage<ListQualityResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 14);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 15);
 
 /**
  * ServiceQuality is the data quality of one signal across all senders of a service.
@@ -662,7 +739,7 @@ export type ServiceQuality = Message<"triflow.ingestion.v1.ServiceQuality"> & {
  * Use `create(ServiceQualitySchema)` to create a new message.
  */
 export const ServiceQualitySchema: GenMessage<ServiceQuality> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 15);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 16);
 
 /**
  * ListTenantsRequest selects tenants.
@@ -683,7 +760,7 @@ export type ListTenantsRequest = Message<"triflow.ingestion.v1.ListTenantsReques
  * Use `create(ListTenantsRequestSchema)` to create a new message.
  */
 export const ListTenantsRequestSchema: GenMessage<ListTenantsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 16);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 17);
 
 /**
  * ListTenantsResponse lists tenants that have limits or recent requests.
@@ -714,7 +791,7 @@ export type ListTenantsResponse = Message<"triflow.ingestion.v1.ListTenantsRespo
  * Use `create(ListTenantsResponseSchema)` to create a new message.
  */
 export const ListTenantsResponseSchema: GenMessage<ListTenantsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 17);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 18);
 
 /**
  * Tenant holds the limits and usage of one tenant.
@@ -779,7 +856,7 @@ export type Tenant = Message<"triflow.ingestion.v1.Tenant"> & {
  * Use `create(TenantSchema)` to create a new message.
  */
 export const TenantSchema: GenMessage<Tenant> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 18);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 19);
 
 /**
  * ListDestinationsRequest has no fields.
@@ -794,7 +871,7 @@ export type ListDestinationsRequest = Message<"triflow.ingestion.v1.ListDestinat
  * Use `create(ListDestinationsRequestSchema)` to create a new message.
  */
 export const ListDestinationsRequestSchema: GenMessage<ListDestinationsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 19);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 20);
 
 /**
  * ListDestinationsResponse lists Triflow's own services first, then external backends.
@@ -818,7 +895,7 @@ export type ListDestinationsResponse = Message<"triflow.ingestion.v1.ListDestina
  * Use `create(ListDestinationsResponseSchema)` to create a new message.
  */
 export const ListDestinationsResponseSchema: GenMessage<ListDestinationsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 20);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 21);
 
 /**
  * Destination reports the delivery of one signal to one consumer or backend.
@@ -922,7 +999,7 @@ export type Destination = Message<"triflow.ingestion.v1.Destination"> & {
  * Use `create(DestinationSchema)` to create a new message.
  */
 export const DestinationSchema: GenMessage<Destination> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 21);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 22);
 
 /**
  * Endpoint is one address of a destination.
@@ -1011,7 +1088,7 @@ export type Endpoint = Message<"triflow.ingestion.v1.Endpoint"> & {
  * Use `create(EndpointSchema)` to create a new message.
  */
 export const EndpointSchema: GenMessage<Endpoint> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 22);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 23);
 
 /**
  * ListRuntimeConfigsRequest has no fields.
@@ -1026,7 +1103,7 @@ export type ListRuntimeConfigsRequest = Message<"triflow.ingestion.v1.ListRuntim
  * Use `create(ListRuntimeConfigsRequestSchema)` to create a new message.
  */
 export const ListRuntimeConfigsRequestSchema: GenMessage<ListRuntimeConfigsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 23);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 24);
 
 /**
  * ListRuntimeConfigsResponse has one entry per configuration, or one per distinct state if
@@ -1051,7 +1128,7 @@ export type ListRuntimeConfigsResponse = Message<"triflow.ingestion.v1.ListRunti
  * Use `create(ListRuntimeConfigsResponseSchema)` to create a new message.
  */
 export const ListRuntimeConfigsResponseSchema: GenMessage<ListRuntimeConfigsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 24);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 25);
 
 /**
  * RuntimeConfig is the status of a configuration that can be reloaded without a restart.
@@ -1108,7 +1185,7 @@ export type RuntimeConfig = Message<"triflow.ingestion.v1.RuntimeConfig"> & {
  * Use `create(RuntimeConfigSchema)` to create a new message.
  */
 export const RuntimeConfigSchema: GenMessage<RuntimeConfig> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 25);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 26);
 
 /**
  * GetDataFlowRequest has no fields.
@@ -1123,7 +1200,7 @@ export type GetDataFlowRequest = Message<"triflow.ingestion.v1.GetDataFlowReques
  * Use `create(GetDataFlowRequestSchema)` to create a new message.
  */
 export const GetDataFlowRequestSchema: GenMessage<GetDataFlowRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 26);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 27);
 
 /**
  * GetDataFlowResponse is the data flow graph.
@@ -1152,7 +1229,7 @@ export type GetDataFlowResponse = Message<"triflow.ingestion.v1.GetDataFlowRespo
  * Use `create(GetDataFlowResponseSchema)` to create a new message.
  */
 export const GetDataFlowResponseSchema: GenMessage<GetDataFlowResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 27);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 28);
 
 /**
  * FlowNode is a producer, a stage or a sink.
@@ -1185,7 +1262,7 @@ export type FlowNode = Message<"triflow.ingestion.v1.FlowNode"> & {
  * Use `create(FlowNodeSchema)` to create a new message.
  */
 export const FlowNodeSchema: GenMessage<FlowNode> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 28);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 29);
 
 /**
  * FlowEdge is a flow of one telemetry type between two nodes.
@@ -1266,7 +1343,7 @@ export type FlowEdge = Message<"triflow.ingestion.v1.FlowEdge"> & {
  * Use `create(FlowEdgeSchema)` to create a new message.
  */
 export const FlowEdgeSchema: GenMessage<FlowEdge> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 29);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 30);
 
 /**
  * ListFaultsRequest selects faults.
@@ -1301,7 +1378,7 @@ export type ListFaultsRequest = Message<"triflow.ingestion.v1.ListFaultsRequest"
  * Use `create(ListFaultsRequestSchema)` to create a new message.
  */
 export const ListFaultsRequestSchema: GenMessage<ListFaultsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 30);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 31);
 
 /**
  * ListFaultsResponse is a page of results.
@@ -1332,7 +1409,7 @@ export type ListFaultsResponse = Message<"triflow.ingestion.v1.ListFaultsRespons
  * Use `create(ListFaultsResponseSchema)` to create a new message.
  */
 export const ListFaultsResponseSchema: GenMessage<ListFaultsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 31);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 32);
 
 /**
  * Fault aggregates the detections of one kind of fault for one subject.
@@ -1400,7 +1477,7 @@ export type Fault = Message<"triflow.ingestion.v1.Fault"> & {
  * Use `create(FaultSchema)` to create a new message.
  */
 export const FaultSchema: GenMessage<Fault> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 32);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 33);
 
 /**
  * Receipt is an ingestion instance's signed digest of a batch. Receipts are issued only for
@@ -1466,7 +1543,7 @@ export type Receipt = Message<"triflow.ingestion.v1.Receipt"> & {
  * Use `create(ReceiptSchema)` to create a new message.
  */
 export const ReceiptSchema: GenMessage<Receipt> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 33);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 34);
 
 /**
  * CompareRequest contains receipts.
@@ -1487,7 +1564,7 @@ export type CompareRequest = Message<"triflow.ingestion.v1.CompareRequest"> & {
  * Use `create(CompareRequestSchema)` to create a new message.
  */
 export const CompareRequestSchema: GenMessage<CompareRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 34);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 35);
 
 /**
  * CompareResponse reports conflicts with the server's own receipts.
@@ -1508,7 +1585,7 @@ export type CompareResponse = Message<"triflow.ingestion.v1.CompareResponse"> & 
  * Use `create(CompareResponseSchema)` to create a new message.
  */
 export const CompareResponseSchema: GenMessage<CompareResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_ingestion_v1_ingestion, 35);
+  messageDesc(file_triflow_ingestion_v1_ingestion, 36);
 
 /**
  * BreakerState is the state of a circuit breaker.

@@ -1,0 +1,74 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"text/tabwriter"
+
+	"connectrpc.com/connect"
+
+	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
+	"github.com/triflow/triflow/proto/gen/triflow/ingestion/v1/ingestionv1connect"
+)
+
+// ledgerCmd prints item counts by signal and outcome.
+type ledgerCmd struct {
+	clientFlags
+}
+
+// Run prints the ledger.
+func (c ledgerCmd) Run(ctx context.Context, out io.Writer) error {
+	client := ingestionv1connect.NewIngestionServiceClient(c.client(), c.Server)
+	resp, err := client.GetLedger(ctx, connect.NewRequest(new(ingestionv1.GetLedgerRequest)))
+	if err != nil {
+		return fmt.Errorf("get ledger: %w", err)
+	}
+	return printLedger(out, resp.Msg)
+}
+
+// printLedger prints the available counts and returns an error if any are missing.
+func printLedger(out io.Writer, ledger *ingestionv1.GetLedgerResponse) error {
+	var errs []error
+	for _, address := range ledger.GetCoverage().GetUnreachable() {
+		errs = append(errs, fmt.Errorf("counts are incomplete: ingestion: %s is unreachable", address))
+	}
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "SIGNAL\tOUTCOME\tCOUNT")
+	for _, s := range ledger.GetSignals() {
+		printSignalLedger(w, s)
+		if text := s.GetOutcomes().GetError(); text != "" {
+			errs = append(errs, fmt.Errorf("counts are incomplete: %s", text))
+		}
+	}
+	return errors.Join(append(errs, w.Flush())...)
+}
+
+func printSignalLedger(w io.Writer, s *ingestionv1.SignalLedger) {
+	signal, o := enumWord(s.GetSignal(), "SIGNAL_"), s.GetOutcomes()
+	row := func(outcome string, n uint64) {
+		if n > 0 {
+			fmt.Fprintf(w, "%s\t%s\t%d\n", signal, outcome, n)
+		}
+	}
+	reasons := func(outcome string, counts map[string]uint64) {
+		for _, reason := range slices.Sorted(maps.Keys(counts)) {
+			row(outcome+": "+reason, counts[reason])
+		}
+	}
+	fmt.Fprintf(w, "%s\taccepted\t%d\n", signal, s.GetAccepted())
+	for _, r := range s.GetRejected() {
+		row("rejected: "+r.GetReason(), r.GetItems())
+	}
+	row("queued", s.GetBacklog())
+	row("lost", s.GetLost())
+	row("pending", o.GetPending())
+	row("stored", o.GetStored())
+	row("duplicate", o.GetDuplicates())
+	reasons("discarded", o.GetDiscarded())
+	reasons("not analyzed", o.GetUnanalyzed())
+	reasons("discarded increments", o.GetDiscardedIncrements())
+}
