@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/tenant"
 )
 
@@ -84,7 +85,7 @@ func TestPrometheusNaming(t *testing.T) {
 	b.histograms("h", cumulative, 0, 0, 3).sum("disk.io", delta, 0, 0, 8).last().SetUnit("By")
 	b.last().SetDescription("Bytes read.")
 	h.write(b)
-	require.Equal(t, []string{"disk_io_bytes_total", "h_classic_bucket", "h_classic_count", "h_classic_sum", "h_native"}, h.names())
+	require.Equal(t, []string{"disk_io_bytes_total", "h_classic_bucket", "h_classic_count", "h_classic_sum", "h_native", entity.ItemsSeries}, h.names())
 	h.expect(`disk_io_bytes_total{job="shop/cart", instance="c1", service_name="cart"}`, 0, 8)
 	family := h.Families(h.ctx, "disk_io_bytes_total", 10)[0]
 	require.Equal(t, []string{"counter", "bytes", "Bytes read."}, []string{string(family.Type), family.Unit, family.Help})

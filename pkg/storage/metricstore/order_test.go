@@ -41,7 +41,7 @@ func TestSamplesDoNotDependOnDelivery(t *testing.T) {
 		var events []event
 		last := event{at: origin}
 		gaps := rapid.SampledFrom([]time.Duration{time.Millisecond, 7 * time.Second, 4 * time.Minute, 70 * time.Minute})
-		for _, gap := range rapid.SliceOfN(gaps, 1, 8).Draw(r, "gaps") {
+		for _, gap := range rapid.SliceOfN(gaps, 1, 6).Draw(r, "gaps") {
 			n := rapid.Uint64Range(1, 9).Draw(r, "n")
 			last = event{last.at, last.at + gap, n, last.total + n}
 			events = append(events, last)

@@ -67,6 +67,11 @@ func (w *sampleWriter) writeSamples(st *stream, at int64, values []pointdb.Value
 		return pointdb.Conflict
 	}
 	inOrder := w.appender != nil && at > st.newest
+	if inOrder && st.newest == 0 && at <= w.tenant.samples.replayed {
+		// The appender would not report a duplicate of the last sample before the restart.
+		_, found := w.firstSample(st.series[0].labels, at, at)
+		inOrder = !found
+	}
 	for i, v := range values {
 		if inOrder && w.tryAppend(&st.series[i], at, v) {
 			st.oldest, st.newest, st.newestHash = min(st.oldest, at), at, hash

@@ -73,6 +73,7 @@ func TestSyncedWritesSurviveCrash(t *testing.T) {
 	_, err := h.deliver(b)
 	require.NoError(t, err)
 	require.Equal(t, Counts{Stored: 4}, h.ledger().Points, "a redelivery is not counted")
+	require.Equal(t, Counts{Duplicate: 4}, h.write(b), "a client's retry")
 }
 
 func TestFailedWriteCanBeRetried(t *testing.T) {

@@ -40,6 +40,7 @@ type sampleDB struct {
 	damaged    atomic.Bool
 	maxBytes   atomic.Int64
 	lastAppend atomic.Int64 // wall time in Unix ms
+	replayed   int64        // newest timestamp when the TSDB was opened; guarded by Store.writeMu
 }
 
 func newSampleDB(dir string, o Options) *sampleDB {
@@ -66,6 +67,7 @@ func (d *sampleDB) open() error {
 		return err
 	}
 	db.DisableCompactions()
+	d.replayed = db.Head().MaxTime()
 	d.db.Store(db)
 	d.damaged.Store(false)
 	return nil

@@ -72,7 +72,7 @@ type infoSample struct {
 }
 
 // writePoints commits the TSDB before the transaction. If only the former succeeds, the redelivered
-// samples are recognized by their timestamps.
+// samples are recognized by their timestamps and counted as duplicates.
 func (x *transaction) writePoints(b Batch, counts Counts) {
 	x.rows = x.tenant.points.Begin(x.batch)
 	w := pointWriter{
