@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/prometheus/prometheus/promql"
-	"go.opentelemetry.io/collector/pdata/pmetric/pmetricotlp"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -284,18 +283,4 @@ func (srv *Server) FormatQuery(_ context.Context, in *anomalyv1.FormatQueryReque
 		return nil, rpc.InvalidArgument("query", err.Error())
 	}
 	return &anomalyv1.FormatQueryResponse{Query: expr.Pretty(0)}, nil
-}
-
-// WriteMetrics implements anomalyv1.SeriesServiceServer.
-func (srv *Server) WriteMetrics(ctx context.Context, in *anomalyv1.WriteMetricsRequest) (*anomalyv1.WriteMetricsResponse, error) {
-	request := pmetricotlp.NewExportRequest()
-	if err := request.UnmarshalProto(in.GetMetrics()); err != nil {
-		return nil, rpc.InvalidArgument("metrics", err.Error())
-	}
-	counts, err := srv.store.Write(ctx, metricstore.Batch{Metrics: request.Metrics(), Received: srv.now()})
-	if err != nil {
-		return nil, status.Error(codes.Unavailable, err.Error())
-	}
-	stored := uint32(counts[metricstore.Stored] + counts[metricstore.Duplicate])
-	return &anomalyv1.WriteMetricsResponse{Stored: stored, Rejected: uint32(request.Metrics().DataPointCount()) - stored}, nil
 }

@@ -1557,106 +1557,6 @@ func (x *FormatQueryResponse) GetQuery() string {
 	return ""
 }
 
-// WriteMetricsRequest contains metrics.
-type WriteMetricsRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// An encoded OTLP ExportMetricsServiceRequest.
-	Metrics       []byte `protobuf:"bytes,1,opt,name=metrics,proto3" json:"metrics,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *WriteMetricsRequest) Reset() {
-	*x = WriteMetricsRequest{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[25]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *WriteMetricsRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*WriteMetricsRequest) ProtoMessage() {}
-
-func (x *WriteMetricsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[25]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use WriteMetricsRequest.ProtoReflect.Descriptor instead.
-func (*WriteMetricsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{25}
-}
-
-func (x *WriteMetricsRequest) GetMetrics() []byte {
-	if x != nil {
-		return x.Metrics
-	}
-	return nil
-}
-
-// WriteMetricsResponse counts samples.
-type WriteMetricsResponse struct {
-	state  protoimpl.MessageState `protogen:"open.v1"`
-	Stored uint32                 `protobuf:"varint,1,opt,name=stored,proto3" json:"stored,omitempty"`
-	// Samples that were late, invalid or over the series limit.
-	Rejected      uint32 `protobuf:"varint,2,opt,name=rejected,proto3" json:"rejected,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *WriteMetricsResponse) Reset() {
-	*x = WriteMetricsResponse{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[26]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *WriteMetricsResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*WriteMetricsResponse) ProtoMessage() {}
-
-func (x *WriteMetricsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[26]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use WriteMetricsResponse.ProtoReflect.Descriptor instead.
-func (*WriteMetricsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{26}
-}
-
-func (x *WriteMetricsResponse) GetStored() uint32 {
-	if x != nil {
-		return x.Stored
-	}
-	return 0
-}
-
-func (x *WriteMetricsResponse) GetRejected() uint32 {
-	if x != nil {
-		return x.Rejected
-	}
-	return 0
-}
-
 // IncrementSeries holds increases of one counter or histogram.
 type IncrementSeries struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1677,7 +1577,7 @@ type IncrementSeries struct {
 
 func (x *IncrementSeries) Reset() {
 	*x = IncrementSeries{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[27]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1689,7 +1589,7 @@ func (x *IncrementSeries) String() string {
 func (*IncrementSeries) ProtoMessage() {}
 
 func (x *IncrementSeries) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[27]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1702,7 +1602,7 @@ func (x *IncrementSeries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncrementSeries.ProtoReflect.Descriptor instead.
 func (*IncrementSeries) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{27}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *IncrementSeries) GetName() string {
@@ -1763,7 +1663,7 @@ type Increment struct {
 
 func (x *Increment) Reset() {
 	*x = Increment{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[28]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1775,7 +1675,7 @@ func (x *Increment) String() string {
 func (*Increment) ProtoMessage() {}
 
 func (x *Increment) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[28]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1788,7 +1688,7 @@ func (x *Increment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Increment.ProtoReflect.Descriptor instead.
 func (*Increment) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{28}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Increment) GetTime() int64 {
@@ -1828,7 +1728,7 @@ type Distribution struct {
 
 func (x *Distribution) Reset() {
 	*x = Distribution{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[29]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1840,7 +1740,7 @@ func (x *Distribution) String() string {
 func (*Distribution) ProtoMessage() {}
 
 func (x *Distribution) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[29]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1853,7 +1753,7 @@ func (x *Distribution) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Distribution.ProtoReflect.Descriptor instead.
 func (*Distribution) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{29}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Distribution) GetSum() float64 {
@@ -1899,7 +1799,7 @@ type AddIncrementsRequest struct {
 
 func (x *AddIncrementsRequest) Reset() {
 	*x = AddIncrementsRequest{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[30]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1911,7 +1811,7 @@ func (x *AddIncrementsRequest) String() string {
 func (*AddIncrementsRequest) ProtoMessage() {}
 
 func (x *AddIncrementsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[30]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1924,7 +1824,7 @@ func (x *AddIncrementsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddIncrementsRequest.ProtoReflect.Descriptor instead.
 func (*AddIncrementsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{30}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *AddIncrementsRequest) GetSource() string {
@@ -1957,7 +1857,7 @@ type AddIncrementsResponse struct {
 
 func (x *AddIncrementsResponse) Reset() {
 	*x = AddIncrementsResponse{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[31]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1969,7 +1869,7 @@ func (x *AddIncrementsResponse) String() string {
 func (*AddIncrementsResponse) ProtoMessage() {}
 
 func (x *AddIncrementsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[31]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1982,7 +1882,7 @@ func (x *AddIncrementsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddIncrementsResponse.ProtoReflect.Descriptor instead.
 func (*AddIncrementsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{31}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{29}
 }
 
 // ReadIncrementsRequest selects series and intervals.
@@ -2002,7 +1902,7 @@ type ReadIncrementsRequest struct {
 
 func (x *ReadIncrementsRequest) Reset() {
 	*x = ReadIncrementsRequest{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[32]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2014,7 +1914,7 @@ func (x *ReadIncrementsRequest) String() string {
 func (*ReadIncrementsRequest) ProtoMessage() {}
 
 func (x *ReadIncrementsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[32]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2027,7 +1927,7 @@ func (x *ReadIncrementsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIncrementsRequest.ProtoReflect.Descriptor instead.
 func (*ReadIncrementsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{32}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ReadIncrementsRequest) GetSelectors() []string {
@@ -2068,7 +1968,7 @@ type ReadIncrementsResponse struct {
 
 func (x *ReadIncrementsResponse) Reset() {
 	*x = ReadIncrementsResponse{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[33]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2080,7 +1980,7 @@ func (x *ReadIncrementsResponse) String() string {
 func (*ReadIncrementsResponse) ProtoMessage() {}
 
 func (x *ReadIncrementsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[33]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2093,7 +1993,7 @@ func (x *ReadIncrementsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIncrementsResponse.ProtoReflect.Descriptor instead.
 func (*ReadIncrementsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{33}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ReadIncrementsResponse) GetSeries() []*IncrementSeries {
@@ -2112,7 +2012,7 @@ type GetLedgerRequest struct {
 
 func (x *GetLedgerRequest) Reset() {
 	*x = GetLedgerRequest{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[34]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2124,7 +2024,7 @@ func (x *GetLedgerRequest) String() string {
 func (*GetLedgerRequest) ProtoMessage() {}
 
 func (x *GetLedgerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[34]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2137,7 +2037,7 @@ func (x *GetLedgerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLedgerRequest.ProtoReflect.Descriptor instead.
 func (*GetLedgerRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{34}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{32}
 }
 
 // GetLedgerResponse counts the tenant's OTLP data points over the lifetime of the store. A
@@ -2162,7 +2062,7 @@ type GetLedgerResponse struct {
 
 func (x *GetLedgerResponse) Reset() {
 	*x = GetLedgerResponse{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[35]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2174,7 +2074,7 @@ func (x *GetLedgerResponse) String() string {
 func (*GetLedgerResponse) ProtoMessage() {}
 
 func (x *GetLedgerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[35]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2187,7 +2087,7 @@ func (x *GetLedgerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLedgerResponse.ProtoReflect.Descriptor instead.
 func (*GetLedgerResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{35}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *GetLedgerResponse) GetReceived() uint64 {
@@ -2350,12 +2250,7 @@ const file_triflow_anomaly_v1_series_proto_rawDesc = "" +
 	"\x12FormatQueryRequest\x12\x14\n" +
 	"\x05query\x18\x01 \x01(\tR\x05query\"+\n" +
 	"\x13FormatQueryResponse\x12\x14\n" +
-	"\x05query\x18\x01 \x01(\tR\x05query\"/\n" +
-	"\x13WriteMetricsRequest\x12\x18\n" +
-	"\ametrics\x18\x01 \x01(\fR\ametrics\"J\n" +
-	"\x14WriteMetricsResponse\x12\x16\n" +
-	"\x06stored\x18\x01 \x01(\rR\x06stored\x12\x1a\n" +
-	"\brejected\x18\x02 \x01(\rR\brejected\"\xe4\x02\n" +
+	"\x05query\x18\x01 \x01(\tR\x05query\"\xe4\x02\n" +
 	"\x0fIncrementSeries\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12G\n" +
 	"\x06labels\x18\x02 \x03(\v2/.triflow.anomaly.v1.IncrementSeries.LabelsEntryR\x06labels\x12=\n" +
@@ -2422,7 +2317,7 @@ const file_triflow_anomaly_v1_series_proto_rawDesc = "" +
 	"\x12RESULT_TYPE_SCALAR\x10\x01\x12\x16\n" +
 	"\x12RESULT_TYPE_STRING\x10\x02\x12\x16\n" +
 	"\x12RESULT_TYPE_VECTOR\x10\x03\x12\x16\n" +
-	"\x12RESULT_TYPE_MATRIX\x10\x042\xa4\t\n" +
+	"\x12RESULT_TYPE_MATRIX\x10\x042\xc1\b\n" +
 	"\rSeriesService\x12L\n" +
 	"\x05Query\x12 .triflow.anomaly.v1.QueryRequest\x1a!.triflow.anomaly.v1.QueryResponse\x12[\n" +
 	"\n" +
@@ -2433,8 +2328,7 @@ const file_triflow_anomaly_v1_series_proto_rawDesc = "" +
 	"\x0fListLabelValues\x12*.triflow.anomaly.v1.ListLabelValuesRequest\x1a+.triflow.anomaly.v1.ListLabelValuesResponse\x12a\n" +
 	"\fListMetadata\x12'.triflow.anomaly.v1.ListMetadataRequest\x1a(.triflow.anomaly.v1.ListMetadataResponse\x12g\n" +
 	"\x0eQueryExemplars\x12).triflow.anomaly.v1.QueryExemplarsRequest\x1a*.triflow.anomaly.v1.QueryExemplarsResponse\x12^\n" +
-	"\vFormatQuery\x12&.triflow.anomaly.v1.FormatQueryRequest\x1a'.triflow.anomaly.v1.FormatQueryResponse\x12a\n" +
-	"\fWriteMetrics\x12'.triflow.anomaly.v1.WriteMetricsRequest\x1a(.triflow.anomaly.v1.WriteMetricsResponse\x12d\n" +
+	"\vFormatQuery\x12&.triflow.anomaly.v1.FormatQueryRequest\x1a'.triflow.anomaly.v1.FormatQueryResponse\x12d\n" +
 	"\rAddIncrements\x12(.triflow.anomaly.v1.AddIncrementsRequest\x1a).triflow.anomaly.v1.AddIncrementsResponse\x12g\n" +
 	"\x0eReadIncrements\x12).triflow.anomaly.v1.ReadIncrementsRequest\x1a*.triflow.anomaly.v1.ReadIncrementsResponse\x12X\n" +
 	"\tGetLedger\x12$.triflow.anomaly.v1.GetLedgerRequest\x1a%.triflow.anomaly.v1.GetLedgerResponseB\xd2\x01\n" +
@@ -2453,7 +2347,7 @@ func file_triflow_anomaly_v1_series_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_anomaly_v1_series_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_triflow_anomaly_v1_series_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
+var file_triflow_anomaly_v1_series_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
 var file_triflow_anomaly_v1_series_proto_goTypes = []any{
 	(ResultType)(0),                 // 0: triflow.anomaly.v1.ResultType
 	(*Selection)(nil),               // 1: triflow.anomaly.v1.Selection
@@ -2481,72 +2375,70 @@ var file_triflow_anomaly_v1_series_proto_goTypes = []any{
 	(*Exemplar)(nil),                // 23: triflow.anomaly.v1.Exemplar
 	(*FormatQueryRequest)(nil),      // 24: triflow.anomaly.v1.FormatQueryRequest
 	(*FormatQueryResponse)(nil),     // 25: triflow.anomaly.v1.FormatQueryResponse
-	(*WriteMetricsRequest)(nil),     // 26: triflow.anomaly.v1.WriteMetricsRequest
-	(*WriteMetricsResponse)(nil),    // 27: triflow.anomaly.v1.WriteMetricsResponse
-	(*IncrementSeries)(nil),         // 28: triflow.anomaly.v1.IncrementSeries
-	(*Increment)(nil),               // 29: triflow.anomaly.v1.Increment
-	(*Distribution)(nil),            // 30: triflow.anomaly.v1.Distribution
-	(*AddIncrementsRequest)(nil),    // 31: triflow.anomaly.v1.AddIncrementsRequest
-	(*AddIncrementsResponse)(nil),   // 32: triflow.anomaly.v1.AddIncrementsResponse
-	(*ReadIncrementsRequest)(nil),   // 33: triflow.anomaly.v1.ReadIncrementsRequest
-	(*ReadIncrementsResponse)(nil),  // 34: triflow.anomaly.v1.ReadIncrementsResponse
-	(*GetLedgerRequest)(nil),        // 35: triflow.anomaly.v1.GetLedgerRequest
-	(*GetLedgerResponse)(nil),       // 36: triflow.anomaly.v1.GetLedgerResponse
-	nil,                             // 37: triflow.anomaly.v1.SampleStream.LabelsEntry
-	nil,                             // 38: triflow.anomaly.v1.LabelSet.LabelsEntry
-	nil,                             // 39: triflow.anomaly.v1.SeriesExemplars.SeriesLabelsEntry
-	nil,                             // 40: triflow.anomaly.v1.Exemplar.LabelsEntry
-	nil,                             // 41: triflow.anomaly.v1.IncrementSeries.LabelsEntry
-	nil,                             // 42: triflow.anomaly.v1.GetLedgerResponse.DiscardedEntry
-	nil,                             // 43: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedEntry
-	nil,                             // 44: triflow.anomaly.v1.GetLedgerResponse.DiscardedSpanIncrementsEntry
-	nil,                             // 45: triflow.anomaly.v1.GetLedgerResponse.DiscardedLogIncrementsEntry
-	(*timestamppb.Timestamp)(nil),   // 46: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),     // 47: google.protobuf.Duration
+	(*IncrementSeries)(nil),         // 26: triflow.anomaly.v1.IncrementSeries
+	(*Increment)(nil),               // 27: triflow.anomaly.v1.Increment
+	(*Distribution)(nil),            // 28: triflow.anomaly.v1.Distribution
+	(*AddIncrementsRequest)(nil),    // 29: triflow.anomaly.v1.AddIncrementsRequest
+	(*AddIncrementsResponse)(nil),   // 30: triflow.anomaly.v1.AddIncrementsResponse
+	(*ReadIncrementsRequest)(nil),   // 31: triflow.anomaly.v1.ReadIncrementsRequest
+	(*ReadIncrementsResponse)(nil),  // 32: triflow.anomaly.v1.ReadIncrementsResponse
+	(*GetLedgerRequest)(nil),        // 33: triflow.anomaly.v1.GetLedgerRequest
+	(*GetLedgerResponse)(nil),       // 34: triflow.anomaly.v1.GetLedgerResponse
+	nil,                             // 35: triflow.anomaly.v1.SampleStream.LabelsEntry
+	nil,                             // 36: triflow.anomaly.v1.LabelSet.LabelsEntry
+	nil,                             // 37: triflow.anomaly.v1.SeriesExemplars.SeriesLabelsEntry
+	nil,                             // 38: triflow.anomaly.v1.Exemplar.LabelsEntry
+	nil,                             // 39: triflow.anomaly.v1.IncrementSeries.LabelsEntry
+	nil,                             // 40: triflow.anomaly.v1.GetLedgerResponse.DiscardedEntry
+	nil,                             // 41: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedEntry
+	nil,                             // 42: triflow.anomaly.v1.GetLedgerResponse.DiscardedSpanIncrementsEntry
+	nil,                             // 43: triflow.anomaly.v1.GetLedgerResponse.DiscardedLogIncrementsEntry
+	(*timestamppb.Timestamp)(nil),   // 44: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),     // 45: google.protobuf.Duration
 }
 var file_triflow_anomaly_v1_series_proto_depIdxs = []int32{
-	46, // 0: triflow.anomaly.v1.Selection.start_time:type_name -> google.protobuf.Timestamp
-	46, // 1: triflow.anomaly.v1.Selection.end_time:type_name -> google.protobuf.Timestamp
-	46, // 2: triflow.anomaly.v1.QueryRequest.time:type_name -> google.protobuf.Timestamp
-	47, // 3: triflow.anomaly.v1.QueryRequest.timeout:type_name -> google.protobuf.Duration
-	47, // 4: triflow.anomaly.v1.QueryRequest.lookback:type_name -> google.protobuf.Duration
+	44, // 0: triflow.anomaly.v1.Selection.start_time:type_name -> google.protobuf.Timestamp
+	44, // 1: triflow.anomaly.v1.Selection.end_time:type_name -> google.protobuf.Timestamp
+	44, // 2: triflow.anomaly.v1.QueryRequest.time:type_name -> google.protobuf.Timestamp
+	45, // 3: triflow.anomaly.v1.QueryRequest.timeout:type_name -> google.protobuf.Duration
+	45, // 4: triflow.anomaly.v1.QueryRequest.lookback:type_name -> google.protobuf.Duration
 	6,  // 5: triflow.anomaly.v1.QueryResponse.result:type_name -> triflow.anomaly.v1.QueryResult
-	46, // 6: triflow.anomaly.v1.QueryRangeRequest.start_time:type_name -> google.protobuf.Timestamp
-	46, // 7: triflow.anomaly.v1.QueryRangeRequest.end_time:type_name -> google.protobuf.Timestamp
-	47, // 8: triflow.anomaly.v1.QueryRangeRequest.step:type_name -> google.protobuf.Duration
-	47, // 9: triflow.anomaly.v1.QueryRangeRequest.timeout:type_name -> google.protobuf.Duration
-	47, // 10: triflow.anomaly.v1.QueryRangeRequest.lookback:type_name -> google.protobuf.Duration
+	44, // 6: triflow.anomaly.v1.QueryRangeRequest.start_time:type_name -> google.protobuf.Timestamp
+	44, // 7: triflow.anomaly.v1.QueryRangeRequest.end_time:type_name -> google.protobuf.Timestamp
+	45, // 8: triflow.anomaly.v1.QueryRangeRequest.step:type_name -> google.protobuf.Duration
+	45, // 9: triflow.anomaly.v1.QueryRangeRequest.timeout:type_name -> google.protobuf.Duration
+	45, // 10: triflow.anomaly.v1.QueryRangeRequest.lookback:type_name -> google.protobuf.Duration
 	6,  // 11: triflow.anomaly.v1.QueryRangeResponse.result:type_name -> triflow.anomaly.v1.QueryResult
 	0,  // 12: triflow.anomaly.v1.QueryResult.type:type_name -> triflow.anomaly.v1.ResultType
 	7,  // 13: triflow.anomaly.v1.QueryResult.series:type_name -> triflow.anomaly.v1.SampleStream
-	37, // 14: triflow.anomaly.v1.SampleStream.labels:type_name -> triflow.anomaly.v1.SampleStream.LabelsEntry
+	35, // 14: triflow.anomaly.v1.SampleStream.labels:type_name -> triflow.anomaly.v1.SampleStream.LabelsEntry
 	8,  // 15: triflow.anomaly.v1.SampleStream.histograms:type_name -> triflow.anomaly.v1.HistogramSample
 	9,  // 16: triflow.anomaly.v1.HistogramSample.buckets:type_name -> triflow.anomaly.v1.HistogramBucket
-	38, // 17: triflow.anomaly.v1.LabelSet.labels:type_name -> triflow.anomaly.v1.LabelSet.LabelsEntry
+	36, // 17: triflow.anomaly.v1.LabelSet.labels:type_name -> triflow.anomaly.v1.LabelSet.LabelsEntry
 	1,  // 18: triflow.anomaly.v1.ListSeriesRequest.selection:type_name -> triflow.anomaly.v1.Selection
 	10, // 19: triflow.anomaly.v1.ListSeriesResponse.series:type_name -> triflow.anomaly.v1.LabelSet
 	1,  // 20: triflow.anomaly.v1.ListLabelNamesRequest.selection:type_name -> triflow.anomaly.v1.Selection
 	1,  // 21: triflow.anomaly.v1.ListLabelValuesRequest.selection:type_name -> triflow.anomaly.v1.Selection
 	19, // 22: triflow.anomaly.v1.ListMetadataResponse.metrics:type_name -> triflow.anomaly.v1.MetricMetadata
-	46, // 23: triflow.anomaly.v1.QueryExemplarsRequest.start_time:type_name -> google.protobuf.Timestamp
-	46, // 24: triflow.anomaly.v1.QueryExemplarsRequest.end_time:type_name -> google.protobuf.Timestamp
+	44, // 23: triflow.anomaly.v1.QueryExemplarsRequest.start_time:type_name -> google.protobuf.Timestamp
+	44, // 24: triflow.anomaly.v1.QueryExemplarsRequest.end_time:type_name -> google.protobuf.Timestamp
 	22, // 25: triflow.anomaly.v1.QueryExemplarsResponse.series:type_name -> triflow.anomaly.v1.SeriesExemplars
-	39, // 26: triflow.anomaly.v1.SeriesExemplars.series_labels:type_name -> triflow.anomaly.v1.SeriesExemplars.SeriesLabelsEntry
+	37, // 26: triflow.anomaly.v1.SeriesExemplars.series_labels:type_name -> triflow.anomaly.v1.SeriesExemplars.SeriesLabelsEntry
 	23, // 27: triflow.anomaly.v1.SeriesExemplars.exemplars:type_name -> triflow.anomaly.v1.Exemplar
-	40, // 28: triflow.anomaly.v1.Exemplar.labels:type_name -> triflow.anomaly.v1.Exemplar.LabelsEntry
-	41, // 29: triflow.anomaly.v1.IncrementSeries.labels:type_name -> triflow.anomaly.v1.IncrementSeries.LabelsEntry
-	29, // 30: triflow.anomaly.v1.IncrementSeries.increments:type_name -> triflow.anomaly.v1.Increment
+	38, // 28: triflow.anomaly.v1.Exemplar.labels:type_name -> triflow.anomaly.v1.Exemplar.LabelsEntry
+	39, // 29: triflow.anomaly.v1.IncrementSeries.labels:type_name -> triflow.anomaly.v1.IncrementSeries.LabelsEntry
+	27, // 30: triflow.anomaly.v1.IncrementSeries.increments:type_name -> triflow.anomaly.v1.Increment
 	23, // 31: triflow.anomaly.v1.IncrementSeries.exemplars:type_name -> triflow.anomaly.v1.Exemplar
-	30, // 32: triflow.anomaly.v1.Increment.distribution:type_name -> triflow.anomaly.v1.Distribution
-	28, // 33: triflow.anomaly.v1.AddIncrementsRequest.series:type_name -> triflow.anomaly.v1.IncrementSeries
-	46, // 34: triflow.anomaly.v1.ReadIncrementsRequest.start_time:type_name -> google.protobuf.Timestamp
-	46, // 35: triflow.anomaly.v1.ReadIncrementsRequest.end_time:type_name -> google.protobuf.Timestamp
-	47, // 36: triflow.anomaly.v1.ReadIncrementsRequest.step:type_name -> google.protobuf.Duration
-	28, // 37: triflow.anomaly.v1.ReadIncrementsResponse.series:type_name -> triflow.anomaly.v1.IncrementSeries
-	42, // 38: triflow.anomaly.v1.GetLedgerResponse.discarded:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedEntry
-	43, // 39: triflow.anomaly.v1.GetLedgerResponse.unevaluated:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedEntry
-	44, // 40: triflow.anomaly.v1.GetLedgerResponse.discarded_span_increments:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedSpanIncrementsEntry
-	45, // 41: triflow.anomaly.v1.GetLedgerResponse.discarded_log_increments:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedLogIncrementsEntry
+	28, // 32: triflow.anomaly.v1.Increment.distribution:type_name -> triflow.anomaly.v1.Distribution
+	26, // 33: triflow.anomaly.v1.AddIncrementsRequest.series:type_name -> triflow.anomaly.v1.IncrementSeries
+	44, // 34: triflow.anomaly.v1.ReadIncrementsRequest.start_time:type_name -> google.protobuf.Timestamp
+	44, // 35: triflow.anomaly.v1.ReadIncrementsRequest.end_time:type_name -> google.protobuf.Timestamp
+	45, // 36: triflow.anomaly.v1.ReadIncrementsRequest.step:type_name -> google.protobuf.Duration
+	26, // 37: triflow.anomaly.v1.ReadIncrementsResponse.series:type_name -> triflow.anomaly.v1.IncrementSeries
+	40, // 38: triflow.anomaly.v1.GetLedgerResponse.discarded:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedEntry
+	41, // 39: triflow.anomaly.v1.GetLedgerResponse.unevaluated:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedEntry
+	42, // 40: triflow.anomaly.v1.GetLedgerResponse.discarded_span_increments:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedSpanIncrementsEntry
+	43, // 41: triflow.anomaly.v1.GetLedgerResponse.discarded_log_increments:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedLogIncrementsEntry
 	2,  // 42: triflow.anomaly.v1.SeriesService.Query:input_type -> triflow.anomaly.v1.QueryRequest
 	4,  // 43: triflow.anomaly.v1.SeriesService.QueryRange:input_type -> triflow.anomaly.v1.QueryRangeRequest
 	11, // 44: triflow.anomaly.v1.SeriesService.ListSeries:input_type -> triflow.anomaly.v1.ListSeriesRequest
@@ -2555,24 +2447,22 @@ var file_triflow_anomaly_v1_series_proto_depIdxs = []int32{
 	17, // 47: triflow.anomaly.v1.SeriesService.ListMetadata:input_type -> triflow.anomaly.v1.ListMetadataRequest
 	20, // 48: triflow.anomaly.v1.SeriesService.QueryExemplars:input_type -> triflow.anomaly.v1.QueryExemplarsRequest
 	24, // 49: triflow.anomaly.v1.SeriesService.FormatQuery:input_type -> triflow.anomaly.v1.FormatQueryRequest
-	26, // 50: triflow.anomaly.v1.SeriesService.WriteMetrics:input_type -> triflow.anomaly.v1.WriteMetricsRequest
-	31, // 51: triflow.anomaly.v1.SeriesService.AddIncrements:input_type -> triflow.anomaly.v1.AddIncrementsRequest
-	33, // 52: triflow.anomaly.v1.SeriesService.ReadIncrements:input_type -> triflow.anomaly.v1.ReadIncrementsRequest
-	35, // 53: triflow.anomaly.v1.SeriesService.GetLedger:input_type -> triflow.anomaly.v1.GetLedgerRequest
-	3,  // 54: triflow.anomaly.v1.SeriesService.Query:output_type -> triflow.anomaly.v1.QueryResponse
-	5,  // 55: triflow.anomaly.v1.SeriesService.QueryRange:output_type -> triflow.anomaly.v1.QueryRangeResponse
-	12, // 56: triflow.anomaly.v1.SeriesService.ListSeries:output_type -> triflow.anomaly.v1.ListSeriesResponse
-	14, // 57: triflow.anomaly.v1.SeriesService.ListLabelNames:output_type -> triflow.anomaly.v1.ListLabelNamesResponse
-	16, // 58: triflow.anomaly.v1.SeriesService.ListLabelValues:output_type -> triflow.anomaly.v1.ListLabelValuesResponse
-	18, // 59: triflow.anomaly.v1.SeriesService.ListMetadata:output_type -> triflow.anomaly.v1.ListMetadataResponse
-	21, // 60: triflow.anomaly.v1.SeriesService.QueryExemplars:output_type -> triflow.anomaly.v1.QueryExemplarsResponse
-	25, // 61: triflow.anomaly.v1.SeriesService.FormatQuery:output_type -> triflow.anomaly.v1.FormatQueryResponse
-	27, // 62: triflow.anomaly.v1.SeriesService.WriteMetrics:output_type -> triflow.anomaly.v1.WriteMetricsResponse
-	32, // 63: triflow.anomaly.v1.SeriesService.AddIncrements:output_type -> triflow.anomaly.v1.AddIncrementsResponse
-	34, // 64: triflow.anomaly.v1.SeriesService.ReadIncrements:output_type -> triflow.anomaly.v1.ReadIncrementsResponse
-	36, // 65: triflow.anomaly.v1.SeriesService.GetLedger:output_type -> triflow.anomaly.v1.GetLedgerResponse
-	54, // [54:66] is the sub-list for method output_type
-	42, // [42:54] is the sub-list for method input_type
+	29, // 50: triflow.anomaly.v1.SeriesService.AddIncrements:input_type -> triflow.anomaly.v1.AddIncrementsRequest
+	31, // 51: triflow.anomaly.v1.SeriesService.ReadIncrements:input_type -> triflow.anomaly.v1.ReadIncrementsRequest
+	33, // 52: triflow.anomaly.v1.SeriesService.GetLedger:input_type -> triflow.anomaly.v1.GetLedgerRequest
+	3,  // 53: triflow.anomaly.v1.SeriesService.Query:output_type -> triflow.anomaly.v1.QueryResponse
+	5,  // 54: triflow.anomaly.v1.SeriesService.QueryRange:output_type -> triflow.anomaly.v1.QueryRangeResponse
+	12, // 55: triflow.anomaly.v1.SeriesService.ListSeries:output_type -> triflow.anomaly.v1.ListSeriesResponse
+	14, // 56: triflow.anomaly.v1.SeriesService.ListLabelNames:output_type -> triflow.anomaly.v1.ListLabelNamesResponse
+	16, // 57: triflow.anomaly.v1.SeriesService.ListLabelValues:output_type -> triflow.anomaly.v1.ListLabelValuesResponse
+	18, // 58: triflow.anomaly.v1.SeriesService.ListMetadata:output_type -> triflow.anomaly.v1.ListMetadataResponse
+	21, // 59: triflow.anomaly.v1.SeriesService.QueryExemplars:output_type -> triflow.anomaly.v1.QueryExemplarsResponse
+	25, // 60: triflow.anomaly.v1.SeriesService.FormatQuery:output_type -> triflow.anomaly.v1.FormatQueryResponse
+	30, // 61: triflow.anomaly.v1.SeriesService.AddIncrements:output_type -> triflow.anomaly.v1.AddIncrementsResponse
+	32, // 62: triflow.anomaly.v1.SeriesService.ReadIncrements:output_type -> triflow.anomaly.v1.ReadIncrementsResponse
+	34, // 63: triflow.anomaly.v1.SeriesService.GetLedger:output_type -> triflow.anomaly.v1.GetLedgerResponse
+	53, // [53:64] is the sub-list for method output_type
+	42, // [42:53] is the sub-list for method input_type
 	42, // [42:42] is the sub-list for extension type_name
 	42, // [42:42] is the sub-list for extension extendee
 	0,  // [0:42] is the sub-list for field type_name
@@ -2589,7 +2479,7 @@ func file_triflow_anomaly_v1_series_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_anomaly_v1_series_proto_rawDesc), len(file_triflow_anomaly_v1_series_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   45,
+			NumMessages:   43,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -27,7 +27,6 @@ const (
 	SeriesService_ListMetadata_FullMethodName    = "/triflow.anomaly.v1.SeriesService/ListMetadata"
 	SeriesService_QueryExemplars_FullMethodName  = "/triflow.anomaly.v1.SeriesService/QueryExemplars"
 	SeriesService_FormatQuery_FullMethodName     = "/triflow.anomaly.v1.SeriesService/FormatQuery"
-	SeriesService_WriteMetrics_FullMethodName    = "/triflow.anomaly.v1.SeriesService/WriteMetrics"
 	SeriesService_AddIncrements_FullMethodName   = "/triflow.anomaly.v1.SeriesService/AddIncrements"
 	SeriesService_ReadIncrements_FullMethodName  = "/triflow.anomaly.v1.SeriesService/ReadIncrements"
 	SeriesService_GetLedger_FullMethodName       = "/triflow.anomaly.v1.SeriesService/GetLedger"
@@ -62,9 +61,6 @@ type SeriesServiceClient interface {
 	QueryExemplars(ctx context.Context, in *QueryExemplarsRequest, opts ...grpc.CallOption) (*QueryExemplarsResponse, error)
 	// FormatQuery pretty-prints a PromQL expression.
 	FormatQuery(ctx context.Context, in *FormatQueryRequest, opts ...grpc.CallOption) (*FormatQueryResponse, error)
-	// WriteMetrics stores metrics without running anomaly detection on them. It is idempotent.
-	// Errors: INTERNAL if the caller should retry.
-	WriteMetrics(ctx context.Context, in *WriteMetricsRequest, opts ...grpc.CallOption) (*WriteMetricsResponse, error)
 	// AddIncrements adds to counters and histograms that Triflow derives from spans and logs. Addition
 	// is commutative, so the stored series do not depend on the order or grouping of requests. The
 	// request is durable on return and is applied once, however often it is retried.
@@ -164,16 +160,6 @@ func (c *seriesServiceClient) FormatQuery(ctx context.Context, in *FormatQueryRe
 	return out, nil
 }
 
-func (c *seriesServiceClient) WriteMetrics(ctx context.Context, in *WriteMetricsRequest, opts ...grpc.CallOption) (*WriteMetricsResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(WriteMetricsResponse)
-	err := c.cc.Invoke(ctx, SeriesService_WriteMetrics_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 func (c *seriesServiceClient) AddIncrements(ctx context.Context, in *AddIncrementsRequest, opts ...grpc.CallOption) (*AddIncrementsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(AddIncrementsResponse)
@@ -233,9 +219,6 @@ type SeriesServiceServer interface {
 	QueryExemplars(context.Context, *QueryExemplarsRequest) (*QueryExemplarsResponse, error)
 	// FormatQuery pretty-prints a PromQL expression.
 	FormatQuery(context.Context, *FormatQueryRequest) (*FormatQueryResponse, error)
-	// WriteMetrics stores metrics without running anomaly detection on them. It is idempotent.
-	// Errors: INTERNAL if the caller should retry.
-	WriteMetrics(context.Context, *WriteMetricsRequest) (*WriteMetricsResponse, error)
 	// AddIncrements adds to counters and histograms that Triflow derives from spans and logs. Addition
 	// is commutative, so the stored series do not depend on the order or grouping of requests. The
 	// request is durable on return and is applied once, however often it is retried.
@@ -278,9 +261,6 @@ func (UnimplementedSeriesServiceServer) QueryExemplars(context.Context, *QueryEx
 }
 func (UnimplementedSeriesServiceServer) FormatQuery(context.Context, *FormatQueryRequest) (*FormatQueryResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method FormatQuery not implemented")
-}
-func (UnimplementedSeriesServiceServer) WriteMetrics(context.Context, *WriteMetricsRequest) (*WriteMetricsResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method WriteMetrics not implemented")
 }
 func (UnimplementedSeriesServiceServer) AddIncrements(context.Context, *AddIncrementsRequest) (*AddIncrementsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method AddIncrements not implemented")
@@ -456,24 +436,6 @@ func _SeriesService_FormatQuery_Handler(srv interface{}, ctx context.Context, de
 	return interceptor(ctx, in, info, handler)
 }
 
-func _SeriesService_WriteMetrics_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(WriteMetricsRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(SeriesServiceServer).WriteMetrics(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: SeriesService_WriteMetrics_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(SeriesServiceServer).WriteMetrics(ctx, req.(*WriteMetricsRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 func _SeriesService_AddIncrements_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(AddIncrementsRequest)
 	if err := dec(in); err != nil {
@@ -566,10 +528,6 @@ var SeriesService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "FormatQuery",
 			Handler:    _SeriesService_FormatQuery_Handler,
-		},
-		{
-			MethodName: "WriteMetrics",
-			Handler:    _SeriesService_WriteMetrics_Handler,
 		},
 		{
 			MethodName: "AddIncrements",

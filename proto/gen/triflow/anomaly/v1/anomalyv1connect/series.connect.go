@@ -56,9 +56,6 @@ const (
 	// SeriesServiceFormatQueryProcedure is the fully-qualified name of the SeriesService's FormatQuery
 	// RPC.
 	SeriesServiceFormatQueryProcedure = "/triflow.anomaly.v1.SeriesService/FormatQuery"
-	// SeriesServiceWriteMetricsProcedure is the fully-qualified name of the SeriesService's
-	// WriteMetrics RPC.
-	SeriesServiceWriteMetricsProcedure = "/triflow.anomaly.v1.SeriesService/WriteMetrics"
 	// SeriesServiceAddIncrementsProcedure is the fully-qualified name of the SeriesService's
 	// AddIncrements RPC.
 	SeriesServiceAddIncrementsProcedure = "/triflow.anomaly.v1.SeriesService/AddIncrements"
@@ -88,9 +85,6 @@ type SeriesServiceClient interface {
 	QueryExemplars(context.Context, *connect.Request[v1.QueryExemplarsRequest]) (*connect.Response[v1.QueryExemplarsResponse], error)
 	// FormatQuery pretty-prints a PromQL expression.
 	FormatQuery(context.Context, *connect.Request[v1.FormatQueryRequest]) (*connect.Response[v1.FormatQueryResponse], error)
-	// WriteMetrics stores metrics without running anomaly detection on them. It is idempotent.
-	// Errors: INTERNAL if the caller should retry.
-	WriteMetrics(context.Context, *connect.Request[v1.WriteMetricsRequest]) (*connect.Response[v1.WriteMetricsResponse], error)
 	// AddIncrements adds to counters and histograms that Triflow derives from spans and logs. Addition
 	// is commutative, so the stored series do not depend on the order or grouping of requests. The
 	// request is durable on return and is applied once, however often it is retried.
@@ -161,12 +155,6 @@ func NewSeriesServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithSchema(seriesServiceMethods.ByName("FormatQuery")),
 			connect.WithClientOptions(opts...),
 		),
-		writeMetrics: connect.NewClient[v1.WriteMetricsRequest, v1.WriteMetricsResponse](
-			httpClient,
-			baseURL+SeriesServiceWriteMetricsProcedure,
-			connect.WithSchema(seriesServiceMethods.ByName("WriteMetrics")),
-			connect.WithClientOptions(opts...),
-		),
 		addIncrements: connect.NewClient[v1.AddIncrementsRequest, v1.AddIncrementsResponse](
 			httpClient,
 			baseURL+SeriesServiceAddIncrementsProcedure,
@@ -198,7 +186,6 @@ type seriesServiceClient struct {
 	listMetadata    *connect.Client[v1.ListMetadataRequest, v1.ListMetadataResponse]
 	queryExemplars  *connect.Client[v1.QueryExemplarsRequest, v1.QueryExemplarsResponse]
 	formatQuery     *connect.Client[v1.FormatQueryRequest, v1.FormatQueryResponse]
-	writeMetrics    *connect.Client[v1.WriteMetricsRequest, v1.WriteMetricsResponse]
 	addIncrements   *connect.Client[v1.AddIncrementsRequest, v1.AddIncrementsResponse]
 	readIncrements  *connect.Client[v1.ReadIncrementsRequest, v1.ReadIncrementsResponse]
 	getLedger       *connect.Client[v1.GetLedgerRequest, v1.GetLedgerResponse]
@@ -244,11 +231,6 @@ func (c *seriesServiceClient) FormatQuery(ctx context.Context, req *connect.Requ
 	return c.formatQuery.CallUnary(ctx, req)
 }
 
-// WriteMetrics calls triflow.anomaly.v1.SeriesService.WriteMetrics.
-func (c *seriesServiceClient) WriteMetrics(ctx context.Context, req *connect.Request[v1.WriteMetricsRequest]) (*connect.Response[v1.WriteMetricsResponse], error) {
-	return c.writeMetrics.CallUnary(ctx, req)
-}
-
 // AddIncrements calls triflow.anomaly.v1.SeriesService.AddIncrements.
 func (c *seriesServiceClient) AddIncrements(ctx context.Context, req *connect.Request[v1.AddIncrementsRequest]) (*connect.Response[v1.AddIncrementsResponse], error) {
 	return c.addIncrements.CallUnary(ctx, req)
@@ -283,9 +265,6 @@ type SeriesServiceHandler interface {
 	QueryExemplars(context.Context, *connect.Request[v1.QueryExemplarsRequest]) (*connect.Response[v1.QueryExemplarsResponse], error)
 	// FormatQuery pretty-prints a PromQL expression.
 	FormatQuery(context.Context, *connect.Request[v1.FormatQueryRequest]) (*connect.Response[v1.FormatQueryResponse], error)
-	// WriteMetrics stores metrics without running anomaly detection on them. It is idempotent.
-	// Errors: INTERNAL if the caller should retry.
-	WriteMetrics(context.Context, *connect.Request[v1.WriteMetricsRequest]) (*connect.Response[v1.WriteMetricsResponse], error)
 	// AddIncrements adds to counters and histograms that Triflow derives from spans and logs. Addition
 	// is commutative, so the stored series do not depend on the order or grouping of requests. The
 	// request is durable on return and is applied once, however often it is retried.
@@ -352,12 +331,6 @@ func NewSeriesServiceHandler(svc SeriesServiceHandler, opts ...connect.HandlerOp
 		connect.WithSchema(seriesServiceMethods.ByName("FormatQuery")),
 		connect.WithHandlerOptions(opts...),
 	)
-	seriesServiceWriteMetricsHandler := connect.NewUnaryHandler(
-		SeriesServiceWriteMetricsProcedure,
-		svc.WriteMetrics,
-		connect.WithSchema(seriesServiceMethods.ByName("WriteMetrics")),
-		connect.WithHandlerOptions(opts...),
-	)
 	seriesServiceAddIncrementsHandler := connect.NewUnaryHandler(
 		SeriesServiceAddIncrementsProcedure,
 		svc.AddIncrements,
@@ -394,8 +367,6 @@ func NewSeriesServiceHandler(svc SeriesServiceHandler, opts ...connect.HandlerOp
 			seriesServiceQueryExemplarsHandler.ServeHTTP(w, r)
 		case SeriesServiceFormatQueryProcedure:
 			seriesServiceFormatQueryHandler.ServeHTTP(w, r)
-		case SeriesServiceWriteMetricsProcedure:
-			seriesServiceWriteMetricsHandler.ServeHTTP(w, r)
 		case SeriesServiceAddIncrementsProcedure:
 			seriesServiceAddIncrementsHandler.ServeHTTP(w, r)
 		case SeriesServiceReadIncrementsProcedure:
@@ -441,10 +412,6 @@ func (UnimplementedSeriesServiceHandler) QueryExemplars(context.Context, *connec
 
 func (UnimplementedSeriesServiceHandler) FormatQuery(context.Context, *connect.Request[v1.FormatQueryRequest]) (*connect.Response[v1.FormatQueryResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.SeriesService.FormatQuery is not implemented"))
-}
-
-func (UnimplementedSeriesServiceHandler) WriteMetrics(context.Context, *connect.Request[v1.WriteMetricsRequest]) (*connect.Response[v1.WriteMetricsResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.SeriesService.WriteMetrics is not implemented"))
 }
 
 func (UnimplementedSeriesServiceHandler) AddIncrements(context.Context, *connect.Request[v1.AddIncrementsRequest]) (*connect.Response[v1.AddIncrementsResponse], error) {
