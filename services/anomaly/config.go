@@ -23,7 +23,7 @@ type Config struct {
 	JournalBytes   int64         `name:"journal-bytes" default:"67108864" help:"Maximum size of the replay journal (1 MiB to 16 GiB). The oldest points are deleted first."`
 
 	SeriesRetention time.Duration `name:"series-retention" default:"360h" help:"Retention period of the metric store, counted from the write (3h to 87600h)."`
-	SeriesBytes     int64         `name:"series-bytes" default:"3221225472" help:"Maximum TSDB size on disk (64 MiB to 16 TiB). The oldest samples are deleted first."`
+	SeriesBytes     int64         `name:"series-bytes" default:"3221225472" help:"Maximum size of the metric store on disk (64 MiB to 16 TiB). The oldest data of the largest tenants is deleted first."`
 	SeriesActive    int           `name:"series-active" default:"150000" help:"Maximum stored series written in the last two hours (1000 to 50000000). Tenants, services and metrics share it fairly, and one metric of one service may use 80%. Series derived from spans and logs have separate capacity."`
 }
 

@@ -28,7 +28,6 @@ const (
 	classSpans
 	classLogs
 	classResources
-	classInternal
 	numClasses
 )
 

@@ -23,7 +23,7 @@ type Batch struct {
 	// Received is when ingestion received the request.
 	Received time.Time
 	// A batch is ignored unless Position is above the last one of its tenant and Sender. An empty
-	// Sender marks Triflow's own metrics, which have reserved capacity and are not in the ledger.
+	// Sender disables this check.
 	Sender   string
 	Position uint64
 }
@@ -45,10 +45,8 @@ func (s *Store) Write(ctx context.Context, b Batch) (Counts, error) {
 		default:
 			x.writePoints(b, counts)
 		}
-		if b.Sender != "" {
-			for outcome, n := range counts {
-				x.ledger.Points[outcome] += n
-			}
+		for outcome, n := range counts {
+			x.ledger.Points[outcome] += n
 		}
 	})
 	if err != nil {
@@ -60,7 +58,6 @@ func (s *Store) Write(ctx context.Context, b Batch) (Counts, error) {
 // pointWriter writes the points of one batch.
 type pointWriter struct {
 	sampleWriter
-	class  class
 	latest uint64 // Unix ns
 	// described holds the target_info samples that this batch has written.
 	described map[infoSample]bool
@@ -76,16 +73,13 @@ type infoSample struct {
 func (x *transaction) writePoints(b Batch, counts Counts) {
 	x.rows = x.tenant.points.Begin(x.batch)
 	w := pointWriter{
-		sampleWriter: sampleWriter{transaction: x}, class: classMetrics,
-		latest: uint64(b.Received.Add(eventtime.MaxSkew).UnixNano()), described: map[infoSample]bool{},
-	}
-	if b.Sender == "" {
-		w.class = classInternal
+		sampleWriter: sampleWriter{transaction: x},
+		latest:       uint64(b.Received.Add(eventtime.MaxSkew).UnixNano()), described: map[infoSample]bool{},
 	}
 	resources := resourceCounts{}
 	for p := range translate.Points(b.Metrics) {
 		outcome := w.writePoint(p)
-		if outcome == Stored && b.Sender != "" {
+		if outcome == Stored {
 			resources.add(p)
 		}
 		if counts[outcome]++; x.err != nil {
@@ -110,7 +104,7 @@ func (w *pointWriter) writePoint(p *translate.Point) Outcome {
 		if p.Name() == "" {
 			return Invalid
 		}
-		if st = w.admit(p.Stream, w.class, p.Resource.Service(), p.Name(), len(p.Values)); st == nil {
+		if st = w.admit(p.Stream, classMetrics, p.Resource.Service(), p.Name(), len(p.Values)); st == nil {
 			return SeriesLimit
 		}
 		for i, ls := range p.Labels() {
@@ -157,7 +151,7 @@ func (w *pointWriter) writeTargetInfo(p *translate.Point) {
 	w.described[sample] = true
 	st := w.activeStream(r.ID)
 	if st == nil {
-		if st = w.admit(r.ID, w.class, r.Service(), translate.TargetInfo, 1); st == nil {
+		if st = w.admit(r.ID, classMetrics, r.Service(), translate.TargetInfo, 1); st == nil {
 			return
 		}
 		st.series[0].labels = r.InfoLabels()
