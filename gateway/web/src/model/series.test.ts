@@ -1,5 +1,7 @@
+import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
-import { chartData, formatValue, valueRange } from "./series";
+import { EntitiesSchema, SeriesSchema } from "../gen/triflow/anomaly/v1/anomaly_pb";
+import { chartData, formatValue, seriesSubject, valueRange } from "./series";
 
 const samples = { times: Float64Array.of(0, 10, 20, 100, 110), values: Float64Array.of(1, 2, 3, 4, 5) };
 
@@ -21,4 +23,12 @@ test("the value range includes zero and is never empty", () => {
   expect(valueRange(50, 100)).toEqual([0, 106]);
   expect(valueRange(-100, -50)).toEqual([-100, 6]);
   expect(valueRange(0, 0)).toEqual([0, 1.06]);
+});
+
+test("names the entities of a series", () => {
+  const labels = { service: "cart", service_id: "cart,namespace=shop", resource_id: "1f", state: "user" };
+  const entities = create(EntitiesSchema, { pod: "cart-0", instance: "cart-0", host: "n1" });
+  expect(seriesSubject(create(SeriesSchema, { labels }), entities)).toBe(
+    "cart (shop) · pod cart-0 · host n1 · state=user",
+  );
 });

@@ -1,7 +1,8 @@
 // Time series formatting and chart data.
 
-import type { Series, SeriesPoints } from "../gen/triflow/anomaly/v1/anomaly_pb";
+import type { Entities, Series, SeriesPoints } from "../gen/triflow/anomaly/v1/anomaly_pb";
 import { formatPercent, formatShort } from "./number";
+import { serviceLabel } from "./service";
 import { formatDuration, millis } from "./time";
 
 /** Samples in time order. Times are epoch milliseconds. */
@@ -16,7 +17,7 @@ export function toSamples(points: SeriesPoints): Samples {
 
 /** Formats a value. The names of Triflow's derived series imply a unit; other series are unitless. */
 export function formatValue(name: string, value: number): string {
-  if (/\.(latency|self_time)\./.test(name)) return formatDuration(value * 1000);
+  if (/\.(latency|self_time)\.|^edge\..*\.p90$/.test(name)) return formatDuration(value * 1000);
   if (name.endsWith(".ratio")) return formatPercent(value);
   if (name.endsWith(".rate")) return `${formatShort(value)}/s`;
   return formatShort(value);
@@ -32,6 +33,8 @@ const displayNames: Record<string, string> = {
   "edge.request.rate": "Call rate",
   "edge.error.ratio": "Call error rate",
   "edge.latency.p90": "Call latency (p90)",
+  "edge.transit.p90": "Network and queueing time (p90)",
+  "edge.connect.p90": "Connection wait (p90)",
   "edge.fanout": "Calls per request",
   "log.template.rate": "Log rate",
 };
@@ -41,12 +44,25 @@ export function seriesTitle(name: string): string {
   return displayNames[name] ?? name;
 }
 
-/** Returns the service ("cart") or edge ("cart → db") of a series, followed by its other labels. */
-export function seriesSubject(series: Series): string {
-  const { service, client, server, ...rest } = series.labels;
-  const subject = client && server ? `${client} → ${server}` : (service ?? "");
-  const more = Object.entries(rest).map(([k, v]) => `${k}=${v}`);
-  return [subject, ...more].filter(Boolean).join(" · ");
+/** Labels that `seriesSubject` shows as entities or omits. */
+const entityLabel = /^(service|service_id|resource_id|service\.instance\.id|k8s\.(pod|node)\.name)$/;
+
+/** Returns the service ("cart") or edge ("cart → db") of a series, followed by its entities and other labels. */
+export function seriesSubject({ name, labels }: Series, entities?: Entities): string {
+  const service = (label: string) => serviceLabel(labels[`${label}_id`] ?? labels[label] ?? "");
+  if (name.startsWith("edge.")) return `${service("client")} → ${service("server")}`;
+  const { workload, pod, host, instance } = entities ?? {};
+  const more = Object.entries(labels).filter(([k, v]) => !entityLabel.test(k) && !(k === "host.name" && v === host));
+  return [
+    service("service"),
+    workload,
+    pod && `pod ${pod}`,
+    instance && instance !== pod && instance !== host && `instance ${instance}`,
+    host && `host ${host}`,
+    ...more.map(([k, v]) => `${k}=${v}`),
+  ]
+    .filter(Boolean)
+    .join(" · ");
 }
 
 /** Reports whether two series have the same name and labels. */

@@ -74,7 +74,7 @@ export function AnomalyTable({ rows, href }: { rows: Anomaly[]; href?: (a: Anoma
           title: "Series",
           cell: (a) => (
             <>
-              <strong>{a.series && seriesSubject(a.series)}</strong>{" "}
+              <strong>{a.series && seriesSubject(a.series, a.entities)}</strong>{" "}
               <span class="muted">{seriesTitle(a.series?.name ?? "")}</span>
             </>
           ),

@@ -75,7 +75,7 @@ export function SeriesChart({ detected }: { detected: Anomaly }) {
     { intervalMillis: detected.endTime ? undefined : 10_000 },
   );
   if (!series) return null;
-  const title = `${seriesSubject(series)}: ${seriesTitle(series.name)}`;
+  const title = `${seriesSubject(series, detected.entities)}: ${seriesTitle(series.name)}`;
   const summary = `${formatValue(series.name, detected.value)}, expected ${formatValue(series.name, detected.expected)}`;
   return (
     <figure class="series">
