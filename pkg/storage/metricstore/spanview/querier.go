@@ -9,6 +9,8 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/storage"
 	"github.com/prometheus/prometheus/util/annotations"
+
+	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
 )
 
 // querier adds the views to a Querier of stored series. It is not safe for concurrent use.
@@ -16,7 +18,7 @@ type querier struct {
 	storage.Querier
 	source     *source
 	start, end int64
-	// extended starts loadWindow earlier. It is opened on first use.
+	// extended also covers all earlier samples. It is opened on first use.
 	extended storage.Querier
 }
 
@@ -35,10 +37,7 @@ func (q *querier) Select(ctx context.Context, _ bool, hints *storage.SelectHints
 		inputHints = *hints
 		inputHints.Limit = 0 // the inputs are filtered after they have been selected
 	}
-	var all []*series
-	err := q.each(ctx, inputHints, matchers, func(v *view, o output, stored storage.Series) {
-		all = append(all, &series{o, v.form, inputHints.Start, []storage.Series{stored}})
-	})
+	all, err := q.selectViews(ctx, inputHints, matchers)
 	if err != nil {
 		return storage.ErrSeriesSet(err)
 	}
@@ -47,6 +46,28 @@ func (q *querier) Select(ctx context.Context, _ bool, hints *storage.SelectHints
 		return base
 	}
 	return storage.NewMergeSeriesSet([]storage.SeriesSet{base, newSeriesSet(all)}, 0, storage.ChainedSeriesMerge)
+}
+
+// selectViews returns the matching series of all views by their labels.
+func (q *querier) selectViews(ctx context.Context, hints storage.SelectHints, matchers []*labels.Matcher) (map[string]*series, error) {
+	all := make(map[string]*series)
+	err := q.each(ctx, hints, matchers, func(v *view, o output, stored storage.Series) {
+		key := o.labels.String()
+		if all[key] == nil {
+			all[key] = &series{output: o, form: v.form, start: hints.Start}
+		}
+		all[key].inputs = append(all[key].inputs, stored)
+	})
+	if err != nil || len(all) == 0 || hints.Func == labelsOnly || hints.Start <= 0 {
+		return all, err
+	}
+	// A total must not decrease when one of its inputs, such as that of failed calls, becomes idle.
+	return all, q.each(ctx, storage.SelectHints{End: hints.Start - 1}, matchers, func(_ *view, o output, stored storage.Series) {
+		same := func(in storage.Series) bool { return labels.Equal(in.Labels(), stored.Labels()) }
+		if s := all[o.labels.String()]; s != nil && !slices.ContainsFunc(s.inputs, same) {
+			s.inputs = append(s.inputs, stored)
+		}
+	})
 }
 
 // each calls visit for every pair of a matching view series and a stored series that it includes.
@@ -74,17 +95,20 @@ func (q *querier) each(ctx context.Context, hints storage.SelectHints, matchers 
 
 func (q *querier) selectStored(ctx context.Context, f form, hints storage.SelectHints, selector []*labels.Matcher) storage.SeriesSet {
 	selector = slices.Clone(selector) // the TSDB reorders it
-	if !f.isLoad() || hints.Func == labelsOnly {
+	if f.isLoad() && hints.Func != labelsOnly {
+		hints.Start = max(hints.Start, loadWindow) - loadWindow
+	}
+	if hints.Start >= q.start {
 		return q.Querier.Select(ctx, true, &hints, selector...)
 	}
 	if q.extended == nil {
-		extended, err := q.source.base.Querier(max(q.start, 0)-loadWindow, q.end)
+		extended, err := q.source.base.Querier(0, q.end)
 		if err != nil {
 			return storage.ErrSeriesSet(err)
 		}
 		q.extended = extended
 	}
-	return q.extended.Select(ctx, true, &storage.SelectHints{Start: max(hints.Start, 0) - loadWindow, End: hints.End}, selector...)
+	return q.extended.Select(ctx, true, &hints, selector...)
 }
 
 // labelsOnly is the hint by which Prometheus selects series without their samples.
@@ -124,28 +148,11 @@ func (q *querier) union(ctx context.Context, base []string, matchers []*labels.M
 	return slices.Sorted(maps.Keys(all)), err
 }
 
-// seriesSet is a storage.SeriesSet that combines series with equal labels.
-type seriesSet struct {
-	current *series
-	rest    []*series
-}
-
-func newSeriesSet(all []*series) *seriesSet {
-	slices.SortStableFunc(all, func(a, b *series) int { return labels.Compare(a.labels, b.labels) })
-	return &seriesSet{rest: all}
-}
-
-func (s *seriesSet) Next() bool {
-	if len(s.rest) == 0 {
-		return false
+func newSeriesSet(byLabels map[string]*series) storage.SeriesSet {
+	all := make([]storage.Series, 0, len(byLabels))
+	for _, s := range byLabels {
+		all = append(all, s)
 	}
-	s.current, s.rest = s.rest[0], s.rest[1:]
-	for ; len(s.rest) > 0 && labels.Equal(s.rest[0].labels, s.current.labels); s.rest = s.rest[1:] {
-		s.current.inputs = append(s.current.inputs, s.rest[0].inputs...)
-	}
-	return true
+	slices.SortFunc(all, func(a, b storage.Series) int { return labels.Compare(a.Labels(), b.Labels()) })
+	return pointdb.NewSeriesSet(all)
 }
-
-func (s *seriesSet) At() storage.Series              { return s.current }
-func (*seriesSet) Err() error                        { return nil }
-func (*seriesSet) Warnings() annotations.Annotations { return nil }

@@ -17,7 +17,7 @@ import (
 type series struct {
 	output
 	form   form
-	start  int64 // earlier samples only initialize a load gauge
+	start  int64 // earlier samples only initialize the value
 	inputs []storage.Series
 }
 
@@ -30,6 +30,7 @@ func (s *series) Iterator(chunkenc.Iterator) chunkenc.Iterator {
 		if c.advance(); c.next != exhausted {
 			c.load()
 		}
+		c.skipTo(max(s.start, 0) - loadWindow)
 		it.cursors = append(it.cursors, c)
 	}
 	return it
@@ -94,8 +95,12 @@ func (c *cursor) value(s *series) (v float64) {
 		return c.histogram.Count
 	}
 	v = c.histogram.ZeroCount
-	for buckets := c.histogram.PositiveBucketIterator(); buckets.Next() && buckets.At().Upper <= s.upper; {
-		v += buckets.At().Count
+	for buckets := c.histogram.PositiveBucketIterator(); buckets.Next(); {
+		b := buckets.At()
+		if b.Upper > s.upper {
+			break
+		}
+		v += b.Count
 	}
 	return v
 }

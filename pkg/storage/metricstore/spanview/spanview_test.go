@@ -60,6 +60,7 @@ func TestViewsSumStoredSeries(t *testing.T) {
 		`count({__name__=~"traces_.*_client_seconds.*"})`:                                   18,
 		`absent(traces_service_graph_request_total{client!="api"})`:                         1,
 		// The stored series of failed calls is absent from minute 70 to 200.
+		`traces_service_graph_request_total offset 1h`:                    151,
 		`resets(traces_service_graph_request_total[4h])`:                  0,
 		`resets(traces_service_graph_request_client_seconds[4h])`:         0,
 		`round(increase(traces_service_graph_request_failed_total[30m]))`: 1,

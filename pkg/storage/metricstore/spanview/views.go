@@ -64,7 +64,8 @@ func (c *catalog) addSpans() {
 	collector := serviceLabels("service_name")
 	all := input{stored(spanseries.Spans), collector}
 	c.add("traces_span_metrics_calls_total", formCount, all, "Spans before sampling.")
-	c.addHistogram("traces_span_metrics_duration_seconds", all, "Duration of spans before sampling.")
+	c.add("traces_span_metrics_duration_seconds", formNative, all, "Duration of spans before sampling.")
+	c.addClassic("traces_span_metrics_duration_seconds", input{stored(spanseries.Spans, requests), collector})
 
 	tempo := input{stored(spanseries.Spans, requests), serviceLabels("service")}
 	c.add("traces_spanmetrics_calls_total", formCount, tempo, "Requests before sampling.")
@@ -119,6 +120,10 @@ func (c *catalog) add(name string, f form, in input, help string) {
 // addHistogram adds a native histogram and its classic series.
 func (c *catalog) addHistogram(name string, in input, help string) {
 	c.add(name, formNative, in, help)
+	c.addClassic(name, in)
+}
+
+func (c *catalog) addClassic(name string, in input) {
 	c.views = append(c.views, view{in, name + "_bucket", formBucket}, view{in, name + "_count", formCount}, view{in, name + "_sum", formSum})
 }
 
