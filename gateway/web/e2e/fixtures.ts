@@ -36,7 +36,7 @@ const edges = [
   { client: "frontend", server: "cart", clientId: "frontend", serverId: "cart", red, asynchronous: true },
 ];
 
-const series = { name: "service.latency.p90", labels: { service: "cart", service_id: "cart" } };
+const series = { name: "service.latency.p90", labels: { service: "cart" } };
 const anomaly = {
   id: "a1",
   series,

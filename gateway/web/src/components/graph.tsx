@@ -7,7 +7,7 @@ import { formatPercent, formatRate } from "../model/number";
 import { serviceLabel } from "../model/service";
 import { durationMillis, formatDuration } from "../model/time";
 
-const spacing = { nodeWidth: 178, nodeHeight: 40, layerGap: 64, nodeGap: 16 };
+const spacing = { nodeWidth: 196, nodeHeight: 40, layerGap: 64, nodeGap: 16 };
 
 /** The service dependency graph. Each node links to its service page. */
 export function ServiceGraph({

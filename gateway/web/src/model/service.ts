@@ -30,3 +30,8 @@ export function serviceLabel(id: string): string {
 export function serviceHref(id: string): string {
   return `/services/${encodeURIComponent(id)}`;
 }
+
+/** Returns the service ID of a series, which has the label service_id only if that is not its name. */
+export function seriesServiceId(series: { labels: Record<string, string> } | undefined): string {
+  return series?.labels.service_id ?? series?.labels.service ?? "";
+}

@@ -100,7 +100,7 @@ function Entities({ rows }: { rows: Entity[] }) {
               </div>
             )),
         },
-        { title: "Signals", width: "160px", hideMedium: true, cell: (e) => e.signals.join(", ") },
+        { title: "Signals", width: "176px", hideMedium: true, cell: (e) => e.signals.join(", ") },
         {
           title: "First seen",
           alignRight: true,

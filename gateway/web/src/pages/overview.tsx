@@ -13,6 +13,7 @@ import { causeLabels, healthLabels, nodeLabels, pluralize } from "../model/label
 import { formatCount, formatPercent, formatRate } from "../model/number";
 import { type StatsRange, trendBounds } from "../model/range";
 import { type Samples, toSamples } from "../model/series";
+import { seriesServiceId } from "../model/service";
 import { durationMillis, formatDuration, millis } from "../model/time";
 import { useQuery } from "../query";
 import { RangePicker, useRange, useServiceHref } from "./filters";
@@ -86,9 +87,9 @@ async function fetchTrends(
     anomaly.querySeries({ name: "service.latency.p90", ...bounds }, { signal }),
   ]);
   const out = new Map<string, { rate?: Samples; latency?: Samples }>();
-  for (const s of rates.series) out.set(s.series?.labels.service_id ?? "", { rate: toSamples(s) });
+  for (const s of rates.series) out.set(seriesServiceId(s.series), { rate: toSamples(s) });
   for (const s of latencies.series) {
-    const name = s.series?.labels.service_id ?? "";
+    const name = seriesServiceId(s.series);
     out.set(name, { ...out.get(name), latency: toSamples(s) });
   }
   return out;
@@ -235,7 +236,7 @@ function Services({
           hideSmall: true,
           cell: (r) => <span class="muted">{nodeLabels[r.service.kind]}</span>,
         },
-        { title: "Rate", alignRight: true, width: "76px", cell: (r) => formatRate(r.service.red?.rate ?? Number.NaN) },
+        { title: "Rate", alignRight: true, width: "104px", cell: (r) => formatRate(r.service.red?.rate ?? Number.NaN) },
         {
           title: "Rate trend",
           width: "116px",

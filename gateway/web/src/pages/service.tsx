@@ -19,7 +19,7 @@ import { healthLabels, nodeLabels } from "../model/labels";
 import { formatPercent, formatRate, formatShort } from "../model/number";
 import { trendBounds } from "../model/range";
 import { seriesTitle, toSamples } from "../model/series";
-import { serviceLabel } from "../model/service";
+import { seriesServiceId, serviceLabel } from "../model/service";
 import { durationMillis, formatDuration, millis } from "../model/time";
 import { useQuery } from "../query";
 import { href } from "../router";
@@ -157,7 +157,7 @@ function Charts({ id }: { id: string }) {
       {(data) => (
         <div class="charts">
           {charted.map((n) => {
-            const found = data.series.find((s) => s.series?.name === n && s.series.labels.service_id === id);
+            const found = data.series.find((s) => s.series?.name === n && seriesServiceId(s.series) === id);
             return (
               <Section key={n} title={seriesTitle(n)}>
                 {found ? (
@@ -261,14 +261,14 @@ function Edges({
             {
               title: "Network and queueing p90",
               alignRight: true,
-              width: "190px",
+              width: "210px",
               hideSmall: true,
               cell: (e) => formatDuration(durationMillis(e.transit?.p90)),
             },
             {
               title: "Connection wait p90",
               alignRight: true,
-              width: "150px",
+              width: "170px",
               hideSmall: true,
               cell: (e) => formatDuration(durationMillis(e.connectionWait?.p90)),
             },
@@ -281,7 +281,7 @@ function Edges({
 
 function redColumns<T>(red: (row: T) => Red | undefined) {
   return [
-    { title: "Rate", alignRight: true, width: "84px", cell: (r: T) => formatRate(red(r)?.rate ?? Number.NaN) },
+    { title: "Rate", alignRight: true, width: "112px", cell: (r: T) => formatRate(red(r)?.rate ?? Number.NaN) },
     {
       title: "Errors",
       alignRight: true,
