@@ -1,0 +1,122 @@
+package system
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// report is a small input, modeled on a public bug report, with the right query results.
+type report struct {
+	Input []struct {
+		Post string
+		JSON json.RawMessage
+	}
+	Expect []reportCheck
+}
+
+// reportCheck reduces the items of a JSON response to a number.
+type reportCheck struct {
+	What, Get string
+	Query     map[string]string
+	Items     string            // dotted path, in which * selects every element
+	Where     map[string]string // regular expressions by path within an item
+	Reduce    string            // count, sum or max
+	Equals    float64
+}
+
+func TestReports(t *testing.T) {
+	t.Parallel()
+	paths, err := filepath.Glob("testdata/reports/*.json")
+	require.NoError(t, err)
+	require.NotEmpty(t, paths)
+	for _, path := range paths {
+		t.Run(strings.TrimSuffix(filepath.Base(path), ".json"), func(t *testing.T) {
+			t.Parallel()
+			text, err := os.ReadFile(path)
+			require.NoError(t, err)
+			s := startAll(t, t.TempDir())
+			var r report
+			require.NoError(t, json.Unmarshal(shiftToNow(text), &r))
+			require.NotEmpty(t, r.Expect)
+			for _, in := range r.Input {
+				resp, err := http.Post(s.otlpHTTP+in.Post, "application/json", strings.NewReader(string(in.JSON)))
+				require.NoError(t, err)
+				resp.Body.Close()
+				require.Contains(t, []int{http.StatusOK, http.StatusAccepted}, resp.StatusCode)
+			}
+			require.EventuallyWithT(t, func(c *assert.CollectT) {
+				for _, check := range r.Expect {
+					assert.InDelta(c, check.Equals, check.measure(s), 1e-6, check.What)
+				}
+			}, 2*time.Minute, 250*time.Millisecond)
+		})
+	}
+}
+
+// shiftToNow moves the OTLP and Zipkin timestamps of a report, in which the start of 2026 stands for
+// the current time.
+func shiftToNow(text []byte) []byte {
+	shift := time.Now().Unix() - time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).Unix()
+	timestamp := regexp.MustCompile(`((?:UnixNano|timestamp)":\s*"?)(\d{10})`)
+	return timestamp.ReplaceAllFunc(text, func(match []byte) []byte {
+		parts := timestamp.FindSubmatch(match)
+		seconds, _ := strconv.ParseInt(string(parts[2]), 10, 64)
+		return fmt.Appendf(nil, "%s%d", parts[1], seconds+shift)
+	})
+}
+
+func (c reportCheck) measure(s *system) float64 {
+	query := url.Values{}
+	for key, value := range c.Query {
+		query.Set(key, value)
+	}
+	var response any
+	s.get(c.Get+"?"+query.Encode(), &response)
+	items := selectPath(response, c.Items)
+	for path, pattern := range c.Where {
+		matches := func(v any) bool { return regexp.MustCompile(pattern).MatchString(fmt.Sprint(v)) }
+		items = slices.DeleteFunc(items, func(item any) bool { return !slices.ContainsFunc(selectPath(item, path), matches) })
+	}
+	var sum, largest float64
+	for _, item := range items {
+		value, _ := strconv.ParseFloat(fmt.Sprint(item), 64)
+		sum, largest = sum+value, max(largest, value)
+	}
+	result, ok := map[string]float64{"count": float64(len(items)), "sum": sum, "max": largest}[c.Reduce]
+	assert.True(s.t, ok, "unknown reduction %q", c.Reduce)
+	return result
+}
+
+// selectPath returns the values at a dotted path of decoded JSON.
+func selectPath(value any, path string) (found []any) {
+	if path == "" {
+		return []any{value}
+	}
+	key, rest, _ := strings.Cut(path, ".")
+	switch v := value.(type) {
+	case map[string]any:
+		if field, ok := v[key]; ok {
+			return selectPath(field, rest)
+		}
+	case []any:
+		for i, element := range v {
+			if key == "*" || key == strconv.Itoa(i) {
+				found = append(found, selectPath(element, rest)...)
+			}
+		}
+	}
+	return found
+}
