@@ -87,6 +87,14 @@ func callCases() []edgeCase {
 		calls:   []string{"front cart 1 40ms", "front postgresql@rest database 1 20ms"},
 		transit: []string{"front cart 1 10ms"},
 	}, {
+		name: "refused connection and background reconnects",
+		spans: []*tracev1.ResourceSpans{ServiceSpans("front",
+			NewSpan(1, 1, 0, "GET", KindServer, 0, 9), WithError(httpCall(NewSpan(1, 2, 1, "GET", KindClient, 0, 5), "cart", ""), "refused"),
+			WithError(tagged(NewSpan(1, 3, 1, "tcp.connect", KindInternal, 1, 4), "server.address", "cart"), "refused"),
+			WithError(tagged(NewSpan(2, 1, 0, "tcp.connect", KindInternal, 0, 3), "server.address", "cache"), "refused"),
+			tagged(NewSpan(3, 1, 0, "dns.lookup", KindClient, 0, 2), "server.address", "cache"))},
+		calls: []string{"front cart virtual_node true 1 5ms"},
+	}, {
 		name: "pool waits",
 		spans: []*tracev1.ResourceSpans{ServiceSpans("cart",
 			NewSpan(2, 1, 0, "GET", KindServer, 0, 90), WithError(dbCall(NewSpan(2, 2, 1, "pg-pool.connect", KindClient, 0, 80), "db"), "timeout"),
