@@ -37,13 +37,15 @@ func main() {
 }
 
 func run(binary string, cfg testbed.Config, duration time.Duration) (err error) {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	interrupt, stopInterrupt := signal.NotifyContext(context.Background(), os.Interrupt)
+	defer stopInterrupt()
+	ctx, stop := signal.NotifyContext(interrupt, syscall.SIGTERM)
 	defer stop()
 	triflow, err := testbed.StartTriflow(ctx, binary)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, triflow.Stop()) }()
+	defer func() { err = errors.Join(err, stopTriflow(interrupt, triflow)) }()
 	cfg.Endpoint = triflow.Endpoint
 	tb, err := testbed.Start(ctx, cfg)
 	if err != nil {
@@ -54,12 +56,27 @@ func run(binary string, cfg testbed.Config, duration time.Duration) (err error) 
 	printProcesses(tb)
 	fmt.Printf("\nTriflow is at %s. Sending requests for %v; press Ctrl-C to stop.\n", triflow.URL, duration)
 	counts := tb.Load(ctx, int(duration/interval), interval)
+	if ctx.Err() != nil {
+		return nil // the counts would include the requests that the signal aborted
+	}
 	for _, name := range slices.Sorted(maps.Keys(counts.Servers)) {
 		fmt.Printf("%-13s %d requests, %d errors\n", name, counts.Servers[name].Total, counts.Servers[name].Errors)
 	}
 	fmt.Printf("%d unexpected responses\n", counts.Unexpected)
 	_ = program.Sleep(ctx, exportDelay) // an interrupt skips the last export
 	return nil
+}
+
+// stopTriflow shuts Triflow down. Ctrl-C also reaches Triflow, and a second signal would end it
+// before it has deleted its data.
+func stopTriflow(interrupt context.Context, triflow *testbed.Triflow) error {
+	if interrupt.Err() != nil {
+		select {
+		case <-triflow.Exited():
+		case <-time.After(program.StopTimeout):
+		}
+	}
+	return triflow.Stop()
 }
 
 func printProcesses(tb *testbed.Testbed) {
