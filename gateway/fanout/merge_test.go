@@ -51,6 +51,8 @@ func fill(m protoreflect.Message) {
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
 		switch f := fields.Get(i); {
+		case f.IsMap():
+			m.Mutable(f).Map().Set(nonZero[f.MapKey().Kind()].MapKey(), nonZero[f.MapValue().Kind()])
 		case f.IsList() && f.Message() != nil:
 			fill(m.Mutable(f).List().AppendMutable().Message())
 		case f.IsList():
