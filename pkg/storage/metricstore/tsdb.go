@@ -60,6 +60,7 @@ func (d *sampleDB) open() error {
 	o.MaxBlockChunkSegmentSize = volume.LimitFileBytes(8 << 20) // preallocated
 	o.HeadChunksWriteBufferSize = chunks.MinWriteBufferSize
 	o.StripeSize = 1 << 8 // there is only one writer
+	o.NoLockfile = true   // Pebble locks the store
 	// The TSDB's own maintenance panics on a full disk, so the store runs it after checking.
 	o.BlockReloadInterval = math.MaxInt64
 	db, err := tsdb.Open(d.dir, d.opts.Log, nil, o, nil)
