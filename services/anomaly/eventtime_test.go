@@ -101,6 +101,7 @@ func TestBacklogAndOutageAreNotSilence(t *testing.T) {
 	h.live(1, 20, healthy("pay"))
 	h.backlog.Backlogs = []*anomalyv1.Backlog{{Signal: handoffv1.Signal_SIGNAL_TRACES, ReceiveTime: timestamppb.New(windowEnd(21))}}
 	h.wait(200 * time.Second)
+	require.Contains(t, h.coverage()["pay"], "backlog")
 	h.replay(21, 60, healthy("pay"))
 	h.restart(200 * time.Second)
 	h.live(101, 110, healthy("pay"))

@@ -27,6 +27,7 @@ const (
 	noRecentData
 	noBaseline
 	monitored
+	delayed
 	overflow
 	detectorLimit
 	storeLimit
@@ -36,6 +37,7 @@ var reasons = [...]string{
 	noSeries:      "No requests, calls, logs or metrics that anomaly detection evaluates.",
 	noRecentData:  "No data in the last 5 minutes.",
 	noBaseline:    "Not enough data for a baseline yet.",
+	delayed:       "Detection is more than a minute behind because Triflow has a backlog or one of its services is down.",
 	overflow:      "Span metrics are aggregated as \"other\" because the limit assembly.max-services was reached.",
 	detectorLimit: "Series are not evaluated because the limit anomaly.max-series was reached.",
 	storeLimit:    "Series are not stored because the limit anomaly.series-active was reached.",
@@ -89,7 +91,7 @@ func (m *Monitor) coverage(tenant string) coverage {
 	defer m.mu.Unlock()
 	for key, g := range m.groups {
 		if key.Tenant == tenant {
-			c.addGroup(g, now)
+			c.addGroup(g, now, m.current.Backlogs[key.Signal])
 		}
 	}
 	for key := range m.limited {
@@ -110,7 +112,7 @@ func (m *Monitor) coverage(tenant string) coverage {
 	return c
 }
 
-func (c coverage) addGroup(g *group, now int64) {
+func (c coverage) addGroup(g *group, now int64, backlog time.Duration) {
 	own := noSeries
 	if g.Signal != metrics && len(g.series) == 0 && now-g.updatedAt < recentPeriod {
 		own = noBaseline // no window is complete yet
@@ -120,6 +122,8 @@ func (c coverage) addGroup(g *group, now int64) {
 		switch last := s.LastBefore(math.MaxInt64); {
 		case last == 0:
 			continue // all of its increments were retracted
+		case backlog > time.Minute:
+			state = delayed
 		case g.Evaluated-last > recentPeriod:
 			state = noRecentData
 		case !s.HasBaseline():

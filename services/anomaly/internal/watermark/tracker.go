@@ -120,6 +120,8 @@ type Watermarks struct {
 	// waits for the queued data of all signals.
 	Tenants  map[string]int64
 	Services map[Key]Marks
+	// Backlogs holds how far the frontier of each signal is behind the wall clock.
+	Backlogs map[handoffv1.Signal]time.Duration
 }
 
 // Of returns the watermarks of a service, or those of its tenant if it has no known sender.
@@ -137,7 +139,10 @@ func (t *Tracker) Compute(now int64) Watermarks {
 	frontiers, lowest := t.queues.frontiers(now)
 	// Whether a log template is new depends on when the other signals of its service began.
 	frontiers[handoffv1.Signal_SIGNAL_LOGS] = min(frontiers[handoffv1.Signal_SIGNAL_LOGS], lowest)
-	w := Watermarks{Tenants: t.tenants(lowest), Services: make(map[Key]Marks, len(t.services))}
+	w := Watermarks{Tenants: t.tenants(lowest), Services: make(map[Key]Marks, len(t.services)), Backlogs: map[handoffv1.Signal]time.Duration{}}
+	for signal, frontier := range frontiers {
+		w.Backlogs[signal] = time.Duration(now - cmp.Or(frontier, t.queues.started))
+	}
 	for key, s := range t.services {
 		frontier := frontiers[key.Signal]
 		w.Services[key] = s.marks(frontier, w.Tenants[key.Tenant])
