@@ -76,3 +76,24 @@ budgets: [{name: b, traces_per_second: 5}]`)
 	require.Greater(t, kept[true], seconds*8/10, "without per-key thresholds, only a tenth of the rare key is kept")
 	require.InEpsilon(t, 5*seconds, kept[true]+kept[false], 0.3)
 }
+
+func TestUnknownTenantDoesNotBlockOthersDuringOutage(t *testing.T) {
+	h := newHarness(t, shortProvisionalAfter)
+	defer h.close()
+	h.push(1, ShopTrace(1)...)
+	h.wait(3 * time.Second)
+	h.sampler.down = true
+	h.push(2, ShopTrace(2)...)
+	h.tenant = "new"
+	h.push(3, ShopTrace(3)...)
+	h.waitIgnoringErrors(20 * time.Second)
+	waiting, err := h.store.Provisional(10)
+	require.NoError(t, err)
+	require.Len(t, waiting, 2)
+
+	h.sampler.down = false
+	h.waitIgnoringErrors(5 * time.Second) // the backoff repeats the last error
+	waiting, err = h.store.Provisional(10)
+	require.NoError(t, err)
+	require.Empty(t, waiting)
+}
