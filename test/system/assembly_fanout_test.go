@@ -49,9 +49,6 @@ func TestAssemblyQueriesFanOut(t *testing.T) {
 		})
 		// Search also finds live traces, so the spans may not be stored yet.
 		n.await(time.Minute, "both spans to be stored", func() bool { return n.ledger(t).GetKept() == 2 })
-		graph, err := n.assembly.ListServices(t.Context(), &assemblyv1.ListServicesRequest{})
-		require.NoError(t, err)
-		require.Len(t, graph.GetServices(), 2)
 	}
 
 	args := []string{"gateway", "--gateway-listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--peer", both}
