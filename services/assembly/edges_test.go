@@ -95,6 +95,16 @@ func callCases() []edgeCase {
 			tagged(NewSpan(3, 1, 0, "dns.lookup", KindClient, 0, 2), "server.address", "cache"))},
 		calls: []string{"front cart virtual_node true 1 5ms"},
 	}, {
+		name: "database with server spans",
+		spans: []*tracev1.ResourceSpans{
+			ServiceSpans("stock", dbCall(NewSpan(1, 1, 0, "SELECT", KindClient, 0, 10), "db"),
+				WithError(dbCall(NewSpan(2, 1, 0, "SELECT", KindClient, 0, 5), "db"), "refused"),
+				dbCall(NewSpan(3, 2, 1, "pg-pool.connect", KindClient, 0, 3), "db")),
+			ServiceSpans("stock-db", NewSpan(1, 2, 1, "SELECT", KindServer, 1, 9)),
+		},
+		calls:   []string{"stock stock-db 1 10ms", "stock stock-db true 1 5ms"},
+		transit: []string{"stock stock-db 1 2ms"}, connect: []string{"stock stock-db 1 3ms"},
+	}, {
 		name: "pool waits",
 		spans: []*tracev1.ResourceSpans{ServiceSpans("cart",
 			NewSpan(2, 1, 0, "GET", KindServer, 0, 90), WithError(dbCall(NewSpan(2, 2, 1, "pg-pool.connect", KindClient, 0, 80), "db"), "timeout"),

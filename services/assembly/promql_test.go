@@ -111,7 +111,7 @@ func TestExemplarsReferToKeptTraces(t *testing.T) {
 	require.NoError(t, err)
 	classic, err := h.anomaly.store.Exemplars(t.Context(), expr, time.Time{}, time.Time{})
 	require.NoError(t, err)
-	require.Len(t, classic, 4, "one per span")
+	require.Len(t, classic, 2, "one per server span")
 	for _, s := range slices.Concat(found, calls, classic) {
 		require.Equal(t, TraceID(2).String(), s.Exemplars[0].Labels.Get("trace_id"))
 	}

@@ -1,6 +1,9 @@
 package spancount
 
 import (
+	"cmp"
+
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
@@ -23,7 +26,7 @@ func (g *graphBuilder) matchServer(i int32) {
 			g.countConsumer(i)
 			return
 		}
-		if caller.op.PeerKind == spanclass.Endpoint {
+		if caller.op.hasAddress() {
 			g.facts.learn(caller.op.peerFact, caller, &s.op.service)
 		}
 		if state.server == tree.None || g.spans[state.server].op.ServiceKey == s.op.ServiceKey {
@@ -92,7 +95,7 @@ func (g *graphBuilder) countCall(i int32) {
 
 // targetOf returns the target of a call without a server span.
 func (g *graphBuilder) targetOf(s *span) *node {
-	if s.op.PeerKind == spanclass.Endpoint {
+	if s.op.hasAddress() {
 		if service := g.lookup(s.op.peerFact); service != nil {
 			return service
 		}
@@ -113,12 +116,11 @@ func (g *graphBuilder) countConnect(i int32) {
 	case s.op.PeerKind == spanclass.Endpoint:
 		target = g.lookup(s.op.peerFact)
 	case s.op.PeerKind == spanclass.Database:
+		target = &s.op.peer
 		if s.op.PeerHost == "" {
-			target = g.lookup(s.op.peerFact)
+			target = cmp.Or(g.lookup(s.op.hostFact), target)
 		}
-		if target == nil {
-			target = &s.op.peer
-		}
+		target = cmp.Or(g.lookup(hash(s.op.ServiceKey, entity.ServiceName(target.id))), target)
 	}
 	if target != nil {
 		g.setEdge(i, route{client: &s.op.service, server: target})

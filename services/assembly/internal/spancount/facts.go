@@ -20,7 +20,7 @@ const (
 
 // A Fact is learned from one trace and applied to others. For a service and a peer, it is one of:
 //
-//   - the service that responds at an endpoint, for calls without a server span;
+//   - the service that responds as an endpoint or database, for calls without a server span;
 //   - the full name of a database, for connection waits without a port;
 //   - that messages from a queue have process spans, so receive spans must not be counted too.
 type Fact struct {

@@ -115,12 +115,17 @@ func newOperation(f operationFields) *operation {
 		service:         newNode(f.Service, spanclass.NoPeer),
 		peer:            dependencyNode(f.Peer, f.PeerKind),
 		peerFact:        hash(f.ServiceKey, f.Peer),
-		hostFact:        hash(f.ServiceKey, f.PeerHost),
+		hostFact:        hash(f.ServiceKey, cmp.Or(f.PeerHost, f.Peer), "port"),
 	}
 }
 
 func (o *operation) failed() bool    { return o.Outcome >= spanclass.Error }
 func (o *operation) isRequest() bool { return tree.Kind(o.Kind).Receives() }
+
+// hasAddress reports whether the peer may be an instrumented service.
+func (o *operation) hasAddress() bool {
+	return o.PeerKind == spanclass.Endpoint || o.PeerKind == spanclass.Database
+}
 
 // consumes reports whether the spans receive or process messages.
 func (o *operation) consumes() bool {
