@@ -50,9 +50,13 @@ func TestMatchesPrometheus(t *testing.T) {
 		require.NoError(t, err)
 		d := request.ResourceMetrics().At(0).ScopeMetrics().At(0).Metrics().At(0).ExponentialHistogram().DataPoints().At(0)
 		d.SetScale(rapid.Int32Range(-4, 20).Draw(t, "scale"))
+		var minCount uint64
+		if d.Scale() > histogram.ExponentialSchemaMax {
+			minCount = 1 // see findings/prometheus-otlp-downscale.sh
+		}
 		for _, side := range []pmetric.ExponentialHistogramDataPointBuckets{d.Positive(), d.Negative()} {
 			side.SetOffset(rapid.Int32Range(-20, 20).Draw(t, "offset"))
-			for _, n := range rapid.SliceOfN(rapid.Uint64Range(0, 3), 0, 20).Draw(t, "counts") {
+			for _, n := range rapid.SliceOfN(rapid.Uint64Range(minCount, 3), 0, 20).Draw(t, "counts") {
 				side.BucketCounts().Append(n)
 				d.SetCount(d.Count() + n)
 			}
@@ -73,4 +77,13 @@ func TestMatchesPrometheus(t *testing.T) {
 		}
 		require.Empty(t, want.values)
 	})
+}
+
+func TestDownscaleWithEmptyBuckets(t *testing.T) {
+	b := pmetric.NewExponentialHistogramDataPointBuckets()
+	b.SetOffset(1)
+	b.BucketCounts().Append(0, 1, 0, 0, 0, 2, 3)
+	spans, counts := new(Point).nativeBuckets(b, 1)
+	require.Equal(t, []histogram.Span{{Offset: 1, Length: 4}}, spans)
+	require.Equal(t, []float64{0, 1, 0, 5}, counts)
 }
