@@ -147,7 +147,7 @@ func (p *process) dir(service string) (string, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", fmt.Errorf("create data directory for %s: %w", service, err)
 	}
-	return dir, nil
+	return dir, checkFormat(dir)
 }
 
 func (p *process) logger(service string) *slog.Logger { return p.log.With("triflow.service", service) }
