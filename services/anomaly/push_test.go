@@ -1,6 +1,7 @@
 package anomaly
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -136,4 +137,16 @@ func TestInvalidExemplarIDKeepsPoints(t *testing.T) {
 	r.push(1, gauge("load", r.deps.Now(), 2), odd)
 	require.Equal(t, []float64{2}, r.values("load"))
 	require.Equal(t, []float64{3}, r.values("queue"))
+}
+
+func TestCanceledPushIsJournaled(t *testing.T) {
+	r := newHarness(t, nil)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	batch := metricsBatch(t, 1, gauge("load", begin, 2))
+	if r.s.Push(ctx, batch) != nil {
+		r.deliver(batch)
+	}
+	r.restart(time.Second)
+	require.Equal(t, []float64{2}, r.values("load"))
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"time"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
@@ -19,6 +20,8 @@ import (
 	"github.com/triflow/triflow/services/anomaly/internal/journal"
 	"github.com/triflow/triflow/services/anomaly/internal/monitor"
 )
+
+const journalTimeout = 10 * time.Second
 
 // Metrics holds the instruments of an Ingester.
 type Metrics struct {
@@ -86,6 +89,9 @@ func (in *Ingester) evaluate(ctx context.Context, b handoff.Batch, req *collecto
 		return err
 	}
 	in.metrics.Accepted.Add(ctx, int64(accepted))
+	// A retry would find only duplicates, so cancellation must not skip the journal.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), journalTimeout)
+	defer cancel()
 	if err := in.journal.Append(ctx, journal.Record{Tenant: b.Tenant, Received: b.ReceiveTime, Payload: b.Payload}); err != nil {
 		in.metrics.JournalDropped.Add(ctx, int64(accepted))
 		in.log.Error("failed to journal points", "points", accepted, "error", err)
