@@ -159,7 +159,7 @@ func (l load) series() (out []*anomalyv1.IncrementSeries) {
 		if i == 1 {
 			labels[spanseries.Failed] = spanseries.True
 		}
-		add(name, count, labels).Distribution = &anomalyv1.Distribution{Sum: count * math.Exp2(-5), BucketIndexes: []int32{-40}, BucketCounts: []float64{count}}
+		add(name, count, labels).Distribution = &anomalyv1.Distribution{Sum: count * math.Exp2(-5), BucketIndexes: []int32{-5 << spanseries.Schema}, BucketCounts: []float64{count}}
 	}
 	return out
 }

@@ -16,7 +16,7 @@ func TestComputeValuesAndWeights(t *testing.T) {
 		return &anomalyv1.IncrementSeries{
 			Name: name, Labels: map[string]string{spanseries.Service: "pay", spanseries.Client: "pay", spanseries.Server: "db", flag: spanseries.True},
 			Increments: []*anomalyv1.Increment{{
-				Time: 5000, Count: count, Distribution: &anomalyv1.Distribution{BucketIndexes: []int32{8 * exponent}, BucketCounts: []float64{count}},
+				Time: 5000, Count: count, Distribution: &anomalyv1.Distribution{BucketIndexes: []int32{exponent << spanseries.Schema}, BucketCounts: []float64{count}},
 			}},
 		}
 	}
@@ -27,7 +27,7 @@ func TestComputeValuesAndWeights(t *testing.T) {
 		stored(spanseries.EdgeClient, 270, -2, ""), stored(spanseries.EdgeClient, 30, -2, spanseries.Failed),
 		stored(spanseries.EdgeTransit, 200, -3, ""), stored(spanseries.EdgeConnect, 7, -4, ""),
 	}, nil)
-	p90 := math.Exp2(-0.1 / 8)
+	p90 := math.Exp2(-0.1 / (1 << spanseries.Schema))
 	want := map[string][]float64{
 		ServiceRate: {20, 50}, ServiceErrors: {0.2, 50}, ServiceLatency: {p90, 10},
 		ServiceSelfTime: {p90 / 2, 50}, ServiceOwnError: {0.1, 50}, ServiceRoot: {0.9, 50},
