@@ -131,10 +131,10 @@ func (c graphCmd) Run(ctx context.Context, out io.Writer) error {
 }
 
 func printEdges(w io.Writer, edges []*assemblyv1.Edge) {
-	fmt.Fprintf(w, "CLIENT\tSERVER\t%s\tTRANSIT P90\tCONNECTION WAIT P90\n", redHeader)
+	fmt.Fprintf(w, "CLIENT\tSERVER\t%s\tTRANSIT P90\tCONNECTION WAIT P90\tCONNECTION ERRORS\n", redHeader)
 	for _, e := range edges {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", e.GetClientId(), e.GetServerId(), redCells(e.GetRed()),
-			durationCell(e.GetTransit().GetP90()), durationCell(e.GetConnectionWait().GetP90()))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%d\n", e.GetClientId(), e.GetServerId(), redCells(e.GetRed()),
+			durationCell(e.GetTransit().GetP90()), durationCell(e.GetConnectionWait().GetP90()), e.GetConnectionErrors())
 	}
 }
 

@@ -5,8 +5,9 @@
 // A span is counted in the window of its end time, weighted by its adjusted count.
 package spanseries
 
-// Schema is the native histogram schema of all durations: 8 buckets per power of two.
-const Schema = 3
+// Schema is the native histogram schema of all durations: 16 buckets per power of two. It is the
+// coarsest one whose quantiles are within the 5 % that the API guarantees.
+const Schema = 4
 
 // Histograms of durations in seconds.
 const (

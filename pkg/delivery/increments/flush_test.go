@@ -26,7 +26,7 @@ func TestRetractionsCancelExactly(t *testing.T) {
 	entries, err := a.Flush(0)
 	require.NoError(t, err)
 	want := &anomalyv1.IncrementSeries{Name: "duration", Labels: map[string]string{"service": "cart"}, Increments: []*anomalyv1.Increment{{
-		Time: 5000, Count: 1.5, Distribution: &anomalyv1.Distribution{Sum: 3, BucketIndexes: []int32{8}, BucketCounts: []float64{1.5}},
+		Time: 5000, Count: 1.5, Distribution: &anomalyv1.Distribution{Sum: 3, BucketIndexes: []int32{16}, BucketCounts: []float64{1.5}},
 	}}}
 	require.EqualExportedValues(t, []*anomalyv1.IncrementSeries{want}, decode(t, entries[0]))
 }

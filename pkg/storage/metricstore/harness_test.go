@@ -148,7 +148,7 @@ func (h *harness) exemplars(query string) (ids []string) {
 func spans(service string, at time.Duration, n float64) *anomalyv1.IncrementSeries {
 	return &anomalyv1.IncrementSeries{Name: "span_seconds", Labels: map[string]string{"service_id": service}, Increments: []*anomalyv1.Increment{{
 		Time: baseTime.Add(at).UnixMilli(), Count: n,
-		Distribution: &anomalyv1.Distribution{Sum: n / 10, BucketIndexes: []int32{-26}, BucketCounts: []float64{n}},
+		Distribution: &anomalyv1.Distribution{Sum: n / 10, BucketIndexes: []int32{-53}, BucketCounts: []float64{n}},
 	}}}
 }
 

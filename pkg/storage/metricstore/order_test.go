@@ -119,7 +119,7 @@ func TestRetractionLeavesNoSeries(t *testing.T) {
 func TestReadIncrements(t *testing.T) {
 	h := newHarness(t, 100)
 	wide := spans("a", time.Minute, 3)
-	wide.Increments[0].Distribution = &anomalyv1.Distribution{Sum: 2, ZeroCount: 1, BucketIndexes: []int32{-26, -25, 7}, BucketCounts: []float64{0.5, 0.5, 1}}
+	wide.Increments[0].Distribution = &anomalyv1.Distribution{Sum: 2, ZeroCount: 1, BucketIndexes: []int32{-53, -52, 15}, BucketCounts: []float64{0.5, 0.5, 1}}
 	h.add(spans("a", 0, 100), spans("a", 5*time.Second, 1), wide, spans("a", 65*time.Second, 2), spans("b", time.Minute, 1), spans("a", 1e6, 1))
 	require.Equal(t, Counts{Stored: 5, Invalid: 1}, h.ledger().SpanIncrements)
 	base := baseTime.UnixMilli()
@@ -127,7 +127,7 @@ func TestReadIncrements(t *testing.T) {
 	minutes := h.read(`{service_id="a"}`, 0, day, time.Minute)[0].GetIncrements()
 	require.EqualExportedValues(t, []*anomalyv1.Increment{
 		{Time: base + 60_000, Count: 4, Distribution: &anomalyv1.Distribution{
-			Sum: 2.1, ZeroCount: 1, BucketIndexes: []int32{-26, -25, 7}, BucketCounts: []float64{1.5, 0.5, 1},
+			Sum: 2.1, ZeroCount: 1, BucketIndexes: []int32{-53, -52, 15}, BucketCounts: []float64{1.5, 0.5, 1},
 		}},
 		spans("a", 2*time.Minute, 2).Increments[0],
 	}, minutes)

@@ -15,7 +15,7 @@ import type {
 } from "../gen/triflow/assembly/v1/assembly_pb";
 import { HealthState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
-import { healthLabels, nodeLabels } from "../model/labels";
+import { healthLabels, nodeLabels, pluralize } from "../model/labels";
 import { formatPercent, formatRate, formatShort } from "../model/number";
 import { trendBounds } from "../model/range";
 import { seriesTitle, toSamples } from "../model/series";
@@ -254,6 +254,9 @@ function Edges({
                 <span class="name">
                   <ServiceName id={peer(e)} />
                   {e.asynchronous && <span class="tag">async</span>}
+                  {e.connectionErrors > 0n && (
+                    <span class="tag">{pluralize(Number(e.connectionErrors), "connection error")}</span>
+                  )}
                 </span>
               ),
             },

@@ -38,7 +38,7 @@ func openStore(t *testing.T) *metricstore.Store {
 	for minute := range int64(360) {
 		succeeded.Increments = append(succeeded.Increments, call(minute+1, 1, 0))
 	}
-	failed.Increments = []*anomalyv1.Increment{call(10, 4, 16), call(200, 4, 16)}
+	failed.Increments = []*anomalyv1.Increment{call(10, 4, 32), call(200, 4, 32)}
 	failed.Exemplars = []*anomalyv1.Exemplar{{Labels: map[string]string{"trace_id": "ab"}, Value: 4, Time: start.UnixMilli()}}
 	require.NoError(t, store.AddIncrements(t.Context(), &anomalyv1.AddIncrementsRequest{
 		Source: "test", Sequence: 1, Series: []*anomalyv1.IncrementSeries{succeeded, failed},

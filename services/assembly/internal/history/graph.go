@@ -50,7 +50,8 @@ type edgeKey struct{ client, server string }
 
 type edge struct {
 	stats
-	transit, connect spanseries.Histogram
+	transit spanseries.Histogram
+	connect stats
 	// asynchronous is the number of asynchronous calls minus the number of synchronous ones.
 	asynchronous float64
 }
@@ -137,7 +138,7 @@ func (e *edge) addSeries(s *series, server *node) {
 	case spanseries.EdgeTransit:
 		addDurations(&e.transit, s)
 	case spanseries.EdgeConnect:
-		addDurations(&e.connect, s)
+		e.connect.add(s)
 	default:
 		e.add(s)
 		if server.kind != assemblyv1.NodeKind_NODE_KIND_SERVICE {
@@ -181,7 +182,8 @@ func (g *graph) sortedEdges() (all []*assemblyv1.Edge) {
 			ClientId: key.client, Client: entity.ServiceName(key.client),
 			ServerId: key.server, Server: entity.ServiceName(key.server),
 			Asynchronous: e.asynchronous > 0, Red: e.red(g.length),
-			Transit: durationStats(&e.transit), ConnectionWait: durationStats(&e.connect),
+			Transit:        durationStats(&e.transit),
+			ConnectionWait: durationStats(&e.connect.latency), ConnectionErrors: round(e.connect.errors),
 		})
 	}
 	slices.SortFunc(all, func(a, b *assemblyv1.Edge) int {

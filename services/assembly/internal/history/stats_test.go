@@ -92,11 +92,20 @@ func TestTransitAndConnectionWaitAreNotCalls(t *testing.T) {
 	edge := []string{spanseries.Client, "web", spanseries.Server, "api"}
 	h.observe(spanseries.EdgeClient, 0, time.Second, edge...)
 	h.observe(spanseries.EdgeTransit, 0, 30*time.Millisecond, edge...)
-	h.observe(spanseries.EdgeConnect, 0, 7*time.Millisecond, edge...)
+	h.observe(spanseries.EdgeConnect, 0, 7*time.Millisecond, append(edge, spanseries.Failed, spanseries.True)...)
 	e := h.service("api", lastMinute).GetCallers()[0]
 	assert.EqualValues(t, 1, e.GetRed().GetRequests())
+	assert.EqualValues(t, 1, e.GetConnectionErrors())
 	assert.Equal(t, 30*time.Millisecond, e.GetTransit().GetMean().AsDuration())
 	assert.Equal(t, 7*time.Millisecond, e.GetConnectionWait().GetMean().AsDuration())
+}
+
+func TestQuantilesAreWithinFivePercent(t *testing.T) {
+	h := newHarness(t)
+	for d := 100 * time.Millisecond; d < 110*time.Millisecond; d += time.Millisecond {
+		h.serve(request{service: d.String(), duration: d})
+		assert.InEpsilon(t, d, h.service(d.String(), lastMinute).GetService().GetRed().GetP99().AsDuration(), 0.05)
+	}
 }
 
 func TestStatisticsAgreeWithPromQL(t *testing.T) {

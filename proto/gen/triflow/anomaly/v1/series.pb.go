@@ -1713,7 +1713,7 @@ func (x *Increment) GetDistribution() *Distribution {
 }
 
 // Distribution holds non-negative observations in the buckets of a Prometheus native histogram with
-// schema 3: bucket i covers (2^((i-1)/8), 2^(i/8)].
+// schema 4: bucket i covers (2^((i-1)/16), 2^(i/16)].
 type Distribution struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Sum   float64                `protobuf:"fixed64,1,opt,name=sum,proto3" json:"sum,omitempty"`

@@ -857,8 +857,8 @@ type Red struct {
 	Rate float64 `protobuf:"fixed64,1,opt,name=rate,proto3" json:"rate,omitempty"`
 	// Fraction of requests with error status, 0 to 1.
 	ErrorRatio float64 `protobuf:"fixed64,2,opt,name=error_ratio,json=errorRatio,proto3" json:"error_ratio,omitempty"`
-	// Quantiles of duration; unset without requests. They equal histogram_quantile() in PromQL and are
-	// interpolated within buckets that are 9 % wide.
+	// Quantiles of duration; unset without requests. They equal histogram_quantile() in PromQL.
+	// Relative error at most 5 %.
 	P50 *durationpb.Duration `protobuf:"bytes,3,opt,name=p50,proto3" json:"p50,omitempty"`
 	P90 *durationpb.Duration `protobuf:"bytes,4,opt,name=p90,proto3" json:"p90,omitempty"`
 	P99 *durationpb.Duration `protobuf:"bytes,5,opt,name=p99,proto3" json:"p99,omitempty"`
@@ -1378,8 +1378,10 @@ type Edge struct {
 	Transit *DurationStats `protobuf:"bytes,7,opt,name=transit,proto3" json:"transit,omitempty"`
 	// Time spent waiting for a pooled or new connection. Unset without such spans.
 	ConnectionWait *DurationStats `protobuf:"bytes,8,opt,name=connection_wait,json=connectionWait,proto3" json:"connection_wait,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Failed attempts to get a connection. Unless they are part of a call, red does not include them.
+	ConnectionErrors uint64 `protobuf:"varint,9,opt,name=connection_errors,json=connectionErrors,proto3" json:"connection_errors,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Edge) Reset() {
@@ -1466,6 +1468,13 @@ func (x *Edge) GetConnectionWait() *DurationStats {
 		return x.ConnectionWait
 	}
 	return nil
+}
+
+func (x *Edge) GetConnectionErrors() uint64 {
+	if x != nil {
+		return x.ConnectionErrors
+	}
+	return 0
 }
 
 // ListServicesRequest selects a time range.
@@ -5020,7 +5029,7 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\tOperation\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12*\n" +
 	"\x03red\x18\x02 \x01(\v2\x18.triflow.assembly.v1.RedR\x03red\x12&\n" +
-	"\x0fwaits_by_design\x18\x03 \x01(\bR\rwaitsByDesign\"\xcb\x02\n" +
+	"\x0fwaits_by_design\x18\x03 \x01(\bR\rwaitsByDesign\"\xf8\x02\n" +
 	"\x04Edge\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x16\n" +
 	"\x06server\x18\x02 \x01(\tR\x06server\x12\"\n" +
@@ -5029,7 +5038,8 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\tclient_id\x18\x05 \x01(\tR\bclientId\x12\x1b\n" +
 	"\tserver_id\x18\x06 \x01(\tR\bserverId\x12<\n" +
 	"\atransit\x18\a \x01(\v2\".triflow.assembly.v1.DurationStatsR\atransit\x12K\n" +
-	"\x0fconnection_wait\x18\b \x01(\v2\".triflow.assembly.v1.DurationStatsR\x0econnectionWait\"\xba\x01\n" +
+	"\x0fconnection_wait\x18\b \x01(\v2\".triflow.assembly.v1.DurationStatsR\x0econnectionWait\x12+\n" +
+	"\x11connection_errors\x18\t \x01(\x04R\x10connectionErrors\"\xba\x01\n" +
 	"\x13ListServicesRequest\x121\n" +
 	"\x06window\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x06window\x129\n" +
 	"\n" +

@@ -837,7 +837,7 @@ export const IncrementSchema: GenMessage<Increment> = /*@__PURE__*/
 
 /**
  * Distribution holds non-negative observations in the buckets of a Prometheus native histogram with
- * schema 3: bucket i covers (2^((i-1)/8), 2^(i/8)].
+ * schema 4: bucket i covers (2^((i-1)/16), 2^(i/16)].
  *
  * @generated from message triflow.anomaly.v1.Distribution
  */
