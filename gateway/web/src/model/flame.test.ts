@@ -73,7 +73,7 @@ test("export URLs include the search filters", () => {
     "/api/v1/traces/ab/flame-graph?format=FLAME_FORMAT_PPROF",
   );
   const traces = {
-    serviceId: "cart",
+    service: "cart",
     status: StatusFilter.ERROR,
     minDuration: duration(250),
     attribute: ["a=1", "b=2"],
