@@ -18,21 +18,23 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
-// inspectSample is the number of traces per decision batch that feed the clock skew and data
-// quality statistics. Traces close in arbitrary order, so the first few are a fair sample.
+// inspectSample is the number of traces per tenant and decision batch that feed the clock skew and
+// data quality statistics. Traces close in arbitrary order, so the first few are a fair sample.
 const inspectSample = 32
 
 // inspect runs the analyses that need a complete trace, once per trace.
 func (fl *Flusher) inspect(traces []*livetraces.Trace) {
 	now := fl.cfg.Now()
-	for i, t := range traces {
+	sampled := make(map[string]int)
+	for _, t := range traces {
 		if t.Inspected {
 			continue
 		}
 		t.Inspected = true
 		fl.load(t)
 		fl.examine(t, now)
-		if i < inspectSample {
+		if sampled[t.Tenant] < inspectSample {
+			sampled[t.Tenant]++
 			clocks.Observe(fl.cfg.Clocks.Get(t.Tenant), fl.view.ClockTrace(), now)
 			t.Quality = &model.TraceQuality{
 				Services: slices.Clone(fl.view.Services), Complete: model.MissingSpans(fl.view.Tree) == 0, Conflicting: t.Conflicting > 0,

@@ -16,6 +16,7 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/increments"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/eventtime/progress"
+	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/services/assembly/internal/journal"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/spancount"
@@ -28,7 +29,8 @@ const ReasonOutboxFull = "outbox_full"
 const (
 	// maxRoundCost is the cost of pending batches at which Reserve starts a round.
 	maxRoundCost = 1 << 15
-	// maxExemplarTraces bounds the traces per round that provide exemplars. It is doubled for errors.
+	// maxExemplarTraces bounds the traces per tenant and round that provide exemplars. It is doubled
+	// for errors.
 	maxExemplarTraces = 128
 	// outboxPollInterval is how often Reserve checks a full outbox.
 	outboxPollInterval = 50 * time.Millisecond
@@ -180,8 +182,11 @@ func eventTimes(r *spancount.Request) *progress.Batch {
 func (rec *Recorder) OfferExemplars(t model.TraceKey, failed bool) {
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
-	if n := len(rec.next.kept); n < maxExemplarTraces || failed && n < 2*maxExemplarTraces {
-		rec.next.kept = append(rec.next.kept, t)
+	if rec.next.kept == nil {
+		rec.next.kept = make(map[string][]id.Trace)
+	}
+	if n := len(rec.next.kept[t.Tenant]); n < maxExemplarTraces || failed && n < 2*maxExemplarTraces {
+		rec.next.kept[t.Tenant] = append(rec.next.kept[t.Tenant], t.ID)
 	}
 }
 

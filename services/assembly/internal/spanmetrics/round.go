@@ -5,8 +5,8 @@ import (
 	"math"
 
 	"github.com/triflow/triflow/pkg/eventtime/progress"
+	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/storage/diskspace"
-	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/spancount"
 )
 
@@ -19,7 +19,7 @@ type round struct {
 	origins []origin
 	times   []*progress.Batch
 
-	kept    []model.TraceKey
+	kept    map[string][]id.Trace // by tenant
 	changes spancount.Changes
 	// err is permanent, because the journal no longer matches the outbox. A restart recovers from it.
 	err error
@@ -90,8 +90,10 @@ func (rec *Recorder) count(r *round) {
 	cp, discard := &rec.checkpoint, rec.outboxFull() && rec.publisher.failing.Load()
 	if !discard {
 		rec.counter.Count(r.batches)
-		for _, t := range r.kept {
-			rec.counter.OfferExemplars(t.Tenant, t.ID)
+		for tenant, traces := range r.kept {
+			for _, t := range traces {
+				rec.counter.OfferExemplars(tenant, t)
+			}
 		}
 	}
 	r.changes, r.err = rec.counter.Flush(cp.Sequence)
