@@ -129,3 +129,16 @@ func TestIncidentIsWithdrawnWithItsAnomalies(t *testing.T) {
 	h.poll()
 	require.Empty(t, h.incidents())
 }
+
+func TestCorrectedWatermarkSkipsNoAnomalies(t *testing.T) {
+	h := newHarness(t)
+	h.open()
+	h.openAnomaly("service.request.rate unrelated", 9, 1, 5)
+	h.poll()
+	h.now, h.clock = h.now.AddDate(-1, 0, 0), h.now
+	h.storeSlow()
+	h.tick()
+	h.endAnomalies()
+	h.advance(2 * time.Second)
+	require.Len(t, h.incidents(), 1)
+}

@@ -29,6 +29,9 @@ const maxSteps = 500
 // advance moves the tenant of ctx from s toward its watermark and returns the new state. It repeats
 // the last step, because late senders add anomalies before the watermark.
 func (m *Monitor) advance(ctx context.Context, s state, watermark time.Time) (state, error) {
+	if s.Time.Sub(watermark) > eventtime.MaxLateness {
+		return state{}, m.reset(ctx, s)
+	}
 	anomalies, err := m.deps.Peers.Anomalies(ctx, m.oldestRelevant(s))
 	if err != nil || len(anomalies)+len(s.Incidents) == 0 {
 		return s, err
@@ -53,6 +56,18 @@ func (m *Monitor) advance(ctx context.Context, s state, watermark time.Time) (st
 		return next, nil
 	}
 	return next, m.commit(ctx, next, known, affected)
+}
+
+// reset discards the checkpoint and the open incidents after a wrong timestamp moved the watermark too
+// far. Later polls derive the incidents again, with the same IDs.
+func (m *Monitor) reset(ctx context.Context, s state) error {
+	withdrawn := map[string]*group.Incident{}
+	for _, i := range s.Incidents {
+		if i.End.IsZero() {
+			withdrawn[i.ID] = &group.Incident{Withdrawn: true}
+		}
+	}
+	return m.commit(ctx, state{}, nil, withdrawn)
 }
 
 // oldestRelevant returns the time before which ended anomalies can no longer affect s.
