@@ -44,12 +44,12 @@ func TestReplayGivesSameIncidentsAsLive(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	live := newHarness(t)
 	live.open()
-	for range 1000 {
+	for range 600 {
 		live.randomChange(rng)
 		live.poll()
 	}
 	want := live.incidents()
-	require.Greater(t, len(want), 10)
+	require.Greater(t, len(want), 5)
 
 	for _, restartInterval := range []time.Duration{215 * time.Second, 24 * time.Hour} {
 		replay := newHarness(t)

@@ -233,9 +233,10 @@ func TestServiceStates(t *testing.T) {
 	}
 	h.graph.Services[0].Red.Requests = 0
 	h.unmonitored = map[string]string{"shop": "series limit reached"}
-	require.Equal(t, []string{"UNKNOWN no recent requests", "UNKNOWN series limit reached", "HEALTHY "}, states())
+	require.Equal(t, []string{"UNKNOWN No recent requests.", "UNKNOWN series limit reached", "HEALTHY "}, states())
 
 	h.openAnomaly("service.own_error.ratio store", 30, 0, 0.5)
+	require.Contains(t, states()[2], "FAILING", "a failure does not need an incident")
 	h.openAnomaly("service.error.ratio shop", 20, 0, 0.05)
 	h.advance(time.Second)
 	require.Equal(t, []string{
@@ -243,7 +244,7 @@ func TestServiceStates(t *testing.T) {
 	}, states()[1:])
 
 	h.down = errors.New("gone")
-	require.Equal(t, slices.Repeat([]string{"UNKNOWN the anomaly service is unreachable"}, 3), states())
+	require.Equal(t, slices.Repeat([]string{"UNKNOWN The anomaly service is unreachable."}, 3), states())
 	_, err := h.open().server.ListServiceStates(t.Context(), &diagnosisv1.ListServiceStatesRequest{})
 	require.Equal(t, codes.Unavailable, status.Code(err))
 }

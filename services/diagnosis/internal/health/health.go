@@ -85,16 +85,18 @@ func (r *Reporter) States(ctx context.Context) ([]*diagnosisv1.ServiceState, err
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	coverage, errCoverage := r.coverage(ctx)
+	active, errAnomalies := r.peers.ActiveAnomalies(ctx)
+	active = slices.DeleteFunc(active, func(a *anomalyv1.Anomaly) bool { return !isFailure(a) })
 	nodes, errGraph := r.peers.Services(ctx)
 	open, errIncidents := r.incidents.Open(tenant.FromContext(ctx))
 	var outage string
 	switch {
-	case errCoverage != nil:
-		outage = "the anomaly service is unreachable"
+	case errCoverage != nil || errAnomalies != nil:
+		outage = "The anomaly service is unreachable."
 	case errGraph != nil:
-		outage = "service statistics are unavailable"
+		outage = "Service statistics are unavailable."
 	case errIncidents != nil:
-		outage = "incidents cannot be updated"
+		outage = "Incidents cannot be updated."
 	}
 	var states []*diagnosisv1.ServiceState
 	for id, reason := range unmonitoredReasons(nodes, coverage) {
@@ -102,6 +104,7 @@ func (r *Reporter) States(ctx context.Context) ([]*diagnosisv1.ServiceState, err
 		for _, i := range open {
 			applyIncident(s, i)
 		}
+		applyFailures(s, active)
 		if outage != "" || reason != "" && s.GetState() == healthy {
 			s.State, s.Reason = unknown, cmp.Or(outage, reason)
 		}
@@ -121,12 +124,12 @@ func (r *Reporter) States(ctx context.Context) ([]*diagnosisv1.ServiceState, err
 func unmonitoredReasons(nodes []*assemblyv1.Service, coverage []*anomalyv1.Coverage) map[string]string {
 	reasons, active := map[string]string{}, map[string]bool{}
 	for _, n := range nodes {
-		reasons[n.GetId()], active[n.GetId()] = "anomaly detection has not evaluated this service", n.GetRed().GetRequests() > 0
+		reasons[n.GetId()], active[n.GetId()] = "Anomaly detection has not evaluated this service.", n.GetRed().GetRequests() > 0
 	}
 	for _, c := range coverage {
 		id := c.GetServiceId()
 		if reasons[id] = c.GetUnmonitoredReason(); reasons[id] == "" && !active[id] {
-			reasons[id] = "no recent requests"
+			reasons[id] = "No recent requests."
 		}
 	}
 	return reasons
@@ -146,7 +149,7 @@ func applyIncident(s *diagnosisv1.ServiceState, i *diagnosisv1.Incident) {
 		}
 		switch symptom, ok := cause.Increase(a); {
 		case !ok || symptom.Family() == cause.Load:
-		case symptom.Family() == cause.Errors && a.GetValue() >= failingRatio:
+		case isFailure(a):
 			worsen(failing, describe.Anomaly(a))
 		default:
 			worsen(degraded, describe.Anomaly(a))
@@ -155,4 +158,19 @@ func applyIncident(s *diagnosisv1.ServiceState, i *diagnosisv1.Incident) {
 	if c := describe.LikelyCause(i); c.GetServiceId() == s.GetServiceId() {
 		worsen(degraded, describe.Headline(c))
 	}
+}
+
+// applyFailures marks a service as failing even if its anomalies have opened no incident, which can
+// happen at low traffic.
+func applyFailures(s *diagnosisv1.ServiceState, failures []*anomalyv1.Anomaly) {
+	for _, a := range failures {
+		if a.GetServiceId() == s.GetServiceId() && s.GetState() != failing {
+			s.State, s.Reason = failing, describe.Anomaly(a)
+		}
+	}
+}
+
+func isFailure(a *anomalyv1.Anomaly) bool {
+	symptom, ok := cause.Increase(a)
+	return ok && symptom.Family() == cause.Errors && a.GetValue() >= failingRatio
 }

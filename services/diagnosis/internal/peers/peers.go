@@ -97,6 +97,12 @@ func (c *Client) Anomalies(ctx context.Context, from time.Time) (all []*anomalyv
 	}
 }
 
+// ActiveAnomalies returns the 1000 latest anomalies that have not ended.
+func (c *Client) ActiveAnomalies(ctx context.Context) ([]*anomalyv1.Anomaly, error) {
+	out, err := call(ctx, "list anomalies", c.anomaly.ListAnomalies, &anomalyv1.ListAnomaliesRequest{Active: true, PageSize: pageSize})
+	return out.GetAnomalies(), err
+}
+
 // Series returns the points in [from, until) of the series with the given name.
 func (c *Client) Series(ctx context.Context, name string, from, until time.Time) ([]*anomalyv1.SeriesPoints, error) {
 	out, err := call(ctx, "query series "+name, c.anomaly.QuerySeries, &anomalyv1.QuerySeriesRequest{
