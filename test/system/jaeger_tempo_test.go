@@ -41,7 +41,7 @@ const jaegerTraces = `[{"traceID":"5b8efff798038103d269b633813fc60c","spans":[
  "startTime":START,"duration":20000,"tags":[{"key":"user","type":"string","value":"bob"},{"key":"span.kind","type":"string","value":"server"}],"logs":[],"processID":"p2"}],
 "processes":{"p1":{"serviceName":"web","tags":[{"key":"host.name","type":"string","value":"a"}]},"p2":{"serviceName":"cart","tags":[]}}}]`
 
-// sendJaegerTraces exports jaegerTraces and waits until they are stored.
+// sendJaegerTraces exports jaegerTraces and waits until they are stored and counted.
 func sendJaegerTraces(t *testing.T, s *system, start time.Time) *collectorpb.ExportTraceServiceRequest {
 	data, err := jaeger.Read([]byte(strings.ReplaceAll(jaegerTraces, "START", fmt.Sprint(start.UnixMicro()))))
 	require.NoError(t, err)
@@ -52,6 +52,11 @@ func sendJaegerTraces(t *testing.T, s *system, start time.Time) *collectorpb.Exp
 	_, err = collectorpb.NewTraceServiceClient(conn).Export(t.Context(), request)
 	require.NoError(t, err)
 	s.gateway.await(time.Minute, "kept traces", func() bool { return s.ledger().Kept == 4 })
+	s.gateway.await(time.Minute, "the service graph", func() bool {
+		var graph struct{ Edges []struct{} }
+		s.get("/api/v1/graph", &graph)
+		return len(graph.Edges) > 0
+	})
 	return request
 }
 
