@@ -1,6 +1,7 @@
 package receiver
 
 import (
+	"io"
 	"log/slog"
 	"math"
 	"net/http"
@@ -57,6 +58,9 @@ func (rcv *Receiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	out, rej := rcv.exportHTTP(r, signal)
 	rcv.metrics.record(r.Context(), overHTTP, signal, time.Since(start), rej)
 	if rej != nil {
+		if rej.retryable() {
+			rcv.discardBody(w, r)
+		}
 		writeRejection(w, f, rej)
 		return
 	}
@@ -156,6 +160,16 @@ func writeResult(w http.ResponseWriter, f format, signal otlp.Signal, out export
 	}
 	b, _ := proto.Marshal(out.proto(signal)) // cannot fail with valid UTF-8
 	_, _ = w.Write(b)
+}
+
+// discardBody reads the rest of an HTTP/1 request for up to a second. Otherwise the server closes the
+// connection, and a client that is still writing gets a broken pipe instead of the retry delay.
+func (rcv *Receiver) discardBody(w http.ResponseWriter, r *http.Request) {
+	if r.ProtoMajor != 1 || r.Header.Get("Expect") != "" {
+		return
+	}
+	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(time.Second))
+	_, _ = io.CopyN(io.Discard, r.Body, int64(rcv.cfg.MaxBytes)) // the response is sent regardless
 }
 
 func writeRejection(w http.ResponseWriter, f format, r *rejection) {
