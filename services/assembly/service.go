@@ -181,7 +181,7 @@ func (s *Service) flushOnce(ctx context.Context) {
 	if !s.flusher.Stalled() {
 		s.commitErr.Store(nil)
 	} else if err != nil {
-		s.commitErr.Store(&err)
+		s.commitErr.Store(new(err))
 	}
 	now := s.deps.Now()
 	if s.decider.Err() == nil {
