@@ -73,10 +73,6 @@ func groupDir(n int) string { return fmt.Sprintf("group-%02d", n) }
 // checkGroupCount rejects a change of the group count, which would route traces to groups that do
 // not hold their decisions.
 func checkGroupCount(h raftgroup.Host, dir string, groups int) error {
-	// Ignoring this directory would silently reset all policies and documents.
-	if _, err := h.FS.Stat(filepath.Join(dir, "log-00")); err == nil {
-		return fmt.Errorf("%s has an unsupported layout; use an empty data directory", dir)
-	}
 	found := 0
 	for found < MaxGroups {
 		if _, err := h.FS.Stat(filepath.Join(dir, groupDir(found))); errors.Is(err, os.ErrNotExist) {

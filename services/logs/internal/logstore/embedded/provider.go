@@ -40,9 +40,6 @@ type Provider struct {
 // NewProvider creates dir if necessary.
 func NewProvider(fs vfs.FS, dir string, o Options) (*Provider, error) {
 	p := &Provider{fs: fs, dir: dir, options: o}
-	if _, err := fs.Stat(fs.PathJoin(dir, recordsDir)); err == nil {
-		return nil, fmt.Errorf("log store %s has an unsupported layout from an earlier version; move or delete it", dir)
-	}
 	if err := p.loadID(); err != nil {
 		return nil, fmt.Errorf("open log stores in %s: %w", dir, err)
 	}
