@@ -59,7 +59,7 @@ var serviceImports = map[string]map[string][]string{
 		"attestation": {"queue"},
 		"limits":      {"queue", "quota"},
 		"runtimecfg":  {"atomicfile"},
-		"queue":       nil,
+		"queue":       {"atomicfile"},
 		"quota":       nil,
 		"atomicfile":  nil,
 		"ingesttest":  nil,

@@ -18,7 +18,7 @@ import (
 func TestTenantsAreIsolated(t *testing.T) {
 	h := newHarness(t, 100)
 	for i, name := range []string{"a", "a/../b"} {
-		h.ctx, h.position = tenant.NewContext(t.Context(), name), 0
+		h.ctx, h.position = tenant.NewContext(t.Context(), name), 0 //nolint:fatcontext // each context derives from the test's
 		require.Empty(t, h.names())
 		require.Empty(t, h.Families(h.ctx, "", 10))
 		require.Empty(t, h.exemplars("h_classic_bucket"))
