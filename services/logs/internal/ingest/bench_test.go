@@ -35,6 +35,9 @@ func BenchmarkApply(b *testing.B) {
 			position++
 			jobs = append(jobs, s.newJob(b.Context(), batch(position, received, body)))
 			jobs[len(jobs)-1].digest = position // the payloads are equal
+			for i := range lines {
+				jobs[len(jobs)-1].lines[i].fingerprint.content += position << 32
+			}
 		}
 		require.NoError(b, s.apply(b.Context(), jobs))
 	}

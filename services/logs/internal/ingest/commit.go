@@ -93,8 +93,13 @@ func (t *Tenant) admit(c *logstore.Commit, j *job) bool {
 		}
 		c.Digests = append(c.Digests, j.digest)
 	}
-	ledger.Stored += records
-	return true
+	t.recent.deduplicate(c, j)
+	kept := uint64(len(j.lines))
+	if kept < records {
+		ledger.Discarded[reasonDuplicate] += records - kept
+	}
+	ledger.Stored += kept
+	return kept > 0 || records == 0
 }
 
 // mine counts the records of a job and returns their templates.

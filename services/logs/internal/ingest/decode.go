@@ -39,9 +39,10 @@ type job struct {
 // line is the input to template mining and counting for one record.
 type line struct {
 	drain.Line
-	resource *entity.Resolved
-	untimed  bool   // the record has no timestamps, so Time is the receive time
-	unusable string // ledger reason if Time cannot be used for counting
+	fingerprint fingerprint
+	resource    *entity.Resolved
+	untimed     bool   // the record has no timestamps, so Time is the receive time
+	unusable    string // ledger reason if Time cannot be used for counting
 }
 
 func (in *Ingester) newJob(ctx context.Context, b handoff.Batch) job {
@@ -54,7 +55,8 @@ func (in *Ingester) newJob(ctx context.Context, b handoff.Batch) job {
 	}
 	j.batch, j.lines = logstore.Batch{Received: b.ReceiveTime, Logs: records}, lines
 	timed := slices.ContainsFunc(lines, func(l line) bool { return !l.untimed })
-	if timed {
+	setFingerprints(records, lines)
+	if timed && isDistinctive(lines) {
 		j.digest = xxhash.Sum64(b.Payload)
 	}
 	j.progress = progress.NewBatch(j.tenant, b.ReceiveTime)

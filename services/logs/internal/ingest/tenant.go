@@ -21,9 +21,10 @@ type Tenant struct {
 	metrics  *metrics
 	progress *progress.Tracker
 
-	writeMu   sync.Mutex        // serializes commits and deletions, and guards the two fields below
+	writeMu   sync.Mutex        // serializes commits and deletions, and guards the three fields below
 	positions map[string]uint64 // last applied position per sender
 	digests   digestSet
+	recent    recentRecords
 
 	mu         sync.Mutex // guards the fields below; acquired after writeMu
 	catalog    *catalog
@@ -46,6 +47,7 @@ func (t *Tenant) restore() error {
 	for _, digest := range rec.Digests {
 		t.digests.add(digest)
 	}
+	t.recent = newRecentRecords(rec.Fingerprints)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.catalog, t.checkpoint, t.sent = newCatalog(t.cfg, rec), rec.Checkpoint, rec.Checkpoint.Sequence

@@ -74,7 +74,7 @@ func drawRecords(t *rapid.T) (records []*otlplogsv1.LogRecord, counts map[sample
 	counts = map[sample]float64{}
 	for i := range int64(rapid.IntRange(1, 20).Draw(t, "records")) {
 		body := fmt.Sprintf(rapid.SampledFrom([]string{"took %d ms", "user %d logged in"}).Draw(t, "body"), i)
-		r, severity := record(start.Add(time.Duration(i+1)*time.Second), body), rapid.SampledFrom([]string{"info", "warn", "error"}).Draw(t, "severity")
+		r, severity := record(start.Add(time.Duration(i+1)*time.Second-1), body), rapid.SampledFrom([]string{"info", "warn", "error"}).Draw(t, "severity")
 		r.SeverityText = severity
 		records = append(records, r)
 		counts[sample{tenant.Default, "s", miner.Add(drain.Line{Text: body}).ID.String(), severity, start.UnixMilli() + (i/5+1)*5000}]++

@@ -65,7 +65,7 @@ type Store interface {
 	// at most maxBytes remain. It returns the number of records whose space was reclaimed. The
 	// others can reappear after a restart, until the next call.
 	Retain(before time.Time, maxBytes int64) (records int, err error)
-	// Clear removes all records, templates and digests from disk and returns the number of records.
+	// Clear removes all records, templates and hashes from disk and returns the number of records.
 	// It keeps the checkpoint, positions and outbox, which contain no log text.
 	Clear() (records int, err error)
 	// Size returns the number and size of the records on disk.
@@ -85,9 +85,19 @@ type Commit struct {
 	Positions map[string]uint64
 	// Digests holds hashes of the requests. The store keeps the last MaxDigests.
 	Digests []uint64
+	// Fingerprints holds the groups to add, and ExpiredFingerprints the IDs of those to delete then.
+	Fingerprints        []Fingerprints
+	ExpiredFingerprints []uint64
 	// Outbox holds the entries to append to the outbox.
 	Outbox     []increments.Entry
 	Checkpoint Checkpoint
+}
+
+// Fingerprints holds the hashes of the records stored from one request.
+type Fingerprints struct {
+	ID       uint64 // increases with each group
+	Received time.Time
+	Hashes   []uint64
 }
 
 // Checkpoint is the state that each commit replaces.
@@ -122,10 +132,11 @@ type Batch struct {
 
 // Recovered is the state that ingestion resumes from after a restart.
 type Recovered struct {
-	Templates  map[string][]drain.Template
-	Positions  map[string]uint64
-	Digests    []uint64 // oldest first
-	Checkpoint Checkpoint
+	Templates    map[string][]drain.Template
+	Positions    map[string]uint64
+	Digests      []uint64       // oldest first
+	Fingerprints []Fingerprints // oldest first
+	Checkpoint   Checkpoint
 }
 
 // RecordID identifies a stored record.

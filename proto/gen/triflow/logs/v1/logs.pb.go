@@ -1257,7 +1257,7 @@ type GetLedgerResponse struct {
 	Received uint64                 `protobuf:"varint,1,opt,name=received,proto3" json:"received,omitempty"`
 	Stored   uint64                 `protobuf:"varint,2,opt,name=stored,proto3" json:"stored,omitempty"`
 	// Records that were not stored, by reason:
-	//   - duplicate: the client repeated a request
+	//   - duplicate: the client sent the record again
 	//   - undecodable: the request is not valid OTLP
 	Discarded map[string]uint64 `protobuf:"bytes,3,rep,name=discarded,proto3" json:"discarded,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// Stored records that triflow_log_records_total does not include, by reason:

@@ -13,17 +13,19 @@ import (
 //	'p' serviceID templateID      → template as JSON
 //	'a' sender                    → last applied position
 //	'd' number                    → digest of a request
+//	'f' ID                        → receive time, then record hashes
 //	'o' sequence                  → outbox entry
 //	'c'                           → checkpoint as JSON
 //	'b' index                     → unflushed chunk (written by blockdb)
 //	'm'                           → magic and version, then the fields of meta
 const (
-	kindTemplate   = 'p'
-	kindPosition   = 'a'
-	kindDigest     = 'd'
-	kindOutbox     = 'o'
-	kindCheckpoint = 'c'
-	kindMeta       = 'm'
+	kindTemplate     = 'p'
+	kindPosition     = 'a'
+	kindDigest       = 'd'
+	kindFingerprints = 'f'
+	kindOutbox       = 'o'
+	kindCheckpoint   = 'c'
+	kindMeta         = 'm'
 
 	magic = "tfLOG\x03"
 )

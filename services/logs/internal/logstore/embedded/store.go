@@ -140,6 +140,11 @@ func (s *Store) Recover() (logstore.Recovered, error) {
 	}
 	err = errors.Join(
 		blockdb.Scan(db, kindCheckpoint, func(_, value []byte) error { return json.Unmarshal(value, &rec.Checkpoint) }),
+		blockdb.Scan(db, kindFingerprints, func(key, value []byte) error {
+			f, err := parseFingerprints(key, value)
+			rec.Fingerprints = append(rec.Fingerprints, f)
+			return err
+		}),
 		blockdb.Scan(db, kindDigest, func(_, value []byte) error {
 			digest, err := parseUint64(value, "request digest")
 			rec.Digests = append(rec.Digests, digest)
@@ -173,6 +178,7 @@ func (s *Store) Commit(c *logstore.Commit) error {
 	updated.end = draft.End
 	putTemplates(w, c)
 	putCheckpoint(w, c)
+	putFingerprints(w, c)
 	updated.digests = putDigests(w, c.Digests, updated.digests)
 	w.Set([]byte{kindMeta}, updated.append(nil))
 	if err := s.db.Commit(w, draft); err != nil {
