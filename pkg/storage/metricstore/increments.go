@@ -185,7 +185,7 @@ func describeSeries(r *pointdb.Reader, s pointdb.Series, q IncrementQuery) *anom
 	delete(out.Labels, model.MetricNameLabel)
 	if q.Step == 0 {
 		for first := range r.Points(s, q.Start.UnixMilli(), q.End.UnixMilli(), 1) {
-			out.FirstTime, out.UpdateTime = first.Time, s.Modified
+			out.FirstTime, out.UpdateTime, out.UpdateInterval = first.Time, s.Writes.Last, s.Writes.Interval()
 			break
 		}
 	}

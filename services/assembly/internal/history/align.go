@@ -8,8 +8,7 @@ import (
 )
 
 const (
-	// sendingTimeout is how long after its last write a sender is considered to have stopped. SDKs
-	// export every 5 s, and Collectors may batch for longer.
+	// sendingTimeout is the minimum time after its last write until a service is considered stopped.
 	sendingTimeout = 4 * step
 	// incomplete is the length of a sender's newest data that may have been exported only in part.
 	incomplete = 2 * step
@@ -27,17 +26,37 @@ func senderOf(s *series) string {
 	return cmp.Or(l[spanseries.Service], l[spanseries.Client])
 }
 
-// progress describes the latest data of a service.
+// progress describes the latest data of a sender.
 type progress struct {
 	latest  int64 // event time
 	updated int64 // wall-clock time of the last write
+	// period is the export interval, or 0. It is that of the series with the highest count, because
+	// sparse series are not part of every export.
+	period int64
+	count  float64
 }
 
-// ends returns the bounds of the times at which the service's range may end, both inclusive.
+func (p progress) with(s *series) progress {
+	p.latest, p.updated = max(p.latest, lastTime(s)), max(p.updated, s.GetUpdateTime())
+	for _, inc := range s.GetIncrements() {
+		if inc.GetCount() > p.count && s.GetUpdateInterval() > 0 {
+			p.period, p.count = s.GetUpdateInterval(), inc.GetCount()
+		}
+	}
+	return p
+}
+
+// delayed reports whether a sender exports periodically, and either late or in long batches. This
+// excludes a punctual instance that has just stopped, and the past instances of a recording.
+func (p progress) delayed() bool {
+	return p.period > 0 && p.updated-p.latest+p.period > incomplete
+}
+
+// ends returns the bounds of the times at which the sender's range may end, both inclusive.
 func (p progress) ends(now int64) interval {
 	current := roundUp(now, step)
 	ends := interval{current, max(current, p.latest)}
-	if now-p.updated <= sendingTimeout && now-p.latest <= maxLateness {
+	if now-p.updated <= max(sendingTimeout, p.period+incomplete) && now-p.latest <= maxLateness {
 		ends.start = min(current, p.latest) - incomplete
 	}
 	return ends
@@ -84,12 +103,12 @@ func (a activity) complete(earliest, last, length int64) int64 {
 // aligner chooses the end of a relative range for each sender.
 type aligner struct {
 	now, length int64
-	progress    map[string]progress // by service ID
+	progress    map[sender]progress
 }
 
-// presentEnd returns the current time, or the latest complete window of a steady, delayed service.
-func (al aligner) presentEnd(service string, a activity) int64 {
-	current, earliest := roundUp(al.now, step), al.progress[service].ends(al.now).start
+// presentEnd returns the current time, or the latest complete window of a steady, delayed sender.
+func (al aligner) presentEnd(key sender, a activity) int64 {
+	current, earliest := roundUp(al.now, step), al.progress[key].ends(al.now).start
 	if last, ok := a.latest(interval{earliest, current}); ok && a.steady(last) {
 		return a.complete(earliest, last, al.length)
 	}
@@ -110,20 +129,44 @@ func (al aligner) end(a activity, present int64) int64 {
 // sender is a service, or one of its instances.
 type sender struct{ service, instance string }
 
+func instanceOf(s *series) sender { return sender{senderOf(s), s.GetLabels()[spanseries.Instance]} }
+
+// rangeOf returns the range of a sender, and whether it is an instance that lags its service.
+func (al aligner) rangeOf(key sender, activities map[sender]activity) (in interval, lags bool) {
+	service := sender{service: key.service}
+	present := al.presentEnd(service, activities[service])
+	if own := al.presentEnd(key, activities[key]); own < present && al.progress[key].delayed() {
+		present, lags = own, true
+	}
+	end := al.end(activities[key], present)
+	return interval{end - al.length, end}, lags
+}
+
 // trim removes the increments outside the range of their sender. Series without an instance use the
-// range of their service.
+// range of their service, or are apportioned if one of its instances lags.
 func (al aligner) trim(all []*series) {
 	activities := activitiesOf(all)
-	ends := make(map[sender]int64)
+	ranges, lagging := make(map[sender]interval), make(map[string]bool)
 	for _, s := range all {
-		key := sender{senderOf(s), s.GetLabels()[spanseries.Instance]}
-		end, ok := ends[key]
-		if !ok {
-			end = al.end(activities[key], al.presentEnd(key.service, activities[sender{service: key.service}]))
-			ends[key] = end
+		key := instanceOf(s)
+		if _, ok := ranges[key]; !ok {
+			in, lags := al.rangeOf(key, activities)
+			ranges[key], lagging[key.service] = in, lagging[key.service] || lags
 		}
-		in := interval{end - al.length, end}
-		s.Increments = slices.DeleteFunc(s.Increments, func(inc *increment) bool { return !in.contains(inc.GetTime()) })
+	}
+	included := make(shares)
+	for _, s := range all {
+		if s.GetName() == spanseries.InstanceRequests && lagging[senderOf(s)] {
+			included.add(s, ranges[instanceOf(s)])
+		}
+	}
+	for _, s := range all {
+		in := ranges[instanceOf(s)]
+		if s.GetName() != spanseries.InstanceRequests && lagging[senderOf(s)] {
+			included.apportion(s, in)
+		} else {
+			s.Increments = slices.DeleteFunc(s.Increments, func(inc *increment) bool { return !in.contains(inc.GetTime()) })
+		}
 	}
 }
 

@@ -3,6 +3,7 @@ package history
 import (
 	"context"
 	"log/slog"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -33,17 +34,19 @@ type harness struct {
 	store    *metricstore.Store
 	sums     increments.Accumulator
 	sequence uint64
+	elapsed  atomic.Int64 // nanoseconds since writeTime
 }
 
 func newHarness(t *testing.T) *harness {
-	now := func() time.Time { return writeTime }
+	h := &harness{t: t}
+	now := func() time.Time { return writeTime.Add(time.Duration(h.elapsed.Load())) }
 	store, err := metricstore.Open(metricstore.Options{
 		Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Now: now,
 		Retention: time.Hour, MaxBytes: 1 << 30, MaxSeries: 1000, View: spanview.New(),
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, store.Close()) })
-	h := &harness{t: t, store: store}
+	h.store = store
 	h.Reader = Reader{Series: h, Now: now}
 	return h
 }

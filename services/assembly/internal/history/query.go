@@ -31,20 +31,27 @@ func (rd *Reader) discover(ctx context.Context, r Range) (*query, error) {
 	now := rd.Now().UnixMilli()
 	in, length := r.resolve(now)
 	q := &query{
-		Reader: rd, aligner: aligner{now, length, make(map[string]progress)}, in: in,
+		Reader: rd, aligner: aligner{now, length, make(map[sender]progress)}, in: in,
 		relative: r.Start.IsZero() && r.End.IsZero(), graph: newGraph(now, length),
 	}
 	if r.End.IsZero() {
 		in.start = min(in.start, roundDown(now-idleListing, step))
 	}
-	found, err := rd.read(ctx, in, total, spanseries.Spans, spanseries.EdgeClient, spanseries.EdgeConnect)
+	names := []string{spanseries.Spans, spanseries.EdgeClient, spanseries.EdgeConnect}
+	if q.relative {
+		names = append(names, spanseries.InstanceRequests)
+	}
+	found, err := rd.read(ctx, in, total, names...)
 	if err != nil {
 		return nil, err
 	}
 	for _, s := range found {
-		q.graph.declare(s)
-		p := q.progress[senderOf(s)]
-		q.progress[senderOf(s)] = progress{max(p.latest, lastTime(s)), max(p.updated, s.GetUpdateTime())}
+		if s.GetName() != spanseries.InstanceRequests {
+			q.graph.declare(s)
+		}
+		for _, key := range []sender{{service: senderOf(s)}, instanceOf(s)} {
+			q.progress[key] = q.progress[key].with(s)
+		}
 	}
 	return q, nil
 }
@@ -79,8 +86,8 @@ func (q *query) groups() map[string]interval {
 	current := roundUp(q.now, step)
 	near, far := interval{current, current}, interval{current, current}
 	var patterns []string
-	for service, p := range q.progress {
-		ends, group := p.ends(q.now), &near
+	for service, ends := range q.endsByService() {
+		group := &near
 		if ends.start < current-punctual || ends.end > current+punctual {
 			group, patterns = &far, append(patterns, regexp.QuoteMeta(service))
 		}
@@ -91,6 +98,19 @@ func (q *query) groups() map[string]interval {
 	}
 	pattern := strings.Join(patterns, "|")
 	return map[string]interval{fmt.Sprintf("!~%q", pattern): near, fmt.Sprintf("=~%q", pattern): far}
+}
+
+// endsByService returns the possible ends of the ranges of each service and its instances.
+func (q *query) endsByService() map[string]interval {
+	all := make(map[string]interval)
+	for key, p := range q.progress {
+		ends := p.ends(q.now)
+		if other, ok := all[key.service]; ok {
+			ends = interval{min(ends.start, other.start), max(ends.end, other.end)}
+		}
+		all[key.service] = ends
+	}
+	return all
 }
 
 // readAround returns the increments of every range that ends within ends. Only the windows at which

@@ -31,7 +31,7 @@ func (st *stats) add(s *series) {
 	l := s.GetLabels()
 	for _, inc := range s.GetIncrements() {
 		st.requests += inc.GetCount()
-		if l[spanseries.Failed] != "" || l[spanseries.StatusCode] == "STATUS_CODE_ERROR" {
+		if isFailed(s) {
 			st.errors += inc.GetCount()
 		}
 	}
@@ -39,6 +39,11 @@ func (st *stats) add(s *series) {
 		addDurations(&st.latency, s)
 	}
 	st.last = max(st.last, lastTime(s))
+}
+
+func isFailed(s *series) bool {
+	l := s.GetLabels()
+	return l[spanseries.Failed] != "" || l[spanseries.StatusCode] == "STATUS_CODE_ERROR"
 }
 
 func addDurations(to *spanseries.Histogram, s *series) {

@@ -27,9 +27,8 @@ const (
 
 // Series is a snapshot of one series' index entry.
 type Series struct {
-	Labels labels.Labels
-	// Modified is the wall time of the last write since Open, or zero.
-	Modified   int64
+	Labels     labels.Labels
+	Writes     Writes
 	id         uint64
 	kind       kind
 	partitions []partition // sorted; replaced instead of modified

@@ -211,7 +211,7 @@ func (x *Txn) publish(now int64) {
 		t.modified[p] = now
 	}
 	for id, c := range x.changes {
-		c.Modified = now
+		c.Writes.add(now)
 		if e := t.byID[id]; e != nil {
 			*e = c.entry
 		} else {

@@ -1569,10 +1569,12 @@ type IncrementSeries struct {
 	Exemplars []*Exemplar `protobuf:"bytes,4,rep,name=exemplars,proto3" json:"exemplars,omitempty"`
 	// Set only when reading without a step, in Unix ms: the end of the first window with an increase
 	// in the range, and the wall-clock time of the last write (0 if unknown).
-	FirstTime     int64 `protobuf:"varint,5,opt,name=first_time,json=firstTime,proto3" json:"first_time,omitempty"`
-	UpdateTime    int64 `protobuf:"varint,6,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	FirstTime  int64 `protobuf:"varint,5,opt,name=first_time,json=firstTime,proto3" json:"first_time,omitempty"`
+	UpdateTime int64 `protobuf:"varint,6,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
+	// Set with update_time: the recent interval between writes in ms, or 0 if they are not periodic.
+	UpdateInterval int64 `protobuf:"varint,7,opt,name=update_interval,json=updateInterval,proto3" json:"update_interval,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *IncrementSeries) Reset() {
@@ -1643,6 +1645,13 @@ func (x *IncrementSeries) GetFirstTime() int64 {
 func (x *IncrementSeries) GetUpdateTime() int64 {
 	if x != nil {
 		return x.UpdateTime
+	}
+	return 0
+}
+
+func (x *IncrementSeries) GetUpdateInterval() int64 {
+	if x != nil {
+		return x.UpdateInterval
 	}
 	return 0
 }
@@ -2250,7 +2259,7 @@ const file_triflow_anomaly_v1_series_proto_rawDesc = "" +
 	"\x12FormatQueryRequest\x12\x14\n" +
 	"\x05query\x18\x01 \x01(\tR\x05query\"+\n" +
 	"\x13FormatQueryResponse\x12\x14\n" +
-	"\x05query\x18\x01 \x01(\tR\x05query\"\xe4\x02\n" +
+	"\x05query\x18\x01 \x01(\tR\x05query\"\x8d\x03\n" +
 	"\x0fIncrementSeries\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12G\n" +
 	"\x06labels\x18\x02 \x03(\v2/.triflow.anomaly.v1.IncrementSeries.LabelsEntryR\x06labels\x12=\n" +
@@ -2261,7 +2270,8 @@ const file_triflow_anomaly_v1_series_proto_rawDesc = "" +
 	"\n" +
 	"first_time\x18\x05 \x01(\x03R\tfirstTime\x12\x1f\n" +
 	"\vupdate_time\x18\x06 \x01(\x03R\n" +
-	"updateTime\x1a9\n" +
+	"updateTime\x12'\n" +
+	"\x0fupdate_interval\x18\a \x01(\x03R\x0eupdateInterval\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"{\n" +
