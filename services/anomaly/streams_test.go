@@ -119,3 +119,20 @@ func TestQueryMetricsPaginationAndFilters(t *testing.T) {
 	require.Empty(t, r.streams(&anomalyv1.QueryMetricsRequest{Service: "other"}))
 	require.Len(t, r.streams(&anomalyv1.QueryMetricsRequest{Name: "a"}), 2)
 }
+
+func TestQueryMetricsReportsTruncation(t *testing.T) {
+	r := newHarness(t, func(c *Config) { c.StreamPoints = 10 })
+	second := func(n int) time.Time { return begin.Add(time.Duration(n) * time.Second) }
+	for i := 1; i <= 12; i++ {
+		r.push(uint64(i), gauge("g", second(i), 1))
+	}
+	for start, truncated := range map[int]bool{0: true, 2: true, 3: false} {
+		out, err := r.QueryMetrics(t.Context(), &anomalyv1.QueryMetricsRequest{StartTime: timestamppb.New(second(start))})
+		require.NoError(t, err)
+		require.Equal(t, truncated, out.GetStreams()[0].GetTruncated(), start)
+		require.Equal(t, truncated, len(out.GetWarnings()) > 0, start)
+	}
+	out, err := r.QueryMetrics(t.Context(), &anomalyv1.QueryMetricsRequest{Name: "expired", EndTime: timestamppb.New(begin)})
+	require.NoError(t, err)
+	require.Contains(t, out.GetWarnings()[0], "/prometheus/api/v1/query_range")
+}

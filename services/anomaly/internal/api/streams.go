@@ -19,6 +19,9 @@ import (
 	"github.com/triflow/triflow/services/anomaly/internal/meter"
 )
 
+const truncationWarning = "the range may be truncated: this endpoint holds only the latest points of active streams " +
+	"(--anomaly-stream-points); query /prometheus/api/v1/query_range for the full history"
+
 func (s *server) QueryMetrics(ctx context.Context, in *anomalyv1.QueryMetricsRequest) (*anomalyv1.QueryMetricsResponse, error) {
 	var violations rpc.Violations
 	q := metricQuery{name: in.GetName(), service: in.GetService()}
@@ -36,7 +39,14 @@ func (s *server) QueryMetrics(ctx context.Context, in *anomalyv1.QueryMetricsReq
 	}
 	out := &anomalyv1.QueryMetricsResponse{}
 	s.monitor.ViewStreams(tenant.FromContext(ctx), func(streams iter.Seq[*meter.Stream]) {
-		out.Streams, cursor = q.page(streams)
+		var found []*meter.Stream
+		found, cursor = q.page(streams)
+		for _, m := range found {
+			out.Streams = append(out.Streams, q.row(m))
+		}
+		if q.mayBeIncomplete(found) {
+			out.Warnings = []string{truncationWarning}
+		}
 	})
 	out.NextPageToken = pagination.Encode(in, cursor)
 	return out, nil
@@ -78,8 +88,7 @@ func parseCursor(cursor string) (streamCursor, error) {
 }
 
 // page returns a page of streams and the next cursor, which is empty on the last page.
-func (q metricQuery) page(streams iter.Seq[*meter.Stream]) (rows []*anomalyv1.MetricStream, next string) {
-	var found []*meter.Stream
+func (q metricQuery) page(streams iter.Seq[*meter.Stream]) (found []*meter.Stream, next string) {
 	for m := range streams {
 		if (q.name == "" || m.Name == q.name) && entity.MatchService(q.service, m.Resource.Entities.GetServiceId()) && cursorOf(m).compare(q.after) > 0 {
 			found = append(found, m)
@@ -90,17 +99,29 @@ func (q metricQuery) page(streams iter.Seq[*meter.Stream]) (rows []*anomalyv1.Me
 		found = found[:q.limit]
 		next = cursorOf(found[q.limit-1]).String()
 	}
-	for _, m := range found {
-		rows = append(rows, q.row(m))
+	return found, next
+}
+
+func (q metricQuery) truncates(m *meter.Stream) bool {
+	return m.LastEvicted() != 0 && !q.from.After(time.Unix(0, m.LastEvicted()))
+}
+
+// mayBeIncomplete reports whether the metric store may have more points in the range. Expiry and
+// restarts remove points without a record, so this includes any explicit range that is not covered.
+func (q metricQuery) mayBeIncomplete(found []*meter.Stream) bool {
+	if q.from.IsZero() && q.to.IsZero() {
+		return slices.ContainsFunc(found, q.truncates)
 	}
-	return rows, next
+	return len(found) == 0 || slices.ContainsFunc(found, func(m *meter.Stream) bool {
+		return len(m.Points) == 0 || q.from.Before(time.Unix(0, m.Points[0].At))
+	})
 }
 
 func (q metricQuery) row(m *meter.Stream) *anomalyv1.MetricStream {
 	out := &anomalyv1.MetricStream{
 		Name: m.Name, Labels: m.Labels, Scope: m.Scope, Unit: m.Unit, Monotonic: m.Monotonic,
 		Type: metricTypes[m.Type], Temporality: temporality(m), Stats: streamStats(m),
-		Resource: m.Resource.Attributes, Entities: m.Resource.Entities,
+		Resource: m.Resource.Attributes, Entities: m.Resource.Entities, Truncated: q.truncates(m),
 	}
 	for _, p := range m.Points {
 		at := time.Unix(0, p.At)

@@ -98,6 +98,9 @@ func (s *Stream) Evaluated() *Series {
 	return nil
 }
 
+// LastEvicted returns the time of the newest point that was removed from Points, or 0.
+func (s *Stream) LastEvicted() int64 { return s.checkpoint.last }
+
 // Quantile estimates the q-quantile of all observations so far, including the first cumulative
 // point, in the metric's unit. It returns false if there are no buckets or observations.
 func (s *Stream) Quantile(q float64) (float64, bool) { return s.head.all.Quantile(q) }

@@ -1061,8 +1061,10 @@ type MetricStream struct {
 	// Statistics over all points since the stream was first seen.
 	Stats *StreamStats `protobuf:"bytes,9,opt,name=stats,proto3" json:"stats,omitempty"`
 	// All attributes of the resource, as text.
-	Resource      map[string]string `protobuf:"bytes,10,rep,name=resource,proto3" json:"resource,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Entities      *Entities         `protobuf:"bytes,11,opt,name=entities,proto3" json:"entities,omitempty"`
+	Resource map[string]string `protobuf:"bytes,10,rep,name=resource,proto3" json:"resource,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Entities *Entities         `protobuf:"bytes,11,opt,name=entities,proto3" json:"entities,omitempty"`
+	// Whether the range starts at or before a point that was evicted from this list.
+	Truncated     bool `protobuf:"varint,12,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1172,6 +1174,13 @@ func (x *MetricStream) GetEntities() *Entities {
 		return x.Entities
 	}
 	return nil
+}
+
+func (x *MetricStream) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
+	}
+	return false
 }
 
 // MetricPoint is a received point and its increase over the previous one. In JSON, non-finite
@@ -1543,6 +1552,8 @@ type QueryMetricsResponse struct {
 	Streams []*MetricStream        `protobuf:"bytes,1,rep,name=streams,proto3" json:"streams,omitempty"`
 	// Empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// Set if the range may have older points than those returned, which PromQL can query.
+	Warnings      []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1589,6 +1600,13 @@ func (x *QueryMetricsResponse) GetNextPageToken() string {
 		return x.NextPageToken
 	}
 	return ""
+}
+
+func (x *QueryMetricsResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 // ReportProgressRequest describes the progress of one assembly or logs replica.
@@ -2323,7 +2341,7 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x05times\x18\x02 \x03(\v2\x1a.google.protobuf.TimestampR\x05times\x12\x16\n" +
 	"\x06values\x18\x03 \x03(\x01R\x06values\"O\n" +
 	"\x13QuerySeriesResponse\x128\n" +
-	"\x06series\x18\x01 \x03(\v2 .triflow.anomaly.v1.SeriesPointsR\x06series\"\x95\x05\n" +
+	"\x06series\x18\x01 \x03(\v2 .triflow.anomaly.v1.SeriesPointsR\x06series\"\xb3\x05\n" +
 	"\fMetricStream\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12D\n" +
 	"\x06labels\x18\x02 \x03(\v2,.triflow.anomaly.v1.MetricStream.LabelsEntryR\x06labels\x12\x14\n" +
@@ -2336,7 +2354,8 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x05stats\x18\t \x01(\v2\x1f.triflow.anomaly.v1.StreamStatsR\x05stats\x12J\n" +
 	"\bresource\x18\n" +
 	" \x03(\v2..triflow.anomaly.v1.MetricStream.ResourceEntryR\bresource\x128\n" +
-	"\bentities\x18\v \x01(\v2\x1c.triflow.anomaly.v1.EntitiesR\bentities\x1a9\n" +
+	"\bentities\x18\v \x01(\v2\x1c.triflow.anomaly.v1.EntitiesR\bentities\x12\x1c\n" +
+	"\ttruncated\x18\f \x01(\bR\ttruncated\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a;\n" +
@@ -2388,10 +2407,11 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\bend_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12\x1b\n" +
 	"\tpage_size\x18\x05 \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\x06 \x01(\tR\tpageToken\"z\n" +
+	"page_token\x18\x06 \x01(\tR\tpageToken\"\x96\x01\n" +
 	"\x14QueryMetricsResponse\x12:\n" +
 	"\astreams\x18\x01 \x03(\v2 .triflow.anomaly.v1.MetricStreamR\astreams\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xb7\x02\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x1a\n" +
+	"\bwarnings\x18\x03 \x03(\tR\bwarnings\"\xb7\x02\n" +
 	"\x15ReportProgressRequest\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x122\n" +
 	"\x06signal\x18\x02 \x01(\x0e2\x1a.triflow.handoff.v1.SignalR\x06signal\x12L\n" +

@@ -723,7 +723,7 @@ export type GetLedgerResponse = Message<"triflow.logs.v1.GetLedgerResponse"> & {
 
   /**
    * Records that were not stored, by reason:
-   *   - duplicate: the client repeated a request
+   *   - duplicate: the client sent the record again
    *   - undecodable: the request is not valid OTLP
    *
    * @generated from field: map<string, uint64> discarded = 3;
