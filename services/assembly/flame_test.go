@@ -47,6 +47,7 @@ func TestFlameGraph(t *testing.T) {
 	require.Equal(t, "GET", one.GetFrames()[0].GetOperation())
 	require.Equal(t, 100*time.Millisecond, one.GetFrames()[0].GetTotal().AsDuration())
 	require.Equal(t, 30*time.Millisecond, one.GetFrames()[0].GetSelf().AsDuration(), "before, between and after the calls")
+	require.Equal(t, 15*time.Millisecond, one.GetFrames()[1].GetTransit().AsDuration())
 
 	all := h.flame(&assemblyv1.GetFlameGraphRequest{Traces: &assemblyv1.SearchTracesRequest{Service: "front"}})
 	require.Equal(t, []any{uint32(4), false, 400 * time.Millisecond}, []any{all.GetTraces(), all.GetMore(), all.GetFrames()[0].GetTotal().AsDuration()})

@@ -230,3 +230,14 @@ func TestTextFitsWidth(t *testing.T) {
 		}
 	})
 }
+
+func TestTransitIsNotShownAsSelfTime(t *testing.T) {
+	client, server, query := span(1, 0, 0, 12e6), span(2, 1, 7e6, 12e6), span(3, 2, 8e6, 10e6)
+	client.Kind, server.Kind, query.Kind = tree.Client, tree.Server, tree.Client
+	var g Graph
+	g.Add(build(client, server, query), 1, shopFrame)
+	var svg strings.Builder
+	require.NoError(t, g.Diff(&g).SVG(&svg))
+	require.Contains(t, svg.String(), "self 0s, network or queueing 7ms; baseline 12ms, self 0s, network or queueing 7ms")
+	require.Zero(t, g.Profile().Nodes[2].Transit, "a call without a server span")
+}

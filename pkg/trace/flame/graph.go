@@ -56,6 +56,9 @@ func (g *Graph) Add(t *tree.Tree, weight float64, frame func(span int32) Frame) 
 		}
 		at[i] = g.child(parent, frame(i))
 		g.nodes[at[i]].Self += attributed[i] * weight
+		if t.Callee(i) != tree.None {
+			g.nodes[at[i]].Transit += attributed[i] * weight
+		}
 		g.nodes[at[i]].Spans += weight
 	}
 	g.weight += weight
@@ -104,6 +107,9 @@ type Node struct {
 	Self, Total float64
 	// BaselineSelf and BaselineTotal are the baseline's times, scaled to the same trace count.
 	BaselineSelf, BaselineTotal float64
+	// Transit and BaselineTransit are the parts of Self and BaselineSelf that client spans spent outside
+	// their server spans, which is network and queueing time.
+	Transit, BaselineTransit float64
 	// Spans is the weighted span count.
 	Spans float64
 }
@@ -117,11 +123,12 @@ func (g *Graph) Diff(baseline *Graph) Profile {
 	at := make([]int32, max(len(g.nodes), len(baseline.nodes)))
 	for i, n := range g.nodes {
 		at[i] = both.copy(n, at)
-		both.nodes[at[i]].Self, both.nodes[at[i]].Spans = n.Self, n.Spans
+		both.nodes[at[i]].Self, both.nodes[at[i]].Transit, both.nodes[at[i]].Spans = n.Self, n.Transit, n.Spans
 	}
 	for i, n := range baseline.nodes {
 		at[i] = both.copy(n, at)
 		both.nodes[at[i]].BaselineSelf = n.Self * g.weight / baseline.weight
+		both.nodes[at[i]].BaselineTransit = n.Transit * g.weight / baseline.weight
 	}
 	return Profile{Nodes: both.list(), Compared: true}
 }

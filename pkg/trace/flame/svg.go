@@ -50,9 +50,9 @@ func (p Profile) SVG(w io.Writer) error {
 
 func (p Profile) box(out *bufio.Writer, n *Node, x, total float64) {
 	width, y := n.Total/total*svgWidth, n.Depth*svgRow
-	title := fmt.Sprintf("%s: %s, %.1f%%; self %s", n.Frame, roundDuration(n.Total), 100*n.Total/total, roundDuration(n.Self))
+	title := fmt.Sprintf("%s: %s, %.1f%%; %s", n.Frame, roundDuration(n.Total), 100*n.Total/total, describeSelf(n.Self, n.Transit))
 	if p.Compared {
-		title += fmt.Sprintf("; baseline %s, self %s", roundDuration(n.BaselineTotal), roundDuration(n.BaselineSelf))
+		title += fmt.Sprintf("; baseline %s, %s", roundDuration(n.BaselineTotal), describeSelf(n.BaselineSelf, n.BaselineTransit))
 	}
 	fmt.Fprintf(out, `<g><title>%s</title><rect x="%.2f" y="%d" width="%.2f" height="%d" fill="%s" stroke="#fff" stroke-width=".5"/>`,
 		escape(title), x, y, width, svgRow, p.color(n))
@@ -93,4 +93,13 @@ func escape(text string) string {
 	var b strings.Builder
 	_ = xml.EscapeText(&b, []byte(text)) // strings.Builder never fails
 	return b.String()
+}
+
+// describeSelf formats the time attributed to a frame, of which transit is a part.
+func describeSelf(self, transit float64) string {
+	text := fmt.Sprintf("self %s", roundDuration(self-transit))
+	if transit > 0 {
+		text += fmt.Sprintf(", network or queueing %s", roundDuration(transit))
+	}
+	return text
 }

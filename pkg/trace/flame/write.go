@@ -111,7 +111,7 @@ type speedscopeEvent struct {
 
 // Speedscope writes the profile for https://www.speedscope.app, omitting baseline values.
 func (p Profile) Speedscope(w io.Writer) error {
-	events := speedscopeEvents{Type: "evented", Name: "self time of spans", Unit: "nanoseconds", Events: []speedscopeEvent{}}
+	events := speedscopeEvents{Type: "evented", Name: "span time", Unit: "nanoseconds", Events: []speedscopeEvent{}}
 	frames := []speedscopeFrame{}
 	numbers := make(map[Frame]int)
 	now := 0.0

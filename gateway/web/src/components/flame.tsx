@@ -140,8 +140,9 @@ function boxText(flame: Flame, box: Box): [string, string] {
   if (box.frames > 1)
     return [`${formatCount(box.frames)} merged frames`, `${formatTiming(box.to - box.from)}, zoom in to expand`];
   const { serviceId, operation, spans } = flame.frames[box.row]!;
+  const transit = flame.transit[box.row] ? `, network or queueing ${formatTiming(flame.transit[box.row]!)}` : "";
   return [
     `${serviceLabel(serviceId)} ${operation}`,
-    `total ${formatTiming(flame.total[box.row]!)}, self ${formatTiming(flame.self[box.row]!)}, ${formatCount(spans)}×`,
+    `total ${formatTiming(flame.total[box.row]!)}, self ${formatTiming(flame.self[box.row]!)}${transit}, ${formatCount(spans)}×`,
   ];
 }

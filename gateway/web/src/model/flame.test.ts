@@ -4,13 +4,14 @@ import { FlameFormat, FlameFrameSchema, StatusFilter } from "../gen/triflow/asse
 import { adjacentBox, buildFlame, flameExportUrl, fullFlameViewport, selfTimes, visibleBoxes } from "./flame";
 import { duration } from "./time";
 
-const frame = (operation: string, depth: number, total: number, self: number) =>
+const frame = (operation: string, depth: number, total: number, self: number, transit = 0) =>
   create(FlameFrameSchema, {
     serviceId: "shop",
     operation,
     depth,
     total: duration(total),
     self: duration(self),
+    transit: duration(transit),
     spans: 1,
   });
 const shop = buildFlame([
@@ -82,4 +83,9 @@ test("export URLs include the search filters", () => {
     "/api/v1/flame-graph?format=FLAME_FORMAT_FOLDED&traces.service=cart&traces.minDuration=0.250s" +
       "&traces.status=STATUS_FILTER_ERROR&traces.attribute=a=1&traces.attribute=b=2",
   );
+});
+
+test("self time excludes transit time", () => {
+  const call = buildFlame([frame("call", 0, 100, 80, 70), frame("serve", 1, 20, 20)]);
+  expect(selfTimes(call)[0]).toMatchObject({ operation: "call", self: 10, transit: 70, share: 0.8 });
 });

@@ -14,6 +14,8 @@ export interface Flame {
   left: Float64Array;
   total: Float64Array;
   self: Float64Array;
+  /** Network and queueing time of each frame, which self excludes. */
+  transit: Float64Array;
   /** Row of the parent, or -1 for a root. */
   parent: Int32Array;
   /** Subtree size, including the frame itself. */
@@ -23,12 +25,14 @@ export interface Flame {
 /** Computes the layout of a GetFlameGraph response. */
 export function buildFlame(frames: readonly FlameFrame[]): Flame {
   const size = frames.length;
+  const transit = Float64Array.from(frames, (frame) => durationMillis(frame.transit) || 0);
   const f: Flame = {
     frames,
     length: 0,
     left: new Float64Array(size),
     total: Float64Array.from(frames, (frame) => durationMillis(frame.total) || 0),
-    self: Float64Array.from(frames, (frame) => durationMillis(frame.self) || 0),
+    self: Float64Array.from(frames, (frame, row) => (durationMillis(frame.self) || 0) - transit[row]!),
+    transit,
     parent: new Int32Array(size),
     subtree: new Int32Array(size).fill(1),
   };
@@ -123,24 +127,26 @@ export function adjacentBox(boxes: readonly Box[], index: number, key: string): 
 export interface SelfTime {
   serviceId: string;
   operation: string;
-  /** Milliseconds; share is the fraction of total time. */
+  /** Milliseconds; share is their sum as a fraction of total time. */
   self: number;
+  transit: number;
   share: number;
   spans: number;
 }
 
-/** Returns operations by descending self time. */
+/** Returns operations by descending share. */
 export function selfTimes(f: Flame): SelfTime[] {
   const out = new Map<string, SelfTime>();
   f.frames.forEach(({ serviceId, operation, spans }, row) => {
     const key = `${serviceId}\n${operation}`;
-    const sum = out.get(key) ?? { serviceId, operation, self: 0, share: 0, spans: 0 };
+    const sum = out.get(key) ?? { serviceId, operation, self: 0, transit: 0, share: 0, spans: 0 };
     sum.self += f.self[row]!;
+    sum.transit += f.transit[row]!;
     sum.spans += spans;
     out.set(key, sum);
   });
-  for (const sum of out.values()) sum.share = f.length > 0 ? sum.self / f.length : 0;
-  return [...out.values()].sort((a, b) => b.self - a.self);
+  for (const sum of out.values()) sum.share = f.length > 0 ? (sum.self + sum.transit) / f.length : 0;
+  return [...out.values()].sort((a, b) => b.share - a.share);
 }
 
 /** The input of a flame graph: one trace or a search. */

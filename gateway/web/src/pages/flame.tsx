@@ -62,7 +62,7 @@ function Graph({ data, source }: { data: GetFlameGraphResponse; source: FlameSou
       >
         <FlameGraph flame={flame} />
       </Section>
-      <Section title="Self time" flush note="By operation, excluding child spans">
+      <Section title="Self time" flush note="By operation, excluding child spans; transit is network or queueing time">
         <Table
           label="Self time"
           rows={totals.slice(0, maxOperations)}
@@ -74,6 +74,7 @@ function Graph({ data, source }: { data: GetFlameGraphResponse; source: FlameSou
             },
             { title: "Spans", alignRight: true, width: "100px", cell: (o) => formatCount(o.spans) },
             { title: "Self time", alignRight: true, width: "120px", cell: (o) => formatDuration(o.self) },
+            { title: "Transit", alignRight: true, width: "120px", cell: (o) => formatDuration(o.transit) },
             { title: "Share", alignRight: true, width: "100px", cell: (o) => formatPercent(o.share) },
           ]}
         />

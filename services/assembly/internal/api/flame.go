@@ -86,10 +86,11 @@ func renderProfile(resp *assemblyv1.GetFlameGraphResponse, p flame.Profile, form
 			f := &assemblyv1.FlameFrame{
 				Service: entity.ServiceName(n.Service), ServiceId: n.Service,
 				Operation: n.Operation, Depth: uint32(n.Depth),
-				Self: roundedDuration(n.Self), Total: roundedDuration(n.Total), Spans: n.Spans,
+				Self: roundedDuration(n.Self), Total: roundedDuration(n.Total), Transit: roundedDuration(n.Transit), Spans: n.Spans,
 			}
 			if p.Compared {
 				f.BaseSelf, f.BaseTotal = roundedDuration(n.BaselineSelf), roundedDuration(n.BaselineTotal)
+				f.BaseTransit = roundedDuration(n.BaselineTransit)
 			}
 			resp.Frames = append(resp.Frames, f)
 		}

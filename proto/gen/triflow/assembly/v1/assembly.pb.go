@@ -3738,7 +3738,11 @@ type FlameFrame struct {
 	// Spans that had this stack.
 	Spans float64 `protobuf:"fixed64,8,opt,name=spans,proto3" json:"spans,omitempty"`
 	// Service name qualified by namespace and environment.
-	ServiceId     string `protobuf:"bytes,9,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	ServiceId string `protobuf:"bytes,9,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	// The parts of self and base_self that client spans spent outside their server spans. This is
+	// network and queueing time, not work of the service.
+	Transit       *durationpb.Duration `protobuf:"bytes,10,opt,name=transit,proto3" json:"transit,omitempty"`
+	BaseTransit   *durationpb.Duration `protobuf:"bytes,11,opt,name=base_transit,json=baseTransit,proto3" json:"base_transit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3834,6 +3838,20 @@ func (x *FlameFrame) GetServiceId() string {
 		return x.ServiceId
 	}
 	return ""
+}
+
+func (x *FlameFrame) GetTransit() *durationpb.Duration {
+	if x != nil {
+		return x.Transit
+	}
+	return nil
+}
+
+func (x *FlameFrame) GetBaseTransit() *durationpb.Duration {
+	if x != nil {
+		return x.BaseTransit
+	}
+	return nil
 }
 
 // GetFlameGraphResponse is a flame graph.
@@ -5248,7 +5266,7 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\x04base\x18\x03 \x01(\v2(.triflow.assembly.v1.SearchTracesRequestR\x04base\x12\x1d\n" +
 	"\n" +
 	"max_traces\x18\x04 \x01(\x05R\tmaxTraces\x128\n" +
-	"\x06format\x18\x05 \x01(\x0e2 .triflow.assembly.v1.FlameFormatR\x06format\"\xe1\x02\n" +
+	"\x06format\x18\x05 \x01(\x0e2 .triflow.assembly.v1.FlameFormatR\x06format\"\xd4\x03\n" +
 	"\n" +
 	"FlameFrame\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
@@ -5261,7 +5279,10 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"base_total\x18\a \x01(\v2\x19.google.protobuf.DurationR\tbaseTotal\x12\x14\n" +
 	"\x05spans\x18\b \x01(\x01R\x05spans\x12\x1d\n" +
 	"\n" +
-	"service_id\x18\t \x01(\tR\tserviceId\"\xd0\x01\n" +
+	"service_id\x18\t \x01(\tR\tserviceId\x123\n" +
+	"\atransit\x18\n" +
+	" \x01(\v2\x19.google.protobuf.DurationR\atransit\x12<\n" +
+	"\fbase_transit\x18\v \x01(\v2\x19.google.protobuf.DurationR\vbaseTransit\"\xd0\x01\n" +
 	"\x15GetFlameGraphResponse\x127\n" +
 	"\x06frames\x18\x01 \x03(\v2\x1f.triflow.assembly.v1.FlameFrameR\x06frames\x12\x16\n" +
 	"\x06traces\x18\x02 \x01(\rR\x06traces\x12\x1f\n" +
@@ -5647,65 +5668,67 @@ var file_triflow_assembly_v1_assembly_proto_depIdxs = []int32{
 	64,  // 85: triflow.assembly.v1.FlameFrame.total:type_name -> google.protobuf.Duration
 	64,  // 86: triflow.assembly.v1.FlameFrame.base_self:type_name -> google.protobuf.Duration
 	64,  // 87: triflow.assembly.v1.FlameFrame.base_total:type_name -> google.protobuf.Duration
-	46,  // 88: triflow.assembly.v1.GetFlameGraphResponse.frames:type_name -> triflow.assembly.v1.FlameFrame
-	28,  // 89: triflow.assembly.v1.CompareTracesRequest.selected:type_name -> triflow.assembly.v1.SearchTracesRequest
-	28,  // 90: triflow.assembly.v1.CompareTracesRequest.baseline:type_name -> triflow.assembly.v1.SearchTracesRequest
-	28,  // 91: triflow.assembly.v1.GetBottlenecksRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
-	11,  // 92: triflow.assembly.v1.GetControlFlowResponse.state:type_name -> triflow.assembly.v1.ControlState
-	52,  // 93: triflow.assembly.v1.GetControlFlowResponse.flows:type_name -> triflow.assembly.v1.ControlFlow
-	53,  // 94: triflow.assembly.v1.GetControlFlowResponse.moves:type_name -> triflow.assembly.v1.ControlTransition
-	13,  // 95: triflow.assembly.v1.ControlFlow.kind:type_name -> triflow.assembly.v1.FlowKind
-	12,  // 96: triflow.assembly.v1.ControlTransition.event:type_name -> triflow.assembly.v1.ControlEvent
-	65,  // 97: triflow.assembly.v1.ControlTransition.time:type_name -> google.protobuf.Timestamp
-	6,   // 98: triflow.assembly.v1.ListControlFaultsRequest.pattern:type_name -> triflow.assembly.v1.ControlPattern
-	65,  // 99: triflow.assembly.v1.ListControlFaultsRequest.start_time:type_name -> google.protobuf.Timestamp
-	65,  // 100: triflow.assembly.v1.ListControlFaultsRequest.end_time:type_name -> google.protobuf.Timestamp
-	56,  // 101: triflow.assembly.v1.ListControlFaultsResponse.faults:type_name -> triflow.assembly.v1.ControlFault
-	6,   // 102: triflow.assembly.v1.ControlFault.pattern:type_name -> triflow.assembly.v1.ControlPattern
-	65,  // 103: triflow.assembly.v1.ControlFault.first_time:type_name -> google.protobuf.Timestamp
-	65,  // 104: triflow.assembly.v1.ControlFault.last_time:type_name -> google.protobuf.Timestamp
-	59,  // 105: triflow.assembly.v1.ListQualityResponse.services:type_name -> triflow.assembly.v1.TraceQuality
-	62,  // 106: triflow.assembly.v1.GetLedgerResponse.dropped:type_name -> triflow.assembly.v1.DroppedCount
-	63,  // 107: triflow.assembly.v1.GetLedgerResponse.uncounted:type_name -> triflow.assembly.v1.GetLedgerResponse.UncountedEntry
-	21,  // 108: triflow.assembly.v1.AssemblyService.ListServices:input_type -> triflow.assembly.v1.ListServicesRequest
-	23,  // 109: triflow.assembly.v1.AssemblyService.GetService:input_type -> triflow.assembly.v1.GetServiceRequest
-	25,  // 110: triflow.assembly.v1.AssemblyService.GetGraph:input_type -> triflow.assembly.v1.GetGraphRequest
-	68,  // 111: triflow.assembly.v1.AssemblyService.ListEntities:input_type -> triflow.assembly.v1.ListEntitiesRequest
-	28,  // 112: triflow.assembly.v1.AssemblyService.SearchTraces:input_type -> triflow.assembly.v1.SearchTracesRequest
-	30,  // 113: triflow.assembly.v1.AssemblyService.GetTrace:input_type -> triflow.assembly.v1.GetTraceRequest
-	36,  // 114: triflow.assembly.v1.AssemblyService.GetCriticalPath:input_type -> triflow.assembly.v1.GetCriticalPathRequest
-	40,  // 115: triflow.assembly.v1.AssemblyService.GetExecutionOrder:input_type -> triflow.assembly.v1.GetExecutionOrderRequest
-	45,  // 116: triflow.assembly.v1.AssemblyService.GetFlameGraph:input_type -> triflow.assembly.v1.GetFlameGraphRequest
-	48,  // 117: triflow.assembly.v1.AssemblyService.CompareTraces:input_type -> triflow.assembly.v1.CompareTracesRequest
-	69,  // 118: triflow.assembly.v1.AssemblyService.CompareTwoTraces:input_type -> triflow.assembly.v1.CompareTwoTracesRequest
-	49,  // 119: triflow.assembly.v1.AssemblyService.GetBottlenecks:input_type -> triflow.assembly.v1.GetBottlenecksRequest
-	50,  // 120: triflow.assembly.v1.AssemblyService.GetControlFlow:input_type -> triflow.assembly.v1.GetControlFlowRequest
-	54,  // 121: triflow.assembly.v1.AssemblyService.ListControlFaults:input_type -> triflow.assembly.v1.ListControlFaultsRequest
-	70,  // 122: triflow.assembly.v1.AssemblyService.ListClockOffsets:input_type -> triflow.assembly.v1.ListClockOffsetsRequest
-	57,  // 123: triflow.assembly.v1.AssemblyService.ListQuality:input_type -> triflow.assembly.v1.ListQualityRequest
-	60,  // 124: triflow.assembly.v1.AssemblyService.GetLedger:input_type -> triflow.assembly.v1.GetLedgerRequest
-	22,  // 125: triflow.assembly.v1.AssemblyService.ListServices:output_type -> triflow.assembly.v1.ListServicesResponse
-	24,  // 126: triflow.assembly.v1.AssemblyService.GetService:output_type -> triflow.assembly.v1.GetServiceResponse
-	26,  // 127: triflow.assembly.v1.AssemblyService.GetGraph:output_type -> triflow.assembly.v1.GetGraphResponse
-	71,  // 128: triflow.assembly.v1.AssemblyService.ListEntities:output_type -> triflow.assembly.v1.ListEntitiesResponse
-	29,  // 129: triflow.assembly.v1.AssemblyService.SearchTraces:output_type -> triflow.assembly.v1.SearchTracesResponse
-	35,  // 130: triflow.assembly.v1.AssemblyService.GetTrace:output_type -> triflow.assembly.v1.GetTraceResponse
-	39,  // 131: triflow.assembly.v1.AssemblyService.GetCriticalPath:output_type -> triflow.assembly.v1.GetCriticalPathResponse
-	44,  // 132: triflow.assembly.v1.AssemblyService.GetExecutionOrder:output_type -> triflow.assembly.v1.GetExecutionOrderResponse
-	47,  // 133: triflow.assembly.v1.AssemblyService.GetFlameGraph:output_type -> triflow.assembly.v1.GetFlameGraphResponse
-	72,  // 134: triflow.assembly.v1.AssemblyService.CompareTraces:output_type -> triflow.assembly.v1.CompareTracesResponse
-	73,  // 135: triflow.assembly.v1.AssemblyService.CompareTwoTraces:output_type -> triflow.assembly.v1.CompareTwoTracesResponse
-	74,  // 136: triflow.assembly.v1.AssemblyService.GetBottlenecks:output_type -> triflow.assembly.v1.GetBottlenecksResponse
-	51,  // 137: triflow.assembly.v1.AssemblyService.GetControlFlow:output_type -> triflow.assembly.v1.GetControlFlowResponse
-	55,  // 138: triflow.assembly.v1.AssemblyService.ListControlFaults:output_type -> triflow.assembly.v1.ListControlFaultsResponse
-	75,  // 139: triflow.assembly.v1.AssemblyService.ListClockOffsets:output_type -> triflow.assembly.v1.ListClockOffsetsResponse
-	58,  // 140: triflow.assembly.v1.AssemblyService.ListQuality:output_type -> triflow.assembly.v1.ListQualityResponse
-	61,  // 141: triflow.assembly.v1.AssemblyService.GetLedger:output_type -> triflow.assembly.v1.GetLedgerResponse
-	125, // [125:142] is the sub-list for method output_type
-	108, // [108:125] is the sub-list for method input_type
-	108, // [108:108] is the sub-list for extension type_name
-	108, // [108:108] is the sub-list for extension extendee
-	0,   // [0:108] is the sub-list for field type_name
+	64,  // 88: triflow.assembly.v1.FlameFrame.transit:type_name -> google.protobuf.Duration
+	64,  // 89: triflow.assembly.v1.FlameFrame.base_transit:type_name -> google.protobuf.Duration
+	46,  // 90: triflow.assembly.v1.GetFlameGraphResponse.frames:type_name -> triflow.assembly.v1.FlameFrame
+	28,  // 91: triflow.assembly.v1.CompareTracesRequest.selected:type_name -> triflow.assembly.v1.SearchTracesRequest
+	28,  // 92: triflow.assembly.v1.CompareTracesRequest.baseline:type_name -> triflow.assembly.v1.SearchTracesRequest
+	28,  // 93: triflow.assembly.v1.GetBottlenecksRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
+	11,  // 94: triflow.assembly.v1.GetControlFlowResponse.state:type_name -> triflow.assembly.v1.ControlState
+	52,  // 95: triflow.assembly.v1.GetControlFlowResponse.flows:type_name -> triflow.assembly.v1.ControlFlow
+	53,  // 96: triflow.assembly.v1.GetControlFlowResponse.moves:type_name -> triflow.assembly.v1.ControlTransition
+	13,  // 97: triflow.assembly.v1.ControlFlow.kind:type_name -> triflow.assembly.v1.FlowKind
+	12,  // 98: triflow.assembly.v1.ControlTransition.event:type_name -> triflow.assembly.v1.ControlEvent
+	65,  // 99: triflow.assembly.v1.ControlTransition.time:type_name -> google.protobuf.Timestamp
+	6,   // 100: triflow.assembly.v1.ListControlFaultsRequest.pattern:type_name -> triflow.assembly.v1.ControlPattern
+	65,  // 101: triflow.assembly.v1.ListControlFaultsRequest.start_time:type_name -> google.protobuf.Timestamp
+	65,  // 102: triflow.assembly.v1.ListControlFaultsRequest.end_time:type_name -> google.protobuf.Timestamp
+	56,  // 103: triflow.assembly.v1.ListControlFaultsResponse.faults:type_name -> triflow.assembly.v1.ControlFault
+	6,   // 104: triflow.assembly.v1.ControlFault.pattern:type_name -> triflow.assembly.v1.ControlPattern
+	65,  // 105: triflow.assembly.v1.ControlFault.first_time:type_name -> google.protobuf.Timestamp
+	65,  // 106: triflow.assembly.v1.ControlFault.last_time:type_name -> google.protobuf.Timestamp
+	59,  // 107: triflow.assembly.v1.ListQualityResponse.services:type_name -> triflow.assembly.v1.TraceQuality
+	62,  // 108: triflow.assembly.v1.GetLedgerResponse.dropped:type_name -> triflow.assembly.v1.DroppedCount
+	63,  // 109: triflow.assembly.v1.GetLedgerResponse.uncounted:type_name -> triflow.assembly.v1.GetLedgerResponse.UncountedEntry
+	21,  // 110: triflow.assembly.v1.AssemblyService.ListServices:input_type -> triflow.assembly.v1.ListServicesRequest
+	23,  // 111: triflow.assembly.v1.AssemblyService.GetService:input_type -> triflow.assembly.v1.GetServiceRequest
+	25,  // 112: triflow.assembly.v1.AssemblyService.GetGraph:input_type -> triflow.assembly.v1.GetGraphRequest
+	68,  // 113: triflow.assembly.v1.AssemblyService.ListEntities:input_type -> triflow.assembly.v1.ListEntitiesRequest
+	28,  // 114: triflow.assembly.v1.AssemblyService.SearchTraces:input_type -> triflow.assembly.v1.SearchTracesRequest
+	30,  // 115: triflow.assembly.v1.AssemblyService.GetTrace:input_type -> triflow.assembly.v1.GetTraceRequest
+	36,  // 116: triflow.assembly.v1.AssemblyService.GetCriticalPath:input_type -> triflow.assembly.v1.GetCriticalPathRequest
+	40,  // 117: triflow.assembly.v1.AssemblyService.GetExecutionOrder:input_type -> triflow.assembly.v1.GetExecutionOrderRequest
+	45,  // 118: triflow.assembly.v1.AssemblyService.GetFlameGraph:input_type -> triflow.assembly.v1.GetFlameGraphRequest
+	48,  // 119: triflow.assembly.v1.AssemblyService.CompareTraces:input_type -> triflow.assembly.v1.CompareTracesRequest
+	69,  // 120: triflow.assembly.v1.AssemblyService.CompareTwoTraces:input_type -> triflow.assembly.v1.CompareTwoTracesRequest
+	49,  // 121: triflow.assembly.v1.AssemblyService.GetBottlenecks:input_type -> triflow.assembly.v1.GetBottlenecksRequest
+	50,  // 122: triflow.assembly.v1.AssemblyService.GetControlFlow:input_type -> triflow.assembly.v1.GetControlFlowRequest
+	54,  // 123: triflow.assembly.v1.AssemblyService.ListControlFaults:input_type -> triflow.assembly.v1.ListControlFaultsRequest
+	70,  // 124: triflow.assembly.v1.AssemblyService.ListClockOffsets:input_type -> triflow.assembly.v1.ListClockOffsetsRequest
+	57,  // 125: triflow.assembly.v1.AssemblyService.ListQuality:input_type -> triflow.assembly.v1.ListQualityRequest
+	60,  // 126: triflow.assembly.v1.AssemblyService.GetLedger:input_type -> triflow.assembly.v1.GetLedgerRequest
+	22,  // 127: triflow.assembly.v1.AssemblyService.ListServices:output_type -> triflow.assembly.v1.ListServicesResponse
+	24,  // 128: triflow.assembly.v1.AssemblyService.GetService:output_type -> triflow.assembly.v1.GetServiceResponse
+	26,  // 129: triflow.assembly.v1.AssemblyService.GetGraph:output_type -> triflow.assembly.v1.GetGraphResponse
+	71,  // 130: triflow.assembly.v1.AssemblyService.ListEntities:output_type -> triflow.assembly.v1.ListEntitiesResponse
+	29,  // 131: triflow.assembly.v1.AssemblyService.SearchTraces:output_type -> triflow.assembly.v1.SearchTracesResponse
+	35,  // 132: triflow.assembly.v1.AssemblyService.GetTrace:output_type -> triflow.assembly.v1.GetTraceResponse
+	39,  // 133: triflow.assembly.v1.AssemblyService.GetCriticalPath:output_type -> triflow.assembly.v1.GetCriticalPathResponse
+	44,  // 134: triflow.assembly.v1.AssemblyService.GetExecutionOrder:output_type -> triflow.assembly.v1.GetExecutionOrderResponse
+	47,  // 135: triflow.assembly.v1.AssemblyService.GetFlameGraph:output_type -> triflow.assembly.v1.GetFlameGraphResponse
+	72,  // 136: triflow.assembly.v1.AssemblyService.CompareTraces:output_type -> triflow.assembly.v1.CompareTracesResponse
+	73,  // 137: triflow.assembly.v1.AssemblyService.CompareTwoTraces:output_type -> triflow.assembly.v1.CompareTwoTracesResponse
+	74,  // 138: triflow.assembly.v1.AssemblyService.GetBottlenecks:output_type -> triflow.assembly.v1.GetBottlenecksResponse
+	51,  // 139: triflow.assembly.v1.AssemblyService.GetControlFlow:output_type -> triflow.assembly.v1.GetControlFlowResponse
+	55,  // 140: triflow.assembly.v1.AssemblyService.ListControlFaults:output_type -> triflow.assembly.v1.ListControlFaultsResponse
+	75,  // 141: triflow.assembly.v1.AssemblyService.ListClockOffsets:output_type -> triflow.assembly.v1.ListClockOffsetsResponse
+	58,  // 142: triflow.assembly.v1.AssemblyService.ListQuality:output_type -> triflow.assembly.v1.ListQualityResponse
+	61,  // 143: triflow.assembly.v1.AssemblyService.GetLedger:output_type -> triflow.assembly.v1.GetLedgerResponse
+	127, // [127:144] is the sub-list for method output_type
+	110, // [110:127] is the sub-list for method input_type
+	110, // [110:110] is the sub-list for extension type_name
+	110, // [110:110] is the sub-list for extension extendee
+	0,   // [0:110] is the sub-list for field type_name
 }
 
 func init() { file_triflow_assembly_v1_assembly_proto_init() }
