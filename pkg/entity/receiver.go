@@ -49,23 +49,24 @@ func monitoredSystem(attr func(key string) string) (system, dependency string) {
 	return receiverSystem(attr(ScopeName))
 }
 
-// monitored returns the database or broker that a receiver's resource describes, or "". The name is
-// the one derived from client spans that use the same address.
-func monitored(attr func(key string) string) (name, dependency string) {
+// monitored returns the database or broker that a receiver's resource describes, as client spans
+// with the same address do. dependency is empty for other resources.
+func monitored(attr func(key string) string) (peer spanclass.Peer, dependency string) {
 	system, dependency := monitoredSystem(attr)
 	if system == "" {
-		return "", ""
+		return peer, ""
 	}
 	host, port := attr("server.address"), attr("server.port")
 	endpoint := cmp.Or(attr("mysql.instance.endpoint"), attr("service.instance.id"))
 	if colon := strings.LastIndexByte(endpoint, ':'); host == "" && colon > 0 {
 		host, port = strings.Trim(endpoint[:colon], "[]"), endpoint[colon+1:]
 	}
-	peer := spanclass.Peer{System: []byte(system), Location: []byte(cmp.Or(host, attr("rabbitmq.queue.name")))}
+	peer = spanclass.Peer{System: []byte(system), Location: []byte(cmp.Or(host, attr("rabbitmq.queue.name")))}
+	peer.IsHost = host != "" && dependency == Database // a queue is not qualified by its broker's address
 	if number, err := strconv.ParseUint(port, 10, 16); err == nil && host != "" {
 		peer.Port = uint16(number)
 	}
-	return string(peer.AppendName(nil)), dependency
+	return peer, dependency
 }
 
 // scrapedHost returns the host of a Prometheus target outside Kubernetes, or "".

@@ -18,7 +18,9 @@ func TestReceiversMapToGraphNodes(t *testing.T) {
 		attrs                attrs
 		id, dependency, host string
 	}{
-		{"postgresql", attrs{"service.instance.id": "db:5432", "deployment.environment.name": "prod"}, "postgresql@db", Database, ""},
+		{"postgresql", attrs{"service.instance.id": "db:5432", "deployment.environment.name": "prod"}, "postgresql@db,environment=prod", Database, ""},
+		{"postgresql", attrs{"service.instance.id": "db.shop.svc:5432", "k8s.namespace.name": "otel"}, "postgresql@db,namespace=shop", Database, ""},
+		{"postgresql", attrs{"service.instance.id": "localhost:5432", "host.name": "h"}, "postgresql@localhost,namespace=h", Database, "h"},
 		{"postgresql", attrs{"server.address": "db", "server.port": 5433, "service.name": "unknown_service:postgresql"}, "postgresql@db:5433", Database, ""},
 		{"postgresql", attrs{"service.instance.id": "db:5432", "service.name": "orders-db"}, "orders-db", "", ""},
 		{"otlp", attrs{"redis.version": "7", "server.address": "cache", "server.port": "6379"}, "redis@cache", Database, ""},

@@ -57,8 +57,8 @@ func FromAttributes(attr func(key string) string) Resource {
 		Namespace:   cmp.Or(attr("service.namespace"), r.Namespace),
 		Environment: cmp.Or(attr("deployment.environment.name"), attr("deployment.environment")),
 	}
-	if name, dependency := monitored(attr); name != "" && !isServiceName(attr("service.name")) {
-		r.Service, r.Dependency = Service{Name: name}, dependency
+	if peer, dependency := monitored(attr); dependency != "" && !isServiceName(attr("service.name")) {
+		r.Service, r.Dependency = r.ResolvePeer(peer), dependency
 	}
 	process := cmp.Or(attr("host.name"), attr("host.id"))
 	if pid := attr("process.pid"); process != "" && pid != "" {

@@ -12,7 +12,7 @@ const Schema = 4
 // Histograms of durations in seconds.
 const (
 	// Spans covers all spans, by Service, Version, SpanName, SpanKind, StatusCode and LongRunning.
-	// The requests of a service are its server and consumer spans.
+	// The requests of a service are its server and consumer spans without the label Auxiliary.
 	Spans = "triflow_span_duration_seconds"
 	// InstanceRequests covers requests, by Service, Instance, Version, Failed and LongRunning.
 	InstanceRequests = "triflow_instance_request_duration_seconds"
@@ -53,8 +53,8 @@ const (
 
 // Label names.
 const (
-	// Service, Client and Server hold service IDs; see entity.Service. A dependency has the ID of a
-	// service with its name.
+	// Service, Client and Server hold service IDs; see entity.Service. For dependencies, see
+	// entity.Resource.ResolvePeer.
 	Service = "service_id"
 	Client  = "client_id"
 	Server  = "server_id"
@@ -78,6 +78,9 @@ const (
 	Failed = "failed"
 	// OwnError marks a request that failed although none of its calls did.
 	OwnError = "own_error"
+	// Auxiliary marks a consumer span that is not a request, such as the receive span of a message
+	// that also has a process span.
+	Auxiliary = "auxiliary"
 	// Root marks a request that started its trace.
 	Root = "root"
 	// LongRunning marks long polls, streams and subscriptions, which latency statistics exclude.

@@ -19,6 +19,11 @@ func tagged(s *tracev1.Span, pairs ...string) *tracev1.Span {
 	return s
 }
 
+func withResourceAttr(r *tracev1.ResourceSpans, key, value string) *tracev1.ResourceSpans {
+	r.Resource.Attributes = append(r.Resource.Attributes, StringAttr(key, value))
+	return r
+}
+
 func httpCall(s *tracev1.Span, address, status string) *tracev1.Span {
 	return tagged(s, "http.request.method", "GET", "server.address", address, "http.response.status_code", status)
 }
@@ -50,6 +55,8 @@ type edgeCase struct {
 	name                    string
 	spans                   []*tracev1.ResourceSpans
 	calls, transit, connect []string
+	// requests is checked if it is set.
+	requests []string
 }
 
 func callCases() []edgeCase {
@@ -113,6 +120,15 @@ func callCases() []edgeCase {
 			dbCall(NewSpan(3, 1, 0, "pg.connect", KindClient, 0, 9), "db:6432"))},
 		calls:   []string{"cart postgresql@db:6432 database 1 10ms"},
 		connect: []string{"cart postgresql@db:6432 database 1 30ms", "cart postgresql@db:6432 database true 1 80ms"},
+	}, {
+		name: "localhost on two hosts",
+		spans: []*tracev1.ResourceSpans{
+			withResourceAttr(ServiceSpans("cart", dbCall(NewSpan(1, 2, 1, "pg-pool.connect", KindClient, 0, 5), "localhost"),
+				dbCall(NewSpan(1, 3, 1, "query", KindClient, 5, 15), "localhost:6432")), "host.name", "a"),
+			withResourceAttr(ServiceSpans("cart", dbCall(NewSpan(2, 3, 1, "query", KindClient, 5, 15), "localhost:6432")), "host.name", "b"),
+		},
+		calls:   []string{"cart postgresql@localhost:6432,namespace=a database 1 10ms", "cart postgresql@localhost:6432,namespace=b database 1 10ms"},
+		connect: []string{"cart postgresql@localhost:6432,namespace=a database 1 5ms"},
 	}}
 }
 
@@ -123,7 +139,7 @@ func messagingCases() []edgeCase {
 	calls := []string{"front kafka@orders messaging_system 1 10ms", "kafka@orders mail messaging_system 1 5ms"}
 	transit := []string{"kafka@orders mail messaging_system 1 40ms"}
 	return []edgeCase{{
-		name: "receive and process below the producer", calls: calls, transit: transit,
+		name: "receive and process below the producer", calls: calls, transit: transit, requests: []string{"mail 1 5ms"},
 		spans: []*tracev1.ResourceSpans{ServiceSpans("front", send(1)), ServiceSpans("mail",
 			kafka(NewSpan(1, 2, 1, "receive", KindConsumer, 20, 50), "receive"), kafka(NewSpan(1, 3, 2, "process", KindConsumer, 50, 55), "process"),
 			kafka(NewSpan(1, 4, 3, "listener", KindConsumer, 51, 54), "process"), kafka(NewSpan(1, 5, 3, "commit", KindClient, 54, 55), "settle"))},
@@ -138,6 +154,27 @@ func messagingCases() []edgeCase {
 			tagged(kafka(NewSpan(4, 1, 0, "poll", KindClient, 50, 90), "receive"), "messaging.batch.message_count", "0"))},
 		calls:   []string{"front kafka@orders messaging_system 2 20ms", "kafka@orders audit messaging_system 1 30ms"},
 		transit: []string{"kafka@orders audit messaging_system 1 40ms"},
+	}, {
+		name: "consumer receive span in its own trace", calls: calls[1:], requests: []string{"mail 1 5ms"},
+		spans: []*tracev1.ResourceSpans{ServiceSpans("mail",
+			kafka(NewSpan(2, 1, 0, "receive", KindConsumer, 20, 50), "receive"), kafka(NewSpan(3, 1, 0, "process", KindConsumer, 50, 55), "process"),
+			kafka(NewSpan(3, 2, 1, "ack", KindConsumer, 54, 55), "settle"))},
+	}, {
+		name: "consumer receive span only", calls: calls[1:], requests: []string{"mail 1 5ms"},
+		spans: []*tracev1.ResourceSpans{ServiceSpans("mail", kafka(NewSpan(2, 1, 0, "receive", KindConsumer, 50, 55), "receive"))},
+	}, {
+		name: "two environments and a consumer without one",
+		spans: []*tracev1.ResourceSpans{
+			withResourceAttr(ServiceSpans("front", send(1)), "deployment.environment.name", "prod"),
+			withResourceAttr(ServiceSpans("front", send(2)), "deployment.environment.name", "dev"),
+			ServiceSpans("mail", kafka(NewSpan(3, 1, 0, "process", KindConsumer, 50, 55), "process", 1)),
+		},
+		calls: []string{
+			"front,environment=dev kafka@orders,environment=dev messaging_system 1 10ms",
+			"front,environment=prod kafka@orders,environment=prod messaging_system 1 10ms",
+			"kafka@orders,environment=prod mail messaging_system 1 5ms",
+		},
+		transit: []string{"kafka@orders,environment=prod mail messaging_system 1 40ms"},
 	}, {
 		name: "no messaging attributes",
 		spans: []*tracev1.ResourceSpans{
@@ -163,6 +200,9 @@ func TestEdges(t *testing.T) {
 					position++
 					h.push(position, batch...)
 					h.publish()
+				}
+				if c.requests != nil {
+					require.Equal(t, c.requests, h.totals(spanseries.InstanceRequests, spanseries.Service))
 				}
 				require.Equal(t, c.calls, h.edgeTotals(spanseries.EdgeClient))
 				require.Equal(t, c.transit, h.edgeTotals(spanseries.EdgeTransit))

@@ -15,6 +15,9 @@ import (
 	"github.com/triflow/triflow/test/program"
 )
 
+// storeHost is not 127.0.0.1, which would identify a separate store on the host of each replica.
+const storeHost = "127.0.0.2"
+
 const schema = `
 CREATE TABLE products (id int PRIMARY KEY, price int NOT NULL);
 CREATE TABLE orders (id serial PRIMARY KEY, price int NOT NULL);
@@ -36,12 +39,12 @@ func (tb *Testbed) startRedis(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	cmd := command("redis-server", "--bind", "127.0.0.1", "--port", ports[0], "--save", "", "--dir", tb.tempDir)
+	cmd := command("redis-server", "--bind", storeHost, "--port", ports[0], "--save", "", "--dir", tb.tempDir)
 	p, _, err := tb.run(ctx, cmd, "Ready to accept connections", (*program.Program).Kill)
 	if err != nil {
 		return fmt.Errorf("start Redis: %w", err)
 	}
-	tb.Stores[Redis] = Store{p, "127.0.0.1:" + ports[0]}
+	tb.Stores[Redis] = Store{p, storeHost + ":" + ports[0]}
 	tb.env = append(tb.env, "REDIS_URL=redis://"+tb.Stores[Redis].Address)
 	return nil
 }
@@ -55,12 +58,12 @@ func (tb *Testbed) startPostgres(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	cmd.Args = append(cmd.Args, "-h", "127.0.0.1", "-p", ports[0], "--unix_socket_directories=", "--fsync=off")
+	cmd.Args = append(cmd.Args, "-h", storeHost, "-p", ports[0], "--unix_socket_directories=", "--fsync=off")
 	p, _, err := tb.run(ctx, cmd, "ready to accept connections", (*program.Program).Stop)
 	if err != nil {
 		return fmt.Errorf("start PostgreSQL: %w", err)
 	}
-	tb.Stores[PostgreSQL] = Store{p, "127.0.0.1:" + ports[0]}
+	tb.Stores[PostgreSQL] = Store{p, storeHost + ":" + ports[0]}
 	url := "postgres://shop@" + tb.Stores[PostgreSQL].Address + "/postgres?sslmode=disable"
 	tb.env = append(tb.env, "DATABASE_URL="+url)
 	if tb.DB, err = sql.Open("postgres", url); err != nil {

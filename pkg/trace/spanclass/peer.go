@@ -23,6 +23,8 @@ const (
 // Peer is the remote side of a span.
 type Peer struct {
 	Kind PeerKind
+	// IsHost reports whether Location is a network address.
+	IsHost bool
 	// Port is the port at Location. It is 0 if it is unknown or Location is not a host.
 	Port uint16
 	// System is the database or messaging product. It is empty for an Endpoint.
@@ -96,7 +98,7 @@ func (a *attributes) describePeer(p *Peer) {
 	}
 	if p.Location == nil {
 		if host, port := a.hostPort(); len(host) > 0 {
-			p.Location, p.Port = host, uint16(port)
+			p.Location, p.Port, p.IsHost = host, uint16(port), true
 		}
 	}
 	if p.Kind == NoPeer && p.Location != nil {

@@ -67,7 +67,7 @@ func (c *catalog) addSpans() {
 	c.add("traces_span_metrics_duration_seconds", formNative, all, "Duration of spans before sampling.")
 	c.addClassic("traces_span_metrics_duration_seconds", input{stored(spanseries.Spans, requests), collector})
 
-	tempo := input{stored(spanseries.Spans, requests), serviceLabels("service")}
+	tempo := input{stored(spanseries.Spans, requests, absent(spanseries.Auxiliary)), serviceLabels("service")}
 	c.add("traces_spanmetrics_calls_total", formCount, tempo, "Requests before sampling.")
 	c.addHistogram("traces_spanmetrics_latency", tempo, "Duration of requests before sampling.")
 
@@ -166,7 +166,7 @@ type output struct {
 
 // outputs returns the series of v that a stored series contributes to.
 func (v *view) outputs(source labels.Labels) (all []output) {
-	b := labels.NewBuilder(source).Del(spanseries.Failed, spanseries.LongRunning)
+	b := labels.NewBuilder(source).Del(spanseries.Failed, spanseries.LongRunning, spanseries.Auxiliary)
 	v.relabel(b.Set(model.MetricNameLabel, v.name).Set(model.JobLabel, "triflow"))
 	lower := math.Inf(-1)
 	if v.form == formBucket {

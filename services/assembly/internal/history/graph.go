@@ -120,7 +120,7 @@ func nodeKind(label string) assemblyv1.NodeKind {
 
 func isRequest(s *series) bool {
 	kind := s.GetLabels()[spanseries.SpanKind]
-	return kind == "SPAN_KIND_SERVER" || kind == "SPAN_KIND_CONSUMER"
+	return kind == "SPAN_KIND_SERVER" || kind == "SPAN_KIND_CONSUMER" && s.GetLabels()[spanseries.Auxiliary] == ""
 }
 
 // add adds a series to the statistics. It ignores nodes and edges that were not declared.

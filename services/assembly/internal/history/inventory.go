@@ -55,10 +55,12 @@ type inventory struct {
 	containers map[string]entity.Resource
 	// owners maps the entities that are or belong to a service to its ID.
 	owners map[*record]string
+	// dependencies holds the dependencies that spans refer to.
+	dependencies dependencyIndex
 }
 
 func newInventory(all []*series) *inventory {
-	inv := &inventory{make(map[string]*record), make(map[string]entity.Resource), make(map[*record]string)}
+	inv := &inventory{make(map[string]*record), make(map[string]entity.Resource), make(map[*record]string), newDependencyIndex(all)}
 	resources := slices.DeleteFunc(slices.Clone(all), func(s *series) bool { return s.GetName() != entity.ItemsSeries })
 	for _, s := range resources {
 		if r, _ := entity.FromLabels(s.GetLabels()); r.ContainerID != "" && r.ContainerID != r.Container {
@@ -100,7 +102,7 @@ func (inv *inventory) addResource(s *series) {
 	id := r.Service.ID()
 	switch {
 	case r.Dependency != "":
-		o.node(id, r.Dependency) // the host may be that of the Collector
+		o.node(inv.dependencies.match(r.Service).ID(), r.Dependency) // the host may be that of the Collector
 	case r.Service.Name != entity.UnknownService || signal == entity.Traces || cmp.Or(container, pod, host) == nil && signal == entity.Logs:
 		service := o.node(id, "")
 		instance := o.part(service, assemblyv1.EntityKind_ENTITY_KIND_INSTANCE, r.Instance)

@@ -3,7 +3,6 @@ package spancount
 import (
 	"cmp"
 
-	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
@@ -120,7 +119,7 @@ func (g *graphBuilder) countConnect(i int32) {
 		if s.op.PeerHost == "" {
 			target = cmp.Or(g.lookup(s.op.hostFact), target)
 		}
-		target = cmp.Or(g.lookup(hash(s.op.ServiceKey, entity.ServiceName(target.id))), target)
+		target = cmp.Or(g.lookup(hash(s.op.ServiceKey, target.id)), target)
 	}
 	if target != nil {
 		g.setEdge(i, route{client: &s.op.service, server: target})

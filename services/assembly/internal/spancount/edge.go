@@ -1,7 +1,6 @@
 package spancount
 
 import (
-	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 )
@@ -18,10 +17,6 @@ func newNode(id string, kind spanclass.PeerKind) node {
 		return node{}
 	}
 	return node{id, kind, hash(uint64(kind), id)}
-}
-
-func dependencyNode(name string, kind spanclass.PeerKind) node {
-	return newNode(entity.Service{Name: name}.ID(), kind)
 }
 
 // edgeFields holds the labels of the edge series.

@@ -67,7 +67,7 @@ func (ts *traceStore) putSymbol(fields any) symbol {
 
 func appendSpan(b []byte, s *span, previousEnd uint64) []byte {
 	le, r, flagsAt := binary.LittleEndian, &s.counted, len(b)
-	b = le.AppendUint64(append(b, r.flags), s.op.symbol.key)
+	b = le.AppendUint64(le.AppendUint16(b, r.flags), s.op.symbol.key)
 	b = le.AppendUint64(le.AppendUint64(b, le.Uint64(s.id[:])), le.Uint64(s.parent[:]))
 	b = binary.AppendUvarint(binary.AppendVarint(b, int64(s.end-previousEnd)), s.duration())
 	if s.weight != 1 {
@@ -107,7 +107,7 @@ func (ts *traceStore) get(key uint64, t *trace) {
 }
 
 func (ts *traceStore) readSpan(r *codec.Reader, previousEnd uint64) span {
-	flags := r.Byte()
+	flags := uint16(r.Byte()) | uint16(r.Byte())<<8
 	s := span{op: readSymbol(r, ts.journal, &ts.operations, newOperation), weight: 1}
 	copy(s.id[:], r.Next(8))
 	copy(s.parent[:], r.Next(8))

@@ -156,7 +156,7 @@ func (x *Extractor) operation(r *Request, in *otlp.Span, s *span) *operation {
 	key = codec.AppendBool(codec.AppendBool(key, t.longRunning), t.emptyBatch)
 	if p := &t.Peer; p.Kind != spanclass.NoPeer {
 		p.System, p.Location = truncate.Prefix(p.System, maxLabelBytes), truncate.Prefix(p.Location, maxLabelBytes)
-		key = codec.AppendBytes(codec.AppendBytes(le.AppendUint16(key, p.Port), p.System), p.Location)
+		key = codec.AppendBytes(codec.AppendBytes(le.AppendUint16(codec.AppendBool(key, p.IsHost), p.Port), p.System), p.Location)
 	}
 	x.key = append(key, t.name...)
 	op := x.byKey[string(x.key)]

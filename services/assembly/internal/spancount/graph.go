@@ -57,6 +57,8 @@ func (g *graphBuilder) build(key uint64, spans []span) []result {
 			g.matchServer(i)
 		case op.consumes():
 			g.countConsumer(i)
+		case op.Messaging == spanclass.Settle:
+			g.markAuxiliary(i)
 		}
 	}
 	for _, i := range g.topDown {
@@ -113,12 +115,19 @@ func (g *graphBuilder) measureRequests() {
 	g.workload.Measure(g.tree)
 	for _, request := range g.workload.Requests {
 		r := &g.results[request.Root]
+		if r.flags&isAuxiliary != 0 {
+			continue
+		}
 		r.self = request.Self
 		r.flags |= hasSelf
 		if request.OwnError {
 			r.flags |= isOwnError
 		}
-		if g.tree.Parent[request.Root] == tree.None && g.spans[request.Root].parent.IsZero() {
+		first := request.Root
+		if p := g.tree.Parent[first]; p != tree.None && g.results[p].flags&isAuxiliary != 0 {
+			first = p
+		}
+		if g.tree.Parent[first] == tree.None && g.spans[first].parent.IsZero() {
 			r.flags |= isRoot
 		}
 	}

@@ -19,7 +19,7 @@ func (x *Extractor) describe(r *Request, in *otlp.Span, end uint64, t *traits) o
 		Instance: truncate.Valid(res.Instance, maxLabelBytes), Version: truncate.Valid(res.Version, maxLabelBytes),
 		Process: t.process, Identity: combine(keys.service, uint64(t.process)<<8|uint64(in.Kind)),
 		Role: t.Role, Messaging: t.Operation, Outcome: t.Outcome, LongRunning: t.longRunning, EmptyBatch: t.emptyBatch,
-		PeerKind: t.Peer.Kind, Peer: string(t.Peer.AppendName(nil)),
+		PeerKind: t.Peer.Kind, Peer: string(t.Peer.AppendName(nil)), PeerID: res.ResolvePeer(t.Peer).ID(),
 	}
 	if int(in.Kind) < len(spanKinds) {
 		f.Kind = in.Kind
@@ -29,7 +29,7 @@ func (x *Extractor) describe(r *Request, in *otlp.Span, end uint64, t *traits) o
 	}
 	if host := t.Peer; host.Port != 0 {
 		host.Port = 0
-		f.PeerHost = string(host.AppendName(nil))
+		f.PeerHost = res.ResolvePeer(host).ID()
 	}
 	switch {
 	case in.End == 0:

@@ -11,7 +11,14 @@ import (
 func (g *graphBuilder) countConsumer(i int32) {
 	s := &g.spans[i]
 	if !g.isDelivery(i) {
+		// A failed receive has no process span to report the error.
+		if s.op.Messaging != spanclass.Receive || !s.op.failed() || len(g.tree.Children(i)) > 0 {
+			g.markAuxiliary(i)
+		}
 		return
+	}
+	if receive := g.receiveOf(i); receive != tree.None {
+		g.markAuxiliary(receive) // even if it names a different destination, or none
 	}
 	var from *node
 	if s.op.PeerKind == spanclass.Queue {
@@ -33,9 +40,9 @@ func (g *graphBuilder) countConsumer(i int32) {
 		producer = g.linkedProducer(s)
 	}
 	switch {
+	case producer != nil && producer.op.PeerKind == spanclass.Queue && (from == nil || producer.op.Peer == s.op.Peer):
+		from = &producer.op.peer // the consumer may report a different environment
 	case from != nil:
-	case producer != nil && producer.op.PeerKind == spanclass.Queue:
-		from = &producer.op.peer
 	case producer != nil:
 		from = &producer.op.service
 	case parent != tree.None:
@@ -74,10 +81,26 @@ func (g *graphBuilder) isDelivery(i int32) bool {
 	return true
 }
 
+// markAuxiliary excludes span i from the requests of its service, if it is a consumer span.
+func (g *graphBuilder) markAuxiliary(i int32) {
+	if s := &g.tree.Spans[i]; s.Kind == tree.Consumer {
+		s.Kind = tree.Internal // its time and calls belong to the enclosing request
+		g.results[i].flags |= isAuxiliary
+	}
+}
+
+// receiveOf returns the receive span above process span i, or None.
+func (g *graphBuilder) receiveOf(i int32) int32 {
+	if outer := g.states[i].outer; outer != tree.None && g.spans[i].op.Messaging == spanclass.Process && g.spans[outer].op.Messaging == spanclass.Receive {
+		return outer
+	}
+	return tree.None
+}
+
 // upstream returns the parent of consumer span i, skipping its receive span.
 func (g *graphBuilder) upstream(i int32) int32 {
-	if outer := g.states[i].outer; outer != tree.None && g.spans[i].op.Messaging == spanclass.Process && g.spans[outer].op.Messaging == spanclass.Receive {
-		i = outer
+	if receive := g.receiveOf(i); receive != tree.None {
+		i = receive
 	}
 	return g.tree.Parent[i]
 }

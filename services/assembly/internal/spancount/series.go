@@ -30,6 +30,8 @@ func flag(set bool) string {
 
 type operationSeries struct {
 	spans, resource *increments.Series
+	// auxiliary replaces spans for consumer spans that are not requests.
+	auxiliary *increments.Series
 	// self is indexed by the flags isOwnError and isRoot.
 	self [4]*increments.Series
 	// These are set for requests.
@@ -37,14 +39,27 @@ type operationSeries struct {
 	serviceLoad, operationLoad *loadSeries
 }
 
+// durations returns the Spans series in which s is counted.
+func (o *operationSeries) durations(s *span) *increments.Series {
+	if s.counted.flags&isAuxiliary != 0 {
+		return o.auxiliary
+	}
+	return o.spans
+}
+
 func (c *Counter) operationSeries(o *operation) *operationSeries {
 	if o.series != nil {
 		return o.series
 	}
-	o.series = &operationSeries{spans: increments.NewSeries(o.Tenant, spanseries.Spans,
+	labels := []string{
 		spanseries.Service, o.Service, spanseries.Version, o.Version, spanseries.SpanName, o.Name,
-		spanseries.SpanKind, "SPAN_KIND_"+spanKinds[o.Kind], spanseries.StatusCode, "STATUS_CODE_"+statusCodes[o.Status],
-		spanseries.LongRunning, flag(o.LongRunning))}
+		spanseries.SpanKind, "SPAN_KIND_" + spanKinds[o.Kind], spanseries.StatusCode, "STATUS_CODE_" + statusCodes[o.Status],
+		spanseries.LongRunning, flag(o.LongRunning),
+	}
+	o.series = &operationSeries{spans: increments.NewSeries(o.Tenant, spanseries.Spans, labels...)}
+	if o.Kind == otlp.KindConsumer {
+		o.series.auxiliary = increments.NewSeries(o.Tenant, spanseries.Spans, append(labels, spanseries.Auxiliary, spanseries.True)...)
+	}
 	o.series.resource = increments.NewSeries(o.Tenant, entity.ItemsSeries, o.Resource.Labels(entity.Traces)...)
 	if o.isRequest() {
 		o.series.instance = increments.NewSeries(o.Tenant, spanseries.InstanceRequests,
@@ -57,7 +72,7 @@ func (c *Counter) operationSeries(o *operation) *operationSeries {
 	return o.series
 }
 
-func (c *Counter) selfSeries(o *operation, flags uint8) *increments.Series {
+func (c *Counter) selfSeries(o *operation, flags uint16) *increments.Series {
 	s := &c.operationSeries(o).self[flags&(isOwnError|isRoot)]
 	if *s == nil {
 		*s = increments.NewSeries(o.Tenant, spanseries.SelfTime,
@@ -105,10 +120,19 @@ func (c *Counter) countSpan(s *span, sign float64) {
 	if s.op.Overflow && sign == add {
 		c.changes.Overflow++
 	}
-	series, window, weight := c.operationSeries(s.op), eventtime.WindowEnd(s.end), sign*s.weight
-	c.sums.Observe(series.spans, window, s.duration(), weight)
-	c.sums.Add(series.resource, window, sign)
-	if series.instance != nil {
+	window := eventtime.WindowEnd(s.end)
+	c.sums.Add(c.operationSeries(s.op).resource, window, sign)
+	if s.op.Kind != otlp.KindConsumer {
+		c.countDuration(s, window, sign)
+	}
+}
+
+// countDuration counts s as a span and, if it is one, as a request. For a consumer span, that depends
+// on its result.
+func (c *Counter) countDuration(s *span, window int64, sign float64) {
+	series, weight := c.operationSeries(s.op), sign*s.weight
+	c.sums.Observe(series.durations(s), window, s.duration(), weight)
+	if series.instance != nil && s.counted.flags&isAuxiliary == 0 {
 		c.sums.Observe(series.instance, window, s.duration(), weight)
 		c.countVariance(s, sign, series.variance)
 		c.countLoad(s, sign, series.serviceLoad, series.operationLoad)
@@ -129,6 +153,9 @@ func (c *Counter) countResult(s *span, sign float64) {
 		return
 	}
 	window, weight := eventtime.WindowEnd(s.end), sign*s.weight
+	if s.op.Kind == otlp.KindConsumer { // has either hasSelf or isAuxiliary
+		c.countDuration(s, window, sign)
+	}
 	if r.flags&hasSelf != 0 {
 		c.sums.Observe(c.selfSeries(s.op, r.flags), window, r.self, weight)
 	}

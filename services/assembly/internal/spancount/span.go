@@ -37,7 +37,7 @@ type span struct {
 type result struct {
 	edge                  *edge
 	server, transit, self uint64
-	flags                 uint8
+	flags                 uint16
 }
 
 const (
@@ -46,10 +46,12 @@ const (
 	hasSelf
 	hasServer
 	hasTransit
-	// The remaining flags occur only in the encoding.
+	// The next three flags occur only in the encoding.
 	hasEdge
 	hasWeight
 	hasLink
+	// isAuxiliary marks a consumer span that is not a request.
+	isAuxiliary
 )
 
 func (s *span) duration() uint64 { return s.end - s.start }
@@ -88,9 +90,10 @@ type operationFields struct {
 	Messaging    spanclass.Operation
 	Outcome      spanclass.Outcome
 	PeerKind     spanclass.PeerKind
-	// Peer is the name of the dependency. PeerHost omits the port, and is set only if that is known.
-	Peer, PeerHost string
-	LongRunning    bool
+	// Peer is the dependency as the span names it, and PeerID is its node. PeerHost is PeerID without the
+	// port, and is set only if that is known.
+	Peer, PeerID, PeerHost string
+	LongRunning            bool
 	// EmptyBatch marks a receive operation that returned no messages.
 	EmptyBatch bool
 	// Overflow is set if a label was replaced.
@@ -110,12 +113,16 @@ type operation struct {
 }
 
 func newOperation(f operationFields) *operation {
+	subject := f.PeerID
+	if f.PeerKind == spanclass.Endpoint {
+		subject = f.Peer // all instances of a service share the addresses that they learn
+	}
 	return &operation{
 		operationFields: f,
 		service:         newNode(f.Service, spanclass.NoPeer),
-		peer:            dependencyNode(f.Peer, f.PeerKind),
-		peerFact:        hash(f.ServiceKey, f.Peer),
-		hostFact:        hash(f.ServiceKey, cmp.Or(f.PeerHost, f.Peer), "port"),
+		peer:            newNode(f.PeerID, f.PeerKind),
+		peerFact:        hash(f.ServiceKey, subject),
+		hostFact:        hash(f.ServiceKey, cmp.Or(f.PeerHost, f.PeerID), "port"),
 	}
 }
 
