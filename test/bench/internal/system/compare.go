@@ -12,7 +12,10 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/types/known/durationpb"
+
 	"github.com/triflow/triflow/pkg/sampling/policy/importer"
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/test/bench/internal/harness"
 	"github.com/triflow/triflow/test/bench/internal/loadgen"
 	"github.com/triflow/triflow/test/bench/internal/report"
@@ -82,8 +85,8 @@ func CollectorComparisons(collector string, duration time.Duration) []*Compariso
 func BaselineComparison(baseline string, l loadgen.Load) *Comparison {
 	l.Shape = loadgen.WideShape(512)
 	return &Comparison{
-		title: "triflow all", start: startAllTarget, load: l,
-		reference: func(ctx context.Context, dir string) (target, error) { return startAllTarget(ctx, baseline, dir) },
+		title: "triflow all", start: startBaselineTarget, load: l,
+		reference: func(ctx context.Context, dir string) (target, error) { return startBaselineTarget(ctx, baseline, dir) },
 	}
 }
 
@@ -101,6 +104,23 @@ func startAllTarget(ctx context.Context, binary, dir string) (target, error) {
 	if err != nil {
 		return target{}, fmt.Errorf("import policies: %w", err)
 	}
+	return startWithPolicies(ctx, binary, dir, set)
+}
+
+// startBaselineTarget starts "triflow all" with policies equivalent to those of collector-tail.yaml.
+// It does not use the importer, whose output may have fields that an older binary rejects.
+func startBaselineTarget(ctx context.Context, binary, dir string) (target, error) {
+	return startWithPolicies(ctx, binary, dir, &samplingv1.PolicySet{Policies: []*samplingv1.Policy{
+		{Name: "errors", Rule: &samplingv1.Policy_Status{Status: &samplingv1.StatusRule{Codes: []samplingv1.StatusCode{samplingv1.StatusCode_STATUS_CODE_ERROR}}}},
+		{Name: "slow", Rule: &samplingv1.Policy_Latency{Latency: &samplingv1.LatencyRule{
+			Measure: samplingv1.LatencyMeasure_LATENCY_MEASURE_RANGE, Min: durationpb.New(5001 * time.Millisecond),
+		}}},
+		{Name: "marked", Rule: &samplingv1.Policy_Attribute{Attribute: &samplingv1.AttributeRule{Key: "bench.keep", Values: []string{"yes"}}}},
+		{Name: "share", Rule: &samplingv1.Policy_Probabilistic{Probabilistic: &samplingv1.ProbabilisticRule{Ratio: 0.1}}},
+	}})
+}
+
+func startWithPolicies(ctx context.Context, binary, dir string, set *samplingv1.PolicySet) (target, error) {
 	t, err := startTriflow(ctx, binary, dir)
 	if err != nil {
 		return target{}, err
