@@ -50,8 +50,11 @@ func FromFacts(m *samplingv1.TraceFacts) (Trace, []FieldError) {
 		check("randomness", err)
 	}
 	if th := m.GetIncomingThreshold(); th != "" {
-		upstream.Threshold, err = threshold.Parse(th)
+		incoming, err := threshold.Parse(th)
 		check("incoming_threshold", err)
+		if incoming <= threshold.MaxIncoming {
+			upstream.Threshold = incoming
+		}
 	}
 	t.Incoming, t.Randomness = upstream.Resolve(trace)
 	bound := func(path string, n, upper int) {

@@ -8,6 +8,11 @@ import (
 // maxMembers is the W3C limit on tracestate list members.
 const maxMembers = 32
 
+// MaxIncoming is the highest upstream threshold that is trusted, a probability of 2^-24. A higher one
+// is more likely a bug than a sampling rate, and its adjusted count of up to 2^56 would exhaust the
+// precision of float64 counters.
+const MaxIncoming Threshold = space - space>>24
+
 // State is the parsed `ot` member of a W3C tracestate. Malformed values are treated as absent.
 type State struct {
 	Randomness Randomness
@@ -19,7 +24,7 @@ type State struct {
 	Preserve bool
 }
 
-// ParseState extracts the sampling state from a tracestate.
+// ParseState extracts the sampling state from a tracestate. It ignores a `th` above MaxIncoming.
 func ParseState(tracestate []byte) State {
 	var s State
 	ot := otMember(tracestate)
@@ -30,7 +35,9 @@ func ParseState(tracestate []byte) State {
 			s.Randomness, s.HasRandomness = r, err == nil
 		case "th":
 			t, err := Parse(string(value))
-			s.Threshold, s.HasThreshold = t, err == nil
+			if err == nil && t <= MaxIncoming {
+				s.Threshold, s.HasThreshold = t, true
+			}
 		}
 	}
 	return s

@@ -39,7 +39,7 @@ func TestStateRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		state := rapid.StringMatching(`([a-z]{1,3}=[a-z:;]{0,8},){0,4}(ot=(rv:[0-9a-f]{14};)?th:[0-9a-f]{1,14})?(,[a-z]=1)?`).Draw(t, "state")
 		want := threshold.ParseState([]byte(state))
-		want.Threshold, want.HasThreshold = threshold.Threshold(rapid.Uint64Range(0, 1<<56-1).Draw(t, "threshold")), true
+		want.Threshold, want.HasThreshold = threshold.Threshold(rapid.Uint64Range(0, uint64(threshold.MaxIncoming)).Draw(t, "threshold")), true
 		require.Equal(t, want, threshold.ParseState(threshold.AppendState(nil, []byte(state), threshold.State{Threshold: want.Threshold})))
 	})
 }
