@@ -1,8 +1,6 @@
 package spanclass
 
 import (
-	"bytes"
-
 	"github.com/triflow/triflow/pkg/otlp"
 )
 
@@ -42,5 +40,11 @@ func isCallPhase(name []byte) bool {
 	return false
 }
 
-func hasPrefix(b []byte, prefix string) bool { return bytes.HasPrefix(b, []byte(prefix)) }
-func hasSuffix(b []byte, suffix string) bool { return bytes.HasSuffix(b, []byte(suffix)) }
+// hasPrefix and hasSuffix compile to inline comparisons with a constant, unlike those of package bytes.
+func hasPrefix(b []byte, prefix string) bool {
+	return len(b) >= len(prefix) && string(b[:len(prefix)]) == prefix
+}
+
+func hasSuffix(b []byte, suffix string) bool {
+	return len(b) >= len(suffix) && string(b[len(b)-len(suffix):]) == suffix
+}

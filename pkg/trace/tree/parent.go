@@ -10,15 +10,45 @@ import (
 // linearSearchMax is the size up to which a linear scan is faster than binary search.
 const linearSearchMax = 16
 
+// findParents sets Tree.Parent. Most traces are small and have distinct IDs, so they need no index.
+func (b *Builder) findParents() {
+	t := &b.tree
+	if len(t.Spans) <= linearSearchMax && distinct(b.byID) {
+		for i := range t.Spans {
+			t.Parent = append(t.Parent, find(b.byID, number(t.Spans[i].Parent)))
+		}
+		return
+	}
+	b.indexIDs()
+	for i := range t.Spans {
+		t.Parent = append(t.Parent, b.parent(int32(i)))
+	}
+}
+
+// distinct reports whether all keys are different and non-zero.
+func distinct(s []keyed) bool {
+	for i, k := range s {
+		if k.key == 0 || find(s[:i], k.key) != None {
+			return false
+		}
+	}
+	return true
+}
+
+// find returns the first span with the key, or None.
+func find(s []keyed, key uint64) int32 {
+	for _, k := range s {
+		if k.key == key {
+			return k.span
+		}
+	}
+	return None
+}
+
 // withID returns the spans that have the given ID.
 func (b *Builder) withID(want id.Span) []keyed {
-	key, from := number(want), 0
-	if len(b.byID) > linearSearchMax {
-		from, _ = slices.BinarySearchFunc(b.byID, key, func(k keyed, key uint64) int { return cmp.Compare(k.key, key) })
-	}
-	for from < len(b.byID) && b.byID[from].key < key {
-		from++
-	}
+	key := number(want)
+	from, _ := slices.BinarySearchFunc(b.byID, key, func(k keyed, key uint64) int { return cmp.Compare(k.key, key) })
 	to := from
 	for to < len(b.byID) && b.byID[to].key == key {
 		to++

@@ -125,9 +125,7 @@ func (b *Builder) Build(spans []Span) *Tree {
 	b.sanitizeTimes()
 	b.sort()
 	t.excludeBackground()
-	for i := range t.Spans {
-		t.Parent = append(t.Parent, b.parent(int32(i)))
-	}
+	b.findParents()
 	b.breakCycles()
 	b.link()
 	b.checkParents()
@@ -160,7 +158,7 @@ func (b *Builder) sanitizeTimes() {
 	}
 }
 
-// sort builds the indexes by start and by ID.
+// sort computes Tree.Order and fills byID in input order.
 func (b *Builder) sort() {
 	t := &b.tree
 	b.byID, b.byStart = b.byID[:0], b.byStart[:0]
@@ -169,16 +167,35 @@ func (b *Builder) sort() {
 		b.byID = append(b.byID, keyed{number(s.ID), int32(i)})
 		b.byStart = append(b.byStart, keyed{s.startKey(), int32(i)})
 	}
-	slices.SortFunc(b.byID, b.compareKeyed)
+	b.sortKeyed(b.byStart)
+	for _, k := range b.byStart {
+		t.Order = append(t.Order, k.span)
+	}
+}
+
+// indexIDs sorts byID and sets Tree.Ambiguous.
+func (b *Builder) indexIDs() {
+	t := &b.tree
+	b.sortKeyed(b.byID)
 	for k := 1; k < len(b.byID); k++ {
 		if x, y := b.byID[k-1], b.byID[k]; x.key == y.key {
 			p, q := &t.Spans[x.span], &t.Spans[y.span]
 			t.Ambiguous = t.Ambiguous || p.Kind == q.Kind && p.Service == q.Service
 		}
 	}
-	slices.SortFunc(b.byStart, b.compareKeyed)
-	for _, k := range b.byStart {
-		t.Order = append(t.Order, k.span)
+}
+
+// sortKeyed sorts by compareKeyed. Short slices use an insertion sort that compares keys inline.
+func (b *Builder) sortKeyed(s []keyed) {
+	if len(s) > linearSearchMax {
+		slices.SortFunc(s, b.compareKeyed)
+		return
+	}
+	for i, k := range s {
+		for ; i > 0 && (k.key < s[i-1].key || k.key == s[i-1].key && b.compareID(k.span, s[i-1].span) < 0); i-- {
+			s[i] = s[i-1]
+		}
+		s[i] = k
 	}
 }
 

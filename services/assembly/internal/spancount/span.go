@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"encoding/binary"
 
+	"github.com/cespare/xxhash/v2"
+
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/id"
@@ -149,5 +151,8 @@ func (o *operation) produces() bool {
 func tenantKey(salt, tenant string) uint64 { return hash(0, salt, tenant) }
 
 func traceKey(tenant uint64, t id.Trace) uint64 {
-	return combine(combine(tenant, binary.LittleEndian.Uint64(t[:])), binary.LittleEndian.Uint64(t[8:]))
+	var buf [24]byte
+	binary.LittleEndian.PutUint64(buf[:], tenant)
+	copy(buf[8:], t[:])
+	return xxhash.Sum64(buf[:])
 }
