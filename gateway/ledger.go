@@ -60,6 +60,7 @@ func (c ledgerConn) outcomes(ctx context.Context) map[handoffv1.Signal]*ingestio
 	l, err := series.GetLedger(ctx, &anomalyv1.GetLedgerRequest{})
 	wg.Wait()
 	spans.DiscardedIncrements, logs.DiscardedIncrements = l.GetDiscardedSpanIncrements(), l.GetDiscardedLogIncrements()
+	spans.UnanalyzedDerivedPoints, logs.UnanalyzedDerivedPoints = l.GetUnevaluatedSpanPoints(), l.GetUnevaluatedLogPoints()
 	return map[handoffv1.Signal]*ingestionv1.Outcomes{
 		handoffv1.Signal_SIGNAL_TRACES: spans,
 		handoffv1.Signal_SIGNAL_LOGS:   logs,

@@ -71,4 +71,5 @@ func printSignalLedger(w io.Writer, s *ingestionv1.SignalLedger) {
 	reasons("discarded", o.GetDiscarded())
 	reasons("not analyzed", o.GetUnanalyzed())
 	reasons("discarded increments", o.GetDiscardedIncrements())
+	reasons("derived points not analyzed", o.GetUnanalyzedDerivedPoints())
 }

@@ -227,8 +227,10 @@ func (h *harness) coverage() map[string]string {
 	return out
 }
 
-func (h *harness) unevaluated() map[string]uint64 {
+func (h *harness) unevaluated() map[string]uint64 { return h.ledger().GetUnevaluated() }
+
+func (h *harness) ledger() *anomalyv1.GetLedgerResponse {
 	got, err := h.series.GetLedger(tenant.NewContext(h.t.Context(), h.tenant), &anomalyv1.GetLedgerRequest{})
 	require.NoError(h.t, err)
-	return got.GetUnevaluated()
+	return got
 }

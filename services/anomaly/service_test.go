@@ -113,6 +113,8 @@ func TestCoverageGivesTheReason(t *testing.T) {
 		"pay": "", "db": "", "gone": "No data in the last 5 minutes.", "new": "Not enough data for a baseline yet.",
 		"proxy": "Series are not evaluated because the limit anomaly.max-series was reached.",
 	})
+	require.NotZero(t, h.ledger().GetUnevaluatedSpanPoints()["series_limit"])
+	require.Empty(t, h.unevaluated(), "no metrics were sent")
 	h.wait(time.Hour)
 	h.wait(time.Hour)
 	require.Zero(t, h.s.monitor.Stats().Series, "idle series must release their capacity")
@@ -125,7 +127,8 @@ func TestDataBeyondTheLatenessBoundIsCounted(t *testing.T) {
 	h.wait(13 * time.Second)
 	h.replay(-190, -189, records)
 	h.wait(5 * time.Second)
-	require.Equal(t, map[string]uint64{"late": 2}, h.unevaluated())
+	require.Equal(t, map[string]uint64{"late": 2}, h.ledger().GetUnevaluatedLogPoints())
+	require.Empty(t, h.unevaluated())
 	require.Equal(t, []float64{1, 2, 2, 1}, h.values("log.template.rate")[9:13])
 }
 

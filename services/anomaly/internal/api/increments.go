@@ -35,6 +35,6 @@ func (s monitoredSeries) GetLedger(ctx context.Context, in *anomalyv1.GetLedgerR
 	if err != nil {
 		return nil, err
 	}
-	out.Unevaluated = s.monitor.Unevaluated(tenant.FromContext(ctx))
+	out.UnevaluatedSpanPoints, out.UnevaluatedLogPoints, out.Unevaluated = s.monitor.Unevaluated(tenant.FromContext(ctx))
 	return out, nil
 }

@@ -12,7 +12,7 @@ import (
 type checkpoint struct {
 	Groups      []groupState
 	Watermarks  watermark.Checkpoint
-	Unevaluated map[string]map[string]uint64
+	Unevaluated map[ledgerKey]map[string]uint64
 }
 
 // Save stores the changed anomalies and a checkpoint.

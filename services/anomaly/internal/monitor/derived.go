@@ -44,7 +44,7 @@ func (m *Monitor) markWindows(tenant string, stored []*anomalyv1.IncrementSeries
 		}
 		g := m.group(watermark.Key{Tenant: tenant, Signal: signal, Service: service})
 		if g == nil {
-			m.countUnevaluated(tenant, meter.SeriesLimit, len(s.GetIncrements()))
+			m.countUnevaluated(tenant, signal, meter.SeriesLimit, len(s.GetIncrements()))
 			continue
 		}
 		g.updatedAt = now
@@ -124,7 +124,7 @@ func (m *Monitor) admit(g *group, key derive.Key, points []detect.Point, r activ
 	}
 	for _, p := range points {
 		if p.At <= until && r.Changed(p.At) && g.storedBefore == 0 {
-			m.countUnevaluated(g.Tenant, reason, 1)
+			m.countUnevaluated(g.Tenant, g.Signal, reason, 1)
 		}
 	}
 }

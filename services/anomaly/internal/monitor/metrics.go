@@ -28,7 +28,7 @@ func (m *Monitor) AddMetrics(tenant string, req *collectorv1.ExportMetricsServic
 	})
 	for reason, n := range result.Skipped {
 		if reason != meter.Duplicate && reason != meter.Invalid { // the metric store counts those
-			m.countUnevaluated(tenant, reason, n)
+			m.countUnevaluated(tenant, metrics, reason, n)
 		}
 	}
 	for service := range result.Limited {
@@ -92,7 +92,7 @@ func (m *Monitor) updateStream(g *group, stream *meter.Stream, from, now int64) 
 		g.series[key] = s
 	}
 	if from <= s.Final() && g.storedBefore == 0 {
-		m.countUnevaluated(g.Tenant, meter.Late, 1)
+		m.countUnevaluated(g.Tenant, metrics, meter.Late, 1)
 	}
 	var points []detect.Point
 	for _, sample := range evaluated.Since(from) {

@@ -67,7 +67,7 @@ type Monitor struct {
 	meter       *meter.Meter
 	current     watermark.Watermarks
 	tenants     map[string]int64                  // published watermarks
-	unevaluated map[string]map[string]uint64      // points by tenant and reason
+	unevaluated map[ledgerKey]map[string]uint64   // points by reason
 	restored    map[anomalyKey]*anomalyv1.Anomaly // open before the restart and not yet reproduced
 	maintained  int64                             // wall clock time of the last expiry and checkpoint
 }
@@ -80,7 +80,7 @@ func New(opts Options) (*Monitor, error) {
 		opts: opts, groups: map[watermark.Key]*group{}, limited: map[watermark.Key]int64{}, meter: meter.New(opts.Limits),
 		groupPools:  map[handoffv1.Signal]*fairshare.Pool{traces: fairshare.New(n), logs: fairshare.New(n)},
 		seriesPools: map[handoffv1.Signal]*fairshare.Pool{traces: fairshare.New(n), logs: fairshare.New(n)},
-		tenants:     map[string]int64{}, unevaluated: map[string]map[string]uint64{}, restored: map[anomalyKey]*anomalyv1.Anomaly{},
+		tenants:     map[string]int64{}, unevaluated: map[ledgerKey]map[string]uint64{}, restored: map[anomalyKey]*anomalyv1.Anomaly{},
 	}
 	if err := m.load(); err != nil {
 		return nil, err
@@ -107,18 +107,27 @@ func (m *Monitor) Watermarks() map[string]int64 {
 	return maps.Clone(m.tenants)
 }
 
-// Unevaluated returns the number of a tenant's points that could not be evaluated, by reason.
-func (m *Monitor) Unevaluated(tenant string) map[string]uint64 {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return maps.Clone(m.unevaluated[tenant])
+type ledgerKey struct {
+	Tenant string
+	Signal handoffv1.Signal
 }
 
-func (m *Monitor) countUnevaluated(tenant string, reason meter.Reason, points int) {
-	if m.unevaluated[tenant] == nil {
-		m.unevaluated[tenant] = map[string]uint64{}
+// Unevaluated returns the number of a tenant's points that could not be evaluated, by reason.
+func (m *Monitor) Unevaluated(tenant string) (ofSpans, ofLogs, ofMetrics map[string]uint64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	of := func(signal handoffv1.Signal) map[string]uint64 {
+		return maps.Clone(m.unevaluated[ledgerKey{tenant, signal}])
 	}
-	m.unevaluated[tenant][string(reason)] += uint64(points)
+	return of(traces), of(logs), of(metrics)
+}
+
+func (m *Monitor) countUnevaluated(tenant string, signal handoffv1.Signal, reason meter.Reason, points int) {
+	key := ledgerKey{tenant, signal}
+	if m.unevaluated[key] == nil {
+		m.unevaluated[key] = map[string]uint64{}
+	}
+	m.unevaluated[key][string(reason)] += uint64(points)
 }
 
 // Stats holds totals over all tenants.

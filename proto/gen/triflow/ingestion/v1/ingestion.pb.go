@@ -723,9 +723,11 @@ type Outcomes struct {
 	// covers any number of items in one series and 5 s window.
 	DiscardedIncrements map[string]uint64 `protobuf:"bytes,7,rep,name=discarded_increments,json=discardedIncrements,proto3" json:"discarded_increments,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// Set if the counts are missing or incomplete, such as when the service is unavailable.
-	Error         string `protobuf:"bytes,8,opt,name=error,proto3" json:"error,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Error string `protobuf:"bytes,8,opt,name=error,proto3" json:"error,omitempty"`
+	// Points of the series derived from this signal that anomaly detection did not evaluate, by reason.
+	UnanalyzedDerivedPoints map[string]uint64 `protobuf:"bytes,9,rep,name=unanalyzed_derived_points,json=unanalyzedDerivedPoints,proto3" json:"unanalyzed_derived_points,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields           protoimpl.UnknownFields
+	sizeCache               protoimpl.SizeCache
 }
 
 func (x *Outcomes) Reset() {
@@ -812,6 +814,13 @@ func (x *Outcomes) GetError() string {
 		return x.Error
 	}
 	return ""
+}
+
+func (x *Outcomes) GetUnanalyzedDerivedPoints() map[string]uint64 {
+	if x != nil {
+		return x.UnanalyzedDerivedPoints
+	}
+	return nil
 }
 
 // RejectedCount is a number of items rejected for one reason.
@@ -3264,7 +3273,7 @@ const file_triflow_ingestion_v1_ingestion_proto_rawDesc = "" +
 	"\brequests\x18\x06 \x01(\x04R\brequests\x12\x1b\n" +
 	"\twal_bytes\x18\a \x01(\x04R\bwalBytes\x12\x12\n" +
 	"\x04lost\x18\b \x01(\x04R\x04lost\x12:\n" +
-	"\boutcomes\x18\t \x01(\v2\x1e.triflow.ingestion.v1.OutcomesR\boutcomes\"\xdc\x04\n" +
+	"\boutcomes\x18\t \x01(\v2\x1e.triflow.ingestion.v1.OutcomesR\boutcomes\"\xa1\x06\n" +
 	"\bOutcomes\x12\x1a\n" +
 	"\breceived\x18\x01 \x01(\x04R\breceived\x12\x16\n" +
 	"\x06stored\x18\x02 \x01(\x04R\x06stored\x12\x1e\n" +
@@ -3277,7 +3286,8 @@ const file_triflow_ingestion_v1_ingestion_proto_rawDesc = "" +
 	"unanalyzed\x18\x06 \x03(\v2..triflow.ingestion.v1.Outcomes.UnanalyzedEntryR\n" +
 	"unanalyzed\x12j\n" +
 	"\x14discarded_increments\x18\a \x03(\v27.triflow.ingestion.v1.Outcomes.DiscardedIncrementsEntryR\x13discardedIncrements\x12\x14\n" +
-	"\x05error\x18\b \x01(\tR\x05error\x1a<\n" +
+	"\x05error\x18\b \x01(\tR\x05error\x12w\n" +
+	"\x19unanalyzed_derived_points\x18\t \x03(\v2;.triflow.ingestion.v1.Outcomes.UnanalyzedDerivedPointsEntryR\x17unanalyzedDerivedPoints\x1a<\n" +
 	"\x0eDiscardedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a=\n" +
@@ -3285,6 +3295,9 @@ const file_triflow_ingestion_v1_ingestion_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1aF\n" +
 	"\x18DiscardedIncrementsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1aJ\n" +
+	"\x1cUnanalyzedDerivedPointsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"=\n" +
 	"\rRejectedCount\x12\x16\n" +
@@ -3557,7 +3570,7 @@ func file_triflow_ingestion_v1_ingestion_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_ingestion_v1_ingestion_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_triflow_ingestion_v1_ingestion_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
+var file_triflow_ingestion_v1_ingestion_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_triflow_ingestion_v1_ingestion_proto_goTypes = []any{
 	(BreakerState)(0),                  // 0: triflow.ingestion.v1.BreakerState
 	(FlowRole)(0),                      // 1: triflow.ingestion.v1.FlowRole
@@ -3606,100 +3619,102 @@ var file_triflow_ingestion_v1_ingestion_proto_goTypes = []any{
 	nil,                                // 44: triflow.ingestion.v1.Outcomes.DiscardedEntry
 	nil,                                // 45: triflow.ingestion.v1.Outcomes.UnanalyzedEntry
 	nil,                                // 46: triflow.ingestion.v1.Outcomes.DiscardedIncrementsEntry
-	(v1.Signal)(0),                     // 47: triflow.handoff.v1.Signal
-	(*timestamppb.Timestamp)(nil),      // 48: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 49: google.protobuf.Duration
+	nil,                                // 47: triflow.ingestion.v1.Outcomes.UnanalyzedDerivedPointsEntry
+	(v1.Signal)(0),                     // 48: triflow.handoff.v1.Signal
+	(*timestamppb.Timestamp)(nil),      // 49: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 50: google.protobuf.Duration
 }
 var file_triflow_ingestion_v1_ingestion_proto_depIdxs = []int32{
 	10, // 0: triflow.ingestion.v1.GetLedgerResponse.signals:type_name -> triflow.ingestion.v1.SignalLedger
 	12, // 1: triflow.ingestion.v1.GetLedgerResponse.rejected:type_name -> triflow.ingestion.v1.RejectedCount
 	7,  // 2: triflow.ingestion.v1.GetLedgerResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
-	47, // 3: triflow.ingestion.v1.SignalLedger.signal:type_name -> triflow.handoff.v1.Signal
+	48, // 3: triflow.ingestion.v1.SignalLedger.signal:type_name -> triflow.handoff.v1.Signal
 	12, // 4: triflow.ingestion.v1.SignalLedger.rejected:type_name -> triflow.ingestion.v1.RejectedCount
 	11, // 5: triflow.ingestion.v1.SignalLedger.outcomes:type_name -> triflow.ingestion.v1.Outcomes
 	44, // 6: triflow.ingestion.v1.Outcomes.discarded:type_name -> triflow.ingestion.v1.Outcomes.DiscardedEntry
 	45, // 7: triflow.ingestion.v1.Outcomes.unanalyzed:type_name -> triflow.ingestion.v1.Outcomes.UnanalyzedEntry
 	46, // 8: triflow.ingestion.v1.Outcomes.discarded_increments:type_name -> triflow.ingestion.v1.Outcomes.DiscardedIncrementsEntry
-	47, // 9: triflow.ingestion.v1.ListSendersRequest.signal:type_name -> triflow.handoff.v1.Signal
-	15, // 10: triflow.ingestion.v1.ListSendersResponse.senders:type_name -> triflow.ingestion.v1.Sender
-	7,  // 11: triflow.ingestion.v1.ListSendersResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
-	47, // 12: triflow.ingestion.v1.Sender.signal:type_name -> triflow.handoff.v1.Signal
-	48, // 13: triflow.ingestion.v1.Sender.first_time:type_name -> google.protobuf.Timestamp
-	48, // 14: triflow.ingestion.v1.Sender.last_time:type_name -> google.protobuf.Timestamp
-	12, // 15: triflow.ingestion.v1.Sender.rejected:type_name -> triflow.ingestion.v1.RejectedCount
-	16, // 16: triflow.ingestion.v1.Sender.sample:type_name -> triflow.ingestion.v1.RejectedItem
-	19, // 17: triflow.ingestion.v1.Sender.lag:type_name -> triflow.ingestion.v1.Lag
-	20, // 18: triflow.ingestion.v1.Sender.quality:type_name -> triflow.ingestion.v1.Quality
-	48, // 19: triflow.ingestion.v1.RejectedItem.time:type_name -> google.protobuf.Timestamp
-	47, // 20: triflow.ingestion.v1.DeleteSamplesRequest.signal:type_name -> triflow.handoff.v1.Signal
-	7,  // 21: triflow.ingestion.v1.DeleteSamplesResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
-	49, // 22: triflow.ingestion.v1.Lag.p50:type_name -> google.protobuf.Duration
-	49, // 23: triflow.ingestion.v1.Lag.p99:type_name -> google.protobuf.Duration
-	47, // 24: triflow.ingestion.v1.ListQualityRequest.signal:type_name -> triflow.handoff.v1.Signal
-	23, // 25: triflow.ingestion.v1.ListQualityResponse.services:type_name -> triflow.ingestion.v1.ServiceQuality
-	7,  // 26: triflow.ingestion.v1.ListQualityResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
-	47, // 27: triflow.ingestion.v1.ServiceQuality.signal:type_name -> triflow.handoff.v1.Signal
-	19, // 28: triflow.ingestion.v1.ServiceQuality.lag:type_name -> triflow.ingestion.v1.Lag
-	20, // 29: triflow.ingestion.v1.ServiceQuality.quality:type_name -> triflow.ingestion.v1.Quality
-	26, // 30: triflow.ingestion.v1.ListTenantsResponse.tenants:type_name -> triflow.ingestion.v1.Tenant
-	7,  // 31: triflow.ingestion.v1.ListTenantsResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
-	12, // 32: triflow.ingestion.v1.Tenant.rejected:type_name -> triflow.ingestion.v1.RejectedCount
-	29, // 33: triflow.ingestion.v1.ListDestinationsResponse.destinations:type_name -> triflow.ingestion.v1.Destination
-	7,  // 34: triflow.ingestion.v1.ListDestinationsResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
-	47, // 35: triflow.ingestion.v1.Destination.signal:type_name -> triflow.handoff.v1.Signal
-	30, // 36: triflow.ingestion.v1.Destination.endpoints:type_name -> triflow.ingestion.v1.Endpoint
-	0,  // 37: triflow.ingestion.v1.Endpoint.breaker:type_name -> triflow.ingestion.v1.BreakerState
-	48, // 38: triflow.ingestion.v1.Endpoint.changed_time:type_name -> google.protobuf.Timestamp
-	49, // 39: triflow.ingestion.v1.Endpoint.latency:type_name -> google.protobuf.Duration
-	49, // 40: triflow.ingestion.v1.Endpoint.baseline_latency:type_name -> google.protobuf.Duration
-	33, // 41: triflow.ingestion.v1.ListRuntimeConfigsResponse.settings:type_name -> triflow.ingestion.v1.RuntimeConfig
-	7,  // 42: triflow.ingestion.v1.ListRuntimeConfigsResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
-	48, // 43: triflow.ingestion.v1.RuntimeConfig.activate_time:type_name -> google.protobuf.Timestamp
-	48, // 44: triflow.ingestion.v1.RuntimeConfig.error_time:type_name -> google.protobuf.Timestamp
-	36, // 45: triflow.ingestion.v1.GetDataFlowResponse.nodes:type_name -> triflow.ingestion.v1.FlowNode
-	37, // 46: triflow.ingestion.v1.GetDataFlowResponse.edges:type_name -> triflow.ingestion.v1.FlowEdge
-	7,  // 47: triflow.ingestion.v1.GetDataFlowResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
-	1,  // 48: triflow.ingestion.v1.FlowNode.role:type_name -> triflow.ingestion.v1.FlowRole
-	2,  // 49: triflow.ingestion.v1.FlowEdge.type:type_name -> triflow.ingestion.v1.FlowType
-	3,  // 50: triflow.ingestion.v1.FlowEdge.transform:type_name -> triflow.ingestion.v1.FlowTransform
-	4,  // 51: triflow.ingestion.v1.FlowEdge.effect:type_name -> triflow.ingestion.v1.FlowEffect
-	5,  // 52: triflow.ingestion.v1.FlowEdge.direction:type_name -> triflow.ingestion.v1.FlowDirection
-	6,  // 53: triflow.ingestion.v1.ListFaultsRequest.class:type_name -> triflow.ingestion.v1.FaultClass
-	40, // 54: triflow.ingestion.v1.ListFaultsResponse.faults:type_name -> triflow.ingestion.v1.Fault
-	7,  // 55: triflow.ingestion.v1.ListFaultsResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
-	6,  // 56: triflow.ingestion.v1.Fault.class:type_name -> triflow.ingestion.v1.FaultClass
-	47, // 57: triflow.ingestion.v1.Fault.signal:type_name -> triflow.handoff.v1.Signal
-	48, // 58: triflow.ingestion.v1.Fault.first_time:type_name -> google.protobuf.Timestamp
-	48, // 59: triflow.ingestion.v1.Fault.last_time:type_name -> google.protobuf.Timestamp
-	47, // 60: triflow.ingestion.v1.Receipt.signal:type_name -> triflow.handoff.v1.Signal
-	48, // 61: triflow.ingestion.v1.Receipt.sign_time:type_name -> google.protobuf.Timestamp
-	41, // 62: triflow.ingestion.v1.CompareRequest.receipts:type_name -> triflow.ingestion.v1.Receipt
-	41, // 63: triflow.ingestion.v1.CompareResponse.conflicts:type_name -> triflow.ingestion.v1.Receipt
-	8,  // 64: triflow.ingestion.v1.IngestionService.GetLedger:input_type -> triflow.ingestion.v1.GetLedgerRequest
-	13, // 65: triflow.ingestion.v1.IngestionService.ListSenders:input_type -> triflow.ingestion.v1.ListSendersRequest
-	21, // 66: triflow.ingestion.v1.IngestionService.ListQuality:input_type -> triflow.ingestion.v1.ListQualityRequest
-	24, // 67: triflow.ingestion.v1.IngestionService.ListTenants:input_type -> triflow.ingestion.v1.ListTenantsRequest
-	27, // 68: triflow.ingestion.v1.IngestionService.ListDestinations:input_type -> triflow.ingestion.v1.ListDestinationsRequest
-	34, // 69: triflow.ingestion.v1.IngestionService.GetDataFlow:input_type -> triflow.ingestion.v1.GetDataFlowRequest
-	31, // 70: triflow.ingestion.v1.IngestionService.ListRuntimeConfigs:input_type -> triflow.ingestion.v1.ListRuntimeConfigsRequest
-	38, // 71: triflow.ingestion.v1.IngestionService.ListFaults:input_type -> triflow.ingestion.v1.ListFaultsRequest
-	17, // 72: triflow.ingestion.v1.IngestionService.DeleteSamples:input_type -> triflow.ingestion.v1.DeleteSamplesRequest
-	42, // 73: triflow.ingestion.v1.AttestationService.Compare:input_type -> triflow.ingestion.v1.CompareRequest
-	9,  // 74: triflow.ingestion.v1.IngestionService.GetLedger:output_type -> triflow.ingestion.v1.GetLedgerResponse
-	14, // 75: triflow.ingestion.v1.IngestionService.ListSenders:output_type -> triflow.ingestion.v1.ListSendersResponse
-	22, // 76: triflow.ingestion.v1.IngestionService.ListQuality:output_type -> triflow.ingestion.v1.ListQualityResponse
-	25, // 77: triflow.ingestion.v1.IngestionService.ListTenants:output_type -> triflow.ingestion.v1.ListTenantsResponse
-	28, // 78: triflow.ingestion.v1.IngestionService.ListDestinations:output_type -> triflow.ingestion.v1.ListDestinationsResponse
-	35, // 79: triflow.ingestion.v1.IngestionService.GetDataFlow:output_type -> triflow.ingestion.v1.GetDataFlowResponse
-	32, // 80: triflow.ingestion.v1.IngestionService.ListRuntimeConfigs:output_type -> triflow.ingestion.v1.ListRuntimeConfigsResponse
-	39, // 81: triflow.ingestion.v1.IngestionService.ListFaults:output_type -> triflow.ingestion.v1.ListFaultsResponse
-	18, // 82: triflow.ingestion.v1.IngestionService.DeleteSamples:output_type -> triflow.ingestion.v1.DeleteSamplesResponse
-	43, // 83: triflow.ingestion.v1.AttestationService.Compare:output_type -> triflow.ingestion.v1.CompareResponse
-	74, // [74:84] is the sub-list for method output_type
-	64, // [64:74] is the sub-list for method input_type
-	64, // [64:64] is the sub-list for extension type_name
-	64, // [64:64] is the sub-list for extension extendee
-	0,  // [0:64] is the sub-list for field type_name
+	47, // 9: triflow.ingestion.v1.Outcomes.unanalyzed_derived_points:type_name -> triflow.ingestion.v1.Outcomes.UnanalyzedDerivedPointsEntry
+	48, // 10: triflow.ingestion.v1.ListSendersRequest.signal:type_name -> triflow.handoff.v1.Signal
+	15, // 11: triflow.ingestion.v1.ListSendersResponse.senders:type_name -> triflow.ingestion.v1.Sender
+	7,  // 12: triflow.ingestion.v1.ListSendersResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
+	48, // 13: triflow.ingestion.v1.Sender.signal:type_name -> triflow.handoff.v1.Signal
+	49, // 14: triflow.ingestion.v1.Sender.first_time:type_name -> google.protobuf.Timestamp
+	49, // 15: triflow.ingestion.v1.Sender.last_time:type_name -> google.protobuf.Timestamp
+	12, // 16: triflow.ingestion.v1.Sender.rejected:type_name -> triflow.ingestion.v1.RejectedCount
+	16, // 17: triflow.ingestion.v1.Sender.sample:type_name -> triflow.ingestion.v1.RejectedItem
+	19, // 18: triflow.ingestion.v1.Sender.lag:type_name -> triflow.ingestion.v1.Lag
+	20, // 19: triflow.ingestion.v1.Sender.quality:type_name -> triflow.ingestion.v1.Quality
+	49, // 20: triflow.ingestion.v1.RejectedItem.time:type_name -> google.protobuf.Timestamp
+	48, // 21: triflow.ingestion.v1.DeleteSamplesRequest.signal:type_name -> triflow.handoff.v1.Signal
+	7,  // 22: triflow.ingestion.v1.DeleteSamplesResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
+	50, // 23: triflow.ingestion.v1.Lag.p50:type_name -> google.protobuf.Duration
+	50, // 24: triflow.ingestion.v1.Lag.p99:type_name -> google.protobuf.Duration
+	48, // 25: triflow.ingestion.v1.ListQualityRequest.signal:type_name -> triflow.handoff.v1.Signal
+	23, // 26: triflow.ingestion.v1.ListQualityResponse.services:type_name -> triflow.ingestion.v1.ServiceQuality
+	7,  // 27: triflow.ingestion.v1.ListQualityResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
+	48, // 28: triflow.ingestion.v1.ServiceQuality.signal:type_name -> triflow.handoff.v1.Signal
+	19, // 29: triflow.ingestion.v1.ServiceQuality.lag:type_name -> triflow.ingestion.v1.Lag
+	20, // 30: triflow.ingestion.v1.ServiceQuality.quality:type_name -> triflow.ingestion.v1.Quality
+	26, // 31: triflow.ingestion.v1.ListTenantsResponse.tenants:type_name -> triflow.ingestion.v1.Tenant
+	7,  // 32: triflow.ingestion.v1.ListTenantsResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
+	12, // 33: triflow.ingestion.v1.Tenant.rejected:type_name -> triflow.ingestion.v1.RejectedCount
+	29, // 34: triflow.ingestion.v1.ListDestinationsResponse.destinations:type_name -> triflow.ingestion.v1.Destination
+	7,  // 35: triflow.ingestion.v1.ListDestinationsResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
+	48, // 36: triflow.ingestion.v1.Destination.signal:type_name -> triflow.handoff.v1.Signal
+	30, // 37: triflow.ingestion.v1.Destination.endpoints:type_name -> triflow.ingestion.v1.Endpoint
+	0,  // 38: triflow.ingestion.v1.Endpoint.breaker:type_name -> triflow.ingestion.v1.BreakerState
+	49, // 39: triflow.ingestion.v1.Endpoint.changed_time:type_name -> google.protobuf.Timestamp
+	50, // 40: triflow.ingestion.v1.Endpoint.latency:type_name -> google.protobuf.Duration
+	50, // 41: triflow.ingestion.v1.Endpoint.baseline_latency:type_name -> google.protobuf.Duration
+	33, // 42: triflow.ingestion.v1.ListRuntimeConfigsResponse.settings:type_name -> triflow.ingestion.v1.RuntimeConfig
+	7,  // 43: triflow.ingestion.v1.ListRuntimeConfigsResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
+	49, // 44: triflow.ingestion.v1.RuntimeConfig.activate_time:type_name -> google.protobuf.Timestamp
+	49, // 45: triflow.ingestion.v1.RuntimeConfig.error_time:type_name -> google.protobuf.Timestamp
+	36, // 46: triflow.ingestion.v1.GetDataFlowResponse.nodes:type_name -> triflow.ingestion.v1.FlowNode
+	37, // 47: triflow.ingestion.v1.GetDataFlowResponse.edges:type_name -> triflow.ingestion.v1.FlowEdge
+	7,  // 48: triflow.ingestion.v1.GetDataFlowResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
+	1,  // 49: triflow.ingestion.v1.FlowNode.role:type_name -> triflow.ingestion.v1.FlowRole
+	2,  // 50: triflow.ingestion.v1.FlowEdge.type:type_name -> triflow.ingestion.v1.FlowType
+	3,  // 51: triflow.ingestion.v1.FlowEdge.transform:type_name -> triflow.ingestion.v1.FlowTransform
+	4,  // 52: triflow.ingestion.v1.FlowEdge.effect:type_name -> triflow.ingestion.v1.FlowEffect
+	5,  // 53: triflow.ingestion.v1.FlowEdge.direction:type_name -> triflow.ingestion.v1.FlowDirection
+	6,  // 54: triflow.ingestion.v1.ListFaultsRequest.class:type_name -> triflow.ingestion.v1.FaultClass
+	40, // 55: triflow.ingestion.v1.ListFaultsResponse.faults:type_name -> triflow.ingestion.v1.Fault
+	7,  // 56: triflow.ingestion.v1.ListFaultsResponse.coverage:type_name -> triflow.ingestion.v1.Coverage
+	6,  // 57: triflow.ingestion.v1.Fault.class:type_name -> triflow.ingestion.v1.FaultClass
+	48, // 58: triflow.ingestion.v1.Fault.signal:type_name -> triflow.handoff.v1.Signal
+	49, // 59: triflow.ingestion.v1.Fault.first_time:type_name -> google.protobuf.Timestamp
+	49, // 60: triflow.ingestion.v1.Fault.last_time:type_name -> google.protobuf.Timestamp
+	48, // 61: triflow.ingestion.v1.Receipt.signal:type_name -> triflow.handoff.v1.Signal
+	49, // 62: triflow.ingestion.v1.Receipt.sign_time:type_name -> google.protobuf.Timestamp
+	41, // 63: triflow.ingestion.v1.CompareRequest.receipts:type_name -> triflow.ingestion.v1.Receipt
+	41, // 64: triflow.ingestion.v1.CompareResponse.conflicts:type_name -> triflow.ingestion.v1.Receipt
+	8,  // 65: triflow.ingestion.v1.IngestionService.GetLedger:input_type -> triflow.ingestion.v1.GetLedgerRequest
+	13, // 66: triflow.ingestion.v1.IngestionService.ListSenders:input_type -> triflow.ingestion.v1.ListSendersRequest
+	21, // 67: triflow.ingestion.v1.IngestionService.ListQuality:input_type -> triflow.ingestion.v1.ListQualityRequest
+	24, // 68: triflow.ingestion.v1.IngestionService.ListTenants:input_type -> triflow.ingestion.v1.ListTenantsRequest
+	27, // 69: triflow.ingestion.v1.IngestionService.ListDestinations:input_type -> triflow.ingestion.v1.ListDestinationsRequest
+	34, // 70: triflow.ingestion.v1.IngestionService.GetDataFlow:input_type -> triflow.ingestion.v1.GetDataFlowRequest
+	31, // 71: triflow.ingestion.v1.IngestionService.ListRuntimeConfigs:input_type -> triflow.ingestion.v1.ListRuntimeConfigsRequest
+	38, // 72: triflow.ingestion.v1.IngestionService.ListFaults:input_type -> triflow.ingestion.v1.ListFaultsRequest
+	17, // 73: triflow.ingestion.v1.IngestionService.DeleteSamples:input_type -> triflow.ingestion.v1.DeleteSamplesRequest
+	42, // 74: triflow.ingestion.v1.AttestationService.Compare:input_type -> triflow.ingestion.v1.CompareRequest
+	9,  // 75: triflow.ingestion.v1.IngestionService.GetLedger:output_type -> triflow.ingestion.v1.GetLedgerResponse
+	14, // 76: triflow.ingestion.v1.IngestionService.ListSenders:output_type -> triflow.ingestion.v1.ListSendersResponse
+	22, // 77: triflow.ingestion.v1.IngestionService.ListQuality:output_type -> triflow.ingestion.v1.ListQualityResponse
+	25, // 78: triflow.ingestion.v1.IngestionService.ListTenants:output_type -> triflow.ingestion.v1.ListTenantsResponse
+	28, // 79: triflow.ingestion.v1.IngestionService.ListDestinations:output_type -> triflow.ingestion.v1.ListDestinationsResponse
+	35, // 80: triflow.ingestion.v1.IngestionService.GetDataFlow:output_type -> triflow.ingestion.v1.GetDataFlowResponse
+	32, // 81: triflow.ingestion.v1.IngestionService.ListRuntimeConfigs:output_type -> triflow.ingestion.v1.ListRuntimeConfigsResponse
+	39, // 82: triflow.ingestion.v1.IngestionService.ListFaults:output_type -> triflow.ingestion.v1.ListFaultsResponse
+	18, // 83: triflow.ingestion.v1.IngestionService.DeleteSamples:output_type -> triflow.ingestion.v1.DeleteSamplesResponse
+	43, // 84: triflow.ingestion.v1.AttestationService.Compare:output_type -> triflow.ingestion.v1.CompareResponse
+	75, // [75:85] is the sub-list for method output_type
+	65, // [65:75] is the sub-list for method input_type
+	65, // [65:65] is the sub-list for extension type_name
+	65, // [65:65] is the sub-list for extension extendee
+	0,  // [0:65] is the sub-list for field type_name
 }
 
 func init() { file_triflow_ingestion_v1_ingestion_proto_init() }
@@ -3714,7 +3729,7 @@ func file_triflow_ingestion_v1_ingestion_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_ingestion_v1_ingestion_proto_rawDesc), len(file_triflow_ingestion_v1_ingestion_proto_rawDesc)),
 			NumEnums:      7,
-			NumMessages:   40,
+			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   2,
 		},
