@@ -167,3 +167,16 @@ func TestChangeOfHeadSamplingIsNotAnAnomaly(t *testing.T) {
 	h.live(1, 10, failing("pay", 5, 10))
 	require.Equal(t, []string{"pay service.error.ratio 5-"}, h.anomalies())
 }
+
+func TestServiceIsUnmonitoredWhileItsTrafficIsStopped(t *testing.T) {
+	h := newHarness(t, nil)
+	traffic := func(n int) []load {
+		return append(healthy("pay")(n), load{window: n, service: "pay", server: "db", ok: 200})
+	}
+	h.live(1, 20, traffic)
+	h.wait(30 * time.Second)
+	require.Contains(t, h.coverage()["pay"], "Requests have stopped")
+	require.Contains(t, h.coverage()["db"], "Calls have stopped")
+	h.live(27, 30, traffic)
+	require.Equal(t, map[string]string{"pay": "", "db": ""}, h.coverage())
+}

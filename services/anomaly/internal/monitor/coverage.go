@@ -25,8 +25,10 @@ type status int
 const (
 	noSeries status = iota
 	noRecentData
+	callsStopped // on one edge
 	noBaseline
 	monitored
+	requestsStopped
 	delayed
 	overflow
 	detectorLimit
@@ -34,13 +36,15 @@ const (
 )
 
 var reasons = [...]string{
-	noSeries:      "No requests, calls, logs or metrics that anomaly detection evaluates.",
-	noRecentData:  "No data in the last 5 minutes.",
-	noBaseline:    "Not enough data for a baseline yet.",
-	delayed:       "Detection is more than a minute behind because Triflow has a backlog or one of its services is down.",
-	overflow:      "Span metrics are aggregated as \"other\" because the limit assembly.max-services was reached.",
-	detectorLimit: "Series are not evaluated because the limit anomaly.max-series was reached.",
-	storeLimit:    "Series are not stored because the limit anomaly.series-active was reached.",
+	noSeries:        "No requests, calls, logs or metrics that anomaly detection evaluates.",
+	noRecentData:    "No data in the last 5 minutes.",
+	callsStopped:    "Calls have stopped, or their spans are not arriving.",
+	requestsStopped: "Requests have stopped, or their spans are not arriving.",
+	noBaseline:      "Not enough data for a baseline yet.",
+	delayed:         "Detection is more than a minute behind because Triflow has a backlog or one of its services is down.",
+	overflow:        "Span metrics are aggregated as \"other\" because the limit assembly.max-services was reached.",
+	detectorLimit:   "Series are not evaluated because the limit anomaly.max-series was reached.",
+	storeLimit:      "Series are not stored because the limit anomaly.series-active was reached.",
 }
 
 // coverage holds the state of the services of one tenant by ID.
@@ -126,6 +130,10 @@ func (c coverage) addGroup(g *group, now int64, backlog time.Duration) {
 			state = delayed
 		case g.Evaluated-last > recentPeriod:
 			state = noRecentData
+		case key.Name == derive.ServiceRate && g.stopped(key.Key):
+			state = requestsStopped
+		case key.IsEdge() && g.stopped(derive.Key{Name: derive.EdgeRate, Service: key.Service, Client: key.Client}):
+			state = callsStopped
 		case !s.HasBaseline():
 			state = noBaseline
 		}
@@ -135,6 +143,12 @@ func (c coverage) addGroup(g *group, now int64, backlog time.Duration) {
 		}
 	}
 	c.add(g.Service, g.Signal, own, g.Evaluated)
+}
+
+// stopped reports whether a rate is anomalous and has been zero for three windows.
+func (g *group) stopped(rate derive.Key) bool {
+	s := g.series[seriesKey{Key: rate}]
+	return s != nil && s.hasOpenAnomaly() && g.Evaluated-s.LastBefore(math.MaxInt64) >= 3*step
 }
 
 // markLimited records that a series of a service exceeded the limit. Beyond maxLimited services, it
