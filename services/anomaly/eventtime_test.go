@@ -180,3 +180,41 @@ func TestServiceIsUnmonitoredWhileItsTrafficIsStopped(t *testing.T) {
 	h.live(27, 30, traffic)
 	require.Equal(t, map[string]string{"pay": "", "db": ""}, h.coverage())
 }
+
+func TestFaultOfEitherReplicaIsDetectedPromptlyWhenOneIsAhead(t *testing.T) {
+	for _, offsets := range [][2]int{{56, 0}, {0, 56}} {
+		h, faulty, other := newHarness(t, nil), offsets[0], offsets[1]
+		h.live(1, 29, func(n int) []load {
+			return append(failing("pay", 26+faulty, 999)(n+faulty), load{window: n + other, service: "pay", instance: "b", ok: 200})
+		})
+		want := []string{fmt.Sprintf("pay service.error.ratio %d-", 26+faulty)}
+		require.Equal(t, want, h.anomalies())
+		h.restart(time.Second)
+		h.wait(time.Second)
+		require.Equal(t, want, h.anomalies())
+	}
+}
+
+func TestSkewedReplicaDoesNotChangeTheRate(t *testing.T) {
+	for _, offset := range []int{-20, 20} {
+		for name, active := range map[string][2]int{"always": {1, 999}, "starts": {50, 999}, "stops": {1, 50}} {
+			t.Run(fmt.Sprint(name, offset), func(t *testing.T) {
+				h, each := newHarness(t, nil), 200.0
+				traffic := func(n int) []load {
+					if n < active[0] || n > active[1] {
+						return []load{{window: n, service: "pay", ok: 2 * each}}
+					}
+					return []load{{window: n, service: "pay", ok: each}, {window: n + offset, service: "pay", instance: "b", ok: each}}
+				}
+				h.live(1, 100, traffic)
+				require.Empty(t, h.anomalies())
+				h.restart(0)
+				h.wait(time.Second)
+				require.Empty(t, h.anomalies())
+				each *= 10
+				h.live(101, 130, traffic)
+				require.Len(t, h.anomalies(), 1, "a real increase")
+			})
+		}
+	}
+}

@@ -85,7 +85,7 @@ func (m *Monitor) readRange(ctx context.Context, g *group, r activity.Range) err
 	}
 	for key, s := range g.series {
 		s.Replace(r.From, r.To, computed[key.Key])
-		m.advance(g, s, r.To)
+		m.advance(g, s, min(r.To, g.evaluateUntil(s)))
 	}
 	return nil
 }
@@ -113,7 +113,7 @@ func (m *Monitor) admit(g *group, key derive.Key, points []detect.Point, r activ
 	g.Latest = max(g.Latest, points[len(points)-1].At)
 	s := g.series[seriesKey{Key: key}]
 	if s == nil && m.seriesPools[g.Signal].Acquire(share(g.Key, key.Name), 1) {
-		s = m.newDerived(g.Tenant, key)
+		s = m.newDerived(g, key)
 		g.series[s.key] = s
 	}
 	reason, until := meter.SeriesLimit, r.To
@@ -129,14 +129,16 @@ func (m *Monitor) admit(g *group, key derive.Key, points []detect.Point, r activ
 	}
 }
 
-func (m *Monitor) newDerived(tenant string, key derive.Key) *series {
+func (m *Monitor) newDerived(g *group, key derive.Key) *series {
 	cfg := m.trackConfig(detect.KindOf(key.Name))
 	if cfg.Kind == detect.Rate {
 		cfg.ZeroFill, cfg.InOutage = key.ZeroFill(), m.watermarks.InOutage
 	}
 	if key.Severity == "warn" || key.Severity == "error" {
 		// A baseline of zeros makes a new warning or error template an anomaly.
-		cfg.ZeroSince = func(at int64) int64 { return m.activeSince(tenant, key.Service, at) }
+		cfg.ZeroSince = func(at int64) int64 { return m.activeSince(g.Tenant, key.Service, at) }
+	} else if cfg.Kind == detect.Rate {
+		cfg.Skip = func(at int64) bool { return g.Unaligned.Covers(at, at) }
 	}
 	return &series{
 		Track: track.New(cfg), key: seriesKey{Key: key}, kind: cfg.Kind,

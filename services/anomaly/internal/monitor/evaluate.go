@@ -75,13 +75,13 @@ func (m *Monitor) evaluateGroup(ctx context.Context, g *group, now int64) (done 
 func (m *Monitor) nextRange(g *group, now int64) (activity.Range, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for r, ok := g.Windows.Take(g.marks.Lead); ok; r, ok = g.Windows.Take(g.marks.Lead) {
+	for r, ok := g.Windows.Take(g.Ahead); ok; r, ok = g.Windows.Take(g.Ahead) {
 		if g.Signal != metrics {
 			return r, true
 		}
 	}
 	for _, s := range g.series {
-		m.advance(g, s, g.marks.Lead)
+		m.advance(g, s, g.evaluateUntil(s))
 		m.publish(g, s)
 	}
 	g.Evaluated, g.Complete, g.evaluatedAt, g.storedBefore = g.marks.Lead, g.marks.Complete, now, 0

@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/triflow/triflow/pkg/fairshare"
@@ -21,9 +22,11 @@ const lateHold = int64(12 * time.Second)
 type groupState struct {
 	watermark.Key
 	Windows   activity.Windows
-	Evaluated int64 // last window whose results are published
-	Complete  int64 // complete watermark at that time
-	Latest    int64 // last evaluated window with data
+	Evaluated int64               // last window whose results are published
+	Complete  int64               // complete watermark at that time
+	Latest    int64               // last evaluated window with data
+	Ahead     int64               // last window that any replica has completed; never decreases
+	Unaligned watermark.Intervals // in which rates are not evaluated
 }
 
 // group holds the series that share watermarks.
@@ -98,7 +101,25 @@ func (g *group) setMarks(marks watermark.Marks, now int64) {
 	if now-g.lateAt < lateHold {
 		marks.Complete = min(marks.Complete, g.lateWindow-step)
 	}
-	g.marks = marks
+	g.marks, g.Ahead = marks, max(g.Ahead, marks.Lead, marks.Ahead-marks.Ahead%step)
+	for _, i := range marks.Unaligned {
+		if g.Signal == metrics || g.Unaligned.Covers(i.From, i.To) {
+			continue
+		}
+		g.Unaligned = g.Unaligned.With(i)
+		for _, s := range g.series {
+			s.Invalidate()
+		}
+	}
+}
+
+// evaluateUntil returns the last window of s to evaluate. Unlike rates, the ratios and latencies of
+// spans are meaningful in windows that only a replica whose clock is ahead has reached.
+func (g *group) evaluateUntil(s *series) int64 {
+	if g.Signal != traces || s.kind == detect.Rate || s.kind == detect.Fanout {
+		return g.marks.Lead
+	}
+	return g.Ahead
 }
 
 // addLate records data for a window behind the complete watermark.
@@ -125,7 +146,9 @@ func (m *Monitor) expire(now int64) {
 				}
 			}
 		}
-		g.Windows.Trim(min(g.Complete, m.tenants[key.Tenant]) - history)
+		oldest := min(g.Complete, m.tenants[key.Tenant]) - history
+		g.Windows.Trim(oldest)
+		g.Unaligned = slices.DeleteFunc(g.Unaligned, func(i watermark.Interval) bool { return i.To < oldest-maxLateness })
 		if len(g.series) == 0 && g.updatedAt < before-maxLateness {
 			delete(m.groups, key)
 			if key.Signal != metrics {

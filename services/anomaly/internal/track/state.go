@@ -79,6 +79,9 @@ func (t *Track) idle(s *state, until int64, next detect.Point) {
 
 func (t *Track) add(s *state, p detect.Point) {
 	s.at = p.At
+	if t.cfg.Skip != nil && t.cfg.Skip(p.At) {
+		return
+	}
 	if t.cfg.InOutage != nil && t.cfg.InOutage(p.At) {
 		if expected, _ := s.detector.Expected(); p.Value < expected {
 			return

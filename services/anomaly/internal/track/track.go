@@ -37,6 +37,8 @@ type Config struct {
 	// InOutage, if set, reports whether data for a time may have been lost. Values below the baseline
 	// are then skipped.
 	InOutage func(at int64) bool
+	// Skip, if set, reports whether the value at a time is ignored. Call Invalidate when it changes.
+	Skip func(at int64) bool
 }
 
 // Anomaly is a detector's anomaly and the times at which its fields became known.
@@ -81,6 +83,9 @@ func (t *Track) Replace(from, to int64, points []detect.Point) {
 	}
 	t.points = slices.Replace(t.points, i, j, points...)
 }
+
+// Invalidate makes the next Advance evaluate all revisable points again.
+func (t *Track) Invalidate() { t.stale = true }
 
 // LastBefore returns the time of the latest point before at, or 0 if it is unknown.
 func (t *Track) LastBefore(at int64) int64 {

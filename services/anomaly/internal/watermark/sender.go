@@ -39,9 +39,10 @@ type sender struct {
 	reports   []Report // by receive time; never empty
 	intervals [4]int64 // between the last reports
 	anchor    Report   // first report with the current delay
+	first     Report
 }
 
-func newSender(r Report) *sender { return &sender{reports: []Report{r}, anchor: r} }
+func newSender(r Report) *sender { return &sender{reports: []Report{r}, anchor: r, first: r} }
 
 func (s *sender) last() Report { return s.reports[len(s.reports)-1] }
 

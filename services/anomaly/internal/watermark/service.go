@@ -15,6 +15,11 @@ type Marks struct {
 	Lead int64
 	// Complete is the time up to which all replicas that are not silent have. It is at most Lead.
 	Complete int64
+	// Ahead is the position of the most advanced replica. It exceeds Lead if its clock is ahead.
+	Ahead int64
+	// Unaligned holds the intervals around recent changes of replicas in which clock offsets distort
+	// the sum of their rates.
+	Unaligned Intervals
 
 	active  int
 	stalled []int64 // latest event time of each silent replica
@@ -74,12 +79,14 @@ func (s service) marks(frontier, tenant int64) Marks {
 	m := Marks{Lead: min(first.at, max(slowest, frontier-Grace)), Complete: complete, active: len(current)}
 	if first.Tentative {
 		m.Lead = min(m.Lead, frontier-Grace)
+	} else {
+		m.Ahead, m.Unaligned = first.at, s.unaligned(frontier)
 	}
 	if !slices.ContainsFunc(current, func(r replica) bool { return r.realTime || frontier-r.Received <= minSilence }) {
 		m.Lead = max(m.Lead, tenant) // the service has stopped within a recording
 	}
 	if first.silent {
-		return Marks{Lead: m.Lead, Complete: m.Lead}
+		return Marks{Lead: m.Lead, Complete: m.Lead, Ahead: m.Ahead}
 	}
 	m.Complete = min(m.Complete, m.Lead)
 	for _, r := range all {
