@@ -142,3 +142,23 @@ func TestCorrectedWatermarkSkipsNoAnomalies(t *testing.T) {
 	h.advance(2 * time.Second)
 	require.Len(t, h.incidents(), 1)
 }
+
+func TestAnomaliesOfClockBehindJoinIncident(t *testing.T) {
+	for _, behind := range []string{"store", "front"} {
+		for _, offset := range []time.Duration{150 * time.Second, 280 * time.Second} {
+			h := newHarness(t)
+			h.open()
+			h.storeSlow()
+			for _, a := range h.anomalies {
+				if l := a.GetSeries().GetLabels(); l["service"] == behind || l["client"] == behind {
+					at := timestamppb.New(h.now.Add(-offset))
+					a.StartTime, a.LastTime, a.DetectTime, a.Peaks[0].Time = at, at, at, at
+				}
+			}
+			h.advance(40 * time.Second)
+			require.Len(t, h.incidents(), 1)
+			require.Len(t, h.incidents()[0].GetAnomalies(), 6)
+			require.Equal(t, "store is slow", h.incidents()[0].GetTitle())
+		}
+	}
+}

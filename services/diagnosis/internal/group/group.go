@@ -42,6 +42,8 @@ type Anomaly struct {
 	Start, Last, End time.Time
 	// Detected is the time of the point that opened the anomaly.
 	Detected time.Time
+	// Lag is how late the anomaly was reported, because of either delay or a clock that is behind.
+	Lag time.Duration
 }
 
 // Rules holds the parameters described in the package comment.
@@ -101,8 +103,10 @@ func (r Rules) opensIncident(symptoms []*Anomaly) bool {
 }
 
 // related reports whether two anomalies share a series or are close in time and in the graph.
+// A lag may or may not be a clock offset, so the starts are compared with and without it.
 func (r Rules) related(a, b *Anomaly, near NearFunc) bool {
-	return a.Series == b.Series || a.Start.Sub(b.Start).Abs() <= r.Window && near(a, b)
+	gap := a.Start.Sub(b.Start)
+	return a.Series == b.Series || min(gap.Abs(), (gap+a.Lag-b.Lag).Abs()) <= r.Window && near(a, b)
 }
 
 // Nodes returns the services that the series describes.

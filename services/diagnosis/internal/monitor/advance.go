@@ -37,7 +37,8 @@ func (m *Monitor) advance(ctx context.Context, s state, watermark time.Time) (st
 		return s, err
 	}
 	next := state{Skews: timeline.Skews(anomalies, s.Skews, s.Time, later(watermark, m.deps.Now())), graphs: s.graphs}
-	known, tracker := timeline.New(anomalies, next.Skews), group.NewTracker(m.rules, s.Incidents)
+	next.Lags = timeline.Lags(anomalies, s.Lags, watermark)
+	known, tracker := timeline.New(anomalies, next.Skews, next.Lags), group.NewTracker(m.rules, s.Incidents)
 	affected := map[string]*group.Incident{}
 	steps := known.Steps(m.rules, s.Time, later(watermark, s.Time))
 	for _, next.Time = range steps[:min(len(steps), maxSteps)] {

@@ -64,9 +64,9 @@ type Monitor struct {
 // state is the immutable state of a tenant. Its exported fields are the checkpoint.
 type state struct {
 	// Time is the event time of the last step.
-	Time      time.Time
-	Incidents []*group.Incident
-	Skews     map[string]time.Duration
+	Time        time.Time
+	Incidents   []*group.Incident
+	Skews, Lags map[string]time.Duration
 
 	graphs map[string]*cause.Graph // the graph before each recent symptom, by anomaly ID
 	err    error                   // of the last poll

@@ -31,7 +31,11 @@ func (m *Monitor) input(i *group.Incident, known *timeline.Timeline, now time.Ti
 	if !i.End.IsZero() && i.MergedInto == "" {
 		asOf = end.Add(m.rules.ResolveTimeout)
 	}
-	for _, a := range m.rules.Symptoms(i) {
+	symptoms := m.rules.Symptoms(i)
+	if first := slices.IndexFunc(symptoms, func(a *group.Anomaly) bool { return a.Lag == 0 }); first >= 0 {
+		in.LatestStart = symptoms[first].Start // earlier ones may be from a clock that is behind
+	}
+	for _, a := range symptoms {
 		skew := known.Skew(a.ID)
 		if in.Start.IsZero() || a.Start.Add(skew).Before(in.Start) {
 			in.Start = a.Start.Add(skew)

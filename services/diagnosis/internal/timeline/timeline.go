@@ -26,12 +26,14 @@ type Timeline struct {
 	members   []group.Anomaly // in their latest state, ordered by detection
 }
 
-// New returns a timeline. skews is a result of Skews.
-func New(anomalies []*anomalyv1.Anomaly, skews map[string]time.Duration) *Timeline {
+// New returns a timeline. skews and lags are results of Skews and Lags.
+func New(anomalies []*anomalyv1.Anomaly, skews, lags map[string]time.Duration) *Timeline {
 	t := &Timeline{anomalies: make(map[string]*anomalyv1.Anomaly, len(anomalies)), skews: skews}
 	for _, a := range anomalies {
 		t.anomalies[a.GetId()] = a
-		t.members = append(t.members, newMember(a, skews[a.GetId()]))
+		m := newMember(a, skews[a.GetId()])
+		m.Lag = lags[m.ID]
+		t.members = append(t.members, m)
 	}
 	slices.SortFunc(t.members, func(a, b group.Anomaly) int { return cmp.Or(a.Detected.Compare(b.Detected), cmp.Compare(a.ID, b.ID)) })
 	return t
@@ -55,6 +57,23 @@ func Skews(anomalies []*anomalyv1.Anomaly, known map[string]time.Duration, proce
 		}
 	}
 	return skews
+}
+
+// Lags returns, by ID, how far each open anomaly was behind the watermark when it was first seen.
+// Values in known are kept. Up to a minute counts as zero, because sparse series lag that much.
+func Lags(anomalies []*anomalyv1.Anomaly, known map[string]time.Duration, watermark time.Time) map[string]time.Duration {
+	lags := map[string]time.Duration{}
+	for _, a := range anomalies {
+		if lag, ok := known[a.GetId()]; ok {
+			lags[a.GetId()] = lag
+		} else if a.GetEndTime() == nil {
+			if lag = watermark.Sub(a.GetLastTime().AsTime()); lag <= time.Minute {
+				lag = 0
+			}
+			lags[a.GetId()] = min(lag, eventtime.MaxLateness)
+		}
+	}
+	return lags
 }
 
 // Steps returns from, until and the times between them at which the grouping can change, in order.
