@@ -149,6 +149,7 @@ function Outcomes({ signals }: { signals: SignalLedger[] }) {
       ...byReason("Discarded", outcomes.discarded),
       ...byReason("Not analyzed", outcomes.unanalyzed),
       ...byReason("Discarded increments", outcomes.discardedIncrements),
+      ...byReason("Derived points not analyzed", outcomes.unanalyzedDerivedPoints),
     ];
   });
   return (
