@@ -61,14 +61,19 @@ func New(now int64, from Checkpoint) *Tracker {
 	return t
 }
 
-// Checkpoint returns the outages and the last report of each service.
+// Checkpoint returns the outages and the last report of each service, and of its replicas with a
+// different delay.
 func (t *Tracker) Checkpoint() Checkpoint {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	c := Checkpoint{Ingesting: t.ingesting, Outages: slices.Clone(t.outages)}
 	for key, s := range t.services {
-		instance, last := s.newest()
-		c.Senders = append(c.Senders, SenderCheckpoint{key, instance, last})
+		newest, last := s.newest()
+		for instance, sender := range s {
+			if offset := sender.last().delay() - last.delay(); instance == newest || max(offset, -offset) > maxDelay {
+				c.Senders = append(c.Senders, SenderCheckpoint{key, instance, sender.last()})
+			}
+		}
 	}
 	return c
 }
