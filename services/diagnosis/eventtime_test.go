@@ -162,3 +162,14 @@ func TestAnomaliesOfClockBehindJoinIncident(t *testing.T) {
 		}
 	}
 }
+
+func TestPointOfReplicaAheadDoesNotShiftIncident(t *testing.T) {
+	h := newHarness(t)
+	h.open()
+	h.storeSlow()
+	for _, a := range h.anomalies {
+		a.LastTime = timestamppb.New(h.now.Add(100 * time.Second))
+	}
+	h.poll()
+	require.Equal(t, h.now, h.incidents()[0].GetStartTime().AsTime())
+}

@@ -40,7 +40,7 @@ func New(anomalies []*anomalyv1.Anomaly, skews, lags map[string]time.Duration) *
 }
 
 // Skews estimates, by anomaly ID, how far the clock of its sender is ahead. An anomaly has a skew if
-// it was detected after processed and extends beyond now. Estimates in known are kept.
+// it was detected after processed and starts after now. Estimates in known are kept.
 func Skews(anomalies []*anomalyv1.Anomaly, known map[string]time.Duration, processed, now time.Time) map[string]time.Duration {
 	ahead := func(a *anomalyv1.Anomaly) time.Duration {
 		return a.GetLastTime().AsTime().Sub(now).Truncate(eventtime.Step)
@@ -52,7 +52,7 @@ func Skews(anomalies []*anomalyv1.Anomaly, known map[string]time.Duration, proce
 	for _, a := range anomalies {
 		if skew, ok := known[a.GetId()]; ok {
 			skews[a.GetId()] = skew
-		} else if ahead(a) > 0 && a.GetDetectTime().AsTime().After(processed) {
+		} else if ahead(a) > 0 && a.GetStartTime().AsTime().After(now) && a.GetDetectTime().AsTime().After(processed) {
 			skews[a.GetId()] = byService[a.GetServiceId()]
 		}
 	}
