@@ -2060,13 +2060,16 @@ type GetLedgerResponse struct {
 	// By reason: conflicting_value, future_timestamp, missing_timestamp, invalid, series_limit or
 	// tenant_limit.
 	Discarded map[string]uint64 `protobuf:"bytes,4,rep,name=discarded,proto3" json:"discarded,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	// Points that anomaly detection did not evaluate, by reason.
+	// Metric points that anomaly detection did not evaluate, by reason.
 	Unevaluated map[string]uint64 `protobuf:"bytes,5,rep,name=unevaluated,proto3" json:"unevaluated,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// Increments of the series derived from spans and from logs that were not stored, by reason.
 	DiscardedSpanIncrements map[string]uint64 `protobuf:"bytes,6,rep,name=discarded_span_increments,json=discardedSpanIncrements,proto3" json:"discarded_span_increments,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	DiscardedLogIncrements  map[string]uint64 `protobuf:"bytes,7,rep,name=discarded_log_increments,json=discardedLogIncrements,proto3" json:"discarded_log_increments,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	unknownFields           protoimpl.UnknownFields
-	sizeCache               protoimpl.SizeCache
+	// Points of the series derived from spans and from logs that were not evaluated, by reason.
+	UnevaluatedSpanPoints map[string]uint64 `protobuf:"bytes,8,rep,name=unevaluated_span_points,json=unevaluatedSpanPoints,proto3" json:"unevaluated_span_points,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	UnevaluatedLogPoints  map[string]uint64 `protobuf:"bytes,9,rep,name=unevaluated_log_points,json=unevaluatedLogPoints,proto3" json:"unevaluated_log_points,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
 }
 
 func (x *GetLedgerResponse) Reset() {
@@ -2144,6 +2147,20 @@ func (x *GetLedgerResponse) GetDiscardedSpanIncrements() map[string]uint64 {
 func (x *GetLedgerResponse) GetDiscardedLogIncrements() map[string]uint64 {
 	if x != nil {
 		return x.DiscardedLogIncrements
+	}
+	return nil
+}
+
+func (x *GetLedgerResponse) GetUnevaluatedSpanPoints() map[string]uint64 {
+	if x != nil {
+		return x.UnevaluatedSpanPoints
+	}
+	return nil
+}
+
+func (x *GetLedgerResponse) GetUnevaluatedLogPoints() map[string]uint64 {
+	if x != nil {
+		return x.UnevaluatedLogPoints
 	}
 	return nil
 }
@@ -2298,7 +2315,7 @@ const file_triflow_anomaly_v1_series_proto_rawDesc = "" +
 	"\x04step\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x04step\"U\n" +
 	"\x16ReadIncrementsResponse\x12;\n" +
 	"\x06series\x18\x01 \x03(\v2#.triflow.anomaly.v1.IncrementSeriesR\x06series\"\x12\n" +
-	"\x10GetLedgerRequest\"\xa7\x06\n" +
+	"\x10GetLedgerRequest\"\xab\t\n" +
 	"\x11GetLedgerResponse\x12\x1a\n" +
 	"\breceived\x18\x01 \x01(\x04R\breceived\x12\x16\n" +
 	"\x06stored\x18\x02 \x01(\x04R\x06stored\x12\x1e\n" +
@@ -2308,7 +2325,9 @@ const file_triflow_anomaly_v1_series_proto_rawDesc = "" +
 	"\tdiscarded\x18\x04 \x03(\v24.triflow.anomaly.v1.GetLedgerResponse.DiscardedEntryR\tdiscarded\x12X\n" +
 	"\vunevaluated\x18\x05 \x03(\v26.triflow.anomaly.v1.GetLedgerResponse.UnevaluatedEntryR\vunevaluated\x12~\n" +
 	"\x19discarded_span_increments\x18\x06 \x03(\v2B.triflow.anomaly.v1.GetLedgerResponse.DiscardedSpanIncrementsEntryR\x17discardedSpanIncrements\x12{\n" +
-	"\x18discarded_log_increments\x18\a \x03(\v2A.triflow.anomaly.v1.GetLedgerResponse.DiscardedLogIncrementsEntryR\x16discardedLogIncrements\x1a<\n" +
+	"\x18discarded_log_increments\x18\a \x03(\v2A.triflow.anomaly.v1.GetLedgerResponse.DiscardedLogIncrementsEntryR\x16discardedLogIncrements\x12x\n" +
+	"\x17unevaluated_span_points\x18\b \x03(\v2@.triflow.anomaly.v1.GetLedgerResponse.UnevaluatedSpanPointsEntryR\x15unevaluatedSpanPoints\x12u\n" +
+	"\x16unevaluated_log_points\x18\t \x03(\v2?.triflow.anomaly.v1.GetLedgerResponse.UnevaluatedLogPointsEntryR\x14unevaluatedLogPoints\x1a<\n" +
 	"\x0eDiscardedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a>\n" +
@@ -2319,6 +2338,12 @@ const file_triflow_anomaly_v1_series_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1aI\n" +
 	"\x1bDiscardedLogIncrementsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1aH\n" +
+	"\x1aUnevaluatedSpanPointsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1aG\n" +
+	"\x19UnevaluatedLogPointsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01*\x89\x01\n" +
 	"\n" +
@@ -2357,7 +2382,7 @@ func file_triflow_anomaly_v1_series_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_anomaly_v1_series_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_triflow_anomaly_v1_series_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
+var file_triflow_anomaly_v1_series_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
 var file_triflow_anomaly_v1_series_proto_goTypes = []any{
 	(ResultType)(0),                 // 0: triflow.anomaly.v1.ResultType
 	(*Selection)(nil),               // 1: triflow.anomaly.v1.Selection
@@ -2403,21 +2428,23 @@ var file_triflow_anomaly_v1_series_proto_goTypes = []any{
 	nil,                             // 41: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedEntry
 	nil,                             // 42: triflow.anomaly.v1.GetLedgerResponse.DiscardedSpanIncrementsEntry
 	nil,                             // 43: triflow.anomaly.v1.GetLedgerResponse.DiscardedLogIncrementsEntry
-	(*timestamppb.Timestamp)(nil),   // 44: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),     // 45: google.protobuf.Duration
+	nil,                             // 44: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedSpanPointsEntry
+	nil,                             // 45: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedLogPointsEntry
+	(*timestamppb.Timestamp)(nil),   // 46: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),     // 47: google.protobuf.Duration
 }
 var file_triflow_anomaly_v1_series_proto_depIdxs = []int32{
-	44, // 0: triflow.anomaly.v1.Selection.start_time:type_name -> google.protobuf.Timestamp
-	44, // 1: triflow.anomaly.v1.Selection.end_time:type_name -> google.protobuf.Timestamp
-	44, // 2: triflow.anomaly.v1.QueryRequest.time:type_name -> google.protobuf.Timestamp
-	45, // 3: triflow.anomaly.v1.QueryRequest.timeout:type_name -> google.protobuf.Duration
-	45, // 4: triflow.anomaly.v1.QueryRequest.lookback:type_name -> google.protobuf.Duration
+	46, // 0: triflow.anomaly.v1.Selection.start_time:type_name -> google.protobuf.Timestamp
+	46, // 1: triflow.anomaly.v1.Selection.end_time:type_name -> google.protobuf.Timestamp
+	46, // 2: triflow.anomaly.v1.QueryRequest.time:type_name -> google.protobuf.Timestamp
+	47, // 3: triflow.anomaly.v1.QueryRequest.timeout:type_name -> google.protobuf.Duration
+	47, // 4: triflow.anomaly.v1.QueryRequest.lookback:type_name -> google.protobuf.Duration
 	6,  // 5: triflow.anomaly.v1.QueryResponse.result:type_name -> triflow.anomaly.v1.QueryResult
-	44, // 6: triflow.anomaly.v1.QueryRangeRequest.start_time:type_name -> google.protobuf.Timestamp
-	44, // 7: triflow.anomaly.v1.QueryRangeRequest.end_time:type_name -> google.protobuf.Timestamp
-	45, // 8: triflow.anomaly.v1.QueryRangeRequest.step:type_name -> google.protobuf.Duration
-	45, // 9: triflow.anomaly.v1.QueryRangeRequest.timeout:type_name -> google.protobuf.Duration
-	45, // 10: triflow.anomaly.v1.QueryRangeRequest.lookback:type_name -> google.protobuf.Duration
+	46, // 6: triflow.anomaly.v1.QueryRangeRequest.start_time:type_name -> google.protobuf.Timestamp
+	46, // 7: triflow.anomaly.v1.QueryRangeRequest.end_time:type_name -> google.protobuf.Timestamp
+	47, // 8: triflow.anomaly.v1.QueryRangeRequest.step:type_name -> google.protobuf.Duration
+	47, // 9: triflow.anomaly.v1.QueryRangeRequest.timeout:type_name -> google.protobuf.Duration
+	47, // 10: triflow.anomaly.v1.QueryRangeRequest.lookback:type_name -> google.protobuf.Duration
 	6,  // 11: triflow.anomaly.v1.QueryRangeResponse.result:type_name -> triflow.anomaly.v1.QueryResult
 	0,  // 12: triflow.anomaly.v1.QueryResult.type:type_name -> triflow.anomaly.v1.ResultType
 	7,  // 13: triflow.anomaly.v1.QueryResult.series:type_name -> triflow.anomaly.v1.SampleStream
@@ -2430,8 +2457,8 @@ var file_triflow_anomaly_v1_series_proto_depIdxs = []int32{
 	1,  // 20: triflow.anomaly.v1.ListLabelNamesRequest.selection:type_name -> triflow.anomaly.v1.Selection
 	1,  // 21: triflow.anomaly.v1.ListLabelValuesRequest.selection:type_name -> triflow.anomaly.v1.Selection
 	19, // 22: triflow.anomaly.v1.ListMetadataResponse.metrics:type_name -> triflow.anomaly.v1.MetricMetadata
-	44, // 23: triflow.anomaly.v1.QueryExemplarsRequest.start_time:type_name -> google.protobuf.Timestamp
-	44, // 24: triflow.anomaly.v1.QueryExemplarsRequest.end_time:type_name -> google.protobuf.Timestamp
+	46, // 23: triflow.anomaly.v1.QueryExemplarsRequest.start_time:type_name -> google.protobuf.Timestamp
+	46, // 24: triflow.anomaly.v1.QueryExemplarsRequest.end_time:type_name -> google.protobuf.Timestamp
 	22, // 25: triflow.anomaly.v1.QueryExemplarsResponse.series:type_name -> triflow.anomaly.v1.SeriesExemplars
 	37, // 26: triflow.anomaly.v1.SeriesExemplars.series_labels:type_name -> triflow.anomaly.v1.SeriesExemplars.SeriesLabelsEntry
 	23, // 27: triflow.anomaly.v1.SeriesExemplars.exemplars:type_name -> triflow.anomaly.v1.Exemplar
@@ -2441,41 +2468,43 @@ var file_triflow_anomaly_v1_series_proto_depIdxs = []int32{
 	23, // 31: triflow.anomaly.v1.IncrementSeries.exemplars:type_name -> triflow.anomaly.v1.Exemplar
 	28, // 32: triflow.anomaly.v1.Increment.distribution:type_name -> triflow.anomaly.v1.Distribution
 	26, // 33: triflow.anomaly.v1.AddIncrementsRequest.series:type_name -> triflow.anomaly.v1.IncrementSeries
-	44, // 34: triflow.anomaly.v1.ReadIncrementsRequest.start_time:type_name -> google.protobuf.Timestamp
-	44, // 35: triflow.anomaly.v1.ReadIncrementsRequest.end_time:type_name -> google.protobuf.Timestamp
-	45, // 36: triflow.anomaly.v1.ReadIncrementsRequest.step:type_name -> google.protobuf.Duration
+	46, // 34: triflow.anomaly.v1.ReadIncrementsRequest.start_time:type_name -> google.protobuf.Timestamp
+	46, // 35: triflow.anomaly.v1.ReadIncrementsRequest.end_time:type_name -> google.protobuf.Timestamp
+	47, // 36: triflow.anomaly.v1.ReadIncrementsRequest.step:type_name -> google.protobuf.Duration
 	26, // 37: triflow.anomaly.v1.ReadIncrementsResponse.series:type_name -> triflow.anomaly.v1.IncrementSeries
 	40, // 38: triflow.anomaly.v1.GetLedgerResponse.discarded:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedEntry
 	41, // 39: triflow.anomaly.v1.GetLedgerResponse.unevaluated:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedEntry
 	42, // 40: triflow.anomaly.v1.GetLedgerResponse.discarded_span_increments:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedSpanIncrementsEntry
 	43, // 41: triflow.anomaly.v1.GetLedgerResponse.discarded_log_increments:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedLogIncrementsEntry
-	2,  // 42: triflow.anomaly.v1.SeriesService.Query:input_type -> triflow.anomaly.v1.QueryRequest
-	4,  // 43: triflow.anomaly.v1.SeriesService.QueryRange:input_type -> triflow.anomaly.v1.QueryRangeRequest
-	11, // 44: triflow.anomaly.v1.SeriesService.ListSeries:input_type -> triflow.anomaly.v1.ListSeriesRequest
-	13, // 45: triflow.anomaly.v1.SeriesService.ListLabelNames:input_type -> triflow.anomaly.v1.ListLabelNamesRequest
-	15, // 46: triflow.anomaly.v1.SeriesService.ListLabelValues:input_type -> triflow.anomaly.v1.ListLabelValuesRequest
-	17, // 47: triflow.anomaly.v1.SeriesService.ListMetadata:input_type -> triflow.anomaly.v1.ListMetadataRequest
-	20, // 48: triflow.anomaly.v1.SeriesService.QueryExemplars:input_type -> triflow.anomaly.v1.QueryExemplarsRequest
-	24, // 49: triflow.anomaly.v1.SeriesService.FormatQuery:input_type -> triflow.anomaly.v1.FormatQueryRequest
-	29, // 50: triflow.anomaly.v1.SeriesService.AddIncrements:input_type -> triflow.anomaly.v1.AddIncrementsRequest
-	31, // 51: triflow.anomaly.v1.SeriesService.ReadIncrements:input_type -> triflow.anomaly.v1.ReadIncrementsRequest
-	33, // 52: triflow.anomaly.v1.SeriesService.GetLedger:input_type -> triflow.anomaly.v1.GetLedgerRequest
-	3,  // 53: triflow.anomaly.v1.SeriesService.Query:output_type -> triflow.anomaly.v1.QueryResponse
-	5,  // 54: triflow.anomaly.v1.SeriesService.QueryRange:output_type -> triflow.anomaly.v1.QueryRangeResponse
-	12, // 55: triflow.anomaly.v1.SeriesService.ListSeries:output_type -> triflow.anomaly.v1.ListSeriesResponse
-	14, // 56: triflow.anomaly.v1.SeriesService.ListLabelNames:output_type -> triflow.anomaly.v1.ListLabelNamesResponse
-	16, // 57: triflow.anomaly.v1.SeriesService.ListLabelValues:output_type -> triflow.anomaly.v1.ListLabelValuesResponse
-	18, // 58: triflow.anomaly.v1.SeriesService.ListMetadata:output_type -> triflow.anomaly.v1.ListMetadataResponse
-	21, // 59: triflow.anomaly.v1.SeriesService.QueryExemplars:output_type -> triflow.anomaly.v1.QueryExemplarsResponse
-	25, // 60: triflow.anomaly.v1.SeriesService.FormatQuery:output_type -> triflow.anomaly.v1.FormatQueryResponse
-	30, // 61: triflow.anomaly.v1.SeriesService.AddIncrements:output_type -> triflow.anomaly.v1.AddIncrementsResponse
-	32, // 62: triflow.anomaly.v1.SeriesService.ReadIncrements:output_type -> triflow.anomaly.v1.ReadIncrementsResponse
-	34, // 63: triflow.anomaly.v1.SeriesService.GetLedger:output_type -> triflow.anomaly.v1.GetLedgerResponse
-	53, // [53:64] is the sub-list for method output_type
-	42, // [42:53] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	44, // 42: triflow.anomaly.v1.GetLedgerResponse.unevaluated_span_points:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedSpanPointsEntry
+	45, // 43: triflow.anomaly.v1.GetLedgerResponse.unevaluated_log_points:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedLogPointsEntry
+	2,  // 44: triflow.anomaly.v1.SeriesService.Query:input_type -> triflow.anomaly.v1.QueryRequest
+	4,  // 45: triflow.anomaly.v1.SeriesService.QueryRange:input_type -> triflow.anomaly.v1.QueryRangeRequest
+	11, // 46: triflow.anomaly.v1.SeriesService.ListSeries:input_type -> triflow.anomaly.v1.ListSeriesRequest
+	13, // 47: triflow.anomaly.v1.SeriesService.ListLabelNames:input_type -> triflow.anomaly.v1.ListLabelNamesRequest
+	15, // 48: triflow.anomaly.v1.SeriesService.ListLabelValues:input_type -> triflow.anomaly.v1.ListLabelValuesRequest
+	17, // 49: triflow.anomaly.v1.SeriesService.ListMetadata:input_type -> triflow.anomaly.v1.ListMetadataRequest
+	20, // 50: triflow.anomaly.v1.SeriesService.QueryExemplars:input_type -> triflow.anomaly.v1.QueryExemplarsRequest
+	24, // 51: triflow.anomaly.v1.SeriesService.FormatQuery:input_type -> triflow.anomaly.v1.FormatQueryRequest
+	29, // 52: triflow.anomaly.v1.SeriesService.AddIncrements:input_type -> triflow.anomaly.v1.AddIncrementsRequest
+	31, // 53: triflow.anomaly.v1.SeriesService.ReadIncrements:input_type -> triflow.anomaly.v1.ReadIncrementsRequest
+	33, // 54: triflow.anomaly.v1.SeriesService.GetLedger:input_type -> triflow.anomaly.v1.GetLedgerRequest
+	3,  // 55: triflow.anomaly.v1.SeriesService.Query:output_type -> triflow.anomaly.v1.QueryResponse
+	5,  // 56: triflow.anomaly.v1.SeriesService.QueryRange:output_type -> triflow.anomaly.v1.QueryRangeResponse
+	12, // 57: triflow.anomaly.v1.SeriesService.ListSeries:output_type -> triflow.anomaly.v1.ListSeriesResponse
+	14, // 58: triflow.anomaly.v1.SeriesService.ListLabelNames:output_type -> triflow.anomaly.v1.ListLabelNamesResponse
+	16, // 59: triflow.anomaly.v1.SeriesService.ListLabelValues:output_type -> triflow.anomaly.v1.ListLabelValuesResponse
+	18, // 60: triflow.anomaly.v1.SeriesService.ListMetadata:output_type -> triflow.anomaly.v1.ListMetadataResponse
+	21, // 61: triflow.anomaly.v1.SeriesService.QueryExemplars:output_type -> triflow.anomaly.v1.QueryExemplarsResponse
+	25, // 62: triflow.anomaly.v1.SeriesService.FormatQuery:output_type -> triflow.anomaly.v1.FormatQueryResponse
+	30, // 63: triflow.anomaly.v1.SeriesService.AddIncrements:output_type -> triflow.anomaly.v1.AddIncrementsResponse
+	32, // 64: triflow.anomaly.v1.SeriesService.ReadIncrements:output_type -> triflow.anomaly.v1.ReadIncrementsResponse
+	34, // 65: triflow.anomaly.v1.SeriesService.GetLedger:output_type -> triflow.anomaly.v1.GetLedgerResponse
+	55, // [55:66] is the sub-list for method output_type
+	44, // [44:55] is the sub-list for method input_type
+	44, // [44:44] is the sub-list for extension type_name
+	44, // [44:44] is the sub-list for extension extendee
+	0,  // [0:44] is the sub-list for field type_name
 }
 
 func init() { file_triflow_anomaly_v1_series_proto_init() }
@@ -2489,7 +2518,7 @@ func file_triflow_anomaly_v1_series_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_anomaly_v1_series_proto_rawDesc), len(file_triflow_anomaly_v1_series_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   43,
+			NumMessages:   45,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
