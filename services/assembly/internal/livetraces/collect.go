@@ -32,7 +32,7 @@ func Collect(requests [][]byte) ([]*Trace, error) {
 			}
 			t.Parts = append(t.Parts, checkpoint.Part{Batch: b, Spans: uint64(g.spans)})
 			for i := g.first; i >= 0; i = parser.next[i] {
-				t.add(model.NewEntry(&parser.view.Spans[i], int32(len(t.Parts)-1)))
+				t.add(model.NewEntry(&parser.view, &parser.view.Spans[i], int32(len(t.Parts)-1)))
 			}
 		}
 	}

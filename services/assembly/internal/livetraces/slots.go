@@ -108,7 +108,7 @@ func (s *spanRef) entry(parts []checkpoint.Part) model.Entry {
 		Flags: uint32(s.flags & (1<<flagBits - 1)), Status: uint8(s.flags >> flagBits & (1<<statusBits - 1)), Links: uint32(s.flags >> (flagBits + statusBits)),
 	}
 	from.View.ScanHead(&span)
-	return model.NewEntry(&span, int32(n))
+	return model.NewEntry(&from.View, &span, int32(n))
 }
 
 func (s *slotTable) at(i uint32) *slot { return &s.pages[i/slotsPerPage][i%slotsPerPage] }
@@ -179,7 +179,7 @@ func (s *slotTable) add(i uint32, b *checkpoint.Batch, parser *batchParser, g sp
 		t.Parts = append(t.Parts, checkpoint.Part{Batch: b, Spans: uint64(g.spans)})
 	}
 	for ; at >= 0; at = parser.next[at] {
-		t.add(model.NewEntry(&parser.view.Spans[at], int32(len(t.Parts)-1)))
+		t.add(model.NewEntry(&parser.view, &parser.view.Spans[at], int32(len(t.Parts)-1)))
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/trace/spanclass"
 )
 
 // Source is a scanned OTLP request. View.Spans is empty; entries locate the spans instead.
@@ -39,14 +40,16 @@ type Entry struct {
 	Flags uint16
 	// Links is the number of links. It saturates at 255, or at 1 in small live traces.
 	Links uint8
+	// connect caches spanclass.IsConnect. Reading the name later would cost a CPU cache miss per span.
+	connect bool
 }
 
 // NewEntry returns the entry of a span in the source with the given index.
-func NewEntry(s *otlp.Span, part int32) Entry {
+func NewEntry(view *otlp.Traces, s *otlp.Span, part int32) Entry {
 	return Entry{
 		ID: s.ID, Parent: s.Parent, Start: s.Start, End: s.End, Raw: s.Raw, Name: s.Name, State: s.TraceState, Keys: s.Keys,
 		Resource: s.Resource, Scope: s.Scope, Part: part, Kind: s.Kind, Status: s.Status,
-		Flags: uint16(s.Flags), Links: uint8(min(s.Links, math.MaxUint8)),
+		Flags: uint16(s.Flags), Links: uint8(min(s.Links, math.MaxUint8)), connect: spanclass.IsConnect(s.Kind, view.BytesOf(s.Name)),
 	}
 }
 

@@ -13,7 +13,6 @@ import (
 	"github.com/triflow/triflow/pkg/trace/critical"
 	"github.com/triflow/triflow/pkg/trace/flame"
 	"github.com/triflow/triflow/pkg/trace/order"
-	"github.com/triflow/triflow/pkg/trace/spanclass"
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
@@ -70,7 +69,7 @@ func (tv *TraceView) Reset(sources []*Source, entries []Entry) {
 		}
 		tv.spans = append(tv.spans, tree.Span{
 			ID: e.ID, Parent: e.Parent, Start: e.Start, End: e.End, Service: int32(number), Kind: tree.Kind(e.Kind), Error: e.Failed(),
-			Failed: tv.failed(int32(i)), Connect: spanclass.IsConnect(e.Kind, tv.Request(int32(i)).BytesOf(e.Name)),
+			Failed: tv.failed(int32(i)), Connect: e.connect,
 		})
 	}
 	tv.Tree = tv.builder.Build(tv.spans)
@@ -173,7 +172,7 @@ func ParseView(fragments []Spans) (*TraceView, error) {
 				continue
 			}
 			for i := range spans[:n] {
-				entries = append(entries, NewEntry(&spans[i], int32(len(sources))))
+				entries = append(entries, NewEntry(&s.View, &spans[i], int32(len(sources))))
 			}
 			source := s
 			source.Received, source.Tenant = a.Time, f.Tenant
