@@ -18,6 +18,8 @@ type candidates struct {
 	children, indirect []int32
 	// overlapping is a child that ended shortly after the next span started, or tree.None.
 	overlapping int32
+	// final is the result of finalChild.
+	final int32
 }
 
 // findWaiter returns the ancestor that may have waited for span i, or tree.None if i is
@@ -40,7 +42,7 @@ func findWaiter(t *tree.Tree, i int32) int32 {
 // tree.None. It applies where the walk enters i before its end, as after a client timeout.
 func (w *walk) runningAt(i int32, now uint64) int32 {
 	for _, c := range w.tree.Children(i) {
-		if w.from[c] < now && now <= w.until[c] && w.until[c] <= w.end(i) && w.tree.Timed(c) {
+		if w.from[c] < now && now <= w.until[c] && w.until[c] <= w.end(i) && w.tree.Timed(c) && !w.unawaited(c) {
 			return c
 		}
 	}
@@ -71,6 +73,7 @@ func (w *walk) candidatesOf(i int32) *candidates {
 	q := &w.candidates[i]
 	if !q.sorted {
 		*q = candidates{sorted: true, children: slices.Clone(w.tree.Children(i)), indirect: w.indirect[i], overlapping: tree.None}
+		q.final = w.finalChild(i)
 		byEnd := func(x, y int32) int { return cmp.Or(cmp.Compare(w.until[x], w.until[y]), w.compareStarts(y, x)) }
 		slices.SortFunc(q.children, byEnd)
 		slices.SortFunc(q.indirect, byEnd)
@@ -83,7 +86,7 @@ func (w *walk) candidatesOf(i int32) *candidates {
 func (w *walk) lastEnded(q *candidates, list *[]int32, next int32, now uint64) int32 {
 	for ; len(*list) > 0; *list = (*list)[:len(*list)-1] {
 		c := (*list)[len(*list)-1]
-		if w.from[c] >= min(w.until[c], now) {
+		if w.from[c] >= min(w.until[c], now) || w.unawaited(c) {
 			continue
 		}
 		rounding := max(w.tree.RoundingError(next), min(w.tree.Tolerance(c), uint64(time.Millisecond)))

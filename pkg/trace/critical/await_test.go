@@ -119,3 +119,18 @@ func requireCovers(t require.TestingT, tr *tree.Tree, p Path) {
 	}
 	require.Equal(t, tr.End, at)
 }
+
+func TestUnawaitedCallDoesNotDisplaceAwaitedCall(t *testing.T) {
+	for _, end := range []float64{108, 140, 900} {
+		tr, path := find([]tree.Span{
+			msSpan(1, 0, tree.Server, 0, 100), msSpan(2, 1, tree.Client, 2, 98),
+			msSpan(3, 1, tree.Client, 1, end), msSpan(4, 3, tree.Server, 2, end-1),
+		})
+		requireCovers(t, tr, path)
+		millis := make(map[int32]float64)
+		for _, s := range path.Segments {
+			millis[s.Span] += float64(s.End-s.Start) / 1e6
+		}
+		require.Equal(t, map[int32]float64{0: 4, 1: 96, 2: end - 100}, millis)
+	}
+}

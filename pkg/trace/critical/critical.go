@@ -18,6 +18,9 @@
 // spans that end before their descendants. After a client timeout, it descends into the spans that
 // the server was running at that time.
 //
+// A call that outlives its parent does not displace a concurrent sibling that ended with the parent.
+// It receives at most the time after the parent's end.
+//
 // Any other child that outlives its parent is on the path only if it leads to the end of the
 // trace. To tolerate clock skew, spans are clipped to their parent's start, and server spans to
 // their client's end. Segments that rest on incomplete data carry a Warning.
@@ -85,7 +88,7 @@ func newWalk(t *tree.Tree, links []order.Link, guessed []int32) *walk {
 }
 
 func (w *walk) run() {
-	at, now := w.enter(w.addOverrun(), tree.None)
+	at, now := w.skipUnawaited(w.enter(w.addOverrun(), tree.None))
 	// next is the span that the walk has just left, or at if it has just descended.
 	for next, descended := at, false; at != tree.None; {
 		w.visited[at] = true
