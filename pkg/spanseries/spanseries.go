@@ -28,7 +28,8 @@ const (
 	// EdgeTransit is network and queueing time: the client's duration minus the server's, or the
 	// delay between publishing a message and processing it.
 	EdgeTransit = "triflow_edge_transit_duration_seconds"
-	// EdgeConnect is the time spent waiting for a pooled or new connection. These are not calls.
+	// EdgeConnect is the time spent waiting for a pooled or new connection. These are not calls,
+	// but a failed wait that prevented a query is also in EdgeClient.
 	EdgeConnect = "triflow_edge_connect_duration_seconds"
 )
 

@@ -112,13 +112,30 @@ func callCases() []edgeCase {
 		calls:   []string{"stock stock-db 1 10ms", "stock stock-db true 1 5ms"},
 		transit: []string{"stock stock-db 1 2ms"}, connect: []string{"stock stock-db 1 3ms"},
 	}, {
+		name: "database down",
+		spans: []*tracev1.ResourceSpans{ServiceSpans("cart",
+			NewSpan(1, 1, 0, "GET", KindServer, 0, 9), WithError(dbCall(NewSpan(1, 2, 1, "pg-pool.connect", KindClient, 0, 5), "db"), "refused"),
+			WithError(dbCall(NewSpan(1, 3, 2, "pg.connect", KindClient, 1, 4), "db"), "refused"),
+			NewSpan(2, 1, 0, "GET", KindServer, 0, 9), WithError(dbCall(NewSpan(2, 2, 1, "pg.query", KindClient, 0, 7), "db"), "refused"),
+			WithError(dbCall(NewSpan(2, 3, 1, "pg.connect", KindClient, 1, 4), "db"), "refused"))},
+		calls:   []string{"cart postgresql@db database true 2 12ms"},
+		connect: []string{"cart postgresql@db database true 2 8ms"},
+	}, {
+		name: "omitted success code, and an aborted call",
+		spans: []*tracev1.ResourceSpans{
+			ServiceSpans("front", httpCall(NewSpan(1, 1, 0, "GET", KindClient, 0, 10), "cart", ""), httpCall(NewSpan(2, 1, 0, "GET", KindClient, 0, 5), "cart", "")),
+			ServiceSpans("cart", NewSpan(1, 2, 1, "GET", KindServer, 1, 9), NewSpan(2, 2, 1, "GET", KindServer, 1, 9)),
+		},
+		calls:   []string{"front cart 1 10ms", "front cart true 1 5ms"},
+		transit: []string{"front cart 1 2ms", "front cart true 1 0s"},
+	}, {
 		name: "pool waits",
 		spans: []*tracev1.ResourceSpans{ServiceSpans("cart",
 			NewSpan(2, 1, 0, "GET", KindServer, 0, 90), WithError(dbCall(NewSpan(2, 2, 1, "pg-pool.connect", KindClient, 0, 80), "db"), "timeout"),
 			NewSpan(1, 1, 0, "GET", KindServer, 0, 50), dbCall(NewSpan(1, 2, 1, "pg-pool.connect", KindClient, 0, 30), "db"),
 			dbCall(NewSpan(1, 3, 2, "pg.connect", KindClient, 1, 29), "db:6432"), dbCall(NewSpan(1, 4, 1, "pg.query", KindClient, 30, 40), "db:6432"),
 			dbCall(NewSpan(3, 1, 0, "pg.connect", KindClient, 0, 9), "db:6432"))},
-		calls:   []string{"cart postgresql@db:6432 database 1 10ms"},
+		calls:   []string{"cart postgresql@db:6432 database 1 10ms", "cart postgresql@db:6432 database true 1 80ms"},
 		connect: []string{"cart postgresql@db:6432 database 1 30ms", "cart postgresql@db:6432 database true 1 80ms"},
 	}, {
 		name: "localhost on two hosts",

@@ -3,6 +3,7 @@ package spancount
 import (
 	"cmp"
 
+	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
@@ -70,7 +71,11 @@ func (g *graphBuilder) countCall(i int32) {
 	case state.server != tree.None:
 		server := &g.spans[state.server]
 		state.target = &server.op.service
-		g.setEdge(i, route{client: &s.op.service, server: state.target, longRunning: server.op.LongRunning})
+		succeeded := s.omitsSuccessCode(server)
+		if succeeded {
+			g.tree.Spans[i].Failed = false
+		}
+		g.setEdge(i, route{client: &s.op.service, server: state.target, longRunning: server.op.LongRunning, succeeded: succeeded})
 		if server.end != 0 {
 			g.setServerTime(i, server)
 			g.setTransit(i, server.duration(), s.duration())
@@ -90,6 +95,13 @@ func (g *graphBuilder) countCall(i int32) {
 	if outer := g.enclosingCall(i); outer != tree.None && (s.op.produces() || !g.spans[outer].op.produces()) {
 		g.states[outer].replaced, g.states[outer].target = true, state.target
 	}
+}
+
+// omitsSuccessCode reports whether a call without a status code succeeded, judging by its server span.
+// Zipkin instrumentation omits 2xx codes. The JavaScript SDK records the code of every response.
+func (s *span) omitsSuccessCode(server *span) bool {
+	return s.op.Outcome == spanclass.NoResponse && s.op.Status != otlp.StatusError && !tree.Truncated(s.start, s.end) &&
+		!server.op.failed() && server.end != 0 && server.end < s.end
 }
 
 // targetOf returns the target of a call without a server span.
@@ -123,5 +135,27 @@ func (g *graphBuilder) countConnect(i int32) {
 	}
 	if target != nil {
 		g.setEdge(i, route{client: &s.op.service, server: target})
+		if g.preventedQuery(i, target) {
+			g.results[i].flags |= isFailedCall
+		}
 	}
+}
+
+// preventedQuery reports whether connection wait i failed and no query span reports that failure.
+func (g *graphBuilder) preventedQuery(i int32, target *node) bool {
+	const maxSiblings = 64 // bounds the work per span
+	s := &g.spans[i]
+	if !s.op.failed() || s.op.PeerKind != spanclass.Database || g.enclosingCall(i) != tree.None || g.tree.Background(i) {
+		return false
+	}
+	if parent := g.tree.Parent[i]; parent != tree.None {
+		siblings := g.tree.Children(parent)
+		for _, c := range siblings[:min(len(siblings), maxSiblings)] {
+			call, to := &g.spans[c], g.states[c].target
+			if to != nil && to.key == target.key && call.op.failed() && call.start < s.end && s.start < call.end {
+				return false
+			}
+		}
+	}
+	return true
 }

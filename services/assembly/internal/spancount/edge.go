@@ -36,6 +36,8 @@ type edge struct {
 type route struct {
 	client, server         *node
 	messaging, longRunning bool
+	// succeeded overrides the outcome of the span.
+	succeeded bool
 }
 
 type edgeKey struct {
@@ -59,7 +61,7 @@ func (t *edgeTable) get(s *span, r route) *edge {
 	}
 	key := edgeKey{
 		s.op.TenantKey, r.client.key, r.server.key, uint32(s.end >> periodBits),
-		r.messaging, s.op.failed(), r.longRunning || s.op.LongRunning,
+		r.messaging, s.op.failed() && !r.succeeded, r.longRunning || s.op.LongRunning,
 	}
 	e := t.byKey[key]
 	if e != nil {

@@ -19,7 +19,7 @@ func (c *Counter) OfferExemplars(tenant string, t id.Trace) {
 			continue
 		}
 		c.offer(c.operationSeries(s.op).durations(s), t, s, s.duration())
-		if r := &s.counted; r.edge != nil && s.op.Role != spanclass.Connect {
+		if r := &s.counted; r.edge != nil && (s.op.Role != spanclass.Connect || r.flags&isFailedCall != 0) {
 			c.offer(c.edgeSeries(r.edge).client, t, s, s.duration())
 			if r.flags&hasServer != 0 {
 				c.offer(c.edgeSeries(r.edge).server, t, s, r.server)

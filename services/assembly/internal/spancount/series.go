@@ -165,7 +165,9 @@ func (c *Counter) countResult(s *span, sign float64) {
 	series := c.edgeSeries(r.edge)
 	if s.op.Role == spanclass.Connect {
 		c.sums.Observe(series.connect, window, s.duration(), weight)
-		return
+		if r.flags&isFailedCall == 0 {
+			return
+		}
 	}
 	if sign == add && (r.edge.Client == spanseries.Overflow || r.edge.Server == spanseries.Overflow) {
 		c.changes.Overflow++

@@ -54,6 +54,8 @@ const (
 	hasLink
 	// isAuxiliary marks a consumer span that is not a request.
 	isAuxiliary
+	// isFailedCall marks a connection wait that also counts as the call that it prevented.
+	isFailedCall
 )
 
 func (s *span) duration() uint64 { return s.end - s.start }
