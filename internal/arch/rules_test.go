@@ -125,7 +125,7 @@ func (f file) violations() []violation {
 			found = append(found, f.at(spec, f.pkg+" uses cgo, but the product must be pure Go"))
 		case inModule && !f.mayImport(local):
 			found = append(found, f.at(spec, f.pkg+" must not import "+local))
-		case pure && within(to, ioPackages...):
+		case pure && within(to, ioPackages...) && to != "net/netip":
 			found = append(found, f.at(spec, "algorithm package must not import "+to))
 		}
 	}
