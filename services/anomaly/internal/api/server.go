@@ -61,6 +61,24 @@ func (s *server) ListAnomalies(ctx context.Context, in *anomalyv1.ListAnomaliesR
 	return &anomalyv1.ListAnomaliesResponse{Anomalies: rows, NextPageToken: pagination.Encode(in, next)}, nil
 }
 
+func (s *server) ReportAnomalies(ctx context.Context, in *anomalyv1.ReportAnomaliesRequest) (*anomalyv1.ReportAnomaliesResponse, error) {
+	if n := len(in.GetAnomalies()); n > maxPage {
+		return nil, rpc.InvalidArgument("anomalies", fmt.Sprintf("must have at most %d entries, got %d", maxPage, n))
+	}
+	for i, a := range in.GetAnomalies() {
+		if a.GetSeries().GetName() == "" || a.GetServiceId() == "" || a.GetKind() == 0 || !a.GetStartTime().IsValid() {
+			return nil, rpc.InvalidArgument(fmt.Sprintf("anomalies[%d]", i), "series, service_id, kind and start_time are required")
+		}
+	}
+	for _, a := range in.GetAnomalies() {
+		s.anomalies.Publish(tenant.FromContext(ctx), a)
+	}
+	if err := s.anomalies.Flush(); err != nil {
+		return nil, toStatus(err)
+	}
+	return &anomalyv1.ReportAnomaliesResponse{}, nil
+}
+
 func involves(a *anomalyv1.Anomaly, filter string) bool {
 	labels := a.GetSeries().GetLabels()
 	return entity.MatchService(filter, a.GetServiceId()) ||

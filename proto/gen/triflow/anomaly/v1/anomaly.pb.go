@@ -76,6 +76,95 @@ func (Direction) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{0}
 }
 
+// AnomalyKind classifies an anomaly. It can change while the anomaly is active, for example from a
+// spike to a level shift.
+type AnomalyKind int32
+
+const (
+	AnomalyKind_ANOMALY_KIND_UNSPECIFIED AnomalyKind = 0
+	// A short deviation in either direction.
+	AnomalyKind_ANOMALY_KIND_SPIKE AnomalyKind = 1
+	// An abrupt and sustained change of level.
+	AnomalyKind_ANOMALY_KIND_LEVEL_SHIFT AnomalyKind = 2
+	// A gradual change of level.
+	AnomalyKind_ANOMALY_KIND_DRIFT AnomalyKind = 3
+	// A change of variance.
+	AnomalyKind_ANOMALY_KIND_VARIANCE AnomalyKind = 4
+	// A series that normally varies repeats one value.
+	AnomalyKind_ANOMALY_KIND_FLATLINE AnomalyKind = 5
+	// Periodic metrics of an entity stopped arriving.
+	AnomalyKind_ANOMALY_KIND_ABSENCE AnomalyKind = 6
+	// A log template appeared for the first time.
+	AnomalyKind_ANOMALY_KIND_NEW_TEMPLATE AnomalyKind = 7
+	// A frequent log template stopped appearing.
+	AnomalyKind_ANOMALY_KIND_VANISHED_TEMPLATE AnomalyKind = 8
+	// The rate of a log template increased.
+	AnomalyKind_ANOMALY_KIND_BURSTING_TEMPLATE AnomalyKind = 9
+	// A log template is no longer followed by its usual successor.
+	AnomalyKind_ANOMALY_KIND_MISSING_SUCCESSOR AnomalyKind = 10
+	// The metrics of an entity are jointly unusual.
+	AnomalyKind_ANOMALY_KIND_MULTIVARIATE AnomalyKind = 11
+)
+
+// Enum value maps for AnomalyKind.
+var (
+	AnomalyKind_name = map[int32]string{
+		0:  "ANOMALY_KIND_UNSPECIFIED",
+		1:  "ANOMALY_KIND_SPIKE",
+		2:  "ANOMALY_KIND_LEVEL_SHIFT",
+		3:  "ANOMALY_KIND_DRIFT",
+		4:  "ANOMALY_KIND_VARIANCE",
+		5:  "ANOMALY_KIND_FLATLINE",
+		6:  "ANOMALY_KIND_ABSENCE",
+		7:  "ANOMALY_KIND_NEW_TEMPLATE",
+		8:  "ANOMALY_KIND_VANISHED_TEMPLATE",
+		9:  "ANOMALY_KIND_BURSTING_TEMPLATE",
+		10: "ANOMALY_KIND_MISSING_SUCCESSOR",
+		11: "ANOMALY_KIND_MULTIVARIATE",
+	}
+	AnomalyKind_value = map[string]int32{
+		"ANOMALY_KIND_UNSPECIFIED":       0,
+		"ANOMALY_KIND_SPIKE":             1,
+		"ANOMALY_KIND_LEVEL_SHIFT":       2,
+		"ANOMALY_KIND_DRIFT":             3,
+		"ANOMALY_KIND_VARIANCE":          4,
+		"ANOMALY_KIND_FLATLINE":          5,
+		"ANOMALY_KIND_ABSENCE":           6,
+		"ANOMALY_KIND_NEW_TEMPLATE":      7,
+		"ANOMALY_KIND_VANISHED_TEMPLATE": 8,
+		"ANOMALY_KIND_BURSTING_TEMPLATE": 9,
+		"ANOMALY_KIND_MISSING_SUCCESSOR": 10,
+		"ANOMALY_KIND_MULTIVARIATE":      11,
+	}
+)
+
+func (x AnomalyKind) Enum() *AnomalyKind {
+	p := new(AnomalyKind)
+	*p = x
+	return p
+}
+
+func (x AnomalyKind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (AnomalyKind) Descriptor() protoreflect.EnumDescriptor {
+	return file_triflow_anomaly_v1_anomaly_proto_enumTypes[1].Descriptor()
+}
+
+func (AnomalyKind) Type() protoreflect.EnumType {
+	return &file_triflow_anomaly_v1_anomaly_proto_enumTypes[1]
+}
+
+func (x AnomalyKind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use AnomalyKind.Descriptor instead.
+func (AnomalyKind) EnumDescriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{1}
+}
+
 // MetricType is the OTLP data type of a metric.
 type MetricType int32
 
@@ -119,11 +208,11 @@ func (x MetricType) String() string {
 }
 
 func (MetricType) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_anomaly_v1_anomaly_proto_enumTypes[1].Descriptor()
+	return file_triflow_anomaly_v1_anomaly_proto_enumTypes[2].Descriptor()
 }
 
 func (MetricType) Type() protoreflect.EnumType {
-	return &file_triflow_anomaly_v1_anomaly_proto_enumTypes[1]
+	return &file_triflow_anomaly_v1_anomaly_proto_enumTypes[2]
 }
 
 func (x MetricType) Number() protoreflect.EnumNumber {
@@ -132,7 +221,7 @@ func (x MetricType) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MetricType.Descriptor instead.
 func (MetricType) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{1}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{2}
 }
 
 // Temporality is the OTLP aggregation temporality.
@@ -172,11 +261,11 @@ func (x Temporality) String() string {
 }
 
 func (Temporality) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_anomaly_v1_anomaly_proto_enumTypes[2].Descriptor()
+	return file_triflow_anomaly_v1_anomaly_proto_enumTypes[3].Descriptor()
 }
 
 func (Temporality) Type() protoreflect.EnumType {
-	return &file_triflow_anomaly_v1_anomaly_proto_enumTypes[2]
+	return &file_triflow_anomaly_v1_anomaly_proto_enumTypes[3]
 }
 
 func (x Temporality) Number() protoreflect.EnumNumber {
@@ -185,7 +274,7 @@ func (x Temporality) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Temporality.Descriptor instead.
 func (Temporality) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{2}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{3}
 }
 
 // PointMark flags a point that needs special handling.
@@ -233,11 +322,11 @@ func (x PointMark) String() string {
 }
 
 func (PointMark) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_anomaly_v1_anomaly_proto_enumTypes[3].Descriptor()
+	return file_triflow_anomaly_v1_anomaly_proto_enumTypes[4].Descriptor()
 }
 
 func (PointMark) Type() protoreflect.EnumType {
-	return &file_triflow_anomaly_v1_anomaly_proto_enumTypes[3]
+	return &file_triflow_anomaly_v1_anomaly_proto_enumTypes[4]
 }
 
 func (x PointMark) Number() protoreflect.EnumNumber {
@@ -246,7 +335,7 @@ func (x PointMark) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PointMark.Descriptor instead.
 func (PointMark) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{3}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{4}
 }
 
 // Series identifies a time series. Triflow generates these series:
@@ -365,7 +454,16 @@ type Anomaly struct {
 	// The state at detect_time and after each later change of score or confidence, oldest first.
 	Peaks []*Peak `protobuf:"bytes,16,rep,name=peaks,proto3" json:"peaks,omitempty"`
 	// The entities that the series describes.
-	Entities      *Entities `protobuf:"bytes,17,opt,name=entities,proto3" json:"entities,omitempty"`
+	Entities *Entities   `protobuf:"bytes,17,opt,name=entities,proto3" json:"entities,omitempty"`
+	Kind     AnomalyKind `protobuf:"varint,18,opt,name=kind,proto3,enum=triflow.anomaly.v1.AnomalyKind" json:"kind,omitempty"`
+	// UCUM unit of value, expected and scale, such as "s", "By", "1" or "{request}/s". Empty if unknown.
+	Unit string `protobuf:"bytes,19,opt,name=unit,proto3" json:"unit,omitempty"`
+	// One sentence that describes the anomaly. May be empty if the other fields do.
+	Description string `protobuf:"bytes,20,opt,name=description,proto3" json:"description,omitempty"`
+	// Hex IDs of up to 10 traces that show the anomaly.
+	ExampleTraceIds []string `protobuf:"bytes,21,rep,name=example_trace_ids,json=exampleTraceIds,proto3" json:"example_trace_ids,omitempty"`
+	// The metrics of a multivariate anomaly, largest share first.
+	Contributions []*Contribution `protobuf:"bytes,22,rep,name=contributions,proto3" json:"contributions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -519,6 +617,430 @@ func (x *Anomaly) GetEntities() *Entities {
 	return nil
 }
 
+func (x *Anomaly) GetKind() AnomalyKind {
+	if x != nil {
+		return x.Kind
+	}
+	return AnomalyKind_ANOMALY_KIND_UNSPECIFIED
+}
+
+func (x *Anomaly) GetUnit() string {
+	if x != nil {
+		return x.Unit
+	}
+	return ""
+}
+
+func (x *Anomaly) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
+}
+
+func (x *Anomaly) GetExampleTraceIds() []string {
+	if x != nil {
+		return x.ExampleTraceIds
+	}
+	return nil
+}
+
+func (x *Anomaly) GetContributions() []*Contribution {
+	if x != nil {
+		return x.Contributions
+	}
+	return nil
+}
+
+// Contribution is the part of one metric in a multivariate anomaly.
+type Contribution struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Series *Series                `protobuf:"bytes,1,opt,name=series,proto3" json:"series,omitempty"`
+	// Fraction of the score, from 0 to 1.
+	Share float64 `protobuf:"fixed64,2,opt,name=share,proto3" json:"share,omitempty"`
+	// The value at the highest score, and the usual value.
+	Value    float64 `protobuf:"fixed64,3,opt,name=value,proto3" json:"value,omitempty"`
+	Expected float64 `protobuf:"fixed64,4,opt,name=expected,proto3" json:"expected,omitempty"`
+	// As in Anomaly.
+	Unit          string `protobuf:"bytes,5,opt,name=unit,proto3" json:"unit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Contribution) Reset() {
+	*x = Contribution{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Contribution) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Contribution) ProtoMessage() {}
+
+func (x *Contribution) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Contribution.ProtoReflect.Descriptor instead.
+func (*Contribution) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Contribution) GetSeries() *Series {
+	if x != nil {
+		return x.Series
+	}
+	return nil
+}
+
+func (x *Contribution) GetShare() float64 {
+	if x != nil {
+		return x.Share
+	}
+	return 0
+}
+
+func (x *Contribution) GetValue() float64 {
+	if x != nil {
+		return x.Value
+	}
+	return 0
+}
+
+func (x *Contribution) GetExpected() float64 {
+	if x != nil {
+		return x.Expected
+	}
+	return 0
+}
+
+func (x *Contribution) GetUnit() string {
+	if x != nil {
+		return x.Unit
+	}
+	return ""
+}
+
+// GetAnomalyRequest names an anomaly.
+type GetAnomalyRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetAnomalyRequest) Reset() {
+	*x = GetAnomalyRequest{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetAnomalyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetAnomalyRequest) ProtoMessage() {}
+
+func (x *GetAnomalyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetAnomalyRequest.ProtoReflect.Descriptor instead.
+func (*GetAnomalyRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *GetAnomalyRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+// GetAnomalyResponse contains an anomaly.
+type GetAnomalyResponse struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Anomaly *Anomaly               `protobuf:"bytes,1,opt,name=anomaly,proto3" json:"anomaly,omitempty"`
+	// Points before and during the anomaly, oldest first, in the unit of the anomaly. Long anomalies
+	// are downsampled. Empty if the anomaly is not about a single series.
+	Points        []*ChartPoint `protobuf:"bytes,2,rep,name=points,proto3" json:"points,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetAnomalyResponse) Reset() {
+	*x = GetAnomalyResponse{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetAnomalyResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetAnomalyResponse) ProtoMessage() {}
+
+func (x *GetAnomalyResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetAnomalyResponse.ProtoReflect.Descriptor instead.
+func (*GetAnomalyResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *GetAnomalyResponse) GetAnomaly() *Anomaly {
+	if x != nil {
+		return x.Anomaly
+	}
+	return nil
+}
+
+func (x *GetAnomalyResponse) GetPoints() []*ChartPoint {
+	if x != nil {
+		return x.Points
+	}
+	return nil
+}
+
+// ChartPoint is a value and the range in which the detector expected it.
+type ChartPoint struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Time  *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=time,proto3" json:"time,omitempty"`
+	Value float64                `protobuf:"fixed64,2,opt,name=value,proto3" json:"value,omitempty"`
+	// Unset if the point was not scored, for example during warm-up.
+	Band          *Band `protobuf:"bytes,3,opt,name=band,proto3" json:"band,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChartPoint) Reset() {
+	*x = ChartPoint{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChartPoint) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChartPoint) ProtoMessage() {}
+
+func (x *ChartPoint) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChartPoint.ProtoReflect.Descriptor instead.
+func (*ChartPoint) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ChartPoint) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *ChartPoint) GetValue() float64 {
+	if x != nil {
+		return x.Value
+	}
+	return 0
+}
+
+func (x *ChartPoint) GetBand() *Band {
+	if x != nil {
+		return x.Band
+	}
+	return nil
+}
+
+// Band is an expected value and the range of normal values.
+type Band struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Expected      float64                `protobuf:"fixed64,1,opt,name=expected,proto3" json:"expected,omitempty"`
+	Lower         float64                `protobuf:"fixed64,2,opt,name=lower,proto3" json:"lower,omitempty"`
+	Upper         float64                `protobuf:"fixed64,3,opt,name=upper,proto3" json:"upper,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Band) Reset() {
+	*x = Band{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Band) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Band) ProtoMessage() {}
+
+func (x *Band) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Band.ProtoReflect.Descriptor instead.
+func (*Band) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Band) GetExpected() float64 {
+	if x != nil {
+		return x.Expected
+	}
+	return 0
+}
+
+func (x *Band) GetLower() float64 {
+	if x != nil {
+		return x.Lower
+	}
+	return 0
+}
+
+func (x *Band) GetUpper() float64 {
+	if x != nil {
+		return x.Upper
+	}
+	return 0
+}
+
+// ReportAnomaliesRequest contains new or changed anomalies.
+type ReportAnomaliesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// At most 1000. Each requires series, service_id, kind and start_time, and replaces the anomaly
+	// with the same series, service_id and start_time. The fields id and service are ignored. Unset
+	// times, peaks and entities are derived from the other fields. A restart of the anomaly service
+	// ends an active anomaly at its last_time until it is reported again.
+	Anomalies     []*Anomaly `protobuf:"bytes,1,rep,name=anomalies,proto3" json:"anomalies,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportAnomaliesRequest) Reset() {
+	*x = ReportAnomaliesRequest{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportAnomaliesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportAnomaliesRequest) ProtoMessage() {}
+
+func (x *ReportAnomaliesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportAnomaliesRequest.ProtoReflect.Descriptor instead.
+func (*ReportAnomaliesRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ReportAnomaliesRequest) GetAnomalies() []*Anomaly {
+	if x != nil {
+		return x.Anomalies
+	}
+	return nil
+}
+
+// ReportAnomaliesResponse is empty.
+type ReportAnomaliesResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportAnomaliesResponse) Reset() {
+	*x = ReportAnomaliesResponse{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportAnomaliesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportAnomaliesResponse) ProtoMessage() {}
+
+func (x *ReportAnomaliesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportAnomaliesResponse.ProtoReflect.Descriptor instead.
+func (*ReportAnomaliesResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{8}
+}
+
 // Peak holds fields of an Anomaly as they were from an event time on.
 type Peak struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -534,7 +1056,7 @@ type Peak struct {
 
 func (x *Peak) Reset() {
 	*x = Peak{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[2]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -546,7 +1068,7 @@ func (x *Peak) String() string {
 func (*Peak) ProtoMessage() {}
 
 func (x *Peak) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[2]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -559,7 +1081,7 @@ func (x *Peak) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peak.ProtoReflect.Descriptor instead.
 func (*Peak) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{2}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Peak) GetTime() *timestamppb.Timestamp {
@@ -625,7 +1147,7 @@ type Entities struct {
 
 func (x *Entities) Reset() {
 	*x = Entities{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[3]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -637,7 +1159,7 @@ func (x *Entities) String() string {
 func (*Entities) ProtoMessage() {}
 
 func (x *Entities) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[3]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -650,7 +1172,7 @@ func (x *Entities) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entities.ProtoReflect.Descriptor instead.
 func (*Entities) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{3}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Entities) GetServiceId() string {
@@ -736,7 +1258,7 @@ type ListAnomaliesRequest struct {
 
 func (x *ListAnomaliesRequest) Reset() {
 	*x = ListAnomaliesRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[4]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -748,7 +1270,7 @@ func (x *ListAnomaliesRequest) String() string {
 func (*ListAnomaliesRequest) ProtoMessage() {}
 
 func (x *ListAnomaliesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[4]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -761,7 +1283,7 @@ func (x *ListAnomaliesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAnomaliesRequest.ProtoReflect.Descriptor instead.
 func (*ListAnomaliesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{4}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListAnomaliesRequest) GetService() string {
@@ -819,7 +1341,7 @@ type ListAnomaliesResponse struct {
 
 func (x *ListAnomaliesResponse) Reset() {
 	*x = ListAnomaliesResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[5]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -831,7 +1353,7 @@ func (x *ListAnomaliesResponse) String() string {
 func (*ListAnomaliesResponse) ProtoMessage() {}
 
 func (x *ListAnomaliesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[5]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -844,7 +1366,7 @@ func (x *ListAnomaliesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAnomaliesResponse.ProtoReflect.Descriptor instead.
 func (*ListAnomaliesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{5}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListAnomaliesResponse) GetAnomalies() []*Anomaly {
@@ -877,7 +1399,7 @@ type QuerySeriesRequest struct {
 
 func (x *QuerySeriesRequest) Reset() {
 	*x = QuerySeriesRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[6]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -889,7 +1411,7 @@ func (x *QuerySeriesRequest) String() string {
 func (*QuerySeriesRequest) ProtoMessage() {}
 
 func (x *QuerySeriesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[6]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -902,7 +1424,7 @@ func (x *QuerySeriesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuerySeriesRequest.ProtoReflect.Descriptor instead.
 func (*QuerySeriesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{6}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *QuerySeriesRequest) GetName() string {
@@ -940,14 +1462,16 @@ type SeriesPoints struct {
 	// End time of each point's interval.
 	Times []*timestamppb.Timestamp `protobuf:"bytes,2,rep,name=times,proto3" json:"times,omitempty"`
 	// Values, one for each time.
-	Values        []float64 `protobuf:"fixed64,3,rep,packed,name=values,proto3" json:"values,omitempty"`
+	Values []float64 `protobuf:"fixed64,3,rep,packed,name=values,proto3" json:"values,omitempty"`
+	// As in Anomaly.
+	Unit          string `protobuf:"bytes,4,opt,name=unit,proto3" json:"unit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SeriesPoints) Reset() {
 	*x = SeriesPoints{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[7]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -959,7 +1483,7 @@ func (x *SeriesPoints) String() string {
 func (*SeriesPoints) ProtoMessage() {}
 
 func (x *SeriesPoints) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[7]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -972,7 +1496,7 @@ func (x *SeriesPoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeriesPoints.ProtoReflect.Descriptor instead.
 func (*SeriesPoints) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{7}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SeriesPoints) GetSeries() *Series {
@@ -996,6 +1520,13 @@ func (x *SeriesPoints) GetValues() []float64 {
 	return nil
 }
 
+func (x *SeriesPoints) GetUnit() string {
+	if x != nil {
+		return x.Unit
+	}
+	return ""
+}
+
 // QuerySeriesResponse lists series by name and labels.
 type QuerySeriesResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1006,7 +1537,7 @@ type QuerySeriesResponse struct {
 
 func (x *QuerySeriesResponse) Reset() {
 	*x = QuerySeriesResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[8]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1018,7 +1549,7 @@ func (x *QuerySeriesResponse) String() string {
 func (*QuerySeriesResponse) ProtoMessage() {}
 
 func (x *QuerySeriesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[8]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1031,7 +1562,7 @@ func (x *QuerySeriesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuerySeriesResponse.ProtoReflect.Descriptor instead.
 func (*QuerySeriesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{8}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *QuerySeriesResponse) GetSeries() []*SeriesPoints {
@@ -1071,7 +1602,7 @@ type MetricStream struct {
 
 func (x *MetricStream) Reset() {
 	*x = MetricStream{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[9]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1083,7 +1614,7 @@ func (x *MetricStream) String() string {
 func (*MetricStream) ProtoMessage() {}
 
 func (x *MetricStream) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[9]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1096,7 +1627,7 @@ func (x *MetricStream) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetricStream.ProtoReflect.Descriptor instead.
 func (*MetricStream) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{9}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *MetricStream) GetName() string {
@@ -1213,7 +1744,7 @@ type MetricPoint struct {
 
 func (x *MetricPoint) Reset() {
 	*x = MetricPoint{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[10]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1225,7 +1756,7 @@ func (x *MetricPoint) String() string {
 func (*MetricPoint) ProtoMessage() {}
 
 func (x *MetricPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[10]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1238,7 +1769,7 @@ func (x *MetricPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetricPoint.ProtoReflect.Descriptor instead.
 func (*MetricPoint) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{10}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *MetricPoint) GetStartTime() *timestamppb.Timestamp {
@@ -1357,7 +1888,7 @@ type StreamStats struct {
 
 func (x *StreamStats) Reset() {
 	*x = StreamStats{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[11]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1369,7 +1900,7 @@ func (x *StreamStats) String() string {
 func (*StreamStats) ProtoMessage() {}
 
 func (x *StreamStats) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[11]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1382,7 +1913,7 @@ func (x *StreamStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamStats.ProtoReflect.Descriptor instead.
 func (*StreamStats) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{11}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *StreamStats) GetFiniteCount() uint64 {
@@ -1476,7 +2007,7 @@ type QueryMetricsRequest struct {
 
 func (x *QueryMetricsRequest) Reset() {
 	*x = QueryMetricsRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[12]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1488,7 +2019,7 @@ func (x *QueryMetricsRequest) String() string {
 func (*QueryMetricsRequest) ProtoMessage() {}
 
 func (x *QueryMetricsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[12]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1501,7 +2032,7 @@ func (x *QueryMetricsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryMetricsRequest.ProtoReflect.Descriptor instead.
 func (*QueryMetricsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{12}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *QueryMetricsRequest) GetName() string {
@@ -1560,7 +2091,7 @@ type QueryMetricsResponse struct {
 
 func (x *QueryMetricsResponse) Reset() {
 	*x = QueryMetricsResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[13]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1572,7 +2103,7 @@ func (x *QueryMetricsResponse) String() string {
 func (*QueryMetricsResponse) ProtoMessage() {}
 
 func (x *QueryMetricsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[13]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1585,7 +2116,7 @@ func (x *QueryMetricsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryMetricsResponse.ProtoReflect.Descriptor instead.
 func (*QueryMetricsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{13}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *QueryMetricsResponse) GetStreams() []*MetricStream {
@@ -1628,7 +2159,7 @@ type ReportProgressRequest struct {
 
 func (x *ReportProgressRequest) Reset() {
 	*x = ReportProgressRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[14]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1640,7 +2171,7 @@ func (x *ReportProgressRequest) String() string {
 func (*ReportProgressRequest) ProtoMessage() {}
 
 func (x *ReportProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[14]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1653,7 +2184,7 @@ func (x *ReportProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportProgressRequest.ProtoReflect.Descriptor instead.
 func (*ReportProgressRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{14}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ReportProgressRequest) GetSource() string {
@@ -1710,7 +2241,7 @@ type SenderProgress struct {
 
 func (x *SenderProgress) Reset() {
 	*x = SenderProgress{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[15]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1722,7 +2253,7 @@ func (x *SenderProgress) String() string {
 func (*SenderProgress) ProtoMessage() {}
 
 func (x *SenderProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[15]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1735,7 +2266,7 @@ func (x *SenderProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SenderProgress.ProtoReflect.Descriptor instead.
 func (*SenderProgress) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{15}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *SenderProgress) GetTenant() string {
@@ -1789,7 +2320,7 @@ type ReportProgressResponse struct {
 
 func (x *ReportProgressResponse) Reset() {
 	*x = ReportProgressResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[16]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1801,7 +2332,7 @@ func (x *ReportProgressResponse) String() string {
 func (*ReportProgressResponse) ProtoMessage() {}
 
 func (x *ReportProgressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[16]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1814,7 +2345,7 @@ func (x *ReportProgressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportProgressResponse.ProtoReflect.Descriptor instead.
 func (*ReportProgressResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{16}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{23}
 }
 
 // ReportBacklogRequest describes the WALs of one ingestion instance.
@@ -1832,7 +2363,7 @@ type ReportBacklogRequest struct {
 
 func (x *ReportBacklogRequest) Reset() {
 	*x = ReportBacklogRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[17]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1844,7 +2375,7 @@ func (x *ReportBacklogRequest) String() string {
 func (*ReportBacklogRequest) ProtoMessage() {}
 
 func (x *ReportBacklogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[17]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1857,7 +2388,7 @@ func (x *ReportBacklogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBacklogRequest.ProtoReflect.Descriptor instead.
 func (*ReportBacklogRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{17}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ReportBacklogRequest) GetSource() string {
@@ -1895,7 +2426,7 @@ type Backlog struct {
 
 func (x *Backlog) Reset() {
 	*x = Backlog{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[18]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1907,7 +2438,7 @@ func (x *Backlog) String() string {
 func (*Backlog) ProtoMessage() {}
 
 func (x *Backlog) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[18]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1920,7 +2451,7 @@ func (x *Backlog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backlog.ProtoReflect.Descriptor instead.
 func (*Backlog) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{18}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Backlog) GetSignal() v1.Signal {
@@ -1953,7 +2484,7 @@ type ReportBacklogResponse struct {
 
 func (x *ReportBacklogResponse) Reset() {
 	*x = ReportBacklogResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[19]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1965,7 +2496,7 @@ func (x *ReportBacklogResponse) String() string {
 func (*ReportBacklogResponse) ProtoMessage() {}
 
 func (x *ReportBacklogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[19]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1978,7 +2509,7 @@ func (x *ReportBacklogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBacklogResponse.ProtoReflect.Descriptor instead.
 func (*ReportBacklogResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{19}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{26}
 }
 
 // ListWatermarksRequest is empty.
@@ -1990,7 +2521,7 @@ type ListWatermarksRequest struct {
 
 func (x *ListWatermarksRequest) Reset() {
 	*x = ListWatermarksRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[20]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2002,7 +2533,7 @@ func (x *ListWatermarksRequest) String() string {
 func (*ListWatermarksRequest) ProtoMessage() {}
 
 func (x *ListWatermarksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[20]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2015,7 +2546,7 @@ func (x *ListWatermarksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWatermarksRequest.ProtoReflect.Descriptor instead.
 func (*ListWatermarksRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{20}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{27}
 }
 
 // ListWatermarksResponse lists the tenants that have data.
@@ -2028,7 +2559,7 @@ type ListWatermarksResponse struct {
 
 func (x *ListWatermarksResponse) Reset() {
 	*x = ListWatermarksResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[21]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2040,7 +2571,7 @@ func (x *ListWatermarksResponse) String() string {
 func (*ListWatermarksResponse) ProtoMessage() {}
 
 func (x *ListWatermarksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[21]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2053,7 +2584,7 @@ func (x *ListWatermarksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWatermarksResponse.ProtoReflect.Descriptor instead.
 func (*ListWatermarksResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{21}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListWatermarksResponse) GetWatermarks() []*Watermark {
@@ -2075,7 +2606,7 @@ type Watermark struct {
 
 func (x *Watermark) Reset() {
 	*x = Watermark{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[22]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2087,7 +2618,7 @@ func (x *Watermark) String() string {
 func (*Watermark) ProtoMessage() {}
 
 func (x *Watermark) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[22]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2100,7 +2631,7 @@ func (x *Watermark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watermark.ProtoReflect.Descriptor instead.
 func (*Watermark) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{22}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Watermark) GetTenant() string {
@@ -2126,7 +2657,7 @@ type ListCoverageRequest struct {
 
 func (x *ListCoverageRequest) Reset() {
 	*x = ListCoverageRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[23]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2138,7 +2669,7 @@ func (x *ListCoverageRequest) String() string {
 func (*ListCoverageRequest) ProtoMessage() {}
 
 func (x *ListCoverageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[23]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2151,7 +2682,7 @@ func (x *ListCoverageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCoverageRequest.ProtoReflect.Descriptor instead.
 func (*ListCoverageRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{23}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{30}
 }
 
 // ListCoverageResponse lists the services of the caller's tenant, ordered by ID.
@@ -2164,7 +2695,7 @@ type ListCoverageResponse struct {
 
 func (x *ListCoverageResponse) Reset() {
 	*x = ListCoverageResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[24]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2176,7 +2707,7 @@ func (x *ListCoverageResponse) String() string {
 func (*ListCoverageResponse) ProtoMessage() {}
 
 func (x *ListCoverageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[24]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2189,7 +2720,7 @@ func (x *ListCoverageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCoverageResponse.ProtoReflect.Descriptor instead.
 func (*ListCoverageResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{24}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ListCoverageResponse) GetServices() []*Coverage {
@@ -2214,7 +2745,7 @@ type Coverage struct {
 
 func (x *Coverage) Reset() {
 	*x = Coverage{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[25]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2226,7 +2757,7 @@ func (x *Coverage) String() string {
 func (*Coverage) ProtoMessage() {}
 
 func (x *Coverage) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[25]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2239,7 +2770,7 @@ func (x *Coverage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Coverage.ProtoReflect.Descriptor instead.
 func (*Coverage) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{25}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Coverage) GetServiceId() string {
@@ -2273,7 +2804,7 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x06labels\x18\x02 \x03(\v2&.triflow.anomaly.v1.Series.LabelsEntryR\x06labels\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd7\x05\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb6\a\n" +
 	"\aAnomaly\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x122\n" +
 	"\x06series\x18\x02 \x01(\v2\x1a.triflow.anomaly.v1.SeriesR\x06series\x12\x18\n" +
@@ -2297,7 +2828,35 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"detectTime\x12B\n" +
 	"\x0fend_detect_time\x18\x0f \x01(\v2\x1a.google.protobuf.TimestampR\rendDetectTime\x12.\n" +
 	"\x05peaks\x18\x10 \x03(\v2\x18.triflow.anomaly.v1.PeakR\x05peaks\x128\n" +
-	"\bentities\x18\x11 \x01(\v2\x1c.triflow.anomaly.v1.EntitiesR\bentities\"\xb4\x01\n" +
+	"\bentities\x18\x11 \x01(\v2\x1c.triflow.anomaly.v1.EntitiesR\bentities\x123\n" +
+	"\x04kind\x18\x12 \x01(\x0e2\x1f.triflow.anomaly.v1.AnomalyKindR\x04kind\x12\x12\n" +
+	"\x04unit\x18\x13 \x01(\tR\x04unit\x12 \n" +
+	"\vdescription\x18\x14 \x01(\tR\vdescription\x12*\n" +
+	"\x11example_trace_ids\x18\x15 \x03(\tR\x0fexampleTraceIds\x12F\n" +
+	"\rcontributions\x18\x16 \x03(\v2 .triflow.anomaly.v1.ContributionR\rcontributions\"\x9e\x01\n" +
+	"\fContribution\x122\n" +
+	"\x06series\x18\x01 \x01(\v2\x1a.triflow.anomaly.v1.SeriesR\x06series\x12\x14\n" +
+	"\x05share\x18\x02 \x01(\x01R\x05share\x12\x14\n" +
+	"\x05value\x18\x03 \x01(\x01R\x05value\x12\x1a\n" +
+	"\bexpected\x18\x04 \x01(\x01R\bexpected\x12\x12\n" +
+	"\x04unit\x18\x05 \x01(\tR\x04unit\"#\n" +
+	"\x11GetAnomalyRequest\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\"\x83\x01\n" +
+	"\x12GetAnomalyResponse\x125\n" +
+	"\aanomaly\x18\x01 \x01(\v2\x1b.triflow.anomaly.v1.AnomalyR\aanomaly\x126\n" +
+	"\x06points\x18\x02 \x03(\v2\x1e.triflow.anomaly.v1.ChartPointR\x06points\"\x80\x01\n" +
+	"\n" +
+	"ChartPoint\x12.\n" +
+	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value\x12,\n" +
+	"\x04band\x18\x03 \x01(\v2\x18.triflow.anomaly.v1.BandR\x04band\"N\n" +
+	"\x04Band\x12\x1a\n" +
+	"\bexpected\x18\x01 \x01(\x01R\bexpected\x12\x14\n" +
+	"\x05lower\x18\x02 \x01(\x01R\x05lower\x12\x14\n" +
+	"\x05upper\x18\x03 \x01(\x01R\x05upper\"S\n" +
+	"\x16ReportAnomaliesRequest\x129\n" +
+	"\tanomalies\x18\x01 \x03(\v2\x1b.triflow.anomaly.v1.AnomalyR\tanomalies\"\x19\n" +
+	"\x17ReportAnomaliesResponse\"\xb4\x01\n" +
 	"\x04Peak\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
 	"\x05score\x18\x02 \x01(\x01R\x05score\x12\x14\n" +
@@ -2335,11 +2894,12 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x129\n" +
 	"\n" +
 	"start_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
-	"\bend_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\"\x8c\x01\n" +
+	"\bend_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\"\xa0\x01\n" +
 	"\fSeriesPoints\x122\n" +
 	"\x06series\x18\x01 \x01(\v2\x1a.triflow.anomaly.v1.SeriesR\x06series\x120\n" +
 	"\x05times\x18\x02 \x03(\v2\x1a.google.protobuf.TimestampR\x05times\x12\x16\n" +
-	"\x06values\x18\x03 \x03(\x01R\x06values\"O\n" +
+	"\x06values\x18\x03 \x03(\x01R\x06values\x12\x12\n" +
+	"\x04unit\x18\x04 \x01(\tR\x04unit\"O\n" +
 	"\x13QuerySeriesResponse\x128\n" +
 	"\x06series\x18\x01 \x03(\v2 .triflow.anomaly.v1.SeriesPointsR\x06series\"\xb3\x05\n" +
 	"\fMetricStream\x12\x12\n" +
@@ -2457,7 +3017,21 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\tDirection\x12\x19\n" +
 	"\x15DIRECTION_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fDIRECTION_UP\x10\x01\x12\x12\n" +
-	"\x0eDIRECTION_DOWN\x10\x02*\xb0\x01\n" +
+	"\x0eDIRECTION_DOWN\x10\x02*\xf3\x02\n" +
+	"\vAnomalyKind\x12\x1c\n" +
+	"\x18ANOMALY_KIND_UNSPECIFIED\x10\x00\x12\x16\n" +
+	"\x12ANOMALY_KIND_SPIKE\x10\x01\x12\x1c\n" +
+	"\x18ANOMALY_KIND_LEVEL_SHIFT\x10\x02\x12\x16\n" +
+	"\x12ANOMALY_KIND_DRIFT\x10\x03\x12\x19\n" +
+	"\x15ANOMALY_KIND_VARIANCE\x10\x04\x12\x19\n" +
+	"\x15ANOMALY_KIND_FLATLINE\x10\x05\x12\x18\n" +
+	"\x14ANOMALY_KIND_ABSENCE\x10\x06\x12\x1d\n" +
+	"\x19ANOMALY_KIND_NEW_TEMPLATE\x10\a\x12\"\n" +
+	"\x1eANOMALY_KIND_VANISHED_TEMPLATE\x10\b\x12\"\n" +
+	"\x1eANOMALY_KIND_BURSTING_TEMPLATE\x10\t\x12\"\n" +
+	"\x1eANOMALY_KIND_MISSING_SUCCESSOR\x10\n" +
+	"\x12\x1d\n" +
+	"\x19ANOMALY_KIND_MULTIVARIATE\x10\v*\xb0\x01\n" +
 	"\n" +
 	"MetricType\x12\x1b\n" +
 	"\x17METRIC_TYPE_UNSPECIFIED\x10\x00\x12\x15\n" +
@@ -2475,9 +3049,12 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x0ePOINT_MARK_GAP\x10\x01\x12\x19\n" +
 	"\x15POINT_MARK_NON_FINITE\x10\x02\x12\x14\n" +
 	"\x10POINT_MARK_FIRST\x10\x03\x12\x14\n" +
-	"\x10POINT_MARK_RESET\x10\x042\xa0\x06\n" +
+	"\x10POINT_MARK_RESET\x10\x042\x89\b\n" +
 	"\x0eAnomalyService\x12\x7f\n" +
-	"\rListAnomalies\x12(.triflow.anomaly.v1.ListAnomaliesRequest\x1a).triflow.anomaly.v1.ListAnomaliesResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/anomalies\x12v\n" +
+	"\rListAnomalies\x12(.triflow.anomaly.v1.ListAnomaliesRequest\x1a).triflow.anomaly.v1.ListAnomaliesResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/anomalies\x12{\n" +
+	"\n" +
+	"GetAnomaly\x12%.triflow.anomaly.v1.GetAnomalyRequest\x1a&.triflow.anomaly.v1.GetAnomalyResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/anomalies/{id}\x12j\n" +
+	"\x0fReportAnomalies\x12*.triflow.anomaly.v1.ReportAnomaliesRequest\x1a+.triflow.anomaly.v1.ReportAnomaliesResponse\x12v\n" +
 	"\vQuerySeries\x12&.triflow.anomaly.v1.QuerySeriesRequest\x1a'.triflow.anomaly.v1.QuerySeriesResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/series\x12z\n" +
 	"\fQueryMetrics\x12'.triflow.anomaly.v1.QueryMetricsRequest\x1a(.triflow.anomaly.v1.QueryMetricsResponse\"\x17\x82\xd3\xe4\x93\x02\x11\x12\x0f/api/v1/metrics\x12g\n" +
 	"\x0eReportProgress\x12).triflow.anomaly.v1.ReportProgressRequest\x1a*.triflow.anomaly.v1.ReportProgressResponse\x12d\n" +
@@ -2498,112 +3075,132 @@ func file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP() []byte {
 	return file_triflow_anomaly_v1_anomaly_proto_rawDescData
 }
 
-var file_triflow_anomaly_v1_anomaly_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_triflow_anomaly_v1_anomaly_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_triflow_anomaly_v1_anomaly_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
+var file_triflow_anomaly_v1_anomaly_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_triflow_anomaly_v1_anomaly_proto_goTypes = []any{
-	(Direction)(0),                 // 0: triflow.anomaly.v1.Direction
-	(MetricType)(0),                // 1: triflow.anomaly.v1.MetricType
-	(Temporality)(0),               // 2: triflow.anomaly.v1.Temporality
-	(PointMark)(0),                 // 3: triflow.anomaly.v1.PointMark
-	(*Series)(nil),                 // 4: triflow.anomaly.v1.Series
-	(*Anomaly)(nil),                // 5: triflow.anomaly.v1.Anomaly
-	(*Peak)(nil),                   // 6: triflow.anomaly.v1.Peak
-	(*Entities)(nil),               // 7: triflow.anomaly.v1.Entities
-	(*ListAnomaliesRequest)(nil),   // 8: triflow.anomaly.v1.ListAnomaliesRequest
-	(*ListAnomaliesResponse)(nil),  // 9: triflow.anomaly.v1.ListAnomaliesResponse
-	(*QuerySeriesRequest)(nil),     // 10: triflow.anomaly.v1.QuerySeriesRequest
-	(*SeriesPoints)(nil),           // 11: triflow.anomaly.v1.SeriesPoints
-	(*QuerySeriesResponse)(nil),    // 12: triflow.anomaly.v1.QuerySeriesResponse
-	(*MetricStream)(nil),           // 13: triflow.anomaly.v1.MetricStream
-	(*MetricPoint)(nil),            // 14: triflow.anomaly.v1.MetricPoint
-	(*StreamStats)(nil),            // 15: triflow.anomaly.v1.StreamStats
-	(*QueryMetricsRequest)(nil),    // 16: triflow.anomaly.v1.QueryMetricsRequest
-	(*QueryMetricsResponse)(nil),   // 17: triflow.anomaly.v1.QueryMetricsResponse
-	(*ReportProgressRequest)(nil),  // 18: triflow.anomaly.v1.ReportProgressRequest
-	(*SenderProgress)(nil),         // 19: triflow.anomaly.v1.SenderProgress
-	(*ReportProgressResponse)(nil), // 20: triflow.anomaly.v1.ReportProgressResponse
-	(*ReportBacklogRequest)(nil),   // 21: triflow.anomaly.v1.ReportBacklogRequest
-	(*Backlog)(nil),                // 22: triflow.anomaly.v1.Backlog
-	(*ReportBacklogResponse)(nil),  // 23: triflow.anomaly.v1.ReportBacklogResponse
-	(*ListWatermarksRequest)(nil),  // 24: triflow.anomaly.v1.ListWatermarksRequest
-	(*ListWatermarksResponse)(nil), // 25: triflow.anomaly.v1.ListWatermarksResponse
-	(*Watermark)(nil),              // 26: triflow.anomaly.v1.Watermark
-	(*ListCoverageRequest)(nil),    // 27: triflow.anomaly.v1.ListCoverageRequest
-	(*ListCoverageResponse)(nil),   // 28: triflow.anomaly.v1.ListCoverageResponse
-	(*Coverage)(nil),               // 29: triflow.anomaly.v1.Coverage
-	nil,                            // 30: triflow.anomaly.v1.Series.LabelsEntry
-	nil,                            // 31: triflow.anomaly.v1.MetricStream.LabelsEntry
-	nil,                            // 32: triflow.anomaly.v1.MetricStream.ResourceEntry
-	(*timestamppb.Timestamp)(nil),  // 33: google.protobuf.Timestamp
-	(v1.Signal)(0),                 // 34: triflow.handoff.v1.Signal
+	(Direction)(0),                  // 0: triflow.anomaly.v1.Direction
+	(AnomalyKind)(0),                // 1: triflow.anomaly.v1.AnomalyKind
+	(MetricType)(0),                 // 2: triflow.anomaly.v1.MetricType
+	(Temporality)(0),                // 3: triflow.anomaly.v1.Temporality
+	(PointMark)(0),                  // 4: triflow.anomaly.v1.PointMark
+	(*Series)(nil),                  // 5: triflow.anomaly.v1.Series
+	(*Anomaly)(nil),                 // 6: triflow.anomaly.v1.Anomaly
+	(*Contribution)(nil),            // 7: triflow.anomaly.v1.Contribution
+	(*GetAnomalyRequest)(nil),       // 8: triflow.anomaly.v1.GetAnomalyRequest
+	(*GetAnomalyResponse)(nil),      // 9: triflow.anomaly.v1.GetAnomalyResponse
+	(*ChartPoint)(nil),              // 10: triflow.anomaly.v1.ChartPoint
+	(*Band)(nil),                    // 11: triflow.anomaly.v1.Band
+	(*ReportAnomaliesRequest)(nil),  // 12: triflow.anomaly.v1.ReportAnomaliesRequest
+	(*ReportAnomaliesResponse)(nil), // 13: triflow.anomaly.v1.ReportAnomaliesResponse
+	(*Peak)(nil),                    // 14: triflow.anomaly.v1.Peak
+	(*Entities)(nil),                // 15: triflow.anomaly.v1.Entities
+	(*ListAnomaliesRequest)(nil),    // 16: triflow.anomaly.v1.ListAnomaliesRequest
+	(*ListAnomaliesResponse)(nil),   // 17: triflow.anomaly.v1.ListAnomaliesResponse
+	(*QuerySeriesRequest)(nil),      // 18: triflow.anomaly.v1.QuerySeriesRequest
+	(*SeriesPoints)(nil),            // 19: triflow.anomaly.v1.SeriesPoints
+	(*QuerySeriesResponse)(nil),     // 20: triflow.anomaly.v1.QuerySeriesResponse
+	(*MetricStream)(nil),            // 21: triflow.anomaly.v1.MetricStream
+	(*MetricPoint)(nil),             // 22: triflow.anomaly.v1.MetricPoint
+	(*StreamStats)(nil),             // 23: triflow.anomaly.v1.StreamStats
+	(*QueryMetricsRequest)(nil),     // 24: triflow.anomaly.v1.QueryMetricsRequest
+	(*QueryMetricsResponse)(nil),    // 25: triflow.anomaly.v1.QueryMetricsResponse
+	(*ReportProgressRequest)(nil),   // 26: triflow.anomaly.v1.ReportProgressRequest
+	(*SenderProgress)(nil),          // 27: triflow.anomaly.v1.SenderProgress
+	(*ReportProgressResponse)(nil),  // 28: triflow.anomaly.v1.ReportProgressResponse
+	(*ReportBacklogRequest)(nil),    // 29: triflow.anomaly.v1.ReportBacklogRequest
+	(*Backlog)(nil),                 // 30: triflow.anomaly.v1.Backlog
+	(*ReportBacklogResponse)(nil),   // 31: triflow.anomaly.v1.ReportBacklogResponse
+	(*ListWatermarksRequest)(nil),   // 32: triflow.anomaly.v1.ListWatermarksRequest
+	(*ListWatermarksResponse)(nil),  // 33: triflow.anomaly.v1.ListWatermarksResponse
+	(*Watermark)(nil),               // 34: triflow.anomaly.v1.Watermark
+	(*ListCoverageRequest)(nil),     // 35: triflow.anomaly.v1.ListCoverageRequest
+	(*ListCoverageResponse)(nil),    // 36: triflow.anomaly.v1.ListCoverageResponse
+	(*Coverage)(nil),                // 37: triflow.anomaly.v1.Coverage
+	nil,                             // 38: triflow.anomaly.v1.Series.LabelsEntry
+	nil,                             // 39: triflow.anomaly.v1.MetricStream.LabelsEntry
+	nil,                             // 40: triflow.anomaly.v1.MetricStream.ResourceEntry
+	(*timestamppb.Timestamp)(nil),   // 41: google.protobuf.Timestamp
+	(v1.Signal)(0),                  // 42: triflow.handoff.v1.Signal
 }
 var file_triflow_anomaly_v1_anomaly_proto_depIdxs = []int32{
-	30, // 0: triflow.anomaly.v1.Series.labels:type_name -> triflow.anomaly.v1.Series.LabelsEntry
-	4,  // 1: triflow.anomaly.v1.Anomaly.series:type_name -> triflow.anomaly.v1.Series
+	38, // 0: triflow.anomaly.v1.Series.labels:type_name -> triflow.anomaly.v1.Series.LabelsEntry
+	5,  // 1: triflow.anomaly.v1.Anomaly.series:type_name -> triflow.anomaly.v1.Series
 	0,  // 2: triflow.anomaly.v1.Anomaly.direction:type_name -> triflow.anomaly.v1.Direction
-	33, // 3: triflow.anomaly.v1.Anomaly.start_time:type_name -> google.protobuf.Timestamp
-	33, // 4: triflow.anomaly.v1.Anomaly.last_time:type_name -> google.protobuf.Timestamp
-	33, // 5: triflow.anomaly.v1.Anomaly.end_time:type_name -> google.protobuf.Timestamp
-	33, // 6: triflow.anomaly.v1.Anomaly.detect_time:type_name -> google.protobuf.Timestamp
-	33, // 7: triflow.anomaly.v1.Anomaly.end_detect_time:type_name -> google.protobuf.Timestamp
-	6,  // 8: triflow.anomaly.v1.Anomaly.peaks:type_name -> triflow.anomaly.v1.Peak
-	7,  // 9: triflow.anomaly.v1.Anomaly.entities:type_name -> triflow.anomaly.v1.Entities
-	33, // 10: triflow.anomaly.v1.Peak.time:type_name -> google.protobuf.Timestamp
-	33, // 11: triflow.anomaly.v1.ListAnomaliesRequest.start_time:type_name -> google.protobuf.Timestamp
-	33, // 12: triflow.anomaly.v1.ListAnomaliesRequest.end_time:type_name -> google.protobuf.Timestamp
-	5,  // 13: triflow.anomaly.v1.ListAnomaliesResponse.anomalies:type_name -> triflow.anomaly.v1.Anomaly
-	33, // 14: triflow.anomaly.v1.QuerySeriesRequest.start_time:type_name -> google.protobuf.Timestamp
-	33, // 15: triflow.anomaly.v1.QuerySeriesRequest.end_time:type_name -> google.protobuf.Timestamp
-	4,  // 16: triflow.anomaly.v1.SeriesPoints.series:type_name -> triflow.anomaly.v1.Series
-	33, // 17: triflow.anomaly.v1.SeriesPoints.times:type_name -> google.protobuf.Timestamp
-	11, // 18: triflow.anomaly.v1.QuerySeriesResponse.series:type_name -> triflow.anomaly.v1.SeriesPoints
-	31, // 19: triflow.anomaly.v1.MetricStream.labels:type_name -> triflow.anomaly.v1.MetricStream.LabelsEntry
-	1,  // 20: triflow.anomaly.v1.MetricStream.type:type_name -> triflow.anomaly.v1.MetricType
-	2,  // 21: triflow.anomaly.v1.MetricStream.temporality:type_name -> triflow.anomaly.v1.Temporality
-	14, // 22: triflow.anomaly.v1.MetricStream.points:type_name -> triflow.anomaly.v1.MetricPoint
-	15, // 23: triflow.anomaly.v1.MetricStream.stats:type_name -> triflow.anomaly.v1.StreamStats
-	32, // 24: triflow.anomaly.v1.MetricStream.resource:type_name -> triflow.anomaly.v1.MetricStream.ResourceEntry
-	7,  // 25: triflow.anomaly.v1.MetricStream.entities:type_name -> triflow.anomaly.v1.Entities
-	33, // 26: triflow.anomaly.v1.MetricPoint.start_time:type_name -> google.protobuf.Timestamp
-	33, // 27: triflow.anomaly.v1.MetricPoint.time:type_name -> google.protobuf.Timestamp
-	3,  // 28: triflow.anomaly.v1.MetricPoint.marks:type_name -> triflow.anomaly.v1.PointMark
-	33, // 29: triflow.anomaly.v1.QueryMetricsRequest.start_time:type_name -> google.protobuf.Timestamp
-	33, // 30: triflow.anomaly.v1.QueryMetricsRequest.end_time:type_name -> google.protobuf.Timestamp
-	13, // 31: triflow.anomaly.v1.QueryMetricsResponse.streams:type_name -> triflow.anomaly.v1.MetricStream
-	34, // 32: triflow.anomaly.v1.ReportProgressRequest.signal:type_name -> triflow.handoff.v1.Signal
-	33, // 33: triflow.anomaly.v1.ReportProgressRequest.pending_receive_time:type_name -> google.protobuf.Timestamp
-	33, // 34: triflow.anomaly.v1.ReportProgressRequest.last_receive_time:type_name -> google.protobuf.Timestamp
-	19, // 35: triflow.anomaly.v1.ReportProgressRequest.senders:type_name -> triflow.anomaly.v1.SenderProgress
-	33, // 36: triflow.anomaly.v1.SenderProgress.latest_time:type_name -> google.protobuf.Timestamp
-	33, // 37: triflow.anomaly.v1.SenderProgress.receive_time:type_name -> google.protobuf.Timestamp
-	33, // 38: triflow.anomaly.v1.ReportBacklogRequest.start_time:type_name -> google.protobuf.Timestamp
-	22, // 39: triflow.anomaly.v1.ReportBacklogRequest.backlogs:type_name -> triflow.anomaly.v1.Backlog
-	34, // 40: triflow.anomaly.v1.Backlog.signal:type_name -> triflow.handoff.v1.Signal
-	33, // 41: triflow.anomaly.v1.Backlog.receive_time:type_name -> google.protobuf.Timestamp
-	33, // 42: triflow.anomaly.v1.Backlog.last_receive_time:type_name -> google.protobuf.Timestamp
-	26, // 43: triflow.anomaly.v1.ListWatermarksResponse.watermarks:type_name -> triflow.anomaly.v1.Watermark
-	33, // 44: triflow.anomaly.v1.Watermark.time:type_name -> google.protobuf.Timestamp
-	29, // 45: triflow.anomaly.v1.ListCoverageResponse.services:type_name -> triflow.anomaly.v1.Coverage
-	33, // 46: triflow.anomaly.v1.Coverage.evaluated_time:type_name -> google.protobuf.Timestamp
-	8,  // 47: triflow.anomaly.v1.AnomalyService.ListAnomalies:input_type -> triflow.anomaly.v1.ListAnomaliesRequest
-	10, // 48: triflow.anomaly.v1.AnomalyService.QuerySeries:input_type -> triflow.anomaly.v1.QuerySeriesRequest
-	16, // 49: triflow.anomaly.v1.AnomalyService.QueryMetrics:input_type -> triflow.anomaly.v1.QueryMetricsRequest
-	18, // 50: triflow.anomaly.v1.AnomalyService.ReportProgress:input_type -> triflow.anomaly.v1.ReportProgressRequest
-	21, // 51: triflow.anomaly.v1.AnomalyService.ReportBacklog:input_type -> triflow.anomaly.v1.ReportBacklogRequest
-	24, // 52: triflow.anomaly.v1.AnomalyService.ListWatermarks:input_type -> triflow.anomaly.v1.ListWatermarksRequest
-	27, // 53: triflow.anomaly.v1.AnomalyService.ListCoverage:input_type -> triflow.anomaly.v1.ListCoverageRequest
-	9,  // 54: triflow.anomaly.v1.AnomalyService.ListAnomalies:output_type -> triflow.anomaly.v1.ListAnomaliesResponse
-	12, // 55: triflow.anomaly.v1.AnomalyService.QuerySeries:output_type -> triflow.anomaly.v1.QuerySeriesResponse
-	17, // 56: triflow.anomaly.v1.AnomalyService.QueryMetrics:output_type -> triflow.anomaly.v1.QueryMetricsResponse
-	20, // 57: triflow.anomaly.v1.AnomalyService.ReportProgress:output_type -> triflow.anomaly.v1.ReportProgressResponse
-	23, // 58: triflow.anomaly.v1.AnomalyService.ReportBacklog:output_type -> triflow.anomaly.v1.ReportBacklogResponse
-	25, // 59: triflow.anomaly.v1.AnomalyService.ListWatermarks:output_type -> triflow.anomaly.v1.ListWatermarksResponse
-	28, // 60: triflow.anomaly.v1.AnomalyService.ListCoverage:output_type -> triflow.anomaly.v1.ListCoverageResponse
-	54, // [54:61] is the sub-list for method output_type
-	47, // [47:54] is the sub-list for method input_type
-	47, // [47:47] is the sub-list for extension type_name
-	47, // [47:47] is the sub-list for extension extendee
-	0,  // [0:47] is the sub-list for field type_name
+	41, // 3: triflow.anomaly.v1.Anomaly.start_time:type_name -> google.protobuf.Timestamp
+	41, // 4: triflow.anomaly.v1.Anomaly.last_time:type_name -> google.protobuf.Timestamp
+	41, // 5: triflow.anomaly.v1.Anomaly.end_time:type_name -> google.protobuf.Timestamp
+	41, // 6: triflow.anomaly.v1.Anomaly.detect_time:type_name -> google.protobuf.Timestamp
+	41, // 7: triflow.anomaly.v1.Anomaly.end_detect_time:type_name -> google.protobuf.Timestamp
+	14, // 8: triflow.anomaly.v1.Anomaly.peaks:type_name -> triflow.anomaly.v1.Peak
+	15, // 9: triflow.anomaly.v1.Anomaly.entities:type_name -> triflow.anomaly.v1.Entities
+	1,  // 10: triflow.anomaly.v1.Anomaly.kind:type_name -> triflow.anomaly.v1.AnomalyKind
+	7,  // 11: triflow.anomaly.v1.Anomaly.contributions:type_name -> triflow.anomaly.v1.Contribution
+	5,  // 12: triflow.anomaly.v1.Contribution.series:type_name -> triflow.anomaly.v1.Series
+	6,  // 13: triflow.anomaly.v1.GetAnomalyResponse.anomaly:type_name -> triflow.anomaly.v1.Anomaly
+	10, // 14: triflow.anomaly.v1.GetAnomalyResponse.points:type_name -> triflow.anomaly.v1.ChartPoint
+	41, // 15: triflow.anomaly.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
+	11, // 16: triflow.anomaly.v1.ChartPoint.band:type_name -> triflow.anomaly.v1.Band
+	6,  // 17: triflow.anomaly.v1.ReportAnomaliesRequest.anomalies:type_name -> triflow.anomaly.v1.Anomaly
+	41, // 18: triflow.anomaly.v1.Peak.time:type_name -> google.protobuf.Timestamp
+	41, // 19: triflow.anomaly.v1.ListAnomaliesRequest.start_time:type_name -> google.protobuf.Timestamp
+	41, // 20: triflow.anomaly.v1.ListAnomaliesRequest.end_time:type_name -> google.protobuf.Timestamp
+	6,  // 21: triflow.anomaly.v1.ListAnomaliesResponse.anomalies:type_name -> triflow.anomaly.v1.Anomaly
+	41, // 22: triflow.anomaly.v1.QuerySeriesRequest.start_time:type_name -> google.protobuf.Timestamp
+	41, // 23: triflow.anomaly.v1.QuerySeriesRequest.end_time:type_name -> google.protobuf.Timestamp
+	5,  // 24: triflow.anomaly.v1.SeriesPoints.series:type_name -> triflow.anomaly.v1.Series
+	41, // 25: triflow.anomaly.v1.SeriesPoints.times:type_name -> google.protobuf.Timestamp
+	19, // 26: triflow.anomaly.v1.QuerySeriesResponse.series:type_name -> triflow.anomaly.v1.SeriesPoints
+	39, // 27: triflow.anomaly.v1.MetricStream.labels:type_name -> triflow.anomaly.v1.MetricStream.LabelsEntry
+	2,  // 28: triflow.anomaly.v1.MetricStream.type:type_name -> triflow.anomaly.v1.MetricType
+	3,  // 29: triflow.anomaly.v1.MetricStream.temporality:type_name -> triflow.anomaly.v1.Temporality
+	22, // 30: triflow.anomaly.v1.MetricStream.points:type_name -> triflow.anomaly.v1.MetricPoint
+	23, // 31: triflow.anomaly.v1.MetricStream.stats:type_name -> triflow.anomaly.v1.StreamStats
+	40, // 32: triflow.anomaly.v1.MetricStream.resource:type_name -> triflow.anomaly.v1.MetricStream.ResourceEntry
+	15, // 33: triflow.anomaly.v1.MetricStream.entities:type_name -> triflow.anomaly.v1.Entities
+	41, // 34: triflow.anomaly.v1.MetricPoint.start_time:type_name -> google.protobuf.Timestamp
+	41, // 35: triflow.anomaly.v1.MetricPoint.time:type_name -> google.protobuf.Timestamp
+	4,  // 36: triflow.anomaly.v1.MetricPoint.marks:type_name -> triflow.anomaly.v1.PointMark
+	41, // 37: triflow.anomaly.v1.QueryMetricsRequest.start_time:type_name -> google.protobuf.Timestamp
+	41, // 38: triflow.anomaly.v1.QueryMetricsRequest.end_time:type_name -> google.protobuf.Timestamp
+	21, // 39: triflow.anomaly.v1.QueryMetricsResponse.streams:type_name -> triflow.anomaly.v1.MetricStream
+	42, // 40: triflow.anomaly.v1.ReportProgressRequest.signal:type_name -> triflow.handoff.v1.Signal
+	41, // 41: triflow.anomaly.v1.ReportProgressRequest.pending_receive_time:type_name -> google.protobuf.Timestamp
+	41, // 42: triflow.anomaly.v1.ReportProgressRequest.last_receive_time:type_name -> google.protobuf.Timestamp
+	27, // 43: triflow.anomaly.v1.ReportProgressRequest.senders:type_name -> triflow.anomaly.v1.SenderProgress
+	41, // 44: triflow.anomaly.v1.SenderProgress.latest_time:type_name -> google.protobuf.Timestamp
+	41, // 45: triflow.anomaly.v1.SenderProgress.receive_time:type_name -> google.protobuf.Timestamp
+	41, // 46: triflow.anomaly.v1.ReportBacklogRequest.start_time:type_name -> google.protobuf.Timestamp
+	30, // 47: triflow.anomaly.v1.ReportBacklogRequest.backlogs:type_name -> triflow.anomaly.v1.Backlog
+	42, // 48: triflow.anomaly.v1.Backlog.signal:type_name -> triflow.handoff.v1.Signal
+	41, // 49: triflow.anomaly.v1.Backlog.receive_time:type_name -> google.protobuf.Timestamp
+	41, // 50: triflow.anomaly.v1.Backlog.last_receive_time:type_name -> google.protobuf.Timestamp
+	34, // 51: triflow.anomaly.v1.ListWatermarksResponse.watermarks:type_name -> triflow.anomaly.v1.Watermark
+	41, // 52: triflow.anomaly.v1.Watermark.time:type_name -> google.protobuf.Timestamp
+	37, // 53: triflow.anomaly.v1.ListCoverageResponse.services:type_name -> triflow.anomaly.v1.Coverage
+	41, // 54: triflow.anomaly.v1.Coverage.evaluated_time:type_name -> google.protobuf.Timestamp
+	16, // 55: triflow.anomaly.v1.AnomalyService.ListAnomalies:input_type -> triflow.anomaly.v1.ListAnomaliesRequest
+	8,  // 56: triflow.anomaly.v1.AnomalyService.GetAnomaly:input_type -> triflow.anomaly.v1.GetAnomalyRequest
+	12, // 57: triflow.anomaly.v1.AnomalyService.ReportAnomalies:input_type -> triflow.anomaly.v1.ReportAnomaliesRequest
+	18, // 58: triflow.anomaly.v1.AnomalyService.QuerySeries:input_type -> triflow.anomaly.v1.QuerySeriesRequest
+	24, // 59: triflow.anomaly.v1.AnomalyService.QueryMetrics:input_type -> triflow.anomaly.v1.QueryMetricsRequest
+	26, // 60: triflow.anomaly.v1.AnomalyService.ReportProgress:input_type -> triflow.anomaly.v1.ReportProgressRequest
+	29, // 61: triflow.anomaly.v1.AnomalyService.ReportBacklog:input_type -> triflow.anomaly.v1.ReportBacklogRequest
+	32, // 62: triflow.anomaly.v1.AnomalyService.ListWatermarks:input_type -> triflow.anomaly.v1.ListWatermarksRequest
+	35, // 63: triflow.anomaly.v1.AnomalyService.ListCoverage:input_type -> triflow.anomaly.v1.ListCoverageRequest
+	17, // 64: triflow.anomaly.v1.AnomalyService.ListAnomalies:output_type -> triflow.anomaly.v1.ListAnomaliesResponse
+	9,  // 65: triflow.anomaly.v1.AnomalyService.GetAnomaly:output_type -> triflow.anomaly.v1.GetAnomalyResponse
+	13, // 66: triflow.anomaly.v1.AnomalyService.ReportAnomalies:output_type -> triflow.anomaly.v1.ReportAnomaliesResponse
+	20, // 67: triflow.anomaly.v1.AnomalyService.QuerySeries:output_type -> triflow.anomaly.v1.QuerySeriesResponse
+	25, // 68: triflow.anomaly.v1.AnomalyService.QueryMetrics:output_type -> triflow.anomaly.v1.QueryMetricsResponse
+	28, // 69: triflow.anomaly.v1.AnomalyService.ReportProgress:output_type -> triflow.anomaly.v1.ReportProgressResponse
+	31, // 70: triflow.anomaly.v1.AnomalyService.ReportBacklog:output_type -> triflow.anomaly.v1.ReportBacklogResponse
+	33, // 71: triflow.anomaly.v1.AnomalyService.ListWatermarks:output_type -> triflow.anomaly.v1.ListWatermarksResponse
+	36, // 72: triflow.anomaly.v1.AnomalyService.ListCoverage:output_type -> triflow.anomaly.v1.ListCoverageResponse
+	64, // [64:73] is the sub-list for method output_type
+	55, // [55:64] is the sub-list for method input_type
+	55, // [55:55] is the sub-list for extension type_name
+	55, // [55:55] is the sub-list for extension extendee
+	0,  // [0:55] is the sub-list for field type_name
 }
 
 func init() { file_triflow_anomaly_v1_anomaly_proto_init() }
@@ -2611,18 +3208,18 @@ func file_triflow_anomaly_v1_anomaly_proto_init() {
 	if File_triflow_anomaly_v1_anomaly_proto != nil {
 		return
 	}
-	file_triflow_anomaly_v1_anomaly_proto_msgTypes[10].OneofWrappers = []any{
+	file_triflow_anomaly_v1_anomaly_proto_msgTypes[17].OneofWrappers = []any{
 		(*MetricPoint_AsDouble)(nil),
 		(*MetricPoint_AsInt)(nil),
 	}
-	file_triflow_anomaly_v1_anomaly_proto_msgTypes[11].OneofWrappers = []any{}
+	file_triflow_anomaly_v1_anomaly_proto_msgTypes[18].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_anomaly_v1_anomaly_proto_rawDesc), len(file_triflow_anomaly_v1_anomaly_proto_rawDesc)),
-			NumEnums:      4,
-			NumMessages:   29,
+			NumEnums:      5,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -21,13 +21,15 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	AnomalyService_ListAnomalies_FullMethodName  = "/triflow.anomaly.v1.AnomalyService/ListAnomalies"
-	AnomalyService_QuerySeries_FullMethodName    = "/triflow.anomaly.v1.AnomalyService/QuerySeries"
-	AnomalyService_QueryMetrics_FullMethodName   = "/triflow.anomaly.v1.AnomalyService/QueryMetrics"
-	AnomalyService_ReportProgress_FullMethodName = "/triflow.anomaly.v1.AnomalyService/ReportProgress"
-	AnomalyService_ReportBacklog_FullMethodName  = "/triflow.anomaly.v1.AnomalyService/ReportBacklog"
-	AnomalyService_ListWatermarks_FullMethodName = "/triflow.anomaly.v1.AnomalyService/ListWatermarks"
-	AnomalyService_ListCoverage_FullMethodName   = "/triflow.anomaly.v1.AnomalyService/ListCoverage"
+	AnomalyService_ListAnomalies_FullMethodName   = "/triflow.anomaly.v1.AnomalyService/ListAnomalies"
+	AnomalyService_GetAnomaly_FullMethodName      = "/triflow.anomaly.v1.AnomalyService/GetAnomaly"
+	AnomalyService_ReportAnomalies_FullMethodName = "/triflow.anomaly.v1.AnomalyService/ReportAnomalies"
+	AnomalyService_QuerySeries_FullMethodName     = "/triflow.anomaly.v1.AnomalyService/QuerySeries"
+	AnomalyService_QueryMetrics_FullMethodName    = "/triflow.anomaly.v1.AnomalyService/QueryMetrics"
+	AnomalyService_ReportProgress_FullMethodName  = "/triflow.anomaly.v1.AnomalyService/ReportProgress"
+	AnomalyService_ReportBacklog_FullMethodName   = "/triflow.anomaly.v1.AnomalyService/ReportBacklog"
+	AnomalyService_ListWatermarks_FullMethodName  = "/triflow.anomaly.v1.AnomalyService/ListWatermarks"
+	AnomalyService_ListCoverage_FullMethodName    = "/triflow.anomaly.v1.AnomalyService/ListCoverage"
 )
 
 // AnomalyServiceClient is the client API for AnomalyService service.
@@ -38,6 +40,11 @@ const (
 type AnomalyServiceClient interface {
 	// ListAnomalies lists anomalies, latest start first. Errors: INVALID_ARGUMENT.
 	ListAnomalies(ctx context.Context, in *ListAnomaliesRequest, opts ...grpc.CallOption) (*ListAnomaliesResponse, error)
+	// GetAnomaly returns an anomaly and its chart. Errors: NOT_FOUND.
+	GetAnomaly(ctx context.Context, in *GetAnomalyRequest, opts ...grpc.CallOption) (*GetAnomalyResponse, error)
+	// ReportAnomalies stores anomalies that another service detected for the caller's tenant. It is
+	// idempotent and not exposed by the gateway. Errors: INVALID_ARGUMENT.
+	ReportAnomalies(ctx context.Context, in *ReportAnomaliesRequest, opts ...grpc.CallOption) (*ReportAnomaliesResponse, error)
 	// QuerySeries returns the points of up to 1000 matching series, without windows that are still
 	// open. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if the range holds too many points.
 	QuerySeries(ctx context.Context, in *QuerySeriesRequest, opts ...grpc.CallOption) (*QuerySeriesResponse, error)
@@ -69,6 +76,26 @@ func (c *anomalyServiceClient) ListAnomalies(ctx context.Context, in *ListAnomal
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListAnomaliesResponse)
 	err := c.cc.Invoke(ctx, AnomalyService_ListAnomalies_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *anomalyServiceClient) GetAnomaly(ctx context.Context, in *GetAnomalyRequest, opts ...grpc.CallOption) (*GetAnomalyResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetAnomalyResponse)
+	err := c.cc.Invoke(ctx, AnomalyService_GetAnomaly_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *anomalyServiceClient) ReportAnomalies(ctx context.Context, in *ReportAnomaliesRequest, opts ...grpc.CallOption) (*ReportAnomaliesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReportAnomaliesResponse)
+	err := c.cc.Invoke(ctx, AnomalyService_ReportAnomalies_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -143,6 +170,11 @@ func (c *anomalyServiceClient) ListCoverage(ctx context.Context, in *ListCoverag
 type AnomalyServiceServer interface {
 	// ListAnomalies lists anomalies, latest start first. Errors: INVALID_ARGUMENT.
 	ListAnomalies(context.Context, *ListAnomaliesRequest) (*ListAnomaliesResponse, error)
+	// GetAnomaly returns an anomaly and its chart. Errors: NOT_FOUND.
+	GetAnomaly(context.Context, *GetAnomalyRequest) (*GetAnomalyResponse, error)
+	// ReportAnomalies stores anomalies that another service detected for the caller's tenant. It is
+	// idempotent and not exposed by the gateway. Errors: INVALID_ARGUMENT.
+	ReportAnomalies(context.Context, *ReportAnomaliesRequest) (*ReportAnomaliesResponse, error)
 	// QuerySeries returns the points of up to 1000 matching series, without windows that are still
 	// open. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if the range holds too many points.
 	QuerySeries(context.Context, *QuerySeriesRequest) (*QuerySeriesResponse, error)
@@ -172,6 +204,12 @@ type UnimplementedAnomalyServiceServer struct{}
 
 func (UnimplementedAnomalyServiceServer) ListAnomalies(context.Context, *ListAnomaliesRequest) (*ListAnomaliesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListAnomalies not implemented")
+}
+func (UnimplementedAnomalyServiceServer) GetAnomaly(context.Context, *GetAnomalyRequest) (*GetAnomalyResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetAnomaly not implemented")
+}
+func (UnimplementedAnomalyServiceServer) ReportAnomalies(context.Context, *ReportAnomaliesRequest) (*ReportAnomaliesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReportAnomalies not implemented")
 }
 func (UnimplementedAnomalyServiceServer) QuerySeries(context.Context, *QuerySeriesRequest) (*QuerySeriesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method QuerySeries not implemented")
@@ -226,6 +264,42 @@ func _AnomalyService_ListAnomalies_Handler(srv interface{}, ctx context.Context,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(AnomalyServiceServer).ListAnomalies(ctx, req.(*ListAnomaliesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _AnomalyService_GetAnomaly_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetAnomalyRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AnomalyServiceServer).GetAnomaly(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AnomalyService_GetAnomaly_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AnomalyServiceServer).GetAnomaly(ctx, req.(*GetAnomalyRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _AnomalyService_ReportAnomalies_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReportAnomaliesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AnomalyServiceServer).ReportAnomalies(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AnomalyService_ReportAnomalies_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AnomalyServiceServer).ReportAnomalies(ctx, req.(*ReportAnomaliesRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -348,6 +422,14 @@ var AnomalyService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ListAnomalies",
 			Handler:    _AnomalyService_ListAnomalies_Handler,
+		},
+		{
+			MethodName: "GetAnomaly",
+			Handler:    _AnomalyService_GetAnomaly_Handler,
+		},
+		{
+			MethodName: "ReportAnomalies",
+			Handler:    _AnomalyService_ReportAnomalies_Handler,
 		},
 		{
 			MethodName: "QuerySeries",

@@ -37,6 +37,12 @@ const (
 	// AnomalyServiceListAnomaliesProcedure is the fully-qualified name of the AnomalyService's
 	// ListAnomalies RPC.
 	AnomalyServiceListAnomaliesProcedure = "/triflow.anomaly.v1.AnomalyService/ListAnomalies"
+	// AnomalyServiceGetAnomalyProcedure is the fully-qualified name of the AnomalyService's GetAnomaly
+	// RPC.
+	AnomalyServiceGetAnomalyProcedure = "/triflow.anomaly.v1.AnomalyService/GetAnomaly"
+	// AnomalyServiceReportAnomaliesProcedure is the fully-qualified name of the AnomalyService's
+	// ReportAnomalies RPC.
+	AnomalyServiceReportAnomaliesProcedure = "/triflow.anomaly.v1.AnomalyService/ReportAnomalies"
 	// AnomalyServiceQuerySeriesProcedure is the fully-qualified name of the AnomalyService's
 	// QuerySeries RPC.
 	AnomalyServiceQuerySeriesProcedure = "/triflow.anomaly.v1.AnomalyService/QuerySeries"
@@ -61,6 +67,11 @@ const (
 type AnomalyServiceClient interface {
 	// ListAnomalies lists anomalies, latest start first. Errors: INVALID_ARGUMENT.
 	ListAnomalies(context.Context, *connect.Request[v1.ListAnomaliesRequest]) (*connect.Response[v1.ListAnomaliesResponse], error)
+	// GetAnomaly returns an anomaly and its chart. Errors: NOT_FOUND.
+	GetAnomaly(context.Context, *connect.Request[v1.GetAnomalyRequest]) (*connect.Response[v1.GetAnomalyResponse], error)
+	// ReportAnomalies stores anomalies that another service detected for the caller's tenant. It is
+	// idempotent and not exposed by the gateway. Errors: INVALID_ARGUMENT.
+	ReportAnomalies(context.Context, *connect.Request[v1.ReportAnomaliesRequest]) (*connect.Response[v1.ReportAnomaliesResponse], error)
 	// QuerySeries returns the points of up to 1000 matching series, without windows that are still
 	// open. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if the range holds too many points.
 	QuerySeries(context.Context, *connect.Request[v1.QuerySeriesRequest]) (*connect.Response[v1.QuerySeriesResponse], error)
@@ -95,6 +106,18 @@ func NewAnomalyServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			httpClient,
 			baseURL+AnomalyServiceListAnomaliesProcedure,
 			connect.WithSchema(anomalyServiceMethods.ByName("ListAnomalies")),
+			connect.WithClientOptions(opts...),
+		),
+		getAnomaly: connect.NewClient[v1.GetAnomalyRequest, v1.GetAnomalyResponse](
+			httpClient,
+			baseURL+AnomalyServiceGetAnomalyProcedure,
+			connect.WithSchema(anomalyServiceMethods.ByName("GetAnomaly")),
+			connect.WithClientOptions(opts...),
+		),
+		reportAnomalies: connect.NewClient[v1.ReportAnomaliesRequest, v1.ReportAnomaliesResponse](
+			httpClient,
+			baseURL+AnomalyServiceReportAnomaliesProcedure,
+			connect.WithSchema(anomalyServiceMethods.ByName("ReportAnomalies")),
 			connect.WithClientOptions(opts...),
 		),
 		querySeries: connect.NewClient[v1.QuerySeriesRequest, v1.QuerySeriesResponse](
@@ -138,18 +161,30 @@ func NewAnomalyServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 
 // anomalyServiceClient implements AnomalyServiceClient.
 type anomalyServiceClient struct {
-	listAnomalies  *connect.Client[v1.ListAnomaliesRequest, v1.ListAnomaliesResponse]
-	querySeries    *connect.Client[v1.QuerySeriesRequest, v1.QuerySeriesResponse]
-	queryMetrics   *connect.Client[v1.QueryMetricsRequest, v1.QueryMetricsResponse]
-	reportProgress *connect.Client[v1.ReportProgressRequest, v1.ReportProgressResponse]
-	reportBacklog  *connect.Client[v1.ReportBacklogRequest, v1.ReportBacklogResponse]
-	listWatermarks *connect.Client[v1.ListWatermarksRequest, v1.ListWatermarksResponse]
-	listCoverage   *connect.Client[v1.ListCoverageRequest, v1.ListCoverageResponse]
+	listAnomalies   *connect.Client[v1.ListAnomaliesRequest, v1.ListAnomaliesResponse]
+	getAnomaly      *connect.Client[v1.GetAnomalyRequest, v1.GetAnomalyResponse]
+	reportAnomalies *connect.Client[v1.ReportAnomaliesRequest, v1.ReportAnomaliesResponse]
+	querySeries     *connect.Client[v1.QuerySeriesRequest, v1.QuerySeriesResponse]
+	queryMetrics    *connect.Client[v1.QueryMetricsRequest, v1.QueryMetricsResponse]
+	reportProgress  *connect.Client[v1.ReportProgressRequest, v1.ReportProgressResponse]
+	reportBacklog   *connect.Client[v1.ReportBacklogRequest, v1.ReportBacklogResponse]
+	listWatermarks  *connect.Client[v1.ListWatermarksRequest, v1.ListWatermarksResponse]
+	listCoverage    *connect.Client[v1.ListCoverageRequest, v1.ListCoverageResponse]
 }
 
 // ListAnomalies calls triflow.anomaly.v1.AnomalyService.ListAnomalies.
 func (c *anomalyServiceClient) ListAnomalies(ctx context.Context, req *connect.Request[v1.ListAnomaliesRequest]) (*connect.Response[v1.ListAnomaliesResponse], error) {
 	return c.listAnomalies.CallUnary(ctx, req)
+}
+
+// GetAnomaly calls triflow.anomaly.v1.AnomalyService.GetAnomaly.
+func (c *anomalyServiceClient) GetAnomaly(ctx context.Context, req *connect.Request[v1.GetAnomalyRequest]) (*connect.Response[v1.GetAnomalyResponse], error) {
+	return c.getAnomaly.CallUnary(ctx, req)
+}
+
+// ReportAnomalies calls triflow.anomaly.v1.AnomalyService.ReportAnomalies.
+func (c *anomalyServiceClient) ReportAnomalies(ctx context.Context, req *connect.Request[v1.ReportAnomaliesRequest]) (*connect.Response[v1.ReportAnomaliesResponse], error) {
+	return c.reportAnomalies.CallUnary(ctx, req)
 }
 
 // QuerySeries calls triflow.anomaly.v1.AnomalyService.QuerySeries.
@@ -186,6 +221,11 @@ func (c *anomalyServiceClient) ListCoverage(ctx context.Context, req *connect.Re
 type AnomalyServiceHandler interface {
 	// ListAnomalies lists anomalies, latest start first. Errors: INVALID_ARGUMENT.
 	ListAnomalies(context.Context, *connect.Request[v1.ListAnomaliesRequest]) (*connect.Response[v1.ListAnomaliesResponse], error)
+	// GetAnomaly returns an anomaly and its chart. Errors: NOT_FOUND.
+	GetAnomaly(context.Context, *connect.Request[v1.GetAnomalyRequest]) (*connect.Response[v1.GetAnomalyResponse], error)
+	// ReportAnomalies stores anomalies that another service detected for the caller's tenant. It is
+	// idempotent and not exposed by the gateway. Errors: INVALID_ARGUMENT.
+	ReportAnomalies(context.Context, *connect.Request[v1.ReportAnomaliesRequest]) (*connect.Response[v1.ReportAnomaliesResponse], error)
 	// QuerySeries returns the points of up to 1000 matching series, without windows that are still
 	// open. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if the range holds too many points.
 	QuerySeries(context.Context, *connect.Request[v1.QuerySeriesRequest]) (*connect.Response[v1.QuerySeriesResponse], error)
@@ -216,6 +256,18 @@ func NewAnomalyServiceHandler(svc AnomalyServiceHandler, opts ...connect.Handler
 		AnomalyServiceListAnomaliesProcedure,
 		svc.ListAnomalies,
 		connect.WithSchema(anomalyServiceMethods.ByName("ListAnomalies")),
+		connect.WithHandlerOptions(opts...),
+	)
+	anomalyServiceGetAnomalyHandler := connect.NewUnaryHandler(
+		AnomalyServiceGetAnomalyProcedure,
+		svc.GetAnomaly,
+		connect.WithSchema(anomalyServiceMethods.ByName("GetAnomaly")),
+		connect.WithHandlerOptions(opts...),
+	)
+	anomalyServiceReportAnomaliesHandler := connect.NewUnaryHandler(
+		AnomalyServiceReportAnomaliesProcedure,
+		svc.ReportAnomalies,
+		connect.WithSchema(anomalyServiceMethods.ByName("ReportAnomalies")),
 		connect.WithHandlerOptions(opts...),
 	)
 	anomalyServiceQuerySeriesHandler := connect.NewUnaryHandler(
@@ -258,6 +310,10 @@ func NewAnomalyServiceHandler(svc AnomalyServiceHandler, opts ...connect.Handler
 		switch r.URL.Path {
 		case AnomalyServiceListAnomaliesProcedure:
 			anomalyServiceListAnomaliesHandler.ServeHTTP(w, r)
+		case AnomalyServiceGetAnomalyProcedure:
+			anomalyServiceGetAnomalyHandler.ServeHTTP(w, r)
+		case AnomalyServiceReportAnomaliesProcedure:
+			anomalyServiceReportAnomaliesHandler.ServeHTTP(w, r)
 		case AnomalyServiceQuerySeriesProcedure:
 			anomalyServiceQuerySeriesHandler.ServeHTTP(w, r)
 		case AnomalyServiceQueryMetricsProcedure:
@@ -281,6 +337,14 @@ type UnimplementedAnomalyServiceHandler struct{}
 
 func (UnimplementedAnomalyServiceHandler) ListAnomalies(context.Context, *connect.Request[v1.ListAnomaliesRequest]) (*connect.Response[v1.ListAnomaliesResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.AnomalyService.ListAnomalies is not implemented"))
+}
+
+func (UnimplementedAnomalyServiceHandler) GetAnomaly(context.Context, *connect.Request[v1.GetAnomalyRequest]) (*connect.Response[v1.GetAnomalyResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.AnomalyService.GetAnomaly is not implemented"))
+}
+
+func (UnimplementedAnomalyServiceHandler) ReportAnomalies(context.Context, *connect.Request[v1.ReportAnomaliesRequest]) (*connect.Response[v1.ReportAnomaliesResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.AnomalyService.ReportAnomalies is not implemented"))
 }
 
 func (UnimplementedAnomalyServiceHandler) QuerySeries(context.Context, *connect.Request[v1.QuerySeriesRequest]) (*connect.Response[v1.QuerySeriesResponse], error) {

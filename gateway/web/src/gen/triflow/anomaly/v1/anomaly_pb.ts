@@ -17,7 +17,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/anomaly/v1/anomaly.proto.
  */
 export const file_triflow_anomaly_v1_anomaly: GenFile = /*@__PURE__*/
-  fileDesc("CiB0cmlmbG93L2Fub21hbHkvdjEvYW5vbWFseS5wcm90bxISdHJpZmxvdy5hbm9tYWx5LnYxIn0KBlNlcmllcxIMCgRuYW1lGAEgASgJEjYKBmxhYmVscxgCIAMoCzImLnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXMuTGFiZWxzRW50cnkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASK3BAoHQW5vbWFseRIKCgJpZBgBIAEoCRIqCgZzZXJpZXMYAiABKAsyGi50cmlmbG93LmFub21hbHkudjEuU2VyaWVzEg8KB3NlcnZpY2UYAyABKAkSMAoJZGlyZWN0aW9uGAQgASgOMh0udHJpZmxvdy5hbm9tYWx5LnYxLkRpcmVjdGlvbhINCgVzY29yZRgFIAEoARINCgV2YWx1ZRgGIAEoARIQCghleHBlY3RlZBgHIAEoARINCgVzY2FsZRgIIAEoARIuCgpzdGFydF90aW1lGAkgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBItCglsYXN0X3RpbWUYCiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCGVuZF90aW1lGAsgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBISCgpjb25maWRlbmNlGAwgASgBEhIKCnNlcnZpY2VfaWQYDSABKAkSLwoLZGV0ZWN0X3RpbWUYDiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjMKD2VuZF9kZXRlY3RfdGltZRgPIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASJwoFcGVha3MYECADKAsyGC50cmlmbG93LmFub21hbHkudjEuUGVhaxIuCghlbnRpdGllcxgRIAEoCzIcLnRyaWZsb3cuYW5vbWFseS52MS5FbnRpdGllcyKDAQoEUGVhaxIoCgR0aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBINCgVzY29yZRgCIAEoARINCgV2YWx1ZRgDIAEoARISCgpjb25maWRlbmNlGAQgASgBEhAKCGV4cGVjdGVkGAUgASgBEg0KBXNjYWxlGAYgASgBIqUBCghFbnRpdGllcxISCgpzZXJ2aWNlX2lkGAEgASgJEhAKCGluc3RhbmNlGAIgASgJEg8KB3ZlcnNpb24YAyABKAkSDAoEaG9zdBgEIAEoCRIPCgdjbHVzdGVyGAUgASgJEhEKCW5hbWVzcGFjZRgGIAEoCRIQCgh3b3JrbG9hZBgHIAEoCRILCgNwb2QYCCABKAkSEQoJY29udGFpbmVyGAkgASgJIrwBChRMaXN0QW5vbWFsaWVzUmVxdWVzdBIPCgdzZXJ2aWNlGAEgASgJEi4KCnN0YXJ0X3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCGVuZF90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZhY3RpdmUYBCABKAgSEQoJcGFnZV9zaXplGAUgASgFEhIKCnBhZ2VfdG9rZW4YBiABKAkiYAoVTGlzdEFub21hbGllc1Jlc3BvbnNlEi4KCWFub21hbGllcxgBIAMoCzIbLnRyaWZsb3cuYW5vbWFseS52MS5Bbm9tYWx5EhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSKRAQoSUXVlcnlTZXJpZXNSZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHc2VydmljZRgCIAEoCRIuCgpzdGFydF90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAidQoMU2VyaWVzUG9pbnRzEioKBnNlcmllcxgBIAEoCzIaLnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXMSKQoFdGltZXMYAiADKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBnZhbHVlcxgDIAMoASJHChNRdWVyeVNlcmllc1Jlc3BvbnNlEjAKBnNlcmllcxgBIAMoCzIgLnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXNQb2ludHMitAQKDE1ldHJpY1N0cmVhbRIMCgRuYW1lGAEgASgJEjwKBmxhYmVscxgCIAMoCzIsLnRyaWZsb3cuYW5vbWFseS52MS5NZXRyaWNTdHJlYW0uTGFiZWxzRW50cnkSDQoFc2NvcGUYAyABKAkSDAoEdW5pdBgEIAEoCRIsCgR0eXBlGAUgASgOMh4udHJpZmxvdy5hbm9tYWx5LnYxLk1ldHJpY1R5cGUSNAoLdGVtcG9yYWxpdHkYBiABKA4yHy50cmlmbG93LmFub21hbHkudjEuVGVtcG9yYWxpdHkSEQoJbW9ub3RvbmljGAcgASgIEi8KBnBvaW50cxgIIAMoCzIfLnRyaWZsb3cuYW5vbWFseS52MS5NZXRyaWNQb2ludBIuCgVzdGF0cxgJIAEoCzIfLnRyaWZsb3cuYW5vbWFseS52MS5TdHJlYW1TdGF0cxJACghyZXNvdXJjZRgKIAMoCzIuLnRyaWZsb3cuYW5vbWFseS52MS5NZXRyaWNTdHJlYW0uUmVzb3VyY2VFbnRyeRIuCghlbnRpdGllcxgLIAEoCzIcLnRyaWZsb3cuYW5vbWFseS52MS5FbnRpdGllcxIRCgl0cnVuY2F0ZWQYDCABKAgaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ARovCg1SZXNvdXJjZUVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEizQIKC01ldHJpY1BvaW50Ei4KCnN0YXJ0X3RpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEigKBHRpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhMKCWFzX2RvdWJsZRgDIAEoAUgAEhAKBmFzX2ludBgEIAEoA0gAEhIKBWNvdW50GAUgASgESAGIAQESEAoDc3VtGAYgASgBSAKIAQESGAoLZGVsdGFfY291bnQYByABKARIA4gBARIWCglkZWx0YV9zdW0YCCABKAFIBIgBARIsCgVtYXJrcxgJIAMoDjIdLnRyaWZsb3cuYW5vbWFseS52MS5Qb2ludE1hcmtCBwoFdmFsdWVCCAoGX2NvdW50QgYKBF9zdW1CDgoMX2RlbHRhX2NvdW50QgwKCl9kZWx0YV9zdW0i9QEKC1N0cmVhbVN0YXRzEhQKDGZpbml0ZV9jb3VudBgBIAEoBBIYCgtmaW5pdGVfbWVhbhgCIAEoAUgAiAEBEhgKEG5vbl9maW5pdGVfY291bnQYAyABKAQSDAoEZ2FwcxgEIAEoBBIOCgZyZXNldHMYBSABKAQSEgoKZHVwbGljYXRlcxgGIAEoBBIMCgRsYXRlGAcgASgEEhAKA3A1MBgIIAEoAUgBiAEBEhAKA3A5MBgJIAEoAUgCiAEBEhAKA3A5ORgKIAEoAUgDiAEBQg4KDF9maW5pdGVfbWVhbkIGCgRfcDUwQgYKBF9wOTBCBgoEX3A5OSK5AQoTUXVlcnlNZXRyaWNzUmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB3NlcnZpY2UYAiABKAkSLgoKc3RhcnRfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhEKCXBhZ2Vfc2l6ZRgFIAEoBRISCgpwYWdlX3Rva2VuGAYgASgJInQKFFF1ZXJ5TWV0cmljc1Jlc3BvbnNlEjEKB3N0cmVhbXMYASADKAsyIC50cmlmbG93LmFub21hbHkudjEuTWV0cmljU3RyZWFtEhcKD25leHRfcGFnZV90b2tlbhgCIAEoCRIQCgh3YXJuaW5ncxgDIAMoCSL5AQoVUmVwb3J0UHJvZ3Jlc3NSZXF1ZXN0Eg4KBnNvdXJjZRgBIAEoCRIqCgZzaWduYWwYAiABKA4yGi50cmlmbG93LmhhbmRvZmYudjEuU2lnbmFsEjgKFHBlbmRpbmdfcmVjZWl2ZV90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBI1ChFsYXN0X3JlY2VpdmVfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMwoHc2VuZGVycxgFIAMoCzIiLnRyaWZsb3cuYW5vbWFseS52MS5TZW5kZXJQcm9ncmVzcyK8AQoOU2VuZGVyUHJvZ3Jlc3MSDgoGdGVuYW50GAEgASgJEhIKCnNlcnZpY2VfaWQYAiABKAkSEAoIaW5zdGFuY2UYAyABKAkSLwoLbGF0ZXN0X3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjAKDHJlY2VpdmVfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEQoJdGVudGF0aXZlGAYgASgIIhgKFlJlcG9ydFByb2dyZXNzUmVzcG9uc2UihQEKFFJlcG9ydEJhY2tsb2dSZXF1ZXN0Eg4KBnNvdXJjZRgBIAEoCRIuCgpzdGFydF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBItCghiYWNrbG9ncxgDIAMoCzIbLnRyaWZsb3cuYW5vbWFseS52MS5CYWNrbG9nIp4BCgdCYWNrbG9nEioKBnNpZ25hbBgBIAEoDjIaLnRyaWZsb3cuaGFuZG9mZi52MS5TaWduYWwSMAoMcmVjZWl2ZV90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBI1ChFsYXN0X3JlY2VpdmVfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiFwoVUmVwb3J0QmFja2xvZ1Jlc3BvbnNlIhcKFUxpc3RXYXRlcm1hcmtzUmVxdWVzdCJLChZMaXN0V2F0ZXJtYXJrc1Jlc3BvbnNlEjEKCndhdGVybWFya3MYASADKAsyHS50cmlmbG93LmFub21hbHkudjEuV2F0ZXJtYXJrIkUKCVdhdGVybWFyaxIOCgZ0ZW5hbnQYASABKAkSKAoEdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiFQoTTGlzdENvdmVyYWdlUmVxdWVzdCJGChRMaXN0Q292ZXJhZ2VSZXNwb25zZRIuCghzZXJ2aWNlcxgBIAMoCzIcLnRyaWZsb3cuYW5vbWFseS52MS5Db3ZlcmFnZSJuCghDb3ZlcmFnZRISCgpzZXJ2aWNlX2lkGAEgASgJEjIKDmV2YWx1YXRlZF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIaChJ1bm1vbml0b3JlZF9yZWFzb24YAyABKAkqTAoJRGlyZWN0aW9uEhkKFURJUkVDVElPTl9VTlNQRUNJRklFRBAAEhAKDERJUkVDVElPTl9VUBABEhIKDkRJUkVDVElPTl9ET1dOEAIqsAEKCk1ldHJpY1R5cGUSGwoXTUVUUklDX1RZUEVfVU5TUEVDSUZJRUQQABIVChFNRVRSSUNfVFlQRV9HQVVHRRABEhMKD01FVFJJQ19UWVBFX1NVTRACEhkKFU1FVFJJQ19UWVBFX0hJU1RPR1JBTRADEiUKIU1FVFJJQ19UWVBFX0VYUE9ORU5USUFMX0hJU1RPR1JBTRAEEhcKE01FVFJJQ19UWVBFX1NVTU1BUlkQBSpdCgtUZW1wb3JhbGl0eRIbChdURU1QT1JBTElUWV9VTlNQRUNJRklFRBAAEhUKEVRFTVBPUkFMSVRZX0RFTFRBEAESGgoWVEVNUE9SQUxJVFlfQ1VNVUxBVElWRRACKoIBCglQb2ludE1hcmsSGgoWUE9JTlRfTUFSS19VTlNQRUNJRklFRBAAEhIKDlBPSU5UX01BUktfR0FQEAESGQoVUE9JTlRfTUFSS19OT05fRklOSVRFEAISFAoQUE9JTlRfTUFSS19GSVJTVBADEhQKEFBPSU5UX01BUktfUkVTRVQQBDKgBgoOQW5vbWFseVNlcnZpY2USfwoNTGlzdEFub21hbGllcxIoLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0QW5vbWFsaWVzUmVxdWVzdBopLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0QW5vbWFsaWVzUmVzcG9uc2UiGYLT5JMCExIRL2FwaS92MS9hbm9tYWxpZXMSdgoLUXVlcnlTZXJpZXMSJi50cmlmbG93LmFub21hbHkudjEuUXVlcnlTZXJpZXNSZXF1ZXN0GicudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5U2VyaWVzUmVzcG9uc2UiFoLT5JMCEBIOL2FwaS92MS9zZXJpZXMSegoMUXVlcnlNZXRyaWNzEicudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5TWV0cmljc1JlcXVlc3QaKC50cmlmbG93LmFub21hbHkudjEuUXVlcnlNZXRyaWNzUmVzcG9uc2UiF4LT5JMCERIPL2FwaS92MS9tZXRyaWNzEmcKDlJlcG9ydFByb2dyZXNzEikudHJpZmxvdy5hbm9tYWx5LnYxLlJlcG9ydFByb2dyZXNzUmVxdWVzdBoqLnRyaWZsb3cuYW5vbWFseS52MS5SZXBvcnRQcm9ncmVzc1Jlc3BvbnNlEmQKDVJlcG9ydEJhY2tsb2cSKC50cmlmbG93LmFub21hbHkudjEuUmVwb3J0QmFja2xvZ1JlcXVlc3QaKS50cmlmbG93LmFub21hbHkudjEuUmVwb3J0QmFja2xvZ1Jlc3BvbnNlEmcKDkxpc3RXYXRlcm1hcmtzEikudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RXYXRlcm1hcmtzUmVxdWVzdBoqLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0V2F0ZXJtYXJrc1Jlc3BvbnNlEmEKDExpc3RDb3ZlcmFnZRInLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0Q292ZXJhZ2VSZXF1ZXN0GigudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RDb3ZlcmFnZVJlc3BvbnNlQtMBChZjb20udHJpZmxvdy5hbm9tYWx5LnYxQgxBbm9tYWx5UHJvdG9QAVpBZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvYW5vbWFseS92MTthbm9tYWx5djGiAgNUQViqAhJUcmlmbG93LkFub21hbHkuVjHKAhJUcmlmbG93XEFub21hbHlcVjHiAh5UcmlmbG93XEFub21hbHlcVjFcR1BCTWV0YWRhdGHqAhRUcmlmbG93OjpBbm9tYWx5OjpWMWIGcHJvdG8z", [file_google_api_annotations, file_google_protobuf_timestamp, file_triflow_handoff_v1_handoff]);
+  fileDesc("CiB0cmlmbG93L2Fub21hbHkvdjEvYW5vbWFseS5wcm90bxISdHJpZmxvdy5hbm9tYWx5LnYxIn0KBlNlcmllcxIMCgRuYW1lGAEgASgJEjYKBmxhYmVscxgCIAMoCzImLnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXMuTGFiZWxzRW50cnkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASLdBQoHQW5vbWFseRIKCgJpZBgBIAEoCRIqCgZzZXJpZXMYAiABKAsyGi50cmlmbG93LmFub21hbHkudjEuU2VyaWVzEg8KB3NlcnZpY2UYAyABKAkSMAoJZGlyZWN0aW9uGAQgASgOMh0udHJpZmxvdy5hbm9tYWx5LnYxLkRpcmVjdGlvbhINCgVzY29yZRgFIAEoARINCgV2YWx1ZRgGIAEoARIQCghleHBlY3RlZBgHIAEoARINCgVzY2FsZRgIIAEoARIuCgpzdGFydF90aW1lGAkgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBItCglsYXN0X3RpbWUYCiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCGVuZF90aW1lGAsgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBISCgpjb25maWRlbmNlGAwgASgBEhIKCnNlcnZpY2VfaWQYDSABKAkSLwoLZGV0ZWN0X3RpbWUYDiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjMKD2VuZF9kZXRlY3RfdGltZRgPIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASJwoFcGVha3MYECADKAsyGC50cmlmbG93LmFub21hbHkudjEuUGVhaxIuCghlbnRpdGllcxgRIAEoCzIcLnRyaWZsb3cuYW5vbWFseS52MS5FbnRpdGllcxItCgRraW5kGBIgASgOMh8udHJpZmxvdy5hbm9tYWx5LnYxLkFub21hbHlLaW5kEgwKBHVuaXQYEyABKAkSEwoLZGVzY3JpcHRpb24YFCABKAkSGQoRZXhhbXBsZV90cmFjZV9pZHMYFSADKAkSNwoNY29udHJpYnV0aW9ucxgWIAMoCzIgLnRyaWZsb3cuYW5vbWFseS52MS5Db250cmlidXRpb24ieAoMQ29udHJpYnV0aW9uEioKBnNlcmllcxgBIAEoCzIaLnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXMSDQoFc2hhcmUYAiABKAESDQoFdmFsdWUYAyABKAESEAoIZXhwZWN0ZWQYBCABKAESDAoEdW5pdBgFIAEoCSIfChFHZXRBbm9tYWx5UmVxdWVzdBIKCgJpZBgBIAEoCSJyChJHZXRBbm9tYWx5UmVzcG9uc2USLAoHYW5vbWFseRgBIAEoCzIbLnRyaWZsb3cuYW5vbWFseS52MS5Bbm9tYWx5Ei4KBnBvaW50cxgCIAMoCzIeLnRyaWZsb3cuYW5vbWFseS52MS5DaGFydFBvaW50Im0KCkNoYXJ0UG9pbnQSKAoEdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDQoFdmFsdWUYAiABKAESJgoEYmFuZBgDIAEoCzIYLnRyaWZsb3cuYW5vbWFseS52MS5CYW5kIjYKBEJhbmQSEAoIZXhwZWN0ZWQYASABKAESDQoFbG93ZXIYAiABKAESDQoFdXBwZXIYAyABKAEiSAoWUmVwb3J0QW5vbWFsaWVzUmVxdWVzdBIuCglhbm9tYWxpZXMYASADKAsyGy50cmlmbG93LmFub21hbHkudjEuQW5vbWFseSIZChdSZXBvcnRBbm9tYWxpZXNSZXNwb25zZSKDAQoEUGVhaxIoCgR0aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBINCgVzY29yZRgCIAEoARINCgV2YWx1ZRgDIAEoARISCgpjb25maWRlbmNlGAQgASgBEhAKCGV4cGVjdGVkGAUgASgBEg0KBXNjYWxlGAYgASgBIqUBCghFbnRpdGllcxISCgpzZXJ2aWNlX2lkGAEgASgJEhAKCGluc3RhbmNlGAIgASgJEg8KB3ZlcnNpb24YAyABKAkSDAoEaG9zdBgEIAEoCRIPCgdjbHVzdGVyGAUgASgJEhEKCW5hbWVzcGFjZRgGIAEoCRIQCgh3b3JrbG9hZBgHIAEoCRILCgNwb2QYCCABKAkSEQoJY29udGFpbmVyGAkgASgJIrwBChRMaXN0QW5vbWFsaWVzUmVxdWVzdBIPCgdzZXJ2aWNlGAEgASgJEi4KCnN0YXJ0X3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCGVuZF90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZhY3RpdmUYBCABKAgSEQoJcGFnZV9zaXplGAUgASgFEhIKCnBhZ2VfdG9rZW4YBiABKAkiYAoVTGlzdEFub21hbGllc1Jlc3BvbnNlEi4KCWFub21hbGllcxgBIAMoCzIbLnRyaWZsb3cuYW5vbWFseS52MS5Bbm9tYWx5EhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSKRAQoSUXVlcnlTZXJpZXNSZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHc2VydmljZRgCIAEoCRIuCgpzdGFydF90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAigwEKDFNlcmllc1BvaW50cxIqCgZzZXJpZXMYASABKAsyGi50cmlmbG93LmFub21hbHkudjEuU2VyaWVzEikKBXRpbWVzGAIgAygLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZ2YWx1ZXMYAyADKAESDAoEdW5pdBgEIAEoCSJHChNRdWVyeVNlcmllc1Jlc3BvbnNlEjAKBnNlcmllcxgBIAMoCzIgLnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXNQb2ludHMitAQKDE1ldHJpY1N0cmVhbRIMCgRuYW1lGAEgASgJEjwKBmxhYmVscxgCIAMoCzIsLnRyaWZsb3cuYW5vbWFseS52MS5NZXRyaWNTdHJlYW0uTGFiZWxzRW50cnkSDQoFc2NvcGUYAyABKAkSDAoEdW5pdBgEIAEoCRIsCgR0eXBlGAUgASgOMh4udHJpZmxvdy5hbm9tYWx5LnYxLk1ldHJpY1R5cGUSNAoLdGVtcG9yYWxpdHkYBiABKA4yHy50cmlmbG93LmFub21hbHkudjEuVGVtcG9yYWxpdHkSEQoJbW9ub3RvbmljGAcgASgIEi8KBnBvaW50cxgIIAMoCzIfLnRyaWZsb3cuYW5vbWFseS52MS5NZXRyaWNQb2ludBIuCgVzdGF0cxgJIAEoCzIfLnRyaWZsb3cuYW5vbWFseS52MS5TdHJlYW1TdGF0cxJACghyZXNvdXJjZRgKIAMoCzIuLnRyaWZsb3cuYW5vbWFseS52MS5NZXRyaWNTdHJlYW0uUmVzb3VyY2VFbnRyeRIuCghlbnRpdGllcxgLIAEoCzIcLnRyaWZsb3cuYW5vbWFseS52MS5FbnRpdGllcxIRCgl0cnVuY2F0ZWQYDCABKAgaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ARovCg1SZXNvdXJjZUVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEizQIKC01ldHJpY1BvaW50Ei4KCnN0YXJ0X3RpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEigKBHRpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhMKCWFzX2RvdWJsZRgDIAEoAUgAEhAKBmFzX2ludBgEIAEoA0gAEhIKBWNvdW50GAUgASgESAGIAQESEAoDc3VtGAYgASgBSAKIAQESGAoLZGVsdGFfY291bnQYByABKARIA4gBARIWCglkZWx0YV9zdW0YCCABKAFIBIgBARIsCgVtYXJrcxgJIAMoDjIdLnRyaWZsb3cuYW5vbWFseS52MS5Qb2ludE1hcmtCBwoFdmFsdWVCCAoGX2NvdW50QgYKBF9zdW1CDgoMX2RlbHRhX2NvdW50QgwKCl9kZWx0YV9zdW0i9QEKC1N0cmVhbVN0YXRzEhQKDGZpbml0ZV9jb3VudBgBIAEoBBIYCgtmaW5pdGVfbWVhbhgCIAEoAUgAiAEBEhgKEG5vbl9maW5pdGVfY291bnQYAyABKAQSDAoEZ2FwcxgEIAEoBBIOCgZyZXNldHMYBSABKAQSEgoKZHVwbGljYXRlcxgGIAEoBBIMCgRsYXRlGAcgASgEEhAKA3A1MBgIIAEoAUgBiAEBEhAKA3A5MBgJIAEoAUgCiAEBEhAKA3A5ORgKIAEoAUgDiAEBQg4KDF9maW5pdGVfbWVhbkIGCgRfcDUwQgYKBF9wOTBCBgoEX3A5OSK5AQoTUXVlcnlNZXRyaWNzUmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB3NlcnZpY2UYAiABKAkSLgoKc3RhcnRfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhEKCXBhZ2Vfc2l6ZRgFIAEoBRISCgpwYWdlX3Rva2VuGAYgASgJInQKFFF1ZXJ5TWV0cmljc1Jlc3BvbnNlEjEKB3N0cmVhbXMYASADKAsyIC50cmlmbG93LmFub21hbHkudjEuTWV0cmljU3RyZWFtEhcKD25leHRfcGFnZV90b2tlbhgCIAEoCRIQCgh3YXJuaW5ncxgDIAMoCSL5AQoVUmVwb3J0UHJvZ3Jlc3NSZXF1ZXN0Eg4KBnNvdXJjZRgBIAEoCRIqCgZzaWduYWwYAiABKA4yGi50cmlmbG93LmhhbmRvZmYudjEuU2lnbmFsEjgKFHBlbmRpbmdfcmVjZWl2ZV90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBI1ChFsYXN0X3JlY2VpdmVfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMwoHc2VuZGVycxgFIAMoCzIiLnRyaWZsb3cuYW5vbWFseS52MS5TZW5kZXJQcm9ncmVzcyK8AQoOU2VuZGVyUHJvZ3Jlc3MSDgoGdGVuYW50GAEgASgJEhIKCnNlcnZpY2VfaWQYAiABKAkSEAoIaW5zdGFuY2UYAyABKAkSLwoLbGF0ZXN0X3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjAKDHJlY2VpdmVfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEQoJdGVudGF0aXZlGAYgASgIIhgKFlJlcG9ydFByb2dyZXNzUmVzcG9uc2UihQEKFFJlcG9ydEJhY2tsb2dSZXF1ZXN0Eg4KBnNvdXJjZRgBIAEoCRIuCgpzdGFydF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBItCghiYWNrbG9ncxgDIAMoCzIbLnRyaWZsb3cuYW5vbWFseS52MS5CYWNrbG9nIp4BCgdCYWNrbG9nEioKBnNpZ25hbBgBIAEoDjIaLnRyaWZsb3cuaGFuZG9mZi52MS5TaWduYWwSMAoMcmVjZWl2ZV90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBI1ChFsYXN0X3JlY2VpdmVfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiFwoVUmVwb3J0QmFja2xvZ1Jlc3BvbnNlIhcKFUxpc3RXYXRlcm1hcmtzUmVxdWVzdCJLChZMaXN0V2F0ZXJtYXJrc1Jlc3BvbnNlEjEKCndhdGVybWFya3MYASADKAsyHS50cmlmbG93LmFub21hbHkudjEuV2F0ZXJtYXJrIkUKCVdhdGVybWFyaxIOCgZ0ZW5hbnQYASABKAkSKAoEdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiFQoTTGlzdENvdmVyYWdlUmVxdWVzdCJGChRMaXN0Q292ZXJhZ2VSZXNwb25zZRIuCghzZXJ2aWNlcxgBIAMoCzIcLnRyaWZsb3cuYW5vbWFseS52MS5Db3ZlcmFnZSJuCghDb3ZlcmFnZRISCgpzZXJ2aWNlX2lkGAEgASgJEjIKDmV2YWx1YXRlZF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIaChJ1bm1vbml0b3JlZF9yZWFzb24YAyABKAkqTAoJRGlyZWN0aW9uEhkKFURJUkVDVElPTl9VTlNQRUNJRklFRBAAEhAKDERJUkVDVElPTl9VUBABEhIKDkRJUkVDVElPTl9ET1dOEAIq8wIKC0Fub21hbHlLaW5kEhwKGEFOT01BTFlfS0lORF9VTlNQRUNJRklFRBAAEhYKEkFOT01BTFlfS0lORF9TUElLRRABEhwKGEFOT01BTFlfS0lORF9MRVZFTF9TSElGVBACEhYKEkFOT01BTFlfS0lORF9EUklGVBADEhkKFUFOT01BTFlfS0lORF9WQVJJQU5DRRAEEhkKFUFOT01BTFlfS0lORF9GTEFUTElORRAFEhgKFEFOT01BTFlfS0lORF9BQlNFTkNFEAYSHQoZQU5PTUFMWV9LSU5EX05FV19URU1QTEFURRAHEiIKHkFOT01BTFlfS0lORF9WQU5JU0hFRF9URU1QTEFURRAIEiIKHkFOT01BTFlfS0lORF9CVVJTVElOR19URU1QTEFURRAJEiIKHkFOT01BTFlfS0lORF9NSVNTSU5HX1NVQ0NFU1NPUhAKEh0KGUFOT01BTFlfS0lORF9NVUxUSVZBUklBVEUQCyqwAQoKTWV0cmljVHlwZRIbChdNRVRSSUNfVFlQRV9VTlNQRUNJRklFRBAAEhUKEU1FVFJJQ19UWVBFX0dBVUdFEAESEwoPTUVUUklDX1RZUEVfU1VNEAISGQoVTUVUUklDX1RZUEVfSElTVE9HUkFNEAMSJQohTUVUUklDX1RZUEVfRVhQT05FTlRJQUxfSElTVE9HUkFNEAQSFwoTTUVUUklDX1RZUEVfU1VNTUFSWRAFKl0KC1RlbXBvcmFsaXR5EhsKF1RFTVBPUkFMSVRZX1VOU1BFQ0lGSUVEEAASFQoRVEVNUE9SQUxJVFlfREVMVEEQARIaChZURU1QT1JBTElUWV9DVU1VTEFUSVZFEAIqggEKCVBvaW50TWFyaxIaChZQT0lOVF9NQVJLX1VOU1BFQ0lGSUVEEAASEgoOUE9JTlRfTUFSS19HQVAQARIZChVQT0lOVF9NQVJLX05PTl9GSU5JVEUQAhIUChBQT0lOVF9NQVJLX0ZJUlNUEAMSFAoQUE9JTlRfTUFSS19SRVNFVBAEMokICg5Bbm9tYWx5U2VydmljZRJ/Cg1MaXN0QW5vbWFsaWVzEigudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RBbm9tYWxpZXNSZXF1ZXN0GikudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RBbm9tYWxpZXNSZXNwb25zZSIZgtPkkwITEhEvYXBpL3YxL2Fub21hbGllcxJ7CgpHZXRBbm9tYWx5EiUudHJpZmxvdy5hbm9tYWx5LnYxLkdldEFub21hbHlSZXF1ZXN0GiYudHJpZmxvdy5hbm9tYWx5LnYxLkdldEFub21hbHlSZXNwb25zZSIegtPkkwIYEhYvYXBpL3YxL2Fub21hbGllcy97aWR9EmoKD1JlcG9ydEFub21hbGllcxIqLnRyaWZsb3cuYW5vbWFseS52MS5SZXBvcnRBbm9tYWxpZXNSZXF1ZXN0GisudHJpZmxvdy5hbm9tYWx5LnYxLlJlcG9ydEFub21hbGllc1Jlc3BvbnNlEnYKC1F1ZXJ5U2VyaWVzEiYudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5U2VyaWVzUmVxdWVzdBonLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeVNlcmllc1Jlc3BvbnNlIhaC0+STAhASDi9hcGkvdjEvc2VyaWVzEnoKDFF1ZXJ5TWV0cmljcxInLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeU1ldHJpY3NSZXF1ZXN0GigudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5TWV0cmljc1Jlc3BvbnNlIheC0+STAhESDy9hcGkvdjEvbWV0cmljcxJnCg5SZXBvcnRQcm9ncmVzcxIpLnRyaWZsb3cuYW5vbWFseS52MS5SZXBvcnRQcm9ncmVzc1JlcXVlc3QaKi50cmlmbG93LmFub21hbHkudjEuUmVwb3J0UHJvZ3Jlc3NSZXNwb25zZRJkCg1SZXBvcnRCYWNrbG9nEigudHJpZmxvdy5hbm9tYWx5LnYxLlJlcG9ydEJhY2tsb2dSZXF1ZXN0GikudHJpZmxvdy5hbm9tYWx5LnYxLlJlcG9ydEJhY2tsb2dSZXNwb25zZRJnCg5MaXN0V2F0ZXJtYXJrcxIpLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0V2F0ZXJtYXJrc1JlcXVlc3QaKi50cmlmbG93LmFub21hbHkudjEuTGlzdFdhdGVybWFya3NSZXNwb25zZRJhCgxMaXN0Q292ZXJhZ2USJy50cmlmbG93LmFub21hbHkudjEuTGlzdENvdmVyYWdlUmVxdWVzdBooLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0Q292ZXJhZ2VSZXNwb25zZULTAQoWY29tLnRyaWZsb3cuYW5vbWFseS52MUIMQW5vbWFseVByb3RvUAFaQWdpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2Fub21hbHkvdjE7YW5vbWFseXYxogIDVEFYqgISVHJpZmxvdy5Bbm9tYWx5LlYxygISVHJpZmxvd1xBbm9tYWx5XFYx4gIeVHJpZmxvd1xBbm9tYWx5XFYxXEdQQk1ldGFkYXRh6gIUVHJpZmxvdzo6QW5vbWFseTo6VjFiBnByb3RvMw", [file_google_api_annotations, file_google_protobuf_timestamp, file_triflow_handoff_v1_handoff]);
 
 /**
  * Series identifies a time series. Triflow generates these series:
@@ -193,6 +193,39 @@ export type Anomaly = Message<"triflow.anomaly.v1.Anomaly"> & {
    * @generated from field: triflow.anomaly.v1.Entities entities = 17;
    */
   entities?: Entities | undefined;
+
+  /**
+   * @generated from field: triflow.anomaly.v1.AnomalyKind kind = 18;
+   */
+  kind: AnomalyKind;
+
+  /**
+   * UCUM unit of value, expected and scale, such as "s", "By", "1" or "{request}/s". Empty if unknown.
+   *
+   * @generated from field: string unit = 19;
+   */
+  unit: string;
+
+  /**
+   * One sentence that describes the anomaly. May be empty if the other fields do.
+   *
+   * @generated from field: string description = 20;
+   */
+  description: string;
+
+  /**
+   * Hex IDs of up to 10 traces that show the anomaly.
+   *
+   * @generated from field: repeated string example_trace_ids = 21;
+   */
+  exampleTraceIds: string[];
+
+  /**
+   * The metrics of a multivariate anomaly, largest share first.
+   *
+   * @generated from field: repeated triflow.anomaly.v1.Contribution contributions = 22;
+   */
+  contributions: Contribution[];
 };
 
 /**
@@ -201,6 +234,196 @@ export type Anomaly = Message<"triflow.anomaly.v1.Anomaly"> & {
  */
 export const AnomalySchema: GenMessage<Anomaly> = /*@__PURE__*/
   messageDesc(file_triflow_anomaly_v1_anomaly, 1);
+
+/**
+ * Contribution is the part of one metric in a multivariate anomaly.
+ *
+ * @generated from message triflow.anomaly.v1.Contribution
+ */
+export type Contribution = Message<"triflow.anomaly.v1.Contribution"> & {
+  /**
+   * @generated from field: triflow.anomaly.v1.Series series = 1;
+   */
+  series?: Series | undefined;
+
+  /**
+   * Fraction of the score, from 0 to 1.
+   *
+   * @generated from field: double share = 2;
+   */
+  share: number;
+
+  /**
+   * The value at the highest score, and the usual value.
+   *
+   * @generated from field: double value = 3;
+   */
+  value: number;
+
+  /**
+   * @generated from field: double expected = 4;
+   */
+  expected: number;
+
+  /**
+   * As in Anomaly.
+   *
+   * @generated from field: string unit = 5;
+   */
+  unit: string;
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.Contribution.
+ * Use `create(ContributionSchema)` to create a new message.
+ */
+export const ContributionSchema: GenMessage<Contribution> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_anomaly, 2);
+
+/**
+ * GetAnomalyRequest names an anomaly.
+ *
+ * @generated from message triflow.anomaly.v1.GetAnomalyRequest
+ */
+export type GetAnomalyRequest = Message<"triflow.anomaly.v1.GetAnomalyRequest"> & {
+  /**
+   * @generated from field: string id = 1;
+   */
+  id: string;
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.GetAnomalyRequest.
+ * Use `create(GetAnomalyRequestSchema)` to create a new message.
+ */
+export const GetAnomalyRequestSchema: GenMessage<GetAnomalyRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_anomaly, 3);
+
+/**
+ * GetAnomalyResponse contains an anomaly.
+ *
+ * @generated from message triflow.anomaly.v1.GetAnomalyResponse
+ */
+export type GetAnomalyResponse = Message<"triflow.anomaly.v1.GetAnomalyResponse"> & {
+  /**
+   * @generated from field: triflow.anomaly.v1.Anomaly anomaly = 1;
+   */
+  anomaly?: Anomaly | undefined;
+
+  /**
+   * Points before and during the anomaly, oldest first, in the unit of the anomaly. Long anomalies
+   * are downsampled. Empty if the anomaly is not about a single series.
+   *
+   * @generated from field: repeated triflow.anomaly.v1.ChartPoint points = 2;
+   */
+  points: ChartPoint[];
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.GetAnomalyResponse.
+ * Use `create(GetAnomalyResponseSchema)` to create a new message.
+ */
+export const GetAnomalyResponseSchema: GenMessage<GetAnomalyResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_anomaly, 4);
+
+/**
+ * ChartPoint is a value and the range in which the detector expected it.
+ *
+ * @generated from message triflow.anomaly.v1.ChartPoint
+ */
+export type ChartPoint = Message<"triflow.anomaly.v1.ChartPoint"> & {
+  /**
+   * @generated from field: google.protobuf.Timestamp time = 1;
+   */
+  time?: Timestamp | undefined;
+
+  /**
+   * @generated from field: double value = 2;
+   */
+  value: number;
+
+  /**
+   * Unset if the point was not scored, for example during warm-up.
+   *
+   * @generated from field: triflow.anomaly.v1.Band band = 3;
+   */
+  band?: Band | undefined;
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.ChartPoint.
+ * Use `create(ChartPointSchema)` to create a new message.
+ */
+export const ChartPointSchema: GenMessage<ChartPoint> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_anomaly, 5);
+
+/**
+ * Band is an expected value and the range of normal values.
+ *
+ * @generated from message triflow.anomaly.v1.Band
+ */
+export type Band = Message<"triflow.anomaly.v1.Band"> & {
+  /**
+   * @generated from field: double expected = 1;
+   */
+  expected: number;
+
+  /**
+   * @generated from field: double lower = 2;
+   */
+  lower: number;
+
+  /**
+   * @generated from field: double upper = 3;
+   */
+  upper: number;
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.Band.
+ * Use `create(BandSchema)` to create a new message.
+ */
+export const BandSchema: GenMessage<Band> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_anomaly, 6);
+
+/**
+ * ReportAnomaliesRequest contains new or changed anomalies.
+ *
+ * @generated from message triflow.anomaly.v1.ReportAnomaliesRequest
+ */
+export type ReportAnomaliesRequest = Message<"triflow.anomaly.v1.ReportAnomaliesRequest"> & {
+  /**
+   * At most 1000. Each requires series, service_id, kind and start_time, and replaces the anomaly
+   * with the same series, service_id and start_time. The fields id and service are ignored. Unset
+   * times, peaks and entities are derived from the other fields. A restart of the anomaly service
+   * ends an active anomaly at its last_time until it is reported again.
+   *
+   * @generated from field: repeated triflow.anomaly.v1.Anomaly anomalies = 1;
+   */
+  anomalies: Anomaly[];
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.ReportAnomaliesRequest.
+ * Use `create(ReportAnomaliesRequestSchema)` to create a new message.
+ */
+export const ReportAnomaliesRequestSchema: GenMessage<ReportAnomaliesRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_anomaly, 7);
+
+/**
+ * ReportAnomaliesResponse is empty.
+ *
+ * @generated from message triflow.anomaly.v1.ReportAnomaliesResponse
+ */
+export type ReportAnomaliesResponse = Message<"triflow.anomaly.v1.ReportAnomaliesResponse"> & {
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.ReportAnomaliesResponse.
+ * Use `create(ReportAnomaliesResponseSchema)` to create a new message.
+ */
+export const ReportAnomaliesResponseSchema: GenMessage<ReportAnomaliesResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_anomaly, 8);
 
 /**
  * Peak holds fields of an Anomaly as they were from an event time on.
@@ -244,7 +467,7 @@ export type Peak = Message<"triflow.anomaly.v1.Peak"> & {
  * Use `create(PeakSchema)` to create a new message.
  */
 export const PeakSchema: GenMessage<Peak> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 2);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 9);
 
 /**
  * Entities names the entities of a resource. Unknown fields are empty.
@@ -309,7 +532,7 @@ export type Entities = Message<"triflow.anomaly.v1.Entities"> & {
  * Use `create(EntitiesSchema)` to create a new message.
  */
 export const EntitiesSchema: GenMessage<Entities> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 3);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 10);
 
 /**
  * ListAnomaliesRequest contains optional filters.
@@ -363,7 +586,7 @@ export type ListAnomaliesRequest = Message<"triflow.anomaly.v1.ListAnomaliesRequ
  * Use `create(ListAnomaliesRequestSchema)` to create a new message.
  */
 export const ListAnomaliesRequestSchema: GenMessage<ListAnomaliesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 4);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 11);
 
 /**
  * ListAnomaliesResponse is a page of anomalies.
@@ -391,7 +614,7 @@ export type ListAnomaliesResponse = Message<"triflow.anomaly.v1.ListAnomaliesRes
  * Use `create(ListAnomaliesResponseSchema)` to create a new message.
  */
 export const ListAnomaliesResponseSchema: GenMessage<ListAnomaliesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 5);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 12);
 
 /**
  * QuerySeriesRequest selects series.
@@ -431,7 +654,7 @@ export type QuerySeriesRequest = Message<"triflow.anomaly.v1.QuerySeriesRequest"
  * Use `create(QuerySeriesRequestSchema)` to create a new message.
  */
 export const QuerySeriesRequestSchema: GenMessage<QuerySeriesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 6);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 13);
 
 /**
  * SeriesPoints is a series with points.
@@ -457,6 +680,13 @@ export type SeriesPoints = Message<"triflow.anomaly.v1.SeriesPoints"> & {
    * @generated from field: repeated double values = 3;
    */
   values: number[];
+
+  /**
+   * As in Anomaly.
+   *
+   * @generated from field: string unit = 4;
+   */
+  unit: string;
 };
 
 /**
@@ -464,7 +694,7 @@ export type SeriesPoints = Message<"triflow.anomaly.v1.SeriesPoints"> & {
  * Use `create(SeriesPointsSchema)` to create a new message.
  */
 export const SeriesPointsSchema: GenMessage<SeriesPoints> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 7);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 14);
 
 /**
  * QuerySeriesResponse lists series by name and labels.
@@ -483,7 +713,7 @@ export type QuerySeriesResponse = Message<"triflow.anomaly.v1.QuerySeriesRespons
  * Use `create(QuerySeriesResponseSchema)` to create a new message.
  */
 export const QuerySeriesResponseSchema: GenMessage<QuerySeriesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 8);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 15);
 
 /**
  * MetricStream is identified by resource, scope, metric name, attributes, type, temporality and unit.
@@ -575,7 +805,7 @@ export type MetricStream = Message<"triflow.anomaly.v1.MetricStream"> & {
  * Use `create(MetricStreamSchema)` to create a new message.
  */
 export const MetricStreamSchema: GenMessage<MetricStream> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 9);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 16);
 
 /**
  * MetricPoint is a received point and its increase over the previous one. In JSON, non-finite
@@ -656,7 +886,7 @@ export type MetricPoint = Message<"triflow.anomaly.v1.MetricPoint"> & {
  * Use `create(MetricPointSchema)` to create a new message.
  */
 export const MetricPointSchema: GenMessage<MetricPoint> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 10);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 17);
 
 /**
  * StreamStats summarizes the distinct points of a stream.
@@ -733,7 +963,7 @@ export type StreamStats = Message<"triflow.anomaly.v1.StreamStats"> & {
  * Use `create(StreamStatsSchema)` to create a new message.
  */
 export const StreamStatsSchema: GenMessage<StreamStats> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 11);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 18);
 
 /**
  * QueryMetricsRequest selects streams.
@@ -788,7 +1018,7 @@ export type QueryMetricsRequest = Message<"triflow.anomaly.v1.QueryMetricsReques
  * Use `create(QueryMetricsRequestSchema)` to create a new message.
  */
 export const QueryMetricsRequestSchema: GenMessage<QueryMetricsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 12);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 19);
 
 /**
  * QueryMetricsResponse is a page of streams.
@@ -821,7 +1051,7 @@ export type QueryMetricsResponse = Message<"triflow.anomaly.v1.QueryMetricsRespo
  * Use `create(QueryMetricsResponseSchema)` to create a new message.
  */
 export const QueryMetricsResponseSchema: GenMessage<QueryMetricsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 13);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 20);
 
 /**
  * ReportProgressRequest describes the progress of one assembly or logs replica.
@@ -869,7 +1099,7 @@ export type ReportProgressRequest = Message<"triflow.anomaly.v1.ReportProgressRe
  * Use `create(ReportProgressRequestSchema)` to create a new message.
  */
 export const ReportProgressRequestSchema: GenMessage<ReportProgressRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 14);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 21);
 
 /**
  * SenderProgress is the progress of one service instance. Event times are the end times of spans
@@ -920,7 +1150,7 @@ export type SenderProgress = Message<"triflow.anomaly.v1.SenderProgress"> & {
  * Use `create(SenderProgressSchema)` to create a new message.
  */
 export const SenderProgressSchema: GenMessage<SenderProgress> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 15);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 22);
 
 /**
  * ReportProgressResponse is empty.
@@ -935,7 +1165,7 @@ export type ReportProgressResponse = Message<"triflow.anomaly.v1.ReportProgressR
  * Use `create(ReportProgressResponseSchema)` to create a new message.
  */
 export const ReportProgressResponseSchema: GenMessage<ReportProgressResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 16);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 23);
 
 /**
  * ReportBacklogRequest describes the WALs of one ingestion instance.
@@ -970,7 +1200,7 @@ export type ReportBacklogRequest = Message<"triflow.anomaly.v1.ReportBacklogRequ
  * Use `create(ReportBacklogRequestSchema)` to create a new message.
  */
 export const ReportBacklogRequestSchema: GenMessage<ReportBacklogRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 17);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 24);
 
 /**
  * Backlog describes the unacknowledged batches of one signal.
@@ -1003,7 +1233,7 @@ export type Backlog = Message<"triflow.anomaly.v1.Backlog"> & {
  * Use `create(BacklogSchema)` to create a new message.
  */
 export const BacklogSchema: GenMessage<Backlog> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 18);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 25);
 
 /**
  * ReportBacklogResponse is empty.
@@ -1018,7 +1248,7 @@ export type ReportBacklogResponse = Message<"triflow.anomaly.v1.ReportBacklogRes
  * Use `create(ReportBacklogResponseSchema)` to create a new message.
  */
 export const ReportBacklogResponseSchema: GenMessage<ReportBacklogResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 19);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 26);
 
 /**
  * ListWatermarksRequest is empty.
@@ -1033,7 +1263,7 @@ export type ListWatermarksRequest = Message<"triflow.anomaly.v1.ListWatermarksRe
  * Use `create(ListWatermarksRequestSchema)` to create a new message.
  */
 export const ListWatermarksRequestSchema: GenMessage<ListWatermarksRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 20);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 27);
 
 /**
  * ListWatermarksResponse lists the tenants that have data.
@@ -1052,7 +1282,7 @@ export type ListWatermarksResponse = Message<"triflow.anomaly.v1.ListWatermarksR
  * Use `create(ListWatermarksResponseSchema)` to create a new message.
  */
 export const ListWatermarksResponseSchema: GenMessage<ListWatermarksResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 21);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 28);
 
 /**
  * Watermark is the event time up to which the anomalies of a tenant are known. Only senders that lag
@@ -1077,7 +1307,7 @@ export type Watermark = Message<"triflow.anomaly.v1.Watermark"> & {
  * Use `create(WatermarkSchema)` to create a new message.
  */
 export const WatermarkSchema: GenMessage<Watermark> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 22);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 29);
 
 /**
  * ListCoverageRequest is empty.
@@ -1092,7 +1322,7 @@ export type ListCoverageRequest = Message<"triflow.anomaly.v1.ListCoverageReques
  * Use `create(ListCoverageRequestSchema)` to create a new message.
  */
 export const ListCoverageRequestSchema: GenMessage<ListCoverageRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 23);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 30);
 
 /**
  * ListCoverageResponse lists the services of the caller's tenant, ordered by ID.
@@ -1111,7 +1341,7 @@ export type ListCoverageResponse = Message<"triflow.anomaly.v1.ListCoverageRespo
  * Use `create(ListCoverageResponseSchema)` to create a new message.
  */
 export const ListCoverageResponseSchema: GenMessage<ListCoverageResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 24);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 31);
 
 /**
  * Coverage describes anomaly detection for one service or dependency.
@@ -1145,7 +1375,7 @@ export type Coverage = Message<"triflow.anomaly.v1.Coverage"> & {
  * Use `create(CoverageSchema)` to create a new message.
  */
 export const CoverageSchema: GenMessage<Coverage> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 25);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 32);
 
 /**
  * Direction indicates whether a value is above or below its baseline.
@@ -1174,6 +1404,102 @@ export enum Direction {
  */
 export const DirectionSchema: GenEnum<Direction> = /*@__PURE__*/
   enumDesc(file_triflow_anomaly_v1_anomaly, 0);
+
+/**
+ * AnomalyKind classifies an anomaly. It can change while the anomaly is active, for example from a
+ * spike to a level shift.
+ *
+ * @generated from enum triflow.anomaly.v1.AnomalyKind
+ */
+export enum AnomalyKind {
+  /**
+   * @generated from enum value: ANOMALY_KIND_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * A short deviation in either direction.
+   *
+   * @generated from enum value: ANOMALY_KIND_SPIKE = 1;
+   */
+  SPIKE = 1,
+
+  /**
+   * An abrupt and sustained change of level.
+   *
+   * @generated from enum value: ANOMALY_KIND_LEVEL_SHIFT = 2;
+   */
+  LEVEL_SHIFT = 2,
+
+  /**
+   * A gradual change of level.
+   *
+   * @generated from enum value: ANOMALY_KIND_DRIFT = 3;
+   */
+  DRIFT = 3,
+
+  /**
+   * A change of variance.
+   *
+   * @generated from enum value: ANOMALY_KIND_VARIANCE = 4;
+   */
+  VARIANCE = 4,
+
+  /**
+   * A series that normally varies repeats one value.
+   *
+   * @generated from enum value: ANOMALY_KIND_FLATLINE = 5;
+   */
+  FLATLINE = 5,
+
+  /**
+   * Periodic metrics of an entity stopped arriving.
+   *
+   * @generated from enum value: ANOMALY_KIND_ABSENCE = 6;
+   */
+  ABSENCE = 6,
+
+  /**
+   * A log template appeared for the first time.
+   *
+   * @generated from enum value: ANOMALY_KIND_NEW_TEMPLATE = 7;
+   */
+  NEW_TEMPLATE = 7,
+
+  /**
+   * A frequent log template stopped appearing.
+   *
+   * @generated from enum value: ANOMALY_KIND_VANISHED_TEMPLATE = 8;
+   */
+  VANISHED_TEMPLATE = 8,
+
+  /**
+   * The rate of a log template increased.
+   *
+   * @generated from enum value: ANOMALY_KIND_BURSTING_TEMPLATE = 9;
+   */
+  BURSTING_TEMPLATE = 9,
+
+  /**
+   * A log template is no longer followed by its usual successor.
+   *
+   * @generated from enum value: ANOMALY_KIND_MISSING_SUCCESSOR = 10;
+   */
+  MISSING_SUCCESSOR = 10,
+
+  /**
+   * The metrics of an entity are jointly unusual.
+   *
+   * @generated from enum value: ANOMALY_KIND_MULTIVARIATE = 11;
+   */
+  MULTIVARIATE = 11,
+}
+
+/**
+ * Describes the enum triflow.anomaly.v1.AnomalyKind.
+ */
+export const AnomalyKindSchema: GenEnum<AnomalyKind> = /*@__PURE__*/
+  enumDesc(file_triflow_anomaly_v1_anomaly, 1);
 
 /**
  * MetricType is the OTLP data type of a metric.
@@ -1216,7 +1542,7 @@ export enum MetricType {
  * Describes the enum triflow.anomaly.v1.MetricType.
  */
 export const MetricTypeSchema: GenEnum<MetricType> = /*@__PURE__*/
-  enumDesc(file_triflow_anomaly_v1_anomaly, 1);
+  enumDesc(file_triflow_anomaly_v1_anomaly, 2);
 
 /**
  * Temporality is the OTLP aggregation temporality.
@@ -1250,7 +1576,7 @@ export enum Temporality {
  * Describes the enum triflow.anomaly.v1.Temporality.
  */
 export const TemporalitySchema: GenEnum<Temporality> = /*@__PURE__*/
-  enumDesc(file_triflow_anomaly_v1_anomaly, 2);
+  enumDesc(file_triflow_anomaly_v1_anomaly, 3);
 
 /**
  * PointMark flags a point that needs special handling.
@@ -1297,7 +1623,7 @@ export enum PointMark {
  * Describes the enum triflow.anomaly.v1.PointMark.
  */
 export const PointMarkSchema: GenEnum<PointMark> = /*@__PURE__*/
-  enumDesc(file_triflow_anomaly_v1_anomaly, 3);
+  enumDesc(file_triflow_anomaly_v1_anomaly, 4);
 
 /**
  * AnomalyService detects anomalies in OTLP metrics and in series derived from spans and logs.
@@ -1314,6 +1640,27 @@ export const AnomalyService: GenService<{
     methodKind: "unary";
     input: typeof ListAnomaliesRequestSchema;
     output: typeof ListAnomaliesResponseSchema;
+  },
+  /**
+   * GetAnomaly returns an anomaly and its chart. Errors: NOT_FOUND.
+   *
+   * @generated from rpc triflow.anomaly.v1.AnomalyService.GetAnomaly
+   */
+  getAnomaly: {
+    methodKind: "unary";
+    input: typeof GetAnomalyRequestSchema;
+    output: typeof GetAnomalyResponseSchema;
+  },
+  /**
+   * ReportAnomalies stores anomalies that another service detected for the caller's tenant. It is
+   * idempotent and not exposed by the gateway. Errors: INVALID_ARGUMENT.
+   *
+   * @generated from rpc triflow.anomaly.v1.AnomalyService.ReportAnomalies
+   */
+  reportAnomalies: {
+    methodKind: "unary";
+    input: typeof ReportAnomaliesRequestSchema;
+    output: typeof ReportAnomaliesResponseSchema;
   },
   /**
    * QuerySeries returns the points of up to 1000 matching series, without windows that are still

@@ -1,0 +1,37 @@
+package anomalystore
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/cespare/xxhash/v2"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/id"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+)
+
+// ID returns the ID that Publish gives to an anomaly. It depends on the series, service and start.
+func ID(a *anomalyv1.Anomaly) string {
+	key := fmt.Sprintf("%q%q%q", a.GetServiceId(), a.GetSeries().GetName(), a.GetSeries().GetLabels())
+	return id.New(a.GetStartTime().AsTime(), uint32(xxhash.Sum64String(key)))
+}
+
+// Publish stages a copy of a, completed as described in ReportAnomaliesRequest. It does not block on
+// I/O.
+func (s *Store) Publish(tenant string, a *anomalyv1.Anomaly) {
+	a = proto.CloneOf(a)
+	a.Id, a.Service = ID(a), entity.ServiceName(a.GetServiceId())
+	a.DetectTime = cmp.Or(a.GetDetectTime(), a.GetStartTime())
+	a.LastTime = cmp.Or(a.GetLastTime(), a.GetDetectTime())
+	a.EndDetectTime = cmp.Or(a.GetEndDetectTime(), a.GetEndTime())
+	a.Entities = cmp.Or(a.GetEntities(), &anomalyv1.Entities{ServiceId: a.GetServiceId()})
+	if len(a.GetPeaks()) == 0 {
+		a.Peaks = []*anomalyv1.Peak{{
+			Time: a.GetDetectTime(), Score: a.GetScore(), Value: a.GetValue(),
+			Confidence: a.GetConfidence(), Expected: a.GetExpected(), Scale: a.GetScale(),
+		}}
+	}
+	s.Stage(tenant, a.GetId(), a)
+}
