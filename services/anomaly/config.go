@@ -4,23 +4,21 @@ import (
 	"errors"
 	"time"
 
+	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/config/settings"
-	"github.com/triflow/triflow/services/anomaly/internal/detect"
 )
 
 // Config configures anomaly detection and metric storage.
 type Config struct {
-	Threshold      float64       `name:"threshold" default:"6" help:"Score, in standard deviations, at which an anomaly opens (3 to 100)."`
-	BaselinePoints int           `name:"baseline-points" default:"240" help:"Number of recent points in a baseline (8 to 10000)."`
-	MinBaseline    int           `name:"min-baseline" default:"8" help:"Points required before a series is evaluated (5 to baseline-points)."`
-	HistoryPoints  int           `name:"history-points" default:"720" help:"Points per series that /api/v1/series returns by default, and at most for OTLP metrics (10 to 100000)."`
-	StreamPoints   int           `name:"stream-points" default:"120" help:"Raw points kept per OTLP stream (10 to 10000). A point that is older than all of them is not evaluated."`
-	MaxSeries      int           `name:"max-series" default:"20000" help:"Maximum series in anomaly detection (1 to 1000000), separately for spans, logs, evaluated metrics and other metrics. Tenants and services share it fairly."`
-	MaxAnomalies   int           `name:"max-anomalies" default:"10000" help:"Maximum stored anomalies per tenant (1 to 1000000). The oldest are deleted first."`
-	ResolveTimeout time.Duration `name:"resolve-timeout" default:"1m" help:"Event time without points after which an anomaly is resolved (1s to 1h). Extended to three reporting intervals for sparse series."`
-	SeriesTTL      time.Duration `name:"series-ttl" default:"1h" help:"Time without points after which the baseline of a series is discarded (resolve-timeout to 168h)."`
-	ReplayWindow   time.Duration `name:"replay-window" default:"1h" help:"History of OTLP metrics replayed on startup to restore baselines (1m to 24h)."`
-	JournalBytes   int64         `name:"journal-bytes" default:"67108864" help:"Maximum size of the replay journal (1 MiB to 16 GiB). The oldest points are deleted first."`
+	FalseAlarmsPerDay float64       `name:"false-alarms-per-day" default:"0.1" help:"Sensitivity, as the tolerated number of anomalies per day in a healthy series (0.0001 to 100)."`
+	HistoryPoints     int           `name:"history-points" default:"720" help:"Points per series that /api/v1/series returns by default, and at most for OTLP metrics (10 to 100000)."`
+	StreamPoints      int           `name:"stream-points" default:"120" help:"Raw points kept per OTLP stream (10 to 10000). A point that is older than all of them is not evaluated."`
+	MaxSeries         int           `name:"max-series" default:"20000" help:"Maximum series in anomaly detection (1 to 1000000), separately for spans, logs, evaluated metrics and other metrics. Tenants and services share it fairly."`
+	MaxAnomalies      int           `name:"max-anomalies" default:"10000" help:"Maximum stored anomalies per tenant (1 to 1000000). The oldest are deleted first."`
+	ResolveTimeout    time.Duration `name:"resolve-timeout" default:"1m" help:"Event time without points after which an anomaly is resolved (1s to 1h). Extended to three reporting intervals for sparse series."`
+	SeriesTTL         time.Duration `name:"series-ttl" default:"1h" help:"Time without points after which the baseline of a series is discarded (resolve-timeout to 168h)."`
+	ReplayWindow      time.Duration `name:"replay-window" default:"1h" help:"History of OTLP metrics replayed on startup to restore baselines (1m to 24h)."`
+	JournalBytes      int64         `name:"journal-bytes" default:"67108864" help:"Maximum size of the replay journal (1 MiB to 16 GiB). The oldest points are deleted first."`
 
 	SeriesRetention time.Duration `name:"series-retention" default:"360h" help:"Retention period of the metric store, counted from the write (3h to 87600h)."`
 	SeriesBytes     int64         `name:"series-bytes" default:"3221225472" help:"Maximum size of the metric store on disk (64 MiB to 16 TiB). The oldest data of the largest tenants is deleted first."`
@@ -30,9 +28,7 @@ type Config struct {
 // Validate returns an error that lists every out-of-range field.
 func (c Config) Validate() error {
 	return errors.Join(
-		settings.CheckRange("anomaly.threshold", c.Threshold, 3, 100),
-		settings.CheckRange("anomaly.baseline-points", c.BaselinePoints, 8, 10_000),
-		settings.CheckRange("anomaly.min-baseline", c.MinBaseline, 5, max(c.BaselinePoints, 5)),
+		settings.CheckRange("anomaly.false-alarms-per-day", c.FalseAlarmsPerDay, 0.0001, 100),
 		settings.CheckRange("anomaly.history-points", c.HistoryPoints, 10, 100_000),
 		settings.CheckRange("anomaly.stream-points", c.StreamPoints, 10, 10_000),
 		settings.CheckRange("anomaly.max-series", c.MaxSeries, 1, 1_000_000),
@@ -48,8 +44,5 @@ func (c Config) Validate() error {
 }
 
 func (c Config) options() detect.Options {
-	return detect.Options{
-		Threshold: c.Threshold, Window: c.BaselinePoints, MinBaseline: c.MinBaseline,
-		Guard: 2, Alpha: 0.1, CloseAfter: 3, AcceptAfter: 360,
-	}
+	return detect.Options{FalseAlarmsPerDay: c.FalseAlarmsPerDay}
 }

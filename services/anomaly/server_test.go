@@ -82,9 +82,9 @@ func TestListAnomaliesPaginationAndFilters(t *testing.T) {
 
 func TestConfigValidation(t *testing.T) {
 	require.NoError(t, settings.Defaults[Config]().Validate())
-	err := Config{Threshold: math.NaN()}.Validate()
+	err := Config{FalseAlarmsPerDay: math.NaN()}.Validate()
 	for _, field := range []string{
-		"threshold", "baseline-points", "min-baseline", "history-points", "stream-points", "max-series", "max-anomalies", "resolve-timeout", "series-ttl", "replay-window", "journal-bytes",
+		"false-alarms-per-day", "history-points", "stream-points", "max-series", "max-anomalies", "resolve-timeout", "series-ttl", "replay-window", "journal-bytes",
 	} {
 		require.ErrorContains(t, err, "anomaly."+field+" must be")
 	}

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/spanseries"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
-	"github.com/triflow/triflow/services/anomaly/internal/detect"
 )
 
 // window sums the increments of one service, edge or log template in one window.

@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/triflow/triflow/services/anomaly/internal/detect"
+	"github.com/triflow/triflow/pkg/anomaly/detect"
 )
 
 // maxNameBytes leaves room for a suffix within the 256 bytes of a series name.

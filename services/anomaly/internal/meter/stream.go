@@ -5,9 +5,9 @@ import (
 	"math"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/fairshare"
 	"github.com/triflow/triflow/services/anomaly/internal/delta"
-	"github.com/triflow/triflow/services/anomaly/internal/detect"
 	"github.com/triflow/triflow/services/anomaly/internal/histogram"
 )
 

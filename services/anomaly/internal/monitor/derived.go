@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -15,7 +16,6 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/activity"
 	"github.com/triflow/triflow/services/anomaly/internal/derive"
-	"github.com/triflow/triflow/services/anomaly/internal/detect"
 	"github.com/triflow/triflow/services/anomaly/internal/meter"
 	"github.com/triflow/triflow/services/anomaly/internal/track"
 	"github.com/triflow/triflow/services/anomaly/internal/watermark"
@@ -152,7 +152,7 @@ func (m *Monitor) activeSince(tenant, service string, at int64) int64 {
 	since := at
 	for _, signal := range []handoffv1.Signal{traces, logs, metrics} {
 		if g := m.groups[watermark.Key{Tenant: tenant, Signal: signal, Service: service}]; g != nil {
-			if first, ok := g.Windows.FirstAfter(at - int64(m.opts.Detector.Window+1)*step); ok {
+			if first, ok := g.Windows.FirstAfter(at - int64(track.BackfillPoints+1)*step); ok {
 				since = min(since, first)
 			}
 		}

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/fairshare"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/activity"
 	"github.com/triflow/triflow/services/anomaly/internal/derive"
-	"github.com/triflow/triflow/services/anomaly/internal/detect"
 	"github.com/triflow/triflow/services/anomaly/internal/track"
 	"github.com/triflow/triflow/services/anomaly/internal/watermark"
 )
@@ -134,7 +134,7 @@ func (g *group) addLate(window, now int64) {
 func (m *Monitor) expire(now int64) {
 	before := now - int64(m.opts.SeriesTTL)
 	// A restart needs the windows of a baseline and of the longest anomaly.
-	history := int64(m.opts.Detector.Window+m.opts.Detector.AcceptAfter)*step + 2*maxLateness
+	history := int64(track.BackfillPoints+360)*step + 2*maxLateness
 	m.meter.Expire(before)
 	maps.DeleteFunc(m.limited, func(_ watermark.Key, at int64) bool { return now-at > recentPeriod })
 	for key, g := range m.groups {

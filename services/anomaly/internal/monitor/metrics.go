@@ -7,9 +7,9 @@ import (
 
 	collectorv1 "go.opentelemetry.io/proto/otlp/collector/metrics/v1"
 
+	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/services/anomaly/internal/derive"
-	"github.com/triflow/triflow/services/anomaly/internal/detect"
 	"github.com/triflow/triflow/services/anomaly/internal/meter"
 	"github.com/triflow/triflow/services/anomaly/internal/track"
 	"github.com/triflow/triflow/services/anomaly/internal/watermark"

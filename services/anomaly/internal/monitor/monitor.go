@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/eventtime/progress"
 	"github.com/triflow/triflow/pkg/fairshare"
@@ -21,7 +22,6 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/anomalystore"
-	"github.com/triflow/triflow/services/anomaly/internal/detect"
 	"github.com/triflow/triflow/services/anomaly/internal/meter"
 	"github.com/triflow/triflow/services/anomaly/internal/watermark"
 )

@@ -8,10 +8,10 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
-	"github.com/triflow/triflow/services/anomaly/internal/detect"
 	"github.com/triflow/triflow/services/anomaly/internal/track"
 	"github.com/triflow/triflow/services/anomaly/internal/watermark"
 )

@@ -3,8 +3,8 @@ package track
 import (
 	"slices"
 
+	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/eventtime"
-	"github.com/triflow/triflow/services/anomaly/internal/detect"
 )
 
 // state is the result of evaluating a prefix of a series.
@@ -53,7 +53,7 @@ func (t *Track) backfill(s *state, p detect.Point) {
 	if t.zeroSince[p.At] == 0 {
 		t.zeroSince[p.At] = t.cfg.ZeroSince(p.At)
 	}
-	for n := min((p.At-t.zeroSince[p.At])/step, int64(t.cfg.Options.Window)); n > 0; n-- {
+	for n := min((p.At-t.zeroSince[p.At])/step, BackfillPoints); n > 0; n-- {
 		s.detector.Add(detect.Point{At: p.At - n*step, Exposure: p.Exposure})
 	}
 }
@@ -87,8 +87,8 @@ func (t *Track) add(s *state, p detect.Point) {
 			return
 		}
 	}
-	_, change, a := s.detector.Add(p)
-	s.record(change, a)
+	change := s.detector.Add(p).Change
+	s.record(change, s.detector.Anomaly())
 }
 
 func (s *state) record(change detect.Change, a detect.Anomaly) {

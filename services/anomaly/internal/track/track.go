@@ -12,8 +12,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/eventtime"
-	"github.com/triflow/triflow/services/anomaly/internal/detect"
 )
 
 const (
@@ -22,6 +22,9 @@ const (
 	// few wrong timestamps cannot make other points late. maxPoints bounds the revisable points.
 	minPoints, maxPoints = 8, 4096
 )
+
+// BackfillPoints is the maximum number of zeros added before the first point.
+const BackfillPoints = 240
 
 // Config configures a Track.
 type Config struct {

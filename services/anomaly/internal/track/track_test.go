@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
-	"github.com/triflow/triflow/services/anomaly/internal/detect"
+	"github.com/triflow/triflow/pkg/anomaly/detect"
 )
 
 func TestArrivalOrderDoesNotChangeAnomalies(t *testing.T) {
@@ -16,7 +16,7 @@ func TestArrivalOrderDoesNotChangeAnomalies(t *testing.T) {
 		cfg := Config{
 			Kind: detect.Rate, ResolveTimeout: time.Minute, TTL: 4 * time.Minute,
 			ZeroFill: rapid.SampledFrom([]time.Duration{0, time.Minute, time.Hour}).Draw(t, "zero fill"),
-			Options:  detect.Options{Threshold: 6, Window: 20, MinBaseline: 8, Guard: 2, Alpha: 0.1, CloseAfter: 3, AcceptAfter: 30},
+			Options:  detect.DefaultOptions(),
 		}
 		var points []detect.Point
 		arrivals, at := map[int64][]detect.Point{}, 1000*step

@@ -1,7 +1,7 @@
 package detect
 
-// Options configures a detector.
-type Options struct {
+// tuning configures a detector.
+type tuning struct {
 	Threshold   float64 // Stouffer sum that opens an anomaly, in standard deviations
 	Window      int     // maximum points in the baseline
 	MinBaseline int     // points required before evaluation starts

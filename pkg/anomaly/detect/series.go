@@ -17,12 +17,12 @@ type Point struct {
 	Exposure float64
 }
 
-// Result reports whether a point was accepted.
-type Result int
+// Status reports whether a point was accepted.
+type Status int
 
 // Results of Add.
 const (
-	Accepted  Result = iota
+	Accepted  Status = iota
 	Late             // at or before the last point
 	NotFinite        // the value or weight is NaN or infinite, or the weight is negative
 )
@@ -41,6 +41,7 @@ const (
 // Anomaly is an interval in which a series deviates from its baseline. Times are in Unix
 // nanoseconds.
 type Anomaly struct {
+	Pattern    Pattern
 	Up         bool
 	Score      float64 // peak absolute score
 	Value      float64 // value at the peak
@@ -54,8 +55,10 @@ type Anomaly struct {
 
 // Series detects anomalies in one time series. It is not safe for concurrent use.
 type Series struct {
+	verdict      verdict
+	latest       Anomaly
 	kind         Kind
-	options      Options
+	options      tuning
 	base         baseline
 	points       []Point // oldest first, at most recentPoints
 	accumulator  accumulator
@@ -83,7 +86,8 @@ type guardedPoint struct {
 }
 
 // New returns an empty series of the given kind.
-func New(k Kind, o Options) *Series {
+func New(k Kind, _ Options) *Series {
+	o := settings()
 	return &Series{kind: k, options: o, base: baseline{window: o.Window}}
 }
 
@@ -120,7 +124,7 @@ func (s *Series) Due() int64 { return s.LastAt() + int64(3*meanGap(s.points)) }
 func (s *Series) Open() *Anomaly { return s.open }
 
 // Add processes a point. If the anomaly changed, it also returns its new state.
-func (s *Series) Add(p Point) (Result, Change, Anomaly) {
+func (s *Series) add(p Point) (Status, Change, Anomaly) {
 	switch {
 	case !finite(p.Value) || !finite(p.Weight) || p.Weight < 0:
 		return NotFinite, None, Anomaly{}
@@ -140,6 +144,7 @@ func (s *Series) Add(p Point) (Result, Change, Anomaly) {
 		return Accepted, None, Anomaly{}
 	}
 	v := evaluate(s.kind, &s.base, s.options, o)
+	s.verdict = v
 	change, a := s.applyVerdict(v)
 	if accepted := s.updateBaseline(o, v); accepted && s.open != nil {
 		change, a = Closed, s.end(o.at)

@@ -6,11 +6,6 @@ import (
 	"slices"
 )
 
-// settings mirrors the service's defaults.
-func settings() Options {
-	return Options{Threshold: 6, Window: 240, MinBaseline: 8, Guard: 2, Alpha: 0.1, CloseAfter: 3, AcceptAfter: 360}
-}
-
 // model generates points five seconds apart. level multiplies the normal value.
 type model struct {
 	name        string
@@ -99,12 +94,12 @@ func drifting() func(*rand.Rand, float64) Point {
 // run feeds n points of the model and counts the anomalies that open.
 func run(m model, seed uint64, n int, level func(i int) float64) (opened int, firstAt int) {
 	rng := rand.New(rand.NewPCG(seed, 7))
-	s := New(m.kind, settings())
+	s := New(m.kind, DefaultOptions())
 	firstAt = -1
 	for i := range n {
 		p := m.point(rng, level(i))
 		p.At = int64(i+1) * 5e9
-		if _, change, _ := s.Add(p); change == Opened {
+		if _, change, _ := s.add(p); change == Opened {
 			opened++
 			if firstAt < 0 {
 				firstAt = i

@@ -17,6 +17,7 @@ const (
 	Fanout                  // events per observation
 	Utilization             // fraction of a resource in use, 0 to 1; only increases are evaluated
 	Backlog                 // queued items; only increases are evaluated
+	Untyped                 // a gauge or a cumulative counter, inferred from the values
 	DisplayOnly             // never evaluated
 )
 

@@ -15,11 +15,11 @@ type feed struct {
 	last    Anomaly
 }
 
-func newFeed(k Kind) *feed { return &feed{s: New(k, settings()), changes: map[int]Change{}} }
+func newFeed(k Kind) *feed { return &feed{s: New(k, DefaultOptions()), changes: map[int]Change{}} }
 
 func (f *feed) add(weight float64, values ...float64) {
 	for _, v := range values {
-		_, change, a := f.s.Add(Point{At: int64(f.n+1) * 5e9, Value: v, Weight: weight})
+		_, change, a := f.s.add(Point{At: int64(f.n+1) * 5e9, Value: v, Weight: weight})
 		if change != None {
 			f.changes[f.n], f.last = change, a
 		}
@@ -89,10 +89,10 @@ func TestZeroBaseline(t *testing.T) {
 }
 
 func TestNonFiniteAndLatePointsAreIgnored(t *testing.T) {
-	s := New(Gauge, settings())
+	s := New(Gauge, DefaultOptions())
 	for _, c := range []struct {
 		point Point
-		want  Result
+		want  Status
 	}{
 		{Point{At: 10, Value: math.NaN()}, NotFinite},
 		{Point{At: 10, Value: math.Inf(1)}, NotFinite},
@@ -102,7 +102,7 @@ func TestNonFiniteAndLatePointsAreIgnored(t *testing.T) {
 		{Point{At: 9, Value: 1}, Late},
 		{Point{At: 11, Value: 1}, Accepted},
 	} {
-		got, change, _ := s.Add(c.point)
+		got, change, _ := s.add(c.point)
 		require.Equal(t, c.want, got)
 		require.Equal(t, None, change)
 	}

@@ -18,7 +18,7 @@ func (v verdict) suspect(threshold float64) bool {
 }
 
 // evaluate scores a point by its smallest distance from the baseline.
-func evaluate(k Kind, b *baseline, o Options, p observation) verdict {
+func evaluate(k Kind, b *baseline, o tuning, p observation) verdict {
 	if b.size() < o.MinBaseline {
 		return verdict{}
 	}

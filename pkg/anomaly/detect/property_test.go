@@ -126,14 +126,14 @@ func TestConfidenceIncreasesWithEvidence(t *testing.T) {
 
 func TestDurationScaleIsRelative(t *testing.T) {
 	score := func(level float64) float64 {
-		s := New(Duration, settings())
+		s := New(Duration, DefaultOptions())
 		var last Anomaly
 		for i := range 30 {
 			v := level * (1 + 0.05*float64(i%3))
 			if i >= 25 {
 				v *= 8
 			}
-			if _, change, a := s.Add(Point{At: int64(i+1) * 5e9, Value: v, Weight: 100}); change != None {
+			if _, change, a := s.add(Point{At: int64(i+1) * 5e9, Value: v, Weight: 100}); change != None {
 				last = a
 			}
 		}
