@@ -1,55 +1,107 @@
 // Package multivariate detects anomalies in a stream of rows of related metrics.
+//
+// A baseline of means and covariances standardizes each row, imputes missing values and attributes
+// deviations to metrics. The selected Method reduces the row to a distance, and an anomaly is open
+// while the distance stays above a threshold. Results are deterministic, use only earlier rows and
+// do not depend on the units of the metrics.
 package multivariate
 
-import "math"
+const (
+	// WarmUp is the number of values of a metric that are required before it is evaluated.
+	WarmUp = 60
+
+	scoreSmoothing = 0.1
+	// outlierDistance is the distance to which outliers are shrunk before they are learned.
+	outlierDistance = 3
+)
 
 // Options configures a Detector. The zero value selects the defaults.
-type Options struct{}
+type Options struct {
+	Method Method
+}
 
-// Result is the evaluation of one row. Its slices have one element per metric and are valid until
-// the next call to Observe.
+// Result is the evaluation of one row.
 type Result struct {
-	// Score is 0 during warm-up and grows with the deviation.
+	// Score is the smoothed deviation of all metrics: 0 during warm-up and about 1 for normal rows.
 	Score float64
+	// Distance is the deviation of this row alone, which decides whether an anomaly is open.
+	Distance float64
 	// Open reports whether an anomaly is open, and Opened whether this row opened it.
 	Open, Opened bool
-	// Contributions holds each metric's share of the deviation. They sum to 1 or are all 0.
+	// Joint reports whether several metrics deviate, or one deviates from those correlated with it.
+	Joint bool
+	// Contributions holds each metric's share of the deviation. They sum to 1 or are all 0. The
+	// slice is valid until the next call to Observe.
 	Contributions []float64
 }
 
-// Detector scores each row against earlier rows. It is not safe for concurrent use.
+// Detector scores each row against earlier rows. Its size and the time per row are quadratic in
+// the number of metrics. It is not safe for concurrent use.
 type Detector struct {
-	count, mean, squares, shares []float64
-	open                         bool
+	baseline baseline
+	sampled  *sampledModel // nil for Mahalanobis
+	alarm    alarm
+	score    float64
+	shares   []float64
 }
 
 // New returns a Detector for rows of the given number of metrics.
-func New(metrics int, _ Options) *Detector {
-	vector := func() []float64 { return make([]float64, metrics) }
-	return &Detector{count: vector(), mean: vector(), squares: vector(), shares: vector()}
+func New(metrics int, opts Options) *Detector {
+	d := &Detector{}
+	if opts.Method != "" && opts.Method != Mahalanobis {
+		d.sampled = newSampledModel(opts.Method)
+	}
+	d.Grow(metrics)
+	return d
 }
 
-// Observe evaluates the next row, in which NaN is a missing value. It does not retain row.
-func (d *Detector) Observe(row []float64) Result {
-	var sum float64
-	clear(d.shares)
-	for i, x := range row {
-		if math.IsNaN(x) || math.IsInf(x, 0) {
-			continue
-		}
-		delta := x - d.mean[i]
-		if d.count[i] >= 30 && d.squares[i] > 0 {
-			d.shares[i] = delta * delta * d.count[i] / d.squares[i]
-			sum += d.shares[i]
-		}
-		d.count[i]++
-		d.mean[i] += delta / d.count[i]
-		d.squares[i] += delta * (x - d.mean[i])
+// Grow increases the number of metrics to n, if it is lower. Existing metrics keep their baseline.
+func (d *Detector) Grow(n int) {
+	if n > len(d.shares) {
+		d.shares = make([]float64, n)
+		d.baseline.grow(n)
 	}
-	for i := range d.shares {
-		d.shares[i] /= max(sum, math.SmallestNonzeroFloat64)
-	}
-	score, wasOpen := math.Sqrt(sum/float64(len(row))), d.open
-	d.open = score > 4
-	return Result{Score: score, Open: d.open, Opened: d.open && !wasOpen, Contributions: d.shares}
 }
+
+// Reset discards the history of metric i, so that another metric can use its column.
+func (d *Detector) Reset(i int) {
+	d.baseline.reset(i)
+	if d.sampled != nil {
+		d.sampled.reset(i)
+	}
+}
+
+// Observe evaluates the next row, which must have one value per metric. NaN and magnitudes above
+// 1e150 are missing values. Observe does not retain row.
+func (d *Detector) Observe(row []float64) Result {
+	b, wasOpen := &d.baseline, d.alarm.open
+	if d.sampled != nil {
+		d.sampled.trainIfDue(b)
+	}
+	out := Result{Contributions: d.shares}
+	var distance float64
+	if b.standardize(row) > 0 {
+		overall, local := b.distances(row)
+		distance = max(overall, local)
+		if out.Distance = distance; d.sampled != nil {
+			overall = d.sampled.distance(b)
+			out.Distance = overall
+		}
+		d.score += scoreSmoothing * (overall - d.score)
+		d.alarm.observe(out.Distance)
+	}
+	out.Score, out.Joint = d.score, b.attribute(d.shares)
+	out.Open, out.Opened = d.alarm.open, d.alarm.open && !wasOpen
+	if !out.Open || distance == 0 {
+		b.learn(row, outlierDistance/max(distance, outlierDistance))
+		if d.sampled != nil {
+			d.sampled.add(row)
+		}
+	}
+	b.updateRecent(row)
+	return out
+}
+
+// Expected returns the usual value of metric i given the other values of the last row. It is
+// meaningful if that row is part of an anomaly and the metric has a positive contribution.
+func (d *Detector) Expected(i int) float64 { return d.baseline.expected(i) }
