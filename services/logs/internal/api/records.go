@@ -22,20 +22,21 @@ func (srv *server) SearchLogs(ctx context.Context, in *logsv1.SearchLogsRequest)
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	records, ok := srv.bind(ctx, in.GetTenant(), &q)
+	t, ok := srv.bind(ctx, in.GetTenant(), &q)
 	if !ok {
 		return &logsv1.SearchLogsResponse{}, nil
 	}
-	found, err := records.Search(q)
+	found, err := t.Records().Search(q)
 	if err != nil {
 		return nil, toStatus(err)
 	}
+	t.SetTemplates(found.Logs...)
 	return &logsv1.SearchLogsResponse{Logs: found.Logs, NextPageToken: pagination.Encode(in, found.Cursor)}, nil
 }
 
-// bind returns the records of the caller's tenant and adds merged templates to q. It returns false
+// bind returns the logs of the caller's tenant and adds merged templates to q. It returns false
 // if the tenant has no logs or tenantFilter excludes it.
-func (srv *server) bind(ctx context.Context, tenantFilter string, q *logstore.Query) (logstore.Reader, bool) {
+func (srv *server) bind(ctx context.Context, tenantFilter string, q *logstore.Query) (Tenant, bool) {
 	name := tenant.FromContext(ctx)
 	t, ok := srv.lookup(name)
 	if !ok || cmp.Or(tenantFilter, name) != name {
@@ -44,7 +45,7 @@ func (srv *server) bind(ctx context.Context, tenantFilter string, q *logstore.Qu
 	if len(q.Templates) > 0 {
 		q.Templates = t.ResolveTemplate(q.Templates[0])
 	}
-	return t.Records(), true
+	return t, true
 }
 
 // parseQuery converts a request to a query and collects its field violations.
@@ -114,6 +115,7 @@ func (srv *server) GetLog(ctx context.Context, in *logsv1.GetLogRequest) (*logsv
 	if err != nil {
 		return nil, toStatus(err)
 	}
+	t.SetTemplates(log)
 	return &logsv1.GetLogResponse{Log: log}, nil
 }
 
@@ -122,11 +124,12 @@ func (srv *server) AggregateLogs(ctx context.Context, in *logsv1.AggregateLogsRe
 	if err != nil {
 		return nil, err
 	}
-	records, ok := srv.bind(ctx, in.GetLogs().GetTenant(), &q)
+	t, ok := srv.bind(ctx, in.GetLogs().GetTenant(), &q)
 	if !ok {
 		return &logsv1.AggregateLogsResponse{}, nil
 	}
-	table, err := records.Aggregate(ctx, q, by)
+	by.Merged = t.MergedTemplates()
+	table, err := t.Records().Aggregate(ctx, q, by)
 	if err != nil {
 		return nil, toStatus(err)
 	}

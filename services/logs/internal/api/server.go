@@ -31,6 +31,8 @@ const (
 type Tenant interface {
 	Records() logstore.Reader
 	ResolveTemplate(t drain.ID) []drain.ID
+	MergedTemplates() map[drain.ID]drain.ID
+	SetTemplates(records ...*logsv1.LogRecord)
 	ListTemplates(keep func(*logsv1.LogTemplate) bool) []*logsv1.LogTemplate
 	Ledger() logstore.Ledger
 	Delete() (records int, err error)

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/triflow/triflow/services/logs/internal/drain"
 )
 
 // Grouping defines the groups of an aggregation.
@@ -13,6 +15,8 @@ type Grouping struct {
 	Keys []GroupKey
 	// Step is the bucket width for ByTime.
 	Step time.Duration
+	// Merged maps the IDs of merged templates to the IDs that ByTemplate reports for them.
+	Merged map[drain.ID]drain.ID
 }
 
 // GroupKey is one group-by dimension.

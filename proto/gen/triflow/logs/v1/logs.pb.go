@@ -114,8 +114,9 @@ type LogRecord struct {
 	// The body as text; a structured body as JSON.
 	Body string `protobuf:"bytes,5,opt,name=body,proto3" json:"body,omitempty"`
 	// 32 and 16 lowercase hex digits; empty outside a trace.
-	TraceId    string `protobuf:"bytes,6,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
-	SpanId     string `protobuf:"bytes,7,opt,name=span_id,json=spanId,proto3" json:"span_id,omitempty"`
+	TraceId string `protobuf:"bytes,6,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
+	SpanId  string `protobuf:"bytes,7,opt,name=span_id,json=spanId,proto3" json:"span_id,omitempty"`
+	// The current template of the record. It changes if that template is merged into another.
 	TemplateId string `protobuf:"bytes,8,opt,name=template_id,json=templateId,proto3" json:"template_id,omitempty"`
 	// Attributes as received.
 	Attributes []*v1.KeyValue `protobuf:"bytes,9,rep,name=attributes,proto3" json:"attributes,omitempty"`
@@ -152,8 +153,10 @@ type LogRecord struct {
 	// ID of the service, which includes its namespace and environment.
 	ServiceId string `protobuf:"bytes,24,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
 	// The service instance and the host or Kubernetes node. Empty if the resource names none.
-	Instance      string `protobuf:"bytes,25,opt,name=instance,proto3" json:"instance,omitempty"`
-	Host          string `protobuf:"bytes,26,opt,name=host,proto3" json:"host,omitempty"`
+	Instance string `protobuf:"bytes,25,opt,name=instance,proto3" json:"instance,omitempty"`
+	Host     string `protobuf:"bytes,26,opt,name=host,proto3" json:"host,omitempty"`
+	// Text of the template. Empty if the template was evicted.
+	Template      string `protobuf:"bytes,27,opt,name=template,proto3" json:"template,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -366,6 +369,13 @@ func (x *LogRecord) GetInstance() string {
 func (x *LogRecord) GetHost() string {
 	if x != nil {
 		return x.Host
+	}
+	return ""
+}
+
+func (x *LogRecord) GetTemplate() string {
+	if x != nil {
+		return x.Template
 	}
 	return ""
 }
@@ -963,7 +973,7 @@ type LogTemplate struct {
 	Rate float64 `protobuf:"fixed64,9,opt,name=rate,proto3" json:"rate,omitempty"`
 	// ID of the service, which includes its namespace and environment.
 	ServiceId string `protobuf:"bytes,10,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
-	// IDs of the templates that were merged into this one. Their earlier records and counts keep them.
+	// IDs of the templates that were merged into this one. Filters accept them in place of id.
 	MergedIds     []string `protobuf:"bytes,11,rep,name=merged_ids,json=mergedIds,proto3" json:"merged_ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1331,7 +1341,7 @@ var File_triflow_logs_v1_logs_proto protoreflect.FileDescriptor
 
 const file_triflow_logs_v1_logs_proto_rawDesc = "" +
 	"\n" +
-	"\x1atriflow/logs/v1/logs.proto\x12\x0ftriflow.logs.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a*opentelemetry/proto/common/v1/common.proto\x1a.opentelemetry/proto/resource/v1/resource.proto\"\x88\b\n" +
+	"\x1atriflow/logs/v1/logs.proto\x12\x0ftriflow.logs.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a*opentelemetry/proto/common/v1/common.proto\x1a.opentelemetry/proto/resource/v1/resource.proto\"\xa4\b\n" +
 	"\tLogRecord\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12'\n" +
@@ -1367,7 +1377,8 @@ const file_triflow_logs_v1_logs_proto_rawDesc = "" +
 	"\n" +
 	"service_id\x18\x18 \x01(\tR\tserviceId\x12\x1a\n" +
 	"\binstance\x18\x19 \x01(\tR\binstance\x12\x12\n" +
-	"\x04host\x18\x1a \x01(\tR\x04host\"\xb2\x03\n" +
+	"\x04host\x18\x1a \x01(\tR\x04host\x12\x1a\n" +
+	"\btemplate\x18\x1b \x01(\tR\btemplate\"\xb2\x03\n" +
 	"\x11SearchLogsRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x19\n" +
 	"\btrace_id\x18\x02 \x01(\tR\atraceId\x12\x1f\n" +

@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -90,7 +91,8 @@ func appendGroupKey(dst []byte, g *logstore.Grouping, o *chunkView, i int, at in
 			dst = append(dst, 1, byte(logstore.SeverityRank(v, r)+3)/4)
 			continue
 		case logstore.ByTemplate:
-			dst = codec.AppendBytes(dst, o.templates[i][:])
+			template := cmp.Or(g.Merged[o.templates[i]], o.templates[i])
+			dst = codec.AppendBytes(dst, template[:])
 			continue
 		case logstore.ByEvent:
 			dst = codec.AppendBytes(dst, truncateValue(v.BytesOf(r.EventName)))
