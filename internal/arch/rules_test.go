@@ -83,8 +83,9 @@ var serviceImports = map[string]map[string][]string{
 		"peers":    nil,
 	},
 	"logs": {
-		"api":               {"logstore"},
-		"ingest":            {"logstore"},
+		"api":               {"logstore", "sequence"},
+		"sequence":          {"logstore"},
+		"ingest":            {"logstore", "sequence"},
 		"logstore/embedded": {"logstore"},
 		"logstore":          nil,
 	},

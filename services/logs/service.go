@@ -28,7 +28,7 @@ type Deps struct {
 	Dir string
 	// Series receives template counts, and Anomaly the progress in event time.
 	Series  increments.Client
-	Anomaly ingest.ProgressClient
+	Anomaly ingest.AnomalyClient
 }
 
 // Service is the logs service. It is safe for concurrent use.

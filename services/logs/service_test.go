@@ -36,6 +36,10 @@ func (sink) AddIncrements(context.Context, *anomalyv1.AddIncrementsRequest, ...g
 	return &anomalyv1.AddIncrementsResponse{}, nil
 }
 
+func (sink) ReportAnomalies(context.Context, *anomalyv1.ReportAnomaliesRequest, ...grpc.CallOption) (*anomalyv1.ReportAnomaliesResponse, error) {
+	return &anomalyv1.ReportAnomaliesResponse{}, nil
+}
+
 func (sink) ReportProgress(context.Context, *anomalyv1.ReportProgressRequest, ...grpc.CallOption) (*anomalyv1.ReportProgressResponse, error) {
 	return &anomalyv1.ReportProgressResponse{}, nil
 }

@@ -121,7 +121,7 @@ func (st *Store) search(q *Query, visit func(*Hit, func(Position)) (int, error))
 	return hits, nil, nil
 }
 
-// SelectBlocks returns the blocks that may match q, unordered. It ignores Limit and ScanLimit.
+// SelectBlocks returns the blocks that may match q, latest first. It ignores Limit and ScanLimit.
 func (st *Store) SelectBlocks(q Query) (at []Location) {
 	queue := st.candidates(&q)
 	for len(queue) > 0 {

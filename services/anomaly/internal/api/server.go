@@ -62,13 +62,16 @@ func (s *server) ListAnomalies(ctx context.Context, in *anomalyv1.ListAnomaliesR
 }
 
 func (s *server) ReportAnomalies(ctx context.Context, in *anomalyv1.ReportAnomaliesRequest) (*anomalyv1.ReportAnomaliesResponse, error) {
-	if n := len(in.GetAnomalies()); n > maxPage {
+	if n := len(in.GetAnomalies()) + len(in.GetRetracted()); n > maxPage {
 		return nil, rpc.InvalidArgument("anomalies", fmt.Sprintf("must have at most %d entries, got %d", maxPage, n))
 	}
 	for i, a := range in.GetAnomalies() {
 		if a.GetSeries().GetName() == "" || a.GetServiceId() == "" || a.GetKind() == 0 || !a.GetStartTime().IsValid() {
 			return nil, rpc.InvalidArgument(fmt.Sprintf("anomalies[%d]", i), "series, service_id, kind and start_time are required")
 		}
+	}
+	for _, a := range in.GetRetracted() {
+		s.anomalies.Stage(tenant.FromContext(ctx), anomalystore.ID(a), nil)
 	}
 	for _, a := range in.GetAnomalies() {
 		s.anomalies.Publish(tenant.FromContext(ctx), a)

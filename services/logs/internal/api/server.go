@@ -42,12 +42,14 @@ type server struct {
 	logsv1.UnimplementedLogsServiceServer
 	lookup    func(name string) (Tenant, bool)
 	scanLimit int
+	// miningSlots is the semaphore of ListSequences.
+	miningSlots chan struct{}
 }
 
 // NewServer returns a LogsService that scans about scanLimit records at most per search page. lookup
 // returns false for a tenant that has sent no logs.
 func NewServer(lookup func(name string) (Tenant, bool), scanLimit int) logsv1.LogsServiceServer {
-	return &server{lookup: lookup, scanLimit: scanLimit}
+	return &server{lookup: lookup, scanLimit: scanLimit, miningSlots: make(chan struct{}, maxMiningCalls)}
 }
 
 func (srv *server) GetLedger(ctx context.Context, _ *logsv1.GetLedgerRequest) (*logsv1.GetLedgerResponse, error) {

@@ -40,6 +40,7 @@ func (t *Tenant) commit(ctx context.Context, jobs []job) error {
 	if err != nil {
 		return cmp.Or(t.restore(), err)
 	}
+	t.sequences.Observe(ctx, c.Batches)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.metrics.duplicates.Add(ctx, int64(len(jobs)-len(c.Batches)))

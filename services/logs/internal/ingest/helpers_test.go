@@ -64,6 +64,10 @@ func (s *sink) AddIncrements(ctx context.Context, in *anomalyv1.AddIncrementsReq
 	return &anomalyv1.AddIncrementsResponse{}, s.err
 }
 
+func (s *sink) ReportAnomalies(context.Context, *anomalyv1.ReportAnomaliesRequest, ...grpc.CallOption) (*anomalyv1.ReportAnomaliesResponse, error) {
+	return &anomalyv1.ReportAnomaliesResponse{}, nil
+}
+
 func (s *sink) ReportProgress(_ context.Context, in *anomalyv1.ReportProgressRequest, _ ...grpc.CallOption) (*anomalyv1.ReportProgressResponse, error) {
 	s.progress = in
 	return &anomalyv1.ReportProgressResponse{}, nil

@@ -28,10 +28,12 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
+	"github.com/triflow/triflow/services/logs/internal/sequence"
 )
 
-// ProgressClient is the part of AnomalyService that an Ingester uses.
-type ProgressClient interface {
+// AnomalyClient is the part of AnomalyService that an Ingester uses.
+type AnomalyClient interface {
+	sequence.Client
 	ReportProgress(ctx context.Context, in *anomalyv1.ReportProgressRequest, opts ...grpc.CallOption) (*anomalyv1.ReportProgressResponse, error)
 }
 
@@ -49,7 +51,7 @@ type Deps struct {
 	Meter   metric.Meter
 	Now     func() time.Time
 	Series  increments.Client
-	Anomaly ProgressClient
+	Anomaly AnomalyClient
 }
 
 // ErrStopped is returned by Push and Ready after shutdown.
@@ -142,6 +144,8 @@ func (in *Ingester) Run(ctx context.Context) error {
 	defer wg.Wait()
 	defer cancel()
 	wg.Go(func() { in.reportLoop(ctx) })
+	wg.Go(func() { in.sequenceLoop(ctx) })
+	defer in.flushSequences(ctx)
 	err := in.write(ctx)
 	close(in.stopped)
 	if err == nil {
@@ -187,7 +191,7 @@ func (in *Ingester) open(name string) (*Tenant, error) {
 		return nil, err
 	}
 	t := &Tenant{name: name, cfg: in.cfg, now: in.deps.Now, store: store, metrics: in.metrics, progress: &in.progress}
-	if err := t.restore(); err != nil {
+	if err := errors.Join(t.restore(), in.openSequences(t)); err != nil {
 		return nil, errors.Join(err, store.Close())
 	}
 	in.mu.Lock()

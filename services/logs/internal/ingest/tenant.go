@@ -10,6 +10,7 @@ import (
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/services/logs/internal/drain"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
+	"github.com/triflow/triflow/services/logs/internal/sequence"
 )
 
 // Tenant holds the logs of one tenant. It is safe for concurrent use.
@@ -20,6 +21,8 @@ type Tenant struct {
 	store    logstore.Store
 	metrics  *metrics
 	progress *progress.Tracker
+
+	sequences *sequence.Monitor // must not be called while mu is held
 
 	writeMu   sync.Mutex        // serializes commits and deletions, and guards the three fields below
 	positions map[string]uint64 // last applied position per sender
@@ -67,6 +70,7 @@ func (t *Tenant) Records() logstore.Reader { return t.store }
 func (t *Tenant) Delete() (int, error) {
 	t.writeMu.Lock()
 	defer t.writeMu.Unlock()
+	t.sequences.Reset()
 	n, err := t.store.Clear()
 	return n, errors.Join(err, t.restore())
 }

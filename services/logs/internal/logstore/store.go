@@ -47,6 +47,8 @@ type Reader interface {
 	Record(r RecordID) (*logsv1.LogRecord, error)
 	// Search returns one page of records, newest first.
 	Search(q Query) (Page, error)
+	// Scan visits matching records, roughly newest first. It returns false if it stopped at ScanLimit.
+	Scan(ctx context.Context, q Query, visit func(ScannedRecord)) (complete bool, err error)
 	// Aggregate counts matching records by group, ignoring Limit, ScanLimit and Cursor. Each call
 	// uses all CPUs, so concurrent calls are serialized.
 	Aggregate(ctx context.Context, q Query, by Grouping) (*groupby.Table, error)
@@ -68,6 +70,10 @@ type Store interface {
 	// Clear removes all records, templates and hashes from disk and returns the number of records.
 	// It keeps the checkpoint, positions and outbox, which contain no log text.
 	Clear() (records int, err error)
+	// SaveSequenceState durably replaces the state of missing-successor detection.
+	SaveSequenceState(state []byte) error
+	// LoadSequenceState returns the state saved since the last Clear, or nil.
+	LoadSequenceState() ([]byte, error)
 	// Size returns the number and size of the records on disk.
 	Size() (records, bytes int64)
 	// Close closes the store. Later operations return ErrClosed.
@@ -137,6 +143,15 @@ type Recovered struct {
 	Digests      []uint64       // oldest first
 	Fingerprints []Fingerprints // oldest first
 	Checkpoint   Checkpoint
+}
+
+// ScannedRecord is a view of a stored record. Its pointers are valid only during the callback.
+type ScannedRecord struct {
+	Logs     *otlp.Logs
+	Record   *otlp.LogRecord
+	Template drain.ID
+	Time     int64  // see Timestamp
+	Number   uint64 // orders records with equal times by arrival
 }
 
 // RecordID identifies a stored record.

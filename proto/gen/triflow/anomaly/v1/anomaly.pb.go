@@ -354,6 +354,8 @@ func (PointMark) EnumDescriptor() ([]byte, []int) {
 //   - edge.fanout {client, server}: calls per request served by the client
 //   - log.template.rate {service, template_id, severity}: records per second; severity is info,
 //     warn or error
+//   - log.template.successor.ratio {service, template_id, successor_id, group_by}: fraction of the
+//     traces or sessions with a template that also have its successor; appears only in anomalies
 //
 // The labels service, client and server hold plain names. Where the ID of a service differs from its
 // name, it is in service_id, client_id or server_id.
@@ -462,6 +464,8 @@ type Anomaly struct {
 	Description string `protobuf:"bytes,20,opt,name=description,proto3" json:"description,omitempty"`
 	// Hex IDs of up to 10 traces that show the anomaly.
 	ExampleTraceIds []string `protobuf:"bytes,21,rep,name=example_trace_ids,json=exampleTraceIds,proto3" json:"example_trace_ids,omitempty"`
+	// Values of session.id of up to 10 sessions that show the anomaly.
+	ExampleSessionIds []string `protobuf:"bytes,23,rep,name=example_session_ids,json=exampleSessionIds,proto3" json:"example_session_ids,omitempty"`
 	// The metrics of a multivariate anomaly, largest share first.
 	Contributions []*Contribution `protobuf:"bytes,22,rep,name=contributions,proto3" json:"contributions,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -641,6 +645,13 @@ func (x *Anomaly) GetDescription() string {
 func (x *Anomaly) GetExampleTraceIds() []string {
 	if x != nil {
 		return x.ExampleTraceIds
+	}
+	return nil
+}
+
+func (x *Anomaly) GetExampleSessionIds() []string {
+	if x != nil {
+		return x.ExampleSessionIds
 	}
 	return nil
 }
@@ -962,7 +973,9 @@ type ReportAnomaliesRequest struct {
 	// with the same series, service_id and start_time. The fields id and service are ignored. Unset
 	// times, peaks and entities are derived from the other fields. A restart of the anomaly service
 	// ends an active anomaly at its last_time until it is reported again.
-	Anomalies     []*Anomaly `protobuf:"bytes,1,rep,name=anomalies,proto3" json:"anomalies,omitempty"`
+	Anomalies []*Anomaly `protobuf:"bytes,1,rep,name=anomalies,proto3" json:"anomalies,omitempty"`
+	// Anomalies to delete, identified in the same way. They count toward the limit.
+	Retracted     []*Anomaly `protobuf:"bytes,2,rep,name=retracted,proto3" json:"retracted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1000,6 +1013,13 @@ func (*ReportAnomaliesRequest) Descriptor() ([]byte, []int) {
 func (x *ReportAnomaliesRequest) GetAnomalies() []*Anomaly {
 	if x != nil {
 		return x.Anomalies
+	}
+	return nil
+}
+
+func (x *ReportAnomaliesRequest) GetRetracted() []*Anomaly {
+	if x != nil {
+		return x.Retracted
 	}
 	return nil
 }
@@ -2804,7 +2824,7 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x06labels\x18\x02 \x03(\v2&.triflow.anomaly.v1.Series.LabelsEntryR\x06labels\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb6\a\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe6\a\n" +
 	"\aAnomaly\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x122\n" +
 	"\x06series\x18\x02 \x01(\v2\x1a.triflow.anomaly.v1.SeriesR\x06series\x12\x18\n" +
@@ -2832,7 +2852,8 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x04kind\x18\x12 \x01(\x0e2\x1f.triflow.anomaly.v1.AnomalyKindR\x04kind\x12\x12\n" +
 	"\x04unit\x18\x13 \x01(\tR\x04unit\x12 \n" +
 	"\vdescription\x18\x14 \x01(\tR\vdescription\x12*\n" +
-	"\x11example_trace_ids\x18\x15 \x03(\tR\x0fexampleTraceIds\x12F\n" +
+	"\x11example_trace_ids\x18\x15 \x03(\tR\x0fexampleTraceIds\x12.\n" +
+	"\x13example_session_ids\x18\x17 \x03(\tR\x11exampleSessionIds\x12F\n" +
 	"\rcontributions\x18\x16 \x03(\v2 .triflow.anomaly.v1.ContributionR\rcontributions\"\x9e\x01\n" +
 	"\fContribution\x122\n" +
 	"\x06series\x18\x01 \x01(\v2\x1a.triflow.anomaly.v1.SeriesR\x06series\x12\x14\n" +
@@ -2853,9 +2874,10 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x04Band\x12\x1a\n" +
 	"\bexpected\x18\x01 \x01(\x01R\bexpected\x12\x14\n" +
 	"\x05lower\x18\x02 \x01(\x01R\x05lower\x12\x14\n" +
-	"\x05upper\x18\x03 \x01(\x01R\x05upper\"S\n" +
+	"\x05upper\x18\x03 \x01(\x01R\x05upper\"\x8e\x01\n" +
 	"\x16ReportAnomaliesRequest\x129\n" +
-	"\tanomalies\x18\x01 \x03(\v2\x1b.triflow.anomaly.v1.AnomalyR\tanomalies\"\x19\n" +
+	"\tanomalies\x18\x01 \x03(\v2\x1b.triflow.anomaly.v1.AnomalyR\tanomalies\x129\n" +
+	"\tretracted\x18\x02 \x03(\v2\x1b.triflow.anomaly.v1.AnomalyR\tretracted\"\x19\n" +
 	"\x17ReportAnomaliesResponse\"\xb4\x01\n" +
 	"\x04Peak\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
@@ -3141,66 +3163,67 @@ var file_triflow_anomaly_v1_anomaly_proto_depIdxs = []int32{
 	41, // 15: triflow.anomaly.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
 	11, // 16: triflow.anomaly.v1.ChartPoint.band:type_name -> triflow.anomaly.v1.Band
 	6,  // 17: triflow.anomaly.v1.ReportAnomaliesRequest.anomalies:type_name -> triflow.anomaly.v1.Anomaly
-	41, // 18: triflow.anomaly.v1.Peak.time:type_name -> google.protobuf.Timestamp
-	41, // 19: triflow.anomaly.v1.ListAnomaliesRequest.start_time:type_name -> google.protobuf.Timestamp
-	41, // 20: triflow.anomaly.v1.ListAnomaliesRequest.end_time:type_name -> google.protobuf.Timestamp
-	6,  // 21: triflow.anomaly.v1.ListAnomaliesResponse.anomalies:type_name -> triflow.anomaly.v1.Anomaly
-	41, // 22: triflow.anomaly.v1.QuerySeriesRequest.start_time:type_name -> google.protobuf.Timestamp
-	41, // 23: triflow.anomaly.v1.QuerySeriesRequest.end_time:type_name -> google.protobuf.Timestamp
-	5,  // 24: triflow.anomaly.v1.SeriesPoints.series:type_name -> triflow.anomaly.v1.Series
-	41, // 25: triflow.anomaly.v1.SeriesPoints.times:type_name -> google.protobuf.Timestamp
-	19, // 26: triflow.anomaly.v1.QuerySeriesResponse.series:type_name -> triflow.anomaly.v1.SeriesPoints
-	39, // 27: triflow.anomaly.v1.MetricStream.labels:type_name -> triflow.anomaly.v1.MetricStream.LabelsEntry
-	2,  // 28: triflow.anomaly.v1.MetricStream.type:type_name -> triflow.anomaly.v1.MetricType
-	3,  // 29: triflow.anomaly.v1.MetricStream.temporality:type_name -> triflow.anomaly.v1.Temporality
-	22, // 30: triflow.anomaly.v1.MetricStream.points:type_name -> triflow.anomaly.v1.MetricPoint
-	23, // 31: triflow.anomaly.v1.MetricStream.stats:type_name -> triflow.anomaly.v1.StreamStats
-	40, // 32: triflow.anomaly.v1.MetricStream.resource:type_name -> triflow.anomaly.v1.MetricStream.ResourceEntry
-	15, // 33: triflow.anomaly.v1.MetricStream.entities:type_name -> triflow.anomaly.v1.Entities
-	41, // 34: triflow.anomaly.v1.MetricPoint.start_time:type_name -> google.protobuf.Timestamp
-	41, // 35: triflow.anomaly.v1.MetricPoint.time:type_name -> google.protobuf.Timestamp
-	4,  // 36: triflow.anomaly.v1.MetricPoint.marks:type_name -> triflow.anomaly.v1.PointMark
-	41, // 37: triflow.anomaly.v1.QueryMetricsRequest.start_time:type_name -> google.protobuf.Timestamp
-	41, // 38: triflow.anomaly.v1.QueryMetricsRequest.end_time:type_name -> google.protobuf.Timestamp
-	21, // 39: triflow.anomaly.v1.QueryMetricsResponse.streams:type_name -> triflow.anomaly.v1.MetricStream
-	42, // 40: triflow.anomaly.v1.ReportProgressRequest.signal:type_name -> triflow.handoff.v1.Signal
-	41, // 41: triflow.anomaly.v1.ReportProgressRequest.pending_receive_time:type_name -> google.protobuf.Timestamp
-	41, // 42: triflow.anomaly.v1.ReportProgressRequest.last_receive_time:type_name -> google.protobuf.Timestamp
-	27, // 43: triflow.anomaly.v1.ReportProgressRequest.senders:type_name -> triflow.anomaly.v1.SenderProgress
-	41, // 44: triflow.anomaly.v1.SenderProgress.latest_time:type_name -> google.protobuf.Timestamp
-	41, // 45: triflow.anomaly.v1.SenderProgress.receive_time:type_name -> google.protobuf.Timestamp
-	41, // 46: triflow.anomaly.v1.ReportBacklogRequest.start_time:type_name -> google.protobuf.Timestamp
-	30, // 47: triflow.anomaly.v1.ReportBacklogRequest.backlogs:type_name -> triflow.anomaly.v1.Backlog
-	42, // 48: triflow.anomaly.v1.Backlog.signal:type_name -> triflow.handoff.v1.Signal
-	41, // 49: triflow.anomaly.v1.Backlog.receive_time:type_name -> google.protobuf.Timestamp
-	41, // 50: triflow.anomaly.v1.Backlog.last_receive_time:type_name -> google.protobuf.Timestamp
-	34, // 51: triflow.anomaly.v1.ListWatermarksResponse.watermarks:type_name -> triflow.anomaly.v1.Watermark
-	41, // 52: triflow.anomaly.v1.Watermark.time:type_name -> google.protobuf.Timestamp
-	37, // 53: triflow.anomaly.v1.ListCoverageResponse.services:type_name -> triflow.anomaly.v1.Coverage
-	41, // 54: triflow.anomaly.v1.Coverage.evaluated_time:type_name -> google.protobuf.Timestamp
-	16, // 55: triflow.anomaly.v1.AnomalyService.ListAnomalies:input_type -> triflow.anomaly.v1.ListAnomaliesRequest
-	8,  // 56: triflow.anomaly.v1.AnomalyService.GetAnomaly:input_type -> triflow.anomaly.v1.GetAnomalyRequest
-	12, // 57: triflow.anomaly.v1.AnomalyService.ReportAnomalies:input_type -> triflow.anomaly.v1.ReportAnomaliesRequest
-	18, // 58: triflow.anomaly.v1.AnomalyService.QuerySeries:input_type -> triflow.anomaly.v1.QuerySeriesRequest
-	24, // 59: triflow.anomaly.v1.AnomalyService.QueryMetrics:input_type -> triflow.anomaly.v1.QueryMetricsRequest
-	26, // 60: triflow.anomaly.v1.AnomalyService.ReportProgress:input_type -> triflow.anomaly.v1.ReportProgressRequest
-	29, // 61: triflow.anomaly.v1.AnomalyService.ReportBacklog:input_type -> triflow.anomaly.v1.ReportBacklogRequest
-	32, // 62: triflow.anomaly.v1.AnomalyService.ListWatermarks:input_type -> triflow.anomaly.v1.ListWatermarksRequest
-	35, // 63: triflow.anomaly.v1.AnomalyService.ListCoverage:input_type -> triflow.anomaly.v1.ListCoverageRequest
-	17, // 64: triflow.anomaly.v1.AnomalyService.ListAnomalies:output_type -> triflow.anomaly.v1.ListAnomaliesResponse
-	9,  // 65: triflow.anomaly.v1.AnomalyService.GetAnomaly:output_type -> triflow.anomaly.v1.GetAnomalyResponse
-	13, // 66: triflow.anomaly.v1.AnomalyService.ReportAnomalies:output_type -> triflow.anomaly.v1.ReportAnomaliesResponse
-	20, // 67: triflow.anomaly.v1.AnomalyService.QuerySeries:output_type -> triflow.anomaly.v1.QuerySeriesResponse
-	25, // 68: triflow.anomaly.v1.AnomalyService.QueryMetrics:output_type -> triflow.anomaly.v1.QueryMetricsResponse
-	28, // 69: triflow.anomaly.v1.AnomalyService.ReportProgress:output_type -> triflow.anomaly.v1.ReportProgressResponse
-	31, // 70: triflow.anomaly.v1.AnomalyService.ReportBacklog:output_type -> triflow.anomaly.v1.ReportBacklogResponse
-	33, // 71: triflow.anomaly.v1.AnomalyService.ListWatermarks:output_type -> triflow.anomaly.v1.ListWatermarksResponse
-	36, // 72: triflow.anomaly.v1.AnomalyService.ListCoverage:output_type -> triflow.anomaly.v1.ListCoverageResponse
-	64, // [64:73] is the sub-list for method output_type
-	55, // [55:64] is the sub-list for method input_type
-	55, // [55:55] is the sub-list for extension type_name
-	55, // [55:55] is the sub-list for extension extendee
-	0,  // [0:55] is the sub-list for field type_name
+	6,  // 18: triflow.anomaly.v1.ReportAnomaliesRequest.retracted:type_name -> triflow.anomaly.v1.Anomaly
+	41, // 19: triflow.anomaly.v1.Peak.time:type_name -> google.protobuf.Timestamp
+	41, // 20: triflow.anomaly.v1.ListAnomaliesRequest.start_time:type_name -> google.protobuf.Timestamp
+	41, // 21: triflow.anomaly.v1.ListAnomaliesRequest.end_time:type_name -> google.protobuf.Timestamp
+	6,  // 22: triflow.anomaly.v1.ListAnomaliesResponse.anomalies:type_name -> triflow.anomaly.v1.Anomaly
+	41, // 23: triflow.anomaly.v1.QuerySeriesRequest.start_time:type_name -> google.protobuf.Timestamp
+	41, // 24: triflow.anomaly.v1.QuerySeriesRequest.end_time:type_name -> google.protobuf.Timestamp
+	5,  // 25: triflow.anomaly.v1.SeriesPoints.series:type_name -> triflow.anomaly.v1.Series
+	41, // 26: triflow.anomaly.v1.SeriesPoints.times:type_name -> google.protobuf.Timestamp
+	19, // 27: triflow.anomaly.v1.QuerySeriesResponse.series:type_name -> triflow.anomaly.v1.SeriesPoints
+	39, // 28: triflow.anomaly.v1.MetricStream.labels:type_name -> triflow.anomaly.v1.MetricStream.LabelsEntry
+	2,  // 29: triflow.anomaly.v1.MetricStream.type:type_name -> triflow.anomaly.v1.MetricType
+	3,  // 30: triflow.anomaly.v1.MetricStream.temporality:type_name -> triflow.anomaly.v1.Temporality
+	22, // 31: triflow.anomaly.v1.MetricStream.points:type_name -> triflow.anomaly.v1.MetricPoint
+	23, // 32: triflow.anomaly.v1.MetricStream.stats:type_name -> triflow.anomaly.v1.StreamStats
+	40, // 33: triflow.anomaly.v1.MetricStream.resource:type_name -> triflow.anomaly.v1.MetricStream.ResourceEntry
+	15, // 34: triflow.anomaly.v1.MetricStream.entities:type_name -> triflow.anomaly.v1.Entities
+	41, // 35: triflow.anomaly.v1.MetricPoint.start_time:type_name -> google.protobuf.Timestamp
+	41, // 36: triflow.anomaly.v1.MetricPoint.time:type_name -> google.protobuf.Timestamp
+	4,  // 37: triflow.anomaly.v1.MetricPoint.marks:type_name -> triflow.anomaly.v1.PointMark
+	41, // 38: triflow.anomaly.v1.QueryMetricsRequest.start_time:type_name -> google.protobuf.Timestamp
+	41, // 39: triflow.anomaly.v1.QueryMetricsRequest.end_time:type_name -> google.protobuf.Timestamp
+	21, // 40: triflow.anomaly.v1.QueryMetricsResponse.streams:type_name -> triflow.anomaly.v1.MetricStream
+	42, // 41: triflow.anomaly.v1.ReportProgressRequest.signal:type_name -> triflow.handoff.v1.Signal
+	41, // 42: triflow.anomaly.v1.ReportProgressRequest.pending_receive_time:type_name -> google.protobuf.Timestamp
+	41, // 43: triflow.anomaly.v1.ReportProgressRequest.last_receive_time:type_name -> google.protobuf.Timestamp
+	27, // 44: triflow.anomaly.v1.ReportProgressRequest.senders:type_name -> triflow.anomaly.v1.SenderProgress
+	41, // 45: triflow.anomaly.v1.SenderProgress.latest_time:type_name -> google.protobuf.Timestamp
+	41, // 46: triflow.anomaly.v1.SenderProgress.receive_time:type_name -> google.protobuf.Timestamp
+	41, // 47: triflow.anomaly.v1.ReportBacklogRequest.start_time:type_name -> google.protobuf.Timestamp
+	30, // 48: triflow.anomaly.v1.ReportBacklogRequest.backlogs:type_name -> triflow.anomaly.v1.Backlog
+	42, // 49: triflow.anomaly.v1.Backlog.signal:type_name -> triflow.handoff.v1.Signal
+	41, // 50: triflow.anomaly.v1.Backlog.receive_time:type_name -> google.protobuf.Timestamp
+	41, // 51: triflow.anomaly.v1.Backlog.last_receive_time:type_name -> google.protobuf.Timestamp
+	34, // 52: triflow.anomaly.v1.ListWatermarksResponse.watermarks:type_name -> triflow.anomaly.v1.Watermark
+	41, // 53: triflow.anomaly.v1.Watermark.time:type_name -> google.protobuf.Timestamp
+	37, // 54: triflow.anomaly.v1.ListCoverageResponse.services:type_name -> triflow.anomaly.v1.Coverage
+	41, // 55: triflow.anomaly.v1.Coverage.evaluated_time:type_name -> google.protobuf.Timestamp
+	16, // 56: triflow.anomaly.v1.AnomalyService.ListAnomalies:input_type -> triflow.anomaly.v1.ListAnomaliesRequest
+	8,  // 57: triflow.anomaly.v1.AnomalyService.GetAnomaly:input_type -> triflow.anomaly.v1.GetAnomalyRequest
+	12, // 58: triflow.anomaly.v1.AnomalyService.ReportAnomalies:input_type -> triflow.anomaly.v1.ReportAnomaliesRequest
+	18, // 59: triflow.anomaly.v1.AnomalyService.QuerySeries:input_type -> triflow.anomaly.v1.QuerySeriesRequest
+	24, // 60: triflow.anomaly.v1.AnomalyService.QueryMetrics:input_type -> triflow.anomaly.v1.QueryMetricsRequest
+	26, // 61: triflow.anomaly.v1.AnomalyService.ReportProgress:input_type -> triflow.anomaly.v1.ReportProgressRequest
+	29, // 62: triflow.anomaly.v1.AnomalyService.ReportBacklog:input_type -> triflow.anomaly.v1.ReportBacklogRequest
+	32, // 63: triflow.anomaly.v1.AnomalyService.ListWatermarks:input_type -> triflow.anomaly.v1.ListWatermarksRequest
+	35, // 64: triflow.anomaly.v1.AnomalyService.ListCoverage:input_type -> triflow.anomaly.v1.ListCoverageRequest
+	17, // 65: triflow.anomaly.v1.AnomalyService.ListAnomalies:output_type -> triflow.anomaly.v1.ListAnomaliesResponse
+	9,  // 66: triflow.anomaly.v1.AnomalyService.GetAnomaly:output_type -> triflow.anomaly.v1.GetAnomalyResponse
+	13, // 67: triflow.anomaly.v1.AnomalyService.ReportAnomalies:output_type -> triflow.anomaly.v1.ReportAnomaliesResponse
+	20, // 68: triflow.anomaly.v1.AnomalyService.QuerySeries:output_type -> triflow.anomaly.v1.QuerySeriesResponse
+	25, // 69: triflow.anomaly.v1.AnomalyService.QueryMetrics:output_type -> triflow.anomaly.v1.QueryMetricsResponse
+	28, // 70: triflow.anomaly.v1.AnomalyService.ReportProgress:output_type -> triflow.anomaly.v1.ReportProgressResponse
+	31, // 71: triflow.anomaly.v1.AnomalyService.ReportBacklog:output_type -> triflow.anomaly.v1.ReportBacklogResponse
+	33, // 72: triflow.anomaly.v1.AnomalyService.ListWatermarks:output_type -> triflow.anomaly.v1.ListWatermarksResponse
+	36, // 73: triflow.anomaly.v1.AnomalyService.ListCoverage:output_type -> triflow.anomaly.v1.ListCoverageResponse
+	65, // [65:74] is the sub-list for method output_type
+	56, // [56:65] is the sub-list for method input_type
+	56, // [56:56] is the sub-list for extension type_name
+	56, // [56:56] is the sub-list for extension extendee
+	0,  // [0:56] is the sub-list for field type_name
 }
 
 func init() { file_triflow_anomaly_v1_anomaly_proto_init() }

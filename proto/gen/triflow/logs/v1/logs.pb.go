@@ -858,6 +858,356 @@ func (x *AggregateLogsResponse) GetOther() uint64 {
 	return 0
 }
 
+// ListSequencesRequest selects records and patterns. A sequence consists of the selected records of
+// one trace or session, ordered by time and then by arrival.
+type ListSequencesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name or ID of a service. If empty, sequences span services.
+	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	// [start_time, end_time). Defaults to all retained data.
+	StartTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	EndTime   *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
+	// "trace" (default), or "session" for the session.id attribute of the record or its resource.
+	GroupBy string `protobuf:"bytes,4,opt,name=group_by,json=groupBy,proto3" json:"group_by,omitempty"`
+	// Minimum number and fraction (0 to 1) of sequences that contain a pattern. If neither is set,
+	// they default to 2 and 0.05.
+	MinSupport int32   `protobuf:"varint,5,opt,name=min_support,json=minSupport,proto3" json:"min_support,omitempty"`
+	MinShare   float64 `protobuf:"fixed64,6,opt,name=min_share,json=minShare,proto3" json:"min_share,omitempty"`
+	// Maximum steps per pattern, 1 to 500. Defaults to no limit.
+	MaxLength int32 `protobuf:"varint,7,opt,name=max_length,json=maxLength,proto3" json:"max_length,omitempty"`
+	// Maximum patterns to return, 1 to 10000. Defaults to 100.
+	MaxPatterns int32 `protobuf:"varint,8,opt,name=max_patterns,json=maxPatterns,proto3" json:"max_patterns,omitempty"`
+	// Return all frequent patterns. By default, only closed ones are returned: those that are not
+	// part of a longer pattern within max_length that has the same support.
+	All           bool `protobuf:"varint,9,opt,name=all,proto3" json:"all,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListSequencesRequest) Reset() {
+	*x = ListSequencesRequest{}
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListSequencesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListSequencesRequest) ProtoMessage() {}
+
+func (x *ListSequencesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListSequencesRequest.ProtoReflect.Descriptor instead.
+func (*ListSequencesRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *ListSequencesRequest) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *ListSequencesRequest) GetStartTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StartTime
+	}
+	return nil
+}
+
+func (x *ListSequencesRequest) GetEndTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.EndTime
+	}
+	return nil
+}
+
+func (x *ListSequencesRequest) GetGroupBy() string {
+	if x != nil {
+		return x.GroupBy
+	}
+	return ""
+}
+
+func (x *ListSequencesRequest) GetMinSupport() int32 {
+	if x != nil {
+		return x.MinSupport
+	}
+	return 0
+}
+
+func (x *ListSequencesRequest) GetMinShare() float64 {
+	if x != nil {
+		return x.MinShare
+	}
+	return 0
+}
+
+func (x *ListSequencesRequest) GetMaxLength() int32 {
+	if x != nil {
+		return x.MaxLength
+	}
+	return 0
+}
+
+func (x *ListSequencesRequest) GetMaxPatterns() int32 {
+	if x != nil {
+		return x.MaxPatterns
+	}
+	return 0
+}
+
+func (x *ListSequencesRequest) GetAll() bool {
+	if x != nil {
+		return x.All
+	}
+	return false
+}
+
+// ListSequencesResponse contains frequent patterns.
+type ListSequencesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Highest support first, then longest first.
+	Patterns []*SequencePattern `protobuf:"bytes,1,rep,name=patterns,proto3" json:"patterns,omitempty"`
+	// Number of traces or sessions mined.
+	SequenceCount int32 `protobuf:"varint,2,opt,name=sequence_count,json=sequenceCount,proto3" json:"sequence_count,omitempty"`
+	// The effective minimum support.
+	MinSupport int32 `protobuf:"varint,3,opt,name=min_support,json=minSupport,proto3" json:"min_support,omitempty"`
+	// Whether a limit excluded records or patterns. The warnings name the limits.
+	Truncated     bool     `protobuf:"varint,4,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	Warnings      []string `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListSequencesResponse) Reset() {
+	*x = ListSequencesResponse{}
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListSequencesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListSequencesResponse) ProtoMessage() {}
+
+func (x *ListSequencesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListSequencesResponse.ProtoReflect.Descriptor instead.
+func (*ListSequencesResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *ListSequencesResponse) GetPatterns() []*SequencePattern {
+	if x != nil {
+		return x.Patterns
+	}
+	return nil
+}
+
+func (x *ListSequencesResponse) GetSequenceCount() int32 {
+	if x != nil {
+		return x.SequenceCount
+	}
+	return 0
+}
+
+func (x *ListSequencesResponse) GetMinSupport() int32 {
+	if x != nil {
+		return x.MinSupport
+	}
+	return 0
+}
+
+func (x *ListSequencesResponse) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
+	}
+	return false
+}
+
+func (x *ListSequencesResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+// SequencePattern lists templates that occur in this order, possibly with others between them.
+type SequencePattern struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Steps []*SequenceStep        `protobuf:"bytes,1,rep,name=steps,proto3" json:"steps,omitempty"`
+	// Number and fraction of the sequences that contain the pattern.
+	Support int32   `protobuf:"varint,2,opt,name=support,proto3" json:"support,omitempty"`
+	Share   float64 `protobuf:"fixed64,3,opt,name=share,proto3" json:"share,omitempty"`
+	// The latest 3 of them, depending on group_by.
+	ExampleTraceIds   []string `protobuf:"bytes,4,rep,name=example_trace_ids,json=exampleTraceIds,proto3" json:"example_trace_ids,omitempty"`
+	ExampleSessionIds []string `protobuf:"bytes,5,rep,name=example_session_ids,json=exampleSessionIds,proto3" json:"example_session_ids,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *SequencePattern) Reset() {
+	*x = SequencePattern{}
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SequencePattern) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SequencePattern) ProtoMessage() {}
+
+func (x *SequencePattern) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SequencePattern.ProtoReflect.Descriptor instead.
+func (*SequencePattern) Descriptor() ([]byte, []int) {
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *SequencePattern) GetSteps() []*SequenceStep {
+	if x != nil {
+		return x.Steps
+	}
+	return nil
+}
+
+func (x *SequencePattern) GetSupport() int32 {
+	if x != nil {
+		return x.Support
+	}
+	return 0
+}
+
+func (x *SequencePattern) GetShare() float64 {
+	if x != nil {
+		return x.Share
+	}
+	return 0
+}
+
+func (x *SequencePattern) GetExampleTraceIds() []string {
+	if x != nil {
+		return x.ExampleTraceIds
+	}
+	return nil
+}
+
+func (x *SequencePattern) GetExampleSessionIds() []string {
+	if x != nil {
+		return x.ExampleSessionIds
+	}
+	return nil
+}
+
+// SequenceStep is a template in a pattern.
+type SequenceStep struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The current ID, after merges.
+	TemplateId string `protobuf:"bytes,1,opt,name=template_id,json=templateId,proto3" json:"template_id,omitempty"`
+	// As in LogTemplate. Empty if the template has been evicted.
+	Template      string `protobuf:"bytes,2,opt,name=template,proto3" json:"template,omitempty"`
+	Service       string `protobuf:"bytes,3,opt,name=service,proto3" json:"service,omitempty"`
+	ServiceId     string `protobuf:"bytes,4,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SequenceStep) Reset() {
+	*x = SequenceStep{}
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SequenceStep) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SequenceStep) ProtoMessage() {}
+
+func (x *SequenceStep) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SequenceStep.ProtoReflect.Descriptor instead.
+func (*SequenceStep) Descriptor() ([]byte, []int) {
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *SequenceStep) GetTemplateId() string {
+	if x != nil {
+		return x.TemplateId
+	}
+	return ""
+}
+
+func (x *SequenceStep) GetTemplate() string {
+	if x != nil {
+		return x.Template
+	}
+	return ""
+}
+
+func (x *SequenceStep) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *SequenceStep) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
+}
+
 // DeleteLogsRequest identifies a tenant.
 type DeleteLogsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -869,7 +1219,7 @@ type DeleteLogsRequest struct {
 
 func (x *DeleteLogsRequest) Reset() {
 	*x = DeleteLogsRequest{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[8]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -881,7 +1231,7 @@ func (x *DeleteLogsRequest) String() string {
 func (*DeleteLogsRequest) ProtoMessage() {}
 
 func (x *DeleteLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[8]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -894,7 +1244,7 @@ func (x *DeleteLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteLogsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteLogsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{8}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DeleteLogsRequest) GetTenant() string {
@@ -915,7 +1265,7 @@ type DeleteLogsResponse struct {
 
 func (x *DeleteLogsResponse) Reset() {
 	*x = DeleteLogsResponse{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[9]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -927,7 +1277,7 @@ func (x *DeleteLogsResponse) String() string {
 func (*DeleteLogsResponse) ProtoMessage() {}
 
 func (x *DeleteLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[9]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -940,7 +1290,7 @@ func (x *DeleteLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteLogsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteLogsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{9}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *DeleteLogsResponse) GetRecords() uint64 {
@@ -981,7 +1331,7 @@ type LogTemplate struct {
 
 func (x *LogTemplate) Reset() {
 	*x = LogTemplate{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[10]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -993,7 +1343,7 @@ func (x *LogTemplate) String() string {
 func (*LogTemplate) ProtoMessage() {}
 
 func (x *LogTemplate) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[10]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1006,7 +1356,7 @@ func (x *LogTemplate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogTemplate.ProtoReflect.Descriptor instead.
 func (*LogTemplate) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{10}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *LogTemplate) GetId() string {
@@ -1105,7 +1455,7 @@ type ListTemplatesRequest struct {
 
 func (x *ListTemplatesRequest) Reset() {
 	*x = ListTemplatesRequest{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[11]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1117,7 +1467,7 @@ func (x *ListTemplatesRequest) String() string {
 func (*ListTemplatesRequest) ProtoMessage() {}
 
 func (x *ListTemplatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[11]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1130,7 +1480,7 @@ func (x *ListTemplatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTemplatesRequest.ProtoReflect.Descriptor instead.
 func (*ListTemplatesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{11}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListTemplatesRequest) GetService() string {
@@ -1181,7 +1531,7 @@ type ListTemplatesResponse struct {
 
 func (x *ListTemplatesResponse) Reset() {
 	*x = ListTemplatesResponse{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[12]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1193,7 +1543,7 @@ func (x *ListTemplatesResponse) String() string {
 func (*ListTemplatesResponse) ProtoMessage() {}
 
 func (x *ListTemplatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[12]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1206,7 +1556,7 @@ func (x *ListTemplatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTemplatesResponse.ProtoReflect.Descriptor instead.
 func (*ListTemplatesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{12}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListTemplatesResponse) GetTemplates() []*LogTemplate {
@@ -1232,7 +1582,7 @@ type GetLedgerRequest struct {
 
 func (x *GetLedgerRequest) Reset() {
 	*x = GetLedgerRequest{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[13]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1244,7 +1594,7 @@ func (x *GetLedgerRequest) String() string {
 func (*GetLedgerRequest) ProtoMessage() {}
 
 func (x *GetLedgerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[13]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1257,7 +1607,7 @@ func (x *GetLedgerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLedgerRequest.ProtoReflect.Descriptor instead.
 func (*GetLedgerRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{13}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{17}
 }
 
 // GetLedgerResponse counts a tenant's records over the lifetime of the store. Counts are exact across
@@ -1281,7 +1631,7 @@ type GetLedgerResponse struct {
 
 func (x *GetLedgerResponse) Reset() {
 	*x = GetLedgerResponse{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[14]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1293,7 +1643,7 @@ func (x *GetLedgerResponse) String() string {
 func (*GetLedgerResponse) ProtoMessage() {}
 
 func (x *GetLedgerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[14]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1306,7 +1656,7 @@ func (x *GetLedgerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLedgerResponse.ProtoReflect.Descriptor instead.
 func (*GetLedgerResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{14}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *GetLedgerResponse) GetReceived() uint64 {
@@ -1414,7 +1764,40 @@ const file_triflow_logs_v1_logs_proto_rawDesc = "" +
 	"\x05count\x18\x02 \x01(\x04R\x05count\"`\n" +
 	"\x15AggregateLogsResponse\x121\n" +
 	"\x06groups\x18\x01 \x03(\v2\x19.triflow.logs.v1.LogGroupR\x06groups\x12\x14\n" +
-	"\x05other\x18\x02 \x01(\x04R\x05other\"+\n" +
+	"\x05other\x18\x02 \x01(\x04R\x05other\"\xcf\x02\n" +
+	"\x14ListSequencesRequest\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x129\n" +
+	"\n" +
+	"start_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
+	"\bend_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12\x19\n" +
+	"\bgroup_by\x18\x04 \x01(\tR\agroupBy\x12\x1f\n" +
+	"\vmin_support\x18\x05 \x01(\x05R\n" +
+	"minSupport\x12\x1b\n" +
+	"\tmin_share\x18\x06 \x01(\x01R\bminShare\x12\x1d\n" +
+	"\n" +
+	"max_length\x18\a \x01(\x05R\tmaxLength\x12!\n" +
+	"\fmax_patterns\x18\b \x01(\x05R\vmaxPatterns\x12\x10\n" +
+	"\x03all\x18\t \x01(\bR\x03all\"\xd7\x01\n" +
+	"\x15ListSequencesResponse\x12<\n" +
+	"\bpatterns\x18\x01 \x03(\v2 .triflow.logs.v1.SequencePatternR\bpatterns\x12%\n" +
+	"\x0esequence_count\x18\x02 \x01(\x05R\rsequenceCount\x12\x1f\n" +
+	"\vmin_support\x18\x03 \x01(\x05R\n" +
+	"minSupport\x12\x1c\n" +
+	"\ttruncated\x18\x04 \x01(\bR\ttruncated\x12\x1a\n" +
+	"\bwarnings\x18\x05 \x03(\tR\bwarnings\"\xd2\x01\n" +
+	"\x0fSequencePattern\x123\n" +
+	"\x05steps\x18\x01 \x03(\v2\x1d.triflow.logs.v1.SequenceStepR\x05steps\x12\x18\n" +
+	"\asupport\x18\x02 \x01(\x05R\asupport\x12\x14\n" +
+	"\x05share\x18\x03 \x01(\x01R\x05share\x12*\n" +
+	"\x11example_trace_ids\x18\x04 \x03(\tR\x0fexampleTraceIds\x12.\n" +
+	"\x13example_session_ids\x18\x05 \x03(\tR\x11exampleSessionIds\"\x84\x01\n" +
+	"\fSequenceStep\x12\x1f\n" +
+	"\vtemplate_id\x18\x01 \x01(\tR\n" +
+	"templateId\x12\x1a\n" +
+	"\btemplate\x18\x02 \x01(\tR\btemplate\x12\x18\n" +
+	"\aservice\x18\x03 \x01(\tR\aservice\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\x04 \x01(\tR\tserviceId\"+\n" +
 	"\x11DeleteLogsRequest\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\".\n" +
 	"\x12DeleteLogsResponse\x12\x18\n" +
@@ -1464,7 +1847,7 @@ const file_triflow_logs_v1_logs_proto_rawDesc = "" +
 	"\x10MINING_STRUCTURE\x10\x03\x12\x10\n" +
 	"\fMINING_VALUE\x10\x04\x12\x15\n" +
 	"\x11MINING_EVENT_NAME\x10\x05\x12\x0f\n" +
-	"\vMINING_NONE\x10\x062\xb1\x05\n" +
+	"\vMINING_NONE\x10\x062\xb0\x06\n" +
 	"\vLogsService\x12k\n" +
 	"\n" +
 	"SearchLogs\x12\".triflow.logs.v1.SearchLogsRequest\x1a#.triflow.logs.v1.SearchLogsResponse\"\x14\x82\xd3\xe4\x93\x02\x0e\x12\f/api/v1/logs\x12d\n" +
@@ -1472,6 +1855,7 @@ const file_triflow_logs_v1_logs_proto_rawDesc = "" +
 	"\rAggregateLogs\x12%.triflow.logs.v1.AggregateLogsRequest\x1a&.triflow.logs.v1.AggregateLogsResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/aggregate-logs\x12|\n" +
 	"\n" +
 	"DeleteLogs\x12\".triflow.logs.v1.DeleteLogsRequest\x1a#.triflow.logs.v1.DeleteLogsResponse\"%\x82\xd3\xe4\x93\x02\x1f*\x1d/api/v1/tenants/{tenant}/logs\x12}\n" +
+	"\rListSequences\x12%.triflow.logs.v1.ListSequencesRequest\x1a&.triflow.logs.v1.ListSequencesResponse\"\x1d\x82\xd3\xe4\x93\x02\x17\x12\x15/api/v1/log-sequences\x12}\n" +
 	"\rListTemplates\x12%.triflow.logs.v1.ListTemplatesRequest\x1a&.triflow.logs.v1.ListTemplatesResponse\"\x1d\x82\xd3\xe4\x93\x02\x17\x12\x15/api/v1/log-templates\x12R\n" +
 	"\tGetLedger\x12!.triflow.logs.v1.GetLedgerRequest\x1a\".triflow.logs.v1.GetLedgerResponseB\xbb\x01\n" +
 	"\x13com.triflow.logs.v1B\tLogsProtoP\x01Z;github.com/triflow/triflow/proto/gen/triflow/logs/v1;logsv1\xa2\x02\x03TLX\xaa\x02\x0fTriflow.Logs.V1\xca\x02\x0fTriflow\\Logs\\V1\xe2\x02\x1bTriflow\\Logs\\V1\\GPBMetadata\xea\x02\x11Triflow::Logs::V1b\x06proto3"
@@ -1489,7 +1873,7 @@ func file_triflow_logs_v1_logs_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_logs_v1_logs_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_triflow_logs_v1_logs_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_triflow_logs_v1_logs_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_triflow_logs_v1_logs_proto_goTypes = []any{
 	(Mining)(0),                     // 0: triflow.logs.v1.Mining
 	(*LogRecord)(nil),               // 1: triflow.logs.v1.LogRecord
@@ -1500,59 +1884,69 @@ var file_triflow_logs_v1_logs_proto_goTypes = []any{
 	(*AggregateLogsRequest)(nil),    // 6: triflow.logs.v1.AggregateLogsRequest
 	(*LogGroup)(nil),                // 7: triflow.logs.v1.LogGroup
 	(*AggregateLogsResponse)(nil),   // 8: triflow.logs.v1.AggregateLogsResponse
-	(*DeleteLogsRequest)(nil),       // 9: triflow.logs.v1.DeleteLogsRequest
-	(*DeleteLogsResponse)(nil),      // 10: triflow.logs.v1.DeleteLogsResponse
-	(*LogTemplate)(nil),             // 11: triflow.logs.v1.LogTemplate
-	(*ListTemplatesRequest)(nil),    // 12: triflow.logs.v1.ListTemplatesRequest
-	(*ListTemplatesResponse)(nil),   // 13: triflow.logs.v1.ListTemplatesResponse
-	(*GetLedgerRequest)(nil),        // 14: triflow.logs.v1.GetLedgerRequest
-	(*GetLedgerResponse)(nil),       // 15: triflow.logs.v1.GetLedgerResponse
-	nil,                             // 16: triflow.logs.v1.GetLedgerResponse.DiscardedEntry
-	nil,                             // 17: triflow.logs.v1.GetLedgerResponse.UncountedEntry
-	(*timestamppb.Timestamp)(nil),   // 18: google.protobuf.Timestamp
-	(*v1.KeyValue)(nil),             // 19: opentelemetry.proto.common.v1.KeyValue
-	(*v1.AnyValue)(nil),             // 20: opentelemetry.proto.common.v1.AnyValue
-	(*v11.Resource)(nil),            // 21: opentelemetry.proto.resource.v1.Resource
-	(*v1.InstrumentationScope)(nil), // 22: opentelemetry.proto.common.v1.InstrumentationScope
-	(*durationpb.Duration)(nil),     // 23: google.protobuf.Duration
+	(*ListSequencesRequest)(nil),    // 9: triflow.logs.v1.ListSequencesRequest
+	(*ListSequencesResponse)(nil),   // 10: triflow.logs.v1.ListSequencesResponse
+	(*SequencePattern)(nil),         // 11: triflow.logs.v1.SequencePattern
+	(*SequenceStep)(nil),            // 12: triflow.logs.v1.SequenceStep
+	(*DeleteLogsRequest)(nil),       // 13: triflow.logs.v1.DeleteLogsRequest
+	(*DeleteLogsResponse)(nil),      // 14: triflow.logs.v1.DeleteLogsResponse
+	(*LogTemplate)(nil),             // 15: triflow.logs.v1.LogTemplate
+	(*ListTemplatesRequest)(nil),    // 16: triflow.logs.v1.ListTemplatesRequest
+	(*ListTemplatesResponse)(nil),   // 17: triflow.logs.v1.ListTemplatesResponse
+	(*GetLedgerRequest)(nil),        // 18: triflow.logs.v1.GetLedgerRequest
+	(*GetLedgerResponse)(nil),       // 19: triflow.logs.v1.GetLedgerResponse
+	nil,                             // 20: triflow.logs.v1.GetLedgerResponse.DiscardedEntry
+	nil,                             // 21: triflow.logs.v1.GetLedgerResponse.UncountedEntry
+	(*timestamppb.Timestamp)(nil),   // 22: google.protobuf.Timestamp
+	(*v1.KeyValue)(nil),             // 23: opentelemetry.proto.common.v1.KeyValue
+	(*v1.AnyValue)(nil),             // 24: opentelemetry.proto.common.v1.AnyValue
+	(*v11.Resource)(nil),            // 25: opentelemetry.proto.resource.v1.Resource
+	(*v1.InstrumentationScope)(nil), // 26: opentelemetry.proto.common.v1.InstrumentationScope
+	(*durationpb.Duration)(nil),     // 27: google.protobuf.Duration
 }
 var file_triflow_logs_v1_logs_proto_depIdxs = []int32{
-	18, // 0: triflow.logs.v1.LogRecord.time:type_name -> google.protobuf.Timestamp
-	19, // 1: triflow.logs.v1.LogRecord.attributes:type_name -> opentelemetry.proto.common.v1.KeyValue
-	20, // 2: triflow.logs.v1.LogRecord.body_value:type_name -> opentelemetry.proto.common.v1.AnyValue
+	22, // 0: triflow.logs.v1.LogRecord.time:type_name -> google.protobuf.Timestamp
+	23, // 1: triflow.logs.v1.LogRecord.attributes:type_name -> opentelemetry.proto.common.v1.KeyValue
+	24, // 2: triflow.logs.v1.LogRecord.body_value:type_name -> opentelemetry.proto.common.v1.AnyValue
 	0,  // 3: triflow.logs.v1.LogRecord.mining:type_name -> triflow.logs.v1.Mining
-	21, // 4: triflow.logs.v1.LogRecord.resource:type_name -> opentelemetry.proto.resource.v1.Resource
-	22, // 5: triflow.logs.v1.LogRecord.scope:type_name -> opentelemetry.proto.common.v1.InstrumentationScope
-	18, // 6: triflow.logs.v1.SearchLogsRequest.start_time:type_name -> google.protobuf.Timestamp
-	18, // 7: triflow.logs.v1.SearchLogsRequest.end_time:type_name -> google.protobuf.Timestamp
+	25, // 4: triflow.logs.v1.LogRecord.resource:type_name -> opentelemetry.proto.resource.v1.Resource
+	26, // 5: triflow.logs.v1.LogRecord.scope:type_name -> opentelemetry.proto.common.v1.InstrumentationScope
+	22, // 6: triflow.logs.v1.SearchLogsRequest.start_time:type_name -> google.protobuf.Timestamp
+	22, // 7: triflow.logs.v1.SearchLogsRequest.end_time:type_name -> google.protobuf.Timestamp
 	1,  // 8: triflow.logs.v1.SearchLogsResponse.logs:type_name -> triflow.logs.v1.LogRecord
 	1,  // 9: triflow.logs.v1.GetLogResponse.log:type_name -> triflow.logs.v1.LogRecord
 	2,  // 10: triflow.logs.v1.AggregateLogsRequest.logs:type_name -> triflow.logs.v1.SearchLogsRequest
-	23, // 11: triflow.logs.v1.AggregateLogsRequest.step:type_name -> google.protobuf.Duration
+	27, // 11: triflow.logs.v1.AggregateLogsRequest.step:type_name -> google.protobuf.Duration
 	7,  // 12: triflow.logs.v1.AggregateLogsResponse.groups:type_name -> triflow.logs.v1.LogGroup
-	18, // 13: triflow.logs.v1.LogTemplate.first_time:type_name -> google.protobuf.Timestamp
-	18, // 14: triflow.logs.v1.LogTemplate.last_time:type_name -> google.protobuf.Timestamp
-	18, // 15: triflow.logs.v1.ListTemplatesRequest.first_seen_after:type_name -> google.protobuf.Timestamp
-	11, // 16: triflow.logs.v1.ListTemplatesResponse.templates:type_name -> triflow.logs.v1.LogTemplate
-	16, // 17: triflow.logs.v1.GetLedgerResponse.discarded:type_name -> triflow.logs.v1.GetLedgerResponse.DiscardedEntry
-	17, // 18: triflow.logs.v1.GetLedgerResponse.uncounted:type_name -> triflow.logs.v1.GetLedgerResponse.UncountedEntry
-	2,  // 19: triflow.logs.v1.LogsService.SearchLogs:input_type -> triflow.logs.v1.SearchLogsRequest
-	4,  // 20: triflow.logs.v1.LogsService.GetLog:input_type -> triflow.logs.v1.GetLogRequest
-	6,  // 21: triflow.logs.v1.LogsService.AggregateLogs:input_type -> triflow.logs.v1.AggregateLogsRequest
-	9,  // 22: triflow.logs.v1.LogsService.DeleteLogs:input_type -> triflow.logs.v1.DeleteLogsRequest
-	12, // 23: triflow.logs.v1.LogsService.ListTemplates:input_type -> triflow.logs.v1.ListTemplatesRequest
-	14, // 24: triflow.logs.v1.LogsService.GetLedger:input_type -> triflow.logs.v1.GetLedgerRequest
-	3,  // 25: triflow.logs.v1.LogsService.SearchLogs:output_type -> triflow.logs.v1.SearchLogsResponse
-	5,  // 26: triflow.logs.v1.LogsService.GetLog:output_type -> triflow.logs.v1.GetLogResponse
-	8,  // 27: triflow.logs.v1.LogsService.AggregateLogs:output_type -> triflow.logs.v1.AggregateLogsResponse
-	10, // 28: triflow.logs.v1.LogsService.DeleteLogs:output_type -> triflow.logs.v1.DeleteLogsResponse
-	13, // 29: triflow.logs.v1.LogsService.ListTemplates:output_type -> triflow.logs.v1.ListTemplatesResponse
-	15, // 30: triflow.logs.v1.LogsService.GetLedger:output_type -> triflow.logs.v1.GetLedgerResponse
-	25, // [25:31] is the sub-list for method output_type
-	19, // [19:25] is the sub-list for method input_type
-	19, // [19:19] is the sub-list for extension type_name
-	19, // [19:19] is the sub-list for extension extendee
-	0,  // [0:19] is the sub-list for field type_name
+	22, // 13: triflow.logs.v1.ListSequencesRequest.start_time:type_name -> google.protobuf.Timestamp
+	22, // 14: triflow.logs.v1.ListSequencesRequest.end_time:type_name -> google.protobuf.Timestamp
+	11, // 15: triflow.logs.v1.ListSequencesResponse.patterns:type_name -> triflow.logs.v1.SequencePattern
+	12, // 16: triflow.logs.v1.SequencePattern.steps:type_name -> triflow.logs.v1.SequenceStep
+	22, // 17: triflow.logs.v1.LogTemplate.first_time:type_name -> google.protobuf.Timestamp
+	22, // 18: triflow.logs.v1.LogTemplate.last_time:type_name -> google.protobuf.Timestamp
+	22, // 19: triflow.logs.v1.ListTemplatesRequest.first_seen_after:type_name -> google.protobuf.Timestamp
+	15, // 20: triflow.logs.v1.ListTemplatesResponse.templates:type_name -> triflow.logs.v1.LogTemplate
+	20, // 21: triflow.logs.v1.GetLedgerResponse.discarded:type_name -> triflow.logs.v1.GetLedgerResponse.DiscardedEntry
+	21, // 22: triflow.logs.v1.GetLedgerResponse.uncounted:type_name -> triflow.logs.v1.GetLedgerResponse.UncountedEntry
+	2,  // 23: triflow.logs.v1.LogsService.SearchLogs:input_type -> triflow.logs.v1.SearchLogsRequest
+	4,  // 24: triflow.logs.v1.LogsService.GetLog:input_type -> triflow.logs.v1.GetLogRequest
+	6,  // 25: triflow.logs.v1.LogsService.AggregateLogs:input_type -> triflow.logs.v1.AggregateLogsRequest
+	13, // 26: triflow.logs.v1.LogsService.DeleteLogs:input_type -> triflow.logs.v1.DeleteLogsRequest
+	9,  // 27: triflow.logs.v1.LogsService.ListSequences:input_type -> triflow.logs.v1.ListSequencesRequest
+	16, // 28: triflow.logs.v1.LogsService.ListTemplates:input_type -> triflow.logs.v1.ListTemplatesRequest
+	18, // 29: triflow.logs.v1.LogsService.GetLedger:input_type -> triflow.logs.v1.GetLedgerRequest
+	3,  // 30: triflow.logs.v1.LogsService.SearchLogs:output_type -> triflow.logs.v1.SearchLogsResponse
+	5,  // 31: triflow.logs.v1.LogsService.GetLog:output_type -> triflow.logs.v1.GetLogResponse
+	8,  // 32: triflow.logs.v1.LogsService.AggregateLogs:output_type -> triflow.logs.v1.AggregateLogsResponse
+	14, // 33: triflow.logs.v1.LogsService.DeleteLogs:output_type -> triflow.logs.v1.DeleteLogsResponse
+	10, // 34: triflow.logs.v1.LogsService.ListSequences:output_type -> triflow.logs.v1.ListSequencesResponse
+	17, // 35: triflow.logs.v1.LogsService.ListTemplates:output_type -> triflow.logs.v1.ListTemplatesResponse
+	19, // 36: triflow.logs.v1.LogsService.GetLedger:output_type -> triflow.logs.v1.GetLedgerResponse
+	30, // [30:37] is the sub-list for method output_type
+	23, // [23:30] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_triflow_logs_v1_logs_proto_init() }
@@ -1566,7 +1960,7 @@ func file_triflow_logs_v1_logs_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_logs_v1_logs_proto_rawDesc), len(file_triflow_logs_v1_logs_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   17,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -25,6 +25,7 @@ const (
 	LogsService_GetLog_FullMethodName        = "/triflow.logs.v1.LogsService/GetLog"
 	LogsService_AggregateLogs_FullMethodName = "/triflow.logs.v1.LogsService/AggregateLogs"
 	LogsService_DeleteLogs_FullMethodName    = "/triflow.logs.v1.LogsService/DeleteLogs"
+	LogsService_ListSequences_FullMethodName = "/triflow.logs.v1.LogsService/ListSequences"
 	LogsService_ListTemplates_FullMethodName = "/triflow.logs.v1.LogsService/ListTemplates"
 	LogsService_GetLedger_FullMethodName     = "/triflow.logs.v1.LogsService/GetLedger"
 )
@@ -48,6 +49,9 @@ type LogsServiceClient interface {
 	// Records in flight are still stored, so call it again a minute after the tenant's last record.
 	// Errors: INVALID_ARGUMENT without a tenant; NOT_FOUND for another tenant.
 	DeleteLogs(ctx context.Context, in *DeleteLogsRequest, opts ...grpc.CallOption) (*DeleteLogsResponse, error)
+	// ListSequences mines the frequent sequences of templates in traces or sessions. Errors:
+	// INVALID_ARGUMENT; DEADLINE_EXCEEDED (narrow the time range).
+	ListSequences(ctx context.Context, in *ListSequencesRequest, opts ...grpc.CallOption) (*ListSequencesResponse, error)
 	// ListTemplates lists templates, most records first. The counts of a service add up to the
 	// records it sent. Errors: INVALID_ARGUMENT.
 	ListTemplates(ctx context.Context, in *ListTemplatesRequest, opts ...grpc.CallOption) (*ListTemplatesResponse, error)
@@ -103,6 +107,16 @@ func (c *logsServiceClient) DeleteLogs(ctx context.Context, in *DeleteLogsReques
 	return out, nil
 }
 
+func (c *logsServiceClient) ListSequences(ctx context.Context, in *ListSequencesRequest, opts ...grpc.CallOption) (*ListSequencesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListSequencesResponse)
+	err := c.cc.Invoke(ctx, LogsService_ListSequences_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *logsServiceClient) ListTemplates(ctx context.Context, in *ListTemplatesRequest, opts ...grpc.CallOption) (*ListTemplatesResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListTemplatesResponse)
@@ -142,6 +156,9 @@ type LogsServiceServer interface {
 	// Records in flight are still stored, so call it again a minute after the tenant's last record.
 	// Errors: INVALID_ARGUMENT without a tenant; NOT_FOUND for another tenant.
 	DeleteLogs(context.Context, *DeleteLogsRequest) (*DeleteLogsResponse, error)
+	// ListSequences mines the frequent sequences of templates in traces or sessions. Errors:
+	// INVALID_ARGUMENT; DEADLINE_EXCEEDED (narrow the time range).
+	ListSequences(context.Context, *ListSequencesRequest) (*ListSequencesResponse, error)
 	// ListTemplates lists templates, most records first. The counts of a service add up to the
 	// records it sent. Errors: INVALID_ARGUMENT.
 	ListTemplates(context.Context, *ListTemplatesRequest) (*ListTemplatesResponse, error)
@@ -168,6 +185,9 @@ func (UnimplementedLogsServiceServer) AggregateLogs(context.Context, *AggregateL
 }
 func (UnimplementedLogsServiceServer) DeleteLogs(context.Context, *DeleteLogsRequest) (*DeleteLogsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DeleteLogs not implemented")
+}
+func (UnimplementedLogsServiceServer) ListSequences(context.Context, *ListSequencesRequest) (*ListSequencesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListSequences not implemented")
 }
 func (UnimplementedLogsServiceServer) ListTemplates(context.Context, *ListTemplatesRequest) (*ListTemplatesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListTemplates not implemented")
@@ -268,6 +288,24 @@ func _LogsService_DeleteLogs_Handler(srv interface{}, ctx context.Context, dec f
 	return interceptor(ctx, in, info, handler)
 }
 
+func _LogsService_ListSequences_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListSequencesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LogsServiceServer).ListSequences(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: LogsService_ListSequences_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LogsServiceServer).ListSequences(ctx, req.(*ListSequencesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _LogsService_ListTemplates_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListTemplatesRequest)
 	if err := dec(in); err != nil {
@@ -326,6 +364,10 @@ var LogsService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DeleteLogs",
 			Handler:    _LogsService_DeleteLogs_Handler,
+		},
+		{
+			MethodName: "ListSequences",
+			Handler:    _LogsService_ListSequences_Handler,
 		},
 		{
 			MethodName: "ListTemplates",

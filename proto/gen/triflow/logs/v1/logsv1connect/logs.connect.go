@@ -43,6 +43,9 @@ const (
 	LogsServiceAggregateLogsProcedure = "/triflow.logs.v1.LogsService/AggregateLogs"
 	// LogsServiceDeleteLogsProcedure is the fully-qualified name of the LogsService's DeleteLogs RPC.
 	LogsServiceDeleteLogsProcedure = "/triflow.logs.v1.LogsService/DeleteLogs"
+	// LogsServiceListSequencesProcedure is the fully-qualified name of the LogsService's ListSequences
+	// RPC.
+	LogsServiceListSequencesProcedure = "/triflow.logs.v1.LogsService/ListSequences"
 	// LogsServiceListTemplatesProcedure is the fully-qualified name of the LogsService's ListTemplates
 	// RPC.
 	LogsServiceListTemplatesProcedure = "/triflow.logs.v1.LogsService/ListTemplates"
@@ -64,6 +67,9 @@ type LogsServiceClient interface {
 	// Records in flight are still stored, so call it again a minute after the tenant's last record.
 	// Errors: INVALID_ARGUMENT without a tenant; NOT_FOUND for another tenant.
 	DeleteLogs(context.Context, *connect.Request[v1.DeleteLogsRequest]) (*connect.Response[v1.DeleteLogsResponse], error)
+	// ListSequences mines the frequent sequences of templates in traces or sessions. Errors:
+	// INVALID_ARGUMENT; DEADLINE_EXCEEDED (narrow the time range).
+	ListSequences(context.Context, *connect.Request[v1.ListSequencesRequest]) (*connect.Response[v1.ListSequencesResponse], error)
 	// ListTemplates lists templates, most records first. The counts of a service add up to the
 	// records it sent. Errors: INVALID_ARGUMENT.
 	ListTemplates(context.Context, *connect.Request[v1.ListTemplatesRequest]) (*connect.Response[v1.ListTemplatesResponse], error)
@@ -106,6 +112,12 @@ func NewLogsServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			connect.WithSchema(logsServiceMethods.ByName("DeleteLogs")),
 			connect.WithClientOptions(opts...),
 		),
+		listSequences: connect.NewClient[v1.ListSequencesRequest, v1.ListSequencesResponse](
+			httpClient,
+			baseURL+LogsServiceListSequencesProcedure,
+			connect.WithSchema(logsServiceMethods.ByName("ListSequences")),
+			connect.WithClientOptions(opts...),
+		),
 		listTemplates: connect.NewClient[v1.ListTemplatesRequest, v1.ListTemplatesResponse](
 			httpClient,
 			baseURL+LogsServiceListTemplatesProcedure,
@@ -127,6 +139,7 @@ type logsServiceClient struct {
 	getLog        *connect.Client[v1.GetLogRequest, v1.GetLogResponse]
 	aggregateLogs *connect.Client[v1.AggregateLogsRequest, v1.AggregateLogsResponse]
 	deleteLogs    *connect.Client[v1.DeleteLogsRequest, v1.DeleteLogsResponse]
+	listSequences *connect.Client[v1.ListSequencesRequest, v1.ListSequencesResponse]
 	listTemplates *connect.Client[v1.ListTemplatesRequest, v1.ListTemplatesResponse]
 	getLedger     *connect.Client[v1.GetLedgerRequest, v1.GetLedgerResponse]
 }
@@ -149,6 +162,11 @@ func (c *logsServiceClient) AggregateLogs(ctx context.Context, req *connect.Requ
 // DeleteLogs calls triflow.logs.v1.LogsService.DeleteLogs.
 func (c *logsServiceClient) DeleteLogs(ctx context.Context, req *connect.Request[v1.DeleteLogsRequest]) (*connect.Response[v1.DeleteLogsResponse], error) {
 	return c.deleteLogs.CallUnary(ctx, req)
+}
+
+// ListSequences calls triflow.logs.v1.LogsService.ListSequences.
+func (c *logsServiceClient) ListSequences(ctx context.Context, req *connect.Request[v1.ListSequencesRequest]) (*connect.Response[v1.ListSequencesResponse], error) {
+	return c.listSequences.CallUnary(ctx, req)
 }
 
 // ListTemplates calls triflow.logs.v1.LogsService.ListTemplates.
@@ -175,6 +193,9 @@ type LogsServiceHandler interface {
 	// Records in flight are still stored, so call it again a minute after the tenant's last record.
 	// Errors: INVALID_ARGUMENT without a tenant; NOT_FOUND for another tenant.
 	DeleteLogs(context.Context, *connect.Request[v1.DeleteLogsRequest]) (*connect.Response[v1.DeleteLogsResponse], error)
+	// ListSequences mines the frequent sequences of templates in traces or sessions. Errors:
+	// INVALID_ARGUMENT; DEADLINE_EXCEEDED (narrow the time range).
+	ListSequences(context.Context, *connect.Request[v1.ListSequencesRequest]) (*connect.Response[v1.ListSequencesResponse], error)
 	// ListTemplates lists templates, most records first. The counts of a service add up to the
 	// records it sent. Errors: INVALID_ARGUMENT.
 	ListTemplates(context.Context, *connect.Request[v1.ListTemplatesRequest]) (*connect.Response[v1.ListTemplatesResponse], error)
@@ -213,6 +234,12 @@ func NewLogsServiceHandler(svc LogsServiceHandler, opts ...connect.HandlerOption
 		connect.WithSchema(logsServiceMethods.ByName("DeleteLogs")),
 		connect.WithHandlerOptions(opts...),
 	)
+	logsServiceListSequencesHandler := connect.NewUnaryHandler(
+		LogsServiceListSequencesProcedure,
+		svc.ListSequences,
+		connect.WithSchema(logsServiceMethods.ByName("ListSequences")),
+		connect.WithHandlerOptions(opts...),
+	)
 	logsServiceListTemplatesHandler := connect.NewUnaryHandler(
 		LogsServiceListTemplatesProcedure,
 		svc.ListTemplates,
@@ -235,6 +262,8 @@ func NewLogsServiceHandler(svc LogsServiceHandler, opts ...connect.HandlerOption
 			logsServiceAggregateLogsHandler.ServeHTTP(w, r)
 		case LogsServiceDeleteLogsProcedure:
 			logsServiceDeleteLogsHandler.ServeHTTP(w, r)
+		case LogsServiceListSequencesProcedure:
+			logsServiceListSequencesHandler.ServeHTTP(w, r)
 		case LogsServiceListTemplatesProcedure:
 			logsServiceListTemplatesHandler.ServeHTTP(w, r)
 		case LogsServiceGetLedgerProcedure:
@@ -262,6 +291,10 @@ func (UnimplementedLogsServiceHandler) AggregateLogs(context.Context, *connect.R
 
 func (UnimplementedLogsServiceHandler) DeleteLogs(context.Context, *connect.Request[v1.DeleteLogsRequest]) (*connect.Response[v1.DeleteLogsResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.logs.v1.LogsService.DeleteLogs is not implemented"))
+}
+
+func (UnimplementedLogsServiceHandler) ListSequences(context.Context, *connect.Request[v1.ListSequencesRequest]) (*connect.Response[v1.ListSequencesResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.logs.v1.LogsService.ListSequences is not implemented"))
 }
 
 func (UnimplementedLogsServiceHandler) ListTemplates(context.Context, *connect.Request[v1.ListTemplatesRequest]) (*connect.Response[v1.ListTemplatesResponse], error) {

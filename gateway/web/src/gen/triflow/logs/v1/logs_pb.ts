@@ -19,7 +19,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/logs/v1/logs.proto.
  */
 export const file_triflow_logs_v1_logs: GenFile = /*@__PURE__*/
-  fileDesc("Chp0cmlmbG93L2xvZ3MvdjEvbG9ncy5wcm90bxIPdHJpZmxvdy5sb2dzLnYxIoAGCglMb2dSZWNvcmQSKAoEdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDwoHc2VydmljZRgCIAEoCRIXCg9zZXZlcml0eV9udW1iZXIYAyABKAUSFQoNc2V2ZXJpdHlfdGV4dBgEIAEoCRIMCgRib2R5GAUgASgJEhAKCHRyYWNlX2lkGAYgASgJEg8KB3NwYW5faWQYByABKAkSEwoLdGVtcGxhdGVfaWQYCCABKAkSOwoKYXR0cmlidXRlcxgJIAMoCzInLm9wZW50ZWxlbWV0cnkucHJvdG8uY29tbW9uLnYxLktleVZhbHVlEhIKCmV2ZW50X25hbWUYCiABKAkSFgoOdGltZV91bml4X25hbm8YCyABKAQSHwoXb2JzZXJ2ZWRfdGltZV91bml4X25hbm8YDCABKAQSFQoNcXVhbGl0eV9mbGFncxgNIAMoCRI7Cgpib2R5X3ZhbHVlGA4gASgLMicub3BlbnRlbGVtZXRyeS5wcm90by5jb21tb24udjEuQW55VmFsdWUSJwoGbWluaW5nGA8gASgOMhcudHJpZmxvdy5sb2dzLnYxLk1pbmluZxITCgttaW5lZF9maWVsZBgQIAEoCRISCgpzY29wZV9uYW1lGBEgASgJEiAKGGRyb3BwZWRfYXR0cmlidXRlc19jb3VudBgSIAEoDRINCgVmbGFncxgTIAEoDRIKCgJpZBgUIAEoCRIOCgZ0ZW5hbnQYFSABKAkSOwoIcmVzb3VyY2UYFiABKAsyKS5vcGVudGVsZW1ldHJ5LnByb3RvLnJlc291cmNlLnYxLlJlc291cmNlEkIKBXNjb3BlGBcgASgLMjMub3BlbnRlbGVtZXRyeS5wcm90by5jb21tb24udjEuSW5zdHJ1bWVudGF0aW9uU2NvcGUSEgoKc2VydmljZV9pZBgYIAEoCRIQCghpbnN0YW5jZRgZIAEoCRIMCgRob3N0GBogASgJEhAKCHRlbXBsYXRlGBsgASgJIrMCChFTZWFyY2hMb2dzUmVxdWVzdBIPCgdzZXJ2aWNlGAEgASgJEhAKCHRyYWNlX2lkGAIgASgJEhMKC3RlbXBsYXRlX2lkGAMgASgJEhsKE21pbl9zZXZlcml0eV9udW1iZXIYBCABKAUSEAoIY29udGFpbnMYBSABKAkSLgoKc3RhcnRfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhEKCXBhZ2Vfc2l6ZRgIIAEoBRISCgpwYWdlX3Rva2VuGAkgASgJEhEKCWF0dHJpYnV0ZRgKIAMoCRIPCgdzcGFuX2lkGAsgASgJEg4KBnRlbmFudBgMIAEoCSJXChJTZWFyY2hMb2dzUmVzcG9uc2USKAoEbG9ncxgBIAMoCzIaLnRyaWZsb3cubG9ncy52MS5Mb2dSZWNvcmQSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIhsKDUdldExvZ1JlcXVlc3QSCgoCaWQYASABKAkiOQoOR2V0TG9nUmVzcG9uc2USJwoDbG9nGAEgASgLMhoudHJpZmxvdy5sb2dzLnYxLkxvZ1JlY29yZCKXAQoUQWdncmVnYXRlTG9nc1JlcXVlc3QSMAoEbG9ncxgBIAEoCzIiLnRyaWZsb3cubG9ncy52MS5TZWFyY2hMb2dzUmVxdWVzdBIQCghncm91cF9ieRgCIAMoCRInCgRzdGVwGAMgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhIKCm1heF9ncm91cHMYBCABKAUiKQoITG9nR3JvdXASDgoGdmFsdWVzGAEgAygJEg0KBWNvdW50GAIgASgEIlEKFUFnZ3JlZ2F0ZUxvZ3NSZXNwb25zZRIpCgZncm91cHMYASADKAsyGS50cmlmbG93LmxvZ3MudjEuTG9nR3JvdXASDQoFb3RoZXIYAiABKAQiIwoRRGVsZXRlTG9nc1JlcXVlc3QSDgoGdGVuYW50GAEgASgJIiUKEkRlbGV0ZUxvZ3NSZXNwb25zZRIPCgdyZWNvcmRzGAEgASgEIo4CCgtMb2dUZW1wbGF0ZRIKCgJpZBgBIAEoCRIPCgdzZXJ2aWNlGAIgASgJEhAKCHRlbXBsYXRlGAMgASgJEg0KBWNvdW50GAQgASgEEi4KCmZpcnN0X3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi0KCWxhc3RfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASGwoTbWF4X3NldmVyaXR5X251bWJlchgHIAEoBRIPCgdleGFtcGxlGAggASgJEgwKBHJhdGUYCSABKAESEgoKc2VydmljZV9pZBgKIAEoCRISCgptZXJnZWRfaWRzGAsgAygJIqEBChRMaXN0VGVtcGxhdGVzUmVxdWVzdBIPCgdzZXJ2aWNlGAEgASgJEhsKE21pbl9zZXZlcml0eV9udW1iZXIYAiABKAUSNAoQZmlyc3Rfc2Vlbl9hZnRlchgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEQoJcGFnZV9zaXplGAQgASgFEhIKCnBhZ2VfdG9rZW4YBSABKAkiYQoVTGlzdFRlbXBsYXRlc1Jlc3BvbnNlEi8KCXRlbXBsYXRlcxgBIAMoCzIcLnRyaWZsb3cubG9ncy52MS5Mb2dUZW1wbGF0ZRIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiEgoQR2V0TGVkZ2VyUmVxdWVzdCKlAgoRR2V0TGVkZ2VyUmVzcG9uc2USEAoIcmVjZWl2ZWQYASABKAQSDgoGc3RvcmVkGAIgASgEEkQKCWRpc2NhcmRlZBgDIAMoCzIxLnRyaWZsb3cubG9ncy52MS5HZXRMZWRnZXJSZXNwb25zZS5EaXNjYXJkZWRFbnRyeRJECgl1bmNvdW50ZWQYBCADKAsyMS50cmlmbG93LmxvZ3MudjEuR2V0TGVkZ2VyUmVzcG9uc2UuVW5jb3VudGVkRW50cnkaMAoORGlzY2FyZGVkRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgEOgI4ARowCg5VbmNvdW50ZWRFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAQ6AjgBKpMBCgZNaW5pbmcSFgoSTUlOSU5HX1VOU1BFQ0lGSUVEEAASDwoLTUlOSU5HX1RFWFQQARIQCgxNSU5JTkdfRklFTEQQAhIUChBNSU5JTkdfU1RSVUNUVVJFEAMSEAoMTUlOSU5HX1ZBTFVFEAQSFQoRTUlOSU5HX0VWRU5UX05BTUUQBRIPCgtNSU5JTkdfTk9ORRAGMrEFCgtMb2dzU2VydmljZRJrCgpTZWFyY2hMb2dzEiIudHJpZmxvdy5sb2dzLnYxLlNlYXJjaExvZ3NSZXF1ZXN0GiMudHJpZmxvdy5sb2dzLnYxLlNlYXJjaExvZ3NSZXNwb25zZSIUgtPkkwIOEgwvYXBpL3YxL2xvZ3MSZAoGR2V0TG9nEh4udHJpZmxvdy5sb2dzLnYxLkdldExvZ1JlcXVlc3QaHy50cmlmbG93LmxvZ3MudjEuR2V0TG9nUmVzcG9uc2UiGYLT5JMCExIRL2FwaS92MS9sb2dzL3tpZH0SfgoNQWdncmVnYXRlTG9ncxIlLnRyaWZsb3cubG9ncy52MS5BZ2dyZWdhdGVMb2dzUmVxdWVzdBomLnRyaWZsb3cubG9ncy52MS5BZ2dyZWdhdGVMb2dzUmVzcG9uc2UiHoLT5JMCGBIWL2FwaS92MS9hZ2dyZWdhdGUtbG9ncxJ8CgpEZWxldGVMb2dzEiIudHJpZmxvdy5sb2dzLnYxLkRlbGV0ZUxvZ3NSZXF1ZXN0GiMudHJpZmxvdy5sb2dzLnYxLkRlbGV0ZUxvZ3NSZXNwb25zZSIlgtPkkwIfKh0vYXBpL3YxL3RlbmFudHMve3RlbmFudH0vbG9ncxJ9Cg1MaXN0VGVtcGxhdGVzEiUudHJpZmxvdy5sb2dzLnYxLkxpc3RUZW1wbGF0ZXNSZXF1ZXN0GiYudHJpZmxvdy5sb2dzLnYxLkxpc3RUZW1wbGF0ZXNSZXNwb25zZSIdgtPkkwIXEhUvYXBpL3YxL2xvZy10ZW1wbGF0ZXMSUgoJR2V0TGVkZ2VyEiEudHJpZmxvdy5sb2dzLnYxLkdldExlZGdlclJlcXVlc3QaIi50cmlmbG93LmxvZ3MudjEuR2V0TGVkZ2VyUmVzcG9uc2VCuwEKE2NvbS50cmlmbG93LmxvZ3MudjFCCUxvZ3NQcm90b1ABWjtnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9sb2dzL3YxO2xvZ3N2MaICA1RMWKoCD1RyaWZsb3cuTG9ncy5WMcoCD1RyaWZsb3dcTG9nc1xWMeICG1RyaWZsb3dcTG9nc1xWMVxHUEJNZXRhZGF0YeoCEVRyaWZsb3c6OkxvZ3M6OlYxYgZwcm90bzM", [file_google_api_annotations, file_google_protobuf_duration, file_google_protobuf_timestamp, file_opentelemetry_proto_common_v1_common, file_opentelemetry_proto_resource_v1_resource]);
+  fileDesc("Chp0cmlmbG93L2xvZ3MvdjEvbG9ncy5wcm90bxIPdHJpZmxvdy5sb2dzLnYxIoAGCglMb2dSZWNvcmQSKAoEdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDwoHc2VydmljZRgCIAEoCRIXCg9zZXZlcml0eV9udW1iZXIYAyABKAUSFQoNc2V2ZXJpdHlfdGV4dBgEIAEoCRIMCgRib2R5GAUgASgJEhAKCHRyYWNlX2lkGAYgASgJEg8KB3NwYW5faWQYByABKAkSEwoLdGVtcGxhdGVfaWQYCCABKAkSOwoKYXR0cmlidXRlcxgJIAMoCzInLm9wZW50ZWxlbWV0cnkucHJvdG8uY29tbW9uLnYxLktleVZhbHVlEhIKCmV2ZW50X25hbWUYCiABKAkSFgoOdGltZV91bml4X25hbm8YCyABKAQSHwoXb2JzZXJ2ZWRfdGltZV91bml4X25hbm8YDCABKAQSFQoNcXVhbGl0eV9mbGFncxgNIAMoCRI7Cgpib2R5X3ZhbHVlGA4gASgLMicub3BlbnRlbGVtZXRyeS5wcm90by5jb21tb24udjEuQW55VmFsdWUSJwoGbWluaW5nGA8gASgOMhcudHJpZmxvdy5sb2dzLnYxLk1pbmluZxITCgttaW5lZF9maWVsZBgQIAEoCRISCgpzY29wZV9uYW1lGBEgASgJEiAKGGRyb3BwZWRfYXR0cmlidXRlc19jb3VudBgSIAEoDRINCgVmbGFncxgTIAEoDRIKCgJpZBgUIAEoCRIOCgZ0ZW5hbnQYFSABKAkSOwoIcmVzb3VyY2UYFiABKAsyKS5vcGVudGVsZW1ldHJ5LnByb3RvLnJlc291cmNlLnYxLlJlc291cmNlEkIKBXNjb3BlGBcgASgLMjMub3BlbnRlbGVtZXRyeS5wcm90by5jb21tb24udjEuSW5zdHJ1bWVudGF0aW9uU2NvcGUSEgoKc2VydmljZV9pZBgYIAEoCRIQCghpbnN0YW5jZRgZIAEoCRIMCgRob3N0GBogASgJEhAKCHRlbXBsYXRlGBsgASgJIrMCChFTZWFyY2hMb2dzUmVxdWVzdBIPCgdzZXJ2aWNlGAEgASgJEhAKCHRyYWNlX2lkGAIgASgJEhMKC3RlbXBsYXRlX2lkGAMgASgJEhsKE21pbl9zZXZlcml0eV9udW1iZXIYBCABKAUSEAoIY29udGFpbnMYBSABKAkSLgoKc3RhcnRfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhEKCXBhZ2Vfc2l6ZRgIIAEoBRISCgpwYWdlX3Rva2VuGAkgASgJEhEKCWF0dHJpYnV0ZRgKIAMoCRIPCgdzcGFuX2lkGAsgASgJEg4KBnRlbmFudBgMIAEoCSJXChJTZWFyY2hMb2dzUmVzcG9uc2USKAoEbG9ncxgBIAMoCzIaLnRyaWZsb3cubG9ncy52MS5Mb2dSZWNvcmQSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIhsKDUdldExvZ1JlcXVlc3QSCgoCaWQYASABKAkiOQoOR2V0TG9nUmVzcG9uc2USJwoDbG9nGAEgASgLMhoudHJpZmxvdy5sb2dzLnYxLkxvZ1JlY29yZCKXAQoUQWdncmVnYXRlTG9nc1JlcXVlc3QSMAoEbG9ncxgBIAEoCzIiLnRyaWZsb3cubG9ncy52MS5TZWFyY2hMb2dzUmVxdWVzdBIQCghncm91cF9ieRgCIAMoCRInCgRzdGVwGAMgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhIKCm1heF9ncm91cHMYBCABKAUiKQoITG9nR3JvdXASDgoGdmFsdWVzGAEgAygJEg0KBWNvdW50GAIgASgEIlEKFUFnZ3JlZ2F0ZUxvZ3NSZXNwb25zZRIpCgZncm91cHMYASADKAsyGS50cmlmbG93LmxvZ3MudjEuTG9nR3JvdXASDQoFb3RoZXIYAiABKAQi9gEKFExpc3RTZXF1ZW5jZXNSZXF1ZXN0Eg8KB3NlcnZpY2UYASABKAkSLgoKc3RhcnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhAKCGdyb3VwX2J5GAQgASgJEhMKC21pbl9zdXBwb3J0GAUgASgFEhEKCW1pbl9zaGFyZRgGIAEoARISCgptYXhfbGVuZ3RoGAcgASgFEhQKDG1heF9wYXR0ZXJucxgIIAEoBRILCgNhbGwYCSABKAginQEKFUxpc3RTZXF1ZW5jZXNSZXNwb25zZRIyCghwYXR0ZXJucxgBIAMoCzIgLnRyaWZsb3cubG9ncy52MS5TZXF1ZW5jZVBhdHRlcm4SFgoOc2VxdWVuY2VfY291bnQYAiABKAUSEwoLbWluX3N1cHBvcnQYAyABKAUSEQoJdHJ1bmNhdGVkGAQgASgIEhAKCHdhcm5pbmdzGAUgAygJIpcBCg9TZXF1ZW5jZVBhdHRlcm4SLAoFc3RlcHMYASADKAsyHS50cmlmbG93LmxvZ3MudjEuU2VxdWVuY2VTdGVwEg8KB3N1cHBvcnQYAiABKAUSDQoFc2hhcmUYAyABKAESGQoRZXhhbXBsZV90cmFjZV9pZHMYBCADKAkSGwoTZXhhbXBsZV9zZXNzaW9uX2lkcxgFIAMoCSJaCgxTZXF1ZW5jZVN0ZXASEwoLdGVtcGxhdGVfaWQYASABKAkSEAoIdGVtcGxhdGUYAiABKAkSDwoHc2VydmljZRgDIAEoCRISCgpzZXJ2aWNlX2lkGAQgASgJIiMKEURlbGV0ZUxvZ3NSZXF1ZXN0Eg4KBnRlbmFudBgBIAEoCSIlChJEZWxldGVMb2dzUmVzcG9uc2USDwoHcmVjb3JkcxgBIAEoBCKOAgoLTG9nVGVtcGxhdGUSCgoCaWQYASABKAkSDwoHc2VydmljZRgCIAEoCRIQCgh0ZW1wbGF0ZRgDIAEoCRINCgVjb3VudBgEIAEoBBIuCgpmaXJzdF90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBItCglsYXN0X3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhsKE21heF9zZXZlcml0eV9udW1iZXIYByABKAUSDwoHZXhhbXBsZRgIIAEoCRIMCgRyYXRlGAkgASgBEhIKCnNlcnZpY2VfaWQYCiABKAkSEgoKbWVyZ2VkX2lkcxgLIAMoCSKhAQoUTGlzdFRlbXBsYXRlc1JlcXVlc3QSDwoHc2VydmljZRgBIAEoCRIbChNtaW5fc2V2ZXJpdHlfbnVtYmVyGAIgASgFEjQKEGZpcnN0X3NlZW5fYWZ0ZXIYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhEKCXBhZ2Vfc2l6ZRgEIAEoBRISCgpwYWdlX3Rva2VuGAUgASgJImEKFUxpc3RUZW1wbGF0ZXNSZXNwb25zZRIvCgl0ZW1wbGF0ZXMYASADKAsyHC50cmlmbG93LmxvZ3MudjEuTG9nVGVtcGxhdGUSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIhIKEEdldExlZGdlclJlcXVlc3QipQIKEUdldExlZGdlclJlc3BvbnNlEhAKCHJlY2VpdmVkGAEgASgEEg4KBnN0b3JlZBgCIAEoBBJECglkaXNjYXJkZWQYAyADKAsyMS50cmlmbG93LmxvZ3MudjEuR2V0TGVkZ2VyUmVzcG9uc2UuRGlzY2FyZGVkRW50cnkSRAoJdW5jb3VudGVkGAQgAygLMjEudHJpZmxvdy5sb2dzLnYxLkdldExlZGdlclJlc3BvbnNlLlVuY291bnRlZEVudHJ5GjAKDkRpc2NhcmRlZEVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoBDoCOAEaMAoOVW5jb3VudGVkRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgEOgI4ASqTAQoGTWluaW5nEhYKEk1JTklOR19VTlNQRUNJRklFRBAAEg8KC01JTklOR19URVhUEAESEAoMTUlOSU5HX0ZJRUxEEAISFAoQTUlOSU5HX1NUUlVDVFVSRRADEhAKDE1JTklOR19WQUxVRRAEEhUKEU1JTklOR19FVkVOVF9OQU1FEAUSDwoLTUlOSU5HX05PTkUQBjKwBgoLTG9nc1NlcnZpY2USawoKU2VhcmNoTG9ncxIiLnRyaWZsb3cubG9ncy52MS5TZWFyY2hMb2dzUmVxdWVzdBojLnRyaWZsb3cubG9ncy52MS5TZWFyY2hMb2dzUmVzcG9uc2UiFILT5JMCDhIML2FwaS92MS9sb2dzEmQKBkdldExvZxIeLnRyaWZsb3cubG9ncy52MS5HZXRMb2dSZXF1ZXN0Gh8udHJpZmxvdy5sb2dzLnYxLkdldExvZ1Jlc3BvbnNlIhmC0+STAhMSES9hcGkvdjEvbG9ncy97aWR9En4KDUFnZ3JlZ2F0ZUxvZ3MSJS50cmlmbG93LmxvZ3MudjEuQWdncmVnYXRlTG9nc1JlcXVlc3QaJi50cmlmbG93LmxvZ3MudjEuQWdncmVnYXRlTG9nc1Jlc3BvbnNlIh6C0+STAhgSFi9hcGkvdjEvYWdncmVnYXRlLWxvZ3MSfAoKRGVsZXRlTG9ncxIiLnRyaWZsb3cubG9ncy52MS5EZWxldGVMb2dzUmVxdWVzdBojLnRyaWZsb3cubG9ncy52MS5EZWxldGVMb2dzUmVzcG9uc2UiJYLT5JMCHyodL2FwaS92MS90ZW5hbnRzL3t0ZW5hbnR9L2xvZ3MSfQoNTGlzdFNlcXVlbmNlcxIlLnRyaWZsb3cubG9ncy52MS5MaXN0U2VxdWVuY2VzUmVxdWVzdBomLnRyaWZsb3cubG9ncy52MS5MaXN0U2VxdWVuY2VzUmVzcG9uc2UiHYLT5JMCFxIVL2FwaS92MS9sb2ctc2VxdWVuY2VzEn0KDUxpc3RUZW1wbGF0ZXMSJS50cmlmbG93LmxvZ3MudjEuTGlzdFRlbXBsYXRlc1JlcXVlc3QaJi50cmlmbG93LmxvZ3MudjEuTGlzdFRlbXBsYXRlc1Jlc3BvbnNlIh2C0+STAhcSFS9hcGkvdjEvbG9nLXRlbXBsYXRlcxJSCglHZXRMZWRnZXISIS50cmlmbG93LmxvZ3MudjEuR2V0TGVkZ2VyUmVxdWVzdBoiLnRyaWZsb3cubG9ncy52MS5HZXRMZWRnZXJSZXNwb25zZUK7AQoTY29tLnRyaWZsb3cubG9ncy52MUIJTG9nc1Byb3RvUAFaO2dpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2xvZ3MvdjE7bG9nc3YxogIDVExYqgIPVHJpZmxvdy5Mb2dzLlYxygIPVHJpZmxvd1xMb2dzXFYx4gIbVHJpZmxvd1xMb2dzXFYxXEdQQk1ldGFkYXRh6gIRVHJpZmxvdzo6TG9nczo6VjFiBnByb3RvMw", [file_google_api_annotations, file_google_protobuf_duration, file_google_protobuf_timestamp, file_opentelemetry_proto_common_v1_common, file_opentelemetry_proto_resource_v1_resource]);
 
 /**
  * LogRecord is one stored record.
@@ -490,6 +490,210 @@ export const AggregateLogsResponseSchema: GenMessage<AggregateLogsResponse> = /*
   messageDesc(file_triflow_logs_v1_logs, 7);
 
 /**
+ * ListSequencesRequest selects records and patterns. A sequence consists of the selected records of
+ * one trace or session, ordered by time and then by arrival.
+ *
+ * @generated from message triflow.logs.v1.ListSequencesRequest
+ */
+export type ListSequencesRequest = Message<"triflow.logs.v1.ListSequencesRequest"> & {
+  /**
+   * Name or ID of a service. If empty, sequences span services.
+   *
+   * @generated from field: string service = 1;
+   */
+  service: string;
+
+  /**
+   * [start_time, end_time). Defaults to all retained data.
+   *
+   * @generated from field: google.protobuf.Timestamp start_time = 2;
+   */
+  startTime?: Timestamp | undefined;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp end_time = 3;
+   */
+  endTime?: Timestamp | undefined;
+
+  /**
+   * "trace" (default), or "session" for the session.id attribute of the record or its resource.
+   *
+   * @generated from field: string group_by = 4;
+   */
+  groupBy: string;
+
+  /**
+   * Minimum number and fraction (0 to 1) of sequences that contain a pattern. If neither is set,
+   * they default to 2 and 0.05.
+   *
+   * @generated from field: int32 min_support = 5;
+   */
+  minSupport: number;
+
+  /**
+   * @generated from field: double min_share = 6;
+   */
+  minShare: number;
+
+  /**
+   * Maximum steps per pattern, 1 to 500. Defaults to no limit.
+   *
+   * @generated from field: int32 max_length = 7;
+   */
+  maxLength: number;
+
+  /**
+   * Maximum patterns to return, 1 to 10000. Defaults to 100.
+   *
+   * @generated from field: int32 max_patterns = 8;
+   */
+  maxPatterns: number;
+
+  /**
+   * Return all frequent patterns. By default, only closed ones are returned: those that are not
+   * part of a longer pattern within max_length that has the same support.
+   *
+   * @generated from field: bool all = 9;
+   */
+  all: boolean;
+};
+
+/**
+ * Describes the message triflow.logs.v1.ListSequencesRequest.
+ * Use `create(ListSequencesRequestSchema)` to create a new message.
+ */
+export const ListSequencesRequestSchema: GenMessage<ListSequencesRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_logs_v1_logs, 8);
+
+/**
+ * ListSequencesResponse contains frequent patterns.
+ *
+ * @generated from message triflow.logs.v1.ListSequencesResponse
+ */
+export type ListSequencesResponse = Message<"triflow.logs.v1.ListSequencesResponse"> & {
+  /**
+   * Highest support first, then longest first.
+   *
+   * @generated from field: repeated triflow.logs.v1.SequencePattern patterns = 1;
+   */
+  patterns: SequencePattern[];
+
+  /**
+   * Number of traces or sessions mined.
+   *
+   * @generated from field: int32 sequence_count = 2;
+   */
+  sequenceCount: number;
+
+  /**
+   * The effective minimum support.
+   *
+   * @generated from field: int32 min_support = 3;
+   */
+  minSupport: number;
+
+  /**
+   * Whether a limit excluded records or patterns. The warnings name the limits.
+   *
+   * @generated from field: bool truncated = 4;
+   */
+  truncated: boolean;
+
+  /**
+   * @generated from field: repeated string warnings = 5;
+   */
+  warnings: string[];
+};
+
+/**
+ * Describes the message triflow.logs.v1.ListSequencesResponse.
+ * Use `create(ListSequencesResponseSchema)` to create a new message.
+ */
+export const ListSequencesResponseSchema: GenMessage<ListSequencesResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_logs_v1_logs, 9);
+
+/**
+ * SequencePattern lists templates that occur in this order, possibly with others between them.
+ *
+ * @generated from message triflow.logs.v1.SequencePattern
+ */
+export type SequencePattern = Message<"triflow.logs.v1.SequencePattern"> & {
+  /**
+   * @generated from field: repeated triflow.logs.v1.SequenceStep steps = 1;
+   */
+  steps: SequenceStep[];
+
+  /**
+   * Number and fraction of the sequences that contain the pattern.
+   *
+   * @generated from field: int32 support = 2;
+   */
+  support: number;
+
+  /**
+   * @generated from field: double share = 3;
+   */
+  share: number;
+
+  /**
+   * The latest 3 of them, depending on group_by.
+   *
+   * @generated from field: repeated string example_trace_ids = 4;
+   */
+  exampleTraceIds: string[];
+
+  /**
+   * @generated from field: repeated string example_session_ids = 5;
+   */
+  exampleSessionIds: string[];
+};
+
+/**
+ * Describes the message triflow.logs.v1.SequencePattern.
+ * Use `create(SequencePatternSchema)` to create a new message.
+ */
+export const SequencePatternSchema: GenMessage<SequencePattern> = /*@__PURE__*/
+  messageDesc(file_triflow_logs_v1_logs, 10);
+
+/**
+ * SequenceStep is a template in a pattern.
+ *
+ * @generated from message triflow.logs.v1.SequenceStep
+ */
+export type SequenceStep = Message<"triflow.logs.v1.SequenceStep"> & {
+  /**
+   * The current ID, after merges.
+   *
+   * @generated from field: string template_id = 1;
+   */
+  templateId: string;
+
+  /**
+   * As in LogTemplate. Empty if the template has been evicted.
+   *
+   * @generated from field: string template = 2;
+   */
+  template: string;
+
+  /**
+   * @generated from field: string service = 3;
+   */
+  service: string;
+
+  /**
+   * @generated from field: string service_id = 4;
+   */
+  serviceId: string;
+};
+
+/**
+ * Describes the message triflow.logs.v1.SequenceStep.
+ * Use `create(SequenceStepSchema)` to create a new message.
+ */
+export const SequenceStepSchema: GenMessage<SequenceStep> = /*@__PURE__*/
+  messageDesc(file_triflow_logs_v1_logs, 11);
+
+/**
  * DeleteLogsRequest identifies a tenant.
  *
  * @generated from message triflow.logs.v1.DeleteLogsRequest
@@ -508,7 +712,7 @@ export type DeleteLogsRequest = Message<"triflow.logs.v1.DeleteLogsRequest"> & {
  * Use `create(DeleteLogsRequestSchema)` to create a new message.
  */
 export const DeleteLogsRequestSchema: GenMessage<DeleteLogsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 8);
+  messageDesc(file_triflow_logs_v1_logs, 12);
 
 /**
  * DeleteLogsResponse reports the result of a deletion.
@@ -529,7 +733,7 @@ export type DeleteLogsResponse = Message<"triflow.logs.v1.DeleteLogsResponse"> &
  * Use `create(DeleteLogsResponseSchema)` to create a new message.
  */
 export const DeleteLogsResponseSchema: GenMessage<DeleteLogsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 9);
+  messageDesc(file_triflow_logs_v1_logs, 13);
 
 /**
  * LogTemplate is a message pattern with variable parts replaced by <*>.
@@ -619,7 +823,7 @@ export type LogTemplate = Message<"triflow.logs.v1.LogTemplate"> & {
  * Use `create(LogTemplateSchema)` to create a new message.
  */
 export const LogTemplateSchema: GenMessage<LogTemplate> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 10);
+  messageDesc(file_triflow_logs_v1_logs, 14);
 
 /**
  * ListTemplatesRequest contains optional filters.
@@ -668,7 +872,7 @@ export type ListTemplatesRequest = Message<"triflow.logs.v1.ListTemplatesRequest
  * Use `create(ListTemplatesRequestSchema)` to create a new message.
  */
 export const ListTemplatesRequestSchema: GenMessage<ListTemplatesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 11);
+  messageDesc(file_triflow_logs_v1_logs, 15);
 
 /**
  * ListTemplatesResponse is a page of templates.
@@ -696,7 +900,7 @@ export type ListTemplatesResponse = Message<"triflow.logs.v1.ListTemplatesRespon
  * Use `create(ListTemplatesResponseSchema)` to create a new message.
  */
 export const ListTemplatesResponseSchema: GenMessage<ListTemplatesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 12);
+  messageDesc(file_triflow_logs_v1_logs, 16);
 
 /**
  * GetLedgerRequest has no fields.
@@ -711,7 +915,7 @@ export type GetLedgerRequest = Message<"triflow.logs.v1.GetLedgerRequest"> & {
  * Use `create(GetLedgerRequestSchema)` to create a new message.
  */
 export const GetLedgerRequestSchema: GenMessage<GetLedgerRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 13);
+  messageDesc(file_triflow_logs_v1_logs, 17);
 
 /**
  * GetLedgerResponse counts a tenant's records over the lifetime of the store. Counts are exact across
@@ -755,7 +959,7 @@ export type GetLedgerResponse = Message<"triflow.logs.v1.GetLedgerResponse"> & {
  * Use `create(GetLedgerResponseSchema)` to create a new message.
  */
 export const GetLedgerResponseSchema: GenMessage<GetLedgerResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 14);
+  messageDesc(file_triflow_logs_v1_logs, 18);
 
 /**
  * Mining identifies the part of a record from which its template was mined.
@@ -869,6 +1073,17 @@ export const LogsService: GenService<{
     methodKind: "unary";
     input: typeof DeleteLogsRequestSchema;
     output: typeof DeleteLogsResponseSchema;
+  },
+  /**
+   * ListSequences mines the frequent sequences of templates in traces or sessions. Errors:
+   * INVALID_ARGUMENT; DEADLINE_EXCEEDED (narrow the time range).
+   *
+   * @generated from rpc triflow.logs.v1.LogsService.ListSequences
+   */
+  listSequences: {
+    methodKind: "unary";
+    input: typeof ListSequencesRequestSchema;
+    output: typeof ListSequencesResponseSchema;
   },
   /**
    * ListTemplates lists templates, most records first. The counts of a service add up to the
