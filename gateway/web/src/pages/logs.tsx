@@ -14,23 +14,25 @@ import { href, setQuery, useRoute, withQuery } from "../router";
 import { FilterChip, TimeRangePicker } from "./filters";
 import { LogCounts } from "./log-counts";
 import { RecordDetail } from "./log-record";
+import { LogSequences } from "./log-sequences";
 import { LogHistogram } from "./log-volume";
 
-/** Log records, or the templates mined from them. */
+const views = { records: "Records", templates: "Templates", sequences: "Sequences" };
+
+/** Log records, or the templates and sequences mined from them. */
 export function LogsPage() {
   const { query } = useRoute();
-  const view = query.get("view") === "templates" ? "templates" : "records";
-  const tabs = ["records", "templates"].map((id) => ({
+  const view = Object.keys(views).find((id) => id === query.get("view")) ?? "records";
+  const tabs = Object.entries(views).map(([id, label]) => ({
     id,
-    label: id === "records" ? "Records" : "Templates",
+    label,
     href: withQuery({ view: id, template: undefined, show: undefined }),
   }));
   return (
     <Page title="Logs" actions={<Tabs label="View" current={view} items={tabs} />}>
-      <FilterBar records={view === "records"} />
-      {view === "records" ? (
-        <Records />
-      ) : (
+      {view === "sequences" ? <LogSequences /> : <FilterBar records={view === "records"} />}
+      {view === "records" && <Records />}
+      {view === "templates" && (
         <Templates service={query.get("service") ?? ""} severity={Number(query.get("severity") ?? 0)} />
       )}
     </Page>

@@ -1,0 +1,97 @@
+import { logs } from "../api";
+import { Section } from "../components/page";
+import { Empty, QueryView } from "../components/states";
+import { Status } from "../components/status";
+import { Table } from "../components/table";
+import type { SequencePattern } from "../gen/triflow/logs/v1/logs_pb";
+import { logFilters, logRequest } from "../model/logs";
+import { formatCount, formatPercent } from "../model/number";
+import { serviceLabel } from "../model/service";
+import { useQuery } from "../query";
+import { href, setQuery, useRoute } from "../router";
+import { TimeRangePicker } from "./filters";
+
+/** The closed sequences of log templates in traces or sessions. */
+export function LogSequences() {
+  const { query } = useRoute();
+  const filters = logFilters(query);
+  const { service, startTime, endTime } = logRequest(filters);
+  const groupBy = query.get("group") === "session" ? "session" : "trace";
+  const result = useQuery(`sequences ${groupBy} ${JSON.stringify(filters)}`, (signal) =>
+    logs.listSequences({ service, startTime, endTime, groupBy }, { signal }),
+  );
+  return (
+    <>
+      <form class="filters" onSubmit={(e) => e.preventDefault()}>
+        <label class="field">
+          Service
+          <input value={service} onChange={(e) => setQuery({ service: e.currentTarget.value })} />
+        </label>
+        <label class="field">
+          Group by
+          <select value={groupBy} onChange={(e) => setQuery({ group: e.currentTarget.value })}>
+            <option value="trace">Trace</option>
+            <option value="session">Session</option>
+          </select>
+        </label>
+        <TimeRangePicker label="Time range" />
+      </form>
+      <QueryView query={result} rows={10}>
+        {(data) => (
+          <>
+            {data.warnings.map((warning) => (
+              <p key={warning}>
+                <Status tone="warn">Truncated</Status> {warning}
+              </p>
+            ))}
+            <Section title="Sequences" flush note="Most frequent first; other records may occur between steps">
+              {data.patterns.length === 0 ? (
+                <Empty title="No frequent sequences">Records need a trace ID or a session.id attribute.</Empty>
+              ) : (
+                <PatternTable rows={data.patterns} unit={groupBy === "trace" ? "Traces" : "Sessions"} />
+              )}
+            </Section>
+          </>
+        )}
+      </QueryView>
+    </>
+  );
+}
+
+function PatternTable({ rows, unit }: { rows: SequencePattern[]; unit: string }) {
+  return (
+    <Table
+      label="Log sequences"
+      rows={rows}
+      id={(p) => p.steps.map((s) => s.templateId).join()}
+      columns={[
+        { title: "Steps", cell: steps },
+        { title: unit, alignRight: true, width: "90px", cell: (p) => formatCount(p.support) },
+        { title: "Share", alignRight: true, width: "80px", cell: (p) => formatPercent(p.share) },
+        { title: "Examples", width: "130px", hideSmall: true, cell: examples },
+      ]}
+    />
+  );
+}
+
+function steps(p: SequencePattern) {
+  return p.steps.map((s, i) => (
+    <div key={`${i} ${s.templateId}`}>
+      {i + 1}. {serviceLabel(s.serviceId)}: <code>{s.template || s.templateId}</code>
+    </div>
+  ));
+}
+
+function examples(p: SequencePattern) {
+  const links = [
+    ...p.exampleTraceIds.map((id) => ({ text: id.slice(0, 8), to: href("/logs", { trace: id }) })),
+    ...p.exampleSessionIds.map((id) => ({ text: id, to: href("/logs", { attribute: `session.id=${id}` }) })),
+  ];
+  return links.map(({ text, to }) => (
+    <div key={to}>
+      <a href={to}>
+        <code>{text}</code>
+      </a>
+    </div>
+  ));
+}
