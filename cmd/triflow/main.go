@@ -31,7 +31,7 @@ type cli struct {
 	Ingestion      ingestionCmd      `cmd:"" set:"port_suffix=01" help:"Run the ingestion service, which receives and routes OTLP."`
 	Sampling       samplingCmd       `cmd:"" set:"port_suffix=02" help:"Run the sampling service, which replicates tail sampling decisions."`
 	Assembly       assemblyCmd       `cmd:"" set:"port_suffix=03" help:"Run the assembly service, which assembles and stores traces."`
-	Logs           logsCmd           `cmd:"" set:"port_suffix=04" help:"Run the logs service, which stores logs and mines templates."`
+	Logs           logsGroup         `cmd:"" set:"port_suffix=04" help:"Run the logs service, or analyze logs."`
 	Anomaly        anomalyCmd        `cmd:"" set:"port_suffix=05" help:"Run the anomaly service, which stores metrics and detects anomalies."`
 	Diagnosis      diagnosisCmd      `cmd:"" set:"port_suffix=06" help:"Run the diagnosis service, which finds the root causes of incidents."`
 	Remediation    remediationCmd    `cmd:"" set:"port_suffix=07" help:"Run the remediation service, which plans and executes approved actions."`
@@ -106,7 +106,7 @@ func newParser(stdout, stderr io.Writer, exit func(int)) (*kong.Kong, error) {
 // helpArgs returns the arguments that print help for the command being parsed.
 func helpArgs(ctx *kong.Context) string {
 	if at := ctx.Selected(); at != nil {
-		return at.Name + " --help"
+		return at.Path() + " --help"
 	}
 	return "--help"
 }

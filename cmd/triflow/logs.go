@@ -1,0 +1,7 @@
+package main
+
+// logsGroup holds the log commands. Without a subcommand, it runs the service.
+type logsGroup struct {
+	Serve     logsCmd          `cmd:"" default:"withargs" help:"Run the logs service, which stores logs and mines templates (default)."`
+	Sequences logsSequencesCmd `cmd:"" help:"List frequent sequences of log templates in traces or sessions."`
+}
