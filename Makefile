@@ -73,7 +73,7 @@ tidy: ## Run go mod tidy in each module
 
 .PHONY: clean
 clean: ## Remove build output but keep installed tools
-	rm -rf dist $(WEB)/dist $(BIN)/triflow $(BIN)/previous-proto $(BIN)/generated
+	rm -rf dist $(WEB)/dist $(BIN)/triflow $(BIN)/triflow-eval $(BIN)/previous-proto $(BIN)/generated
 
 ##### Tests
 
@@ -130,6 +130,12 @@ bench: build ## Run benchmarks and update docs/benchmarks.md (ONLY=ingestion|sam
 bench-compare: build ## Compare CPU per span with another triflow binary (BASELINE=path)
 	@test -x "$(BASELINE)" || { echo 'BASELINE must be the path of a triflow binary'; exit 1; }
 	go -C test run ./bench -baseline "$(abspath $(BASELINE))" -duration 5s -rate 100000
+
+.PHONY: eval
+eval: ## Score log mining and anomaly detection, and update docs/accuracy.md (DATA=dir)
+	@test -d "$(DATA)" || { echo 'DATA must be a directory that contains logs/ or anomaly/'; exit 1; }
+	go build -o $(BIN)/triflow-eval ./cmd/triflow
+	go -C test run ./eval -data "$(abspath $(DATA))" -binary $(BIN)/triflow-eval -out ../docs/accuracy.md
 
 ##### Static checks
 
