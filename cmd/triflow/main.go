@@ -46,6 +46,7 @@ type cli struct {
 	Incidents      incidentsCmd      `cmd:"" help:"List incidents, or print the causes and evidence of one."`
 	Ledger         ledgerCmd         `cmd:"" help:"Print how many spans, log records and metric points were accepted, stored and discarded."`
 	Trace          traceCmd          `cmd:"" help:"Analyze trace files: span tree, critical path, flame graph and warnings."`
+	Detect         detectCmd         `cmd:"" help:"Detect anomalies in a CSV file of one or more time series."`
 	Availability   availabilityCmd   `cmd:"" help:"Calculate availability from MTBF and MTTR."`
 	AttestationKey attestationKeyCmd `cmd:"" help:"Print an ingestion instance's public attestation key, generating it if needed."`
 	Settings       configCmd         `cmd:"" name:"config" help:"Print the effective configuration of all services."`

@@ -1,0 +1,91 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/alecthomas/kong"
+
+	"github.com/triflow/triflow/cmd/triflow/internal/csvdetect"
+)
+
+// detectProgressValues is the number of values between two progress messages.
+const detectProgressValues = 250_000
+
+// detectCmd detects anomalies in a CSV file.
+type detectCmd struct {
+	File   string `arg:"" help:"CSV file with the header timestamp,value[,value...], or - for standard input. Timestamps are RFC 3339, YYYY-MM-DD hh:mm:ss or Unix seconds. An empty value is a gap."`
+	Output string `enum:"table,csv" default:"table" help:"Output format: table lists the anomalies, and csv writes timestamp,score,anomaly,alert for every input row."`
+	Plot   string `placeholder:"FILE" help:"Write an SVG chart of the values, expected range, score and anomalies."`
+}
+
+// Run writes results to standard output and progress to standard error.
+func (c detectCmd) Run(ctx context.Context, k *kong.Context) error {
+	return readFileOrStdin(c.File, func(in io.Reader) error {
+		scanner, err := csvdetect.NewScanner(in)
+		if err != nil {
+			return err
+		}
+		outputs := []csvdetect.Output{csvdetect.NewListing(k.Stdout, scanner.Columns())}
+		if c.Output == "csv" {
+			outputs[0] = csvdetect.NewCSV(k.Stdout)
+		}
+		if c.Plot != "" {
+			outputs = append(outputs, csvdetect.NewPlot(c.Plot, filepath.Base(c.File), scanner.Columns()))
+		}
+		if err := scoreRows(ctx, scanner, outputs, k.Stderr); err != nil {
+			return err
+		}
+		for _, o := range outputs {
+			err = errors.Join(err, o.Flush())
+		}
+		return err
+	})
+}
+
+func scoreRows(ctx context.Context, scanner *csvdetect.Scanner, outputs []csvdetect.Output, stderr io.Writer) error {
+	skipped := 0
+	for n := 1; ctx.Err() == nil; n++ {
+		row, err := scanner.Next()
+		if errors.Is(err, io.EOF) {
+			break
+		} else if err != nil {
+			return err
+		}
+		for _, o := range outputs {
+			if err := o.Add(row); err != nil {
+				return err
+			}
+		}
+		if row.Skipped {
+			skipped++
+		}
+		if n%(detectProgressValues/len(row.Values)) == 0 {
+			fmt.Fprintf(stderr, "Processed %d rows, up to %s.\n", n, row.Timestamp)
+		}
+	}
+	if skipped > 0 {
+		fmt.Fprintf(stderr, "Rows not scored because of a repeated or out-of-order timestamp: %d.\n", skipped)
+	}
+	return ctx.Err()
+}
+
+// readFileOrStdin calls read with the named file, or with standard input if path is "-".
+func readFileOrStdin(path string, read func(io.Reader) error) error {
+	if path == "-" {
+		return read(os.Stdin)
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if err := read(f); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return nil
+}
