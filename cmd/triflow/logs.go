@@ -4,4 +4,5 @@ package main
 type logsGroup struct {
 	Serve     logsCmd          `cmd:"" default:"withargs" help:"Run the logs service, which stores logs and mines templates (default)."`
 	Sequences logsSequencesCmd `cmd:"" help:"List frequent sequences of log templates in traces or sessions."`
+	Trace     logsTraceCmd     `cmd:"" help:"List the log records of a trace, including likely ones without a trace ID."`
 }

@@ -110,8 +110,10 @@ func (p *process) logs(cfg logs.Config) (*logs.Service, error) {
 	}
 	s, err := logs.New(cfg, logs.Deps{
 		Log: p.logger("logs"), Meter: p.meter("logs"), Now: now, Dir: dir,
-		Series:  anomalyv1.NewSeriesServiceClient(p.conn("anomaly")),
-		Anomaly: anomalyv1.NewAnomalyServiceClient(p.conn("anomaly")),
+		Traces:      assemblyv1.NewAssemblyServiceClient(p.conn("assembly")),
+		SpanMetrics: anomalyv1.NewSeriesServiceClient(p.conn("anomaly")),
+		Series:      anomalyv1.NewSeriesServiceClient(p.conn("anomaly")),
+		Anomaly:     anomalyv1.NewAnomalyServiceClient(p.conn("anomaly")),
 	})
 	if err != nil {
 		return nil, err

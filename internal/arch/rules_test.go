@@ -83,7 +83,8 @@ var serviceImports = map[string]map[string][]string{
 		"peers":    nil,
 	},
 	"logs": {
-		"api":               {"logstore", "sequence"},
+		"api":               {"logstore", "sequence", "tracelogs"},
+		"tracelogs":         {"logstore"},
 		"sequence":          {"logstore"},
 		"ingest":            {"logstore", "sequence"},
 		"logstore/embedded": {"logstore"},

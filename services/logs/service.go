@@ -17,6 +17,7 @@ import (
 	"github.com/triflow/triflow/services/logs/internal/api"
 	"github.com/triflow/triflow/services/logs/internal/ingest"
 	"github.com/triflow/triflow/services/logs/internal/logstore/embedded"
+	"github.com/triflow/triflow/services/logs/internal/tracelogs"
 )
 
 // Deps holds the service's dependencies.
@@ -26,6 +27,9 @@ type Deps struct {
 	Now   func() time.Time
 	// Dir is the service's data directory. It must exist.
 	Dir string
+	// Traces and SpanMetrics are read for trace-log correlation.
+	Traces      tracelogs.TraceClient
+	SpanMetrics tracelogs.MetricClient
 	// Series receives template counts, and Anomaly the progress in event time.
 	Series  increments.Client
 	Anomaly ingest.AnomalyClient
@@ -53,8 +57,9 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err != nil {
 		return nil, err
 	}
+	traceLogs := tracelogs.Finder{Traces: deps.Traces, Metrics: deps.SpanMetrics, ScanLimit: cfg.ScanLimit}
 	lookup := func(name string) (api.Tenant, bool) { return ingester.Tenant(name) }
-	return &Service{ingester: ingester, server: api.NewServer(lookup, cfg.ScanLimit)}, nil
+	return &Service{ingester: ingester, server: api.NewServer(lookup, cfg.ScanLimit, traceLogs)}, nil
 }
 
 // Register registers the LogsService with r.

@@ -88,6 +88,7 @@ var methodProbes = map[string]probe{
 
 	"LogsService/AggregateLogs": {request: `{"group_by":["tenant","resource.host.name"]}`},
 	"LogsService/DeleteLogs":    {kind: probeWrite, request: `{"tenant":"$TENANT"}`},
+	"LogsService/GetTraceLogs":  {request: byTrace},
 	"LogsService/GetLog":        {request: `{"id":"$LOG"}`},
 	"LogsService/ListSequences": {request: `{"min_support":1}`},
 	"LogsService/ListTemplates": {},

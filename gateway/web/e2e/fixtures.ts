@@ -406,6 +406,7 @@ export function shopHandlers(): Handlers {
       series: [{ series, times: [0, 10, 20, 30, 40].map(at), values: [0.03, 0.03, 0.2, 0.4, 0.35] }],
     }),
     "LogsService/SearchLogs": () => ({ logs: [record] }),
+    "LogsService/GetTraceLogs": () => ({ matches: [{ log: record, method: 1, confidence: 1 }] }),
     "LogsService/GetLog": () => ({
       log: {
         ...record,

@@ -1,10 +1,10 @@
 import { useMemo, useState } from "preact/hooks";
-import { assembly, logs } from "../api";
+import { assembly } from "../api";
 import { openWithToken } from "../auth";
 import { lazy } from "../components/lazy";
 import { Operation } from "../components/operation";
 import { CopyButton, Page, Section, Stat, Tabs } from "../components/page";
-import { Empty, QueryView } from "../components/states";
+import { QueryView } from "../components/states";
 import { Table } from "../components/table";
 import { TraceStateStats } from "../components/traces";
 import { Waterfall } from "../components/waterfall";
@@ -21,8 +21,8 @@ import { buildTrace, hasClockSkew } from "../model/trace";
 import { useQuery } from "../query";
 import { setQuery, useRoute, useView, withQuery } from "../router";
 import { ControlFlow } from "./control-flow";
-import { LogTable } from "./logs";
 import { SpanDetail } from "./span";
+import { TraceLogs } from "./trace-logs";
 
 const FlameView = lazy("flame graph", async () => (await import("./analysis")).FlameView);
 const ExecutionOrderView = lazy("execution order", async () => (await import("./analysis")).ExecutionOrderView);
@@ -183,16 +183,5 @@ function Summary({ data, path }: { data: GetTraceResponse; path: GetCriticalPath
         {formatTimestamp(millis(s?.startTime)).slice(11, 23)}
       </Stat>
     </dl>
-  );
-}
-
-function TraceLogs({ id }: { id: string }) {
-  const found = useQuery(`logs of ${id}`, (signal) => logs.searchLogs({ traceId: id, pageSize: 200 }, { signal }));
-  return (
-    <Section title="Trace logs" flush>
-      <QueryView query={found} rows={3}>
-        {(data) => (data.logs.length === 0 ? <Empty title="No logs for this trace" /> : <LogTable rows={data.logs} />)}
-      </QueryView>
-    </Section>
   );
 }

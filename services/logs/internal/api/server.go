@@ -17,6 +17,7 @@ import (
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/services/logs/internal/drain"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
+	"github.com/triflow/triflow/services/logs/internal/tracelogs"
 )
 
 const (
@@ -42,14 +43,15 @@ type server struct {
 	logsv1.UnimplementedLogsServiceServer
 	lookup    func(name string) (Tenant, bool)
 	scanLimit int
+	traceLogs tracelogs.Finder
 	// miningSlots is the semaphore of ListSequences.
 	miningSlots chan struct{}
 }
 
 // NewServer returns a LogsService that scans about scanLimit records at most per search page. lookup
 // returns false for a tenant that has sent no logs.
-func NewServer(lookup func(name string) (Tenant, bool), scanLimit int) logsv1.LogsServiceServer {
-	return &server{lookup: lookup, scanLimit: scanLimit, miningSlots: make(chan struct{}, maxMiningCalls)}
+func NewServer(lookup func(name string) (Tenant, bool), scanLimit int, traceLogs tracelogs.Finder) logsv1.LogsServiceServer {
+	return &server{lookup: lookup, scanLimit: scanLimit, traceLogs: traceLogs, miningSlots: make(chan struct{}, maxMiningCalls)}
 }
 
 func (srv *server) GetLedger(ctx context.Context, _ *logsv1.GetLedgerRequest) (*logsv1.GetLedgerResponse, error) {

@@ -98,6 +98,70 @@ func (Mining) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{0}
 }
 
+// MatchMethod is the basis of a LogMatch.
+type MatchMethod int32
+
+const (
+	MatchMethod_MATCH_METHOD_UNSPECIFIED MatchMethod = 0
+	// The trace ID field of the record.
+	MatchMethod_MATCH_METHOD_TRACE_ID MatchMethod = 1
+	// The trace ID appears in the body or an attribute.
+	MatchMethod_MATCH_METHOD_TRACE_ID_IN_TEXT MatchMethod = 2
+	// A span was active on the record's service instance.
+	MatchMethod_MATCH_METHOD_INSTANCE_AND_TIME MatchMethod = 3
+	// A span was active in the record's service, and one of them names no instance.
+	MatchMethod_MATCH_METHOD_SERVICE_AND_TIME MatchMethod = 4
+	// The record is within 5 s of the trace and shares rare tokens with it.
+	MatchMethod_MATCH_METHOD_KEYWORDS MatchMethod = 5
+)
+
+// Enum value maps for MatchMethod.
+var (
+	MatchMethod_name = map[int32]string{
+		0: "MATCH_METHOD_UNSPECIFIED",
+		1: "MATCH_METHOD_TRACE_ID",
+		2: "MATCH_METHOD_TRACE_ID_IN_TEXT",
+		3: "MATCH_METHOD_INSTANCE_AND_TIME",
+		4: "MATCH_METHOD_SERVICE_AND_TIME",
+		5: "MATCH_METHOD_KEYWORDS",
+	}
+	MatchMethod_value = map[string]int32{
+		"MATCH_METHOD_UNSPECIFIED":       0,
+		"MATCH_METHOD_TRACE_ID":          1,
+		"MATCH_METHOD_TRACE_ID_IN_TEXT":  2,
+		"MATCH_METHOD_INSTANCE_AND_TIME": 3,
+		"MATCH_METHOD_SERVICE_AND_TIME":  4,
+		"MATCH_METHOD_KEYWORDS":          5,
+	}
+)
+
+func (x MatchMethod) Enum() *MatchMethod {
+	p := new(MatchMethod)
+	*p = x
+	return p
+}
+
+func (x MatchMethod) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (MatchMethod) Descriptor() protoreflect.EnumDescriptor {
+	return file_triflow_logs_v1_logs_proto_enumTypes[1].Descriptor()
+}
+
+func (MatchMethod) Type() protoreflect.EnumType {
+	return &file_triflow_logs_v1_logs_proto_enumTypes[1]
+}
+
+func (x MatchMethod) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use MatchMethod.Descriptor instead.
+func (MatchMethod) EnumDescriptor() ([]byte, []int) {
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{1}
+}
+
 // LogRecord is one stored record.
 type LogRecord struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -674,6 +738,196 @@ func (x *GetLogResponse) GetLog() *LogRecord {
 	return nil
 }
 
+// GetTraceLogsRequest identifies a trace.
+type GetTraceLogsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 32 hex digits.
+	TraceId string `protobuf:"bytes,1,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
+	// Omit matches with a lower confidence, 0 to 1.
+	MinConfidence float64 `protobuf:"fixed64,2,opt,name=min_confidence,json=minConfidence,proto3" json:"min_confidence,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetTraceLogsRequest) Reset() {
+	*x = GetTraceLogsRequest{}
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetTraceLogsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetTraceLogsRequest) ProtoMessage() {}
+
+func (x *GetTraceLogsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetTraceLogsRequest.ProtoReflect.Descriptor instead.
+func (*GetTraceLogsRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *GetTraceLogsRequest) GetTraceId() string {
+	if x != nil {
+		return x.TraceId
+	}
+	return ""
+}
+
+func (x *GetTraceLogsRequest) GetMinConfidence() float64 {
+	if x != nil {
+		return x.MinConfidence
+	}
+	return 0
+}
+
+// GetTraceLogsResponse contains the records of a trace.
+type GetTraceLogsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// At most 1000, oldest first.
+	Matches []*LogMatch `protobuf:"bytes,1,rep,name=matches,proto3" json:"matches,omitempty"`
+	// Reasons why the result may be incomplete.
+	Warnings      []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetTraceLogsResponse) Reset() {
+	*x = GetTraceLogsResponse{}
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetTraceLogsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetTraceLogsResponse) ProtoMessage() {}
+
+func (x *GetTraceLogsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetTraceLogsResponse.ProtoReflect.Descriptor instead.
+func (*GetTraceLogsResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *GetTraceLogsResponse) GetMatches() []*LogMatch {
+	if x != nil {
+		return x.Matches
+	}
+	return nil
+}
+
+func (x *GetTraceLogsResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+// LogMatch attributes a record to a trace.
+type LogMatch struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Log    *LogRecord             `protobuf:"bytes,1,opt,name=log,proto3" json:"log,omitempty"`
+	Method MatchMethod            `protobuf:"varint,2,opt,name=method,proto3,enum=triflow.logs.v1.MatchMethod" json:"method,omitempty"`
+	// The span that most likely wrote the record. Empty if unknown.
+	SpanId string `protobuf:"bytes,3,opt,name=span_id,json=spanId,proto3" json:"span_id,omitempty"`
+	// Estimated probability that the record belongs to the trace.
+	Confidence float64 `protobuf:"fixed64,4,opt,name=confidence,proto3" json:"confidence,omitempty"`
+	// Rare tokens that the record shares with span attributes and errors, rarest first.
+	Keywords      []string `protobuf:"bytes,5,rep,name=keywords,proto3" json:"keywords,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LogMatch) Reset() {
+	*x = LogMatch{}
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LogMatch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LogMatch) ProtoMessage() {}
+
+func (x *LogMatch) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LogMatch.ProtoReflect.Descriptor instead.
+func (*LogMatch) Descriptor() ([]byte, []int) {
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *LogMatch) GetLog() *LogRecord {
+	if x != nil {
+		return x.Log
+	}
+	return nil
+}
+
+func (x *LogMatch) GetMethod() MatchMethod {
+	if x != nil {
+		return x.Method
+	}
+	return MatchMethod_MATCH_METHOD_UNSPECIFIED
+}
+
+func (x *LogMatch) GetSpanId() string {
+	if x != nil {
+		return x.SpanId
+	}
+	return ""
+}
+
+func (x *LogMatch) GetConfidence() float64 {
+	if x != nil {
+		return x.Confidence
+	}
+	return 0
+}
+
+func (x *LogMatch) GetKeywords() []string {
+	if x != nil {
+		return x.Keywords
+	}
+	return nil
+}
+
 // AggregateLogsRequest specifies a filter and grouping.
 type AggregateLogsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -693,7 +947,7 @@ type AggregateLogsRequest struct {
 
 func (x *AggregateLogsRequest) Reset() {
 	*x = AggregateLogsRequest{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[5]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -705,7 +959,7 @@ func (x *AggregateLogsRequest) String() string {
 func (*AggregateLogsRequest) ProtoMessage() {}
 
 func (x *AggregateLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[5]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -718,7 +972,7 @@ func (x *AggregateLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AggregateLogsRequest.ProtoReflect.Descriptor instead.
 func (*AggregateLogsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{5}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AggregateLogsRequest) GetLogs() *SearchLogsRequest {
@@ -761,7 +1015,7 @@ type LogGroup struct {
 
 func (x *LogGroup) Reset() {
 	*x = LogGroup{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[6]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -773,7 +1027,7 @@ func (x *LogGroup) String() string {
 func (*LogGroup) ProtoMessage() {}
 
 func (x *LogGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[6]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -786,7 +1040,7 @@ func (x *LogGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogGroup.ProtoReflect.Descriptor instead.
 func (*LogGroup) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{6}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *LogGroup) GetValues() []string {
@@ -816,7 +1070,7 @@ type AggregateLogsResponse struct {
 
 func (x *AggregateLogsResponse) Reset() {
 	*x = AggregateLogsResponse{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[7]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -828,7 +1082,7 @@ func (x *AggregateLogsResponse) String() string {
 func (*AggregateLogsResponse) ProtoMessage() {}
 
 func (x *AggregateLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[7]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -841,7 +1095,7 @@ func (x *AggregateLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AggregateLogsResponse.ProtoReflect.Descriptor instead.
 func (*AggregateLogsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{7}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *AggregateLogsResponse) GetGroups() []*LogGroup {
@@ -886,7 +1140,7 @@ type ListSequencesRequest struct {
 
 func (x *ListSequencesRequest) Reset() {
 	*x = ListSequencesRequest{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[8]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -898,7 +1152,7 @@ func (x *ListSequencesRequest) String() string {
 func (*ListSequencesRequest) ProtoMessage() {}
 
 func (x *ListSequencesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[8]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -911,7 +1165,7 @@ func (x *ListSequencesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSequencesRequest.ProtoReflect.Descriptor instead.
 func (*ListSequencesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{8}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListSequencesRequest) GetService() string {
@@ -995,7 +1249,7 @@ type ListSequencesResponse struct {
 
 func (x *ListSequencesResponse) Reset() {
 	*x = ListSequencesResponse{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[9]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1007,7 +1261,7 @@ func (x *ListSequencesResponse) String() string {
 func (*ListSequencesResponse) ProtoMessage() {}
 
 func (x *ListSequencesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[9]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1020,7 +1274,7 @@ func (x *ListSequencesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSequencesResponse.ProtoReflect.Descriptor instead.
 func (*ListSequencesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{9}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListSequencesResponse) GetPatterns() []*SequencePattern {
@@ -1074,7 +1328,7 @@ type SequencePattern struct {
 
 func (x *SequencePattern) Reset() {
 	*x = SequencePattern{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[10]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1086,7 +1340,7 @@ func (x *SequencePattern) String() string {
 func (*SequencePattern) ProtoMessage() {}
 
 func (x *SequencePattern) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[10]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1099,7 +1353,7 @@ func (x *SequencePattern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SequencePattern.ProtoReflect.Descriptor instead.
 func (*SequencePattern) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{10}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SequencePattern) GetSteps() []*SequenceStep {
@@ -1152,7 +1406,7 @@ type SequenceStep struct {
 
 func (x *SequenceStep) Reset() {
 	*x = SequenceStep{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[11]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1164,7 +1418,7 @@ func (x *SequenceStep) String() string {
 func (*SequenceStep) ProtoMessage() {}
 
 func (x *SequenceStep) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[11]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1177,7 +1431,7 @@ func (x *SequenceStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SequenceStep.ProtoReflect.Descriptor instead.
 func (*SequenceStep) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{11}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *SequenceStep) GetTemplateId() string {
@@ -1219,7 +1473,7 @@ type DeleteLogsRequest struct {
 
 func (x *DeleteLogsRequest) Reset() {
 	*x = DeleteLogsRequest{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[12]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1231,7 +1485,7 @@ func (x *DeleteLogsRequest) String() string {
 func (*DeleteLogsRequest) ProtoMessage() {}
 
 func (x *DeleteLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[12]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1244,7 +1498,7 @@ func (x *DeleteLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteLogsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteLogsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{12}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DeleteLogsRequest) GetTenant() string {
@@ -1265,7 +1519,7 @@ type DeleteLogsResponse struct {
 
 func (x *DeleteLogsResponse) Reset() {
 	*x = DeleteLogsResponse{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[13]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1277,7 +1531,7 @@ func (x *DeleteLogsResponse) String() string {
 func (*DeleteLogsResponse) ProtoMessage() {}
 
 func (x *DeleteLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[13]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1290,7 +1544,7 @@ func (x *DeleteLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteLogsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteLogsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{13}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DeleteLogsResponse) GetRecords() uint64 {
@@ -1331,7 +1585,7 @@ type LogTemplate struct {
 
 func (x *LogTemplate) Reset() {
 	*x = LogTemplate{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[14]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1343,7 +1597,7 @@ func (x *LogTemplate) String() string {
 func (*LogTemplate) ProtoMessage() {}
 
 func (x *LogTemplate) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[14]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1356,7 +1610,7 @@ func (x *LogTemplate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogTemplate.ProtoReflect.Descriptor instead.
 func (*LogTemplate) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{14}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *LogTemplate) GetId() string {
@@ -1455,7 +1709,7 @@ type ListTemplatesRequest struct {
 
 func (x *ListTemplatesRequest) Reset() {
 	*x = ListTemplatesRequest{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[15]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1467,7 +1721,7 @@ func (x *ListTemplatesRequest) String() string {
 func (*ListTemplatesRequest) ProtoMessage() {}
 
 func (x *ListTemplatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[15]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1480,7 +1734,7 @@ func (x *ListTemplatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTemplatesRequest.ProtoReflect.Descriptor instead.
 func (*ListTemplatesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{15}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListTemplatesRequest) GetService() string {
@@ -1531,7 +1785,7 @@ type ListTemplatesResponse struct {
 
 func (x *ListTemplatesResponse) Reset() {
 	*x = ListTemplatesResponse{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[16]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1543,7 +1797,7 @@ func (x *ListTemplatesResponse) String() string {
 func (*ListTemplatesResponse) ProtoMessage() {}
 
 func (x *ListTemplatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[16]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1556,7 +1810,7 @@ func (x *ListTemplatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTemplatesResponse.ProtoReflect.Descriptor instead.
 func (*ListTemplatesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{16}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListTemplatesResponse) GetTemplates() []*LogTemplate {
@@ -1582,7 +1836,7 @@ type GetLedgerRequest struct {
 
 func (x *GetLedgerRequest) Reset() {
 	*x = GetLedgerRequest{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[17]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1594,7 +1848,7 @@ func (x *GetLedgerRequest) String() string {
 func (*GetLedgerRequest) ProtoMessage() {}
 
 func (x *GetLedgerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[17]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1607,7 +1861,7 @@ func (x *GetLedgerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLedgerRequest.ProtoReflect.Descriptor instead.
 func (*GetLedgerRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{17}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{20}
 }
 
 // GetLedgerResponse counts a tenant's records over the lifetime of the store. Counts are exact across
@@ -1631,7 +1885,7 @@ type GetLedgerResponse struct {
 
 func (x *GetLedgerResponse) Reset() {
 	*x = GetLedgerResponse{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[18]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1643,7 +1897,7 @@ func (x *GetLedgerResponse) String() string {
 func (*GetLedgerResponse) ProtoMessage() {}
 
 func (x *GetLedgerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[18]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1656,7 +1910,7 @@ func (x *GetLedgerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLedgerResponse.ProtoReflect.Descriptor instead.
 func (*GetLedgerResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{18}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *GetLedgerResponse) GetReceived() uint64 {
@@ -1752,7 +2006,21 @@ const file_triflow_logs_v1_logs_proto_rawDesc = "" +
 	"\rGetLogRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\">\n" +
 	"\x0eGetLogResponse\x12,\n" +
-	"\x03log\x18\x01 \x01(\v2\x1a.triflow.logs.v1.LogRecordR\x03log\"\xb7\x01\n" +
+	"\x03log\x18\x01 \x01(\v2\x1a.triflow.logs.v1.LogRecordR\x03log\"W\n" +
+	"\x13GetTraceLogsRequest\x12\x19\n" +
+	"\btrace_id\x18\x01 \x01(\tR\atraceId\x12%\n" +
+	"\x0emin_confidence\x18\x02 \x01(\x01R\rminConfidence\"g\n" +
+	"\x14GetTraceLogsResponse\x123\n" +
+	"\amatches\x18\x01 \x03(\v2\x19.triflow.logs.v1.LogMatchR\amatches\x12\x1a\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\xc3\x01\n" +
+	"\bLogMatch\x12,\n" +
+	"\x03log\x18\x01 \x01(\v2\x1a.triflow.logs.v1.LogRecordR\x03log\x124\n" +
+	"\x06method\x18\x02 \x01(\x0e2\x1c.triflow.logs.v1.MatchMethodR\x06method\x12\x17\n" +
+	"\aspan_id\x18\x03 \x01(\tR\x06spanId\x12\x1e\n" +
+	"\n" +
+	"confidence\x18\x04 \x01(\x01R\n" +
+	"confidence\x12\x1a\n" +
+	"\bkeywords\x18\x05 \x03(\tR\bkeywords\"\xb7\x01\n" +
 	"\x14AggregateLogsRequest\x126\n" +
 	"\x04logs\x18\x01 \x01(\v2\".triflow.logs.v1.SearchLogsRequestR\x04logs\x12\x19\n" +
 	"\bgroup_by\x18\x02 \x03(\tR\agroupBy\x12-\n" +
@@ -1847,11 +2115,19 @@ const file_triflow_logs_v1_logs_proto_rawDesc = "" +
 	"\x10MINING_STRUCTURE\x10\x03\x12\x10\n" +
 	"\fMINING_VALUE\x10\x04\x12\x15\n" +
 	"\x11MINING_EVENT_NAME\x10\x05\x12\x0f\n" +
-	"\vMINING_NONE\x10\x062\xb0\x06\n" +
+	"\vMINING_NONE\x10\x06*\xcb\x01\n" +
+	"\vMatchMethod\x12\x1c\n" +
+	"\x18MATCH_METHOD_UNSPECIFIED\x10\x00\x12\x19\n" +
+	"\x15MATCH_METHOD_TRACE_ID\x10\x01\x12!\n" +
+	"\x1dMATCH_METHOD_TRACE_ID_IN_TEXT\x10\x02\x12\"\n" +
+	"\x1eMATCH_METHOD_INSTANCE_AND_TIME\x10\x03\x12!\n" +
+	"\x1dMATCH_METHOD_SERVICE_AND_TIME\x10\x04\x12\x19\n" +
+	"\x15MATCH_METHOD_KEYWORDS\x10\x052\xb6\a\n" +
 	"\vLogsService\x12k\n" +
 	"\n" +
 	"SearchLogs\x12\".triflow.logs.v1.SearchLogsRequest\x1a#.triflow.logs.v1.SearchLogsResponse\"\x14\x82\xd3\xe4\x93\x02\x0e\x12\f/api/v1/logs\x12d\n" +
-	"\x06GetLog\x12\x1e.triflow.logs.v1.GetLogRequest\x1a\x1f.triflow.logs.v1.GetLogResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/logs/{id}\x12~\n" +
+	"\x06GetLog\x12\x1e.triflow.logs.v1.GetLogRequest\x1a\x1f.triflow.logs.v1.GetLogResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/logs/{id}\x12\x83\x01\n" +
+	"\fGetTraceLogs\x12$.triflow.logs.v1.GetTraceLogsRequest\x1a%.triflow.logs.v1.GetTraceLogsResponse\"&\x82\xd3\xe4\x93\x02 \x12\x1e/api/v1/traces/{trace_id}/logs\x12~\n" +
 	"\rAggregateLogs\x12%.triflow.logs.v1.AggregateLogsRequest\x1a&.triflow.logs.v1.AggregateLogsResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/aggregate-logs\x12|\n" +
 	"\n" +
 	"DeleteLogs\x12\".triflow.logs.v1.DeleteLogsRequest\x1a#.triflow.logs.v1.DeleteLogsResponse\"%\x82\xd3\xe4\x93\x02\x1f*\x1d/api/v1/tenants/{tenant}/logs\x12}\n" +
@@ -1872,81 +2148,90 @@ func file_triflow_logs_v1_logs_proto_rawDescGZIP() []byte {
 	return file_triflow_logs_v1_logs_proto_rawDescData
 }
 
-var file_triflow_logs_v1_logs_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_triflow_logs_v1_logs_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_triflow_logs_v1_logs_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_triflow_logs_v1_logs_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_triflow_logs_v1_logs_proto_goTypes = []any{
 	(Mining)(0),                     // 0: triflow.logs.v1.Mining
-	(*LogRecord)(nil),               // 1: triflow.logs.v1.LogRecord
-	(*SearchLogsRequest)(nil),       // 2: triflow.logs.v1.SearchLogsRequest
-	(*SearchLogsResponse)(nil),      // 3: triflow.logs.v1.SearchLogsResponse
-	(*GetLogRequest)(nil),           // 4: triflow.logs.v1.GetLogRequest
-	(*GetLogResponse)(nil),          // 5: triflow.logs.v1.GetLogResponse
-	(*AggregateLogsRequest)(nil),    // 6: triflow.logs.v1.AggregateLogsRequest
-	(*LogGroup)(nil),                // 7: triflow.logs.v1.LogGroup
-	(*AggregateLogsResponse)(nil),   // 8: triflow.logs.v1.AggregateLogsResponse
-	(*ListSequencesRequest)(nil),    // 9: triflow.logs.v1.ListSequencesRequest
-	(*ListSequencesResponse)(nil),   // 10: triflow.logs.v1.ListSequencesResponse
-	(*SequencePattern)(nil),         // 11: triflow.logs.v1.SequencePattern
-	(*SequenceStep)(nil),            // 12: triflow.logs.v1.SequenceStep
-	(*DeleteLogsRequest)(nil),       // 13: triflow.logs.v1.DeleteLogsRequest
-	(*DeleteLogsResponse)(nil),      // 14: triflow.logs.v1.DeleteLogsResponse
-	(*LogTemplate)(nil),             // 15: triflow.logs.v1.LogTemplate
-	(*ListTemplatesRequest)(nil),    // 16: triflow.logs.v1.ListTemplatesRequest
-	(*ListTemplatesResponse)(nil),   // 17: triflow.logs.v1.ListTemplatesResponse
-	(*GetLedgerRequest)(nil),        // 18: triflow.logs.v1.GetLedgerRequest
-	(*GetLedgerResponse)(nil),       // 19: triflow.logs.v1.GetLedgerResponse
-	nil,                             // 20: triflow.logs.v1.GetLedgerResponse.DiscardedEntry
-	nil,                             // 21: triflow.logs.v1.GetLedgerResponse.UncountedEntry
-	(*timestamppb.Timestamp)(nil),   // 22: google.protobuf.Timestamp
-	(*v1.KeyValue)(nil),             // 23: opentelemetry.proto.common.v1.KeyValue
-	(*v1.AnyValue)(nil),             // 24: opentelemetry.proto.common.v1.AnyValue
-	(*v11.Resource)(nil),            // 25: opentelemetry.proto.resource.v1.Resource
-	(*v1.InstrumentationScope)(nil), // 26: opentelemetry.proto.common.v1.InstrumentationScope
-	(*durationpb.Duration)(nil),     // 27: google.protobuf.Duration
+	(MatchMethod)(0),                // 1: triflow.logs.v1.MatchMethod
+	(*LogRecord)(nil),               // 2: triflow.logs.v1.LogRecord
+	(*SearchLogsRequest)(nil),       // 3: triflow.logs.v1.SearchLogsRequest
+	(*SearchLogsResponse)(nil),      // 4: triflow.logs.v1.SearchLogsResponse
+	(*GetLogRequest)(nil),           // 5: triflow.logs.v1.GetLogRequest
+	(*GetLogResponse)(nil),          // 6: triflow.logs.v1.GetLogResponse
+	(*GetTraceLogsRequest)(nil),     // 7: triflow.logs.v1.GetTraceLogsRequest
+	(*GetTraceLogsResponse)(nil),    // 8: triflow.logs.v1.GetTraceLogsResponse
+	(*LogMatch)(nil),                // 9: triflow.logs.v1.LogMatch
+	(*AggregateLogsRequest)(nil),    // 10: triflow.logs.v1.AggregateLogsRequest
+	(*LogGroup)(nil),                // 11: triflow.logs.v1.LogGroup
+	(*AggregateLogsResponse)(nil),   // 12: triflow.logs.v1.AggregateLogsResponse
+	(*ListSequencesRequest)(nil),    // 13: triflow.logs.v1.ListSequencesRequest
+	(*ListSequencesResponse)(nil),   // 14: triflow.logs.v1.ListSequencesResponse
+	(*SequencePattern)(nil),         // 15: triflow.logs.v1.SequencePattern
+	(*SequenceStep)(nil),            // 16: triflow.logs.v1.SequenceStep
+	(*DeleteLogsRequest)(nil),       // 17: triflow.logs.v1.DeleteLogsRequest
+	(*DeleteLogsResponse)(nil),      // 18: triflow.logs.v1.DeleteLogsResponse
+	(*LogTemplate)(nil),             // 19: triflow.logs.v1.LogTemplate
+	(*ListTemplatesRequest)(nil),    // 20: triflow.logs.v1.ListTemplatesRequest
+	(*ListTemplatesResponse)(nil),   // 21: triflow.logs.v1.ListTemplatesResponse
+	(*GetLedgerRequest)(nil),        // 22: triflow.logs.v1.GetLedgerRequest
+	(*GetLedgerResponse)(nil),       // 23: triflow.logs.v1.GetLedgerResponse
+	nil,                             // 24: triflow.logs.v1.GetLedgerResponse.DiscardedEntry
+	nil,                             // 25: triflow.logs.v1.GetLedgerResponse.UncountedEntry
+	(*timestamppb.Timestamp)(nil),   // 26: google.protobuf.Timestamp
+	(*v1.KeyValue)(nil),             // 27: opentelemetry.proto.common.v1.KeyValue
+	(*v1.AnyValue)(nil),             // 28: opentelemetry.proto.common.v1.AnyValue
+	(*v11.Resource)(nil),            // 29: opentelemetry.proto.resource.v1.Resource
+	(*v1.InstrumentationScope)(nil), // 30: opentelemetry.proto.common.v1.InstrumentationScope
+	(*durationpb.Duration)(nil),     // 31: google.protobuf.Duration
 }
 var file_triflow_logs_v1_logs_proto_depIdxs = []int32{
-	22, // 0: triflow.logs.v1.LogRecord.time:type_name -> google.protobuf.Timestamp
-	23, // 1: triflow.logs.v1.LogRecord.attributes:type_name -> opentelemetry.proto.common.v1.KeyValue
-	24, // 2: triflow.logs.v1.LogRecord.body_value:type_name -> opentelemetry.proto.common.v1.AnyValue
+	26, // 0: triflow.logs.v1.LogRecord.time:type_name -> google.protobuf.Timestamp
+	27, // 1: triflow.logs.v1.LogRecord.attributes:type_name -> opentelemetry.proto.common.v1.KeyValue
+	28, // 2: triflow.logs.v1.LogRecord.body_value:type_name -> opentelemetry.proto.common.v1.AnyValue
 	0,  // 3: triflow.logs.v1.LogRecord.mining:type_name -> triflow.logs.v1.Mining
-	25, // 4: triflow.logs.v1.LogRecord.resource:type_name -> opentelemetry.proto.resource.v1.Resource
-	26, // 5: triflow.logs.v1.LogRecord.scope:type_name -> opentelemetry.proto.common.v1.InstrumentationScope
-	22, // 6: triflow.logs.v1.SearchLogsRequest.start_time:type_name -> google.protobuf.Timestamp
-	22, // 7: triflow.logs.v1.SearchLogsRequest.end_time:type_name -> google.protobuf.Timestamp
-	1,  // 8: triflow.logs.v1.SearchLogsResponse.logs:type_name -> triflow.logs.v1.LogRecord
-	1,  // 9: triflow.logs.v1.GetLogResponse.log:type_name -> triflow.logs.v1.LogRecord
-	2,  // 10: triflow.logs.v1.AggregateLogsRequest.logs:type_name -> triflow.logs.v1.SearchLogsRequest
-	27, // 11: triflow.logs.v1.AggregateLogsRequest.step:type_name -> google.protobuf.Duration
-	7,  // 12: triflow.logs.v1.AggregateLogsResponse.groups:type_name -> triflow.logs.v1.LogGroup
-	22, // 13: triflow.logs.v1.ListSequencesRequest.start_time:type_name -> google.protobuf.Timestamp
-	22, // 14: triflow.logs.v1.ListSequencesRequest.end_time:type_name -> google.protobuf.Timestamp
-	11, // 15: triflow.logs.v1.ListSequencesResponse.patterns:type_name -> triflow.logs.v1.SequencePattern
-	12, // 16: triflow.logs.v1.SequencePattern.steps:type_name -> triflow.logs.v1.SequenceStep
-	22, // 17: triflow.logs.v1.LogTemplate.first_time:type_name -> google.protobuf.Timestamp
-	22, // 18: triflow.logs.v1.LogTemplate.last_time:type_name -> google.protobuf.Timestamp
-	22, // 19: triflow.logs.v1.ListTemplatesRequest.first_seen_after:type_name -> google.protobuf.Timestamp
-	15, // 20: triflow.logs.v1.ListTemplatesResponse.templates:type_name -> triflow.logs.v1.LogTemplate
-	20, // 21: triflow.logs.v1.GetLedgerResponse.discarded:type_name -> triflow.logs.v1.GetLedgerResponse.DiscardedEntry
-	21, // 22: triflow.logs.v1.GetLedgerResponse.uncounted:type_name -> triflow.logs.v1.GetLedgerResponse.UncountedEntry
-	2,  // 23: triflow.logs.v1.LogsService.SearchLogs:input_type -> triflow.logs.v1.SearchLogsRequest
-	4,  // 24: triflow.logs.v1.LogsService.GetLog:input_type -> triflow.logs.v1.GetLogRequest
-	6,  // 25: triflow.logs.v1.LogsService.AggregateLogs:input_type -> triflow.logs.v1.AggregateLogsRequest
-	13, // 26: triflow.logs.v1.LogsService.DeleteLogs:input_type -> triflow.logs.v1.DeleteLogsRequest
-	9,  // 27: triflow.logs.v1.LogsService.ListSequences:input_type -> triflow.logs.v1.ListSequencesRequest
-	16, // 28: triflow.logs.v1.LogsService.ListTemplates:input_type -> triflow.logs.v1.ListTemplatesRequest
-	18, // 29: triflow.logs.v1.LogsService.GetLedger:input_type -> triflow.logs.v1.GetLedgerRequest
-	3,  // 30: triflow.logs.v1.LogsService.SearchLogs:output_type -> triflow.logs.v1.SearchLogsResponse
-	5,  // 31: triflow.logs.v1.LogsService.GetLog:output_type -> triflow.logs.v1.GetLogResponse
-	8,  // 32: triflow.logs.v1.LogsService.AggregateLogs:output_type -> triflow.logs.v1.AggregateLogsResponse
-	14, // 33: triflow.logs.v1.LogsService.DeleteLogs:output_type -> triflow.logs.v1.DeleteLogsResponse
-	10, // 34: triflow.logs.v1.LogsService.ListSequences:output_type -> triflow.logs.v1.ListSequencesResponse
-	17, // 35: triflow.logs.v1.LogsService.ListTemplates:output_type -> triflow.logs.v1.ListTemplatesResponse
-	19, // 36: triflow.logs.v1.LogsService.GetLedger:output_type -> triflow.logs.v1.GetLedgerResponse
-	30, // [30:37] is the sub-list for method output_type
-	23, // [23:30] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	29, // 4: triflow.logs.v1.LogRecord.resource:type_name -> opentelemetry.proto.resource.v1.Resource
+	30, // 5: triflow.logs.v1.LogRecord.scope:type_name -> opentelemetry.proto.common.v1.InstrumentationScope
+	26, // 6: triflow.logs.v1.SearchLogsRequest.start_time:type_name -> google.protobuf.Timestamp
+	26, // 7: triflow.logs.v1.SearchLogsRequest.end_time:type_name -> google.protobuf.Timestamp
+	2,  // 8: triflow.logs.v1.SearchLogsResponse.logs:type_name -> triflow.logs.v1.LogRecord
+	2,  // 9: triflow.logs.v1.GetLogResponse.log:type_name -> triflow.logs.v1.LogRecord
+	9,  // 10: triflow.logs.v1.GetTraceLogsResponse.matches:type_name -> triflow.logs.v1.LogMatch
+	2,  // 11: triflow.logs.v1.LogMatch.log:type_name -> triflow.logs.v1.LogRecord
+	1,  // 12: triflow.logs.v1.LogMatch.method:type_name -> triflow.logs.v1.MatchMethod
+	3,  // 13: triflow.logs.v1.AggregateLogsRequest.logs:type_name -> triflow.logs.v1.SearchLogsRequest
+	31, // 14: triflow.logs.v1.AggregateLogsRequest.step:type_name -> google.protobuf.Duration
+	11, // 15: triflow.logs.v1.AggregateLogsResponse.groups:type_name -> triflow.logs.v1.LogGroup
+	26, // 16: triflow.logs.v1.ListSequencesRequest.start_time:type_name -> google.protobuf.Timestamp
+	26, // 17: triflow.logs.v1.ListSequencesRequest.end_time:type_name -> google.protobuf.Timestamp
+	15, // 18: triflow.logs.v1.ListSequencesResponse.patterns:type_name -> triflow.logs.v1.SequencePattern
+	16, // 19: triflow.logs.v1.SequencePattern.steps:type_name -> triflow.logs.v1.SequenceStep
+	26, // 20: triflow.logs.v1.LogTemplate.first_time:type_name -> google.protobuf.Timestamp
+	26, // 21: triflow.logs.v1.LogTemplate.last_time:type_name -> google.protobuf.Timestamp
+	26, // 22: triflow.logs.v1.ListTemplatesRequest.first_seen_after:type_name -> google.protobuf.Timestamp
+	19, // 23: triflow.logs.v1.ListTemplatesResponse.templates:type_name -> triflow.logs.v1.LogTemplate
+	24, // 24: triflow.logs.v1.GetLedgerResponse.discarded:type_name -> triflow.logs.v1.GetLedgerResponse.DiscardedEntry
+	25, // 25: triflow.logs.v1.GetLedgerResponse.uncounted:type_name -> triflow.logs.v1.GetLedgerResponse.UncountedEntry
+	3,  // 26: triflow.logs.v1.LogsService.SearchLogs:input_type -> triflow.logs.v1.SearchLogsRequest
+	5,  // 27: triflow.logs.v1.LogsService.GetLog:input_type -> triflow.logs.v1.GetLogRequest
+	7,  // 28: triflow.logs.v1.LogsService.GetTraceLogs:input_type -> triflow.logs.v1.GetTraceLogsRequest
+	10, // 29: triflow.logs.v1.LogsService.AggregateLogs:input_type -> triflow.logs.v1.AggregateLogsRequest
+	17, // 30: triflow.logs.v1.LogsService.DeleteLogs:input_type -> triflow.logs.v1.DeleteLogsRequest
+	13, // 31: triflow.logs.v1.LogsService.ListSequences:input_type -> triflow.logs.v1.ListSequencesRequest
+	20, // 32: triflow.logs.v1.LogsService.ListTemplates:input_type -> triflow.logs.v1.ListTemplatesRequest
+	22, // 33: triflow.logs.v1.LogsService.GetLedger:input_type -> triflow.logs.v1.GetLedgerRequest
+	4,  // 34: triflow.logs.v1.LogsService.SearchLogs:output_type -> triflow.logs.v1.SearchLogsResponse
+	6,  // 35: triflow.logs.v1.LogsService.GetLog:output_type -> triflow.logs.v1.GetLogResponse
+	8,  // 36: triflow.logs.v1.LogsService.GetTraceLogs:output_type -> triflow.logs.v1.GetTraceLogsResponse
+	12, // 37: triflow.logs.v1.LogsService.AggregateLogs:output_type -> triflow.logs.v1.AggregateLogsResponse
+	18, // 38: triflow.logs.v1.LogsService.DeleteLogs:output_type -> triflow.logs.v1.DeleteLogsResponse
+	14, // 39: triflow.logs.v1.LogsService.ListSequences:output_type -> triflow.logs.v1.ListSequencesResponse
+	21, // 40: triflow.logs.v1.LogsService.ListTemplates:output_type -> triflow.logs.v1.ListTemplatesResponse
+	23, // 41: triflow.logs.v1.LogsService.GetLedger:output_type -> triflow.logs.v1.GetLedgerResponse
+	34, // [34:42] is the sub-list for method output_type
+	26, // [26:34] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_triflow_logs_v1_logs_proto_init() }
@@ -1959,8 +2244,8 @@ func file_triflow_logs_v1_logs_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_logs_v1_logs_proto_rawDesc), len(file_triflow_logs_v1_logs_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   21,
+			NumEnums:      2,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -23,6 +23,7 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	LogsService_SearchLogs_FullMethodName    = "/triflow.logs.v1.LogsService/SearchLogs"
 	LogsService_GetLog_FullMethodName        = "/triflow.logs.v1.LogsService/GetLog"
+	LogsService_GetTraceLogs_FullMethodName  = "/triflow.logs.v1.LogsService/GetTraceLogs"
 	LogsService_AggregateLogs_FullMethodName = "/triflow.logs.v1.LogsService/AggregateLogs"
 	LogsService_DeleteLogs_FullMethodName    = "/triflow.logs.v1.LogsService/DeleteLogs"
 	LogsService_ListSequences_FullMethodName = "/triflow.logs.v1.LogsService/ListSequences"
@@ -42,6 +43,9 @@ type LogsServiceClient interface {
 	// GetLog returns a record with its resource and scope. Errors: INVALID_ARGUMENT for a malformed
 	// ID; NOT_FOUND if it was deleted; DATA_LOSS if it is corrupt.
 	GetLog(ctx context.Context, in *GetLogRequest, opts ...grpc.CallOption) (*GetLogResponse, error)
+	// GetTraceLogs returns the records of a trace, including likely ones without a trace ID. Records
+	// with the ID of another trace are excluded. Errors: INVALID_ARGUMENT.
+	GetTraceLogs(ctx context.Context, in *GetTraceLogsRequest, opts ...grpc.CallOption) (*GetTraceLogsResponse, error)
 	// AggregateLogs counts records by group. Errors: INVALID_ARGUMENT; DEADLINE_EXCEEDED (narrow the
 	// time range).
 	AggregateLogs(ctx context.Context, in *AggregateLogsRequest, opts ...grpc.CallOption) (*AggregateLogsResponse, error)
@@ -81,6 +85,16 @@ func (c *logsServiceClient) GetLog(ctx context.Context, in *GetLogRequest, opts 
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(GetLogResponse)
 	err := c.cc.Invoke(ctx, LogsService_GetLog_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *logsServiceClient) GetTraceLogs(ctx context.Context, in *GetTraceLogsRequest, opts ...grpc.CallOption) (*GetTraceLogsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetTraceLogsResponse)
+	err := c.cc.Invoke(ctx, LogsService_GetTraceLogs_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -149,6 +163,9 @@ type LogsServiceServer interface {
 	// GetLog returns a record with its resource and scope. Errors: INVALID_ARGUMENT for a malformed
 	// ID; NOT_FOUND if it was deleted; DATA_LOSS if it is corrupt.
 	GetLog(context.Context, *GetLogRequest) (*GetLogResponse, error)
+	// GetTraceLogs returns the records of a trace, including likely ones without a trace ID. Records
+	// with the ID of another trace are excluded. Errors: INVALID_ARGUMENT.
+	GetTraceLogs(context.Context, *GetTraceLogsRequest) (*GetTraceLogsResponse, error)
 	// AggregateLogs counts records by group. Errors: INVALID_ARGUMENT; DEADLINE_EXCEEDED (narrow the
 	// time range).
 	AggregateLogs(context.Context, *AggregateLogsRequest) (*AggregateLogsResponse, error)
@@ -179,6 +196,9 @@ func (UnimplementedLogsServiceServer) SearchLogs(context.Context, *SearchLogsReq
 }
 func (UnimplementedLogsServiceServer) GetLog(context.Context, *GetLogRequest) (*GetLogResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetLog not implemented")
+}
+func (UnimplementedLogsServiceServer) GetTraceLogs(context.Context, *GetTraceLogsRequest) (*GetTraceLogsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetTraceLogs not implemented")
 }
 func (UnimplementedLogsServiceServer) AggregateLogs(context.Context, *AggregateLogsRequest) (*AggregateLogsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method AggregateLogs not implemented")
@@ -248,6 +268,24 @@ func _LogsService_GetLog_Handler(srv interface{}, ctx context.Context, dec func(
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(LogsServiceServer).GetLog(ctx, req.(*GetLogRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _LogsService_GetTraceLogs_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetTraceLogsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LogsServiceServer).GetTraceLogs(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: LogsService_GetTraceLogs_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LogsServiceServer).GetTraceLogs(ctx, req.(*GetTraceLogsRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -356,6 +394,10 @@ var LogsService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetLog",
 			Handler:    _LogsService_GetLog_Handler,
+		},
+		{
+			MethodName: "GetTraceLogs",
+			Handler:    _LogsService_GetTraceLogs_Handler,
 		},
 		{
 			MethodName: "AggregateLogs",

@@ -38,6 +38,9 @@ const (
 	LogsServiceSearchLogsProcedure = "/triflow.logs.v1.LogsService/SearchLogs"
 	// LogsServiceGetLogProcedure is the fully-qualified name of the LogsService's GetLog RPC.
 	LogsServiceGetLogProcedure = "/triflow.logs.v1.LogsService/GetLog"
+	// LogsServiceGetTraceLogsProcedure is the fully-qualified name of the LogsService's GetTraceLogs
+	// RPC.
+	LogsServiceGetTraceLogsProcedure = "/triflow.logs.v1.LogsService/GetTraceLogs"
 	// LogsServiceAggregateLogsProcedure is the fully-qualified name of the LogsService's AggregateLogs
 	// RPC.
 	LogsServiceAggregateLogsProcedure = "/triflow.logs.v1.LogsService/AggregateLogs"
@@ -60,6 +63,9 @@ type LogsServiceClient interface {
 	// GetLog returns a record with its resource and scope. Errors: INVALID_ARGUMENT for a malformed
 	// ID; NOT_FOUND if it was deleted; DATA_LOSS if it is corrupt.
 	GetLog(context.Context, *connect.Request[v1.GetLogRequest]) (*connect.Response[v1.GetLogResponse], error)
+	// GetTraceLogs returns the records of a trace, including likely ones without a trace ID. Records
+	// with the ID of another trace are excluded. Errors: INVALID_ARGUMENT.
+	GetTraceLogs(context.Context, *connect.Request[v1.GetTraceLogsRequest]) (*connect.Response[v1.GetTraceLogsResponse], error)
 	// AggregateLogs counts records by group. Errors: INVALID_ARGUMENT; DEADLINE_EXCEEDED (narrow the
 	// time range).
 	AggregateLogs(context.Context, *connect.Request[v1.AggregateLogsRequest]) (*connect.Response[v1.AggregateLogsResponse], error)
@@ -100,6 +106,12 @@ func NewLogsServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			connect.WithSchema(logsServiceMethods.ByName("GetLog")),
 			connect.WithClientOptions(opts...),
 		),
+		getTraceLogs: connect.NewClient[v1.GetTraceLogsRequest, v1.GetTraceLogsResponse](
+			httpClient,
+			baseURL+LogsServiceGetTraceLogsProcedure,
+			connect.WithSchema(logsServiceMethods.ByName("GetTraceLogs")),
+			connect.WithClientOptions(opts...),
+		),
 		aggregateLogs: connect.NewClient[v1.AggregateLogsRequest, v1.AggregateLogsResponse](
 			httpClient,
 			baseURL+LogsServiceAggregateLogsProcedure,
@@ -137,6 +149,7 @@ func NewLogsServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 type logsServiceClient struct {
 	searchLogs    *connect.Client[v1.SearchLogsRequest, v1.SearchLogsResponse]
 	getLog        *connect.Client[v1.GetLogRequest, v1.GetLogResponse]
+	getTraceLogs  *connect.Client[v1.GetTraceLogsRequest, v1.GetTraceLogsResponse]
 	aggregateLogs *connect.Client[v1.AggregateLogsRequest, v1.AggregateLogsResponse]
 	deleteLogs    *connect.Client[v1.DeleteLogsRequest, v1.DeleteLogsResponse]
 	listSequences *connect.Client[v1.ListSequencesRequest, v1.ListSequencesResponse]
@@ -152,6 +165,11 @@ func (c *logsServiceClient) SearchLogs(ctx context.Context, req *connect.Request
 // GetLog calls triflow.logs.v1.LogsService.GetLog.
 func (c *logsServiceClient) GetLog(ctx context.Context, req *connect.Request[v1.GetLogRequest]) (*connect.Response[v1.GetLogResponse], error) {
 	return c.getLog.CallUnary(ctx, req)
+}
+
+// GetTraceLogs calls triflow.logs.v1.LogsService.GetTraceLogs.
+func (c *logsServiceClient) GetTraceLogs(ctx context.Context, req *connect.Request[v1.GetTraceLogsRequest]) (*connect.Response[v1.GetTraceLogsResponse], error) {
+	return c.getTraceLogs.CallUnary(ctx, req)
 }
 
 // AggregateLogs calls triflow.logs.v1.LogsService.AggregateLogs.
@@ -186,6 +204,9 @@ type LogsServiceHandler interface {
 	// GetLog returns a record with its resource and scope. Errors: INVALID_ARGUMENT for a malformed
 	// ID; NOT_FOUND if it was deleted; DATA_LOSS if it is corrupt.
 	GetLog(context.Context, *connect.Request[v1.GetLogRequest]) (*connect.Response[v1.GetLogResponse], error)
+	// GetTraceLogs returns the records of a trace, including likely ones without a trace ID. Records
+	// with the ID of another trace are excluded. Errors: INVALID_ARGUMENT.
+	GetTraceLogs(context.Context, *connect.Request[v1.GetTraceLogsRequest]) (*connect.Response[v1.GetTraceLogsResponse], error)
 	// AggregateLogs counts records by group. Errors: INVALID_ARGUMENT; DEADLINE_EXCEEDED (narrow the
 	// time range).
 	AggregateLogs(context.Context, *connect.Request[v1.AggregateLogsRequest]) (*connect.Response[v1.AggregateLogsResponse], error)
@@ -220,6 +241,12 @@ func NewLogsServiceHandler(svc LogsServiceHandler, opts ...connect.HandlerOption
 		LogsServiceGetLogProcedure,
 		svc.GetLog,
 		connect.WithSchema(logsServiceMethods.ByName("GetLog")),
+		connect.WithHandlerOptions(opts...),
+	)
+	logsServiceGetTraceLogsHandler := connect.NewUnaryHandler(
+		LogsServiceGetTraceLogsProcedure,
+		svc.GetTraceLogs,
+		connect.WithSchema(logsServiceMethods.ByName("GetTraceLogs")),
 		connect.WithHandlerOptions(opts...),
 	)
 	logsServiceAggregateLogsHandler := connect.NewUnaryHandler(
@@ -258,6 +285,8 @@ func NewLogsServiceHandler(svc LogsServiceHandler, opts ...connect.HandlerOption
 			logsServiceSearchLogsHandler.ServeHTTP(w, r)
 		case LogsServiceGetLogProcedure:
 			logsServiceGetLogHandler.ServeHTTP(w, r)
+		case LogsServiceGetTraceLogsProcedure:
+			logsServiceGetTraceLogsHandler.ServeHTTP(w, r)
 		case LogsServiceAggregateLogsProcedure:
 			logsServiceAggregateLogsHandler.ServeHTTP(w, r)
 		case LogsServiceDeleteLogsProcedure:
@@ -283,6 +312,10 @@ func (UnimplementedLogsServiceHandler) SearchLogs(context.Context, *connect.Requ
 
 func (UnimplementedLogsServiceHandler) GetLog(context.Context, *connect.Request[v1.GetLogRequest]) (*connect.Response[v1.GetLogResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.logs.v1.LogsService.GetLog is not implemented"))
+}
+
+func (UnimplementedLogsServiceHandler) GetTraceLogs(context.Context, *connect.Request[v1.GetTraceLogsRequest]) (*connect.Response[v1.GetTraceLogsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.logs.v1.LogsService.GetTraceLogs is not implemented"))
 }
 
 func (UnimplementedLogsServiceHandler) AggregateLogs(context.Context, *connect.Request[v1.AggregateLogsRequest]) (*connect.Response[v1.AggregateLogsResponse], error) {

@@ -19,7 +19,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/logs/v1/logs.proto.
  */
 export const file_triflow_logs_v1_logs: GenFile = /*@__PURE__*/
-  fileDesc("Chp0cmlmbG93L2xvZ3MvdjEvbG9ncy5wcm90bxIPdHJpZmxvdy5sb2dzLnYxIoAGCglMb2dSZWNvcmQSKAoEdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDwoHc2VydmljZRgCIAEoCRIXCg9zZXZlcml0eV9udW1iZXIYAyABKAUSFQoNc2V2ZXJpdHlfdGV4dBgEIAEoCRIMCgRib2R5GAUgASgJEhAKCHRyYWNlX2lkGAYgASgJEg8KB3NwYW5faWQYByABKAkSEwoLdGVtcGxhdGVfaWQYCCABKAkSOwoKYXR0cmlidXRlcxgJIAMoCzInLm9wZW50ZWxlbWV0cnkucHJvdG8uY29tbW9uLnYxLktleVZhbHVlEhIKCmV2ZW50X25hbWUYCiABKAkSFgoOdGltZV91bml4X25hbm8YCyABKAQSHwoXb2JzZXJ2ZWRfdGltZV91bml4X25hbm8YDCABKAQSFQoNcXVhbGl0eV9mbGFncxgNIAMoCRI7Cgpib2R5X3ZhbHVlGA4gASgLMicub3BlbnRlbGVtZXRyeS5wcm90by5jb21tb24udjEuQW55VmFsdWUSJwoGbWluaW5nGA8gASgOMhcudHJpZmxvdy5sb2dzLnYxLk1pbmluZxITCgttaW5lZF9maWVsZBgQIAEoCRISCgpzY29wZV9uYW1lGBEgASgJEiAKGGRyb3BwZWRfYXR0cmlidXRlc19jb3VudBgSIAEoDRINCgVmbGFncxgTIAEoDRIKCgJpZBgUIAEoCRIOCgZ0ZW5hbnQYFSABKAkSOwoIcmVzb3VyY2UYFiABKAsyKS5vcGVudGVsZW1ldHJ5LnByb3RvLnJlc291cmNlLnYxLlJlc291cmNlEkIKBXNjb3BlGBcgASgLMjMub3BlbnRlbGVtZXRyeS5wcm90by5jb21tb24udjEuSW5zdHJ1bWVudGF0aW9uU2NvcGUSEgoKc2VydmljZV9pZBgYIAEoCRIQCghpbnN0YW5jZRgZIAEoCRIMCgRob3N0GBogASgJEhAKCHRlbXBsYXRlGBsgASgJIrMCChFTZWFyY2hMb2dzUmVxdWVzdBIPCgdzZXJ2aWNlGAEgASgJEhAKCHRyYWNlX2lkGAIgASgJEhMKC3RlbXBsYXRlX2lkGAMgASgJEhsKE21pbl9zZXZlcml0eV9udW1iZXIYBCABKAUSEAoIY29udGFpbnMYBSABKAkSLgoKc3RhcnRfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhEKCXBhZ2Vfc2l6ZRgIIAEoBRISCgpwYWdlX3Rva2VuGAkgASgJEhEKCWF0dHJpYnV0ZRgKIAMoCRIPCgdzcGFuX2lkGAsgASgJEg4KBnRlbmFudBgMIAEoCSJXChJTZWFyY2hMb2dzUmVzcG9uc2USKAoEbG9ncxgBIAMoCzIaLnRyaWZsb3cubG9ncy52MS5Mb2dSZWNvcmQSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIhsKDUdldExvZ1JlcXVlc3QSCgoCaWQYASABKAkiOQoOR2V0TG9nUmVzcG9uc2USJwoDbG9nGAEgASgLMhoudHJpZmxvdy5sb2dzLnYxLkxvZ1JlY29yZCKXAQoUQWdncmVnYXRlTG9nc1JlcXVlc3QSMAoEbG9ncxgBIAEoCzIiLnRyaWZsb3cubG9ncy52MS5TZWFyY2hMb2dzUmVxdWVzdBIQCghncm91cF9ieRgCIAMoCRInCgRzdGVwGAMgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhIKCm1heF9ncm91cHMYBCABKAUiKQoITG9nR3JvdXASDgoGdmFsdWVzGAEgAygJEg0KBWNvdW50GAIgASgEIlEKFUFnZ3JlZ2F0ZUxvZ3NSZXNwb25zZRIpCgZncm91cHMYASADKAsyGS50cmlmbG93LmxvZ3MudjEuTG9nR3JvdXASDQoFb3RoZXIYAiABKAQi9gEKFExpc3RTZXF1ZW5jZXNSZXF1ZXN0Eg8KB3NlcnZpY2UYASABKAkSLgoKc3RhcnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhAKCGdyb3VwX2J5GAQgASgJEhMKC21pbl9zdXBwb3J0GAUgASgFEhEKCW1pbl9zaGFyZRgGIAEoARISCgptYXhfbGVuZ3RoGAcgASgFEhQKDG1heF9wYXR0ZXJucxgIIAEoBRILCgNhbGwYCSABKAginQEKFUxpc3RTZXF1ZW5jZXNSZXNwb25zZRIyCghwYXR0ZXJucxgBIAMoCzIgLnRyaWZsb3cubG9ncy52MS5TZXF1ZW5jZVBhdHRlcm4SFgoOc2VxdWVuY2VfY291bnQYAiABKAUSEwoLbWluX3N1cHBvcnQYAyABKAUSEQoJdHJ1bmNhdGVkGAQgASgIEhAKCHdhcm5pbmdzGAUgAygJIpcBCg9TZXF1ZW5jZVBhdHRlcm4SLAoFc3RlcHMYASADKAsyHS50cmlmbG93LmxvZ3MudjEuU2VxdWVuY2VTdGVwEg8KB3N1cHBvcnQYAiABKAUSDQoFc2hhcmUYAyABKAESGQoRZXhhbXBsZV90cmFjZV9pZHMYBCADKAkSGwoTZXhhbXBsZV9zZXNzaW9uX2lkcxgFIAMoCSJaCgxTZXF1ZW5jZVN0ZXASEwoLdGVtcGxhdGVfaWQYASABKAkSEAoIdGVtcGxhdGUYAiABKAkSDwoHc2VydmljZRgDIAEoCRISCgpzZXJ2aWNlX2lkGAQgASgJIiMKEURlbGV0ZUxvZ3NSZXF1ZXN0Eg4KBnRlbmFudBgBIAEoCSIlChJEZWxldGVMb2dzUmVzcG9uc2USDwoHcmVjb3JkcxgBIAEoBCKOAgoLTG9nVGVtcGxhdGUSCgoCaWQYASABKAkSDwoHc2VydmljZRgCIAEoCRIQCgh0ZW1wbGF0ZRgDIAEoCRINCgVjb3VudBgEIAEoBBIuCgpmaXJzdF90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBItCglsYXN0X3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhsKE21heF9zZXZlcml0eV9udW1iZXIYByABKAUSDwoHZXhhbXBsZRgIIAEoCRIMCgRyYXRlGAkgASgBEhIKCnNlcnZpY2VfaWQYCiABKAkSEgoKbWVyZ2VkX2lkcxgLIAMoCSKhAQoUTGlzdFRlbXBsYXRlc1JlcXVlc3QSDwoHc2VydmljZRgBIAEoCRIbChNtaW5fc2V2ZXJpdHlfbnVtYmVyGAIgASgFEjQKEGZpcnN0X3NlZW5fYWZ0ZXIYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhEKCXBhZ2Vfc2l6ZRgEIAEoBRISCgpwYWdlX3Rva2VuGAUgASgJImEKFUxpc3RUZW1wbGF0ZXNSZXNwb25zZRIvCgl0ZW1wbGF0ZXMYASADKAsyHC50cmlmbG93LmxvZ3MudjEuTG9nVGVtcGxhdGUSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIhIKEEdldExlZGdlclJlcXVlc3QipQIKEUdldExlZGdlclJlc3BvbnNlEhAKCHJlY2VpdmVkGAEgASgEEg4KBnN0b3JlZBgCIAEoBBJECglkaXNjYXJkZWQYAyADKAsyMS50cmlmbG93LmxvZ3MudjEuR2V0TGVkZ2VyUmVzcG9uc2UuRGlzY2FyZGVkRW50cnkSRAoJdW5jb3VudGVkGAQgAygLMjEudHJpZmxvdy5sb2dzLnYxLkdldExlZGdlclJlc3BvbnNlLlVuY291bnRlZEVudHJ5GjAKDkRpc2NhcmRlZEVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoBDoCOAEaMAoOVW5jb3VudGVkRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgEOgI4ASqTAQoGTWluaW5nEhYKEk1JTklOR19VTlNQRUNJRklFRBAAEg8KC01JTklOR19URVhUEAESEAoMTUlOSU5HX0ZJRUxEEAISFAoQTUlOSU5HX1NUUlVDVFVSRRADEhAKDE1JTklOR19WQUxVRRAEEhUKEU1JTklOR19FVkVOVF9OQU1FEAUSDwoLTUlOSU5HX05PTkUQBjKwBgoLTG9nc1NlcnZpY2USawoKU2VhcmNoTG9ncxIiLnRyaWZsb3cubG9ncy52MS5TZWFyY2hMb2dzUmVxdWVzdBojLnRyaWZsb3cubG9ncy52MS5TZWFyY2hMb2dzUmVzcG9uc2UiFILT5JMCDhIML2FwaS92MS9sb2dzEmQKBkdldExvZxIeLnRyaWZsb3cubG9ncy52MS5HZXRMb2dSZXF1ZXN0Gh8udHJpZmxvdy5sb2dzLnYxLkdldExvZ1Jlc3BvbnNlIhmC0+STAhMSES9hcGkvdjEvbG9ncy97aWR9En4KDUFnZ3JlZ2F0ZUxvZ3MSJS50cmlmbG93LmxvZ3MudjEuQWdncmVnYXRlTG9nc1JlcXVlc3QaJi50cmlmbG93LmxvZ3MudjEuQWdncmVnYXRlTG9nc1Jlc3BvbnNlIh6C0+STAhgSFi9hcGkvdjEvYWdncmVnYXRlLWxvZ3MSfAoKRGVsZXRlTG9ncxIiLnRyaWZsb3cubG9ncy52MS5EZWxldGVMb2dzUmVxdWVzdBojLnRyaWZsb3cubG9ncy52MS5EZWxldGVMb2dzUmVzcG9uc2UiJYLT5JMCHyodL2FwaS92MS90ZW5hbnRzL3t0ZW5hbnR9L2xvZ3MSfQoNTGlzdFNlcXVlbmNlcxIlLnRyaWZsb3cubG9ncy52MS5MaXN0U2VxdWVuY2VzUmVxdWVzdBomLnRyaWZsb3cubG9ncy52MS5MaXN0U2VxdWVuY2VzUmVzcG9uc2UiHYLT5JMCFxIVL2FwaS92MS9sb2ctc2VxdWVuY2VzEn0KDUxpc3RUZW1wbGF0ZXMSJS50cmlmbG93LmxvZ3MudjEuTGlzdFRlbXBsYXRlc1JlcXVlc3QaJi50cmlmbG93LmxvZ3MudjEuTGlzdFRlbXBsYXRlc1Jlc3BvbnNlIh2C0+STAhcSFS9hcGkvdjEvbG9nLXRlbXBsYXRlcxJSCglHZXRMZWRnZXISIS50cmlmbG93LmxvZ3MudjEuR2V0TGVkZ2VyUmVxdWVzdBoiLnRyaWZsb3cubG9ncy52MS5HZXRMZWRnZXJSZXNwb25zZUK7AQoTY29tLnRyaWZsb3cubG9ncy52MUIJTG9nc1Byb3RvUAFaO2dpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2xvZ3MvdjE7bG9nc3YxogIDVExYqgIPVHJpZmxvdy5Mb2dzLlYxygIPVHJpZmxvd1xMb2dzXFYx4gIbVHJpZmxvd1xMb2dzXFYxXEdQQk1ldGFkYXRh6gIRVHJpZmxvdzo6TG9nczo6VjFiBnByb3RvMw", [file_google_api_annotations, file_google_protobuf_duration, file_google_protobuf_timestamp, file_opentelemetry_proto_common_v1_common, file_opentelemetry_proto_resource_v1_resource]);
+  fileDesc("Chp0cmlmbG93L2xvZ3MvdjEvbG9ncy5wcm90bxIPdHJpZmxvdy5sb2dzLnYxIoAGCglMb2dSZWNvcmQSKAoEdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDwoHc2VydmljZRgCIAEoCRIXCg9zZXZlcml0eV9udW1iZXIYAyABKAUSFQoNc2V2ZXJpdHlfdGV4dBgEIAEoCRIMCgRib2R5GAUgASgJEhAKCHRyYWNlX2lkGAYgASgJEg8KB3NwYW5faWQYByABKAkSEwoLdGVtcGxhdGVfaWQYCCABKAkSOwoKYXR0cmlidXRlcxgJIAMoCzInLm9wZW50ZWxlbWV0cnkucHJvdG8uY29tbW9uLnYxLktleVZhbHVlEhIKCmV2ZW50X25hbWUYCiABKAkSFgoOdGltZV91bml4X25hbm8YCyABKAQSHwoXb2JzZXJ2ZWRfdGltZV91bml4X25hbm8YDCABKAQSFQoNcXVhbGl0eV9mbGFncxgNIAMoCRI7Cgpib2R5X3ZhbHVlGA4gASgLMicub3BlbnRlbGVtZXRyeS5wcm90by5jb21tb24udjEuQW55VmFsdWUSJwoGbWluaW5nGA8gASgOMhcudHJpZmxvdy5sb2dzLnYxLk1pbmluZxITCgttaW5lZF9maWVsZBgQIAEoCRISCgpzY29wZV9uYW1lGBEgASgJEiAKGGRyb3BwZWRfYXR0cmlidXRlc19jb3VudBgSIAEoDRINCgVmbGFncxgTIAEoDRIKCgJpZBgUIAEoCRIOCgZ0ZW5hbnQYFSABKAkSOwoIcmVzb3VyY2UYFiABKAsyKS5vcGVudGVsZW1ldHJ5LnByb3RvLnJlc291cmNlLnYxLlJlc291cmNlEkIKBXNjb3BlGBcgASgLMjMub3BlbnRlbGVtZXRyeS5wcm90by5jb21tb24udjEuSW5zdHJ1bWVudGF0aW9uU2NvcGUSEgoKc2VydmljZV9pZBgYIAEoCRIQCghpbnN0YW5jZRgZIAEoCRIMCgRob3N0GBogASgJEhAKCHRlbXBsYXRlGBsgASgJIrMCChFTZWFyY2hMb2dzUmVxdWVzdBIPCgdzZXJ2aWNlGAEgASgJEhAKCHRyYWNlX2lkGAIgASgJEhMKC3RlbXBsYXRlX2lkGAMgASgJEhsKE21pbl9zZXZlcml0eV9udW1iZXIYBCABKAUSEAoIY29udGFpbnMYBSABKAkSLgoKc3RhcnRfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhEKCXBhZ2Vfc2l6ZRgIIAEoBRISCgpwYWdlX3Rva2VuGAkgASgJEhEKCWF0dHJpYnV0ZRgKIAMoCRIPCgdzcGFuX2lkGAsgASgJEg4KBnRlbmFudBgMIAEoCSJXChJTZWFyY2hMb2dzUmVzcG9uc2USKAoEbG9ncxgBIAMoCzIaLnRyaWZsb3cubG9ncy52MS5Mb2dSZWNvcmQSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIhsKDUdldExvZ1JlcXVlc3QSCgoCaWQYASABKAkiOQoOR2V0TG9nUmVzcG9uc2USJwoDbG9nGAEgASgLMhoudHJpZmxvdy5sb2dzLnYxLkxvZ1JlY29yZCI/ChNHZXRUcmFjZUxvZ3NSZXF1ZXN0EhAKCHRyYWNlX2lkGAEgASgJEhYKDm1pbl9jb25maWRlbmNlGAIgASgBIlQKFEdldFRyYWNlTG9nc1Jlc3BvbnNlEioKB21hdGNoZXMYASADKAsyGS50cmlmbG93LmxvZ3MudjEuTG9nTWF0Y2gSEAoId2FybmluZ3MYAiADKAkimAEKCExvZ01hdGNoEicKA2xvZxgBIAEoCzIaLnRyaWZsb3cubG9ncy52MS5Mb2dSZWNvcmQSLAoGbWV0aG9kGAIgASgOMhwudHJpZmxvdy5sb2dzLnYxLk1hdGNoTWV0aG9kEg8KB3NwYW5faWQYAyABKAkSEgoKY29uZmlkZW5jZRgEIAEoARIQCghrZXl3b3JkcxgFIAMoCSKXAQoUQWdncmVnYXRlTG9nc1JlcXVlc3QSMAoEbG9ncxgBIAEoCzIiLnRyaWZsb3cubG9ncy52MS5TZWFyY2hMb2dzUmVxdWVzdBIQCghncm91cF9ieRgCIAMoCRInCgRzdGVwGAMgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhIKCm1heF9ncm91cHMYBCABKAUiKQoITG9nR3JvdXASDgoGdmFsdWVzGAEgAygJEg0KBWNvdW50GAIgASgEIlEKFUFnZ3JlZ2F0ZUxvZ3NSZXNwb25zZRIpCgZncm91cHMYASADKAsyGS50cmlmbG93LmxvZ3MudjEuTG9nR3JvdXASDQoFb3RoZXIYAiABKAQi9gEKFExpc3RTZXF1ZW5jZXNSZXF1ZXN0Eg8KB3NlcnZpY2UYASABKAkSLgoKc3RhcnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhAKCGdyb3VwX2J5GAQgASgJEhMKC21pbl9zdXBwb3J0GAUgASgFEhEKCW1pbl9zaGFyZRgGIAEoARISCgptYXhfbGVuZ3RoGAcgASgFEhQKDG1heF9wYXR0ZXJucxgIIAEoBRILCgNhbGwYCSABKAginQEKFUxpc3RTZXF1ZW5jZXNSZXNwb25zZRIyCghwYXR0ZXJucxgBIAMoCzIgLnRyaWZsb3cubG9ncy52MS5TZXF1ZW5jZVBhdHRlcm4SFgoOc2VxdWVuY2VfY291bnQYAiABKAUSEwoLbWluX3N1cHBvcnQYAyABKAUSEQoJdHJ1bmNhdGVkGAQgASgIEhAKCHdhcm5pbmdzGAUgAygJIpcBCg9TZXF1ZW5jZVBhdHRlcm4SLAoFc3RlcHMYASADKAsyHS50cmlmbG93LmxvZ3MudjEuU2VxdWVuY2VTdGVwEg8KB3N1cHBvcnQYAiABKAUSDQoFc2hhcmUYAyABKAESGQoRZXhhbXBsZV90cmFjZV9pZHMYBCADKAkSGwoTZXhhbXBsZV9zZXNzaW9uX2lkcxgFIAMoCSJaCgxTZXF1ZW5jZVN0ZXASEwoLdGVtcGxhdGVfaWQYASABKAkSEAoIdGVtcGxhdGUYAiABKAkSDwoHc2VydmljZRgDIAEoCRISCgpzZXJ2aWNlX2lkGAQgASgJIiMKEURlbGV0ZUxvZ3NSZXF1ZXN0Eg4KBnRlbmFudBgBIAEoCSIlChJEZWxldGVMb2dzUmVzcG9uc2USDwoHcmVjb3JkcxgBIAEoBCKOAgoLTG9nVGVtcGxhdGUSCgoCaWQYASABKAkSDwoHc2VydmljZRgCIAEoCRIQCgh0ZW1wbGF0ZRgDIAEoCRINCgVjb3VudBgEIAEoBBIuCgpmaXJzdF90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBItCglsYXN0X3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhsKE21heF9zZXZlcml0eV9udW1iZXIYByABKAUSDwoHZXhhbXBsZRgIIAEoCRIMCgRyYXRlGAkgASgBEhIKCnNlcnZpY2VfaWQYCiABKAkSEgoKbWVyZ2VkX2lkcxgLIAMoCSKhAQoUTGlzdFRlbXBsYXRlc1JlcXVlc3QSDwoHc2VydmljZRgBIAEoCRIbChNtaW5fc2V2ZXJpdHlfbnVtYmVyGAIgASgFEjQKEGZpcnN0X3NlZW5fYWZ0ZXIYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhEKCXBhZ2Vfc2l6ZRgEIAEoBRISCgpwYWdlX3Rva2VuGAUgASgJImEKFUxpc3RUZW1wbGF0ZXNSZXNwb25zZRIvCgl0ZW1wbGF0ZXMYASADKAsyHC50cmlmbG93LmxvZ3MudjEuTG9nVGVtcGxhdGUSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIhIKEEdldExlZGdlclJlcXVlc3QipQIKEUdldExlZGdlclJlc3BvbnNlEhAKCHJlY2VpdmVkGAEgASgEEg4KBnN0b3JlZBgCIAEoBBJECglkaXNjYXJkZWQYAyADKAsyMS50cmlmbG93LmxvZ3MudjEuR2V0TGVkZ2VyUmVzcG9uc2UuRGlzY2FyZGVkRW50cnkSRAoJdW5jb3VudGVkGAQgAygLMjEudHJpZmxvdy5sb2dzLnYxLkdldExlZGdlclJlc3BvbnNlLlVuY291bnRlZEVudHJ5GjAKDkRpc2NhcmRlZEVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoBDoCOAEaMAoOVW5jb3VudGVkRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgEOgI4ASqTAQoGTWluaW5nEhYKEk1JTklOR19VTlNQRUNJRklFRBAAEg8KC01JTklOR19URVhUEAESEAoMTUlOSU5HX0ZJRUxEEAISFAoQTUlOSU5HX1NUUlVDVFVSRRADEhAKDE1JTklOR19WQUxVRRAEEhUKEU1JTklOR19FVkVOVF9OQU1FEAUSDwoLTUlOSU5HX05PTkUQBirLAQoLTWF0Y2hNZXRob2QSHAoYTUFUQ0hfTUVUSE9EX1VOU1BFQ0lGSUVEEAASGQoVTUFUQ0hfTUVUSE9EX1RSQUNFX0lEEAESIQodTUFUQ0hfTUVUSE9EX1RSQUNFX0lEX0lOX1RFWFQQAhIiCh5NQVRDSF9NRVRIT0RfSU5TVEFOQ0VfQU5EX1RJTUUQAxIhCh1NQVRDSF9NRVRIT0RfU0VSVklDRV9BTkRfVElNRRAEEhkKFU1BVENIX01FVEhPRF9LRVlXT1JEUxAFMrYHCgtMb2dzU2VydmljZRJrCgpTZWFyY2hMb2dzEiIudHJpZmxvdy5sb2dzLnYxLlNlYXJjaExvZ3NSZXF1ZXN0GiMudHJpZmxvdy5sb2dzLnYxLlNlYXJjaExvZ3NSZXNwb25zZSIUgtPkkwIOEgwvYXBpL3YxL2xvZ3MSZAoGR2V0TG9nEh4udHJpZmxvdy5sb2dzLnYxLkdldExvZ1JlcXVlc3QaHy50cmlmbG93LmxvZ3MudjEuR2V0TG9nUmVzcG9uc2UiGYLT5JMCExIRL2FwaS92MS9sb2dzL3tpZH0SgwEKDEdldFRyYWNlTG9ncxIkLnRyaWZsb3cubG9ncy52MS5HZXRUcmFjZUxvZ3NSZXF1ZXN0GiUudHJpZmxvdy5sb2dzLnYxLkdldFRyYWNlTG9nc1Jlc3BvbnNlIiaC0+STAiASHi9hcGkvdjEvdHJhY2VzL3t0cmFjZV9pZH0vbG9ncxJ+Cg1BZ2dyZWdhdGVMb2dzEiUudHJpZmxvdy5sb2dzLnYxLkFnZ3JlZ2F0ZUxvZ3NSZXF1ZXN0GiYudHJpZmxvdy5sb2dzLnYxLkFnZ3JlZ2F0ZUxvZ3NSZXNwb25zZSIegtPkkwIYEhYvYXBpL3YxL2FnZ3JlZ2F0ZS1sb2dzEnwKCkRlbGV0ZUxvZ3MSIi50cmlmbG93LmxvZ3MudjEuRGVsZXRlTG9nc1JlcXVlc3QaIy50cmlmbG93LmxvZ3MudjEuRGVsZXRlTG9nc1Jlc3BvbnNlIiWC0+STAh8qHS9hcGkvdjEvdGVuYW50cy97dGVuYW50fS9sb2dzEn0KDUxpc3RTZXF1ZW5jZXMSJS50cmlmbG93LmxvZ3MudjEuTGlzdFNlcXVlbmNlc1JlcXVlc3QaJi50cmlmbG93LmxvZ3MudjEuTGlzdFNlcXVlbmNlc1Jlc3BvbnNlIh2C0+STAhcSFS9hcGkvdjEvbG9nLXNlcXVlbmNlcxJ9Cg1MaXN0VGVtcGxhdGVzEiUudHJpZmxvdy5sb2dzLnYxLkxpc3RUZW1wbGF0ZXNSZXF1ZXN0GiYudHJpZmxvdy5sb2dzLnYxLkxpc3RUZW1wbGF0ZXNSZXNwb25zZSIdgtPkkwIXEhUvYXBpL3YxL2xvZy10ZW1wbGF0ZXMSUgoJR2V0TGVkZ2VyEiEudHJpZmxvdy5sb2dzLnYxLkdldExlZGdlclJlcXVlc3QaIi50cmlmbG93LmxvZ3MudjEuR2V0TGVkZ2VyUmVzcG9uc2VCuwEKE2NvbS50cmlmbG93LmxvZ3MudjFCCUxvZ3NQcm90b1ABWjtnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9sb2dzL3YxO2xvZ3N2MaICA1RMWKoCD1RyaWZsb3cuTG9ncy5WMcoCD1RyaWZsb3dcTG9nc1xWMeICG1RyaWZsb3dcTG9nc1xWMVxHUEJNZXRhZGF0YeoCEVRyaWZsb3c6OkxvZ3M6OlYxYgZwcm90bzM", [file_google_api_annotations, file_google_protobuf_duration, file_google_protobuf_timestamp, file_opentelemetry_proto_common_v1_common, file_opentelemetry_proto_resource_v1_resource]);
 
 /**
  * LogRecord is one stored record.
@@ -392,6 +392,107 @@ export const GetLogResponseSchema: GenMessage<GetLogResponse> = /*@__PURE__*/
   messageDesc(file_triflow_logs_v1_logs, 4);
 
 /**
+ * GetTraceLogsRequest identifies a trace.
+ *
+ * @generated from message triflow.logs.v1.GetTraceLogsRequest
+ */
+export type GetTraceLogsRequest = Message<"triflow.logs.v1.GetTraceLogsRequest"> & {
+  /**
+   * 32 hex digits.
+   *
+   * @generated from field: string trace_id = 1;
+   */
+  traceId: string;
+
+  /**
+   * Omit matches with a lower confidence, 0 to 1.
+   *
+   * @generated from field: double min_confidence = 2;
+   */
+  minConfidence: number;
+};
+
+/**
+ * Describes the message triflow.logs.v1.GetTraceLogsRequest.
+ * Use `create(GetTraceLogsRequestSchema)` to create a new message.
+ */
+export const GetTraceLogsRequestSchema: GenMessage<GetTraceLogsRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_logs_v1_logs, 5);
+
+/**
+ * GetTraceLogsResponse contains the records of a trace.
+ *
+ * @generated from message triflow.logs.v1.GetTraceLogsResponse
+ */
+export type GetTraceLogsResponse = Message<"triflow.logs.v1.GetTraceLogsResponse"> & {
+  /**
+   * At most 1000, oldest first.
+   *
+   * @generated from field: repeated triflow.logs.v1.LogMatch matches = 1;
+   */
+  matches: LogMatch[];
+
+  /**
+   * Reasons why the result may be incomplete.
+   *
+   * @generated from field: repeated string warnings = 2;
+   */
+  warnings: string[];
+};
+
+/**
+ * Describes the message triflow.logs.v1.GetTraceLogsResponse.
+ * Use `create(GetTraceLogsResponseSchema)` to create a new message.
+ */
+export const GetTraceLogsResponseSchema: GenMessage<GetTraceLogsResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_logs_v1_logs, 6);
+
+/**
+ * LogMatch attributes a record to a trace.
+ *
+ * @generated from message triflow.logs.v1.LogMatch
+ */
+export type LogMatch = Message<"triflow.logs.v1.LogMatch"> & {
+  /**
+   * @generated from field: triflow.logs.v1.LogRecord log = 1;
+   */
+  log?: LogRecord | undefined;
+
+  /**
+   * @generated from field: triflow.logs.v1.MatchMethod method = 2;
+   */
+  method: MatchMethod;
+
+  /**
+   * The span that most likely wrote the record. Empty if unknown.
+   *
+   * @generated from field: string span_id = 3;
+   */
+  spanId: string;
+
+  /**
+   * Estimated probability that the record belongs to the trace.
+   *
+   * @generated from field: double confidence = 4;
+   */
+  confidence: number;
+
+  /**
+   * Rare tokens that the record shares with span attributes and errors, rarest first.
+   *
+   * @generated from field: repeated string keywords = 5;
+   */
+  keywords: string[];
+};
+
+/**
+ * Describes the message triflow.logs.v1.LogMatch.
+ * Use `create(LogMatchSchema)` to create a new message.
+ */
+export const LogMatchSchema: GenMessage<LogMatch> = /*@__PURE__*/
+  messageDesc(file_triflow_logs_v1_logs, 7);
+
+/**
  * AggregateLogsRequest specifies a filter and grouping.
  *
  * @generated from message triflow.logs.v1.AggregateLogsRequest
@@ -433,7 +534,7 @@ export type AggregateLogsRequest = Message<"triflow.logs.v1.AggregateLogsRequest
  * Use `create(AggregateLogsRequestSchema)` to create a new message.
  */
 export const AggregateLogsRequestSchema: GenMessage<AggregateLogsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 5);
+  messageDesc(file_triflow_logs_v1_logs, 8);
 
 /**
  * LogGroup counts the records with one combination of values.
@@ -459,7 +560,7 @@ export type LogGroup = Message<"triflow.logs.v1.LogGroup"> & {
  * Use `create(LogGroupSchema)` to create a new message.
  */
 export const LogGroupSchema: GenMessage<LogGroup> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 6);
+  messageDesc(file_triflow_logs_v1_logs, 9);
 
 /**
  * AggregateLogsResponse contains the groups.
@@ -487,7 +588,7 @@ export type AggregateLogsResponse = Message<"triflow.logs.v1.AggregateLogsRespon
  * Use `create(AggregateLogsResponseSchema)` to create a new message.
  */
 export const AggregateLogsResponseSchema: GenMessage<AggregateLogsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 7);
+  messageDesc(file_triflow_logs_v1_logs, 10);
 
 /**
  * ListSequencesRequest selects records and patterns. A sequence consists of the selected records of
@@ -563,7 +664,7 @@ export type ListSequencesRequest = Message<"triflow.logs.v1.ListSequencesRequest
  * Use `create(ListSequencesRequestSchema)` to create a new message.
  */
 export const ListSequencesRequestSchema: GenMessage<ListSequencesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 8);
+  messageDesc(file_triflow_logs_v1_logs, 11);
 
 /**
  * ListSequencesResponse contains frequent patterns.
@@ -610,7 +711,7 @@ export type ListSequencesResponse = Message<"triflow.logs.v1.ListSequencesRespon
  * Use `create(ListSequencesResponseSchema)` to create a new message.
  */
 export const ListSequencesResponseSchema: GenMessage<ListSequencesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 9);
+  messageDesc(file_triflow_logs_v1_logs, 12);
 
 /**
  * SequencePattern lists templates that occur in this order, possibly with others between them.
@@ -653,7 +754,7 @@ export type SequencePattern = Message<"triflow.logs.v1.SequencePattern"> & {
  * Use `create(SequencePatternSchema)` to create a new message.
  */
 export const SequencePatternSchema: GenMessage<SequencePattern> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 10);
+  messageDesc(file_triflow_logs_v1_logs, 13);
 
 /**
  * SequenceStep is a template in a pattern.
@@ -691,7 +792,7 @@ export type SequenceStep = Message<"triflow.logs.v1.SequenceStep"> & {
  * Use `create(SequenceStepSchema)` to create a new message.
  */
 export const SequenceStepSchema: GenMessage<SequenceStep> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 11);
+  messageDesc(file_triflow_logs_v1_logs, 14);
 
 /**
  * DeleteLogsRequest identifies a tenant.
@@ -712,7 +813,7 @@ export type DeleteLogsRequest = Message<"triflow.logs.v1.DeleteLogsRequest"> & {
  * Use `create(DeleteLogsRequestSchema)` to create a new message.
  */
 export const DeleteLogsRequestSchema: GenMessage<DeleteLogsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 12);
+  messageDesc(file_triflow_logs_v1_logs, 15);
 
 /**
  * DeleteLogsResponse reports the result of a deletion.
@@ -733,7 +834,7 @@ export type DeleteLogsResponse = Message<"triflow.logs.v1.DeleteLogsResponse"> &
  * Use `create(DeleteLogsResponseSchema)` to create a new message.
  */
 export const DeleteLogsResponseSchema: GenMessage<DeleteLogsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 13);
+  messageDesc(file_triflow_logs_v1_logs, 16);
 
 /**
  * LogTemplate is a message pattern with variable parts replaced by <*>.
@@ -823,7 +924,7 @@ export type LogTemplate = Message<"triflow.logs.v1.LogTemplate"> & {
  * Use `create(LogTemplateSchema)` to create a new message.
  */
 export const LogTemplateSchema: GenMessage<LogTemplate> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 14);
+  messageDesc(file_triflow_logs_v1_logs, 17);
 
 /**
  * ListTemplatesRequest contains optional filters.
@@ -872,7 +973,7 @@ export type ListTemplatesRequest = Message<"triflow.logs.v1.ListTemplatesRequest
  * Use `create(ListTemplatesRequestSchema)` to create a new message.
  */
 export const ListTemplatesRequestSchema: GenMessage<ListTemplatesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 15);
+  messageDesc(file_triflow_logs_v1_logs, 18);
 
 /**
  * ListTemplatesResponse is a page of templates.
@@ -900,7 +1001,7 @@ export type ListTemplatesResponse = Message<"triflow.logs.v1.ListTemplatesRespon
  * Use `create(ListTemplatesResponseSchema)` to create a new message.
  */
 export const ListTemplatesResponseSchema: GenMessage<ListTemplatesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 16);
+  messageDesc(file_triflow_logs_v1_logs, 19);
 
 /**
  * GetLedgerRequest has no fields.
@@ -915,7 +1016,7 @@ export type GetLedgerRequest = Message<"triflow.logs.v1.GetLedgerRequest"> & {
  * Use `create(GetLedgerRequestSchema)` to create a new message.
  */
 export const GetLedgerRequestSchema: GenMessage<GetLedgerRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 17);
+  messageDesc(file_triflow_logs_v1_logs, 20);
 
 /**
  * GetLedgerResponse counts a tenant's records over the lifetime of the store. Counts are exact across
@@ -959,7 +1060,7 @@ export type GetLedgerResponse = Message<"triflow.logs.v1.GetLedgerResponse"> & {
  * Use `create(GetLedgerResponseSchema)` to create a new message.
  */
 export const GetLedgerResponseSchema: GenMessage<GetLedgerResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 18);
+  messageDesc(file_triflow_logs_v1_logs, 21);
 
 /**
  * Mining identifies the part of a record from which its template was mined.
@@ -1024,6 +1125,59 @@ export const MiningSchema: GenEnum<Mining> = /*@__PURE__*/
   enumDesc(file_triflow_logs_v1_logs, 0);
 
 /**
+ * MatchMethod is the basis of a LogMatch.
+ *
+ * @generated from enum triflow.logs.v1.MatchMethod
+ */
+export enum MatchMethod {
+  /**
+   * @generated from enum value: MATCH_METHOD_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * The trace ID field of the record.
+   *
+   * @generated from enum value: MATCH_METHOD_TRACE_ID = 1;
+   */
+  TRACE_ID = 1,
+
+  /**
+   * The trace ID appears in the body or an attribute.
+   *
+   * @generated from enum value: MATCH_METHOD_TRACE_ID_IN_TEXT = 2;
+   */
+  TRACE_ID_IN_TEXT = 2,
+
+  /**
+   * A span was active on the record's service instance.
+   *
+   * @generated from enum value: MATCH_METHOD_INSTANCE_AND_TIME = 3;
+   */
+  INSTANCE_AND_TIME = 3,
+
+  /**
+   * A span was active in the record's service, and one of them names no instance.
+   *
+   * @generated from enum value: MATCH_METHOD_SERVICE_AND_TIME = 4;
+   */
+  SERVICE_AND_TIME = 4,
+
+  /**
+   * The record is within 5 s of the trace and shares rare tokens with it.
+   *
+   * @generated from enum value: MATCH_METHOD_KEYWORDS = 5;
+   */
+  KEYWORDS = 5,
+}
+
+/**
+ * Describes the enum triflow.logs.v1.MatchMethod.
+ */
+export const MatchMethodSchema: GenEnum<MatchMethod> = /*@__PURE__*/
+  enumDesc(file_triflow_logs_v1_logs, 1);
+
+/**
  * LogsService stores every record and counts every template. All methods are scoped to the caller's
  * tenant.
  *
@@ -1050,6 +1204,17 @@ export const LogsService: GenService<{
     methodKind: "unary";
     input: typeof GetLogRequestSchema;
     output: typeof GetLogResponseSchema;
+  },
+  /**
+   * GetTraceLogs returns the records of a trace, including likely ones without a trace ID. Records
+   * with the ID of another trace are excluded. Errors: INVALID_ARGUMENT.
+   *
+   * @generated from rpc triflow.logs.v1.LogsService.GetTraceLogs
+   */
+  getTraceLogs: {
+    methodKind: "unary";
+    input: typeof GetTraceLogsRequestSchema;
+    output: typeof GetTraceLogsResponseSchema;
   },
   /**
    * AggregateLogs counts records by group. Errors: INVALID_ARGUMENT; DEADLINE_EXCEEDED (narrow the

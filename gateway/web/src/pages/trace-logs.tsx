@@ -1,0 +1,72 @@
+import { logs } from "../api";
+import { Section, TimeOfDay } from "../components/page";
+import { Empty, QueryView } from "../components/states";
+import { Severity } from "../components/status";
+import { Table } from "../components/table";
+import { type LogMatch, MatchMethod } from "../gen/triflow/logs/v1/logs_pb";
+import { formatPercent } from "../model/number";
+import { serviceLabel } from "../model/service";
+import { millis } from "../model/time";
+import { useQuery } from "../query";
+import { useRoute, withQuery } from "../router";
+import { RecordDetail } from "./log-record";
+
+const methodLabels: Record<MatchMethod, string> = {
+  [MatchMethod.UNSPECIFIED]: "",
+  [MatchMethod.TRACE_ID]: "Trace ID",
+  [MatchMethod.TRACE_ID_IN_TEXT]: "Trace ID in text",
+  [MatchMethod.INSTANCE_AND_TIME]: "Instance and time",
+  [MatchMethod.SERVICE_AND_TIME]: "Service and time",
+  [MatchMethod.KEYWORDS]: "Keywords",
+};
+
+/** The log records of a trace, with the method and confidence of each match. */
+export function TraceLogs({ id }: { id: string }) {
+  const found = useQuery(`logs of ${id}`, (signal) => logs.getTraceLogs({ traceId: id }, { signal }));
+  return (
+    <Section title="Trace logs" flush note={found.data?.warnings.join(" ") || "Oldest first"}>
+      <QueryView query={found} rows={3}>
+        {(data) =>
+          data.matches.length === 0 ? <Empty title="No logs for this trace" /> : <MatchTable matches={data.matches} />
+        }
+      </QueryView>
+    </Section>
+  );
+}
+
+function MatchTable({ matches }: { matches: LogMatch[] }) {
+  const expandedId = useRoute().query.get("show");
+  return (
+    <Table
+      label="Log records"
+      rows={matches.flatMap((match) => (match.log ? [{ ...match.log, match }] : []))}
+      id={(r) => r.id}
+      href={(r) => withQuery({ show: r.id === expandedId ? undefined : r.id })}
+      renderDetails={(r) => r.id === expandedId && <RecordDetail id={r.id} />}
+      columns={[
+        { title: "Time", width: "96px", cell: (r) => <TimeOfDay ms={millis(r.time)} /> },
+        { title: "Severity", width: "92px", cell: (r) => <Severity number={r.severityNumber} /> },
+        { title: "Service", width: "150px", hideSmall: true, cell: (r) => serviceLabel(r.serviceId) },
+        { title: "Body", cell: (r) => <span class="body">{r.body || r.eventName}</span> },
+        {
+          title: "Span",
+          width: "100px",
+          hideSmall: true,
+          cell: ({ match }) =>
+            match.spanId && (
+              <a href={withQuery({ span: match.spanId })}>
+                <code>{match.spanId.slice(0, 8)}</code>
+              </a>
+            ),
+        },
+        {
+          title: "Matched by",
+          width: "160px",
+          hideSmall: true,
+          cell: ({ match }) => <span title={match.keywords.join(", ")}>{methodLabels[match.method]}</span>,
+        },
+        { title: "Confidence", width: "100px", alignRight: true, cell: (r) => formatPercent(r.match.confidence) },
+      ]}
+    />
+  );
+}
