@@ -3,6 +3,7 @@ package ingest
 import (
 	"cmp"
 	"slices"
+	"sync"
 	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
@@ -48,15 +49,35 @@ func newCatalog(cfg Config, rec logstore.Recovered) *catalog {
 	return c
 }
 
-// mine adds a line to its service's miner and returns its template ID.
-func (c *catalog) mine(l *line, received time.Time) drain.ID {
-	m := c.miner(l.resource.ServiceID)
-	template := m.Add(l.Line).ID
-	if l.unusable == "" {
-		m.delay = received.Sub(l.Time)
-		c.rate(template).add(windowEnd(l.Time), 1)
+// mine sets the templates of the jobs' batches. Miners run in parallel, and each receives its lines in
+// order, so the result does not depend on scheduling.
+func (c *catalog) mine(jobs []job) {
+	type task struct {
+		line     *line
+		template *drain.ID
 	}
-	return template
+	tasks := map[*miner][]task{}
+	for i := range jobs {
+		j := &jobs[i]
+		j.batch.Templates = make([]drain.ID, len(j.lines))
+		for k := range j.lines {
+			l := &j.lines[k]
+			m := c.miner(l.resource.ServiceID)
+			tasks[m] = append(tasks[m], task{l, &j.batch.Templates[k]})
+			if l.unusable == "" {
+				m.delay = j.batch.Received.Sub(l.Time)
+			}
+		}
+	}
+	var wg sync.WaitGroup
+	for m, queue := range tasks {
+		wg.Go(func() {
+			for _, t := range queue {
+				*t.template = m.Add(t.line.Line).ID
+			}
+		})
+	}
+	wg.Wait()
 }
 
 func (c *catalog) rate(template drain.ID) *rate {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/triflow/triflow/services/logs/internal/drain"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
 
@@ -62,12 +61,17 @@ func (t *Tenant) prepare(jobs []job) (c *logstore.Commit, err error) {
 	defer t.mu.Unlock()
 	c = &logstore.Commit{Time: t.now(), Positions: map[string]uint64{}, Checkpoint: t.checkpoint}
 	c.Checkpoint.Ledger = t.checkpoint.Ledger.Clone()
-	counts := newCounter(t.name)
+	var admitted []job
 	for _, j := range jobs {
 		if t.admit(c, &j) {
-			j.batch.Templates = t.mine(&j, counts, &c.Checkpoint.Ledger)
-			c.Batches = append(c.Batches, j.batch)
+			admitted = append(admitted, j)
 		}
+	}
+	t.catalog.mine(admitted)
+	counts := newCounter(t.name)
+	for _, j := range admitted {
+		t.count(&j, counts, &c.Checkpoint.Ledger)
+		c.Batches = append(c.Batches, j.batch)
 	}
 	c.Templates, c.Removed = t.catalog.changed()
 	c.Outbox, err = counts.sums.Flush(c.Checkpoint.Sequence)
@@ -103,22 +107,22 @@ func (t *Tenant) admit(c *logstore.Commit, j *job) bool {
 	return kept > 0 || records == 0
 }
 
-// mine counts the records of a job and returns their templates.
-func (t *Tenant) mine(j *job, counts *counter, ledger *logstore.Ledger) []drain.ID {
-	templates := make([]drain.ID, len(j.lines))
-	for i := range j.lines {
+// count adds the mined records of a job to the template rates and counts.
+func (t *Tenant) count(j *job, counts *counter, ledger *logstore.Ledger) {
+	for i, template := range j.batch.Templates {
 		l := &j.lines[i]
-		templates[i] = t.catalog.mine(l, j.batch.Received)
+		if l.unusable == "" {
+			t.catalog.rate(template).add(windowEnd(l.Time), 1)
+		}
 		switch {
 		case l.unusable != "":
 			ledger.Uncounted[l.unusable]++
 		case t.checkpoint.Sequence-t.sent >= maxOutbox:
 			ledger.Uncounted[reasonOutboxFull]++
 		default:
-			counts.add(l, templates[i])
+			counts.add(l, template)
 		}
 	}
-	return templates
 }
 
 // digestSet holds the last logstore.MaxDigests digests. The zero value is empty.
