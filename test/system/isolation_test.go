@@ -120,6 +120,7 @@ func (d *tenantDeployment) seed() {
 		assert.Contains(d.t, configuration, c.vars["MARKER"])
 		d.assertHidden(d.owners()[1-i], configuration, "OpAMP")
 		c.awaitField("LOG", "/api/v1/logs", "id")
+		c.awaitField("TEMPLATE", "/api/v1/logs", "templateId")
 		c.awaitField("INCIDENT", "/api/v1/incidents", "id")
 		c.awaitField("PLAN", "/api/v1/remediations", "id")
 		c.awaitField("PLAN_HASH", "/api/v1/remediations/$PLAN", "planHash")

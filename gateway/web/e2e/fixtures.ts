@@ -407,6 +407,10 @@ export function shopHandlers(): Handlers {
     }),
     "LogsService/SearchLogs": () => ({ logs: [record] }),
     "LogsService/GetTraceLogs": () => ({ matches: [{ log: record, method: 1, confidence: 1 }] }),
+    "LogsService/ListParameters": () => ({
+      records: 1,
+      parameters: [{ distinctValues: 1, topValues: [{ value: "42", count: 1 }] }],
+    }),
     "LogsService/GetLog": () => ({
       log: {
         ...record,

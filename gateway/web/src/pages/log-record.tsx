@@ -45,6 +45,11 @@ function RecordFields({ record: r }: { record: LogRecord }) {
         </a>
       </p>
       <p class="body">{r.body || r.eventName}</p>
+      {r.parameters.length > 0 && (
+        <p class="muted">
+          Parameters of <code>{r.template}</code>: {r.parameters.join(", ")}
+        </p>
+      )}
       {r.qualityFlags.length > 0 && (
         <p class="tone-warn">Data quality warnings: {r.qualityFlags.map((f) => f.replaceAll("_", " ")).join(", ")}</p>
       )}

@@ -13,6 +13,7 @@ import { useQuery } from "../query";
 import { href, setQuery, useRoute, withQuery } from "../router";
 import { FilterChip, TimeRangePicker } from "./filters";
 import { LogCounts } from "./log-counts";
+import { LogParameters } from "./log-parameters";
 import { RecordDetail } from "./log-record";
 import { LogSequences } from "./log-sequences";
 import { LogHistogram } from "./log-volume";
@@ -85,6 +86,7 @@ function Records() {
   const { query } = useRoute();
   const filters = logFilters(query);
   const name = JSON.stringify(filters);
+  const templateId = query.get("template");
   const by = query.get("by");
   const fetchPage = (pageToken: string, signal?: AbortSignal) =>
     logs
@@ -94,6 +96,7 @@ function Records() {
   return (
     <>
       <LogHistogram filters={filters} />
+      {templateId && <LogParameters templateId={templateId} />}
       {by && <LogCounts by={by} filters={filters} />}
       <Section title="Records" flush note="Newest first">
         <QueryView query={first} rows={10}>

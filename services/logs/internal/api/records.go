@@ -15,6 +15,7 @@ import (
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/services/logs/internal/drain"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
+	"github.com/triflow/triflow/services/logs/internal/parameter"
 )
 
 func (srv *server) SearchLogs(ctx context.Context, in *logsv1.SearchLogsRequest) (*logsv1.SearchLogsResponse, error) {
@@ -31,6 +32,7 @@ func (srv *server) SearchLogs(ctx context.Context, in *logsv1.SearchLogsRequest)
 		return nil, toStatus(err)
 	}
 	t.SetTemplates(found.Logs...)
+	parameter.Set(found.Logs...)
 	return &logsv1.SearchLogsResponse{Logs: found.Logs, NextPageToken: pagination.Encode(in, found.Cursor)}, nil
 }
 
@@ -116,6 +118,7 @@ func (srv *server) GetLog(ctx context.Context, in *logsv1.GetLogRequest) (*logsv
 		return nil, toStatus(err)
 	}
 	t.SetTemplates(log)
+	parameter.Set(log)
 	return &logsv1.GetLogResponse{Log: log}, nil
 }
 

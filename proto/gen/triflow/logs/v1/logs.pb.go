@@ -220,7 +220,10 @@ type LogRecord struct {
 	Instance string `protobuf:"bytes,25,opt,name=instance,proto3" json:"instance,omitempty"`
 	Host     string `protobuf:"bytes,26,opt,name=host,proto3" json:"host,omitempty"`
 	// Text of the template. Empty if the template was evicted.
-	Template      string `protobuf:"bytes,27,opt,name=template,proto3" json:"template,omitempty"`
+	Template string `protobuf:"bytes,27,opt,name=template,proto3" json:"template,omitempty"`
+	// One value per wildcard of the template. Empty if the message exceeds 8 KiB or the template
+	// covers only part of it.
+	Parameters    []string `protobuf:"bytes,28,rep,name=parameters,proto3" json:"parameters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -442,6 +445,13 @@ func (x *LogRecord) GetTemplate() string {
 		return x.Template
 	}
 	return ""
+}
+
+func (x *LogRecord) GetParameters() []string {
+	if x != nil {
+		return x.Parameters
+	}
+	return nil
 }
 
 // SearchLogsRequest contains optional filters, all of which must match.
@@ -1827,6 +1837,222 @@ func (x *ListTemplatesResponse) GetNextPageToken() string {
 	return ""
 }
 
+// ListParametersRequest identifies a template.
+type ListParametersRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A current or merged template ID.
+	TemplateId    string `protobuf:"bytes,1,opt,name=template_id,json=templateId,proto3" json:"template_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListParametersRequest) Reset() {
+	*x = ListParametersRequest{}
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListParametersRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListParametersRequest) ProtoMessage() {}
+
+func (x *ListParametersRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListParametersRequest.ProtoReflect.Descriptor instead.
+func (*ListParametersRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *ListParametersRequest) GetTemplateId() string {
+	if x != nil {
+		return x.TemplateId
+	}
+	return ""
+}
+
+// ListParametersResponse describes the parameters of a template.
+type ListParametersResponse struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Template string                 `protobuf:"bytes,1,opt,name=template,proto3" json:"template,omitempty"`
+	// Number of records examined, at most 1000.
+	Records uint32 `protobuf:"varint,2,opt,name=records,proto3" json:"records,omitempty"`
+	// In the order of the wildcards.
+	Parameters    []*Parameter `protobuf:"bytes,3,rep,name=parameters,proto3" json:"parameters,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListParametersResponse) Reset() {
+	*x = ListParametersResponse{}
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListParametersResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListParametersResponse) ProtoMessage() {}
+
+func (x *ListParametersResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListParametersResponse.ProtoReflect.Descriptor instead.
+func (*ListParametersResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *ListParametersResponse) GetTemplate() string {
+	if x != nil {
+		return x.Template
+	}
+	return ""
+}
+
+func (x *ListParametersResponse) GetRecords() uint32 {
+	if x != nil {
+		return x.Records
+	}
+	return 0
+}
+
+func (x *ListParametersResponse) GetParameters() []*Parameter {
+	if x != nil {
+		return x.Parameters
+	}
+	return nil
+}
+
+// Parameter summarizes the values of one wildcard.
+type Parameter struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	DistinctValues uint32                 `protobuf:"varint,1,opt,name=distinct_values,json=distinctValues,proto3" json:"distinct_values,omitempty"`
+	// At most 10, most frequent first.
+	TopValues     []*ParameterValue `protobuf:"bytes,2,rep,name=top_values,json=topValues,proto3" json:"top_values,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Parameter) Reset() {
+	*x = Parameter{}
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Parameter) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Parameter) ProtoMessage() {}
+
+func (x *Parameter) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Parameter.ProtoReflect.Descriptor instead.
+func (*Parameter) Descriptor() ([]byte, []int) {
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *Parameter) GetDistinctValues() uint32 {
+	if x != nil {
+		return x.DistinctValues
+	}
+	return 0
+}
+
+func (x *Parameter) GetTopValues() []*ParameterValue {
+	if x != nil {
+		return x.TopValues
+	}
+	return nil
+}
+
+// ParameterValue counts the records with one value.
+type ParameterValue struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Value         string                 `protobuf:"bytes,1,opt,name=value,proto3" json:"value,omitempty"`
+	Count         uint32                 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ParameterValue) Reset() {
+	*x = ParameterValue{}
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ParameterValue) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ParameterValue) ProtoMessage() {}
+
+func (x *ParameterValue) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ParameterValue.ProtoReflect.Descriptor instead.
+func (*ParameterValue) Descriptor() ([]byte, []int) {
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *ParameterValue) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
+func (x *ParameterValue) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
 // GetLedgerRequest has no fields.
 type GetLedgerRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1836,7 +2062,7 @@ type GetLedgerRequest struct {
 
 func (x *GetLedgerRequest) Reset() {
 	*x = GetLedgerRequest{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[20]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1848,7 +2074,7 @@ func (x *GetLedgerRequest) String() string {
 func (*GetLedgerRequest) ProtoMessage() {}
 
 func (x *GetLedgerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[20]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1861,7 +2087,7 @@ func (x *GetLedgerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLedgerRequest.ProtoReflect.Descriptor instead.
 func (*GetLedgerRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{20}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{24}
 }
 
 // GetLedgerResponse counts a tenant's records over the lifetime of the store. Counts are exact across
@@ -1885,7 +2111,7 @@ type GetLedgerResponse struct {
 
 func (x *GetLedgerResponse) Reset() {
 	*x = GetLedgerResponse{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[21]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1897,7 +2123,7 @@ func (x *GetLedgerResponse) String() string {
 func (*GetLedgerResponse) ProtoMessage() {}
 
 func (x *GetLedgerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[21]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1910,7 +2136,7 @@ func (x *GetLedgerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLedgerResponse.ProtoReflect.Descriptor instead.
 func (*GetLedgerResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{21}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *GetLedgerResponse) GetReceived() uint64 {
@@ -1945,7 +2171,7 @@ var File_triflow_logs_v1_logs_proto protoreflect.FileDescriptor
 
 const file_triflow_logs_v1_logs_proto_rawDesc = "" +
 	"\n" +
-	"\x1atriflow/logs/v1/logs.proto\x12\x0ftriflow.logs.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a*opentelemetry/proto/common/v1/common.proto\x1a.opentelemetry/proto/resource/v1/resource.proto\"\xa4\b\n" +
+	"\x1atriflow/logs/v1/logs.proto\x12\x0ftriflow.logs.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a*opentelemetry/proto/common/v1/common.proto\x1a.opentelemetry/proto/resource/v1/resource.proto\"\xc4\b\n" +
 	"\tLogRecord\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12'\n" +
@@ -1982,7 +2208,10 @@ const file_triflow_logs_v1_logs_proto_rawDesc = "" +
 	"service_id\x18\x18 \x01(\tR\tserviceId\x12\x1a\n" +
 	"\binstance\x18\x19 \x01(\tR\binstance\x12\x12\n" +
 	"\x04host\x18\x1a \x01(\tR\x04host\x12\x1a\n" +
-	"\btemplate\x18\x1b \x01(\tR\btemplate\"\xb2\x03\n" +
+	"\btemplate\x18\x1b \x01(\tR\btemplate\x12\x1e\n" +
+	"\n" +
+	"parameters\x18\x1c \x03(\tR\n" +
+	"parameters\"\xb2\x03\n" +
 	"\x11SearchLogsRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x19\n" +
 	"\btrace_id\x18\x02 \x01(\tR\atraceId\x12\x1f\n" +
@@ -2095,7 +2324,23 @@ const file_triflow_logs_v1_logs_proto_rawDesc = "" +
 	"page_token\x18\x05 \x01(\tR\tpageToken\"{\n" +
 	"\x15ListTemplatesResponse\x12:\n" +
 	"\ttemplates\x18\x01 \x03(\v2\x1c.triflow.logs.v1.LogTemplateR\ttemplates\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x12\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"8\n" +
+	"\x15ListParametersRequest\x12\x1f\n" +
+	"\vtemplate_id\x18\x01 \x01(\tR\n" +
+	"templateId\"\x8a\x01\n" +
+	"\x16ListParametersResponse\x12\x1a\n" +
+	"\btemplate\x18\x01 \x01(\tR\btemplate\x12\x18\n" +
+	"\arecords\x18\x02 \x01(\rR\arecords\x12:\n" +
+	"\n" +
+	"parameters\x18\x03 \x03(\v2\x1a.triflow.logs.v1.ParameterR\n" +
+	"parameters\"t\n" +
+	"\tParameter\x12'\n" +
+	"\x0fdistinct_values\x18\x01 \x01(\rR\x0edistinctValues\x12>\n" +
+	"\n" +
+	"top_values\x18\x02 \x03(\v2\x1f.triflow.logs.v1.ParameterValueR\ttopValues\"<\n" +
+	"\x0eParameterValue\x12\x14\n" +
+	"\x05value\x18\x01 \x01(\tR\x05value\x12\x14\n" +
+	"\x05count\x18\x02 \x01(\rR\x05count\"\x12\n" +
 	"\x10GetLedgerRequest\"\xe5\x02\n" +
 	"\x11GetLedgerResponse\x12\x1a\n" +
 	"\breceived\x18\x01 \x01(\x04R\breceived\x12\x16\n" +
@@ -2122,7 +2367,7 @@ const file_triflow_logs_v1_logs_proto_rawDesc = "" +
 	"\x1dMATCH_METHOD_TRACE_ID_IN_TEXT\x10\x02\x12\"\n" +
 	"\x1eMATCH_METHOD_INSTANCE_AND_TIME\x10\x03\x12!\n" +
 	"\x1dMATCH_METHOD_SERVICE_AND_TIME\x10\x04\x12\x19\n" +
-	"\x15MATCH_METHOD_KEYWORDS\x10\x052\xb6\a\n" +
+	"\x15MATCH_METHOD_KEYWORDS\x10\x052\xd2\b\n" +
 	"\vLogsService\x12k\n" +
 	"\n" +
 	"SearchLogs\x12\".triflow.logs.v1.SearchLogsRequest\x1a#.triflow.logs.v1.SearchLogsResponse\"\x14\x82\xd3\xe4\x93\x02\x0e\x12\f/api/v1/logs\x12d\n" +
@@ -2132,7 +2377,8 @@ const file_triflow_logs_v1_logs_proto_rawDesc = "" +
 	"\n" +
 	"DeleteLogs\x12\".triflow.logs.v1.DeleteLogsRequest\x1a#.triflow.logs.v1.DeleteLogsResponse\"%\x82\xd3\xe4\x93\x02\x1f*\x1d/api/v1/tenants/{tenant}/logs\x12}\n" +
 	"\rListSequences\x12%.triflow.logs.v1.ListSequencesRequest\x1a&.triflow.logs.v1.ListSequencesResponse\"\x1d\x82\xd3\xe4\x93\x02\x17\x12\x15/api/v1/log-sequences\x12}\n" +
-	"\rListTemplates\x12%.triflow.logs.v1.ListTemplatesRequest\x1a&.triflow.logs.v1.ListTemplatesResponse\"\x1d\x82\xd3\xe4\x93\x02\x17\x12\x15/api/v1/log-templates\x12R\n" +
+	"\rListTemplates\x12%.triflow.logs.v1.ListTemplatesRequest\x1a&.triflow.logs.v1.ListTemplatesResponse\"\x1d\x82\xd3\xe4\x93\x02\x17\x12\x15/api/v1/log-templates\x12\x99\x01\n" +
+	"\x0eListParameters\x12&.triflow.logs.v1.ListParametersRequest\x1a'.triflow.logs.v1.ListParametersResponse\"6\x82\xd3\xe4\x93\x020\x12./api/v1/log-templates/{template_id}/parameters\x12R\n" +
 	"\tGetLedger\x12!.triflow.logs.v1.GetLedgerRequest\x1a\".triflow.logs.v1.GetLedgerResponseB\xbb\x01\n" +
 	"\x13com.triflow.logs.v1B\tLogsProtoP\x01Z;github.com/triflow/triflow/proto/gen/triflow/logs/v1;logsv1\xa2\x02\x03TLX\xaa\x02\x0fTriflow.Logs.V1\xca\x02\x0fTriflow\\Logs\\V1\xe2\x02\x1bTriflow\\Logs\\V1\\GPBMetadata\xea\x02\x11Triflow::Logs::V1b\x06proto3"
 
@@ -2149,7 +2395,7 @@ func file_triflow_logs_v1_logs_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_logs_v1_logs_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_triflow_logs_v1_logs_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_triflow_logs_v1_logs_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_triflow_logs_v1_logs_proto_goTypes = []any{
 	(Mining)(0),                     // 0: triflow.logs.v1.Mining
 	(MatchMethod)(0),                // 1: triflow.logs.v1.MatchMethod
@@ -2173,65 +2419,73 @@ var file_triflow_logs_v1_logs_proto_goTypes = []any{
 	(*LogTemplate)(nil),             // 19: triflow.logs.v1.LogTemplate
 	(*ListTemplatesRequest)(nil),    // 20: triflow.logs.v1.ListTemplatesRequest
 	(*ListTemplatesResponse)(nil),   // 21: triflow.logs.v1.ListTemplatesResponse
-	(*GetLedgerRequest)(nil),        // 22: triflow.logs.v1.GetLedgerRequest
-	(*GetLedgerResponse)(nil),       // 23: triflow.logs.v1.GetLedgerResponse
-	nil,                             // 24: triflow.logs.v1.GetLedgerResponse.DiscardedEntry
-	nil,                             // 25: triflow.logs.v1.GetLedgerResponse.UncountedEntry
-	(*timestamppb.Timestamp)(nil),   // 26: google.protobuf.Timestamp
-	(*v1.KeyValue)(nil),             // 27: opentelemetry.proto.common.v1.KeyValue
-	(*v1.AnyValue)(nil),             // 28: opentelemetry.proto.common.v1.AnyValue
-	(*v11.Resource)(nil),            // 29: opentelemetry.proto.resource.v1.Resource
-	(*v1.InstrumentationScope)(nil), // 30: opentelemetry.proto.common.v1.InstrumentationScope
-	(*durationpb.Duration)(nil),     // 31: google.protobuf.Duration
+	(*ListParametersRequest)(nil),   // 22: triflow.logs.v1.ListParametersRequest
+	(*ListParametersResponse)(nil),  // 23: triflow.logs.v1.ListParametersResponse
+	(*Parameter)(nil),               // 24: triflow.logs.v1.Parameter
+	(*ParameterValue)(nil),          // 25: triflow.logs.v1.ParameterValue
+	(*GetLedgerRequest)(nil),        // 26: triflow.logs.v1.GetLedgerRequest
+	(*GetLedgerResponse)(nil),       // 27: triflow.logs.v1.GetLedgerResponse
+	nil,                             // 28: triflow.logs.v1.GetLedgerResponse.DiscardedEntry
+	nil,                             // 29: triflow.logs.v1.GetLedgerResponse.UncountedEntry
+	(*timestamppb.Timestamp)(nil),   // 30: google.protobuf.Timestamp
+	(*v1.KeyValue)(nil),             // 31: opentelemetry.proto.common.v1.KeyValue
+	(*v1.AnyValue)(nil),             // 32: opentelemetry.proto.common.v1.AnyValue
+	(*v11.Resource)(nil),            // 33: opentelemetry.proto.resource.v1.Resource
+	(*v1.InstrumentationScope)(nil), // 34: opentelemetry.proto.common.v1.InstrumentationScope
+	(*durationpb.Duration)(nil),     // 35: google.protobuf.Duration
 }
 var file_triflow_logs_v1_logs_proto_depIdxs = []int32{
-	26, // 0: triflow.logs.v1.LogRecord.time:type_name -> google.protobuf.Timestamp
-	27, // 1: triflow.logs.v1.LogRecord.attributes:type_name -> opentelemetry.proto.common.v1.KeyValue
-	28, // 2: triflow.logs.v1.LogRecord.body_value:type_name -> opentelemetry.proto.common.v1.AnyValue
+	30, // 0: triflow.logs.v1.LogRecord.time:type_name -> google.protobuf.Timestamp
+	31, // 1: triflow.logs.v1.LogRecord.attributes:type_name -> opentelemetry.proto.common.v1.KeyValue
+	32, // 2: triflow.logs.v1.LogRecord.body_value:type_name -> opentelemetry.proto.common.v1.AnyValue
 	0,  // 3: triflow.logs.v1.LogRecord.mining:type_name -> triflow.logs.v1.Mining
-	29, // 4: triflow.logs.v1.LogRecord.resource:type_name -> opentelemetry.proto.resource.v1.Resource
-	30, // 5: triflow.logs.v1.LogRecord.scope:type_name -> opentelemetry.proto.common.v1.InstrumentationScope
-	26, // 6: triflow.logs.v1.SearchLogsRequest.start_time:type_name -> google.protobuf.Timestamp
-	26, // 7: triflow.logs.v1.SearchLogsRequest.end_time:type_name -> google.protobuf.Timestamp
+	33, // 4: triflow.logs.v1.LogRecord.resource:type_name -> opentelemetry.proto.resource.v1.Resource
+	34, // 5: triflow.logs.v1.LogRecord.scope:type_name -> opentelemetry.proto.common.v1.InstrumentationScope
+	30, // 6: triflow.logs.v1.SearchLogsRequest.start_time:type_name -> google.protobuf.Timestamp
+	30, // 7: triflow.logs.v1.SearchLogsRequest.end_time:type_name -> google.protobuf.Timestamp
 	2,  // 8: triflow.logs.v1.SearchLogsResponse.logs:type_name -> triflow.logs.v1.LogRecord
 	2,  // 9: triflow.logs.v1.GetLogResponse.log:type_name -> triflow.logs.v1.LogRecord
 	9,  // 10: triflow.logs.v1.GetTraceLogsResponse.matches:type_name -> triflow.logs.v1.LogMatch
 	2,  // 11: triflow.logs.v1.LogMatch.log:type_name -> triflow.logs.v1.LogRecord
 	1,  // 12: triflow.logs.v1.LogMatch.method:type_name -> triflow.logs.v1.MatchMethod
 	3,  // 13: triflow.logs.v1.AggregateLogsRequest.logs:type_name -> triflow.logs.v1.SearchLogsRequest
-	31, // 14: triflow.logs.v1.AggregateLogsRequest.step:type_name -> google.protobuf.Duration
+	35, // 14: triflow.logs.v1.AggregateLogsRequest.step:type_name -> google.protobuf.Duration
 	11, // 15: triflow.logs.v1.AggregateLogsResponse.groups:type_name -> triflow.logs.v1.LogGroup
-	26, // 16: triflow.logs.v1.ListSequencesRequest.start_time:type_name -> google.protobuf.Timestamp
-	26, // 17: triflow.logs.v1.ListSequencesRequest.end_time:type_name -> google.protobuf.Timestamp
+	30, // 16: triflow.logs.v1.ListSequencesRequest.start_time:type_name -> google.protobuf.Timestamp
+	30, // 17: triflow.logs.v1.ListSequencesRequest.end_time:type_name -> google.protobuf.Timestamp
 	15, // 18: triflow.logs.v1.ListSequencesResponse.patterns:type_name -> triflow.logs.v1.SequencePattern
 	16, // 19: triflow.logs.v1.SequencePattern.steps:type_name -> triflow.logs.v1.SequenceStep
-	26, // 20: triflow.logs.v1.LogTemplate.first_time:type_name -> google.protobuf.Timestamp
-	26, // 21: triflow.logs.v1.LogTemplate.last_time:type_name -> google.protobuf.Timestamp
-	26, // 22: triflow.logs.v1.ListTemplatesRequest.first_seen_after:type_name -> google.protobuf.Timestamp
+	30, // 20: triflow.logs.v1.LogTemplate.first_time:type_name -> google.protobuf.Timestamp
+	30, // 21: triflow.logs.v1.LogTemplate.last_time:type_name -> google.protobuf.Timestamp
+	30, // 22: triflow.logs.v1.ListTemplatesRequest.first_seen_after:type_name -> google.protobuf.Timestamp
 	19, // 23: triflow.logs.v1.ListTemplatesResponse.templates:type_name -> triflow.logs.v1.LogTemplate
-	24, // 24: triflow.logs.v1.GetLedgerResponse.discarded:type_name -> triflow.logs.v1.GetLedgerResponse.DiscardedEntry
-	25, // 25: triflow.logs.v1.GetLedgerResponse.uncounted:type_name -> triflow.logs.v1.GetLedgerResponse.UncountedEntry
-	3,  // 26: triflow.logs.v1.LogsService.SearchLogs:input_type -> triflow.logs.v1.SearchLogsRequest
-	5,  // 27: triflow.logs.v1.LogsService.GetLog:input_type -> triflow.logs.v1.GetLogRequest
-	7,  // 28: triflow.logs.v1.LogsService.GetTraceLogs:input_type -> triflow.logs.v1.GetTraceLogsRequest
-	10, // 29: triflow.logs.v1.LogsService.AggregateLogs:input_type -> triflow.logs.v1.AggregateLogsRequest
-	17, // 30: triflow.logs.v1.LogsService.DeleteLogs:input_type -> triflow.logs.v1.DeleteLogsRequest
-	13, // 31: triflow.logs.v1.LogsService.ListSequences:input_type -> triflow.logs.v1.ListSequencesRequest
-	20, // 32: triflow.logs.v1.LogsService.ListTemplates:input_type -> triflow.logs.v1.ListTemplatesRequest
-	22, // 33: triflow.logs.v1.LogsService.GetLedger:input_type -> triflow.logs.v1.GetLedgerRequest
-	4,  // 34: triflow.logs.v1.LogsService.SearchLogs:output_type -> triflow.logs.v1.SearchLogsResponse
-	6,  // 35: triflow.logs.v1.LogsService.GetLog:output_type -> triflow.logs.v1.GetLogResponse
-	8,  // 36: triflow.logs.v1.LogsService.GetTraceLogs:output_type -> triflow.logs.v1.GetTraceLogsResponse
-	12, // 37: triflow.logs.v1.LogsService.AggregateLogs:output_type -> triflow.logs.v1.AggregateLogsResponse
-	18, // 38: triflow.logs.v1.LogsService.DeleteLogs:output_type -> triflow.logs.v1.DeleteLogsResponse
-	14, // 39: triflow.logs.v1.LogsService.ListSequences:output_type -> triflow.logs.v1.ListSequencesResponse
-	21, // 40: triflow.logs.v1.LogsService.ListTemplates:output_type -> triflow.logs.v1.ListTemplatesResponse
-	23, // 41: triflow.logs.v1.LogsService.GetLedger:output_type -> triflow.logs.v1.GetLedgerResponse
-	34, // [34:42] is the sub-list for method output_type
-	26, // [26:34] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	24, // 24: triflow.logs.v1.ListParametersResponse.parameters:type_name -> triflow.logs.v1.Parameter
+	25, // 25: triflow.logs.v1.Parameter.top_values:type_name -> triflow.logs.v1.ParameterValue
+	28, // 26: triflow.logs.v1.GetLedgerResponse.discarded:type_name -> triflow.logs.v1.GetLedgerResponse.DiscardedEntry
+	29, // 27: triflow.logs.v1.GetLedgerResponse.uncounted:type_name -> triflow.logs.v1.GetLedgerResponse.UncountedEntry
+	3,  // 28: triflow.logs.v1.LogsService.SearchLogs:input_type -> triflow.logs.v1.SearchLogsRequest
+	5,  // 29: triflow.logs.v1.LogsService.GetLog:input_type -> triflow.logs.v1.GetLogRequest
+	7,  // 30: triflow.logs.v1.LogsService.GetTraceLogs:input_type -> triflow.logs.v1.GetTraceLogsRequest
+	10, // 31: triflow.logs.v1.LogsService.AggregateLogs:input_type -> triflow.logs.v1.AggregateLogsRequest
+	17, // 32: triflow.logs.v1.LogsService.DeleteLogs:input_type -> triflow.logs.v1.DeleteLogsRequest
+	13, // 33: triflow.logs.v1.LogsService.ListSequences:input_type -> triflow.logs.v1.ListSequencesRequest
+	20, // 34: triflow.logs.v1.LogsService.ListTemplates:input_type -> triflow.logs.v1.ListTemplatesRequest
+	22, // 35: triflow.logs.v1.LogsService.ListParameters:input_type -> triflow.logs.v1.ListParametersRequest
+	26, // 36: triflow.logs.v1.LogsService.GetLedger:input_type -> triflow.logs.v1.GetLedgerRequest
+	4,  // 37: triflow.logs.v1.LogsService.SearchLogs:output_type -> triflow.logs.v1.SearchLogsResponse
+	6,  // 38: triflow.logs.v1.LogsService.GetLog:output_type -> triflow.logs.v1.GetLogResponse
+	8,  // 39: triflow.logs.v1.LogsService.GetTraceLogs:output_type -> triflow.logs.v1.GetTraceLogsResponse
+	12, // 40: triflow.logs.v1.LogsService.AggregateLogs:output_type -> triflow.logs.v1.AggregateLogsResponse
+	18, // 41: triflow.logs.v1.LogsService.DeleteLogs:output_type -> triflow.logs.v1.DeleteLogsResponse
+	14, // 42: triflow.logs.v1.LogsService.ListSequences:output_type -> triflow.logs.v1.ListSequencesResponse
+	21, // 43: triflow.logs.v1.LogsService.ListTemplates:output_type -> triflow.logs.v1.ListTemplatesResponse
+	23, // 44: triflow.logs.v1.LogsService.ListParameters:output_type -> triflow.logs.v1.ListParametersResponse
+	27, // 45: triflow.logs.v1.LogsService.GetLedger:output_type -> triflow.logs.v1.GetLedgerResponse
+	37, // [37:46] is the sub-list for method output_type
+	28, // [28:37] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_triflow_logs_v1_logs_proto_init() }
@@ -2245,7 +2499,7 @@ func file_triflow_logs_v1_logs_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_logs_v1_logs_proto_rawDesc), len(file_triflow_logs_v1_logs_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   24,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

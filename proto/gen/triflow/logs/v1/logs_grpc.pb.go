@@ -21,14 +21,15 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	LogsService_SearchLogs_FullMethodName    = "/triflow.logs.v1.LogsService/SearchLogs"
-	LogsService_GetLog_FullMethodName        = "/triflow.logs.v1.LogsService/GetLog"
-	LogsService_GetTraceLogs_FullMethodName  = "/triflow.logs.v1.LogsService/GetTraceLogs"
-	LogsService_AggregateLogs_FullMethodName = "/triflow.logs.v1.LogsService/AggregateLogs"
-	LogsService_DeleteLogs_FullMethodName    = "/triflow.logs.v1.LogsService/DeleteLogs"
-	LogsService_ListSequences_FullMethodName = "/triflow.logs.v1.LogsService/ListSequences"
-	LogsService_ListTemplates_FullMethodName = "/triflow.logs.v1.LogsService/ListTemplates"
-	LogsService_GetLedger_FullMethodName     = "/triflow.logs.v1.LogsService/GetLedger"
+	LogsService_SearchLogs_FullMethodName     = "/triflow.logs.v1.LogsService/SearchLogs"
+	LogsService_GetLog_FullMethodName         = "/triflow.logs.v1.LogsService/GetLog"
+	LogsService_GetTraceLogs_FullMethodName   = "/triflow.logs.v1.LogsService/GetTraceLogs"
+	LogsService_AggregateLogs_FullMethodName  = "/triflow.logs.v1.LogsService/AggregateLogs"
+	LogsService_DeleteLogs_FullMethodName     = "/triflow.logs.v1.LogsService/DeleteLogs"
+	LogsService_ListSequences_FullMethodName  = "/triflow.logs.v1.LogsService/ListSequences"
+	LogsService_ListTemplates_FullMethodName  = "/triflow.logs.v1.LogsService/ListTemplates"
+	LogsService_ListParameters_FullMethodName = "/triflow.logs.v1.LogsService/ListParameters"
+	LogsService_GetLedger_FullMethodName      = "/triflow.logs.v1.LogsService/GetLedger"
 )
 
 // LogsServiceClient is the client API for LogsService service.
@@ -59,6 +60,9 @@ type LogsServiceClient interface {
 	// ListTemplates lists templates, most records first. The counts of a service add up to the
 	// records it sent. Errors: INVALID_ARGUMENT.
 	ListTemplates(ctx context.Context, in *ListTemplatesRequest, opts ...grpc.CallOption) (*ListTemplatesResponse, error)
+	// ListParameters counts the parameter values in the latest records of a template. The response is
+	// empty if there are none. Errors: INVALID_ARGUMENT.
+	ListParameters(ctx context.Context, in *ListParametersRequest, opts ...grpc.CallOption) (*ListParametersResponse, error)
 	// GetLedger accounts for every record that ingestion has delivered.
 	GetLedger(ctx context.Context, in *GetLedgerRequest, opts ...grpc.CallOption) (*GetLedgerResponse, error)
 }
@@ -141,6 +145,16 @@ func (c *logsServiceClient) ListTemplates(ctx context.Context, in *ListTemplates
 	return out, nil
 }
 
+func (c *logsServiceClient) ListParameters(ctx context.Context, in *ListParametersRequest, opts ...grpc.CallOption) (*ListParametersResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListParametersResponse)
+	err := c.cc.Invoke(ctx, LogsService_ListParameters_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *logsServiceClient) GetLedger(ctx context.Context, in *GetLedgerRequest, opts ...grpc.CallOption) (*GetLedgerResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(GetLedgerResponse)
@@ -179,6 +193,9 @@ type LogsServiceServer interface {
 	// ListTemplates lists templates, most records first. The counts of a service add up to the
 	// records it sent. Errors: INVALID_ARGUMENT.
 	ListTemplates(context.Context, *ListTemplatesRequest) (*ListTemplatesResponse, error)
+	// ListParameters counts the parameter values in the latest records of a template. The response is
+	// empty if there are none. Errors: INVALID_ARGUMENT.
+	ListParameters(context.Context, *ListParametersRequest) (*ListParametersResponse, error)
 	// GetLedger accounts for every record that ingestion has delivered.
 	GetLedger(context.Context, *GetLedgerRequest) (*GetLedgerResponse, error)
 	mustEmbedUnimplementedLogsServiceServer()
@@ -211,6 +228,9 @@ func (UnimplementedLogsServiceServer) ListSequences(context.Context, *ListSequen
 }
 func (UnimplementedLogsServiceServer) ListTemplates(context.Context, *ListTemplatesRequest) (*ListTemplatesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListTemplates not implemented")
+}
+func (UnimplementedLogsServiceServer) ListParameters(context.Context, *ListParametersRequest) (*ListParametersResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListParameters not implemented")
 }
 func (UnimplementedLogsServiceServer) GetLedger(context.Context, *GetLedgerRequest) (*GetLedgerResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetLedger not implemented")
@@ -362,6 +382,24 @@ func _LogsService_ListTemplates_Handler(srv interface{}, ctx context.Context, de
 	return interceptor(ctx, in, info, handler)
 }
 
+func _LogsService_ListParameters_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListParametersRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LogsServiceServer).ListParameters(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: LogsService_ListParameters_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LogsServiceServer).ListParameters(ctx, req.(*ListParametersRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _LogsService_GetLedger_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(GetLedgerRequest)
 	if err := dec(in); err != nil {
@@ -414,6 +452,10 @@ var LogsService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ListTemplates",
 			Handler:    _LogsService_ListTemplates_Handler,
+		},
+		{
+			MethodName: "ListParameters",
+			Handler:    _LogsService_ListParameters_Handler,
 		},
 		{
 			MethodName: "GetLedger",

@@ -52,6 +52,9 @@ const (
 	// LogsServiceListTemplatesProcedure is the fully-qualified name of the LogsService's ListTemplates
 	// RPC.
 	LogsServiceListTemplatesProcedure = "/triflow.logs.v1.LogsService/ListTemplates"
+	// LogsServiceListParametersProcedure is the fully-qualified name of the LogsService's
+	// ListParameters RPC.
+	LogsServiceListParametersProcedure = "/triflow.logs.v1.LogsService/ListParameters"
 	// LogsServiceGetLedgerProcedure is the fully-qualified name of the LogsService's GetLedger RPC.
 	LogsServiceGetLedgerProcedure = "/triflow.logs.v1.LogsService/GetLedger"
 )
@@ -79,6 +82,9 @@ type LogsServiceClient interface {
 	// ListTemplates lists templates, most records first. The counts of a service add up to the
 	// records it sent. Errors: INVALID_ARGUMENT.
 	ListTemplates(context.Context, *connect.Request[v1.ListTemplatesRequest]) (*connect.Response[v1.ListTemplatesResponse], error)
+	// ListParameters counts the parameter values in the latest records of a template. The response is
+	// empty if there are none. Errors: INVALID_ARGUMENT.
+	ListParameters(context.Context, *connect.Request[v1.ListParametersRequest]) (*connect.Response[v1.ListParametersResponse], error)
 	// GetLedger accounts for every record that ingestion has delivered.
 	GetLedger(context.Context, *connect.Request[v1.GetLedgerRequest]) (*connect.Response[v1.GetLedgerResponse], error)
 }
@@ -136,6 +142,12 @@ func NewLogsServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			connect.WithSchema(logsServiceMethods.ByName("ListTemplates")),
 			connect.WithClientOptions(opts...),
 		),
+		listParameters: connect.NewClient[v1.ListParametersRequest, v1.ListParametersResponse](
+			httpClient,
+			baseURL+LogsServiceListParametersProcedure,
+			connect.WithSchema(logsServiceMethods.ByName("ListParameters")),
+			connect.WithClientOptions(opts...),
+		),
 		getLedger: connect.NewClient[v1.GetLedgerRequest, v1.GetLedgerResponse](
 			httpClient,
 			baseURL+LogsServiceGetLedgerProcedure,
@@ -147,14 +159,15 @@ func NewLogsServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 
 // logsServiceClient implements LogsServiceClient.
 type logsServiceClient struct {
-	searchLogs    *connect.Client[v1.SearchLogsRequest, v1.SearchLogsResponse]
-	getLog        *connect.Client[v1.GetLogRequest, v1.GetLogResponse]
-	getTraceLogs  *connect.Client[v1.GetTraceLogsRequest, v1.GetTraceLogsResponse]
-	aggregateLogs *connect.Client[v1.AggregateLogsRequest, v1.AggregateLogsResponse]
-	deleteLogs    *connect.Client[v1.DeleteLogsRequest, v1.DeleteLogsResponse]
-	listSequences *connect.Client[v1.ListSequencesRequest, v1.ListSequencesResponse]
-	listTemplates *connect.Client[v1.ListTemplatesRequest, v1.ListTemplatesResponse]
-	getLedger     *connect.Client[v1.GetLedgerRequest, v1.GetLedgerResponse]
+	searchLogs     *connect.Client[v1.SearchLogsRequest, v1.SearchLogsResponse]
+	getLog         *connect.Client[v1.GetLogRequest, v1.GetLogResponse]
+	getTraceLogs   *connect.Client[v1.GetTraceLogsRequest, v1.GetTraceLogsResponse]
+	aggregateLogs  *connect.Client[v1.AggregateLogsRequest, v1.AggregateLogsResponse]
+	deleteLogs     *connect.Client[v1.DeleteLogsRequest, v1.DeleteLogsResponse]
+	listSequences  *connect.Client[v1.ListSequencesRequest, v1.ListSequencesResponse]
+	listTemplates  *connect.Client[v1.ListTemplatesRequest, v1.ListTemplatesResponse]
+	listParameters *connect.Client[v1.ListParametersRequest, v1.ListParametersResponse]
+	getLedger      *connect.Client[v1.GetLedgerRequest, v1.GetLedgerResponse]
 }
 
 // SearchLogs calls triflow.logs.v1.LogsService.SearchLogs.
@@ -192,6 +205,11 @@ func (c *logsServiceClient) ListTemplates(ctx context.Context, req *connect.Requ
 	return c.listTemplates.CallUnary(ctx, req)
 }
 
+// ListParameters calls triflow.logs.v1.LogsService.ListParameters.
+func (c *logsServiceClient) ListParameters(ctx context.Context, req *connect.Request[v1.ListParametersRequest]) (*connect.Response[v1.ListParametersResponse], error) {
+	return c.listParameters.CallUnary(ctx, req)
+}
+
 // GetLedger calls triflow.logs.v1.LogsService.GetLedger.
 func (c *logsServiceClient) GetLedger(ctx context.Context, req *connect.Request[v1.GetLedgerRequest]) (*connect.Response[v1.GetLedgerResponse], error) {
 	return c.getLedger.CallUnary(ctx, req)
@@ -220,6 +238,9 @@ type LogsServiceHandler interface {
 	// ListTemplates lists templates, most records first. The counts of a service add up to the
 	// records it sent. Errors: INVALID_ARGUMENT.
 	ListTemplates(context.Context, *connect.Request[v1.ListTemplatesRequest]) (*connect.Response[v1.ListTemplatesResponse], error)
+	// ListParameters counts the parameter values in the latest records of a template. The response is
+	// empty if there are none. Errors: INVALID_ARGUMENT.
+	ListParameters(context.Context, *connect.Request[v1.ListParametersRequest]) (*connect.Response[v1.ListParametersResponse], error)
 	// GetLedger accounts for every record that ingestion has delivered.
 	GetLedger(context.Context, *connect.Request[v1.GetLedgerRequest]) (*connect.Response[v1.GetLedgerResponse], error)
 }
@@ -273,6 +294,12 @@ func NewLogsServiceHandler(svc LogsServiceHandler, opts ...connect.HandlerOption
 		connect.WithSchema(logsServiceMethods.ByName("ListTemplates")),
 		connect.WithHandlerOptions(opts...),
 	)
+	logsServiceListParametersHandler := connect.NewUnaryHandler(
+		LogsServiceListParametersProcedure,
+		svc.ListParameters,
+		connect.WithSchema(logsServiceMethods.ByName("ListParameters")),
+		connect.WithHandlerOptions(opts...),
+	)
 	logsServiceGetLedgerHandler := connect.NewUnaryHandler(
 		LogsServiceGetLedgerProcedure,
 		svc.GetLedger,
@@ -295,6 +322,8 @@ func NewLogsServiceHandler(svc LogsServiceHandler, opts ...connect.HandlerOption
 			logsServiceListSequencesHandler.ServeHTTP(w, r)
 		case LogsServiceListTemplatesProcedure:
 			logsServiceListTemplatesHandler.ServeHTTP(w, r)
+		case LogsServiceListParametersProcedure:
+			logsServiceListParametersHandler.ServeHTTP(w, r)
 		case LogsServiceGetLedgerProcedure:
 			logsServiceGetLedgerHandler.ServeHTTP(w, r)
 		default:
@@ -332,6 +361,10 @@ func (UnimplementedLogsServiceHandler) ListSequences(context.Context, *connect.R
 
 func (UnimplementedLogsServiceHandler) ListTemplates(context.Context, *connect.Request[v1.ListTemplatesRequest]) (*connect.Response[v1.ListTemplatesResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.logs.v1.LogsService.ListTemplates is not implemented"))
+}
+
+func (UnimplementedLogsServiceHandler) ListParameters(context.Context, *connect.Request[v1.ListParametersRequest]) (*connect.Response[v1.ListParametersResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.logs.v1.LogsService.ListParameters is not implemented"))
 }
 
 func (UnimplementedLogsServiceHandler) GetLedger(context.Context, *connect.Request[v1.GetLedgerRequest]) (*connect.Response[v1.GetLedgerResponse], error) {

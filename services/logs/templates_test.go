@@ -47,3 +47,17 @@ func TestCountsAgreeAfterMergeAndRestart(t *testing.T) {
 		stop()
 	}
 }
+
+func TestParameters(t *testing.T) {
+	s, err := New(settings.Defaults[Config](), deps(t.TempDir()))
+	require.NoError(t, err)
+	start(t, s)
+	push(t, s, "a", 1, payload(t, "cart", "sent 3 items to 10.0.0.1", "sent 4 items to 10.0.0.2", "sent 4  items to 10.0.0.3"))
+	latest := search(t, s, &logsv1.SearchLogsRequest{})[0]
+	require.Equal(t, []string{"4", "10.0.0.3"}, latest.GetParameters())
+	out, err := s.server.ListParameters(t.Context(), &logsv1.ListParametersRequest{TemplateId: latest.GetTemplateId()})
+	require.NoError(t, err)
+	require.Len(t, out.GetParameters(), 2)
+	require.Equal(t, &logsv1.ParameterValue{Value: "4", Count: 2}, out.GetParameters()[0].GetTopValues()[0])
+	require.EqualValues(t, 3, out.GetParameters()[1].GetDistinctValues())
+}
