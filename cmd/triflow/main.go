@@ -47,6 +47,7 @@ type cli struct {
 	Ledger         ledgerCmd         `cmd:"" help:"Print how many spans, log records and metric points were accepted, stored and discarded."`
 	Trace          traceCmd          `cmd:"" help:"Analyze trace files: span tree, critical path, flame graph and warnings."`
 	Detect         detectCmd         `cmd:"" help:"Detect anomalies in a CSV file of one or more time series."`
+	Localize       localizeCmd       `cmd:"" help:"Find the attribute combinations that account for an anomaly."`
 	Availability   availabilityCmd   `cmd:"" help:"Calculate availability from MTBF and MTTR."`
 	AttestationKey attestationKeyCmd `cmd:"" help:"Print an ingestion instance's public attestation key, generating it if needed."`
 	Settings       configCmd         `cmd:"" name:"config" help:"Print the effective configuration of all services."`

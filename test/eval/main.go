@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"strings"
 
+	"github.com/triflow/triflow/test/eval/localization"
 	"github.com/triflow/triflow/test/eval/multivariate"
 	"github.com/triflow/triflow/test/eval/sequences"
 )
@@ -28,6 +29,7 @@ func subjects() []subject {
 	return []subject{
 		{"sequences", sequences.Run},
 		{"multivariate", multivariate.Run},
+		{"localization", localization.Run},
 	}
 }
 

@@ -1,0 +1,61 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/triflow/triflow/cmd/triflow/internal/csvfile"
+	"github.com/triflow/triflow/pkg/anomaly/localize"
+)
+
+// localizeCmd finds the attribute combinations that account for a change.
+type localizeCmd struct {
+	File string `arg:"" help:"CSV file, or - for standard input. Columns: the attributes, actual, expected and, for a ratio, actual_denominator and expected_denominator."`
+}
+
+// Run prints one row per cause.
+func (c localizeCmd) Run(out io.Writer) error {
+	return readFileOrStdin(c.File, func(in io.Reader) error {
+		table, err := csvfile.ReadLeaves(in)
+		if err != nil {
+			return err
+		}
+		result, err := localize.Find(table)
+		if err != nil {
+			return err
+		}
+		return printLocalization(out, result)
+	})
+}
+
+func printLocalization(out io.Writer, r localize.Result) error {
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintf(w, "Overall: %.6g, expected %.6g.\n", r.Actual, r.Expected)
+	switch r.Outcome {
+	case localize.Inconclusive:
+		fmt.Fprintln(w, "Cannot tell: no attribute combination differs significantly from the rest.")
+	case localize.Uniform:
+		fmt.Fprintln(w, "The change affects all attribute combinations similarly.")
+	case localize.Localized:
+		fmt.Fprintln(w, "ACTUAL\tEXPECTED\tSHARE\tCONFIDENCE\tATTRIBUTES")
+	}
+	for _, c := range r.Causes {
+		fmt.Fprintf(w, "%.6g\t%.6g\t%.0f%%\t%.0f%%\t%s\n", c.Actual, c.Expected, 100*c.Share, 100*c.Confidence, formatCombination(c.Attributes))
+		for _, tie := range c.Ties {
+			fmt.Fprintf(w, "\t\t\t\ttied with %s\n", formatCombination(tie))
+		}
+	}
+	return w.Flush()
+}
+
+func formatCombination(attributes map[string]string) string {
+	var pairs []string
+	for _, name := range slices.Sorted(maps.Keys(attributes)) {
+		pairs = append(pairs, name+"="+attributes[name])
+	}
+	return strings.Join(pairs, ", ")
+}
