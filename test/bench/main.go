@@ -51,11 +51,11 @@ func parse(args []string) (o options, err error) {
 	flags.StringVar(&o.binary, "triflow", "../.bin/triflow", "binary to measure")
 	flags.StringVar(&o.out, "out", "", "Markdown file to update; by default results are only printed")
 	flags.StringVar(&o.data, "data", os.TempDir(), "parent of the data directories; its disk affects the results")
-	flags.StringVar(&o.only, "only", "", "run one suite: ingestion, sampling, assembly or system")
+	flags.StringVar(&o.only, "only", "", "run one suite: ingestion, sampling, assembly, system or, with -baseline, metrics")
 	flags.StringVar(&o.collector, "collector", "", "only compare with this OpenTelemetry Collector binary, which needs otlp, tail_sampling and file_storage")
 	flags.StringVar(&o.baseline, "baseline", "", "only compare the CPU per span of 'triflow all' with this other triflow binary")
 	flags.DurationVar(&o.row, "row", 5*time.Second, "duration of each ingestion and sampling benchmark; assembly uses twice this")
-	flags.Func("rows", "run only the ingestion benchmarks that match this regular expression", func(text string) (err error) {
+	flags.Func("rows", "run only the ingestion or metrics benchmarks that match this regular expression", func(text string) (err error) {
 		o.rows, err = regexp.Compile(text)
 		return err
 	})
@@ -87,7 +87,8 @@ func (o options) validate() error {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	want(slices.Contains([]string{"", "ingestion", "sampling", "assembly", "system"}, o.only), "-only must be ingestion, sampling, assembly or system, got %q", o.only)
+	want(slices.Contains([]string{"", "ingestion", "sampling", "assembly", "system", "metrics"}, o.only), "-only must be ingestion, sampling, assembly, system or metrics, got %q", o.only)
+	want(o.only != "metrics" || o.baseline != "", "-only metrics requires -baseline")
 	want(o.rows == nil || o.out == "", "-rows cannot be combined with -out, which needs all rows")
 	want(o.live >= 1, "-live must be at least 1")
 	want(o.stored >= 1, "-stored must be at least 1")
@@ -145,7 +146,13 @@ func run(ctx context.Context, args []string) error {
 		}
 		sections = append(sections, system.CollectorSection(env, all))
 	}
-	if o.baseline != "" {
+	if o.only == "metrics" {
+		section, err := system.CompareMetrics(ctx, env, o.binary, o.baseline, o.data, o.rows, os.Stderr)
+		if err != nil {
+			return err
+		}
+		sections = append(sections, section)
+	} else if o.baseline != "" {
 		c := system.BaselineComparison(o.baseline, o.load)
 		if err := c.Measure(ctx, o.binary, o.data, os.Stderr); err != nil {
 			return err

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 
 	"github.com/triflow/triflow/test/bench/internal/harness"
 	"github.com/triflow/triflow/test/program"
@@ -16,17 +17,18 @@ import (
 // triflow is a "triflow all" process listening on ephemeral ports.
 type triflow struct {
 	*program.Program
-	otlp string // address for OTLP over gRPC
-	rest string // base URL
-	data string
+	otlp     string // address for OTLP over gRPC
+	otlpHTTP string // base URL
+	rest     string // base URL
+	data     string
 }
 
-// bannerPattern extracts the REST and OTLP/gRPC addresses from the startup banner.
-const bannerPattern = `REST +(http://[^/]+)[\s\S]*OTLP +(\S+) over gRPC`
+// bannerPattern extracts the REST and OTLP addresses from the startup banner.
+const bannerPattern = `REST +(http://[^/]+)[\s\S]*OTLP +(\S+) over gRPC, (\S+) over HTTP`
 
 // startTriflow starts the binary with an empty data directory under dir and waits until it is
 // ready.
-func startTriflow(ctx context.Context, binary, dir string) (*triflow, error) {
+func startTriflow(ctx context.Context, binary, dir string, flags ...string) (*triflow, error) {
 	args, err := ephemeralPortFlags(ctx, binary)
 	if err != nil {
 		return nil, err
@@ -36,7 +38,7 @@ func startTriflow(ctx context.Context, binary, dir string) (*triflow, error) {
 		return nil, fmt.Errorf("create data directory: %w", err)
 	}
 	t := &triflow{data: data}
-	t.Program, err = program.Start(binary, nil, append([]string{"all", "--data", data}, args...)...)
+	t.Program, err = program.Start(binary, nil, slices.Concat([]string{"all", "--data", data}, args, flags)...)
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(data))
 	}
@@ -46,7 +48,7 @@ func startTriflow(ctx context.Context, binary, dir string) (*triflow, error) {
 	if err != nil {
 		return nil, errors.Join(err, t.stop())
 	}
-	t.rest, t.otlp = match[0], match[1]
+	t.rest, t.otlp, t.otlpHTTP = match[0], match[1], match[2]
 	return t, nil
 }
 
