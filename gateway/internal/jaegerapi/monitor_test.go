@@ -15,9 +15,9 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"google.golang.org/grpc"
 
-	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
-
+	"github.com/triflow/triflow/pkg/otlp/metricdata/metricdatatest"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
 // database implements Series on a real metric store.
@@ -85,7 +85,7 @@ func spanMetrics(t *testing.T, until time.Time) database {
 			c.SetTimestamp(pcommon.NewTimestampFromTime(at))
 			d.SetTimestamp(c.Timestamp())
 		}
-		_, err := store.Write(t.Context(), metricstore.Batch{Metrics: all, Received: at})
+		_, err := store.Write(t.Context(), metricstore.Batch{Metrics: metricdatatest.FromPdata(all), Received: at})
 		require.NoError(t, err)
 	}
 	return database{store}

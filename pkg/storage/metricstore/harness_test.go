@@ -12,6 +12,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"go.uber.org/goleak"
 
+	"github.com/triflow/triflow/pkg/otlp/metricdata/metricdatatest"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
@@ -68,7 +69,7 @@ func (h *harness) wait(d time.Duration) {
 }
 
 func (h *harness) deliver(b batch) (Counts, error) {
-	return h.Write(h.ctx, Batch{Metrics: b.Metrics, Received: baseTime.Add(10 * day), Sender: "wal", Position: h.position})
+	return h.Write(h.ctx, Batch{Metrics: metricdatatest.FromPdata(b.Metrics), Received: baseTime.Add(10 * day), Sender: "wal", Position: h.position})
 }
 
 func (h *harness) write(b batch) Counts {

@@ -18,21 +18,32 @@ type resourceWindow struct {
 }
 
 // resourceCounts holds the numbers of points that a batch stored.
-type resourceCounts map[resourceWindow]float64
+type resourceCounts struct {
+	points map[resourceWindow]*float64
+	// The last entry used, which consecutive points usually share.
+	window resourceWindow
+	count  *float64
+}
 
-func (c resourceCounts) add(p *translate.Point) {
-	c[resourceWindow{p.Resource, p.Topic(), eventtime.WindowEnd(p.Time)}]++
+func (c *resourceCounts) add(p *translate.Point) {
+	if w := (resourceWindow{p.Resource, p.Topic(), eventtime.WindowEnd(p.Time)}); w != c.window {
+		if c.points[w] == nil {
+			c.points[w] = new(float64)
+		}
+		c.window, c.count = w, c.points[w]
+	}
+	*c.count++
 }
 
 // countResources adds to entity.ItemsSeries. It skips resources beyond the series limit.
 func (x *transaction) countResources(counts resourceCounts) {
 	rows := x.tenant.derived.Begin(x.batch)
 	x.otherRows = append(x.otherRows, rows)
-	for w, points := range counts {
+	for w, points := range counts.points {
 		r := w.resource.Entities().WithTopic(w.topic)
 		ls := labels.FromStrings(append(r.Labels(entity.Metrics), model.MetricNameLabel, entity.ItemsSeries)...)
 		if x.activeStream(ls.Hash()) != nil || x.admit(ls.Hash(), classResources, w.resource.Service(), entity.ItemsSeries, 1) != nil {
-			rows.AddIncrement(ls, w.end, pointdb.Value{F: points})
+			rows.AddIncrement(ls, w.end, pointdb.Value{F: *points})
 		}
 	}
 }

@@ -7,17 +7,17 @@ import (
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/metadata"
-	"go.opentelemetry.io/collector/pdata/pmetric"
 
 	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/otlp/metricdata"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/translate"
 )
 
 // Batch is an OTLP metrics request.
 type Batch struct {
-	// Metrics may be the zero value.
-	Metrics pmetric.Metrics
+	// Metrics may be nil. It is not retained.
+	Metrics *metricdata.Request
 	// Undecodable is the number of points that were lost in decoding. They count as Invalid.
 	Undecodable int
 	// Received is when ingestion received the request.
@@ -39,9 +39,9 @@ func (s *Store) Write(ctx context.Context, b Batch) (Counts, error) {
 	err := s.update(ctx, delivery{keyPosition, b.Sender, b.Position}, func(x *transaction) {
 		counts.add(Invalid, b.Undecodable)
 		switch {
-		case b.Metrics == pmetric.Metrics{}:
+		case b.Metrics == nil:
 		case x.tenant == nil:
-			counts.add(TenantLimit, b.Metrics.DataPointCount())
+			counts.add(TenantLimit, b.Metrics.NumPoints())
 		default:
 			x.writePoints(b, counts)
 		}
@@ -61,6 +61,7 @@ type pointWriter struct {
 	latest uint64 // Unix ns
 	// described holds the target_info samples that this batch has written.
 	described map[infoSample]bool
+	lastInfo  infoSample // avoids most lookups in described
 }
 
 type infoSample struct {
@@ -76,16 +77,20 @@ func (x *transaction) writePoints(b Batch, counts Counts) {
 		sampleWriter: sampleWriter{transaction: x},
 		latest:       uint64(b.Received.Add(eventtime.MaxSkew).UnixNano()), described: map[infoSample]bool{},
 	}
-	resources := resourceCounts{}
+	resources := resourceCounts{points: map[resourceWindow]*float64{}}
+	stored := 0
 	for p := range translate.Points(b.Metrics) {
-		outcome := w.writePoint(p)
-		if outcome == Stored {
+		if outcome := w.writePoint(p); outcome == Stored {
 			resources.add(p)
+			stored++
+		} else {
+			counts[outcome]++
 		}
-		if counts[outcome]++; x.err != nil {
+		if x.err != nil {
 			break
 		}
 	}
+	counts.add(Stored, stored)
 	w.commitSamples()
 	x.countResources(resources)
 }
@@ -145,7 +150,10 @@ func (w *pointWriter) writeValues(st *stream, p *translate.Point) (outcome point
 func (w *pointWriter) writeTargetInfo(p *translate.Point) {
 	r := p.Resource
 	sample := infoSample{r.ID, int64((p.Time - p.Time%uint64(eventtime.Step)) / 1e6)}
-	if !r.HasInfo || w.described[sample] {
+	if !r.HasInfo || sample == w.lastInfo {
+		return
+	}
+	if w.lastInfo = sample; w.described[sample] {
 		return
 	}
 	w.described[sample] = true

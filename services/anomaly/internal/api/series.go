@@ -76,10 +76,10 @@ func streamSeries(streams iter.Seq[*meter.Stream], name string, q monitor.Query)
 	slices.SortFunc(found, func(a, b *meter.Stream) int { return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
 	for _, s := range found {
 		for _, series := range s.Series {
-			if name != "" && series.Name != name || len(series.Samples) == 0 || len(rows) == q.Limit {
+			if name != "" && series.Name != name || series.Len() == 0 || len(rows) == q.Limit {
 				continue
 			}
-			row := &anomalyv1.SeriesPoints{Series: &anomalyv1.Series{Name: series.Name, Labels: s.Labels}}
+			row := &anomalyv1.SeriesPoints{Series: &anomalyv1.Series{Name: series.Name, Labels: s.Labels()}}
 			for _, p := range series.Since(q.After + 1) {
 				if p.At <= q.Until {
 					appendPoint(row, p.At, p.Value)

@@ -113,17 +113,17 @@ func (q metricQuery) mayBeIncomplete(found []*meter.Stream) bool {
 		return slices.ContainsFunc(found, q.truncates)
 	}
 	return len(found) == 0 || slices.ContainsFunc(found, func(m *meter.Stream) bool {
-		return len(m.Points) == 0 || q.from.Before(time.Unix(0, m.Points[0].At))
+		return q.from.Before(time.Unix(0, m.Points()[0].At))
 	})
 }
 
 func (q metricQuery) row(m *meter.Stream) *anomalyv1.MetricStream {
 	out := &anomalyv1.MetricStream{
-		Name: m.Name, Labels: m.Labels, Scope: m.Scope, Unit: m.Unit, Monotonic: m.Monotonic,
+		Name: m.Name, Labels: m.Labels(), Scope: m.Scope, Unit: m.Unit, Monotonic: m.Monotonic,
 		Type: metricTypes[m.Type], Temporality: temporality(m), Stats: streamStats(m),
 		Resource: m.Resource.Attributes, Entities: m.Resource.Entities, Truncated: q.truncates(m),
 	}
-	for _, p := range m.Points {
+	for _, p := range m.Points() {
 		at := time.Unix(0, p.At)
 		if (q.from.IsZero() || !at.Before(q.from)) && (q.to.IsZero() || at.Before(q.to)) {
 			out.Points = append(out.Points, metricPoint(m.Identity, p))

@@ -6,14 +6,14 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
-	collectorv1 "go.opentelemetry.io/proto/otlp/collector/metrics/v1"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/otlp/metricdata"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/tenant"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
@@ -35,13 +35,15 @@ type Ingester struct {
 	journal *journal.Journal
 	metrics Metrics
 	log     *slog.Logger
+
+	requests sync.Pool // of *metricdata.Request
 }
 
 // Open replays the journal into m and returns an Ingester that appends to it.
 func Open(opts journal.Options, m *monitor.Monitor, store *metricstore.Store, metrics Metrics) (*Ingester, error) {
+	req := new(metricdata.Request)
 	j, err := journal.Open(opts, func(r journal.Record) error {
-		req := &collectorv1.ExportMetricsServiceRequest{}
-		if err := proto.Unmarshal(r.Payload, req); err != nil {
+		if err := req.Decode(r.Payload); err != nil {
 			return err
 		}
 		m.ReplayMetrics(r.Tenant, req, r.Received)
@@ -61,9 +63,13 @@ func (in *Ingester) Push(ctx context.Context, b handoff.Batch) error {
 		return handoff.Permanent(fmt.Errorf("push %s/%d: signal must be metrics, got %v", b.Sender, b.Position, b.Signal))
 	}
 	b.Tenant = cmp.Or(b.Tenant, tenant.Default)
-	req, metrics, err := decode(b.Payload)
-	batch := metricstore.Batch{Metrics: metrics, Received: b.ReceiveTime, Sender: b.Sender, Position: b.Position}
-	if err != nil {
+	req, ok := in.requests.Get().(*metricdata.Request)
+	if !ok {
+		req = new(metricdata.Request)
+	}
+	defer in.requests.Put(req)
+	batch := metricstore.Batch{Metrics: req, Received: b.ReceiveTime, Sender: b.Sender, Position: b.Position}
+	if err := req.Decode(b.Payload); err != nil {
 		batch.Undecodable = b.Items
 		in.metrics.Undecodable.Add(ctx, 1)
 		in.log.Error("metrics batch dropped", "sender", b.Sender, "position", b.Position, "error", err)
@@ -83,7 +89,7 @@ func (in *Ingester) Push(ctx context.Context, b handoff.Batch) error {
 
 // evaluate runs detection and journals the batch. A journal error only affects a restart, so it is
 // logged rather than returned.
-func (in *Ingester) evaluate(ctx context.Context, b handoff.Batch, req *collectorv1.ExportMetricsServiceRequest) error {
+func (in *Ingester) evaluate(ctx context.Context, b handoff.Batch, req *metricdata.Request) error {
 	accepted, err := in.monitor.AddMetrics(b.Tenant, req, b.ReceiveTime)
 	if accepted == 0 {
 		return err

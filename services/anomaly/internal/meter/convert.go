@@ -8,23 +8,30 @@ import (
 // converter computes the increases and samples of a stream's points, given in time order.
 type converter struct {
 	numbers       delta.Stream[delta.Number]
-	distributions delta.Stream[histogram.Distribution]
-	all           histogram.Distribution
-	last          int64 // time of the previous point
+	distributions *distributionState // nil before the first distribution
+	last          int64              // time of the previous point
 	resets        uint64
+}
+
+type distributionState struct {
+	totals delta.Stream[histogram.Distribution]
+	all    histogram.Distribution
 }
 
 func (c *converter) clone() converter {
 	clone := *c
-	clone.numbers, clone.distributions = c.numbers.Clone(), c.distributions.Clone()
+	clone.numbers = c.numbers.Clone()
+	if d := c.distributions; d != nil {
+		clone.distributions = &distributionState{d.totals.Clone(), d.all}
+	}
 	return clone
 }
 
 // convert sets the increase and flags of p and appends its samples to series, which may be nil.
-func (c *converter) convert(id Identity, p *Point, series []Series) {
+func (c *converter) convert(id *Identity, p *Point, series []Series) {
 	emit := func(i int, value, weight float64) {
 		if series != nil && p.At > c.last && finite(value) {
-			series[i].Samples = append(series[i].Samples, Sample{p.At, value, weight})
+			series[i].add(Sample{p.At, value, weight})
 		}
 	}
 	switch {
@@ -43,15 +50,19 @@ func (c *converter) convert(id Identity, p *Point, series []Series) {
 	c.last = p.At
 }
 
-func (c *converter) distribution(id Identity, p *Point, emit func(series int, value, weight float64)) {
+func (c *converter) distribution(id *Identity, p *Point, emit func(series int, value, weight float64)) {
 	const rate, mean, p90 = 0, 1, 2 // indexes in Identity.series
-	added, seconds := increase(c, &c.distributions, id, p, *p.Distribution)
+	if c.distributions == nil {
+		c.distributions = new(distributionState)
+	}
+	d := c.distributions
+	added, seconds := increase(c, &d.totals, id, p, *p.Distribution)
 	if !p.HasDelta {
 		added = histogram.Distribution{}
 	}
 	p.DeltaCount, p.DeltaSum, p.HasDeltaSum = added.Count, added.Sum, added.HasSum && finite(added.Sum)
-	if c.all = c.all.Merge(added); c.last == 0 {
-		c.all = *p.Distribution
+	if d.all = d.all.Merge(added); c.last == 0 {
+		d.all = *p.Distribution
 	}
 	if seconds <= 0 {
 		return
@@ -72,7 +83,7 @@ func (c *converter) distribution(id Identity, p *Point, emit func(series int, va
 
 // increase converts value to a delta and sets the corresponding flags of p. seconds is the length of
 // the delta's interval, or 0 if it is unknown.
-func increase[T delta.Total[T]](c *converter, totals *delta.Stream[T], id Identity, p *Point, value T) (added T, seconds float64) {
+func increase[T delta.Total[T]](c *converter, totals *delta.Stream[T], id *Identity, p *Point, value T) (added T, seconds float64) {
 	step := delta.Step[T]{Known: true, Delta: value, From: p.Start}
 	if !id.Delta {
 		step = totals.Next(p.Start, p.At, value)

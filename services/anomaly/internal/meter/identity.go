@@ -1,10 +1,12 @@
 package meter
 
 import (
-	"strconv"
+	"bytes"
 	"strings"
 
 	"github.com/triflow/triflow/pkg/anomaly/detect"
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/otlp/metricdata"
 )
 
 // maxNameBytes leaves room for a suffix within the 256 bytes of a series name.
@@ -39,9 +41,28 @@ func (i Identity) isGaugeLike() bool {
 // IsNumeric reports whether points are numbers rather than distributions.
 func (i Identity) IsNumeric() bool { return i.Type == Gauge || i.Type == Sum }
 
-// hash extends the hash of a resource and scope.
-func (i Identity) hash(scope uint64) uint64 {
-	return combineStrings(combine(scope, uint64(i.Type)), i.Name, i.Unit, strconv.FormatBool(i.Delta), strconv.FormatBool(i.Monotonic))
+func newIdentity(scope *metricdata.Scope, m *metricdata.Metric) Identity {
+	types := [...]Type{
+		otlp.MetricGauge: Gauge, otlp.MetricSum: Sum, otlp.MetricHistogram: Histogram,
+		otlp.MetricExponential: ExponentialHistogram, otlp.MetricSummary: Summary,
+	}
+	return Identity{
+		Name: clip(m.Name, maxNameBytes), Unit: clip(m.Unit, maxValueBytes), Scope: clip(scope.Name, maxValueBytes),
+		Type: types[m.Kind], Delta: m.Temporality == metricdata.Delta, Monotonic: m.Monotonic,
+	}
+}
+
+// checkName returns the reason for ignoring the points of a metric, or "".
+func checkName(name []byte) Reason {
+	switch {
+	case len(name) == 0:
+		return Invalid
+	case len(name) > maxNameBytes:
+		return NameTooLong
+	case isReserved(name):
+		return ReservedName
+	}
+	return ""
 }
 
 // series returns the empty series of a new stream. Only the last one can be evaluated.
@@ -61,8 +82,8 @@ func (i Identity) series() []Series {
 
 // isReserved reports whether name belongs to Triflow's derived series, which clients must not
 // spoof.
-func isReserved(name string) bool {
-	return strings.HasPrefix(name, "edge.") || strings.HasPrefix(name, "log.template.") || strings.HasPrefix(name, "service.")
+func isReserved(name []byte) bool {
+	return bytes.HasPrefix(name, []byte("edge.")) || bytes.HasPrefix(name, []byte("log.template.")) || bytes.HasPrefix(name, []byte("service."))
 }
 
 // gaugeKind classifies a metric by its semantic convention suffix.

@@ -1,21 +1,14 @@
 package meter
 
 import (
-	"encoding/base64"
-	"encoding/binary"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
-	"strconv"
 	"strings"
 
-	"github.com/cespare/xxhash/v2"
-	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
-	metricsv1 "go.opentelemetry.io/proto/otlp/metrics/v1"
-
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/truncate"
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/otlp/metricdata"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
@@ -33,22 +26,21 @@ type Resource struct {
 	Attributes map[string]string
 	Entities   *anomalyv1.Entities
 
-	hash   uint64
-	labels map[string]string
+	firstScope string // affects Entities
+	labels     map[string]string
 }
 
-func newResource(in *metricsv1.ResourceMetrics) *Resource {
-	attributes := in.GetResource().GetAttributes()
+func newResource(in *metricdata.Resource) *Resource {
 	e := entity.FromAttributes(func(key string) string {
-		if scopes := in.GetScopeMetrics(); key == entity.ScopeName && len(scopes) > 0 {
-			return scopes[0].GetScope().GetName()
+		if key == entity.ScopeName {
+			return in.FirstScope()
 		}
-		if i := slices.IndexFunc(attributes, func(a *commonv1.KeyValue) bool { return a.GetKey() == key }); i >= 0 {
-			return text(attributes[i].GetValue())
-		}
-		return ""
+		return string(appendText(nil, in.Attributes.Get(key), 0))
 	})
-	r := &Resource{Attributes: display(attributes), hash: hashAttributes(attributes), labels: map[string]string{"service": e.Service.Name}}
+	r := &Resource{
+		Attributes: unpackAttributes(packAttributes(in.Attributes)),
+		firstScope: in.FirstScope(), labels: map[string]string{"service": e.Service.Name},
+	}
 	r.Entities = &anomalyv1.Entities{
 		ServiceId: e.Service.ID(), Instance: e.Instance, Version: e.Version, Host: e.Host,
 		Cluster: e.Cluster, Namespace: e.Namespace, Pod: e.Pod, Container: e.Container,
@@ -63,7 +55,7 @@ func newResource(in *metricsv1.ResourceMetrics) *Resource {
 		if slices.Contains(labelAttributes, key) {
 			r.labels[key] = value
 		} else if key != "service.name" && r.labels["resource_id"] == "" {
-			r.labels["resource_id"] = fmt.Sprintf("%016x", r.hash)
+			r.labels["resource_id"] = fmt.Sprintf("%016x", in.Hash)
 		}
 	}
 	return r
@@ -71,9 +63,9 @@ func newResource(in *metricsv1.ResourceMetrics) *Resource {
 
 // labelsOf returns the labels of a point. As in Prometheus, an attribute that conflicts with a label
 // of the resource gets the prefix "exported_".
-func (r *Resource) labelsOf(attributes []*commonv1.KeyValue) map[string]string {
+func (r *Resource) labelsOf(packed string) map[string]string {
 	labels := maps.Clone(r.labels)
-	for key, value := range display(attributes) {
+	for key, value := range unpackAttributes(packed) {
 		if own, ok := r.labels[key]; ok && own != value || key == "service_id" {
 			key = "exported_" + key
 		}
@@ -82,81 +74,55 @@ func (r *Resource) labelsOf(attributes []*commonv1.KeyValue) map[string]string {
 	return labels
 }
 
-func display(attributes []*commonv1.KeyValue) map[string]string {
+// terminator does not occur in valid UTF-8.
+const terminator = "\xff"
+
+// packAttributes returns the displayed keys and values, each followed by terminator.
+func packAttributes(attributes otlp.Attributes) string {
+	var text []byte
+	packed, n := make([]byte, 0, 256), 0
+	for key, value := range attributes.All {
+		if n++; n > maxAttributes {
+			break
+		}
+		text = appendText(text[:0], value, 0)
+		packed = append(append(packed, clip(key, maxKeyBytes)...), terminator...)
+		packed = append(append(packed, clip(text, maxValueBytes)...), terminator...)
+	}
+	return string(packed)
+}
+
+func unpackAttributes(packed string) map[string]string {
 	out := map[string]string{}
-	for _, a := range attributes[:min(len(attributes), maxAttributes)] {
-		out[strings.Clone(truncate.Prefix(a.GetKey(), maxKeyBytes))] = strings.Clone(truncate.Prefix(text(a.GetValue()), maxValueBytes))
+	for parts := strings.Split(packed, terminator); len(parts) > 1; parts = parts[2:] {
+		out[parts[0]] = parts[1]
 	}
 	return out
 }
 
-func text(v *commonv1.AnyValue) string {
-	var parts []string
-	switch x := v.GetValue().(type) {
-	case *commonv1.AnyValue_BoolValue:
-		return strconv.FormatBool(x.BoolValue)
-	case *commonv1.AnyValue_IntValue:
-		return strconv.FormatInt(x.IntValue, 10)
-	case *commonv1.AnyValue_DoubleValue:
-		return strconv.FormatFloat(x.DoubleValue, 'g', -1, 64)
-	case *commonv1.AnyValue_BytesValue:
-		return base64.StdEncoding.EncodeToString(x.BytesValue)
-	case *commonv1.AnyValue_ArrayValue:
-		for _, element := range x.ArrayValue.GetValues() {
-			parts = append(parts, text(element))
+// clip returns at most maxBytes of b as valid UTF-8.
+func clip(b []byte, maxBytes int) string {
+	return strings.ToValidUTF8(string(b[:min(len(b), maxBytes)]), "")
+}
+
+// appendText formats arrays as [a,b] and maps as {k=v}.
+func appendText(dst []byte, v otlp.Value, depth int) []byte {
+	separator := ""
+	switch kind := v.Kind(); {
+	case depth > otlp.MaxDepth:
+		return dst
+	case kind == otlp.ValueArray:
+		dst = append(dst, '[')
+		for element := range v.Elements {
+			dst, separator = appendText(append(dst, separator...), element, depth+1), ","
 		}
-		return "[" + truncate.Prefix(strings.Join(parts, ","), maxValueBytes) + "]"
-	case *commonv1.AnyValue_KvlistValue:
-		for _, a := range x.KvlistValue.GetValues() {
-			parts = append(parts, a.GetKey()+"="+text(a.GetValue()))
+		return append(dst, ']')
+	case kind == otlp.ValueMap:
+		dst = append(dst, '{')
+		for key, entry := range v.Map().All {
+			dst, separator = appendText(fmt.Appendf(dst, "%s%s=", separator, key), entry, depth+1), ","
 		}
-		return "{" + truncate.Prefix(strings.Join(parts, ","), maxValueBytes) + "}"
+		return append(dst, '}')
 	}
-	return v.GetStringValue()
-}
-
-// hashAttributes returns a hash that depends on the types of the values but not on the order of keys.
-func hashAttributes(attributes []*commonv1.KeyValue) (sum uint64) {
-	for _, a := range attributes {
-		sum += combine(xxhash.Sum64String(a.GetKey()), hashValue(a.GetValue()))
-	}
-	return sum
-}
-
-func hashValue(v *commonv1.AnyValue) uint64 {
-	switch x := v.GetValue().(type) {
-	case *commonv1.AnyValue_StringValue:
-		return combine('s', xxhash.Sum64String(x.StringValue))
-	case *commonv1.AnyValue_BoolValue:
-		return combine('b', xxhash.Sum64String(text(v)))
-	case *commonv1.AnyValue_IntValue:
-		return combine('i', uint64(x.IntValue))
-	case *commonv1.AnyValue_DoubleValue:
-		return combine('d', math.Float64bits(x.DoubleValue))
-	case *commonv1.AnyValue_BytesValue:
-		return combine('y', xxhash.Sum64(x.BytesValue))
-	case *commonv1.AnyValue_KvlistValue:
-		return combine('m', hashAttributes(x.KvlistValue.GetValues()))
-	case *commonv1.AnyValue_ArrayValue:
-		hash := uint64('a')
-		for _, element := range x.ArrayValue.GetValues() {
-			hash = combine(hash, hashValue(element))
-		}
-		return hash
-	}
-	return 0
-}
-
-func combine(a, b uint64) uint64 {
-	var buf [16]byte
-	binary.LittleEndian.PutUint64(buf[:], a)
-	binary.LittleEndian.PutUint64(buf[8:], b)
-	return xxhash.Sum64(buf[:])
-}
-
-func combineStrings(hash uint64, parts ...string) uint64 {
-	for _, part := range parts {
-		hash = combine(hash, xxhash.Sum64String(part))
-	}
-	return hash
+	return v.AppendText(dst)
 }

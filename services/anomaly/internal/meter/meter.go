@@ -5,10 +5,9 @@ import (
 	"maps"
 	"time"
 
-	collectorv1 "go.opentelemetry.io/proto/otlp/collector/metrics/v1"
-
 	"github.com/triflow/triflow/pkg/eventtime/progress"
 	"github.com/triflow/triflow/pkg/fairshare"
+	"github.com/triflow/triflow/pkg/otlp/metricdata"
 )
 
 // Reason says why a point yields no sample.
@@ -59,19 +58,20 @@ type Result struct {
 	Progress *progress.Batch
 }
 
-// Read adds the points of req, which it retains. It calls changed once for each stream with new
+// Read adds the points of req. In request order, it calls changed once for each stream with new
 // points, with the time in Unix nanoseconds from which its samples changed. Samples over the limit
 // are removed afterward.
-func (m *Meter) Read(tenant string, req *collectorv1.ExportMetricsServiceRequest, received time.Time, changed func(s *Stream, from int64)) Result {
-	r := reader{meter: m, tenant: tenant, received: received.UnixNano(), changed: map[*Stream]int64{}}
+func (m *Meter) Read(tenant string, req *metricdata.Request, received time.Time, changed func(s *Stream, from int64)) Result {
+	r := reader{meter: m, tenant: tenant, received: received.UnixNano(), streams: m.streams[tenant], changed: make([]*Stream, 0, req.NumPoints())}
 	r.Result = Result{Skipped: map[Reason]int{}, Limited: map[string]bool{}, Progress: progress.NewBatch(tenant, received)}
-	for _, resource := range req.GetResourceMetrics() {
-		r.readResource(resource)
+	for i := range req.Resources {
+		r.readResource(&req.Resources[i])
 	}
-	for s, from := range r.changed {
-		changed(s, from)
-		for i, series := range s.Series {
-			s.Series[i].Samples = series.Samples[max(0, len(series.Samples)-m.limits.Samples):]
+	for _, s := range r.changed {
+		changed(s, s.changedFrom)
+		s.changedFrom = 0
+		for i := range s.Series {
+			s.Series[i].trim(m.limits.Samples)
 		}
 	}
 	return r.Result
@@ -83,11 +83,11 @@ func (m *Meter) Streams(tenant string) iter.Seq[*Stream] { return maps.Values(m.
 // NumSeries returns the number of series of all tenants.
 func (m *Meter) NumSeries() int { return m.evaluated.Used() + m.displayed.Used() }
 
-// Expire removes the streams whose last point was received before the given Unix nanoseconds.
-func (m *Meter) Expire(before int64) {
+// Expire removes the streams for which expired returns true.
+func (m *Meter) Expire(expired func(*Stream) bool) {
 	for tenant, streams := range m.streams {
 		for id, s := range streams {
-			if s.received < before {
+			if expired(s) {
 				s.pool.Release(owner(tenant, s), len(s.Series))
 				delete(streams, id)
 			}

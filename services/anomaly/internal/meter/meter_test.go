@@ -15,6 +15,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/otlp/metricdata/metricdatatest"
 )
 
 const (
@@ -35,10 +36,10 @@ type namedSample struct {
 
 // read returns the changed samples and the numbers of accepted and ignored points.
 func read(m *Meter, req *collectorv1.ExportMetricsServiceRequest) (samples []namedSample, accepted, ignored int) {
-	result := m.Read("", req, time.Unix(0, latest).Add(-eventtime.MaxSkew), func(s *Stream, from int64) {
+	result := m.Read("", metricdatatest.FromProto(req), time.Unix(0, latest).Add(-eventtime.MaxSkew), func(s *Stream, from int64) {
 		for _, series := range s.Series {
 			for _, sample := range series.Since(from) {
-				samples = append(samples, namedSample{sample, series.Name, series.Kind, s.Labels})
+				samples = append(samples, namedSample{sample, series.Name, series.Kind, s.Labels()})
 			}
 		}
 	})
@@ -197,7 +198,7 @@ func TestStreamLimitAndExpiry(t *testing.T) {
 	samples, _, ignored := read(m, request(sum(deltaTemporality, one), sum(deltaTemporality, two)))
 	require.Len(t, samples, 1)
 	require.Equal(t, 1, ignored)
-	m.Expire(latest)
+	m.Expire(func(s *Stream) bool { return s.Received() < latest })
 	samples, _, _ = read(m, request(sum(deltaTemporality, two)))
 	require.Equal(t, map[string]string{"service": "pay", "k": "v"}, samples[0].Labels)
 }
@@ -264,7 +265,7 @@ func TestStreamNamesItsEntities(t *testing.T) {
 	}
 	read(m, req)
 	s := onlyStream(t, m)
-	require.Subset(t, s.Labels, map[string]string{"service": "cart", "service_id": "cart,namespace=shop", "k8s.pod.name": "cart-0", "exported_service": "dns"})
+	require.Subset(t, s.Labels(), map[string]string{"service": "cart", "service_id": "cart,namespace=shop", "k8s.pod.name": "cart-0", "exported_service": "dns"})
 	require.Equal(t, "Deployment/cart", s.Resource.Entities.GetWorkload())
 	require.Equal(t, "cart-0", s.Resource.Entities.GetInstance())
 }

@@ -86,16 +86,16 @@ func TestReorderedCumulativePointsSumPerProcess(t *testing.T) {
 		s := onlyStream(t, m)
 		ordered := New(testLimits)
 		read(ordered, request(totals(points...)))
-		require.Equal(t, onlyStream(t, ordered).Points, s.Points)
+		require.Equal(t, onlyStream(t, ordered).Points(), s.Points())
 		for i, series := range onlyStream(t, ordered).Series {
-			require.True(t, slices.Equal(series.Samples, s.Series[i].Samples), series.Name)
+			require.True(t, slices.Equal(series.Since(0), s.Series[i].Since(0)), series.Name)
 		}
 		for _, p := range all {
 			if len(p.counts) == 0 {
 				continue
 			}
 			added, sum, unknown := uint64(0), 0.0, uint64(0)
-			for _, q := range s.Points {
+			for _, q := range s.Points() {
 				if q.Start != int64(p.points[0].StartTimeUnixNano) {
 					continue
 				}
@@ -108,9 +108,9 @@ func TestReorderedCumulativePointsSumPerProcess(t *testing.T) {
 		}
 		gaps := slices.DeleteFunc(slices.Clone(points), func(p *metricsv1.ExponentialHistogramDataPoint) bool { return p.Flags == 0 })
 		require.EqualValues(t, len(gaps), s.Stats.Gaps)
-		before := len(s.Points)
+		before := len(s.Points())
 		deliver(t, m, points, totals)
-		require.Len(t, s.Points, before, "duplicates must be ignored")
+		require.Len(t, s.Points(), before, "duplicates must be ignored")
 	})
 }
 
@@ -130,11 +130,11 @@ func TestReorderedDeltaPointsCountOnce(t *testing.T) {
 			return metric
 		})
 		s, got := onlyStream(t, m), uint64(0)
-		for _, p := range s.Points {
+		for _, p := range s.Points() {
 			got += p.DeltaCount
 		}
 		require.Equal(t, want, got)
-		require.Equal(t, want, s.head.all.Count)
+		require.Equal(t, want, s.head.distributions.all.Count)
 		require.EqualValues(t, len(points), s.Stats.Finite)
 	})
 }
@@ -153,8 +153,8 @@ func TestBoundedStreamAcceptsPointsAtMostOnce(t *testing.T) {
 			}
 		}
 		s := onlyStream(t, m)
-		require.LessOrEqual(t, len(s.Points), 3)
-		require.True(t, slices.IsSortedFunc(s.Points, byTime))
+		require.LessOrEqual(t, len(s.Points()), 3)
+		require.True(t, slices.IsSortedFunc(s.Points(), byTime))
 		require.EqualValues(t, len(accepted), s.Stats.Finite)
 	})
 }

@@ -4,12 +4,10 @@ import (
 	"cmp"
 	"slices"
 
-	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
-	metricsv1 "go.opentelemetry.io/proto/otlp/metrics/v1"
-
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/eventtime/progress"
-	"github.com/triflow/triflow/services/anomaly/internal/delta"
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/otlp/metricdata"
 	"github.com/triflow/triflow/services/anomaly/internal/histogram"
 )
 
@@ -19,155 +17,135 @@ type reader struct {
 	meter    *Meter
 	tenant   string
 	received int64
-	changed  map[*Stream]int64 // time of the earliest new point
+	streams  map[uint64]*Stream // of the tenant
+	changed  []*Stream
 
+	source *metricdata.Resource
+	scope  *metricdata.Scope
+	metric *metricdata.Metric
+	// Converted from the above on first use.
 	resource *Resource
 	sender   *progress.Sender
-	scope    uint64 // hash of the resource and scope
+	identity Identity
 }
 
-func (r *reader) readResource(in *metricsv1.ResourceMetrics) {
-	r.resource = newResource(in)
-	r.sender = r.Progress.Sender(r.resource.Entities.GetServiceId(), r.resource.Entities.GetInstance())
-	for _, metrics := range in.GetScopeMetrics() {
-		scope := metrics.GetScope()
-		r.scope = combineStrings(combine(r.resource.hash, hashAttributes(scope.GetAttributes())), scope.GetName(), scope.GetVersion())
-		for _, m := range metrics.GetMetrics() {
-			r.readMetric(scope.GetName(), m)
+func (r *reader) readResource(in *metricdata.Resource) {
+	r.source, r.resource, r.sender = in, nil, nil
+	for i := range in.Scopes {
+		r.scope = &in.Scopes[i]
+		for j := range r.scope.Metrics {
+			r.readMetric(&r.scope.Metrics[j])
 		}
 	}
 }
 
-func (r *reader) readMetric(scope string, m *metricsv1.Metric) {
-	const deltaTemporality = metricsv1.AggregationTemporality_AGGREGATION_TEMPORALITY_DELTA
-	id := Identity{Name: m.GetName(), Unit: m.GetUnit(), Scope: scope}
-	switch data := m.GetData().(type) {
-	case *metricsv1.Metric_Gauge:
-		readPoints(r, id, data.Gauge.GetDataPoints())
-	case *metricsv1.Metric_Sum:
-		id.Type, id.Delta, id.Monotonic = Sum, data.Sum.GetAggregationTemporality() == deltaTemporality, data.Sum.GetIsMonotonic()
-		readPoints(r, id, data.Sum.GetDataPoints())
-	case *metricsv1.Metric_Histogram:
-		id.Type, id.Delta = Histogram, data.Histogram.GetAggregationTemporality() == deltaTemporality
-		readPoints(r, id, data.Histogram.GetDataPoints())
-	case *metricsv1.Metric_ExponentialHistogram:
-		id.Type, id.Delta = ExponentialHistogram, data.ExponentialHistogram.GetAggregationTemporality() == deltaTemporality
-		readPoints(r, id, data.ExponentialHistogram.GetDataPoints())
-	case *metricsv1.Metric_Summary:
-		id.Type = Summary
-		readPoints(r, id, data.Summary.GetDataPoints())
+// readMetric adds the points of one metric in time order.
+func (r *reader) readMetric(m *metricdata.Metric) {
+	r.metric, r.identity = m, Identity{}
+	points, nameReason := m.Points, checkName(m.Name)
+	for i := 1; i < len(points); i++ {
+		if points[i].Time < points[i-1].Time {
+			points = slices.Clone(points)
+			slices.SortStableFunc(points, func(a, b metricdata.Point) int { return cmp.Compare(a.Time, b.Time) })
+			break
+		}
 	}
-}
-
-// dataPoint is any OTLP data point type.
-type dataPoint interface {
-	GetAttributes() []*commonv1.KeyValue
-	GetStartTimeUnixNano() uint64
-	GetTimeUnixNano() uint64
-	GetFlags() uint32
-}
-
-// readPoints adds the points of one metric in time order.
-func readPoints[P dataPoint](r *reader, id Identity, all []P) {
-	byTime := func(a, b P) int { return cmp.Compare(a.GetTimeUnixNano(), b.GetTimeUnixNano()) }
-	if !slices.IsSortedFunc(all, byTime) {
-		all = slices.SortedStableFunc(slices.Values(all), byTime)
-	}
-	hash := id.hash(r.scope)
-	for _, p := range all {
-		if reason := r.readPoint(id, hash, p); reason != "" {
+	for i := range points {
+		if !r.isValid(&points[i]) {
+			r.Skipped[Invalid]++
+		} else if nameReason != "" {
+			r.Skipped[nameReason]++
+		} else if reason := r.readPoint(&points[i]); reason != "" {
 			r.Skipped[reason]++
 		}
 	}
 }
 
-func (r *reader) readPoint(id Identity, hash uint64, in dataPoint) Reason {
-	p, ok := newPoint(in)
-	switch {
-	case !ok || id.Name == "" || p.At <= 0 || p.At > r.received+int64(eventtime.MaxSkew):
-		return Invalid
-	case len(id.Name) > maxNameBytes:
-		return NameTooLong
-	case isReserved(id.Name):
-		return ReservedName
+func (r *reader) isValid(p *metricdata.Point) bool {
+	at := int64(p.Time)
+	return at > 0 && at <= r.received+int64(eventtime.MaxSkew) && (p.Number.IsSet || p.Distribution != nil || p.NoRecordedValue)
+}
+
+func (r *reader) readPoint(in *metricdata.Point) Reason {
+	peerID := otlp.MixHash(r.metric.Hash, in.Hash)
+	id := otlp.MixHash(otlp.MixHash(r.source.Hash, r.scope.Hash), peerID)
+	s := r.streams[id]
+	if r.resource == nil {
+		r.resolveResource(s)
 	}
-	r.sender.Observe(uint64(p.At))
-	s := r.stream(id, combine(hash, hashAttributes(in.GetAttributes())), in.GetAttributes())
+	r.sender.Observe(in.Time)
 	if s == nil {
-		return SeriesLimit
+		if s = r.newStream(id, peerID, in.Attributes); s == nil {
+			return SeriesLimit
+		}
 	}
-	if reason := s.insert(p, r.meter.limits.Points); reason != "" {
+	p := newPoint(in)
+	if reason := s.insert(&p); reason != "" {
 		return reason
 	}
 	r.Accepted++
-	s.received, r.changed[s] = r.received, min(p.At, cmp.Or(r.changed[s], p.At))
+	if s.changedFrom == 0 {
+		s.changedFrom, r.changed = p.At, append(r.changed, s)
+	}
+	s.received, s.changedFrom = r.received, min(p.At, s.changedFrom)
 	if p.NonFinite {
 		return NotFinite
 	}
 	return ""
 }
 
-// stream returns the stream with the given hash, or nil if it is new and exceeds the limit.
-func (r *reader) stream(id Identity, hash uint64, attributes []*commonv1.KeyValue) *Stream {
-	if s := r.meter.streams[r.tenant][hash]; s != nil {
-		return s
+// resolveResource converts the current resource, or takes it from known, which is one of its streams
+// or nil.
+func (r *reader) resolveResource(known *Stream) {
+	if known != nil && known.Resource.firstScope == r.source.FirstScope() {
+		r.resource = known.Resource
+	} else {
+		r.resource = newResource(r.source)
 	}
-	s := &Stream{Identity: id, ID: hash, Resource: r.resource, Series: id.series()}
+	r.sender = r.Progress.Sender(r.resource.Entities.GetServiceId(), r.resource.Entities.GetInstance())
+}
+
+// newStream adds a stream of the current metric. It returns nil if that exceeds the limit.
+func (r *reader) newStream(id, peerID uint64, attributes otlp.Attributes) *Stream {
+	if r.identity.Name == "" {
+		r.identity = newIdentity(r.scope, r.metric)
+	}
+	s := &Stream{Identity: r.identity, ID: id, PeerID: peerID, Resource: r.resource, Series: r.identity.series(), capacity: r.meter.limits.Points}
 	if !r.meter.admit(r.tenant, s) {
 		if s.Evaluated() != nil {
 			r.Limited[r.resource.Entities.GetServiceId()] = true
 		}
 		return nil
 	}
-	s.Labels = r.resource.labelsOf(attributes)
+	s.attributes, r.streams = packAttributes(attributes), r.meter.streams[r.tenant]
 	return s
 }
 
-// newPoint converts a point, discarding a start that is after its time. It returns false if the
-// point has neither a value nor the flag for a gap.
-func newPoint(in dataPoint) (Point, bool) {
-	const noValue = uint32(metricsv1.DataPointFlags_DATA_POINT_FLAGS_NO_RECORDED_VALUE_MASK)
-	p := Point{At: int64(in.GetTimeUnixNano()), Gap: in.GetFlags()&noValue != 0}
-	if start := in.GetStartTimeUnixNano(); start <= in.GetTimeUnixNano() {
-		p.Start = int64(start)
+// newPoint converts a point, discarding a start that is after its time.
+func newPoint(in *metricdata.Point) Point {
+	p := Point{At: int64(in.Time), Gap: in.NoRecordedValue}
+	if in.Start <= in.Time {
+		p.Start = int64(in.Start)
 	}
-	if p.Gap {
-		return p, true
+	switch {
+	case p.Gap:
+	case in.Distribution != nil:
+		p.Distribution, p.NonFinite = newDistribution(in.Distribution), !finite(in.Distribution.Sum)
+	default:
+		p.Number, p.NonFinite = numberFromBits(in.Number.Bits, in.Number.IsInt), !finite(in.Number.Float())
 	}
-	var d histogram.Distribution
-	switch in := in.(type) {
-	case *metricsv1.NumberDataPoint:
-		_, isInt := in.GetValue().(*metricsv1.NumberDataPoint_AsInt)
-		p.Number, p.NonFinite = delta.Number{Int: in.GetAsInt(), Double: in.GetAsDouble(), IsInt: isInt}, !finite(in.GetAsDouble())
-		return p, in.GetValue() != nil
-	case *metricsv1.HistogramDataPoint:
-		d = explicit(in)
-	case *metricsv1.ExponentialHistogramDataPoint:
-		d = exponential(in)
-	case *metricsv1.SummaryDataPoint:
-		d = histogram.Distribution{Count: in.GetCount(), Sum: in.GetSum(), HasSum: true}
-	}
-	normalized := d.Normalize()
-	p.Distribution, p.NonFinite = &normalized, d.HasSum && !finite(d.Sum)
-	return p, true
+	return p
 }
 
-func explicit(p *metricsv1.HistogramDataPoint) histogram.Distribution {
-	return histogram.Distribution{
-		Count: p.GetCount(), Sum: p.GetSum(), HasSum: p.Sum != nil,
-		Explicit: histogram.Explicit{Bounds: p.GetExplicitBounds(), Counts: p.GetBucketCounts()},
-	}
-}
-
-func exponential(p *metricsv1.ExponentialHistogramDataPoint) histogram.Distribution {
-	side := func(b *metricsv1.ExponentialHistogramDataPoint_Buckets) histogram.Side {
-		return histogram.Side{Offset: int(b.GetOffset()), Counts: b.GetBucketCounts()}
-	}
-	return histogram.Distribution{
-		Count: p.GetCount(), Sum: p.GetSum(), HasSum: p.Sum != nil,
+func newDistribution(in *metricdata.Distribution) *histogram.Distribution {
+	d := histogram.Distribution{
+		Count: in.Count, Sum: in.Sum, HasSum: in.HasSum,
+		Explicit: histogram.Explicit{Bounds: in.Bounds, Counts: in.Counts},
 		Exponential: histogram.Exponential{
-			Scale: int(p.GetScale()), Zero: p.GetZeroCount(), ZeroThreshold: p.GetZeroThreshold(),
-			Positive: side(p.GetPositive()), Negative: side(p.GetNegative()),
+			Scale: int(in.Scale), Zero: in.ZeroCount, ZeroThreshold: in.ZeroThreshold,
+			Positive: histogram.Side{Offset: int(in.Positive.Offset), Counts: in.Positive.Counts},
+			Negative: histogram.Side{Offset: int(in.Negative.Offset), Counts: in.Negative.Counts},
 		},
-	}
+	}.Normalize()
+	return &d
 }

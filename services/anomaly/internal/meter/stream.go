@@ -38,7 +38,7 @@ type Stats struct {
 	Mean                    float64 // mean of the finite gauge or sum values
 }
 
-func (s *Stats) add(p Point) {
+func (s *Stats) add(p *Point) {
 	switch {
 	case p.Gap:
 		s.Gaps++
@@ -51,43 +51,48 @@ func (s *Stats) add(p Point) {
 	}
 }
 
-// Sample is a finite value of a Series.
-type Sample struct {
-	At     int64 // Unix ns
-	Value  float64
-	Weight float64 // number of observations, or 0 if unknown
-}
-
-// Series is a time series computed from a stream.
-type Series struct {
-	Name    string
-	Kind    detect.Kind
-	Samples []Sample // oldest first
-}
-
-// Since returns the samples from the given time on.
-func (s *Series) Since(at int64) []Sample {
-	i, _ := slices.BinarySearchFunc(s.Samples, at, func(x Sample, at int64) int { return cmp.Compare(x.At, at) })
-	return s.Samples[i:]
-}
-
-// Stream is one metric of one resource with one set of attributes. Callers must not modify it.
+// Stream is one metric of one resource with one set of attributes. Callers may modify only State.
+// Its methods are not safe for concurrent use.
 type Stream struct {
 	Identity
-	// ID is a hash of everything that identifies the stream within its tenant.
-	ID       uint64
-	Resource *Resource
-	Labels   map[string]string
+	// ID is a hash of everything that identifies the stream within its tenant. It is stable over
+	// restarts. PeerID is the same without the resource and scope.
+	ID, PeerID uint64
+	Resource   *Resource
 	// Order is the creation sequence number.
 	Order  uint64
-	Points []Point // the latest ones, by time and then start time
 	Series []Series
 	Stats  Stats
+	// State is for the caller's data about the stream.
+	State any
 
-	pool       *fairshare.Pool
-	received   int64     // receive time of the last point
-	checkpoint converter // before Points[0]
-	head       converter // after all Points
+	attributes  string // see packAttributes
+	pool        *fairshare.Pool
+	received    int64
+	changedFrom int64      // time of the earliest point added by the current request, or 0
+	points      pointStack // may exceed capacity until evict is called
+	capacity    int
+	checkpoint  converter // before points
+	head        converter // after points
+}
+
+// Labels returns a new map with the labels of the resource and the point attributes.
+func (s *Stream) Labels() map[string]string { return s.Resource.labelsOf(s.attributes) }
+
+// LastAt returns the time of the newest point in Unix nanoseconds.
+func (s *Stream) LastAt() int64 { return s.head.last }
+
+// Received returns when the last point was received, in Unix nanoseconds.
+func (s *Stream) Received() int64 { return s.received }
+
+// Points returns a copy of the latest points, by time and then start time.
+func (s *Stream) Points() []Point {
+	s.evict()
+	points, c := s.points.appendAll(nil), s.checkpoint.clone()
+	for i := range points {
+		c.convert(&s.Identity, &points[i], nil)
+	}
+	return points
 }
 
 // Evaluated returns the series that is checked for anomalies, or nil.
@@ -99,45 +104,69 @@ func (s *Stream) Evaluated() *Series {
 }
 
 // LastEvicted returns the time of the newest point that was removed from Points, or 0.
-func (s *Stream) LastEvicted() int64 { return s.checkpoint.last }
+func (s *Stream) LastEvicted() int64 {
+	s.evict()
+	return s.checkpoint.last
+}
 
 // Quantile estimates the q-quantile of all observations so far, including the first cumulative
 // point, in the metric's unit. It returns false if there are no buckets or observations.
-func (s *Stream) Quantile(q float64) (float64, bool) { return s.head.all.Quantile(q) }
+func (s *Stream) Quantile(q float64) (float64, bool) {
+	if s.head.distributions == nil {
+		return 0, false
+	}
+	return s.head.distributions.all.Quantile(q)
+}
 
-// insert adds a point, or returns the reason for ignoring it. After an out-of-order point, the
-// retained points are converted again.
-func (s *Stream) insert(p Point, capacity int) Reason {
-	i, known := slices.BinarySearchFunc(s.Points, p, byTime)
-	switch {
-	case known:
-		s.Stats.Duplicates++
-		return Duplicate
-	case i == 0 && p.At <= s.checkpoint.last:
-		s.Stats.Late++
-		return Late
+// insert adds a point, or returns the reason for ignoring it.
+func (s *Stream) insert(p *Point) Reason {
+	if s.points.precedes(p) {
+		s.push(p)
+	} else if reason := s.insertOutOfOrder(*p); reason != "" {
+		return reason
 	}
 	s.Stats.add(p)
-	if s.Points = slices.Insert(s.Points, i, p); i < len(s.Points)-1 {
-		s.rewind()
-		i = 0
-	}
-	for ; i < len(s.Points); i++ {
-		s.head.convert(s.Identity, &s.Points[i], s.Series)
-	}
 	s.Stats.Resets = s.head.resets
-	if len(s.Points) > capacity {
-		s.checkpoint.convert(s.Identity, &s.Points[0], nil)
-		s.Points = slices.Delete(s.Points, 0, 1)
+	if s.points.records.overflows(s.capacity) {
+		s.evict()
 	}
 	return ""
 }
 
-func (s *Stream) rewind() {
-	s.head = s.checkpoint.clone()
+func (s *Stream) push(p *Point) {
+	s.points.push(p)
+	s.head.convert(&s.Identity, p, s.Series)
+}
+
+// insertOutOfOrder converts the retained points again, unless p is ignored.
+func (s *Stream) insertOutOfOrder(p Point) Reason {
+	s.evict()
+	older := s.points
+	for !older.precedes(&p) {
+		if byTime(older.pop(), p) == 0 {
+			s.Stats.Duplicates++
+			return Duplicate
+		}
+	}
+	if older.records.len == 0 && p.At <= s.checkpoint.last {
+		s.Stats.Late++
+		return Late
+	}
+	points := slices.Insert(s.points.appendAll(nil), older.records.len, p)
+	s.points, s.head = pointStack{}, s.checkpoint.clone()
 	for i := range s.Series {
-		series := &s.Series[i]
-		series.Samples = series.Samples[:len(series.Samples)-len(series.Since(s.checkpoint.last+1))]
+		s.Series[i].removeAfter(s.checkpoint.last)
+	}
+	for i := range points {
+		s.push(&points[i])
+	}
+	return ""
+}
+
+// evict advances the checkpoint past the points that exceed the capacity.
+func (s *Stream) evict() {
+	for _, p := range s.points.evict(make([]Point, 0, 32), s.capacity) {
+		s.checkpoint.convert(&s.Identity, &p, nil)
 	}
 }
 

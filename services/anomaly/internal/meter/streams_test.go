@@ -31,8 +31,8 @@ func TestNonFiniteValuesAndGapsAreOnlyRecorded(t *testing.T) {
 	require.Zero(t, ignored)
 	s := onlyStream(t, m)
 	require.Equal(t, Stats{Finite: 2, NonFinite: 3, Gaps: 1, Mean: 1.5}, s.Stats)
-	require.True(t, math.IsNaN(s.Points[1].Number.Float()))
-	require.True(t, s.Points[5].Gap)
+	require.True(t, math.IsNaN(s.Points()[1].Number.Float()))
+	require.True(t, s.Points()[5].Gap)
 }
 
 func TestMeanDoesNotOverflow(t *testing.T) {
@@ -52,7 +52,7 @@ func TestNonFiniteTotalIsSkipped(t *testing.T) {
 	}
 	s := onlyStream(t, m)
 	require.EqualValues(t, 1, s.Stats.NonFinite)
-	require.Equal(t, 2.0, s.Points[2].DeltaSum, "the delta must be relative to the last finite total")
+	require.Equal(t, 2.0, s.Points()[2].DeltaSum, "the delta must be relative to the last finite total")
 }
 
 // totals returns a cumulative exponential histogram.
@@ -86,7 +86,7 @@ func TestExponentialHistogramAcrossResetsAndScales(t *testing.T) {
 	var counts []uint64
 	var sums, rates []float64
 	s := onlyStream(t, m)
-	for _, p := range s.Points {
+	for _, p := range s.Points() {
 		counts, sums = append(counts, p.DeltaCount), append(sums, p.DeltaSum)
 		require.Equal(t, p.At == 110*second, p.First)
 		require.Equal(t, p.At == 130*second, p.Reset)
@@ -101,17 +101,17 @@ func TestExponentialHistogramAcrossResetsAndScales(t *testing.T) {
 	}
 	require.Equal(t, []float64{0.5, 2.0 / 9, 0.3, 0}, rates)
 	require.EqualValues(t, 1, s.Stats.Resets)
-	require.EqualValues(t, 20, s.head.all.Count)
-	require.EqualValues(t, 2, s.head.all.Exponential.Zero)
+	require.EqualValues(t, 20, s.head.distributions.all.Count)
+	require.EqualValues(t, 2, s.head.distributions.all.Exponential.Zero)
 }
 
 func TestNonFiniteSumKeepsCount(t *testing.T) {
 	m := New(testLimits)
 	read(m, request(totals(exponentialPoint(1, 10, 0, 0, 1, 0, 2), exponentialPoint(1, 20, 0, 0, math.NaN(), 0, 5))))
 	s := onlyStream(t, m)
-	require.True(t, s.Points[1].NonFinite)
-	require.EqualValues(t, 3, s.Points[1].DeltaCount)
-	require.False(t, s.Points[1].HasDeltaSum)
+	require.True(t, s.Points()[1].NonFinite)
+	require.EqualValues(t, 3, s.Points()[1].DeltaCount)
+	require.False(t, s.Points()[1].HasDeltaSum)
 }
 
 func TestIdentitySeparatesStreams(t *testing.T) {

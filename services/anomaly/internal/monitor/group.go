@@ -10,6 +10,7 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/activity"
 	"github.com/triflow/triflow/services/anomaly/internal/derive"
+	"github.com/triflow/triflow/services/anomaly/internal/meter"
 	"github.com/triflow/triflow/services/anomaly/internal/track"
 	"github.com/triflow/triflow/services/anomaly/internal/watermark"
 )
@@ -135,7 +136,7 @@ func (m *Monitor) expire(now int64) {
 	before := now - int64(m.opts.SeriesTTL)
 	// A restart needs the windows of a baseline and of the longest anomaly.
 	history := int64(track.BackfillPoints+360)*step + 2*maxLateness
-	m.meter.Expire(before)
+	m.meter.Expire(func(s *meter.Stream) bool { return s.Received() < before })
 	maps.DeleteFunc(m.limited, func(_ watermark.Key, at int64) bool { return now-at > recentPeriod })
 	for key, g := range m.groups {
 		for _, s := range g.series {

@@ -5,10 +5,9 @@ import (
 	"math"
 	"time"
 
-	collectorv1 "go.opentelemetry.io/proto/otlp/collector/metrics/v1"
-
 	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/otlp/metricdata"
 	"github.com/triflow/triflow/services/anomaly/internal/derive"
 	"github.com/triflow/triflow/services/anomaly/internal/meter"
 	"github.com/triflow/triflow/services/anomaly/internal/track"
@@ -17,7 +16,7 @@ import (
 
 // AddMetrics evaluates OTLP metrics and stores the changed anomalies. It is idempotent and returns
 // the number of new points, even with an error.
-func (m *Monitor) AddMetrics(tenant string, req *collectorv1.ExportMetricsServiceRequest, received time.Time) (accepted int, err error) {
+func (m *Monitor) AddMetrics(tenant string, req *metricdata.Request, received time.Time) (accepted int, err error) {
 	now := m.now()
 	m.mu.Lock()
 	result := m.meter.Read(tenant, req, received, func(stream *meter.Stream, from int64) {
@@ -41,7 +40,7 @@ func (m *Monitor) AddMetrics(tenant string, req *collectorv1.ExportMetricsServic
 }
 
 // ReplayMetrics restores the effect of a request that was passed to AddMetrics before a restart.
-func (m *Monitor) ReplayMetrics(tenant string, req *collectorv1.ExportMetricsServiceRequest, received time.Time) {
+func (m *Monitor) ReplayMetrics(tenant string, req *metricdata.Request, received time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.meter.Read(tenant, req, received, func(stream *meter.Stream, from int64) {
@@ -87,7 +86,7 @@ func (m *Monitor) updateStream(g *group, stream *meter.Stream, from, now int64) 
 	if s == nil {
 		s = &series{
 			Track: track.New(m.trackConfig(evaluated.Kind)), key: key, kind: evaluated.Kind,
-			labels: stream.Labels, entities: stream.Resource.Entities,
+			labels: stream.Labels(), entities: stream.Resource.Entities,
 		}
 		g.series[key] = s
 	}
@@ -98,7 +97,7 @@ func (m *Monitor) updateStream(g *group, stream *meter.Stream, from, now int64) 
 	for _, sample := range evaluated.Since(from) {
 		points = append(points, detect.Point{At: sample.At, Value: sample.Value, Weight: sample.Weight})
 	}
-	last := stream.Points[len(stream.Points)-1].At
+	last := stream.LastAt()
 	s.updatedAt = now
 	s.Replace(from, last, points)
 	m.advance(g, s, last)

@@ -10,6 +10,7 @@ import (
 	metricsv1 "go.opentelemetry.io/proto/otlp/metrics/v1"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/pkg/otlp/metricdata/metricdatatest"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 )
 
@@ -36,7 +37,7 @@ func (h harness) push(position uint64, metrics ...*metricsv1.Metric) {
 	request, err := new(pmetric.ProtoUnmarshaler).UnmarshalMetrics(payload)
 	require.NoError(h.t, err)
 	request.ResourceMetrics().At(0).Resource().Attributes().PutStr("service.name", "pay")
-	_, err = h.store.Write(h.t.Context(), metricstore.Batch{Metrics: request, Received: begin, Sender: "a", Position: position})
+	_, err = h.store.Write(h.t.Context(), metricstore.Batch{Metrics: metricdatatest.FromPdata(request), Received: begin, Sender: "a", Position: position})
 	require.NoError(h.t, err)
 }
 

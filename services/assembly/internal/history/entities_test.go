@@ -12,6 +12,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/otlp/metricdata/metricdatatest"
 	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
@@ -33,7 +34,7 @@ func (h *harness) receive(receiver string, resource, point attributes) {
 	p.SetIntValue(1)
 	require.NoError(h.t, p.Attributes().FromRaw(point))
 	h.sequence++
-	_, err := h.store.Write(h.t.Context(), metricstore.Batch{Metrics: metrics, Received: writeTime, Sender: "test", Position: h.sequence})
+	_, err := h.store.Write(h.t.Context(), metricstore.Batch{Metrics: metricdatatest.FromPdata(metrics), Received: writeTime, Sender: "test", Position: h.sequence})
 	require.NoError(h.t, err)
 }
 

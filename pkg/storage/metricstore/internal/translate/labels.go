@@ -9,9 +9,9 @@ import (
 	"github.com/prometheus/otlptranslator"
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/metadata"
-	"go.opentelemetry.io/collector/pdata/pcommon"
-	"go.opentelemetry.io/collector/pdata/pmetric"
 
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/otlp/metricdata"
 	"github.com/triflow/triflow/pkg/truncate"
 )
 
@@ -32,7 +32,7 @@ func (p *Point) Name() string {
 	if p.name == "" {
 		typ, _ := metricType(p.metric)
 		namer := otlptranslator.MetricNamer{WithMetricSuffixes: true}
-		if name, err := namer.Build(otlptranslator.Metric{Name: p.metric.Name(), Unit: p.metric.Unit(), Type: typ}); err == nil {
+		if name, err := namer.Build(otlptranslator.Metric{Name: string(p.metric.Name), Unit: string(p.metric.Unit), Type: typ}); err == nil {
 			p.name = name
 		}
 	}
@@ -43,21 +43,21 @@ func (p *Point) Name() string {
 func (p *Point) Metadata() metadata.Metadata {
 	var namer otlptranslator.UnitNamer
 	_, typ := metricType(p.metric)
-	return metadata.Metadata{Type: typ, Unit: namer.Build(p.metric.Unit()), Help: clip(p.metric.Description())}
+	return metadata.Metadata{Type: typ, Unit: namer.Build(string(p.metric.Unit)), Help: clip(string(p.metric.Description))}
 }
 
-func metricType(m pmetric.Metric) (otlptranslator.MetricType, model.MetricType) {
-	switch m.Type() {
-	case pmetric.MetricTypeSum:
-		if m.Sum().IsMonotonic() {
+func metricType(m *metricdata.Metric) (otlptranslator.MetricType, model.MetricType) {
+	switch m.Kind {
+	case otlp.MetricSum:
+		if m.Monotonic {
 			return otlptranslator.MetricTypeMonotonicCounter, model.MetricTypeCounter
 		}
 		return otlptranslator.MetricTypeNonMonotonicCounter, model.MetricTypeGauge
-	case pmetric.MetricTypeHistogram:
+	case otlp.MetricHistogram:
 		return otlptranslator.MetricTypeHistogram, model.MetricTypeHistogram
-	case pmetric.MetricTypeExponentialHistogram:
+	case otlp.MetricExponential:
 		return otlptranslator.MetricTypeExponentialHistogram, model.MetricTypeHistogram
-	case pmetric.MetricTypeSummary:
+	case otlp.MetricSummary:
 		return otlptranslator.MetricTypeSummary, model.MetricTypeSummary
 	}
 	return otlptranslator.MetricTypeGauge, model.MetricTypeGauge
@@ -84,10 +84,10 @@ func (p *Point) Labels() []labels.Labels {
 
 // boundLabel returns the label that holds the bounds, if any, and the suffix of its metric name.
 func (p *Point) boundLabel() (name, suffix string) {
-	switch p.metric.Type() {
-	case pmetric.MetricTypeHistogram:
+	switch p.metric.Kind {
+	case otlp.MetricHistogram:
 		return model.BucketLabel, "_bucket"
-	case pmetric.MetricTypeSummary:
+	case otlp.MetricSummary:
 		return model.QuantileLabel, ""
 	}
 	return "", ""
@@ -95,20 +95,21 @@ func (p *Point) boundLabel() (name, suffix string) {
 
 // commonLabels combines the resource, the scope and the point's attributes, which take precedence.
 func (p *Point) commonLabels() *labels.Builder {
-	b := labels.NewBuilder(p.Resource.seriesLabels())
-	scope, _ := attributeLabels(p.scope.Attributes(), func(name string) string { return scopePrefix + name })
+	b := p.builder
+	b.Reset(p.Resource.seriesLabels())
+	scope, _ := attributeLabels(p.scope.Attributes, func(name string) string { return scopePrefix + name })
 	for _, l := range scope[:min(len(scope), maxPromoted)] {
 		b.Set(l.Name, l.Value)
 	}
-	b.Set(scopePrefix+"name", clip(p.scope.Name())).Set(scopePrefix+"version", clip(p.scope.Version()))
-	own, lossy := attributeLabels(p.attributes, p.labelName)
+	b.Set(scopePrefix+"name", clip(string(p.scope.Name))).Set(scopePrefix+"version", clip(string(p.scope.Version)))
+	own, lossy := attributeLabels(p.data.Attributes, p.labelName)
 	for _, l := range own {
 		lossy = lossy || p.Resource.seriesLabels().Has(l.Name)
 		b.Set(l.Name, l.Value)
 	}
-	id := mix(p.descriptor, hashKeys(p.attributes))
+	id := otlp.MixHash(p.descriptor, hashKeys(p.data.Attributes))
 	if lossy {
-		id = mix(mix(id, p.Resource.ID), hashMap(p.attributes))
+		id = otlp.MixHash(otlp.MixHash(id, p.Resource.ID), p.data.Hash)
 	}
 	return b.Set(StreamLabel, formatHash(id))
 }
@@ -125,15 +126,17 @@ func (p *Point) labelName(name string) string {
 
 // attributeLabels converts attributes to labels sorted by name. The values of keys that map to the
 // same name are joined with ";" in key order. lossy is set if any were joined or truncated.
-func attributeLabels(attributes pcommon.Map, rename func(string) string) (ls []labels.Label, lossy bool) {
+func attributeLabels(attributes otlp.Attributes, rename func(string) string) (ls []labels.Label, lossy bool) {
 	type attribute struct{ name, key, value string }
-	sorted := make([]attribute, 0, attributes.Len())
-	for key, v := range attributes.All() {
-		sorted = append(sorted, attribute{rename(normalize(key)), key, v.AsString()})
+	sorted := make([]attribute, 0, 8)
+	for k, v := range attributes.All {
+		key := string(k)
+		sorted = append(sorted, attribute{rename(normalize(key)), key, text(v)})
 	}
 	slices.SortFunc(sorted, func(a, b attribute) int {
 		return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.key, b.key), cmp.Compare(a.value, b.value))
 	})
+	ls = make([]labels.Label, 0, len(sorted))
 	for _, a := range sorted {
 		if last := len(ls) - 1; last >= 0 && ls[last].Name == a.name {
 			a.value, ls, lossy = ls[last].Value+";"+a.value, ls[:last], true

@@ -6,9 +6,9 @@ import (
 
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
-	"go.opentelemetry.io/collector/pdata/pcommon"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/otlp/metricdata"
 )
 
 const (
@@ -27,35 +27,32 @@ type Resource struct {
 	// HasInfo is set if the resource has attributes other than those in job and instance.
 	HasInfo bool
 
-	attributes pcommon.Map
-	firstScope string
-	entities   *entity.Resolved // nil until first used
-	labels     labels.Labels    // empty until first used
+	data     *metricdata.Resource
+	entities *entity.Resolved // nil until first used
+	labels   labels.Labels    // empty until first used
 }
 
-func newResource(attributes pcommon.Map) *Resource {
-	r := &Resource{ID: hashMap(attributes), attributes: attributes}
-	for key, v := range attributes.All() {
-		if v.Str() == "" || len(v.Str()) > maxPromotedBytes || key != "service.name" && key != "service.namespace" && key != "service.instance.id" {
+func newResource(data *metricdata.Resource) *Resource {
+	r := &Resource{ID: data.Hash, data: data}
+	for key, v := range data.Attributes.All {
+		s, isString := v.StringBytes()
+		identifying := string(key) == "service.name" || string(key) == "service.namespace" || string(key) == "service.instance.id"
+		if !identifying || !isString || len(s) == 0 || len(s) > maxPromotedBytes {
 			r.HasInfo = true
+			break
 		}
 	}
 	return r
 }
 
-func (r *Resource) attribute(key string) string {
-	if v, ok := r.attributes.Get(key); ok {
-		return v.AsString()
-	}
-	return ""
-}
+func (r *Resource) attribute(key string) string { return text(r.data.Attributes.Get(key)) }
 
 // Entities returns the entities of the resource.
 func (r *Resource) Entities() *entity.Resolved {
 	if r.entities == nil {
 		found := entity.FromAttributes(func(key string) string {
 			if key == entity.ScopeName {
-				return r.firstScope
+				return r.data.FirstScope()
 			}
 			return r.attribute(key)
 		})
@@ -70,8 +67,8 @@ func (r *Resource) Service() string { return r.Entities().ServiceID }
 // Topic returns the topic that a point of a message broker describes, or "".
 func (p *Point) Topic() string {
 	if p.Resource.Entities().Dependency == entity.Queue {
-		if topic, ok := p.attributes.Get("topic"); ok {
-			return topic.Str()
+		if topic, ok := p.data.Attributes.Get("topic").StringBytes(); ok {
+			return string(topic)
 		}
 	}
 	return ""
@@ -79,14 +76,14 @@ func (p *Point) Topic() string {
 
 // InfoLabels returns the labels of the resource's TargetInfo series.
 func (r *Resource) InfoLabels() labels.Labels {
-	all, _ := attributeLabels(r.attributes, resourceLabelName)
+	all, _ := attributeLabels(r.data.Attributes, resourceLabelName)
 	return r.withIdentity(all[:min(len(all), maxAttributes)]).Set(model.MetricNameLabel, TargetInfo).Labels()
 }
 
 // seriesLabels returns the labels that the resource contributes to each of its series.
 func (r *Resource) seriesLabels() labels.Labels {
 	if r.labels.IsEmpty() {
-		all, _ := attributeLabels(r.attributes, resourceLabelName)
+		all, _ := attributeLabels(r.data.Attributes, resourceLabelName)
 		all = slices.DeleteFunc(all, func(l labels.Label) bool { return len(l.Value) > maxPromotedBytes || descriptive(l.Name) })
 		slices.SortStableFunc(all, func(a, b labels.Label) int { return rank(a.Name) - rank(b.Name) })
 		r.labels = r.withIdentity(all[:min(len(all), maxPromoted)]).Labels()

@@ -9,10 +9,12 @@ import (
 	"iter"
 	"math"
 
+	"github.com/cespare/xxhash/v2"
+	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/value"
-	"go.opentelemetry.io/collector/pdata/pcommon"
-	"go.opentelemetry.io/collector/pdata/pmetric"
 
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/otlp/metricdata"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
 )
 
@@ -42,98 +44,85 @@ type Point struct {
 	Invalid  bool
 	Resource *Resource
 
-	scope      pcommon.InstrumentationScope
-	metric     pmetric.Metric
-	descriptor uint64 // hash of the schema URLs, the scope and the metric's identifying fields
-	name       string // Prometheus name, or empty if not yet built
-	attributes pcommon.Map
-	exemplars  pmetric.ExemplarSlice
-	bounds     []float64 // bucket bounds or quantiles of the leading Values
+	scope      *metricdata.Scope
+	metric     *metricdata.Metric
+	data       *metricdata.Point
+	descriptor uint64          // hash of the schema URLs, the scope and the metric's identifying fields
+	name       string          // Prometheus name, or empty if not yet built
+	bounds     []float64       // bucket bounds or quantiles of the leading Values
+	builder    *labels.Builder // reused by Labels
 }
 
 // Points yields the points of a request. Each is valid until the next iteration, except that its
-// histograms and Resource may be retained.
-func Points(request pmetric.Metrics) iter.Seq[*Point] {
+// histograms may be retained and its Resource is valid as long as the request.
+func Points(request *metricdata.Request) iter.Seq[*Point] {
 	return func(yield func(*Point) bool) {
-		p := new(Point)
-		for _, rm := range request.ResourceMetrics().All() {
-			p.Resource = newResource(rm.Resource().Attributes())
-			for n, sm := range rm.ScopeMetrics().All() {
-				if p.scope = sm.Scope(); n == 0 {
-					p.Resource.firstScope = p.scope.Name()
-				}
-				scope := hashStrings(hashMap(p.scope.Attributes()), p.scope.Name(), p.scope.Version(), sm.SchemaUrl(), rm.SchemaUrl())
-				for _, m := range sm.Metrics().All() {
-					for i := range p.setMetric(m, scope) {
-						if p.read(i); !yield(p) {
-							return
-						}
-					}
+		p := &Point{builder: labels.NewBuilder(labels.EmptyLabels())}
+		for i := range request.Resources {
+			resource := &request.Resources[i]
+			p.Resource = newResource(resource)
+			for j := range resource.Scopes {
+				if p.scope = &resource.Scopes[j]; !p.readScope(yield) {
+					return
 				}
 			}
 		}
 	}
 }
 
-// setMetric prepares p for the points of m and returns their number.
-func (p *Point) setMetric(m pmetric.Metric, scope uint64) (points int) {
-	p.metric, p.name, p.Temporality = m, "", Instant
-	switch m.Type() {
-	case pmetric.MetricTypeGauge:
-		points = m.Gauge().DataPoints().Len()
-	case pmetric.MetricTypeSum:
-		points, p.Temporality = m.Sum().DataPoints().Len(), temporality(m.Sum().AggregationTemporality())
-		if p.Temporality == Cumulative && !m.Sum().IsMonotonic() {
-			p.Temporality = Instant
+func (p *Point) readScope(yield func(*Point) bool) bool {
+	scope := otlp.MixHash(otlp.MixHash(p.scope.Hash, xxhash.Sum64(p.scope.SchemaURL)), xxhash.Sum64(p.Resource.data.SchemaURL))
+	for i := range p.scope.Metrics {
+		m := &p.scope.Metrics[i]
+		p.metric, p.name, p.Temporality, p.descriptor = m, "", temporality(m), otlp.MixHash(scope, m.Hash)
+		for j := range m.Points {
+			if p.read(&m.Points[j]); !yield(p) {
+				return false
+			}
 		}
-	case pmetric.MetricTypeHistogram:
-		points, p.Temporality = m.Histogram().DataPoints().Len(), temporality(m.Histogram().AggregationTemporality())
-	case pmetric.MetricTypeExponentialHistogram:
-		h := m.ExponentialHistogram()
-		points, p.Temporality = h.DataPoints().Len(), temporality(h.AggregationTemporality())
-	case pmetric.MetricTypeSummary:
-		points = m.Summary().DataPoints().Len()
 	}
-	typ, _ := metricType(m)
-	p.descriptor = hashStrings(mix(mix(scope, uint64(typ)), uint64(p.Temporality)), m.Name(), m.Unit())
-	return points
+	return true
 }
 
-func temporality(t pmetric.AggregationTemporality) Temporality {
-	switch t {
-	case pmetric.AggregationTemporalityCumulative:
-		return Cumulative
-	case pmetric.AggregationTemporalityDelta:
+func temporality(m *metricdata.Metric) Temporality {
+	switch {
+	case m.Kind == otlp.MetricGauge || m.Kind == otlp.MetricSummary:
+		return Instant
+	case m.Temporality == metricdata.Delta:
 		return Delta
+	case m.Temporality != metricdata.Cumulative:
+		return unspecified
+	case m.Kind == otlp.MetricSum && !m.Monotonic:
+		return Instant
 	}
-	return unspecified
+	return Cumulative
 }
 
-// read loads point i of the current metric.
-func (p *Point) read(i int) {
-	p.Values, p.bounds, p.Invalid = p.Values[:0], p.bounds[:0], false
-	switch m := p.metric; m.Type() {
-	case pmetric.MetricTypeGauge:
-		p.readNumber(m.Gauge().DataPoints().At(i))
-	case pmetric.MetricTypeSum:
-		p.readNumber(m.Sum().DataPoints().At(i))
-	case pmetric.MetricTypeHistogram:
-		p.readHistogram(m.Histogram().DataPoints().At(i))
-	case pmetric.MetricTypeExponentialHistogram:
-		p.readExponential(m.ExponentialHistogram().DataPoints().At(i))
-	case pmetric.MetricTypeSummary:
-		p.readSummary(m.Summary().DataPoints().At(i))
+// read loads a point of the current metric.
+func (p *Point) read(d *metricdata.Point) {
+	p.data, p.Values, p.bounds, p.Invalid = d, p.Values[:0], p.bounds[:0], false
+	switch p.metric.Kind {
+	case otlp.MetricHistogram:
+		p.readHistogram(d.Distribution)
+	case otlp.MetricExponential:
+		p.readExponential(d.Distribution)
+	case otlp.MetricSummary:
+		p.readSummary(d.Distribution)
+	default:
+		p.addFloat(d.Number.Float())
+		p.Invalid = !d.Number.IsSet
 	}
+	p.finish(d)
 }
 
 // finish sets the fields that all types of point share, after Values and bounds.
-func (p *Point) finish(attributes pcommon.Map, start, end pcommon.Timestamp, flags pmetric.DataPointFlags) {
-	p.attributes, p.Start, p.Time = attributes, uint64(start), uint64(end)
-	p.Stream = mix(mix(mix(p.Resource.ID, p.descriptor), hashMap(attributes)), uint64(len(p.Values)))
+func (p *Point) finish(d *metricdata.Point) {
+	p.Start, p.Time = d.Start, d.Time
+	p.Stream = otlp.MixHash(otlp.MixHash(otlp.MixHash(p.Resource.ID, p.descriptor), d.Hash), uint64(len(p.Values)))
 	for _, b := range p.bounds {
-		p.Stream = mix(p.Stream, math.Float64bits(b))
+		p.Stream = otlp.MixHash(p.Stream, math.Float64bits(b))
 	}
-	if flags.NoRecordedValue() {
+	if d.NoRecordedValue {
 		p.clearValues()
 	}
 	for _, v := range p.Values {
@@ -142,7 +131,7 @@ func (p *Point) finish(attributes pcommon.Map, start, end pcommon.Timestamp, fla
 			p.Invalid = true
 		}
 	}
-	if p.Temporality == unspecified || attributes.Len() > maxAttributes || len(p.metric.Name())+len(p.metric.Unit()) > maxTextBytes {
+	if p.Temporality == unspecified || d.NumAttributes > maxAttributes || len(p.metric.Name)+len(p.metric.Unit) > maxTextBytes {
 		p.Invalid = true
 	}
 }

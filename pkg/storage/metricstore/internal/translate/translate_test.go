@@ -11,6 +11,8 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"pgregory.net/rapid"
 
+	"github.com/triflow/triflow/pkg/otlp/metricdata"
+	"github.com/triflow/triflow/pkg/otlp/metricdata/metricdatatest"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
 )
 
@@ -66,7 +68,7 @@ func TestMatchesPrometheus(t *testing.T) {
 			AddMetricSuffixes: true, PromoteScopeMetadata: true, LabelNameUnderscoreSanitization: true, LabelNamePreserveMultipleUnderscores: true,
 		})
 		require.NoError(t, err)
-		for p := range Points(request) {
+		for p := range Points(metricdatatest.FromPdata(request)) {
 			require.False(t, p.Invalid)
 			for i, ls := range p.Labels() {
 				key := labels.NewBuilder(ls).Del(StreamLabel, "service_name").Labels().String()
@@ -80,9 +82,7 @@ func TestMatchesPrometheus(t *testing.T) {
 }
 
 func TestDownscaleWithEmptyBuckets(t *testing.T) {
-	b := pmetric.NewExponentialHistogramDataPointBuckets()
-	b.SetOffset(1)
-	b.BucketCounts().Append(0, 1, 0, 0, 0, 2, 3)
+	b := metricdata.Buckets{Offset: 1, Counts: []uint64{0, 1, 0, 0, 0, 2, 3}}
 	spans, counts := new(Point).nativeBuckets(b, 1)
 	require.Equal(t, []histogram.Span{{Offset: 1, Length: 4}}, spans)
 	require.Equal(t, []float64{0, 1, 0, 5}, counts)

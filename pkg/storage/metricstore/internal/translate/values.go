@@ -7,8 +7,9 @@ import (
 	"github.com/prometheus/prometheus/model/exemplar"
 	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/model/labels"
-	"go.opentelemetry.io/collector/pdata/pmetric"
+	"go.opentelemetry.io/collector/pdata/pcommon"
 
+	"github.com/triflow/triflow/pkg/otlp/metricdata"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
 )
 
@@ -17,30 +18,19 @@ const zeroThreshold = 1e-128
 
 func (p *Point) addFloat(f float64) { p.Values = append(p.Values, pointdb.Value{F: f}) }
 
-func (p *Point) readNumber(d pmetric.NumberDataPoint) {
-	if d.ValueType() == pmetric.NumberDataPointValueTypeInt {
-		p.addFloat(float64(d.IntValue()))
-	} else {
-		p.addFloat(d.DoubleValue())
-	}
-	p.Invalid, p.exemplars = d.ValueType() == pmetric.NumberDataPointValueTypeEmpty, d.Exemplars()
-	p.finish(d.Attributes(), d.StartTimestamp(), d.Timestamp(), d.Flags())
-}
-
 // readHistogram produces the cumulative buckets, the count and, if present, the sum.
-func (p *Point) readHistogram(d pmetric.HistogramDataPoint) {
+func (p *Point) readHistogram(d *metricdata.Distribution) {
 	var below uint64
-	for i := range min(d.ExplicitBounds().Len(), d.BucketCounts().Len()) {
-		below += d.BucketCounts().At(i)
-		p.addBucket(d.ExplicitBounds().At(i), below)
+	for i := range min(len(d.Bounds), len(d.Counts)) {
+		below += d.Counts[i]
+		p.addBucket(d.Bounds[i], below)
 	}
-	p.addBucket(math.Inf(1), d.Count())
-	p.addFloat(float64(d.Count()))
-	if d.HasSum() {
-		p.addFloat(d.Sum())
+	p.addBucket(math.Inf(1), d.Count)
+	p.addFloat(float64(d.Count))
+	if d.HasSum {
+		p.addFloat(d.Sum)
 	}
-	p.Invalid, p.exemplars = !slices.IsSorted(p.bounds) || math.IsNaN(p.bounds[0]), d.Exemplars()
-	p.finish(d.Attributes(), d.StartTimestamp(), d.Timestamp(), d.Flags())
+	p.Invalid = !slices.IsSorted(p.bounds) || math.IsNaN(p.bounds[0])
 }
 
 // addBucket appends a cumulative bucket, replacing a preceding one with the same bound.
@@ -53,45 +43,43 @@ func (p *Point) addBucket(bound float64, count uint64) {
 }
 
 // readSummary produces the quantiles, the count and the sum.
-func (p *Point) readSummary(d pmetric.SummaryDataPoint) {
-	for _, q := range d.QuantileValues().All() {
-		p.bounds = append(p.bounds, q.Quantile())
-		p.addFloat(q.Value())
+func (p *Point) readSummary(d *metricdata.Distribution) {
+	for _, q := range d.Quantiles {
+		p.bounds = append(p.bounds, q.Quantile)
+		p.addFloat(q.Value)
 	}
-	p.addFloat(float64(d.Count()))
-	p.addFloat(d.Sum())
-	p.finish(d.Attributes(), d.StartTimestamp(), d.Timestamp(), d.Flags())
+	p.addFloat(float64(d.Count))
+	p.addFloat(d.Sum)
 }
 
-func (p *Point) readExponential(d pmetric.ExponentialHistogramDataPoint) {
+func (p *Point) readExponential(d *metricdata.Distribution) {
 	h := &histogram.FloatHistogram{
-		Schema: min(max(d.Scale(), histogram.ExponentialSchemaMin), histogram.ExponentialSchemaMax),
-		Count:  float64(d.Count()), Sum: d.Sum(), ZeroCount: float64(d.ZeroCount()), ZeroThreshold: zeroThreshold,
+		Schema: min(max(d.Scale, histogram.ExponentialSchemaMin), histogram.ExponentialSchemaMax),
+		Count:  float64(d.Count), Sum: d.Sum, ZeroCount: float64(d.ZeroCount), ZeroThreshold: zeroThreshold,
 	}
-	if p.Invalid = d.Scale() < h.Schema; !p.Invalid {
-		h.PositiveSpans, h.PositiveBuckets = p.nativeBuckets(d.Positive(), d.Scale()-h.Schema)
-		h.NegativeSpans, h.NegativeBuckets = p.nativeBuckets(d.Negative(), d.Scale()-h.Schema)
+	if p.Invalid = d.Scale < h.Schema; !p.Invalid {
+		h.PositiveSpans, h.PositiveBuckets = p.nativeBuckets(d.Positive, d.Scale-h.Schema)
+		h.NegativeSpans, h.NegativeBuckets = p.nativeBuckets(d.Negative, d.Scale-h.Schema)
 	}
-	p.Values, p.exemplars = append(p.Values, pointdb.Value{H: h.Compact(2)}), d.Exemplars()
-	p.finish(d.Attributes(), d.StartTimestamp(), d.Timestamp(), d.Flags())
+	p.Values = append(p.Values, pointdb.Value{H: h.Compact(2)})
 }
 
 // nativeBuckets converts buckets and reduces their scale by shift. Prometheus's bucket indexes are
 // one higher than OTLP's.
-func (p *Point) nativeBuckets(b pmetric.ExponentialHistogramDataPointBuckets, shift int32) ([]histogram.Span, []float64) {
+func (p *Point) nativeBuckets(b metricdata.Buckets, shift int32) ([]histogram.Span, []float64) {
 	const maxIndex = 1075 << histogram.ExponentialSchemaMax // covers the range of float64
-	n := b.BucketCounts().Len()
+	n := len(b.Counts)
 	if n == 0 {
 		return nil, nil
 	}
-	index := func(i int) int64 { return (int64(b.Offset())+int64(i))>>shift + 1 }
+	index := func(i int) int64 { return (int64(b.Offset)+int64(i))>>shift + 1 }
 	first, last := index(0), index(n-1)
 	if first < -maxIndex || last > maxIndex {
 		p.Invalid = true
 		return nil, nil
 	}
 	counts := make([]float64, last-first+1)
-	for i, c := range b.BucketCounts().All() {
+	for i, c := range b.Counts {
 		counts[index(i)-first] += float64(c)
 	}
 	return []histogram.Span{{Offset: int32(first), Length: uint32(len(counts))}}, counts
@@ -99,14 +87,8 @@ func (p *Point) nativeBuckets(b pmetric.ExponentialHistogramDataPointBuckets, sh
 
 // Exemplars yields the point's exemplars, each with the index in Values of its series.
 func (p *Point) Exemplars(yield func(int, exemplar.Exemplar) bool) {
-	if p.metric.Type() == pmetric.MetricTypeSummary {
-		return
-	}
-	for _, e := range p.exemplars.All() {
-		out := exemplar.Exemplar{Labels: exemplarLabels(e), Value: e.DoubleValue(), Ts: int64(e.Timestamp() / 1e6)}
-		if e.ValueType() == pmetric.ExemplarValueTypeInt {
-			out.Value = float64(e.IntValue())
-		}
+	for _, e := range p.data.Exemplars {
+		out := exemplar.Exemplar{Labels: exemplarLabels(e), Value: e.Number.Float(), Ts: int64(e.Time / 1e6)}
 		if out.Ts == 0 {
 			out.Ts = int64(p.Time / 1e6)
 		}
@@ -117,14 +99,14 @@ func (p *Point) Exemplars(yield func(int, exemplar.Exemplar) bool) {
 }
 
 // exemplarLabels returns the trace and span IDs, and the attributes that fit in Prometheus's limit.
-func exemplarLabels(e pmetric.Exemplar) labels.Labels {
+func exemplarLabels(e metricdata.Exemplar) labels.Labels {
 	b := labels.NewBuilder(labels.EmptyLabels())
 	size := len("trace_id") + 32 + len("span_id") + 16
-	for key, v := range e.FilteredAttributes().All() {
-		text := v.AsString()
-		if size += len(key) + len(text); size <= exemplar.ExemplarMaxLabelSetLength {
-			b.Set(key, text)
+	for key, v := range e.Attributes.All {
+		value := text(v)
+		if size += len(key) + len(value); size <= exemplar.ExemplarMaxLabelSetLength {
+			b.Set(string(key), value)
 		}
 	}
-	return b.Set("trace_id", e.TraceID().String()).Set("span_id", e.SpanID().String()).Labels()
+	return b.Set("trace_id", pcommon.TraceID(e.TraceID).String()).Set("span_id", pcommon.SpanID(e.SpanID).String()).Labels()
 }
