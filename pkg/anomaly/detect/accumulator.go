@@ -1,5 +1,16 @@
 package detect
 
+// observation is one point, or several accumulated ones, ready for scoring.
+type observation struct {
+	at       int64
+	value    float64
+	y        float64 // transformed value
+	weight   float64
+	interval float64 // seconds
+	events   float64
+	trials   float64 // observations for a ratio, seconds for a rate; 0 if unknown
+}
+
 // accumulator merges points until they have enough observations to score. The zero value is empty.
 // Rates, gauges and points of unknown weight bypass it.
 type accumulator struct {

@@ -9,12 +9,12 @@ import (
 const perDay = 17280 // points five seconds apart
 
 func TestIntegrationFalseAlarmRate(t *testing.T) {
-	for _, m := range models() {
+	for _, m := range generators() {
 		t.Run(m.name, func(t *testing.T) {
 			const days = 10
 			alarms := 0
 			for day := range uint64(days) {
-				opened, _ := run(m, day, perDay, func(int) float64 { return 1 })
+				opened, _ := simulate(m, day, perDay, func(int) float64 { return 1 })
 				alarms += opened
 			}
 			t.Logf("%d false alarms in %d series-days", alarms, days)
@@ -24,12 +24,12 @@ func TestIntegrationFalseAlarmRate(t *testing.T) {
 }
 
 func TestIntegrationFalseAlarmRateWithShortBaseline(t *testing.T) {
-	for _, m := range models() {
+	for _, m := range generators() {
 		t.Run(m.name, func(t *testing.T) {
 			const starts = 3000
 			alarms := 0
 			for seed := range uint64(starts) {
-				opened, _ := run(m, 1000+seed, 36, func(int) float64 { return 1 })
+				opened, _ := simulate(m, 1000+seed, 36, func(int) float64 { return 1 })
 				alarms += opened
 			}
 			t.Logf("%d false alarms in the first 3 minutes of %d series", alarms, starts)
@@ -39,7 +39,7 @@ func TestIntegrationFalseAlarmRateWithShortBaseline(t *testing.T) {
 }
 
 func TestDetectsStepChanges(t *testing.T) {
-	for _, m := range models() {
+	for _, m := range generators() {
 		for _, c := range []struct {
 			name  string
 			fault int
@@ -53,7 +53,7 @@ func TestDetectsStepChanges(t *testing.T) {
 				const starts = 400
 				found, delay := 0, 0
 				for seed := range uint64(starts) {
-					_, at := run(m, 9000+seed, c.fault+20, func(i int) float64 {
+					_, at := simulate(m, 9000+seed, c.fault+20, func(i int) float64 {
 						if i >= c.fault {
 							return m.step
 						}
@@ -72,7 +72,7 @@ func TestDetectsStepChanges(t *testing.T) {
 }
 
 // allowed returns the false alarm budget, which is higher for noise that violates the model.
-func allowed(m model, assumed, rough int) int {
+func allowed(m generator, assumed, rough int) int {
 	if m.rough {
 		return rough
 	}

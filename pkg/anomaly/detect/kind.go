@@ -38,6 +38,9 @@ func KindOf(name string) Kind {
 	return Gauge
 }
 
+// hasNoiseModel reports whether the unit and the sampling noise of the kind are known.
+func (k Kind) hasNoiseModel() bool { return k != Gauge && k != Untyped }
+
 // noise holds a kind's minimum scales, in its transformed domain.
 type noise struct {
 	relative  float64 // minimum scale as a fraction of the level
@@ -50,7 +53,6 @@ type noise struct {
 // error of 1.71 σ/√n, where σ is about 0.5 for a typical service. Sketches add up to 5%. Fan-out is
 // a mean of counts with a standard deviation of about 1.
 var noiseFloors = [...]noise{
-	Gauge:       {relative: 0.10},
 	Ratio:       {absolute: 0.002, minWeight: 5},
 	Rate:        {relative: 0.08},
 	Duration:    {absolute: 0.15, sampling: 0.85, minWeight: 4},
@@ -67,7 +69,7 @@ const logOffset = 0.001
 // transform applies the variance-stabilizing transform.
 func (k Kind) transform(value float64) float64 {
 	if k == Duration {
-		return math.Log(math.Max(value, 0) + logOffset)
+		return math.Log(max(value, 0) + logOffset)
 	}
 	return value
 }
@@ -92,26 +94,23 @@ func (k Kind) untransformScale(y, s float64) float64 {
 // unknown.
 func (k Kind) minScale(level, weight, interval float64) float64 {
 	n := noiseFloors[k]
-	floor := math.Max(n.absolute, n.relative*math.Abs(level))
+	floor := max(n.absolute, n.relative*math.Abs(level))
 	sampling := 0.0
 	switch k {
 	case Rate:
 		// Var(count)/interval². Adding half an event keeps the noise of a zero rate positive.
-		sampling = math.Sqrt((math.Max(level, 0)*interval + 0.5)) / interval
+		sampling = math.Sqrt((max(level, 0)*interval + 0.5)) / interval
 	case Ratio:
 		if weight > 0 {
 			p := (level*weight + 0.5) / (weight + 1)
-			sampling = math.Sqrt(math.Max(p*(1-p), 0) / weight)
+			sampling = math.Sqrt(max(p*(1-p), 0) / weight)
 		}
 	default:
 		if weight > 0 {
 			sampling = n.sampling / math.Sqrt(weight)
 		}
 	}
-	if floor = math.Hypot(floor, sampling); floor > 0 {
-		return floor
-	}
-	return 1 // the gauge has always been zero, so use one unit
+	return math.Sqrt(floor*floor + sampling*sampling)
 }
 
 // reachesMinEffect reports whether the difference between two untransformed values reaches the minimum
@@ -131,9 +130,7 @@ func (k Kind) reachesMinEffect(expected, value, weight float64) bool {
 		return value > expected && diff >= 0.15
 	case Backlog:
 		return value > expected && diff >= 10 && diff >= expected
-	case DisplayOnly:
-		return false
 	default:
-		return diff >= 0.5*math.Abs(expected)
+		return true
 	}
 }

@@ -9,63 +9,6 @@ import (
 	"pgregory.net/rapid"
 )
 
-func values() *rapid.Generator[[]float64] {
-	return rapid.SliceOfN(rapid.OneOf(rapid.Float64Range(-1e6, 1e6), rapid.SampledFrom([]float64{0, 1, 1, 2})), 1, 60)
-}
-
-func TestMedianAndMAD(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		all := values().Draw(t, "values")
-		window := rapid.IntRange(1, 20).Draw(t, "window")
-		b := baseline{window: window}
-		for _, y := range all {
-			b.add(sample{y: y, events: y, trials: 1}, 0.1)
-		}
-		last := slices.Clone(all[max(0, len(all)-window):])
-		slices.Sort(last)
-		m := sortedMedian(last)
-		distances := make([]float64, len(last))
-		sum := 0.0
-		for i, y := range last {
-			distances[i] = math.Abs(y - m)
-			sum += y
-		}
-		slices.Sort(distances)
-		require.Equal(t, m, b.median())
-		require.InDelta(t, 1.4826*sortedMedian(distances), b.deviation(), 1e-6)
-		require.InDelta(t, sum, b.events, 1e-3)
-		require.InDelta(t, len(last), b.trials, 1e-9)
-	})
-}
-
-func TestEWMA(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		all := values().Draw(t, "values")
-		alpha := rapid.Float64Range(0.01, 0.9).Draw(t, "alpha")
-		var e ewma
-		weights := make([]float64, 0, len(all))
-		for k, y := range all {
-			e.add(y, alpha)
-			w := math.Max(alpha, 1/float64(k+1))
-			for i := range weights {
-				weights[i] *= 1 - w
-			}
-			weights = append(weights, w)
-		}
-		mean, variance, total := 0.0, 0.0, 0.0
-		for i, w := range weights {
-			mean += w * all[i]
-			total += w
-		}
-		for i, w := range weights {
-			variance += w * (all[i] - mean) * (all[i] - mean)
-		}
-		require.InDelta(t, 1, total, 1e-9)
-		require.InDelta(t, mean, e.mean, 1e-6*(1+math.Abs(mean)))
-		require.InDelta(t, variance, e.variance, 1e-6*(1+variance))
-	})
-}
-
 func TestCountScoreMatchesBinomialTail(t *testing.T) {
 	for _, c := range []struct {
 		events, trials, p, within float64
@@ -133,8 +76,8 @@ func TestDurationScaleIsRelative(t *testing.T) {
 			if i >= 25 {
 				v *= 8
 			}
-			if _, change, a := s.add(Point{At: int64(i+1) * 5e9, Value: v, Weight: 100}); change != None {
-				last = a
+			if s.Add(Point{At: int64(i+1) * 5e9, Value: v, Weight: 100}).Change != None {
+				last = s.Anomaly()
 			}
 		}
 		return last.Score
@@ -147,4 +90,24 @@ func choose(n, k float64) float64 {
 	b, _ := math.Lgamma(k + 1)
 	c, _ := math.Lgamma(n - k + 1)
 	return a - b - c
+}
+
+func TestMedianAndMAD(t *testing.T) {
+	median := func(x []float32) float32 {
+		slices.Sort(x)
+		return (x[(len(x)-1)/2] + x[len(x)/2]) / 2
+	}
+	rapid.Check(t, func(t *rapid.T) {
+		var values, distances []float32
+		for _, v := range rapid.SliceOfN(rapid.IntRange(-1000, 1000), 1, 20).Draw(t, "values") {
+			values = append(values, float32(v))
+		}
+		want := median(values)
+		for _, v := range values {
+			distances = append(distances, max(v-want, want-v))
+		}
+		got, mad := medianAndMAD(values)
+		require.EqualValues(t, want, got)
+		require.EqualValues(t, median(distances), mad)
+	})
 }

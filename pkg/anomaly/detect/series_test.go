@@ -19,9 +19,9 @@ func newFeed(k Kind) *feed { return &feed{s: New(k, DefaultOptions()), changes: 
 
 func (f *feed) add(weight float64, values ...float64) {
 	for _, v := range values {
-		_, change, a := f.s.add(Point{At: int64(f.n+1) * 5e9, Value: v, Weight: weight})
+		change := f.s.Add(Point{At: int64(f.n+1) * 5e9, Value: v, Weight: weight}).Change
 		if change != None {
-			f.changes[f.n], f.last = change, a
+			f.changes[f.n], f.last = change, f.s.Anomaly()
 		}
 		f.n++
 	}
@@ -102,11 +102,9 @@ func TestNonFiniteAndLatePointsAreIgnored(t *testing.T) {
 		{Point{At: 9, Value: 1}, Late},
 		{Point{At: 11, Value: 1}, Accepted},
 	} {
-		got, change, _ := s.add(c.point)
-		require.Equal(t, c.want, got)
-		require.Equal(t, None, change)
+		require.Equal(t, Result{Status: c.want}, s.Add(c.point))
 	}
-	require.Len(t, s.points, 2)
+	require.EqualValues(t, 11, s.LastAt())
 }
 
 func TestSparsePointsAccumulate(t *testing.T) {
@@ -156,8 +154,8 @@ func TestAnomalyIsExcludedFromBaseline(t *testing.T) {
 	f.add(0, repeat(0.2, 40)...)
 	f.add(0, repeat(0.8, 100)...)
 	require.NotNil(t, f.s.Open())
-	require.Equal(t, 0.2, f.s.base.median())
-	require.InDelta(t, 0.2, f.s.base.ewma.mean, 1e-9)
+	expected, _ := f.s.Expected()
+	require.InDelta(t, 0.2, expected, 1e-9)
 }
 
 func TestResolve(t *testing.T) {
@@ -169,12 +167,4 @@ func TestResolve(t *testing.T) {
 	require.Equal(t, int64(99e9), a.End)
 	change, _ = f.s.Resolve(100e9)
 	require.Equal(t, None, change)
-}
-
-func TestHistoryIsBounded(t *testing.T) {
-	f := newFeed(Gauge)
-	f.add(0, repeat(1, 2000)...)
-	require.Len(t, f.s.points, recentPoints)
-	require.Equal(t, int64(2000)*5e9, f.s.LastAt())
-	require.Equal(t, settings().Window, f.s.base.size())
 }

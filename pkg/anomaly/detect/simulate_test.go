@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// model generates points five seconds apart. level multiplies the normal value.
-type model struct {
+// generator generates points five seconds apart. level multiplies the normal value.
+type generator struct {
 	name        string
 	kind        Kind
 	point       func(rng *rand.Rand, level float64) Point
@@ -16,7 +16,7 @@ type model struct {
 	rough       bool    // the noise violates the detectors' assumptions
 }
 
-func models() []model {
+func generators() []generator {
 	latency := func(perPoint, sigma float64) func(*rand.Rand, float64) Point {
 		return func(rng *rand.Rand, level float64) Point {
 			n := poisson(rng, perPoint)
@@ -52,7 +52,7 @@ func models() []model {
 			return Point{Value: n / 5, Weight: n}
 		}
 	}
-	return []model{
+	return []generator{
 		{"rate of 20/s", Rate, rate(100), 2, false, false},
 		{"rate of 1/s", Rate, rate(5), 6, false, false},
 		{"rate of 1 in 30 s", Rate, rate(0.17), 60, false, false},
@@ -91,15 +91,15 @@ func drifting() func(*rand.Rand, float64) Point {
 	}
 }
 
-// run feeds n points of the model and counts the anomalies that open.
-func run(m model, seed uint64, n int, level func(i int) float64) (opened int, firstAt int) {
+// simulate feeds n points of the generator and counts the anomalies that open.
+func simulate(m generator, seed uint64, n int, level func(i int) float64) (opened int, firstAt int) {
 	rng := rand.New(rand.NewPCG(seed, 7))
 	s := New(m.kind, DefaultOptions())
 	firstAt = -1
 	for i := range n {
 		p := m.point(rng, level(i))
 		p.At = int64(i+1) * 5e9
-		if _, change, _ := s.add(p); change == Opened {
+		if s.Add(p).Change == Opened {
 			opened++
 			if firstAt < 0 {
 				firstAt = i

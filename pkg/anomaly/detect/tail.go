@@ -2,60 +2,47 @@ package detect
 
 import "math"
 
-// countScore returns the signed root of the G statistic for the point's event rate against the
-// baseline's, with a continuity correction of half an event. trials are observations (binomial) or
-// seconds (Poisson). Under the null hypothesis it is approximately standard normal (Wilks); in
-// tests, its log tail is within 16% of the exact value, or 30% for a single event.
-func countScore(k Kind, events, trials, baseEvents, baseTrials float64) float64 {
-	if trials <= 0 || baseTrials <= 0 {
-		return 0
-	}
-	pooled := (events + baseEvents) / (trials + baseTrials)
-	expected := pooled * trials
-	sign := 1.0
-	switch {
-	case events > expected+0.5:
-		events -= 0.5
-	case events < expected-0.5:
-		events += 0.5
-		sign = -1
-	default:
-		return 0
-	}
-	pooled = (events + baseEvents) / (trials + baseTrials)
-	g := divergence(k, events, trials, pooled) + divergence(k, baseEvents, baseTrials, pooled)
-	return sign * math.Sqrt(2*math.Max(g, 0))
+// tail learns the limit that one side of a statistic exceeds at the false-alarm rate. It fits a
+// Gumbel distribution to the maxima of blocks of points. Rare peaks that this fit underestimates
+// are covered by the two highest maxima.
+type tail struct {
+	peak            float32 // of the current block
+	mean, deviation float32 // of the block maxima; the deviation is the mean absolute one
+	first, second   float32 // highest maxima, decaying towards the mean
+	limit           float32
 }
 
-// divergence returns the log-likelihood ratio of the observed event rate to rate p.
-func divergence(k Kind, events, trials, p float64) float64 {
-	d := xlogratio(events, p*trials)
-	if k == Ratio {
-		return d + xlogratio(trials-events, (1-p)*trials)
+// tailFit holds the parameters of an update.
+type tailFit struct {
+	blocks     float64 // completed, including this one
+	deviations float64 // from the mean to the Gumbel quantile
+	decay      float64
+}
+
+// newTailFit returns the parameters for a block that lasted the given seconds.
+func newTailFit(blocks, seconds, falseAlarmsPerDay float64) tailFit {
+	budget := falseAlarmsPerDay * seconds / day
+	// The mean absolute deviation of a Gumbel distribution is within 2% of its scale parameter.
+	quantile := max(1, math.Log(8/budget))
+	return tailFit{blocks: blocks, deviations: quantile * (1 + 3/blocks), decay: min(1, 0.1*budget)}
+}
+
+// endBlock learns the maximum of a block and updates the limit. A single earlier peak raises the
+// limit by at most the factor memory.
+func (t *tail) endBlock(fit tailFit, memory, margin, tailWeight float64) {
+	peak, mean, deviation := float64(t.peak), float64(t.mean), float64(t.deviation)
+	e := peak - mean
+	if fit.blocks > 4 {
+		e = clip(e, 4*max(deviation, mean/8))
 	}
-	return d - (events - p*trials)
-}
-
-// xlogratio is x ln(x/y), 0 for x = 0.
-func xlogratio(x, y float64) float64 {
-	if x <= 0 || y <= 0 {
-		return 0
+	mean += e / min(fit.blocks, 48)
+	if fit.blocks > 1 {
+		deviation += (math.Abs(e) - deviation) / min(fit.blocks-1, 48)
 	}
-	return x * math.Log(x/y)
-}
-
-// studentToNormal converts Student's t to the z-score with the same tail probability (Wallace
-// 1959). At z = 3.29, the error is within 2.1% for 3 degrees of freedom and smaller for more.
-func studentToNormal(t, degrees float64) float64 {
-	z := math.Sqrt(degrees * math.Log1p(t*t/degrees))
-	return math.Copysign(z*(8*degrees+1)/(8*degrees+3), t)
-}
-
-// confidence returns 1/(1+E), where E is the expected number of equally strong false alarms per
-// day, assuming one real anomaly per day. strength is the Stouffer sum, treated as Student's t, and
-// points is the number of points per day.
-func confidence(strength float64, baseline int, points float64) float64 {
-	z := studentToNormal(strength, math.Max(3, float64(baseline)-1))
-	pValue := math.Erfc(math.Abs(z) / math.Sqrt2)
-	return 1 / (1 + points*pValue)
+	first, second := float64(t.first), float64(t.second)
+	first, second = first+fit.decay*(mean-first), second+fit.decay*(mean-second)
+	first, second = max(first, peak), max(second, min(first, peak))
+	limit := max(mean+tailWeight*fit.deviations*deviation, margin*second)
+	limit = max(limit, min(margin*first, memory*limit))
+	*t = tail{0, float32(mean), float32(deviation), float32(first), float32(second), float32(limit)}
 }

@@ -1,0 +1,195 @@
+package detect
+
+import "math"
+
+const (
+	// minPoints is the number of points required for scoring.
+	minPoints = 8
+	// maturePoints is the number of points from which learned limits apply to kinds with a noise model.
+	maturePoints = 720
+	// Transformed values and scales are bounded so that their sums and ratios fit a float32.
+	maxMagnitude, minScale = 1e30, 1e-30
+	maxScore               = 1e6
+)
+
+// verdict is the evaluation of one observation.
+type verdict struct {
+	at              int64
+	value, expected float64 // in the unit of the value
+	spread          float64 // likewise
+	z               float64 // signed distance from the forecast; 0 below the minimum effect size
+	score           float64
+	combined        float64 // evidence of the recent points together, on the scale of score
+	pattern         Pattern
+	severe          bool // far outside the long-term behavior
+	opens           bool
+}
+
+// process evaluates an observation, updates the anomaly and learns from the observation.
+func (s *Series) process(o *observation) Result {
+	gap := s.advance(o)
+	t, y := float64(o.at)/1e9, clip(o.y-s.origin, maxMagnitude)
+	var p forecast
+	s.forecaster.predict(&p, t, gap, s.scaleFloor(o, s.origin+s.forecaster.models[steady].level))
+	if s.seeded > 0 {
+		y -= s.adoptLevel(p.expected, y)
+	}
+	level := s.origin + p.expected
+	s.expected = s.kind.untransform(level)
+	floor := s.scaleFloor(o, level)
+	// A short history underestimates the spread, so widen it (by a quarter for 8 points).
+	scale := max(s.forecaster.scale, floor/p.widening) * (1 + 2/max(s.forecaster.points, 1))
+	e := (y - p.expected) / p.widening
+	var ev evidence
+	s.statistics.test(&ev, y, e, scale)
+	if s.forecaster.best == linear {
+		ev.strengths[extreme] = 0 // a trend reaches new extremes all the time
+	}
+	s.forecaster.observe(&p, t, y, s.step, s.age)
+
+	var r Result
+	v := verdict{at: o.at, value: o.value, expected: s.expected, spread: s.kind.untransformScale(level, scale*p.widening)}
+	if s.forecaster.points >= minPoints {
+		v.z = clip(e/scale, maxScore)
+		if s.kind.hasNoiseModel() {
+			s.scoreWithModel(&v, &ev, o)
+		} else {
+			s.scoreGauge(&v, &ev)
+		}
+		if v.opens && !s.episode.open && s.forecaster.revert(y-p.expected) {
+			s.recent = recentScores{}
+			s.statistics.clearAverages()
+			return Result{}
+		}
+		v.severe = (v.opens || s.episode.open) && s.forecaster.distance(&p, y, floor) >= 5
+		r = Result{Scored: true, Expected: s.expected, Change: s.updateAnomaly(&v, &ev), Score: s.smooth(&v)}
+		r.Lower, r.Upper = s.band(level, scale*p.widening)
+	}
+	frozen := s.frozen(o.at)
+	if !frozen || s.episode.points <= 4 {
+		s.statistics.record(&ev)
+	}
+	if !frozen && r.Change != Closed {
+		s.learn(o, &p, y, floor)
+	}
+	return r
+}
+
+// advance updates the clocks and the resolution and returns the seconds since the last observation.
+func (s *Series) advance(o *observation) (gap float64) {
+	if s.forecaster.points == 0 {
+		s.origin, s.repeats.previous, s.step = o.y, o.value, 1
+	} else if s.seeded < seedPoints {
+		gap = seconds(s.observedAt, o.at)
+		if s.age == 0 {
+			s.step = gap
+		}
+		s.step = smoothInterval(s.step, gap)
+		s.age += min(gap, 3*s.step)
+		s.repeats.add(o.value)
+	}
+	s.observedAt = o.at
+	return gap
+}
+
+// scaleFloor returns the minimum scale. For a gauge, this is about the standard deviation that a few
+// changes of the smallest size would give its history.
+func (s *Series) scaleFloor(o *observation, level float64) float64 {
+	if s.kind.hasNoiseModel() {
+		return clamp(s.kind.minScale(level, o.weight, o.interval), minScale, maxMagnitude)
+	}
+	floor := s.repeats.resolution * clamp(3/math.Sqrt(s.forecaster.points+1), 0.1, 0.5)
+	return clamp(max(floor, 1e-14*math.Abs(level), 1e-6*math.Abs(level-s.origin)), minScale, maxMagnitude)
+}
+
+// band returns the range of three standard deviations around a transformed level.
+func (s *Series) band(level, scale float64) (lower, upper float64) {
+	lower, upper = s.kind.untransform(level-3*scale), s.kind.untransform(level+3*scale)
+	if s.kind.hasNoiseModel() {
+		lower = max(lower, min(0, s.expected))
+	}
+	return lower, upper
+}
+
+// scoreGauge scores a point by the statistic that is highest relative to its learned limit.
+func (s *Series) scoreGauge(v *verdict, ev *evidence) {
+	strength := s.repeats.strength()
+	v.pattern = Flatline
+	// At short intervals, waiting for confirmation costs little and isolated outliers are frequent.
+	discount := 1.0
+	if s.step < 45 {
+		discount = 0.5
+	}
+	for i, x := range &ev.strengths {
+		if i < run {
+			x *= discount
+		}
+		if x > strength {
+			strength, v.pattern = x, tests[i].pattern
+		}
+	}
+	v.score = min(Threshold*strength, maxScore)
+	v.combined, v.opens = v.score, strength >= 1+s.episode.holdOff
+}
+
+// smooth returns the reported score, which ranks sustained deviations above isolated ones.
+func (s *Series) smooth(v *verdict) float64 {
+	score := v.score
+	if score > Threshold {
+		score = Threshold * (1 + math.Log(score/Threshold))
+	}
+	if s.episode.open && s.episode.normal == 0 {
+		score = max(score, Threshold)
+	}
+	s.smoothed += (min(score, 2*Threshold) - s.smoothed) / 6
+	score = 0.7*s.smoothed + (1-0.7)*score
+	if v.opens {
+		return max(score, Threshold)
+	}
+	return score
+}
+
+// frozen reports whether the observation at the given time is withheld from the baseline.
+func (s *Series) frozen(at int64) bool {
+	e := &s.episode
+	if s.kind.hasNoiseModel() {
+		return e.open || e.onset == at && s.forecaster.points < 64
+	}
+	// Until the daily profile is known, a gradual change is likely to be part of it.
+	return e.open && (e.severe || s.age > 3*day)
+}
+
+// scoreWithModel scores a point by its z-score, bounded by the count model and the minimum effect.
+func (s *Series) scoreWithModel(v *verdict, ev *evidence, o *observation) {
+	if !s.kind.reachesMinEffect(v.expected, o.value, o.weight) {
+		v.z = 0
+	} else if o.trials > 0 && s.trials > 0 {
+		events := s.events
+		if s.forecaster.best != steady {
+			events = max(v.expected, 0) * s.trials
+		}
+		v.z = closerToZero(v.z, countScore(s.kind, o.events, o.trials, events, s.trials))
+	}
+	s.recent.add(v.z * s.sensitivity)
+	v.score, v.combined = math.Abs(v.z)*s.sensitivity, s.recent.combined()
+	v.opens = v.combined >= Threshold
+	if s.statistics.points < maturePoints {
+		return
+	}
+	// Bursts that are usual for the series do not open an anomaly, and small sustained changes do.
+	v.opens = v.opens && max(ev.strengths[zScore], ev.strengths[run], ev.strengths[shortEWMA]) >= 0.8
+	if drift := min(ev.strengths[longEWMA], math.Abs(s.statistics.long)/2, v.score/2); drift >= 1 && !v.opens {
+		v.opens, v.pattern, v.combined = true, Drift, Threshold*drift
+		v.score = max(v.score, v.combined)
+	}
+}
+
+// learn adds a normal observation to the baseline.
+func (s *Series) learn(o *observation, p *forecast, y, floor float64) {
+	const retained = 1 - 1.0/240
+	s.events, s.trials = retained*s.events+o.events, retained*s.trials+o.trials
+	s.forecaster.learn(p, y, s.step, floor)
+	if s.statistics.learn(y, s.step, s.falseAlarmsPerDay) && s.forecaster.choose(s.step, floor) {
+		s.statistics.restart()
+	}
+}
