@@ -23,6 +23,9 @@ var labelAttributes = []string{
 
 // Resource is an OTLP resource. Its streams share it, and it must not be modified.
 type Resource struct {
+	// ID is a hash of all attributes. It identifies the resource within its tenant and is stable over
+	// restarts. Streams of the same resource may have different Resource pointers.
+	ID         uint64
 	Attributes map[string]string
 	Entities   *anomalyv1.Entities
 
@@ -38,7 +41,7 @@ func newResource(in *metricdata.Resource) *Resource {
 		return string(appendText(nil, in.Attributes.Get(key), 0))
 	})
 	r := &Resource{
-		Attributes: unpackAttributes(packAttributes(in.Attributes)),
+		ID: in.Hash, Attributes: unpackAttributes(packAttributes(in.Attributes)),
 		firstScope: in.FirstScope(), labels: map[string]string{"service": e.Service.Name},
 	}
 	r.Entities = &anomalyv1.Entities{
