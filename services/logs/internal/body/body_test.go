@@ -8,7 +8,7 @@ import (
 	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"github.com/triflow/triflow/services/logs/internal/drain"
+	"github.com/triflow/triflow/pkg/logmining/drain"
 )
 
 func value(t *testing.T, json string) *commonv1.AnyValue {

@@ -9,7 +9,7 @@ import (
 
 	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
 
-	"github.com/triflow/triflow/services/logs/internal/drain"
+	"github.com/triflow/triflow/pkg/logmining/drain"
 )
 
 // maxDepth is the nesting depth beyond which values are rendered as "…".

@@ -5,7 +5,7 @@ import (
 
 	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
 
-	"github.com/triflow/triflow/services/logs/internal/drain"
+	"github.com/triflow/triflow/pkg/logmining/drain"
 )
 
 // Source identifies the part of a record that is mined.

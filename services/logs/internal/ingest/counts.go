@@ -6,8 +6,8 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/increments"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/logmining/drain"
 	"github.com/triflow/triflow/pkg/spanseries"
-	"github.com/triflow/triflow/services/logs/internal/drain"
 )
 
 const (

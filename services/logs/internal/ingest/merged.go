@@ -3,8 +3,8 @@ package ingest
 import (
 	"cmp"
 
+	"github.com/triflow/triflow/pkg/logmining/drain"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
-	"github.com/triflow/triflow/services/logs/internal/drain"
 )
 
 // MergedTemplates maps the ID of each merged template to that of the template that replaced it.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/eventtime/progress"
+	"github.com/triflow/triflow/pkg/logmining/drain"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
-	"github.com/triflow/triflow/services/logs/internal/drain"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 	"github.com/triflow/triflow/services/logs/internal/sequence"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/triflow/triflow/services/logs/internal/drain"
+	"github.com/triflow/triflow/pkg/logmining/drain"
 )
 
 // Grouping defines the groups of an aggregation.

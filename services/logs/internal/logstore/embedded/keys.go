@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/triflow/triflow/pkg/logmining/drain"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
-	"github.com/triflow/triflow/services/logs/internal/drain"
 )
 
 // Pebble key prefixes. Integers are big-endian.

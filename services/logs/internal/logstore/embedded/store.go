@@ -16,9 +16,9 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/triflow/triflow/pkg/logmining/drain"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/pkg/storage/blockstore/blockdb"
-	"github.com/triflow/triflow/services/logs/internal/drain"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
 
