@@ -36,6 +36,7 @@ const (
 var methodProbes = map[string]probe{
 	"AgentService/ListAgents": {},
 
+	"AnomalyService/GetAnomaly":    {request: `{"id":"$ANOMALY"}`},
 	"AnomalyService/ListAnomalies": {},
 	"AnomalyService/QueryMetrics":  {request: `{"name":"queue.depth","start_time":"$START","end_time":"$END"}`},
 	"AnomalyService/QuerySeries":   {request: `{"name":"service.latency.p90","start_time":"$START","end_time":"$END"}`},

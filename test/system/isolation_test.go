@@ -122,6 +122,7 @@ func (d *tenantDeployment) seed() {
 		c.awaitField("LOG", "/api/v1/logs", "id")
 		c.awaitField("TEMPLATE", "/api/v1/logs", "templateId")
 		c.awaitField("INCIDENT", "/api/v1/incidents", "id")
+		c.awaitField("ANOMALY", "/api/v1/anomalies", "id")
 		c.awaitField("PLAN", "/api/v1/remediations", "id")
 		c.awaitField("PLAN_HASH", "/api/v1/remediations/$PLAN", "planHash")
 	}

@@ -1,9 +1,10 @@
-// Package anomalystore stores anomalies and the checkpoint of detection.
+// Package anomalystore stores anomalies, their charts and the checkpoint of detection.
 package anomalystore
 
 import (
 	"errors"
 	"maps"
+	"path/filepath"
 	"sync"
 
 	"github.com/triflow/triflow/pkg/storage/table"
@@ -13,11 +14,20 @@ import (
 // ErrClosed is returned after Close.
 var ErrClosed = errors.New("anomaly store is closed")
 
+// ErrNotFound is returned for an unknown ID.
+var ErrNotFound = table.ErrNotFound
+
 // allTenants is the table key of the checkpoint. It is not a valid tenant.
 const allTenants = ""
 
-// changes holds anomalies by ID. A nil anomaly is a deletion.
-type changes map[string]*anomalyv1.Anomaly
+// change is a write, or a deletion if anomaly is nil. A write without a chart keeps the stored one.
+type change struct {
+	anomaly *anomalyv1.Anomaly
+	chart   []*anomalyv1.ChartPoint
+}
+
+// changes is keyed by anomaly ID.
+type changes map[string]change
 
 // Store buffers changes until Flush. It is safe for concurrent use.
 type Store struct {
@@ -25,8 +35,9 @@ type Store struct {
 	onChange func(tenant, id string)
 	flushMu  sync.Mutex // keeps writes in order
 
-	tableMu sync.RWMutex // read-locked to use table; locked to close it
+	tableMu sync.RWMutex // read-locked to use the tables; locked to close them
 	table   *table.Table[*anomalyv1.Anomaly]
+	charts  *table.Table[*anomalyv1.GetAnomalyResponse] // only points; separate so that List does not read them
 
 	mu     sync.Mutex         // guards staged
 	staged map[string]changes // by tenant
@@ -34,22 +45,29 @@ type Store struct {
 
 // Open opens a store for up to limit anomalies per tenant. onChange is called after a change is durable.
 func Open(dir string, limit int, onChange func(tenant, id string)) (*Store, error) {
-	t, err := table.Open(dir, limit, func() *anomalyv1.Anomaly { return &anomalyv1.Anomaly{} })
+	t, err := table.Open(filepath.Join(dir, "rows"), limit, func() *anomalyv1.Anomaly { return &anomalyv1.Anomaly{} })
 	if err != nil {
 		return nil, err
 	}
-	return &Store{limit: limit, onChange: onChange, table: t, staged: map[string]changes{}}, nil
+	charts, err := table.Open(filepath.Join(dir, "charts"), limit, func() *anomalyv1.GetAnomalyResponse { return &anomalyv1.GetAnomalyResponse{} })
+	if err != nil {
+		return nil, errors.Join(err, t.Close())
+	}
+	return &Store{limit: limit, onChange: onChange, table: t, charts: charts, staged: map[string]changes{}}, nil
 }
 
 // Stage buffers a write, or a deletion if a is nil. It does not block on I/O. Callers must stop
-// producing changes while Flush fails.
-func (s *Store) Stage(tenant, id string, a *anomalyv1.Anomaly) {
+// producing changes while Flush fails. Without a chart, the previous one is kept.
+func (s *Store) Stage(tenant, id string, a *anomalyv1.Anomaly, chart ...*anomalyv1.ChartPoint) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.staged[tenant] == nil {
 		s.staged[tenant] = changes{}
 	}
-	s.staged[tenant][id] = a
+	if len(chart) == 0 {
+		chart = s.staged[tenant][id].chart
+	}
+	s.staged[tenant][id] = change{a, chart}
 }
 
 // Flush makes the staged changes durable. Those that fail remain staged.
@@ -70,7 +88,7 @@ func (s *Store) write() (written map[string]changes, err error) {
 	written, s.staged = s.staged, map[string]changes{}
 	s.mu.Unlock()
 	for tenant, rows := range written {
-		if failure := s.use(func() error { return s.table.Commit(tenant, rows, nil) }); failure != nil {
+		if failure := s.use(func() error { return s.commit(tenant, rows) }); failure != nil {
 			err = failure
 			delete(written, tenant)
 			s.mu.Lock()
@@ -80,6 +98,36 @@ func (s *Store) write() (written map[string]changes, err error) {
 		}
 	}
 	return written, err
+}
+
+func (s *Store) commit(tenant string, staged changes) error {
+	rows, charts := map[string]*anomalyv1.Anomaly{}, map[string]*anomalyv1.GetAnomalyResponse{}
+	for id, c := range staged {
+		if rows[id] = c.anomaly; c.anomaly == nil {
+			charts[id] = nil
+		} else if len(c.chart) > 0 {
+			charts[id] = &anomalyv1.GetAnomalyResponse{Points: c.chart}
+		}
+	}
+	if err := s.charts.Commit(tenant, charts, nil); err != nil {
+		return err
+	}
+	return s.table.Commit(tenant, rows, nil)
+}
+
+// Get returns an anomaly and its chart, which may be empty. Errors: ErrNotFound and ErrClosed.
+func (s *Store) Get(tenant, id string) (*anomalyv1.GetAnomalyResponse, error) {
+	out := &anomalyv1.GetAnomalyResponse{}
+	err := s.use(func() error {
+		chart, err := s.charts.Get(tenant, id)
+		if err != nil && !errors.Is(err, ErrNotFound) {
+			return err
+		}
+		out.Points = chart.GetPoints()
+		out.Anomaly, err = s.table.Get(tenant, id)
+		return err
+	})
+	return out, err
 }
 
 // List is like table.Table.List. It does not include staged changes.
@@ -121,7 +169,7 @@ func (s *Store) Close() error {
 	defer s.tableMu.Unlock()
 	t := s.table
 	s.table = nil
-	return t.Close()
+	return errors.Join(t.Close(), s.charts.Close())
 }
 
 func (s *Store) use(do func() error) error {

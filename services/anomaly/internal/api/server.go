@@ -61,6 +61,17 @@ func (s *server) ListAnomalies(ctx context.Context, in *anomalyv1.ListAnomaliesR
 	return &anomalyv1.ListAnomaliesResponse{Anomalies: rows, NextPageToken: pagination.Encode(in, next)}, nil
 }
 
+func (s *server) GetAnomaly(ctx context.Context, in *anomalyv1.GetAnomalyRequest) (*anomalyv1.GetAnomalyResponse, error) {
+	out, err := s.anomalies.Get(tenant.FromContext(ctx), in.GetId())
+	if errors.Is(err, anomalystore.ErrNotFound) {
+		return nil, status.Errorf(codes.NotFound, "anomaly %q not found", in.GetId())
+	}
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	return out, nil
+}
+
 func (s *server) ReportAnomalies(ctx context.Context, in *anomalyv1.ReportAnomaliesRequest) (*anomalyv1.ReportAnomaliesResponse, error) {
 	if n := len(in.GetAnomalies()) + len(in.GetRetracted()); n > maxPage {
 		return nil, rpc.InvalidArgument("anomalies", fmt.Sprintf("must have at most %d entries, got %d", maxPage, n))
