@@ -30,7 +30,7 @@ type metric struct {
 	residualWeight float32 // standardizes an element of precision × z
 	scale          float64
 	freedom        float32 // expected share of the squared Mahalanobis distance
-	correlated     bool    // other metrics explain at least half of the variance
+	correlated     bool    // other metrics explain most of the variance
 
 	// The current row, in standard deviations.
 	observed         bool
@@ -167,8 +167,7 @@ func (b *baseline) refit() {
 	for i, x := range matrix {
 		b.precision[i] = float32(x)
 	}
-	// Residuals of new rows are larger than those of the rows that the baseline was fitted to.
-	b.setWeights(matrix, noise, 1+2*float64(ready)/float64(rows))
+	b.setWeights(matrix, noise, float64(ready)/float64(rows))
 	b.untilRefit = min(max(rows/4, minRefitInterval), maxRefitInterval)
 }
 
@@ -181,8 +180,10 @@ func (m *metric) setScale(variance float64) {
 
 // setWeights derives the weights of each metric from P = (R+N)⁻¹, where R is the correlation matrix
 // and N is diagonal noise. The covariance of Pz is PRP = P − PNP.
-func (b *baseline) setWeights(precision, noise []float64, overfit float64) {
+func (b *baseline) setWeights(precision, noise []float64, metricsPerRow float64) {
 	const retainedNoise = 0.2 // keeps the weights of collinear metrics finite
+	// Residuals of new rows are larger than those of the rows that the baseline was fitted to.
+	overfit := 1 + 2*metricsPerRow
 	for i := range b.metrics {
 		m, diagonal := &b.metrics[i], precision[packed(i, i)]
 		variance := diagonal
@@ -191,6 +192,15 @@ func (b *baseline) setWeights(precision, noise []float64, overfit float64) {
 		}
 		m.residualWeight = float32(1 / math.Sqrt(variance) / overfit)
 		m.freedom = float32(1 - diagonal*noise[i])
-		m.correlated = 1+noise[i]-1/diagonal >= 0.5
+		m.correlated = m.scale > 0 && 1/diagonal-noise[i] <= m.maxUnexplained(metricsPerRow)
 	}
+}
+
+// maxUnexplained returns the fraction of unexplained variance up to which m counts as correlated.
+// It is lower for slowly changing metrics, which have few independent values and often correlate by
+// chance (Granger and Newbold 1974).
+func (m *metric) maxUnexplained(metricsPerRow float64) float64 {
+	const lowest, highest = 0.1, 0.5
+	rowsPerIndependentValue := 4 * square(m.scale/m.changeScale())
+	return max(lowest, highest/(1+metricsPerRow*rowsPerIndependentValue))
 }
