@@ -11,6 +11,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/csvdetect"
+	"github.com/triflow/triflow/pkg/anomaly/multivariate"
 )
 
 // detectProgressValues is the number of values between two progress messages.
@@ -18,15 +19,16 @@ const detectProgressValues = 250_000
 
 // detectCmd detects anomalies in a CSV file.
 type detectCmd struct {
-	File   string `arg:"" help:"CSV file with the header timestamp,value[,value...], or - for standard input. Timestamps are RFC 3339, YYYY-MM-DD hh:mm:ss or Unix seconds. An empty value is a gap."`
-	Output string `enum:"table,csv" default:"table" help:"Output format: table lists the anomalies, and csv writes timestamp,score,anomaly,alert for every input row."`
-	Plot   string `placeholder:"FILE" help:"Write an SVG chart of the values, expected range, score and anomalies."`
+	File   string              `arg:"" help:"CSV file with the header timestamp,value[,value...], or - for standard input. Timestamps are RFC 3339, YYYY-MM-DD hh:mm:ss or Unix seconds. An empty value is a gap."`
+	Output string              `enum:"table,csv" default:"table" help:"Output format: table lists the anomalies, and csv writes timestamp,score,anomaly,alert for every input row."`
+	Method multivariate.Method `enum:"mahalanobis,iforest,ocsvm-rbf,ocsvm-linear,ocsvm-polynomial" default:"mahalanobis" help:"Method for files with several value columns: ${enum}."`
+	Plot   string              `placeholder:"FILE" help:"Write an SVG chart of the values, expected range, score and anomalies."`
 }
 
 // Run writes results to standard output and progress to standard error.
 func (c detectCmd) Run(ctx context.Context, k *kong.Context) error {
 	return readFileOrStdin(c.File, func(in io.Reader) error {
-		scanner, err := csvdetect.NewScanner(in)
+		scanner, err := csvdetect.NewScanner(in, c.Method)
 		if err != nil {
 			return err
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/anomaly/detect"
+	"github.com/triflow/triflow/pkg/anomaly/multivariate"
 	"github.com/triflow/triflow/pkg/config/settings"
 )
 
@@ -19,6 +20,8 @@ type Config struct {
 	SeriesTTL         time.Duration `name:"series-ttl" default:"1h" help:"Time without points after which the baseline of a series is discarded (resolve-timeout to 168h)."`
 	ReplayWindow      time.Duration `name:"replay-window" default:"1h" help:"History of OTLP metrics replayed on startup to restore baselines (1m to 24h)."`
 	JournalBytes      int64         `name:"journal-bytes" default:"67108864" help:"Maximum size of the replay journal (1 MiB to 16 GiB). The oldest points are deleted first."`
+
+	MultivariateMethod multivariate.Method `name:"multivariate-method" default:"mahalanobis" help:"Method that scores the metrics of a resource together: mahalanobis, iforest, ocsvm-rbf, ocsvm-linear or ocsvm-polynomial. At most 256 resources use a forest or an SVM; the others use mahalanobis."`
 
 	SeriesRetention time.Duration `name:"series-retention" default:"360h" help:"Retention period of the metric store, counted from the write (3h to 87600h)."`
 	SeriesBytes     int64         `name:"series-bytes" default:"3221225472" help:"Maximum size of the metric store on disk (64 MiB to 16 TiB). The oldest data of the largest tenants is deleted first."`
@@ -40,6 +43,7 @@ func (c Config) Validate() error {
 		settings.CheckRange("anomaly.series-retention", c.SeriesRetention, 3*time.Hour, 87_600*time.Hour),
 		settings.CheckRange("anomaly.series-bytes", c.SeriesBytes, 64<<20, 16<<40),
 		settings.CheckRange("anomaly.series-active", c.SeriesActive, 1000, 50_000_000),
+		c.MultivariateMethod.Validate("anomaly.multivariate-method"),
 	)
 }
 

@@ -87,7 +87,7 @@ func (s *Service) open(cfg Config) (err error) {
 	}
 	s.closers = append(s.closers, s.anomalies.Close)
 	s.monitor, err = monitor.New(monitor.Options{
-		Detector: cfg.options(), ResolveTimeout: cfg.ResolveTimeout, SeriesTTL: cfg.SeriesTTL,
+		Detector: cfg.options(), Multivariate: cfg.MultivariateMethod, ResolveTimeout: cfg.ResolveTimeout, SeriesTTL: cfg.SeriesTTL,
 		Limits: meter.Limits{Series: cfg.MaxSeries, Points: cfg.StreamPoints, Samples: cfg.HistoryPoints},
 		Store:  s.store, Anomalies: s.anomalies, Now: s.deps.Now,
 	})

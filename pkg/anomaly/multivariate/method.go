@@ -22,10 +22,10 @@ func Methods() []Method {
 	return []Method{Mahalanobis, IsolationForest, SVMRBF, SVMLinear, SVMPolynomial}
 }
 
-// ParseMethod returns the method with the given name, or an error that lists the valid names.
-func ParseMethod(name string) (Method, error) {
-	if !slices.Contains(Methods(), Method(name)) {
-		return "", fmt.Errorf("method must be one of %v, got %q", Methods(), name)
+// Validate returns an error that names the setting and lists the methods if m is unknown.
+func (m Method) Validate(setting string) error {
+	if !slices.Contains(Methods(), m) {
+		return fmt.Errorf("%s must be one of %v, got %q", setting, Methods(), m)
 	}
-	return Method(name), nil
+	return nil
 }

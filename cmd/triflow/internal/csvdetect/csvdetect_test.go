@@ -15,7 +15,7 @@ import (
 )
 
 func scan(input string, outputs ...Output) error {
-	s, err := NewScanner(strings.NewReader(input))
+	s, err := NewScanner(strings.NewReader(input), "")
 	for err == nil {
 		var row Row
 		if row, err = s.Next(); err == nil {

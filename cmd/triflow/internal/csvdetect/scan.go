@@ -41,8 +41,9 @@ type Scanner struct {
 	latest       time.Time
 }
 
-// NewScanner reads the header "timestamp,value[,value...]". Columns may have any name.
-func NewScanner(in io.Reader) (*Scanner, error) {
+// NewScanner reads the header "timestamp,value[,value...]". Columns may have any name. method
+// applies if there are several value columns.
+func NewScanner(in io.Reader, method multivariate.Method) (*Scanner, error) {
 	file, err := csvfile.NewReader(in)
 	if err != nil {
 		return nil, err
@@ -56,7 +57,7 @@ func NewScanner(in io.Reader) (*Scanner, error) {
 	case n > maxColumns:
 		return nil, file.Errorf("at most %d value columns are supported, got %d", maxColumns, n)
 	case n > 1:
-		s.multivariate = multivariate.New(n, multivariate.Options{})
+		s.multivariate = multivariate.New(n, multivariate.Options{Method: method})
 	default:
 		s.univariate = detect.New(detect.Untyped, detect.DefaultOptions())
 	}

@@ -64,6 +64,9 @@ func newResource(in *metricdata.Resource) *Resource {
 	return r
 }
 
+// Labels returns a new map with the labels that identify the resource.
+func (r *Resource) Labels() map[string]string { return maps.Clone(r.labels) }
+
 // labelsOf returns the labels of a point. As in Prometheus, an attribute that conflicts with a label
 // of the resource gets the prefix "exported_".
 func (r *Resource) labelsOf(packed string) map[string]string {

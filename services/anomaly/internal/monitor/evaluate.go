@@ -106,6 +106,7 @@ func (m *Monitor) maintain(now int64) error {
 	due := now-m.maintained >= maintenanceInterval
 	if due {
 		m.maintained = now
+		m.joint.Maintain(now)
 		m.expire(now)
 	}
 	m.mu.Unlock()

@@ -25,6 +25,7 @@ func (m *Monitor) AddMetrics(tenant string, req *metricdata.Request, received ti
 			m.publish(g, s)
 		}
 	})
+	m.joint.Flush(now)
 	for reason, n := range result.Skipped {
 		if reason != meter.Duplicate && reason != meter.Invalid { // the metric store counts those
 			m.countUnevaluated(tenant, metrics, reason, n)
@@ -48,6 +49,7 @@ func (m *Monitor) ReplayMetrics(tenant string, req *metricdata.Request, received
 		g.storedBefore = math.MaxInt64
 		m.updateStream(g, stream, from, received.UnixNano())
 	})
+	m.joint.Flush(received.UnixNano())
 }
 
 // FinishReplay must follow the last call to ReplayMetrics.
@@ -74,6 +76,7 @@ func metricsOf(tenant, service string) watermark.Key {
 // stream is only displayed.
 func (m *Monitor) updateStream(g *group, stream *meter.Stream, from, now int64) *series {
 	g.updatedAt = now
+	m.joint.Add(g.Tenant, stream, from, now)
 	for _, sample := range stream.Series[0].Since(from) {
 		g.Windows.Add(eventtime.WindowEnd(uint64(sample.At)) * int64(time.Millisecond))
 	}

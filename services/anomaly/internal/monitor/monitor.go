@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/anomaly/detect"
+	"github.com/triflow/triflow/pkg/anomaly/multivariate"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/eventtime/progress"
 	"github.com/triflow/triflow/pkg/fairshare"
@@ -22,6 +23,7 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/anomalystore"
+	"github.com/triflow/triflow/services/anomaly/internal/joint"
 	"github.com/triflow/triflow/services/anomaly/internal/meter"
 	"github.com/triflow/triflow/services/anomaly/internal/watermark"
 )
@@ -44,6 +46,7 @@ type MetricStore interface {
 // Options configures a Monitor.
 type Options struct {
 	Detector                  detect.Options
+	Multivariate              multivariate.Method
 	ResolveTimeout, SeriesTTL time.Duration
 	// Limits.Series also applies to the series of spans and, separately, to those of logs.
 	Limits    meter.Limits
@@ -65,6 +68,7 @@ type Monitor struct {
 	seriesPools map[handoffv1.Signal]*fairshare.Pool // the meter limits the series of metrics
 	limited     map[watermark.Key]int64              // wall clock time at which a series last exceeded the limit
 	meter       *meter.Meter
+	joint       *joint.Set
 	current     watermark.Watermarks
 	tenants     map[string]int64                  // published watermarks
 	unevaluated map[ledgerKey]map[string]uint64   // points by reason
@@ -82,6 +86,7 @@ func New(opts Options) (*Monitor, error) {
 		seriesPools: map[handoffv1.Signal]*fairshare.Pool{traces: fairshare.New(n), logs: fairshare.New(n)},
 		tenants:     map[string]int64{}, unevaluated: map[ledgerKey]map[string]uint64{}, restored: map[anomalyKey]*anomalyv1.Anomaly{},
 	}
+	m.joint = m.newJoint()
 	if err := m.load(); err != nil {
 		return nil, err
 	}

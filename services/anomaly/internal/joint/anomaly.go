@@ -1,0 +1,89 @@
+package joint
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/anomaly/multivariate"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	"github.com/triflow/triflow/services/anomaly/internal/meter"
+)
+
+const (
+	seriesName = "resource.multivariate"
+	// minJointRows is the number of jointly unusual rows from which an anomaly is published.
+	minJointRows     = 3
+	minShare         = 0.02 // of a listed contribution; below 1/maxColumns
+	describedMetrics = 3
+)
+
+func timestamp(at int64) *timestamppb.Timestamp { return timestamppb.New(time.Unix(0, at)) }
+
+// extendAnomaly adds a row to the open anomaly, or opens one. An anomaly describes its highest row.
+func (e *entity) extendAnomaly(at int64, row []float64, result multivariate.Result) {
+	if e.anomaly == nil {
+		largest := slices.Index(result.Contributions, slices.Max(result.Contributions))
+		e.anomaly = newAnomaly(e.columns[largest].stream.Resource, at)
+	}
+	e.jointRows++
+	a := e.anomaly
+	a.LastTime = timestamp(max(at, a.GetLastTime().AsTime().UnixNano()))
+	if e.jointRows == minJointRows {
+		a.DetectTime = a.GetLastTime()
+	}
+	if result.Distance <= a.GetScore() {
+		return
+	}
+	a.Score, a.Value = result.Distance, result.Distance
+	// Markov's inequality, because the mean square of normal distances is about 1.
+	a.Confidence = max(0, 1-1/(result.Distance*result.Distance))
+	a.Contributions = e.contributions(row, result.Contributions)
+	var names []string
+	for _, c := range a.GetContributions() {
+		if name := c.GetSeries().GetName(); len(names) < describedMetrics && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	a.Description = "Unusual combination of values, mainly of " + strings.Join(names, ", ") + "."
+}
+
+func newAnomaly(resource *meter.Resource, at int64) *anomalyv1.Anomaly {
+	return &anomalyv1.Anomaly{
+		Kind: anomalyv1.AnomalyKind_ANOMALY_KIND_MULTIVARIATE, Direction: anomalyv1.Direction_DIRECTION_UP,
+		Series:    &anomalyv1.Series{Name: seriesName, Labels: resource.Labels()},
+		ServiceId: resource.Entities.GetServiceId(), Entities: resource.Entities,
+		StartTime: timestamp(at), Expected: 1, Scale: 1,
+	}
+}
+
+func (e *entity) contributions(row, shares []float64) (out []*anomalyv1.Contribution) {
+	for i, share := range shares {
+		if share >= minShare {
+			c := &e.columns[i]
+			out = append(out, &anomalyv1.Contribution{
+				Series: &anomalyv1.Series{Name: c.stream.Series[c.index].Name, Labels: c.stream.Labels()},
+				Share:  share, Value: row[i], Expected: e.detector.Expected(i),
+			})
+		}
+	}
+	slices.SortStableFunc(out, func(a, b *anomalyv1.Contribution) int { return cmp.Compare(b.GetShare(), a.GetShare()) })
+	return out
+}
+
+func (e *entity) endAnomaly(at int64) {
+	if a := e.anomaly; a != nil {
+		a.EndTime = timestamp(max(at, a.GetLastTime().AsTime().UnixNano()))
+		e.publish()
+		e.anomaly, e.jointRows = nil, 0
+	}
+}
+
+func (e *entity) publish() {
+	if e.jointRows >= minJointRows {
+		e.set.opts.Publish(e.key.Tenant, e.anomaly)
+	}
+}

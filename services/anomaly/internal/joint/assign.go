@@ -1,0 +1,85 @@
+package joint
+
+import (
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/triflow/triflow/services/anomaly/internal/meter"
+)
+
+const (
+	// maxColumns bounds the series of an entity, because the cost of a row is quadratic in them.
+	maxColumns = 40
+	// maxIdleRows is the number of rows without a point after which a column becomes free.
+	maxIdleRows = 120
+)
+
+// columnID holds the hashes of a series and of its name. It is zero for a free column.
+type columnID struct{ Series, Name uint64 }
+
+// column returns the column of a stream's series with the given index, or nil if there is none.
+func (e *entity) column(stream *meter.Stream, index int) *column {
+	series := stream.ID + uint64(index)
+	i := slices.IndexFunc(e.ids, func(id columnID) bool { return id.Series == series })
+	if i < 0 {
+		if i = e.assign(columnID{series, xxhash.Sum64String(stream.Series[index].Name)}); i < 0 {
+			return nil
+		}
+	}
+	c := &e.columns[i]
+	c.stream, c.index = stream, uint8(index)
+	return c
+}
+
+// assign returns a column for a new series, or -1. When all columns are in use, names share them
+// equally, so that one metric with many attribute values cannot exclude the others.
+func (e *entity) assign(id columnID) int {
+	i := len(e.ids)
+	switch {
+	case e.assigned < len(e.ids):
+		i = slices.Index(e.ids, columnID{})
+	case len(e.ids) < maxColumns:
+		// append would double the capacity.
+		e.ids, e.columns = slices.Concat(e.ids, []columnID{{}}), slices.Concat(e.columns, []column{{}})
+	case e.countName(id.Name)+1 < e.mostPerName:
+		i, _ = e.mostFrequentName()
+		e.release(i)
+	default:
+		return -1
+	}
+	e.ids[i] = id
+	if e.assigned++; e.assigned == maxColumns {
+		_, e.mostPerName = e.mostFrequentName()
+	}
+	return i
+}
+
+func (e *entity) countName(name uint64) (n int) {
+	for _, id := range e.ids {
+		if id.Name == name {
+			n++
+		}
+	}
+	return n
+}
+
+// mostFrequentName returns the last column of the name with the most columns, and their number.
+func (e *entity) mostFrequentName() (last, count int) {
+	for i, id := range e.ids {
+		if n := e.countName(id.Name); n >= count {
+			last, count = i, n
+		}
+	}
+	return last, count
+}
+
+// release frees column i and discards its points and baseline.
+func (e *entity) release(i int) {
+	e.addBuffered(-len(e.columns[i].pending()))
+	e.ids[i], e.columns[i] = columnID{}, column{}
+	if e.assigned--; e.detector != nil {
+		e.detector.Grow(len(e.columns))
+		e.detector.Reset(i)
+	}
+}

@@ -1,0 +1,115 @@
+// Package joint aligns the metrics of each OTLP resource in event time and runs a multivariate
+// detector on the resulting rows. Times are in Unix nanoseconds; now is wall clock time.
+package joint
+
+import (
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/anomaly/multivariate"
+	"github.com/triflow/triflow/pkg/fairshare"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	"github.com/triflow/triflow/services/anomaly/internal/meter"
+)
+
+const (
+	// maxWait is the wall clock time for which a row waits for the points of other series.
+	maxWait = int64(5 * time.Second)
+	// Rows do not wait while a Set buffers more than maxBuffered points.
+	maxBuffered = 1 << 18
+	// maxModels bounds the entities with a forest or an SVM. The others use the default method.
+	maxModels = 256
+	// seriesPerStream selects the rate and mean of a distribution. Its quantile is redundant.
+	seriesPerStream = 2
+)
+
+// entityKey identifies an entity.
+type entityKey struct {
+	Resource uint64
+	Tenant   string
+}
+
+// Options configures a Set.
+type Options struct {
+	Method multivariate.Method
+	// ResolveTimeout and TTL are the times without points after which an anomaly ends and an entity
+	// is removed. Both are extended to three reporting intervals.
+	ResolveTimeout, TTL time.Duration
+	// Publish receives new and changed anomalies. It must not retain them or call the Set.
+	Publish func(tenant string, a *anomalyv1.Anomaly)
+}
+
+// Set holds the entities of all tenants. The meter's series limit bounds their number. It is not
+// safe for concurrent use.
+type Set struct {
+	opts     Options
+	entities map[entityKey]*entity
+	models   *fairshare.Pool
+	changed  []*entity      // since the last Flush
+	buffered int            // points
+	samples  []meter.Sample // reused by Add
+}
+
+// New returns an empty Set.
+func New(opts Options) *Set {
+	return &Set{opts: opts, entities: map[entityKey]*entity{}, models: fairshare.New(maxModels)}
+}
+
+// Add buffers the samples of a stream from the given time on. It ignores those of rows that have
+// been evaluated. Call Flush after the streams of a request.
+func (s *Set) Add(tenant string, stream *meter.Stream, from, now int64) {
+	e := s.entity(entityKey{stream.Resource.ID, tenant}, now)
+	for i := range min(len(stream.Series), seriesPerStream) {
+		c := e.column(stream, i)
+		if c == nil {
+			continue
+		}
+		s.samples = stream.Series[i].AppendSince(s.samples[:0], from)
+		for _, sample := range s.samples {
+			if !e.rows.covers(sample.At) && c.insert(point{sample.At, sample.Value}) {
+				e.addBuffered(1)
+			}
+		}
+	}
+}
+
+// entity returns the entity with the given key and schedules it for Flush.
+func (s *Set) entity(key entityKey, now int64) *entity {
+	if n := len(s.changed); n > 0 && s.changed[n-1].key == key {
+		return s.changed[n-1]
+	}
+	e := s.entities[key]
+	if e == nil {
+		e = &entity{set: s, key: key, createdAt: now}
+		s.entities[key] = e
+	}
+	if e.updatedAt = now; e.buffered == 0 {
+		e.waitingSince = now
+	}
+	s.changed = append(s.changed, e)
+	return e
+}
+
+// Flush evaluates the rows that the added samples have completed.
+func (s *Set) Flush(now int64) {
+	for _, e := range s.changed {
+		e.flush(now)
+	}
+	s.changed = slices.Delete(s.changed, 0, len(s.changed))
+}
+
+// Maintain applies the timeouts. Call it every few seconds.
+func (s *Set) Maintain(now int64) {
+	for key, e := range s.entities {
+		e.flush(now)
+		if e.exceeds(now-e.updatedAt, s.opts.ResolveTimeout) {
+			e.endAnomaly(e.rows.Last)
+		}
+		if e.buffered == 0 && e.exceeds(now-e.updatedAt, s.opts.TTL) {
+			if e.hasModel {
+				s.models.Release(e.modelOwner(), 1)
+			}
+			delete(s.entities, key)
+		}
+	}
+}
