@@ -27,7 +27,8 @@ var allowedImports = map[string][]string{
 // entire service may import. Storage engines appear in no list: only the service root imports them.
 var serviceImports = map[string]map[string][]string{
 	"anomaly": {
-		"api":          {"monitor", "anomalystore"},
+		"api":          {"monitor", "anomalystore", "breakdown"},
+		"breakdown":    nil,
 		"ingest":       {"monitor", "journal"},
 		"promview":     {"monitor"},
 		"monitor":      {"anomalystore"},

@@ -24,6 +24,8 @@ type Resource struct {
 	Version string
 	// Host is the Kubernetes node, else the name or ID of the host.
 	Host string
+	// Zone is cloud.availability_zone.
+	Zone string
 	// Cluster, Namespace, Workload and Pod locate the resource in Kubernetes.
 	Cluster, Namespace string
 	Workload           Workload
@@ -45,6 +47,7 @@ func FromAttributes(attr func(key string) string) Resource {
 	r := Resource{
 		Version:     attr("service.version"),
 		Host:        cmp.Or(attr("k8s.node.name"), attr("host.name"), attr("host.id"), scrapedHost(attr)),
+		Zone:        attr("cloud.availability_zone"),
 		Cluster:     cmp.Or(attr("k8s.cluster.name"), attr("k8s.cluster.uid")),
 		Namespace:   attr("k8s.namespace.name"),
 		Workload:    workload(attr),

@@ -31,7 +31,7 @@ const (
 func (r *Resource) labelFields() map[string]*string {
 	return map[string]*string{
 		"dependency": &r.Dependency, "service_instance_id": &r.Instance, "service_version": &r.Version,
-		"host": &r.Host, "cluster": &r.Cluster, "namespace": &r.Namespace,
+		"host": &r.Host, "zone": &r.Zone, "cluster": &r.Cluster, "namespace": &r.Namespace,
 		"workload_kind": &r.Workload.Kind, "workload": &r.Workload.Name, "pod": &r.Pod,
 		"container": &r.Container, "container_id": &r.ContainerID,
 	}

@@ -14,7 +14,8 @@ const (
 	// Spans covers all spans, by Service, Version, SpanName, SpanKind, StatusCode and LongRunning.
 	// The requests of a service are its server and consumer spans without the label Auxiliary.
 	Spans = "triflow_span_duration_seconds"
-	// InstanceRequests covers requests, by Service, Instance, Version, Failed and LongRunning.
+	// InstanceRequests covers requests, by Service, Instance, Version, Host, Zone, Failed and
+	// LongRunning.
 	InstanceRequests = "triflow_instance_request_duration_seconds"
 	// SelfTime is the time that a request spent outside its outgoing calls, by Service, OwnError,
 	// Root and LongRunning.
@@ -59,9 +60,11 @@ const (
 	Service = "service_id"
 	Client  = "client_id"
 	Server  = "server_id"
-	// Instance and Version are as in entity.Resource.
+	// Instance, Version, Host and Zone are as in entity.Resource.
 	Instance = "service_instance_id"
 	Version  = "service_version"
+	Host     = "host"
+	Zone     = "zone"
 	// SpanKind and StatusCode hold OTLP enum names, such as SPAN_KIND_SERVER and STATUS_CODE_ERROR.
 	SpanName   = "span_name"
 	SpanKind   = "span_kind"

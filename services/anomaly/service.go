@@ -19,6 +19,7 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/anomalystore"
 	"github.com/triflow/triflow/services/anomaly/internal/api"
+	"github.com/triflow/triflow/services/anomaly/internal/breakdown"
 	"github.com/triflow/triflow/services/anomaly/internal/ingest"
 	"github.com/triflow/triflow/services/anomaly/internal/journal"
 	"github.com/triflow/triflow/services/anomaly/internal/meter"
@@ -118,7 +119,7 @@ func (s *Service) notify(tenant, id string) {
 
 // Register registers the AnomalyService and SeriesService with r.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
-	anomalyv1.RegisterAnomalyServiceServer(r, api.New(s.monitor, s.anomalies))
+	anomalyv1.RegisterAnomalyServiceServer(r, api.New(s.monitor, s.anomalies, breakdown.New(s.store, s.monitor)))
 	anomalyv1.RegisterSeriesServiceServer(r, api.WithDetection(seriesapi.New(s.store, s.deps.Now), s.monitor))
 }
 

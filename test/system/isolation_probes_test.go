@@ -36,10 +36,11 @@ const (
 var methodProbes = map[string]probe{
 	"AgentService/ListAgents": {},
 
-	"AnomalyService/GetAnomaly":    {request: `{"id":"$ANOMALY"}`},
-	"AnomalyService/ListAnomalies": {},
-	"AnomalyService/QueryMetrics":  {request: `{"name":"queue.depth","start_time":"$START","end_time":"$END"}`},
-	"AnomalyService/QuerySeries":   {request: `{"name":"service.latency.p90","start_time":"$START","end_time":"$END"}`},
+	"AnomalyService/GetAnomaly":      {request: `{"id":"$ANOMALY"}`},
+	"AnomalyService/ListAnomalies":   {},
+	"AnomalyService/LocalizeAnomaly": {request: `{"id":"$ANOMALY"}`, want: `"measure"`},
+	"AnomalyService/QueryMetrics":    {request: `{"name":"queue.depth","start_time":"$START","end_time":"$END"}`},
+	"AnomalyService/QuerySeries":     {request: `{"name":"service.latency.p90","start_time":"$START","end_time":"$END"}`},
 
 	"AssemblyService/CompareTraces":     {request: `{"selected":{"status":"STATUS_FILTER_ERROR"},"baseline":{"status":"STATUS_FILTER_OK","start_time":"$START"},"max_traces":30}`},
 	"AssemblyService/CompareTwoTraces":  {request: `{"trace_id":"$TRACE","other_trace_id":"$TRACE"}`},

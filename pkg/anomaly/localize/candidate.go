@@ -18,13 +18,18 @@ type candidate struct {
 	penalty    float64 // -2 log of the prior odds
 }
 
+// root returns the empty combination, which contains all leaves.
+func root(leaves []observation) *candidate {
+	c := &candidate{}
+	for i := range leaves {
+		c.leaves = append(c.leaves, int32(i))
+	}
+	return c
+}
+
 // enumerate returns the combinations that occur in leaves, shortest first.
 func enumerate(leaves []observation, attributes int) (all []*candidate) {
-	root := &candidate{}
-	for i := range leaves {
-		root.leaves = append(root.leaves, int32(i))
-	}
-	level, subsets := []*candidate{root}, 1
+	level, subsets := []*candidate{root(leaves)}, 1
 	for depth := 1; depth <= maxDepth; depth++ {
 		if subsets = subsets * (attributes - depth + 1) / depth; depth > 1 && subsets*len(leaves) > maxMemberships {
 			break

@@ -2,6 +2,10 @@ package localize
 
 import "math"
 
+// preciseSigmas is the size, in known standard deviations, from which a leaf is informative even if
+// the other leaves are much larger.
+const preciseSigmas = 10
+
 // observation is a leaf that carries information.
 type observation struct {
 	Leaf
@@ -32,6 +36,9 @@ func observe(t Table) (observations []observation, total Leaf) {
 		} else if unexpected > math.Abs(total.Expected) {
 			padding = unexpected / float64(len(t.Leaves))
 		}
+		if l.Variance > 0 {
+			padding = min(padding, preciseSigmas*math.Sqrt(l.Variance))
+		}
 		if size := math.Abs(l.Actual) + math.Abs(forecast) + padding; size > 0 {
 			observations = append(observations, observation{Leaf: l, forecast: forecast, size: size, deviation: (l.Actual - forecast) / size})
 		}
@@ -49,6 +56,9 @@ func (s *search) setWeights(crossover float64) {
 	}
 	for i, o := range s.leaves {
 		s.leaves[i].weight = o.size / (o.size + crossover*meanSize)
+		if o.Variance > 0 {
+			s.leaves[i].weight = max(s.leaves[i].weight, 1/(1+preciseSigmas*preciseSigmas*o.Variance/o.size/o.size))
+		}
 		meanWeight += s.leaves[i].weight / n
 	}
 	var squares float64

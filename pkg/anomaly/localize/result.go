@@ -18,6 +18,10 @@ func (s *search) result(m model) Result {
 	if s.table.Ratio {
 		r.Actual, r.Expected = quotient(r.Actual, s.total.ActualDenominator), quotient(r.Expected, s.total.ExpectedDenominator)
 	}
+	if len(m.causes) > 0 && s.restChanged(root(s.leaves), s.fit(m.causes)) {
+		r.Outcome = Uniform
+		return r
+	}
 	for i, c := range m.causes {
 		cause := s.describe(c)
 		cause.Confidence, cause.Ties = s.compare(c, slices.Delete(slices.Clone(m.causes), i, i+1))

@@ -46,5 +46,30 @@ func (s *search) restDeviates(parent *candidate, inside, causes []*candidate) bo
 	if rest.count == 0 {
 		return len(inside) > 1
 	}
+	if s.restChanged(parent, p) {
+		return true
+	}
 	return (rest.mean()-background.mean())/(affected.mean()-background.mean()) > minRestEffect && math.Abs(rest.mean()) > math.Abs(background.mean())
+}
+
+// restChanged reports whether the leaves of parent that no cause covers changed significantly, and
+// at least half as much as the others in relative or, for a ratio, absolute terms. For example, a
+// constant delay changes fast operations by the largest factor but is not specific to them.
+// Significance requires known variances.
+func (s *search) restChanged(parent *candidate, p partition) bool {
+	var inside, outside Leaf
+	for _, i := range parent.leaves {
+		l := s.leaves[i].Leaf
+		if l.Expected = s.leaves[i].forecast; p.covered[i] {
+			inside.Add(l)
+		} else {
+			outside.Add(l)
+		}
+	}
+	change := outside.Actual - outside.Expected
+	if outside.Variance == 0 || math.Abs(change) <= 2*math.Sqrt(outside.Variance) {
+		return false
+	}
+	scale := max(quotient(inside.Expected, outside.Expected), quotient(inside.ActualDenominator, outside.ActualDenominator))
+	return scale*quotient(change, inside.Actual-inside.Expected) >= 0.5
 }

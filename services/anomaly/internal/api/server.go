@@ -23,6 +23,7 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/anomalystore"
+	"github.com/triflow/triflow/services/anomaly/internal/breakdown"
 	"github.com/triflow/triflow/services/anomaly/internal/monitor"
 )
 
@@ -32,11 +33,12 @@ type server struct {
 	anomalyv1.UnimplementedAnomalyServiceServer
 	monitor   *monitor.Monitor
 	anomalies *anomalystore.Store
+	localizer *breakdown.Localizer
 }
 
 // New returns the handlers, which are safe for concurrent use.
-func New(m *monitor.Monitor, anomalies *anomalystore.Store) anomalyv1.AnomalyServiceServer {
-	return &server{monitor: m, anomalies: anomalies}
+func New(m *monitor.Monitor, anomalies *anomalystore.Store, localizer *breakdown.Localizer) anomalyv1.AnomalyServiceServer {
+	return &server{monitor: m, anomalies: anomalies, localizer: localizer}
 }
 
 func (s *server) ListAnomalies(ctx context.Context, in *anomalyv1.ListAnomaliesRequest) (*anomalyv1.ListAnomaliesResponse, error) {
@@ -66,6 +68,18 @@ func (s *server) GetAnomaly(ctx context.Context, in *anomalyv1.GetAnomalyRequest
 	if errors.Is(err, anomalystore.ErrNotFound) {
 		return nil, status.Errorf(codes.NotFound, "anomaly %q not found", in.GetId())
 	}
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	return out, nil
+}
+
+func (s *server) LocalizeAnomaly(ctx context.Context, in *anomalyv1.LocalizeAnomalyRequest) (*anomalyv1.LocalizeAnomalyResponse, error) {
+	found, err := s.GetAnomaly(ctx, &anomalyv1.GetAnomalyRequest{Id: in.GetId()})
+	if err != nil {
+		return nil, err
+	}
+	out, err := s.localizer.Localize(ctx, found.GetAnomaly())
 	if err != nil {
 		return nil, toStatus(err)
 	}

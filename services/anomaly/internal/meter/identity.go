@@ -59,7 +59,7 @@ func checkName(name []byte) Reason {
 		return Invalid
 	case len(name) > maxNameBytes:
 		return NameTooLong
-	case isReserved(name):
+	case IsReserved(name):
 		return ReservedName
 	}
 	return ""
@@ -80,9 +80,9 @@ func (i Identity) series() []Series {
 	return []Series{{Name: i.Name + ".rate", Kind: detect.DisplayOnly}, {Name: i.Name + ".mean", Kind: detect.DisplayOnly}, p90}
 }
 
-// isReserved reports whether name belongs to Triflow's derived series, which clients must not
+// IsReserved reports whether name belongs to Triflow's derived series, which clients must not
 // spoof.
-func isReserved(name []byte) bool {
+func IsReserved(name []byte) bool {
 	return bytes.HasPrefix(name, []byte("edge.")) || bytes.HasPrefix(name, []byte("log.template.")) || bytes.HasPrefix(name, []byte("service."))
 }
 

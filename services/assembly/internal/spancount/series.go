@@ -64,6 +64,7 @@ func (c *Counter) operationSeries(o *operation) *operationSeries {
 	if o.isRequest() {
 		o.series.instance = increments.NewSeries(o.Tenant, spanseries.InstanceRequests,
 			spanseries.Service, o.Service, spanseries.Instance, o.Instance, spanseries.Version, o.Version,
+			spanseries.Host, o.Resource.Host, spanseries.Zone, o.Resource.Zone,
 			spanseries.Failed, flag(o.Status == otlp.StatusError), spanseries.LongRunning, flag(o.LongRunning))
 		o.series.variance = increments.NewSeries(o.Tenant, spanseries.RequestVariance, spanseries.Service, o.Service)
 		o.series.serviceLoad = c.loadSeries(o.Tenant, spanseries.Service, o.Service)

@@ -165,6 +165,62 @@ func (AnomalyKind) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{1}
 }
 
+// LocalizationOutcome classifies a Breakdown.
+type LocalizationOutcome int32
+
+const (
+	LocalizationOutcome_LOCALIZATION_OUTCOME_UNSPECIFIED LocalizationOutcome = 0
+	// No combination that accounts for the anomaly can be distinguished from noise.
+	LocalizationOutcome_LOCALIZATION_OUTCOME_INCONCLUSIVE LocalizationOutcome = 1
+	// There is at least one cause.
+	LocalizationOutcome_LOCALIZATION_OUTCOME_LOCALIZED LocalizationOutcome = 2
+	// The change affects all combinations similarly.
+	LocalizationOutcome_LOCALIZATION_OUTCOME_UNIFORM LocalizationOutcome = 3
+)
+
+// Enum value maps for LocalizationOutcome.
+var (
+	LocalizationOutcome_name = map[int32]string{
+		0: "LOCALIZATION_OUTCOME_UNSPECIFIED",
+		1: "LOCALIZATION_OUTCOME_INCONCLUSIVE",
+		2: "LOCALIZATION_OUTCOME_LOCALIZED",
+		3: "LOCALIZATION_OUTCOME_UNIFORM",
+	}
+	LocalizationOutcome_value = map[string]int32{
+		"LOCALIZATION_OUTCOME_UNSPECIFIED":  0,
+		"LOCALIZATION_OUTCOME_INCONCLUSIVE": 1,
+		"LOCALIZATION_OUTCOME_LOCALIZED":    2,
+		"LOCALIZATION_OUTCOME_UNIFORM":      3,
+	}
+)
+
+func (x LocalizationOutcome) Enum() *LocalizationOutcome {
+	p := new(LocalizationOutcome)
+	*p = x
+	return p
+}
+
+func (x LocalizationOutcome) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (LocalizationOutcome) Descriptor() protoreflect.EnumDescriptor {
+	return file_triflow_anomaly_v1_anomaly_proto_enumTypes[2].Descriptor()
+}
+
+func (LocalizationOutcome) Type() protoreflect.EnumType {
+	return &file_triflow_anomaly_v1_anomaly_proto_enumTypes[2]
+}
+
+func (x LocalizationOutcome) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use LocalizationOutcome.Descriptor instead.
+func (LocalizationOutcome) EnumDescriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{2}
+}
+
 // MetricType is the OTLP data type of a metric.
 type MetricType int32
 
@@ -208,11 +264,11 @@ func (x MetricType) String() string {
 }
 
 func (MetricType) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_anomaly_v1_anomaly_proto_enumTypes[2].Descriptor()
+	return file_triflow_anomaly_v1_anomaly_proto_enumTypes[3].Descriptor()
 }
 
 func (MetricType) Type() protoreflect.EnumType {
-	return &file_triflow_anomaly_v1_anomaly_proto_enumTypes[2]
+	return &file_triflow_anomaly_v1_anomaly_proto_enumTypes[3]
 }
 
 func (x MetricType) Number() protoreflect.EnumNumber {
@@ -221,7 +277,7 @@ func (x MetricType) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MetricType.Descriptor instead.
 func (MetricType) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{2}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{3}
 }
 
 // Temporality is the OTLP aggregation temporality.
@@ -261,11 +317,11 @@ func (x Temporality) String() string {
 }
 
 func (Temporality) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_anomaly_v1_anomaly_proto_enumTypes[3].Descriptor()
+	return file_triflow_anomaly_v1_anomaly_proto_enumTypes[4].Descriptor()
 }
 
 func (Temporality) Type() protoreflect.EnumType {
-	return &file_triflow_anomaly_v1_anomaly_proto_enumTypes[3]
+	return &file_triflow_anomaly_v1_anomaly_proto_enumTypes[4]
 }
 
 func (x Temporality) Number() protoreflect.EnumNumber {
@@ -274,7 +330,7 @@ func (x Temporality) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Temporality.Descriptor instead.
 func (Temporality) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{3}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{4}
 }
 
 // PointMark flags a point that needs special handling.
@@ -322,11 +378,11 @@ func (x PointMark) String() string {
 }
 
 func (PointMark) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_anomaly_v1_anomaly_proto_enumTypes[4].Descriptor()
+	return file_triflow_anomaly_v1_anomaly_proto_enumTypes[5].Descriptor()
 }
 
 func (PointMark) Type() protoreflect.EnumType {
-	return &file_triflow_anomaly_v1_anomaly_proto_enumTypes[4]
+	return &file_triflow_anomaly_v1_anomaly_proto_enumTypes[5]
 }
 
 func (x PointMark) Number() protoreflect.EnumNumber {
@@ -335,7 +391,7 @@ func (x PointMark) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PointMark.Descriptor instead.
 func (PointMark) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{4}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{5}
 }
 
 // Series identifies a time series. Triflow generates these series:
@@ -966,6 +1022,340 @@ func (x *Band) GetUpper() float64 {
 	return 0
 }
 
+// LocalizeAnomalyRequest names an anomaly.
+type LocalizeAnomalyRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LocalizeAnomalyRequest) Reset() {
+	*x = LocalizeAnomalyRequest{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LocalizeAnomalyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LocalizeAnomalyRequest) ProtoMessage() {}
+
+func (x *LocalizeAnomalyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LocalizeAnomalyRequest.ProtoReflect.Descriptor instead.
+func (*LocalizeAnomalyRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *LocalizeAnomalyRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+// LocalizeAnomalyResponse breaks an anomaly down by attributes.
+type LocalizeAnomalyResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The quantity that was compared, such as "mean request duration of cart".
+	Measure string `protobuf:"bytes,1,opt,name=measure,proto3" json:"measure,omitempty"`
+	// Unit of the measure, as in Anomaly.
+	Unit string `protobuf:"bytes,2,opt,name=unit,proto3" json:"unit,omitempty"`
+	// An OTLP metric has one breakdown, by point and resource attributes. Span metrics have up to two:
+	// by span name and version, and by instance, version, host and zone.
+	Breakdowns []*Breakdown `protobuf:"bytes,3,rep,name=breakdowns,proto3" json:"breakdowns,omitempty"`
+	// Why there are no breakdowns. Empty if there are any.
+	UnavailableReason string `protobuf:"bytes,4,opt,name=unavailable_reason,json=unavailableReason,proto3" json:"unavailable_reason,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *LocalizeAnomalyResponse) Reset() {
+	*x = LocalizeAnomalyResponse{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LocalizeAnomalyResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LocalizeAnomalyResponse) ProtoMessage() {}
+
+func (x *LocalizeAnomalyResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LocalizeAnomalyResponse.ProtoReflect.Descriptor instead.
+func (*LocalizeAnomalyResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *LocalizeAnomalyResponse) GetMeasure() string {
+	if x != nil {
+		return x.Measure
+	}
+	return ""
+}
+
+func (x *LocalizeAnomalyResponse) GetUnit() string {
+	if x != nil {
+		return x.Unit
+	}
+	return ""
+}
+
+func (x *LocalizeAnomalyResponse) GetBreakdowns() []*Breakdown {
+	if x != nil {
+		return x.Breakdowns
+	}
+	return nil
+}
+
+func (x *LocalizeAnomalyResponse) GetUnavailableReason() string {
+	if x != nil {
+		return x.UnavailableReason
+	}
+	return ""
+}
+
+// Breakdown is the result of searching the combinations of some attributes.
+type Breakdown struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The attributes that were searched, sorted. Each has at least two values.
+	Attributes []string            `protobuf:"bytes,1,rep,name=attributes,proto3" json:"attributes,omitempty"`
+	Outcome    LocalizationOutcome `protobuf:"varint,2,opt,name=outcome,proto3,enum=triflow.anomaly.v1.LocalizationOutcome" json:"outcome,omitempty"`
+	// Largest share first.
+	Causes []*LocalizedCause `protobuf:"bytes,3,rep,name=causes,proto3" json:"causes,omitempty"`
+	// The measure over all combinations, and its expected value.
+	Value         float64 `protobuf:"fixed64,4,opt,name=value,proto3" json:"value,omitempty"`
+	Expected      float64 `protobuf:"fixed64,5,opt,name=expected,proto3" json:"expected,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Breakdown) Reset() {
+	*x = Breakdown{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Breakdown) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Breakdown) ProtoMessage() {}
+
+func (x *Breakdown) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Breakdown.ProtoReflect.Descriptor instead.
+func (*Breakdown) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *Breakdown) GetAttributes() []string {
+	if x != nil {
+		return x.Attributes
+	}
+	return nil
+}
+
+func (x *Breakdown) GetOutcome() LocalizationOutcome {
+	if x != nil {
+		return x.Outcome
+	}
+	return LocalizationOutcome_LOCALIZATION_OUTCOME_UNSPECIFIED
+}
+
+func (x *Breakdown) GetCauses() []*LocalizedCause {
+	if x != nil {
+		return x.Causes
+	}
+	return nil
+}
+
+func (x *Breakdown) GetValue() float64 {
+	if x != nil {
+		return x.Value
+	}
+	return 0
+}
+
+func (x *Breakdown) GetExpected() float64 {
+	if x != nil {
+		return x.Expected
+	}
+	return 0
+}
+
+// LocalizedCause is an attribute combination that deviates from the rest.
+type LocalizedCause struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// An empty value means that the attribute is absent.
+	Attributes map[string]string `protobuf:"bytes,1,rep,name=attributes,proto3" json:"attributes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Other combinations that the data supports about equally well.
+	Ties []*AttributeCombination `protobuf:"bytes,2,rep,name=ties,proto3" json:"ties,omitempty"`
+	// The measure within the combination, and its expected value.
+	Value    float64 `protobuf:"fixed64,3,opt,name=value,proto3" json:"value,omitempty"`
+	Expected float64 `protobuf:"fixed64,4,opt,name=expected,proto3" json:"expected,omitempty"`
+	// Fraction of the total absolute deviation, from 0 to 1.
+	Share float64 `protobuf:"fixed64,5,opt,name=share,proto3" json:"share,omitempty"`
+	// Approximate probability of this combination relative to its alternatives, including the ties.
+	Confidence    float64 `protobuf:"fixed64,6,opt,name=confidence,proto3" json:"confidence,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LocalizedCause) Reset() {
+	*x = LocalizedCause{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LocalizedCause) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LocalizedCause) ProtoMessage() {}
+
+func (x *LocalizedCause) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LocalizedCause.ProtoReflect.Descriptor instead.
+func (*LocalizedCause) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *LocalizedCause) GetAttributes() map[string]string {
+	if x != nil {
+		return x.Attributes
+	}
+	return nil
+}
+
+func (x *LocalizedCause) GetTies() []*AttributeCombination {
+	if x != nil {
+		return x.Ties
+	}
+	return nil
+}
+
+func (x *LocalizedCause) GetValue() float64 {
+	if x != nil {
+		return x.Value
+	}
+	return 0
+}
+
+func (x *LocalizedCause) GetExpected() float64 {
+	if x != nil {
+		return x.Expected
+	}
+	return 0
+}
+
+func (x *LocalizedCause) GetShare() float64 {
+	if x != nil {
+		return x.Share
+	}
+	return 0
+}
+
+func (x *LocalizedCause) GetConfidence() float64 {
+	if x != nil {
+		return x.Confidence
+	}
+	return 0
+}
+
+// AttributeCombination selects the series that have all of the attribute values.
+type AttributeCombination struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Attributes    map[string]string      `protobuf:"bytes,1,rep,name=attributes,proto3" json:"attributes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AttributeCombination) Reset() {
+	*x = AttributeCombination{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AttributeCombination) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AttributeCombination) ProtoMessage() {}
+
+func (x *AttributeCombination) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AttributeCombination.ProtoReflect.Descriptor instead.
+func (*AttributeCombination) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *AttributeCombination) GetAttributes() map[string]string {
+	if x != nil {
+		return x.Attributes
+	}
+	return nil
+}
+
 // ReportAnomaliesRequest contains new or changed anomalies.
 type ReportAnomaliesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -982,7 +1372,7 @@ type ReportAnomaliesRequest struct {
 
 func (x *ReportAnomaliesRequest) Reset() {
 	*x = ReportAnomaliesRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[7]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -994,7 +1384,7 @@ func (x *ReportAnomaliesRequest) String() string {
 func (*ReportAnomaliesRequest) ProtoMessage() {}
 
 func (x *ReportAnomaliesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[7]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1007,7 +1397,7 @@ func (x *ReportAnomaliesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAnomaliesRequest.ProtoReflect.Descriptor instead.
 func (*ReportAnomaliesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{7}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ReportAnomaliesRequest) GetAnomalies() []*Anomaly {
@@ -1033,7 +1423,7 @@ type ReportAnomaliesResponse struct {
 
 func (x *ReportAnomaliesResponse) Reset() {
 	*x = ReportAnomaliesResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[8]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1045,7 +1435,7 @@ func (x *ReportAnomaliesResponse) String() string {
 func (*ReportAnomaliesResponse) ProtoMessage() {}
 
 func (x *ReportAnomaliesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[8]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1058,7 +1448,7 @@ func (x *ReportAnomaliesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAnomaliesResponse.ProtoReflect.Descriptor instead.
 func (*ReportAnomaliesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{8}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{13}
 }
 
 // Peak holds fields of an Anomaly as they were from an event time on.
@@ -1076,7 +1466,7 @@ type Peak struct {
 
 func (x *Peak) Reset() {
 	*x = Peak{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[9]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1088,7 +1478,7 @@ func (x *Peak) String() string {
 func (*Peak) ProtoMessage() {}
 
 func (x *Peak) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[9]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1101,7 +1491,7 @@ func (x *Peak) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peak.ProtoReflect.Descriptor instead.
 func (*Peak) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{9}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Peak) GetTime() *timestamppb.Timestamp {
@@ -1167,7 +1557,7 @@ type Entities struct {
 
 func (x *Entities) Reset() {
 	*x = Entities{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[10]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1179,7 +1569,7 @@ func (x *Entities) String() string {
 func (*Entities) ProtoMessage() {}
 
 func (x *Entities) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[10]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1192,7 +1582,7 @@ func (x *Entities) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entities.ProtoReflect.Descriptor instead.
 func (*Entities) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{10}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Entities) GetServiceId() string {
@@ -1278,7 +1668,7 @@ type ListAnomaliesRequest struct {
 
 func (x *ListAnomaliesRequest) Reset() {
 	*x = ListAnomaliesRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[11]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1290,7 +1680,7 @@ func (x *ListAnomaliesRequest) String() string {
 func (*ListAnomaliesRequest) ProtoMessage() {}
 
 func (x *ListAnomaliesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[11]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1303,7 +1693,7 @@ func (x *ListAnomaliesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAnomaliesRequest.ProtoReflect.Descriptor instead.
 func (*ListAnomaliesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{11}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListAnomaliesRequest) GetService() string {
@@ -1361,7 +1751,7 @@ type ListAnomaliesResponse struct {
 
 func (x *ListAnomaliesResponse) Reset() {
 	*x = ListAnomaliesResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[12]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1373,7 +1763,7 @@ func (x *ListAnomaliesResponse) String() string {
 func (*ListAnomaliesResponse) ProtoMessage() {}
 
 func (x *ListAnomaliesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[12]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1386,7 +1776,7 @@ func (x *ListAnomaliesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAnomaliesResponse.ProtoReflect.Descriptor instead.
 func (*ListAnomaliesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{12}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListAnomaliesResponse) GetAnomalies() []*Anomaly {
@@ -1419,7 +1809,7 @@ type QuerySeriesRequest struct {
 
 func (x *QuerySeriesRequest) Reset() {
 	*x = QuerySeriesRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[13]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1431,7 +1821,7 @@ func (x *QuerySeriesRequest) String() string {
 func (*QuerySeriesRequest) ProtoMessage() {}
 
 func (x *QuerySeriesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[13]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1444,7 +1834,7 @@ func (x *QuerySeriesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuerySeriesRequest.ProtoReflect.Descriptor instead.
 func (*QuerySeriesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{13}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *QuerySeriesRequest) GetName() string {
@@ -1491,7 +1881,7 @@ type SeriesPoints struct {
 
 func (x *SeriesPoints) Reset() {
 	*x = SeriesPoints{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[14]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1503,7 +1893,7 @@ func (x *SeriesPoints) String() string {
 func (*SeriesPoints) ProtoMessage() {}
 
 func (x *SeriesPoints) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[14]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1516,7 +1906,7 @@ func (x *SeriesPoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeriesPoints.ProtoReflect.Descriptor instead.
 func (*SeriesPoints) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{14}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SeriesPoints) GetSeries() *Series {
@@ -1557,7 +1947,7 @@ type QuerySeriesResponse struct {
 
 func (x *QuerySeriesResponse) Reset() {
 	*x = QuerySeriesResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[15]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1569,7 +1959,7 @@ func (x *QuerySeriesResponse) String() string {
 func (*QuerySeriesResponse) ProtoMessage() {}
 
 func (x *QuerySeriesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[15]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1582,7 +1972,7 @@ func (x *QuerySeriesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuerySeriesResponse.ProtoReflect.Descriptor instead.
 func (*QuerySeriesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{15}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *QuerySeriesResponse) GetSeries() []*SeriesPoints {
@@ -1622,7 +2012,7 @@ type MetricStream struct {
 
 func (x *MetricStream) Reset() {
 	*x = MetricStream{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[16]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1634,7 +2024,7 @@ func (x *MetricStream) String() string {
 func (*MetricStream) ProtoMessage() {}
 
 func (x *MetricStream) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[16]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1647,7 +2037,7 @@ func (x *MetricStream) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetricStream.ProtoReflect.Descriptor instead.
 func (*MetricStream) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{16}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *MetricStream) GetName() string {
@@ -1764,7 +2154,7 @@ type MetricPoint struct {
 
 func (x *MetricPoint) Reset() {
 	*x = MetricPoint{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[17]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1776,7 +2166,7 @@ func (x *MetricPoint) String() string {
 func (*MetricPoint) ProtoMessage() {}
 
 func (x *MetricPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[17]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1789,7 +2179,7 @@ func (x *MetricPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetricPoint.ProtoReflect.Descriptor instead.
 func (*MetricPoint) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{17}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *MetricPoint) GetStartTime() *timestamppb.Timestamp {
@@ -1908,7 +2298,7 @@ type StreamStats struct {
 
 func (x *StreamStats) Reset() {
 	*x = StreamStats{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[18]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1920,7 +2310,7 @@ func (x *StreamStats) String() string {
 func (*StreamStats) ProtoMessage() {}
 
 func (x *StreamStats) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[18]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1933,7 +2323,7 @@ func (x *StreamStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamStats.ProtoReflect.Descriptor instead.
 func (*StreamStats) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{18}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *StreamStats) GetFiniteCount() uint64 {
@@ -2027,7 +2417,7 @@ type QueryMetricsRequest struct {
 
 func (x *QueryMetricsRequest) Reset() {
 	*x = QueryMetricsRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[19]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2039,7 +2429,7 @@ func (x *QueryMetricsRequest) String() string {
 func (*QueryMetricsRequest) ProtoMessage() {}
 
 func (x *QueryMetricsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[19]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2052,7 +2442,7 @@ func (x *QueryMetricsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryMetricsRequest.ProtoReflect.Descriptor instead.
 func (*QueryMetricsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{19}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *QueryMetricsRequest) GetName() string {
@@ -2111,7 +2501,7 @@ type QueryMetricsResponse struct {
 
 func (x *QueryMetricsResponse) Reset() {
 	*x = QueryMetricsResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[20]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2123,7 +2513,7 @@ func (x *QueryMetricsResponse) String() string {
 func (*QueryMetricsResponse) ProtoMessage() {}
 
 func (x *QueryMetricsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[20]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2136,7 +2526,7 @@ func (x *QueryMetricsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryMetricsResponse.ProtoReflect.Descriptor instead.
 func (*QueryMetricsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{20}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *QueryMetricsResponse) GetStreams() []*MetricStream {
@@ -2179,7 +2569,7 @@ type ReportProgressRequest struct {
 
 func (x *ReportProgressRequest) Reset() {
 	*x = ReportProgressRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[21]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2191,7 +2581,7 @@ func (x *ReportProgressRequest) String() string {
 func (*ReportProgressRequest) ProtoMessage() {}
 
 func (x *ReportProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[21]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2204,7 +2594,7 @@ func (x *ReportProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportProgressRequest.ProtoReflect.Descriptor instead.
 func (*ReportProgressRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{21}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ReportProgressRequest) GetSource() string {
@@ -2261,7 +2651,7 @@ type SenderProgress struct {
 
 func (x *SenderProgress) Reset() {
 	*x = SenderProgress{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[22]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2273,7 +2663,7 @@ func (x *SenderProgress) String() string {
 func (*SenderProgress) ProtoMessage() {}
 
 func (x *SenderProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[22]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2286,7 +2676,7 @@ func (x *SenderProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SenderProgress.ProtoReflect.Descriptor instead.
 func (*SenderProgress) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{22}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SenderProgress) GetTenant() string {
@@ -2340,7 +2730,7 @@ type ReportProgressResponse struct {
 
 func (x *ReportProgressResponse) Reset() {
 	*x = ReportProgressResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[23]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2352,7 +2742,7 @@ func (x *ReportProgressResponse) String() string {
 func (*ReportProgressResponse) ProtoMessage() {}
 
 func (x *ReportProgressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[23]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2365,7 +2755,7 @@ func (x *ReportProgressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportProgressResponse.ProtoReflect.Descriptor instead.
 func (*ReportProgressResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{23}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{28}
 }
 
 // ReportBacklogRequest describes the WALs of one ingestion instance.
@@ -2383,7 +2773,7 @@ type ReportBacklogRequest struct {
 
 func (x *ReportBacklogRequest) Reset() {
 	*x = ReportBacklogRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[24]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2395,7 +2785,7 @@ func (x *ReportBacklogRequest) String() string {
 func (*ReportBacklogRequest) ProtoMessage() {}
 
 func (x *ReportBacklogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[24]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2408,7 +2798,7 @@ func (x *ReportBacklogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBacklogRequest.ProtoReflect.Descriptor instead.
 func (*ReportBacklogRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{24}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ReportBacklogRequest) GetSource() string {
@@ -2446,7 +2836,7 @@ type Backlog struct {
 
 func (x *Backlog) Reset() {
 	*x = Backlog{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[25]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2458,7 +2848,7 @@ func (x *Backlog) String() string {
 func (*Backlog) ProtoMessage() {}
 
 func (x *Backlog) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[25]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2471,7 +2861,7 @@ func (x *Backlog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backlog.ProtoReflect.Descriptor instead.
 func (*Backlog) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{25}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Backlog) GetSignal() v1.Signal {
@@ -2504,7 +2894,7 @@ type ReportBacklogResponse struct {
 
 func (x *ReportBacklogResponse) Reset() {
 	*x = ReportBacklogResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[26]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2516,7 +2906,7 @@ func (x *ReportBacklogResponse) String() string {
 func (*ReportBacklogResponse) ProtoMessage() {}
 
 func (x *ReportBacklogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[26]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2529,7 +2919,7 @@ func (x *ReportBacklogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBacklogResponse.ProtoReflect.Descriptor instead.
 func (*ReportBacklogResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{26}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{31}
 }
 
 // ListWatermarksRequest is empty.
@@ -2541,7 +2931,7 @@ type ListWatermarksRequest struct {
 
 func (x *ListWatermarksRequest) Reset() {
 	*x = ListWatermarksRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[27]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2553,7 +2943,7 @@ func (x *ListWatermarksRequest) String() string {
 func (*ListWatermarksRequest) ProtoMessage() {}
 
 func (x *ListWatermarksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[27]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2566,7 +2956,7 @@ func (x *ListWatermarksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWatermarksRequest.ProtoReflect.Descriptor instead.
 func (*ListWatermarksRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{27}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{32}
 }
 
 // ListWatermarksResponse lists the tenants that have data.
@@ -2579,7 +2969,7 @@ type ListWatermarksResponse struct {
 
 func (x *ListWatermarksResponse) Reset() {
 	*x = ListWatermarksResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[28]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2591,7 +2981,7 @@ func (x *ListWatermarksResponse) String() string {
 func (*ListWatermarksResponse) ProtoMessage() {}
 
 func (x *ListWatermarksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[28]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2604,7 +2994,7 @@ func (x *ListWatermarksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWatermarksResponse.ProtoReflect.Descriptor instead.
 func (*ListWatermarksResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{28}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ListWatermarksResponse) GetWatermarks() []*Watermark {
@@ -2626,7 +3016,7 @@ type Watermark struct {
 
 func (x *Watermark) Reset() {
 	*x = Watermark{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[29]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2638,7 +3028,7 @@ func (x *Watermark) String() string {
 func (*Watermark) ProtoMessage() {}
 
 func (x *Watermark) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[29]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2651,7 +3041,7 @@ func (x *Watermark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watermark.ProtoReflect.Descriptor instead.
 func (*Watermark) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{29}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Watermark) GetTenant() string {
@@ -2677,7 +3067,7 @@ type ListCoverageRequest struct {
 
 func (x *ListCoverageRequest) Reset() {
 	*x = ListCoverageRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[30]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2689,7 +3079,7 @@ func (x *ListCoverageRequest) String() string {
 func (*ListCoverageRequest) ProtoMessage() {}
 
 func (x *ListCoverageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[30]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2702,7 +3092,7 @@ func (x *ListCoverageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCoverageRequest.ProtoReflect.Descriptor instead.
 func (*ListCoverageRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{30}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{35}
 }
 
 // ListCoverageResponse lists the services of the caller's tenant, ordered by ID.
@@ -2715,7 +3105,7 @@ type ListCoverageResponse struct {
 
 func (x *ListCoverageResponse) Reset() {
 	*x = ListCoverageResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[31]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2727,7 +3117,7 @@ func (x *ListCoverageResponse) String() string {
 func (*ListCoverageResponse) ProtoMessage() {}
 
 func (x *ListCoverageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[31]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2740,7 +3130,7 @@ func (x *ListCoverageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCoverageResponse.ProtoReflect.Descriptor instead.
 func (*ListCoverageResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{31}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ListCoverageResponse) GetServices() []*Coverage {
@@ -2765,7 +3155,7 @@ type Coverage struct {
 
 func (x *Coverage) Reset() {
 	*x = Coverage{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[32]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2777,7 +3167,7 @@ func (x *Coverage) String() string {
 func (*Coverage) ProtoMessage() {}
 
 func (x *Coverage) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[32]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2790,7 +3180,7 @@ func (x *Coverage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Coverage.ProtoReflect.Descriptor instead.
 func (*Coverage) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{32}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Coverage) GetServiceId() string {
@@ -2874,7 +3264,45 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x04Band\x12\x1a\n" +
 	"\bexpected\x18\x01 \x01(\x01R\bexpected\x12\x14\n" +
 	"\x05lower\x18\x02 \x01(\x01R\x05lower\x12\x14\n" +
-	"\x05upper\x18\x03 \x01(\x01R\x05upper\"\x8e\x01\n" +
+	"\x05upper\x18\x03 \x01(\x01R\x05upper\"(\n" +
+	"\x16LocalizeAnomalyRequest\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\"\xb5\x01\n" +
+	"\x17LocalizeAnomalyResponse\x12\x18\n" +
+	"\ameasure\x18\x01 \x01(\tR\ameasure\x12\x12\n" +
+	"\x04unit\x18\x02 \x01(\tR\x04unit\x12=\n" +
+	"\n" +
+	"breakdowns\x18\x03 \x03(\v2\x1d.triflow.anomaly.v1.BreakdownR\n" +
+	"breakdowns\x12-\n" +
+	"\x12unavailable_reason\x18\x04 \x01(\tR\x11unavailableReason\"\xdc\x01\n" +
+	"\tBreakdown\x12\x1e\n" +
+	"\n" +
+	"attributes\x18\x01 \x03(\tR\n" +
+	"attributes\x12A\n" +
+	"\aoutcome\x18\x02 \x01(\x0e2'.triflow.anomaly.v1.LocalizationOutcomeR\aoutcome\x12:\n" +
+	"\x06causes\x18\x03 \x03(\v2\".triflow.anomaly.v1.LocalizedCauseR\x06causes\x12\x14\n" +
+	"\x05value\x18\x04 \x01(\x01R\x05value\x12\x1a\n" +
+	"\bexpected\x18\x05 \x01(\x01R\bexpected\"\xc9\x02\n" +
+	"\x0eLocalizedCause\x12R\n" +
+	"\n" +
+	"attributes\x18\x01 \x03(\v22.triflow.anomaly.v1.LocalizedCause.AttributesEntryR\n" +
+	"attributes\x12<\n" +
+	"\x04ties\x18\x02 \x03(\v2(.triflow.anomaly.v1.AttributeCombinationR\x04ties\x12\x14\n" +
+	"\x05value\x18\x03 \x01(\x01R\x05value\x12\x1a\n" +
+	"\bexpected\x18\x04 \x01(\x01R\bexpected\x12\x14\n" +
+	"\x05share\x18\x05 \x01(\x01R\x05share\x12\x1e\n" +
+	"\n" +
+	"confidence\x18\x06 \x01(\x01R\n" +
+	"confidence\x1a=\n" +
+	"\x0fAttributesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xaf\x01\n" +
+	"\x14AttributeCombination\x12X\n" +
+	"\n" +
+	"attributes\x18\x01 \x03(\v28.triflow.anomaly.v1.AttributeCombination.AttributesEntryR\n" +
+	"attributes\x1a=\n" +
+	"\x0fAttributesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8e\x01\n" +
 	"\x16ReportAnomaliesRequest\x129\n" +
 	"\tanomalies\x18\x01 \x03(\v2\x1b.triflow.anomaly.v1.AnomalyR\tanomalies\x129\n" +
 	"\tretracted\x18\x02 \x03(\v2\x1b.triflow.anomaly.v1.AnomalyR\tretracted\"\x19\n" +
@@ -3053,7 +3481,12 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x1eANOMALY_KIND_BURSTING_TEMPLATE\x10\t\x12\"\n" +
 	"\x1eANOMALY_KIND_MISSING_SUCCESSOR\x10\n" +
 	"\x12\x1d\n" +
-	"\x19ANOMALY_KIND_MULTIVARIATE\x10\v*\xb0\x01\n" +
+	"\x19ANOMALY_KIND_MULTIVARIATE\x10\v*\xa8\x01\n" +
+	"\x13LocalizationOutcome\x12$\n" +
+	" LOCALIZATION_OUTCOME_UNSPECIFIED\x10\x00\x12%\n" +
+	"!LOCALIZATION_OUTCOME_INCONCLUSIVE\x10\x01\x12\"\n" +
+	"\x1eLOCALIZATION_OUTCOME_LOCALIZED\x10\x02\x12 \n" +
+	"\x1cLOCALIZATION_OUTCOME_UNIFORM\x10\x03*\xb0\x01\n" +
 	"\n" +
 	"MetricType\x12\x1b\n" +
 	"\x17METRIC_TYPE_UNSPECIFIED\x10\x00\x12\x15\n" +
@@ -3071,11 +3504,12 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x0ePOINT_MARK_GAP\x10\x01\x12\x19\n" +
 	"\x15POINT_MARK_NON_FINITE\x10\x02\x12\x14\n" +
 	"\x10POINT_MARK_FIRST\x10\x03\x12\x14\n" +
-	"\x10POINT_MARK_RESET\x10\x042\x89\b\n" +
+	"\x10POINT_MARK_RESET\x10\x042\xa3\t\n" +
 	"\x0eAnomalyService\x12\x7f\n" +
 	"\rListAnomalies\x12(.triflow.anomaly.v1.ListAnomaliesRequest\x1a).triflow.anomaly.v1.ListAnomaliesResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/anomalies\x12{\n" +
 	"\n" +
-	"GetAnomaly\x12%.triflow.anomaly.v1.GetAnomalyRequest\x1a&.triflow.anomaly.v1.GetAnomalyResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/anomalies/{id}\x12j\n" +
+	"GetAnomaly\x12%.triflow.anomaly.v1.GetAnomalyRequest\x1a&.triflow.anomaly.v1.GetAnomalyResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/anomalies/{id}\x12\x97\x01\n" +
+	"\x0fLocalizeAnomaly\x12*.triflow.anomaly.v1.LocalizeAnomalyRequest\x1a+.triflow.anomaly.v1.LocalizeAnomalyResponse\"+\x82\xd3\xe4\x93\x02%\x12#/api/v1/anomalies/{id}/localization\x12j\n" +
 	"\x0fReportAnomalies\x12*.triflow.anomaly.v1.ReportAnomaliesRequest\x1a+.triflow.anomaly.v1.ReportAnomaliesResponse\x12v\n" +
 	"\vQuerySeries\x12&.triflow.anomaly.v1.QuerySeriesRequest\x1a'.triflow.anomaly.v1.QuerySeriesResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/series\x12z\n" +
 	"\fQueryMetrics\x12'.triflow.anomaly.v1.QueryMetricsRequest\x1a(.triflow.anomaly.v1.QueryMetricsResponse\"\x17\x82\xd3\xe4\x93\x02\x11\x12\x0f/api/v1/metrics\x12g\n" +
@@ -3097,133 +3531,149 @@ func file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP() []byte {
 	return file_triflow_anomaly_v1_anomaly_proto_rawDescData
 }
 
-var file_triflow_anomaly_v1_anomaly_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_triflow_anomaly_v1_anomaly_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_triflow_anomaly_v1_anomaly_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
+var file_triflow_anomaly_v1_anomaly_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
 var file_triflow_anomaly_v1_anomaly_proto_goTypes = []any{
 	(Direction)(0),                  // 0: triflow.anomaly.v1.Direction
 	(AnomalyKind)(0),                // 1: triflow.anomaly.v1.AnomalyKind
-	(MetricType)(0),                 // 2: triflow.anomaly.v1.MetricType
-	(Temporality)(0),                // 3: triflow.anomaly.v1.Temporality
-	(PointMark)(0),                  // 4: triflow.anomaly.v1.PointMark
-	(*Series)(nil),                  // 5: triflow.anomaly.v1.Series
-	(*Anomaly)(nil),                 // 6: triflow.anomaly.v1.Anomaly
-	(*Contribution)(nil),            // 7: triflow.anomaly.v1.Contribution
-	(*GetAnomalyRequest)(nil),       // 8: triflow.anomaly.v1.GetAnomalyRequest
-	(*GetAnomalyResponse)(nil),      // 9: triflow.anomaly.v1.GetAnomalyResponse
-	(*ChartPoint)(nil),              // 10: triflow.anomaly.v1.ChartPoint
-	(*Band)(nil),                    // 11: triflow.anomaly.v1.Band
-	(*ReportAnomaliesRequest)(nil),  // 12: triflow.anomaly.v1.ReportAnomaliesRequest
-	(*ReportAnomaliesResponse)(nil), // 13: triflow.anomaly.v1.ReportAnomaliesResponse
-	(*Peak)(nil),                    // 14: triflow.anomaly.v1.Peak
-	(*Entities)(nil),                // 15: triflow.anomaly.v1.Entities
-	(*ListAnomaliesRequest)(nil),    // 16: triflow.anomaly.v1.ListAnomaliesRequest
-	(*ListAnomaliesResponse)(nil),   // 17: triflow.anomaly.v1.ListAnomaliesResponse
-	(*QuerySeriesRequest)(nil),      // 18: triflow.anomaly.v1.QuerySeriesRequest
-	(*SeriesPoints)(nil),            // 19: triflow.anomaly.v1.SeriesPoints
-	(*QuerySeriesResponse)(nil),     // 20: triflow.anomaly.v1.QuerySeriesResponse
-	(*MetricStream)(nil),            // 21: triflow.anomaly.v1.MetricStream
-	(*MetricPoint)(nil),             // 22: triflow.anomaly.v1.MetricPoint
-	(*StreamStats)(nil),             // 23: triflow.anomaly.v1.StreamStats
-	(*QueryMetricsRequest)(nil),     // 24: triflow.anomaly.v1.QueryMetricsRequest
-	(*QueryMetricsResponse)(nil),    // 25: triflow.anomaly.v1.QueryMetricsResponse
-	(*ReportProgressRequest)(nil),   // 26: triflow.anomaly.v1.ReportProgressRequest
-	(*SenderProgress)(nil),          // 27: triflow.anomaly.v1.SenderProgress
-	(*ReportProgressResponse)(nil),  // 28: triflow.anomaly.v1.ReportProgressResponse
-	(*ReportBacklogRequest)(nil),    // 29: triflow.anomaly.v1.ReportBacklogRequest
-	(*Backlog)(nil),                 // 30: triflow.anomaly.v1.Backlog
-	(*ReportBacklogResponse)(nil),   // 31: triflow.anomaly.v1.ReportBacklogResponse
-	(*ListWatermarksRequest)(nil),   // 32: triflow.anomaly.v1.ListWatermarksRequest
-	(*ListWatermarksResponse)(nil),  // 33: triflow.anomaly.v1.ListWatermarksResponse
-	(*Watermark)(nil),               // 34: triflow.anomaly.v1.Watermark
-	(*ListCoverageRequest)(nil),     // 35: triflow.anomaly.v1.ListCoverageRequest
-	(*ListCoverageResponse)(nil),    // 36: triflow.anomaly.v1.ListCoverageResponse
-	(*Coverage)(nil),                // 37: triflow.anomaly.v1.Coverage
-	nil,                             // 38: triflow.anomaly.v1.Series.LabelsEntry
-	nil,                             // 39: triflow.anomaly.v1.MetricStream.LabelsEntry
-	nil,                             // 40: triflow.anomaly.v1.MetricStream.ResourceEntry
-	(*timestamppb.Timestamp)(nil),   // 41: google.protobuf.Timestamp
-	(v1.Signal)(0),                  // 42: triflow.handoff.v1.Signal
+	(LocalizationOutcome)(0),        // 2: triflow.anomaly.v1.LocalizationOutcome
+	(MetricType)(0),                 // 3: triflow.anomaly.v1.MetricType
+	(Temporality)(0),                // 4: triflow.anomaly.v1.Temporality
+	(PointMark)(0),                  // 5: triflow.anomaly.v1.PointMark
+	(*Series)(nil),                  // 6: triflow.anomaly.v1.Series
+	(*Anomaly)(nil),                 // 7: triflow.anomaly.v1.Anomaly
+	(*Contribution)(nil),            // 8: triflow.anomaly.v1.Contribution
+	(*GetAnomalyRequest)(nil),       // 9: triflow.anomaly.v1.GetAnomalyRequest
+	(*GetAnomalyResponse)(nil),      // 10: triflow.anomaly.v1.GetAnomalyResponse
+	(*ChartPoint)(nil),              // 11: triflow.anomaly.v1.ChartPoint
+	(*Band)(nil),                    // 12: triflow.anomaly.v1.Band
+	(*LocalizeAnomalyRequest)(nil),  // 13: triflow.anomaly.v1.LocalizeAnomalyRequest
+	(*LocalizeAnomalyResponse)(nil), // 14: triflow.anomaly.v1.LocalizeAnomalyResponse
+	(*Breakdown)(nil),               // 15: triflow.anomaly.v1.Breakdown
+	(*LocalizedCause)(nil),          // 16: triflow.anomaly.v1.LocalizedCause
+	(*AttributeCombination)(nil),    // 17: triflow.anomaly.v1.AttributeCombination
+	(*ReportAnomaliesRequest)(nil),  // 18: triflow.anomaly.v1.ReportAnomaliesRequest
+	(*ReportAnomaliesResponse)(nil), // 19: triflow.anomaly.v1.ReportAnomaliesResponse
+	(*Peak)(nil),                    // 20: triflow.anomaly.v1.Peak
+	(*Entities)(nil),                // 21: triflow.anomaly.v1.Entities
+	(*ListAnomaliesRequest)(nil),    // 22: triflow.anomaly.v1.ListAnomaliesRequest
+	(*ListAnomaliesResponse)(nil),   // 23: triflow.anomaly.v1.ListAnomaliesResponse
+	(*QuerySeriesRequest)(nil),      // 24: triflow.anomaly.v1.QuerySeriesRequest
+	(*SeriesPoints)(nil),            // 25: triflow.anomaly.v1.SeriesPoints
+	(*QuerySeriesResponse)(nil),     // 26: triflow.anomaly.v1.QuerySeriesResponse
+	(*MetricStream)(nil),            // 27: triflow.anomaly.v1.MetricStream
+	(*MetricPoint)(nil),             // 28: triflow.anomaly.v1.MetricPoint
+	(*StreamStats)(nil),             // 29: triflow.anomaly.v1.StreamStats
+	(*QueryMetricsRequest)(nil),     // 30: triflow.anomaly.v1.QueryMetricsRequest
+	(*QueryMetricsResponse)(nil),    // 31: triflow.anomaly.v1.QueryMetricsResponse
+	(*ReportProgressRequest)(nil),   // 32: triflow.anomaly.v1.ReportProgressRequest
+	(*SenderProgress)(nil),          // 33: triflow.anomaly.v1.SenderProgress
+	(*ReportProgressResponse)(nil),  // 34: triflow.anomaly.v1.ReportProgressResponse
+	(*ReportBacklogRequest)(nil),    // 35: triflow.anomaly.v1.ReportBacklogRequest
+	(*Backlog)(nil),                 // 36: triflow.anomaly.v1.Backlog
+	(*ReportBacklogResponse)(nil),   // 37: triflow.anomaly.v1.ReportBacklogResponse
+	(*ListWatermarksRequest)(nil),   // 38: triflow.anomaly.v1.ListWatermarksRequest
+	(*ListWatermarksResponse)(nil),  // 39: triflow.anomaly.v1.ListWatermarksResponse
+	(*Watermark)(nil),               // 40: triflow.anomaly.v1.Watermark
+	(*ListCoverageRequest)(nil),     // 41: triflow.anomaly.v1.ListCoverageRequest
+	(*ListCoverageResponse)(nil),    // 42: triflow.anomaly.v1.ListCoverageResponse
+	(*Coverage)(nil),                // 43: triflow.anomaly.v1.Coverage
+	nil,                             // 44: triflow.anomaly.v1.Series.LabelsEntry
+	nil,                             // 45: triflow.anomaly.v1.LocalizedCause.AttributesEntry
+	nil,                             // 46: triflow.anomaly.v1.AttributeCombination.AttributesEntry
+	nil,                             // 47: triflow.anomaly.v1.MetricStream.LabelsEntry
+	nil,                             // 48: triflow.anomaly.v1.MetricStream.ResourceEntry
+	(*timestamppb.Timestamp)(nil),   // 49: google.protobuf.Timestamp
+	(v1.Signal)(0),                  // 50: triflow.handoff.v1.Signal
 }
 var file_triflow_anomaly_v1_anomaly_proto_depIdxs = []int32{
-	38, // 0: triflow.anomaly.v1.Series.labels:type_name -> triflow.anomaly.v1.Series.LabelsEntry
-	5,  // 1: triflow.anomaly.v1.Anomaly.series:type_name -> triflow.anomaly.v1.Series
+	44, // 0: triflow.anomaly.v1.Series.labels:type_name -> triflow.anomaly.v1.Series.LabelsEntry
+	6,  // 1: triflow.anomaly.v1.Anomaly.series:type_name -> triflow.anomaly.v1.Series
 	0,  // 2: triflow.anomaly.v1.Anomaly.direction:type_name -> triflow.anomaly.v1.Direction
-	41, // 3: triflow.anomaly.v1.Anomaly.start_time:type_name -> google.protobuf.Timestamp
-	41, // 4: triflow.anomaly.v1.Anomaly.last_time:type_name -> google.protobuf.Timestamp
-	41, // 5: triflow.anomaly.v1.Anomaly.end_time:type_name -> google.protobuf.Timestamp
-	41, // 6: triflow.anomaly.v1.Anomaly.detect_time:type_name -> google.protobuf.Timestamp
-	41, // 7: triflow.anomaly.v1.Anomaly.end_detect_time:type_name -> google.protobuf.Timestamp
-	14, // 8: triflow.anomaly.v1.Anomaly.peaks:type_name -> triflow.anomaly.v1.Peak
-	15, // 9: triflow.anomaly.v1.Anomaly.entities:type_name -> triflow.anomaly.v1.Entities
+	49, // 3: triflow.anomaly.v1.Anomaly.start_time:type_name -> google.protobuf.Timestamp
+	49, // 4: triflow.anomaly.v1.Anomaly.last_time:type_name -> google.protobuf.Timestamp
+	49, // 5: triflow.anomaly.v1.Anomaly.end_time:type_name -> google.protobuf.Timestamp
+	49, // 6: triflow.anomaly.v1.Anomaly.detect_time:type_name -> google.protobuf.Timestamp
+	49, // 7: triflow.anomaly.v1.Anomaly.end_detect_time:type_name -> google.protobuf.Timestamp
+	20, // 8: triflow.anomaly.v1.Anomaly.peaks:type_name -> triflow.anomaly.v1.Peak
+	21, // 9: triflow.anomaly.v1.Anomaly.entities:type_name -> triflow.anomaly.v1.Entities
 	1,  // 10: triflow.anomaly.v1.Anomaly.kind:type_name -> triflow.anomaly.v1.AnomalyKind
-	7,  // 11: triflow.anomaly.v1.Anomaly.contributions:type_name -> triflow.anomaly.v1.Contribution
-	5,  // 12: triflow.anomaly.v1.Contribution.series:type_name -> triflow.anomaly.v1.Series
-	6,  // 13: triflow.anomaly.v1.GetAnomalyResponse.anomaly:type_name -> triflow.anomaly.v1.Anomaly
-	10, // 14: triflow.anomaly.v1.GetAnomalyResponse.points:type_name -> triflow.anomaly.v1.ChartPoint
-	41, // 15: triflow.anomaly.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
-	11, // 16: triflow.anomaly.v1.ChartPoint.band:type_name -> triflow.anomaly.v1.Band
-	6,  // 17: triflow.anomaly.v1.ReportAnomaliesRequest.anomalies:type_name -> triflow.anomaly.v1.Anomaly
-	6,  // 18: triflow.anomaly.v1.ReportAnomaliesRequest.retracted:type_name -> triflow.anomaly.v1.Anomaly
-	41, // 19: triflow.anomaly.v1.Peak.time:type_name -> google.protobuf.Timestamp
-	41, // 20: triflow.anomaly.v1.ListAnomaliesRequest.start_time:type_name -> google.protobuf.Timestamp
-	41, // 21: triflow.anomaly.v1.ListAnomaliesRequest.end_time:type_name -> google.protobuf.Timestamp
-	6,  // 22: triflow.anomaly.v1.ListAnomaliesResponse.anomalies:type_name -> triflow.anomaly.v1.Anomaly
-	41, // 23: triflow.anomaly.v1.QuerySeriesRequest.start_time:type_name -> google.protobuf.Timestamp
-	41, // 24: triflow.anomaly.v1.QuerySeriesRequest.end_time:type_name -> google.protobuf.Timestamp
-	5,  // 25: triflow.anomaly.v1.SeriesPoints.series:type_name -> triflow.anomaly.v1.Series
-	41, // 26: triflow.anomaly.v1.SeriesPoints.times:type_name -> google.protobuf.Timestamp
-	19, // 27: triflow.anomaly.v1.QuerySeriesResponse.series:type_name -> triflow.anomaly.v1.SeriesPoints
-	39, // 28: triflow.anomaly.v1.MetricStream.labels:type_name -> triflow.anomaly.v1.MetricStream.LabelsEntry
-	2,  // 29: triflow.anomaly.v1.MetricStream.type:type_name -> triflow.anomaly.v1.MetricType
-	3,  // 30: triflow.anomaly.v1.MetricStream.temporality:type_name -> triflow.anomaly.v1.Temporality
-	22, // 31: triflow.anomaly.v1.MetricStream.points:type_name -> triflow.anomaly.v1.MetricPoint
-	23, // 32: triflow.anomaly.v1.MetricStream.stats:type_name -> triflow.anomaly.v1.StreamStats
-	40, // 33: triflow.anomaly.v1.MetricStream.resource:type_name -> triflow.anomaly.v1.MetricStream.ResourceEntry
-	15, // 34: triflow.anomaly.v1.MetricStream.entities:type_name -> triflow.anomaly.v1.Entities
-	41, // 35: triflow.anomaly.v1.MetricPoint.start_time:type_name -> google.protobuf.Timestamp
-	41, // 36: triflow.anomaly.v1.MetricPoint.time:type_name -> google.protobuf.Timestamp
-	4,  // 37: triflow.anomaly.v1.MetricPoint.marks:type_name -> triflow.anomaly.v1.PointMark
-	41, // 38: triflow.anomaly.v1.QueryMetricsRequest.start_time:type_name -> google.protobuf.Timestamp
-	41, // 39: triflow.anomaly.v1.QueryMetricsRequest.end_time:type_name -> google.protobuf.Timestamp
-	21, // 40: triflow.anomaly.v1.QueryMetricsResponse.streams:type_name -> triflow.anomaly.v1.MetricStream
-	42, // 41: triflow.anomaly.v1.ReportProgressRequest.signal:type_name -> triflow.handoff.v1.Signal
-	41, // 42: triflow.anomaly.v1.ReportProgressRequest.pending_receive_time:type_name -> google.protobuf.Timestamp
-	41, // 43: triflow.anomaly.v1.ReportProgressRequest.last_receive_time:type_name -> google.protobuf.Timestamp
-	27, // 44: triflow.anomaly.v1.ReportProgressRequest.senders:type_name -> triflow.anomaly.v1.SenderProgress
-	41, // 45: triflow.anomaly.v1.SenderProgress.latest_time:type_name -> google.protobuf.Timestamp
-	41, // 46: triflow.anomaly.v1.SenderProgress.receive_time:type_name -> google.protobuf.Timestamp
-	41, // 47: triflow.anomaly.v1.ReportBacklogRequest.start_time:type_name -> google.protobuf.Timestamp
-	30, // 48: triflow.anomaly.v1.ReportBacklogRequest.backlogs:type_name -> triflow.anomaly.v1.Backlog
-	42, // 49: triflow.anomaly.v1.Backlog.signal:type_name -> triflow.handoff.v1.Signal
-	41, // 50: triflow.anomaly.v1.Backlog.receive_time:type_name -> google.protobuf.Timestamp
-	41, // 51: triflow.anomaly.v1.Backlog.last_receive_time:type_name -> google.protobuf.Timestamp
-	34, // 52: triflow.anomaly.v1.ListWatermarksResponse.watermarks:type_name -> triflow.anomaly.v1.Watermark
-	41, // 53: triflow.anomaly.v1.Watermark.time:type_name -> google.protobuf.Timestamp
-	37, // 54: triflow.anomaly.v1.ListCoverageResponse.services:type_name -> triflow.anomaly.v1.Coverage
-	41, // 55: triflow.anomaly.v1.Coverage.evaluated_time:type_name -> google.protobuf.Timestamp
-	16, // 56: triflow.anomaly.v1.AnomalyService.ListAnomalies:input_type -> triflow.anomaly.v1.ListAnomaliesRequest
-	8,  // 57: triflow.anomaly.v1.AnomalyService.GetAnomaly:input_type -> triflow.anomaly.v1.GetAnomalyRequest
-	12, // 58: triflow.anomaly.v1.AnomalyService.ReportAnomalies:input_type -> triflow.anomaly.v1.ReportAnomaliesRequest
-	18, // 59: triflow.anomaly.v1.AnomalyService.QuerySeries:input_type -> triflow.anomaly.v1.QuerySeriesRequest
-	24, // 60: triflow.anomaly.v1.AnomalyService.QueryMetrics:input_type -> triflow.anomaly.v1.QueryMetricsRequest
-	26, // 61: triflow.anomaly.v1.AnomalyService.ReportProgress:input_type -> triflow.anomaly.v1.ReportProgressRequest
-	29, // 62: triflow.anomaly.v1.AnomalyService.ReportBacklog:input_type -> triflow.anomaly.v1.ReportBacklogRequest
-	32, // 63: triflow.anomaly.v1.AnomalyService.ListWatermarks:input_type -> triflow.anomaly.v1.ListWatermarksRequest
-	35, // 64: triflow.anomaly.v1.AnomalyService.ListCoverage:input_type -> triflow.anomaly.v1.ListCoverageRequest
-	17, // 65: triflow.anomaly.v1.AnomalyService.ListAnomalies:output_type -> triflow.anomaly.v1.ListAnomaliesResponse
-	9,  // 66: triflow.anomaly.v1.AnomalyService.GetAnomaly:output_type -> triflow.anomaly.v1.GetAnomalyResponse
-	13, // 67: triflow.anomaly.v1.AnomalyService.ReportAnomalies:output_type -> triflow.anomaly.v1.ReportAnomaliesResponse
-	20, // 68: triflow.anomaly.v1.AnomalyService.QuerySeries:output_type -> triflow.anomaly.v1.QuerySeriesResponse
-	25, // 69: triflow.anomaly.v1.AnomalyService.QueryMetrics:output_type -> triflow.anomaly.v1.QueryMetricsResponse
-	28, // 70: triflow.anomaly.v1.AnomalyService.ReportProgress:output_type -> triflow.anomaly.v1.ReportProgressResponse
-	31, // 71: triflow.anomaly.v1.AnomalyService.ReportBacklog:output_type -> triflow.anomaly.v1.ReportBacklogResponse
-	33, // 72: triflow.anomaly.v1.AnomalyService.ListWatermarks:output_type -> triflow.anomaly.v1.ListWatermarksResponse
-	36, // 73: triflow.anomaly.v1.AnomalyService.ListCoverage:output_type -> triflow.anomaly.v1.ListCoverageResponse
-	65, // [65:74] is the sub-list for method output_type
-	56, // [56:65] is the sub-list for method input_type
-	56, // [56:56] is the sub-list for extension type_name
-	56, // [56:56] is the sub-list for extension extendee
-	0,  // [0:56] is the sub-list for field type_name
+	8,  // 11: triflow.anomaly.v1.Anomaly.contributions:type_name -> triflow.anomaly.v1.Contribution
+	6,  // 12: triflow.anomaly.v1.Contribution.series:type_name -> triflow.anomaly.v1.Series
+	7,  // 13: triflow.anomaly.v1.GetAnomalyResponse.anomaly:type_name -> triflow.anomaly.v1.Anomaly
+	11, // 14: triflow.anomaly.v1.GetAnomalyResponse.points:type_name -> triflow.anomaly.v1.ChartPoint
+	49, // 15: triflow.anomaly.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
+	12, // 16: triflow.anomaly.v1.ChartPoint.band:type_name -> triflow.anomaly.v1.Band
+	15, // 17: triflow.anomaly.v1.LocalizeAnomalyResponse.breakdowns:type_name -> triflow.anomaly.v1.Breakdown
+	2,  // 18: triflow.anomaly.v1.Breakdown.outcome:type_name -> triflow.anomaly.v1.LocalizationOutcome
+	16, // 19: triflow.anomaly.v1.Breakdown.causes:type_name -> triflow.anomaly.v1.LocalizedCause
+	45, // 20: triflow.anomaly.v1.LocalizedCause.attributes:type_name -> triflow.anomaly.v1.LocalizedCause.AttributesEntry
+	17, // 21: triflow.anomaly.v1.LocalizedCause.ties:type_name -> triflow.anomaly.v1.AttributeCombination
+	46, // 22: triflow.anomaly.v1.AttributeCombination.attributes:type_name -> triflow.anomaly.v1.AttributeCombination.AttributesEntry
+	7,  // 23: triflow.anomaly.v1.ReportAnomaliesRequest.anomalies:type_name -> triflow.anomaly.v1.Anomaly
+	7,  // 24: triflow.anomaly.v1.ReportAnomaliesRequest.retracted:type_name -> triflow.anomaly.v1.Anomaly
+	49, // 25: triflow.anomaly.v1.Peak.time:type_name -> google.protobuf.Timestamp
+	49, // 26: triflow.anomaly.v1.ListAnomaliesRequest.start_time:type_name -> google.protobuf.Timestamp
+	49, // 27: triflow.anomaly.v1.ListAnomaliesRequest.end_time:type_name -> google.protobuf.Timestamp
+	7,  // 28: triflow.anomaly.v1.ListAnomaliesResponse.anomalies:type_name -> triflow.anomaly.v1.Anomaly
+	49, // 29: triflow.anomaly.v1.QuerySeriesRequest.start_time:type_name -> google.protobuf.Timestamp
+	49, // 30: triflow.anomaly.v1.QuerySeriesRequest.end_time:type_name -> google.protobuf.Timestamp
+	6,  // 31: triflow.anomaly.v1.SeriesPoints.series:type_name -> triflow.anomaly.v1.Series
+	49, // 32: triflow.anomaly.v1.SeriesPoints.times:type_name -> google.protobuf.Timestamp
+	25, // 33: triflow.anomaly.v1.QuerySeriesResponse.series:type_name -> triflow.anomaly.v1.SeriesPoints
+	47, // 34: triflow.anomaly.v1.MetricStream.labels:type_name -> triflow.anomaly.v1.MetricStream.LabelsEntry
+	3,  // 35: triflow.anomaly.v1.MetricStream.type:type_name -> triflow.anomaly.v1.MetricType
+	4,  // 36: triflow.anomaly.v1.MetricStream.temporality:type_name -> triflow.anomaly.v1.Temporality
+	28, // 37: triflow.anomaly.v1.MetricStream.points:type_name -> triflow.anomaly.v1.MetricPoint
+	29, // 38: triflow.anomaly.v1.MetricStream.stats:type_name -> triflow.anomaly.v1.StreamStats
+	48, // 39: triflow.anomaly.v1.MetricStream.resource:type_name -> triflow.anomaly.v1.MetricStream.ResourceEntry
+	21, // 40: triflow.anomaly.v1.MetricStream.entities:type_name -> triflow.anomaly.v1.Entities
+	49, // 41: triflow.anomaly.v1.MetricPoint.start_time:type_name -> google.protobuf.Timestamp
+	49, // 42: triflow.anomaly.v1.MetricPoint.time:type_name -> google.protobuf.Timestamp
+	5,  // 43: triflow.anomaly.v1.MetricPoint.marks:type_name -> triflow.anomaly.v1.PointMark
+	49, // 44: triflow.anomaly.v1.QueryMetricsRequest.start_time:type_name -> google.protobuf.Timestamp
+	49, // 45: triflow.anomaly.v1.QueryMetricsRequest.end_time:type_name -> google.protobuf.Timestamp
+	27, // 46: triflow.anomaly.v1.QueryMetricsResponse.streams:type_name -> triflow.anomaly.v1.MetricStream
+	50, // 47: triflow.anomaly.v1.ReportProgressRequest.signal:type_name -> triflow.handoff.v1.Signal
+	49, // 48: triflow.anomaly.v1.ReportProgressRequest.pending_receive_time:type_name -> google.protobuf.Timestamp
+	49, // 49: triflow.anomaly.v1.ReportProgressRequest.last_receive_time:type_name -> google.protobuf.Timestamp
+	33, // 50: triflow.anomaly.v1.ReportProgressRequest.senders:type_name -> triflow.anomaly.v1.SenderProgress
+	49, // 51: triflow.anomaly.v1.SenderProgress.latest_time:type_name -> google.protobuf.Timestamp
+	49, // 52: triflow.anomaly.v1.SenderProgress.receive_time:type_name -> google.protobuf.Timestamp
+	49, // 53: triflow.anomaly.v1.ReportBacklogRequest.start_time:type_name -> google.protobuf.Timestamp
+	36, // 54: triflow.anomaly.v1.ReportBacklogRequest.backlogs:type_name -> triflow.anomaly.v1.Backlog
+	50, // 55: triflow.anomaly.v1.Backlog.signal:type_name -> triflow.handoff.v1.Signal
+	49, // 56: triflow.anomaly.v1.Backlog.receive_time:type_name -> google.protobuf.Timestamp
+	49, // 57: triflow.anomaly.v1.Backlog.last_receive_time:type_name -> google.protobuf.Timestamp
+	40, // 58: triflow.anomaly.v1.ListWatermarksResponse.watermarks:type_name -> triflow.anomaly.v1.Watermark
+	49, // 59: triflow.anomaly.v1.Watermark.time:type_name -> google.protobuf.Timestamp
+	43, // 60: triflow.anomaly.v1.ListCoverageResponse.services:type_name -> triflow.anomaly.v1.Coverage
+	49, // 61: triflow.anomaly.v1.Coverage.evaluated_time:type_name -> google.protobuf.Timestamp
+	22, // 62: triflow.anomaly.v1.AnomalyService.ListAnomalies:input_type -> triflow.anomaly.v1.ListAnomaliesRequest
+	9,  // 63: triflow.anomaly.v1.AnomalyService.GetAnomaly:input_type -> triflow.anomaly.v1.GetAnomalyRequest
+	13, // 64: triflow.anomaly.v1.AnomalyService.LocalizeAnomaly:input_type -> triflow.anomaly.v1.LocalizeAnomalyRequest
+	18, // 65: triflow.anomaly.v1.AnomalyService.ReportAnomalies:input_type -> triflow.anomaly.v1.ReportAnomaliesRequest
+	24, // 66: triflow.anomaly.v1.AnomalyService.QuerySeries:input_type -> triflow.anomaly.v1.QuerySeriesRequest
+	30, // 67: triflow.anomaly.v1.AnomalyService.QueryMetrics:input_type -> triflow.anomaly.v1.QueryMetricsRequest
+	32, // 68: triflow.anomaly.v1.AnomalyService.ReportProgress:input_type -> triflow.anomaly.v1.ReportProgressRequest
+	35, // 69: triflow.anomaly.v1.AnomalyService.ReportBacklog:input_type -> triflow.anomaly.v1.ReportBacklogRequest
+	38, // 70: triflow.anomaly.v1.AnomalyService.ListWatermarks:input_type -> triflow.anomaly.v1.ListWatermarksRequest
+	41, // 71: triflow.anomaly.v1.AnomalyService.ListCoverage:input_type -> triflow.anomaly.v1.ListCoverageRequest
+	23, // 72: triflow.anomaly.v1.AnomalyService.ListAnomalies:output_type -> triflow.anomaly.v1.ListAnomaliesResponse
+	10, // 73: triflow.anomaly.v1.AnomalyService.GetAnomaly:output_type -> triflow.anomaly.v1.GetAnomalyResponse
+	14, // 74: triflow.anomaly.v1.AnomalyService.LocalizeAnomaly:output_type -> triflow.anomaly.v1.LocalizeAnomalyResponse
+	19, // 75: triflow.anomaly.v1.AnomalyService.ReportAnomalies:output_type -> triflow.anomaly.v1.ReportAnomaliesResponse
+	26, // 76: triflow.anomaly.v1.AnomalyService.QuerySeries:output_type -> triflow.anomaly.v1.QuerySeriesResponse
+	31, // 77: triflow.anomaly.v1.AnomalyService.QueryMetrics:output_type -> triflow.anomaly.v1.QueryMetricsResponse
+	34, // 78: triflow.anomaly.v1.AnomalyService.ReportProgress:output_type -> triflow.anomaly.v1.ReportProgressResponse
+	37, // 79: triflow.anomaly.v1.AnomalyService.ReportBacklog:output_type -> triflow.anomaly.v1.ReportBacklogResponse
+	39, // 80: triflow.anomaly.v1.AnomalyService.ListWatermarks:output_type -> triflow.anomaly.v1.ListWatermarksResponse
+	42, // 81: triflow.anomaly.v1.AnomalyService.ListCoverage:output_type -> triflow.anomaly.v1.ListCoverageResponse
+	72, // [72:82] is the sub-list for method output_type
+	62, // [62:72] is the sub-list for method input_type
+	62, // [62:62] is the sub-list for extension type_name
+	62, // [62:62] is the sub-list for extension extendee
+	0,  // [0:62] is the sub-list for field type_name
 }
 
 func init() { file_triflow_anomaly_v1_anomaly_proto_init() }
@@ -3231,18 +3681,18 @@ func file_triflow_anomaly_v1_anomaly_proto_init() {
 	if File_triflow_anomaly_v1_anomaly_proto != nil {
 		return
 	}
-	file_triflow_anomaly_v1_anomaly_proto_msgTypes[17].OneofWrappers = []any{
+	file_triflow_anomaly_v1_anomaly_proto_msgTypes[22].OneofWrappers = []any{
 		(*MetricPoint_AsDouble)(nil),
 		(*MetricPoint_AsInt)(nil),
 	}
-	file_triflow_anomaly_v1_anomaly_proto_msgTypes[18].OneofWrappers = []any{}
+	file_triflow_anomaly_v1_anomaly_proto_msgTypes[23].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_anomaly_v1_anomaly_proto_rawDesc), len(file_triflow_anomaly_v1_anomaly_proto_rawDesc)),
-			NumEnums:      5,
-			NumMessages:   36,
+			NumEnums:      6,
+			NumMessages:   43,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

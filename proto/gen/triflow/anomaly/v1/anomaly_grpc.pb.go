@@ -23,6 +23,7 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	AnomalyService_ListAnomalies_FullMethodName   = "/triflow.anomaly.v1.AnomalyService/ListAnomalies"
 	AnomalyService_GetAnomaly_FullMethodName      = "/triflow.anomaly.v1.AnomalyService/GetAnomaly"
+	AnomalyService_LocalizeAnomaly_FullMethodName = "/triflow.anomaly.v1.AnomalyService/LocalizeAnomaly"
 	AnomalyService_ReportAnomalies_FullMethodName = "/triflow.anomaly.v1.AnomalyService/ReportAnomalies"
 	AnomalyService_QuerySeries_FullMethodName     = "/triflow.anomaly.v1.AnomalyService/QuerySeries"
 	AnomalyService_QueryMetrics_FullMethodName    = "/triflow.anomaly.v1.AnomalyService/QueryMetrics"
@@ -42,6 +43,10 @@ type AnomalyServiceClient interface {
 	ListAnomalies(ctx context.Context, in *ListAnomaliesRequest, opts ...grpc.CallOption) (*ListAnomaliesResponse, error)
 	// GetAnomaly returns an anomaly and its chart. Errors: NOT_FOUND.
 	GetAnomaly(ctx context.Context, in *GetAnomalyRequest, opts ...grpc.CallOption) (*GetAnomalyResponse, error)
+	// LocalizeAnomaly finds the attribute combinations that account for an anomaly, by comparing up to
+	// its first 360 points with 60 points before it. Errors: NOT_FOUND; RESOURCE_EXHAUSTED if the
+	// series hold too many points.
+	LocalizeAnomaly(ctx context.Context, in *LocalizeAnomalyRequest, opts ...grpc.CallOption) (*LocalizeAnomalyResponse, error)
 	// ReportAnomalies stores anomalies that another service detected for the caller's tenant. It is
 	// idempotent and not exposed by the gateway. Errors: INVALID_ARGUMENT.
 	ReportAnomalies(ctx context.Context, in *ReportAnomaliesRequest, opts ...grpc.CallOption) (*ReportAnomaliesResponse, error)
@@ -86,6 +91,16 @@ func (c *anomalyServiceClient) GetAnomaly(ctx context.Context, in *GetAnomalyReq
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(GetAnomalyResponse)
 	err := c.cc.Invoke(ctx, AnomalyService_GetAnomaly_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *anomalyServiceClient) LocalizeAnomaly(ctx context.Context, in *LocalizeAnomalyRequest, opts ...grpc.CallOption) (*LocalizeAnomalyResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(LocalizeAnomalyResponse)
+	err := c.cc.Invoke(ctx, AnomalyService_LocalizeAnomaly_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -172,6 +187,10 @@ type AnomalyServiceServer interface {
 	ListAnomalies(context.Context, *ListAnomaliesRequest) (*ListAnomaliesResponse, error)
 	// GetAnomaly returns an anomaly and its chart. Errors: NOT_FOUND.
 	GetAnomaly(context.Context, *GetAnomalyRequest) (*GetAnomalyResponse, error)
+	// LocalizeAnomaly finds the attribute combinations that account for an anomaly, by comparing up to
+	// its first 360 points with 60 points before it. Errors: NOT_FOUND; RESOURCE_EXHAUSTED if the
+	// series hold too many points.
+	LocalizeAnomaly(context.Context, *LocalizeAnomalyRequest) (*LocalizeAnomalyResponse, error)
 	// ReportAnomalies stores anomalies that another service detected for the caller's tenant. It is
 	// idempotent and not exposed by the gateway. Errors: INVALID_ARGUMENT.
 	ReportAnomalies(context.Context, *ReportAnomaliesRequest) (*ReportAnomaliesResponse, error)
@@ -207,6 +226,9 @@ func (UnimplementedAnomalyServiceServer) ListAnomalies(context.Context, *ListAno
 }
 func (UnimplementedAnomalyServiceServer) GetAnomaly(context.Context, *GetAnomalyRequest) (*GetAnomalyResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetAnomaly not implemented")
+}
+func (UnimplementedAnomalyServiceServer) LocalizeAnomaly(context.Context, *LocalizeAnomalyRequest) (*LocalizeAnomalyResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method LocalizeAnomaly not implemented")
 }
 func (UnimplementedAnomalyServiceServer) ReportAnomalies(context.Context, *ReportAnomaliesRequest) (*ReportAnomaliesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReportAnomalies not implemented")
@@ -282,6 +304,24 @@ func _AnomalyService_GetAnomaly_Handler(srv interface{}, ctx context.Context, de
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(AnomalyServiceServer).GetAnomaly(ctx, req.(*GetAnomalyRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _AnomalyService_LocalizeAnomaly_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(LocalizeAnomalyRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AnomalyServiceServer).LocalizeAnomaly(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AnomalyService_LocalizeAnomaly_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AnomalyServiceServer).LocalizeAnomaly(ctx, req.(*LocalizeAnomalyRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -426,6 +466,10 @@ var AnomalyService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetAnomaly",
 			Handler:    _AnomalyService_GetAnomaly_Handler,
+		},
+		{
+			MethodName: "LocalizeAnomaly",
+			Handler:    _AnomalyService_LocalizeAnomaly_Handler,
 		},
 		{
 			MethodName: "ReportAnomalies",

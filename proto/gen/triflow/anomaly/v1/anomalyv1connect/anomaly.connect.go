@@ -40,6 +40,9 @@ const (
 	// AnomalyServiceGetAnomalyProcedure is the fully-qualified name of the AnomalyService's GetAnomaly
 	// RPC.
 	AnomalyServiceGetAnomalyProcedure = "/triflow.anomaly.v1.AnomalyService/GetAnomaly"
+	// AnomalyServiceLocalizeAnomalyProcedure is the fully-qualified name of the AnomalyService's
+	// LocalizeAnomaly RPC.
+	AnomalyServiceLocalizeAnomalyProcedure = "/triflow.anomaly.v1.AnomalyService/LocalizeAnomaly"
 	// AnomalyServiceReportAnomaliesProcedure is the fully-qualified name of the AnomalyService's
 	// ReportAnomalies RPC.
 	AnomalyServiceReportAnomaliesProcedure = "/triflow.anomaly.v1.AnomalyService/ReportAnomalies"
@@ -69,6 +72,10 @@ type AnomalyServiceClient interface {
 	ListAnomalies(context.Context, *connect.Request[v1.ListAnomaliesRequest]) (*connect.Response[v1.ListAnomaliesResponse], error)
 	// GetAnomaly returns an anomaly and its chart. Errors: NOT_FOUND.
 	GetAnomaly(context.Context, *connect.Request[v1.GetAnomalyRequest]) (*connect.Response[v1.GetAnomalyResponse], error)
+	// LocalizeAnomaly finds the attribute combinations that account for an anomaly, by comparing up to
+	// its first 360 points with 60 points before it. Errors: NOT_FOUND; RESOURCE_EXHAUSTED if the
+	// series hold too many points.
+	LocalizeAnomaly(context.Context, *connect.Request[v1.LocalizeAnomalyRequest]) (*connect.Response[v1.LocalizeAnomalyResponse], error)
 	// ReportAnomalies stores anomalies that another service detected for the caller's tenant. It is
 	// idempotent and not exposed by the gateway. Errors: INVALID_ARGUMENT.
 	ReportAnomalies(context.Context, *connect.Request[v1.ReportAnomaliesRequest]) (*connect.Response[v1.ReportAnomaliesResponse], error)
@@ -112,6 +119,12 @@ func NewAnomalyServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			httpClient,
 			baseURL+AnomalyServiceGetAnomalyProcedure,
 			connect.WithSchema(anomalyServiceMethods.ByName("GetAnomaly")),
+			connect.WithClientOptions(opts...),
+		),
+		localizeAnomaly: connect.NewClient[v1.LocalizeAnomalyRequest, v1.LocalizeAnomalyResponse](
+			httpClient,
+			baseURL+AnomalyServiceLocalizeAnomalyProcedure,
+			connect.WithSchema(anomalyServiceMethods.ByName("LocalizeAnomaly")),
 			connect.WithClientOptions(opts...),
 		),
 		reportAnomalies: connect.NewClient[v1.ReportAnomaliesRequest, v1.ReportAnomaliesResponse](
@@ -163,6 +176,7 @@ func NewAnomalyServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 type anomalyServiceClient struct {
 	listAnomalies   *connect.Client[v1.ListAnomaliesRequest, v1.ListAnomaliesResponse]
 	getAnomaly      *connect.Client[v1.GetAnomalyRequest, v1.GetAnomalyResponse]
+	localizeAnomaly *connect.Client[v1.LocalizeAnomalyRequest, v1.LocalizeAnomalyResponse]
 	reportAnomalies *connect.Client[v1.ReportAnomaliesRequest, v1.ReportAnomaliesResponse]
 	querySeries     *connect.Client[v1.QuerySeriesRequest, v1.QuerySeriesResponse]
 	queryMetrics    *connect.Client[v1.QueryMetricsRequest, v1.QueryMetricsResponse]
@@ -180,6 +194,11 @@ func (c *anomalyServiceClient) ListAnomalies(ctx context.Context, req *connect.R
 // GetAnomaly calls triflow.anomaly.v1.AnomalyService.GetAnomaly.
 func (c *anomalyServiceClient) GetAnomaly(ctx context.Context, req *connect.Request[v1.GetAnomalyRequest]) (*connect.Response[v1.GetAnomalyResponse], error) {
 	return c.getAnomaly.CallUnary(ctx, req)
+}
+
+// LocalizeAnomaly calls triflow.anomaly.v1.AnomalyService.LocalizeAnomaly.
+func (c *anomalyServiceClient) LocalizeAnomaly(ctx context.Context, req *connect.Request[v1.LocalizeAnomalyRequest]) (*connect.Response[v1.LocalizeAnomalyResponse], error) {
+	return c.localizeAnomaly.CallUnary(ctx, req)
 }
 
 // ReportAnomalies calls triflow.anomaly.v1.AnomalyService.ReportAnomalies.
@@ -223,6 +242,10 @@ type AnomalyServiceHandler interface {
 	ListAnomalies(context.Context, *connect.Request[v1.ListAnomaliesRequest]) (*connect.Response[v1.ListAnomaliesResponse], error)
 	// GetAnomaly returns an anomaly and its chart. Errors: NOT_FOUND.
 	GetAnomaly(context.Context, *connect.Request[v1.GetAnomalyRequest]) (*connect.Response[v1.GetAnomalyResponse], error)
+	// LocalizeAnomaly finds the attribute combinations that account for an anomaly, by comparing up to
+	// its first 360 points with 60 points before it. Errors: NOT_FOUND; RESOURCE_EXHAUSTED if the
+	// series hold too many points.
+	LocalizeAnomaly(context.Context, *connect.Request[v1.LocalizeAnomalyRequest]) (*connect.Response[v1.LocalizeAnomalyResponse], error)
 	// ReportAnomalies stores anomalies that another service detected for the caller's tenant. It is
 	// idempotent and not exposed by the gateway. Errors: INVALID_ARGUMENT.
 	ReportAnomalies(context.Context, *connect.Request[v1.ReportAnomaliesRequest]) (*connect.Response[v1.ReportAnomaliesResponse], error)
@@ -262,6 +285,12 @@ func NewAnomalyServiceHandler(svc AnomalyServiceHandler, opts ...connect.Handler
 		AnomalyServiceGetAnomalyProcedure,
 		svc.GetAnomaly,
 		connect.WithSchema(anomalyServiceMethods.ByName("GetAnomaly")),
+		connect.WithHandlerOptions(opts...),
+	)
+	anomalyServiceLocalizeAnomalyHandler := connect.NewUnaryHandler(
+		AnomalyServiceLocalizeAnomalyProcedure,
+		svc.LocalizeAnomaly,
+		connect.WithSchema(anomalyServiceMethods.ByName("LocalizeAnomaly")),
 		connect.WithHandlerOptions(opts...),
 	)
 	anomalyServiceReportAnomaliesHandler := connect.NewUnaryHandler(
@@ -312,6 +341,8 @@ func NewAnomalyServiceHandler(svc AnomalyServiceHandler, opts ...connect.Handler
 			anomalyServiceListAnomaliesHandler.ServeHTTP(w, r)
 		case AnomalyServiceGetAnomalyProcedure:
 			anomalyServiceGetAnomalyHandler.ServeHTTP(w, r)
+		case AnomalyServiceLocalizeAnomalyProcedure:
+			anomalyServiceLocalizeAnomalyHandler.ServeHTTP(w, r)
 		case AnomalyServiceReportAnomaliesProcedure:
 			anomalyServiceReportAnomaliesHandler.ServeHTTP(w, r)
 		case AnomalyServiceQuerySeriesProcedure:
@@ -341,6 +372,10 @@ func (UnimplementedAnomalyServiceHandler) ListAnomalies(context.Context, *connec
 
 func (UnimplementedAnomalyServiceHandler) GetAnomaly(context.Context, *connect.Request[v1.GetAnomalyRequest]) (*connect.Response[v1.GetAnomalyResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.AnomalyService.GetAnomaly is not implemented"))
+}
+
+func (UnimplementedAnomalyServiceHandler) LocalizeAnomaly(context.Context, *connect.Request[v1.LocalizeAnomalyRequest]) (*connect.Response[v1.LocalizeAnomalyResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.AnomalyService.LocalizeAnomaly is not implemented"))
 }
 
 func (UnimplementedAnomalyServiceHandler) ReportAnomalies(context.Context, *connect.Request[v1.ReportAnomaliesRequest]) (*connect.Response[v1.ReportAnomaliesResponse], error) {

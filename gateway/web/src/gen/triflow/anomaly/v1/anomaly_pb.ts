@@ -17,7 +17,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/anomaly/v1/anomaly.proto.
  */
 export const file_triflow_anomaly_v1_anomaly: GenFile = /*@__PURE__*/
-  fileDesc("CiB0cmlmbG93L2Fub21hbHkvdjEvYW5vbWFseS5wcm90bxISdHJpZmxvdy5hbm9tYWx5LnYxIn0KBlNlcmllcxIMCgRuYW1lGAEgASgJEjYKBmxhYmVscxgCIAMoCzImLnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXMuTGFiZWxzRW50cnkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASL6BQoHQW5vbWFseRIKCgJpZBgBIAEoCRIqCgZzZXJpZXMYAiABKAsyGi50cmlmbG93LmFub21hbHkudjEuU2VyaWVzEg8KB3NlcnZpY2UYAyABKAkSMAoJZGlyZWN0aW9uGAQgASgOMh0udHJpZmxvdy5hbm9tYWx5LnYxLkRpcmVjdGlvbhINCgVzY29yZRgFIAEoARINCgV2YWx1ZRgGIAEoARIQCghleHBlY3RlZBgHIAEoARINCgVzY2FsZRgIIAEoARIuCgpzdGFydF90aW1lGAkgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBItCglsYXN0X3RpbWUYCiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCGVuZF90aW1lGAsgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBISCgpjb25maWRlbmNlGAwgASgBEhIKCnNlcnZpY2VfaWQYDSABKAkSLwoLZGV0ZWN0X3RpbWUYDiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjMKD2VuZF9kZXRlY3RfdGltZRgPIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASJwoFcGVha3MYECADKAsyGC50cmlmbG93LmFub21hbHkudjEuUGVhaxIuCghlbnRpdGllcxgRIAEoCzIcLnRyaWZsb3cuYW5vbWFseS52MS5FbnRpdGllcxItCgRraW5kGBIgASgOMh8udHJpZmxvdy5hbm9tYWx5LnYxLkFub21hbHlLaW5kEgwKBHVuaXQYEyABKAkSEwoLZGVzY3JpcHRpb24YFCABKAkSGQoRZXhhbXBsZV90cmFjZV9pZHMYFSADKAkSGwoTZXhhbXBsZV9zZXNzaW9uX2lkcxgXIAMoCRI3Cg1jb250cmlidXRpb25zGBYgAygLMiAudHJpZmxvdy5hbm9tYWx5LnYxLkNvbnRyaWJ1dGlvbiJ4CgxDb250cmlidXRpb24SKgoGc2VyaWVzGAEgASgLMhoudHJpZmxvdy5hbm9tYWx5LnYxLlNlcmllcxINCgVzaGFyZRgCIAEoARINCgV2YWx1ZRgDIAEoARIQCghleHBlY3RlZBgEIAEoARIMCgR1bml0GAUgASgJIh8KEUdldEFub21hbHlSZXF1ZXN0EgoKAmlkGAEgASgJInIKEkdldEFub21hbHlSZXNwb25zZRIsCgdhbm9tYWx5GAEgASgLMhsudHJpZmxvdy5hbm9tYWx5LnYxLkFub21hbHkSLgoGcG9pbnRzGAIgAygLMh4udHJpZmxvdy5hbm9tYWx5LnYxLkNoYXJ0UG9pbnQibQoKQ2hhcnRQb2ludBIoCgR0aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBINCgV2YWx1ZRgCIAEoARImCgRiYW5kGAMgASgLMhgudHJpZmxvdy5hbm9tYWx5LnYxLkJhbmQiNgoEQmFuZBIQCghleHBlY3RlZBgBIAEoARINCgVsb3dlchgCIAEoARINCgV1cHBlchgDIAEoASJ4ChZSZXBvcnRBbm9tYWxpZXNSZXF1ZXN0Ei4KCWFub21hbGllcxgBIAMoCzIbLnRyaWZsb3cuYW5vbWFseS52MS5Bbm9tYWx5Ei4KCXJldHJhY3RlZBgCIAMoCzIbLnRyaWZsb3cuYW5vbWFseS52MS5Bbm9tYWx5IhkKF1JlcG9ydEFub21hbGllc1Jlc3BvbnNlIoMBCgRQZWFrEigKBHRpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg0KBXNjb3JlGAIgASgBEg0KBXZhbHVlGAMgASgBEhIKCmNvbmZpZGVuY2UYBCABKAESEAoIZXhwZWN0ZWQYBSABKAESDQoFc2NhbGUYBiABKAEipQEKCEVudGl0aWVzEhIKCnNlcnZpY2VfaWQYASABKAkSEAoIaW5zdGFuY2UYAiABKAkSDwoHdmVyc2lvbhgDIAEoCRIMCgRob3N0GAQgASgJEg8KB2NsdXN0ZXIYBSABKAkSEQoJbmFtZXNwYWNlGAYgASgJEhAKCHdvcmtsb2FkGAcgASgJEgsKA3BvZBgIIAEoCRIRCgljb250YWluZXIYCSABKAkivAEKFExpc3RBbm9tYWxpZXNSZXF1ZXN0Eg8KB3NlcnZpY2UYASABKAkSLgoKc3RhcnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBmFjdGl2ZRgEIAEoCBIRCglwYWdlX3NpemUYBSABKAUSEgoKcGFnZV90b2tlbhgGIAEoCSJgChVMaXN0QW5vbWFsaWVzUmVzcG9uc2USLgoJYW5vbWFsaWVzGAEgAygLMhsudHJpZmxvdy5hbm9tYWx5LnYxLkFub21hbHkSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIpEBChJRdWVyeVNlcmllc1JlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgdzZXJ2aWNlGAIgASgJEi4KCnN0YXJ0X3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCGVuZF90aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCKDAQoMU2VyaWVzUG9pbnRzEioKBnNlcmllcxgBIAEoCzIaLnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXMSKQoFdGltZXMYAiADKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBnZhbHVlcxgDIAMoARIMCgR1bml0GAQgASgJIkcKE1F1ZXJ5U2VyaWVzUmVzcG9uc2USMAoGc2VyaWVzGAEgAygLMiAudHJpZmxvdy5hbm9tYWx5LnYxLlNlcmllc1BvaW50cyK0BAoMTWV0cmljU3RyZWFtEgwKBG5hbWUYASABKAkSPAoGbGFiZWxzGAIgAygLMiwudHJpZmxvdy5hbm9tYWx5LnYxLk1ldHJpY1N0cmVhbS5MYWJlbHNFbnRyeRINCgVzY29wZRgDIAEoCRIMCgR1bml0GAQgASgJEiwKBHR5cGUYBSABKA4yHi50cmlmbG93LmFub21hbHkudjEuTWV0cmljVHlwZRI0Cgt0ZW1wb3JhbGl0eRgGIAEoDjIfLnRyaWZsb3cuYW5vbWFseS52MS5UZW1wb3JhbGl0eRIRCgltb25vdG9uaWMYByABKAgSLwoGcG9pbnRzGAggAygLMh8udHJpZmxvdy5hbm9tYWx5LnYxLk1ldHJpY1BvaW50Ei4KBXN0YXRzGAkgASgLMh8udHJpZmxvdy5hbm9tYWx5LnYxLlN0cmVhbVN0YXRzEkAKCHJlc291cmNlGAogAygLMi4udHJpZmxvdy5hbm9tYWx5LnYxLk1ldHJpY1N0cmVhbS5SZXNvdXJjZUVudHJ5Ei4KCGVudGl0aWVzGAsgASgLMhwudHJpZmxvdy5hbm9tYWx5LnYxLkVudGl0aWVzEhEKCXRydW5jYXRlZBgMIAEoCBotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBGi8KDVJlc291cmNlRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASLNAgoLTWV0cmljUG9pbnQSLgoKc3RhcnRfdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKAoEdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEwoJYXNfZG91YmxlGAMgASgBSAASEAoGYXNfaW50GAQgASgDSAASEgoFY291bnQYBSABKARIAYgBARIQCgNzdW0YBiABKAFIAogBARIYCgtkZWx0YV9jb3VudBgHIAEoBEgDiAEBEhYKCWRlbHRhX3N1bRgIIAEoAUgEiAEBEiwKBW1hcmtzGAkgAygOMh0udHJpZmxvdy5hbm9tYWx5LnYxLlBvaW50TWFya0IHCgV2YWx1ZUIICgZfY291bnRCBgoEX3N1bUIOCgxfZGVsdGFfY291bnRCDAoKX2RlbHRhX3N1bSL1AQoLU3RyZWFtU3RhdHMSFAoMZmluaXRlX2NvdW50GAEgASgEEhgKC2Zpbml0ZV9tZWFuGAIgASgBSACIAQESGAoQbm9uX2Zpbml0ZV9jb3VudBgDIAEoBBIMCgRnYXBzGAQgASgEEg4KBnJlc2V0cxgFIAEoBBISCgpkdXBsaWNhdGVzGAYgASgEEgwKBGxhdGUYByABKAQSEAoDcDUwGAggASgBSAGIAQESEAoDcDkwGAkgASgBSAKIAQESEAoDcDk5GAogASgBSAOIAQFCDgoMX2Zpbml0ZV9tZWFuQgYKBF9wNTBCBgoEX3A5MEIGCgRfcDk5IrkBChNRdWVyeU1ldHJpY3NSZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHc2VydmljZRgCIAEoCRIuCgpzdGFydF90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEQoJcGFnZV9zaXplGAUgASgFEhIKCnBhZ2VfdG9rZW4YBiABKAkidAoUUXVlcnlNZXRyaWNzUmVzcG9uc2USMQoHc3RyZWFtcxgBIAMoCzIgLnRyaWZsb3cuYW5vbWFseS52MS5NZXRyaWNTdHJlYW0SFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJEhAKCHdhcm5pbmdzGAMgAygJIvkBChVSZXBvcnRQcm9ncmVzc1JlcXVlc3QSDgoGc291cmNlGAEgASgJEioKBnNpZ25hbBgCIAEoDjIaLnRyaWZsb3cuaGFuZG9mZi52MS5TaWduYWwSOAoUcGVuZGluZ19yZWNlaXZlX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjUKEWxhc3RfcmVjZWl2ZV90aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIzCgdzZW5kZXJzGAUgAygLMiIudHJpZmxvdy5hbm9tYWx5LnYxLlNlbmRlclByb2dyZXNzIrwBCg5TZW5kZXJQcm9ncmVzcxIOCgZ0ZW5hbnQYASABKAkSEgoKc2VydmljZV9pZBgCIAEoCRIQCghpbnN0YW5jZRgDIAEoCRIvCgtsYXRlc3RfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMAoMcmVjZWl2ZV90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIRCgl0ZW50YXRpdmUYBiABKAgiGAoWUmVwb3J0UHJvZ3Jlc3NSZXNwb25zZSKFAQoUUmVwb3J0QmFja2xvZ1JlcXVlc3QSDgoGc291cmNlGAEgASgJEi4KCnN0YXJ0X3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi0KCGJhY2tsb2dzGAMgAygLMhsudHJpZmxvdy5hbm9tYWx5LnYxLkJhY2tsb2cingEKB0JhY2tsb2cSKgoGc2lnbmFsGAEgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIwCgxyZWNlaXZlX3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjUKEWxhc3RfcmVjZWl2ZV90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIXChVSZXBvcnRCYWNrbG9nUmVzcG9uc2UiFwoVTGlzdFdhdGVybWFya3NSZXF1ZXN0IksKFkxpc3RXYXRlcm1hcmtzUmVzcG9uc2USMQoKd2F0ZXJtYXJrcxgBIAMoCzIdLnRyaWZsb3cuYW5vbWFseS52MS5XYXRlcm1hcmsiRQoJV2F0ZXJtYXJrEg4KBnRlbmFudBgBIAEoCRIoCgR0aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIVChNMaXN0Q292ZXJhZ2VSZXF1ZXN0IkYKFExpc3RDb3ZlcmFnZVJlc3BvbnNlEi4KCHNlcnZpY2VzGAEgAygLMhwudHJpZmxvdy5hbm9tYWx5LnYxLkNvdmVyYWdlIm4KCENvdmVyYWdlEhIKCnNlcnZpY2VfaWQYASABKAkSMgoOZXZhbHVhdGVkX3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhoKEnVubW9uaXRvcmVkX3JlYXNvbhgDIAEoCSpMCglEaXJlY3Rpb24SGQoVRElSRUNUSU9OX1VOU1BFQ0lGSUVEEAASEAoMRElSRUNUSU9OX1VQEAESEgoORElSRUNUSU9OX0RPV04QAirzAgoLQW5vbWFseUtpbmQSHAoYQU5PTUFMWV9LSU5EX1VOU1BFQ0lGSUVEEAASFgoSQU5PTUFMWV9LSU5EX1NQSUtFEAESHAoYQU5PTUFMWV9LSU5EX0xFVkVMX1NISUZUEAISFgoSQU5PTUFMWV9LSU5EX0RSSUZUEAMSGQoVQU5PTUFMWV9LSU5EX1ZBUklBTkNFEAQSGQoVQU5PTUFMWV9LSU5EX0ZMQVRMSU5FEAUSGAoUQU5PTUFMWV9LSU5EX0FCU0VOQ0UQBhIdChlBTk9NQUxZX0tJTkRfTkVXX1RFTVBMQVRFEAcSIgoeQU5PTUFMWV9LSU5EX1ZBTklTSEVEX1RFTVBMQVRFEAgSIgoeQU5PTUFMWV9LSU5EX0JVUlNUSU5HX1RFTVBMQVRFEAkSIgoeQU5PTUFMWV9LSU5EX01JU1NJTkdfU1VDQ0VTU09SEAoSHQoZQU5PTUFMWV9LSU5EX01VTFRJVkFSSUFURRALKrABCgpNZXRyaWNUeXBlEhsKF01FVFJJQ19UWVBFX1VOU1BFQ0lGSUVEEAASFQoRTUVUUklDX1RZUEVfR0FVR0UQARITCg9NRVRSSUNfVFlQRV9TVU0QAhIZChVNRVRSSUNfVFlQRV9ISVNUT0dSQU0QAxIlCiFNRVRSSUNfVFlQRV9FWFBPTkVOVElBTF9ISVNUT0dSQU0QBBIXChNNRVRSSUNfVFlQRV9TVU1NQVJZEAUqXQoLVGVtcG9yYWxpdHkSGwoXVEVNUE9SQUxJVFlfVU5TUEVDSUZJRUQQABIVChFURU1QT1JBTElUWV9ERUxUQRABEhoKFlRFTVBPUkFMSVRZX0NVTVVMQVRJVkUQAiqCAQoJUG9pbnRNYXJrEhoKFlBPSU5UX01BUktfVU5TUEVDSUZJRUQQABISCg5QT0lOVF9NQVJLX0dBUBABEhkKFVBPSU5UX01BUktfTk9OX0ZJTklURRACEhQKEFBPSU5UX01BUktfRklSU1QQAxIUChBQT0lOVF9NQVJLX1JFU0VUEAQyiQgKDkFub21hbHlTZXJ2aWNlEn8KDUxpc3RBbm9tYWxpZXMSKC50cmlmbG93LmFub21hbHkudjEuTGlzdEFub21hbGllc1JlcXVlc3QaKS50cmlmbG93LmFub21hbHkudjEuTGlzdEFub21hbGllc1Jlc3BvbnNlIhmC0+STAhMSES9hcGkvdjEvYW5vbWFsaWVzEnsKCkdldEFub21hbHkSJS50cmlmbG93LmFub21hbHkudjEuR2V0QW5vbWFseVJlcXVlc3QaJi50cmlmbG93LmFub21hbHkudjEuR2V0QW5vbWFseVJlc3BvbnNlIh6C0+STAhgSFi9hcGkvdjEvYW5vbWFsaWVzL3tpZH0SagoPUmVwb3J0QW5vbWFsaWVzEioudHJpZmxvdy5hbm9tYWx5LnYxLlJlcG9ydEFub21hbGllc1JlcXVlc3QaKy50cmlmbG93LmFub21hbHkudjEuUmVwb3J0QW5vbWFsaWVzUmVzcG9uc2USdgoLUXVlcnlTZXJpZXMSJi50cmlmbG93LmFub21hbHkudjEuUXVlcnlTZXJpZXNSZXF1ZXN0GicudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5U2VyaWVzUmVzcG9uc2UiFoLT5JMCEBIOL2FwaS92MS9zZXJpZXMSegoMUXVlcnlNZXRyaWNzEicudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5TWV0cmljc1JlcXVlc3QaKC50cmlmbG93LmFub21hbHkudjEuUXVlcnlNZXRyaWNzUmVzcG9uc2UiF4LT5JMCERIPL2FwaS92MS9tZXRyaWNzEmcKDlJlcG9ydFByb2dyZXNzEikudHJpZmxvdy5hbm9tYWx5LnYxLlJlcG9ydFByb2dyZXNzUmVxdWVzdBoqLnRyaWZsb3cuYW5vbWFseS52MS5SZXBvcnRQcm9ncmVzc1Jlc3BvbnNlEmQKDVJlcG9ydEJhY2tsb2cSKC50cmlmbG93LmFub21hbHkudjEuUmVwb3J0QmFja2xvZ1JlcXVlc3QaKS50cmlmbG93LmFub21hbHkudjEuUmVwb3J0QmFja2xvZ1Jlc3BvbnNlEmcKDkxpc3RXYXRlcm1hcmtzEikudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RXYXRlcm1hcmtzUmVxdWVzdBoqLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0V2F0ZXJtYXJrc1Jlc3BvbnNlEmEKDExpc3RDb3ZlcmFnZRInLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0Q292ZXJhZ2VSZXF1ZXN0GigudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RDb3ZlcmFnZVJlc3BvbnNlQtMBChZjb20udHJpZmxvdy5hbm9tYWx5LnYxQgxBbm9tYWx5UHJvdG9QAVpBZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvYW5vbWFseS92MTthbm9tYWx5djGiAgNUQViqAhJUcmlmbG93LkFub21hbHkuVjHKAhJUcmlmbG93XEFub21hbHlcVjHiAh5UcmlmbG93XEFub21hbHlcVjFcR1BCTWV0YWRhdGHqAhRUcmlmbG93OjpBbm9tYWx5OjpWMWIGcHJvdG8z", [file_google_api_annotations, file_google_protobuf_timestamp, file_triflow_handoff_v1_handoff]);
+  fileDesc("CiB0cmlmbG93L2Fub21hbHkvdjEvYW5vbWFseS5wcm90bxISdHJpZmxvdy5hbm9tYWx5LnYxIn0KBlNlcmllcxIMCgRuYW1lGAEgASgJEjYKBmxhYmVscxgCIAMoCzImLnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXMuTGFiZWxzRW50cnkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASL6BQoHQW5vbWFseRIKCgJpZBgBIAEoCRIqCgZzZXJpZXMYAiABKAsyGi50cmlmbG93LmFub21hbHkudjEuU2VyaWVzEg8KB3NlcnZpY2UYAyABKAkSMAoJZGlyZWN0aW9uGAQgASgOMh0udHJpZmxvdy5hbm9tYWx5LnYxLkRpcmVjdGlvbhINCgVzY29yZRgFIAEoARINCgV2YWx1ZRgGIAEoARIQCghleHBlY3RlZBgHIAEoARINCgVzY2FsZRgIIAEoARIuCgpzdGFydF90aW1lGAkgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBItCglsYXN0X3RpbWUYCiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCGVuZF90aW1lGAsgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBISCgpjb25maWRlbmNlGAwgASgBEhIKCnNlcnZpY2VfaWQYDSABKAkSLwoLZGV0ZWN0X3RpbWUYDiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjMKD2VuZF9kZXRlY3RfdGltZRgPIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASJwoFcGVha3MYECADKAsyGC50cmlmbG93LmFub21hbHkudjEuUGVhaxIuCghlbnRpdGllcxgRIAEoCzIcLnRyaWZsb3cuYW5vbWFseS52MS5FbnRpdGllcxItCgRraW5kGBIgASgOMh8udHJpZmxvdy5hbm9tYWx5LnYxLkFub21hbHlLaW5kEgwKBHVuaXQYEyABKAkSEwoLZGVzY3JpcHRpb24YFCABKAkSGQoRZXhhbXBsZV90cmFjZV9pZHMYFSADKAkSGwoTZXhhbXBsZV9zZXNzaW9uX2lkcxgXIAMoCRI3Cg1jb250cmlidXRpb25zGBYgAygLMiAudHJpZmxvdy5hbm9tYWx5LnYxLkNvbnRyaWJ1dGlvbiJ4CgxDb250cmlidXRpb24SKgoGc2VyaWVzGAEgASgLMhoudHJpZmxvdy5hbm9tYWx5LnYxLlNlcmllcxINCgVzaGFyZRgCIAEoARINCgV2YWx1ZRgDIAEoARIQCghleHBlY3RlZBgEIAEoARIMCgR1bml0GAUgASgJIh8KEUdldEFub21hbHlSZXF1ZXN0EgoKAmlkGAEgASgJInIKEkdldEFub21hbHlSZXNwb25zZRIsCgdhbm9tYWx5GAEgASgLMhsudHJpZmxvdy5hbm9tYWx5LnYxLkFub21hbHkSLgoGcG9pbnRzGAIgAygLMh4udHJpZmxvdy5hbm9tYWx5LnYxLkNoYXJ0UG9pbnQibQoKQ2hhcnRQb2ludBIoCgR0aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBINCgV2YWx1ZRgCIAEoARImCgRiYW5kGAMgASgLMhgudHJpZmxvdy5hbm9tYWx5LnYxLkJhbmQiNgoEQmFuZBIQCghleHBlY3RlZBgBIAEoARINCgVsb3dlchgCIAEoARINCgV1cHBlchgDIAEoASIkChZMb2NhbGl6ZUFub21hbHlSZXF1ZXN0EgoKAmlkGAEgASgJIocBChdMb2NhbGl6ZUFub21hbHlSZXNwb25zZRIPCgdtZWFzdXJlGAEgASgJEgwKBHVuaXQYAiABKAkSMQoKYnJlYWtkb3ducxgDIAMoCzIdLnRyaWZsb3cuYW5vbWFseS52MS5CcmVha2Rvd24SGgoSdW5hdmFpbGFibGVfcmVhc29uGAQgASgJIq4BCglCcmVha2Rvd24SEgoKYXR0cmlidXRlcxgBIAMoCRI4CgdvdXRjb21lGAIgASgOMicudHJpZmxvdy5hbm9tYWx5LnYxLkxvY2FsaXphdGlvbk91dGNvbWUSMgoGY2F1c2VzGAMgAygLMiIudHJpZmxvdy5hbm9tYWx5LnYxLkxvY2FsaXplZENhdXNlEg0KBXZhbHVlGAQgASgBEhAKCGV4cGVjdGVkGAUgASgBIocCCg5Mb2NhbGl6ZWRDYXVzZRJGCgphdHRyaWJ1dGVzGAEgAygLMjIudHJpZmxvdy5hbm9tYWx5LnYxLkxvY2FsaXplZENhdXNlLkF0dHJpYnV0ZXNFbnRyeRI2CgR0aWVzGAIgAygLMigudHJpZmxvdy5hbm9tYWx5LnYxLkF0dHJpYnV0ZUNvbWJpbmF0aW9uEg0KBXZhbHVlGAMgASgBEhAKCGV4cGVjdGVkGAQgASgBEg0KBXNoYXJlGAUgASgBEhIKCmNvbmZpZGVuY2UYBiABKAEaMQoPQXR0cmlidXRlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEilwEKFEF0dHJpYnV0ZUNvbWJpbmF0aW9uEkwKCmF0dHJpYnV0ZXMYASADKAsyOC50cmlmbG93LmFub21hbHkudjEuQXR0cmlidXRlQ29tYmluYXRpb24uQXR0cmlidXRlc0VudHJ5GjEKD0F0dHJpYnV0ZXNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIngKFlJlcG9ydEFub21hbGllc1JlcXVlc3QSLgoJYW5vbWFsaWVzGAEgAygLMhsudHJpZmxvdy5hbm9tYWx5LnYxLkFub21hbHkSLgoJcmV0cmFjdGVkGAIgAygLMhsudHJpZmxvdy5hbm9tYWx5LnYxLkFub21hbHkiGQoXUmVwb3J0QW5vbWFsaWVzUmVzcG9uc2UigwEKBFBlYWsSKAoEdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDQoFc2NvcmUYAiABKAESDQoFdmFsdWUYAyABKAESEgoKY29uZmlkZW5jZRgEIAEoARIQCghleHBlY3RlZBgFIAEoARINCgVzY2FsZRgGIAEoASKlAQoIRW50aXRpZXMSEgoKc2VydmljZV9pZBgBIAEoCRIQCghpbnN0YW5jZRgCIAEoCRIPCgd2ZXJzaW9uGAMgASgJEgwKBGhvc3QYBCABKAkSDwoHY2x1c3RlchgFIAEoCRIRCgluYW1lc3BhY2UYBiABKAkSEAoId29ya2xvYWQYByABKAkSCwoDcG9kGAggASgJEhEKCWNvbnRhaW5lchgJIAEoCSK8AQoUTGlzdEFub21hbGllc1JlcXVlc3QSDwoHc2VydmljZRgBIAEoCRIuCgpzdGFydF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDgoGYWN0aXZlGAQgASgIEhEKCXBhZ2Vfc2l6ZRgFIAEoBRISCgpwYWdlX3Rva2VuGAYgASgJImAKFUxpc3RBbm9tYWxpZXNSZXNwb25zZRIuCglhbm9tYWxpZXMYASADKAsyGy50cmlmbG93LmFub21hbHkudjEuQW5vbWFseRIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkikQEKElF1ZXJ5U2VyaWVzUmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB3NlcnZpY2UYAiABKAkSLgoKc3RhcnRfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIoMBCgxTZXJpZXNQb2ludHMSKgoGc2VyaWVzGAEgASgLMhoudHJpZmxvdy5hbm9tYWx5LnYxLlNlcmllcxIpCgV0aW1lcxgCIAMoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDgoGdmFsdWVzGAMgAygBEgwKBHVuaXQYBCABKAkiRwoTUXVlcnlTZXJpZXNSZXNwb25zZRIwCgZzZXJpZXMYASADKAsyIC50cmlmbG93LmFub21hbHkudjEuU2VyaWVzUG9pbnRzIrQECgxNZXRyaWNTdHJlYW0SDAoEbmFtZRgBIAEoCRI8CgZsYWJlbHMYAiADKAsyLC50cmlmbG93LmFub21hbHkudjEuTWV0cmljU3RyZWFtLkxhYmVsc0VudHJ5Eg0KBXNjb3BlGAMgASgJEgwKBHVuaXQYBCABKAkSLAoEdHlwZRgFIAEoDjIeLnRyaWZsb3cuYW5vbWFseS52MS5NZXRyaWNUeXBlEjQKC3RlbXBvcmFsaXR5GAYgASgOMh8udHJpZmxvdy5hbm9tYWx5LnYxLlRlbXBvcmFsaXR5EhEKCW1vbm90b25pYxgHIAEoCBIvCgZwb2ludHMYCCADKAsyHy50cmlmbG93LmFub21hbHkudjEuTWV0cmljUG9pbnQSLgoFc3RhdHMYCSABKAsyHy50cmlmbG93LmFub21hbHkudjEuU3RyZWFtU3RhdHMSQAoIcmVzb3VyY2UYCiADKAsyLi50cmlmbG93LmFub21hbHkudjEuTWV0cmljU3RyZWFtLlJlc291cmNlRW50cnkSLgoIZW50aXRpZXMYCyABKAsyHC50cmlmbG93LmFub21hbHkudjEuRW50aXRpZXMSEQoJdHJ1bmNhdGVkGAwgASgIGi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEaLwoNUmVzb3VyY2VFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIs0CCgtNZXRyaWNQb2ludBIuCgpzdGFydF90aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIoCgR0aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBITCglhc19kb3VibGUYAyABKAFIABIQCgZhc19pbnQYBCABKANIABISCgVjb3VudBgFIAEoBEgBiAEBEhAKA3N1bRgGIAEoAUgCiAEBEhgKC2RlbHRhX2NvdW50GAcgASgESAOIAQESFgoJZGVsdGFfc3VtGAggASgBSASIAQESLAoFbWFya3MYCSADKA4yHS50cmlmbG93LmFub21hbHkudjEuUG9pbnRNYXJrQgcKBXZhbHVlQggKBl9jb3VudEIGCgRfc3VtQg4KDF9kZWx0YV9jb3VudEIMCgpfZGVsdGFfc3VtIvUBCgtTdHJlYW1TdGF0cxIUCgxmaW5pdGVfY291bnQYASABKAQSGAoLZmluaXRlX21lYW4YAiABKAFIAIgBARIYChBub25fZmluaXRlX2NvdW50GAMgASgEEgwKBGdhcHMYBCABKAQSDgoGcmVzZXRzGAUgASgEEhIKCmR1cGxpY2F0ZXMYBiABKAQSDAoEbGF0ZRgHIAEoBBIQCgNwNTAYCCABKAFIAYgBARIQCgNwOTAYCSABKAFIAogBARIQCgNwOTkYCiABKAFIA4gBAUIOCgxfZmluaXRlX21lYW5CBgoEX3A1MEIGCgRfcDkwQgYKBF9wOTkiuQEKE1F1ZXJ5TWV0cmljc1JlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgdzZXJ2aWNlGAIgASgJEi4KCnN0YXJ0X3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCGVuZF90aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIRCglwYWdlX3NpemUYBSABKAUSEgoKcGFnZV90b2tlbhgGIAEoCSJ0ChRRdWVyeU1ldHJpY3NSZXNwb25zZRIxCgdzdHJlYW1zGAEgAygLMiAudHJpZmxvdy5hbm9tYWx5LnYxLk1ldHJpY1N0cmVhbRIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkSEAoId2FybmluZ3MYAyADKAki+QEKFVJlcG9ydFByb2dyZXNzUmVxdWVzdBIOCgZzb3VyY2UYASABKAkSKgoGc2lnbmFsGAIgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBI4ChRwZW5kaW5nX3JlY2VpdmVfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASNQoRbGFzdF9yZWNlaXZlX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjMKB3NlbmRlcnMYBSADKAsyIi50cmlmbG93LmFub21hbHkudjEuU2VuZGVyUHJvZ3Jlc3MivAEKDlNlbmRlclByb2dyZXNzEg4KBnRlbmFudBgBIAEoCRISCgpzZXJ2aWNlX2lkGAIgASgJEhAKCGluc3RhbmNlGAMgASgJEi8KC2xhdGVzdF90aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIwCgxyZWNlaXZlX3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhEKCXRlbnRhdGl2ZRgGIAEoCCIYChZSZXBvcnRQcm9ncmVzc1Jlc3BvbnNlIoUBChRSZXBvcnRCYWNrbG9nUmVxdWVzdBIOCgZzb3VyY2UYASABKAkSLgoKc3RhcnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLQoIYmFja2xvZ3MYAyADKAsyGy50cmlmbG93LmFub21hbHkudjEuQmFja2xvZyKeAQoHQmFja2xvZxIqCgZzaWduYWwYASABKA4yGi50cmlmbG93LmhhbmRvZmYudjEuU2lnbmFsEjAKDHJlY2VpdmVfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASNQoRbGFzdF9yZWNlaXZlX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIhcKFVJlcG9ydEJhY2tsb2dSZXNwb25zZSIXChVMaXN0V2F0ZXJtYXJrc1JlcXVlc3QiSwoWTGlzdFdhdGVybWFya3NSZXNwb25zZRIxCgp3YXRlcm1hcmtzGAEgAygLMh0udHJpZmxvdy5hbm9tYWx5LnYxLldhdGVybWFyayJFCglXYXRlcm1hcmsSDgoGdGVuYW50GAEgASgJEigKBHRpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIhUKE0xpc3RDb3ZlcmFnZVJlcXVlc3QiRgoUTGlzdENvdmVyYWdlUmVzcG9uc2USLgoIc2VydmljZXMYASADKAsyHC50cmlmbG93LmFub21hbHkudjEuQ292ZXJhZ2UibgoIQ292ZXJhZ2USEgoKc2VydmljZV9pZBgBIAEoCRIyCg5ldmFsdWF0ZWRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASGgoSdW5tb25pdG9yZWRfcmVhc29uGAMgASgJKkwKCURpcmVjdGlvbhIZChVESVJFQ1RJT05fVU5TUEVDSUZJRUQQABIQCgxESVJFQ1RJT05fVVAQARISCg5ESVJFQ1RJT05fRE9XThACKvMCCgtBbm9tYWx5S2luZBIcChhBTk9NQUxZX0tJTkRfVU5TUEVDSUZJRUQQABIWChJBTk9NQUxZX0tJTkRfU1BJS0UQARIcChhBTk9NQUxZX0tJTkRfTEVWRUxfU0hJRlQQAhIWChJBTk9NQUxZX0tJTkRfRFJJRlQQAxIZChVBTk9NQUxZX0tJTkRfVkFSSUFOQ0UQBBIZChVBTk9NQUxZX0tJTkRfRkxBVExJTkUQBRIYChRBTk9NQUxZX0tJTkRfQUJTRU5DRRAGEh0KGUFOT01BTFlfS0lORF9ORVdfVEVNUExBVEUQBxIiCh5BTk9NQUxZX0tJTkRfVkFOSVNIRURfVEVNUExBVEUQCBIiCh5BTk9NQUxZX0tJTkRfQlVSU1RJTkdfVEVNUExBVEUQCRIiCh5BTk9NQUxZX0tJTkRfTUlTU0lOR19TVUNDRVNTT1IQChIdChlBTk9NQUxZX0tJTkRfTVVMVElWQVJJQVRFEAsqqAEKE0xvY2FsaXphdGlvbk91dGNvbWUSJAogTE9DQUxJWkFUSU9OX09VVENPTUVfVU5TUEVDSUZJRUQQABIlCiFMT0NBTElaQVRJT05fT1VUQ09NRV9JTkNPTkNMVVNJVkUQARIiCh5MT0NBTElaQVRJT05fT1VUQ09NRV9MT0NBTElaRUQQAhIgChxMT0NBTElaQVRJT05fT1VUQ09NRV9VTklGT1JNEAMqsAEKCk1ldHJpY1R5cGUSGwoXTUVUUklDX1RZUEVfVU5TUEVDSUZJRUQQABIVChFNRVRSSUNfVFlQRV9HQVVHRRABEhMKD01FVFJJQ19UWVBFX1NVTRACEhkKFU1FVFJJQ19UWVBFX0hJU1RPR1JBTRADEiUKIU1FVFJJQ19UWVBFX0VYUE9ORU5USUFMX0hJU1RPR1JBTRAEEhcKE01FVFJJQ19UWVBFX1NVTU1BUlkQBSpdCgtUZW1wb3JhbGl0eRIbChdURU1QT1JBTElUWV9VTlNQRUNJRklFRBAAEhUKEVRFTVBPUkFMSVRZX0RFTFRBEAESGgoWVEVNUE9SQUxJVFlfQ1VNVUxBVElWRRACKoIBCglQb2ludE1hcmsSGgoWUE9JTlRfTUFSS19VTlNQRUNJRklFRBAAEhIKDlBPSU5UX01BUktfR0FQEAESGQoVUE9JTlRfTUFSS19OT05fRklOSVRFEAISFAoQUE9JTlRfTUFSS19GSVJTVBADEhQKEFBPSU5UX01BUktfUkVTRVQQBDKjCQoOQW5vbWFseVNlcnZpY2USfwoNTGlzdEFub21hbGllcxIoLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0QW5vbWFsaWVzUmVxdWVzdBopLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0QW5vbWFsaWVzUmVzcG9uc2UiGYLT5JMCExIRL2FwaS92MS9hbm9tYWxpZXMSewoKR2V0QW5vbWFseRIlLnRyaWZsb3cuYW5vbWFseS52MS5HZXRBbm9tYWx5UmVxdWVzdBomLnRyaWZsb3cuYW5vbWFseS52MS5HZXRBbm9tYWx5UmVzcG9uc2UiHoLT5JMCGBIWL2FwaS92MS9hbm9tYWxpZXMve2lkfRKXAQoPTG9jYWxpemVBbm9tYWx5EioudHJpZmxvdy5hbm9tYWx5LnYxLkxvY2FsaXplQW5vbWFseVJlcXVlc3QaKy50cmlmbG93LmFub21hbHkudjEuTG9jYWxpemVBbm9tYWx5UmVzcG9uc2UiK4LT5JMCJRIjL2FwaS92MS9hbm9tYWxpZXMve2lkfS9sb2NhbGl6YXRpb24SagoPUmVwb3J0QW5vbWFsaWVzEioudHJpZmxvdy5hbm9tYWx5LnYxLlJlcG9ydEFub21hbGllc1JlcXVlc3QaKy50cmlmbG93LmFub21hbHkudjEuUmVwb3J0QW5vbWFsaWVzUmVzcG9uc2USdgoLUXVlcnlTZXJpZXMSJi50cmlmbG93LmFub21hbHkudjEuUXVlcnlTZXJpZXNSZXF1ZXN0GicudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5U2VyaWVzUmVzcG9uc2UiFoLT5JMCEBIOL2FwaS92MS9zZXJpZXMSegoMUXVlcnlNZXRyaWNzEicudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5TWV0cmljc1JlcXVlc3QaKC50cmlmbG93LmFub21hbHkudjEuUXVlcnlNZXRyaWNzUmVzcG9uc2UiF4LT5JMCERIPL2FwaS92MS9tZXRyaWNzEmcKDlJlcG9ydFByb2dyZXNzEikudHJpZmxvdy5hbm9tYWx5LnYxLlJlcG9ydFByb2dyZXNzUmVxdWVzdBoqLnRyaWZsb3cuYW5vbWFseS52MS5SZXBvcnRQcm9ncmVzc1Jlc3BvbnNlEmQKDVJlcG9ydEJhY2tsb2cSKC50cmlmbG93LmFub21hbHkudjEuUmVwb3J0QmFja2xvZ1JlcXVlc3QaKS50cmlmbG93LmFub21hbHkudjEuUmVwb3J0QmFja2xvZ1Jlc3BvbnNlEmcKDkxpc3RXYXRlcm1hcmtzEikudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RXYXRlcm1hcmtzUmVxdWVzdBoqLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0V2F0ZXJtYXJrc1Jlc3BvbnNlEmEKDExpc3RDb3ZlcmFnZRInLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0Q292ZXJhZ2VSZXF1ZXN0GigudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RDb3ZlcmFnZVJlc3BvbnNlQtMBChZjb20udHJpZmxvdy5hbm9tYWx5LnYxQgxBbm9tYWx5UHJvdG9QAVpBZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvYW5vbWFseS92MTthbm9tYWx5djGiAgNUQViqAhJUcmlmbG93LkFub21hbHkuVjHKAhJUcmlmbG93XEFub21hbHlcVjHiAh5UcmlmbG93XEFub21hbHlcVjFcR1BCTWV0YWRhdGHqAhRUcmlmbG93OjpBbm9tYWx5OjpWMWIGcHJvdG8z", [file_google_api_annotations, file_google_protobuf_timestamp, file_triflow_handoff_v1_handoff]);
 
 /**
  * Series identifies a time series. Triflow generates these series:
@@ -396,6 +396,186 @@ export const BandSchema: GenMessage<Band> = /*@__PURE__*/
   messageDesc(file_triflow_anomaly_v1_anomaly, 6);
 
 /**
+ * LocalizeAnomalyRequest names an anomaly.
+ *
+ * @generated from message triflow.anomaly.v1.LocalizeAnomalyRequest
+ */
+export type LocalizeAnomalyRequest = Message<"triflow.anomaly.v1.LocalizeAnomalyRequest"> & {
+  /**
+   * @generated from field: string id = 1;
+   */
+  id: string;
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.LocalizeAnomalyRequest.
+ * Use `create(LocalizeAnomalyRequestSchema)` to create a new message.
+ */
+export const LocalizeAnomalyRequestSchema: GenMessage<LocalizeAnomalyRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_anomaly, 7);
+
+/**
+ * LocalizeAnomalyResponse breaks an anomaly down by attributes.
+ *
+ * @generated from message triflow.anomaly.v1.LocalizeAnomalyResponse
+ */
+export type LocalizeAnomalyResponse = Message<"triflow.anomaly.v1.LocalizeAnomalyResponse"> & {
+  /**
+   * The quantity that was compared, such as "mean request duration of cart".
+   *
+   * @generated from field: string measure = 1;
+   */
+  measure: string;
+
+  /**
+   * Unit of the measure, as in Anomaly.
+   *
+   * @generated from field: string unit = 2;
+   */
+  unit: string;
+
+  /**
+   * An OTLP metric has one breakdown, by point and resource attributes. Span metrics have up to two:
+   * by span name and version, and by instance, version, host and zone.
+   *
+   * @generated from field: repeated triflow.anomaly.v1.Breakdown breakdowns = 3;
+   */
+  breakdowns: Breakdown[];
+
+  /**
+   * Why there are no breakdowns. Empty if there are any.
+   *
+   * @generated from field: string unavailable_reason = 4;
+   */
+  unavailableReason: string;
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.LocalizeAnomalyResponse.
+ * Use `create(LocalizeAnomalyResponseSchema)` to create a new message.
+ */
+export const LocalizeAnomalyResponseSchema: GenMessage<LocalizeAnomalyResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_anomaly, 8);
+
+/**
+ * Breakdown is the result of searching the combinations of some attributes.
+ *
+ * @generated from message triflow.anomaly.v1.Breakdown
+ */
+export type Breakdown = Message<"triflow.anomaly.v1.Breakdown"> & {
+  /**
+   * The attributes that were searched, sorted. Each has at least two values.
+   *
+   * @generated from field: repeated string attributes = 1;
+   */
+  attributes: string[];
+
+  /**
+   * @generated from field: triflow.anomaly.v1.LocalizationOutcome outcome = 2;
+   */
+  outcome: LocalizationOutcome;
+
+  /**
+   * Largest share first.
+   *
+   * @generated from field: repeated triflow.anomaly.v1.LocalizedCause causes = 3;
+   */
+  causes: LocalizedCause[];
+
+  /**
+   * The measure over all combinations, and its expected value.
+   *
+   * @generated from field: double value = 4;
+   */
+  value: number;
+
+  /**
+   * @generated from field: double expected = 5;
+   */
+  expected: number;
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.Breakdown.
+ * Use `create(BreakdownSchema)` to create a new message.
+ */
+export const BreakdownSchema: GenMessage<Breakdown> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_anomaly, 9);
+
+/**
+ * LocalizedCause is an attribute combination that deviates from the rest.
+ *
+ * @generated from message triflow.anomaly.v1.LocalizedCause
+ */
+export type LocalizedCause = Message<"triflow.anomaly.v1.LocalizedCause"> & {
+  /**
+   * An empty value means that the attribute is absent.
+   *
+   * @generated from field: map<string, string> attributes = 1;
+   */
+  attributes: { [key: string]: string };
+
+  /**
+   * Other combinations that the data supports about equally well.
+   *
+   * @generated from field: repeated triflow.anomaly.v1.AttributeCombination ties = 2;
+   */
+  ties: AttributeCombination[];
+
+  /**
+   * The measure within the combination, and its expected value.
+   *
+   * @generated from field: double value = 3;
+   */
+  value: number;
+
+  /**
+   * @generated from field: double expected = 4;
+   */
+  expected: number;
+
+  /**
+   * Fraction of the total absolute deviation, from 0 to 1.
+   *
+   * @generated from field: double share = 5;
+   */
+  share: number;
+
+  /**
+   * Approximate probability of this combination relative to its alternatives, including the ties.
+   *
+   * @generated from field: double confidence = 6;
+   */
+  confidence: number;
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.LocalizedCause.
+ * Use `create(LocalizedCauseSchema)` to create a new message.
+ */
+export const LocalizedCauseSchema: GenMessage<LocalizedCause> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_anomaly, 10);
+
+/**
+ * AttributeCombination selects the series that have all of the attribute values.
+ *
+ * @generated from message triflow.anomaly.v1.AttributeCombination
+ */
+export type AttributeCombination = Message<"triflow.anomaly.v1.AttributeCombination"> & {
+  /**
+   * @generated from field: map<string, string> attributes = 1;
+   */
+  attributes: { [key: string]: string };
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.AttributeCombination.
+ * Use `create(AttributeCombinationSchema)` to create a new message.
+ */
+export const AttributeCombinationSchema: GenMessage<AttributeCombination> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_anomaly, 11);
+
+/**
  * ReportAnomaliesRequest contains new or changed anomalies.
  *
  * @generated from message triflow.anomaly.v1.ReportAnomaliesRequest
@@ -424,7 +604,7 @@ export type ReportAnomaliesRequest = Message<"triflow.anomaly.v1.ReportAnomalies
  * Use `create(ReportAnomaliesRequestSchema)` to create a new message.
  */
 export const ReportAnomaliesRequestSchema: GenMessage<ReportAnomaliesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 7);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 12);
 
 /**
  * ReportAnomaliesResponse is empty.
@@ -439,7 +619,7 @@ export type ReportAnomaliesResponse = Message<"triflow.anomaly.v1.ReportAnomalie
  * Use `create(ReportAnomaliesResponseSchema)` to create a new message.
  */
 export const ReportAnomaliesResponseSchema: GenMessage<ReportAnomaliesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 8);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 13);
 
 /**
  * Peak holds fields of an Anomaly as they were from an event time on.
@@ -483,7 +663,7 @@ export type Peak = Message<"triflow.anomaly.v1.Peak"> & {
  * Use `create(PeakSchema)` to create a new message.
  */
 export const PeakSchema: GenMessage<Peak> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 9);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 14);
 
 /**
  * Entities names the entities of a resource. Unknown fields are empty.
@@ -548,7 +728,7 @@ export type Entities = Message<"triflow.anomaly.v1.Entities"> & {
  * Use `create(EntitiesSchema)` to create a new message.
  */
 export const EntitiesSchema: GenMessage<Entities> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 10);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 15);
 
 /**
  * ListAnomaliesRequest contains optional filters.
@@ -602,7 +782,7 @@ export type ListAnomaliesRequest = Message<"triflow.anomaly.v1.ListAnomaliesRequ
  * Use `create(ListAnomaliesRequestSchema)` to create a new message.
  */
 export const ListAnomaliesRequestSchema: GenMessage<ListAnomaliesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 11);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 16);
 
 /**
  * ListAnomaliesResponse is a page of anomalies.
@@ -630,7 +810,7 @@ export type ListAnomaliesResponse = Message<"triflow.anomaly.v1.ListAnomaliesRes
  * Use `create(ListAnomaliesResponseSchema)` to create a new message.
  */
 export const ListAnomaliesResponseSchema: GenMessage<ListAnomaliesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 12);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 17);
 
 /**
  * QuerySeriesRequest selects series.
@@ -670,7 +850,7 @@ export type QuerySeriesRequest = Message<"triflow.anomaly.v1.QuerySeriesRequest"
  * Use `create(QuerySeriesRequestSchema)` to create a new message.
  */
 export const QuerySeriesRequestSchema: GenMessage<QuerySeriesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 13);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 18);
 
 /**
  * SeriesPoints is a series with points.
@@ -710,7 +890,7 @@ export type SeriesPoints = Message<"triflow.anomaly.v1.SeriesPoints"> & {
  * Use `create(SeriesPointsSchema)` to create a new message.
  */
 export const SeriesPointsSchema: GenMessage<SeriesPoints> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 14);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 19);
 
 /**
  * QuerySeriesResponse lists series by name and labels.
@@ -729,7 +909,7 @@ export type QuerySeriesResponse = Message<"triflow.anomaly.v1.QuerySeriesRespons
  * Use `create(QuerySeriesResponseSchema)` to create a new message.
  */
 export const QuerySeriesResponseSchema: GenMessage<QuerySeriesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 15);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 20);
 
 /**
  * MetricStream is identified by resource, scope, metric name, attributes, type, temporality and unit.
@@ -821,7 +1001,7 @@ export type MetricStream = Message<"triflow.anomaly.v1.MetricStream"> & {
  * Use `create(MetricStreamSchema)` to create a new message.
  */
 export const MetricStreamSchema: GenMessage<MetricStream> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 16);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 21);
 
 /**
  * MetricPoint is a received point and its increase over the previous one. In JSON, non-finite
@@ -902,7 +1082,7 @@ export type MetricPoint = Message<"triflow.anomaly.v1.MetricPoint"> & {
  * Use `create(MetricPointSchema)` to create a new message.
  */
 export const MetricPointSchema: GenMessage<MetricPoint> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 17);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 22);
 
 /**
  * StreamStats summarizes the distinct points of a stream.
@@ -979,7 +1159,7 @@ export type StreamStats = Message<"triflow.anomaly.v1.StreamStats"> & {
  * Use `create(StreamStatsSchema)` to create a new message.
  */
 export const StreamStatsSchema: GenMessage<StreamStats> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 18);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 23);
 
 /**
  * QueryMetricsRequest selects streams.
@@ -1034,7 +1214,7 @@ export type QueryMetricsRequest = Message<"triflow.anomaly.v1.QueryMetricsReques
  * Use `create(QueryMetricsRequestSchema)` to create a new message.
  */
 export const QueryMetricsRequestSchema: GenMessage<QueryMetricsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 19);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 24);
 
 /**
  * QueryMetricsResponse is a page of streams.
@@ -1067,7 +1247,7 @@ export type QueryMetricsResponse = Message<"triflow.anomaly.v1.QueryMetricsRespo
  * Use `create(QueryMetricsResponseSchema)` to create a new message.
  */
 export const QueryMetricsResponseSchema: GenMessage<QueryMetricsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 20);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 25);
 
 /**
  * ReportProgressRequest describes the progress of one assembly or logs replica.
@@ -1115,7 +1295,7 @@ export type ReportProgressRequest = Message<"triflow.anomaly.v1.ReportProgressRe
  * Use `create(ReportProgressRequestSchema)` to create a new message.
  */
 export const ReportProgressRequestSchema: GenMessage<ReportProgressRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 21);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 26);
 
 /**
  * SenderProgress is the progress of one service instance. Event times are the end times of spans
@@ -1166,7 +1346,7 @@ export type SenderProgress = Message<"triflow.anomaly.v1.SenderProgress"> & {
  * Use `create(SenderProgressSchema)` to create a new message.
  */
 export const SenderProgressSchema: GenMessage<SenderProgress> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 22);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 27);
 
 /**
  * ReportProgressResponse is empty.
@@ -1181,7 +1361,7 @@ export type ReportProgressResponse = Message<"triflow.anomaly.v1.ReportProgressR
  * Use `create(ReportProgressResponseSchema)` to create a new message.
  */
 export const ReportProgressResponseSchema: GenMessage<ReportProgressResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 23);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 28);
 
 /**
  * ReportBacklogRequest describes the WALs of one ingestion instance.
@@ -1216,7 +1396,7 @@ export type ReportBacklogRequest = Message<"triflow.anomaly.v1.ReportBacklogRequ
  * Use `create(ReportBacklogRequestSchema)` to create a new message.
  */
 export const ReportBacklogRequestSchema: GenMessage<ReportBacklogRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 24);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 29);
 
 /**
  * Backlog describes the unacknowledged batches of one signal.
@@ -1249,7 +1429,7 @@ export type Backlog = Message<"triflow.anomaly.v1.Backlog"> & {
  * Use `create(BacklogSchema)` to create a new message.
  */
 export const BacklogSchema: GenMessage<Backlog> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 25);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 30);
 
 /**
  * ReportBacklogResponse is empty.
@@ -1264,7 +1444,7 @@ export type ReportBacklogResponse = Message<"triflow.anomaly.v1.ReportBacklogRes
  * Use `create(ReportBacklogResponseSchema)` to create a new message.
  */
 export const ReportBacklogResponseSchema: GenMessage<ReportBacklogResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 26);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 31);
 
 /**
  * ListWatermarksRequest is empty.
@@ -1279,7 +1459,7 @@ export type ListWatermarksRequest = Message<"triflow.anomaly.v1.ListWatermarksRe
  * Use `create(ListWatermarksRequestSchema)` to create a new message.
  */
 export const ListWatermarksRequestSchema: GenMessage<ListWatermarksRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 27);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 32);
 
 /**
  * ListWatermarksResponse lists the tenants that have data.
@@ -1298,7 +1478,7 @@ export type ListWatermarksResponse = Message<"triflow.anomaly.v1.ListWatermarksR
  * Use `create(ListWatermarksResponseSchema)` to create a new message.
  */
 export const ListWatermarksResponseSchema: GenMessage<ListWatermarksResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 28);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 33);
 
 /**
  * Watermark is the event time up to which the anomalies of a tenant are known. Only senders that lag
@@ -1323,7 +1503,7 @@ export type Watermark = Message<"triflow.anomaly.v1.Watermark"> & {
  * Use `create(WatermarkSchema)` to create a new message.
  */
 export const WatermarkSchema: GenMessage<Watermark> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 29);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 34);
 
 /**
  * ListCoverageRequest is empty.
@@ -1338,7 +1518,7 @@ export type ListCoverageRequest = Message<"triflow.anomaly.v1.ListCoverageReques
  * Use `create(ListCoverageRequestSchema)` to create a new message.
  */
 export const ListCoverageRequestSchema: GenMessage<ListCoverageRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 30);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 35);
 
 /**
  * ListCoverageResponse lists the services of the caller's tenant, ordered by ID.
@@ -1357,7 +1537,7 @@ export type ListCoverageResponse = Message<"triflow.anomaly.v1.ListCoverageRespo
  * Use `create(ListCoverageResponseSchema)` to create a new message.
  */
 export const ListCoverageResponseSchema: GenMessage<ListCoverageResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 31);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 36);
 
 /**
  * Coverage describes anomaly detection for one service or dependency.
@@ -1391,7 +1571,7 @@ export type Coverage = Message<"triflow.anomaly.v1.Coverage"> & {
  * Use `create(CoverageSchema)` to create a new message.
  */
 export const CoverageSchema: GenMessage<Coverage> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 32);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 37);
 
 /**
  * Direction indicates whether a value is above or below its baseline.
@@ -1518,6 +1698,45 @@ export const AnomalyKindSchema: GenEnum<AnomalyKind> = /*@__PURE__*/
   enumDesc(file_triflow_anomaly_v1_anomaly, 1);
 
 /**
+ * LocalizationOutcome classifies a Breakdown.
+ *
+ * @generated from enum triflow.anomaly.v1.LocalizationOutcome
+ */
+export enum LocalizationOutcome {
+  /**
+   * @generated from enum value: LOCALIZATION_OUTCOME_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * No combination that accounts for the anomaly can be distinguished from noise.
+   *
+   * @generated from enum value: LOCALIZATION_OUTCOME_INCONCLUSIVE = 1;
+   */
+  INCONCLUSIVE = 1,
+
+  /**
+   * There is at least one cause.
+   *
+   * @generated from enum value: LOCALIZATION_OUTCOME_LOCALIZED = 2;
+   */
+  LOCALIZED = 2,
+
+  /**
+   * The change affects all combinations similarly.
+   *
+   * @generated from enum value: LOCALIZATION_OUTCOME_UNIFORM = 3;
+   */
+  UNIFORM = 3,
+}
+
+/**
+ * Describes the enum triflow.anomaly.v1.LocalizationOutcome.
+ */
+export const LocalizationOutcomeSchema: GenEnum<LocalizationOutcome> = /*@__PURE__*/
+  enumDesc(file_triflow_anomaly_v1_anomaly, 2);
+
+/**
  * MetricType is the OTLP data type of a metric.
  *
  * @generated from enum triflow.anomaly.v1.MetricType
@@ -1558,7 +1777,7 @@ export enum MetricType {
  * Describes the enum triflow.anomaly.v1.MetricType.
  */
 export const MetricTypeSchema: GenEnum<MetricType> = /*@__PURE__*/
-  enumDesc(file_triflow_anomaly_v1_anomaly, 2);
+  enumDesc(file_triflow_anomaly_v1_anomaly, 3);
 
 /**
  * Temporality is the OTLP aggregation temporality.
@@ -1592,7 +1811,7 @@ export enum Temporality {
  * Describes the enum triflow.anomaly.v1.Temporality.
  */
 export const TemporalitySchema: GenEnum<Temporality> = /*@__PURE__*/
-  enumDesc(file_triflow_anomaly_v1_anomaly, 3);
+  enumDesc(file_triflow_anomaly_v1_anomaly, 4);
 
 /**
  * PointMark flags a point that needs special handling.
@@ -1639,7 +1858,7 @@ export enum PointMark {
  * Describes the enum triflow.anomaly.v1.PointMark.
  */
 export const PointMarkSchema: GenEnum<PointMark> = /*@__PURE__*/
-  enumDesc(file_triflow_anomaly_v1_anomaly, 4);
+  enumDesc(file_triflow_anomaly_v1_anomaly, 5);
 
 /**
  * AnomalyService detects anomalies in OTLP metrics and in series derived from spans and logs.
@@ -1666,6 +1885,18 @@ export const AnomalyService: GenService<{
     methodKind: "unary";
     input: typeof GetAnomalyRequestSchema;
     output: typeof GetAnomalyResponseSchema;
+  },
+  /**
+   * LocalizeAnomaly finds the attribute combinations that account for an anomaly, by comparing up to
+   * its first 360 points with 60 points before it. Errors: NOT_FOUND; RESOURCE_EXHAUSTED if the
+   * series hold too many points.
+   *
+   * @generated from rpc triflow.anomaly.v1.AnomalyService.LocalizeAnomaly
+   */
+  localizeAnomaly: {
+    methodKind: "unary";
+    input: typeof LocalizeAnomalyRequestSchema;
+    output: typeof LocalizeAnomalyResponseSchema;
   },
   /**
    * ReportAnomalies stores anomalies that another service detected for the caller's tenant. It is

@@ -1,0 +1,142 @@
+// Package breakdown localizes anomalies. It splits the anomalous measure by attributes, takes the
+// period before the anomaly as the forecast, and searches the result with pkg/anomaly/localize.
+// It does no work until it is queried.
+package breakdown
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/anomaly/localize"
+	"github.com/triflow/triflow/pkg/storage/metricstore"
+	"github.com/triflow/triflow/pkg/tenant"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	"github.com/triflow/triflow/services/anomaly/internal/meter"
+)
+
+const maxConcurrent = 2
+
+// unavailableError is the reason why an anomaly has no breakdown.
+type unavailableError string
+
+func (e unavailableError) Error() string { return string(e) }
+
+const (
+	errUnsupported  unavailableError = "this type of anomaly has no breakdown by attributes"
+	errNoHistory    unavailableError = "the points before the anomaly are not available"
+	errNoRequests   unavailableError = "the service has no server or consumer spans in this period"
+	errNoAttributes unavailableError = "no attribute has more than one value"
+)
+
+// Increments reads span metrics.
+type Increments interface {
+	ReadIncrements(context.Context, metricstore.IncrementQuery) ([]*anomalyv1.IncrementSeries, error)
+}
+
+// Streams provides the OTLP metric streams of a tenant, which are valid until view returns.
+type Streams interface {
+	ViewStreams(tenant string, view func(iter.Seq[*meter.Stream]))
+}
+
+// Localizer is safe for concurrent use. It serves two calls at a time, and further calls wait.
+type Localizer struct {
+	increments Increments
+	streams    Streams
+	slots      chan struct{}
+}
+
+// New returns a Localizer that reads from the given sources.
+func New(increments Increments, streams Streams) *Localizer {
+	return &Localizer{increments, streams, make(chan struct{}, maxConcurrent)}
+}
+
+// measure is a quantity and its alternative divisions into groups.
+type measure struct {
+	name, unit string
+	tables     []table
+}
+
+// Localize breaks down an anomaly of the tenant in ctx. Missing or unsuitable data is reported in
+// the response. Errors come from ctx or the metric store.
+func (l *Localizer) Localize(ctx context.Context, a *anomalyv1.Anomaly) (*anomalyv1.LocalizeAnomalyResponse, error) {
+	select {
+	case l.slots <- struct{}{}:
+		defer func() { <-l.slots }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	m, err := l.read(ctx, a)
+	out := &anomalyv1.LocalizeAnomalyResponse{Measure: m.name, Unit: m.unit}
+	if err == nil {
+		out.Breakdowns, err = search(m.tables, a)
+	}
+	if reason := unavailableError(""); errors.As(err, &reason) {
+		out.UnavailableReason = err.Error()
+	} else if err != nil {
+		return nil, fmt.Errorf("localize anomaly %s: %w", a.GetId(), err)
+	}
+	return out, nil
+}
+
+func (l *Localizer) read(ctx context.Context, a *anomalyv1.Anomaly) (m measure, err error) {
+	series, unit := a.GetSeries(), a.GetUnit()
+	if top := a.GetContributions(); len(top) > 0 {
+		series, unit = top[0].GetSeries(), top[0].GetUnit()
+	}
+	if q, ok := spanQuantity(series.GetName()); ok {
+		return l.readSpans(ctx, a, q)
+	}
+	if meter.IsReserved([]byte(series.GetName())) || a.GetKind() == anomalyv1.AnomalyKind_ANOMALY_KIND_ABSENCE {
+		return measure{name: series.GetName(), unit: unit}, errUnsupported
+	}
+	var t table
+	l.streams.ViewStreams(tenant.FromContext(ctx), func(all iter.Seq[*meter.Stream]) { t, err = readStreams(all, a, series) })
+	return measure{series.GetName(), unit, []table{t}}, err
+}
+
+// search localizes each table, except those whose attributes are all in another one.
+func search(tables []table, a *anomalyv1.Anomaly) (out []*anomalyv1.Breakdown, err error) {
+	for _, t := range tables {
+		attributes := t.attributes()
+		if len(attributes) == 0 || slices.ContainsFunc(out, func(b *anomalyv1.Breakdown) bool { return isSubset(attributes, b.GetAttributes()) }) {
+			continue
+		}
+		r, err := localize.Find(t.leaves(attributes))
+		if err != nil {
+			return nil, unavailableError(err.Error())
+		}
+		if r.Outcome == localize.Localized && !slices.ContainsFunc(r.Causes, func(c localize.Cause) bool { return t.explains(c, a.GetDirection()) }) {
+			r.Outcome, r.Causes = localize.Inconclusive, nil
+		}
+		out = slices.DeleteFunc(out, func(b *anomalyv1.Breakdown) bool { return isSubset(b.GetAttributes(), attributes) })
+		out = append(out, toProto(attributes, r))
+	}
+	if len(out) == 0 {
+		return nil, errNoAttributes
+	}
+	return out, nil
+}
+
+func isSubset(part, whole []string) bool {
+	return !slices.ContainsFunc(part, func(s string) bool { return !slices.Contains(whole, s) })
+}
+
+func toProto(attributes []string, r localize.Result) *anomalyv1.Breakdown {
+	outcomes := [...]anomalyv1.LocalizationOutcome{
+		localize.Inconclusive: anomalyv1.LocalizationOutcome_LOCALIZATION_OUTCOME_INCONCLUSIVE,
+		localize.Localized:    anomalyv1.LocalizationOutcome_LOCALIZATION_OUTCOME_LOCALIZED,
+		localize.Uniform:      anomalyv1.LocalizationOutcome_LOCALIZATION_OUTCOME_UNIFORM,
+	}
+	b := &anomalyv1.Breakdown{Attributes: slices.Sorted(slices.Values(attributes)), Outcome: outcomes[r.Outcome], Value: r.Actual, Expected: r.Expected}
+	for _, c := range r.Causes {
+		cause := &anomalyv1.LocalizedCause{Attributes: c.Attributes, Value: c.Actual, Expected: c.Expected, Share: c.Share, Confidence: c.Confidence}
+		for _, tie := range c.Ties {
+			cause.Ties = append(cause.Ties, &anomalyv1.AttributeCombination{Attributes: tie})
+		}
+		b.Causes = append(b.Causes, cause)
+	}
+	return b
+}
