@@ -1,62 +1,137 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
 
 	"connectrpc.com/connect"
 
+	"github.com/triflow/triflow/pkg/anomaly/localize"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/anomaly/v1/anomalyv1connect"
 )
 
-// anomaliesCmd lists anomalies.
+// anomaliesCmd lists anomalies or shows one.
 type anomaliesCmd struct {
 	clientFlags
+	ID      string `arg:"" optional:"" help:"Show this anomaly with its examples, contributing metrics and affected attributes."`
 	Service string `help:"Include only the anomalies of the service with this name or ID, and of its calls."`
 	Active  bool   `help:"Include only ongoing anomalies."`
 }
 
-// Run prints one row per anomaly, latest first.
+// Run prints one anomaly, or one table per entity with the latest anomaly first.
 func (c anomaliesCmd) Run(ctx context.Context, out io.Writer) error {
 	client := anomalyv1connect.NewAnomalyServiceClient(c.client(), c.Server)
+	if c.ID != "" {
+		return c.show(ctx, client, out)
+	}
 	req := &anomalyv1.ListAnomaliesRequest{Service: c.Service, Active: c.Active, PageSize: 1000}
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "START\tDURATION\tSERIES\tVALUE\tEXPECTED\tSCORE\tENTITY")
+	byEntity := map[string][]*anomalyv1.Anomaly{}
 	for {
 		resp, err := client.ListAnomalies(ctx, connect.NewRequest(req))
 		if err != nil {
 			return fmt.Errorf("list anomalies: %w", err)
 		}
 		for _, a := range resp.Msg.GetAnomalies() {
-			start, duration := a.GetStartTime().AsTime(), "ongoing"
-			if a.GetEndTime() != nil {
-				duration = a.GetEndTime().AsTime().Sub(start).Round(time.Second).String()
-			}
-			fmt.Fprintf(w, "%s\t%s\t%s\t%.4g\t%.4g\t%.1f\t%s\n", start.Format(time.RFC3339), duration,
-				a.GetSeries().GetName(), a.GetValue(), a.GetExpected(), a.GetScore(), anomalyEntity(a))
+			entity := anomalyEntity(a)
+			byEntity[entity] = append(byEntity[entity], a)
 		}
 		if req.PageToken = resp.Msg.GetNextPageToken(); req.GetPageToken() == "" {
-			return w.Flush()
+			return printAnomalies(out, byEntity)
 		}
 	}
 }
 
-// anomalyEntity returns the service or edge of an anomaly, followed by its other entities.
-func anomalyEntity(a *anomalyv1.Anomaly) string {
-	text, e := a.GetServiceId(), a.GetEntities()
-	if labels := a.GetSeries().GetLabels(); strings.HasPrefix(a.GetSeries().GetName(), "edge.") {
-		text = cmp.Or(labels["client_id"], labels["client"]) + " -> " + text
+func printAnomalies(out io.Writer, byEntity map[string][]*anomalyv1.Anomaly) error {
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	if len(byEntity) == 0 {
+		fmt.Fprintln(w, "No anomalies.")
 	}
-	for _, part := range [][2]string{{"instance", e.GetInstance()}, {"pod", e.GetPod()}, {"workload", e.GetWorkload()}, {"host", e.GetHost()}} {
-		if part[1] != "" {
-			text += " " + part[0] + "=" + part[1]
+	for _, entity := range slices.Sorted(maps.Keys(byEntity)) {
+		fmt.Fprintf(w, "%s\n  ID\tSTART\tDURATION\tKIND\tVALUE\tEXPECTED\tSCORE\tSERIES\n", entity)
+		for _, a := range byEntity[entity] {
+			name := a.GetSeries().GetName()
+			fmt.Fprintf(w, "  %s\t%s\t%s\t%s\t%s\t%s\t%.1f\t%s\n", a.GetId(), a.GetStartTime().AsTime().Format(time.RFC3339),
+				anomalyDuration(a), anomalyKind(a), formatMeasurement(name, a.GetUnit(), a.GetValue()),
+				formatMeasurement(name, a.GetUnit(), a.GetExpected()), a.GetScore(), formatSeries(a.GetSeries()))
 		}
 	}
-	return text
+	return w.Flush()
+}
+
+func (c anomaliesCmd) show(ctx context.Context, client anomalyv1connect.AnomalyServiceClient, out io.Writer) error {
+	found, err := client.GetAnomaly(ctx, connect.NewRequest(&anomalyv1.GetAnomalyRequest{Id: c.ID}))
+	if err != nil {
+		return fmt.Errorf("get anomaly: %w", err)
+	}
+	if err := printAnomaly(out, found.Msg.GetAnomaly()); err != nil {
+		return err
+	}
+	localized, err := client.LocalizeAnomaly(ctx, connect.NewRequest(&anomalyv1.LocalizeAnomalyRequest{Id: c.ID}))
+	if err != nil {
+		return fmt.Errorf("localize anomaly: %w", err)
+	}
+	return printBreakdowns(out, localized.Msg)
+}
+
+func printAnomaly(out io.Writer, a *anomalyv1.Anomaly) error {
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	field := func(name, value string) {
+		if value != "" {
+			fmt.Fprintf(w, "%s:\t%s\n", name, value)
+		}
+	}
+	change := func(s *anomalyv1.Series, unit string, value, expected float64) string {
+		return formatMeasurement(s.GetName(), unit, value) + ", expected " + formatMeasurement(s.GetName(), unit, expected)
+	}
+	field("Entity", anomalyEntity(a))
+	field("Series", formatSeries(a.GetSeries()))
+	field("Kind", anomalyKind(a))
+	field("Description", a.GetDescription())
+	field("Start", a.GetStartTime().AsTime().Format(time.RFC3339))
+	field("Duration", anomalyDuration(a))
+	field("Value", change(a.GetSeries(), a.GetUnit(), a.GetValue(), a.GetExpected()))
+	field("Score", fmt.Sprintf("%.1f, confidence %.0f%%", a.GetScore(), 100*a.GetConfidence()))
+	field("Example traces", strings.Join(a.GetExampleTraceIds(), " "))
+	field("Example sessions", strings.Join(a.GetExampleSessionIds(), " "))
+	for _, c := range a.GetContributions() {
+		field("Contribution", fmt.Sprintf("%.0f%% %s: %s", 100*c.GetShare(), formatSeries(c.GetSeries()),
+			change(c.GetSeries(), c.GetUnit(), c.GetValue(), c.GetExpected())))
+	}
+	return w.Flush()
+}
+
+func printBreakdowns(out io.Writer, l *anomalyv1.LocalizeAnomalyResponse) error {
+	if reason := l.GetUnavailableReason(); reason != "" {
+		fmt.Fprintf(out, "\nNo localization: %s.\n", reason)
+	}
+	format := func(v float64) string { return formatMeasurement(l.GetMeasure(), l.GetUnit(), v) }
+	for _, b := range l.GetBreakdowns() {
+		fmt.Fprintf(out, "\nLocalization: %s by %s\n", l.GetMeasure(), strings.Join(b.GetAttributes(), ", "))
+		if err := printLocalization(out, breakdownResult(b), format); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func breakdownResult(b *anomalyv1.Breakdown) localize.Result {
+	r := localize.Result{Actual: b.GetValue(), Expected: b.GetExpected()}
+	if b.GetOutcome() == anomalyv1.LocalizationOutcome_LOCALIZATION_OUTCOME_UNIFORM {
+		r.Outcome = localize.Uniform
+	}
+	for _, c := range b.GetCauses() {
+		cause := localize.Cause{Attributes: c.GetAttributes(), Actual: c.GetValue(), Expected: c.GetExpected(), Share: c.GetShare(), Confidence: c.GetConfidence()}
+		for _, tie := range c.GetTies() {
+			cause.Ties = append(cause.Ties, tie.GetAttributes())
+		}
+		r.Outcome, r.Causes = localize.Localized, append(r.Causes, cause)
+	}
+	return r
 }

@@ -28,23 +28,23 @@ func (c localizeCmd) Run(out io.Writer) error {
 		if err != nil {
 			return err
 		}
-		return printLocalization(out, result)
+		return printLocalization(out, result, func(v float64) string { return fmt.Sprintf("%.6g", v) })
 	})
 }
 
-func printLocalization(out io.Writer, r localize.Result) error {
+func printLocalization(out io.Writer, r localize.Result, format func(float64) string) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(w, "Overall: %.6g, expected %.6g.\n", r.Actual, r.Expected)
+	fmt.Fprintf(w, "Overall: %s, expected %s.\n", format(r.Actual), format(r.Expected))
 	switch r.Outcome {
 	case localize.Inconclusive:
-		fmt.Fprintln(w, "Cannot tell: no attribute combination differs significantly from the rest.")
+		fmt.Fprintln(w, "Inconclusive: no attribute combination accounts for the change with enough evidence.")
 	case localize.Uniform:
 		fmt.Fprintln(w, "The change affects all attribute combinations similarly.")
 	case localize.Localized:
 		fmt.Fprintln(w, "ACTUAL\tEXPECTED\tSHARE\tCONFIDENCE\tATTRIBUTES")
 	}
 	for _, c := range r.Causes {
-		fmt.Fprintf(w, "%.6g\t%.6g\t%.0f%%\t%.0f%%\t%s\n", c.Actual, c.Expected, 100*c.Share, 100*c.Confidence, formatCombination(c.Attributes))
+		fmt.Fprintf(w, "%s\t%s\t%.0f%%\t%.0f%%\t%s\n", format(c.Actual), format(c.Expected), 100*c.Share, 100*c.Confidence, formatCombination(c.Attributes))
 		for _, tie := range c.Ties {
 			fmt.Fprintf(w, "\t\t\t\ttied with %s\n", formatCombination(tie))
 		}

@@ -42,7 +42,7 @@ type cli struct {
 	Services       servicesCmd       `cmd:"" help:"Print request statistics of all services, or the details of one."`
 	Graph          graphCmd          `cmd:"" help:"Print the calls between services and to their dependencies."`
 	Entities       entitiesCmd       `cmd:"" help:"List the services, instances, hosts, workloads and dependencies seen in telemetry."`
-	Anomalies      anomaliesCmd      `cmd:"" help:"List anomalies and the entities that they affect."`
+	Anomalies      anomaliesCmd      `cmd:"" help:"List anomalies by entity, or show and localize one."`
 	Incidents      incidentsCmd      `cmd:"" help:"List incidents, or print the causes and evidence of one."`
 	Ledger         ledgerCmd         `cmd:"" help:"Print how many spans, log records and metric points were accepted, stored and discarded."`
 	Trace          traceCmd          `cmd:"" help:"Analyze trace files: span tree, critical path, flame graph and warnings."`
