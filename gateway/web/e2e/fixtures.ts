@@ -43,6 +43,8 @@ const anomaly = {
   service: "cart",
   serviceId: "cart",
   direction: 1,
+  kind: 2,
+  unit: "s",
   score: 9.2,
   value: 0.4,
   expected: 0.03,
@@ -402,8 +404,27 @@ export function shopHandlers(): Handlers {
       })),
     }),
     "AnomalyService/ListAnomalies": () => ({ anomalies: [anomaly] }),
+    "AnomalyService/GetAnomaly": () => ({
+      anomaly: { ...anomaly, exampleSessionIds: ["s1"], contributions: [{ series, unit: "s", share: 1, value: 0.4 }] },
+      points: [0.03, 0.03, 0.2, 0.4].map((value, i) => ({
+        time: at(10 * i),
+        value,
+        band: { expected: 0.03, upper: 0.06 },
+      })),
+    }),
+    "AnomalyService/LocalizeAnomaly": () => ({
+      measure: "mean request duration of cart",
+      unit: "s",
+      breakdowns: [
+        {
+          attributes: ["span.name"],
+          outcome: 2,
+          causes: [{ attributes: { "span.name": "GET /cart" }, value: 0.4, share: 1 }],
+        },
+      ],
+    }),
     "AnomalyService/QuerySeries": () => ({
-      series: [{ series, times: [0, 10, 20, 30, 40].map(at), values: [0.03, 0.03, 0.2, 0.4, 0.35] }],
+      series: [{ series, unit: "s", times: [0, 10, 20, 30, 40].map(at), values: [0.03, 0.03, 0.2, 0.4, 0.35] }],
     }),
     "LogsService/SearchLogs": () => ({ logs: [record] }),
     "LogsService/GetTraceLogs": () => ({ matches: [{ log: record, method: 1, confidence: 1 }] }),

@@ -105,6 +105,8 @@ function renderPage([first = "", second, ...rest]: string[]): ComponentChildren 
         return <RemediationPage key={second} id={second!} />;
       case "anomalies":
         return <AnomaliesPage />;
+      case "anomalies/*":
+        return <AnomalyPage key={second} id={second!} />;
       case "ingestion":
         return <IngestionPage />;
       case "ingestion/*":
@@ -126,6 +128,7 @@ function renderPage([first = "", second, ...rest]: string[]): ComponentChildren 
 }
 
 const pageFallback = (title: string) => (fallback: ComponentChildren) => <Page title={title}>{fallback}</Page>;
+const AnomalyPage = lazy("anomaly", async () => (await import("./pages/anomaly")).AnomalyPage, pageFallback("Anomaly"));
 const EntitiesPage = lazy(
   "entities",
   async () => (await import("./pages/entities")).EntitiesPage,

@@ -8,9 +8,8 @@ import { theme } from "../theme";
 
 /** The baseline and time range of an anomaly. */
 export interface Annotation {
-  expected: number;
-  /** Typical deviation from the expected value. The shaded band covers ±3 times this. */
-  scale: number;
+  /** The expected value and range at each scored point, in time order. */
+  band: { time: number; expected: number; lower: number; upper: number }[];
   /** The anomalous period, in epoch milliseconds. */
   from: number;
   to: number;
@@ -26,14 +25,16 @@ export function Sparkline({ samples, tone = "" }: { samples: Samples | undefined
   return <div ref={ref} class={`sparkline ${tone}`} aria-hidden="true" />;
 }
 
-/** A line chart that shows values on hover. The series name determines the unit. */
+/** A line chart that shows values on hover. name and unit are as in formatValue. */
 export function Chart({
   name,
+  unit,
   samples,
   annotation,
   label,
 }: {
   name: string;
+  unit: string;
   samples: Samples;
   annotation?: Annotation;
   label: string;
@@ -46,7 +47,7 @@ export function Chart({
   };
   const showReadout = (u: uPlot) => {
     const [time, value] = u.data.map((column) => column[u.cursor.idx ?? -1]);
-    setReadout(time == null || value == null ? "" : `${formatValue(name, value)} at ${formatTime(time)}`);
+    setReadout(time == null || value == null ? "" : `${formatValue(name, value, unit)} at ${formatTime(time)}`);
   };
   const ref = usePlot(
     samples,
@@ -55,17 +56,19 @@ export function Chart({
         { ...axis, size: 22, space: 80, grid: { show: false }, values: (_, ticks) => ticks.map(formatTime) },
         {
           ...axis,
-          size: 56,
+          size: 64,
           space: 22,
           grid: { stroke: (u) => cssValue(u, "--line"), width: 1 },
-          values: (_, ticks) => ticks.map((v) => formatValue(name, v)),
+          values: (_, ticks) => ticks.map((v) => formatValue(name, v, unit)),
         },
       ],
-      scales: { y: { range: (_, min, max) => valueRange(min, max, annotation?.expected ?? 0) } },
+      scales: {
+        y: { range: (_, min, max) => valueRange(min, max, ...(annotation?.band.map((b) => b.expected) ?? [])) },
+      },
       cursor: { y: false, drag: { x: false, y: false } },
       hooks: { setCursor: [showReadout], drawAxes: [(u) => annotation && drawAnnotation(u, annotation)] },
     },
-    [name, JSON.stringify(annotation)],
+    [name, unit, JSON.stringify(annotation)],
   );
   return (
     <div class="chart" role="img" aria-label={label}>
@@ -119,7 +122,7 @@ function cssValue(u: uPlot, property: string): string {
   return getComputedStyle(u.root).getPropertyValue(property);
 }
 
-function drawAnnotation(u: uPlot, { expected, scale, from, to }: Annotation): void {
+function drawAnnotation(u: uPlot, { band, from, to }: Annotation): void {
   const { ctx } = u;
   const { left, top, width, height } = u.bbox;
   const x = (time: number) => u.valToPos(time, "x", true);
@@ -133,16 +136,18 @@ function drawAnnotation(u: uPlot, { expected, scale, from, to }: Annotation): vo
   ctx.fillStyle = cssValue(u, "--bad");
   ctx.fillRect(x(from), top, Math.max(2 * uPlot.pxRatio, x(to) - x(from)), height);
   ctx.fillStyle = cssValue(u, "--good");
-  const bandTop = y(expected + 3 * scale);
-  ctx.fillRect(left, bandTop, width, y(expected - 3 * scale) - bandTop);
+  ctx.globalAlpha = 0.2;
+  ctx.beginPath();
+  for (const b of band) ctx.lineTo(x(b.time), y(b.upper));
+  for (const b of [...band].reverse()) ctx.lineTo(x(b.time), y(b.lower));
+  ctx.fill();
 
   ctx.globalAlpha = 1;
   ctx.strokeStyle = cssValue(u, "--good");
   ctx.lineWidth = uPlot.pxRatio;
   ctx.setLineDash([4 * uPlot.pxRatio]);
   ctx.beginPath();
-  ctx.moveTo(left, y(expected));
-  ctx.lineTo(left + width, y(expected));
+  for (const b of band) ctx.lineTo(x(b.time), y(b.expected));
   ctx.stroke();
   ctx.restore();
 }

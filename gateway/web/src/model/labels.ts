@@ -1,6 +1,5 @@
 // Display labels for API enums.
 
-import { Direction } from "../gen/triflow/anomaly/v1/anomaly_pb";
 import { FindingKind, NodeKind, TracePhase, TraceState } from "../gen/triflow/assembly/v1/assembly_pb";
 import { CauseKind, HealthState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { Signal } from "../gen/triflow/handoff/v1/handoff_pb";
@@ -94,10 +93,6 @@ export const signalLabels: Record<Signal, string> = {
   [Signal.LOGS]: "Log records",
   [Signal.METRICS]: "Metric points",
 };
-
-export function directionLabel(d: Direction): string {
-  return d === Direction.DOWN ? "fell" : "rose";
-}
 
 /** Returns the tone and short name of an OTLP severity number. */
 export function severity(number: number): [Tone, string] {

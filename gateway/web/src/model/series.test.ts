@@ -13,10 +13,18 @@ test("breaks the line at gaps", () => {
   expect(chartData({ times: new Float64Array(), values: new Float64Array() })).toEqual([[], []]);
 });
 
-test("infers the unit from the series name", () => {
-  expect(formatValue("service.latency.p90", 0.25)).toBe("250 ms");
-  expect(formatValue("service.error.ratio", 0.5)).toBe("50 %");
-  expect(formatValue("queue.depth", 3)).toBe("3");
+test.each([
+  ["service.latency.p90", 0.25, "s", "250 ms"],
+  ["gc.pause", 1500, "us", "1.5 ms"],
+  ["service.error.ratio", 0.5, "1", "50 %"],
+  ["system.load", 0.5, "1", "0.5"],
+  ["disk.utilization", 50, "%", "50 %"],
+  ["network.io", 2e6, "By/s", "2 MB/s"],
+  ["orders", 3, "{order}/s", "3/s"],
+  ["events", 3, "1/s", "3/s"],
+  ["exchange.rate", 3, "", "3"],
+])("formats %s", (name, value, unit, want) => {
+  expect(formatValue(name, value, unit)).toBe(want);
 });
 
 test("the value range includes zero and is never empty", () => {

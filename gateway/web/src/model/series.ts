@@ -1,7 +1,7 @@
 // Time series formatting and chart data.
 
 import type { Entities, Series, SeriesPoints } from "../gen/triflow/anomaly/v1/anomaly_pb";
-import { formatPercent, formatShort } from "./number";
+import { formatBytes, formatPercent, formatShort } from "./number";
 import { serviceLabel } from "./service";
 import { formatDuration, millis } from "./time";
 
@@ -15,12 +15,16 @@ export function toSamples(points: SeriesPoints): Samples {
   return { times: Float64Array.from(points.times, millis), values: Float64Array.from(points.values) };
 }
 
-/** Formats a value. The names of Triflow's derived series imply a unit; other series are unitless. */
-export function formatValue(name: string, value: number): string {
-  if (/\.(latency|self_time)\.|^edge\..*\.p90$/.test(name)) return formatDuration(value * 1000);
-  if (name.endsWith(".ratio")) return formatPercent(value);
-  if (name.endsWith(".rate")) return `${formatShort(value)}/s`;
-  return formatShort(value);
+const unitMillis = new Map(Object.entries({ ns: 1e-6, us: 1e-3, ms: 1, s: 1000, min: 60_000, h: 3_600_000 }));
+
+/** Formats a value with a UCUM unit. A dimensionless value is a percentage if its name indicates a fraction. */
+export function formatValue(name: string, value: number, unit: string): string {
+  const symbol = unit.replace(/\{.*?\}|^1\b/g, "");
+  if (symbol.endsWith("/s")) return `${formatValue("", value, symbol.slice(0, -2))}/s`;
+  if (unitMillis.has(symbol)) return formatDuration(value * unitMillis.get(symbol)!);
+  if (symbol === "By") return formatBytes(value);
+  if (unit === "1" && /[._ ](ratio|utilization)\b/.test(name)) return formatPercent(value);
+  return `${formatShort(value)} ${symbol === "Cel" ? "°C" : symbol}`.trimEnd();
 }
 
 const displayNames: Record<string, string> = {
@@ -37,6 +41,8 @@ const displayNames: Record<string, string> = {
   "edge.connect.p90": "Connection wait (p90)",
   "edge.fanout": "Calls per request",
   "log.template.rate": "Log rate",
+  "log.template.successor.ratio": "Log sequence",
+  "resource.multivariate": "Several metrics",
 };
 
 /** Returns the display name of a series. OTLP metric names are returned unchanged. */
@@ -45,31 +51,32 @@ export function seriesTitle(name: string): string {
 }
 
 /** Labels that `seriesSubject` shows as entities or omits. */
-const entityLabel = /^(service|service_id|resource_id|service\.instance\.id|k8s\.(pod|node)\.name)$/;
+const entityLabel = /^(service|service_id|resource_id|service\.instance\.id|k8s\.(pod|node|namespace)\.name)$/;
 
 /** Returns the service ("cart") or edge ("cart → db") of a series, followed by its entities and other labels. */
 export function seriesSubject({ name, labels }: Series, entities?: Entities): string {
   const service = (label: string) => serviceLabel(labels[`${label}_id`] ?? labels[label] ?? "");
   if (name.startsWith("edge.")) return `${service("client")} → ${service("server")}`;
-  const { workload, pod, host, instance } = entities ?? {};
-  const more = Object.entries(labels).filter(([k, v]) => !entityLabel.test(k) && !(k === "host.name" && v === host));
-  return [
-    service("service"),
-    workload,
-    pod && `pod ${pod}`,
-    instance && instance !== pod && instance !== host && `instance ${instance}`,
-    host && `host ${host}`,
-    ...more.map(([k, v]) => `${k}=${v}`),
-  ]
-    .filter(Boolean)
-    .join(" · ");
+  return [service("service"), ...entityNames(entities), ...seriesAttributes({ labels }, entities)].join(" · ");
 }
 
-/** Reports whether two series have the same name and labels. */
-export function sameSeries(a: Series | undefined, b: Series | undefined): boolean {
-  if (!a || !b || a.name !== b.name) return false;
-  const keys = Object.keys(a.labels);
-  return keys.length === Object.keys(b.labels).length && keys.every((k) => a.labels[k] === b.labels[k]);
+/** Names the entities other than the service. */
+export function entityNames(entities?: Entities): string[] {
+  const { workload = "", pod = "", host = "", instance = "" } = entities ?? {};
+  return [
+    workload,
+    pod && `pod ${pod}`,
+    instance && instance !== pod && instance !== host ? `instance ${instance}` : "",
+    host && `host ${host}`,
+  ].filter(Boolean);
+}
+
+/** Returns the labels that do not name an entity, as sorted "key=value" pairs. */
+export function seriesAttributes({ labels }: Pick<Series, "labels">, entities?: Entities): string[] {
+  return Object.entries(labels)
+    .filter(([k, v]) => !entityLabel.test(k) && !(k === "host.name" && v === entities?.host))
+    .map(([k, v]) => `${k}=${v}`)
+    .sort();
 }
 
 /** Returns a y-axis range that includes zero and all given values, with some headroom. */

@@ -2,22 +2,29 @@ import { anomaly } from "../api";
 import { Page, Section, Tabs, TimeOfDay } from "../components/page";
 import { Paged } from "../components/paged";
 import { Empty, QueryView } from "../components/states";
-import { Confidence, Status } from "../components/status";
+import { Status } from "../components/status";
 import { Table } from "../components/table";
 import type { Anomaly } from "../gen/triflow/anomaly/v1/anomaly_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
-import { directionLabel } from "../model/labels";
-import { formatValue, seriesSubject, seriesTitle } from "../model/series";
+import {
+  anomalyHref,
+  entityLabel,
+  formatChange,
+  groupByEntity,
+  hasMeasurement,
+  kindLabels,
+  qualifier,
+} from "../model/anomaly";
+import { seriesTitle } from "../model/series";
 import { formatDuration, millis } from "../model/time";
 import { useQuery } from "../query";
 import { setQuery, useRoute, withQuery } from "../router";
-import { SeriesChart } from "./evidence";
 import { FilterChip } from "./filters";
 
-/** Lists series that deviate from their baselines. */
+/** Lists anomalies by entity. */
 export function AnomaliesPage() {
   const { query } = useRoute();
-  const [service, active, selectedId] = [query.get("service") ?? "", query.get("active") === "yes", query.get("show")];
+  const [service, active] = [query.get("service") ?? "", query.get("active") === "yes"];
   const fetchPage = (pageToken: string, signal?: AbortSignal) =>
     anomaly
       .listAnomalies({ service, active, pageSize: 100, pageToken }, { signal })
@@ -30,7 +37,6 @@ export function AnomaliesPage() {
     { id: "all", label: "All", href: withQuery({ active: undefined }) },
     { id: "active", label: "Ongoing", href: withQuery({ active: "yes" }) },
   ];
-  const selected = first.data?.rows.find((a) => a.id === selectedId);
   return (
     <Page title="Anomalies" actions={<Tabs label="State" current={active ? "active" : "all"} items={tabs} />}>
       <form class="filters" onSubmit={(e) => e.preventDefault()}>
@@ -40,68 +46,60 @@ export function AnomaliesPage() {
         </label>
         {service && <FilterChip name="service" value={service} query="service" />}
       </form>
-      {selected && (
-        <Section title="Series" actions={<a href={withQuery({ show: undefined })}>Close</a>}>
-          <SeriesChart detected={selected} />
-        </Section>
-      )}
-      <Section title="Anomalies" flush note="Newest first">
-        <QueryView query={first} rows={8}>
-          {(data) =>
-            data.rows.length === 0 ? (
-              <Empty title="No anomalies">Detection starts once a series has enough history for a baseline.</Empty>
-            ) : (
-              <Paged first={data} next={fetchPage}>
-                {(rows) => <AnomalyTable rows={rows} href={(a) => withQuery({ show: a.id })} />}
-              </Paged>
-            )
-          }
-        </QueryView>
-      </Section>
+      <QueryView query={first} rows={8}>
+        {(data) =>
+          data.rows.length === 0 ? (
+            <Empty title="No anomalies">Detection starts once a series has enough history for a baseline.</Empty>
+          ) : (
+            <Paged first={data} next={fetchPage}>
+              {(all) =>
+                groupByEntity(all).map(([entity, rows]) => (
+                  <Section key={entity} title={entity} flush>
+                    <AnomalyTable rows={rows} entity={entity} />
+                  </Section>
+                ))
+              }
+            </Paged>
+          )
+        }
+      </QueryView>
     </Page>
   );
 }
 
-export function AnomalyTable({ rows, href }: { rows: Anomaly[]; href?: (a: Anomaly) => string }) {
+/** Lists anomalies. Each row names its entity, unless all belong to the given one. */
+export function AnomalyTable({ rows, entity }: { rows: Anomaly[]; entity?: string }) {
   return (
     <Table
-      label="Anomalies"
+      label={entity ? `Anomalies of ${entity}` : "Anomalies"}
       rows={rows}
       id={(a) => a.id}
-      href={href}
+      href={anomalyHref}
       columns={[
         {
           title: "Series",
           cell: (a) => (
             <>
-              <strong>{a.series && seriesSubject(a.series, a.entities)}</strong>{" "}
-              <span class="muted">{seriesTitle(a.series?.name ?? "")}</span>
+              <strong>
+                {!entity && `${entityLabel(a)}: `}
+                {seriesTitle(a.series?.name ?? "")}
+              </strong>{" "}
+              <span class="muted" title={qualifier(a)}>
+                {qualifier(a)}
+              </span>
             </>
           ),
         },
-        {
-          title: "Change",
-          width: "270px",
-          cell: (a) => {
-            const value = (v: number) => formatValue(a.series?.name ?? "", v);
-            return `${directionLabel(a.direction)} to ${value(a.value)} from ${value(a.expected)}`;
-          },
-        },
-        { title: "Score", alignRight: true, width: "76px", hideSmall: true, cell: (a) => a.score.toFixed(1) },
-        { title: "Confidence", width: "165px", hideMedium: true, cell: (a) => <Confidence value={a.confidence} /> },
-        {
-          title: "State",
-          width: "130px",
-          hideSmall: true,
-          cell: (a) =>
-            a.endTime ? (
-              <span class="muted">{formatDuration(millis(a.endTime) - millis(a.startTime))}</span>
-            ) : (
-              <Status tone="warn">Ongoing</Status>
-            ),
-        },
+        { title: "Kind", width: "150px", hideSmall: true, cell: (a) => kindLabels[a.kind] },
+        { title: "Value", width: "22%", cell: (a) => (hasMeasurement(a) ? formatChange(a) : "–") },
+        { title: "Score", alignRight: true, width: "76px", hideMedium: true, cell: (a) => a.score.toFixed(1) },
+        { title: "Duration", width: "115px", hideSmall: true, cell: (a) => <AnomalyDuration detected={a} /> },
         { title: "Start", alignRight: true, width: "92px", cell: (a) => <TimeOfDay ms={millis(a.startTime)} /> },
       ]}
     />
   );
+}
+
+export function AnomalyDuration({ detected: { startTime, endTime } }: { detected: Anomaly }) {
+  return endTime ? formatDuration(millis(endTime) - millis(startTime)) : <Status tone="warn">Ongoing</Status>;
 }

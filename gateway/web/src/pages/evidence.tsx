@@ -1,11 +1,13 @@
+import { Code, ConnectError } from "@connectrpc/connect";
 import { anomaly } from "../api";
 import { Chart } from "../components/chart";
 import { Empty, QueryView } from "../components/states";
-import type { Anomaly } from "../gen/triflow/anomaly/v1/anomaly_pb";
+import type { Anomaly, ChartPoint } from "../gen/triflow/anomaly/v1/anomaly_pb";
 import type { Evidence, Incident } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
-import { formatValue, sameSeries, seriesSubject, seriesTitle, toSamples } from "../model/series";
+import { anomalyHref, formatChange } from "../model/anomaly";
+import { seriesSubject, seriesTitle } from "../model/series";
 import { serviceHref, serviceLabel } from "../model/service";
-import { millis, timestamp } from "../model/time";
+import { millis } from "../model/time";
 import { useQuery } from "../query";
 import { href } from "../router";
 
@@ -53,49 +55,62 @@ function EvidenceDetail({ evidence, incident }: { evidence: Evidence; incident: 
   }
 }
 
-/** Charts the series around an anomaly, highlighting the baseline and the anomalous period. */
-export function SeriesChart({ detected }: { detected: Anomaly }) {
-  const { series } = detected;
-  const [from, last] = [millis(detected.startTime), millis(detected.endTime ?? detected.lastTime)];
+/** Loads and charts the points of an anomaly, which may have been deleted before its incident. */
+function SeriesChart({ detected }: { detected: Anomaly }) {
+  const { id, series } = detected;
   const result = useQuery(
-    `series of ${detected.id}`,
-    async (signal) => {
-      const service = series?.labels.service ?? series?.labels.server ?? "";
-      const found = await anomaly.querySeries(
-        {
-          name: series?.name,
-          service,
-          startTime: timestamp(from - paddingMillis),
-          endTime: timestamp(last + paddingMillis),
+    `chart of ${id}`,
+    (signal) =>
+      anomaly.getAnomaly({ id }, { signal }).then(
+        (r) => r.points,
+        (error) => {
+          if (ConnectError.from(error).code === Code.NotFound) return [];
+          throw error;
         },
-        { signal },
-      );
-      return found.series.find((s) => sameSeries(s.series, series)) ?? null;
-    },
+      ),
     { intervalMillis: detected.endTime ? undefined : 10_000 },
   );
   if (!series) return null;
-  const title = `${seriesSubject(series, detected.entities)}: ${seriesTitle(series.name)}`;
-  const summary = `${formatValue(series.name, detected.value)}, expected ${formatValue(series.name, detected.expected)}`;
   return (
     <figure class="series">
       <figcaption>
-        <strong>{title}</strong> <span class="muted">{summary}</span>
+        <a href={anomalyHref(detected)}>
+          <strong>
+            {seriesSubject(series, detected.entities)}: {seriesTitle(series.name)}
+          </strong>
+        </a>{" "}
+        <span class="muted">{formatChange(detected)}</span>
       </figcaption>
       <QueryView query={result} rows={2}>
         {(points) =>
-          points ? (
-            <Chart
-              name={series.name}
-              samples={toSamples(points)}
-              annotation={{ expected: detected.expected, scale: detected.scale, from, to: last }}
-              label={`${title}. ${summary}`}
-            />
+          points.length > 0 ? (
+            <BandChart detected={detected} points={points} />
           ) : (
             <Empty title="Data is no longer retained" />
           )
         }
       </QueryView>
     </figure>
+  );
+}
+
+/** Charts the points of an anomaly with the expected range and the anomalous period. */
+export function BandChart({ detected, points }: { detected: Anomaly; points: ChartPoint[] }) {
+  const name = detected.series?.name ?? "";
+  return (
+    <Chart
+      name={name}
+      unit={detected.unit}
+      samples={{
+        times: Float64Array.from(points, (p) => millis(p.time)),
+        values: Float64Array.from(points, (p) => p.value),
+      }}
+      annotation={{
+        band: points.flatMap((p) => (p.band ? [{ ...p.band, time: millis(p.time) }] : [])),
+        from: millis(detected.startTime),
+        to: millis(detected.endTime ?? detected.lastTime),
+      }}
+      label={`${seriesTitle(name)}: ${formatChange(detected)}`}
+    />
   );
 }

@@ -163,6 +163,7 @@ function Charts({ id }: { id: string }) {
                 {found ? (
                   <Chart
                     name={n}
+                    unit={found.unit}
                     samples={toSamples(found)}
                     label={`${seriesTitle(n)} of ${serviceLabel(id)} over the last 20 minutes of the range`}
                   />
