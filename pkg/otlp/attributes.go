@@ -28,7 +28,7 @@ func (a Attributes) Get(key string) Value {
 	return v
 }
 
-// Hash returns the sum of HashKeyValue over all attributes, which does not depend on their order.
+// Hash hashes all keys and values, regardless of their order and encoding.
 func (a Attributes) Hash() uint64 { return a.hash(0) }
 
 func (a Attributes) hash(depth int) (sum uint64) {
@@ -38,10 +38,30 @@ func (a Attributes) hash(depth int) (sum uint64) {
 	return sum
 }
 
-// HashKeyValue hashes the key and value of an encoded KeyValue.
+// HashKeyValue hashes the key and value of an encoded KeyValue, regardless of its encoding. A short
+// string attribute is hashed in its canonical encoding, which usually needs no decoding.
 func HashKeyValue(b []byte) uint64 {
+	if isCanonicalString(b) {
+		return xxhash.Sum64(b)
+	}
 	key, v := splitKeyValue(b)
+	if s, ok := v.StringBytes(); ok && len(key)+len(s)+canonicalOverhead <= maxCanonicalBytes {
+		canonical := wire.AppendBytes(make([]byte, 0, maxCanonicalBytes), 1, key)
+		return xxhash.Sum64(wire.AppendBytes(wire.AppendPrefix(canonical, 2, len(s)+2), 1, s))
+	}
 	return MixHash(v.Hash(), xxhash.Sum64(key))
+}
+
+// A canonical string attribute has three tags and three lengths of one byte each.
+const canonicalOverhead, maxCanonicalBytes = 6, 128
+
+// isCanonicalString reports whether b is a short KeyValue of exactly a key and then a string.
+func isCanonicalString(b []byte) bool {
+	if len(b) < canonicalOverhead || len(b) > maxCanonicalBytes || b[0] != 1<<3|wire.Bytes || int(b[1]) > len(b)-canonicalOverhead {
+		return false
+	}
+	v := b[2+int(b[1]):]
+	return v[0] == 2<<3|wire.Bytes && int(v[1]) == len(v)-2 && v[2] == 1<<3|wire.Bytes && int(v[3]) == len(v)-4
 }
 
 // Map returns the entries of v, which are empty unless v is a map.

@@ -7,9 +7,9 @@ import (
 	"github.com/triflow/triflow/pkg/otlp/internal/wire"
 )
 
-// The fast path validates a typically encoded span in one pass without the schema, about three
+// The fast path validates a typically encoded item in one pass without the schema, about three
 // times faster than validate. A true result means valid; false means that validate must decide.
-// FuzzFastPathMatchesSchema compares the two.
+// Fuzz tests compare the two.
 
 // times holds the start and end of an item in Unix nanoseconds, or 0 if unset.
 type times struct{ start, end uint64 }
@@ -75,6 +75,32 @@ func fastSpan(b []byte) (t times, ok bool) {
 		}
 	}
 	return t, ids == 3 && elements <= MaxElements
+}
+
+// fastNumberPoint validates a NumberDataPoint without exemplars and returns its timestamps.
+func fastNumberPoint(b []byte) (t times, ok bool) {
+	elements := 0
+	for len(b) > 0 {
+		switch tag := b[0]; {
+		case tag == 7<<3|wire.Bytes: // attributes
+			n, at := wire.ShortLength(b, 1)
+			if elements++; n > len(b)-at || !fastKeyValue(b[at:at+n]) {
+				return t, false
+			}
+			b = b[at+n:]
+		case len(b) < 9:
+			return t, false
+		case tag == 2<<3|wire.Fixed64:
+			t.start, b = binary.LittleEndian.Uint64(b[1:]), b[9:]
+		case tag == 3<<3|wire.Fixed64:
+			t.end, b = binary.LittleEndian.Uint64(b[1:]), b[9:]
+		case tag == 4<<3|wire.Fixed64 || tag == 6<<3|wire.Fixed64: // as_double, as_int
+			b = b[9:]
+		default:
+			return t, false
+		}
+	}
+	return t, elements <= MaxElements
 }
 
 // fastEvent validates a span event.

@@ -31,3 +31,17 @@ func FuzzFastPathMatchesSchema(f *testing.F) {
 		require.Equal(t, quick, times{s.Start, s.End})
 	})
 }
+
+func FuzzFastNumberPointMatchesSchema(f *testing.F) {
+	for _, rest := range []string{
+		"", "\x21cccccccc", "\x31cccccccc", "\x31ccccccc", "\x19cccccccc", "\x40\x01", "\x3a", "\x3a\x09\x0a",
+		"\x3a\x08\x0a\x01a\x12\x03\x0a\x01b", "\x3a\x08\x0a\x01a\x12\x03\x0a\x01\xe9", "\x2a\x07\x0a\x7f12345",
+	} {
+		f.Add([]byte("\x11aaaaaaaa\x19bbbbbbbb" + rest))
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if quick, ok := fastNumberPoint(b); ok {
+			require.Equal(t, validation{times: quick}, validate(b, schema.NumberPoint, Range{Len: uint32(len(b))}, 0))
+		}
+	})
+}

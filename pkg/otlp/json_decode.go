@@ -272,8 +272,9 @@ func (t *transcoder) quoted(want string) ([]byte, bool) {
 
 func (t *transcoder) double() (float64, bool) {
 	var text string
-	switch c := t.Peek(); {
-	case c == '"':
+	kind := t.Peek()
+	switch kind {
+	case '"':
 		text = string(t.Text())
 		switch text {
 		case "NaN":
@@ -283,14 +284,14 @@ func (t *transcoder) double() (float64, bool) {
 		case "-Infinity":
 			return math.Inf(-1), true
 		}
-	case c == '0':
+	case '0':
 		text = string(t.Text())
 	default:
 		t.wrongType("a number")
 		return 0, false
 	}
 	v, err := strconv.ParseFloat(text, 64)
-	if err != nil || !jsonreader.IsNumber([]byte(text)) {
+	if err != nil || kind == '"' && !jsonreader.IsNumber([]byte(text)) { // the decoder validates literals
 		t.reject(ViolationValue, fmt.Sprintf("%s, want a double", jsonreader.Quote([]byte(text))))
 		return 0, false
 	}

@@ -28,6 +28,11 @@ func (v *validation) timestamps() times {
 
 // validateItem is like validate but also checks histogram buckets.
 func validateItem(b []byte, id schema.MessageID, rng Range) validation {
+	if id == schema.NumberPoint {
+		if t, ok := fastNumberPoint(b[rng.Off : rng.Off+rng.Len]); ok {
+			return validation{times: t}
+		}
+	}
 	result := validate(b, id, rng, 0)
 	if result.violation == 0 && result.status == wire.OK && (id == schema.HistogramPoint || id == schema.ExponentialPoint) {
 		if _, text := sumBuckets(b, id, rng).mismatch(); text != "" {

@@ -29,6 +29,8 @@ func (d *decoder) point(p *Point, kind otlp.MetricKind, b []byte) {
 	p.Attributes = otlp.AttributesOf(b, attributes)
 	if kind != otlp.MetricGauge && kind != otlp.MetricSum {
 		p.Distribution = &Distribution{HasSum: kind == otlp.MetricSummary}
+	} else {
+		b = commonNumberFields(p, b)
 	}
 	for c := fields(b); d.next(&c); {
 		switch t := tag(&c); {
@@ -49,6 +51,32 @@ func (d *decoder) point(p *Point, kind otlp.MetricKind, b []byte) {
 			p.Number = Number{Bits: c.Val, IsSet: true, IsInt: c.Num == 6}
 		}
 	}
+}
+
+// commonNumberFields is the fast path of point. It decodes the leading attributes, times and value of
+// a NumberDataPoint and returns the remaining fields.
+func commonNumberFields(p *Point, b []byte) []byte {
+	for len(b) >= 9 {
+		size, word := 9, binary.LittleEndian.Uint64(b[1:])
+		switch b[0] {
+		case 7<<3 | wire.Bytes:
+			if size = 2 + int(b[1]); b[1] >= 0x80 || size > len(b) {
+				return b
+			}
+			p.Hash += otlp.HashKeyValue(b[2:size])
+			p.NumAttributes++
+		case 2<<3 | wire.Fixed64:
+			p.Start = word
+		case 3<<3 | wire.Fixed64:
+			p.Time = word
+		case 4<<3 | wire.Fixed64, 6<<3 | wire.Fixed64:
+			p.Number = Number{Bits: word, IsSet: true, IsInt: b[0]>>3 == 6}
+		default:
+			return b
+		}
+		b = b[size:]
+	}
+	return b
 }
 
 func (d *decoder) distributionField(v *Distribution, kind otlp.MetricKind, c *wire.Cursor) {

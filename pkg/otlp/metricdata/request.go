@@ -72,7 +72,7 @@ type Metric struct {
 // Point is a data point of any kind.
 type Point struct {
 	Attributes      otlp.Attributes
-	Hash            uint64 // of Attributes
+	Hash            uint64 // sum of otlp.HashKeyValue over Attributes
 	NumAttributes   int32
 	NoRecordedValue bool
 	Start, Time     uint64        // Unix ns
