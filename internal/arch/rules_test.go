@@ -94,7 +94,7 @@ var serviceImports = map[string]map[string][]string{
 }
 
 // algorithmDirs lists the directories of pkg that contain only algorithm packages.
-var algorithmDirs = []string{"pkg/trace", "pkg/stats", "pkg/sampling", "pkg/delivery/balance", "pkg/entity", "pkg/eventtime", "pkg/fairshare", "pkg/spanseries"}
+var algorithmDirs = []string{"pkg/trace", "pkg/stats", "pkg/sampling", "pkg/delivery/balance", "pkg/entity", "pkg/eventtime", "pkg/fairshare", "pkg/seqmap", "pkg/spanseries"}
 
 // ioPackages lists the import path prefixes that algorithm packages must not use.
 var ioPackages = []string{

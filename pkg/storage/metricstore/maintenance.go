@@ -69,12 +69,13 @@ func (s *Store) trim(t *tenantStore, now time.Time, limit pointdb.Size) error {
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
 	idle := now.Add(-min(activePeriod, s.opts.Retention)).UnixMilli()
-	for id, st := range t.streams {
-		if st.lastWrite < idle {
-			s.limits.release(st.owner.Value(), len(st.series))
-			delete(t.streams, id)
+	t.streams.DeleteFunc(func(st *stream) bool {
+		if st.lastWrite >= idle {
+			return false
 		}
-	}
+		s.limits.release(st.owner.Value(), len(st.series))
+		return true
+	})
 	cutoff := now.Add(-s.opts.Retention).UnixMilli()
 	if err := errors.Join(t.points.Trim(cutoff, limit), t.derived.Trim(cutoff, limit)); err != nil {
 		return err

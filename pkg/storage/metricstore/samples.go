@@ -173,7 +173,7 @@ func (w *sampleWriter) commitSamples() {
 // resetStreams clears what the streams cache about stored samples after a failed transaction.
 // This includes series references, which the TSDB may reassign when it is reopened.
 func (t *tenantStore) resetStreams() {
-	for _, st := range t.streams {
+	for st := range t.streams.Values {
 		st.progress = progress{}
 		for i := range st.series {
 			st.series[i].ref = 0

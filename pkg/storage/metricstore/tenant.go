@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/prometheus/prometheus/model/metadata"
 
+	"github.com/triflow/triflow/pkg/seqmap"
 	"github.com/triflow/triflow/pkg/storage/codec"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
 )
@@ -51,7 +52,7 @@ type tenantStore struct {
 	derived *pointdb.Table // increments
 
 	// Guarded by Store.writeMu.
-	streams   map[uint64]*stream
+	streams   seqmap.Map[stream]
 	lastWrite int64  // wall time in Unix ms
 	exemplars uint64 // number written
 
@@ -83,8 +84,8 @@ func (s *Store) tenantForWrite(name string) (*tenantStore, error) {
 func (s *Store) openTenant(name string) (t *tenantStore, err error) {
 	dir := filepath.Join(s.opts.Dir, "tsdb", fmt.Sprintf("%.16x", sha256.Sum256([]byte(name))))
 	t = &tenantStore{
-		name: name, samples: newSampleDB(dir, s.opts),
-		streams: map[uint64]*stream{}, families: map[string]metadata.Metadata{},
+		name: name, samples: newSampleDB(dir, s.opts, stripeSize(len(s.allTenants()))),
+		families: map[string]metadata.Metadata{},
 	}
 	if t.points, err = pointdb.Open(s.kv, tenantKey(keyPoints, name)); err != nil {
 		return nil, err

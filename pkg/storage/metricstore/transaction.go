@@ -111,7 +111,7 @@ func (x *transaction) advance(tenant string, d delivery) bool {
 
 // activeStream returns a stream and renews it, or nil if it is not active.
 func (x *transaction) activeStream(id uint64) *stream {
-	st := x.tenant.streams[id]
+	st := x.tenant.streams.Get(id)
 	if st != nil {
 		st.lastWrite = x.now
 	}
@@ -126,6 +126,6 @@ func (x *transaction) admit(id uint64, c class, service, metric string, n int) *
 		return nil
 	}
 	st := &stream{owner: unique.Make(o), series: make([]streamSeries, n), lastWrite: x.now}
-	x.tenant.streams[id] = st
+	x.tenant.streams.Add(id, st)
 	return st
 }

@@ -30,8 +30,9 @@ var (
 
 // sampleDB is the Prometheus TSDB of one tenant. It is opened and closed under Store.writeMu.
 type sampleDB struct {
-	dir  string
-	opts Options
+	dir     string
+	opts    Options
+	stripes int // see stripeSize
 
 	inUse sync.RWMutex            // read-locked by queriers and compaction
 	db    atomic.Pointer[tsdb.DB] // nil until the first sample
@@ -43,8 +44,18 @@ type sampleDB struct {
 	replayed   int64        // newest timestamp when the TSDB was opened; guarded by Store.writeMu
 }
 
-func newSampleDB(dir string, o Options) *sampleDB {
-	d := &sampleDB{dir: dir, opts: o}
+// stripeSize returns the number of maps that index the series of a new tenant's TSDB. The default
+// halves the cost of appending to 100,000 series, because consecutive series are in adjacent small
+// maps. It takes about 3 MiB, so only the first tenants use it.
+func stripeSize(existingTenants int) int {
+	if existingTenants < 4 {
+		return tsdb.DefaultStripeSize
+	}
+	return 1 << 8
+}
+
+func newSampleDB(dir string, o Options, stripes int) *sampleDB {
+	d := &sampleDB{dir: dir, opts: o, stripes: stripes}
 	d.maxBytes.Store(o.MaxBytes)
 	d.lastAppend.Store(o.Now().UnixMilli())
 	return d
@@ -59,8 +70,8 @@ func (d *sampleDB) open() error {
 	o.WALSegmentSize = int(volume.LimitFileBytes(32 << 20))
 	o.MaxBlockChunkSegmentSize = volume.LimitFileBytes(8 << 20) // preallocated
 	o.HeadChunksWriteBufferSize = chunks.MinWriteBufferSize
-	o.StripeSize = 1 << 8 // there is only one writer
-	o.NoLockfile = true   // Pebble locks the store
+	o.StripeSize = d.stripes
+	o.NoLockfile = true // Pebble locks the store
 	// The TSDB's own maintenance panics on a full disk, so the store runs it after checking.
 	o.BlockReloadInterval = math.MaxInt64
 	db, err := tsdb.Open(d.dir, d.opts.Log, nil, o, nil)

@@ -41,7 +41,7 @@ func FuzzRead(f *testing.F) {
 			require.True(t, r.At > 0 && r.At <= latest)
 			require.True(t, len(r.Name) > 0 && len(r.Name) <= 256)
 		}
-		require.LessOrEqual(t, len(m.streams[""]), 4)
+		require.LessOrEqual(t, m.streamsOf("").Len(), 4)
 		again, recorded, _ := read(m, req)
 		require.Empty(t, again)
 		require.Zero(t, recorded)

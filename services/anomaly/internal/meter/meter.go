@@ -2,12 +2,12 @@ package meter
 
 import (
 	"iter"
-	"maps"
 	"time"
 
 	"github.com/triflow/triflow/pkg/eventtime/progress"
 	"github.com/triflow/triflow/pkg/fairshare"
 	"github.com/triflow/triflow/pkg/otlp/metricdata"
+	"github.com/triflow/triflow/pkg/seqmap"
 )
 
 // Reason says why a point yields no sample.
@@ -36,7 +36,7 @@ type Limits struct {
 type Meter struct {
 	limits               Limits
 	evaluated, displayed *fairshare.Pool
-	streams              map[string]map[uint64]*Stream // by tenant and ID
+	streams              map[string]*seqmap.Map[Stream] // by tenant and ID
 	order                uint64
 }
 
@@ -44,7 +44,7 @@ type Meter struct {
 func New(limits Limits) *Meter {
 	return &Meter{
 		limits: limits, evaluated: fairshare.New(limits.Series), displayed: fairshare.New(limits.Series),
-		streams: map[string]map[uint64]*Stream{},
+		streams: map[string]*seqmap.Map[Stream]{},
 	}
 }
 
@@ -62,7 +62,7 @@ type Result struct {
 // points, with the time in Unix nanoseconds from which its samples changed. Samples over the limit
 // are removed afterward.
 func (m *Meter) Read(tenant string, req *metricdata.Request, received time.Time, changed func(s *Stream, from int64)) Result {
-	r := reader{meter: m, tenant: tenant, received: received.UnixNano(), streams: m.streams[tenant], changed: make([]*Stream, 0, req.NumPoints())}
+	r := reader{meter: m, tenant: tenant, received: received.UnixNano(), streams: m.streamsOf(tenant), changed: make([]*Stream, 0, req.NumPoints())}
 	r.Result = Result{Skipped: map[Reason]int{}, Limited: map[string]bool{}, Progress: progress.NewBatch(tenant, received)}
 	for i := range req.Resources {
 		r.readResource(&req.Resources[i])
@@ -77,8 +77,15 @@ func (m *Meter) Read(tenant string, req *metricdata.Request, received time.Time,
 	return r.Result
 }
 
-// Streams yields the streams of a tenant in unspecified order.
-func (m *Meter) Streams(tenant string) iter.Seq[*Stream] { return maps.Values(m.streams[tenant]) }
+// Streams yields the streams of a tenant in creation order.
+func (m *Meter) Streams(tenant string) iter.Seq[*Stream] { return m.streamsOf(tenant).Values }
+
+func (m *Meter) streamsOf(tenant string) *seqmap.Map[Stream] {
+	if streams := m.streams[tenant]; streams != nil {
+		return streams
+	}
+	return new(seqmap.Map[Stream])
+}
 
 // NumSeries returns the number of series of all tenants.
 func (m *Meter) NumSeries() int { return m.evaluated.Used() + m.displayed.Used() }
@@ -86,13 +93,14 @@ func (m *Meter) NumSeries() int { return m.evaluated.Used() + m.displayed.Used()
 // Expire removes the streams for which expired returns true.
 func (m *Meter) Expire(expired func(*Stream) bool) {
 	for tenant, streams := range m.streams {
-		for id, s := range streams {
-			if expired(s) {
-				s.pool.Release(owner(tenant, s), len(s.Series))
-				delete(streams, id)
+		streams.DeleteFunc(func(s *Stream) bool {
+			if !expired(s) {
+				return false
 			}
-		}
-		if len(streams) == 0 {
+			s.pool.Release(owner(tenant, s), len(s.Series))
+			return true
+		})
+		if streams.Len() == 0 {
 			delete(m.streams, tenant)
 		}
 	}
@@ -107,10 +115,11 @@ func (m *Meter) admit(tenant string, s *Stream) bool {
 		return false
 	}
 	if m.streams[tenant] == nil {
-		m.streams[tenant] = map[uint64]*Stream{}
+		m.streams[tenant] = new(seqmap.Map[Stream])
 	}
 	m.order++
-	s.Order, m.streams[tenant][s.ID] = m.order, s
+	s.Order = m.order
+	m.streams[tenant].Add(s.ID, s)
 	return true
 }
 

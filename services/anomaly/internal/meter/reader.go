@@ -8,6 +8,7 @@ import (
 	"github.com/triflow/triflow/pkg/eventtime/progress"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/otlp/metricdata"
+	"github.com/triflow/triflow/pkg/seqmap"
 	"github.com/triflow/triflow/services/anomaly/internal/histogram"
 )
 
@@ -17,7 +18,7 @@ type reader struct {
 	meter    *Meter
 	tenant   string
 	received int64
-	streams  map[uint64]*Stream // of the tenant
+	streams  *seqmap.Map[Stream] // of the tenant
 	changed  []*Stream
 
 	source *metricdata.Resource
@@ -69,7 +70,7 @@ func (r *reader) isValid(p *metricdata.Point) bool {
 func (r *reader) readPoint(in *metricdata.Point) Reason {
 	peerID := otlp.MixHash(r.metric.Hash, in.Hash)
 	id := otlp.MixHash(otlp.MixHash(r.source.Hash, r.scope.Hash), peerID)
-	s := r.streams[id]
+	s := r.streams.Get(id)
 	if r.resource == nil {
 		r.resolveResource(s)
 	}

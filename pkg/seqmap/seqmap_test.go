@@ -1,0 +1,34 @@
+package seqmap_test
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/seqmap"
+)
+
+func TestMapMatchesLinearSearch(t *testing.T) {
+	var m seqmap.Map[uint64]
+	var want []*uint64
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 2000 {
+		id := random.Uint64N(12)
+		if i := slices.IndexFunc(want, func(v *uint64) bool { return *v == id }); i >= 0 {
+			require.Same(t, want[i], m.Get(id))
+		} else {
+			require.Nil(t, m.Get(id))
+			m.Add(id, &id)
+			want = append(want, &id)
+		}
+		if remainder := random.Uint64N(30); remainder < 3 {
+			del := func(v *uint64) bool { return *v%3 == remainder }
+			m.DeleteFunc(del)
+			want = slices.DeleteFunc(want, del)
+		}
+		require.Len(t, want, m.Len())
+		require.True(t, slices.Equal(want, slices.Collect(m.Values)))
+	}
+}
