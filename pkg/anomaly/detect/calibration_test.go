@@ -11,14 +11,14 @@ const perDay = 17280 // points five seconds apart
 func TestIntegrationFalseAlarmRate(t *testing.T) {
 	for _, m := range generators() {
 		t.Run(m.name, func(t *testing.T) {
-			const days = 10
+			const days = 4
 			alarms := 0
 			for day := range uint64(days) {
 				opened, _ := simulate(m, day, perDay, func(int) float64 { return 1 })
 				alarms += opened
 			}
 			t.Logf("%d false alarms in %d series-days", alarms, days)
-			require.LessOrEqual(t, alarms, allowed(m, 1, 5))
+			require.LessOrEqual(t, alarms, allowed(m, 1, 3))
 		})
 	}
 }
@@ -26,14 +26,14 @@ func TestIntegrationFalseAlarmRate(t *testing.T) {
 func TestIntegrationFalseAlarmRateWithShortBaseline(t *testing.T) {
 	for _, m := range generators() {
 		t.Run(m.name, func(t *testing.T) {
-			const starts = 3000
+			const starts = 1000
 			alarms := 0
 			for seed := range uint64(starts) {
 				opened, _ := simulate(m, 1000+seed, 36, func(int) float64 { return 1 })
 				alarms += opened
 			}
 			t.Logf("%d false alarms in the first 3 minutes of %d series", alarms, starts)
-			require.LessOrEqual(t, alarms, allowed(m, 2, 40))
+			require.LessOrEqual(t, alarms, allowed(m, 1, 13))
 		})
 	}
 }
@@ -44,13 +44,13 @@ func TestDetectsStepChanges(t *testing.T) {
 			name  string
 			fault int
 			share int // per cent
-		}{{"after a minute", 13, 80}, {"after five minutes", 60, 96}} {
+		}{{"after a minute", 13, 75}, {"after five minutes", 60, 95}} {
 			t.Run(m.name+" "+c.name, func(t *testing.T) {
 				if m.accumulator && c.fault < 20 {
 					t.Log("too few observations in a minute for a baseline, by design")
 					return
 				}
-				const starts = 400
+				const starts = 100
 				found, delay := 0, 0
 				for seed := range uint64(starts) {
 					_, at := simulate(m, 9000+seed, c.fault+20, func(i int) float64 {

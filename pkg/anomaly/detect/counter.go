@@ -13,10 +13,12 @@ type counter struct {
 	previous             float64
 	increases, decreases int32
 	active               bool
+	rates                [minPoints]float32 // latest increases per second while not active, oldest first
 }
 
-// add returns the increase since the previous value, which is negative at a reset.
-func (c *counter) add(value float64) float64 {
+// add returns the increase since the previous value, which is negative at a reset. gap is the
+// seconds since that value.
+func (c *counter) add(value, gap float64) float64 {
 	increase := value - c.previous
 	switch {
 	case increase > 0:
@@ -29,5 +31,56 @@ func (c *counter) add(value float64) float64 {
 	}
 	c.previous = value
 	c.active = c.increases >= counterEvidence && (c.active || c.decreases < maxDecreases)
+	if !c.active && increase >= 0 && c.decreases < maxDecreases {
+		copy(c.rates[:], c.rates[1:])
+		c.rates[minPoints-1] = rateOf(increase, gap)
+	}
 	return increase
+}
+
+// rateOf returns a rate in single precision, which drops the rounding error of the increase.
+func rateOf(increase, gap float64) float32 { return float32(min(ratio(increase, gap), maxMagnitude)) }
+
+// addUntyped evaluates the rate of a counter, and otherwise the value.
+func (s *Series) addUntyped(p Point, gap float64) Result {
+	c := &s.counter
+	previous, wasActive := c.previous, c.active
+	increase := c.add(p.Value, gap)
+	if c.active && !wasActive && s.episode.open && s.forecaster.points > 2*counterEvidence {
+		c.active = false // a constant gauge has started to grow
+	}
+	if c.active != wasActive {
+		change, _ := s.Resolve(p.At)
+		if s.restartBaseline(p.At); change != None {
+			return Result{Change: change}
+		}
+	}
+	switch {
+	case !c.active:
+		return s.process(&observation{at: p.At, value: p.Value, y: p.Value})
+	case increase < 0:
+		return Result{}
+	}
+	a := &s.episode.anomaly
+	rate, peak := float64(rateOf(increase, gap)), a.Score
+	r := s.process(&observation{at: p.At, value: rate, y: rate})
+	if r.Scored {
+		r.Expected, r.Lower, r.Upper = previous+r.Expected*gap, previous+r.Lower*gap, previous+r.Upper*gap
+	}
+	if r.Change == Opened || a.Score != peak {
+		a.Value, a.Expected, a.Scale = p.Value, r.Expected, a.Scale*gap
+	}
+	return r
+}
+
+// restartBaseline discards the baseline. A counter starts from its latest rates, so that scoring
+// continues without a warm-up.
+func (s *Series) restartBaseline(at int64) {
+	if s.baseline = (baseline{}); !s.counter.active {
+		return
+	}
+	for i, rate := range s.counter.rates {
+		before := int64(minPoints-i) * max(1, int64(s.interval*1e9))
+		s.process(&observation{at: at - before, value: float64(rate), y: float64(rate)})
+	}
 }

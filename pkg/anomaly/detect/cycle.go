@@ -25,7 +25,7 @@ func (c *cycle) add(t, y, step, decay float64) bool {
 	}
 	elapsed := t - c.crossed
 	c.above, c.crossed = true, t
-	if math.Abs(elapsed-c.candidate) > 0.08*c.candidate {
+	if math.Abs(elapsed-c.candidate) > clamp(1.1*step, 0.02*c.candidate, 0.08*c.candidate) {
 		c.matches = 0
 	}
 	c.matches = min(c.matches+1, 64)

@@ -1,25 +1,27 @@
-// Package detect finds anomalies in a time series by comparing each point with a rolling baseline:
+// Package detect finds anomalies in one time series, point by point and in constant memory. Each
+// point is evaluated before it is learned. The package reads no clock and does no I/O.
 //
-//	[ baseline: last Window normal points ][ guard ][ point under test ]
+// # Forecast
 //
-// The guard delays points so that the onset of an anomaly does not contaminate the baseline.
-// Suspect points are excluded until enough occur in a row to be accepted as a new level.
+// The first points are compared with their median and MAD. After that, the most accurate of several
+// models gives the forecast: a slow EWMA, a fast EWMA, a linear trend, a detected cycle or a daily
+// profile. A weekly profile corrects it on days that differ from the others.
 //
-// A point's score is the minimum of three distances:
-//   - Robust: from the median, in units of 1.4826 · MAD.
-//   - EWMA: from the exponentially weighted mean, in units of its deviation (West 1979). Point k
-//     has weight max(Alpha, 1/k).
-//   - Count-based, if the number of observations is known: the signed root of the G statistic,
-//     binomial for ratios and Poisson for rates. It remains valid for small counts and zero
-//     baselines.
+// # Score
 //
-// Each kind of series has a minimum scale, which covers constant baselines and sampling noise, and
-// a minimum effect size. Non-finite points and those with too few observations are not scored.
-// Durations are compared as logarithms, because their noise is multiplicative.
+// For Gauge and Untyped series, the forecast errors feed a z-score, a moving average, a run test,
+// two EWMA control charts (Roberts 1959) and a variance test. Two more tests find new extremes and
+// stuck values. Limits are learned from block maxima (Gumbel 1958) for the configured false-alarm
+// rate, so they depend on neither the unit nor the distribution of the series. The score is based on
+// the highest ratio of a statistic to its limit.
 //
-// An anomaly opens when at least two of the last five points deviate in the same direction, are the
-// majority since the first of them, each score half the threshold, and together reach it
-// (Stouffer's Σz/√n). It closes after several normal points or when the new level is accepted.
+// The other kinds have a known unit, which gives a minimum scale and a minimum effect size. Ratios
+// and rates must also pass a binomial or Poisson test, which is valid for small counts. At least two
+// of the last five points must deviate in the same direction.
 //
-// The package reads no clock and does no I/O.
+// # Anomalies
+//
+// The baseline is frozen during a large anomaly. An anomaly closes after several normal points, or
+// when it has lasted long enough to become the baseline: 4 to 20 hours for a large deviation,
+// depending on the history, and less for a small one.
 package detect

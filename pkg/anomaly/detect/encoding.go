@@ -37,7 +37,7 @@ func (s *Series) UnmarshalBinary(data []byte) error {
 func (s *Series) walk(c *codec) {
 	c.fields(&s.started, &s.lastAt, &s.interval, &s.observedAt, &s.step, &s.age, &s.origin, &s.expected)
 	c.fields(&s.events, &s.trials, &s.smoothed, &s.seeded, s.recent[:])
-	c.fields(&s.counter.previous, &s.counter.increases, &s.counter.decreases, &s.counter.active)
+	c.fields(&s.counter.previous, &s.counter.increases, &s.counter.decreases, &s.counter.active, s.counter.rates[:])
 	c.fields(&s.accumulator.weight, &s.accumulator.sum, &s.accumulator.weighted)
 	e, a, r := &s.episode, &s.episode.anomaly, &s.repeats
 	c.fields(&e.open, &e.severe, &e.points, &e.normal, &e.onset, &e.size, &e.accepted, &e.holdOff)
@@ -125,17 +125,25 @@ func (c *codec) fields(fields ...any) {
 		case *int64:
 			*p = int64(c.word(uint64(*p), 8))
 		case *float64:
-			*p = math.Float64frombits(c.word(math.Float64bits(*p), 8))
+			*p = c.double(*p)
 		case *float32:
 			*p = c.single(*p)
 		case []float32:
 			for i := range p {
 				p[i] = c.single(p[i])
 			}
+		case []float64:
+			for i := range p {
+				p[i] = c.double(p[i])
+			}
 		default:
 			panic("detect: unsupported field type")
 		}
 	}
+}
+
+func (c *codec) double(v float64) float64 {
+	return math.Float64frombits(c.word(math.Float64bits(v), 8))
 }
 
 func (c *codec) single(v float32) float32 {

@@ -5,6 +5,9 @@ import "math"
 // closeAfter is the number of consecutive normal points that close an anomaly.
 const closeAfter = 3
 
+// After an anomaly, the limits are higher by the fraction holdOff, which decays over holdOffPoints.
+const holdOff, holdOffPoints = 0.5, 100
+
 // episode is the state of the current or latest anomaly.
 type episode struct {
 	anomaly  Anomaly
@@ -22,7 +25,7 @@ type episode struct {
 func (s *Series) updateAnomaly(v *verdict, ev *evidence) Change {
 	e := &s.episode
 	if !e.open {
-		e.holdOff = max(0, e.holdOff-0.5/100)
+		e.holdOff = max(0, e.holdOff-holdOff/holdOffPoints)
 		e.trackOnset(v)
 		if !v.opens {
 			return None
@@ -42,7 +45,7 @@ func (s *Series) updateAnomaly(v *verdict, ev *evidence) Change {
 		return Closed
 	}
 	s.extend(v)
-	if e.accepted += s.step / s.acceptAfter(); e.accepted < 1 {
+	if e.accepted += s.step / s.acceptAfter(v, ev); e.accepted < 1 {
 		return Extended
 	}
 	s.accept()
@@ -104,10 +107,17 @@ func (s *Series) extend(v *verdict) {
 }
 
 // acceptAfter returns the seconds after which a deviation of the current size becomes the baseline.
-// It is longer for larger deviations and for longer histories.
-func (s *Series) acceptAfter() float64 {
-	longest := clamp(20*s.forecaster.points*s.step, 4*hour, 24*hour)
-	return max(12*s.step, longest*clamp(square(s.episode.size/8), 0.2, 1))
+// It is longer for larger deviations and for longer histories, but ends before the daily profile
+// predicts the deviation.
+func (s *Series) acceptAfter(v *verdict, ev *evidence) float64 {
+	// A moderate change within the usual range, such as on a holiday, is not an outage.
+	varies := s.forecaster.best == daily || s.forecaster.best == local
+	moderate := math.Abs(v.value-v.expected) < max(math.Abs(v.value), math.Abs(v.expected))/2
+	if varies && moderate && math.Abs(ev.values[extreme]) < ev.limits[extreme] && s.episode.anomaly.Pattern <= Drift {
+		return max(12*s.step, 2*hour)
+	}
+	longest := clamp(20*s.forecaster.points*s.step, 4*hour, 20*hour)
+	return max(12*s.step, longest*clamp(square(s.episode.size/outageSize), 0.2, 1))
 }
 
 // accept makes the behavior during the open anomaly the baseline.
@@ -124,7 +134,7 @@ func (s *Series) accept() {
 }
 
 func (s *Series) end(at int64) {
-	s.episode = episode{anomaly: s.episode.anomaly, holdOff: 0.5}
+	s.episode = episode{anomaly: s.episode.anomaly, holdOff: holdOff}
 	s.episode.anomaly.End = at
 	s.recent = recentScores{}
 	s.statistics.clearAverages()

@@ -7,6 +7,10 @@ const (
 	minPoints = 8
 	// maturePoints is the number of points from which learned limits apply to kinds with a noise model.
 	maturePoints = 720
+	// burstPoints is the length up to which an anomaly raises the limits, in case it recurs.
+	burstPoints = 4
+	// outageSize is the z-score from which a deviation is kept out of the baseline for longest.
+	outageSize = 8
 	// Transformed values and scales are bounded so that their sums and ratios fit a float32.
 	maxMagnitude, minScale = 1e30, 1e-30
 	maxScore               = 1e6
@@ -34,6 +38,7 @@ func (s *Series) process(o *observation) Result {
 	if s.seeded > 0 {
 		y -= s.adoptLevel(p.expected, y)
 	}
+	s.forecaster.explain(&p, y)
 	level := s.origin + p.expected
 	s.expected = s.kind.untransform(level)
 	floor := s.scaleFloor(o, level)
@@ -42,10 +47,8 @@ func (s *Series) process(o *observation) Result {
 	e := (y - p.expected) / p.widening
 	var ev evidence
 	s.statistics.test(&ev, y, e, scale)
-	if s.forecaster.best == linear {
-		ev.strengths[extreme] = 0 // a trend reaches new extremes all the time
-	}
-	s.forecaster.observe(&p, t, y, s.step, s.age)
+	s.dropArtifacts(&ev, &p)
+	s.forecaster.observe(&p, t, y, s.step, s.age, float64(s.episode.points)*s.step)
 
 	var r Result
 	v := verdict{at: o.at, value: o.value, expected: s.expected, spread: s.kind.untransformScale(level, scale*p.widening)}
@@ -65,14 +68,27 @@ func (s *Series) process(o *observation) Result {
 		r = Result{Scored: true, Expected: s.expected, Change: s.updateAnomaly(&v, &ev), Score: s.smooth(&v)}
 		r.Lower, r.Upper = s.band(level, scale*p.widening)
 	}
-	frozen := s.frozen(o.at)
-	if !frozen || s.episode.points <= 4 {
+	frozen := s.frozen(&v)
+	switch {
+	case !frozen || s.episode.points <= burstPoints:
 		s.statistics.record(&ev)
+	case s.episode.points >= 2*burstPoints && s.episode.size >= outageSize:
+		s.statistics.discardBlock(&ev)
 	}
 	if !frozen && r.Change != Closed {
 		s.learn(o, &p, y, floor)
 	}
 	return r
+}
+
+// dropArtifacts clears the evidence that the forecasting model itself causes.
+func (s *Series) dropArtifacts(ev *evidence, p *forecast) {
+	if s.forecaster.best == linear {
+		ev.strengths[extreme] = 0 // a trend reaches new extremes all the time
+	}
+	if p.widening > 1.5 && ev.values[roughness] < 0 {
+		ev.strengths[roughness] = 0 // the errors are small because they were scaled down
+	}
 }
 
 // advance updates the clocks and the resolution and returns the seconds since the last observation.
@@ -142,26 +158,29 @@ func (s *Series) smooth(v *verdict) float64 {
 		score = max(score, Threshold)
 	}
 	s.smoothed += (min(score, 2*Threshold) - s.smoothed) / 6
-	score = 0.7*s.smoothed + (1-0.7)*score
+	score = 0.7*s.smoothed + 0.3*score
 	if v.opens {
 		return max(score, Threshold)
 	}
 	return score
 }
 
-// frozen reports whether the observation at the given time is withheld from the baseline.
-func (s *Series) frozen(at int64) bool {
+// frozen reports whether an observation is withheld from the baseline.
+func (s *Series) frozen(v *verdict) bool {
 	e := &s.episode
 	if s.kind.hasNoiseModel() {
-		return e.open || e.onset == at && s.forecaster.points < 64
+		return e.open || e.onset == v.at && s.forecaster.points < 64
+	}
+	if !e.open { // an outlier that awaits confirmation would distort a short history
+		return s.forecaster.points < 2*warmUpPoints && math.Abs(v.z) >= outageSize && seconds(e.onset, v.at) < 2.5*s.step
 	}
 	// Until the daily profile is known, a gradual change is likely to be part of it.
-	return e.open && (e.severe || s.age > 3*day)
+	return e.severe || s.age > 3*day
 }
 
 // scoreWithModel scores a point by its z-score, bounded by the count model and the minimum effect.
 func (s *Series) scoreWithModel(v *verdict, ev *evidence, o *observation) {
-	if !s.kind.reachesMinEffect(v.expected, o.value, o.weight) {
+	if !s.kind.reachesMinEffect(v.expected, o) {
 		v.z = 0
 	} else if o.trials > 0 && s.trials > 0 {
 		events := s.events
@@ -192,4 +211,21 @@ func (s *Series) learn(o *observation, p *forecast, y, floor float64) {
 	if s.statistics.learn(y, s.step, s.falseAlarmsPerDay) && s.forecaster.choose(s.step, floor) {
 		s.statistics.restart()
 	}
+	if s.forecaster.points == minPoints {
+		s.recenter(o)
+	}
+}
+
+// recenter moves the origin from the first value, which can be an outlier, to the median, and
+// discards the errors of the forecasts so far.
+func (s *Series) recenter(o *observation) {
+	f := &s.forecaster
+	median := f.models[steady].level
+	s.origin += median
+	*f = forecaster{points: f.points, first: f.first}
+	for i := range minPoints {
+		f.first[i] -= median
+	}
+	f.warmUp(s.scaleFloor(o, s.origin))
+	s.statistics = statistics{points: f.points, trialFactor: s.statistics.trialFactor, rough: f.scale, usualRough: f.scale}
 }

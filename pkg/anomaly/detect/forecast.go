@@ -24,7 +24,7 @@ const (
 )
 
 // penalties multiply the errors of the models, to favor those that do not follow a drift.
-var penalties = [modelCount]float64{steady: 1, local: 1.6, linear: 1.25, cyclic: 1.25, daily: 1.0}
+var penalties = [modelCount]float64{steady: 1, local: 1.6, linear: 1.25, cyclic: 3, daily: 1.0}
 
 type model struct {
 	level  float64
@@ -42,7 +42,7 @@ type forecaster struct {
 	rebased  float32               // points since the last rebase; 0 if there is none to undo
 	slope    float64               // of the linear model, per second
 	scale    float64               // robust standard deviation of the forecast errors
-	first    [warmUpPoints]float32 // sorted
+	first    [warmUpPoints]float64 // sorted
 	cycle    cycle
 	profiles *[modelCount - cyclic]profile // nil until needed
 }
@@ -76,7 +76,7 @@ func (f *forecaster) predict(p *forecast, t, gap, floor float64) {
 	}
 	bestScale := float64(f.models[f.best].scale)
 	if spreads[f.best] > 0 {
-		p.widening = 0.4 + (1-0.4)*meanToSigma*spreads[f.best]/max(bestScale, floor)
+		p.widening = 0.4 + 0.6*meanToSigma*spreads[f.best]/max(bestScale, floor)
 	}
 	if p.expected = p.byModel[f.best]; math.IsNaN(p.expected) {
 		p.expected = p.byModel[local]
@@ -89,6 +89,21 @@ func (f *forecaster) predict(p *forecast, t, gap, floor float64) {
 		}
 	}
 	f.blendWeekly(p)
+}
+
+// explain replaces a forecast that is far from y with a seasonal one that is close to it. Otherwise
+// a recurring change would be excluded as anomalous, and its model would never be selected.
+func (f *forecaster) explain(p *forecast, y float64) {
+	e := math.Abs(y - p.expected)
+	if f.profiles == nil || e <= 3*f.scale {
+		return
+	}
+	for _, c := range [...]float64{p.byModel[f.best], p.byModel[cyclic], p.byModel[daily]} {
+		if math.Abs(y-c) < 0.25*e {
+			p.expected = c
+			return
+		}
+	}
 }
 
 // blendWeekly moves the forecast towards the weekly model to the extent that this has recently been
@@ -107,8 +122,9 @@ func (f *forecaster) blendWeekly(p *forecast) {
 }
 
 // observe updates the state that includes anomalous points, so that recurring ones become seasonal.
-// step is the usual interval and age the age of the series, in seconds.
-func (f *forecaster) observe(p *forecast, t, y, step, age float64) {
+// step is the usual interval; age and anomalous are the ages of the series and of its open anomaly.
+// All are in seconds.
+func (f *forecaster) observe(p *forecast, t, y, step, age, anomalous float64) {
 	for i := range f.models {
 		m := &f.models[i]
 		if e := y - p.byModel[i]; !math.IsNaN(e) {
@@ -118,14 +134,26 @@ func (f *forecaster) observe(p *forecast, t, y, step, age float64) {
 		if i == daily && age > 3*day && (p.atypical || f.rebased > 0 && float64(f.rebased)*step < 2*day) {
 			continue
 		}
+		if i == cyclic && anomalous > f.cycle.period/2 {
+			continue
+		}
 		if i >= cyclic && f.profiles != nil {
 			f.profiles[i-cyclic].add(p.phases[i-cyclic], y-m.level, p.byModel[i]-m.level, float64(m.scale))
 		}
 	}
-	if f.cycle.add(t, y, step, 0.5/(f.points+8)) {
+	if f.cycle.period > 0 && anomalous > 0.9*f.cycle.period && f.best != cyclic {
+		f.cycle = cycle{} // a new profile has no bound on its updates, so it contains the anomaly
+		f.profiles[0], f.models[cyclic] = profile{}, model{}
+	}
+	if anomalous <= burstPoints*step && f.cycle.add(t, y, step, 0.5/(f.points+8)) {
 		bins := int(clamp(math.Round(f.cycle.period/step), 2, cycleBins))
 		f.allocate(cyclic, bins, bins)
 	}
+	f.growProfiles(step, age)
+}
+
+// growProfiles allocates the daily and weekly profiles late, to keep short-lived series small.
+func (f *forecaster) growProfiles(step, age float64) {
 	if age >= hour && (f.profiles == nil || len(f.profiles[daily-cyclic].means) == 0) {
 		bins := dailyBins
 		if step > 1.5*day/dailyBins {
@@ -152,7 +180,8 @@ func (f *forecaster) allocate(i int32, bins, spreads int) {
 // scale, which is taken to be at least floor.
 func (f *forecaster) learn(p *forecast, y, step, floor float64) {
 	if f.points++; f.points <= warmUpPoints {
-		f.warmUp(y, floor)
+		f.first[int(f.points)-1] = y
+		f.warmUp(floor)
 		return
 	}
 	slow := min(8+f.points/2, max(48, 12*hour/step))
@@ -192,15 +221,14 @@ func (f *forecaster) learn(p *forecast, y, step, floor float64) {
 }
 
 // warmUp initializes the models from the median and the MAD, which tolerate outliers at startup.
-func (f *forecaster) warmUp(y, floor float64) {
+func (f *forecaster) warmUp(floor float64) {
 	values := f.first[:int(f.points)]
-	values[len(values)-1] = float32(y)
 	slices.Sort(values)
 	median, mad := medianAndMAD(values)
 	// The MAD alone is 0 if most values are equal.
 	sum, limit := 0.0, 4*max(madToSigma*mad, floor)
 	for _, v := range values {
-		sum += min(math.Abs(float64(v)-median), limit)
+		sum += min(math.Abs(v-median), limit)
 	}
 	f.scale = max(madToSigma*mad, meanToSigma*sum/f.points)
 	for i := range cyclic {
@@ -211,7 +239,7 @@ func (f *forecaster) warmUp(y, floor float64) {
 // choose selects the model with the lowest penalized error. It reports whether the errors became so
 // much smaller that statistics of the earlier ones no longer apply.
 func (f *forecaster) choose(step, floor float64) bool {
-	required := [weekly]float64{cyclic: max(16, f.cycle.period/step), daily: 0.5 * day / step}
+	required := [weekly]float64{cyclic: max(16, 6*f.cycle.period/step), daily: 0.5 * day / step}
 	before := f.best
 	lowest := 0.95 * penalties[before] * max(float64(f.models[before].scale), floor)
 	for i, m := range f.models[:weekly] {

@@ -113,15 +113,16 @@ func (k Kind) minScale(level, weight, interval float64) float64 {
 	return math.Sqrt(floor*floor + sampling*sampling)
 }
 
-// reachesMinEffect reports whether the difference between two untransformed values reaches the minimum
-// effect size.
-func (k Kind) reachesMinEffect(expected, value, weight float64) bool {
+// reachesMinEffect reports whether the difference between an observation and its forecast reaches the
+// minimum effect size.
+func (k Kind) reachesMinEffect(expected float64, o *observation) bool {
+	value, weight := o.value, o.weight
 	diff := math.Abs(value - expected)
 	switch k {
 	case Ratio:
 		return diff >= 0.02 && (weight == 0 || diff*weight >= 1.5)
 	case Rate:
-		return diff >= 0.3*math.Abs(expected) && diff >= 0.2
+		return diff >= 0.3*math.Abs(expected) && diff*max(o.interval, 5) >= 1
 	case Duration:
 		return diff >= 0.005 && (value >= 1.3*expected || value <= expected/1.3)
 	case Fanout:

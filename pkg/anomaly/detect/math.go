@@ -4,17 +4,17 @@ import "math"
 
 // medianAndMAD returns the median of sorted values and their median absolute deviation. The
 // deviations form two sorted runs, so it merges rather than sorts them.
-func medianAndMAD(sorted []float32) (median, mad float64) {
+func medianAndMAD(sorted []float64) (median, mad float64) {
 	n := len(sorted)
-	median = (float64(sorted[(n-1)/2]) + float64(sorted[n/2])) / 2
+	median = (sorted[(n-1)/2] + sorted[n/2]) / 2
 	left, right, previous := n/2-1, n/2, 0.0
 	for range n/2 + 1 {
 		previous = mad
-		if right == n || left >= 0 && median-float64(sorted[left]) <= float64(sorted[right])-median {
-			mad = median - float64(sorted[left])
+		if right == n || left >= 0 && median-sorted[left] <= sorted[right]-median {
+			mad = median - sorted[left]
 			left--
 		} else {
-			mad = float64(sorted[right]) - median
+			mad = sorted[right] - median
 			right++
 		}
 	}

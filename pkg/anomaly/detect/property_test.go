@@ -93,14 +93,14 @@ func choose(n, k float64) float64 {
 }
 
 func TestMedianAndMAD(t *testing.T) {
-	median := func(x []float32) float32 {
+	median := func(x []float64) float64 {
 		slices.Sort(x)
 		return (x[(len(x)-1)/2] + x[len(x)/2]) / 2
 	}
 	rapid.Check(t, func(t *rapid.T) {
-		var values, distances []float32
+		var values, distances []float64
 		for _, v := range rapid.SliceOfN(rapid.IntRange(-1000, 1000), 1, 20).Draw(t, "values") {
-			values = append(values, float32(v))
+			values = append(values, float64(v))
 		}
 		want := median(values)
 		for _, v := range values {

@@ -30,10 +30,10 @@ func (r *repeats) add(value float64) {
 }
 
 // firstResolution bounds the resolution of a constant series, which has no noise to compare its
-// first change with: a tenth of the level, and at least 1 for integers.
+// first change with: a tenth of the level, and at least 1 for integers unless they drop to 0.
 func firstResolution(level, value float64) float64 {
 	switch {
-	case level == math.Trunc(level) && value == math.Trunc(value):
+	case value != 0 && level == math.Trunc(level) && value == math.Trunc(value):
 		return max(1, math.Abs(level)/10)
 	case level == 0:
 		return math.Abs(value) / 2

@@ -28,7 +28,7 @@ type baseline struct {
 	observedAt     int64
 	step           float64 // usual seconds between observations
 	age            float64 // seconds, excluding gaps
-	origin         float64 // first transformed value; subtracted from all others for precision
+	origin         float64 // subtracted from the transformed values for precision
 	expected       float64 // latest forecast
 	events, trials float64 // decaying sums for the count models
 	smoothed       float64 // EWMA of the score
@@ -86,31 +86,6 @@ func (s *Series) add(p Point) Result {
 	return s.process(&o)
 }
 
-// addUntyped evaluates the rate of a counter, and otherwise the value.
-func (s *Series) addUntyped(p Point, gap float64) Result {
-	before := s.counter
-	increase := s.counter.add(p.Value)
-	if s.counter.active && !before.active && s.episode.open && s.forecaster.points > 2*counterEvidence {
-		s.counter.active = false // a constant gauge has started to grow
-	}
-	switch {
-	case s.counter.active != before.active:
-		change, _ := s.Resolve(p.At)
-		s.baseline = baseline{}
-		return Result{Change: change}
-	case !s.counter.active:
-		return s.process(&observation{at: p.At, value: p.Value, y: p.Value})
-	case increase < 0:
-		return Result{}
-	}
-	rate := float64(float32(min(increase/gap, maxMagnitude))) // drops the rounding error of the difference
-	r := s.process(&observation{at: p.At, value: rate, y: rate})
-	if r.Scored {
-		r.Expected, r.Lower, r.Upper = before.previous+r.Expected*gap, before.previous+r.Lower*gap, before.previous+r.Upper*gap
-	}
-	return r
-}
-
 // seconds returns the time between two increasing Unix nanosecond times.
 func seconds(from, to int64) float64 { return float64(uint64(to-from)) / 1e9 }
 
@@ -145,8 +120,9 @@ func (s *Series) CopyFrom(src *Series) {
 
 // Seed starts an empty series from the baseline of a peer of the same kind, so that its first point
 // is scored. The series adopts its own level if that is within a factor of about two of the peer's.
+// Seed does nothing if the peer has too little history or is a counter.
 func (s *Series) Seed(peer *Series) {
-	if _, ready := peer.Expected(); !ready {
+	if _, ready := peer.Expected(); !ready || peer.counter.active {
 		return
 	}
 	s.baseline = peer.Clone().baseline

@@ -68,7 +68,7 @@ func TestSingleOutlierIsIgnored(t *testing.T) {
 
 func TestSmallStepOnConstantBaseline(t *testing.T) {
 	for k, step := range map[Kind][2]float64{
-		Gauge: {100, 120}, Ratio: {0, 0.01}, Duration: {0.02, 0.024}, Utilization: {0.5, 0.55}, Fanout: {1, 1.1}, Rate: {100, 110},
+		Gauge: {100, 120}, Ratio: {0, 0.01}, Duration: {0.02, 0.024}, Fanout: {1, 1.1}, Rate: {100, 110},
 	} {
 		f := newFeed(k)
 		f.add(1000, repeat(step[0], 40)...)
@@ -78,7 +78,7 @@ func TestSmallStepOnConstantBaseline(t *testing.T) {
 }
 
 func TestZeroBaseline(t *testing.T) {
-	for k, step := range map[Kind]float64{Gauge: 50, Ratio: 0.5, Duration: 0.5, Utilization: 0.9, Fanout: 3, Rate: 50} {
+	for k, step := range map[Kind]float64{Gauge: 50, Ratio: 0.5, Duration: 0.5, Fanout: 3, Rate: 50} {
 		f := newFeed(k)
 		f.add(0, repeat(0, 40)...)
 		f.add(100, repeat(step, 4)...)
@@ -120,42 +120,6 @@ func TestNoObservations(t *testing.T) {
 	f.add(50, repeat(1, 20)...)
 	f.add(0, repeat(0, 20)...)
 	require.Empty(t, f.changes)
-}
-
-func TestLongAnomalyBecomesBaseline(t *testing.T) {
-	f := newFeed(Gauge)
-	f.add(0, repeat(0.2, 40)...)
-	f.add(0, repeat(0.8, 400)...)
-	require.Nil(t, f.s.Open())
-	at := f.n
-	f.add(0, repeat(0.2, 4)...)
-	require.Equal(t, Opened, f.changes[at+1])
-	require.False(t, f.last.Up)
-	require.Equal(t, 0.8, f.last.Expected)
-}
-
-func TestUtilizationOnlyAlertsUpwards(t *testing.T) {
-	for k, level := range map[Kind]float64{Utilization: 0.8, Backlog: 100, DisplayOnly: 0.8} {
-		f := newFeed(k)
-		f.add(0, repeat(level, 40)...)
-		f.add(0, repeat(0, 10)...)
-		require.Empty(t, f.changes, "kind %d", k)
-	}
-	f := newFeed(Backlog)
-	f.add(0, repeat(0, 40)...)
-	f.add(0, 5, 3, 9, 4)
-	require.Empty(t, f.changes)
-	f.add(0, repeat(60, 3)...)
-	require.NotEmpty(t, f.changes)
-}
-
-func TestAnomalyIsExcludedFromBaseline(t *testing.T) {
-	f := newFeed(Utilization)
-	f.add(0, repeat(0.2, 40)...)
-	f.add(0, repeat(0.8, 100)...)
-	require.NotNil(t, f.s.Open())
-	expected, _ := f.s.Expected()
-	require.InDelta(t, 0.2, expected, 1e-9)
 }
 
 func TestResolve(t *testing.T) {

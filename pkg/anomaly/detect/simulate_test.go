@@ -68,7 +68,7 @@ func generators() []generator {
 			return Point{Value: float64(n+poisson(rng, float64(n)*(1.2*level-1))) / float64(n), Weight: float64(n)}
 		}, 2, false, false},
 		{"p90 of 100, drifting and with pauses", Duration, drifting(), 6, false, true},
-		{"utilisation, noisy", Utilization, func(rng *rand.Rand, level float64) Point {
+		{"utilization, noisy", Untyped, func(rng *rand.Rand, level float64) Point {
 			return Point{Value: math.Min(0.97, math.Max(0, 0.2*level+0.05*rng.NormFloat64()))}
 		}, 4.5, false, false},
 		{"gauge, normal noise", Gauge, func(rng *rand.Rand, level float64) Point {

@@ -6,7 +6,6 @@ import "math"
 const (
 	extreme   = iota // distance from the long-term mean
 	zScore           // the error itself
-	jump             // the error relative to the moving average before it
 	average          // moving average
 	run              // smallest of the last three errors
 	shortEWMA        // of compressed z-scores, for level shifts
@@ -17,14 +16,14 @@ const (
 
 // tests configures the statistics.
 var tests = [statisticCount]struct {
-	pattern            Pattern
-	minPoints          float64
-	minLimit           float64 // in standard deviations of a point
-	margin, tailWeight float64
+	pattern    Pattern
+	minPoints  float64
+	minLimit   float64 // in standard deviations of a point
+	margin     float64 // multiplies the highest earlier maxima
+	tailWeight float64 // multiplies the distance to the Gumbel quantile
 }{
 	extreme:   {Spike, 100, 3, 1.05, 0.5},
 	zScore:    {Spike, 0, 4, 1.15, 1},
-	jump:      {Spike, 32, 1, 1.15, 1},
 	average:   {Spike, 32, 2, 1.15, 1},
 	run:       {LevelShift, 0, 2, 1.15, 1},
 	shortEWMA: {LevelShift, 64, 1, 1.1, 1},
@@ -37,7 +36,7 @@ type statistics struct {
 	points              float64
 	trialFactor         float64    // scales the minimum limits with the number of points per false alarm
 	center              float64    // long-term mean of the values
-	errors              [4]float32 // newest first
+	errors              [3]float32 // newest first
 	short, long         float64
 	rough, usualRough   float64
 	tails               [statisticCount][2]tail // upper and lower
@@ -61,8 +60,8 @@ func compress(z float64) float64 {
 
 // test updates the statistics with value y, whose forecast error is e, and sets out.
 func (s *statistics) test(out *evidence, y, e, scale float64) {
-	e1, e2, e3, e4 := float64(s.errors[0]), float64(s.errors[1]), float64(s.errors[2]), float64(s.errors[3])
-	s.errors = [...]float32{float32(e), s.errors[0], s.errors[1], s.errors[2]}
+	e1, e2, e3 := float64(s.errors[0]), float64(s.errors[1]), float64(s.errors[2])
+	s.errors = [...]float32{float32(e), s.errors[0], s.errors[1]}
 	z := compress(e / scale)
 	s.short += (z - s.short) / 8
 	s.long += (z - s.long) / 32
@@ -70,7 +69,6 @@ func (s *statistics) test(out *evidence, y, e, scale float64) {
 	out.values = [...]float64{
 		extreme:   y - s.center,
 		zScore:    e,
-		jump:      closerToZero(e, e-(e1+e2+e3+e4)/4),
 		average:   (e + e1 + e2 + e3) / 4,
 		run:       closerToZero(e, closerToZero(e1, e2)),
 		shortEWMA: s.short,
@@ -79,15 +77,7 @@ func (s *statistics) test(out *evidence, y, e, scale float64) {
 	}
 	caution := s.caution()
 	for i, x := range &out.values {
-		floor := tests[i].minLimit * caution
-		if i < shortEWMA {
-			floor *= scale
-		} else if i == roughness && x < 0 {
-			floor *= 3
-		} else if i != roughness {
-			floor = max(floor, 0.7*float64(s.tails[i][1-side(x)].limit))
-		}
-		out.limits[i] = max(floor, float64(s.tails[i][side(x)].limit))
+		out.limits[i] = s.limit(i, side(x), tests[i].minLimit*caution, scale)
 		// Averages lag, so they count only while the current error has the same sign.
 		if s.points >= tests[i].minPoints && (x*e > 0 || i == roughness) {
 			out.strengths[i] = math.Abs(x) / out.limits[i]
@@ -96,23 +86,45 @@ func (s *statistics) test(out *evidence, y, e, scale float64) {
 	out.strengths[extreme] = min(out.strengths[extreme], math.Abs(e/scale)/2.5)
 }
 
+// limit returns the limit of one side of statistic i. floor is in standard deviations.
+func (s *statistics) limit(i, side int, floor, scale float64) float64 {
+	learned := float64(s.tails[i][side].limit)
+	switch {
+	case i < shortEWMA:
+		return max(learned, floor*scale)
+	case i == roughness && side == 1:
+		return max(learned, 3*floor) // quiet periods are common
+	case i == roughness:
+		return max(learned, floor)
+	}
+	// Compressed z-scores approach 5, so a large sustained deviation always reaches a limit of 4.
+	return min(4, max(learned, floor, 0.7*float64(s.tails[i][1-side].limit)))
+}
+
 // caution widens the minimum limits while there are too few blocks to estimate the tails.
 func (s *statistics) caution() float64 { return max(s.trialFactor, 0.7) * (1 + 40/(s.points+4)) }
 
+// side returns 0 for the upper tail and 1 for the lower one.
 func side(x float64) int { return int(math.Float64bits(x) >> 63) }
 
-// record adds the statistics of a point to the current block. Sustained statistics are capped near
-// their limit, so that a repeated outage is detected again.
+// record adds the statistics of a point to the current block.
 func (s *statistics) record(ev *evidence) {
 	for i, x := range &ev.values {
-		t, size := &s.tails[i][side(x)], math.Abs(x)
-		if float32(size) <= t.peak {
-			continue
+		if t, size := &s.tails[i][side(x)], float32(math.Abs(x)); size > t.peak {
+			t.peak = size
 		}
-		if i > run && s.points >= tests[i].minPoints {
-			size = min(size, 1.1*ev.limits[i])
-		}
-		t.peak = max(t.peak, float32(size))
+	}
+}
+
+// discardBlock forgets the maxima of the smoothed statistics in the current block, so that a
+// repeated outage is detected again. If the deviation is steady rather than bursty, it forgets all.
+func (s *statistics) discardBlock(ev *evidence) {
+	first := shortEWMA
+	if x := ev.values[run]; math.Abs(x) > 0.7*float64(s.tails[zScore][side(x)].peak) {
+		first = 0
+	}
+	for i := first; i < statisticCount; i++ {
+		s.tails[i][0].peak, s.tails[i][1].peak = 0, 0
 	}
 }
 
@@ -126,12 +138,12 @@ func (s *statistics) learn(y, step, falseAlarmsPerDay float64) bool {
 		return false
 	}
 	s.blocks++
-	fit := newTailFit(float64(s.blocks), float64(s.blockPoints)*step, falseAlarmsPerDay)
+	fit := newTailFit(float64(s.blocks), float64(s.blockPoints), step, falseAlarmsPerDay)
 	s.blockPoints = 0
 	s.trialFactor = math.Sqrt(math.Log1p(day/step/falseAlarmsPerDay) / 8)
 	for i := range s.tails {
 		for j := range s.tails[i] {
-			s.tails[i][j].endBlock(fit, 2, tests[i].margin, tests[i].tailWeight)
+			s.tails[i][j].endBlock(fit, tests[i].margin, tests[i].tailWeight)
 		}
 	}
 	return true
@@ -139,7 +151,7 @@ func (s *statistics) learn(y, step, falseAlarmsPerDay float64) bool {
 
 // clearAverages removes an anomaly that has ended from the averages.
 func (s *statistics) clearAverages() {
-	s.short, s.long, s.rough, s.errors = 0, 0, s.usualRough, [4]float32{}
+	s.short, s.long, s.rough, s.errors = 0, 0, s.usualRough, [3]float32{}
 }
 
 // restart discards the statistics that depend on the forecasting model.

@@ -19,17 +19,20 @@ type tailFit struct {
 	decay      float64
 }
 
-// newTailFit returns the parameters for a block that lasted the given seconds.
-func newTailFit(blocks, seconds, falseAlarmsPerDay float64) tailFit {
-	budget := falseAlarmsPerDay * seconds / day
+// newTailFit returns the parameters for a block of points that are step seconds apart.
+func newTailFit(blocks, points, step, falseAlarmsPerDay float64) tailFit {
+	budget := falseAlarmsPerDay * points * step / day
 	// The mean absolute deviation of a Gumbel distribution is within 2% of its scale parameter.
 	quantile := max(1, math.Log(8/budget))
-	return tailFit{blocks: blocks, deviations: quantile * (1 + 3/blocks), decay: min(1, 0.1*budget)}
+	if blocks < 12 {
+		quantile *= blocks / 12 // the deviation is unreliable, and the minimum limits are still wide
+	}
+	return tailFit{blocks: blocks, deviations: quantile * (1 + 3/blocks), decay: min(1, 0.01*budget+points/2e5)}
 }
 
 // endBlock learns the maximum of a block and updates the limit. A single earlier peak raises the
-// limit by at most the factor memory.
-func (t *tail) endBlock(fit tailFit, memory, margin, tailWeight float64) {
+// limit by at most a factor of 4.
+func (t *tail) endBlock(fit tailFit, margin, tailWeight float64) {
 	peak, mean, deviation := float64(t.peak), float64(t.mean), float64(t.deviation)
 	e := peak - mean
 	if fit.blocks > 4 {
@@ -43,6 +46,6 @@ func (t *tail) endBlock(fit tailFit, memory, margin, tailWeight float64) {
 	first, second = first+fit.decay*(mean-first), second+fit.decay*(mean-second)
 	first, second = max(first, peak), max(second, min(first, peak))
 	limit := max(mean+tailWeight*fit.deviations*deviation, margin*second)
-	limit = max(limit, min(margin*first, memory*limit))
+	limit = max(limit, min(margin*first, 4*limit))
 	*t = tail{0, float32(mean), float32(deviation), float32(first), float32(second), float32(limit)}
 }

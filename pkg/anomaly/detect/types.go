@@ -1,12 +1,12 @@
 package detect
 
-// Threshold is the score from which a point can open an anomaly.
+// Threshold is the minimum score of a point that opens an anomaly.
 const Threshold = 6
 
 // Options configures a detector.
 type Options struct {
 	// FalseAlarmsPerDay is the tolerated number of anomalies per day in a healthy series. Zero
-	// selects the default.
+	// selects the default. Minimum limits keep the actual rate lower for regular noise.
 	FalseAlarmsPerDay float64
 }
 
