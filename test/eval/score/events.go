@@ -7,7 +7,7 @@ import (
 
 // Events accumulates event recall and false alerts over series. The zero value is empty.
 type Events struct {
-	Total, Found    int // labelled events, and those during which an alert was raised
+	Total, Found    int // labeled events, and those during which an alert was raised
 	FalseAlerts     int // alerts at normal points
 	Normal, InAlarm int // normal points, and those at which an anomaly was open
 	Days            float64

@@ -18,8 +18,8 @@ import (
 	"time"
 )
 
-// labelled is a series with its ground truth.
-type labelled struct {
+// labeled is a series with its ground truth.
+type labeled struct {
 	name   string
 	times  []time.Time
 	values []float64 // NaN in gaps
@@ -28,13 +28,13 @@ type labelled struct {
 }
 
 // step returns the mean interval.
-func (l labelled) step() time.Duration {
+func (l labeled) step() time.Duration {
 	return l.times[len(l.times)-1].Sub(l.times[0]) / time.Duration(len(l.times)-1)
 }
 
 // readNAB returns the series listed in dir/windows.json, or nil if that does not exist.
-func readNAB(dir string) ([]labelled, error) {
-	return readSet(dir, "windows.json", "", func(l *labelled, windows [][2]string) error {
+func readNAB(dir string) ([]labeled, error) {
+	return readSet(dir, "windows.json", "", func(l *labeled, windows [][2]string) error {
 		for _, w := range windows {
 			start, startErr := parseTime(w[0])
 			end, endErr := parseTime(w[1])
@@ -50,17 +50,17 @@ func readNAB(dir string) ([]labelled, error) {
 }
 
 // readGenerated returns the series listed in dir/series.json, or nil if that does not exist.
-func readGenerated(dir string) ([]labelled, error) {
+func readGenerated(dir string) ([]labeled, error) {
 	type entry struct {
 		Train int `json:"train_points"`
 	}
-	return readSet(dir, "series.json", ".csv.gz", func(l *labelled, e entry) error {
+	return readSet(dir, "series.json", ".csv.gz", func(l *labeled, e entry) error {
 		l.train = min(e.Train, len(l.values))
 		return nil
 	})
 }
 
-func readSet[T any](dir, index, suffix string, annotate func(*labelled, T) error) ([]labelled, error) {
+func readSet[T any](dir, index, suffix string, annotate func(*labeled, T) error) ([]labeled, error) {
 	data, err := os.ReadFile(filepath.Join(dir, index))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -71,7 +71,7 @@ func readSet[T any](dir, index, suffix string, annotate func(*labelled, T) error
 	if err := json.Unmarshal(data, &entries); err != nil {
 		return nil, fmt.Errorf("parse %s: %w", index, err)
 	}
-	var set []labelled
+	var set []labeled
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
 		l, err := readSeries(filepath.Join(dir, name+suffix))
 		if err == nil {
@@ -86,8 +86,8 @@ func readSet[T any](dir, index, suffix string, annotate func(*labelled, T) error
 }
 
 // readSeries reads the columns timestamp, value and, if present, label.
-func readSeries(path string) (labelled, error) {
-	l := labelled{name: filepath.Base(path)}
+func readSeries(path string) (labeled, error) {
+	l := labeled{name: filepath.Base(path)}
 	rows, err := readCSV(path)
 	if err != nil {
 		return l, err
