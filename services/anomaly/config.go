@@ -14,11 +14,11 @@ type Config struct {
 	FalseAlarmsPerDay float64       `name:"false-alarms-per-day" default:"0.1" help:"Sensitivity, as the tolerated number of anomalies per day in a healthy series (0.0001 to 100)."`
 	HistoryPoints     int           `name:"history-points" default:"720" help:"Points per series that /api/v1/series returns by default, and at most for OTLP metrics (10 to 100000)."`
 	StreamPoints      int           `name:"stream-points" default:"120" help:"Raw points kept per OTLP stream (10 to 10000). A point that is older than all of them is not evaluated."`
-	MaxSeries         int           `name:"max-series" default:"20000" help:"Maximum series in anomaly detection (1 to 1000000), separately for spans, logs, evaluated metrics and other metrics. Tenants and services share it fairly."`
+	MaxSeries         int           `name:"max-series" default:"150000" help:"Maximum series in anomaly detection (1 to 1000000), separately for spans, logs and OTLP metric streams. Tenants and services share it fairly, and one metric of one service may use 80%."`
 	MaxAnomalies      int           `name:"max-anomalies" default:"10000" help:"Maximum stored anomalies per tenant (1 to 1000000). The oldest are deleted first."`
 	ResolveTimeout    time.Duration `name:"resolve-timeout" default:"1m" help:"Event time without points after which an anomaly is resolved (1s to 1h). Extended to three reporting intervals for sparse series."`
-	SeriesTTL         time.Duration `name:"series-ttl" default:"1h" help:"Time without points after which the baseline of a series is discarded (resolve-timeout to 168h)."`
-	ReplayWindow      time.Duration `name:"replay-window" default:"1h" help:"History of OTLP metrics replayed on startup to restore baselines (1m to 24h)."`
+	SeriesTTL         time.Duration `name:"series-ttl" default:"2h" help:"Time without points after which the baseline of a series is discarded (resolve-timeout to 168h). Extended for old baselines and sparse series unless max-series is reached."`
+	ReplayWindow      time.Duration `name:"replay-window" default:"1h" help:"History of OTLP metrics replayed on startup to restore recent points (1m to 24h)."`
 	JournalBytes      int64         `name:"journal-bytes" default:"67108864" help:"Maximum size of the replay journal (1 MiB to 16 GiB). The oldest points are deleted first."`
 
 	MultivariateMethod multivariate.Method `name:"multivariate-method" default:"mahalanobis" help:"Method that scores the metrics of a resource together: mahalanobis, iforest, ocsvm-rbf, ocsvm-linear or ocsvm-polynomial. At most 256 resources use a forest or an SVM; the others use mahalanobis."`

@@ -12,7 +12,7 @@
 //     within the lateness bound changes when they are known, but not the final result.
 //   - Series contain only finite values. NaN, infinities and gaps appear only in the raw streams.
 //   - An anomaly is on disk before OnChange is called.
-//   - A restart rebuilds baselines and open anomalies from the metric store, or from the journal
-//     for OTLP metrics.
+//   - A restart restores baselines and open anomalies from a snapshot, and updates them from the
+//     metric store, or from the journal for OTLP metrics.
 //   - All memory and disk usage is bounded.
 package anomaly

@@ -210,6 +210,9 @@ func (h *harness) anomalies() (out []string) {
 		if a.GetEndTime() != nil {
 			text += fmt.Sprint(windowOf(a.GetEndTime()))
 		}
+		if a.GetKind() == anomalyv1.AnomalyKind_ANOMALY_KIND_ABSENCE {
+			text += " absent"
+		}
 		out = append(out, text)
 	}
 	slices.Sort(out)

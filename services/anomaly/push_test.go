@@ -34,9 +34,16 @@ func counter(name string, at time.Time, value int64) *metricsv1.Metric {
 
 // metricsBatch returns a batch from the service "pay".
 func metricsBatch(t testing.TB, position uint64, metrics ...*metricsv1.Metric) handoff.Batch {
-	name := &commonv1.KeyValue{Key: "service.name", Value: &commonv1.AnyValue{Value: &commonv1.AnyValue_StringValue{StringValue: "pay"}}}
+	return resourceBatch(t, position, map[string]string{"service.name": "pay"}, metrics)
+}
+
+func resourceBatch(t testing.TB, position uint64, resource map[string]string, metrics []*metricsv1.Metric) handoff.Batch {
+	var attributes []*commonv1.KeyValue
+	for key, value := range resource {
+		attributes = append(attributes, &commonv1.KeyValue{Key: key, Value: &commonv1.AnyValue{Value: &commonv1.AnyValue_StringValue{StringValue: value}}})
+	}
 	payload, err := proto.Marshal(&collectorv1.ExportMetricsServiceRequest{ResourceMetrics: []*metricsv1.ResourceMetrics{{
-		Resource: &resourcev1.Resource{Attributes: []*commonv1.KeyValue{name}}, ScopeMetrics: []*metricsv1.ScopeMetrics{{Metrics: metrics}},
+		Resource: &resourcev1.Resource{Attributes: attributes}, ScopeMetrics: []*metricsv1.ScopeMetrics{{Metrics: metrics}},
 	}}})
 	require.NoError(t, err)
 	return handoff.Batch{Sender: "a", Position: position, Items: len(metrics), Signal: handoffv1.Signal_SIGNAL_METRICS, Payload: payload, Done: func() {}}
@@ -67,7 +74,7 @@ func (h *harness) values(name string) []float64 {
 	return out.GetSeries()[0].GetValues()
 }
 
-func TestDetectsUtilizationButNotPlainCounters(t *testing.T) {
+func TestDetectsGaugesAndCounters(t *testing.T) {
 	r := newHarness(t, nil)
 	total := int64(0)
 	for i := range 40 {
@@ -82,10 +89,7 @@ func TestDetectsUtilizationButNotPlainCounters(t *testing.T) {
 			r.restart(time.Second) // counters and baselines must survive
 		}
 	}
-	got := r.list(&anomalyv1.ListAnomaliesRequest{}).GetAnomalies()
-	require.Len(t, got, 1)
-	require.Equal(t, "process.cpu.utilization", got[0].GetSeries().GetName())
-	require.Equal(t, "pay", got[0].GetService())
+	require.Equal(t, []string{"pay orders 62-", "pay process.cpu.utilization 62-"}, r.anomalies())
 	require.Len(t, r.values("process.cpu.utilization"), 40)
 	rates := r.values("orders")
 	require.Len(t, rates, 39)
@@ -114,6 +118,8 @@ func TestReservedMetricNamesAreIgnored(t *testing.T) {
 	r.push(1, gauge("service.error.ratio", begin, 1), gauge("edge.fanout", begin, 1), gauge("log.template.rate", begin, 1))
 	require.Empty(t, r.values("service.error.ratio"))
 	require.Contains(t, r.unevaluated(), "reserved_name")
+	r.push(2, gauge("service.queue.size", begin, 1))
+	require.Len(t, r.values("service.queue.size"), 1)
 }
 
 func TestUndecodableBatchIsAcknowledged(t *testing.T) {

@@ -95,13 +95,16 @@ func (s *Service) open(cfg Config) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := s.monitor.LoadBaselines(); err != nil {
+		s.deps.Log.Error("failed to restore baselines; rebuilding them from recent data", "error", err)
+	}
 	s.ingester, err = ingest.Open(journal.Options{
 		Dir: filepath.Join(s.deps.Dir, "journal"), Retention: cfg.ReplayWindow, MaxBytes: cfg.JournalBytes, Log: s.deps.Log,
 	}, s.monitor, s.store, s.metrics.ingest)
 	if err != nil {
 		return err
 	}
-	s.closers = append(s.closers, s.monitor.Save, s.ingester.Close)
+	s.closers = append(s.closers, s.monitor.SaveBaselines, s.monitor.Save, s.ingester.Close)
 	gauges, err := s.metrics.observe(s.monitor, s.store)
 	if err != nil {
 		return err

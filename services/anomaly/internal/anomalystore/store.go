@@ -1,9 +1,8 @@
-// Package anomalystore stores anomalies, their charts and the checkpoint of detection.
+// Package anomalystore stores anomalies, their charts and the state of detection.
 package anomalystore
 
 import (
 	"errors"
-	"maps"
 	"path/filepath"
 	"sync"
 
@@ -20,10 +19,20 @@ var ErrNotFound = table.ErrNotFound
 // allTenants is the table key of the checkpoint. It is not a valid tenant.
 const allTenants = ""
 
-// change is a write, or a deletion if anomaly is nil. A write without a chart keeps the stored one.
+// change holds the staged writes for one ID.
 type change struct {
-	anomaly *anomalyv1.Anomaly
-	chart   []*anomalyv1.ChartPoint
+	anomaly *anomalyv1.Anomaly // nil if unchanged or deleted
+	deleted bool
+	chart   Chart // extends the stored one
+}
+
+// then returns the effect of c followed by next.
+func (c change) then(next change) change {
+	if next.anomaly == nil && !next.deleted {
+		next.anomaly, next.deleted = c.anomaly, c.deleted
+	}
+	next.chart = c.chart.Extend(next.chart)
+	return next
 }
 
 // changes is keyed by anomaly ID.
@@ -31,9 +40,10 @@ type changes map[string]change
 
 // Store buffers changes until Flush. It is safe for concurrent use.
 type Store struct {
-	limit    int
-	onChange func(tenant, id string)
-	flushMu  sync.Mutex // keeps writes in order
+	snapshotPath string
+	limit        int
+	onChange     func(tenant, id string)
+	flushMu      sync.Mutex // keeps writes in order
 
 	tableMu sync.RWMutex // read-locked to use the tables; locked to close them
 	table   *table.Table[*anomalyv1.Anomaly]
@@ -53,29 +63,40 @@ func Open(dir string, limit int, onChange func(tenant, id string)) (*Store, erro
 	if err != nil {
 		return nil, errors.Join(err, t.Close())
 	}
-	return &Store{limit: limit, onChange: onChange, table: t, charts: charts, staged: map[string]changes{}}, nil
+	return &Store{
+		snapshotPath: filepath.Join(dir, "baselines"), limit: limit, onChange: onChange,
+		table: t, charts: charts, staged: map[string]changes{},
+	}, nil
 }
 
 // Stage buffers a write, or a deletion if a is nil. It does not block on I/O. Callers must stop
-// producing changes while Flush fails. Without a chart, the previous one is kept.
-func (s *Store) Stage(tenant, id string, a *anomalyv1.Anomaly, chart ...*anomalyv1.ChartPoint) {
+// producing changes while Flush fails.
+func (s *Store) Stage(tenant, id string, a *anomalyv1.Anomaly) {
+	s.stage(tenant, id, change{anomaly: a, deleted: a == nil})
+}
+
+// StageChart is like Stage for points that extend the chart of an anomaly.
+func (s *Store) StageChart(tenant, id string, points Chart) {
+	s.stage(tenant, id, change{chart: points})
+}
+
+func (s *Store) stage(tenant, id string, c change) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.staged[tenant] == nil {
 		s.staged[tenant] = changes{}
 	}
-	if len(chart) == 0 {
-		chart = s.staged[tenant][id].chart
-	}
-	s.staged[tenant][id] = change{a, chart}
+	s.staged[tenant][id] = s.staged[tenant][id].then(c)
 }
 
 // Flush makes the staged changes durable. Those that fail remain staged.
 func (s *Store) Flush() error {
 	written, err := s.write()
 	for tenant, rows := range written {
-		for id := range rows {
-			s.onChange(tenant, id)
+		for id, c := range rows {
+			if c.anomaly != nil || c.deleted {
+				s.onChange(tenant, id)
+			}
 		}
 	}
 	return err
@@ -92,7 +113,9 @@ func (s *Store) write() (written map[string]changes, err error) {
 			err = failure
 			delete(written, tenant)
 			s.mu.Lock()
-			maps.Copy(rows, s.staged[tenant])
+			for id, c := range s.staged[tenant] {
+				rows[id] = rows[id].then(c)
+			}
 			s.staged[tenant] = rows
 			s.mu.Unlock()
 		}
@@ -103,10 +126,19 @@ func (s *Store) write() (written map[string]changes, err error) {
 func (s *Store) commit(tenant string, staged changes) error {
 	rows, charts := map[string]*anomalyv1.Anomaly{}, map[string]*anomalyv1.GetAnomalyResponse{}
 	for id, c := range staged {
-		if rows[id] = c.anomaly; c.anomaly == nil {
-			charts[id] = nil
-		} else if len(c.chart) > 0 {
-			charts[id] = &anomalyv1.GetAnomalyResponse{Points: c.chart}
+		if c.deleted {
+			rows[id], charts[id] = nil, nil
+			continue
+		}
+		if c.anomaly != nil {
+			rows[id] = c.anomaly
+		}
+		if len(c.chart) > 0 {
+			old, err := s.charts.Get(tenant, id)
+			if err != nil && !errors.Is(err, ErrNotFound) {
+				return err
+			}
+			charts[id] = &anomalyv1.GetAnomalyResponse{Points: Chart(old.GetPoints()).Extend(c.chart)}
 		}
 	}
 	if err := s.charts.Commit(tenant, charts, nil); err != nil {

@@ -57,7 +57,7 @@ func (s *server) derivedSeries(ctx context.Context, in *anomalyv1.QuerySeriesReq
 	}
 	found, err := s.monitor.Derived(ctx, q)
 	for _, key := range slices.SortedFunc(maps.Keys(found), derive.Key.Compare) {
-		row := &anomalyv1.SeriesPoints{Series: &anomalyv1.Series{Name: key.Name, Labels: key.Labels()}}
+		row := &anomalyv1.SeriesPoints{Series: &anomalyv1.Series{Name: key.Name, Labels: key.Labels()}, Unit: key.Unit()}
 		for _, p := range found[key] {
 			appendPoint(row, p.At, p.Value)
 		}
@@ -75,11 +75,11 @@ func streamSeries(streams iter.Seq[*meter.Stream], name string, q monitor.Query)
 	}
 	slices.SortFunc(found, func(a, b *meter.Stream) int { return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
 	for _, s := range found {
-		for _, series := range s.Series {
+		for i, series := range s.Series {
 			if name != "" && series.Name != name || series.Len() == 0 || len(rows) == q.Limit {
 				continue
 			}
-			row := &anomalyv1.SeriesPoints{Series: &anomalyv1.Series{Name: series.Name, Labels: s.Labels()}}
+			row := &anomalyv1.SeriesPoints{Series: &anomalyv1.Series{Name: series.Name, Labels: s.Labels()}, Unit: s.SeriesUnit(i)}
 			for _, p := range series.Since(q.After + 1) {
 				if p.At <= q.Until {
 					appendPoint(row, p.At, p.Value)

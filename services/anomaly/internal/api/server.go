@@ -71,6 +71,7 @@ func (s *server) GetAnomaly(ctx context.Context, in *anomalyv1.GetAnomalyRequest
 	if err != nil {
 		return nil, toStatus(err)
 	}
+	out.Points = anomalystore.Chart(out.GetPoints()).Extend(s.monitor.RecentChart(tenant.FromContext(ctx), out.GetAnomaly()))
 	return out, nil
 }
 

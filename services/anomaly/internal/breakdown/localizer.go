@@ -14,6 +14,7 @@ import (
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	"github.com/triflow/triflow/services/anomaly/internal/derive"
 	"github.com/triflow/triflow/services/anomaly/internal/meter"
 )
 
@@ -89,7 +90,7 @@ func (l *Localizer) read(ctx context.Context, a *anomalyv1.Anomaly) (m measure, 
 	if q, ok := spanQuantity(series.GetName()); ok {
 		return l.readSpans(ctx, a, q)
 	}
-	if meter.IsReserved([]byte(series.GetName())) || a.GetKind() == anomalyv1.AnomalyKind_ANOMALY_KIND_ABSENCE {
+	if derive.IsReserved(series.GetName()) || a.GetKind() == anomalyv1.AnomalyKind_ANOMALY_KIND_ABSENCE {
 		return measure{name: series.GetName(), unit: unit}, errUnsupported
 	}
 	var t table

@@ -4,6 +4,7 @@ package derive
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,6 +34,11 @@ func Names() []string {
 		EdgeConnect, EdgeErrors, EdgeFanout, EdgeLatency, EdgeRate, EdgeTransit, LogRate,
 		ServiceErrors, ServiceLatency, ServiceOwnError, ServiceRate, ServiceRoot, ServiceSelfTime,
 	}
+}
+
+// IsReserved reports whether a series name belongs to Triflow.
+func IsReserved(name string) bool {
+	return slices.Contains(Names(), name) || strings.HasPrefix(name, "log.template.")
 }
 
 // MaxZeroFill is the longest result of Key.ZeroFill.
@@ -69,6 +75,21 @@ func (k Key) ZeroFill() time.Duration {
 		return 10 * time.Minute
 	}
 	return 0
+}
+
+// Unit returns the UCUM unit of the values.
+func (k Key) Unit() string {
+	switch k.Name {
+	case ServiceRate, EdgeRate:
+		return "{request}/s"
+	case LogRate:
+		return "{record}/s"
+	case EdgeFanout:
+		return "{call}/{request}"
+	case ServiceErrors, ServiceOwnError, ServiceRoot, EdgeErrors:
+		return "1"
+	}
+	return "s"
 }
 
 // Labels returns the public labels.

@@ -1,6 +1,8 @@
 package meter
 
 import (
+	"math"
+
 	"github.com/triflow/triflow/services/anomaly/internal/delta"
 	"github.com/triflow/triflow/services/anomaly/internal/histogram"
 )
@@ -42,12 +44,20 @@ func (c *converter) convert(id *Identity, p *Point, series []Series) {
 		added, seconds := increase(c, &c.numbers, id, p, p.Number)
 		p.DeltaSum, p.HasDeltaSum, p.HasDelta = added.Float(), p.HasDelta, false
 		if seconds > 0 {
-			emit(0, p.DeltaSum/seconds, 0)
+			emit(0, p.DeltaSum/seconds, eventCount(p.DeltaSum))
 		}
 	default:
 		c.distribution(id, p, emit)
 	}
 	c.last = p.At
+}
+
+// eventCount returns an increase if it can be a number of events, and otherwise 0.
+func eventCount(increase float64) float64 {
+	if increase > 0 && increase == math.Trunc(increase) {
+		return increase
+	}
+	return 0
 }
 
 func (c *converter) distribution(id *Identity, p *Point, emit func(series int, value, weight float64)) {

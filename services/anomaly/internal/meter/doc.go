@@ -12,6 +12,5 @@
 // Duplicates are recognized by their timestamps, which makes Read idempotent. The result does not
 // depend on the order of points, unless one is delayed by more than Limits.Points others.
 //
-// Only utilization, backlog and duration metrics are marked for detection; others are for display.
 // Streams, points, buckets and labels are all bounded.
 package meter

@@ -52,6 +52,6 @@ func TestLimitsAreExactDespiteBatchedEviction(t *testing.T) {
 		require.Equal(t, (last-12)*second, s.LastEvicted())
 		require.EqualValues(t, 2*(last-11)-1, s.Points()[0].DeltaSum)
 		require.Len(t, s.Series[0].Since(0), 16)
-		require.Equal(t, []Sample{{At: last * second, Value: float64(2*last - 1)}}, s.Series[0].Since(last*second))
+		require.Equal(t, []Sample{{At: last * second, Value: float64(2*last - 1), Weight: float64(2*last - 1)}}, s.Series[0].Since(last*second))
 	}
 }

@@ -2,11 +2,13 @@ package meter
 
 import (
 	"bytes"
-	"strings"
+	"cmp"
+	"slices"
 
 	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/otlp/metricdata"
+	"github.com/triflow/triflow/services/anomaly/internal/derive"
 )
 
 // maxNameBytes leaves room for a suffix within the 256 bytes of a series name.
@@ -53,48 +55,56 @@ func newIdentity(scope *metricdata.Scope, m *metricdata.Metric) Identity {
 }
 
 // checkName returns the reason for ignoring the points of a metric, or "".
-func checkName(name []byte) Reason {
+func checkName(m *metricdata.Metric) Reason {
 	switch {
-	case len(name) == 0:
+	case len(m.Name) == 0:
 		return Invalid
-	case len(name) > maxNameBytes:
+	case len(m.Name) > maxNameBytes:
 		return NameTooLong
-	case IsReserved(name):
+	case isReserved(m):
 		return ReservedName
 	}
 	return ""
 }
 
-// series returns the empty series of a new stream. Only the last one can be evaluated.
+// series returns the empty series of a new stream.
 func (i Identity) series() []Series {
 	switch {
 	case i.isGaugeLike():
-		return []Series{{Name: i.Name, Kind: gaugeKind(i.Name)}}
+		return []Series{{Name: i.Name, Kind: detect.Untyped}} // untyped Prometheus counters arrive as gauges
 	case i.IsNumeric():
-		return []Series{{Name: i.Name, Kind: detect.DisplayOnly}}
+		return []Series{{Name: i.Name, Kind: detect.Gauge}}
 	}
-	p90 := Series{Name: i.Name + ".p90", Kind: detect.DisplayOnly}
+	p90 := Series{Name: i.Name + ".p90", Kind: detect.Gauge}
 	if _, ok := secondsOf(i.Unit); ok {
 		p90.Kind = detect.Duration
 	}
-	return []Series{{Name: i.Name + ".rate", Kind: detect.DisplayOnly}, {Name: i.Name + ".mean", Kind: detect.DisplayOnly}, p90}
+	return []Series{{Name: i.Name + ".rate", Kind: detect.Gauge}, {Name: i.Name + ".mean", Kind: detect.Gauge}, p90}
 }
 
-// IsReserved reports whether name belongs to Triflow's derived series, which clients must not
-// spoof.
-func IsReserved(name []byte) bool {
-	return bytes.HasPrefix(name, []byte("edge.")) || bytes.HasPrefix(name, []byte("log.template.")) || bytes.HasPrefix(name, []byte("service."))
-}
+// IsRate reports whether the series with the given index in Stream.Series is an increase per second.
+func (i *Identity) IsRate(series int) bool { return series == 0 && !i.isGaugeLike() }
 
-// gaugeKind classifies a metric by its semantic convention suffix.
-func gaugeKind(name string) detect.Kind {
-	switch last := name[strings.LastIndexAny(name, "._")+1:]; last {
-	case "utilization":
-		return detect.Utilization
-	case "depth", "backlog", "lag", "pending", "queued", "waiting":
-		return detect.Backlog
+// SeriesUnit returns the UCUM unit of the series with the given index, or "" if it is unknown.
+func (i *Identity) SeriesUnit(series int) string {
+	switch _, isTime := secondsOf(i.Unit); {
+	case i.IsRate(series) && i.IsNumeric():
+		return cmp.Or(i.Unit, "1") + "/s"
+	case i.IsRate(series):
+		return "1/s"
+	case isTime && !i.IsNumeric():
+		return "s"
 	}
-	return detect.DisplayOnly
+	return i.Unit
+}
+
+// isReserved reports whether a metric would yield one of Triflow's derived series, which clients must
+// not spoof.
+func isReserved(m *metricdata.Metric) bool {
+	if !bytes.HasPrefix(m.Name, []byte("edge.")) && !bytes.HasPrefix(m.Name, []byte("service.")) && !bytes.HasPrefix(m.Name, []byte("log.")) {
+		return false
+	}
+	return slices.ContainsFunc(newIdentity(&metricdata.Scope{}, m).series(), func(s Series) bool { return derive.IsReserved(s.Name) })
 }
 
 // secondsOf returns the length of a time unit in seconds.

@@ -26,7 +26,7 @@ const (
 
 // Limits bounds a Meter.
 type Limits struct {
-	// Series applies separately to evaluated and to other streams, and is shared fairly.
+	// Series is the number of streams, which is shared fairly.
 	Series  int
 	Points  int // per stream; at least 1
 	Samples int // per series
@@ -34,16 +34,16 @@ type Limits struct {
 
 // Meter tracks metric streams. It is not safe for concurrent use.
 type Meter struct {
-	limits               Limits
-	evaluated, displayed *fairshare.Pool
-	streams              map[string]*seqmap.Map[Stream] // by tenant and ID
-	order                uint64
+	limits  Limits
+	pool    *fairshare.Pool
+	streams map[string]*seqmap.Map[Stream] // by tenant and ID
+	order   uint64
 }
 
 // New returns an empty Meter.
 func New(limits Limits) *Meter {
 	return &Meter{
-		limits: limits, evaluated: fairshare.New(limits.Series), displayed: fairshare.New(limits.Series),
+		limits: limits, pool: fairshare.New(limits.Series),
 		streams: map[string]*seqmap.Map[Stream]{},
 	}
 }
@@ -52,7 +52,7 @@ func New(limits Limits) *Meter {
 type Result struct {
 	Accepted int
 	Skipped  map[Reason]int
-	// Limited holds the IDs of the services for which an evaluated stream exceeded the limit.
+	// Limited holds the IDs of the services for which a stream exceeded the limit.
 	Limited map[string]bool
 	// Progress holds the times of the valid points.
 	Progress *progress.Batch
@@ -87,8 +87,8 @@ func (m *Meter) streamsOf(tenant string) *seqmap.Map[Stream] {
 	return new(seqmap.Map[Stream])
 }
 
-// NumSeries returns the number of series of all tenants.
-func (m *Meter) NumSeries() int { return m.evaluated.Used() + m.displayed.Used() }
+// NumSeries returns the number of streams of all tenants.
+func (m *Meter) NumSeries() int { return m.pool.Used() }
 
 // Expire removes the streams for which expired returns true.
 func (m *Meter) Expire(expired func(*Stream) bool) {
@@ -97,7 +97,7 @@ func (m *Meter) Expire(expired func(*Stream) bool) {
 			if !expired(s) {
 				return false
 			}
-			s.pool.Release(owner(tenant, s), len(s.Series))
+			m.pool.Release(owner(tenant, s), 1)
 			return true
 		})
 		if streams.Len() == 0 {
@@ -108,10 +108,7 @@ func (m *Meter) Expire(expired func(*Stream) bool) {
 
 // admit adds a new stream unless its owner has used its share of the limit.
 func (m *Meter) admit(tenant string, s *Stream) bool {
-	if s.pool = m.displayed; s.Evaluated() != nil {
-		s.pool = m.evaluated
-	}
-	if !s.pool.Acquire(owner(tenant, s), len(s.Series)) {
+	if !m.pool.Acquire(owner(tenant, s), 1) {
 		return false
 	}
 	if m.streams[tenant] == nil {

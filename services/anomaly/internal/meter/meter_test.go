@@ -117,7 +117,7 @@ func TestSumYieldsRate(t *testing.T) {
 				for _, r := range samples {
 					rates = append(rates, r.Value)
 					require.Equal(t, map[string]string{"service": "pay"}, r.Labels)
-					require.Equal(t, detect.DisplayOnly, r.Kind)
+					require.Equal(t, detect.Gauge, r.Kind)
 				}
 				require.Equal(t, s.rates, rates)
 				require.Equal(t, s.ignored, ignored)
@@ -152,23 +152,6 @@ func TestHistogramYieldsRateMeanAndP90(t *testing.T) {
 		"http.server.request.duration.mean": 0.050,
 		"http.server.request.duration.p90":  0.010 + 0.010*(18.0-8)/12,
 	}, got, 1e-9)
-}
-
-func TestGaugeKindByName(t *testing.T) {
-	for name, want := range map[string]detect.Kind{
-		"process.cpu.utilization": detect.Utilization,
-		"messaging.queue.depth":   detect.Backlog,
-		"kafka_consumer_lag":      detect.Backlog,
-		"process.memory.usage":    detect.DisplayOnly,
-		"temperature":             detect.DisplayOnly,
-	} {
-		m := New(Limits{Series: 1, Points: 10})
-		samples, _, _ := read(m, request(&metricsv1.Metric{Name: name, Data: &metricsv1.Metric_Gauge{
-			Gauge: &metricsv1.Gauge{DataPoints: []*metricsv1.NumberDataPoint{number(0, 10, 1)}},
-		}}))
-		require.Len(t, samples, 1)
-		require.Equal(t, want, samples[0].Kind, name)
-	}
 }
 
 func TestInvalidPointsAreIgnored(t *testing.T) {

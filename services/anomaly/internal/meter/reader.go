@@ -43,7 +43,7 @@ func (r *reader) readResource(in *metricdata.Resource) {
 // readMetric adds the points of one metric in time order.
 func (r *reader) readMetric(m *metricdata.Metric) {
 	r.metric, r.identity = m, Identity{}
-	points, nameReason := m.Points, checkName(m.Name)
+	points, nameReason := m.Points, checkName(m)
 	for i := 1; i < len(points); i++ {
 		if points[i].Time < points[i-1].Time {
 			points = slices.Clone(points)
@@ -113,9 +113,7 @@ func (r *reader) newStream(id, peerID uint64, attributes otlp.Attributes) *Strea
 	}
 	s := &Stream{Identity: r.identity, ID: id, PeerID: peerID, Resource: r.resource, Series: r.identity.series(), capacity: r.meter.limits.Points}
 	if !r.meter.admit(r.tenant, s) {
-		if s.Evaluated() != nil {
-			r.Limited[r.resource.Entities.GetServiceId()] = true
-		}
+		r.Limited[r.resource.Entities.GetServiceId()] = true
 		return nil
 	}
 	s.attributes, r.streams = packAttributes(attributes), r.meter.streams[r.tenant]

@@ -5,8 +5,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/triflow/triflow/pkg/anomaly/detect"
-	"github.com/triflow/triflow/pkg/fairshare"
 	"github.com/triflow/triflow/services/anomaly/internal/delta"
 	"github.com/triflow/triflow/services/anomaly/internal/histogram"
 )
@@ -67,7 +65,6 @@ type Stream struct {
 	State any
 
 	attributes  string // see packAttributes
-	pool        *fairshare.Pool
 	received    int64
 	changedFrom int64      // time of the earliest point added by the current request, or 0
 	points      pointStack // may exceed capacity until evict is called
@@ -93,14 +90,6 @@ func (s *Stream) Points() []Point {
 		c.convert(&s.Identity, &points[i], nil)
 	}
 	return points
-}
-
-// Evaluated returns the series that is checked for anomalies, or nil.
-func (s *Stream) Evaluated() *Series {
-	if last := &s.Series[len(s.Series)-1]; last.Kind != detect.DisplayOnly {
-		return last
-	}
-	return nil
 }
 
 // LastEvicted returns the time of the newest point that was removed from Points, or 0.

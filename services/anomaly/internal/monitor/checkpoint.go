@@ -8,7 +8,8 @@ import (
 	"github.com/triflow/triflow/services/anomaly/internal/watermark"
 )
 
-// checkpoint tells a restart which windows to read. Baselines are rebuilt from those windows.
+// checkpoint tells a restart which windows to read. They bring the baselines of the last snapshot up to
+// date.
 type checkpoint struct {
 	Groups      []groupState
 	Watermarks  watermark.Checkpoint

@@ -121,6 +121,11 @@ func (c coverage) addGroup(g *group, now int64, backlog time.Duration) {
 	if g.Signal != metrics && len(g.series) == 0 && now-g.updatedAt < recentPeriod {
 		own = noBaseline // no window is complete yet
 	}
+	for st := range g.allStreams {
+		if own = max(own, g.streamStatus(&st.series[0], backlog)); own >= monitored {
+			break
+		}
+	}
 	for key, s := range g.series {
 		state := monitored
 		switch last := s.LastBefore(math.MaxInt64); {
@@ -130,7 +135,7 @@ func (c coverage) addGroup(g *group, now int64, backlog time.Duration) {
 			state = delayed
 		case g.Evaluated-last > recentPeriod:
 			state = noRecentData
-		case key.Name == derive.ServiceRate && g.stopped(key.Key):
+		case key.Name == derive.ServiceRate && g.stopped(key):
 			state = requestsStopped
 		case key.IsEdge() && g.stopped(derive.Key{Name: derive.EdgeRate, Service: key.Service, Client: key.Client}):
 			state = callsStopped
@@ -145,9 +150,21 @@ func (c coverage) addGroup(g *group, now int64, backlog time.Duration) {
 	c.add(g.Service, g.Signal, own, g.Evaluated)
 }
 
+func (g *group) streamStatus(s *streamSeries, backlog time.Duration) status {
+	switch {
+	case backlog > time.Minute:
+		return delayed
+	case g.Evaluated > max(s.Due(), s.stream.LastAt()+recentPeriod):
+		return noRecentData
+	case !s.HasBaseline():
+		return noBaseline
+	}
+	return monitored
+}
+
 // stopped reports whether a rate is anomalous and has been zero for three windows.
 func (g *group) stopped(rate derive.Key) bool {
-	s := g.series[seriesKey{Key: rate}]
+	s := g.series[rate]
 	return s != nil && s.hasOpenAnomaly() && g.Evaluated-s.LastBefore(math.MaxInt64) >= 3*step
 }
 

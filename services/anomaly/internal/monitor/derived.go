@@ -21,7 +21,13 @@ import (
 	"github.com/triflow/triflow/services/anomaly/internal/watermark"
 )
 
-const readTimeout = time.Minute
+const (
+	readTimeout = time.Minute
+	// maxOutage is how long the drop in the request rate of a silent service can stay open.
+	maxOutage = 12 * time.Hour
+	// Late data is common in derived series, so frequent checkpoints limit the repeated work.
+	derivedCheckpointPoints, maxDerivedPoints = 64, 4096
+)
 
 // NotifyIncrements schedules the evaluation of increments that have been stored. The schedule
 // survives a restart.
@@ -75,7 +81,7 @@ func (m *Monitor) readRange(ctx context.Context, g *group, r activity.Range) err
 	earlier := map[derive.Key]int64{}
 	for key, s := range g.series {
 		if key.Name == derive.EdgeRate {
-			earlier[key.Key] = s.LastBefore(r.From)
+			earlier[key] = s.LastBefore(r.From)
 		}
 	}
 	computed := derive.Compute(stored, earlier)
@@ -84,8 +90,8 @@ func (m *Monitor) readRange(ctx context.Context, g *group, r activity.Range) err
 		m.admit(g, key, computed[key], r)
 	}
 	for key, s := range g.series {
-		s.Replace(r.From, r.To, computed[key.Key])
-		m.advance(g, s, min(r.To, g.evaluateUntil(s)))
+		s.points.Replace(&s.Track, r.From, r.To, computed[key])
+		m.advance(g, &s.series, min(r.To, g.evaluateUntil(s)))
 	}
 	return nil
 }
@@ -111,11 +117,7 @@ func (m *Monitor) readWindows(ctx context.Context, key watermark.Key, from, to i
 // admit creates the series for points if it is new, and counts the points that it cannot evaluate.
 func (m *Monitor) admit(g *group, key derive.Key, points []detect.Point, r activity.Range) {
 	g.Latest = max(g.Latest, points[len(points)-1].At)
-	s := g.series[seriesKey{Key: key}]
-	if s == nil && m.seriesPools[g.Signal].Acquire(share(g.Key, key.Name), 1) {
-		s = m.newDerived(g, key)
-		g.series[s.key] = s
-	}
+	s := m.derived(g, key)
 	reason, until := meter.SeriesLimit, r.To
 	if s == nil {
 		m.markLimited(g.Key)
@@ -129,10 +131,22 @@ func (m *Monitor) admit(g *group, key derive.Key, points []detect.Point, r activ
 	}
 }
 
-func (m *Monitor) newDerived(g *group, key derive.Key) *series {
+// derived returns the series for key, or nil if it is new and exceeds the limit.
+func (m *Monitor) derived(g *group, key derive.Key) *derivedSeries {
+	s := g.series[key]
+	if s == nil && m.seriesPools[g.Signal].Acquire(share(g.Key, key.Name), 1) {
+		s = &derivedSeries{key: key}
+		s.series = series{Track: track.New(m.derivedConfig(g, key), &s.points), origin: s}
+		g.series[key] = s
+	}
+	return s
+}
+
+func (m *Monitor) derivedConfig(g *group, key derive.Key) *track.Config {
 	cfg := m.trackConfig(detect.KindOf(key.Name))
-	if cfg.Kind == detect.Rate {
-		cfg.ZeroFill, cfg.InOutage = key.ZeroFill(), m.watermarks.InOutage
+	cfg.CheckpointPoints, cfg.MaxPoints, cfg.ZeroFill = derivedCheckpointPoints, maxDerivedPoints, key.ZeroFill()
+	if key.Name == derive.ServiceRate {
+		cfg.OpenZeroFill = maxOutage
 	}
 	if key.Severity == "warn" || key.Severity == "error" {
 		// A baseline of zeros makes a new warning or error template an anomaly.
@@ -140,10 +154,7 @@ func (m *Monitor) newDerived(g *group, key derive.Key) *series {
 	} else if cfg.Kind == detect.Rate {
 		cfg.Skip = func(at int64) bool { return g.Unaligned.Covers(at, at) }
 	}
-	return &series{
-		Track: track.New(cfg), key: seriesKey{Key: key}, kind: cfg.Kind,
-		labels: key.Labels(), entities: &anomalyv1.Entities{ServiceId: key.Service},
-	}
+	return cfg
 }
 
 // activeSince returns the first window within one baseline before at in which a service sent any
@@ -152,7 +163,7 @@ func (m *Monitor) activeSince(tenant, service string, at int64) int64 {
 	since := at
 	for _, signal := range []handoffv1.Signal{traces, logs, metrics} {
 		if g := m.groups[watermark.Key{Tenant: tenant, Signal: signal, Service: service}]; g != nil {
-			if first, ok := g.Windows.FirstAfter(at - int64(track.BackfillPoints+1)*step); ok {
+			if first, ok := g.Windows.FirstAfter(at - track.MaxBackfill - step); ok {
 				since = min(since, first)
 			}
 		}

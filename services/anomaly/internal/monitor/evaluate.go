@@ -13,6 +13,8 @@ const (
 	// that a recording does not delay live services.
 	maxReads            = 32
 	maintenanceInterval = int64(5 * time.Second)
+	expiryInterval      = int64(time.Minute)
+	snapshotInterval    = int64(5 * time.Minute)
 )
 
 // Evaluate advances all groups toward their watermarks and stores the changed anomalies. Call it
@@ -49,6 +51,7 @@ func (m *Monitor) dueGroups(now int64) (due []*group) {
 	defer m.mu.Unlock()
 	m.current = current
 	for key, g := range m.groups {
+		g.tenantWatermark = current.Tenants[key.Tenant]
 		g.setMarks(current.Of(key), now)
 		if g.marks.Lead > g.Evaluated || g.marks.Complete/step > g.Complete/step || now-g.evaluatedAt >= step {
 			due = append(due, g)
@@ -81,8 +84,15 @@ func (m *Monitor) nextRange(g *group, now int64) (activity.Range, bool) {
 		}
 	}
 	for _, s := range g.series {
-		m.advance(g, s, g.evaluateUntil(s))
-		m.publish(g, s)
+		m.advance(g, &s.series, g.evaluateUntil(s))
+		m.publish(g, &s.series)
+	}
+	if g.Signal == metrics {
+		for s := range g.anomalous { // only they can time out
+			m.advance(g, s, g.marks.Lead)
+			m.publish(g, s)
+		}
+		m.publishAbsences(g, now)
 	}
 	g.Evaluated, g.Complete, g.evaluatedAt, g.storedBefore = g.marks.Lead, g.marks.Complete, now, 0
 	return activity.Range{}, false
@@ -101,17 +111,29 @@ func (m *Monitor) publishWatermarks(behind map[string]bool) {
 	}
 }
 
-func (m *Monitor) maintain(now int64) error {
+// maintain runs the periodic tasks that are due.
+func (m *Monitor) maintain(now int64) (err error) {
+	due := func(last *int64, interval int64) bool {
+		if now-*last < interval {
+			return false
+		}
+		*last = now
+		return true
+	}
 	m.mu.Lock()
-	due := now-m.maintained >= maintenanceInterval
-	if due {
-		m.maintained = now
+	save, snapshot := due(&m.maintained, maintenanceInterval), due(&m.snapshotted, snapshotInterval)
+	if save {
 		m.joint.Maintain(now)
+	}
+	if due(&m.expired, expiryInterval) {
 		m.expire(now)
 	}
 	m.mu.Unlock()
-	if !due {
-		return nil
+	if save {
+		err = m.Save()
 	}
-	return m.Save()
+	if snapshot && err == nil {
+		err = m.SaveBaselines()
+	}
+	return err
 }

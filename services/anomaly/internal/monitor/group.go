@@ -1,16 +1,13 @@
 package monitor
 
 import (
-	"maps"
-	"slices"
 	"time"
 
 	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/fairshare"
-	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	"github.com/triflow/triflow/services/anomaly/internal/absence"
 	"github.com/triflow/triflow/services/anomaly/internal/activity"
 	"github.com/triflow/triflow/services/anomaly/internal/derive"
-	"github.com/triflow/triflow/services/anomaly/internal/meter"
 	"github.com/triflow/triflow/services/anomaly/internal/track"
 	"github.com/triflow/triflow/services/anomaly/internal/watermark"
 )
@@ -27,14 +24,22 @@ type groupState struct {
 	Complete  int64               // complete watermark at that time
 	Latest    int64               // last evaluated window with data
 	Ahead     int64               // last window that any replica has completed; never decreases
+	Lag       int64               // of the lead watermark behind the wall clock
 	Unaligned watermark.Intervals // in which rates are not evaluated
 }
 
 // group holds the series that share watermarks.
 type group struct {
 	groupState
-	series map[seriesKey]*series
-	marks  watermark.Marks // Lead is a window end and never decreases
+	series    map[derive.Key]*derivedSeries
+	streams   map[uint64][]*stream // by PeerID, oldest first
+	anomalous map[*series]struct{} // series of either type with revisable anomalies
+	presence  absence.Service
+	absences  map[string]absence.Absence // revisable absences as stored, by anomaly ID
+	lastPoint int64                      // time of the metric point that was last added to Windows
+
+	marks           watermark.Marks // Lead is a window end and never decreases
+	tenantWatermark int64
 	// storedBefore is set while the group is rebuilt after a restart. Anomalies that ended before it
 	// are not written again, because a rebuilt baseline has less history.
 	storedBefore int64
@@ -44,30 +49,9 @@ type group struct {
 	lateAt, updatedAt, evaluatedAt int64
 }
 
-// seriesKey identifies a derived series, or the evaluated series of a stream.
-type seriesKey struct {
-	derive.Key
-	stream uint64
-}
-
-// series is a monitored series.
-type series struct {
-	*track.Track
-	key       seriesKey
-	kind      detect.Kind
-	labels    map[string]string
-	entities  *anomalyv1.Entities
-	published map[int64]track.Anomaly // revisable anomalies as stored, by start
-	updatedAt int64                   // wall clock time of the last point
-}
-
-func (s *series) hasOpenAnomaly() bool {
-	for _, a := range s.published {
-		if a.End == 0 {
-			return true
-		}
-	}
-	return false
+// storedEarlier reports whether a was final before the restart from which g is being rebuilt.
+func (g *group) storedEarlier(a track.Anomaly) bool {
+	return a.End != 0 && a.EndDetect < g.storedBefore
 }
 
 // group returns the group for key, or nil if it is new and exceeds the limit. The groups of metrics
@@ -79,7 +63,10 @@ func (m *Monitor) group(key watermark.Key) *group {
 			m.markLimited(key)
 			return nil
 		}
-		g = &group{groupState: groupState{Key: key}, series: map[seriesKey]*series{}, updatedAt: m.now()}
+		g = &group{
+			groupState: groupState{Key: key}, updatedAt: m.now(),
+			series: map[derive.Key]*derivedSeries{}, streams: map[uint64][]*stream{}, anomalous: map[*series]struct{}{},
+		}
 		m.groups[key] = g
 	}
 	return g
@@ -89,12 +76,21 @@ func share(key watermark.Key, name string) fairshare.Key {
 	return fairshare.Key{Tenant: key.Tenant, Service: key.Service, Metric: name}
 }
 
-func (m *Monitor) trackConfig(kind detect.Kind) track.Config {
-	return track.Config{Kind: kind, Options: m.opts.Detector, ResolveTimeout: m.opts.ResolveTimeout, TTL: m.opts.SeriesTTL}
+func (m *Monitor) trackConfig(kind detect.Kind) *track.Config {
+	return &track.Config{
+		Kind: kind, Options: m.opts.Detector, ResolveTimeout: m.opts.ResolveTimeout, TTL: m.opts.SeriesTTL,
+		OutageEnd: m.watermarks.OutageEnd,
+	}
 }
 
 // setMarks applies new watermarks, unless they are unknown.
 func (g *group) setMarks(marks watermark.Marks, now int64) {
+	if marks.Lead > 0 {
+		g.Lag = now - marks.Lead
+	} else if g.marks.Lead > 0 && now-g.updatedAt > int64(time.Hour) {
+		// All senders of the tenant have expired, but timeouts must continue.
+		marks = watermark.Marks{Lead: now - g.Lag, Complete: now - g.Lag}
+	}
 	if marks.Lead <= 0 {
 		return
 	}
@@ -116,8 +112,8 @@ func (g *group) setMarks(marks watermark.Marks, now int64) {
 
 // evaluateUntil returns the last window of s to evaluate. Unlike rates, the ratios and latencies of
 // spans are meaningful in windows that only a replica whose clock is ahead has reached.
-func (g *group) evaluateUntil(s *series) int64 {
-	if g.Signal != traces || s.kind == detect.Rate || s.kind == detect.Fanout {
+func (g *group) evaluateUntil(s *derivedSeries) int64 {
+	if g.Signal != traces || s.Kind() == detect.Rate || s.Kind() == detect.Fanout {
 		return g.marks.Lead
 	}
 	return g.Ahead
@@ -127,34 +123,5 @@ func (g *group) evaluateUntil(s *series) int64 {
 func (g *group) addLate(window, now int64) {
 	if window < g.lateWindow || now-g.lateAt > lateHold/2 {
 		g.lateWindow, g.lateAt = window, now
-	}
-}
-
-// expire frees what has received no data for SeriesTTL. It does not affect the results of live data,
-// because a track discards its baseline after the same gap in event time.
-func (m *Monitor) expire(now int64) {
-	before := now - int64(m.opts.SeriesTTL)
-	// A restart needs the windows of a baseline and of the longest anomaly.
-	history := int64(track.BackfillPoints+360)*step + 2*maxLateness
-	m.meter.Expire(func(s *meter.Stream) bool { return s.Received() < before })
-	maps.DeleteFunc(m.limited, func(_ watermark.Key, at int64) bool { return now-at > recentPeriod })
-	for key, g := range m.groups {
-		for _, s := range g.series {
-			if s.updatedAt < before && !s.hasOpenAnomaly() {
-				delete(g.series, s.key)
-				if key.Signal != metrics {
-					m.seriesPools[key.Signal].Release(share(key, s.key.Name), 1)
-				}
-			}
-		}
-		oldest := min(g.Complete, m.tenants[key.Tenant]) - history
-		g.Windows.Trim(oldest)
-		g.Unaligned = slices.DeleteFunc(g.Unaligned, func(i watermark.Interval) bool { return i.To < oldest-maxLateness })
-		if len(g.series) == 0 && g.updatedAt < before-maxLateness {
-			delete(m.groups, key)
-			if key.Signal != metrics {
-				m.groupPools[key.Signal].Release(share(key, ""), 1)
-			}
-		}
 	}
 }

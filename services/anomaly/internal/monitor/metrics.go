@@ -5,12 +5,9 @@ import (
 	"math"
 	"time"
 
-	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/otlp/metricdata"
-	"github.com/triflow/triflow/services/anomaly/internal/derive"
 	"github.com/triflow/triflow/services/anomaly/internal/meter"
-	"github.com/triflow/triflow/services/anomaly/internal/track"
 	"github.com/triflow/triflow/services/anomaly/internal/watermark"
 )
 
@@ -19,10 +16,14 @@ import (
 func (m *Monitor) AddMetrics(tenant string, req *metricdata.Request, received time.Time) (accepted int, err error) {
 	now := m.now()
 	m.mu.Lock()
-	result := m.meter.Read(tenant, req, received, func(stream *meter.Stream, from int64) {
-		g := m.group(metricsOf(tenant, stream.Resource.Entities.GetServiceId()))
-		if s := m.updateStream(g, stream, from, now); s != nil {
-			m.publish(g, s)
+	result := m.meter.Read(tenant, req, received, func(in *meter.Stream, from int64) {
+		st := m.streamOf(tenant, in)
+		if from <= st.series[0].Final() {
+			m.countUnevaluated(tenant, metrics, meter.Late, 1)
+		}
+		m.updateStream(st, from, now)
+		for i := range st.series {
+			m.publish(st.group, &st.series[i].series)
 		}
 	})
 	m.joint.Flush(now)
@@ -44,10 +45,11 @@ func (m *Monitor) AddMetrics(tenant string, req *metricdata.Request, received ti
 func (m *Monitor) ReplayMetrics(tenant string, req *metricdata.Request, received time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.meter.Read(tenant, req, received, func(stream *meter.Stream, from int64) {
-		g := m.group(metricsOf(tenant, stream.Resource.Entities.GetServiceId()))
-		g.storedBefore = math.MaxInt64
-		m.updateStream(g, stream, from, received.UnixNano())
+	m.meter.Read(tenant, req, received, func(in *meter.Stream, from int64) {
+		st := m.streamOf(tenant, in)
+		st.group.storedBefore = math.MaxInt64
+		st.presence.Resume(from)
+		m.updateStream(st, from, received.UnixNano())
 	})
 	m.joint.Flush(received.UnixNano())
 }
@@ -60,9 +62,12 @@ func (m *Monitor) FinishReplay() {
 		if g.Signal != metrics {
 			continue
 		}
-		for _, s := range g.series {
-			m.advance(g, s, g.marks.Lead)
-			m.publish(g, s)
+		g.storedBefore = math.MaxInt64
+		for st := range g.allStreams {
+			for i := range st.series {
+				m.advance(g, &st.series[i].series, g.marks.Lead)
+				m.publish(g, &st.series[i].series)
+			}
 		}
 		g.storedBefore = 0
 	}
@@ -72,39 +77,27 @@ func metricsOf(tenant, service string) watermark.Key {
 	return watermark.Key{Tenant: tenant, Signal: metrics, Service: service}
 }
 
-// updateStream evaluates the samples of a stream from the given time on. It returns nil if the
-// stream is only displayed.
-func (m *Monitor) updateStream(g *group, stream *meter.Stream, from, now int64) *series {
+// updateStream evaluates the samples of a stream from the given time on.
+func (m *Monitor) updateStream(st *stream, from, now int64) {
+	g := st.group
 	g.updatedAt = now
-	m.joint.Add(g.Tenant, stream, from, now)
-	for _, sample := range stream.Series[0].Since(from) {
-		g.Windows.Add(eventtime.WindowEnd(uint64(sample.At)) * int64(time.Millisecond))
-	}
-	evaluated := stream.Evaluated()
-	if evaluated == nil {
-		return nil
-	}
-	key := seriesKey{derive.Key{Name: evaluated.Name, Service: g.Service}, stream.ID}
-	s := g.series[key]
-	if s == nil {
-		s = &series{
-			Track: track.New(m.trackConfig(evaluated.Kind)), key: key, kind: evaluated.Kind,
-			labels: stream.Labels(), entities: stream.Resource.Entities,
+	m.joint.Add(g.Tenant, st.Stream, from, now)
+	m.buffers.samples = st.Series[0].AppendSince(m.buffers.samples[:0], from)
+	for _, sample := range m.buffers.samples {
+		st.presence.Observe(sample.At, now)
+		if sample.At != g.lastPoint {
+			g.lastPoint = sample.At
+			g.Windows.Add(eventtime.WindowEnd(uint64(sample.At)) * int64(time.Millisecond))
 		}
-		g.series[key] = s
 	}
-	if from <= s.Final() && g.storedBefore == 0 {
-		m.countUnevaluated(g.Tenant, metrics, meter.Late, 1)
+	for i := range st.series {
+		s := &st.series[i]
+		if s.Last() == 0 {
+			s.seed()
+		}
+		s.Changed(from)
+		m.advance(g, &s.series, st.LastAt())
 	}
-	var points []detect.Point
-	for _, sample := range evaluated.Since(from) {
-		points = append(points, detect.Point{At: sample.At, Value: sample.Value, Weight: sample.Weight})
-	}
-	last := stream.LastAt()
-	s.updatedAt = now
-	s.Replace(from, last, points)
-	m.advance(g, s, last)
-	return s
 }
 
 // ViewStreams calls view with the OTLP streams of a tenant. view must not block or retain them.

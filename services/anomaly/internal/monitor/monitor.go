@@ -25,6 +25,7 @@ import (
 	"github.com/triflow/triflow/services/anomaly/internal/anomalystore"
 	"github.com/triflow/triflow/services/anomaly/internal/joint"
 	"github.com/triflow/triflow/services/anomaly/internal/meter"
+	"github.com/triflow/triflow/services/anomaly/internal/track"
 	"github.com/triflow/triflow/services/anomaly/internal/watermark"
 )
 
@@ -73,11 +74,16 @@ type Monitor struct {
 	tenants     map[string]int64                  // published watermarks
 	unevaluated map[ledgerKey]map[string]uint64   // points by reason
 	restored    map[anomalyKey]*anomalyv1.Anomaly // open before the restart and not yet reproduced
-	maintained  int64                             // wall clock time of the last expiry and checkpoint
+
+	streamConfigs map[detect.Kind]*track.Config
+	buffers       streamBuffers
+
+	// Wall clock times of New and of the last periodic tasks.
+	started, maintained, expired, snapshotted int64
 }
 
-// New returns a Monitor that continues from the stored checkpoint. Restore earlier metrics with
-// ReplayMetrics and FinishReplay before calling other methods.
+// New returns a Monitor that continues from the stored checkpoint. Call LoadBaselines,
+// ReplayMetrics and FinishReplay before other methods.
 func New(opts Options) (*Monitor, error) {
 	n := opts.Limits.Series
 	m := &Monitor{
@@ -86,6 +92,7 @@ func New(opts Options) (*Monitor, error) {
 		seriesPools: map[handoffv1.Signal]*fairshare.Pool{traces: fairshare.New(n), logs: fairshare.New(n)},
 		tenants:     map[string]int64{}, unevaluated: map[ledgerKey]map[string]uint64{}, restored: map[anomalyKey]*anomalyv1.Anomaly{},
 	}
+	m.streamConfigs, m.started, m.snapshotted = map[detect.Kind]*track.Config{}, m.now(), m.now()
 	m.joint = m.newJoint()
 	if err := m.load(); err != nil {
 		return nil, err
@@ -147,7 +154,12 @@ func (m *Monitor) Stats() Stats {
 	defer m.mu.Unlock()
 	out := Stats{Series: int64(m.meter.NumSeries() + m.seriesPools[traces].Used() + m.seriesPools[logs].Used()), Unevaluated: map[string]int64{}}
 	for _, g := range m.groups {
-		for _, s := range g.series {
+		for _, a := range g.absences {
+			if a.End == 0 {
+				out.OpenAnomalies++
+			}
+		}
+		for s := range g.anomalous {
 			if s.hasOpenAnomaly() {
 				out.OpenAnomalies++
 			}

@@ -1,17 +1,9 @@
 package monitor
 
 import (
-	"fmt"
 	"slices"
-	"time"
-
-	"github.com/cespare/xxhash/v2"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/anomaly/detect"
-	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/id"
-	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/track"
 	"github.com/triflow/triflow/services/anomaly/internal/watermark"
 )
@@ -21,7 +13,7 @@ type anomalyKey struct{ tenant, id string }
 // advance evaluates s up to a time and stores the anomalies that can no longer change.
 func (m *Monitor) advance(g *group, s *series, until int64) {
 	s.Advance(until)
-	for _, a := range s.Compact(min(g.marks.Complete, m.current.Tenants[g.Tenant])) {
+	for _, a := range s.Compact(min(g.marks.Complete, g.tenantWatermark), func() { m.storeCharts(g, s) }) {
 		m.store(g, s, a)
 		delete(s.published, a.Start)
 	}
@@ -31,6 +23,9 @@ func (m *Monitor) advance(g *group, s *series, until int64) {
 // published is not withheld again when a watermark decreases.
 func (m *Monitor) publish(g *group, s *series) {
 	anomalies := s.Anomalies()
+	if len(anomalies) == 0 && s.published == nil {
+		return
+	}
 	for start := range s.published {
 		if !slices.ContainsFunc(anomalies, func(a track.Anomaly) bool { return a.Start == start }) {
 			m.opts.Anomalies.Stage(g.Tenant, s.anomalyID(start), nil)
@@ -47,18 +42,26 @@ func (m *Monitor) publish(g *group, s *series) {
 		if !certain && a.End != previous.End {
 			a.End, a.EndDetect = 0, 0
 		}
+		if (!known || a.End != previous.End) && !g.storedEarlier(a) {
+			m.opts.Anomalies.StageChart(g.Tenant, s.anomalyID(a.Start), s.chart(a))
+		}
 		m.store(g, s, a)
+	}
+	if len(s.published) == 0 {
+		s.published = nil
+		delete(g.anomalous, s)
 	}
 }
 
 // mayBeIncomplete reports whether data that has not arrived yet could explain an anomaly.
 func (m *Monitor) mayBeIncomplete(g *group, s *series, a track.Anomaly) bool {
-	if s.kind != detect.Fanout && (s.kind != detect.Rate || a.Up) {
+	if s.Kind() != detect.Fanout && (s.Kind() != detect.Rate || a.Up) {
 		return false
 	}
 	delivered := g.marks.Delivered(a.Detect())
 	// A call is attributed to its server only when the server's span arrives.
-	server := m.groups[watermark.Key{Tenant: g.Tenant, Signal: g.Signal, Service: s.key.Service}]
+	key, _ := s.origin.identify()
+	server := m.groups[watermark.Key{Tenant: g.Tenant, Signal: g.Signal, Service: key.Service}]
 	if !a.Up && server != nil && a.Detect()-server.marks.Complete <= maxLateness {
 		delivered = min(delivered, server.marks.Delivered(a.Detect()))
 	}
@@ -72,11 +75,11 @@ func (m *Monitor) store(g *group, s *series, a track.Anomaly) {
 		return
 	}
 	if s.published == nil {
-		s.published = map[int64]track.Anomaly{}
+		s.published, g.anomalous[s] = map[int64]track.Anomaly{}, struct{}{}
 	}
 	s.published[a.Start] = a
 	key := anomalyKey{g.Tenant, s.anomalyID(a.Start)}
-	if a.End == 0 || a.EndDetect >= g.storedBefore || m.restored[key] != nil {
+	if !g.storedEarlier(a) || m.restored[key] != nil {
 		m.opts.Anomalies.Stage(key.tenant, key.id, s.message(a))
 		delete(m.restored, key)
 	}
@@ -94,36 +97,4 @@ func (m *Monitor) endUnreproduced(behind map[string]bool) {
 			delete(m.restored, key)
 		}
 	}
-}
-
-func (s *series) anomalyID(start int64) string {
-	return id.New(time.Unix(0, start), uint32(xxhash.Sum64String(fmt.Sprintf("%q%d", s.key.Key, s.key.stream))))
-}
-
-func (s *series) message(a track.Anomaly) *anomalyv1.Anomaly {
-	out := &anomalyv1.Anomaly{
-		Id: s.anomalyID(a.Start), Series: &anomalyv1.Series{Name: s.key.Name, Labels: s.labels},
-		Service: entity.ServiceName(s.key.Service), ServiceId: s.key.Service, Entities: s.entities,
-		Direction: anomalyv1.Direction_DIRECTION_DOWN,
-		Score:     a.Score, Value: a.Value, Expected: a.Expected, Scale: a.Scale, Confidence: a.Confidence,
-		StartTime: timestamp(a.Start), DetectTime: timestamp(a.Detect()), LastTime: timestamp(a.Last),
-		EndTime: timestamp(a.End), EndDetectTime: timestamp(a.EndDetect),
-	}
-	if a.Up {
-		out.Direction = anomalyv1.Direction_DIRECTION_UP
-	}
-	for _, p := range a.Peaks {
-		out.Peaks = append(out.Peaks, &anomalyv1.Peak{
-			Time: timestamp(p.Last), Score: p.Score, Value: p.Value, Confidence: p.Confidence, Expected: p.Expected, Scale: p.Scale,
-		})
-	}
-	return out
-}
-
-// timestamp returns nil for 0.
-func timestamp(unixNano int64) *timestamppb.Timestamp {
-	if unixNano == 0 {
-		return nil
-	}
-	return timestamppb.New(time.Unix(0, unixNano))
 }

@@ -2,47 +2,69 @@ package track
 
 import (
 	"slices"
+	"time"
 
 	"github.com/triflow/triflow/pkg/anomaly/detect"
-	"github.com/triflow/triflow/pkg/eventtime"
 )
 
-// state is the result of evaluating a prefix of a series.
+const (
+	// MaxBackfill is the longest run of zeros that is assumed before the first point.
+	MaxBackfill  = 240 * step
+	maxRetention = 7 * 24 * time.Hour
+	// After exactPeaks entries, only a score that is peakGrowth times the last one adds a peak.
+	exactPeaks, peakGrowth = 32, 1.25
+)
+
+// state is the result of evaluating a prefix of a series. Its exported fields are part of a Snapshot.
 type state struct {
-	detector  *detect.Series // nil before the first point
-	last      detect.Point   // latest point, excluding filled zeros
-	at        int64          // time of the latest point, filled zero or timeout
-	anomalies []Anomaly
+	detector    *detect.Series // nil before the first point
+	First, Last int64          // times of points, excluding filled zeros
+	At          int64          // time of the latest point, filled zero or timeout
+	Exposure    float64        // of the last point
+	Anomalies   []Anomaly
+	observe     func(Sample) // if set, receives each evaluated point
 }
 
+// clone returns an independent copy, or the empty state if s is nil.
 func (s *state) clone() state {
+	if s == nil {
+		return state{}
+	}
 	c := *s
 	if s.detector != nil {
 		c.detector = s.detector.Clone()
 	}
-	c.anomalies = slices.Clone(s.anomalies)
+	c.Anomalies = slices.Clone(s.Anomalies)
 	return c
 }
 
-// dependsOn reports whether adding or removing p invalidates s. A sampled point also affects the
-// zeros before it.
-func (s *state) dependsOn(p detect.Point) bool {
-	sampled := p.Exposure > 0 && p.Exposure < eventtime.Step.Seconds()
-	return p.At <= s.at || sampled && s.at > s.last.At
+func (s *state) isOpen() bool {
+	return len(s.Anomalies) > 0 && s.Anomalies[len(s.Anomalies)-1].End == 0
+}
+
+// retention returns a quarter of the baseline's age or twice the time until a point is overdue,
+// whichever is longer, up to maxRetention.
+func (s *state) retention() time.Duration {
+	if s.detector == nil {
+		return 0
+	}
+	needed := max((s.Last-s.First)/4, 2*(s.detector.Due()-s.detector.LastAt()))
+	return min(time.Duration(needed), maxRetention)
 }
 
 // feed evaluates the time up to p and then p.
 func (t *Track) feed(s *state, p detect.Point) {
-	t.idle(s, p.At-1, p)
-	if s.detector == nil || p.At-s.last.At > int64(t.cfg.TTL) {
-		s.detector = detect.New(t.cfg.Kind, t.cfg.Options)
+	t.idle(s, p.At-1, p.Exposure)
+	// The zeros that were filled in at the start of a long gap are not a useful baseline.
+	if s.detector == nil || t.cfg.ZeroFill > 0 && !s.isOpen() && p.At-s.Last > int64(max(t.cfg.TTL, s.retention())) {
+		s.detector, s.First = detect.New(t.cfg.Kind, t.cfg.Options), p.At
 		t.backfill(s, p)
 	}
 	t.add(s, p)
-	s.last = p
+	s.Last, s.Exposure = p.At, p.Exposure
 }
 
-// backfill adds up to one baseline of zeros before the first point p.
+// backfill adds zeros before the first point p.
 func (t *Track) backfill(s *state, p detect.Point) {
 	if t.cfg.ZeroSince == nil {
 		return
@@ -53,42 +75,65 @@ func (t *Track) backfill(s *state, p detect.Point) {
 	if t.zeroSince[p.At] == 0 {
 		t.zeroSince[p.At] = t.cfg.ZeroSince(p.At)
 	}
-	for n := min((p.At-t.zeroSince[p.At])/step, BackfillPoints); n > 0; n-- {
-		s.detector.Add(detect.Point{At: p.At - n*step, Exposure: p.Exposure})
+	for n := min(p.At-t.zeroSince[p.At], MaxBackfill) / step; n > 0; n-- {
+		t.score(s, detect.Point{At: p.At - n*step, Exposure: p.Exposure})
 	}
 }
 
 // idle evaluates the time without points up to until. An empty window has the lower exposure of the
 // points around it, because it is weak evidence if either was heavily sampled.
-func (t *Track) idle(s *state, until int64, next detect.Point) {
+func (t *Track) idle(s *state, until int64, nextExposure float64) {
 	if s.detector == nil {
 		return
 	}
-	for end := min(until, s.last.At+int64(min(t.cfg.ZeroFill, t.cfg.TTL))); s.at+step <= end; {
-		t.add(s, detect.Point{At: s.at + step, Exposure: min(s.last.Exposure, next.Exposure)})
+	for s.At+step <= min(until, s.Last+t.zeroFill(s)) {
+		t.add(s, detect.Point{At: s.At + step, Exposure: min(s.Exposure, nextExposure)})
 	}
-	if s.detector.Open() == nil {
+	if !s.isOpen() {
 		return
 	}
-	timeout := max(s.at+int64(t.cfg.ResolveTimeout), s.at+step, s.detector.Due())
-	if timeout = min(timeout, s.last.At+int64(t.cfg.TTL)); timeout <= until {
-		s.at = timeout
+	wait := max(int64(t.cfg.ResolveTimeout), step, s.detector.Due()-s.At)
+	if timeout := max(s.At, t.outageEnd(s.At, s.At+wait)) + wait; timeout <= until {
+		s.At = timeout
 		s.record(s.detector.Resolve(s.detector.LastAt()))
 	}
 }
 
+func (t *Track) zeroFill(s *state) int64 {
+	if s.isOpen() {
+		return int64(max(t.cfg.ZeroFill, t.cfg.OpenZeroFill))
+	}
+	return int64(t.cfg.ZeroFill)
+}
+
+func (t *Track) outageEnd(from, to int64) int64 {
+	if t.cfg.OutageEnd == nil {
+		return 0
+	}
+	return t.cfg.OutageEnd(from, to)
+}
+
 func (t *Track) add(s *state, p detect.Point) {
-	s.at = p.At
+	s.At = p.At
 	if t.cfg.Skip != nil && t.cfg.Skip(p.At) {
 		return
 	}
-	if t.cfg.InOutage != nil && t.cfg.InOutage(p.At) {
+	if t.cfg.ZeroFill > 0 && t.outageEnd(p.At, p.At) != 0 {
 		if expected, _ := s.detector.Expected(); p.Value < expected {
 			return
 		}
 	}
-	change := s.detector.Add(p).Change
-	s.record(change, s.detector.Anomaly())
+	t.score(s, p)
+}
+
+func (t *Track) score(s *state, p detect.Point) {
+	r := s.detector.Add(p)
+	if s.observe != nil {
+		s.observe(Sample{p, r})
+	}
+	if r.Change != detect.None {
+		s.record(r.Change, s.detector.Anomaly())
+	}
 }
 
 func (s *state) record(change detect.Change, a detect.Anomaly) {
@@ -96,14 +141,15 @@ func (s *state) record(change detect.Change, a detect.Anomaly) {
 	case detect.None:
 		return
 	case detect.Opened:
-		s.anomalies = append(s.anomalies, Anomaly{})
+		s.Anomalies = append(s.Anomalies, Anomaly{})
 	}
-	open := &s.anomalies[len(s.anomalies)-1]
-	if a.Score != open.Score || a.Confidence != open.Confidence {
+	open := &s.Anomalies[len(s.Anomalies)-1]
+	n, changed := len(open.Peaks), a.Score != open.Score || a.Confidence != open.Confidence
+	if n == 0 || changed && (n < exactPeaks || a.Score >= peakGrowth*open.Peaks[n-1].Score) {
 		open.Peaks = append(slices.Clip(open.Peaks), a) // clones share the slice
 	}
 	open.Anomaly = a
 	if change == detect.Closed {
-		open.EndDetect = s.at
+		open.EndDetect = s.At
 	}
 }

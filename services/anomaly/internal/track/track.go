@@ -1,14 +1,14 @@
 // Package track runs a detector over a series whose recent points can still change.
 //
-// A Track keeps its recent points and a detector checkpoint from before them. When a point that was
-// already evaluated changes, it evaluates them again from the checkpoint. The anomalies therefore
-// depend only on the points and the watermark, and not on the order of arrival.
+// A Track scores the points of a Source once and periodically copies the detector as a checkpoint.
+// When a point that was already evaluated changes, it evaluates again from the final checkpoint. The
+// anomalies therefore depend only on the points and the watermark, and not on the order of arrival.
 //
-// All times are event times in Unix nanoseconds. This is the only package that calls a detector.
+// All times are event times in Unix nanoseconds.
 package track
 
 import (
-	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -18,37 +18,46 @@ import (
 
 const (
 	step = int64(eventtime.Step)
-	// minPoints is the number of latest points that are ignored when measuring lateness, so that a
-	// few wrong timestamps cannot make other points late. maxPoints bounds the revisable points.
-	minPoints, maxPoints = 8, 4096
+	// outlierPoints is the number of latest points that are ignored when measuring lateness, so that
+	// a few wrong timestamps cannot make other points late.
+	outlierPoints = 8
+	// minPoints is the number of points that stay revisable however old they are.
+	minPoints = 60
 )
 
-// BackfillPoints is the maximum number of zeros added before the first point.
-const BackfillPoints = 240
-
-// Config configures a Track.
+// Config configures Tracks, which may share it.
 type Config struct {
 	Kind    detect.Kind
 	Options detect.Options
-	// ResolveTimeout is the time without points after which an anomaly ends. TTL is the time after
-	// which the baseline is discarded.
+	// A checkpoint is taken every CheckpointPoints points and is final at the latest MaxPoints points
+	// later. The source must retain as many points as their sum.
+	CheckpointPoints, MaxPoints int
+	// ResolveTimeout is the minimum time without points after which an anomaly ends. A
+	// zero-filled baseline is discarded after a gap that exceeds both TTL and Track.Retention.
 	ResolveTimeout, TTL time.Duration
-	// ZeroFill is how long after a point the windows without one count as zero.
-	ZeroFill time.Duration
+	// ZeroFill is how long after a point the windows without one count as zero. OpenZeroFill extends
+	// it while an anomaly is open.
+	ZeroFill, OpenZeroFill time.Duration
 	// ZeroSince, if set, returns since when a series whose first point is at the given time was zero.
 	ZeroSince func(at int64) int64
-	// InOutage, if set, reports whether data for a time may have been lost. Values below the baseline
-	// are then skipped.
-	InOutage func(at int64) bool
+	// OutageEnd, if set, returns the end of the last interval that overlaps [from, to] and in which
+	// data may have been lost, or 0. Timeouts restart after it, and low zero-filled rates are skipped.
+	OutageEnd func(from, to int64) int64
 	// Skip, if set, reports whether the value at a time is ignored. Call Invalidate when it changes.
 	Skip func(at int64) bool
+}
+
+// Source holds the points of a series.
+type Source interface {
+	// After returns the points after a time, oldest first. They are valid until the next call.
+	After(at int64) []detect.Point
 }
 
 // Anomaly is a detector's anomaly and the times at which its fields became known.
 type Anomaly struct {
 	detect.Anomaly
-	// Peaks holds the state on opening and after each change of score or confidence. The Last field
-	// of an entry is the time of that change.
+	// Peaks holds the state on opening and after changes of score or confidence. The Last field of an
+	// entry is the time of that change.
 	Peaks     []detect.Anomaly
 	EndDetect int64 // when End was decided
 }
@@ -58,90 +67,108 @@ func (a Anomaly) Detect() int64 { return a.Peaks[0].Last }
 
 // Track is one monitored series. It is not safe for concurrent use.
 type Track struct {
-	cfg        Config
-	checkpoint state          // before points[0]
-	points     []detect.Point // revisable, oldest first
-	head       state          // after points[:evaluated]
-	evaluated  int
-	stale      bool // head must be rebuilt
+	cfg        *Config
+	source     Source
+	checkpoint *state   // before the revisable points; nil if that is the empty state
+	pending    []*state // later checkpoints, oldest first
+	head       state    // after the points up to watermark
 	watermark  int64
+	revisable  int             // points between checkpoint and head
+	stale      bool            // head and pending must be rebuilt
 	zeroSince  map[int64]int64 // results of Config.ZeroSince, so that all evaluations agree
 }
 
-// New returns an empty Track.
-func New(cfg Config) *Track { return &Track{cfg: cfg} }
+// New returns an empty Track. It retains cfg.
+func New(cfg *Config, source Source) Track { return Track{cfg: cfg, source: source} }
 
-// Final returns the time up to which points can no longer change.
-func (t *Track) Final() int64 { return t.checkpoint.at }
+// Kind returns the kind of the series.
+func (t *Track) Kind() detect.Kind { return t.cfg.Kind }
 
-// Replace sets the points in [from, to], which must be sorted. It ignores those up to Final.
-func (t *Track) Replace(from, to int64, points []detect.Point) {
-	points = points[search(points, t.Final()+1):]
-	i, j := search(t.points, from), search(t.points, to+1)
-	for i < j && len(points) > 0 && t.points[i] == points[0] {
-		i, points = i+1, points[1:]
+// Final returns the time of the last point that can no longer change, or 0.
+func (t *Track) Final() int64 {
+	if t.checkpoint == nil {
+		return 0
 	}
-	if i < j && t.head.dependsOn(t.points[i]) || len(points) > 0 && t.head.dependsOn(points[0]) {
+	return t.checkpoint.Last
+}
+
+// Last returns the time of the last evaluated point, or 0.
+func (t *Track) Last() int64 { return t.head.Last }
+
+// Changed must be called when the source has changed from the given time on.
+func (t *Track) Changed(from int64) {
+	if max(from, t.Final()+1) <= t.head.At {
 		t.stale = true
 	}
-	t.points = slices.Replace(t.points, i, j, points...)
 }
 
 // Invalidate makes the next Advance evaluate all revisable points again.
 func (t *Track) Invalidate() { t.stale = true }
 
-// LastBefore returns the time of the latest point before at, or 0 if it is unknown.
-func (t *Track) LastBefore(at int64) int64 {
-	if i := search(t.points, at); i > 0 {
-		return t.points[i-1].At
-	}
-	if t.checkpoint.last.At < at {
-		return t.checkpoint.last.At
-	}
-	return 0
-}
-
 // Advance evaluates the series up to the highest watermark given so far.
 func (t *Track) Advance(watermark int64) {
 	t.watermark = max(t.watermark, watermark)
 	if t.stale {
-		t.head, t.evaluated, t.stale = t.checkpoint.clone(), 0, false
+		t.head, t.pending, t.revisable, t.stale = t.checkpoint.clone(), nil, 0, false
 	}
-	for ; t.evaluated < len(t.points) && t.points[t.evaluated].At <= t.watermark; t.evaluated++ {
-		t.feed(&t.head, t.points[t.evaluated])
-	}
-	next := t.head.last
-	if t.evaluated < len(t.points) {
-		next = t.points[t.evaluated]
-	}
-	t.idle(&t.head, t.watermark, next)
+	t.evaluate(&t.head, func() bool {
+		if t.revisable++; t.revisable == (len(t.pending)+1)*t.cfg.CheckpointPoints {
+			checkpoint := t.head.clone()
+			t.pending = append(t.pending, &checkpoint)
+		}
+		return true
+	})
 }
 
-// Compact makes the points final that are more than eventtime.MaxLateness behind both complete and
-// the latest points. It removes and returns the anomalies that ended with them. Call it after Advance.
-func (t *Track) Compact(complete int64) []Anomaly {
-	if t.evaluated < minPoints {
+// evaluate advances s to the watermark. It calls next after each point and stops if it returns false.
+func (t *Track) evaluate(s *state, next func() bool) {
+	for _, p := range t.source.After(s.Last) {
+		if p.At > t.watermark {
+			t.idle(s, t.watermark, p.Exposure)
+			return
+		}
+		if t.feed(s, p); !next() {
+			return
+		}
+	}
+	t.idle(s, t.watermark, s.Exposure)
+}
+
+// Compact makes the checkpoints final that are more than eventtime.MaxLateness behind both complete
+// and the latest points. If there are any, it first calls before, which is the last chance to chart
+// their points. It removes and returns the anomalies that ended with them. Call it after Advance.
+func (t *Track) Compact(complete int64, before func()) []Anomaly {
+	n := 0
+	for n < len(t.pending) && t.isFinal(n, complete) {
+		n++
+	}
+	if n == 0 {
 		return nil
 	}
-	before := min(complete, t.points[t.evaluated-minPoints].At) - int64(eventtime.MaxLateness)
-	for t.points[0].At < before || t.evaluated > maxPoints {
-		t.feed(&t.checkpoint, t.points[0])
-		delete(t.zeroSince, t.points[0].At)
-		t.points, t.evaluated = t.points[1:], t.evaluated-1
+	before()
+	t.checkpoint = t.pending[n-1]
+	t.pending, t.revisable = slices.Delete(t.pending, 0, n), t.revisable-n*t.cfg.CheckpointPoints
+	maps.DeleteFunc(t.zeroSince, func(at, _ int64) bool { return at <= t.Final() })
+	final := t.checkpoint.Anomalies
+	if t.checkpoint.isOpen() {
+		final = final[:len(final)-1]
 	}
-	final := t.checkpoint.anomalies
-	if n := len(final); n > 0 && final[n-1].End == 0 {
-		final = final[:n-1]
-	}
-	if len(final) > 0 {
-		t.checkpoint.anomalies, t.stale = t.checkpoint.anomalies[len(final):], true
-		t.Advance(t.watermark)
+	for _, s := range append([]*state{t.checkpoint, &t.head}, t.pending...) {
+		s.Anomalies = slices.Clone(s.Anomalies[len(final):])
 	}
 	return final
 }
 
+// isFinal reports whether the points up to the ith pending checkpoint can no longer change.
+func (t *Track) isFinal(i int, complete int64) bool {
+	later, last := t.revisable-(i+1)*t.cfg.CheckpointPoints, t.pending[i].Last
+	deadline := last + int64(eventtime.MaxLateness)
+	return later >= t.cfg.MaxPoints ||
+		later >= minPoints && min(complete, t.Last()) > deadline && search(t.source.After(deadline), t.Last()+1) >= outlierPoints
+}
+
 // Anomalies returns the revisable anomalies, oldest first. They are valid until the next call.
-func (t *Track) Anomalies() []Anomaly { return t.head.anomalies }
+func (t *Track) Anomalies() []Anomaly { return t.head.Anomalies }
 
 // HasBaseline reports whether points are being scored.
 func (t *Track) HasBaseline() bool {
@@ -152,7 +179,14 @@ func (t *Track) HasBaseline() bool {
 	return ok
 }
 
-func search(points []detect.Point, at int64) int {
-	i, _ := slices.BinarySearchFunc(points, at, func(p detect.Point, at int64) int { return cmp.Compare(p.At, at) })
-	return i
+// Due returns the time at which the next point is overdue, or 0 before the first point.
+func (t *Track) Due() int64 {
+	if t.head.detector == nil {
+		return 0
+	}
+	return t.head.detector.Due()
 }
+
+// Retention returns how long the baseline should be kept without new points. It grows with the age
+// of the baseline, so that a long gap does not discard weeks of seasonality.
+func (t *Track) Retention() time.Duration { return t.head.retention() }

@@ -14,7 +14,7 @@ func TestArrivalOrderDoesNotChangeAnomalies(t *testing.T) {
 	found := 0
 	rapid.Check(t, func(t *rapid.T) {
 		cfg := Config{
-			Kind: detect.Rate, ResolveTimeout: time.Minute, TTL: 4 * time.Minute,
+			CheckpointPoints: 16, MaxPoints: 1000, Kind: detect.Rate, ResolveTimeout: time.Minute, TTL: 4 * time.Minute,
 			ZeroFill: rapid.SampledFrom([]time.Duration{0, time.Minute, time.Hour}).Draw(t, "zero fill"),
 			Options:  detect.DefaultOptions(),
 		}
@@ -31,19 +31,19 @@ func TestArrivalOrderDoesNotChangeAnomalies(t *testing.T) {
 				points, arrivals[arrival] = append(points, p), append(arrivals[arrival], p)
 			}
 		}
-		ordered, delayed, end := New(cfg), New(cfg), at+100*step
-		ordered.Replace(0, end, points)
+		all, arrived := Buffer(points), Buffer{}
+		ordered, delayed, end := New(&cfg, &all), New(&cfg, &arrived), at+100*step
 		ordered.Advance(end)
 		var final []Anomaly
 		for now := 900 * step; now <= end; now += step {
 			for _, p := range arrivals[now] {
-				delayed.Replace(p.At, p.At, []detect.Point{p})
+				arrived.Replace(&delayed, p.At, p.At, []detect.Point{p})
 			}
 			delayed.Advance(now)
-			final = append(final, delayed.Compact(now)...)
+			final = append(final, delayed.Compact(now, func() {})...)
 		}
 		require.Equal(t, ordered.Anomalies(), append(final, delayed.Anomalies()...))
-		require.Less(t, len(delayed.points), len(points))
+		require.NotZero(t, delayed.Final())
 		found += len(final)
 	})
 	require.NotZero(t, found)

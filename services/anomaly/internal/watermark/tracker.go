@@ -89,12 +89,17 @@ func (t *Tracker) AddBacklog(now int64, in *anomalyv1.ReportBacklogRequest) {
 	t.ingesting = now
 }
 
-// InOutage reports whether telemetry of the given time could have been lost because no ingestion
-// instance was running.
-func (t *Tracker) InOutage(at int64) bool {
+// OutageEnd returns the end of the last interval that overlaps [from, to] and whose telemetry could
+// have been lost because no ingestion instance was running, or 0.
+func (t *Tracker) OutageEnd(from, to int64) int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return slices.ContainsFunc(t.outages, func(o [2]int64) bool { return o[0]-Grace <= at && at <= o[1]+Grace })
+	for _, o := range slices.Backward(t.outages) {
+		if o[0]-Grace <= to && from <= o[1]+Grace {
+			return o[1] + Grace
+		}
+	}
+	return 0
 }
 
 // AddProgress records the report of a consumer. Its signal must be valid.

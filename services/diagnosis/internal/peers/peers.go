@@ -4,6 +4,7 @@ package peers
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -79,7 +80,7 @@ func (c *Client) Coverage(ctx context.Context) ([]*anomalyv1.Coverage, error) {
 }
 
 // Anomalies returns the anomalies that had not ended before from, or all if from is zero. The
-// anomaly service limits how many it stores per tenant.
+// anomaly service limits how many it stores per tenant. Those for which cause.Ignored is true are omitted.
 func (c *Client) Anomalies(ctx context.Context, from time.Time) (all []*anomalyv1.Anomaly, err error) {
 	in := &anomalyv1.ListAnomaliesRequest{PageSize: pageSize}
 	if !from.IsZero() {
@@ -90,7 +91,7 @@ func (c *Client) Anomalies(ctx context.Context, from time.Time) (all []*anomalyv
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, page.GetAnomalies()...)
+		all = append(all, slices.DeleteFunc(page.GetAnomalies(), cause.Ignored)...)
 		if in.PageToken = page.GetNextPageToken(); in.PageToken == "" {
 			return all, nil
 		}
@@ -100,7 +101,7 @@ func (c *Client) Anomalies(ctx context.Context, from time.Time) (all []*anomalyv
 // ActiveAnomalies returns the 1000 latest anomalies that have not ended.
 func (c *Client) ActiveAnomalies(ctx context.Context) ([]*anomalyv1.Anomaly, error) {
 	out, err := call(ctx, "list anomalies", c.anomaly.ListAnomalies, &anomalyv1.ListAnomaliesRequest{Active: true, PageSize: pageSize})
-	return out.GetAnomalies(), err
+	return slices.DeleteFunc(out.GetAnomalies(), cause.Ignored), err
 }
 
 // Series returns the points in [from, until) of the series with the given name.

@@ -1,0 +1,113 @@
+package absence
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// Timestamps less than minPeriod apart belong to the same export.
+	minPeriod = int64(500 * time.Millisecond)
+	// A metric is missing after missedPeriods periods, and at least minTimeout.
+	missedPeriods, minTimeout = 3, int64(time.Minute)
+	// A metric is periodic while its regularity is at least minRegularity.
+	minRegularity, maxRegularity = 6, 16
+	// maxGaps bounds the revisable gaps of a metric. Further ones are not reported.
+	maxGaps = 64
+	// maxDelay bounds Entity.Delay.
+	maxDelay = int64(time.Hour)
+)
+
+// Metric tracks all series of one entity that share a metric name.
+type Metric struct {
+	Last, Period int64
+	Received     int64 // wall clock time of the last point
+	// Longest is the longest interval of up to missedPeriods periods. It extends the timeout of a metric
+	// that skips exports, such as a delta sum without events.
+	Longest int64
+	// Regularity rises by 1 with each interval within a quarter of Period and falls by 2 otherwise.
+	// A longer gap also halves it, because the period may have changed.
+	Regularity int32
+	Gaps       []Gap // oldest first
+
+	references int32
+	entity     *Entity
+}
+
+// Gap is the time between two points of a periodic metric. To is 0 until the second arrives.
+type Gap struct{ From, To, Period, Timeout int64 }
+
+func (g Gap) deadline() int64 { return g.From + g.Timeout }
+
+// next returns the gap that follows the last point, and whether it can become an absence.
+func (m *Metric) next() (Gap, bool) {
+	n := len(m.Gaps)
+	g := Gap{From: m.Last, Period: m.Period, Timeout: max(missedPeriods*max(m.Period, m.Longest), minTimeout)}
+	return g, m.Regularity >= minRegularity && n < maxGaps && (n == 0 || m.Gaps[n-1].From != m.Last)
+}
+
+// Observe records the event time and wall clock time of a point. Points may be repeated or out of order.
+func (m *Metric) Observe(at, now int64) {
+	e, silence := m.entity, now-m.Received
+	if e.First == 0 || at < e.First {
+		e.First = at
+	}
+	e.Last, m.Received = max(e.Last, at), max(m.Received, now)
+	if g, ok := m.next(); ok && at > g.deadline() {
+		m.Gaps, e.nextCheck = append(m.Gaps, g), 0
+	}
+	if len(m.Gaps) > 0 {
+		m.fill(at, silence)
+	}
+	interval := at - m.Last
+	if interval < minPeriod {
+		return
+	}
+	if deviation := interval - m.Period; max(deviation, -deviation) <= m.Period/4 {
+		m.Regularity = min(m.Regularity+1, maxRegularity)
+	} else if m.Regularity = max(m.Regularity-2, 0); m.Regularity == 0 {
+		m.Period, m.Longest = interval, 0
+	} else if interval <= missedPeriods*m.Period+m.Period/4 {
+		m.Longest = max(m.Longest, interval)
+	} else {
+		m.Regularity /= 2
+	}
+	m.Last = at
+	if g, ok := m.next(); ok {
+		e.nextCheck = min(e.nextCheck, g.deadline())
+	}
+}
+
+// fill shortens or removes the gap that contains at. silence is the wall clock time since the
+// previous point.
+func (m *Metric) fill(at, silence int64) {
+	i := slices.IndexFunc(m.Gaps, func(g Gap) bool { return g.From+minPeriod <= at && (g.To == 0 || at < g.To) })
+	if i < 0 {
+		return
+	}
+	g, e := &m.Gaps[i], m.entity
+	switch {
+	case at > g.deadline():
+		g.To = at
+	case g.To == 0:
+		e.Delay = max(e.Delay, min(silence, maxDelay))
+	default:
+		g.From = at
+	}
+	if g.To <= g.deadline() {
+		m.Gaps = slices.Delete(m.Gaps, i, i+1)
+	}
+}
+
+// Release undoes one call to Service.Acquire.
+func (m *Metric) Release() {
+	m.references--
+	m.entity.nextCheck = 0
+}
+
+// Resume prevents a new gap before at. Use it when replaying points of which some may have been lost.
+func (m *Metric) Resume(at int64) {
+	if g, ok := m.next(); ok && at > g.deadline() {
+		m.Last = at
+	}
+}

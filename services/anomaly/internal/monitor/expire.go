@@ -1,0 +1,76 @@
+package monitor
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/services/anomaly/internal/meter"
+	"github.com/triflow/triflow/services/anomaly/internal/watermark"
+)
+
+// rebuildHistory is how far back a restart reads the windows of spans and logs.
+const rebuildHistory = int64(70 * time.Minute)
+
+// expire frees the series and groups that are idle.
+func (m *Monitor) expire(now int64) {
+	maps.DeleteFunc(m.limited, func(_ watermark.Key, at int64) bool { return now-at > recentPeriod })
+	limited := map[string]bool{} // by tenant
+	for key := range m.limited {
+		limited[key.Tenant] = true
+	}
+	expired := func(g *group, s *series, updatedAt int64) bool {
+		idle := time.Duration(now - max(updatedAt, m.started))
+		return idle > m.opts.SeriesTTL && !s.hasOpenAnomaly() && (limited[g.Tenant] || idle > s.Retention())
+	}
+	m.expireStreams(expired)
+	for key, g := range m.groups {
+		for _, s := range g.series {
+			if expired(g, &s.series, s.updatedAt) {
+				m.removeDerived(g, s)
+			}
+		}
+		oldest := min(g.Complete, m.tenants[key.Tenant]) - rebuildHistory
+		g.Windows.Trim(oldest)
+		g.Unaligned = slices.DeleteFunc(g.Unaligned, func(i watermark.Interval) bool { return i.To < oldest-maxLateness })
+		if len(g.series)+len(g.presence.Entities) == 0 && now-g.updatedAt > int64(m.opts.SeriesTTL)+maxLateness {
+			delete(m.groups, key)
+			if key.Signal != metrics {
+				m.groupPools[key.Signal].Release(share(key, ""), 1)
+			}
+		}
+	}
+}
+
+func (m *Monitor) expireStreams(expired func(g *group, s *series, updatedAt int64) bool) {
+	changed := map[*group]bool{}
+	m.meter.Expire(func(in *meter.Stream) bool {
+		st := in.State.(*stream)
+		for i := range st.series {
+			if !expired(st.group, &st.series[i].series, in.Received()) {
+				return false
+			}
+		}
+		for i := range st.series {
+			m.storeCharts(st.group, &st.series[i].series)
+			delete(st.group.anomalous, &st.series[i].series)
+		}
+		st.presence.Release()
+		in.State, changed[st.group] = nil, true
+		return true
+	})
+	for g := range changed {
+		for id, peers := range g.streams {
+			if g.streams[id] = slices.DeleteFunc(peers, func(st *stream) bool { return st.State == nil }); len(g.streams[id]) == 0 {
+				delete(g.streams, id)
+			}
+		}
+	}
+}
+
+func (m *Monitor) removeDerived(g *group, s *derivedSeries) {
+	m.storeCharts(g, &s.series)
+	delete(g.anomalous, &s.series)
+	delete(g.series, s.key)
+	m.seriesPools[g.Signal].Release(share(g.Key, s.key.Name), 1)
+}

@@ -1,0 +1,55 @@
+package monitor
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/triflow/triflow/pkg/id"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	"github.com/triflow/triflow/services/anomaly/internal/derive"
+	"github.com/triflow/triflow/services/anomaly/internal/track"
+)
+
+// series is the state that derivedSeries and streamSeries have in common.
+type series struct {
+	track.Track
+	origin    origin
+	published map[int64]track.Anomaly // revisable anomalies as stored, by start
+}
+
+// origin describes a series on demand, so that healthy series hold no labels.
+type origin interface {
+	// identify returns the key of a derived series, or the name, service and stream ID of a metric.
+	identify() (key derive.Key, stream uint64)
+	describe() (labels map[string]string, entities *anomalyv1.Entities, unit string)
+}
+
+func (s *series) anomalyID(start int64) string {
+	key, stream := s.origin.identify()
+	return id.New(time.Unix(0, start), uint32(xxhash.Sum64String(fmt.Sprintf("%q%d", key, stream))))
+}
+
+func (s *series) hasOpenAnomaly() bool {
+	for _, a := range s.published {
+		if a.End == 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// derivedSeries is a series computed from spans or logs.
+type derivedSeries struct {
+	series
+	key       derive.Key
+	points    track.Buffer
+	updatedAt int64 // wall clock time of the last point
+}
+
+func (s *derivedSeries) identify() (derive.Key, uint64) { return s.key, 0 }
+
+func (s *derivedSeries) describe() (map[string]string, *anomalyv1.Entities, string) {
+	return s.key.Labels(), &anomalyv1.Entities{ServiceId: s.key.Service}, s.key.Unit()
+}

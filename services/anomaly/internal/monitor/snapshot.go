@@ -1,0 +1,193 @@
+package monitor
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/gob"
+	"errors"
+	"io"
+	"maps"
+	"slices"
+
+	"github.com/triflow/triflow/services/anomaly/internal/absence"
+	"github.com/triflow/triflow/services/anomaly/internal/derive"
+	"github.com/triflow/triflow/services/anomaly/internal/meter"
+	"github.com/triflow/triflow/services/anomaly/internal/track"
+	"github.com/triflow/triflow/services/anomaly/internal/watermark"
+)
+
+// snapshotBatch is the number of records that are encoded without releasing the lock.
+const snapshotBatch = 128
+
+// A snapshot is a gob stream of groups, each followed by its derived series and its streams.
+type (
+	savedGroup struct {
+		Key              watermark.Key
+		Evaluated        int64
+		Presence         absence.Service
+		Derived, Streams int
+	}
+	savedDerived struct {
+		Key    derive.Key
+		Points track.Buffer
+		Track  track.Snapshot
+	}
+	savedStream struct {
+		Stream     meter.SavedStream
+		ResourceID uint64
+		Resource   *meter.SavedResource // only on its first use in a group
+		Tracks     []track.Snapshot
+	}
+)
+
+// SaveBaselines replaces the snapshot of all baselines. It must not overlap with Evaluate.
+func (m *Monitor) SaveBaselines() error {
+	m.mu.Lock()
+	groups := slices.Collect(maps.Values(m.groups))
+	m.mu.Unlock()
+	return m.opts.Anomalies.WriteSnapshot(func(file io.Writer) error {
+		w := &snapshotWriter{m: m, file: file}
+		w.encoder = gob.NewEncoder(&w.buffer)
+		for _, g := range groups {
+			if err := w.writeGroup(g); err != nil {
+				return err
+			}
+		}
+		return m.opts.Anomalies.Flush() // a restart does not store the anomalies of a snapshot again
+	})
+}
+
+type snapshotWriter struct {
+	m       *Monitor
+	file    io.Writer
+	buffer  bytes.Buffer
+	encoder *gob.Encoder
+}
+
+// write encodes n records. It holds the lock while it calls record, but not during I/O.
+func (w *snapshotWriter) write(n int, record func(i int) any) (err error) {
+	for i := 0; i < n && err == nil; {
+		w.m.mu.Lock()
+		for end := min(n, i+snapshotBatch); i < end && err == nil; i++ {
+			err = w.encoder.Encode(record(i))
+		}
+		w.m.mu.Unlock()
+		if err == nil {
+			_, err = w.buffer.WriteTo(w.file)
+		}
+	}
+	return err
+}
+
+func (w *snapshotWriter) writeGroup(g *group) error {
+	var derived []*derivedSeries
+	var streams []*stream
+	err := w.write(1, func(int) any {
+		derived = slices.Collect(maps.Values(g.series))
+		streams = slices.Collect(g.allStreams)
+		return savedGroup{g.Key, g.Evaluated, g.presence, len(derived), len(streams)}
+	})
+	if err != nil {
+		return err
+	}
+	var saved savedDerived
+	err = w.write(len(derived), func(i int) any {
+		saved.Key, saved.Points = derived[i].key, derived[i].points
+		derived[i].SaveCheckpoint(&saved.Track)
+		return &saved
+	})
+	if err != nil {
+		return err
+	}
+	return w.writeStreams(streams)
+}
+
+func (w *snapshotWriter) writeStreams(streams []*stream) error {
+	slices.SortFunc(streams, func(a, b *stream) int { return cmp.Compare(a.Order, b.Order) })
+	var saved savedStream
+	written := map[uint64]bool{}
+	return w.write(len(streams), func(i int) any {
+		st, n := streams[i], len(streams[i].series)
+		saved = savedStream{Stream: st.Save(), ResourceID: st.Resource.ID, Tracks: slices.Grow(saved.Tracks[:0], n)[:n]}
+		if !written[st.Resource.ID] {
+			saved.Resource, written[st.Resource.ID] = st.Resource.Save(), true
+		}
+		for j := range st.series {
+			s := &st.series[j]
+			if s.SaveHead(&saved.Tracks[j]); s.hasOpenAnomaly() {
+				w.m.storeCharts(st.group, &s.series)
+			}
+		}
+		return &saved
+	})
+}
+
+// LoadBaselines restores the last snapshot. It must precede all other calls. After an error, the
+// Monitor is usable and learns the remaining baselines again.
+func (m *Monitor) LoadBaselines() error {
+	return m.opts.Anomalies.ReadSnapshot(func(file io.Reader) error {
+		for decoder := gob.NewDecoder(file); ; {
+			var saved savedGroup
+			if err := decoder.Decode(&saved); errors.Is(err, io.EOF) {
+				return nil
+			} else if err != nil {
+				return err
+			}
+			load := m.loadDerived
+			if saved.Key.Signal == metrics {
+				load = m.loadStreams
+			}
+			if err := load(decoder, saved); err != nil {
+				return err
+			}
+		}
+	})
+}
+
+func (m *Monitor) loadDerived(decoder *gob.Decoder, from savedGroup) error {
+	// After a crash during a fast replay, a snapshot can end before the windows that are read again.
+	// The time in between would look like an outage.
+	g := m.groups[from.Key]
+	usable := g != nil && from.Evaluated >= g.Complete-rebuildHistory
+	for range from.Derived {
+		var saved savedDerived
+		if err := decoder.Decode(&saved); err != nil {
+			return err
+		}
+		if !usable {
+			continue
+		}
+		if s := m.derived(g, saved.Key); s != nil {
+			if err := s.Restore(saved.Track); err != nil {
+				return err
+			}
+			s.points = saved.Points
+		}
+	}
+	return nil
+}
+
+func (m *Monitor) loadStreams(decoder *gob.Decoder, from savedGroup) error {
+	g, resources := m.group(from.Key), map[uint64]*meter.Resource{}
+	g.presence = from.Presence
+	for range from.Streams {
+		var saved savedStream
+		if err := decoder.Decode(&saved); err != nil {
+			return err
+		}
+		if saved.Resource != nil {
+			resources[saved.ResourceID] = saved.Resource.Restore()
+		}
+		in := m.meter.Restore(g.Tenant, resources[saved.ResourceID], saved.Stream)
+		if in == nil {
+			continue
+		}
+		st := m.streamOf(g.Tenant, in)
+		for i, snapshot := range saved.Tracks {
+			if err := st.series[i].Restore(snapshot); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
