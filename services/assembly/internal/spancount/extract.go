@@ -83,7 +83,7 @@ func (x *Extractor) Extract(b *Batch, r *Request) {
 	for i, res := range r.Resources {
 		process := spanclass.Instance(r.View, &otlp.Span{Resource: int32(i)}, res.Instance)
 		service := hash(tenant, res.ServiceID)
-		all := hash(service, res.Instance, res.Version, res.Host, res.Cluster, res.Namespace,
+		all := hash(service, res.Instance, res.Version, res.Host, res.Zone, res.Cluster, res.Namespace,
 			res.Workload.Kind, res.Workload.Name, res.Pod, res.Container, res.ContainerID)
 		x.resources = append(x.resources, resource{tenant, service, all, process})
 	}
