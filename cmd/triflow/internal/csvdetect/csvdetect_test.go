@@ -76,3 +76,12 @@ func TestShiftAppearsInEveryOutput(t *testing.T) {
 		require.NotRegexp(t, "NaN|Inf|%!", string(svg))
 	}
 }
+
+func TestLongGapEndsAnomaly(t *testing.T) {
+	var in, out strings.Builder
+	for i := range 310 {
+		fmt.Fprintf(&in, "%d,%d\n", i*60, 100+i%3+i/300*100)
+	}
+	require.NoError(t, scan("t,v\n"+in.String()+"18600,\n19200,", NewCSV(&out)))
+	require.Contains(t, out.String(), "18600,0,1,0\n19200,0,0,0\n")
+}

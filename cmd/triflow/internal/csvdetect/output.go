@@ -61,7 +61,7 @@ func NewListing(out io.Writer, columns []string) Output {
 
 func (l *listing) Add(r Row) error {
 	l.rows++
-	if l.open && !r.Open {
+	if l.open && (!r.Open || r.Alert) {
 		l.print(r.Time.Sub(l.start).String())
 	}
 	if l.open = r.Open; r.Alert {

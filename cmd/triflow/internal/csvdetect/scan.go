@@ -13,6 +13,9 @@ import (
 // maxColumns bounds the multivariate detector, whose size is quadratic in the number of columns.
 const maxColumns = 1000
 
+// resolveTimeout is the shortest gap that ends an anomaly, as in the service by default.
+const resolveTimeout = time.Minute
+
 // Row is an input row and its evaluation.
 type Row struct {
 	Timestamp string // as written in the file
@@ -82,6 +85,10 @@ func (s *Scanner) Next() (Row, error) {
 		r := s.multivariate.Observe(row.Values)
 		row.Score, row.Open, row.Contributions = r.Score, r.Open, r.Contributions
 	} else {
+		if last := s.univariate.LastAt(); wasOpen && row.Time.UnixNano() > max(s.univariate.Due(), last+int64(resolveTimeout)) {
+			s.univariate.Resolve(last)
+			wasOpen = false
+		}
 		r := s.univariate.Add(detect.Point{At: row.Time.UnixNano(), Value: row.Values[0]})
 		row.Score, row.Open, row.Pattern = r.Score, r.Open, s.univariate.Anomaly().Pattern
 		row.HasBand, row.Expected, row.Lower, row.Upper = r.Scored, r.Expected, r.Lower, r.Upper
