@@ -22,16 +22,22 @@ type alarm struct {
 	count, mean, variance float64 // of the distances outside anomalies
 	evidence              float64 // moving average of distance / threshold
 	// accepted is a decaying minimum threshold that applies while an accepted change is learned.
-	accepted float64
-	openSum  float64 // of the distances of the open anomaly
-	openRows int32
-	open     bool
+	accepted   float64
+	openSum    float64 // of the distances of the open anomaly
+	openRows   int32
+	open       bool
+	relearning bool // an accepted correlation has not been learned yet
 }
 
-func (a *alarm) observe(distance float64) {
+// observe adds a row. broken is the evidence of a broken correlation, on the scale of a.evidence.
+func (a *alarm) observe(distance, broken float64) {
 	threshold := max(minThreshold, a.mean+thresholdDeviations*math.Sqrt(a.variance), a.accepted)
 	a.evidence += evidenceSmoothing * (min(distance/threshold, maxEvidence) - a.evidence)
-	if a.open = a.evidence > 1 || a.open && a.evidence > closeEvidence; !a.open {
+	evidence := a.evidence
+	if a.relearning = a.relearning && broken > closeEvidence/2; !a.relearning {
+		evidence = max(evidence, broken)
+	}
+	if a.open = evidence > 1 || a.open && evidence > closeEvidence; !a.open {
 		a.openSum, a.openRows = 0, 0
 		a.learn(min(distance, 2*threshold))
 		return
@@ -39,6 +45,7 @@ func (a *alarm) observe(distance float64) {
 	a.openSum += distance
 	if a.openRows++; a.openRows > acceptAfter {
 		a.open, a.evidence, a.accepted = false, 0, 1.5*a.openSum/acceptAfter
+		a.relearning = true
 	}
 }
 

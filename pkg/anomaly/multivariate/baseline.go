@@ -6,6 +6,8 @@ const (
 	horizon = 30_000 // rows; older rows are forgotten exponentially
 	// The baseline is refitted when its history has grown by a quarter, within these bounds in rows.
 	minRefitInterval, maxRefitInterval = 32, 128
+	// It is also refitted when a variance has grown by this factor.
+	maxVarianceGrowth = 1.5
 
 	// ridge is added to the diagonal of the correlation matrix.
 	ridge = 0.03
@@ -13,6 +15,8 @@ const (
 	peakFraction = 0.035
 	// constantFraction of its value is the scale of a metric that has never changed.
 	constantFraction = 0.05
+	// maxUnexplained is the fraction of unexplained variance up to which a metric is correlated.
+	maxUnexplained = 0.5
 	// Z-scores are clipped to maxZ for scoring and to maxLearnedZ for learning.
 	maxZ         = 20
 	maxLearnedZ  = 50
@@ -23,8 +27,9 @@ const (
 type metric struct {
 	mean, peak float64 // peak is the largest recent deviation from the mean
 	// recent is a fast moving average. A change is the difference between a value and recent.
-	recent, changeVariance, changePeak float64
-	count                              int32
+	recent, changeMean, changeVariance, changePeak float64
+	count                                          int32
+	relation                                       relation
 
 	// Set by refit. scale is 0 during warm-up.
 	residualWeight float32 // standardizes an element of precision × z
@@ -44,7 +49,7 @@ type baseline struct {
 	z          []float64 // z-scores of the current row, with missing values imputed
 	covariance []float64 // packed
 	precision  []float32 // packed inverse of the regularized correlation matrix
-	untilRefit int
+	untilRefit int32
 }
 
 func present(x float64) bool { return math.Abs(x) <= maxMagnitude }
@@ -104,7 +109,9 @@ func (b *baseline) learn(row []float64, shrink float64) {
 		for j := range covariance {
 			covariance[j] = t.decay*terms[j].decay*covariance[j] + t.deviation*terms[j].deviation
 		}
-		covariance[i] += weight * unexplained
+		if covariance[i] += weight * unexplained; m.scale > 0 && covariance[i] > maxVarianceGrowth*square(m.scale) {
+			b.untilRefit = 0
+		}
 	}
 	if b.untilRefit--; b.untilRefit <= 0 {
 		b.refit()
@@ -122,11 +129,15 @@ func (b *baseline) deviation(i int, x, shrink float64) (deviation, unexplained f
 	if m.count == 0 {
 		return deviation, 0
 	}
+	if m.observed && !m.monotonic() {
+		m.relation.learn()
+	}
 	if m.scale > 0 && variance > 0 {
 		limit := maxLearnedZ * math.Sqrt(variance)
 		deviation, change = clip(deviation, limit), clip(change, limit)
 	}
 	m.peak, m.changePeak = nextPeak(m.peak, deviation), nextPeak(m.changePeak, change)
+	m.changeMean += (shrink*change - m.changeMean) / float64(m.count)
 	m.changeVariance += (square(shrink*change) - m.changeVariance) / float64(m.count)
 	return shrink * deviation, 0
 }
@@ -168,7 +179,7 @@ func (b *baseline) refit() {
 		b.precision[i] = float32(x)
 	}
 	b.setWeights(matrix, noise, float64(ready)/float64(rows))
-	b.untilRefit = min(max(rows/4, minRefitInterval), maxRefitInterval)
+	b.untilRefit = min(max(int32(rows)/4, minRefitInterval), maxRefitInterval)
 }
 
 func (m *metric) setScale(variance float64) {
@@ -192,15 +203,10 @@ func (b *baseline) setWeights(precision, noise []float64, metricsPerRow float64)
 		}
 		m.residualWeight = float32(1 / math.Sqrt(variance) / overfit)
 		m.freedom = float32(1 - diagonal*noise[i])
-		m.correlated = m.scale > 0 && 1/diagonal-noise[i] <= m.maxUnexplained(metricsPerRow)
+		m.correlated = m.scale > 0 && 1/diagonal-noise[i] <= maxUnexplained
 	}
 }
 
-// maxUnexplained returns the fraction of unexplained variance up to which m counts as correlated.
-// It is lower for slowly changing metrics, which have few independent values and often correlate by
-// chance (Granger and Newbold 1974).
-func (m *metric) maxUnexplained(metricsPerRow float64) float64 {
-	const lowest, highest = 0.1, 0.5
-	rowsPerIndependentValue := 4 * square(m.scale/m.changeScale())
-	return max(lowest, highest/(1+metricsPerRow*rowsPerIndependentValue))
-}
+// monotonic reports whether m has moved steadily in one direction, like an uptime or a heap before
+// its first collection. All such metrics correlate, whether or not they are related.
+func (m *metric) monotonic() bool { return square(m.changeMean) > 0.8*m.changeVariance }

@@ -106,3 +106,36 @@ func TestCovarianceAndInverseMatchClosedForm(t *testing.T) {
 	invert(matrix, 2)
 	require.InDeltaSlice(t, []float64{3.5, -1, 0.5}, matrix, 1e-12)
 }
+
+func TestRestoredDetectorContinuesIdentically(t *testing.T) {
+	d, restored := New(6, Options{}), New(6, Options{})
+	opened, _ := simulate(d, 230, mirrorFrom(200))
+	require.Len(t, opened, 1)
+	data, err := d.MarshalBinary()
+	require.NoError(t, err)
+	require.NoError(t, restored.UnmarshalBinary(data))
+	simulate(d, 1, mirrorFrom(0))
+	simulate(restored, 1, mirrorFrom(0))
+	require.Equal(t, d, restored)
+
+	require.Error(t, New(5, Options{}).UnmarshalBinary(data))
+	require.Error(t, New(7, Options{}).UnmarshalBinary(data))
+}
+
+func TestUnrelatedMetricsHaveNoJointAnomaly(t *testing.T) {
+	for name, next := range map[string]func(previous, noise float64) float64{
+		"random walks": func(previous, noise float64) float64 { return previous + noise },
+		"rare events":  func(_, noise float64) float64 { return max(0, math.Floor(noise-1.3)) },
+	} {
+		for seed := range uint64(5) {
+			d, row, random := New(8, Options{}), make([]float64, 8), rand.New(rand.NewPCG(seed, 1))
+			for i := range 500 {
+				for j := range row {
+					row[j] = next(row[j], random.NormFloat64())
+				}
+				r := d.Observe(row)
+				require.False(t, r.Open && r.Joint, "%s, seed %d, row %d", name, seed, i)
+			}
+		}
+	}
+}

@@ -5,10 +5,10 @@ import "math"
 const (
 	imputationSweeps = 8
 	levelWeight      = 0.4
-	// residualFactor makes the largest residual of a normal row comparable to its distance.
-	residualFactor = 0.6
-	// significantZ is the number of standard deviations from which a metric counts toward Result.Joint.
+	// significantZ is the number of standard deviations from which a value is unusual.
 	significantZ = 3.5
+	// shiftZ is the number from which a metric counts toward a shift of several metrics.
+	shiftZ = 5
 )
 
 // standardize makes row the current row and returns the number of values that can be evaluated.
@@ -57,11 +57,10 @@ func (b *baseline) impute(product []float64) {
 	}
 }
 
-// distances evaluates the current row. overall is a weighted mean of its normalized Mahalanobis
-// distance and the root mean square of its changes. Both average over all metrics, which dilutes one
-// broken correlation, so local is based on the largest residual of a correlated metric.
-func (b *baseline) distances(row []float64) (overall, local float64) {
-	var level, freedom, change, count, residual float64
+// distance returns a weighted mean of the normalized Mahalanobis distance of the current row and the
+// root mean square of its changes.
+func (b *baseline) distance(row []float64) float64 {
+	var level, freedom, change, count float64
 	for i, x := range row {
 		m := &b.metrics[i]
 		if !m.observed {
@@ -75,12 +74,8 @@ func (b *baseline) distances(row []float64) (overall, local float64) {
 		freedom += float64(m.freedom)
 		change += square(float64(m.change))
 		count++
-		if r := math.Abs(float64(m.residual)); m.correlated && r > residual {
-			residual = r
-		}
 	}
-	overall = levelWeight*math.Sqrt(max(level, 0)/freedom) + (1-levelWeight)*math.Sqrt(change/count)
-	return overall, min(residualFactor*residual, 2*minThreshold)
+	return levelWeight*math.Sqrt(max(level, 0)/freedom) + (1-levelWeight)*math.Sqrt(change/count)
 }
 
 func (m *metric) changeScale() float64 {
@@ -88,10 +83,9 @@ func (m *metric) changeScale() float64 {
 	return math.Sqrt(m.changeVariance + square(peakFraction*m.changePeak) + square(scaleFraction*m.scale))
 }
 
-// attribute writes each metric's share of the current row's deviation and returns Result.Joint.
-func (b *baseline) attribute(shares []float64) (joint bool) {
+// attribute writes each metric's share of the current row's deviation and counts the shifted metrics.
+func (b *baseline) attribute(shares []float64) (shifted int) {
 	var total float64
-	deviating := 0
 	clear(shares)
 	for i := range b.metrics {
 		m := &b.metrics[i]
@@ -100,17 +94,16 @@ func (b *baseline) attribute(shares []float64) (joint bool) {
 		}
 		shares[i] = square(b.z[i]) + square(float64(m.residual)) + square(float64(m.change))
 		total += shares[i]
-		if math.Abs(b.z[i]) > significantZ {
-			deviating++
+		if math.Abs(b.z[i]) > shiftZ && !m.monotonic() {
+			shifted++
 		}
-		joint = joint || m.correlated && math.Abs(float64(m.residual)) > significantZ
 	}
 	if total > 0 {
 		for i := range shares {
 			shares[i] /= total
 		}
 	}
-	return joint || deviating > 1
+	return shifted
 }
 
 func (b *baseline) expected(i int) float64 {
