@@ -14,9 +14,7 @@ import (
 )
 
 const (
-	seriesName = "resource.multivariate"
-	// minJointRows is the number of jointly unusual rows from which an anomaly is published.
-	minJointRows     = 3
+	seriesName       = "resource.multivariate"
 	minShare         = 0.02 // of a listed contribution; below 1/maxColumns
 	describedMetrics = 3
 )
@@ -29,12 +27,8 @@ func (e *entity) extendAnomaly(at int64, row []float64, result multivariate.Resu
 		largest := slices.Index(result.Contributions, slices.Max(result.Contributions))
 		e.anomaly = newAnomaly(e.columns[largest].stream.Resource, at)
 	}
-	e.jointRows++
 	a := e.anomaly
 	a.LastTime = timestamp(max(at, a.GetLastTime().AsTime().UnixNano()))
-	if e.jointRows == minJointRows {
-		a.DetectTime = a.GetLastTime()
-	}
 	if result.Distance <= a.GetScore() {
 		return
 	}
@@ -78,12 +72,12 @@ func (e *entity) endAnomaly(at int64) {
 	if a := e.anomaly; a != nil {
 		a.EndTime = timestamp(max(at, a.GetLastTime().AsTime().UnixNano()))
 		e.publish()
-		e.anomaly, e.jointRows = nil, 0
+		e.anomaly = nil
 	}
 }
 
 func (e *entity) publish() {
-	if e.jointRows >= minJointRows {
+	if e.anomaly != nil {
 		e.set.opts.Publish(e.key.Tenant, e.anomaly)
 	}
 }

@@ -2,6 +2,7 @@ package joint
 
 import (
 	"math"
+	"slices"
 	"strconv"
 	"time"
 
@@ -21,12 +22,11 @@ type entity struct {
 	mostPerName int        // highest number of columns with one name; valid if maxColumns are assigned
 	buffered    int        // points
 
-	rows      position
-	interval  int64 // decaying maximum of the time between rows
-	detector  *multivariate.Detector
-	hasModel  bool               // counted in Set.models
-	anomaly   *anomalyv1.Anomaly // nil unless open
-	jointRows int                // of the anomaly
+	rows     position
+	interval int64 // decaying maximum of the time between rows
+	detector *multivariate.Detector
+	hasModel bool               // counted in Set.models
+	anomaly  *anomalyv1.Anomaly // nil unless open
 
 	createdAt, updatedAt, waitingSince int64 // wall clock
 }
@@ -121,7 +121,7 @@ func (e *entity) evaluate(at int64, row []float64) {
 	switch result := e.detector.Observe(row); {
 	case !result.Open:
 		e.endAnomaly(at)
-	case result.Joint: // the univariate detector reports the deviations of single series
+	case result.Joint && slices.Max(result.Contributions) > 0: // the univariate detector reports the deviations of single series
 		e.extendAnomaly(at, row, result)
 	}
 }
@@ -132,6 +132,12 @@ func (e *entity) createDetector() {
 		opts.Method, e.hasModel = method, true
 	}
 	e.detector = multivariate.New(len(e.columns), opts)
+}
+
+func (e *entity) releaseModel() {
+	if e.hasModel {
+		e.set.models.Release(e.modelOwner(), 1)
+	}
 }
 
 func (e *entity) modelOwner() fairshare.Key {

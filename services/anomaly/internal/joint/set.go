@@ -106,9 +106,7 @@ func (s *Set) Maintain(now int64) {
 			e.endAnomaly(e.rows.Last)
 		}
 		if e.buffered == 0 && e.exceeds(now-e.updatedAt, s.opts.TTL) {
-			if e.hasModel {
-				s.models.Release(e.modelOwner(), 1)
-			}
+			e.releaseModel()
 			delete(s.entities, key)
 		}
 	}

@@ -1,6 +1,8 @@
 package joint
 
 import (
+	"bytes"
+	"encoding/gob"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -168,4 +170,28 @@ func TestIdleEntityEndsItsAnomalyAndExpires(t *testing.T) {
 	require.NotNil(t, f.requireFault(t).GetEndTime())
 	f.Maintain(f.now + int64(2*time.Hour))
 	require.Empty(t, f.entities)
+}
+
+func TestRestoredSetContinuesItsAnomaly(t *testing.T) {
+	want, f := newFixture(), newFixture()
+	want.live(rows, want.send)
+	f.live(rows, func(metric, row int, _ time.Duration) {
+		if f.send(metric, row, 0); metric != 1 || row%110 != 0 {
+			return
+		}
+		var resource uint64
+		streams := map[uint64]*meter.Stream{}
+		for s := range f.meter.Streams("") {
+			streams[s.ID], resource = s, s.Resource.ID
+		}
+		saved, err := f.Save("", resource)
+		require.NoError(t, err)
+		var file bytes.Buffer
+		var loaded Snapshot
+		require.NoError(t, gob.NewEncoder(&file).Encode(saved))
+		require.NoError(t, gob.NewDecoder(&file).Decode(&loaded))
+		f.Set = New(f.opts)
+		require.NoError(t, f.Restore(&loaded, streams, f.now))
+	})
+	require.True(t, proto.Equal(want.requireFault(t), f.requireFault(t)))
 }
