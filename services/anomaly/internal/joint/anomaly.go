@@ -60,7 +60,7 @@ func (e *entity) contributions(row, shares []float64) (out []*anomalyv1.Contribu
 			c := &e.columns[i]
 			out = append(out, &anomalyv1.Contribution{
 				Series: &anomalyv1.Series{Name: c.stream.Series[c.index].Name, Labels: c.stream.Labels()},
-				Share:  share, Value: row[i], Expected: e.detector.Expected(i),
+				Share:  share, Value: row[i], Expected: e.detector.Expected(i), Unit: c.stream.SeriesUnit(int(c.index)),
 			})
 		}
 	}

@@ -23,7 +23,12 @@ func (e *entity) column(stream *meter.Stream, index int) *column {
 	series := stream.ID + uint64(index)
 	i := slices.IndexFunc(e.ids, func(id columnID) bool { return id.Series == series })
 	if i < 0 {
-		if i = e.assign(columnID{series, xxhash.Sum64String(stream.Series[index].Name)}); i < 0 {
+		name := stream.Series[index].Name
+		if name == e.rejectedName {
+			return nil
+		}
+		if i = e.assign(columnID{series, xxhash.Sum64String(name)}); i < 0 {
+			e.rejectedName = name
 			return nil
 		}
 	}
@@ -77,7 +82,7 @@ func (e *entity) mostFrequentName() (last, count int) {
 // release frees column i and discards its points and baseline.
 func (e *entity) release(i int) {
 	e.addBuffered(-len(e.columns[i].pending()))
-	e.ids[i], e.columns[i] = columnID{}, column{}
+	e.ids[i], e.columns[i], e.rejectedName = columnID{}, column{}, ""
 	if e.assigned--; e.detector != nil {
 		e.detector.Grow(len(e.columns))
 		e.detector.Reset(i)

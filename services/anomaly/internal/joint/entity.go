@@ -16,11 +16,12 @@ type entity struct {
 	set *Set
 	key entityKey
 
-	columns     []column
-	ids         []columnID // of the columns
-	assigned    int        // columns that are not free
-	mostPerName int        // highest number of columns with one name; valid if maxColumns are assigned
-	buffered    int        // points
+	columns      []column
+	ids          []columnID // of the columns
+	assigned     int        // columns that are not free
+	mostPerName  int        // highest number of columns with one name; valid if maxColumns are assigned
+	rejectedName string     // caches the last name for which assign failed
+	buffered     int        // points
 
 	rows     position
 	interval int64 // decaying maximum of the time between rows

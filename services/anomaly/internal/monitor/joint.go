@@ -4,6 +4,7 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/anomalystore"
 	"github.com/triflow/triflow/services/anomaly/internal/joint"
+	"github.com/triflow/triflow/services/anomaly/internal/meter"
 )
 
 // newJoint returns the multivariate detectors. They must be called with m.mu held.
@@ -15,4 +16,18 @@ func (m *Monitor) newJoint() *joint.Set {
 			delete(m.restored, anomalyKey{tenant, anomalystore.ID(a)})
 		},
 	})
+}
+
+// restoreJoint restores the multivariate state of the resources of g, after their streams.
+func (m *Monitor) restoreJoint(g *group, saved []*joint.Snapshot) error {
+	streams := map[uint64]*meter.Stream{}
+	for st := range g.allStreams {
+		streams[st.ID] = st.Stream
+	}
+	for _, snapshot := range saved {
+		if err := m.joint.Restore(snapshot, streams, m.now()); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/triflow/triflow/services/anomaly/internal/absence"
 	"github.com/triflow/triflow/services/anomaly/internal/derive"
+	"github.com/triflow/triflow/services/anomaly/internal/joint"
 	"github.com/triflow/triflow/services/anomaly/internal/meter"
 	"github.com/triflow/triflow/services/anomaly/internal/track"
 	"github.com/triflow/triflow/services/anomaly/internal/watermark"
@@ -36,6 +37,7 @@ type (
 		Stream     meter.SavedStream
 		ResourceID uint64
 		Resource   *meter.SavedResource // only on its first use in a group
+		Joint      *joint.Snapshot      // only with Resource
 		Tracks     []track.Snapshot
 	}
 )
@@ -106,11 +108,15 @@ func (w *snapshotWriter) writeStreams(streams []*stream) error {
 	slices.SortFunc(streams, func(a, b *stream) int { return cmp.Compare(a.Order, b.Order) })
 	var saved savedStream
 	written := map[uint64]bool{}
-	return w.write(len(streams), func(i int) any {
+	var jointErr error
+	err := w.write(len(streams), func(i int) any {
 		st, n := streams[i], len(streams[i].series)
 		saved = savedStream{Stream: st.Save(), ResourceID: st.Resource.ID, Tracks: slices.Grow(saved.Tracks[:0], n)[:n]}
 		if !written[st.Resource.ID] {
 			saved.Resource, written[st.Resource.ID] = st.Resource.Save(), true
+			if jointErr == nil {
+				saved.Joint, jointErr = w.m.joint.Save(st.group.Tenant, st.Resource.ID)
+			}
 		}
 		for j := range st.series {
 			s := &st.series[j]
@@ -120,6 +126,7 @@ func (w *snapshotWriter) writeStreams(streams []*stream) error {
 		}
 		return &saved
 	})
+	return errors.Join(err, jointErr)
 }
 
 // LoadBaselines restores the last snapshot. It must precede all other calls. After an error, the
@@ -170,6 +177,7 @@ func (m *Monitor) loadDerived(decoder *gob.Decoder, from savedGroup) error {
 func (m *Monitor) loadStreams(decoder *gob.Decoder, from savedGroup) error {
 	g, resources := m.group(from.Key), map[uint64]*meter.Resource{}
 	g.presence = from.Presence
+	var entities []*joint.Snapshot
 	for range from.Streams {
 		var saved savedStream
 		if err := decoder.Decode(&saved); err != nil {
@@ -177,6 +185,9 @@ func (m *Monitor) loadStreams(decoder *gob.Decoder, from savedGroup) error {
 		}
 		if saved.Resource != nil {
 			resources[saved.ResourceID] = saved.Resource.Restore()
+		}
+		if saved.Joint != nil {
+			entities = append(entities, saved.Joint)
 		}
 		in := m.meter.Restore(g.Tenant, resources[saved.ResourceID], saved.Stream)
 		if in == nil {
@@ -189,5 +200,5 @@ func (m *Monitor) loadStreams(decoder *gob.Decoder, from savedGroup) error {
 			}
 		}
 	}
-	return nil
+	return m.restoreJoint(g, entities)
 }
