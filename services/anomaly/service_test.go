@@ -117,7 +117,8 @@ func TestCoverageGivesTheReason(t *testing.T) {
 	require.Empty(t, h.unevaluated(), "no metrics were sent")
 	h.wait(3 * time.Hour)
 	h.wait(10 * time.Hour)
-	require.Zero(t, h.s.monitor.Stats().Series, "idle series must release their capacity")
+	h.wait(time.Minute)
+	require.Zero(t, h.s.monitor.Stats().Series, "idle series must release their capacity; anomalies: %v", h.anomalies())
 }
 
 func TestDataBeyondTheLatenessBoundIsCounted(t *testing.T) {

@@ -59,3 +59,22 @@ func confidence(strength float64, baseline int, points float64) float64 {
 	pValue := math.Erfc(math.Abs(z) / math.Sqrt2)
 	return 1 / (1 + points*pValue)
 }
+
+// confirmRareEvents lets an increase of a gauge that counts rare events open an anomaly only if the
+// point, or the recent points together, are also significant under a Poisson model.
+func (s *Series) confirmRareEvents(v *verdict, o *observation) {
+	const maxExpected, minScore = 10, 4
+	expected, history := max(v.expected, 0)*o.interval, min(s.forecaster.points, 240)
+	if o.events == 0 || expected > maxExpected {
+		s.recent.add(0)
+		return
+	}
+	z, sum := countScore(Rate, o.events, 1, expected*history, history), 0.0
+	s.recent.add(z)
+	for _, score := range s.recent {
+		sum += float64(score)
+	}
+	if v.z > 0 && max(z, sum/math.Sqrt(float64(len(s.recent))))*s.sensitivity < minScore {
+		v.opens = false
+	}
+}

@@ -58,6 +58,7 @@ func (s *Series) process(o *observation) Result {
 			s.scoreWithModel(&v, &ev, o)
 		} else {
 			s.scoreGauge(&v, &ev)
+			s.confirmRareEvents(&v, o)
 		}
 		if v.opens && !s.episode.open && s.forecaster.revert(y-p.expected) {
 			s.recent = recentScores{}

@@ -10,15 +10,12 @@ type Kind int
 
 // Series kinds.
 const (
-	Gauge       Kind = iota // anything else
-	Ratio                   // fraction of observations, 0 to 1
-	Rate                    // events per second
-	Duration                // seconds, a quantile or mean of the observations
-	Fanout                  // events per observation
-	Utilization             // fraction of a resource in use, 0 to 1; only increases are evaluated
-	Backlog                 // queued items; only increases are evaluated
-	Untyped                 // a gauge or a cumulative counter, inferred from the values
-	DisplayOnly             // never evaluated
+	Gauge    Kind = iota // anything else
+	Ratio                // fraction of observations, 0 to 1
+	Rate                 // events per second
+	Duration             // seconds, a quantile or mean of the observations
+	Fanout               // events per observation
+	Untyped              // a gauge or a cumulative counter, inferred from the values
 )
 
 // KindOf infers the kind from a series name.
@@ -30,8 +27,6 @@ func KindOf(name string) Kind {
 		return Ratio
 	case strings.HasSuffix(name, ".rate"):
 		return Rate
-	case strings.HasSuffix(name, ".utilization"):
-		return Utilization
 	case strings.HasSuffix(name, ".p90"), strings.HasSuffix(name, ".duration.mean"):
 		return Duration
 	}
@@ -52,14 +47,11 @@ type noise struct {
 // noiseFloors holds the noise model of each kind. The p90 of n log-normal durations has a relative
 // error of 1.71 σ/√n, where σ is about 0.5 for a typical service. Sketches add up to 5%. Fan-out is
 // a mean of counts with a standard deviation of about 1.
-var noiseFloors = [...]noise{
-	Ratio:       {absolute: 0.002, minWeight: 5},
-	Rate:        {relative: 0.08},
-	Duration:    {absolute: 0.15, sampling: 0.85, minWeight: 4},
-	Fanout:      {relative: 0.05, absolute: 0.02, sampling: 1, minWeight: 4},
-	Utilization: {relative: 0.05, absolute: 0.02},
-	Backlog:     {relative: 0.25, absolute: 3},
-	DisplayOnly: {},
+var noiseFloors = [Untyped + 1]noise{
+	Ratio:    {absolute: 0.002, minWeight: 5},
+	Rate:     {relative: 0.08},
+	Duration: {absolute: 0.15, sampling: 0.85, minWeight: 4},
+	Fanout:   {relative: 0.05, absolute: 0.02, sampling: 1, minWeight: 4},
 }
 
 // logOffset is added to durations before taking the logarithm, to handle zero and ignore
@@ -127,10 +119,6 @@ func (k Kind) reachesMinEffect(expected float64, o *observation) bool {
 		return diff >= 0.005 && (value >= 1.3*expected || value <= expected/1.3)
 	case Fanout:
 		return diff >= 0.3 && diff >= 0.25*expected
-	case Utilization:
-		return value > expected && diff >= 0.15
-	case Backlog:
-		return value > expected && diff >= 10 && diff >= expected
 	default:
 		return true
 	}

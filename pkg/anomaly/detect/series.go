@@ -73,10 +73,7 @@ func (s *Series) add(p Point) Result {
 	}
 	s.started, s.lastAt = true, p.At
 	p.Value = clip(p.Value, maxMagnitude)
-	switch s.kind {
-	case DisplayOnly:
-		return Result{}
-	case Untyped:
+	if s.kind == Untyped {
 		return s.addUntyped(p, gap)
 	}
 	o, enough := s.accumulator.add(s.kind, p, gap)

@@ -69,7 +69,7 @@ func (a Anomaly) Detect() int64 { return a.Peaks[0].Last }
 type Track struct {
 	cfg        *Config
 	source     Source
-	checkpoint *state   // before the revisable points; nil if that is the empty state
+	checkpoint *state   // the final checkpoint, before the revisable points; nil if that is the empty state
 	pending    []*state // later checkpoints, oldest first
 	head       state    // after the points up to watermark
 	watermark  int64
