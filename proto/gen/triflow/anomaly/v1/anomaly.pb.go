@@ -422,7 +422,7 @@ func (PointMark) EnumDescriptor() ([]byte, []int) {
 //
 // A monotonic sum becomes a per-second rate. A histogram becomes <name>.rate,
 // <name>.mean and, if it has buckets, <name>.p90. Missing, NaN and infinite values appear only in
-// QueryMetrics. The prefixes "service.", "edge." and "log.template." are reserved; OTLP metrics
+// QueryMetrics. The names above and the prefix "log.template." are reserved; OTLP metrics
 // that use them are available only in PromQL.
 type Series struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -492,7 +492,7 @@ type Anomaly struct {
 	Score float64 `protobuf:"fixed64,5,opt,name=score,proto3" json:"score,omitempty"`
 	// The value at the point with the highest score.
 	Value float64 `protobuf:"fixed64,6,opt,name=value,proto3" json:"value,omitempty"`
-	// Median of the baseline, which excludes the points being tested.
+	// Forecast of the baseline, which excludes the points being tested.
 	Expected float64 `protobuf:"fixed64,7,opt,name=expected,proto3" json:"expected,omitempty"`
 	// Scale of the baseline, in the unit of the value.
 	Scale float64 `protobuf:"fixed64,8,opt,name=scale,proto3" json:"scale,omitempty"`

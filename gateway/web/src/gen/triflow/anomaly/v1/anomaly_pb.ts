@@ -48,7 +48,7 @@ export const file_triflow_anomaly_v1_anomaly: GenFile = /*@__PURE__*/
  *
  * A monotonic sum becomes a per-second rate. A histogram becomes <name>.rate,
  * <name>.mean and, if it has buckets, <name>.p90. Missing, NaN and infinite values appear only in
- * QueryMetrics. The prefixes "service.", "edge." and "log.template." are reserved; OTLP metrics
+ * QueryMetrics. The names above and the prefix "log.template." are reserved; OTLP metrics
  * that use them are available only in PromQL.
  *
  * @generated from message triflow.anomaly.v1.Series
@@ -122,7 +122,7 @@ export type Anomaly = Message<"triflow.anomaly.v1.Anomaly"> & {
   value: number;
 
   /**
-   * Median of the baseline, which excludes the points being tested.
+   * Forecast of the baseline, which excludes the points being tested.
    *
    * @generated from field: double expected = 7;
    */
