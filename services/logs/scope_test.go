@@ -155,5 +155,5 @@ func TestExceptionTypeSeparatesTemplates(t *testing.T) {
 	out, err := s.server.ListTemplates(t.Context(), &logsv1.ListTemplatesRequest{})
 	require.NoError(t, err)
 	require.Len(t, out.GetTemplates(), 6)
-	require.Equal(t, "TypeError: the request has failed", out.GetTemplates()[0].GetTemplate())
+	require.Equal(t, "the request has failed exception.type=TypeError", out.GetTemplates()[0].GetTemplate())
 }

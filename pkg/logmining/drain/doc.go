@@ -1,16 +1,20 @@
 // Package drain mines log templates, in which variable parts are replaced by <*>.
 //
-// It implements Drain (He et al., "Drain: An Online Log Parsing Approach with Fixed Depth Tree",
-// ICWS 2017): a line is masked, routed to a leaf by its token count and one key token, and either
-// joins the most similar template there or starts a new one. It differs from the paper as follows:
-//   - Punctuation also ends tokens, so `user=bob,role=admin` is four tokens.
-//   - Values are masked by allocation-free scanners rather than regular expressions.
-//   - The key token is the first one that contains no value.
-//   - Wildcards do not affect similarity, and a template keeps at least two fifths of its original
-//     constants, so it cannot generalize to match everything.
-//   - The number of templates is bounded. The least used is evicted and its count moves to Other,
-//     so counts always sum to the lines seen.
+// It extends Drain (He et al., "Drain: An Online Log Parsing Approach with Fixed Depth Tree", ICWS
+// 2017). A line passes through up to three stages:
 //
-// A template's ID derives from its service and initial text and is stable as it generalizes. A line
-// keeps matching its template while that exists. The package reads no clock and does no I/O.
+//  1. The scanner masks values by type: numbers, IDs, addresses, paths, dates, quoted strings, lists,
+//     SQL, the values of JSON and key=value fields, and stack frames. The result is the line's form.
+//     A recently seen form is resolved by a cache, without allocating.
+//  2. The form is divided into constant words and gaps, and looked up in a fixed-depth tree by word
+//     count and first word. Unlike in Drain, a wildcard can match any number of words.
+//  3. A line without a match is aligned with the templates above a similarity threshold. Where Drain
+//     would merge at once, differing words become a wildcard only after several variants have been
+//     seen in their place. The number depends on the words and their context, so user names merge
+//     while "cache hit" and "cache miss" stay separate.
+//
+// A template's ID derives from its service and first form and does not change as it generalizes. The
+// IDs of merged templates become aliases. The number of templates is bounded: the least used is
+// evicted and its count moves to Other, so counts always sum to the lines seen. The package reads no
+// clock and does no I/O.
 package drain

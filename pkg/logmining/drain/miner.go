@@ -1,35 +1,31 @@
 package drain
 
 import (
-	"bytes"
+	"cmp"
 	"math"
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/triflow/triflow/pkg/truncate"
 )
 
 const (
-	// minSimilarity is the fraction of a template's constants that a line must match to join it.
-	minSimilarity = 0.6
-	// minRetained is the fraction of its original constants that a template must retain.
-	minRetained = 0.4
-	// maxKeys limits the key tokens per line length (Drain's maxChild).
-	maxKeys = 100
-	// maxVariants is how many similar templates stay separate before they are merged: "VM started"
-	// and "VM stopped" are distinct events, but a word with a fifth variant is a value.
-	maxVariants = 4
-	// maxAliases limits the IDs of merged templates that a template remembers.
-	maxAliases = 256
+	// maxAliases limits the templates merged into one. Further templates stay separate.
+	maxAliases = 1024
 	// maxExample limits the example line, in bytes.
 	maxExample = 1 << 10
+	// halfLifeLines is the half-life of a template's usage, in lines per unit of Limits.Templates.
+	halfLifeLines = 100
 )
 
 // Limits bounds a Miner.
 type Limits struct {
 	// Templates is the maximum number of templates, excluding Other. It must be positive.
 	Templates int
-	// Tokens is the maximum number of tokens used per line. It must be positive.
+	// Tokens is the maximum number of constant words used per line. It must be positive.
 	Tokens int
 }
 
@@ -37,15 +33,18 @@ type Limits struct {
 type Miner struct {
 	service   string
 	limits    Limits
-	templates map[ID]*Template
-	leaves    map[Leaf][]*Template
-	keys      map[int]int // number of keyed leaves per token count
+	templates []*Template
+	byID      map[ID]*Template // includes aliases
+	tree      tree
+	cache     formCache
 	other     *Template
-	lines     float64 // lines added; the logical clock for rank
-	scan      Scanner
+	weight    float64 // usage that the next line adds
+	growth    float64 // ratio of successive weights
 	changed   []*Template
 	removed   []ID
-	near      []*Template // scratch buffer for find
+
+	scanner scanner
+	words   []word // scratch buffer for parse
 }
 
 // Line is an input to Add.
@@ -58,12 +57,14 @@ type Line struct {
 // New returns an empty Miner for a service.
 func New(service string, limits Limits) *Miner {
 	return &Miner{
-		service:   service,
-		limits:    limits,
-		templates: map[ID]*Template{},
-		leaves:    map[Leaf][]*Template{},
-		keys:      map[int]int{},
-		other:     &Template{ID: makeID(service, "\x00"+Other), Tokens: []string{Other}},
+		service: service,
+		limits:  limits,
+		byID:    map[ID]*Template{},
+		tree:    tree{},
+		cache:   formCache{},
+		other:   &Template{ID: makeID(service, "\t"+Other), Pattern: pattern{Form: Other}},
+		weight:  1,
+		growth:  math.Exp2(1 / float64(halfLifeLines*limits.Templates)),
 	}
 }
 
@@ -74,14 +75,20 @@ func (m *Miner) Restore(t Template) {
 		*m.other = t
 		return
 	}
-	t.rank = math.Log2(float64(t.Count))
+	t.usage = float64(t.Count)
+	t.Pattern.Words = slices.Clone(t.Pattern.Words)
+	t.Pattern.index()
 	m.insert(&t)
 }
 
 // Add counts a line and returns its template, which the Miner continues to own.
 func (m *Miner) Add(line Line) *Template {
-	m.lines++
-	t := m.find(m.scan.Scan(line.Text, m.limits.Tokens), line)
+	form := m.scanner.scan(strings.TrimSpace(line.Text))
+	hash := xxhash.Sum64(form)
+	t := m.cache[hash].template
+	if t == nil {
+		t = m.find(string(form), hash, line.Text)
+	}
 	t.Count++
 	t.observe(line.Time, line.Time, line.Severity)
 	m.touch(t)
@@ -105,174 +112,138 @@ func (m *Miner) All(yield func(*Template) bool) {
 }
 
 // Changed returns copies of the templates modified since the last call, and the IDs of those
-// removed.
+// removed. Call it regularly: the Miner retains removed templates until then.
 func (m *Miner) Changed() (changed []Template, removed []ID) {
 	for _, t := range m.changed {
 		if !t.changed {
 			continue
 		}
 		t.changed = false
-		c := *t
-		c.Tokens = append([]string(nil), t.Tokens...)
-		changed = append(changed, c)
+		changed = append(changed, *t)
 	}
 	removed = m.removed
+	clear(m.changed)
 	m.changed, m.removed = m.changed[:0], nil
 	return changed, removed
 }
 
-// find returns a matching template from the line's leaf or the shared leaf for its length.
-// Otherwise it creates one or, if there are too many near matches, generalizes the nearest.
-func (m *Miner) find(tokens Tokens, line Line) *Template {
-	if tokens.Len() == 0 {
+// find returns the template that matches a form, generalizing or creating one if necessary.
+func (m *Miner) find(form string, hash uint64, text string) *Template {
+	if form == "" {
 		return m.other
 	}
-	leaf := Leaf{Length: tokens.Len(), Token: string(tokens.key())}
-	common := Leaf{Length: leaf.Length}
-	m.near = m.near[:0]
-	t, full := m.search(m.leaves[leaf], tokens)
-	if !full && leaf != common {
-		if u, same := m.search(m.leaves[common], tokens); same || t == nil {
-			t, full = u, same
+	p := parse(form, m.limits.Tokens, m.words[:0])
+	m.words = p.Words
+	if t, anchors := m.tree.search(p); t != nil {
+		if matchForm(t.Pattern.Form, p.Form, nil) {
+			m.cache.add(hash, p, t)
+		} else {
+			m.cache.invalidate(t)
+			t.Pattern = *join(&t.Pattern, p, anchors, nil)
 		}
-	}
-	switch {
-	case full:
 		return t
-	case len(m.near) < maxVariants:
-		return m.create(tokens, leaf, line)
 	}
-	t.generalize(tokens)
-	for _, u := range m.near {
-		if u != t && u.Leaf == t.Leaf && t.covers(u) {
-			m.merge(t, u)
-		}
+	id := makeID(m.service, p.Form)
+	if t := m.byID[id]; t != nil {
+		return t
 	}
+	if t := m.findReordered(p); t != nil {
+		return t
+	}
+	if t := m.generalize(p); t != nil {
+		return t
+	}
+	for len(m.templates) >= m.limits.Templates {
+		m.evict()
+	}
+	p.Words = slices.Clone(p.Words)
+	t := &Template{ID: id, Pattern: *p, Example: strings.Clone(truncate.Prefix(text, maxExample))}
+	m.insert(t)
+	m.cache.add(hash, p, t)
 	return t
 }
 
-// search returns the most specific full match, the nearest partial match, or nil. It appends
-// partial matches to m.near.
-func (m *Miner) search(templates []*Template, line Tokens) (found *Template, full bool) {
-	best := -1
-	for _, t := range templates {
-		equal, constants := t.match(line)
-		same := equal == constants
-		switch {
-		case same && constants == 0 && t.Text() != string(line.form), same != full && !same:
-			continue
-		case !same:
-			if equal < t.Floor || float64(equal) < minSimilarity*float64(constants) {
-				continue
-			}
-			m.near = append(m.near, t)
-		case !full:
-			full, best = true, -1
+// generalize merges p with the templates that differ from it only in parameters. It returns nil if
+// there are none. The most frequent template keeps its ID.
+func (m *Miner) generalize(p *pattern) *Template {
+	var merged []*Template
+	for ids := 0; ; {
+		t, joined := findMerge(p, m.templates)
+		if t == nil || ids+len(t.Aliases) > maxAliases {
+			break
 		}
-		if equal > best || equal == best && winsTie(t, found) {
-			found, best = t, equal
-		}
+		m.remove(t)
+		p, merged, ids = joined, append(merged, t), ids+len(t.Aliases)+1
 	}
-	return found, full
-}
-
-// winsTie reports whether a is preferred to b, regardless of their order in a leaf.
-func winsTie(a, b *Template) bool {
-	if a.Count != b.Count {
-		return a.Count > b.Count
+	if len(merged) == 0 {
+		return nil
 	}
-	return bytes.Compare(a.ID[:], b.ID[:]) < 0
-}
-
-// merge merges u into t, which must cover it.
-func (m *Miner) merge(t, u *Template) {
-	m.remove(u)
-	t.Count += u.Count
-	t.observe(u.First, u.Last, u.Severity)
-	t.Aliases = append(append(t.Aliases, u.Aliases...), u.ID)
-	if over := len(t.Aliases) - maxAliases; over > 0 {
-		t.Aliases = append([]ID(nil), t.Aliases[over:]...)
+	slices.SortFunc(merged, func(a, b *Template) int {
+		return cmp.Or(cmp.Compare(b.Count, a.Count), a.First.Compare(b.First), compareIDs(a, b))
+	})
+	t := merged[0]
+	for _, u := range merged[1:] {
+		m.moveCount(u, t)
+		t.usage += u.usage
+		t.Aliases = slices.Concat(t.Aliases, u.Aliases, []ID{u.ID})
 	}
-	m.removed = append(m.removed, u.ID)
-}
-
-// create adds a template for the line. On a hash collision, the ID is shared.
-func (m *Miner) create(tokens Tokens, leaf Leaf, line Line) *Template {
-	form := tokens.Text()
-	id := makeID(m.service, form)
-	if t := m.templates[id]; t != nil {
-		return t
-	}
-	if m.leaves[leaf] == nil && m.keys[leaf.Length] >= maxKeys {
-		leaf.Token = ""
-	}
-	if len(m.templates) >= m.limits.Templates {
-		m.evict()
-	}
-	t := &Template{
-		ID:      id,
-		Leaf:    Leaf{Length: leaf.Length, Token: strings.Clone(leaf.Token)},
-		Tokens:  tokens.strings(),
-		Floor:   max(1, int(math.Ceil(minRetained*float64(tokens.constants())))),
-		Example: clonePrefix(line.Text, maxExample),
-		rank:    math.Inf(-1),
-	}
+	t.Pattern = *p
 	m.insert(t)
 	return t
 }
 
-func (m *Miner) insert(t *Template) {
-	if m.leaves[t.Leaf] == nil && t.Leaf.Token != "" {
-		m.keys[t.Leaf.Length]++
-	}
-	m.templates[t.ID] = t
-	m.leaves[t.Leaf] = append(m.leaves[t.Leaf], t)
-}
-
 // evict moves the count of the least used template to Other.
 func (m *Miner) evict() {
-	var victim *Template
+	least := m.templates[0]
 	for _, t := range m.templates {
-		if victim == nil || t.rank < victim.rank || t.rank == victim.rank && bytes.Compare(t.ID[:], victim.ID[:]) < 0 {
-			victim = t
+		if t.usage < least.usage || t.usage == least.usage && compareIDs(t, least) < 0 {
+			least = t
 		}
 	}
-	m.remove(victim)
-	m.other.Count += victim.Count
-	m.other.observe(victim.First, victim.Last, victim.Severity)
-	m.markChanged(m.other)
-	m.removed = append(m.removed, victim.ID)
+	m.remove(least)
+	m.moveCount(least, m.other)
+}
+
+// moveCount adds the statistics of a removed template to another and records both changes.
+func (m *Miner) moveCount(from, to *Template) {
+	to.Count += from.Count
+	to.observe(from.First, from.Last, from.Severity)
+	m.markChanged(to)
+	from.changed = false
+	m.removed = append(m.removed, from.ID)
+}
+
+func (m *Miner) insert(t *Template) {
+	m.templates = append(m.templates, t)
+	m.tree.insert(t)
+	m.cache.invalidate(t)
+	m.byID[t.ID] = t
+	for _, alias := range t.Aliases {
+		m.byID[alias] = t
+	}
 }
 
 func (m *Miner) remove(t *Template) {
-	t.changed = false
-	delete(m.templates, t.ID)
-	rest := m.leaves[t.Leaf]
-	for i, u := range rest {
-		if u == t {
-			rest[i] = rest[len(rest)-1]
-			rest = rest[:len(rest)-1]
-			break
-		}
+	m.templates = without(m.templates, t)
+	m.tree.remove(t)
+	delete(m.byID, t.ID)
+	for _, alias := range t.Aliases {
+		delete(m.byID, alias)
 	}
-	if len(rest) > 0 {
-		m.leaves[t.Leaf] = rest
-		return
-	}
-	delete(m.leaves, t.Leaf)
-	if t.Leaf.Token == "" {
-		return
-	}
-	if m.keys[t.Leaf.Length]--; m.keys[t.Leaf.Length] == 0 {
-		delete(m.keys, t.Leaf.Length)
-	}
+	clear(m.cache)
 }
 
-// touch updates the eviction rank of t: the log2 of an exponentially decaying use count, normalized
-// to line 0 so that ranks stay comparable. A rare template thus outlives a flood of unique lines.
+// touch adds a line to the usage of t. Weights grow exponentially, which is equivalent to decaying
+// the usage of all templates. A burst of unique lines therefore does not evict recurring templates.
 func (m *Miner) touch(t *Template) {
-	now := m.lines / (100 * float64(m.limits.Templates))
-	t.rank = now + math.Log2(1+math.Exp2(t.rank-now))
+	const maxWeight = 1 << 60
+	t.usage += m.weight
+	if m.weight *= m.growth; m.weight > maxWeight {
+		for _, u := range m.templates {
+			u.usage /= m.weight
+		}
+		m.weight = 1
+	}
 }
 
 func (m *Miner) markChanged(t *Template) {
@@ -281,17 +252,3 @@ func (m *Miner) markChanged(t *Template) {
 		m.changed = append(m.changed, t)
 	}
 }
-
-// observe updates the time range and maximum severity.
-func (t *Template) observe(first, last time.Time, severity int32) {
-	if t.First.IsZero() || first.Before(t.First) {
-		t.First = first
-	}
-	if last.After(t.Last) {
-		t.Last = last
-	}
-	t.Severity = max(t.Severity, severity)
-}
-
-// clonePrefix returns a copy of s truncated to n bytes at a rune boundary.
-func clonePrefix(s string, n int) string { return strings.Clone(truncate.Prefix(s, n)) }

@@ -10,273 +10,301 @@ import (
 // Wildcard replaces the variable parts of a template.
 const Wildcard = "<*>"
 
-// maxLineBytes limits the prefix of a line that is mined.
-const maxLineBytes = 4 << 10
+const (
+	// mark is the one-byte representation of Wildcard in a form. NUL in the input is whitespace.
+	mark = "\x00"
+	// maxFormBytes limits the length of a form. The rest of a longer line is one value.
+	maxFormBytes = 4 << 10
+	// maxRescans limits how often a line's text is read ahead without being consumed, such as after
+	// an unclosed quote. It keeps the scanning time linear.
+	maxRescans = 8
+)
 
-// maxQuote limits the length of a quoted value, in bytes.
-const maxQuote = 1 << 10
-
-// Scanner tokenizes lines and masks values. The zero value is ready to use. It is not safe for
-// concurrent use.
-//
-// Concatenating the tokens yields the line's canonical form, in which whitespace is collapsed and
-// attached to the next token. Values separated only by punctuation become a single <*>.
-type Scanner struct {
-	line             string
-	form             []byte // canonical form so far
-	ends             []int  // end offset of each token in form
-	start            int    // start offset of the current token
-	masked           int    // end of the last <*> in form when only separators follow it, else -1
-	tokensBeforeMask int    // number of complete tokens before that <*>
-	messageEnd       int    // index of the quote that closes the current message, or -1
+// scanner converts a line to its form, in which values are replaced by marks and whitespace is
+// collapsed. The zero value is ready to use.
+type scanner struct {
+	line     string
+	form     []byte
+	copied   int // line[:copied] has been converted
+	quoteEnd int // offset of the quote that closes the current key or message
+	rescans  int
+	// offsets, if not nil, receives the offset in the line of each byte of the form.
+	offsets []int
 }
 
-// Scan returns the first limit tokens of line. They are valid until the next call.
-func (s *Scanner) Scan(line string, limit int) Tokens {
-	line = truncate.Prefix(line, maxLineBytes)
-	s.line, s.form, s.ends, s.start, s.masked = line, s.form[:0], s.ends[:0], 0, -1
-	s.messageEnd = -1
-	for i := 0; i < len(line) && len(s.ends) < limit; {
-		i = s.step(i)
-	}
-	s.closeToken()
-	s.ends = s.ends[:min(len(s.ends), limit)]
-	s.form = s.form[:s.tokenStart(len(s.ends))]
-	return Tokens{form: s.form, ends: s.ends}
-}
-
-// step consumes the input at i and returns the next offset.
-func (s *Scanner) step(i int) int {
-	switch c := s.line[i]; {
-	case isSpace(c):
-		s.closeToken()
-		for i < len(s.line) && isSpace(s.line[i]) {
+// scan returns the form of a line without surrounding whitespace. It is valid until the next call.
+func (s *scanner) scan(line string) []byte {
+	s.line, s.form, s.copied, s.quoteEnd, s.rescans = line, s.form[:0], 0, -1, 0
+	for i := 0; i < len(line) && len(s.form)+i-s.copied <= maxFormBytes; {
+		end, c := skip(line, i, wordByte)
+		switch {
+		case end == i:
+			i = s.punctuation(i)
+		case c == lower|nonHex && byteAt(line, end) != ':' && !isLiteral(line[i:end]):
+			i = end
+		default:
+			i = s.word(i, end, c)
+		}
+		if i+1 < len(line) && line[i] == ' ' && line[i+1] > ' ' {
 			i++
 		}
-		if i < len(s.line) && len(s.form) > 0 {
-			s.form = append(s.form, ' ')
+	}
+	s.copyTo(len(line))
+	if len(s.form) > maxFormBytes {
+		s.form = append(s.form[:len(truncate.Prefix(string(s.form), maxFormBytes))], mark...)
+	}
+	s.line = ""
+	return s.form
+}
+
+// copyTo appends the unconverted text before end to the form.
+func (s *scanner) copyTo(end int) {
+	end = min(end, s.copied+maxFormBytes+1)
+	s.form = append(s.form, s.line[s.copied:end]...)
+	for i := s.copied; s.offsets != nil && i <= end; i++ {
+		s.offsets = append(s.offsets, i)
+	}
+}
+
+// replace converts line[start:end] to c and returns end.
+func (s *scanner) replace(start, end int, c byte) int {
+	s.copyTo(start)
+	s.form, s.copied = append(s.form, c), end
+	return end
+}
+
+// mask converts line[start:end] to a mark and returns end. Values that are adjacent or joined by a
+// colon or comma share a mark.
+func (s *scanner) mask(start, end int) int {
+	joined := start == s.copied || start == s.copied+1 && (s.line[s.copied] == ':' || s.line[s.copied] == ',')
+	if joined && len(s.form) > 0 && s.form[len(s.form)-1] == mark[0] {
+		s.copied = end
+		return end
+	}
+	return s.replace(start, end, mark[0])
+}
+
+// word consumes line[start:end] and any text that forms one value with it. Like the following
+// methods, it returns the offset at which scanning continues.
+func (s *scanner) word(start, end int, c class) int {
+	if c&slash != 0 && end <= s.quoteEnd {
+		if n := strings.Index(s.line[start:end], `\n`); n >= 0 {
+			return s.escapedNewline(start, start+n)
 		}
-		return i
-	case i == s.messageEnd:
-		s.literal(s.line[i : i+1])
-		return i + 1
-	case c == '"' || c == '\'' && s.atWordStart(i):
-		return s.quoted(i)
+	}
+	if n := valueEnd(s.line, start, end, c); n > start {
+		if c&(dot|symbol|atSign) != 0 && c&slash == 0 {
+			start += labelLen(s.line[start:min(n, end)])
+		}
+		return s.mask(start, n)
+	}
+	return end
+}
+
+// escapedNewline consumes the word at start and the \n at i within a quoted message. If an indented
+// line follows, the rest of the message is a stack trace.
+func (s *scanner) escapedNewline(start, i int) int {
+	if _, c := skip(s.line[:i], start, wordByte); c&digit != 0 {
+		s.mask(start, i)
+	}
+	if rest := s.line[i+2:]; strings.HasPrefix(rest, `\t`) || strings.HasPrefix(rest, "  ") || s.rescans >= maxRescans {
+		return s.mask(i, s.quoteEnd)
+	}
+	s.rescans++
+	return i + 2
+}
+
+func (s *scanner) punctuation(i int) int {
+	switch c := s.line[i]; {
+	case c <= ' ':
+		return s.whitespace(i)
 	case c == '=':
 		return s.assignment(i)
-	case isSeparator(c):
-		s.literal(s.line[i : i+1])
-		if i+1 == len(s.line) || !isSeparator(s.line[i+1]) {
-			if s.hasWord() {
-				s.closeToken()
+	case c == '"', c == '`', c == '\'' && !hasClass(s.line, i-1, alphanumeric):
+		return s.quoted(i)
+	case c == '[':
+		if end := listEnd(s.line, i+1); end > 0 {
+			return s.mask(i+1, end)
+		}
+	case c == '{' && isEmbeddedObject(s.line, i):
+		return max(i+1, s.fieldValue("", i))
+	case c == '<' && strings.HasPrefix(s.line[i:], Wildcard):
+		return s.mask(i, i+len(Wildcard))
+	case c >= utf8.RuneSelf:
+		_, size := utf8.DecodeRuneInString(s.line[i:])
+		return i + size
+	}
+	return i + 1
+}
+
+// whitespace collapses a run of whitespace and masks the stack frames that follow it.
+func (s *scanner) whitespace(i int) int {
+	end, _ := skip(s.line, i, space)
+	newline := strings.LastIndexByte(s.line[i:end], '\n')
+	if newline < 0 {
+		return s.replace(i, end, ' ')
+	}
+	s.replace(i, end, '\n')
+	if n := framesEnd(s.line, i+newline+1); n > end {
+		return s.mask(end, n)
+	}
+	return end
+}
+
+// assignment consumes the equals sign at i and the value after it.
+func (s *scanner) assignment(i int) int {
+	line, start := s.line, i+1
+	if classes[previous(line, i)]&wordByte == 0 || byteAt(line, start) == '=' {
+		return start
+	}
+	if byteAt(line, i-1) == ' ' && byteAt(line, start) == ' ' && !hasClass(line, start+1, space) {
+		start++
+	}
+	if hasClass(line, start, digit) {
+		return s.fieldValue("", start)
+	}
+	key := i
+	for hasClass(line, key-1, wordByte) {
+		key--
+	}
+	return s.fieldValue(line[key:i], start)
+}
+
+// fieldValue masks the value at i of a JSON or key=value field, unless it is a message.
+func (s *scanner) fieldValue(key string, i int) int {
+	switch line := s.line; byteAt(line, i) {
+	case '"', '\'':
+		end := s.closingQuote(i)
+		if end < 0 || isMessageKey(key) {
+			s.quoteEnd = end
+			return i + 1
+		}
+		return s.mask(i+1, end) + 1
+	case '[', '{', '(':
+		if end := s.closingBracket(i); end > 0 {
+			if !isMessageKey(key) && !hasMessageField(line[i:end]) {
+				return s.maskContents(i, end)
+			}
+			s.rescans++
+		}
+	default:
+		end := bareValueEnd(line, i)
+		if end == i || isMessageKey(key) {
+			break
+		}
+		if isOpeningBracket(byteAt(line, end)) && hasClass(line, i, upper) { // Point(1, 2)
+			if closing := s.closingBracket(end); closing > 0 {
+				return s.maskContents(end, closing)
 			}
 		}
-		return i + 1
-	}
-	if n := datePrefixLen(s.line[i:]); n > 0 {
-		s.mask()
-		return i + n
-	}
-	end := wordEnd(s.line, i)
-	s.word(s.line[i:end])
-	return end
-}
-
-// assignment masks the value after an equals sign, unless it is a message (msg=…) or opens a
-// bracket.
-func (s *Scanner) assignment(i int) int {
-	key := s.form[s.start:]
-	text := isMessageKey(key)
-	i++
-	s.literal("=")
-	s.closeToken()
-	blanks := i
-	for blanks < len(s.line) && s.line[blanks] == ' ' {
-		blanks++
-	}
-	if len(key) == 0 || text || blanks == len(s.line) || blanks > i+2 {
-		return i
-	}
-	end := valueEnd(s.line, blanks)
-	if end == blanks || blanks > i && end < len(s.line) && s.line[end] == '=' {
-		return i
-	}
-	if blanks > i {
-		s.form = append(s.form, ' ')
-	}
-	s.mask()
-	return end
-}
-
-// valueEnd returns the end of the bracketed list or delimited value at i.
-func valueEnd(line string, i int) int {
-	if line[i] == '[' {
-		if n := strings.IndexByte(line[i:], ']'); n > 0 && !strings.Contains(line[i:i+n], "=") {
-			return i + n + 1
+		if isOpeningBracket(byteAt(line, end)) { // map[a:b]
+			end = max(end, s.closingBracket(end)+1)
 		}
-	}
-	for i < len(line) && !isSpace(line[i]) && !isSeparator(line[i]) && line[i] != '"' && line[i] != '=' {
-		i++
+		return s.mask(i, end)
 	}
 	return i
 }
 
-// quoted masks a quoted string, unless it is a JSON key or a message.
-func (s *Scanner) quoted(i int) int {
-	quote := s.line[i : i+1]
-	end := closingQuote(s.line, i)
-	if end < 0 || quote == "'" && end+1 < len(s.line) && isWordByte(s.line[end+1]) {
-		s.literal(quote)
-		return i + 1
+// maskContents masks the text, if any, between the brackets at the given offsets.
+func (s *scanner) maskContents(opening, closing int) int {
+	if closing > opening+1 {
+		s.mask(opening+1, closing)
 	}
-	if end+1 < len(s.line) && s.line[end+1] == ':' {
-		s.literal(s.line[i : end+2])
-		s.closeToken()
-		return end + 2
-	}
-	n := len(s.ends)
-	if isRequestLine(s.line[i+1:end]) || n > 0 && len(s.form) == s.start && isMessageKey(s.form[s.tokenStart(n-1):s.ends[n-1]]) {
-		s.messageEnd = end
-		s.literal(quote)
-		return i + 1
-	}
-	s.literal(quote)
-	s.mask()
-	s.literal(quote)
-	return end + 1
+	return closing + 1
 }
 
-// mask writes a wildcard, merging it with the previous one if only separators intervene.
-func (s *Scanner) mask() {
-	if s.masked >= 0 {
-		s.form = s.form[:s.masked]
-		s.ends = s.ends[:s.tokensBeforeMask]
-		s.start = s.tokenStart(len(s.ends))
-		return
+// bareValueEnd returns the end of the unquoted field value at i, or i if there is none.
+func bareValueEnd(line string, i int) int {
+	end, c := skip(line, i, wordByte|wide)
+	if end == i {
+		return i
 	}
-	s.form = append(s.form, Wildcard...)
-	s.masked, s.tokensBeforeMask = len(s.form), len(s.ends)
-}
-
-// literal writes unmasked text.
-func (s *Scanner) literal(text string) {
-	s.form = append(s.form, text...)
-	if s.masked >= 0 && !isListSeparator(text) {
-		s.masked = -1
-	}
-}
-
-// closeToken ends the current token unless it is empty or only a leading space.
-func (s *Scanner) closeToken() {
-	if open := s.form[s.start:]; len(open) > 0 && !(len(open) == 1 && open[0] == ' ') {
-		s.ends = append(s.ends, len(s.form))
-		s.start = len(s.form)
-	}
-}
-
-// hasWord reports whether the current token contains anything but separators.
-func (s *Scanner) hasWord() bool {
-	for _, c := range s.form[s.start:] {
-		if c != ' ' && !isSeparator(c) {
-			return true
+	end = max(end, valueEnd(line, i, end, c))
+	for {
+		switch byteAt(line, end) {
+		case ',', ':', '\'', '|':
+			next, _ := skip(line, end+1, wordByte|wide)
+			if next > end+1 && !followsKey(line[next:]) {
+				end = next
+				continue
+			}
 		}
+		return trimEnd(line, i, end)
 	}
-	return false
 }
 
-func (s *Scanner) atWordStart(i int) bool { return i == 0 || !isWordByte(s.line[i-1]) }
-
-func (s *Scanner) tokenStart(n int) int {
-	if n == 0 {
-		return 0
+// quoted masks the string at i, unless it is a key, a message or an HTTP request line.
+func (s *scanner) quoted(i int) int {
+	if i == s.quoteEnd {
+		return i + 1
 	}
-	return s.ends[n-1]
+	end := s.closingQuote(i)
+	if end < 0 || i < s.quoteEnd && end >= s.quoteEnd || hasClass(s.line, end+1, alphanumeric) {
+		return i + 1
+	}
+	text, before := s.line[i+1:end], previous(s.line, i)
+	if byteAt(s.line, end+1) == ':' && (before == '{' || before == ',' || before <= ' ') {
+		if n, c := skip(text, 0, wordByte); n < len(text) || c&digit != 0 && !isNumberedName(text, c) {
+			s.mask(i+1, end)
+		}
+		if byteAt(s.line, end+2) == ' ' && !hasClass(s.line, end+3, space) {
+			end++
+		}
+		return s.fieldValue(text, end+2)
+	}
+	if first, _, sentence := strings.Cut(text, " "); sentence && (i == 0 || before == ']' || isHTTPMethod(first)) {
+		s.quoteEnd = end
+		return i + 1
+	}
+	return s.mask(i+1, end) + 1
 }
 
-// closingQuote returns the index of the unescaped quote that closes the one at i, or -1. Lookahead is
-// limited to maxQuote bytes to avoid quadratic time.
-func closingQuote(line string, i int) int {
-	for j := i + 1; j < min(len(line), i+maxQuote); j++ {
+// closingQuote returns the offset of the unescaped quote that closes the one at i, or -1.
+func (s *scanner) closingQuote(i int) int {
+	if s.rescans >= maxRescans {
+		return -1
+	}
+	line, quote := s.line, s.line[i]
+	for j := i + 1; j < len(line); j++ {
 		switch line[j] {
 		case '\\':
-			j++
-		case line[i]:
-			return j
+			if j++; byteAt(line, j) == quote && byteAt(line, i-1) == '\\' {
+				return j // an escaped string within a string
+			}
+		case quote:
+			if quote == '"' || !hasClass(line, j+1, letter) {
+				return j
+			}
 		}
 	}
+	s.rescans++
 	return -1
 }
 
-// wordEnd returns the end of the word at i. Words include inner colons (10:15, ::1) and, in paths
-// and URLs, equals signs.
-func wordEnd(line string, i int) int {
-	j := i
-	path := line[i] == '/'
-	for j < len(line) {
-		c := line[j]
-		if c == ':' && j+1 < len(line) && (isWordByte(line[j+1]) || line[j+1] == '/' || line[j+1] == ':') {
-			path = path || strings.HasPrefix(line[j:], "://")
-			j++
-			continue
-		}
-		if isSpace(c) || isSeparator(c) || c == '"' || c == '=' && !path {
-			break
-		}
-		j++
-	}
-	return max(j, i+1)
-}
-
-// isMessageKey reports whether a key's value is a message or category rather than a variable.
-func isMessageKey(key []byte) bool {
-	if n := len(key); n > 0 && (key[n-1] == '=' || key[n-1] == ':') {
-		key = key[:n-1]
-	}
-	for len(key) > 0 && (key[0] == ' ' || isSeparator(key[0])) {
-		key = key[1:]
-	}
-	switch string(key) {
-	case "msg", "message", "level", "lvl", "severity", "event", "logger", "component",
-		`"msg"`, `"message"`, `"level"`, `"severity"`, `"event"`, `"logger"`, `"component"`:
-		return true
-	}
-	return false
-}
-
-// isRequestLine reports whether text resembles `GET /cart HTTP/1.1`, whose method should be kept.
-func isRequestLine(text string) bool {
-	i := 0
-	for i < len(text) && text[i] >= 'A' && text[i] <= 'Z' {
-		i++
-	}
-	return i >= 3 && i+1 < len(text) && text[i] == ' ' && text[i+1] == '/'
-}
-
-func isListSeparator(text string) bool {
-	for i := range len(text) {
-		switch text[i] {
-		case ' ', ',', ';', ':', '/', '-', '.', '_', '|', '@', '#', '+':
-		default:
-			return false
+// closingBracket returns the offset of the bracket that closes the one at i, or -1.
+func (s *scanner) closingBracket(i int) int {
+	for depth := 0; i < len(s.line) && s.rescans < maxRescans; i++ {
+		switch s.line[i] {
+		case '"':
+			i = max(i, s.closingQuote(i))
+		case '[', '{', '(':
+			depth++
+		case ']', '}', ')':
+			if depth--; depth == 0 {
+				return i
+			}
 		}
 	}
-	return true
+	s.rescans++
+	return -1
 }
 
-func isSpace(c byte) bool {
-	return c == ' ' || c == '\t' || c == '\n' || c == '\r' || c == '\v' || c == '\f'
+// isEmbeddedObject reports whether the brace at i opens a JSON object that follows a word.
+func isEmbeddedObject(line string, i int) bool {
+	next := byteAt(line, i+1)
+	return (next == '"' || next == '\'') && (hasClass(line, i-2, lower) || hasClass(line, i-3, lower))
 }
 
-func isSeparator(c byte) bool {
-	switch c {
-	case ',', ';', '(', ')', '[', ']', '{', '}', '<', '>', '|', ':':
-		return true
-	}
-	return false
+func hasMessageField(object string) bool {
+	return strings.Contains(object, `"msg":`) || strings.Contains(object, `"message":`) || strings.Contains(object, `"event":`)
 }
-
-func isWordByte(c byte) bool {
-	return isDigit(c) || c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c == '_' || c >= utf8.RuneSelf
-}
-
-func isDigit(c byte) bool { return c >= '0' && c <= '9' }

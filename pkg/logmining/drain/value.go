@@ -2,152 +2,230 @@ package drain
 
 import "strings"
 
-// word writes a word with its values masked. Paths, URLs, addresses, UUIDs and hex numbers are
-// masked entirely, and other words (blk_12, node-3) by segment.
-func (s *Scanner) word(w string) {
-	body := strings.TrimRight(w, ".!?…")
-	if body == "" {
-		s.literal(w)
-		return
+// valueEnd returns the end of the value that begins with the word line[start:end] of class c, or 0
+// if the word does not begin a value.
+func valueEnd(line string, start, end int, c class) int {
+	if byteAt(line, end) == ':' {
+		if n := colonValueEnd(line, start, end, c); n > 0 {
+			return n
+		}
 	}
-	if isValue(body) {
-		s.mask()
-	} else {
-		s.segments(body)
+	if c&alphanumeric == 0 {
+		if line[start:end] == "/" && hasClass(line, start-2, upper) { // GET /
+			return end
+		}
+		return 0
 	}
-	if len(body) < len(w) {
-		s.literal(w[len(body):])
+	end = trimEnd(line, start, end)
+	switch w := line[start:end]; {
+	case c&slash != 0 && strings.HasPrefix(w, "HTTP/"):
+	case c&slash != 0 && isPath(w):
+		if byteAt(line, end) == '?' || byteAt(line, end) == '=' {
+			return urlEnd(line, end)
+		}
+		return end
+	case c&digit != 0:
+		if c&letter == 0 || !isNumberedName(w, c) {
+			return end
+		}
+	case isLiteral(w), c&nonHex == 0 && len(w) >= 8, c&dot != 0 && (c&atSign != 0 || isHostName(w)):
+		return end
+	case c&lower == 0:
+		return sqlEnd(line, start, end)
+	case len(w) == 3 && c&upper != 0:
+		return dateEnd(line, start)
 	}
+	return 0
 }
 
-func isValue(w string) bool {
+// labelLen returns the length of the constant prefix of a value such as "worker#3", "Thread@1f", "dump.7" or
+// "loading...5".
+func labelLen(w string) int {
+	name, _ := skip(w, 0, letter)
+	end, _ := skip(w, name, dot)
+	if c := byteAt(w, name); c == '#' || c == '@' && !strings.Contains(w, ".") && !hasClass(w, 0, lower) {
+		end++
+	} else if _, rest := skip(w, end, wordByte); end < name+2 && (name < 2 || end == name || rest != digit) {
+		return 0
+	}
+	if end == len(w) {
+		return 0
+	}
+	return end
+}
+
+// colonValueEnd is valueEnd for URLs, Windows paths, host:port, and IPv6 and MAC addresses.
+func colonValueEnd(line string, start, end int, c class) int {
 	switch {
-	case w[0] == '/' && len(w) > 1, strings.HasPrefix(w, "./"), strings.HasPrefix(w, "../"):
-		return true
-	case strings.Contains(w, "://"):
-		return true
-	case strings.HasPrefix(w, "0x"), strings.HasPrefix(w, "0X"):
-		return len(w) > 2 && isHex(w[2:])
-	case strings.Count(w, ":") >= 2 && isHex(w):
-		return true
-	case len(w) == 36 && w[8] == '-' && w[13] == '-':
-		return true
-	case len(w) > 3 && w[1] == ':' && w[2] == '\\':
-		return true
-	}
-	at := strings.IndexByte(w, '@')
-	return at > 0 && strings.IndexByte(w[at:], '.') > 1 || isHost(w)
-}
-
-// isHost detects host names: three or more labels with a port or two digits, which package names
-// rarely have.
-func isHost(w string) bool {
-	name, port, found := strings.Cut(w, ":")
-	dots, digits := 0, 0
-	for i := range len(name) {
-		switch c := name[i]; {
-		case c == '.':
-			dots++
-		case isDigit(c):
-			digits++
-		case !isWordByte(c) && c != '-':
-			return false
-		}
-	}
-	if found {
-		return dots >= 1 && port != "" && isDigit(port[0]) && isDigit(port[len(port)-1])
-	}
-	return dots >= 2 && digits >= 2
-}
-
-// datePrefixLen returns the length of the day and month that line starts with ("Sun Jul"), else 0.
-func datePrefixLen(line string) int {
-	const days, months = "MonTueWedThuFriSatSun", "JanFebMarAprMayJunJulAugSepOctNovDec"
-	if len(line) < 7 || line[3] != ' ' || len(line) > 7 && isWordByte(line[7]) {
+	case strings.HasPrefix(line[end:], "://"), end == start+1 && byteAt(line, end+1) == '\\':
+		return urlEnd(line, end)
+	case c&dot != 0 && hasClass(line, end+1, digit) && (c&upper == 0 || isQualified(line[start:end])):
+		return end
+	case c&nonHex != 0 || end-start > 4:
 		return 0
 	}
-	if d, m := strings.Index(days, line[:3]), strings.Index(months, line[4:7]); d < 0 || d%3 != 0 || m < 0 || m%3 != 0 {
-		return 0
+	const maxColons = 32
+	colons := 0
+	for ; colons < maxColons && byteAt(line, end) == ':'; colons++ {
+		next, group := skip(line, end+1, alphanumeric)
+		if group&nonHex != 0 || group == 0 && byteAt(line, next) != ':' {
+			break
+		}
+		end, c = next, c|group
 	}
-	return 7
+	if colons >= 5 || colons >= 2 && c&digit != 0 {
+		return end
+	}
+	return 0
 }
 
-// segments writes w segment by segment. A number's sign is masked with the number.
-func (s *Scanner) segments(w string) {
-	from := 0
-	if len(w) > 1 && (w[0] == '-' || w[0] == '+') && isDigit(w[1]) {
-		from = 1
+// urlEnd returns the end of a URL that continues at i.
+func urlEnd(line string, i int) int {
+	for {
+		end, _ := skip(line, i+1, wordByte|wide)
+		if c := byteAt(line, end); c != '?' && c != '=' && (c != ':' && c != ',' || !hasClass(line, end+1, wordByte)) {
+			return trimEnd(line, i, end)
+		}
+		i = end
 	}
-	for from < len(w) {
-		end := from
-		for end < len(w) && !isSegmentDelimiter(w[end]) {
-			end++
-		}
-		if end > from {
-			s.segment(w[from:end])
-		}
-		if end < len(w) {
-			s.literal(w[end : end+1])
-			end++
-			if end+1 < len(w) && w[end] == '-' && isDigit(w[end+1]) {
-				end++
+}
+
+// isPath distinguishes paths from words such as "read/write".
+func isPath(w string) bool {
+	return hasClass(w, 0, slash) || strings.Contains(w, ".") || strings.Count(w, "/")+strings.Count(w, `\`) > 1
+}
+
+// isNumberedName reports whether w is a name with one short number, such as eth0 or IPv6, which can
+// be either a constant or a value.
+func isNumberedName(w string, c class) bool {
+	if c&nonHex == 0 && len(w) > 2 || c&atSign != 0 {
+		return false
+	}
+	start := 0
+	for start < len(w) && classes[w[start]] != digit {
+		start++
+	}
+	if !hasClass(w, start-1, letter) {
+		return false
+	}
+	end, _ := skip(w, start, digit)
+	if end-start > 2 && !(hasClass(w, end, upper) && hasClass(w, end+1, lower) && hasClass(w, end+2, lower)) { // Sha256Digest
+		return false
+	}
+	_, rest := skip(w, end, wordByte)
+	return rest&digit == 0 && (c&dot == 0 || !isHostName(w))
+}
+
+// isHostName recognizes common top-level domains and reverse domain names without a class name.
+func isHostName(w string) bool {
+	i := strings.LastIndexByte(w, '.')
+	switch w[i+1:] {
+	case "com", "org", "net", "edu", "gov", "io", "local", "internal", "svc":
+		return i > 0
+	}
+	if len(w)-i == len(".uk") && hasClass(w, i+1, lower) && isQualified(w) {
+		return true
+	}
+	return i > 3 && hasClass(w, i+1, lower) && (strings.HasPrefix(w, "com.") || strings.HasPrefix(w, "org."))
+}
+
+// dateEnd returns the end of a date at i that begins with a weekday or month, or 0.
+func dateEnd(line string, i int) int {
+	const maxFields = 7
+	last := 0
+	for range maxFields {
+		end, c := skip(line, i, alphanumeric)
+		if c == digit || last > 0 && c&^nonHex == upper && isTimeZone(line[i:end]) {
+			for byteAt(line, end) == ':' && hasClass(line, end+1, digit) {
+				end, _ = skip(line, end+1, digit)
 			}
+			last = end
+		} else if !isCalendarName(line[i:end]) {
+			break
 		}
-		from = end
-	}
-}
-
-// segment writes a value as <*>, a name with a numeric suffix as name<*>, and other text unchanged.
-func (s *Scanner) segment(g string) {
-	first, last, runs := digitRuns(g)
-	switch {
-	case runs == 0 && !(len(g) >= 16 && isHex(g)):
-		s.literal(g)
-	case first == 0, runs > 1, len(g) >= 6 && isHex(g):
-		s.mask()
-	case last == len(g):
-		s.literal(g[:first])
-		s.mask()
-	default:
-		s.literal(g)
-	}
-}
-
-// digitRuns returns the start of the first digit run, the end of the last, and the number of runs.
-func digitRuns(g string) (first, last, runs int) {
-	for i := range len(g) {
-		if !isDigit(g[i]) {
-			continue
-		}
-		if runs == 0 {
-			first = i
-		}
-		if i == 0 || !isDigit(g[i-1]) {
-			runs++
-		}
-		last = i + 1
-	}
-	return first, last, runs
-}
-
-// isHex reports whether g contains only hex digits and colons.
-func isHex(g string) bool {
-	for i := range len(g) {
-		if g[i] == ':' {
-			continue
-		}
-		c := g[i] | 0x20
-		if !isDigit(g[i]) && !(c >= 'a' && c <= 'f') {
-			return false
+		for i = end; i < min(len(line), end+2) && (line[i] == ' ' || line[i] == ','); {
+			i++
 		}
 	}
-	return true
+	return last
 }
 
-func isSegmentDelimiter(c byte) bool {
-	switch c {
-	case '.', '-', '_', ':', '/', '@', '#', '+', '\\', '$', '&', '*', '~':
-		return true
+func isTimeZone(w string) bool {
+	return w == "UTC" || w == "GMT" || len(w) == 3 && (w[1:] == "ST" || w[1:] == "DT")
+}
+
+// sqlEnd returns the end of an SQL statement within a message, or 0. Its first word is
+// line[start:end].
+func sqlEnd(line string, start, end int) int {
+	if start == 0 || !startsSQL(line[start:end], line[end:min(len(line), end+512)]) {
+		return 0
+	}
+	for depth := 0; end < len(line); end++ {
+		switch line[end] {
+		case '(', '[', '{':
+			depth++
+		case ')', ']', '}':
+			depth--
+		}
+		if depth < 0 || strings.HasPrefix(line[end:], "\nexception.") || strings.HasPrefix(line[end:], " -- ") || strings.HasPrefix(line[end:], " | ") {
+			break
+		}
+	}
+	return end
+}
+
+func startsSQL(keyword, rest string) bool {
+	switch keyword {
+	case "SELECT":
+		return strings.Contains(rest, " FROM ") || hasClass(rest, 1, digit)
+	case "UPDATE":
+		return strings.Contains(rest, " SET ")
+	case "INSERT":
+		return strings.HasPrefix(rest, " INTO ")
+	case "DELETE":
+		return strings.HasPrefix(rest, " FROM ")
 	}
 	return false
+}
+
+// listEnd returns the offset of the bracket that closes two or more comma-separated words at i, or 0.
+func listEnd(line string, i int) int {
+	for items := 1; ; items++ {
+		i, _ = skip(line, i, wordByte)
+		if c := byteAt(line, i); c == ']' && items > 1 {
+			return i
+		} else if c != ',' {
+			return 0
+		}
+		i, _ = skip(line, i+1, space)
+	}
+}
+
+// framesEnd returns the end of the stack frames that begin at offset i, the start of a line, or 0.
+func framesEnd(text string, i int) int {
+	end := 0
+	for i < len(text) {
+		line, rest, _ := strings.Cut(text[i:], "\n")
+		continues := end > 0 && (hasClass(line, 0, space) || strings.HasPrefix(line, "Caused by: "))
+		if !continues && !isFrame(strings.TrimSpace(line), rest) {
+			break
+		}
+		end = i + len(line)
+		i = end + 1
+	}
+	return end
+}
+
+// isFrame recognizes the stack frames of Java, JavaScript, .NET, Python, Go, Ruby, PHP, C++ and
+// Rust. rest is the text after the line.
+func isFrame(line, rest string) bool {
+	for _, prefix := range [...]string{"at ", `File "`, "goroutine ", "...", "--- End of "} {
+		if strings.HasPrefix(line, prefix) {
+			return true
+		}
+	}
+	next, _, _ := strings.Cut(rest, "\n")
+	number, _ := skip(line, 0, digit)
+	return strings.HasPrefix(next, "\t") && strings.Contains(next, ".go:") || strings.Contains(line, ":in ") ||
+		byteAt(line, 0) == '#' && hasClass(line, 1, digit) || number > 0 && strings.HasPrefix(line[number:], ": ")
 }

@@ -44,6 +44,19 @@ func Mine(v *commonv1.AnyValue, event string) Mined {
 	return m
 }
 
+// WithException appends a record's exception type and message to text, unless it contains them.
+// Structured loggers often use one body for unrelated errors. attribute returns the value of a string
+// attribute of the record, or "".
+func WithException(text string, attribute func(key string) string) string {
+	out := text
+	for _, key := range [...]string{"exception.type", "exception.message"} {
+		if value := attribute(key); !strings.Contains(text, value) {
+			out += "\n" + key + "=" + value
+		}
+	}
+	return out
+}
+
 func mineBody(v *commonv1.AnyValue) Mined {
 	switch x := v.GetValue().(type) {
 	case nil:

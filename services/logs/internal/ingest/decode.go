@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -114,14 +113,15 @@ func newLine(v *otlp.Logs, r *otlp.LogRecord, resource *entity.Resolved, receive
 	return l
 }
 
-// miningText returns the text from which the record's template is mined. Structured loggers often
-// use one body for unrelated errors, so it includes the exception type.
+// miningText returns the text from which the record's template is mined.
 func miningText(v *otlp.Logs, r *otlp.LogRecord) string {
-	text := bodyText(v, r)
-	if value, ok := v.RecordAttr(r, "exception.type"); ok && !strings.Contains(text, value.Text()) {
-		return strings.TrimSpace(value.Text() + ": " + text)
-	}
-	return text
+	return body.WithException(bodyText(v, r), func(key string) string {
+		if value, ok := v.RecordAttr(r, key); ok {
+			text, _ := value.StringBytes()
+			return string(text)
+		}
+		return ""
+	})
 }
 
 func bodyText(v *otlp.Logs, r *otlp.LogRecord) string {
