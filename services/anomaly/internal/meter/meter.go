@@ -38,6 +38,7 @@ type Meter struct {
 	pool    *fairshare.Pool
 	streams map[string]*seqmap.Map[Stream] // by tenant and ID
 	order   uint64
+	changed []*Stream // reused by Read
 }
 
 // New returns an empty Meter.
@@ -62,7 +63,7 @@ type Result struct {
 // points, with the time in Unix nanoseconds from which its samples changed. Samples over the limit
 // are removed afterward.
 func (m *Meter) Read(tenant string, req *metricdata.Request, received time.Time, changed func(s *Stream, from int64)) Result {
-	r := reader{meter: m, tenant: tenant, received: received.UnixNano(), streams: m.streamsOf(tenant), changed: make([]*Stream, 0, req.NumPoints())}
+	r := reader{meter: m, tenant: tenant, received: received.UnixNano(), streams: m.streamsOf(tenant), changed: m.changed}
 	r.Result = Result{Skipped: map[Reason]int{}, Limited: map[string]bool{}, Progress: progress.NewBatch(tenant, received)}
 	for i := range req.Resources {
 		r.readResource(&req.Resources[i])
@@ -74,6 +75,8 @@ func (m *Meter) Read(tenant string, req *metricdata.Request, received time.Time,
 			s.Series[i].trim(m.limits.Samples)
 		}
 	}
+	clear(r.changed)
+	m.changed = r.changed[:0]
 	return r.Result
 }
 
@@ -114,6 +117,7 @@ func (m *Meter) admit(tenant string, s *Stream) bool {
 	if m.streams[tenant] == nil {
 		m.streams[tenant] = new(seqmap.Map[Stream])
 	}
+	s.implied.active = s.isGaugeLike() && m.limits.Samples > m.limits.Points
 	m.order++
 	s.Order = m.order
 	m.streams[tenant].Add(s.ID, s)

@@ -68,6 +68,7 @@ type Stream struct {
 	received    int64
 	changedFrom int64      // time of the earliest point added by the current request, or 0
 	points      pointStack // may exceed capacity until evict is called
+	implied     impliedPoints
 	capacity    int
 	checkpoint  converter // before points
 	head        converter // after points
@@ -109,6 +110,10 @@ func (s *Stream) Quantile(q float64) (float64, bool) {
 
 // insert adds a point, or returns the reason for ignoring it.
 func (s *Stream) insert(p *Point) Reason {
+	if s.insertImplied(p) {
+		return ""
+	}
+	s.storeImplied()
 	if s.points.precedes(p) {
 		s.push(p)
 	} else if reason := s.insertOutOfOrder(*p); reason != "" {
@@ -154,6 +159,7 @@ func (s *Stream) insertOutOfOrder(p Point) Reason {
 
 // evict advances the checkpoint past the points that exceed the capacity.
 func (s *Stream) evict() {
+	s.storeImplied()
 	for _, p := range s.points.evict(make([]Point, 0, 32), s.capacity) {
 		s.checkpoint.convert(&s.Identity, &p, nil)
 	}
