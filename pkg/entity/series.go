@@ -1,9 +1,6 @@
 package entity
 
 import (
-	"maps"
-	"slices"
-
 	"github.com/triflow/triflow/pkg/truncate"
 )
 
@@ -28,19 +25,33 @@ const (
 	maxLabelBytes = 256
 )
 
-func (r *Resource) labelFields() map[string]*string {
-	return map[string]*string{
-		"dependency": &r.Dependency, "service_instance_id": &r.Instance, "service_version": &r.Version,
-		"host": &r.Host, "zone": &r.Zone, "cluster": &r.Cluster, "namespace": &r.Namespace,
-		"workload_kind": &r.Workload.Kind, "workload": &r.Workload.Name, "pod": &r.Pod,
-		"container": &r.Container, "container_id": &r.ContainerID,
+type labelField struct {
+	name  string
+	value *string
+}
+
+// labelFields returns the fields that are stored as labels, sorted by name.
+func (r *Resource) labelFields() []labelField {
+	return []labelField{
+		{"cluster", &r.Cluster},
+		{"container", &r.Container},
+		{"container_id", &r.ContainerID},
+		{"dependency", &r.Dependency},
+		{"host", &r.Host},
+		{"namespace", &r.Namespace},
+		{"pod", &r.Pod},
+		{"service_instance_id", &r.Instance},
+		{"service_version", &r.Version},
+		{"workload", &r.Workload.Name},
+		{"workload_kind", &r.Workload.Kind},
+		{"zone", &r.Zone},
 	}
 }
 
 // Truncated returns r with the values that Labels uses, which have a bounded length.
 func (r Resource) Truncated() Resource {
 	for _, field := range r.labelFields() {
-		*field = truncate.Valid(*field, maxLabelBytes)
+		*field.value = truncate.Valid(*field.value, maxLabelBytes)
 	}
 	return r
 }
@@ -48,10 +59,10 @@ func (r Resource) Truncated() Resource {
 // Labels returns the labels of the resource's ItemsSeries for a signal, as alternating names and
 // values in a fixed order.
 func (r *Resource) Labels(signal Signal) []string {
-	labels, fields := []string{signalLabel, string(signal), serviceLabel, r.Service.ID()}, r.labelFields()
-	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		if value := *fields[name]; value != "" {
-			labels = append(labels, name, truncate.Valid(value, maxLabelBytes))
+	labels := []string{signalLabel, string(signal), serviceLabel, r.Service.ID()}
+	for _, field := range r.labelFields() {
+		if value := *field.value; value != "" {
+			labels = append(labels, field.name, truncate.Valid(value, maxLabelBytes))
 		}
 	}
 	return labels
@@ -60,8 +71,8 @@ func (r *Resource) Labels(signal Signal) []string {
 // FromLabels reverses Resource.Labels.
 func FromLabels(labels map[string]string) (Resource, Signal) {
 	r := Resource{Service: ParseService(labels[serviceLabel])}
-	for name, field := range r.labelFields() {
-		*field = labels[name]
+	for _, field := range r.labelFields() {
+		*field.value = labels[field.name]
 	}
 	return r, Signal(labels[signalLabel])
 }

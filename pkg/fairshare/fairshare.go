@@ -57,7 +57,7 @@ func (p *Pool) Used() int { return p.used }
 func (p *Pool) add(k Key, n int) {
 	p.used += n
 	for _, o := range k.owners() {
-		if p.usage[o] += n; p.usage[o] == 0 {
+		if p.usage[o] += n; n <= 0 && p.usage[o] == 0 {
 			delete(p.usage, o)
 		}
 	}

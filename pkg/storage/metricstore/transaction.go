@@ -40,8 +40,9 @@ type transaction struct {
 	store     *Store
 	tenant    *tenantStore // nil if the tenant exceeds maxTenants
 	batch     *pebble.Batch
-	rows      *pointdb.Txn   // nil if there are none
-	otherRows []*pointdb.Txn // of other tables, committed with rows
+	rows      *pointdb.Txn         // nil if there are none
+	otherRows []*pointdb.Txn       // of other tables, committed with rows
+	lastOwner unique.Handle[owner] // of the last admitted stream
 	ledger    Ledger
 	now       int64 // wall time in Unix ms
 	err       error // the first failure, which prevents the commit
@@ -125,7 +126,10 @@ func (x *transaction) admit(id uint64, c class, service, metric string, n int) *
 	if !x.store.limits.acquire(o, n, x.now) {
 		return nil
 	}
-	st := &stream{owner: unique.Make(o), series: make([]streamSeries, n), lastWrite: x.now}
+	if x.lastOwner == (unique.Handle[owner]{}) || x.lastOwner.Value() != o {
+		x.lastOwner = unique.Make(o)
+	}
+	st := &stream{owner: x.lastOwner, series: make([]streamSeries, n), lastWrite: x.now}
 	x.tenant.streams.Add(id, st)
 	return st
 }

@@ -1,7 +1,8 @@
 package translate
 
 import (
-	"fmt"
+	"encoding/binary"
+	"encoding/hex"
 
 	"github.com/cespare/xxhash/v2"
 	"go.opentelemetry.io/collector/pdata/pcommon"
@@ -64,4 +65,6 @@ func hashKeys(attributes otlp.Attributes) (sum uint64) {
 	return sum
 }
 
-func formatHash(h uint64) string { return fmt.Sprintf("%016x", h) }
+func formatHash(h uint64) string {
+	return hex.EncodeToString(binary.BigEndian.AppendUint64(make([]byte, 0, 8), h))
+}
