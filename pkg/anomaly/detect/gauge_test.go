@@ -156,6 +156,15 @@ func TestDetectsFaults(t *testing.T) {
 	}
 }
 
+func TestNewSeriesOfSmallCountsHasNoAnomalies(t *testing.T) {
+	s, opened := newStream(Gauge, 15), 0
+	for range 100 {
+		s.Series = New(Gauge, DefaultOptions())
+		opened += s.feed(60, func(_ int, noise float64) float64 { return math.Floor(math.Abs(noise)) / 15 })
+	}
+	assert.Zero(t, opened)
+}
+
 func TestWeekendIsLearned(t *testing.T) {
 	weekly := func(i int, noise float64) float64 {
 		if i/48%7 >= 5 {

@@ -19,7 +19,10 @@ func (r *repeats) add(value float64) {
 		return
 	}
 	if r.resolution == 0 {
-		r.resolution = firstResolution(r.previous, value)
+		r.resolution = change
+		if r.length >= minPoints-1 {
+			r.resolution = firstResolution(r.previous, value)
+		}
 	}
 	if r.changes >= minChanges {
 		r.length = min(r.length, 0.6*r.limit())
