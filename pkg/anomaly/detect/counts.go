@@ -78,3 +78,21 @@ func (s *Series) confirmRareEvents(v *verdict, o *observation) {
 		v.opens = false
 	}
 }
+
+// countBound returns the highest strength of a short increase in a gauge. A gauge whose level is a
+// small multiple of its resolution is treated as a count of rare events, so the sum of the last one,
+// two or three points must also pass a Poisson test. Unlike confirmRareEvents, it needs no weights.
+func (s *Series) countBound(v *verdict) float64 {
+	unit, n := s.repeats.resolution, s.forecaster.points
+	if v.z <= 0 || v.value <= 0 || math.Abs(v.expected) >= 5*unit {
+		return math.Inf(1)
+	}
+	var events, z float64
+	mean := max(v.expected, 0) / unit
+	for i, e := range s.statistics.errors {
+		events += clamp(mean+float64(e)/unit, 0, maxScore)
+		z = max(z, countScore(Rate, events, float64(i+1), n*mean, n))
+	}
+	// 3.4 is the normal quantile for the probability at which trialFactor is 1.
+	return z / (3.4 * max(s.statistics.trialFactor, 0.7))
+}

@@ -7,6 +7,8 @@ const (
 	minPoints = 8
 	// maturePoints is the number of points from which learned limits apply to kinds with a noise model.
 	maturePoints = 720
+	// countMemory is the number of points that the count models average.
+	countMemory = 240.0
 	// burstPoints is the length up to which an anomaly raises the limits, in case it recurs.
 	burstPoints = 4
 	// outageSize is the z-score from which a deviation is kept out of the baseline for longest.
@@ -48,6 +50,7 @@ func (s *Series) process(o *observation) Result {
 	var ev evidence
 	s.statistics.test(&ev, y, e, scale)
 	s.dropArtifacts(&ev, &p)
+	y = s.shrink(o, y, p.expected)
 	s.forecaster.observe(&p, t, y, s.step, s.age, float64(s.episode.points)*s.step)
 
 	var r Result
@@ -92,6 +95,16 @@ func (s *Series) dropArtifacts(ev *evidence, p *forecast) {
 	}
 }
 
+// shrink returns the value to learn. A rate from a much smaller sample than usual has proportionally
+// less weight.
+func (s *Series) shrink(o *observation, y, expected float64) float64 {
+	enough := s.trials / clamp(s.forecaster.points, 1, countMemory) / 4
+	if s.kind != Rate || o.trials == 0 || o.trials >= enough {
+		return y
+	}
+	return expected + (y-expected)*o.trials/enough
+}
+
 // advance updates the clocks and the resolution and returns the seconds since the last observation.
 func (s *Series) advance(o *observation) (gap float64) {
 	if s.forecaster.points == 0 {
@@ -128,44 +141,6 @@ func (s *Series) band(level, scale float64) (lower, upper float64) {
 	return lower, upper
 }
 
-// scoreGauge scores a point by the statistic that is highest relative to its learned limit.
-func (s *Series) scoreGauge(v *verdict, ev *evidence) {
-	strength := s.repeats.strength()
-	v.pattern = Flatline
-	// At short intervals, waiting for confirmation costs little and isolated outliers are frequent.
-	discount := 1.0
-	if s.step < 45 {
-		discount = 0.5
-	}
-	for i, x := range &ev.strengths {
-		if i < run {
-			x *= discount
-		}
-		if x > strength {
-			strength, v.pattern = x, tests[i].pattern
-		}
-	}
-	v.score = min(Threshold*strength, maxScore)
-	v.combined, v.opens = v.score, strength >= 1+s.episode.holdOff
-}
-
-// smooth returns the reported score, which ranks sustained deviations above isolated ones.
-func (s *Series) smooth(v *verdict) float64 {
-	score := v.score
-	if score > Threshold {
-		score = Threshold * (1 + math.Log(score/Threshold))
-	}
-	if s.episode.open && s.episode.normal == 0 {
-		score = max(score, Threshold)
-	}
-	s.smoothed += (min(score, 2*Threshold) - s.smoothed) / 6
-	score = 0.7*s.smoothed + 0.3*score
-	if v.opens {
-		return max(score, Threshold)
-	}
-	return score
-}
-
 // frozen reports whether an observation is withheld from the baseline.
 func (s *Series) frozen(v *verdict) bool {
 	e := &s.episode
@@ -179,34 +154,9 @@ func (s *Series) frozen(v *verdict) bool {
 	return e.severe || s.age > 3*day
 }
 
-// scoreWithModel scores a point by its z-score, bounded by the count model and the minimum effect.
-func (s *Series) scoreWithModel(v *verdict, ev *evidence, o *observation) {
-	if !s.kind.reachesMinEffect(v.expected, o) {
-		v.z = 0
-	} else if o.trials > 0 && s.trials > 0 {
-		events := s.events
-		if s.forecaster.best != steady {
-			events = max(v.expected, 0) * s.trials
-		}
-		v.z = closerToZero(v.z, countScore(s.kind, o.events, o.trials, events, s.trials))
-	}
-	s.recent.add(v.z * s.sensitivity)
-	v.score, v.combined = math.Abs(v.z)*s.sensitivity, s.recent.combined()
-	v.opens = v.combined >= Threshold
-	if s.statistics.points < maturePoints {
-		return
-	}
-	// Bursts that are usual for the series do not open an anomaly, and small sustained changes do.
-	v.opens = v.opens && max(ev.strengths[zScore], ev.strengths[run], ev.strengths[shortEWMA]) >= 0.8
-	if drift := min(ev.strengths[longEWMA], math.Abs(s.statistics.long)/2, v.score/2); drift >= 1 && !v.opens {
-		v.opens, v.pattern, v.combined = true, Drift, Threshold*drift
-		v.score = max(v.score, v.combined)
-	}
-}
-
 // learn adds a normal observation to the baseline.
 func (s *Series) learn(o *observation, p *forecast, y, floor float64) {
-	const retained = 1 - 1.0/240
+	const retained = 1 - 1/countMemory
 	s.events, s.trials = retained*s.events+o.events, retained*s.trials+o.trials
 	s.forecaster.learn(p, y, s.step, floor)
 	if s.statistics.learn(y, s.step, s.falseAlarmsPerDay) && s.forecaster.choose(s.step, floor) {

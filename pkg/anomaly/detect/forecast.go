@@ -58,7 +58,7 @@ type forecast struct {
 
 // predict advances the trend by gap and sets p to the forecast for time t, both in seconds.
 func (f *forecaster) predict(p *forecast, t, gap, floor float64) {
-	f.models[linear].level += f.slope * gap
+	f.models[linear].level = clip(f.models[linear].level+f.slope*gap, maxMagnitude)
 	for i := range cyclic {
 		p.byModel[i] = f.models[i].level
 	}
@@ -89,6 +89,7 @@ func (f *forecaster) predict(p *forecast, t, gap, floor float64) {
 		}
 	}
 	f.blendWeekly(p)
+	p.widening = min(p.widening, maxMagnitude)
 }
 
 // explain replaces a forecast that is far from y with a seasonal one that is close to it. Otherwise

@@ -157,7 +157,7 @@ func TestDetectsFaults(t *testing.T) {
 }
 
 func TestNewSeriesOfSmallCountsHasNoAnomalies(t *testing.T) {
-	s, opened := newStream(Gauge, 15), 0
+	s, opened := newStream(Gauge, 60), 0
 	for range 100 {
 		s.Series = New(Gauge, DefaultOptions())
 		opened += s.feed(60, func(_ int, noise float64) float64 { return math.Floor(math.Abs(noise)) / 15 })

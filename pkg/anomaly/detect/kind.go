@@ -69,7 +69,7 @@ func (k Kind) transform(value float64) float64 {
 // untransform is the inverse of transform.
 func (k Kind) untransform(y float64) float64 {
 	if k == Duration {
-		return math.Exp(y) - logOffset
+		return min(math.Exp(y), maxMagnitude) - logOffset
 	}
 	return y
 }
@@ -77,7 +77,7 @@ func (k Kind) untransform(y float64) float64 {
 // untransformScale converts scale s around y to the unit of the value.
 func (k Kind) untransformScale(y, s float64) float64 {
 	if k == Duration {
-		return math.Exp(y) * s
+		return min(math.Exp(y), maxMagnitude) * s
 	}
 	return s
 }

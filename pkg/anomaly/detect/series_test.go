@@ -132,3 +132,16 @@ func TestResolve(t *testing.T) {
 	change, _ = f.s.Resolve(100e9)
 	require.Equal(t, None, change)
 }
+
+func TestSmallSampleHardlyMovesRate(t *testing.T) {
+	s := New(Rate, DefaultOptions())
+	for i := range int64(60) {
+		p := Point{At: i * 5e9, Value: 40, Weight: 200, Exposure: 5}
+		if i >= 50 {
+			p = Point{At: p.At, Exposure: 0.005}
+		}
+		require.False(t, s.Add(p).Open)
+	}
+	expected, _ := s.Expected()
+	require.InDelta(t, 40, expected, 1)
+}

@@ -10,20 +10,20 @@ import (
 )
 
 // scorer evaluates the next point of a series.
-type scorer func(at time.Time, value float64) (score float64, open bool)
+type scorer func(value float64) (score float64, open bool)
 
 type detector struct {
-	name  string
-	start func(step time.Duration) scorer
+	name string
+	run  func(labeled) output
 }
 
 func detectors() []detector {
 	return []detector{
 		{"Triflow", triflow},
-		{"Median and MAD over a day, z ≥ 6", rollingMAD},
-		{"EWMA (α = 0.05), z ≥ 6", ewma},
-		{"New maximum", newMaximum},
-		{"Random", random},
+		{"Median and MAD over a day, z ≥ 6", baseline(rollingMAD).run},
+		{"EWMA (α = 0.05), z ≥ 6", baseline(ewma).run},
+		{"New maximum", baseline(newMaximum).run},
+		{"Random", baseline(random).run},
 	}
 }
 
@@ -33,12 +33,15 @@ type output struct {
 	alerts, open []bool
 }
 
-func (d detector) run(l labeled) (out output) {
-	next, open := d.start(l.step()), false
-	for i, value := range l.values {
+// baseline creates a scorer for a series with the given interval.
+type baseline func(step time.Duration) scorer
+
+func (b baseline) run(l labeled) (out output) {
+	next, open := b(l.step()), false
+	for _, value := range l.values {
 		score, wasOpen := 0.0, open
 		if !math.IsNaN(value) {
-			score, open = next(l.times[i], value)
+			score, open = next(value)
 		}
 		out.scores, out.open = append(out.scores, score), append(out.open, open)
 		out.alerts = append(out.alerts, open && !wasOpen)
@@ -46,12 +49,18 @@ func (d detector) run(l labeled) (out output) {
 	return out
 }
 
-func triflow(time.Duration) scorer {
+func triflow(l labeled) (out output) {
 	s := detect.New(detect.Untyped, detect.DefaultOptions())
-	return func(at time.Time, value float64) (float64, bool) {
-		r := s.Add(detect.Point{At: at.UnixNano(), Value: value})
-		return r.Score, r.Open
+	for i, value := range l.values {
+		at := l.times[i].UnixNano()
+		if at > max(s.Due(), s.LastAt()+int64(time.Minute)) {
+			s.Resolve(s.LastAt()) // as in the service, a gap ends an anomaly
+		}
+		r := s.Add(detect.Point{At: at, Value: value})
+		out.scores, out.open = append(out.scores, r.Score), append(out.open, r.Open)
+		out.alerts = append(out.alerts, r.Change == detect.Opened)
 	}
+	return out
 }
 
 func zScore(deviation, scale float64) (z float64, open bool) {
@@ -64,7 +73,7 @@ func rollingMAD(step time.Duration) scorer {
 	size := max(24, int(24*time.Hour/max(step, time.Second)))
 	var history []float64
 	var median, mad float64
-	return func(_ time.Time, value float64) (float64, bool) {
+	return func(value float64) (float64, bool) {
 		if n := len(history); n > 0 && n%(size/24) == 0 {
 			window := slices.Sorted(slices.Values(history[max(0, n-size):]))
 			median = window[len(window)/2]
@@ -81,7 +90,7 @@ func rollingMAD(step time.Duration) scorer {
 
 func ewma(time.Duration) scorer {
 	var n, mean, variance float64
-	return func(_ time.Time, value float64) (float64, bool) {
+	return func(value float64) (float64, bool) {
 		n++
 		e, scale, alpha := value-mean, math.Sqrt(variance), max(0.05, 1/n)
 		mean, variance = mean+alpha*e, (1-alpha)*(variance+alpha*e*e)
@@ -91,7 +100,7 @@ func ewma(time.Duration) scorer {
 
 func newMaximum(time.Duration) scorer {
 	highest := math.Inf(-1)
-	return func(_ time.Time, value float64) (float64, bool) {
+	return func(value float64) (float64, bool) {
 		if value <= highest {
 			return 0, false
 		}
@@ -102,7 +111,7 @@ func newMaximum(time.Duration) scorer {
 
 func random(time.Duration) scorer {
 	rng := rand.New(rand.NewPCG(1, 1))
-	return func(time.Time, float64) (float64, bool) {
+	return func(float64) (float64, bool) {
 		x := rng.Float64()
 		return x, x > 0.999
 	}
