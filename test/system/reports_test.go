@@ -27,14 +27,15 @@ type report struct {
 	Expect []reportCheck
 }
 
-// reportCheck reduces the items of a JSON response to a number.
+// reportCheck reduces the items of a JSON response to a number or a list.
 type reportCheck struct {
 	What, Get string
 	Query     map[string]string
 	Items     string            // dotted path, in which * selects every element
 	Where     map[string]string // regular expressions by path within an item
-	Reduce    string            // count, sum or max
-	Equals    float64
+	Reduce    string            // count, sum, max or list
+	Equals    any               // a number or a list
+	Min       *float64          // replaces Equals
 }
 
 func TestReports(t *testing.T) {
@@ -59,7 +60,7 @@ func TestReports(t *testing.T) {
 			}
 			require.EventuallyWithT(t, func(c *assert.CollectT) {
 				for _, check := range r.Expect {
-					assert.InDelta(c, check.Equals, check.measure(s), 1e-6, check.What)
+					check.verify(c, check.items(s))
 				}
 			}, 2*time.Minute, 250*time.Millisecond)
 		})
@@ -78,7 +79,7 @@ func shiftToNow(text []byte) []byte {
 	})
 }
 
-func (c reportCheck) measure(s *system) float64 {
+func (c reportCheck) items(s *system) []any {
 	query := url.Values{}
 	for key, value := range c.Query {
 		query.Set(key, value)
@@ -90,14 +91,26 @@ func (c reportCheck) measure(s *system) float64 {
 		matches := func(v any) bool { return regexp.MustCompile(pattern).MatchString(fmt.Sprint(v)) }
 		items = slices.DeleteFunc(items, func(item any) bool { return !slices.ContainsFunc(selectPath(item, path), matches) })
 	}
+	return items
+}
+
+func (c reportCheck) verify(t assert.TestingT, items []any) {
+	if c.Reduce == "list" {
+		assert.Equal(t, c.Equals, items, c.What)
+		return
+	}
 	var sum, largest float64
 	for _, item := range items {
 		value, _ := strconv.ParseFloat(fmt.Sprint(item), 64)
 		sum, largest = sum+value, max(largest, value)
 	}
 	result, ok := map[string]float64{"count": float64(len(items)), "sum": sum, "max": largest}[c.Reduce]
-	assert.True(s.t, ok, "unknown reduction %q", c.Reduce)
-	return result
+	assert.True(t, ok, "unknown reduction %q", c.Reduce)
+	if c.Min != nil {
+		assert.GreaterOrEqual(t, result, *c.Min, c.What)
+	} else {
+		assert.InDelta(t, c.Equals, result, 1e-6, c.What)
+	}
 }
 
 // selectPath returns the values at a dotted path of decoded JSON.
