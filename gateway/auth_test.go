@@ -166,6 +166,15 @@ func TestEveryMethodRequiresRole(t *testing.T) {
 	require.Equal(t, mutatingMethods, found)
 }
 
+// Methods without a REST binding trust their caller, so no role may reach them.
+func TestInternalAnomalyMethodsAreNotServed(t *testing.T) {
+	base := startWithAuth(t)
+	for _, method := range []string{"AnomalyService/ReportAnomalies", "AnomalyService/ReportProgress", "SeriesService/AddIncrements"} {
+		code := requestStatus(t, http.MethodPost, base+"/triflow.anomaly.v1."+method, tokens["operate"], nil)
+		require.Contains(t, []int{http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotImplemented}, code, method)
+	}
+}
+
 func TestOnlyUIAndHealthArePublic(t *testing.T) {
 	base := startWithAuth(t)
 	for _, open := range []string{"/", "/traces/x", "/assets/app-1.js", "/healthz", "/readyz"} {

@@ -65,6 +65,7 @@ func (p *process) anomaly(cfg anomaly.Config) (*anomaly.Service, error) {
 	}
 	s, err := anomaly.New(cfg, anomaly.Deps{
 		Log: p.logger("anomaly"), Meter: p.meter("anomaly"), Now: now, Dir: dir,
+		Logs: logsv1.NewLogsServiceClient(p.conn("logs")),
 	})
 	if err != nil {
 		return nil, err

@@ -35,6 +35,7 @@ var serviceImports = map[string]map[string][]string{
 		"anomalystore": nil,
 		"journal":      nil,
 		"seriesapi":    nil,
+		"templatetext": nil,
 	},
 	"assembly": {
 		"api":                 {"query", "history", "fanout", "tracestore"},

@@ -49,6 +49,7 @@ type harness struct {
 	sequence    uint64
 	spans, logs progress.Tracker
 	backlog     *anomalyv1.ReportBacklogRequest
+	templates   fakeLogs
 	changes     atomic.Int64
 }
 
@@ -58,7 +59,7 @@ func newHarness(t testing.TB, change func(*Config)) *harness {
 		change(&h.cfg)
 	}
 	h.deps = Deps{
-		Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Dir: t.TempDir(),
+		Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Dir: t.TempDir(), Logs: &h.templates,
 		Now:      func() time.Time { return begin.Add(time.Duration(h.clock.Load())) },
 		OnChange: func(_, _, _ string) { h.changes.Add(1) },
 	}
@@ -133,6 +134,7 @@ func (h *harness) replay(from, to int, traffic func(window int) []load) {
 type load struct {
 	window                              int
 	service, instance, server, severity string
+	template                            string  // defaults to t1
 	ok, failed                          float64 // as received
 	weight                              float64 // adjusted count; defaults to 1
 }
@@ -146,7 +148,7 @@ func (l load) series() (out []*anomalyv1.IncrementSeries) {
 		return inc
 	}
 	if l.severity != "" {
-		add("triflow_log_records_total", l.ok, map[string]string{spanseries.Service: l.service, "template_id": "t1", "severity": l.severity})
+		add("triflow_log_records_total", l.ok, map[string]string{spanseries.Service: l.service, "template_id": cmp.Or(l.template, "t1"), "severity": l.severity})
 		return out
 	}
 	w := cmp.Or(l.weight, 1)

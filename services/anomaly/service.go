@@ -26,6 +26,7 @@ import (
 	"github.com/triflow/triflow/services/anomaly/internal/monitor"
 	"github.com/triflow/triflow/services/anomaly/internal/promview"
 	"github.com/triflow/triflow/services/anomaly/internal/seriesapi"
+	"github.com/triflow/triflow/services/anomaly/internal/templatetext"
 )
 
 // Deps holds the service's dependencies.
@@ -35,6 +36,8 @@ type Deps struct {
 	Now   func() time.Time
 	// Dir is the service's data directory. It must exist.
 	Dir string
+	// Logs provides the text of log templates.
+	Logs templatetext.Client
 	// OnChange, if set, is called with the kind "anomaly" after an anomaly is stored or deleted. It
 	// may be called concurrently and must not block.
 	OnChange func(tenant, kind, id string)
@@ -122,7 +125,7 @@ func (s *Service) notify(tenant, id string) {
 
 // Register registers the AnomalyService and SeriesService with r.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
-	anomalyv1.RegisterAnomalyServiceServer(r, api.New(s.monitor, s.anomalies, breakdown.New(s.store, s.monitor)))
+	anomalyv1.RegisterAnomalyServiceServer(r, templatetext.Wrap(api.New(s.monitor, s.anomalies, breakdown.New(s.store, s.monitor)), s.deps.Logs))
 	anomalyv1.RegisterSeriesServiceServer(r, api.WithDetection(seriesapi.New(s.store, s.deps.Now), s.monitor))
 }
 

@@ -67,20 +67,19 @@ func TestListSequences(t *testing.T) {
 	}
 }
 
-// anomalySink forwards reported anomalies, and the retractions of those found in traces.
+// anomalySink forwards reported anomalies and deletions.
 type anomalySink struct {
 	sink
-	reported, retracted chan []*anomalyv1.Anomaly
+	reported chan []*anomalyv1.Anomaly
+	replaced chan *anomalyv1.AnomalySelector
 }
 
 func (s anomalySink) ReportAnomalies(_ context.Context, in *anomalyv1.ReportAnomaliesRequest, _ ...grpc.CallOption) (*anomalyv1.ReportAnomaliesResponse, error) {
 	if len(in.GetAnomalies()) > 0 {
 		s.reported <- in.GetAnomalies()
 	}
-	for _, a := range in.GetRetracted() {
-		if a.GetSeries().GetLabels()["group_by"] == "trace" {
-			s.retracted <- in.GetRetracted()
-		}
+	for _, selector := range in.GetReplaced() {
+		s.replaced <- selector
 	}
 	return &anomalyv1.ReportAnomaliesResponse{}, nil
 }
@@ -95,7 +94,7 @@ func TestMissingSuccessorAcrossRestarts(t *testing.T) {
 		push(t, s, "a", uint64(i+1), p)
 		stop()
 	}
-	out := anomalySink{reported: make(chan []*anomalyv1.Anomaly, 10), retracted: make(chan []*anomalyv1.Anomaly, 10)}
+	out := anomalySink{reported: make(chan []*anomalyv1.Anomaly, 10), replaced: make(chan *anomalyv1.AnomalySelector, 10)}
 	d.Anomaly = out
 	s, err := New(settings.Defaults[Config](), d)
 	require.NoError(t, err)
@@ -109,5 +108,5 @@ func TestMissingSuccessorAcrossRestarts(t *testing.T) {
 
 	_, err = s.server.DeleteLogs(t.Context(), &logsv1.DeleteLogsRequest{Tenant: tenant.Default})
 	require.NoError(t, err)
-	require.Equal(t, a.GetStartTime().AsTime(), (<-out.retracted)[0].GetStartTime().AsTime())
+	require.Equal(t, &anomalyv1.AnomalySelector{Kind: a.GetKind()}, <-out.replaced)
 }

@@ -45,6 +45,7 @@ func (s *Store) AddIncrements(ctx context.Context, in *anomalyv1.AddIncrementsRe
 	err := s.update(ctx, delivery{keySequence, in.GetSource(), in.GetSequence()}, func(x *transaction) {
 		if x.tenant != nil {
 			x.rows = x.tenant.derived.Begin(x.batch)
+			x.relabel(in.GetRelabels())
 		}
 		for _, series := range in.GetSeries() {
 			x.addSeries(series)

@@ -3,6 +3,7 @@ package anomalystore
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/cespare/xxhash/v2"
 	"google.golang.org/protobuf/proto"
@@ -34,4 +35,27 @@ func (s *Store) Publish(tenant string, a *anomalyv1.Anomaly) {
 		}}
 	}
 	s.Stage(tenant, a.GetId(), a)
+}
+
+// DeleteMatching stages the deletion of the anomalies that match a selector and are not in except.
+func (s *Store) DeleteMatching(tenant string, selectors []*anomalyv1.AnomalySelector, except []*anomalyv1.Anomaly) error {
+	if len(selectors) == 0 {
+		return nil
+	}
+	if err := s.Flush(); err != nil { // List omits staged anomalies
+		return err
+	}
+	kept := map[string]bool{}
+	for _, a := range except {
+		kept[ID(a)] = true
+	}
+	rows, _, err := s.List(tenant, "", s.limit, func(a *anomalyv1.Anomaly) bool {
+		return !kept[a.GetId()] && slices.ContainsFunc(selectors, func(m *anomalyv1.AnomalySelector) bool {
+			return m.GetKind() == a.GetKind() && (m.GetServiceId() == "" || m.GetServiceId() == a.GetServiceId())
+		})
+	})
+	for _, a := range rows {
+		s.Stage(tenant, a.GetId(), nil)
+	}
+	return err
 }

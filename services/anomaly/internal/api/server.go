@@ -96,6 +96,9 @@ func (s *server) ReportAnomalies(ctx context.Context, in *anomalyv1.ReportAnomal
 			return nil, rpc.InvalidArgument(fmt.Sprintf("anomalies[%d]", i), "series, service_id, kind and start_time are required")
 		}
 	}
+	if err := s.anomalies.DeleteMatching(tenant.FromContext(ctx), in.GetReplaced(), in.GetAnomalies()); err != nil {
+		return nil, toStatus(err)
+	}
 	for _, a := range in.GetRetracted() {
 		s.anomalies.Stage(tenant.FromContext(ctx), anomalystore.ID(a), nil)
 	}

@@ -82,7 +82,7 @@ func (c *Client) Coverage(ctx context.Context) ([]*anomalyv1.Coverage, error) {
 // Anomalies returns the anomalies that had not ended before from, or all if from is zero. The
 // anomaly service limits how many it stores per tenant. Those for which cause.Ignored is true are omitted.
 func (c *Client) Anomalies(ctx context.Context, from time.Time) (all []*anomalyv1.Anomaly, err error) {
-	in := &anomalyv1.ListAnomaliesRequest{PageSize: pageSize}
+	in := &anomalyv1.ListAnomaliesRequest{OmitLogTemplates: true, PageSize: pageSize}
 	if !from.IsZero() {
 		in.StartTime = timestamppb.New(from)
 	}
@@ -100,7 +100,7 @@ func (c *Client) Anomalies(ctx context.Context, from time.Time) (all []*anomalyv
 
 // ActiveAnomalies returns the 1000 latest anomalies that have not ended.
 func (c *Client) ActiveAnomalies(ctx context.Context) ([]*anomalyv1.Anomaly, error) {
-	out, err := call(ctx, "list anomalies", c.anomaly.ListAnomalies, &anomalyv1.ListAnomaliesRequest{Active: true, PageSize: pageSize})
+	out, err := call(ctx, "list anomalies", c.anomaly.ListAnomalies, &anomalyv1.ListAnomaliesRequest{OmitLogTemplates: true, Active: true, PageSize: pageSize})
 	return slices.DeleteFunc(out.GetAnomalies(), cause.Ignored), err
 }
 

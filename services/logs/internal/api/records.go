@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -36,7 +37,7 @@ func (srv *server) SearchLogs(ctx context.Context, in *logsv1.SearchLogsRequest)
 	return &logsv1.SearchLogsResponse{Logs: found.Logs, NextPageToken: pagination.Encode(in, found.Cursor)}, nil
 }
 
-// bind returns the logs of the caller's tenant and adds merged templates to q. It returns false
+// bind returns the logs of the caller's tenant and resolves the templates of q. It returns false
 // if the tenant has no logs or tenantFilter excludes it.
 func (srv *server) bind(ctx context.Context, tenantFilter string, q *logstore.Query) (Tenant, bool) {
 	name := tenant.FromContext(ctx)
@@ -44,9 +45,7 @@ func (srv *server) bind(ctx context.Context, tenantFilter string, q *logstore.Qu
 	if !ok || cmp.Or(tenantFilter, name) != name {
 		return nil, false
 	}
-	if len(q.Templates) > 0 {
-		q.Templates = t.ResolveTemplate(q.Templates[0])
-	}
+	t.ResolveTemplates(q)
 	return t, true
 }
 
@@ -78,10 +77,10 @@ func (srv *server) parseQuery(in *logsv1.SearchLogsRequest) (q logstore.Query, v
 		}
 	}
 	if in.GetTemplateId() != "" {
-		var t drain.ID
-		err = t.UnmarshalText([]byte(in.GetTemplateId()))
+		if err = q.Template.UnmarshalText([]byte(in.GetTemplateId())); err == nil && q.Template == (drain.ID{}) {
+			err = errors.New("must not be all zeros")
+		}
 		violations.Check("template_id", err)
-		q.Templates = []drain.ID{t}
 	}
 	violations.Check("service", checkLength(in.GetService(), maxService))
 	violations.Check("contains", checkLength(in.GetContains(), maxContains))
@@ -131,7 +130,6 @@ func (srv *server) AggregateLogs(ctx context.Context, in *logsv1.AggregateLogsRe
 	if !ok {
 		return &logsv1.AggregateLogsResponse{}, nil
 	}
-	by.Merged = t.MergedTemplates()
 	table, err := t.Records().Aggregate(ctx, q, by)
 	if err != nil {
 		return nil, toStatus(err)
@@ -161,6 +159,9 @@ func (srv *server) DeleteLogs(ctx context.Context, in *logsv1.DeleteLogsRequest)
 	n, err := t.Delete()
 	if err != nil {
 		return nil, toStatus(err)
+	}
+	if err := t.DeleteAnomalies(ctx); err != nil {
+		return nil, rpc.Unavailable(time.Second, "the records were deleted, but their anomalies were not: "+err.Error())
 	}
 	return &logsv1.DeleteLogsResponse{Records: uint64(n)}, nil
 }

@@ -34,6 +34,7 @@ func (srv *server) ListSequences(ctx context.Context, in *logsv1.ListSequencesRe
 	case <-ctx.Done():
 		return nil, toStatus(ctx.Err())
 	}
+	t.ResolveTemplates(&req.Query)
 	out, err := sequence.Mine(ctx, t.Records(), t, req)
 	if err != nil {
 		return nil, toStatus(err)

@@ -31,12 +31,13 @@ const (
 // Tenant provides concurrent access to the logs of one tenant.
 type Tenant interface {
 	Records() logstore.Reader
-	ResolveTemplate(t drain.ID) []drain.ID
-	MergedTemplates() map[drain.ID]drain.ID
+	ResolveTemplates(q *logstore.Query)
 	SetTemplates(records ...*logsv1.LogRecord)
 	ListTemplates(keep func(*logsv1.LogTemplate) bool) []*logsv1.LogTemplate
+	LookupTemplates(ids []drain.ID, keep func(*logsv1.LogTemplate) bool) []*logsv1.LogTemplate
 	Ledger() logstore.Ledger
 	Delete() (records int, err error)
+	DeleteAnomalies(ctx context.Context) error
 }
 
 type server struct {

@@ -3,10 +3,12 @@ package api
 import (
 	"context"
 	"encoding/hex"
+	"fmt"
 	"strconv"
 	"strings"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/logmining/drain"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -19,6 +21,8 @@ func (srv *server) ListTemplates(ctx context.Context, in *logsv1.ListTemplatesRe
 	violations.Check("min_severity_number", checkSeverity(in.GetMinSeverityNumber()))
 	after, err := parseTime(in.GetFirstSeenAfter())
 	violations.Check("first_seen_after", err)
+	ids, err := parseTemplateIDs(in.GetIds())
+	violations.Check("ids", err)
 	size, err := pagination.Size(in.GetPageSize(), defaultPage, maxPage)
 	violations.Check("page_size", err)
 	token, err := pagination.Decode(in, in.GetPageToken())
@@ -32,7 +36,7 @@ func (srv *server) ListTemplates(ctx context.Context, in *logsv1.ListTemplatesRe
 	if !ok {
 		return &logsv1.ListTemplatesResponse{}, nil
 	}
-	rows := logs.ListTemplates(func(t *logsv1.LogTemplate) bool {
+	rows := logs.LookupTemplates(ids, func(t *logsv1.LogTemplate) bool {
 		return entity.MatchService(in.GetService(), t.GetServiceId()) &&
 			t.GetMaxSeverityNumber() >= in.GetMinSeverityNumber() &&
 			!t.GetFirstTime().AsTime().Before(after) &&
@@ -44,6 +48,19 @@ func (srv *server) ListTemplates(ctx context.Context, in *logsv1.ListTemplatesRe
 		next = makeCursor(rows[size-1])
 	}
 	return &logsv1.ListTemplatesResponse{Templates: rows, NextPageToken: pagination.Encode(in, next)}, nil
+}
+
+func parseTemplateIDs(texts []string) ([]drain.ID, error) {
+	if len(texts) > maxPage {
+		return nil, fmt.Errorf("must have at most %d entries, got %d", maxPage, len(texts))
+	}
+	ids := make([]drain.ID, len(texts))
+	for i, text := range texts {
+		if err := ids[i].UnmarshalText([]byte(text)); err != nil {
+			return nil, err
+		}
+	}
+	return ids, nil
 }
 
 // cursor identifies the last template of a page. Counts grow between requests, so a template that

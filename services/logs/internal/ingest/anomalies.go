@@ -2,16 +2,18 @@ package ingest
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/tenant"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/logs/internal/sequence"
 )
 
-const sequenceInterval = 2 * time.Second
+const anomalyInterval = 2 * time.Second
 
 func (in *Ingester) openSequences(t *Tenant) (err error) {
 	t.sequences, err = sequence.OpenMonitor(sequence.Deps{
@@ -20,26 +22,47 @@ func (in *Ingester) openSequences(t *Tenant) (err error) {
 	return err
 }
 
-// sequenceLoop reports missing successors until ctx is canceled. It logs the first of consecutive
+// anomalyLoop reports log anomalies until ctx is canceled. It logs the first of consecutive
 // failures.
-func (in *Ingester) sequenceLoop(ctx context.Context) {
+func (in *Ingester) anomalyLoop(ctx context.Context) {
 	failing := false
-	for range ctxtime.TicksFromNow(ctx, sequenceInterval) {
+	for range ctxtime.TicksFromNow(ctx, anomalyInterval) {
 		var g errgroup.Group
 		g.SetLimit(maxConcurrency)
 		for _, t := range in.allTenants() {
 			g.Go(func() error {
 				ctx, cancel := context.WithTimeout(tenant.NewContext(ctx, t.name), reportTimeout)
 				defer cancel()
-				return t.sequences.Report(ctx, in.deps.Anomaly)
+				return t.reportAnomalies(ctx)
 			})
 		}
 		err := g.Wait()
 		if err != nil && ctx.Err() == nil && !failing {
-			in.deps.Log.Warn("failed to report missing successors", "error", err)
+			in.deps.Log.Warn("failed to report log anomalies", "error", err)
 		}
 		failing = err != nil
 	}
+}
+
+func (t *Tenant) reportAnomalies(ctx context.Context) error {
+	t.reportMu.Lock()
+	defer t.reportMu.Unlock()
+	return errors.Join(t.reportNewTemplates(ctx), t.sequences.Report(ctx, t.anomalies))
+}
+
+// DeleteAnomalies deletes all anomalies that the logs service has reported for the tenant, some of
+// which contain log text and session IDs. Call it after Delete.
+func (t *Tenant) DeleteAnomalies(ctx context.Context) error {
+	t.reportMu.Lock()
+	defer t.reportMu.Unlock()
+	clear(t.reported)
+	clear(t.unreported)
+	ctx, cancel := context.WithTimeout(tenant.NewContext(ctx, t.name), reportTimeout)
+	defer cancel()
+	_, err := t.anomalies.ReportAnomalies(ctx, &anomalyv1.ReportAnomaliesRequest{Replaced: []*anomalyv1.AnomalySelector{
+		{Kind: anomalyv1.AnomalyKind_ANOMALY_KIND_MISSING_SUCCESSOR}, {Kind: newTemplateKind},
+	}})
+	return err
 }
 
 // flushSequences stores the baselines at shutdown. A failure loses only the latest updates.

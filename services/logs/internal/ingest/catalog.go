@@ -11,6 +11,7 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/logmining/drain"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
+	"github.com/triflow/triflow/services/logs/internal/lineage"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
 
@@ -26,12 +27,6 @@ type catalog struct {
 	rates       map[drain.ID]*rate
 }
 
-type miner struct {
-	*drain.Miner
-	// delay is the receive time minus the event time of the last line.
-	delay time.Duration
-}
-
 func newCatalog(cfg Config, rec logstore.Recovered) *catalog {
 	c := &catalog{
 		limits:      drain.Limits{Templates: cfg.MaxTemplates, Tokens: cfg.MaxTokens},
@@ -40,44 +35,55 @@ func newCatalog(cfg Config, rec logstore.Recovered) *catalog {
 		rates:       map[drain.ID]*rate{},
 	}
 	for service, templates := range rec.Templates {
-		m := &miner{Miner: drain.New(service, c.limits)}
-		for _, t := range templates {
-			m.Restore(t)
-		}
-		c.miners[service] = m
+		c.miners[service] = newMiner(service, c.limits, templates, rec.Histories[service])
 	}
 	return c
 }
 
-// mine sets the templates of the jobs' batches. Miners run in parallel, and each receives its lines in
-// order, so the result does not depend on scheduling.
-func (c *catalog) mine(jobs []job) {
-	type task struct {
-		line     *line
-		template *drain.ID
+// mine sets the templates of the jobs' batches and adds the changed templates to commit, whose lowest
+// record number is first. It returns the moves of earlier records, in the order to apply them. Miners
+// run in parallel, and each receives its lines in order, so scheduling does not affect the result.
+func (c *catalog) mine(jobs []job, commit *logstore.Commit, first uint64) (moves []lineage.Move) {
+	tasks := c.split(jobs)
+	var wg sync.WaitGroup
+	for m, task := range tasks {
+		wg.Go(func() { m.run(task, first) })
 	}
-	tasks := map[*miner][]task{}
+	wg.Wait()
+	commit.Templates, commit.Removed = map[string][]drain.Template{}, map[string][]drain.ID{}
+	commit.Histories = map[string]logstore.History{}
+	for m, task := range tasks {
+		commit.Templates[m.service], commit.Removed[m.service] = task.changed, task.removed
+		if task.history != nil {
+			commit.Histories[m.service] = *task.history
+		}
+		moves = append(moves, task.moves...)
+	}
+	c.moveRates(moves)
+	return moves
+}
+
+// split groups the lines of jobs by miner.
+func (c *catalog) split(jobs []job) map[*miner]*miningTask {
+	tasks := map[*miner]*miningTask{}
 	for i := range jobs {
 		j := &jobs[i]
 		j.batch.Templates = make([]drain.ID, len(j.lines))
 		for k := range j.lines {
 			l := &j.lines[k]
 			m := c.miner(l.resource.ServiceID)
-			tasks[m] = append(tasks[m], task{l, &j.batch.Templates[k]})
+			task := tasks[m]
+			if task == nil {
+				task = new(miningTask)
+				tasks[m] = task
+			}
+			task.lines, task.ids = append(task.lines, l), append(task.ids, &j.batch.Templates[k])
 			if l.unusable == "" {
 				m.delay = j.batch.Received.Sub(l.Time)
 			}
 		}
 	}
-	var wg sync.WaitGroup
-	for m, queue := range tasks {
-		wg.Go(func() {
-			for _, t := range queue {
-				*t.template = m.Add(t.line.Line).ID
-			}
-		})
-	}
-	wg.Wait()
+	return tasks
 }
 
 func (c *catalog) rate(template drain.ID) *rate {
@@ -89,15 +95,12 @@ func (c *catalog) rate(template drain.ID) *rate {
 	return r
 }
 
-// mergeRates moves the rates of merged templates to the templates that replaced them.
-func (c *catalog) mergeRates(changed []drain.Template) {
-	for _, t := range changed {
-		for _, alias := range t.Aliases {
-			if r := c.rates[alias]; r != nil {
-				delete(c.rates, alias)
-				for _, w := range r {
-					c.rate(t.ID).add(w.end, w.records)
-				}
+func (c *catalog) moveRates(moves []lineage.Move) {
+	for _, move := range moves {
+		if r := c.rates[move.From]; r != nil {
+			delete(c.rates, move.From)
+			for _, w := range r {
+				c.rate(move.To).add(w.end, w.records)
 			}
 		}
 	}
@@ -110,48 +113,17 @@ func (c *catalog) miner(service string) *miner {
 		m = c.miners[service]
 	}
 	if m == nil {
-		m = &miner{Miner: drain.New(service, c.limits)}
+		m = newMiner(service, c.limits, nil, logstore.History{})
 		c.miners[service] = m
 	}
 	return m
 }
 
-// changed returns the templates updated or removed since the last call, by service.
-func (c *catalog) changed() (templates map[string][]drain.Template, removed map[string][]drain.ID) {
-	templates, removed = map[string][]drain.Template{}, map[string][]drain.ID{}
-	for service, m := range c.miners {
-		t, r := m.Changed()
-		if len(t) > 0 {
-			templates[service] = t
-		}
-		if len(r) > 0 {
-			removed[service] = r
-			c.mergeRates(t)
-		}
-		for _, templateID := range r {
-			delete(c.rates, templateID)
-		}
-	}
-	return templates, removed
-}
-
-// resolve returns the current ID of template t and the IDs of all templates merged into it.
-func (c *catalog) resolve(t drain.ID) []drain.ID {
-	for _, m := range c.miners {
-		for found := range m.All {
-			if found.ID == t || slices.Contains(found.Aliases, t) {
-				return append([]drain.ID{found.ID}, found.Aliases...)
-			}
-		}
-	}
-	return []drain.ID{t}
-}
-
-// list returns the templates that keep accepts, ordered by descending count and then by ID.
-func (c *catalog) list(now time.Time, keep func(*logsv1.LogTemplate) bool) []*logsv1.LogTemplate {
+// list implements Tenant.LookupTemplates.
+func (c *catalog) list(now time.Time, ids []drain.ID, keep func(*logsv1.LogTemplate) bool) []*logsv1.LogTemplate {
 	var out []*logsv1.LogTemplate
 	for service, m := range c.miners {
-		for t := range m.All {
+		for t := range m.lookup(ids) {
 			if row := toAPI(service, t); keep(row) {
 				row.Rate = c.rates[t.ID].perSecond(t.First, now.Add(-m.delay))
 				out = append(out, row)

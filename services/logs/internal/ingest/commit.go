@@ -18,7 +18,7 @@ const (
 
 const (
 	// maxOutbox limits the undelivered outbox entries of a tenant. At the limit, records are stored
-	// but not counted in the metric store.
+	// but not counted in the metric store, and its counts do not follow merges.
 	maxOutbox = 100_000
 	// maxUnsent limits the batches of a tenant that are tracked as pending. The older ones that are
 	// tracked keep the watermark from advancing.
@@ -67,14 +67,16 @@ func (t *Tenant) prepare(jobs []job) (c *logstore.Commit, err error) {
 			admitted = append(admitted, j)
 		}
 	}
-	t.catalog.mine(admitted)
+	moves := t.catalog.mine(admitted, c, t.store.NextNumber())
 	counts := newCounter(t.name)
 	for _, j := range admitted {
 		t.count(&j, counts, &c.Checkpoint.Ledger)
 		c.Batches = append(c.Batches, j.batch)
 	}
-	c.Templates, c.Removed = t.catalog.changed()
-	c.Outbox, err = counts.sums.Flush(c.Checkpoint.Sequence)
+	if t.checkpoint.Sequence-t.sent >= maxOutbox {
+		moves = nil
+	}
+	c.Outbox, err = counts.flush(moves, c.Checkpoint.Sequence)
 	c.Checkpoint.Sequence += uint64(len(c.Outbox))
 	return c, err
 }

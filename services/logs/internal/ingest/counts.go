@@ -1,17 +1,28 @@
 package ingest
 
 import (
+	"fmt"
+	"slices"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/delivery/increments"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/logmining/drain"
 	"github.com/triflow/triflow/pkg/spanseries"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	"github.com/triflow/triflow/services/logs/internal/lineage"
 )
 
 const (
 	recordsSeries = "triflow_log_records_total"
+	templateLabel = "template_id"
+	// maxRelabels limits the moves per outbox entry.
+	maxRelabels = 1000
+	// The lowest OTLP severity numbers of warnings and errors.
+	severityWarn, severityError = 13, 17
 	// rateWindow is the averaging window of LogTemplate.rate.
 	rateWindow = time.Minute
 )
@@ -48,18 +59,36 @@ func (c *counter) add(l *line, template drain.ID) {
 	s := c.series[key]
 	if s == nil {
 		s = increments.NewSeries(c.tenant, recordsSeries,
-			spanseries.Service, l.resource.ServiceID, "template_id", template.String(), "severity", key.severity)
+			spanseries.Service, l.resource.ServiceID, templateLabel, template.String(), "severity", key.severity)
 		c.series[key] = s
 	}
 	c.sums.Add(s, windowEnd(l.Time), 1)
 	c.sums.Add(c.resourceSeries(l.resource), windowEnd(l.Time), 1)
 }
 
+// flush returns outbox entries, numbered from last+1, that move earlier counts and then add the sums.
+func (c *counter) flush(moves []lineage.Move, last uint64) (entries []increments.Entry, err error) {
+	for part := range slices.Chunk(moves, maxRelabels) {
+		request := new(anomalyv1.AddIncrementsRequest)
+		for _, m := range part {
+			request.Relabels = append(request.Relabels, &anomalyv1.Relabel{Name: recordsSeries, Label: templateLabel, From: m.From.String(), To: m.To.String()})
+		}
+		data, err := proto.Marshal(request)
+		if err != nil {
+			return nil, fmt.Errorf("encode template merges: %w", err)
+		}
+		last++
+		entries = append(entries, increments.Entry{Sequence: last, Tenant: c.tenant, Data: data})
+	}
+	sums, err := c.sums.Flush(last)
+	return append(entries, sums...), err
+}
+
 func severityLabel(n int32) string {
 	switch {
-	case n >= 17:
+	case n >= severityError:
 		return "error"
-	case n >= 13:
+	case n >= severityWarn:
 		return "warn"
 	}
 	return "info"

@@ -36,6 +36,7 @@ type sink struct {
 	sequences map[string]uint64
 	counts    map[sample]float64
 	progress  *anomalyv1.ReportProgressRequest
+	reports   []*anomalyv1.ReportAnomaliesRequest
 	err       error // returned by AddIncrements after it has applied the request
 }
 
@@ -51,6 +52,15 @@ func (s *sink) AddIncrements(ctx context.Context, in *anomalyv1.AddIncrementsReq
 	defer s.mu.Unlock()
 	if in.GetSequence() > s.sequences[in.GetSource()] {
 		s.sequences[in.GetSource()] = in.GetSequence()
+		for _, r := range in.GetRelabels() {
+			for key, n := range s.counts {
+				if key.tenant == tenant.FromContext(ctx) && key.template == r.GetFrom() {
+					delete(s.counts, key)
+					key.template = r.GetTo()
+					s.counts[key] += n
+				}
+			}
+		}
 		for _, series := range in.GetSeries() {
 			if series.GetName() != recordsSeries {
 				continue
@@ -64,7 +74,10 @@ func (s *sink) AddIncrements(ctx context.Context, in *anomalyv1.AddIncrementsReq
 	return &anomalyv1.AddIncrementsResponse{}, s.err
 }
 
-func (s *sink) ReportAnomalies(context.Context, *anomalyv1.ReportAnomaliesRequest, ...grpc.CallOption) (*anomalyv1.ReportAnomaliesResponse, error) {
+func (s *sink) ReportAnomalies(_ context.Context, in *anomalyv1.ReportAnomaliesRequest, _ ...grpc.CallOption) (*anomalyv1.ReportAnomaliesResponse, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.reports = append(s.reports, in)
 	return &anomalyv1.ReportAnomaliesResponse{}, nil
 }
 

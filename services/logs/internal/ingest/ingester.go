@@ -144,7 +144,7 @@ func (in *Ingester) Run(ctx context.Context) error {
 	defer wg.Wait()
 	defer cancel()
 	wg.Go(func() { in.reportLoop(ctx) })
-	wg.Go(func() { in.sequenceLoop(ctx) })
+	wg.Go(func() { in.anomalyLoop(ctx) })
 	defer in.flushSequences(ctx)
 	err := in.write(ctx)
 	close(in.stopped)
@@ -190,7 +190,10 @@ func (in *Ingester) open(name string) (*Tenant, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &Tenant{name: name, cfg: in.cfg, now: in.deps.Now, store: store, metrics: in.metrics, progress: &in.progress}
+	t := &Tenant{
+		name: name, cfg: in.cfg, now: in.deps.Now, store: store, metrics: in.metrics, progress: &in.progress,
+		anomalies: in.deps.Anomaly, reported: map[string][]newTemplate{}, unreported: map[string][]newTemplate{},
+	}
 	if err := errors.Join(t.restore(), in.openSequences(t)); err != nil {
 		return nil, errors.Join(err, store.Close())
 	}

@@ -23,6 +23,11 @@ type Tenant struct {
 	progress *progress.Tracker
 
 	sequences *sequence.Monitor // must not be called while mu is held
+	anomalies sequence.Client
+
+	// reportMu orders the calls to anomalies and guards the two maps below. It is acquired first.
+	reportMu             sync.Mutex
+	reported, unreported map[string][]newTemplate // by service ID
 
 	writeMu   sync.Mutex        // serializes commits and deletions, and guards the three fields below
 	positions map[string]uint64 // last applied position per sender
@@ -82,19 +87,17 @@ func (t *Tenant) Ledger() logstore.Ledger {
 	return t.checkpoint.Ledger.Clone()
 }
 
-// ResolveTemplate returns all IDs under which records of a template may be stored.
-func (t *Tenant) ResolveTemplate(template drain.ID) []drain.ID {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.catalog.resolve(template)
-}
-
 // ListTemplates returns the templates that keep accepts, by descending count and then by ID.
 // keep runs under a lock and must not block.
 func (t *Tenant) ListTemplates(keep func(*logsv1.LogTemplate) bool) []*logsv1.LogTemplate {
+	return t.LookupTemplates(nil, keep)
+}
+
+// LookupTemplates is like ListTemplates, but is limited to the given current or merged IDs, if any.
+func (t *Tenant) LookupTemplates(ids []drain.ID, keep func(*logsv1.LogTemplate) bool) []*logsv1.LogTemplate {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.catalog.list(t.now(), keep)
+	return t.catalog.list(t.now(), ids, keep)
 }
 
 func (t *Tenant) templateCount() (n int64) {

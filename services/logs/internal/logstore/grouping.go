@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"strings"
 	"time"
-
-	"github.com/triflow/triflow/pkg/logmining/drain"
 )
 
 // Grouping defines the groups of an aggregation.
@@ -15,8 +13,6 @@ type Grouping struct {
 	Keys []GroupKey
 	// Step is the bucket width for ByTime.
 	Step time.Duration
-	// Merged maps the IDs of merged templates to the IDs that ByTemplate reports for them.
-	Merged map[drain.ID]drain.ID
 }
 
 // GroupKey is one group-by dimension.

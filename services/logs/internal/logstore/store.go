@@ -3,6 +3,7 @@ package logstore
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"maps"
 	"time"
@@ -10,9 +11,11 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/increments"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/logmining/drain"
+	"github.com/triflow/triflow/pkg/logmining/novelty"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/groupby"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
+	"github.com/triflow/triflow/services/logs/internal/lineage"
 )
 
 // ErrNotFound is returned for a record that does not exist or was deleted.
@@ -74,6 +77,8 @@ type Store interface {
 	SaveSequenceState(state []byte) error
 	// LoadSequenceState returns the state saved since the last Clear, or nil.
 	LoadSequenceState() ([]byte, error)
+	// NextNumber returns the lowest record number of the next commit. It does not block.
+	NextNumber() uint64
 	// Size returns the number and size of the records on disk.
 	Size() (records, bytes int64)
 	// Close closes the store. Later operations return ErrClosed.
@@ -87,6 +92,8 @@ type Commit struct {
 	// Templates and Removed hold the updated and deleted templates, by service ID.
 	Templates map[string][]drain.Template
 	Removed   map[string][]drain.ID
+	// Histories holds the histories to replace, by service ID.
+	Histories map[string]History
 	// Positions holds the last applied position of each sender in this commit.
 	Positions map[string]uint64
 	// Digests holds hashes of the requests. The store keeps the last MaxDigests.
@@ -97,6 +104,12 @@ type Commit struct {
 	// Outbox holds the entries to append to the outbox.
 	Outbox     []increments.Entry
 	Checkpoint Checkpoint
+}
+
+// History is the state of one miner other than its templates.
+type History struct {
+	Lineage map[drain.ID]lineage.Entry
+	Warmup  novelty.Warmup
 }
 
 // Fingerprints holds the hashes of the records stored from one request.
@@ -139,6 +152,7 @@ type Batch struct {
 // Recovered is the state that ingestion resumes from after a restart.
 type Recovered struct {
 	Templates    map[string][]drain.Template
+	Histories    map[string]History
 	Positions    map[string]uint64
 	Digests      []uint64       // oldest first
 	Fingerprints []Fingerprints // oldest first
@@ -157,13 +171,22 @@ type ScannedRecord struct {
 // RecordID identifies a stored record.
 type RecordID = id.Trace
 
+// RecordNumber returns the sequence number of a record.
+func RecordNumber(r RecordID) uint64 { return ^binary.BigEndian.Uint64(r[:]) }
+
 // Query selects records. Zero-valued filters match everything.
 type Query struct {
 	Service     string // see entity.MatchService
 	Trace       id.Trace
 	Span        id.Span
-	Templates   []drain.ID // matches any
 	MinSeverity int32
+	// Template matches the result of Resolve. Merged must be set if its records may be stored under
+	// other IDs, which disables the index.
+	Template drain.ID
+	Merged   bool
+	// Resolve, if set, returns the template by which a record is filtered, grouped and scanned. It
+	// must be safe for concurrent use.
+	Resolve func(serviceID string, stored drain.ID, number uint64) drain.ID
 	// Attributes must all be present on the record, its resource or its scope.
 	Attributes []Attribute
 	// Without lists attributes that must be absent from the record, its resource and its scope.

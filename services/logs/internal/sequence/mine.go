@@ -50,7 +50,7 @@ func Mine(ctx context.Context, records logstore.Reader, catalog Catalog, req Req
 	sequences := make([][]successor.Template, len(keys))
 	for i, key := range keys {
 		for _, e := range groups[key] {
-			sequences[i] = append(sequences[i], ts.current(e.template))
+			sequences[i] = append(sequences[i], e.template)
 		}
 	}
 	const rounding = 1e-9 // 0.07*100 is slightly more than 7

@@ -10,7 +10,6 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/logmining/successor"
-	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
 
@@ -61,9 +60,8 @@ type Monitor struct {
 	mu      sync.Mutex // guards the fields below
 	streams map[streamKey]*stream
 	clocks  map[instanceKey]*successor.Clock
-	deleted []*anomalyv1.Anomaly // to retract after Reset
-	dirty   bool                 // the checkpoint is out of date
-	synced  bool                 // the last report was delivered
+	dirty   bool // the checkpoint is out of date
+	synced  bool // the last report was delivered
 	// Times of the last checkpoint, report of all active anomalies and change of sampling.
 	saved, refreshed, resampled time.Time
 }
@@ -152,15 +150,10 @@ func (m *Monitor) evaluate(ctx context.Context, settled time.Time, ts *templates
 	m.limitBaselines(ctx)
 }
 
-// Reset forgets all records. The next Report retracts the recent anomalies, which quote templates.
+// Reset forgets all records. It does not retract reported anomalies.
 func (m *Monitor) Reset() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for key, s := range m.streams {
-		for _, f := range s.Detector.Findings {
-			m.deleted = append(m.deleted, identify(key, f))
-		}
-	}
 	clear(m.streams)
 	clear(m.clocks)
 }

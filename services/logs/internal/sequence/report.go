@@ -36,18 +36,16 @@ type Client interface {
 // Report evaluates the complete sequences and sends the changed anomalies. After an error, the next
 // call sends them again. ctx must carry the tenant.
 func (m *Monitor) Report(ctx context.Context, client Client) error {
-	changes, deleted, saveErr := m.prepareReport(ctx)
+	changes, saveErr := m.prepareReport(ctx)
 	err := send(ctx, client, changes)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.synced = err == nil; m.synced {
-		m.deleted = slices.Delete(m.deleted, 0, deleted)
-	}
+	m.synced = err == nil
 	return errors.Join(saveErr, err)
 }
 
-// prepareReport returns the changes to send, which include the given number of entries of m.deleted.
-func (m *Monitor) prepareReport(ctx context.Context) (changes *anomalyv1.ReportAnomaliesRequest, deleted int, err error) {
+// prepareReport returns the changes to send.
+func (m *Monitor) prepareReport(ctx context.Context) (changes *anomalyv1.ReportAnomaliesRequest, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now, ts := m.deps.Now(), &templates{catalog: m.deps.Catalog}
@@ -57,7 +55,7 @@ func (m *Monitor) prepareReport(ctx context.Context) (changes *anomalyv1.ReportA
 	if refresh {
 		m.refreshed = now
 	}
-	changes = &anomalyv1.ReportAnomaliesRequest{Retracted: slices.Clone(m.deleted)}
+	changes = &anomalyv1.ReportAnomaliesRequest{}
 	for key, s := range m.streams {
 		for _, f := range s.Detector.Findings {
 			switch {
@@ -74,7 +72,7 @@ func (m *Monitor) prepareReport(ctx context.Context) (changes *anomalyv1.ReportA
 	if m.dirty = m.dirty || changed; changed || now.Sub(m.saved) >= saveInterval {
 		err = m.save()
 	}
-	return changes, len(m.deleted), err
+	return changes, err
 }
 
 func send(ctx context.Context, client Client, changes *anomalyv1.ReportAnomaliesRequest) error {

@@ -1800,8 +1800,10 @@ type AddIncrementsRequest struct {
 	Source string `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
 	// Increases with each request of a source, possibly with gaps. A request whose sequence is not
 	// above the last one applied for its tenant and source is ignored.
-	Sequence      uint64             `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`
-	Series        []*IncrementSeries `protobuf:"bytes,3,rep,name=series,proto3" json:"series,omitempty"`
+	Sequence uint64             `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	Series   []*IncrementSeries `protobuf:"bytes,3,rep,name=series,proto3" json:"series,omitempty"`
+	// Applied simultaneously to the increments of earlier requests. A series must not match two.
+	Relabels      []*Relabel `protobuf:"bytes,4,rep,name=relabels,proto3" json:"relabels,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1857,6 +1859,83 @@ func (x *AddIncrementsRequest) GetSeries() []*IncrementSeries {
 	return nil
 }
 
+func (x *AddIncrementsRequest) GetRelabels() []*Relabel {
+	if x != nil {
+		return x.Relabels
+	}
+	return nil
+}
+
+// Relabel moves the increments of the counters with a name and label value to the counters that have
+// another value of that label. The logs service sends it when a template is merged or evicted.
+type Relabel struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Label         string                 `protobuf:"bytes,2,opt,name=label,proto3" json:"label,omitempty"`
+	From          string                 `protobuf:"bytes,3,opt,name=from,proto3" json:"from,omitempty"`
+	To            string                 `protobuf:"bytes,4,opt,name=to,proto3" json:"to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Relabel) Reset() {
+	*x = Relabel{}
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Relabel) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Relabel) ProtoMessage() {}
+
+func (x *Relabel) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Relabel.ProtoReflect.Descriptor instead.
+func (*Relabel) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *Relabel) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Relabel) GetLabel() string {
+	if x != nil {
+		return x.Label
+	}
+	return ""
+}
+
+func (x *Relabel) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *Relabel) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
 // AddIncrementsResponse is empty. Increments that cannot be stored are counted in the ledger.
 type AddIncrementsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1866,7 +1945,7 @@ type AddIncrementsResponse struct {
 
 func (x *AddIncrementsResponse) Reset() {
 	*x = AddIncrementsResponse{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[29]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1878,7 +1957,7 @@ func (x *AddIncrementsResponse) String() string {
 func (*AddIncrementsResponse) ProtoMessage() {}
 
 func (x *AddIncrementsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[29]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1891,7 +1970,7 @@ func (x *AddIncrementsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddIncrementsResponse.ProtoReflect.Descriptor instead.
 func (*AddIncrementsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{29}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{30}
 }
 
 // ReadIncrementsRequest selects series and intervals.
@@ -1911,7 +1990,7 @@ type ReadIncrementsRequest struct {
 
 func (x *ReadIncrementsRequest) Reset() {
 	*x = ReadIncrementsRequest{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[30]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1923,7 +2002,7 @@ func (x *ReadIncrementsRequest) String() string {
 func (*ReadIncrementsRequest) ProtoMessage() {}
 
 func (x *ReadIncrementsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[30]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1936,7 +2015,7 @@ func (x *ReadIncrementsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIncrementsRequest.ProtoReflect.Descriptor instead.
 func (*ReadIncrementsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{30}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ReadIncrementsRequest) GetSelectors() []string {
@@ -1977,7 +2056,7 @@ type ReadIncrementsResponse struct {
 
 func (x *ReadIncrementsResponse) Reset() {
 	*x = ReadIncrementsResponse{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[31]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1989,7 +2068,7 @@ func (x *ReadIncrementsResponse) String() string {
 func (*ReadIncrementsResponse) ProtoMessage() {}
 
 func (x *ReadIncrementsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[31]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2002,7 +2081,7 @@ func (x *ReadIncrementsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIncrementsResponse.ProtoReflect.Descriptor instead.
 func (*ReadIncrementsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{31}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ReadIncrementsResponse) GetSeries() []*IncrementSeries {
@@ -2021,7 +2100,7 @@ type GetLedgerRequest struct {
 
 func (x *GetLedgerRequest) Reset() {
 	*x = GetLedgerRequest{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[32]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2033,7 +2112,7 @@ func (x *GetLedgerRequest) String() string {
 func (*GetLedgerRequest) ProtoMessage() {}
 
 func (x *GetLedgerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[32]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2046,7 +2125,7 @@ func (x *GetLedgerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLedgerRequest.ProtoReflect.Descriptor instead.
 func (*GetLedgerRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{32}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{33}
 }
 
 // GetLedgerResponse counts the tenant's OTLP data points over the lifetime of the store. A
@@ -2074,7 +2153,7 @@ type GetLedgerResponse struct {
 
 func (x *GetLedgerResponse) Reset() {
 	*x = GetLedgerResponse{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[33]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2086,7 +2165,7 @@ func (x *GetLedgerResponse) String() string {
 func (*GetLedgerResponse) ProtoMessage() {}
 
 func (x *GetLedgerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[33]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2099,7 +2178,7 @@ func (x *GetLedgerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLedgerResponse.ProtoReflect.Descriptor instead.
 func (*GetLedgerResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{33}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *GetLedgerResponse) GetReceived() uint64 {
@@ -2301,11 +2380,17 @@ const file_triflow_anomaly_v1_series_proto_rawDesc = "" +
 	"\n" +
 	"zero_count\x18\x02 \x01(\x01R\tzeroCount\x12%\n" +
 	"\x0ebucket_indexes\x18\x03 \x03(\x11R\rbucketIndexes\x12#\n" +
-	"\rbucket_counts\x18\x04 \x03(\x01R\fbucketCounts\"\x87\x01\n" +
+	"\rbucket_counts\x18\x04 \x03(\x01R\fbucketCounts\"\xc0\x01\n" +
 	"\x14AddIncrementsRequest\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12;\n" +
-	"\x06series\x18\x03 \x03(\v2#.triflow.anomaly.v1.IncrementSeriesR\x06series\"\x17\n" +
+	"\x06series\x18\x03 \x03(\v2#.triflow.anomaly.v1.IncrementSeriesR\x06series\x127\n" +
+	"\brelabels\x18\x04 \x03(\v2\x1b.triflow.anomaly.v1.RelabelR\brelabels\"W\n" +
+	"\aRelabel\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05label\x18\x02 \x01(\tR\x05label\x12\x12\n" +
+	"\x04from\x18\x03 \x01(\tR\x04from\x12\x0e\n" +
+	"\x02to\x18\x04 \x01(\tR\x02to\"\x17\n" +
 	"\x15AddIncrementsResponse\"\xd6\x01\n" +
 	"\x15ReadIncrementsRequest\x12\x1c\n" +
 	"\tselectors\x18\x01 \x03(\tR\tselectors\x129\n" +
@@ -2382,7 +2467,7 @@ func file_triflow_anomaly_v1_series_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_anomaly_v1_series_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_triflow_anomaly_v1_series_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
+var file_triflow_anomaly_v1_series_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
 var file_triflow_anomaly_v1_series_proto_goTypes = []any{
 	(ResultType)(0),                 // 0: triflow.anomaly.v1.ResultType
 	(*Selection)(nil),               // 1: triflow.anomaly.v1.Selection
@@ -2414,97 +2499,99 @@ var file_triflow_anomaly_v1_series_proto_goTypes = []any{
 	(*Increment)(nil),               // 27: triflow.anomaly.v1.Increment
 	(*Distribution)(nil),            // 28: triflow.anomaly.v1.Distribution
 	(*AddIncrementsRequest)(nil),    // 29: triflow.anomaly.v1.AddIncrementsRequest
-	(*AddIncrementsResponse)(nil),   // 30: triflow.anomaly.v1.AddIncrementsResponse
-	(*ReadIncrementsRequest)(nil),   // 31: triflow.anomaly.v1.ReadIncrementsRequest
-	(*ReadIncrementsResponse)(nil),  // 32: triflow.anomaly.v1.ReadIncrementsResponse
-	(*GetLedgerRequest)(nil),        // 33: triflow.anomaly.v1.GetLedgerRequest
-	(*GetLedgerResponse)(nil),       // 34: triflow.anomaly.v1.GetLedgerResponse
-	nil,                             // 35: triflow.anomaly.v1.SampleStream.LabelsEntry
-	nil,                             // 36: triflow.anomaly.v1.LabelSet.LabelsEntry
-	nil,                             // 37: triflow.anomaly.v1.SeriesExemplars.SeriesLabelsEntry
-	nil,                             // 38: triflow.anomaly.v1.Exemplar.LabelsEntry
-	nil,                             // 39: triflow.anomaly.v1.IncrementSeries.LabelsEntry
-	nil,                             // 40: triflow.anomaly.v1.GetLedgerResponse.DiscardedEntry
-	nil,                             // 41: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedEntry
-	nil,                             // 42: triflow.anomaly.v1.GetLedgerResponse.DiscardedSpanIncrementsEntry
-	nil,                             // 43: triflow.anomaly.v1.GetLedgerResponse.DiscardedLogIncrementsEntry
-	nil,                             // 44: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedSpanPointsEntry
-	nil,                             // 45: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedLogPointsEntry
-	(*timestamppb.Timestamp)(nil),   // 46: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),     // 47: google.protobuf.Duration
+	(*Relabel)(nil),                 // 30: triflow.anomaly.v1.Relabel
+	(*AddIncrementsResponse)(nil),   // 31: triflow.anomaly.v1.AddIncrementsResponse
+	(*ReadIncrementsRequest)(nil),   // 32: triflow.anomaly.v1.ReadIncrementsRequest
+	(*ReadIncrementsResponse)(nil),  // 33: triflow.anomaly.v1.ReadIncrementsResponse
+	(*GetLedgerRequest)(nil),        // 34: triflow.anomaly.v1.GetLedgerRequest
+	(*GetLedgerResponse)(nil),       // 35: triflow.anomaly.v1.GetLedgerResponse
+	nil,                             // 36: triflow.anomaly.v1.SampleStream.LabelsEntry
+	nil,                             // 37: triflow.anomaly.v1.LabelSet.LabelsEntry
+	nil,                             // 38: triflow.anomaly.v1.SeriesExemplars.SeriesLabelsEntry
+	nil,                             // 39: triflow.anomaly.v1.Exemplar.LabelsEntry
+	nil,                             // 40: triflow.anomaly.v1.IncrementSeries.LabelsEntry
+	nil,                             // 41: triflow.anomaly.v1.GetLedgerResponse.DiscardedEntry
+	nil,                             // 42: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedEntry
+	nil,                             // 43: triflow.anomaly.v1.GetLedgerResponse.DiscardedSpanIncrementsEntry
+	nil,                             // 44: triflow.anomaly.v1.GetLedgerResponse.DiscardedLogIncrementsEntry
+	nil,                             // 45: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedSpanPointsEntry
+	nil,                             // 46: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedLogPointsEntry
+	(*timestamppb.Timestamp)(nil),   // 47: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),     // 48: google.protobuf.Duration
 }
 var file_triflow_anomaly_v1_series_proto_depIdxs = []int32{
-	46, // 0: triflow.anomaly.v1.Selection.start_time:type_name -> google.protobuf.Timestamp
-	46, // 1: triflow.anomaly.v1.Selection.end_time:type_name -> google.protobuf.Timestamp
-	46, // 2: triflow.anomaly.v1.QueryRequest.time:type_name -> google.protobuf.Timestamp
-	47, // 3: triflow.anomaly.v1.QueryRequest.timeout:type_name -> google.protobuf.Duration
-	47, // 4: triflow.anomaly.v1.QueryRequest.lookback:type_name -> google.protobuf.Duration
+	47, // 0: triflow.anomaly.v1.Selection.start_time:type_name -> google.protobuf.Timestamp
+	47, // 1: triflow.anomaly.v1.Selection.end_time:type_name -> google.protobuf.Timestamp
+	47, // 2: triflow.anomaly.v1.QueryRequest.time:type_name -> google.protobuf.Timestamp
+	48, // 3: triflow.anomaly.v1.QueryRequest.timeout:type_name -> google.protobuf.Duration
+	48, // 4: triflow.anomaly.v1.QueryRequest.lookback:type_name -> google.protobuf.Duration
 	6,  // 5: triflow.anomaly.v1.QueryResponse.result:type_name -> triflow.anomaly.v1.QueryResult
-	46, // 6: triflow.anomaly.v1.QueryRangeRequest.start_time:type_name -> google.protobuf.Timestamp
-	46, // 7: triflow.anomaly.v1.QueryRangeRequest.end_time:type_name -> google.protobuf.Timestamp
-	47, // 8: triflow.anomaly.v1.QueryRangeRequest.step:type_name -> google.protobuf.Duration
-	47, // 9: triflow.anomaly.v1.QueryRangeRequest.timeout:type_name -> google.protobuf.Duration
-	47, // 10: triflow.anomaly.v1.QueryRangeRequest.lookback:type_name -> google.protobuf.Duration
+	47, // 6: triflow.anomaly.v1.QueryRangeRequest.start_time:type_name -> google.protobuf.Timestamp
+	47, // 7: triflow.anomaly.v1.QueryRangeRequest.end_time:type_name -> google.protobuf.Timestamp
+	48, // 8: triflow.anomaly.v1.QueryRangeRequest.step:type_name -> google.protobuf.Duration
+	48, // 9: triflow.anomaly.v1.QueryRangeRequest.timeout:type_name -> google.protobuf.Duration
+	48, // 10: triflow.anomaly.v1.QueryRangeRequest.lookback:type_name -> google.protobuf.Duration
 	6,  // 11: triflow.anomaly.v1.QueryRangeResponse.result:type_name -> triflow.anomaly.v1.QueryResult
 	0,  // 12: triflow.anomaly.v1.QueryResult.type:type_name -> triflow.anomaly.v1.ResultType
 	7,  // 13: triflow.anomaly.v1.QueryResult.series:type_name -> triflow.anomaly.v1.SampleStream
-	35, // 14: triflow.anomaly.v1.SampleStream.labels:type_name -> triflow.anomaly.v1.SampleStream.LabelsEntry
+	36, // 14: triflow.anomaly.v1.SampleStream.labels:type_name -> triflow.anomaly.v1.SampleStream.LabelsEntry
 	8,  // 15: triflow.anomaly.v1.SampleStream.histograms:type_name -> triflow.anomaly.v1.HistogramSample
 	9,  // 16: triflow.anomaly.v1.HistogramSample.buckets:type_name -> triflow.anomaly.v1.HistogramBucket
-	36, // 17: triflow.anomaly.v1.LabelSet.labels:type_name -> triflow.anomaly.v1.LabelSet.LabelsEntry
+	37, // 17: triflow.anomaly.v1.LabelSet.labels:type_name -> triflow.anomaly.v1.LabelSet.LabelsEntry
 	1,  // 18: triflow.anomaly.v1.ListSeriesRequest.selection:type_name -> triflow.anomaly.v1.Selection
 	10, // 19: triflow.anomaly.v1.ListSeriesResponse.series:type_name -> triflow.anomaly.v1.LabelSet
 	1,  // 20: triflow.anomaly.v1.ListLabelNamesRequest.selection:type_name -> triflow.anomaly.v1.Selection
 	1,  // 21: triflow.anomaly.v1.ListLabelValuesRequest.selection:type_name -> triflow.anomaly.v1.Selection
 	19, // 22: triflow.anomaly.v1.ListMetadataResponse.metrics:type_name -> triflow.anomaly.v1.MetricMetadata
-	46, // 23: triflow.anomaly.v1.QueryExemplarsRequest.start_time:type_name -> google.protobuf.Timestamp
-	46, // 24: triflow.anomaly.v1.QueryExemplarsRequest.end_time:type_name -> google.protobuf.Timestamp
+	47, // 23: triflow.anomaly.v1.QueryExemplarsRequest.start_time:type_name -> google.protobuf.Timestamp
+	47, // 24: triflow.anomaly.v1.QueryExemplarsRequest.end_time:type_name -> google.protobuf.Timestamp
 	22, // 25: triflow.anomaly.v1.QueryExemplarsResponse.series:type_name -> triflow.anomaly.v1.SeriesExemplars
-	37, // 26: triflow.anomaly.v1.SeriesExemplars.series_labels:type_name -> triflow.anomaly.v1.SeriesExemplars.SeriesLabelsEntry
+	38, // 26: triflow.anomaly.v1.SeriesExemplars.series_labels:type_name -> triflow.anomaly.v1.SeriesExemplars.SeriesLabelsEntry
 	23, // 27: triflow.anomaly.v1.SeriesExemplars.exemplars:type_name -> triflow.anomaly.v1.Exemplar
-	38, // 28: triflow.anomaly.v1.Exemplar.labels:type_name -> triflow.anomaly.v1.Exemplar.LabelsEntry
-	39, // 29: triflow.anomaly.v1.IncrementSeries.labels:type_name -> triflow.anomaly.v1.IncrementSeries.LabelsEntry
+	39, // 28: triflow.anomaly.v1.Exemplar.labels:type_name -> triflow.anomaly.v1.Exemplar.LabelsEntry
+	40, // 29: triflow.anomaly.v1.IncrementSeries.labels:type_name -> triflow.anomaly.v1.IncrementSeries.LabelsEntry
 	27, // 30: triflow.anomaly.v1.IncrementSeries.increments:type_name -> triflow.anomaly.v1.Increment
 	23, // 31: triflow.anomaly.v1.IncrementSeries.exemplars:type_name -> triflow.anomaly.v1.Exemplar
 	28, // 32: triflow.anomaly.v1.Increment.distribution:type_name -> triflow.anomaly.v1.Distribution
 	26, // 33: triflow.anomaly.v1.AddIncrementsRequest.series:type_name -> triflow.anomaly.v1.IncrementSeries
-	46, // 34: triflow.anomaly.v1.ReadIncrementsRequest.start_time:type_name -> google.protobuf.Timestamp
-	46, // 35: triflow.anomaly.v1.ReadIncrementsRequest.end_time:type_name -> google.protobuf.Timestamp
-	47, // 36: triflow.anomaly.v1.ReadIncrementsRequest.step:type_name -> google.protobuf.Duration
-	26, // 37: triflow.anomaly.v1.ReadIncrementsResponse.series:type_name -> triflow.anomaly.v1.IncrementSeries
-	40, // 38: triflow.anomaly.v1.GetLedgerResponse.discarded:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedEntry
-	41, // 39: triflow.anomaly.v1.GetLedgerResponse.unevaluated:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedEntry
-	42, // 40: triflow.anomaly.v1.GetLedgerResponse.discarded_span_increments:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedSpanIncrementsEntry
-	43, // 41: triflow.anomaly.v1.GetLedgerResponse.discarded_log_increments:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedLogIncrementsEntry
-	44, // 42: triflow.anomaly.v1.GetLedgerResponse.unevaluated_span_points:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedSpanPointsEntry
-	45, // 43: triflow.anomaly.v1.GetLedgerResponse.unevaluated_log_points:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedLogPointsEntry
-	2,  // 44: triflow.anomaly.v1.SeriesService.Query:input_type -> triflow.anomaly.v1.QueryRequest
-	4,  // 45: triflow.anomaly.v1.SeriesService.QueryRange:input_type -> triflow.anomaly.v1.QueryRangeRequest
-	11, // 46: triflow.anomaly.v1.SeriesService.ListSeries:input_type -> triflow.anomaly.v1.ListSeriesRequest
-	13, // 47: triflow.anomaly.v1.SeriesService.ListLabelNames:input_type -> triflow.anomaly.v1.ListLabelNamesRequest
-	15, // 48: triflow.anomaly.v1.SeriesService.ListLabelValues:input_type -> triflow.anomaly.v1.ListLabelValuesRequest
-	17, // 49: triflow.anomaly.v1.SeriesService.ListMetadata:input_type -> triflow.anomaly.v1.ListMetadataRequest
-	20, // 50: triflow.anomaly.v1.SeriesService.QueryExemplars:input_type -> triflow.anomaly.v1.QueryExemplarsRequest
-	24, // 51: triflow.anomaly.v1.SeriesService.FormatQuery:input_type -> triflow.anomaly.v1.FormatQueryRequest
-	29, // 52: triflow.anomaly.v1.SeriesService.AddIncrements:input_type -> triflow.anomaly.v1.AddIncrementsRequest
-	31, // 53: triflow.anomaly.v1.SeriesService.ReadIncrements:input_type -> triflow.anomaly.v1.ReadIncrementsRequest
-	33, // 54: triflow.anomaly.v1.SeriesService.GetLedger:input_type -> triflow.anomaly.v1.GetLedgerRequest
-	3,  // 55: triflow.anomaly.v1.SeriesService.Query:output_type -> triflow.anomaly.v1.QueryResponse
-	5,  // 56: triflow.anomaly.v1.SeriesService.QueryRange:output_type -> triflow.anomaly.v1.QueryRangeResponse
-	12, // 57: triflow.anomaly.v1.SeriesService.ListSeries:output_type -> triflow.anomaly.v1.ListSeriesResponse
-	14, // 58: triflow.anomaly.v1.SeriesService.ListLabelNames:output_type -> triflow.anomaly.v1.ListLabelNamesResponse
-	16, // 59: triflow.anomaly.v1.SeriesService.ListLabelValues:output_type -> triflow.anomaly.v1.ListLabelValuesResponse
-	18, // 60: triflow.anomaly.v1.SeriesService.ListMetadata:output_type -> triflow.anomaly.v1.ListMetadataResponse
-	21, // 61: triflow.anomaly.v1.SeriesService.QueryExemplars:output_type -> triflow.anomaly.v1.QueryExemplarsResponse
-	25, // 62: triflow.anomaly.v1.SeriesService.FormatQuery:output_type -> triflow.anomaly.v1.FormatQueryResponse
-	30, // 63: triflow.anomaly.v1.SeriesService.AddIncrements:output_type -> triflow.anomaly.v1.AddIncrementsResponse
-	32, // 64: triflow.anomaly.v1.SeriesService.ReadIncrements:output_type -> triflow.anomaly.v1.ReadIncrementsResponse
-	34, // 65: triflow.anomaly.v1.SeriesService.GetLedger:output_type -> triflow.anomaly.v1.GetLedgerResponse
-	55, // [55:66] is the sub-list for method output_type
-	44, // [44:55] is the sub-list for method input_type
-	44, // [44:44] is the sub-list for extension type_name
-	44, // [44:44] is the sub-list for extension extendee
-	0,  // [0:44] is the sub-list for field type_name
+	30, // 34: triflow.anomaly.v1.AddIncrementsRequest.relabels:type_name -> triflow.anomaly.v1.Relabel
+	47, // 35: triflow.anomaly.v1.ReadIncrementsRequest.start_time:type_name -> google.protobuf.Timestamp
+	47, // 36: triflow.anomaly.v1.ReadIncrementsRequest.end_time:type_name -> google.protobuf.Timestamp
+	48, // 37: triflow.anomaly.v1.ReadIncrementsRequest.step:type_name -> google.protobuf.Duration
+	26, // 38: triflow.anomaly.v1.ReadIncrementsResponse.series:type_name -> triflow.anomaly.v1.IncrementSeries
+	41, // 39: triflow.anomaly.v1.GetLedgerResponse.discarded:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedEntry
+	42, // 40: triflow.anomaly.v1.GetLedgerResponse.unevaluated:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedEntry
+	43, // 41: triflow.anomaly.v1.GetLedgerResponse.discarded_span_increments:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedSpanIncrementsEntry
+	44, // 42: triflow.anomaly.v1.GetLedgerResponse.discarded_log_increments:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedLogIncrementsEntry
+	45, // 43: triflow.anomaly.v1.GetLedgerResponse.unevaluated_span_points:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedSpanPointsEntry
+	46, // 44: triflow.anomaly.v1.GetLedgerResponse.unevaluated_log_points:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedLogPointsEntry
+	2,  // 45: triflow.anomaly.v1.SeriesService.Query:input_type -> triflow.anomaly.v1.QueryRequest
+	4,  // 46: triflow.anomaly.v1.SeriesService.QueryRange:input_type -> triflow.anomaly.v1.QueryRangeRequest
+	11, // 47: triflow.anomaly.v1.SeriesService.ListSeries:input_type -> triflow.anomaly.v1.ListSeriesRequest
+	13, // 48: triflow.anomaly.v1.SeriesService.ListLabelNames:input_type -> triflow.anomaly.v1.ListLabelNamesRequest
+	15, // 49: triflow.anomaly.v1.SeriesService.ListLabelValues:input_type -> triflow.anomaly.v1.ListLabelValuesRequest
+	17, // 50: triflow.anomaly.v1.SeriesService.ListMetadata:input_type -> triflow.anomaly.v1.ListMetadataRequest
+	20, // 51: triflow.anomaly.v1.SeriesService.QueryExemplars:input_type -> triflow.anomaly.v1.QueryExemplarsRequest
+	24, // 52: triflow.anomaly.v1.SeriesService.FormatQuery:input_type -> triflow.anomaly.v1.FormatQueryRequest
+	29, // 53: triflow.anomaly.v1.SeriesService.AddIncrements:input_type -> triflow.anomaly.v1.AddIncrementsRequest
+	32, // 54: triflow.anomaly.v1.SeriesService.ReadIncrements:input_type -> triflow.anomaly.v1.ReadIncrementsRequest
+	34, // 55: triflow.anomaly.v1.SeriesService.GetLedger:input_type -> triflow.anomaly.v1.GetLedgerRequest
+	3,  // 56: triflow.anomaly.v1.SeriesService.Query:output_type -> triflow.anomaly.v1.QueryResponse
+	5,  // 57: triflow.anomaly.v1.SeriesService.QueryRange:output_type -> triflow.anomaly.v1.QueryRangeResponse
+	12, // 58: triflow.anomaly.v1.SeriesService.ListSeries:output_type -> triflow.anomaly.v1.ListSeriesResponse
+	14, // 59: triflow.anomaly.v1.SeriesService.ListLabelNames:output_type -> triflow.anomaly.v1.ListLabelNamesResponse
+	16, // 60: triflow.anomaly.v1.SeriesService.ListLabelValues:output_type -> triflow.anomaly.v1.ListLabelValuesResponse
+	18, // 61: triflow.anomaly.v1.SeriesService.ListMetadata:output_type -> triflow.anomaly.v1.ListMetadataResponse
+	21, // 62: triflow.anomaly.v1.SeriesService.QueryExemplars:output_type -> triflow.anomaly.v1.QueryExemplarsResponse
+	25, // 63: triflow.anomaly.v1.SeriesService.FormatQuery:output_type -> triflow.anomaly.v1.FormatQueryResponse
+	31, // 64: triflow.anomaly.v1.SeriesService.AddIncrements:output_type -> triflow.anomaly.v1.AddIncrementsResponse
+	33, // 65: triflow.anomaly.v1.SeriesService.ReadIncrements:output_type -> triflow.anomaly.v1.ReadIncrementsResponse
+	35, // 66: triflow.anomaly.v1.SeriesService.GetLedger:output_type -> triflow.anomaly.v1.GetLedgerResponse
+	56, // [56:67] is the sub-list for method output_type
+	45, // [45:56] is the sub-list for method input_type
+	45, // [45:45] is the sub-list for extension type_name
+	45, // [45:45] is the sub-list for extension extendee
+	0,  // [0:45] is the sub-list for field type_name
 }
 
 func init() { file_triflow_anomaly_v1_series_proto_init() }
@@ -2518,7 +2605,7 @@ func file_triflow_anomaly_v1_series_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_anomaly_v1_series_proto_rawDesc), len(file_triflow_anomaly_v1_series_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   45,
+			NumMessages:   46,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

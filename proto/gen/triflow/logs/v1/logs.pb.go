@@ -1712,7 +1712,9 @@ type ListTemplatesRequest struct {
 	// Page size, 1 to 1000. Defaults to 100.
 	PageSize int32 `protobuf:"varint,4,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The previous response's next_page_token. All other fields must be unchanged.
-	PageToken     string `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	PageToken string `protobuf:"bytes,5,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// Only the templates with these current or merged IDs. At most 1000.
+	Ids           []string `protobuf:"bytes,6,rep,name=ids,proto3" json:"ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1780,6 +1782,13 @@ func (x *ListTemplatesRequest) GetPageToken() string {
 		return x.PageToken
 	}
 	return ""
+}
+
+func (x *ListTemplatesRequest) GetIds() []string {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
 }
 
 // ListTemplatesResponse is a page of templates.
@@ -2314,14 +2323,15 @@ const file_triflow_logs_v1_logs_proto_rawDesc = "" +
 	"service_id\x18\n" +
 	" \x01(\tR\tserviceId\x12\x1d\n" +
 	"\n" +
-	"merged_ids\x18\v \x03(\tR\tmergedIds\"\xe2\x01\n" +
+	"merged_ids\x18\v \x03(\tR\tmergedIds\"\xf4\x01\n" +
 	"\x14ListTemplatesRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12.\n" +
 	"\x13min_severity_number\x18\x02 \x01(\x05R\x11minSeverityNumber\x12D\n" +
 	"\x10first_seen_after\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x0efirstSeenAfter\x12\x1b\n" +
 	"\tpage_size\x18\x04 \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\x05 \x01(\tR\tpageToken\"{\n" +
+	"page_token\x18\x05 \x01(\tR\tpageToken\x12\x10\n" +
+	"\x03ids\x18\x06 \x03(\tR\x03ids\"{\n" +
 	"\x15ListTemplatesResponse\x12:\n" +
 	"\ttemplates\x18\x01 \x03(\v2\x1c.triflow.logs.v1.LogTemplateR\ttemplates\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"8\n" +

@@ -52,7 +52,8 @@ type LogsServiceClient interface {
 	AggregateLogs(ctx context.Context, in *AggregateLogsRequest, opts ...grpc.CallOption) (*AggregateLogsResponse, error)
 	// DeleteLogs deletes the records and templates of the caller's tenant from memory and disk.
 	// Records in flight are still stored, so call it again a minute after the tenant's last record.
-	// Errors: INVALID_ARGUMENT without a tenant; NOT_FOUND for another tenant.
+	// Errors: INVALID_ARGUMENT without a tenant; NOT_FOUND for another tenant; UNAVAILABLE if the
+	// records were deleted but their anomalies were not.
 	DeleteLogs(ctx context.Context, in *DeleteLogsRequest, opts ...grpc.CallOption) (*DeleteLogsResponse, error)
 	// ListSequences mines the frequent sequences of templates in traces or sessions. Errors:
 	// INVALID_ARGUMENT; DEADLINE_EXCEEDED (narrow the time range).
@@ -185,7 +186,8 @@ type LogsServiceServer interface {
 	AggregateLogs(context.Context, *AggregateLogsRequest) (*AggregateLogsResponse, error)
 	// DeleteLogs deletes the records and templates of the caller's tenant from memory and disk.
 	// Records in flight are still stored, so call it again a minute after the tenant's last record.
-	// Errors: INVALID_ARGUMENT without a tenant; NOT_FOUND for another tenant.
+	// Errors: INVALID_ARGUMENT without a tenant; NOT_FOUND for another tenant; UNAVAILABLE if the
+	// records were deleted but their anomalies were not.
 	DeleteLogs(context.Context, *DeleteLogsRequest) (*DeleteLogsResponse, error)
 	// ListSequences mines the frequent sequences of templates in traces or sessions. Errors:
 	// INVALID_ARGUMENT; DEADLINE_EXCEEDED (narrow the time range).

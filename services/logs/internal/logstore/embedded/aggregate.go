@@ -1,7 +1,6 @@
 package embedded
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -59,7 +58,7 @@ func (c *aggregator) count(h *blockstore.Hit) error {
 	}
 	for i := range c.chunk.logs.Records {
 		if at := c.chunk.position(i); c.blockQuery.Contains(at) && c.matches(i) {
-			c.key = appendGroupKey(c.key[:0], c.by, &c.chunk, i, at.Start)
+			c.key = c.appendGroupKey(c.key[:0], i, at.Start)
 			c.table.Add(c.key, &groupby.Sample{Weight: 1})
 		}
 	}
@@ -67,7 +66,8 @@ func (c *aggregator) count(h *blockstore.Hit) error {
 }
 
 // appendGroupKey appends the group key of record i in the format that Grouping.Values decodes.
-func appendGroupKey(dst []byte, g *logstore.Grouping, o *chunkView, i int, at int64) []byte {
+func (c *aggregator) appendGroupKey(dst []byte, i int, at int64) []byte {
+	g, o := c.by, &c.chunk
 	v, r := &o.logs, &o.logs.Records[i]
 	for _, k := range g.Keys {
 		var value otlp.Value
@@ -91,7 +91,7 @@ func appendGroupKey(dst []byte, g *logstore.Grouping, o *chunkView, i int, at in
 			dst = append(dst, 1, byte(logstore.SeverityRank(v, r)+3)/4)
 			continue
 		case logstore.ByTemplate:
-			template := cmp.Or(g.Merged[o.templates[i]], o.templates[i])
+			template := c.template(i)
 			dst = codec.AppendBytes(dst, template[:])
 			continue
 		case logstore.ByEvent:

@@ -211,5 +211,5 @@ func recordID(first uint64, index int) (r logstore.RecordID) {
 }
 
 func splitRecordID(r logstore.RecordID) (number, index uint64) {
-	return ^binary.BigEndian.Uint64(r[:]), binary.BigEndian.Uint64(r[8:])
+	return logstore.RecordNumber(r), binary.BigEndian.Uint64(r[8:])
 }

@@ -11,6 +11,7 @@ import (
 // Pebble key prefixes. Integers are big-endian.
 //
 //	'p' serviceID templateID      → template as JSON
+//	'h' serviceID                 → history as JSON
 //	'a' sender                    → last applied position
 //	'd' number                    → digest of a request
 //	'f' ID                        → receive time, then record hashes
@@ -21,6 +22,7 @@ import (
 //	'm'                           → magic and version, then the fields of meta
 const (
 	kindTemplate     = 'p'
+	kindHistory      = 'h'
 	kindPosition     = 'a'
 	kindDigest       = 'd'
 	kindFingerprints = 'f'
@@ -29,7 +31,7 @@ const (
 	kindSequences    = 's'
 	kindMeta         = 'm'
 
-	magic = "tfLOG\x03"
+	magic = "tfLOG\x04"
 )
 
 // meta is the value stored under kindMeta.

@@ -149,8 +149,8 @@ func (m *storeModel) query() (logstore.Query, func(entry) bool) {
 	if rule("by span", func(e entry) bool { return e.span == q.Span }) {
 		q.Span = id.Span{rapid.ByteRange(1, 4).Draw(m.t, "span")}
 	}
-	if rule("by template", func(e entry) bool { return slices.Contains(q.Templates, drain.ID{e.template}) }) {
-		q.Templates = []drain.ID{{1}, {2}}[:rapid.IntRange(1, 2).Draw(m.t, "templates")]
+	if rule("by template", func(e entry) bool { return q.Template == drain.ID{e.template} }) {
+		q.Template, q.Merged = drain.ID{rapid.ByteRange(1, 2).Draw(m.t, "template")}, rapid.Bool().Draw(m.t, "merged")
 	}
 	if rule("by severity", func(e entry) bool { return e.severity >= q.MinSeverity }) {
 		q.MinSeverity = rapid.Int32Range(1, 24).Draw(m.t, "severity")

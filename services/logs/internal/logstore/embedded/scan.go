@@ -28,7 +28,7 @@ func (s *Store) Scan(ctx context.Context, q logstore.Query, visit func(logstore.
 		for i := range c.logs.Records {
 			if at := c.position(i); searcher.blockQuery.Contains(at) && searcher.matches(i) {
 				visit(logstore.ScannedRecord{
-					Logs: &c.logs, Record: &c.logs.Records[i], Template: c.templates[i], Time: at.Start, Number: c.first + uint64(i),
+					Logs: &c.logs, Record: &c.logs.Records[i], Template: searcher.template(i), Time: at.Start, Number: c.first + uint64(i),
 				})
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/logmining/drain"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/services/logs/internal/body"
@@ -85,7 +86,7 @@ func (s *searcher) matches(i int) bool {
 		!q.Trace.IsZero() && r.Trace != q.Trace,
 		!q.Span.IsZero() && r.Span != q.Span,
 		q.MinSeverity > 0 && logstore.SeverityRank(v, r) < q.MinSeverity,
-		len(q.Templates) > 0 && !slices.Contains(q.Templates, s.chunk.templates[i]):
+		q.Template != drain.ID{} && s.template(i) != q.Template:
 		return false
 	}
 	for _, a := range q.Attributes {
@@ -99,6 +100,15 @@ func (s *searcher) matches(i int) bool {
 		}
 	}
 	return len(s.contains) == 0 || s.bodyContains(v.BytesOf(r.Body))
+}
+
+// template returns the current template of record i.
+func (s *searcher) template(i int) drain.ID {
+	c := &s.chunk
+	if s.query.Resolve == nil {
+		return c.templates[i]
+	}
+	return s.query.Resolve(c.resource(c.logs.Records[i].Resource).ServiceID, c.templates[i], c.first+uint64(i))
 }
 
 func (s *searcher) bodyContains(value []byte) bool {

@@ -101,6 +101,9 @@ func (s *Store) Close() error {
 	return s.db.Close()
 }
 
+// NextNumber implements logstore.Store.
+func (s *Store) NextNumber() uint64 { return s.stored.Load() }
+
 // Size implements logstore.Store.
 func (s *Store) Size() (records, bytes int64) {
 	s.openMu.RLock()
@@ -110,7 +113,7 @@ func (s *Store) Size() (records, bytes int64) {
 
 // Recover implements logstore.Store.
 func (s *Store) Recover() (logstore.Recovered, error) {
-	rec := logstore.Recovered{Templates: map[string][]drain.Template{}, Positions: map[string]uint64{}}
+	rec := logstore.Recovered{Templates: map[string][]drain.Template{}, Histories: map[string]logstore.History{}, Positions: map[string]uint64{}}
 	db, done, err := s.acquire()
 	if err != nil {
 		return rec, err
@@ -140,6 +143,12 @@ func (s *Store) Recover() (logstore.Recovered, error) {
 	}
 	err = errors.Join(
 		blockdb.Scan(db, kindCheckpoint, func(_, value []byte) error { return json.Unmarshal(value, &rec.Checkpoint) }),
+		blockdb.Scan(db, kindHistory, func(key, value []byte) error {
+			var h logstore.History
+			err := json.Unmarshal(value, &h)
+			rec.Histories[string(key[1:])] = h
+			return err
+		}),
 		blockdb.Scan(db, kindFingerprints, func(key, value []byte) error {
 			f, err := parseFingerprints(key, value)
 			rec.Fingerprints = append(rec.Fingerprints, f)
@@ -203,6 +212,11 @@ func putTemplates(w *blockdb.Batch, c *logstore.Commit) {
 			w.Check(err)
 			w.Set(templateKey(service, t.ID), value)
 		}
+	}
+	for service, h := range c.Histories {
+		value, err := json.Marshal(h)
+		w.Check(err)
+		w.Set(append([]byte{kindHistory}, service...), value)
 	}
 }
 

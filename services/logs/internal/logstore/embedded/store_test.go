@@ -174,8 +174,8 @@ func testFilters(t *testing.T, s logstore.Store, reopen func() logstore.Store) {
 			{logstore.Query{Trace: id.Trace{2}}, ""},
 			{logstore.Query{MinSeverity: 8}, "98"},
 			{logstore.Query{Service: "cart", MinSeverity: 5}, "875"},
-			{logstore.Query{Templates: []drain.ID{{1}}}, "97531"},
-			{logstore.Query{Service: "cart", Templates: []drain.ID{{0}, {9}}}, "842"},
+			{logstore.Query{Template: drain.ID{1}}, "97531"},
+			{logstore.Query{Service: "cart", Template: drain.ID{9}, Merged: true, Resolve: func(_ string, stored drain.ID, _ uint64) drain.ID { return drain.ID{stored[0] + 9} }}, "842"},
 			{logstore.Query{Attributes: []logstore.Attribute{{Key: "user", Value: "u1"}}}, "951"},
 			{logstore.Query{Attributes: []logstore.Attribute{{Key: "user", Value: "u1"}, {Key: "region", Value: "north"}}}, "51"},
 			{logstore.Query{Attributes: []logstore.Attribute{{Key: "library", Value: "a"}, {Key: "user", Value: "u3"}}}, "73"},
@@ -352,7 +352,7 @@ func testClear(t *testing.T, s logstore.Store, reopen func() logstore.Store) {
 	s = reopen()
 	rec, err := s.Recover()
 	require.NoError(t, err)
-	require.Equal(t, logstore.Recovered{Templates: map[string][]drain.Template{}, Positions: c.Positions, Checkpoint: c.Checkpoint}, rec)
+	require.Equal(t, logstore.Recovered{Templates: map[string][]drain.Template{}, Histories: map[string]logstore.History{}, Positions: c.Positions, Checkpoint: c.Checkpoint}, rec)
 	oldest, _, err := s.Oldest()
 	require.NoError(t, err)
 	require.Equal(t, c.Outbox[0], oldest)

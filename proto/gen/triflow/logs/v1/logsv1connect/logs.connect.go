@@ -74,7 +74,8 @@ type LogsServiceClient interface {
 	AggregateLogs(context.Context, *connect.Request[v1.AggregateLogsRequest]) (*connect.Response[v1.AggregateLogsResponse], error)
 	// DeleteLogs deletes the records and templates of the caller's tenant from memory and disk.
 	// Records in flight are still stored, so call it again a minute after the tenant's last record.
-	// Errors: INVALID_ARGUMENT without a tenant; NOT_FOUND for another tenant.
+	// Errors: INVALID_ARGUMENT without a tenant; NOT_FOUND for another tenant; UNAVAILABLE if the
+	// records were deleted but their anomalies were not.
 	DeleteLogs(context.Context, *connect.Request[v1.DeleteLogsRequest]) (*connect.Response[v1.DeleteLogsResponse], error)
 	// ListSequences mines the frequent sequences of templates in traces or sessions. Errors:
 	// INVALID_ARGUMENT; DEADLINE_EXCEEDED (narrow the time range).
@@ -230,7 +231,8 @@ type LogsServiceHandler interface {
 	AggregateLogs(context.Context, *connect.Request[v1.AggregateLogsRequest]) (*connect.Response[v1.AggregateLogsResponse], error)
 	// DeleteLogs deletes the records and templates of the caller's tenant from memory and disk.
 	// Records in flight are still stored, so call it again a minute after the tenant's last record.
-	// Errors: INVALID_ARGUMENT without a tenant; NOT_FOUND for another tenant.
+	// Errors: INVALID_ARGUMENT without a tenant; NOT_FOUND for another tenant; UNAVAILABLE if the
+	// records were deleted but their anomalies were not.
 	DeleteLogs(context.Context, *connect.Request[v1.DeleteLogsRequest]) (*connect.Response[v1.DeleteLogsResponse], error)
 	// ListSequences mines the frequent sequences of templates in traces or sessions. Errors:
 	// INVALID_ARGUMENT; DEADLINE_EXCEEDED (narrow the time range).

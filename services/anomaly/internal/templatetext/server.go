@@ -1,0 +1,103 @@
+// Package templatetext adds the text of log templates to anomalies when they are read. The text is
+// not stored with the anomaly, so it reflects merges and disappears when the logs are deleted.
+package templatetext
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/triflow/triflow/pkg/truncate"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
+	"github.com/triflow/triflow/services/anomaly/internal/derive"
+)
+
+const (
+	lookupTimeout = 2 * time.Second
+	// maxTextBytes keeps a full page of anomalies within the size of a gRPC message.
+	maxTextBytes = 500
+)
+
+// Client is the part of LogsService that provides templates.
+type Client interface {
+	ListTemplates(ctx context.Context, in *logsv1.ListTemplatesRequest, opts ...grpc.CallOption) (*logsv1.ListTemplatesResponse, error)
+}
+
+type server struct {
+	anomalyv1.AnomalyServiceServer
+	logs Client
+}
+
+// Wrap returns s with template text in its anomalies. If the logs service fails, anomalies are
+// returned without it.
+func Wrap(s anomalyv1.AnomalyServiceServer, logs Client) anomalyv1.AnomalyServiceServer {
+	return server{s, logs}
+}
+
+func (s server) ListAnomalies(ctx context.Context, in *anomalyv1.ListAnomaliesRequest) (*anomalyv1.ListAnomaliesResponse, error) {
+	out, err := s.AnomalyServiceServer.ListAnomalies(ctx, in)
+	if err == nil && !in.GetOmitLogTemplates() {
+		s.annotate(ctx, out.GetAnomalies()...)
+	}
+	return out, err
+}
+
+func (s server) GetAnomaly(ctx context.Context, in *anomalyv1.GetAnomalyRequest) (*anomalyv1.GetAnomalyResponse, error) {
+	out, err := s.AnomalyServiceServer.GetAnomaly(ctx, in)
+	if err == nil {
+		s.annotate(ctx, out.GetAnomaly())
+	}
+	return out, err
+}
+
+func (s server) annotate(ctx context.Context, anomalies ...*anomalyv1.Anomaly) {
+	byTemplate := map[string][]*anomalyv1.Anomaly{}
+	for _, a := range anomalies {
+		if a.GetSeries().GetName() == derive.LogRate || a.GetKind() == anomalyv1.AnomalyKind_ANOMALY_KIND_NEW_TEMPLATE {
+			id := a.GetSeries().GetLabels()["template_id"]
+			byTemplate[id] = append(byTemplate[id], a)
+			a.Description = describe(a, "template "+id+" (text unavailable)")
+		}
+	}
+	if len(byTemplate) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	found, err := s.logs.ListTemplates(ctx, &logsv1.ListTemplatesRequest{Ids: slices.Collect(maps.Keys(byTemplate)), PageSize: int32(len(byTemplate))})
+	if err != nil {
+		return // the descriptions state that the text is unavailable
+	}
+	for _, t := range found.GetTemplates() {
+		text, example := truncate.Valid(t.GetTemplate(), maxTextBytes), truncate.Valid(t.GetExample(), maxTextBytes)
+		for _, id := range append([]string{t.GetId()}, t.GetMergedIds()...) {
+			for _, a := range byTemplate[id] {
+				a.LogTemplate = &anomalyv1.LogTemplate{Id: t.GetId(), Text: text, Example: example}
+				a.Description = describe(a, `"`+text+`"`)
+			}
+		}
+	}
+}
+
+func describe(a *anomalyv1.Anomaly, template string) string {
+	switch a.GetKind() {
+	case anomalyv1.AnomalyKind_ANOMALY_KIND_NEW_TEMPLATE:
+		return fmt.Sprintf("%s logged %s for the first time.", a.GetService(), template)
+	case anomalyv1.AnomalyKind_ANOMALY_KIND_VANISHED_TEMPLATE:
+		return fmt.Sprintf("%s stopped logging %s, usually %s.", a.GetService(), template, formatRate(a.GetExpected()))
+	default:
+		return fmt.Sprintf("%s logged %s at %s, usually %s.", a.GetService(), template, formatRate(a.GetValue()), formatRate(a.GetExpected()))
+	}
+}
+
+func formatRate(perSecond float64) string {
+	if perSecond < 10 {
+		return fmt.Sprintf("%.2f/s", perSecond)
+	}
+	return fmt.Sprintf("%.0f/s", perSecond)
+}

@@ -1,0 +1,69 @@
+package anomaly
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/tenant"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
+)
+
+const newTemplateKind = anomalyv1.AnomalyKind_ANOMALY_KIND_NEW_TEMPLATE
+
+// fakeLogs holds templates by tenant. It fails for other tenants.
+type fakeLogs map[string][]*logsv1.LogTemplate
+
+func (f *fakeLogs) ListTemplates(ctx context.Context, _ *logsv1.ListTemplatesRequest, _ ...grpc.CallOption) (*logsv1.ListTemplatesResponse, error) {
+	if templates := (*f)[tenant.FromContext(ctx)]; templates != nil {
+		return &logsv1.ListTemplatesResponse{Templates: templates}, nil
+	}
+	return nil, errors.New("unavailable")
+}
+
+func newTemplate(service string, window int) *anomalyv1.Anomaly {
+	return &anomalyv1.Anomaly{
+		Kind: newTemplateKind, ServiceId: service, StartTime: timestamppb.New(windowEnd(window)),
+		Series: &anomalyv1.Series{Name: "new", Labels: map[string]string{"template_id": "t1"}},
+	}
+}
+
+func (h *harness) reportAnomalies(in *anomalyv1.ReportAnomaliesRequest) {
+	_, err := h.ReportAnomalies(tenant.NewContext(h.t.Context(), h.tenant), in)
+	require.NoError(h.t, err)
+}
+
+func TestReportedAnomaliesAreReplacedPerTenant(t *testing.T) {
+	h := newHarness(t, nil)
+	all := []*anomalyv1.Anomaly{newTemplate("cart", 1), newTemplate("cart", 2), newTemplate("cart", 3), newTemplate("pay", 4)}
+	all[2].Kind = anomalyv1.AnomalyKind_ANOMALY_KIND_MISSING_SUCCESSOR
+	for _, h.tenant = range []string{"a", "b"} {
+		h.reportAnomalies(&anomalyv1.ReportAnomaliesRequest{Anomalies: all})
+	}
+	h.reportAnomalies(&anomalyv1.ReportAnomaliesRequest{Anomalies: all[:1], Replaced: []*anomalyv1.AnomalySelector{{Kind: newTemplateKind, ServiceId: "cart"}}})
+	require.Equal(t, []string{"cart new 1-", "cart new 3-", "pay new 4-"}, h.anomalies())
+	h.reportAnomalies(&anomalyv1.ReportAnomaliesRequest{Retracted: all[2:3], Replaced: []*anomalyv1.AnomalySelector{{Kind: newTemplateKind}}})
+	require.Empty(t, h.anomalies())
+	h.tenant = "a"
+	require.Len(t, h.anomalies(), len(all))
+}
+
+func TestTemplateTextIsNotStored(t *testing.T) {
+	h := newHarness(t, nil)
+	h.templates = fakeLogs{h.tenant: {{Id: "t0", MergedIds: []string{"t1"}, Template: "lost <*>", Example: "lost 3"}}}
+	h.reportAnomalies(&anomalyv1.ReportAnomaliesRequest{Anomalies: []*anomalyv1.Anomaly{newTemplate("cart", 1)}})
+	a := h.list(&anomalyv1.ListAnomaliesRequest{}).GetAnomalies()[0]
+	require.Equal(t, `cart logged "lost <*>" for the first time.`, a.GetDescription())
+	require.Equal(t, &anomalyv1.LogTemplate{Id: "t0", Text: "lost <*>", Example: "lost 3"}, a.GetLogTemplate())
+
+	h.templates = nil
+	got, err := h.GetAnomaly(tenant.NewContext(t.Context(), h.tenant), &anomalyv1.GetAnomalyRequest{Id: a.GetId()})
+	require.NoError(t, err)
+	require.Equal(t, "cart logged template t1 (text unavailable) for the first time.", got.GetAnomaly().GetDescription())
+	require.Nil(t, got.GetAnomaly().GetLogTemplate())
+}
