@@ -23,6 +23,9 @@ const (
 	errorRatio = 10
 	// minKeywordRatio is the evidence that a match by keywords alone requires.
 	minKeywordRatio = 30
+	// wordsRatio is the evidence of such a match if it has no identifier. Words describe a kind of
+	// request or failure, which other requests share.
+	wordsRatio = 3
 	// textConfidence allows for records that only refer to a trace.
 	textConfidence = 0.99
 	// maxInferred keeps inferred matches below matches by ID.
@@ -79,7 +82,7 @@ type Record struct {
 // Input describes a trace and the activity around it.
 type Input struct {
 	Trace Trace
-	// Others holds the known traces that overlap Trace.
+	// Others holds the known traces that were active at the time of any record.
 	Others []Trace
 	// Concurrency is the mean number of active requests, including those that sampling dropped.
 	Concurrency map[Entity]float64
@@ -139,11 +142,19 @@ func (c *correlator) match(r *Record, tokens []string) Match {
 			return Match{}
 		}
 		other, w := c.weigh(t, r, tokens)
+		if m.Method == ByKeywords && other.supersedes(m) {
+			return Match{}
+		}
 		total, active = total+w, active+other.activeRequests()
 	}
 	unobserved := max(0, c.concurrencyOf(r.Entity)-active)
 	m.Confidence = min(maxInferred, weight/(total+unobserved))
 	return m
+}
+
+// supersedes reports whether m is by an active request that also has the rarest keyword of other.
+func (m Match) supersedes(other Match) bool {
+	return m.activeRequests() > 0 && slices.Contains(m.Keywords, other.Keywords[0])
 }
 
 func (m Match) activeRequests() float64 {
@@ -169,6 +180,9 @@ func (c *correlator) weigh(t index, r *Record, tokens []string) (Match, float64)
 	if span == nil {
 		if ratio < minKeywordRatio {
 			return Match{}, 0
+		}
+		if !slices.ContainsFunc(keywords, isIdentifier) {
+			ratio = wordsRatio
 		}
 		return Match{Method: ByKeywords, SpanID: t.spanByToken[keywords[0]], Keywords: keywords}, inactiveWeight * ratio
 	}

@@ -2,6 +2,7 @@ package correlate
 
 import (
 	"cmp"
+	"net/netip"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,8 +13,8 @@ const (
 	minTokenBytes = 4
 	// rareRatio is the inverse frequency from which a token is a keyword.
 	rareRatio = 10
-	// identifierPrior is the number of records assumed not to contain a given token with a digit, so
-	// that an identifier is rare even among few records.
+	// identifierPrior is the number of records assumed not to contain a given identifier, so
+	// that it is rare even among few records.
 	identifierPrior = 200
 )
 
@@ -41,6 +42,12 @@ func tokenize(text string) []string {
 	return slices.Compact(tokens)
 }
 
+// isIdentifier reports whether a token may be specific to a request. Many requests share an IP address.
+func isIdentifier(token string) bool {
+	_, err := netip.ParseAddr(token)
+	return err != nil && strings.ContainsAny(token, "0123456789@")
+}
+
 // corpus holds the tokens of each record and the number of records with each token.
 type corpus struct {
 	tokens    [][]string
@@ -62,7 +69,7 @@ func newCorpus(records []Record) corpus {
 // words, which unrelated requests share even if few records contain them.
 func (c corpus) ratio(token string) float64 {
 	records, frequency := float64(len(c.tokens)), float64(c.frequency[token])
-	if strings.ContainsFunc(token, unicode.IsDigit) {
+	if isIdentifier(token) {
 		return (records + identifierPrior) / frequency
 	}
 	return min(rareRatio, (records+rareRatio)/frequency)

@@ -30,7 +30,9 @@ var methods = [...]logsv1.MatchMethod{
 func toRecord(r *logsv1.LogRecord) correlate.Record {
 	text := []string{r.GetBody()}
 	for _, a := range r.GetAttributes() {
-		text = append(text, a.GetKey()+"="+body.Text(a.GetValue()))
+		if a.GetKey() != stackTraceKey {
+			text = append(text, a.GetKey()+"="+body.Text(a.GetValue()))
+		}
 	}
 	return correlate.Record{
 		Entity:  correlate.Entity{Service: r.GetServiceId(), Instance: r.GetInstance()},

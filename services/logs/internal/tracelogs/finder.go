@@ -68,7 +68,7 @@ func (f Finder) Find(ctx context.Context, store logstore.Reader, trace id.Trace,
 	matches := correlate.Correlate(in)
 	// Concurrent traces are expensive to read and affect only inferred matches.
 	if slices.ContainsFunc(matches, isInferred) {
-		if err := f.addConcurrent(ctx, &in); err != nil {
+		if err := f.addConcurrent(ctx, &in, matches); err != nil {
 			out.Warnings = append(out.Warnings, "Confidence may be overestimated: "+err.Error())
 		}
 		matches = correlate.Correlate(in)
