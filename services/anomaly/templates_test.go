@@ -3,6 +3,7 @@ package anomaly
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -66,4 +67,31 @@ func TestTemplateTextIsNotStored(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "cart logged template t1 (text unavailable) for the first time.", got.GetAnomaly().GetDescription())
 	require.Nil(t, got.GetAnomaly().GetLogTemplate())
+}
+
+// logRecords returns records of the templates t1, t2 and so on.
+func logRecords(window int, counts ...float64) (loads []load) {
+	for i, n := range counts {
+		loads = append(loads, load{window: window, service: "cart", severity: "info", template: fmt.Sprint("t", i+1), ok: n})
+	}
+	return loads
+}
+
+func TestOnlyUnmergedTemplatesVanishOrBurst(t *testing.T) {
+	for _, history := range []int{60, 300} { // without and with points that are final
+		h := newHarness(t, nil)
+		h.replay(-history, 0, func(n int) []load { return logRecords(n, 20, 200, 20, 200) })
+		h.live(1, 4, func(n int) []load { return logRecords(n, 20, 200, 20, 200) })
+		_, err := h.series.AddIncrements(tenant.NewContext(t.Context(), h.tenant), &anomalyv1.AddIncrementsRequest{
+			Source: "logs", Sequence: 1, Relabels: []*anomalyv1.Relabel{{Name: "triflow_log_records_total", Label: "template_id", From: "t2", To: "t1"}},
+		})
+		require.NoError(t, err)
+		h.live(5, 20, func(n int) []load { return logRecords(n, 220, 0, 220, 0) })
+		var got []string
+		for _, a := range h.list(&anomalyv1.ListAnomaliesRequest{}).GetAnomalies() {
+			got = append(got, fmt.Sprint(a.GetSeries().GetLabels()["template_id"], " ", a.GetKind()))
+		}
+		require.ElementsMatch(t, []string{"t3 ANOMALY_KIND_BURSTING_TEMPLATE", "t4 ANOMALY_KIND_VANISHED_TEMPLATE"}, got)
+		require.Empty(t, h.ledger().GetUnevaluatedLogPoints())
+	}
 }

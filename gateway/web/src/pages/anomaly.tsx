@@ -110,6 +110,7 @@ function Examples({ detected: a }: { detected: Anomaly }) {
   if (links.length === 0) return null;
   return (
     <Section title="Examples">
+      {a.logTemplate?.example && <pre>{a.logTemplate.example}</pre>}
       <ul class="evidence">
         {links.map(({ text, filter }) => (
           <li key={text}>

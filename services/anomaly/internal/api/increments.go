@@ -24,6 +24,7 @@ func (s monitoredSeries) AddIncrements(ctx context.Context, in *anomalyv1.AddInc
 	if err != nil {
 		return nil, err
 	}
+	s.monitor.NotifyMerges(tenant.FromContext(ctx), in.GetRelabels())
 	if err := s.monitor.NotifyIncrements(tenant.FromContext(ctx), in.GetSeries()); err != nil {
 		return nil, toStatus(err)
 	}

@@ -23,6 +23,7 @@ func (m *Monitor) Evaluate(ctx context.Context) (more bool, err error) {
 	if err := m.opts.Anomalies.Flush(); err != nil {
 		return false, err
 	}
+	m.applyMerges()
 	now := m.now()
 	m.watermarks.AddProgress(now, m.metricProgress.Report("anomaly", metrics))
 	behind := map[string]bool{} // by tenant

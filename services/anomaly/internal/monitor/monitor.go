@@ -74,6 +74,7 @@ type Monitor struct {
 	tenants     map[string]int64                  // published watermarks
 	unevaluated map[ledgerKey]map[string]uint64   // points by reason
 	restored    map[anomalyKey]*anomalyv1.Anomaly // open before the restart and not yet reproduced
+	merges      map[string]map[string]string      // pending, by tenant and merged template
 
 	streamConfigs map[detect.Kind]*track.Config
 	buffers       streamBuffers
@@ -91,6 +92,7 @@ func New(opts Options) (*Monitor, error) {
 		groupPools:  map[handoffv1.Signal]*fairshare.Pool{traces: fairshare.New(n), logs: fairshare.New(n)},
 		seriesPools: map[handoffv1.Signal]*fairshare.Pool{traces: fairshare.New(n), logs: fairshare.New(n)},
 		tenants:     map[string]int64{}, unevaluated: map[ledgerKey]map[string]uint64{}, restored: map[anomalyKey]*anomalyv1.Anomaly{},
+		merges: map[string]map[string]string{},
 	}
 	m.streamConfigs, m.started, m.snapshotted = map[detect.Kind]*track.Config{}, m.now(), m.now()
 	m.joint = m.newJoint()

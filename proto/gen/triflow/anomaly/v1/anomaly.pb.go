@@ -94,7 +94,7 @@ const (
 	AnomalyKind_ANOMALY_KIND_FLATLINE AnomalyKind = 5
 	// Periodic metrics of an entity stopped arriving.
 	AnomalyKind_ANOMALY_KIND_ABSENCE AnomalyKind = 6
-	// A log template appeared for the first time.
+	// A log template appeared for the first time. The anomaly starts and ends at its first record.
 	AnomalyKind_ANOMALY_KIND_NEW_TEMPLATE AnomalyKind = 7
 	// A frequent log template stopped appearing.
 	AnomalyKind_ANOMALY_KIND_VANISHED_TEMPLATE AnomalyKind = 8
@@ -410,6 +410,8 @@ func (PointMark) EnumDescriptor() ([]byte, []int) {
 //   - edge.fanout {client, server}: calls per request served by the client
 //   - log.template.rate {service, template_id, severity}: records per second; severity is info,
 //     warn or error
+//   - log.template.records {service, template_id, severity}: the first record of a new template;
+//     appears only in anomalies
 //   - log.template.successor.ratio {service, template_id, successor_id, group_by}: fraction of the
 //     traces or sessions with a template that also have its successor; appears only in anomalies
 //
@@ -524,6 +526,9 @@ type Anomaly struct {
 	ExampleSessionIds []string `protobuf:"bytes,23,rep,name=example_session_ids,json=exampleSessionIds,proto3" json:"example_session_ids,omitempty"`
 	// The metrics of a multivariate anomaly, largest share first.
 	Contributions []*Contribution `protobuf:"bytes,22,rep,name=contributions,proto3" json:"contributions,omitempty"`
+	// The template of a log.template.rate or log.template.records series. Unset if it was evicted or
+	// deleted, or if the logs service is unavailable.
+	LogTemplate   *LogTemplate `protobuf:"bytes,30,opt,name=log_template,json=logTemplate,proto3" json:"log_template,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -719,6 +724,76 @@ func (x *Anomaly) GetContributions() []*Contribution {
 	return nil
 }
 
+func (x *Anomaly) GetLogTemplate() *LogTemplate {
+	if x != nil {
+		return x.LogTemplate
+	}
+	return nil
+}
+
+// LogTemplate is the current state of a log template. Text is limited to 500 bytes.
+type LogTemplate struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Differs from the template_id label after a merge.
+	Id   string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Text string `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
+	// The message of one record.
+	Example       string `protobuf:"bytes,3,opt,name=example,proto3" json:"example,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LogTemplate) Reset() {
+	*x = LogTemplate{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LogTemplate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LogTemplate) ProtoMessage() {}
+
+func (x *LogTemplate) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LogTemplate.ProtoReflect.Descriptor instead.
+func (*LogTemplate) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *LogTemplate) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *LogTemplate) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *LogTemplate) GetExample() string {
+	if x != nil {
+		return x.Example
+	}
+	return ""
+}
+
 // Contribution is the part of one metric in a multivariate anomaly.
 type Contribution struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -736,7 +811,7 @@ type Contribution struct {
 
 func (x *Contribution) Reset() {
 	*x = Contribution{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[2]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -748,7 +823,7 @@ func (x *Contribution) String() string {
 func (*Contribution) ProtoMessage() {}
 
 func (x *Contribution) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[2]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -761,7 +836,7 @@ func (x *Contribution) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Contribution.ProtoReflect.Descriptor instead.
 func (*Contribution) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{2}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Contribution) GetSeries() *Series {
@@ -809,7 +884,7 @@ type GetAnomalyRequest struct {
 
 func (x *GetAnomalyRequest) Reset() {
 	*x = GetAnomalyRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[3]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -821,7 +896,7 @@ func (x *GetAnomalyRequest) String() string {
 func (*GetAnomalyRequest) ProtoMessage() {}
 
 func (x *GetAnomalyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[3]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -834,7 +909,7 @@ func (x *GetAnomalyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAnomalyRequest.ProtoReflect.Descriptor instead.
 func (*GetAnomalyRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{3}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *GetAnomalyRequest) GetId() string {
@@ -857,7 +932,7 @@ type GetAnomalyResponse struct {
 
 func (x *GetAnomalyResponse) Reset() {
 	*x = GetAnomalyResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[4]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -869,7 +944,7 @@ func (x *GetAnomalyResponse) String() string {
 func (*GetAnomalyResponse) ProtoMessage() {}
 
 func (x *GetAnomalyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[4]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -882,7 +957,7 @@ func (x *GetAnomalyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAnomalyResponse.ProtoReflect.Descriptor instead.
 func (*GetAnomalyResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{4}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *GetAnomalyResponse) GetAnomaly() *Anomaly {
@@ -912,7 +987,7 @@ type ChartPoint struct {
 
 func (x *ChartPoint) Reset() {
 	*x = ChartPoint{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[5]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -924,7 +999,7 @@ func (x *ChartPoint) String() string {
 func (*ChartPoint) ProtoMessage() {}
 
 func (x *ChartPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[5]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -937,7 +1012,7 @@ func (x *ChartPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChartPoint.ProtoReflect.Descriptor instead.
 func (*ChartPoint) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{5}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ChartPoint) GetTime() *timestamppb.Timestamp {
@@ -973,7 +1048,7 @@ type Band struct {
 
 func (x *Band) Reset() {
 	*x = Band{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[6]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -985,7 +1060,7 @@ func (x *Band) String() string {
 func (*Band) ProtoMessage() {}
 
 func (x *Band) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[6]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -998,7 +1073,7 @@ func (x *Band) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Band.ProtoReflect.Descriptor instead.
 func (*Band) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{6}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Band) GetExpected() float64 {
@@ -1032,7 +1107,7 @@ type LocalizeAnomalyRequest struct {
 
 func (x *LocalizeAnomalyRequest) Reset() {
 	*x = LocalizeAnomalyRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[7]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1044,7 +1119,7 @@ func (x *LocalizeAnomalyRequest) String() string {
 func (*LocalizeAnomalyRequest) ProtoMessage() {}
 
 func (x *LocalizeAnomalyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[7]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1057,7 +1132,7 @@ func (x *LocalizeAnomalyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocalizeAnomalyRequest.ProtoReflect.Descriptor instead.
 func (*LocalizeAnomalyRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{7}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *LocalizeAnomalyRequest) GetId() string {
@@ -1085,7 +1160,7 @@ type LocalizeAnomalyResponse struct {
 
 func (x *LocalizeAnomalyResponse) Reset() {
 	*x = LocalizeAnomalyResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[8]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1097,7 +1172,7 @@ func (x *LocalizeAnomalyResponse) String() string {
 func (*LocalizeAnomalyResponse) ProtoMessage() {}
 
 func (x *LocalizeAnomalyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[8]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1110,7 +1185,7 @@ func (x *LocalizeAnomalyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocalizeAnomalyResponse.ProtoReflect.Descriptor instead.
 func (*LocalizeAnomalyResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{8}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *LocalizeAnomalyResponse) GetMeasure() string {
@@ -1158,7 +1233,7 @@ type Breakdown struct {
 
 func (x *Breakdown) Reset() {
 	*x = Breakdown{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[9]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1170,7 +1245,7 @@ func (x *Breakdown) String() string {
 func (*Breakdown) ProtoMessage() {}
 
 func (x *Breakdown) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[9]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1183,7 +1258,7 @@ func (x *Breakdown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Breakdown.ProtoReflect.Descriptor instead.
 func (*Breakdown) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{9}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Breakdown) GetAttributes() []string {
@@ -1241,7 +1316,7 @@ type LocalizedCause struct {
 
 func (x *LocalizedCause) Reset() {
 	*x = LocalizedCause{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[10]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1253,7 +1328,7 @@ func (x *LocalizedCause) String() string {
 func (*LocalizedCause) ProtoMessage() {}
 
 func (x *LocalizedCause) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[10]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1266,7 +1341,7 @@ func (x *LocalizedCause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LocalizedCause.ProtoReflect.Descriptor instead.
 func (*LocalizedCause) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{10}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *LocalizedCause) GetAttributes() map[string]string {
@@ -1321,7 +1396,7 @@ type AttributeCombination struct {
 
 func (x *AttributeCombination) Reset() {
 	*x = AttributeCombination{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[11]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1333,7 +1408,7 @@ func (x *AttributeCombination) String() string {
 func (*AttributeCombination) ProtoMessage() {}
 
 func (x *AttributeCombination) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[11]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1346,7 +1421,7 @@ func (x *AttributeCombination) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttributeCombination.ProtoReflect.Descriptor instead.
 func (*AttributeCombination) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{11}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AttributeCombination) GetAttributes() map[string]string {
@@ -1365,14 +1440,16 @@ type ReportAnomaliesRequest struct {
 	// ends an active anomaly at its last_time until it is reported again.
 	Anomalies []*Anomaly `protobuf:"bytes,1,rep,name=anomalies,proto3" json:"anomalies,omitempty"`
 	// Anomalies to delete, identified in the same way. They count toward the limit.
-	Retracted     []*Anomaly `protobuf:"bytes,2,rep,name=retracted,proto3" json:"retracted,omitempty"`
+	Retracted []*Anomaly `protobuf:"bytes,2,rep,name=retracted,proto3" json:"retracted,omitempty"`
+	// Stored anomalies that match a selector are deleted, unless they are listed in anomalies.
+	Replaced      []*AnomalySelector `protobuf:"bytes,3,rep,name=replaced,proto3" json:"replaced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReportAnomaliesRequest) Reset() {
 	*x = ReportAnomaliesRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[12]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1384,7 +1461,7 @@ func (x *ReportAnomaliesRequest) String() string {
 func (*ReportAnomaliesRequest) ProtoMessage() {}
 
 func (x *ReportAnomaliesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[12]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1397,7 +1474,7 @@ func (x *ReportAnomaliesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAnomaliesRequest.ProtoReflect.Descriptor instead.
 func (*ReportAnomaliesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{12}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ReportAnomaliesRequest) GetAnomalies() []*Anomaly {
@@ -1414,6 +1491,67 @@ func (x *ReportAnomaliesRequest) GetRetracted() []*Anomaly {
 	return nil
 }
 
+func (x *ReportAnomaliesRequest) GetReplaced() []*AnomalySelector {
+	if x != nil {
+		return x.Replaced
+	}
+	return nil
+}
+
+// AnomalySelector matches the anomalies of one kind.
+type AnomalySelector struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Kind  AnomalyKind            `protobuf:"varint,1,opt,name=kind,proto3,enum=triflow.anomaly.v1.AnomalyKind" json:"kind,omitempty"`
+	// Empty matches all services.
+	ServiceId     string `protobuf:"bytes,2,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AnomalySelector) Reset() {
+	*x = AnomalySelector{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AnomalySelector) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AnomalySelector) ProtoMessage() {}
+
+func (x *AnomalySelector) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AnomalySelector.ProtoReflect.Descriptor instead.
+func (*AnomalySelector) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *AnomalySelector) GetKind() AnomalyKind {
+	if x != nil {
+		return x.Kind
+	}
+	return AnomalyKind_ANOMALY_KIND_UNSPECIFIED
+}
+
+func (x *AnomalySelector) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
+}
+
 // ReportAnomaliesResponse is empty.
 type ReportAnomaliesResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1423,7 +1561,7 @@ type ReportAnomaliesResponse struct {
 
 func (x *ReportAnomaliesResponse) Reset() {
 	*x = ReportAnomaliesResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[13]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1435,7 +1573,7 @@ func (x *ReportAnomaliesResponse) String() string {
 func (*ReportAnomaliesResponse) ProtoMessage() {}
 
 func (x *ReportAnomaliesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[13]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1448,7 +1586,7 @@ func (x *ReportAnomaliesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportAnomaliesResponse.ProtoReflect.Descriptor instead.
 func (*ReportAnomaliesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{13}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{15}
 }
 
 // Peak holds fields of an Anomaly as they were from an event time on.
@@ -1466,7 +1604,7 @@ type Peak struct {
 
 func (x *Peak) Reset() {
 	*x = Peak{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[14]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1478,7 +1616,7 @@ func (x *Peak) String() string {
 func (*Peak) ProtoMessage() {}
 
 func (x *Peak) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[14]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1491,7 +1629,7 @@ func (x *Peak) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peak.ProtoReflect.Descriptor instead.
 func (*Peak) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{14}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Peak) GetTime() *timestamppb.Timestamp {
@@ -1557,7 +1695,7 @@ type Entities struct {
 
 func (x *Entities) Reset() {
 	*x = Entities{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[15]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1569,7 +1707,7 @@ func (x *Entities) String() string {
 func (*Entities) ProtoMessage() {}
 
 func (x *Entities) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[15]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1582,7 +1720,7 @@ func (x *Entities) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entities.ProtoReflect.Descriptor instead.
 func (*Entities) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{15}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Entities) GetServiceId() string {
@@ -1661,14 +1799,16 @@ type ListAnomaliesRequest struct {
 	// Page size, 1 to 1000. Defaults to 100.
 	PageSize int32 `protobuf:"varint,5,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The previous response's next_page_token. All other fields must be unchanged.
-	PageToken     string `protobuf:"bytes,6,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	PageToken string `protobuf:"bytes,6,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// Do not look up log templates, so that the response does not wait for the logs service.
+	OmitLogTemplates bool `protobuf:"varint,10,opt,name=omit_log_templates,json=omitLogTemplates,proto3" json:"omit_log_templates,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ListAnomaliesRequest) Reset() {
 	*x = ListAnomaliesRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[16]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1680,7 +1820,7 @@ func (x *ListAnomaliesRequest) String() string {
 func (*ListAnomaliesRequest) ProtoMessage() {}
 
 func (x *ListAnomaliesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[16]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1693,7 +1833,7 @@ func (x *ListAnomaliesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAnomaliesRequest.ProtoReflect.Descriptor instead.
 func (*ListAnomaliesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{16}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListAnomaliesRequest) GetService() string {
@@ -1738,6 +1878,13 @@ func (x *ListAnomaliesRequest) GetPageToken() string {
 	return ""
 }
 
+func (x *ListAnomaliesRequest) GetOmitLogTemplates() bool {
+	if x != nil {
+		return x.OmitLogTemplates
+	}
+	return false
+}
+
 // ListAnomaliesResponse is a page of anomalies.
 type ListAnomaliesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1751,7 +1898,7 @@ type ListAnomaliesResponse struct {
 
 func (x *ListAnomaliesResponse) Reset() {
 	*x = ListAnomaliesResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[17]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1763,7 +1910,7 @@ func (x *ListAnomaliesResponse) String() string {
 func (*ListAnomaliesResponse) ProtoMessage() {}
 
 func (x *ListAnomaliesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[17]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1776,7 +1923,7 @@ func (x *ListAnomaliesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAnomaliesResponse.ProtoReflect.Descriptor instead.
 func (*ListAnomaliesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{17}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListAnomaliesResponse) GetAnomalies() []*Anomaly {
@@ -1809,7 +1956,7 @@ type QuerySeriesRequest struct {
 
 func (x *QuerySeriesRequest) Reset() {
 	*x = QuerySeriesRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[18]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1821,7 +1968,7 @@ func (x *QuerySeriesRequest) String() string {
 func (*QuerySeriesRequest) ProtoMessage() {}
 
 func (x *QuerySeriesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[18]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1834,7 +1981,7 @@ func (x *QuerySeriesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuerySeriesRequest.ProtoReflect.Descriptor instead.
 func (*QuerySeriesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{18}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *QuerySeriesRequest) GetName() string {
@@ -1881,7 +2028,7 @@ type SeriesPoints struct {
 
 func (x *SeriesPoints) Reset() {
 	*x = SeriesPoints{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[19]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1893,7 +2040,7 @@ func (x *SeriesPoints) String() string {
 func (*SeriesPoints) ProtoMessage() {}
 
 func (x *SeriesPoints) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[19]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1906,7 +2053,7 @@ func (x *SeriesPoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeriesPoints.ProtoReflect.Descriptor instead.
 func (*SeriesPoints) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{19}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SeriesPoints) GetSeries() *Series {
@@ -1947,7 +2094,7 @@ type QuerySeriesResponse struct {
 
 func (x *QuerySeriesResponse) Reset() {
 	*x = QuerySeriesResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[20]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1959,7 +2106,7 @@ func (x *QuerySeriesResponse) String() string {
 func (*QuerySeriesResponse) ProtoMessage() {}
 
 func (x *QuerySeriesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[20]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1972,7 +2119,7 @@ func (x *QuerySeriesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuerySeriesResponse.ProtoReflect.Descriptor instead.
 func (*QuerySeriesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{20}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *QuerySeriesResponse) GetSeries() []*SeriesPoints {
@@ -2012,7 +2159,7 @@ type MetricStream struct {
 
 func (x *MetricStream) Reset() {
 	*x = MetricStream{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[21]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2024,7 +2171,7 @@ func (x *MetricStream) String() string {
 func (*MetricStream) ProtoMessage() {}
 
 func (x *MetricStream) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[21]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2037,7 +2184,7 @@ func (x *MetricStream) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetricStream.ProtoReflect.Descriptor instead.
 func (*MetricStream) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{21}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *MetricStream) GetName() string {
@@ -2154,7 +2301,7 @@ type MetricPoint struct {
 
 func (x *MetricPoint) Reset() {
 	*x = MetricPoint{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[22]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2166,7 +2313,7 @@ func (x *MetricPoint) String() string {
 func (*MetricPoint) ProtoMessage() {}
 
 func (x *MetricPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[22]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2179,7 +2326,7 @@ func (x *MetricPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetricPoint.ProtoReflect.Descriptor instead.
 func (*MetricPoint) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{22}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *MetricPoint) GetStartTime() *timestamppb.Timestamp {
@@ -2298,7 +2445,7 @@ type StreamStats struct {
 
 func (x *StreamStats) Reset() {
 	*x = StreamStats{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[23]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2310,7 +2457,7 @@ func (x *StreamStats) String() string {
 func (*StreamStats) ProtoMessage() {}
 
 func (x *StreamStats) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[23]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2323,7 +2470,7 @@ func (x *StreamStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamStats.ProtoReflect.Descriptor instead.
 func (*StreamStats) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{23}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *StreamStats) GetFiniteCount() uint64 {
@@ -2417,7 +2564,7 @@ type QueryMetricsRequest struct {
 
 func (x *QueryMetricsRequest) Reset() {
 	*x = QueryMetricsRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[24]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2429,7 +2576,7 @@ func (x *QueryMetricsRequest) String() string {
 func (*QueryMetricsRequest) ProtoMessage() {}
 
 func (x *QueryMetricsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[24]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2442,7 +2589,7 @@ func (x *QueryMetricsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryMetricsRequest.ProtoReflect.Descriptor instead.
 func (*QueryMetricsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{24}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *QueryMetricsRequest) GetName() string {
@@ -2501,7 +2648,7 @@ type QueryMetricsResponse struct {
 
 func (x *QueryMetricsResponse) Reset() {
 	*x = QueryMetricsResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[25]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2513,7 +2660,7 @@ func (x *QueryMetricsResponse) String() string {
 func (*QueryMetricsResponse) ProtoMessage() {}
 
 func (x *QueryMetricsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[25]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2526,7 +2673,7 @@ func (x *QueryMetricsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryMetricsResponse.ProtoReflect.Descriptor instead.
 func (*QueryMetricsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{25}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *QueryMetricsResponse) GetStreams() []*MetricStream {
@@ -2569,7 +2716,7 @@ type ReportProgressRequest struct {
 
 func (x *ReportProgressRequest) Reset() {
 	*x = ReportProgressRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[26]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2581,7 +2728,7 @@ func (x *ReportProgressRequest) String() string {
 func (*ReportProgressRequest) ProtoMessage() {}
 
 func (x *ReportProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[26]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2594,7 +2741,7 @@ func (x *ReportProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportProgressRequest.ProtoReflect.Descriptor instead.
 func (*ReportProgressRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{26}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ReportProgressRequest) GetSource() string {
@@ -2651,7 +2798,7 @@ type SenderProgress struct {
 
 func (x *SenderProgress) Reset() {
 	*x = SenderProgress{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[27]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2663,7 +2810,7 @@ func (x *SenderProgress) String() string {
 func (*SenderProgress) ProtoMessage() {}
 
 func (x *SenderProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[27]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2676,7 +2823,7 @@ func (x *SenderProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SenderProgress.ProtoReflect.Descriptor instead.
 func (*SenderProgress) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{27}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SenderProgress) GetTenant() string {
@@ -2730,7 +2877,7 @@ type ReportProgressResponse struct {
 
 func (x *ReportProgressResponse) Reset() {
 	*x = ReportProgressResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[28]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2742,7 +2889,7 @@ func (x *ReportProgressResponse) String() string {
 func (*ReportProgressResponse) ProtoMessage() {}
 
 func (x *ReportProgressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[28]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2755,7 +2902,7 @@ func (x *ReportProgressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportProgressResponse.ProtoReflect.Descriptor instead.
 func (*ReportProgressResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{28}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{30}
 }
 
 // ReportBacklogRequest describes the WALs of one ingestion instance.
@@ -2773,7 +2920,7 @@ type ReportBacklogRequest struct {
 
 func (x *ReportBacklogRequest) Reset() {
 	*x = ReportBacklogRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[29]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2785,7 +2932,7 @@ func (x *ReportBacklogRequest) String() string {
 func (*ReportBacklogRequest) ProtoMessage() {}
 
 func (x *ReportBacklogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[29]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2798,7 +2945,7 @@ func (x *ReportBacklogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBacklogRequest.ProtoReflect.Descriptor instead.
 func (*ReportBacklogRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{29}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ReportBacklogRequest) GetSource() string {
@@ -2836,7 +2983,7 @@ type Backlog struct {
 
 func (x *Backlog) Reset() {
 	*x = Backlog{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[30]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2848,7 +2995,7 @@ func (x *Backlog) String() string {
 func (*Backlog) ProtoMessage() {}
 
 func (x *Backlog) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[30]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2861,7 +3008,7 @@ func (x *Backlog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backlog.ProtoReflect.Descriptor instead.
 func (*Backlog) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{30}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Backlog) GetSignal() v1.Signal {
@@ -2894,7 +3041,7 @@ type ReportBacklogResponse struct {
 
 func (x *ReportBacklogResponse) Reset() {
 	*x = ReportBacklogResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[31]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2906,7 +3053,7 @@ func (x *ReportBacklogResponse) String() string {
 func (*ReportBacklogResponse) ProtoMessage() {}
 
 func (x *ReportBacklogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[31]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2919,7 +3066,7 @@ func (x *ReportBacklogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBacklogResponse.ProtoReflect.Descriptor instead.
 func (*ReportBacklogResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{31}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{33}
 }
 
 // ListWatermarksRequest is empty.
@@ -2931,7 +3078,7 @@ type ListWatermarksRequest struct {
 
 func (x *ListWatermarksRequest) Reset() {
 	*x = ListWatermarksRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[32]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2943,7 +3090,7 @@ func (x *ListWatermarksRequest) String() string {
 func (*ListWatermarksRequest) ProtoMessage() {}
 
 func (x *ListWatermarksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[32]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2956,7 +3103,7 @@ func (x *ListWatermarksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWatermarksRequest.ProtoReflect.Descriptor instead.
 func (*ListWatermarksRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{32}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{34}
 }
 
 // ListWatermarksResponse lists the tenants that have data.
@@ -2969,7 +3116,7 @@ type ListWatermarksResponse struct {
 
 func (x *ListWatermarksResponse) Reset() {
 	*x = ListWatermarksResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[33]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2981,7 +3128,7 @@ func (x *ListWatermarksResponse) String() string {
 func (*ListWatermarksResponse) ProtoMessage() {}
 
 func (x *ListWatermarksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[33]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2994,7 +3141,7 @@ func (x *ListWatermarksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWatermarksResponse.ProtoReflect.Descriptor instead.
 func (*ListWatermarksResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{33}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ListWatermarksResponse) GetWatermarks() []*Watermark {
@@ -3016,7 +3163,7 @@ type Watermark struct {
 
 func (x *Watermark) Reset() {
 	*x = Watermark{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[34]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3028,7 +3175,7 @@ func (x *Watermark) String() string {
 func (*Watermark) ProtoMessage() {}
 
 func (x *Watermark) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[34]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3041,7 +3188,7 @@ func (x *Watermark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watermark.ProtoReflect.Descriptor instead.
 func (*Watermark) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{34}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Watermark) GetTenant() string {
@@ -3067,7 +3214,7 @@ type ListCoverageRequest struct {
 
 func (x *ListCoverageRequest) Reset() {
 	*x = ListCoverageRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[35]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3079,7 +3226,7 @@ func (x *ListCoverageRequest) String() string {
 func (*ListCoverageRequest) ProtoMessage() {}
 
 func (x *ListCoverageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[35]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3092,7 +3239,7 @@ func (x *ListCoverageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCoverageRequest.ProtoReflect.Descriptor instead.
 func (*ListCoverageRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{35}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{37}
 }
 
 // ListCoverageResponse lists the services of the caller's tenant, ordered by ID.
@@ -3105,7 +3252,7 @@ type ListCoverageResponse struct {
 
 func (x *ListCoverageResponse) Reset() {
 	*x = ListCoverageResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[36]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3117,7 +3264,7 @@ func (x *ListCoverageResponse) String() string {
 func (*ListCoverageResponse) ProtoMessage() {}
 
 func (x *ListCoverageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[36]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3130,7 +3277,7 @@ func (x *ListCoverageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListCoverageResponse.ProtoReflect.Descriptor instead.
 func (*ListCoverageResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{36}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ListCoverageResponse) GetServices() []*Coverage {
@@ -3155,7 +3302,7 @@ type Coverage struct {
 
 func (x *Coverage) Reset() {
 	*x = Coverage{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[37]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3167,7 +3314,7 @@ func (x *Coverage) String() string {
 func (*Coverage) ProtoMessage() {}
 
 func (x *Coverage) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[37]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3180,7 +3327,7 @@ func (x *Coverage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Coverage.ProtoReflect.Descriptor instead.
 func (*Coverage) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{37}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Coverage) GetServiceId() string {
@@ -3214,7 +3361,7 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x06labels\x18\x02 \x03(\v2&.triflow.anomaly.v1.Series.LabelsEntryR\x06labels\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe6\a\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xaa\b\n" +
 	"\aAnomaly\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x122\n" +
 	"\x06series\x18\x02 \x01(\v2\x1a.triflow.anomaly.v1.SeriesR\x06series\x12\x18\n" +
@@ -3244,7 +3391,12 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\vdescription\x18\x14 \x01(\tR\vdescription\x12*\n" +
 	"\x11example_trace_ids\x18\x15 \x03(\tR\x0fexampleTraceIds\x12.\n" +
 	"\x13example_session_ids\x18\x17 \x03(\tR\x11exampleSessionIds\x12F\n" +
-	"\rcontributions\x18\x16 \x03(\v2 .triflow.anomaly.v1.ContributionR\rcontributions\"\x9e\x01\n" +
+	"\rcontributions\x18\x16 \x03(\v2 .triflow.anomaly.v1.ContributionR\rcontributions\x12B\n" +
+	"\flog_template\x18\x1e \x01(\v2\x1f.triflow.anomaly.v1.LogTemplateR\vlogTemplate\"K\n" +
+	"\vLogTemplate\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\x12\x18\n" +
+	"\aexample\x18\x03 \x01(\tR\aexample\"\x9e\x01\n" +
 	"\fContribution\x122\n" +
 	"\x06series\x18\x01 \x01(\v2\x1a.triflow.anomaly.v1.SeriesR\x06series\x12\x14\n" +
 	"\x05share\x18\x02 \x01(\x01R\x05share\x12\x14\n" +
@@ -3302,10 +3454,15 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"attributes\x1a=\n" +
 	"\x0fAttributesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8e\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xcf\x01\n" +
 	"\x16ReportAnomaliesRequest\x129\n" +
 	"\tanomalies\x18\x01 \x03(\v2\x1b.triflow.anomaly.v1.AnomalyR\tanomalies\x129\n" +
-	"\tretracted\x18\x02 \x03(\v2\x1b.triflow.anomaly.v1.AnomalyR\tretracted\"\x19\n" +
+	"\tretracted\x18\x02 \x03(\v2\x1b.triflow.anomaly.v1.AnomalyR\tretracted\x12?\n" +
+	"\breplaced\x18\x03 \x03(\v2#.triflow.anomaly.v1.AnomalySelectorR\breplaced\"e\n" +
+	"\x0fAnomalySelector\x123\n" +
+	"\x04kind\x18\x01 \x01(\x0e2\x1f.triflow.anomaly.v1.AnomalyKindR\x04kind\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\x02 \x01(\tR\tserviceId\"\x19\n" +
 	"\x17ReportAnomaliesResponse\"\xb4\x01\n" +
 	"\x04Peak\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
@@ -3326,7 +3483,7 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\tnamespace\x18\x06 \x01(\tR\tnamespace\x12\x1a\n" +
 	"\bworkload\x18\a \x01(\tR\bworkload\x12\x10\n" +
 	"\x03pod\x18\b \x01(\tR\x03pod\x12\x1c\n" +
-	"\tcontainer\x18\t \x01(\tR\tcontainer\"\xf6\x01\n" +
+	"\tcontainer\x18\t \x01(\tR\tcontainer\"\xa4\x02\n" +
 	"\x14ListAnomaliesRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x129\n" +
 	"\n" +
@@ -3335,7 +3492,9 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x06active\x18\x04 \x01(\bR\x06active\x12\x1b\n" +
 	"\tpage_size\x18\x05 \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\x06 \x01(\tR\tpageToken\"z\n" +
+	"page_token\x18\x06 \x01(\tR\tpageToken\x12,\n" +
+	"\x12omit_log_templates\x18\n" +
+	" \x01(\bR\x10omitLogTemplates\"z\n" +
 	"\x15ListAnomaliesResponse\x129\n" +
 	"\tanomalies\x18\x01 \x03(\v2\x1b.triflow.anomaly.v1.AnomalyR\tanomalies\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xb4\x01\n" +
@@ -3532,7 +3691,7 @@ func file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_anomaly_v1_anomaly_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_triflow_anomaly_v1_anomaly_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
+var file_triflow_anomaly_v1_anomaly_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
 var file_triflow_anomaly_v1_anomaly_proto_goTypes = []any{
 	(Direction)(0),                  // 0: triflow.anomaly.v1.Direction
 	(AnomalyKind)(0),                // 1: triflow.anomaly.v1.AnomalyKind
@@ -3542,138 +3701,143 @@ var file_triflow_anomaly_v1_anomaly_proto_goTypes = []any{
 	(PointMark)(0),                  // 5: triflow.anomaly.v1.PointMark
 	(*Series)(nil),                  // 6: triflow.anomaly.v1.Series
 	(*Anomaly)(nil),                 // 7: triflow.anomaly.v1.Anomaly
-	(*Contribution)(nil),            // 8: triflow.anomaly.v1.Contribution
-	(*GetAnomalyRequest)(nil),       // 9: triflow.anomaly.v1.GetAnomalyRequest
-	(*GetAnomalyResponse)(nil),      // 10: triflow.anomaly.v1.GetAnomalyResponse
-	(*ChartPoint)(nil),              // 11: triflow.anomaly.v1.ChartPoint
-	(*Band)(nil),                    // 12: triflow.anomaly.v1.Band
-	(*LocalizeAnomalyRequest)(nil),  // 13: triflow.anomaly.v1.LocalizeAnomalyRequest
-	(*LocalizeAnomalyResponse)(nil), // 14: triflow.anomaly.v1.LocalizeAnomalyResponse
-	(*Breakdown)(nil),               // 15: triflow.anomaly.v1.Breakdown
-	(*LocalizedCause)(nil),          // 16: triflow.anomaly.v1.LocalizedCause
-	(*AttributeCombination)(nil),    // 17: triflow.anomaly.v1.AttributeCombination
-	(*ReportAnomaliesRequest)(nil),  // 18: triflow.anomaly.v1.ReportAnomaliesRequest
-	(*ReportAnomaliesResponse)(nil), // 19: triflow.anomaly.v1.ReportAnomaliesResponse
-	(*Peak)(nil),                    // 20: triflow.anomaly.v1.Peak
-	(*Entities)(nil),                // 21: triflow.anomaly.v1.Entities
-	(*ListAnomaliesRequest)(nil),    // 22: triflow.anomaly.v1.ListAnomaliesRequest
-	(*ListAnomaliesResponse)(nil),   // 23: triflow.anomaly.v1.ListAnomaliesResponse
-	(*QuerySeriesRequest)(nil),      // 24: triflow.anomaly.v1.QuerySeriesRequest
-	(*SeriesPoints)(nil),            // 25: triflow.anomaly.v1.SeriesPoints
-	(*QuerySeriesResponse)(nil),     // 26: triflow.anomaly.v1.QuerySeriesResponse
-	(*MetricStream)(nil),            // 27: triflow.anomaly.v1.MetricStream
-	(*MetricPoint)(nil),             // 28: triflow.anomaly.v1.MetricPoint
-	(*StreamStats)(nil),             // 29: triflow.anomaly.v1.StreamStats
-	(*QueryMetricsRequest)(nil),     // 30: triflow.anomaly.v1.QueryMetricsRequest
-	(*QueryMetricsResponse)(nil),    // 31: triflow.anomaly.v1.QueryMetricsResponse
-	(*ReportProgressRequest)(nil),   // 32: triflow.anomaly.v1.ReportProgressRequest
-	(*SenderProgress)(nil),          // 33: triflow.anomaly.v1.SenderProgress
-	(*ReportProgressResponse)(nil),  // 34: triflow.anomaly.v1.ReportProgressResponse
-	(*ReportBacklogRequest)(nil),    // 35: triflow.anomaly.v1.ReportBacklogRequest
-	(*Backlog)(nil),                 // 36: triflow.anomaly.v1.Backlog
-	(*ReportBacklogResponse)(nil),   // 37: triflow.anomaly.v1.ReportBacklogResponse
-	(*ListWatermarksRequest)(nil),   // 38: triflow.anomaly.v1.ListWatermarksRequest
-	(*ListWatermarksResponse)(nil),  // 39: triflow.anomaly.v1.ListWatermarksResponse
-	(*Watermark)(nil),               // 40: triflow.anomaly.v1.Watermark
-	(*ListCoverageRequest)(nil),     // 41: triflow.anomaly.v1.ListCoverageRequest
-	(*ListCoverageResponse)(nil),    // 42: triflow.anomaly.v1.ListCoverageResponse
-	(*Coverage)(nil),                // 43: triflow.anomaly.v1.Coverage
-	nil,                             // 44: triflow.anomaly.v1.Series.LabelsEntry
-	nil,                             // 45: triflow.anomaly.v1.LocalizedCause.AttributesEntry
-	nil,                             // 46: triflow.anomaly.v1.AttributeCombination.AttributesEntry
-	nil,                             // 47: triflow.anomaly.v1.MetricStream.LabelsEntry
-	nil,                             // 48: triflow.anomaly.v1.MetricStream.ResourceEntry
-	(*timestamppb.Timestamp)(nil),   // 49: google.protobuf.Timestamp
-	(v1.Signal)(0),                  // 50: triflow.handoff.v1.Signal
+	(*LogTemplate)(nil),             // 8: triflow.anomaly.v1.LogTemplate
+	(*Contribution)(nil),            // 9: triflow.anomaly.v1.Contribution
+	(*GetAnomalyRequest)(nil),       // 10: triflow.anomaly.v1.GetAnomalyRequest
+	(*GetAnomalyResponse)(nil),      // 11: triflow.anomaly.v1.GetAnomalyResponse
+	(*ChartPoint)(nil),              // 12: triflow.anomaly.v1.ChartPoint
+	(*Band)(nil),                    // 13: triflow.anomaly.v1.Band
+	(*LocalizeAnomalyRequest)(nil),  // 14: triflow.anomaly.v1.LocalizeAnomalyRequest
+	(*LocalizeAnomalyResponse)(nil), // 15: triflow.anomaly.v1.LocalizeAnomalyResponse
+	(*Breakdown)(nil),               // 16: triflow.anomaly.v1.Breakdown
+	(*LocalizedCause)(nil),          // 17: triflow.anomaly.v1.LocalizedCause
+	(*AttributeCombination)(nil),    // 18: triflow.anomaly.v1.AttributeCombination
+	(*ReportAnomaliesRequest)(nil),  // 19: triflow.anomaly.v1.ReportAnomaliesRequest
+	(*AnomalySelector)(nil),         // 20: triflow.anomaly.v1.AnomalySelector
+	(*ReportAnomaliesResponse)(nil), // 21: triflow.anomaly.v1.ReportAnomaliesResponse
+	(*Peak)(nil),                    // 22: triflow.anomaly.v1.Peak
+	(*Entities)(nil),                // 23: triflow.anomaly.v1.Entities
+	(*ListAnomaliesRequest)(nil),    // 24: triflow.anomaly.v1.ListAnomaliesRequest
+	(*ListAnomaliesResponse)(nil),   // 25: triflow.anomaly.v1.ListAnomaliesResponse
+	(*QuerySeriesRequest)(nil),      // 26: triflow.anomaly.v1.QuerySeriesRequest
+	(*SeriesPoints)(nil),            // 27: triflow.anomaly.v1.SeriesPoints
+	(*QuerySeriesResponse)(nil),     // 28: triflow.anomaly.v1.QuerySeriesResponse
+	(*MetricStream)(nil),            // 29: triflow.anomaly.v1.MetricStream
+	(*MetricPoint)(nil),             // 30: triflow.anomaly.v1.MetricPoint
+	(*StreamStats)(nil),             // 31: triflow.anomaly.v1.StreamStats
+	(*QueryMetricsRequest)(nil),     // 32: triflow.anomaly.v1.QueryMetricsRequest
+	(*QueryMetricsResponse)(nil),    // 33: triflow.anomaly.v1.QueryMetricsResponse
+	(*ReportProgressRequest)(nil),   // 34: triflow.anomaly.v1.ReportProgressRequest
+	(*SenderProgress)(nil),          // 35: triflow.anomaly.v1.SenderProgress
+	(*ReportProgressResponse)(nil),  // 36: triflow.anomaly.v1.ReportProgressResponse
+	(*ReportBacklogRequest)(nil),    // 37: triflow.anomaly.v1.ReportBacklogRequest
+	(*Backlog)(nil),                 // 38: triflow.anomaly.v1.Backlog
+	(*ReportBacklogResponse)(nil),   // 39: triflow.anomaly.v1.ReportBacklogResponse
+	(*ListWatermarksRequest)(nil),   // 40: triflow.anomaly.v1.ListWatermarksRequest
+	(*ListWatermarksResponse)(nil),  // 41: triflow.anomaly.v1.ListWatermarksResponse
+	(*Watermark)(nil),               // 42: triflow.anomaly.v1.Watermark
+	(*ListCoverageRequest)(nil),     // 43: triflow.anomaly.v1.ListCoverageRequest
+	(*ListCoverageResponse)(nil),    // 44: triflow.anomaly.v1.ListCoverageResponse
+	(*Coverage)(nil),                // 45: triflow.anomaly.v1.Coverage
+	nil,                             // 46: triflow.anomaly.v1.Series.LabelsEntry
+	nil,                             // 47: triflow.anomaly.v1.LocalizedCause.AttributesEntry
+	nil,                             // 48: triflow.anomaly.v1.AttributeCombination.AttributesEntry
+	nil,                             // 49: triflow.anomaly.v1.MetricStream.LabelsEntry
+	nil,                             // 50: triflow.anomaly.v1.MetricStream.ResourceEntry
+	(*timestamppb.Timestamp)(nil),   // 51: google.protobuf.Timestamp
+	(v1.Signal)(0),                  // 52: triflow.handoff.v1.Signal
 }
 var file_triflow_anomaly_v1_anomaly_proto_depIdxs = []int32{
-	44, // 0: triflow.anomaly.v1.Series.labels:type_name -> triflow.anomaly.v1.Series.LabelsEntry
+	46, // 0: triflow.anomaly.v1.Series.labels:type_name -> triflow.anomaly.v1.Series.LabelsEntry
 	6,  // 1: triflow.anomaly.v1.Anomaly.series:type_name -> triflow.anomaly.v1.Series
 	0,  // 2: triflow.anomaly.v1.Anomaly.direction:type_name -> triflow.anomaly.v1.Direction
-	49, // 3: triflow.anomaly.v1.Anomaly.start_time:type_name -> google.protobuf.Timestamp
-	49, // 4: triflow.anomaly.v1.Anomaly.last_time:type_name -> google.protobuf.Timestamp
-	49, // 5: triflow.anomaly.v1.Anomaly.end_time:type_name -> google.protobuf.Timestamp
-	49, // 6: triflow.anomaly.v1.Anomaly.detect_time:type_name -> google.protobuf.Timestamp
-	49, // 7: triflow.anomaly.v1.Anomaly.end_detect_time:type_name -> google.protobuf.Timestamp
-	20, // 8: triflow.anomaly.v1.Anomaly.peaks:type_name -> triflow.anomaly.v1.Peak
-	21, // 9: triflow.anomaly.v1.Anomaly.entities:type_name -> triflow.anomaly.v1.Entities
+	51, // 3: triflow.anomaly.v1.Anomaly.start_time:type_name -> google.protobuf.Timestamp
+	51, // 4: triflow.anomaly.v1.Anomaly.last_time:type_name -> google.protobuf.Timestamp
+	51, // 5: triflow.anomaly.v1.Anomaly.end_time:type_name -> google.protobuf.Timestamp
+	51, // 6: triflow.anomaly.v1.Anomaly.detect_time:type_name -> google.protobuf.Timestamp
+	51, // 7: triflow.anomaly.v1.Anomaly.end_detect_time:type_name -> google.protobuf.Timestamp
+	22, // 8: triflow.anomaly.v1.Anomaly.peaks:type_name -> triflow.anomaly.v1.Peak
+	23, // 9: triflow.anomaly.v1.Anomaly.entities:type_name -> triflow.anomaly.v1.Entities
 	1,  // 10: triflow.anomaly.v1.Anomaly.kind:type_name -> triflow.anomaly.v1.AnomalyKind
-	8,  // 11: triflow.anomaly.v1.Anomaly.contributions:type_name -> triflow.anomaly.v1.Contribution
-	6,  // 12: triflow.anomaly.v1.Contribution.series:type_name -> triflow.anomaly.v1.Series
-	7,  // 13: triflow.anomaly.v1.GetAnomalyResponse.anomaly:type_name -> triflow.anomaly.v1.Anomaly
-	11, // 14: triflow.anomaly.v1.GetAnomalyResponse.points:type_name -> triflow.anomaly.v1.ChartPoint
-	49, // 15: triflow.anomaly.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
-	12, // 16: triflow.anomaly.v1.ChartPoint.band:type_name -> triflow.anomaly.v1.Band
-	15, // 17: triflow.anomaly.v1.LocalizeAnomalyResponse.breakdowns:type_name -> triflow.anomaly.v1.Breakdown
-	2,  // 18: triflow.anomaly.v1.Breakdown.outcome:type_name -> triflow.anomaly.v1.LocalizationOutcome
-	16, // 19: triflow.anomaly.v1.Breakdown.causes:type_name -> triflow.anomaly.v1.LocalizedCause
-	45, // 20: triflow.anomaly.v1.LocalizedCause.attributes:type_name -> triflow.anomaly.v1.LocalizedCause.AttributesEntry
-	17, // 21: triflow.anomaly.v1.LocalizedCause.ties:type_name -> triflow.anomaly.v1.AttributeCombination
-	46, // 22: triflow.anomaly.v1.AttributeCombination.attributes:type_name -> triflow.anomaly.v1.AttributeCombination.AttributesEntry
-	7,  // 23: triflow.anomaly.v1.ReportAnomaliesRequest.anomalies:type_name -> triflow.anomaly.v1.Anomaly
-	7,  // 24: triflow.anomaly.v1.ReportAnomaliesRequest.retracted:type_name -> triflow.anomaly.v1.Anomaly
-	49, // 25: triflow.anomaly.v1.Peak.time:type_name -> google.protobuf.Timestamp
-	49, // 26: triflow.anomaly.v1.ListAnomaliesRequest.start_time:type_name -> google.protobuf.Timestamp
-	49, // 27: triflow.anomaly.v1.ListAnomaliesRequest.end_time:type_name -> google.protobuf.Timestamp
-	7,  // 28: triflow.anomaly.v1.ListAnomaliesResponse.anomalies:type_name -> triflow.anomaly.v1.Anomaly
-	49, // 29: triflow.anomaly.v1.QuerySeriesRequest.start_time:type_name -> google.protobuf.Timestamp
-	49, // 30: triflow.anomaly.v1.QuerySeriesRequest.end_time:type_name -> google.protobuf.Timestamp
-	6,  // 31: triflow.anomaly.v1.SeriesPoints.series:type_name -> triflow.anomaly.v1.Series
-	49, // 32: triflow.anomaly.v1.SeriesPoints.times:type_name -> google.protobuf.Timestamp
-	25, // 33: triflow.anomaly.v1.QuerySeriesResponse.series:type_name -> triflow.anomaly.v1.SeriesPoints
-	47, // 34: triflow.anomaly.v1.MetricStream.labels:type_name -> triflow.anomaly.v1.MetricStream.LabelsEntry
-	3,  // 35: triflow.anomaly.v1.MetricStream.type:type_name -> triflow.anomaly.v1.MetricType
-	4,  // 36: triflow.anomaly.v1.MetricStream.temporality:type_name -> triflow.anomaly.v1.Temporality
-	28, // 37: triflow.anomaly.v1.MetricStream.points:type_name -> triflow.anomaly.v1.MetricPoint
-	29, // 38: triflow.anomaly.v1.MetricStream.stats:type_name -> triflow.anomaly.v1.StreamStats
-	48, // 39: triflow.anomaly.v1.MetricStream.resource:type_name -> triflow.anomaly.v1.MetricStream.ResourceEntry
-	21, // 40: triflow.anomaly.v1.MetricStream.entities:type_name -> triflow.anomaly.v1.Entities
-	49, // 41: triflow.anomaly.v1.MetricPoint.start_time:type_name -> google.protobuf.Timestamp
-	49, // 42: triflow.anomaly.v1.MetricPoint.time:type_name -> google.protobuf.Timestamp
-	5,  // 43: triflow.anomaly.v1.MetricPoint.marks:type_name -> triflow.anomaly.v1.PointMark
-	49, // 44: triflow.anomaly.v1.QueryMetricsRequest.start_time:type_name -> google.protobuf.Timestamp
-	49, // 45: triflow.anomaly.v1.QueryMetricsRequest.end_time:type_name -> google.protobuf.Timestamp
-	27, // 46: triflow.anomaly.v1.QueryMetricsResponse.streams:type_name -> triflow.anomaly.v1.MetricStream
-	50, // 47: triflow.anomaly.v1.ReportProgressRequest.signal:type_name -> triflow.handoff.v1.Signal
-	49, // 48: triflow.anomaly.v1.ReportProgressRequest.pending_receive_time:type_name -> google.protobuf.Timestamp
-	49, // 49: triflow.anomaly.v1.ReportProgressRequest.last_receive_time:type_name -> google.protobuf.Timestamp
-	33, // 50: triflow.anomaly.v1.ReportProgressRequest.senders:type_name -> triflow.anomaly.v1.SenderProgress
-	49, // 51: triflow.anomaly.v1.SenderProgress.latest_time:type_name -> google.protobuf.Timestamp
-	49, // 52: triflow.anomaly.v1.SenderProgress.receive_time:type_name -> google.protobuf.Timestamp
-	49, // 53: triflow.anomaly.v1.ReportBacklogRequest.start_time:type_name -> google.protobuf.Timestamp
-	36, // 54: triflow.anomaly.v1.ReportBacklogRequest.backlogs:type_name -> triflow.anomaly.v1.Backlog
-	50, // 55: triflow.anomaly.v1.Backlog.signal:type_name -> triflow.handoff.v1.Signal
-	49, // 56: triflow.anomaly.v1.Backlog.receive_time:type_name -> google.protobuf.Timestamp
-	49, // 57: triflow.anomaly.v1.Backlog.last_receive_time:type_name -> google.protobuf.Timestamp
-	40, // 58: triflow.anomaly.v1.ListWatermarksResponse.watermarks:type_name -> triflow.anomaly.v1.Watermark
-	49, // 59: triflow.anomaly.v1.Watermark.time:type_name -> google.protobuf.Timestamp
-	43, // 60: triflow.anomaly.v1.ListCoverageResponse.services:type_name -> triflow.anomaly.v1.Coverage
-	49, // 61: triflow.anomaly.v1.Coverage.evaluated_time:type_name -> google.protobuf.Timestamp
-	22, // 62: triflow.anomaly.v1.AnomalyService.ListAnomalies:input_type -> triflow.anomaly.v1.ListAnomaliesRequest
-	9,  // 63: triflow.anomaly.v1.AnomalyService.GetAnomaly:input_type -> triflow.anomaly.v1.GetAnomalyRequest
-	13, // 64: triflow.anomaly.v1.AnomalyService.LocalizeAnomaly:input_type -> triflow.anomaly.v1.LocalizeAnomalyRequest
-	18, // 65: triflow.anomaly.v1.AnomalyService.ReportAnomalies:input_type -> triflow.anomaly.v1.ReportAnomaliesRequest
-	24, // 66: triflow.anomaly.v1.AnomalyService.QuerySeries:input_type -> triflow.anomaly.v1.QuerySeriesRequest
-	30, // 67: triflow.anomaly.v1.AnomalyService.QueryMetrics:input_type -> triflow.anomaly.v1.QueryMetricsRequest
-	32, // 68: triflow.anomaly.v1.AnomalyService.ReportProgress:input_type -> triflow.anomaly.v1.ReportProgressRequest
-	35, // 69: triflow.anomaly.v1.AnomalyService.ReportBacklog:input_type -> triflow.anomaly.v1.ReportBacklogRequest
-	38, // 70: triflow.anomaly.v1.AnomalyService.ListWatermarks:input_type -> triflow.anomaly.v1.ListWatermarksRequest
-	41, // 71: triflow.anomaly.v1.AnomalyService.ListCoverage:input_type -> triflow.anomaly.v1.ListCoverageRequest
-	23, // 72: triflow.anomaly.v1.AnomalyService.ListAnomalies:output_type -> triflow.anomaly.v1.ListAnomaliesResponse
-	10, // 73: triflow.anomaly.v1.AnomalyService.GetAnomaly:output_type -> triflow.anomaly.v1.GetAnomalyResponse
-	14, // 74: triflow.anomaly.v1.AnomalyService.LocalizeAnomaly:output_type -> triflow.anomaly.v1.LocalizeAnomalyResponse
-	19, // 75: triflow.anomaly.v1.AnomalyService.ReportAnomalies:output_type -> triflow.anomaly.v1.ReportAnomaliesResponse
-	26, // 76: triflow.anomaly.v1.AnomalyService.QuerySeries:output_type -> triflow.anomaly.v1.QuerySeriesResponse
-	31, // 77: triflow.anomaly.v1.AnomalyService.QueryMetrics:output_type -> triflow.anomaly.v1.QueryMetricsResponse
-	34, // 78: triflow.anomaly.v1.AnomalyService.ReportProgress:output_type -> triflow.anomaly.v1.ReportProgressResponse
-	37, // 79: triflow.anomaly.v1.AnomalyService.ReportBacklog:output_type -> triflow.anomaly.v1.ReportBacklogResponse
-	39, // 80: triflow.anomaly.v1.AnomalyService.ListWatermarks:output_type -> triflow.anomaly.v1.ListWatermarksResponse
-	42, // 81: triflow.anomaly.v1.AnomalyService.ListCoverage:output_type -> triflow.anomaly.v1.ListCoverageResponse
-	72, // [72:82] is the sub-list for method output_type
-	62, // [62:72] is the sub-list for method input_type
-	62, // [62:62] is the sub-list for extension type_name
-	62, // [62:62] is the sub-list for extension extendee
-	0,  // [0:62] is the sub-list for field type_name
+	9,  // 11: triflow.anomaly.v1.Anomaly.contributions:type_name -> triflow.anomaly.v1.Contribution
+	8,  // 12: triflow.anomaly.v1.Anomaly.log_template:type_name -> triflow.anomaly.v1.LogTemplate
+	6,  // 13: triflow.anomaly.v1.Contribution.series:type_name -> triflow.anomaly.v1.Series
+	7,  // 14: triflow.anomaly.v1.GetAnomalyResponse.anomaly:type_name -> triflow.anomaly.v1.Anomaly
+	12, // 15: triflow.anomaly.v1.GetAnomalyResponse.points:type_name -> triflow.anomaly.v1.ChartPoint
+	51, // 16: triflow.anomaly.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
+	13, // 17: triflow.anomaly.v1.ChartPoint.band:type_name -> triflow.anomaly.v1.Band
+	16, // 18: triflow.anomaly.v1.LocalizeAnomalyResponse.breakdowns:type_name -> triflow.anomaly.v1.Breakdown
+	2,  // 19: triflow.anomaly.v1.Breakdown.outcome:type_name -> triflow.anomaly.v1.LocalizationOutcome
+	17, // 20: triflow.anomaly.v1.Breakdown.causes:type_name -> triflow.anomaly.v1.LocalizedCause
+	47, // 21: triflow.anomaly.v1.LocalizedCause.attributes:type_name -> triflow.anomaly.v1.LocalizedCause.AttributesEntry
+	18, // 22: triflow.anomaly.v1.LocalizedCause.ties:type_name -> triflow.anomaly.v1.AttributeCombination
+	48, // 23: triflow.anomaly.v1.AttributeCombination.attributes:type_name -> triflow.anomaly.v1.AttributeCombination.AttributesEntry
+	7,  // 24: triflow.anomaly.v1.ReportAnomaliesRequest.anomalies:type_name -> triflow.anomaly.v1.Anomaly
+	7,  // 25: triflow.anomaly.v1.ReportAnomaliesRequest.retracted:type_name -> triflow.anomaly.v1.Anomaly
+	20, // 26: triflow.anomaly.v1.ReportAnomaliesRequest.replaced:type_name -> triflow.anomaly.v1.AnomalySelector
+	1,  // 27: triflow.anomaly.v1.AnomalySelector.kind:type_name -> triflow.anomaly.v1.AnomalyKind
+	51, // 28: triflow.anomaly.v1.Peak.time:type_name -> google.protobuf.Timestamp
+	51, // 29: triflow.anomaly.v1.ListAnomaliesRequest.start_time:type_name -> google.protobuf.Timestamp
+	51, // 30: triflow.anomaly.v1.ListAnomaliesRequest.end_time:type_name -> google.protobuf.Timestamp
+	7,  // 31: triflow.anomaly.v1.ListAnomaliesResponse.anomalies:type_name -> triflow.anomaly.v1.Anomaly
+	51, // 32: triflow.anomaly.v1.QuerySeriesRequest.start_time:type_name -> google.protobuf.Timestamp
+	51, // 33: triflow.anomaly.v1.QuerySeriesRequest.end_time:type_name -> google.protobuf.Timestamp
+	6,  // 34: triflow.anomaly.v1.SeriesPoints.series:type_name -> triflow.anomaly.v1.Series
+	51, // 35: triflow.anomaly.v1.SeriesPoints.times:type_name -> google.protobuf.Timestamp
+	27, // 36: triflow.anomaly.v1.QuerySeriesResponse.series:type_name -> triflow.anomaly.v1.SeriesPoints
+	49, // 37: triflow.anomaly.v1.MetricStream.labels:type_name -> triflow.anomaly.v1.MetricStream.LabelsEntry
+	3,  // 38: triflow.anomaly.v1.MetricStream.type:type_name -> triflow.anomaly.v1.MetricType
+	4,  // 39: triflow.anomaly.v1.MetricStream.temporality:type_name -> triflow.anomaly.v1.Temporality
+	30, // 40: triflow.anomaly.v1.MetricStream.points:type_name -> triflow.anomaly.v1.MetricPoint
+	31, // 41: triflow.anomaly.v1.MetricStream.stats:type_name -> triflow.anomaly.v1.StreamStats
+	50, // 42: triflow.anomaly.v1.MetricStream.resource:type_name -> triflow.anomaly.v1.MetricStream.ResourceEntry
+	23, // 43: triflow.anomaly.v1.MetricStream.entities:type_name -> triflow.anomaly.v1.Entities
+	51, // 44: triflow.anomaly.v1.MetricPoint.start_time:type_name -> google.protobuf.Timestamp
+	51, // 45: triflow.anomaly.v1.MetricPoint.time:type_name -> google.protobuf.Timestamp
+	5,  // 46: triflow.anomaly.v1.MetricPoint.marks:type_name -> triflow.anomaly.v1.PointMark
+	51, // 47: triflow.anomaly.v1.QueryMetricsRequest.start_time:type_name -> google.protobuf.Timestamp
+	51, // 48: triflow.anomaly.v1.QueryMetricsRequest.end_time:type_name -> google.protobuf.Timestamp
+	29, // 49: triflow.anomaly.v1.QueryMetricsResponse.streams:type_name -> triflow.anomaly.v1.MetricStream
+	52, // 50: triflow.anomaly.v1.ReportProgressRequest.signal:type_name -> triflow.handoff.v1.Signal
+	51, // 51: triflow.anomaly.v1.ReportProgressRequest.pending_receive_time:type_name -> google.protobuf.Timestamp
+	51, // 52: triflow.anomaly.v1.ReportProgressRequest.last_receive_time:type_name -> google.protobuf.Timestamp
+	35, // 53: triflow.anomaly.v1.ReportProgressRequest.senders:type_name -> triflow.anomaly.v1.SenderProgress
+	51, // 54: triflow.anomaly.v1.SenderProgress.latest_time:type_name -> google.protobuf.Timestamp
+	51, // 55: triflow.anomaly.v1.SenderProgress.receive_time:type_name -> google.protobuf.Timestamp
+	51, // 56: triflow.anomaly.v1.ReportBacklogRequest.start_time:type_name -> google.protobuf.Timestamp
+	38, // 57: triflow.anomaly.v1.ReportBacklogRequest.backlogs:type_name -> triflow.anomaly.v1.Backlog
+	52, // 58: triflow.anomaly.v1.Backlog.signal:type_name -> triflow.handoff.v1.Signal
+	51, // 59: triflow.anomaly.v1.Backlog.receive_time:type_name -> google.protobuf.Timestamp
+	51, // 60: triflow.anomaly.v1.Backlog.last_receive_time:type_name -> google.protobuf.Timestamp
+	42, // 61: triflow.anomaly.v1.ListWatermarksResponse.watermarks:type_name -> triflow.anomaly.v1.Watermark
+	51, // 62: triflow.anomaly.v1.Watermark.time:type_name -> google.protobuf.Timestamp
+	45, // 63: triflow.anomaly.v1.ListCoverageResponse.services:type_name -> triflow.anomaly.v1.Coverage
+	51, // 64: triflow.anomaly.v1.Coverage.evaluated_time:type_name -> google.protobuf.Timestamp
+	24, // 65: triflow.anomaly.v1.AnomalyService.ListAnomalies:input_type -> triflow.anomaly.v1.ListAnomaliesRequest
+	10, // 66: triflow.anomaly.v1.AnomalyService.GetAnomaly:input_type -> triflow.anomaly.v1.GetAnomalyRequest
+	14, // 67: triflow.anomaly.v1.AnomalyService.LocalizeAnomaly:input_type -> triflow.anomaly.v1.LocalizeAnomalyRequest
+	19, // 68: triflow.anomaly.v1.AnomalyService.ReportAnomalies:input_type -> triflow.anomaly.v1.ReportAnomaliesRequest
+	26, // 69: triflow.anomaly.v1.AnomalyService.QuerySeries:input_type -> triflow.anomaly.v1.QuerySeriesRequest
+	32, // 70: triflow.anomaly.v1.AnomalyService.QueryMetrics:input_type -> triflow.anomaly.v1.QueryMetricsRequest
+	34, // 71: triflow.anomaly.v1.AnomalyService.ReportProgress:input_type -> triflow.anomaly.v1.ReportProgressRequest
+	37, // 72: triflow.anomaly.v1.AnomalyService.ReportBacklog:input_type -> triflow.anomaly.v1.ReportBacklogRequest
+	40, // 73: triflow.anomaly.v1.AnomalyService.ListWatermarks:input_type -> triflow.anomaly.v1.ListWatermarksRequest
+	43, // 74: triflow.anomaly.v1.AnomalyService.ListCoverage:input_type -> triflow.anomaly.v1.ListCoverageRequest
+	25, // 75: triflow.anomaly.v1.AnomalyService.ListAnomalies:output_type -> triflow.anomaly.v1.ListAnomaliesResponse
+	11, // 76: triflow.anomaly.v1.AnomalyService.GetAnomaly:output_type -> triflow.anomaly.v1.GetAnomalyResponse
+	15, // 77: triflow.anomaly.v1.AnomalyService.LocalizeAnomaly:output_type -> triflow.anomaly.v1.LocalizeAnomalyResponse
+	21, // 78: triflow.anomaly.v1.AnomalyService.ReportAnomalies:output_type -> triflow.anomaly.v1.ReportAnomaliesResponse
+	28, // 79: triflow.anomaly.v1.AnomalyService.QuerySeries:output_type -> triflow.anomaly.v1.QuerySeriesResponse
+	33, // 80: triflow.anomaly.v1.AnomalyService.QueryMetrics:output_type -> triflow.anomaly.v1.QueryMetricsResponse
+	36, // 81: triflow.anomaly.v1.AnomalyService.ReportProgress:output_type -> triflow.anomaly.v1.ReportProgressResponse
+	39, // 82: triflow.anomaly.v1.AnomalyService.ReportBacklog:output_type -> triflow.anomaly.v1.ReportBacklogResponse
+	41, // 83: triflow.anomaly.v1.AnomalyService.ListWatermarks:output_type -> triflow.anomaly.v1.ListWatermarksResponse
+	44, // 84: triflow.anomaly.v1.AnomalyService.ListCoverage:output_type -> triflow.anomaly.v1.ListCoverageResponse
+	75, // [75:85] is the sub-list for method output_type
+	65, // [65:75] is the sub-list for method input_type
+	65, // [65:65] is the sub-list for extension type_name
+	65, // [65:65] is the sub-list for extension extendee
+	0,  // [0:65] is the sub-list for field type_name
 }
 
 func init() { file_triflow_anomaly_v1_anomaly_proto_init() }
@@ -3681,18 +3845,18 @@ func file_triflow_anomaly_v1_anomaly_proto_init() {
 	if File_triflow_anomaly_v1_anomaly_proto != nil {
 		return
 	}
-	file_triflow_anomaly_v1_anomaly_proto_msgTypes[22].OneofWrappers = []any{
+	file_triflow_anomaly_v1_anomaly_proto_msgTypes[24].OneofWrappers = []any{
 		(*MetricPoint_AsDouble)(nil),
 		(*MetricPoint_AsInt)(nil),
 	}
-	file_triflow_anomaly_v1_anomaly_proto_msgTypes[23].OneofWrappers = []any{}
+	file_triflow_anomaly_v1_anomaly_proto_msgTypes[25].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_anomaly_v1_anomaly_proto_rawDesc), len(file_triflow_anomaly_v1_anomaly_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   43,
+			NumMessages:   45,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

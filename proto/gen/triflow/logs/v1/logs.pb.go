@@ -180,7 +180,7 @@ type LogRecord struct {
 	// 32 and 16 lowercase hex digits; empty outside a trace.
 	TraceId string `protobuf:"bytes,6,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
 	SpanId  string `protobuf:"bytes,7,opt,name=span_id,json=spanId,proto3" json:"span_id,omitempty"`
-	// The current template of the record. It changes if that template is merged into another.
+	// The current template of the record. It changes if that template is merged or evicted.
 	TemplateId string `protobuf:"bytes,8,opt,name=template_id,json=templateId,proto3" json:"template_id,omitempty"`
 	// Attributes as received.
 	Attributes []*v1.KeyValue `protobuf:"bytes,9,rep,name=attributes,proto3" json:"attributes,omitempty"`

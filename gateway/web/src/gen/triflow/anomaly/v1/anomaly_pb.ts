@@ -17,7 +17,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/anomaly/v1/anomaly.proto.
  */
 export const file_triflow_anomaly_v1_anomaly: GenFile = /*@__PURE__*/
-  fileDesc("CiB0cmlmbG93L2Fub21hbHkvdjEvYW5vbWFseS5wcm90bxISdHJpZmxvdy5hbm9tYWx5LnYxIn0KBlNlcmllcxIMCgRuYW1lGAEgASgJEjYKBmxhYmVscxgCIAMoCzImLnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXMuTGFiZWxzRW50cnkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASL6BQoHQW5vbWFseRIKCgJpZBgBIAEoCRIqCgZzZXJpZXMYAiABKAsyGi50cmlmbG93LmFub21hbHkudjEuU2VyaWVzEg8KB3NlcnZpY2UYAyABKAkSMAoJZGlyZWN0aW9uGAQgASgOMh0udHJpZmxvdy5hbm9tYWx5LnYxLkRpcmVjdGlvbhINCgVzY29yZRgFIAEoARINCgV2YWx1ZRgGIAEoARIQCghleHBlY3RlZBgHIAEoARINCgVzY2FsZRgIIAEoARIuCgpzdGFydF90aW1lGAkgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBItCglsYXN0X3RpbWUYCiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCGVuZF90aW1lGAsgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBISCgpjb25maWRlbmNlGAwgASgBEhIKCnNlcnZpY2VfaWQYDSABKAkSLwoLZGV0ZWN0X3RpbWUYDiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjMKD2VuZF9kZXRlY3RfdGltZRgPIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASJwoFcGVha3MYECADKAsyGC50cmlmbG93LmFub21hbHkudjEuUGVhaxIuCghlbnRpdGllcxgRIAEoCzIcLnRyaWZsb3cuYW5vbWFseS52MS5FbnRpdGllcxItCgRraW5kGBIgASgOMh8udHJpZmxvdy5hbm9tYWx5LnYxLkFub21hbHlLaW5kEgwKBHVuaXQYEyABKAkSEwoLZGVzY3JpcHRpb24YFCABKAkSGQoRZXhhbXBsZV90cmFjZV9pZHMYFSADKAkSGwoTZXhhbXBsZV9zZXNzaW9uX2lkcxgXIAMoCRI3Cg1jb250cmlidXRpb25zGBYgAygLMiAudHJpZmxvdy5hbm9tYWx5LnYxLkNvbnRyaWJ1dGlvbiJ4CgxDb250cmlidXRpb24SKgoGc2VyaWVzGAEgASgLMhoudHJpZmxvdy5hbm9tYWx5LnYxLlNlcmllcxINCgVzaGFyZRgCIAEoARINCgV2YWx1ZRgDIAEoARIQCghleHBlY3RlZBgEIAEoARIMCgR1bml0GAUgASgJIh8KEUdldEFub21hbHlSZXF1ZXN0EgoKAmlkGAEgASgJInIKEkdldEFub21hbHlSZXNwb25zZRIsCgdhbm9tYWx5GAEgASgLMhsudHJpZmxvdy5hbm9tYWx5LnYxLkFub21hbHkSLgoGcG9pbnRzGAIgAygLMh4udHJpZmxvdy5hbm9tYWx5LnYxLkNoYXJ0UG9pbnQibQoKQ2hhcnRQb2ludBIoCgR0aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBINCgV2YWx1ZRgCIAEoARImCgRiYW5kGAMgASgLMhgudHJpZmxvdy5hbm9tYWx5LnYxLkJhbmQiNgoEQmFuZBIQCghleHBlY3RlZBgBIAEoARINCgVsb3dlchgCIAEoARINCgV1cHBlchgDIAEoASIkChZMb2NhbGl6ZUFub21hbHlSZXF1ZXN0EgoKAmlkGAEgASgJIocBChdMb2NhbGl6ZUFub21hbHlSZXNwb25zZRIPCgdtZWFzdXJlGAEgASgJEgwKBHVuaXQYAiABKAkSMQoKYnJlYWtkb3ducxgDIAMoCzIdLnRyaWZsb3cuYW5vbWFseS52MS5CcmVha2Rvd24SGgoSdW5hdmFpbGFibGVfcmVhc29uGAQgASgJIq4BCglCcmVha2Rvd24SEgoKYXR0cmlidXRlcxgBIAMoCRI4CgdvdXRjb21lGAIgASgOMicudHJpZmxvdy5hbm9tYWx5LnYxLkxvY2FsaXphdGlvbk91dGNvbWUSMgoGY2F1c2VzGAMgAygLMiIudHJpZmxvdy5hbm9tYWx5LnYxLkxvY2FsaXplZENhdXNlEg0KBXZhbHVlGAQgASgBEhAKCGV4cGVjdGVkGAUgASgBIocCCg5Mb2NhbGl6ZWRDYXVzZRJGCgphdHRyaWJ1dGVzGAEgAygLMjIudHJpZmxvdy5hbm9tYWx5LnYxLkxvY2FsaXplZENhdXNlLkF0dHJpYnV0ZXNFbnRyeRI2CgR0aWVzGAIgAygLMigudHJpZmxvdy5hbm9tYWx5LnYxLkF0dHJpYnV0ZUNvbWJpbmF0aW9uEg0KBXZhbHVlGAMgASgBEhAKCGV4cGVjdGVkGAQgASgBEg0KBXNoYXJlGAUgASgBEhIKCmNvbmZpZGVuY2UYBiABKAEaMQoPQXR0cmlidXRlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEilwEKFEF0dHJpYnV0ZUNvbWJpbmF0aW9uEkwKCmF0dHJpYnV0ZXMYASADKAsyOC50cmlmbG93LmFub21hbHkudjEuQXR0cmlidXRlQ29tYmluYXRpb24uQXR0cmlidXRlc0VudHJ5GjEKD0F0dHJpYnV0ZXNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIngKFlJlcG9ydEFub21hbGllc1JlcXVlc3QSLgoJYW5vbWFsaWVzGAEgAygLMhsudHJpZmxvdy5hbm9tYWx5LnYxLkFub21hbHkSLgoJcmV0cmFjdGVkGAIgAygLMhsudHJpZmxvdy5hbm9tYWx5LnYxLkFub21hbHkiGQoXUmVwb3J0QW5vbWFsaWVzUmVzcG9uc2UigwEKBFBlYWsSKAoEdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDQoFc2NvcmUYAiABKAESDQoFdmFsdWUYAyABKAESEgoKY29uZmlkZW5jZRgEIAEoARIQCghleHBlY3RlZBgFIAEoARINCgVzY2FsZRgGIAEoASKlAQoIRW50aXRpZXMSEgoKc2VydmljZV9pZBgBIAEoCRIQCghpbnN0YW5jZRgCIAEoCRIPCgd2ZXJzaW9uGAMgASgJEgwKBGhvc3QYBCABKAkSDwoHY2x1c3RlchgFIAEoCRIRCgluYW1lc3BhY2UYBiABKAkSEAoId29ya2xvYWQYByABKAkSCwoDcG9kGAggASgJEhEKCWNvbnRhaW5lchgJIAEoCSK8AQoUTGlzdEFub21hbGllc1JlcXVlc3QSDwoHc2VydmljZRgBIAEoCRIuCgpzdGFydF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDgoGYWN0aXZlGAQgASgIEhEKCXBhZ2Vfc2l6ZRgFIAEoBRISCgpwYWdlX3Rva2VuGAYgASgJImAKFUxpc3RBbm9tYWxpZXNSZXNwb25zZRIuCglhbm9tYWxpZXMYASADKAsyGy50cmlmbG93LmFub21hbHkudjEuQW5vbWFseRIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkikQEKElF1ZXJ5U2VyaWVzUmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB3NlcnZpY2UYAiABKAkSLgoKc3RhcnRfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIoMBCgxTZXJpZXNQb2ludHMSKgoGc2VyaWVzGAEgASgLMhoudHJpZmxvdy5hbm9tYWx5LnYxLlNlcmllcxIpCgV0aW1lcxgCIAMoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDgoGdmFsdWVzGAMgAygBEgwKBHVuaXQYBCABKAkiRwoTUXVlcnlTZXJpZXNSZXNwb25zZRIwCgZzZXJpZXMYASADKAsyIC50cmlmbG93LmFub21hbHkudjEuU2VyaWVzUG9pbnRzIrQECgxNZXRyaWNTdHJlYW0SDAoEbmFtZRgBIAEoCRI8CgZsYWJlbHMYAiADKAsyLC50cmlmbG93LmFub21hbHkudjEuTWV0cmljU3RyZWFtLkxhYmVsc0VudHJ5Eg0KBXNjb3BlGAMgASgJEgwKBHVuaXQYBCABKAkSLAoEdHlwZRgFIAEoDjIeLnRyaWZsb3cuYW5vbWFseS52MS5NZXRyaWNUeXBlEjQKC3RlbXBvcmFsaXR5GAYgASgOMh8udHJpZmxvdy5hbm9tYWx5LnYxLlRlbXBvcmFsaXR5EhEKCW1vbm90b25pYxgHIAEoCBIvCgZwb2ludHMYCCADKAsyHy50cmlmbG93LmFub21hbHkudjEuTWV0cmljUG9pbnQSLgoFc3RhdHMYCSABKAsyHy50cmlmbG93LmFub21hbHkudjEuU3RyZWFtU3RhdHMSQAoIcmVzb3VyY2UYCiADKAsyLi50cmlmbG93LmFub21hbHkudjEuTWV0cmljU3RyZWFtLlJlc291cmNlRW50cnkSLgoIZW50aXRpZXMYCyABKAsyHC50cmlmbG93LmFub21hbHkudjEuRW50aXRpZXMSEQoJdHJ1bmNhdGVkGAwgASgIGi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEaLwoNUmVzb3VyY2VFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIs0CCgtNZXRyaWNQb2ludBIuCgpzdGFydF90aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIoCgR0aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBITCglhc19kb3VibGUYAyABKAFIABIQCgZhc19pbnQYBCABKANIABISCgVjb3VudBgFIAEoBEgBiAEBEhAKA3N1bRgGIAEoAUgCiAEBEhgKC2RlbHRhX2NvdW50GAcgASgESAOIAQESFgoJZGVsdGFfc3VtGAggASgBSASIAQESLAoFbWFya3MYCSADKA4yHS50cmlmbG93LmFub21hbHkudjEuUG9pbnRNYXJrQgcKBXZhbHVlQggKBl9jb3VudEIGCgRfc3VtQg4KDF9kZWx0YV9jb3VudEIMCgpfZGVsdGFfc3VtIvUBCgtTdHJlYW1TdGF0cxIUCgxmaW5pdGVfY291bnQYASABKAQSGAoLZmluaXRlX21lYW4YAiABKAFIAIgBARIYChBub25fZmluaXRlX2NvdW50GAMgASgEEgwKBGdhcHMYBCABKAQSDgoGcmVzZXRzGAUgASgEEhIKCmR1cGxpY2F0ZXMYBiABKAQSDAoEbGF0ZRgHIAEoBBIQCgNwNTAYCCABKAFIAYgBARIQCgNwOTAYCSABKAFIAogBARIQCgNwOTkYCiABKAFIA4gBAUIOCgxfZmluaXRlX21lYW5CBgoEX3A1MEIGCgRfcDkwQgYKBF9wOTkiuQEKE1F1ZXJ5TWV0cmljc1JlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgdzZXJ2aWNlGAIgASgJEi4KCnN0YXJ0X3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCGVuZF90aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIRCglwYWdlX3NpemUYBSABKAUSEgoKcGFnZV90b2tlbhgGIAEoCSJ0ChRRdWVyeU1ldHJpY3NSZXNwb25zZRIxCgdzdHJlYW1zGAEgAygLMiAudHJpZmxvdy5hbm9tYWx5LnYxLk1ldHJpY1N0cmVhbRIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkSEAoId2FybmluZ3MYAyADKAki+QEKFVJlcG9ydFByb2dyZXNzUmVxdWVzdBIOCgZzb3VyY2UYASABKAkSKgoGc2lnbmFsGAIgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBI4ChRwZW5kaW5nX3JlY2VpdmVfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASNQoRbGFzdF9yZWNlaXZlX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjMKB3NlbmRlcnMYBSADKAsyIi50cmlmbG93LmFub21hbHkudjEuU2VuZGVyUHJvZ3Jlc3MivAEKDlNlbmRlclByb2dyZXNzEg4KBnRlbmFudBgBIAEoCRISCgpzZXJ2aWNlX2lkGAIgASgJEhAKCGluc3RhbmNlGAMgASgJEi8KC2xhdGVzdF90aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIwCgxyZWNlaXZlX3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhEKCXRlbnRhdGl2ZRgGIAEoCCIYChZSZXBvcnRQcm9ncmVzc1Jlc3BvbnNlIoUBChRSZXBvcnRCYWNrbG9nUmVxdWVzdBIOCgZzb3VyY2UYASABKAkSLgoKc3RhcnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLQoIYmFja2xvZ3MYAyADKAsyGy50cmlmbG93LmFub21hbHkudjEuQmFja2xvZyKeAQoHQmFja2xvZxIqCgZzaWduYWwYASABKA4yGi50cmlmbG93LmhhbmRvZmYudjEuU2lnbmFsEjAKDHJlY2VpdmVfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASNQoRbGFzdF9yZWNlaXZlX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIhcKFVJlcG9ydEJhY2tsb2dSZXNwb25zZSIXChVMaXN0V2F0ZXJtYXJrc1JlcXVlc3QiSwoWTGlzdFdhdGVybWFya3NSZXNwb25zZRIxCgp3YXRlcm1hcmtzGAEgAygLMh0udHJpZmxvdy5hbm9tYWx5LnYxLldhdGVybWFyayJFCglXYXRlcm1hcmsSDgoGdGVuYW50GAEgASgJEigKBHRpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIhUKE0xpc3RDb3ZlcmFnZVJlcXVlc3QiRgoUTGlzdENvdmVyYWdlUmVzcG9uc2USLgoIc2VydmljZXMYASADKAsyHC50cmlmbG93LmFub21hbHkudjEuQ292ZXJhZ2UibgoIQ292ZXJhZ2USEgoKc2VydmljZV9pZBgBIAEoCRIyCg5ldmFsdWF0ZWRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASGgoSdW5tb25pdG9yZWRfcmVhc29uGAMgASgJKkwKCURpcmVjdGlvbhIZChVESVJFQ1RJT05fVU5TUEVDSUZJRUQQABIQCgxESVJFQ1RJT05fVVAQARISCg5ESVJFQ1RJT05fRE9XThACKvMCCgtBbm9tYWx5S2luZBIcChhBTk9NQUxZX0tJTkRfVU5TUEVDSUZJRUQQABIWChJBTk9NQUxZX0tJTkRfU1BJS0UQARIcChhBTk9NQUxZX0tJTkRfTEVWRUxfU0hJRlQQAhIWChJBTk9NQUxZX0tJTkRfRFJJRlQQAxIZChVBTk9NQUxZX0tJTkRfVkFSSUFOQ0UQBBIZChVBTk9NQUxZX0tJTkRfRkxBVExJTkUQBRIYChRBTk9NQUxZX0tJTkRfQUJTRU5DRRAGEh0KGUFOT01BTFlfS0lORF9ORVdfVEVNUExBVEUQBxIiCh5BTk9NQUxZX0tJTkRfVkFOSVNIRURfVEVNUExBVEUQCBIiCh5BTk9NQUxZX0tJTkRfQlVSU1RJTkdfVEVNUExBVEUQCRIiCh5BTk9NQUxZX0tJTkRfTUlTU0lOR19TVUNDRVNTT1IQChIdChlBTk9NQUxZX0tJTkRfTVVMVElWQVJJQVRFEAsqqAEKE0xvY2FsaXphdGlvbk91dGNvbWUSJAogTE9DQUxJWkFUSU9OX09VVENPTUVfVU5TUEVDSUZJRUQQABIlCiFMT0NBTElaQVRJT05fT1VUQ09NRV9JTkNPTkNMVVNJVkUQARIiCh5MT0NBTElaQVRJT05fT1VUQ09NRV9MT0NBTElaRUQQAhIgChxMT0NBTElaQVRJT05fT1VUQ09NRV9VTklGT1JNEAMqsAEKCk1ldHJpY1R5cGUSGwoXTUVUUklDX1RZUEVfVU5TUEVDSUZJRUQQABIVChFNRVRSSUNfVFlQRV9HQVVHRRABEhMKD01FVFJJQ19UWVBFX1NVTRACEhkKFU1FVFJJQ19UWVBFX0hJU1RPR1JBTRADEiUKIU1FVFJJQ19UWVBFX0VYUE9ORU5USUFMX0hJU1RPR1JBTRAEEhcKE01FVFJJQ19UWVBFX1NVTU1BUlkQBSpdCgtUZW1wb3JhbGl0eRIbChdURU1QT1JBTElUWV9VTlNQRUNJRklFRBAAEhUKEVRFTVBPUkFMSVRZX0RFTFRBEAESGgoWVEVNUE9SQUxJVFlfQ1VNVUxBVElWRRACKoIBCglQb2ludE1hcmsSGgoWUE9JTlRfTUFSS19VTlNQRUNJRklFRBAAEhIKDlBPSU5UX01BUktfR0FQEAESGQoVUE9JTlRfTUFSS19OT05fRklOSVRFEAISFAoQUE9JTlRfTUFSS19GSVJTVBADEhQKEFBPSU5UX01BUktfUkVTRVQQBDKjCQoOQW5vbWFseVNlcnZpY2USfwoNTGlzdEFub21hbGllcxIoLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0QW5vbWFsaWVzUmVxdWVzdBopLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0QW5vbWFsaWVzUmVzcG9uc2UiGYLT5JMCExIRL2FwaS92MS9hbm9tYWxpZXMSewoKR2V0QW5vbWFseRIlLnRyaWZsb3cuYW5vbWFseS52MS5HZXRBbm9tYWx5UmVxdWVzdBomLnRyaWZsb3cuYW5vbWFseS52MS5HZXRBbm9tYWx5UmVzcG9uc2UiHoLT5JMCGBIWL2FwaS92MS9hbm9tYWxpZXMve2lkfRKXAQoPTG9jYWxpemVBbm9tYWx5EioudHJpZmxvdy5hbm9tYWx5LnYxLkxvY2FsaXplQW5vbWFseVJlcXVlc3QaKy50cmlmbG93LmFub21hbHkudjEuTG9jYWxpemVBbm9tYWx5UmVzcG9uc2UiK4LT5JMCJRIjL2FwaS92MS9hbm9tYWxpZXMve2lkfS9sb2NhbGl6YXRpb24SagoPUmVwb3J0QW5vbWFsaWVzEioudHJpZmxvdy5hbm9tYWx5LnYxLlJlcG9ydEFub21hbGllc1JlcXVlc3QaKy50cmlmbG93LmFub21hbHkudjEuUmVwb3J0QW5vbWFsaWVzUmVzcG9uc2USdgoLUXVlcnlTZXJpZXMSJi50cmlmbG93LmFub21hbHkudjEuUXVlcnlTZXJpZXNSZXF1ZXN0GicudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5U2VyaWVzUmVzcG9uc2UiFoLT5JMCEBIOL2FwaS92MS9zZXJpZXMSegoMUXVlcnlNZXRyaWNzEicudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5TWV0cmljc1JlcXVlc3QaKC50cmlmbG93LmFub21hbHkudjEuUXVlcnlNZXRyaWNzUmVzcG9uc2UiF4LT5JMCERIPL2FwaS92MS9tZXRyaWNzEmcKDlJlcG9ydFByb2dyZXNzEikudHJpZmxvdy5hbm9tYWx5LnYxLlJlcG9ydFByb2dyZXNzUmVxdWVzdBoqLnRyaWZsb3cuYW5vbWFseS52MS5SZXBvcnRQcm9ncmVzc1Jlc3BvbnNlEmQKDVJlcG9ydEJhY2tsb2cSKC50cmlmbG93LmFub21hbHkudjEuUmVwb3J0QmFja2xvZ1JlcXVlc3QaKS50cmlmbG93LmFub21hbHkudjEuUmVwb3J0QmFja2xvZ1Jlc3BvbnNlEmcKDkxpc3RXYXRlcm1hcmtzEikudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RXYXRlcm1hcmtzUmVxdWVzdBoqLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0V2F0ZXJtYXJrc1Jlc3BvbnNlEmEKDExpc3RDb3ZlcmFnZRInLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0Q292ZXJhZ2VSZXF1ZXN0GigudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RDb3ZlcmFnZVJlc3BvbnNlQtMBChZjb20udHJpZmxvdy5hbm9tYWx5LnYxQgxBbm9tYWx5UHJvdG9QAVpBZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvYW5vbWFseS92MTthbm9tYWx5djGiAgNUQViqAhJUcmlmbG93LkFub21hbHkuVjHKAhJUcmlmbG93XEFub21hbHlcVjHiAh5UcmlmbG93XEFub21hbHlcVjFcR1BCTWV0YWRhdGHqAhRUcmlmbG93OjpBbm9tYWx5OjpWMWIGcHJvdG8z", [file_google_api_annotations, file_google_protobuf_timestamp, file_triflow_handoff_v1_handoff]);
+  fileDesc("CiB0cmlmbG93L2Fub21hbHkvdjEvYW5vbWFseS5wcm90bxISdHJpZmxvdy5hbm9tYWx5LnYxIn0KBlNlcmllcxIMCgRuYW1lGAEgASgJEjYKBmxhYmVscxgCIAMoCzImLnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXMuTGFiZWxzRW50cnkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASKxBgoHQW5vbWFseRIKCgJpZBgBIAEoCRIqCgZzZXJpZXMYAiABKAsyGi50cmlmbG93LmFub21hbHkudjEuU2VyaWVzEg8KB3NlcnZpY2UYAyABKAkSMAoJZGlyZWN0aW9uGAQgASgOMh0udHJpZmxvdy5hbm9tYWx5LnYxLkRpcmVjdGlvbhINCgVzY29yZRgFIAEoARINCgV2YWx1ZRgGIAEoARIQCghleHBlY3RlZBgHIAEoARINCgVzY2FsZRgIIAEoARIuCgpzdGFydF90aW1lGAkgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBItCglsYXN0X3RpbWUYCiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCGVuZF90aW1lGAsgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBISCgpjb25maWRlbmNlGAwgASgBEhIKCnNlcnZpY2VfaWQYDSABKAkSLwoLZGV0ZWN0X3RpbWUYDiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjMKD2VuZF9kZXRlY3RfdGltZRgPIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASJwoFcGVha3MYECADKAsyGC50cmlmbG93LmFub21hbHkudjEuUGVhaxIuCghlbnRpdGllcxgRIAEoCzIcLnRyaWZsb3cuYW5vbWFseS52MS5FbnRpdGllcxItCgRraW5kGBIgASgOMh8udHJpZmxvdy5hbm9tYWx5LnYxLkFub21hbHlLaW5kEgwKBHVuaXQYEyABKAkSEwoLZGVzY3JpcHRpb24YFCABKAkSGQoRZXhhbXBsZV90cmFjZV9pZHMYFSADKAkSGwoTZXhhbXBsZV9zZXNzaW9uX2lkcxgXIAMoCRI3Cg1jb250cmlidXRpb25zGBYgAygLMiAudHJpZmxvdy5hbm9tYWx5LnYxLkNvbnRyaWJ1dGlvbhI1Cgxsb2dfdGVtcGxhdGUYHiABKAsyHy50cmlmbG93LmFub21hbHkudjEuTG9nVGVtcGxhdGUiOAoLTG9nVGVtcGxhdGUSCgoCaWQYASABKAkSDAoEdGV4dBgCIAEoCRIPCgdleGFtcGxlGAMgASgJIngKDENvbnRyaWJ1dGlvbhIqCgZzZXJpZXMYASABKAsyGi50cmlmbG93LmFub21hbHkudjEuU2VyaWVzEg0KBXNoYXJlGAIgASgBEg0KBXZhbHVlGAMgASgBEhAKCGV4cGVjdGVkGAQgASgBEgwKBHVuaXQYBSABKAkiHwoRR2V0QW5vbWFseVJlcXVlc3QSCgoCaWQYASABKAkicgoSR2V0QW5vbWFseVJlc3BvbnNlEiwKB2Fub21hbHkYASABKAsyGy50cmlmbG93LmFub21hbHkudjEuQW5vbWFseRIuCgZwb2ludHMYAiADKAsyHi50cmlmbG93LmFub21hbHkudjEuQ2hhcnRQb2ludCJtCgpDaGFydFBvaW50EigKBHRpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg0KBXZhbHVlGAIgASgBEiYKBGJhbmQYAyABKAsyGC50cmlmbG93LmFub21hbHkudjEuQmFuZCI2CgRCYW5kEhAKCGV4cGVjdGVkGAEgASgBEg0KBWxvd2VyGAIgASgBEg0KBXVwcGVyGAMgASgBIiQKFkxvY2FsaXplQW5vbWFseVJlcXVlc3QSCgoCaWQYASABKAkihwEKF0xvY2FsaXplQW5vbWFseVJlc3BvbnNlEg8KB21lYXN1cmUYASABKAkSDAoEdW5pdBgCIAEoCRIxCgpicmVha2Rvd25zGAMgAygLMh0udHJpZmxvdy5hbm9tYWx5LnYxLkJyZWFrZG93bhIaChJ1bmF2YWlsYWJsZV9yZWFzb24YBCABKAkirgEKCUJyZWFrZG93bhISCgphdHRyaWJ1dGVzGAEgAygJEjgKB291dGNvbWUYAiABKA4yJy50cmlmbG93LmFub21hbHkudjEuTG9jYWxpemF0aW9uT3V0Y29tZRIyCgZjYXVzZXMYAyADKAsyIi50cmlmbG93LmFub21hbHkudjEuTG9jYWxpemVkQ2F1c2USDQoFdmFsdWUYBCABKAESEAoIZXhwZWN0ZWQYBSABKAEihwIKDkxvY2FsaXplZENhdXNlEkYKCmF0dHJpYnV0ZXMYASADKAsyMi50cmlmbG93LmFub21hbHkudjEuTG9jYWxpemVkQ2F1c2UuQXR0cmlidXRlc0VudHJ5EjYKBHRpZXMYAiADKAsyKC50cmlmbG93LmFub21hbHkudjEuQXR0cmlidXRlQ29tYmluYXRpb24SDQoFdmFsdWUYAyABKAESEAoIZXhwZWN0ZWQYBCABKAESDQoFc2hhcmUYBSABKAESEgoKY29uZmlkZW5jZRgGIAEoARoxCg9BdHRyaWJ1dGVzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASKXAQoUQXR0cmlidXRlQ29tYmluYXRpb24STAoKYXR0cmlidXRlcxgBIAMoCzI4LnRyaWZsb3cuYW5vbWFseS52MS5BdHRyaWJ1dGVDb21iaW5hdGlvbi5BdHRyaWJ1dGVzRW50cnkaMQoPQXR0cmlidXRlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEirwEKFlJlcG9ydEFub21hbGllc1JlcXVlc3QSLgoJYW5vbWFsaWVzGAEgAygLMhsudHJpZmxvdy5hbm9tYWx5LnYxLkFub21hbHkSLgoJcmV0cmFjdGVkGAIgAygLMhsudHJpZmxvdy5hbm9tYWx5LnYxLkFub21hbHkSNQoIcmVwbGFjZWQYAyADKAsyIy50cmlmbG93LmFub21hbHkudjEuQW5vbWFseVNlbGVjdG9yIlQKD0Fub21hbHlTZWxlY3RvchItCgRraW5kGAEgASgOMh8udHJpZmxvdy5hbm9tYWx5LnYxLkFub21hbHlLaW5kEhIKCnNlcnZpY2VfaWQYAiABKAkiGQoXUmVwb3J0QW5vbWFsaWVzUmVzcG9uc2UigwEKBFBlYWsSKAoEdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDQoFc2NvcmUYAiABKAESDQoFdmFsdWUYAyABKAESEgoKY29uZmlkZW5jZRgEIAEoARIQCghleHBlY3RlZBgFIAEoARINCgVzY2FsZRgGIAEoASKlAQoIRW50aXRpZXMSEgoKc2VydmljZV9pZBgBIAEoCRIQCghpbnN0YW5jZRgCIAEoCRIPCgd2ZXJzaW9uGAMgASgJEgwKBGhvc3QYBCABKAkSDwoHY2x1c3RlchgFIAEoCRIRCgluYW1lc3BhY2UYBiABKAkSEAoId29ya2xvYWQYByABKAkSCwoDcG9kGAggASgJEhEKCWNvbnRhaW5lchgJIAEoCSLYAQoUTGlzdEFub21hbGllc1JlcXVlc3QSDwoHc2VydmljZRgBIAEoCRIuCgpzdGFydF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDgoGYWN0aXZlGAQgASgIEhEKCXBhZ2Vfc2l6ZRgFIAEoBRISCgpwYWdlX3Rva2VuGAYgASgJEhoKEm9taXRfbG9nX3RlbXBsYXRlcxgKIAEoCCJgChVMaXN0QW5vbWFsaWVzUmVzcG9uc2USLgoJYW5vbWFsaWVzGAEgAygLMhsudHJpZmxvdy5hbm9tYWx5LnYxLkFub21hbHkSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIpEBChJRdWVyeVNlcmllc1JlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgdzZXJ2aWNlGAIgASgJEi4KCnN0YXJ0X3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCGVuZF90aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCKDAQoMU2VyaWVzUG9pbnRzEioKBnNlcmllcxgBIAEoCzIaLnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXMSKQoFdGltZXMYAiADKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg4KBnZhbHVlcxgDIAMoARIMCgR1bml0GAQgASgJIkcKE1F1ZXJ5U2VyaWVzUmVzcG9uc2USMAoGc2VyaWVzGAEgAygLMiAudHJpZmxvdy5hbm9tYWx5LnYxLlNlcmllc1BvaW50cyK0BAoMTWV0cmljU3RyZWFtEgwKBG5hbWUYASABKAkSPAoGbGFiZWxzGAIgAygLMiwudHJpZmxvdy5hbm9tYWx5LnYxLk1ldHJpY1N0cmVhbS5MYWJlbHNFbnRyeRINCgVzY29wZRgDIAEoCRIMCgR1bml0GAQgASgJEiwKBHR5cGUYBSABKA4yHi50cmlmbG93LmFub21hbHkudjEuTWV0cmljVHlwZRI0Cgt0ZW1wb3JhbGl0eRgGIAEoDjIfLnRyaWZsb3cuYW5vbWFseS52MS5UZW1wb3JhbGl0eRIRCgltb25vdG9uaWMYByABKAgSLwoGcG9pbnRzGAggAygLMh8udHJpZmxvdy5hbm9tYWx5LnYxLk1ldHJpY1BvaW50Ei4KBXN0YXRzGAkgASgLMh8udHJpZmxvdy5hbm9tYWx5LnYxLlN0cmVhbVN0YXRzEkAKCHJlc291cmNlGAogAygLMi4udHJpZmxvdy5hbm9tYWx5LnYxLk1ldHJpY1N0cmVhbS5SZXNvdXJjZUVudHJ5Ei4KCGVudGl0aWVzGAsgASgLMhwudHJpZmxvdy5hbm9tYWx5LnYxLkVudGl0aWVzEhEKCXRydW5jYXRlZBgMIAEoCBotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBGi8KDVJlc291cmNlRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASLNAgoLTWV0cmljUG9pbnQSLgoKc3RhcnRfdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKAoEdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEwoJYXNfZG91YmxlGAMgASgBSAASEAoGYXNfaW50GAQgASgDSAASEgoFY291bnQYBSABKARIAYgBARIQCgNzdW0YBiABKAFIAogBARIYCgtkZWx0YV9jb3VudBgHIAEoBEgDiAEBEhYKCWRlbHRhX3N1bRgIIAEoAUgEiAEBEiwKBW1hcmtzGAkgAygOMh0udHJpZmxvdy5hbm9tYWx5LnYxLlBvaW50TWFya0IHCgV2YWx1ZUIICgZfY291bnRCBgoEX3N1bUIOCgxfZGVsdGFfY291bnRCDAoKX2RlbHRhX3N1bSL1AQoLU3RyZWFtU3RhdHMSFAoMZmluaXRlX2NvdW50GAEgASgEEhgKC2Zpbml0ZV9tZWFuGAIgASgBSACIAQESGAoQbm9uX2Zpbml0ZV9jb3VudBgDIAEoBBIMCgRnYXBzGAQgASgEEg4KBnJlc2V0cxgFIAEoBBISCgpkdXBsaWNhdGVzGAYgASgEEgwKBGxhdGUYByABKAQSEAoDcDUwGAggASgBSAGIAQESEAoDcDkwGAkgASgBSAKIAQESEAoDcDk5GAogASgBSAOIAQFCDgoMX2Zpbml0ZV9tZWFuQgYKBF9wNTBCBgoEX3A5MEIGCgRfcDk5IrkBChNRdWVyeU1ldHJpY3NSZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHc2VydmljZRgCIAEoCRIuCgpzdGFydF90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEQoJcGFnZV9zaXplGAUgASgFEhIKCnBhZ2VfdG9rZW4YBiABKAkidAoUUXVlcnlNZXRyaWNzUmVzcG9uc2USMQoHc3RyZWFtcxgBIAMoCzIgLnRyaWZsb3cuYW5vbWFseS52MS5NZXRyaWNTdHJlYW0SFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJEhAKCHdhcm5pbmdzGAMgAygJIvkBChVSZXBvcnRQcm9ncmVzc1JlcXVlc3QSDgoGc291cmNlGAEgASgJEioKBnNpZ25hbBgCIAEoDjIaLnRyaWZsb3cuaGFuZG9mZi52MS5TaWduYWwSOAoUcGVuZGluZ19yZWNlaXZlX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjUKEWxhc3RfcmVjZWl2ZV90aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIzCgdzZW5kZXJzGAUgAygLMiIudHJpZmxvdy5hbm9tYWx5LnYxLlNlbmRlclByb2dyZXNzIrwBCg5TZW5kZXJQcm9ncmVzcxIOCgZ0ZW5hbnQYASABKAkSEgoKc2VydmljZV9pZBgCIAEoCRIQCghpbnN0YW5jZRgDIAEoCRIvCgtsYXRlc3RfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMAoMcmVjZWl2ZV90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIRCgl0ZW50YXRpdmUYBiABKAgiGAoWUmVwb3J0UHJvZ3Jlc3NSZXNwb25zZSKFAQoUUmVwb3J0QmFja2xvZ1JlcXVlc3QSDgoGc291cmNlGAEgASgJEi4KCnN0YXJ0X3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi0KCGJhY2tsb2dzGAMgAygLMhsudHJpZmxvdy5hbm9tYWx5LnYxLkJhY2tsb2cingEKB0JhY2tsb2cSKgoGc2lnbmFsGAEgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIwCgxyZWNlaXZlX3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjUKEWxhc3RfcmVjZWl2ZV90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIXChVSZXBvcnRCYWNrbG9nUmVzcG9uc2UiFwoVTGlzdFdhdGVybWFya3NSZXF1ZXN0IksKFkxpc3RXYXRlcm1hcmtzUmVzcG9uc2USMQoKd2F0ZXJtYXJrcxgBIAMoCzIdLnRyaWZsb3cuYW5vbWFseS52MS5XYXRlcm1hcmsiRQoJV2F0ZXJtYXJrEg4KBnRlbmFudBgBIAEoCRIoCgR0aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIVChNMaXN0Q292ZXJhZ2VSZXF1ZXN0IkYKFExpc3RDb3ZlcmFnZVJlc3BvbnNlEi4KCHNlcnZpY2VzGAEgAygLMhwudHJpZmxvdy5hbm9tYWx5LnYxLkNvdmVyYWdlIm4KCENvdmVyYWdlEhIKCnNlcnZpY2VfaWQYASABKAkSMgoOZXZhbHVhdGVkX3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhoKEnVubW9uaXRvcmVkX3JlYXNvbhgDIAEoCSpMCglEaXJlY3Rpb24SGQoVRElSRUNUSU9OX1VOU1BFQ0lGSUVEEAASEAoMRElSRUNUSU9OX1VQEAESEgoORElSRUNUSU9OX0RPV04QAirzAgoLQW5vbWFseUtpbmQSHAoYQU5PTUFMWV9LSU5EX1VOU1BFQ0lGSUVEEAASFgoSQU5PTUFMWV9LSU5EX1NQSUtFEAESHAoYQU5PTUFMWV9LSU5EX0xFVkVMX1NISUZUEAISFgoSQU5PTUFMWV9LSU5EX0RSSUZUEAMSGQoVQU5PTUFMWV9LSU5EX1ZBUklBTkNFEAQSGQoVQU5PTUFMWV9LSU5EX0ZMQVRMSU5FEAUSGAoUQU5PTUFMWV9LSU5EX0FCU0VOQ0UQBhIdChlBTk9NQUxZX0tJTkRfTkVXX1RFTVBMQVRFEAcSIgoeQU5PTUFMWV9LSU5EX1ZBTklTSEVEX1RFTVBMQVRFEAgSIgoeQU5PTUFMWV9LSU5EX0JVUlNUSU5HX1RFTVBMQVRFEAkSIgoeQU5PTUFMWV9LSU5EX01JU1NJTkdfU1VDQ0VTU09SEAoSHQoZQU5PTUFMWV9LSU5EX01VTFRJVkFSSUFURRALKqgBChNMb2NhbGl6YXRpb25PdXRjb21lEiQKIExPQ0FMSVpBVElPTl9PVVRDT01FX1VOU1BFQ0lGSUVEEAASJQohTE9DQUxJWkFUSU9OX09VVENPTUVfSU5DT05DTFVTSVZFEAESIgoeTE9DQUxJWkFUSU9OX09VVENPTUVfTE9DQUxJWkVEEAISIAocTE9DQUxJWkFUSU9OX09VVENPTUVfVU5JRk9STRADKrABCgpNZXRyaWNUeXBlEhsKF01FVFJJQ19UWVBFX1VOU1BFQ0lGSUVEEAASFQoRTUVUUklDX1RZUEVfR0FVR0UQARITCg9NRVRSSUNfVFlQRV9TVU0QAhIZChVNRVRSSUNfVFlQRV9ISVNUT0dSQU0QAxIlCiFNRVRSSUNfVFlQRV9FWFBPTkVOVElBTF9ISVNUT0dSQU0QBBIXChNNRVRSSUNfVFlQRV9TVU1NQVJZEAUqXQoLVGVtcG9yYWxpdHkSGwoXVEVNUE9SQUxJVFlfVU5TUEVDSUZJRUQQABIVChFURU1QT1JBTElUWV9ERUxUQRABEhoKFlRFTVBPUkFMSVRZX0NVTVVMQVRJVkUQAiqCAQoJUG9pbnRNYXJrEhoKFlBPSU5UX01BUktfVU5TUEVDSUZJRUQQABISCg5QT0lOVF9NQVJLX0dBUBABEhkKFVBPSU5UX01BUktfTk9OX0ZJTklURRACEhQKEFBPSU5UX01BUktfRklSU1QQAxIUChBQT0lOVF9NQVJLX1JFU0VUEAQyowkKDkFub21hbHlTZXJ2aWNlEn8KDUxpc3RBbm9tYWxpZXMSKC50cmlmbG93LmFub21hbHkudjEuTGlzdEFub21hbGllc1JlcXVlc3QaKS50cmlmbG93LmFub21hbHkudjEuTGlzdEFub21hbGllc1Jlc3BvbnNlIhmC0+STAhMSES9hcGkvdjEvYW5vbWFsaWVzEnsKCkdldEFub21hbHkSJS50cmlmbG93LmFub21hbHkudjEuR2V0QW5vbWFseVJlcXVlc3QaJi50cmlmbG93LmFub21hbHkudjEuR2V0QW5vbWFseVJlc3BvbnNlIh6C0+STAhgSFi9hcGkvdjEvYW5vbWFsaWVzL3tpZH0SlwEKD0xvY2FsaXplQW5vbWFseRIqLnRyaWZsb3cuYW5vbWFseS52MS5Mb2NhbGl6ZUFub21hbHlSZXF1ZXN0GisudHJpZmxvdy5hbm9tYWx5LnYxLkxvY2FsaXplQW5vbWFseVJlc3BvbnNlIiuC0+STAiUSIy9hcGkvdjEvYW5vbWFsaWVzL3tpZH0vbG9jYWxpemF0aW9uEmoKD1JlcG9ydEFub21hbGllcxIqLnRyaWZsb3cuYW5vbWFseS52MS5SZXBvcnRBbm9tYWxpZXNSZXF1ZXN0GisudHJpZmxvdy5hbm9tYWx5LnYxLlJlcG9ydEFub21hbGllc1Jlc3BvbnNlEnYKC1F1ZXJ5U2VyaWVzEiYudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5U2VyaWVzUmVxdWVzdBonLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeVNlcmllc1Jlc3BvbnNlIhaC0+STAhASDi9hcGkvdjEvc2VyaWVzEnoKDFF1ZXJ5TWV0cmljcxInLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeU1ldHJpY3NSZXF1ZXN0GigudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5TWV0cmljc1Jlc3BvbnNlIheC0+STAhESDy9hcGkvdjEvbWV0cmljcxJnCg5SZXBvcnRQcm9ncmVzcxIpLnRyaWZsb3cuYW5vbWFseS52MS5SZXBvcnRQcm9ncmVzc1JlcXVlc3QaKi50cmlmbG93LmFub21hbHkudjEuUmVwb3J0UHJvZ3Jlc3NSZXNwb25zZRJkCg1SZXBvcnRCYWNrbG9nEigudHJpZmxvdy5hbm9tYWx5LnYxLlJlcG9ydEJhY2tsb2dSZXF1ZXN0GikudHJpZmxvdy5hbm9tYWx5LnYxLlJlcG9ydEJhY2tsb2dSZXNwb25zZRJnCg5MaXN0V2F0ZXJtYXJrcxIpLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0V2F0ZXJtYXJrc1JlcXVlc3QaKi50cmlmbG93LmFub21hbHkudjEuTGlzdFdhdGVybWFya3NSZXNwb25zZRJhCgxMaXN0Q292ZXJhZ2USJy50cmlmbG93LmFub21hbHkudjEuTGlzdENvdmVyYWdlUmVxdWVzdBooLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0Q292ZXJhZ2VSZXNwb25zZULTAQoWY29tLnRyaWZsb3cuYW5vbWFseS52MUIMQW5vbWFseVByb3RvUAFaQWdpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2Fub21hbHkvdjE7YW5vbWFseXYxogIDVEFYqgISVHJpZmxvdy5Bbm9tYWx5LlYxygISVHJpZmxvd1xBbm9tYWx5XFYx4gIeVHJpZmxvd1xBbm9tYWx5XFYxXEdQQk1ldGFkYXRh6gIUVHJpZmxvdzo6QW5vbWFseTo6VjFiBnByb3RvMw", [file_google_api_annotations, file_google_protobuf_timestamp, file_triflow_handoff_v1_handoff]);
 
 /**
  * Series identifies a time series. Triflow generates these series:
@@ -36,6 +36,8 @@ export const file_triflow_anomaly_v1_anomaly: GenFile = /*@__PURE__*/
  *   - edge.fanout {client, server}: calls per request served by the client
  *   - log.template.rate {service, template_id, severity}: records per second; severity is info,
  *     warn or error
+ *   - log.template.records {service, template_id, severity}: the first record of a new template;
+ *     appears only in anomalies
  *   - log.template.successor.ratio {service, template_id, successor_id, group_by}: fraction of the
  *     traces or sessions with a template that also have its successor; appears only in anomalies
  *
@@ -235,6 +237,14 @@ export type Anomaly = Message<"triflow.anomaly.v1.Anomaly"> & {
    * @generated from field: repeated triflow.anomaly.v1.Contribution contributions = 22;
    */
   contributions: Contribution[];
+
+  /**
+   * The template of a log.template.rate or log.template.records series. Unset if it was evicted or
+   * deleted, or if the logs service is unavailable.
+   *
+   * @generated from field: triflow.anomaly.v1.LogTemplate log_template = 30;
+   */
+  logTemplate?: LogTemplate | undefined;
 };
 
 /**
@@ -243,6 +253,39 @@ export type Anomaly = Message<"triflow.anomaly.v1.Anomaly"> & {
  */
 export const AnomalySchema: GenMessage<Anomaly> = /*@__PURE__*/
   messageDesc(file_triflow_anomaly_v1_anomaly, 1);
+
+/**
+ * LogTemplate is the current state of a log template. Text is limited to 500 bytes.
+ *
+ * @generated from message triflow.anomaly.v1.LogTemplate
+ */
+export type LogTemplate = Message<"triflow.anomaly.v1.LogTemplate"> & {
+  /**
+   * Differs from the template_id label after a merge.
+   *
+   * @generated from field: string id = 1;
+   */
+  id: string;
+
+  /**
+   * @generated from field: string text = 2;
+   */
+  text: string;
+
+  /**
+   * The message of one record.
+   *
+   * @generated from field: string example = 3;
+   */
+  example: string;
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.LogTemplate.
+ * Use `create(LogTemplateSchema)` to create a new message.
+ */
+export const LogTemplateSchema: GenMessage<LogTemplate> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_anomaly, 2);
 
 /**
  * Contribution is the part of one metric in a multivariate anomaly.
@@ -287,7 +330,7 @@ export type Contribution = Message<"triflow.anomaly.v1.Contribution"> & {
  * Use `create(ContributionSchema)` to create a new message.
  */
 export const ContributionSchema: GenMessage<Contribution> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 2);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 3);
 
 /**
  * GetAnomalyRequest names an anomaly.
@@ -306,7 +349,7 @@ export type GetAnomalyRequest = Message<"triflow.anomaly.v1.GetAnomalyRequest"> 
  * Use `create(GetAnomalyRequestSchema)` to create a new message.
  */
 export const GetAnomalyRequestSchema: GenMessage<GetAnomalyRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 3);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 4);
 
 /**
  * GetAnomalyResponse contains an anomaly.
@@ -333,7 +376,7 @@ export type GetAnomalyResponse = Message<"triflow.anomaly.v1.GetAnomalyResponse"
  * Use `create(GetAnomalyResponseSchema)` to create a new message.
  */
 export const GetAnomalyResponseSchema: GenMessage<GetAnomalyResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 4);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 5);
 
 /**
  * ChartPoint is a value and the range in which the detector expected it.
@@ -364,7 +407,7 @@ export type ChartPoint = Message<"triflow.anomaly.v1.ChartPoint"> & {
  * Use `create(ChartPointSchema)` to create a new message.
  */
 export const ChartPointSchema: GenMessage<ChartPoint> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 5);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 6);
 
 /**
  * Band is an expected value and the range of normal values.
@@ -393,7 +436,7 @@ export type Band = Message<"triflow.anomaly.v1.Band"> & {
  * Use `create(BandSchema)` to create a new message.
  */
 export const BandSchema: GenMessage<Band> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 6);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 7);
 
 /**
  * LocalizeAnomalyRequest names an anomaly.
@@ -412,7 +455,7 @@ export type LocalizeAnomalyRequest = Message<"triflow.anomaly.v1.LocalizeAnomaly
  * Use `create(LocalizeAnomalyRequestSchema)` to create a new message.
  */
 export const LocalizeAnomalyRequestSchema: GenMessage<LocalizeAnomalyRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 7);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 8);
 
 /**
  * LocalizeAnomalyResponse breaks an anomaly down by attributes.
@@ -455,7 +498,7 @@ export type LocalizeAnomalyResponse = Message<"triflow.anomaly.v1.LocalizeAnomal
  * Use `create(LocalizeAnomalyResponseSchema)` to create a new message.
  */
 export const LocalizeAnomalyResponseSchema: GenMessage<LocalizeAnomalyResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 8);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 9);
 
 /**
  * Breakdown is the result of searching the combinations of some attributes.
@@ -500,7 +543,7 @@ export type Breakdown = Message<"triflow.anomaly.v1.Breakdown"> & {
  * Use `create(BreakdownSchema)` to create a new message.
  */
 export const BreakdownSchema: GenMessage<Breakdown> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 9);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 10);
 
 /**
  * LocalizedCause is an attribute combination that deviates from the rest.
@@ -554,7 +597,7 @@ export type LocalizedCause = Message<"triflow.anomaly.v1.LocalizedCause"> & {
  * Use `create(LocalizedCauseSchema)` to create a new message.
  */
 export const LocalizedCauseSchema: GenMessage<LocalizedCause> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 10);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 11);
 
 /**
  * AttributeCombination selects the series that have all of the attribute values.
@@ -573,7 +616,7 @@ export type AttributeCombination = Message<"triflow.anomaly.v1.AttributeCombinat
  * Use `create(AttributeCombinationSchema)` to create a new message.
  */
 export const AttributeCombinationSchema: GenMessage<AttributeCombination> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 11);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 12);
 
 /**
  * ReportAnomaliesRequest contains new or changed anomalies.
@@ -597,6 +640,13 @@ export type ReportAnomaliesRequest = Message<"triflow.anomaly.v1.ReportAnomalies
    * @generated from field: repeated triflow.anomaly.v1.Anomaly retracted = 2;
    */
   retracted: Anomaly[];
+
+  /**
+   * Stored anomalies that match a selector are deleted, unless they are listed in anomalies.
+   *
+   * @generated from field: repeated triflow.anomaly.v1.AnomalySelector replaced = 3;
+   */
+  replaced: AnomalySelector[];
 };
 
 /**
@@ -604,7 +654,33 @@ export type ReportAnomaliesRequest = Message<"triflow.anomaly.v1.ReportAnomalies
  * Use `create(ReportAnomaliesRequestSchema)` to create a new message.
  */
 export const ReportAnomaliesRequestSchema: GenMessage<ReportAnomaliesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 12);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 13);
+
+/**
+ * AnomalySelector matches the anomalies of one kind.
+ *
+ * @generated from message triflow.anomaly.v1.AnomalySelector
+ */
+export type AnomalySelector = Message<"triflow.anomaly.v1.AnomalySelector"> & {
+  /**
+   * @generated from field: triflow.anomaly.v1.AnomalyKind kind = 1;
+   */
+  kind: AnomalyKind;
+
+  /**
+   * Empty matches all services.
+   *
+   * @generated from field: string service_id = 2;
+   */
+  serviceId: string;
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.AnomalySelector.
+ * Use `create(AnomalySelectorSchema)` to create a new message.
+ */
+export const AnomalySelectorSchema: GenMessage<AnomalySelector> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_anomaly, 14);
 
 /**
  * ReportAnomaliesResponse is empty.
@@ -619,7 +695,7 @@ export type ReportAnomaliesResponse = Message<"triflow.anomaly.v1.ReportAnomalie
  * Use `create(ReportAnomaliesResponseSchema)` to create a new message.
  */
 export const ReportAnomaliesResponseSchema: GenMessage<ReportAnomaliesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 13);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 15);
 
 /**
  * Peak holds fields of an Anomaly as they were from an event time on.
@@ -663,7 +739,7 @@ export type Peak = Message<"triflow.anomaly.v1.Peak"> & {
  * Use `create(PeakSchema)` to create a new message.
  */
 export const PeakSchema: GenMessage<Peak> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 14);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 16);
 
 /**
  * Entities names the entities of a resource. Unknown fields are empty.
@@ -728,7 +804,7 @@ export type Entities = Message<"triflow.anomaly.v1.Entities"> & {
  * Use `create(EntitiesSchema)` to create a new message.
  */
 export const EntitiesSchema: GenMessage<Entities> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 15);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 17);
 
 /**
  * ListAnomaliesRequest contains optional filters.
@@ -775,6 +851,13 @@ export type ListAnomaliesRequest = Message<"triflow.anomaly.v1.ListAnomaliesRequ
    * @generated from field: string page_token = 6;
    */
   pageToken: string;
+
+  /**
+   * Do not look up log templates, so that the response does not wait for the logs service.
+   *
+   * @generated from field: bool omit_log_templates = 10;
+   */
+  omitLogTemplates: boolean;
 };
 
 /**
@@ -782,7 +865,7 @@ export type ListAnomaliesRequest = Message<"triflow.anomaly.v1.ListAnomaliesRequ
  * Use `create(ListAnomaliesRequestSchema)` to create a new message.
  */
 export const ListAnomaliesRequestSchema: GenMessage<ListAnomaliesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 16);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 18);
 
 /**
  * ListAnomaliesResponse is a page of anomalies.
@@ -810,7 +893,7 @@ export type ListAnomaliesResponse = Message<"triflow.anomaly.v1.ListAnomaliesRes
  * Use `create(ListAnomaliesResponseSchema)` to create a new message.
  */
 export const ListAnomaliesResponseSchema: GenMessage<ListAnomaliesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 17);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 19);
 
 /**
  * QuerySeriesRequest selects series.
@@ -850,7 +933,7 @@ export type QuerySeriesRequest = Message<"triflow.anomaly.v1.QuerySeriesRequest"
  * Use `create(QuerySeriesRequestSchema)` to create a new message.
  */
 export const QuerySeriesRequestSchema: GenMessage<QuerySeriesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 18);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 20);
 
 /**
  * SeriesPoints is a series with points.
@@ -890,7 +973,7 @@ export type SeriesPoints = Message<"triflow.anomaly.v1.SeriesPoints"> & {
  * Use `create(SeriesPointsSchema)` to create a new message.
  */
 export const SeriesPointsSchema: GenMessage<SeriesPoints> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 19);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 21);
 
 /**
  * QuerySeriesResponse lists series by name and labels.
@@ -909,7 +992,7 @@ export type QuerySeriesResponse = Message<"triflow.anomaly.v1.QuerySeriesRespons
  * Use `create(QuerySeriesResponseSchema)` to create a new message.
  */
 export const QuerySeriesResponseSchema: GenMessage<QuerySeriesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 20);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 22);
 
 /**
  * MetricStream is identified by resource, scope, metric name, attributes, type, temporality and unit.
@@ -1001,7 +1084,7 @@ export type MetricStream = Message<"triflow.anomaly.v1.MetricStream"> & {
  * Use `create(MetricStreamSchema)` to create a new message.
  */
 export const MetricStreamSchema: GenMessage<MetricStream> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 21);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 23);
 
 /**
  * MetricPoint is a received point and its increase over the previous one. In JSON, non-finite
@@ -1082,7 +1165,7 @@ export type MetricPoint = Message<"triflow.anomaly.v1.MetricPoint"> & {
  * Use `create(MetricPointSchema)` to create a new message.
  */
 export const MetricPointSchema: GenMessage<MetricPoint> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 22);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 24);
 
 /**
  * StreamStats summarizes the distinct points of a stream.
@@ -1159,7 +1242,7 @@ export type StreamStats = Message<"triflow.anomaly.v1.StreamStats"> & {
  * Use `create(StreamStatsSchema)` to create a new message.
  */
 export const StreamStatsSchema: GenMessage<StreamStats> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 23);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 25);
 
 /**
  * QueryMetricsRequest selects streams.
@@ -1214,7 +1297,7 @@ export type QueryMetricsRequest = Message<"triflow.anomaly.v1.QueryMetricsReques
  * Use `create(QueryMetricsRequestSchema)` to create a new message.
  */
 export const QueryMetricsRequestSchema: GenMessage<QueryMetricsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 24);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 26);
 
 /**
  * QueryMetricsResponse is a page of streams.
@@ -1247,7 +1330,7 @@ export type QueryMetricsResponse = Message<"triflow.anomaly.v1.QueryMetricsRespo
  * Use `create(QueryMetricsResponseSchema)` to create a new message.
  */
 export const QueryMetricsResponseSchema: GenMessage<QueryMetricsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 25);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 27);
 
 /**
  * ReportProgressRequest describes the progress of one assembly or logs replica.
@@ -1295,7 +1378,7 @@ export type ReportProgressRequest = Message<"triflow.anomaly.v1.ReportProgressRe
  * Use `create(ReportProgressRequestSchema)` to create a new message.
  */
 export const ReportProgressRequestSchema: GenMessage<ReportProgressRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 26);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 28);
 
 /**
  * SenderProgress is the progress of one service instance. Event times are the end times of spans
@@ -1346,7 +1429,7 @@ export type SenderProgress = Message<"triflow.anomaly.v1.SenderProgress"> & {
  * Use `create(SenderProgressSchema)` to create a new message.
  */
 export const SenderProgressSchema: GenMessage<SenderProgress> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 27);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 29);
 
 /**
  * ReportProgressResponse is empty.
@@ -1361,7 +1444,7 @@ export type ReportProgressResponse = Message<"triflow.anomaly.v1.ReportProgressR
  * Use `create(ReportProgressResponseSchema)` to create a new message.
  */
 export const ReportProgressResponseSchema: GenMessage<ReportProgressResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 28);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 30);
 
 /**
  * ReportBacklogRequest describes the WALs of one ingestion instance.
@@ -1396,7 +1479,7 @@ export type ReportBacklogRequest = Message<"triflow.anomaly.v1.ReportBacklogRequ
  * Use `create(ReportBacklogRequestSchema)` to create a new message.
  */
 export const ReportBacklogRequestSchema: GenMessage<ReportBacklogRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 29);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 31);
 
 /**
  * Backlog describes the unacknowledged batches of one signal.
@@ -1429,7 +1512,7 @@ export type Backlog = Message<"triflow.anomaly.v1.Backlog"> & {
  * Use `create(BacklogSchema)` to create a new message.
  */
 export const BacklogSchema: GenMessage<Backlog> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 30);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 32);
 
 /**
  * ReportBacklogResponse is empty.
@@ -1444,7 +1527,7 @@ export type ReportBacklogResponse = Message<"triflow.anomaly.v1.ReportBacklogRes
  * Use `create(ReportBacklogResponseSchema)` to create a new message.
  */
 export const ReportBacklogResponseSchema: GenMessage<ReportBacklogResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 31);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 33);
 
 /**
  * ListWatermarksRequest is empty.
@@ -1459,7 +1542,7 @@ export type ListWatermarksRequest = Message<"triflow.anomaly.v1.ListWatermarksRe
  * Use `create(ListWatermarksRequestSchema)` to create a new message.
  */
 export const ListWatermarksRequestSchema: GenMessage<ListWatermarksRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 32);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 34);
 
 /**
  * ListWatermarksResponse lists the tenants that have data.
@@ -1478,7 +1561,7 @@ export type ListWatermarksResponse = Message<"triflow.anomaly.v1.ListWatermarksR
  * Use `create(ListWatermarksResponseSchema)` to create a new message.
  */
 export const ListWatermarksResponseSchema: GenMessage<ListWatermarksResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 33);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 35);
 
 /**
  * Watermark is the event time up to which the anomalies of a tenant are known. Only senders that lag
@@ -1503,7 +1586,7 @@ export type Watermark = Message<"triflow.anomaly.v1.Watermark"> & {
  * Use `create(WatermarkSchema)` to create a new message.
  */
 export const WatermarkSchema: GenMessage<Watermark> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 34);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 36);
 
 /**
  * ListCoverageRequest is empty.
@@ -1518,7 +1601,7 @@ export type ListCoverageRequest = Message<"triflow.anomaly.v1.ListCoverageReques
  * Use `create(ListCoverageRequestSchema)` to create a new message.
  */
 export const ListCoverageRequestSchema: GenMessage<ListCoverageRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 35);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 37);
 
 /**
  * ListCoverageResponse lists the services of the caller's tenant, ordered by ID.
@@ -1537,7 +1620,7 @@ export type ListCoverageResponse = Message<"triflow.anomaly.v1.ListCoverageRespo
  * Use `create(ListCoverageResponseSchema)` to create a new message.
  */
 export const ListCoverageResponseSchema: GenMessage<ListCoverageResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 36);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 38);
 
 /**
  * Coverage describes anomaly detection for one service or dependency.
@@ -1571,7 +1654,7 @@ export type Coverage = Message<"triflow.anomaly.v1.Coverage"> & {
  * Use `create(CoverageSchema)` to create a new message.
  */
 export const CoverageSchema: GenMessage<Coverage> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_anomaly, 37);
+  messageDesc(file_triflow_anomaly_v1_anomaly, 39);
 
 /**
  * Direction indicates whether a value is above or below its baseline.
@@ -1656,7 +1739,7 @@ export enum AnomalyKind {
   ABSENCE = 6,
 
   /**
-   * A log template appeared for the first time.
+   * A log template appeared for the first time. The anomaly starts and ends at its first record.
    *
    * @generated from enum value: ANOMALY_KIND_NEW_TEMPLATE = 7;
    */

@@ -77,7 +77,7 @@ export type LogRecord = Message<"triflow.logs.v1.LogRecord"> & {
   spanId: string;
 
   /**
-   * The current template of the record. It changes if that template is merged into another.
+   * The current template of the record. It changes if that template is merged or evicted.
    *
    * @generated from field: string template_id = 8;
    */
