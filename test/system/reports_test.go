@@ -60,7 +60,7 @@ func TestReports(t *testing.T) {
 			}
 			require.EventuallyWithT(t, func(c *assert.CollectT) {
 				for _, check := range r.Expect {
-					check.verify(c, check.items(s))
+					check.verify(c, s)
 				}
 			}, 2*time.Minute, 250*time.Millisecond)
 		})
@@ -94,23 +94,27 @@ func (c reportCheck) items(s *system) []any {
 	return items
 }
 
-func (c reportCheck) verify(t assert.TestingT, items []any) {
-	if c.Reduce == "list" {
-		assert.Equal(t, c.Equals, items, c.What)
-		return
+func (c reportCheck) verify(t assert.TestingT, s *system) {
+	switch {
+	case c.Reduce == "list":
+		assert.Equal(t, c.Equals, c.items(s), c.What)
+	case c.Min != nil:
+		assert.GreaterOrEqual(t, c.measure(s), *c.Min, c.What)
+	default:
+		assert.InDelta(t, c.Equals, c.measure(s), 1e-6, c.What)
 	}
+}
+
+func (c reportCheck) measure(s *system) float64 {
+	items := c.items(s)
 	var sum, largest float64
 	for _, item := range items {
 		value, _ := strconv.ParseFloat(fmt.Sprint(item), 64)
 		sum, largest = sum+value, max(largest, value)
 	}
 	result, ok := map[string]float64{"count": float64(len(items)), "sum": sum, "max": largest}[c.Reduce]
-	assert.True(t, ok, "unknown reduction %q", c.Reduce)
-	if c.Min != nil {
-		assert.GreaterOrEqual(t, result, *c.Min, c.What)
-	} else {
-		assert.InDelta(t, c.Equals, result, 1e-6, c.What)
-	}
+	assert.True(s.t, ok, "unknown reduction %q", c.Reduce)
+	return result
 }
 
 // selectPath returns the values at a dotted path of decoded JSON.
