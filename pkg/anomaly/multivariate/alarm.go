@@ -15,6 +15,8 @@ const (
 
 	// acceptAfter is the number of rows after which an anomaly is closed and learned as normal.
 	acceptAfter = 240
+	// The rows of recent anomalies count too, so that a recurring pattern is also learned.
+	openDecay = 0.998
 )
 
 // alarm opens and closes anomalies.
@@ -23,8 +25,8 @@ type alarm struct {
 	evidence              float64 // moving average of distance / threshold
 	// accepted is a decaying minimum threshold that applies while an accepted change is learned.
 	accepted   float64
-	openSum    float64 // of the distances of the open anomaly
-	openRows   int32
+	openSum    float64 // of the distances of recent anomalies
+	openRows   float64
 	open       bool
 	relearning bool // an accepted correlation has not been learned yet
 }
@@ -38,14 +40,14 @@ func (a *alarm) observe(distance, broken float64) {
 		evidence = max(evidence, broken)
 	}
 	if a.open = evidence > 1 || a.open && evidence > closeEvidence; !a.open {
-		a.openSum, a.openRows = 0, 0
+		a.openSum, a.openRows = a.openSum*openDecay, a.openRows*openDecay
 		a.learn(min(distance, 2*threshold))
 		return
 	}
 	a.openSum += distance
 	if a.openRows++; a.openRows > acceptAfter {
 		a.open, a.evidence, a.accepted = false, 0, 1.5*a.openSum/acceptAfter
-		a.relearning = true
+		a.relearning, a.openSum, a.openRows = true, 0, 0
 	}
 }
 

@@ -3,7 +3,8 @@
 // A baseline of means and covariances standardizes each row, imputes missing values and attributes
 // deviations to metrics. The selected Method reduces the row to a distance, and an anomaly is open
 // while the distance stays above a threshold. The default method also opens one for a single broken
-// correlation. Results are deterministic, use only earlier rows and do not depend on the units of the metrics.
+// correlation. Results are deterministic, use only earlier rows and do not depend on the units of
+// the metrics.
 package multivariate
 
 import "math"

@@ -139,3 +139,12 @@ func TestUnrelatedMetricsHaveNoJointAnomaly(t *testing.T) {
 		}
 	}
 }
+
+func TestRecurringPatternIsLearned(t *testing.T) {
+	opened, _ := simulate(New(6, Options{}), 1500, func(i int, row []float64) {
+		if i%288 >= 120 {
+			row[4] += 50
+		}
+	})
+	require.Len(t, opened, 2)
+}
