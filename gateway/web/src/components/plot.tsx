@@ -3,7 +3,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
 import { chartData, formatValue, type Samples, valueRange } from "../model/series";
-import { formatTime } from "../model/time";
+import { formatTime, formatTimestamp } from "../model/time";
 import { theme } from "../theme";
 
 /** The baseline and time range of an anomaly. */
@@ -53,7 +53,7 @@ export function Chart({
     samples,
     {
       axes: [
-        { ...axis, size: 22, space: 80, grid: { show: false }, values: (_, ticks) => ticks.map(formatTime) },
+        { ...axis, size: 22, space: 80, grid: { show: false }, values: (_, ticks) => timeLabels(ticks) },
         {
           ...axis,
           size: 64,
@@ -63,7 +63,7 @@ export function Chart({
         },
       ],
       scales: {
-        y: { range: (_, min, max) => valueRange(min, max, ...(annotation?.band.map((b) => b.expected) ?? [])) },
+        y: { range: (_, min, max) => (annotation ? bandRange(min, max, annotation) : valueRange(min, max)) },
       },
       cursor: { y: false, drag: { x: false, y: false } },
       hooks: { setCursor: [showReadout], drawAxes: [(u) => annotation && drawAnnotation(u, annotation)] },
@@ -116,6 +116,20 @@ function usePlot(samples: Samples | undefined, options: Partial<uPlot.Options>, 
     plot.current?.setData(samples ? chartData(samples) : [[], []]);
   }, [samples, ...deps]);
   return ref;
+}
+
+/** Formats ticks as times of day, or as "12-25 10:00" if they span more than 12 hours. */
+function timeLabels(ticks: number[]): string[] {
+  const long = ticks.at(-1)! - ticks[0]! > 12 * 3_600_000;
+  return ticks.map((t) => (long ? formatTimestamp(t).slice(5, 16) : formatTime(t)));
+}
+
+/** Returns a y-axis range for the values and the baseline. It omits zero if that would hide a small change. */
+function bandRange(min: number, max: number, { band }: Annotation): [number, number] {
+  const expected = band.map((b) => b.expected);
+  const [low, high] = [Math.min(min, ...expected), Math.max(max, ...expected)];
+  const margin = (high - low) / 4;
+  return margin > 0 && low > high / 2 ? [low - margin, high + margin] : valueRange(low, high);
 }
 
 function cssValue(u: uPlot, property: string): string {

@@ -19,7 +19,11 @@ import { seriesTitle } from "../model/series";
 import { formatDuration, millis } from "../model/time";
 import { useQuery } from "../query";
 import { setQuery, useRoute, withQuery } from "../router";
+import { SeriesChart } from "./evidence";
 import { FilterChip } from "./filters";
+
+/** The number of entities with a chart, each of which takes a request. */
+const chartedEntities = 8;
 
 /** Lists anomalies by entity. */
 export function AnomaliesPage() {
@@ -53,8 +57,9 @@ export function AnomaliesPage() {
           ) : (
             <Paged first={data} next={fetchPage}>
               {(all) =>
-                groupByEntity(all).map(([entity, rows]) => (
+                groupByEntity(all).map(([entity, rows], i) => (
                   <Section key={entity} title={entity} flush>
+                    {i < chartedEntities && <EntityChart rows={rows} />}
                     <AnomalyTable rows={rows} entity={entity} />
                   </Section>
                 ))
@@ -65,6 +70,18 @@ export function AnomaliesPage() {
       </QueryView>
     </Page>
   );
+}
+
+/** Charts the anomaly with the highest score, preferring ongoing ones. */
+function EntityChart({ rows }: { rows: Anomaly[] }) {
+  const [top] = rows
+    .filter((a) => hasMeasurement(a) && !a.series?.name.startsWith("log.template."))
+    .sort((a, b) => Number(!b.endTime) - Number(!a.endTime) || b.score - a.score);
+  return top ? (
+    <div class="entity-chart">
+      <SeriesChart detected={top} />
+    </div>
+  ) : null;
 }
 
 /** Lists anomalies. Each row names its entity, unless all belong to the given one. */

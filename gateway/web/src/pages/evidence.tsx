@@ -56,7 +56,7 @@ function EvidenceDetail({ evidence, incident }: { evidence: Evidence; incident: 
 }
 
 /** Loads and charts the points of an anomaly, which may have been deleted before its incident. */
-function SeriesChart({ detected }: { detected: Anomaly }) {
+export function SeriesChart({ detected }: { detected: Anomaly }) {
   const { id, series } = detected;
   const result = useQuery(
     `chart of ${id}`,
@@ -86,7 +86,7 @@ function SeriesChart({ detected }: { detected: Anomaly }) {
           points.length > 0 ? (
             <BandChart detected={detected} points={points} />
           ) : (
-            <Empty title="Data is no longer retained" />
+            <Empty title="No chart is available" />
           )
         }
       </QueryView>
@@ -110,7 +110,7 @@ export function BandChart({ detected, points }: { detected: Anomaly; points: Cha
         from: millis(detected.startTime),
         to: millis(detected.endTime ?? detected.lastTime),
       }}
-      label={`${seriesTitle(name)}: ${formatChange(detected)}`}
+      label={`${serviceLabel(detected.serviceId)}: ${seriesTitle(name)}: ${formatChange(detected)}`}
     />
   );
 }

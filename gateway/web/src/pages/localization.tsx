@@ -34,7 +34,8 @@ export function Localization({ detected: { id, endTime } }: { detected: Anomaly 
 }
 
 function Causes({ breakdown, format }: { breakdown: Breakdown; format: (v: number) => string }) {
-  if (breakdown.outcome === LocalizationOutcome.UNIFORM) return <p>The change affects all combinations similarly.</p>;
+  if (breakdown.outcome === LocalizationOutcome.UNIFORM)
+    return <p>The change affects all values of these attributes similarly.</p>;
   if (breakdown.causes.length === 0) return <p>No combination accounts for the change with enough evidence.</p>;
   return (
     <Table
