@@ -27,6 +27,8 @@ func formatMeasurement(name, unit string, value float64) string {
 		value, unit = value*1e3, "ms"
 	case (unit == "By" || unit == "By/s") && size >= 1e6:
 		value, unit = value/1e6, "MB"+unit[2:]
+	case unit == "By" || unit == "By/s":
+		unit = "B" + unit[2:]
 	}
 	if unit = unitAnnotation.ReplaceAllString(unit, ""); unit != "" && unit[0] != '/' {
 		unit = " " + unit
@@ -52,7 +54,7 @@ func anomalyDuration(a *anomalyv1.Anomaly) string {
 func anomalyEntity(a *anomalyv1.Anomaly) string {
 	text, e := a.GetServiceId(), a.GetEntities()
 	for _, part := range [][2]string{{"instance", e.GetInstance()}, {"pod", e.GetPod()}, {"workload", e.GetWorkload()}, {"host", e.GetHost()}} {
-		if part[1] != "" {
+		if part[1] != "" && (part[0] != "instance" || part[1] != e.GetPod()) {
 			text += " " + part[0] + "=" + part[1]
 		}
 	}

@@ -40,6 +40,9 @@ func (c detectCmd) Run(ctx context.Context, k *kong.Context) error {
 			outputs = append(outputs, csvdetect.NewPlot(c.Plot, filepath.Base(c.File), scanner.Columns()))
 		}
 		if err := scoreRows(ctx, scanner, outputs, k.Stderr); err != nil {
+			if c.Output == "csv" { // do not end with a partial row
+				err = errors.Join(err, outputs[0].Flush())
+			}
 			return err
 		}
 		for _, o := range outputs {
