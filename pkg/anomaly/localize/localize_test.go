@@ -66,6 +66,18 @@ func TestEquivalentAttributesTie(t *testing.T) {
 	require.InDelta(t, 0.5, c.Confidence, 0.01)
 }
 
+func TestSmallChangeRequiresKnownVariance(t *testing.T) {
+	for variance, want := range map[float64]Outcome{0: Inconclusive, 1: Localized, 400: Inconclusive} {
+		table := Table{Attributes: []string{"pod"}}
+		for i, actual := range []float64{1001, 999, 1030} {
+			table.Leaves = append(table.Leaves, Leaf{Values: []string{fmt.Sprint(i)}, Actual: actual, Expected: 1000, Variance: variance})
+		}
+		r, err := Find(table)
+		require.NoError(t, err)
+		require.Equal(t, want, r.Outcome, variance)
+	}
+}
+
 func TestEmptyAndInvalidTables(t *testing.T) {
 	r, err := Find(Table{})
 	require.NoError(t, err)

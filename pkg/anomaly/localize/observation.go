@@ -74,7 +74,7 @@ func (s *search) fitWeights(m model) {
 	best, lowest := 1.0, math.Inf(1)
 	for _, crossover := range []float64{0.001, 0.01, 0.1, 1, 10} {
 		s.setWeights(crossover)
-		cost := float64(len(s.leaves)) * math.Log(s.fit(m.causes).residual()+priorResidual)
+		cost := float64(len(s.leaves)) * math.Log(s.fit(m.causes).residual()+s.priorResidual)
 		for _, o := range s.leaves {
 			cost -= math.Log(o.weight)
 		}

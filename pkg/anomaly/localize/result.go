@@ -40,7 +40,7 @@ func (s *search) result(m model) Result {
 // between leaves.
 func (s *search) changedUniformly() bool {
 	all := s.fit(nil).background
-	explained, noise := all.sum*all.mean(), (all.residual()+priorResidual)/(s.samples+priorSamples)
+	explained, noise := all.sum*all.mean(), (all.residual()+s.priorResidual)/(s.samples+priorSamples)
 	return all.exceedsVariance() && explained > max(2*all.residual(), minZScore*minZScore*noise)
 }
 

@@ -20,16 +20,17 @@ const (
 
 	// The prior on the noise, which matters in small tables, is equivalent to priorSamples leaves
 	// with a forecast error of 5 %, which is a deviation of 0.025.
-	priorSamples  = 6
-	priorResidual = priorSamples * 0.025 * 0.025
+	priorSamples   = 6
+	priorDeviation = 0.025
 )
 
 type search struct {
-	table      Table
-	total      Leaf
-	leaves     []observation
-	candidates []*candidate
-	samples    float64 // effective number of leaves (Kish 1965)
+	table         Table
+	total         Leaf
+	leaves        []observation
+	candidates    []*candidate
+	samples       float64 // effective number of leaves (Kish 1965)
+	priorResidual float64
 }
 
 func newSearch(t Table) *search {
@@ -37,7 +38,20 @@ func newSearch(t Table) *search {
 	s.leaves, s.total = observe(t)
 	s.candidates = enumerate(s.leaves, len(t.Attributes))
 	s.setWeights(1)
+	noise := priorNoise(s.leaves)
+	s.priorResidual = priorSamples * noise * noise
 	return s
+}
+
+// priorNoise returns priorDeviation, or less if known variances show that a smaller change is real.
+func priorNoise(leaves []observation) float64 {
+	var largest float64
+	for _, o := range leaves {
+		if o.Variance > 0 && math.Abs(o.Actual-o.forecast) > preciseSigmas*math.Sqrt(o.Variance) {
+			largest = max(largest, math.Abs(o.deviation))
+		}
+	}
+	return cmp.Or(min(priorDeviation, largest/preciseSigmas), priorDeviation)
 }
 
 // model is a list of causes. A leaf belongs to the first cause that contains it.
@@ -66,7 +80,7 @@ func (s *search) cost(p partition) float64 {
 	if s.table.Ratio {
 		n = min(n, maxRatioSamples)
 	}
-	return (n+priorSamples)*math.Log(p.residual()+priorResidual) + p.penalty
+	return (n+priorSamples)*math.Log(p.residual()+s.priorResidual) + p.penalty
 }
 
 func (s *search) fit(causes []*candidate) partition {

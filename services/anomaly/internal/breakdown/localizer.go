@@ -98,7 +98,8 @@ func (l *Localizer) read(ctx context.Context, a *anomalyv1.Anomaly) (m measure, 
 	return measure{series.GetName(), unit, []table{t}}, err
 }
 
-// search localizes each table, except those whose attributes are all in another one.
+// search localizes each table, except those whose attributes are all in another one. Breakdowns
+// with causes come first.
 func search(tables []table, a *anomalyv1.Anomaly) (out []*anomalyv1.Breakdown, err error) {
 	for _, t := range tables {
 		attributes := t.attributes()
@@ -118,6 +119,7 @@ func search(tables []table, a *anomalyv1.Anomaly) (out []*anomalyv1.Breakdown, e
 	if len(out) == 0 {
 		return nil, errNoAttributes
 	}
+	slices.SortStableFunc(out, func(a, b *anomalyv1.Breakdown) int { return min(1, len(b.GetCauses())) - min(1, len(a.GetCauses())) })
 	return out, nil
 }
 

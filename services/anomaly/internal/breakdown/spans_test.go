@@ -84,3 +84,14 @@ func TestLocalizesSpanMetrics(t *testing.T) {
 		})
 	}
 }
+
+func TestGroupWithoutPointsIsNotEvidenceOfUniformChange(t *testing.T) {
+	var normal, high summary
+	normal.add(1, 1)
+	high.add(9, 1)
+	_, err := search([]table{{aggregation: mean, groups: []group{
+		{attributes: map[string]string{"pod": "a"}, before: normal, during: high},
+		{attributes: map[string]string{"pod": "late"}, before: normal},
+	}}}, &anomalyv1.Anomaly{})
+	require.ErrorIs(t, err, errNoAttributes)
+}

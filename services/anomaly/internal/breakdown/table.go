@@ -61,12 +61,13 @@ func valueCounts(groups []group) map[string]map[string]int {
 	return counts
 }
 
-// attributes returns the attributes that vary. Those with the fewest values come last, which gives
-// them priority in ties and above maxAttributes.
+// attributes returns the attributes that vary during the anomaly. Those with the fewest values come
+// last, which gives them priority in ties and above maxAttributes.
 func (t table) attributes() []string {
-	counts := valueCounts(t.groups)
+	groups := slices.DeleteFunc(slices.Clone(t.groups), func(g group) bool { return g.during.points == 0 })
+	counts := valueCounts(groups)
 	maps.DeleteFunc(counts, func(name string, byValue map[string]int) bool {
-		return byValue[t.groups[0].attributes[name]] == len(t.groups)
+		return byValue[groups[0].attributes[name]] == len(groups)
 	})
 	names := slices.SortedFunc(maps.Keys(counts), func(a, b string) int {
 		return cmp.Or(len(counts[b])-len(counts[a]), strings.Compare(a, b))
