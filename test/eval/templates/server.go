@@ -46,7 +46,7 @@ func startServer(ctx context.Context, binary string) (*server, error) {
 	if err != nil {
 		return nil, errors.Join(err, s.stop())
 	}
-	s.gateway, s.otlpURL = match[0], "http://"+match[1]+"/v1/logs"
+	s.gateway, s.otlpURL = match[0], match[1]+"/v1/logs"
 	return s, nil
 }
 
