@@ -7,7 +7,7 @@ import (
 )
 
 // encodingVersion must change whenever the fields in walk do.
-const encodingVersion = 1
+const encodingVersion = 2
 
 // AppendBinary appends the state of the series, excluding its options, to b. It never fails.
 func (s *Series) AppendBinary(b []byte) ([]byte, error) {
@@ -25,7 +25,7 @@ func (s *Series) UnmarshalBinary(data []byte) error {
 		return errors.New("detector state has a different version or series kind")
 	}
 	c := codec{data: data[2:], decoding: true}
-	restored := New(s.kind, Options{FalseAlarmsPerDay: s.falseAlarmsPerDay})
+	restored := New(s.kind, Options{FalseAlarmsPerDay: s.falseAlarmsPerDay, Silence: s.silence != nil})
 	if restored.walk(&c); c.invalid || len(c.data) > 0 {
 		return errors.New("detector state is malformed")
 	}
@@ -44,6 +44,9 @@ func (s *Series) walk(c *codec) {
 	c.fields(&a.Up, &a.Score, &a.Value, &a.Expected, &a.Scale, &a.Confidence, &a.Start, &a.Last, &a.End)
 	a.Pattern = Pattern(c.bounded(int(a.Pattern), int(Flatline)))
 	c.fields(&r.previous, &r.resolution, &r.length, &r.longest, &r.changes)
+	if q := s.silence; q != nil {
+		c.fields(&q.start, &q.zeros, &q.gaps, &q.mean, &q.variance, &q.longest, &q.value)
+	}
 	s.statistics.walk(c)
 	s.forecaster.walk(c)
 }

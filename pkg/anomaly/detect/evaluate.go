@@ -68,6 +68,9 @@ func (s *Series) process(o *observation) Result {
 			s.statistics.clearAverages()
 			return Result{}
 		}
+		if s.silence != nil {
+			s.scoreSilence(&v)
+		}
 		v.severe = (v.opens || s.episode.open) && s.forecaster.distance(&p, y, floor) >= 5
 		r = Result{Scored: true, Expected: s.expected, Change: s.updateAnomaly(&v, &ev), Score: s.smooth(&v)}
 		r.Lower, r.Upper = s.band(level, scale*p.widening)

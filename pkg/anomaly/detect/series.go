@@ -20,6 +20,7 @@ type Series struct {
 	counter     counter
 	accumulator accumulator
 	episode     episode
+	silence     *silence // nil unless Options.Silence is set
 	baseline
 }
 
@@ -47,7 +48,11 @@ func New(k Kind, o Options) *Series {
 	}
 	// A normal tail probability is roughly proportional to exp(-z²/2).
 	z := math.Sqrt(max(9, Threshold*Threshold+2*math.Log(standard/o.FalseAlarmsPerDay)))
-	return &Series{kind: k, falseAlarmsPerDay: o.FalseAlarmsPerDay, sensitivity: Threshold / z}
+	s := &Series{kind: k, falseAlarmsPerDay: o.FalseAlarmsPerDay, sensitivity: Threshold / z}
+	if o.Silence {
+		s.silence = new(silence)
+	}
+	return s
 }
 
 // Add evaluates a point and then learns from it.
@@ -104,6 +109,9 @@ func (s *Series) Clone() *Series {
 // CopyFrom makes s an independent copy of src.
 func (s *Series) CopyFrom(src *Series) {
 	*s = *src
+	if src.silence != nil {
+		s.silence = new(*src.silence)
+	}
 	if src.forecaster.profiles == nil {
 		return
 	}

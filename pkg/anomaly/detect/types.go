@@ -8,6 +8,8 @@ type Options struct {
 	// FalseAlarmsPerDay is the tolerated number of anomalies per day in a healthy series. Zero
 	// selects the default. Minimum limits keep the actual rate lower for regular noise.
 	FalseAlarmsPerDay float64
+	// Silence also reports a Rate that stays zero for much longer than its usual gaps.
+	Silence bool
 }
 
 // DefaultOptions returns the options that the service and the CLI use by default.

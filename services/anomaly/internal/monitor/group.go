@@ -40,8 +40,8 @@ type group struct {
 
 	marks           watermark.Marks // Lead is a window end and never decreases
 	tenantWatermark int64
-	// storedBefore is set while the group is rebuilt after a restart. Anomalies that ended before it
-	// are not written again, because a rebuilt baseline has less history.
+	// storedBefore is set while the group is rebuilt after a restart or merge. Anomalies that ended
+	// before it are not written again, because a rebuilt baseline has less history.
 	storedBefore int64
 	lateWindow   int64 // earliest window that received late data in the current lateHold
 
