@@ -62,11 +62,14 @@ func New(service string, limits Limits) *Miner {
 		byID:    map[ID]*Template{},
 		tree:    tree{},
 		cache:   formCache{},
-		other:   &Template{ID: makeID(service, "\t"+Other), Pattern: pattern{Form: Other}},
+		other:   &Template{ID: OtherID(service), Pattern: pattern{Form: Other}},
 		weight:  1,
 		growth:  math.Exp2(1 / float64(halfLifeLines*limits.Templates)),
 	}
 }
+
+// OtherID returns the ID of the overflow template of a service.
+func OtherID(service string) ID { return makeID(service, "\t"+Other) }
 
 // Restore loads a template returned by Changed. Call it before the first Add.
 func (m *Miner) Restore(t Template) {
