@@ -24,14 +24,17 @@ func (s *system) sendZoneFault(start time.Time) {
 		for i := range 16 {
 			route, version, zone := []string{"/pay", "/list"}[i%2], []string{"1", "2"}[i/2%2], []string{"a", "b"}[i/4%2]
 			resource := resourceWith("service.name", "shop", "service.instance.id", fmt.Sprint("shop-", i/2), "service.version", version, "cloud.availability_zone", zone)
-			span := &tracepb.Span{TraceId: append(newID(), newID()...), SpanId: newID(), Name: route, Kind: tracepb.Span_SPAN_KIND_SERVER, StartTimeUnixNano: at, EndTimeUnixNano: at + 2e7}
+			span := &tracepb.Span{TraceId: append(newID(), newID()...), Name: route, Kind: tracepb.Span_SPAN_KIND_SERVER, StartTimeUnixNano: at, EndTimeUnixNano: at + 2e7}
 			depth := 20 + rng.Float64()
 			if offset > 8*time.Minute && route == "/pay" && version == "2" && zone == "b" {
 				span.Status, depth = &tracepb.Status{Code: tracepb.Status_STATUS_CODE_ERROR}, 10*depth
 			}
 			gauge := gaugeMetric("queue.depth", at, depth)
 			gauge.GetGauge().GetDataPoints()[0].Attributes = keyValues("http.route", route)
-			traces.body = append(traces.body, spanPayload(resource, span).body...)
+			for range 4 {
+				span.SpanId = newID()
+				traces.body = append(traces.body, spanPayload(resource, span).body...)
+			}
 			metrics.body = append(metrics.body, metricPayload(resource, gauge).body...)
 		}
 	}
