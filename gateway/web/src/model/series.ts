@@ -41,6 +41,7 @@ const displayNames: Record<string, string> = {
   "edge.connect.p90": "Connection wait (p90)",
   "edge.fanout": "Calls per request",
   "log.template.rate": "Log rate",
+  "log.template.records": "Log records",
   "log.template.successor.ratio": "Log sequence",
   "resource.multivariate": "Several metrics",
 };
