@@ -95,6 +95,7 @@ const (
 	// Periodic metrics of an entity stopped arriving.
 	AnomalyKind_ANOMALY_KIND_ABSENCE AnomalyKind = 6
 	// A log template appeared for the first time. The anomaly starts and ends at its first record.
+	// Its score reflects how rare new templates are in the service and can be below the threshold.
 	AnomalyKind_ANOMALY_KIND_NEW_TEMPLATE AnomalyKind = 7
 	// A frequent log template stopped appearing.
 	AnomalyKind_ANOMALY_KIND_VANISHED_TEMPLATE AnomalyKind = 8

@@ -1740,6 +1740,7 @@ export enum AnomalyKind {
 
   /**
    * A log template appeared for the first time. The anomaly starts and ends at its first record.
+   * Its score reflects how rare new templates are in the service and can be below the threshold.
    *
    * @generated from enum value: ANOMALY_KIND_NEW_TEMPLATE = 7;
    */
