@@ -37,8 +37,6 @@ func (a *accumulator) add(k Kind, p Point, gap float64) (observation, bool) {
 	o := observation{at: p.At, value: p.Value, weight: p.Weight, interval: interval(k, p, gap)}
 	o.y = k.transform(p.Value)
 	switch {
-	case k == Gauge && p.Exposure > 0:
-		o.events = p.Weight
 	case k == Ratio:
 		o.events, o.trials = p.Value*p.Weight, p.Weight
 	case k == Rate && (p.Weight > 0 || p.Value == 0):

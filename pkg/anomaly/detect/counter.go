@@ -6,6 +6,8 @@ const (
 	// A decrease that is not a reset cancels counterEvidence increases. After maxDecreases of them,
 	// a series that is not a counter never becomes one.
 	maxDecreases = 2
+	// minDrop is the size of a large decrease, in usual increases.
+	minDrop = 10
 )
 
 // counter infers whether a series is cumulative: it only increases, apart from resets.
@@ -45,7 +47,12 @@ func rateOf(increase, gap float64) float32 { return float32(min(ratio(increase, 
 func (s *Series) addUntyped(p Point, gap float64) Result {
 	c := &s.counter
 	previous, wasActive := c.previous, c.active
+	// The first large decrease that does not restart near zero is scored as a negative rate.
+	drop := wasActive && c.decreases == 0 && p.Value > previous/4 && previous-p.Value > minDrop*max(s.expected, 0)*gap
 	increase := c.add(p.Value, gap)
+	if drop {
+		c.active, c.increases = true, counterEvidence
+	}
 	if c.active && !wasActive && s.episode.open && s.forecaster.points > 2*counterEvidence {
 		c.active = false // a constant gauge has started to grow
 	}
@@ -58,7 +65,7 @@ func (s *Series) addUntyped(p Point, gap float64) Result {
 	switch {
 	case !c.active:
 		return s.process(&observation{at: p.At, value: p.Value, y: p.Value})
-	case increase < 0:
+	case increase < 0 && !drop:
 		return Result{}
 	}
 	a := &s.episode.anomaly

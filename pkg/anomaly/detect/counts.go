@@ -60,28 +60,9 @@ func confidence(strength float64, baseline int, points float64) float64 {
 	return 1 / (1 + points*pValue)
 }
 
-// confirmRareEvents lets an increase of a gauge that counts rare events open an anomaly only if the
-// point, or the recent points together, are also significant under a Poisson model.
-func (s *Series) confirmRareEvents(v *verdict, o *observation) {
-	const maxExpected, minScore = 10, 4
-	expected, history := max(v.expected, 0)*o.interval, min(s.forecaster.points, 240)
-	if o.events == 0 || expected > maxExpected {
-		s.recent.add(0)
-		return
-	}
-	z, sum := countScore(Rate, o.events, 1, expected*history, history), 0.0
-	s.recent.add(z)
-	for _, score := range s.recent {
-		sum += float64(score)
-	}
-	if v.z > 0 && max(z, sum/math.Sqrt(float64(len(s.recent))))*s.sensitivity < minScore {
-		v.opens = false
-	}
-}
-
 // countBound returns the highest strength of a short increase in a gauge. A gauge whose level is a
 // small multiple of its resolution is treated as a count of rare events, so the sum of the last one,
-// two or three points must also pass a Poisson test. Unlike confirmRareEvents, it needs no weights.
+// two or three points must also pass a Poisson test.
 func (s *Series) countBound(v *verdict) float64 {
 	unit, n := s.repeats.resolution, s.forecaster.points
 	if v.z <= 0 || v.value <= 0 || math.Abs(v.expected) >= 5*unit {

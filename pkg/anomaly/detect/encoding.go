@@ -7,7 +7,7 @@ import (
 )
 
 // encodingVersion must change whenever the fields in walk do.
-const encodingVersion = 2
+const encodingVersion = 3
 
 // AppendBinary appends the state of the series, excluding its options, to b. It never fails.
 func (s *Series) AppendBinary(b []byte) ([]byte, error) {
@@ -38,6 +38,9 @@ func (s *Series) walk(c *codec) {
 	c.fields(&s.started, &s.lastAt, &s.interval, &s.observedAt, &s.step, &s.age, &s.origin, &s.expected)
 	c.fields(&s.events, &s.trials, &s.smoothed, &s.seeded, s.recent[:])
 	c.fields(&s.counter.previous, &s.counter.increases, &s.counter.decreases, &s.counter.active, s.counter.rates[:])
+	if x := s.excess; x != nil {
+		c.fields(&x.start, &x.baseRatio, &x.baseTrials, &x.events, &x.trials, &x.surplus, &x.points, &x.opened)
+	}
 	c.fields(&s.accumulator.weight, &s.accumulator.sum, &s.accumulator.weighted)
 	e, a, r := &s.episode, &s.episode.anomaly, &s.repeats
 	c.fields(&e.open, &e.severe, &e.points, &e.normal, &e.onset, &e.size, &e.accepted, &e.holdOff)

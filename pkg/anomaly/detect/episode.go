@@ -137,5 +137,8 @@ func (s *Series) end(at int64) {
 	s.episode = episode{anomaly: s.episode.anomaly, holdOff: holdOff}
 	s.episode.anomaly.End = at
 	s.recent = recentScores{}
+	if s.excess != nil {
+		*s.excess = excess{}
+	}
 	s.statistics.clearAverages()
 }

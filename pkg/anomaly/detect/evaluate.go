@@ -28,6 +28,7 @@ type verdict struct {
 	combined        float64 // evidence of the recent points together, on the scale of score
 	pattern         Pattern
 	severe          bool // far outside the long-term behavior
+	withheld        bool // not learned, because it may be part of an anomaly
 	opens           bool
 }
 
@@ -61,12 +62,14 @@ func (s *Series) process(o *observation) Result {
 			s.scoreWithModel(&v, &ev, o)
 		} else {
 			s.scoreGauge(&v, &ev)
-			s.confirmRareEvents(&v, o)
 		}
 		if v.opens && !s.episode.open && s.forecaster.revert(y-p.expected) {
 			s.recent = recentScores{}
 			s.statistics.clearAverages()
 			return Result{}
+		}
+		if s.kind == Ratio {
+			s.scoreExcess(&v, o)
 		}
 		if s.silence != nil {
 			s.scoreSilence(&v)
@@ -148,7 +151,7 @@ func (s *Series) band(level, scale float64) (lower, upper float64) {
 func (s *Series) frozen(v *verdict) bool {
 	e := &s.episode
 	if s.kind.hasNoiseModel() {
-		return e.open || e.onset == v.at && s.forecaster.points < 64
+		return e.open || v.withheld || e.onset == v.at && s.forecaster.points < 64
 	}
 	if !e.open { // an outlier that awaits confirmation would distort a short history
 		return s.forecaster.points < 2*warmUpPoints && math.Abs(v.z) >= outageSize && seconds(e.onset, v.at) < 2.5*s.step

@@ -274,3 +274,14 @@ func TestIntegrationFalseAlarmRateFollowsOption(t *testing.T) {
 		assert.Greater(t, alarms[2], 2*alarms[0]+5, name)
 	}
 }
+
+func TestDropOfGrowingGauge(t *testing.T) {
+	for factor, want := range map[float64]Change{0.5: Opened, 0: None} {
+		s, value := New(Untyped, DefaultOptions()), 1e4
+		for i := range int64(80) {
+			value += 10 + float64(i*i%7)
+			s.Add(Point{At: i * 10e9, Value: value})
+		}
+		require.Equal(t, want, s.Add(Point{At: 800e9, Value: factor * value}).Change, "only a restart near zero is a reset")
+	}
+}

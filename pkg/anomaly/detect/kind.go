@@ -6,7 +6,7 @@ import (
 )
 
 // Kind selects the noise model of a series.
-type Kind int
+type Kind uint8
 
 // Series kinds.
 const (

@@ -10,15 +10,16 @@ const seedPoints = 4
 
 // Series detects anomalies in one time series. It is not safe for concurrent use.
 type Series struct {
-	kind              Kind
 	falseAlarmsPerDay float64
 	sensitivity       float64 // multiplies the z-scores of kinds with a noise model
 
+	kind        Kind
 	started     bool
 	lastAt      int64
 	interval    float64 // usual seconds between points
 	counter     counter
 	accumulator accumulator
+	excess      *excess // only for a Ratio
 	episode     episode
 	silence     *silence // nil unless Options.Silence is set
 	baseline
@@ -51,6 +52,9 @@ func New(k Kind, o Options) *Series {
 	s := &Series{kind: k, falseAlarmsPerDay: o.FalseAlarmsPerDay, sensitivity: Threshold / z}
 	if o.Silence {
 		s.silence = new(silence)
+	}
+	if k == Ratio {
+		s.excess = new(excess)
 	}
 	return s
 }
@@ -109,6 +113,10 @@ func (s *Series) Clone() *Series {
 // CopyFrom makes s an independent copy of src.
 func (s *Series) CopyFrom(src *Series) {
 	*s = *src
+	if src.excess != nil {
+		x := *src.excess
+		s.excess = &x
+	}
 	if src.silence != nil {
 		s.silence = new(*src.silence)
 	}

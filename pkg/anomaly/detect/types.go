@@ -48,7 +48,6 @@ type Point struct {
 	Value  float64
 	Weight float64 // number of observations, or 0 if unknown
 	// Exposure is the seconds that a rate covers times its sampling probability, or 0 if unknown.
-	// On a Gauge, it marks the value as the rate of Weight events.
 	Exposure float64
 }
 

@@ -53,13 +53,10 @@ func (s *streamSeries) After(at int64) []detect.Point {
 	b, isRate := s.stream.buffers, s.stream.IsRate(s.index)
 	b.samples, b.points = s.stream.Series[s.index].AppendSince(b.samples[:0], at+1), b.points[:0]
 	for _, x := range b.samples {
-		p := detect.Point{At: x.At, Value: x.Value, Weight: x.Weight}
 		if isRate {
-			if p.Value = withoutJitter(x); p.Weight > 0 {
-				p.Exposure = p.Weight / p.Value
-			}
+			x.Value = withoutJitter(x)
 		}
-		b.points = append(b.points, p)
+		b.points = append(b.points, detect.Point{At: x.At, Value: x.Value, Weight: x.Weight})
 	}
 	return b.points
 }
