@@ -54,9 +54,7 @@ type entry struct {
 // which apply fails are logged and skipped.
 func Open(opts Options, apply func(Record) error) (*Journal, error) {
 	// Allow headroom, because only complete segments can be freed.
-	log, err := wal.Open(opts.Dir, wal.Options{
-		SegmentBytes: segmentBytes, MaxBytes: opts.MaxBytes + 3*segmentBytes, Sync: wal.SyncNone, Log: opts.Log,
-	})
+	log, err := wal.Open(opts.Dir, wal.Options{SegmentBytes: segmentBytes, MaxBytes: opts.MaxBytes + 3*segmentBytes, Log: opts.Log})
 	if err != nil {
 		return nil, fmt.Errorf("open journal: %w", err)
 	}
@@ -95,8 +93,7 @@ func (j *Journal) replay(apply func(Record) error) error {
 	return nil
 }
 
-// Append writes r, first releasing the records that exceed the age or size limit. Like the samples
-// of the metric store, r survives a process crash but may be lost in a power failure.
+// Append writes r durably, first releasing the records that exceed the age or size limit.
 func (j *Journal) Append(ctx context.Context, r Record) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
