@@ -163,6 +163,17 @@ func TestRetentionCountsFromTheWrite(t *testing.T) {
 	require.NoDirExists(t, dir)
 }
 
+func TestBackfillIsCompactedIntoOneBlock(t *testing.T) {
+	h := newHarness(t, 100)
+	for at := time.Hour; at <= day; at += time.Hour {
+		h.write(newBatch().gauge("g", at, 1, nil))
+	}
+	h.wait(time.Minute)
+	require.Len(t, h.tenant(tenant.Default).samples.db.Load().Blocks(), 1)
+	h.restart()
+	h.expect("count_over_time(g[1d])", day, 24)
+}
+
 func TestSizeLimitTrimsTheLargestUser(t *testing.T) {
 	h := newHarness(t, 100)
 	h.add(spans("a", -day, 1), spans("a", 0, 1))

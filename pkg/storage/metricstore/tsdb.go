@@ -139,7 +139,26 @@ func (d *sampleDB) compact(ctx context.Context) error {
 		return nil
 	}
 	db.ForceHeadMMap()
+	if err := compactBackfill(db); err != nil {
+		return err
+	}
 	return db.Compact(ctx)
+}
+
+// compactBackfill writes the completed part of a head that covers several block ranges as one block.
+// DB.Compact (Prometheus v0.313.7) writes one block per range and reloads all blocks after each,
+// without checking its context, which would delay shutdown.
+func compactBackfill(db *tsdb.DB) error {
+	const blockRange = tsdb.DefaultBlockDuration
+	head := db.Head()
+	start, newest := head.MinTime(), head.MaxTime()
+	if start > newest || newest-start < 3*blockRange {
+		return nil
+	}
+	// The head accepts samples up to half a range before the newest one.
+	end := (newest-blockRange/2)/blockRange*blockRange - 1
+	head.WaitForAppendersOverlapping(end)
+	return db.CompactHead(tsdb.NewRangeHeadWithIsolationDisabled(head, start, end))
 }
 
 // trimIdle frees the head and the expired blocks of a TSDB that no longer receives samples, which
