@@ -61,7 +61,7 @@ func isExceptionType(w string) bool {
 func isMessageKey(w string) bool {
 	switch w {
 	case "msg", "message", "Message", "MESSAGE", "@message", "@m", "@mt", "short_message", "log", "body",
-		"event", "level", "lvl", "severity", "exception.type", "exception.message":
+		"textPayload", "event", "level", "lvl", "severity", "exception.type", "exception.message":
 		return true
 	}
 	return false

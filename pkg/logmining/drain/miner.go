@@ -86,7 +86,7 @@ func (m *Miner) Restore(t Template) {
 
 // Add counts a line and returns its template, which the Miner continues to own.
 func (m *Miner) Add(line Line) *Template {
-	form := m.scanner.scan(strings.TrimSpace(line.Text))
+	form := m.scanner.scan(clean(line.Text))
 	hash := xxhash.Sum64(form)
 	t := m.cache[hash].template
 	if t == nil {

@@ -1,6 +1,7 @@
 package drain
 
 import (
+	"regexp"
 	"strings"
 	"unicode/utf8"
 
@@ -19,6 +20,17 @@ const (
 	// an unclosed quote. It keeps the scanning time linear.
 	maxRescans = 8
 )
+
+// controlSequence matches terminal control sequences, such as colors (ECMA-48, section 5.4).
+var controlSequence = regexp.MustCompile(`\x1b\[[0-?]*[@-~]`)
+
+// clean removes control sequences and surrounding whitespace.
+func clean(line string) string {
+	if strings.IndexByte(line, 0x1b) >= 0 {
+		line = controlSequence.ReplaceAllLiteralString(line, "")
+	}
+	return strings.TrimSpace(line)
+}
 
 // scanner converts a line to its form, in which values are replaced by marks and whitespace is
 // collapsed. The zero value is ready to use.

@@ -29,6 +29,8 @@ func TestValuesAreMaskedAndExtracted(t *testing.T) {
 		{"it's 'quoted text' in [a, b]", "it's '<*>' in [<*>]", "quoted text|a, b"},
 		{"worker#3 uses IPv6 on node-7", "worker#<*> uses IPv6 on <*>", "3|node-7"},
 		{"slow query (SELECT max(a) FROM b) canceled", "slow query (<*>) canceled", "SELECT max(a) FROM b"},
+		{"query SELECT a, failed FROM b WHERE c = 'it was' failed: closed", "query <*> failed: closed", "SELECT a, failed FROM b WHERE c = 'it was'"},
+		{"\x1b[31mERROR\x1b[0m payment \x1b[1;33m17\x1b[0m failed", "ERROR payment <*> failed", "17"},
 		{"更新了12个文档", "更新了<*>个文档", "12"},
 	} {
 		require.Equal(t, []string{c.template}, texts(mine(c.line)))

@@ -167,11 +167,25 @@ func sqlEnd(line string, start, end int) int {
 		case ')', ']', '}':
 			depth--
 		}
-		if depth < 0 || strings.HasPrefix(line[end:], "\nexception.") || strings.HasPrefix(line[end:], " -- ") || strings.HasPrefix(line[end:], " | ") {
+		if depth < 0 || strings.HasPrefix(line[end:], "\nexception.") || strings.HasPrefix(line[end:], " -- ") || strings.HasPrefix(line[end:], " | ") ||
+			depth == 0 && startsOutcome(line, end) {
 			break
 		}
 	}
 	return end
+}
+
+// startsOutcome reports whether the text at i, within a statement, is a space and a verb that states its
+// result. After a keyword, comma or operator, the same word is a column or a table.
+func startsOutcome(line string, i int) bool {
+	if line[i] != ' ' || hasClass(line, i-1, upper) || strings.IndexByte(",=<>", line[i-1]) >= 0 {
+		return false
+	}
+	switch end, _ := skip(line, i+1, alphanumeric); strings.TrimSuffix(line[i+1:end], ".") {
+	case "failed", "succeeded", "completed", "finished", "took", "returned", "timed", "was", "exceeded":
+		return strings.Count(line[max(0, i-maxFormBytes):i], "'")%2 == 0 // not in a string literal
+	}
+	return false
 }
 
 func startsSQL(keyword, rest string) bool {
