@@ -46,8 +46,14 @@ func Mine(v *commonv1.AnyValue, event string) Mined {
 
 // WithException appends a record's exception type and message to text, unless it contains them.
 // Structured loggers often use one body for unrelated errors. attribute returns the value of a string
-// attribute of the record, or "".
+// attribute of the record, or "". A stack trace is used only if the type and message are missing.
 func WithException(text string, attribute func(key string) string) string {
+	if attribute("exception.type") == "" && attribute("exception.message") == "" {
+		if stack := attribute("exception.stacktrace"); !strings.Contains(text, stack) {
+			return text + "\n" + stack
+		}
+		return text
+	}
 	out := text
 	for _, key := range [...]string{"exception.type", "exception.message"} {
 		if value := attribute(key); !strings.Contains(text, value) {
