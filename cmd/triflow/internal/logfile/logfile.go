@@ -64,7 +64,7 @@ type record struct {
 func indent(line []byte) int { return len(line) - len(bytes.TrimLeft(line, " \t")) }
 
 func (r *record) continuesWith(line []byte) bool {
-	return line[0] == '\t' && r.indent == 0 || indent(line) >= r.indent+2 ||
+	return line[0] == '\t' && r.indent == 0 || indent(line) >= r.indent+2 || len(bytes.Trim(line, "}]),; ")) == 0 ||
 		r.expected != nil && r.expected.Match(line) || traceLine.Match(line) && !r.isBareTrace()
 }
 

@@ -12,6 +12,7 @@ func TestStackTraceIsOneRecord(t *testing.T) {
 		"a.IOException: closed\n\tat a.B.c(B.java:1)\nCaused by: a.E\n\t... 3 more",
 		"failed\nTraceback (most recent call last):\n  File \"a.py\"\nKeyError: 'a'",
 		"panic: closed\ngoroutine 1 [running]:\nmain.f(0x1)\n\t/a.go:3",
+		"Error: no file\n    at f (a.js:1:2) {\n  errno: -2\n}",
 		"ready",
 		" 9 workers",
 	}
