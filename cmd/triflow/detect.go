@@ -54,6 +54,7 @@ func (c detectCmd) Run(ctx context.Context, k *kong.Context) error {
 
 func scoreRows(ctx context.Context, scanner *csvdetect.Scanner, outputs []csvdetect.Output, stderr io.Writer) error {
 	skipped := 0
+	var latest csvdetect.Row
 	for n := 1; ctx.Err() == nil; n++ {
 		row, err := scanner.Next()
 		if errors.Is(err, io.EOF) {
@@ -66,8 +67,12 @@ func scoreRows(ctx context.Context, scanner *csvdetect.Scanner, outputs []csvdet
 				return err
 			}
 		}
-		if row.Skipped {
-			skipped++
+		if !row.Skipped {
+			latest = row
+		} else if skipped++; row.Time.Before(latest.Time) {
+			fmt.Fprintf(stderr, "Line %d: timestamp %s is before %s on line %d. Rows up to that time are not scored.\n",
+				row.Line, row.Timestamp, latest.Timestamp, latest.Line)
+			latest = csvdetect.Row{} // warn once per run of rows
 		}
 		if n%(detectProgressValues/len(row.Values)) == 0 {
 			fmt.Fprintf(stderr, "Processed %d rows, up to %s.\n", n, row.Timestamp)

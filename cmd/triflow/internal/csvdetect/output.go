@@ -5,6 +5,7 @@ import (
 	"encoding/csv"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -75,7 +76,11 @@ func (l *listing) Add(r Row) error {
 
 func (l *listing) describe(r Row) string {
 	if len(l.columns) == 1 {
-		return fmt.Sprintf("%s: %.6g, expected %.6g", strings.ReplaceAll(r.Pattern.String(), "_", " "), r.Values[0], r.Expected)
+		digits := 6
+		if math.Abs(r.Values[0]-r.Expected) < 1e-4*math.Abs(r.Expected) {
+			digits = 15
+		}
+		return fmt.Sprintf("%s: %.*g, expected %.*g", strings.ReplaceAll(r.Pattern.String(), "_", " "), digits, r.Values[0], digits, r.Expected)
 	}
 	var parts []string
 	for _, i := range largest(r.Contributions, 3) {

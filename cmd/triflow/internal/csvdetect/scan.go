@@ -18,6 +18,7 @@ const resolveTimeout = time.Minute
 
 // Row is an input row and its evaluation.
 type Row struct {
+	Line      int
 	Timestamp string // as written in the file
 	Time      time.Time
 	Values    []float64 // NaN for a gap
@@ -101,7 +102,7 @@ func (s *Scanner) read() (err error) {
 	if err := s.file.Next(); err != nil {
 		return err
 	}
-	s.row = Row{Timestamp: s.file.Text(0), Values: s.row.Values, Open: s.row.Open}
+	s.row = Row{Line: s.file.Line(), Timestamp: s.file.Text(0), Values: s.row.Values, Open: s.row.Open}
 	if s.row.Time, err = s.file.Time(0); err != nil {
 		return err
 	}

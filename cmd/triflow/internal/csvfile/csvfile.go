@@ -60,8 +60,13 @@ func (r *Reader) Next() (err error) {
 
 // Errorf returns an error that names the line of the current row.
 func (r *Reader) Errorf(format string, args ...any) error {
+	return fmt.Errorf("line %d: %s", r.Line(), fmt.Sprintf(format, args...))
+}
+
+// Line returns the line number of the current row.
+func (r *Reader) Line() int {
 	line, _ := r.csv.FieldPos(0)
-	return fmt.Errorf("line %d: %s", line, fmt.Sprintf(format, args...))
+	return line
 }
 
 // Text returns a column of the current row.
