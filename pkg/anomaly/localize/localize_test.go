@@ -87,3 +87,17 @@ func TestEmptyAndInvalidTables(t *testing.T) {
 		require.Error(t, err)
 	}
 }
+
+func TestOppositeChangesAreSeparateCauses(t *testing.T) {
+	table := Table{Attributes: []string{"zone", "version"}}
+	for i, actual := range []float64{100, 0, 100, 200} {
+		table.Leaves = append(table.Leaves, Leaf{Values: []string{fmt.Sprint(i / 2), fmt.Sprint(i % 2)}, Actual: actual, Expected: 100})
+	}
+	r, err := Find(table)
+	require.NoError(t, err)
+	require.Len(t, r.Causes, 2)
+	for _, c := range r.Causes {
+		require.Equal(t, "1", c.Attributes["version"])
+		require.Empty(t, c.Ties)
+	}
+}

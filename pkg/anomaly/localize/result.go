@@ -74,7 +74,7 @@ func (s *search) compare(c *candidate, others []*candidate) (confidence float64,
 			continue
 		}
 		odds += math.Exp((cost - e.cost) / 2)
-		if e.cost < cost+tieCost && len(ties) < maxTies {
+		if math.Abs(e.cost-cost) < tieCost && len(ties) < maxTies {
 			ties = append(ties, s.attributes(e.candidate))
 		}
 	}

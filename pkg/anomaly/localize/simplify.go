@@ -44,7 +44,9 @@ func (s *search) restDeviates(parent *candidate, inside, causes []*candidate) bo
 	}
 	affected := s.fit(nil).background.minus(s.fit(inside).background)
 	if rest.count == 0 {
-		return len(inside) > 1
+		rose := func(c *candidate) bool { d := s.describe(c); return d.Actual > d.Expected }
+		opposite := func(c *candidate) bool { return rose(c) != rose(inside[0]) }
+		return len(inside) > 1 && !slices.ContainsFunc(inside, opposite)
 	}
 	if s.restChanged(parent, p) {
 		return true
