@@ -103,7 +103,8 @@ func increase[T delta.Total[T]](c *converter, totals *delta.Stream[T], id *Ident
 	if p.First, p.Reset, p.HasDelta = !step.Known && !step.Reset, step.Reset, step.Known; p.Reset {
 		c.resets++
 	}
-	if step.Known && step.From > 0 {
+	// A reset without a new start time happened at an unknown time within the interval.
+	if step.Known && step.From > 0 && (!step.Reset || step.From == p.Start) {
 		seconds = float64(p.At-step.From) / 1e9
 	}
 	return step.Delta, seconds

@@ -98,7 +98,7 @@ func TestSumYieldsRate(t *testing.T) {
 		}},
 		"decrease without start": {cumulative, []step{
 			{0, 110, 50, nil, 0},
-			{0, 120, 20, []float64{2}, 0}, // the entire total since the previous point
+			{0, 120, 20, nil, 0}, // the time of the reset is unknown
 			{0, 130, 30, []float64{1}, 0},
 		}},
 		"delta": {deltaTemporality, []step{

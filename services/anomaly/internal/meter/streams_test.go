@@ -129,3 +129,12 @@ func TestIdentitySeparatesStreams(t *testing.T) {
 	}
 	require.Len(t, slices.Collect(m.Streams("")), 4)
 }
+
+func TestResetAtUnknownTimeHasNoRate(t *testing.T) {
+	samples, recorded, _ := read(New(testLimits), request(totals(
+		exponentialPoint(100, 110, 3, 0, 20, 1, 4, 5),
+		exponentialPoint(100, 120, 3, 0, 2, 0, 1),
+	)))
+	require.Equal(t, 2, recorded)
+	require.Empty(t, samples)
+}
