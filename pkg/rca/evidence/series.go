@@ -1,0 +1,73 @@
+package evidence
+
+import "slices"
+
+// Source is the OpenTelemetry signal from which a series is derived.
+type Source string
+
+// The sources.
+const (
+	Spans   Source = "spans"
+	Metrics Source = "metrics"
+	Logs    Source = "logs"
+)
+
+// Signal is the meaning of a series.
+type Signal string
+
+// Signals of series that are derived from spans and logs. Durations are means in seconds, and rates
+// are per second. The first three describe the requests of an entity or, if Peer is set, its calls.
+const (
+	Requests Signal = "requests"
+	Errors   Signal = "errors" // the ratio of failed requests
+	Latency  Signal = "latency"
+	// OwnErrors is the ratio of requests that failed although none of their calls did.
+	OwnErrors Signal = "own_errors"
+	// SelfTime is the time of a request outside its calls.
+	SelfTime Signal = "self_time"
+	// Transit is the network and queueing time of calls to Peer, or the delay of its messages.
+	Transit Signal = "transit"
+	// ConnectWait and ConnectErrors describe waits for a new or pooled connection to Peer.
+	ConnectWait   Signal = "connect_wait"
+	ConnectErrors Signal = "connect_errors"
+	// LogRecords is the rate of the template whose ID is Series.Name.
+	LogRecords Signal = "log_records"
+	// Items is the rate of spans, log records or metric points of an instance. It shows silence.
+	Items Signal = "items"
+)
+
+// Series is a time series of one entity.
+type Series struct {
+	Entity string `json:"entity"`
+	Source Source `json:"source"`
+	// Signal is empty for OTLP metrics, which the analysis classifies by name, unit and attributes.
+	Signal Signal `json:"signal,omitempty"`
+	// Instance, Operation and Peer narrow a series. A series without them covers the whole entity.
+	Instance  string `json:"instance,omitempty"`
+	Operation string `json:"operation,omitempty"`
+	Peer      string `json:"peer,omitempty"`
+	// Name, Unit and Attributes are those of an OTLP metric and its points.
+	Name       string            `json:"name,omitempty"`
+	Unit       string            `json:"unit,omitempty"`
+	Attributes map[string]string `json:"attributes,omitempty"`
+	// Rate is true if Values is the increase per second of a counter.
+	Rate bool `json:"rate,omitempty"`
+
+	// Times is strictly increasing and need not be evenly spaced. A value that covers a window has
+	// the time of its end. Windows without spans or log records are absent.
+	Times []Time `json:"times"`
+	// Values has one finite value per time. For a histogram or summary it is the mean.
+	Values []float64 `json:"values"`
+	// Counts, if not empty, has the number of events behind each value.
+	Counts []float64 `json:"counts,omitempty"`
+	// P50 and P90, if not empty, have the quantiles of a histogram at each time.
+	P50 []float64 `json:"p50,omitempty"`
+	P90 []float64 `json:"p90,omitempty"`
+}
+
+// Bounds returns the indexes of the points in r, as the half-open interval [from, to).
+func (s *Series) Bounds(r Range) (from, to int) {
+	from, _ = slices.BinarySearch(s.Times, r.Start+1)
+	to, _ = slices.BinarySearch(s.Times, r.End+1)
+	return from, max(from, to)
+}

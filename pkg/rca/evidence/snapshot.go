@@ -1,0 +1,179 @@
+// Package evidence defines the snapshot of telemetry from which incidents and their causes are
+// computed. The service, the CLI and the evaluation all analyze snapshots, so they agree.
+//
+// All times are event times. A snapshot is not modified after it is built and may be shared between
+// goroutines.
+package evidence
+
+import "time"
+
+// Time is a point in time, in milliseconds since the Unix epoch. Zero means unset.
+type Time int64
+
+// TimeOf converts t, truncating it to milliseconds.
+func TimeOf(t time.Time) Time { return Time(t.UnixMilli()) }
+
+// UTC converts t to a time.Time.
+func (t Time) UTC() time.Time { return time.UnixMilli(int64(t)).UTC() }
+
+// Add returns t+d.
+func (t Time) Add(d time.Duration) Time { return t + Time(d.Milliseconds()) }
+
+// Sub returns t-u.
+func (t Time) Sub(u Time) time.Duration { return time.Duration(t-u) * time.Millisecond }
+
+// Range is a time range that excludes its start and includes its end, as in PromQL.
+type Range struct {
+	Start Time `json:"start"`
+	End   Time `json:"end"`
+}
+
+// Contains reports whether t is in r.
+func (r Range) Contains(t Time) bool { return t > r.Start && t <= r.End }
+
+// Overlaps reports whether r and o have a time in common.
+func (r Range) Overlaps(o Range) bool { return r.Start < o.End && o.Start < r.End }
+
+// Duration returns the length of r.
+func (r Range) Duration() time.Duration { return r.End.Sub(r.Start) }
+
+// Snapshot is the telemetry of one tenant over a time range, with earlier data as a baseline.
+type Snapshot struct {
+	// Range is the time to analyze. Series, traces and changes may precede it, with gaps.
+	Range Range `json:"range"`
+	// Complete is the time up to which missing data can be attributed to its sender instead of a
+	// backlog or an export interval.
+	Complete Time `json:"complete"`
+	// Entities is sorted by ID.
+	Entities []Entity `json:"entities"`
+	// Edges is the call graph, from spans or from metrics that name a peer. It may be empty or have
+	// cycles.
+	Edges  []Edge   `json:"edges,omitempty"`
+	Series []Series `json:"series,omitempty"`
+	// Traces is a sample of the stored traces, spread over time and sorted by start.
+	Traces    []Trace    `json:"traces,omitempty"`
+	Templates []Template `json:"templates,omitempty"`
+	// Changes is sorted by time.
+	Changes []Change `json:"changes,omitempty"`
+	// Warnings describes evidence that was unavailable or truncated.
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// EntityKind is the type of an entity.
+type EntityKind string
+
+// The entity kinds.
+const (
+	Service  EntityKind = "service"
+	Database EntityKind = "database"
+	Queue    EntityKind = "queue"
+	External EntityKind = "external"
+	Host     EntityKind = "host"
+)
+
+// Entity is a candidate cause. Its ID has the format of entity.Service.ID.
+type Entity struct {
+	ID        string     `json:"id"`
+	Kind      EntityKind `json:"kind"`
+	Instances []Instance `json:"instances,omitempty"`
+}
+
+// Instance is a replica of a service.
+type Instance struct {
+	ID      string `json:"id"`
+	Version string `json:"version,omitempty"`
+	Host    string `json:"host,omitempty"`
+	// Seen covers the telemetry of the instance in the snapshot.
+	Seen Range `json:"seen"`
+}
+
+// Edge is a dependency between two entities.
+type Edge struct {
+	Caller string `json:"caller"`
+	Callee string `json:"callee"`
+	// Async is true for messaging, where the caller does not wait for the callee.
+	Async bool `json:"async,omitempty"`
+}
+
+// Trace is a stored trace with its log records. A trace known only from logs has no spans.
+type Trace struct {
+	ID    string `json:"id"`
+	Start Time   `json:"start"`
+	// Weight is the inverse of the probability with which sampling kept the trace.
+	Weight float64 `json:"weight"`
+	// Spans lists parents before their children.
+	Spans []Span `json:"spans,omitempty"`
+	// Logs is sorted by time.
+	Logs []Log `json:"logs,omitempty"`
+}
+
+// Span is the part of a span that diagnosis uses.
+type Span struct {
+	// Parent is an index into Trace.Spans, or -1.
+	Parent   int    `json:"parent"`
+	Entity   string `json:"entity"`
+	Instance string `json:"instance,omitempty"`
+	Name     string `json:"name"`
+	// Kind is the OTLP span kind. Some senders leave it unspecified.
+	Kind int `json:"kind,omitempty"`
+	// Peer is the entity that an outgoing call addresses, if known, even if it did not respond.
+	Peer string `json:"peer,omitempty"`
+	// Offset is the time since Trace.Start.
+	Offset   time.Duration `json:"offset"`
+	Duration time.Duration `json:"duration"`
+	// Critical is the self time of the span on the critical path.
+	Critical time.Duration `json:"critical,omitempty"`
+	// Connect is true if the span waits for a new or pooled connection.
+	Connect bool `json:"connect,omitempty"`
+	Failed  bool `json:"failed,omitempty"`
+	// Error is the exception, status message, error type or response code of a failed span.
+	Error string `json:"error,omitempty"`
+}
+
+// Log is a log record of a trace.
+type Log struct {
+	// Template is an index into Snapshot.Templates.
+	Template int `json:"template"`
+	// Span is an index into Trace.Spans, or -1.
+	Span   int           `json:"span"`
+	Offset time.Duration `json:"offset"`
+}
+
+// Template is a log template of an entity. Its rate is a Series with the signal LogRecords.
+type Template struct {
+	ID     string `json:"id"`
+	Entity string `json:"entity"`
+	Text   string `json:"text"`
+	// Severity is the OTLP severity number.
+	Severity int `json:"severity,omitempty"`
+	// Example is the text of one record.
+	Example string `json:"example,omitempty"`
+}
+
+// ChangeKind is the type of a change.
+type ChangeKind string
+
+// The change kinds.
+const (
+	Deploy  ChangeKind = "deploy"
+	Config  ChangeKind = "config"
+	Flag    ChangeKind = "flag"
+	Restart ChangeKind = "restart"
+	Scale   ChangeKind = "scale"
+	// Event is any other Kubernetes event, such as an eviction.
+	Event ChangeKind = "event"
+)
+
+// Change is an event that may explain an incident.
+type Change struct {
+	Time     Time       `json:"time"`
+	Kind     ChangeKind `json:"kind"`
+	Entity   string     `json:"entity"`
+	Instance string     `json:"instance,omitempty"`
+	// Version and Previous are set for a deploy.
+	Version  string `json:"version,omitempty"`
+	Previous string `json:"previous,omitempty"`
+	// Reason is the reason of a Kubernetes event, such as OOMKilling.
+	Reason      string `json:"reason,omitempty"`
+	Description string `json:"description,omitempty"`
+}

@@ -1,0 +1,86 @@
+// Package symptom defines the observations that the analysis of series, traces and logs passes to
+// incident detection and ranking.
+package symptom
+
+import "github.com/triflow/triflow/pkg/rca/evidence"
+
+// Kind names a symptom. The knowledge base refers to symptoms by these names.
+type Kind string
+
+// Symptoms of an entity.
+const (
+	Latency      Kind = "latency"
+	Errors       Kind = "errors"
+	TrafficUp    Kind = "traffic_up"
+	TrafficDown  Kind = "traffic_down"
+	Silence      Kind = "silence"
+	SelfTime     Kind = "self_time"
+	OwnErrors    Kind = "own_errors"
+	CPU          Kind = "cpu"
+	Memory       Kind = "memory"
+	Disk         Kind = "disk"
+	Lag          Kind = "lag"
+	Metric       Kind = "metric" // a metric of no known class deviates
+	ErrorLogs    Kind = "error_logs"
+	CriticalPath Kind = "critical_path" // the entity accounts for the added latency of traces
+	ErrorOrigin  Kind = "error_origin"  // the deepest failed spans of traces are in the entity
+	CodePath     Kind = "code_path"     // requests first diverge from their usual spans or logs here
+)
+
+// Symptoms of the calls from Observation.Entity to Observation.Peer.
+const (
+	CallLatency Kind = "call_latency"
+	CallErrors  Kind = "call_errors"
+	Transit     Kind = "transit"
+	PoolWait    Kind = "pool_wait"
+	Unanswered  Kind = "unanswered" // calls fail without a span from the peer
+	Retries     Kind = "retries"    // requests repeat failed calls
+)
+
+// Window is the time of a suspected fault and the normal time to compare it with.
+type Window struct {
+	Fault evidence.Range `json:"fault"`
+	// Baseline is sorted and excludes other incidents.
+	Baseline []evidence.Range `json:"baseline"`
+}
+
+// Observation is the result of testing for a symptom in a Window. A symptom that was measured and is
+// absent has a Strength near 0. One that could not be measured has no Observation.
+type Observation struct {
+	Kind   Kind
+	Entity string
+	Peer   string
+	// Instances is set if the symptom is confined to some instances of the entity.
+	Instances []string
+	// Strength is the probability that the symptom is present, 0 to 1.
+	Strength float64
+	// Score is the size of the deviation. It does not depend on units, does not saturate, and is
+	// comparable between observations of one kind.
+	Score float64
+	// Before and During are typical values in Unit.
+	Before, During float64
+	Unit           string
+	// Onset is the start of the deviation, if known.
+	Onset evidence.Time
+	// Statement describes the observation in one sentence, with its values.
+	Statement string
+
+	// The remaining fields refer to the underlying data and are optional.
+	Series    *evidence.Series
+	Template  *evidence.Template
+	TraceIDs  []string
+	ErrorText string
+}
+
+// Episode is a period during which a symptom was present, found without a given fault time.
+type Episode struct {
+	Kind   Kind
+	Entity string
+	Peer   string
+	Range  evidence.Range
+	// Ongoing is true if no later data shows a recovery.
+	Ongoing bool
+	// Significance is -log10 of the probability of such an episode in healthy data, before any
+	// correction for the number of series.
+	Significance float64
+}
