@@ -40,6 +40,11 @@ testbed: testbed-packages build ## Run Triflow with real Node.js and Go services
 	go -C $(TESTBED) build -o $(BIN)/testbed ./cmd/testbed
 	@exec $(BIN)/testbed $(if $(DURATION),-duration $(DURATION)) $(if $(RECORD),-record "$(RECORD)")
 
+.PHONY: testbed-record
+testbed-record: testbed-packages ## Record testbed faults and their true causes (SESSION=basic RECORD=dir)
+	go -C $(TESTBED) build -o $(BIN)/testbed-record ./cmd/record
+	@exec $(BIN)/testbed-record -session $(TESTBED)/sessions/$(or $(SESSION),basic).yaml -out "$(RECORD)"
+
 .PHONY: build
 build: web ## Build .bin/triflow with the web UI embedded
 	go build -tags web -ldflags '$(LDFLAGS)' -o $(BIN)/triflow ./cmd/triflow

@@ -1,12 +1,14 @@
 package testbed
 
 import (
+	"io"
 	"net/http"
 	"net/http/httputil"
 	"net/url"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/triflow/triflow/test/program"
 )
@@ -16,10 +18,31 @@ type Replica struct {
 	*program.Program
 	// Instance is the service.instance.id and the host.name.
 	Instance string
+	// Version is the service.version.
+	Version string
 	// Requests counts the requests that the load balancer sent to the replica.
 	Requests atomic.Int64
 
-	proxy http.Handler
+	stdin   io.Writer
+	pinned  atomic.Bool
+	proxy   http.Handler
+	drained atomic.Bool
+}
+
+// Drain stops the load balancer from sending new requests to the replica.
+func (r *Replica) Drain() { r.drained.Store(true) }
+
+// Pin makes the load balancer use the replica even after it exits, until Drain is called.
+func (r *Replica) Pin() { r.pinned.Store(true) }
+
+// Ready reports whether the load balancer sends requests to the replica.
+func (r *Replica) Ready() bool {
+	select {
+	case <-r.Exited():
+		return r.pinned.Load() && !r.drained.Load()
+	default:
+		return !r.drained.Load()
+	}
 }
 
 // Balancer is an uninstrumented round-robin proxy for the running replicas of a service. Like a
@@ -27,6 +50,8 @@ type Replica struct {
 type Balancer struct {
 	// URL is the base URL of the service.
 	URL string
+
+	delay atomic.Int64 // nanoseconds
 
 	mu       sync.Mutex // guards the fields below
 	replicas []*Replica
@@ -40,8 +65,12 @@ func (b *Balancer) Replicas() []*Replica {
 	return slices.Clone(b.replicas)
 }
 
+// SetDelay delays each request by d before it is forwarded.
+func (b *Balancer) SetDelay(d time.Duration) { b.delay.Store(int64(d)) }
+
 // ServeHTTP implements http.Handler. It closes the connection if no replica responds.
 func (b *Balancer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	time.Sleep(time.Duration(b.delay.Load()))
 	replica := b.pick()
 	if replica == nil {
 		panic(http.ErrAbortHandler)
@@ -61,9 +90,7 @@ func (b *Balancer) pick() *Replica {
 	defer b.mu.Unlock()
 	for range b.replicas {
 		b.next = (b.next + 1) % len(b.replicas)
-		select {
-		case <-b.replicas[b.next].Exited():
-		default:
+		if b.replicas[b.next].Ready() {
 			return b.replicas[b.next]
 		}
 	}

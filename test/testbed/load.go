@@ -5,7 +5,6 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -38,10 +37,7 @@ type Counts struct {
 // Load sends a fixed mix of requests to the storefront, one per interval, and waits for the
 // responses. It stops sending early if ctx is canceled.
 func (tb *Testbed) Load(ctx context.Context, requests int, interval time.Duration) Counts {
-	var mix []scenario
-	for _, s := range scenarios() {
-		mix = append(mix, slices.Repeat([]scenario{s}, s.percent)...)
-	}
+	mix := requestMix()
 	rand.New(rand.NewPCG(1, 1)).Shuffle(len(mix), func(i, j int) { mix[i], mix[j] = mix[j], mix[i] })
 
 	client := &http.Client{Timeout: requestTimeout, Transport: &http.Transport{MaxIdleConnsPerHost: maxInFlight}}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"syscall"
 
 	_ "github.com/lib/pq" // registers the driver
@@ -39,13 +40,22 @@ func (tb *Testbed) startRedis(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	cmd := command("redis-server", "--bind", storeHost, "--port", ports[0], "--save", "", "--dir", tb.tempDir)
+	tb.env = append(tb.env, "REDIS_URL=redis://"+storeHost+":"+ports[0])
+	return tb.runRedis(ctx, ports[0])
+}
+
+// RestartRedis starts Redis at its previous address after it has exited, and updates Stores.
+func (tb *Testbed) RestartRedis(ctx context.Context) error {
+	return tb.runRedis(ctx, strings.TrimPrefix(tb.Stores[Redis].Address, storeHost+":"))
+}
+
+func (tb *Testbed) runRedis(ctx context.Context, port string) error {
+	cmd := command("redis-server", "--bind", storeHost, "--port", port, "--save", "", "--dir", tb.tempDir)
 	p, _, err := tb.run(ctx, cmd, "Ready to accept connections", (*program.Program).Kill)
 	if err != nil {
 		return fmt.Errorf("start Redis: %w", err)
 	}
-	tb.Stores[Redis] = Store{p, storeHost + ":" + ports[0]}
-	tb.env = append(tb.env, "REDIS_URL=redis://"+tb.Stores[Redis].Address)
+	tb.Stores[Redis] = Store{p, storeHost + ":" + port}
 	return nil
 }
 

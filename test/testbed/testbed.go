@@ -42,9 +42,12 @@ type Config struct {
 	Endpoint string
 	// RecordDir, if set, receives a copy of all telemetry as OTLP/JSON lines, one file per signal.
 	RecordDir string
+	// Env holds additional environment variables for all replicas, as KEY=value.
+	Env []string
 }
 
-// Testbed is a running application. StartReplica and Close must not be called concurrently.
+// Testbed is a running application. StartReplica, RestartRedis and Close must not be called
+// concurrently.
 type Testbed struct {
 	// Services holds the load balancer of each service by name.
 	Services map[string]*Balancer
@@ -82,6 +85,7 @@ func (tb *Testbed) start(ctx context.Context, cfg Config) (err error) {
 	}
 	// The default resource detectors also query the metadata services of cloud providers.
 	tb.env = []string{"OTEL_EXPORTER_OTLP_ENDPOINT=" + cfg.Endpoint, "OTEL_NODE_RESOURCE_DETECTORS=env"}
+	tb.env = append(tb.env, cfg.Env...)
 	for _, step := range []func(context.Context) error{tb.startRedis, tb.startPostgres, tb.buildPayments, tb.startServices} {
 		if err := step(ctx); err != nil {
 			return err
@@ -127,11 +131,15 @@ func (tb *Testbed) StartReplica(ctx context.Context, service, version string, en
 		"OTEL_SERVICE_NAME=" + service,
 		fmt.Sprintf("OTEL_RESOURCE_ATTRIBUTES=service.version=%s,service.instance.id=%s,host.name=%[2]s", version, instance),
 	}, env)
+	stdin, err := cmd.StdinPipe()
+	if err != nil {
+		return err
+	}
 	p, match, err := tb.run(ctx, cmd, `listening on http://(\S+)\n`, (*program.Program).Kill)
 	if err != nil {
 		return fmt.Errorf("start %s: %w", instance, err)
 	}
-	b.add(&Replica{Program: p, Instance: instance, proxy: newProxy(match[0])})
+	b.add(&Replica{Program: p, Instance: instance, Version: version, stdin: stdin, proxy: newProxy(match[0])})
 	return nil
 }
 

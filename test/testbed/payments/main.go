@@ -6,10 +6,12 @@ import (
 	"context"
 	"database/sql"
 	"fmt"
+	"io"
 	"log"
 	"net"
 	"net/http"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/XSAM/otelsql"
@@ -46,7 +48,8 @@ func run() error {
 	}
 	fmt.Printf("listening on http://%s\n", listener.Addr())
 	mux := http.NewServeMux()
-	mux.Handle("POST /charges", charge(db))
+	source := io.MultiReader(strings.NewReader(os.Getenv("SETTINGS")), os.Stdin)
+	mux.Handle("POST /charges", withSettings(source, charge(db)))
 	server := http.Server{Handler: otelhttp.NewHandler(mux, "payments"), ReadHeaderTimeout: time.Minute}
 	return server.Serve(listener)
 }
