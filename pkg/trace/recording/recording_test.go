@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/otlp/otlpfile"
 )
 
 const (
@@ -44,7 +45,7 @@ func compressed(text string) string {
 }
 
 func protobuf(t testing.TB) string {
-	b, _, err := otlp.Transcode(nil, otlp.SignalTraces, []byte(otlpJSON), MaxBytes)
+	b, _, err := otlp.Transcode(nil, otlp.SignalTraces, []byte(otlpJSON), otlpfile.MaxBytes)
 	require.NoError(t, err)
 	return string(b)
 }
@@ -88,7 +89,7 @@ func TestProtobufThatResemblesJSON(t *testing.T) {
 			text := `{"resourceSpans":[{"scopeSpans":[{"spans":[{"traceId":"5b8efff798038103d269b633813fc60c","spanId":"00000000000000a1","name":"` +
 				strings.Repeat("x", n) + `"}]}]}]}`
 			var err error
-			b, _, err = otlp.Transcode(nil, otlp.SignalTraces, []byte(text), MaxBytes)
+			b, _, err = otlp.Transcode(nil, otlp.SignalTraces, []byte(text), otlpfile.MaxBytes)
 			require.NoError(t, err)
 		}
 		require.EqualValues(t, pad, b[1])
@@ -131,7 +132,7 @@ func TestInvalidSpansAreReported(t *testing.T) {
 
 func TestCorruptFileIsRejected(t *testing.T) {
 	deep := protobuf(t)
-	for range maxLayers {
+	for range 4 {
 		deep = frames(deep)
 	}
 	for text, want := range map[string]string{

@@ -1,0 +1,88 @@
+package otlpfile
+
+import (
+	"bytes"
+	"compress/gzip"
+	"encoding/binary"
+	"strings"
+	"testing"
+
+	"github.com/klauspost/compress/zstd"
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/otlp"
+)
+
+const (
+	spansJSON = `"resourceSpans":[{"scopeSpans":[{"spans":[{"traceId":"5b8efff798038103d269b633813fc60c",` +
+		`"spanId":"00000000000000a1","name":"get","startTimeUnixNano":"10","endTimeUnixNano":"20"}]}]}]`
+	logsJSON    = `"resource_logs":[{"scopeLogs":[{"logRecords":[{"observedTimeUnixNano":"11","body":{"stringValue":"ok"}}]}]}]`
+	metricsJSON = `"resourceMetrics":[{"scopeMetrics":[{"metrics":[{"name":"m","sum":{"dataPoints":[{"timeUnixNano":"12","asInt":"1"}]}}]}]}]`
+	jsonLines   = "{" + spansJSON + "}\n{}\n{" + logsJSON + "}\n{" + metricsJSON + "}\n"
+)
+
+func gzipped(b []byte) []byte {
+	var out bytes.Buffer
+	w := gzip.NewWriter(&out)
+	w.Write(b)
+	w.Close()
+	return out.Bytes()
+}
+
+func TestFormatsGiveSameRequests(t *testing.T) {
+	want, err := Read([]byte(jsonLines))
+	require.NoError(t, err)
+	require.Len(t, want, 3)
+	var framed []byte
+	for i, r := range want {
+		require.Equal(t, otlp.Signal(i), r.Signal)
+		require.EqualValues(t, 10+i, r.FirstUnixNano())
+		got, err := Read(r.Body)
+		require.NoError(t, err)
+		require.Equal(t, []Request{r}, got)
+		framed = append(binary.BigEndian.AppendUint32(framed, uint32(len(r.Body))), r.Body...)
+	}
+	encoder, err := zstd.NewWriter(nil)
+	require.NoError(t, err)
+	for name, file := range map[string][]byte{
+		"one document": []byte("\n{" + metricsJSON + "," + logsJSON + "," + spansJSON + "}"),
+		"framed":       framed,
+		"gzip":         gzipped([]byte(jsonLines)),
+		"zstd":         encoder.EncodeAll(framed, nil),
+	} {
+		got, err := Read(file)
+		require.NoError(t, err, name)
+		require.Equal(t, want, got, name)
+	}
+}
+
+func TestDamagedFileIsRejected(t *testing.T) {
+	for want, file := range map[string]string{
+		"document 4: unexpected EOF":             jsonLines[:len(jsonLines)-9],
+		"document 5: not an OTLP export request": jsonLines + `{"level":"info"}`,
+		"decompress: unexpected EOF":             string(gzipped([]byte(jsonLines))[:60]),
+		"message 1: length 9 exceeds":            "\x00\x00\x00\x09\x0a",
+		"unknown format":                         "time,value\n",
+	} {
+		_, err := Read([]byte(file))
+		require.ErrorContains(t, err, want)
+	}
+}
+
+func TestInvalidItemIsReported(t *testing.T) {
+	requests, err := Read([]byte(strings.Replace(jsonLines, "5b8e", "", 1)))
+	require.NoError(t, err)
+	require.Len(t, requests[0].Rejected, 1)
+}
+
+func FuzzRead(f *testing.F) {
+	f.Add([]byte(jsonLines))
+	f.Add([]byte("\x0a\x06\x12\x04\x12\x02\x0a\x00"))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		requests, _ := Read(b)
+		for _, r := range requests {
+			r.FirstUnixNano()
+			require.NoError(t, new(otlp.Request).Scan(r.Signal, r.Body, nil))
+		}
+	})
+}

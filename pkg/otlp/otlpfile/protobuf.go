@@ -1,0 +1,114 @@
+package otlpfile
+
+import (
+	"cmp"
+	"encoding/binary"
+	"iter"
+
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/triflow/triflow/pkg/otlp"
+)
+
+// Field numbers. The first three are the same for all signals.
+const (
+	resourcesField = 1
+	scopesField    = 2
+	itemsField     = 2
+
+	spanStartField       = 7
+	logTimeField         = 1
+	logObservedTimeField = 11
+	metricNameField      = 1
+	gaugeField           = 5  // the first data type
+	summaryField         = 11 // the last data type
+	pointsField          = 1
+	pointTimeField       = 3
+)
+
+// protobufSignal returns the signal of a request, which only the wire types of its items reveal.
+func protobufSignal(request []byte) otlp.Signal {
+	signal := otlp.SignalLogs
+	for item := range items(request) {
+		if fixed64(item, spanStartField) != 0 {
+			return otlp.SignalTraces
+		}
+		for range fields(item, metricNameField, protowire.BytesType) {
+			signal = otlp.SignalMetrics
+		}
+	}
+	return signal
+}
+
+// fields yields the values of a field, without length prefixes. It stops at malformed input.
+func fields(message []byte, number protowire.Number, wireType protowire.Type) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for rest := message; len(rest) > 0; {
+			n, t, size := protowire.ConsumeField(rest)
+			if size < 0 {
+				return
+			}
+			_, _, tagSize := protowire.ConsumeTag(rest)
+			value := rest[tagSize:size]
+			if t == protowire.BytesType {
+				value, _ = protowire.ConsumeBytes(value)
+			}
+			if n == number && t == wireType && !yield(value) {
+				return
+			}
+			rest = rest[size:]
+		}
+	}
+}
+
+// items yields the spans, log records or metrics of a request.
+func items(request []byte) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for resource := range fields(request, resourcesField, protowire.BytesType) {
+			for scope := range fields(resource, scopesField, protowire.BytesType) {
+				for item := range fields(scope, itemsField, protowire.BytesType) {
+					if !yield(item) {
+						return
+					}
+				}
+			}
+		}
+	}
+}
+
+// FirstUnixNano returns the time of the first item that has one, or 0. For a span it is the start.
+func (r Request) FirstUnixNano() uint64 {
+	for item := range items(r.Body) {
+		var at uint64
+		switch r.Signal {
+		case otlp.SignalTraces:
+			at = fixed64(item, spanStartField)
+		case otlp.SignalLogs:
+			at = cmp.Or(fixed64(item, logTimeField), fixed64(item, logObservedTimeField))
+		case otlp.SignalMetrics:
+			at = firstPointTime(item)
+		}
+		if at != 0 {
+			return at
+		}
+	}
+	return 0
+}
+
+func firstPointTime(metric []byte) uint64 {
+	for dataField := protowire.Number(gaugeField); dataField <= summaryField; dataField++ {
+		for data := range fields(metric, dataField, protowire.BytesType) {
+			for point := range fields(data, pointsField, protowire.BytesType) {
+				return fixed64(point, pointTimeField)
+			}
+		}
+	}
+	return 0
+}
+
+func fixed64(message []byte, number protowire.Number) uint64 {
+	for value := range fields(message, number, protowire.Fixed64Type) {
+		return binary.LittleEndian.Uint64(value)
+	}
+	return 0
+}
