@@ -1,0 +1,94 @@
+// Package dataset converts labeled incidents to OTLP. A data directory may contain:
+//
+//	nezha-ob, nezha-tt   Nezha (Yu et al. 2023): metrics per minute, traces and logs
+//	petshop              PetShop (Hardt et al. 2024): metrics per 5 minutes
+//	re1-*                RCAEval RE1 (Pham et al. 2025): metrics per second
+//	pymicro              PyMicro: one latency series per service
+//	rootcausebench       RootCauseBench: scripted metrics, traces, logs and deploys
+//	*/*/truth.json       recordings, each beside an otlp.jsonl.zst
+//
+// The converters document their files. The telemetry never depends on the true cause.
+package dataset
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/otlp/otlpfile"
+	"github.com/triflow/triflow/test/eval/rca/grade"
+)
+
+// Set is a group of cases that are converted in the same way.
+type Set struct {
+	Name string
+	// Variant is true if the set is another conversion of cases that are also in a main set.
+	Variant bool
+	Cases   []Case
+}
+
+// Case is a period of telemetry with zero or more faults.
+type Case struct {
+	Name string
+	Load func() (*Data, error)
+}
+
+// Data is a converted case.
+type Data struct {
+	// Requests is in the order in which to send them.
+	Requests []otlpfile.Request
+	Truth    grade.Truth
+}
+
+// Find returns the sets that have cases in dir.
+func Find(dir string) []Set {
+	var sets []Set
+	for _, d := range glob(dir, "*") {
+		sets = append(sets, Set{Name: filepath.Base(d), Cases: casesWith(d, "*/truth.json", LoadRecording)})
+	}
+	for _, d := range glob(dir, "re1-*") {
+		sets = append(sets, re1Set(d))
+	}
+	sets = append(sets, petShopSets(filepath.Join(dir, "petshop"))...)
+	for _, d := range glob(dir, "nezha-*") {
+		sets = append(sets, nezhaSets(d)...)
+	}
+	sets = append(sets,
+		Set{Name: "pymicro", Cases: casesWith(dir, "pymicro/case.json", loadPyMicro)},
+		Set{Name: "rootcausebench", Cases: casesWith(filepath.Join(dir, "rootcausebench"), "*/alert.json", loadRootCauseBench)})
+	return slices.DeleteFunc(sets, func(s Set) bool { return len(s.Cases) == 0 })
+}
+
+// casesWith returns a case for the directory of each file that matches pattern.
+func casesWith(dir, pattern string, load func(dir string) (*Data, error)) []Case {
+	var cases []Case
+	for _, file := range glob(dir, pattern) {
+		caseDir := filepath.Dir(file)
+		name, _ := filepath.Rel(dir, caseDir) // caseDir is below dir
+		cases = append(cases, Case{Name: name, Load: func() (*Data, error) { return load(caseDir) }})
+	}
+	return cases
+}
+
+// variant returns a set of every second case, which keeps the evaluation short.
+func variant(name string, cases []Case) Set {
+	s := Set{Name: name, Variant: true}
+	for i := 0; i < len(cases); i += 2 {
+		s.Cases = append(s.Cases, cases[i])
+	}
+	return s
+}
+
+// LoadRecording reads otlp.jsonl.zst and truth.json.
+func LoadRecording(dir string) (*Data, error) {
+	d := new(Data)
+	if err := readJSON(filepath.Join(dir, "truth.json"), &d.Truth); err != nil {
+		return nil, err
+	}
+	content, err := os.ReadFile(filepath.Join(dir, "otlp.jsonl.zst"))
+	if err != nil {
+		return nil, err
+	}
+	d.Requests, err = otlpfile.Read(content)
+	return d, err
+}
