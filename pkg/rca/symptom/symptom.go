@@ -25,6 +25,8 @@ const (
 	CriticalPath Kind = "critical_path" // the entity accounts for the added latency of traces
 	ErrorOrigin  Kind = "error_origin"  // the deepest failed spans of traces are in the entity
 	CodePath     Kind = "code_path"     // requests first diverge from their usual spans or logs here
+	Network      Kind = "network"       // packet loss, retransmissions or round-trip time
+	LostContext  Kind = "lost_context"  // the callees of the entity start new traces
 )
 
 // Symptoms of the calls from Observation.Entity to Observation.Peer.
@@ -36,6 +38,15 @@ const (
 	Unanswered  Kind = "unanswered" // calls fail without a span from the peer
 	Retries     Kind = "retries"    // requests repeat failed calls
 )
+
+// Kinds returns all kinds.
+func Kinds() []Kind {
+	return []Kind{
+		Latency, Errors, TrafficUp, TrafficDown, Silence, SelfTime, OwnErrors, CPU, Memory, Disk, Lag,
+		Metric, ErrorLogs, CriticalPath, ErrorOrigin, CodePath, Network, LostContext,
+		CallLatency, CallErrors, Transit, PoolWait, Unanswered, Retries,
+	}
+}
 
 // Window is the time of a suspected fault and the normal time to compare it with.
 type Window struct {
@@ -54,8 +65,8 @@ type Observation struct {
 	Instances []string
 	// Strength is the probability that the symptom is present, 0 to 1.
 	Strength float64
-	// Score is the size of the deviation. It does not depend on units, does not saturate, and is
-	// comparable between observations of one kind.
+	// Score is the size of the deviation in robust standard deviations. It does not depend on units
+	// and does not saturate. For CriticalPath and ErrorOrigin it is the entity's share, 0 to 1.
 	Score float64
 	// Before and During are typical values in Unit.
 	Before, During float64

@@ -1,0 +1,50 @@
+package rank
+
+import (
+	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// Method is a source of evidence that can be weighted.
+type Method string
+
+// The methods.
+const (
+	// Deviation compares the robust deviation scores of entities.
+	Deviation Method = "deviation"
+	// Graph propagates symptoms along dependencies.
+	Graph        Method = "graph"
+	CriticalPath Method = "critical_path"
+	ErrorOrigin  Method = "error_origin"
+	// Sequences uses broken span and log sequences.
+	Sequences Method = "sequences"
+	Logs      Method = "logs"
+	Granger   Method = "granger"
+	Changes   Method = "changes"
+)
+
+// Weights scales the log-likelihood ratio of each method. A missing or zero weight disables it.
+type Weights map[Method]float64
+
+// DefaultWeights returns a new map with the weight of every method.
+func DefaultWeights() Weights {
+	return Weights{Deviation: 1, Graph: 1, CriticalPath: 1, ErrorOrigin: 1, Sequences: 1, Logs: 1, Granger: 0.5, Changes: 1}
+}
+
+// Example is an incident whose cause a user confirmed or corrected.
+type Example struct {
+	Entity string         `json:"entity"`
+	Kind   knowledge.Kind `json:"kind"`
+	// Symptoms has the strength of each measured symptom of the entity, from Diagnosis.Symptoms.
+	Symptoms map[symptom.Kind]float64 `json:"symptoms,omitempty"`
+}
+
+// Model holds the parameters of ranking. The zero value is the default model.
+type Model struct {
+	// Knowledge defaults to knowledge.Default.
+	Knowledge *knowledge.Base
+	// Examples update the prior and conditional probabilities of Knowledge.
+	Examples []Example
+	// Weights defaults to DefaultWeights if nil.
+	Weights Weights
+}

@@ -1,0 +1,112 @@
+package rank
+
+import (
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// Verdict summarizes how well the evidence supports the first cause.
+type Verdict string
+
+// The verdicts.
+const (
+	Confirmed    Verdict = "confirmed"
+	Likely       Verdict = "likely"
+	Inconclusive Verdict = "inconclusive"
+)
+
+// Diagnosis explains the symptoms of one window. Entities are identified by their IDs.
+type Diagnosis struct {
+	Window  symptom.Window
+	Verdict Verdict
+	// Causes has at most one element per entity, most probable first. The confidences sum to at most
+	// 1. It is empty if there are no symptoms.
+	Causes []Cause
+	// Rejected lists plausible alternatives that the evidence does not support.
+	Rejected []Rejection
+	// Changes lists the changes near the start of the fault, by time.
+	Changes []Change
+	// Health has the state of every entity, sorted by ID.
+	Health []Health
+	// Symptoms has, for each entity with a symptom, the value for Example.Symptoms.
+	Symptoms map[string]map[symptom.Kind]float64
+	// Concurrent has a diagnosis for each further, independent fault in the window. Their own
+	// Concurrent is empty.
+	Concurrent []Diagnosis
+}
+
+// Cause is an entity and its fault type.
+type Cause struct {
+	Entity string
+	Kind   knowledge.Kind
+	// Mechanism is the way in which a bad deploy, configuration, instance or node fails, such as
+	// knowledge.SlowCode. For other types it equals Kind.
+	Mechanism knowledge.Kind
+	// Instances, Version and Node are set if the fault is confined to them.
+	Instances     []string
+	Version, Node string
+	// Confidence is the probability that this is the cause.
+	Confidence float64
+	// Tied is true for the leading causes if the evidence does not distinguish them.
+	Tied bool
+	// Title is a headline such as "payment is down". Explanation adds the main evidence.
+	Title, Explanation string
+	// Evidence has a few observations of distinct kinds, the defining ones first.
+	Evidence []symptom.Observation
+	// ErrorText is a typical error message, if there is one.
+	ErrorText string
+	// Why leads from the most visible symptom to the cause in at most five steps.
+	Why []Step
+	// Path is the propagation path from Entity to the outermost affected entity, including both.
+	Path []string
+	// Affected lists the entities whose symptoms the cause explains, including Entity, sorted.
+	Affected []string
+	// NextSteps suggests checks and mitigations.
+	NextSteps []string
+}
+
+// Step is one level of a 5-Why chain. No two steps of a chain have the same evidence.
+type Step struct {
+	Question, Answer string
+	Entity           string
+	Evidence         symptom.Observation
+}
+
+// Rejection is an alternative cause with the reason why it was rejected.
+type Rejection struct {
+	Entity string
+	Kind   knowledge.Kind
+	Reason string
+}
+
+// Change is a change with an assessment of its part in the fault.
+type Change struct {
+	evidence.Change
+	// Implicated is true if the change is evidence for the first cause.
+	Implicated bool
+	Assessment string
+}
+
+// State is the health of an entity.
+type State string
+
+// The states.
+const (
+	Healthy  State = "healthy"
+	Degraded State = "degraded"
+	Failing  State = "failing"
+	// Unknown means that too little was measured to decide.
+	Unknown State = "unknown"
+)
+
+// Health is the posterior distribution of the state of an entity.
+type Health struct {
+	Entity string
+	// State is the most probable state.
+	State State
+	// The four probabilities sum to 1.
+	Healthy, Degraded, Failing, Unknown float64
+	// Reason is empty for a healthy entity.
+	Reason string
+}
