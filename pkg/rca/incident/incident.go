@@ -1,0 +1,49 @@
+// Package incident groups the episodes of a snapshot into incidents, one per fault, and determines
+// their time range, baseline, severity and impact.
+package incident
+
+import (
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// Incident is the period during which one fault had symptoms.
+type Incident struct {
+	// Window.Fault begins at the onset and ends at the last symptom.
+	Window symptom.Window `json:"window"`
+	// Ongoing is true if the data does not show a recovery yet.
+	Ongoing  bool     `json:"ongoing"`
+	Severity Severity `json:"severity"`
+	Impact   Impact   `json:"impact"`
+	// Episodes has the symptoms, most significant first. It is not empty.
+	Episodes []symptom.Episode `json:"episodes"`
+}
+
+// Known is an incident found by an earlier analysis. Its time is never used as a baseline, and it
+// keeps its onset when the snapshot no longer has the data of that time.
+type Known struct {
+	Window  symptom.Window `json:"window"`
+	Ongoing bool           `json:"ongoing"`
+}
+
+// Severity classifies an incident by its impact.
+type Severity string
+
+// The severities, in increasing order.
+const (
+	Minor    Severity = "minor"
+	Major    Severity = "major"
+	Critical Severity = "critical"
+)
+
+// Impact describes the effect of an incident. Requests are counted at the affected entities that
+// have no affected caller, so that each is counted once. Counts are 0 if the telemetry has none.
+type Impact struct {
+	// Entities has the sorted IDs of the entities with symptoms.
+	Entities []string `json:"entities"`
+	// Requests is the number of requests during the incident.
+	Requests float64 `json:"requests"`
+	// Failed is the number of failed requests in excess of the baseline error ratio.
+	Failed float64 `json:"failed"`
+	// Slowed is the number of requests in intervals with abnormal latency.
+	Slowed float64 `json:"slowed"`
+}
