@@ -1,0 +1,146 @@
+package series
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+)
+
+// requestMetrics combines the attribute sets of request counters and duration histograms. The zero
+// value is empty.
+type requestMetrics struct {
+	index  map[requestKey]int
+	groups [][]Prepared
+}
+
+type requestKey struct {
+	subject
+	name string
+}
+
+// add adds p and returns true if it counts requests or their total duration.
+func (r *requestMetrics) add(p Prepared) bool {
+	switch {
+	case p.Class == Latency && (len(p.Counts) > 0 || p.Rate):
+	case p.Class == Traffic:
+		if _, hasStatus := outcomeOf(p.Attributes); !hasStatus && !p.Rate {
+			return false
+		}
+	default:
+		return false
+	}
+	// Prometheus exposes the count and sum of a histogram as two counters.
+	key := requestKey{p.subject(), strings.TrimSuffix(strings.TrimSuffix(p.Name, "_count"), "_sum")}
+	if r.index == nil {
+		r.index = make(map[requestKey]int)
+	}
+	i, ok := r.index[key]
+	if !ok {
+		i = len(r.groups)
+		r.index[key] = i
+		r.groups = append(r.groups, nil)
+	}
+	r.groups[i] = append(r.groups[i], p)
+	return true
+}
+
+// combine returns the traffic of each metric and, where known, its error ratio and mean latency.
+func (r *requestMetrics) combine() []Prepared {
+	var combined []Prepared
+	for _, group := range r.groups {
+		t := sumRequests(group)
+		combined = append(combined, t.traffic(group[0]))
+		if t.hasStatus {
+			errors := t.perRequest(group[0], t.failed)
+			errors.Class, errors.Unit, errors.Ratio = Errors, "", true
+			combined = append(combined, errors)
+		}
+		if i := slices.IndexFunc(group, func(p Prepared) bool { return p.Class == Latency }); i >= 0 {
+			combined = append(combined, t.perRequest(group[i], t.duration))
+		}
+	}
+	return combined
+}
+
+// requestTotals has the sums over the attribute sets of a metric for each export interval.
+type requestTotals struct {
+	times                      []evidence.Time
+	intervalSeconds            float64
+	requests, failed, duration []float64
+	hasStatus                  bool
+}
+
+func sumRequests(group []Prepared) requestTotals {
+	var t requestTotals
+	for i := range group {
+		t.times = append(t.times, group[i].Times...)
+	}
+	slices.Sort(t.times)
+	t.times = slices.Compact(t.times)
+	t.intervalSeconds = interval(t.times).Seconds()
+	n := len(t.times)
+	t.requests, t.failed, t.duration = make([]float64, n), make([]float64, n), make([]float64, n)
+	for i := range group {
+		t.add(&group[i])
+	}
+	return t
+}
+
+func (t *requestTotals) add(p *Prepared) {
+	failed, hasStatus := outcomeOf(p.Attributes)
+	t.hasStatus = t.hasStatus || hasStatus
+	at := 0
+	for i, value := range p.Values {
+		for t.times[at] < p.Times[i] {
+			at++
+		}
+		var requests float64
+		switch {
+		case p.Class == Traffic:
+			requests = value * t.intervalSeconds
+		case len(p.Counts) > 0:
+			requests = p.Counts[i]
+			t.duration[at] += value * requests
+		default:
+			t.duration[at] += value * t.intervalSeconds
+		}
+		t.requests[at] += requests
+		if failed {
+			t.failed[at] += requests
+		}
+	}
+}
+
+func (t *requestTotals) traffic(p Prepared) Prepared {
+	p.Times, p.Values, p.Counts, p.P50, p.P90, p.Attributes = t.times, t.requests, nil, nil, nil, nil
+	p.Class, p.Harmful, p.Rate = Traffic, Either, true
+	p.rescale(1/t.intervalSeconds, perSecond)
+	return p
+}
+
+// perRequest returns p with totals divided by the number of requests.
+func (t *requestTotals) perRequest(p Prepared, totals []float64) Prepared {
+	p.Times, p.Values, p.Counts, p.P50, p.P90, p.Attributes = t.times, totals, t.requests, nil, nil, nil
+	p.Harmful, p.Rate = Up, false
+	p.filter(func(i int) bool { return t.requests[i] > 0 })
+	for i := range p.Values {
+		p.Values[i] /= p.Counts[i]
+	}
+	return p
+}
+
+// interval returns the median time between points. For a single point it returns the default export
+// interval of the OpenTelemetry SDKs.
+func interval(times []evidence.Time) time.Duration {
+	if len(times) < 2 {
+		return time.Minute
+	}
+	gaps := make([]time.Duration, len(times)-1)
+	for i := range gaps {
+		gaps[i] = times[i+1].Sub(times[i])
+	}
+	slices.Sort(gaps)
+	return gaps[(len(gaps)-1)/2]
+}
