@@ -2,36 +2,17 @@ package rca
 
 import (
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/rca/incident"
 )
 
-// Severity grades the impact of an incident.
-type Severity string
-
-// The severities.
-const (
-	Minor    Severity = "minor"
-	Major    Severity = "major"
-	Critical Severity = "critical"
-)
-
-// Incident is the period during which one fault caused symptoms.
+// Incident is an incident with its diagnosis.
 type Incident struct {
-	// Range extends from the first to the last symptom.
-	Range evidence.Range
-	// Ongoing is true if no later data shows a recovery.
-	Ongoing bool
-	// Entities lists the IDs of the affected entities, sorted.
-	Entities []string
-	Severity Severity
-	// Impact describes the effect on requests in one sentence.
-	Impact string
-	// Episodes is sorted by start.
-	Episodes  []symptom.Episode
-	Diagnosis Diagnosis
+	incident.Incident
+	Diagnosis Diagnosis `json:"diagnosis"`
 }
 
-// Analyze returns the incidents that overlap s.Range, sorted by start.
-func Analyze(s *evidence.Snapshot, m Model) []Incident {
+// Analyze returns the incidents that overlap s.Range, sorted by start. known has the incidents that
+// earlier calls returned for the same tenant.
+func Analyze(s *evidence.Snapshot, m Model, known ...incident.Known) []Incident {
 	return nil
 }
