@@ -51,14 +51,19 @@ func mountREST(mux *route.Mux, conn func(string) grpc.ClientConnInterface) error
 }
 
 // marshaler writes protobuf JSON, except that span and trace IDs are hex as in OTLP/JSON and flame
-// graph files are written verbatim.
+// graph files and bundles are written verbatim.
 type marshaler struct{ runtime.JSONPb }
+
+// bundleResponse is a response that consists of an evidence bundle.
+type bundleResponse interface{ GetBundle() []byte }
 
 // Marshal implements runtime.Marshaler.
 func (m *marshaler) Marshal(v any) ([]byte, error) {
 	switch t := v.(type) {
 	case *assemblyv1.GetTraceResponse:
 		v = hexIDs(t)
+	case bundleResponse:
+		return t.GetBundle(), nil
 	case *assemblyv1.GetFlameGraphResponse:
 		if t.GetMediaType() != "" {
 			return t.GetFile(), nil
@@ -71,6 +76,9 @@ func (m *marshaler) Marshal(v any) ([]byte, error) {
 func (m *marshaler) ContentType(v any) string {
 	if t, ok := v.(*assemblyv1.GetFlameGraphResponse); ok && t.GetMediaType() != "" {
 		return t.GetMediaType()
+	}
+	if _, ok := v.(bundleResponse); ok {
+		return "application/octet-stream"
 	}
 	return m.JSONPb.ContentType(v)
 }

@@ -36,6 +36,7 @@ func services() []service {
 		newService(logsv1.File_triflow_logs_v1_logs_proto, "LogsService", logsv1.RegisterLogsServiceHandlerClient, logsv1.NewLogsServiceClient),
 		newService(anomalyv1.File_triflow_anomaly_v1_anomaly_proto, "AnomalyService", anomalyv1.RegisterAnomalyServiceHandlerClient, anomalyv1.NewAnomalyServiceClient),
 		newService(diagnosisv1.File_triflow_diagnosis_v1_diagnosis_proto, "DiagnosisService", diagnosisv1.RegisterDiagnosisServiceHandlerClient, diagnosisv1.NewDiagnosisServiceClient),
+		newService(diagnosisv1.File_triflow_diagnosis_v1_evidence_proto, "EvidenceService", diagnosisv1.RegisterEvidenceServiceHandlerClient, diagnosisv1.NewEvidenceServiceClient),
 		newService(remediationv1.File_triflow_remediation_v1_remediation_proto, "RemediationService", remediationv1.RegisterRemediationServiceHandlerClient, remediationv1.NewRemediationServiceClient),
 		newService(gatewayv1.File_triflow_gateway_v1_gateway_proto, "ConfigService", gatewayv1.RegisterConfigServiceHandlerClient, gatewayv1.NewConfigServiceClient),
 		newService(gatewayv1.File_triflow_gateway_v1_gateway_proto, "LiveService", gatewayv1.RegisterLiveServiceHandlerClient, gatewayv1.NewLiveServiceClient),

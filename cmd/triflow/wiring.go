@@ -12,6 +12,7 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
@@ -84,6 +85,7 @@ func (p *process) assembly(cfg assembly.Config, members assembly.Members) (*asse
 		Log: p.logger("assembly"), Meter: p.meter("assembly"), Now: now, Rand: rand.Float64, Dir: dir, Node: newNodeID(),
 		Sampling: p.samplingClient(), LookupEnv: os.LookupEnv,
 		Anomaly: anomalyv1.NewAnomalyServiceClient(p.conn("anomaly")), Series: anomalyv1.NewSeriesServiceClient(p.conn("anomaly")),
+		Updates: evidencev1.NewSeriesEvidenceServiceClient(p.conn("anomaly")),
 		Members: members, Dial: p.dialAddress,
 	})
 	if err != nil {
@@ -130,6 +132,7 @@ func (p *process) diagnosis(cfg diagnosis.Config) (*diagnosis.Service, error) {
 	}
 	s, err := diagnosis.New(cfg, diagnosis.Deps{
 		Log: p.logger("diagnosis"), Meter: p.meter("diagnosis"), Now: now, Dir: dir,
+		Stores:   diagnosis.NewStores(p.conn("anomaly"), p.conn("assembly"), p.conn("logs")),
 		Anomaly:  anomalyv1.NewAnomalyServiceClient(p.conn("anomaly")),
 		Assembly: assemblyv1.NewAssemblyServiceClient(p.conn("assembly")),
 		Logs:     logsv1.NewLogsServiceClient(p.conn("logs")),

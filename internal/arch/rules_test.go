@@ -28,6 +28,7 @@ var allowedImports = map[string][]string{
 var serviceImports = map[string]map[string][]string{
 	"anomaly": {
 		"api":          {"monitor", "anomalystore", "breakdown"},
+		"evidenceapi":  {"monitor", "anomalystore"},
 		"breakdown":    nil,
 		"ingest":       {"monitor", "journal"},
 		"promview":     {"monitor"},
@@ -39,6 +40,7 @@ var serviceImports = map[string]map[string][]string{
 	},
 	"assembly": {
 		"api":                 {"query", "history", "fanout", "tracestore"},
+		"notify":              {"tracestore"},
 		"history":             nil,
 		"query":               {"fanout", "livetraces", "tracestore"},
 		"flush":               {"livetraces", "decision", "spanmetrics", "forwarder", "checkpoint", "tracestore", "periodic"},
@@ -78,6 +80,8 @@ var serviceImports = map[string]map[string][]string{
 		"raftlog":   nil,
 	},
 	"diagnosis": {
+		"collect":  nil,
+		"export":   {"collect"},
 		"api":      {"health", "peers"},
 		"monitor":  {"analysis", "peers"},
 		"analysis": {"peers"},
@@ -86,6 +90,7 @@ var serviceImports = map[string]map[string][]string{
 	},
 	"logs": {
 		"api":               {"logstore", "sequence", "tracelogs"},
+		"evidenceapi":       {"logstore"},
 		"tracelogs":         {"logstore"},
 		"sequence":          {"logstore"},
 		"ingest":            {"logstore", "sequence"},

@@ -19,7 +19,8 @@ const (
 )
 
 const (
-	signalLabel  = "signal"
+	// SignalLabel is the label of ItemsSeries that holds the Signal.
+	SignalLabel  = "signal"
 	serviceLabel = "service_id"
 	// maxLabelBytes limits label values other than the service ID.
 	maxLabelBytes = 256
@@ -59,7 +60,7 @@ func (r Resource) Truncated() Resource {
 // Labels returns the labels of the resource's ItemsSeries for a signal, as alternating names and
 // values in a fixed order.
 func (r *Resource) Labels(signal Signal) []string {
-	labels := []string{signalLabel, string(signal), serviceLabel, r.Service.ID()}
+	labels := []string{SignalLabel, string(signal), serviceLabel, r.Service.ID()}
 	for _, field := range r.labelFields() {
 		if value := *field.value; value != "" {
 			labels = append(labels, field.name, truncate.Valid(value, maxLabelBytes))
@@ -74,5 +75,5 @@ func FromLabels(labels map[string]string) (Resource, Signal) {
 	for _, field := range r.labelFields() {
 		*field.value = labels[field.name]
 	}
-	return r, Signal(labels[signalLabel])
+	return r, Signal(labels[SignalLabel])
 }

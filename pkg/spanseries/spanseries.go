@@ -17,6 +17,10 @@ const (
 	// InstanceRequests covers requests, by Service, Instance, Version, Host, Zone, Failed and
 	// LongRunning.
 	InstanceRequests = "triflow_instance_request_duration_seconds"
+	// InferredRequests covers the spans of unspecified or internal kind that start a trace or have
+	// their parent in another service, by Service, Instance, SpanName, Failed and LongRunning.
+	// Diagnosis uses it for services that set no span kinds.
+	InferredRequests = "triflow_inferred_request_duration_seconds"
 	// SelfTime is the time that a request spent outside its outgoing calls, by Service, OwnError,
 	// Root and LongRunning.
 	SelfTime = "triflow_request_self_time_seconds"

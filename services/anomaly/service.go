@@ -17,9 +17,11 @@ import (
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/storage/metricstore/spanview"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/anomalystore"
 	"github.com/triflow/triflow/services/anomaly/internal/api"
 	"github.com/triflow/triflow/services/anomaly/internal/breakdown"
+	"github.com/triflow/triflow/services/anomaly/internal/evidenceapi"
 	"github.com/triflow/triflow/services/anomaly/internal/ingest"
 	"github.com/triflow/triflow/services/anomaly/internal/journal"
 	"github.com/triflow/triflow/services/anomaly/internal/meter"
@@ -123,10 +125,11 @@ func (s *Service) notify(tenant, id string) {
 	}
 }
 
-// Register registers the AnomalyService and SeriesService with r.
+// Register registers the gRPC services with r.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
 	anomalyv1.RegisterAnomalyServiceServer(r, templatetext.Wrap(api.New(s.monitor, s.anomalies, breakdown.New(s.store, s.monitor)), s.deps.Logs))
 	anomalyv1.RegisterSeriesServiceServer(r, api.WithDetection(seriesapi.New(s.store, s.deps.Now), s.monitor))
+	evidencev1.RegisterSeriesEvidenceServiceServer(r, evidenceapi.New(s.store, s.monitor, s.anomalies))
 }
 
 // Push implements handoff.Consumer for metrics. After Run returns, it returns ErrStopped.

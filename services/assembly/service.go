@@ -19,6 +19,7 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/increments"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	"github.com/triflow/triflow/services/assembly/internal/api"
 	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
@@ -28,6 +29,7 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/forwarder"
 	"github.com/triflow/triflow/services/assembly/internal/history"
 	"github.com/triflow/triflow/services/assembly/internal/livetraces"
+	"github.com/triflow/triflow/services/assembly/internal/notify"
 	"github.com/triflow/triflow/services/assembly/internal/periodic"
 	"github.com/triflow/triflow/services/assembly/internal/query"
 	"github.com/triflow/triflow/services/assembly/internal/spanmetrics"
@@ -44,7 +46,7 @@ var ErrStopped = errors.New("assembly has stopped")
 // Members discovers the replicas of the service.
 type Members interface{ fanout.Members }
 
-// Deps holds the dependencies of the service. LookupEnv, Members and Dial are optional.
+// Deps holds the dependencies of the service. LookupEnv, Updates, Members and Dial are optional.
 type Deps struct {
 	Log   *slog.Logger
 	Meter metric.Meter
@@ -64,6 +66,8 @@ type Deps struct {
 		increments.Client
 		history.SeriesClient
 	}
+	// Updates is notified of stored traces.
+	Updates notify.Client
 	// Members and Dial discover and connect to replicas, and require Node. Both are nil for a
 	// single replica.
 	Members Members
@@ -84,6 +88,7 @@ type Service struct {
 	metrics *metrics
 
 	store       tracestore.Store
+	notifier    *notify.Store // wraps store
 	ledger      *checkpoint.Ledger
 	live        *livetraces.Buffer
 	decider     *decision.Decider
@@ -94,7 +99,7 @@ type Service struct {
 	local       *query.Local
 	server      *api.Server
 
-	flushTask, reportTask, retentionTask, countTask, publishTask periodic.Task
+	flushTask, reportTask, retentionTask, countTask, publishTask, notifyTask periodic.Task
 
 	lastRetention time.Time             // when retention last finished
 	commitErr     atomic.Pointer[error] // nil while commits succeed
@@ -205,6 +210,7 @@ func (s *Service) countOnce(ctx context.Context) {
 }
 
 func (s *Service) publishOnce(ctx context.Context) {
+	s.notifyTask.Report(ctx, s.deps.Log, s.notifier.Report(ctx))
 	s.publishTask.Report(ctx, s.deps.Log, s.spanMetrics.Publish(ctx))
 }
 
@@ -227,6 +233,7 @@ func (s *Service) Register(r grpc.ServiceRegistrar) {
 	}
 	assemblyv1.RegisterAssemblyServiceServer(r, s.server)
 	assemblyv1.RegisterStoreServiceServer(r, s.server)
+	evidencev1.RegisterTraceEvidenceServiceServer(r, s.server)
 }
 
 // ledgerSnapshot returns the span and trace counts of a tenant on this replica.

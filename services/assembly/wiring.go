@@ -24,6 +24,7 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/forwarder"
 	"github.com/triflow/triflow/services/assembly/internal/history"
 	"github.com/triflow/triflow/services/assembly/internal/livetraces"
+	"github.com/triflow/triflow/services/assembly/internal/notify"
 	"github.com/triflow/triflow/services/assembly/internal/periodic"
 	"github.com/triflow/triflow/services/assembly/internal/query"
 	"github.com/triflow/triflow/services/assembly/internal/spancount"
@@ -45,11 +46,12 @@ func newWithStore(cfg Config, deps Deps, fs vfs.FS, store tracestore.Store) (*Se
 	}
 	clocks := tenant.NewMap(newSkewEstimator)
 	s := &Service{
-		cfg: cfg, deps: deps, store: store, ledger: checkpoint.NewLedger(rec),
+		cfg: cfg, deps: deps, store: store, notifier: notify.New(store, deps.Updates), ledger: checkpoint.NewLedger(rec),
 		flushTask:     periodic.Task{Name: "flush traces"},
 		reportTask:    periodic.Task{Name: "report traffic"},
 		retentionTask: periodic.Task{Name: "apply retention"},
 		countTask:     periodic.Task{Name: "count spans"},
+		notifyTask:    periodic.Task{Name: "report stored traces"},
 		publishTask:   periodic.Task{Name: "publish span metrics"},
 	}
 	if s.metrics, err = newMetrics(deps.Meter); err != nil {
@@ -115,7 +117,7 @@ func (s *Service) wireWritePath(faults *tenant.Map[*control.FaultRegistry], cloc
 	s.flusher = flush.New(flush.Config{
 		TraceIdleTimeout: cfg.TraceIdleTimeout, TraceMaxWait: cfg.TraceMaxWait,
 		OrphanTimeout: cfg.OrphanTimeout, MaxTraceSpans: cfg.MaxTraceSpans,
-		Live: s.live, Decider: s.decider, Ledger: s.ledger, Store: s.store, Forwarder: s.forwarder,
+		Live: s.live, Decider: s.decider, Ledger: s.ledger, Store: s.notifier, Forwarder: s.forwarder,
 		SpanMetrics: s.spanMetrics, Clocks: clocks, Faults: faults, ReportFault: reportFault,
 		Now: deps.Now, Log: deps.Log, Lag: m.lag, LateErrors: m.lateErrors,
 	})

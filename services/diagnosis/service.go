@@ -15,6 +15,8 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
 	"github.com/triflow/triflow/services/diagnosis/internal/api"
+	"github.com/triflow/triflow/services/diagnosis/internal/collect"
+	"github.com/triflow/triflow/services/diagnosis/internal/export"
 	"github.com/triflow/triflow/services/diagnosis/internal/group"
 	"github.com/triflow/triflow/services/diagnosis/internal/health"
 	"github.com/triflow/triflow/services/diagnosis/internal/monitor"
@@ -32,18 +34,29 @@ type Deps struct {
 	Anomaly  peers.AnomalyClient
 	Assembly peers.AssemblyClient
 	Logs     peers.LogsClient
+	// Stores provides the telemetry to analyze.
+	Stores Stores
 	// OnChange, if set, is called with (tenant, "incident", id) when an incident opens, changes or ends. It
 	// must not block.
 	OnChange func(tenant, kind, id string)
 }
 
+// Stores holds the clients of the services that store telemetry.
+type Stores = collect.Clients
+
+// NewStores returns the clients for the given connections.
+func NewStores(anomaly, assembly, logs grpc.ClientConnInterface) Stores {
+	return collect.NewClients(anomaly, assembly, logs)
+}
+
 // Service is the diagnosis service. It is safe for concurrent use.
 type Service struct {
-	cfg     Config
-	table   *table.Table[*diagnosisv1.Incident]
-	monitor *monitor.Monitor
-	health  *health.Reporter
-	server  diagnosisv1.DiagnosisServiceServer
+	cfg       Config
+	collector *collect.Collector
+	table     *table.Table[*diagnosisv1.Incident]
+	monitor   *monitor.Monitor
+	health    *health.Reporter
+	server    diagnosisv1.DiagnosisServiceServer
 }
 
 // New opens the store in deps.Dir and restores open incidents. Call Run to start polling.
@@ -64,12 +77,13 @@ func New(cfg Config, deps Deps) (*Service, error) {
 		return nil, errors.Join(err, incidents.Close())
 	}
 	states := health.NewReporter(client, m)
-	return &Service{cfg: cfg, table: incidents, monitor: m, health: states, server: api.NewServer(incidents, m, states, client)}, nil
+	return &Service{cfg: cfg, collector: collect.New(deps.Stores, deps.Now), table: incidents, monitor: m, health: states, server: api.NewServer(incidents, m, states, client)}, nil
 }
 
 // Register registers the DiagnosisService with r.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
 	diagnosisv1.RegisterDiagnosisServiceServer(r, s.server)
+	diagnosisv1.RegisterEvidenceServiceServer(r, export.NewServer(s.collector))
 }
 
 // Ready always returns nil, because stored incidents can be served without peer services.

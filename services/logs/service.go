@@ -13,9 +13,12 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/delivery/increments"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/services/logs/internal/api"
+	"github.com/triflow/triflow/services/logs/internal/evidenceapi"
 	"github.com/triflow/triflow/services/logs/internal/ingest"
+	"github.com/triflow/triflow/services/logs/internal/logstore"
 	"github.com/triflow/triflow/services/logs/internal/logstore/embedded"
 	"github.com/triflow/triflow/services/logs/internal/tracelogs"
 )
@@ -62,8 +65,16 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	return &Service{ingester: ingester, server: api.NewServer(lookup, cfg.ScanLimit, traceLogs)}, nil
 }
 
-// Register registers the LogsService with r.
-func (s *Service) Register(r grpc.ServiceRegistrar) { logsv1.RegisterLogsServiceServer(r, s.server) }
+// Register registers the gRPC services with r.
+func (s *Service) Register(r grpc.ServiceRegistrar) {
+	logsv1.RegisterLogsServiceServer(r, s.server)
+	evidencev1.RegisterLogEvidenceServiceServer(r, evidenceapi.New(func(name string) logstore.Reader {
+		if t, ok := s.ingester.Tenant(name); ok {
+			return t.Records()
+		}
+		return nil
+	}))
+}
 
 // Push implements handoff.Consumer. It blocks while the write queue is full.
 func (s *Service) Push(ctx context.Context, b handoff.Batch) error { return s.ingester.Push(ctx, b) }

@@ -14,12 +14,15 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 	"github.com/prometheus/prometheus/model/metadata"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/eventtime/updates"
 	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/translate"
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 )
 
 const (
@@ -47,9 +50,16 @@ func (s *Store) AddIncrements(ctx context.Context, in *anomalyv1.AddIncrementsRe
 			x.rows = x.tenant.derived.Begin(x.batch)
 			x.relabel(in.GetRelabels())
 		}
+		spans, logs := updates.Windows{}, updates.Windows{}
 		for _, series := range in.GetSeries() {
-			x.addSeries(series)
+			if strings.HasPrefix(series.GetName(), logPrefix) || series.GetLabels()[entity.SignalLabel] == string(entity.Logs) {
+				x.addSeries(series, logs)
+			} else {
+				x.addSeries(series, spans)
+			}
 		}
+		x.recordUpdate(evidencev1.Source_SOURCE_SPANS, spans.Ranges())
+		x.recordUpdate(evidencev1.Source_SOURCE_LOGS, logs.Ranges())
 	})
 	if err == nil {
 		err = s.sync()
@@ -60,7 +70,7 @@ func (s *Store) AddIncrements(ctx context.Context, in *anomalyv1.AddIncrementsRe
 	return nil
 }
 
-func (x *transaction) addSeries(in *anomalyv1.IncrementSeries) {
+func (x *transaction) addSeries(in *anomalyv1.IncrementSeries, written updates.Windows) {
 	c, counts := classSpans, x.ledger.SpanIncrements
 	switch {
 	case strings.HasPrefix(in.GetName(), logPrefix):
@@ -81,6 +91,7 @@ func (x *transaction) addSeries(in *anomalyv1.IncrementSeries) {
 			continue
 		}
 		x.rows.AddIncrement(ls, at, v)
+		written[at] = true
 		counts[Stored]++
 	}
 	for _, e := range in.GetExemplars() {

@@ -97,6 +97,7 @@ func (s *Store) removeTenant(t *tenantStore) error {
 	s.mu.Unlock()
 	return errors.Join(
 		s.kv.DeleteRange(exemplarKey(t.name, 0), exemplarKey(t.name, maxExemplars), pebble.NoSync),
+		s.deleteKeys(tenantKey(keyDescriptor, t.name)), s.deleteKeys(tenantKey(keyUpdates, t.name)),
 		s.kv.Delete(tenantKey(keyTenant, t.name), pebble.NoSync),
 	)
 }

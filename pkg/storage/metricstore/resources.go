@@ -6,8 +6,10 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/eventtime/updates"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/translate"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 )
 
 // resourceWindow identifies an increment of entity.ItemsSeries.
@@ -39,11 +41,14 @@ func (c *resourceCounts) add(p *translate.Point) {
 func (x *transaction) countResources(counts resourceCounts) {
 	rows := x.tenant.derived.Begin(x.batch)
 	x.otherRows = append(x.otherRows, rows)
+	windows := updates.Windows{}
 	for w, points := range counts.points {
+		windows[w.end] = true
 		r := w.resource.Entities().WithTopic(w.topic)
 		ls := labels.FromStrings(append(r.Labels(entity.Metrics), model.MetricNameLabel, entity.ItemsSeries)...)
 		if x.activeStream(ls.Hash()) != nil || x.admit(ls.Hash(), classResources, w.resource.Service(), entity.ItemsSeries, 1) != nil {
 			rows.AddIncrement(ls, w.end, pointdb.Value{F: *points})
 		}
 	}
+	x.recordUpdate(evidencev1.Source_SOURCE_METRICS, windows.Ranges())
 }

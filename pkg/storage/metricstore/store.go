@@ -56,9 +56,10 @@ type Store struct {
 
 	writeMu sync.Mutex // serializes writes and deletions; never taken by reads
 
-	mu      sync.Mutex // guards the fields below
-	closed  bool
-	tenants map[string]*tenantStore
+	mu       sync.Mutex // guards the fields below
+	closed   bool
+	revision uint64 // of the last update; the writer reads it without mu
+	tenants  map[string]*tenantStore
 }
 
 // Open opens or creates the store and starts background maintenance, which Close stops.

@@ -17,6 +17,7 @@ import (
 	"github.com/triflow/triflow/pkg/seqmap"
 	"github.com/triflow/triflow/pkg/storage/codec"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
+	"github.com/triflow/triflow/pkg/storage/metricstore/internal/translate"
 )
 
 const (
@@ -31,13 +32,15 @@ const (
 
 // A Pebble key consists of one of these bytes, the tenant, and a suffix.
 const (
-	keyTenant    = 't'
-	keyLedger    = 'l'
-	keyPosition  = 'p' // + sender
-	keySequence  = 'q' // + source
-	keyExemplars = 'x' // + slot
-	keyDerived   = 'd' // + pointdb key
-	keyPoints    = 'o' // + pointdb key
+	keyTenant     = 't'
+	keyLedger     = 'l'
+	keyPosition   = 'p' // + sender
+	keySequence   = 'q' // + source
+	keyExemplars  = 'x' // + slot
+	keyDerived    = 'd' // + pointdb key
+	keyPoints     = 'o' // + pointdb key
+	keyDescriptor = 'm' // + Prometheus name
+	keyUpdates    = 'u' // + source
 )
 
 func tenantKey(kind byte, tenant string) []byte {
@@ -56,8 +59,11 @@ type tenantStore struct {
 	lastWrite int64  // wall time in Unix ms
 	exemplars uint64 // number written
 
-	mu       sync.Mutex // guards families
-	families map[string]metadata.Metadata
+	updates UpdateLogs // replaced under both Store.writeMu and Store.mu
+
+	mu          sync.Mutex                       // guards the fields below; the writer reads them without it
+	descriptors map[string]*translate.Descriptor // by Prometheus name
+	families    map[string]metadata.Metadata
 }
 
 // tenant returns nil if the tenant has no data.
@@ -85,7 +91,7 @@ func (s *Store) openTenant(name string) (t *tenantStore, err error) {
 	dir := filepath.Join(s.opts.Dir, "tsdb", fmt.Sprintf("%.16x", sha256.Sum256([]byte(name))))
 	t = &tenantStore{
 		name: name, samples: newSampleDB(dir, s.opts, stripeSize(len(s.allTenants()))),
-		families: map[string]metadata.Metadata{},
+		families: map[string]metadata.Metadata{}, descriptors: map[string]*translate.Descriptor{}, updates: UpdateLogs{},
 	}
 	if t.points, err = pointdb.Open(s.kv, tenantKey(keyPoints, name)); err != nil {
 		return nil, err
@@ -112,12 +118,32 @@ func (s *Store) loadTenants() error {
 	for it.First(); it.Valid(); it.Next() {
 		key, state := codec.Reader{Buf: it.Key()[1:]}, codec.Reader{Buf: it.Value()}
 		t, err := s.openTenant(string(key.Bytes()))
+		if err == nil {
+			err = errors.Join(s.loadDescriptors(t), s.loadUpdates(t))
+		}
 		if err != nil {
 			return errors.Join(err, it.Close())
 		}
 		t.lastWrite, t.exemplars = state.Varint(), state.Uvarint()
 	}
 	return it.Close()
+}
+
+// scanKeys visits the keys that consist of prefix and a UTF-8 suffix.
+func (s *Store) scanKeys(prefix []byte, visit func(suffix, value []byte) error) error {
+	it, err := s.kv.NewIter(&pebble.IterOptions{LowerBound: prefix, UpperBound: append(prefix, 0xff)})
+	if err != nil {
+		return err
+	}
+	for it.First(); it.Valid() && err == nil; it.Next() {
+		err = visit(it.Key()[len(prefix):], it.Value())
+	}
+	return errors.Join(err, it.Close())
+}
+
+// deleteKeys deletes the keys that scanKeys visits.
+func (s *Store) deleteKeys(prefix []byte) error {
+	return s.kv.DeleteRange(prefix, append(prefix, 0xff), pebble.NoSync)
 }
 
 // save adds the state that loadTenants reads to a batch.

@@ -44,8 +44,10 @@ type transaction struct {
 	otherRows []*pointdb.Txn       // of other tables, committed with rows
 	lastOwner unique.Handle[owner] // of the last admitted stream
 	ledger    Ledger
-	now       int64 // wall time in Unix ms
-	err       error // the first failure, which prevents the commit
+	updates   UpdateLogs // nil if unchanged
+	revision  uint64     // of updates
+	now       int64      // wall time in Unix ms
+	err       error      // the first failure, which prevents the commit
 }
 
 // update runs apply in a transaction, unless d has already been applied. It does not sync.
@@ -71,7 +73,9 @@ func (s *Store) update(ctx context.Context, d delivery, apply func(*transaction)
 		return err
 	}
 	apply(x)
-	if err = x.commit(name); err != nil && x.tenant != nil {
+	if err = x.commit(name); err == nil {
+		x.publishUpdates()
+	} else if x.tenant != nil {
 		x.tenant.resetStreams()
 	}
 	return err

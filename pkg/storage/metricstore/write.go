@@ -116,6 +116,7 @@ func (w *pointWriter) writePoint(p *translate.Point) Outcome {
 			st.series[i].labels = ls
 		}
 		w.tenant.setFamily(p.Name(), p.Metadata())
+		w.describe(p)
 	}
 	outcome := w.writeValues(st, p)
 	w.writeTargetInfo(p)

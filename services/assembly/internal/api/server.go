@@ -15,6 +15,7 @@ import (
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/assembly/internal/fanout"
 	"github.com/triflow/triflow/services/assembly/internal/history"
@@ -23,10 +24,11 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
-// Server implements AssemblyService and StoreService over all replicas.
+// Server implements AssemblyService, StoreService and TraceEvidenceService over all replicas.
 type Server struct {
 	assemblyv1.UnimplementedAssemblyServiceServer
 	assemblyv1.UnimplementedStoreServiceServer
+	evidencev1.UnimplementedTraceEvidenceServiceServer
 	querier  *query.Querier
 	history  *history.Reader
 	sampling DecisionReader

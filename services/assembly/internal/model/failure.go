@@ -31,11 +31,11 @@ func (tv *TraceView) deepestFailure() int32 {
 	return best
 }
 
-// errorMessage describes the error of span i. Frameworks often set the status on one span and
-// record the exception on an internal span below it. The last resort is the span's name.
-func (tv *TraceView) errorMessage(i int32) string {
+// RecordedError returns the error message or exception of span i, or "". Frameworks often set the
+// status on one span and record the exception on an internal span below it.
+func (tv *TraceView) RecordedError(i int32) string {
 	for queue := []int32{i}; len(queue) > 0; queue = queue[1:] {
-		if text := tv.recordedError(queue[0]); text != "" {
+		if text := tv.ownError(queue[0]); text != "" {
 			return text
 		}
 		for _, c := range tv.Tree.Children(queue[0]) {
@@ -44,14 +44,22 @@ func (tv *TraceView) errorMessage(i int32) string {
 			}
 		}
 	}
+	return ""
+}
+
+// errorMessage describes the error of span i. The last resort is the span's name.
+func (tv *TraceView) errorMessage(i int32) string {
+	if text := tv.RecordedError(i); text != "" {
+		return text
+	}
 	if errorType := tv.AttrText(i, "error.type"); errorType != "" {
 		return tv.Operation(i) + " (" + errorType + ")"
 	}
 	return tv.Operation(i)
 }
 
-// recordedError returns the error message of span i, else its last exception, else "".
-func (tv *TraceView) recordedError(i int32) (text string) {
+// ownError returns the error message of span i, else its last exception, else "".
+func (tv *TraceView) ownError(i int32) (text string) {
 	request, span := tv.Span(i)
 	if message := request.StatusMessage(span); message != "" && tv.Entries[i].Failed() {
 		return message

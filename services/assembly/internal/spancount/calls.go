@@ -38,6 +38,24 @@ func (g *graphBuilder) matchServer(i int32) {
 	g.setServerTime(i, s)
 }
 
+// inferCall counts the call that led to local root i when neither it nor its parent has a kind. The
+// parent is taken as the client span if it has no other child and is not a request itself.
+func (g *graphBuilder) inferCall(i int32) {
+	parent := g.tree.Parent[i]
+	if parent == tree.None || !g.spans[parent].op.lacksKind() || g.spans[parent].op.Role != spanclass.Internal {
+		return
+	}
+	server, client, call := &g.spans[i], &g.spans[parent], i
+	if len(g.tree.Children(parent)) == 1 && !g.tree.LocalRoot(parent) && server.end != 0 {
+		call = parent
+	}
+	g.setEdge(call, route{client: &client.op.service, server: &server.op.service})
+	g.setServerTime(call, server)
+	if call == parent {
+		g.setTransit(call, server.duration(), client.duration())
+	}
+}
+
 // enclosingCall returns the call or poll of the same service during which span i started, or None.
 func (g *graphBuilder) enclosingCall(i int32) int32 {
 	if outer := g.states[i].outer; outer != tree.None && g.spans[i].end != 0 {

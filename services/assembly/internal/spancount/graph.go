@@ -59,6 +59,8 @@ func (g *graphBuilder) build(key uint64, spans []span) []result {
 			g.countConsumer(i)
 		case op.Messaging == spanclass.Settle:
 			g.markAuxiliary(i)
+		case op.lacksKind() && g.tree.LocalRoot(i):
+			g.inferCall(i)
 		}
 	}
 	for _, i := range g.topDown {

@@ -34,6 +34,8 @@ type operationSeries struct {
 	auxiliary *increments.Series
 	// self is indexed by the flags isOwnError and isRoot.
 	self [4]*increments.Series
+	// inferred is created on first use.
+	inferred *increments.Series
 	// These are set for requests.
 	instance, variance         *increments.Series
 	serviceLoad, operationLoad *loadSeries
@@ -81,6 +83,16 @@ func (c *Counter) selfSeries(o *operation, flags uint16) *increments.Series {
 			spanseries.Root, flag(flags&isRoot != 0), spanseries.LongRunning, flag(o.LongRunning))
 	}
 	return *s
+}
+
+func (c *Counter) inferredSeries(o *operation) *increments.Series {
+	s := c.operationSeries(o)
+	if s.inferred == nil {
+		s.inferred = increments.NewSeries(o.Tenant, spanseries.InferredRequests,
+			spanseries.Service, o.Service, spanseries.Instance, o.Instance, spanseries.SpanName, o.Name,
+			spanseries.Failed, flag(o.failed()), spanseries.LongRunning, flag(o.LongRunning))
+	}
+	return s.inferred
 }
 
 type edgeSeries struct {
@@ -159,6 +171,9 @@ func (c *Counter) countResult(s *span, sign float64) {
 	}
 	if r.flags&hasSelf != 0 {
 		c.sums.Observe(c.selfSeries(s.op, r.flags), window, r.self, weight)
+		if s.op.lacksKind() {
+			c.sums.Observe(c.inferredSeries(s.op), window, s.duration(), weight)
+		}
 	}
 	if r.edge == nil {
 		return

@@ -133,6 +133,9 @@ func newOperation(f operationFields) *operation {
 func (o *operation) failed() bool    { return o.Outcome >= spanclass.Error }
 func (o *operation) isRequest() bool { return tree.Kind(o.Kind).Receives() }
 
+// lacksKind reports whether the kind is unspecified or internal, which is the default of SDKs.
+func (o *operation) lacksKind() bool { return tree.Kind(o.Kind) <= tree.Internal }
+
 // hasAddress reports whether the peer may be an instrumented service.
 func (o *operation) hasAddress() bool {
 	return o.PeerKind == spanclass.Endpoint || o.PeerKind == spanclass.Database

@@ -58,6 +58,14 @@ func (r *Reader) Points(s Series, from, to, step int64) iter.Seq[Point] {
 	}
 }
 
+// HasPoints reports whether s has a point in (from, to].
+func (r *Reader) HasPoints(s Series, from, to int64) bool {
+	for range r.Points(s, from, to, 1) {
+		return true
+	}
+	return false
+}
+
 // walker covers a time range with the coarsest rows available.
 type walker struct {
 	*Reader

@@ -34,6 +34,9 @@ type Series struct {
 	partitions []partition // sorted; replaced instead of modified
 }
 
+// IsDelta reports whether the series was written by PutDelta.
+func (s Series) IsDelta() bool { return s.kind == kindDelta }
+
 // entry is a series in the index.
 type entry struct {
 	Series

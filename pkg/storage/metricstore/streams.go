@@ -1,0 +1,235 @@
+package metricstore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/storage"
+	"github.com/prometheus/prometheus/tsdb/chunkenc"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
+	"github.com/triflow/triflow/pkg/storage/metricstore/internal/restore"
+	"github.com/triflow/triflow/pkg/storage/metricstore/internal/translate"
+	"github.com/triflow/triflow/pkg/tenant"
+)
+
+// StreamQuery selects the points of OTLP streams in (Start, End], in Unix milliseconds.
+type StreamQuery struct {
+	Start, End int64
+	// Matchers, if not nil, selects the series that match any of the sets.
+	Matchers [][]*labels.Matcher
+	// Keep, if set, filters streams by ID.
+	Keep func(id uint64) bool
+	// Limit is the maximum number of streams.
+	Limit int
+}
+
+// Stream is an OTLP stream with its original name, unit and point attributes.
+type Stream struct {
+	ID         uint64
+	Name, Unit string
+	Attributes map[string]string
+	Resource   *entity.Resource
+	restore.Columns
+}
+
+// ResourceMatchers returns StreamQuery.Matchers for the resource with the given hash and attributes.
+func ResourceMatchers(id uint64, attributes map[string]string) [][]*labels.Matcher {
+	return translate.ResourceMatchers(id, attributes)
+}
+
+// ReadStreams returns the streams that have points, and whether q.Limit excluded any. It may fail
+// with ErrTooManyValues.
+func (s *Store) ReadStreams(ctx context.Context, q StreamQuery) (found []Stream, truncated bool, err error) {
+	if err := s.enter(); err != nil {
+		return nil, false, err
+	}
+	defer s.calls.Done()
+	t := s.tenant(tenant.FromContext(ctx))
+	if t == nil {
+		return nil, false, nil
+	}
+	samples, err := t.samples.Querier(q.Start-restore.MaxInterval, q.End)
+	if err != nil {
+		return nil, false, err
+	}
+	defer samples.Close()
+	rows, err := t.points.NewReader()
+	if err != nil {
+		return nil, false, err
+	}
+	defer func() { err = errors.Join(err, rows.Close()) }()
+	r := streamReader{StreamQuery: q, tenant: t, rows: rows, streams: map[uint64]*storedStream{}, resources: map[uint64]*entity.Resource{}}
+	if err := r.selectSeries(ctx, samples); err != nil {
+		return nil, false, err
+	}
+	found, err = r.readAll(ctx)
+	return found, r.truncated, err
+}
+
+// streamReader holds the state of one call to ReadStreams.
+type streamReader struct {
+	StreamQuery
+	tenant    *tenantStore
+	rows      *pointdb.Reader
+	streams   map[uint64]*storedStream
+	resources map[uint64]*entity.Resource // by the hash of their labels
+	truncated bool
+
+	// Reused between series.
+	iterator chunkenc.Iterator
+	points   []pointdb.Point
+	buf      []byte
+}
+
+type storedStream struct {
+	*translate.Descriptor
+	labels labels.Labels // of any of its series
+	series map[restore.Part]*storedSeries
+}
+
+// storedSeries locates a series in the TSDB, in Pebble or in both.
+type storedSeries struct {
+	samples storage.Series
+	rows    *pointdb.Series
+}
+
+func (r *streamReader) selectSeries(ctx context.Context, samples storage.Querier) error {
+	sets := r.Matchers
+	if sets == nil {
+		sets = [][]*labels.Matcher{{{Type: labels.MatchNotEqual, Name: model.MetricNameLabel}}}
+	}
+	for _, matchers := range sets {
+		set := samples.Select(ctx, false, nil, matchers...)
+		for !r.truncated && set.Next() {
+			if s := r.admit(set.At().Labels()); s != nil {
+				s.samples = set.At()
+			}
+		}
+		if err := set.Err(); err != nil {
+			return err
+		}
+	}
+	for _, rows := range r.tenant.points.Select(sets...) {
+		if !r.rows.HasPoints(rows, r.Start-restore.MaxInterval, r.End) {
+			continue
+		}
+		if s := r.admit(rows.Labels); s != nil {
+			s.rows = &rows
+		}
+	}
+	return nil
+}
+
+// admit adds a series to its stream. It returns nil if the query excludes the stream.
+func (r *streamReader) admit(ls labels.Labels) *storedSeries {
+	if !ls.Has(translate.StreamLabel) { // target_info
+		return nil
+	}
+	d, suffix := r.tenant.descriptor(ls.Get(model.MetricNameLabel))
+	part, boundLabel := restore.Part{Suffix: suffix}, ""
+	switch d.Type {
+	case model.MetricTypeHistogram:
+		boundLabel = model.BucketLabel
+	case model.MetricTypeSummary:
+		boundLabel = model.QuantileLabel
+	}
+	if bound := ls.Get(boundLabel); bound != "" {
+		part.Bound, _ = strconv.ParseFloat(bound, 64) // written by FormatFloat
+	}
+	var id uint64
+	id, r.buf = ls.HashWithoutLabels(r.buf, boundLabel) // also omits the name, which StreamLabel covers
+	switch {
+	case r.streams[id] != nil:
+	case r.Keep != nil && !r.Keep(id):
+		return nil
+	case len(r.streams) >= r.Limit:
+		r.truncated = true
+		return nil
+	default:
+		r.streams[id] = &storedStream{d, ls, map[restore.Part]*storedSeries{}}
+	}
+	series := cmp.Or(r.streams[id].series[part], new(storedSeries))
+	r.streams[id].series[part] = series
+	return series
+}
+
+func (r *streamReader) readAll(ctx context.Context) (found []Stream, err error) {
+	values := 0
+	for id, stored := range r.streams {
+		columns, err := r.readStream(stored)
+		if err := cmp.Or(err, ctx.Err()); err != nil {
+			return nil, err
+		}
+		if values += len(columns.Times); values > maxReadValues {
+			return nil, ErrTooManyValues
+		}
+		if len(columns.Times) > 0 {
+			attributes, rest := stored.Attributes(stored.labels)
+			found = append(found, Stream{id, stored.Name, stored.Unit, attributes, r.resource(rest), columns})
+		}
+	}
+	return found, nil
+}
+
+func (r *streamReader) resource(ls labels.Labels) *entity.Resource {
+	id := ls.Hash()
+	if r.resources[id] == nil {
+		resource := translate.Entities(ls).Truncated()
+		r.resources[id] = &resource
+	}
+	return r.resources[id]
+}
+
+func (r *streamReader) readStream(stored *storedStream) (restore.Columns, error) {
+	raw := restore.Stream{Type: stored.Type, Parts: map[restore.Part][]pointdb.Point{}}
+	r.points = r.points[:0]
+	for part, series := range stored.series {
+		raw.Delta = series.rows != nil && series.rows.IsDelta()
+		from, first := r.Start, len(r.points)
+		if !raw.IsGauge() {
+			from -= restore.MaxInterval
+		}
+		if err := r.appendSamples(series.samples, from); err != nil {
+			return restore.Columns{}, err
+		}
+		if series.rows != nil {
+			r.appendRows(*series.rows, from)
+			slices.SortStableFunc(r.points[first:], func(a, b pointdb.Point) int { return cmp.Compare(a.Time, b.Time) })
+		}
+		raw.Parts[part] = r.points[first:]
+	}
+	return raw.Columns(r.Start), nil
+}
+
+func (r *streamReader) appendSamples(s storage.Series, from int64) error {
+	if s == nil {
+		return nil
+	}
+	r.iterator = s.Iterator(r.iterator)
+	for typ := r.iterator.Seek(from + 1); typ != chunkenc.ValNone && r.iterator.AtT() <= r.End; typ = r.iterator.Next() {
+		var p pointdb.Point
+		if typ == chunkenc.ValFloat {
+			p.Time, p.F = r.iterator.At()
+		} else {
+			p.Time, p.H = r.iterator.AtFloatHistogram(nil)
+		}
+		r.points = append(r.points, p)
+	}
+	return r.iterator.Err()
+}
+
+func (r *streamReader) appendRows(s pointdb.Series, from int64) {
+	for p := range r.rows.Points(s, from, r.End, 1) {
+		if p.H != nil {
+			p.H = p.H.Copy()
+		}
+		r.points = append(r.points, p)
+	}
+}

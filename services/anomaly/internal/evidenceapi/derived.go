@@ -1,0 +1,150 @@
+package evidenceapi
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/storage/metricstore"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+)
+
+// maxFamilyPoints limits the points that are read for one family.
+const maxFamilyPoints = 4_000_000
+
+// family describes how stored series are summed into evidence series.
+type family struct {
+	matchers []*labels.Matcher
+	// subject returns the subject of a stored series, or false to skip it.
+	subject func(labels.Labels) (subject, bool)
+	failed  func(labels.Labels) bool
+	// The signals of the event rate, the ratio of failures and the mean duration. Each may be empty.
+	rate, ratio, mean evidence.Signal
+	// detail, if set, names a family that is restricted to some services when it is too large.
+	detail string
+}
+
+// subject is what an evidence series describes.
+type subject struct {
+	resource, peer  resource
+	operation, name string
+	async           bool
+}
+
+// resource is the comparable form of evidencev1.Resource.
+type resource struct {
+	id, kind, instance, version, host, pod, container, containerID string
+}
+
+func resourceOf(r *entity.Resource) resource {
+	return resource{r.Service.ID(), r.Dependency, r.Instance, r.Version, r.Host, r.Pod, r.Container, r.ContainerID}
+}
+
+func (r resource) proto() *evidencev1.Resource {
+	if r.id == "" {
+		return nil
+	}
+	return &evidencev1.Resource{
+		ServiceId: r.id, Kind: r.kind, Instance: r.instance, Version: r.version,
+		Host: r.host, Pod: r.pod, Container: r.container, ContainerId: r.containerID,
+	}
+}
+
+// window sums the events of a subject in one window.
+type window struct {
+	metricstore.Total
+	failed float64
+}
+
+// readDerived adds the Items series of a signal and the given families to the response.
+func (r *reader) readDerived(ctx context.Context, signal entity.Signal, families ...family) error {
+	start, err := r.derivedStart(ctx, signal)
+	if err != nil {
+		return err
+	}
+	for _, f := range append(families, itemsFamily(signal)) {
+		err := r.store.ViewDerived(ctx, f.matchers, func(stored []metricstore.DerivedSeries) error {
+			return r.readFamily(ctx, &f, stored, start)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *reader) readFamily(ctx context.Context, f *family, stored []metricstore.DerivedSeries, start int64) error {
+	groups := map[subject][]metricstore.DerivedSeries{}
+	for _, s := range stored {
+		if key, ok := f.subject(s.Labels); ok {
+			groups[key] = append(groups[key], s)
+		}
+	}
+	if err := r.limitDetail(ctx, f.detail, groups); err != nil {
+		return err
+	}
+	points := 0
+	for key, group := range groups {
+		windows := f.sum(group, start, r.end)
+		if points += len(windows); points > maxFamilyPoints {
+			return metricstore.ErrTooManyValues
+		}
+		if len(windows) > 0 {
+			r.out.Series = append(r.out.Series, f.series(key, windows)...)
+		}
+	}
+	return ctx.Err()
+}
+
+// sum adds up the series of one subject in (start, end].
+func (f *family) sum(group []metricstore.DerivedSeries, start, end int64) (sums []window) {
+	var totals []metricstore.Total
+	for _, s := range group {
+		failed := f.failed != nil && f.failed(s.Labels)
+		totals = s.AppendTotals(totals[:0], start, end)
+		for _, t := range totals {
+			i, found := slices.BinarySearchFunc(sums, t.Time, func(w window, at int64) int { return cmp.Compare(w.Time, at) })
+			if !found {
+				sums = slices.Insert(sums, i, window{Total: metricstore.Total{Time: t.Time}})
+			}
+			sums[i].Count += t.Count
+			sums[i].Sum += t.Sum
+			if failed {
+				sums[i].failed += t.Count
+			}
+		}
+	}
+	return sums
+}
+
+func (f *family) series(key subject, windows []window) (out []*evidencev1.Series) {
+	times, counts := make([]int64, len(windows)), make([]float64, len(windows))
+	for i, w := range windows {
+		times[i], counts[i] = w.Time, w.Count
+	}
+	id := xxhash.Sum64(fmt.Appendf(nil, "%#v", key))
+	add := func(signal evidence.Signal, value func(window) float64) {
+		if signal == "" {
+			return
+		}
+		values := make([]float64, len(windows))
+		for i, w := range windows {
+			values[i] = value(w)
+		}
+		out = append(out, &evidencev1.Series{
+			Id: id ^ xxhash.Sum64String(string(signal)), Signal: string(signal), Resource: key.resource.proto(), Peer: key.peer.proto(),
+			Operation: key.operation, Name: key.name, Async: key.async, Times: times, Values: values, Counts: counts,
+		})
+	}
+	add(f.rate, func(w window) float64 { return w.Count / eventtime.Step.Seconds() })
+	add(f.ratio, func(w window) float64 { return w.failed / w.Count })
+	add(f.mean, func(w window) float64 { return w.Sum / w.Count })
+	return out
+}

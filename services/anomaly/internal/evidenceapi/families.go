@@ -1,0 +1,101 @@
+package evidenceapi
+
+import (
+	"context"
+
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/spanseries"
+	"github.com/triflow/triflow/pkg/storage/metricstore"
+)
+
+func itemsFamily(signal entity.Signal) family {
+	return family{matchers: itemsSelector(signal), rate: evidence.Items, subject: func(ls labels.Labels) (subject, bool) {
+		r, _ := entity.FromLabels(ls.Map())
+		return subject{resource: resourceOf(&r)}, true
+	}}
+}
+
+func (r *reader) readLogs(ctx context.Context) error {
+	return r.readDerived(ctx, entity.Logs, family{
+		matchers: selector("triflow_log_records_total"), subject: byTemplate, rate: evidence.LogRecords, detail: "log templates",
+	})
+}
+
+func (r *reader) readSpans(ctx context.Context) error {
+	hasKinds := map[string]bool{}
+	err := r.store.ViewDerived(ctx, selector(spanseries.InstanceRequests), func(stored []metricstore.DerivedSeries) error {
+		for _, s := range stored {
+			hasKinds[s.Labels.Get(spanseries.Service)] = true
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return r.readDerived(ctx, entity.Traces, spanFamilies(hasKinds)...)
+}
+
+// spanFamilies uses inferred requests only for services without server or consumer spans. In other
+// services they are background work.
+func spanFamilies(hasKinds map[string]bool) []family {
+	type subjectFunc = func(labels.Labels) (subject, bool)
+	short := func(name string) []*labels.Matcher { return selector(name, spanseries.LongRunning, "") }
+	requests := func(name string, by subjectFunc, detail string) family {
+		return family{short(name), by, failed, evidence.Requests, evidence.Errors, evidence.Latency, detail}
+	}
+	inferred := func(by subjectFunc, detail string) family {
+		return requests(spanseries.InferredRequests, func(ls labels.Labels) (subject, bool) {
+			s, ok := by(ls)
+			return s, ok && !hasKinds[s.resource.id]
+		}, detail)
+	}
+	return []family{
+		requests(spanseries.InstanceRequests, byService, ""),
+		requests(spanseries.InstanceRequests, byInstance, "instances"),
+		requests(spanseries.Spans, byRequestOperation, "operations"),
+		requests(spanseries.EdgeClient, byEdge, ""),
+		inferred(byService, ""), inferred(byInstance, "instances"), inferred(byOperation, "operations"),
+		{matchers: short(spanseries.SelfTime), subject: byService, failed: failed, ratio: evidence.OwnErrors, mean: evidence.SelfTime},
+		{matchers: short(spanseries.EdgeTransit), subject: byEdge, mean: evidence.Transit},
+		{matchers: short(spanseries.EdgeConnect), subject: byEdge, failed: failed, ratio: evidence.ConnectErrors, mean: evidence.ConnectWait},
+	}
+}
+
+// failed reports whether a series counts failures. Each span series has one of the three labels.
+func failed(ls labels.Labels) bool {
+	return ls.Has(spanseries.Failed) || ls.Has(spanseries.OwnError) || ls.Get(spanseries.StatusCode) == "STATUS_CODE_ERROR"
+}
+
+func byService(ls labels.Labels) (subject, bool) {
+	return subject{resource: resource{id: ls.Get(spanseries.Service)}}, true
+}
+
+func byInstance(ls labels.Labels) (subject, bool) {
+	return subject{resource: resource{id: ls.Get(spanseries.Service), instance: ls.Get(spanseries.Instance)}}, ls.Has(spanseries.Instance)
+}
+
+func byOperation(ls labels.Labels) (subject, bool) {
+	return subject{resource: resource{id: ls.Get(spanseries.Service)}, operation: ls.Get(spanseries.SpanName)}, ls.Has(spanseries.SpanName)
+}
+
+func byRequestOperation(ls labels.Labels) (subject, bool) {
+	if kind := ls.Get(spanseries.SpanKind); kind != "SPAN_KIND_SERVER" && kind != "SPAN_KIND_CONSUMER" || ls.Has(spanseries.Auxiliary) {
+		return subject{}, false
+	}
+	return byOperation(ls)
+}
+
+func byTemplate(ls labels.Labels) (subject, bool) {
+	return subject{resource: resource{id: ls.Get(spanseries.Service)}, name: ls.Get("template_id")}, true
+}
+
+func byEdge(ls labels.Labels) (subject, bool) {
+	return subject{
+		resource: resource{id: ls.Get(spanseries.Client), kind: ls.Get(spanseries.ClientKind)},
+		peer:     resource{id: ls.Get(spanseries.Server), kind: ls.Get(spanseries.ServerKind)},
+		async:    ls.Get(spanseries.Connection) == "messaging_system",
+	}, true
+}

@@ -1,0 +1,71 @@
+package evidenceapi
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/storage/metricstore"
+)
+
+const (
+	// historyLength is the history of derived series, not counting windows without any data.
+	historyLength  = 15 * time.Minute
+	historyWindows = int(historyLength / eventtime.Step)
+	// maxHistoryReads limits the periods of historyLength that are searched for those windows.
+	maxHistoryReads = 8
+)
+
+// selector returns equality matchers for a metric name and alternating label names and values.
+func selector(name string, pairs ...string) []*labels.Matcher {
+	matchers := []*labels.Matcher{{Name: model.MetricNameLabel, Value: name}}
+	for pair := range slices.Chunk(pairs, 2) {
+		matchers = append(matchers, &labels.Matcher{Name: pair[0], Value: pair[1]})
+	}
+	return matchers
+}
+
+func itemsSelector(signal entity.Signal) []*labels.Matcher {
+	return selector(entity.ItemsSeries, entity.SignalLabel, string(signal))
+}
+
+// lastWindow returns the end of the last window up to end in which a series increased, or 0.
+func lastWindow(series []metricstore.DerivedSeries, end int64) (last int64) {
+	for _, s := range series {
+		last = s.Last(last, end)
+	}
+	return last
+}
+
+// derivedStart returns the time after which the derived series of a signal are read.
+func (r *reader) derivedStart(ctx context.Context, signal entity.Signal) (int64, error) {
+	if !r.history {
+		return r.start, nil
+	}
+	windows := map[int64]bool{}
+	err := r.store.ViewDerived(ctx, itemsSelector(signal), func(items []metricstore.DerivedSeries) error {
+		var totals []metricstore.Total
+		for end, reads := r.start, 0; end > 0 && reads < maxHistoryReads && len(windows) < historyWindows; reads++ {
+			end = lastWindow(items, end)
+			start := end - historyLength.Milliseconds()
+			for _, s := range items {
+				totals = s.AppendTotals(totals[:0], start, end)
+				for _, t := range totals {
+					windows[t.Time] = true
+				}
+			}
+			end = start
+		}
+		return ctx.Err()
+	})
+	if len(windows) == 0 {
+		return r.start, err
+	}
+	return slices.Sorted(maps.Keys(windows))[max(0, len(windows)-historyWindows)] - 1, err
+}

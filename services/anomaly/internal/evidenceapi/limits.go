@@ -1,0 +1,119 @@
+package evidenceapi
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/triflow/triflow/pkg/storage/metricstore"
+	"github.com/triflow/triflow/pkg/tenant"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	"github.com/triflow/triflow/services/anomaly/internal/meter"
+)
+
+// These limits keep the cost of a snapshot independent of the size of a tenant.
+const (
+	// A tenant with more than maxStreams OTLP streams gets maxFocusStreams of selected services.
+	maxStreams, maxFocusStreams = 5000, 1000
+	// maxSubjects is the number of instances, operations or log templates that are read.
+	maxSubjects = 2000
+	// Up to maxAnomalousServices are selected from the latest maxAnomalies of the range.
+	maxAnomalousServices, maxAnomalies = 10, 200
+)
+
+// focus returns the requested services, followed by those with the strongest anomalies in the range.
+func (r *reader) focus(ctx context.Context) ([]string, error) {
+	anomalies, _, err := r.anomalies.List(tenant.FromContext(ctx), "", maxAnomalies, func(a *anomalyv1.Anomaly) bool {
+		ended := a.GetEndTime() != nil && a.GetEndTime().AsTime().UnixMilli() <= r.in.GetRange().GetStart()
+		return !ended && a.GetStartTime().AsTime().UnixMilli() <= r.end
+	})
+	slices.SortStableFunc(anomalies, func(a, b *anomalyv1.Anomaly) int { return cmp.Compare(b.GetScore(), a.GetScore()) })
+	services := slices.Clone(r.in.GetServices())
+	for _, a := range anomalies {
+		if len(services) < len(r.in.GetServices())+maxAnomalousServices && !slices.Contains(services, a.GetServiceId()) {
+			services = append(services, a.GetServiceId())
+		}
+	}
+	return services, err
+}
+
+// restrict records in the response that only the given services were read.
+func (r *reader) restrict(what string, limit int, services []string) {
+	r.out.Selection = xxhash.Sum64(fmt.Append(nil, r.out.GetSelection(), what, slices.Sorted(slices.Values(services))))
+	r.out.Warnings = append(r.out.Warnings,
+		fmt.Sprintf("The tenant has more than %d %s. They were read only for services that were requested or have anomalies.", limit, what))
+}
+
+// limitDetail removes the groups outside the focus if more than maxSubjects are active in the range.
+func (r *reader) limitDetail(ctx context.Context, detail string, groups map[subject][]metricstore.DerivedSeries) error {
+	if detail == "" || len(groups) <= maxSubjects {
+		return nil
+	}
+	increased := func(s metricstore.DerivedSeries) bool { return s.Increased(r.in.GetRange().GetStart(), r.end) }
+	active := 0
+	for _, group := range groups {
+		if active <= maxSubjects && slices.ContainsFunc(group, increased) {
+			active++
+		}
+	}
+	if active <= maxSubjects {
+		return nil
+	}
+	services, err := r.focus(ctx)
+	maps.DeleteFunc(groups, func(s subject, _ []metricstore.DerivedSeries) bool { return !slices.Contains(services, s.resource.id) })
+	r.restrict(detail, maxSubjects, services)
+	return err
+}
+
+// streamQuery selects all streams of a small tenant, and otherwise those of the focus.
+func (r *reader) streamQuery(ctx context.Context) (metricstore.StreamQuery, error) {
+	q := metricstore.StreamQuery{Start: r.start, End: r.end, Limit: maxStreams}
+	if !r.hasManyStreams(ctx) {
+		return q, nil
+	}
+	services, err := r.focus(ctx)
+	q.Matchers, q.Limit = [][]*labels.Matcher{}, maxFocusStreams
+	for _, resource := range r.resourcesOf(ctx, services) {
+		q.Matchers = append(q.Matchers, metricstore.ResourceMatchers(resource.ID, resource.Attributes)...)
+	}
+	r.restrict("metric series", maxStreams, services)
+	return q, err
+}
+
+func (r *reader) hasManyStreams(ctx context.Context) bool {
+	n := 0
+	r.monitor.ViewStreams(tenant.FromContext(ctx), func(streams iter.Seq[*meter.Stream]) {
+		for range streams {
+			if n++; n > maxStreams {
+				return
+			}
+		}
+	})
+	return n > maxStreams
+}
+
+// resourcesOf returns the resources of the services, in the order of the services.
+func (r *reader) resourcesOf(ctx context.Context, services []string) []*meter.Resource {
+	if len(services) == 0 {
+		return nil
+	}
+	byService, seen := make([][]*meter.Resource, len(services)), map[uint64]bool{}
+	r.monitor.ViewStreams(tenant.FromContext(ctx), func(streams iter.Seq[*meter.Stream]) {
+		for s := range streams {
+			if seen[s.Resource.ID] {
+				continue
+			}
+			seen[s.Resource.ID] = true
+			if i := slices.Index(services, s.Resource.Entities.GetServiceId()); i >= 0 {
+				byService[i] = append(byService[i], s.Resource)
+			}
+		}
+	})
+	return slices.Concat(byService...)
+}

@@ -1,0 +1,84 @@
+package evidenceapi
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/storage/metricstore"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+)
+
+// historyPoints is the history of an OTLP stream: 6 minutes at 1 s, or 30 hours at 5 minutes.
+const historyPoints = 360
+
+func (r *reader) readMetrics(ctx context.Context) error {
+	q, err := r.streamQuery(ctx)
+	if err != nil {
+		return err
+	}
+	byID := map[uint64]*evidencev1.Series{}
+	streams, truncated, err := r.store.ReadStreams(ctx, q)
+	if err != nil {
+		return err
+	}
+	if truncated {
+		r.out.Warnings = append(r.out.Warnings, fmt.Sprintf("Only %d metric series were read.", q.Limit))
+	}
+	for i := range streams {
+		r.prepend(byID, &streams[i], len(streams[i].Times))
+	}
+	if r.history {
+		err := r.store.ViewDerived(ctx, itemsSelector(entity.Metrics), func(items []metricstore.DerivedSeries) error {
+			return r.readMetricHistory(ctx, q, items, byID)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return r.readDerived(ctx, entity.Metrics)
+}
+
+// readMetricHistory reads increasingly long periods backward, each only for the streams that still
+// lack points, and skips time without any metrics. Streams that ended before the first period are
+// omitted.
+func (r *reader) readMetricHistory(ctx context.Context, q metricstore.StreamQuery, items []metricstore.DerivedSeries, byID map[uint64]*evidencev1.Series) error {
+	points := map[uint64]int{}
+	for i, length := range []time.Duration{10 * time.Minute, time.Hour, 5 * time.Hour, 24 * time.Hour} {
+		if q.End = lastWindow(items, q.Start); q.End == 0 {
+			break
+		}
+		q.Start = q.End - length.Milliseconds()
+		q.Keep = func(id uint64) bool { return i == 0 || byID[id] != nil && points[id] < historyPoints }
+		streams, _, err := r.store.ReadStreams(ctx, q)
+		if err != nil {
+			return err
+		}
+		for _, s := range streams {
+			r.prepend(byID, &s, historyPoints-points[s.ID])
+			points[s.ID] += len(s.Times)
+		}
+	}
+	return nil
+}
+
+// prepend inserts the last n points of a stream at the start of its series in the response.
+func (r *reader) prepend(byID map[uint64]*evidencev1.Series, s *metricstore.Stream, n int) {
+	out := byID[s.ID]
+	if out == nil {
+		owner := *s.Resource
+		if owner.Dependency == entity.Queue {
+			owner = owner.WithTopic(s.Attributes["topic"])
+		}
+		out = &evidencev1.Series{Id: s.ID, Resource: resourceOf(&owner).proto(), Name: s.Name, Unit: s.Unit, Attributes: s.Attributes, Rate: s.Rate}
+		byID[s.ID], r.out.Series = out, append(r.out.Series, out)
+	}
+	out.Times, out.Values = prependLast(out.Times, s.Times, n), prependLast(out.Values, s.Values, n)
+	out.Counts, out.P50, out.P90 = prependLast(out.Counts, s.Counts, n), prependLast(out.P50, s.P50, n), prependLast(out.P90, s.P90, n)
+}
+
+func prependLast[T any](dst, earlier []T, n int) []T {
+	return slices.Concat(earlier[max(0, len(earlier)-n):], dst)
+}

@@ -1,0 +1,89 @@
+package tracesample
+
+import (
+	"cmp"
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/trace/critical"
+	"github.com/triflow/triflow/pkg/trace/spanclass"
+	"github.com/triflow/triflow/pkg/trace/tree"
+	"github.com/triflow/triflow/pkg/truncate"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+	"github.com/triflow/triflow/services/assembly/internal/model"
+)
+
+// maxTextBytes equals the limit on the labels of span metrics, so that names agree.
+const maxTextBytes = 256
+
+// Convert returns the evidence of a trace, with its spans in breadth-first order.
+func Convert(trace id.Trace, weight float64, tv *model.TraceView) *evidencev1.Trace {
+	t := tv.Tree
+	out := &evidencev1.Trace{Id: trace[:], Start: int64(t.Start) / int64(time.Millisecond), Weight: weight}
+	position := make([]int32, len(t.Spans))
+	for queue := slices.Clone(t.Tops); len(queue) > 0; queue = append(queue[1:], t.Children(queue[0])...) {
+		i := queue[0]
+		span := convertSpan(tv, i)
+		if t.Timed(i) {
+			span.Offset = int64(t.Spans[i].Start) - out.GetStart()*int64(time.Millisecond)
+		}
+		if parent := t.Parent[i]; parent != tree.None {
+			span.Parent = position[parent]
+		}
+		position[i], out.Spans = int32(len(out.Spans)), append(out.Spans, span)
+	}
+	for _, segment := range critical.Find(t, tv.Links(trace)).Segments {
+		if segment.Span != tree.None {
+			out.Spans[position[segment.Span]].Critical += int64(segment.End - segment.Start)
+		}
+	}
+	return out
+}
+
+func convertSpan(tv *model.TraceView, i int32) *evidencev1.Span {
+	s, resource, class := &tv.Tree.Spans[i], tv.Resource(i), tv.Class(i)
+	out := &evidencev1.Span{
+		Id: binary.BigEndian.Uint64(s.ID[:]), Parent: -1, Entity: resource.ServiceID, Kind: int32(s.Kind),
+		Instance: truncate.Valid(resource.Instance, maxTextBytes), Name: truncate.Valid(tv.Operation(i), maxTextBytes),
+		Duration: int64(tv.Tree.Duration(i)), Connect: class.Role == spanclass.Connect, Failed: class.Failed(),
+	}
+	if class.Role != spanclass.Request {
+		out.Address, out.Callee = resource.ResolvePeer(class.Peer).ID(), callee(tv, i)
+	}
+	if out.GetFailed() {
+		out.Error = truncate.Valid(errorText(tv, i, class.Outcome), maxTextBytes)
+	}
+	return out
+}
+
+// callee returns the service that responded to span i, or "". A span without a kind is a call if
+// its only child is in another service.
+func callee(tv *model.TraceView, i int32) string {
+	t := tv.Tree
+	if server := t.Callee(i); server != tree.None {
+		return tv.ServiceID(server)
+	}
+	mayCall := t.Spans[i].Kind == tree.Client || t.Spans[i].Kind <= tree.Internal && !t.LocalRoot(i)
+	if children := t.Children(i); mayCall && len(children) == 1 {
+		if child := &t.Spans[children[0]]; child.Service != t.Spans[i].Service && child.Kind != tree.Consumer {
+			return tv.ServiceID(children[0])
+		}
+	}
+	return ""
+}
+
+func errorText(tv *model.TraceView, i int32, outcome spanclass.Outcome) string {
+	var response string
+	if code := tv.AttrText(i, "http.response.status_code", "http.status_code"); code != "" {
+		response = "HTTP " + code
+	} else if code := tv.AttrText(i, "rpc.grpc.status_code"); code != "" {
+		response = "gRPC status " + code
+	}
+	text := cmp.Or(tv.RecordedError(i), response, tv.AttrText(i, "error.type"))
+	if text == "" && outcome == spanclass.NoResponse {
+		return "no response"
+	}
+	return text
+}

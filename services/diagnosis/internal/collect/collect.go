@@ -1,0 +1,131 @@
+// Package collect reads evidence snapshots from the anomaly, assembly and logs services.
+//
+// The metric store records which event-time ranges were written at which revision. A Collector
+// caches what it has read and, on the next call, reads only the ranges that have changed since.
+package collect
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/tenant"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/snapshot"
+)
+
+const requestTimeout = 30 * time.Second
+
+// TemplateClient is the part of LogsService that a Collector uses.
+type TemplateClient interface {
+	ListTemplates(context.Context, *logsv1.ListTemplatesRequest, ...grpc.CallOption) (*logsv1.ListTemplatesResponse, error)
+}
+
+// Clients holds the clients of the services that store telemetry.
+type Clients struct {
+	Series    evidencev1.SeriesEvidenceServiceClient
+	Traces    evidencev1.TraceEvidenceServiceClient
+	Logs      evidencev1.LogEvidenceServiceClient
+	Templates TemplateClient
+}
+
+// NewClients returns the clients for the given connections.
+func NewClients(anomaly, assembly, logs grpc.ClientConnInterface) Clients {
+	return Clients{
+		evidencev1.NewSeriesEvidenceServiceClient(anomaly), evidencev1.NewTraceEvidenceServiceClient(assembly),
+		evidencev1.NewLogEvidenceServiceClient(logs), logsv1.NewLogsServiceClient(logs),
+	}
+}
+
+// Collector builds snapshots. It is safe for concurrent use.
+type Collector struct {
+	clients Clients
+	now     func() time.Time
+	cache   *cache
+}
+
+// New returns a Collector.
+func New(clients Clients, now func() time.Time) *Collector {
+	return &Collector{clients: clients, now: now, cache: newCache(maxCacheBytes, now)}
+}
+
+// Request selects the contents of a snapshot.
+type Request struct {
+	// Range is the time to analyze. The latest earlier data is added as history, whatever its age.
+	Range evidence.Range
+	// Baselines lists further ranges to include, such as the time before a long incident.
+	Baselines []evidence.Range
+	// Services lists the IDs of services whose series are read even if the tenant has too many.
+	Services []string
+	// Fresh bypasses the cache, which holds deleted traces and logs for up to maxCacheAge.
+	Fresh bool
+}
+
+// collection holds the state of one call to Collect.
+type collection struct {
+	Request
+	clients Clients
+	cache   *cache
+	tenant  string
+	updates *evidencev1.ListUpdatesResponse
+	input   snapshot.Input
+}
+
+// Collect returns a snapshot of the context's tenant. It fails if series cannot be read, and adds a
+// warning if traces or logs cannot. The points and spans of the result must not be modified.
+func (c *Collector) Collect(ctx context.Context, req Request) (*evidence.Snapshot, error) {
+	updates, err := call(ctx, "list updates", c.clients.Series.ListUpdates, &evidencev1.ListUpdatesRequest{})
+	if err != nil {
+		return nil, err
+	}
+	run := collection{Request: req, clients: c.clients, cache: c.cache, tenant: tenant.FromContext(ctx), updates: updates}
+	if req.Fresh {
+		run.cache = newCache(0, c.now)
+	}
+	run.input = snapshot.Input{Range: req.Range, Complete: run.complete(c.now())}
+	if err := run.readSeries(ctx); err != nil {
+		return nil, err
+	}
+	run.readTraces(ctx)
+	if len(run.activeStrata(evidence.Logs)) > 0 {
+		run.warn("Log templates", run.readTemplates(ctx))
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	return snapshot.Build(&run.input), nil
+}
+
+// warn adds a warning if err is not nil.
+func (c *collection) warn(what string, err error) {
+	if err != nil {
+		c.input.Warnings = append(c.input.Warnings, fmt.Sprintf("%s are incomplete: %v.", what, err))
+	}
+}
+
+func call[In, Out any](ctx context.Context, operation string, method func(context.Context, In, ...grpc.CallOption) (Out, error), in In) (Out, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	out, err := method(ctx, in)
+	if err != nil {
+		return out, fmt.Errorf("%s: %w", operation, err)
+	}
+	return out, nil
+}
+
+func toProto(r evidence.Range) *evidencev1.Range {
+	return &evidencev1.Range{Start: int64(r.Start), End: int64(r.End)}
+}
+
+func fromProto(r *evidencev1.Range) evidence.Range {
+	return evidence.Range{Start: evidence.Time(r.GetStart()), End: evidence.Time(r.GetEnd())}
+}
+
+// floor rounds t down to a multiple of d.
+func floor(t evidence.Time, d time.Duration) evidence.Time {
+	return t - t%evidence.Time(d.Milliseconds())
+}

@@ -1,0 +1,122 @@
+package collect
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/snapshot"
+)
+
+const (
+	// Traces are sampled and cached in strata of this length, aligned to the Unix epoch.
+	stratumLength = 10 * time.Second
+	// maxTraces is divided equally among the strata that have data.
+	maxTraces = 6144
+	// The quota of a stratum is a power of two, so that it rarely changes. If minQuota would exceed
+	// maxTraces, strata are skipped.
+	minQuota, maxQuota = 8, 256
+	// logMargin allows for clock skew and for the unknown duration of a trace without spans.
+	logMargin = 5 * time.Second
+)
+
+// stratum is the sample of one stratum.
+type stratum struct {
+	traces []snapshot.Trace
+	quota  int
+	// logRange is the range that was searched for the logs of the traces.
+	logRange evidence.Range
+}
+
+// activeStrata returns the starts of the strata in which a source has data. Spans are counted when
+// they end, so the preceding window is included.
+func (c *collection) activeStrata(source evidence.Source) map[evidence.Time]bool {
+	starts := map[evidence.Time]bool{}
+	for i := range c.input.Series {
+		if s := &c.input.Series[i]; s.Signal == evidence.Items && s.Source == source {
+			for _, t := range s.Times {
+				starts[floor(t-1, stratumLength)] = true
+				starts[floor(t.Add(-eventtime.Step)-1, stratumLength)] = true
+			}
+		}
+	}
+	return starts
+}
+
+// planSample returns the strata to read and the number of traces for each.
+func planSample(active map[evidence.Time]bool) (starts []evidence.Time, quota int) {
+	stride := (len(active)-1)/(maxTraces/minQuota) + 1
+	for group := range slices.Chunk(slices.Sorted(maps.Keys(active)), stride) {
+		starts = append(starts, group[len(group)-1])
+	}
+	for quota = maxQuota; quota*len(starts) > maxTraces; {
+		quota /= 2
+	}
+	return starts, quota
+}
+
+// sampler reads strata. It stops calling a service after its first error.
+type sampler struct {
+	*collection
+	quota            int
+	traceErr, logErr error
+}
+
+func (c *collection) readTraces(ctx context.Context) {
+	active := c.activeStrata(evidence.Spans)
+	maps.Copy(active, c.activeStrata(evidence.Logs))
+	starts, quota := planSample(active)
+	s := sampler{collection: c, quota: quota}
+	for _, start := range starts {
+		c.input.Traces = append(c.input.Traces, s.cached(ctx, evidence.Range{Start: start, End: start.Add(stratumLength)})...)
+	}
+	c.warn("Traces", s.traceErr)
+	c.warn("The logs of traces", s.logErr)
+}
+
+func (s *sampler) cached(ctx context.Context, r evidence.Range) []snapshot.Trace {
+	entry := s.cache.get(cacheKey{s.tenant, "traces", r.Start})
+	st, _ := entry.value.(stratum)
+	if st.quota != s.quota ||
+		s.unchangedUntil(evidencev1.Source_SOURCE_STORED_TRACES, r, entry.revision) < r.End ||
+		s.unchangedUntil(evidencev1.Source_SOURCE_LOGS, st.logRange, entry.revision) < st.logRange.End {
+		if st = s.read(ctx, r); s.traceErr != nil || s.logErr != nil {
+			return st.traces
+		}
+	}
+	sizeBytes := 0
+	for i := range st.traces {
+		sizeBytes += st.traces[i].SizeBytes()
+	}
+	s.cache.put(entry, st, sizeBytes, s.updates.GetRevision())
+	return st.traces
+}
+
+// read samples the stored traces, and fills the rest of the quota with traces known only from logs.
+func (s *sampler) read(ctx context.Context, r evidence.Range) stratum {
+	var sample *evidencev1.SampleTracesResponse
+	if s.traceErr == nil {
+		sample, s.traceErr = call(ctx, "sample traces", s.clients.Traces.SampleTraces, &evidencev1.SampleTracesRequest{Range: toProto(r), Limit: int32(s.quota)})
+	}
+	req, end := &evidencev1.ReadTraceLogsRequest{OthersRange: toProto(r)}, r.End
+	for _, t := range sample.GetTraces() {
+		req.TraceIds = append(req.TraceIds, t.GetId())
+		for _, span := range t.GetSpans() {
+			end = max(end, evidence.Time(t.GetStart()).Add(time.Duration(span.GetOffset()+span.GetDuration())))
+		}
+	}
+	if !sample.GetMore() {
+		req.MaxOthers = int32(s.quota - len(sample.GetTraces()))
+	}
+	logRange := evidence.Range{Start: r.Start.Add(-logMargin), End: end.Add(logMargin)}
+	req.Range = toProto(logRange)
+	var logs *evidencev1.ReadTraceLogsResponse
+	if hasLogs := s.unchangedUntil(evidencev1.Source_SOURCE_LOGS, logRange, 0) < logRange.End; hasLogs && s.logErr == nil {
+		logs, s.logErr = call(ctx, "read trace logs", s.clients.Logs.ReadTraceLogs, req)
+	}
+	return stratum{snapshot.NewTraces(sample.GetTraces(), logs), s.quota, logRange}
+}

@@ -1,0 +1,85 @@
+package collect
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+)
+
+// settleTime is the time without writes after which a range is assumed to have no backlog. It is
+// twice the default export interval of spans.
+const settleTime = 10 * time.Second
+
+// Updates returns, by tenant, sorted and disjoint ranges that cover the telemetry stored since the
+// call that returned cursor. A cursor stays valid across restarts, and 0 selects all telemetry. The
+// older a cursor is, the more unchanged time the ranges may include.
+func (c *Collector) Updates(ctx context.Context, cursor uint64) (ranges map[string][]evidence.Range, next uint64, err error) {
+	c.cache.expire()
+	out, err := call(ctx, "list updates", c.clients.Series.ListUpdates, &evidencev1.ListUpdatesRequest{AfterRevision: cursor, AllTenants: true})
+	if err != nil {
+		return nil, cursor, err
+	}
+	ranges = map[string][]evidence.Range{}
+	for _, u := range out.GetUpdates() {
+		ranges[u.GetTenant()] = append(ranges[u.GetTenant()], fromProto(u.GetRange()))
+	}
+	for name := range ranges {
+		ranges[name] = union(ranges[name])
+	}
+	return ranges, out.GetRevision(), nil
+}
+
+// Extent returns a range that covers all telemetry of the context's tenant. It is zero if there is
+// none.
+func (c *Collector) Extent(ctx context.Context) (extent evidence.Range, err error) {
+	out, err := call(ctx, "list updates", c.clients.Series.ListUpdates, &evidencev1.ListUpdatesRequest{})
+	for _, u := range out.GetUpdates() {
+		r := fromProto(u.GetRange())
+		extent = evidence.Range{Start: min(cmp.Or(extent.Start, r.Start), r.Start), End: max(extent.End, r.End)}
+	}
+	return extent, err
+}
+
+// union sorts ranges and merges those that overlap or touch.
+func union(ranges []evidence.Range) (merged []evidence.Range) {
+	slices.SortFunc(ranges, func(a, b evidence.Range) int { return cmp.Compare(a.Start, b.Start) })
+	for _, r := range ranges {
+		if last := len(merged) - 1; last >= 0 && r.Start <= merged[last].End {
+			merged[last].End = max(merged[last].End, r.End)
+		} else {
+			merged = append(merged, r)
+		}
+	}
+	return merged
+}
+
+// unchangedUntil returns the time up to which r has not been written since a revision.
+func (c *collection) unchangedUntil(source evidencev1.Source, r evidence.Range, revision uint64) evidence.Time {
+	until := r.End
+	for _, u := range c.updates.GetUpdates() {
+		if written := fromProto(u.GetRange()); u.GetSource() == source && u.GetRevision() > revision && written.Overlaps(r) {
+			until = min(until, written.Start)
+		}
+	}
+	return until
+}
+
+// complete returns Snapshot.Complete: the end of the data in the range, limited by the watermark
+// while the range is being written. The watermark alone is not sufficient, because it continues past
+// the end of a replay and moves back when an older recording follows.
+func (c *collection) complete(now time.Time) evidence.Time {
+	end, limit := c.Range.Start, c.Range.End
+	for _, u := range c.updates.GetUpdates() {
+		if written := fromProto(u.GetRange()); written.Overlaps(c.Range) && u.GetSource() != evidencev1.Source_SOURCE_STORED_TRACES {
+			end = max(end, written.End)
+			if now.Sub(time.UnixMicro(int64(u.GetRevision()))) < settleTime {
+				limit = min(limit, max(c.Range.Start, evidence.Time(c.updates.GetWatermark())))
+			}
+		}
+	}
+	return min(end, limit)
+}

@@ -1,0 +1,114 @@
+// Package snapshot builds an evidence.Snapshot from stored telemetry. It attributes series to
+// entities and derives the call graph and the changes.
+package snapshot
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
+)
+
+// maxOperations limits the operations of a service that have series. The others are still part of
+// the series of the service.
+const maxOperations = 30
+
+// Input is the stored telemetry of a snapshot.
+type Input struct {
+	Range     evidence.Range
+	Complete  evidence.Time
+	Series    []Series
+	Traces    []Trace
+	Templates []*logsv1.LogTemplate
+	Events    []*evidencev1.KubernetesEvent
+	Warnings  []string
+}
+
+// Build returns the snapshot of in. It overwrites the elements of in.Series, and shares their points
+// and the spans of in.Traces with the result.
+func Build(in *Input) *evidence.Snapshot {
+	entities, templates := newDirectory(in.Series), newTemplateTable(in.Templates)
+	for i := range in.Series {
+		s := &in.Series[i]
+		entities.attribute(s)
+		if s.Signal == evidence.LogRecords {
+			s.Name = templates.currentID(s.Name)
+		}
+	}
+	out := &evidence.Snapshot{
+		Range: in.Range, Complete: in.Complete, Edges: edges(in.Series), Series: limitOperations(mergeSeries(in.Series)),
+		Warnings: slices.Compact(slices.Sorted(slices.Values(in.Warnings))),
+	}
+	out.Traces = buildTraces(in, entities, templates)
+	out.Changes = changes(in, entities)
+	out.Entities, out.Templates = entities.list(in.Series), templates.used
+	return out
+}
+
+// edges returns the sorted call graph. An edge with any synchronous call is synchronous.
+func edges(series []Series) (out []evidence.Edge) {
+	async := map[evidence.Edge]bool{}
+	for i := range series {
+		s := &series[i]
+		e := evidence.Edge{Caller: s.Entity, Callee: s.Peer}
+		if all, seen := async[e]; s.Peer != "" && (!seen || all && s.Signal == evidence.Requests) {
+			async[e] = s.async
+		}
+	}
+	for e := range async {
+		e.Async = async[e]
+		out = append(out, e)
+	}
+	slices.SortFunc(out, func(a, b evidence.Edge) int {
+		return cmp.Or(cmp.Compare(a.Caller, b.Caller), cmp.Compare(a.Callee, b.Callee))
+	})
+	return out
+}
+
+// mergeSeries sorts series and combines the derived ones that have the same subject, such as those of
+// merged templates.
+func mergeSeries(series []Series) []evidence.Series {
+	type key = [7]string
+	groups := map[key][]evidence.Series{}
+	for i := range series {
+		s := &series[i]
+		k := key{s.Entity, string(s.Source), s.Peer, s.Operation, s.Instance, string(s.Signal), s.Name}
+		groups[k] = append(groups[k], s.Series)
+	}
+	out := make([]evidence.Series, 0, len(series))
+	for _, k := range slices.SortedFunc(maps.Keys(groups), func(a, b key) int { return slices.Compare(a[:], b[:]) }) {
+		if group := groups[k]; group[0].Signal == "" {
+			out = append(out, group...)
+		} else {
+			out = append(out, combine(group))
+		}
+	}
+	return out
+}
+
+// limitOperations keeps the operations of each service with the most errors, then the most time.
+func limitOperations(series []evidence.Series) []evidence.Series {
+	type operation struct{ entity, name string }
+	totals := map[evidence.Signal]map[operation]float64{evidence.Errors: {}, evidence.Latency: {}}
+	for i := range series {
+		if s := &series[i]; s.Operation != "" && totals[s.Signal] != nil {
+			total := 0.0
+			for j, v := range s.Values {
+				total += v * s.Counts[j]
+			}
+			totals[s.Signal][operation{s.Entity, s.Operation}] = total
+		}
+	}
+	failures, seconds := totals[evidence.Errors], totals[evidence.Latency]
+	count, excess := map[string]int{}, map[operation]bool{}
+	for _, op := range slices.SortedFunc(maps.Keys(seconds), func(a, b operation) int {
+		return cmp.Or(cmp.Compare(failures[b], failures[a]), cmp.Compare(seconds[b], seconds[a]), cmp.Compare(a.name, b.name))
+	}) {
+		count[op.entity]++
+		excess[op] = count[op.entity] > maxOperations
+	}
+	return slices.DeleteFunc(series, func(s evidence.Series) bool { return excess[operation{s.Entity, s.Operation}] })
+}

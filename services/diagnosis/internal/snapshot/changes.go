@@ -1,0 +1,175 @@
+package snapshot
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+)
+
+const (
+	// A process has started or stopped if its signal has data for at least minAbsence, and for
+	// absenceFactor times the longest pause of the process, before or after it.
+	minAbsence    = 15 * time.Second
+	absenceFactor = 2
+	// maxOverlap is how long a replaced process may run beside its successor. It is twice the default
+	// termination grace period of Kubernetes.
+	maxOverlap = time.Minute
+	// maxDowntime is how long a replacement may take. It is the longest restart backoff of Kubernetes.
+	maxDowntime = 5 * time.Minute
+)
+
+type processKey struct{ entity, instance, version, containerID string }
+
+// process is one run of an instance.
+type process struct {
+	processKey
+	seen evidence.Range
+	// started and stopped report whether the ends of seen are events rather than limits of the data.
+	started, stopped bool
+	replaced         bool
+}
+
+// changes returns the changes that resources and Kubernetes events show, sorted by time.
+func changes(in *Input, entities *directory) (out []evidence.Change) {
+	for _, group := range processes(in) {
+		out = append(out, processChanges(group)...)
+	}
+	slices.SortFunc(out, func(a, b evidence.Change) int {
+		return cmp.Or(cmp.Compare(a.Time, b.Time), slices.Compare(
+			[]string{a.Entity, a.Instance, string(a.Kind), a.Reason, a.Description},
+			[]string{b.Entity, b.Instance, string(b.Kind), b.Reason, b.Description}))
+	})
+	return slices.Compact(out)
+}
+
+// processes returns the processes of each entity, sorted by start.
+func processes(in *Input) map[string][]*process {
+	byKey, byEntity, windows := map[processKey]*process{}, map[string][]*process{}, activeWindows(in)
+	for i := range in.Series {
+		s := &in.Series[i]
+		if s.Signal != evidence.Items {
+			continue
+		}
+		key, seen := processKey{s.Entity, s.Instance, s.resource.GetVersion(), s.resource.GetContainerId()}, s.extent()
+		p := byKey[key]
+		if p == nil {
+			p = &process{processKey: key, seen: seen}
+			byKey[key], byEntity[s.Entity] = p, append(byEntity[s.Entity], p)
+		}
+		p.seen = evidence.Range{Start: min(p.seen.Start, seen.Start), End: max(p.seen.End, seen.End)}
+	}
+	for i := range in.Series {
+		if s := &in.Series[i]; s.Signal == evidence.Items {
+			byKey[processKey{s.Entity, s.Instance, s.resource.GetVersion(), s.resource.GetContainerId()}].observe(s, windows[s.Source])
+		}
+	}
+	for _, group := range byEntity {
+		slices.SortStableFunc(group, func(a, b *process) int { return cmp.Compare(a.seen.Start, b.seen.Start) })
+	}
+	return byEntity
+}
+
+// activeWindows returns the sorted times up to in.Complete at which each source has any data.
+func activeWindows(in *Input) map[evidence.Source][]evidence.Time {
+	sets := map[evidence.Source]map[evidence.Time]bool{evidence.Spans: {}, evidence.Metrics: {}, evidence.Logs: {}}
+	for i := range in.Series {
+		if s := &in.Series[i]; s.Signal == evidence.Items {
+			set := sets[s.Source]
+			for _, t := range s.Until(in.Complete).Times {
+				set[t] = true
+			}
+		}
+	}
+	out := map[evidence.Source][]evidence.Time{}
+	for source, set := range sets {
+		out[source] = slices.Sorted(maps.Keys(set))
+	}
+	return out
+}
+
+// observe sets started or stopped if one of the process's Items series is absent while its source
+// has data. A gap in all data shows neither.
+func (p *process) observe(items *Series, windows []evidence.Time) {
+	pause := eventtime.Step
+	for i := 1; i < len(items.Times); i++ {
+		pause = max(pause, items.Times[i].Sub(items.Times[i-1]))
+	}
+	absence := max(minAbsence, absenceFactor*pause)
+	hasData := func(from evidence.Time) bool {
+		i, _ := slices.BinarySearch(windows, from)
+		return i < len(windows) && windows[i] <= from.Add(maxDowntime)
+	}
+	p.started = p.started || hasData(p.seen.Start.Add(-absence-maxDowntime))
+	// A single point does not show how often the process reports.
+	p.stopped = p.stopped || len(items.Times) > 1 && hasData(p.seen.End.Add(absence))
+}
+
+// processChanges returns the changes of one entity. The first telemetry of an entity is not a
+// change, and neither is its last.
+func processChanges(group []*process) (out []evidence.Change) {
+	for i, p := range group {
+		earlier := slices.DeleteFunc(slices.Clone(group[:i]), func(o *process) bool { return p.seen.Start.Sub(o.seen.Start) < minAbsence })
+		if p.started && len(earlier) > 0 {
+			if change, ok := p.startChange(earlier, group[:i]); ok {
+				out = append(out, change)
+			}
+		}
+	}
+	return out
+}
+
+// startChange classifies the start of p. established and preceding list the processes that started
+// well before it and at any time before it.
+func (p *process) startChange(established, preceding []*process) (evidence.Change, bool) {
+	change := evidence.Change{Time: p.seen.Start, Entity: p.entity, Instance: p.instance}
+	old := p.predecessor(established)
+	if old != nil {
+		old.replaced = true
+	}
+	switch previous := p.previousVersion(old, preceding); {
+	case p.version != "" && previous != "" && previous != p.version:
+		change.Kind, change.Version, change.Previous = evidence.Deploy, p.version, previous
+		change.Description = fmt.Sprintf("Version changed from %s to %s", previous, p.version)
+	case p.instance == "":
+		return change, false
+	case old != nil && old.instance == p.instance:
+		change.Kind, change.Description = evidence.Restart, fmt.Sprintf("Instance %s restarted", p.instance)
+	case old != nil:
+		change.Kind, change.Description = evidence.Restart, fmt.Sprintf("Instance %s replaced %s", p.instance, old.instance)
+	case slices.ContainsFunc(preceding, func(o *process) bool { return o.instance == p.instance }):
+		return change, false // another container or signal of a running instance
+	default:
+		change.Kind, change.Description = evidence.Scale, fmt.Sprintf("Instance %s was added", p.instance)
+	}
+	return change, true
+}
+
+// predecessor returns the process that stopped closest to the start of p and has no other successor,
+// or nil.
+func (p *process) predecessor(candidates []*process) (closest *process) {
+	downtime := func(o *process) time.Duration { return p.seen.Start.Sub(o.seen.End) }
+	for _, o := range candidates {
+		d := downtime(o)
+		if o.stopped && !o.replaced && d >= -maxOverlap && d <= maxDowntime && (closest == nil || d.Abs() < downtime(closest).Abs()) {
+			closest = o
+		}
+	}
+	return closest
+}
+
+// previousVersion returns the version of the predecessor, which may be nil, or else the last version
+// to start.
+func (p *process) previousVersion(predecessor *process, preceding []*process) (version string) {
+	if predecessor != nil && predecessor.version != "" {
+		return predecessor.version
+	}
+	for _, o := range preceding {
+		version = cmp.Or(o.version, version)
+	}
+	return version
+}

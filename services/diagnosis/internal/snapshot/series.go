@@ -1,0 +1,86 @@
+package snapshot
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+)
+
+// Series is a stored series whose entity and peer are not resolved yet. Its points are immutable.
+type Series struct {
+	evidence.Series
+	resource, peer *evidencev1.Resource
+	async          bool
+}
+
+// NewSeries converts a series. The result aliases it.
+func NewSeries(source evidencev1.Source, in *evidencev1.Series) Series {
+	sources := [...]evidence.Source{
+		evidencev1.Source_SOURCE_SPANS: evidence.Spans, evidencev1.Source_SOURCE_METRICS: evidence.Metrics, evidencev1.Source_SOURCE_LOGS: evidence.Logs,
+	}
+	times := make([]evidence.Time, len(in.GetTimes()))
+	for i, t := range in.GetTimes() {
+		times[i] = evidence.Time(t)
+	}
+	return Series{resource: in.GetResource(), peer: in.GetPeer(), async: in.GetAsync(), Series: evidence.Series{
+		Entity: in.GetResource().GetServiceId(), Instance: in.GetResource().GetInstance(), Peer: in.GetPeer().GetServiceId(),
+		Source: sources[source], Signal: evidence.Signal(in.GetSignal()), Operation: in.GetOperation(),
+		Name: in.GetName(), Unit: in.GetUnit(), Attributes: in.GetAttributes(), Rate: in.GetRate(),
+		Times: times, Values: in.GetValues(), Counts: in.GetCounts(), P50: in.GetP50(), P90: in.GetP90(),
+	}}
+}
+
+// SizeBytes estimates the memory that s uses.
+func (s Series) SizeBytes() int {
+	const overhead = 1024
+	return overhead + 8*(len(s.Times)+len(s.Values)+len(s.Counts)+len(s.P50)+len(s.P90))
+}
+
+// Until returns s without the points after t.
+func (s Series) Until(t evidence.Time) Series {
+	_, n := s.Bounds(evidence.Range{End: t})
+	head := func(column []float64) []float64 { return column[:min(n, len(column))] }
+	s.Times, s.Values, s.Counts, s.P50, s.P90 = s.Times[:n], head(s.Values), head(s.Counts), head(s.P50), head(s.P90)
+	return s
+}
+
+// Overlay returns s, which must have points, with the points of base that precede or follow them.
+func (s Series) Overlay(base Series) Series {
+	from, to := base.Bounds(evidence.Range{Start: s.Times[0] - 1, End: s.Times[len(s.Times)-1]})
+	s.Times, s.Values = splice(base.Times, from, to, s.Times), splice(base.Values, from, to, s.Values)
+	s.Counts, s.P50, s.P90 = splice(base.Counts, from, to, s.Counts), splice(base.P50, from, to, s.P50), splice(base.P90, from, to, s.P90)
+	return s
+}
+
+func splice[T any](base []T, from, to int, middle []T) []T {
+	if len(base) == 0 {
+		return middle
+	}
+	return slices.Concat(base[:from], middle, base[to:])
+}
+
+// combine returns the series of all events of several derived series with the same signal.
+func combine(parts []evidence.Series) evidence.Series {
+	out := parts[0]
+	if len(parts) == 1 {
+		return out
+	}
+	isRate := out.Signal == evidence.Requests || out.Signal == evidence.Items || out.Signal == evidence.LogRecords
+	values, counts := map[evidence.Time]float64{}, map[evidence.Time]float64{}
+	for _, s := range parts {
+		for i, t := range s.Times {
+			if counts[t] += s.Counts[i]; isRate {
+				values[t] += s.Values[i]
+			} else {
+				values[t] += (s.Values[i] - values[t]) * s.Counts[i] / counts[t]
+			}
+		}
+	}
+	out.Times, out.Values, out.Counts = slices.Sorted(maps.Keys(counts)), nil, nil
+	for _, t := range out.Times {
+		out.Values, out.Counts = append(out.Values, values[t]), append(out.Counts, counts[t])
+	}
+	return out
+}

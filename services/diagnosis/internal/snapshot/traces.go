@@ -1,0 +1,164 @@
+package snapshot
+
+import (
+	"cmp"
+	"encoding/hex"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+)
+
+// Trace is an immutable trace whose templates and unanswered calls are not resolved yet.
+type Trace struct {
+	evidence.Trace
+	// templates holds the template ID of each element of Logs.
+	templates []string
+	// responses lists the services that responded to the calls of the trace.
+	responses []response
+}
+
+// target is an address that a service calls.
+type target struct{ caller, address string }
+
+type response struct {
+	target
+	callee string
+}
+
+// SizeBytes estimates the memory that t uses.
+func (t *Trace) SizeBytes() int {
+	const traceBytes, spanBytes, logBytes = 192, 160, 40
+	return traceBytes + spanBytes*len(t.Spans) + logBytes*len(t.Logs)
+}
+
+// interner deduplicates strings.
+type interner map[string]string
+
+func (in interner) intern(s string) string {
+	if known, ok := in[s]; ok {
+		return known
+	}
+	in[s] = s
+	return s
+}
+
+// NewTraces joins stored traces with their logs, which may be nil and may include further traces.
+func NewTraces(stored []*evidencev1.Trace, logs *evidencev1.ReadTraceLogsResponse) (out []Trace) {
+	texts, byTrace := interner{}, map[string][]*evidencev1.Log{}
+	for _, t := range logs.GetTraces() {
+		byTrace[string(t.GetTraceId())] = t.GetLogs()
+	}
+	for _, t := range stored {
+		out = append(out, newTrace(t, byTrace[string(t.GetId())], texts))
+		delete(byTrace, string(t.GetId()))
+	}
+	for id, records := range byTrace {
+		start := records[0].GetTimeUnixNano() / int64(time.Millisecond)
+		out = append(out, newTrace(&evidencev1.Trace{Id: []byte(id), Start: start, Weight: logs.GetOthersWeight()}, records, texts))
+	}
+	return out
+}
+
+func newTrace(in *evidencev1.Trace, logs []*evidencev1.Log, texts interner) Trace {
+	t := Trace{Trace: evidence.Trace{ID: hex.EncodeToString(in.GetId()), Start: evidence.Time(in.GetStart()), Weight: in.GetWeight()}}
+	t.Spans = slices.Grow(t.Spans, len(in.GetSpans()))
+	for _, s := range in.GetSpans() {
+		span := evidence.Span{
+			Parent: int(s.GetParent()), Entity: texts.intern(s.GetEntity()), Instance: texts.intern(s.GetInstance()),
+			Name: texts.intern(s.GetName()), Kind: int(s.GetKind()), Peer: texts.intern(cmp.Or(s.GetCallee(), s.GetAddress())),
+			Offset: time.Duration(s.GetOffset()), Duration: time.Duration(s.GetDuration()), Critical: time.Duration(s.GetCritical()),
+			Connect: s.GetConnect(), Failed: s.GetFailed(), Error: texts.intern(s.GetError()),
+		}
+		t.Spans = append(t.Spans, span)
+		if s.GetCallee() != "" && s.GetAddress() != "" {
+			t.responses = append(t.responses, response{target{span.Entity, texts.intern(s.GetAddress())}, span.Peer})
+		}
+	}
+	for _, l := range logs {
+		t.templates = append(t.templates, texts.intern(l.GetTemplateId()))
+		t.Logs = append(t.Logs, evidence.Log{
+			Span:   slices.IndexFunc(in.GetSpans(), func(s *evidencev1.Span) bool { return s.GetId() == l.GetSpanId() }),
+			Offset: time.Unix(0, l.GetTimeUnixNano()).Sub(t.Start.UTC()),
+		})
+	}
+	return t
+}
+
+func buildTraces(in *Input, entities *directory, templates *templateTable) []evidence.Trace {
+	traces, peers := distinctTraces(in), peerResolver{entities, map[target]string{}}
+	for _, t := range traces {
+		for _, r := range t.responses {
+			peers.known[r.target] = r.callee
+		}
+	}
+	out := make([]evidence.Trace, len(traces))
+	for i, t := range traces {
+		out[i] = t.Trace
+		out[i].Spans, out[i].Logs = peers.resolveSpans(t.Spans), slices.Grow([]evidence.Log(nil), len(t.Logs))
+		for j, l := range t.Logs {
+			if index, ok := templates.use(t.templates[j]); ok {
+				l.Template = index
+				out[i].Logs = append(out[i].Logs, l)
+			}
+		}
+	}
+	return out
+}
+
+// distinctTraces returns the traces sorted by start. It omits a trace without spans if it is part of
+// another one, or so recent that its records may still arrive.
+func distinctTraces(in *Input) (out []*Trace) {
+	seen := make(map[string]bool, len(in.Traces))
+	for i := range in.Traces {
+		if t := &in.Traces[i]; len(t.Spans) > 0 && t.Start <= in.Range.End && !seen[t.ID] {
+			out, seen[t.ID] = append(out, t), true
+		}
+	}
+	for i := range in.Traces {
+		if t := &in.Traces[i]; t.Start <= in.Complete && !seen[t.ID] {
+			out, seen[t.ID] = append(out, t), true
+		}
+	}
+	slices.SortFunc(out, func(a, b *Trace) int { return cmp.Or(cmp.Compare(a.Start, b.Start), cmp.Compare(a.ID, b.ID)) })
+	return out
+}
+
+// peerResolver maps the address of a call without a response to an entity.
+type peerResolver struct {
+	entities *directory
+	known    map[target]string
+}
+
+// resolveSpans returns spans, or a copy if a peer changes. A connection wait has the peer of the call
+// that encloses it.
+func (r peerResolver) resolveSpans(spans []evidence.Span) []evidence.Span {
+	copied := false
+	for i := range spans {
+		s := &spans[i]
+		peer := r.resolve(target{s.Entity, s.Peer})
+		if s.Connect && s.Parent >= 0 && spans[s.Parent].Entity == s.Entity {
+			peer = cmp.Or(spans[s.Parent].Peer, peer)
+		}
+		if peer != s.Peer {
+			if !copied {
+				spans, copied = slices.Clone(spans), true
+			}
+			spans[i].Peer = peer
+		}
+	}
+	return spans
+}
+
+func (r peerResolver) resolve(t target) string {
+	if t.address == "" {
+		return ""
+	}
+	peer, ok := r.known[t]
+	if !ok {
+		peer = r.entities.find(t.address, t.caller)
+		r.known[t] = peer
+	}
+	return peer
+}
