@@ -131,7 +131,7 @@ func classOf(name words) Class {
 		return Lag
 	case name.has("pool hikaricp db+connection database+connection sql+connection"):
 		return Pool
-	case name.has("network net tcp udp socket packet rx tx") && !name.has(latencyTerms):
+	case name.has("network net tcp udp socket packet rx+byte tx+byte") && !name.has("request http"):
 		return Network
 	case name.has("size byte active inflight flight concurrent 4xx"):
 		return Unknown
@@ -156,6 +156,8 @@ func isIndirect(class Class, name words) bool {
 		return name.has("delay lag duration period") && !name.has("throttled")
 	case Memory:
 		return name.has("gc garbage paging fault failure cache cached virtual committed space allocated allocation heap+available")
+	case Network:
+		return !name.has("drop dropped loss lost retransmit retransmission retrans error err rtt latency delay p50 p90 p95 p99")
 	case Pool:
 		return !name.has("pending wait waiting timeout acquire queued")
 	}

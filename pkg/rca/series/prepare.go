@@ -75,7 +75,7 @@ func fromSpans(s *evidence.Series) Prepared {
 		p.Kind = symptom.SelfTime
 	case evidence.Transit:
 		p.Kind = symptom.Transit
-	case evidence.ConnectWait:
+	case evidence.ConnectWait, evidence.ConnectErrors:
 		p.Kind = symptom.PoolWait
 	}
 	return p
@@ -135,6 +135,8 @@ func (m Meaning) kind() symptom.Kind {
 		return symptom.Memory
 	case Disk:
 		return symptom.Disk
+	case Network:
+		return symptom.Network
 	case Pool:
 		return symptom.PoolWait
 	case Lag:

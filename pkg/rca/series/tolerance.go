@@ -1,0 +1,73 @@
+package series
+
+import (
+	"math"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+const (
+	// scoreFromZero is the score of a series that leaves a baseline of zeros. Without a unit, the
+	// change is known to be significant but not to be large.
+	scoreFromZero = 10
+	// schedulingNoiseSeconds is the variation that a busy machine adds to any span.
+	schedulingNoiseSeconds = 0.001
+)
+
+// toleranceOf returns the relative changes that are ordinary for a series. Memory is steadier than
+// latency. CPU usage varies with background work, and I/O comes in bursts.
+func toleranceOf(p *Prepared) tolerance {
+	switch {
+	case p.Ratio:
+		return tolerance{noise: 0.1, material: 0.5, floor: ratioNoise}
+	case p.Kind == symptom.Memory:
+		return tolerance{noise: 0.02, material: 0.2}
+	case p.Class == Latency && p.Source == evidence.Spans:
+		return tolerance{noise: 0.05, material: 0.3, floor: schedulingNoiseSeconds}
+	case p.Class == Latency:
+		return tolerance{noise: 0.04, material: 0.2}
+	case p.Kind == symptom.CPU, p.Class == Traffic:
+		return tolerance{noise: 0.05, material: 0.5}
+	}
+	return tolerance{noise: 0.15, material: 1}
+}
+
+// metric identifies the series that have a common unit, across entities.
+type metric struct {
+	class      Class
+	name, unit string
+}
+
+func (p *Prepared) metric() metric { return metric{p.Class, nameWithoutEntity(&p.Series), p.Unit} }
+
+// noiseFloors returns the smallest spread of each resource or error metric, as a fraction of its
+// largest mean in any series during the fault. Thus an idle service that triples its CPU usage, or a
+// small heap region that fills, does not outrank a change that is large in absolute terms.
+func noiseFloors(prepared []Prepared, fault evidence.Range) map[metric]float64 {
+	floors := make(map[metric]float64)
+	for i := range prepared {
+		p := &prepared[i]
+		if p.Ratio || p.Class == Latency || p.Class == Traffic {
+			continue
+		}
+		fraction := 0.005
+		if p.Class != CPU && p.Class != Memory {
+			fraction = 0.02 // these are often zero, so the floor is their only scale
+		}
+		from, to := p.Bounds(fault)
+		var mean float64
+		for _, v := range p.Values[from:to] {
+			mean += math.Abs(v) / float64(to-from)
+		}
+		key := p.metric()
+		floors[key] = max(floors[key], fraction*mean)
+	}
+	return floors
+}
+
+// scalesWithLoad reports whether the series is normally proportional to the request rate.
+func (p *Prepared) scalesWithLoad() bool {
+	return p.Class == CPU || p.Class == Network || p.Class == Errors && !p.Ratio ||
+		p.Rate && (p.Class == Disk || p.Class == Unknown)
+}

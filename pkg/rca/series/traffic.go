@@ -1,0 +1,79 @@
+package series
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// observeTraffic tests the incoming traffic of one entity in both directions and records its growth.
+func (o *observer) observeTraffic(group []*Prepared) []symptom.Observation {
+	total := o.totalTraffic(group)
+	if total == nil {
+		return nil
+	}
+	up, ok := o.test(total, total, Up, toleranceOf(total))
+	if !ok {
+		return nil
+	}
+	if up.before > 0 {
+		o.growth[total.Entity] = up.strength * max(0, up.during/up.before-1)
+	}
+	down, _ := o.test(total, total, Down, toleranceOf(total))
+	decrease := down.observation(nil)
+	decrease.Kind = symptom.TrafficDown
+	return []symptom.Observation{up.observation(nil), decrease}
+}
+
+// totalTraffic returns the request rate of a whole entity, or nil. The rate of one instance is not
+// suitable, because it changes when the service is scaled.
+func (o *observer) totalTraffic(group []*Prepared) *Prepared {
+	group = slices.DeleteFunc(slices.Clone(group), func(p *Prepared) bool {
+		return p.Client || p.Source == evidence.Spans && (p.Operation != "" || p.Instance != "")
+	})
+	if len(group) == 0 {
+		return nil
+	}
+	if i := slices.IndexFunc(group, func(p *Prepared) bool { return p.Source == evidence.Spans }); i >= 0 {
+		return withZeros(group[i], o.clocks[evidence.Spans])
+	}
+	longest := slices.MaxFunc(group, func(a, b *Prepared) int { return cmp.Compare(len(a.Times), len(b.Times)) })
+	return sum(slices.DeleteFunc(group, func(p *Prepared) bool { return p.Name != longest.Name }))
+}
+
+// withZeros returns p with a zero for each window after its first in which only others had spans.
+func withZeros(p *Prepared, c clock) *Prepared {
+	filled := *p
+	filled.Times = union(p.Times, c[c.ticksUntil(p.Times[0]):])
+	filled.Values, filled.Counts = make([]float64, len(filled.Times)), nil
+	for i, t := range p.Times {
+		at, _ := slices.BinarySearch(filled.Times, t)
+		filled.Values[at] = p.Values[i]
+	}
+	return &filled
+}
+
+// sum adds rates whose times need not be aligned.
+func sum(rates []*Prepared) *Prepared {
+	if len(rates) == 1 {
+		return rates[0]
+	}
+	total := *rates[0]
+	for _, p := range rates[1:] {
+		total.Times = union(total.Times, p.Times)
+	}
+	total.Values, total.Counts, total.P50, total.P90 = make([]float64, len(total.Times)), nil, nil, nil
+	total.Instance, total.Operation, total.Attributes = "", "", nil
+	for _, p := range rates {
+		// A value is held until the next one, allowing for jitter.
+		hold := interval(p.Times) * 3 / 2
+		for i, t := range total.Times {
+			if last := clock(p.Times).ticksUntil(t) - 1; last >= 0 && t.Sub(p.Times[last]) < hold {
+				total.Values[i] += p.Values[last]
+			}
+		}
+	}
+	return &total
+}
