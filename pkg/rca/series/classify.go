@@ -70,10 +70,10 @@ const (
 	limitTerms       = "limit quota capacity allocatable spec desired cpu+request memory+request " +
 		"resource+request cpu+count connection+max conn+max pool+max memory+max fd+max idle+min mem+total"
 	usageTerms = "utilization util usage used percent pct ratio exceeded"
-	errorTerms = "error err errored failure failed fail fault 5xx exception panic timeout rejected " +
+	errorTerms = "error err errored failure failed fail fault 5xx http5xx exception panic timeout rejected " +
 		"refused unavailable unsuccessful"
 	latencyTerms = "latency latencies lat duration delay elapsed rt rtt response+time resp+time " +
-		"responsetime request+time processing+time service+time query+time request+second"
+		"responsetime request+time processing+time service+time query+time request+second handling+second"
 	trafficTerms = "request req call rps qps tps rpm ops throughput load workload traffic invocation " +
 		"transaction queries handled response"
 	memoryTerms = "memory mem heap rss memstats oom swap working+set"

@@ -7,7 +7,7 @@ import (
 
 // Spreads of the standard normal distribution, which convert robust spreads to standard deviations.
 const (
-	sigmasPerMAD = 1.4826
+	sigmasPerMAD = 1.482602218505602
 	normalIQR    = 1.349
 	normalP75    = 0.6745
 	normalP95    = 1.645

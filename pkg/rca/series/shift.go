@@ -41,6 +41,8 @@ type shift struct {
 // normal is a robust summary of a baseline.
 type normal struct {
 	center float64
+	// drift is the increase of the level during the second half of the baseline.
+	drift float64
 	// core and tail are standard deviations, estimated from the quartiles and the 95th percentile.
 	core, tail   float64
 	independence float64
@@ -51,8 +53,10 @@ func summarize(baseline sample, faultStart evidence.Time) normal {
 	d = d.upTo(earlierFaultLimit(baseline.values, d, 0))
 	median := d.median()
 	core := max(d.iqr()/normalIQR, (d.quantile(0.75)-median)/normalP75, d.resolution()/2)
+	center := driftedCenter(median, baseline.recent(faultStart))
 	return normal{
-		center:       driftedCenter(median, baseline.recent(faultStart)),
+		center:       center,
+		drift:        center - median,
 		core:         core,
 		tail:         max(core, (d.quantile(0.95)-median)/normalP95),
 		independence: independence(baseline.values, median),
@@ -103,7 +107,7 @@ func compareLevels(baseline, fault sample, t tolerance) shift {
 	}
 	effective := min(maxEffectivePoints, base.independence*n*m/(n+m))
 	// The median of few points is as heavy-tailed as a single point.
-	medianError := max(floor, (core+(tail-core)/max(1, effective))/math.Sqrt(max(1, effective)))
+	medianError := max(floor, 2*base.drift, (core+(tail-core)/max(1, effective))/math.Sqrt(max(1, effective)))
 	sigmas := max((upper-expected)/tail-normalP75, (median-expected)/medianError)
 
 	s := shift{before: base.center, during: upper, score: (upper - expected) / math.Sqrt(core*tail)}
