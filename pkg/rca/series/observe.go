@@ -41,7 +41,20 @@ func Observe(snapshot *evidence.Snapshot, window symptom.Window) []symptom.Obser
 			observations = append(observations, best.observation(affectedInstances(results, window.Fault)))
 		}
 	}
-	return append(observations, o.observeSilence(snapshot)...)
+	return append(withoutBackgroundCalls(observations), o.observeSilence(snapshot)...)
+}
+
+// withoutBackgroundCalls removes slow calls to unnamed peers if the requests of the caller are not
+// slow. Such metrics include long polls and exports, for which no request waits.
+func withoutBackgroundCalls(observations []symptom.Observation) []symptom.Observation {
+	serves, slow := make(map[string]bool), make(map[string]bool)
+	for _, o := range observations {
+		serves[o.Entity] = serves[o.Entity] || o.Kind == symptom.Latency || o.Kind == symptom.TrafficUp
+		slow[o.Entity] = slow[o.Entity] || o.Kind == symptom.Latency && o.Strength >= present
+	}
+	return slices.DeleteFunc(observations, func(o symptom.Observation) bool {
+		return o.Kind == symptom.CallLatency && o.Peer == "" && serves[o.Entity] && !slow[o.Entity]
+	})
 }
 
 // Deviation tests one series for a change in either direction, regardless of its meaning. It returns

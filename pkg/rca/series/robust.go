@@ -31,6 +31,15 @@ func (d distribution) quantile(q float64) float64 {
 
 func (d distribution) median() float64 { return d.quantile(0.5) }
 
+// sustained returns the upper quartile. Of three or more values it ignores the largest, which
+// interpolation would not.
+func (d distribution) sustained() float64 {
+	if len(d) < 3 {
+		return d.median()
+	}
+	return d[3*(len(d)-1)/4]
+}
+
 func (d distribution) iqr() float64 { return d.quantile(0.75) - d.quantile(0.25) }
 
 // mad returns the median absolute deviation. It merges the deviations on both sides of the median,

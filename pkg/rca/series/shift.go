@@ -45,6 +45,7 @@ type normal struct {
 	drift float64
 	// core and tail are standard deviations, estimated from the quartiles and the 95th percentile.
 	core, tail   float64
+	resolution   float64
 	independence float64
 }
 
@@ -52,11 +53,12 @@ func summarize(baseline sample, faultStart evidence.Time) normal {
 	d := distributionOf(baseline.values)
 	d = d.upTo(earlierFaultLimit(baseline.values, d, 0))
 	median := d.median()
-	core := max(d.iqr()/normalIQR, (d.quantile(0.75)-median)/normalP75, d.resolution()/2)
+	core := max(d.iqr()/normalIQR, (d.quantile(0.75)-median)/normalP75)
 	center := driftedCenter(median, baseline.recent(faultStart))
 	return normal{
 		center:       center,
 		drift:        center - median,
+		resolution:   d.resolution(),
 		core:         core,
 		tail:         max(core, (d.quantile(0.95)-median)/normalP95),
 		independence: independence(baseline.values, median),
@@ -91,7 +93,7 @@ func driftedCenter(median float64, recent []float64) float64 {
 func compareLevels(baseline, fault sample, t tolerance) shift {
 	base, d := summarize(baseline, fault.times[0]), distributionOf(fault.values)
 	n, m := float64(len(baseline.values)), float64(len(d))
-	median, upper := d.median(), d.quantile(0.75)
+	median, upper := d.median(), d.sustained()
 	size := math.Abs(base.center)
 	expected := base.center + size*t.growth
 	if upper <= expected {
@@ -99,7 +101,7 @@ func compareLevels(baseline, fault sample, t tolerance) shift {
 	}
 
 	// A few points may be close to each other by chance.
-	floor := max(t.floor, size*max(t.noise, 0.5/n), size*samplingError(fault))
+	floor := max(t.floor, base.resolution/2, size*max(t.noise, 0.5/n), size*samplingError(fault))
 	core, tail := max(base.core, floor), max(base.tail, floor)
 	if core == 0 {
 		core = (upper - expected) / scoreFromZero

@@ -127,6 +127,9 @@ func formatBytes(v float64) string {
 
 // formatNumber returns v with three significant digits, or more if its integer part has more.
 func formatNumber(v float64) string {
+	if v == 0 {
+		return "0" // also for negative zero
+	}
 	if math.Abs(v) >= 100 {
 		return strconv.FormatFloat(v, 'f', 0, 64)
 	}

@@ -2,6 +2,9 @@ package series
 
 import (
 	"math"
+	"slices"
+
+	"gonum.org/v1/gonum/stat"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -25,6 +28,11 @@ func toleranceOf(p *Prepared) tolerance {
 		return tolerance{noise: 0.02, material: 0.2}
 	case p.Class == Latency && p.Source == evidence.Spans:
 		return tolerance{noise: 0.05, material: 0.3, floor: schedulingNoiseSeconds}
+	case p.Quantile > 0.95:
+		// Few requests determine a high quantile, and it jumps between the buckets of a histogram.
+		return tolerance{noise: 0.25, material: 1}
+	case p.Quantile > 0.5:
+		return tolerance{noise: 0.1, material: 0.4}
 	case p.Class == Latency:
 		return tolerance{noise: 0.04, material: 0.2}
 	case p.Kind == symptom.CPU, p.Class == Traffic:
@@ -41,27 +49,34 @@ type metric struct {
 
 func (p *Prepared) metric() metric { return metric{p.Class, nameWithoutEntity(&p.Series), p.Unit} }
 
-// noiseFloors returns the smallest spread of each resource or error metric, as a fraction of its
-// largest mean in any series during the fault. Thus an idle service that triples its CPU usage, or a
-// small heap region that fills, does not outrank a change that is large in absolute terms.
+// noiseFloors returns the smallest spread of each metric, from its level in all entities. Thus an idle
+// service that triples its CPU usage, or a small heap region that fills, does not outrank a change
+// that is large in absolute terms.
 func noiseFloors(prepared []Prepared, fault evidence.Range) map[metric]float64 {
-	floors := make(map[metric]float64)
-	for i := range prepared {
-		p := &prepared[i]
-		if p.Ratio || p.Class == Latency || p.Class == Traffic {
+	levels := make(map[metric][]float64)
+	for _, p := range pointers(prepared) {
+		from, to := p.Bounds(fault)
+		if from == to || p.Ratio || p.Source == evidence.Spans && p.Class != Traffic {
 			continue
 		}
-		fraction := 0.005
-		if p.Class != CPU && p.Class != Memory {
-			fraction = 0.02 // these are often zero, so the floor is their only scale
-		}
-		from, to := p.Bounds(fault)
-		var mean float64
-		for _, v := range p.Values[from:to] {
-			mean += math.Abs(v) / float64(to-from)
+		level := stat.Mean(p.Values[from:to], nil)
+		if p.Class == Latency {
+			level = slices.Min(p.Values) // a fault raises the latency of most entities
 		}
 		key := p.metric()
-		floors[key] = max(floors[key], fraction*mean)
+		levels[key] = append(levels[key], math.Abs(level))
+	}
+	floors := make(map[metric]float64, len(levels))
+	for key, all := range levels {
+		switch key.class {
+		case Latency:
+			floors[key] = 0.05 * distributionOf(all).median()
+		case CPU, Memory:
+			floors[key] = min(0.005*slices.Max(all), 0.25*distributionOf(all).quantile(0.75))
+		default:
+			// These are often zero, so the floor is their only scale.
+			floors[key] = 0.02 * slices.Max(all)
+		}
 	}
 	return floors
 }

@@ -14,7 +14,10 @@ func (o *observer) observeTraffic(group []*Prepared) []symptom.Observation {
 	if total == nil {
 		return nil
 	}
-	up, ok := o.test(total, total, Up, toleranceOf(total))
+	// A few requests to an idle service are not a surge.
+	surge := toleranceOf(total)
+	surge.floor = o.floors[total.metric()]
+	up, ok := o.test(total, total, Up, surge)
 	if !ok {
 		return nil
 	}
