@@ -3,8 +3,14 @@
 package rca
 
 import (
+	"cmp"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/series"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -20,11 +26,39 @@ type (
 // Diagnose explains the symptoms in r, with the earlier data as the baseline. If service is the name
 // or ID of an entity, it prefers the fault that affects that entity.
 func Diagnose(s *evidence.Snapshot, r evidence.Range, service string, m Model) Diagnosis {
-	return DiagnoseWindow(s, symptom.Window{Fault: r, Baseline: []evidence.Range{{End: r.Start}}}, nil, m)
+	var focus []string
+	for _, e := range s.Entities {
+		if service != "" && entity.MatchService(service, e.ID) {
+			focus = append(focus, e.ID)
+		}
+	}
+	return DiagnoseWindow(s, symptom.Window{Fault: r, Baseline: []evidence.Range{{End: r.Start}}}, focus, m)
 }
 
 // DiagnoseWindow explains the symptoms in w. If there are several independent faults, the result is
 // the one that affects most of the entities in focus, and the others are in its Concurrent field.
 func DiagnoseWindow(s *evidence.Snapshot, w symptom.Window, focus []string, m Model) Diagnosis {
-	return rank.Rank(s, w, nil, focus, m)
+	observations := slices.Concat(series.Observe(s, w), observeCustomMetrics(s, w, m))
+	return rank.Rank(s, w, observations, focus, m)
+}
+
+// observeCustomMetrics tests for the symptoms that the knowledge base defines by a metric name.
+func observeCustomMetrics(s *evidence.Snapshot, w symptom.Window, m Model) []symptom.Observation {
+	var observations []symptom.Observation
+	for _, definition := range cmp.Or(m.Knowledge, knowledge.Default()).Symptoms {
+		if definition.Metric == nil {
+			continue
+		}
+		for i := range s.Series {
+			metric := &s.Series[i]
+			if metric.Signal != "" || !definition.Metric.MatchString(metric.Name) {
+				continue
+			}
+			if o, ok := series.Deviation(metric, w); ok {
+				o.Kind = definition.Name
+				observations = append(observations, o)
+			}
+		}
+	}
+	return observations
 }

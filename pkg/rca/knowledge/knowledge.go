@@ -1,6 +1,14 @@
 // Package knowledge loads the YAML knowledge base of fault types and their symptoms.
 package knowledge
 
+import (
+	"regexp"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
 // Kind names a fault type. Users can add types to the built-in ones.
 type Kind string
 
@@ -29,26 +37,84 @@ const (
 	LostContext           Kind = "lost_context"
 )
 
-// File is a YAML file that extends the knowledge base. Name is used in errors.
-type File struct {
-	Name string `json:"name"`
-	Text string `json:"text"`
-}
+// Effect is a way in which a fault causes symptoms in another entity.
+type Effect string
+
+// The effects.
+const (
+	// EffectDependency is the effect of every fault on direct and indirect callers.
+	EffectDependency Effect = "dependency"
+	// EffectLoad is the effect of additional calls on callees.
+	EffectLoad Effect = "load"
+	// EffectStall is the effect of a process that reads responses late, so that its callees appear slow.
+	EffectStall Effect = "stall"
+)
 
 // Base is a knowledge base. It is not modified after loading and is safe for concurrent use.
-type Base struct{ Faults []*Fault }
-
-// Fault is a fault type.
-type Fault struct {
-	Kind  Kind
-	Title string
+type Base struct {
+	Symptoms []*Symptom `yaml:"symptoms"`
+	Faults   []*Fault   `yaml:"faults"`
 }
 
-// Default returns the built-in knowledge base.
-func Default() *Base { return &Base{} }
+// Symptom describes how a symptom counts as evidence.
+type Symptom struct {
+	Name symptom.Kind `yaml:"name"`
+	// Description is a noun phrase, such as "high CPU usage".
+	Description string `yaml:"description"`
+	// Weight scales the evidence that the entity with the symptom is the cause. A symptom with a
+	// weight of 0 only helps to determine the fault type.
+	Weight float64 `yaml:"weight"`
+	// InducedBy lists the effects of faults in other entities that explain the symptom.
+	InducedBy []Effect `yaml:"induced_by"`
+	// Metric, if set, defines the symptom as a deviation of a metric with a matching name.
+	Metric *regexp.Regexp `yaml:"metric"`
+	// Text, if set, defines the symptom as a matching error, log record or event that is new or more
+	// frequent.
+	Text *regexp.Regexp `yaml:"text"`
+}
 
-// Load returns the built-in knowledge base extended by files. Errors have the file name and line.
-func Load(files ...File) (*Base, error) { return Default(), nil }
+// Fault is a fault type. In its texts, {entity} stands for the name of the entity, and {peer},
+// {instance}, {version} and {node} for the corresponding details of the cause.
+type Fault struct {
+	Kind  Kind   `yaml:"kind"`
+	Title string `yaml:"title"`
+	// Entities restricts the type to some kinds of entities.
+	Entities []evidence.EntityKind `yaml:"entities"`
+	// Trigger is true for a type that states the origin of another fault, such as a deploy.
+	Trigger bool `yaml:"trigger"`
+	// Prior is the relative frequency of the type. It defaults to 1.
+	Prior float64 `yaml:"prior"`
+	// Required is the defining evidence: at least one symptom of each group must be present.
+	Required [][]symptom.Kind `yaml:"required"`
+	// Expected has the probability of each symptom given the fault. For required symptoms it
+	// defaults to 0.8.
+	Expected map[symptom.Kind]float64 `yaml:"expected"`
+	// Contradicting lists the symptoms that rule out the type.
+	Contradicting []symptom.Kind `yaml:"contradicting"`
+	// Induces is the effect on callees, if any.
+	Induces Effect `yaml:"induces"`
+	// Why is the answer with which the type ends a 5-Why chain.
+	Why       string   `yaml:"why"`
+	NextSteps []string `yaml:"next_steps"`
+}
+
+// AppliesTo reports whether an entity of the given kind can have the fault.
+func (f *Fault) AppliesTo(kind evidence.EntityKind) bool {
+	return len(f.Entities) == 0 || slices.Contains(f.Entities, kind)
+}
 
 // Fault returns the fault type of the given kind, or nil.
-func (b *Base) Fault(kind Kind) *Fault { return nil }
+func (b *Base) Fault(kind Kind) *Fault {
+	if i := slices.IndexFunc(b.Faults, func(f *Fault) bool { return f.Kind == kind }); i >= 0 {
+		return b.Faults[i]
+	}
+	return nil
+}
+
+// Symptom returns the symptom of the given name, or nil.
+func (b *Base) Symptom(name symptom.Kind) *Symptom {
+	if i := slices.IndexFunc(b.Symptoms, func(s *Symptom) bool { return s.Name == name }); i >= 0 {
+		return b.Symptoms[i]
+	}
+	return nil
+}

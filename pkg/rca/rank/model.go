@@ -48,3 +48,22 @@ type Model struct {
 	// Weights defaults to DefaultWeights if nil.
 	Weights Weights
 }
+
+// of returns the weight of the method that observes a symptom.
+func (w Weights) of(kind symptom.Kind) float64 {
+	switch kind {
+	case symptom.CriticalPath:
+		return w[CriticalPath]
+	case symptom.ErrorOrigin:
+		return w[ErrorOrigin]
+	case symptom.CodePath:
+		return w[Sequences]
+	case symptom.ErrorLogs:
+		return w[Logs]
+	case precedence:
+		return w[Granger]
+	case newVersion, newConfig:
+		return w[Changes]
+	}
+	return 1
+}

@@ -1,12 +1,90 @@
 // Package rank infers the causes of observed symptoms.
+//
+// It weighs the symptoms of each entity, determines the fault type that the entity would have,
+// connects the entities in a causal graph, and computes the posterior probability of each being the
+// cause in a Bayesian network. docs/root-cause-analysis.md explains the method.
 package rank
 
 import (
+	"cmp"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/rca/causalgraph"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
-// Rank explains the observations of a window.
+// maxFaults bounds the independent faults that are reported for one window.
+const maxFaults = 3
+
+// analysis holds the state of one call of Rank.
+type analysis struct {
+	Model
+	snapshot *evidence.Snapshot
+	window   symptom.Window
+	// nodes has all entities, sorted by ID.
+	nodes []*node
+	byID  map[string]*node
+	// candidates has the entities with the most evidence, strongest first.
+	candidates []*node
+	graph      *causalgraph.Graph
+	changes    []Change
+}
+
+// Rank explains the observations of a window. If there are several independent faults, the result is
+// the one that affects most of the entity IDs in focus, and the others are in its Concurrent field.
+// Rank is deterministic and does not modify its arguments.
 func Rank(s *evidence.Snapshot, w symptom.Window, observations []symptom.Observation, focus []string, m Model) Diagnosis {
-	return Diagnosis{Window: w, Verdict: Inconclusive}
+	a := newAnalysis(s, w, observations, m)
+	faults := a.independentFaults()
+	slices.SortStableFunc(faults, func(x, y ranking) int { return cmp.Compare(y.coverage(focus), x.coverage(focus)) })
+
+	common := Diagnosis{Window: w, Verdict: Inconclusive, Health: a.health(), Symptoms: a.symptoms()}
+	if len(faults) == 0 {
+		common.Changes = a.reportChanges(nil)
+		return common
+	}
+	d := a.report(common, faults[0])
+	for _, other := range faults[1:] {
+		d.Concurrent = append(d.Concurrent, a.report(common, other))
+	}
+	return d
+}
+
+func newAnalysis(s *evidence.Snapshot, w symptom.Window, observations []symptom.Observation, m Model) *analysis {
+	m.Knowledge = cmp.Or(m.Knowledge, knowledge.Default())
+	if m.Weights == nil {
+		m.Weights = DefaultWeights()
+	}
+	a := &analysis{Model: m, snapshot: s, window: w, byID: map[string]*node{}}
+	a.addEntities(observations)
+	a.matchTexts(observations)
+	for _, n := range a.nodes {
+		a.discountSideEffects(n)
+	}
+	for _, n := range a.nodes {
+		a.deriveAmplification(n)
+		a.deriveInstances(n)
+	}
+	a.deriveNodes()
+	a.assessChanges()
+	a.selectCandidates()
+	a.derivePrecedence()
+	types := newTypeModel(m)
+	for _, n := range a.candidates {
+		n.weigh()
+		types.classify(n)
+	}
+	a.connect()
+	return a
+}
+
+// must unwraps a result of package bayesnet. The networks of this package are trees whose evidence
+// has a positive probability, so an error is a programming error.
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
 }

@@ -1,0 +1,261 @@
+# The built-in knowledge base. docs/how-to/fault-types.md describes the format.
+
+symptoms:
+  # Symptoms that the callers of a faulty entity also have. Symptoms of calls belong to the callee.
+  - {name: latency, description: increased latency, weight: 1, induced_by: [dependency, load, stall]}
+  - {name: call_latency, description: slow incoming calls, weight: 1, induced_by: [dependency, load, stall]}
+  - {name: errors, description: failed requests, weight: 1, induced_by: [dependency, load]}
+  - {name: call_errors, description: failed incoming calls, weight: 1, induced_by: [dependency, load]}
+  - {name: error_logs, description: new error logs, weight: 0.8, induced_by: [dependency, load]}
+  - {name: pool_wait, description: waits for connections, weight: 1, induced_by: [dependency, load]}
+  - {name: lag, description: delayed messages, weight: 1, induced_by: [dependency, load]}
+  - {name: retries, description: repeated calls, weight: 0.5, induced_by: [dependency, load]}
+  - {name: metric, description: an unusual metric, weight: 0.4, induced_by: [dependency, load]}
+  - {name: traffic_up, description: increased traffic, weight: 0.2, induced_by: [dependency, load]}
+  - {name: traffic_down, description: decreased traffic, weight: 0.2, induced_by: [dependency, load, stall]}
+
+  # Symptoms that locate a fault.
+  - {name: self_time, description: increased self time, weight: 1, induced_by: [load]}
+  - {name: transit, description: network or queueing delay, weight: 1, induced_by: [load, stall]}
+  - {name: critical_path, description: added time on the critical path, weight: 1, induced_by: [load, stall]}
+  - {name: own_errors, description: errors without a failed call, weight: 1, induced_by: [load]}
+  - {name: error_origin, description: errors that originate in the entity, weight: 1, induced_by: [load]}
+  - {name: unanswered, description: unanswered calls, weight: 1, induced_by: [load]}
+  - {name: silence, description: missing telemetry, weight: 1.5}
+  - {name: cpu, description: high CPU usage, weight: 1.3, induced_by: [load]}
+  - {name: memory, description: high memory usage, weight: 1, induced_by: [load]}
+  - {name: disk, description: high disk usage, weight: 0.8, induced_by: [load]}
+  - {name: network, description: packet loss or delay, weight: 1, induced_by: [load]}
+  - {name: code_path, description: a changed span or log sequence, weight: 1.3, induced_by: [load]}
+  - {name: lost_context, description: broken traces, weight: 2}
+
+  # Symptoms that are derived from other symptoms and from changes.
+  - {name: amplification, description: retries that multiply the load on a dependency, weight: 1}
+  - {name: precedence, description: series that predict those of other entities, weight: 1}
+  - {name: some_instances, description: symptoms confined to some instances}
+  - {name: one_node, description: symptoms of several services on one node, weight: 1}
+  - {name: new_version, description: symptoms that came with a new version, weight: 1}
+  - {name: new_config, description: symptoms that came with a configuration change, weight: 1}
+
+  # Symptoms in errors, logs and events.
+  - name: out_of_memory
+    description: out-of-memory errors
+    weight: 1
+    text: '(?i)out ?of ?memory|oom.?kill|cannot allocate memory'
+  - name: disk_full
+    description: errors about a full disk
+    text: '(?i)no space left|ENOSPC|disk (is )?full'
+  - name: pool_timeout
+    description: connection pool errors
+    text: '(?i)pool.{0,40}(exhausted|time(d )?out|limit)|time(d )?out.{0,40}(acquir|from (the )?pool)'
+
+faults:
+  - kind: unknown
+    title: '{entity} has a fault of unknown type'
+    why: The fault is in {entity} or in a dependency that sends no telemetry. No fault type has its defining evidence.
+    next_steps:
+      - Compare the logs and resource usage of {entity} with the time before the incident.
+      - Send traces and runtime metrics from {entity} so that the fault type can be determined.
+
+  - kind: down
+    title: '{entity} is down'
+    entities: [service, host]
+    prior: 2
+    required: [[unanswered, silence]]
+    expected: {call_errors: 0.9, traffic_down: 0.9, error_origin: 0.8, call_latency: 0.5, critical_path: 0.5, transit: 0.3}
+    contradicting: [traffic_up]
+    why: '{entity} has stopped or is unreachable.'
+    next_steps:
+      - Check whether the processes of {entity} are running, and read their last logs and exit status.
+      - Restart {entity} or route traffic to healthy instances.
+
+  - kind: errors
+    title: '{entity} returns errors'
+    entities: [service]
+    required: [[error_origin, own_errors, errors, error_logs, call_errors]]
+    expected: {error_logs: 0.6, code_path: 0.5}
+    why: The errors originate in {entity}, not in its dependencies.
+    next_steps:
+      - Read the error message and the stack trace of a failed request to {entity}.
+      - Check whether the failed requests have an operation or input in common.
+
+  - kind: slow_code
+    title: '{entity} is slow'
+    entities: [service]
+    required: [[self_time]]
+    expected: &slow
+      self_time: 0.9
+      latency: 0.9
+      call_latency: 0.9
+      critical_path: 0.9
+      # Slow requests fill queues and time out.
+      transit: 0.2
+      lag: 0.3
+      errors: 0.4
+      call_errors: 0.4
+      own_errors: 0.4
+      error_origin: 0.4
+      error_logs: 0.4
+      unanswered: 0.2
+      code_path: 0.2
+    why: '{entity} spends the additional time in its own code or in calls that are not traced.'
+    next_steps:
+      - Compare the flame graphs of {entity} before and during the incident.
+      - Look for lock contention and for blocking calls without spans.
+
+  - kind: cpu
+    title: '{entity} is short of CPU'
+    required: [[cpu]]
+    expected: {<<: *slow, cpu: 0.95, self_time: 0.8, transit: 0.5, memory: 0.15, pool_wait: 0.2}
+    induces: stall
+    why: Requests to {entity} wait for CPU time.
+    next_steps:
+      - Take a CPU profile of {entity}, and check for throttling and competing processes.
+      - Raise the CPU limit of {entity} or add replicas.
+
+  - kind: memory
+    title: '{entity} is under memory pressure'
+    required: [[memory, out_of_memory]]
+    expected: {<<: *slow, memory: 0.95, self_time: 0.7, cpu: 0.6, transit: 0.4, silence: 0.3, disk: 0.3}
+    induces: stall
+    why: The memory usage of {entity} grew, which causes garbage collection pauses, paging or termination.
+    next_steps:
+      - Take a heap profile of {entity} and look for a leak or an unbounded cache.
+      - Restart {entity} or raise its memory limit as a temporary measure.
+
+  - kind: disk
+    title: The disk of {entity} is saturated or full
+    prior: 0.5
+    required: [[disk, disk_full]]
+    expected: {<<: *slow, disk: 0.95, cpu: 0.4, memory: 0.3}
+    why: '{entity} waits for its disk or cannot write to it.'
+    next_steps:
+      - Check the free space and I/O limits of the volumes of {entity}.
+
+  - kind: pool_exhaustion
+    title: A connection pool of {entity} is exhausted
+    entities: [service]
+    prior: 2
+    required: [[pool_wait, pool_timeout]]
+    expected: {<<: *slow, pool_wait: 0.95, self_time: 0.5, errors: 0.6, call_errors: 0.6, error_logs: 0.6}
+    why: Requests in {entity} wait for a free connection to {peer}.
+    next_steps:
+      - Check {entity} for connections that are not released.
+      - Check {peer} for blocked or long transactions that hold connections.
+      - Restart {entity} or enlarge the pool as a temporary measure.
+
+  - kind: queueing
+    title: Calls to {entity} are delayed in a queue or the network
+    required: [[transit, network]]
+    expected: {<<: *slow, transit: 0.95, network: 0.6, latency: 0.4, self_time: 0.15}
+    induces: stall
+    why: The additional time passes before {entity} starts a request or after it responds.
+    next_steps:
+      - Check the accept queue and the worker limit of {entity}.
+      - Check proxies, packet loss and round-trip time between {entity} and its callers.
+
+  - kind: slow_dependency
+    title: '{entity} responds slowly'
+    entities: [database, queue, external]
+    required: [[call_latency, latency, critical_path]]
+    expected: {self_time: 0.8, errors: 0.2, call_errors: 0.2, own_errors: 0.2, error_origin: 0.2}
+    why: Calls wait for responses from {entity}.
+    next_steps:
+      - Check {entity} for locks, slow queries and resource limits.
+
+  - kind: unavailable_dependency
+    title: '{entity} is unavailable'
+    entities: [database, queue, external]
+    required: [[call_errors, errors, unanswered, error_origin, silence]]
+    expected: {own_errors: 0.8, unanswered: 0.5, latency: 0.5, call_latency: 0.5, self_time: 0.5, critical_path: 0.5, traffic_down: 0.4}
+    why: '{entity} rejects calls or does not respond to them.'
+    next_steps:
+      - Check that {entity} is running, is reachable and accepts the credentials of its callers.
+      - Fail over to a replica if there is one.
+
+  - kind: consumer_lag
+    title: Messages for {entity} are backing up
+    required: [[lag]]
+    expected: {lag: 0.95, latency: 0.5, self_time: 0.5, critical_path: 0.5, traffic_down: 0.4}
+    why: Messages arrive faster than they are consumed.
+    next_steps:
+      - Check for stalled consumers and for a message that fails repeatedly.
+      - Add consumers or partitions.
+
+  - kind: overload
+    title: '{entity} is overloaded'
+    required: [[traffic_up], [latency, call_latency, transit, errors, call_errors]]
+    expected: {<<: *slow, traffic_up: 0.95, self_time: 0.7, cpu: 0.7, transit: 0.5, memory: 0.3, pool_wait: 0.4}
+    induces: stall
+    why: '{entity} receives more requests than it can process.'
+    next_steps:
+      - Add replicas of {entity} or limit the request rate.
+      - Identify the source of the additional traffic.
+
+  - kind: retry_storm
+    title: '{entity} overloads {peer} with retries'
+    entities: [service]
+    required: [[retries], [amplification]]
+    expected: {<<: *slow, retries: 0.95, amplification: 0.95, self_time: 0.4, critical_path: 0.4, cpu: 0.4, memory: 0.2}
+    induces: load
+    why: The retries of {entity} multiply the load on {peer}, so that more calls time out.
+    next_steps:
+      - Limit the retries of {entity}, and add exponential backoff with jitter.
+      - Check that the timeout in {entity} exceeds the normal latency of {peer}.
+
+  - kind: changed_code_path
+    title: Requests take a different code path in {entity}
+    entities: [service]
+    required: [[code_path]]
+    expected: {code_path: 0.95, error_logs: 0.3}
+    contradicting: [lost_context]
+    why: '{entity} skips or adds steps compared with its usual requests.'
+    next_steps:
+      - Compare a trace of {entity} with one from before the incident.
+      - Check feature flags, early returns and handled exceptions where the traces diverge.
+
+  - kind: lost_context
+    title: '{entity} does not propagate trace context'
+    entities: [service]
+    required: [[lost_context]]
+    expected: {lost_context: 0.95, code_path: 0.6, self_time: 0.3}
+    induces: load
+    why: The calls of {entity} have no trace context, so its callees start new traces.
+    next_steps:
+      - Check the propagators of {entity} and any proxy that could remove the traceparent header.
+
+  - kind: bad_deploy
+    title: Version {version} of {entity} is faulty
+    trigger: true
+    required: [[new_version]]
+    expected: {some_instances: 0.5, new_config: 0.2}
+    why: The fault came with version {version} of {entity}.
+    next_steps:
+      - Roll back {entity} and review the changes in version {version}.
+
+  - kind: bad_config
+    title: A configuration change of {entity} is faulty
+    trigger: true
+    required: [[new_config]]
+    expected: {some_instances: 0.3}
+    why: The fault came with a change to the configuration or feature flags of {entity}.
+    next_steps:
+      - Revert the configuration or flag change of {entity}.
+
+  - kind: bad_instance
+    title: Instance {instance} of {entity} is faulty
+    trigger: true
+    required: [[some_instances]]
+    contradicting: [new_version, one_node]
+    why: The fault is confined to {instance}. The other instances of {entity} are healthy.
+    next_steps:
+      - Remove {instance} from load balancing, then restart or replace it.
+
+  - kind: bad_node
+    title: Node {node} is faulty
+    trigger: true
+    required: [[one_node]]
+    expected: {some_instances: 0.7}
+    why: The affected instances all run on {node}.
+    next_steps:
+      - Cordon and drain {node}, then check its CPU, memory, disk and network.

@@ -1,0 +1,128 @@
+package knowledge
+
+import (
+	"cmp"
+	_ "embed"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// requiredProbability is the default probability of a required symptom.
+const requiredProbability = 0.8
+
+//go:embed default.yaml
+var defaultYAML string
+
+var builtIn = sync.OnceValue(func() *Base {
+	b := &Base{}
+	if err := yaml.Unmarshal([]byte(defaultYAML), b); err != nil {
+		panic(err) // the file is embedded and tested
+	}
+	for _, f := range b.Faults {
+		f.setDefaults()
+	}
+	return b
+})
+
+// File is a YAML file that extends the knowledge base. Name is used in errors.
+type File struct {
+	Name string `json:"name"`
+	Text string `json:"text"`
+}
+
+// Default returns the built-in knowledge base.
+func Default() *Base { return builtIn() }
+
+// Load returns the built-in knowledge base extended by files. A definition replaces an earlier one
+// of the same name. Errors have the file name and line.
+func Load(files ...File) (*Base, error) {
+	b := &Base{Symptoms: slices.Clone(Default().Symptoms), Faults: slices.Clone(Default().Faults)}
+	for _, f := range files {
+		if err := b.extend(f.Text); err != nil {
+			return nil, fmt.Errorf("%s: %w", f.Name, err)
+		}
+	}
+	return b, nil
+}
+
+// extend adds the definitions of all YAML documents in text.
+func (b *Base) extend(text string) error {
+	decoder := yaml.NewDecoder(strings.NewReader(text))
+	for {
+		var document yaml.Node
+		if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		if err := b.addDocument(document.Content[0]); err != nil {
+			return err
+		}
+	}
+}
+
+func (b *Base) addDocument(root *yaml.Node) error {
+	var document struct {
+		Symptoms []yaml.Node `yaml:"symptoms"`
+		Faults   []yaml.Node `yaml:"faults"`
+	}
+	if err := decodeStrict(root, &document); err != nil {
+		return err
+	}
+	for i := range document.Symptoms {
+		if err := b.addSymptom(&document.Symptoms[i]); err != nil {
+			return err
+		}
+	}
+	for i := range document.Faults {
+		if err := b.addFault(&document.Faults[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *Base) addSymptom(node *yaml.Node) error {
+	s := &Symptom{}
+	if err := decodeStrict(node, s); err != nil {
+		return err
+	}
+	if err := validateSymptom(node, s); err != nil {
+		return err
+	}
+	s.Description = cmp.Or(s.Description, string(s.Name))
+	b.Symptoms = append(slices.DeleteFunc(b.Symptoms, func(old *Symptom) bool { return old.Name == s.Name }), s)
+	return nil
+}
+
+func (b *Base) addFault(node *yaml.Node) error {
+	f := &Fault{}
+	if err := decodeStrict(node, f); err != nil {
+		return err
+	}
+	if err := cmp.Or(validateFault(node, f), b.validateReferences(node, f)); err != nil {
+		return err
+	}
+	f.setDefaults()
+	b.Faults = append(slices.DeleteFunc(b.Faults, func(old *Fault) bool { return old.Kind == f.Kind }), f)
+	return nil
+}
+
+func (f *Fault) setDefaults() {
+	f.Prior = cmp.Or(f.Prior, 1)
+	f.Why = cmp.Or(f.Why, f.Title+".")
+	if f.Expected == nil {
+		f.Expected = map[symptom.Kind]float64{}
+	}
+	for _, name := range slices.Concat(f.Required...) {
+		f.Expected[name] = cmp.Or(f.Expected[name], requiredProbability)
+	}
+}

@@ -1,0 +1,156 @@
+package rank
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+const (
+	// changeLookback is the age up to which a change is assessed.
+	changeLookback = 30 * time.Minute
+	// changeDelay is the time that a change may need to take effect and to appear in telemetry, in
+	// addition to the sampling interval.
+	changeDelay = 15 * time.Second
+	// rolloutTime replaces changeDelay for a deploy whose instances are not known.
+	rolloutTime = 5 * time.Minute
+	maxChanges  = 20
+)
+
+// assessChanges adds a symptom for each change that coincides with symptoms of the changed entity.
+// Unless the entity has a local symptom, the change does not count as evidence for it.
+func (a *analysis) assessChanges() {
+	recent := evidence.Range{Start: a.window.Fault.Start.Add(-changeLookback), End: a.window.Fault.End}
+	for _, c := range a.snapshot.Changes {
+		if !recent.Contains(c.Time) {
+			continue
+		}
+		n := a.byID[c.Entity]
+		assessment, implicated := a.assess(n, c)
+		a.changes = append(a.changes, Change{c, implicated, assessment})
+		if !implicated {
+			continue
+		}
+		o := derived(n, newConfig, "%s", assessment)
+		if c.Kind == evidence.Deploy {
+			o.Kind, n.version = newVersion, c.Version
+		}
+		if !slices.ContainsFunc(n.present(), func(f *finding) bool { return f.local() && f.evidence() > 0 }) {
+			o.Score = 0
+		}
+		o.Onset = c.Time
+		a.addFinding(n, o)
+	}
+}
+
+// assess reports whether a change would explain a fault of the changed entity n, which may be nil.
+func (a *analysis) assess(n *node, c evidence.Change) (assessment string, implicated bool) {
+	if n == nil || len(n.present()) == 0 {
+		return entity.ServiceName(c.Entity) + " has no symptoms.", false
+	}
+	onset, resolution := a.onset(n)
+	delay := onset.Sub(c.Time).Round(time.Second)
+	allowed := changeDelay + resolution
+	if delay < -allowed {
+		return fmt.Sprintf("The symptoms of %s began %s before this change.", n.name(), -delay), false
+	}
+	subject := "its " + string(c.Kind) + " change"
+	switch c.Kind {
+	case evidence.Config, evidence.Flag:
+	case evidence.Deploy:
+		subject = "the deploy of version " + cmp.Or(c.Version, "unknown")
+		if assessment, implicated = a.compareVersions(n, c.Version); assessment != "" {
+			return assessment, implicated
+		}
+		allowed += n.startupTime(c)
+	default:
+		return "This event changed neither code nor configuration.", false
+	}
+	if delay > allowed {
+		return fmt.Sprintf("%s had no symptoms for %s after this change.", n.name(), delay), false
+	}
+	return fmt.Sprintf("The symptoms of %s began within %s of %s.", n.name(), max(delay.Abs(), resolution, time.Second), subject), true
+}
+
+// startupTime returns the time from a deploy to the first telemetry of its version.
+func (n *node) startupTime(deploy evidence.Change) time.Duration {
+	startup := rolloutTime
+	for _, i := range n.Instances {
+		if i.Version != "" && i.Version == deploy.Version {
+			startup = min(startup, max(0, i.Seen.Start.Sub(deploy.Time)))
+		}
+	}
+	return startup
+}
+
+// compareVersions assesses a version by comparing instances that ran at the same time. It returns no
+// assessment if there is nothing to compare.
+func (a *analysis) compareVersions(n *node, version string) (assessment string, implicated bool) {
+	if !n.has(someInstances) || n.has(symptom.Silence) {
+		return "", false
+	}
+	affected := a.affectedInstances(n)
+	healthy := slices.DeleteFunc(slices.Clone(n.Instances), func(i evidence.Instance) bool {
+		return slices.Contains(affected, i) || !i.Seen.Overlaps(a.window.Fault)
+	})
+	hasVersion := func(i evidence.Instance) bool { return i.Version == version }
+	switch faulty := common(affected, func(i evidence.Instance) string { return i.Version }); {
+	case faulty == "" || len(healthy) == 0:
+		return "", false
+	case faulty != version:
+		return fmt.Sprintf("The affected instances of %s run version %s.", n.name(), faulty), false
+	case !slices.ContainsFunc(healthy, hasVersion):
+		return fmt.Sprintf("Only the instances of %s with version %s have symptoms.", n.name(), version), true
+	}
+	return "", false
+}
+
+// onset returns the start of the main symptoms of n and the sampling interval of their series.
+func (a *analysis) onset(n *node) (onset evidence.Time, resolution time.Duration) {
+	onset = a.window.Fault.Start
+	for _, f := range n.present() {
+		if step := interval(f.Series); step > 0 && (resolution == 0 || step < resolution) {
+			onset, resolution = cmp.Or(f.Onset, onset), step
+		}
+	}
+	return onset, resolution
+}
+
+// interval returns the median time between the points of s, or 0 if s is nil or has only one.
+func interval(s *evidence.Series) time.Duration {
+	if s == nil || len(s.Times) < 2 {
+		return 0
+	}
+	gaps := make([]time.Duration, len(s.Times)-1)
+	for i := range gaps {
+		gaps[i] = s.Times[i+1].Sub(s.Times[i])
+	}
+	slices.Sort(gaps)
+	return gaps[len(gaps)/2]
+}
+
+// reportChanges returns the most relevant changes, assessed for a cause that may be nil.
+func (a *analysis) reportChanges(cause *node) []Change {
+	changes := slices.Clone(a.changes)
+	for i := range changes {
+		if c := &changes[i]; c.Implicated && (cause == nil || c.Entity != cause.ID) {
+			c.Implicated = false
+			c.Assessment = fmt.Sprintf("This change is close in time, but the fault does not originate in %s.", entity.ServiceName(c.Entity))
+		}
+	}
+	distance := func(c Change) time.Duration {
+		if c.Implicated {
+			return -1
+		}
+		return c.Time.Sub(a.window.Fault.Start).Abs()
+	}
+	slices.SortStableFunc(changes, func(x, y Change) int { return cmp.Compare(distance(x), distance(y)) })
+	changes = changes[:min(len(changes), maxChanges)]
+	slices.SortStableFunc(changes, func(x, y Change) int { return cmp.Compare(x.Time, y.Time) })
+	return changes
+}

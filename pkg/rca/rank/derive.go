@@ -1,0 +1,125 @@
+package rank
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// Symptoms that this package derives. The knowledge base describes them.
+const (
+	amplification symptom.Kind = "amplification"
+	precedence    symptom.Kind = "precedence"
+	someInstances symptom.Kind = "some_instances"
+	oneNode       symptom.Kind = "one_node"
+	newVersion    symptom.Kind = "new_version"
+	newConfig     symptom.Kind = "new_config"
+)
+
+// derived returns a certain observation without a magnitude.
+func derived(n *node, kind symptom.Kind, format string, args ...any) symptom.Observation {
+	return symptom.Observation{Kind: kind, Entity: n.ID, Strength: 1, Score: clearScore, Statement: fmt.Sprintf(format, args...)}
+}
+
+// deriveAmplification distinguishes a retry storm from retries that follow a fault of the callee. In
+// a storm the callee receives the additional calls, and does not fail them without being slow.
+func (a *analysis) deriveAmplification(n *node) {
+	retries := n.find(symptom.Retries)
+	if !retries.present() || a.byID[retries.Peer] == nil {
+		return
+	}
+	callee := a.byID[retries.Peer]
+	traffic := callee.find(symptom.TrafficUp)
+	failsFast := callee.has(symptom.OwnErrors) && !callee.has(slowKinds...) && !timeoutText.MatchString(retries.ErrorText)
+	unavailable := callee.Kind != evidence.Service && callee.has(failureKinds...)
+	if !traffic.present() || failsFast || unavailable || n.has(symptom.TrafficUp) {
+		return
+	}
+	o := traffic.Observation
+	o.Kind, o.Entity, o.Peer, o.Instances = amplification, n.ID, callee.ID, nil
+	a.addFinding(n, o)
+}
+
+// confinement returns the instances to which the main symptoms of n are confined, if any.
+func (n *node) confinement() []string {
+	var confined *finding
+	widespread := 0.0
+	for _, f := range n.present() {
+		switch {
+		case f.Entity != n.ID || f.Kind == symptom.TrafficUp || f.Kind == symptom.TrafficDown:
+			// These describe a caller or the load balancer.
+		case len(f.Instances) > 0:
+			confined = cmp.Or(confined, f)
+		case f.Series != nil && f.local():
+			widespread = max(widespread, f.evidence())
+		}
+	}
+	if confined == nil || confined.evidence() < widespread*redundancy {
+		return nil
+	}
+	return confined.Instances
+}
+
+func (a *analysis) deriveInstances(n *node) {
+	if instances := n.confinement(); len(instances) > 0 {
+		o := derived(n, someInstances, "The symptoms of %s are confined to %s.", n.name(), strings.Join(instances, ", "))
+		o.Instances = instances
+		a.addFinding(n, o)
+	}
+}
+
+// affectedInstances returns the instances that have the symptoms of n.
+func (a *analysis) affectedInstances(n *node) []evidence.Instance {
+	confined := n.find(someInstances)
+	return slices.DeleteFunc(slices.Clone(n.Instances), func(i evidence.Instance) bool {
+		if confined != nil {
+			return !slices.Contains(confined.Instances, i.ID)
+		}
+		return !i.Seen.Overlaps(a.window.Fault) && !n.has(symptom.Silence)
+	})
+}
+
+// common returns the value of a field that all instances share, or "".
+func common(instances []evidence.Instance, field func(evidence.Instance) string) string {
+	if len(instances) == 0 || slices.ContainsFunc(instances, func(i evidence.Instance) bool { return field(i) != field(instances[0]) }) {
+		return ""
+	}
+	return field(instances[0])
+}
+
+// deriveNodes implicates a node if most of its services, and at least two, have symptoms of their own
+// only there. At least one of them must be healthy on another node, since the services could
+// otherwise have independent faults.
+func (a *analysis) deriveNodes() {
+	residents, affected := map[string]int{}, map[string][]*node{}
+	healthyElsewhere := map[string]bool{}
+	for _, n := range a.nodes {
+		hosts := map[string]bool{}
+		for _, i := range n.Instances {
+			hosts[i.Host] = true
+		}
+		for host := range hosts {
+			residents[host]++
+		}
+		host := common(a.affectedInstances(n), func(i evidence.Instance) string { return i.Host })
+		if host != "" && slices.ContainsFunc(n.present(), (*finding).local) {
+			affected[host] = append(affected[host], n)
+			healthyElsewhere[host] = healthyElsewhere[host] || n.has(someInstances) && len(hosts) > 1
+		}
+	}
+	for _, host := range slices.Sorted(maps.Keys(affected)) {
+		count := len(affected[host])
+		if count < 2 || 2*count <= residents[host] || !healthyElsewhere[host] {
+			continue
+		}
+		for _, n := range affected[host] {
+			n.host = host
+			a.addFinding(n, derived(n, oneNode, "%d of the %d services on %s have symptoms only on that node.", count, residents[host], host))
+		}
+	}
+}

@@ -1,0 +1,80 @@
+package rank
+
+import (
+	"slices"
+
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// failingRatio is the increase of the error ratio from which an entity is certainly failing instead
+// of degraded.
+const failingRatio = 0.3
+
+// stateValues has one value for each of the states healthy, degraded and failing.
+type stateValues [3]float64
+
+// The naive Bayes model of health: the prior, and the probability of each indicator given the state.
+var (
+	healthPrior       = stateValues{0.9, 0.07, 0.03}
+	outageGivenState  = stateValues{0.001, 0.01, 0.95}
+	impactGivenState  = stateValues{0.01, 0.85, 0.99}
+	warningGivenState = stateValues{0.03, 0.5, 0.5}
+)
+
+// warningKinds indicate a fault without measuring its effect on requests.
+var warningKinds = slices.Concat(resourceKinds, []symptom.Kind{symptom.ErrorLogs, symptom.CodePath, symptom.LostContext})
+
+func (a *analysis) health() []Health {
+	all := make([]Health, len(a.nodes))
+	for i, n := range a.nodes {
+		all[i] = n.health()
+	}
+	return all
+}
+
+func (n *node) health() Health {
+	impact, warning := n.find(impactKinds...), n.find(warningKinds...)
+	if impact == nil && warning == nil {
+		return Health{Entity: n.ID, State: Unknown, Unknown: 1, Reason: "There is too little telemetry to compare with a baseline."}
+	}
+	p := healthPrior
+	if impact != nil {
+		p.update(impactGivenState, impact.Strength)
+		p.update(outageGivenState, n.outage())
+	}
+	if warning != nil {
+		p.update(warningGivenState, warning.Strength)
+	}
+	h := Health{Entity: n.ID, State: []State{Healthy, Degraded, Failing}[argmax(p[:])], Healthy: p[0], Degraded: p[1], Failing: p[2]}
+	switch {
+	case h.State == Failing:
+		h.Reason = n.find(append(slices.Clone(failureKinds), symptom.Silence)...).Statement
+	case h.State == Degraded:
+		h.Reason = n.find(slices.Concat(impactKinds, warningKinds)...).Statement
+	}
+	return h
+}
+
+// update conditions p on an indicator that is present with the given probability (Jeffrey's rule).
+func (p *stateValues) update(likelihood stateValues, present float64) {
+	marginal := 0.0
+	for i := range p {
+		marginal += p[i] * likelihood[i]
+	}
+	for i := range p {
+		p[i] *= present*likelihood[i]/marginal + (1-present)*(1-likelihood[i])/(1-marginal)
+	}
+}
+
+// outage returns the probability that the entity is silent or fails many of its requests.
+func (n *node) outage() float64 {
+	outage := 0.0
+	for _, f := range n.findings {
+		if f.Kind == symptom.Silence && len(f.Instances) == 0 {
+			outage = max(outage, f.Strength)
+		} else if slices.Contains(failureKinds, f.Kind) {
+			outage = max(outage, f.Strength*min(1, (f.During-f.Before)/failingRatio))
+		}
+	}
+	return outage
+}

@@ -1,0 +1,135 @@
+package rank
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+const (
+	maxCauses = 5
+	// temperature flattens the posterior, which is too sharp because the symptoms of different
+	// entities are not independent (Guo et al. 2017).
+	temperature = 1.3
+	// maxConfidence allows for faults that the model does not describe.
+	maxConfidence = 0.98
+	// independentSurprise is the unexplained evidence that a further fault needs, about that of two
+	// clear symptoms.
+	independentSurprise = 5.0
+)
+
+// hypothesis is a candidate as the cause of one fault.
+type hypothesis struct {
+	*node
+	probability float64
+	// affected lists the candidates whose symptoms the cause explains, sorted by ID.
+	affected  []*node
+	explained findingSet
+}
+
+// ranking has the most probable causes of one fault, in descending order. It is not empty.
+type ranking []hypothesis
+
+// coverage returns the number of entity IDs in focus that the first cause affects.
+func (r ranking) coverage(focus []string) int {
+	count := 0
+	for _, n := range r[0].affected {
+		if slices.Contains(focus, n.ID) {
+			count++
+		}
+	}
+	return count
+}
+
+// independentFaults finds the main fault and then, repeatedly, the cause of the remaining symptoms.
+// It ranks the causes of each fault given the others, so that two faults do not compete.
+func (a *analysis) independentFaults() []ranking {
+	if len(a.candidates) == 0 {
+		return nil
+	}
+	faults := []ranking{a.locate(nil)}
+	explained := maps.Clone(faults[0][0].explained)
+	for len(faults) < maxFaults {
+		next := a.locate(explained)
+		if !next[0].independent(explained) {
+			break
+		}
+		faults = append(faults, next)
+		maps.Copy(explained, next[0].explained)
+	}
+	for i := range len(faults) - 1 {
+		others := maps.Clone(explained)
+		maps.DeleteFunc(others, func(f *finding, _ bool) bool { return faults[i][0].explained[f] })
+		if again := a.locate(others); again[0].node == faults[i][0].node {
+			faults[i] = again
+		}
+	}
+	return faults
+}
+
+// independent reports whether h is a fault of its own. Without a call graph, it could always be a
+// victim of another fault.
+func (h hypothesis) independent(explained findingSet) bool {
+	if !h.connected() || h.mechanism.fault.Kind == knowledge.Unknown {
+		return false
+	}
+	located := slices.ContainsFunc(h.present(), func(f *finding) bool {
+		return !explained[f] && (f.Kind == symptom.CriticalPath || f.Kind == symptom.ErrorOrigin || f.Kind == symptom.Unanswered)
+	})
+	return located && h.surprise(func(f *finding) bool { return !explained[f] }) >= independentSurprise
+}
+
+// locate ranks the candidates as the cause of the findings that are not yet explained.
+func (a *analysis) locate(explained findingSet) ranking {
+	network := a.newCauseNetwork(explained)
+	probabilities := calibrate(network.posterior())
+	order := a.mergeByHost(probabilities)
+	slices.SortStableFunc(order, func(i, j int) int { return cmp.Compare(probabilities[j], probabilities[i]) })
+	var r ranking
+	for _, i := range order[:min(len(order), maxCauses)] {
+		h := hypothesis{node: a.candidates[i], probability: maxConfidence * probabilities[i], explained: findingSet{}}
+		for j, role := range network.rolesGiven(i) {
+			h.explain(a.candidates[j], role)
+		}
+		slices.SortFunc(h.affected, compareIDs)
+		r = append(r, h)
+	}
+	return r
+}
+
+// mergeByHost adds up the probabilities of candidates that stand for the same faulty node, and
+// returns the indexes of the remaining candidates.
+func (a *analysis) mergeByHost(probabilities []float64) []int {
+	var remaining []int
+	for i, n := range a.candidates {
+		if first := slices.IndexFunc(a.candidates[:i], func(m *node) bool { return n.host != "" && m.host == n.host }); first >= 0 {
+			probabilities[first] += probabilities[i]
+		} else {
+			remaining = append(remaining, i)
+		}
+	}
+	return remaining
+}
+
+func (h *hypothesis) explain(n *node, r role) {
+	if r == unrelated {
+		return
+	}
+	h.affected = append(h.affected, n)
+	for _, f := range n.findings {
+		if r.explains(f) {
+			h.explained[f] = true
+		}
+	}
+}
+
+func calibrate(posterior []float64) []float64 {
+	for i, p := range posterior {
+		posterior[i] = math.Pow(p, 1/temperature)
+	}
+	return normalize(posterior)
+}

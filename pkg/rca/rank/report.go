@@ -1,0 +1,156 @@
+package rank
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+const (
+	confirmedConfidence = 0.9
+	likelyConfidence    = 0.5
+	// tieRatio is the ratio of two confidences above which their order is not meaningful.
+	tieRatio         = 0.8
+	maxEvidence      = 5
+	maxRejectedTypes = 3
+)
+
+// report completes a diagnosis with the causes of one fault.
+func (a *analysis) report(d Diagnosis, r ranking) Diagnosis {
+	limit := 1.0
+	for i, h := range r {
+		c := a.cause(h)
+		// Doubt about the type lowers the confidence but does not change the order of entities.
+		c.Confidence = min(c.Confidence, limit)
+		limit = c.Confidence
+		d.Causes = append(d.Causes, c)
+		if i > 0 && h.probability >= tieRatio*r[0].probability {
+			d.Causes[0].Tied, d.Causes[i].Tied = true, true
+		} else if i > 0 {
+			d.Rejected = append(d.Rejected, Rejection{h.ID, c.Kind, rejectEntity(h, r[0])})
+		}
+	}
+	d.Rejected = append(d.Rejected, a.rejectTypes(r[0].node)...)
+	d.Verdict = verdict(&d.Causes[0])
+	d.Changes = a.reportChanges(r[0].node)
+	return d
+}
+
+func verdict(first *Cause) Verdict {
+	switch {
+	case first.Tied || first.Confidence < likelyConfidence:
+		return Inconclusive
+	case first.Confidence < confirmedConfidence || first.Kind == knowledge.Unknown:
+		return Likely
+	}
+	return Confirmed
+}
+
+func (a *analysis) cause(h hypothesis) Cause {
+	fault := h.fault().fault
+	c := Cause{
+		Entity: h.ID, Kind: fault.Kind, Mechanism: h.mechanism.fault.Kind,
+		Instances: h.instances(), Version: h.version, Node: h.host,
+		Confidence: h.probability * h.fault().probability,
+		Title:      h.expand(fault.Title),
+		Path:       a.path(h.node, h.affected),
+	}
+	findings := slices.Concat(h.defining(h.trigger.fault), h.defining(h.mechanism.fault), h.present(), h.findings[:1])
+	for _, f := range findings {
+		c.ErrorText = cmp.Or(c.ErrorText, f.ErrorText)
+	}
+	c.Evidence = distinctEvidence(findings)
+	c.Explanation = h.expand(fault.Why) + " " + c.Evidence[0].Statement
+	c.Why = a.why(h.node, c.Path)
+	for _, n := range h.affected {
+		c.Affected = append(c.Affected, n.ID)
+	}
+	for _, f := range slices.Compact([]*knowledge.Fault{fault, h.mechanism.fault}) {
+		for _, step := range f.NextSteps {
+			c.NextSteps = append(c.NextSteps, h.expand(step))
+		}
+	}
+	return c
+}
+
+// distinctEvidence returns the first findings that differ in their subject or in the form of their
+// data, so that there is, for example, only one latency chart.
+func distinctEvidence(findings []*finding) []symptom.Observation {
+	type key struct {
+		subject symptom.Kind
+		chart   bool
+	}
+	var distinct []symptom.Observation
+	seen := map[key]bool{}
+	for _, f := range findings {
+		k := key{f.Kind, f.Series != nil}
+		if slices.Contains(slowKinds, f.Kind) {
+			k.subject = symptom.Latency
+		} else if slices.Contains(failureKinds, f.Kind) {
+			k.subject = symptom.Errors
+		}
+		if !seen[k] && len(distinct) < maxEvidence {
+			seen[k] = true
+			distinct = append(distinct, f.Observation)
+		}
+	}
+	return distinct
+}
+
+// instances returns the instances to which the symptoms are confined, if any.
+func (n *node) instances() []string {
+	if f := n.find(someInstances); f != nil {
+		return f.Instances
+	}
+	return nil
+}
+
+// expand replaces the placeholders in a text of the knowledge base.
+func (n *node) expand(text string) string {
+	peer := ""
+	for _, f := range n.defining(n.mechanism.fault) {
+		peer = cmp.Or(peer, f.Peer)
+	}
+	return strings.NewReplacer(
+		"{entity}", n.name(),
+		"{peer}", cmp.Or(entity.ServiceName(peer), "a dependency"),
+		"{instance}", strings.Join(n.instances(), ", "),
+		"{version}", cmp.Or(n.version, "unknown"),
+		"{node}", n.host,
+	).Replace(text)
+}
+
+// rejectEntity returns the reason why h is less probable than the first cause.
+func rejectEntity(h, first hypothesis) string {
+	switch {
+	case slices.Contains(first.affected, h.node) && !slices.Contains(first.induced(), h.node):
+		return fmt.Sprintf("%s depends on %s, whose fault explains its symptoms.", h.name(), first.name())
+	case slices.Contains(first.affected, h.node):
+		return fmt.Sprintf("The symptoms of %s result from the calls of %s.", h.name(), first.name())
+	case h.lacks(impactKinds...):
+		return fmt.Sprintf("The requests of %s are neither slower nor failing.", h.name())
+	}
+	return fmt.Sprintf("%s has weaker evidence and does not account for %s in %s.", h.name(), first.findings[0].definition.Description, first.name())
+}
+
+// rejectTypes returns the other fault types that expect most of the symptoms of the cause.
+func (a *analysis) rejectTypes(cause *node) []Rejection {
+	var rejected []Rejection
+	overlap := map[knowledge.Kind]float64{}
+	for _, fault := range a.Knowledge.Faults {
+		for _, f := range cause.present() {
+			overlap[fault.Kind] += fault.Expected[f.Kind]
+		}
+		if overlap[fault.Kind] > 0 && fault.AppliesTo(cause.Kind) && fault != cause.mechanism.fault && fault != cause.trigger.fault {
+			reason := cmp.Or(objection(a.Knowledge, fault, cause), "It fits the symptoms less well than the reported type.")
+			rejected = append(rejected, Rejection{cause.ID, fault.Kind, reason})
+		}
+	}
+	slices.SortStableFunc(rejected, func(x, y Rejection) int { return cmp.Compare(overlap[y.Kind], overlap[x.Kind]) })
+	return rejected[:min(len(rejected), maxRejectedTypes)]
+}
