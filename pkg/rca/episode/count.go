@@ -1,0 +1,108 @@
+package episode
+
+import "math"
+
+// recoveryEvidence is the log-likelihood ratio, about 1000 to 1, at which the baseline rate is
+// accepted again. The rarer the events of a run, the longer its recovery takes to show.
+const recoveryEvidence = 7
+
+// countModel models events, such as failed requests, with an overdispersed Poisson distribution.
+// The values of its track are events per unit of count.
+type countModel struct {
+	*track
+	effect effect
+	// rate is an upper estimate of the normal value.
+	rate float64
+	// dispersion is the variance relative to that of independent events, at least 1.
+	dispersion float64
+}
+
+// tally is a number of events and the count among which they occurred.
+type tally struct{ events, count float64 }
+
+func (t tally) plus(o tally) tally { return tally{t.events + o.events, t.count + o.count} }
+
+func (t tally) rate() float64 { return t.events / t.count }
+
+func (m *countModel) at(i int) tally { return tally{m.values[i] * m.count(i), m.count(i)} }
+
+func (m *countModel) fit(baseline []int) {
+	// The point with the most events is left out of the dispersion: one burst is not a pattern.
+	total := tally{events: 0.5, count: 1} // Jeffreys prior
+	for _, i := range baseline {
+		total = total.plus(m.at(i))
+	}
+	var squares, largest float64
+	for _, i := range baseline {
+		residual := m.at(i).events - total.rate()*m.count(i)
+		squares, largest = squares+residual*residual, max(largest, residual*residual)
+	}
+	m.dispersion = max(1, (squares-largest)/total.events)
+	m.rate = (total.events + math.Sqrt(m.dispersion*(total.events-0.5))) / total.count
+}
+
+func (m *countModel) minRate() float64 {
+	return max(m.rate*m.effect.factor, m.rate+m.effect.increase)
+}
+
+func (m *countModel) abnormal(i int) bool { return m.count(i) > 0 && m.values[i] >= m.minRate() }
+
+// evidence returns the log-likelihood ratio of t for rate against the baseline.
+func (m *countModel) evidence(t tally, rate float64) float64 {
+	return (t.events*math.Log(rate/m.rate) - t.count*(rate-m.rate)) / m.dispersion
+}
+
+// follow extends the run for as long as its own rate explains the later points better than the
+// baseline does (Page's CUSUM).
+func (m *countModel) follow(from int) run {
+	r := run{from: from, to: from + 1, open: true, before: m.rate}
+	inside, after := m.at(from), tally{}
+	for i := from + 1; i < len(m.times) && r.open; i++ {
+		after = after.plus(m.at(i))
+		rate := max(inside.rate(), m.minRate())
+		switch support := m.evidence(after, rate); {
+		case m.followsGap(i):
+			r.open = false
+		case support > 0 && m.abnormal(i):
+			inside, after, r.to = inside.plus(after), tally{}, i+1
+		case i+1-r.to >= m.points(recoveryTime):
+			r.open = -support < min(recoveryEvidence, m.evidence(inside, rate))
+		}
+	}
+	r.from, r.during = m.changePoint(r)
+	r.significance = m.significance(r)
+	return r
+}
+
+// changePoint returns the most likely start of r and the rate from there on.
+func (m *countModel) changePoint(r run) (from int, rate float64) {
+	var suffix tally
+	best := math.Inf(-1)
+	for i := r.to - 1; i >= r.from; i-- {
+		suffix = suffix.plus(m.at(i))
+		if e := m.evidence(suffix, max(suffix.rate(), m.minRate())); e > best && m.abnormal(i) {
+			best, from, rate = e, i, suffix.rate()
+		}
+	}
+	return from, rate
+}
+
+// significance returns the Chernoff bound of the events in r. Values are limited to twice the median
+// of the abnormal ones, so that a short burst next to ordinary errors does not count as sustained.
+func (m *countModel) significance(r run) float64 {
+	var abnormal []float64
+	for i := r.from; i < r.to; i++ {
+		if m.abnormal(i) {
+			abnormal = append(abnormal, m.values[i])
+		}
+	}
+	if len(abnormal) < m.points(m.effect.duration) {
+		return 0
+	}
+	var total tally
+	limit := 2 * median(abnormal)
+	for i := r.from; i < r.to; i++ {
+		total = total.plus(tally{min(m.values[i], limit) * m.count(i), m.count(i)})
+	}
+	return m.evidence(total, max(total.rate(), m.minRate())) / math.Ln10
+}

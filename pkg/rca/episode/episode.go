@@ -1,0 +1,86 @@
+// Package episode finds the periods during which series were abnormal, without a given fault time.
+//
+// Each series is scanned from its first point. A point is compared only with earlier points outside
+// episodes, so a long outage never becomes the baseline. An episode must be statistically
+// significant, large enough to matter, and sustained. All functions are safe for concurrent use.
+package episode
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/series"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// Resolution is the shortest interval that the scan distinguishes.
+const Resolution = eventtime.Step
+
+// Episode is a symptom.Episode with the properties that grouping needs.
+type Episode struct {
+	symptom.Episode
+	// Step is the sampling interval, and so the uncertainty of both ends of Range.
+	Step time.Duration
+}
+
+// Threshold returns the significance that opens an incident in a system with n series. It grows with
+// n (Bonferroni), so that the rate of false incidents does not.
+func Threshold(n int) float64 {
+	const (
+		perSeries = 5.5 // once in about 18 days of 5 s windows
+		minSeries = 30
+	)
+	return perSeries + math.Log10(float64(max(n, minSeries)))
+}
+
+// finder holds the state of one call to Find.
+type finder struct {
+	snapshot *evidence.Snapshot
+	known    []evidence.Range
+	activity activity
+	// traffic has the series that measure the load of each entity.
+	traffic map[string][]*evidence.Series
+}
+
+// Find returns the episodes in the prepared series, error logs and activity of s, including those
+// below Threshold, which can corroborate each other. known has the ranges of earlier incidents.
+func Find(s *evidence.Snapshot, prepared []series.Prepared, known []evidence.Range) []Episode {
+	f := finder{snapshot: s, known: known, activity: newActivity(s), traffic: trafficByEntity(prepared)}
+	return slices.Concat(f.inSeries(prepared), f.inLogs(), f.silences())
+}
+
+// episodes converts the runs of a track. subject supplies the kind, entity and peer.
+func (f *finder) episodes(t *track, runs []run, subject symptom.Episode) []Episode {
+	var episodes []Episode
+	for _, r := range runs {
+		e := Episode{subject, t.step}
+		e.Range, e.Significance = t.rangeOf(r), r.significance
+		e.Range.Start = f.onset(t, r)
+		e.Ongoing = r.open && !f.hasStopped(t)
+		episodes = append(episodes, e)
+	}
+	return episodes
+}
+
+// onset returns the start of r, or that of the known incident that r continues after a gap in the
+// snapshot.
+func (f *finder) onset(t *track, r run) evidence.Time {
+	start := t.rangeOf(r).Start
+	before := t.times[max(0, r.from-minBaseline)]
+	for _, k := range f.known {
+		if k.Start >= before && k.Contains(start) && start.Sub(before) > t.maxGap() {
+			return k.Start
+		}
+	}
+	return start
+}
+
+// hasStopped reports whether a track ended while its source continued, as that of a replaced
+// instance does.
+func (f *finder) hasStopped(t *track) bool {
+	end := min(f.activity.end[t.source], f.snapshot.Complete)
+	return end.Sub(t.times[len(t.times)-1]) > minDuration+3*t.step
+}

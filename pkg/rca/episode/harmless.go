@@ -1,0 +1,81 @@
+package episode
+
+import (
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/series"
+)
+
+const (
+	// warmUp is the time in which a new process compiles its code and fills its caches.
+	warmUp = time.Minute
+	// heapWarmUp is the time in which the memory of a new process reaches its working size.
+	heapWarmUp = 2 * time.Minute
+)
+
+// isHarmless reports whether warm-up or a higher load explains a run of p.
+func (f *finder) isHarmless(p *series.Prepared, t *track, r run, e effect) bool {
+	during, gross := t.rangeOf(r), r.during >= grossFactor*max(r.before, e.increase)
+	warming := !gross && during.Duration() <= warmUp &&
+		f.changedNear(p.Entity, during.Start, evidence.Deploy, evidence.Restart, evidence.Scale)
+	switch {
+	case p.Ratio:
+		return false
+	case p.Class == series.Latency:
+		return warming
+	case p.Class == series.Memory && !gross && during.Start.Sub(t.times[0]) < heapWarmUp:
+		return true
+	}
+	return warming && p.Class != series.Errors || followsLoad(f.traffic[p.Entity], t, r, e)
+}
+
+// changedNear reports whether an entity had a change of one of the kinds shortly before t.
+func (f *finder) changedNear(entity string, t evidence.Time, kinds ...evidence.ChangeKind) bool {
+	near := evidence.Range{Start: t.Add(-warmUp / 2), End: t.Add(2 * Resolution)}
+	return slices.ContainsFunc(f.snapshot.Changes, func(c evidence.Change) bool {
+		return c.Entity == entity && near.Contains(c.Time) && slices.Contains(kinds, c.Kind)
+	})
+}
+
+// followsLoad reports whether one of the loads grew so much that the run is no relevant deviation
+// per request.
+func followsLoad(loads []*evidence.Series, t *track, r run, e effect) bool {
+	const minGrowth = 1.25
+	return slices.ContainsFunc(loads, func(load *evidence.Series) bool {
+		from, to := load.Bounds(t.rangeOf(r))
+		if from == 0 || from == to {
+			return false
+		}
+		before, during := median(load.Values[max(0, from-maxBaseline):from]), median(load.Values[from:to])
+		return during > minGrowth*before && r.during*before < e.factor*r.before*during
+	})
+}
+
+// withoutPeriodic removes the runs of a scheduled job: three in a row of similar size and length at
+// equal intervals.
+func withoutPeriodic(t *track, runs []run) []run {
+	periodic := make([]bool, len(runs))
+	for i := 2; i < len(runs); i++ {
+		a, b, c := runs[i-2], runs[i-1], runs[i]
+		similar := max(a.during, b.during, c.during) <= 2*min(a.during, b.during, c.during)
+		if similar && isScheduled(t.rangeOf(a), t.rangeOf(b), t.rangeOf(c), t.step) {
+			periodic[i-2], periodic[i-1], periodic[i] = true, true, true
+		}
+	}
+	var kept []run
+	for i, r := range runs {
+		if !periodic[i] {
+			kept = append(kept, r)
+		}
+	}
+	return kept
+}
+
+// isScheduled reports whether three ranges begin at equal intervals and the last is not unusually long.
+func isScheduled(a, b, c evidence.Range, step time.Duration) bool {
+	period := b.Start.Sub(a.Start)
+	jitter := max(step, period/20)
+	return (c.Start.Sub(b.Start)-period).Abs() <= jitter && c.Duration() <= max(a.Duration(), b.Duration())+2*jitter
+}

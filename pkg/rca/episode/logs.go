@@ -1,0 +1,101 @@
+package episode
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+const (
+	// logFactor and logIncrease, in records per second, are the smallest relevant rise of error logs.
+	logFactor   = 3
+	logIncrease = 0.05
+	// maxQuiet is the longest time without telemetry that counts as a time without errors.
+	maxQuiet = time.Minute
+)
+
+// inLogs returns the episodes in the rate of each error template and in their sum per entity.
+func (f *finder) inLogs() []Episode {
+	errors, ordinary := f.logSeries()
+	if len(errors) == 0 {
+		return nil
+	}
+	var episodes []Episode
+	grid, e := f.logWindows(ordinary), effect{logFactor, logIncrease, minDuration}
+	for _, entity := range slices.Sorted(maps.Keys(errors)) {
+		loads := append(slices.Clip(f.traffic[entity]), sumRates(grid, ordinary[entity]))
+		groups := slices.Collect(slices.Chunk(errors[entity], 1))
+		if len(groups) > 1 {
+			groups = append(groups, errors[entity])
+		}
+		for _, group := range groups {
+			sum := sumRates(grid, group)
+			t := newTrack(sum, sum.Values)
+			runs := f.scan(t, &countModel{track: t, effect: e}, func(r run) bool { return followsLoad(loads, t, r, e) })
+			episodes = append(episodes, f.episodes(t, runs, symptom.Episode{Kind: symptom.ErrorLogs, Entity: entity})...)
+		}
+	}
+	return episodes
+}
+
+// logSeries returns the rates of the error templates and of the other templates, by entity.
+func (f *finder) logSeries() (errors, ordinary map[string][]*evidence.Series) {
+	isError := map[string]bool{}
+	for i := range f.snapshot.Templates {
+		t := &f.snapshot.Templates[i]
+		isError[t.ID] = t.Severity >= 17
+	}
+	errors, ordinary = map[string][]*evidence.Series{}, map[string][]*evidence.Series{}
+	for i := range f.snapshot.Series {
+		switch s := &f.snapshot.Series[i]; {
+		case s.Signal != evidence.LogRecords:
+		case isError[s.Name]:
+			errors[s.Entity] = append(errors[s.Entity], s)
+		default:
+			ordinary[s.Entity] = append(ordinary[s.Entity], s)
+		}
+	}
+	return errors, ordinary
+}
+
+// logWindows returns the windows in which an error would have been logged. If a system logs
+// continuously, a long time without logs is missing data. Otherwise any signal shows that it ran.
+func (f *finder) logWindows(ordinary map[string][]*evidence.Series) []evidence.Time {
+	active, continuous := f.activity.all[evidence.Logs], false
+	for _, group := range ordinary {
+		continuous = continuous || slices.ContainsFunc(group, func(s *evidence.Series) bool { return 2*len(s.Times) > len(active) })
+	}
+	if !continuous {
+		others := union(f.activity.all[evidence.Spans], f.activity.all[evidence.Metrics])
+		active = union(active, within(others, evidence.Range{End: f.snapshot.Complete}))
+	}
+	var grid []evidence.Time
+	for i, t := range active {
+		if i > 0 && t.Sub(active[i-1]) <= maxQuiet {
+			for quiet := active[i-1].Add(Resolution); quiet < t; quiet = quiet.Add(Resolution) {
+				grid = append(grid, quiet)
+			}
+		}
+		grid = append(grid, t)
+	}
+	return grid
+}
+
+// sumRates adds up rates on a grid. The counts of the result are the seconds of each window.
+func sumRates(grid []evidence.Time, rates []*evidence.Series) *evidence.Series {
+	sum := &evidence.Series{
+		Source: evidence.Logs, Times: grid, Values: make([]float64, len(grid)),
+		Counts: slices.Repeat([]float64{Resolution.Seconds()}, len(grid)),
+	}
+	for _, s := range rates {
+		for i, t := range s.Times {
+			if j, ok := slices.BinarySearch(grid, t); ok {
+				sum.Values[j] += s.Values[i]
+			}
+		}
+	}
+	return sum
+}

@@ -1,0 +1,154 @@
+package episode
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/series"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// The smallest deviations that matter.
+const (
+	latencyFactor = 1.5
+	errorFactor   = 2
+	memoryFactor  = 1.5
+	cpuFactor     = 2
+	// grossFactor applies to quantities whose effect on requests is unknown.
+	grossFactor = 4
+	// latencyIncrease, in seconds, is a few time slices: the delay that a busy scheduler adds.
+	latencyIncrease = 0.015
+	// errorIncrease is five times the error budget of a 99.9% objective.
+	errorIncrease = 0.005
+	// cpuIncrease is a tenth of a core or of the limit.
+	cpuIncrease = 0.1
+	// queueIncrease is a number of waiting messages or requests that one batch does not reach.
+	queueIncrease = 10
+	// resourceDuration exceeds the usual bursts of compilation, collection and flushing.
+	resourceDuration = 40 * time.Second
+)
+
+// inSeries returns the episodes of metrics and of series derived from spans.
+func (f *finder) inSeries(prepared []series.Prepared) []Episode {
+	var episodes []Episode
+	rules := newRules(prepared)
+	for i := range prepared {
+		p := &prepared[i]
+		e, ok := rules.effect(p)
+		if !ok || len(p.Times) <= minBaseline {
+			continue
+		}
+		for _, values := range columns(p) {
+			t := newTrack(&p.Series, values)
+			runs := f.scan(t, modelOf(p, t, e), func(r run) bool { return f.isHarmless(p, t, r, e) })
+			if !describesRequests(p) {
+				runs = withoutPeriodic(t, runs)
+			}
+			episodes = append(episodes, f.episodes(t, runs, symptom.Episode{Kind: p.Kind, Entity: p.Entity, Peer: p.Peer})...)
+		}
+	}
+	return episodes
+}
+
+func modelOf(p *series.Prepared, t *track, e effect) model {
+	if p.Ratio && len(p.Counts) > 0 {
+		return &countModel{track: t, effect: e}
+	}
+	return newLevelModel(t, e)
+}
+
+// columns returns the values of p to scan, oriented so that an increase is harmful. The median of a
+// latency shows a small shift that rare slow requests hide in the mean.
+func columns(p *series.Prepared) [][]float64 {
+	switch {
+	case p.Class == series.Latency && len(p.P50) > 0:
+		return [][]float64{p.Values, p.P50}
+	case p.Harmful == series.Down:
+		inverse, floor := make([]float64, len(p.Values)), smallestPositive(p.Values)/regimeFactor
+		for i, v := range p.Values {
+			inverse[i] = 1 / max(v, floor)
+		}
+		return [][]float64{inverse}
+	}
+	return [][]float64{p.Values}
+}
+
+func describesRequests(p *series.Prepared) bool {
+	return p.Class == series.Latency || p.Class == series.Errors
+}
+
+// rules selects the series to scan and their smallest relevant deviation.
+type rules struct {
+	// measured has the entities whose latency or errors are known.
+	measured map[string]bool
+	// usual has the median initial level of each resource metric across its series. It gives a scale
+	// to metrics without a unit: an idle process that triples its usage is still idle.
+	usual map[string]float64
+}
+
+func newRules(prepared []series.Prepared) rules {
+	const initialPoints = 30
+	r := rules{measured: map[string]bool{}, usual: map[string]float64{}}
+	levels := map[string][]float64{}
+	for i := range prepared {
+		if p := &prepared[i]; describesRequests(p) {
+			r.measured[p.Entity] = true
+		} else if p.Harmful == series.Up {
+			levels[p.Name] = append(levels[p.Name], median(p.Values[:min(initialPoints, (len(p.Values)+1)/2)]))
+		}
+	}
+	for name, values := range levels {
+		slices.Sort(values)
+		r.usual[name] = max(0, quantile(values, 0.75))
+	}
+	return r
+}
+
+// effect returns the smallest relevant deviation of p, or false if p alone never shows a fault.
+func (r rules) effect(p *series.Prepared) (effect, bool) {
+	isDuration := p.Unit == "s" && !p.Rate
+	switch {
+	case p.Indirect, p.Class == series.Traffic, p.Class == series.Network:
+		return effect{}, false
+	case isDuration && (p.Class == series.Latency || p.Class == series.Pool):
+		return effect{latencyFactor, latencyIncrease, minDuration}, true
+	case p.Class == series.Latency:
+		return effect{latencyFactor, 0, minDuration}, true
+	case p.Ratio:
+		return effect{errorFactor, errorIncrease, minDuration}, true
+	case p.Class == series.Errors:
+		return effect{errorFactor, 0, minDuration}, true
+	case p.Harmful == series.Down:
+		return effect{grossFactor, 0, resourceDuration}, true
+	case p.Class == series.CPU:
+		return effect{cpuFactor, max(r.usual[p.Name], cpuIncrease*fullCPU(p)), resourceDuration}, true
+	case p.Class == series.Memory:
+		return effect{memoryFactor, r.usual[p.Name] * (memoryFactor - 1), resourceDuration}, true
+	case p.Class == series.Lag, p.Class == series.Pool:
+		return effect{grossFactor, queueIncrease, minDuration}, true
+	}
+	return effect{grossFactor, r.usual[p.Name], resourceDuration}, !r.measured[p.Entity]
+}
+
+// fullCPU returns the value of p for one busy core or a fully used limit, or 0 if it is unknown.
+func fullCPU(p *series.Prepared) float64 {
+	switch {
+	case p.Unit == "%":
+		return 100
+	case p.Rate && p.Unit == "s", p.Unit == "{cpu}", strings.HasSuffix(p.Name, "utilization"):
+		return 1
+	}
+	return 0
+}
+
+func trafficByEntity(prepared []series.Prepared) map[string][]*evidence.Series {
+	traffic := map[string][]*evidence.Series{}
+	for i := range prepared {
+		if p := &prepared[i]; p.Class == series.Traffic && !p.Client && p.Operation == "" {
+			traffic[p.Entity] = append(traffic[p.Entity], &p.Series)
+		}
+	}
+	return traffic
+}

@@ -1,0 +1,148 @@
+package episode
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+const (
+	// A silence lasts at least minSilence, which exceeds a restart or a retried export, and
+	// pauseFactor times the longest earlier pause of the entity.
+	minSilence  = 30 * time.Second
+	pauseFactor = 3
+	// minActive is the number of windows with data that shows that an entity sends continuously.
+	minActive = 10
+)
+
+// windows has the sorted ends of the windows in which there was telemetry, by source.
+type windows map[evidence.Source][]evidence.Time
+
+// activity records when telemetry was sent.
+type activity struct {
+	all      windows
+	byEntity map[string]windows
+	// end has the time of the last point of each source.
+	end map[evidence.Source]evidence.Time
+}
+
+func newActivity(s *evidence.Snapshot) activity {
+	a := activity{windows{}, map[string]windows{}, map[evidence.Source]evidence.Time{}}
+	for i := range s.Series {
+		series := &s.Series[i]
+		if len(series.Times) == 0 {
+			continue
+		}
+		source := series.Source
+		a.end[source] = max(a.end[source], series.Times[len(series.Times)-1])
+		if series.Signal != evidence.Items {
+			continue
+		}
+		if a.byEntity[series.Entity] == nil {
+			a.byEntity[series.Entity] = windows{}
+		}
+		own := a.byEntity[series.Entity]
+		own[source], a.all[source] = union(own[source], series.Times), union(a.all[source], series.Times)
+	}
+	return a
+}
+
+// union merges two sorted sets.
+func union(a, b []evidence.Time) []evidence.Time {
+	merged := make([]evidence.Time, 0, max(len(a), len(b)))
+	for len(a) > 0 && len(b) > 0 {
+		next := min(a[0], b[0])
+		merged = append(merged, next)
+		if a[0] == next {
+			a = a[1:]
+		}
+		if b[0] == next {
+			b = b[1:]
+		}
+	}
+	return append(append(merged, a...), b...)
+}
+
+// within returns the sorted times that are in r.
+func within(times []evidence.Time, r evidence.Range) []evidence.Time {
+	from, to := (&evidence.Series{Times: times}).Bounds(r)
+	return times[from:to]
+}
+
+// silences returns the periods in which all instances of an entity sent nothing while others did.
+func (f *finder) silences() []Episode {
+	var episodes []Episode
+	for _, entity := range slices.Sorted(maps.Keys(f.activity.byEntity)) {
+		for _, source := range slices.Sorted(maps.Keys(f.activity.byEntity[entity])) {
+			episodes = append(episodes, f.silencesOf(entity, source)...)
+		}
+	}
+	return episodes
+}
+
+func (f *finder) silencesOf(entity string, source evidence.Source) []Episode {
+	var episodes []Episode
+	times := f.activity.byEntity[entity][source]
+	step := max(Resolution, medianStep(times))
+	// The time before the first telemetry counts as a pause until the entity has been active for as
+	// long, because it may be a job.
+	_, absent := f.activeDuring(source, evidence.Range{Start: times[0].Add(-staleness), End: times[0] - 1}, step)
+	pause := step
+	for i, last := range times {
+		gap := evidence.Range{Start: last, End: f.snapshot.Complete}
+		if i+1 < len(times) {
+			gap.End = times[i+1] - 1
+		}
+		if gap.Duration() <= pause {
+			continue
+		}
+		silent, length := f.activeDuring(source, gap, step)
+		established := i+1 >= minActive && last.Sub(times[0]) >= absent
+		if !established || length < max(minSilence, pauseFactor*pause) || f.isIdle(entity, silent) {
+			pause = max(pause, length)
+			continue
+		}
+		// A pause longer than all i earlier ones has a probability of 1/(i+1).
+		significance := min(2*maxIndependent, float64(length)/float64(pause)) * math.Log10(float64(i+1))
+		episodes = append(episodes, Episode{symptom.Episode{
+			Kind: symptom.Silence, Entity: entity, Range: silent, Ongoing: i+1 == len(times), Significance: significance,
+		}, step})
+	}
+	return episodes
+}
+
+// activeDuring returns the part of gap up to the last telemetry of a source, and for how long the
+// source was active in it. If the source as a whole paused at the start of gap, the entities before
+// and after may be unrelated, and the length is 0 unless a known incident spans the pause.
+func (f *finder) activeDuring(source evidence.Source, gap evidence.Range, step time.Duration) (evidence.Range, time.Duration) {
+	var length time.Duration
+	previous := gap.Start
+	for _, t := range within(f.activity.all[source], gap) {
+		spansPause := func(k evidence.Range) bool { return k.Contains(t) && k.Start <= previous.Add(minSilence+step) }
+		if t.Sub(previous) > max(staleness, pauseFactor*step) && !slices.ContainsFunc(f.known, spansPause) {
+			break
+		}
+		length, previous = length+min(t.Sub(previous), 2*step), t
+	}
+	return evidence.Range{Start: gap.Start, End: previous}, length
+}
+
+// isIdle reports whether an entity was scaled down, or kept sending another signal and so had no
+// work. A consumer is not idle: it can stop processing without any caller noticing.
+func (f *finder) isIdle(entity string, silent evidence.Range) bool {
+	if f.changedNear(entity, silent.Start, evidence.Scale) {
+		return true
+	}
+	inner := evidence.Range{Start: silent.Start.Add(2 * Resolution), End: silent.End.Add(-2 * Resolution)}
+	consumes := slices.ContainsFunc(f.snapshot.Edges, func(e evidence.Edge) bool { return e.Async && e.Callee == entity })
+	for source, times := range f.activity.byEntity[entity] {
+		if len(within(times, inner)) > 0 && (!consumes || source == evidence.Spans) {
+			return true
+		}
+	}
+	return false
+}

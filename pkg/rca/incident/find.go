@@ -1,0 +1,156 @@
+package incident
+
+import (
+	"slices"
+
+	"github.com/triflow/triflow/pkg/rca/episode"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/series"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// Input holds the arguments of Find.
+type Input struct {
+	Snapshot *evidence.Snapshot
+	// Prepared is the result of series.Prepare for Snapshot.
+	Prepared []series.Prepared
+	// Episodes has the episodes found in traces. Find adds those of series.
+	Episodes []symptom.Episode
+	Known    []Known
+	// Diagnose explains a window. Find calls it at most once per fault range.
+	Diagnose func(symptom.Window) rank.Diagnosis
+}
+
+// Diagnosed is an incident with its diagnosis.
+type Diagnosed struct {
+	Incident
+	Diagnosis rank.Diagnosis `json:"diagnosis"`
+}
+
+type call struct{ caller, callee string }
+
+// finder holds the state of one call to Find.
+type finder struct {
+	Input
+	threshold float64
+	calls     map[call]bool
+	// first precedes all data of the snapshot.
+	first evidence.Time
+	// abnormal has the ranges that are excluded from baselines.
+	abnormal  []evidence.Range
+	diagnoses map[evidence.Range]rank.Diagnosis
+}
+
+// Find returns the incidents that overlap the range of the snapshot, sorted by start.
+//
+// Episodes that begin together form a group. Groups that overlap are merged unless their diagnoses
+// differ, and a group is split if its diagnosis has several independent faults.
+func Find(in Input) []Diagnosed {
+	f := newFinder(in)
+	all := episode.Find(in.Snapshot, in.Prepared, f.abnormal)
+	for _, e := range in.Episodes {
+		// Traces are a sample, so their times are less precise than those of series.
+		all = append(all, episode.Episode{Episode: e, Step: propagation})
+	}
+	groups := f.groupByOnset(all)
+	for _, g := range groups {
+		f.abnormal = append(f.abnormal, g.fault)
+	}
+	var incidents []Diagnosed
+	for _, g := range f.separate(relevant(groups, in.Snapshot.Range)) {
+		if g.overlaps(in.Snapshot.Range) {
+			incidents = append(incidents, Diagnosed{f.incident(g), f.diagnosisOf(g)})
+		}
+	}
+	return incidents
+}
+
+func newFinder(in Input) *finder {
+	s := in.Snapshot
+	f := &finder{
+		Input: in, threshold: episode.Threshold(len(s.Series)), first: s.Range.End,
+		calls: map[call]bool{}, diagnoses: map[evidence.Range]rank.Diagnosis{},
+	}
+	for _, e := range s.Edges {
+		f.calls[call{e.Caller, e.Callee}] = e.Caller != e.Callee
+	}
+	for i := range s.Series {
+		if times := s.Series[i].Times; len(times) > 0 {
+			f.first = min(f.first, times[0].Add(-episode.Resolution))
+		}
+	}
+	if len(s.Traces) > 0 {
+		f.first = min(f.first, s.Traces[0].Start-1)
+	}
+	for _, k := range in.Known {
+		f.abnormal = append(f.abnormal, k.Window.Fault)
+	}
+	return f
+}
+
+// overlaps reports whether g overlaps r or may still do so when its next point arrives.
+func (g *group) overlaps(r evidence.Range) bool {
+	return g.fault.Overlaps(r) || g.ongoing && g.reach().Overlaps(r)
+}
+
+// relevant omits the leading groups that cannot be part of an incident in r, to save their diagnoses.
+func relevant(groups []*group, r evidence.Range) []*group {
+	from := len(groups)
+	for i, g := range slices.Backward(groups) {
+		if g.reach().End >= r.Start {
+			from, r.Start = i, min(r.Start, g.fault.Start)
+		}
+	}
+	return groups[from:]
+}
+
+func (f *finder) incident(g *group) Incident {
+	incident := Incident{Window: f.window(g.fault), Ongoing: g.ongoing, Episodes: g.symptoms()}
+	incident.Impact, incident.Severity = f.assess(g, incident.Window)
+	return incident
+}
+
+// symptoms returns one episode per symptom and entity, limited to the time of the group.
+func (g *group) symptoms() []symptom.Episode {
+	var symptoms []symptom.Episode
+	index := map[symptom.Episode]int{}
+	for _, e := range slices.SortedStableFunc(slices.Values(g.episodes), bySignificance) {
+		key := symptom.Episode{Kind: e.Kind, Entity: e.Entity, Peer: e.Peer}
+		if _, ok := index[key]; !ok {
+			index[key] = len(symptoms)
+			symptoms = append(symptoms, e.Episode)
+		}
+		s := &symptoms[index[key]]
+		s.Range.End = max(g.fault.Start, min(g.fault.End, max(s.Range.End, e.Range.End)))
+		s.Range.Start = max(g.fault.Start, min(s.Range.Start, e.Range.Start, s.Range.End))
+		s.Ongoing = g.ongoing && (s.Ongoing || e.Ongoing)
+	}
+	return symptoms
+}
+
+// window returns fault with its baseline: the earlier time outside all incidents. It leaves a margin
+// for a partly affected window before an incident and for the backlog after it.
+func (f *finder) window(fault evidence.Range) symptom.Window {
+	baseline := []evidence.Range{{Start: min(f.first, fault.Start), End: fault.Start}}
+	for _, r := range f.abnormal {
+		rest := subtract(baseline, evidence.Range{Start: r.Start.Add(-episode.Resolution), End: r.End.Add(2 * episode.Resolution)})
+		if len(rest) > 0 {
+			baseline = rest
+		}
+	}
+	return symptom.Window{Fault: fault, Baseline: baseline}
+}
+
+func subtract(ranges []evidence.Range, excluded evidence.Range) []evidence.Range {
+	var rest []evidence.Range
+	for _, r := range ranges {
+		if r.Start < excluded.Start {
+			rest = append(rest, evidence.Range{Start: r.Start, End: min(r.End, excluded.Start)})
+		}
+		if r.End > excluded.End {
+			rest = append(rest, evidence.Range{Start: max(r.Start, excluded.End), End: r.End})
+		}
+	}
+	return rest
+}

@@ -1,0 +1,160 @@
+package incident
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca/episode"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+const (
+	// propagation is the time within which the symptoms of a fault usually begin.
+	propagation = 3 * episode.Resolution
+	// coarseFactor is the ratio of sampling intervals from which the finer episodes set the times.
+	coarseFactor = 2
+	// corroboration is the weight of a second symptom, which is not independent of the first.
+	corroboration = 0.5
+)
+
+// episodes is a set of episodes.
+type episodes []episode.Episode
+
+func (es episodes) filter(keep func(episode.Episode) bool) episodes {
+	return slices.DeleteFunc(slices.Clone(es), func(e episode.Episode) bool { return !keep(e) })
+}
+
+// prefer is like filter, but returns es instead of an empty set.
+func (es episodes) prefer(keep func(episode.Episode) bool) episodes {
+	if kept := es.filter(keep); len(kept) > 0 {
+		return kept
+	}
+	return es
+}
+
+// at returns the episodes of an entity and of the calls to it.
+func (es episodes) at(entity string) episodes {
+	return es.filter(func(e episode.Episode) bool {
+		return location(e) == entity || e.Entity == entity && e.Kind == symptom.PoolWait
+	})
+}
+
+func location(e episode.Episode) string { return cmp.Or(e.Peer, e.Entity) }
+
+// isLocal reports whether a symptom arises at its location instead of propagating there.
+func isLocal(e episode.Episode) bool {
+	return slices.Contains([]symptom.Kind{symptom.SelfTime, symptom.OwnErrors, symptom.Transit, symptom.PoolWait}, e.Kind)
+}
+
+func bySignificance(a, b episode.Episode) int { return cmp.Compare(b.Significance, a.Significance) }
+
+// step returns the shortest sampling interval of a set that is not empty.
+func (es episodes) step() time.Duration {
+	return slices.MinFunc(es, func(a, b episode.Episode) int { return cmp.Compare(a.Step, b.Step) }).Step
+}
+
+func (es episodes) finest() episodes {
+	limit := coarseFactor * es.step()
+	return es.filter(func(e episode.Episode) bool { return e.Step < limit })
+}
+
+// quantile returns the q-quantile of a time of the episodes of a set that is not empty.
+func (es episodes) quantile(q float64, timeOf func(episode.Episode) evidence.Time) evidence.Time {
+	times := make([]evidence.Time, len(es))
+	for i, e := range es {
+		times[i] = timeOf(e)
+	}
+	slices.Sort(times)
+	return times[int(q*float64(len(times)-1))]
+}
+
+func startOf(e episode.Episode) evidence.Time { return e.Range.Start }
+func endOf(e episode.Episode) evidence.Time   { return e.Range.End }
+func isOngoing(e episode.Episode) bool        { return e.Ongoing }
+
+// group is a candidate incident.
+type group struct {
+	episodes episodes
+	fault    evidence.Range
+	ongoing  bool
+	// opening is the part of fault before the next group began.
+	opening evidence.Range
+	// step is the uncertainty of the ends of fault.
+	step time.Duration
+	// cause is the entity that identifies the fault of the group among simultaneous ones, if known.
+	cause string
+}
+
+// tolerance returns the difference below which two times of the group are considered the same.
+func (g *group) tolerance() time.Duration { return max(propagation, g.step) }
+
+// newGroup returns the group of a set that is not empty. Its times are those of the most precise
+// significant episodes.
+func (f *finder) newGroup(es episodes) *group {
+	significant := es.prefer(f.isSignificant)
+	fine := significant.finest()
+	// Noise just before a fault moves the start of a few episodes, so the earliest is too early.
+	g := &group{episodes: es, step: fine.step(), fault: evidence.Range{Start: fine.quantile(0.25, startOf)}}
+	// A runtime may keep its memory long after a fault.
+	significant = significant.prefer(func(e episode.Episode) bool { return e.Kind != symptom.Memory })
+	fine = significant.finest()
+	g.fault.End, g.ongoing = fine.quantile(1, endOf), slices.ContainsFunc(fine, isOngoing)
+	if last := significant.quantile(1, endOf); g.ongoing && last.Sub(g.fault.End) > time.Minute {
+		// The precise signal has ended, and another one shows the rest of the fault.
+		g.fault.End = last
+		g.ongoing = slices.ContainsFunc(significant, func(e episode.Episode) bool { return e.Ongoing && e.Range.End == last })
+	}
+	g.fault.End = max(g.fault.End, g.fault.Start.Add(g.step))
+	return g
+}
+
+func (f *finder) isSignificant(e episode.Episode) bool { return e.Significance >= f.threshold }
+
+// groupByOnset returns the significant sets of episodes that began together, sorted by start.
+func (f *finder) groupByOnset(all episodes) []*group {
+	// Each set forms around its first element, so precise and significant episodes go first.
+	all = slices.Clone(all)
+	slices.SortStableFunc(all, func(a, b episode.Episode) int {
+		if f.isSignificant(a) && f.isSignificant(b) && a.Step != b.Step {
+			return cmp.Compare(a.Step, b.Step)
+		}
+		return bySignificance(a, b)
+	})
+	var sets []episodes
+	for _, e := range all {
+		if i := slices.IndexFunc(sets, func(set episodes) bool { return beganTogether(set[0], e) }); i >= 0 {
+			sets[i] = append(sets[i], e)
+		} else {
+			sets = append(sets, episodes{e})
+		}
+	}
+	var groups []*group
+	for _, set := range sets {
+		if f.significance(set) >= f.threshold {
+			groups = append(groups, f.newGroup(set))
+		}
+	}
+	slices.SortStableFunc(groups, byStart)
+	return groups
+}
+
+func byStart(a, b *group) int { return cmp.Compare(a.fault.Start, b.fault.Start) }
+
+func beganTogether(a, b episode.Episode) bool {
+	return a.Range.Overlaps(b.Range) && a.Range.Start.Sub(b.Range.Start).Abs() <= max(propagation, max(a.Step, b.Step)*3/2)
+}
+
+// significance combines the strongest episode with the strongest other symptom of the same or an
+// adjacent entity. Unrelated entities do not count, because their coincidences grow with the size of
+// the system.
+func (f *finder) significance(es episodes) float64 {
+	first, second := slices.MinFunc(es, bySignificance), 0.0
+	for _, e := range es {
+		if e.Entity == first.Entity && e.Kind != first.Kind || f.calls[call{e.Entity, first.Entity}] || f.calls[call{first.Entity, e.Entity}] {
+			second = max(second, e.Significance)
+		}
+	}
+	return first.Significance + corroboration*second
+}

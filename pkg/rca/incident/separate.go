@@ -1,0 +1,218 @@
+package incident
+
+import (
+	"slices"
+
+	"github.com/triflow/triflow/pkg/rca/episode"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// maxRelapse is the longest pause between the symptoms of one fault.
+const maxRelapse = 5 * episode.Resolution
+
+// reach returns the time in which new symptoms may belong to g.
+func (g *group) reach() evidence.Range {
+	return evidence.Range{Start: g.fault.Start, End: g.fault.End.Add(max(maxRelapse, g.step))}
+}
+
+// separate turns groups, which are sorted by start, into one group per fault.
+func (f *finder) separate(groups []*group) []*group {
+	var faults []*group
+	for i, g := range groups {
+		active := slices.DeleteFunc(slices.Clone(faults), func(a *group) bool { return a.reach().End < g.fault.Start })
+		g.opening = g.until(groups[i+1:])
+		if owner := f.ownerOf(g, active); owner != nil {
+			f.merge(owner, g)
+			continue
+		}
+		for _, a := range active {
+			f.handOver(a, g)
+		}
+		faults = append(faults, g)
+	}
+	for _, g := range faults {
+		faults = append(faults, f.splitSimultaneous(g, faults)...)
+	}
+	slices.SortStableFunc(faults, byStart)
+	return faults
+}
+
+// until returns the time of g before the first of the later groups that began clearly after it.
+func (g *group) until(later []*group) evidence.Range {
+	for _, next := range later {
+		if next.fault.Start.Sub(g.fault.Start) > g.tolerance() {
+			return evidence.Range{Start: g.fault.Start, End: min(g.fault.End, next.fault.Start)}
+		}
+	}
+	return g.fault
+}
+
+// ownerOf returns the active group whose fault also explains g, or nil if g is a new fault. It sets
+// the causes of the groups that it distinguishes.
+func (f *finder) ownerOf(g *group, active []*group) *group {
+	if len(active) == 0 {
+		return nil
+	}
+	latest := active[len(active)-1]
+	if g.fault.Start.Sub(latest.fault.Start) <= max(latest.tolerance(), g.tolerance()) {
+		return latest
+	}
+	var owner *group
+	for _, d := range f.faultsIn(g.opening) {
+		cause := causeOf(d)
+		i := slices.IndexFunc(active, func(a *group) bool { return f.initialCause(a) == cause })
+		switch {
+		case i >= 0 && !f.isReplaced(active[i], g):
+			if owner == nil || len(g.episodes.at(cause)) > 0 {
+				owner = active[i]
+			}
+		case i >= 0 || f.isNew(cause, g, active):
+			g.cause = cause
+			return nil
+		}
+	}
+	if owner == nil && latest.fault.End >= g.fault.Start {
+		return latest
+	}
+	return owner
+}
+
+// isNew reports whether the symptoms of an entity began with g, and not with an active group whose
+// diagnosis has only changed.
+func (f *finder) isNew(entity string, g *group, active []*group) bool {
+	own := g.episodes.at(entity)
+	if len(own) == 0 || f.significance(own) < f.threshold {
+		return false
+	}
+	return !slices.ContainsFunc(active, func(a *group) bool {
+		earlier := a.episodes.at(entity).filter(f.isSignificant)
+		if slices.ContainsFunc(own, isLocal) {
+			earlier = earlier.filter(isLocal)
+		}
+		return len(earlier) > 0 && f.lastsInto(a, g)
+	})
+}
+
+// isReplaced reports whether g is another fault of the entity that caused a: the symptoms of a ended
+// and different ones began.
+func (f *finder) isReplaced(a, g *group) bool {
+	kinds := map[symptom.Kind]bool{}
+	for _, e := range f.core(a) {
+		kinds[e.Kind] = true
+	}
+	own := g.episodes.at(f.initialCause(a)).filter(f.isSignificant)
+	return !f.lastsInto(a, g) && slices.ContainsFunc(own, isLocal) &&
+		!slices.ContainsFunc(own, func(e episode.Episode) bool { return kinds[e.Kind] })
+}
+
+// core returns the episodes of g that are closest to its cause.
+func (f *finder) core(g *group) episodes {
+	core := g.episodes.at(f.initialCause(g))
+	if len(core) == 0 {
+		core = g.episodes
+	}
+	return core.prefer(f.isSignificant).finest().prefer(isLocal)
+}
+
+// lastsInto reports whether the fault of a continued after g began.
+func (f *finder) lastsInto(a, g *group) bool {
+	return f.core(a).quantile(0.75, endOf).Sub(g.fault.Start) >= a.tolerance()
+}
+
+func (f *finder) merge(owner, g *group) {
+	merged := f.newGroup(slices.Concat(owner.episodes, g.episodes))
+	owner.episodes, owner.ongoing = merged.episodes, merged.ongoing
+	owner.fault.End = max(owner.fault.End, merged.fault.End)
+}
+
+// handOver ends a when the symptoms of its cause end. Symptoms that last longer, such as the latency
+// of a common caller, pass to the later fault g.
+func (f *finder) handOver(a, g *group) {
+	a.cause = f.initialCause(a)
+	core, end := f.core(a), min(a.fault.End, g.fault.Start)
+	if f.lastsInto(a, g) {
+		if slices.ContainsFunc(core, isOngoing) {
+			return
+		}
+		end = min(a.fault.End, core.quantile(1, endOf))
+	}
+	a.fault.End, a.ongoing = end, false
+	for i := range a.episodes {
+		e := &a.episodes[i]
+		if e.Range.End.Sub(end) > max(propagation, e.Step) {
+			g.episodes = append(g.episodes, *e)
+		}
+		e.Range.End, e.Ongoing = min(e.Range.End, end), false
+	}
+}
+
+// splitSimultaneous moves each further fault in the diagnosis of g to a new group, if it has
+// significant symptoms of its own and no group yet.
+func (f *finder) splitSimultaneous(g *group, others []*group) []*group {
+	var split []*group
+	primary := causeOf(f.diagnosisOf(g))
+	for _, d := range f.faultsIn(g.fault) {
+		cause := causeOf(d)
+		covered := slices.ContainsFunc(others, func(o *group) bool { return o.cause == cause && o.reach().Overlaps(g.fault) })
+		own := g.episodes.at(cause)
+		rest := g.episodes.filter(func(e episode.Episode) bool { return !slices.Contains(own, e) })
+		if cause == primary || covered || !slices.ContainsFunc(own, f.isSignificant) || len(rest.at(primary)) == 0 {
+			continue
+		}
+		part := f.newGroup(own)
+		part.episodes = append(part.episodes, rest.filter(func(e episode.Episode) bool {
+			return location(e) != primary && slices.Contains(d.Causes[0].Affected, location(e))
+		})...)
+		part.cause, part.opening = cause, g.fault
+		g.episodes, g.cause, split = rest, primary, append(split, part)
+	}
+	if len(split) > 0 {
+		remaining := f.newGroup(f.core(g))
+		g.opening, g.ongoing = g.fault, remaining.ongoing
+		g.fault.End = max(remaining.fault.End, g.fault.Start.Add(g.step))
+	}
+	return split
+}
+
+// faultsIn returns a diagnosis of each independent fault in r, the most prominent first. The result
+// is not empty.
+func (f *finder) faultsIn(r evidence.Range) []rank.Diagnosis {
+	d, ok := f.diagnoses[r]
+	if !ok {
+		d = f.Diagnose(f.window(r))
+		f.diagnoses[r] = d
+	}
+	faults := append([]rank.Diagnosis{d}, d.Concurrent...)
+	faults[0].Concurrent = nil
+	return faults
+}
+
+// diagnosisOf returns the diagnosis of the fault of g. If a simultaneous fault hides it, the result
+// is the diagnosis of the time in which the two were distinguished.
+func (f *finder) diagnosisOf(g *group) rank.Diagnosis {
+	for _, r := range []evidence.Range{g.fault, g.opening} {
+		for _, d := range f.faultsIn(r) {
+			if g.cause == "" || causeOf(d) == g.cause {
+				return d
+			}
+		}
+	}
+	return f.faultsIn(g.fault)[0]
+}
+
+// initialCause returns the entity that caused g, judged before later symptoms began.
+func (f *finder) initialCause(g *group) string {
+	if g.cause != "" {
+		return g.cause
+	}
+	return causeOf(f.faultsIn(g.opening)[0])
+}
+
+func causeOf(d rank.Diagnosis) string {
+	if len(d.Causes) == 0 {
+		return ""
+	}
+	return d.Causes[0].Entity
+}
