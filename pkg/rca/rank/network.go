@@ -93,6 +93,9 @@ func (a *analysis) prior(n *node) float64 {
 	if n.lacks(impactKinds...) && !n.has(symptom.CodePath, symptom.LostContext, symptom.ErrorLogs) {
 		weight *= harmlessPrior
 	}
+	if origin, ok := a.originPriors[n]; ok {
+		weight *= origin
+	}
 	return weight
 }
 

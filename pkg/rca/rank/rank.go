@@ -30,6 +30,8 @@ type analysis struct {
 	candidates []*node
 	graph      *causalgraph.Graph
 	changes    []Change
+	// originPriors has the prior weights of candidates without edges that are slow or failing.
+	originPriors map[*node]float64
 }
 
 // Rank explains the observations of a window. If there are several independent faults, the result is
@@ -77,6 +79,7 @@ func newAnalysis(s *evidence.Snapshot, w symptom.Window, observations []symptom.
 		types.classify(n)
 	}
 	a.connect()
+	a.relateUnconnected()
 	return a
 }
 

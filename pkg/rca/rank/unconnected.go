@@ -1,0 +1,181 @@
+package rank
+
+import (
+	"math"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// Parameters for entities whose dependencies are unknown, as in systems that send only metrics.
+const (
+	// assumedPropagation is the probability that an entity depends on another one that became
+	// abnormal at the same time and by a sufficient amount.
+	assumedPropagation = 0.8
+	// exhaustionScore is the resource deviation that is as likely a fault as the side effect of
+	// waiting for a dependency. It corresponds to about twice the usual memory or CPU usage.
+	exhaustionScore = 25.0
+	// tierOdds is the factor by which an entity's name or kind changes its odds of being the callee.
+	tierOdds = 5.0
+	// minOriginPrior allows for measurements that violate the assumptions of originPriors.
+	minOriginPrior = 0.005
+	// minRateShare is the lowest assumed request rate, relative to the highest.
+	minRateShare = 0.01
+)
+
+var (
+	storeName = regexp.MustCompile(`(?i)(db|sql|database|postgres|redis|valkey|mongo|memcached|cassandra|cache)([^a-z]|$)`)
+	entryName = regexp.MustCompile(`(?i)gateway|ingress|proxy|front.?end|load.?(balancer|gen)`)
+)
+
+// effect is the change in the requests of an entity without known dependencies.
+type effect struct {
+	*node
+	rate float64 // requests, in the sender's unit
+	// delay is the added latency, and slowdown its ratio to the usual latency.
+	delay, slowdown float64
+	failures        float64 // the added error ratio
+}
+
+// relateUnconnected estimates which of the candidates without edges could explain each other, and
+// which of them is furthest down the call chain.
+func (a *analysis) relateUnconnected() {
+	if a.Weights[Graph] <= 0 {
+		return
+	}
+	effects := effectsOf(slices.DeleteFunc(slices.Clone(a.candidates), (*node).connected))
+	for _, victim := range effects {
+		for _, cause := range effects {
+			if cause.node != victim.node {
+				victim.upstreamOf[cause.node] = assumedPropagation * cause.accountsFor(victim)
+			}
+		}
+	}
+	a.originPriors = originPriors(effects)
+}
+
+func effectsOf(nodes []*node) []effect {
+	effects := make([]effect, len(nodes))
+	highest := 0.0
+	for i, n := range nodes {
+		effects[i].node = n
+		if f := n.find(symptom.TrafficUp); f != nil {
+			effects[i].rate = max(f.Before, f.During)
+			highest = max(highest, effects[i].rate)
+		}
+	}
+	if highest == 0 {
+		highest = 1
+	}
+	for i := range effects {
+		e := &effects[i]
+		e.rate = max(e.rate, minRateShare*highest)
+		if f := e.find(symptom.Latency); strength(f) >= minStrength && f.During > f.Before && f.Before > 0 {
+			e.delay = f.Strength * (f.During - f.Before)
+			e.slowdown = e.delay / f.Before
+		}
+		if f := e.find(symptom.Errors); strength(f) >= minStrength && f.During > f.Before {
+			e.failures = f.Strength * (f.During - f.Before)
+			if f.During > 1 || f.Series != nil && f.Series.Rate {
+				e.failures /= e.rate
+			}
+		}
+	}
+	return effects
+}
+
+// exhaustion returns the probability that n has a fault that can affect its callers without showing
+// in its own request metrics, which omit the time before a request is accepted.
+func (n *node) exhaustion() float64 {
+	f := n.find(symptom.CPU, symptom.Memory, symptom.Disk, symptom.Network, symptom.Silence)
+	if f == nil {
+		return 0
+	}
+	odds := math.Pow(math.Abs(f.Score)/exhaustionScore, 3)
+	return f.Strength * odds / (1 + odds)
+}
+
+// accountsFor returns the degree, 0 to 1, to which e would explain the symptoms of a caller.
+func (e effect) accountsFor(caller effect) float64 {
+	slow, failing := caller.find(symptom.Latency).evidence(), caller.find(symptom.Errors).evidence()
+	if caller.delay+caller.failures == 0 || slow+failing == 0 {
+		return blindPropagation
+	}
+	// Timeouts are commonly an order of magnitude above the usual latency.
+	timeouts := crossPropagation * min(1, e.slowdown/10)
+	retries := crossPropagation * min(1, e.failures)
+	delay := max(retries, e.covers(caller, e.delay, caller.delay))
+	failure := max(timeouts, e.covers(caller, e.failures, caller.failures))
+	return max(e.exhaustion(), (slow*delay+failing*failure)/(slow+failing))
+}
+
+// covers compares an increase per request of e with that of a caller, which can multiply it by at
+// most the ratio of their request rates.
+func (e effect) covers(caller effect, own, callers float64) float64 {
+	if own == 0 {
+		return 0
+	}
+	coverage := share(own*max(1, e.rate/caller.rate), callers)
+	return coverage * coverage
+}
+
+// originPriors returns the relative probability, at most 1, that each entity is the origin of its
+// symptoms. Two quantities cannot grow from a callee to its caller:
+//
+//   - the relative increase of latency, because the caller's usual latency includes the callee's;
+//   - the total of added time or of failures, because the callee may have other callers.
+//
+// The total has less weight for latency, since quantiles do not add up. The ratio has less weight
+// for errors, since a request with several calls fails more often than each of them.
+func originPriors(effects []effect) map[*node]float64 {
+	const strong, weak = 1.5, 0.5
+	slow, failing := make([]float64, len(effects)), make([]float64, len(effects))
+	var costliest effect
+	for _, e := range effects {
+		if e.delay*e.rate >= costliest.delay*costliest.rate {
+			costliest = e
+		}
+	}
+	for i, e := range effects {
+		tier := e.calleeOdds(effects)
+		slow[i] = tier * math.Pow(e.slowdown, strong) * math.Pow(e.delay*e.rate*e.covers(costliest, e.delay, costliest.delay), weak)
+		failing[i] = tier * math.Pow(e.failures*e.rate, strong) * math.Pow(e.failures, weak)
+	}
+	priors := map[*node]float64{}
+	for i, e := range effects {
+		// The prior is the geometric mean over both symptoms, weighted by their evidence.
+		var logSum, total float64
+		add := func(kind symptom.Kind, odds []float64) {
+			if weight := e.find(kind).evidence(); odds[i] > 0 {
+				logSum += weight * math.Log(odds[i]/slices.Max(odds))
+				total += weight
+			}
+		}
+		add(symptom.Latency, slow)
+		add(symptom.Errors, failing)
+		if total > 0 {
+			priors[e.node] = max(minOriginPrior, e.exhaustion(), math.Exp(logSum/total))
+		}
+	}
+	return priors
+}
+
+// calleeOdds separates entities whose measurements are almost equal. A data store calls nothing, an
+// entry point forwards requests, and "a/b" is a part of "a".
+func (e effect) calleeOdds(effects []effect) float64 {
+	name := e.name()
+	isParent := func(other effect) bool {
+		rest, ok := strings.CutPrefix(name, other.name())
+		return ok && strings.IndexAny(rest, "/:.") == 0
+	}
+	switch {
+	case e.has(symptom.CallLatency, symptom.CallErrors), entryName.MatchString(name):
+		return 1 / tierOdds
+	case e.Kind == evidence.Database, storeName.MatchString(name), slices.ContainsFunc(effects, isParent):
+		return tierOdds
+	}
+	return 1
+}
