@@ -31,6 +31,7 @@ symptoms:
 
   # Symptoms that are derived from other symptoms and from changes.
   - {name: amplification, description: retries that multiply the load on a dependency, weight: 1}
+  - {name: held_connections, description: long calls that hold connections, weight: 1, induced_by: [load, stall]}
   - {name: precedence, description: series that predict those of other entities, weight: 1}
   - {name: some_instances, description: symptoms confined to some instances}
   - {name: one_node, description: symptoms of several services on one node, weight: 1}
@@ -72,8 +73,8 @@ faults:
   - kind: errors
     title: '{entity} returns errors'
     entities: [service]
-    required: [[error_origin, own_errors, errors, error_logs, call_errors]]
-    expected: {error_logs: 0.6, code_path: 0.5}
+    required: [[error_origin, own_errors, errors, error_logs]]
+    expected: {call_errors: 0.8, error_logs: 0.6, code_path: 0.5}
     why: The errors originate in {entity}, not in its dependencies.
     next_steps:
       - Read the error message and the stack trace of a failed request to {entity}.
@@ -157,8 +158,8 @@ faults:
   - kind: slow_dependency
     title: '{entity} responds slowly'
     entities: [database, queue, external]
-    required: [[call_latency, latency, critical_path]]
-    expected: {self_time: 0.8, errors: 0.2, call_errors: 0.2, own_errors: 0.2, error_origin: 0.2}
+    required: [[held_connections, call_latency, latency, critical_path]]
+    expected: {self_time: 0.8, errors: 0.1, call_errors: 0.1, own_errors: 0.2, error_origin: 0.2}
     why: Calls wait for responses from {entity}.
     next_steps:
       - Check {entity} for locks, slow queries and resource limits.
@@ -167,7 +168,7 @@ faults:
     title: '{entity} is unavailable'
     entities: [database, queue, external]
     required: [[call_errors, errors, unanswered, error_origin, silence]]
-    expected: {own_errors: 0.8, unanswered: 0.5, latency: 0.5, call_latency: 0.5, self_time: 0.5, critical_path: 0.5, traffic_down: 0.4}
+    expected: {own_errors: 0.8, unanswered: 0.5, latency: 0.7, call_latency: 0.7, self_time: 0.7, critical_path: 0.7, traffic_down: 0.4}
     why: '{entity} rejects calls or does not respond to them.'
     next_steps:
       - Check that {entity} is running, is reachable and accepts the credentials of its callers.

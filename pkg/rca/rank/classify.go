@@ -75,6 +75,9 @@ func objection(base *knowledge.Base, f *knowledge.Fault, n *node) string {
 
 // mostProbable chooses among fault types by variable elimination.
 func (t typeModel) mostProbable(n *node, faults []*knowledge.Fault) typeResult {
+	if slices.ContainsFunc(faults, n.matchesCustomSymptom) {
+		faults = slices.DeleteFunc(faults, func(f *knowledge.Fault) bool { return !n.matchesCustomSymptom(f) })
+	}
 	prior := make([]float64, len(faults))
 	for i, f := range faults {
 		prior[i] = f.Prior*priorExamples + float64(len(t.examples[f.Kind]))
@@ -92,6 +95,12 @@ func (t typeModel) mostProbable(n *node, faults []*knowledge.Fault) typeResult {
 	posterior := must(network.Posterior(kind, observed))
 	best := argmax(posterior)
 	return typeResult{faults[best], posterior[best]}
+}
+
+// matchesCustomSymptom reports whether n has a user-defined symptom that the fault type requires. Such
+// a type is more specific than the built-in ones and takes precedence.
+func (n *node) matchesCustomSymptom(fault *knowledge.Fault) bool {
+	return slices.ContainsFunc(n.defining(fault), func(f *finding) bool { return knowledge.Default().Symptom(f.Kind) == nil })
 }
 
 // distribution returns the probabilities that a symptom is absent and present given a fault type.

@@ -13,12 +13,13 @@ import (
 
 // Symptoms that this package derives. The knowledge base describes them.
 const (
-	amplification symptom.Kind = "amplification"
-	precedence    symptom.Kind = "precedence"
-	someInstances symptom.Kind = "some_instances"
-	oneNode       symptom.Kind = "one_node"
-	newVersion    symptom.Kind = "new_version"
-	newConfig     symptom.Kind = "new_config"
+	amplification   symptom.Kind = "amplification"
+	heldConnections symptom.Kind = "held_connections"
+	precedence      symptom.Kind = "precedence"
+	someInstances   symptom.Kind = "some_instances"
+	oneNode         symptom.Kind = "one_node"
+	newVersion      symptom.Kind = "new_version"
+	newConfig       symptom.Kind = "new_config"
 )
 
 // derived returns a certain observation without a magnitude.
@@ -51,8 +52,8 @@ func (n *node) confinement() []string {
 	widespread := 0.0
 	for _, f := range n.present() {
 		switch {
-		case f.Entity != n.ID || f.Kind == symptom.TrafficUp || f.Kind == symptom.TrafficDown:
-			// These describe a caller or the load balancer.
+		case f.Entity != n.ID || f.Kind == symptom.TrafficUp || f.Kind == symptom.TrafficDown || f.Kind == symptom.Metric:
+			// These describe a caller or the load balancer, or have no known meaning.
 		case len(f.Instances) > 0:
 			confined = cmp.Or(confined, f)
 		case f.Series != nil && f.local():

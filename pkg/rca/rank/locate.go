@@ -133,3 +133,19 @@ func calibrate(posterior []float64) []float64 {
 	}
 	return normalize(posterior)
 }
+
+// restrictCandidates removes the candidates on which no entity in focus depends. An entity that is not
+// in the call graph may be related to any other.
+func (a *analysis) restrictCandidates(focus []string) {
+	related := map[*node]bool{}
+	for _, id := range focus {
+		n := a.byID[id]
+		if n == nil || !n.connected() {
+			return
+		}
+		for _, dependency := range append(n.descendants(), n) {
+			related[dependency] = true
+		}
+	}
+	a.candidates = slices.DeleteFunc(a.candidates, func(n *node) bool { return n.connected() && !related[n] })
+}

@@ -16,7 +16,7 @@ const presentStrength = 0.5
 
 // Groups of symptoms with a similar meaning.
 var (
-	slowKinds     = []symptom.Kind{symptom.Latency, symptom.CallLatency, symptom.Transit, symptom.SelfTime, symptom.PoolWait, symptom.Lag, symptom.CriticalPath}
+	slowKinds     = []symptom.Kind{symptom.Latency, symptom.CallLatency, symptom.Transit, symptom.SelfTime, symptom.PoolWait, symptom.Lag, symptom.CriticalPath, heldConnections}
 	failureKinds  = []symptom.Kind{symptom.Errors, symptom.CallErrors, symptom.Unanswered, symptom.OwnErrors, symptom.ErrorOrigin}
 	resourceKinds = []symptom.Kind{symptom.CPU, symptom.Memory, symptom.Disk, symptom.Network}
 	impactKinds   = slices.Concat(slowKinds, failureKinds, []symptom.Kind{symptom.Silence})
@@ -126,8 +126,15 @@ func (a *analysis) addEntities(observations []symptom.Observation) {
 		a.addEdge(a.node(e.Caller), a.node(e.Callee))
 		async[[2]string{e.Caller, e.Callee}] = e.Async
 	}
+	callers := map[string]bool{}
+	for _, o := range observations {
+		callers[o.Entity] = callers[o.Entity] || o.Peer != ""
+	}
 	for _, o := range observations {
 		subject := a.node(o.Entity)
+		if slices.Contains(calleeKinds, o.Kind) && o.Peer == "" && callers[o.Entity] {
+			continue // the calls to each callee are measured separately
+		}
 		if slices.Contains(calleeKinds, o.Kind) && o.Peer != "" {
 			caller := subject
 			subject = a.node(o.Peer)

@@ -40,9 +40,14 @@ type analysis struct {
 func Rank(s *evidence.Snapshot, w symptom.Window, observations []symptom.Observation, focus []string, m Model) Diagnosis {
 	a := newAnalysis(s, w, observations, m)
 	faults := a.independentFaults()
+	symptoms := a.symptoms()
+	if len(focus) > 0 && !slices.ContainsFunc(faults, func(r ranking) bool { return r.coverage(focus) > 0 }) {
+		a.restrictCandidates(focus)
+		faults = a.independentFaults()
+	}
 	slices.SortStableFunc(faults, func(x, y ranking) int { return cmp.Compare(y.coverage(focus), x.coverage(focus)) })
 
-	common := Diagnosis{Window: w, Verdict: Inconclusive, Health: a.health(), Symptoms: a.symptoms()}
+	common := Diagnosis{Window: w, Verdict: Inconclusive, Health: a.health(), Symptoms: symptoms}
 	if len(faults) == 0 {
 		common.Changes = a.reportChanges(nil)
 		return common
@@ -66,6 +71,7 @@ func newAnalysis(s *evidence.Snapshot, w symptom.Window, observations []symptom.
 		a.discountSideEffects(n)
 	}
 	for _, n := range a.nodes {
+		a.attributePoolWait(n)
 		a.deriveAmplification(n)
 		a.deriveInstances(n)
 	}

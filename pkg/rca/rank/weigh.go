@@ -93,8 +93,13 @@ func (n *node) idle(silence *finding) bool {
 	if silence.Series != nil && silence.Series.Source == evidence.Metrics || n.has(calleeKinds...) {
 		return false
 	}
-	return slices.ContainsFunc(n.callers, func(caller *node) bool {
+	disrupted := func(caller *node) bool {
 		return caller.has(symptom.TrafficDown, symptom.Silence, symptom.CodePath, symptom.PoolWait)
+	}
+	failing := func(caller *node) bool { return caller.has(failureKinds...) }
+	return slices.ContainsFunc(n.callers, func(caller *node) bool {
+		// If failures start at the direct caller, the silent entity may be their reason.
+		return disrupted(caller) || !failing(caller) && slices.ContainsFunc(caller.callers, failing)
 	})
 }
 

@@ -1,0 +1,70 @@
+package knowledge
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+func TestDefaultIsValidAndComplete(t *testing.T) {
+	b, err := Load(File{"default.yaml", defaultYAML})
+	require.NoError(t, err)
+	require.Equal(t, Default(), b)
+	for _, kind := range symptom.Kinds() {
+		require.NotNil(t, b.Symptom(kind), kind)
+	}
+	var kinds []Kind
+	for _, f := range b.Faults {
+		kinds = append(kinds, f.Kind)
+		require.NotEmpty(t, f.NextSteps, f.Kind)
+	}
+	require.ElementsMatch(t, []Kind{
+		Unknown, Down, Errors, SlowCode, CPU, Memory, Disk, PoolExhaustion, Queueing, SlowDependency,
+		UnavailableDependency, ConsumerLag, BadInstance, BadNode, BadDeploy, BadConfig, Overload,
+		RetryStorm, ChangedCodePath, LostContext,
+	}, kinds)
+}
+
+func TestLoadExtendsAndReplaces(t *testing.T) {
+	b, err := Load(File{"empty.yaml", "# nothing\n"}, File{"a.yaml", `
+symptoms: [{name: expired, text: expired}]
+---
+faults:
+  - {kind: certificate, title: Expired, required: [[expired]]}
+  - {kind: cpu, title: Busy, required: [[cpu]]}
+`})
+	require.NoError(t, err)
+	require.Len(t, b.Faults, len(Default().Faults)+1)
+	require.Equal(t, requiredProbability, b.Fault("certificate").Expected["expired"])
+	require.Equal(t, "Busy", b.Fault(CPU).Title)
+	require.NotEqual(t, "Busy", Default().Fault(CPU).Title)
+}
+
+func TestLoadReportsFileAndLine(t *testing.T) {
+	const fault = "faults:\n- kind: a\n  title: A\n"
+	const valid = fault + "  required: [[cpu]]\n"
+	for text, want := range map[string]string{
+		"faults: [\n":                        "yaml: line 1:",
+		"- a":                                "line 1: must be a mapping",
+		"faults:\n- ~":                       "line 2: kind: must match",
+		fault:                                "line 2: required: must have at least one group",
+		fault + "  required: [[cpus]]":       `line 4: required: unknown symptom "cpus"`,
+		fault + "  required: [cpu]":          "line 4: required:",
+		valid + "  title: B":                 "line 5: title: must be set only once",
+		valid + "  steps: []":                "line 5: steps: unknown field",
+		valid + "  expected: {cpu: 1}":       "line 5: expected: cpu must be above 0 and below 1, got 1",
+		valid + "  prior: .nan":              "line 5: prior: must be between 0 and 100",
+		valid + "  entities: [pod]":          "line 5: entities: must be one of",
+		valid + "  induces: heat":            "line 5: induces: must be load or stall",
+		valid + "  contradicting: [cpu]":     "line 5: contradicting: cpu is also required",
+		"symptoms:\n- name: a":               `line 2: name: the new symptom "a" requires metric or text`,
+		"symptoms:\n- name: a\n  text: (":    "line 3: text: error parsing regexp",
+		"symptoms:\n- name: a\n  text: {}":   "line 3: text: must be a string",
+		"symptoms:\n- name: a\n  weight: -1": "line 3: weight: must be between 0 and 5",
+	} {
+		_, err := Load(File{"my.yaml", text})
+		require.ErrorContains(t, err, "my.yaml: "+want)
+	}
+}

@@ -1,0 +1,227 @@
+package rank
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+func TestFirstCause(t *testing.T) {
+	tiny := symptom.Observation{Strength: 1, Score: 500, Before: 0.001, During: 0.004}
+	for _, test := range []struct {
+		name, want string
+		*scenario
+	}{
+		{"slow code", "pay/slow_code", shop().slowPay()},
+		{"errors", "pay/errors", shop().failingPay("declined")},
+		{"timeouts without retries", "pay/slow_code", shop().slowPay().failingPay("canceled").with(symptom.TrafficDown, "db")},
+		{"retry storm", "api/retry_storm", shop().slowPay().with(symptom.Retries, "api>pay").with(symptom.TrafficUp, "pay")},
+		{"retries of a failing callee", "pay/errors", shop().failingPay("declined").with(symptom.Retries, "api>pay").with(symptom.TrafficUp, "pay")},
+		{"queueing at a callee", "pay/queueing", shop().slowAPI().with(symptom.CallLatency, "api>pay").with(symptom.Transit, "api>pay")},
+		{"unanswered calls", "pay/down", shop().failingAPI().with(symptom.CallErrors, "api>pay").with(symptom.Unanswered, "api>pay")},
+		{"silence", "pay/down", shop().with(symptom.Silence, "pay")},
+		{"idle callee", "api/down", shop().with(symptom.Silence, "api pay").with(symptom.Unanswered, "web>api")},
+		{"CPU makes callees appear slow", "api/cpu", shop().slowDatabase().with(symptom.SelfTime, "api").with(symptom.CPU, "api")},
+		{"memory with garbage collection", "pay/memory", shop().slowPay().with(symptom.CPU, "pay").with(symptom.Memory, "pay")},
+		{"connection leak", "api/pool_exhaustion", shop().slowAPI().with(symptom.PoolWait, "api>db")},
+		{"slow database fills the pool", "db/slow_dependency", shop().slowDatabase().with(symptom.PoolWait, "api>db")},
+		{"database down", "db/unavailable_dependency", shop().failingAPI().with(symptom.CallErrors, "api>db")},
+		{"negligible self time", "db/slow_dependency", shop().slowDatabase().add(symptom.SelfTime, "api web", tiny)},
+		{"overload", "pay/overload", shop().slowPay().with(symptom.TrafficUp, "web api pay")},
+		{"lag", "pay/consumer_lag", shop().with(symptom.Lag, "pay")},
+		{"early return", "api/changed_code_path", shop().with(symptom.CodePath, "api").with(symptom.TrafficDown, "pay")},
+		{"lost context", "api/lost_context", shop().with(symptom.LostContext, "api").with(symptom.CodePath, "api")},
+		{"latency alone", "api/unknown", shop().slowAPI()},
+		{"logs alone", "a/errors", new(scenario).with(symptom.ErrorLogs, "a")},
+		{"metrics without a graph", "b/cpu", new(scenario).with(symptom.Latency, "a b c").with(symptom.CPU, "b")},
+		{"deploy", "pay/bad_deploy", shop().slowPay().change(evidence.Deploy, "pay", time.Second, 2)},
+		{"flag", "pay/bad_config", shop().slowPay().change(evidence.Flag, "pay", time.Second, 0)},
+		{"deploy of a victim", "pay/slow_code", shop().slowPay().change(evidence.Deploy, "api", time.Second, 2)},
+		{"earlier harmless deploy", "pay/slow_code", shop().slowPay().change(evidence.Deploy, "pay", 3*time.Minute, 2)},
+		{"deploy after the onset", "pay/slow_code", shop().slowPay().change(evidence.Deploy, "pay", -40*time.Second, 2)},
+		{"healthy canary", "pay/bad_instance", shop().slowPay("pay-1").change(evidence.Deploy, "pay", time.Second, 1)},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			d := test.rank()
+			require.Equal(t, test.want, label(d))
+			require.Empty(t, d.Concurrent)
+			for _, c := range d.Changes {
+				require.Equal(t, test.name == "deploy" || test.name == "flag", c.Implicated, c.Assessment)
+			}
+			slices.Reverse(test.observations)
+			require.Equal(t, d, test.rank(), "the order of observations must not matter")
+		})
+	}
+}
+
+func TestCauseNamesInstanceVersionOrNode(t *testing.T) {
+	c := shop().slowPay("pay-0").rank().Causes[0]
+	require.Equal(t, "Instance pay-0 of pay is faulty", c.Title)
+	require.Equal(t, []string{"pay-0"}, c.Instances)
+	require.Equal(t, knowledge.SlowCode, c.Mechanism)
+
+	c = shop().slowPay("pay-0").change(evidence.Deploy, "pay", 10*time.Minute, 1).rank().Causes[0]
+	require.Equal(t, knowledge.BadDeploy, c.Kind)
+	require.Equal(t, "2", c.Version)
+
+	d := shop().slowPay("pay-1").with(symptom.SelfTime, "api", "api-1").rank()
+	require.Equal(t, "Node node-1 is faulty", d.Causes[0].Title)
+	require.Equal(t, Confirmed, d.Verdict)
+}
+
+func TestChangeAloneIsNoCause(t *testing.T) {
+	d := shop().change(evidence.Deploy, "pay", time.Second, 2).rank()
+	require.Empty(t, d.Causes)
+	require.Equal(t, Inconclusive, d.Verdict)
+	require.Equal(t, "pay has no symptoms.", d.Changes[0].Assessment)
+}
+
+func TestExplanationThroughCycle(t *testing.T) {
+	s := shop().failingPay("card declined").change(evidence.Deploy, "pay", time.Second, 2)
+	s.snapshot.Edges = append(s.snapshot.Edges, evidence.Edge{Caller: "pay", Callee: "api"})
+	d := s.rank()
+	c := d.Causes[0]
+	require.Equal(t, Confirmed, d.Verdict)
+	require.Equal(t, []string{"pay", "api", "web"}, c.Path)
+	require.Equal(t, []string{"api", "pay", "web"}, c.Affected)
+	require.Equal(t, "card declined", c.ErrorText)
+	require.Len(t, c.Evidence, 2, "four observations of errors are one piece of evidence")
+	var steps []string
+	for _, step := range c.Why {
+		steps = append(steps, step.Entity+"/"+string(step.Evidence.Kind))
+	}
+	require.Equal(t, []string{"api/call_errors", "pay/call_errors", "pay/error_origin", "pay/new_version"}, steps)
+	require.Contains(t, d.Rejected, Rejection{"api", knowledge.Errors, "api depends on pay, whose fault explains its symptoms."})
+}
+
+func TestIndependentFaults(t *testing.T) {
+	s := shop().slowDatabase().failingPay("declined")
+	d := s.rank("pay")
+	require.Equal(t, "pay/errors", label(d))
+	require.Len(t, d.Concurrent, 1)
+	require.Equal(t, "db/slow_dependency", label(d.Concurrent[0]))
+	require.Equal(t, Confirmed, d.Verdict)
+	require.Equal(t, "db/slow_dependency", label(s.rank("db")))
+}
+
+func TestEqualEvidenceIsATie(t *testing.T) {
+	s := new(scenario).with(symptom.Latency, "a b")
+	d := s.rank()
+	require.Equal(t, Inconclusive, d.Verdict)
+	require.True(t, d.Causes[0].Tied && d.Causes[1].Tied)
+	require.InDelta(t, d.Causes[0].Confidence, d.Causes[1].Confidence, 1e-9)
+
+	s.observations[1].Score *= 10
+	require.Equal(t, "b/unknown", label(s.rank()))
+	s.model.Weights = Weights{}
+	require.True(t, s.rank().Causes[0].Tied, "scores are ignored without the deviation method")
+}
+
+func TestExamplesUpdateParameters(t *testing.T) {
+	s := shop().slowPay().with(symptom.CPU, "pay")
+	d := s.rank()
+	require.Equal(t, "pay/cpu", label(d))
+	s.model.Examples = slices.Repeat([]Example{{"pay", knowledge.SlowCode, d.Symptoms["pay"]}}, 5)
+	require.Equal(t, "pay/slow_code", label(s.rank()))
+	s.model.Examples = slices.Repeat([]Example{{"pay", knowledge.RetryStorm, d.Symptoms["pay"]}}, 100)
+	require.Equal(t, "pay/cpu", label(s.rank()), "examples do not replace defining evidence")
+
+	s = new(scenario).with(symptom.Latency, "a b")
+	s.model.Examples = []Example{{Entity: "b", Kind: knowledge.Unknown}}
+	require.Equal(t, "b/unknown", label(s.rank()))
+}
+
+func TestUserDefinedType(t *testing.T) {
+	base, err := knowledge.Load(knowledge.File{Text: `
+symptoms: [{name: expired, text: certificate has expired}]
+faults: [{kind: certificate, title: Expired, required: [[expired]]}]`})
+	require.NoError(t, err)
+	for message, want := range map[string]string{"x509: certificate has expired": "pay/certificate", "declined": "pay/errors"} {
+		s := shop().failingPay(message)
+		s.model.Knowledge = base
+		require.Equal(t, want, label(s.rank()))
+	}
+}
+
+func TestLogSeriesPrecedesSpanSeries(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	logs, spans := &evidence.Series{Signal: evidence.LogRecords}, &evidence.Series{Signal: evidence.Errors}
+	previous := 0.0
+	for i := -60; i < 60; i++ {
+		spans.Values = append(spans.Values, previous+random.Float64()/5)
+		previous = random.Float64()
+		logs.Values = append(logs.Values, previous)
+		logs.Times = append(logs.Times, faultStart.Add(time.Duration(i)*time.Second))
+	}
+	spans.Times = logs.Times
+	s := new(scenario).add(symptom.Errors, "a", symptom.Observation{Strength: 1, Score: 10, Series: spans}).
+		add(symptom.ErrorLogs, "b", symptom.Observation{Strength: 1, Score: 10, Series: logs})
+	d := s.rank()
+	require.Contains(t, d.Symptoms["b"], precedence)
+	require.NotContains(t, d.Symptoms["a"], precedence)
+	s.model.Weights = DefaultWeights()
+	delete(s.model.Weights, Granger)
+	require.NotContains(t, s.rank().Symptoms["b"], precedence)
+}
+
+func TestHealth(t *testing.T) {
+	states := map[string]State{}
+	for _, h := range shop().with(symptom.Latency, "api").with(symptom.Errors, "pay").rank().Health {
+		states[h.Entity] = h.State
+	}
+	require.Equal(t, map[string]State{"web": Healthy, "api": Degraded, "pay": Failing, "db": Unknown}, states)
+}
+
+func TestInvariantsOnRandomSystems(t *testing.T) {
+	random := rand.New(rand.NewPCG(3, 4))
+	kinds := symptom.Kinds()
+	for size := 1; size < 60; size += 1 + size/2 {
+		s := &scenario{}
+		for range 5 * size {
+			s.add(kinds[random.IntN(len(kinds))], fmt.Sprint(random.IntN(size), ">", random.IntN(size)), symptom.Observation{
+				Strength: random.Float64(), Score: 10 / random.Float64(), Before: random.Float64(), During: random.Float64(),
+			})
+		}
+		d := s.rank()
+		total, previous := 0.0, 1.0
+		for _, c := range d.Causes {
+			require.LessOrEqual(t, c.Confidence, previous)
+			require.LessOrEqual(t, len(c.Why), maxWhySteps)
+			require.Contains(t, c.Affected, c.Entity)
+			require.NotContains(t, c.Title+c.Explanation, "{")
+			total, previous = total+c.Confidence, c.Confidence
+		}
+		require.LessOrEqual(t, total, 1.0)
+		for _, h := range d.Health {
+			require.InDelta(t, 1, h.Healthy+h.Degraded+h.Failing+h.Unknown, 1e-9)
+		}
+		require.Equal(t, d, s.rank())
+	}
+}
+
+func TestLockIsDistinguishedFromLeak(t *testing.T) {
+	request := evidence.Span{Parent: -1, Entity: "api", Duration: 3 * time.Second}
+	connect := evidence.Span{Entity: "api", Peer: "db", Connect: true, Duration: time.Millisecond}
+	query := evidence.Span{Entity: "api", Peer: "db", Offset: time.Millisecond, Duration: time.Millisecond}
+	for want, spans := range map[string][]evidence.Span{
+		"api/pool_exhaustion": {request, connect, query},
+		"db/slow_dependency":  {request, connect}, // the query has not ended
+	} {
+		s := shop().slowAPI().failingAPI().with(symptom.CallLatency, "api>db").with(symptom.CallErrors, "api>db").
+			add(symptom.PoolWait, "api>db", symptom.Observation{Strength: 1, Score: 100, During: 0.5, Unit: "s"})
+		s.snapshot.Traces = []evidence.Trace{
+			{Start: faultStart.Add(-time.Minute), Spans: []evidence.Span{request, connect, query}},
+			{Start: faultStart + 1, Spans: spans},
+			{Start: faultStart + 2, Spans: spans},
+		}
+		require.Equal(t, want, label(s.rank()))
+	}
+}
