@@ -1,0 +1,121 @@
+package flow
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+func (x *index) observeCalls(w symptom.Window) (observations []symptom.Observation) {
+	for e, calls := range x.calls.all() {
+		subjects := fmt.Sprintf("calls from %s to %s", nameOf(e.caller), nameOf(e.callee))
+		if c := retryTrials(calls).compare(w.Fault); c.measured() {
+			o := c.observation(symptom.Retries, e.caller, e.callee)
+			o.Statement = c.sentence(subjects, "are repeated after a failure")
+			observations = append(observations, o)
+		}
+		if !x.traced[e.callee] {
+			continue
+		}
+		if c := callTrials(calls, x.unanswered).compare(w.Fault); c.measured() {
+			o := c.observation(symptom.Unanswered, e.caller, e.callee)
+			o.Statement = c.sentence(subjects, "fail without being processed")
+			o.ErrorText = commonError(filter(calls, func(c *call) bool { return x.unanswered(c) && w.Fault.Contains(c.from.trace.Start) }))
+			observations = append(observations, o)
+		}
+		if c := callTrials(calls, x.detached).compare(w.Fault); c.measured() && x.startsTraces(e.callee, c) {
+			o := c.observation(symptom.LostContext, e.caller, "")
+			o.Statement, o.Instances = c.sentence(subjects, "continue in a new trace"), c.confinedTo()
+			observations = append(observations, o)
+		}
+	}
+	return observations
+}
+
+func (x *index) lostContextEpisodes() (episodes []symptom.Episode) {
+	for e, calls := range x.calls.all() {
+		for _, r := range callTrials(calls, x.detached).runs() {
+			if r.sustained() && x.startsTraces(e.callee, r.comparison) {
+				episodes = append(episodes, r.episode(symptom.LostContext, e.caller, ""))
+			}
+		}
+	}
+	return episodes
+}
+
+func callTrials(calls []*call, hit func(*call) bool) (ts trials) {
+	for _, c := range calls {
+		ts = ts.with(c.from, hit(c))
+	}
+	return ts
+}
+
+// unanswered reports whether a call failed before its peer started to process it.
+func (x *index) unanswered(c *call) bool {
+	return c.Failed && (x.lacksCallee(c) || c.callee != nil && !c.async() && c.callee.Offset > end(c.Span))
+}
+
+// detached reports whether a call succeeded without a span of its peer.
+func (x *index) detached(c *call) bool { return !c.Failed && x.lacksCallee(c) }
+
+// startsTraces reports whether more requests of an entity are trace roots while calls to it are
+// detached. This distinguishes lost context from spans that are late or were dropped.
+func (x *index) startsTraces(entity string, detached comparison) bool {
+	if detached.strength() < presentStrength {
+		return false
+	}
+	for op, requests := range x.requests.all() {
+		if op.entity != entity || requests[0].logsOnly {
+			continue
+		}
+		var roots trials
+		for _, r := range requests {
+			roots = roots.with(r, r.caller == nil)
+		}
+		if roots.compare(detached.extent()).strength() >= presentStrength {
+			return true
+		}
+	}
+	return false
+}
+
+func (c *call) sameSite(o *call) bool { return c.peer == o.peer && c.Name == o.Name }
+
+// retryTrials tests for requests that repeat a failed call. A loop that continues after a failure
+// does not count, because it makes no more calls than it does without failures.
+func retryTrials(calls []*call) (ts trials) {
+	type site struct {
+		from *request
+		name string
+	}
+	var attempts groups[site, *call]
+	if !slices.ContainsFunc(calls, (*call).failed) {
+		return callTrials(calls, (*call).failed)
+	}
+	for _, c := range calls {
+		attempts.add(site{c.from, c.Name}, c)
+	}
+	usual := map[[2]string]int{}
+	for s, group := range attempts.all() {
+		if key := [2]string{s.from.Name, s.name}; !slices.ContainsFunc(group, (*call).failed) {
+			usual[key] = max(usual[key], len(group))
+		}
+	}
+	for s, group := range attempts.all() {
+		failed := slices.IndexFunc(group[:len(group)-1], (*call).failed)
+		// An SDK may end an aborted span shortly after the next attempt has started.
+		repeated := failed >= 0 && group[len(group)-1].Offset > group[failed].Offset+group[failed].Duration/2
+		ts = ts.with(s.from, repeated && len(group) > usual[[2]string{s.from.Name, s.name}])
+	}
+	return ts
+}
+
+func commonError(calls []*call) string {
+	var byText groups[string, *call]
+	for _, c := range calls {
+		byText.add(c.Error, c)
+	}
+	text, _ := byText.largest()
+	return text
+}

@@ -1,0 +1,240 @@
+package flow
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+const (
+	// A sample is slow if it exceeds the usual median by slowFactor and by minDelay, which is the
+	// order of a scheduler time slice.
+	slowFactor = 1.5
+	minDelay   = 5 * time.Millisecond
+	// A sample is very slow, which is evidence even with a short or no baseline, if it exceeds the
+	// usual median by verySlowFactor and by noticeableDelay.
+	verySlowFactor  = 8
+	noticeableDelay = 100 * time.Millisecond
+	// minTraceShare is the share of the duration of the slow traces that a delay must account for.
+	minTraceShare = 0.1
+	// commonShare is the share of an entity's outgoing edges from which their delay is its own.
+	commonShare = 0.75
+	// initialSamples is the number of samples from which Episodes estimates the usual duration.
+	initialSamples = 5
+	// peerStrength limits the strength of a comparison with other edges, which may differ by design.
+	peerStrength = 0.8
+)
+
+// delay is the result of testing a component for slow samples.
+type delay struct {
+	component
+	comparison
+	// owner is the entity to which the delay is attributed.
+	owner string
+	// usual and spread describe the baseline, and slow is the median of the slow samples.
+	usual, spread, slow time.Duration
+	// excess is the added time on the critical paths, and traceTime the duration of those traces, both
+	// in weighted seconds.
+	excess, traceTime float64
+	// byPeers is true if other edges serve as the baseline.
+	byPeers bool
+}
+
+func verySlow(usual time.Duration) time.Duration {
+	return max(verySlowFactor*usual, usual+noticeableDelay)
+}
+
+func (d *delay) present() bool { return d.strength() >= presentStrength }
+
+// material reports whether the delay matters to the traces that have it.
+func (d *delay) material() bool { return d.present() && d.excess > minTraceShare*d.traceTime }
+
+func (ss samples) split(fault evidence.Range) (before, during samples) {
+	for _, s := range ss {
+		if fault.Contains(s.request.trace.Start) {
+			during = append(during, s)
+		} else {
+			before = append(before, s)
+		}
+	}
+	return before, during
+}
+
+// testDelay tries a limit for mild delays and one for large delays. The latter also finds rare delays
+// and tolerates a baseline that includes the start of the fault.
+func testDelay(c component, ss samples, fault evidence.Range) *delay {
+	before, during := ss.split(fault)
+	baseline := before.sorted()
+	d := &delay{component: c, usual: baseline.quantile(0.5)}
+	d.spread = d.usual - baseline.quantile(0.16)
+	limit := max(time.Duration(slowFactor*float64(d.usual)), d.usual+minDelay, d.usual+3*d.spread)
+	d.comparison = ss.above(limit).compare(fault)
+	usual := min(d.usual, ss.initial())
+	if large := ss.above(verySlow(usual)).compareAround(fault); large.significance() > d.significance() {
+		d.comparison, d.usual, d.spread, limit = large, usual, min(d.spread, usual), verySlow(usual)
+	}
+	d.addExcess(during, limit)
+	return d
+}
+
+func (ss samples) initial() time.Duration {
+	return ss[:min(len(ss), initialSamples)].sorted().quantile(0.5)
+}
+
+// testAgainstPeers compares the transit time of an edge without a baseline with that of the other
+// edges, given one typical sample of each.
+func testAgainstPeers(c component, ss, peers samples, fault evidence.Range) *delay {
+	_, during := ss.split(fault)
+	// The lower quartile is normal even if the fault delays half of the edges.
+	usual := peers.sorted().quantile(0.25)
+	d := &delay{component: c, usual: usual, spread: usual, byPeers: true}
+	d.period = during.above(verySlow(usual))
+	d.during = d.period.tally()
+	d.before = filter(peers.above(verySlow(usual)), func(t trial) bool { return !t.hit }).tally()
+	d.addExcess(during, verySlow(usual))
+	return d
+}
+
+func (d *delay) addExcess(during samples, limit time.Duration) {
+	slow := filter(during, func(s sample) bool { return s.mean() > limit })
+	d.slow = slow.sorted().quantile(0.5)
+	for _, s := range slow {
+		t := s.request.trace
+		// The cap keeps a few unrelated timeouts from dominating the sum.
+		added := min(s.critical, (min(s.mean(), verySlowFactor*d.slow)-d.usual)*time.Duration(s.count))
+		d.excess += weightOf(t) * added.Seconds()
+		d.traceTime += weightOf(t) * min(t.Spans[0].Duration, verySlowFactor*verySlowFactor*s.total).Seconds()
+	}
+}
+
+func (x *index) delays(fault evidence.Range) (delays []*delay) {
+	t := x.timings()
+	var peers samples
+	for c, ss := range t.all() {
+		if c.kind == symptom.Transit {
+			peers = append(peers, samples(ss).sorted()[len(ss)/2])
+		}
+	}
+	for c, ss := range t.all() {
+		d := testDelay(c, ss, fault)
+		if c.kind == symptom.Transit && !d.present() && (d.before.n < minTrials || fault.Start.Sub(ss[0].request.trace.Start) < time.Minute) {
+			if p := testAgainstPeers(c, ss, peers, fault); p.switched() {
+				d = p
+			}
+		}
+		if d.measured() {
+			delays = append(delays, d)
+		}
+	}
+	assignOwners(delays)
+	return delays
+}
+
+// assignOwners attributes the delay of a call to the callee, unless the caller delays all its edges.
+func assignOwners(delays []*delay) {
+	var from, to groups[string, *delay]
+	for _, d := range delays {
+		d.owner = d.entity
+		if d.kind == symptom.Transit || d.kind == symptom.CallLatency {
+			d.owner = d.peer
+			from.add(d.entity, d)
+			to.add(d.peer, d)
+		}
+	}
+	for entity, outgoing := range from.all() {
+		if !delaysAllEdges(to.get(entity), outgoing) {
+			continue
+		}
+		for _, d := range outgoing {
+			confirms := func(o *delay) bool { return o.entity != entity && o.present() && o.similar(d) }
+			if !slices.ContainsFunc(to.get(d.peer), confirms) {
+				d.owner = entity
+			}
+		}
+	}
+}
+
+// similar allows for a different number of round trips over one slow link.
+func (d *delay) similar(o *delay) bool {
+	const maxRoundTrips = 4
+	a, b := d.slow-d.usual, o.slow-o.usual
+	return max(a, b) <= maxRoundTrips*min(a, b)
+}
+
+// delaysAllEdges reports whether nearly all outgoing edges of an entity are delayed, and a second
+// edge has a delay similar to the largest. Calls to a single slow store do not suffice, because they
+// also cause queueing in front of their caller.
+func delaysAllEdges(incoming, outgoing []*delay) bool {
+	delayed := filter(outgoing, (*delay).present)
+	normal := filter(outgoing, func(d *delay) bool { return !d.present() && d.during.n >= minTrials && d.during.ratio() < minAffected })
+	if len(delayed) == 0 || float64(len(delayed)) < commonShare*float64(len(delayed)+len(normal)) {
+		return false
+	}
+	largest := slices.MaxFunc(delayed, byExcess)
+	if slices.ContainsFunc(delayed, func(d *delay) bool { return d.kind == symptom.Transit }) {
+		delayed = append(delayed, filter(incoming, (*delay).present)...)
+	}
+	return slices.ContainsFunc(delayed, func(d *delay) bool { return d.peer != largest.peer && d.similar(largest) })
+}
+
+func byExcess(a, b *delay) int { return cmp.Compare(a.excess, b.excess) }
+
+func (x *index) observeDelays(w symptom.Window) (observations []symptom.Observation) {
+	var byOwner groups[string, *delay]
+	excess, total := map[string]float64{}, 0.0
+	for _, d := range filter(x.delays(w.Fault), (*delay).material) {
+		byOwner.add(d.owner, d)
+		excess[d.owner] += d.excess
+		total += d.excess
+	}
+	if total == 0 {
+		return nil
+	}
+	for owner, delays := range byOwner.all() {
+		share := excess[owner] / total
+		part := slices.MaxFunc(delays, byExcess).observe()
+		part.Strength *= min(1, share/fullShare)
+		whole := part
+		whole.Kind, whole.Entity, whole.Peer, whole.Score = symptom.CriticalPath, owner, "", share
+		whole.Statement = fmt.Sprintf("%s accounts for %.0f%% of the time added to the critical paths of traces.", nameOf(owner), 100*share)
+		observations = append(observations, whole, part)
+	}
+	return x.withAbsent(observations, w, symptom.CriticalPath, "%s adds no time to the critical paths of traces.")
+}
+
+func (d *delay) observe() symptom.Observation {
+	o := d.observation(d.kind, d.entity, d.peer)
+	o.Before, o.During, o.Unit = d.usual.Seconds(), d.slow.Seconds(), "s"
+	o.Score = float64(d.slow-d.usual) / float64(max(d.spread, d.usual/10, time.Millisecond))
+	reference := "before"
+	if d.byPeers {
+		o.Strength, o.Onset, reference = min(o.Strength, peerStrength), 0, "between other services"
+	}
+	o.Statement = fmt.Sprintf("The %s is about %s in %d of %d sampled traces, compared with %s %s.",
+		d.component, formatDuration(d.slow), d.during.hits, d.during.n, formatDuration(d.usual), reference)
+	if d.period[0].Entity == d.owner {
+		o.Instances = d.confinedTo()
+	}
+	if d.owner == d.entity && (d.kind == symptom.Transit || d.kind == symptom.CallLatency) {
+		o.Kind, o.Peer = symptom.Transit, ""
+		o.Statement += fmt.Sprintf(" The other connections of %s are also delayed.", nameOf(d.owner))
+	}
+	return o
+}
+
+// delayEpisodes returns the periods in which nearly all samples of a component are very slow.
+func (x *index) delayEpisodes() (episodes []symptom.Episode) {
+	for c, group := range x.timings().all() {
+		ss := samples(group)
+		for _, r := range ss.above(verySlow(ss.initial())).runs() {
+			if r.sustained() && r.during.ratio() >= switchRatio {
+				episodes = append(episodes, r.episode(c.kind, c.entity, c.peer))
+			}
+		}
+	}
+	return episodes
+}

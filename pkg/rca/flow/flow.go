@@ -1,0 +1,40 @@
+// Package flow finds symptoms in individual requests: where traces spend additional time, where
+// their errors originate and where they first leave their usual code path.
+//
+// Every symptom is reduced to a sequence of trials, one per trace, that either show it or do not.
+// Two parts of a sequence are compared with Fisher's exact test, which is valid for a few requests.
+// See docs/decisions/0065-request-flow-analysis.md.
+//
+// The functions are deterministic, do not modify the snapshot and are safe for concurrent use.
+package flow
+
+import (
+	"slices"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// Observe compares the traces and logs of w.Fault with those of w.Baseline. The result includes
+// symptoms that were measured and are absent, and may have several observations of one symptom.
+func Observe(s *evidence.Snapshot, w symptom.Window) []symptom.Observation {
+	x := newIndex(s, func(t evidence.Time) bool { return w.Fault.Contains(t) || inBaseline(w, t) })
+	return slices.Concat(
+		x.observeDelays(w),
+		x.observeErrorOrigins(w),
+		x.observeCalls(w),
+		x.observePaths(w),
+		observeErrorLogs(s, w),
+	)
+}
+
+// Episodes returns the periods in which requests changed their code path, lost their trace context,
+// failed with a new error or were much slower. It needs only a few earlier requests as a baseline.
+func Episodes(s *evidence.Snapshot) []symptom.Episode {
+	x := newIndex(s, func(evidence.Time) bool { return true })
+	return slices.Concat(x.delayEpisodes(), x.errorEpisodes(), x.lostContextEpisodes(), x.pathEpisodes())
+}
+
+func inBaseline(w symptom.Window, t evidence.Time) bool {
+	return !w.Fault.Contains(t) && slices.ContainsFunc(w.Baseline, func(r evidence.Range) bool { return r.Contains(t) })
+}

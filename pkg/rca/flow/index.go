@@ -1,0 +1,295 @@
+package flow
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+)
+
+// OTLP span kinds.
+const (
+	kindServer   = 2
+	kindClient   = 3
+	kindProducer = 4
+	kindConsumer = 5
+)
+
+// operation is a span name of an entity.
+type operation struct{ entity, name string }
+
+// request is the part of a trace that one entity executes for one incoming call or message.
+type request struct {
+	// Span is the local root. It is synthesized for a request that is known only from logs.
+	*evidence.Span
+	trace *evidence.Trace
+	// caller is nil for the root of a trace.
+	caller *call
+	// calls and steps are sorted by start.
+	calls []*call
+	steps []occurrence
+	// critical is the time on the critical path outside calls.
+	critical time.Duration
+	// failure is the deepest failed span outside calls, if any.
+	failure  *evidence.Span
+	logs     int
+	logsOnly bool
+}
+
+// call is an outgoing call or a wait for a connection.
+type call struct {
+	// Span is the client span, or the server span if the caller records none.
+	*evidence.Span
+	from *request
+	// peer is empty if it is unknown.
+	peer string
+	// callee is nil if the trace has no span of the peer.
+	callee *request
+	// connecting is the part of the duration that a nested call waits for a connection.
+	connecting time.Duration
+	critical   time.Duration
+}
+
+func end(s *evidence.Span) time.Duration { return s.Offset + s.Duration }
+
+func (r *request) operation() operation { return operation{r.Entity, r.Name} }
+
+func (c *call) async() bool {
+	return c.Kind == kindProducer || c.callee != nil && c.callee.Kind == kindConsumer
+}
+
+func (c *call) failed() bool { return c.Failed || c.callee != nil && c.callee.Failed }
+
+// step is a child span or a log template of a request.
+type step struct {
+	name, peer string
+	template   *evidence.Template
+	// problem is true for the template of a warning or an error.
+	problem bool
+}
+
+// stepID is an index into index.steps. The templates of the snapshot come first.
+type stepID int
+
+type occurrence struct {
+	step   stepID
+	offset time.Duration
+}
+
+type edge struct{ caller, callee string }
+
+// index holds the requests of a snapshot. All lists are in the order of the traces.
+type index struct {
+	requests groups[operation, *request]
+	calls    groups[edge, *call]
+	steps    []step
+	stepIDs  map[operation]stepID
+	// traced has the entities that record spans.
+	traced map[string]bool
+	// callSites has the spans that a callee answered in some trace, with the callee if it is unique.
+	callSites map[operation]string
+	// lastLog has the start of the last trace in which an entity logged.
+	lastLog map[string]evidence.Time
+}
+
+func newIndex(s *evidence.Snapshot, include func(evidence.Time) bool) *index {
+	x := &index{
+		stepIDs: map[operation]stepID{}, traced: map[string]bool{},
+		callSites: map[operation]string{}, lastLog: map[string]evidence.Time{},
+	}
+	for i := range s.Templates {
+		x.steps = append(x.steps, step{template: &s.Templates[i], problem: isProblem(&s.Templates[i])})
+	}
+	for i := range s.Traces {
+		x.survey(&s.Traces[i])
+	}
+	for i := range s.Traces {
+		if include(s.Traces[i].Start) {
+			x.addTrace(&s.Traces[i])
+		}
+	}
+	return x
+}
+
+func startsRequest(t *evidence.Trace, s *evidence.Span) bool {
+	if s.Parent < 0 {
+		return true
+	}
+	parent := &t.Spans[s.Parent]
+	return parent.Entity != s.Entity ||
+		parent.Kind == kindClient && s.Kind == kindServer ||
+		parent.Kind == kindProducer && s.Kind == kindConsumer
+}
+
+// survey records the facts that are needed to recognize incomplete traces.
+func (x *index) survey(t *evidence.Trace) {
+	for i := range t.Spans {
+		s := &t.Spans[i]
+		if !startsRequest(t, s) {
+			continue
+		}
+		x.traced[s.Entity] = true
+		if s.Parent < 0 || t.Spans[s.Parent].Peer != s.Entity {
+			continue
+		}
+		site := operation{t.Spans[s.Parent].Entity, t.Spans[s.Parent].Name}
+		if callee, ok := x.callSites[site]; !ok {
+			x.callSites[site] = s.Entity
+		} else if callee != s.Entity {
+			x.callSites[site] = ""
+		}
+	}
+	for _, l := range t.Logs {
+		x.lastLog[x.steps[l.Template].template.Entity] = t.Start
+	}
+}
+
+// placement is the request of a span and the innermost call that contains it, if any.
+type placement struct {
+	request *request
+	call    *call
+}
+
+func (x *index) addTrace(t *evidence.Trace) {
+	var requests []*request
+	places := make([]placement, len(t.Spans))
+	for i := range t.Spans {
+		s := &t.Spans[i]
+		var p placement
+		if s.Parent >= 0 {
+			p = places[s.Parent]
+		}
+		if startsRequest(t, s) {
+			r := &request{Span: s, trace: t}
+			p.link(r)
+			p, requests = placement{request: r}, append(requests, r)
+		}
+		places[i] = x.addSpan(p, s)
+	}
+	for _, l := range t.Logs {
+		template := x.steps[l.Template].template
+		r := requestOfLog(l, template.Entity, places, requests)
+		if r == nil {
+			r = &request{Span: &evidence.Span{Entity: template.Entity, Offset: l.Offset}, trace: t, logsOnly: true}
+			requests = append(requests, r)
+		}
+		r.addLog(l)
+	}
+	for _, r := range requests {
+		x.addRequest(r)
+	}
+}
+
+// link makes r the callee of the span at p.
+func (p placement) link(r *request) {
+	if p.request == nil {
+		return
+	}
+	if p.call == nil || p.call.callee != nil {
+		p.call = p.request.addCall(r.Span, r.Entity)
+	}
+	r.caller, p.call.callee = p.call, r
+	if !p.call.async() || p.call.peer == "" {
+		p.call.peer = r.Entity
+	}
+}
+
+func (r *request) addCall(s *evidence.Span, peer string) *call {
+	c := &call{Span: s, from: r, peer: peer}
+	r.calls = append(r.calls, c)
+	return c
+}
+
+// addSpan adds s to the request of its parent and returns its own placement.
+func (x *index) addSpan(p placement, s *evidence.Span) placement {
+	r := p.request
+	peer, isCall := x.peerOf(s)
+	switch {
+	case isCall && p.call == nil:
+		p.call = r.addCall(s, peer)
+	case isCall && s.Connect && !p.call.Connect && !x.traced[p.call.peer]:
+		// A query span may include the wait for a pooled connection.
+		p.call.connecting += s.Duration
+		p.call = r.addCall(s, cmp.Or(p.call.peer, peer))
+	}
+	if p.call != nil {
+		p.call.critical += s.Critical
+		return p
+	}
+	r.critical += s.Critical
+	if s.Failed && (r.failure == nil || s.Error != "") {
+		r.failure = s
+	}
+	if s != r.Span {
+		r.steps = append(r.steps, occurrence{x.spanStep(s.Name, ""), s.Offset})
+	}
+	return p
+}
+
+func (x *index) peerOf(s *evidence.Span) (peer string, isCall bool) {
+	if s.Kind == kindServer || s.Kind == kindConsumer {
+		return "", false
+	}
+	if s.Peer != "" || s.Connect {
+		return s.Peer, true
+	}
+	peer, isCall = x.callSites[operation{s.Entity, s.Name}]
+	return peer, isCall
+}
+
+func (x *index) spanStep(name, peer string) stepID {
+	id, ok := x.stepIDs[operation{peer, name}]
+	if !ok {
+		id = stepID(len(x.steps))
+		x.stepIDs[operation{peer, name}], x.steps = id, append(x.steps, step{name: name, peer: peer})
+	}
+	return id
+}
+
+// requestOfLog returns the request of the record's span, or else the entity's request that is
+// closest in time. It returns nil if the entity has no request.
+func requestOfLog(l evidence.Log, entity string, places []placement, requests []*request) (closest *request) {
+	if l.Span >= 0 && places[l.Span].request.Entity == entity {
+		return places[l.Span].request
+	}
+	distance := func(r *request) time.Duration { return max(r.Offset-l.Offset, l.Offset-end(r.Span)) }
+	for _, r := range requests {
+		if r.Entity == entity && (closest == nil || distance(r) < distance(closest)) {
+			closest = r
+		}
+	}
+	return closest
+}
+
+func (r *request) addLog(l evidence.Log) {
+	r.logs++
+	r.steps = append(r.steps, occurrence{stepID(l.Template), l.Offset})
+	if r.logsOnly {
+		r.Duration = l.Offset - r.Offset
+	}
+}
+
+func (x *index) addRequest(r *request) {
+	slices.SortStableFunc(r.calls, func(a, b *call) int { return cmp.Compare(a.Offset, b.Offset) })
+	for _, c := range r.calls {
+		// Whether a request opens a connection depends on the pool, not on the code path.
+		if c.Connect {
+			continue
+		}
+		if c.peer != "" {
+			x.calls.add(edge{r.Entity, c.peer}, c)
+		}
+		// The span of a callee may be missing for reasons outside the caller.
+		if c.Entity == r.Entity || !c.async() {
+			r.steps = append(r.steps, occurrence{x.spanStep(c.Name, c.peer), c.Offset})
+		}
+	}
+	slices.SortStableFunc(r.steps, func(a, b occurrence) int { return cmp.Compare(a.offset, b.offset) })
+	x.requests.add(r.operation(), r)
+}
+
+// lacksCallee reports whether the trace should have a span of the peer of c but has none.
+func (x *index) lacksCallee(c *call) bool {
+	return c.callee == nil && !c.Connect && !c.async() && (c.peer == "" || x.traced[c.peer])
+}

@@ -1,0 +1,181 @@
+package flow
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+const (
+	// A rule is an invariant if at most maxExceptions of the baseline violates it. It is broken if the
+	// odds of a violation grow by minPathGrowth. Smaller shifts between branches follow the input.
+	maxExceptions = 1.0 / 3
+	minPathGrowth = 30
+	// minShareGrowth is the factor by which violations must grow among all requests of the operation.
+	minShareGrowth = 2
+	// presentStrength is the strength from which a symptom counts as present.
+	presentStrength = 0.5
+)
+
+// pathChange is a period in which a rule is broken.
+type pathChange struct {
+	*rule
+	run
+}
+
+func (x *index) observePaths(w symptom.Window) (observations []symptom.Observation) {
+	var changes []pathChange
+	measured := map[string]bool{}
+	for op, requests := range x.requests.all() {
+		p := x.pathsOf(op, requests)
+		if !measured[op.entity] && p.measuredIn(w.Fault) {
+			measured[op.entity] = true
+			observations = append(observations, symptom.Observation{
+				Kind: symptom.CodePath, Entity: op.entity,
+				Statement: fmt.Sprintf("No change of code path begins in %s.", nameOf(op.entity)),
+			})
+		}
+		for r := range p.rules {
+			c := pathChange{r, run{comparison: r.trials.compareAround(w.Fault)}}
+			if c.strength() >= presentStrength && c.broken() {
+				changes = append(changes, c)
+			}
+		}
+	}
+	for _, c := range firstChanges(changes) {
+		observations = append(observations, c.observe())
+	}
+	return observations
+}
+
+func (p *paths) measuredIn(fault evidence.Range) bool {
+	during := len(filter(p.members, func(r *request) bool { return fault.Contains(r.trace.Start) }))
+	return len(p.columns) > 0 && min(during, len(p.members)-during) >= minTrials
+}
+
+func (x *index) pathEpisodes() (episodes []symptom.Episode) {
+	var changes []pathChange
+	for op, requests := range x.requests.all() {
+		for r := range x.pathsOf(op, requests).rules {
+			for _, run := range r.trials.runs() {
+				if c := (pathChange{r, run}); c.sustained() && c.broken() {
+					changes = append(changes, c)
+				}
+			}
+		}
+	}
+	for _, c := range firstChanges(filter(changes, pathChange.harmful)) {
+		episodes = append(episodes, c.episode(symptom.CodePath, c.operation.entity, ""))
+	}
+	return episodes
+}
+
+// broken reports whether an invariant no longer holds, for a reason other than traffic or caching.
+func (c pathChange) broken() bool {
+	return c.before.n >= minTrials && c.before.ratio() <= maxExceptions && c.during.ratio() >= minAffected &&
+		c.grewBy(minPathGrowth) && c.violationsGrew() && !c.cacheHit()
+}
+
+// violationsGrew is false if the ratio rose only because conforming requests stopped arriving.
+func (c pathChange) violationsGrew() bool {
+	var before, during int
+	extent := c.extent()
+	for _, m := range c.members {
+		if extent.Contains(m.trace.Start) {
+			during++
+		} else if m.trace.Start <= extent.Start {
+			before++
+		}
+	}
+	return c.during.hits*before >= minShareGrowth*c.before.hits*during
+}
+
+// typical returns one of the violating requests.
+func (c pathChange) typical() *request {
+	hits := c.period.hits()
+	return hits[len(hits)/2].request
+}
+
+// skippedCalls returns the calls of the example that a violating request does not make.
+func (c pathChange) skippedCalls() []*call {
+	if c.example == nil {
+		return nil
+	}
+	m := c.typical()
+	return filter(c.example.calls, func(usual *call) bool { return !usual.Connect && !slices.ContainsFunc(m.calls, usual.sameSite) })
+}
+
+// cacheHit recognizes the cache-aside pattern: requests still read one store, but skip a call to
+// another peer and the write to that store that follows.
+func (c pathChange) cacheHit() bool {
+	skipped := c.skippedCalls()
+	if len(skipped) < 2 {
+		return false
+	}
+	store := skipped[len(skipped)-1].peer
+	return !c.traced[store] && skipped[0].peer != store &&
+		slices.ContainsFunc(c.typical().calls, func(read *call) bool { return read.peer == store && isCacheRead(read.Name) })
+}
+
+// harmful reports whether a change justifies an incident without other symptoms. New versions
+// routinely rename spans and reword logs, so they must make fewer calls or log a problem.
+func (c pathChange) harmful() bool {
+	if c.deviation == logsProblem || c.deviation == repeatsStep {
+		return true
+	}
+	m := c.typical()
+	if len(c.skippedCalls()) > 0 && len(m.calls) < len(c.example.calls) {
+		return true
+	}
+	if t := c.steps[c.step].template; t != nil && isDebug(t) {
+		return false
+	}
+	return slices.ContainsFunc(c.trials, func(t trial) bool { return !t.hit && t.Instance == m.Instance })
+}
+
+// firstChanges drops the changes that follow a divergence in another entity in most of their traces,
+// and keeps the most significant of simultaneous changes in one operation.
+func firstChanges(changes []pathChange) (first []pathChange) {
+	origins := firstDivergences(changes)
+	slices.SortStableFunc(changes, func(a, b pathChange) int { return cmp.Compare(b.significance(), a.significance()) })
+	for _, c := range changes {
+		own := filter(c.period.hits(), func(t trial) bool { return origins[t.trace].entity == t.Entity })
+		duplicate := func(o pathChange) bool { return o.operation == c.operation && o.extent().Overlaps(c.extent()) }
+		if 2*len(own) > c.during.hits && !slices.ContainsFunc(first, duplicate) {
+			first = append(first, c)
+		}
+	}
+	return first
+}
+
+type divergence struct {
+	entity string
+	offset time.Duration
+}
+
+func firstDivergences(changes []pathChange) map[*evidence.Trace]divergence {
+	first := map[*evidence.Trace]divergence{}
+	for _, c := range changes {
+		for _, t := range c.period.hits() {
+			offset := c.divergence(t.request)
+			if old, ok := first[t.trace]; !ok || offset < old.offset {
+				first[t.trace] = divergence{t.Entity, offset}
+			}
+		}
+	}
+	return first
+}
+
+func (c pathChange) observe() symptom.Observation {
+	o := c.observation(symptom.CodePath, c.operation.entity, "")
+	o.Instances, o.Template = c.confinedTo(), c.steps[c.step].template
+	o.Statement = c.sentence("requests to "+c.operation.String(), c.describe())
+	if c.deviation == logsProblem {
+		o.ErrorText = cmp.Or(o.Template.Example, o.Template.Text)
+	}
+	return o
+}

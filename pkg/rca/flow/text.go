@@ -1,0 +1,87 @@
+package flow
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/truncate"
+)
+
+// OTLP severity numbers.
+const severityInfo, severityWarn = 9, 13
+
+const maxQuoteBytes = 200
+
+var (
+	levelPattern       = regexp.MustCompile(`(?i)\b(?:(debug|info|notice)|warn|warning|error|severe|fatal|critical|panic)\b`)
+	failurePattern     = regexp.MustCompile(`(?i)exception|\bfail(ed|ure)|timed out|refused`)
+	unreachablePattern = regexp.MustCompile(`(?i)refused|reset|unreach|no route|no such host|ENOTFOUND|EAI_AGAIN|shutting down|starting up`)
+	timeoutPattern     = regexp.MustCompile(`(?i)time(d )?out|deadline|abort|cancel|no response|gRPC status [14]$`)
+	cacheReadPattern   = regexp.MustCompile(`(?i)\b(h?m?get|hgetall|exists)\b|cache`)
+	variablePattern    = regexp.MustCompile(`[\w.-]*\d[\w.-]*`)
+)
+
+// isProblem reports whether a template is a warning or an error. Without a severity, the first level
+// in its text decides, or else its wording.
+func isProblem(t *evidence.Template) bool {
+	if t.Severity != 0 {
+		return t.Severity >= severityWarn
+	}
+	if level := levelPattern.FindStringSubmatch(t.Text); level != nil {
+		return level[1] == ""
+	}
+	return failurePattern.MatchString(t.Text)
+}
+
+func isDebug(t *evidence.Template) bool { return t.Severity != 0 && t.Severity < severityInfo }
+
+func isCacheRead(spanName string) bool { return cacheReadPattern.MatchString(spanName) }
+
+// hasResponse reports whether the error of a span is only an HTTP response code.
+func hasResponse(text string) bool { return strings.HasPrefix(text, "HTTP ") }
+
+// errorClass removes IDs, addresses and other numbers from an error, but keeps a response code.
+func errorClass(text string) string {
+	if hasResponse(text) {
+		return text
+	}
+	return variablePattern.ReplaceAllLiteralString(text, "*")
+}
+
+func nameOf(id string) string { return entity.ServiceName(id) }
+
+func quote(text string) string { return `"` + truncate.Valid(text, maxQuoteBytes) + `"` }
+
+func (o operation) String() string {
+	if o.name == "" {
+		return nameOf(o.entity)
+	}
+	return fmt.Sprintf("%s (%s)", nameOf(o.entity), o.name)
+}
+
+func (s step) String() string {
+	switch {
+	case s.template != nil:
+		return "the log record " + quote(s.template.Text)
+	case s.peer != "":
+		return "the call to " + operation{s.peer, s.name}.String()
+	}
+	return "the span " + quote(s.name)
+}
+
+// sentence states how many of the subjects have the predicate.
+func (c comparison) sentence(subjects, predicate string) string {
+	return fmt.Sprintf("%d of %d sampled %s %s, compared with %d of %d before.",
+		c.during.hits, c.during.n, subjects, predicate, c.before.hits, c.before.n)
+}
+
+func formatDuration(d time.Duration) string {
+	if d.Round(time.Millisecond) >= time.Second {
+		return fmt.Sprintf("%.1f s", d.Seconds())
+	}
+	return fmt.Sprintf("%.3g ms", float64(d)/float64(time.Millisecond))
+}
