@@ -2,6 +2,7 @@ package rca
 
 import (
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/flow"
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/series"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -17,6 +18,7 @@ func Analyze(s *evidence.Snapshot, m Model, known ...incident.Known) []Incident 
 		Snapshot: s,
 		Prepared: series.Prepare(s),
 		Known:    known,
+		Episodes: flow.Episodes(s),
 		Diagnose: func(w symptom.Window) Diagnosis { return DiagnoseWindow(s, w, nil, m) },
 	})
 }

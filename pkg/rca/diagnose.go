@@ -8,6 +8,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/flow"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/rank"
 	"github.com/triflow/triflow/pkg/rca/series"
@@ -38,7 +39,7 @@ func Diagnose(s *evidence.Snapshot, r evidence.Range, service string, m Model) D
 // DiagnoseWindow explains the symptoms in w. If there are several independent faults, the result is
 // the one that affects most of the entities in focus, and the others are in its Concurrent field.
 func DiagnoseWindow(s *evidence.Snapshot, w symptom.Window, focus []string, m Model) Diagnosis {
-	observations := slices.Concat(series.Observe(s, w), observeCustomMetrics(s, w, m))
+	observations := slices.Concat(series.Observe(s, w), flow.Observe(s, w), observeCustomMetrics(s, w, m))
 	return rank.Rank(s, w, observations, focus, m)
 }
 
