@@ -1,6 +1,7 @@
 package episode
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -78,4 +79,20 @@ func isScheduled(a, b, c evidence.Range, step time.Duration) bool {
 	period := b.Start.Sub(a.Start)
 	jitter := max(step, period/20)
 	return (c.Start.Sub(b.Start)-period).Abs() <= jitter && c.Duration() <= max(a.Duration(), b.Duration())+2*jitter
+}
+
+// recurrence returns the factor by which other excursions to a similar level reduce the significance
+// of r. One may be another fault, but several are the normal behavior of the series. It applies to
+// slowly sampled tracks, in which the duration does not distinguish a fault from a spike.
+func (t *track) recurrence(r run) float64 {
+	if t.step < minDuration {
+		return 1
+	}
+	level, excursions := r.before+(r.during-r.before)/2, 0.0
+	for i := max(0, r.from-maxBaseline); i < min(len(t.values), r.to+maxBaseline); i++ {
+		if (i < r.from-1 || i >= r.to) && t.values[i] >= level && (i == 0 || t.values[i-1] < level) {
+			excursions++
+		}
+	}
+	return 1 + math.Pow(excursions, 2)/3
 }

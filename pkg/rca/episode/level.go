@@ -12,9 +12,12 @@ const (
 	// A run begins enterScore standard deviations above the median and continues above stayScore.
 	enterScore = 3
 	stayScore  = 2
-	// minSpread is the lowest relative standard deviation. A constant baseline does not show that
-	// a series cannot vary.
-	minSpread = 0.03
+	// maxEffectScore limits the score of the smallest relevant deviation. A constant baseline does
+	// not show that a series cannot vary.
+	maxEffectScore = 5
+	// baselinePerPoint is the number of baseline points needed for each independent point of a run.
+	// All points share the error of the baseline.
+	baselinePerPoint = 2.5
 	// maxFreedom limits the degrees of freedom of the t distribution, because telemetry has heavy
 	// tails however long it is observed.
 	maxFreedom = 8
@@ -81,7 +84,7 @@ func (m *levelModel) fit(baseline []int) {
 	slices.Sort(m.sorted)
 	m.center = quantile(m.sorted, 0.5)
 	m.typical = math.Exp(m.center) - m.offset
-	m.spread = upperSpread(m.sorted)
+	m.spread = max(upperSpread(m.sorted), math.Log(m.effect.factor)/maxEffectScore, 1/float64(len(baseline)))
 	correlation := m.autocorrelation(baseline)
 	m.independence = (1 - correlation) / (1 + correlation)
 }
@@ -93,7 +96,7 @@ func upperSpread(sorted []float64) float64 {
 		normalIQR = 1.349
 		outliers  = 4
 	)
-	spread := max(minSpread, (quantile(sorted, 0.75)-quantile(sorted, 0.25))/normalIQR)
+	spread := (quantile(sorted, 0.75)-quantile(sorted, 0.25))/normalIQR
 	for _, q := range []float64{0.8, 0.9, 0.97} {
 		if (1-q)*float64(len(sorted)) >= outliers {
 			spread = max(spread, (quantile(sorted, q)-quantile(sorted, 0.5))/distuv.UnitNormal.Quantile(q))
@@ -163,9 +166,10 @@ func (m *levelModel) significance(r run) float64 {
 	// Quantiles estimate a spread about half as efficiently as the sample variance does.
 	freedom := max(2, min(maxFreedom, float64(len(m.sorted))*math.Sqrt(m.independence)/2))
 	distribution := distuv.StudentsT{Sigma: 1, Nu: freedom}
+	limit := min(maxIndependent, float64(len(m.sorted))/baselinePerPoint)
 	var best, independent float64
-	for k := m.points(m.effect.duration); k <= len(scores) && independent < maxIndependent; k++ {
-		independent = min(maxIndependent, 1+float64(k-1)*m.independence)
+	for k := m.points(m.effect.duration); k <= len(scores) && independent < limit; k++ {
+		independent = min(limit, 1+float64(k-1)*m.independence)
 		best = max(best, -independent*math.Log10(distribution.Survival(scores[len(scores)-k])))
 	}
 	return best

@@ -93,9 +93,9 @@ func newRules(prepared []series.Prepared) rules {
 	r := rules{measured: map[string]bool{}, usual: map[string]float64{}}
 	levels := map[string][]float64{}
 	for i := range prepared {
-		if p := &prepared[i]; describesRequests(p) {
+		if p := &prepared[i]; describesRequests(p) && !p.Client {
 			r.measured[p.Entity] = true
-		} else if p.Harmful == series.Up {
+		} else if !describesRequests(p) && p.Harmful == series.Up {
 			levels[p.Name] = append(levels[p.Name], median(p.Values[:min(initialPoints, (len(p.Values)+1)/2)]))
 		}
 	}
@@ -112,10 +112,13 @@ func (r rules) effect(p *series.Prepared) (effect, bool) {
 	switch {
 	case p.Indirect, p.Class == series.Traffic, p.Class == series.Network:
 		return effect{}, false
+	case p.Class == series.Latency && p.Client && p.Peer == "" && len(r.measured) > 0:
+		// Calls to all peers include long polls. Those that matter show in the latency of a server.
+		return effect{}, false
 	case isDuration && (p.Class == series.Latency || p.Class == series.Pool):
-		return effect{latencyFactor, latencyIncrease, minDuration}, true
+		return effect{slowdownOf(p), latencyIncrease, minDuration}, true
 	case p.Class == series.Latency:
-		return effect{latencyFactor, 0, minDuration}, true
+		return effect{slowdownOf(p), 0, minDuration}, true
 	case p.Ratio:
 		return effect{errorFactor, errorIncrease, minDuration}, true
 	case p.Class == series.Errors:
@@ -130,6 +133,19 @@ func (r rules) effect(p *series.Prepared) (effect, bool) {
 		return effect{grossFactor, queueIncrease, minDuration}, true
 	}
 	return effect{grossFactor, r.usual[p.Name], resourceDuration}, !r.measured[p.Entity]
+}
+
+// slowdownOf returns the smallest relevant factor of a latency. A few requests move an upper
+// quantile into the next histogram bucket, and the highest quantiles into the one after.
+func slowdownOf(p *series.Prepared) float64 {
+	const bucketFactor = 2.5 // of the default boundaries in Prometheus and OpenTelemetry
+	switch {
+	case p.Quantile > 0.95:
+		return bucketFactor * bucketFactor
+	case p.Quantile > 0.5:
+		return bucketFactor
+	}
+	return latencyFactor
 }
 
 // fullCPU returns the value of p for one busy core or a fully used limit, or 0 if it is unknown.

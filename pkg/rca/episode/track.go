@@ -133,6 +133,9 @@ func (f *finder) scan(t *track, m model, harmless func(run) bool) []run {
 			continue
 		}
 		r := m.follow(i)
+		if r.significance >= minSignificance {
+			r.significance /= t.recurrence(r)
+		}
 		if r.significance >= minSignificance && !harmless(r) {
 			runs = append(runs, r)
 		} else if !slices.ContainsFunc(f.known, t.rangeOf(r).Overlaps) {
