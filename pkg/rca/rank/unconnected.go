@@ -15,6 +15,8 @@ const (
 	// assumedPropagation is the probability that an entity depends on another one that became
 	// abnormal at the same time and by a sufficient amount.
 	assumedPropagation = 0.8
+	// missingEdgePropagation applies instead if the call graph has both entities but no path.
+	missingEdgePropagation = 0.2
 	// exhaustionScore is the resource deviation that is as likely a fault as the side effect of
 	// waiting for a dependency. It corresponds to about twice the usual memory or CPU usage.
 	exhaustionScore = 25.0
@@ -22,6 +24,8 @@ const (
 	tierOdds = 5.0
 	// minOriginPrior allows for measurements that violate the assumptions of originPriors.
 	minOriginPrior = 0.005
+	// equalShare is the ratio from which two totals are equal within their measurement error.
+	equalShare = 0.8
 	// minRateShare is the lowest assumed request rate, relative to the highest.
 	minRateShare = 0.01
 )
@@ -41,20 +45,38 @@ type effect struct {
 }
 
 // relateUnconnected estimates which of the candidates without edges could explain each other, and
-// which of them is furthest down the call chain.
+// which of them is furthest down the call chain. If only metrics show the fault, it includes all
+// candidates, because metrics often name one service differently as a peer and as a sender.
 func (a *analysis) relateUnconnected() {
 	if a.Weights[Graph] <= 0 {
 		return
 	}
-	effects := effectsOf(slices.DeleteFunc(slices.Clone(a.candidates), (*node).connected))
-	for _, victim := range effects {
-		for _, cause := range effects {
-			if cause.node != victim.node {
-				victim.upstreamOf[cause.node] = assumedPropagation * cause.accountsFor(victim)
+	nodes := slices.Clone(a.candidates)
+	if slices.ContainsFunc(nodes, (*node).traced) {
+		nodes = slices.DeleteFunc(nodes, (*node).connected)
+	}
+	effects := effectsOf(nodes)
+	for _, cause := range effects {
+		callees := cause.descendants()
+		for _, victim := range effects {
+			if cause.node == victim.node || slices.Contains(callees, victim.node) {
+				continue
 			}
+			p := assumedPropagation
+			if cause.connected() && victim.connected() {
+				p = missingEdgePropagation
+			}
+			victim.upstreamOf[cause.node] = max(victim.upstreamOf[cause.node], p*cause.accountsFor(victim))
 		}
 	}
 	a.originPriors = originPriors(effects)
+}
+
+// traced reports whether any symptom of n comes from spans or logs.
+func (n *node) traced() bool {
+	return slices.ContainsFunc(n.present(), func(f *finding) bool {
+		return len(f.TraceIDs) > 0 || f.Series != nil && f.Series.Source != evidence.Metrics
+	})
 }
 
 func effectsOf(nodes []*node) []effect {
@@ -107,9 +129,14 @@ func (e effect) accountsFor(caller effect) float64 {
 	// Timeouts are commonly an order of magnitude above the usual latency.
 	timeouts := crossPropagation * min(1, e.slowdown/10)
 	retries := crossPropagation * min(1, e.failures)
-	delay := max(retries, e.covers(caller, e.delay, caller.delay))
+	delay := max(retries, e.coversDelay(caller))
 	failure := max(timeouts, e.covers(caller, e.failures, caller.failures))
 	return max(e.exhaustion(), (slow*delay+failing*failure)/(slow+failing))
+}
+
+// coversDelay allows for queueing in the caller, which amplifies a severe slowdown.
+func (e effect) coversDelay(caller effect) float64 {
+	return e.covers(caller, e.delay*math.Sqrt(max(1, e.slowdown)), caller.delay)
 }
 
 // covers compares an increase per request of e with that of a caller, which can multiply it by at
@@ -128,21 +155,23 @@ func (e effect) covers(caller effect, own, callers float64) float64 {
 //   - the relative increase of latency, because the caller's usual latency includes the callee's;
 //   - the total of added time or of failures, because the callee may have other callers.
 //
-// The total has less weight for latency, since quantiles do not add up. The ratio has less weight
-// for errors, since a request with several calls fails more often than each of them.
+// The total has less weight for latency, since quantiles do not add up. For errors, the ratio
+// decides only among similar totals, since a request with several calls fails more often than each.
 func originPriors(effects []effect) map[*node]float64 {
 	const strong, weak = 1.5, 0.5
 	slow, failing := make([]float64, len(effects)), make([]float64, len(effects))
 	var costliest effect
+	mostFailures := math.SmallestNonzeroFloat64
 	for _, e := range effects {
+		mostFailures = max(mostFailures, e.failures*e.rate)
 		if e.delay*e.rate >= costliest.delay*costliest.rate {
 			costliest = e
 		}
 	}
 	for i, e := range effects {
 		tier := e.calleeOdds(effects)
-		slow[i] = tier * math.Pow(e.slowdown, strong) * math.Pow(e.delay*e.rate*e.covers(costliest, e.delay, costliest.delay), weak)
-		failing[i] = tier * math.Pow(e.failures*e.rate, strong) * math.Pow(e.failures, weak)
+		slow[i] = tier * math.Pow(e.slowdown, strong) * math.Pow(e.delay*e.rate*e.coversDelay(costliest), weak)
+		failing[i] = tier * e.failures * math.Pow(min(1, e.failures*e.rate/mostFailures/equalShare), 3)
 	}
 	priors := map[*node]float64{}
 	for i, e := range effects {

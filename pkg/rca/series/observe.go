@@ -109,6 +109,22 @@ func (o *observer) testAll(group []*Prepared) []result {
 			results = append(results, r)
 		}
 	}
+	return preferMean(results)
+}
+
+// preferMean weakens the latency quantiles of an entity that also reports the mean. A change in the
+// tail that leaves the mean unchanged concerns few requests, and is noise unless it is large.
+func preferMean(results []result) []result {
+	const largeScore = 15
+	i := slices.IndexFunc(results, func(r result) bool { return r.Class == Latency && r.Source == evidence.Metrics && r.Quantile == 0 })
+	if i < 0 {
+		return results
+	}
+	for j, r := range results {
+		if r.Quantile > 0.5 {
+			results[j].strength *= max(results[i].strength, exceeds(r.score, largeScore))
+		}
+	}
 	return results
 }
 

@@ -95,6 +95,7 @@ func TestLevelShifts(t *testing.T) {
 		"mild step in noise":     {noisy(10, 0.25, 1).step(7), true},
 		"late boundary":          {usual.plus(20, faultStart-60, testPoints), true},
 		"earlier fault":          {usual.plus(500, 100, 200).step(10), true},
+		"long earlier fault":     {noisy(10, 0.15, 1).plus(25, 50, 185).step(25), true},
 		"fault ends early":       {usual.plus(20, faultStart, faultStart+100), true},
 		"step without spread":    {constant(10).step(10), true},
 		"noise":                  {usual, false},

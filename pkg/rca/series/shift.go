@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 
+	"gonum.org/v1/gonum/stat"
+
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
@@ -29,6 +31,7 @@ type tolerance struct {
 	material float64 // the relative change at which a symptom is as likely present as absent
 	floor    float64 // the smallest spread, in the unit of the series
 	growth   float64 // the relative increase that additional load explains
+	additive bool    // true if a single high point does harm in proportion to its value
 }
 
 // shift is the result of comparing a fault with its baseline.
@@ -70,6 +73,12 @@ func summarize(baseline sample, faultStart evidence.Time) normal {
 func earlierFaultLimit(values []float64, d distribution, floor float64) float64 {
 	median := d.median()
 	limit := median + max(outlierSigmas*max(sigmasPerMAD*d.mad(), floor), math.Abs(median)/2)
+	// If faults fill much of the baseline they inflate the MAD, but they form a separate cluster.
+	for i := len(d) / 2; i+1 < len(d) && d[i] < limit; i++ {
+		if d[i+1]-d[i] > max(d[i]-d[0], math.Abs(d[i]), outlierSigmas*floor) && runsAbove(values, d[i]) <= maxEarlierFaults {
+			return d[i]
+		}
+	}
 	if runsAbove(values, limit) > maxEarlierFaults {
 		return math.Inf(1)
 	}
@@ -94,6 +103,9 @@ func compareLevels(baseline, fault sample, t tolerance) shift {
 	base, d := summarize(baseline, fault.times[0]), distributionOf(fault.values)
 	n, m := float64(len(baseline.values)), float64(len(d))
 	median, upper := d.median(), d.sustained()
+	if t.additive {
+		upper = max(upper, stat.Mean(d, nil))
+	}
 	size := math.Abs(base.center)
 	expected := base.center + size*t.growth
 	if upper <= expected {

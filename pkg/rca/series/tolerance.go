@@ -23,7 +23,7 @@ const (
 func toleranceOf(p *Prepared) tolerance {
 	switch {
 	case p.Ratio:
-		return tolerance{noise: 0.1, material: 0.5, floor: ratioNoise}
+		return tolerance{noise: 0.1, material: 0.5, floor: ratioNoise, additive: true}
 	case p.Kind == symptom.Memory:
 		return tolerance{noise: 0.02, material: 0.2}
 	case p.Class == Latency && p.Source == evidence.Spans:
@@ -60,8 +60,11 @@ func noiseFloors(prepared []Prepared, fault evidence.Range) map[metric]float64 {
 			continue
 		}
 		level := stat.Mean(p.Values[from:to], nil)
-		if p.Class == Latency {
+		switch p.Class {
+		case Latency:
 			level = slices.Min(p.Values) // a fault raises the latency of most entities
+		case Errors:
+			level = slices.Max(p.Values[from:to]) // errors come in bursts
 		}
 		key := p.metric()
 		levels[key] = append(levels[key], math.Abs(level))
