@@ -40,11 +40,11 @@ type subject struct {
 
 // resource is the comparable form of evidencev1.Resource.
 type resource struct {
-	id, kind, instance, version, host, pod, container, containerID string
+	id, kind, instance, version, host, pod, container, containerID, namespace string
 }
 
 func resourceOf(r *entity.Resource) resource {
-	return resource{r.Service.ID(), r.Dependency, r.Instance, r.Version, r.Host, r.Pod, r.Container, r.ContainerID}
+	return resource{r.Service.ID(), r.Dependency, r.Instance, r.Version, r.Host, r.Pod, r.Container, r.ContainerID, r.Namespace}
 }
 
 func (r resource) proto() *evidencev1.Resource {
@@ -53,7 +53,7 @@ func (r resource) proto() *evidencev1.Resource {
 	}
 	return &evidencev1.Resource{
 		ServiceId: r.id, Kind: r.kind, Instance: r.instance, Version: r.version,
-		Host: r.host, Pod: r.pod, Container: r.container, ContainerId: r.containerID,
+		Host: r.host, Pod: r.pod, Container: r.container, ContainerId: r.containerID, Namespace: r.namespace,
 	}
 }
 

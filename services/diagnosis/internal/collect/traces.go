@@ -66,9 +66,9 @@ type sampler struct {
 	traceErr, logErr error
 }
 
-func (c *collection) readTraces(ctx context.Context) {
+func (c *collection) readTraces(ctx context.Context, withLogs map[evidence.Time]bool) {
 	active := c.activeStrata(evidence.Spans)
-	maps.Copy(active, c.activeStrata(evidence.Logs))
+	maps.Copy(active, withLogs)
 	starts, quota := planSample(active)
 	s := sampler{collection: c, quota: quota}
 	for _, start := range starts {
@@ -82,8 +82,8 @@ func (s *sampler) cached(ctx context.Context, r evidence.Range) []snapshot.Trace
 	entry := s.cache.get(cacheKey{s.tenant, "traces", r.Start})
 	st, _ := entry.value.(stratum)
 	if st.quota != s.quota ||
-		s.unchangedUntil(evidencev1.Source_SOURCE_STORED_TRACES, r, entry.revision) < r.End ||
-		s.unchangedUntil(evidencev1.Source_SOURCE_LOGS, st.logRange, entry.revision) < st.logRange.End {
+		s.changed(evidencev1.Source_SOURCE_STORED_TRACES, r, entry.revision) ||
+		s.changed(evidencev1.Source_SOURCE_LOGS, st.logRange, entry.revision) {
 		if st = s.read(ctx, r); s.traceErr != nil || s.logErr != nil {
 			return st.traces
 		}
@@ -115,7 +115,7 @@ func (s *sampler) read(ctx context.Context, r evidence.Range) stratum {
 	logRange := evidence.Range{Start: r.Start.Add(-logMargin), End: end.Add(logMargin)}
 	req.Range = toProto(logRange)
 	var logs *evidencev1.ReadTraceLogsResponse
-	if hasLogs := s.unchangedUntil(evidencev1.Source_SOURCE_LOGS, logRange, 0) < logRange.End; hasLogs && s.logErr == nil {
+	if hasLogs := s.changed(evidencev1.Source_SOURCE_LOGS, logRange, 0); hasLogs && s.logErr == nil {
 		logs, s.logErr = call(ctx, "read trace logs", s.clients.Logs.ReadTraceLogs, req)
 	}
 	return stratum{snapshot.NewTraces(sample.GetTraces(), logs), s.quota, logRange}

@@ -68,6 +68,11 @@ func (c *collection) unchangedUntil(source evidencev1.Source, r evidence.Range, 
 	return until
 }
 
+// changed reports whether r has been written since a revision.
+func (c *collection) changed(source evidencev1.Source, r evidence.Range, revision uint64) bool {
+return c.unchangedUntil(source, r, revision) < r.End
+}
+
 // complete returns Snapshot.Complete: the end of the data in the range, limited by the watermark
 // while the range is being written. The watermark alone is not sufficient, because it continues past
 // the end of a replay and moves back when an older recording follows.

@@ -19,7 +19,7 @@ func (d *directory) attribute(s *Series) {
 		s.Peer = ""
 	}
 	for _, id := range []string{s.Entity, s.Peer} {
-		if isUnnamed(id) {
+		if isUnnamed(id) && s.Signal != evidence.Items {
 			d.add(id, evidence.Service)
 		}
 	}
@@ -72,14 +72,18 @@ func (d *directory) attributeOwner(s *Series) {
 	}
 	pod = cmp.Or(pod, r.GetPod())
 	scope, name := s.scope("k8s.namespace.name", "namespace"), s.attr("service.name", "service", "app")
-	container, host := d.byPod[r.GetContainerId()], cmp.Or(r.GetHost(), s.attr("k8s.node.name", "host.name", "node", "host"))
+owner := d.pod(pod, entity.ParseService(scope).Namespace)
+if owner == nil && !describesPod {
+owner = d.byContainer[r.GetContainerId()]
+}
+host := cmp.Or(r.GetHost(), s.attr("k8s.node.name", "host.name", "node", "host"))
 	switch {
 	case name != "" && !describesPod:
 		s.Entity, s.Instance = d.service(name, scope), cmp.Or(pod, s.Instance)
-	case pod != "":
-		s.Entity, s.Instance = d.pod(pod, scope)
-	case container != nil:
-		s.Entity, s.Instance = container.GetServiceId(), container.GetInstance()
+case owner != nil:
+s.Entity, s.Instance = owner.GetServiceId(), owner.GetInstance()
+case pod != "":
+s.Entity, s.Instance = d.service(workloadName(pod), scope), pod
 	case r.GetContainer() != r.GetContainerId():
 		s.Entity = d.service(r.GetContainer(), scope)
 	case host != "":

@@ -25,6 +25,10 @@ const (
 
 type processKey struct{ entity, instance, version, containerID string }
 
+func (s *Series) processKey() processKey {
+return processKey{s.Entity, s.Instance, s.resource.GetVersion(), s.resource.GetContainerId()}
+}
+
 // process is one run of an instance.
 type process struct {
 	processKey
@@ -35,7 +39,8 @@ type process struct {
 }
 
 // changes returns the changes that resources and Kubernetes events show, sorted by time.
-func changes(in *Input, entities *directory) (out []evidence.Change) {
+func changes(in *Input, entities *directory) []evidence.Change {
+out := eventChanges(in, entities)
 	for _, group := range processes(in) {
 		out = append(out, processChanges(group)...)
 	}
@@ -55,7 +60,7 @@ func processes(in *Input) map[string][]*process {
 		if s.Signal != evidence.Items {
 			continue
 		}
-		key, seen := processKey{s.Entity, s.Instance, s.resource.GetVersion(), s.resource.GetContainerId()}, s.extent()
+		key, seen := s.processKey(), s.extent()
 		p := byKey[key]
 		if p == nil {
 			p = &process{processKey: key, seen: seen}
@@ -65,7 +70,7 @@ func processes(in *Input) map[string][]*process {
 	}
 	for i := range in.Series {
 		if s := &in.Series[i]; s.Signal == evidence.Items {
-			byKey[processKey{s.Entity, s.Instance, s.resource.GetVersion(), s.resource.GetContainerId()}].observe(s, windows[s.Source])
+			byKey[s.processKey()].observe(s, windows[s.Source])
 		}
 	}
 	for _, group := range byEntity {
@@ -110,7 +115,8 @@ func (p *process) observe(items *Series, windows []evidence.Time) {
 }
 
 // processChanges returns the changes of one entity. The first telemetry of an entity is not a
-// change, and neither is its last.
+// change. Neither is the end of an instance, because resources do not distinguish scaling in from a
+// crash; Instance.Seen shows it.
 func processChanges(group []*process) (out []evidence.Change) {
 	for i, p := range group {
 		earlier := slices.DeleteFunc(slices.Clone(group[:i]), func(o *process) bool { return p.seen.Start.Sub(o.seen.Start) < minAbsence })
@@ -131,7 +137,7 @@ func (p *process) startChange(established, preceding []*process) (evidence.Chang
 	if old != nil {
 		old.replaced = true
 	}
-	switch previous := p.previousVersion(old, preceding); {
+	switch previous := previousVersion(old, preceding); {
 	case p.version != "" && previous != "" && previous != p.version:
 		change.Kind, change.Version, change.Previous = evidence.Deploy, p.version, previous
 		change.Description = fmt.Sprintf("Version changed from %s to %s", previous, p.version)
@@ -164,7 +170,7 @@ func (p *process) predecessor(candidates []*process) (closest *process) {
 
 // previousVersion returns the version of the predecessor, which may be nil, or else the last version
 // to start.
-func (p *process) previousVersion(predecessor *process, preceding []*process) (version string) {
+func previousVersion(predecessor *process, preceding []*process) (version string) {
 	if predecessor != nil && predecessor.version != "" {
 		return predecessor.version
 	}

@@ -289,6 +289,7 @@ type Resource struct {
 	Pod           string `protobuf:"bytes,6,opt,name=pod,proto3" json:"pod,omitempty"`
 	Container     string `protobuf:"bytes,7,opt,name=container,proto3" json:"container,omitempty"`
 	ContainerId   string `protobuf:"bytes,8,opt,name=container_id,json=containerId,proto3" json:"container_id,omitempty"`
+	Namespace     string `protobuf:"bytes,9,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -375,6 +376,13 @@ func (x *Resource) GetContainer() string {
 func (x *Resource) GetContainerId() string {
 	if x != nil {
 		return x.ContainerId
+	}
+	return ""
+}
+
+func (x *Resource) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
 	}
 	return ""
 }
@@ -1584,7 +1592,7 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x12ReadSeriesResponse\x123\n" +
 	"\x06series\x18\x01 \x03(\v2\x1b.triflow.evidence.v1.SeriesR\x06series\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12\x1c\n" +
-	"\tselection\x18\x03 \x01(\x04R\tselection\"\xda\x01\n" +
+	"\tselection\x18\x03 \x01(\x04R\tselection\"\xf8\x01\n" +
 	"\bResource\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12\x12\n" +
@@ -1594,7 +1602,8 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\x04host\x18\x05 \x01(\tR\x04host\x12\x10\n" +
 	"\x03pod\x18\x06 \x01(\tR\x03pod\x12\x1c\n" +
 	"\tcontainer\x18\a \x01(\tR\tcontainer\x12!\n" +
-	"\fcontainer_id\x18\b \x01(\tR\vcontainerId\"\x84\x04\n" +
+	"\fcontainer_id\x18\b \x01(\tR\vcontainerId\x12\x1c\n" +
+	"\tnamespace\x18\t \x01(\tR\tnamespace\"\x84\x04\n" +
 	"\x06Series\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x129\n" +
 	"\bresource\x18\x02 \x01(\v2\x1d.triflow.evidence.v1.ResourceR\bresource\x12\x16\n" +

@@ -1,0 +1,104 @@
+package evidenceapi
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/tenant"
+	"github.com/triflow/triflow/pkg/truncate"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+	"github.com/triflow/triflow/services/logs/internal/logstore"
+)
+
+const (
+	maxEvents, maxEventTextBytes = 2000, 512
+	severityWarn                 = 13
+)
+
+// eventAttributes returns the indexed attributes that mark the records of the two receivers.
+func eventAttributes() []logstore.Attribute {
+	all := []logstore.Attribute{{Key: "k8s.resource.name", Value: "events"}}
+	for _, kind := range []string{"Pod", "Node", "Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "HorizontalPodAutoscaler"} {
+		all = append(all, logstore.Attribute{Key: "k8s.object.kind", Value: kind})
+	}
+	return all
+}
+
+func (srv *server) ListKubernetesEvents(ctx context.Context, in *evidencev1.ListKubernetesEventsRequest) (*evidencev1.ListKubernetesEventsResponse, error) {
+	out, store := &evidencev1.ListKubernetesEventsResponse{}, srv.records(tenant.FromContext(ctx))
+	if store == nil {
+		return out, nil
+	}
+	add := func(r logstore.ScannedRecord) {
+		if len(out.GetEvents()) == maxEvents {
+			out.Truncated = true
+		} else if e := parseEvent(r); e.GetName() != "" && e.GetReason() != "" {
+			out.Events = append(out.Events, e)
+		}
+	}
+	q := rangeQuery(in.GetRange())
+	for _, attribute := range eventAttributes() {
+		q.Attributes = []logstore.Attribute{attribute}
+		complete, err := store.Scan(ctx, q, add)
+		if err != nil {
+			return nil, status.Error(codes.Unavailable, err.Error())
+		}
+		out.Truncated = out.GetTruncated() || !complete
+	}
+	return out, nil
+}
+
+// parseEvent converts a record. The k8sobjects receiver puts the event in the body, and the k8sevents
+// receiver in attributes. It returns nil for a record that does not report an occurrence.
+func parseEvent(r logstore.ScannedRecord) *evidencev1.KubernetesEvent {
+	body, at := r.Logs.Body(r.Record), time.Unix(0, r.Time)
+	if body.Kind() == otlp.ValueMap {
+		return parseEventObject(body, at)
+	}
+	attr := func(key string) string {
+		v, ok := r.Logs.RecordAttr(r.Record, key)
+		if !ok {
+			v, _ = r.Logs.ResourceAttr(r.Record.Resource, key)
+		}
+		return text(v)
+	}
+	return &evidencev1.KubernetesEvent{
+		Time: at.UnixMilli(), Kind: attr("k8s.object.kind"), Namespace: attr("k8s.namespace.name"), Name: attr("k8s.object.name"),
+		Reason: attr("k8s.event.reason"), Message: text(body), Warning: logstore.SeverityRank(r.Logs, r.Record) >= severityWarn,
+	}
+}
+
+// parseEventObject converts an Event of the core or events.k8s.io API, or a watch notification of one.
+func parseEventObject(event otlp.Value, at time.Time) *evidencev1.KubernetesEvent {
+	if text(event, "type") == "DELETED" { // the event expired
+		return nil
+	}
+	if object := event.Map().Get("object"); object.Kind() == otlp.ValueMap {
+		event = object
+	}
+	// The record has the time of collection, and pull mode collects an event repeatedly.
+	occurred := cmp.Or(text(event, "series", "lastObservedTime"), text(event, "lastTimestamp"), text(event, "deprecatedLastTimestamp"),
+		text(event, "eventTime"), text(event, "metadata", "creationTimestamp"))
+	if t, err := time.Parse(time.RFC3339, occurred); err == nil {
+		at = t
+	}
+	object := func(key string) string { return cmp.Or(text(event, "involvedObject", key), text(event, "regarding", key)) }
+	return &evidencev1.KubernetesEvent{
+		Time: at.UnixMilli(), Kind: object("kind"), Namespace: object("namespace"), Name: object("name"), Reason: text(event, "reason"),
+		Message: cmp.Or(text(event, "message"), text(event, "note")), Warning: text(event, "type") == "Warning",
+	}
+}
+
+// text returns the string at a path of map keys, or "".
+func text(v otlp.Value, path ...string) string {
+	for _, key := range path {
+		v = v.Map().Get(key)
+	}
+	b, _ := v.StringBytes()
+	return truncate.Valid(string(b), maxEventTextBytes)
+}
