@@ -32,7 +32,7 @@ func mountREST(mux *route.Mux, conn func(string) grpc.ClientConnInterface) error
 			MarshalOptions: protojson.MarshalOptions{EmitDefaultValues: true},
 		}}),
 		runtime.SetQueryParameterParser(strictQuery{}),
-runtime.WithForwardResponseOption(nameDownload),
+		runtime.WithForwardResponseOption(nameDownload),
 		runtime.WithErrorHandler(writeError),
 		runtime.WithRoutingErrorHandler(writeRoutingError),
 		runtime.WithIncomingHeaderMatcher(func(string) (string, bool) { return "", false }), // backends trust metadata
@@ -60,10 +60,10 @@ type bundleResponse interface{ GetBundle() []byte }
 
 // nameDownload makes browsers save a bundle as a file.
 func nameDownload(_ context.Context, w http.ResponseWriter, m proto.Message) error {
-if _, ok := m.(bundleResponse); ok {
-w.Header().Set("Content-Disposition", `attachment; filename="evidence.bundle"`)
-}
-return nil
+	if _, ok := m.(bundleResponse); ok {
+		w.Header().Set("Content-Disposition", `attachment; filename="evidence.bundle"`)
+	}
+	return nil
 }
 
 // Marshal implements runtime.Marshaler.

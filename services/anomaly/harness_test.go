@@ -22,6 +22,7 @@ import (
 	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
@@ -37,7 +38,8 @@ func windowOf(t *timestamppb.Timestamp) int { return int(t.AsTime().Sub(begin) /
 // harness runs a service with a manual clock and acts as ingestion, assembly and logs.
 type harness struct {
 	anomalyv1.AnomalyServiceServer
-	series anomalyv1.SeriesServiceServer
+	series   anomalyv1.SeriesServiceServer
+	evidence evidencev1.SeriesEvidenceServiceServer
 
 	t     testing.TB
 	s     *Service
@@ -85,6 +87,8 @@ func (h *harness) RegisterService(_ *grpc.ServiceDesc, server any) {
 		h.AnomalyServiceServer = s
 	case anomalyv1.SeriesServiceServer:
 		h.series = s
+	case evidencev1.SeriesEvidenceServiceServer:
+		h.evidence = s
 	}
 }
 

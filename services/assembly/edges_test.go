@@ -65,6 +65,15 @@ func callCases() []edgeCase {
 		calls:   []string{"cart postgresql@orders database 1 30ms", "front cart 1 70ms"},
 		transit: []string{"front cart 1 20ms"},
 	}, {
+		name: "spans without a kind",
+		spans: []*tracev1.ResourceSpans{
+			ServiceSpans("front", NewSpan(1, 1, 0, "GET", 0, 0, 100), NewSpan(1, 2, 1, "call", 0, 10, 50)),
+			ServiceSpans("cart", NewSpan(1, 3, 2, "get", 0, 15, 45)),
+			ServiceSpans("pay", NewSpan(1, 4, 1, "charge", 0, 60, 80)),
+		},
+		calls:   []string{"front cart 1 40ms", "front pay 1 20ms"},
+		transit: []string{"front cart 1 10ms"},
+	}, {
 		name: "4xx, and no response from a known address",
 		spans: []*tracev1.ResourceSpans{
 			ServiceSpans("front", httpCall(NewSpan(2, 1, 0, "GET", KindClient, 0, 5), "10.0.0.1:8080", ""),

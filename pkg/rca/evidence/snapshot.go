@@ -99,7 +99,8 @@ type Edge struct {
 type Trace struct {
 	ID    string `json:"id"`
 	Start Time   `json:"start"`
-	// Weight is the inverse of the probability with which sampling kept the trace.
+	// Weight is the inverse of the probability with which the trace was stored and then selected
+	// for the snapshot.
 	Weight float64 `json:"weight"`
 	// Spans lists parents before their children.
 	Spans []Span `json:"spans,omitempty"`

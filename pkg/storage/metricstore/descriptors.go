@@ -1,13 +1,18 @@
 package metricstore
 
 import (
+	"context"
 	"encoding/json"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/translate"
+	"github.com/triflow/triflow/pkg/tenant"
 )
 
 // describe stores the descriptor of a new stream if it has changed. The write is not part of the
@@ -49,4 +54,31 @@ func (t *tenantStore) descriptor(name string) (d *translate.Descriptor, suffix s
 		}
 	}
 	return &translate.Descriptor{Name: name, Type: model.MetricTypeGauge}, ""
+}
+
+// MetricMatchers returns StreamQuery.Matchers for the streams with a service.name, one of the OTLP
+// names and the given point attributes. Keys that are not attributes of the metric are ignored.
+func (s *Store) MetricMatchers(ctx context.Context, service string, names []string, attributes map[string]string) (sets [][]*labels.Matcher) {
+	t := s.tenant(tenant.FromContext(ctx))
+	if t == nil {
+		return nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for family, d := range t.descriptors {
+		if !slices.Contains(names, d.Name) {
+			continue
+		}
+		matchers := []*labels.Matcher{
+			labels.MustNewMatcher(labels.MatchRegexp, model.MetricNameLabel, regexp.QuoteMeta(family)+"(|_bucket|_count|_sum)"),
+			{Name: "service_name", Value: service},
+		}
+		for key, label := range d.Labels {
+			if value := attributes[key]; value != "" {
+				matchers = append(matchers, &labels.Matcher{Name: label, Value: value})
+			}
+		}
+		sets = append(sets, matchers)
+	}
+	return sets
 }

@@ -22,7 +22,7 @@ import (
 // StreamQuery selects the points of OTLP streams in (Start, End], in Unix milliseconds.
 type StreamQuery struct {
 	Start, End int64
-	// Matchers, if not nil, selects the series that match any of the sets.
+	// Matchers, if not nil, selects the series that match any of the sets. Limit prefers earlier sets.
 	Matchers [][]*labels.Matcher
 	// Keep, if set, filters streams by ID.
 	Keep func(id uint64) bool
@@ -106,17 +106,26 @@ func (r *streamReader) selectSeries(ctx context.Context, samples storage.Querier
 		sets = [][]*labels.Matcher{{{Type: labels.MatchNotEqual, Name: model.MetricNameLabel}}}
 	}
 	for _, matchers := range sets {
+		if r.truncated {
+			break
+		}
 		set := samples.Select(ctx, false, nil, matchers...)
 		for !r.truncated && set.Next() {
-			if s := r.admit(set.At().Labels()); s != nil {
-				s.samples = set.At()
+			series := set.At()
+			if s := r.admit(series.Labels()); s != nil {
+				s.samples = series
 			}
 		}
 		if err := set.Err(); err != nil {
 			return err
 		}
+		r.selectRows(matchers)
 	}
-	for _, rows := range r.tenant.points.Select(sets...) {
+	return nil
+}
+
+func (r *streamReader) selectRows(matchers []*labels.Matcher) {
+	for _, rows := range r.tenant.points.Select(matchers) {
 		if !r.rows.HasPoints(rows, r.Start-restore.MaxInterval, r.End) {
 			continue
 		}
@@ -124,7 +133,6 @@ func (r *streamReader) selectSeries(ctx context.Context, samples storage.Querier
 			s.rows = &rows
 		}
 	}
-	return nil
 }
 
 // admit adds a series to its stream. It returns nil if the query excludes the stream.

@@ -87,7 +87,7 @@ func (r *reader) readFamily(ctx context.Context, f *family, stored []metricstore
 			groups[key] = append(groups[key], s)
 		}
 	}
-	if err := r.limitDetail(ctx, f.detail, groups); err != nil {
+	if err := r.limitDetail(ctx, f, groups); err != nil {
 		return err
 	}
 	points := 0

@@ -12,7 +12,7 @@ import (
 )
 
 func itemsFamily(signal entity.Signal) family {
-	return family{matchers: itemsSelector(signal), rate: evidence.Items, subject: func(ls labels.Labels) (subject, bool) {
+	return family{matchers: itemsSelector(signal), rate: evidence.Items, detail: "resources", subject: func(ls labels.Labels) (subject, bool) {
 		r, _ := entity.FromLabels(ls.Map())
 		return subject{resource: resourceOf(&r)}, true
 	}}
@@ -56,11 +56,11 @@ func spanFamilies(hasKinds map[string]bool) []family {
 		requests(spanseries.InstanceRequests, byService, ""),
 		requests(spanseries.InstanceRequests, byInstance, "instances"),
 		requests(spanseries.Spans, byRequestOperation, "operations"),
-		requests(spanseries.EdgeClient, byEdge, ""),
+		requests(spanseries.EdgeClient, byEdge, "edges"),
 		inferred(byService, ""), inferred(byInstance, "instances"), inferred(byOperation, "operations"),
 		{matchers: short(spanseries.SelfTime), subject: byService, failed: failed, ratio: evidence.OwnErrors, mean: evidence.SelfTime},
-		{matchers: short(spanseries.EdgeTransit), subject: byEdge, mean: evidence.Transit},
-		{matchers: short(spanseries.EdgeConnect), subject: byEdge, failed: failed, ratio: evidence.ConnectErrors, mean: evidence.ConnectWait},
+		{matchers: short(spanseries.EdgeTransit), subject: byEdge, mean: evidence.Transit, detail: "edges"},
+		{matchers: short(spanseries.EdgeConnect), subject: byEdge, failed: failed, ratio: evidence.ConnectErrors, mean: evidence.ConnectWait, detail: "edges"},
 	}
 }
 

@@ -6,11 +6,15 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"path"
 	"slices"
+	"strings"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/prometheus/prometheus/model/labels"
 
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
@@ -21,38 +25,42 @@ import (
 const (
 	// A tenant with more than maxStreams OTLP streams gets maxFocusStreams of selected services.
 	maxStreams, maxFocusStreams = 5000, 1000
-	// maxSubjects is the number of instances, operations or log templates that are read.
+	// maxSubjects is the number of resources, instances, operations, edges or log templates that are read.
 	maxSubjects = 2000
 	// Up to maxAnomalousServices are selected from the latest maxAnomalies of the range.
 	maxAnomalousServices, maxAnomalies = 10, 200
+	// The streams of the strongest maxAnomalousMetrics are read before the others of their services.
+	maxAnomalousMetrics = 20
 )
 
-// focus returns the requested services, followed by those with the strongest anomalies in the range.
-func (r *reader) focus(ctx context.Context) ([]string, error) {
-	anomalies, _, err := r.anomalies.List(tenant.FromContext(ctx), "", maxAnomalies, func(a *anomalyv1.Anomaly) bool {
+// focus returns the requested services followed by those with the strongest anomalies in the range,
+// and these anomalies.
+func (r *reader) focus(ctx context.Context) (services []string, anomalies []*anomalyv1.Anomaly, err error) {
+	anomalies, _, err = r.anomalies.List(tenant.FromContext(ctx), "", maxAnomalies, func(a *anomalyv1.Anomaly) bool {
 		ended := a.GetEndTime() != nil && a.GetEndTime().AsTime().UnixMilli() <= r.in.GetRange().GetStart()
 		return !ended && a.GetStartTime().AsTime().UnixMilli() <= r.end
 	})
 	slices.SortStableFunc(anomalies, func(a, b *anomalyv1.Anomaly) int { return cmp.Compare(b.GetScore(), a.GetScore()) })
-	services := slices.Clone(r.in.GetServices())
+	services = slices.Clone(r.in.GetServices())
 	for _, a := range anomalies {
 		if len(services) < len(r.in.GetServices())+maxAnomalousServices && !slices.Contains(services, a.GetServiceId()) {
 			services = append(services, a.GetServiceId())
 		}
 	}
-	return services, err
+	return services, anomalies[:min(len(anomalies), maxAnomalousMetrics)], err
 }
 
-// restrict records in the response that only the given services were read.
-func (r *reader) restrict(what string, limit int, services []string) {
-	r.out.Selection = xxhash.Sum64(fmt.Append(nil, r.out.GetSelection(), what, slices.Sorted(slices.Values(services))))
+// restrict records in the response that only the selected services and anomalies were read.
+func (r *reader) restrict(what string, limit int, selected []string) {
+	r.out.Selection = xxhash.Sum64(fmt.Append(nil, r.out.GetSelection(), what, slices.Sorted(slices.Values(selected))))
 	r.out.Warnings = append(r.out.Warnings,
 		fmt.Sprintf("The tenant has more than %d %s. They were read only for services that were requested or have anomalies.", limit, what))
 }
 
 // limitDetail removes the groups outside the focus if more than maxSubjects are active in the range.
-func (r *reader) limitDetail(ctx context.Context, detail string, groups map[subject][]metricstore.DerivedSeries) error {
-	if detail == "" || len(groups) <= maxSubjects {
+// Items series are merged by service instead, because they show which times have data.
+func (r *reader) limitDetail(ctx context.Context, f *family, groups map[subject][]metricstore.DerivedSeries) error {
+	if f.detail == "" || len(groups) <= maxSubjects {
 		return nil
 	}
 	increased := func(s metricstore.DerivedSeries) bool { return s.Increased(r.in.GetRange().GetStart(), r.end) }
@@ -65,9 +73,19 @@ func (r *reader) limitDetail(ctx context.Context, detail string, groups map[subj
 	if active <= maxSubjects {
 		return nil
 	}
-	services, err := r.focus(ctx)
-	maps.DeleteFunc(groups, func(s subject, _ []metricstore.DerivedSeries) bool { return !slices.Contains(services, s.resource.id) })
-	r.restrict(detail, maxSubjects, services)
+	services, _, err := r.focus(ctx)
+	merged := map[subject][]metricstore.DerivedSeries{}
+	for s, group := range groups {
+		if slices.Contains(services, s.resource.id) || slices.Contains(services, s.peer.id) {
+			continue
+		}
+		if delete(groups, s); f.rate == evidence.Items {
+			service := subject{resource: resource{id: s.resource.id, kind: s.resource.kind}}
+			merged[service] = append(merged[service], group...)
+		}
+	}
+	maps.Copy(groups, merged)
+	r.restrict(f.detail, maxSubjects, services)
 	return err
 }
 
@@ -77,13 +95,25 @@ func (r *reader) streamQuery(ctx context.Context) (metricstore.StreamQuery, erro
 	if !r.hasManyStreams(ctx) {
 		return q, nil
 	}
-	services, err := r.focus(ctx)
+	services, anomalies, err := r.focus(ctx)
 	q.Matchers, q.Limit = [][]*labels.Matcher{}, maxFocusStreams
+	selected := slices.Clone(services)
+	for _, a := range anomalies {
+		q.Matchers = append(q.Matchers, r.anomalyMatchers(ctx, a)...)
+		selected = append(selected, a.GetId())
+	}
 	for _, resource := range r.resourcesOf(ctx, services) {
 		q.Matchers = append(q.Matchers, metricstore.ResourceMatchers(resource.ID, resource.Attributes)...)
 	}
-	r.restrict("metric series", maxStreams, services)
+	r.restrict("metric series", maxStreams, selected)
 	return q, err
+}
+
+// anomalyMatchers selects the stream of an anomaly on all instances of its service.
+func (r *reader) anomalyMatchers(ctx context.Context, a *anomalyv1.Anomaly) [][]*labels.Matcher {
+	name := a.GetSeries().GetName()
+	names := []string{name, strings.TrimSuffix(name, path.Ext(name))} // the series of histograms have a suffix
+	return r.store.MetricMatchers(ctx, entity.ServiceName(a.GetServiceId()), names, a.GetSeries().GetLabels())
 }
 
 func (r *reader) hasManyStreams(ctx context.Context) bool {

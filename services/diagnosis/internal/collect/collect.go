@@ -90,10 +90,10 @@ func (c *Collector) Collect(ctx context.Context, req Request) (*evidence.Snapsho
 	if err := run.readSeries(ctx); err != nil {
 		return nil, err
 	}
-withLogs := run.activeStrata(evidence.Logs)
-run.readTraces(ctx, withLogs)
-if len(withLogs) > 0 {
-run.warn("Kubernetes events", run.readEvents(ctx, withLogs))
+	withLogs := run.activeStrata(evidence.Logs)
+	run.readTraces(ctx, withLogs)
+	if len(withLogs) > 0 {
+		run.warn("Kubernetes events", run.readEvents(ctx, withLogs))
 		run.warn("Log templates", run.readTemplates(ctx))
 	}
 	if err := ctx.Err(); err != nil {

@@ -60,7 +60,7 @@ func (c *collection) cachedSeries(ctx context.Context, req *evidencev1.ReadSerie
 	valid := c.unchangedUntil(req.GetSource(), evidence.Range{End: min(set.end, r.End)}, entry.revision)
 	if valid < r.End || set.end != r.End || set.selection != 0 {
 		if valid > r.Start {
-			req.After = int64(valid)
+			req.After = int64(valid) - 1 // a point just after valid is stored at that millisecond
 		}
 		var err error
 		if set, err = c.refreshSeries(ctx, req, set); err != nil {

@@ -70,7 +70,7 @@ func (c *collection) unchangedUntil(source evidencev1.Source, r evidence.Range, 
 
 // changed reports whether r has been written since a revision.
 func (c *collection) changed(source evidencev1.Source, r evidence.Range, revision uint64) bool {
-return c.unchangedUntil(source, r, revision) < r.End
+	return c.unchangedUntil(source, r, revision) < r.End
 }
 
 // complete returns Snapshot.Complete: the end of the data in the range, limited by the watermark

@@ -72,18 +72,18 @@ func (d *directory) attributeOwner(s *Series) {
 	}
 	pod = cmp.Or(pod, r.GetPod())
 	scope, name := s.scope("k8s.namespace.name", "namespace"), s.attr("service.name", "service", "app")
-owner := d.pod(pod, entity.ParseService(scope).Namespace)
-if owner == nil && !describesPod {
-owner = d.byContainer[r.GetContainerId()]
-}
-host := cmp.Or(r.GetHost(), s.attr("k8s.node.name", "host.name", "node", "host"))
+	owner := d.pod(pod, entity.ParseService(scope).Namespace)
+	if owner == nil && !describesPod {
+		owner = d.byContainer[r.GetContainerId()]
+	}
+	host := cmp.Or(r.GetHost(), s.attr("k8s.node.name", "host.name", "node", "host"))
 	switch {
 	case name != "" && !describesPod:
 		s.Entity, s.Instance = d.service(name, scope), cmp.Or(pod, s.Instance)
-case owner != nil:
-s.Entity, s.Instance = owner.GetServiceId(), owner.GetInstance()
-case pod != "":
-s.Entity, s.Instance = d.service(workloadName(pod), scope), pod
+	case owner != nil:
+		s.Entity, s.Instance = owner.GetServiceId(), owner.GetInstance()
+	case pod != "":
+		s.Entity, s.Instance = d.service(workloadName(pod), scope), pod
 	case r.GetContainer() != r.GetContainerId():
 		s.Entity = d.service(r.GetContainer(), scope)
 	case host != "":

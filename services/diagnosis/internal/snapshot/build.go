@@ -30,9 +30,9 @@ type Input struct {
 // Build returns the snapshot of in. It overwrites the elements of in.Series, and shares their points
 // and the spans of in.Traces with the result.
 func Build(in *Input) *evidence.Snapshot {
-if len(in.Events) > 0 { // events are changes of their objects, not logs of a service
-in.Series = slices.DeleteFunc(in.Series, func(s Series) bool { return s.Source == evidence.Logs && isUnnamed(s.Entity) })
-}
+	if len(in.Events) > 0 { // events are changes of their objects, not logs of a service
+		in.Series = slices.DeleteFunc(in.Series, func(s Series) bool { return s.Source == evidence.Logs && isUnnamed(s.Entity) })
+	}
 	entities, templates := newDirectory(in.Series), newTemplateTable(in.Templates)
 	for i := range in.Series {
 		s := &in.Series[i]
@@ -41,8 +41,8 @@ in.Series = slices.DeleteFunc(in.Series, func(s Series) bool { return s.Source =
 			s.Name = templates.currentID(s.Name)
 		}
 	}
-// Only the Items series remains of an unnamed resource that reports on other entities.
-in.Series = slices.DeleteFunc(in.Series, func(s Series) bool { return entities.kinds[s.Entity] == "" })
+	// Only the Items series remains of an unnamed resource that reports on other entities.
+	in.Series = slices.DeleteFunc(in.Series, func(s Series) bool { return entities.kinds[s.Entity] == "" })
 	out := &evidence.Snapshot{
 		Range: in.Range, Complete: in.Complete, Edges: edges(in.Series), Series: limitOperations(mergeSeries(in.Series)),
 		Warnings: slices.Compact(slices.Sorted(slices.Values(in.Warnings))),

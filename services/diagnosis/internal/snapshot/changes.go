@@ -26,13 +26,14 @@ const (
 type processKey struct{ entity, instance, version, containerID string }
 
 func (s *Series) processKey() processKey {
-return processKey{s.Entity, s.Instance, s.resource.GetVersion(), s.resource.GetContainerId()}
+	return processKey{s.Entity, s.Instance, s.resource.GetVersion(), s.resource.GetContainerId()}
 }
 
 // process is one run of an instance.
 type process struct {
 	processKey
-	seen evidence.Range
+	items []*Series
+	seen  evidence.Range
 	// started and stopped report whether the ends of seen are events rather than limits of the data.
 	started, stopped bool
 	replaced         bool
@@ -40,9 +41,10 @@ type process struct {
 
 // changes returns the changes that resources and Kubernetes events show, sorted by time.
 func changes(in *Input, entities *directory) []evidence.Change {
-out := eventChanges(in, entities)
+	out := eventChanges(in, entities)
 	for _, group := range processes(in) {
 		out = append(out, processChanges(group)...)
+		out = append(out, rollbacks(group)...)
 	}
 	slices.SortFunc(out, func(a, b evidence.Change) int {
 		return cmp.Or(cmp.Compare(a.Time, b.Time), slices.Compare(
@@ -67,10 +69,11 @@ func processes(in *Input) map[string][]*process {
 			byKey[key], byEntity[s.Entity] = p, append(byEntity[s.Entity], p)
 		}
 		p.seen = evidence.Range{Start: min(p.seen.Start, seen.Start), End: max(p.seen.End, seen.End)}
+		p.items = append(p.items, s)
 	}
-	for i := range in.Series {
-		if s := &in.Series[i]; s.Signal == evidence.Items {
-			byKey[s.processKey()].observe(s, windows[s.Source])
+	for _, p := range byKey {
+		for _, s := range p.items {
+			p.observe(s, windows[s.Source])
 		}
 	}
 	for _, group := range byEntity {
@@ -139,8 +142,7 @@ func (p *process) startChange(established, preceding []*process) (evidence.Chang
 	}
 	switch previous := previousVersion(old, preceding); {
 	case p.version != "" && previous != "" && previous != p.version:
-		change.Kind, change.Version, change.Previous = evidence.Deploy, p.version, previous
-		change.Description = fmt.Sprintf("Version changed from %s to %s", previous, p.version)
+		change = deploy(p.seen.Start, p, previous)
 	case p.instance == "":
 		return change, false
 	case old != nil && old.instance == p.instance:
@@ -178,4 +180,37 @@ func previousVersion(predecessor *process, preceding []*process) (version string
 		version = cmp.Or(o.version, version)
 	}
 	return version
+}
+
+// rollbacks returns the deploys in which an instance went back to its previous version. They resume a
+// known process instead of starting one.
+func rollbacks(group []*process) (out []evidence.Change) {
+	for i, p := range group {
+		for _, old := range group[:i] {
+			if !p.started || !p.stopped || old.instance != p.instance || old.version == p.version || old.version == "" || p.version == "" {
+				continue
+			}
+			if resumed := old.firstAfter(p.seen.Start.Add(minAbsence)); resumed >= p.seen.End {
+				out = append(out, deploy(resumed.Add(-eventtime.Step), old, p.version))
+			}
+		}
+	}
+	return out
+}
+
+// firstAfter returns the end of the first window after t in which p has telemetry, or 0.
+func (p *process) firstAfter(t evidence.Time) (first evidence.Time) {
+	for _, s := range p.items {
+		if i, _ := slices.BinarySearch(s.Times, t+1); i < len(s.Times) && (first == 0 || s.Times[i] < first) {
+			first = s.Times[i]
+		}
+	}
+	return first
+}
+
+func deploy(at evidence.Time, p *process, previous string) evidence.Change {
+	return evidence.Change{
+		Time: at, Kind: evidence.Deploy, Entity: p.entity, Instance: p.instance, Version: p.version, Previous: previous,
+		Description: fmt.Sprintf("Version changed from %s to %s", previous, p.version),
+	}
 }

@@ -22,11 +22,11 @@ type directory struct {
 	kinds map[string]evidence.EntityKind // by ID
 	// byName lists IDs by name and, for dependencies, also by system, address and host.
 	byName map[string][]string
-// The remaining fields locate services in their infrastructure.
-byContainer map[string]*evidencev1.Resource // by container ID
-byPod map[object]*evidencev1.Resource
-byWorkload map[object]string
-namespaces map[string]string // by ID
+	// The remaining fields locate services in their infrastructure.
+	byContainer map[string]*evidencev1.Resource // by container ID
+	byPod       map[object]*evidencev1.Resource
+	byWorkload  map[object]string
+	namespaces  map[string]string // by ID
 }
 
 // object identifies a Kubernetes object. Its namespace is empty if unknown.
@@ -34,32 +34,32 @@ type object struct{ name, namespace string }
 
 func newDirectory(series []Series) *directory {
 	d := &directory{
-kinds: map[string]evidence.EntityKind{}, byName: map[string][]string{}, byContainer: map[string]*evidencev1.Resource{},
-byPod: map[object]*evidencev1.Resource{}, byWorkload: map[object]string{}, namespaces: map[string]string{},
-}
+		kinds: map[string]evidence.EntityKind{}, byName: map[string][]string{}, byContainer: map[string]*evidencev1.Resource{},
+		byPod: map[object]*evidencev1.Resource{}, byWorkload: map[object]string{}, namespaces: map[string]string{},
+	}
 	for i := range series {
 		for _, r := range []*evidencev1.Resource{series[i].resource, series[i].peer} {
 			if r == nil || isUnnamed(r.GetServiceId()) {
 				continue
 			}
 			d.add(r.GetServiceId(), cmp.Or(evidence.EntityKind(r.GetKind()), evidence.Service))
-d.locate(r)
-}
-}
-return d
+			d.locate(r)
+		}
+	}
+	return d
 }
 
 // locate indexes the container and pod of a resource, unless another service was seen there first.
 func (d *directory) locate(r *evidencev1.Resource) {
-if id := r.GetContainerId(); id != "" && d.byContainer[id] == nil {
-d.byContainer[id] = r
-}
-if pod := (object{r.GetPod(), r.GetNamespace()}); pod.name != "" && d.byPod[pod] == nil {
-d.byPod[pod], d.byWorkload[object{workloadName(pod.name), pod.namespace}] = r, r.GetServiceId()
-}
-if r.GetNamespace() != "" {
-d.namespaces[r.GetServiceId()] = r.GetNamespace()
-}
+	if id := r.GetContainerId(); id != "" && d.byContainer[id] == nil {
+		d.byContainer[id] = r
+	}
+	if pod := (object{r.GetPod(), r.GetNamespace()}); pod.name != "" && d.byPod[pod] == nil {
+		d.byPod[pod], d.byWorkload[object{workloadName(pod.name), pod.namespace}] = r, r.GetServiceId()
+	}
+	if r.GetNamespace() != "" {
+		d.namespaces[r.GetServiceId()] = r.GetNamespace()
+	}
 }
 
 func workloadName(pod string) string { return generatedSuffix.ReplaceAllString(pod, "") }
@@ -128,7 +128,7 @@ func (d *directory) service(name, from string) string {
 
 // pod returns the resource of the service that runs in a pod, or nil.
 func (d *directory) pod(name, namespace string) *evidencev1.Resource {
-return cmp.Or(d.byPod[object{name, namespace}], d.byPod[object{name, ""}])
+	return cmp.Or(d.byPod[object{name, namespace}], d.byPod[object{name, ""}])
 }
 
 func (d *directory) host(name string) string {

@@ -87,7 +87,9 @@ func parseEventObject(event otlp.Value, at time.Time) *evidencev1.KubernetesEven
 	if t, err := time.Parse(time.RFC3339, occurred); err == nil {
 		at = t
 	}
-	object := func(key string) string { return cmp.Or(text(event, "involvedObject", key), text(event, "regarding", key)) }
+	object := func(key string) string {
+		return cmp.Or(text(event, "involvedObject", key), text(event, "regarding", key))
+	}
 	return &evidencev1.KubernetesEvent{
 		Time: at.UnixMilli(), Kind: object("kind"), Namespace: object("namespace"), Name: object("name"), Reason: text(event, "reason"),
 		Message: cmp.Or(text(event, "message"), text(event, "note")), Warning: text(event, "type") == "Warning",

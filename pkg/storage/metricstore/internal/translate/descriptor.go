@@ -58,9 +58,14 @@ func Entities(ls labels.Labels) entity.Resource {
 // ResourceMatchers returns matchers for the series of the resource with the given hash and
 // attributes.
 func ResourceMatchers(id uint64, attributes map[string]string) [][]*labels.Matcher {
-	withoutInfo := []*labels.Matcher{{Name: resourceLabel}}
-	for _, key := range []string{"service.name", "service.namespace", "service.instance.id"} {
+	sets := [][]*labels.Matcher{{{Name: resourceLabel, Value: formatHash(id)}}}
+	identifying := []string{"service.name", "service.namespace", "service.instance.id"}
+	if len(attributes) > len(identifying) {
+		return sets
+	}
+	withoutInfo := []*labels.Matcher{{Name: resourceLabel}} // see Resource.HasInfo
+	for _, key := range identifying {
 		withoutInfo = append(withoutInfo, &labels.Matcher{Name: normalize(key), Value: attributes[key]})
 	}
-	return [][]*labels.Matcher{{{Name: resourceLabel, Value: formatHash(id)}}, withoutInfo}
+	return append(sets, withoutInfo)
 }

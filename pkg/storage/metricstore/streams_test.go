@@ -1,0 +1,86 @@
+package metricstore
+
+import (
+	"math"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/eventtime/updates"
+	"github.com/triflow/triflow/pkg/storage/metricstore/internal/restore"
+	"github.com/triflow/triflow/pkg/tenant"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+)
+
+// streams returns the streams after a time by name, with times in seconds since baseTime.
+func (h *harness) streams(after time.Duration) map[string]Stream {
+	found, _, err := h.ReadStreams(h.ctx, StreamQuery{Start: baseTime.Add(after).UnixMilli(), End: baseTime.Add(day).UnixMilli(), Limit: 100})
+	require.NoError(h.t, err)
+	byName := map[string]Stream{}
+	for _, s := range found {
+		for i := range s.Times {
+			s.Times[i] = (s.Times[i] - baseTime.UnixMilli()) / 1000
+		}
+		byName[s.Name] = s
+	}
+	require.Len(h.t, byName, len(found))
+	return byName
+}
+
+func TestReadStreamsRestoresOTLPAfterReorderingAndRestart(t *testing.T) {
+	const step = 10 * time.Second
+	h := newHarness(t, 1000)
+	for _, i := range []uint64{3, 1, 2} {
+		at := time.Duration(i) * step
+		b := newBatch().gauge("Queue.Wait", at, float64(i), attrs{"queue.name": "a"})
+		b.last().SetUnit("ms")
+		b.sum("total", cumulative, 0, at, float64(10*i*i)).sum("delta", delta, at-step, at, float64(20*i-10))
+		h.write(b.histograms("total", cumulative, 0, at, i*i).histograms("delta", delta, at-step, at, 2*i-1))
+	}
+	h.restart()
+	got, times := h.streams(step), []int64{20, 30}
+	require.Len(t, got, 7)
+	require.Equal(t, Stream{
+		ID: got["Queue.Wait"].ID, Name: "Queue.Wait", Unit: "ms", Attributes: map[string]string{"queue.name": "a"},
+		Resource: &entity.Resource{Service: entity.Service{Name: "cart"}, Instance: "c1"},
+		Columns:  restore.Columns{Times: times, Values: []float64{2, 3}},
+	}, got["Queue.Wait"])
+	for _, name := range []string{"total", "delta"} {
+		require.Equal(t, restore.Columns{Times: times, Values: []float64{3, 5}, Rate: true}, got[name].Columns)
+		for suffix, p90 := range map[string]float64{".classic": 1.9, ".native": math.Exp2(0.9)} {
+			require.Equal(t, []float64{1.5, 1.5}, got[name+suffix].Values)
+			require.Equal(t, []float64{3, 5}, got[name+suffix].Counts)
+			require.InDeltaSlice(t, []float64{p90, p90}, got[name+suffix].P90, 1e-9)
+		}
+	}
+}
+
+func TestReadStreamsHandlesResetsGapsAndNaN(t *testing.T) {
+	const s = time.Second
+	h := newHarness(t, 1000)
+	h.write(newBatch().sum("c", cumulative, 0, 10*s, 100).gauge("g", 10*s, math.NaN(), nil))
+	h.write(newBatch().sum("c", cumulative, 15*s, 20*s, 10).gauge("g", 20*s, 1, nil))
+	h.write(newBatch().sum("c", cumulative, 15*s, time.Hour, 50))
+	got := h.streams(0)
+	require.Equal(t, restore.Columns{Times: []int64{10, 20}, Values: []float64{10, 2}, Rate: true}, got["c"].Columns)
+	require.Equal(t, []int64{20}, got["g"].Times)
+}
+
+func TestUpdatesSurviveRestartWithEarlierClock(t *testing.T) {
+	h := newHarness(t, 1000)
+	h.write(newBatch().gauge("g", time.Hour, 1, nil))
+	_, before := h.Updates()
+	h.restart()
+	h.elapsed.Store(int64(-time.Hour))
+	h.add(spans("cart", time.Minute, 1))
+	window := func(end time.Duration, revision uint64) updates.Log {
+		at := baseTime.Add(end).UnixMilli()
+		return updates.Log{{Range: updates.Range{Start: at - 5000, End: at}, Revision: revision}}
+	}
+	logs, _ := h.Updates()
+	require.Equal(t, UpdateLogs{
+		evidencev1.Source_SOURCE_METRICS: window(time.Hour, before), evidencev1.Source_SOURCE_SPANS: window(time.Minute, before+1),
+	}, logs[tenant.Default])
+}

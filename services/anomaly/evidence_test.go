@@ -1,0 +1,97 @@
+package anomaly
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	metricsv1 "go.opentelemetry.io/proto/otlp/metrics/v1"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/spanseries"
+	"github.com/triflow/triflow/pkg/tenant"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+)
+
+// readEvidence reads the windows in (from, to] with history. Series are keyed by their non-empty names.
+func (h *harness) readEvidence(source evidencev1.Source, from, to int, services ...string) (map[string]*evidencev1.Series, []string) {
+	out, err := h.evidence.ReadSeries(h.t.Context(), &evidencev1.ReadSeriesRequest{
+		Source: source, History: true, Services: services, Range: &evidencev1.Range{Start: windowEnd(from).UnixMilli(), End: windowEnd(to).UnixMilli()},
+	})
+	require.NoError(h.t, err)
+	byName := map[string]*evidencev1.Series{}
+	for _, s := range out.GetSeries() {
+		names := fmt.Sprintln(s.GetResource().GetServiceId(), s.GetPeer().GetServiceId(), s.GetOperation(), s.GetSignal(), s.GetName())
+		byName[strings.Join(strings.Fields(names), " ")] = s
+	}
+	return byName, out.GetWarnings()
+}
+
+// addEvents adds five events of 2 s to a derived series of a service.
+func (h *harness) addEvents(window int, name, service, label, value string) {
+	h.sequence++
+	_, err := h.series.AddIncrements(h.t.Context(), &anomalyv1.AddIncrementsRequest{Source: "test", Sequence: h.sequence, Series: []*anomalyv1.IncrementSeries{{
+		Name: name, Labels: map[string]string{spanseries.Service: service, label: value},
+		Increments: []*anomalyv1.Increment{{Time: windowEnd(window).UnixMilli(), Count: 5, Distribution: &anomalyv1.Distribution{Sum: 10}}},
+	}}})
+	require.NoError(h.t, err)
+}
+
+func TestSpanEvidence(t *testing.T) {
+	const daysAgo = -50_000
+	h := newHarness(t, nil)
+	h.send(load{window: daysAgo, service: "cart", ok: 10}, load{window: 1, service: "cart", ok: 15, failed: 5}, load{window: 1, service: "cart", server: "db", failed: 5})
+	h.addEvents(daysAgo, entity.ItemsSeries, "cart", entity.SignalLabel, string(entity.Traces))
+	h.addEvents(1, spanseries.InstanceRequests, "cart", spanseries.LongRunning, spanseries.True)
+	h.addEvents(1, spanseries.InferredRequests, "cart", spanseries.SpanName, "cron")
+	h.addEvents(1, spanseries.InferredRequests, "legacy", spanseries.SpanName, "get")
+	got, _ := h.readEvidence(evidencev1.Source_SOURCE_SPANS, 0, 1)
+	for name, want := range map[string][]float64{
+		"cart requests": {2, 4}, "cart errors": {0, 0.25}, "cart latency": {0x1p-5, 0x1p-5}, "cart db errors": {1},
+		"legacy requests": {1}, "legacy get latency": {2}, "cart cron latency": nil,
+	} {
+		require.Equal(t, want, got[name].GetValues(), name)
+	}
+}
+
+func TestMetricHistorySuitsEachIntervalAfterGap(t *testing.T) {
+	h := newHarness(t, nil)
+	last := begin.AddDate(0, -3, 0)
+	var metrics []*metricsv1.Metric
+	for i := -400; i <= 0; i++ {
+		metrics = append(metrics, gauge("slow", last.Add(time.Duration(i)*5*time.Minute), float64(i)), gauge("fast", last.Add(time.Duration(i)*time.Second), float64(i)))
+	}
+	h.push(1, gauge("slow", windowEnd(1), 1), gauge("fast", windowEnd(1), 1))
+	h.push(2, metrics...)
+	var want []float64
+	for i := -359.0; i <= 1; i++ {
+		want = append(want, i)
+	}
+	got, _ := h.readEvidence(evidencev1.Source_SOURCE_METRICS, 0, 1)
+	require.Equal(t, want, got["pay slow"].GetValues())
+	require.Equal(t, want, got["pay fast"].GetValues())
+}
+
+func TestLargeTenantGetsRequestedAndAnomalousMetrics(t *testing.T) {
+	h := newHarness(t, nil)
+	var metrics []*metricsv1.Metric
+	for i := range 5001 {
+		metrics = append(metrics, gauge(fmt.Sprint("m", i), windowEnd(1), 1))
+	}
+	h.deliver(metricsBatch(t, 1, metrics...))
+	h.deliver(resourceBatch(t, 2, map[string]string{"service.name": "cart", "host.name": "a"}, metrics[:1]))
+	got, warnings := h.readEvidence(evidencev1.Source_SOURCE_METRICS, 0, 1, "cart")
+	require.Equal(t, []string{"cart items", "cart m0", "pay items"}, slices.Sorted(maps.Keys(got)))
+	require.Contains(t, warnings[0], "more than 5000 metric series")
+
+	h.s.anomalies.Stage(tenant.Default, "a", &anomalyv1.Anomaly{Id: "a", ServiceId: "pay", Series: &anomalyv1.Series{Name: "m4999"}})
+	require.NoError(t, h.s.anomalies.Flush())
+	got, _ = h.readEvidence(evidencev1.Source_SOURCE_METRICS, 0, 1)
+	require.Equal(t, 1002, len(got))
+	require.NotNil(t, got["pay m4999"])
+}

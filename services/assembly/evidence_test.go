@@ -1,0 +1,55 @@
+package assembly
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+	. "github.com/triflow/triflow/services/assembly/internal/spantest"
+)
+
+func (h *harness) sample(limit int32) *evidencev1.SampleTracesResponse {
+	start := BaseTime().UnixMilli()
+	out, err := h.Service.server.SampleTraces(context.Background(), &evidencev1.SampleTracesRequest{Range: &evidencev1.Range{Start: start - 1, End: start + 10_000}, Limit: limit})
+	require.NoError(h.t, err)
+	return out
+}
+
+func TestSampledTraceHasCriticalTimePeersAndErrors(t *testing.T) {
+	h := newHarness(t)
+	defer h.close()
+	h.push(1,
+		ServiceSpans("cart", WithError(dbCall(NewSpan(1, 3, 2, "SELECT", KindClient, 20, 50), "db"), "deadlock"), NewSpan(1, 2, 1, "get", KindServer, 10, 60)),
+		ServiceSpans("front", httpCall(NewSpan(1, 1, 0, "GET", KindClient, 0, 100), "lb:8080", "503")))
+	h.wait(time.Minute)
+	var got []string
+	for _, s := range h.sample(8).GetTraces()[0].GetSpans() {
+		got = append(got, fmt.Sprint([]any{s.GetParent(), s.GetEntity(), time.Duration(s.GetOffset()), time.Duration(s.GetCritical()), cmp.Or(s.GetCallee(), s.GetAddress()), s.GetError()}))
+	}
+	require.Equal(t, []string{"[-1 front 0s 50ms cart HTTP 503]", "[0 cart 10ms 20ms  ]", "[1 cart 20ms 30ms postgresql@db deadlock]"}, got)
+}
+
+func TestSampleRepresentsRareTracesAndTotal(t *testing.T) {
+	const total = 800 // more than the candidates of a sample
+	h := newHarness(t)
+	defer h.close()
+	spans := ServiceSpans("front", WithError(NewSpan(1, 1, 0, "common", KindServer, 0, 1), " failed"), NewSpan(2, 1, 0, "rare", KindServer, 7000, 7001))
+	for i := 3; i <= total; i++ {
+		spans.ScopeSpans[0].Spans = append(spans.ScopeSpans[0].Spans, NewSpan(uint64(i), 1, 0, "common", KindServer, 10*i, 10*i+1))
+	}
+	h.push(1, spans)
+	h.wait(time.Minute)
+	sample, weights := h.sample(8), map[string]float64{}
+	for _, trace := range sample.GetTraces() {
+		weights[trace.GetSpans()[0].GetName()+trace.GetSpans()[0].GetError()] += trace.GetWeight()
+	}
+	require.Len(t, sample.GetTraces(), 8)
+	require.True(t, sample.GetMore())
+	require.Equal(t, weights["rare"], weights["common failed"])
+	require.InEpsilon(t, total, weights["common"]/weights["rare"], 0.02)
+}

@@ -1,0 +1,204 @@
+package collect
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+	"pgregory.net/rapid"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/tenant"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
+)
+
+// fakeStores holds one series, and one trace and one log record per window, whose values change with
+// each write.
+type fakeStores struct {
+	evidencev1.SeriesEvidenceServiceClient
+	values    map[evidencev1.Source]map[int64]float64
+	written   []*evidencev1.Update
+	watermark int64
+	now       time.Time
+	traceErr  error
+	// The number of points and strata that were read.
+	points, strata int
+}
+
+const (
+	spans  = evidencev1.Source_SOURCE_SPANS
+	logs   = evidencev1.Source_SOURCE_LOGS
+	traces = evidencev1.Source_SOURCE_STORED_TRACES
+)
+
+func newFakeStores() (*fakeStores, *Collector) {
+	f := &fakeStores{values: map[evidencev1.Source]map[int64]float64{spans: {}, logs: {}, traces: {}}, now: time.Unix(0, 0)}
+	return f, New(Clients{f, f, f, f}, func() time.Time { return f.now })
+}
+
+func window(n int) evidence.Time { return evidence.Time(3_600_000 + 5000*n) }
+
+func windows(from, to int) evidence.Range {
+	return evidence.Range{Start: window(from), End: window(to)}
+}
+
+func (f *fakeStores) write(n int, sources ...evidencev1.Source) {
+	for _, source := range sources {
+		f.values[source][int64(window(n))]++
+		f.written = append(f.written, &evidencev1.Update{Tenant: "a", Source: source, Range: toProto(windows(n-1, n)), Revision: uint64(len(f.written) + 1)})
+	}
+}
+
+func (f *fakeStores) times(source evidencev1.Source, start, end int64) []int64 {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(f.values[source])), func(t int64) bool { return t <= start || t > end })
+}
+
+func (f *fakeStores) ListUpdates(_ context.Context, in *evidencev1.ListUpdatesRequest, _ ...grpc.CallOption) (*evidencev1.ListUpdatesResponse, error) {
+	return &evidencev1.ListUpdatesResponse{Updates: f.written[in.GetAfterRevision():], Revision: uint64(len(f.written)), Watermark: f.watermark}, nil
+}
+
+func (f *fakeStores) ReadSeries(ctx context.Context, in *evidencev1.ReadSeriesRequest, _ ...grpc.CallOption) (*evidencev1.ReadSeriesResponse, error) {
+	start := in.GetRange().GetStart()
+	if in.GetHistory() {
+		start -= time.Minute.Milliseconds()
+	}
+	s := &evidencev1.Series{Resource: &evidencev1.Resource{ServiceId: tenant.FromContext(ctx)}, Signal: string(evidence.Items)}
+	if s.Times = f.times(in.GetSource(), cmp.Or(in.GetAfter(), start), in.GetRange().GetEnd()); len(s.GetTimes()) == 0 {
+		return nil, nil
+	}
+	for _, t := range s.GetTimes() {
+		s.Values = append(s.Values, f.values[in.GetSource()][t])
+		f.points++
+	}
+	return &evidencev1.ReadSeriesResponse{Series: []*evidencev1.Series{s}}, nil
+}
+
+func (f *fakeStores) SampleTraces(ctx context.Context, in *evidencev1.SampleTracesRequest, _ ...grpc.CallOption) (*evidencev1.SampleTracesResponse, error) {
+	if f.strata++; f.traceErr != nil {
+		return nil, f.traceErr
+	}
+	out := new(evidencev1.SampleTracesResponse)
+	for _, t := range f.times(traces, in.GetRange().GetStart(), in.GetRange().GetEnd()) {
+		out.Traces = append(out.Traces, &evidencev1.Trace{
+			Id: fmt.Append(nil, t), Start: t, Weight: f.values[traces][t], Spans: []*evidencev1.Span{{Parent: -1, Entity: tenant.FromContext(ctx)}},
+		})
+	}
+	return out, nil
+}
+
+func (f *fakeStores) ReadTraceLogs(_ context.Context, in *evidencev1.ReadTraceLogsRequest, _ ...grpc.CallOption) (*evidencev1.ReadTraceLogsResponse, error) {
+	out := new(evidencev1.ReadTraceLogsResponse)
+	for _, t := range f.times(logs, in.GetRange().GetStart(), in.GetRange().GetEnd()) {
+		out.Traces = append(out.Traces, &evidencev1.TraceLogs{TraceId: fmt.Append(nil, t), Logs: []*evidencev1.Log{{TimeUnixNano: t*1e6 + int64(f.values[logs][t])}}})
+	}
+	return out, nil
+}
+
+func (f *fakeStores) ListKubernetesEvents(_ context.Context, in *evidencev1.ListKubernetesEventsRequest, _ ...grpc.CallOption) (*evidencev1.ListKubernetesEventsResponse, error) {
+	out := new(evidencev1.ListKubernetesEventsResponse)
+	for _, t := range f.times(logs, in.GetRange().GetStart(), in.GetRange().GetEnd()) {
+		out.Events = append(out.Events, &evidencev1.KubernetesEvent{Time: t, Kind: "Node", Name: "node1", Warning: true})
+	}
+	return out, nil
+}
+
+func (*fakeStores) ListTemplates(context.Context, *logsv1.ListTemplatesRequest, ...grpc.CallOption) (*logsv1.ListTemplatesResponse, error) {
+	return &logsv1.ListTemplatesResponse{Templates: []*logsv1.LogTemplate{{Template: "text"}}}, nil
+}
+
+func collectFor(t require.TestingT, c *Collector, name string, req Request) *evidence.Snapshot {
+	s, err := c.Collect(tenant.NewContext(context.Background(), name), req)
+	require.NoError(t, err)
+	require.NoError(t, s.Validate())
+	return s
+}
+
+func TestCachedSnapshotEqualsFreshSnapshot(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		f, c := newFakeStores()
+		f.watermark = int64(window(1000))
+		for range 15 {
+			f.write(rapid.IntRange(-10, 10).Draw(t, "window"), rapid.SliceOfN(rapid.SampledFrom([]evidencev1.Source{spans, logs, traces}), 0, 3).Draw(t, "sources")...)
+			name := rapid.SampledFrom([]string{"a", "b"}).Draw(t, "tenant")
+			req := Request{Range: windows(rapid.IntRange(-1, 2).Draw(t, "start"), rapid.IntRange(8, 10).Draw(t, "end")), Baselines: []evidence.Range{windows(0, 3)}}
+			cached := collectFor(t, c, name, req)
+			req.Fresh = true
+			require.Equal(t, collectFor(t, c, name, req), cached)
+		}
+	})
+}
+
+func TestSlidingRangeReadsOnlyNewData(t *testing.T) {
+	f, c := newFakeStores()
+	for n := range 101 {
+		f.write(n, spans, traces)
+	}
+	collectFor(t, c, "a", Request{Range: windows(0, 100)})
+	f.points, f.strata = 0, 0
+	f.write(101, spans, traces)
+	require.Len(t, collectFor(t, c, "a", Request{Range: windows(1, 101)}).Traces, 102)
+	require.Equal(t, []int{2, 1}, []int{f.points, f.strata})
+}
+
+func TestBaselineAddsSeriesAndTraces(t *testing.T) {
+	f, c := newFakeStores()
+	for _, n := range []int{1, 100, 500} {
+		f.write(n, spans, traces)
+	}
+	s := collectFor(t, c, "a", Request{Range: windows(490, 500), Baselines: []evidence.Range{windows(0, 10)}})
+	require.Equal(t, []evidence.Time{window(1), window(500)}, s.Series[0].Times)
+	require.Len(t, s.Traces, 2)
+}
+
+func TestTraceErrorIsWarningAndNotCached(t *testing.T) {
+	f, c := newFakeStores()
+	f.write(1, spans, traces)
+	f.traceErr = errors.New("unavailable")
+	req := Request{Range: windows(0, 10)}
+	require.Equal(t, []string{"Traces are incomplete: sample traces: unavailable."}, collectFor(t, c, "a", req).Warnings)
+	f.traceErr = nil
+	require.Len(t, collectFor(t, c, "a", req).Traces, 1)
+}
+
+func TestCompleteFollowsWatermarkUntilWritesEnd(t *testing.T) {
+	f, c := newFakeStores()
+	f.write(8, spans)
+	f.watermark = int64(window(5))
+	req := Request{Range: windows(0, 10)}
+	require.Equal(t, window(5), collectFor(t, c, "a", req).Complete)
+	f.now = f.now.Add(time.Minute)
+	require.Equal(t, window(8), collectFor(t, c, "a", req).Complete)
+}
+
+func TestUpdatesMergesRangesSinceCursor(t *testing.T) {
+	f, c := newFakeStores()
+	f.write(50, spans)
+	_, cursor, err := c.Updates(t.Context(), 0)
+	require.NoError(t, err)
+	f.write(9, traces)
+	f.write(2, logs)
+	f.write(1, spans)
+	got, _, err := c.Updates(t.Context(), cursor)
+	require.NoError(t, err)
+	require.Equal(t, map[string][]evidence.Range{"a": {windows(0, 2), windows(8, 9)}}, got)
+}
+
+func TestCacheEvictsLeastRecentlyUsedAndIdleEntries(t *testing.T) {
+	now := time.Unix(0, 0)
+	c := newCache(2*entryBytes, func() time.Time { return now })
+	for _, name := range []string{"a", "b", "a", "c"} {
+		c.put(c.get(cacheKey{tenant: name}), name, 0, 0)
+	}
+	require.ElementsMatch(t, []cacheKey{{tenant: "a"}, {tenant: "c"}}, slices.Collect(maps.Keys(c.byKey)))
+	now = now.Add(2 * maxCacheIdle)
+	c.expire()
+	require.Zero(t, c.sizeBytes)
+}
