@@ -13,6 +13,7 @@ import (
 	"maps"
 	"net/http"
 	"os"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -26,6 +27,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/triflow/triflow/gateway"
+	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
 // endpoint is one way to send a probe: a route, or a method over one protocol.
@@ -188,8 +190,23 @@ func (c *tenantClient) call(e endpoint, owner *tenantClient) reply {
 	code := cmp.Or(resp.Header.Get("Grpc-Status"), "0")
 	return reply{
 		ok: resp.StatusCode == http.StatusOK && code == "0", denied: resp.StatusCode == http.StatusForbidden || code == "7",
-		text: string(body) + resp.Header.Get("Grpc-Message"),
+		text: readable(c.t, body) + resp.Header.Get("Grpc-Message"),
 	}
+}
+
+var bundleField = regexp.MustCompile(`"bundle":\s*"([^"]+)"`)
+
+// readable returns a response as text. It decodes an evidence bundle, which is compressed.
+func readable(t require.TestingT, body []byte) string {
+	var bundle io.Reader = bytes.NewReader(body)
+	if match := bundleField.FindSubmatch(body); match != nil {
+		bundle = base64.NewDecoder(base64.StdEncoding, bytes.NewReader(match[1]))
+	} else if !evidence.IsBundle(body) {
+		return string(body)
+	}
+	snapshot, err := evidence.Read(bundle)
+	require.NoError(t, err)
+	return fmt.Sprint(snapshot)
 }
 
 // do makes a REST request for the client's own data.

@@ -79,6 +79,8 @@ var methodProbes = map[string]probe{
 	"DocumentService/WatchDocuments":       {kind: probeWatch},
 	"LeaseService/ListLeases":              {kind: probeCluster},
 
+	"EvidenceService/ExportEvidence": {request: byRange},
+
 	"IngestionService/GetDataFlow":        {},
 	"IngestionService/GetLedger":          {want: `"accepted":"$SPANS"`},
 	"IngestionService/ListDestinations":   {kind: probeCluster},
