@@ -96,7 +96,7 @@ func (m *countModel) significance(r run) float64 {
 			abnormal = append(abnormal, m.values[i])
 		}
 	}
-	if len(abnormal) < m.points(m.effect.duration) {
+	if len(abnormal) < m.sustained(m.effect.duration) {
 		return 0
 	}
 	var total tally

@@ -75,6 +75,9 @@ func (f *finder) onset(t *track, r run) evidence.Time {
 			return k.Start
 		}
 	}
+	if t.step >= minDuration {
+		return (start + t.times[r.from]) / 2 // the expected onset between two distant samples
+	}
 	return start
 }
 

@@ -28,6 +28,9 @@ const (
 	maxCorrelation = 0.8
 	// regimeFactor is the change in the size of a deviation that begins a separate run.
 	regimeFactor = 8
+	// saturationEvidence is added to the significance of a run that exhausts a resource, which is a
+	// fault however short or noisy the baseline is.
+	saturationEvidence = 8
 )
 
 // effect is the smallest deviation that matters.
@@ -49,12 +52,16 @@ type levelModel struct {
 	center, spread float64 // of logs
 	typical        float64 // the value at center
 	meanCount      float64
+	// outlier is the total excess that a few slow requests add to a point in normal operation.
+	outlier float64
+	// saturated is the value from which a resource is exhausted, or +Inf.
+	saturated float64
 	// independence is the information of a point relative to an uncorrelated one, 0 to 1.
 	independence float64
 }
 
 func newLevelModel(t *track, e effect) *levelModel {
-	m := &levelModel{track: t, effect: e, offset: e.increase / 4, logs: make([]float64, len(t.values))}
+	m := &levelModel{track: t, effect: e, saturated: math.Inf(1), offset: e.increase / 4, logs: make([]float64, len(t.values))}
 	if m.offset == 0 && slices.ContainsFunc(t.values, func(v float64) bool { return v <= 0 }) {
 		m.offset = smallestPositive(t.values)
 	}
@@ -76,6 +83,7 @@ func smallestPositive(values []float64) float64 {
 }
 
 func (m *levelModel) fit(baseline []int) {
+	baseline = m.withoutSaturation(baseline)
 	m.sorted, m.meanCount = m.sorted[:0], 0
 	for _, i := range baseline {
 		m.sorted = append(m.sorted, m.logs[i])
@@ -87,6 +95,32 @@ func (m *levelModel) fit(baseline []int) {
 	m.spread = max(upperSpread(m.sorted), math.Log(m.effect.factor)/maxEffectScore, 1/float64(len(baseline)))
 	correlation := m.autocorrelation(baseline)
 	m.independence = (1 - correlation) / (1 + correlation)
+	if len(m.counts) > 0 {
+		m.outlier = m.outlierExcess(baseline)
+	}
+}
+
+// withoutSaturation removes the points of an undetected earlier fault, unless they are the majority.
+func (m *levelModel) withoutSaturation(baseline []int) []int {
+	if math.IsInf(m.saturated, 1) {
+		return baseline
+	}
+	rest := slices.DeleteFunc(slices.Clone(baseline), func(i int) bool { return m.values[i] >= m.saturated })
+	if 2*len(rest) < len(baseline) {
+		return baseline
+	}
+	return rest
+}
+
+// outlierExcess returns twice the total excess that one baseline point in twenty reaches. The first
+// point of a track does not count, because it includes the start of the process.
+func (m *levelModel) outlierExcess(baseline []int) float64 {
+	totals := make([]float64, 0, len(baseline))
+	for _, i := range baseline[1:] {
+		totals = append(totals, m.excess(i)*m.count(i))
+	}
+	slices.Sort(totals)
+	return 2 * quantile(totals, 0.95)
 }
 
 // upperSpread estimates the standard deviation from the interquartile range and from the upper
@@ -96,7 +130,7 @@ func upperSpread(sorted []float64) float64 {
 		normalIQR = 1.349
 		outliers  = 4
 	)
-	spread := (quantile(sorted, 0.75)-quantile(sorted, 0.25))/normalIQR
+	spread := (quantile(sorted, 0.75) - quantile(sorted, 0.25)) / normalIQR
 	for _, q := range []float64{0.8, 0.9, 0.97} {
 		if (1-q)*float64(len(sorted)) >= outliers {
 			spread = max(spread, (quantile(sorted, q)-quantile(sorted, 0.5))/distuv.UnitNormal.Quantile(q))
@@ -105,19 +139,23 @@ func upperSpread(sorted []float64) float64 {
 	return spread
 }
 
-// autocorrelation returns the lag-1 autocorrelation of the winsorized baseline.
+// autocorrelation returns the lag-1 autocorrelation of the winsorized baseline. A drift that is small
+// compared with the spread does not count.
 func (m *levelModel) autocorrelation(baseline []int) float64 {
 	var products, squares, previous float64
 	for _, i := range baseline {
 		z := max(-stayScore, min(stayScore, (m.logs[i]-m.center)/m.spread))
 		products, squares, previous = products+z*previous, squares+z*z, z
 	}
-	return max(0, min(maxCorrelation, products/max(squares, 1)))
+	return max(0, min(maxCorrelation, products/max(squares, float64(len(baseline)))))
 }
 
 // score returns the deviation of point i in standard deviations. A mean of fewer events than usual
 // varies more.
 func (m *levelModel) score(i int) float64 {
+	if m.excess(i)*m.count(i) <= m.outlier {
+		return 0
+	}
 	z := (m.logs[i] - m.center) / m.spread
 	if count := m.count(i); count < m.meanCount {
 		z *= math.Sqrt(count / m.meanCount)
@@ -149,7 +187,8 @@ func (m *levelModel) follow(from int) run {
 		}
 	}
 	r.open = i == len(m.times) && i-r.to < m.points(recoveryTime)
-	r.during, r.significance = median(m.values[r.from:r.to]), m.significance(r)
+	r.during = median(m.values[r.from:r.to])
+	r.significance = m.significance(r)
 	return r
 }
 
@@ -168,9 +207,12 @@ func (m *levelModel) significance(r run) float64 {
 	distribution := distuv.StudentsT{Sigma: 1, Nu: freedom}
 	limit := min(maxIndependent, float64(len(m.sorted))/baselinePerPoint)
 	var best, independent float64
-	for k := m.points(m.effect.duration); k <= len(scores) && independent < limit; k++ {
+	for k := m.sustained(m.effect.duration); k <= len(scores) && independent < limit; k++ {
 		independent = min(limit, 1+float64(k-1)*m.independence)
 		best = max(best, -independent*math.Log10(distribution.Survival(scores[len(scores)-k])))
+	}
+	if best > 0 && r.during >= m.saturated {
+		best += saturationEvidence
 	}
 	return best
 }

@@ -24,6 +24,8 @@ const (
 	errorIncrease = 0.005
 	// cpuIncrease is a tenth of a core or of the limit.
 	cpuIncrease = 0.1
+	// cpuSaturation is the utilization from which queueing delay grows steeply.
+	cpuSaturation = 0.8
 	// queueIncrease is a number of waiting messages or requests that one batch does not reach.
 	queueIncrease = 10
 	// resourceDuration exceeds the usual bursts of compilation, collection and flushing.
@@ -56,7 +58,11 @@ func modelOf(p *series.Prepared, t *track, e effect) model {
 	if p.Ratio && len(p.Counts) > 0 {
 		return &countModel{track: t, effect: e}
 	}
-	return newLevelModel(t, e)
+	m := newLevelModel(t, e)
+	if p.Class == series.CPU && p.Harmful == series.Up && cpuLimit(p) > 0 {
+		m.saturated = cpuSaturation * cpuLimit(p)
+	}
+	return m
 }
 
 // columns returns the values of p to scan, oriented so that an increase is harmful. The median of a
@@ -81,9 +87,11 @@ func describesRequests(p *series.Prepared) bool {
 
 // rules selects the series to scan and their smallest relevant deviation.
 type rules struct {
-	// measured has the entities whose latency or errors are known.
-	measured map[string]bool
-	// usual has the median initial level of each resource metric across its series. It gives a scale
+	// measured has the entities whose latency, errors or CPU usage are known. Their unclassified
+	// metrics are not scanned.
+	measured         map[string]bool
+	hasServerLatency bool
+	// usual has the upper quartile of the initial levels of each resource metric across its series. It gives a scale
 	// to metrics without a unit: an idle process that triples its usage is still idle.
 	usual map[string]float64
 }
@@ -93,9 +101,10 @@ func newRules(prepared []series.Prepared) rules {
 	r := rules{measured: map[string]bool{}, usual: map[string]float64{}}
 	levels := map[string][]float64{}
 	for i := range prepared {
-		if p := &prepared[i]; describesRequests(p) && !p.Client {
-			r.measured[p.Entity] = true
-		} else if !describesRequests(p) && p.Harmful == series.Up {
+		p := &prepared[i]
+		r.measured[p.Entity] = r.measured[p.Entity] || describesRequests(p) || p.Class == series.CPU
+		r.hasServerLatency = r.hasServerLatency || p.Kind == symptom.Latency
+		if !describesRequests(p) && p.Harmful == series.Up {
 			levels[p.Name] = append(levels[p.Name], median(p.Values[:min(initialPoints, (len(p.Values)+1)/2)]))
 		}
 	}
@@ -112,7 +121,7 @@ func (r rules) effect(p *series.Prepared) (effect, bool) {
 	switch {
 	case p.Indirect, p.Class == series.Traffic, p.Class == series.Network:
 		return effect{}, false
-	case p.Class == series.Latency && p.Client && p.Peer == "" && len(r.measured) > 0:
+	case p.Class == series.Latency && p.Client && p.Peer == "" && r.hasServerLatency:
 		// Calls to all peers include long polls. Those that matter show in the latency of a server.
 		return effect{}, false
 	case isDuration && (p.Class == series.Latency || p.Class == series.Pool):
@@ -150,10 +159,21 @@ func slowdownOf(p *series.Prepared) float64 {
 
 // fullCPU returns the value of p for one busy core or a fully used limit, or 0 if it is unknown.
 func fullCPU(p *series.Prepared) float64 {
+	if p.Rate && p.Unit == "s" || p.Unit == "{cpu}" {
+		return 1
+	}
+	return cpuLimit(p)
+}
+
+// cpuLimit returns the value of a utilization at its limit, or 0 if p is not a utilization.
+func cpuLimit(p *series.Prepared) float64 {
+	const maxFraction = 2 // a measured utilization can exceed 1 slightly
+	name := strings.ToLower(p.Name)
+	utilization := strings.Contains(name, "util") || strings.HasSuffix(name, "ratio")
 	switch {
-	case p.Unit == "%":
+	case strings.Contains(p.Unit+name, "%"), strings.Contains(name, "percent"), utilization && slices.Max(p.Values) > maxFraction:
 		return 100
-	case p.Rate && p.Unit == "s", p.Unit == "{cpu}", strings.HasSuffix(p.Name, "utilization"):
+	case utilization:
 		return 1
 	}
 	return 0

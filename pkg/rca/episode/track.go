@@ -89,6 +89,15 @@ func (t *track) count(i int) float64 {
 // show how long a deviation lasted.
 func (t *track) points(d time.Duration) int { return max(2, int((d+t.step-1)/t.step)) }
 
+// sustained returns the number of abnormal points that show a deviation of duration d. A brief pause
+// can affect two adjacent points, so a third is required where it is available soon.
+func (t *track) sustained(d time.Duration) int {
+	if t.step < minDuration {
+		return max(3, t.points(d))
+	}
+	return t.points(d)
+}
+
 func (t *track) maxGap() time.Duration { return max(staleness, 2*minBaseline*t.step) }
 
 func (t *track) followsGap(i int) bool { return t.times[i].Sub(t.times[i-1]) > t.maxGap() }

@@ -55,7 +55,7 @@ func Find(in Input) []Diagnosed {
 	}
 	groups := f.groupByOnset(all)
 	for _, g := range groups {
-		f.abnormal = append(f.abnormal, g.fault)
+		f.abnormal = append(f.abnormal, evidence.Range{Start: g.fault.Start.Add(-(g.step - episode.Resolution) / 2), End: g.fault.End})
 	}
 	var incidents []Diagnosed
 	for _, g := range f.separate(relevant(groups, in.Snapshot.Range)) {

@@ -48,6 +48,13 @@ func isLocal(e episode.Episode) bool {
 	return slices.Contains([]symptom.Kind{symptom.SelfTime, symptom.OwnErrors, symptom.Transit, symptom.PoolWait}, e.Kind)
 }
 
+// isFailure reports whether a symptom shows failed, as opposed to slow, requests.
+func isFailure(e episode.Episode) bool {
+	return slices.Contains([]symptom.Kind{
+		symptom.Errors, symptom.OwnErrors, symptom.CallErrors, symptom.ErrorOrigin, symptom.ErrorLogs, symptom.Silence,
+	}, e.Kind)
+}
+
 func bySignificance(a, b episode.Episode) int { return cmp.Compare(b.Significance, a.Significance) }
 
 // step returns the shortest sampling interval of a set that is not empty.
@@ -111,6 +118,10 @@ func (f *finder) newGroup(es episodes) *group {
 }
 
 func (f *finder) isSignificant(e episode.Episode) bool { return e.Significance >= f.threshold }
+
+// isDecisive reports whether e justifies a second incident while another is open. A fault disturbs
+// its surroundings, so the usual threshold is too low.
+func (f *finder) isDecisive(e episode.Episode) bool { return e.Significance >= 2*f.threshold }
 
 // groupByOnset returns the significant sets of episodes that began together, sorted by start.
 func (f *finder) groupByOnset(all episodes) []*group {

@@ -87,9 +87,12 @@ func (f *finder) isNew(entity string, g *group, active []*group) bool {
 		return false
 	}
 	return !slices.ContainsFunc(active, func(a *group) bool {
-		earlier := a.episodes.at(entity).filter(f.isSignificant)
-		if slices.ContainsFunc(own, isLocal) {
-			earlier = earlier.filter(isLocal)
+		earlier := a.episodes.filter(func(e episode.Episode) bool {
+			return (e.Entity == entity || e.Peer == entity) && f.isSignificant(e) && isFailure(e) == slices.ContainsFunc(own, isFailure)
+		})
+		concurrent := slices.ContainsFunc(f.faultsIn(g.opening), func(d rank.Diagnosis) bool { return causeOf(d) == f.initialCause(a) })
+		if concurrent && slices.ContainsFunc(own, isLocal) {
+			earlier = earlier.at(entity).filter(isLocal)
 		}
 		return len(earlier) > 0 && f.lastsInto(a, g)
 	})
@@ -158,7 +161,7 @@ func (f *finder) splitSimultaneous(g *group, others []*group) []*group {
 		covered := slices.ContainsFunc(others, func(o *group) bool { return o.cause == cause && o.reach().Overlaps(g.fault) })
 		own := g.episodes.at(cause)
 		rest := g.episodes.filter(func(e episode.Episode) bool { return !slices.Contains(own, e) })
-		if cause == primary || covered || !slices.ContainsFunc(own, f.isSignificant) || len(rest.at(primary)) == 0 {
+		if cause == primary || covered || !slices.ContainsFunc(own, f.isDecisive) || len(rest.at(primary)) == 0 {
 			continue
 		}
 		part := f.newGroup(own)
