@@ -168,7 +168,7 @@ func outages(incidents []*diagnosisv1.Incident, from, until time.Time) map[strin
 // increases and lost trace context do not count as outages.
 func rootCauseServices(i *diagnosisv1.Incident) (services []string) {
 	for _, c := range i.GetCauses() {
-		excluded := c.GetKind() == diagnosisv1.CauseKind_CAUSE_KIND_TRAFFIC || c.GetKind() == diagnosisv1.CauseKind_CAUSE_KIND_CONTEXT_LOST
+		excluded := c.GetKind() == diagnosisv1.CauseKind_CAUSE_KIND_OVERLOAD || c.GetKind() == diagnosisv1.CauseKind_CAUSE_KIND_CONTEXT_LOST
 		if cmp.Compare(c.GetConfidence(), i.GetCauses()[0].GetConfidence()) == 0 && !excluded && !slices.Contains(services, c.GetService()) {
 			services = append(services, c.GetService())
 		}

@@ -51,7 +51,7 @@ func TestOutagesFromIncidents(t *testing.T) {
 	cause := func(service string, confidence float64, kind diagnosisv1.CauseKind) *diagnosisv1.Cause {
 		return &diagnosisv1.Cause{Service: service, Confidence: confidence, Kind: kind}
 	}
-	const slow, traffic = diagnosisv1.CauseKind_CAUSE_KIND_SLOW, diagnosisv1.CauseKind_CAUSE_KIND_TRAFFIC
+	const slow, traffic = diagnosisv1.CauseKind_CAUSE_KIND_SLOW, diagnosisv1.CauseKind_CAUSE_KIND_OVERLOAD
 	all := outages([]*diagnosisv1.Incident{
 		{StartTime: at(50), Causes: []*diagnosisv1.Cause{cause("db", 0.4, slow), cause("cart", 0.4, slow), cause("front", 0.1, slow)}},
 		{StartTime: at(30), EndTime: at(40), Causes: []*diagnosisv1.Cause{cause("front", 0.9, traffic)}},

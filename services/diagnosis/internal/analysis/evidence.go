@@ -34,7 +34,7 @@ func (an *Analyzer) buildCauses(ctx context.Context, a *observations, suspects [
 		c.Explanation = explain(c, suspect, explained, missing)
 		for _, anomaly := range explained[:min(len(explained), maxSeries)] {
 			c.Evidence = append(c.Evidence, &diagnosisv1.Evidence{
-				Statement: describe.Anomaly(anomaly), Fact: &diagnosisv1.Evidence_Series{Series: anomaly},
+				Statement: describe.Anomaly(anomaly), Series: anomaly,
 			})
 		}
 		c.Evidence = append(c.Evidence, edges[:min(len(edges), maxEdges)]...)
@@ -77,7 +77,7 @@ func (o *observations) evidence(s *suspect) (explained []*anomalyv1.Anomaly, edg
 		listed[edge] = true
 		edges = append(edges, &diagnosisv1.Evidence{
 			Statement: fmt.Sprintf("calls from %s to %s are affected", l["client"], l["server"]),
-			Fact:      &diagnosisv1.Evidence_Edge{Edge: &diagnosisv1.EdgeEvidence{Client: l["client"], Server: l["server"], ClientId: edge[0], ServerId: edge[1]}},
+			Edge: &diagnosisv1.EdgeEvidence{Client: l["client"], Server: l["server"], ClientId: edge[0], ServerId: edge[1]},
 		})
 	}
 	return explained, edges, o.absent(s)

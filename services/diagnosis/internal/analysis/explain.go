@@ -20,13 +20,13 @@ func mechanism(s *suspect) string {
 		return "its self time has increased, which delays its callers"
 	case diagnosisv1.CauseKind_CAUSE_KIND_FAILING:
 		return "errors originate in this service and propagate to its callers"
-	case diagnosisv1.CauseKind_CAUSE_KIND_SATURATED:
+	case diagnosisv1.CauseKind_CAUSE_KIND_CPU:
 		return "a resource is exhausted, so requests are queueing"
 	case diagnosisv1.CauseKind_CAUSE_KIND_CONTEXT_LOST:
 		return "its callees start new traces instead of continuing the existing ones"
 	case diagnosisv1.CauseKind_CAUSE_KIND_RETRY_STORM:
 		return "each incoming request triggers more outgoing calls than usual"
-	case diagnosisv1.CauseKind_CAUSE_KIND_TRAFFIC:
+	case diagnosisv1.CauseKind_CAUSE_KIND_OVERLOAD:
 		return "external load has increased and propagates to its dependencies"
 	}
 	return "it is the likely source of the anomalies"

@@ -30,8 +30,8 @@ func (an *Analyzer) logEvidence(ctx context.Context, a *observations, suspect *s
 	rank := map[*diagnosisv1.Evidence]float64{}
 	since := a.Start.Add(-startMargin)
 	for _, t := range known {
-		fact := &diagnosisv1.Evidence_LogTemplate{LogTemplate: &diagnosisv1.LogTemplateEvidence{TemplateId: t.GetId()}}
-		e := &diagnosisv1.Evidence{Fact: fact}
+		fact := &diagnosisv1.LogTemplateEvidence{TemplateId: t.GetId()}
+		e := &diagnosisv1.Evidence{LogTemplate: fact}
 		first := t.GetFirstTime().AsTime()
 		fresh := t.GetMaxSeverityNumber() >= severityWarn && !first.Before(since) && !first.After(a.End)
 		switch anomaly := increased[t.GetId()]; {

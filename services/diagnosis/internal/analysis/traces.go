@@ -41,7 +41,7 @@ func (an *Analyzer) traceEvidence(ctx context.Context, a *observations, suspect 
 		for _, t := range found[:min(len(found), maxTraces)] {
 			out = append(out, &diagnosisv1.Evidence{
 				Statement: describeTrace(t),
-				Fact:      &diagnosisv1.Evidence_Trace{Trace: &diagnosisv1.TraceEvidence{TraceId: t.GetTraceId()}},
+				Trace: &diagnosisv1.TraceEvidence{TraceId: t.GetTraceId()},
 			})
 		}
 		return out, nil
@@ -81,7 +81,7 @@ func (o *observations) addFaultFilter(in *assemblyv1.SearchTracesRequest, s *sus
 	switch s.kind {
 	case diagnosisv1.CauseKind_CAUSE_KIND_FAILING, diagnosisv1.CauseKind_CAUSE_KIND_RETRY_STORM:
 		in.Status = assemblyv1.StatusFilter_STATUS_FILTER_ERROR
-	case diagnosisv1.CauseKind_CAUSE_KIND_SLOW, diagnosisv1.CauseKind_CAUSE_KIND_SATURATED:
+	case diagnosisv1.CauseKind_CAUSE_KIND_SLOW, diagnosisv1.CauseKind_CAUSE_KIND_CPU:
 		in.MinDuration = durationpb.New(o.slowThreshold(s.service))
 	default:
 		return false

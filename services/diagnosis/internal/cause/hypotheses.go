@@ -34,7 +34,7 @@ func Hypotheses(g *Graph, symptoms map[Symptom]bool, keep func(node string) bool
 			continue
 		}
 		if _, measured := symptoms[Symptom{Series: Utilization, Server: name}]; measured {
-			out = append(out, Candidate{name, diagnosisv1.CauseKind_CAUSE_KIND_SATURATED, 1, g.saturated(name, up)})
+			out = append(out, Candidate{name, diagnosisv1.CauseKind_CAUSE_KIND_CPU, 1, g.saturated(name, up)})
 		}
 		if lost := g.contextLost(name); len(lost) > 0 {
 			out = append(out, Candidate{name, diagnosisv1.CauseKind_CAUSE_KIND_CONTEXT_LOST, rareWeight, lost})
@@ -42,7 +42,7 @@ func Hypotheses(g *Graph, symptoms map[Symptom]bool, keep func(node string) bool
 		out = append(out, g.exhaustedPools(name, up, symptoms)...)
 		out = append(out, g.retryStorms(name, up)...)
 		if _, evaluated := symptoms[Symptom{Series: RequestRate, Server: name}]; evaluated && len(g.callers[name]) == 0 {
-			out = append(out, Candidate{name, diagnosisv1.CauseKind_CAUSE_KIND_TRAFFIC, rareWeight, g.traffic(name)})
+			out = append(out, Candidate{name, diagnosisv1.CauseKind_CAUSE_KIND_OVERLOAD, rareWeight, g.traffic(name)})
 		}
 	}
 	return out
@@ -87,7 +87,7 @@ func (g *Graph) exhaustedPools(s string, up map[string]float64, symptoms map[Sym
 			e := effects{}
 			e.addEdge(edge, EdgeConnect, almostCertain)
 			g.addUpstream(e, up, Latency, EdgeLatency, almostCertain)
-			out = append(out, Candidate{s, diagnosisv1.CauseKind_CAUSE_KIND_SATURATED, rareWeight, e})
+			out = append(out, Candidate{s, diagnosisv1.CauseKind_CAUSE_KIND_CPU, rareWeight, e})
 		}
 	}
 	return out

@@ -16,10 +16,10 @@ import (
 const (
 	slow      = diagnosisv1.CauseKind_CAUSE_KIND_SLOW
 	failing   = diagnosisv1.CauseKind_CAUSE_KIND_FAILING
-	saturated = diagnosisv1.CauseKind_CAUSE_KIND_SATURATED
+	saturated = diagnosisv1.CauseKind_CAUSE_KIND_CPU
 	lost      = diagnosisv1.CauseKind_CAUSE_KIND_CONTEXT_LOST
 	storm     = diagnosisv1.CauseKind_CAUSE_KIND_RETRY_STORM
-	traffic   = diagnosisv1.CauseKind_CAUSE_KIND_TRAFFIC
+	traffic   = diagnosisv1.CauseKind_CAUSE_KIND_OVERLOAD
 )
 
 // operation has a self time and outgoing calls.

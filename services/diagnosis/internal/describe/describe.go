@@ -28,13 +28,13 @@ func condition(kind diagnosisv1.CauseKind) string {
 		return "is slow"
 	case diagnosisv1.CauseKind_CAUSE_KIND_FAILING:
 		return "is failing"
-	case diagnosisv1.CauseKind_CAUSE_KIND_SATURATED:
+	case diagnosisv1.CauseKind_CAUSE_KIND_CPU:
 		return "is saturated"
 	case diagnosisv1.CauseKind_CAUSE_KIND_CONTEXT_LOST:
 		return "is dropping trace context"
 	case diagnosisv1.CauseKind_CAUSE_KIND_RETRY_STORM:
 		return "is retrying excessively"
-	case diagnosisv1.CauseKind_CAUSE_KIND_TRAFFIC:
+	case diagnosisv1.CauseKind_CAUSE_KIND_OVERLOAD:
 		return "is receiving more traffic"
 	}
 	return "is degraded"

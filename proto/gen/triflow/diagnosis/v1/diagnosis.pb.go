@@ -76,44 +76,104 @@ func (IncidentState) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{0}
 }
 
-// CauseKind is the type of fault in a service.
+// CauseKind is the type of a fault. A type is reported only with its defining evidence.
 type CauseKind int32
 
 const (
 	CauseKind_CAUSE_KIND_UNSPECIFIED CauseKind = 0
-	// The service's self time increased, or the network and queueing time of calls to it.
+	// The service's own code is slow.
 	CauseKind_CAUSE_KIND_SLOW CauseKind = 1
 	// Errors originate in the service.
 	CauseKind_CAUSE_KIND_FAILING CauseKind = 2
-	// A resource of the service is exhausted.
-	CauseKind_CAUSE_KIND_SATURATED CauseKind = 3
 	// The service does not propagate trace context.
 	CauseKind_CAUSE_KIND_CONTEXT_LOST CauseKind = 4
 	// The service calls a dependency repeatedly for each request.
 	CauseKind_CAUSE_KIND_RETRY_STORM CauseKind = 5
-	// External traffic to the service increased or decreased.
-	CauseKind_CAUSE_KIND_TRAFFIC CauseKind = 6
+	// The entity is identified, but no type has its defining evidence.
+	CauseKind_CAUSE_KIND_UNKNOWN CauseKind = 7
+	// The service does not respond.
+	CauseKind_CAUSE_KIND_DOWN CauseKind = 8
+	// The service is short of CPU.
+	CauseKind_CAUSE_KIND_CPU CauseKind = 9
+	// The service is short of memory or leaks it.
+	CauseKind_CAUSE_KIND_MEMORY CauseKind = 10
+	// The disk is full or saturated.
+	CauseKind_CAUSE_KIND_DISK CauseKind = 11
+	// Requests wait for a pooled connection.
+	CauseKind_CAUSE_KIND_POOL_EXHAUSTION CauseKind = 12
+	// Requests to the service are delayed in a queue or in the network.
+	CauseKind_CAUSE_KIND_QUEUEING CauseKind = 13
+	// A database, broker or external system is slow.
+	CauseKind_CAUSE_KIND_SLOW_DEPENDENCY CauseKind = 14
+	// A database, broker or external system is unavailable.
+	CauseKind_CAUSE_KIND_UNAVAILABLE_DEPENDENCY CauseKind = 15
+	// The service consumes messages more slowly than they are produced.
+	CauseKind_CAUSE_KIND_CONSUMER_LAG CauseKind = 16
+	// The fault is confined to some instances.
+	CauseKind_CAUSE_KIND_BAD_INSTANCE CauseKind = 17
+	// The fault is confined to the instances on one node.
+	CauseKind_CAUSE_KIND_BAD_NODE CauseKind = 18
+	// A new version causes the fault.
+	CauseKind_CAUSE_KIND_BAD_DEPLOY CauseKind = 19
+	// A configuration or feature flag change causes the fault.
+	CauseKind_CAUSE_KIND_BAD_CONFIG CauseKind = 20
+	// Traffic exceeds the capacity of the service.
+	CauseKind_CAUSE_KIND_OVERLOAD CauseKind = 21
+	// Requests skip their usual steps or take new ones.
+	CauseKind_CAUSE_KIND_CHANGED_CODE_PATH CauseKind = 22
+	// A type from a user-defined knowledge base. Cause.fault_type has its name.
+	CauseKind_CAUSE_KIND_CUSTOM CauseKind = 23
 )
 
 // Enum value maps for CauseKind.
 var (
 	CauseKind_name = map[int32]string{
-		0: "CAUSE_KIND_UNSPECIFIED",
-		1: "CAUSE_KIND_SLOW",
-		2: "CAUSE_KIND_FAILING",
-		3: "CAUSE_KIND_SATURATED",
-		4: "CAUSE_KIND_CONTEXT_LOST",
-		5: "CAUSE_KIND_RETRY_STORM",
-		6: "CAUSE_KIND_TRAFFIC",
+		0:  "CAUSE_KIND_UNSPECIFIED",
+		1:  "CAUSE_KIND_SLOW",
+		2:  "CAUSE_KIND_FAILING",
+		4:  "CAUSE_KIND_CONTEXT_LOST",
+		5:  "CAUSE_KIND_RETRY_STORM",
+		7:  "CAUSE_KIND_UNKNOWN",
+		8:  "CAUSE_KIND_DOWN",
+		9:  "CAUSE_KIND_CPU",
+		10: "CAUSE_KIND_MEMORY",
+		11: "CAUSE_KIND_DISK",
+		12: "CAUSE_KIND_POOL_EXHAUSTION",
+		13: "CAUSE_KIND_QUEUEING",
+		14: "CAUSE_KIND_SLOW_DEPENDENCY",
+		15: "CAUSE_KIND_UNAVAILABLE_DEPENDENCY",
+		16: "CAUSE_KIND_CONSUMER_LAG",
+		17: "CAUSE_KIND_BAD_INSTANCE",
+		18: "CAUSE_KIND_BAD_NODE",
+		19: "CAUSE_KIND_BAD_DEPLOY",
+		20: "CAUSE_KIND_BAD_CONFIG",
+		21: "CAUSE_KIND_OVERLOAD",
+		22: "CAUSE_KIND_CHANGED_CODE_PATH",
+		23: "CAUSE_KIND_CUSTOM",
 	}
 	CauseKind_value = map[string]int32{
-		"CAUSE_KIND_UNSPECIFIED":  0,
-		"CAUSE_KIND_SLOW":         1,
-		"CAUSE_KIND_FAILING":      2,
-		"CAUSE_KIND_SATURATED":    3,
-		"CAUSE_KIND_CONTEXT_LOST": 4,
-		"CAUSE_KIND_RETRY_STORM":  5,
-		"CAUSE_KIND_TRAFFIC":      6,
+		"CAUSE_KIND_UNSPECIFIED":            0,
+		"CAUSE_KIND_SLOW":                   1,
+		"CAUSE_KIND_FAILING":                2,
+		"CAUSE_KIND_CONTEXT_LOST":           4,
+		"CAUSE_KIND_RETRY_STORM":            5,
+		"CAUSE_KIND_UNKNOWN":                7,
+		"CAUSE_KIND_DOWN":                   8,
+		"CAUSE_KIND_CPU":                    9,
+		"CAUSE_KIND_MEMORY":                 10,
+		"CAUSE_KIND_DISK":                   11,
+		"CAUSE_KIND_POOL_EXHAUSTION":        12,
+		"CAUSE_KIND_QUEUEING":               13,
+		"CAUSE_KIND_SLOW_DEPENDENCY":        14,
+		"CAUSE_KIND_UNAVAILABLE_DEPENDENCY": 15,
+		"CAUSE_KIND_CONSUMER_LAG":           16,
+		"CAUSE_KIND_BAD_INSTANCE":           17,
+		"CAUSE_KIND_BAD_NODE":               18,
+		"CAUSE_KIND_BAD_DEPLOY":             19,
+		"CAUSE_KIND_BAD_CONFIG":             20,
+		"CAUSE_KIND_OVERLOAD":               21,
+		"CAUSE_KIND_CHANGED_CODE_PATH":      22,
+		"CAUSE_KIND_CUSTOM":                 23,
 	}
 )
 
@@ -142,6 +202,244 @@ func (x CauseKind) Number() protoreflect.EnumNumber {
 // Deprecated: Use CauseKind.Descriptor instead.
 func (CauseKind) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{1}
+}
+
+// Verdict summarizes how well the evidence supports the first cause. It is independent of Feedback.
+type Verdict int32
+
+const (
+	Verdict_VERDICT_UNSPECIFIED  Verdict = 0
+	Verdict_VERDICT_INCONCLUSIVE Verdict = 1
+	Verdict_VERDICT_LIKELY       Verdict = 2
+	Verdict_VERDICT_CONFIRMED    Verdict = 3
+)
+
+// Enum value maps for Verdict.
+var (
+	Verdict_name = map[int32]string{
+		0: "VERDICT_UNSPECIFIED",
+		1: "VERDICT_INCONCLUSIVE",
+		2: "VERDICT_LIKELY",
+		3: "VERDICT_CONFIRMED",
+	}
+	Verdict_value = map[string]int32{
+		"VERDICT_UNSPECIFIED":  0,
+		"VERDICT_INCONCLUSIVE": 1,
+		"VERDICT_LIKELY":       2,
+		"VERDICT_CONFIRMED":    3,
+	}
+)
+
+func (x Verdict) Enum() *Verdict {
+	p := new(Verdict)
+	*p = x
+	return p
+}
+
+func (x Verdict) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Verdict) Descriptor() protoreflect.EnumDescriptor {
+	return file_triflow_diagnosis_v1_diagnosis_proto_enumTypes[2].Descriptor()
+}
+
+func (Verdict) Type() protoreflect.EnumType {
+	return &file_triflow_diagnosis_v1_diagnosis_proto_enumTypes[2]
+}
+
+func (x Verdict) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Verdict.Descriptor instead.
+func (Verdict) EnumDescriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{2}
+}
+
+// Severity classifies an incident by its impact.
+type Severity int32
+
+const (
+	Severity_SEVERITY_UNSPECIFIED Severity = 0
+	Severity_SEVERITY_MINOR       Severity = 1
+	// Some requests fail, latency has at least doubled, or a service is silent.
+	Severity_SEVERITY_MAJOR Severity = 2
+	// Many requests fail.
+	Severity_SEVERITY_CRITICAL Severity = 3
+)
+
+// Enum value maps for Severity.
+var (
+	Severity_name = map[int32]string{
+		0: "SEVERITY_UNSPECIFIED",
+		1: "SEVERITY_MINOR",
+		2: "SEVERITY_MAJOR",
+		3: "SEVERITY_CRITICAL",
+	}
+	Severity_value = map[string]int32{
+		"SEVERITY_UNSPECIFIED": 0,
+		"SEVERITY_MINOR":       1,
+		"SEVERITY_MAJOR":       2,
+		"SEVERITY_CRITICAL":    3,
+	}
+)
+
+func (x Severity) Enum() *Severity {
+	p := new(Severity)
+	*p = x
+	return p
+}
+
+func (x Severity) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Severity) Descriptor() protoreflect.EnumDescriptor {
+	return file_triflow_diagnosis_v1_diagnosis_proto_enumTypes[3].Descriptor()
+}
+
+func (Severity) Type() protoreflect.EnumType {
+	return &file_triflow_diagnosis_v1_diagnosis_proto_enumTypes[3]
+}
+
+func (x Severity) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Severity.Descriptor instead.
+func (Severity) EnumDescriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{3}
+}
+
+// TimelineEventKind is the type of a timeline event.
+type TimelineEventKind int32
+
+const (
+	TimelineEventKind_TIMELINE_EVENT_KIND_UNSPECIFIED TimelineEventKind = 0
+	// A deploy or other change.
+	TimelineEventKind_TIMELINE_EVENT_KIND_CHANGE TimelineEventKind = 1
+	// The start of the incident.
+	TimelineEventKind_TIMELINE_EVENT_KIND_STARTED TimelineEventKind = 2
+	// The first symptoms of a service.
+	TimelineEventKind_TIMELINE_EVENT_KIND_SYMPTOM TimelineEventKind = 3
+	// The first cause was revised.
+	TimelineEventKind_TIMELINE_EVENT_KIND_CAUSE_CHANGED TimelineEventKind = 4
+	TimelineEventKind_TIMELINE_EVENT_KIND_RESOLVED      TimelineEventKind = 5
+	TimelineEventKind_TIMELINE_EVENT_KIND_FEEDBACK      TimelineEventKind = 6
+)
+
+// Enum value maps for TimelineEventKind.
+var (
+	TimelineEventKind_name = map[int32]string{
+		0: "TIMELINE_EVENT_KIND_UNSPECIFIED",
+		1: "TIMELINE_EVENT_KIND_CHANGE",
+		2: "TIMELINE_EVENT_KIND_STARTED",
+		3: "TIMELINE_EVENT_KIND_SYMPTOM",
+		4: "TIMELINE_EVENT_KIND_CAUSE_CHANGED",
+		5: "TIMELINE_EVENT_KIND_RESOLVED",
+		6: "TIMELINE_EVENT_KIND_FEEDBACK",
+	}
+	TimelineEventKind_value = map[string]int32{
+		"TIMELINE_EVENT_KIND_UNSPECIFIED":   0,
+		"TIMELINE_EVENT_KIND_CHANGE":        1,
+		"TIMELINE_EVENT_KIND_STARTED":       2,
+		"TIMELINE_EVENT_KIND_SYMPTOM":       3,
+		"TIMELINE_EVENT_KIND_CAUSE_CHANGED": 4,
+		"TIMELINE_EVENT_KIND_RESOLVED":      5,
+		"TIMELINE_EVENT_KIND_FEEDBACK":      6,
+	}
+)
+
+func (x TimelineEventKind) Enum() *TimelineEventKind {
+	p := new(TimelineEventKind)
+	*p = x
+	return p
+}
+
+func (x TimelineEventKind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (TimelineEventKind) Descriptor() protoreflect.EnumDescriptor {
+	return file_triflow_diagnosis_v1_diagnosis_proto_enumTypes[4].Descriptor()
+}
+
+func (TimelineEventKind) Type() protoreflect.EnumType {
+	return &file_triflow_diagnosis_v1_diagnosis_proto_enumTypes[4]
+}
+
+func (x TimelineEventKind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use TimelineEventKind.Descriptor instead.
+func (TimelineEventKind) EnumDescriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{4}
+}
+
+// ChangeKind is the type of a change.
+type ChangeKind int32
+
+const (
+	ChangeKind_CHANGE_KIND_UNSPECIFIED ChangeKind = 0
+	ChangeKind_CHANGE_KIND_DEPLOY      ChangeKind = 1
+	ChangeKind_CHANGE_KIND_CONFIG      ChangeKind = 2
+	// A feature flag change.
+	ChangeKind_CHANGE_KIND_FLAG    ChangeKind = 3
+	ChangeKind_CHANGE_KIND_RESTART ChangeKind = 4
+	ChangeKind_CHANGE_KIND_SCALE   ChangeKind = 5
+	// Any other Kubernetes event, such as an eviction.
+	ChangeKind_CHANGE_KIND_EVENT ChangeKind = 6
+)
+
+// Enum value maps for ChangeKind.
+var (
+	ChangeKind_name = map[int32]string{
+		0: "CHANGE_KIND_UNSPECIFIED",
+		1: "CHANGE_KIND_DEPLOY",
+		2: "CHANGE_KIND_CONFIG",
+		3: "CHANGE_KIND_FLAG",
+		4: "CHANGE_KIND_RESTART",
+		5: "CHANGE_KIND_SCALE",
+		6: "CHANGE_KIND_EVENT",
+	}
+	ChangeKind_value = map[string]int32{
+		"CHANGE_KIND_UNSPECIFIED": 0,
+		"CHANGE_KIND_DEPLOY":      1,
+		"CHANGE_KIND_CONFIG":      2,
+		"CHANGE_KIND_FLAG":        3,
+		"CHANGE_KIND_RESTART":     4,
+		"CHANGE_KIND_SCALE":       5,
+		"CHANGE_KIND_EVENT":       6,
+	}
+)
+
+func (x ChangeKind) Enum() *ChangeKind {
+	p := new(ChangeKind)
+	*p = x
+	return p
+}
+
+func (x ChangeKind) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ChangeKind) Descriptor() protoreflect.EnumDescriptor {
+	return file_triflow_diagnosis_v1_diagnosis_proto_enumTypes[5].Descriptor()
+}
+
+func (ChangeKind) Type() protoreflect.EnumType {
+	return &file_triflow_diagnosis_v1_diagnosis_proto_enumTypes[5]
+}
+
+func (x ChangeKind) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ChangeKind.Descriptor instead.
+func (ChangeKind) EnumDescriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{5}
 }
 
 // HealthState is the health of a service.
@@ -185,11 +483,11 @@ func (x HealthState) String() string {
 }
 
 func (HealthState) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_diagnosis_v1_diagnosis_proto_enumTypes[2].Descriptor()
+	return file_triflow_diagnosis_v1_diagnosis_proto_enumTypes[6].Descriptor()
 }
 
 func (HealthState) Type() protoreflect.EnumType {
-	return &file_triflow_diagnosis_v1_diagnosis_proto_enumTypes[2]
+	return &file_triflow_diagnosis_v1_diagnosis_proto_enumTypes[6]
 }
 
 func (x HealthState) Number() protoreflect.EnumNumber {
@@ -198,36 +496,49 @@ func (x HealthState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use HealthState.Descriptor instead.
 func (HealthState) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{2}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{6}
 }
 
-// Incident is a group of anomalies that are close in time and in the graph. Its times, except
-// update_time, come from the telemetry.
+// Incident is the period in which one fault caused symptoms. Its times come from the telemetry,
+// except for update_time and the times of feedback.
 type Incident struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// ID that is unique within the tenant and sorts by start time.
+	// ID that is unique within the tenant and sorts by the start time that was first estimated.
 	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	// One-line summary.
 	Title string `protobuf:"bytes,2,opt,name=title,proto3" json:"title,omitempty"`
 	// Open or resolved.
 	State IncidentState `protobuf:"varint,3,opt,name=state,proto3,enum=triflow.diagnosis.v1.IncidentState" json:"state,omitempty"`
-	// First anomaly.
+	// Start of the symptoms.
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	// Set when resolved.
 	EndTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
 	// Last change of this record.
 	UpdateTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
-	// Names of the services with an anomaly, sorted.
+	// Names of the affected services, sorted.
 	Services []string `protobuf:"bytes,7,rep,name=services,proto3" json:"services,omitempty"`
-	// Most probable first; equal confidence is a tie. The remaining probability is that of an
-	// unlisted cause.
+	// Most probable first. The remaining probability is that of an unlisted cause.
 	Causes []*Cause `protobuf:"bytes,8,rep,name=causes,proto3" json:"causes,omitempty"`
-	// The anomalies of the group.
+	// Anomalies of the affected services during the incident, oldest first. It may be empty, because
+	// incidents do not depend on the anomaly detector.
 	Anomalies []*v1.Anomaly `protobuf:"bytes,9,rep,name=anomalies,proto3" json:"anomalies,omitempty"`
-	// IDs of the services with an anomaly, sorted. An ID includes the namespace and environment.
+	// IDs of the affected services, sorted. An ID includes the namespace and environment.
 	ServiceIds []string `protobuf:"bytes,10,rep,name=service_ids,json=serviceIds,proto3" json:"service_ids,omitempty"`
 	// Latest anomalous point of a symptom.
-	LastTime      *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=last_time,json=lastTime,proto3" json:"last_time,omitempty"`
+	LastTime *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=last_time,json=lastTime,proto3" json:"last_time,omitempty"`
+	Verdict  Verdict                `protobuf:"varint,12,opt,name=verdict,proto3,enum=triflow.diagnosis.v1.Verdict" json:"verdict,omitempty"`
+	Severity Severity               `protobuf:"varint,13,opt,name=severity,proto3,enum=triflow.diagnosis.v1.Severity" json:"severity,omitempty"`
+	Impact   *Impact                `protobuf:"bytes,14,opt,name=impact,proto3" json:"impact,omitempty"`
+	// Plausible alternatives that the evidence does not support.
+	RejectedCauses []*RejectedCause `protobuf:"bytes,15,rep,name=rejected_causes,json=rejectedCauses,proto3" json:"rejected_causes,omitempty"`
+	// Changes near the start, oldest first.
+	Changes []*Change `protobuf:"bytes,16,rep,name=changes,proto3" json:"changes,omitempty"`
+	// Oldest first.
+	Timeline []*TimelineEvent `protobuf:"bytes,17,rep,name=timeline,proto3" json:"timeline,omitempty"`
+	// Set once a user has confirmed or corrected the cause.
+	Feedback *Feedback `protobuf:"bytes,18,opt,name=feedback,proto3" json:"feedback,omitempty"`
+	// Describes evidence that was unavailable or truncated.
+	Warnings      []string `protobuf:"bytes,19,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -339,27 +650,335 @@ func (x *Incident) GetLastTime() *timestamppb.Timestamp {
 	return nil
 }
 
+func (x *Incident) GetVerdict() Verdict {
+	if x != nil {
+		return x.Verdict
+	}
+	return Verdict_VERDICT_UNSPECIFIED
+}
+
+func (x *Incident) GetSeverity() Severity {
+	if x != nil {
+		return x.Severity
+	}
+	return Severity_SEVERITY_UNSPECIFIED
+}
+
+func (x *Incident) GetImpact() *Impact {
+	if x != nil {
+		return x.Impact
+	}
+	return nil
+}
+
+func (x *Incident) GetRejectedCauses() []*RejectedCause {
+	if x != nil {
+		return x.RejectedCauses
+	}
+	return nil
+}
+
+func (x *Incident) GetChanges() []*Change {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
+func (x *Incident) GetTimeline() []*TimelineEvent {
+	if x != nil {
+		return x.Timeline
+	}
+	return nil
+}
+
+func (x *Incident) GetFeedback() *Feedback {
+	if x != nil {
+		return x.Feedback
+	}
+	return nil
+}
+
+func (x *Incident) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+// Impact counts requests at the outermost affected services. Counts are 0 if the telemetry has none.
+type Impact struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Human-readable description.
+	Summary string `protobuf:"bytes,1,opt,name=summary,proto3" json:"summary,omitempty"`
+	// Requests during the incident.
+	Requests float64 `protobuf:"fixed64,2,opt,name=requests,proto3" json:"requests,omitempty"`
+	// Failed requests in excess of the baseline error ratio.
+	FailedRequests float64 `protobuf:"fixed64,3,opt,name=failed_requests,json=failedRequests,proto3" json:"failed_requests,omitempty"`
+	// Requests in intervals with abnormal latency.
+	SlowedRequests float64 `protobuf:"fixed64,4,opt,name=slowed_requests,json=slowedRequests,proto3" json:"slowed_requests,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *Impact) Reset() {
+	*x = Impact{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Impact) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Impact) ProtoMessage() {}
+
+func (x *Impact) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Impact.ProtoReflect.Descriptor instead.
+func (*Impact) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Impact) GetSummary() string {
+	if x != nil {
+		return x.Summary
+	}
+	return ""
+}
+
+func (x *Impact) GetRequests() float64 {
+	if x != nil {
+		return x.Requests
+	}
+	return 0
+}
+
+func (x *Impact) GetFailedRequests() float64 {
+	if x != nil {
+		return x.FailedRequests
+	}
+	return 0
+}
+
+func (x *Impact) GetSlowedRequests() float64 {
+	if x != nil {
+		return x.SlowedRequests
+	}
+	return 0
+}
+
+// TimelineEvent is an event in the history of an incident.
+type TimelineEvent struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Time          *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=time,proto3" json:"time,omitempty"`
+	Kind          TimelineEventKind      `protobuf:"varint,2,opt,name=kind,proto3,enum=triflow.diagnosis.v1.TimelineEventKind" json:"kind,omitempty"`
+	Description   string                 `protobuf:"bytes,3,opt,name=description,proto3" json:"description,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TimelineEvent) Reset() {
+	*x = TimelineEvent{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TimelineEvent) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TimelineEvent) ProtoMessage() {}
+
+func (x *TimelineEvent) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TimelineEvent.ProtoReflect.Descriptor instead.
+func (*TimelineEvent) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *TimelineEvent) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *TimelineEvent) GetKind() TimelineEventKind {
+	if x != nil {
+		return x.Kind
+	}
+	return TimelineEventKind_TIMELINE_EVENT_KIND_UNSPECIFIED
+}
+
+func (x *TimelineEvent) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
+}
+
+// Feedback is the true cause of an incident according to a user.
+type Feedback struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// True if it matched the first cause when it was submitted, false for a correction.
+	Confirmed bool `protobuf:"varint,1,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
+	// Name and ID of the entity at fault.
+	Service   string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
+	ServiceId string `protobuf:"bytes,3,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	// The type, as in Cause.
+	Kind          CauseKind              `protobuf:"varint,4,opt,name=kind,proto3,enum=triflow.diagnosis.v1.CauseKind" json:"kind,omitempty"`
+	FaultType     string                 `protobuf:"bytes,5,opt,name=fault_type,json=faultType,proto3" json:"fault_type,omitempty"`
+	Comment       string                 `protobuf:"bytes,6,opt,name=comment,proto3" json:"comment,omitempty"`
+	CreateTime    *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Feedback) Reset() {
+	*x = Feedback{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Feedback) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Feedback) ProtoMessage() {}
+
+func (x *Feedback) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Feedback.ProtoReflect.Descriptor instead.
+func (*Feedback) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Feedback) GetConfirmed() bool {
+	if x != nil {
+		return x.Confirmed
+	}
+	return false
+}
+
+func (x *Feedback) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *Feedback) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
+}
+
+func (x *Feedback) GetKind() CauseKind {
+	if x != nil {
+		return x.Kind
+	}
+	return CauseKind_CAUSE_KIND_UNSPECIFIED
+}
+
+func (x *Feedback) GetFaultType() string {
+	if x != nil {
+		return x.FaultType
+	}
+	return ""
+}
+
+func (x *Feedback) GetComment() string {
+	if x != nil {
+		return x.Comment
+	}
+	return ""
+}
+
+func (x *Feedback) GetCreateTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.CreateTime
+	}
+	return nil
+}
+
 // Cause is a candidate root cause.
 type Cause struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Name of the service at fault.
+	// Name of the service, dependency or host at fault.
 	Service string    `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
 	Kind    CauseKind `protobuf:"varint,2,opt,name=kind,proto3,enum=triflow.diagnosis.v1.CauseKind" json:"kind,omitempty"`
 	// Probability that this is the cause, 0 to 1.
 	Confidence float64 `protobuf:"fixed64,3,opt,name=confidence,proto3" json:"confidence,omitempty"`
 	// Short explanation derived from the evidence.
 	Explanation string `protobuf:"bytes,4,opt,name=explanation,proto3" json:"explanation,omitempty"`
-	// Supporting evidence, strongest first.
+	// A few distinct observations, the defining ones first.
 	Evidence []*Evidence `protobuf:"bytes,5,rep,name=evidence,proto3" json:"evidence,omitempty"`
 	// ID of the service at fault.
-	ServiceId     string `protobuf:"bytes,6,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	ServiceId string `protobuf:"bytes,6,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	// Name of the type in the knowledge base, such as "slow_code".
+	FaultType string `protobuf:"bytes,7,opt,name=fault_type,json=faultType,proto3" json:"fault_type,omitempty"`
+	// How a bad deploy, configuration, instance or node fails, such as SLOW. Otherwise equal to kind.
+	Mechanism CauseKind `protobuf:"varint,8,opt,name=mechanism,proto3,enum=triflow.diagnosis.v1.CauseKind" json:"mechanism,omitempty"`
+	// Set if the fault is confined to these instances, this version or this node.
+	Instances []string `protobuf:"bytes,9,rep,name=instances,proto3" json:"instances,omitempty"`
+	Version   string   `protobuf:"bytes,10,opt,name=version,proto3" json:"version,omitempty"`
+	Node      string   `protobuf:"bytes,11,opt,name=node,proto3" json:"node,omitempty"`
+	// True for the leading causes if the evidence does not distinguish them.
+	Tied bool `protobuf:"varint,12,opt,name=tied,proto3" json:"tied,omitempty"`
+	// Headline, such as "payment is down".
+	Title string `protobuf:"bytes,13,opt,name=title,proto3" json:"title,omitempty"`
+	// A typical error message, if there is one.
+	ErrorText string `protobuf:"bytes,14,opt,name=error_text,json=errorText,proto3" json:"error_text,omitempty"`
+	// Leads from the most visible symptom to the cause in at most five steps.
+	WhyChain []*WhyStep `protobuf:"bytes,15,rep,name=why_chain,json=whyChain,proto3" json:"why_chain,omitempty"`
+	// Service IDs from the cause to the outermost affected service, including both.
+	PropagationPath []string `protobuf:"bytes,16,rep,name=propagation_path,json=propagationPath,proto3" json:"propagation_path,omitempty"`
+	// IDs of the services whose symptoms the cause explains, sorted.
+	AffectedServiceIds []string `protobuf:"bytes,17,rep,name=affected_service_ids,json=affectedServiceIds,proto3" json:"affected_service_ids,omitempty"`
+	// Suggested checks and mitigations.
+	NextSteps     []string `protobuf:"bytes,18,rep,name=next_steps,json=nextSteps,proto3" json:"next_steps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Cause) Reset() {
 	*x = Cause{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[1]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -371,7 +990,7 @@ func (x *Cause) String() string {
 func (*Cause) ProtoMessage() {}
 
 func (x *Cause) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[1]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -384,7 +1003,7 @@ func (x *Cause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cause.ProtoReflect.Descriptor instead.
 func (*Cause) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{1}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Cause) GetService() string {
@@ -429,27 +1048,274 @@ func (x *Cause) GetServiceId() string {
 	return ""
 }
 
-// Evidence is an observation that supports a cause.
+func (x *Cause) GetFaultType() string {
+	if x != nil {
+		return x.FaultType
+	}
+	return ""
+}
+
+func (x *Cause) GetMechanism() CauseKind {
+	if x != nil {
+		return x.Mechanism
+	}
+	return CauseKind_CAUSE_KIND_UNSPECIFIED
+}
+
+func (x *Cause) GetInstances() []string {
+	if x != nil {
+		return x.Instances
+	}
+	return nil
+}
+
+func (x *Cause) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *Cause) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *Cause) GetTied() bool {
+	if x != nil {
+		return x.Tied
+	}
+	return false
+}
+
+func (x *Cause) GetTitle() string {
+	if x != nil {
+		return x.Title
+	}
+	return ""
+}
+
+func (x *Cause) GetErrorText() string {
+	if x != nil {
+		return x.ErrorText
+	}
+	return ""
+}
+
+func (x *Cause) GetWhyChain() []*WhyStep {
+	if x != nil {
+		return x.WhyChain
+	}
+	return nil
+}
+
+func (x *Cause) GetPropagationPath() []string {
+	if x != nil {
+		return x.PropagationPath
+	}
+	return nil
+}
+
+func (x *Cause) GetAffectedServiceIds() []string {
+	if x != nil {
+		return x.AffectedServiceIds
+	}
+	return nil
+}
+
+func (x *Cause) GetNextSteps() []string {
+	if x != nil {
+		return x.NextSteps
+	}
+	return nil
+}
+
+// WhyStep is one level of a 5-Why chain.
+type WhyStep struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Question string                 `protobuf:"bytes,1,opt,name=question,proto3" json:"question,omitempty"`
+	Answer   string                 `protobuf:"bytes,2,opt,name=answer,proto3" json:"answer,omitempty"`
+	// Name and ID of the service that the answer is about.
+	Service   string `protobuf:"bytes,3,opt,name=service,proto3" json:"service,omitempty"`
+	ServiceId string `protobuf:"bytes,4,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	// Evidence that no other step uses.
+	Evidence      *Evidence `protobuf:"bytes,5,opt,name=evidence,proto3" json:"evidence,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WhyStep) Reset() {
+	*x = WhyStep{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WhyStep) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WhyStep) ProtoMessage() {}
+
+func (x *WhyStep) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WhyStep.ProtoReflect.Descriptor instead.
+func (*WhyStep) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *WhyStep) GetQuestion() string {
+	if x != nil {
+		return x.Question
+	}
+	return ""
+}
+
+func (x *WhyStep) GetAnswer() string {
+	if x != nil {
+		return x.Answer
+	}
+	return ""
+}
+
+func (x *WhyStep) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *WhyStep) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
+}
+
+func (x *WhyStep) GetEvidence() *Evidence {
+	if x != nil {
+		return x.Evidence
+	}
+	return nil
+}
+
+// RejectedCause is an alternative cause with the reason why it was rejected.
+type RejectedCause struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The first four fields are as in Cause.
+	Service       string    `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	ServiceId     string    `protobuf:"bytes,2,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	Kind          CauseKind `protobuf:"varint,3,opt,name=kind,proto3,enum=triflow.diagnosis.v1.CauseKind" json:"kind,omitempty"`
+	FaultType     string    `protobuf:"bytes,4,opt,name=fault_type,json=faultType,proto3" json:"fault_type,omitempty"`
+	Reason        string    `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RejectedCause) Reset() {
+	*x = RejectedCause{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RejectedCause) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RejectedCause) ProtoMessage() {}
+
+func (x *RejectedCause) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RejectedCause.ProtoReflect.Descriptor instead.
+func (*RejectedCause) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *RejectedCause) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *RejectedCause) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
+}
+
+func (x *RejectedCause) GetKind() CauseKind {
+	if x != nil {
+		return x.Kind
+	}
+	return CauseKind_CAUSE_KIND_UNSPECIFIED
+}
+
+func (x *RejectedCause) GetFaultType() string {
+	if x != nil {
+		return x.FaultType
+	}
+	return ""
+}
+
+func (x *RejectedCause) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+// Evidence is an observation that supports a cause. It has any number of references to data.
 type Evidence struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Human-readable description.
 	Statement string `protobuf:"bytes,1,opt,name=statement,proto3" json:"statement,omitempty"`
-	// Reference to the underlying data.
-	//
-	// Types that are valid to be assigned to Fact:
-	//
-	//	*Evidence_Series
-	//	*Evidence_Edge
-	//	*Evidence_Trace
-	//	*Evidence_LogTemplate
-	Fact          isEvidence_Fact `protobuf_oneof:"fact"`
+	// The anomaly that the anomaly detector reported for the series, if any.
+	Series *v1.Anomaly `protobuf:"bytes,2,opt,name=series,proto3" json:"series,omitempty"`
+	// Set for a symptom of calls.
+	Edge *EdgeEvidence `protobuf:"bytes,3,opt,name=edge,proto3" json:"edge,omitempty"`
+	// A stored trace that shows the symptom.
+	Trace       *TraceEvidence       `protobuf:"bytes,4,opt,name=trace,proto3" json:"trace,omitempty"`
+	LogTemplate *LogTemplateEvidence `protobuf:"bytes,5,opt,name=log_template,json=logTemplate,proto3" json:"log_template,omitempty"`
+	// Name of the symptom in the knowledge base, such as "self_time".
+	Symptom string `protobuf:"bytes,6,opt,name=symptom,proto3" json:"symptom,omitempty"`
+	// Name and ID of the service with the symptom.
+	Service   string `protobuf:"bytes,7,opt,name=service,proto3" json:"service,omitempty"`
+	ServiceId string `protobuf:"bytes,8,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	// A typical error message.
+	ErrorText     string `protobuf:"bytes,9,opt,name=error_text,json=errorText,proto3" json:"error_text,omitempty"`
+	Chart         *Chart `protobuf:"bytes,10,opt,name=chart,proto3" json:"chart,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Evidence) Reset() {
 	*x = Evidence{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[2]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -461,7 +1327,7 @@ func (x *Evidence) String() string {
 func (*Evidence) ProtoMessage() {}
 
 func (x *Evidence) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[2]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -474,7 +1340,7 @@ func (x *Evidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evidence.ProtoReflect.Descriptor instead.
 func (*Evidence) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{2}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Evidence) GetStatement() string {
@@ -484,80 +1350,185 @@ func (x *Evidence) GetStatement() string {
 	return ""
 }
 
-func (x *Evidence) GetFact() isEvidence_Fact {
-	if x != nil {
-		return x.Fact
-	}
-	return nil
-}
-
 func (x *Evidence) GetSeries() *v1.Anomaly {
 	if x != nil {
-		if x, ok := x.Fact.(*Evidence_Series); ok {
-			return x.Series
-		}
+		return x.Series
 	}
 	return nil
 }
 
 func (x *Evidence) GetEdge() *EdgeEvidence {
 	if x != nil {
-		if x, ok := x.Fact.(*Evidence_Edge); ok {
-			return x.Edge
-		}
+		return x.Edge
 	}
 	return nil
 }
 
 func (x *Evidence) GetTrace() *TraceEvidence {
 	if x != nil {
-		if x, ok := x.Fact.(*Evidence_Trace); ok {
-			return x.Trace
-		}
+		return x.Trace
 	}
 	return nil
 }
 
 func (x *Evidence) GetLogTemplate() *LogTemplateEvidence {
 	if x != nil {
-		if x, ok := x.Fact.(*Evidence_LogTemplate); ok {
-			return x.LogTemplate
-		}
+		return x.LogTemplate
 	}
 	return nil
 }
 
-type isEvidence_Fact interface {
-	isEvidence_Fact()
+func (x *Evidence) GetSymptom() string {
+	if x != nil {
+		return x.Symptom
+	}
+	return ""
 }
 
-type Evidence_Series struct {
-	// An anomalous series.
-	Series *v1.Anomaly `protobuf:"bytes,2,opt,name=series,proto3,oneof"`
+func (x *Evidence) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
 }
 
-type Evidence_Edge struct {
-	// An edge of the graph.
-	Edge *EdgeEvidence `protobuf:"bytes,3,opt,name=edge,proto3,oneof"`
+func (x *Evidence) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
 }
 
-type Evidence_Trace struct {
-	// A stored trace.
-	Trace *TraceEvidence `protobuf:"bytes,4,opt,name=trace,proto3,oneof"`
+func (x *Evidence) GetErrorText() string {
+	if x != nil {
+		return x.ErrorText
+	}
+	return ""
 }
 
-type Evidence_LogTemplate struct {
-	// A log template.
-	LogTemplate *LogTemplateEvidence `protobuf:"bytes,5,opt,name=log_template,json=logTemplate,proto3,oneof"`
+func (x *Evidence) GetChart() *Chart {
+	if x != nil {
+		return x.Chart
+	}
+	return nil
 }
 
-func (*Evidence_Series) isEvidence_Fact() {}
+// Chart is a series before and during a fault. It remains available after the telemetry expires.
+type Chart struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The metric or signal, with its service.
+	Title string `protobuf:"bytes,1,opt,name=title,proto3" json:"title,omitempty"`
+	// UCUM unit of the values, such as "s", "By", "1/s", or "1" for a ratio. Empty if unknown.
+	Unit string `protobuf:"bytes,2,opt,name=unit,proto3" json:"unit,omitempty"`
+	// At most 120 points, oldest first.
+	Points        []*ChartPoint `protobuf:"bytes,3,rep,name=points,proto3" json:"points,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
 
-func (*Evidence_Edge) isEvidence_Fact() {}
+func (x *Chart) Reset() {
+	*x = Chart{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
 
-func (*Evidence_Trace) isEvidence_Fact() {}
+func (x *Chart) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
 
-func (*Evidence_LogTemplate) isEvidence_Fact() {}
+func (*Chart) ProtoMessage() {}
+
+func (x *Chart) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Chart.ProtoReflect.Descriptor instead.
+func (*Chart) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Chart) GetTitle() string {
+	if x != nil {
+		return x.Title
+	}
+	return ""
+}
+
+func (x *Chart) GetUnit() string {
+	if x != nil {
+		return x.Unit
+	}
+	return ""
+}
+
+func (x *Chart) GetPoints() []*ChartPoint {
+	if x != nil {
+		return x.Points
+	}
+	return nil
+}
+
+// ChartPoint is a point of a Chart.
+type ChartPoint struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Time          *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=time,proto3" json:"time,omitempty"`
+	Value         float64                `protobuf:"fixed64,2,opt,name=value,proto3" json:"value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChartPoint) Reset() {
+	*x = ChartPoint{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChartPoint) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChartPoint) ProtoMessage() {}
+
+func (x *ChartPoint) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChartPoint.ProtoReflect.Descriptor instead.
+func (*ChartPoint) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *ChartPoint) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *ChartPoint) GetValue() float64 {
+	if x != nil {
+		return x.Value
+	}
+	return 0
+}
 
 // EdgeEvidence is an edge along which the fault propagated.
 type EdgeEvidence struct {
@@ -573,7 +1544,7 @@ type EdgeEvidence struct {
 
 func (x *EdgeEvidence) Reset() {
 	*x = EdgeEvidence{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[3]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -585,7 +1556,7 @@ func (x *EdgeEvidence) String() string {
 func (*EdgeEvidence) ProtoMessage() {}
 
 func (x *EdgeEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[3]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -598,7 +1569,7 @@ func (x *EdgeEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EdgeEvidence.ProtoReflect.Descriptor instead.
 func (*EdgeEvidence) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{3}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *EdgeEvidence) GetClient() string {
@@ -640,7 +1611,7 @@ type TraceEvidence struct {
 
 func (x *TraceEvidence) Reset() {
 	*x = TraceEvidence{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[4]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -652,7 +1623,7 @@ func (x *TraceEvidence) String() string {
 func (*TraceEvidence) ProtoMessage() {}
 
 func (x *TraceEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[4]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -665,7 +1636,7 @@ func (x *TraceEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceEvidence.ProtoReflect.Descriptor instead.
 func (*TraceEvidence) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{4}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *TraceEvidence) GetTraceId() string {
@@ -687,7 +1658,7 @@ type LogTemplateEvidence struct {
 
 func (x *LogTemplateEvidence) Reset() {
 	*x = LogTemplateEvidence{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[5]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -699,7 +1670,7 @@ func (x *LogTemplateEvidence) String() string {
 func (*LogTemplateEvidence) ProtoMessage() {}
 
 func (x *LogTemplateEvidence) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[5]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -712,7 +1683,7 @@ func (x *LogTemplateEvidence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogTemplateEvidence.ProtoReflect.Descriptor instead.
 func (*LogTemplateEvidence) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{5}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *LogTemplateEvidence) GetTemplateId() string {
@@ -746,7 +1717,7 @@ type ListIncidentsRequest struct {
 
 func (x *ListIncidentsRequest) Reset() {
 	*x = ListIncidentsRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[6]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -758,7 +1729,7 @@ func (x *ListIncidentsRequest) String() string {
 func (*ListIncidentsRequest) ProtoMessage() {}
 
 func (x *ListIncidentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[6]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -771,7 +1742,7 @@ func (x *ListIncidentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIncidentsRequest.ProtoReflect.Descriptor instead.
 func (*ListIncidentsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{6}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListIncidentsRequest) GetState() IncidentState {
@@ -802,20 +1773,24 @@ func (x *ListIncidentsRequest) GetPageToken() string {
 	return ""
 }
 
-// ListIncidentsResponse is a page of incidents, with causes but without anomalies and evidence.
+// ListIncidentsResponse is a page of incidents, without anomalies, evidence, why-chains, rejected
+// causes and timelines.
 type ListIncidentsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Latest start first.
 	Incidents []*Incident `protobuf:"bytes,1,rep,name=incidents,proto3" json:"incidents,omitempty"`
 	// Empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// The incidents reflect all telemetry of the tenant that was stored before this wall-clock time. It
+	// also advances while no telemetry arrives. Unset until the first analysis after a start.
+	AnalyzedTime  *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=analyzed_time,json=analyzedTime,proto3" json:"analyzed_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListIncidentsResponse) Reset() {
 	*x = ListIncidentsResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[7]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -827,7 +1802,7 @@ func (x *ListIncidentsResponse) String() string {
 func (*ListIncidentsResponse) ProtoMessage() {}
 
 func (x *ListIncidentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[7]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -840,7 +1815,7 @@ func (x *ListIncidentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIncidentsResponse.ProtoReflect.Descriptor instead.
 func (*ListIncidentsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{7}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListIncidentsResponse) GetIncidents() []*Incident {
@@ -857,6 +1832,13 @@ func (x *ListIncidentsResponse) GetNextPageToken() string {
 	return ""
 }
 
+func (x *ListIncidentsResponse) GetAnalyzedTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.AnalyzedTime
+	}
+	return nil
+}
+
 // GetIncidentRequest identifies an incident.
 type GetIncidentRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -867,7 +1849,7 @@ type GetIncidentRequest struct {
 
 func (x *GetIncidentRequest) Reset() {
 	*x = GetIncidentRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[8]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -879,7 +1861,7 @@ func (x *GetIncidentRequest) String() string {
 func (*GetIncidentRequest) ProtoMessage() {}
 
 func (x *GetIncidentRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[8]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -892,7 +1874,7 @@ func (x *GetIncidentRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetIncidentRequest.ProtoReflect.Descriptor instead.
 func (*GetIncidentRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{8}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *GetIncidentRequest) GetId() string {
@@ -912,7 +1894,7 @@ type GetIncidentResponse struct {
 
 func (x *GetIncidentResponse) Reset() {
 	*x = GetIncidentResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[9]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -924,7 +1906,7 @@ func (x *GetIncidentResponse) String() string {
 func (*GetIncidentResponse) ProtoMessage() {}
 
 func (x *GetIncidentResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[9]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -937,7 +1919,7 @@ func (x *GetIncidentResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetIncidentResponse.ProtoReflect.Descriptor instead.
 func (*GetIncidentResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{9}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *GetIncidentResponse) GetIncident() *Incident {
@@ -945,6 +1927,636 @@ func (x *GetIncidentResponse) GetIncident() *Incident {
 		return x.Incident
 	}
 	return nil
+}
+
+// DiagnoseRequest selects what to explain.
+type DiagnoseRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name or ID of an affected service. Optional.
+	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	// The time of the fault, at most 24 hours. Earlier data is the baseline. end_time defaults to the
+	// end of the tenant's data, and start_time to 5 minutes before end_time.
+	StartTime     *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	EndTime       *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiagnoseRequest) Reset() {
+	*x = DiagnoseRequest{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiagnoseRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiagnoseRequest) ProtoMessage() {}
+
+func (x *DiagnoseRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiagnoseRequest.ProtoReflect.Descriptor instead.
+func (*DiagnoseRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *DiagnoseRequest) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *DiagnoseRequest) GetStartTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StartTime
+	}
+	return nil
+}
+
+func (x *DiagnoseRequest) GetEndTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.EndTime
+	}
+	return nil
+}
+
+// DiagnoseResponse contains diagnoses in the form of incidents without an ID, state, severity,
+// impact, anomalies or timeline. start_time and end_time are the range that was analyzed.
+type DiagnoseResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The fault that affects the service. It has no causes if there are no symptoms.
+	Diagnosis *Incident `protobuf:"bytes,1,opt,name=diagnosis,proto3" json:"diagnosis,omitempty"`
+	// Other independent faults in the range.
+	Concurrent    []*Incident `protobuf:"bytes,2,rep,name=concurrent,proto3" json:"concurrent,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiagnoseResponse) Reset() {
+	*x = DiagnoseResponse{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiagnoseResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiagnoseResponse) ProtoMessage() {}
+
+func (x *DiagnoseResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiagnoseResponse.ProtoReflect.Descriptor instead.
+func (*DiagnoseResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *DiagnoseResponse) GetDiagnosis() *Incident {
+	if x != nil {
+		return x.Diagnosis
+	}
+	return nil
+}
+
+func (x *DiagnoseResponse) GetConcurrent() []*Incident {
+	if x != nil {
+		return x.Concurrent
+	}
+	return nil
+}
+
+// SubmitFeedbackRequest states the true cause. With only an ID, it confirms the first cause.
+type SubmitFeedbackRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// ID of the incident.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Name or ID of the entity at fault. Defaults to that of the first cause.
+	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
+	// The type, as either a kind or a name in the knowledge base. Defaults to the type diagnosed for
+	// the entity, or UNKNOWN.
+	Kind      CauseKind `protobuf:"varint,3,opt,name=kind,proto3,enum=triflow.diagnosis.v1.CauseKind" json:"kind,omitempty"`
+	FaultType string    `protobuf:"bytes,4,opt,name=fault_type,json=faultType,proto3" json:"fault_type,omitempty"`
+	// At most 1,024 bytes.
+	Comment       string `protobuf:"bytes,5,opt,name=comment,proto3" json:"comment,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SubmitFeedbackRequest) Reset() {
+	*x = SubmitFeedbackRequest{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SubmitFeedbackRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SubmitFeedbackRequest) ProtoMessage() {}
+
+func (x *SubmitFeedbackRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SubmitFeedbackRequest.ProtoReflect.Descriptor instead.
+func (*SubmitFeedbackRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *SubmitFeedbackRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *SubmitFeedbackRequest) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *SubmitFeedbackRequest) GetKind() CauseKind {
+	if x != nil {
+		return x.Kind
+	}
+	return CauseKind_CAUSE_KIND_UNSPECIFIED
+}
+
+func (x *SubmitFeedbackRequest) GetFaultType() string {
+	if x != nil {
+		return x.FaultType
+	}
+	return ""
+}
+
+func (x *SubmitFeedbackRequest) GetComment() string {
+	if x != nil {
+		return x.Comment
+	}
+	return ""
+}
+
+// SubmitFeedbackResponse contains the incident with its feedback.
+type SubmitFeedbackResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Incident      *Incident              `protobuf:"bytes,1,opt,name=incident,proto3" json:"incident,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SubmitFeedbackResponse) Reset() {
+	*x = SubmitFeedbackResponse{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SubmitFeedbackResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SubmitFeedbackResponse) ProtoMessage() {}
+
+func (x *SubmitFeedbackResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SubmitFeedbackResponse.ProtoReflect.Descriptor instead.
+func (*SubmitFeedbackResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *SubmitFeedbackResponse) GetIncident() *Incident {
+	if x != nil {
+		return x.Incident
+	}
+	return nil
+}
+
+// Change is an event that may explain an incident.
+type Change struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Time  *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=time,proto3" json:"time,omitempty"`
+	Kind  ChangeKind             `protobuf:"varint,2,opt,name=kind,proto3,enum=triflow.diagnosis.v1.ChangeKind" json:"kind,omitempty"`
+	// Name and ID of the changed service.
+	Service   string `protobuf:"bytes,3,opt,name=service,proto3" json:"service,omitempty"`
+	ServiceId string `protobuf:"bytes,4,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	Instance  string `protobuf:"bytes,5,opt,name=instance,proto3" json:"instance,omitempty"`
+	// The versions after and before a deploy.
+	Version         string `protobuf:"bytes,6,opt,name=version,proto3" json:"version,omitempty"`
+	PreviousVersion string `protobuf:"bytes,7,opt,name=previous_version,json=previousVersion,proto3" json:"previous_version,omitempty"`
+	// Reason of a Kubernetes event, such as OOMKilling.
+	Reason      string `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
+	Description string `protobuf:"bytes,9,opt,name=description,proto3" json:"description,omitempty"`
+	// In an incident, whether the change is evidence for the first cause, and why or why not.
+	Implicated    bool   `protobuf:"varint,10,opt,name=implicated,proto3" json:"implicated,omitempty"`
+	Assessment    string `protobuf:"bytes,11,opt,name=assessment,proto3" json:"assessment,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Change) Reset() {
+	*x = Change{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Change) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Change) ProtoMessage() {}
+
+func (x *Change) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Change.ProtoReflect.Descriptor instead.
+func (*Change) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *Change) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *Change) GetKind() ChangeKind {
+	if x != nil {
+		return x.Kind
+	}
+	return ChangeKind_CHANGE_KIND_UNSPECIFIED
+}
+
+func (x *Change) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *Change) GetServiceId() string {
+	if x != nil {
+		return x.ServiceId
+	}
+	return ""
+}
+
+func (x *Change) GetInstance() string {
+	if x != nil {
+		return x.Instance
+	}
+	return ""
+}
+
+func (x *Change) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *Change) GetPreviousVersion() string {
+	if x != nil {
+		return x.PreviousVersion
+	}
+	return ""
+}
+
+func (x *Change) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Change) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
+}
+
+func (x *Change) GetImplicated() bool {
+	if x != nil {
+		return x.Implicated
+	}
+	return false
+}
+
+func (x *Change) GetAssessment() string {
+	if x != nil {
+		return x.Assessment
+	}
+	return ""
+}
+
+// ReportChangeRequest describes a change. Each string is limited to 1,024 bytes.
+type ReportChangeRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name or ID of the service. Required. A name applies to all services with that name.
+	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	// DEPLOY, CONFIG or FLAG. Required.
+	Kind ChangeKind `protobuf:"varint,2,opt,name=kind,proto3,enum=triflow.diagnosis.v1.ChangeKind" json:"kind,omitempty"`
+	// Defaults to now.
+	Time *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=time,proto3" json:"time,omitempty"`
+	// The versions after and before a deploy.
+	Version         string `protobuf:"bytes,4,opt,name=version,proto3" json:"version,omitempty"`
+	PreviousVersion string `protobuf:"bytes,5,opt,name=previous_version,json=previousVersion,proto3" json:"previous_version,omitempty"`
+	// What changed, such as the name and value of a flag.
+	Description   string `protobuf:"bytes,6,opt,name=description,proto3" json:"description,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportChangeRequest) Reset() {
+	*x = ReportChangeRequest{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportChangeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportChangeRequest) ProtoMessage() {}
+
+func (x *ReportChangeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportChangeRequest.ProtoReflect.Descriptor instead.
+func (*ReportChangeRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *ReportChangeRequest) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *ReportChangeRequest) GetKind() ChangeKind {
+	if x != nil {
+		return x.Kind
+	}
+	return ChangeKind_CHANGE_KIND_UNSPECIFIED
+}
+
+func (x *ReportChangeRequest) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *ReportChangeRequest) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *ReportChangeRequest) GetPreviousVersion() string {
+	if x != nil {
+		return x.PreviousVersion
+	}
+	return ""
+}
+
+func (x *ReportChangeRequest) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
+}
+
+// ReportChangeResponse contains the stored change.
+type ReportChangeResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Change        *Change                `protobuf:"bytes,1,opt,name=change,proto3" json:"change,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportChangeResponse) Reset() {
+	*x = ReportChangeResponse{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportChangeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportChangeResponse) ProtoMessage() {}
+
+func (x *ReportChangeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportChangeResponse.ProtoReflect.Descriptor instead.
+func (*ReportChangeResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *ReportChangeResponse) GetChange() *Change {
+	if x != nil {
+		return x.Change
+	}
+	return nil
+}
+
+// ListChangesRequest contains optional filters.
+type ListChangesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name or ID of a service.
+	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	// Page size, 1 to 200. Defaults to 50.
+	PageSize int32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The previous response's next_page_token. All other fields must be unchanged.
+	PageToken     string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListChangesRequest) Reset() {
+	*x = ListChangesRequest{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListChangesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListChangesRequest) ProtoMessage() {}
+
+func (x *ListChangesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListChangesRequest.ProtoReflect.Descriptor instead.
+func (*ListChangesRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *ListChangesRequest) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *ListChangesRequest) GetPageSize() int32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListChangesRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+// ListChangesResponse is a page of changes.
+type ListChangesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Latest first.
+	Changes []*Change `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
+	// Empty on the last page.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListChangesResponse) Reset() {
+	*x = ListChangesResponse{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListChangesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListChangesResponse) ProtoMessage() {}
+
+func (x *ListChangesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListChangesResponse.ProtoReflect.Descriptor instead.
+func (*ListChangesResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *ListChangesResponse) GetChanges() []*Change {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
+func (x *ListChangesResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
 }
 
 // ServiceState is a service with its health.
@@ -958,14 +2570,16 @@ type ServiceState struct {
 	// The open incident that involves the service, if any.
 	IncidentId string `protobuf:"bytes,4,opt,name=incident_id,json=incidentId,proto3" json:"incident_id,omitempty"`
 	// ID of the service, which includes its namespace and environment.
-	ServiceId     string `protobuf:"bytes,5,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	ServiceId string `protobuf:"bytes,5,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
+	// The distribution of which state is the most probable value.
+	Posterior     *StatePosterior `protobuf:"bytes,6,opt,name=posterior,proto3" json:"posterior,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ServiceState) Reset() {
 	*x = ServiceState{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[10]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -977,7 +2591,7 @@ func (x *ServiceState) String() string {
 func (*ServiceState) ProtoMessage() {}
 
 func (x *ServiceState) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[10]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -990,7 +2604,7 @@ func (x *ServiceState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceState.ProtoReflect.Descriptor instead.
 func (*ServiceState) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{10}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ServiceState) GetService() string {
@@ -1028,6 +2642,82 @@ func (x *ServiceState) GetServiceId() string {
 	return ""
 }
 
+func (x *ServiceState) GetPosterior() *StatePosterior {
+	if x != nil {
+		return x.Posterior
+	}
+	return nil
+}
+
+// StatePosterior has the probability of each HealthState. They sum to 1.
+type StatePosterior struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Healthy       float64                `protobuf:"fixed64,1,opt,name=healthy,proto3" json:"healthy,omitempty"`
+	Degraded      float64                `protobuf:"fixed64,2,opt,name=degraded,proto3" json:"degraded,omitempty"`
+	Failing       float64                `protobuf:"fixed64,3,opt,name=failing,proto3" json:"failing,omitempty"`
+	Unknown       float64                `protobuf:"fixed64,4,opt,name=unknown,proto3" json:"unknown,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StatePosterior) Reset() {
+	*x = StatePosterior{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StatePosterior) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StatePosterior) ProtoMessage() {}
+
+func (x *StatePosterior) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StatePosterior.ProtoReflect.Descriptor instead.
+func (*StatePosterior) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *StatePosterior) GetHealthy() float64 {
+	if x != nil {
+		return x.Healthy
+	}
+	return 0
+}
+
+func (x *StatePosterior) GetDegraded() float64 {
+	if x != nil {
+		return x.Degraded
+	}
+	return 0
+}
+
+func (x *StatePosterior) GetFailing() float64 {
+	if x != nil {
+		return x.Failing
+	}
+	return 0
+}
+
+func (x *StatePosterior) GetUnknown() float64 {
+	if x != nil {
+		return x.Unknown
+	}
+	return 0
+}
+
 // ListServiceStatesRequest has no fields.
 type ListServiceStatesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1037,7 +2727,7 @@ type ListServiceStatesRequest struct {
 
 func (x *ListServiceStatesRequest) Reset() {
 	*x = ListServiceStatesRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[11]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1049,7 +2739,7 @@ func (x *ListServiceStatesRequest) String() string {
 func (*ListServiceStatesRequest) ProtoMessage() {}
 
 func (x *ListServiceStatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[11]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1062,7 +2752,7 @@ func (x *ListServiceStatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServiceStatesRequest.ProtoReflect.Descriptor instead.
 func (*ListServiceStatesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{11}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{28}
 }
 
 // ListServiceStatesResponse lists states by service.
@@ -1076,7 +2766,7 @@ type ListServiceStatesResponse struct {
 
 func (x *ListServiceStatesResponse) Reset() {
 	*x = ListServiceStatesResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[12]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1088,7 +2778,7 @@ func (x *ListServiceStatesResponse) String() string {
 func (*ListServiceStatesResponse) ProtoMessage() {}
 
 func (x *ListServiceStatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[12]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1101,7 +2791,7 @@ func (x *ListServiceStatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServiceStatesResponse.ProtoReflect.Descriptor instead.
 func (*ListServiceStatesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{12}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ListServiceStatesResponse) GetStates() []*ServiceState {
@@ -1120,7 +2810,7 @@ type ListTenantsRequest struct {
 
 func (x *ListTenantsRequest) Reset() {
 	*x = ListTenantsRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[13]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1132,7 +2822,7 @@ func (x *ListTenantsRequest) String() string {
 func (*ListTenantsRequest) ProtoMessage() {}
 
 func (x *ListTenantsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[13]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1145,7 +2835,7 @@ func (x *ListTenantsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsRequest.ProtoReflect.Descriptor instead.
 func (*ListTenantsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{13}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{30}
 }
 
 // ListTenantsResponse lists tenants in sorted order.
@@ -1158,7 +2848,7 @@ type ListTenantsResponse struct {
 
 func (x *ListTenantsResponse) Reset() {
 	*x = ListTenantsResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[14]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1170,7 +2860,7 @@ func (x *ListTenantsResponse) String() string {
 func (*ListTenantsResponse) ProtoMessage() {}
 
 func (x *ListTenantsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[14]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1183,7 +2873,7 @@ func (x *ListTenantsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsResponse.ProtoReflect.Descriptor instead.
 func (*ListTenantsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{14}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ListTenantsResponse) GetTenants() []string {
@@ -1197,7 +2887,7 @@ var File_triflow_diagnosis_v1_diagnosis_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\n" +
-	"$triflow/diagnosis/v1/diagnosis.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/anomaly/v1/anomaly.proto\"\x80\x04\n" +
+	"$triflow/diagnosis/v1/diagnosis.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/anomaly/v1/anomaly.proto\"\xca\a\n" +
 	"\bIncident\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05title\x18\x02 \x01(\tR\x05title\x129\n" +
@@ -1213,7 +2903,35 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\vservice_ids\x18\n" +
 	" \x03(\tR\n" +
 	"serviceIds\x127\n" +
-	"\tlast_time\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\blastTime\"\xf3\x01\n" +
+	"\tlast_time\x18\v \x01(\v2\x1a.google.protobuf.TimestampR\blastTime\x127\n" +
+	"\averdict\x18\f \x01(\x0e2\x1d.triflow.diagnosis.v1.VerdictR\averdict\x12:\n" +
+	"\bseverity\x18\r \x01(\x0e2\x1e.triflow.diagnosis.v1.SeverityR\bseverity\x124\n" +
+	"\x06impact\x18\x0e \x01(\v2\x1c.triflow.diagnosis.v1.ImpactR\x06impact\x12L\n" +
+	"\x0frejected_causes\x18\x0f \x03(\v2#.triflow.diagnosis.v1.RejectedCauseR\x0erejectedCauses\x126\n" +
+	"\achanges\x18\x10 \x03(\v2\x1c.triflow.diagnosis.v1.ChangeR\achanges\x12?\n" +
+	"\btimeline\x18\x11 \x03(\v2#.triflow.diagnosis.v1.TimelineEventR\btimeline\x12:\n" +
+	"\bfeedback\x18\x12 \x01(\v2\x1e.triflow.diagnosis.v1.FeedbackR\bfeedback\x12\x1a\n" +
+	"\bwarnings\x18\x13 \x03(\tR\bwarnings\"\x90\x01\n" +
+	"\x06Impact\x12\x18\n" +
+	"\asummary\x18\x01 \x01(\tR\asummary\x12\x1a\n" +
+	"\brequests\x18\x02 \x01(\x01R\brequests\x12'\n" +
+	"\x0ffailed_requests\x18\x03 \x01(\x01R\x0efailedRequests\x12'\n" +
+	"\x0fslowed_requests\x18\x04 \x01(\x01R\x0eslowedRequests\"\x9e\x01\n" +
+	"\rTimelineEvent\x12.\n" +
+	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12;\n" +
+	"\x04kind\x18\x02 \x01(\x0e2'.triflow.diagnosis.v1.TimelineEventKindR\x04kind\x12 \n" +
+	"\vdescription\x18\x03 \x01(\tR\vdescription\"\x8c\x02\n" +
+	"\bFeedback\x12\x1c\n" +
+	"\tconfirmed\x18\x01 \x01(\bR\tconfirmed\x12\x18\n" +
+	"\aservice\x18\x02 \x01(\tR\aservice\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\x03 \x01(\tR\tserviceId\x123\n" +
+	"\x04kind\x18\x04 \x01(\x0e2\x1f.triflow.diagnosis.v1.CauseKindR\x04kind\x12\x1d\n" +
+	"\n" +
+	"fault_type\x18\x05 \x01(\tR\tfaultType\x12\x18\n" +
+	"\acomment\x18\x06 \x01(\tR\acomment\x12;\n" +
+	"\vcreate_time\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"createTime\"\x9e\x05\n" +
 	"\x05Cause\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x123\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1f.triflow.diagnosis.v1.CauseKindR\x04kind\x12\x1e\n" +
@@ -1223,14 +2941,60 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\vexplanation\x18\x04 \x01(\tR\vexplanation\x12:\n" +
 	"\bevidence\x18\x05 \x03(\v2\x1e.triflow.diagnosis.v1.EvidenceR\bevidence\x12\x1d\n" +
 	"\n" +
-	"service_id\x18\x06 \x01(\tR\tserviceId\"\xae\x02\n" +
+	"service_id\x18\x06 \x01(\tR\tserviceId\x12\x1d\n" +
+	"\n" +
+	"fault_type\x18\a \x01(\tR\tfaultType\x12=\n" +
+	"\tmechanism\x18\b \x01(\x0e2\x1f.triflow.diagnosis.v1.CauseKindR\tmechanism\x12\x1c\n" +
+	"\tinstances\x18\t \x03(\tR\tinstances\x12\x18\n" +
+	"\aversion\x18\n" +
+	" \x01(\tR\aversion\x12\x12\n" +
+	"\x04node\x18\v \x01(\tR\x04node\x12\x12\n" +
+	"\x04tied\x18\f \x01(\bR\x04tied\x12\x14\n" +
+	"\x05title\x18\r \x01(\tR\x05title\x12\x1d\n" +
+	"\n" +
+	"error_text\x18\x0e \x01(\tR\terrorText\x12:\n" +
+	"\twhy_chain\x18\x0f \x03(\v2\x1d.triflow.diagnosis.v1.WhyStepR\bwhyChain\x12)\n" +
+	"\x10propagation_path\x18\x10 \x03(\tR\x0fpropagationPath\x120\n" +
+	"\x14affected_service_ids\x18\x11 \x03(\tR\x12affectedServiceIds\x12\x1d\n" +
+	"\n" +
+	"next_steps\x18\x12 \x03(\tR\tnextSteps\"\xb2\x01\n" +
+	"\aWhyStep\x12\x1a\n" +
+	"\bquestion\x18\x01 \x01(\tR\bquestion\x12\x16\n" +
+	"\x06answer\x18\x02 \x01(\tR\x06answer\x12\x18\n" +
+	"\aservice\x18\x03 \x01(\tR\aservice\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\x04 \x01(\tR\tserviceId\x12:\n" +
+	"\bevidence\x18\x05 \x01(\v2\x1e.triflow.diagnosis.v1.EvidenceR\bevidence\"\xb4\x01\n" +
+	"\rRejectedCause\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\x02 \x01(\tR\tserviceId\x123\n" +
+	"\x04kind\x18\x03 \x01(\x0e2\x1f.triflow.diagnosis.v1.CauseKindR\x04kind\x12\x1d\n" +
+	"\n" +
+	"fault_type\x18\x04 \x01(\tR\tfaultType\x12\x16\n" +
+	"\x06reason\x18\x05 \x01(\tR\x06reason\"\xc3\x03\n" +
 	"\bEvidence\x12\x1c\n" +
-	"\tstatement\x18\x01 \x01(\tR\tstatement\x125\n" +
-	"\x06series\x18\x02 \x01(\v2\x1b.triflow.anomaly.v1.AnomalyH\x00R\x06series\x128\n" +
-	"\x04edge\x18\x03 \x01(\v2\".triflow.diagnosis.v1.EdgeEvidenceH\x00R\x04edge\x12;\n" +
-	"\x05trace\x18\x04 \x01(\v2#.triflow.diagnosis.v1.TraceEvidenceH\x00R\x05trace\x12N\n" +
-	"\flog_template\x18\x05 \x01(\v2).triflow.diagnosis.v1.LogTemplateEvidenceH\x00R\vlogTemplateB\x06\n" +
-	"\x04fact\"x\n" +
+	"\tstatement\x18\x01 \x01(\tR\tstatement\x123\n" +
+	"\x06series\x18\x02 \x01(\v2\x1b.triflow.anomaly.v1.AnomalyR\x06series\x126\n" +
+	"\x04edge\x18\x03 \x01(\v2\".triflow.diagnosis.v1.EdgeEvidenceR\x04edge\x129\n" +
+	"\x05trace\x18\x04 \x01(\v2#.triflow.diagnosis.v1.TraceEvidenceR\x05trace\x12L\n" +
+	"\flog_template\x18\x05 \x01(\v2).triflow.diagnosis.v1.LogTemplateEvidenceR\vlogTemplate\x12\x18\n" +
+	"\asymptom\x18\x06 \x01(\tR\asymptom\x12\x18\n" +
+	"\aservice\x18\a \x01(\tR\aservice\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\b \x01(\tR\tserviceId\x12\x1d\n" +
+	"\n" +
+	"error_text\x18\t \x01(\tR\terrorText\x121\n" +
+	"\x05chart\x18\n" +
+	" \x01(\v2\x1b.triflow.diagnosis.v1.ChartR\x05chart\"k\n" +
+	"\x05Chart\x12\x14\n" +
+	"\x05title\x18\x01 \x01(\tR\x05title\x12\x12\n" +
+	"\x04unit\x18\x02 \x01(\tR\x04unit\x128\n" +
+	"\x06points\x18\x03 \x03(\v2 .triflow.diagnosis.v1.ChartPointR\x06points\"R\n" +
+	"\n" +
+	"ChartPoint\x12.\n" +
+	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x01R\x05value\"x\n" +
 	"\fEdgeEvidence\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\tR\x06client\x12\x16\n" +
 	"\x06server\x18\x02 \x01(\tR\x06server\x12\x1b\n" +
@@ -1247,14 +3011,69 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x1b\n" +
 	"\tpage_size\x18\x03 \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\x04 \x01(\tR\tpageToken\"}\n" +
+	"page_token\x18\x04 \x01(\tR\tpageToken\"\xbe\x01\n" +
 	"\x15ListIncidentsResponse\x12<\n" +
 	"\tincidents\x18\x01 \x03(\v2\x1e.triflow.diagnosis.v1.IncidentR\tincidents\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"$\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12?\n" +
+	"\ranalyzed_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\fanalyzedTime\"$\n" +
 	"\x12GetIncidentRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"Q\n" +
 	"\x13GetIncidentResponse\x12:\n" +
-	"\bincident\x18\x01 \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\bincident\"\xb9\x01\n" +
+	"\bincident\x18\x01 \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\bincident\"\x9d\x01\n" +
+	"\x0fDiagnoseRequest\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x129\n" +
+	"\n" +
+	"start_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
+	"\bend_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\"\x90\x01\n" +
+	"\x10DiagnoseResponse\x12<\n" +
+	"\tdiagnosis\x18\x01 \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\tdiagnosis\x12>\n" +
+	"\n" +
+	"concurrent\x18\x02 \x03(\v2\x1e.triflow.diagnosis.v1.IncidentR\n" +
+	"concurrent\"\xaf\x01\n" +
+	"\x15SubmitFeedbackRequest\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
+	"\aservice\x18\x02 \x01(\tR\aservice\x123\n" +
+	"\x04kind\x18\x03 \x01(\x0e2\x1f.triflow.diagnosis.v1.CauseKindR\x04kind\x12\x1d\n" +
+	"\n" +
+	"fault_type\x18\x04 \x01(\tR\tfaultType\x12\x18\n" +
+	"\acomment\x18\x05 \x01(\tR\acomment\"T\n" +
+	"\x16SubmitFeedbackResponse\x12:\n" +
+	"\bincident\x18\x01 \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\bincident\"\x82\x03\n" +
+	"\x06Change\x12.\n" +
+	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x124\n" +
+	"\x04kind\x18\x02 \x01(\x0e2 .triflow.diagnosis.v1.ChangeKindR\x04kind\x12\x18\n" +
+	"\aservice\x18\x03 \x01(\tR\aservice\x12\x1d\n" +
+	"\n" +
+	"service_id\x18\x04 \x01(\tR\tserviceId\x12\x1a\n" +
+	"\binstance\x18\x05 \x01(\tR\binstance\x12\x18\n" +
+	"\aversion\x18\x06 \x01(\tR\aversion\x12)\n" +
+	"\x10previous_version\x18\a \x01(\tR\x0fpreviousVersion\x12\x16\n" +
+	"\x06reason\x18\b \x01(\tR\x06reason\x12 \n" +
+	"\vdescription\x18\t \x01(\tR\vdescription\x12\x1e\n" +
+	"\n" +
+	"implicated\x18\n" +
+	" \x01(\bR\n" +
+	"implicated\x12\x1e\n" +
+	"\n" +
+	"assessment\x18\v \x01(\tR\n" +
+	"assessment\"\xfc\x01\n" +
+	"\x13ReportChangeRequest\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x124\n" +
+	"\x04kind\x18\x02 \x01(\x0e2 .triflow.diagnosis.v1.ChangeKindR\x04kind\x12.\n" +
+	"\x04time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x18\n" +
+	"\aversion\x18\x04 \x01(\tR\aversion\x12)\n" +
+	"\x10previous_version\x18\x05 \x01(\tR\x0fpreviousVersion\x12 \n" +
+	"\vdescription\x18\x06 \x01(\tR\vdescription\"L\n" +
+	"\x14ReportChangeResponse\x124\n" +
+	"\x06change\x18\x01 \x01(\v2\x1c.triflow.diagnosis.v1.ChangeR\x06change\"j\n" +
+	"\x12ListChangesRequest\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1b\n" +
+	"\tpage_size\x18\x02 \x01(\x05R\bpageSize\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x03 \x01(\tR\tpageToken\"u\n" +
+	"\x13ListChangesResponse\x126\n" +
+	"\achanges\x18\x01 \x03(\v2\x1c.triflow.diagnosis.v1.ChangeR\achanges\x12&\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xfd\x01\n" +
 	"\fServiceState\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x127\n" +
 	"\x05state\x18\x02 \x01(\x0e2!.triflow.diagnosis.v1.HealthStateR\x05state\x12\x16\n" +
@@ -1262,7 +3081,13 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\vincident_id\x18\x04 \x01(\tR\n" +
 	"incidentId\x12\x1d\n" +
 	"\n" +
-	"service_id\x18\x05 \x01(\tR\tserviceId\"\x1a\n" +
+	"service_id\x18\x05 \x01(\tR\tserviceId\x12B\n" +
+	"\tposterior\x18\x06 \x01(\v2$.triflow.diagnosis.v1.StatePosteriorR\tposterior\"z\n" +
+	"\x0eStatePosterior\x12\x18\n" +
+	"\ahealthy\x18\x01 \x01(\x01R\ahealthy\x12\x1a\n" +
+	"\bdegraded\x18\x02 \x01(\x01R\bdegraded\x12\x18\n" +
+	"\afailing\x18\x03 \x01(\x01R\afailing\x12\x18\n" +
+	"\aunknown\x18\x04 \x01(\x01R\aunknown\"\x1a\n" +
 	"\x18ListServiceStatesRequest\"W\n" +
 	"\x19ListServiceStatesResponse\x12:\n" +
 	"\x06states\x18\x01 \x03(\v2\".triflow.diagnosis.v1.ServiceStateR\x06states\"\x14\n" +
@@ -1272,24 +3097,71 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\rIncidentState\x12\x1e\n" +
 	"\x1aINCIDENT_STATE_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13INCIDENT_STATE_OPEN\x10\x01\x12\x1b\n" +
-	"\x17INCIDENT_STATE_RESOLVED\x10\x02*\xbf\x01\n" +
+	"\x17INCIDENT_STATE_RESOLVED\x10\x02*\xe1\x04\n" +
 	"\tCauseKind\x12\x1a\n" +
 	"\x16CAUSE_KIND_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fCAUSE_KIND_SLOW\x10\x01\x12\x16\n" +
-	"\x12CAUSE_KIND_FAILING\x10\x02\x12\x18\n" +
-	"\x14CAUSE_KIND_SATURATED\x10\x03\x12\x1b\n" +
+	"\x12CAUSE_KIND_FAILING\x10\x02\x12\x1b\n" +
 	"\x17CAUSE_KIND_CONTEXT_LOST\x10\x04\x12\x1a\n" +
 	"\x16CAUSE_KIND_RETRY_STORM\x10\x05\x12\x16\n" +
-	"\x12CAUSE_KIND_TRAFFIC\x10\x06*\x94\x01\n" +
+	"\x12CAUSE_KIND_UNKNOWN\x10\a\x12\x13\n" +
+	"\x0fCAUSE_KIND_DOWN\x10\b\x12\x12\n" +
+	"\x0eCAUSE_KIND_CPU\x10\t\x12\x15\n" +
+	"\x11CAUSE_KIND_MEMORY\x10\n" +
+	"\x12\x13\n" +
+	"\x0fCAUSE_KIND_DISK\x10\v\x12\x1e\n" +
+	"\x1aCAUSE_KIND_POOL_EXHAUSTION\x10\f\x12\x17\n" +
+	"\x13CAUSE_KIND_QUEUEING\x10\r\x12\x1e\n" +
+	"\x1aCAUSE_KIND_SLOW_DEPENDENCY\x10\x0e\x12%\n" +
+	"!CAUSE_KIND_UNAVAILABLE_DEPENDENCY\x10\x0f\x12\x1b\n" +
+	"\x17CAUSE_KIND_CONSUMER_LAG\x10\x10\x12\x1b\n" +
+	"\x17CAUSE_KIND_BAD_INSTANCE\x10\x11\x12\x17\n" +
+	"\x13CAUSE_KIND_BAD_NODE\x10\x12\x12\x19\n" +
+	"\x15CAUSE_KIND_BAD_DEPLOY\x10\x13\x12\x19\n" +
+	"\x15CAUSE_KIND_BAD_CONFIG\x10\x14\x12\x17\n" +
+	"\x13CAUSE_KIND_OVERLOAD\x10\x15\x12 \n" +
+	"\x1cCAUSE_KIND_CHANGED_CODE_PATH\x10\x16\x12\x15\n" +
+	"\x11CAUSE_KIND_CUSTOM\x10\x17\"\x04\b\x03\x10\x03\"\x04\b\x06\x10\x06*g\n" +
+	"\aVerdict\x12\x17\n" +
+	"\x13VERDICT_UNSPECIFIED\x10\x00\x12\x18\n" +
+	"\x14VERDICT_INCONCLUSIVE\x10\x01\x12\x12\n" +
+	"\x0eVERDICT_LIKELY\x10\x02\x12\x15\n" +
+	"\x11VERDICT_CONFIRMED\x10\x03*c\n" +
+	"\bSeverity\x12\x18\n" +
+	"\x14SEVERITY_UNSPECIFIED\x10\x00\x12\x12\n" +
+	"\x0eSEVERITY_MINOR\x10\x01\x12\x12\n" +
+	"\x0eSEVERITY_MAJOR\x10\x02\x12\x15\n" +
+	"\x11SEVERITY_CRITICAL\x10\x03*\x85\x02\n" +
+	"\x11TimelineEventKind\x12#\n" +
+	"\x1fTIMELINE_EVENT_KIND_UNSPECIFIED\x10\x00\x12\x1e\n" +
+	"\x1aTIMELINE_EVENT_KIND_CHANGE\x10\x01\x12\x1f\n" +
+	"\x1bTIMELINE_EVENT_KIND_STARTED\x10\x02\x12\x1f\n" +
+	"\x1bTIMELINE_EVENT_KIND_SYMPTOM\x10\x03\x12%\n" +
+	"!TIMELINE_EVENT_KIND_CAUSE_CHANGED\x10\x04\x12 \n" +
+	"\x1cTIMELINE_EVENT_KIND_RESOLVED\x10\x05\x12 \n" +
+	"\x1cTIMELINE_EVENT_KIND_FEEDBACK\x10\x06*\xb6\x01\n" +
+	"\n" +
+	"ChangeKind\x12\x1b\n" +
+	"\x17CHANGE_KIND_UNSPECIFIED\x10\x00\x12\x16\n" +
+	"\x12CHANGE_KIND_DEPLOY\x10\x01\x12\x16\n" +
+	"\x12CHANGE_KIND_CONFIG\x10\x02\x12\x14\n" +
+	"\x10CHANGE_KIND_FLAG\x10\x03\x12\x17\n" +
+	"\x13CHANGE_KIND_RESTART\x10\x04\x12\x15\n" +
+	"\x11CHANGE_KIND_SCALE\x10\x05\x12\x15\n" +
+	"\x11CHANGE_KIND_EVENT\x10\x06*\x94\x01\n" +
 	"\vHealthState\x12\x1c\n" +
 	"\x18HEALTH_STATE_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14HEALTH_STATE_HEALTHY\x10\x01\x12\x19\n" +
 	"\x15HEALTH_STATE_DEGRADED\x10\x02\x12\x18\n" +
 	"\x14HEALTH_STATE_FAILING\x10\x03\x12\x18\n" +
-	"\x14HEALTH_STATE_UNKNOWN\x10\x042\x98\x04\n" +
+	"\x14HEALTH_STATE_UNKNOWN\x10\x042\xa9\b\n" +
 	"\x10DiagnosisService\x12\x83\x01\n" +
 	"\rListIncidents\x12*.triflow.diagnosis.v1.ListIncidentsRequest\x1a+.triflow.diagnosis.v1.ListIncidentsResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/incidents\x12\x82\x01\n" +
-	"\vGetIncident\x12(.triflow.diagnosis.v1.GetIncidentRequest\x1a).triflow.diagnosis.v1.GetIncidentResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/incidents/{id}\x12\x94\x01\n" +
+	"\vGetIncident\x12(.triflow.diagnosis.v1.GetIncidentRequest\x1a).triflow.diagnosis.v1.GetIncidentResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/incidents/{id}\x12t\n" +
+	"\bDiagnose\x12%.triflow.diagnosis.v1.DiagnoseRequest\x1a&.triflow.diagnosis.v1.DiagnoseResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/diagnosis\x12\x97\x01\n" +
+	"\x0eSubmitFeedback\x12+.triflow.diagnosis.v1.SubmitFeedbackRequest\x1a,.triflow.diagnosis.v1.SubmitFeedbackResponse\"*\x82\xd3\xe4\x93\x02$:\x01*\"\x1f/api/v1/incidents/{id}/feedback\x12\x81\x01\n" +
+	"\fReportChange\x12).triflow.diagnosis.v1.ReportChangeRequest\x1a*.triflow.diagnosis.v1.ReportChangeResponse\"\x1a\x82\xd3\xe4\x93\x02\x14:\x01*\"\x0f/api/v1/changes\x12{\n" +
+	"\vListChanges\x12(.triflow.diagnosis.v1.ListChangesRequest\x1a).triflow.diagnosis.v1.ListChangesResponse\"\x17\x82\xd3\xe4\x93\x02\x11\x12\x0f/api/v1/changes\x12\x94\x01\n" +
 	"\x11ListServiceStates\x12..triflow.diagnosis.v1.ListServiceStatesRequest\x1a/.triflow.diagnosis.v1.ListServiceStatesResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/service-states\x12b\n" +
 	"\vListTenants\x12(.triflow.diagnosis.v1.ListTenantsRequest\x1a).triflow.diagnosis.v1.ListTenantsResponseB\xe3\x01\n" +
 	"\x18com.triflow.diagnosis.v1B\x0eDiagnosisProtoP\x01ZEgithub.com/triflow/triflow/proto/gen/triflow/diagnosis/v1;diagnosisv1\xa2\x02\x03TDX\xaa\x02\x14Triflow.Diagnosis.V1\xca\x02\x14Triflow\\Diagnosis\\V1\xe2\x02 Triflow\\Diagnosis\\V1\\GPBMetadata\xea\x02\x16Triflow::Diagnosis::V1b\x06proto3"
@@ -1306,62 +3178,123 @@ func file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP() []byte {
 	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescData
 }
 
-var file_triflow_diagnosis_v1_diagnosis_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_triflow_diagnosis_v1_diagnosis_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_triflow_diagnosis_v1_diagnosis_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
+var file_triflow_diagnosis_v1_diagnosis_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_triflow_diagnosis_v1_diagnosis_proto_goTypes = []any{
 	(IncidentState)(0),                // 0: triflow.diagnosis.v1.IncidentState
 	(CauseKind)(0),                    // 1: triflow.diagnosis.v1.CauseKind
-	(HealthState)(0),                  // 2: triflow.diagnosis.v1.HealthState
-	(*Incident)(nil),                  // 3: triflow.diagnosis.v1.Incident
-	(*Cause)(nil),                     // 4: triflow.diagnosis.v1.Cause
-	(*Evidence)(nil),                  // 5: triflow.diagnosis.v1.Evidence
-	(*EdgeEvidence)(nil),              // 6: triflow.diagnosis.v1.EdgeEvidence
-	(*TraceEvidence)(nil),             // 7: triflow.diagnosis.v1.TraceEvidence
-	(*LogTemplateEvidence)(nil),       // 8: triflow.diagnosis.v1.LogTemplateEvidence
-	(*ListIncidentsRequest)(nil),      // 9: triflow.diagnosis.v1.ListIncidentsRequest
-	(*ListIncidentsResponse)(nil),     // 10: triflow.diagnosis.v1.ListIncidentsResponse
-	(*GetIncidentRequest)(nil),        // 11: triflow.diagnosis.v1.GetIncidentRequest
-	(*GetIncidentResponse)(nil),       // 12: triflow.diagnosis.v1.GetIncidentResponse
-	(*ServiceState)(nil),              // 13: triflow.diagnosis.v1.ServiceState
-	(*ListServiceStatesRequest)(nil),  // 14: triflow.diagnosis.v1.ListServiceStatesRequest
-	(*ListServiceStatesResponse)(nil), // 15: triflow.diagnosis.v1.ListServiceStatesResponse
-	(*ListTenantsRequest)(nil),        // 16: triflow.diagnosis.v1.ListTenantsRequest
-	(*ListTenantsResponse)(nil),       // 17: triflow.diagnosis.v1.ListTenantsResponse
-	(*timestamppb.Timestamp)(nil),     // 18: google.protobuf.Timestamp
-	(*v1.Anomaly)(nil),                // 19: triflow.anomaly.v1.Anomaly
+	(Verdict)(0),                      // 2: triflow.diagnosis.v1.Verdict
+	(Severity)(0),                     // 3: triflow.diagnosis.v1.Severity
+	(TimelineEventKind)(0),            // 4: triflow.diagnosis.v1.TimelineEventKind
+	(ChangeKind)(0),                   // 5: triflow.diagnosis.v1.ChangeKind
+	(HealthState)(0),                  // 6: triflow.diagnosis.v1.HealthState
+	(*Incident)(nil),                  // 7: triflow.diagnosis.v1.Incident
+	(*Impact)(nil),                    // 8: triflow.diagnosis.v1.Impact
+	(*TimelineEvent)(nil),             // 9: triflow.diagnosis.v1.TimelineEvent
+	(*Feedback)(nil),                  // 10: triflow.diagnosis.v1.Feedback
+	(*Cause)(nil),                     // 11: triflow.diagnosis.v1.Cause
+	(*WhyStep)(nil),                   // 12: triflow.diagnosis.v1.WhyStep
+	(*RejectedCause)(nil),             // 13: triflow.diagnosis.v1.RejectedCause
+	(*Evidence)(nil),                  // 14: triflow.diagnosis.v1.Evidence
+	(*Chart)(nil),                     // 15: triflow.diagnosis.v1.Chart
+	(*ChartPoint)(nil),                // 16: triflow.diagnosis.v1.ChartPoint
+	(*EdgeEvidence)(nil),              // 17: triflow.diagnosis.v1.EdgeEvidence
+	(*TraceEvidence)(nil),             // 18: triflow.diagnosis.v1.TraceEvidence
+	(*LogTemplateEvidence)(nil),       // 19: triflow.diagnosis.v1.LogTemplateEvidence
+	(*ListIncidentsRequest)(nil),      // 20: triflow.diagnosis.v1.ListIncidentsRequest
+	(*ListIncidentsResponse)(nil),     // 21: triflow.diagnosis.v1.ListIncidentsResponse
+	(*GetIncidentRequest)(nil),        // 22: triflow.diagnosis.v1.GetIncidentRequest
+	(*GetIncidentResponse)(nil),       // 23: triflow.diagnosis.v1.GetIncidentResponse
+	(*DiagnoseRequest)(nil),           // 24: triflow.diagnosis.v1.DiagnoseRequest
+	(*DiagnoseResponse)(nil),          // 25: triflow.diagnosis.v1.DiagnoseResponse
+	(*SubmitFeedbackRequest)(nil),     // 26: triflow.diagnosis.v1.SubmitFeedbackRequest
+	(*SubmitFeedbackResponse)(nil),    // 27: triflow.diagnosis.v1.SubmitFeedbackResponse
+	(*Change)(nil),                    // 28: triflow.diagnosis.v1.Change
+	(*ReportChangeRequest)(nil),       // 29: triflow.diagnosis.v1.ReportChangeRequest
+	(*ReportChangeResponse)(nil),      // 30: triflow.diagnosis.v1.ReportChangeResponse
+	(*ListChangesRequest)(nil),        // 31: triflow.diagnosis.v1.ListChangesRequest
+	(*ListChangesResponse)(nil),       // 32: triflow.diagnosis.v1.ListChangesResponse
+	(*ServiceState)(nil),              // 33: triflow.diagnosis.v1.ServiceState
+	(*StatePosterior)(nil),            // 34: triflow.diagnosis.v1.StatePosterior
+	(*ListServiceStatesRequest)(nil),  // 35: triflow.diagnosis.v1.ListServiceStatesRequest
+	(*ListServiceStatesResponse)(nil), // 36: triflow.diagnosis.v1.ListServiceStatesResponse
+	(*ListTenantsRequest)(nil),        // 37: triflow.diagnosis.v1.ListTenantsRequest
+	(*ListTenantsResponse)(nil),       // 38: triflow.diagnosis.v1.ListTenantsResponse
+	(*timestamppb.Timestamp)(nil),     // 39: google.protobuf.Timestamp
+	(*v1.Anomaly)(nil),                // 40: triflow.anomaly.v1.Anomaly
 }
 var file_triflow_diagnosis_v1_diagnosis_proto_depIdxs = []int32{
 	0,  // 0: triflow.diagnosis.v1.Incident.state:type_name -> triflow.diagnosis.v1.IncidentState
-	18, // 1: triflow.diagnosis.v1.Incident.start_time:type_name -> google.protobuf.Timestamp
-	18, // 2: triflow.diagnosis.v1.Incident.end_time:type_name -> google.protobuf.Timestamp
-	18, // 3: triflow.diagnosis.v1.Incident.update_time:type_name -> google.protobuf.Timestamp
-	4,  // 4: triflow.diagnosis.v1.Incident.causes:type_name -> triflow.diagnosis.v1.Cause
-	19, // 5: triflow.diagnosis.v1.Incident.anomalies:type_name -> triflow.anomaly.v1.Anomaly
-	18, // 6: triflow.diagnosis.v1.Incident.last_time:type_name -> google.protobuf.Timestamp
-	1,  // 7: triflow.diagnosis.v1.Cause.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	5,  // 8: triflow.diagnosis.v1.Cause.evidence:type_name -> triflow.diagnosis.v1.Evidence
-	19, // 9: triflow.diagnosis.v1.Evidence.series:type_name -> triflow.anomaly.v1.Anomaly
-	6,  // 10: triflow.diagnosis.v1.Evidence.edge:type_name -> triflow.diagnosis.v1.EdgeEvidence
-	7,  // 11: triflow.diagnosis.v1.Evidence.trace:type_name -> triflow.diagnosis.v1.TraceEvidence
-	8,  // 12: triflow.diagnosis.v1.Evidence.log_template:type_name -> triflow.diagnosis.v1.LogTemplateEvidence
-	0,  // 13: triflow.diagnosis.v1.ListIncidentsRequest.state:type_name -> triflow.diagnosis.v1.IncidentState
-	3,  // 14: triflow.diagnosis.v1.ListIncidentsResponse.incidents:type_name -> triflow.diagnosis.v1.Incident
-	3,  // 15: triflow.diagnosis.v1.GetIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	2,  // 16: triflow.diagnosis.v1.ServiceState.state:type_name -> triflow.diagnosis.v1.HealthState
-	13, // 17: triflow.diagnosis.v1.ListServiceStatesResponse.states:type_name -> triflow.diagnosis.v1.ServiceState
-	9,  // 18: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
-	11, // 19: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
-	14, // 20: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
-	16, // 21: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
-	10, // 22: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
-	12, // 23: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
-	15, // 24: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
-	17, // 25: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
-	22, // [22:26] is the sub-list for method output_type
-	18, // [18:22] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	39, // 1: triflow.diagnosis.v1.Incident.start_time:type_name -> google.protobuf.Timestamp
+	39, // 2: triflow.diagnosis.v1.Incident.end_time:type_name -> google.protobuf.Timestamp
+	39, // 3: triflow.diagnosis.v1.Incident.update_time:type_name -> google.protobuf.Timestamp
+	11, // 4: triflow.diagnosis.v1.Incident.causes:type_name -> triflow.diagnosis.v1.Cause
+	40, // 5: triflow.diagnosis.v1.Incident.anomalies:type_name -> triflow.anomaly.v1.Anomaly
+	39, // 6: triflow.diagnosis.v1.Incident.last_time:type_name -> google.protobuf.Timestamp
+	2,  // 7: triflow.diagnosis.v1.Incident.verdict:type_name -> triflow.diagnosis.v1.Verdict
+	3,  // 8: triflow.diagnosis.v1.Incident.severity:type_name -> triflow.diagnosis.v1.Severity
+	8,  // 9: triflow.diagnosis.v1.Incident.impact:type_name -> triflow.diagnosis.v1.Impact
+	13, // 10: triflow.diagnosis.v1.Incident.rejected_causes:type_name -> triflow.diagnosis.v1.RejectedCause
+	28, // 11: triflow.diagnosis.v1.Incident.changes:type_name -> triflow.diagnosis.v1.Change
+	9,  // 12: triflow.diagnosis.v1.Incident.timeline:type_name -> triflow.diagnosis.v1.TimelineEvent
+	10, // 13: triflow.diagnosis.v1.Incident.feedback:type_name -> triflow.diagnosis.v1.Feedback
+	39, // 14: triflow.diagnosis.v1.TimelineEvent.time:type_name -> google.protobuf.Timestamp
+	4,  // 15: triflow.diagnosis.v1.TimelineEvent.kind:type_name -> triflow.diagnosis.v1.TimelineEventKind
+	1,  // 16: triflow.diagnosis.v1.Feedback.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	39, // 17: triflow.diagnosis.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
+	1,  // 18: triflow.diagnosis.v1.Cause.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	14, // 19: triflow.diagnosis.v1.Cause.evidence:type_name -> triflow.diagnosis.v1.Evidence
+	1,  // 20: triflow.diagnosis.v1.Cause.mechanism:type_name -> triflow.diagnosis.v1.CauseKind
+	12, // 21: triflow.diagnosis.v1.Cause.why_chain:type_name -> triflow.diagnosis.v1.WhyStep
+	14, // 22: triflow.diagnosis.v1.WhyStep.evidence:type_name -> triflow.diagnosis.v1.Evidence
+	1,  // 23: triflow.diagnosis.v1.RejectedCause.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	40, // 24: triflow.diagnosis.v1.Evidence.series:type_name -> triflow.anomaly.v1.Anomaly
+	17, // 25: triflow.diagnosis.v1.Evidence.edge:type_name -> triflow.diagnosis.v1.EdgeEvidence
+	18, // 26: triflow.diagnosis.v1.Evidence.trace:type_name -> triflow.diagnosis.v1.TraceEvidence
+	19, // 27: triflow.diagnosis.v1.Evidence.log_template:type_name -> triflow.diagnosis.v1.LogTemplateEvidence
+	15, // 28: triflow.diagnosis.v1.Evidence.chart:type_name -> triflow.diagnosis.v1.Chart
+	16, // 29: triflow.diagnosis.v1.Chart.points:type_name -> triflow.diagnosis.v1.ChartPoint
+	39, // 30: triflow.diagnosis.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
+	0,  // 31: triflow.diagnosis.v1.ListIncidentsRequest.state:type_name -> triflow.diagnosis.v1.IncidentState
+	7,  // 32: triflow.diagnosis.v1.ListIncidentsResponse.incidents:type_name -> triflow.diagnosis.v1.Incident
+	39, // 33: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_time:type_name -> google.protobuf.Timestamp
+	7,  // 34: triflow.diagnosis.v1.GetIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	39, // 35: triflow.diagnosis.v1.DiagnoseRequest.start_time:type_name -> google.protobuf.Timestamp
+	39, // 36: triflow.diagnosis.v1.DiagnoseRequest.end_time:type_name -> google.protobuf.Timestamp
+	7,  // 37: triflow.diagnosis.v1.DiagnoseResponse.diagnosis:type_name -> triflow.diagnosis.v1.Incident
+	7,  // 38: triflow.diagnosis.v1.DiagnoseResponse.concurrent:type_name -> triflow.diagnosis.v1.Incident
+	1,  // 39: triflow.diagnosis.v1.SubmitFeedbackRequest.kind:type_name -> triflow.diagnosis.v1.CauseKind
+	7,  // 40: triflow.diagnosis.v1.SubmitFeedbackResponse.incident:type_name -> triflow.diagnosis.v1.Incident
+	39, // 41: triflow.diagnosis.v1.Change.time:type_name -> google.protobuf.Timestamp
+	5,  // 42: triflow.diagnosis.v1.Change.kind:type_name -> triflow.diagnosis.v1.ChangeKind
+	5,  // 43: triflow.diagnosis.v1.ReportChangeRequest.kind:type_name -> triflow.diagnosis.v1.ChangeKind
+	39, // 44: triflow.diagnosis.v1.ReportChangeRequest.time:type_name -> google.protobuf.Timestamp
+	28, // 45: triflow.diagnosis.v1.ReportChangeResponse.change:type_name -> triflow.diagnosis.v1.Change
+	28, // 46: triflow.diagnosis.v1.ListChangesResponse.changes:type_name -> triflow.diagnosis.v1.Change
+	6,  // 47: triflow.diagnosis.v1.ServiceState.state:type_name -> triflow.diagnosis.v1.HealthState
+	34, // 48: triflow.diagnosis.v1.ServiceState.posterior:type_name -> triflow.diagnosis.v1.StatePosterior
+	33, // 49: triflow.diagnosis.v1.ListServiceStatesResponse.states:type_name -> triflow.diagnosis.v1.ServiceState
+	20, // 50: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
+	22, // 51: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
+	24, // 52: triflow.diagnosis.v1.DiagnosisService.Diagnose:input_type -> triflow.diagnosis.v1.DiagnoseRequest
+	26, // 53: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:input_type -> triflow.diagnosis.v1.SubmitFeedbackRequest
+	29, // 54: triflow.diagnosis.v1.DiagnosisService.ReportChange:input_type -> triflow.diagnosis.v1.ReportChangeRequest
+	31, // 55: triflow.diagnosis.v1.DiagnosisService.ListChanges:input_type -> triflow.diagnosis.v1.ListChangesRequest
+	35, // 56: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
+	37, // 57: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
+	21, // 58: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
+	23, // 59: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
+	25, // 60: triflow.diagnosis.v1.DiagnosisService.Diagnose:output_type -> triflow.diagnosis.v1.DiagnoseResponse
+	27, // 61: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:output_type -> triflow.diagnosis.v1.SubmitFeedbackResponse
+	30, // 62: triflow.diagnosis.v1.DiagnosisService.ReportChange:output_type -> triflow.diagnosis.v1.ReportChangeResponse
+	32, // 63: triflow.diagnosis.v1.DiagnosisService.ListChanges:output_type -> triflow.diagnosis.v1.ListChangesResponse
+	36, // 64: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
+	38, // 65: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
+	58, // [58:66] is the sub-list for method output_type
+	50, // [50:58] is the sub-list for method input_type
+	50, // [50:50] is the sub-list for extension type_name
+	50, // [50:50] is the sub-list for extension extendee
+	0,  // [0:50] is the sub-list for field type_name
 }
 
 func init() { file_triflow_diagnosis_v1_diagnosis_proto_init() }
@@ -1369,19 +3302,13 @@ func file_triflow_diagnosis_v1_diagnosis_proto_init() {
 	if File_triflow_diagnosis_v1_diagnosis_proto != nil {
 		return
 	}
-	file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[2].OneofWrappers = []any{
-		(*Evidence_Series)(nil),
-		(*Evidence_Edge)(nil),
-		(*Evidence_Trace)(nil),
-		(*Evidence_LogTemplate)(nil),
-	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_diagnosis_v1_diagnosis_proto_rawDesc), len(file_triflow_diagnosis_v1_diagnosis_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   15,
+			NumEnums:      7,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

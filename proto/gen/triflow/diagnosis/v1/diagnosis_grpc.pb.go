@@ -23,6 +23,10 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	DiagnosisService_ListIncidents_FullMethodName     = "/triflow.diagnosis.v1.DiagnosisService/ListIncidents"
 	DiagnosisService_GetIncident_FullMethodName       = "/triflow.diagnosis.v1.DiagnosisService/GetIncident"
+	DiagnosisService_Diagnose_FullMethodName          = "/triflow.diagnosis.v1.DiagnosisService/Diagnose"
+	DiagnosisService_SubmitFeedback_FullMethodName    = "/triflow.diagnosis.v1.DiagnosisService/SubmitFeedback"
+	DiagnosisService_ReportChange_FullMethodName      = "/triflow.diagnosis.v1.DiagnosisService/ReportChange"
+	DiagnosisService_ListChanges_FullMethodName       = "/triflow.diagnosis.v1.DiagnosisService/ListChanges"
 	DiagnosisService_ListServiceStates_FullMethodName = "/triflow.diagnosis.v1.DiagnosisService/ListServiceStates"
 	DiagnosisService_ListTenants_FullMethodName       = "/triflow.diagnosis.v1.DiagnosisService/ListTenants"
 )
@@ -31,15 +35,27 @@ const (
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// DiagnosisService groups anomalies into incidents and ranks their causes. All methods except
-// ListTenants are scoped to the caller's tenant.
+// DiagnosisService finds incidents and ranks their causes. All methods except ListTenants
+// are scoped to the caller's tenant.
 type DiagnosisServiceClient interface {
 	// ListIncidents lists incidents, latest first. Errors: INVALID_ARGUMENT.
 	ListIncidents(ctx context.Context, in *ListIncidentsRequest, opts ...grpc.CallOption) (*ListIncidentsResponse, error)
 	// GetIncident returns one incident with all evidence. Errors: NOT_FOUND.
 	GetIncident(ctx context.Context, in *GetIncidentRequest, opts ...grpc.CallOption) (*GetIncidentResponse, error)
-	// ListServiceStates returns the state of every known service. While the anomaly service is
-	// unreachable, no service is HEALTHY. Errors: UNAVAILABLE if no services are known in that case.
+	// Diagnose explains the symptoms in a time range, whether or not it has an incident. The result is
+	// not stored. Errors: INVALID_ARGUMENT; NOT_FOUND (the service has no telemetry); UNAVAILABLE.
+	Diagnose(ctx context.Context, in *DiagnoseRequest, opts ...grpc.CallOption) (*DiagnoseResponse, error)
+	// SubmitFeedback confirms or corrects the cause of an incident, replacing earlier feedback on it.
+	// Later diagnoses of the tenant learn from it. Errors: INVALID_ARGUMENT; NOT_FOUND.
+	SubmitFeedback(ctx context.Context, in *SubmitFeedbackRequest, opts ...grpc.CallOption) (*SubmitFeedbackResponse, error)
+	// ReportChange records a deploy, configuration change or feature flag change as evidence. It is
+	// idempotent if the time is set. Errors: INVALID_ARGUMENT.
+	ReportChange(ctx context.Context, in *ReportChangeRequest, opts ...grpc.CallOption) (*ReportChangeResponse, error)
+	// ListChanges lists reported changes, latest first. Changes derived from telemetry appear only in
+	// incidents and diagnoses. Errors: INVALID_ARGUMENT.
+	ListChanges(ctx context.Context, in *ListChangesRequest, opts ...grpc.CallOption) (*ListChangesResponse, error)
+	// ListServiceStates returns the state of every known service. While telemetry cannot be read, no
+	// service is HEALTHY. Errors: UNAVAILABLE if no services are known in that case.
 	ListServiceStates(ctx context.Context, in *ListServiceStatesRequest, opts ...grpc.CallOption) (*ListServiceStatesResponse, error)
 	// ListTenants lists the tenants that have an open incident. It is not exposed by the gateway.
 	ListTenants(ctx context.Context, in *ListTenantsRequest, opts ...grpc.CallOption) (*ListTenantsResponse, error)
@@ -73,6 +89,46 @@ func (c *diagnosisServiceClient) GetIncident(ctx context.Context, in *GetInciden
 	return out, nil
 }
 
+func (c *diagnosisServiceClient) Diagnose(ctx context.Context, in *DiagnoseRequest, opts ...grpc.CallOption) (*DiagnoseResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DiagnoseResponse)
+	err := c.cc.Invoke(ctx, DiagnosisService_Diagnose_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *diagnosisServiceClient) SubmitFeedback(ctx context.Context, in *SubmitFeedbackRequest, opts ...grpc.CallOption) (*SubmitFeedbackResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SubmitFeedbackResponse)
+	err := c.cc.Invoke(ctx, DiagnosisService_SubmitFeedback_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *diagnosisServiceClient) ReportChange(ctx context.Context, in *ReportChangeRequest, opts ...grpc.CallOption) (*ReportChangeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReportChangeResponse)
+	err := c.cc.Invoke(ctx, DiagnosisService_ReportChange_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *diagnosisServiceClient) ListChanges(ctx context.Context, in *ListChangesRequest, opts ...grpc.CallOption) (*ListChangesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListChangesResponse)
+	err := c.cc.Invoke(ctx, DiagnosisService_ListChanges_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *diagnosisServiceClient) ListServiceStates(ctx context.Context, in *ListServiceStatesRequest, opts ...grpc.CallOption) (*ListServiceStatesResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListServiceStatesResponse)
@@ -97,15 +153,27 @@ func (c *diagnosisServiceClient) ListTenants(ctx context.Context, in *ListTenant
 // All implementations must embed UnimplementedDiagnosisServiceServer
 // for forward compatibility.
 //
-// DiagnosisService groups anomalies into incidents and ranks their causes. All methods except
-// ListTenants are scoped to the caller's tenant.
+// DiagnosisService finds incidents and ranks their causes. All methods except ListTenants
+// are scoped to the caller's tenant.
 type DiagnosisServiceServer interface {
 	// ListIncidents lists incidents, latest first. Errors: INVALID_ARGUMENT.
 	ListIncidents(context.Context, *ListIncidentsRequest) (*ListIncidentsResponse, error)
 	// GetIncident returns one incident with all evidence. Errors: NOT_FOUND.
 	GetIncident(context.Context, *GetIncidentRequest) (*GetIncidentResponse, error)
-	// ListServiceStates returns the state of every known service. While the anomaly service is
-	// unreachable, no service is HEALTHY. Errors: UNAVAILABLE if no services are known in that case.
+	// Diagnose explains the symptoms in a time range, whether or not it has an incident. The result is
+	// not stored. Errors: INVALID_ARGUMENT; NOT_FOUND (the service has no telemetry); UNAVAILABLE.
+	Diagnose(context.Context, *DiagnoseRequest) (*DiagnoseResponse, error)
+	// SubmitFeedback confirms or corrects the cause of an incident, replacing earlier feedback on it.
+	// Later diagnoses of the tenant learn from it. Errors: INVALID_ARGUMENT; NOT_FOUND.
+	SubmitFeedback(context.Context, *SubmitFeedbackRequest) (*SubmitFeedbackResponse, error)
+	// ReportChange records a deploy, configuration change or feature flag change as evidence. It is
+	// idempotent if the time is set. Errors: INVALID_ARGUMENT.
+	ReportChange(context.Context, *ReportChangeRequest) (*ReportChangeResponse, error)
+	// ListChanges lists reported changes, latest first. Changes derived from telemetry appear only in
+	// incidents and diagnoses. Errors: INVALID_ARGUMENT.
+	ListChanges(context.Context, *ListChangesRequest) (*ListChangesResponse, error)
+	// ListServiceStates returns the state of every known service. While telemetry cannot be read, no
+	// service is HEALTHY. Errors: UNAVAILABLE if no services are known in that case.
 	ListServiceStates(context.Context, *ListServiceStatesRequest) (*ListServiceStatesResponse, error)
 	// ListTenants lists the tenants that have an open incident. It is not exposed by the gateway.
 	ListTenants(context.Context, *ListTenantsRequest) (*ListTenantsResponse, error)
@@ -124,6 +192,18 @@ func (UnimplementedDiagnosisServiceServer) ListIncidents(context.Context, *ListI
 }
 func (UnimplementedDiagnosisServiceServer) GetIncident(context.Context, *GetIncidentRequest) (*GetIncidentResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetIncident not implemented")
+}
+func (UnimplementedDiagnosisServiceServer) Diagnose(context.Context, *DiagnoseRequest) (*DiagnoseResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Diagnose not implemented")
+}
+func (UnimplementedDiagnosisServiceServer) SubmitFeedback(context.Context, *SubmitFeedbackRequest) (*SubmitFeedbackResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SubmitFeedback not implemented")
+}
+func (UnimplementedDiagnosisServiceServer) ReportChange(context.Context, *ReportChangeRequest) (*ReportChangeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReportChange not implemented")
+}
+func (UnimplementedDiagnosisServiceServer) ListChanges(context.Context, *ListChangesRequest) (*ListChangesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListChanges not implemented")
 }
 func (UnimplementedDiagnosisServiceServer) ListServiceStates(context.Context, *ListServiceStatesRequest) (*ListServiceStatesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListServiceStates not implemented")
@@ -188,6 +268,78 @@ func _DiagnosisService_GetIncident_Handler(srv interface{}, ctx context.Context,
 	return interceptor(ctx, in, info, handler)
 }
 
+func _DiagnosisService_Diagnose_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DiagnoseRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DiagnosisServiceServer).Diagnose(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DiagnosisService_Diagnose_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DiagnosisServiceServer).Diagnose(ctx, req.(*DiagnoseRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _DiagnosisService_SubmitFeedback_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SubmitFeedbackRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DiagnosisServiceServer).SubmitFeedback(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DiagnosisService_SubmitFeedback_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DiagnosisServiceServer).SubmitFeedback(ctx, req.(*SubmitFeedbackRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _DiagnosisService_ReportChange_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReportChangeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DiagnosisServiceServer).ReportChange(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DiagnosisService_ReportChange_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DiagnosisServiceServer).ReportChange(ctx, req.(*ReportChangeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _DiagnosisService_ListChanges_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListChangesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DiagnosisServiceServer).ListChanges(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DiagnosisService_ListChanges_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DiagnosisServiceServer).ListChanges(ctx, req.(*ListChangesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _DiagnosisService_ListServiceStates_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListServiceStatesRequest)
 	if err := dec(in); err != nil {
@@ -238,6 +390,22 @@ var DiagnosisService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetIncident",
 			Handler:    _DiagnosisService_GetIncident_Handler,
+		},
+		{
+			MethodName: "Diagnose",
+			Handler:    _DiagnosisService_Diagnose_Handler,
+		},
+		{
+			MethodName: "SubmitFeedback",
+			Handler:    _DiagnosisService_SubmitFeedback_Handler,
+		},
+		{
+			MethodName: "ReportChange",
+			Handler:    _DiagnosisService_ReportChange_Handler,
+		},
+		{
+			MethodName: "ListChanges",
+			Handler:    _DiagnosisService_ListChanges_Handler,
 		},
 		{
 			MethodName: "ListServiceStates",

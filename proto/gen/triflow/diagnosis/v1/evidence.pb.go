@@ -27,8 +27,11 @@ const (
 type ExportEvidenceRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// (start_time, end_time]. They default to the start and end of the tenant's data.
-	StartTime     *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
-	EndTime       *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
+	StartTime *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	EndTime   *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
+	// Instead of a time range, export the exact input of an incident's stored diagnosis, including the
+	// knowledge base and feedback.
+	IncidentId    string `protobuf:"bytes,3,opt,name=incident_id,json=incidentId,proto3" json:"incident_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -75,6 +78,13 @@ func (x *ExportEvidenceRequest) GetEndTime() *timestamppb.Timestamp {
 		return x.EndTime
 	}
 	return nil
+}
+
+func (x *ExportEvidenceRequest) GetIncidentId() string {
+	if x != nil {
+		return x.IncidentId
+	}
+	return ""
 }
 
 // ExportEvidenceResponse contains a bundle.
@@ -126,11 +136,13 @@ var File_triflow_diagnosis_v1_evidence_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_evidence_proto_rawDesc = "" +
 	"\n" +
-	"#triflow/diagnosis/v1/evidence.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\x89\x01\n" +
+	"#triflow/diagnosis/v1/evidence.proto\x12\x14triflow.diagnosis.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xaa\x01\n" +
 	"\x15ExportEvidenceRequest\x129\n" +
 	"\n" +
 	"start_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
-	"\bend_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\"0\n" +
+	"\bend_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12\x1f\n" +
+	"\vincident_id\x18\x03 \x01(\tR\n" +
+	"incidentId\"0\n" +
 	"\x16ExportEvidenceResponse\x12\x16\n" +
 	"\x06bundle\x18\x01 \x01(\fR\x06bundle2\x99\x01\n" +
 	"\x0fEvidenceService\x12\x85\x01\n" +

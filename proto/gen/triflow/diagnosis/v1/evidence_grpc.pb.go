@@ -29,7 +29,7 @@ const (
 // EvidenceService exports the telemetry that diagnosis analyzes. It is scoped to the caller's tenant.
 type EvidenceServiceClient interface {
 	// ExportEvidence returns a bundle for `triflow diagnose`. Over REST, the response body is the
-	// file. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED (narrow the time range); UNAVAILABLE.
+	// file. Errors: INVALID_ARGUMENT; NOT_FOUND; RESOURCE_EXHAUSTED (narrow the time range); UNAVAILABLE.
 	ExportEvidence(ctx context.Context, in *ExportEvidenceRequest, opts ...grpc.CallOption) (*ExportEvidenceResponse, error)
 }
 
@@ -58,7 +58,7 @@ func (c *evidenceServiceClient) ExportEvidence(ctx context.Context, in *ExportEv
 // EvidenceService exports the telemetry that diagnosis analyzes. It is scoped to the caller's tenant.
 type EvidenceServiceServer interface {
 	// ExportEvidence returns a bundle for `triflow diagnose`. Over REST, the response body is the
-	// file. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED (narrow the time range); UNAVAILABLE.
+	// file. Errors: INVALID_ARGUMENT; NOT_FOUND; RESOURCE_EXHAUSTED (narrow the time range); UNAVAILABLE.
 	ExportEvidence(context.Context, *ExportEvidenceRequest) (*ExportEvidenceResponse, error)
 	mustEmbedUnimplementedEvidenceServiceServer()
 }

@@ -40,6 +40,18 @@ const (
 	// DiagnosisServiceGetIncidentProcedure is the fully-qualified name of the DiagnosisService's
 	// GetIncident RPC.
 	DiagnosisServiceGetIncidentProcedure = "/triflow.diagnosis.v1.DiagnosisService/GetIncident"
+	// DiagnosisServiceDiagnoseProcedure is the fully-qualified name of the DiagnosisService's Diagnose
+	// RPC.
+	DiagnosisServiceDiagnoseProcedure = "/triflow.diagnosis.v1.DiagnosisService/Diagnose"
+	// DiagnosisServiceSubmitFeedbackProcedure is the fully-qualified name of the DiagnosisService's
+	// SubmitFeedback RPC.
+	DiagnosisServiceSubmitFeedbackProcedure = "/triflow.diagnosis.v1.DiagnosisService/SubmitFeedback"
+	// DiagnosisServiceReportChangeProcedure is the fully-qualified name of the DiagnosisService's
+	// ReportChange RPC.
+	DiagnosisServiceReportChangeProcedure = "/triflow.diagnosis.v1.DiagnosisService/ReportChange"
+	// DiagnosisServiceListChangesProcedure is the fully-qualified name of the DiagnosisService's
+	// ListChanges RPC.
+	DiagnosisServiceListChangesProcedure = "/triflow.diagnosis.v1.DiagnosisService/ListChanges"
 	// DiagnosisServiceListServiceStatesProcedure is the fully-qualified name of the DiagnosisService's
 	// ListServiceStates RPC.
 	DiagnosisServiceListServiceStatesProcedure = "/triflow.diagnosis.v1.DiagnosisService/ListServiceStates"
@@ -54,8 +66,20 @@ type DiagnosisServiceClient interface {
 	ListIncidents(context.Context, *connect.Request[v1.ListIncidentsRequest]) (*connect.Response[v1.ListIncidentsResponse], error)
 	// GetIncident returns one incident with all evidence. Errors: NOT_FOUND.
 	GetIncident(context.Context, *connect.Request[v1.GetIncidentRequest]) (*connect.Response[v1.GetIncidentResponse], error)
-	// ListServiceStates returns the state of every known service. While the anomaly service is
-	// unreachable, no service is HEALTHY. Errors: UNAVAILABLE if no services are known in that case.
+	// Diagnose explains the symptoms in a time range, whether or not it has an incident. The result is
+	// not stored. Errors: INVALID_ARGUMENT; NOT_FOUND (the service has no telemetry); UNAVAILABLE.
+	Diagnose(context.Context, *connect.Request[v1.DiagnoseRequest]) (*connect.Response[v1.DiagnoseResponse], error)
+	// SubmitFeedback confirms or corrects the cause of an incident, replacing earlier feedback on it.
+	// Later diagnoses of the tenant learn from it. Errors: INVALID_ARGUMENT; NOT_FOUND.
+	SubmitFeedback(context.Context, *connect.Request[v1.SubmitFeedbackRequest]) (*connect.Response[v1.SubmitFeedbackResponse], error)
+	// ReportChange records a deploy, configuration change or feature flag change as evidence. It is
+	// idempotent if the time is set. Errors: INVALID_ARGUMENT.
+	ReportChange(context.Context, *connect.Request[v1.ReportChangeRequest]) (*connect.Response[v1.ReportChangeResponse], error)
+	// ListChanges lists reported changes, latest first. Changes derived from telemetry appear only in
+	// incidents and diagnoses. Errors: INVALID_ARGUMENT.
+	ListChanges(context.Context, *connect.Request[v1.ListChangesRequest]) (*connect.Response[v1.ListChangesResponse], error)
+	// ListServiceStates returns the state of every known service. While telemetry cannot be read, no
+	// service is HEALTHY. Errors: UNAVAILABLE if no services are known in that case.
 	ListServiceStates(context.Context, *connect.Request[v1.ListServiceStatesRequest]) (*connect.Response[v1.ListServiceStatesResponse], error)
 	// ListTenants lists the tenants that have an open incident. It is not exposed by the gateway.
 	ListTenants(context.Context, *connect.Request[v1.ListTenantsRequest]) (*connect.Response[v1.ListTenantsResponse], error)
@@ -84,6 +108,30 @@ func NewDiagnosisServiceClient(httpClient connect.HTTPClient, baseURL string, op
 			connect.WithSchema(diagnosisServiceMethods.ByName("GetIncident")),
 			connect.WithClientOptions(opts...),
 		),
+		diagnose: connect.NewClient[v1.DiagnoseRequest, v1.DiagnoseResponse](
+			httpClient,
+			baseURL+DiagnosisServiceDiagnoseProcedure,
+			connect.WithSchema(diagnosisServiceMethods.ByName("Diagnose")),
+			connect.WithClientOptions(opts...),
+		),
+		submitFeedback: connect.NewClient[v1.SubmitFeedbackRequest, v1.SubmitFeedbackResponse](
+			httpClient,
+			baseURL+DiagnosisServiceSubmitFeedbackProcedure,
+			connect.WithSchema(diagnosisServiceMethods.ByName("SubmitFeedback")),
+			connect.WithClientOptions(opts...),
+		),
+		reportChange: connect.NewClient[v1.ReportChangeRequest, v1.ReportChangeResponse](
+			httpClient,
+			baseURL+DiagnosisServiceReportChangeProcedure,
+			connect.WithSchema(diagnosisServiceMethods.ByName("ReportChange")),
+			connect.WithClientOptions(opts...),
+		),
+		listChanges: connect.NewClient[v1.ListChangesRequest, v1.ListChangesResponse](
+			httpClient,
+			baseURL+DiagnosisServiceListChangesProcedure,
+			connect.WithSchema(diagnosisServiceMethods.ByName("ListChanges")),
+			connect.WithClientOptions(opts...),
+		),
 		listServiceStates: connect.NewClient[v1.ListServiceStatesRequest, v1.ListServiceStatesResponse](
 			httpClient,
 			baseURL+DiagnosisServiceListServiceStatesProcedure,
@@ -103,6 +151,10 @@ func NewDiagnosisServiceClient(httpClient connect.HTTPClient, baseURL string, op
 type diagnosisServiceClient struct {
 	listIncidents     *connect.Client[v1.ListIncidentsRequest, v1.ListIncidentsResponse]
 	getIncident       *connect.Client[v1.GetIncidentRequest, v1.GetIncidentResponse]
+	diagnose          *connect.Client[v1.DiagnoseRequest, v1.DiagnoseResponse]
+	submitFeedback    *connect.Client[v1.SubmitFeedbackRequest, v1.SubmitFeedbackResponse]
+	reportChange      *connect.Client[v1.ReportChangeRequest, v1.ReportChangeResponse]
+	listChanges       *connect.Client[v1.ListChangesRequest, v1.ListChangesResponse]
 	listServiceStates *connect.Client[v1.ListServiceStatesRequest, v1.ListServiceStatesResponse]
 	listTenants       *connect.Client[v1.ListTenantsRequest, v1.ListTenantsResponse]
 }
@@ -115,6 +167,26 @@ func (c *diagnosisServiceClient) ListIncidents(ctx context.Context, req *connect
 // GetIncident calls triflow.diagnosis.v1.DiagnosisService.GetIncident.
 func (c *diagnosisServiceClient) GetIncident(ctx context.Context, req *connect.Request[v1.GetIncidentRequest]) (*connect.Response[v1.GetIncidentResponse], error) {
 	return c.getIncident.CallUnary(ctx, req)
+}
+
+// Diagnose calls triflow.diagnosis.v1.DiagnosisService.Diagnose.
+func (c *diagnosisServiceClient) Diagnose(ctx context.Context, req *connect.Request[v1.DiagnoseRequest]) (*connect.Response[v1.DiagnoseResponse], error) {
+	return c.diagnose.CallUnary(ctx, req)
+}
+
+// SubmitFeedback calls triflow.diagnosis.v1.DiagnosisService.SubmitFeedback.
+func (c *diagnosisServiceClient) SubmitFeedback(ctx context.Context, req *connect.Request[v1.SubmitFeedbackRequest]) (*connect.Response[v1.SubmitFeedbackResponse], error) {
+	return c.submitFeedback.CallUnary(ctx, req)
+}
+
+// ReportChange calls triflow.diagnosis.v1.DiagnosisService.ReportChange.
+func (c *diagnosisServiceClient) ReportChange(ctx context.Context, req *connect.Request[v1.ReportChangeRequest]) (*connect.Response[v1.ReportChangeResponse], error) {
+	return c.reportChange.CallUnary(ctx, req)
+}
+
+// ListChanges calls triflow.diagnosis.v1.DiagnosisService.ListChanges.
+func (c *diagnosisServiceClient) ListChanges(ctx context.Context, req *connect.Request[v1.ListChangesRequest]) (*connect.Response[v1.ListChangesResponse], error) {
+	return c.listChanges.CallUnary(ctx, req)
 }
 
 // ListServiceStates calls triflow.diagnosis.v1.DiagnosisService.ListServiceStates.
@@ -134,8 +206,20 @@ type DiagnosisServiceHandler interface {
 	ListIncidents(context.Context, *connect.Request[v1.ListIncidentsRequest]) (*connect.Response[v1.ListIncidentsResponse], error)
 	// GetIncident returns one incident with all evidence. Errors: NOT_FOUND.
 	GetIncident(context.Context, *connect.Request[v1.GetIncidentRequest]) (*connect.Response[v1.GetIncidentResponse], error)
-	// ListServiceStates returns the state of every known service. While the anomaly service is
-	// unreachable, no service is HEALTHY. Errors: UNAVAILABLE if no services are known in that case.
+	// Diagnose explains the symptoms in a time range, whether or not it has an incident. The result is
+	// not stored. Errors: INVALID_ARGUMENT; NOT_FOUND (the service has no telemetry); UNAVAILABLE.
+	Diagnose(context.Context, *connect.Request[v1.DiagnoseRequest]) (*connect.Response[v1.DiagnoseResponse], error)
+	// SubmitFeedback confirms or corrects the cause of an incident, replacing earlier feedback on it.
+	// Later diagnoses of the tenant learn from it. Errors: INVALID_ARGUMENT; NOT_FOUND.
+	SubmitFeedback(context.Context, *connect.Request[v1.SubmitFeedbackRequest]) (*connect.Response[v1.SubmitFeedbackResponse], error)
+	// ReportChange records a deploy, configuration change or feature flag change as evidence. It is
+	// idempotent if the time is set. Errors: INVALID_ARGUMENT.
+	ReportChange(context.Context, *connect.Request[v1.ReportChangeRequest]) (*connect.Response[v1.ReportChangeResponse], error)
+	// ListChanges lists reported changes, latest first. Changes derived from telemetry appear only in
+	// incidents and diagnoses. Errors: INVALID_ARGUMENT.
+	ListChanges(context.Context, *connect.Request[v1.ListChangesRequest]) (*connect.Response[v1.ListChangesResponse], error)
+	// ListServiceStates returns the state of every known service. While telemetry cannot be read, no
+	// service is HEALTHY. Errors: UNAVAILABLE if no services are known in that case.
 	ListServiceStates(context.Context, *connect.Request[v1.ListServiceStatesRequest]) (*connect.Response[v1.ListServiceStatesResponse], error)
 	// ListTenants lists the tenants that have an open incident. It is not exposed by the gateway.
 	ListTenants(context.Context, *connect.Request[v1.ListTenantsRequest]) (*connect.Response[v1.ListTenantsResponse], error)
@@ -160,6 +244,30 @@ func NewDiagnosisServiceHandler(svc DiagnosisServiceHandler, opts ...connect.Han
 		connect.WithSchema(diagnosisServiceMethods.ByName("GetIncident")),
 		connect.WithHandlerOptions(opts...),
 	)
+	diagnosisServiceDiagnoseHandler := connect.NewUnaryHandler(
+		DiagnosisServiceDiagnoseProcedure,
+		svc.Diagnose,
+		connect.WithSchema(diagnosisServiceMethods.ByName("Diagnose")),
+		connect.WithHandlerOptions(opts...),
+	)
+	diagnosisServiceSubmitFeedbackHandler := connect.NewUnaryHandler(
+		DiagnosisServiceSubmitFeedbackProcedure,
+		svc.SubmitFeedback,
+		connect.WithSchema(diagnosisServiceMethods.ByName("SubmitFeedback")),
+		connect.WithHandlerOptions(opts...),
+	)
+	diagnosisServiceReportChangeHandler := connect.NewUnaryHandler(
+		DiagnosisServiceReportChangeProcedure,
+		svc.ReportChange,
+		connect.WithSchema(diagnosisServiceMethods.ByName("ReportChange")),
+		connect.WithHandlerOptions(opts...),
+	)
+	diagnosisServiceListChangesHandler := connect.NewUnaryHandler(
+		DiagnosisServiceListChangesProcedure,
+		svc.ListChanges,
+		connect.WithSchema(diagnosisServiceMethods.ByName("ListChanges")),
+		connect.WithHandlerOptions(opts...),
+	)
 	diagnosisServiceListServiceStatesHandler := connect.NewUnaryHandler(
 		DiagnosisServiceListServiceStatesProcedure,
 		svc.ListServiceStates,
@@ -178,6 +286,14 @@ func NewDiagnosisServiceHandler(svc DiagnosisServiceHandler, opts ...connect.Han
 			diagnosisServiceListIncidentsHandler.ServeHTTP(w, r)
 		case DiagnosisServiceGetIncidentProcedure:
 			diagnosisServiceGetIncidentHandler.ServeHTTP(w, r)
+		case DiagnosisServiceDiagnoseProcedure:
+			diagnosisServiceDiagnoseHandler.ServeHTTP(w, r)
+		case DiagnosisServiceSubmitFeedbackProcedure:
+			diagnosisServiceSubmitFeedbackHandler.ServeHTTP(w, r)
+		case DiagnosisServiceReportChangeProcedure:
+			diagnosisServiceReportChangeHandler.ServeHTTP(w, r)
+		case DiagnosisServiceListChangesProcedure:
+			diagnosisServiceListChangesHandler.ServeHTTP(w, r)
 		case DiagnosisServiceListServiceStatesProcedure:
 			diagnosisServiceListServiceStatesHandler.ServeHTTP(w, r)
 		case DiagnosisServiceListTenantsProcedure:
@@ -197,6 +313,22 @@ func (UnimplementedDiagnosisServiceHandler) ListIncidents(context.Context, *conn
 
 func (UnimplementedDiagnosisServiceHandler) GetIncident(context.Context, *connect.Request[v1.GetIncidentRequest]) (*connect.Response[v1.GetIncidentResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.GetIncident is not implemented"))
+}
+
+func (UnimplementedDiagnosisServiceHandler) Diagnose(context.Context, *connect.Request[v1.DiagnoseRequest]) (*connect.Response[v1.DiagnoseResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.Diagnose is not implemented"))
+}
+
+func (UnimplementedDiagnosisServiceHandler) SubmitFeedback(context.Context, *connect.Request[v1.SubmitFeedbackRequest]) (*connect.Response[v1.SubmitFeedbackResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.SubmitFeedback is not implemented"))
+}
+
+func (UnimplementedDiagnosisServiceHandler) ReportChange(context.Context, *connect.Request[v1.ReportChangeRequest]) (*connect.Response[v1.ReportChangeResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.ReportChange is not implemented"))
+}
+
+func (UnimplementedDiagnosisServiceHandler) ListChanges(context.Context, *connect.Request[v1.ListChangesRequest]) (*connect.Response[v1.ListChangesResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.ListChanges is not implemented"))
 }
 
 func (UnimplementedDiagnosisServiceHandler) ListServiceStates(context.Context, *connect.Request[v1.ListServiceStatesRequest]) (*connect.Response[v1.ListServiceStatesResponse], error) {

@@ -41,7 +41,7 @@ const (
 // EvidenceServiceClient is a client for the triflow.diagnosis.v1.EvidenceService service.
 type EvidenceServiceClient interface {
 	// ExportEvidence returns a bundle for `triflow diagnose`. Over REST, the response body is the
-	// file. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED (narrow the time range); UNAVAILABLE.
+	// file. Errors: INVALID_ARGUMENT; NOT_FOUND; RESOURCE_EXHAUSTED (narrow the time range); UNAVAILABLE.
 	ExportEvidence(context.Context, *connect.Request[v1.ExportEvidenceRequest]) (*connect.Response[v1.ExportEvidenceResponse], error)
 }
 
@@ -78,7 +78,7 @@ func (c *evidenceServiceClient) ExportEvidence(ctx context.Context, req *connect
 // EvidenceServiceHandler is an implementation of the triflow.diagnosis.v1.EvidenceService service.
 type EvidenceServiceHandler interface {
 	// ExportEvidence returns a bundle for `triflow diagnose`. Over REST, the response body is the
-	// file. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED (narrow the time range); UNAVAILABLE.
+	// file. Errors: INVALID_ARGUMENT; NOT_FOUND; RESOURCE_EXHAUSTED (narrow the time range); UNAVAILABLE.
 	ExportEvidence(context.Context, *connect.Request[v1.ExportEvidenceRequest]) (*connect.Response[v1.ExportEvidenceResponse], error)
 }
 

@@ -17,17 +17,17 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/diagnosis/v1/diagnosis.proto.
  */
 export const file_triflow_diagnosis_v1_diagnosis: GenFile = /*@__PURE__*/
-  fileDesc("CiR0cmlmbG93L2RpYWdub3Npcy92MS9kaWFnbm9zaXMucHJvdG8SFHRyaWZsb3cuZGlhZ25vc2lzLnYxIpsDCghJbmNpZGVudBIKCgJpZBgBIAEoCRINCgV0aXRsZRgCIAEoCRIyCgVzdGF0ZRgDIAEoDjIjLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50U3RhdGUSLgoKc3RhcnRfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi8KC3VwZGF0ZV90aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIQCghzZXJ2aWNlcxgHIAMoCRIrCgZjYXVzZXMYCCADKAsyGy50cmlmbG93LmRpYWdub3Npcy52MS5DYXVzZRIuCglhbm9tYWxpZXMYCSADKAsyGy50cmlmbG93LmFub21hbHkudjEuQW5vbWFseRITCgtzZXJ2aWNlX2lkcxgKIAMoCRItCglsYXN0X3RpbWUYCyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIrYBCgVDYXVzZRIPCgdzZXJ2aWNlGAEgASgJEi0KBGtpbmQYAiABKA4yHy50cmlmbG93LmRpYWdub3Npcy52MS5DYXVzZUtpbmQSEgoKY29uZmlkZW5jZRgDIAEoARITCgtleHBsYW5hdGlvbhgEIAEoCRIwCghldmlkZW5jZRgFIAMoCzIeLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkV2aWRlbmNlEhIKCnNlcnZpY2VfaWQYBiABKAkigQIKCEV2aWRlbmNlEhEKCXN0YXRlbWVudBgBIAEoCRItCgZzZXJpZXMYAiABKAsyGy50cmlmbG93LmFub21hbHkudjEuQW5vbWFseUgAEjIKBGVkZ2UYAyABKAsyIi50cmlmbG93LmRpYWdub3Npcy52MS5FZGdlRXZpZGVuY2VIABI0CgV0cmFjZRgEIAEoCzIjLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlRyYWNlRXZpZGVuY2VIABJBCgxsb2dfdGVtcGxhdGUYBSABKAsyKS50cmlmbG93LmRpYWdub3Npcy52MS5Mb2dUZW1wbGF0ZUV2aWRlbmNlSABCBgoEZmFjdCJUCgxFZGdlRXZpZGVuY2USDgoGY2xpZW50GAEgASgJEg4KBnNlcnZlchgCIAEoCRIRCgljbGllbnRfaWQYAyABKAkSEQoJc2VydmVyX2lkGAQgASgJIiEKDVRyYWNlRXZpZGVuY2USEAoIdHJhY2VfaWQYASABKAkiPAoTTG9nVGVtcGxhdGVFdmlkZW5jZRITCgt0ZW1wbGF0ZV9pZBgBIAEoCRIQCgh0ZW1wbGF0ZRgCIAEoCSKCAQoUTGlzdEluY2lkZW50c1JlcXVlc3QSMgoFc3RhdGUYASABKA4yIy50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudFN0YXRlEg8KB3NlcnZpY2UYAiABKAkSEQoJcGFnZV9zaXplGAMgASgFEhIKCnBhZ2VfdG9rZW4YBCABKAkiYwoVTGlzdEluY2lkZW50c1Jlc3BvbnNlEjEKCWluY2lkZW50cxgBIAMoCzIeLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50EhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSIgChJHZXRJbmNpZGVudFJlcXVlc3QSCgoCaWQYASABKAkiRwoTR2V0SW5jaWRlbnRSZXNwb25zZRIwCghpbmNpZGVudBgBIAEoCzIeLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50IooBCgxTZXJ2aWNlU3RhdGUSDwoHc2VydmljZRgBIAEoCRIwCgVzdGF0ZRgCIAEoDjIhLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkhlYWx0aFN0YXRlEg4KBnJlYXNvbhgDIAEoCRITCgtpbmNpZGVudF9pZBgEIAEoCRISCgpzZXJ2aWNlX2lkGAUgASgJIhoKGExpc3RTZXJ2aWNlU3RhdGVzUmVxdWVzdCJPChlMaXN0U2VydmljZVN0YXRlc1Jlc3BvbnNlEjIKBnN0YXRlcxgBIAMoCzIiLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlNlcnZpY2VTdGF0ZSIUChJMaXN0VGVuYW50c1JlcXVlc3QiJgoTTGlzdFRlbmFudHNSZXNwb25zZRIPCgd0ZW5hbnRzGAEgAygJKmUKDUluY2lkZW50U3RhdGUSHgoaSU5DSURFTlRfU1RBVEVfVU5TUEVDSUZJRUQQABIXChNJTkNJREVOVF9TVEFURV9PUEVOEAESGwoXSU5DSURFTlRfU1RBVEVfUkVTT0xWRUQQAiq/AQoJQ2F1c2VLaW5kEhoKFkNBVVNFX0tJTkRfVU5TUEVDSUZJRUQQABITCg9DQVVTRV9LSU5EX1NMT1cQARIWChJDQVVTRV9LSU5EX0ZBSUxJTkcQAhIYChRDQVVTRV9LSU5EX1NBVFVSQVRFRBADEhsKF0NBVVNFX0tJTkRfQ09OVEVYVF9MT1NUEAQSGgoWQ0FVU0VfS0lORF9SRVRSWV9TVE9STRAFEhYKEkNBVVNFX0tJTkRfVFJBRkZJQxAGKpQBCgtIZWFsdGhTdGF0ZRIcChhIRUFMVEhfU1RBVEVfVU5TUEVDSUZJRUQQABIYChRIRUFMVEhfU1RBVEVfSEVBTFRIWRABEhkKFUhFQUxUSF9TVEFURV9ERUdSQURFRBACEhgKFEhFQUxUSF9TVEFURV9GQUlMSU5HEAMSGAoUSEVBTFRIX1NUQVRFX1VOS05PV04QBDKYBAoQRGlhZ25vc2lzU2VydmljZRKDAQoNTGlzdEluY2lkZW50cxIqLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkxpc3RJbmNpZGVudHNSZXF1ZXN0GisudHJpZmxvdy5kaWFnbm9zaXMudjEuTGlzdEluY2lkZW50c1Jlc3BvbnNlIhmC0+STAhMSES9hcGkvdjEvaW5jaWRlbnRzEoIBCgtHZXRJbmNpZGVudBIoLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkdldEluY2lkZW50UmVxdWVzdBopLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkdldEluY2lkZW50UmVzcG9uc2UiHoLT5JMCGBIWL2FwaS92MS9pbmNpZGVudHMve2lkfRKUAQoRTGlzdFNlcnZpY2VTdGF0ZXMSLi50cmlmbG93LmRpYWdub3Npcy52MS5MaXN0U2VydmljZVN0YXRlc1JlcXVlc3QaLy50cmlmbG93LmRpYWdub3Npcy52MS5MaXN0U2VydmljZVN0YXRlc1Jlc3BvbnNlIh6C0+STAhgSFi9hcGkvdjEvc2VydmljZS1zdGF0ZXMSYgoLTGlzdFRlbmFudHMSKC50cmlmbG93LmRpYWdub3Npcy52MS5MaXN0VGVuYW50c1JlcXVlc3QaKS50cmlmbG93LmRpYWdub3Npcy52MS5MaXN0VGVuYW50c1Jlc3BvbnNlQuMBChhjb20udHJpZmxvdy5kaWFnbm9zaXMudjFCDkRpYWdub3Npc1Byb3RvUAFaRWdpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2RpYWdub3Npcy92MTtkaWFnbm9zaXN2MaICA1REWKoCFFRyaWZsb3cuRGlhZ25vc2lzLlYxygIUVHJpZmxvd1xEaWFnbm9zaXNcVjHiAiBUcmlmbG93XERpYWdub3Npc1xWMVxHUEJNZXRhZGF0YeoCFlRyaWZsb3c6OkRpYWdub3Npczo6VjFiBnByb3RvMw", [file_google_api_annotations, file_google_protobuf_timestamp, file_triflow_anomaly_v1_anomaly]);
+  fileDesc("CiR0cmlmbG93L2RpYWdub3Npcy92MS9kaWFnbm9zaXMucHJvdG8SFHRyaWZsb3cuZGlhZ25vc2lzLnYxIpMGCghJbmNpZGVudBIKCgJpZBgBIAEoCRINCgV0aXRsZRgCIAEoCRIyCgVzdGF0ZRgDIAEoDjIjLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50U3RhdGUSLgoKc3RhcnRfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi8KC3VwZGF0ZV90aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIQCghzZXJ2aWNlcxgHIAMoCRIrCgZjYXVzZXMYCCADKAsyGy50cmlmbG93LmRpYWdub3Npcy52MS5DYXVzZRIuCglhbm9tYWxpZXMYCSADKAsyGy50cmlmbG93LmFub21hbHkudjEuQW5vbWFseRITCgtzZXJ2aWNlX2lkcxgKIAMoCRItCglsYXN0X3RpbWUYCyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi4KB3ZlcmRpY3QYDCABKA4yHS50cmlmbG93LmRpYWdub3Npcy52MS5WZXJkaWN0EjAKCHNldmVyaXR5GA0gASgOMh4udHJpZmxvdy5kaWFnbm9zaXMudjEuU2V2ZXJpdHkSLAoGaW1wYWN0GA4gASgLMhwudHJpZmxvdy5kaWFnbm9zaXMudjEuSW1wYWN0EjwKD3JlamVjdGVkX2NhdXNlcxgPIAMoCzIjLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlJlamVjdGVkQ2F1c2USLQoHY2hhbmdlcxgQIAMoCzIcLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkNoYW5nZRI1Cgh0aW1lbGluZRgRIAMoCzIjLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlRpbWVsaW5lRXZlbnQSMAoIZmVlZGJhY2sYEiABKAsyHi50cmlmbG93LmRpYWdub3Npcy52MS5GZWVkYmFjaxIQCgh3YXJuaW5ncxgTIAMoCSJdCgZJbXBhY3QSDwoHc3VtbWFyeRgBIAEoCRIQCghyZXF1ZXN0cxgCIAEoARIXCg9mYWlsZWRfcmVxdWVzdHMYAyABKAESFwoPc2xvd2VkX3JlcXVlc3RzGAQgASgBIoUBCg1UaW1lbGluZUV2ZW50EigKBHRpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjUKBGtpbmQYAiABKA4yJy50cmlmbG93LmRpYWdub3Npcy52MS5UaW1lbGluZUV2ZW50S2luZBITCgtkZXNjcmlwdGlvbhgDIAEoCSLHAQoIRmVlZGJhY2sSEQoJY29uZmlybWVkGAEgASgIEg8KB3NlcnZpY2UYAiABKAkSEgoKc2VydmljZV9pZBgDIAEoCRItCgRraW5kGAQgASgOMh8udHJpZmxvdy5kaWFnbm9zaXMudjEuQ2F1c2VLaW5kEhIKCmZhdWx0X3R5cGUYBSABKAkSDwoHY29tbWVudBgGIAEoCRIvCgtjcmVhdGVfdGltZRgHIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAi3wMKBUNhdXNlEg8KB3NlcnZpY2UYASABKAkSLQoEa2luZBgCIAEoDjIfLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkNhdXNlS2luZBISCgpjb25maWRlbmNlGAMgASgBEhMKC2V4cGxhbmF0aW9uGAQgASgJEjAKCGV2aWRlbmNlGAUgAygLMh4udHJpZmxvdy5kaWFnbm9zaXMudjEuRXZpZGVuY2USEgoKc2VydmljZV9pZBgGIAEoCRISCgpmYXVsdF90eXBlGAcgASgJEjIKCW1lY2hhbmlzbRgIIAEoDjIfLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkNhdXNlS2luZBIRCglpbnN0YW5jZXMYCSADKAkSDwoHdmVyc2lvbhgKIAEoCRIMCgRub2RlGAsgASgJEgwKBHRpZWQYDCABKAgSDQoFdGl0bGUYDSABKAkSEgoKZXJyb3JfdGV4dBgOIAEoCRIwCgl3aHlfY2hhaW4YDyADKAsyHS50cmlmbG93LmRpYWdub3Npcy52MS5XaHlTdGVwEhgKEHByb3BhZ2F0aW9uX3BhdGgYECADKAkSHAoUYWZmZWN0ZWRfc2VydmljZV9pZHMYESADKAkSEgoKbmV4dF9zdGVwcxgSIAMoCSKCAQoHV2h5U3RlcBIQCghxdWVzdGlvbhgBIAEoCRIOCgZhbnN3ZXIYAiABKAkSDwoHc2VydmljZRgDIAEoCRISCgpzZXJ2aWNlX2lkGAQgASgJEjAKCGV2aWRlbmNlGAUgASgLMh4udHJpZmxvdy5kaWFnbm9zaXMudjEuRXZpZGVuY2UihwEKDVJlamVjdGVkQ2F1c2USDwoHc2VydmljZRgBIAEoCRISCgpzZXJ2aWNlX2lkGAIgASgJEi0KBGtpbmQYAyABKA4yHy50cmlmbG93LmRpYWdub3Npcy52MS5DYXVzZUtpbmQSEgoKZmF1bHRfdHlwZRgEIAEoCRIOCgZyZWFzb24YBSABKAki5wIKCEV2aWRlbmNlEhEKCXN0YXRlbWVudBgBIAEoCRIrCgZzZXJpZXMYAiABKAsyGy50cmlmbG93LmFub21hbHkudjEuQW5vbWFseRIwCgRlZGdlGAMgASgLMiIudHJpZmxvdy5kaWFnbm9zaXMudjEuRWRnZUV2aWRlbmNlEjIKBXRyYWNlGAQgASgLMiMudHJpZmxvdy5kaWFnbm9zaXMudjEuVHJhY2VFdmlkZW5jZRI/Cgxsb2dfdGVtcGxhdGUYBSABKAsyKS50cmlmbG93LmRpYWdub3Npcy52MS5Mb2dUZW1wbGF0ZUV2aWRlbmNlEg8KB3N5bXB0b20YBiABKAkSDwoHc2VydmljZRgHIAEoCRISCgpzZXJ2aWNlX2lkGAggASgJEhIKCmVycm9yX3RleHQYCSABKAkSKgoFY2hhcnQYCiABKAsyGy50cmlmbG93LmRpYWdub3Npcy52MS5DaGFydCJWCgVDaGFydBINCgV0aXRsZRgBIAEoCRIMCgR1bml0GAIgASgJEjAKBnBvaW50cxgDIAMoCzIgLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkNoYXJ0UG9pbnQiRQoKQ2hhcnRQb2ludBIoCgR0aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBINCgV2YWx1ZRgCIAEoASJUCgxFZGdlRXZpZGVuY2USDgoGY2xpZW50GAEgASgJEg4KBnNlcnZlchgCIAEoCRIRCgljbGllbnRfaWQYAyABKAkSEQoJc2VydmVyX2lkGAQgASgJIiEKDVRyYWNlRXZpZGVuY2USEAoIdHJhY2VfaWQYASABKAkiPAoTTG9nVGVtcGxhdGVFdmlkZW5jZRITCgt0ZW1wbGF0ZV9pZBgBIAEoCRIQCgh0ZW1wbGF0ZRgCIAEoCSKCAQoUTGlzdEluY2lkZW50c1JlcXVlc3QSMgoFc3RhdGUYASABKA4yIy50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudFN0YXRlEg8KB3NlcnZpY2UYAiABKAkSEQoJcGFnZV9zaXplGAMgASgFEhIKCnBhZ2VfdG9rZW4YBCABKAkilgEKFUxpc3RJbmNpZGVudHNSZXNwb25zZRIxCglpbmNpZGVudHMYASADKAsyHi50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudBIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkSMQoNYW5hbHl6ZWRfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiIAoSR2V0SW5jaWRlbnRSZXF1ZXN0EgoKAmlkGAEgASgJIkcKE0dldEluY2lkZW50UmVzcG9uc2USMAoIaW5jaWRlbnQYASABKAsyHi50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudCKAAQoPRGlhZ25vc2VSZXF1ZXN0Eg8KB3NlcnZpY2UYASABKAkSLgoKc3RhcnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wInkKEERpYWdub3NlUmVzcG9uc2USMQoJZGlhZ25vc2lzGAEgASgLMh4udHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnQSMgoKY29uY3VycmVudBgCIAMoCzIeLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50IogBChVTdWJtaXRGZWVkYmFja1JlcXVlc3QSCgoCaWQYASABKAkSDwoHc2VydmljZRgCIAEoCRItCgRraW5kGAMgASgOMh8udHJpZmxvdy5kaWFnbm9zaXMudjEuQ2F1c2VLaW5kEhIKCmZhdWx0X3R5cGUYBCABKAkSDwoHY29tbWVudBgFIAEoCSJKChZTdWJtaXRGZWVkYmFja1Jlc3BvbnNlEjAKCGluY2lkZW50GAEgASgLMh4udHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnQikQIKBkNoYW5nZRIoCgR0aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIuCgRraW5kGAIgASgOMiAudHJpZmxvdy5kaWFnbm9zaXMudjEuQ2hhbmdlS2luZBIPCgdzZXJ2aWNlGAMgASgJEhIKCnNlcnZpY2VfaWQYBCABKAkSEAoIaW5zdGFuY2UYBSABKAkSDwoHdmVyc2lvbhgGIAEoCRIYChBwcmV2aW91c192ZXJzaW9uGAcgASgJEg4KBnJlYXNvbhgIIAEoCRITCgtkZXNjcmlwdGlvbhgJIAEoCRISCgppbXBsaWNhdGVkGAogASgIEhIKCmFzc2Vzc21lbnQYCyABKAkiwAEKE1JlcG9ydENoYW5nZVJlcXVlc3QSDwoHc2VydmljZRgBIAEoCRIuCgRraW5kGAIgASgOMiAudHJpZmxvdy5kaWFnbm9zaXMudjEuQ2hhbmdlS2luZBIoCgR0aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIPCgd2ZXJzaW9uGAQgASgJEhgKEHByZXZpb3VzX3ZlcnNpb24YBSABKAkSEwoLZGVzY3JpcHRpb24YBiABKAkiRAoUUmVwb3J0Q2hhbmdlUmVzcG9uc2USLAoGY2hhbmdlGAEgASgLMhwudHJpZmxvdy5kaWFnbm9zaXMudjEuQ2hhbmdlIkwKEkxpc3RDaGFuZ2VzUmVxdWVzdBIPCgdzZXJ2aWNlGAEgASgJEhEKCXBhZ2Vfc2l6ZRgCIAEoBRISCgpwYWdlX3Rva2VuGAMgASgJIl0KE0xpc3RDaGFuZ2VzUmVzcG9uc2USLQoHY2hhbmdlcxgBIAMoCzIcLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkNoYW5nZRIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiwwEKDFNlcnZpY2VTdGF0ZRIPCgdzZXJ2aWNlGAEgASgJEjAKBXN0YXRlGAIgASgOMiEudHJpZmxvdy5kaWFnbm9zaXMudjEuSGVhbHRoU3RhdGUSDgoGcmVhc29uGAMgASgJEhMKC2luY2lkZW50X2lkGAQgASgJEhIKCnNlcnZpY2VfaWQYBSABKAkSNwoJcG9zdGVyaW9yGAYgASgLMiQudHJpZmxvdy5kaWFnbm9zaXMudjEuU3RhdGVQb3N0ZXJpb3IiVQoOU3RhdGVQb3N0ZXJpb3ISDwoHaGVhbHRoeRgBIAEoARIQCghkZWdyYWRlZBgCIAEoARIPCgdmYWlsaW5nGAMgASgBEg8KB3Vua25vd24YBCABKAEiGgoYTGlzdFNlcnZpY2VTdGF0ZXNSZXF1ZXN0Ik8KGUxpc3RTZXJ2aWNlU3RhdGVzUmVzcG9uc2USMgoGc3RhdGVzGAEgAygLMiIudHJpZmxvdy5kaWFnbm9zaXMudjEuU2VydmljZVN0YXRlIhQKEkxpc3RUZW5hbnRzUmVxdWVzdCImChNMaXN0VGVuYW50c1Jlc3BvbnNlEg8KB3RlbmFudHMYASADKAkqZQoNSW5jaWRlbnRTdGF0ZRIeChpJTkNJREVOVF9TVEFURV9VTlNQRUNJRklFRBAAEhcKE0lOQ0lERU5UX1NUQVRFX09QRU4QARIbChdJTkNJREVOVF9TVEFURV9SRVNPTFZFRBACKuEECglDYXVzZUtpbmQSGgoWQ0FVU0VfS0lORF9VTlNQRUNJRklFRBAAEhMKD0NBVVNFX0tJTkRfU0xPVxABEhYKEkNBVVNFX0tJTkRfRkFJTElORxACEhsKF0NBVVNFX0tJTkRfQ09OVEVYVF9MT1NUEAQSGgoWQ0FVU0VfS0lORF9SRVRSWV9TVE9STRAFEhYKEkNBVVNFX0tJTkRfVU5LTk9XThAHEhMKD0NBVVNFX0tJTkRfRE9XThAIEhIKDkNBVVNFX0tJTkRfQ1BVEAkSFQoRQ0FVU0VfS0lORF9NRU1PUlkQChITCg9DQVVTRV9LSU5EX0RJU0sQCxIeChpDQVVTRV9LSU5EX1BPT0xfRVhIQVVTVElPThAMEhcKE0NBVVNFX0tJTkRfUVVFVUVJTkcQDRIeChpDQVVTRV9LSU5EX1NMT1dfREVQRU5ERU5DWRAOEiUKIUNBVVNFX0tJTkRfVU5BVkFJTEFCTEVfREVQRU5ERU5DWRAPEhsKF0NBVVNFX0tJTkRfQ09OU1VNRVJfTEFHEBASGwoXQ0FVU0VfS0lORF9CQURfSU5TVEFOQ0UQERIXChNDQVVTRV9LSU5EX0JBRF9OT0RFEBISGQoVQ0FVU0VfS0lORF9CQURfREVQTE9ZEBMSGQoVQ0FVU0VfS0lORF9CQURfQ09ORklHEBQSFwoTQ0FVU0VfS0lORF9PVkVSTE9BRBAVEiAKHENBVVNFX0tJTkRfQ0hBTkdFRF9DT0RFX1BBVEgQFhIVChFDQVVTRV9LSU5EX0NVU1RPTRAXIgQIAxADIgQIBhAGKmcKB1ZlcmRpY3QSFwoTVkVSRElDVF9VTlNQRUNJRklFRBAAEhgKFFZFUkRJQ1RfSU5DT05DTFVTSVZFEAESEgoOVkVSRElDVF9MSUtFTFkQAhIVChFWRVJESUNUX0NPTkZJUk1FRBADKmMKCFNldmVyaXR5EhgKFFNFVkVSSVRZX1VOU1BFQ0lGSUVEEAASEgoOU0VWRVJJVFlfTUlOT1IQARISCg5TRVZFUklUWV9NQUpPUhACEhUKEVNFVkVSSVRZX0NSSVRJQ0FMEAMqhQIKEVRpbWVsaW5lRXZlbnRLaW5kEiMKH1RJTUVMSU5FX0VWRU5UX0tJTkRfVU5TUEVDSUZJRUQQABIeChpUSU1FTElORV9FVkVOVF9LSU5EX0NIQU5HRRABEh8KG1RJTUVMSU5FX0VWRU5UX0tJTkRfU1RBUlRFRBACEh8KG1RJTUVMSU5FX0VWRU5UX0tJTkRfU1lNUFRPTRADEiUKIVRJTUVMSU5FX0VWRU5UX0tJTkRfQ0FVU0VfQ0hBTkdFRBAEEiAKHFRJTUVMSU5FX0VWRU5UX0tJTkRfUkVTT0xWRUQQBRIgChxUSU1FTElORV9FVkVOVF9LSU5EX0ZFRURCQUNLEAYqtgEKCkNoYW5nZUtpbmQSGwoXQ0hBTkdFX0tJTkRfVU5TUEVDSUZJRUQQABIWChJDSEFOR0VfS0lORF9ERVBMT1kQARIWChJDSEFOR0VfS0lORF9DT05GSUcQAhIUChBDSEFOR0VfS0lORF9GTEFHEAMSFwoTQ0hBTkdFX0tJTkRfUkVTVEFSVBAEEhUKEUNIQU5HRV9LSU5EX1NDQUxFEAUSFQoRQ0hBTkdFX0tJTkRfRVZFTlQQBiqUAQoLSGVhbHRoU3RhdGUSHAoYSEVBTFRIX1NUQVRFX1VOU1BFQ0lGSUVEEAASGAoUSEVBTFRIX1NUQVRFX0hFQUxUSFkQARIZChVIRUFMVEhfU1RBVEVfREVHUkFERUQQAhIYChRIRUFMVEhfU1RBVEVfRkFJTElORxADEhgKFEhFQUxUSF9TVEFURV9VTktOT1dOEAQyqQgKEERpYWdub3Npc1NlcnZpY2USgwEKDUxpc3RJbmNpZGVudHMSKi50cmlmbG93LmRpYWdub3Npcy52MS5MaXN0SW5jaWRlbnRzUmVxdWVzdBorLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkxpc3RJbmNpZGVudHNSZXNwb25zZSIZgtPkkwITEhEvYXBpL3YxL2luY2lkZW50cxKCAQoLR2V0SW5jaWRlbnQSKC50cmlmbG93LmRpYWdub3Npcy52MS5HZXRJbmNpZGVudFJlcXVlc3QaKS50cmlmbG93LmRpYWdub3Npcy52MS5HZXRJbmNpZGVudFJlc3BvbnNlIh6C0+STAhgSFi9hcGkvdjEvaW5jaWRlbnRzL3tpZH0SdAoIRGlhZ25vc2USJS50cmlmbG93LmRpYWdub3Npcy52MS5EaWFnbm9zZVJlcXVlc3QaJi50cmlmbG93LmRpYWdub3Npcy52MS5EaWFnbm9zZVJlc3BvbnNlIhmC0+STAhMSES9hcGkvdjEvZGlhZ25vc2lzEpcBCg5TdWJtaXRGZWVkYmFjaxIrLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlN1Ym1pdEZlZWRiYWNrUmVxdWVzdBosLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlN1Ym1pdEZlZWRiYWNrUmVzcG9uc2UiKoLT5JMCJDoBKiIfL2FwaS92MS9pbmNpZGVudHMve2lkfS9mZWVkYmFjaxKBAQoMUmVwb3J0Q2hhbmdlEikudHJpZmxvdy5kaWFnbm9zaXMudjEuUmVwb3J0Q2hhbmdlUmVxdWVzdBoqLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlJlcG9ydENoYW5nZVJlc3BvbnNlIhqC0+STAhQ6ASoiDy9hcGkvdjEvY2hhbmdlcxJ7CgtMaXN0Q2hhbmdlcxIoLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkxpc3RDaGFuZ2VzUmVxdWVzdBopLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkxpc3RDaGFuZ2VzUmVzcG9uc2UiF4LT5JMCERIPL2FwaS92MS9jaGFuZ2VzEpQBChFMaXN0U2VydmljZVN0YXRlcxIuLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkxpc3RTZXJ2aWNlU3RhdGVzUmVxdWVzdBovLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkxpc3RTZXJ2aWNlU3RhdGVzUmVzcG9uc2UiHoLT5JMCGBIWL2FwaS92MS9zZXJ2aWNlLXN0YXRlcxJiCgtMaXN0VGVuYW50cxIoLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkxpc3RUZW5hbnRzUmVxdWVzdBopLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkxpc3RUZW5hbnRzUmVzcG9uc2VC4wEKGGNvbS50cmlmbG93LmRpYWdub3Npcy52MUIORGlhZ25vc2lzUHJvdG9QAVpFZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvZGlhZ25vc2lzL3YxO2RpYWdub3Npc3YxogIDVERYqgIUVHJpZmxvdy5EaWFnbm9zaXMuVjHKAhRUcmlmbG93XERpYWdub3Npc1xWMeICIFRyaWZsb3dcRGlhZ25vc2lzXFYxXEdQQk1ldGFkYXRh6gIWVHJpZmxvdzo6RGlhZ25vc2lzOjpWMWIGcHJvdG8z", [file_google_api_annotations, file_google_protobuf_timestamp, file_triflow_anomaly_v1_anomaly]);
 
 /**
- * Incident is a group of anomalies that are close in time and in the graph. Its times, except
- * update_time, come from the telemetry.
+ * Incident is the period in which one fault caused symptoms. Its times come from the telemetry,
+ * except for update_time and the times of feedback.
  *
  * @generated from message triflow.diagnosis.v1.Incident
  */
 export type Incident = Message<"triflow.diagnosis.v1.Incident"> & {
   /**
-   * ID that is unique within the tenant and sorts by start time.
+   * ID that is unique within the tenant and sorts by the start time that was first estimated.
    *
    * @generated from field: string id = 1;
    */
@@ -48,7 +48,7 @@ export type Incident = Message<"triflow.diagnosis.v1.Incident"> & {
   state: IncidentState;
 
   /**
-   * First anomaly.
+   * Start of the symptoms.
    *
    * @generated from field: google.protobuf.Timestamp start_time = 4;
    */
@@ -69,29 +69,29 @@ export type Incident = Message<"triflow.diagnosis.v1.Incident"> & {
   updateTime?: Timestamp | undefined;
 
   /**
-   * Names of the services with an anomaly, sorted.
+   * Names of the affected services, sorted.
    *
    * @generated from field: repeated string services = 7;
    */
   services: string[];
 
   /**
-   * Most probable first; equal confidence is a tie. The remaining probability is that of an
-   * unlisted cause.
+   * Most probable first. The remaining probability is that of an unlisted cause.
    *
    * @generated from field: repeated triflow.diagnosis.v1.Cause causes = 8;
    */
   causes: Cause[];
 
   /**
-   * The anomalies of the group.
+   * Anomalies of the affected services during the incident, oldest first. It may be empty, because
+   * incidents do not depend on the anomaly detector.
    *
    * @generated from field: repeated triflow.anomaly.v1.Anomaly anomalies = 9;
    */
   anomalies: Anomaly[];
 
   /**
-   * IDs of the services with an anomaly, sorted. An ID includes the namespace and environment.
+   * IDs of the affected services, sorted. An ID includes the namespace and environment.
    *
    * @generated from field: repeated string service_ids = 10;
    */
@@ -103,6 +103,56 @@ export type Incident = Message<"triflow.diagnosis.v1.Incident"> & {
    * @generated from field: google.protobuf.Timestamp last_time = 11;
    */
   lastTime?: Timestamp | undefined;
+
+  /**
+   * @generated from field: triflow.diagnosis.v1.Verdict verdict = 12;
+   */
+  verdict: Verdict;
+
+  /**
+   * @generated from field: triflow.diagnosis.v1.Severity severity = 13;
+   */
+  severity: Severity;
+
+  /**
+   * @generated from field: triflow.diagnosis.v1.Impact impact = 14;
+   */
+  impact?: Impact | undefined;
+
+  /**
+   * Plausible alternatives that the evidence does not support.
+   *
+   * @generated from field: repeated triflow.diagnosis.v1.RejectedCause rejected_causes = 15;
+   */
+  rejectedCauses: RejectedCause[];
+
+  /**
+   * Changes near the start, oldest first.
+   *
+   * @generated from field: repeated triflow.diagnosis.v1.Change changes = 16;
+   */
+  changes: Change[];
+
+  /**
+   * Oldest first.
+   *
+   * @generated from field: repeated triflow.diagnosis.v1.TimelineEvent timeline = 17;
+   */
+  timeline: TimelineEvent[];
+
+  /**
+   * Set once a user has confirmed or corrected the cause.
+   *
+   * @generated from field: triflow.diagnosis.v1.Feedback feedback = 18;
+   */
+  feedback?: Feedback | undefined;
+
+  /**
+   * Describes evidence that was unavailable or truncated.
+   *
+   * @generated from field: repeated string warnings = 19;
+   */
+  warnings: string[];
 };
 
 /**
@@ -113,13 +163,139 @@ export const IncidentSchema: GenMessage<Incident> = /*@__PURE__*/
   messageDesc(file_triflow_diagnosis_v1_diagnosis, 0);
 
 /**
+ * Impact counts requests at the outermost affected services. Counts are 0 if the telemetry has none.
+ *
+ * @generated from message triflow.diagnosis.v1.Impact
+ */
+export type Impact = Message<"triflow.diagnosis.v1.Impact"> & {
+  /**
+   * Human-readable description.
+   *
+   * @generated from field: string summary = 1;
+   */
+  summary: string;
+
+  /**
+   * Requests during the incident.
+   *
+   * @generated from field: double requests = 2;
+   */
+  requests: number;
+
+  /**
+   * Failed requests in excess of the baseline error ratio.
+   *
+   * @generated from field: double failed_requests = 3;
+   */
+  failedRequests: number;
+
+  /**
+   * Requests in intervals with abnormal latency.
+   *
+   * @generated from field: double slowed_requests = 4;
+   */
+  slowedRequests: number;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.Impact.
+ * Use `create(ImpactSchema)` to create a new message.
+ */
+export const ImpactSchema: GenMessage<Impact> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 1);
+
+/**
+ * TimelineEvent is an event in the history of an incident.
+ *
+ * @generated from message triflow.diagnosis.v1.TimelineEvent
+ */
+export type TimelineEvent = Message<"triflow.diagnosis.v1.TimelineEvent"> & {
+  /**
+   * @generated from field: google.protobuf.Timestamp time = 1;
+   */
+  time?: Timestamp | undefined;
+
+  /**
+   * @generated from field: triflow.diagnosis.v1.TimelineEventKind kind = 2;
+   */
+  kind: TimelineEventKind;
+
+  /**
+   * @generated from field: string description = 3;
+   */
+  description: string;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.TimelineEvent.
+ * Use `create(TimelineEventSchema)` to create a new message.
+ */
+export const TimelineEventSchema: GenMessage<TimelineEvent> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 2);
+
+/**
+ * Feedback is the true cause of an incident according to a user.
+ *
+ * @generated from message triflow.diagnosis.v1.Feedback
+ */
+export type Feedback = Message<"triflow.diagnosis.v1.Feedback"> & {
+  /**
+   * True if it matched the first cause when it was submitted, false for a correction.
+   *
+   * @generated from field: bool confirmed = 1;
+   */
+  confirmed: boolean;
+
+  /**
+   * Name and ID of the entity at fault.
+   *
+   * @generated from field: string service = 2;
+   */
+  service: string;
+
+  /**
+   * @generated from field: string service_id = 3;
+   */
+  serviceId: string;
+
+  /**
+   * The type, as in Cause.
+   *
+   * @generated from field: triflow.diagnosis.v1.CauseKind kind = 4;
+   */
+  kind: CauseKind;
+
+  /**
+   * @generated from field: string fault_type = 5;
+   */
+  faultType: string;
+
+  /**
+   * @generated from field: string comment = 6;
+   */
+  comment: string;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp create_time = 7;
+   */
+  createTime?: Timestamp | undefined;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.Feedback.
+ * Use `create(FeedbackSchema)` to create a new message.
+ */
+export const FeedbackSchema: GenMessage<Feedback> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 3);
+
+/**
  * Cause is a candidate root cause.
  *
  * @generated from message triflow.diagnosis.v1.Cause
  */
 export type Cause = Message<"triflow.diagnosis.v1.Cause"> & {
   /**
-   * Name of the service at fault.
+   * Name of the service, dependency or host at fault.
    *
    * @generated from field: string service = 1;
    */
@@ -145,7 +321,7 @@ export type Cause = Message<"triflow.diagnosis.v1.Cause"> & {
   explanation: string;
 
   /**
-   * Supporting evidence, strongest first.
+   * A few distinct observations, the defining ones first.
    *
    * @generated from field: repeated triflow.diagnosis.v1.Evidence evidence = 5;
    */
@@ -157,6 +333,86 @@ export type Cause = Message<"triflow.diagnosis.v1.Cause"> & {
    * @generated from field: string service_id = 6;
    */
   serviceId: string;
+
+  /**
+   * Name of the type in the knowledge base, such as "slow_code".
+   *
+   * @generated from field: string fault_type = 7;
+   */
+  faultType: string;
+
+  /**
+   * How a bad deploy, configuration, instance or node fails, such as SLOW. Otherwise equal to kind.
+   *
+   * @generated from field: triflow.diagnosis.v1.CauseKind mechanism = 8;
+   */
+  mechanism: CauseKind;
+
+  /**
+   * Set if the fault is confined to these instances, this version or this node.
+   *
+   * @generated from field: repeated string instances = 9;
+   */
+  instances: string[];
+
+  /**
+   * @generated from field: string version = 10;
+   */
+  version: string;
+
+  /**
+   * @generated from field: string node = 11;
+   */
+  node: string;
+
+  /**
+   * True for the leading causes if the evidence does not distinguish them.
+   *
+   * @generated from field: bool tied = 12;
+   */
+  tied: boolean;
+
+  /**
+   * Headline, such as "payment is down".
+   *
+   * @generated from field: string title = 13;
+   */
+  title: string;
+
+  /**
+   * A typical error message, if there is one.
+   *
+   * @generated from field: string error_text = 14;
+   */
+  errorText: string;
+
+  /**
+   * Leads from the most visible symptom to the cause in at most five steps.
+   *
+   * @generated from field: repeated triflow.diagnosis.v1.WhyStep why_chain = 15;
+   */
+  whyChain: WhyStep[];
+
+  /**
+   * Service IDs from the cause to the outermost affected service, including both.
+   *
+   * @generated from field: repeated string propagation_path = 16;
+   */
+  propagationPath: string[];
+
+  /**
+   * IDs of the services whose symptoms the cause explains, sorted.
+   *
+   * @generated from field: repeated string affected_service_ids = 17;
+   */
+  affectedServiceIds: string[];
+
+  /**
+   * Suggested checks and mitigations.
+   *
+   * @generated from field: repeated string next_steps = 18;
+   */
+  nextSteps: string[];
 };
 
 /**
@@ -164,10 +420,94 @@ export type Cause = Message<"triflow.diagnosis.v1.Cause"> & {
  * Use `create(CauseSchema)` to create a new message.
  */
 export const CauseSchema: GenMessage<Cause> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 1);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 4);
 
 /**
- * Evidence is an observation that supports a cause.
+ * WhyStep is one level of a 5-Why chain.
+ *
+ * @generated from message triflow.diagnosis.v1.WhyStep
+ */
+export type WhyStep = Message<"triflow.diagnosis.v1.WhyStep"> & {
+  /**
+   * @generated from field: string question = 1;
+   */
+  question: string;
+
+  /**
+   * @generated from field: string answer = 2;
+   */
+  answer: string;
+
+  /**
+   * Name and ID of the service that the answer is about.
+   *
+   * @generated from field: string service = 3;
+   */
+  service: string;
+
+  /**
+   * @generated from field: string service_id = 4;
+   */
+  serviceId: string;
+
+  /**
+   * Evidence that no other step uses.
+   *
+   * @generated from field: triflow.diagnosis.v1.Evidence evidence = 5;
+   */
+  evidence?: Evidence | undefined;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.WhyStep.
+ * Use `create(WhyStepSchema)` to create a new message.
+ */
+export const WhyStepSchema: GenMessage<WhyStep> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 5);
+
+/**
+ * RejectedCause is an alternative cause with the reason why it was rejected.
+ *
+ * @generated from message triflow.diagnosis.v1.RejectedCause
+ */
+export type RejectedCause = Message<"triflow.diagnosis.v1.RejectedCause"> & {
+  /**
+   * The first four fields are as in Cause.
+   *
+   * @generated from field: string service = 1;
+   */
+  service: string;
+
+  /**
+   * @generated from field: string service_id = 2;
+   */
+  serviceId: string;
+
+  /**
+   * @generated from field: triflow.diagnosis.v1.CauseKind kind = 3;
+   */
+  kind: CauseKind;
+
+  /**
+   * @generated from field: string fault_type = 4;
+   */
+  faultType: string;
+
+  /**
+   * @generated from field: string reason = 5;
+   */
+  reason: string;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.RejectedCause.
+ * Use `create(RejectedCauseSchema)` to create a new message.
+ */
+export const RejectedCauseSchema: GenMessage<RejectedCause> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 6);
+
+/**
+ * Evidence is an observation that supports a cause. It has any number of references to data.
  *
  * @generated from message triflow.diagnosis.v1.Evidence
  */
@@ -180,43 +520,61 @@ export type Evidence = Message<"triflow.diagnosis.v1.Evidence"> & {
   statement: string;
 
   /**
-   * Reference to the underlying data.
+   * The anomaly that the anomaly detector reported for the series, if any.
    *
-   * @generated from oneof triflow.diagnosis.v1.Evidence.fact
+   * @generated from field: triflow.anomaly.v1.Anomaly series = 2;
    */
-  fact: {
-    /**
-     * An anomalous series.
-     *
-     * @generated from field: triflow.anomaly.v1.Anomaly series = 2;
-     */
-    value: Anomaly;
-    case: "series";
-  } | {
-    /**
-     * An edge of the graph.
-     *
-     * @generated from field: triflow.diagnosis.v1.EdgeEvidence edge = 3;
-     */
-    value: EdgeEvidence;
-    case: "edge";
-  } | {
-    /**
-     * A stored trace.
-     *
-     * @generated from field: triflow.diagnosis.v1.TraceEvidence trace = 4;
-     */
-    value: TraceEvidence;
-    case: "trace";
-  } | {
-    /**
-     * A log template.
-     *
-     * @generated from field: triflow.diagnosis.v1.LogTemplateEvidence log_template = 5;
-     */
-    value: LogTemplateEvidence;
-    case: "logTemplate";
-  } | { case: undefined; value?: undefined };
+  series?: Anomaly | undefined;
+
+  /**
+   * Set for a symptom of calls.
+   *
+   * @generated from field: triflow.diagnosis.v1.EdgeEvidence edge = 3;
+   */
+  edge?: EdgeEvidence | undefined;
+
+  /**
+   * A stored trace that shows the symptom.
+   *
+   * @generated from field: triflow.diagnosis.v1.TraceEvidence trace = 4;
+   */
+  trace?: TraceEvidence | undefined;
+
+  /**
+   * @generated from field: triflow.diagnosis.v1.LogTemplateEvidence log_template = 5;
+   */
+  logTemplate?: LogTemplateEvidence | undefined;
+
+  /**
+   * Name of the symptom in the knowledge base, such as "self_time".
+   *
+   * @generated from field: string symptom = 6;
+   */
+  symptom: string;
+
+  /**
+   * Name and ID of the service with the symptom.
+   *
+   * @generated from field: string service = 7;
+   */
+  service: string;
+
+  /**
+   * @generated from field: string service_id = 8;
+   */
+  serviceId: string;
+
+  /**
+   * A typical error message.
+   *
+   * @generated from field: string error_text = 9;
+   */
+  errorText: string;
+
+  /**
+   * @generated from field: triflow.diagnosis.v1.Chart chart = 10;
+   */
+  chart?: Chart | undefined;
 };
 
 /**
@@ -224,7 +582,66 @@ export type Evidence = Message<"triflow.diagnosis.v1.Evidence"> & {
  * Use `create(EvidenceSchema)` to create a new message.
  */
 export const EvidenceSchema: GenMessage<Evidence> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 2);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 7);
+
+/**
+ * Chart is a series before and during a fault. It remains available after the telemetry expires.
+ *
+ * @generated from message triflow.diagnosis.v1.Chart
+ */
+export type Chart = Message<"triflow.diagnosis.v1.Chart"> & {
+  /**
+   * The metric or signal, with its service.
+   *
+   * @generated from field: string title = 1;
+   */
+  title: string;
+
+  /**
+   * UCUM unit of the values, such as "s", "By", "1/s", or "1" for a ratio. Empty if unknown.
+   *
+   * @generated from field: string unit = 2;
+   */
+  unit: string;
+
+  /**
+   * At most 120 points, oldest first.
+   *
+   * @generated from field: repeated triflow.diagnosis.v1.ChartPoint points = 3;
+   */
+  points: ChartPoint[];
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.Chart.
+ * Use `create(ChartSchema)` to create a new message.
+ */
+export const ChartSchema: GenMessage<Chart> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 8);
+
+/**
+ * ChartPoint is a point of a Chart.
+ *
+ * @generated from message triflow.diagnosis.v1.ChartPoint
+ */
+export type ChartPoint = Message<"triflow.diagnosis.v1.ChartPoint"> & {
+  /**
+   * @generated from field: google.protobuf.Timestamp time = 1;
+   */
+  time?: Timestamp | undefined;
+
+  /**
+   * @generated from field: double value = 2;
+   */
+  value: number;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.ChartPoint.
+ * Use `create(ChartPointSchema)` to create a new message.
+ */
+export const ChartPointSchema: GenMessage<ChartPoint> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 9);
 
 /**
  * EdgeEvidence is an edge along which the fault propagated.
@@ -260,7 +677,7 @@ export type EdgeEvidence = Message<"triflow.diagnosis.v1.EdgeEvidence"> & {
  * Use `create(EdgeEvidenceSchema)` to create a new message.
  */
 export const EdgeEvidenceSchema: GenMessage<EdgeEvidence> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 3);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 10);
 
 /**
  * TraceEvidence is a trace that shows the fault.
@@ -281,7 +698,7 @@ export type TraceEvidence = Message<"triflow.diagnosis.v1.TraceEvidence"> & {
  * Use `create(TraceEvidenceSchema)` to create a new message.
  */
 export const TraceEvidenceSchema: GenMessage<TraceEvidence> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 4);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 11);
 
 /**
  * LogTemplateEvidence is a template that is new or more frequent.
@@ -307,7 +724,7 @@ export type LogTemplateEvidence = Message<"triflow.diagnosis.v1.LogTemplateEvide
  * Use `create(LogTemplateEvidenceSchema)` to create a new message.
  */
 export const LogTemplateEvidenceSchema: GenMessage<LogTemplateEvidence> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 5);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 12);
 
 /**
  * ListIncidentsRequest contains optional filters.
@@ -349,10 +766,11 @@ export type ListIncidentsRequest = Message<"triflow.diagnosis.v1.ListIncidentsRe
  * Use `create(ListIncidentsRequestSchema)` to create a new message.
  */
 export const ListIncidentsRequestSchema: GenMessage<ListIncidentsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 6);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 13);
 
 /**
- * ListIncidentsResponse is a page of incidents, with causes but without anomalies and evidence.
+ * ListIncidentsResponse is a page of incidents, without anomalies, evidence, why-chains, rejected
+ * causes and timelines.
  *
  * @generated from message triflow.diagnosis.v1.ListIncidentsResponse
  */
@@ -370,6 +788,14 @@ export type ListIncidentsResponse = Message<"triflow.diagnosis.v1.ListIncidentsR
    * @generated from field: string next_page_token = 2;
    */
   nextPageToken: string;
+
+  /**
+   * The incidents reflect all telemetry of the tenant that was stored before this wall-clock time. It
+   * also advances while no telemetry arrives. Unset until the first analysis after a start.
+   *
+   * @generated from field: google.protobuf.Timestamp analyzed_time = 3;
+   */
+  analyzedTime?: Timestamp | undefined;
 };
 
 /**
@@ -377,7 +803,7 @@ export type ListIncidentsResponse = Message<"triflow.diagnosis.v1.ListIncidentsR
  * Use `create(ListIncidentsResponseSchema)` to create a new message.
  */
 export const ListIncidentsResponseSchema: GenMessage<ListIncidentsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 7);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 14);
 
 /**
  * GetIncidentRequest identifies an incident.
@@ -396,7 +822,7 @@ export type GetIncidentRequest = Message<"triflow.diagnosis.v1.GetIncidentReques
  * Use `create(GetIncidentRequestSchema)` to create a new message.
  */
 export const GetIncidentRequestSchema: GenMessage<GetIncidentRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 8);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 15);
 
 /**
  * GetIncidentResponse contains the incident.
@@ -415,7 +841,350 @@ export type GetIncidentResponse = Message<"triflow.diagnosis.v1.GetIncidentRespo
  * Use `create(GetIncidentResponseSchema)` to create a new message.
  */
 export const GetIncidentResponseSchema: GenMessage<GetIncidentResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 9);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 16);
+
+/**
+ * DiagnoseRequest selects what to explain.
+ *
+ * @generated from message triflow.diagnosis.v1.DiagnoseRequest
+ */
+export type DiagnoseRequest = Message<"triflow.diagnosis.v1.DiagnoseRequest"> & {
+  /**
+   * Name or ID of an affected service. Optional.
+   *
+   * @generated from field: string service = 1;
+   */
+  service: string;
+
+  /**
+   * The time of the fault, at most 24 hours. Earlier data is the baseline. end_time defaults to the
+   * end of the tenant's data, and start_time to 5 minutes before end_time.
+   *
+   * @generated from field: google.protobuf.Timestamp start_time = 2;
+   */
+  startTime?: Timestamp | undefined;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp end_time = 3;
+   */
+  endTime?: Timestamp | undefined;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.DiagnoseRequest.
+ * Use `create(DiagnoseRequestSchema)` to create a new message.
+ */
+export const DiagnoseRequestSchema: GenMessage<DiagnoseRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 17);
+
+/**
+ * DiagnoseResponse contains diagnoses in the form of incidents without an ID, state, severity,
+ * impact, anomalies or timeline. start_time and end_time are the range that was analyzed.
+ *
+ * @generated from message triflow.diagnosis.v1.DiagnoseResponse
+ */
+export type DiagnoseResponse = Message<"triflow.diagnosis.v1.DiagnoseResponse"> & {
+  /**
+   * The fault that affects the service. It has no causes if there are no symptoms.
+   *
+   * @generated from field: triflow.diagnosis.v1.Incident diagnosis = 1;
+   */
+  diagnosis?: Incident | undefined;
+
+  /**
+   * Other independent faults in the range.
+   *
+   * @generated from field: repeated triflow.diagnosis.v1.Incident concurrent = 2;
+   */
+  concurrent: Incident[];
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.DiagnoseResponse.
+ * Use `create(DiagnoseResponseSchema)` to create a new message.
+ */
+export const DiagnoseResponseSchema: GenMessage<DiagnoseResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 18);
+
+/**
+ * SubmitFeedbackRequest states the true cause. With only an ID, it confirms the first cause.
+ *
+ * @generated from message triflow.diagnosis.v1.SubmitFeedbackRequest
+ */
+export type SubmitFeedbackRequest = Message<"triflow.diagnosis.v1.SubmitFeedbackRequest"> & {
+  /**
+   * ID of the incident.
+   *
+   * @generated from field: string id = 1;
+   */
+  id: string;
+
+  /**
+   * Name or ID of the entity at fault. Defaults to that of the first cause.
+   *
+   * @generated from field: string service = 2;
+   */
+  service: string;
+
+  /**
+   * The type, as either a kind or a name in the knowledge base. Defaults to the type diagnosed for
+   * the entity, or UNKNOWN.
+   *
+   * @generated from field: triflow.diagnosis.v1.CauseKind kind = 3;
+   */
+  kind: CauseKind;
+
+  /**
+   * @generated from field: string fault_type = 4;
+   */
+  faultType: string;
+
+  /**
+   * At most 1,024 bytes.
+   *
+   * @generated from field: string comment = 5;
+   */
+  comment: string;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.SubmitFeedbackRequest.
+ * Use `create(SubmitFeedbackRequestSchema)` to create a new message.
+ */
+export const SubmitFeedbackRequestSchema: GenMessage<SubmitFeedbackRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 19);
+
+/**
+ * SubmitFeedbackResponse contains the incident with its feedback.
+ *
+ * @generated from message triflow.diagnosis.v1.SubmitFeedbackResponse
+ */
+export type SubmitFeedbackResponse = Message<"triflow.diagnosis.v1.SubmitFeedbackResponse"> & {
+  /**
+   * @generated from field: triflow.diagnosis.v1.Incident incident = 1;
+   */
+  incident?: Incident | undefined;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.SubmitFeedbackResponse.
+ * Use `create(SubmitFeedbackResponseSchema)` to create a new message.
+ */
+export const SubmitFeedbackResponseSchema: GenMessage<SubmitFeedbackResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 20);
+
+/**
+ * Change is an event that may explain an incident.
+ *
+ * @generated from message triflow.diagnosis.v1.Change
+ */
+export type Change = Message<"triflow.diagnosis.v1.Change"> & {
+  /**
+   * @generated from field: google.protobuf.Timestamp time = 1;
+   */
+  time?: Timestamp | undefined;
+
+  /**
+   * @generated from field: triflow.diagnosis.v1.ChangeKind kind = 2;
+   */
+  kind: ChangeKind;
+
+  /**
+   * Name and ID of the changed service.
+   *
+   * @generated from field: string service = 3;
+   */
+  service: string;
+
+  /**
+   * @generated from field: string service_id = 4;
+   */
+  serviceId: string;
+
+  /**
+   * @generated from field: string instance = 5;
+   */
+  instance: string;
+
+  /**
+   * The versions after and before a deploy.
+   *
+   * @generated from field: string version = 6;
+   */
+  version: string;
+
+  /**
+   * @generated from field: string previous_version = 7;
+   */
+  previousVersion: string;
+
+  /**
+   * Reason of a Kubernetes event, such as OOMKilling.
+   *
+   * @generated from field: string reason = 8;
+   */
+  reason: string;
+
+  /**
+   * @generated from field: string description = 9;
+   */
+  description: string;
+
+  /**
+   * In an incident, whether the change is evidence for the first cause, and why or why not.
+   *
+   * @generated from field: bool implicated = 10;
+   */
+  implicated: boolean;
+
+  /**
+   * @generated from field: string assessment = 11;
+   */
+  assessment: string;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.Change.
+ * Use `create(ChangeSchema)` to create a new message.
+ */
+export const ChangeSchema: GenMessage<Change> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 21);
+
+/**
+ * ReportChangeRequest describes a change. Each string is limited to 1,024 bytes.
+ *
+ * @generated from message triflow.diagnosis.v1.ReportChangeRequest
+ */
+export type ReportChangeRequest = Message<"triflow.diagnosis.v1.ReportChangeRequest"> & {
+  /**
+   * Name or ID of the service. Required. A name applies to all services with that name.
+   *
+   * @generated from field: string service = 1;
+   */
+  service: string;
+
+  /**
+   * DEPLOY, CONFIG or FLAG. Required.
+   *
+   * @generated from field: triflow.diagnosis.v1.ChangeKind kind = 2;
+   */
+  kind: ChangeKind;
+
+  /**
+   * Defaults to now.
+   *
+   * @generated from field: google.protobuf.Timestamp time = 3;
+   */
+  time?: Timestamp | undefined;
+
+  /**
+   * The versions after and before a deploy.
+   *
+   * @generated from field: string version = 4;
+   */
+  version: string;
+
+  /**
+   * @generated from field: string previous_version = 5;
+   */
+  previousVersion: string;
+
+  /**
+   * What changed, such as the name and value of a flag.
+   *
+   * @generated from field: string description = 6;
+   */
+  description: string;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.ReportChangeRequest.
+ * Use `create(ReportChangeRequestSchema)` to create a new message.
+ */
+export const ReportChangeRequestSchema: GenMessage<ReportChangeRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 22);
+
+/**
+ * ReportChangeResponse contains the stored change.
+ *
+ * @generated from message triflow.diagnosis.v1.ReportChangeResponse
+ */
+export type ReportChangeResponse = Message<"triflow.diagnosis.v1.ReportChangeResponse"> & {
+  /**
+   * @generated from field: triflow.diagnosis.v1.Change change = 1;
+   */
+  change?: Change | undefined;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.ReportChangeResponse.
+ * Use `create(ReportChangeResponseSchema)` to create a new message.
+ */
+export const ReportChangeResponseSchema: GenMessage<ReportChangeResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 23);
+
+/**
+ * ListChangesRequest contains optional filters.
+ *
+ * @generated from message triflow.diagnosis.v1.ListChangesRequest
+ */
+export type ListChangesRequest = Message<"triflow.diagnosis.v1.ListChangesRequest"> & {
+  /**
+   * Name or ID of a service.
+   *
+   * @generated from field: string service = 1;
+   */
+  service: string;
+
+  /**
+   * Page size, 1 to 200. Defaults to 50.
+   *
+   * @generated from field: int32 page_size = 2;
+   */
+  pageSize: number;
+
+  /**
+   * The previous response's next_page_token. All other fields must be unchanged.
+   *
+   * @generated from field: string page_token = 3;
+   */
+  pageToken: string;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.ListChangesRequest.
+ * Use `create(ListChangesRequestSchema)` to create a new message.
+ */
+export const ListChangesRequestSchema: GenMessage<ListChangesRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 24);
+
+/**
+ * ListChangesResponse is a page of changes.
+ *
+ * @generated from message triflow.diagnosis.v1.ListChangesResponse
+ */
+export type ListChangesResponse = Message<"triflow.diagnosis.v1.ListChangesResponse"> & {
+  /**
+   * Latest first.
+   *
+   * @generated from field: repeated triflow.diagnosis.v1.Change changes = 1;
+   */
+  changes: Change[];
+
+  /**
+   * Empty on the last page.
+   *
+   * @generated from field: string next_page_token = 2;
+   */
+  nextPageToken: string;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.ListChangesResponse.
+ * Use `create(ListChangesResponseSchema)` to create a new message.
+ */
+export const ListChangesResponseSchema: GenMessage<ListChangesResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 25);
 
 /**
  * ServiceState is a service with its health.
@@ -455,6 +1224,13 @@ export type ServiceState = Message<"triflow.diagnosis.v1.ServiceState"> & {
    * @generated from field: string service_id = 5;
    */
   serviceId: string;
+
+  /**
+   * The distribution of which state is the most probable value.
+   *
+   * @generated from field: triflow.diagnosis.v1.StatePosterior posterior = 6;
+   */
+  posterior?: StatePosterior | undefined;
 };
 
 /**
@@ -462,7 +1238,41 @@ export type ServiceState = Message<"triflow.diagnosis.v1.ServiceState"> & {
  * Use `create(ServiceStateSchema)` to create a new message.
  */
 export const ServiceStateSchema: GenMessage<ServiceState> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 10);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 26);
+
+/**
+ * StatePosterior has the probability of each HealthState. They sum to 1.
+ *
+ * @generated from message triflow.diagnosis.v1.StatePosterior
+ */
+export type StatePosterior = Message<"triflow.diagnosis.v1.StatePosterior"> & {
+  /**
+   * @generated from field: double healthy = 1;
+   */
+  healthy: number;
+
+  /**
+   * @generated from field: double degraded = 2;
+   */
+  degraded: number;
+
+  /**
+   * @generated from field: double failing = 3;
+   */
+  failing: number;
+
+  /**
+   * @generated from field: double unknown = 4;
+   */
+  unknown: number;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.StatePosterior.
+ * Use `create(StatePosteriorSchema)` to create a new message.
+ */
+export const StatePosteriorSchema: GenMessage<StatePosterior> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 27);
 
 /**
  * ListServiceStatesRequest has no fields.
@@ -477,7 +1287,7 @@ export type ListServiceStatesRequest = Message<"triflow.diagnosis.v1.ListService
  * Use `create(ListServiceStatesRequestSchema)` to create a new message.
  */
 export const ListServiceStatesRequestSchema: GenMessage<ListServiceStatesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 11);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 28);
 
 /**
  * ListServiceStatesResponse lists states by service.
@@ -498,7 +1308,7 @@ export type ListServiceStatesResponse = Message<"triflow.diagnosis.v1.ListServic
  * Use `create(ListServiceStatesResponseSchema)` to create a new message.
  */
 export const ListServiceStatesResponseSchema: GenMessage<ListServiceStatesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 12);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 29);
 
 /**
  * ListTenantsRequest has no fields.
@@ -513,7 +1323,7 @@ export type ListTenantsRequest = Message<"triflow.diagnosis.v1.ListTenantsReques
  * Use `create(ListTenantsRequestSchema)` to create a new message.
  */
 export const ListTenantsRequestSchema: GenMessage<ListTenantsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 13);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 30);
 
 /**
  * ListTenantsResponse lists tenants in sorted order.
@@ -532,7 +1342,7 @@ export type ListTenantsResponse = Message<"triflow.diagnosis.v1.ListTenantsRespo
  * Use `create(ListTenantsResponseSchema)` to create a new message.
  */
 export const ListTenantsResponseSchema: GenMessage<ListTenantsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 14);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 31);
 
 /**
  * IncidentState indicates whether an incident is ongoing.
@@ -563,7 +1373,7 @@ export const IncidentStateSchema: GenEnum<IncidentState> = /*@__PURE__*/
   enumDesc(file_triflow_diagnosis_v1_diagnosis, 0);
 
 /**
- * CauseKind is the type of fault in a service.
+ * CauseKind is the type of a fault. A type is reported only with its defining evidence.
  *
  * @generated from enum triflow.diagnosis.v1.CauseKind
  */
@@ -574,7 +1384,7 @@ export enum CauseKind {
   UNSPECIFIED = 0,
 
   /**
-   * The service's self time increased, or the network and queueing time of calls to it.
+   * The service's own code is slow.
    *
    * @generated from enum value: CAUSE_KIND_SLOW = 1;
    */
@@ -586,13 +1396,6 @@ export enum CauseKind {
    * @generated from enum value: CAUSE_KIND_FAILING = 2;
    */
   FAILING = 2,
-
-  /**
-   * A resource of the service is exhausted.
-   *
-   * @generated from enum value: CAUSE_KIND_SATURATED = 3;
-   */
-  SATURATED = 3,
 
   /**
    * The service does not propagate trace context.
@@ -609,11 +1412,123 @@ export enum CauseKind {
   RETRY_STORM = 5,
 
   /**
-   * External traffic to the service increased or decreased.
+   * The entity is identified, but no type has its defining evidence.
    *
-   * @generated from enum value: CAUSE_KIND_TRAFFIC = 6;
+   * @generated from enum value: CAUSE_KIND_UNKNOWN = 7;
    */
-  TRAFFIC = 6,
+  UNKNOWN = 7,
+
+  /**
+   * The service does not respond.
+   *
+   * @generated from enum value: CAUSE_KIND_DOWN = 8;
+   */
+  DOWN = 8,
+
+  /**
+   * The service is short of CPU.
+   *
+   * @generated from enum value: CAUSE_KIND_CPU = 9;
+   */
+  CPU = 9,
+
+  /**
+   * The service is short of memory or leaks it.
+   *
+   * @generated from enum value: CAUSE_KIND_MEMORY = 10;
+   */
+  MEMORY = 10,
+
+  /**
+   * The disk is full or saturated.
+   *
+   * @generated from enum value: CAUSE_KIND_DISK = 11;
+   */
+  DISK = 11,
+
+  /**
+   * Requests wait for a pooled connection.
+   *
+   * @generated from enum value: CAUSE_KIND_POOL_EXHAUSTION = 12;
+   */
+  POOL_EXHAUSTION = 12,
+
+  /**
+   * Requests to the service are delayed in a queue or in the network.
+   *
+   * @generated from enum value: CAUSE_KIND_QUEUEING = 13;
+   */
+  QUEUEING = 13,
+
+  /**
+   * A database, broker or external system is slow.
+   *
+   * @generated from enum value: CAUSE_KIND_SLOW_DEPENDENCY = 14;
+   */
+  SLOW_DEPENDENCY = 14,
+
+  /**
+   * A database, broker or external system is unavailable.
+   *
+   * @generated from enum value: CAUSE_KIND_UNAVAILABLE_DEPENDENCY = 15;
+   */
+  UNAVAILABLE_DEPENDENCY = 15,
+
+  /**
+   * The service consumes messages more slowly than they are produced.
+   *
+   * @generated from enum value: CAUSE_KIND_CONSUMER_LAG = 16;
+   */
+  CONSUMER_LAG = 16,
+
+  /**
+   * The fault is confined to some instances.
+   *
+   * @generated from enum value: CAUSE_KIND_BAD_INSTANCE = 17;
+   */
+  BAD_INSTANCE = 17,
+
+  /**
+   * The fault is confined to the instances on one node.
+   *
+   * @generated from enum value: CAUSE_KIND_BAD_NODE = 18;
+   */
+  BAD_NODE = 18,
+
+  /**
+   * A new version causes the fault.
+   *
+   * @generated from enum value: CAUSE_KIND_BAD_DEPLOY = 19;
+   */
+  BAD_DEPLOY = 19,
+
+  /**
+   * A configuration or feature flag change causes the fault.
+   *
+   * @generated from enum value: CAUSE_KIND_BAD_CONFIG = 20;
+   */
+  BAD_CONFIG = 20,
+
+  /**
+   * Traffic exceeds the capacity of the service.
+   *
+   * @generated from enum value: CAUSE_KIND_OVERLOAD = 21;
+   */
+  OVERLOAD = 21,
+
+  /**
+   * Requests skip their usual steps or take new ones.
+   *
+   * @generated from enum value: CAUSE_KIND_CHANGED_CODE_PATH = 22;
+   */
+  CHANGED_CODE_PATH = 22,
+
+  /**
+   * A type from a user-defined knowledge base. Cause.fault_type has its name.
+   *
+   * @generated from enum value: CAUSE_KIND_CUSTOM = 23;
+   */
+  CUSTOM = 23,
 }
 
 /**
@@ -621,6 +1536,184 @@ export enum CauseKind {
  */
 export const CauseKindSchema: GenEnum<CauseKind> = /*@__PURE__*/
   enumDesc(file_triflow_diagnosis_v1_diagnosis, 1);
+
+/**
+ * Verdict summarizes how well the evidence supports the first cause. It is independent of Feedback.
+ *
+ * @generated from enum triflow.diagnosis.v1.Verdict
+ */
+export enum Verdict {
+  /**
+   * @generated from enum value: VERDICT_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * @generated from enum value: VERDICT_INCONCLUSIVE = 1;
+   */
+  INCONCLUSIVE = 1,
+
+  /**
+   * @generated from enum value: VERDICT_LIKELY = 2;
+   */
+  LIKELY = 2,
+
+  /**
+   * @generated from enum value: VERDICT_CONFIRMED = 3;
+   */
+  CONFIRMED = 3,
+}
+
+/**
+ * Describes the enum triflow.diagnosis.v1.Verdict.
+ */
+export const VerdictSchema: GenEnum<Verdict> = /*@__PURE__*/
+  enumDesc(file_triflow_diagnosis_v1_diagnosis, 2);
+
+/**
+ * Severity classifies an incident by its impact.
+ *
+ * @generated from enum triflow.diagnosis.v1.Severity
+ */
+export enum Severity {
+  /**
+   * @generated from enum value: SEVERITY_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * @generated from enum value: SEVERITY_MINOR = 1;
+   */
+  MINOR = 1,
+
+  /**
+   * Some requests fail, latency has at least doubled, or a service is silent.
+   *
+   * @generated from enum value: SEVERITY_MAJOR = 2;
+   */
+  MAJOR = 2,
+
+  /**
+   * Many requests fail.
+   *
+   * @generated from enum value: SEVERITY_CRITICAL = 3;
+   */
+  CRITICAL = 3,
+}
+
+/**
+ * Describes the enum triflow.diagnosis.v1.Severity.
+ */
+export const SeveritySchema: GenEnum<Severity> = /*@__PURE__*/
+  enumDesc(file_triflow_diagnosis_v1_diagnosis, 3);
+
+/**
+ * TimelineEventKind is the type of a timeline event.
+ *
+ * @generated from enum triflow.diagnosis.v1.TimelineEventKind
+ */
+export enum TimelineEventKind {
+  /**
+   * @generated from enum value: TIMELINE_EVENT_KIND_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * A deploy or other change.
+   *
+   * @generated from enum value: TIMELINE_EVENT_KIND_CHANGE = 1;
+   */
+  CHANGE = 1,
+
+  /**
+   * The start of the incident.
+   *
+   * @generated from enum value: TIMELINE_EVENT_KIND_STARTED = 2;
+   */
+  STARTED = 2,
+
+  /**
+   * The first symptoms of a service.
+   *
+   * @generated from enum value: TIMELINE_EVENT_KIND_SYMPTOM = 3;
+   */
+  SYMPTOM = 3,
+
+  /**
+   * The first cause was revised.
+   *
+   * @generated from enum value: TIMELINE_EVENT_KIND_CAUSE_CHANGED = 4;
+   */
+  CAUSE_CHANGED = 4,
+
+  /**
+   * @generated from enum value: TIMELINE_EVENT_KIND_RESOLVED = 5;
+   */
+  RESOLVED = 5,
+
+  /**
+   * @generated from enum value: TIMELINE_EVENT_KIND_FEEDBACK = 6;
+   */
+  FEEDBACK = 6,
+}
+
+/**
+ * Describes the enum triflow.diagnosis.v1.TimelineEventKind.
+ */
+export const TimelineEventKindSchema: GenEnum<TimelineEventKind> = /*@__PURE__*/
+  enumDesc(file_triflow_diagnosis_v1_diagnosis, 4);
+
+/**
+ * ChangeKind is the type of a change.
+ *
+ * @generated from enum triflow.diagnosis.v1.ChangeKind
+ */
+export enum ChangeKind {
+  /**
+   * @generated from enum value: CHANGE_KIND_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * @generated from enum value: CHANGE_KIND_DEPLOY = 1;
+   */
+  DEPLOY = 1,
+
+  /**
+   * @generated from enum value: CHANGE_KIND_CONFIG = 2;
+   */
+  CONFIG = 2,
+
+  /**
+   * A feature flag change.
+   *
+   * @generated from enum value: CHANGE_KIND_FLAG = 3;
+   */
+  FLAG = 3,
+
+  /**
+   * @generated from enum value: CHANGE_KIND_RESTART = 4;
+   */
+  RESTART = 4,
+
+  /**
+   * @generated from enum value: CHANGE_KIND_SCALE = 5;
+   */
+  SCALE = 5,
+
+  /**
+   * Any other Kubernetes event, such as an eviction.
+   *
+   * @generated from enum value: CHANGE_KIND_EVENT = 6;
+   */
+  EVENT = 6,
+}
+
+/**
+ * Describes the enum triflow.diagnosis.v1.ChangeKind.
+ */
+export const ChangeKindSchema: GenEnum<ChangeKind> = /*@__PURE__*/
+  enumDesc(file_triflow_diagnosis_v1_diagnosis, 5);
 
 /**
  * HealthState is the health of a service.
@@ -660,11 +1753,11 @@ export enum HealthState {
  * Describes the enum triflow.diagnosis.v1.HealthState.
  */
 export const HealthStateSchema: GenEnum<HealthState> = /*@__PURE__*/
-  enumDesc(file_triflow_diagnosis_v1_diagnosis, 2);
+  enumDesc(file_triflow_diagnosis_v1_diagnosis, 6);
 
 /**
- * DiagnosisService groups anomalies into incidents and ranks their causes. All methods except
- * ListTenants are scoped to the caller's tenant.
+ * DiagnosisService finds incidents and ranks their causes. All methods except ListTenants
+ * are scoped to the caller's tenant.
  *
  * @generated from service triflow.diagnosis.v1.DiagnosisService
  */
@@ -690,8 +1783,52 @@ export const DiagnosisService: GenService<{
     output: typeof GetIncidentResponseSchema;
   },
   /**
-   * ListServiceStates returns the state of every known service. While the anomaly service is
-   * unreachable, no service is HEALTHY. Errors: UNAVAILABLE if no services are known in that case.
+   * Diagnose explains the symptoms in a time range, whether or not it has an incident. The result is
+   * not stored. Errors: INVALID_ARGUMENT; NOT_FOUND (the service has no telemetry); UNAVAILABLE.
+   *
+   * @generated from rpc triflow.diagnosis.v1.DiagnosisService.Diagnose
+   */
+  diagnose: {
+    methodKind: "unary";
+    input: typeof DiagnoseRequestSchema;
+    output: typeof DiagnoseResponseSchema;
+  },
+  /**
+   * SubmitFeedback confirms or corrects the cause of an incident, replacing earlier feedback on it.
+   * Later diagnoses of the tenant learn from it. Errors: INVALID_ARGUMENT; NOT_FOUND.
+   *
+   * @generated from rpc triflow.diagnosis.v1.DiagnosisService.SubmitFeedback
+   */
+  submitFeedback: {
+    methodKind: "unary";
+    input: typeof SubmitFeedbackRequestSchema;
+    output: typeof SubmitFeedbackResponseSchema;
+  },
+  /**
+   * ReportChange records a deploy, configuration change or feature flag change as evidence. It is
+   * idempotent if the time is set. Errors: INVALID_ARGUMENT.
+   *
+   * @generated from rpc triflow.diagnosis.v1.DiagnosisService.ReportChange
+   */
+  reportChange: {
+    methodKind: "unary";
+    input: typeof ReportChangeRequestSchema;
+    output: typeof ReportChangeResponseSchema;
+  },
+  /**
+   * ListChanges lists reported changes, latest first. Changes derived from telemetry appear only in
+   * incidents and diagnoses. Errors: INVALID_ARGUMENT.
+   *
+   * @generated from rpc triflow.diagnosis.v1.DiagnosisService.ListChanges
+   */
+  listChanges: {
+    methodKind: "unary";
+    input: typeof ListChangesRequestSchema;
+    output: typeof ListChangesResponseSchema;
+  },
+  /**
+   * ListServiceStates returns the state of every known service. While telemetry cannot be read, no
+   * service is HEALTHY. Errors: UNAVAILABLE if no services are known in that case.
    *
    * @generated from rpc triflow.diagnosis.v1.DiagnosisService.ListServiceStates
    */

@@ -13,7 +13,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/diagnosis/v1/evidence.proto.
  */
 export const file_triflow_diagnosis_v1_evidence: GenFile = /*@__PURE__*/
-  fileDesc("CiN0cmlmbG93L2RpYWdub3Npcy92MS9ldmlkZW5jZS5wcm90bxIUdHJpZmxvdy5kaWFnbm9zaXMudjEidQoVRXhwb3J0RXZpZGVuY2VSZXF1ZXN0Ei4KCnN0YXJ0X3RpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCGVuZF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCIoChZFeHBvcnRFdmlkZW5jZVJlc3BvbnNlEg4KBmJ1bmRsZRgBIAEoDDKZAQoPRXZpZGVuY2VTZXJ2aWNlEoUBCg5FeHBvcnRFdmlkZW5jZRIrLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkV4cG9ydEV2aWRlbmNlUmVxdWVzdBosLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkV4cG9ydEV2aWRlbmNlUmVzcG9uc2UiGILT5JMCEhIQL2FwaS92MS9ldmlkZW5jZULiAQoYY29tLnRyaWZsb3cuZGlhZ25vc2lzLnYxQg1FdmlkZW5jZVByb3RvUAFaRWdpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2RpYWdub3Npcy92MTtkaWFnbm9zaXN2MaICA1REWKoCFFRyaWZsb3cuRGlhZ25vc2lzLlYxygIUVHJpZmxvd1xEaWFnbm9zaXNcVjHiAiBUcmlmbG93XERpYWdub3Npc1xWMVxHUEJNZXRhZGF0YeoCFlRyaWZsb3c6OkRpYWdub3Npczo6VjFiBnByb3RvMw", [file_google_api_annotations, file_google_protobuf_timestamp]);
+  fileDesc("CiN0cmlmbG93L2RpYWdub3Npcy92MS9ldmlkZW5jZS5wcm90bxIUdHJpZmxvdy5kaWFnbm9zaXMudjEiigEKFUV4cG9ydEV2aWRlbmNlUmVxdWVzdBIuCgpzdGFydF90aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEwoLaW5jaWRlbnRfaWQYAyABKAkiKAoWRXhwb3J0RXZpZGVuY2VSZXNwb25zZRIOCgZidW5kbGUYASABKAwymQEKD0V2aWRlbmNlU2VydmljZRKFAQoORXhwb3J0RXZpZGVuY2USKy50cmlmbG93LmRpYWdub3Npcy52MS5FeHBvcnRFdmlkZW5jZVJlcXVlc3QaLC50cmlmbG93LmRpYWdub3Npcy52MS5FeHBvcnRFdmlkZW5jZVJlc3BvbnNlIhiC0+STAhISEC9hcGkvdjEvZXZpZGVuY2VC4gEKGGNvbS50cmlmbG93LmRpYWdub3Npcy52MUINRXZpZGVuY2VQcm90b1ABWkVnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9kaWFnbm9zaXMvdjE7ZGlhZ25vc2lzdjGiAgNURFiqAhRUcmlmbG93LkRpYWdub3Npcy5WMcoCFFRyaWZsb3dcRGlhZ25vc2lzXFYx4gIgVHJpZmxvd1xEaWFnbm9zaXNcVjFcR1BCTWV0YWRhdGHqAhZUcmlmbG93OjpEaWFnbm9zaXM6OlYxYgZwcm90bzM", [file_google_api_annotations, file_google_protobuf_timestamp]);
 
 /**
  * ExportEvidenceRequest selects a time range. The bundle also contains earlier data as a baseline.
@@ -32,6 +32,14 @@ export type ExportEvidenceRequest = Message<"triflow.diagnosis.v1.ExportEvidence
    * @generated from field: google.protobuf.Timestamp end_time = 2;
    */
   endTime?: Timestamp | undefined;
+
+  /**
+   * Instead of a time range, export the exact input of an incident's stored diagnosis, including the
+   * knowledge base and feedback.
+   *
+   * @generated from field: string incident_id = 3;
+   */
+  incidentId: string;
 };
 
 /**
@@ -68,7 +76,7 @@ export const ExportEvidenceResponseSchema: GenMessage<ExportEvidenceResponse> = 
 export const EvidenceService: GenService<{
   /**
    * ExportEvidence returns a bundle for `triflow diagnose`. Over REST, the response body is the
-   * file. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED (narrow the time range); UNAVAILABLE.
+   * file. Errors: INVALID_ARGUMENT; NOT_FOUND; RESOURCE_EXHAUSTED (narrow the time range); UNAVAILABLE.
    *
    * @generated from rpc triflow.diagnosis.v1.EvidenceService.ExportEvidence
    */
