@@ -24,7 +24,7 @@ const (
 	// commonShare is the share of an entity's outgoing edges from which their delay is its own.
 	commonShare = 0.75
 	// initialSamples is the number of samples from which Episodes estimates the usual duration.
-	initialSamples = 5
+	initialSamples = 8
 	// peerStrength limits the strength of a comparison with other edges, which may differ by design.
 	peerStrength = 0.8
 )
@@ -75,14 +75,14 @@ func testDelay(c component, ss samples, fault evidence.Range) *delay {
 	d.comparison = ss.above(limit).compare(fault)
 	usual := min(d.usual, ss.initial())
 	if large := ss.above(verySlow(usual)).compareAround(fault); large.significance() > d.significance() {
-		d.comparison, d.usual, d.spread, limit = large, usual, min(d.spread, usual), verySlow(usual)
+		d.comparison, d.usual, d.spread, limit = large.comparison, usual, min(d.spread, usual), verySlow(usual)
 	}
 	d.addExcess(during, limit)
 	return d
 }
 
 func (ss samples) initial() time.Duration {
-	return ss[:min(len(ss), initialSamples)].sorted().quantile(0.5)
+	return ss[:min(len(ss), initialSamples)].sorted().quantile(0.25)
 }
 
 // testAgainstPeers compares the transit time of an edge without a baseline with that of the other
@@ -122,7 +122,7 @@ func (x *index) delays(fault evidence.Range) (delays []*delay) {
 	for c, ss := range t.all() {
 		d := testDelay(c, ss, fault)
 		if c.kind == symptom.Transit && !d.present() && (d.before.n < minTrials || fault.Start.Sub(ss[0].request.trace.Start) < time.Minute) {
-			if p := testAgainstPeers(c, ss, peers, fault); p.switched() {
+			if p := testAgainstPeers(c, ss, peers, fault); p.switched() || d.before.n == 0 {
 				d = p
 			}
 		}
@@ -134,7 +134,8 @@ func (x *index) delays(fault evidence.Range) (delays []*delay) {
 	return delays
 }
 
-// assignOwners attributes the delay of a call to the callee, unless the caller delays all its edges.
+// assignOwners attributes the delay of a call to the callee, unless the caller delays all its edges
+// or the other callers of the callee have no delay.
 func assignOwners(delays []*delay) {
 	var from, to groups[string, *delay]
 	for _, d := range delays {
@@ -146,16 +147,21 @@ func assignOwners(delays []*delay) {
 		}
 	}
 	for entity, outgoing := range from.all() {
-		if !delaysAllEdges(to.get(entity), outgoing) {
-			continue
-		}
+		all := delaysAllEdges(to.get(entity), outgoing)
+		several := len(filter(outgoing, (*delay).present)) > 1
 		for _, d := range outgoing {
 			confirms := func(o *delay) bool { return o.entity != entity && o.present() && o.similar(d) }
-			if !slices.ContainsFunc(to.get(d.peer), confirms) {
+			onlyThisCaller := d.kind == symptom.Transit && slices.ContainsFunc(to.get(d.peer), d.contradictedBy)
+			if (all || (several || d.byPeers) && onlyThisCaller) && !slices.ContainsFunc(to.get(d.peer), confirms) {
 				d.owner = entity
 			}
 		}
 	}
+}
+
+// contradictedBy reports whether the calls of another edge are clearly less often slow.
+func (d *delay) contradictedBy(o *delay) bool {
+	return o.during.ratio() < maxNormalShare*d.during.ratio() && fisher(o.during, d.during) >= confinedSignificance
 }
 
 // similar allows for a different number of round trips over one slow link.
@@ -221,7 +227,7 @@ func (d *delay) observe() symptom.Observation {
 	}
 	if d.owner == d.entity && (d.kind == symptom.Transit || d.kind == symptom.CallLatency) {
 		o.Kind, o.Peer = symptom.Transit, ""
-		o.Statement += fmt.Sprintf(" The other connections of %s are also delayed.", nameOf(d.owner))
+		o.Statement += fmt.Sprintf(" A comparison with other calls locates the delay at %s.", nameOf(d.owner))
 	}
 	return o
 }
@@ -230,8 +236,13 @@ func (d *delay) observe() symptom.Observation {
 func (x *index) delayEpisodes() (episodes []symptom.Episode) {
 	for c, group := range x.timings().all() {
 		ss := samples(group)
-		for _, r := range ss.above(verySlow(ss.initial())).runs() {
-			if r.sustained() && r.during.ratio() >= switchRatio {
+		usual, prior := ss.initial(), tally{}
+		if first := ss[0].mean(); c.kind == symptom.Transit && verySlow(first) == first+noticeableDelay {
+			// Transit time hardly depends on the input, so one fast call shows that the link is fast.
+			usual, prior = min(usual, first), tally{n: minTrials, weight: minTrials}
+		}
+		for _, r := range ss.above(verySlow(usual)).runsAfter(prior) {
+			if r.sustained() && !r.transient() && r.during.ratio() >= switchRatio {
 				episodes = append(episodes, r.episode(c.kind, c.entity, c.peer))
 			}
 		}

@@ -81,6 +81,8 @@ type edge struct{ caller, callee string }
 
 // index holds the requests of a snapshot. All lists are in the order of the traces.
 type index struct {
+	// starts has the start of each trace.
+	starts   []evidence.Time
 	requests groups[operation, *request]
 	calls    groups[edge, *call]
 	steps    []step
@@ -152,6 +154,7 @@ type placement struct {
 }
 
 func (x *index) addTrace(t *evidence.Trace) {
+	x.starts = append(x.starts, t.Start)
 	var requests []*request
 	places := make([]placement, len(t.Spans))
 	for i := range t.Spans {

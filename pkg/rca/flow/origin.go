@@ -158,7 +158,7 @@ func (x *index) observeErrorOrigins(w symptom.Window) (observations []symptom.Ob
 	var byEntity groups[string, errorResult]
 	added, total := map[string]float64{}, 0.0
 	for _, t := range x.errorTests() {
-		if r := (errorResult{t, t.trials.compareAround(w.Fault)}); r.strength() >= presentStrength {
+		if r := (errorResult{t, t.trials.compareAround(w.Fault).comparison}); r.strength() >= presentStrength {
 			byEntity.add(t.entity, r)
 			added[t.entity] += r.added()
 			total += r.added()
@@ -207,7 +207,7 @@ func (x *index) withAbsent(observations []symptom.Observation, w symptom.Window,
 func (x *index) errorEpisodes() (episodes []symptom.Episode) {
 	for _, t := range x.errorTests() {
 		for _, r := range t.trials.runs() {
-			if r.switched() && r.sustained() {
+			if r.switched() && r.sustained() && !r.transient() {
 				episodes = append(episodes, r.episode(symptom.ErrorOrigin, t.entity, ""))
 			}
 		}

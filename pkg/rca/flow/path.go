@@ -15,8 +15,10 @@ const (
 	// odds of a violation grow by minPathGrowth. Smaller shifts between branches follow the input.
 	maxExceptions = 1.0 / 3
 	minPathGrowth = 30
-	// minShareGrowth is the factor by which violations must grow among all requests of the operation.
+	// minShareGrowth is the factor by which violations must grow among all traces.
 	minShareGrowth = 2
+	// branchSignificance is required of a change from one regular branch to another.
+	branchSignificance = 4
 	// presentStrength is the strength from which a symptom counts as present.
 	presentStrength = 0.5
 )
@@ -40,14 +42,14 @@ func (x *index) observePaths(w symptom.Window) (observations []symptom.Observati
 			})
 		}
 		for r := range p.rules {
-			c := pathChange{r, run{comparison: r.trials.compareAround(w.Fault)}}
+			c := pathChange{r, r.trials.compareAround(w.Fault)}
 			if c.strength() >= presentStrength && c.broken() {
 				changes = append(changes, c)
 			}
 		}
 	}
 	for _, c := range firstChanges(changes) {
-		observations = append(observations, c.observe())
+		observations = append(observations, c.observe(w.Fault))
 	}
 	return observations
 }
@@ -62,7 +64,7 @@ func (x *index) pathEpisodes() (episodes []symptom.Episode) {
 	for op, requests := range x.requests.all() {
 		for r := range x.pathsOf(op, requests).rules {
 			for _, run := range r.trials.runs() {
-				if c := (pathChange{r, run}); c.sustained() && c.broken() {
+				if c := (pathChange{r, run}); c.sustained() && !c.transient() && c.broken() {
 					changes = append(changes, c)
 				}
 			}
@@ -77,21 +79,42 @@ func (x *index) pathEpisodes() (episodes []symptom.Episode) {
 // broken reports whether an invariant no longer holds, for a reason other than traffic or caching.
 func (c pathChange) broken() bool {
 	return c.before.n >= minTrials && c.before.ratio() <= maxExceptions && c.during.ratio() >= minAffected &&
-		c.grewBy(minPathGrowth) && c.violationsGrew() && !c.cacheHit()
+		c.grewBy(minPathGrowth) && c.violationsGrew() && (c.example == nil || !c.benignSkip())
 }
 
 // violationsGrew is false if the ratio rose only because conforming requests stopped arriving.
 func (c pathChange) violationsGrew() bool {
-	var before, during int
 	extent := c.extent()
-	for _, m := range c.members {
-		if extent.Contains(m.trace.Start) {
-			during++
-		} else if m.trace.Start <= extent.Start {
-			before++
-		}
-	}
-	return c.during.hits*before >= minShareGrowth*c.before.hits*during
+	before, _ := slices.BinarySearch(c.starts, extent.Start+1)
+	until, _ := slices.BinarySearch(c.starts, extent.End+1)
+	return c.during.hits*before >= minShareGrowth*c.before.hits*(until-before)
+}
+
+// stepsOnlyIn returns the steps of a that b does not have.
+func stepsOnlyIn(a, b *request) []occurrence {
+	return filter(a.steps, func(o occurrence) bool { return b.position(o.step) < 0 })
+}
+
+// recovery reports whether the skipped steps are the handling of an error.
+func (c pathChange) recovery() bool {
+	isProblem := func(o occurrence) bool { return c.steps[o.step].problem }
+	conforming := filter(c.trials, func(t trial) bool { return !t.hit })
+	typical := c.typical()
+	failing := filter(conforming, func(t trial) bool { return slices.ContainsFunc(stepsOnlyIn(t.request, typical), isProblem) })
+	return 2*len(failing) > len(conforming)
+}
+
+// otherBranch reports whether violating requests have other calls or regular logs in place of the
+// skipped step. Related requests often take the same branch several times in a row.
+func (c pathChange) otherBranch() bool {
+	return slices.ContainsFunc(stepsOnlyIn(c.typical(), c.example), func(o occurrence) bool {
+		return c.isLog(o.step) == c.isLog(c.step)
+	})
+}
+
+// benignSkip reports whether a step is skipped for a reason other than a fault.
+func (c pathChange) benignSkip() bool {
+	return c.cacheHit() || c.recovery() || c.otherBranch() && c.significance() < branchSignificance
 }
 
 // typical returns one of the violating requests.
@@ -170,8 +193,12 @@ func firstDivergences(changes []pathChange) map[*evidence.Trace]divergence {
 	return first
 }
 
-func (c pathChange) observe() symptom.Observation {
+func (c pathChange) observe(fault evidence.Range) symptom.Observation {
 	o := c.observation(symptom.CodePath, c.operation.entity, "")
+	if c.later >= minTrials {
+		// A change that ends during the fault explains only a part of it.
+		o.Score *= c.trials.compare(fault).during.ratio()
+	}
 	o.Instances, o.Template = c.confinedTo(), c.steps[c.step].template
 	o.Statement = c.sentence("requests to "+c.operation.String(), c.describe())
 	if c.deviation == logsProblem {

@@ -20,6 +20,8 @@ const (
 	maxGap = 5 * time.Minute
 	// minEpisode excludes pauses and restarts, which affect all concurrent requests at once.
 	minEpisode = 10 * time.Second
+	// minSwitch is the time after which a switch is more than a burst of related requests.
+	minSwitch = 40 * time.Second
 	// recoveryP is the probability of the misses after a run below which it has ended.
 	recoveryP = 0.01
 
@@ -47,8 +49,10 @@ type run struct {
 
 // runs returns the significant runs. Their ends are the maxima of a cumulative sum (Page, Biometrika
 // 41, 1954).
-func (ts trials) runs() (runs []run) {
-	var before tally
+func (ts trials) runs() []run { return ts.runsAfter(tally{}) }
+
+// runsAfter is like runs, with additional trials in the baseline.
+func (ts trials) runsAfter(before tally) (runs []run) {
 	for len(ts) > 0 {
 		skip := 1
 		if ts[0].hit && before.n >= minTrials {
@@ -103,23 +107,33 @@ func (c comparison) extent() evidence.Range {
 
 func (r run) sustained() bool { return r.extent().Duration() >= minEpisode }
 
-func (r run) episode(kind symptom.Kind, entity, peer string) symptom.Episode {
+// ongoing reports whether the trials after r are too few to show a recovery.
+func (r run) ongoing() bool {
 	miss := float64(r.during.n-r.during.hits+1) / float64(r.during.n+2)
+	return r.later < minTrials || math.Pow(miss, float64(r.later)) > recoveryP
+}
+
+// transient reports whether r is significant only as a switch, but soon switched back.
+func (r run) transient() bool {
+	return !r.ongoing() && r.significance() < runSignificance && r.extent().Duration() < minSwitch
+}
+
+func (r run) episode(kind symptom.Kind, entity, peer string) symptom.Episode {
 	return symptom.Episode{
 		Kind: kind, Entity: entity, Peer: peer, Range: r.extent(), Significance: r.adjustedSignificance(),
-		Ongoing: r.later < minTrials || math.Pow(miss, float64(r.later)) > recoveryP,
+		Ongoing: r.ongoing(),
 	}
 }
 
 // compareAround is like compare, but prefers a more significant run that is mostly in the fault or
 // covers most of it. Fault times that come from users or coarse metrics are imprecise.
-func (ts trials) compareAround(fault evidence.Range) comparison {
+func (ts trials) compareAround(fault evidence.Range) run {
 	given := ts.compare(fault)
-	best := given
+	best := run{comparison: given}
 	for _, r := range ts.runs() {
 		shared := r.period.compare(fault).during.n
 		if 2*shared > min(r.during.n, given.during.n) && r.sustained() && r.significance() > best.significance() {
-			best = r.comparison
+			best = r
 		}
 	}
 	return best
