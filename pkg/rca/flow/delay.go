@@ -197,9 +197,6 @@ func (x *index) observeDelays(w symptom.Window) (observations []symptom.Observat
 		excess[d.owner] += d.excess
 		total += d.excess
 	}
-	if total == 0 {
-		return nil
-	}
 	for owner, delays := range byOwner.all() {
 		share := excess[owner] / total
 		part := slices.MaxFunc(delays, byExcess).observe()

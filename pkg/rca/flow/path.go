@@ -19,6 +19,10 @@ const (
 	minShareGrowth = 2
 	// branchSignificance is required of a change from one regular branch to another.
 	branchSignificance = 4
+	// switchScore is the least score of a switch. The standard error understates it in a small sample.
+	switchScore = 30
+	// truncatedStrength is the strength of a truncated path in too few requests for a test.
+	truncatedStrength = 0.7
 	// presentStrength is the strength from which a symptom counts as present.
 	presentStrength = 0.5
 )
@@ -43,7 +47,7 @@ func (x *index) observePaths(w symptom.Window) (observations []symptom.Observati
 		}
 		for r := range p.rules {
 			c := pathChange{r, r.trials.compareAround(w.Fault)}
-			if c.strength() >= presentStrength && c.broken() {
+			if (c.strength() >= presentStrength || c.truncated()) && c.broken() {
 				changes = append(changes, c)
 			}
 		}
@@ -115,6 +119,16 @@ func (c pathChange) otherBranch() bool {
 // benignSkip reports whether a step is skipped for a reason other than a fault.
 func (c pathChange) benignSkip() bool {
 	return c.cacheHit() || c.recovery() || c.otherBranch() && c.significance() < branchSignificance
+}
+
+// truncated reports whether all requests omit calls to several peers that no request omitted before.
+// During a known fault, that is evidence even in a single request.
+func (c pathChange) truncated() bool {
+	if !c.switched() {
+		return false
+	}
+	skipped := c.skippedCalls()
+	return slices.ContainsFunc(skipped, func(o *call) bool { return o.peer != skipped[0].peer })
 }
 
 // typical returns one of the violating requests.
@@ -195,6 +209,12 @@ func firstDivergences(changes []pathChange) map[*evidence.Trace]divergence {
 
 func (c pathChange) observe(fault evidence.Range) symptom.Observation {
 	o := c.observation(symptom.CodePath, c.operation.entity, "")
+	if c.truncated() {
+		o.Strength = max(o.Strength, truncatedStrength)
+	}
+	if c.switched() && c.significance() >= switchSignificance {
+		o.Score = max(o.Score, switchScore)
+	}
 	if c.later >= minTrials {
 		// A change that ends during the fault explains only a part of it.
 		o.Score *= c.trials.compare(fault).during.ratio()

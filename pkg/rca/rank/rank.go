@@ -66,6 +66,8 @@ func newAnalysis(s *evidence.Snapshot, w symptom.Window, observations []symptom.
 	}
 	a := &analysis{Model: m, snapshot: s, window: w, byID: map[string]*node{}}
 	a.addEntities(observations)
+	a.attachProxies()
+	a.checkAgainstTraces()
 	a.matchTexts(observations)
 	for _, n := range a.nodes {
 		a.discountSideEffects(n)

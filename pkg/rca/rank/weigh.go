@@ -73,6 +73,10 @@ func (a *analysis) discountSideEffects(n *node) {
 	if n.lacks(symptom.Latency) {
 		total = max(total, n.addedSeconds(symptom.CallLatency))
 	}
+	if path := n.find(symptom.CriticalPath); path.present() && path.Score >= majorShare && path.During > 0 {
+		// A request with many calls multiplies the delay of each.
+		total = min(total, addedSeconds(&path.Observation))
+	}
 	resource := n.find(resourceKinds...).evidence()
 	for _, f := range n.findings {
 		switch f.Kind {
