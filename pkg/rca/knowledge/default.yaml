@@ -32,7 +32,8 @@ symptoms:
   # Symptoms that are derived from other symptoms and from changes.
   - {name: amplification, description: retries that multiply the load on a dependency, weight: 1}
   - {name: held_connections, description: long calls that hold connections, weight: 1, induced_by: [load, stall]}
-  - {name: precedence, description: series that predict those of other entities, weight: 1}
+  - {name: stalls, description: a process that is blocked or not scheduled, weight: 1, induced_by: [load]}
+  - {name: precedence, description: series that predict those of other entities, weight: 1, induced_by: [dependency, load, stall]}
   - {name: some_instances, description: symptoms confined to some instances}
   - {name: one_node, description: symptoms of several services on one node, weight: 1}
   - {name: new_version, description: symptoms that came with a new version, weight: 1}
@@ -106,8 +107,8 @@ faults:
 
   - kind: cpu
     title: '{entity} is short of CPU'
-    required: [[cpu]]
-    expected: {<<: *slow, cpu: 0.95, self_time: 0.8, transit: 0.5, memory: 0.15, pool_wait: 0.2}
+    required: [[cpu, stalls]]
+    expected: {<<: *slow, cpu: 0.95, self_time: 0.8, transit: 0.5, memory: 0.15, pool_wait: 0.4, stalls: 0.4}
     induces: stall
     why: Requests to {entity} wait for CPU time.
     next_steps:
@@ -117,7 +118,7 @@ faults:
   - kind: memory
     title: '{entity} is under memory pressure'
     required: [[memory, out_of_memory]]
-    expected: {<<: *slow, memory: 0.95, self_time: 0.7, cpu: 0.6, transit: 0.4, silence: 0.3, disk: 0.3}
+    expected: {<<: *slow, memory: 0.95, self_time: 0.7, cpu: 0.6, stalls: 0.4, pool_wait: 0.3, transit: 0.4, silence: 0.3, disk: 0.3}
     induces: stall
     why: The memory usage of {entity} grew, which causes garbage collection pauses, paging or termination.
     next_steps:
@@ -138,7 +139,7 @@ faults:
     entities: [service]
     prior: 2
     required: [[pool_wait, pool_timeout]]
-    expected: {<<: *slow, pool_wait: 0.95, self_time: 0.5, errors: 0.6, call_errors: 0.6, error_logs: 0.6}
+    expected: {<<: *slow, pool_wait: 0.95, self_time: 0.3, errors: 0.6, call_errors: 0.6, error_logs: 0.6}
     why: Requests in {entity} wait for a free connection to {peer}.
     next_steps:
       - Check {entity} for connections that are not released.
@@ -186,7 +187,7 @@ faults:
   - kind: overload
     title: '{entity} is overloaded'
     required: [[traffic_up], [latency, call_latency, transit, errors, call_errors]]
-    expected: {<<: *slow, traffic_up: 0.95, self_time: 0.7, cpu: 0.7, transit: 0.5, memory: 0.3, pool_wait: 0.4}
+    expected: {<<: *slow, traffic_up: 0.95, self_time: 0.7, cpu: 0.7, stalls: 0.3, transit: 0.5, memory: 0.4, pool_wait: 0.4}
     induces: stall
     why: '{entity} receives more requests than it can process.'
     next_steps:
@@ -229,7 +230,7 @@ faults:
     title: Version {version} of {entity} is faulty
     trigger: true
     required: [[new_version]]
-    expected: {some_instances: 0.5, new_config: 0.2}
+    expected: {some_instances: 0.5, new_config: 0.5}
     why: The fault came with version {version} of {entity}.
     next_steps:
       - Roll back {entity} and review the changes in version {version}.
@@ -248,7 +249,7 @@ faults:
     trigger: true
     required: [[some_instances]]
     contradicting: [new_version, one_node]
-    why: The fault is confined to {instance}. The other instances of {entity} are healthy.
+    why: The fault is specific to {instance}, since the other instances of {entity} are healthy.
     next_steps:
       - Remove {instance} from load balancing, then restart or replace it.
 

@@ -17,9 +17,14 @@ const (
 	// changeDelay is the time that a change may need to take effect and to appear in telemetry, in
 	// addition to the sampling interval.
 	changeDelay = 15 * time.Second
-	// rolloutTime replaces changeDelay for a deploy whose instances are not known.
-	rolloutTime = 5 * time.Minute
-	maxChanges  = 20
+	// rolloutSamples is the number of normal samples that clear a deploy whose instances are not known.
+	rolloutSamples = 6
+	// clearingTraces is the number of normal requests that clear a version.
+	clearingTraces = 20
+	// timingStrength is the probability that a change caused the fault of its entity if only the
+	// timing connects them. It is too low for a confirmed verdict.
+	timingStrength = 0.75
+	maxChanges     = 20
 )
 
 // assessChanges adds a symptom for each change that coincides with symptoms of the changed entity.
@@ -43,6 +48,9 @@ func (a *analysis) assessChanges() {
 		if !slices.ContainsFunc(n.present(), func(f *finding) bool { return f.local() && f.evidence() > 0 }) {
 			o.Score = 0
 		}
+		if c.Kind != evidence.Deploy || len(n.instancesOf(c.Version)) == 0 {
+			o.Strength = timingStrength
+		}
 		o.Onset = c.Time
 		a.addFinding(n, o)
 	}
@@ -59,7 +67,7 @@ func (a *analysis) assess(n *node, c evidence.Change) (assessment string, implic
 	if delay < -allowed {
 		return fmt.Sprintf("The symptoms of %s began %s before this change.", n.name(), -delay), false
 	}
-	subject := "its " + string(c.Kind) + " change"
+	subject := "a " + string(c.Kind) + " event"
 	switch c.Kind {
 	case evidence.Config, evidence.Flag:
 	case evidence.Deploy:
@@ -67,9 +75,14 @@ func (a *analysis) assess(n *node, c evidence.Change) (assessment string, implic
 		if assessment, implicated = a.compareVersions(n, c.Version); assessment != "" {
 			return assessment, implicated
 		}
-		allowed += n.startupTime(c)
+		if served := a.tracesOfVersion(n, c.Version, evidence.Range{Start: c.Time, End: min(onset, a.window.Fault.Start).Add(-resolution)}); served >= clearingTraces {
+			return fmt.Sprintf("Version %s served %d sampled requests before the symptoms began.", c.Version, served), false
+		}
+		allowed += n.startupTime(c, max(changeDelay, rolloutSamples*resolution))
 	default:
-		return "This event changed neither code nor configuration.", false
+		if !n.has(newConfig) {
+			return "No change of code or configuration is known for this event.", false
+		}
 	}
 	if delay > allowed {
 		return fmt.Sprintf("%s had no symptoms for %s after this change.", n.name(), delay), false
@@ -77,15 +90,32 @@ func (a *analysis) assess(n *node, c evidence.Change) (assessment string, implic
 	return fmt.Sprintf("The symptoms of %s began within %s of %s.", n.name(), max(delay.Abs(), resolution, time.Second), subject), true
 }
 
-// startupTime returns the time from a deploy to the first telemetry of its version.
-func (n *node) startupTime(deploy evidence.Change) time.Duration {
-	startup := rolloutTime
-	for _, i := range n.Instances {
-		if i.Version != "" && i.Version == deploy.Version {
-			startup = min(startup, max(0, i.Seen.Start.Sub(deploy.Time)))
-		}
+// startupTime returns the time from a deploy to the first telemetry of its version, up to limit.
+func (n *node) startupTime(deploy evidence.Change, limit time.Duration) time.Duration {
+	startup := limit
+	for _, i := range n.instancesOf(deploy.Version) {
+		startup = min(startup, max(0, i.Seen.Start.Sub(deploy.Time)))
 	}
 	return startup
+}
+
+func (n *node) instancesOf(version string) []evidence.Instance {
+	return slices.DeleteFunc(slices.Clone(n.Instances), func(i evidence.Instance) bool { return version == "" || i.Version != version })
+}
+
+// tracesOfVersion returns the number of sampled traces in r that passed through a version of n.
+func (a *analysis) tracesOfVersion(n *node, version string, r evidence.Range) int {
+	instances := map[string]bool{}
+	for _, i := range n.instancesOf(version) {
+		instances[i.ID] = true
+	}
+	count := 0
+	for _, t := range a.snapshot.Traces {
+		if r.Contains(t.Start) && slices.ContainsFunc(t.Spans, func(s evidence.Span) bool { return s.Entity == n.ID && instances[s.Instance] }) {
+			count++
+		}
+	}
+	return count
 }
 
 // compareVersions assesses a version by comparing instances that ran at the same time. It returns no
@@ -153,4 +183,29 @@ func (a *analysis) reportChanges(cause *node) []Change {
 	changes = changes[:min(len(changes), maxChanges)]
 	slices.SortStableFunc(changes, func(x, y Change) int { return cmp.Compare(x.Time, y.Time) })
 	return changes
+}
+
+// attributeNewDestination blames a caller that was changed or restarted and then began to call a
+// failing address that it had not called before. Its previous callee is idle, not down.
+func (a *analysis) attributeNewDestination(n *node) {
+	changed := slices.ContainsFunc(a.snapshot.Changes, func(c evidence.Change) bool {
+		return c.Entity == n.ID && c.Kind != evidence.Scale && c.Time.Sub(a.window.Fault.Start).Abs() <= changeDelay
+	})
+	if !changed {
+		return
+	}
+	for _, callee := range n.callees {
+		origin := callee.find(symptom.ErrorOrigin)
+		if !origin.present() || callee.Kind == evidence.Service || a.callStats(callee).expected > 0 {
+			continue
+		}
+		o := derived(n, symptom.ErrorOrigin, "Calls from %s to %s fail.", n.name(), callee.name())
+		o.ErrorText, o.TraceIDs = origin.ErrorText, origin.TraceIDs
+		a.addFinding(n, o)
+		a.addFinding(n, derived(n, newConfig, "%s began to call the new address %s when it was restarted or changed.", n.name(), callee.name()))
+		callee.dismiss(impactKinds...)
+		for _, previous := range n.callees {
+			previous.dismiss(symptom.Silence)
+		}
+	}
 }

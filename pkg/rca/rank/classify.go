@@ -55,6 +55,7 @@ func (t typeModel) classify(n *node) {
 	}
 	if len(triggers) > 0 {
 		n.trigger = t.mostProbable(n, triggers)
+		n.trigger.probability *= n.defining(n.trigger.fault)[0].Strength
 	}
 }
 

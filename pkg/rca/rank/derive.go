@@ -15,12 +15,16 @@ import (
 const (
 	amplification   symptom.Kind = "amplification"
 	heldConnections symptom.Kind = "held_connections"
+	stalls          symptom.Kind = "stalls"
 	precedence      symptom.Kind = "precedence"
 	someInstances   symptom.Kind = "some_instances"
 	oneNode         symptom.Kind = "one_node"
 	newVersion      symptom.Kind = "new_version"
 	newConfig       symptom.Kind = "new_config"
 )
+
+// ordinaryAmplification is slightly above the three attempts of common retry policies.
+const ordinaryAmplification = 3.5
 
 // derived returns a certain observation without a magnitude.
 func derived(n *node, kind symptom.Kind, format string, args ...any) symptom.Observation {
@@ -38,12 +42,31 @@ func (a *analysis) deriveAmplification(n *node) {
 	traffic := callee.find(symptom.TrafficUp)
 	failsFast := callee.has(symptom.OwnErrors) && !callee.has(slowKinds...) && !timeoutText.MatchString(retries.ErrorText)
 	unavailable := callee.Kind != evidence.Service && callee.has(failureKinds...)
-	if !traffic.present() || failsFast || unavailable || n.has(symptom.TrafficUp) {
+	if !traffic.present() || n.has(symptom.TrafficUp) {
+		return
+	}
+	ordinary := callee.has(symptom.SelfTime, symptom.Latency) && traffic.During < ordinaryAmplification*traffic.Before
+	if failsFast || unavailable || ordinary {
+		callee.dismiss(symptom.TrafficUp) // the load is a result of its fault
 		return
 	}
 	o := traffic.Observation
 	o.Kind, o.Entity, o.Peer, o.Instances = amplification, n.ID, callee.ID, nil
 	a.addFinding(n, o)
+}
+
+// deriveStalls recognizes a process that is blocked or not scheduled, without runtime metrics. Its
+// own work is slow, and so are its calls to several dependencies that other callers find normal.
+func (a *analysis) deriveStalls(n *node) {
+	slow := 0
+	for _, callee := range n.callees {
+		if n.sees(callee, symptom.CallLatency).present() && !callee.has(symptom.SelfTime) && !callee.affectsCallerOtherThan(n) {
+			slow++
+		}
+	}
+	if slow >= 2 && 2*slow > len(n.callees) && n.has(symptom.SelfTime, symptom.CPU) {
+		a.addFinding(n, derived(n, stalls, "%s is late in reading the responses of %d dependencies that are otherwise normal.", n.name(), slow))
+	}
 }
 
 // confinement returns the instances to which the main symptoms of n are confined, if any.

@@ -82,8 +82,12 @@ func (n *node) induced() []*node {
 	case knowledge.EffectLoad:
 		return n.descendants()
 	case knowledge.EffectStall:
-		if n.has(symptom.SelfTime, symptom.Transit) {
+		if n.has(stalls) {
 			return n.callees
+		}
+		if n.has(symptom.SelfTime, symptom.Transit, symptom.CriticalPath) {
+			// A callee that other callers also find slow has a fault of its own.
+			return slices.DeleteFunc(slices.Clone(n.callees), func(callee *node) bool { return callee.affectsCallerOtherThan(n) })
 		}
 	}
 	return nil

@@ -72,7 +72,7 @@ func (n *node) outage() float64 {
 	for _, f := range n.findings {
 		if f.Kind == symptom.Silence && len(f.Instances) == 0 {
 			outage = max(outage, f.Strength)
-		} else if slices.Contains(failureKinds, f.Kind) {
+		} else if slices.Contains(failureKinds, f.Kind) && f.Kind != symptom.ErrorOrigin { // its errors may be handled
 			outage = max(outage, f.Strength*min(1, (f.During-f.Before)/failingRatio))
 		}
 	}

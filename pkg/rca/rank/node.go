@@ -31,7 +31,7 @@ type node struct {
 	findings         []*finding
 	callers, callees []*node
 	// calls has the observations of calleeKinds that the entity made, by callee.
-	calls map[*node][]*symptom.Observation
+	calls map[*node][]*finding
 	// version and host are the version and the node that the symptoms implicate, if any.
 	version, host string
 
@@ -85,9 +85,16 @@ func compareFindings(x, y *finding) int {
 func (n *node) name() string { return entity.ServiceName(n.ID) }
 
 // find returns the strongest finding of the given kinds, or nil if none was measured.
-func (n *node) find(kinds ...symptom.Kind) *finding {
+func (n *node) find(kinds ...symptom.Kind) *finding { return strongest(n.findings, kinds) }
+
+// sees returns the strongest finding of the given kinds in the calls from n to callee, or nil.
+func (n *node) sees(callee *node, kinds ...symptom.Kind) *finding {
+	return strongest(n.calls[callee], kinds)
+}
+
+func strongest(findings []*finding, kinds []symptom.Kind) *finding {
 	var best *finding
-	for _, f := range n.findings {
+	for _, f := range findings {
 		if slices.Contains(kinds, f.Kind) && (best == nil || compareFindings(f, best) < 0) {
 			best = f
 		}
@@ -139,7 +146,7 @@ func (a *analysis) addEntities(observations []symptom.Observation) {
 			caller := subject
 			subject = a.node(o.Peer)
 			a.addEdge(caller, subject)
-			caller.calls[subject] = append(caller.calls[subject], &o)
+			caller.calls[subject] = append(caller.calls[subject], a.newFinding(o))
 			if o.Kind == symptom.Transit && async[[2]string{o.Entity, o.Peer}] {
 				o.Kind = symptom.Lag
 			}
@@ -157,7 +164,7 @@ func (a *analysis) addEntities(observations []symptom.Observation) {
 // node returns the node of an entity and creates it if necessary.
 func (a *analysis) node(id string) *node {
 	if a.byID[id] == nil {
-		a.byID[id] = &node{Entity: evidence.Entity{ID: id, Kind: evidence.Service}, calls: map[*node][]*symptom.Observation{}}
+		a.byID[id] = &node{Entity: evidence.Entity{ID: id, Kind: evidence.Service}, calls: map[*node][]*finding{}}
 	}
 	return a.byID[id]
 }
@@ -169,13 +176,17 @@ func (a *analysis) addEdge(caller, callee *node) {
 	}
 }
 
+func (a *analysis) newFinding(o symptom.Observation) *finding {
+	definition := a.Knowledge.Symptom(o.Kind)
+	return &finding{Observation: o, definition: definition, weight: a.Weights.of(o.Kind) * definition.Weight, size: a.size(&o)}
+}
+
 // addFinding adds an observation to n unless its method is disabled or n has a stronger one.
 func (a *analysis) addFinding(n *node, o symptom.Observation) {
-	definition, weight := a.Knowledge.Symptom(o.Kind), a.Weights.of(o.Kind)
-	if definition == nil || weight <= 0 {
+	if a.Knowledge.Symptom(o.Kind) == nil || a.Weights.of(o.Kind) <= 0 {
 		return
 	}
-	f := &finding{Observation: o, definition: definition, weight: weight * definition.Weight, size: a.size(&o)}
+	f := a.newFinding(o)
 	old := n.find(o.Kind)
 	if old == nil {
 		n.findings = append(n.findings, f)
@@ -191,6 +202,7 @@ func (a *analysis) addFinding(n *node, o symptom.Observation) {
 
 // complete copies missing references from another observation of the same symptom.
 func (f *finding) complete(other *finding) {
+	f.Series = cmp.Or(f.Series, other.Series)
 	f.ErrorText = cmp.Or(f.ErrorText, other.ErrorText)
 	if len(f.TraceIDs) == 0 {
 		f.TraceIDs = other.TraceIDs

@@ -6,6 +6,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/granger"
+	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // Parameters of the Granger tests. The bounds keep their cost constant.
@@ -39,7 +40,7 @@ func (a *analysis) derivePrecedence() {
 	if err != nil {
 		return // series that cannot be tested are no evidence
 	}
-	links = slices.DeleteFunc(links, func(l granger.Link) bool { return owners[l.Cause] == owners[l.Effect] })
+	links = slices.DeleteFunc(links, func(l granger.Link) bool { return !owners[l.Cause].canAffect(owners[l.Effect]) })
 	for _, l := range links {
 		n := owners[l.Cause]
 		if !slices.ContainsFunc(links, func(other granger.Link) bool { return owners[other.Effect] == n }) {
@@ -49,12 +50,18 @@ func (a *analysis) derivePrecedence() {
 	}
 }
 
+// canAffect reports whether the call graph allows a fault to propagate from n to another entity.
+// Other links are due to a common cause.
+func (n *node) canAffect(other *node) bool {
+	return n != other && (!n.connected() || !other.connected() || slices.Contains(other.descendants(), n))
+}
+
 // testableFindings returns the strongest finding with a log series and that with any other series.
 func (n *node) testableFindings() []*finding {
 	var testable []*finding
 	seen := map[bool]bool{}
 	for _, f := range n.present() {
-		if f.Series == nil {
+		if f.Series == nil || f.Kind == symptom.Metric {
 			continue
 		}
 		if logs := f.Series.Signal == evidence.LogRecords; !seen[logs] && (logs || len(f.Series.Times) >= grangerMinPoints) {

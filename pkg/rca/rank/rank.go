@@ -73,7 +73,12 @@ func newAnalysis(s *evidence.Snapshot, w symptom.Window, observations []symptom.
 		a.discountSideEffects(n)
 	}
 	for _, n := range a.nodes {
+		a.deriveStalls(n)
+		a.attributeBlockedCalls(n)
 		a.attributePoolWait(n)
+		n.attributeUntracedWait()
+		a.attributeHang(n)
+		a.attributeNewDestination(n)
 		a.deriveAmplification(n)
 		a.deriveInstances(n)
 	}

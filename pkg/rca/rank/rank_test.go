@@ -15,6 +15,8 @@ import (
 )
 
 func TestFirstCause(t *testing.T) {
+	tripled := symptom.Observation{Strength: 1, Score: 20, Before: 10, During: 30}
+	blocked := symptom.Observation{Strength: 1, Score: 1000, During: 10}
 	tiny := symptom.Observation{Strength: 1, Score: 500, Before: 0.001, During: 0.004}
 	for _, test := range []struct {
 		name, want string
@@ -25,6 +27,8 @@ func TestFirstCause(t *testing.T) {
 		{"timeouts without retries", "pay/slow_code", shop().slowPay().failingPay("canceled").with(symptom.TrafficDown, "db")},
 		{"retry storm", "api/retry_storm", shop().slowPay().with(symptom.Retries, "api>pay").with(symptom.TrafficUp, "pay")},
 		{"retries of a failing callee", "pay/errors", shop().failingPay("declined").with(symptom.Retries, "api>pay").with(symptom.TrafficUp, "pay")},
+		{"ordinary retries of a slow callee", "pay/slow_code", shop().slowPay().with(symptom.Retries, "api>pay").add(symptom.TrafficUp, "pay", tripled)},
+		{"stalls without runtime metrics", "a/cpu", new(scenario).with(symptom.SelfTime, "a").with(symptom.CallLatency, "a>b a>c")},
 		{"queueing at a callee", "pay/queueing", shop().slowAPI().with(symptom.CallLatency, "api>pay").with(symptom.Transit, "api>pay")},
 		{"unanswered calls", "pay/down", shop().failingAPI().with(symptom.CallErrors, "api>pay").with(symptom.Unanswered, "api>pay")},
 		{"silence", "pay/down", shop().with(symptom.Silence, "pay")},
@@ -33,6 +37,8 @@ func TestFirstCause(t *testing.T) {
 		{"memory with garbage collection", "pay/memory", shop().slowPay().with(symptom.CPU, "pay").with(symptom.Memory, "pay")},
 		{"connection leak", "api/pool_exhaustion", shop().slowAPI().with(symptom.PoolWait, "api>db")},
 		{"slow database fills the pool", "db/slow_dependency", shop().slowDatabase().with(symptom.PoolWait, "api>db")},
+		{"untraced wait for a connection", "db/slow_dependency", shop().slowDatabase().add(symptom.CallLatency, "api>db", blocked).
+			add(symptom.SelfTime, "api", blocked).with(symptom.CriticalPath, "api").add(symptom.TrafficUp, "api", symptom.Observation{Before: 5})},
 		{"database down", "db/unavailable_dependency", shop().failingAPI().with(symptom.CallErrors, "api>db")},
 		{"negligible self time", "db/slow_dependency", shop().slowDatabase().add(symptom.SelfTime, "api web", tiny)},
 		{"overload", "pay/overload", shop().slowPay().with(symptom.TrafficUp, "web api pay")},
@@ -224,4 +230,35 @@ func TestLockIsDistinguishedFromLeak(t *testing.T) {
 		}
 		require.Equal(t, want, label(s.rank()))
 	}
+}
+
+func TestHangIsAttributedToDependencyWithoutCompletedCalls(t *testing.T) {
+	for want, spansDuringFault := range map[string]int{"db/unavailable_dependency": 1, "api/slow_code": 2} {
+		s := shop().slowAPI().add(symptom.SelfTime, "api", symptom.Observation{Strength: 1, Score: 100, During: 3})
+		for second := -60; second < 60; second++ {
+			spans := []evidence.Span{{Parent: -1, Entity: "api"}, {Entity: "api", Peer: "db"}}
+			if second > 0 {
+				spans = spans[:spansDuringFault]
+			}
+			s.snapshot.Traces = append(s.snapshot.Traces, evidence.Trace{Start: faultStart.Add(time.Duration(second) * time.Second), Spans: spans})
+		}
+		require.Equal(t, want, label(s.rank()))
+	}
+}
+
+func TestTimingAloneDoesNotConfirmAChange(t *testing.T) {
+	require.Equal(t, Likely, shop().slowPay().change(evidence.Deploy, "pay", time.Second, 0).rank().Verdict)
+
+	s := shop().slowPay().change(evidence.Deploy, "pay", 10*time.Second, 2)
+	normal := evidence.Trace{Start: faultStart.Add(-5 * time.Second), Spans: []evidence.Span{{Parent: -1, Entity: "pay", Instance: "pay-0"}}}
+	s.snapshot.Traces = slices.Repeat([]evidence.Trace{normal}, clearingTraces)
+	require.Equal(t, "pay/slow_code", label(s.rank()))
+}
+
+func TestNewAddressAfterRestartIsBadConfiguration(t *testing.T) {
+	s := shop().failingAPI().with(symptom.ErrorOrigin, "db").change(evidence.Restart, "api", time.Second, 0)
+	s.snapshot.Traces = []evidence.Trace{{Start: faultStart - 1}, {Start: faultStart.Add(30 * time.Second)}}
+	require.Equal(t, "api/bad_config", label(s.rank()))
+	s.snapshot.Traces[0].Spans = []evidence.Span{{Parent: -1, Entity: "api", Peer: "db"}}
+	require.Equal(t, "db/unavailable_dependency", label(s.rank()))
 }

@@ -61,11 +61,9 @@ func (a *analysis) cause(h hypothesis) Cause {
 		Path:       a.path(h.node, h.affected),
 	}
 	findings := slices.Concat(h.defining(h.trigger.fault), h.defining(h.mechanism.fault), h.present(), h.findings[:1])
-	for _, f := range findings {
-		c.ErrorText = cmp.Or(c.ErrorText, f.ErrorText)
-	}
+	c.ErrorText = a.errorText(findings, c.Path)
 	c.Evidence = distinctEvidence(findings)
-	c.Explanation = h.expand(fault.Why) + " " + c.Evidence[0].Statement
+	c.Explanation = h.explanation()
 	c.Why = a.why(h.node, c.Path)
 	for _, n := range h.affected {
 		c.Affected = append(c.Affected, n.ID)
@@ -78,6 +76,30 @@ func (a *analysis) cause(h hypothesis) Cause {
 	return c
 }
 
+// explanation states the mechanism and the trigger with their main evidence.
+func (n *node) explanation() string {
+	main := append(n.defining(n.mechanism.fault), n.findings...)[0]
+	text := n.expand(n.mechanism.fault.Why) + " " + main.Statement
+	if trigger := n.defining(n.trigger.fault); len(trigger) > 0 {
+		text += " " + trigger[0].Statement
+	}
+	return text
+}
+
+// errorText returns the first error message in the findings of the cause or, for a cause that reports
+// none, in those of the nearest entity on the propagation path.
+func (a *analysis) errorText(findings []*finding, path []string) string {
+	for _, id := range path[1:] {
+		findings = slices.Concat(findings, a.byID[id].present())
+	}
+	for _, f := range findings {
+		if f.ErrorText != "" {
+			return f.ErrorText
+		}
+	}
+	return ""
+}
+
 // distinctEvidence returns the first findings that differ in their subject or in the form of their
 // data, so that there is, for example, only one latency chart.
 func distinctEvidence(findings []*finding) []symptom.Observation {
@@ -88,6 +110,9 @@ func distinctEvidence(findings []*finding) []symptom.Observation {
 	var distinct []symptom.Observation
 	seen := map[key]bool{}
 	for _, f := range findings {
+		if f.Kind == symptom.Metric && len(distinct) > 1 {
+			continue // a metric of unknown meaning adds little to other evidence
+		}
 		k := key{f.Kind, f.Series != nil}
 		if slices.Contains(slowKinds, f.Kind) {
 			k.subject = symptom.Latency
@@ -128,17 +153,19 @@ func (n *node) expand(text string) string {
 // rejectEntity returns the reason why h is less probable than the first cause.
 func rejectEntity(h, first hypothesis) string {
 	switch {
+	case h.lacks(impactKinds...):
+		return fmt.Sprintf("The requests of %s are neither slower nor failing.", h.name())
+	case slices.Contains(first.affected, h.node) && !h.connected():
+		return fmt.Sprintf("The symptoms of %s are consistent with a dependency on %s.", h.name(), first.name())
 	case slices.Contains(first.affected, h.node) && !slices.Contains(first.induced(), h.node):
 		return fmt.Sprintf("%s depends on %s, whose fault explains its symptoms.", h.name(), first.name())
 	case slices.Contains(first.affected, h.node):
 		return fmt.Sprintf("The symptoms of %s result from the calls of %s.", h.name(), first.name())
-	case h.lacks(impactKinds...):
-		return fmt.Sprintf("The requests of %s are neither slower nor failing.", h.name())
 	}
 	return fmt.Sprintf("%s has weaker evidence and does not account for %s in %s.", h.name(), first.findings[0].definition.Description, first.name())
 }
 
-// rejectTypes returns the other fault types that expect most of the symptoms of the cause.
+// rejectTypes returns the other measurable fault types that expect most of the symptoms of the cause.
 func (a *analysis) rejectTypes(cause *node) []Rejection {
 	var rejected []Rejection
 	overlap := map[knowledge.Kind]float64{}
@@ -146,7 +173,8 @@ func (a *analysis) rejectTypes(cause *node) []Rejection {
 		for _, f := range cause.present() {
 			overlap[fault.Kind] += fault.Expected[f.Kind]
 		}
-		if overlap[fault.Kind] > 0 && fault.AppliesTo(cause.Kind) && fault != cause.mechanism.fault && fault != cause.trigger.fault {
+		if overlap[fault.Kind] > 0 && cause.find(slices.Concat(fault.Required...)...) != nil &&
+			fault.AppliesTo(cause.Kind) && fault != cause.mechanism.fault && fault != cause.trigger.fault {
 			reason := cmp.Or(objection(a.Knowledge, fault, cause), "It fits the symptoms less well than the reported type.")
 			rejected = append(rejected, Rejection{cause.ID, fault.Kind, reason})
 		}

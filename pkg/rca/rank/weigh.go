@@ -84,6 +84,10 @@ func (a *analysis) discountSideEffects(n *node) {
 			f.Strength *= share(addedSeconds(&f.Observation), total)
 		case symptom.CPU, symptom.Memory, symptom.Disk, symptom.Network:
 			f.Strength *= share(math.Exp(f.evidence()), math.Exp(resource))
+			if self := n.find(symptom.SelfTime); self.present() {
+				// Slow requests overlap more, which by itself raises resource usage a little.
+				f.Strength *= share(f.Score, min(self.Score, clearScore))
+			}
 		case symptom.Silence:
 			if n.idle(f) {
 				f.Strength = 0

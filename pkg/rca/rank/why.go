@@ -27,7 +27,7 @@ func (a *analysis) why(cause *node, path []string) []Step {
 	dependent := first
 	for _, id := range slices.Backward(path[:hops]) {
 		n := a.byID[id]
-		if f := n.visibleFinding(); f.present() && (n != cause || len(cause.present()) > 1) {
+		if f := n.findingSeenBy(dependent); f.present() && (n != cause || len(cause.present()) > 1) {
 			c.add(n, fmt.Sprintf("%s depends on %s, which has %s.", dependent.name(), n.name(), f.definition.Description), f)
 			dependent = n
 		}
@@ -63,6 +63,14 @@ func (n *node) visibleFinding() *finding {
 		return f
 	}
 	return n.find(symptom.ErrorLogs, symptom.Lag)
+}
+
+// findingSeenBy returns the symptom of n that best explains those of a caller, or nil.
+func (n *node) findingSeenBy(caller *node) *finding {
+	if f := caller.sees(n, symptom.CallErrors, symptom.CallLatency); f.present() {
+		return f
+	}
+	return n.visibleFinding()
 }
 
 // defining returns the present findings that a fault type requires, in the order of the knowledge
