@@ -25,6 +25,11 @@ const (
 	commonShare = 0.75
 	// initialSamples is the number of samples from which Episodes estimates the usual duration.
 	initialSamples = 8
+	// maxPause is the duration of a stall, including its backlog, that healthy systems have at times.
+	maxPause = 25 * time.Second
+	// peerSignificance is that of an edge that has always been slower than the others. It opens an
+	// incident only together with another symptom.
+	peerSignificance = Threshold - 1
 	// peerStrength limits the strength of a comparison with other edges, which may differ by design.
 	peerStrength = 0.8
 )
@@ -42,6 +47,8 @@ type delay struct {
 	excess, traceTime float64
 	// byPeers is true if other edges serve as the baseline.
 	byPeers bool
+	// brief is true if the delay ended after a small part of the fault.
+	brief bool
 }
 
 func verySlow(usual time.Duration) time.Duration {
@@ -51,11 +58,13 @@ func verySlow(usual time.Duration) time.Duration {
 func (d *delay) present() bool { return d.strength() >= presentStrength }
 
 // material reports whether the delay matters to the traces that have it.
-func (d *delay) material() bool { return d.present() && d.excess > minTraceShare*d.traceTime }
+func (d *delay) material() bool {
+	return d.present() && !d.brief && d.excess > minTraceShare*d.traceTime
+}
 
 func (ss samples) split(fault evidence.Range) (before, during samples) {
 	for _, s := range ss {
-		if fault.Contains(s.request.trace.Start) {
+		if fault.Contains(s.time()) {
 			during = append(during, s)
 		} else {
 			before = append(before, s)
@@ -102,6 +111,7 @@ func testAgainstPeers(c component, ss, peers samples, fault evidence.Range) *del
 func (d *delay) addExcess(during samples, limit time.Duration) {
 	slow := filter(during, func(s sample) bool { return s.mean() > limit })
 	d.slow = slow.sorted().quantile(0.5)
+	d.brief = isBrief(filter(slow, func(s sample) bool { return s.mean() >= d.slow }), during)
 	for _, s := range slow {
 		t := s.request.trace
 		// The cap keeps a few unrelated timeouts from dominating the sum.
@@ -111,17 +121,23 @@ func (d *delay) addExcess(during samples, limit time.Duration) {
 	}
 }
 
-func (x *index) delays(fault evidence.Range) (delays []*delay) {
-	t := x.timings()
-	var peers samples
-	for c, ss := range t.all() {
-		if c.kind == symptom.Transit {
-			peers = append(peers, samples(ss).sorted()[len(ss)/2])
+// isBrief reports whether three quarters of the slow samples are in one pause that is much shorter
+// than the time after it.
+func isBrief(slow, all samples) bool {
+	for i, j := 0, len(slow)*3/4; j < len(slow); i, j = i+1, j+1 {
+		if slow[j].time().Sub(slow[i].time()) <= maxPause && all[len(all)-1].time().Sub(slow[j].time()) > 2*maxPause {
+			return true
 		}
 	}
+	return false
+}
+
+func (x *index) delays(fault evidence.Range) (delays []*delay) {
+	t := x.timings()
+	peers := t.typicalTransits()
 	for c, ss := range t.all() {
 		d := testDelay(c, ss, fault)
-		if c.kind == symptom.Transit && !d.present() && (d.before.n < minTrials || fault.Start.Sub(ss[0].request.trace.Start) < time.Minute) {
+		if c.kind == symptom.Transit && !d.present() && (d.before.n < minTrials || fault.Start.Sub(ss[0].time()) < time.Minute) {
 			if p := testAgainstPeers(c, ss, peers, fault); p.switched() || d.before.n == 0 {
 				d = p
 			}
@@ -229,10 +245,26 @@ func (d *delay) observe() symptom.Observation {
 	return o
 }
 
+// slowFromStart returns an episode for an edge that is much slower than the others in all traces.
+func slowFromStart(c component, ss, peers samples) (symptom.Episode, bool) {
+	all := evidence.Range{Start: ss[0].time() - 1, End: ss[len(ss)-1].time()}
+	if c.kind != symptom.Transit || ss.initial() < noticeableDelay || all.Duration() > maxGap {
+		return symptom.Episode{}, false
+	}
+	d := testAgainstPeers(c, ss, peers, all)
+	e := symptom.Episode{Kind: c.kind, Entity: c.entity, Peer: c.peer, Range: all, Ongoing: true, Significance: peerSignificance}
+	return e, d.switched() && d.material()
+}
+
 // delayEpisodes returns the periods in which nearly all samples of a component are very slow.
 func (x *index) delayEpisodes() (episodes []symptom.Episode) {
-	for c, group := range x.timings().all() {
+	t := x.timings()
+	peers := t.typicalTransits()
+	for c, group := range t.all() {
 		ss := samples(group)
+		if e, ok := slowFromStart(c, ss, peers); ok {
+			episodes = append(episodes, e)
+		}
 		usual, prior := ss.initial(), tally{}
 		if first := ss[0].mean(); c.kind == symptom.Transit && verySlow(first) == first+noticeableDelay {
 			// Transit time hardly depends on the input, so one fast call shows that the link is fast.

@@ -15,9 +15,13 @@ import (
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
+// Threshold is the significance from which an episode justifies an incident.
+const Threshold = runSignificance
+
 // Observe compares the traces and logs of w.Fault with those of w.Baseline. The result includes
 // symptoms that were measured and are absent, and may have several observations of one symptom.
 func Observe(s *evidence.Snapshot, w symptom.Window) []symptom.Observation {
+	w = withTraceBaseline(s, w)
 	x := newIndex(s, func(t evidence.Time) bool { return w.Fault.Contains(t) || inBaseline(w, t) })
 	return slices.Concat(
 		x.observeDelays(w),
@@ -33,6 +37,22 @@ func Observe(s *evidence.Snapshot, w symptom.Window) []symptom.Observation {
 func Episodes(s *evidence.Snapshot) []symptom.Episode {
 	x := newIndex(s, func(evidence.Time) bool { return true })
 	return slices.Concat(x.delayEpisodes(), x.errorEpisodes(), x.lostContextEpisodes(), x.pathEpisodes())
+}
+
+// withTraceBaseline extends a baseline that has almost no traces to all earlier time. Requests during
+// another incident are a better reference than none.
+func withTraceBaseline(s *evidence.Snapshot, w symptom.Window) symptom.Window {
+	const minTraces = 30
+	count := 0
+	for i := range s.Traces {
+		if inBaseline(w, s.Traces[i].Start) {
+			count++
+		}
+	}
+	if count < minTraces && len(s.Traces) > 0 {
+		w.Baseline = append(slices.Clone(w.Baseline), evidence.Range{Start: s.Traces[0].Start - 1, End: w.Fault.Start})
+	}
+	return w
 }
 
 func inBaseline(w symptom.Window, t evidence.Time) bool {

@@ -46,8 +46,7 @@ func (x *index) observePaths(w symptom.Window) (observations []symptom.Observati
 			})
 		}
 		for r := range p.rules {
-			c := pathChange{r, r.trials.compareAround(w.Fault)}
-			if (c.strength() >= presentStrength || c.truncated()) && c.broken() {
+			if c, ok := r.changeIn(w.Fault); ok {
 				changes = append(changes, c)
 			}
 		}
@@ -56,6 +55,17 @@ func (x *index) observePaths(w symptom.Window) (observations []symptom.Observati
 		observations = append(observations, c.observe(w.Fault))
 	}
 	return observations
+}
+
+// changeIn reports whether r, which must have a hit, is broken during a fault.
+func (r *rule) changeIn(fault evidence.Range) (pathChange, bool) {
+	c := pathChange{r, r.trials.compareAround(fault)}
+	if c.strength() >= presentStrength {
+		return c, c.broken()
+	}
+	first := r.trials[slices.IndexFunc(r.trials, func(t trial) bool { return t.hit })].time()
+	c.run = run{comparison: r.trials.compare(evidence.Range{Start: max(fault.Start, first-1), End: fault.End})}
+	return c, c.truncated() && c.broken()
 }
 
 func (p *paths) measuredIn(fault evidence.Range) bool {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -37,6 +38,8 @@ type sample struct {
 }
 
 func (s sample) mean() time.Duration { return s.total / time.Duration(s.count) }
+
+func (s sample) time() evidence.Time { return s.request.trace.Start }
 
 type samples []sample
 
@@ -109,6 +112,16 @@ func (x *index) timings() *timings {
 		}
 	}
 	return t
+}
+
+// typicalTransits returns the median sample of each edge.
+func (t *timings) typicalTransits() (medians samples) {
+	for c, ss := range t.all() {
+		if c.kind == symptom.Transit {
+			medians = append(medians, samples(ss).sorted()[len(ss)/2])
+		}
+	}
+	return medians
 }
 
 // selfTime returns the time during which r has no call in progress.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/flow"
 	"github.com/triflow/triflow/pkg/rca/rank"
 	"github.com/triflow/triflow/pkg/rca/series"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -50,6 +51,8 @@ func Find(in Input) []Diagnosed {
 	f := newFinder(in)
 	all := episode.Find(in.Snapshot, in.Prepared, f.abnormal)
 	for _, e := range in.Episodes {
+		// The number of tests on traces does not depend on the number of series.
+		e.Significance += f.threshold - flow.Threshold
 		// Traces are a sample, so their times are less precise than those of series.
 		all = append(all, episode.Episode{Episode: e, Step: propagation})
 	}

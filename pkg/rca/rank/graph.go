@@ -21,6 +21,9 @@ const (
 	minPropagation = 0.01
 )
 
+// shortTimeoutSeconds is the lower end of common timeouts. Much smaller delays do not cause errors.
+const shortTimeoutSeconds = 1.0
+
 // connect builds the causal graph and searches it backwards from every candidate.
 func (a *analysis) connect() {
 	var edges []causalgraph.Edge
@@ -46,7 +49,7 @@ func propagation(callee, caller *node) float64 {
 	if callee.has(symptom.Silence) {
 		return 1
 	}
-	if callee.find(slowKinds...) == nil && callee.find(failureKinds...) == nil {
+	if callee.find(slowKinds...) == nil && callee.find(failureKinds...) == nil && !callee.has(symptom.CodePath) {
 		return blindPropagation
 	}
 	delay := strength(callee.find(slowKinds...)) * delayCoverage(callee, caller)
@@ -58,7 +61,8 @@ func propagation(callee, caller *node) float64 {
 	if slow+failing == 0 {
 		return blindPropagation * max(delay, failure, wrongResult)
 	}
-	explained := slow*max(delay, crossPropagation*failure) + failing*max(failure, wrongResult, crossPropagation*delay)
+	timeouts := crossPropagation * delay * share(callee.addedSeconds(slowKinds...), shortTimeoutSeconds)
+	explained := slow*max(delay, crossPropagation*failure) + failing*max(failure, wrongResult, timeouts)
 	return explained / (slow + failing)
 }
 

@@ -28,6 +28,8 @@ func (a *analysis) checkAgainstTraces() {
 		}
 		for _, f := range n.findings {
 			switch {
+			case f.Kind == symptom.Silence && n.uncalled(f):
+				f.weight *= unconfirmed
 			case !slices.Contains(slowKinds, f.Kind):
 			case f.local() && len(delayed) > 0 && n.lacks(symptom.CriticalPath):
 				f.Strength *= max(unconfirmed, strength(n.find(symptom.CriticalPath)))
@@ -36,6 +38,13 @@ func (a *analysis) checkAgainstTraces() {
 			}
 		}
 	}
+}
+
+// uncalled reports whether an entity without spans or logs still reports its CPU usage and has callers
+// that do not fail.
+func (n *node) uncalled(silence *finding) bool {
+	return silence.Series != nil && silence.Series.Source != evidence.Metrics && n.lacks(symptom.CPU) &&
+		len(n.callers) > 0 && !slices.ContainsFunc(n.callers, func(caller *node) bool { return caller.has(failureKinds...) })
 }
 
 // withCallers returns the nodes that match, and their direct and indirect callers.
