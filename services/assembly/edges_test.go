@@ -74,6 +74,13 @@ func callCases() []edgeCase {
 		calls:   []string{"front cart 1 40ms", "front pay 1 20ms"},
 		transit: []string{"front cart 1 10ms"},
 	}, {
+		name: "callee without a kind",
+		spans: []*tracev1.ResourceSpans{
+			ServiceSpans("front", httpCall(NewSpan(1, 1, 0, "GET", KindClient, 10, 50), "lb", "200")), ServiceSpans("cart", NewSpan(1, 2, 1, "get", 0, 15, 45)),
+		},
+		calls:   []string{"front cart 1 40ms"},
+		transit: []string{"front cart 1 10ms"},
+	}, {
 		name: "4xx, and no response from a known address",
 		spans: []*tracev1.ResourceSpans{
 			ServiceSpans("front", httpCall(NewSpan(2, 1, 0, "GET", KindClient, 0, 5), "10.0.0.1:8080", ""),

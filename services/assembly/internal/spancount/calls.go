@@ -38,11 +38,15 @@ func (g *graphBuilder) matchServer(i int32) {
 	g.setServerTime(i, s)
 }
 
-// inferCall counts the call that led to local root i when neither it nor its parent has a kind. The
-// parent is taken as the client span if it has no other child and is not a request itself.
+// inferCall counts the call that led to local root i, which has no kind. A parent without a kind
+// is taken as the client span if it has no other child and is not a request itself.
 func (g *graphBuilder) inferCall(i int32) {
 	parent := g.tree.Parent[i]
-	if parent == tree.None || !g.spans[parent].op.lacksKind() || g.spans[parent].op.Role != spanclass.Internal {
+	if parent == tree.None || g.spans[parent].op.produces() {
+		return
+	}
+	if op := g.spans[parent].op; !op.lacksKind() || op.Role != spanclass.Internal {
+		g.matchServer(i)
 		return
 	}
 	server, client, call := &g.spans[i], &g.spans[parent], i
