@@ -94,10 +94,11 @@ func (s Stream) usable(points []pointdb.Point) []pointdb.Point {
 // interval is the time that one point covers.
 type interval struct {
 	start, end int64
-	// fromZero is set if the point is a delta or follows a counter reset.
-	fromZero bool
+	delta      bool
 }
 
+// intervals omits those that contain a counter reset, whose increase is unknown. If the time of a
+// reset is known, the store has a zero sample there.
 func (s Stream) intervals(points []pointdb.Point, after int64) (all []interval) {
 	for i := search(points, after+1); i < len(points); i++ {
 		switch p := points[i]; {
@@ -106,8 +107,6 @@ func (s Stream) intervals(points []pointdb.Point, after int64) (all []interval) 
 		case i == 0 || p.Time-points[i-1].Time >= MaxInterval:
 		case s.Delta || p.Count() >= points[i-1].Count():
 			all = append(all, interval{points[i-1].Time, p.Time, s.Delta})
-		case p.Count() > 0: // a zero marks the start time of the new total and is not a measurement
-			all = append(all, interval{points[i-1].Time, p.Time, true})
 		}
 	}
 	return all
@@ -116,7 +115,7 @@ func (s Stream) intervals(points []pointdb.Point, after int64) (all []interval) 
 // increase returns the increase of a series during the interval, or NaN if a point is missing.
 func (in interval) increase(points []pointdb.Point) pointdb.Value {
 	v := valueAt(points, in.end)
-	if in.fromZero {
+	if in.delta {
 		return v
 	}
 	previous := valueAt(points, in.start)
