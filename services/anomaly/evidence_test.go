@@ -92,6 +92,6 @@ func TestLargeTenantGetsRequestedAndAnomalousMetrics(t *testing.T) {
 	h.s.anomalies.Stage(tenant.Default, "a", &anomalyv1.Anomaly{Id: "a", ServiceId: "pay", Series: &anomalyv1.Series{Name: "m4999"}})
 	require.NoError(t, h.s.anomalies.Flush())
 	got, _ = h.readEvidence(evidencev1.Source_SOURCE_METRICS, 0, 1)
-	require.Equal(t, 1002, len(got))
+	require.Equal(t, 502, len(got))
 	require.NotNil(t, got["pay m4999"])
 }

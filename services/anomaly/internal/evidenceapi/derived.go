@@ -3,8 +3,9 @@ package evidenceapi
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/prometheus/prometheus/model/labels"
@@ -36,6 +37,15 @@ type subject struct {
 	resource, peer  resource
 	operation, name string
 	async           bool
+}
+
+// hash is stable across restarts.
+func (s *subject) hash() uint64 {
+	r := &s.resource
+	return xxhash.Sum64String(strings.Join([]string{
+		r.id, r.kind, r.instance, r.version, r.host, r.pod, r.container, r.containerID, r.namespace,
+		s.peer.id, s.peer.kind, s.operation, s.name, strconv.FormatBool(s.async),
+	}, "\xff"))
 }
 
 // resource is the comparable form of evidencev1.Resource.
@@ -81,7 +91,7 @@ func (r *reader) readDerived(ctx context.Context, signal entity.Signal, families
 }
 
 func (r *reader) readFamily(ctx context.Context, f *family, stored []metricstore.DerivedSeries, start int64) error {
-	groups := map[subject][]metricstore.DerivedSeries{}
+	groups := make(map[subject][]metricstore.DerivedSeries, min(len(stored), maxSubjects))
 	for _, s := range stored {
 		if key, ok := f.subject(s.Labels); ok {
 			groups[key] = append(groups[key], s)
@@ -129,7 +139,7 @@ func (f *family) series(key subject, windows []window) (out []*evidencev1.Series
 	for i, w := range windows {
 		times[i], counts[i] = w.Time, w.Count
 	}
-	id := xxhash.Sum64(fmt.Appendf(nil, "%#v", key))
+	id := key.hash()
 	add := func(signal evidence.Signal, value func(window) float64) {
 		if signal == "" {
 			return

@@ -12,8 +12,11 @@ import (
 )
 
 func itemsFamily(signal entity.Signal) family {
+	values := map[string]string{} // reused
 	return family{matchers: itemsSelector(signal), rate: evidence.Items, detail: "resources", subject: func(ls labels.Labels) (subject, bool) {
-		r, _ := entity.FromLabels(ls.Map())
+		clear(values)
+		ls.Range(func(l labels.Label) { values[l.Name] = l.Value })
+		r, _ := entity.FromLabels(values)
 		return subject{resource: resourceOf(&r)}, true
 	}}
 }

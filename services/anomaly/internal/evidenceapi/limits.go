@@ -24,7 +24,7 @@ import (
 // These limits keep the cost of a snapshot independent of the size of a tenant.
 const (
 	// A tenant with more than maxStreams OTLP streams gets maxFocusStreams of selected services.
-	maxStreams, maxFocusStreams = 5000, 1000
+	maxStreams, maxFocusStreams = 5000, 500
 	// maxSubjects is the number of resources, instances, operations, edges or log templates that are read.
 	maxSubjects = 2000
 	// Up to maxAnomalousServices are selected from the latest maxAnomalies of the range.

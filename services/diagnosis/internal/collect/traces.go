@@ -36,20 +36,16 @@ type stratum struct {
 // they end, so the preceding window is included.
 func (c *collection) activeStrata(source evidence.Source) map[evidence.Time]bool {
 	starts := map[evidence.Time]bool{}
-	for i := range c.input.Series {
-		if s := &c.input.Series[i]; s.Signal == evidence.Items && s.Source == source {
-			for _, t := range s.Times {
-				starts[floor(t-1, stratumLength)] = true
-				starts[floor(t.Add(-eventtime.Step)-1, stratumLength)] = true
-			}
-		}
+	for _, t := range c.input.ActiveWindows(source) {
+		starts[floor(t-1, stratumLength)] = true
+		starts[floor(t.Add(-eventtime.Step)-1, stratumLength)] = true
 	}
 	return starts
 }
 
 // planSample returns the strata to read and the number of traces for each.
 func planSample(active map[evidence.Time]bool) (starts []evidence.Time, quota int) {
-	stride := (len(active)-1)/(maxTraces/minQuota) + 1
+	stride := max(0, len(active)-1)/(maxTraces/minQuota) + 1
 	for group := range slices.Chunk(slices.Sorted(maps.Keys(active)), stride) {
 		starts = append(starts, group[len(group)-1])
 	}

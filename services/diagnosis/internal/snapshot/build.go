@@ -27,6 +27,24 @@ type Input struct {
 	Warnings  []string
 }
 
+// ActiveWindows returns the sorted ends of the windows in which a source has any data.
+func (in *Input) ActiveWindows(source evidence.Source) (windows []evidence.Time) {
+	for i := range in.Series {
+		if s := &in.Series[i]; s.Signal == evidence.Items && s.Source == source {
+			next := 0
+			for _, t := range s.Times {
+				for next < len(windows) && windows[next] < t {
+					next++
+				}
+				if next == len(windows) || windows[next] != t {
+					windows = slices.Insert(windows, next, t)
+				}
+			}
+		}
+	}
+	return windows
+}
+
 // Build returns the snapshot of in. It overwrites the elements of in.Series, and shares their points
 // and the spans of in.Traces with the result.
 func Build(in *Input) *evidence.Snapshot {

@@ -3,7 +3,6 @@ package snapshot
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -56,7 +55,11 @@ func changes(in *Input, entities *directory) []evidence.Change {
 
 // processes returns the processes of each entity, sorted by start.
 func processes(in *Input) map[string][]*process {
-	byKey, byEntity, windows := map[processKey]*process{}, map[string][]*process{}, activeWindows(in)
+	windows := map[evidence.Source][]evidence.Time{}
+	for _, source := range []evidence.Source{evidence.Spans, evidence.Metrics, evidence.Logs} {
+		windows[source] = slices.DeleteFunc(in.ActiveWindows(source), func(t evidence.Time) bool { return t > in.Complete })
+	}
+	byKey, byEntity := map[processKey]*process{}, map[string][]*process{}
 	for i := range in.Series {
 		s := &in.Series[i]
 		if s.Signal != evidence.Items {
@@ -80,24 +83,6 @@ func processes(in *Input) map[string][]*process {
 		slices.SortStableFunc(group, func(a, b *process) int { return cmp.Compare(a.seen.Start, b.seen.Start) })
 	}
 	return byEntity
-}
-
-// activeWindows returns the sorted times up to in.Complete at which each source has any data.
-func activeWindows(in *Input) map[evidence.Source][]evidence.Time {
-	sets := map[evidence.Source]map[evidence.Time]bool{evidence.Spans: {}, evidence.Metrics: {}, evidence.Logs: {}}
-	for i := range in.Series {
-		if s := &in.Series[i]; s.Signal == evidence.Items {
-			set := sets[s.Source]
-			for _, t := range s.Until(in.Complete).Times {
-				set[t] = true
-			}
-		}
-	}
-	out := map[evidence.Source][]evidence.Time{}
-	for source, set := range sets {
-		out[source] = slices.Sorted(maps.Keys(set))
-	}
-	return out
 }
 
 // observe sets started or stopped if one of the process's Items series is absent while its source
