@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -26,9 +27,28 @@ const (
 // ordinaryAmplification is slightly above the three attempts of common retry policies.
 const ordinaryAmplification = 3.5
 
+// minConfinedScore is the deviation from which a difference between instances is unlikely to be due to
+// a few unusual requests.
+const minConfinedScore = 2 * noiseScore
+
 // derived returns a certain observation without a magnitude.
 func derived(n *node, kind symptom.Kind, format string, args ...any) symptom.Observation {
 	return symptom.Observation{Kind: kind, Entity: n.ID, Strength: 1, Score: clearScore, Statement: fmt.Sprintf(format, args...)}
+}
+
+// deriveRetries infers retries from rates if no trace shows them: most calls to a callee fail, and it
+// receives more of them although the traffic of n is unchanged.
+func (a *analysis) deriveRetries(n *node) {
+	if n.find(symptom.Retries) != nil || !n.lacks(symptom.TrafficUp) {
+		return
+	}
+	for _, callee := range n.callees {
+		if failed := n.sees(callee, symptom.CallErrors); failed.present() && failed.During > 0.5 && callee.has(symptom.TrafficUp) {
+			o := derived(n, symptom.Retries, "Most calls from %s to %s fail, and their number rose without more requests to %[1]s.", n.name(), callee.name())
+			o.Peer = callee.ID
+			a.addFinding(n, o)
+		}
+	}
 }
 
 // deriveAmplification distinguishes a retry storm from retries that follow a fault of the callee. In
@@ -83,7 +103,7 @@ func (n *node) confinement() []string {
 			widespread = max(widespread, f.evidence())
 		}
 	}
-	if confined == nil || confined.evidence() < widespread*redundancy {
+	if confined == nil || confined.size < math.Log1p(minConfinedScore/noiseScore) || confined.evidence() < widespread*redundancy {
 		return nil
 	}
 	return confined.Instances

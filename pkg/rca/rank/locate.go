@@ -20,6 +20,8 @@ const (
 	// independentSurprise is the unexplained evidence that a further fault needs, about that of two
 	// clear symptoms.
 	independentSurprise = 5.0
+	// independentScore exceeds the deviations that a fault causes in others by sharing a machine.
+	independentScore = 100
 )
 
 // hypothesis is a candidate as the cause of one fault.
@@ -78,9 +80,21 @@ func (h hypothesis) independent(explained findingSet) bool {
 		return false
 	}
 	located := slices.ContainsFunc(h.present(), func(f *finding) bool {
-		return !explained[f] && (f.Kind == symptom.CriticalPath || f.Kind == symptom.ErrorOrigin || f.Kind == symptom.Unanswered)
+		return !explained[f] && f.locatesFault()
 	})
 	return located && h.surprise(func(f *finding) bool { return !explained[f] }) >= independentSurprise
+}
+
+// locatesFault reports whether the finding shows that requests are harmed in its entity.
+func (f *finding) locatesFault() bool {
+	switch f.Kind {
+	case symptom.CriticalPath, symptom.ErrorOrigin, symptom.Unanswered:
+		return true
+	case symptom.SelfTime, symptom.Transit, symptom.OwnErrors:
+		// A much larger fault can take almost all of the critical path or of the errors.
+		return f.Score >= independentScore
+	}
+	return false
 }
 
 // locate ranks the candidates as the cause of the findings that are not yet explained.

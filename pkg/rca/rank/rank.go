@@ -79,6 +79,7 @@ func newAnalysis(s *evidence.Snapshot, w symptom.Window, observations []symptom.
 		n.attributeUntracedWait()
 		a.attributeHang(n)
 		a.attributeNewDestination(n)
+		a.deriveRetries(n)
 		a.deriveAmplification(n)
 		a.deriveInstances(n)
 	}

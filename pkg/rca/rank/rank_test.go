@@ -29,6 +29,8 @@ func TestFirstCause(t *testing.T) {
 		{"retries of a failing callee", "pay/errors", shop().failingPay("declined").with(symptom.Retries, "api>pay").with(symptom.TrafficUp, "pay")},
 		{"ordinary retries of a slow callee", "pay/slow_code", shop().slowPay().with(symptom.Retries, "api>pay").add(symptom.TrafficUp, "pay", tripled)},
 		{"stalls without runtime metrics", "a/cpu", new(scenario).with(symptom.SelfTime, "a").with(symptom.CallLatency, "a>b a>c")},
+		{"retry storm without traces", "a/retry_storm", new(scenario).with(symptom.Latency, "a").with(symptom.TrafficUp, "b").
+			add(symptom.TrafficUp, "a", symptom.Observation{}).add(symptom.CallErrors, "a>b", symptom.Observation{Strength: 1, Score: 100, During: 0.9})},
 		{"queueing at a callee", "pay/queueing", shop().slowAPI().with(symptom.CallLatency, "api>pay").with(symptom.Transit, "api>pay")},
 		{"unanswered calls", "pay/down", shop().failingAPI().with(symptom.CallErrors, "api>pay").with(symptom.Unanswered, "api>pay")},
 		{"silence", "pay/down", shop().with(symptom.Silence, "pay")},
