@@ -42,6 +42,7 @@ type effect struct {
 	// delay is the added latency, and slowdown its ratio to the usual latency.
 	delay, slowdown float64
 	failures        float64 // the added error ratio
+	tier            float64 // the result of calleeOdds
 }
 
 // relateUnconnected estimates which of the candidates without edges could explain each other, and
@@ -94,6 +95,7 @@ func effectsOf(nodes []*node) []effect {
 	}
 	for i := range effects {
 		e := &effects[i]
+		e.tier = e.calleeOdds(effects)
 		e.rate = max(e.rate, minRateShare*highest)
 		if f := e.find(symptom.Latency); strength(f) >= minStrength && f.During > f.Before && f.Before > 0 {
 			e.delay = f.Strength * (f.During - f.Before)
@@ -127,11 +129,11 @@ func (e effect) accountsFor(caller effect) float64 {
 		return blindPropagation
 	}
 	// Timeouts are commonly an order of magnitude above the usual latency.
-	timeouts := crossPropagation * min(1, e.slowdown/10)
+	timeouts := crossPropagation * min(1, math.Pow(e.slowdown/10, 2))
 	retries := crossPropagation * min(1, e.failures)
 	delay := max(retries, e.coversDelay(caller))
 	failure := max(timeouts, e.covers(caller, e.failures, caller.failures))
-	return max(e.exhaustion(), (slow*delay+failing*failure)/(slow+failing))
+	return max(e.exhaustion(), min(1, e.tier/caller.tier)*(slow*delay+failing*failure)/(slow+failing))
 }
 
 // coversDelay allows for queueing in the caller, which amplifies a severe slowdown.
@@ -169,9 +171,8 @@ func originPriors(effects []effect) map[*node]float64 {
 		}
 	}
 	for i, e := range effects {
-		tier := e.calleeOdds(effects)
-		slow[i] = tier * math.Pow(e.slowdown, strong) * math.Pow(e.delay*e.rate*e.coversDelay(costliest), weak)
-		failing[i] = tier * e.failures * math.Pow(min(1, e.failures*e.rate/mostFailures/equalShare), 3)
+		slow[i] = e.tier * math.Pow(e.slowdown, strong) * math.Pow(e.delay*e.rate*e.coversDelay(costliest), weak)
+		failing[i] = e.tier * e.failures * math.Pow(min(1, e.failures*e.rate/mostFailures/equalShare), 3)
 	}
 	priors := map[*node]float64{}
 	for i, e := range effects {

@@ -75,6 +75,11 @@ func TestPrepare(t *testing.T) {
 		s.Unit, s.Counts, s.Attributes = "ms", counts, map[string]string{"http.status_code": code}
 		return s
 	}
+	region := func(name string, values ...float64) evidence.Series {
+		s := points("jvm.memory.used", values...)
+		s.Attributes = map[string]string{"jvm.memory.pool.name": name}
+		return s
+	}
 	histogram := []evidence.Series{status("200", 1000, 3, 1), status("404", 1000, 1, 1), status("503", 3000, 0, 2)}
 	for name, test := range map[string]struct {
 		series []evidence.Series
@@ -85,6 +90,7 @@ func TestPrepare(t *testing.T) {
 		"latency of all codes":   {histogram, symptom.Latency, []float64{1, 2}},
 		"traffic from counts":    {histogram, symptom.TrafficUp, []float64{4, 4}},
 		"idle is not down":       {[]evidence.Series{points("availability", 100, 0, 75, 0), points("requests", 4, 0, 4, 4)}, symptom.Errors, []float64{0, 0.25, 1}},
+		"heap regions":           {[]evidence.Series{region("eden", 1, 8), region("old", 40, 41)}, symptom.Memory, []float64{41, 49}},
 		"never measured":         {[]evidence.Series{points("success_rate", 0, 0)}, symptom.Errors, nil},
 		"shared node":            {[]evidence.Series{points("nodeCpu", 1), points("system.cpu.usage", 2), points("cpu", 3)}, symptom.CPU, []float64{3}},
 		"only the system metric": {[]evidence.Series{points("system.cpu.usage", 2)}, symptom.CPU, []float64{2}},

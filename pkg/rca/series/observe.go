@@ -160,6 +160,7 @@ func (o *observer) test(p, reference *Prepared, direction Direction, t tolerance
 	testColumn := func(baseline, fault []float64, quantile float64) result {
 		s := compare(sampleOf(&reference.Series, baseline, direction, o.window.Baseline...),
 			sampleOf(&p.Series, fault, direction, o.window.Fault), t)
+		s.strength *= p.Support(o.window.Fault)
 		s.before *= float64(direction)
 		s.during *= float64(direction)
 		return result{p, s, quantile}

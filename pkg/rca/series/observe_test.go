@@ -155,6 +155,12 @@ func TestErrorRatioDependsOnCounts(t *testing.T) {
 	}
 }
 
+func TestGaugeOfFewRequestsIsWeak(t *testing.T) {
+	for rate, want := range map[float64]bool{0.05: false, 5: true} {
+		checkPresent(t, observe(t, symptom.Latency, gauge("latency", constant(1).step(3)), gauge("rps", constant(rate))), want)
+	}
+}
+
 func TestAffectedInstances(t *testing.T) {
 	fast, slow := gauge("latency", constant(1)), gauge("latency", constant(1).step(5))
 	added := ofInstance(slow, "b", faultStart, testPoints)

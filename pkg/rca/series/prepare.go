@@ -24,6 +24,8 @@ type Prepared struct {
 	Ratio bool
 	// Origin is the series of the snapshot, or the first of several that were combined.
 	Origin *evidence.Series
+
+	requestsPerPoint float64 // 0 if unknown
 }
 
 // Prepare returns the series of a snapshot that can show a symptom, in a deterministic order.
@@ -33,7 +35,7 @@ type Prepared struct {
 // node that a service reports, and the signals LogRecords and Items.
 func Prepare(snapshot *evidence.Snapshot) []Prepared {
 	prepared := make([]Prepared, 0, len(snapshot.Series))
-	var requests requestMetrics
+	var requests, regions []*Prepared
 	for i := range snapshot.Series {
 		s := &snapshot.Series[i]
 		if len(s.Times) == 0 || s.Signal == evidence.LogRecords || s.Signal == evidence.Items {
@@ -41,11 +43,19 @@ func Prepare(snapshot *evidence.Snapshot) []Prepared {
 		}
 		if s.Signal != "" {
 			prepared = append(prepared, fromSpans(s))
-		} else if p := fromMetric(s); p.Class != Limit && !requests.add(p) {
+			continue
+		}
+		switch p := fromMetric(s); {
+		case p.Class == Limit:
+		case p.isMemoryRegion():
+			regions = append(regions, &p)
+		case p.countsRequests():
+			requests = append(requests, &p)
+		default:
 			prepared = append(prepared, p)
 		}
 	}
-	prepared = append(prepared, requests.combine()...)
+	prepared = slices.Concat(prepared, combineRequests(requests), sumRegions(regions))
 	removePlaceholders(prepared)
 	for i := range prepared {
 		p := &prepared[i]
@@ -55,7 +65,9 @@ func Prepare(snapshot *evidence.Snapshot) []Prepared {
 		p.Kind = cmp.Or(p.Kind, p.kind())
 	}
 	prepared = withoutSharedNodes(prepared, snapshot.Entities)
-	return slices.DeleteFunc(prepared, func(p Prepared) bool { return len(p.Times) == 0 })
+	prepared = slices.DeleteFunc(prepared, func(p Prepared) bool { return len(p.Times) == 0 })
+	estimateSampleSizes(prepared)
+	return prepared
 }
 
 func fromSpans(s *evidence.Series) Prepared {
@@ -289,4 +301,26 @@ func withoutSharedNodes(prepared []Prepared, entities []evidence.Entity) []Prepa
 	return slices.DeleteFunc(prepared, func(p Prepared) bool {
 		return !hosts[p.Entity] && (p.scope == nodeScope || p.scope == systemScope && own[resource{p.Entity, p.Class}])
 	})
+}
+
+// isMemoryRegion reports whether p is the size of one part of a runtime's memory.
+func (p *Prepared) isMemoryRegion() bool {
+	for key := range p.Attributes {
+		if p.Class == Memory && len(p.Counts) == 0 && split(key).has("space pool generation area") {
+			return true
+		}
+	}
+	return false
+}
+
+// sumRegions returns the total memory of each process. Objects move between the regions of a heap,
+// and a young generation grows under any load.
+func sumRegions(regions []*Prepared) []Prepared {
+	var totals []Prepared
+	for _, group := range groupBy(regions, func(p *Prepared) metricKey { return metricKey{p.subject(), p.Name} }) {
+		total := *sum(group)
+		total.Instance = group[0].Instance
+		totals = append(totals, total)
+	}
+	return totals
 }

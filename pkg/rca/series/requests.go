@@ -8,57 +8,38 @@ import (
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
-// requestMetrics combines the attribute sets of request counters and duration histograms. The zero
-// value is empty.
-type requestMetrics struct {
-	index  map[requestKey]int
-	groups [][]Prepared
-}
-
-type requestKey struct {
+// metricKey identifies the attribute sets of one metric.
+type metricKey struct {
 	subject
 	name string
 }
 
-// add adds p and returns true if it counts requests or their total duration.
-func (r *requestMetrics) add(p Prepared) bool {
-	switch {
-	case p.Class == Latency && (len(p.Counts) > 0 || p.Rate):
-	case p.Class == Traffic:
-		if _, hasStatus := outcomeOf(p.Attributes); !hasStatus && !p.Rate {
-			return false
-		}
-	default:
-		return false
+// countsRequests reports whether p counts requests or their total duration.
+func (p *Prepared) countsRequests() bool {
+	if p.Class == Traffic {
+		_, hasStatus := outcomeOf(p.Attributes)
+		return hasStatus || p.Rate
 	}
-	// Prometheus exposes the count and sum of a histogram as two counters.
-	key := requestKey{p.subject(), strings.TrimSuffix(strings.TrimSuffix(p.Name, "_count"), "_sum")}
-	if r.index == nil {
-		r.index = make(map[requestKey]int)
-	}
-	i, ok := r.index[key]
-	if !ok {
-		i = len(r.groups)
-		r.index[key] = i
-		r.groups = append(r.groups, nil)
-	}
-	r.groups[i] = append(r.groups[i], p)
-	return true
+	return p.Class == Latency && (len(p.Counts) > 0 || p.Rate)
 }
 
-// combine returns the traffic of each metric and, where known, its error ratio and mean latency.
-func (r *requestMetrics) combine() []Prepared {
+// combineRequests returns the traffic of each metric and, where known, its error ratio and mean latency.
+func combineRequests(all []*Prepared) []Prepared {
+	key := func(p *Prepared) metricKey {
+		// Prometheus exposes the count and sum of a histogram as two counters.
+		return metricKey{p.subject(), strings.TrimSuffix(strings.TrimSuffix(p.Name, "_count"), "_sum")}
+	}
 	var combined []Prepared
-	for _, group := range r.groups {
+	for _, group := range groupBy(all, key) {
 		t := sumRequests(group)
-		combined = append(combined, t.traffic(group[0]))
+		combined = append(combined, t.traffic(*group[0]))
 		if t.hasStatus {
-			errors := t.perRequest(group[0], t.failed)
+			errors := t.perRequest(*group[0], t.failed)
 			errors.Class, errors.Unit, errors.Ratio = Errors, "", true
 			combined = append(combined, errors)
 		}
-		if i := slices.IndexFunc(group, func(p Prepared) bool { return p.Class == Latency }); i >= 0 {
-			combined = append(combined, t.perRequest(group[i], t.duration))
+		if i := slices.IndexFunc(group, func(p *Prepared) bool { return p.Class == Latency }); i >= 0 {
+			combined = append(combined, t.perRequest(*group[i], t.duration))
 		}
 	}
 	return combined
@@ -72,7 +53,7 @@ type requestTotals struct {
 	hasStatus                  bool
 }
 
-func sumRequests(group []Prepared) requestTotals {
+func sumRequests(group []*Prepared) requestTotals {
 	var t requestTotals
 	for i := range group {
 		t.times = append(t.times, group[i].Times...)
@@ -83,7 +64,7 @@ func sumRequests(group []Prepared) requestTotals {
 	n := len(t.times)
 	t.requests, t.failed, t.duration = make([]float64, n), make([]float64, n), make([]float64, n)
 	for i := range group {
-		t.add(&group[i])
+		t.add(group[i])
 	}
 	return t
 }

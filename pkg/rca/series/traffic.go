@@ -58,18 +58,18 @@ func withZeros(p *Prepared, c clock) *Prepared {
 	return &filled
 }
 
-// sum adds rates whose times need not be aligned.
-func sum(rates []*Prepared) *Prepared {
-	if len(rates) == 1 {
-		return rates[0]
+// sum adds series whose times need not be aligned.
+func sum(parts []*Prepared) *Prepared {
+	if len(parts) == 1 {
+		return parts[0]
 	}
-	total := *rates[0]
-	for _, p := range rates[1:] {
+	total := *parts[0]
+	for _, p := range parts[1:] {
 		total.Times = union(total.Times, p.Times)
 	}
 	total.Values, total.Counts, total.P50, total.P90 = make([]float64, len(total.Times)), nil, nil, nil
 	total.Instance, total.Operation, total.Attributes = "", "", nil
-	for _, p := range rates {
+	for _, p := range parts {
 		// A value is held until the next one, allowing for jitter.
 		hold := interval(p.Times) * 3 / 2
 		for i, t := range total.Times {
