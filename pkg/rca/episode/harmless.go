@@ -16,12 +16,14 @@ const (
 	heapWarmUp = 2 * time.Minute
 )
 
-// isHarmless reports whether warm-up or a higher load explains a run of p.
+// isHarmless reports whether measurement noise, warm-up or a higher load explains a run of p.
 func (f *finder) isHarmless(p *series.Prepared, t *track, r run, e effect) bool {
 	during, gross := t.rangeOf(r), r.during >= grossFactor*max(r.before, e.increase)
 	warming := !gross && during.Duration() <= warmUp &&
 		f.changedNear(p.Entity, during.Start, evidence.Deploy, evidence.Restart, evidence.Scale)
 	switch {
+	case isSmoothedSpike(p, t, r), hasFewRequests(p, t, r):
+		return true
 	case p.Ratio:
 		return false
 	case p.Class == series.Latency:

@@ -94,23 +94,25 @@ type rules struct {
 	// usual has the upper quartile of the initial levels of each resource metric across its series. It gives a scale
 	// to metrics without a unit: an idle process that triples its usage is still idle.
 	usual map[string]float64
+	// median is like usual, for latencies, which differ much more between entities.
+	median map[string]float64
 }
 
 func newRules(prepared []series.Prepared) rules {
 	const initialPoints = 30
-	r := rules{measured: map[string]bool{}, usual: map[string]float64{}}
+	r := rules{measured: map[string]bool{}, usual: map[string]float64{}, median: map[string]float64{}}
 	levels := map[string][]float64{}
 	for i := range prepared {
 		p := &prepared[i]
 		r.measured[p.Entity] = r.measured[p.Entity] || describesRequests(p) || p.Class == series.CPU
 		r.hasServerLatency = r.hasServerLatency || p.Kind == symptom.Latency
-		if !describesRequests(p) && p.Harmful == series.Up {
+		if p.Class != series.Errors && p.Harmful == series.Up {
 			levels[p.Name] = append(levels[p.Name], median(p.Values[:min(initialPoints, (len(p.Values)+1)/2)]))
 		}
 	}
 	for name, values := range levels {
 		slices.Sort(values)
-		r.usual[name] = max(0, quantile(values, 0.75))
+		r.usual[name], r.median[name] = max(0, quantile(values, 0.75)), quantile(values, 0.5)
 	}
 	return r
 }
@@ -127,7 +129,7 @@ func (r rules) effect(p *series.Prepared) (effect, bool) {
 	case isDuration && (p.Class == series.Latency || p.Class == series.Pool):
 		return effect{slowdownOf(p), latencyIncrease, minDuration}, true
 	case p.Class == series.Latency:
-		return effect{slowdownOf(p), 0, minDuration}, true
+		return effect{slowdownOf(p), r.median[p.Name] * (latencyFactor - 1), minDuration}, true
 	case p.Ratio:
 		return effect{errorFactor, errorIncrease, minDuration}, true
 	case p.Class == series.Errors:
