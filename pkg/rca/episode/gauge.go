@@ -7,10 +7,10 @@ import (
 )
 
 const (
-	// smoothing is the longest time for which a momentary spike raises a gauge that is sampled more
+	// Smoothing is the longest time for which a momentary spike raises a gauge that is sampled more
 	// often than it is averaged: the customary window of one minute, and one scrape interval.
-	smoothing = 75 * time.Second
-	// outageFactor and outageRatio are the increase and the error ratio that matter even briefly.
+	Smoothing = 75 * time.Second
+	// outageFactor and outageRatio are the increase and the error ratio that matter sooner.
 	outageFactor = 20
 	outageRatio  = 0.05
 )
@@ -19,14 +19,14 @@ const (
 func isSmoothedSpike(p *series.Prepared, t *track, r run) bool {
 	averaged := p.IsRequestGauge() || p.Class == series.CPU && !p.Rate && cpuLimit(p) == 0
 	switch {
-	case !averaged || t.rangeOf(r).Duration() > smoothing:
+	case !averaged || t.rangeOf(r).Duration() > Smoothing:
 		return false
 	case p.Ratio:
 		return r.during < outageRatio
 	case p.Class == series.Errors:
 		return true // an increase from zero has no size without a unit
 	}
-	return r.during < outageFactor*r.before
+	return r.during < outageFactor*r.before || t.rangeOf(r).Duration() < Smoothing*2/3
 }
 
 // hasFewRequests reports whether a run of a gauge rests on too few requests.

@@ -59,6 +59,10 @@ func (f *finder) ownerOf(g *group, active []*group) *group {
 	if g.fault.Start.Sub(latest.fault.Start) <= max(latest.tolerance(), g.tolerance()) {
 		return latest
 	}
+	if len(f.Snapshot.Traces) == 0 && latest.fault.End > g.fault.Start && g.fault.Start.Sub(latest.fault.Start) <= episode.Smoothing {
+		// Metrics are averaged over different periods, so the symptoms of one fault begin far apart.
+		return latest
+	}
 	var owner *group
 	for _, d := range f.faultsIn(g.opening) {
 		cause := causeOf(d)

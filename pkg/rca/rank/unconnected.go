@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/series"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -19,7 +20,9 @@ const (
 	missingEdgePropagation = 0.2
 	// exhaustionScore is the resource deviation that is as likely a fault as the side effect of
 	// waiting for a dependency. It corresponds to about twice the usual memory or CPU usage.
-	exhaustionScore = 25.0
+	exhaustionScore = 30.0
+	// maxGrowth bounds the relative increase of a resource, which is arbitrary for an idle process.
+	maxGrowth = 4
 	// tierOdds is the factor by which an entity's name or kind changes its odds of being the callee.
 	tierOdds = 5.0
 	// minOriginPrior allows for measurements that violate the assumptions of originPriors.
@@ -76,7 +79,8 @@ func (a *analysis) relateUnconnected() {
 // traced reports whether any symptom of n comes from spans or logs.
 func (n *node) traced() bool {
 	return slices.ContainsFunc(n.present(), func(f *finding) bool {
-		return len(f.TraceIDs) > 0 || f.Series != nil && f.Series.Source != evidence.Metrics
+		return len(f.TraceIDs) > 0 || f.Series == nil && slices.Contains(impactKinds, f.Kind) ||
+			f.Series != nil && f.Series.Source != evidence.Metrics
 	})
 }
 
@@ -98,7 +102,7 @@ func effectsOf(nodes []*node) []effect {
 		e.tier = e.calleeOdds(effects)
 		e.rate = max(e.rate, minRateShare*highest)
 		if f := e.find(symptom.Latency); strength(f) >= minStrength && f.During > f.Before && f.Before > 0 {
-			e.delay = f.Strength * (f.During - f.Before)
+			e.delay = f.Strength * breadth(f) * (f.During - f.Before)
 			e.slowdown = e.delay / f.Before
 		}
 		if f := e.find(symptom.Errors); strength(f) >= minStrength && f.During > f.Before {
@@ -111,6 +115,15 @@ func effectsOf(nodes []*node) []effect {
 	return effects
 }
 
+// breadth returns the weight of a latency increase. That of an upper quantile concerns few requests.
+func breadth(f *finding) float64 {
+	if f.Series == nil {
+		return 1
+	}
+	const highest = 0.99
+	return min(1, math.Sqrt(2*(1-min(highest, series.Classify(f.Series).Quantile))))
+}
+
 // exhaustion returns the probability that n has a fault that can affect its callers without showing
 // in its own request metrics, which omit the time before a request is accepted.
 func (n *node) exhaustion() float64 {
@@ -118,7 +131,12 @@ func (n *node) exhaustion() float64 {
 	if f == nil {
 		return 0
 	}
-	odds := math.Pow(math.Abs(f.Score)/exhaustionScore, 3)
+	size := math.Abs(f.Score) / exhaustionScore
+	if f.Before > 0 && f.During > f.Before {
+		// Bursts in the baseline lower the score of an increase, but not its effect.
+		size = max(size, math.Sqrt(size*min(maxGrowth, f.During/f.Before-1)))
+	}
+	odds := math.Pow(size, 4)
 	return f.Strength * odds / (1 + odds)
 }
 

@@ -99,7 +99,14 @@ func (p *Prepared) sameMeasure(q *Prepared) bool {
 
 func (o *observer) testAll(group []*Prepared) []result {
 	var results []result
+	hasSpans := slices.ContainsFunc(group, func(p *Prepared) bool {
+		return p.Source == evidence.Spans && pointsIn(&p.Series, o.window.Fault) > 0 &&
+			pointsIn(&p.Series, o.window.Baseline...) >= minBaselinePoints
+	})
 	for _, p := range group {
+		if hasSpans && p.Class != Pool && o.straddlesStart(p) {
+			continue
+		}
 		t := toleranceOf(p)
 		t.floor = max(t.floor, o.floors[p.metric()])
 		if p.scalesWithLoad() {
@@ -109,23 +116,30 @@ func (o *observer) testAll(group []*Prepared) []result {
 			results = append(results, r)
 		}
 	}
-	return preferMean(results)
+	return discountTails(results)
 }
 
-// preferMean weakens the latency quantiles of an entity that also reports the mean. A change in the
-// tail that leaves the mean unchanged concerns few requests, and is noise unless it is large.
-func preferMean(results []result) []result {
+// discountTails weakens the upper latency quantiles of an entity that also reports the mean or a lower
+// quantile. A change of the tail alone concerns few requests, and is noise unless it is large.
+func discountTails(results []result) []result {
 	const largeScore = 15
-	i := slices.IndexFunc(results, func(r result) bool { return r.Class == Latency && r.Source == evidence.Metrics && r.Quantile == 0 })
-	if i < 0 {
-		return results
+	if len(results) == 0 {
+		return nil
 	}
-	for j, r := range results {
-		if r.Quantile > 0.5 {
-			results[j].strength *= max(results[i].strength, exceeds(r.score, largeScore))
+	typical := slices.MinFunc(results, func(a, b result) int { return cmp.Or(cmp.Compare(a.Quantile, b.Quantile), byStrength(b, a)) })
+	for i, r := range results {
+		if r.Quantile > max(0.5, typical.Quantile) {
+			results[i].strength *= max(typical.strength, exceeds(r.score, largeScore))
 		}
 	}
 	return results
+}
+
+// straddlesStart reports whether the metric p has at most one point that lies wholly in the fault,
+// and a point that also covers the time before it, which may belong to another fault.
+func (o *observer) straddlesStart(p *Prepared) bool {
+	from, to := p.Bounds(o.window.Fault)
+	return p.Source == evidence.Metrics && from > 0 && to-from <= 2 && p.Times[from-1] < o.window.Fault.Start
 }
 
 // reference returns the series that provides the baseline of p. An instance that started recently is
