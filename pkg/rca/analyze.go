@@ -19,6 +19,6 @@ func Analyze(s *evidence.Snapshot, m Model, known ...incident.Known) []Incident 
 		Prepared: series.Prepare(s),
 		Known:    known,
 		Episodes: flow.Episodes(s),
-		Diagnose: func(w symptom.Window) Diagnosis { return DiagnoseWindow(s, w, nil, m) },
+		Diagnose: func(w symptom.Window, focus []string) Diagnosis { return DiagnoseWindow(s, w, focus, m) },
 	})
 }

@@ -19,8 +19,9 @@ type Input struct {
 	// Episodes has the episodes found in traces. Find adds those of series.
 	Episodes []symptom.Episode
 	Known    []Known
-	// Diagnose explains a window. Find calls it at most once per fault range.
-	Diagnose func(symptom.Window) rank.Diagnosis
+	// Diagnose explains a window, and prefers a fault that affects the entities in focus. Find calls
+	// it at most once per fault range.
+	Diagnose func(w symptom.Window, focus []string) rank.Diagnosis
 }
 
 // Diagnosed is an incident with its diagnosis.
@@ -36,6 +37,8 @@ type finder struct {
 	Input
 	threshold float64
 	calls     map[call]bool
+	// significant has the episodes that reach the threshold.
+	significant episodes
 	// first precedes all data of the snapshot.
 	first evidence.Time
 	// abnormal has the ranges that are excluded from baselines.
@@ -56,7 +59,8 @@ func Find(in Input) []Diagnosed {
 		// Traces are a sample, so their times are less precise than those of series.
 		all = append(all, episode.Episode{Episode: e, Step: propagation})
 	}
-	groups := f.groupByOnset(all)
+	f.significant = episodes(all).filter(f.isSignificant)
+	groups := f.groupByOnset(slices.DeleteFunc(all, f.isPause))
 	for _, g := range groups {
 		f.abnormal = append(f.abnormal, evidence.Range{Start: g.fault.Start.Add(-(g.step - episode.Resolution) / 2), End: g.fault.End})
 	}
@@ -67,6 +71,29 @@ func Find(in Input) []Diagnosed {
 		}
 	}
 	return incidents
+}
+
+// isPause reports whether e is a brief delay next to a much longer episode. As a side effect or a
+// coincidence, it must not determine the time of the incident.
+func (f *finder) isPause(e episode.Episode) bool {
+	const maxPause, minRatio = 5 * episode.Resolution, 4
+	if e.Ongoing || isFailure(e) || e.Range.Duration() > maxPause {
+		return false
+	}
+	return slices.ContainsFunc(f.significant, func(long episode.Episode) bool {
+		near := evidence.Range{Start: long.Range.Start.Add(-long.Step), End: long.Range.End}
+		return long.Kind != symptom.Memory && long.Range.Duration() >= minRatio*maxPause && near.Overlaps(e.Range)
+	})
+}
+
+// focus returns the entity of the significant episodes in r if they all have the same one. A cause
+// that does not affect that entity does not explain the incident.
+func (f *finder) focus(r evidence.Range) []string {
+	during := f.significant.filter(func(e episode.Episode) bool { return e.Range.Overlaps(r) })
+	if len(during) == 0 || len(during.at(location(during[0]))) < len(during) {
+		return nil
+	}
+	return []string{location(during[0])}
 }
 
 func newFinder(in Input) *finder {

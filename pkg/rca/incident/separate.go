@@ -188,7 +188,7 @@ func (f *finder) splitSimultaneous(g *group, others []*group) []*group {
 func (f *finder) faultsIn(r evidence.Range) []rank.Diagnosis {
 	d, ok := f.diagnoses[r]
 	if !ok {
-		d = f.Diagnose(f.window(r))
+		d = f.Diagnose(f.window(r), f.focus(r))
 		f.diagnoses[r] = d
 	}
 	faults := append([]rank.Diagnosis{d}, d.Concurrent...)
