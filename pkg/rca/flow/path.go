@@ -17,10 +17,10 @@ const (
 	minPathGrowth = 30
 	// minShareGrowth is the factor by which violations must grow among all traces.
 	minShareGrowth = 2
-	// branchSignificance is required of a change from one regular branch to another.
+	// branchSignificance is required of a complete change from one regular branch to another.
 	branchSignificance = 4
 	// switchScore is the least score of a switch. The standard error understates it in a small sample.
-	switchScore = 30
+	switchScore = 60
 	// truncatedStrength is the strength of a truncated path in too few requests for a test.
 	truncatedStrength = 0.7
 	// presentStrength is the strength from which a symptom counts as present.
@@ -126,9 +126,23 @@ func (c pathChange) otherBranch() bool {
 	})
 }
 
+// addedTraffic reports whether the violating requests came in addition to the conforming ones, as
+// when a new route has the span name of an old one.
+func (c pathChange) addedTraffic() bool {
+	extent := c.extent()
+	previous := c.trials.compare(evidence.Range{Start: extent.Start.Add(-extent.Duration()), End: extent.Start})
+	if previous.during.n < minTrials {
+		return false
+	}
+	usualRate := previous.during.weight / extent.Start.Sub(previous.extent().Start).Seconds()
+	added := c.during.weight - usualRate*extent.Duration().Seconds()
+	return c.during.ratio() < switchRatio && added > switchRatio*c.during.hitWeight
+}
+
 // benignSkip reports whether a step is skipped for a reason other than a fault.
 func (c pathChange) benignSkip() bool {
-	return c.cacheHit() || c.recovery() || c.otherBranch() && c.significance() < branchSignificance
+	replaced := c.during.hits == c.during.n && c.significance() >= branchSignificance
+	return c.cacheHit() || c.recovery() || c.addedTraffic() || c.otherBranch() && !replaced
 }
 
 // truncated reports whether all requests omit calls to several peers that no request omitted before.
