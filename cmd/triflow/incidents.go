@@ -2,70 +2,160 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
-	"text/tabwriter"
+	"net/http"
+	"os"
+	"strings"
 	"time"
 
 	"connectrpc.com/connect"
 
+	"github.com/triflow/triflow/cmd/triflow/internal/incidenttext"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
 )
 
-// incidentsCmd prints incidents.
+// incidentsCmd holds the incident commands. Without a subcommand, it lists incidents.
 type incidentsCmd struct {
-	clientFlags
-	Service string `help:"List only the incidents that involve the service with this name or ID."`
-	ID      string `arg:"" optional:"" help:"ID of an incident whose causes and evidence are shown."`
+	List     listIncidentsCmd   `cmd:"" default:"withargs" help:"List incidents, latest first (default)."`
+	Show     showIncidentCmd    `cmd:"" help:"Print the cause, evidence and timeline of an incident."`
+	Confirm  confirmIncidentCmd `cmd:"" help:"Confirm the first cause of an incident."`
+	Correct  correctIncidentCmd `cmd:"" help:"Record the actual cause of an incident."`
+	Export   exportIncidentCmd  `cmd:"" help:"Save an incident as a bundle for 'triflow diagnose'."`
+	Diagnose diagnoseRangeCmd   `cmd:"" help:"Diagnose a service and time range, whether or not it has an incident."`
 }
 
-// Run prints all incidents, latest first, or the details of one.
-func (c incidentsCmd) Run(ctx context.Context, out io.Writer) error {
-	client := diagnosisv1connect.NewDiagnosisServiceClient(c.client(), c.Server)
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "ID\tSTART\tEND\tTITLE\tSERVICES")
-	if c.ID != "" {
-		resp, err := client.GetIncident(ctx, connect.NewRequest(&diagnosisv1.GetIncidentRequest{Id: c.ID}))
-		if err != nil {
-			return fmt.Errorf("get incident: %w", err)
-		}
-		printIncident(w, resp.Msg.GetIncident())
-		printCauses(w, resp.Msg.GetIncident().GetCauses())
-		return w.Flush()
-	}
-	req := &diagnosisv1.ListIncidentsRequest{Service: c.Service}
+// analysisTimeout allows for requests that read hours of telemetry.
+const analysisTimeout = 2 * time.Minute
+
+func (f clientFlags) analysisClient() *http.Client {
+	return &http.Client{Timeout: analysisTimeout, Transport: f}
+}
+
+func (f clientFlags) diagnosis() diagnosisv1connect.DiagnosisServiceClient {
+	return diagnosisv1connect.NewDiagnosisServiceClient(f.analysisClient(), f.Server)
+}
+
+type listIncidentsCmd struct {
+	clientFlags
+	outputFlags
+	Service string `help:"List only the incidents that involve the service with this name or ID."`
+	State   string `enum:"all,open,resolved" default:"all" help:"State of the incidents: ${enum}."`
+}
+
+// Run prints all matching incidents.
+func (c listIncidentsCmd) Run(ctx context.Context, out io.Writer) error {
+	state := diagnosisv1.IncidentState_value["INCIDENT_STATE_"+strings.ToUpper(c.State)] // 0 matches all
+	req := &diagnosisv1.ListIncidentsRequest{Service: c.Service, State: diagnosisv1.IncidentState(state)}
+	all := new(diagnosisv1.ListIncidentsResponse)
 	for {
-		resp, err := client.ListIncidents(ctx, connect.NewRequest(req))
+		resp, err := c.diagnosis().ListIncidents(ctx, connect.NewRequest(req))
 		if err != nil {
 			return fmt.Errorf("list incidents: %w", err)
 		}
-		for _, i := range resp.Msg.GetIncidents() {
-			printIncident(w, i)
+		if req.GetPageToken() == "" {
+			all.AnalyzedTime = resp.Msg.GetAnalyzedTime()
 		}
-		if req.PageToken = resp.Msg.GetNextPageToken(); req.PageToken == "" {
-			return w.Flush()
+		all.Incidents = append(all.Incidents, resp.Msg.GetIncidents()...)
+		if req.PageToken = resp.Msg.GetNextPageToken(); req.GetPageToken() == "" {
+			return c.write(out, all, incidenttext.List(all.GetIncidents()))
 		}
 	}
 }
 
-func printIncident(w io.Writer, i *diagnosisv1.Incident) {
-	end := "ongoing"
-	if i.GetEndTime() != nil {
-		end = i.GetEndTime().AsTime().Format(time.RFC3339)
-	}
-	fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\n", i.GetId(), i.GetStartTime().AsTime().Format(time.RFC3339), end, i.GetTitle(), len(i.GetServiceIds()))
+// incidentArgs selects a gateway and an incident.
+type incidentArgs struct {
+	clientFlags
+	ID string `arg:"" help:"ID of the incident."`
 }
 
-func printCauses(w io.Writer, causes []*diagnosisv1.Cause) {
-	for n, c := range causes {
-		fmt.Fprintf(w, "\nCause %d: %s (confidence %.0f %%)\n%s\n", n+1, c.GetServiceId(), 100*c.GetConfidence(), c.GetExplanation())
-		for _, e := range c.GetEvidence() {
-			fmt.Fprintf(w, "  - %s", e.GetStatement())
-			if trace := e.GetTrace().GetTraceId(); trace != "" {
-				fmt.Fprintf(w, " (trace %s)", trace)
-			}
-			fmt.Fprintln(w)
-		}
+type showIncidentCmd struct {
+	incidentArgs
+	outputFlags
+}
+
+// Run prints the incident.
+func (c showIncidentCmd) Run(ctx context.Context, out io.Writer) error {
+	resp, err := c.diagnosis().GetIncident(ctx, connect.NewRequest(&diagnosisv1.GetIncidentRequest{Id: c.ID}))
+	if err != nil {
+		return fmt.Errorf("get incident: %w", err)
 	}
+	return c.write(out, resp.Msg, incidenttext.Details(resp.Msg.GetIncident()))
+}
+
+// feedbackArgs holds the arguments that confirm and correct share.
+type feedbackArgs struct {
+	incidentArgs
+	outputFlags
+	Comment string `help:"Note to store with the feedback."`
+}
+
+func (a feedbackArgs) submit(ctx context.Context, out io.Writer, req *diagnosisv1.SubmitFeedbackRequest) error {
+	req.Id, req.Comment = a.ID, a.Comment
+	resp, err := a.diagnosis().SubmitFeedback(ctx, connect.NewRequest(req))
+	if err != nil {
+		return fmt.Errorf("submit feedback: %w", err)
+	}
+	return a.write(out, resp.Msg, "Cause "+incidenttext.Feedback(resp.Msg.GetIncident().GetFeedback())+".\n")
+}
+
+type confirmIncidentCmd struct{ feedbackArgs }
+
+// Run confirms the first cause and prints it.
+func (c confirmIncidentCmd) Run(ctx context.Context, out io.Writer) error {
+	return c.submit(ctx, out, new(diagnosisv1.SubmitFeedbackRequest))
+}
+
+type correctIncidentCmd struct {
+	feedbackArgs
+	Service string `help:"Name or ID of the entity at fault. Defaults to that of the first cause."`
+	Type    string `help:"Fault type, such as cpu or bad_deploy. Defaults to the type diagnosed for the entity."`
+}
+
+// Validate rejects an empty correction, which the API would record as a confirmation.
+func (c correctIncidentCmd) Validate() error {
+	if c.Service == "" && c.Type == "" {
+		return errors.New("--service or --type is required")
+	}
+	return nil
+}
+
+// Run records the cause and prints it.
+func (c correctIncidentCmd) Run(ctx context.Context, out io.Writer) error {
+	return c.submit(ctx, out, &diagnosisv1.SubmitFeedbackRequest{Service: c.Service, FaultType: c.Type})
+}
+
+type exportIncidentCmd struct {
+	incidentArgs
+	File string `arg:"" type:"path" help:"File to write."`
+}
+
+// Run writes the bundle. Only the user can read a new file, because it contains telemetry.
+func (c exportIncidentCmd) Run(ctx context.Context) error {
+	client := diagnosisv1connect.NewEvidenceServiceClient(c.analysisClient(), c.Server)
+	resp, err := client.ExportEvidence(ctx, connect.NewRequest(&diagnosisv1.ExportEvidenceRequest{IncidentId: c.ID}))
+	if err != nil {
+		return fmt.Errorf("export incident: %w", err)
+	}
+	return os.WriteFile(c.File, resp.Msg.GetBundle(), 0o600)
+}
+
+type diagnoseRangeCmd struct {
+	clientFlags
+	outputFlags
+	Service string    `help:"Name or ID of an affected service. Defaults to all services."`
+	Start   time.Time `placeholder:"TIME" help:"Start of the fault in RFC 3339 format. Defaults to 5 minutes before the end."`
+	End     time.Time `placeholder:"TIME" help:"End of the time range in RFC 3339 format. Defaults to the end of the data."`
+}
+
+// Run prints the diagnosis.
+func (c diagnoseRangeCmd) Run(ctx context.Context, out io.Writer) error {
+	req := &diagnosisv1.DiagnoseRequest{Service: c.Service, StartTime: timestampOrNil(c.Start), EndTime: timestampOrNil(c.End)}
+	resp, err := c.diagnosis().Diagnose(ctx, connect.NewRequest(req))
+	if err != nil {
+		return fmt.Errorf("diagnose: %w", err)
+	}
+	return c.write(out, resp.Msg, incidenttext.Diagnosis(resp.Msg))
 }

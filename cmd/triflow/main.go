@@ -43,7 +43,8 @@ type cli struct {
 	Graph          graphCmd          `cmd:"" help:"Print the calls between services and to their dependencies."`
 	Entities       entitiesCmd       `cmd:"" help:"List the services, instances, hosts, workloads and dependencies seen in telemetry."`
 	Anomalies      anomaliesCmd      `cmd:"" help:"List anomalies by entity, or show and localize one."`
-	Incidents      incidentsCmd      `cmd:"" help:"List incidents, or print the causes and evidence of one."`
+	Incidents      incidentsCmd      `cmd:"" help:"List, inspect and export incidents, and confirm or correct their causes."`
+	Changes        changesCmd        `cmd:"" help:"Report and list deploys, configuration changes and feature flag changes."`
 	Ledger         ledgerCmd         `cmd:"" help:"Print how many spans, log records and metric points were accepted, stored and discarded."`
 	Trace          traceCmd          `cmd:"" help:"Analyze trace files: span tree, critical path, flame graph and warnings."`
 	Detect         detectCmd         `cmd:"" help:"Detect anomalies in a CSV file of one or more time series."`

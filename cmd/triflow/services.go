@@ -16,7 +16,6 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/assembly/v1/assemblyv1connect"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
-	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
 )
 
 // rangeFlags selects a gateway and a time range. The server validates the range.
@@ -36,13 +35,15 @@ func (f rangeFlags) bounds() (window *durationpb.Duration, start, end *timestamp
 	if f.Window != 0 {
 		window = durationpb.New(f.Window)
 	}
-	if !f.Start.IsZero() {
-		start = timestamppb.New(f.Start)
+	return window, timestampOrNil(f.Start), timestampOrNil(f.End)
+}
+
+// timestampOrNil returns nil for the zero time of an unset flag.
+func timestampOrNil(t time.Time) *timestamppb.Timestamp {
+	if t.IsZero() {
+		return nil
 	}
-	if !f.End.IsZero() {
-		end = timestamppb.New(f.End)
-	}
-	return window, start, end
+	return timestamppb.New(t)
 }
 
 // servicesCmd prints service statistics.
@@ -76,8 +77,7 @@ func (c servicesCmd) Run(ctx context.Context, out io.Writer) error {
 
 // states returns the state and reason cells by service ID.
 func (c servicesCmd) states(ctx context.Context) (map[string]string, error) {
-	client := diagnosisv1connect.NewDiagnosisServiceClient(c.client(), c.Server)
-	resp, err := client.ListServiceStates(ctx, connect.NewRequest(new(diagnosisv1.ListServiceStatesRequest)))
+	resp, err := c.diagnosis().ListServiceStates(ctx, connect.NewRequest(new(diagnosisv1.ListServiceStatesRequest)))
 	if err != nil {
 		return nil, fmt.Errorf("list service states: %w", err)
 	}
