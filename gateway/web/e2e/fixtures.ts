@@ -3,6 +3,7 @@
 import { create } from "@bufbuild/protobuf";
 import { AnyValueSchema, type KeyValue, KeyValueSchema } from "../src/gen/opentelemetry/proto/common/v1/common_pb";
 import { duration, timestamp } from "../src/model/time";
+import { incidentHandlers } from "./incident-fixtures";
 import { ingestionHandlers } from "./ingestion-fixtures";
 import { samplingHandlers } from "./sampling-fixtures";
 import type { Handlers } from "./server";
@@ -52,49 +53,6 @@ const anomaly = {
   startTime: at(20),
   lastTime: at(50),
   confidence: 0.97,
-};
-
-const incident = {
-  id: "i1",
-  title: "cart is slow",
-  state: 1,
-  startTime: at(20),
-  updateTime: at(50),
-  services: ["cart", "frontend"],
-  serviceIds: ["cart", "frontend"],
-  causes: [
-    {
-      service: "cart",
-      serviceId: "cart",
-      kind: 1,
-      confidence: 0.72,
-      explanation: "Self time increased 12x before its callers slowed down.",
-      evidence: [
-        { statement: "Latency is above the baseline.", fact: { case: "series" as const, value: anomaly } },
-        { statement: "A slow request was sampled.", fact: { case: "trace" as const, value: { traceId } } },
-        {
-          statement: "Latency propagates to callers.",
-          fact: {
-            case: "edge" as const,
-            value: { client: "frontend", server: "cart", clientId: "frontend", serverId: "cart" },
-          },
-        },
-        {
-          statement: "A new log template appeared.",
-          fact: { case: "logTemplate" as const, value: { templateId: "t1", template: "lock wait <*>" } },
-        },
-      ],
-    },
-    {
-      service: "frontend",
-      serviceId: "frontend",
-      kind: 2,
-      confidence: 0.1,
-      explanation: "The error rate also increased.",
-      evidence: [],
-    },
-  ],
-  anomalies: [anomaly],
 };
 
 const summary = {
@@ -393,13 +351,13 @@ export function shopHandlers(): Handlers {
       duplicates: 4n,
       pending: 6n,
     }),
-    "DiagnosisService/ListIncidents": () => ({ incidents: [incident] }),
-    "DiagnosisService/GetIncident": () => ({ incident }),
+    ...incidentHandlers(at, traceId, anomaly),
     "DiagnosisService/ListServiceStates": () => ({
       states: names.map((service, i) => ({
         service,
         serviceId: service,
         state: [3, 2, 1][i],
+        posterior: [{ failing: 0.8, degraded: 0.2 }, { degraded: 1 }, { healthy: 1 }][i],
         reason: i < 2 ? "Latency increased." : "",
       })),
     }),

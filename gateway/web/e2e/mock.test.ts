@@ -1,5 +1,5 @@
 import type { Browser } from "playwright-core";
-import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
 import type { AggregateLogsRequest, SearchLogsRequest } from "../src/gen/triflow/logs/v1/logs_pb";
 import { expectAccessible, openPage, startBrowser } from "./browser";
 import { shopHandlers, traceId } from "./fixtures";
@@ -24,6 +24,7 @@ const paths = [
   "/anomalies/a1",
   "/incidents",
   "/incidents/i1",
+  "/diagnose",
   "/remediations",
   "/remediations/r1",
   "/ingestion",
@@ -67,7 +68,7 @@ test("views do not overflow narrow screens", async () => {
   mock.handlers = shopHandlers();
   const { page } = await openPage(browser, mock.url);
   await page.setViewportSize({ width: 400, height: 800 });
-  for (const path of paths.filter((p) => /^\/(ingestion|sampling|traces)/.test(p))) {
+  for (const path of paths.filter((p) => /^\/(diagnose|incidents|ingestion|sampling|traces)/.test(p))) {
     await page.goto(path);
     await page.waitForFunction(() => !document.querySelector(".loading"));
     const widths = await page.evaluate(() =>
@@ -111,6 +112,66 @@ test("investigates an incident and approves its plan", async () => {
   const { page, errors } = await openPage(browser, mock.url);
   await handleIncident(page, 30_000);
   expect(errors).toEqual([]);
+});
+
+test("summarizes an incident on the first screen", async () => {
+  mock.handlers = shopHandlers();
+  const { page } = await openPage(browser, mock.url);
+  await page.setViewportSize({ width: 1366, height: 768 });
+  await page.goto("/incidents/i1");
+  await page.getByRole("link", { name: "Review plan" }).waitFor();
+  const answers = {
+    "Root cause": /cart: bad deploy.*version 2.0.*lock wait timeout.*Tied with cart-db, slow dependency/s,
+    Impact: /750 requests.*frontend/s,
+    Changes: /Deploy: cart 10 s before the start.*Implicated.*1.9 → 2.0.*4 more/s,
+    "Next steps": /Roll back cart/,
+  };
+  for (const [name, text] of Object.entries(answers)) {
+    const region = page.getByRole("region", { name });
+    expect(await region.textContent()).toMatch(text);
+    expect(await region.evaluate((e) => e.getBoundingClientRect().bottom), name).toBeLessThan(768);
+  }
+  expect(await page.locator(".stats").textContent()).toMatch(/Major.*Inconclusive.*45 % confidence, tied/s);
+  expect(await page.locator(".edge.is-bad").textContent()).toContain("frontend → cart:");
+});
+
+test("confirms and corrects a cause", async () => {
+  mock.handlers = shopHandlers();
+  const submit = vi.spyOn(mock.handlers, "DiagnosisService/SubmitFeedback");
+  const { page, errors } = await openPage(browser, mock.url);
+  await page.goto("/incidents/i1");
+  await page.getByRole("button", { name: "Confirm cause" }).click();
+  await page.getByRole("button", { name: "Save" }).click();
+  await page.getByText("Confirmed by a user").waitFor();
+  expect(submit.mock.lastCall).toMatchObject([{ id: "i1", service: "cart", faultType: "bad_deploy" }]);
+
+  await page.getByRole("button", { name: "Correct cause" }).click();
+  const dialog = page.getByRole("dialog");
+  await dialog.getByLabel("Service").fill("cart-db");
+  await dialog.getByLabel("Fault type").selectOption("disk pressure");
+  await dialog.getByLabel("Comment").fill("Volume full");
+  await expectAccessible(page);
+  await dialog.getByRole("button", { name: "Save" }).click();
+  await page.getByText(/Corrected by a user.*cart-db, disk pressure.*Volume full/).waitFor();
+  expect(errors).toEqual([]);
+});
+
+test("diagnoses a service and time range on demand", async () => {
+  mock.handlers = shopHandlers();
+  const diagnose = vi.spyOn(mock.handlers, "DiagnosisService/Diagnose");
+  const { page } = await openPage(browser, mock.url);
+  await page.goto("/services/cart");
+  await page.getByText("80 % failing, 20 % degraded").waitFor();
+  await page.getByRole("link", { name: "Diagnose" }).click();
+  await page.getByRole("region", { name: "Root cause" }).waitFor();
+  expect(diagnose.mock.lastCall).toMatchObject([{ service: "cart" }]);
+
+  const from = "2026-01-02T10:00:20";
+  await page.getByRole("combobox", { name: "Service" }).fill("ads");
+  await page.getByLabel("From").fill(from);
+  await page.getByRole("button", { name: "Diagnose" }).click();
+  await page.getByText("No symptoms found").waitFor();
+  expect(diagnose.mock.lastCall).toMatchObject([{ startTime: { seconds: BigInt(Date.parse(from) / 1000) } }]);
 });
 
 test("compares search results with a baseline", async () => {

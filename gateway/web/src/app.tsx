@@ -14,7 +14,6 @@ import { RemediationState } from "./gen/triflow/remediation/v1/remediation_pb";
 import { moveRow, useKeys } from "./keys";
 import { liveState } from "./live";
 import { AnomaliesPage } from "./pages/anomalies";
-import { IncidentPage } from "./pages/incident";
 import { IncidentsPage } from "./pages/incidents";
 import { LogsPage } from "./pages/logs";
 import { MapPage } from "./pages/map";
@@ -40,7 +39,7 @@ interface NavItem {
 
 const navItems: NavItem[] = [
   { path: "/", label: "Overview", icon: "overview", key: "o", prefixes: ["services"] },
-  { path: "/incidents", label: "Incidents", icon: "incident", key: "i", prefixes: ["incidents"] },
+  { path: "/incidents", label: "Incidents", icon: "incident", key: "i", prefixes: ["incidents", "diagnose"] },
   { path: "/map", label: "Service map", icon: "map", key: "m", prefixes: ["map"] },
   { path: "/entities", label: "Entities", icon: "entity", key: "e", prefixes: ["entities"] },
   { path: "/traces", label: "Traces", icon: "trace", key: "t", prefixes: ["traces"] },
@@ -99,6 +98,8 @@ function renderPage([first = "", second, ...rest]: string[]): ComponentChildren 
         return <IncidentsPage />;
       case "incidents/*":
         return <IncidentPage key={second} id={second!} />;
+      case "diagnose":
+        return <DiagnosePage />;
       case "remediations":
         return <RemediationsPage />;
       case "remediations/*":
@@ -129,6 +130,16 @@ function renderPage([first = "", second, ...rest]: string[]): ComponentChildren 
 
 const pageFallback = (title: string) => (fallback: ComponentChildren) => <Page title={title}>{fallback}</Page>;
 const AnomalyPage = lazy("anomaly", async () => (await import("./pages/anomaly")).AnomalyPage, pageFallback("Anomaly"));
+const IncidentPage = lazy(
+  "incident",
+  async () => (await import("./pages/incident/page")).IncidentPage,
+  pageFallback("Incident"),
+);
+const DiagnosePage = lazy(
+  "diagnose",
+  async () => (await import("./pages/incident/diagnose")).DiagnosePage,
+  pageFallback("Diagnose"),
+);
 const EntitiesPage = lazy(
   "entities",
   async () => (await import("./pages/entities")).EntitiesPage,

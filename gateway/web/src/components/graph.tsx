@@ -15,11 +15,18 @@ export function ServiceGraph({
   edges,
   state,
   href,
+  note = (s) =>
+    `${state(s.id)[1]} · ${formatRate(s.red?.rate ?? Number.NaN)} · ${formatPercent(s.red?.errorRatio ?? Number.NaN)} err`,
+  highlight = (e) => (e.red?.errorRatio ?? 0) >= 0.05,
 }: {
   services: Service[];
   edges: Edge[];
   state: (id: string) => [Tone, string];
   href: (id: string) => string;
+  /** Returns the second line of a node. Defaults to the state, request rate and error rate. */
+  note?: (service: Service) => string;
+  /** Selects the calls to emphasize. Defaults to failing calls. */
+  highlight?: (edge: Edge) => boolean;
 }) {
   const ids = services.map((s) => s.id);
   const links = edges.map((e) => ({ client: e.clientId, server: e.serverId }));
@@ -36,13 +43,14 @@ export function ServiceGraph({
           <Call
             key={`${e.clientId} ${e.serverId}`}
             edge={e}
+            highlighted={highlight(e)}
             from={place(e.clientId)}
             bends={graph.bends[i]!}
             to={place(e.serverId)}
           />
         ))}
         {services.map((s) => (
-          <Node key={s.id} href={href(s.id)} service={s} position={place(s.id)!} state={state(s.id)} />
+          <Node key={s.id} href={href(s.id)} service={s} position={place(s.id)!} tone={state(s.id)[0]} note={note(s)} />
         ))}
       </svg>
     </div>
@@ -53,12 +61,14 @@ function Node({
   service,
   href,
   position,
-  state: [tone, label],
+  tone,
+  note,
 }: {
   service: Service;
   href: string;
   position: PositionedNode;
-  state: [Tone, string];
+  tone: Tone;
+  note: string;
 }) {
   const { nodeWidth: w, nodeHeight: h } = spacing;
   const fullName = serviceLabel(service.id);
@@ -72,8 +82,7 @@ function Node({
           {name}
         </text>
         <text x="12" y="32" class="node-note">
-          {label} · {formatRate(service.red?.rate ?? Number.NaN)} ·{" "}
-          {formatPercent(service.red?.errorRatio ?? Number.NaN)} err
+          {note}
         </text>
       </g>
     </a>
@@ -82,20 +91,21 @@ function Node({
 
 function Call({
   edge,
+  highlighted,
   from,
   bends,
   to,
 }: {
   edge: Edge;
+  highlighted: boolean;
   from: PositionedNode | undefined;
   bends: Point[];
   to: PositionedNode | undefined;
 }) {
   if (!from || !to || from === to) return null;
-  const failing = (edge.red?.errorRatio ?? 0) >= 0.05;
   return (
     <path
-      class={`edge${failing ? " is-bad" : ""}${edge.asynchronous ? " is-async" : ""}`}
+      class={`edge${highlighted ? " is-bad" : ""}${edge.asynchronous ? " is-async" : ""}`}
       d={curve(from, bends, to, spacing)}
     >
       <title>

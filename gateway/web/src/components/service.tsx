@@ -1,4 +1,4 @@
-import { parseServiceId, serviceHref, serviceQualifiers } from "../model/service";
+import { parseServiceId, serviceQualifiers } from "../model/service";
 
 /** Shows the name of a service, followed by its namespace and environment if it has any. */
 export function ServiceName({ id }: { id: string }) {
@@ -8,14 +8,5 @@ export function ServiceName({ id }: { id: string }) {
       {parseServiceId(id).name}
       {qualifiers && <span class="muted"> ({qualifiers})</span>}
     </>
-  );
-}
-
-/** Links to the page of a service. */
-export function ServiceLink({ id }: { id: string }) {
-  return (
-    <a href={serviceHref(id)}>
-      <ServiceName id={id} />
-    </a>
   );
 }

@@ -1,7 +1,7 @@
 // Display labels for API enums.
 
 import { FindingKind, NodeKind, TracePhase, TraceState } from "../gen/triflow/assembly/v1/assembly_pb";
-import { CauseKind, HealthState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
+import { CauseKind, ChangeKind, HealthState, Severity, Verdict } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { Signal } from "../gen/triflow/handoff/v1/handoff_pb";
 import { ActionKind, RemediationState } from "../gen/triflow/remediation/v1/remediation_pb";
 import { Completeness } from "../gen/triflow/sampling/v1/sampling_pb";
@@ -17,14 +17,53 @@ export const healthLabels: Record<HealthState, [Tone, string]> = {
   [HealthState.UNKNOWN]: ["off", "Unknown"],
 };
 
-export const causeLabels: Record<CauseKind, [string, string]> = {
-  [CauseKind.UNSPECIFIED]: ["Unknown", "unknown failure type"],
-  [CauseKind.SLOW]: ["Slow", "self time or queueing time increased"],
-  [CauseKind.FAILING]: ["Failing", "errors originate in this service"],
-  [CauseKind.SATURATED]: ["Saturated", "a resource is exhausted"],
-  [CauseKind.CONTEXT_LOST]: ["Context lost", "trace context is not propagated"],
-  [CauseKind.RETRY_STORM]: ["Retry storm", "excessive retries to a dependency"],
-  [CauseKind.TRAFFIC]: ["Traffic", "external request rate changed"],
+export const causeLabels: Record<CauseKind, string> = {
+  [CauseKind.UNSPECIFIED]: "unknown fault type",
+  [CauseKind.UNKNOWN]: "unknown fault type",
+  [CauseKind.SLOW]: "slow code",
+  [CauseKind.FAILING]: "errors",
+  [CauseKind.CONTEXT_LOST]: "lost trace context",
+  [CauseKind.RETRY_STORM]: "retry storm",
+  [CauseKind.DOWN]: "down",
+  [CauseKind.CPU]: "CPU saturation",
+  [CauseKind.MEMORY]: "memory pressure",
+  [CauseKind.DISK]: "disk pressure",
+  [CauseKind.POOL_EXHAUSTION]: "pool exhaustion",
+  [CauseKind.QUEUEING]: "queueing or network delay",
+  [CauseKind.SLOW_DEPENDENCY]: "slow dependency",
+  [CauseKind.UNAVAILABLE_DEPENDENCY]: "unavailable dependency",
+  [CauseKind.CONSUMER_LAG]: "consumer lag",
+  [CauseKind.BAD_INSTANCE]: "bad instance",
+  [CauseKind.BAD_NODE]: "bad node",
+  [CauseKind.BAD_DEPLOY]: "bad deploy",
+  [CauseKind.BAD_CONFIG]: "bad configuration",
+  [CauseKind.OVERLOAD]: "overload",
+  [CauseKind.CHANGED_CODE_PATH]: "changed code path",
+  [CauseKind.CUSTOM]: "user-defined type",
+};
+
+export const verdictLabels: Record<Verdict, string> = {
+  [Verdict.UNSPECIFIED]: "Unknown",
+  [Verdict.INCONCLUSIVE]: "Inconclusive",
+  [Verdict.LIKELY]: "Likely",
+  [Verdict.CONFIRMED]: "Confirmed",
+};
+
+export const changeLabels: Record<ChangeKind, string> = {
+  [ChangeKind.UNSPECIFIED]: "Change",
+  [ChangeKind.DEPLOY]: "Deploy",
+  [ChangeKind.CONFIG]: "Configuration",
+  [ChangeKind.FLAG]: "Feature flag",
+  [ChangeKind.RESTART]: "Restart",
+  [ChangeKind.SCALE]: "Scaling",
+  [ChangeKind.EVENT]: "Kubernetes event",
+};
+
+export const incidentSeverityLabels: Record<Severity, [Tone, string]> = {
+  [Severity.UNSPECIFIED]: ["off", "Unknown"],
+  [Severity.MINOR]: ["off", "Minor"],
+  [Severity.MAJOR]: ["warn", "Major"],
+  [Severity.CRITICAL]: ["bad", "Critical"],
 };
 
 export const remediationLabels: Record<RemediationState, [Tone, string]> = {

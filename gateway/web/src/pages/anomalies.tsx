@@ -19,7 +19,7 @@ import { seriesTitle } from "../model/series";
 import { formatDuration, millis } from "../model/time";
 import { useQuery } from "../query";
 import { setQuery, useRoute, withQuery } from "../router";
-import { SeriesChart } from "./evidence";
+import { SeriesChart } from "./anomaly-chart";
 import { FilterChip } from "./filters";
 
 /** The number of entities with a chart, each of which takes a request. */

@@ -11,7 +11,7 @@ import { formatTimestamp, millis } from "../model/time";
 import { useQuery } from "../query";
 import { href } from "../router";
 import { AnomalyDuration } from "./anomalies";
-import { BandChart } from "./evidence";
+import { BandChart } from "./anomaly-chart";
 import { Localization } from "./localization";
 
 /** Shows an anomaly with its chart, contributing metrics, examples and localization. */

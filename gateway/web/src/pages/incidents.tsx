@@ -2,13 +2,14 @@ import { diagnosis } from "../api";
 import { Page, RelativeTime, Section, Tabs } from "../components/page";
 import { Paged } from "../components/paged";
 import { Empty, QueryView } from "../components/states";
-import { Confidence, Status } from "../components/status";
+import { Status } from "../components/status";
 import { Table } from "../components/table";
-import { type Incident, IncidentState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
+import { type Incident, IncidentState, type Severity } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
-import { causeLabels } from "../model/labels";
-import { serviceLabel } from "../model/service";
-import { formatDuration, millis } from "../model/time";
+import { causeLabel, incidentDuration } from "../model/incident";
+import { incidentSeverityLabels, verdictLabels } from "../model/labels";
+import { formatPercent } from "../model/number";
+import { millis } from "../model/time";
 import { useQuery } from "../query";
 import { useRoute, withQuery } from "../router";
 
@@ -30,13 +31,23 @@ export function IncidentsPage() {
     { id: "resolved", label: "Resolved" },
   ].map((t) => ({ ...t, href: withQuery({ state: t.id || undefined }) }));
   return (
-    <Page title="Incidents" actions={<Tabs label="State" current={selected} items={tabs} />}>
+    <Page
+      title="Incidents"
+      actions={
+        <>
+          <Tabs label="State" current={selected} items={tabs} />
+          <a class="button" href="/diagnose">
+            Diagnose
+          </a>
+        </>
+      }
+    >
       <Section title="Incidents" flush note="Newest first">
         <QueryView query={first} rows={6}>
           {(data) =>
             data.rows.length === 0 ? (
               <Empty title={selected ? `No ${selected} incidents` : "No incidents"}>
-                An incident is created when anomalies occur together in related services.
+                An incident opens when traces, metrics or logs show a fault, or when a service stops reporting.
               </Empty>
             ) : (
               <Paged first={data} next={fetchPage}>
@@ -60,32 +71,36 @@ function Incidents({ rows }: { rows: Incident[] }) {
       columns={[
         { title: "Incident", cell: (i) => <strong>{i.title}</strong> },
         { title: "State", width: "116px", cell: (i) => <IncidentStatus state={i.state} /> },
-        {
-          title: "Probable cause",
-          width: "230px",
-          hideSmall: true,
-          cell: ({ causes: [c] }) =>
-            c ? (
-              `${serviceLabel(c.serviceId)}, ${causeLabels[c.kind][0].toLowerCase()}`
-            ) : (
-              <span class="muted">unknown</span>
-            ),
-        },
-        {
-          title: "Confidence",
-          width: "170px",
-          hideSmall: true,
-          cell: ({ causes: [c] }) => c && <Confidence value={c.confidence} />,
-        },
+        { title: "Severity", width: "104px", cell: (i) => <IncidentSeverity severity={i.severity} /> },
+        { title: "Cause", width: "230px", hideMedium: true, cell: causeText },
+        { title: "Verdict", width: "180px", hideSmall: true, cell: verdictText },
         { title: "Duration", alignRight: true, width: "100px", hideSmall: true, cell: incidentDuration },
-        { title: "Start", alignRight: true, width: "110px", cell: (i) => <RelativeTime ms={millis(i.startTime)} /> },
+        {
+          title: "Start",
+          alignRight: true,
+          width: "110px",
+          hideSmall: true,
+          cell: (i) => <RelativeTime ms={millis(i.startTime)} />,
+        },
       ]}
     />
   );
 }
 
-function incidentDuration(i: Incident): string {
-  return i.endTime ? formatDuration(millis(i.endTime) - millis(i.startTime)) : "Ongoing";
+function causeText({ feedback, causes }: Incident): string {
+  const cause = feedback ?? causes[0];
+  return cause ? causeLabel(cause) : "Unknown";
+}
+
+function verdictText({ feedback, verdict, causes: [cause] }: Incident): string {
+  if (feedback) return feedback.confirmed ? "Confirmed by a user" : "Corrected by a user";
+  if (!cause) return verdictLabels[verdict];
+  return `${verdictLabels[verdict]}, ${cause.tied ? "tied" : formatPercent(cause.confidence)}`;
+}
+
+export function IncidentSeverity({ severity }: { severity: Severity }) {
+  const [tone, label] = incidentSeverityLabels[severity];
+  return <Status tone={tone}>{label}</Status>;
 }
 
 export function IncidentStatus({ state }: { state: IncidentState }) {

@@ -9,7 +9,8 @@ import type { Service } from "../gen/triflow/assembly/v1/assembly_pb";
 import { HealthState, type Incident, IncidentState, type ServiceState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
 import { RemediationState } from "../gen/triflow/remediation/v1/remediation_pb";
-import { causeLabels, healthLabels, nodeLabels, pluralize } from "../model/labels";
+import { faultLabel, formatPosterior } from "../model/incident";
+import { healthLabels, nodeLabels, pluralize } from "../model/labels";
 import { formatCount, formatPercent, formatRate } from "../model/number";
 import { type StatsRange, trendBounds } from "../model/range";
 import { type Samples, toSamples } from "../model/series";
@@ -149,7 +150,7 @@ function IncidentCard({ incident, plan }: { incident: Incident; plan: string | u
             <strong>
               <ServiceName id={cause.serviceId || cause.service} />
             </strong>{" "}
-            <span class="muted">{causeLabels[cause.kind][0].toLowerCase()}</span>
+            <span class="muted">{faultLabel(cause)}</span>
           </span>
         </div>
       )}
@@ -229,7 +230,15 @@ function Services({
             </strong>
           ),
         },
-        { title: "State", width: "124px", cell: (r) => <Health state={r.state} /> },
+        {
+          title: "State",
+          width: "124px",
+          cell: (r) => (
+            <span title={r.state?.posterior && formatPosterior(r.state.posterior)}>
+              <Health state={r.state} />
+            </span>
+          ),
+        },
         {
           title: "Kind",
           width: "84px",

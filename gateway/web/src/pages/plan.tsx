@@ -48,7 +48,7 @@ function Proposal({ plan, onDecided }: { plan: Remediation; onDecided: () => voi
       note={
         <>
           <a href={`/remediations/${plan.id}`}>{plan.playbook}</a> for {serviceLabel(plan.serviceId)},{" "}
-          {causeLabels[plan.causeKind][0].toLowerCase()} with {formatPercent(plan.confidence)} confidence
+          {causeLabels[plan.causeKind]} with {formatPercent(plan.confidence)} confidence
         </>
       }
       actions={

@@ -56,7 +56,7 @@ function Plans({ rows }: { rows: Remediation[] }) {
         {
           title: "Cause",
           width: "220px",
-          cell: (r) => `${serviceLabel(r.serviceId)}, ${causeLabels[r.causeKind][0].toLowerCase()}`,
+          cell: (r) => `${serviceLabel(r.serviceId)}, ${causeLabels[r.causeKind]}`,
         },
         { title: "Confidence", width: "170px", hideSmall: true, cell: (r) => <Confidence value={r.confidence} /> },
         { title: "Steps", width: "90px", hideSmall: true, cell: (r) => pluralize(r.steps.length, "step") },

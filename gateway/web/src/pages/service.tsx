@@ -15,6 +15,7 @@ import type {
 } from "../gen/triflow/assembly/v1/assembly_pb";
 import { HealthState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
+import { formatPosterior } from "../model/incident";
 import { healthLabels, nodeLabels, pluralize } from "../model/labels";
 import { formatPercent, formatRate, formatShort } from "../model/number";
 import { trendBounds } from "../model/range";
@@ -45,6 +46,7 @@ export function ServicePage({ name }: { name: string }) {
 }
 
 function State({ id }: { id: string }) {
+  const { from, to } = useRange().params;
   const states = useQuery("service states", (signal) => diagnosis.listServiceStates({}, { signal }), {
     refreshOn: ChangeKind.INCIDENT,
     intervalMillis: 10_000,
@@ -56,8 +58,10 @@ function State({ id }: { id: string }) {
       <Status tone={tone} soft>
         {label}
       </Status>
+      {state?.posterior && <span class="muted">Probability: {formatPosterior(state.posterior)}</span>}
       {state?.reason && <span>{state.reason}</span>}
       {state?.incidentId && <a href={`/incidents/${state.incidentId}`}>View incident</a>}
+      <a href={href("/diagnose", { service: id, from, to })}>Diagnose</a>
     </p>
   );
 }

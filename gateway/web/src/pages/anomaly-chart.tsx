@@ -3,57 +3,11 @@ import { anomaly } from "../api";
 import { Chart } from "../components/chart";
 import { Empty, QueryView } from "../components/states";
 import type { Anomaly, ChartPoint } from "../gen/triflow/anomaly/v1/anomaly_pb";
-import type { Evidence, Incident } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { anomalyHref, formatChange } from "../model/anomaly";
 import { seriesSubject, seriesTitle } from "../model/series";
-import { serviceHref, serviceLabel } from "../model/service";
+import { serviceLabel } from "../model/service";
 import { millis } from "../model/time";
 import { useQuery } from "../query";
-import { href } from "../router";
-
-const paddingMillis = 5 * 60_000;
-
-/** Evidence for a cause, strongest first, with links to the underlying data. */
-export function EvidenceList({ evidence, incident }: { evidence: Evidence[]; incident: Incident }) {
-  return (
-    <ul class="evidence">
-      {evidence.map((e, i) => (
-        <li key={i}>
-          <span>{e.statement}</span> <EvidenceDetail evidence={e} incident={incident} />
-        </li>
-      ))}
-    </ul>
-  );
-}
-
-function EvidenceDetail({ evidence, incident }: { evidence: Evidence; incident: Incident }) {
-  const { fact } = evidence;
-  switch (fact.case) {
-    case "trace":
-      return <a href={`/traces/${fact.value.traceId}`}>Example trace {fact.value.traceId.slice(0, 8)}</a>;
-    case "logTemplate": {
-      if (!fact.value.template) return null;
-      const to = incident.endTime && new Date(millis(incident.endTime) + paddingMillis).toISOString();
-      const from = new Date(millis(incident.startTime) - paddingMillis).toISOString();
-      return (
-        <>
-          <code class="template">{fact.value.template}</code>{" "}
-          <a href={href("/logs", { template: fact.value.templateId, from, to })}>Log records</a>
-        </>
-      );
-    }
-    case "edge":
-      return (
-        <a href={serviceHref(fact.value.clientId)}>
-          {serviceLabel(fact.value.clientId)} → {serviceLabel(fact.value.serverId)}
-        </a>
-      );
-    case "series":
-      return <SeriesChart detected={fact.value} />;
-    default:
-      return null;
-  }
-}
 
 /** Loads and charts the points of an anomaly, which may have been deleted before its incident. */
 export function SeriesChart({ detected }: { detected: Anomaly }) {

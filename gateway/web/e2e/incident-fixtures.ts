@@ -1,0 +1,87 @@
+// API fixtures for an incident with two tied causes.
+
+import {
+  CauseKind,
+  ChangeKind,
+  type DiagnoseRequest,
+  IncidentState,
+  Severity,
+  type SubmitFeedbackRequest,
+  Verdict,
+} from "../src/gen/triflow/diagnosis/v1/diagnosis_pb";
+import type { Handlers } from "./server";
+
+/** at converts seconds since the start of the fixtures to a timestamp. */
+export function incidentHandlers(at: (seconds: number) => object, traceId: string, anomaly: object): Handlers {
+  const points = Array.from({ length: 13 }, (_, i) => ({ time: at(5 * i), value: i < 4 ? 0.02 : 0.2 }));
+  const latency = {
+    statement: "Latency rose from 20 ms to 200 ms.",
+    series: anomaly,
+    trace: { traceId },
+    chart: { title: "cart: Latency", unit: "s", points },
+  };
+  const cause = {
+    serviceId: "cart",
+    kind: CauseKind.BAD_DEPLOY,
+    faultType: "bad_deploy",
+    version: "2.0",
+    confidence: 0.45,
+    tied: true,
+    explanation: "Only version 2.0 of cart is slow.",
+    errorText: `lock wait timeout${"\n    at query (db.js:10)".repeat(40)}`,
+    evidence: [
+      latency,
+      { statement: "A new log template appeared.", logTemplate: { templateId: "t1", template: "lock wait <*>" } },
+    ],
+    whyChain: [{ question: "Why is frontend slow?", answer: "It waits for cart.", evidence: latency }],
+    propagationPath: ["cart", "frontend"],
+    nextSteps: ["Roll back cart to 1.9."],
+  };
+  const diagnosis = {
+    title: "cart is slow",
+    startTime: at(20),
+    lastTime: at(60),
+    services: ["cart", "frontend"],
+    serviceIds: ["cart", "frontend"],
+    verdict: Verdict.INCONCLUSIVE,
+    causes: [cause, { serviceId: "cart-db", kind: CauseKind.SLOW_DEPENDENCY, confidence: 0.44, tied: true }],
+    rejectedCauses: [{ serviceId: "frontend", kind: CauseKind.RETRY_STORM, reason: "Calls per request did not rise." }],
+    changes: [
+      ...[1, 2, 3, 4, 5].map((s) => ({ time: at(s), kind: ChangeKind.RESTART, serviceId: "frontend" })),
+      {
+        time: at(10),
+        kind: ChangeKind.DEPLOY,
+        serviceId: "cart",
+        version: "2.0",
+        previousVersion: "1.9",
+        implicated: true,
+      },
+    ],
+  };
+  const incident = {
+    ...diagnosis,
+    id: "i1",
+    state: IncidentState.OPEN,
+    severity: Severity.MAJOR,
+    impact: { summary: "750 requests were slow." },
+    timeline: [{ time: at(20), description: "The incident started." }],
+    anomalies: [anomaly],
+  };
+  let feedback: object | undefined;
+  return {
+    "DiagnosisService/ListIncidents": () => ({ incidents: [incident] }),
+    "DiagnosisService/GetIncident": () => ({ incident: { ...incident, feedback } }),
+    "DiagnosisService/Diagnose": (request) => ({
+      diagnosis: {
+        ...diagnosis,
+        endTime: at(60),
+        ...((request as DiagnoseRequest).service === "ads" && { causes: [] }),
+      },
+    }),
+    "DiagnosisService/SubmitFeedback": (request) => {
+      const { service, kind, comment } = request as SubmitFeedbackRequest;
+      feedback = { confirmed: service === cause.serviceId, serviceId: service, kind: kind || cause.kind, comment };
+      return {};
+    },
+  };
+}

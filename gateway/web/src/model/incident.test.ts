@@ -1,0 +1,47 @@
+import { create } from "@bufbuild/protobuf";
+import { expect, test } from "vitest";
+import { CauseKind, CauseSchema, IncidentSchema, StatePosteriorSchema } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
+import { causeLabel, formatOffset, formatPosterior, isOnPath, mapServices, rankChanges } from "./incident";
+import { timestamp } from "./time";
+
+const call = (client: string, server: string) => ({ client, server });
+
+test("names user-defined fault types", () => {
+  expect(causeLabel({ serviceId: "api,namespace=shop", kind: CauseKind.CUSTOM, faultType: "cache_miss" })).toBe(
+    "api (shop), cache miss",
+  );
+});
+
+test("ranks an implicated change above closer ones", () => {
+  const changes = [
+    { service: "implicated", time: timestamp(0), implicated: true },
+    { service: "far", time: timestamp(10_000) },
+    { service: "near", time: timestamp(61_000) },
+  ];
+  const ranked = rankChanges(create(IncidentSchema, { startTime: timestamp(60_000), changes }));
+  expect(ranked.map((c) => c.service)).toEqual(["implicated", "near", "far"]);
+});
+
+test("formats offsets from the start", () => {
+  expect([-20_400, 300, 90_000].map(formatOffset)).toEqual([
+    "20 s before the start",
+    "at the start",
+    "1 min 30 s after the start",
+  ]);
+});
+
+test("omits improbable states", () => {
+  expect(formatPosterior(create(StatePosteriorSchema, { healthy: 0.2, failing: 0.799, unknown: 0.001 }))).toBe(
+    "80 % failing, 20 % healthy",
+  );
+});
+
+test("highlights only consecutive services of a path", () => {
+  const calls = [call("api", "db"), call("api", "web"), call("web", "db"), call("job", "db")];
+  expect(calls.map((c) => isOnPath(["db", "api", "web"], c))).toEqual([true, true, false, false]);
+});
+
+test("omits unrelated services from the map", () => {
+  const cause = create(CauseSchema, { serviceId: "api", propagationPath: ["api", "web"] });
+  expect(mapServices(cause, [call("api", "db"), call("web", "ads")])).toEqual(new Set(["api", "web", "db"]));
+});
