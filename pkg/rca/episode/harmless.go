@@ -22,6 +22,8 @@ func (f *finder) isHarmless(p *series.Prepared, t *track, r run, e effect) bool 
 	warming := !gross && during.Duration() <= warmUp &&
 		f.changedNear(p.Entity, during.Start, evidence.Deploy, evidence.Restart, evidence.Scale)
 	switch {
+	case p.Class == series.CPU && p.Harmful == series.Up && cpuLimit(p) > 0 && r.during >= cpuSaturation*cpuLimit(p):
+		return warming // saturation is harmful even if load explains it
 	case isSmoothedSpike(p, t, r), hasFewRequests(p, t, r):
 		return true
 	case p.Ratio:
