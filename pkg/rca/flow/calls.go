@@ -44,7 +44,8 @@ func (x *index) lostContextEpisodes() (episodes []symptom.Episode) {
 	return episodes
 }
 
-func callTrials(calls []*call, hit func(*call) bool) (ts trials) {
+func callTrials(calls []*call, hit func(*call) bool) trials {
+	ts := make(trials, 0, len(calls))
 	for _, c := range calls {
 		ts = ts.with(c.from, hit(c))
 	}

@@ -21,8 +21,8 @@ const (
 	noticeableDelay = 100 * time.Millisecond
 	// minTraceShare is the share of the duration of the slow traces that a delay must account for.
 	minTraceShare = 0.1
-	// commonShare is the share of an entity's outgoing edges from which their delay is its own.
-	commonShare = 0.75
+	// maxTraceFactor limits the duration of one trace in that share, relative to its slow sample.
+	maxTraceFactor = 64
 	// initialSamples is the number of samples from which Episodes estimates the usual duration.
 	initialSamples = 8
 	// maxPause is the duration of a stall, including its backlog, that healthy systems have at times.
@@ -30,6 +30,10 @@ const (
 	// peerSignificance is that of an edge that has always been slower than the others. It opens an
 	// incident only together with another symptom.
 	peerSignificance = Threshold - 1
+	// onsetError is the time by which the start of a fault may be late: one default metric interval.
+	onsetError = time.Minute
+	// oneSigmaBelow is the quantile from which the spread is estimated. Delays do not affect it.
+	oneSigmaBelow = 0.16
 	// peerStrength limits the strength of a comparison with other edges, which may differ by design.
 	peerStrength = 0.8
 )
@@ -79,7 +83,7 @@ func testDelay(c component, ss samples, fault evidence.Range) *delay {
 	before, during := ss.split(fault)
 	baseline := before.sorted()
 	d := &delay{component: c, usual: baseline.quantile(0.5)}
-	d.spread = d.usual - baseline.quantile(0.16)
+	d.spread = d.usual - baseline.quantile(oneSigmaBelow)
 	limit := max(time.Duration(slowFactor*float64(d.usual)), d.usual+minDelay, d.usual+3*d.spread)
 	d.comparison = ss.above(limit).compare(fault)
 	usual := min(d.usual, ss.initial())
@@ -114,10 +118,10 @@ func (d *delay) addExcess(during samples, limit time.Duration) {
 	d.brief = isBrief(filter(slow, func(s sample) bool { return s.mean() >= d.slow }), during)
 	for _, s := range slow {
 		t := s.request.trace
-		// The cap keeps a few unrelated timeouts from dominating the sum.
+		// The limits keep a few unrelated timeouts from dominating the sums.
 		added := min(s.critical, (min(s.mean(), verySlowFactor*d.slow)-d.usual)*time.Duration(s.count))
 		d.excess += weightOf(t) * added.Seconds()
-		d.traceTime += weightOf(t) * min(t.Spans[0].Duration, verySlowFactor*verySlowFactor*s.total).Seconds()
+		d.traceTime += weightOf(t) * min(t.Spans[0].Duration, maxTraceFactor*s.total).Seconds()
 	}
 }
 
@@ -134,11 +138,11 @@ func isBrief(slow, all samples) bool {
 
 func (x *index) delays(fault evidence.Range) (delays []*delay) {
 	t := x.timings()
-	peers := t.typicalTransits()
 	for c, ss := range t.all() {
 		d := testDelay(c, ss, fault)
-		if c.kind == symptom.Transit && !d.present() && (d.before.n < minTrials || fault.Start.Sub(ss[0].time()) < time.Minute) {
-			if p := testAgainstPeers(c, ss, peers, fault); p.switched() || d.before.n == 0 {
+		shortBaseline := d.before.n < minTrials || fault.Start.Sub(ss[0].time()) < onsetError
+		if c.kind == symptom.Transit && !d.present() && shortBaseline {
+			if p := testAgainstPeers(c, ss, t.typicalTransits(), fault); p.switched() || d.before.n == 0 {
 				d = p
 			}
 		}
@@ -148,59 +152,6 @@ func (x *index) delays(fault evidence.Range) (delays []*delay) {
 	}
 	assignOwners(delays)
 	return delays
-}
-
-// assignOwners attributes the delay of a call to the callee, unless the caller delays all its edges
-// or the other callers of the callee have no delay.
-func assignOwners(delays []*delay) {
-	var from, to groups[string, *delay]
-	for _, d := range delays {
-		d.owner = d.entity
-		if d.kind == symptom.Transit || d.kind == symptom.CallLatency {
-			d.owner = d.peer
-			from.add(d.entity, d)
-			to.add(d.peer, d)
-		}
-	}
-	for entity, outgoing := range from.all() {
-		all := delaysAllEdges(to.get(entity), outgoing)
-		several := len(filter(outgoing, (*delay).present)) > 1
-		for _, d := range outgoing {
-			confirms := func(o *delay) bool { return o.entity != entity && o.present() && o.similar(d) }
-			onlyThisCaller := d.kind == symptom.Transit && slices.ContainsFunc(to.get(d.peer), d.contradictedBy)
-			if (all || (several || d.byPeers) && onlyThisCaller) && !slices.ContainsFunc(to.get(d.peer), confirms) {
-				d.owner = entity
-			}
-		}
-	}
-}
-
-// contradictedBy reports whether the calls of another edge are clearly less often slow.
-func (d *delay) contradictedBy(o *delay) bool {
-	return o.during.ratio() < maxNormalShare*d.during.ratio() && fisher(o.during, d.during) >= confinedSignificance
-}
-
-// similar allows for a different number of round trips over one slow link.
-func (d *delay) similar(o *delay) bool {
-	const maxRoundTrips = 4
-	a, b := d.slow-d.usual, o.slow-o.usual
-	return max(a, b) <= maxRoundTrips*min(a, b)
-}
-
-// delaysAllEdges reports whether nearly all outgoing edges of an entity are delayed, and a second
-// edge has a delay similar to the largest. Calls to a single slow store do not suffice, because they
-// also cause queueing in front of their caller.
-func delaysAllEdges(incoming, outgoing []*delay) bool {
-	delayed := filter(outgoing, (*delay).present)
-	normal := filter(outgoing, func(d *delay) bool { return !d.present() && d.during.n >= minTrials && d.during.ratio() < minAffected })
-	if len(delayed) == 0 || float64(len(delayed)) < commonShare*float64(len(delayed)+len(normal)) {
-		return false
-	}
-	largest := slices.MaxFunc(delayed, byExcess)
-	if slices.ContainsFunc(delayed, func(d *delay) bool { return d.kind == symptom.Transit }) {
-		delayed = append(delayed, filter(incoming, (*delay).present)...)
-	}
-	return slices.ContainsFunc(delayed, func(d *delay) bool { return d.peer != largest.peer && d.similar(largest) })
 }
 
 func byExcess(a, b *delay) int { return cmp.Compare(a.excess, b.excess) }
@@ -246,12 +197,12 @@ func (d *delay) observe() symptom.Observation {
 }
 
 // slowFromStart returns an episode for an edge that is much slower than the others in all traces.
-func slowFromStart(c component, ss, peers samples) (symptom.Episode, bool) {
+func (t *timings) slowFromStart(c component, ss samples) (symptom.Episode, bool) {
 	all := evidence.Range{Start: ss[0].time() - 1, End: ss[len(ss)-1].time()}
 	if c.kind != symptom.Transit || ss.initial() < noticeableDelay || all.Duration() > maxGap {
 		return symptom.Episode{}, false
 	}
-	d := testAgainstPeers(c, ss, peers, all)
+	d := testAgainstPeers(c, ss, t.typicalTransits(), all)
 	e := symptom.Episode{Kind: c.kind, Entity: c.entity, Peer: c.peer, Range: all, Ongoing: true, Significance: peerSignificance}
 	return e, d.switched() && d.material()
 }
@@ -259,10 +210,9 @@ func slowFromStart(c component, ss, peers samples) (symptom.Episode, bool) {
 // delayEpisodes returns the periods in which nearly all samples of a component are very slow.
 func (x *index) delayEpisodes() (episodes []symptom.Episode) {
 	t := x.timings()
-	peers := t.typicalTransits()
 	for c, group := range t.all() {
 		ss := samples(group)
-		if e, ok := slowFromStart(c, ss, peers); ok {
+		if e, ok := t.slowFromStart(c, ss); ok {
 			episodes = append(episodes, e)
 		}
 		usual, prior := ss.initial(), tally{}

@@ -22,7 +22,8 @@ const Threshold = runSignificance
 // symptoms that were measured and are absent, and may have several observations of one symptom.
 func Observe(s *evidence.Snapshot, w symptom.Window) []symptom.Observation {
 	w = withTraceBaseline(s, w)
-	x := newIndex(s, func(t evidence.Time) bool { return w.Fault.Contains(t) || inBaseline(w, t) })
+	oldest := baselineStart(s, w)
+	x := newIndex(s, func(t evidence.Time) bool { return w.Fault.Contains(t) || t >= oldest && inBaseline(w, t) })
 	return slices.Concat(
 		x.observeDelays(w),
 		x.observeErrorOrigins(w),
@@ -53,6 +54,20 @@ func withTraceBaseline(s *evidence.Snapshot, w symptom.Window) symptom.Window {
 		w.Baseline = append(slices.Clone(w.Baseline), evidence.Range{Start: s.Traces[0].Start - 1, End: w.Fault.Start})
 	}
 	return w
+}
+
+// baselineStart limits the baseline to its latest traces. More add cost but almost no precision.
+func baselineStart(s *evidence.Snapshot, w symptom.Window) evidence.Time {
+	const maxTraces = 1500
+	count := 0
+	for _, t := range slices.Backward(s.Traces) {
+		if inBaseline(w, t.Start) {
+			if count++; count == maxTraces {
+				return t.Start
+			}
+		}
+	}
+	return 0
 }
 
 func inBaseline(w symptom.Window, t evidence.Time) bool {

@@ -74,7 +74,11 @@ func (ss samples) above(limit time.Duration) trials {
 }
 
 // timings has the samples of each component in time order.
-type timings struct{ groups[component, sample] }
+type timings struct {
+	groups[component, sample]
+	// transits caches the result of typicalTransits.
+	transits samples
+}
 
 func (t *timings) record(c component, r *request, d, critical time.Duration) {
 	ss := t.at(c)
@@ -115,13 +119,16 @@ func (x *index) timings() *timings {
 }
 
 // typicalTransits returns the median sample of each edge.
-func (t *timings) typicalTransits() (medians samples) {
+func (t *timings) typicalTransits() samples {
+	if t.transits != nil {
+		return t.transits
+	}
 	for c, ss := range t.all() {
 		if c.kind == symptom.Transit {
-			medians = append(medians, samples(ss).sorted()[len(ss)/2])
+			t.transits = append(t.transits, samples(ss).sorted()[len(ss)/2])
 		}
 	}
-	return medians
+	return t.transits
 }
 
 // selfTime returns the time during which r has no call in progress.
