@@ -137,9 +137,9 @@ func (r rules) effect(p *series.Prepared) (effect, bool) {
 	case p.Harmful == series.Down:
 		return effect{grossFactor, 0, resourceDuration}, true
 	case p.Class == series.CPU:
-		return effect{cpuFactor, max(r.usual[p.Name], cpuIncrease*fullCPU(p)), resourceDuration}, true
+		return effect{cpuFactor, max(r.usual[p.Name]/2, cpuIncrease*fullCPU(p)), resourceDuration}, true
 	case p.Class == series.Memory:
-		return effect{memoryFactor, r.usual[p.Name] * (memoryFactor - 1), resourceDuration}, true
+		return effect{memoryFactor, r.usual[p.Name] / 2 * (memoryFactor - 1), resourceDuration}, true
 	case p.Class == series.Lag, p.Class == series.Pool:
 		return effect{grossFactor, queueIncrease, minDuration}, true
 	}

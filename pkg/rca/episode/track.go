@@ -1,6 +1,7 @@
 package episode
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -98,6 +99,12 @@ func (t *track) sustained(d time.Duration) int {
 	return t.points(d)
 }
 
+// fewerTests returns the significance that a track gains because it has fewer chances of a false
+// episode than Threshold assumes. Up to a minute, the bursts that single points show cancel the gain.
+func (t *track) fewerTests() float64 {
+	return math.Log10(max(1, t.step.Minutes()))
+}
+
 func (t *track) maxGap() time.Duration { return max(staleness, 2*minBaseline*t.step) }
 
 func (t *track) followsGap(i int) bool { return t.times[i].Sub(t.times[i-1]) > t.maxGap() }
@@ -143,7 +150,7 @@ func (f *finder) scan(t *track, m model, harmless func(run) bool) []run {
 		}
 		r := m.follow(i)
 		if r.significance >= minSignificance {
-			r.significance /= t.recurrence(r)
+			r.significance = (r.significance + t.fewerTests()) / t.recurrence(r)
 		}
 		if r.significance >= minSignificance && !harmless(r) {
 			runs = append(runs, r)

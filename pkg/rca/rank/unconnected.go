@@ -190,7 +190,7 @@ func originPriors(effects []effect) map[*node]float64 {
 	}
 	for i, e := range effects {
 		slow[i] = e.tier * math.Pow(e.slowdown, strong) * math.Pow(e.delay*e.rate*e.coversDelay(costliest), weak)
-		failing[i] = e.tier * e.failures * math.Pow(min(1, e.failures*e.rate/mostFailures/equalShare), 3)
+		failing[i] = e.tier * e.depthOdds(effects) * e.failures * math.Pow(min(1, e.failures*e.rate/mostFailures/equalShare), 3)
 	}
 	priors := map[*node]float64{}
 	for i, e := range effects {
@@ -209,6 +209,19 @@ func originPriors(effects []effect) map[*node]float64 {
 		}
 	}
 	return priors
+}
+
+// depthOdds returns a weight, at most 1, that favors the fastest of the failing entities. It is weak,
+// because a caller is slower than its callee only in the requests that make the call.
+func (e effect) depthOdds(effects []effect) float64 {
+	const exponent, minOdds = 0.25, 0.5
+	own, odds := e.find(symptom.Latency), 1.0
+	for _, other := range effects {
+		if f := other.find(symptom.Latency); other.failures > 0 && own != nil && f != nil && f.Before > 0 && f.Before < own.Before {
+			odds = min(odds, math.Pow(f.Before/own.Before, exponent))
+		}
+	}
+	return max(minOdds, odds)
 }
 
 // calleeOdds separates entities whose measurements are almost equal. A data store calls nothing, an

@@ -112,15 +112,16 @@ func (t *requestTotals) perRequest(p Prepared, totals []float64) Prepared {
 	return p
 }
 
-// interval returns the median time between points. For a single point it returns the default export
+// interval estimates the median time between points. For a single point it returns the default export
 // interval of the OpenTelemetry SDKs.
 func interval(times []evidence.Time) time.Duration {
 	if len(times) < 2 {
 		return time.Minute
 	}
-	gaps := make([]time.Duration, len(times)-1)
-	for i := range gaps {
-		gaps[i] = times[i+1].Sub(times[i])
+	const maxSamples = 64
+	gaps := make([]time.Duration, 0, maxSamples)
+	for i := 1; i < len(times); i += len(times)/maxSamples + 1 {
+		gaps = append(gaps, times[i].Sub(times[i-1]))
 	}
 	slices.Sort(gaps)
 	return gaps[(len(gaps)-1)/2]

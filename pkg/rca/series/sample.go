@@ -14,10 +14,14 @@ type sample struct {
 }
 
 func sampleOf(s *evidence.Series, column []float64, direction Direction, ranges ...evidence.Range) sample {
-	var part sample
+	part := sample{values: make([]float64, 0, pointsIn(s, ranges...))}
 	for _, r := range ranges {
 		from, to := s.Bounds(r)
-		part.times = append(part.times, s.Times[from:to]...)
+		if len(part.times) == 0 {
+			part.times = s.Times[from:to:to] // the capacity makes append copy
+		} else {
+			part.times = append(part.times, s.Times[from:to]...)
+		}
 		part.values = append(part.values, column[from:to]...)
 		if len(s.Counts) > 0 {
 			part.counts = append(part.counts, s.Counts[from:to]...)

@@ -88,7 +88,13 @@ func earlierFaultLimit(values []float64, d distribution, floor float64) float64 
 // driftedCenter raises the median of a baseline to the level just before the fault. The level is a
 // low order statistic, and at most twice the median, because the last points may be faulty already.
 func driftedCenter(median float64, recent []float64) float64 {
-	if len(recent) == 0 {
+	low := 0
+	for _, v := range recent {
+		if v <= median {
+			low++
+		}
+	}
+	if 4*low >= len(recent) {
 		return median
 	}
 	const lastPoints = 3
@@ -126,7 +132,9 @@ func compareLevels(baseline, fault sample, t tolerance) shift {
 
 	s := shift{before: base.center, during: upper, score: (upper - expected) / math.Sqrt(core*tail)}
 	s.strength = exceeds(sigmas, significantSigmas) * exceeds(upper-expected, t.material*min(size, math.Abs(upper)))
-	s.onset = fault.onset(expected + min((upper-expected)/2, outlierSigmas*tail))
+	if s.strength >= present {
+		s.onset = fault.onset(expected + min((upper-expected)/2, outlierSigmas*tail))
+	}
 	return s
 }
 
