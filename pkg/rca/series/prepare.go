@@ -25,7 +25,7 @@ type Prepared struct {
 	// Origin is the series of the snapshot, or the first of several that were combined.
 	Origin *evidence.Series
 
-	requestsPerPoint float64 // 0 if unknown
+	load *Prepared // the traffic behind a gauge, if known
 }
 
 // Prepare returns the series of a snapshot that can show a symptom, in a deterministic order.
@@ -66,7 +66,7 @@ func Prepare(snapshot *evidence.Snapshot) []Prepared {
 	}
 	prepared = withoutSharedNodes(prepared, snapshot.Entities)
 	prepared = slices.DeleteFunc(prepared, func(p Prepared) bool { return len(p.Times) == 0 })
-	estimateSampleSizes(prepared)
+	linkLoads(prepared)
 	return prepared
 }
 

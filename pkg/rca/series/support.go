@@ -18,17 +18,24 @@ const minRequests = 40
 // gauges of latency and error ratio, whose sample size is estimated from the traffic of their
 // entity. It is 1 for other series and if the traffic is unknown.
 func (p *Prepared) Support(r evidence.Range) float64 {
-	if p.requestsPerPoint == 0 {
+	if p.load == nil {
 		return 1
 	}
-	return exceeds(p.requestsPerPoint*float64(pointsIn(&p.Series, r)), minRequests)
+	from, to := p.load.Bounds(r)
+	if from == to {
+		return 1
+	}
+	perPoint := min(interval(p.Times), max(time.Minute, interval(p.load.Times)))
+	rate := stat.Mean(p.load.Values[from:to], nil) / p.load.period().Seconds()
+	return exceeds(rate*perPoint.Seconds()*float64(pointsIn(&p.Series, r)), minRequests)
 }
 
-func estimateSampleSizes(prepared []Prepared) {
+// linkLoads sets the traffic series of each gauge that Support concerns.
+func linkLoads(prepared []Prepared) {
 	traffic := trafficBySubject(prepared)
 	for _, p := range pointers(prepared) {
-		if load := traffic[p.subject()]; load != nil && p.IsRequestGauge() && (p.Ratio || p.Class == Latency) {
-			p.requestsPerPoint = load.requestsPerSecond() * min(interval(p.Times), max(time.Minute, interval(load.Times))).Seconds()
+		if load := traffic[p.subject()]; load != nil && p.IsRequestGauge() && (p.Ratio || p.Class == Latency) && slices.Max(load.Values) > 0 {
+			p.load = load
 		}
 	}
 }
@@ -39,13 +46,12 @@ func (p *Prepared) IsRequestGauge() bool {
 	return p.Source == evidence.Metrics && len(p.Counts) == 0 && !p.Rate && (p.Class == Latency || p.Class == Errors)
 }
 
-// requestsPerSecond returns the mean of a traffic series. A gauge of whole numbers is a count per
-// interval unless its name or unit says otherwise.
-func (p *Prepared) requestsPerSecond() float64 {
-	mean := stat.Mean(p.Values, nil)
+// period returns the time to which the values of a traffic series refer. A gauge of whole numbers is
+// a count per interval unless its name or unit says otherwise.
+func (p *Prepared) period() time.Duration {
 	fractional := slices.ContainsFunc(p.Values, func(v float64) bool { return v != math.Trunc(v) })
 	if p.Rate || fractional || split(p.Name+" "+p.Unit).has("rate rps qps tps ops s sec second") {
-		return mean
+		return time.Second
 	}
-	return mean / interval(p.Times).Seconds()
+	return interval(p.Times)
 }
