@@ -75,6 +75,7 @@ func TestObserveLocatesFault(t *testing.T) {
 			s.mail.err, s.orders.calls = "busy", append(s.orders.calls, s.mail)
 		}, "error_origin mail busy, retries orders mail"},
 		{"early return", earlyReturn, "code_path orders"},
+		{"early return in a leaf", func(s *shop) { s.payments.self, s.orders.calls = ms/10, s.orders.calls[:3] }, "code_path payments"},
 		{"missing log", func(s *shop) { s.orders.logs = s.orders.logs[:2] }, "code_path orders"},
 		{"handled exception", logError, "code_path orders ERROR order 7 rejected"},
 		{"N+1 queries", func(s *shop) {
@@ -91,6 +92,15 @@ func TestObserveLocatesFault(t *testing.T) {
 			checkSymptoms(t, r.snapshot(), r.window(), tt.want)
 		})
 	}
+}
+
+func TestCallersThatStopAtOneCalleeImplicateIt(t *testing.T) {
+	r := recording{
+		before: 20, during: 20,
+		usual: func(s *shop) { s.ads.calls = []*node{s.payments, s.mail} },
+		fault: func(s *shop) { s.ads.calls, s.orders.calls = s.ads.calls[:1], s.orders.calls[:3] },
+	}
+	checkSymptoms(t, r.snapshot(), r.window(), "code_path payments")
 }
 
 func TestLoopIsNotARetry(t *testing.T) {

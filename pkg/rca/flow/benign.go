@@ -1,0 +1,84 @@
+package flow
+
+import (
+	"slices"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+)
+
+// violationsGrew is false if the ratio rose only because conforming requests stopped arriving.
+func (c pathChange) violationsGrew() bool {
+	extent := c.extent()
+	before, _ := slices.BinarySearch(c.starts, extent.Start+1)
+	until, _ := slices.BinarySearch(c.starts, extent.End+1)
+	return c.during.hits*before >= minShareGrowth*c.before.hits*(until-before)
+}
+
+// stepsOnlyIn returns the steps of a that b does not have.
+func stepsOnlyIn(a, b *request) []occurrence {
+	return filter(a.steps, func(o occurrence) bool { return b.position(o.step) < 0 })
+}
+
+// recovery reports whether the skipped steps are the handling of an error.
+func (c pathChange) recovery() bool {
+	isProblem := func(o occurrence) bool { return c.steps[o.step].problem }
+	conforming := filter(c.trials, func(t trial) bool { return !t.hit })
+	typical := c.typical()
+	failing := filter(conforming, func(t trial) bool { return slices.ContainsFunc(stepsOnlyIn(t.request, typical), isProblem) })
+	return 2*len(failing) > len(conforming)
+}
+
+// otherBranch reports whether violating requests have other calls or regular logs in place of the
+// skipped step. Related requests often take the same branch several times in a row.
+func (c pathChange) otherBranch() bool {
+	return slices.ContainsFunc(stepsOnlyIn(c.typical(), c.example), func(o occurrence) bool {
+		return c.isLog(o.step) == c.isLog(c.step)
+	})
+}
+
+// addedTraffic reports whether the violating requests came in addition to the conforming ones, as
+// when a new route has the span name of an old one.
+func (c pathChange) addedTraffic() bool {
+	extent := c.extent()
+	previous := c.trials.compare(evidence.Range{Start: extent.Start.Add(-extent.Duration()), End: extent.Start})
+	if previous.during.n < minTrials {
+		return false
+	}
+	usualRate := previous.during.weight / extent.Start.Sub(previous.extent().Start).Seconds()
+	added := c.during.weight - usualRate*extent.Duration().Seconds()
+	return c.during.ratio() < switchRatio && added > switchRatio*c.during.hitWeight
+}
+
+// benignSkip reports whether a step is skipped for a reason other than a fault.
+func (c pathChange) benignSkip() bool {
+	replaced := c.during.hits == c.during.n && c.significance() >= branchSignificance
+	return c.cacheHit() || c.recovery() || c.addedTraffic() || c.otherBranch() && !replaced
+}
+
+// cacheHit recognizes the cache-aside pattern: requests still read one store, but skip a call to
+// another peer and the write to that store that follows.
+func (c pathChange) cacheHit() bool {
+	skipped := c.skippedCalls()
+	if len(skipped) < 2 {
+		return false
+	}
+	store := skipped[len(skipped)-1].peer
+	return !c.traced[store] && skipped[0].peer != store &&
+		slices.ContainsFunc(c.typical().calls, func(read *call) bool { return read.peer == store && isCacheRead(read.Name) })
+}
+
+// harmful reports whether a change justifies an incident without other symptoms. New versions
+// routinely rename spans and reword logs, so they must make fewer calls or log a problem.
+func (c pathChange) harmful() bool {
+	if c.deviation == logsProblem || c.deviation == repeatsStep {
+		return true
+	}
+	m := c.typical()
+	if len(c.skippedCalls()) > 0 && len(m.calls) < len(c.example.calls) {
+		return true
+	}
+	if t := c.steps[c.step].template; t != nil && isDebug(t) {
+		return false
+	}
+	return slices.ContainsFunc(c.trials, func(t trial) bool { return !t.hit && t.Instance == m.Instance })
+}
