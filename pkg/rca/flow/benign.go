@@ -21,6 +21,9 @@ func stepsOnlyIn(a, b *request) []occurrence {
 
 // recovery reports whether the skipped steps are the handling of an error.
 func (c pathChange) recovery() bool {
+	if s := c.steps[c.step]; s.peer == "" && errorHandlerPattern.MatchString(s.name) {
+		return true
+	}
 	isProblem := func(o occurrence) bool { return c.steps[o.step].problem }
 	conforming := filter(c.trials, func(t trial) bool { return !t.hit })
 	typical := c.typical()

@@ -17,12 +17,13 @@ const severityInfo, severityWarn = 9, 13
 const maxQuoteBytes = 200
 
 var (
-	levelPattern       = regexp.MustCompile(`(?i)\b(?:(debug|info|notice)|warn|warning|error|severe|fatal|critical|panic)\b`)
-	failurePattern     = regexp.MustCompile(`(?i)exception|\bfail(ed|ure)|timed out|refused`)
-	unreachablePattern = regexp.MustCompile(`(?i)refused|reset|unreach|no route|no such host|ENOTFOUND|EAI_AGAIN|shutting down|starting up`)
-	timeoutPattern     = regexp.MustCompile(`(?i)time(d )?out|deadline|abort|cancel|no response|gRPC status [14]$`)
-	cacheReadPattern   = regexp.MustCompile(`(?i)\b(h?m?get|hgetall|exists)\b|cache`)
-	variablePattern    = regexp.MustCompile(`[\w.-]*\d[\w.-]*`)
+	levelPattern        = regexp.MustCompile(`(?i)\b(?:(debug|info|notice)|warn|warning|error|severe|fatal|critical|panic)\b`)
+	failurePattern      = regexp.MustCompile(`(?i)exception|\bfail(ed|ure)|timed out|refused`)
+	unreachablePattern  = regexp.MustCompile(`(?i)refused|reset|unreach|no route|no such host|ENOTFOUND|EAI_AGAIN|shutting down|starting up`)
+	timeoutPattern      = regexp.MustCompile(`(?i)time(d )?out|deadline|abort|cancel|no response|gRPC status [14]$`)
+	errorHandlerPattern = regexp.MustCompile(`(?i)error|exception|fallback`)
+	cacheReadPattern    = regexp.MustCompile(`(?i)\b(h?m?get|hgetall|exists)\b|cache`)
+	variablePattern     = regexp.MustCompile(`[\w.-]*\d[\w.-]*`)
 )
 
 // isProblem reports whether a template is a warning or an error. Without a severity, the first level
