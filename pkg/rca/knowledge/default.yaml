@@ -49,7 +49,7 @@ symptoms:
     text: '(?i)no space left|ENOSPC|disk (is )?full'
   - name: pool_timeout
     description: connection pool errors
-    text: '(?i)pool.{0,40}(exhausted|time(d )?out|limit)|time(d )?out.{0,40}(acquir|from (the )?pool)'
+    text: '(?i)pool[a-z ]{0,20}(exhausted|time(d )?out|limit)|time(d )?out.{0,40}(acquir\w+ (a )?connection|from (the )?(connection )?pool)'
 
 faults:
   - kind: unknown

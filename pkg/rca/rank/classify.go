@@ -76,8 +76,8 @@ func objection(base *knowledge.Base, f *knowledge.Fault, n *node) string {
 
 // mostProbable chooses among fault types by variable elimination.
 func (t typeModel) mostProbable(n *node, faults []*knowledge.Fault) typeResult {
-	if slices.ContainsFunc(faults, n.matchesCustomSymptom) {
-		faults = slices.DeleteFunc(faults, func(f *knowledge.Fault) bool { return !n.matchesCustomSymptom(f) })
+	if slices.ContainsFunc(faults, n.matchesPattern) {
+		faults = slices.DeleteFunc(faults, func(f *knowledge.Fault) bool { return !n.matchesPattern(f) })
 	}
 	prior := make([]float64, len(faults))
 	for i, f := range faults {
@@ -98,10 +98,10 @@ func (t typeModel) mostProbable(n *node, faults []*knowledge.Fault) typeResult {
 	return typeResult{faults[best], posterior[best]}
 }
 
-// matchesCustomSymptom reports whether n has a user-defined symptom that the fault type requires. Such
-// a type is more specific than the built-in ones and takes precedence.
-func (n *node) matchesCustomSymptom(fault *knowledge.Fault) bool {
-	return slices.ContainsFunc(n.defining(fault), func(f *finding) bool { return knowledge.Default().Symptom(f.Kind) == nil })
+// matchesPattern reports whether n has a required symptom that is defined by a text or metric name.
+// Such a fault type is more specific than the others and takes precedence.
+func (n *node) matchesPattern(fault *knowledge.Fault) bool {
+	return slices.ContainsFunc(n.defining(fault), func(f *finding) bool { return f.definition.Text != nil || f.definition.Metric != nil })
 }
 
 // distribution returns the probabilities that a symptom is absent and present given a fault type.

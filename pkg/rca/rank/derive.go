@@ -137,8 +137,8 @@ func common(instances []evidence.Instance, field func(evidence.Instance) string)
 }
 
 // deriveNodes implicates a node if most of its services, and at least two, have symptoms of their own
-// only there. At least one of them must be healthy on another node, since the services could
-// otherwise have independent faults.
+// only there. Two services could have independent faults, so one of them must then be healthy on
+// another node.
 func (a *analysis) deriveNodes() {
 	residents, affected := map[string]int{}, map[string][]*node{}
 	healthyElsewhere := map[string]bool{}
@@ -147,6 +147,7 @@ func (a *analysis) deriveNodes() {
 		for _, i := range n.Instances {
 			hosts[i.Host] = true
 		}
+		delete(hosts, "")
 		for host := range hosts {
 			residents[host]++
 		}
@@ -158,7 +159,8 @@ func (a *analysis) deriveNodes() {
 	}
 	for _, host := range slices.Sorted(maps.Keys(affected)) {
 		count := len(affected[host])
-		if count < 2 || 2*count <= residents[host] || !healthyElsewhere[host] {
+		onlyAffectedNode := count > 2 && len(affected) == 1 && len(residents) > 1
+		if count < 2 || 2*count <= residents[host] || !healthyElsewhere[host] && !onlyAffectedNode {
 			continue
 		}
 		for _, n := range affected[host] {

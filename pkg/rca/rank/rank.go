@@ -7,6 +7,7 @@ package rank
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/triflow/triflow/pkg/rca/causalgraph"
@@ -65,6 +66,7 @@ func newAnalysis(s *evidence.Snapshot, w symptom.Window, observations []symptom.
 		m.Weights = DefaultWeights()
 	}
 	a := &analysis{Model: m, snapshot: s, window: w, byID: map[string]*node{}}
+	observations = sanitize(observations)
 	a.addEntities(observations)
 	a.attachProxies()
 	a.checkAgainstTraces()
@@ -95,6 +97,25 @@ func newAnalysis(s *evidence.Snapshot, w symptom.Window, observations []symptom.
 	a.connect()
 	a.relateUnconnected()
 	return a
+}
+
+// sanitize returns a copy of the observations with values whose ratios and powers cannot overflow.
+// Senders can report any floating-point number.
+func sanitize(observations []symptom.Observation) []symptom.Observation {
+	const limit = 1e18
+	bound := func(v float64) float64 {
+		if math.IsNaN(v) || math.Abs(v) < 1/limit {
+			return 0
+		}
+		return max(-limit, min(v, limit))
+	}
+	observations = slices.Clone(observations)
+	for i := range observations {
+		o := &observations[i]
+		o.Strength = max(0, min(bound(o.Strength), 1))
+		o.Score, o.Before, o.During = max(0, bound(o.Score)), bound(o.Before), bound(o.During)
+	}
+	return observations
 }
 
 // must unwraps a result of package bayesnet. The networks of this package are trees whose evidence

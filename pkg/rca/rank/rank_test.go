@@ -2,6 +2,7 @@ package rank
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -41,6 +42,8 @@ func TestFirstCause(t *testing.T) {
 		{"slow database fills the pool", "db/slow_dependency", shop().slowDatabase().with(symptom.PoolWait, "api>db")},
 		{"untraced wait for a connection", "db/slow_dependency", shop().slowDatabase().add(symptom.CallLatency, "api>db", blocked).
 			add(symptom.SelfTime, "api", blocked).with(symptom.CriticalPath, "api").add(symptom.TrafficUp, "api", symptom.Observation{Before: 5})},
+		{"full disk", "pay/disk", shop().failingPay("write: no space left on device")},
+		{"timeout that mentions a pool", "pay/errors", shop().failingPay("HTTPConnectionPool(host='a', port=80): Read timed out.")},
 		{"database down", "db/unavailable_dependency", shop().failingAPI().with(symptom.CallErrors, "api>db")},
 		{"negligible self time", "db/slow_dependency", shop().slowDatabase().add(symptom.SelfTime, "api web", tiny)},
 		{"overload", "pay/overload", shop().slowPay().with(symptom.TrafficUp, "web api pay")},
@@ -263,4 +266,21 @@ func TestNewAddressAfterRestartIsBadConfiguration(t *testing.T) {
 	require.Equal(t, "api/bad_config", label(s.rank()))
 	s.snapshot.Traces[0].Spans = []evidence.Span{{Parent: -1, Entity: "api", Peer: "db"}}
 	require.Equal(t, "db/unavailable_dependency", label(s.rank()))
+}
+
+func TestExtremeValues(t *testing.T) {
+	random := rand.New(rand.NewPCG(5, 6))
+	values := []float64{0, -1, 0.5, 1, 100, 1e-17, 1e-300, math.MaxFloat64, math.Inf(-1), math.NaN()}
+	value := func() float64 { return values[random.IntN(len(values))] }
+	kinds, subjects := symptom.Kinds(), []string{"a", "b", "c", "c>d", "d>c"}
+	for range 200 {
+		s := &scenario{}
+		for range random.IntN(60) {
+			s.add(kinds[random.IntN(len(kinds))], subjects[random.IntN(len(subjects))],
+				symptom.Observation{Strength: value(), Score: value(), Before: value(), During: value()})
+		}
+		for _, c := range s.rank().Causes {
+			require.InDelta(t, 0.5, c.Confidence, 0.5)
+		}
+	}
 }

@@ -34,7 +34,7 @@ func (a *analysis) size(o *symptom.Observation) float64 {
 	if o.Kind == symptom.CriticalPath || o.Kind == symptom.ErrorOrigin {
 		return clearSize * min(o.Score, 1)
 	}
-	size := math.Log1p(min(math.Abs(o.Score), maxScore) / noiseScore)
+	size := math.Log1p(min(o.Score, maxScore) / noiseScore)
 	return max(0, clearSize+a.Weights[Deviation]*(size-clearSize))
 }
 

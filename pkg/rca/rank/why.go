@@ -27,6 +27,9 @@ func (a *analysis) why(cause *node, path []string) []Step {
 	dependent := first
 	for _, id := range slices.Backward(path[:hops]) {
 		n := a.byID[id]
+		if wait := dependent.find(symptom.PoolWait); n == cause && wait.present() && wait.Peer == n.ID && hops < maxWhySteps-2 {
+			c.add(dependent, fmt.Sprintf("Requests in %s wait for a connection to %s.", dependent.name(), n.name()), wait)
+		}
 		if f := n.findingSeenBy(dependent); f.present() && (n != cause || len(cause.present()) > 1) {
 			c.add(n, fmt.Sprintf("%s depends on %s, which has %s.", dependent.name(), n.name(), f.definition.Description), f)
 			dependent = n
