@@ -91,7 +91,8 @@ func allMethods() (all []protoreflect.MethodDescriptor) {
 
 // mutatingMethods lists the methods that require the operate role. Add new ones here.
 var mutatingMethods = []string{
-	"ApproveRemediation", "DeleteDocument", "DeleteLogs", "DeleteTraces", "RejectRemediation", "RollbackDocument", "UpdateDocument", "UpdatePolicySet", "UpdateShadow", "UpdateVoters",
+	"ApproveRemediation", "DeleteDocument", "DeleteLogs", "DeleteTraces", "RejectRemediation", "ReportChange", "RollbackDocument",
+	"SubmitFeedback", "UpdateDocument", "UpdatePolicySet", "UpdateShadow", "UpdateVoters",
 }
 
 func requestStatus(t *testing.T, method, url, token string, header map[string]string) int {

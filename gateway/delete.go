@@ -10,6 +10,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/rpc"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
@@ -21,10 +22,12 @@ var deletedSignals = map[string]handoffv1.Signal{
 	logsv1.LogsService_DeleteLogs_FullMethodName:        handoffv1.Signal_SIGNAL_LOGS,
 }
 
-// sampleDeletingConn extends each deletion to the samples of rejected items that ingestion keeps.
+// sampleDeletingConn extends each deletion to the samples of rejected items that ingestion keeps,
+// and to the evidence of incidents.
 type sampleDeletingConn struct {
 	grpc.ClientConnInterface
 	ingestion ingestionv1.IngestionServiceClient
+	evidence  diagnosisv1.EvidenceServiceClient
 }
 
 // Invoke implements grpc.ClientConnInterface.
@@ -39,6 +42,9 @@ func (c sampleDeletingConn) Invoke(ctx context.Context, method string, in, out a
 	}
 	if err != nil {
 		return rpc.Unavailable(time.Second, fmt.Sprintf("stored data was deleted; retry to delete the samples of rejected items in ingestion: %v", err))
+	}
+	if _, err := c.evidence.DeleteEvidence(ctx, &diagnosisv1.DeleteEvidenceRequest{}); err != nil {
+		return rpc.Unavailable(time.Second, fmt.Sprintf("stored data was deleted; retry to delete the evidence of incidents: %v", err))
 	}
 	return nil
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/triflow/triflow/pkg/rpc/pubsub"
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/tenant"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 )
@@ -138,10 +139,11 @@ func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (
 	local := newLocalConns(deps.Settings, deps.Changes, deps.Interceptors)
 	access := authorizer{control: deps.Access, required: methodRoles(), tenantHeaders: []string{tenant.Header, cfg.TenantHeader}}
 	ingestion := ingestionv1.NewIngestionServiceClient(deps.Conn(ingestionv1.IngestionService_ServiceDesc.ServiceName))
+	evidence := diagnosisv1.NewEvidenceServiceClient(deps.Conn(diagnosisv1.EvidenceService_ServiceDesc.ServiceName))
 	conn := func(service string) grpc.ClientConnInterface {
 		c, ok := local[service]
 		if !ok {
-			c = ledgerConn{sampleDeletingConn{partialHeaderConn{deps.Conn(service)}, ingestion}, deps.Conn}
+			c = ledgerConn{sampleDeletingConn{partialHeaderConn{deps.Conn(service)}, ingestion, evidence}, deps.Conn}
 		}
 		return authorizedConn{streams.wrap(c), access}
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -164,12 +163,15 @@ func outages(incidents []*diagnosisv1.Incident, from, until time.Time) map[strin
 	return all
 }
 
-// rootCauseServices returns the services tied for the most probable cause of an incident. Traffic
-// increases and lost trace context do not count as outages.
+// rootCauseServices returns the service that a user named as the cause of an incident, or else those
+// tied for the most probable cause. Lost trace context does not count as an outage.
 func rootCauseServices(i *diagnosisv1.Incident) (services []string) {
-	for _, c := range i.GetCauses() {
-		excluded := c.GetKind() == diagnosisv1.CauseKind_CAUSE_KIND_OVERLOAD || c.GetKind() == diagnosisv1.CauseKind_CAUSE_KIND_CONTEXT_LOST
-		if cmp.Compare(c.GetConfidence(), i.GetCauses()[0].GetConfidence()) == 0 && !excluded && !slices.Contains(services, c.GetService()) {
+	causes := i.GetCauses()
+	if f := i.GetFeedback(); f != nil {
+		causes = []*diagnosisv1.Cause{{Service: f.GetService(), Kind: f.GetKind()}}
+	}
+	for rank, c := range causes {
+		if (rank == 0 || c.GetTied()) && c.GetKind() != diagnosisv1.CauseKind_CAUSE_KIND_CONTEXT_LOST && !slices.Contains(services, c.GetService()) {
 			services = append(services, c.GetService())
 		}
 	}

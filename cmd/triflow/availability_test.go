@@ -51,11 +51,11 @@ func TestOutagesFromIncidents(t *testing.T) {
 	cause := func(service string, confidence float64, kind diagnosisv1.CauseKind) *diagnosisv1.Cause {
 		return &diagnosisv1.Cause{Service: service, Confidence: confidence, Kind: kind}
 	}
-	const slow, traffic = diagnosisv1.CauseKind_CAUSE_KIND_SLOW, diagnosisv1.CauseKind_CAUSE_KIND_OVERLOAD
+	const slow, contextLost = diagnosisv1.CauseKind_CAUSE_KIND_SLOW, diagnosisv1.CauseKind_CAUSE_KIND_CONTEXT_LOST
 	all := outages([]*diagnosisv1.Incident{
-		{StartTime: at(50), Causes: []*diagnosisv1.Cause{cause("db", 0.4, slow), cause("cart", 0.4, slow), cause("front", 0.1, slow)}},
-		{StartTime: at(30), EndTime: at(40), Causes: []*diagnosisv1.Cause{cause("front", 0.9, traffic)}},
-		{StartTime: at(12), EndTime: at(20), Causes: []*diagnosisv1.Cause{cause("cart", 0.9, slow)}},
+		{StartTime: at(50), Causes: []*diagnosisv1.Cause{{Service: "db", Tied: true}, {Service: "cart", Tied: true}, cause("front", 0.1, slow)}},
+		{StartTime: at(30), EndTime: at(40), Causes: []*diagnosisv1.Cause{cause("front", 0.9, contextLost)}},
+		{StartTime: at(12), EndTime: at(20), Causes: []*diagnosisv1.Cause{cause("front", 0.9, slow)}, Feedback: &diagnosisv1.Feedback{Service: "cart"}},
 		{StartTime: at(10), EndTime: at(15), Causes: []*diagnosisv1.Cause{cause("cart", 0.9, slow)}},
 		{StartTime: at(-9), EndTime: at(1), Causes: []*diagnosisv1.Cause{cause("cart", 0.9, slow)}},
 		{StartTime: at(-9), EndTime: at(-1), Causes: []*diagnosisv1.Cause{cause("old", 0.9, slow)}},

@@ -134,8 +134,6 @@ func (p *process) diagnosis(cfg diagnosis.Config) (*diagnosis.Service, error) {
 		Log: p.logger("diagnosis"), Meter: p.meter("diagnosis"), Now: now, Dir: dir,
 		Stores:   diagnosis.NewStores(p.conn("anomaly"), p.conn("assembly"), p.conn("logs")),
 		Anomaly:  anomalyv1.NewAnomalyServiceClient(p.conn("anomaly")),
-		Assembly: assemblyv1.NewAssemblyServiceClient(p.conn("assembly")),
-		Logs:     logsv1.NewLogsServiceClient(p.conn("logs")),
 		OnChange: p.publishChange,
 	})
 	if err != nil {

@@ -1,17 +1,17 @@
-// Package diagnosis implements the diagnosis service, which groups the anomalies of each tenant into
-// incidents, ranks their root causes and attaches evidence.
+// Package diagnosis implements the diagnosis service, which finds the incidents of each tenant and
+// ranks their root causes.
 //
-// It runs on event time, up to the tenant's watermark, so live and replayed telemetry give the same
-// incidents, also across restarts. Anomalies that arrive late still open or join incidents.
-//
-// Causes are ranked by probability. Ties are preserved, and the remainder to 1 is the probability
-// that none applies. While anomalies, series or the service graph are unavailable, incidents do not
-// change and no service is reported as healthy. Without traces or logs, they have less evidence.
+// Incidents are a function of the stored telemetry; see package rca. The service analyzes each
+// event-time range that receives data and reconciles the result with the stored incidents, so it
+// handles live data and replays of any age or order alike. While series are unavailable, incidents do
+// not change and no service is reported as healthy.
 //
 // This package wires together the following internal packages:
-//   - monitor: follows the watermarks and stores incidents, using timeline and group
-//   - analysis: ranks causes with the model in cause and gathers evidence
-//   - health: derives service states from incidents and detection coverage
-//   - peers: reads from the anomaly, assembly and logs services
-//   - api: gRPC handlers
+//   - monitor: runs the analyses that schedule selects and stores the result of reconcile
+//   - source: builds the input of an analysis from collect and store
+//   - analysis: runs package rca on an input and encodes inputs as bundles
+//   - report, health: convert results to API messages
+//   - anomalies: links incidents to the anomalies of the streaming detector
+//   - store: incidents, their bundles and reported changes
+//   - api, export: gRPC handlers
 package diagnosis

@@ -4,23 +4,19 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"path/filepath"
-	"sync"
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/grpc"
 
-	"github.com/triflow/triflow/pkg/storage/table"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
-	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
+	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
 	"github.com/triflow/triflow/services/diagnosis/internal/api"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 	"github.com/triflow/triflow/services/diagnosis/internal/export"
-	"github.com/triflow/triflow/services/diagnosis/internal/group"
-	"github.com/triflow/triflow/services/diagnosis/internal/health"
 	"github.com/triflow/triflow/services/diagnosis/internal/monitor"
-	"github.com/triflow/triflow/services/diagnosis/internal/peers"
+	"github.com/triflow/triflow/services/diagnosis/internal/source"
+	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
 
 // Deps holds the service's dependencies.
@@ -30,14 +26,12 @@ type Deps struct {
 	Now   func() time.Time
 	// Dir is the service's data directory. It must exist.
 	Dir string
-	// Clients of the peer services.
-	Anomaly  peers.AnomalyClient
-	Assembly peers.AssemblyClient
-	Logs     peers.LogsClient
 	// Stores provides the telemetry to analyze.
 	Stores Stores
-	// OnChange, if set, is called with (tenant, "incident", id) when an incident opens, changes or ends. It
-	// must not block.
+	// Anomaly provides the anomalies that incidents list.
+	Anomaly anomalies.Client
+	// OnChange, if set, is called with (tenant, "incident", id) when an incident is stored or deleted.
+	// It must not block.
 	OnChange func(tenant, kind, id string)
 }
 
@@ -51,55 +45,53 @@ func NewStores(anomaly, assembly, logs grpc.ClientConnInterface) Stores {
 
 // Service is the diagnosis service. It is safe for concurrent use.
 type Service struct {
-	cfg       Config
-	collector *collect.Collector
-	table     *table.Table[*diagnosisv1.Incident]
-	monitor   *monitor.Monitor
-	health    *health.Reporter
-	server    diagnosisv1.DiagnosisServiceServer
+	store    *store.Store
+	monitor  *monitor.Monitor
+	server   diagnosisv1.DiagnosisServiceServer
+	exporter diagnosisv1.EvidenceServiceServer
 }
 
-// New opens the store in deps.Dir and restores open incidents. Call Run to start polling.
+// New opens the store in deps.Dir. Call Run to start the analysis.
 func New(cfg Config, deps Deps) (*Service, error) {
+	return newService(cfg, deps, collect.New(deps.Stores, deps.Now))
+}
+
+func newService(cfg Config, deps Deps, collector source.Collector) (*Service, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	incidents, err := table.Open(filepath.Join(deps.Dir, "incidents"), cfg.MaxIncidents, func() *diagnosisv1.Incident { return &diagnosisv1.Incident{} })
+	files, base, err := cfg.readKnowledge()
 	if err != nil {
 		return nil, err
 	}
-	client := peers.NewClient(deps.Anomaly, deps.Assembly, deps.Logs)
-	m, err := monitor.New(cfg.rules(), monitor.Deps{
-		Log: deps.Log, Meter: deps.Meter, Now: deps.Now, OnChange: deps.OnChange,
-		Table: incidents, Peers: client, Analyzer: analysis.New(client, cfg.MaxCauses, deps.Log),
+	db, err := store.Open(deps.Dir, cfg.MaxIncidents, func(tenant, id string) {
+		if deps.OnChange != nil {
+			deps.OnChange(tenant, "incident", id)
+		}
 	})
 	if err != nil {
-		return nil, errors.Join(err, incidents.Close())
+		return nil, err
 	}
-	states := health.NewReporter(client, m)
-	return &Service{cfg: cfg, collector: collect.New(deps.Stores, deps.Now), table: incidents, monitor: m, health: states, server: api.NewServer(incidents, m, states, client)}, nil
+	inputs := source.New(collector, db, files)
+	m, err := monitor.New(monitor.Deps{Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Source: inputs, Store: db, Anomaly: deps.Anomaly})
+	if err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
+	server := api.NewServer(api.Deps{Now: deps.Now, Source: inputs, Store: db, Monitor: m, Anomaly: deps.Anomaly, Knowledge: base})
+	return &Service{store: db, monitor: m, server: server, exporter: export.NewServer(inputs, db)}, nil
 }
 
-// Register registers the DiagnosisService with r.
+// Register registers the DiagnosisService and the EvidenceService with r.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
 	diagnosisv1.RegisterDiagnosisServiceServer(r, s.server)
-	diagnosisv1.RegisterEvidenceServiceServer(r, export.NewServer(s.collector))
+	diagnosisv1.RegisterEvidenceServiceServer(r, s.exporter)
 }
 
 // Ready always returns nil, because stored incidents can be served without peer services.
 func (s *Service) Ready() error { return nil }
 
-// Run polls for anomalies until ctx is canceled, then closes the store.
+// Run analyzes telemetry until ctx is canceled, then closes the store.
 func (s *Service) Run(ctx context.Context) error {
-	var wg sync.WaitGroup
-	wg.Go(func() { s.health.Run(ctx) })
-	s.monitor.Run(ctx, s.cfg.PollInterval)
-	wg.Wait()
-	return s.table.Close()
-}
-
-func (c Config) rules() group.Rules {
-	return group.Rules{
-		Threshold: c.Threshold, CombinedScore: c.CombinedScore, SingleScore: c.SingleAnomalyScore, SingleDuration: c.SingleAnomalyDuration, Window: c.GroupWindow, ResolveTimeout: c.ResolveTimeout,
-	}
+	s.monitor.Run(ctx)
+	return s.store.Close()
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 
 	"google.golang.org/grpc/codes"
@@ -213,7 +212,7 @@ func (s *Service) facts(tenantID string, incident *diagnosisv1.Incident, top *di
 	return playbook.Facts{
 		Tenant: tenantID,
 		Cause: playbook.Cause{
-			Service: top.GetService(), ServiceID: top.GetServiceId(), Kind: causeName(top.GetKind()),
+			Service: top.GetService(), ServiceID: top.GetServiceId(), Kind: causeName(top.GetKind()), FaultType: top.GetFaultType(),
 			Confidence: top.GetConfidence(), Explanation: top.GetExplanation(),
 		},
 		Incident: playbook.Incident{
@@ -224,11 +223,18 @@ func (s *Service) facts(tenantID string, incident *diagnosisv1.Incident, top *di
 	}
 }
 
-// topCause returns the most probable cause, or nil, and whether it is tied with another.
+// topCause returns the cause that a user stated or else the most probable one, or nil, and whether it
+// is tied with another.
 func topCause(incident *diagnosisv1.Incident) (top *diagnosisv1.Cause, tied bool) {
+	if f := incident.GetFeedback(); f != nil {
+		return &diagnosisv1.Cause{
+			Service: f.GetService(), ServiceId: f.GetServiceId(), Kind: f.GetKind(), FaultType: f.GetFaultType(),
+			Confidence: 1, Explanation: "A user identified " + f.GetService() + " as the cause.",
+		}, false
+	}
 	causes := incident.GetCauses()
 	if len(causes) == 0 {
 		return nil, false
 	}
-	return causes[0], len(causes) > 1 && math.Abs(causes[0].GetConfidence()-causes[1].GetConfidence()) < 1e-9
+	return causes[0], causes[0].GetTied()
 }

@@ -57,6 +57,10 @@ type Snapshot struct {
 	Changes []Change `json:"changes,omitempty"`
 	// Warnings describes evidence that was unavailable or truncated.
 	Warnings []string `json:"warnings,omitempty"`
+	// Partial is true if traces or logs are missing because their store was unavailable.
+	Partial bool `json:"partial,omitempty"`
+	// Parameters holds the encoded settings with which the exporter of a bundle analyzes it.
+	Parameters []byte `json:"parameters,omitempty"`
 }
 
 // EntityKind is the type of an entity.

@@ -1,72 +1,140 @@
-// Package analysis ranks the causes of an incident and gathers their evidence. It reads explicit time
-// ranges, so the result does not depend on when it runs.
-//
-// Ranking uses the service graph from before the incident, because a fault can remove edges. A
-// missing symptom counts against a cause only if its series was evaluated.
+// Package analysis runs package rca on a self-contained input, which it can encode as a bundle. The
+// service and the offline command both use it, so they agree.
 package analysis
 
 import (
-	"context"
-	"log/slog"
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
 	"slices"
-	"time"
 
-	"github.com/triflow/triflow/pkg/tenant"
-	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/incident"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/symptom"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
-	"github.com/triflow/triflow/services/diagnosis/internal/cause"
-	"github.com/triflow/triflow/services/diagnosis/internal/peers"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
 
-// Input describes an incident with the timestamps of its telemetry.
+// ErrUnknownService is returned by Diagnose for a service that is not in the snapshot.
+var ErrUnknownService = errors.New("no telemetry in or before the time range")
+
+// Input holds everything on which the result of an analysis depends.
 type Input struct {
-	// Start is the start of the first symptom, and End the end of the data to consider.
-	Start, End time.Time
-	// LatestStart is the start of the incident on the clock that is furthest ahead.
-	LatestStart time.Time
-	// Members are the anomalies of the incident, and Others those that occurred at the same time.
-	Members, Others []*anomalyv1.Anomaly
+	Snapshot  *evidence.Snapshot `json:"-"`
+	Knowledge []knowledge.File   `json:"knowledge,omitempty"`
+	Examples  []rank.Example     `json:"examples,omitempty"`
+	// Known has the stored incidents that began before Snapshot.Range.
+	Known []incident.Known `json:"known,omitempty"`
+	// Subject is set in the bundle of an incident.
+	Subject *Subject `json:"subject,omitempty"`
 }
 
-// Analyzer finds causes. It is safe for concurrent use.
-type Analyzer struct {
-	peers     *peers.Client
-	maxCauses int
-	log       *slog.Logger
+// Subject identifies one of the incidents of an Input.
+type Subject struct {
+	ID    string         `json:"id"`
+	Fault evidence.Range `json:"fault"`
+	Cause string         `json:"cause"`
 }
 
-// New returns an Analyzer that reports up to maxCauses causes.
-func New(client *peers.Client, maxCauses int, log *slog.Logger) *Analyzer {
-	return &Analyzer{client, maxCauses, log}
+// Encode returns in as a bundle.
+func (in Input) Encode() ([]byte, error) {
+	parameters, err := json.Marshal(in)
+	if err != nil {
+		return nil, fmt.Errorf("encode parameters: %w", err)
+	}
+	s := *in.Snapshot
+	s.Parameters = parameters
+	var bundle bytes.Buffer
+	err = evidence.Write(&bundle, &s)
+	return bundle.Bytes(), err
 }
 
-// observations holds the data from which causes and evidence are derived.
-type observations struct {
-	Input
-	graph    *cause.Graph
-	symptoms map[cause.Symptom]bool               // observable symptoms, and whether each is present
-	present  map[cause.Symptom]*anomalyv1.Anomaly // the strongest anomaly of each present symptom
+// Decode is the inverse of Encode. A bundle without parameters has the default model.
+func Decode(bundle []byte) (in Input, err error) {
+	if in.Snapshot, err = evidence.Read(bytes.NewReader(bundle)); err != nil || len(in.Snapshot.Parameters) == 0 {
+		return in, err
+	}
+	if err := json.Unmarshal(in.Snapshot.Parameters, &in); err != nil {
+		return in, fmt.Errorf("bundle is invalid: parameters: %w", err)
+	}
+	return in, nil
 }
 
-// Causes returns the causes of an incident of the tenant of ctx, most probable first. It fails if the
-// graph or the series cannot be read, and omits traces and logs that cannot. Evidence refers to log
-// templates by ID and contains no log text.
-func (an *Analyzer) Causes(ctx context.Context, in Input) (causes []*diagnosisv1.Cause, err error) {
-	o := &observations{Input: in, present: map[cause.Symptom]*anomalyv1.Anomaly{}}
-	if o.graph, err = an.peers.Graph(ctx, in.Start.Add(-peers.GraphWindow), in.LatestStart); err != nil {
+// Model returns the model of in. It fails if a knowledge file is invalid.
+func (in Input) Model() (rca.Model, error) {
+	base, err := knowledge.Load(in.Knowledge...)
+	return rca.Model{Knowledge: base, Examples: in.Examples}, err
+}
+
+// Report returns the incidents of in, latest first, or only its subject if that is among them.
+func (in Input) Report() ([]*diagnosisv1.Incident, error) {
+	model, err := in.Model()
+	if err != nil {
 		return nil, err
 	}
-	if o.symptoms, err = an.observableSymptoms(ctx, in); err != nil {
+	var all []*diagnosisv1.Incident
+	for _, found := range slices.Backward(rca.Analyze(in.Snapshot, model, in.Known...)) {
+		out := report.Incident(in.Snapshot, found)
+		if s := in.Subject; s != nil && s.Fault.End == found.Window.Fault.End && s.Cause == report.FirstCause(out).GetServiceId() {
+			out.Id = s.ID
+			return []*diagnosisv1.Incident{out}, nil
+		}
+		all = append(all, out)
+	}
+	return all, nil
+}
+
+// Diagnose explains the symptoms in r. service is the name or ID of an affected service, or empty.
+func (in Input) Diagnose(r evidence.Range, service string) (*diagnosisv1.DiagnoseResponse, error) {
+	model, err := in.Model()
+	if err != nil {
 		return nil, err
 	}
-	for _, a := range slices.Concat(in.Members, in.Others) {
-		if s, ok := cause.Increase(a); ok && a.GetScore() > o.present[s].GetScore() {
-			o.present[s], o.symptoms[s] = a, true
+	var focus []string
+	if service != "" {
+		if focus = MatchEntities(in.Snapshot, service); len(focus) == 0 {
+			return nil, fmt.Errorf("service %q: %w", service, ErrUnknownService)
 		}
 	}
-	suspects := o.suspects()
-	if causes, err = an.buildCauses(ctx, o, suspects[:min(len(suspects), an.maxCauses)]); err != nil && ctx.Err() == nil {
-		an.log.Warn("incident evidence is incomplete", "tenant", tenant.FromContext(ctx), "error", err)
+	d := rca.DiagnoseWindow(in.Snapshot, Window(r, in.Known), focus, model)
+	out := &diagnosisv1.DiagnoseResponse{Diagnosis: report.Diagnosis(in.Snapshot, d)}
+	if !slices.ContainsFunc(d.Health, func(h rank.Health) bool { return h.State != rank.Unknown }) && len(d.Causes) == 0 {
+		out.Diagnosis.Title = "Too little telemetry in or before this time range"
 	}
-	return causes, ctx.Err()
+	for _, other := range d.Concurrent {
+		out.Concurrent = append(out.Concurrent, report.Diagnosis(in.Snapshot, other))
+	}
+	return out, nil
+}
+
+// MatchEntities returns the IDs of the entities with the given name or ID.
+func MatchEntities(s *evidence.Snapshot, service string) (ids []string) {
+	for _, e := range s.Entities {
+		if entity.MatchService(service, e.ID) {
+			ids = append(ids, e.ID)
+		}
+	}
+	return ids
+}
+
+// Window returns r with all earlier time outside the given incidents as its baseline.
+func Window(r evidence.Range, known []incident.Known) symptom.Window {
+	byStart := func(a, b incident.Known) int { return cmp.Compare(a.Window.Fault.Start, b.Window.Fault.Start) }
+	w, from := symptom.Window{Fault: r}, evidence.Time(0)
+	for _, k := range slices.SortedFunc(slices.Values(known), byStart) {
+		if until := min(k.Window.Fault.Start, r.Start); from < until {
+			w.Baseline = append(w.Baseline, evidence.Range{Start: from, End: until})
+		}
+		from = max(from, k.Window.Fault.End)
+	}
+	if from < r.Start {
+		w.Baseline = append(w.Baseline, evidence.Range{Start: from, End: r.Start})
+	}
+	return w
 }

@@ -5,47 +5,50 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
-	"github.com/triflow/triflow/pkg/storage/table"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
-	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
-	"github.com/triflow/triflow/services/diagnosis/internal/health"
-	"github.com/triflow/triflow/services/diagnosis/internal/peers"
+	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
+	"github.com/triflow/triflow/services/diagnosis/internal/monitor"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
+	"github.com/triflow/triflow/services/diagnosis/internal/source"
+	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
 
-const defaultPage, maxPage = 50, 200
+const (
+	defaultPage, maxPage = 50, 200
+	// maxTextBytes limits each string that a user submits.
+	maxTextBytes = 1024
+)
 
-// templateTimeout limits how long the logs service can delay GetIncident.
-const templateTimeout = 2 * time.Second
-
-// Tenants reports which tenants have open incidents; see monitor.Monitor.
-type Tenants interface {
-	Tenants() []string
-	HasOpen(tenant string) bool
+// Deps holds the server's dependencies.
+type Deps struct {
+	Now       func() time.Time
+	Source    *source.Source
+	Store     *store.Store
+	Monitor   *monitor.Monitor
+	Anomaly   anomalies.Client
+	Knowledge *knowledge.Base
 }
 
 type server struct {
 	diagnosisv1.UnimplementedDiagnosisServiceServer
-	table   *table.Table[*diagnosisv1.Incident]
-	tenants Tenants
-	health  *health.Reporter
-	peers   *peers.Client
+	Deps
 }
 
 // NewServer returns a DiagnosisService.
-func NewServer(incidents *table.Table[*diagnosisv1.Incident], tenants Tenants, states *health.Reporter, client *peers.Client) diagnosisv1.DiagnosisServiceServer {
-	return &server{table: incidents, tenants: tenants, health: states, peers: client}
-}
+func NewServer(deps Deps) diagnosisv1.DiagnosisServiceServer { return &server{Deps: deps} }
 
 func (srv *server) ListIncidents(ctx context.Context, in *diagnosisv1.ListIncidentsRequest) (*diagnosisv1.ListIncidentsResponse, error) {
 	var violations rpc.Violations
@@ -59,72 +62,96 @@ func (srv *server) ListIncidents(ctx context.Context, in *diagnosisv1.ListIncide
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	rows, next, err := srv.table.List(tenant.FromContext(ctx), before, size, func(i *diagnosisv1.Incident) bool {
-		return (in.GetState() == 0 || i.GetState() == in.GetState()) &&
-			slices.ContainsFunc(i.GetServiceIds(), func(id string) bool { return entity.MatchService(in.GetService(), id) })
-	})
+	name, out := tenant.FromContext(ctx), new(diagnosisv1.ListIncidentsResponse)
+	if t := srv.Monitor.AnalyzedTime(name); !t.IsZero() { // read first, so that the incidents are no older
+		out.AnalyzedTime = timestamppb.New(t)
+	}
+	records, err := srv.Store.Select(name, size+1, func(e store.Entry) bool { return (before == "" || e.ID < before) && matches(in, e) })
 	if err != nil {
 		return nil, status.Error(codes.Internal, err.Error())
 	}
-	for _, row := range rows {
-		row.Anomalies = nil
-		for _, c := range row.GetCauses() {
-			c.Evidence = nil
-		}
+	if len(records) > size {
+		records, out.NextPageToken = records[:size], pagination.Encode(in, records[size-1].GetIncident().GetId())
 	}
-	return &diagnosisv1.ListIncidentsResponse{Incidents: rows, NextPageToken: pagination.Encode(in, next)}, nil
+	for _, r := range records {
+		out.Incidents = append(out.Incidents, summary(r.GetIncident()))
+	}
+	return out, nil
+}
+
+func matches(in *diagnosisv1.ListIncidentsRequest, e store.Entry) bool {
+	return (in.GetState() == 0 || e.Ongoing == (in.GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_OPEN)) &&
+		slices.ContainsFunc(e.Services, func(id string) bool { return entity.MatchService(in.GetService(), id) })
+}
+
+// summary removes the details that a list omits from i, and returns it.
+func summary(i *diagnosisv1.Incident) *diagnosisv1.Incident {
+	i.Anomalies, i.RejectedCauses, i.Timeline = nil, nil, nil
+	for _, c := range i.GetCauses() {
+		c.Evidence, c.WhyChain = nil, nil
+	}
+	return i
 }
 
 func (srv *server) GetIncident(ctx context.Context, in *diagnosisv1.GetIncidentRequest) (*diagnosisv1.GetIncidentResponse, error) {
-	row, err := srv.table.Get(tenant.FromContext(ctx), in.GetId())
-	if errors.Is(err, table.ErrNotFound) {
-		return nil, rpc.NotFound("incident", in.GetId())
-	}
+	record, err := srv.Store.Get(tenant.FromContext(ctx), in.GetId())
 	if err != nil {
-		return nil, status.Error(codes.Internal, err.Error())
+		return nil, incidentError(in.GetId(), err)
 	}
-	for _, c := range row.GetCauses() {
-		srv.addTemplateText(ctx, c)
+	i := record.GetIncident()
+	if err := anomalies.Refresh(ctx, srv.Anomaly, i); err != nil {
+		report.Warn(i, "Related anomalies may be missing, because the anomaly service is unreachable.")
 	}
-	return &diagnosisv1.GetIncidentResponse{Incident: row}, nil
+	anomalies.Link(i)
+	return &diagnosisv1.GetIncidentResponse{Incident: i}, nil
 }
 
-// addTemplateText completes the log evidence of a cause. Incidents do not store the text, so that it
-// is deleted with the logs.
-func (srv *server) addTemplateText(ctx context.Context, c *diagnosisv1.Cause) {
-	ctx, cancel := context.WithTimeout(ctx, templateTimeout)
-	defer cancel()
-	read := sync.OnceValues(func() ([]*logsv1.LogTemplate, error) { return srv.peers.Templates(ctx, c.GetServiceId()) })
-	for _, e := range c.GetEvidence() {
-		fact := e.GetLogTemplate()
-		if fact == nil {
-			continue
-		}
-		templates, err := read()
-		at := slices.IndexFunc(templates, func(t *logsv1.LogTemplate) bool {
-			return t.GetId() == fact.GetTemplateId() || slices.Contains(t.GetMergedIds(), fact.GetTemplateId())
-		})
-		switch {
-		case err != nil:
-			e.Statement += " (the logs service is unavailable)"
-		case at < 0:
-			e.Statement += " (the template is no longer available)"
-		default:
-			fact.Template = templates[at].GetTemplate()
-			e.Statement += ": " + fact.GetTemplate()
-		}
+// incidentError converts an error of the store to a gRPC status, unless it is one.
+func incidentError(id string, err error) error {
+	if errors.Is(err, store.ErrNotFound) {
+		return rpc.NotFound("incident", id)
 	}
+	if _, ok := status.FromError(err); ok {
+		return err
+	}
+	return status.Error(codes.Internal, err.Error())
 }
 
 func (srv *server) ListServiceStates(ctx context.Context, _ *diagnosisv1.ListServiceStatesRequest) (*diagnosisv1.ListServiceStatesResponse, error) {
-	states, err := srv.health.States(ctx)
+	name := tenant.FromContext(ctx)
+	assessment, err := srv.Monitor.Health(name)
 	if err != nil {
 		return nil, rpc.Unavailable(time.Second, err.Error())
 	}
-	return &diagnosisv1.ListServiceStatesResponse{States: states}, nil
+	records, err := srv.Store.Select(name, maxPage, isOpen)
+	if err != nil {
+		return nil, status.Error(codes.Internal, err.Error())
+	}
+	open := make([]*diagnosisv1.Incident, len(records))
+	for i, r := range records {
+		open[i] = r.GetIncident()
+	}
+	return &diagnosisv1.ListServiceStatesResponse{States: assessment.States(open)}, nil
 }
 
 func (srv *server) ListTenants(context.Context, *diagnosisv1.ListTenantsRequest) (*diagnosisv1.ListTenantsResponse, error) {
-	open := slices.DeleteFunc(srv.tenants.Tenants(), func(name string) bool { return !srv.tenants.HasOpen(name) })
+	open := slices.DeleteFunc(srv.Store.Tenants(), func(name string) bool { return !slices.ContainsFunc(srv.Store.View(name).Entries, isOpen) })
 	return &diagnosisv1.ListTenantsResponse{Tenants: open}, nil
+}
+
+func isOpen(e store.Entry) bool { return e.Ongoing }
+
+func checkLength(s string) error {
+	if len(s) > maxTextBytes {
+		return fmt.Errorf("must be at most %d bytes, got %d", maxTextBytes, len(s))
+	}
+	return nil
+}
+
+// checkTime accepts an unset time and those that OTLP can represent.
+func checkTime(t *timestamppb.Timestamp) error {
+	if t != nil && (!t.IsValid() || t.GetSeconds() < 0 || t.AsTime().After(time.Unix(0, math.MaxInt64))) {
+		return errors.New("must be between the years 1970 and 2262")
+	}
+	return nil
 }

@@ -91,3 +91,14 @@ func (c *cache) remove(element *list.Element) {
 	delete(c.byKey, e.key)
 	c.sizeBytes -= e.sizeBytes
 }
+
+// forget removes the entries of a tenant.
+func (c *cache) forget(tenant string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for key, element := range c.byKey {
+		if key.tenant == tenant {
+			c.remove(element)
+		}
+	}
+}

@@ -102,9 +102,13 @@ func (c *Collector) Collect(ctx context.Context, req Request) (*evidence.Snapsho
 	return snapshot.Build(&run.input), nil
 }
 
-// warn adds a warning if err is not nil.
+// Forget discards the cached telemetry of a tenant.
+func (c *Collector) Forget(tenant string) { c.cache.forget(tenant) }
+
+// warn marks the snapshot as partial if err is not nil.
 func (c *collection) warn(what string, err error) {
 	if err != nil {
+		c.input.Partial = true
 		c.input.Warnings = append(c.input.Warnings, fmt.Sprintf("%s are incomplete: %v.", what, err))
 	}
 }

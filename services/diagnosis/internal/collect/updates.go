@@ -10,9 +10,9 @@ import (
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 )
 
-// settleTime is the time without writes after which a range is assumed to have no backlog. It is
+// SettleTime is the time without writes after which a range is assumed to have no backlog. It is
 // twice the default export interval of spans.
-const settleTime = 10 * time.Second
+const SettleTime = 10 * time.Second
 
 // Updates returns, by tenant, sorted and disjoint ranges that cover the telemetry stored since the
 // call that returned cursor. A cursor stays valid across restarts, and 0 selects all telemetry. The
@@ -81,7 +81,7 @@ func (c *collection) complete(now time.Time) evidence.Time {
 	for _, u := range c.updates.GetUpdates() {
 		if written := fromProto(u.GetRange()); written.Overlaps(c.Range) && u.GetSource() != evidencev1.Source_SOURCE_STORED_TRACES {
 			end = max(end, written.End)
-			if now.Sub(time.UnixMicro(int64(u.GetRevision()))) < settleTime {
+			if now.Sub(time.UnixMicro(int64(u.GetRevision()))) < SettleTime {
 				limit = min(limit, max(c.Range.Start, evidence.Time(c.updates.GetWatermark())))
 			}
 		}

@@ -2,61 +2,70 @@
 package export
 
 import (
-	"bytes"
 	"context"
+	"errors"
 
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
-	"github.com/triflow/triflow/services/diagnosis/internal/collect"
+	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
+	"github.com/triflow/triflow/services/diagnosis/internal/source"
+	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
-
-// maxExports limits the snapshots that exports hold in memory. Further calls wait.
-const maxExports = 2
-
-// Collector is implemented by collect.Collector.
-type Collector interface {
-	Collect(context.Context, collect.Request) (*evidence.Snapshot, error)
-	Extent(context.Context) (evidence.Range, error)
-}
 
 type server struct {
 	diagnosisv1.UnimplementedEvidenceServiceServer
-	collector Collector
-	slots     chan struct{}
+	source *source.Source
+	store  *store.Store
 }
 
 // NewServer returns an EvidenceService.
-func NewServer(c Collector) diagnosisv1.EvidenceServiceServer {
-	return &server{collector: c, slots: make(chan struct{}, maxExports)}
+func NewServer(inputs *source.Source, db *store.Store) diagnosisv1.EvidenceServiceServer {
+	return &server{source: inputs, store: db}
 }
 
 func (srv *server) ExportEvidence(ctx context.Context, in *diagnosisv1.ExportEvidenceRequest) (*diagnosisv1.ExportEvidenceResponse, error) {
+	if in.GetIncidentId() != "" {
+		return srv.exportIncident(ctx, in)
+	}
 	r, err := srv.parseRange(ctx, in)
 	if err != nil {
 		return nil, err
 	}
-	select {
-	case srv.slots <- struct{}{}:
-		defer func() { <-srv.slots }()
-	case <-ctx.Done():
-		return nil, status.FromContextError(ctx.Err()).Err()
+	out := new(diagnosisv1.ExportEvidenceResponse)
+	return out, srv.source.AdHoc(ctx, r, "", func(input analysis.Input) (err error) {
+		out.Bundle, err = input.Encode()
+		return err
+	})
+}
+
+func (srv *server) exportIncident(ctx context.Context, in *diagnosisv1.ExportEvidenceRequest) (*diagnosisv1.ExportEvidenceResponse, error) {
+	if in.GetStartTime() != nil || in.GetEndTime() != nil {
+		return nil, rpc.InvalidArgument("incident_id", "cannot be combined with start_time or end_time")
 	}
-	snapshot, err := srv.collector.Collect(ctx, collect.Request{Range: r, Fresh: true})
-	if err != nil {
-		return nil, status.Convert(err).Err()
+	switch bundle, err := srv.store.Bundle(tenant.FromContext(ctx), in.GetIncidentId()); {
+	case errors.Is(err, store.ErrNotFound):
+		return nil, rpc.NotFound("bundle of incident", in.GetIncidentId())
+	case err != nil:
+		return nil, status.Error(codes.Internal, err.Error())
+	default:
+		return &diagnosisv1.ExportEvidenceResponse{Bundle: bundle}, nil
 	}
-	var bundle bytes.Buffer
-	if err := evidence.Write(&bundle, snapshot); err != nil {
-		return nil, err
+}
+
+func (srv *server) DeleteEvidence(ctx context.Context, _ *diagnosisv1.DeleteEvidenceRequest) (*diagnosisv1.DeleteEvidenceResponse, error) {
+	if err := srv.store.Redact(tenant.FromContext(ctx)); err != nil {
+		return nil, status.Error(codes.Internal, err.Error())
 	}
-	return &diagnosisv1.ExportEvidenceResponse{Bundle: bundle.Bytes()}, nil
+	return &diagnosisv1.DeleteEvidenceResponse{}, nil
 }
 
 func (srv *server) parseRange(ctx context.Context, in *diagnosisv1.ExportEvidenceRequest) (evidence.Range, error) {
-	r, err := srv.collector.Extent(ctx)
+	r, err := srv.source.Extent(ctx)
 	if err != nil {
 		return r, status.Convert(err).Err()
 	}

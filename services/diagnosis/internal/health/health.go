@@ -1,176 +1,121 @@
-// Package health derives the state of each service from open incidents and detection coverage. A
-// service is healthy only if a fault in it would have been detected.
+// Package health derives the state of each service from the latest telemetry and the open incidents.
 package health
 
 import (
 	"cmp"
-	"context"
 	"slices"
-	"sync"
 	"time"
 
-	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/tenant"
-	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
-	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/incident"
+	"github.com/triflow/triflow/pkg/rca/rank"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
-	"github.com/triflow/triflow/services/diagnosis/internal/cause"
-	"github.com/triflow/triflow/services/diagnosis/internal/describe"
-	"github.com/triflow/triflow/services/diagnosis/internal/peers"
+	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
 
 const (
-	// failingRatio is the error ratio at which a service is failing rather than degraded.
-	failingRatio = 0.1
-	// refreshInterval is how often the list of services is saved for use during an outage.
-	refreshInterval = 5 * time.Second
-	// readTimeout leaves time to answer a request while a peer is unresponsive.
-	readTimeout = 3 * time.Second
-
-	healthy  = diagnosisv1.HealthState_HEALTH_STATE_HEALTHY
-	degraded = diagnosisv1.HealthState_HEALTH_STATE_DEGRADED
-	failing  = diagnosisv1.HealthState_HEALTH_STATE_FAILING
-	unknown  = diagnosisv1.HealthState_HEALTH_STATE_UNKNOWN
+	// window is the length of the latest data that is assessed. It is the default export interval of
+	// metrics. The start or end of an incident shortens it to no less than minWindow.
+	window, minWindow = time.Minute, 10 * time.Second
+	// missedExports is the number of sampling intervals without data after which a report expires.
+	missedExports = 3
 )
 
-// Incidents provides the open incidents; see monitor.Monitor.
-type Incidents interface {
-	Tenants() []string
-	Open(tenant string) ([]*diagnosisv1.Incident, error)
+// Report is an assessment of the services of a tenant.
+type Report struct {
+	Services []rank.Health
+	// Time and Expiry are wall-clock times.
+	Time, Expiry time.Time
+	// Partial is true if a store was unavailable.
+	Partial bool
 }
 
-// Reporter computes service states. It is safe for concurrent use.
-type Reporter struct {
-	peers     *peers.Client
-	incidents Incidents
-
-	mu   sync.Mutex                       // guards last
-	last map[string][]*anomalyv1.Coverage // by tenant
+// Assess compares the end of a snapshot with the earlier time outside the given incidents.
+func Assess(s *evidence.Snapshot, model rca.Model, known []incident.Known, now time.Time) Report {
+	r := evidence.Range{Start: s.Range.End.Add(-window), End: s.Range.End}
+	for _, k := range known {
+		transition := k.Window.Fault.End
+		if k.Ongoing {
+			transition = k.Window.Fault.Start
+		}
+		if r.Contains(transition) {
+			r.Start = min(transition, r.End.Add(-minWindow))
+		}
+	}
+	hosts := map[string]bool{}
+	for _, e := range s.Entities {
+		hosts[e.ID] = e.Kind == evidence.Host
+	}
+	all := rca.DiagnoseWindow(s, analysis.Window(r, known), nil, model).Health
+	return Report{
+		Services: slices.DeleteFunc(all, func(h rank.Health) bool { return hosts[h.Entity] }),
+		Time:     now, Expiry: now.Add(max(window, missedExports*shortestInterval(s))), Partial: s.Partial,
+	}
 }
 
-// NewReporter returns a Reporter.
-func NewReporter(client *peers.Client, incidents Incidents) *Reporter {
-	return &Reporter{peers: client, incidents: incidents, last: map[string][]*anomalyv1.Coverage{}}
+// shortestInterval returns the least time between the last two points of a series, or 0.
+func shortestInterval(s *evidence.Snapshot) (shortest time.Duration) {
+	for i := range s.Series {
+		if times := s.Series[i].Times; len(times) > 1 {
+			interval := times[len(times)-1].Sub(times[len(times)-2])
+			shortest = min(cmp.Or(shortest, interval), interval)
+		}
+	}
+	return shortest
 }
 
-// Run saves the services of every tenant periodically until ctx is canceled.
-func (r *Reporter) Run(ctx context.Context) {
-	for range ctxtime.Ticks(ctx, refreshInterval) {
-		for _, name := range r.incidents.Tenants() {
-			if _, err := r.coverage(tenant.NewContext(ctx, name)); err != nil {
-				break // States reports the outage
+// Unknown returns the same services in the unknown state.
+func (r Report) Unknown(reason string) Report {
+	r.Services = slices.Clone(r.Services)
+	for i, h := range r.Services {
+		r.Services[i] = rank.Health{Entity: h.Entity, State: rank.Unknown, Unknown: 1, Reason: reason}
+	}
+	return r
+}
+
+// States returns the states ordered by name and ID. open has the open incidents, latest first.
+func (r Report) States(open []*diagnosisv1.Incident) []*diagnosisv1.ServiceState {
+	states := make([]*diagnosisv1.ServiceState, len(r.Services))
+	for n, h := range r.Services {
+		s := &diagnosisv1.ServiceState{Service: entity.ServiceName(h.Entity), ServiceId: h.Entity, Reason: h.Reason}
+		for _, i := range open {
+			if c := report.FirstCause(i); c.GetServiceId() == h.Entity {
+				// The service can be healthy only if the diagnosis is wrong.
+				h.Healthy, h.Degraded = h.Healthy*(1-c.GetConfidence()), h.Degraded+h.Healthy*c.GetConfidence()
+				s.IncidentId, s.Reason = i.GetId(), cmp.Or(h.Reason, c.GetTitle())
+				break
+			}
+			if s.GetIncidentId() == "" && slices.Contains(i.GetServiceIds(), h.Entity) {
+				s.IncidentId = i.GetId()
 			}
 		}
-	}
-}
-
-// coverage returns the current coverage or, with an error, the last known one.
-func (r *Reporter) coverage(ctx context.Context) ([]*anomalyv1.Coverage, error) {
-	current, err := r.peers.Coverage(ctx)
-	name := tenant.FromContext(ctx)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if len(current) > 0 {
-		r.last[name] = current
-	} else if err == nil {
-		delete(r.last, name)
-	}
-	return r.last[name], err
-}
-
-// States returns the states of the services of the tenant of ctx, ordered by name and ID. It fails
-// only if a peer is unavailable and no services are known.
-func (r *Reporter) States(ctx context.Context) ([]*diagnosisv1.ServiceState, error) {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
-	defer cancel()
-	coverage, errCoverage := r.coverage(ctx)
-	active, errAnomalies := r.peers.ActiveAnomalies(ctx)
-	active = slices.DeleteFunc(active, func(a *anomalyv1.Anomaly) bool { return !isFailure(a) })
-	nodes, errGraph := r.peers.Services(ctx)
-	open, errIncidents := r.incidents.Open(tenant.FromContext(ctx))
-	var outage string
-	switch {
-	case errCoverage != nil || errAnomalies != nil:
-		outage = "The anomaly service is unreachable."
-	case errGraph != nil:
-		outage = "Service statistics are unavailable."
-	case errIncidents != nil:
-		outage = "Incidents cannot be updated."
-	}
-	var states []*diagnosisv1.ServiceState
-	for id, reason := range unmonitoredReasons(nodes, coverage) {
-		s := &diagnosisv1.ServiceState{Service: entity.ServiceName(id), ServiceId: id, State: healthy}
-		for _, i := range open {
-			applyIncident(s, i)
+		if r.Partial {
+			h.Healthy, h.Unknown = 0, h.Unknown+h.Healthy
+			s.Reason = cmp.Or(s.GetReason(), "Traces or logs are unavailable.")
 		}
-		applyFailures(s, active)
-		if outage != "" || reason != "" && s.GetState() == healthy {
-			s.State, s.Reason = unknown, cmp.Or(outage, reason)
+		s.Posterior = &diagnosisv1.StatePosterior{Healthy: h.Healthy, Degraded: h.Degraded, Failing: h.Failing, Unknown: h.Unknown}
+		if s.State = mostProbable(h); s.GetState() == diagnosisv1.HealthState_HEALTH_STATE_HEALTHY {
+			s.Reason = ""
 		}
-		states = append(states, s)
-	}
-	if len(states) == 0 {
-		return nil, cmp.Or(errCoverage, errGraph)
+		states[n] = s
 	}
 	slices.SortFunc(states, func(a, b *diagnosisv1.ServiceState) int {
 		return cmp.Or(cmp.Compare(a.GetService(), b.GetService()), cmp.Compare(a.GetServiceId(), b.GetServiceId()))
 	})
-	return states, nil
+	return states
 }
 
-// unmonitoredReasons returns, by service ID, why a fault could go undetected, or "". Incidents open
-// only from request statistics, so a service needs requests in addition to coverage.
-func unmonitoredReasons(nodes []*assemblyv1.Service, coverage []*anomalyv1.Coverage) map[string]string {
-	reasons, active := map[string]string{}, map[string]bool{}
-	for _, n := range nodes {
-		reasons[n.GetId()], active[n.GetId()] = "Anomaly detection has not evaluated this service.", n.GetRed().GetRequests() > 0
+func mostProbable(h rank.Health) diagnosisv1.HealthState {
+	switch max(h.Healthy, h.Degraded, h.Failing, h.Unknown) {
+	case h.Failing:
+		return diagnosisv1.HealthState_HEALTH_STATE_FAILING
+	case h.Degraded:
+		return diagnosisv1.HealthState_HEALTH_STATE_DEGRADED
+	case h.Healthy:
+		return diagnosisv1.HealthState_HEALTH_STATE_HEALTHY
 	}
-	for _, c := range coverage {
-		id := c.GetServiceId()
-		if reasons[id] = c.GetUnmonitoredReason(); reasons[id] == "" && !active[id] {
-			reasons[id] = "No recent requests."
-		}
-	}
-	return reasons
-}
-
-// applyIncident downgrades a service that has an active symptom in an incident or is its likely
-// cause.
-func applyIncident(s *diagnosisv1.ServiceState, i *diagnosisv1.Incident) {
-	worsen := func(to diagnosisv1.HealthState, reason string) {
-		if to > s.GetState() {
-			s.State, s.Reason, s.IncidentId = to, reason, i.GetId()
-		}
-	}
-	for _, a := range i.GetAnomalies() {
-		if a.GetServiceId() != s.GetServiceId() || a.GetEndTime() != nil {
-			continue
-		}
-		switch symptom, ok := cause.Increase(a); {
-		case !ok || symptom.Family() == cause.Load:
-		case isFailure(a):
-			worsen(failing, describe.Anomaly(a))
-		default:
-			worsen(degraded, describe.Anomaly(a))
-		}
-	}
-	if c := describe.LikelyCause(i); c.GetServiceId() == s.GetServiceId() {
-		worsen(degraded, describe.Headline(c))
-	}
-}
-
-// applyFailures marks a service as failing even if its anomalies have opened no incident, which can
-// happen at low traffic.
-func applyFailures(s *diagnosisv1.ServiceState, failures []*anomalyv1.Anomaly) {
-	for _, a := range failures {
-		if a.GetServiceId() == s.GetServiceId() && s.GetState() != failing {
-			s.State, s.Reason = failing, describe.Anomaly(a)
-		}
-	}
-}
-
-func isFailure(a *anomalyv1.Anomaly) bool {
-	symptom, ok := cause.Increase(a)
-	return ok && symptom.Family() == cause.Errors && a.GetValue() >= failingRatio
+	return diagnosisv1.HealthState_HEALTH_STATE_UNKNOWN
 }

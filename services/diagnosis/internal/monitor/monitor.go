@@ -1,171 +1,236 @@
-// Package monitor follows the watermark of each tenant and keeps its incidents up to date.
+// Package monitor keeps the incidents and service states of all tenants up to date.
 //
-// A poll steps the grouping through event time and then analyzes each affected incident once. It
-// commits the incidents atomically with the grouping state, so a failed poll or a restart resumes
-// from a consistent point and reaches the same result.
+// It runs one analysis at a time. Analyses are idempotent, so a restart repeats those that followed
+// the last checkpoint.
 package monitor
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"go.opentelemetry.io/otel/metric"
-	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/instrument"
-	"github.com/triflow/triflow/pkg/storage/table"
+	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/tenant"
-	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
-	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
-	"github.com/triflow/triflow/services/diagnosis/internal/cause"
-	"github.com/triflow/triflow/services/diagnosis/internal/group"
-	"github.com/triflow/triflow/services/diagnosis/internal/peers"
+	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
+	"github.com/triflow/triflow/services/diagnosis/internal/collect"
+	"github.com/triflow/triflow/services/diagnosis/internal/health"
+	"github.com/triflow/triflow/services/diagnosis/internal/schedule"
+	"github.com/triflow/triflow/services/diagnosis/internal/source"
+	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
 
-// maxConcurrency limits the tenants that are updated at the same time.
-const maxConcurrency = 4
-
-// Analyzer ranks the causes of an incident; see analysis.Analyzer.
-type Analyzer interface {
-	Causes(ctx context.Context, in analysis.Input) ([]*diagnosisv1.Cause, error)
-}
+const (
+	pollInterval = 500 * time.Millisecond
+	// pollTimeout limits how long services appear healthy while the anomaly service is unresponsive.
+	pollTimeout        = 5 * time.Second
+	checkpointInterval = 10 * time.Second
+	retryDelay         = 5 * time.Second
+	// maxFailures is the number of retries after which a range that cannot be analyzed is skipped.
+	maxFailures = 3
+	// maxInvalidations limits the calls of Invalidate per tenant between two polls.
+	maxInvalidations = 1000
+)
 
 // Deps holds the Monitor's dependencies.
 type Deps struct {
-	Log      *slog.Logger
-	Meter    metric.Meter
-	Now      func() time.Time
-	Table    *table.Table[*diagnosisv1.Incident]
-	Peers    *peers.Client
-	Analyzer Analyzer
-	// OnChange is as in diagnosis.Deps.
-	OnChange func(tenant, kind, id string)
+	Log     *slog.Logger
+	Meter   metric.Meter
+	Now     func() time.Time
+	Source  *source.Source
+	Store   *store.Store
+	Anomaly anomalies.Client
 }
 
-// Monitor maintains incidents. Calls to Poll and Run must be serialized; the other methods are safe
+// Monitor maintains incidents. Calls to Step and Run must be serialized; the other methods are safe
 // for concurrent use.
 type Monitor struct {
-	rules                    group.Rules
-	deps                     Deps
-	transitions, failedPolls metric.Int64Counter
+	deps                  Deps
+	transitions, failures metric.Int64Counter
+	duration              metric.Float64Histogram
 
-	mu      sync.Mutex // guards tenants
-	tenants map[string]state
+	cursor  uint64
+	saved   []byte // the last checkpoint
+	savedAt time.Time
+
+	mu       sync.Mutex // guards the fields below
+	schedule *schedule.Schedule
+	tenants  map[string]*tenantState
+	polled   time.Time // the start of the last successful poll
+	pollErr  error
 }
 
-// state is the immutable state of a tenant. Its exported fields are the checkpoint.
-type state struct {
-	// Time is the event time of the last step.
-	Time        time.Time
-	Incidents   []*group.Incident
-	Skews, Lags map[string]time.Duration
-
-	graphs map[string]*cause.Graph // the graph before each recent symptom, by anomaly ID
-	err    error                   // of the last poll
+// tenantState is written only by Step, except for invalidated.
+type tenantState struct {
+	coverage schedule.Coverage
+	health   health.Report
+	// redactions is the value of store.View.Redactions to which health and the cache correspond.
+	redactions  int
+	invalidated []evidence.Time
 }
 
-// New returns a Monitor that resumes from the checkpoints in deps.Table.
-func New(rules group.Rules, deps Deps) (*Monitor, error) {
+// New returns a Monitor that resumes from the checkpoint in deps.Store.
+func New(deps Deps) (*Monitor, error) {
 	inst := instrument.NewSet(deps.Meter, "triflow.diagnosis.")
 	m := &Monitor{
-		rules: rules, deps: deps, tenants: map[string]state{},
+		deps: deps, schedule: schedule.New(collect.SettleTime), tenants: map[string]*tenantState{},
 		transitions: inst.Counter("incidents", "{incident}", "Incidents opened or resolved."),
-		failedPolls: inst.Counter("polls.failed", "{poll}", "Polls that failed to update incidents."),
+		failures:    inst.Counter("polls.failed", "{poll}", "Polls that failed to update incidents."),
+		duration:    inst.FloatHistogram("analysis.duration", "s", "Time to read and analyze one range of a tenant.", 0.01, 0.03, 0.1, 0.3, 1, 3, 10, 30),
 	}
-	for _, name := range deps.Table.Tenants() {
-		var s state
-		checkpoint, err := deps.Table.Checkpoint(name)
-		if err == nil {
-			err = json.Unmarshal(checkpoint, &s)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("restore incidents of tenant %s: %w", name, err)
-		}
-		m.tenants[name] = s
-	}
-	return m, inst.Err()
+	return m, errors.Join(inst.Err(), m.restore())
 }
 
-// Run polls until ctx is canceled. It logs the first of consecutive failures.
-func (m *Monitor) Run(ctx context.Context, interval time.Duration) {
-	failing := false
-	for range ctxtime.Ticks(ctx, interval) {
-		err := m.Poll(ctx)
-		if err != nil && ctx.Err() == nil {
-			m.failedPolls.Add(ctx, 1)
-			if !failing {
-				m.deps.Log.Warn("failed to update incidents", "error", err)
-			}
+// Run analyzes new telemetry until ctx is canceled.
+func (m *Monitor) Run(ctx context.Context) {
+	for range ctxtime.Ticks(ctx, pollInterval) {
+		for ctx.Err() == nil && m.Step(ctx) {
 		}
-		failing = err != nil
 	}
+	m.save()
 }
 
-// Poll advances every tenant toward its watermark. A failure affects only its own tenant.
-func (m *Monitor) Poll(ctx context.Context) error {
-	watermarks, err := m.deps.Peers.Watermarks(ctx)
+// Step polls for new telemetry and runs the next analysis. It reports whether one was due.
+func (m *Monitor) Step(ctx context.Context) bool {
+	if m.deps.Now().Sub(m.savedAt) >= checkpointInterval {
+		m.save()
+	}
+	err := m.poll(ctx)
+	if err != nil {
+		m.reportFailure(ctx, m.pollErr == nil, err)
+	}
+	m.mu.Lock()
+	m.pollErr = err
+	task, due := m.schedule.Next(m.deps.Now())
+	m.mu.Unlock()
+	if err != nil || !due {
+		return false
+	}
+	m.run(tenant.NewContext(ctx, task.Tenant), task)
+	return true
+}
+
+// poll schedules the ranges that were written since the last poll, and those that depend on them.
+func (m *Monitor) poll(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	started := m.deps.Now()
+	written, cursor, err := m.deps.Source.Updates(ctx, m.cursor)
+	var coverage map[string][]evidence.Range
+	if err == nil && (len(written) > 0 || m.polled.IsZero()) {
+		coverage, _, err = m.deps.Source.Updates(ctx, 0)
+	}
 	if err != nil {
 		return err
 	}
-	var g errgroup.Group
-	g.SetLimit(maxConcurrency)
-	for _, w := range watermarks {
-		g.Go(func() error {
-			before := m.state(w.GetTenant())
-			after, err := m.advance(tenant.NewContext(ctx, w.GetTenant()), before, w.GetTime().AsTime())
-			if err != nil {
-				after, err = before, fmt.Errorf("tenant %s: %w", w.GetTenant(), err)
-			}
-			after.err = err
-			m.mu.Lock()
-			defer m.mu.Unlock()
-			m.tenants[w.GetTenant()] = after
-			return err
-		})
-	}
-	return g.Wait()
-}
-
-func (m *Monitor) state(name string) state {
+	now := m.deps.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	for name, ranges := range coverage {
+		m.state(name).coverage = ranges
+	}
+	for name, state := range m.tenants {
+		for _, r := range written[name] {
+			m.schedule.Add(name, r, m.polled, now)
+			state.invalidated = append(state.invalidated, r.End)
+		}
+		for _, t := range state.invalidated {
+			if r, ok := state.coverage.Following(t); ok && r.Start.UTC().Before(now) {
+				m.schedule.Add(name, r, m.polled, now)
+			}
+		}
+		state.invalidated = nil
+	}
+	m.cursor, m.polled = cursor, started
+	return nil
+}
+
+// state returns the state of a tenant, adding it if necessary. The caller holds m.mu.
+func (m *Monitor) state(name string) *tenantState {
+	if m.tenants[name] == nil {
+		m.tenants[name] = new(tenantState)
+	}
 	return m.tenants[name]
 }
 
-// Tenants returns the sorted tenants that have telemetry or incidents.
-func (m *Monitor) Tenants() []string {
+// run analyzes a task and reports the outcome to the schedule.
+func (m *Monitor) run(ctx context.Context, task schedule.Task) {
+	started := m.deps.Now()
+	outcome, err := m.analyze(ctx, task)
+	now := m.deps.Now()
+	m.duration.Record(ctx, now.Sub(started).Seconds())
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return slices.Sorted(maps.Keys(m.tenants))
-}
-
-// HasOpen reports whether a tenant has an open incident.
-func (m *Monitor) HasOpen(name string) bool {
-	return slices.ContainsFunc(m.state(name).Incidents, func(i *group.Incident) bool { return i.End.IsZero() })
-}
-
-// Open returns the open incidents of a tenant, oldest first. If it also returns an error, they may be
-// incomplete or outdated.
-func (m *Monitor) Open(name string) (open []*diagnosisv1.Incident, err error) {
-	s := m.state(name)
-	for _, i := range s.Incidents {
-		if !i.End.IsZero() {
-			continue
-		}
-		switch row, err := m.deps.Table.Get(name, i.ID); {
-		case err == nil:
-			open = append(open, row)
-		case !errors.Is(err, table.ErrNotFound):
-			return open, err
-		}
+	switch {
+	case err == nil:
+		m.schedule.Done(task, outcome, now)
+	case errors.Is(err, store.ErrConflict), errors.Is(err, errDense):
+		m.schedule.Retry(task, 0, now)
+	case task.Failures >= maxFailures && isPermanent(err):
+		m.deps.Log.Error("skipped a time range that cannot be analyzed", "tenant", task.Tenant, "start", task.Range.Start.UTC(), "end", task.Range.End.UTC(), "error", err)
+		m.schedule.Done(task, schedule.Outcome{}, now)
+	default:
+		m.reportFailure(ctx, task.Failures == 0, fmt.Errorf("tenant %s: %w", task.Tenant, err))
+		m.schedule.Retry(task, retryDelay, now)
 	}
-	return open, s.err
+}
+
+// isPermanent reports whether err is due to the data in a range instead of an outage.
+func isPermanent(err error) bool {
+	return errors.Is(err, errPanic) || slices.Contains([]codes.Code{codes.InvalidArgument, codes.ResourceExhausted, codes.Internal}, status.Code(err))
+}
+
+// reportFailure counts a failure and logs the first of a sequence.
+func (m *Monitor) reportFailure(ctx context.Context, first bool, err error) {
+	if ctx.Err() != nil {
+		return
+	}
+	m.failures.Add(ctx, 1)
+	if first {
+		m.deps.Log.Warn("failed to update incidents", "error", err)
+	}
+}
+
+// Invalidate schedules another analysis of the telemetry that follows t.
+func (m *Monitor) Invalidate(tenant string, t evidence.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if state := m.tenants[tenant]; state != nil && len(state.invalidated) < maxInvalidations {
+		state.invalidated = append(state.invalidated, t)
+	}
+}
+
+// AnalyzedTime returns the wall-clock time before which all stored telemetry of a tenant has been
+// analyzed. It is zero if that is not known yet.
+func (m *Monitor) AnalyzedTime(tenant string) time.Time {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.schedule.AnalyzedTime(tenant, m.polled)
+}
+
+// Health returns the latest assessment of a tenant's services, with unknown states if it is outdated.
+// It fails only if telemetry is unavailable and no services are known.
+func (m *Monitor) Health(tenant string) (health.Report, error) {
+	redactions := m.deps.Store.View(tenant).Redactions
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch state := m.tenants[tenant]; {
+	case state == nil || len(state.health.Services) == 0:
+		return health.Report{}, m.pollErr
+	case m.pollErr != nil:
+		return state.health.Unknown("The anomaly service is unreachable."), nil
+	case m.deps.Now().After(state.health.Expiry) || state.redactions != redactions:
+		return state.health.Unknown("No recent telemetry has been analyzed."), nil
+	default:
+		return state.health, nil
+	}
 }

@@ -25,6 +25,7 @@ type Input struct {
 	Templates []*logsv1.LogTemplate
 	Events    []*evidencev1.KubernetesEvent
 	Warnings  []string
+	Partial   bool
 }
 
 // ActiveWindows returns the sorted ends of the windows in which a source has any data.
@@ -63,7 +64,7 @@ func Build(in *Input) *evidence.Snapshot {
 	in.Series = slices.DeleteFunc(in.Series, func(s Series) bool { return entities.kinds[s.Entity] == "" })
 	out := &evidence.Snapshot{
 		Range: in.Range, Complete: in.Complete, Edges: edges(in.Series), Series: limitOperations(mergeSeries(in.Series)),
-		Warnings: slices.Compact(slices.Sorted(slices.Values(in.Warnings))),
+		Warnings: slices.Compact(slices.Sorted(slices.Values(in.Warnings))), Partial: in.Partial,
 	}
 	out.Traces = buildTraces(in, entities, templates)
 	out.Changes = changes(in, entities)

@@ -2,7 +2,7 @@
 # URL is configured, send a notification.
 playbooks:
   - name: boost-root-cause-sampling
-    when: cause.confidence >= 0.3 && cause.kind in ["SLOW", "FAILING", "SATURATED", "CONTEXT_LOST", "RETRY_STORM"]
+    when: cause.confidence >= 0.3 && cause.kind != "OVERLOAD"
     steps:
       - sampling_boost: {service: "${cause.service_id}", ratio: "1", for: 10m}
       - when: webhook_url != ""

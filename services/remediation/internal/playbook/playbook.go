@@ -14,7 +14,8 @@
 //	tenant                             string
 //	cause.service, cause.service_id    string; the ID includes the namespace and environment
 //	cause.explanation                  string
-//	cause.kind                         SLOW, FAILING, SATURATED, CONTEXT_LOST, RETRY_STORM or TRAFFIC
+//	cause.kind                         a CauseKind without its prefix, such as SLOW or BAD_DEPLOY
+//	cause.fault_type                   string; the name in the knowledge base, such as slow_code
 //	cause.confidence                   double
 //	incident.id, incident.title        string
 //	incident.services                  list of string
@@ -54,6 +55,7 @@ type Cause struct {
 	Service     string  `cel:"service"`
 	ServiceID   string  `cel:"service_id"`
 	Kind        string  `cel:"kind"`
+	FaultType   string  `cel:"fault_type"`
 	Confidence  float64 `cel:"confidence"`
 	Explanation string  `cel:"explanation"`
 }

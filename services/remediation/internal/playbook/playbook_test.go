@@ -40,7 +40,7 @@ func TestDefaultPlaybookSkipsOtherCauses(t *testing.T) {
 	for name, change := range map[string]func(*Facts){
 		"unsure": func(f *Facts) { f.Cause.Confidence = 0.2 },
 		"tied":   func(f *Facts) { f.Tied = true },
-		"other":  func(f *Facts) { f.Cause.Kind = "TRAFFIC" },
+		"other":  func(f *Facts) { f.Cause.Kind = "OVERLOAD" },
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := facts()

@@ -1649,7 +1649,7 @@ func (x *TraceEvidence) GetTraceId() string {
 // LogTemplateEvidence is a template that is new or more frequent.
 type LogTemplateEvidence struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Template ID and current text. The text is empty if the template was deleted or cannot be read.
+	// Template ID and text at the time of the diagnosis.
 	TemplateId    string `protobuf:"bytes,1,opt,name=template_id,json=templateId,proto3" json:"template_id,omitempty"`
 	Template      string `protobuf:"bytes,2,opt,name=template,proto3" json:"template,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -132,6 +132,80 @@ func (x *ExportEvidenceResponse) GetBundle() []byte {
 	return nil
 }
 
+// DeleteEvidenceRequest has no fields.
+type DeleteEvidenceRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteEvidenceRequest) Reset() {
+	*x = DeleteEvidenceRequest{}
+	mi := &file_triflow_diagnosis_v1_evidence_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteEvidenceRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteEvidenceRequest) ProtoMessage() {}
+
+func (x *DeleteEvidenceRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_evidence_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteEvidenceRequest.ProtoReflect.Descriptor instead.
+func (*DeleteEvidenceRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_evidence_proto_rawDescGZIP(), []int{2}
+}
+
+// DeleteEvidenceResponse has no fields.
+type DeleteEvidenceResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeleteEvidenceResponse) Reset() {
+	*x = DeleteEvidenceResponse{}
+	mi := &file_triflow_diagnosis_v1_evidence_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeleteEvidenceResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeleteEvidenceResponse) ProtoMessage() {}
+
+func (x *DeleteEvidenceResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_evidence_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeleteEvidenceResponse.ProtoReflect.Descriptor instead.
+func (*DeleteEvidenceResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_evidence_proto_rawDescGZIP(), []int{3}
+}
+
 var File_triflow_diagnosis_v1_evidence_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_evidence_proto_rawDesc = "" +
@@ -144,9 +218,12 @@ const file_triflow_diagnosis_v1_evidence_proto_rawDesc = "" +
 	"\vincident_id\x18\x03 \x01(\tR\n" +
 	"incidentId\"0\n" +
 	"\x16ExportEvidenceResponse\x12\x16\n" +
-	"\x06bundle\x18\x01 \x01(\fR\x06bundle2\x99\x01\n" +
+	"\x06bundle\x18\x01 \x01(\fR\x06bundle\"\x17\n" +
+	"\x15DeleteEvidenceRequest\"\x18\n" +
+	"\x16DeleteEvidenceResponse2\x86\x02\n" +
 	"\x0fEvidenceService\x12\x85\x01\n" +
-	"\x0eExportEvidence\x12+.triflow.diagnosis.v1.ExportEvidenceRequest\x1a,.triflow.diagnosis.v1.ExportEvidenceResponse\"\x18\x82\xd3\xe4\x93\x02\x12\x12\x10/api/v1/evidenceB\xe2\x01\n" +
+	"\x0eExportEvidence\x12+.triflow.diagnosis.v1.ExportEvidenceRequest\x1a,.triflow.diagnosis.v1.ExportEvidenceResponse\"\x18\x82\xd3\xe4\x93\x02\x12\x12\x10/api/v1/evidence\x12k\n" +
+	"\x0eDeleteEvidence\x12+.triflow.diagnosis.v1.DeleteEvidenceRequest\x1a,.triflow.diagnosis.v1.DeleteEvidenceResponseB\xe2\x01\n" +
 	"\x18com.triflow.diagnosis.v1B\rEvidenceProtoP\x01ZEgithub.com/triflow/triflow/proto/gen/triflow/diagnosis/v1;diagnosisv1\xa2\x02\x03TDX\xaa\x02\x14Triflow.Diagnosis.V1\xca\x02\x14Triflow\\Diagnosis\\V1\xe2\x02 Triflow\\Diagnosis\\V1\\GPBMetadata\xea\x02\x16Triflow::Diagnosis::V1b\x06proto3"
 
 var (
@@ -161,19 +238,23 @@ func file_triflow_diagnosis_v1_evidence_proto_rawDescGZIP() []byte {
 	return file_triflow_diagnosis_v1_evidence_proto_rawDescData
 }
 
-var file_triflow_diagnosis_v1_evidence_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_triflow_diagnosis_v1_evidence_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_triflow_diagnosis_v1_evidence_proto_goTypes = []any{
 	(*ExportEvidenceRequest)(nil),  // 0: triflow.diagnosis.v1.ExportEvidenceRequest
 	(*ExportEvidenceResponse)(nil), // 1: triflow.diagnosis.v1.ExportEvidenceResponse
-	(*timestamppb.Timestamp)(nil),  // 2: google.protobuf.Timestamp
+	(*DeleteEvidenceRequest)(nil),  // 2: triflow.diagnosis.v1.DeleteEvidenceRequest
+	(*DeleteEvidenceResponse)(nil), // 3: triflow.diagnosis.v1.DeleteEvidenceResponse
+	(*timestamppb.Timestamp)(nil),  // 4: google.protobuf.Timestamp
 }
 var file_triflow_diagnosis_v1_evidence_proto_depIdxs = []int32{
-	2, // 0: triflow.diagnosis.v1.ExportEvidenceRequest.start_time:type_name -> google.protobuf.Timestamp
-	2, // 1: triflow.diagnosis.v1.ExportEvidenceRequest.end_time:type_name -> google.protobuf.Timestamp
+	4, // 0: triflow.diagnosis.v1.ExportEvidenceRequest.start_time:type_name -> google.protobuf.Timestamp
+	4, // 1: triflow.diagnosis.v1.ExportEvidenceRequest.end_time:type_name -> google.protobuf.Timestamp
 	0, // 2: triflow.diagnosis.v1.EvidenceService.ExportEvidence:input_type -> triflow.diagnosis.v1.ExportEvidenceRequest
-	1, // 3: triflow.diagnosis.v1.EvidenceService.ExportEvidence:output_type -> triflow.diagnosis.v1.ExportEvidenceResponse
-	3, // [3:4] is the sub-list for method output_type
-	2, // [2:3] is the sub-list for method input_type
+	2, // 3: triflow.diagnosis.v1.EvidenceService.DeleteEvidence:input_type -> triflow.diagnosis.v1.DeleteEvidenceRequest
+	1, // 4: triflow.diagnosis.v1.EvidenceService.ExportEvidence:output_type -> triflow.diagnosis.v1.ExportEvidenceResponse
+	3, // 5: triflow.diagnosis.v1.EvidenceService.DeleteEvidence:output_type -> triflow.diagnosis.v1.DeleteEvidenceResponse
+	4, // [4:6] is the sub-list for method output_type
+	2, // [2:4] is the sub-list for method input_type
 	2, // [2:2] is the sub-list for extension type_name
 	2, // [2:2] is the sub-list for extension extendee
 	0, // [0:2] is the sub-list for field type_name
@@ -190,7 +271,7 @@ func file_triflow_diagnosis_v1_evidence_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_diagnosis_v1_evidence_proto_rawDesc), len(file_triflow_diagnosis_v1_evidence_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   2,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

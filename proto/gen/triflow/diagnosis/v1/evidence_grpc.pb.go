@@ -20,6 +20,7 @@ const _ = grpc.SupportPackageIsVersion9
 
 const (
 	EvidenceService_ExportEvidence_FullMethodName = "/triflow.diagnosis.v1.EvidenceService/ExportEvidence"
+	EvidenceService_DeleteEvidence_FullMethodName = "/triflow.diagnosis.v1.EvidenceService/DeleteEvidence"
 )
 
 // EvidenceServiceClient is the client API for EvidenceService service.
@@ -31,6 +32,9 @@ type EvidenceServiceClient interface {
 	// ExportEvidence returns a bundle for `triflow diagnose`. Over REST, the response body is the
 	// file. Errors: INVALID_ARGUMENT; NOT_FOUND; RESOURCE_EXHAUSTED (narrow the time range); UNAVAILABLE.
 	ExportEvidence(ctx context.Context, in *ExportEvidenceRequest, opts ...grpc.CallOption) (*ExportEvidenceResponse, error)
+	// DeleteEvidence deletes the stored bundles and the parts of incidents that quote spans or logs.
+	// The gateway calls it when traces or logs are deleted, and does not expose it.
+	DeleteEvidence(ctx context.Context, in *DeleteEvidenceRequest, opts ...grpc.CallOption) (*DeleteEvidenceResponse, error)
 }
 
 type evidenceServiceClient struct {
@@ -51,6 +55,16 @@ func (c *evidenceServiceClient) ExportEvidence(ctx context.Context, in *ExportEv
 	return out, nil
 }
 
+func (c *evidenceServiceClient) DeleteEvidence(ctx context.Context, in *DeleteEvidenceRequest, opts ...grpc.CallOption) (*DeleteEvidenceResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(DeleteEvidenceResponse)
+	err := c.cc.Invoke(ctx, EvidenceService_DeleteEvidence_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // EvidenceServiceServer is the server API for EvidenceService service.
 // All implementations must embed UnimplementedEvidenceServiceServer
 // for forward compatibility.
@@ -60,6 +74,9 @@ type EvidenceServiceServer interface {
 	// ExportEvidence returns a bundle for `triflow diagnose`. Over REST, the response body is the
 	// file. Errors: INVALID_ARGUMENT; NOT_FOUND; RESOURCE_EXHAUSTED (narrow the time range); UNAVAILABLE.
 	ExportEvidence(context.Context, *ExportEvidenceRequest) (*ExportEvidenceResponse, error)
+	// DeleteEvidence deletes the stored bundles and the parts of incidents that quote spans or logs.
+	// The gateway calls it when traces or logs are deleted, and does not expose it.
+	DeleteEvidence(context.Context, *DeleteEvidenceRequest) (*DeleteEvidenceResponse, error)
 	mustEmbedUnimplementedEvidenceServiceServer()
 }
 
@@ -72,6 +89,9 @@ type UnimplementedEvidenceServiceServer struct{}
 
 func (UnimplementedEvidenceServiceServer) ExportEvidence(context.Context, *ExportEvidenceRequest) (*ExportEvidenceResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ExportEvidence not implemented")
+}
+func (UnimplementedEvidenceServiceServer) DeleteEvidence(context.Context, *DeleteEvidenceRequest) (*DeleteEvidenceResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteEvidence not implemented")
 }
 func (UnimplementedEvidenceServiceServer) mustEmbedUnimplementedEvidenceServiceServer() {}
 func (UnimplementedEvidenceServiceServer) testEmbeddedByValue()                         {}
@@ -112,6 +132,24 @@ func _EvidenceService_ExportEvidence_Handler(srv interface{}, ctx context.Contex
 	return interceptor(ctx, in, info, handler)
 }
 
+func _EvidenceService_DeleteEvidence_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteEvidenceRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(EvidenceServiceServer).DeleteEvidence(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: EvidenceService_DeleteEvidence_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(EvidenceServiceServer).DeleteEvidence(ctx, req.(*DeleteEvidenceRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // EvidenceService_ServiceDesc is the grpc.ServiceDesc for EvidenceService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -122,6 +160,10 @@ var EvidenceService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ExportEvidence",
 			Handler:    _EvidenceService_ExportEvidence_Handler,
+		},
+		{
+			MethodName: "DeleteEvidence",
+			Handler:    _EvidenceService_DeleteEvidence_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -36,6 +36,9 @@ const (
 	// EvidenceServiceExportEvidenceProcedure is the fully-qualified name of the EvidenceService's
 	// ExportEvidence RPC.
 	EvidenceServiceExportEvidenceProcedure = "/triflow.diagnosis.v1.EvidenceService/ExportEvidence"
+	// EvidenceServiceDeleteEvidenceProcedure is the fully-qualified name of the EvidenceService's
+	// DeleteEvidence RPC.
+	EvidenceServiceDeleteEvidenceProcedure = "/triflow.diagnosis.v1.EvidenceService/DeleteEvidence"
 )
 
 // EvidenceServiceClient is a client for the triflow.diagnosis.v1.EvidenceService service.
@@ -43,6 +46,9 @@ type EvidenceServiceClient interface {
 	// ExportEvidence returns a bundle for `triflow diagnose`. Over REST, the response body is the
 	// file. Errors: INVALID_ARGUMENT; NOT_FOUND; RESOURCE_EXHAUSTED (narrow the time range); UNAVAILABLE.
 	ExportEvidence(context.Context, *connect.Request[v1.ExportEvidenceRequest]) (*connect.Response[v1.ExportEvidenceResponse], error)
+	// DeleteEvidence deletes the stored bundles and the parts of incidents that quote spans or logs.
+	// The gateway calls it when traces or logs are deleted, and does not expose it.
+	DeleteEvidence(context.Context, *connect.Request[v1.DeleteEvidenceRequest]) (*connect.Response[v1.DeleteEvidenceResponse], error)
 }
 
 // NewEvidenceServiceClient constructs a client for the triflow.diagnosis.v1.EvidenceService
@@ -62,12 +68,19 @@ func NewEvidenceServiceClient(httpClient connect.HTTPClient, baseURL string, opt
 			connect.WithSchema(evidenceServiceMethods.ByName("ExportEvidence")),
 			connect.WithClientOptions(opts...),
 		),
+		deleteEvidence: connect.NewClient[v1.DeleteEvidenceRequest, v1.DeleteEvidenceResponse](
+			httpClient,
+			baseURL+EvidenceServiceDeleteEvidenceProcedure,
+			connect.WithSchema(evidenceServiceMethods.ByName("DeleteEvidence")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
 // evidenceServiceClient implements EvidenceServiceClient.
 type evidenceServiceClient struct {
 	exportEvidence *connect.Client[v1.ExportEvidenceRequest, v1.ExportEvidenceResponse]
+	deleteEvidence *connect.Client[v1.DeleteEvidenceRequest, v1.DeleteEvidenceResponse]
 }
 
 // ExportEvidence calls triflow.diagnosis.v1.EvidenceService.ExportEvidence.
@@ -75,11 +88,19 @@ func (c *evidenceServiceClient) ExportEvidence(ctx context.Context, req *connect
 	return c.exportEvidence.CallUnary(ctx, req)
 }
 
+// DeleteEvidence calls triflow.diagnosis.v1.EvidenceService.DeleteEvidence.
+func (c *evidenceServiceClient) DeleteEvidence(ctx context.Context, req *connect.Request[v1.DeleteEvidenceRequest]) (*connect.Response[v1.DeleteEvidenceResponse], error) {
+	return c.deleteEvidence.CallUnary(ctx, req)
+}
+
 // EvidenceServiceHandler is an implementation of the triflow.diagnosis.v1.EvidenceService service.
 type EvidenceServiceHandler interface {
 	// ExportEvidence returns a bundle for `triflow diagnose`. Over REST, the response body is the
 	// file. Errors: INVALID_ARGUMENT; NOT_FOUND; RESOURCE_EXHAUSTED (narrow the time range); UNAVAILABLE.
 	ExportEvidence(context.Context, *connect.Request[v1.ExportEvidenceRequest]) (*connect.Response[v1.ExportEvidenceResponse], error)
+	// DeleteEvidence deletes the stored bundles and the parts of incidents that quote spans or logs.
+	// The gateway calls it when traces or logs are deleted, and does not expose it.
+	DeleteEvidence(context.Context, *connect.Request[v1.DeleteEvidenceRequest]) (*connect.Response[v1.DeleteEvidenceResponse], error)
 }
 
 // NewEvidenceServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -95,10 +116,18 @@ func NewEvidenceServiceHandler(svc EvidenceServiceHandler, opts ...connect.Handl
 		connect.WithSchema(evidenceServiceMethods.ByName("ExportEvidence")),
 		connect.WithHandlerOptions(opts...),
 	)
+	evidenceServiceDeleteEvidenceHandler := connect.NewUnaryHandler(
+		EvidenceServiceDeleteEvidenceProcedure,
+		svc.DeleteEvidence,
+		connect.WithSchema(evidenceServiceMethods.ByName("DeleteEvidence")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/triflow.diagnosis.v1.EvidenceService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case EvidenceServiceExportEvidenceProcedure:
 			evidenceServiceExportEvidenceHandler.ServeHTTP(w, r)
+		case EvidenceServiceDeleteEvidenceProcedure:
+			evidenceServiceDeleteEvidenceHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -110,4 +139,8 @@ type UnimplementedEvidenceServiceHandler struct{}
 
 func (UnimplementedEvidenceServiceHandler) ExportEvidence(context.Context, *connect.Request[v1.ExportEvidenceRequest]) (*connect.Response[v1.ExportEvidenceResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.EvidenceService.ExportEvidence is not implemented"))
+}
+
+func (UnimplementedEvidenceServiceHandler) DeleteEvidence(context.Context, *connect.Request[v1.DeleteEvidenceRequest]) (*connect.Response[v1.DeleteEvidenceResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.EvidenceService.DeleteEvidence is not implemented"))
 }

@@ -707,7 +707,7 @@ export const TraceEvidenceSchema: GenMessage<TraceEvidence> = /*@__PURE__*/
  */
 export type LogTemplateEvidence = Message<"triflow.diagnosis.v1.LogTemplateEvidence"> & {
   /**
-   * Template ID and current text. The text is empty if the template was deleted or cannot be read.
+   * Template ID and text at the time of the diagnosis.
    *
    * @generated from field: string template_id = 1;
    */

@@ -13,7 +13,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/diagnosis/v1/evidence.proto.
  */
 export const file_triflow_diagnosis_v1_evidence: GenFile = /*@__PURE__*/
-  fileDesc("CiN0cmlmbG93L2RpYWdub3Npcy92MS9ldmlkZW5jZS5wcm90bxIUdHJpZmxvdy5kaWFnbm9zaXMudjEiigEKFUV4cG9ydEV2aWRlbmNlUmVxdWVzdBIuCgpzdGFydF90aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEwoLaW5jaWRlbnRfaWQYAyABKAkiKAoWRXhwb3J0RXZpZGVuY2VSZXNwb25zZRIOCgZidW5kbGUYASABKAwymQEKD0V2aWRlbmNlU2VydmljZRKFAQoORXhwb3J0RXZpZGVuY2USKy50cmlmbG93LmRpYWdub3Npcy52MS5FeHBvcnRFdmlkZW5jZVJlcXVlc3QaLC50cmlmbG93LmRpYWdub3Npcy52MS5FeHBvcnRFdmlkZW5jZVJlc3BvbnNlIhiC0+STAhISEC9hcGkvdjEvZXZpZGVuY2VC4gEKGGNvbS50cmlmbG93LmRpYWdub3Npcy52MUINRXZpZGVuY2VQcm90b1ABWkVnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9kaWFnbm9zaXMvdjE7ZGlhZ25vc2lzdjGiAgNURFiqAhRUcmlmbG93LkRpYWdub3Npcy5WMcoCFFRyaWZsb3dcRGlhZ25vc2lzXFYx4gIgVHJpZmxvd1xEaWFnbm9zaXNcVjFcR1BCTWV0YWRhdGHqAhZUcmlmbG93OjpEaWFnbm9zaXM6OlYxYgZwcm90bzM", [file_google_api_annotations, file_google_protobuf_timestamp]);
+  fileDesc("CiN0cmlmbG93L2RpYWdub3Npcy92MS9ldmlkZW5jZS5wcm90bxIUdHJpZmxvdy5kaWFnbm9zaXMudjEiigEKFUV4cG9ydEV2aWRlbmNlUmVxdWVzdBIuCgpzdGFydF90aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEwoLaW5jaWRlbnRfaWQYAyABKAkiKAoWRXhwb3J0RXZpZGVuY2VSZXNwb25zZRIOCgZidW5kbGUYASABKAwiFwoVRGVsZXRlRXZpZGVuY2VSZXF1ZXN0IhgKFkRlbGV0ZUV2aWRlbmNlUmVzcG9uc2UyhgIKD0V2aWRlbmNlU2VydmljZRKFAQoORXhwb3J0RXZpZGVuY2USKy50cmlmbG93LmRpYWdub3Npcy52MS5FeHBvcnRFdmlkZW5jZVJlcXVlc3QaLC50cmlmbG93LmRpYWdub3Npcy52MS5FeHBvcnRFdmlkZW5jZVJlc3BvbnNlIhiC0+STAhISEC9hcGkvdjEvZXZpZGVuY2USawoORGVsZXRlRXZpZGVuY2USKy50cmlmbG93LmRpYWdub3Npcy52MS5EZWxldGVFdmlkZW5jZVJlcXVlc3QaLC50cmlmbG93LmRpYWdub3Npcy52MS5EZWxldGVFdmlkZW5jZVJlc3BvbnNlQuIBChhjb20udHJpZmxvdy5kaWFnbm9zaXMudjFCDUV2aWRlbmNlUHJvdG9QAVpFZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvZGlhZ25vc2lzL3YxO2RpYWdub3Npc3YxogIDVERYqgIUVHJpZmxvdy5EaWFnbm9zaXMuVjHKAhRUcmlmbG93XERpYWdub3Npc1xWMeICIFRyaWZsb3dcRGlhZ25vc2lzXFYxXEdQQk1ldGFkYXRh6gIWVHJpZmxvdzo6RGlhZ25vc2lzOjpWMWIGcHJvdG8z", [file_google_api_annotations, file_google_protobuf_timestamp]);
 
 /**
  * ExportEvidenceRequest selects a time range. The bundle also contains earlier data as a baseline.
@@ -69,6 +69,36 @@ export const ExportEvidenceResponseSchema: GenMessage<ExportEvidenceResponse> = 
   messageDesc(file_triflow_diagnosis_v1_evidence, 1);
 
 /**
+ * DeleteEvidenceRequest has no fields.
+ *
+ * @generated from message triflow.diagnosis.v1.DeleteEvidenceRequest
+ */
+export type DeleteEvidenceRequest = Message<"triflow.diagnosis.v1.DeleteEvidenceRequest"> & {
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.DeleteEvidenceRequest.
+ * Use `create(DeleteEvidenceRequestSchema)` to create a new message.
+ */
+export const DeleteEvidenceRequestSchema: GenMessage<DeleteEvidenceRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_evidence, 2);
+
+/**
+ * DeleteEvidenceResponse has no fields.
+ *
+ * @generated from message triflow.diagnosis.v1.DeleteEvidenceResponse
+ */
+export type DeleteEvidenceResponse = Message<"triflow.diagnosis.v1.DeleteEvidenceResponse"> & {
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.DeleteEvidenceResponse.
+ * Use `create(DeleteEvidenceResponseSchema)` to create a new message.
+ */
+export const DeleteEvidenceResponseSchema: GenMessage<DeleteEvidenceResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_evidence, 3);
+
+/**
  * EvidenceService exports the telemetry that diagnosis analyzes. It is scoped to the caller's tenant.
  *
  * @generated from service triflow.diagnosis.v1.EvidenceService
@@ -84,6 +114,17 @@ export const EvidenceService: GenService<{
     methodKind: "unary";
     input: typeof ExportEvidenceRequestSchema;
     output: typeof ExportEvidenceResponseSchema;
+  },
+  /**
+   * DeleteEvidence deletes the stored bundles and the parts of incidents that quote spans or logs.
+   * The gateway calls it when traces or logs are deleted, and does not expose it.
+   *
+   * @generated from rpc triflow.diagnosis.v1.EvidenceService.DeleteEvidence
+   */
+  deleteEvidence: {
+    methodKind: "unary";
+    input: typeof DeleteEvidenceRequestSchema;
+    output: typeof DeleteEvidenceResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_triflow_diagnosis_v1_evidence, 0);

@@ -1,0 +1,90 @@
+// Package anomalies links incidents to the anomalies of the streaming detector.
+package anomalies
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+)
+
+const (
+	// timeout limits how long the anomaly service can delay an incident.
+	timeout  = 2 * time.Second
+	pageSize = 1000
+	// maxAnomalies limits the anomalies of an incident. Those with the highest scores are kept.
+	maxAnomalies = 100
+)
+
+// Client is the part of AnomalyService that this package uses.
+type Client interface {
+	ListAnomalies(context.Context, *anomalyv1.ListAnomaliesRequest, ...grpc.CallOption) (*anomalyv1.ListAnomaliesResponse, error)
+}
+
+// seriesNames has the series of the detector that corresponds to a symptom; see anomaly.proto.
+var seriesNames = map[symptom.Kind]string{
+	symptom.Latency:     "service.latency.p90",
+	symptom.Errors:      "service.error.ratio",
+	symptom.SelfTime:    "service.self_time.p90",
+	symptom.OwnErrors:   "service.own_error.ratio",
+	symptom.TrafficUp:   "service.request.rate",
+	symptom.TrafficDown: "service.request.rate",
+	symptom.CallLatency: "edge.latency.p90",
+	symptom.CallErrors:  "edge.error.ratio",
+	symptom.Transit:     "edge.transit.p90",
+	symptom.PoolWait:    "edge.connect.p90",
+	symptom.Retries:     "edge.fanout",
+}
+
+// Refresh updates the anomalies of an incident of the context's tenant. It keeps those that the
+// anomaly service has evicted, and changes nothing if it fails.
+func Refresh(ctx context.Context, client Client, i *diagnosisv1.Incident) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	out, err := client.ListAnomalies(ctx, &anomalyv1.ListAnomaliesRequest{
+		StartTime: i.GetStartTime(), EndTime: timestamppb.New(i.GetLastTime().AsTime().Add(eventtime.Step)), PageSize: pageSize, OmitLogTemplates: true,
+	})
+	if err != nil {
+		return fmt.Errorf("list anomalies: %w", err)
+	}
+	byID := map[string]*anomalyv1.Anomaly{}
+	for _, a := range slices.Concat(i.GetAnomalies(), out.GetAnomalies()) {
+		if slices.Contains(i.GetServiceIds(), a.GetServiceId()) {
+			byID[a.GetId()] = a
+		}
+	}
+	all := slices.SortedFunc(maps.Values(byID), func(a, b *anomalyv1.Anomaly) int {
+		return cmp.Or(cmp.Compare(b.GetScore(), a.GetScore()), cmp.Compare(a.GetId(), b.GetId()))
+	})
+	i.Anomalies = all[:min(len(all), maxAnomalies)]
+	slices.SortFunc(i.GetAnomalies(), func(a, b *anomalyv1.Anomaly) int { return cmp.Compare(a.GetId(), b.GetId()) })
+	return nil
+}
+
+// Link sets the anomaly of each piece of evidence for which the incident lists one.
+func Link(i *diagnosisv1.Incident) {
+	for _, c := range i.GetCauses() {
+		for _, e := range c.GetEvidence() {
+			if at := slices.IndexFunc(i.GetAnomalies(), func(a *anomalyv1.Anomaly) bool { return describes(a, e) }); at >= 0 {
+				e.Series = i.GetAnomalies()[at]
+			}
+		}
+	}
+}
+
+func describes(a *anomalyv1.Anomaly, e *diagnosisv1.Evidence) bool {
+	labels := a.GetSeries().GetLabels()
+	return a.GetSeries().GetName() == seriesNames[symptom.Kind(e.GetSymptom())] &&
+		a.GetServiceId() == cmp.Or(e.GetEdge().GetServerId(), e.GetServiceId()) &&
+		cmp.Or(labels["client_id"], labels["client"]) == e.GetEdge().GetClientId()
+}

@@ -1,0 +1,56 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rpc"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
+)
+
+const defaultRange, maxRange = 5 * time.Minute, 24 * time.Hour
+
+func (srv *server) Diagnose(ctx context.Context, in *diagnosisv1.DiagnoseRequest) (out *diagnosisv1.DiagnoseResponse, err error) {
+	extent, err := srv.Source.Extent(ctx)
+	if err != nil {
+		return nil, status.Convert(err).Err()
+	}
+	r, err := DiagnosisRange(in, cmp.Or(extent.End, evidence.TimeOf(srv.Now())))
+	if err != nil {
+		return nil, err
+	}
+	err = srv.Source.AdHoc(ctx, r, in.GetService(), func(input analysis.Input) (err error) {
+		out, err = input.Diagnose(r, in.GetService())
+		return err
+	})
+	if errors.Is(err, analysis.ErrUnknownService) {
+		return nil, status.Error(codes.NotFound, err.Error())
+	}
+	return out, err
+}
+
+// DiagnosisRange returns the range of a request, or an INVALID_ARGUMENT error.
+func DiagnosisRange(in *diagnosisv1.DiagnoseRequest, defaultEnd evidence.Time) (evidence.Range, error) {
+	var violations rpc.Violations
+	violations.Check("start_time", checkTime(in.GetStartTime()))
+	violations.Check("end_time", checkTime(in.GetEndTime()))
+	r := evidence.Range{End: defaultEnd}
+	if in.GetEndTime() != nil {
+		r.End = evidence.TimeOf(in.GetEndTime().AsTime())
+	}
+	if r.Start = r.End.Add(-defaultRange); in.GetStartTime() != nil {
+		r.Start = evidence.TimeOf(in.GetStartTime().AsTime())
+	}
+	if r.Start >= r.End || r.Start < r.End.Add(-maxRange) {
+		violations.Add("start_time", fmt.Sprintf("must be within the %.0f hours before end_time (%s)", maxRange.Hours(), r.End.UTC().Format(time.RFC3339)))
+	}
+	return r, violations.Err()
+}

@@ -1,0 +1,97 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/tenant"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
+)
+
+func (srv *server) SubmitFeedback(ctx context.Context, in *diagnosisv1.SubmitFeedbackRequest) (*diagnosisv1.SubmitFeedbackResponse, error) {
+	kind, err := srv.validateFeedback(in)
+	if err != nil {
+		return nil, err
+	}
+	err = srv.Store.Edit(tenant.FromContext(ctx), in.GetId(), func(r *diagnosisv1.IncidentRecord) error {
+		service, err := resolveEntity(r, in.GetService())
+		if err != nil {
+			return rpc.InvalidArgument("service", err.Error())
+		}
+		i := r.GetIncident()
+		kind, first := cmp.Or(kind, diagnosedType(i, service)), report.FirstCause(i)
+		i.UpdateTime = timestamppb.New(srv.Now())
+		report.SetFeedback(i, &diagnosisv1.Feedback{
+			Confirmed: first.GetServiceId() == service && first.GetFaultType() == string(kind),
+			Service:   entity.ServiceName(service), ServiceId: service, Kind: report.CauseKind(kind), FaultType: string(kind),
+			Comment: in.GetComment(), CreateTime: i.GetUpdateTime(),
+		})
+		return nil
+	})
+	if err != nil {
+		return nil, incidentError(in.GetId(), err)
+	}
+	out, err := srv.GetIncident(ctx, &diagnosisv1.GetIncidentRequest{Id: in.GetId()})
+	if err != nil {
+		return nil, err
+	}
+	return &diagnosisv1.SubmitFeedbackResponse{Incident: out.GetIncident()}, nil
+}
+
+// validateFeedback returns the fault type that a request names, or "" if it names none.
+func (srv *server) validateFeedback(in *diagnosisv1.SubmitFeedbackRequest) (knowledge.Kind, error) {
+	var violations rpc.Violations
+	violations.Check("comment", checkLength(in.GetComment()))
+	kind := cmp.Or(knowledge.Kind(in.GetFaultType()), report.FaultType(in.GetKind()))
+	switch {
+	case kind != "" && kind != knowledge.Unknown && srv.Knowledge.Fault(kind) == nil:
+		var names []string
+		for _, f := range srv.Knowledge.Faults {
+			names = append(names, string(f.Kind))
+		}
+		violations.Add("fault_type", fmt.Sprintf("must be one of %s, got %q", strings.Join(names, ", "), kind))
+	case in.GetKind() != 0 && in.GetKind() != report.CauseKind(kind):
+		violations.Add("kind", fmt.Sprintf("%v does not match fault_type %q", in.GetKind(), kind))
+	}
+	return kind, violations.Err()
+}
+
+// resolveEntity returns the ID of the entity with the given name or ID, or that of the first cause.
+func resolveEntity(r *diagnosisv1.IncidentRecord, service string) (string, error) {
+	if service == "" {
+		if first := report.FirstCause(r.GetIncident()); first != nil {
+			return first.GetServiceId(), nil
+		}
+		return "", errors.New("is required, because the incident has no cause to confirm")
+	}
+	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(r.GetSymptoms())), func(id string) bool { return !entity.MatchService(service, id) })
+	switch {
+	case slices.Contains(ids, service):
+		return service, nil
+	case len(ids) == 0:
+		return "", fmt.Errorf("%q had no telemetry at the time of the incident", service)
+	case len(ids) > 1:
+		return "", fmt.Errorf("%q is ambiguous: use one of the IDs %q", service, ids)
+	}
+	return ids[0], nil
+}
+
+func diagnosedType(i *diagnosisv1.Incident, service string) knowledge.Kind {
+	for _, c := range i.GetCauses() {
+		if c.GetServiceId() == service {
+			return knowledge.Kind(c.GetFaultType())
+		}
+	}
+	return knowledge.Unknown
+}

@@ -1,0 +1,185 @@
+package monitor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"time"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/metric"
+
+	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/tenant"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
+	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
+	"github.com/triflow/triflow/services/diagnosis/internal/collect"
+	"github.com/triflow/triflow/services/diagnosis/internal/health"
+	"github.com/triflow/triflow/services/diagnosis/internal/reconcile"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
+	"github.com/triflow/triflow/services/diagnosis/internal/schedule"
+	"github.com/triflow/triflow/services/diagnosis/internal/store"
+)
+
+const (
+	// A chunk is sparse if no series has more than sparsePoints in it. An enlarged chunk with more than
+	// densePoints is split again, because its sample of traces would be too thin.
+	sparsePoints, densePoints = 120, 360
+	// healthInterval is how often service states are assessed while no incident changes.
+	healthInterval = 15 * time.Second
+	// maxStored limits the stored incidents that one analysis can change.
+	maxStored = 1000
+)
+
+var (
+	errDense = errors.New("range has too much data")
+	errPanic = errors.New("analysis panicked")
+)
+
+// analyze updates the incidents in the range of a task. It recovers from a panic, because the same
+// stored telemetry would otherwise crash the process after every restart.
+func (m *Monitor) analyze(ctx context.Context, task schedule.Task) (outcome schedule.Outcome, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("%w: %v\n%s", errPanic, p, debug.Stack())
+		}
+	}()
+	view := m.deps.Store.View(task.Tenant)
+	state := m.prepare(task.Tenant, view)
+	in, err := m.deps.Source.Input(ctx, collect.Request{Range: state.coverage.Expand(task.Range, view.Known())}, view)
+	if err != nil {
+		return outcome, err
+	}
+	s, points := in.Snapshot, mostPoints(in.Snapshot, task.Range)
+	if task.Range.Duration() > schedule.MinChunk && points > densePoints {
+		return outcome, errDense
+	}
+	model, err := in.Model()
+	if err != nil {
+		return outcome, err
+	}
+	found := rca.Analyze(s, model, in.Known...)
+	stored, err := m.storedNear(task.Tenant, s.Range, found)
+	if err != nil {
+		return outcome, err
+	}
+	updates, deferred := reconcile.Reconcile(reconcile.Pass{
+		Snapshot: s, Found: found, Stored: stored, Written: task.Range,
+		Provisional: task.Provisional, Truncated: state.coverage.Continues(s.Range.End), Now: m.deps.Now(),
+	})
+	if err := m.commit(ctx, view, in, updates); err != nil {
+		return outcome, err
+	}
+	if len(updates) > 0 || !task.Provisional || m.deps.Now().Sub(state.health.Time) >= healthInterval {
+		m.assess(task.Tenant, state, s, model)
+	}
+	outcome = schedule.Outcome{Unsettled: task.Range.End.Sub(s.Complete), Partial: s.Partial, Sparse: points <= sparsePoints}
+	if deferred {
+		outcome.Unsettled = task.Range.Duration()
+	}
+	return outcome, nil
+}
+
+// prepare returns the state of a tenant, after discarding what it holds of deleted telemetry.
+func (m *Monitor) prepare(name string, view store.View) *tenantState {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	state := m.state(name)
+	if state.redactions != view.Redactions {
+		m.deps.Source.Forget(name)
+		state.redactions, state.health = view.Redactions, health.Report{Services: state.health.Services}
+	}
+	return state
+}
+
+func mostPoints(s *evidence.Snapshot, r evidence.Range) (most int) {
+	for i := range s.Series {
+		from, to := s.Series[i].Bounds(r)
+		most = max(most, to-from)
+	}
+	return most
+}
+
+// storedNear returns the incidents that are open or that overlap r or a found incident.
+func (m *Monitor) storedNear(name string, r evidence.Range, found []rca.Incident) ([]*diagnosisv1.IncidentRecord, error) {
+	for _, f := range found {
+		r.Start = min(r.Start, f.Window.Fault.Start)
+	}
+	return m.deps.Store.Select(name, maxStored, func(e store.Entry) bool { return e.Ongoing || e.Window.Fault.Overlaps(r) })
+}
+
+// assess updates the service states if s has the latest telemetry, not counting future timestamps.
+func (m *Monitor) assess(name string, state *tenantState, s *evidence.Snapshot, model rca.Model) {
+	now := m.deps.Now()
+	if next, ok := state.coverage.Following(s.Range.End); ok && next.Start.UTC().Before(now) || s.Range.Start.UTC().After(now) {
+		return
+	}
+	assessment := health.Assess(s, model, m.deps.Store.View(name).Known(), now)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	state.health = assessment
+}
+
+// commit stores updates with their bundles. Missing anomalies or bundles do not prevent it.
+func (m *Monitor) commit(ctx context.Context, view store.View, in analysis.Input, updates []reconcile.Update) error {
+	if len(updates) == 0 {
+		return nil
+	}
+	name := tenant.FromContext(ctx)
+	for _, u := range updates {
+		i := u.New.GetIncident()
+		var err error
+		if i.GetEndTime() != nil {
+			err = anomalies.Refresh(ctx, m.deps.Anomaly, i) // the incident may outlive them
+		}
+		if u.Diagnosed {
+			err = errors.Join(err, m.storeBundle(name, view, in, i))
+		}
+		if err != nil && ctx.Err() == nil {
+			m.deps.Log.Warn("failed to store some evidence", "tenant", name, "incident", u.ID(), "error", err)
+		}
+	}
+	if err := m.deps.Store.Commit(name, view, updates); err != nil {
+		return err
+	}
+	for _, u := range updates {
+		m.announce(ctx, u.Old.GetIncident(), u.New.GetIncident())
+	}
+	return nil
+}
+
+func (m *Monitor) storeBundle(name string, view store.View, in analysis.Input, i *diagnosisv1.Incident) error {
+	in.Subject = &analysis.Subject{ID: i.GetId(), Fault: report.Fault(i), Cause: report.FirstCause(i).GetServiceId()}
+	bundle, err := in.Encode()
+	if err != nil {
+		return err
+	}
+	return m.deps.Store.PutBundle(name, view, i.GetId(), bundle)
+}
+
+// announce logs and counts the transitions of an incident. Either version may be nil.
+func (m *Monitor) announce(ctx context.Context, before, after *diagnosisv1.Incident) {
+	i := cmp.Or(after, before)
+	log := m.deps.Log.With("tenant", tenant.FromContext(ctx), "incident", i.GetId(), "title", i.GetTitle(),
+		"confidence", fmt.Sprintf("%.2f", report.FirstCause(i).GetConfidence()))
+	opened := before == nil || !report.IsOpen(before) && report.IsOpen(after)
+	switch {
+	case opened:
+		log.Info("incident opened", "start", i.GetStartTime().AsTime())
+		m.transitions.Add(ctx, 1, metric.WithAttributes(attribute.Bool("open", true)))
+	case after == nil:
+		log.Info("incident withdrawn")
+	case !report.SameCause(before, after):
+		log.Info("incident cause changed", "previous", before.GetTitle())
+	}
+	if (opened || report.IsOpen(before)) && !report.IsOpen(after) {
+		m.transitions.Add(ctx, 1, metric.WithAttributes(attribute.Bool("open", false)))
+		if after != nil {
+			log.Info("incident resolved", "end", i.GetEndTime().AsTime())
+		}
+	}
+}

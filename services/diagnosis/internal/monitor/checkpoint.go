@@ -1,0 +1,66 @@
+package monitor
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/rank"
+)
+
+// checkpoint is the state that survives a restart. Its maps are keyed by tenant.
+type checkpoint struct {
+	Cursor uint64
+	// Pending has the ranges before Cursor that await analysis.
+	Pending map[string][]evidence.Range
+	// Services has the IDs of the services, whose state is unknown after a restart.
+	Services map[string][]string
+}
+
+// save stores a checkpoint if the state has changed. A failure only causes repeated work.
+func (m *Monitor) save() {
+	m.mu.Lock()
+	c := checkpoint{Cursor: m.cursor, Pending: m.schedule.Pending(), Services: map[string][]string{}}
+	for name, state := range m.tenants {
+		for _, h := range state.health.Services {
+			c.Services[name] = append(c.Services[name], h.Entity)
+		}
+	}
+	m.mu.Unlock()
+	m.savedAt = m.deps.Now()
+	value, err := json.Marshal(c)
+	if err == nil && !bytes.Equal(value, m.saved) {
+		err = m.deps.Store.SetCheckpoint(value)
+	}
+	if err != nil {
+		m.deps.Log.Warn("failed to store the checkpoint", "error", err)
+		return
+	}
+	m.saved = value
+}
+
+func (m *Monitor) restore() error {
+	value, err := m.deps.Store.Checkpoint()
+	if err != nil || value == nil {
+		return err
+	}
+	var c checkpoint
+	if err := json.Unmarshal(value, &c); err != nil {
+		return fmt.Errorf("decode checkpoint: %w", err)
+	}
+	m.cursor = c.Cursor
+	for name, ranges := range c.Pending {
+		for _, r := range ranges {
+			m.schedule.Add(name, r, time.Time{}, m.deps.Now())
+		}
+	}
+	for name, services := range c.Services {
+		state := m.state(name)
+		for _, service := range services {
+			state.health.Services = append(state.health.Services, rank.Health{Entity: service})
+		}
+	}
+	return nil
+}

@@ -1,0 +1,224 @@
+// Package reconcile decides how the result of an analysis changes the stored incidents.
+//
+// The latest analysis normally wins, so the outcome does not depend on how the data arrived. The
+// exceptions keep a live incident stable, and protect a diagnosis that was based on better evidence.
+package reconcile
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
+)
+
+const (
+	// holdTime is how long analyses of live data must contradict an incident before it changes. It
+	// spans three analyses.
+	holdTime = 9 * time.Second
+	// minDuration is the length of symptoms from which a live incident opens with an unconfirmed
+	// cause. Before that, some senders have not exported their part of the evidence.
+	minDuration = 15 * time.Second
+	// establishedAge is the age from which users may have acted on an incident. It is then withdrawn
+	// only if the telemetry of its start changes.
+	establishedAge = time.Minute
+	// abandonedAge is the time without updates after which an incident that is no longer found is
+	// resolved even though its services send nothing.
+	abandonedAge = 10 * time.Minute
+)
+
+// Pass is the result of one analysis with its context.
+type Pass struct {
+	Snapshot *evidence.Snapshot
+	Found    []rca.Incident
+	// Stored has the incidents that are open or overlap the snapshot. They are not modified.
+	Stored []*diagnosisv1.IncidentRecord
+	// Written is the range whose data changed.
+	Written evidence.Range
+	// Provisional is true if the data is live, so that a decision can wait for the next pass.
+	Provisional bool
+	// Truncated is true if the data continues after the snapshot.
+	Truncated bool
+	Now       time.Time
+}
+
+// Update is a change to one incident. Old is nil for a new incident, and New for a withdrawn one.
+type Update struct {
+	Old, New *diagnosisv1.IncidentRecord
+	// Diagnosed is true if the diagnosis of New comes from this pass.
+	Diagnosed bool
+}
+
+// ID returns the ID of the incident.
+func (u Update) ID() string { return cmp.Or(u.New, u.Old).GetIncident().GetId() }
+
+type reconciler struct {
+	Pass
+	updates  []Update
+	deferred bool
+}
+
+// Reconcile returns the updates that follow from p, and whether it deferred any to a later pass.
+func Reconcile(p Pass) (updates []Update, deferred bool) {
+	r := reconciler{Pass: p}
+	found := make([]*diagnosisv1.IncidentRecord, len(p.Found))
+	for i, f := range p.Found {
+		f.Window.Fault.Start = r.onset(f)
+		found[i] = newRecord(p.Snapshot, f)
+	}
+	matches, unmatched := r.match(found)
+	for _, old := range p.Stored {
+		if next := matches[old]; next != nil {
+			r.revise(old, next)
+		} else {
+			r.retire(old, unmatched)
+		}
+	}
+	for _, next := range unmatched {
+		r.open(next)
+	}
+	return r.updates, r.deferred
+}
+
+func (r *reconciler) open(next *diagnosisv1.IncidentRecord) {
+	i := next.GetIncident()
+	if r.Provisional && report.IsOpen(i) && fault(next).Duration() < minDuration && i.GetVerdict() != diagnosisv1.Verdict_VERDICT_CONFIRMED {
+		r.deferred = true
+		return
+	}
+	for n := uint32(0); r.isTaken(i.GetId()); n++ {
+		i.Id = id.New(i.GetStartTime().AsTime(), n)
+	}
+	next.CreateTime = timestamppb.New(r.Now)
+	r.put(Update{New: next, Diagnosed: true})
+}
+
+func (r *reconciler) isTaken(id string) bool {
+	return slices.ContainsFunc(r.updates, func(u Update) bool { return u.ID() == id }) ||
+		slices.ContainsFunc(r.Stored, func(s *diagnosisv1.IncidentRecord) bool { return s.GetIncident().GetId() == id })
+}
+
+// revise updates an incident that was found again.
+func (r *reconciler) revise(old, next *diagnosisv1.IncidentRecord) {
+	before, after := old.GetIncident(), next.GetIncident()
+	switch {
+	case fault(old).End > r.Snapshot.Range.End, r.Truncated && report.IsOpen(after) && !report.IsOpen(before):
+		// The snapshot ends before the incident does.
+	case !r.isRevisable(old):
+		r.extend(old, after)
+	case contradicts(after, before) && r.hold(old):
+	default:
+		after.Id, after.Anomalies, next.CreateTime = before.GetId(), before.GetAnomalies(), old.GetCreateTime()
+		if !r.isRewritten(old) || r.Provisional || r.isEstablished(old) {
+			report.RecordRevisions(after, before) // omitted for the intermediate results of a replay
+		}
+		r.put(Update{Old: old, New: next, Diagnosed: true})
+	}
+}
+
+// contradicts reports whether the first cause changed other than by becoming more specific.
+func contradicts(after, before *diagnosisv1.Incident) bool {
+	was, is := report.FirstCause(before), report.FirstCause(after)
+	refined := was == nil || was.GetServiceId() == is.GetServiceId() && was.GetKind() == diagnosisv1.CauseKind_CAUSE_KIND_UNKNOWN
+	return !refined && !report.SameCause(after, before)
+}
+
+// extend updates the end of an incident and keeps its diagnosis.
+func (r *reconciler) extend(old *diagnosisv1.IncidentRecord, found *diagnosisv1.Incident) {
+	end := report.Fault(found).End
+	if !report.IsOpen(old.GetIncident()) && end <= fault(old).End {
+		return
+	}
+	next := proto.CloneOf(old)
+	i := next.GetIncident()
+	i.Severity = max(i.GetSeverity(), found.GetSeverity())
+	report.SetEnd(i, max(end, fault(old).End), report.IsOpen(found))
+	if r.coversStart(old) {
+		i.Impact = found.GetImpact()
+	} else {
+		report.Warn(i, "The causes and the impact describe only the first part of this long incident.")
+	}
+	next.DisputeTime = nil
+	r.put(Update{Old: old, New: next})
+}
+
+// retire withdraws or resolves an incident that was not found again, if the pass justifies it.
+func (r *reconciler) retire(old *diagnosisv1.IncidentRecord, opened []*diagnosisv1.IncidentRecord) {
+	if r.Snapshot.Partial || fault(old).End > r.Snapshot.Range.End {
+		return
+	}
+	replaced := slices.ContainsFunc(opened, func(o *diagnosisv1.IncidentRecord) bool { return coincide(fault(o), fault(old)) })
+	withdraw := r.isRevisable(old) && (!r.isEstablished(old) || r.isRewritten(old))
+	resolve := report.IsOpen(old.GetIncident()) && r.showsRecovery(old)
+	switch {
+	case !withdraw && !resolve, !replaced && r.hold(old):
+	case withdraw:
+		r.updates = append(r.updates, Update{Old: old})
+	default:
+		next := proto.CloneOf(old)
+		next.DisputeTime = nil
+		report.SetEnd(next.GetIncident(), fault(old).End, false)
+		r.put(Update{Old: old, New: next})
+	}
+}
+
+// showsRecovery reports whether the snapshot has later data in which the incident would be visible.
+func (r *reconciler) showsRecovery(old *diagnosisv1.IncidentRecord) bool {
+	i, since := old.GetIncident(), evidence.Range{Start: max(fault(old).End, r.Snapshot.Range.Start), End: r.Snapshot.Complete}
+	abandoned := r.Now.Sub(i.GetUpdateTime().AsTime()) >= abandonedAge
+	return slices.ContainsFunc(r.Snapshot.Series, func(s evidence.Series) bool {
+		from, to := s.Bounds(since)
+		return from < to && (abandoned || slices.Contains(i.GetServiceIds(), s.Entity))
+	})
+}
+
+// hold records that the pass contradicts an incident, and reports whether to keep it for now.
+func (r *reconciler) hold(old *diagnosisv1.IncidentRecord) bool {
+	since := old.GetDisputeTime()
+	if !r.Provisional || since != nil && r.Now.Sub(since.AsTime()) >= holdTime {
+		return false
+	}
+	if since == nil {
+		next := proto.CloneOf(old)
+		next.DisputeTime = timestamppb.New(r.Now)
+		r.put(Update{Old: old, New: next})
+	}
+	r.deferred = true
+	return true
+}
+
+// put adds an update unless it changes nothing.
+func (r *reconciler) put(u Update) {
+	before, after := u.Old.GetIncident(), u.New.GetIncident()
+	if after.UpdateTime = before.GetUpdateTime(); !proto.Equal(before, after) {
+		after.UpdateTime = timestamppb.New(r.Now)
+	}
+	if !proto.Equal(u.Old, u.New) {
+		r.updates = append(r.updates, u)
+	}
+}
+
+// isRevisable reports whether the pass may replace the diagnosis of an incident.
+func (r *reconciler) isRevisable(old *diagnosisv1.IncidentRecord) bool {
+	return old.GetIncident().GetFeedback() == nil && r.coversStart(old) && hasSupport(r.Snapshot, old.GetSupport())
+}
+
+func (r *reconciler) coversStart(old *diagnosisv1.IncidentRecord) bool {
+	return r.Snapshot.Range.Start <= fault(old).Start
+}
+
+// isRewritten reports whether data from the start of an incident or from its baseline has changed.
+func (r *reconciler) isRewritten(old *diagnosisv1.IncidentRecord) bool {
+	return r.Written.Start <= fault(old).Start
+}
+
+func (r *reconciler) isEstablished(old *diagnosisv1.IncidentRecord) bool {
+	return r.Now.Sub(old.GetCreateTime().AsTime()) >= establishedAge
+}

@@ -1,0 +1,85 @@
+package reconcile
+
+import (
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/incident"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
+)
+
+// baselineLength is how much of its baseline a long incident keeps.
+const baselineLength = 15 * time.Minute
+
+func newRecord(s *evidence.Snapshot, f rca.Incident) *diagnosisv1.IncidentRecord {
+	record := &diagnosisv1.IncidentRecord{
+		Incident: report.Incident(s, f), Support: measureSupport(s, f.Window.Fault),
+		Symptoms: map[string]*diagnosisv1.IncidentRecord_Symptoms{},
+	}
+	remaining := baselineLength
+	for _, r := range slices.Backward(f.Window.Baseline) {
+		if r.Start = max(r.Start, r.End.Add(-remaining)); r.Start < r.End {
+			record.Baseline = slices.Insert(record.GetBaseline(), 0, toProto(r))
+			remaining -= r.Duration()
+		}
+	}
+	for _, e := range s.Entities {
+		strengths := map[string]float64{}
+		for kind, strength := range f.Diagnosis.Symptoms[e.ID] {
+			strengths[string(kind)] = strength
+		}
+		record.Symptoms[e.ID] = &diagnosisv1.IncidentRecord_Symptoms{Strengths: strengths}
+	}
+	return record
+}
+
+// Known returns what later analyses need to know about a stored incident.
+func Known(record *diagnosisv1.IncidentRecord) incident.Known {
+	k := incident.Known{Window: symptom.Window{Fault: fault(record)}, Ongoing: report.IsOpen(record.GetIncident())}
+	for _, r := range record.GetBaseline() {
+		k.Window.Baseline = append(k.Window.Baseline, fromProto(r))
+	}
+	return k
+}
+
+func measureSupport(s *evidence.Snapshot, r evidence.Range) *diagnosisv1.IncidentRecord_Support {
+	support := &diagnosisv1.IncidentRecord_Support{Range: toProto(r)}
+	for i := range s.Series {
+		from, to := s.Series[i].Bounds(r)
+		support.Points += int64(to - from)
+	}
+	for _, t := range s.Traces {
+		if r.Contains(t.Start) {
+			support.Spans = support.GetSpans() || len(t.Spans) > 0
+			support.Logs = support.GetLogs() || len(t.Logs) > 0
+		}
+	}
+	return support
+}
+
+// hasSupport reports whether s still has the telemetry that was measured earlier. Half of the points
+// suffice, because snapshots select different series.
+func hasSupport(s *evidence.Snapshot, earlier *diagnosisv1.IncidentRecord_Support) bool {
+	now := measureSupport(s, fromProto(earlier.GetRange()))
+	return 2*now.GetPoints() >= earlier.GetPoints() && (now.GetSpans() || !earlier.GetSpans()) && (now.GetLogs() || !earlier.GetLogs())
+}
+
+func fault(record *diagnosisv1.IncidentRecord) evidence.Range {
+	return report.Fault(record.GetIncident())
+}
+
+func causeOf(record *diagnosisv1.IncidentRecord) string {
+	return report.FirstCause(record.GetIncident()).GetServiceId()
+}
+
+func toProto(r evidence.Range) *diagnosisv1.IncidentRecord_Range {
+	return &diagnosisv1.IncidentRecord_Range{Start: int64(r.Start), End: int64(r.End)}
+}
+
+func fromProto(r *diagnosisv1.IncidentRecord_Range) evidence.Range {
+	return evidence.Range{Start: evidence.Time(r.GetStart()), End: evidence.Time(r.GetEnd())}
+}

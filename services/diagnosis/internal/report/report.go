@@ -1,0 +1,164 @@
+// Package report converts the results of package rca to API messages.
+package report
+
+import (
+	"hash/crc32"
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/truncate"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+)
+
+// maxTextBytes limits each text that may quote telemetry.
+const maxTextBytes = 2048
+
+// Incident converts an incident. Its ID is derived from the start and the first cause.
+func Incident(s *evidence.Snapshot, in rca.Incident) *diagnosisv1.Incident {
+	out, fault := Diagnosis(s, in.Diagnosis), in.Window.Fault
+	out.Id = id.New(fault.Start.UTC(), crc32.ChecksumIEEE([]byte(FirstCause(out).GetServiceId())))
+	out.StartTime, out.Severity = timestamp(fault.Start), severities[in.Severity]
+	out.Impact = &diagnosisv1.Impact{Summary: in.Impact.String(), Requests: in.Impact.Requests, FailedRequests: in.Impact.Failed, SlowedRequests: in.Impact.Slowed}
+	if c := FirstCause(out); c != nil {
+		setServices(out, append([]string{c.GetServiceId()}, in.Impact.Entities...))
+	} else {
+		setServices(out, in.Impact.Entities)
+		out.Title = "Unexplained symptoms in " + entity.ServiceName(in.Episodes[0].Entity)
+	}
+	out.Timeline = timeline(in)
+	SetEnd(out, fault.End, in.Ongoing)
+	return out
+}
+
+// Diagnosis converts a diagnosis, without its concurrent faults.
+func Diagnosis(s *evidence.Snapshot, d rca.Diagnosis) *diagnosisv1.Incident {
+	fault := d.Window.Fault
+	out := &diagnosisv1.Incident{Title: "No symptoms found", StartTime: timestamp(fault.Start), EndTime: timestamp(fault.End), Verdict: verdicts[d.Verdict], Warnings: slices.Clone(s.Warnings)}
+	for _, c := range d.Causes {
+		out.Causes = append(out.Causes, cause(c, fault))
+	}
+	if len(d.Causes) > 0 {
+		if out.Title = d.Causes[0].Title; d.Verdict == rank.Inconclusive {
+			out.Title = "Possible cause: " + out.GetTitle()
+		}
+		setServices(out, d.Causes[0].Affected)
+	}
+	for _, r := range d.Rejected {
+		out.RejectedCauses = append(out.RejectedCauses, &diagnosisv1.RejectedCause{
+			Service: entity.ServiceName(r.Entity), ServiceId: r.Entity, Kind: CauseKind(r.Kind), FaultType: string(r.Kind), Reason: text(r.Reason),
+		})
+	}
+	for _, c := range d.Changes {
+		out.Changes = append(out.Changes, &diagnosisv1.Change{
+			Time: timestamp(c.Time), Kind: changeKinds[c.Kind], Service: entity.ServiceName(c.Entity), ServiceId: c.Entity, Instance: c.Instance,
+			Version: c.Version, PreviousVersion: c.Previous, Reason: c.Reason, Description: text(c.Description),
+			Implicated: c.Implicated, Assessment: text(c.Assessment),
+		})
+	}
+	return out
+}
+
+func cause(c rca.Cause, fault evidence.Range) *diagnosisv1.Cause {
+	out := &diagnosisv1.Cause{
+		Service: entity.ServiceName(c.Entity), ServiceId: c.Entity, Instances: c.Instances, Version: c.Version, Node: c.Node,
+		Kind: CauseKind(c.Kind), FaultType: string(c.Kind), Mechanism: CauseKind(c.Mechanism), Confidence: c.Confidence, Tied: c.Tied,
+		Title: c.Title, Explanation: text(c.Explanation), ErrorText: text(c.ErrorText),
+		PropagationPath: c.Path, AffectedServiceIds: c.Affected, NextSteps: c.NextSteps,
+	}
+	for _, o := range c.Evidence {
+		out.Evidence = append(out.Evidence, observation(o, fault))
+	}
+	for _, step := range c.Why {
+		out.WhyChain = append(out.WhyChain, &diagnosisv1.WhyStep{
+			Question: text(step.Question), Answer: text(step.Answer), Service: entity.ServiceName(step.Entity), ServiceId: step.Entity,
+			Evidence: observation(step.Evidence, fault),
+		})
+	}
+	return out
+}
+
+func observation(o symptom.Observation, fault evidence.Range) *diagnosisv1.Evidence {
+	out := &diagnosisv1.Evidence{Statement: text(o.Statement), Symptom: string(o.Kind), Service: entity.ServiceName(o.Entity), ServiceId: o.Entity, ErrorText: text(o.ErrorText)}
+	if o.Peer != "" {
+		out.Edge = &diagnosisv1.EdgeEvidence{Client: entity.ServiceName(o.Entity), ClientId: o.Entity, Server: entity.ServiceName(o.Peer), ServerId: o.Peer}
+	}
+	if len(o.TraceIDs) > 0 {
+		out.Trace = &diagnosisv1.TraceEvidence{TraceId: o.TraceIDs[0]}
+	}
+	if o.Template != nil {
+		out.LogTemplate = &diagnosisv1.LogTemplateEvidence{TemplateId: o.Template.ID, Template: text(o.Template.Text)}
+	}
+	if o.Series != nil {
+		out.Chart = chart(o.Series, fault)
+	}
+	return out
+}
+
+func setServices(i *diagnosisv1.Incident, ids []string) {
+	i.ServiceIds = slices.Compact(slices.Sorted(slices.Values(ids)))
+	names := map[string]bool{}
+	for _, service := range ids {
+		names[entity.ServiceName(service)] = true
+	}
+	i.Services = slices.Sorted(maps.Keys(names))
+}
+
+// Redact removes everything from i that may quote a span or log record.
+func Redact(i *diagnosisv1.Incident) {
+	for _, c := range i.GetCauses() {
+		c.Explanation, c.ErrorText, c.WhyChain = c.GetTitle(), "", nil
+		c.Evidence = slices.DeleteFunc(c.GetEvidence(), func(e *diagnosisv1.Evidence) bool {
+			return e.GetChart() == nil || e.GetLogTemplate() != nil || e.GetTrace() != nil || e.GetErrorText() != ""
+		})
+	}
+	for _, c := range i.GetChanges() {
+		if c.GetReason() != "" || c.GetKind() == diagnosisv1.ChangeKind_CHANGE_KIND_EVENT {
+			c.Description = ""
+		}
+	}
+	i.RejectedCauses, i.Anomalies = nil, nil
+	Warn(i, "Some evidence was removed when the traces or logs of the tenant were deleted.")
+}
+
+// Warn adds a warning to i unless it is present.
+func Warn(i *diagnosisv1.Incident, warning string) {
+	if !slices.Contains(i.GetWarnings(), warning) {
+		i.Warnings = append(i.Warnings, warning)
+	}
+}
+
+// FirstCause returns the most probable cause of i, or nil.
+func FirstCause(i *diagnosisv1.Incident) *diagnosisv1.Cause {
+	if len(i.GetCauses()) == 0 {
+		return nil
+	}
+	return i.GetCauses()[0]
+}
+
+// SameCause reports whether the first causes of two incidents have the same entity and type.
+func SameCause(a, b *diagnosisv1.Incident) bool {
+	x, y := FirstCause(a), FirstCause(b)
+	return x.GetServiceId() == y.GetServiceId() && x.GetFaultType() == y.GetFaultType()
+}
+
+// Fault returns the time from the start of i to its latest symptom.
+func Fault(i *diagnosisv1.Incident) evidence.Range {
+	return evidence.Range{Start: evidence.TimeOf(i.GetStartTime().AsTime()), End: evidence.TimeOf(i.GetLastTime().AsTime())}
+}
+
+// IsOpen reports whether i is open.
+func IsOpen(i *diagnosisv1.Incident) bool {
+	return i.GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_OPEN
+}
+
+func timestamp(t evidence.Time) *timestamppb.Timestamp { return timestamppb.New(t.UTC()) }
+
+func text(s string) string { return truncate.Valid(s, maxTextBytes) }

@@ -1,0 +1,104 @@
+package report
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+)
+
+// Abbreviations of the timeline event kinds.
+const (
+	changed  = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_CHANGE
+	started  = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_STARTED
+	affected = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_SYMPTOM
+	revised  = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_CAUSE_CHANGED
+	resolved = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_RESOLVED
+	reviewed = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_FEEDBACK
+)
+
+// maxEventsPerKind limits the symptoms and the revisions in a timeline.
+const maxEventsPerKind = 10
+
+var changeNames = map[evidence.ChangeKind]string{
+	evidence.Deploy: "Deploy", evidence.Config: "Configuration change", evidence.Flag: "Feature flag change",
+	evidence.Restart: "Restart", evidence.Scale: "Scaling", evidence.Event: "Kubernetes event",
+}
+
+// timeline returns the unsorted events that follow from the telemetry, except for the end.
+func timeline(in rca.Incident) []*diagnosisv1.TimelineEvent {
+	start := in.Window.Fault.Start
+	events := []*diagnosisv1.TimelineEvent{event(start, started, "The incident began")}
+	for _, c := range in.Diagnosis.Changes {
+		description := changeNames[c.Kind] + " of " + entity.ServiceName(c.Entity)
+		if detail := cmp.Or(c.Version, c.Reason); detail != "" {
+			description += " (" + detail + ")"
+		}
+		events = append(events, event(c.Time, changed, description))
+	}
+	seen := map[string]bool{}
+	for _, e := range in.Episodes {
+		if seen[e.Entity] || len(seen) == maxEventsPerKind {
+			continue
+		}
+		seen[e.Entity] = true
+		description := "Symptom in " + entity.ServiceName(e.Entity) + ": " + words(e.Kind)
+		if e.Peer != "" {
+			description += " (calls to " + entity.ServiceName(e.Peer) + ")"
+		}
+		events = append(events, event(max(start, e.Range.Start), affected, description))
+	}
+	return events
+}
+
+// SetEnd sets the time of the latest symptom of i, its state and the corresponding event.
+func SetEnd(i *diagnosisv1.Incident, last evidence.Time, ongoing bool) {
+	i.LastTime = timestamp(last)
+	if ongoing {
+		i.State, i.EndTime = diagnosisv1.IncidentState_INCIDENT_STATE_OPEN, nil
+		setEvents(i, resolved)
+		return
+	}
+	i.State, i.EndTime = diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED, timestamp(last)
+	setEvents(i, resolved, event(last, resolved, "The symptoms ended"))
+}
+
+// SetFeedback sets the feedback of i and the corresponding event.
+func SetFeedback(i *diagnosisv1.Incident, f *diagnosisv1.Feedback) {
+	action := "corrected"
+	if f.GetConfirmed() {
+		action = "confirmed"
+	}
+	description := fmt.Sprintf("A user %s the cause: %s (%s)", action, f.GetService(), words(f.GetFaultType()))
+	i.Feedback = f
+	setEvents(i, reviewed, &diagnosisv1.TimelineEvent{Time: f.GetCreateTime(), Kind: reviewed, Description: description})
+}
+
+// RecordRevisions copies the revisions in the timeline of previous to i, and adds one if their first
+// causes differ.
+func RecordRevisions(i, previous *diagnosisv1.Incident) {
+	events := slices.DeleteFunc(slices.Clone(previous.GetTimeline()), func(e *diagnosisv1.TimelineEvent) bool { return e.GetKind() != revised })
+	if !SameCause(i, previous) {
+		events = append(events, event(Fault(i).End, revised, fmt.Sprintf("The diagnosis changed from %q to %q", previous.GetTitle(), i.GetTitle())))
+	}
+	setEvents(i, revised, events[max(0, len(events)-maxEventsPerKind):]...)
+}
+
+// setEvents replaces the events of one kind and sorts the timeline.
+func setEvents(i *diagnosisv1.Incident, kind diagnosisv1.TimelineEventKind, events ...*diagnosisv1.TimelineEvent) {
+	i.Timeline = append(slices.DeleteFunc(i.GetTimeline(), func(e *diagnosisv1.TimelineEvent) bool { return e.GetKind() == kind }), events...)
+	slices.SortStableFunc(i.GetTimeline(), func(a, b *diagnosisv1.TimelineEvent) int {
+		return cmp.Or(a.GetTime().AsTime().Compare(b.GetTime().AsTime()), cmp.Compare(a.GetKind(), b.GetKind()))
+	})
+}
+
+func event(t evidence.Time, kind diagnosisv1.TimelineEventKind, description string) *diagnosisv1.TimelineEvent {
+	return &diagnosisv1.TimelineEvent{Time: timestamp(t), Kind: kind, Description: description}
+}
+
+func words[S ~string](name S) string { return strings.ReplaceAll(string(name), "_", " ") }

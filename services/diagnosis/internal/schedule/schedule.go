@@ -1,0 +1,227 @@
+// Package schedule decides which event-time range of which tenant to analyze next.
+//
+// A short range of new data is live and is analyzed at a fixed interval. A long one is a replay,
+// which is analyzed in chunks once its writes pause. Tenants take turns, as do the ranges of a tenant.
+package schedule
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+)
+
+const (
+	// maxLive is the longest range that counts as live, and the longest gap within one job.
+	maxLive = 5 * time.Minute
+	// The interval between live analyses is liveCostFactor times their duration, within limits.
+	minInterval, maxInterval = 5 * time.Second, 15 * time.Second
+	liveCostFactor           = 4
+	// A replay waits until it has not been written for quietTime, but at most for maxDelay.
+	quietTime, maxDelay = 2 * time.Second, 10 * time.Second
+	// MinChunk is the range analyzed at once. It doubles up to maxChunk while the data is sparse.
+	MinChunk = 30 * time.Minute
+	maxChunk = 4 * time.Hour
+	// A chunk that lacked some stores is repeated at retryInterval until retryPeriod after its write.
+	retryInterval, retryPeriod = 30 * time.Second, 15 * time.Minute
+	// maxJobs limits the jobs of a tenant. Beyond it, the closest ones are merged.
+	maxJobs = 256
+	// maxBurst is how long analyses may run without a pause. After that they get half of the time.
+	maxBurst = time.Minute
+)
+
+// job is a range that awaits analysis. Its other times are wall-clock times.
+type job struct {
+	evidence.Range
+	// All writes that the incidents do not reflect yet happened between since and written.
+	since, written time.Time
+	// due is the earliest time of the analysis. New writes do not postpone it beyond deadline.
+	due, deadline time.Time
+	served        time.Time
+	chunk         time.Duration
+	replay        bool
+	failures      int
+}
+
+type queue struct {
+	jobs             []*job // sorted by start
+	served, nextLive time.Time
+}
+
+// Schedule holds the ranges that await analysis. It is not safe for concurrent use, and Add must not
+// be called between Next and the corresponding Done or Retry.
+type Schedule struct {
+	settleTime time.Duration
+	tenants    map[string]*queue
+	// repaid is the time at which all analyses so far will have been matched by equal idle time.
+	repaid time.Time
+}
+
+// New returns an empty Schedule. settleTime is the time without writes after which data is complete.
+func New(settleTime time.Duration) *Schedule {
+	return &Schedule{settleTime: settleTime, tenants: map[string]*queue{}}
+}
+
+// Add records that r was written between since and now.
+func (s *Schedule) Add(tenant string, r evidence.Range, since, now time.Time) {
+	q := cmp.Or(s.tenants[tenant], &queue{})
+	s.tenants[tenant] = q
+	j := &job{Range: r, since: since, written: now, deadline: now.Add(maxDelay), chunk: MinChunk}
+	q.jobs = slices.DeleteFunc(q.jobs, func(other *job) bool {
+		near := gap(other.Range, r) <= maxLive
+		if near {
+			j.absorb(other)
+		}
+		return near
+	})
+	if j.replay = j.Duration() > maxLive; j.replay {
+		j.due = earlier(now.Add(quietTime), j.deadline)
+	} else {
+		j.due = earlier(q.nextLive, j.deadline)
+	}
+	q.insert(j)
+}
+
+func (j *job) absorb(other *job) {
+	j.Start, j.End = min(j.Start, other.Start), max(j.End, other.End)
+	j.since, j.written = earlier(j.since, other.since), later(j.written, other.written)
+	j.deadline, j.served = earlier(j.deadline, other.deadline), later(j.served, other.served)
+	j.failures = max(j.failures, other.failures)
+}
+
+func (q *queue) insert(j *job) {
+	q.jobs = append(q.jobs, j)
+	slices.SortStableFunc(q.jobs, func(a, b *job) int { return cmp.Compare(a.Start, b.Start) })
+	if len(q.jobs) <= maxJobs {
+		return
+	}
+	closest := 0
+	for i := range len(q.jobs) - 1 {
+		if gap(q.jobs[i].Range, q.jobs[i+1].Range) < gap(q.jobs[closest].Range, q.jobs[closest+1].Range) {
+			closest = i
+		}
+	}
+	q.jobs[closest].absorb(q.jobs[closest+1])
+	q.jobs = slices.Delete(q.jobs, closest+1, closest+2)
+}
+
+// Task is a range to analyze.
+type Task struct {
+	Tenant string
+	Range  evidence.Range
+	// Provisional is true if the range is live and more data is expected.
+	Provisional bool
+	// Failures counts the preceding attempts.
+	Failures int
+
+	job     *job
+	started time.Time
+}
+
+// Next returns the task to run now, if there is one.
+func (s *Schedule) Next(now time.Time) (t Task, ok bool) {
+	if s.repaid.Sub(now) > maxBurst {
+		return t, false
+	}
+	for name, q := range s.tenants {
+		if j := q.next(now); j != nil && (!ok || q.served.Before(s.tenants[t.Tenant].served)) {
+			t, ok = Task{
+				Tenant: name, Range: evidence.Range{Start: j.Start, End: min(j.End, j.Start.Add(j.chunk))},
+				Provisional: !j.replay && now.Sub(j.written) < s.settleTime, Failures: j.failures, job: j, started: now,
+			}, true
+		}
+	}
+	return t, ok
+}
+
+func (q *queue) next(now time.Time) (next *job) {
+	for _, j := range q.jobs {
+		if !j.due.After(now) && (next == nil || j.served.Before(next.served)) {
+			next = j
+		}
+	}
+	return next
+}
+
+// Outcome describes a completed analysis.
+type Outcome struct {
+	// Unsettled is the length of the last part of the range to analyze again when its writes have ended.
+	Unsettled time.Duration
+	// Partial is true if a store was unavailable.
+	Partial bool
+	// Sparse is true if a longer range would have been affordable.
+	Sparse bool
+}
+
+// Done records that a task has completed.
+func (s *Schedule) Done(t Task, o Outcome, now time.Time) {
+	q, j := s.charge(t, now), t.job
+	j.Start, j.failures = t.Range.End, 0
+	if j.chunk = min(2*j.chunk, maxChunk); !o.Sparse {
+		j.chunk = MinChunk
+	}
+	q.jobs = slices.DeleteFunc(q.jobs, func(other *job) bool { return other.Start >= other.End })
+
+	// Advancing since lets AnalyzedTime follow live data, whose end is never settled.
+	again := &job{Range: t.Range, since: later(j.since, t.started.Add(-2*s.settleTime)), written: j.written, served: now, chunk: MinChunk, replay: j.replay}
+	switch age := t.started.Sub(j.written); {
+	case age < s.settleTime && (o.Unsettled > 0 || o.Partial):
+		again.due = j.written.Add(s.settleTime)
+		if !j.replay {
+			again.Start = again.End - 1 // every analysis includes the preceding minutes
+		} else if !o.Partial {
+			again.Start = max(again.Start, again.End.Add(-o.Unsettled))
+		}
+	case age < retryPeriod && o.Partial:
+		again.since, again.due = j.since, now.Add(retryInterval)
+	default:
+		return
+	}
+	again.deadline = now.Add(maxDelay)
+	q.insert(again)
+}
+
+// Retry records that a task has failed. It is repeated after the delay, with the shortest chunk.
+func (s *Schedule) Retry(t Task, delay time.Duration, now time.Time) {
+	s.charge(t, now)
+	t.job.due, t.job.deadline, t.job.chunk = now.Add(delay), now.Add(delay), MinChunk
+	t.job.failures++
+}
+
+// charge accounts for the time that a task took and returns the queue of its tenant.
+func (s *Schedule) charge(t Task, now time.Time) *queue {
+	q, cost := s.tenants[t.Tenant], now.Sub(t.started)
+	s.repaid = later(s.repaid, t.started).Add(2 * cost)
+	q.served, t.job.served = now, now
+	if !t.job.replay {
+		q.nextLive = t.started.Add(min(max(liveCostFactor*cost, minInterval), maxInterval))
+	}
+	return q
+}
+
+// AnalyzedTime returns the time before which all writes of a tenant have been analyzed, given that
+// those before polled have been added.
+func (s *Schedule) AnalyzedTime(tenant string, polled time.Time) time.Time {
+	for _, j := range cmp.Or(s.tenants[tenant], &queue{}).jobs {
+		polled = earlier(polled, j.since)
+	}
+	return polled
+}
+
+// Pending returns the ranges that await analysis, by tenant.
+func (s *Schedule) Pending() map[string][]evidence.Range {
+	pending := map[string][]evidence.Range{}
+	for name, q := range s.tenants {
+		for _, j := range q.jobs {
+			pending[name] = append(pending[name], j.Range)
+		}
+	}
+	return pending
+}
+
+// gap returns the time between two ranges. It is negative if they overlap.
+func gap(a, b evidence.Range) time.Duration { return max(a.Start, b.Start).Sub(min(a.End, b.End)) }
+
+func earlier(a, b time.Time) time.Time { return slices.MinFunc([]time.Time{a, b}, time.Time.Compare) }
+func later(a, b time.Time) time.Time   { return slices.MaxFunc([]time.Time{a, b}, time.Time.Compare) }

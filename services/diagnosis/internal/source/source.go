@@ -1,0 +1,122 @@
+// Package source builds the input of an analysis from telemetry, reported changes, stored incidents
+// and feedback.
+package source
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/status"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/incident"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/tenant"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
+	"github.com/triflow/triflow/services/diagnosis/internal/collect"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
+	"github.com/triflow/triflow/services/diagnosis/internal/store"
+)
+
+const (
+	// history is the time before a range in which changes and unfinished incidents are relevant.
+	history = 24 * time.Hour
+	// The limits of one input. The latest elements are used.
+	maxChanges, maxExamples, maxKnown, maxBaselines = 500, 500, 100, 8
+	// maxAdHoc limits the snapshots that requests hold in memory. Further requests wait.
+	maxAdHoc = 2
+)
+
+// Collector is implemented by collect.Collector.
+type Collector interface {
+	Collect(context.Context, collect.Request) (*evidence.Snapshot, error)
+	Extent(context.Context) (evidence.Range, error)
+	Updates(ctx context.Context, cursor uint64) (map[string][]evidence.Range, uint64, error)
+	Forget(tenant string)
+}
+
+// Source is safe for concurrent use. Its methods are scoped to the tenant of their context.
+type Source struct {
+	Collector
+	store     *store.Store
+	knowledge []knowledge.File
+	slots     chan struct{}
+}
+
+// New returns a Source.
+func New(c Collector, db *store.Store, files []knowledge.File) *Source {
+	return &Source{Collector: c, store: db, knowledge: files, slots: make(chan struct{}, maxAdHoc)}
+}
+
+// AdHoc calls use with the input for a user's request, which bypasses the cache.
+func (s *Source) AdHoc(ctx context.Context, r evidence.Range, service string, use func(analysis.Input) error) error {
+	select {
+	case s.slots <- struct{}{}:
+		defer func() { <-s.slots }()
+	case <-ctx.Done():
+		return status.FromContextError(ctx.Err()).Err()
+	}
+	req := collect.Request{Range: r, Fresh: true}
+	if service != "" {
+		req.Services = []string{service}
+	}
+	in, err := s.Input(ctx, req, s.store.View(tenant.FromContext(ctx)))
+	if err != nil {
+		return status.Convert(err).Err()
+	}
+	return use(in)
+}
+
+// Input returns the input for req. Incidents that began within its range are left for the analysis to
+// find again, so that a result from partial data does not affect later results.
+func (s *Source) Input(ctx context.Context, req collect.Request, view store.View) (in analysis.Input, err error) {
+	in.Knowledge = s.knowledge
+	for _, e := range slices.Backward(view.Entries) {
+		if e.Example != nil && len(in.Examples) < maxExamples {
+			in.Examples = append(in.Examples, *e.Example)
+		}
+		fault := e.Window.Fault
+		active := fault.Overlaps(req.Range) || e.Ongoing && fault.Overlaps(withHistory(req.Range))
+		if active {
+			req.Services = append(req.Services, e.Services...)
+		}
+		if fault.Start >= req.Range.Start || !active && len(in.Known) >= maxKnown {
+			continue
+		}
+		in.Known = append(in.Known, incident.Known{Window: e.Window, Ongoing: e.Ongoing && active})
+		if active && len(req.Baselines) < maxBaselines {
+			req.Baselines = append(req.Baselines, e.Window.Baseline...)
+		}
+	}
+	req.Services = slices.Compact(slices.Sorted(slices.Values(req.Services)))
+	if in.Snapshot, err = s.Collect(ctx, req); err != nil {
+		return in, err
+	}
+	reported, err := s.store.ChangesUntil(tenant.FromContext(ctx), req.Range.End, maxChanges)
+	addChanges(in.Snapshot, reported)
+	return in, err
+}
+
+func withHistory(r evidence.Range) evidence.Range {
+	return evidence.Range{Start: r.Start.Add(-history), End: r.End}
+}
+
+// addChanges adds each reported change to the entities that it names.
+func addChanges(s *evidence.Snapshot, reported []*diagnosisv1.Change) {
+	for _, c := range reported {
+		at := evidence.TimeOf(c.GetTime().AsTime())
+		if !withHistory(s.Range).Contains(at) {
+			continue
+		}
+		for _, service := range analysis.MatchEntities(s, c.GetServiceId()) {
+			s.Changes = append(s.Changes, evidence.Change{
+				Time: at, Kind: report.ChangeType(c.GetKind()), Entity: service,
+				Version: c.GetVersion(), Previous: c.GetPreviousVersion(), Description: c.GetDescription(),
+			})
+		}
+	}
+	slices.SortStableFunc(s.Changes, func(a, b evidence.Change) int { return cmp.Compare(a.Time, b.Time) })
+}

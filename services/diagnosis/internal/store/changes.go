@@ -1,0 +1,49 @@
+package store
+
+import (
+	"fmt"
+	"hash/crc32"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+)
+
+const (
+	// maxChanges limits the reported changes of a tenant. The oldest are deleted first.
+	maxChanges = 10_000
+	// maxTenants limits the tenants with reported changes, which need not have sent telemetry.
+	maxTenants = 10_000
+)
+
+// ErrTooManyTenants is returned by PutChange.
+var ErrTooManyTenants = fmt.Errorf("at most %d tenants can report changes", maxTenants)
+
+// PutChange stores a change. Storing the same change again has no effect.
+func (s *Store) PutChange(tenant string, c *diagnosisv1.Change) error {
+	if tenants := s.changes.Tenants(); len(tenants) >= maxTenants && !slices.Contains(tenants, tenant) {
+		return ErrTooManyTenants
+	}
+	content, err := proto.MarshalOptions{Deterministic: true}.Marshal(c)
+	if err != nil {
+		return fmt.Errorf("encode change: %w", err)
+	}
+	return s.changes.Put(tenant, id.New(c.GetTime().AsTime(), crc32.ChecksumIEEE(content)), c)
+}
+
+// ListChanges returns a page of the changes of a service, or of all if it is empty; see table.List.
+func (s *Store) ListChanges(tenant, service, before string, limit int) (changes []*diagnosisv1.Change, next string, err error) {
+	return s.changes.List(tenant, before, limit, func(c *diagnosisv1.Change) bool {
+		return entity.MatchService(service, c.GetServiceId()) || entity.MatchService(c.GetServiceId(), service)
+	})
+}
+
+// ChangesUntil returns the latest changes up to a time, latest first.
+func (s *Store) ChangesUntil(tenant string, t evidence.Time, limit int) ([]*diagnosisv1.Change, error) {
+	changes, _, err := s.changes.List(tenant, id.New((t+1).UTC(), 0), limit, nil)
+	return changes, err
+}

@@ -1,0 +1,239 @@
+// Package store keeps the incidents of each tenant, their evidence bundles and reported changes.
+package store
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"github.com/triflow/triflow/pkg/rca/incident"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/storage/table"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/reconcile"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
+)
+
+const (
+	// monitorKey holds the checkpoint. It is not a valid tenant name.
+	monitorKey = ""
+	// pageSize limits the records that a scan holds in memory.
+	pageSize = 100
+)
+
+var (
+	// ErrNotFound is returned for an unknown incident or bundle.
+	ErrNotFound = table.ErrNotFound
+	// ErrConflict is returned by Commit if a user changed the incidents after the View was taken.
+	ErrConflict = errors.New("incidents were modified concurrently")
+)
+
+// Entry is the part of an incident that is kept in memory.
+type Entry struct {
+	incident.Known
+	ID       string
+	Services []string
+	// Example is set if the incident has feedback.
+	Example *rank.Example
+}
+
+// View is an immutable index of the incidents of a tenant.
+type View struct {
+	// Entries is sorted by ID.
+	Entries []Entry
+	// Edits and Redactions count the calls of Edit and Redact since Open.
+	Edits, Redactions int
+}
+
+// Store is safe for concurrent use. Writes of incidents and changes are durable on return.
+type Store struct {
+	incidents *table.Table[*diagnosisv1.IncidentRecord]
+	changes   *table.Table[*diagnosisv1.Change]
+	bundleDir string
+	limit     int
+	onChange  func(tenant, id string)
+
+	mu    sync.Mutex // guards views and serializes writes
+	views map[string]View
+}
+
+// Open opens or creates a store that keeps limit incidents per tenant. onChange is called for each
+// incident that is written or withdrawn, and must not block.
+func Open(dir string, limit int, onChange func(tenant, id string)) (*Store, error) {
+	incidents, err := table.Open(filepath.Join(dir, "records"), limit, func() *diagnosisv1.IncidentRecord { return new(diagnosisv1.IncidentRecord) })
+	if err != nil {
+		return nil, err
+	}
+	changes, err := table.Open(filepath.Join(dir, "changes"), maxChanges, func() *diagnosisv1.Change { return new(diagnosisv1.Change) })
+	if err != nil {
+		return nil, errors.Join(err, incidents.Close())
+	}
+	s := &Store{incidents: incidents, changes: changes, bundleDir: filepath.Join(dir, "bundles"), limit: limit, onChange: onChange, views: map[string]View{}}
+	for _, name := range incidents.Tenants() {
+		var entries []Entry
+		_, _, err := incidents.List(name, "", 1, func(r *diagnosisv1.IncidentRecord) bool {
+			entries = append(entries, newEntry(r))
+			return false
+		})
+		if err != nil {
+			return nil, errors.Join(err, s.Close())
+		}
+		slices.Reverse(entries)
+		s.views[name] = View{Entries: entries}
+	}
+	return s, nil
+}
+
+func newEntry(r *diagnosisv1.IncidentRecord) Entry {
+	e := Entry{Known: reconcile.Known(r), ID: r.GetIncident().GetId(), Services: r.GetIncident().GetServiceIds()}
+	if f := r.GetIncident().GetFeedback(); f != nil {
+		e.Example = &rank.Example{Entity: f.GetServiceId(), Kind: knowledge.Kind(f.GetFaultType()), Symptoms: map[symptom.Kind]float64{}}
+		for kind, strength := range r.GetSymptoms()[f.GetServiceId()].GetStrengths() {
+			e.Example.Symptoms[symptom.Kind(kind)] = strength
+		}
+	}
+	return e
+}
+
+// Close closes the store, which must not be used afterward.
+func (s *Store) Close() error { return errors.Join(s.incidents.Close(), s.changes.Close()) }
+
+// Tenants returns the sorted tenants that have incidents.
+func (s *Store) Tenants() []string { return s.incidents.Tenants() }
+
+// View returns the current index of a tenant.
+func (s *Store) View(tenant string) View {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.views[tenant]
+}
+
+// Known returns the time ranges of all incidents.
+func (v View) Known() []incident.Known {
+	known := make([]incident.Known, len(v.Entries))
+	for i, e := range v.Entries {
+		known[i] = e.Known
+	}
+	return known
+}
+
+// Get returns an incident, or ErrNotFound.
+func (s *Store) Get(tenant, id string) (*diagnosisv1.IncidentRecord, error) {
+	return s.incidents.Get(tenant, id)
+}
+
+// Select returns up to limit incidents for which keep is true, latest first.
+func (s *Store) Select(tenant string, limit int, keep func(Entry) bool) (records []*diagnosisv1.IncidentRecord, err error) {
+	for _, e := range slices.Backward(s.View(tenant).Entries) {
+		if len(records) == limit {
+			break
+		}
+		if !keep(e) {
+			continue
+		}
+		switch r, err := s.Get(tenant, e.ID); {
+		case err == nil:
+			records = append(records, r)
+		case !errors.Is(err, ErrNotFound):
+			return nil, err
+		}
+	}
+	return records, nil
+}
+
+// Commit atomically applies updates that were derived from base, or returns ErrConflict. It deletes
+// the bundles of withdrawn incidents.
+func (s *Store) Commit(tenant string, base View, updates []reconcile.Update) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if v := s.views[tenant]; v.Edits != base.Edits || v.Redactions != base.Redactions {
+		return ErrConflict
+	}
+	rows := map[string]*diagnosisv1.IncidentRecord{}
+	for _, u := range updates {
+		if rows[u.ID()] = u.New; u.New == nil {
+			if err := s.removeBundle(tenant, u.ID()); err != nil {
+				return err
+			}
+		}
+	}
+	return s.write(tenant, rows)
+}
+
+// Edit applies edit to an incident and stores the result, unless edit fails.
+func (s *Store) Edit(tenant, id string, edit func(*diagnosisv1.IncidentRecord) error) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r, err := s.Get(tenant, id)
+	if err != nil {
+		return err
+	}
+	if err := edit(r); err != nil {
+		return err
+	}
+	v := s.views[tenant]
+	v.Edits++
+	s.views[tenant] = v
+	return s.write(tenant, map[string]*diagnosisv1.IncidentRecord{id: r})
+}
+
+// Redact deletes the bundles of a tenant and the parts of its incidents that quote telemetry.
+func (s *Store) Redact(tenant string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	v := s.views[tenant]
+	v.Redactions++
+	s.views[tenant] = v
+	for page := range slices.Chunk(v.Entries, pageSize) {
+		rows := map[string]*diagnosisv1.IncidentRecord{}
+		for _, e := range page {
+			r, err := s.Get(tenant, e.ID)
+			if err != nil {
+				return err
+			}
+			report.Redact(r.GetIncident())
+			rows[e.ID] = r
+		}
+		if err := s.write(tenant, rows); err != nil {
+			return err
+		}
+	}
+	return os.RemoveAll(s.tenantDir(tenant))
+}
+
+// write stores rows and updates the index. A nil record deletes its row. The caller holds s.mu.
+func (s *Store) write(tenant string, rows map[string]*diagnosisv1.IncidentRecord) error {
+	if err := s.incidents.Commit(tenant, rows, nil); err != nil {
+		return fmt.Errorf("store incidents: %w", err)
+	}
+	v := s.views[tenant]
+	v.Entries = slices.DeleteFunc(slices.Clone(v.Entries), func(e Entry) bool {
+		_, replaced := rows[e.ID]
+		return replaced
+	})
+	for id, r := range rows {
+		if r != nil {
+			v.Entries = append(v.Entries, newEntry(r))
+		}
+		s.onChange(tenant, id)
+	}
+	slices.SortFunc(v.Entries, func(a, b Entry) int { return cmp.Compare(a.ID, b.ID) })
+	var err error
+	for ; len(v.Entries) > s.limit; v.Entries = v.Entries[1:] { // the table has evicted these rows
+		err = errors.Join(err, s.removeBundle(tenant, v.Entries[0].ID))
+	}
+	s.views[tenant] = v
+	return err
+}
+
+// Checkpoint returns the value of the last SetCheckpoint, or nil.
+func (s *Store) Checkpoint() ([]byte, error) { return s.incidents.Checkpoint(monitorKey) }
+
+// SetCheckpoint stores the progress of the analysis.
+func (s *Store) SetCheckpoint(value []byte) error { return s.incidents.Commit(monitorKey, nil, value) }
