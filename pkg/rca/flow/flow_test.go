@@ -3,9 +3,12 @@ package flow
 import (
 	"fmt"
 	"math"
+	"math/rand/v2"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -223,6 +226,38 @@ func TestRandomBranchesRarelyHaveEpisodes(t *testing.T) {
 	}
 	if alarms > allowed {
 		t.Errorf("%d of %d healthy recordings have episodes, want at most %d", alarms, recordings, allowed)
+	}
+}
+
+// randomTrace returns a trace that is valid but follows no conventions.
+func randomTrace(seed uint64) (t evidence.Trace) {
+	r := rand.New(rand.NewPCG(seed, 2))
+	name := func() string { return []string{"", "orders", "web"}[r.IntN(3)] }
+	duration := func() time.Duration { return time.Duration(r.IntN(3)*r.IntN(500)) * ms }
+	for i := range r.IntN(10) {
+		t.Spans = append(t.Spans, evidence.Span{
+			Parent: r.IntN(i+1) - 1, Entity: name(), Peer: name(), Kind: r.IntN(6), Connect: r.IntN(9) == 0, Failed: r.IntN(9) == 0,
+			Offset: duration(), Duration: duration(), Critical: duration(),
+		})
+	}
+	for range r.IntN(4) {
+		t.Logs = append(t.Logs, evidence.Log{Template: r.IntN(4), Span: r.IntN(len(t.Spans)+1) - 1})
+	}
+	return t
+}
+
+func TestArbitraryTracesGiveRepeatableResults(t *testing.T) {
+	for seed := range uint64(60) {
+		s, w := recording{}.snapshot(), recording{before: int(seed % 20), during: 15}.window()
+		for i := range 30 {
+			trace := randomTrace(seed + uint64(i/10) + uint64(i)%(1+seed%2))
+			trace.Start = timeOf(i)
+			s.Traces = append(s.Traces, trace)
+		}
+		// A NaN also makes the results differ.
+		if !reflect.DeepEqual(Observe(s, w), Observe(s, w)) || !slices.Equal(Episodes(s), Episodes(s)) {
+			t.Fatalf("seed %d: results differ between calls", seed)
+		}
 	}
 }
 

@@ -49,6 +49,9 @@ func TestFirstCause(t *testing.T) {
 		{"overload", "pay/overload", shop().slowPay().with(symptom.TrafficUp, "web api pay")},
 		{"lag", "pay/consumer_lag", shop().with(symptom.Lag, "pay")},
 		{"early return", "api/changed_code_path", shop().with(symptom.CodePath, "api").with(symptom.TrafficDown, "pay")},
+		{"delay that traces do not confirm", "web/changed_code_path", shop().with(symptom.CodePath, "web").slowAPI().
+			with(symptom.SelfTime, "api").add(symptom.CriticalPath, "web api pay", symptom.Observation{})},
+		{"errors seen only by a proxy", "api/changed_code_path", shop().add(symptom.CodePath, "api", tripled).with(symptom.Errors, "ingress")},
 		{"lost context", "api/lost_context", shop().with(symptom.LostContext, "api").with(symptom.CodePath, "api")},
 		{"latency alone", "api/unknown", shop().slowAPI()},
 		{"logs alone", "a/errors", new(scenario).with(symptom.ErrorLogs, "a")},
