@@ -85,7 +85,7 @@ func nezhaTruth(dir string) (grade.Truth, error) {
 	case "network_delay":
 		fault.Kind = "queueing"
 	case "return", "exception":
-		fault.Kind, fault.Also = "code_path", []string{fault.Service + "/errors"}
+		fault.Kind, fault.Also = "changed_code_path", []string{fault.Service + "/errors"}
 	}
 	ungraded, err := nezhaUnlabeled(filepath.Dir(dir))
 	for _, start := range label.Others {

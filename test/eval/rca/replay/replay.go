@@ -71,8 +71,11 @@ func (t Tenant) Send(ctx context.Context, requests []otlpfile.Request) error {
 
 // Evidence returns the snapshot of a time range.
 func (t Tenant) Evidence(ctx context.Context, start, end time.Time) (*evidence.Snapshot, error) {
-	snapshot := new(evidence.Snapshot)
-	return snapshot, t.get(ctx, "/api/v1/evidence", timeRange(start, end), snapshot)
+	bundle, err := t.call(ctx, http.MethodGet, t.Server.GatewayURL+"/api/v1/evidence?"+timeRange(start, end).Encode(), "", nil)
+	if err != nil {
+		return nil, err
+	}
+	return evidence.Read(bytes.NewReader(bundle))
 }
 
 func timeRange(start, end time.Time) url.Values {
