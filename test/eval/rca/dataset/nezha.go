@@ -225,7 +225,7 @@ func (n nezha) addLogs(b *builder, dir string) error {
 	for _, row := range t.Rows {
 		at, err := strconv.ParseUint(row[0], 10, 64)
 		if err != nil {
-			return err
+			continue // a few records have a negative placeholder instead of a time
 		}
 		record := &logspb.LogRecord{TimeUnixNano: at, TraceId: traceID(row[4]), SpanId: spanID(row[5]), Body: stringValue(row[6])}
 		if match := severity.FindStringSubmatch(row[6]); match != nil && !n.raw {
