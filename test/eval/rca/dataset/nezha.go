@@ -25,8 +25,10 @@ type nezha struct {
 	// raw keeps the column names, and omits units, span kinds, severities and the metrics of the
 	// entry point and the edges.
 	raw bool
-	// history adds the fault-free minute of traces and logs of the same day, at its recorded time.
+	// history adds the fault-free minute of traces and logs before all other data.
 	history bool
+	// shift is added to the times of spans and log records.
+	shift time.Duration
 }
 
 func nezhaSets(dir string) []Set {
@@ -50,12 +52,25 @@ func (n nezha) load(dir string) (*Data, error) {
 	}
 	truth.Start, truth.End = b.start, b.end
 	if n.history {
-		normal := filepath.Join(filepath.Dir(dir), "normal-"+truth.Faults[0].Start.UTC().Format(time.DateOnly))
-		if err := errors.Join(n.addSpans(b, normal), n.addLogs(b, normal)); err != nil {
+		if err := n.addHistory(b, filepath.Dir(dir)); err != nil {
 			return nil, err
 		}
 	}
 	return b.finish(truth)
+}
+
+// addHistory adds the fault-free minute of the same day, or else of the next day that has one.
+func (n nezha) addHistory(b *builder, dir string) error {
+	for _, file := range glob(dir, "normal-*/traces.csv.gz") {
+		normal, recorded := filepath.Dir(file), newBuilder(nezhaBatchPeriod)
+		if filepath.Base(normal) < "normal-"+b.start.UTC().Format(time.DateOnly) {
+			continue
+		}
+		err := n.addSpans(recorded, normal)
+		n.shift = b.start.Sub(recorded.end)
+		return errors.Join(err, n.addSpans(b, normal), n.addLogs(b, normal))
+	}
+	return nil
 }
 
 func (n nezha) loadNormal(dir string) (*Data, error) {
@@ -208,7 +223,7 @@ func (n nezha) addSpans(b *builder, dir string) error {
 		resources[i] = resource{service: row[3], pod: row[4]}
 		spans[i] = &tracepb.Span{
 			TraceId: traceID(row[0]), SpanId: spanID(row[1]), ParentSpanId: spanID(row[2]),
-			Name: row[5], StartTimeUnixNano: start, EndTimeUnixNano: end,
+			Name: row[5], StartTimeUnixNano: start + uint64(n.shift), EndTimeUnixNano: end + uint64(n.shift),
 		}
 		b.span(resources[i], spans[i])
 	}
@@ -227,7 +242,7 @@ func (n nezha) addLogs(b *builder, dir string) error {
 		if err != nil {
 			continue // a few records have a negative placeholder instead of a time
 		}
-		record := &logspb.LogRecord{TimeUnixNano: at, TraceId: traceID(row[4]), SpanId: spanID(row[5]), Body: stringValue(row[6])}
+		record := &logspb.LogRecord{TimeUnixNano: at + uint64(n.shift), TraceId: traceID(row[4]), SpanId: spanID(row[5]), Body: stringValue(row[6])}
 		if match := severity.FindStringSubmatch(row[6]); match != nil && !n.raw {
 			record.SeverityText = match[1]
 		}

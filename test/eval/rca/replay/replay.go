@@ -71,7 +71,7 @@ func (t Tenant) Send(ctx context.Context, requests []otlpfile.Request) error {
 
 // Evidence returns the snapshot of a time range.
 func (t Tenant) Evidence(ctx context.Context, start, end time.Time) (*evidence.Snapshot, error) {
-	bundle, err := t.call(ctx, http.MethodGet, t.Server.GatewayURL+"/api/v1/evidence?"+timeRange(start, end).Encode(), "", nil)
+	bundle, err := t.call(ctx, http.MethodGet, t.Server.GatewayURL+"/api/v1/evidence?"+timeRange(start, end).Encode(), "application/json", nil)
 	if err != nil {
 		return nil, err
 	}
