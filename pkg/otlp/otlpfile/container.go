@@ -10,11 +10,11 @@ import (
 	"bytes"
 	"compress/gzip"
 	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 
+	"github.com/go-json-experiment/json/jsontext"
 	"github.com/klauspost/compress/zstd"
 )
 
@@ -35,9 +35,9 @@ const (
 // ErrTooLarge reports a file that exceeds MaxBytes.
 var ErrTooLarge = fmt.Errorf("decompressed size exceeds %d bytes", MaxBytes)
 
-// Visitor receives the messages of a file and may retain them.
+// Visitor receives the messages of a file.
 type Visitor struct {
-	// JSON receives one well-formed document.
+	// JSON receives one well-formed document, which it must not retain.
 	JSON func([]byte) error
 	// Protobuf must have no effect if it fails, because ambiguous input is then read as JSON.
 	Protobuf func([]byte) error
@@ -126,15 +126,16 @@ func (w *walker) frames(b []byte, layers int) error {
 }
 
 func (w *walker) documents(b []byte) error {
-	in := json.NewDecoder(bytes.NewReader(b))
+	in := jsontext.NewDecoder(bytes.NewBuffer(b), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
 	for n := 1; ; n++ {
-		var text json.RawMessage
-		err := in.Decode(&text)
+		text, err := in.ReadValue()
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
 		if err == nil {
 			err = w.JSON(text)
+		} else if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+			err = fmt.Errorf("%w at byte %d", syntax.Err, syntax.ByteOffset)
 		}
 		if err != nil {
 			return fmt.Errorf("document %d: %w", n, err)
