@@ -41,6 +41,8 @@ type Deps struct {
 	Conn func(service string) grpc.ClientConnInterface
 	// Access provides TLS and authentication. Nil disables both.
 	Access *auth.Authenticator
+	// Listen opens the listener. It defaults to Access.Listen.
+	Listen func(address string) (net.Listener, error)
 	// Changes is the source of change notifications.
 	Changes Watcher
 	// Settings is the active configuration with secrets masked.
@@ -72,7 +74,10 @@ func New(cfg Config, deps Deps) (*Gateway, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	listener, err := deps.Access.Listen(cfg.Listen)
+	if deps.Listen == nil {
+		deps.Listen = deps.Access.Listen
+	}
+	listener, err := deps.Listen(cfg.Listen)
 	if err != nil {
 		return nil, fmt.Errorf("gateway.listen: %w", err)
 	}

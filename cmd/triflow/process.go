@@ -59,6 +59,7 @@ type process struct {
 	redis        *redis.Client // nil if not configured
 	conn         func(service string) grpc.ClientConnInterface
 	members      func(service string) (*discovery.Members, error) // caller closes the result; nil in "triflow all"
+	listen       func(address string) (net.Listener, error)       // nil uses TCP
 	auth         *auth.Authenticator                              // nil disables public TLS and authentication
 	internalTLS  *certificate.PeerTLS                             // nil disables internal TLS
 	disk         *diskspace.Monitor                               // nil until a service asks for its data directory

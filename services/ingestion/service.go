@@ -51,6 +51,8 @@ type Deps struct {
 	LookupEnv func(name string) (value string, ok bool)
 	// Auth provides TLS listeners and authenticates senders. Nil disables both.
 	Auth *auth.Authenticator
+	// Listen opens the OTLP listeners. It defaults to Auth.Listen.
+	Listen func(address string) (net.Listener, error)
 	// Traces, Logs and Metrics are the consuming services.
 	Traces, Logs, Metrics handoff.Consumer
 	// Assembly and Sampling add detail to the quality and data flow APIs. Optional.
@@ -159,10 +161,13 @@ func (s *Service) addSetting(name, location string, apply func([]byte) error) er
 }
 
 func (s *Service) listen() (err error) {
-	if s.grpcListener, err = s.deps.Auth.Listen(s.cfg.GRPC); err != nil {
+	if s.deps.Listen == nil {
+		s.deps.Listen = s.deps.Auth.Listen
+	}
+	if s.grpcListener, err = s.deps.Listen(s.cfg.GRPC); err != nil {
 		return fmt.Errorf("listen for OTLP over gRPC on %s: %w", s.cfg.GRPC, err)
 	}
-	if s.httpListener, err = s.deps.Auth.Listen(s.cfg.HTTP); err != nil {
+	if s.httpListener, err = s.deps.Listen(s.cfg.HTTP); err != nil {
 		return fmt.Errorf("listen for OTLP over HTTP on %s: %w", s.cfg.HTTP, err)
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net"
 	"sync"
 	"time"
 
@@ -32,6 +33,8 @@ type Deps struct {
 	Access *auth.Authenticator
 	// Peers configures TLS between voters. Nil disables it.
 	Peers *certificate.PeerTLS
+	// Listen opens the Raft listener. It defaults to Peers.Listen.
+	Listen func(address string) (net.Listener, error)
 	// Dial connects to another voter's gRPC address and returns a close function. It may be nil for
 	// a single voter.
 	Dial func(address string) (grpc.ClientConnInterface, func() error, error)
@@ -48,7 +51,11 @@ type Service struct {
 
 // New opens the stores in deps.Dir and the listeners. Call Run to start serving.
 func New(cfg Config, deps Deps) (*Service, error) {
-	return newWithHost(raftgroup.LocalHost(deps.Peers), cfg, deps)
+	host := raftgroup.LocalHost(deps.Peers)
+	if deps.Listen != nil {
+		host.Listen = deps.Listen
+	}
+	return newWithHost(host, cfg, deps)
 }
 
 func newWithHost(host raftgroup.Host, cfg Config, deps Deps) (*Service, error) {
