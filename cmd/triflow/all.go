@@ -95,7 +95,7 @@ func (c *allCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) (err e
 			return err
 		}
 	}
-	return p.run(ctx, func() {
+	return p.run(ctx, func(context.Context) {
 		fmt.Fprintf(out, "Triflow %s is ready.\n", version)
 		scheme := "http"
 		if p.auth.TLSEnabled() {

@@ -39,7 +39,7 @@ const readyPollInterval = 20 * time.Millisecond
 
 // run starts all components and calls started once they are ready. When ctx is canceled or a
 // component fails, it stops them one stage at a time, waiting for each stage to finish.
-func (p *process) run(ctx context.Context, started func()) error {
+func (p *process) run(ctx context.Context, started func(context.Context)) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var groups [numStages]sync.WaitGroup
@@ -79,7 +79,7 @@ func (p *process) run(ctx context.Context, started func()) error {
 }
 
 // waitReady calls started once all components are ready, unless ctx is canceled first.
-func (p *process) waitReady(ctx context.Context, started func()) {
+func (p *process) waitReady(ctx context.Context, started func(context.Context)) {
 	tick := time.NewTicker(readyPollInterval)
 	defer tick.Stop()
 	for p.ready() != nil {
@@ -89,5 +89,5 @@ func (p *process) waitReady(ctx context.Context, started func()) {
 		case <-tick.C:
 		}
 	}
-	started()
+	started(ctx)
 }

@@ -36,7 +36,7 @@ func TestShutdownOrder(t *testing.T) {
 	p.add(stageWorkers, "assembly", o.component("assembly"), nil)
 	p.add(stageIngestion, "ingestion", o.component("ingestion"), nil)
 	ctx, cancel := context.WithCancel(context.Background())
-	require.NoError(t, p.run(ctx, cancel))
+	require.NoError(t, p.run(ctx, func(context.Context) { cancel() }))
 	require.Equal(t, []string{"gateway", "ingestion", "assembly", "sampling", "admin"}, o.stopped)
 }
 
@@ -47,7 +47,7 @@ func TestComponentFailureShutsDownInOrder(t *testing.T) {
 	p.add(stageAnomaly, "anomaly", func(context.Context) error { return broken }, nil)
 	p.add(stageFrontend, "gateway", o.component("gateway"), nil)
 	p.add(stageSampling, "sampling", o.component("sampling"), nil)
-	err := p.run(context.Background(), func() {})
+	err := p.run(context.Background(), func(context.Context) {})
 	require.ErrorIs(t, err, broken)
 	require.ErrorContains(t, err, "anomaly: ")
 	require.True(t, slices.Equal([]string{"gateway", "sampling"}, o.stopped))
@@ -56,5 +56,5 @@ func TestComponentFailureShutsDownInOrder(t *testing.T) {
 func TestUnexpectedExitIsAnError(t *testing.T) {
 	p := &process{log: slog.New(slog.DiscardHandler)}
 	p.add(stageWorkers, "logs", func(context.Context) error { return nil }, nil)
-	require.ErrorContains(t, p.run(context.Background(), func() {}), "logs: exited unexpectedly")
+	require.ErrorContains(t, p.run(context.Background(), func(context.Context) {}), "logs: exited unexpectedly")
 }

@@ -45,6 +45,7 @@ type cli struct {
 	Anomalies      anomaliesCmd      `cmd:"" help:"List anomalies by entity, or show and localize one."`
 	Incidents      incidentsCmd      `cmd:"" help:"List, inspect and export incidents, and confirm or correct their causes."`
 	Changes        changesCmd        `cmd:"" help:"Report and list deploys, configuration changes and feature flag changes."`
+	Diagnose       diagnoseCmd       `cmd:"" help:"Find incidents and their causes in OTLP files or an evidence bundle, without a server."`
 	Ledger         ledgerCmd         `cmd:"" help:"Print how many spans, log records and metric points were accepted, stored and discarded."`
 	Trace          traceCmd          `cmd:"" help:"Analyze trace files: span tree, critical path, flame graph and warnings."`
 	Detect         detectCmd         `cmd:"" help:"Detect anomalies in a CSV file of one or more time series."`

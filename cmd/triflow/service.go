@@ -198,7 +198,9 @@ func (c *gatewayCmd) Run(ctx context.Context, k *kong.Context) (err error) {
 	if err := p.serveAdmin(c.Admin); err != nil {
 		return err
 	}
-	return p.run(ctx, func() { p.log.Info("serving", "triflow.service", "gateway", "server.address", g.Addr().String()) })
+	return p.run(ctx, func(context.Context) {
+		p.log.Info("serving", "triflow.service", "gateway", "server.address", g.Addr().String())
+	})
 }
 
 // rpcService is a service with a gRPC API.
@@ -248,7 +250,9 @@ func (f *serviceFlags) serve(ctx context.Context, service string, build func(*pr
 		}
 		p.add(stageFrontend, "consul", func(ctx context.Context) error { return keepRegistered(ctx, agent, registration, p.log) }, nil)
 	}
-	return p.run(ctx, func() { p.log.Info("serving", "triflow.service", service, "server.address", listener.Addr().String()) })
+	return p.run(ctx, func(context.Context) {
+		p.log.Info("serving", "triflow.service", service, "server.address", listener.Addr().String())
+	})
 }
 
 // rpcServer serves the internal gRPC API of a service, with health checks and reflection.

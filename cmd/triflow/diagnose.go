@@ -1,0 +1,154 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/alecthomas/kong"
+
+	"github.com/triflow/triflow/cmd/triflow/internal/incidenttext"
+	"github.com/triflow/triflow/cmd/triflow/internal/offline"
+	"github.com/triflow/triflow/pkg/entity"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
+	"github.com/triflow/triflow/services/diagnosis"
+)
+
+// diagnoseCmd finds incidents and their causes in files.
+type diagnoseCmd struct {
+	outputFlags
+	Paths     []string         `arg:"" name:"path" help:"OTLP files (JSON, JSON lines or protobuf, optionally gzip or zstd), directories of them, or one evidence bundle."`
+	Service   string           `help:"Name or ID of an affected service. Selects the incidents that involve it or, with --start or --end, puts its fault first."`
+	Start     time.Time        `placeholder:"TIME" help:"Explain the time range that starts at this RFC 3339 time, instead of searching for incidents."`
+	End       time.Time        `placeholder:"TIME" help:"End of the time range to explain. Defaults to the end of the data."`
+	Diagnosis diagnosis.Config `embed:"" prefix:"diagnosis-"`
+}
+
+// Run prints the result to standard output and warnings to standard error.
+func (c *diagnoseCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) error {
+	in, err := offline.Read(c.Paths)
+	if err != nil {
+		return err
+	}
+	printWarnings(k.Stderr, in.Warnings)
+	if in.Bundle != nil {
+		if err := c.analyzeBundle(out, in.Bundle); err != nil {
+			return fmt.Errorf("%s: %w", in.BundlePath, err)
+		}
+		return nil
+	}
+	// Print after the cleanup, because a write to a closed pipe terminates the process.
+	var result bytes.Buffer
+	err = runOffline(ctx, c.Diagnosis, k.Stderr, func(ctx context.Context, client *http.Client) error {
+		warnings, err := offline.Send(ctx, client, in.Requests)
+		if err != nil {
+			return err
+		}
+		printWarnings(k.Stderr, warnings)
+		return c.analyzeStored(ctx, &result, diagnosisv1connect.NewDiagnosisServiceClient(client, offline.GatewayURL))
+	})
+	_, writeErr := result.WriteTo(out)
+	return errors.Join(err, writeErr)
+}
+
+func printWarnings(stderr io.Writer, warnings []string) {
+	for _, w := range warnings {
+		fmt.Fprintln(stderr, "triflow: warning:", w)
+	}
+}
+
+// request returns nil unless a time range is given.
+func (c *diagnoseCmd) request() *diagnosisv1.DiagnoseRequest {
+	if c.Start.IsZero() && c.End.IsZero() {
+		return nil
+	}
+	return &diagnosisv1.DiagnoseRequest{Service: c.Service, StartTime: timestampOrNil(c.Start), EndTime: timestampOrNil(c.End)}
+}
+
+func (c *diagnoseCmd) analyzeBundle(out io.Writer, bundle []byte) error {
+	if req := c.request(); req != nil {
+		resp, err := diagnosis.DiagnoseBundle(c.Diagnosis, bundle, req)
+		if err != nil {
+			return err
+		}
+		return c.write(out, resp, incidenttext.Diagnosis(resp))
+	}
+	incidents, err := diagnosis.AnalyzeBundle(c.Diagnosis, bundle)
+	if err != nil {
+		return err
+	}
+	return c.writeIncidents(out, incidents)
+}
+
+func (c *diagnoseCmd) analyzeStored(ctx context.Context, out io.Writer, client diagnosisv1connect.DiagnosisServiceClient) error {
+	if err := offline.AwaitAnalysis(ctx, client); err != nil {
+		return err
+	}
+	if req := c.request(); req != nil {
+		resp, err := client.Diagnose(ctx, connect.NewRequest(req))
+		if err != nil {
+			return fmt.Errorf("diagnose: %w", err)
+		}
+		return c.write(out, resp.Msg, incidenttext.Diagnosis(resp.Msg))
+	}
+	incidents, err := offline.Incidents(ctx, client)
+	if err != nil {
+		return err
+	}
+	return c.writeIncidents(out, incidents)
+}
+
+// writeIncidents prints a table of the incidents that involve --service, and then their details.
+func (c *diagnoseCmd) writeIncidents(out io.Writer, incidents []*diagnosisv1.Incident) error {
+	incidents = slices.DeleteFunc(incidents, func(i *diagnosisv1.Incident) bool {
+		return !slices.ContainsFunc(i.GetServiceIds(), func(id string) bool { return entity.MatchService(c.Service, id) })
+	})
+	sections := []string{incidenttext.List(incidents)}
+	for _, i := range incidents {
+		sections = append(sections, incidenttext.Details(i))
+	}
+	return c.write(out, &diagnosisv1.ListIncidentsResponse{Incidents: incidents}, strings.Join(sections, "\n"))
+}
+
+// runOffline calls use while all services run on a temporary directory and an in-memory network. Only
+// diagnosis is configurable, so the settings of a server cannot forward telemetry or run playbooks.
+func runOffline(ctx context.Context, cfg diagnosis.Config, stderr io.Writer, use func(context.Context, *http.Client) error) (err error) {
+	var all allCmd
+	if err := kong.ApplyDefaults(&all); err != nil {
+		return err
+	}
+	all.Diagnosis, all.LogLevel, all.Ingestion.Durability = cfg, "error", "none"
+	all.Ingestion.HTTP, all.Gateway.Listen = offline.OTLPAddress, offline.GatewayAddress
+	all.Sampling.OpAMP, all.Sampling.RemoteGRPC, all.Sampling.RemoteHTTP = "", "", ""
+	p, err := newProcess("all", all.commonFlags, stderr)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, p.close()) }()
+	var network offline.Network
+	p.listen = network.Listen
+	if _, err := all.addServices(p); err != nil {
+		return err
+	}
+	if _, err := p.gateway(all.Gateway, nil); err != nil {
+		return err
+	}
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	result := errors.New("stopped before the services were ready")
+	err = p.run(ctx, func(ctx context.Context) {
+		defer stop()
+		client := network.Client()
+		defer client.CloseIdleConnections()
+		result = use(ctx, client)
+	})
+	return errors.Join(err, result)
+}

@@ -1,0 +1,45 @@
+package offline
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"connectrpc.com/connect"
+
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
+)
+
+// AwaitAnalysis waits until the incidents reflect all telemetry that is stored when it is called.
+func AwaitAnalysis(ctx context.Context, client diagnosisv1connect.DiagnosisServiceClient) error {
+	stored := time.Now()
+	return poll(ctx, func(ctx context.Context) (bool, error) {
+		page, err := client.ListIncidents(ctx, connect.NewRequest(&diagnosisv1.ListIncidentsRequest{PageSize: 1}))
+		if err != nil {
+			return false, fmt.Errorf("wait for analysis: %w", err)
+		}
+		return page.Msg.GetAnalyzedTime().AsTime().After(stored), nil
+	})
+}
+
+// Incidents returns all incidents with their evidence.
+func Incidents(ctx context.Context, client diagnosisv1connect.DiagnosisServiceClient) ([]*diagnosisv1.Incident, error) {
+	var incidents []*diagnosisv1.Incident
+	for req := new(diagnosisv1.ListIncidentsRequest); ; {
+		page, err := client.ListIncidents(ctx, connect.NewRequest(req))
+		if err != nil {
+			return nil, fmt.Errorf("list incidents: %w", err)
+		}
+		for _, summary := range page.Msg.GetIncidents() {
+			resp, err := client.GetIncident(ctx, connect.NewRequest(&diagnosisv1.GetIncidentRequest{Id: summary.GetId()}))
+			if err != nil {
+				return nil, fmt.Errorf("get incident: %w", err)
+			}
+			incidents = append(incidents, resp.Msg.GetIncident())
+		}
+		if req.PageToken = page.Msg.GetNextPageToken(); req.PageToken == "" {
+			return incidents, nil
+		}
+	}
+}
