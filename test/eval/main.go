@@ -1,5 +1,5 @@
-// Command eval scores log mining and anomaly detection on labeled data, beside plain baselines, and
-// writes a Markdown report. Each subpackage documents the files that it reads.
+// Command eval scores log mining, anomaly detection and diagnosis on labeled data, beside plain
+// baselines, and writes a Markdown report. Each subpackage documents the files that it reads.
 package main
 
 import (
@@ -13,6 +13,7 @@ import (
 
 	"github.com/triflow/triflow/test/eval/localization"
 	"github.com/triflow/triflow/test/eval/multivariate"
+	"github.com/triflow/triflow/test/eval/rca"
 	"github.com/triflow/triflow/test/eval/sequences"
 	"github.com/triflow/triflow/test/eval/series"
 	"github.com/triflow/triflow/test/eval/templates"
@@ -34,11 +35,12 @@ func subjects() []subject {
 		{"series", series.Run},
 		{"multivariate", multivariate.Run},
 		{"localization", localization.Run},
+		{"rca", rca.Run},
 	}
 }
 
 func main() {
-	data := flag.String("data", "", "directory with the subdirectories logs and anomaly")
+	data := flag.String("data", "", "directory with the subdirectories logs, anomaly and rca")
 	binary := flag.String("binary", "", "path of the triflow binary")
 	out := flag.String("out", "accuracy.md", "path of the report")
 	flag.Parse()
@@ -67,7 +69,7 @@ func run(ctx context.Context, dataDir, binary, out string) error {
 		fmt.Fprintf(&sections, "\n%s\n", strings.TrimSpace(markdown))
 	}
 	if sections.Len() == 0 {
-		return fmt.Errorf("no data sets found in %s/logs or %[1]s/anomaly", dataDir)
+		return fmt.Errorf("no data sets found in %s/logs, %[1]s/anomaly or %[1]s/rca", dataDir)
 	}
 	return os.WriteFile(out, []byte(fmt.Sprintf(header, commit(ctx))+sections.String()), 0o644)
 }

@@ -17,7 +17,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/otlp"
-	"github.com/triflow/triflow/pkg/otlp/otlpfile"
 	"github.com/triflow/triflow/test/eval/rca/grade"
 )
 
@@ -133,7 +132,7 @@ func (b *builder) finish(truth grade.Truth) (*Data, error) {
 	})
 	for i, key := range keys {
 		if i == 0 || key.batch != keys[i-1].batch || key.signal != keys[i-1].signal {
-			d.Requests = append(d.Requests, otlpfile.Request{Signal: key.signal})
+			d.Requests = append(d.Requests, Request{Signal: key.signal, ContentType: "application/x-protobuf"})
 		}
 		encoded, err := proto.Marshal(b.groups[key].message(key))
 		if err != nil {

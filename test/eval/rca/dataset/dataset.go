@@ -11,11 +11,10 @@
 package dataset
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
 
-	"github.com/triflow/triflow/pkg/otlp/otlpfile"
+	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/test/eval/rca/grade"
 )
 
@@ -36,8 +35,15 @@ type Case struct {
 // Data is a converted case.
 type Data struct {
 	// Requests is in the order in which to send them.
-	Requests []otlpfile.Request
+	Requests []Request
 	Truth    grade.Truth
+}
+
+// Request is an OTLP/HTTP request.
+type Request struct {
+	Signal      otlp.Signal
+	ContentType string
+	Body        []byte
 }
 
 // Find returns the sets that have cases in dir.
@@ -77,18 +83,4 @@ func variant(name string, cases []Case) Set {
 		s.Cases = append(s.Cases, cases[i])
 	}
 	return s
-}
-
-// LoadRecording reads otlp.jsonl.zst and truth.json.
-func LoadRecording(dir string) (*Data, error) {
-	d := new(Data)
-	if err := readJSON(filepath.Join(dir, "truth.json"), &d.Truth); err != nil {
-		return nil, err
-	}
-	content, err := os.ReadFile(filepath.Join(dir, "otlp.jsonl.zst"))
-	if err != nil {
-		return nil, err
-	}
-	d.Requests, err = otlpfile.Read(content)
-	return d, err
 }

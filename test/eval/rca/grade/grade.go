@@ -35,14 +35,16 @@ type Fault struct {
 
 // Incident is an incident as the REST API returns it. EndTime is zero while it is ongoing.
 type Incident struct {
+	ID                 string
 	StartTime, EndTime time.Time
 	Causes             []Cause
 }
 
 // Cause is a ranked cause.
 type Cause struct {
-	Service, Kind string
-	Confidence    float64
+	Service    string
+	Kind       string `json:"faultType"`
+	Confidence float64
 }
 
 // Outcome is the answer to one fault.

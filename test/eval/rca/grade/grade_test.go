@@ -12,7 +12,7 @@ func fault(service string, start int64) Fault {
 }
 
 func incident(service string, start int64) Incident {
-	return Incident{time.Unix(start, 0), time.Unix(start+60, 0), []Cause{{service, "cpu", 0.9}}}
+	return Incident{service, time.Unix(start, 0), time.Unix(start+60, 0), []Cause{{service, "cpu", 0.9}}}
 }
 
 func TestMatchChoosesByTimeOnly(t *testing.T) {

@@ -14,18 +14,21 @@ import (
 	"slices"
 	"time"
 
-	"github.com/triflow/triflow/pkg/otlp/otlpfile"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/test/eval/rca/dataset"
+	"github.com/triflow/triflow/test/eval/rca/grade"
 	"github.com/triflow/triflow/test/program"
 )
 
-const pollInterval = 250 * time.Millisecond
+const (
+	pollInterval = 500 * time.Millisecond
+	maxIncidents = "200" // the largest page
+)
 
 // Server is a running "triflow all" with the default configuration and a temporary data directory.
 type Server struct {
 	*program.Program
-	// GatewayURL is the base URL of the REST API.
-	GatewayURL string
+	gatewayURL string
 	otlpURL    string
 }
 
@@ -40,7 +43,7 @@ func Start(ctx context.Context, binary string) (*Server, error) {
 	if err != nil {
 		return nil, errors.Join(err, p.Stop())
 	}
-	return &Server{Program: p, GatewayURL: match[0], otlpURL: match[1]}, nil
+	return &Server{Program: p, gatewayURL: match[0], otlpURL: match[1]}, nil
 }
 
 // Tenant is a client for one tenant, which isolates a case from the others on the same server.
@@ -50,9 +53,9 @@ type Tenant struct {
 }
 
 // Send exports the requests at full speed and waits until their items are stored.
-func (t Tenant) Send(ctx context.Context, requests []otlpfile.Request) error {
+func (t Tenant) Send(ctx context.Context, requests []dataset.Request) error {
 	for _, r := range requests {
-		if _, err := t.call(ctx, http.MethodPost, t.Server.otlpURL+"/v1/"+r.Signal.String(), "application/x-protobuf", r.Body); err != nil {
+		if _, err := t.call(ctx, http.MethodPost, t.Server.otlpURL+"/v1/"+r.Signal.String(), r.ContentType, r.Body); err != nil {
 			return err
 		}
 	}
@@ -69,9 +72,40 @@ func (t Tenant) Send(ctx context.Context, requests []otlpfile.Request) error {
 	})
 }
 
+// Incidents waits until the stored telemetry is analyzed and returns the incidents, latest first.
+func (t Tenant) Incidents(ctx context.Context) (incidents []grade.Incident, err error) {
+	stored := time.Now()
+	err = poll(ctx, "the analysis", func() (bool, error) {
+		var page struct {
+			Incidents     []grade.Incident
+			AnalyzedTime  time.Time
+			NextPageToken string
+		}
+		err := t.get(ctx, "/api/v1/incidents", url.Values{"page_size": {maxIncidents}}, &page)
+		if page.NextPageToken != "" {
+			return false, fmt.Errorf("more than %s incidents", maxIncidents)
+		}
+		incidents = page.Incidents
+		return page.AnalyzedTime.After(stored), err
+	})
+	return incidents, err
+}
+
+// Diagnose returns the causes of the symptoms in a time range.
+func (t Tenant) Diagnose(ctx context.Context, start, end time.Time) ([]grade.Cause, error) {
+	var response struct{ Diagnosis grade.Incident }
+	err := t.get(ctx, "/api/v1/diagnosis", timeRange(start, end), &response)
+	return response.Diagnosis.Causes, err
+}
+
+// Bundle returns the evidence bundle of an incident.
+func (t Tenant) Bundle(ctx context.Context, incidentID string) ([]byte, error) {
+	return t.fetch(ctx, "/api/v1/evidence", url.Values{"incident_id": {incidentID}})
+}
+
 // Evidence returns the snapshot of a time range.
 func (t Tenant) Evidence(ctx context.Context, start, end time.Time) (*evidence.Snapshot, error) {
-	bundle, err := t.call(ctx, http.MethodGet, t.Server.GatewayURL+"/api/v1/evidence?"+timeRange(start, end).Encode(), "application/json", nil)
+	bundle, err := t.fetch(ctx, "/api/v1/evidence", timeRange(start, end))
 	if err != nil {
 		return nil, err
 	}
@@ -83,11 +117,15 @@ func timeRange(start, end time.Time) url.Values {
 }
 
 func (t Tenant) get(ctx context.Context, path string, query url.Values, response any) error {
-	body, err := t.call(ctx, http.MethodGet, t.Server.GatewayURL+path+"?"+query.Encode(), "application/json", nil)
+	body, err := t.fetch(ctx, path, query)
 	if err != nil {
 		return err
 	}
 	return json.Unmarshal(body, response)
+}
+
+func (t Tenant) fetch(ctx context.Context, path string, query url.Values) ([]byte, error) {
+	return t.call(ctx, http.MethodGet, t.Server.gatewayURL+path+"?"+query.Encode(), "application/json", nil)
 }
 
 // call returns the body of the response, and retries while the server is busy.

@@ -1,0 +1,145 @@
+// Package rca scores incident detection and root cause analysis on the cases of package dataset.
+package rca
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/test/eval/rca/dataset"
+	"github.com/triflow/triflow/test/eval/rca/grade"
+	"github.com/triflow/triflow/test/eval/rca/replay"
+)
+
+const (
+	// concurrentCases is high because a case mostly waits for sampling and analysis timers.
+	concurrentCases = 16
+	setTimeout      = 30 * time.Minute
+)
+
+// Methods that are told the time of the fault. The ablation adds one per rank.Method.
+const (
+	onDemand   = "on demand"
+	nSigma     = "n-sigma"
+	robust     = "median/IQR"
+	allMethods = "all methods"
+)
+
+type setResult struct {
+	dataset.Set
+	results []caseResult // one per case
+}
+
+type caseResult struct {
+	grade.Result
+	duration time.Duration
+	// told holds the outcomes of the methods that are told the time.
+	told map[string][]grade.Outcome
+}
+
+// Run returns the report for dataDir/rca, or "" if it has no cases.
+func Run(ctx context.Context, dataDir, binary string) (markdown string, err error) {
+	dir := filepath.Join(dataDir, "rca")
+	var sets []setResult
+	for _, set := range dataset.Find(dir) {
+		fmt.Fprintf(os.Stderr, "  %s: %d cases\n", set.Name, len(set.Cases))
+		results, err := runSet(ctx, binary, set)
+		if err != nil {
+			return "", fmt.Errorf("%s: %w", set.Name, err)
+		}
+		sets = append(sets, setResult{set, results})
+	}
+	edges, err := grangerReport(filepath.Join(dir, "synthetic-var"))
+	if err != nil || len(sets) == 0 && edges == "" {
+		return "", err
+	}
+	return "## Root cause analysis\n" + report(sets) + edges, nil
+}
+
+func runSet(ctx context.Context, binary string, set dataset.Set) ([]caseResult, error) {
+	ctx, cancel := context.WithTimeout(ctx, setTimeout)
+	defer cancel()
+	server, err := replay.Start(ctx, binary)
+	if err != nil {
+		return nil, err
+	}
+	results := make([]caseResult, len(set.Cases))
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(concurrentCases)
+	for i, c := range set.Cases {
+		group.Go(func() error {
+			tenant := replay.Tenant{Server: server, ID: fmt.Sprint("case-", i)}
+			truth, err := results[i].replay(ctx, tenant, c)
+			if err == nil && !set.Variant && len(truth.Faults) > 0 {
+				err = results[i].diagnose(ctx, tenant, truth)
+			}
+			if err != nil {
+				return fmt.Errorf("%s: %w", c.Name, err)
+			}
+			return nil
+		})
+	}
+	return results, errors.Join(group.Wait(), server.Stop())
+}
+
+// replay grades the incidents that the telemetry alone opens.
+func (r *caseResult) replay(ctx context.Context, tenant replay.Tenant, c dataset.Case) (grade.Truth, error) {
+	data, err := c.Load()
+	if err != nil {
+		return grade.Truth{}, err
+	}
+	if err := tenant.Send(ctx, data.Requests); err != nil {
+		return grade.Truth{}, err
+	}
+	incidents, err := tenant.Incidents(ctx)
+	r.Result, r.duration = data.Truth.Match(incidents), data.Truth.End.Sub(data.Truth.Start)
+	return data.Truth, err
+}
+
+// diagnose runs the methods that are told the time of each fault.
+func (r *caseResult) diagnose(ctx context.Context, tenant replay.Tenant, truth grade.Truth) error {
+	snapshot, err := tenant.Evidence(ctx, truth.Start, truth.End)
+	if err != nil {
+		return err
+	}
+	r.told = make(map[string][]grade.Outcome)
+	for _, f := range truth.Faults {
+		during := evidence.Range{Start: evidence.TimeOf(f.Start), End: evidence.TimeOf(f.End)}
+		answers := ablate(snapshot, during)
+		answers[nSigma] = largestIncrease(snapshot, during, meanAndDeviation)
+		answers[robust] = largestIncrease(snapshot, during, medianAndIQR)
+		if answers[onDemand], err = tenant.Diagnose(ctx, f.Start, f.End); err != nil {
+			return err
+		}
+		for method, causes := range answers {
+			r.told[method] = append(r.told[method], grade.Outcome{Fault: f, Causes: causes})
+		}
+	}
+	return nil
+}
+
+// ablate returns the causes by omitted method, and those of allMethods.
+func ablate(s *evidence.Snapshot, fault evidence.Range) map[string][]grade.Cause {
+	diagnose := func(weights rank.Weights) (causes []grade.Cause) {
+		for _, c := range rca.Diagnose(s, fault, "", rca.Model{Weights: weights}).Causes {
+			causes = append(causes, grade.Cause{Service: entity.ServiceName(c.Entity), Kind: string(c.Kind), Confidence: c.Confidence})
+		}
+		return causes
+	}
+	answers := map[string][]grade.Cause{allMethods: diagnose(rank.DefaultWeights())}
+	for method := range rank.DefaultWeights() {
+		weights := rank.DefaultWeights()
+		delete(weights, method)
+		answers[string(method)] = diagnose(weights)
+	}
+	return answers
+}

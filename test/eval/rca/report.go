@@ -1,0 +1,189 @@
+package rca
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/test/eval/rca/grade"
+)
+
+const incidentsText = `Each case is sent over OTLP as its own tenant, without the fault time. The answer to a fault is the
+overlapping incident of /api/v1/incidents whose start is nearest to it; n faults that start together
+share the n nearest. Other incidents are duplicates if they start during the fault, and false if they
+start outside all known faults. Hours is the length of the telemetry, including fault-free cases. The
+type is not graded where a data set has none.
+
+Sets with a suffix convert every second case differently: raw keeps the source's metric names and has
+no units or span kinds, graph adds service graph metrics, and history adds a fault-free minute of
+traces and logs before the case. The later tables exclude them.`
+
+func report(sets []setResult) string {
+	if len(sets) == 0 {
+		return ""
+	}
+	main := slices.DeleteFunc(slices.Clone(sets), func(s setResult) bool { return s.Variant })
+	return incidentsTable(sets) + kindsTable(main) + toldTable(main) + calibrationTable(main) + ablationTable(main) + wrongTable(main)
+}
+
+func incidentsTable(sets []setResult) string {
+	t := newTable("Incidents", incidentsText,
+		"Set", "Faults", "First entity right", "Entity and type", "In top 3", "No answer", "Duplicate", "False", "Hours", "Brier")
+	for _, s := range sets {
+		var n grade.Totals
+		duplicates, falseIncidents, hours := 0, 0, 0.0
+		for _, r := range s.results {
+			n.Add(r.Outcomes...)
+			duplicates += len(r.Duplicate)
+			falseIncidents += len(r.False)
+			hours += r.duration.Hours()
+		}
+		t.row(s.Name, n.Faults, share(n.First, n.Faults), share(n.Exact, n.Faults), share(n.TopThree, n.Faults),
+			n.Missed, duplicates, falseIncidents, hours, n.Brier())
+	}
+	return t.String()
+}
+
+func kindsTable(sets []setResult) string {
+	t := newTable("Incidents by fault type", "The same answers, grouped by the injected fault.",
+		"Set", "Type", "Faults", "First entity right", "Entity and type", "No answer")
+	for _, s := range sets {
+		byKind := make(map[string][]grade.Outcome)
+		for _, o := range outcomes(s) {
+			kind := cmp.Or(o.Fault.Kind, o.Fault.Name)
+			byKind[kind] = append(byKind[kind], o)
+		}
+		for _, kind := range slices.Sorted(maps.Keys(byKind)) {
+			var n grade.Totals
+			n.Add(byKind[kind]...)
+			t.row(s.Name, kind, n.Faults, n.First, n.Exact, n.Missed)
+		}
+	}
+	return t.String()
+}
+
+func toldTable(sets []setResult) string {
+	t := newTable("With the fault time given",
+		"First entity right. The baselines name the entity whose series rises most, among the same series that\n"+
+			"Triflow analyzes. Only one of two simultaneous faults can be first.",
+		"Set", "Faults", "On-demand diagnosis", "N-sigma", "Median/IQR")
+	for _, s := range sets {
+		n := toldTotals(onDemand, s)
+		t.row(s.Name, n.Faults, share(n.First, n.Faults), share(toldTotals(nSigma, s).First, n.Faults), share(toldTotals(robust, s).First, n.Faults))
+	}
+	return t.String()
+}
+
+func calibrationTable(sets []setResult) string {
+	t := newTable("Calibration", "Confidence of the first cause of each answer. The Brier score refers to the entity.",
+		"Confidence", "Answers", "Mean confidence", "First entity right", "Entity and type", "Brier")
+	for _, bin := range []struct {
+		name     string
+		from, to float64
+	}{
+		{"below 0.5", 0, 0.5},
+		{"0.5 to 0.7", 0.5, 0.7},
+		{"0.7 to 0.9", 0.7, grade.HighConfidence},
+		{"0.9 or more", grade.HighConfidence, math.Inf(1)},
+		{"all", 0, math.Inf(1)},
+	} {
+		var n grade.Totals
+		for _, o := range outcomes(sets...) {
+			if len(o.Causes) > 0 && o.Causes[0].Confidence >= bin.from && o.Causes[0].Confidence < bin.to {
+				n.Add(o)
+			}
+		}
+		t.row(bin.name, n.Faults, n.MeanConfidence(), share(n.First, n.Faults), share(n.Exact, n.Faults), n.Brier())
+	}
+	return t.String()
+}
+
+func ablationTable(sets []setResult) string {
+	header := []any{"Omitted method", "Weight", "Brier", "All sets"}
+	for _, s := range sets {
+		header = append(header, s.Name)
+	}
+	t := newTable("Ablation", "Faults with the right entity and type, computed on the exported evidence with the fault time given.", header...)
+	add := func(label any, weight float64, method string) {
+		all := toldTotals(method, sets...)
+		cells := []any{label, weight, fmt.Sprintf("%.3f", all.Brier()), all.Exact}
+		for _, s := range sets {
+			cells = append(cells, toldTotals(method, s).Exact)
+		}
+		t.row(cells...)
+	}
+	add("none", math.NaN(), allMethods)
+	weights := rank.DefaultWeights()
+	for _, method := range slices.Sorted(maps.Keys(weights)) {
+		add(method, weights[method], string(method))
+	}
+	return t.String()
+}
+
+func wrongTable(sets []setResult) string {
+	t := newTable("Wrong answers", "Faults whose incident is missing or has the wrong entity or type.", "Set", "Case", "Fault", "True cause", "Answer")
+	for _, s := range sets {
+		for i, r := range s.results {
+			for _, o := range slices.DeleteFunc(slices.Clone(r.Outcomes), grade.Outcome.Exact) {
+				answer := "none"
+				if len(o.Causes) > 0 {
+					answer = fmt.Sprintf("%s %s (%.2f)", o.Causes[0].Service, o.Causes[0].Kind, o.Causes[0].Confidence)
+				}
+				t.row(s.Name, s.Cases[i].Name, o.Fault.Name, strings.TrimSpace(o.Fault.Service+" "+o.Fault.Kind), answer)
+			}
+		}
+	}
+	return t.String()
+}
+
+func outcomes(sets ...setResult) (all []grade.Outcome) {
+	for _, s := range sets {
+		for _, r := range s.results {
+			all = append(all, r.Outcomes...)
+		}
+	}
+	return all
+}
+
+func toldTotals(method string, sets ...setResult) (n grade.Totals) {
+	for _, s := range sets {
+		for _, r := range s.results {
+			n.Add(r.told[method]...)
+		}
+	}
+	return n
+}
+
+func share(n, total int) string {
+	if total == 0 {
+		return "-"
+	}
+	return fmt.Sprintf("%d (%.2f)", n, float64(n)/float64(total))
+}
+
+// table is a Markdown section with one table.
+type table struct{ strings.Builder }
+
+func newTable(title, text string, header ...any) *table {
+	t := new(table)
+	fmt.Fprintf(t, "\n### %s\n\n%s\n\n", title, text)
+	t.row(header...)
+	fmt.Fprintln(t, strings.Repeat("|---", len(header))+"|")
+	return t
+}
+
+func (t *table) row(cells ...any) {
+	for _, cell := range cells {
+		if v, ok := cell.(float64); ok && math.IsNaN(v) {
+			cell = "-"
+		} else if ok {
+			cell = fmt.Sprintf("%.2f", v)
+		}
+		fmt.Fprintf(t, "| %v ", cell)
+	}
+	fmt.Fprintln(t, "|")
+}
