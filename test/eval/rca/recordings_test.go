@@ -1,0 +1,131 @@
+package rca
+
+import (
+	"context"
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/triflow/triflow/test/eval/rca/dataset"
+	"github.com/triflow/triflow/test/eval/rca/grade"
+	"github.com/triflow/triflow/test/eval/rca/replay"
+	"github.com/triflow/triflow/test/program"
+)
+
+const (
+	root        = "../../.."
+	practiceDir = root + "/examples/incidents"
+)
+
+type replayed struct {
+	dir       string
+	tenant    replay.Tenant
+	truth     grade.Truth
+	incidents []grade.Incident
+}
+
+func (r *replayed) run(ctx context.Context) error {
+	data, err := dataset.LoadRecording(r.dir)
+	if err != nil {
+		return err
+	}
+	if err := r.tenant.Send(ctx, data.Requests); err != nil {
+		return err
+	}
+	r.truth = data.Truth
+	r.incidents, err = r.tenant.Incidents(ctx)
+	return err
+}
+
+// replayRecordings sends all committed recordings to one server, and returns them by name.
+func replayRecordings(t *testing.T, binary string) map[string]*replayed {
+	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
+	defer cancel()
+	server, err := replay.Start(ctx, binary)
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, server.Stop()) })
+	var group errgroup.Group
+	recordings := make(map[string]*replayed)
+	for _, parent := range []string{practiceDir, "testdata"} {
+		files, err := filepath.Glob(parent + "/*/truth.json")
+		require.NoError(t, err)
+		for _, file := range files {
+			dir := filepath.Dir(file)
+			r := &replayed{dir: dir, tenant: replay.Tenant{Server: server, ID: filepath.Base(dir)}}
+			recordings[r.tenant.ID] = r
+			group.Go(func() error { return r.run(ctx) })
+		}
+	}
+	require.NoError(t, group.Wait())
+	return recordings
+}
+
+func TestIntegrationRecordedFaults(t *testing.T) {
+	binary := filepath.Join(t.TempDir(), "triflow")
+	require.NoError(t, program.Build(t.Context(), root, binary))
+	recordings := replayRecordings(t, binary)
+	kinds := make(map[string]bool)
+	for name, r := range recordings {
+		for _, f := range r.truth.Faults {
+			kinds[f.Kind] = true
+		}
+		t.Run(name, func(t *testing.T) {
+			require.Len(t, r.incidents, len(r.truth.Faults))
+			for _, o := range r.truth.Match(r.incidents).Outcomes {
+				require.True(t, o.Exact(), "want %s/%s, got %v", o.Fault.Service, o.Fault.Kind, o.Causes)
+			}
+		})
+	}
+	require.GreaterOrEqual(t, len(kinds), 12)
+
+	t.Run("offline files", func(t *testing.T) {
+		r := recordings["10"]
+		requireSameAnswers(t, r.incidents, diagnoseOffline(t, binary, r.dir).Incidents)
+	})
+	t.Run("offline bundle", func(t *testing.T) {
+		r, path := recordings["07"], filepath.Join(t.TempDir(), "incident.bundle")
+		require.NotEmpty(t, r.incidents)
+		bundle, err := r.tenant.Bundle(t.Context(), r.incidents[0].ID)
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(path, bundle, 0o600))
+		requireSameAnswers(t, r.incidents, diagnoseOffline(t, binary, path).Incidents)
+		require.Empty(t, diagnoseOffline(t, binary, path, "--service", "unrelated").Incidents)
+
+		fault := r.truth.Faults[0]
+		told := diagnoseOffline(t, binary, path, "--start", fault.Start.Format(time.RFC3339))
+		require.True(t, grade.Outcome{Fault: fault, Causes: told.Diagnosis.Causes}.Exact(), "got %v", told)
+	})
+}
+
+type offlineResult struct {
+	Incidents []grade.Incident
+	Diagnosis grade.Incident
+}
+
+func diagnoseOffline(t *testing.T, binary string, args ...string) (result offlineResult) {
+	var stderr strings.Builder
+	cmd := exec.CommandContext(t.Context(), binary, append([]string{"diagnose", "--output", "json"}, args...)...)
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	require.NoError(t, err, stderr.String())
+	require.NoError(t, json.Unmarshal(out, &result))
+	return result
+}
+
+func requireSameAnswers(t *testing.T, want, got []grade.Incident) {
+	require.Len(t, got, len(want))
+	for i, w := range want {
+		require.Equal(t, w.StartTime, got[i].StartTime)
+		require.Equal(t, w.EndTime, got[i].EndTime)
+		require.Equal(t, w.Causes[0].Service, got[i].Causes[0].Service)
+		require.Equal(t, w.Causes[0].Kind, got[i].Causes[0].Kind)
+		require.InDelta(t, w.Causes[0].Confidence, got[i].Causes[0].Confidence, 0.01)
+	}
+}
