@@ -66,6 +66,7 @@ func Prepare(snapshot *evidence.Snapshot) []Prepared {
 	}
 	prepared = withoutSharedNodes(prepared, snapshot.Entities)
 	prepared = slices.DeleteFunc(prepared, func(p Prepared) bool { return len(p.Times) == 0 })
+	deriveErrorRatios(prepared)
 	linkLoads(prepared)
 	return prepared
 }
@@ -102,7 +103,11 @@ const (
 func fromMetric(s *evidence.Series) Prepared {
 	p := Prepared{Series: *s, Origin: s, Meaning: Classify(s)}
 	name := split(s.Name)
-	if !p.Rate && name.last().has("total count sum time") && isCumulative(p.Values) {
+	if p.recordsAggregates() {
+		p.Counts, p.P50, p.P90 = nil, nil, nil
+	}
+	counter := name.last().has("total sum") || name.last().has("count time") && (p.Class == Traffic || p.Class == CPU)
+	if !p.Rate && counter && isCumulative(p.Values) {
 		p.differentiate()
 	}
 	switch p.Class {
@@ -119,10 +124,17 @@ func fromMetric(s *evidence.Series) Prepared {
 			p.rescale(0.01, "")
 			p.Ratio = true
 		} else {
-			p.Ratio = !p.Rate && name.has("ratio fraction") && slices.Max(p.Values) <= 1
+			p.Ratio = !p.Rate && (name.has("ratio fraction") || name.has("rate") && s.Unit == "1") && slices.Max(p.Values) <= 1
 		}
 	}
 	return p
+}
+
+// recordsAggregates reports whether p is a gauge in the form of a histogram: it has one observation
+// per interval, and no attribute other than the statistic.
+func (p *Prepared) recordsAggregates() bool {
+	return len(p.Counts) > minBaselinePoints && slices.Max(p.Counts) == 1 &&
+		len(p.Attributes) <= min(1, len(qualifiersOf(p.Attributes)))
 }
 
 func (m Meaning) kind() symptom.Kind {

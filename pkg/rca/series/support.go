@@ -1,7 +1,6 @@
 package series
 
 import (
-	"math"
 	"slices"
 	"time"
 
@@ -46,10 +45,10 @@ func (p *Prepared) IsRequestGauge() bool {
 	return p.Source == evidence.Metrics && len(p.Counts) == 0 && !p.Rate && (p.Class == Latency || p.Class == Errors)
 }
 
-// period returns the time to which the values of a traffic series refer. A gauge of whole numbers is
+// period returns the time to which the values of a count or rate refer. A gauge of whole numbers is
 // a count per interval unless its name or unit says otherwise.
 func (p *Prepared) period() time.Duration {
-	fractional := slices.ContainsFunc(p.Values, func(v float64) bool { return v != math.Trunc(v) })
+	fractional := slices.ContainsFunc(p.Values, isFractional)
 	if p.Rate || fractional || split(p.Name+" "+p.Unit).has("rate rps qps tps ops s sec second") {
 		return time.Second
 	}
