@@ -64,6 +64,15 @@ func preparedValues(kind symptom.Kind, all ...evidence.Series) []float64 {
 	return values
 }
 
+func TestErrorRateIsRatioIfItCountsWholeRequests(t *testing.T) {
+	for value, want := range map[float64]bool{0.25: true, 0.3: false} {
+		all := []evidence.Series{gauge("error_rate", constant(value)), gauge("requests", constant(8))}
+		if got := Prepare(&evidence.Snapshot{Series: all})[0].Ratio; got != want {
+			t.Errorf("%v of 8 requests: ratio = %t, want %t", value, got, want)
+		}
+	}
+}
+
 func TestPrepare(t *testing.T) {
 	points := func(name string, values ...float64) evidence.Series {
 		s := gauge(name, constant(0))

@@ -9,25 +9,29 @@ import (
 // ratios, which are comparable between entities and do not depend on load.
 func deriveErrorRatios(prepared []Prepared) {
 	traffic := trafficBySubject(prepared)
-	for _, p := range pointers(prepared) {
-		load := traffic[p.subject()]
-		if p.Class != Errors || p.Ratio || load == nil || load.Source != p.Source || len(p.Counts) > 0 {
-			continue
+	counts := slices.DeleteFunc(pointers(prepared), func(p *Prepared) bool { return p.Class != Errors || p.Ratio || len(p.Counts) > 0 })
+	for _, group := range groupBy(counts, (*Prepared).metric) {
+		requests := make([][]float64, len(group))
+		for i, p := range group {
+			if load := traffic[p.subject()]; load != nil && load.Source == p.Source {
+				requests[i] = load.eventsAt(p)
+			}
 		}
-		requests, ok := load.eventsAt(p)
-		switch {
-		case !ok:
-		case !p.Rate && isRatioOf(p.Values, requests):
-			p.Ratio = true
-		case p.Rate || p.period() == interval(p.Times) && !slices.ContainsFunc(p.Values, isFractional):
-			p.divideBy(requests)
+		ratios := areRatios(group, requests)
+		whole := !slices.ContainsFunc(group, func(p *Prepared) bool { return slices.ContainsFunc(p.Values, isFractional) })
+		for i, p := range group {
+			if ratios {
+				p.Ratio = true
+			} else if requests[i] != nil && (p.Rate || whole) {
+				p.divideBy(requests[i])
+			}
 		}
 	}
 }
 
-// eventsAt returns the number of events that p counts at each time of other, or false if it has no
+// eventsAt returns the number of events that p counts at each time of other, or nil if it has no
 // point at one of them.
-func (p *Prepared) eventsAt(other *Prepared) ([]float64, bool) {
+func (p *Prepared) eventsAt(other *Prepared) []float64 {
 	periods := float64(interval(p.Times)) / float64(p.period())
 	events, at := make([]float64, len(other.Times)), 0
 	for i, t := range other.Times {
@@ -35,29 +39,39 @@ func (p *Prepared) eventsAt(other *Prepared) ([]float64, bool) {
 			at++
 		}
 		if p.Times[at] != t {
-			return nil, false
+			return nil
 		}
 		events[i] = p.Values[at] * periods
 	}
-	return events, true
+	return events
 }
 
-// isRatioOf reports whether values are fractions that correspond to whole numbers of requests. A name
-// such as "error_rate" does not distinguish a ratio from a number per second.
-func isRatioOf(values, requests []float64) bool {
-	const rounding = 0.05
-	for i, v := range values {
-		if failed := v * requests[i]; v > 1 || math.Abs(failed-math.Round(failed)) > rounding*min(1, failed) {
+// areRatios reports whether the series of a metric are fractions that mostly correspond to whole
+// numbers of requests. A name such as "error_rate" may also mean a number per second.
+func areRatios(group []*Prepared, requests [][]float64) bool {
+	const rounding = 0.02
+	majority := 0
+	for i, p := range group {
+		if p.Rate || slices.Max(p.Values) > 1 {
 			return false
 		}
+		for j, n := range requests[i] {
+			switch failed := p.Values[j] * n; {
+			case !isFractional(p.Values[j]):
+			case math.Abs(failed-math.Round(failed)) < rounding*min(1, failed):
+				majority++
+			default:
+				majority--
+			}
+		}
 	}
-	return slices.ContainsFunc(values, isFractional)
+	return majority > 0
 }
 
 // divideBy converts a number of errors to a ratio, unless there are more errors than requests.
 func (p *Prepared) divideBy(requests []float64) {
 	const rounding = 1.001
-	ratios, _ := p.eventsAt(p)
+	ratios := p.eventsAt(p)
 	for i, failed := range ratios {
 		if failed > requests[i]*rounding {
 			return
