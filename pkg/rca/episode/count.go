@@ -1,6 +1,10 @@
 package episode
 
-import "math"
+import (
+	"cmp"
+	"math"
+	"slices"
+)
 
 // recoveryEvidence is the log-likelihood ratio, about 1000 to 1, at which the baseline rate is
 // accepted again. The rarer the events of a run, the longer its recovery takes to show.
@@ -26,19 +30,41 @@ func (t tally) rate() float64 { return t.events / t.count }
 
 func (m *countModel) at(i int) tally { return tally{m.values[i] * m.count(i), m.count(i)} }
 
-func (m *countModel) fit(baseline []int) {
-	// The point with the most events is left out of the dispersion: one burst is not a pattern.
-	total := tally{events: 0.5, count: 1} // Jeffreys prior
-	for _, i := range baseline {
+func (m *countModel) sum(points []int) (total tally) {
+	for _, i := range points {
 		total = total.plus(m.at(i))
 	}
-	var squares, largest float64
+	return total
+}
+
+func (m *countModel) fit(baseline []int) {
+	baseline = m.withoutBursts(baseline)
+	observed := m.sum(baseline)
+	total := observed.plus(tally{events: 0.5, count: 1}) // Jeffreys prior
+	var squares float64
 	for _, i := range baseline {
 		residual := m.at(i).events - total.rate()*m.count(i)
-		squares, largest = squares+residual*residual, max(largest, residual*residual)
+		squares += residual * residual
 	}
-	m.dispersion = max(1, (squares-largest)/total.events)
-	m.rate = (total.events + math.Sqrt(m.dispersion*(total.events-0.5))) / total.count
+	m.dispersion = max(1, squares/total.events)
+	m.rate = (total.events + math.Sqrt(m.dispersion*observed.events)) / total.count
+}
+
+// withoutBursts removes a few points far above the rest, such as the errors during a start. They
+// would hide a later mild fault.
+func (m *countModel) withoutBursts(baseline []int) []int {
+	const burstEvents = 3
+	if m.sum(baseline).events <= burstEvents {
+		return baseline
+	}
+	sorted := slices.Clone(baseline)
+	slices.SortFunc(sorted, func(a, b int) int { return cmp.Compare(m.at(a).events, m.at(b).events) })
+	kept := len(sorted) - min(len(sorted)/4, m.sustained(minDuration))
+	rate := m.sum(sorted[:kept]).plus(tally{count: 1}).rate()
+	for kept < len(sorted) && m.at(sorted[kept]).events <= burstEvents+grossFactor*rate*m.count(sorted[kept]) {
+		kept++
+	}
+	return sorted[:kept]
 }
 
 func (m *countModel) minRate() float64 {

@@ -69,9 +69,9 @@ func (f *finder) episodes(t *track, runs []run, subject symptom.Episode) []Episo
 // snapshot.
 func (f *finder) onset(t *track, r run) evidence.Time {
 	start := t.rangeOf(r).Start
-	before := t.times[max(0, r.from-minBaseline)]
 	for _, k := range f.known {
-		if k.Start >= before && k.Contains(start) && start.Sub(before) > t.maxGap() {
+		normal := within(t.times, evidence.Range{Start: k.Start, End: start})
+		if k.Contains(start) && start <= f.snapshot.Range.Start && len(normal) < minBaseline {
 			return k.Start
 		}
 	}

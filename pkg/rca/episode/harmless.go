@@ -20,7 +20,7 @@ const (
 func (f *finder) isHarmless(p *series.Prepared, t *track, r run, e effect) bool {
 	during, gross := t.rangeOf(r), r.during >= grossFactor*max(r.before, e.increase)
 	warming := !gross && during.Duration() <= warmUp &&
-		f.changedNear(p.Entity, during.Start, evidence.Deploy, evidence.Restart, evidence.Scale)
+		f.changedNear(f.withDependencies(p.Entity), during.Start, evidence.Deploy, evidence.Restart, evidence.Scale)
 	switch {
 	case p.Class == series.CPU && p.Harmful == series.Up && cpuLimit(p) > 0 && r.during >= cpuSaturation*cpuLimit(p):
 		return warming // saturation is harmful even if load explains it
@@ -30,17 +30,30 @@ func (f *finder) isHarmless(p *series.Prepared, t *track, r run, e effect) bool 
 		return false
 	case p.Class == series.Latency:
 		return warming
-	case p.Class == series.Memory && !gross && during.Start.Sub(t.times[0]) < heapWarmUp:
+	case p.Class == series.Memory && r.during < grossFactor*r.before && during.Start.Sub(t.times[0]) < heapWarmUp:
 		return true
 	}
 	return warming && p.Class != series.Errors || followsLoad(f.traffic[p.Entity], t, r, e)
 }
 
-// changedNear reports whether an entity had a change of one of the kinds shortly before t.
-func (f *finder) changedNear(entity string, t evidence.Time, kinds ...evidence.ChangeKind) bool {
+// withDependencies returns an entity and all that it calls, directly or not.
+func (f *finder) withDependencies(entity string) []string {
+	entities := []string{entity}
+	for i := 0; i < len(entities); i++ {
+		for _, e := range f.snapshot.Edges {
+			if e.Caller == entities[i] && !slices.Contains(entities, e.Callee) {
+				entities = append(entities, e.Callee)
+			}
+		}
+	}
+	return entities
+}
+
+// changedNear reports whether one of the entities had a change of the given kinds shortly before t.
+func (f *finder) changedNear(entities []string, t evidence.Time, kinds ...evidence.ChangeKind) bool {
 	near := evidence.Range{Start: t.Add(-warmUp / 2), End: t.Add(2 * Resolution)}
 	return slices.ContainsFunc(f.snapshot.Changes, func(c evidence.Change) bool {
-		return c.Entity == entity && near.Contains(c.Time) && slices.Contains(kinds, c.Kind)
+		return near.Contains(c.Time) && slices.Contains(entities, c.Entity) && slices.Contains(kinds, c.Kind)
 	})
 }
 
@@ -99,4 +112,22 @@ func (t *track) recurrence(r run) float64 {
 		}
 	}
 	return 1 + math.Pow(excursions, 2)/3
+}
+
+// discountNoise lowers the significance of episodes in a system whose series have heavier tails than
+// the model assumes. The evidence for that is the number of entities with weak episodes at other
+// times; the largest of n such episodes grows with the logarithm of n.
+func discountNoise(episodes []Episode, threshold float64) {
+	const tolerated = 2
+	weak := slices.DeleteFunc(slices.Clone(episodes), func(e Episode) bool { return e.Significance >= threshold })
+	noisy := map[string]bool{}
+	for i := range episodes {
+		clear(noisy)
+		for _, w := range weak {
+			if !w.Range.Overlaps(episodes[i].Range) {
+				noisy[w.Entity] = true
+			}
+		}
+		episodes[i].Significance /= 1 + math.Log10(max(1, float64(len(noisy))/tolerated))
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/flow"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -46,7 +47,7 @@ func (f *finder) logSeries() (errors, ordinary map[string][]*evidence.Series) {
 	isError := map[string]bool{}
 	for i := range f.snapshot.Templates {
 		t := &f.snapshot.Templates[i]
-		isError[t.ID] = t.Severity >= 17
+		isError[t.ID] = flow.IsFailure(t)
 	}
 	errors, ordinary = map[string][]*evidence.Series{}, map[string][]*evidence.Series{}
 	for i := range f.snapshot.Series {

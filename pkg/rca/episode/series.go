@@ -26,6 +26,8 @@ const (
 	cpuIncrease = 0.1
 	// cpuSaturation is the utilization from which queueing delay grows steeply.
 	cpuSaturation = 0.8
+	// memoryIncrease, in bytes, exceeds the young generation of a small heap.
+	memoryIncrease = 48 << 20
 	// queueIncrease is a number of waiting messages or requests that one batch does not reach.
 	queueIncrease = 10
 	// resourceDuration exceeds the usual bursts of compilation, collection and flushing.
@@ -34,7 +36,7 @@ const (
 
 // inSeries returns the episodes of metrics and of series derived from spans.
 func (f *finder) inSeries(prepared []series.Prepared) []Episode {
-	var episodes []Episode
+	var counted, gauged []Episode
 	rules := newRules(prepared)
 	for i := range prepared {
 		p := &prepared[i]
@@ -47,11 +49,20 @@ func (f *finder) inSeries(prepared []series.Prepared) []Episode {
 			runs := f.scan(t, modelOf(p, t, e), func(r run) bool { return f.isHarmless(p, t, r, e) })
 			if !describesRequests(p) {
 				runs = withoutPeriodic(t, runs)
+			} else if t.step >= minDuration && len(p.Counts) > 0 {
+				// Distant samples would join consecutive faults that spans distinguish.
+				runs = slices.DeleteFunc(runs, func(r run) bool { return p.Source == evidence.Metrics && f.activity.isTraced(p.Entity, t.rangeOf(r)) })
 			}
-			episodes = append(episodes, f.episodes(t, runs, symptom.Episode{Kind: p.Kind, Entity: p.Entity, Peer: p.Peer})...)
+			found := f.episodes(t, runs, symptom.Episode{Kind: p.Kind, Entity: p.Entity, Peer: p.Peer})
+			if len(p.Counts) > 0 {
+				counted = append(counted, found...)
+			} else {
+				gauged = append(gauged, found...)
+			}
 		}
 	}
-	return episodes
+	discountNoise(gauged, Threshold(len(f.snapshot.Series)))
+	return append(counted, gauged...)
 }
 
 func modelOf(p *series.Prepared, t *track, e effect) model {
@@ -91,8 +102,8 @@ type rules struct {
 	// metrics are not scanned.
 	measured         map[string]bool
 	hasServerLatency bool
-	// usual has the upper quartile of the initial levels of each resource metric across its series. It gives a scale
-	// to metrics without a unit: an idle process that triples its usage is still idle.
+	// usual has the upper quartile of the initial levels of the series of each resource metric. It
+	// gives a scale to metrics without a unit: an idle process that triples its usage is still idle.
 	usual map[string]float64
 	// median is like usual, for latencies, which differ much more between entities.
 	median map[string]float64
@@ -138,6 +149,8 @@ func (r rules) effect(p *series.Prepared) (effect, bool) {
 		return effect{grossFactor, 0, resourceDuration}, true
 	case p.Class == series.CPU:
 		return effect{cpuFactor, max(r.usual[p.Name]/2, cpuIncrease*fullCPU(p)), resourceDuration}, true
+	case p.Class == series.Memory && (p.Unit == "By" || strings.HasSuffix(p.Name, "bytes")):
+		return effect{memoryFactor, max(memoryIncrease, r.usual[p.Name]*(memoryFactor-1)), minDuration}, true
 	case p.Class == series.Memory:
 		return effect{memoryFactor, r.usual[p.Name] / 2 * (memoryFactor - 1), resourceDuration}, true
 	case p.Class == series.Lag, p.Class == series.Pool:

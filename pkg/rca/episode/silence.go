@@ -15,6 +15,11 @@ const (
 	// pauseFactor times the longest earlier pause of the entity.
 	minSilence  = 30 * time.Second
 	pauseFactor = 3
+	// minCalleeSilence applies to an entity with callers, which also pauses when they do. If it is
+	// down, their errors show it sooner.
+	minCalleeSilence = 90 * time.Second
+	// maxPauses limits the multiples of the longest pause that count as evidence.
+	maxPauses = 12
 	// minActive is the number of windows with data that shows that an entity sends continuously.
 	minActive = 10
 )
@@ -49,6 +54,14 @@ func newActivity(s *evidence.Snapshot) activity {
 		own[source], a.all[source] = union(own[source], series.Times), union(a.all[source], series.Times)
 	}
 	return a
+}
+
+// isTraced reports whether an entity has spans in most windows of r and of the minutes before it.
+func (a activity) isTraced(entity string, r evidence.Range) bool {
+	isDense := func(r evidence.Range) bool {
+		return 2*len(within(a.byEntity[entity][evidence.Spans], r)) >= int(r.Duration()/Resolution)
+	}
+	return isDense(r) && isDense(evidence.Range{Start: r.Start.Add(-2 * time.Minute), End: r.Start})
 }
 
 // union merges two sorted sets.
@@ -102,12 +115,18 @@ func (f *finder) silencesOf(entity string, source evidence.Source) []Episode {
 		}
 		silent, length := f.activeDuring(source, gap, step)
 		established := i+1 >= minActive && last.Sub(times[0]) >= absent
-		if !established || length < max(minSilence, pauseFactor*pause) || f.isIdle(entity, silent) {
+		if !established || length < pauseFactor*pause || length < f.shortestSilence(entity) || f.isIdle(entity, silent) {
 			pause = max(pause, length)
 			continue
 		}
+		for _, k := range f.known {
+			// The snapshot may lack the margin between a known incident and its baseline.
+			if silent.Contains(k.Start) && k.Start.Sub(last) <= 2*step {
+				silent.Start = k.Start
+			}
+		}
 		// A pause longer than all i earlier ones has a probability of 1/(i+1).
-		significance := min(2*maxIndependent, float64(length)/float64(pause)) * math.Log10(float64(i+1))
+		significance := min(maxPauses, float64(length)/float64(pause)) * math.Log10(float64(i+1))
 		episodes = append(episodes, Episode{symptom.Episode{
 			Kind: symptom.Silence, Entity: entity, Range: silent, Ongoing: i+1 == len(times), Significance: significance,
 		}, step})
@@ -131,10 +150,17 @@ func (f *finder) activeDuring(source evidence.Source, gap evidence.Range, step t
 	return evidence.Range{Start: gap.Start, End: previous}, length
 }
 
+func (f *finder) shortestSilence(entity string) time.Duration {
+	if slices.ContainsFunc(f.snapshot.Edges, func(e evidence.Edge) bool { return !e.Async && e.Callee == entity }) {
+		return minCalleeSilence
+	}
+	return minSilence
+}
+
 // isIdle reports whether an entity was scaled down, or kept sending another signal and so had no
 // work. A consumer is not idle: it can stop processing without any caller noticing.
 func (f *finder) isIdle(entity string, silent evidence.Range) bool {
-	if f.changedNear(entity, silent.Start, evidence.Scale) {
+	if f.changedNear([]string{entity}, silent.Start, evidence.Scale) {
 		return true
 	}
 	inner := evidence.Range{Start: silent.Start.Add(2 * Resolution), End: silent.End.Add(-2 * Resolution)}

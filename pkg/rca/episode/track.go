@@ -136,7 +136,7 @@ type model interface {
 func (f *finder) scan(t *track, m model, harmless func(run) bool) []run {
 	var runs []run
 	baseline, fitted := make([]int, 0, len(t.times)), 0
-	for i := 0; i < len(t.times); {
+	for i := f.firstNormal(t); i < len(t.times); {
 		// Fitting only after the baseline has grown by a quarter keeps the cost linear, and keeps
 		// the beginning of a gradual fault out of the model.
 		if n := len(baseline); n >= minBaseline && n-fitted > min(fitted, maxBaseline)/4 {
@@ -162,6 +162,18 @@ func (f *finder) scan(t *track, m model, harmless func(run) bool) []run {
 		i = r.to
 	}
 	return runs
+}
+
+// firstNormal returns the index of the first point after a known incident in which t begins, or 0 if
+// there is no such incident or too little data after it.
+func (f *finder) firstNormal(t *track) int {
+	first := 0
+	for _, k := range f.known {
+		if after, _ := slices.BinarySearch(t.times, k.End+1); len(t.times)-after > 2*minBaseline && k.Contains(t.times[first]) {
+			first = after
+		}
+	}
+	return first
 }
 
 // quantile interpolates the q-quantile of sorted, which must not be empty.

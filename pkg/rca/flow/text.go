@@ -12,7 +12,7 @@ import (
 )
 
 // OTLP severity numbers.
-const severityInfo, severityWarn = 9, 13
+const severityInfo, severityWarn, severityError = 9, 13, 17
 
 const maxQuoteBytes = 200
 
@@ -36,6 +36,14 @@ func isProblem(t *evidence.Template) bool {
 		return level[1] == ""
 	}
 	return failurePattern.MatchString(t.Text)
+}
+
+// IsFailure reports whether a template is an error, or a warning about a failure or a timeout.
+func IsFailure(t *evidence.Template) bool {
+	if t.Severity >= severityWarn && t.Severity < severityError {
+		return failurePattern.MatchString(t.Text) || timeoutPattern.MatchString(t.Text)
+	}
+	return isProblem(t)
 }
 
 func isDebug(t *evidence.Template) bool { return t.Severity != 0 && t.Severity < severityInfo }

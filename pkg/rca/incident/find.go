@@ -52,7 +52,7 @@ type finder struct {
 // differ, and a group is split if its diagnosis has several independent faults.
 func Find(in Input) []Diagnosed {
 	f := newFinder(in)
-	all := episode.Find(in.Snapshot, in.Prepared, f.abnormal)
+	all := episode.Find(in.Snapshot, in.Prepared, in.knownRanges())
 	for _, e := range in.Episodes {
 		// The number of tests on traces does not depend on the number of series.
 		e.Significance += f.threshold - flow.Threshold
@@ -94,6 +94,18 @@ func (f *finder) focus(r evidence.Range) []string {
 		return nil
 	}
 	return []string{location(during[0])}
+}
+
+// knownRanges returns the times of the known incidents. An ongoing one lasts at least until the
+// range of the snapshot begins.
+func (in Input) knownRanges() []evidence.Range {
+	ranges := make([]evidence.Range, len(in.Known))
+	for i, k := range in.Known {
+		if ranges[i] = k.Window.Fault; k.Ongoing {
+			ranges[i].End = max(ranges[i].End, in.Snapshot.Range.Start)
+		}
+	}
+	return ranges
 }
 
 func newFinder(in Input) *finder {

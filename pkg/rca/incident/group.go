@@ -77,6 +77,14 @@ func (es episodes) quantile(q float64, timeOf func(episode.Episode) evidence.Tim
 	return times[int(q*float64(len(times)-1))]
 }
 
+// ongoing reports whether the last symptoms of a set that is not empty may continue. A series with
+// few requests takes long to show a recovery, so it is enough if most of those that ended last do.
+func (es episodes) ongoing() bool {
+	end := es.quantile(1, endOf)
+	last := es.filter(func(e episode.Episode) bool { return end.Sub(e.Range.End) < 2*episode.Resolution })
+	return 3*len(last.filter(isOngoing)) >= len(last)
+}
+
 func startOf(e episode.Episode) evidence.Time { return e.Range.Start }
 func endOf(e episode.Episode) evidence.Time   { return e.Range.End }
 func isOngoing(e episode.Episode) bool        { return e.Ongoing }
@@ -104,10 +112,16 @@ func (f *finder) newGroup(es episodes) *group {
 	fine := significant.finest()
 	// Noise just before a fault moves the start of a few episodes, so the earliest is too early.
 	g := &group{episodes: es, step: fine.step(), fault: evidence.Range{Start: fine.quantile(0.25, startOf)}}
+	// Series count a request when it ends, which is late if it timed out. Traces show when it began.
+	for _, e := range es {
+		if e.Kind == symptom.ErrorOrigin && f.isDecisive(e) && g.fault.Start.Sub(e.Range.Start) > 2*episode.Resolution {
+			g.fault.Start = e.Range.Start
+		}
+	}
 	// A runtime may keep its memory long after a fault.
 	significant = significant.prefer(func(e episode.Episode) bool { return e.Kind != symptom.Memory })
 	fine = significant.finest()
-	g.fault.End, g.ongoing = fine.quantile(1, endOf), slices.ContainsFunc(fine, isOngoing)
+	g.fault.End, g.ongoing = fine.quantile(1, endOf), fine.ongoing()
 	if last := significant.quantile(1, endOf); g.ongoing && last.Sub(g.fault.End) > time.Minute {
 		// The precise signal has ended, and another one shows the rest of the fault.
 		g.fault.End = last

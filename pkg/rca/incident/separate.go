@@ -63,6 +63,11 @@ func (f *finder) ownerOf(g *group, active []*group) *group {
 		// Metrics are averaged over different periods, so the symptoms of one fault begin far apart.
 		return latest
 	}
+	if !slices.ContainsFunc(g.episodes, func(e episode.Episode) bool {
+		return e.Kind != symptom.Memory || len(latest.episodes.at(e.Entity)) == 0
+	}) {
+		return latest // the backlog of an affected entity uses memory
+	}
 	var owner *group
 	for _, d := range f.faultsIn(g.opening) {
 		cause := causeOf(d)
@@ -77,7 +82,7 @@ func (f *finder) ownerOf(g *group, active []*group) *group {
 			return nil
 		}
 	}
-	if owner == nil && latest.fault.End >= g.fault.Start {
+	if owner == nil && g.fault.Start.Sub(latest.fault.End) <= g.step {
 		return latest
 	}
 	return owner
@@ -140,7 +145,7 @@ func (f *finder) handOver(a, g *group) {
 	a.cause = f.initialCause(a)
 	core, end := f.core(a), min(a.fault.End, g.fault.Start)
 	if f.lastsInto(a, g) {
-		if slices.ContainsFunc(core, isOngoing) {
+		if core.ongoing() {
 			return
 		}
 		end = min(a.fault.End, core.quantile(1, endOf))
@@ -175,7 +180,8 @@ func (f *finder) splitSimultaneous(g *group, others []*group) []*group {
 		part.cause, part.opening = cause, g.fault
 		g.episodes, g.cause, split = rest, primary, append(split, part)
 	}
-	if len(split) > 0 {
+	// If another fault accounts for the last symptoms, g ends with those of its own cause.
+	if slices.ContainsFunc(split, func(part *group) bool { return g.fault.End.Sub(part.fault.End) <= g.tolerance() }) {
 		remaining := f.newGroup(f.core(g))
 		g.opening, g.ongoing = g.fault, remaining.ongoing
 		g.fault.End = max(remaining.fault.End, g.fault.Start.Add(g.step))

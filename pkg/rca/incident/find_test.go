@@ -1,0 +1,212 @@
+package incident_test
+
+import (
+	"fmt"
+	"math"
+	"reflect"
+	"testing"
+
+	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/incident"
+)
+
+func (s *system) analyze(known ...incident.Known) []rca.Incident {
+	return rca.Analyze(&s.Snapshot, rca.Model{}, known...)
+}
+
+func TestOneIncidentPerFault(t *testing.T) {
+	api, db := healthy("api"), healthy("db")
+	for name, test := range map[string]struct {
+		api, db service
+		want    []outcome
+	}{
+		"resolved":          {api, db.slow(100, 160), []outcome{{"db", 100, 160}}},
+		"ongoing":           {api, db.slow(60, ongoing), []outcome{{"db", 60, ongoing}}},
+		"relapse":           {api, db.slow(100, 160).slow(180, 240), []outcome{{"db", 100, 240}}},
+		"repeated":          {api, db.slow(100, 150).slow(200, 250).slow(300, 350), []outcome{{"db", 100, 150}, {"db", 200, 250}, {"db", 300, 350}}},
+		"escalating":        {api, db.slow(100, 240).failing(0.5, 160, 240), []outcome{{"db", 100, 240}}},
+		"consecutive":       {api.failing(0.5, 160, ongoing), db.slow(100, 160), []outcome{{"db", 100, 160}, {"api", 160, ongoing}}},
+		"same symptom":      {api.slow(160, 220), db.slow(100, 160), []outcome{{"db", 100, 160}, {"api", 160, 220}}},
+		"same service":      {api, db.slow(100, 160).failing(0.5, 160, 220), []outcome{{"db", 100, 160}, {"db", 160, 220}}},
+		"overlapping":       {api.failing(0.5, 160, 300), db.slow(100, 220), []outcome{{"db", 100, 220}, {"api", 160, 300}}},
+		"nested":            {api.failing(0.5, 160, 220), db.slow(100, ongoing), []outcome{{"db", 100, ongoing}, {"api", 160, 220}}},
+		"simultaneous":      {api.failing(0.5, 100, 200), db.slow(100, 200), []outcome{{"db", 100, 200}, {"api", 100, 200}}},
+		"errors at startup": {api.failing(1, 0, 15).failing(0.1, 100, 160), db, []outcome{{"api", 100, 160}}},
+		"brief pauses":      {api.slow(100, 115).failing(1, 200, 210), db.slow(300, 310), nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSystem(400)
+			s.chain(constant(10), healthy("web"), test.api, test.db)
+			check(t, s.analyze(), test.want...)
+		})
+	}
+}
+
+func TestMildFaultOpensEarlyAndKeepsItsOnset(t *testing.T) {
+	for end := 85; end <= 200; end += 25 {
+		s := newSystem(end)
+		s.chain(constant(3), healthy("web"), healthy("api").failing(0.12, 60, ongoing))
+		check(t, s.analyze(), outcome{"api", 60, ongoing})
+	}
+}
+
+func TestMetricsAlone(t *testing.T) {
+	for name, test := range map[string]struct {
+		metric    string
+		step, end int
+		value     curve
+		want      []outcome
+	}{
+		"CPU":             {"cpu", 1, 600, constant(3).with(40, 300, ongoing), []outcome{{"api", 300, ongoing}}},
+		"memory":          {"rss", 10, 600, constant(1e8).with(4e8, 300, 500), []outcome{{"api", 300, 500}}},
+		"two points":      {"latency", 300, 18000, constant(80).with(240, 15000, 15600), []outcome{{"api", 15150, 15600}}},
+		"first errors":    {"error_ratio", 300, 18000, constant(0).with(0.02, 15000, 15600), []outcome{{"api", 15150, 15600}}},
+		"lag":             {"consumer_lag", 10, 600, constant(2).with(900, 300, ongoing), []outcome{{"api", 300, ongoing}}},
+		"one point":       {"latency", 300, 18000, constant(80).with(800, 15000, 15300), nil},
+		"improvement":     {"latency", 5, 600, constant(80).with(8, 300, ongoing), nil},
+		"idle CPU":        {"cpu.utilization", 5, 600, constant(0.002).with(0.03, 300, ongoing), nil},
+		"sawtooth memory": {"heap", 5, 1800, func(t int) float64 { return float64(100 + t%400) }, nil},
+		"periodic job":    {"cpu", 5, 1400, func(t int) float64 { return constant(1).with(20, 250, 350)(t % 400) }, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSystem(test.end)
+			s.gauge("api", test.metric, test.step, test.value)
+			s.gauge("web", test.metric, test.step, constant(test.value(0)))
+			check(t, s.analyze(), test.want...)
+		})
+	}
+}
+
+func TestLogsAlone(t *testing.T) {
+	s := newSystem(300)
+	s.log("web", "INFO served <*>", constant(10))
+	s.log("web", "ERROR invalid coupon <*>", constant(0.4))
+	s.log("web", "INFO cache refreshed", constant(0).with(5, 60, 120))
+	s.log("api", "INFO stored <*>", constant(10))
+	s.log("api", "ERROR cannot write <*>", constant(0).with(1, 150, 210))
+	check(t, s.analyze(), outcome{"api", 150, 210})
+}
+
+func TestTrafficGrowthIsHarmless(t *testing.T) {
+	s := newSystem(600)
+	growing := func(v float64) curve { return constant(v).with(5*v, 300, ongoing) }
+	s.chain(growing(10), healthy("api").failing(0.1, 0, ongoing))
+	s.gauge("api", "cpu.utilization", 5, growing(0.1))
+	s.log("api", "ERROR invalid coupon <*>", growing(1))
+	check(t, s.analyze())
+}
+
+func TestWarmUpIsHarmlessUnlessItLasts(t *testing.T) {
+	for end, want := range map[int][]outcome{240: nil, ongoing: {{"api", 200, ongoing}}} {
+		s := newSystem(400)
+		s.chain(constant(10), healthy("web"), service{"api", constant(0.02).with(0.06, 200, end), constant(0)})
+		s.Changes = []evidence.Change{{Time: at(200), Kind: evidence.Deploy, Entity: "api", Version: "2", Previous: "1"}}
+		check(t, s.analyze(), want...)
+	}
+}
+
+func TestSilence(t *testing.T) {
+	steady := constant(10)
+	stops := steady.with(0, 100, ongoing)
+	for name, test := range map[string]struct {
+		web, worker curve
+		changes     []evidence.Change
+		want        []outcome
+	}{
+		"stops":           {web: steady, worker: stops, want: []outcome{{"worker", 100, ongoing}}},
+		"resumes":         {web: steady, worker: steady.with(0, 100, 200), want: []outcome{{"worker", 100, 200}}},
+		"restarts":        {web: steady, worker: steady.with(0, 100, 120)},
+		"end of a replay": {web: steady.with(0, 110, ongoing), worker: stops},
+		"gap in all data": {web: steady.with(0, 100, 300), worker: steady.with(0, 100, 305)},
+		"cron job":        {web: steady, worker: func(t int) float64 { return steady.with(0, 20, ongoing)(t % 120) }},
+		"single job":      {web: steady, worker: constant(0).with(10, 200, 300)},
+		"scaled to zero":  {web: steady, worker: stops, changes: []evidence.Change{{Time: at(95), Kind: evidence.Scale, Entity: "worker"}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSystem(600)
+			s.chain(test.web, healthy("web"))
+			s.chain(test.worker, healthy("worker"))
+			s.Changes = test.changes
+			check(t, s.analyze(), test.want...)
+		})
+	}
+}
+
+func TestLongOutageKeepsItsOnsetAndBaseline(t *testing.T) {
+	for name, build := range map[string]func(*system, curve){
+		"slow":    func(s *system, rate curve) { s.chain(rate, healthy("api").slow(120, ongoing)) },
+		"failing": func(s *system, rate curve) { s.chain(rate, healthy("api").failing(0.3, 120, ongoing)) },
+		"silent":  func(s *system, rate curve) { s.chain(rate.with(0, 120, ongoing), healthy("api")) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			var known []incident.Known
+			for end := 300; end <= 1800; end += 150 {
+				// The snapshot has the baseline and the last five minutes.
+				s, rate := newSystem(end), constant(10).with(0, 115, end-300)
+				s.Range.Start = at(end - 60)
+				s.chain(rate, healthy("web"))
+				build(s, rate)
+				found := s.analyze(known...)
+				if check(t, found, outcome{"api", 120, ongoing}); t.Failed() {
+					t.Fatalf("at second %d", end)
+				}
+				known = []incident.Known{{Window: found[0].Window, Ongoing: true}}
+			}
+		})
+	}
+}
+
+func TestImpactCountsEachRequestOnce(t *testing.T) {
+	entities := []string{"api", "web"}
+	for _, test := range []struct {
+		api      service
+		impact   incident.Impact
+		severity incident.Severity
+	}{
+		{healthy("api").failing(0.1, 0, ongoing).failing(0.6, 100, 160), incident.Impact{Entities: entities, Requests: 6000, Failed: 3000}, incident.Critical},
+		{healthy("api").slow(100, 160), incident.Impact{Entities: entities, Requests: 6000, Slowed: 6000}, incident.Major},
+		{healthy("api").failing(0.01, 100, 160), incident.Impact{Entities: entities, Requests: 6000, Failed: 60}, incident.Minor},
+	} {
+		s := newSystem(200)
+		s.chain(constant(100), healthy("web"), test.api, healthy("db"))
+		found := s.analyze()
+		if len(found) != 1 {
+			t.Fatalf("got %d incidents, want 1", len(found))
+		}
+		if got := found[0]; !reflect.DeepEqual(got.Impact, test.impact) || got.Severity != test.severity {
+			t.Errorf("got %s: %v, want %s: %v", got.Severity, got.Impact, test.severity, test.impact)
+		}
+	}
+}
+
+// noisySystem returns healthy series whose logarithms are autoregressive, with a standard deviation
+// of 0.25 and innovations from a t distribution with 3 degrees of freedom.
+func noisySystem(series, points, step int) *system {
+	s := newSystem(points * step)
+	normal := s.random.NormFloat64
+	for i := range series {
+		correlation, state := 0.95*s.random.Float64(), 0.0
+		s.gauge(fmt.Sprint("service", i/3), []string{"latency", "cpu", "memory"}[i%3], step, func(int) float64 {
+			innovation := normal() / math.Hypot(normal(), math.Hypot(normal(), normal()))
+			state = correlation*state + 0.25*math.Sqrt(1-correlation*correlation)*innovation
+			return math.Exp(state)
+		})
+	}
+	return s
+}
+
+func TestFalseIncidentsDoNotGrowWithSeries(t *testing.T) {
+	for _, n := range []int{30, 300, 3000} {
+		s := noisySystem(n, 120, window)
+		s.gauge("api", "latency", window, constant(1).with(5, 400, ongoing))
+		check(t, s.analyze(), outcome{"api", 400, ongoing})
+	}
+}
+
+func BenchmarkAnalyzeHealthy(b *testing.B) {
+	s := noisySystem(500, 600, window)
+	for b.Loop() {
+		s.analyze()
+	}
+}
