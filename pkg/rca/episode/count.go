@@ -19,6 +19,8 @@ type countModel struct {
 	rate float64
 	// dispersion is the variance relative to that of independent events, at least 1.
 	dispersion float64
+	// observed is the total count of the baseline.
+	observed float64
 }
 
 // tally is a number of events and the count among which they occurred.
@@ -46,7 +48,7 @@ func (m *countModel) fit(baseline []int) {
 		residual := m.at(i).events - total.rate()*m.count(i)
 		squares += residual * residual
 	}
-	m.dispersion = max(1, squares/total.events)
+	m.dispersion, m.observed = max(1, squares/total.events), total.count
 	m.rate = (total.events + math.Sqrt(m.dispersion*observed.events)) / total.count
 }
 
@@ -130,5 +132,6 @@ func (m *countModel) significance(r run) float64 {
 	for i := r.from; i < r.to; i++ {
 		total = total.plus(tally{min(m.values[i], limit) * m.count(i), m.count(i)})
 	}
-	return m.evidence(total, max(total.rate(), m.minRate())) / math.Ln10
+	// A run that is longer than the baseline does not make the normal rate more certain.
+	return min(1, m.observed/total.count) * m.evidence(total, max(total.rate(), m.minRate())) / math.Ln10
 }

@@ -24,6 +24,8 @@ type Episode struct {
 	symptom.Episode
 	// Step is the sampling interval, and so the uncertainty of both ends of Range.
 	Step time.Duration
+	// Gauge is true for a metric without event counts, which may be an average over Smoothing.
+	Gauge bool
 }
 
 // Threshold returns the significance that opens an incident in a system with n series. It grows with
@@ -56,7 +58,7 @@ func Find(s *evidence.Snapshot, prepared []series.Prepared, known []evidence.Ran
 func (f *finder) episodes(t *track, runs []run, subject symptom.Episode) []Episode {
 	var episodes []Episode
 	for _, r := range runs {
-		e := Episode{subject, t.step}
+		e := Episode{Episode: subject, Step: t.step, Gauge: len(t.counts) == 0}
 		e.Range, e.Significance = t.rangeOf(r), r.significance
 		e.Range.Start = f.onset(t, r)
 		e.Ongoing = r.open && !f.hasStopped(t)

@@ -56,12 +56,14 @@ type levelModel struct {
 	outlier float64
 	// saturated is the value from which a resource is exhausted, or +Inf.
 	saturated float64
+	// leak is the increase from which a multiple of the normal memory usage is a leak, or +Inf.
+	leak float64
 	// independence is the information of a point relative to an uncorrelated one, 0 to 1.
 	independence float64
 }
 
 func newLevelModel(t *track, e effect) *levelModel {
-	m := &levelModel{track: t, effect: e, saturated: math.Inf(1), offset: e.increase / 4, logs: make([]float64, len(t.values))}
+	m := &levelModel{track: t, effect: e, saturated: math.Inf(1), leak: math.Inf(1), offset: e.increase / 4, logs: make([]float64, len(t.values))}
 	if m.offset == 0 && slices.ContainsFunc(t.values, func(v float64) bool { return v <= 0 }) {
 		m.offset = smallestPositive(t.values)
 	}
@@ -211,7 +213,8 @@ func (m *levelModel) significance(r run) float64 {
 		independent = min(limit, 1+float64(k-1)*m.independence)
 		best = max(best, -independent*math.Log10(distribution.Survival(scores[len(scores)-k])))
 	}
-	if best > 0 && r.during >= m.saturated {
+	leaks := slices.Max(m.values[r.from:r.to]) > max(grossFactor*m.typical, m.typical+m.leak)
+	if best > 0 && (r.during >= m.saturated || leaks) {
 		best += saturationEvidence
 	}
 	return best

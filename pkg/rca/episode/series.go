@@ -73,7 +73,14 @@ func modelOf(p *series.Prepared, t *track, e effect) model {
 	if p.Class == series.CPU && p.Harmful == series.Up && cpuLimit(p) > 0 {
 		m.saturated = cpuSaturation * cpuLimit(p)
 	}
+	if isMemoryBytes(p) {
+		m.leak = grossFactor * memoryIncrease
+	}
 	return m
+}
+
+func isMemoryBytes(p *series.Prepared) bool {
+	return p.Class == series.Memory && (p.Unit == "By" || strings.HasSuffix(p.Name, "bytes"))
 }
 
 // columns returns the values of p to scan, oriented so that an increase is harmful. The median of a
@@ -149,8 +156,8 @@ func (r rules) effect(p *series.Prepared) (effect, bool) {
 		return effect{grossFactor, 0, resourceDuration}, true
 	case p.Class == series.CPU:
 		return effect{cpuFactor, max(r.usual[p.Name]/2, cpuIncrease*fullCPU(p)), resourceDuration}, true
-	case p.Class == series.Memory && (p.Unit == "By" || strings.HasSuffix(p.Name, "bytes")):
-		return effect{memoryFactor, max(memoryIncrease, r.usual[p.Name]*(memoryFactor-1)), minDuration}, true
+	case isMemoryBytes(p):
+		return effect{memoryFactor, max(memoryIncrease, r.usual[p.Name]/2*(memoryFactor-1)), minDuration}, true
 	case p.Class == series.Memory:
 		return effect{memoryFactor, r.usual[p.Name] / 2 * (memoryFactor - 1), resourceDuration}, true
 	case p.Class == series.Lag, p.Class == series.Pool:

@@ -26,6 +26,8 @@ func (es episodes) filter(keep func(episode.Episode) bool) episodes {
 	return slices.DeleteFunc(slices.Clone(es), func(e episode.Episode) bool { return !keep(e) })
 }
 
+func (es episodes) all(test func(episode.Episode) bool) bool { return len(es.filter(test)) == len(es) }
+
 // prefer is like filter, but returns es instead of an empty set.
 func (es episodes) prefer(keep func(episode.Episode) bool) episodes {
 	if kept := es.filter(keep); len(kept) > 0 {
@@ -87,6 +89,7 @@ func (es episodes) ongoing() bool {
 
 func startOf(e episode.Episode) evidence.Time { return e.Range.Start }
 func endOf(e episode.Episode) evidence.Time   { return e.Range.End }
+func isGauge(e episode.Episode) bool          { return e.Gauge }
 func isOngoing(e episode.Episode) bool        { return e.Ongoing }
 
 // group is a candidate incident.
@@ -100,6 +103,8 @@ type group struct {
 	step time.Duration
 	// cause is the entity that identifies the fault of the group among simultaneous ones, if known.
 	cause string
+	// background, if set, is the time of an earlier fault that hides this one unless it is the baseline.
+	background evidence.Range
 }
 
 // tolerance returns the difference below which two times of the group are considered the same.
@@ -122,10 +127,13 @@ func (f *finder) newGroup(es episodes) *group {
 	significant = significant.prefer(func(e episode.Episode) bool { return e.Kind != symptom.Memory })
 	fine = significant.finest()
 	g.fault.End, g.ongoing = fine.quantile(1, endOf), fine.ongoing()
-	if last := significant.quantile(1, endOf); g.ongoing && last.Sub(g.fault.End) > time.Minute {
+	outlasts := func(e episode.Episode) bool {
+		later := e.Range.End.Sub(g.fault.End)
+		return later > time.Minute+e.Step || g.ongoing && later > time.Minute
+	}
+	if slices.ContainsFunc(significant, outlasts) {
 		// The precise signal has ended, and another one shows the rest of the fault.
-		g.fault.End = last
-		g.ongoing = slices.ContainsFunc(significant, func(e episode.Episode) bool { return e.Ongoing && e.Range.End == last })
+		g.fault.End, g.ongoing = significant.quantile(1, endOf), significant.ongoing()
 	}
 	g.fault.End = max(g.fault.End, g.fault.Start.Add(g.step))
 	return g

@@ -2,6 +2,7 @@ package incident
 
 import (
 	"slices"
+	"time"
 
 	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -9,8 +10,12 @@ import (
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
-// maxRelapse is the longest pause between the symptoms of one fault.
-const maxRelapse = 5 * episode.Resolution
+const (
+	// maxRelapse is the longest pause between the symptoms of one fault.
+	maxRelapse = 5 * episode.Resolution
+	// maxSpread is the time in which a fault fills the queues and pools of its callers.
+	maxSpread = 3 * time.Minute
+)
 
 // reach returns the time in which new symptoms may belong to g.
 func (g *group) reach() evidence.Range {
@@ -56,17 +61,8 @@ func (f *finder) ownerOf(g *group, active []*group) *group {
 		return nil
 	}
 	latest := active[len(active)-1]
-	if g.fault.Start.Sub(latest.fault.Start) <= max(latest.tolerance(), g.tolerance()) {
+	if g.trails(latest) {
 		return latest
-	}
-	if len(f.Snapshot.Traces) == 0 && latest.fault.End > g.fault.Start && g.fault.Start.Sub(latest.fault.Start) <= episode.Smoothing {
-		// Metrics are averaged over different periods, so the symptoms of one fault begin far apart.
-		return latest
-	}
-	if !slices.ContainsFunc(g.episodes, func(e episode.Episode) bool {
-		return e.Kind != symptom.Memory || len(latest.episodes.at(e.Entity)) == 0
-	}) {
-		return latest // the backlog of an affected entity uses memory
 	}
 	var owner *group
 	for _, d := range f.faultsIn(g.opening) {
@@ -82,10 +78,51 @@ func (f *finder) ownerOf(g *group, active []*group) *group {
 			return nil
 		}
 	}
+	if f.isHidden(g, active) {
+		return nil
+	}
 	if owner == nil && g.fault.Start.Sub(latest.fault.End) <= g.step {
 		return latest
 	}
 	return owner
+}
+
+// trails reports whether g has late symptoms of a, whatever their diagnosis.
+func (g *group) trails(a *group) bool {
+	delay := g.fault.Start.Sub(a.fault.Start)
+	// Gauges are averaged over different periods, so the symptoms of one fault begin far apart.
+	smoothed := delay <= episode.Smoothing && a.fault.End > g.fault.Start &&
+		(a.episodes.all(isGauge) || g.episodes.all(isGauge))
+	backlog := g.episodes.all(func(e episode.Episode) bool { return e.Kind == symptom.Memory && len(a.episodes.at(e.Entity)) > 0 })
+	return delay <= max(a.tolerance(), g.tolerance()) || smoothed || backlog
+}
+
+// isHidden reports whether g has a new cause when it is compared with the time of the latest active
+// group instead of normal operation. If so, it sets the cause and background of g. While the active
+// fault may still spread, only symptoms that do not propagate count.
+func (f *finder) isHidden(g *group, active []*group) bool {
+	latest := active[len(active)-1]
+	background := evidence.Range{Start: latest.fault.Start, End: g.fault.Start}
+	settled := background.Duration() > max(maxSpread, 4*g.step)
+	distinct := g.episodes.filter(func(e episode.Episode) bool {
+		return f.isDecisive(e) && (settled || e.Kind == symptom.OwnErrors)
+	})
+	if len(distinct) == 0 {
+		return false
+	}
+	cause := causeOf(f.diagnoseAgainst(g.opening, background))
+	known := slices.ContainsFunc(active, func(a *group) bool { return f.initialCause(a) == cause })
+	if known || len(distinct.at(cause)) == 0 || !f.isNew(cause, g, active) {
+		return false
+	}
+	g.cause, g.background = cause, background
+	return true
+}
+
+func (f *finder) diagnoseAgainst(fault, background evidence.Range) rank.Diagnosis {
+	d := f.Diagnose(symptom.Window{Fault: fault, Baseline: []evidence.Range{background}}, nil)
+	d.Concurrent = nil
+	return d
 }
 
 // isNew reports whether the symptoms of an entity began with g, and not with an active group whose
@@ -205,9 +242,15 @@ func (f *finder) faultsIn(r evidence.Range) []rank.Diagnosis {
 // diagnosisOf returns the diagnosis of the fault of g. If a simultaneous fault hides it, the result
 // is the diagnosis of the time in which the two were distinguished.
 func (f *finder) diagnosisOf(g *group) rank.Diagnosis {
+	if g.background.Duration() > 0 {
+		return f.diagnoseAgainst(g.fault, g.background)
+	}
+	if g.cause == "" {
+		return f.closestFault(g, g.fault)
+	}
 	for _, r := range []evidence.Range{g.fault, g.opening} {
 		for _, d := range f.faultsIn(r) {
-			if g.cause == "" || causeOf(d) == g.cause {
+			if causeOf(d) == g.cause {
 				return d
 			}
 		}
@@ -215,12 +258,22 @@ func (f *finder) diagnosisOf(g *group) rank.Diagnosis {
 	return f.faultsIn(g.fault)[0]
 }
 
+// closestFault returns the first fault in r that explains an episode of g, or else the first.
+func (f *finder) closestFault(g *group, r evidence.Range) rank.Diagnosis {
+	faults := f.faultsIn(r)
+	return faults[max(0, slices.IndexFunc(faults, func(d rank.Diagnosis) bool {
+		return len(d.Causes) > 0 && slices.ContainsFunc(g.episodes, func(e episode.Episode) bool {
+			return slices.Contains(d.Causes[0].Affected, location(e))
+		})
+	}))]
+}
+
 // initialCause returns the entity that caused g, judged before later symptoms began.
 func (f *finder) initialCause(g *group) string {
 	if g.cause != "" {
 		return g.cause
 	}
-	return causeOf(f.faultsIn(g.opening)[0])
+	return causeOf(f.closestFault(g, g.opening))
 }
 
 func causeOf(d rank.Diagnosis) string {

@@ -47,7 +47,7 @@ func (s *system) add(series evidence.Series, step int, value, count curve) {
 	for t := step; t <= s.end; t += step {
 		if count(t) > 0 {
 			series.Times, series.Values = append(series.Times, at(t)), append(series.Values, value(t))
-			if series.Source == evidence.Spans {
+			if series.Source != evidence.Metrics {
 				series.Counts = append(series.Counts, count(t))
 			}
 		}
@@ -69,9 +69,10 @@ func (s *system) gauge(entity, name string, step int, c curve) {
 }
 
 func (s *system) log(entity, text string, rate curve) {
+	count := func(t int) float64 { return rate(t) * window }
 	s.Templates = append(s.Templates, evidence.Template{ID: entity + text, Entity: entity, Text: text})
-	s.add(evidence.Series{Entity: entity, Source: evidence.Logs, Signal: evidence.LogRecords, Name: entity + text}, window, rate, rate)
-	s.add(evidence.Series{Entity: entity, Source: evidence.Logs, Signal: evidence.Items}, window, rate, rate)
+	s.add(evidence.Series{Entity: entity, Source: evidence.Logs, Signal: evidence.LogRecords, Name: entity + text}, window, rate, count)
+	s.add(evidence.Series{Entity: entity, Source: evidence.Logs, Signal: evidence.Items}, window, rate, count)
 }
 
 // service is a traced service with its own latency and error ratio.
