@@ -94,7 +94,9 @@ func (m *countModel) follow(from int) run {
 		case support > 0 && m.abnormal(i):
 			inside, after, r.to = inside.plus(after), tally{}, i+1
 		case i+1-r.to >= m.points(recoveryTime):
-			r.open = -support < min(recoveryEvidence, m.evidence(inside, rate))
+			// The required evidence falls with time, so that a mild run does not reach the next fault.
+			waited := float64(i+1-r.to) / float64(m.points(recoveryTime))
+			r.open = -support < min(recoveryEvidence/(waited*waited), m.evidence(inside, rate))
 		}
 	}
 	r.from, r.during = m.changePoint(r)

@@ -93,6 +93,9 @@ func (f *finder) focus(r evidence.Range) []string {
 	if len(during) == 0 || len(during.at(location(during[0]))) < len(during) {
 		return nil
 	}
+	if e := during[0]; e.Kind == symptom.PoolWait {
+		return []string{e.Entity} // the pool belongs to the caller
+	}
 	return []string{location(during[0])}
 }
 

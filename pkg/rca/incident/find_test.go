@@ -52,6 +52,12 @@ func TestMildFaultOpensEarlyAndKeepsItsOnset(t *testing.T) {
 	}
 }
 
+func TestNextFaultDoesNotReopenAMildOne(t *testing.T) {
+	s := newSystem(460)
+	s.chain(constant(3), healthy("api").failing(0.1, 0, ongoing).failing(0.3, 200, 380).failing(1, 430, ongoing))
+	check(t, s.analyze(), outcome{"api", 200, 380}, outcome{"api", 430, ongoing})
+}
+
 func TestMetricsAlone(t *testing.T) {
 	for name, test := range map[string]struct {
 		metric    string

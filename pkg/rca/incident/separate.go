@@ -41,7 +41,23 @@ func (f *finder) separate(groups []*group) []*group {
 		faults = append(faults, f.splitSimultaneous(g, faults)...)
 	}
 	slices.SortStableFunc(faults, byStart)
-	return faults
+	return f.mergeDuplicates(faults)
+}
+
+// mergeDuplicates merges groups that overlap and have the same cause in their final diagnoses.
+func (f *finder) mergeDuplicates(groups []*group) []*group {
+	var distinct []*group
+	for _, g := range groups {
+		same := func(a *group) bool {
+			return a.fault.Overlaps(g.fault) && causeOf(f.diagnosisOf(a)) == causeOf(f.diagnosisOf(g))
+		}
+		if i := slices.IndexFunc(distinct, same); i >= 0 {
+			f.merge(distinct[i], g)
+		} else {
+			distinct = append(distinct, g)
+		}
+	}
+	return distinct
 }
 
 // until returns the time of g before the first of the later groups that began clearly after it.
