@@ -11,9 +11,13 @@ import (
 	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
 )
 
+// publishDelay allows for the series derived from spans and logs, which are written to the metric
+// store about every second.
+const publishDelay = 3 * time.Second
+
 // AwaitAnalysis waits until the incidents reflect all telemetry that is stored when it is called.
 func AwaitAnalysis(ctx context.Context, client diagnosisv1connect.DiagnosisServiceClient) error {
-	stored := time.Now()
+	stored := time.Now().Add(publishDelay)
 	return poll(ctx, func(ctx context.Context) (bool, error) {
 		page, err := client.ListIncidents(ctx, connect.NewRequest(&diagnosisv1.ListIncidentsRequest{PageSize: 1}))
 		if err != nil {

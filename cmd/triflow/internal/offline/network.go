@@ -23,7 +23,18 @@ func (n *Network) Listen(address string) (net.Listener, error) {
 	if _, inUse := n.listeners.LoadOrStore(address, l); inUse {
 		return nil, fmt.Errorf("listen on %s: address is in use", address)
 	}
-	return l, nil
+	return listener{l}, nil
+}
+
+type listener struct{ *bufconn.Listener }
+
+// Accept returns net.ErrClosed after Close, as a TCP listener does. Servers retry on other errors.
+func (l listener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err != nil {
+		return nil, net.ErrClosed
+	}
+	return conn, nil
 }
 
 // Client returns an HTTP client for the listeners of n.

@@ -72,9 +72,13 @@ func (t Tenant) Send(ctx context.Context, requests []dataset.Request) error {
 	})
 }
 
+// publishDelay allows for the series derived from spans and logs, which are written to the metric
+// store about every second.
+const publishDelay = 3 * time.Second
+
 // Incidents waits until the stored telemetry is analyzed and returns the incidents, latest first.
 func (t Tenant) Incidents(ctx context.Context) (incidents []grade.Incident, err error) {
-	stored := time.Now()
+	stored := time.Now().Add(publishDelay)
 	err = poll(ctx, "the analysis", func() (bool, error) {
 		var page struct {
 			Incidents     []grade.Incident
