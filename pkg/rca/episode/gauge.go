@@ -30,4 +30,8 @@ func isSmoothedSpike(p *series.Prepared, t *track, r run) bool {
 }
 
 // hasFewRequests reports whether a run of a gauge rests on too few requests.
-func hasFewRequests(p *series.Prepared, t *track, r run) bool { return p.Support(t.rangeOf(r)) < 0.5 }
+func hasFewRequests(p *series.Prepared, t *track, r run) bool {
+	// Opening an incident needs more certainty than reporting a symptom.
+	const minSupport = 0.9
+	return p.Support(t.rangeOf(r)) < minSupport
+}
