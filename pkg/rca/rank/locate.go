@@ -19,7 +19,7 @@ const (
 	maxConfidence = 0.98
 	// independentSurprise is the unexplained evidence that a further fault needs, about that of two
 	// clear symptoms.
-	independentSurprise = 5.0
+	independentSurprise = 4.0
 	// independentScore exceeds the deviations that a fault causes in others by sharing a machine.
 	independentScore = 100
 )

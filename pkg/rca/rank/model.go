@@ -26,9 +26,10 @@ const (
 // Weights scales the log-likelihood ratio of each method. A missing or zero weight disables it.
 type Weights map[Method]float64
 
-// DefaultWeights returns a new map with the weight of every method.
+// DefaultWeights returns a new map with the weight of every method. The weights follow the ablation
+// in docs/decisions/0067-cause-ranking.md.
 func DefaultWeights() Weights {
-	return Weights{Deviation: 1, Graph: 1, CriticalPath: 1, ErrorOrigin: 1, Sequences: 1, Logs: 1, Granger: 0.5, Changes: 1}
+	return Weights{Deviation: 1, Graph: 1, CriticalPath: 1, ErrorOrigin: 1, Sequences: 1.5, Logs: 1, Granger: 0.5, Changes: 1}
 }
 
 // Example is an incident whose cause a user confirmed or corrected.

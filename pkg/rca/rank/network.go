@@ -11,7 +11,7 @@ import (
 
 const (
 	// unlistedPrior is the prior weight of a cause that is not a candidate, relative to a candidate.
-	// One clear symptom therefore gives a probability of about 0.7.
+	// It keeps a single symptom from being conclusive.
 	unlistedPrior = 4
 	// harmlessPrior is the prior weight of an entity whose requests are measured and unaffected.
 	harmlessPrior = 0.3

@@ -37,6 +37,7 @@ type analysis struct {
 
 // Rank explains the observations of a window. If there are several independent faults, the result is
 // the one that affects most of the entity IDs in focus, and the others are in its Concurrent field.
+// If none affects them, only those entities and their dependencies are considered.
 // Rank is deterministic and does not modify its arguments.
 func Rank(s *evidence.Snapshot, w symptom.Window, observations []symptom.Observation, focus []string, m Model) Diagnosis {
 	a := newAnalysis(s, w, observations, m)
@@ -71,22 +72,7 @@ func newAnalysis(s *evidence.Snapshot, w symptom.Window, observations []symptom.
 	a.attachProxies()
 	a.checkAgainstTraces()
 	a.matchTexts(observations)
-	for _, n := range a.nodes {
-		a.discountSideEffects(n)
-	}
-	for _, n := range a.nodes {
-		a.deriveStalls(n)
-		a.attributeBlockedCalls(n)
-		a.attributePoolWait(n)
-		n.attributeUntracedWait()
-		a.attributeHang(n)
-		a.attributeNewDestination(n)
-		a.deriveRetries(n)
-		a.deriveAmplification(n)
-		a.deriveInstances(n)
-	}
-	a.deriveNodes()
-	a.assessChanges()
+	a.refineFindings()
 	a.selectCandidates()
 	a.derivePrecedence()
 	types := newTypeModel(m)
@@ -97,6 +83,29 @@ func newAnalysis(s *evidence.Snapshot, w symptom.Window, observations []symptom.
 	a.connect()
 	a.relateUnconnected()
 	return a
+}
+
+// refineFindings moves symptoms to the entities that are responsible for them, and adds the derived
+// symptoms. Each pass covers all entities and uses the results of the earlier passes.
+func (a *analysis) refineFindings() {
+	for _, pass := range []func(*node){
+		a.discountSideEffects,
+		a.deriveStalls,
+		a.attributeBlockedCalls,
+		a.attributePoolWait,
+		(*node).attributeUntracedWait,
+		a.attributeHang,
+		a.attributeNewDestination,
+		a.deriveRetries,
+		a.deriveAmplification,
+		a.deriveInstances,
+	} {
+		for _, n := range a.nodes {
+			pass(n)
+		}
+	}
+	a.deriveNodes()
+	a.assessChanges()
 }
 
 // sanitize returns a copy of the observations with values whose ratios and powers cannot overflow.
