@@ -76,7 +76,7 @@ faults:
     entities: [service]
     required: [[error_origin, own_errors, errors, error_logs]]
     expected: {call_errors: 0.8, error_logs: 0.6, code_path: 0.5}
-    why: The errors originate in {entity}, not in its dependencies.
+    why: '{entity} fails requests, and no fault of a dependency explains this.'
     next_steps:
       - Read the error message and the stack trace of a failed request to {entity}.
       - Check whether the failed requests have an operation or input in common.
@@ -245,7 +245,7 @@ faults:
       - Revert the configuration or flag change of {entity}.
 
   - kind: bad_instance
-    title: Instance {instance} of {entity} is faulty
+    title: Instance {instance} of {entity} is {condition}
     trigger: true
     required: [[some_instances]]
     contradicting: [new_version, one_node]

@@ -74,7 +74,7 @@ type Symptom struct {
 }
 
 // Fault is a fault type. In its texts, {entity} stands for the name of the entity, and {peer},
-// {instance}, {version} and {node} for the corresponding details of the cause.
+// {condition}, {instance}, {version} and {node} for the corresponding details of the cause.
 type Fault struct {
 	Kind  Kind   `yaml:"kind"`
 	Title string `yaml:"title"`

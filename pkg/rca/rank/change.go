@@ -80,7 +80,7 @@ func (a *analysis) assess(n *node, c evidence.Change) (assessment string, implic
 		}
 		allowed += n.startupTime(c, max(changeDelay, rolloutSamples*resolution))
 	default:
-		if !n.has(newConfig) {
+		if delay <= allowed && !n.has(newConfig) {
 			return "No change of code or configuration is known for this event.", false
 		}
 	}

@@ -65,7 +65,7 @@ func objection(base *knowledge.Base, f *knowledge.Fault, n *node) string {
 		if found := n.find(group...); found == nil {
 			return fmt.Sprintf("No data shows %s.", base.Symptom(group[0]).Description)
 		} else if !found.present() {
-			return fmt.Sprintf("Measurements rule out %s as the explanation.", found.definition.Description)
+			return fmt.Sprintf("The data does not support %s as the reason. %s", found.definition.Description, found.Statement)
 		}
 	}
 	if found := n.find(f.Contradicting...); found.present() {

@@ -78,7 +78,7 @@ func TestFirstCause(t *testing.T) {
 
 func TestCauseNamesInstanceVersionOrNode(t *testing.T) {
 	c := shop().slowPay("pay-0").rank().Causes[0]
-	require.Equal(t, "Instance pay-0 of pay is faulty", c.Title)
+	require.Equal(t, "Instance pay-0 of pay is slow", c.Title)
 	require.Equal(t, []string{"pay-0"}, c.Instances)
 	require.Equal(t, knowledge.SlowCode, c.Mechanism)
 

@@ -92,12 +92,16 @@ func (a *analysis) errorText(findings []*finding, path []string) string {
 	for _, id := range path[1:] {
 		findings = slices.Concat(findings, a.byID[id].present())
 	}
+	text, owner := "", ""
 	for _, f := range findings {
-		if f.ErrorText != "" {
-			return f.ErrorText
+		if text == "" {
+			text, owner = f.ErrorText, f.Entity
+		}
+		if f.ErrorText != "" && f.Template == nil && f.Entity == owner && strings.Contains(text, f.ErrorText) {
+			return f.ErrorText // the same message without the rest of the log record
 		}
 	}
-	return ""
+	return text
 }
 
 // distinctEvidence returns the first findings that differ in their subject or in the form of their
@@ -141,7 +145,12 @@ func (n *node) expand(text string) string {
 	for _, f := range n.defining(n.mechanism.fault) {
 		peer = cmp.Or(peer, f.Peer)
 	}
+	condition := "faulty"
+	if f := n.visibleFinding(); f.present() {
+		condition = f.condition()
+	}
 	return strings.NewReplacer(
+		"{condition}", condition,
 		"{entity}", n.name(),
 		"{peer}", cmp.Or(entity.ServiceName(peer), "a dependency"),
 		"{instance}", strings.Join(n.instances(), ", "),

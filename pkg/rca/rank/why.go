@@ -31,7 +31,7 @@ func (a *analysis) why(cause *node, path []string) []Step {
 			c.add(dependent, fmt.Sprintf("Requests in %s wait for a connection to %s.", dependent.name(), n.name()), wait)
 		}
 		if f := n.findingSeenBy(dependent); f.present() && (n != cause || len(cause.present()) > 1) {
-			c.add(n, fmt.Sprintf("%s depends on %s, which has %s.", dependent.name(), n.name(), f.definition.Description), f)
+			c.add(n, fmt.Sprintf("%s depends on %s, which is %s.", dependent.name(), n.name(), f.condition()), f)
 			dependent = n
 		}
 	}
@@ -57,12 +57,34 @@ func question(n *node, f *finding) string {
 	if !f.present() {
 		return fmt.Sprintf("Why does %s behave unusually?", n.name())
 	}
-	return fmt.Sprintf("Why does %s have %s?", n.name(), f.definition.Description)
+	return fmt.Sprintf("Why is %s %s?", n.name(), f.condition())
+}
+
+// condition describes an entity with the finding, in a phrase that follows "is".
+func (f *finding) condition() string {
+	switch f.Kind {
+	case symptom.Latency, symptom.CallLatency:
+		return "slow"
+	case symptom.Errors, symptom.CallErrors:
+		return "failing"
+	case symptom.OwnErrors, symptom.ErrorOrigin:
+		return "producing errors"
+	case symptom.Unanswered, symptom.Silence:
+		return "not responding"
+	case symptom.SelfTime:
+		return "slow in its own code"
+	case symptom.PoolWait:
+		return "waiting for connections"
+	}
+	return "showing " + f.definition.Description
 }
 
 // visibleFinding returns the symptom of n that its callers notice most, or nil.
 func (n *node) visibleFinding() *finding {
-	if f := n.find(symptom.Errors, symptom.CallErrors, symptom.Latency, symptom.CallLatency); f.present() {
+	if f := n.find(symptom.Errors); f.present() {
+		return f
+	}
+	if f := n.find(symptom.CallErrors, symptom.Latency, symptom.CallLatency); f.present() {
 		return f
 	}
 	return n.find(symptom.ErrorLogs, symptom.Lag)
@@ -70,6 +92,9 @@ func (n *node) visibleFinding() *finding {
 
 // findingSeenBy returns the symptom of n that best explains those of a caller, or nil.
 func (n *node) findingSeenBy(caller *node) *finding {
+	if f := caller.sees(n, symptom.CallErrors); f.present() && caller.has(symptom.Errors) && !n.has(heldConnections) {
+		return f
+	}
 	if f := caller.sees(n, symptom.CallErrors, symptom.CallLatency); f.present() {
 		return f
 	}
