@@ -5,6 +5,7 @@ package incidenttext
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -55,8 +56,15 @@ func Feedback(f *diagnosisv1.Feedback) string {
 	return singleLine(action + causeName(f.GetServiceId(), f.GetFaultType()))
 }
 
+// changeDetails returns the description of a change, preceded by the details that it does not mention.
 func changeDetails(c *diagnosisv1.Change) string {
-	return join(", ", join(" -> ", c.GetPreviousVersion(), c.GetVersion()), c.GetInstance(), c.GetReason(), c.GetDescription())
+	mentioned := func(s string) bool { return strings.Contains(c.GetDescription(), s) }
+	var versions string
+	if !mentioned(c.GetPreviousVersion()) || !mentioned(c.GetVersion()) {
+		versions = join(" -> ", c.GetPreviousVersion(), c.GetVersion())
+	}
+	details := slices.DeleteFunc([]string{versions, c.GetInstance(), c.GetReason()}, mentioned)
+	return join(", ", append(details, c.GetDescription())...)
 }
 
 func causeName(serviceID, faultType string) string {

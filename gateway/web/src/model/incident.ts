@@ -44,9 +44,13 @@ export function rankChanges({ changes, startTime }: Incident): Change[] {
   return [...changes].sort((a, b) => Number(b.implicated) - Number(a.implicated) || distance(a) - distance(b));
 }
 
+/** Returns the description of a change, preceded by the details that it does not mention. */
 export function changeDetails(c: Change): string {
-  const versions = [c.previousVersion, c.version].filter(Boolean).join(" → ");
-  return [versions, c.instance, c.reason, c.description].filter(Boolean).join(", ");
+  const versions = [c.previousVersion, c.version].filter(Boolean);
+  const isNew = (text: string) => !c.description.includes(text);
+  return [versions.some(isNew) && versions.join(" → "), ...[c.instance, c.reason].filter(isNew), c.description]
+    .filter(Boolean)
+    .join(", ");
 }
 
 /** Formats an offset from the start of an incident, to the second: "20 s before the start". */

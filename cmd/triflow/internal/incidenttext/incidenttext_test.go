@@ -1,0 +1,59 @@
+package incidenttext
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/encoding/protojson"
+
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+)
+
+func tiedIncident(t *testing.T) *diagnosisv1.Incident {
+	t.Helper()
+	var i diagnosisv1.Incident
+	require.NoError(t, protojson.Unmarshal([]byte(`{
+		"id": "i1", "title": "cart is failing", "startTime": "2026-01-02T10:00:00Z",
+		"severity": "SEVERITY_MAJOR", "verdict": "VERDICT_INCONCLUSIVE",
+		"feedback": {"serviceId": "db", "faultType": "disk"},
+		"causes": [
+			{"serviceId": "cart", "faultType": "errors", "confidence": 0.45, "tied": true,
+			 "errorText": "timeout\n\tat db.js\u001b[2J", "nextSteps": ["Read the logs.", "Roll back."],
+			 "whyChain": [{"question": "Why?", "answer": "Calls fail.", "evidence": {"statement": "Calls fail."}}],
+			 "evidence": [{"statement": "Errors rose.", "trace": {"traceId": "0af7"}}]},
+			{"serviceId": "db", "faultType": "unknown", "confidence": 0.44, "tied": true}]}`), &i))
+	return &i
+}
+
+func TestListShowsTiesAndCorrections(t *testing.T) {
+	require.Equal(t, `ID  START                 DURATION  SEVERITY  VERDICT       CONFIDENCE  TITLE
+i1  2026-01-02T10:00:00Z  ongoing   major     inconclusive  45% (tied)  cart is failing; corrected to db (disk)
+`, List([]*diagnosisv1.Incident{tiedIncident(t)}))
+}
+
+func TestDetailsOmitEmptySectionsAndControlCharacters(t *testing.T) {
+	require.Equal(t, `cart is failing
+  ID:          i1
+  Start:       2026-01-02T10:00:00Z
+  Duration:    ongoing
+  Severity:    major
+  Cause:       cart (errors)
+  Verdict:     inconclusive, confidence 45% (tied)
+  Feedback:    corrected to db (disk)
+  Error:       timeout at db.js [2J
+  Next steps:  Read the logs.
+               Roll back.
+
+Why-chain
+  1.  Why?
+      Calls fail.
+
+Evidence
+  -  Errors rose.
+     Trace: 0af7
+
+Ranked causes
+  1.  cart (errors)  45% (tied)
+  2.  db             44% (tied)
+`, Details(tiedIncident(t)))
+}
