@@ -62,7 +62,8 @@ func summary(i *diagnosisv1.Incident, first *diagnosisv1.Cause) (t table) {
 		t.field("Propagation:", strings.Join(path, " -> "))
 	}
 	for _, c := range i.GetChanges() {
-		t.field("Change:", join(" ", timestamp(c.GetTime()), c.GetServiceId(), enumWord(c.GetKind()), changeDetails(c)), c.GetAssessment())
+		subject := fmt.Sprintf("%s %s (%s)", timestamp(c.GetTime()), c.GetServiceId(), enumWord(c.GetKind()))
+		t.field("Change:", join(": ", subject, changeDetails(c)), c.GetAssessment())
 	}
 	t.field("Next steps:", first.GetNextSteps()...)
 	t.field("Warnings:", i.GetWarnings()...)
@@ -88,7 +89,9 @@ func evidence(c *diagnosisv1.Cause) (t table) {
 	for _, e := range c.GetEvidence() {
 		t.row("-", e.GetStatement())
 		detail("Error", e.GetErrorText())
-		detail("Log template", e.GetLogTemplate().GetTemplate())
+		if template := e.GetLogTemplate().GetTemplate(); !strings.Contains(e.GetStatement(), template) {
+			detail("Log template", template)
+		}
 		detail("Trace", e.GetTrace().GetTraceId())
 	}
 	return t

@@ -56,7 +56,7 @@ func Feedback(f *diagnosisv1.Feedback) string {
 	return singleLine(action + causeName(f.GetServiceId(), f.GetFaultType()))
 }
 
-// changeDetails returns the description of a change, preceded by the details that it does not mention.
+// changeDetails returns the description of a change, followed by the details that it does not mention.
 func changeDetails(c *diagnosisv1.Change) string {
 	mentioned := func(s string) bool { return strings.Contains(c.GetDescription(), s) }
 	var versions string
@@ -64,7 +64,7 @@ func changeDetails(c *diagnosisv1.Change) string {
 		versions = join(" -> ", c.GetPreviousVersion(), c.GetVersion())
 	}
 	details := slices.DeleteFunc([]string{versions, c.GetInstance(), c.GetReason()}, mentioned)
-	return join(", ", append(details, c.GetDescription())...)
+	return join("; ", c.GetDescription(), join("; ", details...))
 }
 
 func causeName(serviceID, faultType string) string {
@@ -76,6 +76,9 @@ func causeName(serviceID, faultType string) string {
 
 func confidenceOf(c *diagnosisv1.Cause) string {
 	text := fmt.Sprintf("%.0f%%", 100*c.GetConfidence())
+	if text == "0%" {
+		text = "<1%"
+	}
 	if c.GetTied() {
 		text += " (tied)"
 	}
