@@ -15,7 +15,11 @@ async function openIncident(page: Page, timeout: number): Promise<void> {
   const row = page.getByRole("table", { name: "Incidents" }).getByRole("link").first();
   await row.waitFor({ timeout });
   await row.click();
-  await page.getByRole("region", { name: "Root cause" }).getByRole("link").first().waitFor({ timeout });
+  await page
+    .getByRole("region", { name: /^(Root|Possible) cause$/ })
+    .getByRole("link")
+    .first()
+    .waitFor({ timeout });
 }
 
 async function openExampleTrace(page: Page, timeout: number): Promise<void> {

@@ -121,7 +121,7 @@ test("summarizes an incident on the first screen", async () => {
   await page.goto("/incidents/i1");
   await page.getByRole("link", { name: "Review plan" }).waitFor();
   const answers = {
-    "Root cause": /cart: bad deploy.*version 2.0.*lock wait timeout.*Tied with cart-db, slow dependency/s,
+    "Possible cause": /cart: bad deploy.*version 2.0.*lock wait timeout.*Tied with cart-db, slow dependency/s,
     Impact: /750 requests.*frontend/s,
     Changes: /Deploy: cart 10 s before the start.*Implicated.*1.9 → 2.0.*4 more/s,
     "Next steps": /Roll back cart/,
@@ -153,6 +153,7 @@ test("confirms and corrects a cause", async () => {
   await expectAccessible(page);
   await dialog.getByRole("button", { name: "Save" }).click();
   await page.getByText(/Corrected by a user.*cart-db, disk pressure.*Volume full/).waitFor();
+  await page.getByRole("region", { name: "Original diagnosis" }).waitFor();
   expect(errors).toEqual([]);
 });
 
@@ -163,7 +164,7 @@ test("diagnoses a service and time range on demand", async () => {
   await page.goto("/services/cart");
   await page.getByText("80 % failing, 20 % degraded").waitFor();
   await page.getByRole("link", { name: "Diagnose" }).click();
-  await page.getByRole("region", { name: "Root cause" }).waitFor();
+  await page.getByRole("region", { name: "Possible cause" }).waitFor();
   expect(diagnose.mock.lastCall).toMatchObject([{ service: "cart" }]);
 
   const from = "2026-01-02T10:00:20";

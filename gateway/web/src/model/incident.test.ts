@@ -1,7 +1,15 @@
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { CauseKind, CauseSchema, IncidentSchema, StatePosteriorSchema } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
-import { causeLabel, formatOffset, formatPosterior, isOnPath, mapServices, rankChanges } from "./incident";
+import {
+  causeLabel,
+  changeDetails,
+  formatOffset,
+  formatPosterior,
+  isOnPath,
+  mapServices,
+  rankChanges,
+} from "./incident";
 import { timestamp } from "./time";
 
 const call = (client: string, server: string) => ({ client, server });
@@ -20,6 +28,13 @@ test("ranks an implicated change above closer ones", () => {
   ];
   const ranked = rankChanges(create(IncidentSchema, { startTime: timestamp(60_000), changes }));
   expect(ranked.map((c) => c.service)).toEqual(["implicated", "near", "far"]);
+});
+
+test("describes a rollout once", () => {
+  const changes = ["api-0", "api-1"].map((instance) => ({ instance, version: "2.0", description: "Updated to 2.0" }));
+  expect(rankChanges(create(IncidentSchema, { changes })).map(changeDetails)).toEqual([
+    "Updated to 2.0 · api-0, api-1",
+  ]);
 });
 
 test("formats offsets from the start", () => {

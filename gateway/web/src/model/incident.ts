@@ -6,6 +6,7 @@ import {
   type Change,
   type Incident,
   type StatePosterior,
+  Verdict,
 } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import type { Link } from "./graph";
 import { causeLabels } from "./labels";
@@ -23,6 +24,12 @@ export function causeLabel(cause: Pick<Cause, "serviceId" | "kind" | "faultType"
   return `${serviceLabel(cause.serviceId)}, ${faultLabel(cause)}`;
 }
 
+/** Returns the heading for the first cause. An uncertain or corrected cause is not called the root cause. */
+export function causeHeading({ feedback, verdict }: Incident): string {
+  if (feedback) return feedback.confirmed ? "Root cause" : "Original diagnosis";
+  return verdict === Verdict.INCONCLUSIVE ? "Possible cause" : "Root cause";
+}
+
 /** Describes the version, node and instances to which a fault is confined, or returns "". */
 export function causeScope({ version, node, instances }: Cause): string {
   return [
@@ -38,19 +45,32 @@ export function incidentDuration({ startTime, endTime }: Incident): string {
   return endTime ? formatDuration(millis(endTime) - millis(startTime)) : "Ongoing";
 }
 
+/** Merges the equally assessed deploys of one version to several instances into the first one. */
+function mergeRollouts(changes: Change[]): Change[] {
+  const merged = new Map<unknown, Change>();
+  for (const c of changes) {
+    const key = c.version && c.instance ? JSON.stringify([c.serviceId, c.version, c.assessment]) : c;
+    const first = merged.get(key);
+    merged.set(key, first ? { ...first, instance: `${first.instance}, ${c.instance}` } : c);
+  }
+  return [...merged.values()];
+}
+
 /** Orders changes by relevance: implicated ones first, then by distance from the start. */
 export function rankChanges({ changes, startTime }: Incident): Change[] {
   const distance = (c: Change) => Math.abs(millis(c.time) - millis(startTime));
-  return [...changes].sort((a, b) => Number(b.implicated) - Number(a.implicated) || distance(a) - distance(b));
+  return mergeRollouts(changes).sort(
+    (a, b) => Number(b.implicated) - Number(a.implicated) || distance(a) - distance(b),
+  );
 }
 
-/** Returns the description of a change, preceded by the details that it does not mention. */
+/** Returns the description of a change, followed by the details that it does not mention. */
 export function changeDetails(c: Change): string {
   const versions = [c.previousVersion, c.version].filter(Boolean);
   const isNew = (text: string) => !c.description.includes(text);
-  return [versions.some(isNew) && versions.join(" → "), ...[c.instance, c.reason].filter(isNew), c.description]
+  return [c.description, versions.some(isNew) && versions.join(" → "), ...[c.instance, c.reason].filter(isNew)]
     .filter(Boolean)
-    .join(", ");
+    .join(" · ");
 }
 
 /** Formats an offset from the start of an incident, to the second: "20 s before the start". */

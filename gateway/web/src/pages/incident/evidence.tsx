@@ -9,12 +9,16 @@ export function EvidenceList({ evidence, incident }: { evidence: Evidence[]; inc
   return (
     <ul class="evidence">
       {evidence.map((e, i) => (
-        <li key={i} class="incident-stack">
-          <p>{e.statement}</p>
-          {evidence.findIndex((other) => other.errorText === e.errorText) === i && <ErrorText text={e.errorText} />}
-          {e.logTemplate?.template && <code>{e.logTemplate.template}</code>}
+        <li key={i}>
+          <div class="incident-stack">
+            <p>{e.statement}</p>
+            {evidence.findIndex((other) => other.errorText === e.errorText) === i && <ErrorText text={e.errorText} />}
+            {e.logTemplate?.template && !e.statement.includes(e.logTemplate.template) && (
+              <code>{e.logTemplate.template}</code>
+            )}
+            <EvidenceLinks evidence={e} incident={incident} />
+          </div>
           {e.chart && <EvidenceChart chart={e.chart} incident={incident} />}
-          <EvidenceLinks evidence={e} incident={incident} />
         </li>
       ))}
     </ul>
@@ -28,6 +32,7 @@ export function EvidenceLinks({
   evidence: Evidence;
   incident: Incident;
 }) {
+  if (!trace && !logTemplate?.template && !series) return null;
   return (
     <p class="links">
       {trace && <a href={`/traces/${trace.traceId}`}>Example trace {trace.traceId.slice(0, 8)}</a>}
@@ -39,9 +44,14 @@ export function EvidenceLinks({
   );
 }
 
-/** An error message from the telemetry. Lines after the first, such as a stack trace, are collapsed. */
+/** Enough for the body, exception type and exception message of a log record. */
+const visibleErrorLines = 3;
+
+/** An error message from the telemetry. The rest of a long one, such as a stack trace, is collapsed. */
 export function ErrorText({ text }: { text: string }) {
-  const [first, ...rest] = text.trim().split("\n");
+  const lines = text.trim().split("\n");
+  const first = lines.slice(0, visibleErrorLines).join("\n");
+  const rest = lines.slice(visibleErrorLines);
   if (!first) return null;
   if (rest.length === 0) return <samp class="error-sample">{first}</samp>;
   return (
@@ -57,7 +67,7 @@ function EvidenceChart({ chart: { title, unit, points }, incident }: { chart: Ch
     <figure>
       <figcaption class="muted">{title}</figcaption>
       <Chart
-        name={title}
+        name={unit === "1" ? `${title} ratio` : title}
         unit={unit}
         label={title}
         samples={{

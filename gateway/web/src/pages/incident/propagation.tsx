@@ -4,7 +4,7 @@ import { Section } from "../../components/page";
 import { QueryView } from "../../components/states";
 import type { Edge } from "../../gen/triflow/assembly/v1/assembly_pb";
 import type { Cause, Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
-import { isOnPath, mapServices } from "../../model/incident";
+import { causeHeading, isOnPath, mapServices } from "../../model/incident";
 import type { Tone } from "../../model/labels";
 import { serviceHref, serviceLabel } from "../../model/service";
 import { timestamp } from "../../model/time";
@@ -23,7 +23,7 @@ export function Propagation({ cause, incident }: { cause: Cause; incident: Incid
     { intervalMillis: incident.endTime ? undefined : 10_000 },
   );
   const role = (id: string): [Tone, string] => {
-    if (id === cause.serviceId) return ["bad", "Root cause"];
+    if (id === cause.serviceId) return ["bad", causeHeading(incident)];
     return incident.serviceIds.includes(id) || cause.propagationPath.includes(id)
       ? ["warn", "Affected"]
       : ["off", "Not in this incident"];

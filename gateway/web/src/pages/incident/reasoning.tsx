@@ -24,10 +24,8 @@ export function Reasoning({ incident }: { incident: Incident }) {
           <EvidenceList evidence={cause.evidence} incident={incident} />
         </Section>
       )}
-      <div class="incident-columns">
-        <RankedCauses incident={incident} />
-        <Rejected causes={incident.rejectedCauses} />
-      </div>
+      <RankedCauses incident={incident} />
+      <Rejected causes={incident.rejectedCauses} />
     </>
   );
 }
@@ -52,12 +50,16 @@ function WhyChain({ steps, incident }: { steps: WhyStep[]; incident: Incident })
   );
 }
 
+/** Lower confidences would be displayed as 0 %. */
+const minConfidence = 0.005;
+
 function RankedCauses({ incident }: { incident: Incident }) {
-  const rest = 1 - incident.causes.reduce((sum, c) => sum + c.confidence, 0);
+  const causes = incident.causes.filter((c, i) => i === 0 || c.confidence >= minConfidence);
+  const rest = 1 - causes.reduce((sum, c) => sum + c.confidence, 0);
   return (
     <Section title="Ranked causes">
       <ol class="incident-stack">
-        {incident.causes.map((c, i) => (
+        {causes.map((c, i) => (
           <li key={c.serviceId}>
             <div class="cause-head">
               <strong>
@@ -74,7 +76,7 @@ function RankedCauses({ incident }: { incident: Incident }) {
             )}
           </li>
         ))}
-        {rest > 0.005 && (
+        {rest >= minConfidence && (
           <li class="cause-head">
             <span class="muted">Other or unknown cause</span>
             <Confidence value={rest} />
@@ -92,8 +94,7 @@ function Rejected({ causes }: { causes: RejectedCause[] }) {
       <ul class="incident-stack">
         {causes.map((c, i) => (
           <li key={i}>
-            <strong>{c.kind === CauseKind.UNKNOWN ? serviceLabel(c.serviceId) : causeLabel(c)}</strong>
-            <p>{c.reason}</p>
+            <strong>{c.kind === CauseKind.UNKNOWN ? serviceLabel(c.serviceId) : causeLabel(c)}:</strong> {c.reason}
           </li>
         ))}
       </ul>

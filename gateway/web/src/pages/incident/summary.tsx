@@ -4,6 +4,7 @@ import { ServiceName } from "../../components/service";
 import { Status, StatusIcon } from "../../components/status";
 import type { Cause, Feedback, Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import {
+  causeHeading,
   causeLabel,
   causeScope,
   changeDetails,
@@ -12,7 +13,7 @@ import {
   incidentDuration,
   rankChanges,
 } from "../../model/incident";
-import { changeLabels, pluralize, verdictLabels } from "../../model/labels";
+import { changeLabels, verdictLabels } from "../../model/labels";
 import { formatPercent } from "../../model/number";
 import { formatTimestamp, millis } from "../../model/time";
 import { IncidentSeverity, IncidentStatus } from "../incidents";
@@ -29,7 +30,7 @@ export function Summary({ incident, planId }: { incident: Incident; planId?: str
       {incident.feedback && <FeedbackNote feedback={incident.feedback} />}
       <Warnings warnings={incident.warnings} />
       <div class="incident-columns">
-        <Section title="Root cause">
+        <Section title={causeHeading(incident)}>
           {cause ? <RootCause cause={cause} incident={incident} /> : <p class="muted">No cause was identified.</p>}
         </Section>
         <Impact incident={incident} />
@@ -63,7 +64,7 @@ function Stats({ incident }: { incident: Incident }) {
         label="Verdict"
         note={cause && `${formatPercent(cause.confidence)} confidence${cause.tied ? ", tied" : ""}`}
       >
-        {verdictLabels[incident.verdict]}
+        {incident.feedback?.confirmed === false ? "Corrected" : verdictLabels[incident.verdict]}
       </Stat>
     </dl>
   );
@@ -113,9 +114,9 @@ function RootCause({ cause, incident }: { cause: Cause; incident: Incident }) {
 
 function Impact({ incident }: { incident: Incident }) {
   return (
-    <Section title="Impact" note={`${pluralize(incident.serviceIds.length, "service")} affected`}>
+    <Section title="Impact">
       <div class="incident-stack">
-        {incident.impact && <p>{incident.impact.summary}</p>}
+        <p>{incident.impact?.summary ?? "Affected services:"}</p>
         <ShortList listClass="links" limit={12}>
           {incident.serviceIds.map((id) => (
             <li key={id}>
