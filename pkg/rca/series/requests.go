@@ -1,6 +1,7 @@
 package series
 
 import (
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -39,10 +40,29 @@ func combineRequests(all []*Prepared) []Prepared {
 			combined = append(combined, errors)
 		}
 		if i := slices.IndexFunc(group, func(p *Prepared) bool { return p.Class == Latency }); i >= 0 {
-			combined = append(combined, t.perRequest(*group[i], t.duration))
+			latency := t.perRequest(*group[i], t.duration)
+			latency.P50 = combinedMedians(group, &latency)
+			combined = append(combined, latency)
 		}
 	}
 	return combined
+}
+
+// combinedMedians estimates the median of total at each time as the geometric mean of the medians of
+// its attribute sets, weighted by their counts. It returns nil if a median is unknown.
+func combinedMedians(group []*Prepared, total *Prepared) []float64 {
+	medians := slices.Repeat([]float64{1}, len(total.Times))
+	for _, p := range group {
+		if len(p.P50) == 0 || len(p.Counts) == 0 {
+			return nil
+		}
+		for i, t := range p.Times {
+			if at, ok := slices.BinarySearch(total.Times, t); ok {
+				medians[at] *= math.Pow(max(0, p.P50[i]), p.Counts[i]/total.Counts[at])
+			}
+		}
+	}
+	return medians
 }
 
 // requestTotals has the sums over the attribute sets of a metric for each export interval.
