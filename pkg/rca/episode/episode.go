@@ -1,8 +1,9 @@
 // Package episode finds the periods during which series were abnormal, without a given fault time.
 //
-// Each series is scanned from its first point. A point is compared only with earlier points outside
-// episodes, so a long outage never becomes the baseline. An episode must be statistically
-// significant, large enough to matter, and sustained. All functions are safe for concurrent use.
+// Each series is scanned from its first point. The baseline of a point consists of earlier points
+// outside episodes, so a long outage never becomes normal. An episode must be statistically
+// significant, large enough to matter, sustained, and not a recurring behavior of its series. All
+// functions are safe for concurrent use.
 package episode
 
 import (
@@ -73,7 +74,8 @@ func (f *finder) onset(t *track, r run) evidence.Time {
 	start := t.rangeOf(r).Start
 	for _, k := range f.known {
 		normal := within(t.times, evidence.Range{Start: k.Start, End: start})
-		if k.Contains(start) && start <= f.snapshot.Range.Start && len(normal) < minBaseline {
+		hasGap := start.Sub(k.Start) >= time.Duration(len(normal)+1)*t.step
+		if k.Contains(start) && start <= f.snapshot.Range.Start && hasGap && len(normal) < minBaseline {
 			return k.Start
 		}
 	}
