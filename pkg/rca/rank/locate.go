@@ -17,6 +17,8 @@ const (
 	temperature = 1.3
 	// maxConfidence allows for faults that the model does not describe.
 	maxConfidence = 0.98
+	// negligibleProbability is that of a single candidate without any evidence.
+	negligibleProbability = 1.0 / (1 + unlistedPrior)
 	// independentSurprise is the unexplained evidence that a further fault needs, about that of two
 	// clear symptoms.
 	independentSurprise = 4.0
@@ -54,6 +56,9 @@ func (a *analysis) independentFaults() []ranking {
 		return nil
 	}
 	faults := []ranking{a.locate(nil)}
+	if faults[0][0].negligible() {
+		return nil
+	}
 	explained := maps.Clone(faults[0][0].explained)
 	for len(faults) < maxFaults {
 		next := a.locate(explained)
@@ -71,6 +76,12 @@ func (a *analysis) independentFaults() []ranking {
 		}
 	}
 	return faults
+}
+
+// negligible reports whether h rests on a small deviation that has no effect on requests.
+func (h hypothesis) negligible() bool {
+	return h.probability < negligibleProbability && h.mechanism.fault.Kind == knowledge.Unknown &&
+		!slices.ContainsFunc(h.affected, func(n *node) bool { return !n.lacks(impactKinds...) })
 }
 
 // independent reports whether h is a fault of its own. Without a call graph, it could always be a

@@ -44,6 +44,8 @@ func TestFirstCause(t *testing.T) {
 			add(symptom.SelfTime, "api", blocked).with(symptom.CriticalPath, "api").add(symptom.TrafficUp, "api", symptom.Observation{Before: 5})},
 		{"full disk", "pay/disk", shop().failingPay("write: no space left on device")},
 		{"timeout that mentions a pool", "pay/errors", shop().failingPay("HTTPConnectionPool(host='a', port=80): Read timed out.")},
+		{"errors during warm-up", "pay/errors", shop().failingPay("declined").with(symptom.CriticalPath, "pay").
+			add(symptom.SelfTime, "pay", symptom.Observation{Strength: 1, Score: 8, Before: 0.003, During: 0.009})},
 		{"database down", "db/unavailable_dependency", shop().failingAPI().with(symptom.CallErrors, "api>db")},
 		{"negligible self time", "db/slow_dependency", shop().slowDatabase().add(symptom.SelfTime, "api web", tiny)},
 		{"overload", "pay/overload", shop().slowPay().with(symptom.TrafficUp, "web api pay")},
@@ -286,4 +288,8 @@ func TestExtremeValues(t *testing.T) {
 			require.InDelta(t, 0.5, c.Confidence, 0.5)
 		}
 	}
+}
+
+func TestHarmlessDeviationIsNoCause(t *testing.T) {
+	require.Empty(t, shop().add(symptom.Metric, "web", symptom.Observation{Strength: 0.8, Score: 5}).rank().Causes)
 }

@@ -77,6 +77,9 @@ func (a *analysis) discountSideEffects(n *node) {
 		// A request with many calls multiplies the delay of each.
 		total = min(total, addedSeconds(&path.Observation))
 	}
+	if n.failsWithoutTimeouts() {
+		n.dismiss(symptom.SelfTime, symptom.Transit, symptom.CriticalPath)
+	}
 	resource := n.find(resourceKinds...).evidence()
 	for _, f := range n.findings {
 		switch f.Kind {
@@ -94,6 +97,15 @@ func (a *analysis) discountSideEffects(n *node) {
 			}
 		}
 	}
+}
+
+// failsWithoutTimeouts reports whether n mainly has errors of its own, and a delay that is too short to
+// cause them, such as that of exception handling or of a new process.
+func (n *node) failsWithoutTimeouts() bool {
+	const minTimeoutSeconds = 0.05
+	errors, delay := n.find(symptom.OwnErrors), n.find(symptom.SelfTime, symptom.Transit)
+	return errors.present() && delay.present() && errors.evidence() > delay.evidence() &&
+		n.addedSeconds(symptom.SelfTime, symptom.Transit) < minTimeoutSeconds
 }
 
 // idle reports whether an entity is silent because its failing callers no longer call it.
