@@ -1,6 +1,7 @@
 package episode
 
 import (
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -145,7 +146,9 @@ func (r rules) effect(p *series.Prepared) (effect, bool) {
 		// Calls to all peers include long polls. Those that matter show in the latency of a server.
 		return effect{}, false
 	case isDuration && (p.Class == series.Latency || p.Class == series.Pool):
-		return effect{slowdownOf(p), latencyIncrease, minDuration}, true
+		// Scheduling delays average out in samples that cover several minutes.
+		minutes := max(1, medianStep(p.Times).Minutes())
+		return effect{slowdownOf(p), latencyIncrease / math.Sqrt(minutes), minDuration}, true
 	case p.Class == series.Latency:
 		return effect{slowdownOf(p), r.median[p.Name] * (latencyFactor - 1), minDuration}, true
 	case p.Ratio:

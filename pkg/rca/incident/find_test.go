@@ -68,6 +68,7 @@ func TestMetricsAlone(t *testing.T) {
 		"CPU":             {"cpu", 1, 600, constant(3).with(40, 300, ongoing), []outcome{{"api", 300, ongoing}}},
 		"memory":          {"rss", 10, 600, constant(1e8).with(4e8, 300, 500), []outcome{{"api", 300, 500}}},
 		"early leak":      {"heap_bytes", 10, 100, func(t int) float64 { return 3e7 + 9e6*float64(max(0, t-50)) }, []outcome{{"api", 50, ongoing}}},
+		"fast service":    {"latency_ms", 300, 18000, constant(4).with(15, 15000, 15900), []outcome{{"api", 15150, 15900}}},
 		"two points":      {"latency", 300, 18000, constant(80).with(240, 15000, 15600), []outcome{{"api", 15150, 15600}}},
 		"first errors":    {"error_ratio", 300, 18000, constant(0).with(0.02, 15000, 15600), []outcome{{"api", 15150, 15600}}},
 		"lag":             {"consumer_lag", 10, 600, constant(2).with(900, 300, ongoing), []outcome{{"api", 300, ongoing}}},
