@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/remediation/internal/plan"
@@ -186,10 +187,19 @@ func TestFlappingCauseKeepsPlan(t *testing.T) {
 	require.Equal(t, []string{"cart PROPOSED"}, h.plans())
 }
 
+func TestFeedbackOverridesDiagnosedCause(t *testing.T) {
+	top, tied := topCause(&diagnosisv1.Incident{
+		Causes: []*diagnosisv1.Cause{{ServiceId: "cart", Tied: true}}, Feedback: &diagnosisv1.Feedback{ServiceId: "db", Kind: failing},
+	})
+	require.Equal(t, []any{"db", failing, 1.0, false}, []any{top.GetServiceId(), top.GetKind(), top.GetConfidence(), tied})
+}
+
 func TestTiedCausesGetNoPlan(t *testing.T) {
 	h := newHarness(t)
 	h.open()
-	h.diagnosis.set("i1", cause("cart", slow, 0.46), cause("db", slow, 0.46))
+	first := cause("cart", slow, 0.46)
+	first.Tied = true
+	h.diagnosis.set("i1", first, cause("db", slow, 0.44))
 	h.diagnosis.set("i2")
 	h.poll(3)
 	require.Empty(t, h.plans())

@@ -5,21 +5,40 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
 const (
-	// baselinePeriod is how long the shop runs before a fault. Detectors need one minute of data.
+	// baselinePeriod is how long the shop runs before a fault.
 	baselinePeriod = 70 * time.Second
 	// diagnosisTimeout limits the time from fault injection to a correct incident.
 	diagnosisTimeout = 90 * time.Second
 )
 
-// The demo shop is instrumented with the OpenTelemetry SDK, so this covers the entire pipeline.
+// The demo shop is instrumented with the OpenTelemetry SDK, so this covers the entire pipeline. The
+// faults follow each other without a pause, as in the README.
 func TestEndToEndFromSDKToIncident(t *testing.T) {
 	t.Parallel()
 	s := startAll(t, tempPath(t, "data"))
-	diagnose(t, s, startShop(t, s), "failing-service", func() {})
+	shop := startShop(t, s)
+	diagnose(t, s, shop, "slow-leaf", func() {})
+	first := s.incidents()[0]
+
+	require.Less(t, doJSON(t, http.MethodDelete, shop.control+"/faults/slow-leaf", "", nil), http.StatusMultipleChoices)
+	target := shop.injectFault("failing-service")
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		all := s.incidents()
+		require.Len(c, all, 2)
+		var got []string
+		for _, i := range all {
+			require.NotEmpty(c, i.Causes)
+			got = append(got, i.Causes[0].Service, i.State)
+		}
+		require.Equal(c, []string{target, "INCIDENT_STATE_OPEN", first.Causes[0].Service, "INCIDENT_STATE_RESOLVED"}, got)
+		require.Equal(c, "CAUSE_KIND_FAILING", all[0].Causes[0].Kind)
+		require.Equal(c, first.ID, all[1].ID)
+	}, diagnosisTimeout, time.Second)
 }
 
 func TestIntegrationDiagnosesFault(t *testing.T) {
@@ -72,7 +91,7 @@ func hasRootCause(i incident, service string) bool {
 		if e.Trace != nil {
 			traces++
 		}
-		if e.Series != nil {
+		if e.Chart != nil {
 			series++
 		}
 	}

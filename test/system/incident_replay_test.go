@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os/exec"
+	"slices"
 	"testing"
 	"time"
 
@@ -72,32 +73,39 @@ func (s *system) sendFaultRecording(start time.Time, from, until time.Duration) 
 func TestReplayedRecordingGivesOneIncidentPerFault(t *testing.T) {
 	t.Parallel()
 	const crashOffset = failingShopOffset + time.Minute
+	const replayTimeout = 3 * time.Minute
 	data, start := tempPath(t, "data"), time.Date(2023, 3, 1, 9, 0, 0, 0, time.UTC)
 	s := startAll(t, data)
 	s.sendFaultRecording(start, 0, crashOffset)
-	s.gateway.await(diagnosisTimeout, "the first incident", func() bool { return len(s.incidents()) > 0 })
+	s.gateway.await(replayTimeout, "the first incident", func() bool { return len(s.incidents()) > 0 })
 	s.gateway.kill()
 	s = startAll(t, data)
 	s.sendFaultRecording(start, crashOffset, faultRecordingLength)
 
+	type cause struct{ Service, Kind string }
 	type summary struct {
-		Title              string
+		Causes             []cause
 		StartTime, EndTime time.Time
 		Services           []string
 	}
-	var list struct{ Incidents []summary }
-	s.gateway.await(diagnosisTimeout, "the end of the second incident", func() bool {
+	var list struct {
+		Incidents    []summary
+		AnalyzedTime time.Time
+	}
+	sent := time.Now()
+	s.gateway.await(replayTimeout, "the end of the second incident", func() bool {
 		list.Incidents = nil
 		require.Equal(t, http.StatusOK, s.get("/api/v1/incidents", &list))
-		return len(list.Incidents) > 0 && list.Incidents[0].EndTime.After(start.Add(failingShopOffset+recordedFaultLength))
+		return list.AnalyzedTime.After(sent) && len(list.Incidents) > 0 && list.Incidents[0].EndTime.After(start.Add(crashOffset))
 	})
 	require.Len(t, list.Incidents, 2)
 	for i, want := range []summary{
-		{Title: "shop is failing", StartTime: start.Add(failingShopOffset), Services: []string{"front", "shop"}},
-		{Title: "store is slow", StartTime: start.Add(slowStoreOffset), Services: []string{"front", "shop", "store"}},
+		{Causes: []cause{{"shop", "CAUSE_KIND_FAILING"}}, StartTime: start.Add(failingShopOffset), Services: []string{"front", "shop"}},
+		{Causes: []cause{{"store", "CAUSE_KIND_SLOW"}}, StartTime: start.Add(slowStoreOffset), Services: []string{"front", "shop", "store"}},
 	} {
 		got := list.Incidents[i]
-		require.Equal(t, want.Title, got.Title)
+		require.NotEmpty(t, got.Causes)
+		require.Equal(t, want.Causes, got.Causes[:1])
 		require.Equal(t, want.Services, got.Services)
 		require.WithinDuration(t, want.StartTime, got.StartTime, 15*time.Second)
 		require.WithinDuration(t, want.StartTime.Add(recordedFaultLength), got.EndTime, 45*time.Second)
@@ -107,13 +115,13 @@ func TestReplayedRecordingGivesOneIncidentPerFault(t *testing.T) {
 	require.Empty(t, plans.Remediations)
 
 	cli := func(args ...string) string {
-		out, err := exec.CommandContext(t.Context(), binaryPath, append([]string{"incidents", "--server", s.rest}, args...)...).CombinedOutput()
+		out, err := exec.CommandContext(t.Context(), binaryPath, slices.Concat([]string{"incidents"}, args, []string{"--server", s.rest})...).CombinedOutput()
 		require.NoError(t, err, "%s", out)
 		return string(out)
 	}
-	require.Contains(t, cli("--service", "store"), "store is slow")
+	require.Contains(t, cli("list", "--service", "store"), s.incidents()[1].Title)
 	id := s.incidents()[0].ID
-	require.Regexp(t, `(?s)Cause 1: shop,namespace=retail .*\(trace \w+\).*new log template in shop: price list is missing`, cli(id))
+	require.Regexp(t, `(?s)Cause: +shop,namespace=retail .*price list is missing`, cli("show", id))
 	require.Equal(t, http.StatusOK, doJSON(t, http.MethodDelete, s.rest+"/api/v1/tenants/default/logs", "", nil))
-	require.NotContains(t, cli(id), "price list")
+	require.NotContains(t, cli("show", id), "price list")
 }

@@ -194,6 +194,9 @@ func (c *tenantClient) call(e endpoint, owner *tenantClient) reply {
 	}
 }
 
+// analyzedTime matches a field that follows the clock, and the gRPC length prefix that it affects.
+var analyzedTime = regexp.MustCompile(`(?s)^\x00.{4}|,?\s*"analyzedTime":\s*("[^"]*"|null)`)
+
 var bundleField = regexp.MustCompile(`"bundle":\s*"([^"]+)"`)
 
 // readable returns a response as text. It decodes an evidence bundle, which is compressed.
@@ -202,11 +205,11 @@ func readable(t require.TestingT, body []byte) string {
 	if match := bundleField.FindSubmatch(body); match != nil {
 		bundle = base64.NewDecoder(base64.StdEncoding, bytes.NewReader(match[1]))
 	} else if !evidence.IsBundle(body) {
-		return string(body)
+		return analyzedTime.ReplaceAllString(string(body), "")
 	}
 	snapshot, err := evidence.Read(bundle)
 	require.NoError(t, err)
-	return fmt.Sprint(snapshot)
+	return fmt.Sprint(snapshot, string(snapshot.Parameters))
 }
 
 // do makes a REST request for the client's own data.

@@ -65,9 +65,13 @@ var methodProbes = map[string]probe{
 	"ConfigService/GetConfig": {kind: probeCluster},
 	"LiveService/Watch":       {kind: probeWatch, want: "$INCIDENT"},
 
+	"DiagnosisService/Diagnose":          {request: `{"start_time":"$FAULT","end_time":"$END"}`},
 	"DiagnosisService/GetIncident":       {request: `{"id":"$INCIDENT"}`},
+	"DiagnosisService/ListChanges":       {},
 	"DiagnosisService/ListIncidents":     {},
 	"DiagnosisService/ListServiceStates": {},
+	"DiagnosisService/ReportChange":      {kind: probeWrite, request: `{"service":"api","kind":"CHANGE_KIND_DEPLOY"}`},
+	"DiagnosisService/SubmitFeedback":    {kind: probeWrite, request: `{"id":"$INCIDENT"}`},
 
 	"DocumentService/DeleteDocument":       {kind: probeWrite, request: `{"name":"agent.delete","etag":"$ETAG_delete"}`},
 	"DocumentService/DiffDocument":         {request: byDocument},

@@ -19,7 +19,7 @@ import (
 // The seeded recording is healthy until the last seededFault of seededLength.
 const seededLength, seededFault = 5 * time.Minute, 90 * time.Second
 
-// seedConfiguration stores marked policies and agent configurations.
+// seedConfiguration stores marked policies, agent configurations and a change.
 func (c *tenantClient) seedConfiguration() {
 	put := func(name, target, fields string) {
 		r := c.do(http.MethodPut, target, fmt.Sprintf(`{%s,"author":"$MARKER","etag":%q}`, fields, c.vars["ETAG_"+name]))
@@ -29,6 +29,7 @@ func (c *tenantClient) seedConfiguration() {
 	c.awaitField("ETAG_policies", "/api/v1/sampling/policies", "etag")
 	put("policies", "/api/v1/sampling/policies", markedSet)
 	require.True(c.t, c.do(http.MethodPut, "/api/v1/sampling/trial", "{"+markedSet+"}").ok)
+	require.True(c.t, c.do(http.MethodPost, "/api/v1/changes", `{"service":"$MARKER","kind":"CHANGE_KIND_FLAG"}`).ok)
 	for _, name := range []string{"collector", "delete", "rollback"} {
 		for version := range 2 {
 			put(name, "/api/v1/documents/agent."+name, fmt.Sprintf(`"content":"$MARKER: %d"`, version))

@@ -68,6 +68,7 @@ func startTenants(t *testing.T, mode string, endpoints []endpoint) *tenantDeploy
 	client := func(role, name, marker string) *tenantClient {
 		c := &tenantClient{system: s, client: &http.Client{Transport: transport, Timeout: 5 * time.Minute}, header: http.Header{}, vars: map[string]string{
 			"TENANT": name, "MARKER": marker, "TRACE": fmt.Sprintf("%032x", 1),
+			"FAULT": d.start.Add(seededLength - seededFault).Format(time.RFC3339),
 			"START": d.start.Format(time.RFC3339), "END": d.start.Add(seededLength).Format(time.RFC3339),
 		}}
 		if mode == "token" {
@@ -150,10 +151,13 @@ func (d *tenantDeployment) awaitVisible(deadline time.Time, owner *tenantClient,
 	}
 }
 
+// incidentBundle is the second form of ExportEvidence, which reads a stored file.
+var incidentBundle = endpoint{method: http.MethodGet, target: "/api/v1/evidence?incident_id=$INCIDENT"}
+
 func (d *tenantDeployment) checkReads() {
 	deadline := time.Now().Add(time.Minute)
 	for _, owner := range d.owners() {
-		for _, e := range d.ofKind(probeRead) {
+		for _, e := range append(d.ofKind(probeRead), incidentBundle) {
 			d.awaitVisible(deadline, owner, e, func() string { return owner.call(e, owner).text })
 			for _, c := range d.others(owner) {
 				d.assertHidden(owner, c.call(e, owner).text, e)
@@ -247,7 +251,7 @@ func (d *tenantDeployment) checkRequestsNamingOthers() {
 
 // mutableState returns everything of the client's tenant that a probeWrite can change.
 func (c *tenantClient) mutableState() (all []string) {
-	for _, target := range []string{"documents", "traces/$TRACE", "logs", "control/faults", "ingestion/faults"} {
+	for _, target := range []string{"changes", "documents", "traces/$TRACE", "logs", "control/faults", "ingestion/faults"} {
 		all = append(all, c.do(http.MethodGet, "/api/v1/"+target, "").text)
 	}
 	c.awaitField("STATE", "/api/v1/remediations/$PLAN", "state")
@@ -274,7 +278,7 @@ func (d *tenantDeployment) checkWrites() {
 			}
 		}
 		assert.Equal(d.t, before, other.mutableState())
-		for _, e := range d.ofKind(probeRead) {
+		for _, e := range append(d.ofKind(probeRead), incidentBundle) {
 			assert.NotContains(d.t, owner.call(e, owner).text, "payload", "%v after deletion", e)
 		}
 	}

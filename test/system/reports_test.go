@@ -20,11 +20,16 @@ import (
 
 // report is a small input, modeled on a public bug report, with the right query results.
 type report struct {
-	Input []struct {
-		Post string
-		JSON json.RawMessage
-	}
+	Input  []reportRequest
 	Expect []reportCheck
+}
+
+// reportRequest is sent once, or Times times in parallel with the other repeated requests.
+type reportRequest struct {
+	Post     string
+	JSON     json.RawMessage
+	Times    int
+	Interval int `json:"every_s"`
 }
 
 // reportCheck reduces the items of a JSON response to a number or a list.
@@ -50,14 +55,9 @@ func TestReports(t *testing.T) {
 			require.NoError(t, err)
 			s := startAll(t, t.TempDir())
 			var r report
-			require.NoError(t, json.Unmarshal(shiftToNow(text), &r))
+			require.NoError(t, json.Unmarshal(text, &r))
 			require.NotEmpty(t, r.Expect)
-			for _, in := range r.Input {
-				resp, err := http.Post(s.otlpHTTP+in.Post, "application/json", strings.NewReader(string(in.JSON)))
-				require.NoError(t, err)
-				resp.Body.Close()
-				require.Contains(t, []int{http.StatusOK, http.StatusAccepted}, resp.StatusCode)
-			}
+			r.send(s)
 			require.EventuallyWithT(t, func(c *assert.CollectT) {
 				for _, check := range r.Expect {
 					check.verify(c, s)
@@ -67,10 +67,34 @@ func TestReports(t *testing.T) {
 	}
 }
 
-// shiftToNow moves the OTLP and Zipkin timestamps of a report, in which the start of 2026 stands for
-// the current time.
-func shiftToNow(text []byte) []byte {
-	shift := time.Now().Unix() - time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).Unix()
+// send posts the input. Instead of waiting between repetitions, it dates them back.
+func (r report) send(s *system) {
+	now, length := time.Now(), 0
+	for _, in := range r.Input {
+		length = max(length, (in.Times-1)*in.Interval)
+	}
+	traceID := regexp.MustCompile(`"traceId":"\w{4}`)
+	for second := range length + 1 {
+		for _, in := range r.Input {
+			if second > 0 && (second >= in.Times*in.Interval || second%in.Interval != 0) {
+				continue
+			}
+			body := string(shiftTo(in.JSON, now.Add(time.Duration(second-length)*time.Second)))
+			if in.Times > 0 {
+				body = traceID.ReplaceAllString(body, fmt.Sprintf(`"traceId":"%04x`, second))
+			}
+			resp, err := http.Post(s.otlpHTTP+in.Post, "application/json", strings.NewReader(body))
+			require.NoError(s.t, err)
+			resp.Body.Close()
+			require.Contains(s.t, []int{http.StatusOK, http.StatusAccepted}, resp.StatusCode)
+		}
+	}
+}
+
+// shiftTo moves the OTLP and Zipkin timestamps of a report, in which the start of 2026 stands for
+// the time of sending.
+func shiftTo(text []byte, sent time.Time) []byte {
+	shift := sent.Unix() - time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).Unix()
 	timestamp := regexp.MustCompile(`((?:UnixNano|timestamp)":\s*"?)(\d{10})`)
 	return timestamp.ReplaceAllFunc(text, func(match []byte) []byte {
 		parts := timestamp.FindSubmatch(match)

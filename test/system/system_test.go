@@ -89,13 +89,13 @@ func (s *system) getText(path string) (code int, body string) {
 
 // incident holds the fields of an incident that the tests use.
 type incident struct {
-	ID, Title string
-	Causes    []struct {
-		Service, Explanation string
-		Confidence           float64
-		Evidence             []struct {
+	ID, Title, State string
+	Causes           []struct {
+		Service, Kind, Explanation string
+		Confidence                 float64
+		Evidence                   []struct {
 			Statement string
-			Series    *struct{ ID string }
+			Chart     *struct{ Title string }
 			Trace     *struct{ TraceID string }
 		}
 	}

@@ -224,4 +224,5 @@ func (s *Schedule) Pending() map[string][]evidence.Range {
 func gap(a, b evidence.Range) time.Duration { return max(a.Start, b.Start).Sub(min(a.End, b.End)) }
 
 func earlier(a, b time.Time) time.Time { return slices.MinFunc([]time.Time{a, b}, time.Time.Compare) }
-func later(a, b time.Time) time.Time   { return slices.MaxFunc([]time.Time{a, b}, time.Time.Compare) }
+
+func later(a, b time.Time) time.Time { return slices.MaxFunc([]time.Time{a, b}, time.Time.Compare) }

@@ -1,0 +1,178 @@
+package diagnosis
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/metric/noop"
+	"google.golang.org/grpc"
+
+	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/tenant"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/collect"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
+)
+
+var origin = time.Date(2023, 3, 1, 9, 0, 0, 0, time.UTC)
+
+// at returns the event time of a minute of the test.
+func at(minute float64) evidence.Time {
+	return evidence.TimeOf(origin).Add(time.Duration(minute * float64(time.Minute)))
+}
+
+func minutes(from, to float64) evidence.Range { return evidence.Range{Start: at(from), End: at(to)} }
+
+// fakeCollector generates the telemetry of two unconnected services of the default tenant.
+type fakeCollector struct {
+	written []evidence.Range
+	// slow has the time in which each service is slow.
+	slow    map[string]evidence.Range
+	expired evidence.Time
+	err     error
+}
+
+func (f *fakeCollector) Forget(string) {}
+
+func (f *fakeCollector) Extent(context.Context) (extent evidence.Range, err error) {
+	for _, r := range f.written {
+		extent = evidence.Range{Start: min(cmp.Or(extent.Start, r.Start), r.Start), End: max(extent.End, r.End)}
+	}
+	return extent, f.err
+}
+
+func (f *fakeCollector) Updates(ctx context.Context, cursor uint64) (map[string][]evidence.Range, uint64, error) {
+	ranges := f.written[cursor:]
+	extent, err := f.Extent(ctx)
+	if cursor == 0 && len(ranges) > 0 {
+		ranges = []evidence.Range{extent}
+	}
+	return map[string][]evidence.Range{tenant.Default: ranges}, uint64(len(f.written)), err
+}
+
+func (f *fakeCollector) Collect(_ context.Context, req collect.Request) (*evidence.Snapshot, error) {
+	requested := append([]evidence.Range{{Start: req.Range.Start.Add(-15 * time.Minute), End: req.Range.End}}, req.Baselines...)
+	s := &evidence.Snapshot{Range: req.Range, Complete: req.Range.End}
+	for n, service := range []string{"cart", "mail"} {
+		s.Entities = append(s.Entities, evidence.Entity{ID: service, Kind: evidence.Service})
+		series := evidence.Series{Entity: service, Source: evidence.Spans}
+		for t := max(at(0), f.expired); t <= req.Range.End; t = t.Add(eventtime.Step) {
+			contains := func(r evidence.Range) bool { return r.Contains(t) }
+			if !slices.ContainsFunc(requested, contains) || !slices.ContainsFunc(f.written, contains) {
+				continue
+			}
+			seconds := 0.02 + 0.001*rand.New(rand.NewPCG(uint64(n), uint64(t))).Float64()
+			if contains(f.slow[service]) {
+				seconds += 0.5
+			}
+			series.Times, series.Values, series.Counts = append(series.Times, t), append(series.Values, seconds), append(series.Counts, 100)
+		}
+		for _, series.Signal = range []evidence.Signal{evidence.Latency, evidence.SelfTime} {
+			s.Series = append(s.Series, series)
+		}
+	}
+	return s, f.err
+}
+
+func (f *fakeCollector) ListAnomalies(context.Context, *anomalyv1.ListAnomaliesRequest, ...grpc.CallOption) (*anomalyv1.ListAnomaliesResponse, error) {
+	series := &anomalyv1.Series{Name: "service.self_time.p90"}
+	return &anomalyv1.ListAnomaliesResponse{Anomalies: []*anomalyv1.Anomaly{
+		{Id: "a1", ServiceId: "cart", Series: series}, {Id: "a2", ServiceId: "other", Series: series},
+	}}, f.err
+}
+
+// harness runs a Service on a fake clock.
+type harness struct {
+	*Service
+	fakeCollector
+	t   *testing.T
+	cfg Config
+	dir string
+	now time.Time
+	log bytes.Buffer
+}
+
+func newHarness(t *testing.T, slow map[string]evidence.Range, knowledgeFiles ...string) *harness {
+	h := &harness{t: t, cfg: Config{MaxIncidents: 10, KnowledgeFiles: knowledgeFiles}, dir: t.TempDir(), now: origin.AddDate(1, 0, 0)}
+	h.slow = slow
+	h.open()
+	t.Cleanup(func() { require.NoError(t, h.store.Close()) })
+	return h
+}
+
+func (h *harness) open() {
+	var err error
+	h.Service, err = newService(h.cfg, Deps{
+		Log: slog.New(slog.NewTextHandler(&h.log, nil)), Meter: noop.Meter{}, Now: func() time.Time { return h.now }, Dir: h.dir, Anomaly: h,
+	}, h)
+	require.NoError(h.t, err)
+}
+
+// crash restarts the service without a final checkpoint.
+func (h *harness) crash() {
+	require.NoError(h.t, h.store.Close())
+	h.open()
+}
+
+func (h *harness) run(d time.Duration) {
+	for end := h.now.Add(d); h.now.Before(end); h.now = h.now.Add(time.Second) {
+		for h.monitor.Step(h.t.Context()) {
+		}
+	}
+}
+
+// send writes a range and lets the service analyze it.
+func (h *harness) send(from, to float64) {
+	h.written = append(h.written, minutes(from, to))
+	h.run(5 * time.Second)
+}
+
+func (h *harness) list() *diagnosisv1.ListIncidentsResponse {
+	out, err := h.server.ListIncidents(h.t.Context(), &diagnosisv1.ListIncidentsRequest{})
+	require.NoError(h.t, err)
+	return out
+}
+
+func (h *harness) latest() *diagnosisv1.Incident {
+	all := h.list().GetIncidents()
+	require.NotEmpty(h.t, all, h.log.String())
+	out, err := h.server.GetIncident(h.t.Context(), &diagnosisv1.GetIncidentRequest{Id: all[0].GetId()})
+	require.NoError(h.t, err)
+	return out.GetIncident()
+}
+
+// expect checks the cause, minutes and state of each incident, latest first.
+func (h *harness) expect(want ...string) {
+	h.t.Helper()
+	var got []string
+	for _, i := range h.list().GetIncidents() {
+		fault := report.Fault(i)
+		got = append(got, fmt.Sprintf("%s %.0f-%.0f %s", report.FirstCause(i).GetService(), fault.Start.Sub(at(0)).Minutes(), fault.End.Sub(at(0)).Minutes(),
+			strings.TrimPrefix(i.GetState().String(), "INCIDENT_STATE_")))
+	}
+	require.Equal(h.t, want, got, h.log.String())
+}
+
+func (h *harness) expectStates(cart, mail string) {
+	h.t.Helper()
+	out, err := h.server.ListServiceStates(h.t.Context(), &diagnosisv1.ListServiceStatesRequest{})
+	require.NoError(h.t, err)
+	var got []string
+	for _, s := range out.GetStates() {
+		p := s.GetPosterior()
+		require.InDelta(h.t, 1, p.GetHealthy()+p.GetDegraded()+p.GetFailing()+p.GetUnknown(), 1e-9)
+		got = append(got, strings.TrimPrefix(s.GetState().String(), "HEALTH_STATE_"))
+	}
+	require.Equal(h.t, []string{cart, mail}, got)
+}

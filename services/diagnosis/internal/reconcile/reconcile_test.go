@@ -1,0 +1,98 @@
+package reconcile
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
+)
+
+func seconds(from, to int) evidence.Range {
+	return evidence.Range{Start: evidence.Time(from * 1000), End: evidence.Time(to * 1000)}
+}
+
+func ongoing(cause string, from, to int) (f rca.Incident) {
+	f.Window.Fault, f.Ongoing = seconds(from, to), true
+	f.Episodes = []symptom.Episode{{Entity: cause, Range: f.Window.Fault}}
+	f.Diagnosis = rca.Diagnosis{Verdict: rank.Likely, Causes: []rca.Cause{{Entity: cause, Kind: knowledge.Errors, Title: cause}}}
+	return f
+}
+
+// livePass analyzes the five seconds of service "a" that precede now.
+func livePass(now int, found ...rca.Incident) Pass {
+	r := seconds(0, now)
+	return Pass{
+		Snapshot: &evidence.Snapshot{Range: r, Complete: r.End, Series: []evidence.Series{{Entity: "a", Times: []evidence.Time{r.End}}}},
+		Found:    found, Written: seconds(now-5, now), Provisional: true, Now: r.End.UTC(),
+	}
+}
+
+func TestReconcile(t *testing.T) {
+	opened := livePass(125, ongoing("a", 100, 120))
+	merged := func(now int) Pass {
+		f := ongoing("b", 200, now-5)
+		f.Window.Fault = seconds(100, now-5)
+		return livePass(now, f)
+	}
+	final, rewritten, partial := livePass(130, ongoing("b", 105, 125)), livePass(300), livePass(300)
+	final.Provisional = false
+	rewritten.Provisional, rewritten.Written = false, seconds(0, 300)
+	partial.Provisional, partial.Snapshot.Partial = false, true
+	for name, tc := range map[string]struct {
+		passes []Pass
+		// want lists the incidents by ID, with the second at which each was created.
+		want string
+	}{
+		"brief symptoms wait": {[]Pass{livePass(110, ongoing("a", 100, 105))}, ""},
+		"brief disagreements are ignored": {
+			[]Pass{opened, livePass(130, ongoing("b", 100, 125)), livePass(135, ongoing("a", 100, 130)), livePass(140, ongoing("b", 100, 135))}, "125 a open",
+		},
+		"lasting disagreement revises":   {[]Pass{opened, livePass(130, ongoing("b", 100, 125)), livePass(140, ongoing("b", 100, 135))}, "125 b open revised"},
+		"final pass revises at once":     {[]Pass{opened, final}, "125 b open revised"},
+		"one miss is ignored":            {[]Pass{opened, livePass(130)}, "125 a open"},
+		"recent incident is withdrawn":   {[]Pass{opened, livePass(130), livePass(140)}, ""},
+		"established one is resolved":    {[]Pass{opened, livePass(300), livePass(310)}, "125 a"},
+		"late data withdraws":            {[]Pass{opened, rewritten}, ""},
+		"partial snapshot is ignored":    {[]Pass{opened, partial}, "125 a open"},
+		"later fault does not overwrite": {[]Pass{opened, merged(230), merged(240)}, "125 a 230 b open"},
+	} {
+		t.Run(name, func(t *testing.T) { require.Equal(t, tc.want, apply(tc.passes)) })
+	}
+}
+
+func apply(passes []Pass) string {
+	stored := map[string]*diagnosisv1.IncidentRecord{}
+	for _, p := range passes {
+		p.Stored = slices.Collect(maps.Values(stored))
+		updates, _ := Reconcile(p)
+		for _, u := range updates {
+			if stored[u.ID()] = u.New; u.New == nil {
+				delete(stored, u.ID())
+			}
+		}
+	}
+	var words []string
+	for _, key := range slices.Sorted(maps.Keys(stored)) {
+		r := stored[key]
+		if words = append(words, fmt.Sprint(r.GetCreateTime().GetSeconds()), causeOf(r)); report.IsOpen(r.GetIncident()) {
+			words = append(words, "open")
+		}
+		for _, e := range r.GetIncident().GetTimeline() {
+			if e.GetKind() == diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_CAUSE_CHANGED {
+				words = append(words, "revised")
+			}
+		}
+	}
+	return strings.Join(words, " ")
+}

@@ -1,0 +1,211 @@
+package diagnosis
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/rca/rank"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/tenant"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
+	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
+	"github.com/triflow/triflow/services/diagnosis/internal/reconcile"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
+	"github.com/triflow/triflow/services/diagnosis/internal/store"
+)
+
+type faults = map[string]evidence.Range
+
+func TestLiveIncidentLifecycle(t *testing.T) {
+	h := newHarness(t, faults{"cart": minutes(5, 7), "mail": minutes(7, 99)})
+	h.send(0, 5)
+	h.expect()
+	h.expectStates("HEALTHY", "HEALTHY")
+	h.send(5, 6)
+	h.expect("cart 5-6 OPEN")
+	h.expectStates("DEGRADED", "HEALTHY")
+	first := h.latest()
+	require.Len(t, first.GetAnomalies(), 1)
+	require.Equal(t, "a1", first.GetCauses()[0].GetEvidence()[0].GetSeries().GetId())
+	require.NotEmpty(t, first.GetCauses()[0].GetEvidence()[0].GetChart().GetPoints())
+
+	h.crash()
+	for minute := 6.0; minute < 9; minute += 0.25 {
+		h.send(minute, minute+0.25)
+	}
+	h.expect("mail 7-9 OPEN", "cart 5-7 RESOLVED")
+	h.expectStates("HEALTHY", "DEGRADED")
+	require.Equal(t, first.GetId(), h.list().GetIncidents()[1].GetId())
+	require.Equal(t, 2, strings.Count(h.log.String(), "incident opened"))
+	require.Equal(t, 1, strings.Count(h.log.String(), "incident resolved"))
+
+	h.run(2 * time.Minute)
+	h.expect("mail 7-9 OPEN", "cart 5-7 RESOLVED")
+	h.expectStates("UNKNOWN", "UNKNOWN")
+}
+
+func TestReplayDoesNotDependOnOrder(t *testing.T) {
+	for name, parts := range map[string][][2]float64{
+		"at once":         {{0, 80}},
+		"twice":           {{0, 80}, {0, 80}},
+		"split in faults": {{0, 29}, {29, 61}, {61, 80}},
+		"reversed":        {{60, 80}, {28, 60}, {0, 28}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHarness(t, faults{"cart": minutes(28, 38), "mail": minutes(60, 63)})
+			for _, part := range parts {
+				h.send(part[0], part[1])
+			}
+			h.expect("mail 60-63 RESOLVED", "cart 28-38 RESOLVED")
+		})
+	}
+}
+
+func TestLongOutageKeepsItsBaseline(t *testing.T) {
+	h := newHarness(t, faults{"cart": minutes(10, 120)})
+	for minute := 0.0; minute < 120; minute += 4 {
+		h.send(minute, minute+4)
+	}
+	h.expect("cart 10-120 OPEN")
+	h.expectStates("DEGRADED", "HEALTHY")
+	h.crash()
+	h.send(120, 124)
+	h.expect("cart 10-120 RESOLVED")
+}
+
+func TestIncidentSurvivesExpiryAndOutage(t *testing.T) {
+	h := newHarness(t, faults{"cart": minutes(5, 7), "mail": minutes(18, 99)})
+	h.send(0, 15)
+	h.expired = at(10)
+	h.send(0, 15)
+	h.expect("cart 5-7 RESOLVED")
+
+	h.err = status.Error(codes.Unavailable, "down")
+	sent := h.now
+	h.send(15, 20)
+	h.expectStates("UNKNOWN", "UNKNOWN")
+	require.Len(t, h.latest().GetAnomalies(), 1)
+	require.True(t, h.list().GetAnalyzedTime().AsTime().Before(sent))
+
+	h.err = nil
+	h.run(5 * time.Second)
+	h.expect("mail 18-20 OPEN", "cart 5-7 RESOLVED")
+	require.True(t, h.list().GetAnalyzedTime().AsTime().After(sent))
+}
+
+func TestFeedbackIsKeptAndLearned(t *testing.T) {
+	h := newHarness(t, faults{"cart": minutes(5, 7)})
+	h.send(0, 10)
+	incidentID := h.latest().GetId()
+	for _, invalid := range []*diagnosisv1.SubmitFeedbackRequest{
+		{Service: "typo"}, {FaultType: "typo"}, {Kind: diagnosisv1.CauseKind_CAUSE_KIND_CUSTOM}, {Kind: diagnosisv1.CauseKind_CAUSE_KIND_DOWN, FaultType: "cpu"},
+	} {
+		invalid.Id = incidentID
+		_, err := h.server.SubmitFeedback(t.Context(), invalid)
+		require.Equal(t, codes.InvalidArgument, status.Code(err), invalid)
+	}
+	out, err := h.server.SubmitFeedback(t.Context(), &diagnosisv1.SubmitFeedbackRequest{Id: incidentID})
+	require.NoError(t, err)
+	require.True(t, out.GetIncident().GetFeedback().GetConfirmed())
+	out, err = h.server.SubmitFeedback(t.Context(), &diagnosisv1.SubmitFeedbackRequest{Id: incidentID, Kind: diagnosisv1.CauseKind_CAUSE_KIND_CPU})
+	require.NoError(t, err)
+	require.False(t, out.GetIncident().GetFeedback().GetConfirmed())
+
+	h.crash()
+	h.slow = nil
+	h.send(0, 10)
+	h.expect("cart 5-7 RESOLVED")
+	examples := func(name string) []rank.Example {
+		exported, err := h.exporter.ExportEvidence(tenant.NewContext(t.Context(), name), &diagnosisv1.ExportEvidenceRequest{})
+		require.NoError(t, err)
+		in, err := analysis.Decode(exported.GetBundle())
+		require.NoError(t, err)
+		return in.Examples
+	}
+	require.Empty(t, examples("other"))
+	learned := examples(tenant.Default)
+	require.Len(t, learned, 1)
+	require.Equal(t, knowledge.CPU, learned[0].Kind)
+	require.Greater(t, learned[0].Symptoms[symptom.SelfTime], 0.9)
+}
+
+func TestBundleReproducesIncident(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "faults.yaml")
+	require.NoError(t, os.WriteFile(file, []byte(`faults: [{kind: cold_cache, title: cold, why: cold, prior: 100, required: [[self_time]]}]`), 0o600))
+	h := newHarness(t, faults{"mail": minutes(3, 4), "cart": minutes(7, 9)}, file)
+	h.send(0, 12)
+	require.Equal(t, "cold_cache", h.latest().GetCauses()[0].GetFaultType())
+
+	change := &diagnosisv1.ReportChangeRequest{Service: "cart", Kind: diagnosisv1.ChangeKind_CHANGE_KIND_FLAG, Time: timestamppb.New(at(6.95).UTC())}
+	for range 2 {
+		_, err := h.server.ReportChange(t.Context(), change)
+		require.NoError(t, err)
+	}
+	h.run(15 * time.Second)
+	want := h.latest()
+	require.Len(t, want.GetChanges(), 1)
+
+	h.expired = at(12)
+	req := &diagnosisv1.ExportEvidenceRequest{IncidentId: want.GetId()}
+	exported, err := h.exporter.ExportEvidence(t.Context(), req)
+	require.NoError(t, err)
+	got, err := AnalyzeBundle(Config{}, exported.GetBundle())
+	require.NoError(t, err)
+	require.Len(t, got, 1)
+	got[0].UpdateTime, got[0].Anomalies = want.GetUpdateTime(), want.GetAnomalies()
+	anomalies.Link(got[0])
+	require.Equal(t, want.String(), got[0].String())
+
+	_, err = h.exporter.DeleteEvidence(t.Context(), &diagnosisv1.DeleteEvidenceRequest{})
+	require.NoError(t, err)
+	_, err = h.exporter.ExportEvidence(t.Context(), req)
+	require.Equal(t, codes.NotFound, status.Code(err))
+}
+
+func TestDiagnoseOnDemand(t *testing.T) {
+	h := newHarness(t, faults{"cart": minutes(3, 8), "mail": minutes(10, 15)})
+	h.send(0, 15)
+	for service, end := range map[string]*timestamppb.Timestamp{"cart": timestamppb.New(at(8).UTC()), "mail": nil} {
+		out, err := h.server.Diagnose(t.Context(), &diagnosisv1.DiagnoseRequest{Service: service, EndTime: end})
+		require.NoError(t, err)
+		require.Equal(t, service, report.FirstCause(out.GetDiagnosis()).GetService())
+	}
+	_, err := h.server.Diagnose(t.Context(), &diagnosisv1.DiagnoseRequest{Service: "typo"})
+	require.Equal(t, codes.NotFound, status.Code(err))
+	_, err = h.server.Diagnose(t.Context(), &diagnosisv1.DiagnoseRequest{StartTime: timestamppb.New(at(16).UTC())})
+	require.Equal(t, codes.InvalidArgument, status.Code(err))
+}
+
+func TestListIncidentsPagesAndEvicts(t *testing.T) {
+	h := newHarness(t, nil)
+	var updates []reconcile.Update
+	for _, name := range "abcdefghijkl" {
+		updates = append(updates, reconcile.Update{New: &diagnosisv1.IncidentRecord{Incident: &diagnosisv1.Incident{Id: string(name), ServiceIds: []string{"cart"}}}})
+	}
+	require.NoError(t, h.store.Commit(tenant.Default, store.View{}, updates))
+	req, got := &diagnosisv1.ListIncidentsRequest{PageSize: 4, Service: "cart"}, ""
+	for range 3 {
+		page, err := h.server.ListIncidents(t.Context(), req)
+		require.NoError(t, err)
+		for _, i := range page.GetIncidents() {
+			got += i.GetId()
+		}
+		req.PageToken = page.GetNextPageToken()
+	}
+	require.Equal(t, "lkjihgfedc", got)
+	require.Empty(t, req.GetPageToken())
+
+	require.NoError(t, h.store.Redact(tenant.Default))
+	require.ErrorIs(t, h.store.Commit(tenant.Default, store.View{}, updates), store.ErrConflict)
+}
