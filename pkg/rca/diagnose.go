@@ -9,6 +9,7 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/flow"
+	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/rank"
 	"github.com/triflow/triflow/pkg/rca/series"
@@ -24,16 +25,32 @@ type (
 	Cause = rank.Cause
 )
 
-// Diagnose explains the symptoms in r, with the earlier data as the baseline. If service is the name
-// or ID of an entity, it prefers the fault that affects that entity.
-func Diagnose(s *evidence.Snapshot, r evidence.Range, service string, m Model) Diagnosis {
+// Diagnose explains the symptoms in r, with the earlier data outside known incidents as the baseline.
+// If service is the name or ID of an entity, it prefers the fault that affects that entity.
+func Diagnose(s *evidence.Snapshot, r evidence.Range, service string, m Model, known ...incident.Known) Diagnosis {
 	var focus []string
 	for _, e := range s.Entities {
 		if service != "" && entity.MatchService(service, e.ID) {
 			focus = append(focus, e.ID)
 		}
 	}
-	return DiagnoseWindow(s, symptom.Window{Fault: r, Baseline: []evidence.Range{{End: r.Start}}}, focus, m)
+	return DiagnoseWindow(s, window(r, known), focus, m)
+}
+
+// window returns r with all earlier time outside the given incidents as its baseline.
+func window(r evidence.Range, known []incident.Known) symptom.Window {
+	byStart := func(a, b incident.Known) int { return cmp.Compare(a.Window.Fault.Start, b.Window.Fault.Start) }
+	w, from := symptom.Window{Fault: r}, evidence.Time(0)
+	for _, k := range slices.SortedFunc(slices.Values(known), byStart) {
+		if until := min(k.Window.Fault.Start, r.Start); from < until {
+			w.Baseline = append(w.Baseline, evidence.Range{Start: from, End: until})
+		}
+		from = max(from, k.Window.Fault.End)
+	}
+	if from < r.Start {
+		w.Baseline = append(w.Baseline, evidence.Range{Start: from, End: r.Start})
+	}
+	return w
 }
 
 // DiagnoseWindow explains the symptoms in w. If there are several independent faults, the result is

@@ -4,7 +4,6 @@ package analysis
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,7 +15,6 @@ import (
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/rank"
-	"github.com/triflow/triflow/pkg/rca/symptom"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
@@ -96,13 +94,10 @@ func (in Input) Diagnose(r evidence.Range, service string) (*diagnosisv1.Diagnos
 	if err != nil {
 		return nil, err
 	}
-	var focus []string
-	if service != "" {
-		if focus = MatchEntities(in.Snapshot, service); len(focus) == 0 {
-			return nil, fmt.Errorf("service %q: %w", service, ErrUnknownService)
-		}
+	if service != "" && len(MatchEntities(in.Snapshot, service)) == 0 {
+		return nil, fmt.Errorf("service %q: %w", service, ErrUnknownService)
 	}
-	d := rca.DiagnoseWindow(in.Snapshot, Window(r, in.Known), focus, model)
+	d := rca.Diagnose(in.Snapshot, r, service, model, in.Known...)
 	out := &diagnosisv1.DiagnoseResponse{Diagnosis: report.Diagnosis(in.Snapshot, d)}
 	if !slices.ContainsFunc(d.Health, func(h rank.Health) bool { return h.State != rank.Unknown }) && len(d.Causes) == 0 {
 		out.Diagnosis.Title = "Too little telemetry in or before this time range"
@@ -121,20 +116,4 @@ func MatchEntities(s *evidence.Snapshot, service string) (ids []string) {
 		}
 	}
 	return ids
-}
-
-// Window returns r with all earlier time outside the given incidents as its baseline.
-func Window(r evidence.Range, known []incident.Known) symptom.Window {
-	byStart := func(a, b incident.Known) int { return cmp.Compare(a.Window.Fault.Start, b.Window.Fault.Start) }
-	w, from := symptom.Window{Fault: r}, evidence.Time(0)
-	for _, k := range slices.SortedFunc(slices.Values(known), byStart) {
-		if until := min(k.Window.Fault.Start, r.Start); from < until {
-			w.Baseline = append(w.Baseline, evidence.Range{Start: from, End: until})
-		}
-		from = max(from, k.Window.Fault.End)
-	}
-	if from < r.Start {
-		w.Baseline = append(w.Baseline, evidence.Range{Start: from, End: r.Start})
-	}
-	return w
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/rank"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
-	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
 
@@ -49,7 +48,7 @@ func Assess(s *evidence.Snapshot, model rca.Model, known []incident.Known, now t
 	for _, e := range s.Entities {
 		hosts[e.ID] = e.Kind == evidence.Host
 	}
-	all := rca.DiagnoseWindow(s, analysis.Window(r, known), nil, model).Health
+	all := rca.Diagnose(s, r, "", model, known...).Health
 	return Report{
 		Services: slices.DeleteFunc(all, func(h rank.Health) bool { return hosts[h.Entity] }),
 		Time:     now, Expiry: now.Add(max(window, missedExports*shortestInterval(s))), Partial: s.Partial,

@@ -74,11 +74,12 @@ func (m *Monitor) analyze(ctx context.Context, task schedule.Task) (outcome sche
 	if err := m.commit(ctx, view, in, updates); err != nil {
 		return outcome, err
 	}
-	if len(updates) > 0 || !task.Provisional || m.deps.Now().Sub(state.health.Time) >= healthInterval {
+	healthDue := len(updates) > 0 || !task.Provisional || m.deps.Now().Sub(state.health.Time) >= healthInterval
+	if healthDue {
 		m.assess(task.Tenant, state, s, model)
 	}
 	outcome = schedule.Outcome{Unsettled: task.Range.End.Sub(s.Complete), Partial: s.Partial, Sparse: points <= sparsePoints}
-	if deferred {
+	if deferred || !healthDue {
 		outcome.Unsettled = task.Range.Duration()
 	}
 	return outcome, nil

@@ -184,9 +184,11 @@ func (m *Monitor) run(ctx context.Context, task schedule.Task) {
 	}
 }
 
-// isPermanent reports whether err is due to the data in a range instead of an outage.
+// isPermanent reports whether err is due to the data in a range instead of an outage. That includes
+// timeouts, because an analysis follows a successful poll.
 func isPermanent(err error) bool {
-	return errors.Is(err, errPanic) || slices.Contains([]codes.Code{codes.InvalidArgument, codes.ResourceExhausted, codes.Internal}, status.Code(err))
+	permanent := []codes.Code{codes.InvalidArgument, codes.ResourceExhausted, codes.Internal, codes.DeadlineExceeded}
+	return errors.Is(err, errPanic) || slices.Contains(permanent, status.Code(err))
 }
 
 // reportFailure counts a failure and logs the first of a sequence.

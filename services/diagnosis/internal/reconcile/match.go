@@ -25,11 +25,13 @@ func (r *reconciler) match(found []*diagnosisv1.IncidentRecord) (matches map[*di
 	for _, old := range r.Stored {
 		for _, next := range found {
 			p := pair{old, next, fault(old).Start.Sub(fault(next).Start).Abs()}
+			coincident := coincide(fault(old), fault(next))
+			continued := report.IsOpen(old.GetIncident()) && fault(old).Overlaps(fault(next))
 			bothEarlier := !r.coversStart(old) && !r.coversStart(next)
 			switch {
-			case causeOf(old) == causeOf(next) && (coincide(fault(old), fault(next)) || report.IsOpen(old.GetIncident()) && fault(old).Overlaps(fault(next))):
+			case causeOf(old) == causeOf(next) && (coincident || continued):
 				byCause = append(byCause, p)
-			case coincide(fault(old), fault(next)) && (p.distance <= onsetTolerance || bothEarlier):
+			case coincident && (p.distance <= onsetTolerance || bothEarlier):
 				byStart = append(byStart, p)
 			}
 		}

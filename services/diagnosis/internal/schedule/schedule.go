@@ -162,7 +162,14 @@ func (s *Schedule) Done(t Task, o Outcome, now time.Time) {
 		j.chunk = MinChunk
 	}
 	q.jobs = slices.DeleteFunc(q.jobs, func(other *job) bool { return other.Start >= other.End })
+	if again := s.repetition(t, o, now); again != nil {
+		q.insert(again)
+	}
+}
 
+// repetition returns the job that repeats a task whose data was incomplete, or nil.
+func (s *Schedule) repetition(t Task, o Outcome, now time.Time) *job {
+	j := t.job
 	// Advancing since lets AnalyzedTime follow live data, whose end is never settled.
 	again := &job{Range: t.Range, since: later(j.since, t.started.Add(-2*s.settleTime)), written: j.written, served: now, chunk: MinChunk, replay: j.replay}
 	switch age := t.started.Sub(j.written); {
@@ -176,10 +183,10 @@ func (s *Schedule) Done(t Task, o Outcome, now time.Time) {
 	case age < retryPeriod && o.Partial:
 		again.since, again.due = j.since, now.Add(retryInterval)
 	default:
-		return
+		return nil
 	}
 	again.deadline = now.Add(maxDelay)
-	q.insert(again)
+	return again
 }
 
 // Retry records that a task has failed. It is repeated after the delay, with the shortest chunk.

@@ -30,12 +30,12 @@ func (s *Store) Bundle(tenant, id string) ([]byte, error) {
 	return bundle, err
 }
 
-// PutBundle replaces the bundle of an incident, unless Redact was called after base was taken. If it
+// PutBundle replaces the bundle of an incident, unless Commit would return ErrConflict. If it
 // fails, the incident has no bundle. The file is not synced: its checksum detects a power loss.
 func (s *Store) PutBundle(tenant string, base View, id string, bundle []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.views[tenant].Redactions != base.Redactions {
+	if s.views[tenant].conflicts(base) {
 		return nil
 	}
 	dir := s.tenantDir(tenant)

@@ -16,7 +16,7 @@ import (
 const (
 	// maxChanges limits the reported changes of a tenant. The oldest are deleted first.
 	maxChanges = 10_000
-	// maxTenants limits the tenants with reported changes, which need not have sent telemetry.
+	// maxTenants limits the state that requests create for tenants, which need not have telemetry.
 	maxTenants = 10_000
 )
 

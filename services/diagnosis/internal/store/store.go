@@ -123,6 +123,10 @@ func (v View) Known() []incident.Known {
 	return known
 }
 
+func (v View) conflicts(base View) bool {
+	return v.Edits != base.Edits || v.Redactions != base.Redactions
+}
+
 // Get returns an incident, or ErrNotFound.
 func (s *Store) Get(tenant, id string) (*diagnosisv1.IncidentRecord, error) {
 	return s.incidents.Get(tenant, id)
@@ -152,7 +156,7 @@ func (s *Store) Select(tenant string, limit int, keep func(Entry) bool) (records
 func (s *Store) Commit(tenant string, base View, updates []reconcile.Update) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if v := s.views[tenant]; v.Edits != base.Edits || v.Redactions != base.Redactions {
+	if s.views[tenant].conflicts(base) {
 		return ErrConflict
 	}
 	rows := map[string]*diagnosisv1.IncidentRecord{}
@@ -187,7 +191,10 @@ func (s *Store) Edit(tenant, id string, edit func(*diagnosisv1.IncidentRecord) e
 func (s *Store) Redact(tenant string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	v := s.views[tenant]
+	v, known := s.views[tenant]
+	if !known && len(s.views) >= maxTenants {
+		return nil
+	}
 	v.Redactions++
 	s.views[tenant] = v
 	for page := range slices.Chunk(v.Entries, pageSize) {
