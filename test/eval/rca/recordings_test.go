@@ -110,8 +110,10 @@ type offlineResult struct {
 }
 
 func diagnoseOffline(t *testing.T, binary string, args ...string) (result offlineResult) {
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
 	var stderr strings.Builder
-	cmd := exec.CommandContext(t.Context(), binary, append([]string{"diagnose", "--output", "json"}, args...)...)
+	cmd := exec.CommandContext(ctx, binary, append([]string{"diagnose", "--output", "json"}, args...)...)
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	require.NoError(t, err, stderr.String())

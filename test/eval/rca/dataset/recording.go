@@ -12,8 +12,8 @@ import (
 	"github.com/triflow/triflow/pkg/otlp"
 )
 
-// LoadRecording reads truth.json and otlp.jsonl.zst, which has one request per line. The requests are
-// not converted, so the result does not depend on the file reader of "triflow diagnose".
+// LoadRecording reads truth.json and otlp.jsonl.zst, which has one request per line. The requests stay
+// JSON, so the result does not depend on the file reader of "triflow diagnose".
 func LoadRecording(dir string) (*Data, error) {
 	d := new(Data)
 	if err := readJSON(filepath.Join(dir, "truth.json"), &d.Truth); err != nil {
@@ -24,15 +24,36 @@ func LoadRecording(dir string) (*Data, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	prefixes := []string{otlp.SignalTraces: `{"resourceSpans"`, otlp.SignalLogs: `{"resourceLogs"`, otlp.SignalMetrics: `{"resourceMetrics"`}
-	for line := range bytes.Lines(lines) {
-		signal := slices.IndexFunc(prefixes, func(prefix string) bool { return bytes.HasPrefix(line, []byte(prefix)) })
-		if signal < 0 {
-			return nil, fmt.Errorf("%s:%d: not an export request", path, len(d.Requests)+1)
-		}
-		d.Requests = append(d.Requests, Request{otlp.Signal(signal), "application/json", line})
+	if d.Requests, err = batchLines(lines); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return d, nil
+}
+
+// linesPerBatch is about 10 s of a recording.
+const linesPerBatch = 40
+
+// batchLines merges consecutive requests by signal, which makes a replay much cheaper.
+func batchLines(text []byte) (requests []Request, err error) {
+	prefixes := []string{otlp.SignalTraces: `{"resourceSpans":[`, otlp.SignalLogs: `{"resourceLogs":[`, otlp.SignalMetrics: `{"resourceMetrics":[`}
+	suffix := []byte("]}\n")
+	for lines := range slices.Chunk(slices.Collect(bytes.Lines(text)), linesPerBatch) {
+		resources := make([][][]byte, len(prefixes))
+		for _, line := range lines {
+			signal := slices.IndexFunc(prefixes, func(prefix string) bool { return bytes.HasPrefix(line, []byte(prefix)) })
+			if signal < 0 || !bytes.HasSuffix(line, suffix) {
+				return nil, fmt.Errorf("not a compact export request: %.40q", line)
+			}
+			resources[signal] = append(resources[signal], line[len(prefixes[signal]):len(line)-len(suffix)])
+		}
+		for signal, list := range resources {
+			if len(list) > 0 {
+				body := slices.Concat([]byte(prefixes[signal]), bytes.Join(list, []byte(",")), suffix)
+				requests = append(requests, Request{otlp.Signal(signal), "application/json", body})
+			}
+		}
+	}
+	return requests, nil
 }
 
 func decompress(path string) ([]byte, error) {

@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"regexp"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -30,6 +31,8 @@ type Server struct {
 	*program.Program
 	gatewayURL string
 	otlpURL    string
+	// exporting serializes cases, because the server analyzes a slow sender repeatedly.
+	exporting sync.Mutex
 }
 
 // Start starts a server. The caller must call Stop.
@@ -52,12 +55,21 @@ type Tenant struct {
 	ID     string
 }
 
-// Send exports the requests at full speed and waits until their items are stored.
-func (t Tenant) Send(ctx context.Context, requests []dataset.Request) error {
+func (t Tenant) export(ctx context.Context, requests []dataset.Request) error {
+	t.Server.exporting.Lock()
+	defer t.Server.exporting.Unlock()
 	for _, r := range requests {
 		if _, err := t.call(ctx, http.MethodPost, t.Server.otlpURL+"/v1/"+r.Signal.String(), r.ContentType, r.Body); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// Send exports the requests at full speed and waits until their items are stored.
+func (t Tenant) Send(ctx context.Context, requests []dataset.Request) error {
+	if err := t.export(ctx, requests); err != nil {
+		return err
 	}
 	type signal struct {
 		Accepted uint64 `json:",string"`
