@@ -150,7 +150,7 @@ func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (
 		if !ok {
 			c = ledgerConn{sampleDeletingConn{partialHeaderConn{deps.Conn(service)}, ingestion, evidence}, deps.Conn}
 		}
-		return authorizedConn{streams.wrap(c), access}
+		return authorizedConn{streams.wrap(analysisTimeoutConn{c}), access}
 	}
 	if err := mountREST(mux, conn); err != nil {
 		return nil, err

@@ -126,9 +126,9 @@ func mean(all []*series.Prepared, ranges ...evidence.Range) float64 {
 
 // String describes the impact in one sentence.
 func (i Impact) String() string {
-	affected := fmt.Sprintf("%d components are affected", len(i.Entities))
+	affected := fmt.Sprintf("%d services are affected", len(i.Entities))
 	if len(i.Entities) == 1 {
-		affected = "1 component is affected"
+		affected = "1 service is affected"
 	}
 	switch {
 	case i.Failed > 0 && i.Slowed > 0:

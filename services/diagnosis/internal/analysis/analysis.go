@@ -35,9 +35,9 @@ type Input struct {
 
 // Subject identifies one of the incidents of an Input.
 type Subject struct {
-	ID    string         `json:"id"`
-	Fault evidence.Range `json:"fault"`
-	Cause string         `json:"cause"`
+	ID    string        `json:"id"`
+	Start evidence.Time `json:"start"`
+	Cause string        `json:"cause"`
 }
 
 // Encode returns in as a bundle.
@@ -79,7 +79,7 @@ func (in Input) Report() ([]*diagnosisv1.Incident, error) {
 	var all []*diagnosisv1.Incident
 	for _, found := range slices.Backward(rca.Analyze(in.Snapshot, model, in.Known...)) {
 		out := report.Incident(in.Snapshot, found)
-		if s := in.Subject; s != nil && s.Fault.End == found.Window.Fault.End && s.Cause == report.FirstCause(out).GetServiceId() {
+		if s := in.Subject; s != nil && s.Start == found.Window.Fault.Start && s.Cause == report.FirstCause(out).GetServiceId() {
 			out.Id = s.ID
 			return []*diagnosisv1.Incident{out}, nil
 		}

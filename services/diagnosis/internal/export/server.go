@@ -13,6 +13,7 @@ import (
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
 	"github.com/triflow/triflow/services/diagnosis/internal/source"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
@@ -47,7 +48,7 @@ func (srv *server) exportIncident(ctx context.Context, in *diagnosisv1.ExportEvi
 	if in.GetStartTime() != nil || in.GetEndTime() != nil {
 		return nil, rpc.InvalidArgument("incident_id", "cannot be combined with start_time or end_time")
 	}
-	switch bundle, err := srv.store.Bundle(tenant.FromContext(ctx), in.GetIncidentId()); {
+	switch bundle, err := srv.incidentBundle(tenant.FromContext(ctx), in.GetIncidentId()); {
 	case errors.Is(err, store.ErrNotFound):
 		return nil, rpc.NotFound("bundle of incident", in.GetIncidentId())
 	case err != nil:
@@ -55,6 +56,25 @@ func (srv *server) exportIncident(ctx context.Context, in *diagnosisv1.ExportEvi
 	default:
 		return &diagnosisv1.ExportEvidenceResponse{Bundle: bundle}, nil
 	}
+}
+
+// incidentBundle returns the stored input of an incident with that incident as its subject.
+func (srv *server) incidentBundle(tenant, id string) ([]byte, error) {
+	record, err := srv.store.Get(tenant, id)
+	if err != nil {
+		return nil, err
+	}
+	stored, err := srv.store.Bundle(tenant, id)
+	if err != nil {
+		return nil, err
+	}
+	in, err := analysis.Decode(stored)
+	if err != nil {
+		return nil, err
+	}
+	i := record.GetIncident()
+	in.Subject = &analysis.Subject{ID: id, Start: report.Fault(i).Start, Cause: report.FirstCause(i).GetServiceId()}
+	return in.Encode()
 }
 
 func (srv *server) DeleteEvidence(ctx context.Context, _ *diagnosisv1.DeleteEvidenceRequest) (*diagnosisv1.DeleteEvidenceResponse, error) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"sync"
 	"time"
 
 	"go.opentelemetry.io/otel/attribute"
@@ -130,7 +131,7 @@ func (m *Monitor) commit(ctx context.Context, view store.View, in analysis.Input
 	if len(updates) == 0 {
 		return nil
 	}
-	name := tenant.FromContext(ctx)
+	name, encode := tenant.FromContext(ctx), sync.OnceValues(in.Encode)
 	for _, u := range updates {
 		i := u.New.GetIncident()
 		var err error
@@ -138,7 +139,11 @@ func (m *Monitor) commit(ctx context.Context, view store.View, in analysis.Input
 			err = anomalies.Refresh(ctx, m.deps.Anomaly, i) // the incident may outlive them
 		}
 		if u.Diagnosed {
-			err = errors.Join(err, m.storeBundle(name, view, in, i))
+			bundle, errEncode := encode()
+			if errEncode != nil {
+				return errEncode
+			}
+			err = errors.Join(err, m.deps.Store.PutBundle(name, view, u.ID(), bundle))
 		}
 		if err != nil && ctx.Err() == nil {
 			m.deps.Log.Warn("failed to store some evidence", "tenant", name, "incident", u.ID(), "error", err)
@@ -151,15 +156,6 @@ func (m *Monitor) commit(ctx context.Context, view store.View, in analysis.Input
 		m.announce(ctx, u.Old.GetIncident(), u.New.GetIncident())
 	}
 	return nil
-}
-
-func (m *Monitor) storeBundle(name string, view store.View, in analysis.Input, i *diagnosisv1.Incident) error {
-	in.Subject = &analysis.Subject{ID: i.GetId(), Fault: report.Fault(i), Cause: report.FirstCause(i).GetServiceId()}
-	bundle, err := in.Encode()
-	if err != nil {
-		return err
-	}
-	return m.deps.Store.PutBundle(name, view, i.GetId(), bundle)
 }
 
 // announce logs and counts the transitions of an incident. Either version may be nil.

@@ -2,6 +2,8 @@ package report
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/triflow/triflow/pkg/entity"
@@ -12,10 +14,52 @@ import (
 // A chart has up to this many points from before and during the fault.
 const baselinePoints, faultPoints = 60, 60
 
+// converter holds what the charts of one diagnosis have in common.
+type converter struct {
+	// fault excludes windows that are still being written.
+	fault evidence.Range
+	// windows has the sorted ends of the windows in which any service had spans or logs.
+	windows []evidence.Time
+}
+
+func newConverter(s *evidence.Snapshot, fault evidence.Range) converter {
+	if fault.Contains(s.Complete) {
+		fault.End = s.Complete
+	}
+	windows := map[evidence.Time]bool{}
+	for i := range s.Series {
+		if isEventRate(&s.Series[i]) {
+			for _, t := range s.Series[i].Times {
+				windows[t] = true
+			}
+		}
+	}
+	return converter{fault, slices.Sorted(maps.Keys(windows))}
+}
+
+// isEventRate reports whether a missing point of s means 0.
+func isEventRate(s *evidence.Series) bool {
+	return s.Source != evidence.Metrics && (s.Signal == evidence.Requests || s.Signal == evidence.LogRecords || s.Signal == evidence.Items)
+}
+
+func (v converter) withZeros(s *evidence.Series) *evidence.Series {
+	filled := *s
+	filled.Times, filled.Values = v.windows, make([]float64, len(v.windows))
+	for i, t := range v.windows {
+		if at, ok := slices.BinarySearch(s.Times, t); ok {
+			filled.Values[i] = s.Values[at]
+		}
+	}
+	return &filled
+}
+
 // chart returns the points of s up to the end of the fault. It averages adjacent points if the fault
 // has too many.
-func chart(s *evidence.Series, fault evidence.Range) *diagnosisv1.Chart {
-	from, to := s.Bounds(fault)
+func (v converter) chart(s *evidence.Series) *diagnosisv1.Chart {
+	if isEventRate(s) {
+		s = v.withZeros(s)
+	}
+	from, to := s.Bounds(v.fault)
 	if to == 0 {
 		return nil
 	}
@@ -39,7 +83,10 @@ func chartTitle(s *evidence.Series) string {
 	if detail := strings.TrimSpace(s.Instance + " " + s.Operation); detail != "" {
 		subject += " (" + detail + ")"
 	}
-	if s.Signal == evidence.Items {
+	switch s.Signal {
+	case evidence.OwnErrors:
+		return subject + ": internal error rate"
+	case evidence.Items:
 		return subject + ": " + string(s.Source) + " received"
 	}
 	return subject + ": " + cmp.Or(words(s.Signal), s.Name)

@@ -42,8 +42,9 @@ func Incident(s *evidence.Snapshot, in rca.Incident) *diagnosisv1.Incident {
 func Diagnosis(s *evidence.Snapshot, d rca.Diagnosis) *diagnosisv1.Incident {
 	fault := d.Window.Fault
 	out := &diagnosisv1.Incident{Title: "No symptoms found", StartTime: timestamp(fault.Start), EndTime: timestamp(fault.End), Verdict: verdicts[d.Verdict], Warnings: slices.Clone(s.Warnings)}
+	v := newConverter(s, fault)
 	for _, c := range d.Causes {
-		out.Causes = append(out.Causes, cause(c, fault))
+		out.Causes = append(out.Causes, v.cause(c))
 	}
 	if len(d.Causes) > 0 {
 		if out.Title = d.Causes[0].Title; d.Verdict == rank.Inconclusive {
@@ -66,7 +67,7 @@ func Diagnosis(s *evidence.Snapshot, d rca.Diagnosis) *diagnosisv1.Incident {
 	return out
 }
 
-func cause(c rca.Cause, fault evidence.Range) *diagnosisv1.Cause {
+func (v converter) cause(c rca.Cause) *diagnosisv1.Cause {
 	out := &diagnosisv1.Cause{
 		Service: entity.ServiceName(c.Entity), ServiceId: c.Entity, Instances: c.Instances, Version: c.Version, Node: c.Node,
 		Kind: CauseKind(c.Kind), FaultType: string(c.Kind), Mechanism: CauseKind(c.Mechanism), Confidence: c.Confidence, Tied: c.Tied,
@@ -74,18 +75,18 @@ func cause(c rca.Cause, fault evidence.Range) *diagnosisv1.Cause {
 		PropagationPath: c.Path, AffectedServiceIds: c.Affected, NextSteps: c.NextSteps,
 	}
 	for _, o := range c.Evidence {
-		out.Evidence = append(out.Evidence, observation(o, fault))
+		out.Evidence = append(out.Evidence, v.observation(o))
 	}
 	for _, step := range c.Why {
 		out.WhyChain = append(out.WhyChain, &diagnosisv1.WhyStep{
 			Question: text(step.Question), Answer: text(step.Answer), Service: entity.ServiceName(step.Entity), ServiceId: step.Entity,
-			Evidence: observation(step.Evidence, fault),
+			Evidence: v.observation(step.Evidence),
 		})
 	}
 	return out
 }
 
-func observation(o symptom.Observation, fault evidence.Range) *diagnosisv1.Evidence {
+func (v converter) observation(o symptom.Observation) *diagnosisv1.Evidence {
 	out := &diagnosisv1.Evidence{Statement: text(o.Statement), Symptom: string(o.Kind), Service: entity.ServiceName(o.Entity), ServiceId: o.Entity, ErrorText: text(o.ErrorText)}
 	if o.Peer != "" {
 		out.Edge = &diagnosisv1.EdgeEvidence{Client: entity.ServiceName(o.Entity), ClientId: o.Entity, Server: entity.ServiceName(o.Peer), ServerId: o.Peer}
@@ -97,7 +98,7 @@ func observation(o symptom.Observation, fault evidence.Range) *diagnosisv1.Evide
 		out.LogTemplate = &diagnosisv1.LogTemplateEvidence{TemplateId: o.Template.ID, Template: text(o.Template.Text)}
 	}
 	if o.Series != nil {
-		out.Chart = chart(o.Series, fault)
+		out.Chart = v.chart(o.Series)
 	}
 	return out
 }

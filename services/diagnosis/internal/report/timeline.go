@@ -34,12 +34,16 @@ var changeNames = map[evidence.ChangeKind]string{
 func timeline(in rca.Incident) []*diagnosisv1.TimelineEvent {
 	start := in.Window.Fault.Start
 	events := []*diagnosisv1.TimelineEvent{event(start, started, "The incident began")}
+	listed := map[string]bool{}
 	for _, c := range in.Diagnosis.Changes {
 		description := changeNames[c.Kind] + " of " + entity.ServiceName(c.Entity)
 		if detail := cmp.Or(c.Version, c.Reason); detail != "" {
 			description += " (" + detail + ")"
 		}
-		events = append(events, event(c.Time, changed, description))
+		if (c.Implicated || c.Time >= start) && !listed[description] {
+			listed[description] = true
+			events = append(events, event(c.Time, changed, description))
+		}
 	}
 	seen := map[string]bool{}
 	for _, e := range in.Episodes {

@@ -1,0 +1,26 @@
+package gateway
+
+import (
+	"context"
+	"time"
+
+	"google.golang.org/grpc"
+
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+)
+
+// analysisTimeout limits the methods that read all telemetry of a time range.
+const analysisTimeout = 2 * time.Minute
+
+// analysisTimeoutConn applies analysisTimeout instead of the shorter default timeout.
+type analysisTimeoutConn struct{ grpc.ClientConnInterface }
+
+// Invoke implements grpc.ClientConnInterface.
+func (c analysisTimeoutConn) Invoke(ctx context.Context, method string, in, out any, opts ...grpc.CallOption) error {
+	if method == diagnosisv1.DiagnosisService_Diagnose_FullMethodName || method == diagnosisv1.EvidenceService_ExportEvidence_FullMethodName {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, analysisTimeout)
+		defer cancel()
+	}
+	return c.ClientConnInterface.Invoke(ctx, method, in, out, opts...)
+}

@@ -1,0 +1,28 @@
+package report
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
+)
+
+func TestEveryBuiltInFaultTypeHasAKind(t *testing.T) {
+	for _, f := range knowledge.Default().Faults {
+		require.Equal(t, f.Kind, FaultType(CauseKind(f.Kind)))
+	}
+}
+
+func TestChartShowsEmptyWindowsAndOmitsIncompleteOnes(t *testing.T) {
+	s := &evidence.Snapshot{Complete: 20, Series: []evidence.Series{
+		{Source: evidence.Logs, Signal: evidence.LogRecords, Times: []evidence.Time{15, 20, 25}, Values: []float64{7, 8, 1}},
+		{Source: evidence.Spans, Signal: evidence.Items, Times: []evidence.Time{5, 10, 15, 20, 25}},
+	}}
+	var values []float64
+	for _, p := range newConverter(s, evidence.Range{Start: 10, End: 25}).chart(&s.Series[0]).GetPoints() {
+		values = append(values, p.GetValue())
+	}
+	require.Equal(t, []float64{0, 0, 7, 8}, values)
+}
