@@ -63,11 +63,13 @@ export function ErrorText({ text }: { text: string }) {
 }
 
 function EvidenceChart({ chart: { title, unit, points }, incident }: { chart: ChartData; incident: Incident }) {
+  // Some senders also use the unit "1" for counts.
+  const isRatio = unit === "1" && points.every((p) => p.value <= 1);
   return (
     <figure>
       <figcaption class="muted">{title}</figcaption>
       <Chart
-        name={unit === "1" ? `${title} ratio` : title}
+        name={isRatio ? `${title} ratio` : title}
         unit={unit}
         label={title}
         samples={{
