@@ -1,8 +1,11 @@
 package episode
 
 import (
+	"math"
+	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/series"
 )
 
@@ -13,6 +16,8 @@ const (
 	// outageFactor and outageRatio are the increase and the error ratio that matter sooner.
 	outageFactor = 20
 	outageRatio  = 0.05
+	// outageDuration exceeds a spike in a 30 s average by one scrape interval.
+	outageDuration = 50 * time.Second
 )
 
 // isSmoothedSpike reports whether a run of a gauge may be a momentary spike that its sender averaged.
@@ -21,12 +26,32 @@ func isSmoothedSpike(p *series.Prepared, t *track, r run) bool {
 	switch {
 	case !averaged || t.rangeOf(r).Duration() > Smoothing:
 		return false
-	case p.Ratio:
-		return r.during < outageRatio
 	case p.Class == series.Errors:
-		return true // an increase from zero has no size without a unit
+		ratio, known := p.ErrorRatio(r.during, t.rangeOf(r))
+		return !known || ratio < outageRatio
+	case p.Class == series.Latency && p.Quantile <= 0.5 && r.during >= grossFactor*r.before && t.isUnsmoothed(r.from):
+		return false
 	}
-	return r.during < outageFactor*r.before || t.rangeOf(r).Duration() < Smoothing*2/3
+	return r.during < outageFactor*r.before || t.rangeOf(r).Duration() < outageDuration
+}
+
+// isUnsmoothed reports whether adjacent points before end differ about as much as points a minute
+// apart. Those of a moving average differ much less, because they share most of their requests.
+func (t *track) isUnsmoothed(end int) bool {
+	const minRatio = 0.75 // a one-minute average that is sampled every 15 s has 0.5
+	lag := t.points(time.Minute)
+	var near, far float64
+	for i := max(lag, end-maxBaseline); i < end; i++ {
+		near += math.Abs(t.values[i] - t.values[i-1])
+		far += math.Abs(t.values[i] - t.values[i-lag])
+	}
+	return t.step < minDuration && end >= 2*lag && near > minRatio*far
+}
+
+// hasFewErrors reports whether a run of an error count is negligible compared with the traffic.
+func hasFewErrors(p *series.Prepared, t *track, r run) bool {
+	ratio, known := p.ErrorRatio(r.during, t.rangeOf(r))
+	return known && !p.Ratio && ratio < errorIncrease
 }
 
 // hasFewRequests reports whether a run of a gauge rests on too few requests.
@@ -34,4 +59,31 @@ func hasFewRequests(p *series.Prepared, t *track, r run) bool {
 	// Opening an incident needs more certainty than reporting a symptom.
 	const minSupport = 0.9
 	return p.Support(t.rangeOf(r)) < minSupport
+}
+
+// skipRampUp removes the first points of a gauge if the load was still rising to its usual level. An
+// almost idle service is no baseline for a busy one.
+func (t *track) skipRampUp(loads []*evidence.Series) {
+	if t.source != evidence.Metrics || len(t.counts) > 0 || t.step >= minDuration || len(loads) == 0 {
+		return
+	}
+	if n, _ := slices.BinarySearch(t.times, rampEnd(loads[0])); n <= len(t.times)/3 {
+		t.times, t.values = t.times[n:], t.values[n:]
+	}
+}
+
+// rampEnd returns the time at which a load that rises from its first point approaches its median, or
+// 0 if it does not rise in each third of that time. A surge after a steady period is not a ramp.
+func rampEnd(load *evidence.Series) evidence.Time {
+	const settledShare = 0.8
+	settled := settledShare * median(load.Values)
+	end := slices.IndexFunc(load.Values, func(v float64) bool { return v >= settled })
+	if end < minBaseline {
+		return 0
+	}
+	first, second, third := median(load.Values[:end/3]), median(load.Values[end/3:2*end/3]), median(load.Values[2*end/3:end])
+	if second <= minLoadGrowth*first || third <= minLoadGrowth*second {
+		return 0
+	}
+	return load.Times[end]
 }

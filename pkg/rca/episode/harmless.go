@@ -14,6 +14,8 @@ const (
 	warmUp = time.Minute
 	// heapWarmUp is the time in which the memory of a new process reaches its working size.
 	heapWarmUp = 2 * time.Minute
+	// minLoadGrowth is the factor that exceeds the fluctuation of a steady load.
+	minLoadGrowth = 1.25
 )
 
 // isHarmless reports whether measurement noise, warm-up or a higher load explains a run of p.
@@ -24,7 +26,7 @@ func (f *finder) isHarmless(p *series.Prepared, t *track, r run, e effect) bool 
 	switch {
 	case p.Class == series.CPU && p.Harmful == series.Up && cpuLimit(p) > 0 && r.during >= cpuSaturation*cpuLimit(p):
 		return warming // saturation is harmful even if load explains it
-	case isSmoothedSpike(p, t, r), hasFewRequests(p, t, r):
+	case isSmoothedSpike(p, t, r), hasFewRequests(p, t, r), hasFewErrors(p, t, r):
 		return true
 	case p.Ratio:
 		return false
@@ -60,14 +62,13 @@ func (f *finder) changedNear(entities []string, t evidence.Time, kinds ...eviden
 // followsLoad reports whether one of the loads grew so much that the run is no relevant deviation
 // per request.
 func followsLoad(loads []*evidence.Series, t *track, r run, e effect) bool {
-	const minGrowth = 1.25
 	return slices.ContainsFunc(loads, func(load *evidence.Series) bool {
 		from, to := load.Bounds(t.rangeOf(r))
 		if from == 0 || from == to {
 			return false
 		}
 		before, during := median(load.Values[max(0, from-maxBaseline):from]), median(load.Values[from:to])
-		return during > minGrowth*before && r.during*before < e.factor*r.before*during
+		return during > minLoadGrowth*before && r.during*before < e.factor*r.before*during
 	})
 }
 

@@ -47,6 +47,7 @@ func (f *finder) inSeries(prepared []series.Prepared) []Episode {
 		}
 		for _, values := range columns(p) {
 			t := newTrack(&p.Series, values)
+			t.skipRampUp(f.traffic[p.Entity])
 			runs := f.scan(t, modelOf(p, t, e), func(r run) bool { return f.isHarmless(p, t, r, e) })
 			if !describesRequests(p) {
 				runs = withoutPeriodic(t, runs)

@@ -102,7 +102,10 @@ func (t *track) sustained(d time.Duration) int {
 // fewerTests returns the significance that a track gains because it has fewer chances of a false
 // episode than Threshold assumes. Up to a minute, the bursts that single points show cancel the gain.
 func (t *track) fewerTests() float64 {
-	return math.Log10(max(1, t.step.Minutes()))
+	if t.step <= Smoothing {
+		return 0
+	}
+	return math.Log10(float64(t.step) / float64(Resolution))
 }
 
 func (t *track) maxGap() time.Duration { return max(staleness, 2*minBaseline*t.step) }

@@ -2,6 +2,7 @@ package incident
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -181,12 +182,15 @@ func beganTogether(a, b episode.Episode) bool {
 
 // significance combines the strongest episode with the strongest other symptom of the same or an
 // adjacent entity. Unrelated entities do not count, because their coincidences grow with the size of
-// the system.
+// the system. Without a call graph, any entity may be adjacent, so its gauges count after a correction
+// for the number of entities.
 func (f *finder) significance(es episodes) float64 {
 	first, second := slices.MinFunc(es, bySignificance), 0.0
 	for _, e := range es {
 		if e.Entity == first.Entity && e.Kind != first.Kind || f.calls[call{e.Entity, first.Entity}] || f.calls[call{first.Entity, e.Entity}] {
 			second = max(second, e.Significance)
+		} else if len(f.calls) == 0 && e.Entity != first.Entity && e.Gauge {
+			second = max(second, e.Significance-math.Log10(float64(max(1, len(f.Snapshot.Entities)))))
 		}
 	}
 	return first.Significance + corroboration*second

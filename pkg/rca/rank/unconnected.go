@@ -35,7 +35,7 @@ const (
 
 var (
 	storeName = regexp.MustCompile(`(?i)(db|sql|database|postgres|redis|valkey|mongo|memcached|cassandra|cache)([^a-z]|$)`)
-	entryName = regexp.MustCompile(`(?i)gateway|ingress|proxy|front.?end|load.?(balancer|gen)`)
+	entryName = regexp.MustCompile(`(?i)gateway|ingress|proxy|front.?end|load.?(balancer|gen)|nginx|envoy|traefik|(^|[^a-z])[aen]?lb([^a-z]|$)`)
 )
 
 // effect is the change in the requests of an entity without known dependencies.
@@ -67,13 +67,18 @@ func (a *analysis) relateUnconnected() {
 				continue
 			}
 			p := assumedPropagation
-			if cause.connected() && victim.connected() {
+			if cause.connected() && victim.connected() && !victim.hidesBackend() {
 				p = missingEdgePropagation
 			}
 			victim.upstreamOf[cause.node] = max(victim.upstreamOf[cause.node], p*cause.accountsFor(victim))
 		}
 	}
 	a.originPriors = originPriors(effects)
+}
+
+// hidesBackend reports whether n forwards requests to entities that the call graph does not show.
+func (n *node) hidesBackend() bool {
+	return entryName.MatchString(n.name()) && len(n.descendants()) == 0
 }
 
 // traced reports whether any symptom of n comes from spans or logs.
@@ -127,7 +132,12 @@ func breadth(f *finding) float64 {
 // exhaustion returns the probability that n has a fault that can affect its callers without showing
 // in its own request metrics, which omit the time before a request is accepted.
 func (n *node) exhaustion() float64 {
-	f := n.find(symptom.CPU, symptom.Memory, symptom.Disk, symptom.Network, symptom.Silence)
+	kinds := []symptom.Kind{symptom.CPU, symptom.Memory, symptom.Network, symptom.Silence}
+	// Activity of an idle disk has no scale. Alone, it is usually background work such as a log flush.
+	if disk := n.find(symptom.Disk); disk != nil && disk.Before > 0 || n.has(symptom.Latency, symptom.Errors, symptom.CPU, symptom.Memory) {
+		kinds = append(kinds, symptom.Disk)
+	}
+	f := n.find(kinds...)
 	if f == nil {
 		return 0
 	}

@@ -13,11 +13,15 @@ import (
 // latency or an error ratio.
 const minRequests = 40
 
+// minEvents is the number of failures, or of requests above a quantile, that is as likely chance as
+// a symptom.
+const minEvents = 2
+
 // Support returns the probability that enough requests are behind the values of p in r. It concerns
 // gauges of latency and error ratio, whose sample size is estimated from the traffic of their
 // entity. It is 1 for other series and if the traffic is unknown.
 func (p *Prepared) Support(r evidence.Range) float64 {
-	if p.load == nil {
+	if p.load == nil || p.Class == Errors && !p.Ratio {
 		return 1
 	}
 	from, to := p.load.Bounds(r)
@@ -26,14 +30,38 @@ func (p *Prepared) Support(r evidence.Range) float64 {
 	}
 	perPoint := min(interval(p.Times), max(time.Minute, interval(p.load.Times)))
 	rate := stat.Mean(p.load.Values[from:to], nil) / p.load.period().Seconds()
-	return exceeds(rate*perPoint.Seconds()*float64(pointsIn(&p.Series, r)), minRequests)
+	requests := rate * perPoint.Seconds() * float64(pointsIn(&p.Series, r))
+	return min(exceeds(requests, minRequests), exceeds(requests*p.decidingShare(r), minEvents))
 }
 
-// linkLoads sets the traffic series of each gauge that Support concerns.
+// decidingShare returns the fraction of the requests in r that determine the values of p.
+func (p *Prepared) decidingShare(r evidence.Range) float64 {
+	const highestQuantile = 0.99 // also stands for the maximum
+	if from, to := p.Bounds(r); p.Ratio && from < to {
+		return stat.Mean(p.Values[from:to], nil)
+	}
+	return 1 - min(p.Quantile, highestQuantile)
+}
+
+// ErrorRatio estimates the fraction of failed requests that a value of p stands for during r. It
+// returns false if p is neither a ratio nor an error gauge that is comparable with known traffic.
+func (p *Prepared) ErrorRatio(value float64, r evidence.Range) (float64, bool) {
+	if p.Ratio {
+		return value, true
+	}
+	if p.Class != Errors || p.load == nil || p.Unit != p.load.Unit || split(p.Name).has("rate") {
+		return 0, false
+	}
+	from, to := p.load.Bounds(r)
+	requests := stat.Mean(p.load.Values[from:to], nil)
+	return value / requests, requests > 0
+}
+
+// linkLoads sets the traffic series of each gauge of latency or errors.
 func linkLoads(prepared []Prepared) {
 	traffic := trafficBySubject(prepared)
 	for _, p := range pointers(prepared) {
-		if load := traffic[p.subject()]; load != nil && p.IsRequestGauge() && (p.Ratio || p.Class == Latency) && slices.Max(load.Values) > 0 {
+		if load := traffic[p.subject()]; load != nil && p.IsRequestGauge() && slices.Max(load.Values) > 0 {
 			p.load = load
 		}
 	}
