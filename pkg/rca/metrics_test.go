@@ -2,9 +2,12 @@ package rca
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"gonum.org/v1/gonum/floats"
+	"gonum.org/v1/gonum/stat"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
@@ -51,8 +54,60 @@ func TestGaugesLocateCauseAmongLargerSymptoms(t *testing.T) {
 	}
 }
 
+// edit applies change to the values of all series with the given name.
+func edit(s *evidence.Snapshot, name string, change func(values []float64)) *evidence.Snapshot {
+	for _, g := range s.Series {
+		if g.Name == name {
+			change(g.Values)
+		}
+	}
+	return s
+}
+
+// addStep adds a gauge that rises from zero to level after five minutes.
+func addStep(s *evidence.Snapshot, entity, name string, level float64) *evidence.Snapshot {
+	times := s.Series[0].Times
+	values := slices.Repeat([]float64{level}, len(times))
+	clear(values[:len(values)/2])
+	s.Series = append(s.Series, evidence.Series{Entity: entity, Source: evidence.Metrics, Name: name, Times: times, Values: values})
+	return s
+}
+
 func TestAveragedSpikeIsNoIncident(t *testing.T) {
-	slow := map[string]float64{"api latency": 200}
-	require.Empty(t, Analyze(gaugeSystem(slow, 60), Model{}))
-	require.Len(t, Analyze(gaugeSystem(slow, 120), Model{}), 1)
+	overOneMinute := func(values []float64) {
+		for i := range slices.Backward(values) {
+			values[i] = stat.Mean(values[max(0, i-11):i+1], nil)
+		}
+	}
+	slow := map[string]float64{"api latency": 3000}
+	require.Empty(t, Analyze(edit(gaugeSystem(slow, 5), "latency", overOneMinute), Model{}))
+	require.Len(t, Analyze(edit(gaugeSystem(slow, 120), "latency", overOneMinute), Model{}), 1)
+}
+
+func TestUnsmoothedGaugeOpensIncidentEarly(t *testing.T) {
+	require.Len(t, Analyze(gaugeSystem(map[string]float64{"api latency": 200}, 20), Model{}), 1)
+}
+
+func TestErrorGaugeIsRelativeToTraffic(t *testing.T) {
+	require.Empty(t, Analyze(addStep(gaugeSystem(nil, 0), "api", "errors", 0.05), Model{}))
+	require.Len(t, Analyze(addStep(gaugeSystem(nil, 0), "api", "errors", 2.5), Model{}), 1)
+}
+
+func TestBackgroundDiskActivityIsNoCause(t *testing.T) {
+	s := gaugeSystem(map[string]float64{"api latency": 600, "web latency": 900}, 300)
+	incidents := Analyze(addStep(s, "stock", "diskio", 4096), Model{})
+	require.Len(t, incidents, 1)
+	require.Equal(t, "api", incidents[0].Diagnosis.Causes[0].Entity)
+}
+
+func TestLoadRampIsNoIncident(t *testing.T) {
+	const rampPoints = 36
+	s := edit(gaugeSystem(nil, 0), "latency", func(values []float64) { floats.Scale(0.4, values[:rampPoints/2]) })
+	require.NotEmpty(t, Analyze(s, Model{}), "at a steady load")
+	edit(s, "rps", func(values []float64) {
+		for i := range rampPoints {
+			values[i] *= float64(i+1) / rampPoints
+		}
+	})
+	require.Empty(t, Analyze(s, Model{}))
 }

@@ -16,7 +16,7 @@ const (
 	// outageFactor and outageRatio are the increase and the error ratio that matter sooner.
 	outageFactor = 20
 	outageRatio  = 0.05
-	// outageDuration exceeds a spike in a 30 s average by one scrape interval.
+	// outageDuration exceeds a spike in a 30 s average and one scrape interval.
 	outageDuration = 50 * time.Second
 )
 

@@ -146,6 +146,9 @@ func (r rules) effect(p *series.Prepared) (effect, bool) {
 	case p.Class == series.Latency && p.Client && p.Peer == "" && r.hasServerLatency:
 		// Calls to all peers include long polls. Those that matter show in the latency of a server.
 		return effect{}, false
+	case isDuration && p.Quantile > 0.5:
+		// Upper quantiles collect the longest scheduling delays, however long the interval is.
+		return effect{slowdownOf(p), latencyIncrease * slowdownOf(p), minDuration}, true
 	case isDuration && (p.Class == series.Latency || p.Class == series.Pool):
 		// Scheduling delays average out in samples that cover several minutes.
 		minutes := max(1, medianStep(p.Times).Minutes())

@@ -14,8 +14,8 @@ import (
 const minRequests = 40
 
 // minEvents is the number of failures, or of requests above a quantile, that is as likely chance as
-// a symptom.
-const minEvents = 2
+// a symptom. A single event does not count.
+const minEvents = 1.5
 
 // Support returns the probability that enough requests are behind the values of p in r. It concerns
 // gauges of latency and error ratio, whose sample size is estimated from the traffic of their
