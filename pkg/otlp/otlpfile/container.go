@@ -76,7 +76,7 @@ func (w *walker) read(b []byte, layers int) error {
 		return w.documents(text)
 	case b[0] == requestTag:
 		return w.Protobuf(b)
-	case b[0] >= MaxBytes>>24: // too large for a length prefix
+	case b[0] >= ' ': // probably text: as a length prefix, it would mean at least 512 MiB
 		return errors.New("unknown format: expected JSON or protobuf, optionally compressed with gzip or zstd")
 	}
 	return w.frames(b, layers)

@@ -62,7 +62,7 @@ func TestDamagedFileIsRejected(t *testing.T) {
 		"document 5: not an OTLP export request": jsonLines + `{"level":"info"}`,
 		"decompress: unexpected EOF":             string(gzipped([]byte(jsonLines))[:60]),
 		"message 1: length 9 exceeds":            "\x00\x00\x00\x09\x0a",
-		"unknown format":                         "time,value\n",
+		"unknown format":                         "# Notes\n",
 	} {
 		_, err := Read([]byte(file))
 		require.ErrorContains(t, err, want)
