@@ -5,11 +5,11 @@ import (
 	"math"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"gonum.org/v1/gonum/floats"
 )
 
 // reference holds values that agree with statsmodels and R's lmtest.
@@ -87,8 +87,8 @@ func TestADFMatchesReference(t *testing.T) {
 func TestAdjustFDRMatchesReference(t *testing.T) {
 	m := load(t).Multiple
 	require.Len(t, m.P, 15)
-	floats.Reverse(m.P)
-	floats.Reverse(m.Adjusted)
+	slices.Reverse(m.P)
+	slices.Reverse(m.Adjusted)
 	require.InDeltaSlice(t, m.Adjusted, AdjustFDR(m.P), 1e-9)
 }
 
