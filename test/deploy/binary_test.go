@@ -3,6 +3,7 @@ package deploy
 import (
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -26,7 +27,10 @@ func compile(t *testing.T) *binary {
 	return &binary{t, path, map[string]string{}}
 }
 
-// help returns the help text of a command, or "" if the command does not exist.
+// defaultCommand matches the entry of a default subcommand, whose description may wrap.
+var defaultCommand = regexp.MustCompile(`(?m)^  (\w+ \w+)  .*(?:\n {3}.*)?\(default\)`)
+
+// help returns the help text of a command and its default subcommand, or "" if it does not exist.
 func (b *binary) help(command string) string {
 	if text, known := b.texts[command]; known {
 		return text
@@ -34,6 +38,9 @@ func (b *binary) help(command string) string {
 	out, err := exec.CommandContext(b.t.Context(), b.path, append(strings.Fields(command), "--help")...).CombinedOutput()
 	if err == nil {
 		b.texts[command] = string(out)
+		if m := defaultCommand.FindSubmatch(out); m != nil && command != "" {
+			b.texts[command] += b.help(string(m[1]))
+		}
 	} else {
 		b.texts[command] = ""
 	}

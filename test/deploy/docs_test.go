@@ -87,7 +87,7 @@ func (c *checker) command(doc, line string) {
 	case "triflow", ".bin/triflow":
 		check(c.binary.checkArgs(words[1:]) == "", c.binary.checkArgs(words[1:]))
 	case "curl":
-		check(c.served(words[len(words)-1]), "unknown endpoint")
+		check(slices.ContainsFunc(words, c.served), "unknown endpoint")
 	case "export":
 		check(strings.HasPrefix(words[1], "OTEL_"), "not an OpenTelemetry SDK variable")
 	case "kubectl", "docker", "go", "npm", "tools/node_modules/.bin/buf":
@@ -105,7 +105,7 @@ func (c *checker) command(doc, line string) {
 
 // served reports whether a URL is an endpoint of Triflow or the demo shop.
 func (c *checker) served(address string) bool {
-	u, err := url.Parse(strings.Trim(address, "'"))
+	u, err := url.Parse(strings.Trim(address, `'"`))
 	if err != nil {
 		return false
 	}
