@@ -177,6 +177,9 @@ func (o *observer) test(p, reference *Prepared, direction Direction, t tolerance
 		s.strength *= p.Support(o.window.Fault)
 		s.before *= float64(direction)
 		s.during *= float64(direction)
+		if p.hasSpareCPU(s.before, s.during) {
+			s.strength = 0
+		}
 		return result{p, s, quantile}
 	}
 	r := testColumn(reference.Values, p.Values, p.Quantile)
