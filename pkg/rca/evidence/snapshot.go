@@ -131,7 +131,8 @@ type Span struct {
 	// Connect is true if the span waits for a new or pooled connection.
 	Connect bool `json:"connect,omitempty"`
 	Failed  bool `json:"failed,omitempty"`
-	// Error is the exception, status message, error type or response code of a failed span.
+	// Error is the exception, status message, error type or response code of a failed span. If
+	// Failed is false, it is the response code of a rejected request, such as "HTTP 403", or empty.
 	Error string `json:"error,omitempty"`
 }
 

@@ -54,6 +54,8 @@ func convertSpan(tv *model.TraceView, i int32) *evidencev1.Span {
 	}
 	if out.GetFailed() {
 		out.Error = truncate.Valid(errorText(tv, i, class.Outcome), maxTextBytes)
+	} else if class.Outcome == spanclass.CallerError {
+		out.Error = truncate.Valid(responseCode(tv, i), maxTextBytes)
 	}
 	return out
 }
@@ -75,15 +77,20 @@ func callee(tv *model.TraceView, i int32) string {
 }
 
 func errorText(tv *model.TraceView, i int32, outcome spanclass.Outcome) string {
-	var response string
-	if code := tv.AttrText(i, "http.response.status_code", "http.status_code"); code != "" {
-		response = "HTTP " + code
-	} else if code := tv.AttrText(i, "rpc.grpc.status_code"); code != "" {
-		response = "gRPC status " + code
-	}
-	text := cmp.Or(tv.RecordedError(i), response, tv.AttrText(i, "error.type"))
+	text := cmp.Or(tv.RecordedError(i), responseCode(tv, i), tv.AttrText(i, "error.type"))
 	if text == "" && outcome == spanclass.NoResponse {
 		return "no response"
 	}
 	return text
+}
+
+// responseCode returns the HTTP or gRPC status of span i, or "".
+func responseCode(tv *model.TraceView, i int32) string {
+	if code := tv.AttrText(i, "http.response.status_code", "http.status_code"); code != "" {
+		return "HTTP " + code
+	}
+	if code := tv.AttrText(i, "rpc.grpc.status_code"); code != "" {
+		return "gRPC status " + code
+	}
+	return ""
 }
