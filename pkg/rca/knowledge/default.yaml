@@ -34,6 +34,7 @@ symptoms:
   - {name: held_connections, description: long calls that hold connections, weight: 1, induced_by: [load, stall]}
   - {name: stalls, description: a process that is blocked or not scheduled, weight: 1, induced_by: [load]}
   - {name: precedence, description: series that predict those of other entities, weight: 1, induced_by: [dependency, load, stall]}
+  - {name: cpu_surge, description: a large increase of CPU usage}
   - {name: some_instances, description: symptoms confined to some instances}
   - {name: one_node, description: symptoms of several services on one node, weight: 1}
   - {name: new_version, description: symptoms that came with a new version, weight: 1}
@@ -46,6 +47,7 @@ symptoms:
     text: '(?i)out ?of ?memory|oom.?kill|cannot allocate memory'
   - name: disk_full
     description: errors about a full disk
+    weight: 1
     text: '(?i)no space left|ENOSPC|disk (is )?full'
   - name: pool_timeout
     description: connection pool errors
@@ -210,7 +212,7 @@ faults:
     entities: [service]
     required: [[code_path]]
     expected: {code_path: 0.95, error_logs: 0.3}
-    contradicting: [lost_context]
+    contradicting: [lost_context, cpu_surge]
     why: '{entity} skips or adds steps compared with its usual requests.'
     next_steps:
       - Compare a trace of {entity} with one from before the incident.

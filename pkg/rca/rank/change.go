@@ -3,7 +3,9 @@ package rank
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/triflow/triflow/pkg/entity"
@@ -37,6 +39,10 @@ func (a *analysis) assessChanges() {
 		}
 		n := a.byID[c.Entity]
 		assessment, implicated := a.assess(n, c)
+		if implicated && c.Kind != evidence.Deploy && !n.corroborates(c) {
+			assessment += " No other evidence connects them with this change."
+			implicated, n.coincident = false, true
+		}
 		a.changes = append(a.changes, Change{c, implicated, assessment})
 		if !implicated {
 			continue
@@ -170,6 +176,10 @@ func (a *analysis) reportChanges(cause *node) []Change {
 	for i := range changes {
 		if c := &changes[i]; c.Implicated && (cause == nil || c.Entity != cause.ID) {
 			c.Implicated = false
+			if a.byID[c.Entity].has(symptom.ErrorOrigin, symptom.CriticalPath) {
+				c.Assessment += " This change may have caused a separate fault."
+				continue
+			}
 			c.Assessment = fmt.Sprintf("This change is close in time, but the fault does not originate in %s.", entity.ServiceName(c.Entity))
 		}
 	}
@@ -188,10 +198,7 @@ func (a *analysis) reportChanges(cause *node) []Change {
 // attributeNewDestination blames a caller that was changed or restarted and then began to call a
 // failing address that it had not called before. Its previous callee is idle, not down.
 func (a *analysis) attributeNewDestination(n *node) {
-	changed := slices.ContainsFunc(a.snapshot.Changes, func(c evidence.Change) bool {
-		return c.Entity == n.ID && c.Kind != evidence.Scale && c.Time.Sub(a.window.Fault.Start).Abs() <= changeDelay
-	})
-	if !changed {
+	if !a.changedAtOnset(n) {
 		return
 	}
 	for _, callee := range n.callees {
@@ -208,4 +215,31 @@ func (a *analysis) attributeNewDestination(n *node) {
 			previous.dismiss(symptom.Silence)
 		}
 	}
+}
+
+// changedAtOnset reports whether n was changed or restarted when the fault began.
+func (a *analysis) changedAtOnset(n *node) bool {
+	return slices.ContainsFunc(a.snapshot.Changes, func(c evidence.Change) bool {
+		return c.Entity == n.ID && c.Kind != evidence.Scale && c.Time.Sub(a.window.Fault.Start).Abs() <= changeDelay
+	})
+}
+
+// settingName matches identifiers such as pool.size, new-checkout and maxRetries.
+var settingName = regexp.MustCompile(`[A-Za-z]\w+([._-][A-Za-z]\w*)+|[A-Za-z][a-z]+[A-Z]\w+`)
+
+// configurationText matches errors about configuration.
+var configurationText = regexp.MustCompile(`(?i)config|\bflag\b|\bsettings?\b`)
+
+// corroborates reports whether more than timing connects the symptoms of n with a configuration
+// change: they are confined to the changed instance, requests take another path without failing, or a
+// new error mentions the configuration or the changed setting.
+func (n *node) corroborates(c evidence.Change) bool {
+	if n.has(newConfig) || slices.Contains(n.instances(), c.Instance) || n.has(symptom.CodePath) && !n.has(failureKinds...) {
+		return true
+	}
+	settings := settingName.FindAllString(c.Description, -1)
+	return slices.ContainsFunc(n.present(), func(f *finding) bool {
+		mentioned := func(name string) bool { return name != n.name() && strings.Contains(f.ErrorText, name) }
+		return configurationText.MatchString(f.ErrorText) || slices.ContainsFunc(settings, mentioned)
+	})
 }

@@ -2,6 +2,7 @@ package rank
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/triflow/triflow/pkg/rca/bayesnet"
@@ -15,6 +16,9 @@ const (
 	// priorExamples is the number of confirmed incidents that the knowledge base is worth for each
 	// fault type.
 	priorExamples = 5
+	// maxExampleOdds bounds the factor by which one example changes the odds of a fault type. Without
+	// it, small updates of many correlated symptoms multiply and outweigh the defining evidence.
+	maxExampleOdds = 2
 )
 
 // typeResult is the most probable fault type of an entity, given that the entity is the cause.
@@ -53,6 +57,9 @@ func (t typeModel) classify(n *node) {
 	if len(mechanisms) > 0 {
 		n.mechanism = t.mostProbable(n, mechanisms)
 	}
+	if n.rejects {
+		n.mechanism.probability *= rejectionConfidence
+	}
 	if len(triggers) > 0 {
 		n.trigger = t.mostProbable(n, triggers)
 		n.trigger.probability *= n.defining(n.trigger.fault)[0].Strength
@@ -81,7 +88,7 @@ func (t typeModel) mostProbable(n *node, faults []*knowledge.Fault) typeResult {
 	}
 	prior := make([]float64, len(faults))
 	for i, f := range faults {
-		prior[i] = f.Prior*priorExamples + float64(len(t.examples[f.Kind]))
+		prior[i] = f.Prior * t.learnedOdds(n, f)
 	}
 	var network bayesnet.Network
 	kind := must(network.Add(nil, [][]float64{normalize(prior)}))
@@ -89,7 +96,7 @@ func (t typeModel) mostProbable(n *node, faults []*knowledge.Fault) typeResult {
 	for _, found := range n.findings {
 		table := make([][]float64, len(faults))
 		for i, f := range faults {
-			table[i] = t.distribution(f, found.Kind)
+			table[i] = expected(f, found.Kind)
 		}
 		observed[must(network.Add([]bayesnet.Variable{kind}, table))] = bernoulli(found.Strength)
 	}
@@ -104,12 +111,32 @@ func (n *node) matchesPattern(fault *knowledge.Fault) bool {
 	return slices.ContainsFunc(n.defining(fault), func(f *finding) bool { return f.definition.Text != nil || f.definition.Metric != nil })
 }
 
-// distribution returns the probabilities that a symptom is absent and present given a fault type.
-func (t typeModel) distribution(f *knowledge.Fault, kind symptom.Kind) []float64 {
+// learnedOdds returns the factor by which the examples change the odds that n has a fault type.
+func (t typeModel) learnedOdds(n *node, f *knowledge.Fault) float64 {
+	count := float64(len(t.examples[f.Kind]))
+	if count == 0 {
+		return 1
+	}
+	odds := 1 + count/(f.Prior*priorExamples)
+	for _, found := range n.findings {
+		likelihood := func(p []float64) float64 { return p[0]*(1-found.Strength) + p[1]*found.Strength }
+		odds *= likelihood(t.learned(f, found.Kind)) / likelihood(expected(f, found.Kind))
+	}
+	limit := math.Pow(maxExampleOdds, count)
+	return max(1/limit, min(odds, limit))
+}
+
+// expected returns the probabilities that a symptom is absent and present given a fault type.
+func expected(f *knowledge.Fault, kind symptom.Kind) []float64 {
 	p, listed := f.Expected[kind]
 	if !listed {
 		p = leak
 	}
+	return bernoulli(p)
+}
+
+// learned returns the result of expected, updated with the examples.
+func (t typeModel) learned(f *knowledge.Fault, kind symptom.Kind) []float64 {
 	counts := make([]float64, 2)
 	for _, e := range t.examples[f.Kind] {
 		if strength, measured := e.Symptoms[kind]; measured && strength >= presentStrength {
@@ -118,7 +145,7 @@ func (t typeModel) distribution(f *knowledge.Fault, kind symptom.Kind) []float64
 			counts[0]++
 		}
 	}
-	return bayesnet.Estimate(bernoulli(p), priorExamples, counts)
+	return bayesnet.Estimate(expected(f, kind), priorExamples, counts)
 }
 
 // fault returns the most specific type of a candidate.

@@ -17,6 +17,7 @@ const (
 	amplification   symptom.Kind = "amplification"
 	heldConnections symptom.Kind = "held_connections"
 	stalls          symptom.Kind = "stalls"
+	cpuSurge        symptom.Kind = "cpu_surge"
 	precedence      symptom.Kind = "precedence"
 	someInstances   symptom.Kind = "some_instances"
 	oneNode         symptom.Kind = "one_node"
@@ -86,6 +87,13 @@ func (a *analysis) deriveStalls(n *node) {
 	}
 	if slow >= 2 && 2*slow > len(n.callees) && n.has(symptom.SelfTime, symptom.CPU) {
 		a.addFinding(n, derived(n, stalls, "%s is late in reading the responses of %d dependencies that are otherwise normal.", n.name(), slow))
+	}
+}
+
+// deriveCPUSurge recognizes an increase of CPU usage that is too large to be a side effect.
+func (a *analysis) deriveCPUSurge(n *node) {
+	if cpu := n.find(symptom.CPU); cpu.present() && cpu.Score >= independentScore {
+		a.addFinding(n, derived(n, cpuSurge, "The CPU usage of %s is far above its usual range.", n.name()))
 	}
 }
 

@@ -19,6 +19,8 @@ const (
 	maxConfidence = 0.98
 	// negligibleProbability is that of a single candidate without any evidence.
 	negligibleProbability = 1.0 / (1 + unlistedPrior)
+	// distinctSurprise is the evidence of a deviation of about three times the noise.
+	distinctSurprise = 1.4
 	// independentSurprise is the unexplained evidence that a further fault needs, about that of two
 	// clear symptoms.
 	independentSurprise = 4.0
@@ -82,6 +84,12 @@ func (a *analysis) independentFaults() []ranking {
 func (h hypothesis) negligible() bool {
 	return h.probability < negligibleProbability && h.mechanism.fault.Kind == knowledge.Unknown &&
 		!slices.ContainsFunc(h.affected, func(n *node) bool { return !n.lacks(impactKinds...) })
+}
+
+// indistinct reports whether h is improbable and has only deviations that healthy systems also show.
+func (h hypothesis) indistinct() bool {
+	return h.probability < negligibleProbability &&
+		!slices.ContainsFunc(h.present(), func(f *finding) bool { return f.evidence() >= distinctSurprise })
 }
 
 // independent reports whether h is a fault of its own. Without a call graph, it could always be a

@@ -17,6 +17,8 @@ const (
 	harmlessPrior = 0.3
 	// maxLearnedPrior bounds the prior weight of an entity that caused earlier incidents.
 	maxLearnedPrior = 3
+	// examplePrior is the weight that each such incident adds. One is enough to decide a tie.
+	examplePrior = 0.5
 )
 
 // role is the relation of an entity to the cause.
@@ -59,10 +61,11 @@ type causeNetwork struct {
 }
 
 func (a *analysis) newCauseNetwork(explained findingSet) *causeNetwork {
+	first := a.firstOwnErrors(explained)
 	var prior []float64
 	induced := map[*node][]*node{}
 	for _, n := range a.candidates {
-		prior = append(prior, a.prior(n))
+		prior = append(prior, a.prior(n)*n.onsetPrior(first))
 		induced[n] = n.induced()
 	}
 	c := &causeNetwork{observed: bayesnet.Evidence{}}
@@ -87,7 +90,7 @@ func (a *analysis) prior(n *node) float64 {
 	weight := 1.0
 	for _, e := range a.Examples {
 		if e.Entity == n.ID {
-			weight = min(weight+1.0/priorExamples, maxLearnedPrior)
+			weight = min(weight+examplePrior, maxLearnedPrior)
 		}
 	}
 	if n.lacks(impactKinds...) && !n.has(symptom.CodePath, symptom.LostContext, symptom.ErrorLogs) {

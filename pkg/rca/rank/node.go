@@ -34,6 +34,10 @@ type node struct {
 	calls map[*node][]*finding
 	// version and host are the version and the node that the symptoms implicate, if any.
 	version, host string
+	// rejects is true if the entity causes errors by rejecting calls.
+	rejects bool
+	// coincident is true if only timing connects a configuration change with the symptoms.
+	coincident bool
 
 	// The remaining fields are set for candidates.
 	mechanism typeResult

@@ -50,7 +50,8 @@ func Rank(s *evidence.Snapshot, w symptom.Window, observations []symptom.Observa
 	slices.SortStableFunc(faults, func(x, y ranking) int { return cmp.Compare(y.coverage(focus), x.coverage(focus)) })
 
 	common := Diagnosis{Window: w, Verdict: Inconclusive, Health: a.health(), Symptoms: symptoms}
-	if len(faults) == 0 {
+	// Without a focus, nothing but the observations suggests that there is a fault.
+	if len(faults) == 0 || len(focus) == 0 && faults[0][0].indistinct() {
 		common.Changes = a.reportChanges(nil)
 		return common
 	}
@@ -70,6 +71,7 @@ func newAnalysis(s *evidence.Snapshot, w symptom.Window, observations []symptom.
 	observations = sanitize(observations)
 	a.addEntities(observations)
 	a.attachProxies()
+	a.addLoggedEdges(observations)
 	a.checkAgainstTraces()
 	a.matchTexts(observations)
 	a.refineFindings()
@@ -90,12 +92,15 @@ func newAnalysis(s *evidence.Snapshot, w symptom.Window, observations []symptom.
 func (a *analysis) refineFindings() {
 	for _, pass := range []func(*node){
 		a.discountSideEffects,
+		(*node).discountRepeatedText,
 		a.deriveStalls,
 		a.attributeBlockedCalls,
 		a.attributePoolWait,
 		(*node).attributeUntracedWait,
 		a.attributeHang,
 		a.attributeNewDestination,
+		a.attributeRejections,
+		a.deriveCPUSurge,
 		a.deriveRetries,
 		a.deriveAmplification,
 		a.deriveInstances,

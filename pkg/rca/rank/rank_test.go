@@ -42,6 +42,8 @@ func TestFirstCause(t *testing.T) {
 		{"slow database fills the pool", "db/slow_dependency", shop().slowDatabase().with(symptom.PoolWait, "api>db")},
 		{"untraced wait for a connection", "db/slow_dependency", shop().slowDatabase().add(symptom.CallLatency, "api>db", blocked).
 			add(symptom.SelfTime, "api", blocked).with(symptom.CriticalPath, "api").add(symptom.TrafficUp, "api", symptom.Observation{Before: 5})},
+		{"full disk of a callee", "pay/disk", shop().failingPay("disk full").
+			add(symptom.ErrorLogs, "api web", symptom.Observation{Strength: 1, Score: 100, ErrorText: "disk full"})},
 		{"full disk", "pay/disk", shop().failingPay("write: no space left on device")},
 		{"timeout that mentions a pool", "pay/errors", shop().failingPay("HTTPConnectionPool(host='a', port=80): Read timed out.")},
 		{"errors during warm-up", "pay/errors", shop().failingPay("declined").with(symptom.CriticalPath, "pay").
@@ -59,7 +61,8 @@ func TestFirstCause(t *testing.T) {
 		{"logs alone", "a/errors", new(scenario).with(symptom.ErrorLogs, "a")},
 		{"metrics without a graph", "b/cpu", new(scenario).with(symptom.Latency, "a b c").with(symptom.CPU, "b")},
 		{"deploy", "pay/bad_deploy", shop().slowPay().change(evidence.Deploy, "pay", time.Second, 2)},
-		{"flag", "pay/bad_config", shop().slowPay().change(evidence.Flag, "pay", time.Second, 0)},
+		{"CPU surge with a changed path", "pay/cpu", shop().with(symptom.CPU, "pay").with(symptom.CodePath, "pay")},
+		{"flag", "pay/bad_config", shop().with(symptom.CodePath, "pay").change(evidence.Flag, "pay", time.Second, 0)},
 		{"deploy of a victim", "pay/slow_code", shop().slowPay().change(evidence.Deploy, "api", time.Second, 2)},
 		{"earlier harmless deploy", "pay/slow_code", shop().slowPay().change(evidence.Deploy, "pay", 3*time.Minute, 2)},
 		{"deploy after the onset", "pay/slow_code", shop().slowPay().change(evidence.Deploy, "pay", -40*time.Second, 2)},
@@ -152,6 +155,7 @@ func TestExamplesUpdateParameters(t *testing.T) {
 
 	s = new(scenario).with(symptom.Latency, "a b")
 	s.model.Examples = []Example{{Entity: "b", Kind: knowledge.Unknown}}
+	require.False(t, s.rank().Causes[0].Tied)
 	require.Equal(t, "b/unknown", label(s.rank()))
 }
 
@@ -292,4 +296,71 @@ func TestExtremeValues(t *testing.T) {
 
 func TestHarmlessDeviationIsNoCause(t *testing.T) {
 	require.Empty(t, shop().add(symptom.Metric, "web", symptom.Observation{Strength: 0.8, Score: 5}).rank().Causes)
+}
+
+func TestSmallDeviationOfKnownTypeIsNoCause(t *testing.T) {
+	require.Empty(t, shop().add(symptom.Memory, "web", symptom.Observation{Strength: 0.6, Score: 4}).rank().Causes)
+}
+
+func TestConfigurationChangeNeedsMoreThanTiming(t *testing.T) {
+	for _, kind := range []evidence.ChangeKind{evidence.Flag, evidence.Config} {
+		for description, want := range map[string]string{"banner color": "pay/errors", "enable fare_table": "pay/bad_config"} {
+			s := shop().failingPay("fare_table is empty").change(kind, "pay", time.Second, 0)
+			s.snapshot.Changes[0].Description = description
+			d := s.rank()
+			require.Equal(t, want, label(d))
+			require.Equal(t, want == "pay/bad_config", d.Changes[0].Implicated)
+		}
+	}
+}
+
+func TestOneCorrectionDecidesOnlyNearTies(t *testing.T) {
+	for strength, want := range map[float64]string{1: "pay/cpu", 0.55: "pay/slow_code"} {
+		s := shop().slowPay().add(symptom.CPU, "pay", symptom.Observation{Strength: strength, Score: 50})
+		d := s.rank()
+		require.Equal(t, "pay/cpu", label(d))
+		s.model.Examples = []Example{{"api", knowledge.SlowCode, d.Symptoms["pay"]}}
+		require.Equal(t, want, label(s.rank()))
+	}
+
+	s := shop().slowPay().with(symptom.CPU, "pay").with(symptom.Transit, "api>pay").with(symptom.Metric, "pay").with(symptom.TrafficDown, "pay")
+	s.model.Examples = []Example{{"api", knowledge.Queueing, s.rank().Symptoms["pay"]}}
+	require.Equal(t, "pay/cpu", label(s.rank()))
+}
+
+func TestRejectedCalls(t *testing.T) {
+	rejected := func(before, during string) *scenario {
+		s := shop().failingAPI().with(symptom.OwnErrors, "api").with(symptom.ErrorOrigin, "api")
+		s.snapshot.Traces = []evidence.Trace{
+			{Start: faultStart - 1, Spans: []evidence.Span{{Parent: -1, Entity: "api"}, {Entity: "api", Peer: "pay", Error: before}}},
+			{Start: faultStart + 1, Spans: []evidence.Span{{Parent: -1, Entity: "api", Failed: true}, {Entity: "api", Peer: "pay", Error: during}}},
+		}
+		return s
+	}
+	d := rejected("", "HTTP 403").rank()
+	require.Equal(t, "pay/errors", label(d))
+	require.Equal(t, Likely, d.Verdict)
+	require.Equal(t, "api/errors", label(rejected("HTTP 404", "HTTP 404").rank()))
+	require.Equal(t, "api/errors", label(rejected("", "HTTP 400").rank()))
+	require.Equal(t, "api/bad_deploy", label(rejected("", "HTTP 403").change(evidence.Deploy, "api", time.Second, 2).rank()))
+}
+
+func TestLaterFaultDoesNotDisplaceCause(t *testing.T) {
+	s := shop().failingPay("TypeError").change(evidence.Deploy, "pay", time.Second, 2).
+		add(symptom.OwnErrors, "pay", symptom.Observation{Strength: 1, Score: 101, Onset: faultStart}).
+		add(symptom.CPU, "api", symptom.Observation{Strength: 1, Score: maxScore, Onset: faultStart.Add(40 * time.Second)})
+	require.Equal(t, "pay/bad_deploy", label(s.rank()))
+}
+
+func TestErrorLogsNameDependency(t *testing.T) {
+	for _, texts := range [][2]string{
+		{"call to ledger failed", "request from edge failed"},
+		{"GET http://ledger.prod:80/ failed", "invalid state"},
+		{"request aborted", "no space left on device"},
+	} {
+		d := new(scenario).add(symptom.ErrorLogs, "edge", symptom.Observation{Strength: 1, Score: 100, ErrorText: texts[0]}).
+			add(symptom.ErrorLogs, "ledger", symptom.Observation{Strength: 1, Score: 100, ErrorText: texts[1]}).rank()
+		require.Equal(t, "ledger", d.Causes[0].Entity)
+		require.False(t, d.Causes[0].Tied)
+	}
 }

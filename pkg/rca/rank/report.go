@@ -73,6 +73,9 @@ func (a *analysis) cause(h hypothesis) Cause {
 			c.NextSteps = append(c.NextSteps, h.expand(step))
 		}
 	}
+	if h.coincident {
+		c.NextSteps = append(c.NextSteps, h.expand("Review the configuration or flag change of {entity} that coincides with the fault."))
+	}
 	return c
 }
 

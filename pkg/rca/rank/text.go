@@ -3,6 +3,7 @@ package rank
 import (
 	"cmp"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -71,5 +72,46 @@ func (a *analysis) matchText(source symptom.Observation) {
 		o := derived(n, definition.Name, "%s reports %s.", n.name(), definition.Description)
 		o.ErrorText, o.Template, o.TraceIDs, o.Onset = source.ErrorText, source.Template, source.TraceIDs, source.Onset
 		a.addFinding(n, o)
+	}
+}
+
+var (
+	hostWord = regexp.MustCompile(`[\w-]+`)
+	// callerMention matches the name of a caller in a log record of its callee.
+	callerMention = regexp.MustCompile(`\b((request|call|connection) from|caller|client)[ =:"]+[\w-]+`)
+)
+
+// addLoggedEdges infers dependencies of entities outside the call graph from their new error logs. A
+// record such as "call to billing failed" is an edge if the named entity also has symptoms.
+func (a *analysis) addLoggedEdges(observations []symptom.Observation) {
+	words := map[*node][]string{}
+	for _, o := range observations {
+		if n := a.byID[o.Entity]; o.Kind == symptom.ErrorLogs && o.Strength >= presentStrength && n.has(o.Kind) && !n.connected() {
+			text := callerMention.ReplaceAllString(strings.ToLower(o.ErrorText), "")
+			words[n] = append(words[n], hostWord.FindAllString(text, -1)...)
+		}
+	}
+	for _, callee := range a.nodes {
+		if len(words) == 0 || !callee.has(symptom.ErrorLogs) && !callee.has(impactKinds...) {
+			continue
+		}
+		name := strings.ToLower(callee.name())
+		for _, caller := range a.nodes {
+			if slices.Contains(words[caller], name) {
+				a.addEdge(caller, callee)
+			}
+		}
+	}
+}
+
+// discountRepeatedText removes the weight of a message that n may only pass on from a failing callee.
+func (n *node) discountRepeatedText() {
+	for _, f := range n.findings {
+		isSource := func(callee *node) bool {
+			return callee.has(f.Kind) || callee.has(failureKinds...) && !n.has(symptom.ErrorOrigin, symptom.Silence)
+		}
+		if f.definition.Text != nil && slices.ContainsFunc(n.callees, isSource) {
+			f.weight = 0
+		}
 	}
 }
