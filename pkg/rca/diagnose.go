@@ -34,6 +34,7 @@ func Diagnose(s *evidence.Snapshot, r evidence.Range, service string, m Model, k
 			focus = append(focus, e.ID)
 		}
 	}
+	m.MayBeHealthy = true
 	return DiagnoseWindow(s, window(r, known), focus, m)
 }
 

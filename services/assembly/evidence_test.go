@@ -53,3 +53,13 @@ func TestSampleRepresentsRareTracesAndTotal(t *testing.T) {
 	require.Equal(t, weights["rare"], weights["common failed"])
 	require.InEpsilon(t, total, weights["common"]/weights["rare"], 0.02)
 }
+
+func TestSampledTraceHasCodeOfRejectedCall(t *testing.T) {
+	h := newHarness(t)
+	defer h.close()
+	h.push(1, ServiceSpans("front", WithError(httpCall(NewSpan(1, 1, 0, "GET", KindClient, 0, 100), "lb:8080", "403"), "")))
+	h.wait(time.Minute)
+	span := h.sample(8).GetTraces()[0].GetSpans()[0]
+	require.False(t, span.GetFailed())
+	require.Equal(t, "HTTP 403", span.GetError())
+}

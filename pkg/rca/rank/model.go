@@ -48,6 +48,9 @@ type Model struct {
 	Examples []Example
 	// Weights defaults to DefaultWeights if nil.
 	Weights Weights
+	// MayBeHealthy omits improbable causes with weak evidence. It suits a window that a user chose
+	// rather than one in which an incident was detected.
+	MayBeHealthy bool
 }
 
 // of returns the weight of the method that observes a symptom.

@@ -50,8 +50,7 @@ func Rank(s *evidence.Snapshot, w symptom.Window, observations []symptom.Observa
 	slices.SortStableFunc(faults, func(x, y ranking) int { return cmp.Compare(y.coverage(focus), x.coverage(focus)) })
 
 	common := Diagnosis{Window: w, Verdict: Inconclusive, Health: a.health(), Symptoms: symptoms}
-	// Without a focus, nothing but the observations suggests that there is a fault.
-	if len(faults) == 0 || len(focus) == 0 && faults[0][0].indistinct() {
+	if len(faults) == 0 || m.MayBeHealthy && faults[0][0].indistinct() {
 		common.Changes = a.reportChanges(nil)
 		return common
 	}

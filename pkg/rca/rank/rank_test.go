@@ -299,7 +299,10 @@ func TestHarmlessDeviationIsNoCause(t *testing.T) {
 }
 
 func TestSmallDeviationOfKnownTypeIsNoCause(t *testing.T) {
-	require.Empty(t, shop().add(symptom.Memory, "web", symptom.Observation{Strength: 0.6, Score: 4}).rank().Causes)
+	s := shop().add(symptom.Memory, "web", symptom.Observation{Strength: 0.6, Score: 4})
+	require.NotEmpty(t, s.rank().Causes)
+	s.model.MayBeHealthy = true
+	require.Empty(t, s.rank().Causes)
 }
 
 func TestConfigurationChangeNeedsMoreThanTiming(t *testing.T) {
