@@ -73,7 +73,7 @@ const (
 	errorTerms = "error err errored failure failed fail fault 5xx http5xx exception panic timeout rejected " +
 		"refused unavailable unsuccessful"
 	latencyTerms = "latency latencies lat duration delay elapsed rt rtt response+time resp+time " +
-		"responsetime request+time processing+time service+time query+time request+second handling+second"
+		"responsetime request+time processing+time service+time query+time handling+second"
 	trafficTerms = "request req call rps qps tps rpm ops throughput load workload traffic invocation " +
 		"transaction queries handled response"
 	memoryTerms = "memory mem heap rss memstats oom swap working+set"
@@ -135,7 +135,7 @@ func classOf(name words) Class {
 		return Network
 	case name.has("size byte active inflight flight concurrent 4xx"):
 		return Unknown
-	case name.has(latencyTerms):
+	case name.has(latencyTerms), name.has("request+second") && !isPerSecond(name):
 		return Latency
 	case name.has(errorTerms):
 		return Errors
@@ -148,6 +148,12 @@ func classOf(name words) Class {
 		return Traffic
 	}
 	return Unknown
+}
+
+// isPerSecond distinguishes "requests_per_second" from "seconds_per_request".
+func isPerSecond(name words) bool {
+	i := slices.Index(name, "per")
+	return i >= 0 && name[i:].has("second")
 }
 
 func isIndirect(class Class, name words) bool {
