@@ -150,7 +150,7 @@ func (c comparison) score() float64 {
 func (c comparison) observation(kind symptom.Kind, entity, peer string) symptom.Observation {
 	o := symptom.Observation{
 		Kind: kind, Entity: entity, Peer: peer, Strength: c.strength(), Score: c.score(),
-		Before: c.before.ratio(), During: c.during.ratio(), Unit: "1",
+		Before: c.before.ratio(), During: c.during.ratio(), Unit: "1", Requests: c.during.hitWeight,
 	}
 	if hits := c.period.hits(); len(hits) > 0 {
 		o.Onset = hits[0].time()

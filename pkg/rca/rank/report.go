@@ -26,7 +26,7 @@ func (a *analysis) report(d Diagnosis, r ranking) Diagnosis {
 	for i, h := range r {
 		c := a.cause(h)
 		// Doubt about the type lowers the confidence but does not change the order of entities.
-		c.Confidence = min(c.Confidence, limit)
+		c.Confidence = min(c.Confidence, limit, a.confidenceLimit(h.node))
 		limit = c.Confidence
 		d.Causes = append(d.Causes, c)
 		if i > 0 && h.probability >= tieRatio*r[0].probability {

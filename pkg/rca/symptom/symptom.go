@@ -71,6 +71,8 @@ type Observation struct {
 	// Before and During are typical values in Unit.
 	Before, During float64
 	Unit           string
+	// Requests is the number of traces with the symptom, corrected for sampling, or 0 if unknown.
+	Requests float64
 	// Onset is the start of the deviation, if known.
 	Onset evidence.Time
 	// Statement describes the observation in one sentence, with its values.
