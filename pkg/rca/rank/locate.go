@@ -64,7 +64,7 @@ func (a *analysis) independentFaults() []ranking {
 	explained := maps.Clone(faults[0][0].explained)
 	for len(faults) < maxFaults {
 		next := a.locate(explained)
-		if !next[0].independent(explained) {
+		if !next[0].independent(explained) && !next[0].disjointFrom(faults) {
 			break
 		}
 		faults = append(faults, next)
@@ -92,8 +92,8 @@ func (h hypothesis) indistinct() bool {
 		!slices.ContainsFunc(h.present(), func(f *finding) bool { return f.evidence() >= distinctSurprise })
 }
 
-// independent reports whether h is a fault of its own. Without a call graph, it could always be a
-// victim of another fault.
+// independent reports whether h is a fault of its own. It requires a call graph and spans; see
+// disjointFrom for metrics.
 func (h hypothesis) independent(explained findingSet) bool {
 	if !h.connected() || h.mechanism.fault.Kind == knowledge.Unknown {
 		return false

@@ -63,7 +63,7 @@ func (a *analysis) relateUnconnected() {
 	for _, cause := range effects {
 		callees := cause.descendants()
 		for _, victim := range effects {
-			if cause.node == victim.node || slices.Contains(callees, victim.node) {
+			if cause.node == victim.node || slices.Contains(callees, victim.node) || disjoint(cause.node, victim.node) {
 				continue
 			}
 			p := assumedPropagation
