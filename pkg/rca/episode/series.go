@@ -55,7 +55,7 @@ func (f *finder) inSeries(prepared []series.Prepared) []Episode {
 				// Distant samples would join consecutive faults that spans distinguish.
 				runs = slices.DeleteFunc(runs, func(r run) bool { return p.Source == evidence.Metrics && f.activity.isTraced(p.Entity, t.rangeOf(r)) })
 			}
-			found := f.episodes(t, runs, symptom.Episode{Kind: p.Kind, Entity: p.Entity, Peer: p.Peer})
+			found := f.episodes(t, f.withDrift(p, t, e, runs), symptom.Episode{Kind: p.Kind, Entity: p.Entity, Peer: p.Peer})
 			if len(p.Counts) > 0 {
 				counted = append(counted, found...)
 			} else {

@@ -231,3 +231,66 @@ func BenchmarkAnalyzeHealthy(b *testing.B) {
 		s.analyze()
 	}
 }
+
+func TestSimultaneousFaultsInMetrics(t *testing.T) {
+	for name, test := range map[string]struct {
+		cpu, searchLatency float64
+		onset              int
+		want               []string
+	}{
+		"same onset":        {90, 30, 300, []string{"api", "search"}},
+		"later errors":      {90, 30, 340, []string{"api", "search"}},
+		"earlier errors":    {90, 30, 260, []string{"api", "search"}},
+		"search times out":  {90, 300, 300, []string{"api"}},
+		"api retries calls": {20, 30, 300, []string{"search"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSystem(500)
+			s.gauge("api", "cpu", 5, constant(20).with(test.cpu, 300, ongoing))
+			s.gauge("api", "latency_ms", 5, constant(30).with(180, 300, ongoing))
+			s.gauge("api", "error_ratio", 5, constant(0))
+			s.gauge("search", "latency_ms", 5, constant(30).with(test.searchLatency, test.onset, ongoing))
+			s.gauge("search", "error_ratio", 5, constant(0).with(0.4, test.onset, ongoing))
+			checkCauses(t, s.analyze(), test.want...)
+		})
+	}
+}
+
+func TestTwoSparseSamplesOpenAnIncident(t *testing.T) {
+	for _, history := range []int{30, 100} {
+		onset := history * 300
+		s := newSystem(onset + 600)
+		s.gauge("api", "latency_ms", 300, constant(190).with(420, onset, ongoing))
+		s.gauge("web", "latency_ms", 300, constant(90).with(130, onset, ongoing))
+		for i := range 100 {
+			s.gauge(fmt.Sprint("service", i), "latency_ms", 300, constant(50))
+		}
+		check(t, s.analyze(), outcome{"api", onset + 150, ongoing})
+	}
+}
+
+func TestSlowDrift(t *testing.T) {
+	const hour = 3600
+	growth := func(initial, hourly float64) curve {
+		return func(t int) float64 { return initial * math.Pow(hourly, float64(t)/hour) }
+	}
+	for name, test := range map[string]struct {
+		metric      string
+		value, load curve
+		want        []string
+	}{
+		"latency":      {"latency_ms", growth(50, 8), constant(10), []string{"api"}},
+		"memory":       {"rss_bytes", growth(2e8, 6), constant(10), []string{"api"}},
+		"recovered":    {"latency_ms", growth(50, 8).with(50, 3300, ongoing), constant(10), []string{"api"}},
+		"mild":         {"latency_ms", growth(50, 2), constant(10), nil},
+		"small":        {"rss_bytes", growth(1e7, 6), constant(10), nil},
+		"follows load": {"rss_bytes", growth(2e8, 6), growth(10, 6), nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSystem(hour)
+			s.gauge("api", test.metric, 15, test.value)
+			s.gauge("api", "requests_per_second", 15, test.load)
+			checkCauses(t, s.analyze(), test.want...)
+		})
+	}
+}

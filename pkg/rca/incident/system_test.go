@@ -154,3 +154,17 @@ func check(t *testing.T, incidents []rca.Incident, want ...outcome) {
 		t.Errorf("got incidents %v, want %v", got, want)
 	}
 }
+
+// checkCauses compares the first causes of the incidents with a sorted list.
+func checkCauses(t *testing.T, incidents []rca.Incident, want ...string) {
+	t.Helper()
+	got := make([]string, len(incidents))
+	for i := range incidents {
+		if causes := incidents[i].Diagnosis.Causes; len(causes) > 0 {
+			got[i] = causes[0].Entity
+		}
+	}
+	if slices.Sort(got); !slices.Equal(got, want) {
+		t.Errorf("got causes %q, want %q", got, want)
+	}
+}
