@@ -101,6 +101,14 @@ func TestChangesFromResources(t *testing.T) {
 		"scale out":         {[]Series{run("a", "1", 5, 300, 5), run("b", "1", 105, 300, 5)}, []string{"100 scale cart b"}},
 		"staggered exports": {[]Series{run("a", "1", 5, 300, 60), run("b", "2", 55, 300, 60)}, nil},
 		"gap in all data":   {[]Series{run("a", "1", 5, 60, 5), run("b", "2", 9000, 9300, 5)}, nil},
+		"rollout in progress": {
+			[]Series{run("a", "1", 5, 110, 5), run("b", "1", 5, 130, 5), run("c", "2", 105, 130, 5), run("d", "2", 125, 130, 5)},
+			[]string{"100 deploy cart c 1 2", "120 deploy cart d 1 2"},
+		},
+		"scale out after a rollout": {
+			[]Series{run("a", "1", 5, 110, 5), run("b", "2", 105, 300, 5), run("c", "2", 205, 300, 5)},
+			[]string{"100 deploy cart b 1 2", "200 scale cart c"},
+		},
 		"rollback in place": {
 			[]Series{run("a", "1", 5, 100, 5).Overlay(run("a", "1", 205, 300, 5)), run("a", "2", 105, 200, 5)},
 			[]string{"100 deploy cart a 1 2", "200 deploy cart a 2 1"},

@@ -20,6 +20,8 @@ const (
 	maxOverlap = time.Minute
 	// maxDowntime is how long a replacement may take. It is the longest restart backoff of Kubernetes.
 	maxDowntime = 5 * time.Minute
+	// maxRollout is how long a rollout may take. It is the default progress deadline of Kubernetes.
+	maxRollout = 10 * time.Minute
 )
 
 type processKey struct{ entity, instance, version, containerID string }
@@ -125,7 +127,11 @@ func (p *process) startChange(established, preceding []*process) (evidence.Chang
 	if old != nil {
 		old.replaced = true
 	}
-	switch previous := previousVersion(old, preceding); {
+	previous := previousVersion(old, preceding)
+	if old == nil && previous == p.version {
+		previous = p.outgoingVersion(preceding)
+	}
+	switch {
 	case p.version != "" && previous != "" && previous != p.version:
 		change = deploy(p.seen.Start, p, previous)
 	case p.instance == "":
@@ -165,6 +171,22 @@ func previousVersion(predecessor *process, preceding []*process) (version string
 		version = cmp.Or(o.version, version)
 	}
 	return version
+}
+
+// outgoingVersion returns the version that a rollout of p's version is replacing, or "". The instance
+// that p replaces is known only some time after it has stopped.
+func (p *process) outgoingVersion(preceding []*process) string {
+	first := slices.IndexFunc(preceding, func(o *process) bool { return o.version == p.version })
+	running := slices.ContainsFunc(preceding, func(o *process) bool { return o.instance == p.instance && o.version == p.version })
+	if first < 0 || running || !preceding[first].started || p.seen.Start.Sub(preceding[first].seen.Start) > maxRollout {
+		return ""
+	}
+	for _, o := range slices.Backward(preceding[:first]) {
+		if o.version != "" && !o.replaced && p.seen.Start.Sub(o.seen.End) <= maxDowntime {
+			return o.version
+		}
+	}
+	return ""
 }
 
 // rollbacks returns the deploys in which an instance went back to its previous version. They resume a
