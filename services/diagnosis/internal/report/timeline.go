@@ -72,14 +72,15 @@ func SetEnd(i *diagnosisv1.Incident, last evidence.Time, ongoing bool) {
 	setEvents(i, resolved, event(last, resolved, "The symptoms ended"))
 }
 
-// SetFeedback sets the feedback of i and the corresponding event.
+// SetFeedback sets the feedback of i and the corresponding title and event.
 func SetFeedback(i *diagnosisv1.Incident, f *diagnosisv1.Feedback) {
-	action := "corrected"
+	cause := fmt.Sprintf("%s (%s)", f.GetService(), words(f.GetFaultType()))
+	action, title := "corrected", "Corrected cause: "+cause
 	if f.GetConfirmed() {
-		action = "confirmed"
+		action, title = "confirmed", FirstCause(i).GetTitle()
 	}
-	description := fmt.Sprintf("A user %s the cause: %s (%s)", action, f.GetService(), words(f.GetFaultType()))
-	i.Feedback = f
+	description := fmt.Sprintf("A user %s the cause: %s", action, cause)
+	i.Feedback, i.Title = f, title
 	setEvents(i, reviewed, &diagnosisv1.TimelineEvent{Time: f.GetCreateTime(), Kind: reviewed, Description: description})
 }
 
