@@ -140,6 +140,39 @@ func TestFeedbackIsKeptAndLearned(t *testing.T) {
 	require.Greater(t, learned[0].Symptoms[symptom.SelfTime], 0.9)
 }
 
+func TestFeedbackChangesOnlyItsIncident(t *testing.T) {
+	h := newHarness(t, faults{"cart": minutes(5, 7), "mail": minutes(10, 12)})
+	h.send(0, 15)
+	want, other := h.latest(), h.list().GetIncidents()[1]
+	submit := func(faultType string) string {
+		out, err := h.server.SubmitFeedback(t.Context(), &diagnosisv1.SubmitFeedbackRequest{Id: other.GetId(), FaultType: faultType})
+		require.NoError(t, err)
+		return out.GetIncident().GetTitle()
+	}
+	require.Equal(t, "Corrected cause: cart (cpu)", submit("cpu"))
+
+	h.crash()
+	h.run(15 * time.Second)
+	require.Equal(t, want.String(), h.latest().String(), "after a restart")
+	h.monitor.Invalidate(tenant.Default, at(1))
+	h.send(15, 16)
+	require.Equal(t, want.String(), h.latest().String(), "after another analysis")
+	require.Equal(t, "Corrected cause: cart (cpu)", h.list().GetIncidents()[1].GetTitle())
+	require.Equal(t, report.FirstCause(other).GetTitle(), submit(""))
+}
+
+func TestDelayedAnalysisIsLogged(t *testing.T) {
+	h := newHarness(t, nil)
+	h.send(0, 1)
+	h.written = append(h.written, minutes(1, 90))
+	h.run(time.Second)
+	require.NotContains(t, h.log.String(), "falling behind")
+	h.now = h.now.Add(time.Minute)
+	h.run(5 * time.Second)
+	require.Equal(t, 1, strings.Count(h.log.String(), "falling behind"))
+	require.Equal(t, 1, strings.Count(h.log.String(), "caught up"))
+}
+
 func TestBundleReproducesIncident(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "faults.yaml")
 	require.NoError(t, os.WriteFile(file, []byte(`faults: [{kind: cold_cache, title: cold, why: cold, prior: 100, required: [[self_time]]}]`), 0o600))

@@ -69,7 +69,7 @@ func (m *Monitor) analyze(ctx context.Context, task schedule.Task) (outcome sche
 		return outcome, err
 	}
 	updates, deferred := reconcile.Reconcile(reconcile.Pass{
-		Snapshot: s, Found: found, Stored: stored, Written: task.Range,
+		Snapshot: s, Found: found, Stored: stored, Range: task.Range, Written: task.Written, HasFeedback: len(in.Examples) > 0,
 		Provisional: task.Provisional, Truncated: state.coverage.Continues(s.Range.End), Now: m.deps.Now(),
 	})
 	if err := m.commit(ctx, view, in, updates); err != nil {
@@ -117,7 +117,7 @@ func (m *Monitor) storedNear(name string, r evidence.Range, found []rca.Incident
 // assess updates the service states if s has the latest telemetry, not counting future timestamps.
 func (m *Monitor) assess(name string, state *tenantState, s *evidence.Snapshot, model rca.Model) {
 	now := m.deps.Now()
-	if next, ok := state.coverage.Following(s.Range.End); ok && next.Start.UTC().Before(now) || s.Range.Start.UTC().After(now) {
+	if _, ok := state.following(s.Range.End, now); ok || s.Range.Start.UTC().After(now) {
 		return
 	}
 	assessment := health.Assess(s, model, m.deps.Store.View(name).Known(), now)

@@ -53,7 +53,7 @@ func (m *Monitor) restore() error {
 	m.cursor = c.Cursor
 	for name, ranges := range c.Pending {
 		for _, r := range ranges {
-			m.schedule.Add(name, r, time.Time{}, m.deps.Now())
+			m.schedule.Repeat(name, r, time.Time{}, m.deps.Now())
 		}
 	}
 	for name, services := range c.Services {

@@ -35,6 +35,8 @@ const (
 	pollTimeout        = 5 * time.Second
 	checkpointInterval = 10 * time.Second
 	retryDelay         = 5 * time.Second
+	// A warning is logged once per warnInterval while an analysis is overdue by warnDelay.
+	warnDelay, warnInterval = 30 * time.Second, time.Minute
 	// maxFailures is the number of retries after which a range that cannot be analyzed is skipped.
 	maxFailures = 3
 	// maxInvalidations limits the calls of Invalidate per tenant between two polls.
@@ -58,9 +60,10 @@ type Monitor struct {
 	transitions, failures metric.Int64Counter
 	duration              metric.Float64Histogram
 
-	cursor  uint64
-	saved   []byte // the last checkpoint
-	savedAt time.Time
+	cursor   uint64
+	saved    []byte // the last checkpoint
+	savedAt  time.Time
+	warnedAt time.Time // zero unless analysis is behind
 
 	mu       sync.Mutex // guards the fields below
 	schedule *schedule.Schedule
@@ -76,6 +79,12 @@ type tenantState struct {
 	// redactions is the value of store.View.Redactions to which health and the cache correspond.
 	redactions  int
 	invalidated []evidence.Time
+}
+
+// following returns the first data after t, unless it has future timestamps.
+func (s *tenantState) following(t evidence.Time, now time.Time) (evidence.Range, bool) {
+	r, ok := s.coverage.Following(t)
+	return r, ok && r.Start.UTC().Before(now)
 }
 
 // New returns a Monitor that resumes from the checkpoint in deps.Store.
@@ -111,12 +120,26 @@ func (m *Monitor) Step(ctx context.Context) bool {
 	m.mu.Lock()
 	m.pollErr = err
 	task, due := m.schedule.Next(m.deps.Now())
+	delay := m.schedule.Delay(m.deps.Now())
 	m.mu.Unlock()
+	m.reportDelay(delay)
 	if err != nil || !due {
 		return false
 	}
 	m.run(tenant.NewContext(ctx, task.Tenant), task)
 	return true
+}
+
+// reportDelay logs when analysis falls behind and when it has caught up.
+func (m *Monitor) reportDelay(delay time.Duration) {
+	switch now := m.deps.Now(); {
+	case delay >= warnDelay && now.Sub(m.warnedAt) >= warnInterval:
+		m.deps.Log.Warn("incident analysis is falling behind", "delay", delay.Round(time.Second))
+		m.warnedAt = now
+	case delay == 0 && !m.warnedAt.IsZero():
+		m.deps.Log.Info("incident analysis has caught up")
+		m.warnedAt = time.Time{}
+	}
 }
 
 // poll schedules the ranges that were written since the last poll, and those that depend on them.
@@ -138,14 +161,20 @@ func (m *Monitor) poll(ctx context.Context) error {
 	for name, ranges := range coverage {
 		m.state(name).coverage = ranges
 	}
+	add := m.schedule.Add
+	if m.polled.IsZero() {
+		add = m.schedule.Repeat // the checkpoint may be older than the last analysis
+	}
 	for name, state := range m.tenants {
 		for _, r := range written[name] {
-			m.schedule.Add(name, r, m.polled, now)
-			state.invalidated = append(state.invalidated, r.End)
+			add(name, r, m.polled, now)
+			if next, ok := state.following(r.End, now); ok {
+				add(name, next, m.polled, now)
+			}
 		}
 		for _, t := range state.invalidated {
-			if r, ok := state.coverage.Following(t); ok && r.Start.UTC().Before(now) {
-				m.schedule.Add(name, r, m.polled, now)
+			if r, ok := state.following(t, now); ok {
+				m.schedule.Repeat(name, r, m.polled, now)
 			}
 		}
 		state.invalidated = nil

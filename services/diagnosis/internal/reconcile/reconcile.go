@@ -40,8 +40,11 @@ type Pass struct {
 	Found    []rca.Incident
 	// Stored has the incidents that are open or overlap the snapshot. They are not modified.
 	Stored []*diagnosisv1.IncidentRecord
-	// Written is the range whose data changed.
-	Written evidence.Range
+	// Range is the range whose data may have changed. Written is the part that is known to have new
+	// telemetry. It is empty if a restart or a reported change caused the pass.
+	Range, Written evidence.Range
+	// HasFeedback is true if the model has learned from feedback.
+	HasFeedback bool
 	// Provisional is true if the data is live, so that a decision can wait for the next pass.
 	Provisional bool
 	// Truncated is true if the data continues after the snapshot.
@@ -75,9 +78,15 @@ func Reconcile(p Pass) (updates []Update, deferred bool) {
 	}
 	matches, unmatched := r.match(found)
 	for _, old := range p.Stored {
-		if next := matches[old]; next != nil {
+		switch next := matches[old]; {
+		case next != nil:
 			r.revise(old, next)
-		} else {
+		case r.isFinal(old):
+			// Another interpretation of the same symptoms is not a new incident.
+			unmatched = slices.DeleteFunc(unmatched, func(f *diagnosisv1.IncidentRecord) bool {
+				return coincide(fault(f), fault(old)) && !outlasts(f, old)
+			})
+		default:
 			r.retire(old, unmatched)
 		}
 	}
@@ -111,6 +120,8 @@ func (r *reconciler) revise(old, next *diagnosisv1.IncidentRecord) {
 	switch {
 	case fault(old).End > r.Snapshot.Range.End, r.Truncated && report.IsOpen(after) && !report.IsOpen(before):
 		// The snapshot ends before the incident does.
+	case r.isFinal(old) && !outlasts(next, old) && !addsChange(after, before):
+		// There is no new evidence.
 	case !r.isRevisable(old):
 		r.extend(old, after)
 	case contradicts(after, before) && r.hold(old):
@@ -214,9 +225,9 @@ func (r *reconciler) coversStart(old *diagnosisv1.IncidentRecord) bool {
 	return r.Snapshot.Range.Start <= fault(old).Start
 }
 
-// isRewritten reports whether data from the start of an incident or from its baseline has changed.
+// isRewritten reports whether data from the start of an incident or from its baseline may have changed.
 func (r *reconciler) isRewritten(old *diagnosisv1.IncidentRecord) bool {
-	return r.Written.Start <= fault(old).Start
+	return r.Range.Start <= fault(old).Start
 }
 
 func (r *reconciler) isEstablished(old *diagnosisv1.IncidentRecord) bool {

@@ -34,7 +34,7 @@ func livePass(now int, found ...rca.Incident) Pass {
 	r := seconds(0, now)
 	return Pass{
 		Snapshot: &evidence.Snapshot{Range: r, Complete: r.End, Series: []evidence.Series{{Entity: "a", Times: []evidence.Time{r.End}}}},
-		Found:    found, Written: seconds(now-5, now), Provisional: true, Now: r.End.UTC(),
+		Found:    found, Range: seconds(now-5, now), Written: seconds(now-5, now), Provisional: true, Now: r.End.UTC(),
 	}
 }
 
@@ -47,7 +47,7 @@ func TestReconcile(t *testing.T) {
 	}
 	final, rewritten, partial := livePass(130, ongoing("b", 105, 125)), livePass(300), livePass(300)
 	final.Provisional = false
-	rewritten.Provisional, rewritten.Written = false, seconds(0, 300)
+	rewritten.Provisional, rewritten.Range, rewritten.Written = false, seconds(0, 300), seconds(0, 300)
 	partial.Provisional, partial.Snapshot.Partial = false, true
 	for name, tc := range map[string]struct {
 		passes []Pass
@@ -68,6 +68,29 @@ func TestReconcile(t *testing.T) {
 		"later fault does not overwrite": {[]Pass{opened, merged(230), merged(240)}, "125 a 230 b open"},
 	} {
 		t.Run(name, func(t *testing.T) { require.Equal(t, tc.want, apply(tc.passes)) })
+	}
+}
+
+func TestResolvedIncidentChangesOnlyWithNewTelemetry(t *testing.T) {
+	pass := func(now int, cause string, start int, written evidence.Range) Pass {
+		p := livePass(now, ongoing(cause, start, 200))
+		p.Found[0].Ongoing, p.Provisional, p.Range, p.Written = false, false, seconds(0, now), written
+		return p
+	}
+	var none evidence.Range
+	first, grown := pass(300, "a", 100, seconds(0, 300)), pass(400, "b", 100, none)
+	grown.Snapshot.Series[0].Times = []evidence.Time{150_000}
+	for name, tc := range map[string]struct {
+		pass Pass
+		want string
+	}{
+		"restart":                    {pass(400, "b", 100, none), "300 a"},
+		"restart with another onset": {pass(400, "b", 150, none), "300 a"},
+		"later data":                 {pass(400, "b", 100, seconds(395, 400)), "300 a"},
+		"late data":                  {pass(400, "b", 100, seconds(50, 400)), "300 b revised"},
+		"late data before a restart": {grown, "300 b revised"},
+	} {
+		require.Equal(t, tc.want, apply([]Pass{first, tc.pass}), name)
 	}
 }
 

@@ -6,6 +6,7 @@ package schedule
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -27,13 +28,15 @@ const (
 	retryInterval, retryPeriod = 30 * time.Second, 15 * time.Minute
 	// maxJobs limits the jobs of a tenant. Beyond it, the closest ones are merged.
 	maxJobs = 256
-	// maxBurst is how long analyses may run without a pause. After that they get half of the time.
-	maxBurst = time.Minute
+	// unmodified is later than any telemetry.
+	unmodified = evidence.Time(math.MaxInt64)
 )
 
 // job is a range that awaits analysis. Its other times are wall-clock times.
 type job struct {
 	evidence.Range
+	// modified is the event time from which the range is known to have new telemetry.
+	modified evidence.Time
 	// All writes that the incidents do not reflect yet happened between since and written.
 	since, written time.Time
 	// due is the earliest time of the analysis. New writes do not postpone it beyond deadline.
@@ -54,8 +57,6 @@ type queue struct {
 type Schedule struct {
 	settleTime time.Duration
 	tenants    map[string]*queue
-	// repaid is the time at which all analyses so far will have been matched by equal idle time.
-	repaid time.Time
 }
 
 // New returns an empty Schedule. settleTime is the time without writes after which data is complete.
@@ -65,9 +66,18 @@ func New(settleTime time.Duration) *Schedule {
 
 // Add records that r was written between since and now.
 func (s *Schedule) Add(tenant string, r evidence.Range, since, now time.Time) {
+	s.add(tenant, r, r.Start, since, now)
+}
+
+// Repeat is like Add for a range whose telemetry may already have been analyzed.
+func (s *Schedule) Repeat(tenant string, r evidence.Range, since, now time.Time) {
+	s.add(tenant, r, unmodified, since, now)
+}
+
+func (s *Schedule) add(tenant string, r evidence.Range, modified evidence.Time, since, now time.Time) {
 	q := cmp.Or(s.tenants[tenant], &queue{})
 	s.tenants[tenant] = q
-	j := &job{Range: r, since: since, written: now, deadline: now.Add(maxDelay), chunk: MinChunk}
+	j := &job{Range: r, modified: modified, since: since, written: now, deadline: now.Add(maxDelay), chunk: MinChunk}
 	q.jobs = slices.DeleteFunc(q.jobs, func(other *job) bool {
 		near := gap(other.Range, r) <= maxLive
 		if near {
@@ -87,7 +97,7 @@ func (j *job) absorb(other *job) {
 	j.Start, j.End = min(j.Start, other.Start), max(j.End, other.End)
 	j.since, j.written = earlier(j.since, other.since), later(j.written, other.written)
 	j.deadline, j.served = earlier(j.deadline, other.deadline), later(j.served, other.served)
-	j.failures = max(j.failures, other.failures)
+	j.modified, j.failures = min(j.modified, max(other.modified, other.Start)), max(j.failures, other.failures)
 }
 
 func (q *queue) insert(j *job) {
@@ -110,6 +120,8 @@ func (q *queue) insert(j *job) {
 type Task struct {
 	Tenant string
 	Range  evidence.Range
+	// Written is the last part of Range, which is known to have new telemetry. It may be empty.
+	Written evidence.Range
 	// Provisional is true if the range is live and more data is expected.
 	Provisional bool
 	// Failures counts the preceding attempts.
@@ -121,15 +133,13 @@ type Task struct {
 
 // Next returns the task to run now, if there is one.
 func (s *Schedule) Next(now time.Time) (t Task, ok bool) {
-	if s.repaid.Sub(now) > maxBurst {
-		return t, false
-	}
 	for name, q := range s.tenants {
 		if j := q.next(now); j != nil && (!ok || q.served.Before(s.tenants[t.Tenant].served)) {
 			t, ok = Task{
 				Tenant: name, Range: evidence.Range{Start: j.Start, End: min(j.End, j.Start.Add(j.chunk))},
 				Provisional: !j.replay && now.Sub(j.written) < s.settleTime, Failures: j.failures, job: j, started: now,
 			}, true
+			t.Written = evidence.Range{Start: min(max(j.modified, j.Start), t.Range.End), End: t.Range.End}
 		}
 	}
 	return t, ok
@@ -171,7 +181,7 @@ func (s *Schedule) Done(t Task, o Outcome, now time.Time) {
 func (s *Schedule) repetition(t Task, o Outcome, now time.Time) *job {
 	j := t.job
 	// Advancing since lets AnalyzedTime follow live data, whose end is never settled.
-	again := &job{Range: t.Range, since: later(j.since, t.started.Add(-2*s.settleTime)), written: j.written, served: now, chunk: MinChunk, replay: j.replay}
+	again := &job{Range: t.Range, modified: j.modified, since: later(j.since, t.started.Add(-2*s.settleTime)), written: j.written, served: now, chunk: MinChunk, replay: j.replay}
 	switch age := t.started.Sub(j.written); {
 	case age < s.settleTime && (o.Unsettled > 0 || o.Partial):
 		again.due = j.written.Add(s.settleTime)
@@ -199,7 +209,6 @@ func (s *Schedule) Retry(t Task, delay time.Duration, now time.Time) {
 // charge accounts for the time that a task took and returns the queue of its tenant.
 func (s *Schedule) charge(t Task, now time.Time) *queue {
 	q, cost := s.tenants[t.Tenant], now.Sub(t.started)
-	s.repaid = later(s.repaid, t.started).Add(2 * cost)
 	q.served, t.job.served = now, now
 	if !t.job.replay {
 		q.nextLive = t.started.Add(min(max(liveCostFactor*cost, minInterval), maxInterval))
@@ -214,6 +223,17 @@ func (s *Schedule) AnalyzedTime(tenant string, polled time.Time) time.Time {
 		polled = earlier(polled, j.since)
 	}
 	return polled
+}
+
+// Delay returns the longest time for which a range has been due.
+func (s *Schedule) Delay(now time.Time) (longest time.Duration) {
+	for _, q := range s.tenants {
+		for _, j := range q.jobs {
+			// A live job can be due before it was added, which is maxDelay before its deadline.
+			longest = max(longest, now.Sub(later(j.due, j.deadline.Add(-maxDelay))))
+		}
+	}
+	return longest
 }
 
 // Pending returns the ranges that await analysis, by tenant.

@@ -49,7 +49,7 @@ func TestReplayIsDebouncedAndSparseChunksGrow(t *testing.T) {
 	require.Equal(t, []string{"5 30", "6 60", "7 120", "8 30"}, tasks)
 }
 
-func TestTenantsShareHalfOfTheTime(t *testing.T) {
+func TestTenantsTakeTurnsWithoutPauses(t *testing.T) {
 	s := New(settleTime)
 	s.Add("one range", seconds(0, 1e7), second(0), second(0))
 	for n := range 2 * maxJobs {
@@ -64,7 +64,7 @@ func TestTenantsShareHalfOfTheTime(t *testing.T) {
 		}
 	}
 	require.InDelta(t, busy["one range"], busy["many ranges"], 1)
-	require.InDelta(t, (1000+maxBurst.Seconds())/4, busy["one range"], 2)
+	require.InDelta(t, 500, busy["one range"], 2)
 }
 
 func TestPartialAnalysisIsRepeatedForALimitedTime(t *testing.T) {
@@ -79,4 +79,13 @@ func TestPartialAnalysisIsRepeatedForALimitedTime(t *testing.T) {
 		}
 	}
 	require.InDelta(t, retryPeriod.Seconds(), last, retryInterval.Seconds())
+}
+
+func TestRepeatedRangeIsNotReportedAsWritten(t *testing.T) {
+	s := New(settleTime)
+	s.Repeat("a", seconds(0, 600), second(0), second(0))
+	s.Add("a", seconds(600, 605), second(0), second(0))
+	task, _ := s.Next(second(5))
+	require.Equal(t, seconds(0, 605), task.Range)
+	require.Equal(t, seconds(600, 605), task.Written)
 }
