@@ -41,6 +41,8 @@ type Store struct {
 	segments []*segment   // sorted by number; only the last is writable
 	tail     tail
 
+	recent recentBlocks // used only by Read
+
 	reportMu sync.Mutex // guards reported
 	reported map[CorruptionError]struct{}
 
@@ -234,7 +236,7 @@ func (st *Store) Read(p Location) ([]byte, error) {
 	defer st.mu.RUnlock()
 	b, err := st.block(p)
 	if err == nil {
-		err = b.decompress()
+		err = st.recent.decompress(b)
 	}
 	if err != nil {
 		st.report(err)
@@ -243,7 +245,7 @@ func (st *Store) Read(p Location) ([]byte, error) {
 	if int(p.Index) >= len(b.data) {
 		return nil, &CorruptionError{p.Segment, p.Offset, fmt.Sprintf("block has %d chunks, index %d is out of range", len(b.data), p.Index)}
 	}
-	return b.data[p.Index], nil
+	return slices.Clone(b.data[p.Index]), nil
 }
 
 // Verify checks the checksum of a chunk's block without decompressing it. Errors are as for Read.
