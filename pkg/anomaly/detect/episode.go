@@ -34,11 +34,11 @@ func (s *Series) updateAnomaly(v *verdict, ev *evidence) Change {
 		return Opened
 	}
 	if !s.continues(v, ev) {
-		patience := int32(closeAfter)
+		required := int32(closeAfter)
 		if !s.kind.hasNoiseModel() && e.size < 4 && e.anomaly.Pattern != Flatline {
-			patience = 5
+			required = 5
 		}
-		if e.normal++; e.normal < patience {
+		if e.normal++; e.normal < required {
 			return None
 		}
 		s.end(v.at)
