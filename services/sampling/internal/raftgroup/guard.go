@@ -83,6 +83,9 @@ func (g *guard) store(op string, write func() error) error {
 		err = waitResult(diskTimeout, done)
 	}
 	g.stalled.Store(nil)
+	if errors.Is(err, raftlog.ErrClosed) { // a membership check or a peer's probe raced with shutdown
+		return raft.ErrRaftShutdown
+	}
 	if err != nil {
 		g.fail(fmt.Errorf("%s: %w", op, err))
 		return raft.ErrLeadershipLost

@@ -96,3 +96,10 @@ func TestOtherInstallsDoNotTripGuard(t *testing.T) {
 		})
 	}
 }
+
+func TestWriteAfterCloseIsNotADiskFailure(t *testing.T) {
+	g := openReplica(t).state.Load().guard
+	require.NoError(t, g.Close())
+	require.ErrorIs(t, g.Set([]byte(votedKey), []byte{1}), raft.ErrRaftShutdown)
+	require.NoError(t, g.failure())
+}

@@ -16,7 +16,8 @@ import (
 var (
 	// ErrCorrupt indicates that acknowledged data cannot be read.
 	ErrCorrupt = errors.New("corrupt data")
-	errClosed  = errors.New("raft log is closed")
+	// ErrClosed is returned by operations on a closed Store.
+	ErrClosed = errors.New("raft log is closed")
 )
 
 // Store is a raft.LogStore and a raft.StableStore.
@@ -88,7 +89,7 @@ func (s *Store) GetLog(index uint64, into *raft.Log) error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if s.closed {
-		return errClosed
+		return ErrClosed
 	}
 	if len(s.records) == 0 || index < s.first || index > s.last() {
 		return raft.ErrLogNotFound
@@ -239,7 +240,7 @@ func (s *Store) Close() error {
 	if s.closed {
 		return nil
 	}
-	s.closed, s.failed = true, errClosed
+	s.closed, s.failed = true, ErrClosed
 	return s.closeFiles()
 }
 
