@@ -23,10 +23,10 @@ import (
 
 // Short names for the plan states.
 const (
-	Proposed  = remediationv1.RemediationState_REMEDIATION_STATE_PROPOSED
+	Proposed  = remediationv1.RemediationState_REMEDIATION_STATE_PLANNED
 	Approved  = remediationv1.RemediationState_REMEDIATION_STATE_APPROVED
-	Running   = remediationv1.RemediationState_REMEDIATION_STATE_RUNNING
-	Succeeded = remediationv1.RemediationState_REMEDIATION_STATE_SUCCEEDED
+	Running   = remediationv1.RemediationState_REMEDIATION_STATE_EXECUTING
+	Succeeded = remediationv1.RemediationState_REMEDIATION_STATE_COMPLETED
 	Failed    = remediationv1.RemediationState_REMEDIATION_STATE_FAILED
 	Rejected  = remediationv1.RemediationState_REMEDIATION_STATE_REJECTED
 	Expired   = remediationv1.RemediationState_REMEDIATION_STATE_EXPIRED

@@ -21,14 +21,18 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	DiagnosisService_ListIncidents_FullMethodName     = "/triflow.diagnosis.v1.DiagnosisService/ListIncidents"
-	DiagnosisService_GetIncident_FullMethodName       = "/triflow.diagnosis.v1.DiagnosisService/GetIncident"
-	DiagnosisService_Diagnose_FullMethodName          = "/triflow.diagnosis.v1.DiagnosisService/Diagnose"
-	DiagnosisService_SubmitFeedback_FullMethodName    = "/triflow.diagnosis.v1.DiagnosisService/SubmitFeedback"
-	DiagnosisService_ReportChange_FullMethodName      = "/triflow.diagnosis.v1.DiagnosisService/ReportChange"
-	DiagnosisService_ListChanges_FullMethodName       = "/triflow.diagnosis.v1.DiagnosisService/ListChanges"
-	DiagnosisService_ListServiceStates_FullMethodName = "/triflow.diagnosis.v1.DiagnosisService/ListServiceStates"
-	DiagnosisService_ListTenants_FullMethodName       = "/triflow.diagnosis.v1.DiagnosisService/ListTenants"
+	DiagnosisService_ListIncidents_FullMethodName       = "/triflow.diagnosis.v1.DiagnosisService/ListIncidents"
+	DiagnosisService_GetIncident_FullMethodName         = "/triflow.diagnosis.v1.DiagnosisService/GetIncident"
+	DiagnosisService_Diagnose_FullMethodName            = "/triflow.diagnosis.v1.DiagnosisService/Diagnose"
+	DiagnosisService_SubmitFeedback_FullMethodName      = "/triflow.diagnosis.v1.DiagnosisService/SubmitFeedback"
+	DiagnosisService_AcknowledgeIncident_FullMethodName = "/triflow.diagnosis.v1.DiagnosisService/AcknowledgeIncident"
+	DiagnosisService_ResolveIncident_FullMethodName     = "/triflow.diagnosis.v1.DiagnosisService/ResolveIncident"
+	DiagnosisService_CheckRecovery_FullMethodName       = "/triflow.diagnosis.v1.DiagnosisService/CheckRecovery"
+	DiagnosisService_ReportOutcome_FullMethodName       = "/triflow.diagnosis.v1.DiagnosisService/ReportOutcome"
+	DiagnosisService_ReportChange_FullMethodName        = "/triflow.diagnosis.v1.DiagnosisService/ReportChange"
+	DiagnosisService_ListChanges_FullMethodName         = "/triflow.diagnosis.v1.DiagnosisService/ListChanges"
+	DiagnosisService_ListServiceStates_FullMethodName   = "/triflow.diagnosis.v1.DiagnosisService/ListServiceStates"
+	DiagnosisService_ListTenants_FullMethodName         = "/triflow.diagnosis.v1.DiagnosisService/ListTenants"
 )
 
 // DiagnosisServiceClient is the client API for DiagnosisService service.
@@ -48,6 +52,18 @@ type DiagnosisServiceClient interface {
 	// SubmitFeedback confirms or corrects the cause of an incident, replacing earlier feedback on it.
 	// Later diagnoses of the tenant learn from it. Errors: INVALID_ARGUMENT; NOT_FOUND.
 	SubmitFeedback(ctx context.Context, in *SubmitFeedbackRequest, opts ...grpc.CallOption) (*SubmitFeedbackResponse, error)
+	// AcknowledgeIncident records that the caller is handling an open incident. It is idempotent.
+	// Errors: INVALID_ARGUMENT; NOT_FOUND; FAILED_PRECONDITION if the incident is resolved.
+	AcknowledgeIncident(ctx context.Context, in *AcknowledgeIncidentRequest, opts ...grpc.CallOption) (*AcknowledgeIncidentResponse, error)
+	// ResolveIncident resolves an incident manually. Its continuing symptoms do not reopen it. It is
+	// idempotent. Errors: INVALID_ARGUMENT; NOT_FOUND.
+	ResolveIncident(ctx context.Context, in *ResolveIncidentRequest, opts ...grpc.CallOption) (*ResolveIncidentResponse, error)
+	// CheckRecovery compares the latest values of an incident's signals with their baseline. It is not
+	// exposed by the gateway. Errors: INVALID_ARGUMENT; NOT_FOUND; UNAVAILABLE.
+	CheckRecovery(ctx context.Context, in *CheckRecoveryRequest, opts ...grpc.CallOption) (*CheckRecoveryResponse, error)
+	// ReportOutcome records whether a remediation helped, which updates the priors of later diagnoses.
+	// It is idempotent and is not exposed by the gateway. Errors: INVALID_ARGUMENT; NOT_FOUND.
+	ReportOutcome(ctx context.Context, in *ReportOutcomeRequest, opts ...grpc.CallOption) (*ReportOutcomeResponse, error)
 	// ReportChange records a deploy, configuration change or feature flag change as evidence. It is
 	// idempotent if the time is set. Errors: INVALID_ARGUMENT.
 	ReportChange(ctx context.Context, in *ReportChangeRequest, opts ...grpc.CallOption) (*ReportChangeResponse, error)
@@ -103,6 +119,46 @@ func (c *diagnosisServiceClient) SubmitFeedback(ctx context.Context, in *SubmitF
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(SubmitFeedbackResponse)
 	err := c.cc.Invoke(ctx, DiagnosisService_SubmitFeedback_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *diagnosisServiceClient) AcknowledgeIncident(ctx context.Context, in *AcknowledgeIncidentRequest, opts ...grpc.CallOption) (*AcknowledgeIncidentResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AcknowledgeIncidentResponse)
+	err := c.cc.Invoke(ctx, DiagnosisService_AcknowledgeIncident_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *diagnosisServiceClient) ResolveIncident(ctx context.Context, in *ResolveIncidentRequest, opts ...grpc.CallOption) (*ResolveIncidentResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ResolveIncidentResponse)
+	err := c.cc.Invoke(ctx, DiagnosisService_ResolveIncident_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *diagnosisServiceClient) CheckRecovery(ctx context.Context, in *CheckRecoveryRequest, opts ...grpc.CallOption) (*CheckRecoveryResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(CheckRecoveryResponse)
+	err := c.cc.Invoke(ctx, DiagnosisService_CheckRecovery_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *diagnosisServiceClient) ReportOutcome(ctx context.Context, in *ReportOutcomeRequest, opts ...grpc.CallOption) (*ReportOutcomeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReportOutcomeResponse)
+	err := c.cc.Invoke(ctx, DiagnosisService_ReportOutcome_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -166,6 +222,18 @@ type DiagnosisServiceServer interface {
 	// SubmitFeedback confirms or corrects the cause of an incident, replacing earlier feedback on it.
 	// Later diagnoses of the tenant learn from it. Errors: INVALID_ARGUMENT; NOT_FOUND.
 	SubmitFeedback(context.Context, *SubmitFeedbackRequest) (*SubmitFeedbackResponse, error)
+	// AcknowledgeIncident records that the caller is handling an open incident. It is idempotent.
+	// Errors: INVALID_ARGUMENT; NOT_FOUND; FAILED_PRECONDITION if the incident is resolved.
+	AcknowledgeIncident(context.Context, *AcknowledgeIncidentRequest) (*AcknowledgeIncidentResponse, error)
+	// ResolveIncident resolves an incident manually. Its continuing symptoms do not reopen it. It is
+	// idempotent. Errors: INVALID_ARGUMENT; NOT_FOUND.
+	ResolveIncident(context.Context, *ResolveIncidentRequest) (*ResolveIncidentResponse, error)
+	// CheckRecovery compares the latest values of an incident's signals with their baseline. It is not
+	// exposed by the gateway. Errors: INVALID_ARGUMENT; NOT_FOUND; UNAVAILABLE.
+	CheckRecovery(context.Context, *CheckRecoveryRequest) (*CheckRecoveryResponse, error)
+	// ReportOutcome records whether a remediation helped, which updates the priors of later diagnoses.
+	// It is idempotent and is not exposed by the gateway. Errors: INVALID_ARGUMENT; NOT_FOUND.
+	ReportOutcome(context.Context, *ReportOutcomeRequest) (*ReportOutcomeResponse, error)
 	// ReportChange records a deploy, configuration change or feature flag change as evidence. It is
 	// idempotent if the time is set. Errors: INVALID_ARGUMENT.
 	ReportChange(context.Context, *ReportChangeRequest) (*ReportChangeResponse, error)
@@ -198,6 +266,18 @@ func (UnimplementedDiagnosisServiceServer) Diagnose(context.Context, *DiagnoseRe
 }
 func (UnimplementedDiagnosisServiceServer) SubmitFeedback(context.Context, *SubmitFeedbackRequest) (*SubmitFeedbackResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SubmitFeedback not implemented")
+}
+func (UnimplementedDiagnosisServiceServer) AcknowledgeIncident(context.Context, *AcknowledgeIncidentRequest) (*AcknowledgeIncidentResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method AcknowledgeIncident not implemented")
+}
+func (UnimplementedDiagnosisServiceServer) ResolveIncident(context.Context, *ResolveIncidentRequest) (*ResolveIncidentResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ResolveIncident not implemented")
+}
+func (UnimplementedDiagnosisServiceServer) CheckRecovery(context.Context, *CheckRecoveryRequest) (*CheckRecoveryResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method CheckRecovery not implemented")
+}
+func (UnimplementedDiagnosisServiceServer) ReportOutcome(context.Context, *ReportOutcomeRequest) (*ReportOutcomeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReportOutcome not implemented")
 }
 func (UnimplementedDiagnosisServiceServer) ReportChange(context.Context, *ReportChangeRequest) (*ReportChangeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReportChange not implemented")
@@ -304,6 +384,78 @@ func _DiagnosisService_SubmitFeedback_Handler(srv interface{}, ctx context.Conte
 	return interceptor(ctx, in, info, handler)
 }
 
+func _DiagnosisService_AcknowledgeIncident_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AcknowledgeIncidentRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DiagnosisServiceServer).AcknowledgeIncident(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DiagnosisService_AcknowledgeIncident_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DiagnosisServiceServer).AcknowledgeIncident(ctx, req.(*AcknowledgeIncidentRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _DiagnosisService_ResolveIncident_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ResolveIncidentRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DiagnosisServiceServer).ResolveIncident(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DiagnosisService_ResolveIncident_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DiagnosisServiceServer).ResolveIncident(ctx, req.(*ResolveIncidentRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _DiagnosisService_CheckRecovery_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CheckRecoveryRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DiagnosisServiceServer).CheckRecovery(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DiagnosisService_CheckRecovery_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DiagnosisServiceServer).CheckRecovery(ctx, req.(*CheckRecoveryRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _DiagnosisService_ReportOutcome_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReportOutcomeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DiagnosisServiceServer).ReportOutcome(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DiagnosisService_ReportOutcome_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DiagnosisServiceServer).ReportOutcome(ctx, req.(*ReportOutcomeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _DiagnosisService_ReportChange_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ReportChangeRequest)
 	if err := dec(in); err != nil {
@@ -398,6 +550,22 @@ var DiagnosisService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SubmitFeedback",
 			Handler:    _DiagnosisService_SubmitFeedback_Handler,
+		},
+		{
+			MethodName: "AcknowledgeIncident",
+			Handler:    _DiagnosisService_AcknowledgeIncident_Handler,
+		},
+		{
+			MethodName: "ResolveIncident",
+			Handler:    _DiagnosisService_ResolveIncident_Handler,
+		},
+		{
+			MethodName: "CheckRecovery",
+			Handler:    _DiagnosisService_CheckRecovery_Handler,
+		},
+		{
+			MethodName: "ReportOutcome",
+			Handler:    _DiagnosisService_ReportOutcome_Handler,
 		},
 		{
 			MethodName: "ReportChange",

@@ -4,8 +4,8 @@
 // 	protoc        (unknown)
 // source: triflow/remediation/v1/remediation.proto
 
-// Package triflow.remediation.v1 proposes remediation plans for incidents and executes approved
-// plans.
+// Package triflow.remediation.v1 sends notifications for incidents, and plans, executes, verifies
+// and undoes their remediation.
 
 package remediationv1
 
@@ -14,6 +14,7 @@ import (
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
@@ -27,44 +28,72 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// RemediationState is the state of a plan: PROPOSED → APPROVED → RUNNING → SUCCEEDED or FAILED. A
-// proposed plan can also become REJECTED or EXPIRED.
+// RemediationState is the state of a plan. A run goes through PLANNED, APPROVED, EXECUTING and
+// VERIFYING, and through UNDOING if it fails or does not help. All other states are final.
 type RemediationState int32
 
 const (
 	RemediationState_REMEDIATION_STATE_UNSPECIFIED RemediationState = 0
-	// The dry run is complete and the plan awaits approval.
-	RemediationState_REMEDIATION_STATE_PROPOSED  RemediationState = 1
+	// The dry run succeeded. The plan awaits approval, unless it is only a recommendation.
+	RemediationState_REMEDIATION_STATE_PLANNED   RemediationState = 1
 	RemediationState_REMEDIATION_STATE_APPROVED  RemediationState = 2
-	RemediationState_REMEDIATION_STATE_RUNNING   RemediationState = 3
-	RemediationState_REMEDIATION_STATE_SUCCEEDED RemediationState = 4
-	RemediationState_REMEDIATION_STATE_FAILED    RemediationState = 5
-	RemediationState_REMEDIATION_STATE_REJECTED  RemediationState = 6
-	// The approval timed out or the incident was resolved.
-	RemediationState_REMEDIATION_STATE_EXPIRED RemediationState = 7
+	RemediationState_REMEDIATION_STATE_EXECUTING RemediationState = 3
+	// The signals of the incident returned to normal while traffic flowed.
+	RemediationState_REMEDIATION_STATE_RECOVERED RemediationState = 4
+	// A step or its undo failed. The state of each step shows what remains applied.
+	RemediationState_REMEDIATION_STATE_FAILED   RemediationState = 5
+	RemediationState_REMEDIATION_STATE_REJECTED RemediationState = 6
+	// The plan was not approved and started in time.
+	RemediationState_REMEDIATION_STATE_EXPIRED   RemediationState = 7
+	RemediationState_REMEDIATION_STATE_VERIFYING RemediationState = 8
+	RemediationState_REMEDIATION_STATE_UNDOING   RemediationState = 9
+	// The signals remained abnormal, and the steps that have an undo were undone.
+	RemediationState_REMEDIATION_STATE_NOT_RECOVERED RemediationState = 10
+	// There was too little traffic or telemetry to verify the result. The steps remain applied.
+	RemediationState_REMEDIATION_STATE_INCONCLUSIVE RemediationState = 11
+	// The target or the diagnosis changed, or the incident ended, before the plan started.
+	RemediationState_REMEDIATION_STATE_VOID RemediationState = 12
+	// The dry run refused the action.
+	RemediationState_REMEDIATION_STATE_REFUSED RemediationState = 13
+	// The steps only collect evidence, so there is no recovery to verify.
+	RemediationState_REMEDIATION_STATE_COMPLETED RemediationState = 14
 )
 
 // Enum value maps for RemediationState.
 var (
 	RemediationState_name = map[int32]string{
-		0: "REMEDIATION_STATE_UNSPECIFIED",
-		1: "REMEDIATION_STATE_PROPOSED",
-		2: "REMEDIATION_STATE_APPROVED",
-		3: "REMEDIATION_STATE_RUNNING",
-		4: "REMEDIATION_STATE_SUCCEEDED",
-		5: "REMEDIATION_STATE_FAILED",
-		6: "REMEDIATION_STATE_REJECTED",
-		7: "REMEDIATION_STATE_EXPIRED",
+		0:  "REMEDIATION_STATE_UNSPECIFIED",
+		1:  "REMEDIATION_STATE_PLANNED",
+		2:  "REMEDIATION_STATE_APPROVED",
+		3:  "REMEDIATION_STATE_EXECUTING",
+		4:  "REMEDIATION_STATE_RECOVERED",
+		5:  "REMEDIATION_STATE_FAILED",
+		6:  "REMEDIATION_STATE_REJECTED",
+		7:  "REMEDIATION_STATE_EXPIRED",
+		8:  "REMEDIATION_STATE_VERIFYING",
+		9:  "REMEDIATION_STATE_UNDOING",
+		10: "REMEDIATION_STATE_NOT_RECOVERED",
+		11: "REMEDIATION_STATE_INCONCLUSIVE",
+		12: "REMEDIATION_STATE_VOID",
+		13: "REMEDIATION_STATE_REFUSED",
+		14: "REMEDIATION_STATE_COMPLETED",
 	}
 	RemediationState_value = map[string]int32{
-		"REMEDIATION_STATE_UNSPECIFIED": 0,
-		"REMEDIATION_STATE_PROPOSED":    1,
-		"REMEDIATION_STATE_APPROVED":    2,
-		"REMEDIATION_STATE_RUNNING":     3,
-		"REMEDIATION_STATE_SUCCEEDED":   4,
-		"REMEDIATION_STATE_FAILED":      5,
-		"REMEDIATION_STATE_REJECTED":    6,
-		"REMEDIATION_STATE_EXPIRED":     7,
+		"REMEDIATION_STATE_UNSPECIFIED":   0,
+		"REMEDIATION_STATE_PLANNED":       1,
+		"REMEDIATION_STATE_APPROVED":      2,
+		"REMEDIATION_STATE_EXECUTING":     3,
+		"REMEDIATION_STATE_RECOVERED":     4,
+		"REMEDIATION_STATE_FAILED":        5,
+		"REMEDIATION_STATE_REJECTED":      6,
+		"REMEDIATION_STATE_EXPIRED":       7,
+		"REMEDIATION_STATE_VERIFYING":     8,
+		"REMEDIATION_STATE_UNDOING":       9,
+		"REMEDIATION_STATE_NOT_RECOVERED": 10,
+		"REMEDIATION_STATE_INCONCLUSIVE":  11,
+		"REMEDIATION_STATE_VOID":          12,
+		"REMEDIATION_STATE_REFUSED":       13,
+		"REMEDIATION_STATE_COMPLETED":     14,
 	}
 )
 
@@ -95,15 +124,76 @@ func (RemediationState) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{0}
 }
 
+// Mode determines who starts a plan.
+type Mode int32
+
+const (
+	Mode_MODE_UNSPECIFIED Mode = 0
+	// The plan is shown but never executed.
+	Mode_MODE_RECOMMEND Mode = 1
+	Mode_MODE_APPROVAL  Mode = 2
+	// The plan starts without approval. It requires a confirmed verdict.
+	Mode_MODE_AUTOMATIC Mode = 3
+)
+
+// Enum value maps for Mode.
+var (
+	Mode_name = map[int32]string{
+		0: "MODE_UNSPECIFIED",
+		1: "MODE_RECOMMEND",
+		2: "MODE_APPROVAL",
+		3: "MODE_AUTOMATIC",
+	}
+	Mode_value = map[string]int32{
+		"MODE_UNSPECIFIED": 0,
+		"MODE_RECOMMEND":   1,
+		"MODE_APPROVAL":    2,
+		"MODE_AUTOMATIC":   3,
+	}
+)
+
+func (x Mode) Enum() *Mode {
+	p := new(Mode)
+	*p = x
+	return p
+}
+
+func (x Mode) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Mode) Descriptor() protoreflect.EnumDescriptor {
+	return file_triflow_remediation_v1_remediation_proto_enumTypes[1].Descriptor()
+}
+
+func (Mode) Type() protoreflect.EnumType {
+	return &file_triflow_remediation_v1_remediation_proto_enumTypes[1]
+}
+
+func (x Mode) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Mode.Descriptor instead.
+func (Mode) EnumDescriptor() ([]byte, []int) {
+	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{1}
+}
+
 // ActionKind is the type of a step.
 type ActionKind int32
 
 const (
 	ActionKind_ACTION_KIND_UNSPECIFIED ActionKind = 0
-	// POST of a signed JSON body to an allowed address.
+	// POST of a signed JSON body with an idempotency key to an allowed address.
 	ActionKind_ACTION_KIND_WEBHOOK ActionKind = 1
-	// A sampling policy that keeps all traces of the service until it expires.
+	// A temporary sampling policy that keeps more traces of the service.
 	ActionKind_ACTION_KIND_SAMPLING_BOOST ActionKind = 2
+	// The remaining actions change Kubernetes objects.
+	ActionKind_ACTION_KIND_ROLLBACK    ActionKind = 3
+	ActionKind_ACTION_KIND_RESTART     ActionKind = 4
+	ActionKind_ACTION_KIND_SCALE       ActionKind = 5
+	ActionKind_ACTION_KIND_EVICT_POD   ActionKind = 6
+	ActionKind_ACTION_KIND_CORDON_NODE ActionKind = 7
 )
 
 // Enum value maps for ActionKind.
@@ -112,11 +202,21 @@ var (
 		0: "ACTION_KIND_UNSPECIFIED",
 		1: "ACTION_KIND_WEBHOOK",
 		2: "ACTION_KIND_SAMPLING_BOOST",
+		3: "ACTION_KIND_ROLLBACK",
+		4: "ACTION_KIND_RESTART",
+		5: "ACTION_KIND_SCALE",
+		6: "ACTION_KIND_EVICT_POD",
+		7: "ACTION_KIND_CORDON_NODE",
 	}
 	ActionKind_value = map[string]int32{
 		"ACTION_KIND_UNSPECIFIED":    0,
 		"ACTION_KIND_WEBHOOK":        1,
 		"ACTION_KIND_SAMPLING_BOOST": 2,
+		"ACTION_KIND_ROLLBACK":       3,
+		"ACTION_KIND_RESTART":        4,
+		"ACTION_KIND_SCALE":          5,
+		"ACTION_KIND_EVICT_POD":      6,
+		"ACTION_KIND_CORDON_NODE":    7,
 	}
 )
 
@@ -131,11 +231,11 @@ func (x ActionKind) String() string {
 }
 
 func (ActionKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_remediation_v1_remediation_proto_enumTypes[1].Descriptor()
+	return file_triflow_remediation_v1_remediation_proto_enumTypes[2].Descriptor()
 }
 
 func (ActionKind) Type() protoreflect.EnumType {
-	return &file_triflow_remediation_v1_remediation_proto_enumTypes[1]
+	return &file_triflow_remediation_v1_remediation_proto_enumTypes[2]
 }
 
 func (x ActionKind) Number() protoreflect.EnumNumber {
@@ -144,30 +244,319 @@ func (x ActionKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ActionKind.Descriptor instead.
 func (ActionKind) EnumDescriptor() ([]byte, []int) {
+	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{2}
+}
+
+// StepState is the progress of a step.
+type StepState int32
+
+const (
+	StepState_STEP_STATE_UNSPECIFIED StepState = 0
+	StepState_STEP_STATE_PENDING     StepState = 1
+	// The change may or may not have been applied.
+	StepState_STEP_STATE_STARTED     StepState = 2
+	StepState_STEP_STATE_APPLIED     StepState = 3
+	StepState_STEP_STATE_FAILED      StepState = 4
+	StepState_STEP_STATE_UNDONE      StepState = 5
+	StepState_STEP_STATE_UNDO_FAILED StepState = 6
+)
+
+// Enum value maps for StepState.
+var (
+	StepState_name = map[int32]string{
+		0: "STEP_STATE_UNSPECIFIED",
+		1: "STEP_STATE_PENDING",
+		2: "STEP_STATE_STARTED",
+		3: "STEP_STATE_APPLIED",
+		4: "STEP_STATE_FAILED",
+		5: "STEP_STATE_UNDONE",
+		6: "STEP_STATE_UNDO_FAILED",
+	}
+	StepState_value = map[string]int32{
+		"STEP_STATE_UNSPECIFIED": 0,
+		"STEP_STATE_PENDING":     1,
+		"STEP_STATE_STARTED":     2,
+		"STEP_STATE_APPLIED":     3,
+		"STEP_STATE_FAILED":      4,
+		"STEP_STATE_UNDONE":      5,
+		"STEP_STATE_UNDO_FAILED": 6,
+	}
+)
+
+func (x StepState) Enum() *StepState {
+	p := new(StepState)
+	*p = x
+	return p
+}
+
+func (x StepState) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (StepState) Descriptor() protoreflect.EnumDescriptor {
+	return file_triflow_remediation_v1_remediation_proto_enumTypes[3].Descriptor()
+}
+
+func (StepState) Type() protoreflect.EnumType {
+	return &file_triflow_remediation_v1_remediation_proto_enumTypes[3]
+}
+
+func (x StepState) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use StepState.Descriptor instead.
+func (StepState) EnumDescriptor() ([]byte, []int) {
+	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{3}
+}
+
+// Target is the object that a step changes.
+type Target struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A Kubernetes kind, or "service" for other actions.
+	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	// The Kubernetes namespace, if any.
+	Namespace string `protobuf:"bytes,2,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Name      string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// Steps with the same lease exclude each other. A pod has the lease of its workload.
+	Lease         string `protobuf:"bytes,4,opt,name=lease,proto3" json:"lease,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Target) Reset() {
+	*x = Target{}
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Target) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Target) ProtoMessage() {}
+
+func (x *Target) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Target.ProtoReflect.Descriptor instead.
+func (*Target) Descriptor() ([]byte, []int) {
+	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *Target) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Target) GetNamespace() string {
+	if x != nil {
+		return x.Namespace
+	}
+	return ""
+}
+
+func (x *Target) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Target) GetLease() string {
+	if x != nil {
+		return x.Lease
+	}
+	return ""
+}
+
+// FieldChange is one line of a diff. An empty value is an absent field.
+type FieldChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	Before        string                 `protobuf:"bytes,2,opt,name=before,proto3" json:"before,omitempty"`
+	After         string                 `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FieldChange) Reset() {
+	*x = FieldChange{}
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FieldChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FieldChange) ProtoMessage() {}
+
+func (x *FieldChange) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FieldChange.ProtoReflect.Descriptor instead.
+func (*FieldChange) Descriptor() ([]byte, []int) {
 	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *FieldChange) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *FieldChange) GetBefore() string {
+	if x != nil {
+		return x.Before
+	}
+	return ""
+}
+
+func (x *FieldChange) GetAfter() string {
+	if x != nil {
+		return x.After
+	}
+	return ""
+}
+
+// BlastRadius is the extent of a step at the time of the dry run.
+type BlastRadius struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Replicas that the step replaces, adds or removes.
+	AffectedReplicas int32 `protobuf:"varint,1,opt,name=affected_replicas,json=affectedReplicas,proto3" json:"affected_replicas,omitempty"`
+	// Current replicas of the target, or 0 if unknown.
+	TotalReplicas int32 `protobuf:"varint,2,opt,name=total_replicas,json=totalReplicas,proto3" json:"total_replicas,omitempty"`
+	// Replicas that are ready now, and the fewest that remain ready during the step.
+	ReadyReplicas    int32 `protobuf:"varint,3,opt,name=ready_replicas,json=readyReplicas,proto3" json:"ready_replicas,omitempty"`
+	MinReadyReplicas int32 `protobuf:"varint,4,opt,name=min_ready_replicas,json=minReadyReplicas,proto3" json:"min_ready_replicas,omitempty"`
+	// Estimated share of the tenant's requests that reach the affected replicas, 0 to 1.
+	TrafficShare  *float64 `protobuf:"fixed64,5,opt,name=traffic_share,json=trafficShare,proto3,oneof" json:"traffic_share,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BlastRadius) Reset() {
+	*x = BlastRadius{}
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BlastRadius) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BlastRadius) ProtoMessage() {}
+
+func (x *BlastRadius) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BlastRadius.ProtoReflect.Descriptor instead.
+func (*BlastRadius) Descriptor() ([]byte, []int) {
+	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *BlastRadius) GetAffectedReplicas() int32 {
+	if x != nil {
+		return x.AffectedReplicas
+	}
+	return 0
+}
+
+func (x *BlastRadius) GetTotalReplicas() int32 {
+	if x != nil {
+		return x.TotalReplicas
+	}
+	return 0
+}
+
+func (x *BlastRadius) GetReadyReplicas() int32 {
+	if x != nil {
+		return x.ReadyReplicas
+	}
+	return 0
+}
+
+func (x *BlastRadius) GetMinReadyReplicas() int32 {
+	if x != nil {
+		return x.MinReadyReplicas
+	}
+	return 0
+}
+
+func (x *BlastRadius) GetTrafficShare() float64 {
+	if x != nil && x.TrafficShare != nil {
+		return *x.TrafficShare
+	}
+	return 0
 }
 
 // Step is one action of a plan.
 type Step struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Kind  ActionKind             `protobuf:"varint,1,opt,name=kind,proto3,enum=triflow.remediation.v1.ActionKind" json:"kind,omitempty"`
-	// Parameters after template expansion.
+	// Parameters after template expansion, without secrets.
 	Parameters map[string]string `protobuf:"bytes,2,rep,name=parameters,proto3" json:"parameters,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// Effect predicted by the dry run.
+	// Effect predicted by the dry run, such as "Roll back Deployment shop/cart to revision 3".
 	DryRun string `protobuf:"bytes,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
-	// Set if the dry run failed.
+	// Set if the dry run refused the action.
 	DryRunError string `protobuf:"bytes,4,opt,name=dry_run_error,json=dryRunError,proto3" json:"dry_run_error,omitempty"`
-	// Set after the step has run.
+	// Result of the execution or of the undo.
 	Result string `protobuf:"bytes,5,opt,name=result,proto3" json:"result,omitempty"`
-	// Set if the step failed.
-	Error         string `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
+	// Set if the step or its undo failed.
+	Error       string         `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
+	State       StepState      `protobuf:"varint,7,opt,name=state,proto3,enum=triflow.remediation.v1.StepState" json:"state,omitempty"`
+	Target      *Target        `protobuf:"bytes,8,opt,name=target,proto3" json:"target,omitempty"`
+	Diff        []*FieldChange `protobuf:"bytes,9,rep,name=diff,proto3" json:"diff,omitempty"`
+	BlastRadius *BlastRadius   `protobuf:"bytes,10,opt,name=blast_radius,json=blastRadius,proto3" json:"blast_radius,omitempty"`
+	// Whether the step can be undone.
+	Undoable bool `protobuf:"varint,11,opt,name=undoable,proto3" json:"undoable,omitempty"`
+	// Describes the undo, or why there is none.
+	Undo string `protobuf:"bytes,12,opt,name=undo,proto3" json:"undo,omitempty"`
+	// Side effects that the approver should know about.
+	Warnings []string `protobuf:"bytes,13,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// Preconditions and values that the action saved in the dry run. Omitted from API responses.
+	Snapshot      []byte `protobuf:"bytes,14,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Step) Reset() {
 	*x = Step{}
-	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[0]
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -179,7 +568,7 @@ func (x *Step) String() string {
 func (*Step) ProtoMessage() {}
 
 func (x *Step) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[0]
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -192,7 +581,7 @@ func (x *Step) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Step.ProtoReflect.Descriptor instead.
 func (*Step) Descriptor() ([]byte, []int) {
-	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{0}
+	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Step) GetKind() ActionKind {
@@ -237,6 +626,204 @@ func (x *Step) GetError() string {
 	return ""
 }
 
+func (x *Step) GetState() StepState {
+	if x != nil {
+		return x.State
+	}
+	return StepState_STEP_STATE_UNSPECIFIED
+}
+
+func (x *Step) GetTarget() *Target {
+	if x != nil {
+		return x.Target
+	}
+	return nil
+}
+
+func (x *Step) GetDiff() []*FieldChange {
+	if x != nil {
+		return x.Diff
+	}
+	return nil
+}
+
+func (x *Step) GetBlastRadius() *BlastRadius {
+	if x != nil {
+		return x.BlastRadius
+	}
+	return nil
+}
+
+func (x *Step) GetUndoable() bool {
+	if x != nil {
+		return x.Undoable
+	}
+	return false
+}
+
+func (x *Step) GetUndo() string {
+	if x != nil {
+		return x.Undo
+	}
+	return ""
+}
+
+func (x *Step) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+func (x *Step) GetSnapshot() []byte {
+	if x != nil {
+		return x.Snapshot
+	}
+	return nil
+}
+
+// Verification is the check that follows the last step.
+type Verification struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Description string                 `protobuf:"bytes,1,opt,name=description,proto3" json:"description,omitempty"`
+	// The signals must be normal for stable_for, within timeout of the last step.
+	StableFor *durationpb.Duration `protobuf:"bytes,2,opt,name=stable_for,json=stableFor,proto3" json:"stable_for,omitempty"`
+	Timeout   *durationpb.Duration `protobuf:"bytes,3,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	// Set when the last step has been applied.
+	StartTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	// The signals, with their latest values.
+	Signals       []*v1.RecoverySignal `protobuf:"bytes,5,rep,name=signals,proto3" json:"signals,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Verification) Reset() {
+	*x = Verification{}
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Verification) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Verification) ProtoMessage() {}
+
+func (x *Verification) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Verification.ProtoReflect.Descriptor instead.
+func (*Verification) Descriptor() ([]byte, []int) {
+	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Verification) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
+}
+
+func (x *Verification) GetStableFor() *durationpb.Duration {
+	if x != nil {
+		return x.StableFor
+	}
+	return nil
+}
+
+func (x *Verification) GetTimeout() *durationpb.Duration {
+	if x != nil {
+		return x.Timeout
+	}
+	return nil
+}
+
+func (x *Verification) GetStartTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StartTime
+	}
+	return nil
+}
+
+func (x *Verification) GetSignals() []*v1.RecoverySignal {
+	if x != nil {
+		return x.Signals
+	}
+	return nil
+}
+
+// GuardResult is the result of a safety check.
+type GuardResult struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Such as "cooldown".
+	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Passed        bool   `protobuf:"varint,2,opt,name=passed,proto3" json:"passed,omitempty"`
+	Detail        string `protobuf:"bytes,3,opt,name=detail,proto3" json:"detail,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GuardResult) Reset() {
+	*x = GuardResult{}
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GuardResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GuardResult) ProtoMessage() {}
+
+func (x *GuardResult) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GuardResult.ProtoReflect.Descriptor instead.
+func (*GuardResult) Descriptor() ([]byte, []int) {
+	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *GuardResult) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *GuardResult) GetPassed() bool {
+	if x != nil {
+		return x.Passed
+	}
+	return false
+}
+
+func (x *GuardResult) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
+}
+
 // Remediation is a plan for one incident.
 type Remediation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -252,25 +839,41 @@ type Remediation struct {
 	State      RemediationState `protobuf:"varint,7,opt,name=state,proto3,enum=triflow.remediation.v1.RemediationState" json:"state,omitempty"`
 	// Actions in order; the first failure ends the plan.
 	Steps []*Step `protobuf:"bytes,8,rep,name=steps,proto3" json:"steps,omitempty"`
-	// Hex SHA-256 of the steps and their parameters. Approval is bound to this hash.
+	// Hex SHA-256 of the cause, the steps and the verification settings. Approval is bound to it.
 	PlanHash string `protobuf:"bytes,9,opt,name=plan_hash,json=planHash,proto3" json:"plan_hash,omitempty"`
-	// The user who approved or rejected the plan.
+	// The authenticated identity that approved or rejected the plan.
 	DecidedBy string `protobuf:"bytes,10,opt,name=decided_by,json=decidedBy,proto3" json:"decided_by,omitempty"`
-	// Creation time, approval deadline and last modification time.
+	// Creation time, deadline for starting, and last modification time.
 	CreateTime *timestamppb.Timestamp `protobuf:"bytes,11,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
 	ExpireTime *timestamppb.Timestamp `protobuf:"bytes,12,opt,name=expire_time,json=expireTime,proto3" json:"expire_time,omitempty"`
 	UpdateTime *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
 	// ID of the service, which includes its namespace and environment.
 	ServiceId string `protobuf:"bytes,14,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
 	// The tenant of the incident.
-	Tenant        string `protobuf:"bytes,15,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Tenant string `protobuf:"bytes,15,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// One-line summary.
+	Title string `protobuf:"bytes,16,opt,name=title,proto3" json:"title,omitempty"`
+	Mode  Mode   `protobuf:"varint,17,opt,name=mode,proto3,enum=triflow.remediation.v1.Mode" json:"mode,omitempty"`
+	// Explains the state, or why an automatic playbook requires approval.
+	Reason string `protobuf:"bytes,18,opt,name=reason,proto3" json:"reason,omitempty"`
+	// Unset if the steps only collect evidence.
+	Verification *Verification `protobuf:"bytes,19,opt,name=verification,proto3" json:"verification,omitempty"`
+	// The latest results. The plan cannot start while a guard fails.
+	Guards []*GuardResult `protobuf:"bytes,20,rep,name=guards,proto3" json:"guards,omitempty"`
+	// Further fields of the cause.
+	FaultType string   `protobuf:"bytes,21,opt,name=fault_type,json=faultType,proto3" json:"fault_type,omitempty"`
+	Version   string   `protobuf:"bytes,22,opt,name=version,proto3" json:"version,omitempty"`
+	Instances []string `protobuf:"bytes,23,rep,name=instances,proto3" json:"instances,omitempty"`
+	Node      string   `protobuf:"bytes,24,opt,name=node,proto3" json:"node,omitempty"`
+	// Set when the first step starts.
+	StartTime     *timestamppb.Timestamp `protobuf:"bytes,25,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Remediation) Reset() {
 	*x = Remediation{}
-	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[1]
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -282,7 +885,7 @@ func (x *Remediation) String() string {
 func (*Remediation) ProtoMessage() {}
 
 func (x *Remediation) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[1]
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -295,7 +898,7 @@ func (x *Remediation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Remediation.ProtoReflect.Descriptor instead.
 func (*Remediation) Descriptor() ([]byte, []int) {
-	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{1}
+	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Remediation) GetId() string {
@@ -403,30 +1006,102 @@ func (x *Remediation) GetTenant() string {
 	return ""
 }
 
+func (x *Remediation) GetTitle() string {
+	if x != nil {
+		return x.Title
+	}
+	return ""
+}
+
+func (x *Remediation) GetMode() Mode {
+	if x != nil {
+		return x.Mode
+	}
+	return Mode_MODE_UNSPECIFIED
+}
+
+func (x *Remediation) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *Remediation) GetVerification() *Verification {
+	if x != nil {
+		return x.Verification
+	}
+	return nil
+}
+
+func (x *Remediation) GetGuards() []*GuardResult {
+	if x != nil {
+		return x.Guards
+	}
+	return nil
+}
+
+func (x *Remediation) GetFaultType() string {
+	if x != nil {
+		return x.FaultType
+	}
+	return ""
+}
+
+func (x *Remediation) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *Remediation) GetInstances() []string {
+	if x != nil {
+		return x.Instances
+	}
+	return nil
+}
+
+func (x *Remediation) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *Remediation) GetStartTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StartTime
+	}
+	return nil
+}
+
 // AuditEntry is an entry in the append-only audit log.
 type AuditEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Sequence number across all plans of the tenant, starting at 1.
+	// Sequence number within the tenant, starting at 1.
 	Sequence      uint64                 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
 	Time          *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
 	RemediationId string                 `protobuf:"bytes,3,opt,name=remediation_id,json=remediationId,proto3" json:"remediation_id,omitempty"`
-	// One of proposed, approved, step_started, step_succeeded, step_failed, succeeded, failed,
-	// rejected, expired.
+	// A plan state in lower case, such as "approved", or another event, such as "step_applied".
 	Event string `protobuf:"bytes,4,opt,name=event,proto3" json:"event,omitempty"`
-	// The approver's name, or "triflow".
+	// The authenticated identity, or "triflow".
 	Actor string `protobuf:"bytes,5,opt,name=actor,proto3" json:"actor,omitempty"`
 	// Human-readable description.
 	Detail string `protobuf:"bytes,6,opt,name=detail,proto3" json:"detail,omitempty"`
-	// SHA-256 over this entry and the hash of the previous entry in the log, hex.
-	Hash          string `protobuf:"bytes,7,opt,name=hash,proto3" json:"hash,omitempty"`
-	Tenant        string `protobuf:"bytes,8,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// Hex SHA-256 of all other fields.
+	Hash   string `protobuf:"bytes,7,opt,name=hash,proto3" json:"hash,omitempty"`
+	Tenant string `protobuf:"bytes,8,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// Hash of the tenant's previous entry. Empty in the first.
+	PreviousHash  string `protobuf:"bytes,9,opt,name=previous_hash,json=previousHash,proto3" json:"previous_hash,omitempty"`
+	PlanHash      string `protobuf:"bytes,10,opt,name=plan_hash,json=planHash,proto3" json:"plan_hash,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AuditEntry) Reset() {
 	*x = AuditEntry{}
-	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[2]
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -438,7 +1113,7 @@ func (x *AuditEntry) String() string {
 func (*AuditEntry) ProtoMessage() {}
 
 func (x *AuditEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[2]
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -451,7 +1126,7 @@ func (x *AuditEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEntry.ProtoReflect.Descriptor instead.
 func (*AuditEntry) Descriptor() ([]byte, []int) {
-	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{2}
+	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *AuditEntry) GetSequence() uint64 {
@@ -510,6 +1185,20 @@ func (x *AuditEntry) GetTenant() string {
 	return ""
 }
 
+func (x *AuditEntry) GetPreviousHash() string {
+	if x != nil {
+		return x.PreviousHash
+	}
+	return ""
+}
+
+func (x *AuditEntry) GetPlanHash() string {
+	if x != nil {
+		return x.PlanHash
+	}
+	return ""
+}
+
 // ListRemediationsRequest contains optional filters.
 type ListRemediationsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -527,7 +1216,7 @@ type ListRemediationsRequest struct {
 
 func (x *ListRemediationsRequest) Reset() {
 	*x = ListRemediationsRequest{}
-	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[3]
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -539,7 +1228,7 @@ func (x *ListRemediationsRequest) String() string {
 func (*ListRemediationsRequest) ProtoMessage() {}
 
 func (x *ListRemediationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[3]
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -552,7 +1241,7 @@ func (x *ListRemediationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRemediationsRequest.ProtoReflect.Descriptor instead.
 func (*ListRemediationsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{3}
+	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListRemediationsRequest) GetIncidentId() string {
@@ -590,13 +1279,15 @@ type ListRemediationsResponse struct {
 	Remediations []*Remediation `protobuf:"bytes,1,rep,name=remediations,proto3" json:"remediations,omitempty"`
 	// Empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// With incident_id, explains why the incident has no unfinished plan.
+	NoPlanReason  string `protobuf:"bytes,3,opt,name=no_plan_reason,json=noPlanReason,proto3" json:"no_plan_reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListRemediationsResponse) Reset() {
 	*x = ListRemediationsResponse{}
-	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[4]
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -608,7 +1299,7 @@ func (x *ListRemediationsResponse) String() string {
 func (*ListRemediationsResponse) ProtoMessage() {}
 
 func (x *ListRemediationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[4]
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -621,7 +1312,7 @@ func (x *ListRemediationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRemediationsResponse.ProtoReflect.Descriptor instead.
 func (*ListRemediationsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{4}
+	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListRemediationsResponse) GetRemediations() []*Remediation {
@@ -638,6 +1329,13 @@ func (x *ListRemediationsResponse) GetNextPageToken() string {
 	return ""
 }
 
+func (x *ListRemediationsResponse) GetNoPlanReason() string {
+	if x != nil {
+		return x.NoPlanReason
+	}
+	return ""
+}
+
 // GetRemediationRequest identifies a plan.
 type GetRemediationRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -648,7 +1346,7 @@ type GetRemediationRequest struct {
 
 func (x *GetRemediationRequest) Reset() {
 	*x = GetRemediationRequest{}
-	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[5]
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -660,7 +1358,7 @@ func (x *GetRemediationRequest) String() string {
 func (*GetRemediationRequest) ProtoMessage() {}
 
 func (x *GetRemediationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[5]
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -673,7 +1371,7 @@ func (x *GetRemediationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRemediationRequest.ProtoReflect.Descriptor instead.
 func (*GetRemediationRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{5}
+	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *GetRemediationRequest) GetId() string {
@@ -695,7 +1393,7 @@ type GetRemediationResponse struct {
 
 func (x *GetRemediationResponse) Reset() {
 	*x = GetRemediationResponse{}
-	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[6]
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -707,7 +1405,7 @@ func (x *GetRemediationResponse) String() string {
 func (*GetRemediationResponse) ProtoMessage() {}
 
 func (x *GetRemediationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[6]
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -720,7 +1418,7 @@ func (x *GetRemediationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRemediationResponse.ProtoReflect.Descriptor instead.
 func (*GetRemediationResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{6}
+	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *GetRemediationResponse) GetRemediation() *Remediation {
@@ -743,7 +1441,8 @@ type ApproveRemediationRequest struct {
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	// Remediation.plan_hash as read. Required.
 	PlanHash string `protobuf:"bytes,2,opt,name=plan_hash,json=planHash,proto3" json:"plan_hash,omitempty"`
-	// Name of the approving user, 1 to 128 bytes. Required.
+	// Optional name, at most 128 bytes. It is ignored if the caller is authenticated, and recorded as
+	// unverified otherwise.
 	Approver      string `protobuf:"bytes,3,opt,name=approver,proto3" json:"approver,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -751,7 +1450,7 @@ type ApproveRemediationRequest struct {
 
 func (x *ApproveRemediationRequest) Reset() {
 	*x = ApproveRemediationRequest{}
-	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[7]
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -763,7 +1462,7 @@ func (x *ApproveRemediationRequest) String() string {
 func (*ApproveRemediationRequest) ProtoMessage() {}
 
 func (x *ApproveRemediationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[7]
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -776,7 +1475,7 @@ func (x *ApproveRemediationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveRemediationRequest.ProtoReflect.Descriptor instead.
 func (*ApproveRemediationRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{7}
+	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ApproveRemediationRequest) GetId() string {
@@ -810,7 +1509,7 @@ type ApproveRemediationResponse struct {
 
 func (x *ApproveRemediationResponse) Reset() {
 	*x = ApproveRemediationResponse{}
-	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[8]
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -822,7 +1521,7 @@ func (x *ApproveRemediationResponse) String() string {
 func (*ApproveRemediationResponse) ProtoMessage() {}
 
 func (x *ApproveRemediationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[8]
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -835,7 +1534,7 @@ func (x *ApproveRemediationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApproveRemediationResponse.ProtoReflect.Descriptor instead.
 func (*ApproveRemediationResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{8}
+	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ApproveRemediationResponse) GetRemediation() *Remediation {
@@ -849,9 +1548,9 @@ func (x *ApproveRemediationResponse) GetRemediation() *Remediation {
 type RejectRemediationRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Name of the rejecting user, 1 to 128 bytes. Required.
+	// As in ApproveRemediationRequest.
 	Approver string `protobuf:"bytes,2,opt,name=approver,proto3" json:"approver,omitempty"`
-	// At most 1024 bytes.
+	// At most 1,024 bytes.
 	Reason        string `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -859,7 +1558,7 @@ type RejectRemediationRequest struct {
 
 func (x *RejectRemediationRequest) Reset() {
 	*x = RejectRemediationRequest{}
-	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[9]
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -871,7 +1570,7 @@ func (x *RejectRemediationRequest) String() string {
 func (*RejectRemediationRequest) ProtoMessage() {}
 
 func (x *RejectRemediationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[9]
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -884,7 +1583,7 @@ func (x *RejectRemediationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RejectRemediationRequest.ProtoReflect.Descriptor instead.
 func (*RejectRemediationRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{9}
+	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RejectRemediationRequest) GetId() string {
@@ -918,7 +1617,7 @@ type RejectRemediationResponse struct {
 
 func (x *RejectRemediationResponse) Reset() {
 	*x = RejectRemediationResponse{}
-	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[10]
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -930,7 +1629,7 @@ func (x *RejectRemediationResponse) String() string {
 func (*RejectRemediationResponse) ProtoMessage() {}
 
 func (x *RejectRemediationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[10]
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -943,7 +1642,7 @@ func (x *RejectRemediationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RejectRemediationResponse.ProtoReflect.Descriptor instead.
 func (*RejectRemediationResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{10}
+	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RejectRemediationResponse) GetRemediation() *Remediation {
@@ -953,11 +1652,618 @@ func (x *RejectRemediationResponse) GetRemediation() *Remediation {
 	return nil
 }
 
+// Playbook is an active playbook with its results for the tenant.
+type Playbook struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Name        string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Description string                 `protobuf:"bytes,2,opt,name=description,proto3" json:"description,omitempty"`
+	// The configured mode.
+	Mode Mode `protobuf:"varint,3,opt,name=mode,proto3,enum=triflow.remediation.v1.Mode" json:"mode,omitempty"`
+	// True if an automatic playbook requires approval because its last run did not help.
+	Demoted bool `protobuf:"varint,4,opt,name=demoted,proto3" json:"demoted,omitempty"`
+	// Runs by outcome.
+	Recovered    int32 `protobuf:"varint,5,opt,name=recovered,proto3" json:"recovered,omitempty"`
+	NotRecovered int32 `protobuf:"varint,6,opt,name=not_recovered,json=notRecovered,proto3" json:"not_recovered,omitempty"`
+	Inconclusive int32 `protobuf:"varint,7,opt,name=inconclusive,proto3" json:"inconclusive,omitempty"`
+	Failed       int32 `protobuf:"varint,8,opt,name=failed,proto3" json:"failed,omitempty"`
+	// Share of conclusive runs that recovered. Unset if there are none.
+	SuccessRate   *float64 `protobuf:"fixed64,9,opt,name=success_rate,json=successRate,proto3,oneof" json:"success_rate,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Playbook) Reset() {
+	*x = Playbook{}
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Playbook) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Playbook) ProtoMessage() {}
+
+func (x *Playbook) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Playbook.ProtoReflect.Descriptor instead.
+func (*Playbook) Descriptor() ([]byte, []int) {
+	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *Playbook) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Playbook) GetDescription() string {
+	if x != nil {
+		return x.Description
+	}
+	return ""
+}
+
+func (x *Playbook) GetMode() Mode {
+	if x != nil {
+		return x.Mode
+	}
+	return Mode_MODE_UNSPECIFIED
+}
+
+func (x *Playbook) GetDemoted() bool {
+	if x != nil {
+		return x.Demoted
+	}
+	return false
+}
+
+func (x *Playbook) GetRecovered() int32 {
+	if x != nil {
+		return x.Recovered
+	}
+	return 0
+}
+
+func (x *Playbook) GetNotRecovered() int32 {
+	if x != nil {
+		return x.NotRecovered
+	}
+	return 0
+}
+
+func (x *Playbook) GetInconclusive() int32 {
+	if x != nil {
+		return x.Inconclusive
+	}
+	return 0
+}
+
+func (x *Playbook) GetFailed() int32 {
+	if x != nil {
+		return x.Failed
+	}
+	return 0
+}
+
+func (x *Playbook) GetSuccessRate() float64 {
+	if x != nil && x.SuccessRate != nil {
+		return *x.SuccessRate
+	}
+	return 0
+}
+
+// ListPlaybooksRequest has no fields.
+type ListPlaybooksRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListPlaybooksRequest) Reset() {
+	*x = ListPlaybooksRequest{}
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListPlaybooksRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListPlaybooksRequest) ProtoMessage() {}
+
+func (x *ListPlaybooksRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListPlaybooksRequest.ProtoReflect.Descriptor instead.
+func (*ListPlaybooksRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{17}
+}
+
+// ListPlaybooksResponse lists playbooks in the order in which they are matched.
+type ListPlaybooksResponse struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Playbooks []*Playbook            `protobuf:"bytes,1,rep,name=playbooks,proto3" json:"playbooks,omitempty"`
+	// Set, with file and line, if the latest version was rejected and an earlier one is active.
+	Error         string `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListPlaybooksResponse) Reset() {
+	*x = ListPlaybooksResponse{}
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListPlaybooksResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListPlaybooksResponse) ProtoMessage() {}
+
+func (x *ListPlaybooksResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListPlaybooksResponse.ProtoReflect.Descriptor instead.
+func (*ListPlaybooksResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *ListPlaybooksResponse) GetPlaybooks() []*Playbook {
+	if x != nil {
+		return x.Playbooks
+	}
+	return nil
+}
+
+func (x *ListPlaybooksResponse) GetError() string {
+	if x != nil {
+		return x.Error
+	}
+	return ""
+}
+
+// StopSwitch prevents all changes to targets. Notifications and planning continue.
+type StopSwitch struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Stopped       bool                   `protobuf:"varint,1,opt,name=stopped,proto3" json:"stopped,omitempty"`
+	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	Actor         string                 `protobuf:"bytes,3,opt,name=actor,proto3" json:"actor,omitempty"`
+	UpdateTime    *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StopSwitch) Reset() {
+	*x = StopSwitch{}
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StopSwitch) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StopSwitch) ProtoMessage() {}
+
+func (x *StopSwitch) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StopSwitch.ProtoReflect.Descriptor instead.
+func (*StopSwitch) Descriptor() ([]byte, []int) {
+	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{19}
+}
+
+func (x *StopSwitch) GetStopped() bool {
+	if x != nil {
+		return x.Stopped
+	}
+	return false
+}
+
+func (x *StopSwitch) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+func (x *StopSwitch) GetActor() string {
+	if x != nil {
+		return x.Actor
+	}
+	return ""
+}
+
+func (x *StopSwitch) GetUpdateTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.UpdateTime
+	}
+	return nil
+}
+
+// GetStopSwitchRequest has no fields.
+type GetStopSwitchRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetStopSwitchRequest) Reset() {
+	*x = GetStopSwitchRequest{}
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetStopSwitchRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetStopSwitchRequest) ProtoMessage() {}
+
+func (x *GetStopSwitchRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetStopSwitchRequest.ProtoReflect.Descriptor instead.
+func (*GetStopSwitchRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{20}
+}
+
+// GetStopSwitchResponse contains the switch.
+type GetStopSwitchResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	StopSwitch    *StopSwitch            `protobuf:"bytes,1,opt,name=stop_switch,json=stopSwitch,proto3" json:"stop_switch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetStopSwitchResponse) Reset() {
+	*x = GetStopSwitchResponse{}
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetStopSwitchResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetStopSwitchResponse) ProtoMessage() {}
+
+func (x *GetStopSwitchResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetStopSwitchResponse.ProtoReflect.Descriptor instead.
+func (*GetStopSwitchResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *GetStopSwitchResponse) GetStopSwitch() *StopSwitch {
+	if x != nil {
+		return x.StopSwitch
+	}
+	return nil
+}
+
+// UpdateStopSwitchRequest sets the switch.
+type UpdateStopSwitchRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Required.
+	Stopped *bool `protobuf:"varint,1,opt,name=stopped,proto3,oneof" json:"stopped,omitempty"`
+	// At most 1,024 bytes.
+	Reason        string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpdateStopSwitchRequest) Reset() {
+	*x = UpdateStopSwitchRequest{}
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpdateStopSwitchRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpdateStopSwitchRequest) ProtoMessage() {}
+
+func (x *UpdateStopSwitchRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpdateStopSwitchRequest.ProtoReflect.Descriptor instead.
+func (*UpdateStopSwitchRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *UpdateStopSwitchRequest) GetStopped() bool {
+	if x != nil && x.Stopped != nil {
+		return *x.Stopped
+	}
+	return false
+}
+
+func (x *UpdateStopSwitchRequest) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
+// UpdateStopSwitchResponse contains the switch.
+type UpdateStopSwitchResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	StopSwitch    *StopSwitch            `protobuf:"bytes,1,opt,name=stop_switch,json=stopSwitch,proto3" json:"stop_switch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpdateStopSwitchResponse) Reset() {
+	*x = UpdateStopSwitchResponse{}
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpdateStopSwitchResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpdateStopSwitchResponse) ProtoMessage() {}
+
+func (x *UpdateStopSwitchResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpdateStopSwitchResponse.ProtoReflect.Descriptor instead.
+func (*UpdateStopSwitchResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *UpdateStopSwitchResponse) GetStopSwitch() *StopSwitch {
+	if x != nil {
+		return x.StopSwitch
+	}
+	return nil
+}
+
+// ListAuditEntriesRequest selects a page.
+type ListAuditEntriesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Page size, 1 to 1,000. Defaults to 100.
+	PageSize int32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// The previous response's next_page_token.
+	PageToken     string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListAuditEntriesRequest) Reset() {
+	*x = ListAuditEntriesRequest{}
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListAuditEntriesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListAuditEntriesRequest) ProtoMessage() {}
+
+func (x *ListAuditEntriesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListAuditEntriesRequest.ProtoReflect.Descriptor instead.
+func (*ListAuditEntriesRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *ListAuditEntriesRequest) GetPageSize() int32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListAuditEntriesRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+// ListAuditEntriesResponse is a page of entries as they are stored, so that clients can verify them.
+type ListAuditEntriesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Latest first.
+	Entries []*AuditEntry `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
+	// Empty on the last page.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// The range of entries that the log must contain, and the hash of the last. They are stored apart
+	// from the entries and reveal truncation.
+	FirstSequence uint64 `protobuf:"varint,3,opt,name=first_sequence,json=firstSequence,proto3" json:"first_sequence,omitempty"`
+	LastSequence  uint64 `protobuf:"varint,4,opt,name=last_sequence,json=lastSequence,proto3" json:"last_sequence,omitempty"`
+	LastHash      string `protobuf:"bytes,5,opt,name=last_hash,json=lastHash,proto3" json:"last_hash,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListAuditEntriesResponse) Reset() {
+	*x = ListAuditEntriesResponse{}
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListAuditEntriesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListAuditEntriesResponse) ProtoMessage() {}
+
+func (x *ListAuditEntriesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_remediation_v1_remediation_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListAuditEntriesResponse.ProtoReflect.Descriptor instead.
+func (*ListAuditEntriesResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_remediation_v1_remediation_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *ListAuditEntriesResponse) GetEntries() []*AuditEntry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+func (x *ListAuditEntriesResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
+func (x *ListAuditEntriesResponse) GetFirstSequence() uint64 {
+	if x != nil {
+		return x.FirstSequence
+	}
+	return 0
+}
+
+func (x *ListAuditEntriesResponse) GetLastSequence() uint64 {
+	if x != nil {
+		return x.LastSequence
+	}
+	return 0
+}
+
+func (x *ListAuditEntriesResponse) GetLastHash() string {
+	if x != nil {
+		return x.LastHash
+	}
+	return ""
+}
+
 var File_triflow_remediation_v1_remediation_proto protoreflect.FileDescriptor
 
 const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\n" +
-	"(triflow/remediation/v1/remediation.proto\x12\x16triflow.remediation.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\"\xb6\x02\n" +
+	"(triflow/remediation/v1/remediation.proto\x12\x16triflow.remediation.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\"d\n" +
+	"\x06Target\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x1c\n" +
+	"\tnamespace\x18\x02 \x01(\tR\tnamespace\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x14\n" +
+	"\x05lease\x18\x04 \x01(\tR\x05lease\"O\n" +
+	"\vFieldChange\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
+	"\x06before\x18\x02 \x01(\tR\x06before\x12\x14\n" +
+	"\x05after\x18\x03 \x01(\tR\x05after\"\xf2\x01\n" +
+	"\vBlastRadius\x12+\n" +
+	"\x11affected_replicas\x18\x01 \x01(\x05R\x10affectedReplicas\x12%\n" +
+	"\x0etotal_replicas\x18\x02 \x01(\x05R\rtotalReplicas\x12%\n" +
+	"\x0eready_replicas\x18\x03 \x01(\x05R\rreadyReplicas\x12,\n" +
+	"\x12min_ready_replicas\x18\x04 \x01(\x05R\x10minReadyReplicas\x12(\n" +
+	"\rtraffic_share\x18\x05 \x01(\x01H\x00R\ftrafficShare\x88\x01\x01B\x10\n" +
+	"\x0e_traffic_share\"\x90\x05\n" +
 	"\x04Step\x126\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\".triflow.remediation.v1.ActionKindR\x04kind\x12L\n" +
 	"\n" +
@@ -966,10 +2272,31 @@ const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\adry_run\x18\x03 \x01(\tR\x06dryRun\x12\"\n" +
 	"\rdry_run_error\x18\x04 \x01(\tR\vdryRunError\x12\x16\n" +
 	"\x06result\x18\x05 \x01(\tR\x06result\x12\x14\n" +
-	"\x05error\x18\x06 \x01(\tR\x05error\x1a=\n" +
+	"\x05error\x18\x06 \x01(\tR\x05error\x127\n" +
+	"\x05state\x18\a \x01(\x0e2!.triflow.remediation.v1.StepStateR\x05state\x126\n" +
+	"\x06target\x18\b \x01(\v2\x1e.triflow.remediation.v1.TargetR\x06target\x127\n" +
+	"\x04diff\x18\t \x03(\v2#.triflow.remediation.v1.FieldChangeR\x04diff\x12F\n" +
+	"\fblast_radius\x18\n" +
+	" \x01(\v2#.triflow.remediation.v1.BlastRadiusR\vblastRadius\x12\x1a\n" +
+	"\bundoable\x18\v \x01(\bR\bundoable\x12\x12\n" +
+	"\x04undo\x18\f \x01(\tR\x04undo\x12\x1a\n" +
+	"\bwarnings\x18\r \x03(\tR\bwarnings\x12\x1a\n" +
+	"\bsnapshot\x18\x0e \x01(\fR\bsnapshot\x1a=\n" +
 	"\x0fParametersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf2\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9a\x02\n" +
+	"\fVerification\x12 \n" +
+	"\vdescription\x18\x01 \x01(\tR\vdescription\x128\n" +
+	"\n" +
+	"stable_for\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\tstableFor\x123\n" +
+	"\atimeout\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x129\n" +
+	"\n" +
+	"start_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x12>\n" +
+	"\asignals\x18\x05 \x03(\v2$.triflow.diagnosis.v1.RecoverySignalR\asignals\"Q\n" +
+	"\vGuardResult\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
+	"\x06passed\x18\x02 \x01(\bR\x06passed\x12\x16\n" +
+	"\x06detail\x18\x03 \x01(\tR\x06detail\"\xff\a\n" +
 	"\vRemediation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1f\n" +
 	"\vincident_id\x18\x02 \x01(\tR\n" +
@@ -995,7 +2322,19 @@ const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"updateTime\x12\x1d\n" +
 	"\n" +
 	"service_id\x18\x0e \x01(\tR\tserviceId\x12\x16\n" +
-	"\x06tenant\x18\x0f \x01(\tR\x06tenant\"\xef\x01\n" +
+	"\x06tenant\x18\x0f \x01(\tR\x06tenant\x12\x14\n" +
+	"\x05title\x18\x10 \x01(\tR\x05title\x120\n" +
+	"\x04mode\x18\x11 \x01(\x0e2\x1c.triflow.remediation.v1.ModeR\x04mode\x12\x16\n" +
+	"\x06reason\x18\x12 \x01(\tR\x06reason\x12H\n" +
+	"\fverification\x18\x13 \x01(\v2$.triflow.remediation.v1.VerificationR\fverification\x12;\n" +
+	"\x06guards\x18\x14 \x03(\v2#.triflow.remediation.v1.GuardResultR\x06guards\x12\x1d\n" +
+	"\n" +
+	"fault_type\x18\x15 \x01(\tR\tfaultType\x12\x18\n" +
+	"\aversion\x18\x16 \x01(\tR\aversion\x12\x1c\n" +
+	"\tinstances\x18\x17 \x03(\tR\tinstances\x12\x12\n" +
+	"\x04node\x18\x18 \x01(\tR\x04node\x129\n" +
+	"\n" +
+	"start_time\x18\x19 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\"\xb1\x02\n" +
 	"\n" +
 	"AuditEntry\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12.\n" +
@@ -1005,17 +2344,21 @@ const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\x05actor\x18\x05 \x01(\tR\x05actor\x12\x16\n" +
 	"\x06detail\x18\x06 \x01(\tR\x06detail\x12\x12\n" +
 	"\x04hash\x18\a \x01(\tR\x04hash\x12\x16\n" +
-	"\x06tenant\x18\b \x01(\tR\x06tenant\"\xb6\x01\n" +
+	"\x06tenant\x18\b \x01(\tR\x06tenant\x12#\n" +
+	"\rprevious_hash\x18\t \x01(\tR\fpreviousHash\x12\x1b\n" +
+	"\tplan_hash\x18\n" +
+	" \x01(\tR\bplanHash\"\xb6\x01\n" +
 	"\x17ListRemediationsRequest\x12\x1f\n" +
 	"\vincident_id\x18\x01 \x01(\tR\n" +
 	"incidentId\x12>\n" +
 	"\x05state\x18\x02 \x01(\x0e2(.triflow.remediation.v1.RemediationStateR\x05state\x12\x1b\n" +
 	"\tpage_size\x18\x03 \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\x04 \x01(\tR\tpageToken\"\x8b\x01\n" +
+	"page_token\x18\x04 \x01(\tR\tpageToken\"\xb1\x01\n" +
 	"\x18ListRemediationsResponse\x12G\n" +
 	"\fremediations\x18\x01 \x03(\v2#.triflow.remediation.v1.RemediationR\fremediations\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"'\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12$\n" +
+	"\x0eno_plan_reason\x18\x03 \x01(\tR\fnoPlanReason\"'\n" +
 	"\x15GetRemediationRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x99\x01\n" +
 	"\x16GetRemediationResponse\x12E\n" +
@@ -1032,26 +2375,100 @@ const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\bapprover\x18\x02 \x01(\tR\bapprover\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\"b\n" +
 	"\x19RejectRemediationResponse\x12E\n" +
-	"\vremediation\x18\x01 \x01(\v2#.triflow.remediation.v1.RemediationR\vremediation*\x92\x02\n" +
+	"\vremediation\x18\x01 \x01(\v2#.triflow.remediation.v1.RemediationR\vremediation\"\xc4\x02\n" +
+	"\bPlaybook\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
+	"\vdescription\x18\x02 \x01(\tR\vdescription\x120\n" +
+	"\x04mode\x18\x03 \x01(\x0e2\x1c.triflow.remediation.v1.ModeR\x04mode\x12\x18\n" +
+	"\ademoted\x18\x04 \x01(\bR\ademoted\x12\x1c\n" +
+	"\trecovered\x18\x05 \x01(\x05R\trecovered\x12#\n" +
+	"\rnot_recovered\x18\x06 \x01(\x05R\fnotRecovered\x12\"\n" +
+	"\finconclusive\x18\a \x01(\x05R\finconclusive\x12\x16\n" +
+	"\x06failed\x18\b \x01(\x05R\x06failed\x12&\n" +
+	"\fsuccess_rate\x18\t \x01(\x01H\x00R\vsuccessRate\x88\x01\x01B\x0f\n" +
+	"\r_success_rate\"\x16\n" +
+	"\x14ListPlaybooksRequest\"m\n" +
+	"\x15ListPlaybooksResponse\x12>\n" +
+	"\tplaybooks\x18\x01 \x03(\v2 .triflow.remediation.v1.PlaybookR\tplaybooks\x12\x14\n" +
+	"\x05error\x18\x02 \x01(\tR\x05error\"\x91\x01\n" +
+	"\n" +
+	"StopSwitch\x12\x18\n" +
+	"\astopped\x18\x01 \x01(\bR\astopped\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12\x14\n" +
+	"\x05actor\x18\x03 \x01(\tR\x05actor\x12;\n" +
+	"\vupdate_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
+	"updateTime\"\x16\n" +
+	"\x14GetStopSwitchRequest\"\\\n" +
+	"\x15GetStopSwitchResponse\x12C\n" +
+	"\vstop_switch\x18\x01 \x01(\v2\".triflow.remediation.v1.StopSwitchR\n" +
+	"stopSwitch\"\\\n" +
+	"\x17UpdateStopSwitchRequest\x12\x1d\n" +
+	"\astopped\x18\x01 \x01(\bH\x00R\astopped\x88\x01\x01\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reasonB\n" +
+	"\n" +
+	"\b_stopped\"_\n" +
+	"\x18UpdateStopSwitchResponse\x12C\n" +
+	"\vstop_switch\x18\x01 \x01(\v2\".triflow.remediation.v1.StopSwitchR\n" +
+	"stopSwitch\"U\n" +
+	"\x17ListAuditEntriesRequest\x12\x1b\n" +
+	"\tpage_size\x18\x01 \x01(\x05R\bpageSize\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x02 \x01(\tR\tpageToken\"\xe9\x01\n" +
+	"\x18ListAuditEntriesResponse\x12<\n" +
+	"\aentries\x18\x01 \x03(\v2\".triflow.remediation.v1.AuditEntryR\aentries\x12&\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12%\n" +
+	"\x0efirst_sequence\x18\x03 \x01(\x04R\rfirstSequence\x12#\n" +
+	"\rlast_sequence\x18\x04 \x01(\x04R\flastSequence\x12\x1b\n" +
+	"\tlast_hash\x18\x05 \x01(\tR\blastHash*\xf8\x03\n" +
 	"\x10RemediationState\x12!\n" +
-	"\x1dREMEDIATION_STATE_UNSPECIFIED\x10\x00\x12\x1e\n" +
-	"\x1aREMEDIATION_STATE_PROPOSED\x10\x01\x12\x1e\n" +
-	"\x1aREMEDIATION_STATE_APPROVED\x10\x02\x12\x1d\n" +
-	"\x19REMEDIATION_STATE_RUNNING\x10\x03\x12\x1f\n" +
-	"\x1bREMEDIATION_STATE_SUCCEEDED\x10\x04\x12\x1c\n" +
+	"\x1dREMEDIATION_STATE_UNSPECIFIED\x10\x00\x12\x1d\n" +
+	"\x19REMEDIATION_STATE_PLANNED\x10\x01\x12\x1e\n" +
+	"\x1aREMEDIATION_STATE_APPROVED\x10\x02\x12\x1f\n" +
+	"\x1bREMEDIATION_STATE_EXECUTING\x10\x03\x12\x1f\n" +
+	"\x1bREMEDIATION_STATE_RECOVERED\x10\x04\x12\x1c\n" +
 	"\x18REMEDIATION_STATE_FAILED\x10\x05\x12\x1e\n" +
 	"\x1aREMEDIATION_STATE_REJECTED\x10\x06\x12\x1d\n" +
-	"\x19REMEDIATION_STATE_EXPIRED\x10\a*b\n" +
+	"\x19REMEDIATION_STATE_EXPIRED\x10\a\x12\x1f\n" +
+	"\x1bREMEDIATION_STATE_VERIFYING\x10\b\x12\x1d\n" +
+	"\x19REMEDIATION_STATE_UNDOING\x10\t\x12#\n" +
+	"\x1fREMEDIATION_STATE_NOT_RECOVERED\x10\n" +
+	"\x12\"\n" +
+	"\x1eREMEDIATION_STATE_INCONCLUSIVE\x10\v\x12\x1a\n" +
+	"\x16REMEDIATION_STATE_VOID\x10\f\x12\x1d\n" +
+	"\x19REMEDIATION_STATE_REFUSED\x10\r\x12\x1f\n" +
+	"\x1bREMEDIATION_STATE_COMPLETED\x10\x0e*W\n" +
+	"\x04Mode\x12\x14\n" +
+	"\x10MODE_UNSPECIFIED\x10\x00\x12\x12\n" +
+	"\x0eMODE_RECOMMEND\x10\x01\x12\x11\n" +
+	"\rMODE_APPROVAL\x10\x02\x12\x12\n" +
+	"\x0eMODE_AUTOMATIC\x10\x03*\xe4\x01\n" +
 	"\n" +
 	"ActionKind\x12\x1b\n" +
 	"\x17ACTION_KIND_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13ACTION_KIND_WEBHOOK\x10\x01\x12\x1e\n" +
-	"\x1aACTION_KIND_SAMPLING_BOOST\x10\x022\x93\x05\n" +
+	"\x1aACTION_KIND_SAMPLING_BOOST\x10\x02\x12\x18\n" +
+	"\x14ACTION_KIND_ROLLBACK\x10\x03\x12\x17\n" +
+	"\x13ACTION_KIND_RESTART\x10\x04\x12\x15\n" +
+	"\x11ACTION_KIND_SCALE\x10\x05\x12\x19\n" +
+	"\x15ACTION_KIND_EVICT_POD\x10\x06\x12\x1b\n" +
+	"\x17ACTION_KIND_CORDON_NODE\x10\a*\xb9\x01\n" +
+	"\tStepState\x12\x1a\n" +
+	"\x16STEP_STATE_UNSPECIFIED\x10\x00\x12\x16\n" +
+	"\x12STEP_STATE_PENDING\x10\x01\x12\x16\n" +
+	"\x12STEP_STATE_STARTED\x10\x02\x12\x16\n" +
+	"\x12STEP_STATE_APPLIED\x10\x03\x12\x15\n" +
+	"\x11STEP_STATE_FAILED\x10\x04\x12\x15\n" +
+	"\x11STEP_STATE_UNDONE\x10\x05\x12\x1a\n" +
+	"\x16STEP_STATE_UNDO_FAILED\x10\x062\xda\t\n" +
 	"\x12RemediationService\x12\x93\x01\n" +
 	"\x10ListRemediations\x12/.triflow.remediation.v1.ListRemediationsRequest\x1a0.triflow.remediation.v1.ListRemediationsResponse\"\x1c\x82\xd3\xe4\x93\x02\x16\x12\x14/api/v1/remediations\x12\x92\x01\n" +
 	"\x0eGetRemediation\x12-.triflow.remediation.v1.GetRemediationRequest\x1a..triflow.remediation.v1.GetRemediationResponse\"!\x82\xd3\xe4\x93\x02\x1b\x12\x19/api/v1/remediations/{id}\x12\xa9\x01\n" +
 	"\x12ApproveRemediation\x121.triflow.remediation.v1.ApproveRemediationRequest\x1a2.triflow.remediation.v1.ApproveRemediationResponse\",\x82\xd3\xe4\x93\x02&:\x01*\"!/api/v1/remediations/{id}:approve\x12\xa5\x01\n" +
-	"\x11RejectRemediation\x120.triflow.remediation.v1.RejectRemediationRequest\x1a1.triflow.remediation.v1.RejectRemediationResponse\"+\x82\xd3\xe4\x93\x02%:\x01*\" /api/v1/remediations/{id}:rejectB\xf3\x01\n" +
+	"\x11RejectRemediation\x120.triflow.remediation.v1.RejectRemediationRequest\x1a1.triflow.remediation.v1.RejectRemediationResponse\"+\x82\xd3\xe4\x93\x02%:\x01*\" /api/v1/remediations/{id}:reject\x12\x87\x01\n" +
+	"\rListPlaybooks\x12,.triflow.remediation.v1.ListPlaybooksRequest\x1a-.triflow.remediation.v1.ListPlaybooksResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/playbooks\x12\x8e\x01\n" +
+	"\rGetStopSwitch\x12,.triflow.remediation.v1.GetStopSwitchRequest\x1a-.triflow.remediation.v1.GetStopSwitchResponse\" \x82\xd3\xe4\x93\x02\x1a\x12\x18/api/v1/remediation-stop\x12\x9a\x01\n" +
+	"\x10UpdateStopSwitch\x12/.triflow.remediation.v1.UpdateStopSwitchRequest\x1a0.triflow.remediation.v1.UpdateStopSwitchResponse\"#\x82\xd3\xe4\x93\x02\x1d:\x01*\x1a\x18/api/v1/remediation-stop\x12\x8c\x01\n" +
+	"\x10ListAuditEntries\x12/.triflow.remediation.v1.ListAuditEntriesRequest\x1a0.triflow.remediation.v1.ListAuditEntriesResponse\"\x15\x82\xd3\xe4\x93\x02\x0f\x12\r/api/v1/auditB\xf3\x01\n" +
 	"\x1acom.triflow.remediation.v1B\x10RemediationProtoP\x01ZIgithub.com/triflow/triflow/proto/gen/triflow/remediation/v1;remediationv1\xa2\x02\x03TRX\xaa\x02\x16Triflow.Remediation.V1\xca\x02\x16Triflow\\Remediation\\V1\xe2\x02\"Triflow\\Remediation\\V1\\GPBMetadata\xea\x02\x18Triflow::Remediation::V1b\x06proto3"
 
 var (
@@ -1066,55 +2483,100 @@ func file_triflow_remediation_v1_remediation_proto_rawDescGZIP() []byte {
 	return file_triflow_remediation_v1_remediation_proto_rawDescData
 }
 
-var file_triflow_remediation_v1_remediation_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_triflow_remediation_v1_remediation_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_triflow_remediation_v1_remediation_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_triflow_remediation_v1_remediation_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_triflow_remediation_v1_remediation_proto_goTypes = []any{
 	(RemediationState)(0),              // 0: triflow.remediation.v1.RemediationState
-	(ActionKind)(0),                    // 1: triflow.remediation.v1.ActionKind
-	(*Step)(nil),                       // 2: triflow.remediation.v1.Step
-	(*Remediation)(nil),                // 3: triflow.remediation.v1.Remediation
-	(*AuditEntry)(nil),                 // 4: triflow.remediation.v1.AuditEntry
-	(*ListRemediationsRequest)(nil),    // 5: triflow.remediation.v1.ListRemediationsRequest
-	(*ListRemediationsResponse)(nil),   // 6: triflow.remediation.v1.ListRemediationsResponse
-	(*GetRemediationRequest)(nil),      // 7: triflow.remediation.v1.GetRemediationRequest
-	(*GetRemediationResponse)(nil),     // 8: triflow.remediation.v1.GetRemediationResponse
-	(*ApproveRemediationRequest)(nil),  // 9: triflow.remediation.v1.ApproveRemediationRequest
-	(*ApproveRemediationResponse)(nil), // 10: triflow.remediation.v1.ApproveRemediationResponse
-	(*RejectRemediationRequest)(nil),   // 11: triflow.remediation.v1.RejectRemediationRequest
-	(*RejectRemediationResponse)(nil),  // 12: triflow.remediation.v1.RejectRemediationResponse
-	nil,                                // 13: triflow.remediation.v1.Step.ParametersEntry
-	(v1.CauseKind)(0),                  // 14: triflow.diagnosis.v1.CauseKind
-	(*timestamppb.Timestamp)(nil),      // 15: google.protobuf.Timestamp
+	(Mode)(0),                          // 1: triflow.remediation.v1.Mode
+	(ActionKind)(0),                    // 2: triflow.remediation.v1.ActionKind
+	(StepState)(0),                     // 3: triflow.remediation.v1.StepState
+	(*Target)(nil),                     // 4: triflow.remediation.v1.Target
+	(*FieldChange)(nil),                // 5: triflow.remediation.v1.FieldChange
+	(*BlastRadius)(nil),                // 6: triflow.remediation.v1.BlastRadius
+	(*Step)(nil),                       // 7: triflow.remediation.v1.Step
+	(*Verification)(nil),               // 8: triflow.remediation.v1.Verification
+	(*GuardResult)(nil),                // 9: triflow.remediation.v1.GuardResult
+	(*Remediation)(nil),                // 10: triflow.remediation.v1.Remediation
+	(*AuditEntry)(nil),                 // 11: triflow.remediation.v1.AuditEntry
+	(*ListRemediationsRequest)(nil),    // 12: triflow.remediation.v1.ListRemediationsRequest
+	(*ListRemediationsResponse)(nil),   // 13: triflow.remediation.v1.ListRemediationsResponse
+	(*GetRemediationRequest)(nil),      // 14: triflow.remediation.v1.GetRemediationRequest
+	(*GetRemediationResponse)(nil),     // 15: triflow.remediation.v1.GetRemediationResponse
+	(*ApproveRemediationRequest)(nil),  // 16: triflow.remediation.v1.ApproveRemediationRequest
+	(*ApproveRemediationResponse)(nil), // 17: triflow.remediation.v1.ApproveRemediationResponse
+	(*RejectRemediationRequest)(nil),   // 18: triflow.remediation.v1.RejectRemediationRequest
+	(*RejectRemediationResponse)(nil),  // 19: triflow.remediation.v1.RejectRemediationResponse
+	(*Playbook)(nil),                   // 20: triflow.remediation.v1.Playbook
+	(*ListPlaybooksRequest)(nil),       // 21: triflow.remediation.v1.ListPlaybooksRequest
+	(*ListPlaybooksResponse)(nil),      // 22: triflow.remediation.v1.ListPlaybooksResponse
+	(*StopSwitch)(nil),                 // 23: triflow.remediation.v1.StopSwitch
+	(*GetStopSwitchRequest)(nil),       // 24: triflow.remediation.v1.GetStopSwitchRequest
+	(*GetStopSwitchResponse)(nil),      // 25: triflow.remediation.v1.GetStopSwitchResponse
+	(*UpdateStopSwitchRequest)(nil),    // 26: triflow.remediation.v1.UpdateStopSwitchRequest
+	(*UpdateStopSwitchResponse)(nil),   // 27: triflow.remediation.v1.UpdateStopSwitchResponse
+	(*ListAuditEntriesRequest)(nil),    // 28: triflow.remediation.v1.ListAuditEntriesRequest
+	(*ListAuditEntriesResponse)(nil),   // 29: triflow.remediation.v1.ListAuditEntriesResponse
+	nil,                                // 30: triflow.remediation.v1.Step.ParametersEntry
+	(*durationpb.Duration)(nil),        // 31: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),      // 32: google.protobuf.Timestamp
+	(*v1.RecoverySignal)(nil),          // 33: triflow.diagnosis.v1.RecoverySignal
+	(v1.CauseKind)(0),                  // 34: triflow.diagnosis.v1.CauseKind
 }
 var file_triflow_remediation_v1_remediation_proto_depIdxs = []int32{
-	1,  // 0: triflow.remediation.v1.Step.kind:type_name -> triflow.remediation.v1.ActionKind
-	13, // 1: triflow.remediation.v1.Step.parameters:type_name -> triflow.remediation.v1.Step.ParametersEntry
-	14, // 2: triflow.remediation.v1.Remediation.cause_kind:type_name -> triflow.diagnosis.v1.CauseKind
-	0,  // 3: triflow.remediation.v1.Remediation.state:type_name -> triflow.remediation.v1.RemediationState
-	2,  // 4: triflow.remediation.v1.Remediation.steps:type_name -> triflow.remediation.v1.Step
-	15, // 5: triflow.remediation.v1.Remediation.create_time:type_name -> google.protobuf.Timestamp
-	15, // 6: triflow.remediation.v1.Remediation.expire_time:type_name -> google.protobuf.Timestamp
-	15, // 7: triflow.remediation.v1.Remediation.update_time:type_name -> google.protobuf.Timestamp
-	15, // 8: triflow.remediation.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
-	0,  // 9: triflow.remediation.v1.ListRemediationsRequest.state:type_name -> triflow.remediation.v1.RemediationState
-	3,  // 10: triflow.remediation.v1.ListRemediationsResponse.remediations:type_name -> triflow.remediation.v1.Remediation
-	3,  // 11: triflow.remediation.v1.GetRemediationResponse.remediation:type_name -> triflow.remediation.v1.Remediation
-	4,  // 12: triflow.remediation.v1.GetRemediationResponse.audit:type_name -> triflow.remediation.v1.AuditEntry
-	3,  // 13: triflow.remediation.v1.ApproveRemediationResponse.remediation:type_name -> triflow.remediation.v1.Remediation
-	3,  // 14: triflow.remediation.v1.RejectRemediationResponse.remediation:type_name -> triflow.remediation.v1.Remediation
-	5,  // 15: triflow.remediation.v1.RemediationService.ListRemediations:input_type -> triflow.remediation.v1.ListRemediationsRequest
-	7,  // 16: triflow.remediation.v1.RemediationService.GetRemediation:input_type -> triflow.remediation.v1.GetRemediationRequest
-	9,  // 17: triflow.remediation.v1.RemediationService.ApproveRemediation:input_type -> triflow.remediation.v1.ApproveRemediationRequest
-	11, // 18: triflow.remediation.v1.RemediationService.RejectRemediation:input_type -> triflow.remediation.v1.RejectRemediationRequest
-	6,  // 19: triflow.remediation.v1.RemediationService.ListRemediations:output_type -> triflow.remediation.v1.ListRemediationsResponse
-	8,  // 20: triflow.remediation.v1.RemediationService.GetRemediation:output_type -> triflow.remediation.v1.GetRemediationResponse
-	10, // 21: triflow.remediation.v1.RemediationService.ApproveRemediation:output_type -> triflow.remediation.v1.ApproveRemediationResponse
-	12, // 22: triflow.remediation.v1.RemediationService.RejectRemediation:output_type -> triflow.remediation.v1.RejectRemediationResponse
-	19, // [19:23] is the sub-list for method output_type
-	15, // [15:19] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	2,  // 0: triflow.remediation.v1.Step.kind:type_name -> triflow.remediation.v1.ActionKind
+	30, // 1: triflow.remediation.v1.Step.parameters:type_name -> triflow.remediation.v1.Step.ParametersEntry
+	3,  // 2: triflow.remediation.v1.Step.state:type_name -> triflow.remediation.v1.StepState
+	4,  // 3: triflow.remediation.v1.Step.target:type_name -> triflow.remediation.v1.Target
+	5,  // 4: triflow.remediation.v1.Step.diff:type_name -> triflow.remediation.v1.FieldChange
+	6,  // 5: triflow.remediation.v1.Step.blast_radius:type_name -> triflow.remediation.v1.BlastRadius
+	31, // 6: triflow.remediation.v1.Verification.stable_for:type_name -> google.protobuf.Duration
+	31, // 7: triflow.remediation.v1.Verification.timeout:type_name -> google.protobuf.Duration
+	32, // 8: triflow.remediation.v1.Verification.start_time:type_name -> google.protobuf.Timestamp
+	33, // 9: triflow.remediation.v1.Verification.signals:type_name -> triflow.diagnosis.v1.RecoverySignal
+	34, // 10: triflow.remediation.v1.Remediation.cause_kind:type_name -> triflow.diagnosis.v1.CauseKind
+	0,  // 11: triflow.remediation.v1.Remediation.state:type_name -> triflow.remediation.v1.RemediationState
+	7,  // 12: triflow.remediation.v1.Remediation.steps:type_name -> triflow.remediation.v1.Step
+	32, // 13: triflow.remediation.v1.Remediation.create_time:type_name -> google.protobuf.Timestamp
+	32, // 14: triflow.remediation.v1.Remediation.expire_time:type_name -> google.protobuf.Timestamp
+	32, // 15: triflow.remediation.v1.Remediation.update_time:type_name -> google.protobuf.Timestamp
+	1,  // 16: triflow.remediation.v1.Remediation.mode:type_name -> triflow.remediation.v1.Mode
+	8,  // 17: triflow.remediation.v1.Remediation.verification:type_name -> triflow.remediation.v1.Verification
+	9,  // 18: triflow.remediation.v1.Remediation.guards:type_name -> triflow.remediation.v1.GuardResult
+	32, // 19: triflow.remediation.v1.Remediation.start_time:type_name -> google.protobuf.Timestamp
+	32, // 20: triflow.remediation.v1.AuditEntry.time:type_name -> google.protobuf.Timestamp
+	0,  // 21: triflow.remediation.v1.ListRemediationsRequest.state:type_name -> triflow.remediation.v1.RemediationState
+	10, // 22: triflow.remediation.v1.ListRemediationsResponse.remediations:type_name -> triflow.remediation.v1.Remediation
+	10, // 23: triflow.remediation.v1.GetRemediationResponse.remediation:type_name -> triflow.remediation.v1.Remediation
+	11, // 24: triflow.remediation.v1.GetRemediationResponse.audit:type_name -> triflow.remediation.v1.AuditEntry
+	10, // 25: triflow.remediation.v1.ApproveRemediationResponse.remediation:type_name -> triflow.remediation.v1.Remediation
+	10, // 26: triflow.remediation.v1.RejectRemediationResponse.remediation:type_name -> triflow.remediation.v1.Remediation
+	1,  // 27: triflow.remediation.v1.Playbook.mode:type_name -> triflow.remediation.v1.Mode
+	20, // 28: triflow.remediation.v1.ListPlaybooksResponse.playbooks:type_name -> triflow.remediation.v1.Playbook
+	32, // 29: triflow.remediation.v1.StopSwitch.update_time:type_name -> google.protobuf.Timestamp
+	23, // 30: triflow.remediation.v1.GetStopSwitchResponse.stop_switch:type_name -> triflow.remediation.v1.StopSwitch
+	23, // 31: triflow.remediation.v1.UpdateStopSwitchResponse.stop_switch:type_name -> triflow.remediation.v1.StopSwitch
+	11, // 32: triflow.remediation.v1.ListAuditEntriesResponse.entries:type_name -> triflow.remediation.v1.AuditEntry
+	12, // 33: triflow.remediation.v1.RemediationService.ListRemediations:input_type -> triflow.remediation.v1.ListRemediationsRequest
+	14, // 34: triflow.remediation.v1.RemediationService.GetRemediation:input_type -> triflow.remediation.v1.GetRemediationRequest
+	16, // 35: triflow.remediation.v1.RemediationService.ApproveRemediation:input_type -> triflow.remediation.v1.ApproveRemediationRequest
+	18, // 36: triflow.remediation.v1.RemediationService.RejectRemediation:input_type -> triflow.remediation.v1.RejectRemediationRequest
+	21, // 37: triflow.remediation.v1.RemediationService.ListPlaybooks:input_type -> triflow.remediation.v1.ListPlaybooksRequest
+	24, // 38: triflow.remediation.v1.RemediationService.GetStopSwitch:input_type -> triflow.remediation.v1.GetStopSwitchRequest
+	26, // 39: triflow.remediation.v1.RemediationService.UpdateStopSwitch:input_type -> triflow.remediation.v1.UpdateStopSwitchRequest
+	28, // 40: triflow.remediation.v1.RemediationService.ListAuditEntries:input_type -> triflow.remediation.v1.ListAuditEntriesRequest
+	13, // 41: triflow.remediation.v1.RemediationService.ListRemediations:output_type -> triflow.remediation.v1.ListRemediationsResponse
+	15, // 42: triflow.remediation.v1.RemediationService.GetRemediation:output_type -> triflow.remediation.v1.GetRemediationResponse
+	17, // 43: triflow.remediation.v1.RemediationService.ApproveRemediation:output_type -> triflow.remediation.v1.ApproveRemediationResponse
+	19, // 44: triflow.remediation.v1.RemediationService.RejectRemediation:output_type -> triflow.remediation.v1.RejectRemediationResponse
+	22, // 45: triflow.remediation.v1.RemediationService.ListPlaybooks:output_type -> triflow.remediation.v1.ListPlaybooksResponse
+	25, // 46: triflow.remediation.v1.RemediationService.GetStopSwitch:output_type -> triflow.remediation.v1.GetStopSwitchResponse
+	27, // 47: triflow.remediation.v1.RemediationService.UpdateStopSwitch:output_type -> triflow.remediation.v1.UpdateStopSwitchResponse
+	29, // 48: triflow.remediation.v1.RemediationService.ListAuditEntries:output_type -> triflow.remediation.v1.ListAuditEntriesResponse
+	41, // [41:49] is the sub-list for method output_type
+	33, // [33:41] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_triflow_remediation_v1_remediation_proto_init() }
@@ -1122,13 +2584,16 @@ func file_triflow_remediation_v1_remediation_proto_init() {
 	if File_triflow_remediation_v1_remediation_proto != nil {
 		return
 	}
+	file_triflow_remediation_v1_remediation_proto_msgTypes[2].OneofWrappers = []any{}
+	file_triflow_remediation_v1_remediation_proto_msgTypes[16].OneofWrappers = []any{}
+	file_triflow_remediation_v1_remediation_proto_msgTypes[22].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_remediation_v1_remediation_proto_rawDesc), len(file_triflow_remediation_v1_remediation_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   12,
+			NumEnums:      4,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -4,8 +4,8 @@
 // - protoc             (unknown)
 // source: triflow/remediation/v1/remediation.proto
 
-// Package triflow.remediation.v1 proposes remediation plans for incidents and executes approved
-// plans.
+// Package triflow.remediation.v1 sends notifications for incidents, and plans, executes, verifies
+// and undoes their remediation.
 
 package remediationv1
 
@@ -26,25 +26,39 @@ const (
 	RemediationService_GetRemediation_FullMethodName     = "/triflow.remediation.v1.RemediationService/GetRemediation"
 	RemediationService_ApproveRemediation_FullMethodName = "/triflow.remediation.v1.RemediationService/ApproveRemediation"
 	RemediationService_RejectRemediation_FullMethodName  = "/triflow.remediation.v1.RemediationService/RejectRemediation"
+	RemediationService_ListPlaybooks_FullMethodName      = "/triflow.remediation.v1.RemediationService/ListPlaybooks"
+	RemediationService_GetStopSwitch_FullMethodName      = "/triflow.remediation.v1.RemediationService/GetStopSwitch"
+	RemediationService_UpdateStopSwitch_FullMethodName   = "/triflow.remediation.v1.RemediationService/UpdateStopSwitch"
+	RemediationService_ListAuditEntries_FullMethodName   = "/triflow.remediation.v1.RemediationService/ListAuditEntries"
 )
 
 // RemediationServiceClient is the client API for RemediationService service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// RemediationService creates plans by matching playbooks against an incident's top cause. Every
-// plan requires approval. All methods are scoped to the caller's tenant.
+// RemediationService creates plans by matching playbooks against the first cause of an incident.
+// Unless stated otherwise, methods are scoped to the caller's tenant.
 type RemediationServiceClient interface {
 	// ListRemediations lists plans, latest first. Errors: INVALID_ARGUMENT.
 	ListRemediations(ctx context.Context, in *ListRemediationsRequest, opts ...grpc.CallOption) (*ListRemediationsResponse, error)
 	// GetRemediation returns one plan with its audit trail. Errors: NOT_FOUND.
 	GetRemediation(ctx context.Context, in *GetRemediationRequest, opts ...grpc.CallOption) (*GetRemediationResponse, error)
-	// ApproveRemediation approves a proposed plan for one execution. Errors: NOT_FOUND;
-	// FAILED_PRECONDITION if the plan is no longer PROPOSED or the hash does not match;
-	// INVALID_ARGUMENT.
+	// ApproveRemediation approves a plan for one execution. Errors: NOT_FOUND; INVALID_ARGUMENT;
+	// FAILED_PRECONDITION if the plan does not await approval, the hash does not match, the target or
+	// the diagnosis has changed, or a guard fails.
 	ApproveRemediation(ctx context.Context, in *ApproveRemediationRequest, opts ...grpc.CallOption) (*ApproveRemediationResponse, error)
-	// RejectRemediation rejects a proposed plan. Errors: same as ApproveRemediation.
+	// RejectRemediation rejects a plan that has not started. Errors: NOT_FOUND; INVALID_ARGUMENT;
+	// FAILED_PRECONDITION.
 	RejectRemediation(ctx context.Context, in *RejectRemediationRequest, opts ...grpc.CallOption) (*RejectRemediationResponse, error)
+	// ListPlaybooks returns the active playbooks with the outcomes of their runs.
+	ListPlaybooks(ctx context.Context, in *ListPlaybooksRequest, opts ...grpc.CallOption) (*ListPlaybooksResponse, error)
+	// GetStopSwitch returns the stop switch, which applies to all tenants.
+	GetStopSwitch(ctx context.Context, in *GetStopSwitchRequest, opts ...grpc.CallOption) (*GetStopSwitchResponse, error)
+	// UpdateStopSwitch stops or resumes all changes to targets, for all tenants. Errors:
+	// INVALID_ARGUMENT.
+	UpdateStopSwitch(ctx context.Context, in *UpdateStopSwitchRequest, opts ...grpc.CallOption) (*UpdateStopSwitchResponse, error)
+	// ListAuditEntries lists the audit log, latest first. Errors: INVALID_ARGUMENT.
+	ListAuditEntries(ctx context.Context, in *ListAuditEntriesRequest, opts ...grpc.CallOption) (*ListAuditEntriesResponse, error)
 }
 
 type remediationServiceClient struct {
@@ -95,23 +109,73 @@ func (c *remediationServiceClient) RejectRemediation(ctx context.Context, in *Re
 	return out, nil
 }
 
+func (c *remediationServiceClient) ListPlaybooks(ctx context.Context, in *ListPlaybooksRequest, opts ...grpc.CallOption) (*ListPlaybooksResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListPlaybooksResponse)
+	err := c.cc.Invoke(ctx, RemediationService_ListPlaybooks_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *remediationServiceClient) GetStopSwitch(ctx context.Context, in *GetStopSwitchRequest, opts ...grpc.CallOption) (*GetStopSwitchResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetStopSwitchResponse)
+	err := c.cc.Invoke(ctx, RemediationService_GetStopSwitch_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *remediationServiceClient) UpdateStopSwitch(ctx context.Context, in *UpdateStopSwitchRequest, opts ...grpc.CallOption) (*UpdateStopSwitchResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(UpdateStopSwitchResponse)
+	err := c.cc.Invoke(ctx, RemediationService_UpdateStopSwitch_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *remediationServiceClient) ListAuditEntries(ctx context.Context, in *ListAuditEntriesRequest, opts ...grpc.CallOption) (*ListAuditEntriesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListAuditEntriesResponse)
+	err := c.cc.Invoke(ctx, RemediationService_ListAuditEntries_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // RemediationServiceServer is the server API for RemediationService service.
 // All implementations must embed UnimplementedRemediationServiceServer
 // for forward compatibility.
 //
-// RemediationService creates plans by matching playbooks against an incident's top cause. Every
-// plan requires approval. All methods are scoped to the caller's tenant.
+// RemediationService creates plans by matching playbooks against the first cause of an incident.
+// Unless stated otherwise, methods are scoped to the caller's tenant.
 type RemediationServiceServer interface {
 	// ListRemediations lists plans, latest first. Errors: INVALID_ARGUMENT.
 	ListRemediations(context.Context, *ListRemediationsRequest) (*ListRemediationsResponse, error)
 	// GetRemediation returns one plan with its audit trail. Errors: NOT_FOUND.
 	GetRemediation(context.Context, *GetRemediationRequest) (*GetRemediationResponse, error)
-	// ApproveRemediation approves a proposed plan for one execution. Errors: NOT_FOUND;
-	// FAILED_PRECONDITION if the plan is no longer PROPOSED or the hash does not match;
-	// INVALID_ARGUMENT.
+	// ApproveRemediation approves a plan for one execution. Errors: NOT_FOUND; INVALID_ARGUMENT;
+	// FAILED_PRECONDITION if the plan does not await approval, the hash does not match, the target or
+	// the diagnosis has changed, or a guard fails.
 	ApproveRemediation(context.Context, *ApproveRemediationRequest) (*ApproveRemediationResponse, error)
-	// RejectRemediation rejects a proposed plan. Errors: same as ApproveRemediation.
+	// RejectRemediation rejects a plan that has not started. Errors: NOT_FOUND; INVALID_ARGUMENT;
+	// FAILED_PRECONDITION.
 	RejectRemediation(context.Context, *RejectRemediationRequest) (*RejectRemediationResponse, error)
+	// ListPlaybooks returns the active playbooks with the outcomes of their runs.
+	ListPlaybooks(context.Context, *ListPlaybooksRequest) (*ListPlaybooksResponse, error)
+	// GetStopSwitch returns the stop switch, which applies to all tenants.
+	GetStopSwitch(context.Context, *GetStopSwitchRequest) (*GetStopSwitchResponse, error)
+	// UpdateStopSwitch stops or resumes all changes to targets, for all tenants. Errors:
+	// INVALID_ARGUMENT.
+	UpdateStopSwitch(context.Context, *UpdateStopSwitchRequest) (*UpdateStopSwitchResponse, error)
+	// ListAuditEntries lists the audit log, latest first. Errors: INVALID_ARGUMENT.
+	ListAuditEntries(context.Context, *ListAuditEntriesRequest) (*ListAuditEntriesResponse, error)
 	mustEmbedUnimplementedRemediationServiceServer()
 }
 
@@ -133,6 +197,18 @@ func (UnimplementedRemediationServiceServer) ApproveRemediation(context.Context,
 }
 func (UnimplementedRemediationServiceServer) RejectRemediation(context.Context, *RejectRemediationRequest) (*RejectRemediationResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RejectRemediation not implemented")
+}
+func (UnimplementedRemediationServiceServer) ListPlaybooks(context.Context, *ListPlaybooksRequest) (*ListPlaybooksResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListPlaybooks not implemented")
+}
+func (UnimplementedRemediationServiceServer) GetStopSwitch(context.Context, *GetStopSwitchRequest) (*GetStopSwitchResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetStopSwitch not implemented")
+}
+func (UnimplementedRemediationServiceServer) UpdateStopSwitch(context.Context, *UpdateStopSwitchRequest) (*UpdateStopSwitchResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method UpdateStopSwitch not implemented")
+}
+func (UnimplementedRemediationServiceServer) ListAuditEntries(context.Context, *ListAuditEntriesRequest) (*ListAuditEntriesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListAuditEntries not implemented")
 }
 func (UnimplementedRemediationServiceServer) mustEmbedUnimplementedRemediationServiceServer() {}
 func (UnimplementedRemediationServiceServer) testEmbeddedByValue()                            {}
@@ -227,6 +303,78 @@ func _RemediationService_RejectRemediation_Handler(srv interface{}, ctx context.
 	return interceptor(ctx, in, info, handler)
 }
 
+func _RemediationService_ListPlaybooks_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListPlaybooksRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RemediationServiceServer).ListPlaybooks(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RemediationService_ListPlaybooks_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RemediationServiceServer).ListPlaybooks(ctx, req.(*ListPlaybooksRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _RemediationService_GetStopSwitch_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetStopSwitchRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RemediationServiceServer).GetStopSwitch(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RemediationService_GetStopSwitch_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RemediationServiceServer).GetStopSwitch(ctx, req.(*GetStopSwitchRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _RemediationService_UpdateStopSwitch_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(UpdateStopSwitchRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RemediationServiceServer).UpdateStopSwitch(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RemediationService_UpdateStopSwitch_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RemediationServiceServer).UpdateStopSwitch(ctx, req.(*UpdateStopSwitchRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _RemediationService_ListAuditEntries_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListAuditEntriesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RemediationServiceServer).ListAuditEntries(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RemediationService_ListAuditEntries_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RemediationServiceServer).ListAuditEntries(ctx, req.(*ListAuditEntriesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // RemediationService_ServiceDesc is the grpc.ServiceDesc for RemediationService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -249,6 +397,22 @@ var RemediationService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "RejectRemediation",
 			Handler:    _RemediationService_RejectRemediation_Handler,
+		},
+		{
+			MethodName: "ListPlaybooks",
+			Handler:    _RemediationService_ListPlaybooks_Handler,
+		},
+		{
+			MethodName: "GetStopSwitch",
+			Handler:    _RemediationService_GetStopSwitch_Handler,
+		},
+		{
+			MethodName: "UpdateStopSwitch",
+			Handler:    _RemediationService_UpdateStopSwitch_Handler,
+		},
+		{
+			MethodName: "ListAuditEntries",
+			Handler:    _RemediationService_ListAuditEntries_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -46,6 +46,18 @@ const (
 	// DiagnosisServiceSubmitFeedbackProcedure is the fully-qualified name of the DiagnosisService's
 	// SubmitFeedback RPC.
 	DiagnosisServiceSubmitFeedbackProcedure = "/triflow.diagnosis.v1.DiagnosisService/SubmitFeedback"
+	// DiagnosisServiceAcknowledgeIncidentProcedure is the fully-qualified name of the
+	// DiagnosisService's AcknowledgeIncident RPC.
+	DiagnosisServiceAcknowledgeIncidentProcedure = "/triflow.diagnosis.v1.DiagnosisService/AcknowledgeIncident"
+	// DiagnosisServiceResolveIncidentProcedure is the fully-qualified name of the DiagnosisService's
+	// ResolveIncident RPC.
+	DiagnosisServiceResolveIncidentProcedure = "/triflow.diagnosis.v1.DiagnosisService/ResolveIncident"
+	// DiagnosisServiceCheckRecoveryProcedure is the fully-qualified name of the DiagnosisService's
+	// CheckRecovery RPC.
+	DiagnosisServiceCheckRecoveryProcedure = "/triflow.diagnosis.v1.DiagnosisService/CheckRecovery"
+	// DiagnosisServiceReportOutcomeProcedure is the fully-qualified name of the DiagnosisService's
+	// ReportOutcome RPC.
+	DiagnosisServiceReportOutcomeProcedure = "/triflow.diagnosis.v1.DiagnosisService/ReportOutcome"
 	// DiagnosisServiceReportChangeProcedure is the fully-qualified name of the DiagnosisService's
 	// ReportChange RPC.
 	DiagnosisServiceReportChangeProcedure = "/triflow.diagnosis.v1.DiagnosisService/ReportChange"
@@ -72,6 +84,18 @@ type DiagnosisServiceClient interface {
 	// SubmitFeedback confirms or corrects the cause of an incident, replacing earlier feedback on it.
 	// Later diagnoses of the tenant learn from it. Errors: INVALID_ARGUMENT; NOT_FOUND.
 	SubmitFeedback(context.Context, *connect.Request[v1.SubmitFeedbackRequest]) (*connect.Response[v1.SubmitFeedbackResponse], error)
+	// AcknowledgeIncident records that the caller is handling an open incident. It is idempotent.
+	// Errors: INVALID_ARGUMENT; NOT_FOUND; FAILED_PRECONDITION if the incident is resolved.
+	AcknowledgeIncident(context.Context, *connect.Request[v1.AcknowledgeIncidentRequest]) (*connect.Response[v1.AcknowledgeIncidentResponse], error)
+	// ResolveIncident resolves an incident manually. Its continuing symptoms do not reopen it. It is
+	// idempotent. Errors: INVALID_ARGUMENT; NOT_FOUND.
+	ResolveIncident(context.Context, *connect.Request[v1.ResolveIncidentRequest]) (*connect.Response[v1.ResolveIncidentResponse], error)
+	// CheckRecovery compares the latest values of an incident's signals with their baseline. It is not
+	// exposed by the gateway. Errors: INVALID_ARGUMENT; NOT_FOUND; UNAVAILABLE.
+	CheckRecovery(context.Context, *connect.Request[v1.CheckRecoveryRequest]) (*connect.Response[v1.CheckRecoveryResponse], error)
+	// ReportOutcome records whether a remediation helped, which updates the priors of later diagnoses.
+	// It is idempotent and is not exposed by the gateway. Errors: INVALID_ARGUMENT; NOT_FOUND.
+	ReportOutcome(context.Context, *connect.Request[v1.ReportOutcomeRequest]) (*connect.Response[v1.ReportOutcomeResponse], error)
 	// ReportChange records a deploy, configuration change or feature flag change as evidence. It is
 	// idempotent if the time is set. Errors: INVALID_ARGUMENT.
 	ReportChange(context.Context, *connect.Request[v1.ReportChangeRequest]) (*connect.Response[v1.ReportChangeResponse], error)
@@ -120,6 +144,30 @@ func NewDiagnosisServiceClient(httpClient connect.HTTPClient, baseURL string, op
 			connect.WithSchema(diagnosisServiceMethods.ByName("SubmitFeedback")),
 			connect.WithClientOptions(opts...),
 		),
+		acknowledgeIncident: connect.NewClient[v1.AcknowledgeIncidentRequest, v1.AcknowledgeIncidentResponse](
+			httpClient,
+			baseURL+DiagnosisServiceAcknowledgeIncidentProcedure,
+			connect.WithSchema(diagnosisServiceMethods.ByName("AcknowledgeIncident")),
+			connect.WithClientOptions(opts...),
+		),
+		resolveIncident: connect.NewClient[v1.ResolveIncidentRequest, v1.ResolveIncidentResponse](
+			httpClient,
+			baseURL+DiagnosisServiceResolveIncidentProcedure,
+			connect.WithSchema(diagnosisServiceMethods.ByName("ResolveIncident")),
+			connect.WithClientOptions(opts...),
+		),
+		checkRecovery: connect.NewClient[v1.CheckRecoveryRequest, v1.CheckRecoveryResponse](
+			httpClient,
+			baseURL+DiagnosisServiceCheckRecoveryProcedure,
+			connect.WithSchema(diagnosisServiceMethods.ByName("CheckRecovery")),
+			connect.WithClientOptions(opts...),
+		),
+		reportOutcome: connect.NewClient[v1.ReportOutcomeRequest, v1.ReportOutcomeResponse](
+			httpClient,
+			baseURL+DiagnosisServiceReportOutcomeProcedure,
+			connect.WithSchema(diagnosisServiceMethods.ByName("ReportOutcome")),
+			connect.WithClientOptions(opts...),
+		),
 		reportChange: connect.NewClient[v1.ReportChangeRequest, v1.ReportChangeResponse](
 			httpClient,
 			baseURL+DiagnosisServiceReportChangeProcedure,
@@ -149,14 +197,18 @@ func NewDiagnosisServiceClient(httpClient connect.HTTPClient, baseURL string, op
 
 // diagnosisServiceClient implements DiagnosisServiceClient.
 type diagnosisServiceClient struct {
-	listIncidents     *connect.Client[v1.ListIncidentsRequest, v1.ListIncidentsResponse]
-	getIncident       *connect.Client[v1.GetIncidentRequest, v1.GetIncidentResponse]
-	diagnose          *connect.Client[v1.DiagnoseRequest, v1.DiagnoseResponse]
-	submitFeedback    *connect.Client[v1.SubmitFeedbackRequest, v1.SubmitFeedbackResponse]
-	reportChange      *connect.Client[v1.ReportChangeRequest, v1.ReportChangeResponse]
-	listChanges       *connect.Client[v1.ListChangesRequest, v1.ListChangesResponse]
-	listServiceStates *connect.Client[v1.ListServiceStatesRequest, v1.ListServiceStatesResponse]
-	listTenants       *connect.Client[v1.ListTenantsRequest, v1.ListTenantsResponse]
+	listIncidents       *connect.Client[v1.ListIncidentsRequest, v1.ListIncidentsResponse]
+	getIncident         *connect.Client[v1.GetIncidentRequest, v1.GetIncidentResponse]
+	diagnose            *connect.Client[v1.DiagnoseRequest, v1.DiagnoseResponse]
+	submitFeedback      *connect.Client[v1.SubmitFeedbackRequest, v1.SubmitFeedbackResponse]
+	acknowledgeIncident *connect.Client[v1.AcknowledgeIncidentRequest, v1.AcknowledgeIncidentResponse]
+	resolveIncident     *connect.Client[v1.ResolveIncidentRequest, v1.ResolveIncidentResponse]
+	checkRecovery       *connect.Client[v1.CheckRecoveryRequest, v1.CheckRecoveryResponse]
+	reportOutcome       *connect.Client[v1.ReportOutcomeRequest, v1.ReportOutcomeResponse]
+	reportChange        *connect.Client[v1.ReportChangeRequest, v1.ReportChangeResponse]
+	listChanges         *connect.Client[v1.ListChangesRequest, v1.ListChangesResponse]
+	listServiceStates   *connect.Client[v1.ListServiceStatesRequest, v1.ListServiceStatesResponse]
+	listTenants         *connect.Client[v1.ListTenantsRequest, v1.ListTenantsResponse]
 }
 
 // ListIncidents calls triflow.diagnosis.v1.DiagnosisService.ListIncidents.
@@ -177,6 +229,26 @@ func (c *diagnosisServiceClient) Diagnose(ctx context.Context, req *connect.Requ
 // SubmitFeedback calls triflow.diagnosis.v1.DiagnosisService.SubmitFeedback.
 func (c *diagnosisServiceClient) SubmitFeedback(ctx context.Context, req *connect.Request[v1.SubmitFeedbackRequest]) (*connect.Response[v1.SubmitFeedbackResponse], error) {
 	return c.submitFeedback.CallUnary(ctx, req)
+}
+
+// AcknowledgeIncident calls triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident.
+func (c *diagnosisServiceClient) AcknowledgeIncident(ctx context.Context, req *connect.Request[v1.AcknowledgeIncidentRequest]) (*connect.Response[v1.AcknowledgeIncidentResponse], error) {
+	return c.acknowledgeIncident.CallUnary(ctx, req)
+}
+
+// ResolveIncident calls triflow.diagnosis.v1.DiagnosisService.ResolveIncident.
+func (c *diagnosisServiceClient) ResolveIncident(ctx context.Context, req *connect.Request[v1.ResolveIncidentRequest]) (*connect.Response[v1.ResolveIncidentResponse], error) {
+	return c.resolveIncident.CallUnary(ctx, req)
+}
+
+// CheckRecovery calls triflow.diagnosis.v1.DiagnosisService.CheckRecovery.
+func (c *diagnosisServiceClient) CheckRecovery(ctx context.Context, req *connect.Request[v1.CheckRecoveryRequest]) (*connect.Response[v1.CheckRecoveryResponse], error) {
+	return c.checkRecovery.CallUnary(ctx, req)
+}
+
+// ReportOutcome calls triflow.diagnosis.v1.DiagnosisService.ReportOutcome.
+func (c *diagnosisServiceClient) ReportOutcome(ctx context.Context, req *connect.Request[v1.ReportOutcomeRequest]) (*connect.Response[v1.ReportOutcomeResponse], error) {
+	return c.reportOutcome.CallUnary(ctx, req)
 }
 
 // ReportChange calls triflow.diagnosis.v1.DiagnosisService.ReportChange.
@@ -212,6 +284,18 @@ type DiagnosisServiceHandler interface {
 	// SubmitFeedback confirms or corrects the cause of an incident, replacing earlier feedback on it.
 	// Later diagnoses of the tenant learn from it. Errors: INVALID_ARGUMENT; NOT_FOUND.
 	SubmitFeedback(context.Context, *connect.Request[v1.SubmitFeedbackRequest]) (*connect.Response[v1.SubmitFeedbackResponse], error)
+	// AcknowledgeIncident records that the caller is handling an open incident. It is idempotent.
+	// Errors: INVALID_ARGUMENT; NOT_FOUND; FAILED_PRECONDITION if the incident is resolved.
+	AcknowledgeIncident(context.Context, *connect.Request[v1.AcknowledgeIncidentRequest]) (*connect.Response[v1.AcknowledgeIncidentResponse], error)
+	// ResolveIncident resolves an incident manually. Its continuing symptoms do not reopen it. It is
+	// idempotent. Errors: INVALID_ARGUMENT; NOT_FOUND.
+	ResolveIncident(context.Context, *connect.Request[v1.ResolveIncidentRequest]) (*connect.Response[v1.ResolveIncidentResponse], error)
+	// CheckRecovery compares the latest values of an incident's signals with their baseline. It is not
+	// exposed by the gateway. Errors: INVALID_ARGUMENT; NOT_FOUND; UNAVAILABLE.
+	CheckRecovery(context.Context, *connect.Request[v1.CheckRecoveryRequest]) (*connect.Response[v1.CheckRecoveryResponse], error)
+	// ReportOutcome records whether a remediation helped, which updates the priors of later diagnoses.
+	// It is idempotent and is not exposed by the gateway. Errors: INVALID_ARGUMENT; NOT_FOUND.
+	ReportOutcome(context.Context, *connect.Request[v1.ReportOutcomeRequest]) (*connect.Response[v1.ReportOutcomeResponse], error)
 	// ReportChange records a deploy, configuration change or feature flag change as evidence. It is
 	// idempotent if the time is set. Errors: INVALID_ARGUMENT.
 	ReportChange(context.Context, *connect.Request[v1.ReportChangeRequest]) (*connect.Response[v1.ReportChangeResponse], error)
@@ -256,6 +340,30 @@ func NewDiagnosisServiceHandler(svc DiagnosisServiceHandler, opts ...connect.Han
 		connect.WithSchema(diagnosisServiceMethods.ByName("SubmitFeedback")),
 		connect.WithHandlerOptions(opts...),
 	)
+	diagnosisServiceAcknowledgeIncidentHandler := connect.NewUnaryHandler(
+		DiagnosisServiceAcknowledgeIncidentProcedure,
+		svc.AcknowledgeIncident,
+		connect.WithSchema(diagnosisServiceMethods.ByName("AcknowledgeIncident")),
+		connect.WithHandlerOptions(opts...),
+	)
+	diagnosisServiceResolveIncidentHandler := connect.NewUnaryHandler(
+		DiagnosisServiceResolveIncidentProcedure,
+		svc.ResolveIncident,
+		connect.WithSchema(diagnosisServiceMethods.ByName("ResolveIncident")),
+		connect.WithHandlerOptions(opts...),
+	)
+	diagnosisServiceCheckRecoveryHandler := connect.NewUnaryHandler(
+		DiagnosisServiceCheckRecoveryProcedure,
+		svc.CheckRecovery,
+		connect.WithSchema(diagnosisServiceMethods.ByName("CheckRecovery")),
+		connect.WithHandlerOptions(opts...),
+	)
+	diagnosisServiceReportOutcomeHandler := connect.NewUnaryHandler(
+		DiagnosisServiceReportOutcomeProcedure,
+		svc.ReportOutcome,
+		connect.WithSchema(diagnosisServiceMethods.ByName("ReportOutcome")),
+		connect.WithHandlerOptions(opts...),
+	)
 	diagnosisServiceReportChangeHandler := connect.NewUnaryHandler(
 		DiagnosisServiceReportChangeProcedure,
 		svc.ReportChange,
@@ -290,6 +398,14 @@ func NewDiagnosisServiceHandler(svc DiagnosisServiceHandler, opts ...connect.Han
 			diagnosisServiceDiagnoseHandler.ServeHTTP(w, r)
 		case DiagnosisServiceSubmitFeedbackProcedure:
 			diagnosisServiceSubmitFeedbackHandler.ServeHTTP(w, r)
+		case DiagnosisServiceAcknowledgeIncidentProcedure:
+			diagnosisServiceAcknowledgeIncidentHandler.ServeHTTP(w, r)
+		case DiagnosisServiceResolveIncidentProcedure:
+			diagnosisServiceResolveIncidentHandler.ServeHTTP(w, r)
+		case DiagnosisServiceCheckRecoveryProcedure:
+			diagnosisServiceCheckRecoveryHandler.ServeHTTP(w, r)
+		case DiagnosisServiceReportOutcomeProcedure:
+			diagnosisServiceReportOutcomeHandler.ServeHTTP(w, r)
 		case DiagnosisServiceReportChangeProcedure:
 			diagnosisServiceReportChangeHandler.ServeHTTP(w, r)
 		case DiagnosisServiceListChangesProcedure:
@@ -321,6 +437,22 @@ func (UnimplementedDiagnosisServiceHandler) Diagnose(context.Context, *connect.R
 
 func (UnimplementedDiagnosisServiceHandler) SubmitFeedback(context.Context, *connect.Request[v1.SubmitFeedbackRequest]) (*connect.Response[v1.SubmitFeedbackResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.SubmitFeedback is not implemented"))
+}
+
+func (UnimplementedDiagnosisServiceHandler) AcknowledgeIncident(context.Context, *connect.Request[v1.AcknowledgeIncidentRequest]) (*connect.Response[v1.AcknowledgeIncidentResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident is not implemented"))
+}
+
+func (UnimplementedDiagnosisServiceHandler) ResolveIncident(context.Context, *connect.Request[v1.ResolveIncidentRequest]) (*connect.Response[v1.ResolveIncidentResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.ResolveIncident is not implemented"))
+}
+
+func (UnimplementedDiagnosisServiceHandler) CheckRecovery(context.Context, *connect.Request[v1.CheckRecoveryRequest]) (*connect.Response[v1.CheckRecoveryResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.CheckRecovery is not implemented"))
+}
+
+func (UnimplementedDiagnosisServiceHandler) ReportOutcome(context.Context, *connect.Request[v1.ReportOutcomeRequest]) (*connect.Response[v1.ReportOutcomeResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.ReportOutcome is not implemented"))
 }
 
 func (UnimplementedDiagnosisServiceHandler) ReportChange(context.Context, *connect.Request[v1.ReportChangeRequest]) (*connect.Response[v1.ReportChangeResponse], error) {

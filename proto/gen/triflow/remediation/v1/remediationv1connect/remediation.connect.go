@@ -2,8 +2,8 @@
 //
 // Source: triflow/remediation/v1/remediation.proto
 
-// Package triflow.remediation.v1 proposes remediation plans for incidents and executes approved
-// plans.
+// Package triflow.remediation.v1 sends notifications for incidents, and plans, executes, verifies
+// and undoes their remediation.
 package remediationv1connect
 
 import (
@@ -47,6 +47,18 @@ const (
 	// RemediationServiceRejectRemediationProcedure is the fully-qualified name of the
 	// RemediationService's RejectRemediation RPC.
 	RemediationServiceRejectRemediationProcedure = "/triflow.remediation.v1.RemediationService/RejectRemediation"
+	// RemediationServiceListPlaybooksProcedure is the fully-qualified name of the RemediationService's
+	// ListPlaybooks RPC.
+	RemediationServiceListPlaybooksProcedure = "/triflow.remediation.v1.RemediationService/ListPlaybooks"
+	// RemediationServiceGetStopSwitchProcedure is the fully-qualified name of the RemediationService's
+	// GetStopSwitch RPC.
+	RemediationServiceGetStopSwitchProcedure = "/triflow.remediation.v1.RemediationService/GetStopSwitch"
+	// RemediationServiceUpdateStopSwitchProcedure is the fully-qualified name of the
+	// RemediationService's UpdateStopSwitch RPC.
+	RemediationServiceUpdateStopSwitchProcedure = "/triflow.remediation.v1.RemediationService/UpdateStopSwitch"
+	// RemediationServiceListAuditEntriesProcedure is the fully-qualified name of the
+	// RemediationService's ListAuditEntries RPC.
+	RemediationServiceListAuditEntriesProcedure = "/triflow.remediation.v1.RemediationService/ListAuditEntries"
 )
 
 // RemediationServiceClient is a client for the triflow.remediation.v1.RemediationService service.
@@ -55,12 +67,22 @@ type RemediationServiceClient interface {
 	ListRemediations(context.Context, *connect.Request[v1.ListRemediationsRequest]) (*connect.Response[v1.ListRemediationsResponse], error)
 	// GetRemediation returns one plan with its audit trail. Errors: NOT_FOUND.
 	GetRemediation(context.Context, *connect.Request[v1.GetRemediationRequest]) (*connect.Response[v1.GetRemediationResponse], error)
-	// ApproveRemediation approves a proposed plan for one execution. Errors: NOT_FOUND;
-	// FAILED_PRECONDITION if the plan is no longer PROPOSED or the hash does not match;
-	// INVALID_ARGUMENT.
+	// ApproveRemediation approves a plan for one execution. Errors: NOT_FOUND; INVALID_ARGUMENT;
+	// FAILED_PRECONDITION if the plan does not await approval, the hash does not match, the target or
+	// the diagnosis has changed, or a guard fails.
 	ApproveRemediation(context.Context, *connect.Request[v1.ApproveRemediationRequest]) (*connect.Response[v1.ApproveRemediationResponse], error)
-	// RejectRemediation rejects a proposed plan. Errors: same as ApproveRemediation.
+	// RejectRemediation rejects a plan that has not started. Errors: NOT_FOUND; INVALID_ARGUMENT;
+	// FAILED_PRECONDITION.
 	RejectRemediation(context.Context, *connect.Request[v1.RejectRemediationRequest]) (*connect.Response[v1.RejectRemediationResponse], error)
+	// ListPlaybooks returns the active playbooks with the outcomes of their runs.
+	ListPlaybooks(context.Context, *connect.Request[v1.ListPlaybooksRequest]) (*connect.Response[v1.ListPlaybooksResponse], error)
+	// GetStopSwitch returns the stop switch, which applies to all tenants.
+	GetStopSwitch(context.Context, *connect.Request[v1.GetStopSwitchRequest]) (*connect.Response[v1.GetStopSwitchResponse], error)
+	// UpdateStopSwitch stops or resumes all changes to targets, for all tenants. Errors:
+	// INVALID_ARGUMENT.
+	UpdateStopSwitch(context.Context, *connect.Request[v1.UpdateStopSwitchRequest]) (*connect.Response[v1.UpdateStopSwitchResponse], error)
+	// ListAuditEntries lists the audit log, latest first. Errors: INVALID_ARGUMENT.
+	ListAuditEntries(context.Context, *connect.Request[v1.ListAuditEntriesRequest]) (*connect.Response[v1.ListAuditEntriesResponse], error)
 }
 
 // NewRemediationServiceClient constructs a client for the triflow.remediation.v1.RemediationService
@@ -98,6 +120,30 @@ func NewRemediationServiceClient(httpClient connect.HTTPClient, baseURL string, 
 			connect.WithSchema(remediationServiceMethods.ByName("RejectRemediation")),
 			connect.WithClientOptions(opts...),
 		),
+		listPlaybooks: connect.NewClient[v1.ListPlaybooksRequest, v1.ListPlaybooksResponse](
+			httpClient,
+			baseURL+RemediationServiceListPlaybooksProcedure,
+			connect.WithSchema(remediationServiceMethods.ByName("ListPlaybooks")),
+			connect.WithClientOptions(opts...),
+		),
+		getStopSwitch: connect.NewClient[v1.GetStopSwitchRequest, v1.GetStopSwitchResponse](
+			httpClient,
+			baseURL+RemediationServiceGetStopSwitchProcedure,
+			connect.WithSchema(remediationServiceMethods.ByName("GetStopSwitch")),
+			connect.WithClientOptions(opts...),
+		),
+		updateStopSwitch: connect.NewClient[v1.UpdateStopSwitchRequest, v1.UpdateStopSwitchResponse](
+			httpClient,
+			baseURL+RemediationServiceUpdateStopSwitchProcedure,
+			connect.WithSchema(remediationServiceMethods.ByName("UpdateStopSwitch")),
+			connect.WithClientOptions(opts...),
+		),
+		listAuditEntries: connect.NewClient[v1.ListAuditEntriesRequest, v1.ListAuditEntriesResponse](
+			httpClient,
+			baseURL+RemediationServiceListAuditEntriesProcedure,
+			connect.WithSchema(remediationServiceMethods.ByName("ListAuditEntries")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
@@ -107,6 +153,10 @@ type remediationServiceClient struct {
 	getRemediation     *connect.Client[v1.GetRemediationRequest, v1.GetRemediationResponse]
 	approveRemediation *connect.Client[v1.ApproveRemediationRequest, v1.ApproveRemediationResponse]
 	rejectRemediation  *connect.Client[v1.RejectRemediationRequest, v1.RejectRemediationResponse]
+	listPlaybooks      *connect.Client[v1.ListPlaybooksRequest, v1.ListPlaybooksResponse]
+	getStopSwitch      *connect.Client[v1.GetStopSwitchRequest, v1.GetStopSwitchResponse]
+	updateStopSwitch   *connect.Client[v1.UpdateStopSwitchRequest, v1.UpdateStopSwitchResponse]
+	listAuditEntries   *connect.Client[v1.ListAuditEntriesRequest, v1.ListAuditEntriesResponse]
 }
 
 // ListRemediations calls triflow.remediation.v1.RemediationService.ListRemediations.
@@ -129,6 +179,26 @@ func (c *remediationServiceClient) RejectRemediation(ctx context.Context, req *c
 	return c.rejectRemediation.CallUnary(ctx, req)
 }
 
+// ListPlaybooks calls triflow.remediation.v1.RemediationService.ListPlaybooks.
+func (c *remediationServiceClient) ListPlaybooks(ctx context.Context, req *connect.Request[v1.ListPlaybooksRequest]) (*connect.Response[v1.ListPlaybooksResponse], error) {
+	return c.listPlaybooks.CallUnary(ctx, req)
+}
+
+// GetStopSwitch calls triflow.remediation.v1.RemediationService.GetStopSwitch.
+func (c *remediationServiceClient) GetStopSwitch(ctx context.Context, req *connect.Request[v1.GetStopSwitchRequest]) (*connect.Response[v1.GetStopSwitchResponse], error) {
+	return c.getStopSwitch.CallUnary(ctx, req)
+}
+
+// UpdateStopSwitch calls triflow.remediation.v1.RemediationService.UpdateStopSwitch.
+func (c *remediationServiceClient) UpdateStopSwitch(ctx context.Context, req *connect.Request[v1.UpdateStopSwitchRequest]) (*connect.Response[v1.UpdateStopSwitchResponse], error) {
+	return c.updateStopSwitch.CallUnary(ctx, req)
+}
+
+// ListAuditEntries calls triflow.remediation.v1.RemediationService.ListAuditEntries.
+func (c *remediationServiceClient) ListAuditEntries(ctx context.Context, req *connect.Request[v1.ListAuditEntriesRequest]) (*connect.Response[v1.ListAuditEntriesResponse], error) {
+	return c.listAuditEntries.CallUnary(ctx, req)
+}
+
 // RemediationServiceHandler is an implementation of the triflow.remediation.v1.RemediationService
 // service.
 type RemediationServiceHandler interface {
@@ -136,12 +206,22 @@ type RemediationServiceHandler interface {
 	ListRemediations(context.Context, *connect.Request[v1.ListRemediationsRequest]) (*connect.Response[v1.ListRemediationsResponse], error)
 	// GetRemediation returns one plan with its audit trail. Errors: NOT_FOUND.
 	GetRemediation(context.Context, *connect.Request[v1.GetRemediationRequest]) (*connect.Response[v1.GetRemediationResponse], error)
-	// ApproveRemediation approves a proposed plan for one execution. Errors: NOT_FOUND;
-	// FAILED_PRECONDITION if the plan is no longer PROPOSED or the hash does not match;
-	// INVALID_ARGUMENT.
+	// ApproveRemediation approves a plan for one execution. Errors: NOT_FOUND; INVALID_ARGUMENT;
+	// FAILED_PRECONDITION if the plan does not await approval, the hash does not match, the target or
+	// the diagnosis has changed, or a guard fails.
 	ApproveRemediation(context.Context, *connect.Request[v1.ApproveRemediationRequest]) (*connect.Response[v1.ApproveRemediationResponse], error)
-	// RejectRemediation rejects a proposed plan. Errors: same as ApproveRemediation.
+	// RejectRemediation rejects a plan that has not started. Errors: NOT_FOUND; INVALID_ARGUMENT;
+	// FAILED_PRECONDITION.
 	RejectRemediation(context.Context, *connect.Request[v1.RejectRemediationRequest]) (*connect.Response[v1.RejectRemediationResponse], error)
+	// ListPlaybooks returns the active playbooks with the outcomes of their runs.
+	ListPlaybooks(context.Context, *connect.Request[v1.ListPlaybooksRequest]) (*connect.Response[v1.ListPlaybooksResponse], error)
+	// GetStopSwitch returns the stop switch, which applies to all tenants.
+	GetStopSwitch(context.Context, *connect.Request[v1.GetStopSwitchRequest]) (*connect.Response[v1.GetStopSwitchResponse], error)
+	// UpdateStopSwitch stops or resumes all changes to targets, for all tenants. Errors:
+	// INVALID_ARGUMENT.
+	UpdateStopSwitch(context.Context, *connect.Request[v1.UpdateStopSwitchRequest]) (*connect.Response[v1.UpdateStopSwitchResponse], error)
+	// ListAuditEntries lists the audit log, latest first. Errors: INVALID_ARGUMENT.
+	ListAuditEntries(context.Context, *connect.Request[v1.ListAuditEntriesRequest]) (*connect.Response[v1.ListAuditEntriesResponse], error)
 }
 
 // NewRemediationServiceHandler builds an HTTP handler from the service implementation. It returns
@@ -175,6 +255,30 @@ func NewRemediationServiceHandler(svc RemediationServiceHandler, opts ...connect
 		connect.WithSchema(remediationServiceMethods.ByName("RejectRemediation")),
 		connect.WithHandlerOptions(opts...),
 	)
+	remediationServiceListPlaybooksHandler := connect.NewUnaryHandler(
+		RemediationServiceListPlaybooksProcedure,
+		svc.ListPlaybooks,
+		connect.WithSchema(remediationServiceMethods.ByName("ListPlaybooks")),
+		connect.WithHandlerOptions(opts...),
+	)
+	remediationServiceGetStopSwitchHandler := connect.NewUnaryHandler(
+		RemediationServiceGetStopSwitchProcedure,
+		svc.GetStopSwitch,
+		connect.WithSchema(remediationServiceMethods.ByName("GetStopSwitch")),
+		connect.WithHandlerOptions(opts...),
+	)
+	remediationServiceUpdateStopSwitchHandler := connect.NewUnaryHandler(
+		RemediationServiceUpdateStopSwitchProcedure,
+		svc.UpdateStopSwitch,
+		connect.WithSchema(remediationServiceMethods.ByName("UpdateStopSwitch")),
+		connect.WithHandlerOptions(opts...),
+	)
+	remediationServiceListAuditEntriesHandler := connect.NewUnaryHandler(
+		RemediationServiceListAuditEntriesProcedure,
+		svc.ListAuditEntries,
+		connect.WithSchema(remediationServiceMethods.ByName("ListAuditEntries")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/triflow.remediation.v1.RemediationService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case RemediationServiceListRemediationsProcedure:
@@ -185,6 +289,14 @@ func NewRemediationServiceHandler(svc RemediationServiceHandler, opts ...connect
 			remediationServiceApproveRemediationHandler.ServeHTTP(w, r)
 		case RemediationServiceRejectRemediationProcedure:
 			remediationServiceRejectRemediationHandler.ServeHTTP(w, r)
+		case RemediationServiceListPlaybooksProcedure:
+			remediationServiceListPlaybooksHandler.ServeHTTP(w, r)
+		case RemediationServiceGetStopSwitchProcedure:
+			remediationServiceGetStopSwitchHandler.ServeHTTP(w, r)
+		case RemediationServiceUpdateStopSwitchProcedure:
+			remediationServiceUpdateStopSwitchHandler.ServeHTTP(w, r)
+		case RemediationServiceListAuditEntriesProcedure:
+			remediationServiceListAuditEntriesHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -208,4 +320,20 @@ func (UnimplementedRemediationServiceHandler) ApproveRemediation(context.Context
 
 func (UnimplementedRemediationServiceHandler) RejectRemediation(context.Context, *connect.Request[v1.RejectRemediationRequest]) (*connect.Response[v1.RejectRemediationResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.remediation.v1.RemediationService.RejectRemediation is not implemented"))
+}
+
+func (UnimplementedRemediationServiceHandler) ListPlaybooks(context.Context, *connect.Request[v1.ListPlaybooksRequest]) (*connect.Response[v1.ListPlaybooksResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.remediation.v1.RemediationService.ListPlaybooks is not implemented"))
+}
+
+func (UnimplementedRemediationServiceHandler) GetStopSwitch(context.Context, *connect.Request[v1.GetStopSwitchRequest]) (*connect.Response[v1.GetStopSwitchResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.remediation.v1.RemediationService.GetStopSwitch is not implemented"))
+}
+
+func (UnimplementedRemediationServiceHandler) UpdateStopSwitch(context.Context, *connect.Request[v1.UpdateStopSwitchRequest]) (*connect.Response[v1.UpdateStopSwitchResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.remediation.v1.RemediationService.UpdateStopSwitch is not implemented"))
+}
+
+func (UnimplementedRemediationServiceHandler) ListAuditEntries(context.Context, *connect.Request[v1.ListAuditEntriesRequest]) (*connect.Response[v1.ListAuditEntriesResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.remediation.v1.RemediationService.ListAuditEntries is not implemented"))
 }

@@ -7,8 +7,8 @@
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import { file_google_api_annotations } from "../../../google/api/annotations_pb";
-import type { Timestamp } from "@bufbuild/protobuf/wkt";
-import { file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
+import type { Duration, Timestamp } from "@bufbuild/protobuf/wkt";
+import { file_google_protobuf_duration, file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
 import type { Anomaly } from "../../anomaly/v1/anomaly_pb";
 import { file_triflow_anomaly_v1_anomaly } from "../../anomaly/v1/anomaly_pb";
 import type { Message } from "@bufbuild/protobuf";
@@ -17,7 +17,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/diagnosis/v1/diagnosis.proto.
  */
 export const file_triflow_diagnosis_v1_diagnosis: GenFile = /*@__PURE__*/
-  fileDesc("CiR0cmlmbG93L2RpYWdub3Npcy92MS9kaWFnbm9zaXMucHJvdG8SFHRyaWZsb3cuZGlhZ25vc2lzLnYxIpMGCghJbmNpZGVudBIKCgJpZBgBIAEoCRINCgV0aXRsZRgCIAEoCRIyCgVzdGF0ZRgDIAEoDjIjLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50U3RhdGUSLgoKc3RhcnRfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi8KC3VwZGF0ZV90aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIQCghzZXJ2aWNlcxgHIAMoCRIrCgZjYXVzZXMYCCADKAsyGy50cmlmbG93LmRpYWdub3Npcy52MS5DYXVzZRIuCglhbm9tYWxpZXMYCSADKAsyGy50cmlmbG93LmFub21hbHkudjEuQW5vbWFseRITCgtzZXJ2aWNlX2lkcxgKIAMoCRItCglsYXN0X3RpbWUYCyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi4KB3ZlcmRpY3QYDCABKA4yHS50cmlmbG93LmRpYWdub3Npcy52MS5WZXJkaWN0EjAKCHNldmVyaXR5GA0gASgOMh4udHJpZmxvdy5kaWFnbm9zaXMudjEuU2V2ZXJpdHkSLAoGaW1wYWN0GA4gASgLMhwudHJpZmxvdy5kaWFnbm9zaXMudjEuSW1wYWN0EjwKD3JlamVjdGVkX2NhdXNlcxgPIAMoCzIjLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlJlamVjdGVkQ2F1c2USLQoHY2hhbmdlcxgQIAMoCzIcLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkNoYW5nZRI1Cgh0aW1lbGluZRgRIAMoCzIjLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlRpbWVsaW5lRXZlbnQSMAoIZmVlZGJhY2sYEiABKAsyHi50cmlmbG93LmRpYWdub3Npcy52MS5GZWVkYmFjaxIQCgh3YXJuaW5ncxgTIAMoCSJdCgZJbXBhY3QSDwoHc3VtbWFyeRgBIAEoCRIQCghyZXF1ZXN0cxgCIAEoARIXCg9mYWlsZWRfcmVxdWVzdHMYAyABKAESFwoPc2xvd2VkX3JlcXVlc3RzGAQgASgBIoUBCg1UaW1lbGluZUV2ZW50EigKBHRpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjUKBGtpbmQYAiABKA4yJy50cmlmbG93LmRpYWdub3Npcy52MS5UaW1lbGluZUV2ZW50S2luZBITCgtkZXNjcmlwdGlvbhgDIAEoCSLHAQoIRmVlZGJhY2sSEQoJY29uZmlybWVkGAEgASgIEg8KB3NlcnZpY2UYAiABKAkSEgoKc2VydmljZV9pZBgDIAEoCRItCgRraW5kGAQgASgOMh8udHJpZmxvdy5kaWFnbm9zaXMudjEuQ2F1c2VLaW5kEhIKCmZhdWx0X3R5cGUYBSABKAkSDwoHY29tbWVudBgGIAEoCRIvCgtjcmVhdGVfdGltZRgHIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAi3wMKBUNhdXNlEg8KB3NlcnZpY2UYASABKAkSLQoEa2luZBgCIAEoDjIfLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkNhdXNlS2luZBISCgpjb25maWRlbmNlGAMgASgBEhMKC2V4cGxhbmF0aW9uGAQgASgJEjAKCGV2aWRlbmNlGAUgAygLMh4udHJpZmxvdy5kaWFnbm9zaXMudjEuRXZpZGVuY2USEgoKc2VydmljZV9pZBgGIAEoCRISCgpmYXVsdF90eXBlGAcgASgJEjIKCW1lY2hhbmlzbRgIIAEoDjIfLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkNhdXNlS2luZBIRCglpbnN0YW5jZXMYCSADKAkSDwoHdmVyc2lvbhgKIAEoCRIMCgRub2RlGAsgASgJEgwKBHRpZWQYDCABKAgSDQoFdGl0bGUYDSABKAkSEgoKZXJyb3JfdGV4dBgOIAEoCRIwCgl3aHlfY2hhaW4YDyADKAsyHS50cmlmbG93LmRpYWdub3Npcy52MS5XaHlTdGVwEhgKEHByb3BhZ2F0aW9uX3BhdGgYECADKAkSHAoUYWZmZWN0ZWRfc2VydmljZV9pZHMYESADKAkSEgoKbmV4dF9zdGVwcxgSIAMoCSKCAQoHV2h5U3RlcBIQCghxdWVzdGlvbhgBIAEoCRIOCgZhbnN3ZXIYAiABKAkSDwoHc2VydmljZRgDIAEoCRISCgpzZXJ2aWNlX2lkGAQgASgJEjAKCGV2aWRlbmNlGAUgASgLMh4udHJpZmxvdy5kaWFnbm9zaXMudjEuRXZpZGVuY2UihwEKDVJlamVjdGVkQ2F1c2USDwoHc2VydmljZRgBIAEoCRISCgpzZXJ2aWNlX2lkGAIgASgJEi0KBGtpbmQYAyABKA4yHy50cmlmbG93LmRpYWdub3Npcy52MS5DYXVzZUtpbmQSEgoKZmF1bHRfdHlwZRgEIAEoCRIOCgZyZWFzb24YBSABKAki5wIKCEV2aWRlbmNlEhEKCXN0YXRlbWVudBgBIAEoCRIrCgZzZXJpZXMYAiABKAsyGy50cmlmbG93LmFub21hbHkudjEuQW5vbWFseRIwCgRlZGdlGAMgASgLMiIudHJpZmxvdy5kaWFnbm9zaXMudjEuRWRnZUV2aWRlbmNlEjIKBXRyYWNlGAQgASgLMiMudHJpZmxvdy5kaWFnbm9zaXMudjEuVHJhY2VFdmlkZW5jZRI/Cgxsb2dfdGVtcGxhdGUYBSABKAsyKS50cmlmbG93LmRpYWdub3Npcy52MS5Mb2dUZW1wbGF0ZUV2aWRlbmNlEg8KB3N5bXB0b20YBiABKAkSDwoHc2VydmljZRgHIAEoCRISCgpzZXJ2aWNlX2lkGAggASgJEhIKCmVycm9yX3RleHQYCSABKAkSKgoFY2hhcnQYCiABKAsyGy50cmlmbG93LmRpYWdub3Npcy52MS5DaGFydCJWCgVDaGFydBINCgV0aXRsZRgBIAEoCRIMCgR1bml0GAIgASgJEjAKBnBvaW50cxgDIAMoCzIgLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkNoYXJ0UG9pbnQiRQoKQ2hhcnRQb2ludBIoCgR0aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBINCgV2YWx1ZRgCIAEoASJUCgxFZGdlRXZpZGVuY2USDgoGY2xpZW50GAEgASgJEg4KBnNlcnZlchgCIAEoCRIRCgljbGllbnRfaWQYAyABKAkSEQoJc2VydmVyX2lkGAQgASgJIiEKDVRyYWNlRXZpZGVuY2USEAoIdHJhY2VfaWQYASABKAkiPAoTTG9nVGVtcGxhdGVFdmlkZW5jZRITCgt0ZW1wbGF0ZV9pZBgBIAEoCRIQCgh0ZW1wbGF0ZRgCIAEoCSKCAQoUTGlzdEluY2lkZW50c1JlcXVlc3QSMgoFc3RhdGUYASABKA4yIy50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudFN0YXRlEg8KB3NlcnZpY2UYAiABKAkSEQoJcGFnZV9zaXplGAMgASgFEhIKCnBhZ2VfdG9rZW4YBCABKAkilgEKFUxpc3RJbmNpZGVudHNSZXNwb25zZRIxCglpbmNpZGVudHMYASADKAsyHi50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudBIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkSMQoNYW5hbHl6ZWRfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiIAoSR2V0SW5jaWRlbnRSZXF1ZXN0EgoKAmlkGAEgASgJIkcKE0dldEluY2lkZW50UmVzcG9uc2USMAoIaW5jaWRlbnQYASABKAsyHi50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudCKAAQoPRGlhZ25vc2VSZXF1ZXN0Eg8KB3NlcnZpY2UYASABKAkSLgoKc3RhcnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wInkKEERpYWdub3NlUmVzcG9uc2USMQoJZGlhZ25vc2lzGAEgASgLMh4udHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnQSMgoKY29uY3VycmVudBgCIAMoCzIeLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50IogBChVTdWJtaXRGZWVkYmFja1JlcXVlc3QSCgoCaWQYASABKAkSDwoHc2VydmljZRgCIAEoCRItCgRraW5kGAMgASgOMh8udHJpZmxvdy5kaWFnbm9zaXMudjEuQ2F1c2VLaW5kEhIKCmZhdWx0X3R5cGUYBCABKAkSDwoHY29tbWVudBgFIAEoCSJKChZTdWJtaXRGZWVkYmFja1Jlc3BvbnNlEjAKCGluY2lkZW50GAEgASgLMh4udHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnQikQIKBkNoYW5nZRIoCgR0aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIuCgRraW5kGAIgASgOMiAudHJpZmxvdy5kaWFnbm9zaXMudjEuQ2hhbmdlS2luZBIPCgdzZXJ2aWNlGAMgASgJEhIKCnNlcnZpY2VfaWQYBCABKAkSEAoIaW5zdGFuY2UYBSABKAkSDwoHdmVyc2lvbhgGIAEoCRIYChBwcmV2aW91c192ZXJzaW9uGAcgASgJEg4KBnJlYXNvbhgIIAEoCRITCgtkZXNjcmlwdGlvbhgJIAEoCRISCgppbXBsaWNhdGVkGAogASgIEhIKCmFzc2Vzc21lbnQYCyABKAkiwAEKE1JlcG9ydENoYW5nZVJlcXVlc3QSDwoHc2VydmljZRgBIAEoCRIuCgRraW5kGAIgASgOMiAudHJpZmxvdy5kaWFnbm9zaXMudjEuQ2hhbmdlS2luZBIoCgR0aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIPCgd2ZXJzaW9uGAQgASgJEhgKEHByZXZpb3VzX3ZlcnNpb24YBSABKAkSEwoLZGVzY3JpcHRpb24YBiABKAkiRAoUUmVwb3J0Q2hhbmdlUmVzcG9uc2USLAoGY2hhbmdlGAEgASgLMhwudHJpZmxvdy5kaWFnbm9zaXMudjEuQ2hhbmdlIkwKEkxpc3RDaGFuZ2VzUmVxdWVzdBIPCgdzZXJ2aWNlGAEgASgJEhEKCXBhZ2Vfc2l6ZRgCIAEoBRISCgpwYWdlX3Rva2VuGAMgASgJIl0KE0xpc3RDaGFuZ2VzUmVzcG9uc2USLQoHY2hhbmdlcxgBIAMoCzIcLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkNoYW5nZRIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiwwEKDFNlcnZpY2VTdGF0ZRIPCgdzZXJ2aWNlGAEgASgJEjAKBXN0YXRlGAIgASgOMiEudHJpZmxvdy5kaWFnbm9zaXMudjEuSGVhbHRoU3RhdGUSDgoGcmVhc29uGAMgASgJEhMKC2luY2lkZW50X2lkGAQgASgJEhIKCnNlcnZpY2VfaWQYBSABKAkSNwoJcG9zdGVyaW9yGAYgASgLMiQudHJpZmxvdy5kaWFnbm9zaXMudjEuU3RhdGVQb3N0ZXJpb3IiVQoOU3RhdGVQb3N0ZXJpb3ISDwoHaGVhbHRoeRgBIAEoARIQCghkZWdyYWRlZBgCIAEoARIPCgdmYWlsaW5nGAMgASgBEg8KB3Vua25vd24YBCABKAEiGgoYTGlzdFNlcnZpY2VTdGF0ZXNSZXF1ZXN0Ik8KGUxpc3RTZXJ2aWNlU3RhdGVzUmVzcG9uc2USMgoGc3RhdGVzGAEgAygLMiIudHJpZmxvdy5kaWFnbm9zaXMudjEuU2VydmljZVN0YXRlIhQKEkxpc3RUZW5hbnRzUmVxdWVzdCImChNMaXN0VGVuYW50c1Jlc3BvbnNlEg8KB3RlbmFudHMYASADKAkqZQoNSW5jaWRlbnRTdGF0ZRIeChpJTkNJREVOVF9TVEFURV9VTlNQRUNJRklFRBAAEhcKE0lOQ0lERU5UX1NUQVRFX09QRU4QARIbChdJTkNJREVOVF9TVEFURV9SRVNPTFZFRBACKuEECglDYXVzZUtpbmQSGgoWQ0FVU0VfS0lORF9VTlNQRUNJRklFRBAAEhMKD0NBVVNFX0tJTkRfU0xPVxABEhYKEkNBVVNFX0tJTkRfRkFJTElORxACEhsKF0NBVVNFX0tJTkRfQ09OVEVYVF9MT1NUEAQSGgoWQ0FVU0VfS0lORF9SRVRSWV9TVE9STRAFEhYKEkNBVVNFX0tJTkRfVU5LTk9XThAHEhMKD0NBVVNFX0tJTkRfRE9XThAIEhIKDkNBVVNFX0tJTkRfQ1BVEAkSFQoRQ0FVU0VfS0lORF9NRU1PUlkQChITCg9DQVVTRV9LSU5EX0RJU0sQCxIeChpDQVVTRV9LSU5EX1BPT0xfRVhIQVVTVElPThAMEhcKE0NBVVNFX0tJTkRfUVVFVUVJTkcQDRIeChpDQVVTRV9LSU5EX1NMT1dfREVQRU5ERU5DWRAOEiUKIUNBVVNFX0tJTkRfVU5BVkFJTEFCTEVfREVQRU5ERU5DWRAPEhsKF0NBVVNFX0tJTkRfQ09OU1VNRVJfTEFHEBASGwoXQ0FVU0VfS0lORF9CQURfSU5TVEFOQ0UQERIXChNDQVVTRV9LSU5EX0JBRF9OT0RFEBISGQoVQ0FVU0VfS0lORF9CQURfREVQTE9ZEBMSGQoVQ0FVU0VfS0lORF9CQURfQ09ORklHEBQSFwoTQ0FVU0VfS0lORF9PVkVSTE9BRBAVEiAKHENBVVNFX0tJTkRfQ0hBTkdFRF9DT0RFX1BBVEgQFhIVChFDQVVTRV9LSU5EX0NVU1RPTRAXIgQIAxADIgQIBhAGKmcKB1ZlcmRpY3QSFwoTVkVSRElDVF9VTlNQRUNJRklFRBAAEhgKFFZFUkRJQ1RfSU5DT05DTFVTSVZFEAESEgoOVkVSRElDVF9MSUtFTFkQAhIVChFWRVJESUNUX0NPTkZJUk1FRBADKmMKCFNldmVyaXR5EhgKFFNFVkVSSVRZX1VOU1BFQ0lGSUVEEAASEgoOU0VWRVJJVFlfTUlOT1IQARISCg5TRVZFUklUWV9NQUpPUhACEhUKEVNFVkVSSVRZX0NSSVRJQ0FMEAMqhQIKEVRpbWVsaW5lRXZlbnRLaW5kEiMKH1RJTUVMSU5FX0VWRU5UX0tJTkRfVU5TUEVDSUZJRUQQABIeChpUSU1FTElORV9FVkVOVF9LSU5EX0NIQU5HRRABEh8KG1RJTUVMSU5FX0VWRU5UX0tJTkRfU1RBUlRFRBACEh8KG1RJTUVMSU5FX0VWRU5UX0tJTkRfU1lNUFRPTRADEiUKIVRJTUVMSU5FX0VWRU5UX0tJTkRfQ0FVU0VfQ0hBTkdFRBAEEiAKHFRJTUVMSU5FX0VWRU5UX0tJTkRfUkVTT0xWRUQQBRIgChxUSU1FTElORV9FVkVOVF9LSU5EX0ZFRURCQUNLEAYqtgEKCkNoYW5nZUtpbmQSGwoXQ0hBTkdFX0tJTkRfVU5TUEVDSUZJRUQQABIWChJDSEFOR0VfS0lORF9ERVBMT1kQARIWChJDSEFOR0VfS0lORF9DT05GSUcQAhIUChBDSEFOR0VfS0lORF9GTEFHEAMSFwoTQ0hBTkdFX0tJTkRfUkVTVEFSVBAEEhUKEUNIQU5HRV9LSU5EX1NDQUxFEAUSFQoRQ0hBTkdFX0tJTkRfRVZFTlQQBiqUAQoLSGVhbHRoU3RhdGUSHAoYSEVBTFRIX1NUQVRFX1VOU1BFQ0lGSUVEEAASGAoUSEVBTFRIX1NUQVRFX0hFQUxUSFkQARIZChVIRUFMVEhfU1RBVEVfREVHUkFERUQQAhIYChRIRUFMVEhfU1RBVEVfRkFJTElORxADEhgKFEhFQUxUSF9TVEFURV9VTktOT1dOEAQyqQgKEERpYWdub3Npc1NlcnZpY2USgwEKDUxpc3RJbmNpZGVudHMSKi50cmlmbG93LmRpYWdub3Npcy52MS5MaXN0SW5jaWRlbnRzUmVxdWVzdBorLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkxpc3RJbmNpZGVudHNSZXNwb25zZSIZgtPkkwITEhEvYXBpL3YxL2luY2lkZW50cxKCAQoLR2V0SW5jaWRlbnQSKC50cmlmbG93LmRpYWdub3Npcy52MS5HZXRJbmNpZGVudFJlcXVlc3QaKS50cmlmbG93LmRpYWdub3Npcy52MS5HZXRJbmNpZGVudFJlc3BvbnNlIh6C0+STAhgSFi9hcGkvdjEvaW5jaWRlbnRzL3tpZH0SdAoIRGlhZ25vc2USJS50cmlmbG93LmRpYWdub3Npcy52MS5EaWFnbm9zZVJlcXVlc3QaJi50cmlmbG93LmRpYWdub3Npcy52MS5EaWFnbm9zZVJlc3BvbnNlIhmC0+STAhMSES9hcGkvdjEvZGlhZ25vc2lzEpcBCg5TdWJtaXRGZWVkYmFjaxIrLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlN1Ym1pdEZlZWRiYWNrUmVxdWVzdBosLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlN1Ym1pdEZlZWRiYWNrUmVzcG9uc2UiKoLT5JMCJDoBKiIfL2FwaS92MS9pbmNpZGVudHMve2lkfS9mZWVkYmFjaxKBAQoMUmVwb3J0Q2hhbmdlEikudHJpZmxvdy5kaWFnbm9zaXMudjEuUmVwb3J0Q2hhbmdlUmVxdWVzdBoqLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlJlcG9ydENoYW5nZVJlc3BvbnNlIhqC0+STAhQ6ASoiDy9hcGkvdjEvY2hhbmdlcxJ7CgtMaXN0Q2hhbmdlcxIoLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkxpc3RDaGFuZ2VzUmVxdWVzdBopLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkxpc3RDaGFuZ2VzUmVzcG9uc2UiF4LT5JMCERIPL2FwaS92MS9jaGFuZ2VzEpQBChFMaXN0U2VydmljZVN0YXRlcxIuLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkxpc3RTZXJ2aWNlU3RhdGVzUmVxdWVzdBovLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkxpc3RTZXJ2aWNlU3RhdGVzUmVzcG9uc2UiHoLT5JMCGBIWL2FwaS92MS9zZXJ2aWNlLXN0YXRlcxJiCgtMaXN0VGVuYW50cxIoLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkxpc3RUZW5hbnRzUmVxdWVzdBopLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkxpc3RUZW5hbnRzUmVzcG9uc2VC4wEKGGNvbS50cmlmbG93LmRpYWdub3Npcy52MUIORGlhZ25vc2lzUHJvdG9QAVpFZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvZGlhZ25vc2lzL3YxO2RpYWdub3Npc3YxogIDVERYqgIUVHJpZmxvdy5EaWFnbm9zaXMuVjHKAhRUcmlmbG93XERpYWdub3Npc1xWMeICIFRyaWZsb3dcRGlhZ25vc2lzXFYxXEdQQk1ldGFkYXRh6gIWVHJpZmxvdzo6RGlhZ25vc2lzOjpWMWIGcHJvdG8z", [file_google_api_annotations, file_google_protobuf_timestamp, file_triflow_anomaly_v1_anomaly]);
+  fileDesc("CiR0cmlmbG93L2RpYWdub3Npcy92MS9kaWFnbm9zaXMucHJvdG8SFHRyaWZsb3cuZGlhZ25vc2lzLnYxIpkHCghJbmNpZGVudBIKCgJpZBgBIAEoCRINCgV0aXRsZRgCIAEoCRIyCgVzdGF0ZRgDIAEoDjIjLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50U3RhdGUSLgoKc3RhcnRfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi8KC3VwZGF0ZV90aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIQCghzZXJ2aWNlcxgHIAMoCRIrCgZjYXVzZXMYCCADKAsyGy50cmlmbG93LmRpYWdub3Npcy52MS5DYXVzZRIuCglhbm9tYWxpZXMYCSADKAsyGy50cmlmbG93LmFub21hbHkudjEuQW5vbWFseRITCgtzZXJ2aWNlX2lkcxgKIAMoCRItCglsYXN0X3RpbWUYCyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi4KB3ZlcmRpY3QYDCABKA4yHS50cmlmbG93LmRpYWdub3Npcy52MS5WZXJkaWN0EjAKCHNldmVyaXR5GA0gASgOMh4udHJpZmxvdy5kaWFnbm9zaXMudjEuU2V2ZXJpdHkSLAoGaW1wYWN0GA4gASgLMhwudHJpZmxvdy5kaWFnbm9zaXMudjEuSW1wYWN0EjwKD3JlamVjdGVkX2NhdXNlcxgPIAMoCzIjLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlJlamVjdGVkQ2F1c2USLQoHY2hhbmdlcxgQIAMoCzIcLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkNoYW5nZRI1Cgh0aW1lbGluZRgRIAMoCzIjLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlRpbWVsaW5lRXZlbnQSMAoIZmVlZGJhY2sYEiABKAsyHi50cmlmbG93LmRpYWdub3Npcy52MS5GZWVkYmFjaxIQCgh3YXJuaW5ncxgTIAMoCRIMCgRsaXZlGBQgASgIEjkKD2Fja25vd2xlZGdlbWVudBgVIAEoCzIgLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlVzZXJBY3Rpb24SOwoRbWFudWFsX3Jlc29sdXRpb24YFiABKAsyIC50cmlmbG93LmRpYWdub3Npcy52MS5Vc2VyQWN0aW9uIlYKClVzZXJBY3Rpb24SDQoFYWN0b3IYASABKAkSKAoEdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDwoHY29tbWVudBgDIAEoCSJdCgZJbXBhY3QSDwoHc3VtbWFyeRgBIAEoCRIQCghyZXF1ZXN0cxgCIAEoARIXCg9mYWlsZWRfcmVxdWVzdHMYAyABKAESFwoPc2xvd2VkX3JlcXVlc3RzGAQgASgBIoUBCg1UaW1lbGluZUV2ZW50EigKBHRpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjUKBGtpbmQYAiABKA4yJy50cmlmbG93LmRpYWdub3Npcy52MS5UaW1lbGluZUV2ZW50S2luZBITCgtkZXNjcmlwdGlvbhgDIAEoCSLHAQoIRmVlZGJhY2sSEQoJY29uZmlybWVkGAEgASgIEg8KB3NlcnZpY2UYAiABKAkSEgoKc2VydmljZV9pZBgDIAEoCRItCgRraW5kGAQgASgOMh8udHJpZmxvdy5kaWFnbm9zaXMudjEuQ2F1c2VLaW5kEhIKCmZhdWx0X3R5cGUYBSABKAkSDwoHY29tbWVudBgGIAEoCRIvCgtjcmVhdGVfdGltZRgHIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAi3wMKBUNhdXNlEg8KB3NlcnZpY2UYASABKAkSLQoEa2luZBgCIAEoDjIfLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkNhdXNlS2luZBISCgpjb25maWRlbmNlGAMgASgBEhMKC2V4cGxhbmF0aW9uGAQgASgJEjAKCGV2aWRlbmNlGAUgAygLMh4udHJpZmxvdy5kaWFnbm9zaXMudjEuRXZpZGVuY2USEgoKc2VydmljZV9pZBgGIAEoCRISCgpmYXVsdF90eXBlGAcgASgJEjIKCW1lY2hhbmlzbRgIIAEoDjIfLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkNhdXNlS2luZBIRCglpbnN0YW5jZXMYCSADKAkSDwoHdmVyc2lvbhgKIAEoCRIMCgRub2RlGAsgASgJEgwKBHRpZWQYDCABKAgSDQoFdGl0bGUYDSABKAkSEgoKZXJyb3JfdGV4dBgOIAEoCRIwCgl3aHlfY2hhaW4YDyADKAsyHS50cmlmbG93LmRpYWdub3Npcy52MS5XaHlTdGVwEhgKEHByb3BhZ2F0aW9uX3BhdGgYECADKAkSHAoUYWZmZWN0ZWRfc2VydmljZV9pZHMYESADKAkSEgoKbmV4dF9zdGVwcxgSIAMoCSKCAQoHV2h5U3RlcBIQCghxdWVzdGlvbhgBIAEoCRIOCgZhbnN3ZXIYAiABKAkSDwoHc2VydmljZRgDIAEoCRISCgpzZXJ2aWNlX2lkGAQgASgJEjAKCGV2aWRlbmNlGAUgASgLMh4udHJpZmxvdy5kaWFnbm9zaXMudjEuRXZpZGVuY2UihwEKDVJlamVjdGVkQ2F1c2USDwoHc2VydmljZRgBIAEoCRISCgpzZXJ2aWNlX2lkGAIgASgJEi0KBGtpbmQYAyABKA4yHy50cmlmbG93LmRpYWdub3Npcy52MS5DYXVzZUtpbmQSEgoKZmF1bHRfdHlwZRgEIAEoCRIOCgZyZWFzb24YBSABKAki5wIKCEV2aWRlbmNlEhEKCXN0YXRlbWVudBgBIAEoCRIrCgZzZXJpZXMYAiABKAsyGy50cmlmbG93LmFub21hbHkudjEuQW5vbWFseRIwCgRlZGdlGAMgASgLMiIudHJpZmxvdy5kaWFnbm9zaXMudjEuRWRnZUV2aWRlbmNlEjIKBXRyYWNlGAQgASgLMiMudHJpZmxvdy5kaWFnbm9zaXMudjEuVHJhY2VFdmlkZW5jZRI/Cgxsb2dfdGVtcGxhdGUYBSABKAsyKS50cmlmbG93LmRpYWdub3Npcy52MS5Mb2dUZW1wbGF0ZUV2aWRlbmNlEg8KB3N5bXB0b20YBiABKAkSDwoHc2VydmljZRgHIAEoCRISCgpzZXJ2aWNlX2lkGAggASgJEhIKCmVycm9yX3RleHQYCSABKAkSKgoFY2hhcnQYCiABKAsyGy50cmlmbG93LmRpYWdub3Npcy52MS5DaGFydCJWCgVDaGFydBINCgV0aXRsZRgBIAEoCRIMCgR1bml0GAIgASgJEjAKBnBvaW50cxgDIAMoCzIgLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkNoYXJ0UG9pbnQiRQoKQ2hhcnRQb2ludBIoCgR0aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBINCgV2YWx1ZRgCIAEoASJUCgxFZGdlRXZpZGVuY2USDgoGY2xpZW50GAEgASgJEg4KBnNlcnZlchgCIAEoCRIRCgljbGllbnRfaWQYAyABKAkSEQoJc2VydmVyX2lkGAQgASgJIiEKDVRyYWNlRXZpZGVuY2USEAoIdHJhY2VfaWQYASABKAkiPAoTTG9nVGVtcGxhdGVFdmlkZW5jZRITCgt0ZW1wbGF0ZV9pZBgBIAEoCRIQCgh0ZW1wbGF0ZRgCIAEoCSKCAQoUTGlzdEluY2lkZW50c1JlcXVlc3QSMgoFc3RhdGUYASABKA4yIy50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudFN0YXRlEg8KB3NlcnZpY2UYAiABKAkSEQoJcGFnZV9zaXplGAMgASgFEhIKCnBhZ2VfdG9rZW4YBCABKAkilgEKFUxpc3RJbmNpZGVudHNSZXNwb25zZRIxCglpbmNpZGVudHMYASADKAsyHi50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudBIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkSMQoNYW5hbHl6ZWRfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiIAoSR2V0SW5jaWRlbnRSZXF1ZXN0EgoKAmlkGAEgASgJIkcKE0dldEluY2lkZW50UmVzcG9uc2USMAoIaW5jaWRlbnQYASABKAsyHi50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudCKAAQoPRGlhZ25vc2VSZXF1ZXN0Eg8KB3NlcnZpY2UYASABKAkSLgoKc3RhcnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wInkKEERpYWdub3NlUmVzcG9uc2USMQoJZGlhZ25vc2lzGAEgASgLMh4udHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnQSMgoKY29uY3VycmVudBgCIAMoCzIeLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50IogBChVTdWJtaXRGZWVkYmFja1JlcXVlc3QSCgoCaWQYASABKAkSDwoHc2VydmljZRgCIAEoCRItCgRraW5kGAMgASgOMh8udHJpZmxvdy5kaWFnbm9zaXMudjEuQ2F1c2VLaW5kEhIKCmZhdWx0X3R5cGUYBCABKAkSDwoHY29tbWVudBgFIAEoCSJKChZTdWJtaXRGZWVkYmFja1Jlc3BvbnNlEjAKCGluY2lkZW50GAEgASgLMh4udHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnQiOQoaQWNrbm93bGVkZ2VJbmNpZGVudFJlcXVlc3QSCgoCaWQYASABKAkSDwoHY29tbWVudBgCIAEoCSJPChtBY2tub3dsZWRnZUluY2lkZW50UmVzcG9uc2USMAoIaW5jaWRlbnQYASABKAsyHi50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudCI1ChZSZXNvbHZlSW5jaWRlbnRSZXF1ZXN0EgoKAmlkGAEgASgJEg8KB2NvbW1lbnQYAiABKAkiSwoXUmVzb2x2ZUluY2lkZW50UmVzcG9uc2USMAoIaW5jaWRlbnQYASABKAsyHi50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudCKjAQoOUmVjb3ZlcnlTaWduYWwSDQoFdGl0bGUYASABKAkSDAoEdW5pdBgCIAEoCRIQCghiYXNlbGluZRgDIAEoARIOCgZkdXJpbmcYBCABKAESFAoHY3VycmVudBgFIAEoAUgAiAEBEjAKCHJlY292ZXJ5GAYgASgOMh4udHJpZmxvdy5kaWFnbm9zaXMudjEuUmVjb3ZlcnlCCgoIX2N1cnJlbnQiigEKFENoZWNrUmVjb3ZlcnlSZXF1ZXN0EhMKC2luY2lkZW50X2lkGAEgASgJEi4KCnN0YXJ0X3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi0KCnN0YWJsZV9mb3IYAyABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24ikAEKFUNoZWNrUmVjb3ZlcnlSZXNwb25zZRIwCghyZWNvdmVyeRgBIAEoDjIeLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlJlY292ZXJ5Eg4KBnJlYXNvbhgCIAEoCRI1CgdzaWduYWxzGAMgAygLMiQudHJpZmxvdy5kaWFnbm9zaXMudjEuUmVjb3ZlcnlTaWduYWwijQEKFFJlcG9ydE91dGNvbWVSZXF1ZXN0EhMKC2luY2lkZW50X2lkGAEgASgJEhYKDnJlbWVkaWF0aW9uX2lkGAIgASgJEhIKCnNlcnZpY2VfaWQYAyABKAkSEgoKZmF1bHRfdHlwZRgEIAEoCRIRCglyZWNvdmVyZWQYBSABKAgSDQoFdGl0bGUYBiABKAkiFwoVUmVwb3J0T3V0Y29tZVJlc3BvbnNlIpECCgZDaGFuZ2USKAoEdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLgoEa2luZBgCIAEoDjIgLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkNoYW5nZUtpbmQSDwoHc2VydmljZRgDIAEoCRISCgpzZXJ2aWNlX2lkGAQgASgJEhAKCGluc3RhbmNlGAUgASgJEg8KB3ZlcnNpb24YBiABKAkSGAoQcHJldmlvdXNfdmVyc2lvbhgHIAEoCRIOCgZyZWFzb24YCCABKAkSEwoLZGVzY3JpcHRpb24YCSABKAkSEgoKaW1wbGljYXRlZBgKIAEoCBISCgphc3Nlc3NtZW50GAsgASgJIsABChNSZXBvcnRDaGFuZ2VSZXF1ZXN0Eg8KB3NlcnZpY2UYASABKAkSLgoEa2luZBgCIAEoDjIgLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkNoYW5nZUtpbmQSKAoEdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDwoHdmVyc2lvbhgEIAEoCRIYChBwcmV2aW91c192ZXJzaW9uGAUgASgJEhMKC2Rlc2NyaXB0aW9uGAYgASgJIkQKFFJlcG9ydENoYW5nZVJlc3BvbnNlEiwKBmNoYW5nZRgBIAEoCzIcLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkNoYW5nZSJMChJMaXN0Q2hhbmdlc1JlcXVlc3QSDwoHc2VydmljZRgBIAEoCRIRCglwYWdlX3NpemUYAiABKAUSEgoKcGFnZV90b2tlbhgDIAEoCSJdChNMaXN0Q2hhbmdlc1Jlc3BvbnNlEi0KB2NoYW5nZXMYASADKAsyHC50cmlmbG93LmRpYWdub3Npcy52MS5DaGFuZ2USFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIsMBCgxTZXJ2aWNlU3RhdGUSDwoHc2VydmljZRgBIAEoCRIwCgVzdGF0ZRgCIAEoDjIhLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkhlYWx0aFN0YXRlEg4KBnJlYXNvbhgDIAEoCRITCgtpbmNpZGVudF9pZBgEIAEoCRISCgpzZXJ2aWNlX2lkGAUgASgJEjcKCXBvc3RlcmlvchgGIAEoCzIkLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlN0YXRlUG9zdGVyaW9yIlUKDlN0YXRlUG9zdGVyaW9yEg8KB2hlYWx0aHkYASABKAESEAoIZGVncmFkZWQYAiABKAESDwoHZmFpbGluZxgDIAEoARIPCgd1bmtub3duGAQgASgBIhoKGExpc3RTZXJ2aWNlU3RhdGVzUmVxdWVzdCJPChlMaXN0U2VydmljZVN0YXRlc1Jlc3BvbnNlEjIKBnN0YXRlcxgBIAMoCzIiLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlNlcnZpY2VTdGF0ZSIUChJMaXN0VGVuYW50c1JlcXVlc3QiJgoTTGlzdFRlbmFudHNSZXNwb25zZRIPCgd0ZW5hbnRzGAEgAygJKmUKDUluY2lkZW50U3RhdGUSHgoaSU5DSURFTlRfU1RBVEVfVU5TUEVDSUZJRUQQABIXChNJTkNJREVOVF9TVEFURV9PUEVOEAESGwoXSU5DSURFTlRfU1RBVEVfUkVTT0xWRUQQAirhBAoJQ2F1c2VLaW5kEhoKFkNBVVNFX0tJTkRfVU5TUEVDSUZJRUQQABITCg9DQVVTRV9LSU5EX1NMT1cQARIWChJDQVVTRV9LSU5EX0ZBSUxJTkcQAhIbChdDQVVTRV9LSU5EX0NPTlRFWFRfTE9TVBAEEhoKFkNBVVNFX0tJTkRfUkVUUllfU1RPUk0QBRIWChJDQVVTRV9LSU5EX1VOS05PV04QBxITCg9DQVVTRV9LSU5EX0RPV04QCBISCg5DQVVTRV9LSU5EX0NQVRAJEhUKEUNBVVNFX0tJTkRfTUVNT1JZEAoSEwoPQ0FVU0VfS0lORF9ESVNLEAsSHgoaQ0FVU0VfS0lORF9QT09MX0VYSEFVU1RJT04QDBIXChNDQVVTRV9LSU5EX1FVRVVFSU5HEA0SHgoaQ0FVU0VfS0lORF9TTE9XX0RFUEVOREVOQ1kQDhIlCiFDQVVTRV9LSU5EX1VOQVZBSUxBQkxFX0RFUEVOREVOQ1kQDxIbChdDQVVTRV9LSU5EX0NPTlNVTUVSX0xBRxAQEhsKF0NBVVNFX0tJTkRfQkFEX0lOU1RBTkNFEBESFwoTQ0FVU0VfS0lORF9CQURfTk9ERRASEhkKFUNBVVNFX0tJTkRfQkFEX0RFUExPWRATEhkKFUNBVVNFX0tJTkRfQkFEX0NPTkZJRxAUEhcKE0NBVVNFX0tJTkRfT1ZFUkxPQUQQFRIgChxDQVVTRV9LSU5EX0NIQU5HRURfQ09ERV9QQVRIEBYSFQoRQ0FVU0VfS0lORF9DVVNUT00QFyIECAMQAyIECAYQBipnCgdWZXJkaWN0EhcKE1ZFUkRJQ1RfVU5TUEVDSUZJRUQQABIYChRWRVJESUNUX0lOQ09OQ0xVU0lWRRABEhIKDlZFUkRJQ1RfTElLRUxZEAISFQoRVkVSRElDVF9DT05GSVJNRUQQAypjCghTZXZlcml0eRIYChRTRVZFUklUWV9VTlNQRUNJRklFRBAAEhIKDlNFVkVSSVRZX01JTk9SEAESEgoOU0VWRVJJVFlfTUFKT1IQAhIVChFTRVZFUklUWV9DUklUSUNBTBADKtACChFUaW1lbGluZUV2ZW50S2luZBIjCh9USU1FTElORV9FVkVOVF9LSU5EX1VOU1BFQ0lGSUVEEAASHgoaVElNRUxJTkVfRVZFTlRfS0lORF9DSEFOR0UQARIfChtUSU1FTElORV9FVkVOVF9LSU5EX1NUQVJURUQQAhIfChtUSU1FTElORV9FVkVOVF9LSU5EX1NZTVBUT00QAxIlCiFUSU1FTElORV9FVkVOVF9LSU5EX0NBVVNFX0NIQU5HRUQQBBIgChxUSU1FTElORV9FVkVOVF9LSU5EX1JFU09MVkVEEAUSIAocVElNRUxJTkVfRVZFTlRfS0lORF9GRUVEQkFDSxAGEiQKIFRJTUVMSU5FX0VWRU5UX0tJTkRfQUNLTk9XTEVER0VEEAcSIwofVElNRUxJTkVfRVZFTlRfS0lORF9SRU1FRElBVElPThAIKm4KCFJlY292ZXJ5EhgKFFJFQ09WRVJZX1VOU1BFQ0lGSUVEEAASFgoSUkVDT1ZFUllfUkVDT1ZFUkVEEAESGgoWUkVDT1ZFUllfTk9UX1JFQ09WRVJFRBACEhQKEFJFQ09WRVJZX1VOS05PV04QAyq2AQoKQ2hhbmdlS2luZBIbChdDSEFOR0VfS0lORF9VTlNQRUNJRklFRBAAEhYKEkNIQU5HRV9LSU5EX0RFUExPWRABEhYKEkNIQU5HRV9LSU5EX0NPTkZJRxACEhQKEENIQU5HRV9LSU5EX0ZMQUcQAxIXChNDSEFOR0VfS0lORF9SRVNUQVJUEAQSFQoRQ0hBTkdFX0tJTkRfU0NBTEUQBRIVChFDSEFOR0VfS0lORF9FVkVOVBAGKpQBCgtIZWFsdGhTdGF0ZRIcChhIRUFMVEhfU1RBVEVfVU5TUEVDSUZJRUQQABIYChRIRUFMVEhfU1RBVEVfSEVBTFRIWRABEhkKFUhFQUxUSF9TVEFURV9ERUdSQURFRBACEhgKFEhFQUxUSF9TVEFURV9GQUlMSU5HEAMSGAoUSEVBTFRIX1NUQVRFX1VOS05PV04QBDLFDAoQRGlhZ25vc2lzU2VydmljZRKDAQoNTGlzdEluY2lkZW50cxIqLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkxpc3RJbmNpZGVudHNSZXF1ZXN0GisudHJpZmxvdy5kaWFnbm9zaXMudjEuTGlzdEluY2lkZW50c1Jlc3BvbnNlIhmC0+STAhMSES9hcGkvdjEvaW5jaWRlbnRzEoIBCgtHZXRJbmNpZGVudBIoLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkdldEluY2lkZW50UmVxdWVzdBopLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkdldEluY2lkZW50UmVzcG9uc2UiHoLT5JMCGBIWL2FwaS92MS9pbmNpZGVudHMve2lkfRJ0CghEaWFnbm9zZRIlLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkRpYWdub3NlUmVxdWVzdBomLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkRpYWdub3NlUmVzcG9uc2UiGYLT5JMCExIRL2FwaS92MS9kaWFnbm9zaXMSlwEKDlN1Ym1pdEZlZWRiYWNrEisudHJpZmxvdy5kaWFnbm9zaXMudjEuU3VibWl0RmVlZGJhY2tSZXF1ZXN0GiwudHJpZmxvdy5kaWFnbm9zaXMudjEuU3VibWl0RmVlZGJhY2tSZXNwb25zZSIqgtPkkwIkOgEqIh8vYXBpL3YxL2luY2lkZW50cy97aWR9L2ZlZWRiYWNrEqkBChNBY2tub3dsZWRnZUluY2lkZW50EjAudHJpZmxvdy5kaWFnbm9zaXMudjEuQWNrbm93bGVkZ2VJbmNpZGVudFJlcXVlc3QaMS50cmlmbG93LmRpYWdub3Npcy52MS5BY2tub3dsZWRnZUluY2lkZW50UmVzcG9uc2UiLYLT5JMCJzoBKiIiL2FwaS92MS9pbmNpZGVudHMve2lkfTphY2tub3dsZWRnZRKZAQoPUmVzb2x2ZUluY2lkZW50EiwudHJpZmxvdy5kaWFnbm9zaXMudjEuUmVzb2x2ZUluY2lkZW50UmVxdWVzdBotLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlJlc29sdmVJbmNpZGVudFJlc3BvbnNlIimC0+STAiM6ASoiHi9hcGkvdjEvaW5jaWRlbnRzL3tpZH06cmVzb2x2ZRJoCg1DaGVja1JlY292ZXJ5EioudHJpZmxvdy5kaWFnbm9zaXMudjEuQ2hlY2tSZWNvdmVyeVJlcXVlc3QaKy50cmlmbG93LmRpYWdub3Npcy52MS5DaGVja1JlY292ZXJ5UmVzcG9uc2USaAoNUmVwb3J0T3V0Y29tZRIqLnRyaWZsb3cuZGlhZ25vc2lzLnYxLlJlcG9ydE91dGNvbWVSZXF1ZXN0GisudHJpZmxvdy5kaWFnbm9zaXMudjEuUmVwb3J0T3V0Y29tZVJlc3BvbnNlEoEBCgxSZXBvcnRDaGFuZ2USKS50cmlmbG93LmRpYWdub3Npcy52MS5SZXBvcnRDaGFuZ2VSZXF1ZXN0GioudHJpZmxvdy5kaWFnbm9zaXMudjEuUmVwb3J0Q2hhbmdlUmVzcG9uc2UiGoLT5JMCFDoBKiIPL2FwaS92MS9jaGFuZ2VzEnsKC0xpc3RDaGFuZ2VzEigudHJpZmxvdy5kaWFnbm9zaXMudjEuTGlzdENoYW5nZXNSZXF1ZXN0GikudHJpZmxvdy5kaWFnbm9zaXMudjEuTGlzdENoYW5nZXNSZXNwb25zZSIXgtPkkwIREg8vYXBpL3YxL2NoYW5nZXMSlAEKEUxpc3RTZXJ2aWNlU3RhdGVzEi4udHJpZmxvdy5kaWFnbm9zaXMudjEuTGlzdFNlcnZpY2VTdGF0ZXNSZXF1ZXN0Gi8udHJpZmxvdy5kaWFnbm9zaXMudjEuTGlzdFNlcnZpY2VTdGF0ZXNSZXNwb25zZSIegtPkkwIYEhYvYXBpL3YxL3NlcnZpY2Utc3RhdGVzEmIKC0xpc3RUZW5hbnRzEigudHJpZmxvdy5kaWFnbm9zaXMudjEuTGlzdFRlbmFudHNSZXF1ZXN0GikudHJpZmxvdy5kaWFnbm9zaXMudjEuTGlzdFRlbmFudHNSZXNwb25zZULjAQoYY29tLnRyaWZsb3cuZGlhZ25vc2lzLnYxQg5EaWFnbm9zaXNQcm90b1ABWkVnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9kaWFnbm9zaXMvdjE7ZGlhZ25vc2lzdjGiAgNURFiqAhRUcmlmbG93LkRpYWdub3Npcy5WMcoCFFRyaWZsb3dcRGlhZ25vc2lzXFYx4gIgVHJpZmxvd1xEaWFnbm9zaXNcVjFcR1BCTWV0YWRhdGHqAhZUcmlmbG93OjpEaWFnbm9zaXM6OlYxYgZwcm90bzM", [file_google_api_annotations, file_google_protobuf_duration, file_google_protobuf_timestamp, file_triflow_anomaly_v1_anomaly]);
 
 /**
  * Incident is the period in which one fault caused symptoms. Its times come from the telemetry,
@@ -153,6 +153,28 @@ export type Incident = Message<"triflow.diagnosis.v1.Incident"> & {
    * @generated from field: repeated string warnings = 19;
    */
   warnings: string[];
+
+  /**
+   * True if the incident was observed while it happened. Incidents in replayed history are not live,
+   * and cause no notifications or plans.
+   *
+   * @generated from field: bool live = 20;
+   */
+  live: boolean;
+
+  /**
+   * Set once a user has acknowledged the incident.
+   *
+   * @generated from field: triflow.diagnosis.v1.UserAction acknowledgement = 21;
+   */
+  acknowledgement?: UserAction | undefined;
+
+  /**
+   * Set if a user resolved the incident.
+   *
+   * @generated from field: triflow.diagnosis.v1.UserAction manual_resolution = 22;
+   */
+  manualResolution?: UserAction | undefined;
 };
 
 /**
@@ -161,6 +183,37 @@ export type Incident = Message<"triflow.diagnosis.v1.Incident"> & {
  */
 export const IncidentSchema: GenMessage<Incident> = /*@__PURE__*/
   messageDesc(file_triflow_diagnosis_v1_diagnosis, 0);
+
+/**
+ * UserAction records who changed an incident, at what wall-clock time.
+ *
+ * @generated from message triflow.diagnosis.v1.UserAction
+ */
+export type UserAction = Message<"triflow.diagnosis.v1.UserAction"> & {
+  /**
+   * The authenticated identity.
+   *
+   * @generated from field: string actor = 1;
+   */
+  actor: string;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp time = 2;
+   */
+  time?: Timestamp | undefined;
+
+  /**
+   * @generated from field: string comment = 3;
+   */
+  comment: string;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.UserAction.
+ * Use `create(UserActionSchema)` to create a new message.
+ */
+export const UserActionSchema: GenMessage<UserAction> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 1);
 
 /**
  * Impact counts requests at the outermost affected services. Counts are 0 if the telemetry has none.
@@ -202,7 +255,7 @@ export type Impact = Message<"triflow.diagnosis.v1.Impact"> & {
  * Use `create(ImpactSchema)` to create a new message.
  */
 export const ImpactSchema: GenMessage<Impact> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 1);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 2);
 
 /**
  * TimelineEvent is an event in the history of an incident.
@@ -231,7 +284,7 @@ export type TimelineEvent = Message<"triflow.diagnosis.v1.TimelineEvent"> & {
  * Use `create(TimelineEventSchema)` to create a new message.
  */
 export const TimelineEventSchema: GenMessage<TimelineEvent> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 2);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 3);
 
 /**
  * Feedback is the true cause of an incident according to a user.
@@ -286,7 +339,7 @@ export type Feedback = Message<"triflow.diagnosis.v1.Feedback"> & {
  * Use `create(FeedbackSchema)` to create a new message.
  */
 export const FeedbackSchema: GenMessage<Feedback> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 3);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 4);
 
 /**
  * Cause is a candidate root cause.
@@ -420,7 +473,7 @@ export type Cause = Message<"triflow.diagnosis.v1.Cause"> & {
  * Use `create(CauseSchema)` to create a new message.
  */
 export const CauseSchema: GenMessage<Cause> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 4);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 5);
 
 /**
  * WhyStep is one level of a 5-Why chain.
@@ -463,7 +516,7 @@ export type WhyStep = Message<"triflow.diagnosis.v1.WhyStep"> & {
  * Use `create(WhyStepSchema)` to create a new message.
  */
 export const WhyStepSchema: GenMessage<WhyStep> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 5);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 6);
 
 /**
  * RejectedCause is an alternative cause with the reason why it was rejected.
@@ -504,7 +557,7 @@ export type RejectedCause = Message<"triflow.diagnosis.v1.RejectedCause"> & {
  * Use `create(RejectedCauseSchema)` to create a new message.
  */
 export const RejectedCauseSchema: GenMessage<RejectedCause> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 6);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 7);
 
 /**
  * Evidence is an observation that supports a cause. It has any number of references to data.
@@ -582,7 +635,7 @@ export type Evidence = Message<"triflow.diagnosis.v1.Evidence"> & {
  * Use `create(EvidenceSchema)` to create a new message.
  */
 export const EvidenceSchema: GenMessage<Evidence> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 7);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 8);
 
 /**
  * Chart is a series before and during a fault. It remains available after the telemetry expires.
@@ -617,7 +670,7 @@ export type Chart = Message<"triflow.diagnosis.v1.Chart"> & {
  * Use `create(ChartSchema)` to create a new message.
  */
 export const ChartSchema: GenMessage<Chart> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 8);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 9);
 
 /**
  * ChartPoint is a point of a Chart.
@@ -641,7 +694,7 @@ export type ChartPoint = Message<"triflow.diagnosis.v1.ChartPoint"> & {
  * Use `create(ChartPointSchema)` to create a new message.
  */
 export const ChartPointSchema: GenMessage<ChartPoint> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 9);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 10);
 
 /**
  * EdgeEvidence is an edge along which the fault propagated.
@@ -677,7 +730,7 @@ export type EdgeEvidence = Message<"triflow.diagnosis.v1.EdgeEvidence"> & {
  * Use `create(EdgeEvidenceSchema)` to create a new message.
  */
 export const EdgeEvidenceSchema: GenMessage<EdgeEvidence> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 10);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 11);
 
 /**
  * TraceEvidence is a trace that shows the fault.
@@ -698,7 +751,7 @@ export type TraceEvidence = Message<"triflow.diagnosis.v1.TraceEvidence"> & {
  * Use `create(TraceEvidenceSchema)` to create a new message.
  */
 export const TraceEvidenceSchema: GenMessage<TraceEvidence> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 11);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 12);
 
 /**
  * LogTemplateEvidence is a template that is new or more frequent.
@@ -724,7 +777,7 @@ export type LogTemplateEvidence = Message<"triflow.diagnosis.v1.LogTemplateEvide
  * Use `create(LogTemplateEvidenceSchema)` to create a new message.
  */
 export const LogTemplateEvidenceSchema: GenMessage<LogTemplateEvidence> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 12);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 13);
 
 /**
  * ListIncidentsRequest contains optional filters.
@@ -766,7 +819,7 @@ export type ListIncidentsRequest = Message<"triflow.diagnosis.v1.ListIncidentsRe
  * Use `create(ListIncidentsRequestSchema)` to create a new message.
  */
 export const ListIncidentsRequestSchema: GenMessage<ListIncidentsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 13);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 14);
 
 /**
  * ListIncidentsResponse is a page of incidents, without anomalies, evidence, why-chains, rejected
@@ -803,7 +856,7 @@ export type ListIncidentsResponse = Message<"triflow.diagnosis.v1.ListIncidentsR
  * Use `create(ListIncidentsResponseSchema)` to create a new message.
  */
 export const ListIncidentsResponseSchema: GenMessage<ListIncidentsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 14);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 15);
 
 /**
  * GetIncidentRequest identifies an incident.
@@ -822,7 +875,7 @@ export type GetIncidentRequest = Message<"triflow.diagnosis.v1.GetIncidentReques
  * Use `create(GetIncidentRequestSchema)` to create a new message.
  */
 export const GetIncidentRequestSchema: GenMessage<GetIncidentRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 15);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 16);
 
 /**
  * GetIncidentResponse contains the incident.
@@ -841,7 +894,7 @@ export type GetIncidentResponse = Message<"triflow.diagnosis.v1.GetIncidentRespo
  * Use `create(GetIncidentResponseSchema)` to create a new message.
  */
 export const GetIncidentResponseSchema: GenMessage<GetIncidentResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 16);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 17);
 
 /**
  * DiagnoseRequest selects what to explain.
@@ -875,7 +928,7 @@ export type DiagnoseRequest = Message<"triflow.diagnosis.v1.DiagnoseRequest"> & 
  * Use `create(DiagnoseRequestSchema)` to create a new message.
  */
 export const DiagnoseRequestSchema: GenMessage<DiagnoseRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 17);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 18);
 
 /**
  * DiagnoseResponse contains diagnoses in the form of incidents without an ID, state, severity,
@@ -904,7 +957,7 @@ export type DiagnoseResponse = Message<"triflow.diagnosis.v1.DiagnoseResponse"> 
  * Use `create(DiagnoseResponseSchema)` to create a new message.
  */
 export const DiagnoseResponseSchema: GenMessage<DiagnoseResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 18);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 19);
 
 /**
  * SubmitFeedbackRequest states the true cause. With only an ID, it confirms the first cause.
@@ -952,7 +1005,7 @@ export type SubmitFeedbackRequest = Message<"triflow.diagnosis.v1.SubmitFeedback
  * Use `create(SubmitFeedbackRequestSchema)` to create a new message.
  */
 export const SubmitFeedbackRequestSchema: GenMessage<SubmitFeedbackRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 19);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 20);
 
 /**
  * SubmitFeedbackResponse contains the incident with its feedback.
@@ -971,7 +1024,266 @@ export type SubmitFeedbackResponse = Message<"triflow.diagnosis.v1.SubmitFeedbac
  * Use `create(SubmitFeedbackResponseSchema)` to create a new message.
  */
 export const SubmitFeedbackResponseSchema: GenMessage<SubmitFeedbackResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 20);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 21);
+
+/**
+ * AcknowledgeIncidentRequest identifies an incident.
+ *
+ * @generated from message triflow.diagnosis.v1.AcknowledgeIncidentRequest
+ */
+export type AcknowledgeIncidentRequest = Message<"triflow.diagnosis.v1.AcknowledgeIncidentRequest"> & {
+  /**
+   * @generated from field: string id = 1;
+   */
+  id: string;
+
+  /**
+   * At most 1,024 bytes.
+   *
+   * @generated from field: string comment = 2;
+   */
+  comment: string;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.AcknowledgeIncidentRequest.
+ * Use `create(AcknowledgeIncidentRequestSchema)` to create a new message.
+ */
+export const AcknowledgeIncidentRequestSchema: GenMessage<AcknowledgeIncidentRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 22);
+
+/**
+ * AcknowledgeIncidentResponse contains the incident.
+ *
+ * @generated from message triflow.diagnosis.v1.AcknowledgeIncidentResponse
+ */
+export type AcknowledgeIncidentResponse = Message<"triflow.diagnosis.v1.AcknowledgeIncidentResponse"> & {
+  /**
+   * @generated from field: triflow.diagnosis.v1.Incident incident = 1;
+   */
+  incident?: Incident | undefined;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.AcknowledgeIncidentResponse.
+ * Use `create(AcknowledgeIncidentResponseSchema)` to create a new message.
+ */
+export const AcknowledgeIncidentResponseSchema: GenMessage<AcknowledgeIncidentResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 23);
+
+/**
+ * ResolveIncidentRequest identifies an incident.
+ *
+ * @generated from message triflow.diagnosis.v1.ResolveIncidentRequest
+ */
+export type ResolveIncidentRequest = Message<"triflow.diagnosis.v1.ResolveIncidentRequest"> & {
+  /**
+   * @generated from field: string id = 1;
+   */
+  id: string;
+
+  /**
+   * At most 1,024 bytes.
+   *
+   * @generated from field: string comment = 2;
+   */
+  comment: string;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.ResolveIncidentRequest.
+ * Use `create(ResolveIncidentRequestSchema)` to create a new message.
+ */
+export const ResolveIncidentRequestSchema: GenMessage<ResolveIncidentRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 24);
+
+/**
+ * ResolveIncidentResponse contains the incident.
+ *
+ * @generated from message triflow.diagnosis.v1.ResolveIncidentResponse
+ */
+export type ResolveIncidentResponse = Message<"triflow.diagnosis.v1.ResolveIncidentResponse"> & {
+  /**
+   * @generated from field: triflow.diagnosis.v1.Incident incident = 1;
+   */
+  incident?: Incident | undefined;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.ResolveIncidentResponse.
+ * Use `create(ResolveIncidentResponseSchema)` to create a new message.
+ */
+export const ResolveIncidentResponseSchema: GenMessage<ResolveIncidentResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 25);
+
+/**
+ * RecoverySignal is a signal that was abnormal in an incident.
+ *
+ * @generated from message triflow.diagnosis.v1.RecoverySignal
+ */
+export type RecoverySignal = Message<"triflow.diagnosis.v1.RecoverySignal"> & {
+  /**
+   * Title and unit are as in Chart.
+   *
+   * @generated from field: string title = 1;
+   */
+  title: string;
+
+  /**
+   * @generated from field: string unit = 2;
+   */
+  unit: string;
+
+  /**
+   * Typical values before the incident, during it, and in the checked period if it has data.
+   *
+   * @generated from field: double baseline = 3;
+   */
+  baseline: number;
+
+  /**
+   * @generated from field: double during = 4;
+   */
+  during: number;
+
+  /**
+   * @generated from field: optional double current = 5;
+   */
+  current?: number | undefined;
+
+  /**
+   * @generated from field: triflow.diagnosis.v1.Recovery recovery = 6;
+   */
+  recovery: Recovery;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.RecoverySignal.
+ * Use `create(RecoverySignalSchema)` to create a new message.
+ */
+export const RecoverySignalSchema: GenMessage<RecoverySignal> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 26);
+
+/**
+ * CheckRecoveryRequest selects the latest stable_for of telemetry, none of it before start_time.
+ *
+ * @generated from message triflow.diagnosis.v1.CheckRecoveryRequest
+ */
+export type CheckRecoveryRequest = Message<"triflow.diagnosis.v1.CheckRecoveryRequest"> & {
+  /**
+   * @generated from field: string incident_id = 1;
+   */
+  incidentId: string;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp start_time = 2;
+   */
+  startTime?: Timestamp | undefined;
+
+  /**
+   * @generated from field: google.protobuf.Duration stable_for = 3;
+   */
+  stableFor?: Duration | undefined;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.CheckRecoveryRequest.
+ * Use `create(CheckRecoveryRequestSchema)` to create a new message.
+ */
+export const CheckRecoveryRequestSchema: GenMessage<CheckRecoveryRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 27);
+
+/**
+ * CheckRecoveryResponse has the overall result and that of each signal.
+ *
+ * @generated from message triflow.diagnosis.v1.CheckRecoveryResponse
+ */
+export type CheckRecoveryResponse = Message<"triflow.diagnosis.v1.CheckRecoveryResponse"> & {
+  /**
+   * @generated from field: triflow.diagnosis.v1.Recovery recovery = 1;
+   */
+  recovery: Recovery;
+
+  /**
+   * @generated from field: string reason = 2;
+   */
+  reason: string;
+
+  /**
+   * @generated from field: repeated triflow.diagnosis.v1.RecoverySignal signals = 3;
+   */
+  signals: RecoverySignal[];
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.CheckRecoveryResponse.
+ * Use `create(CheckRecoveryResponseSchema)` to create a new message.
+ */
+export const CheckRecoveryResponseSchema: GenMessage<CheckRecoveryResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 28);
+
+/**
+ * ReportOutcomeRequest describes a remediation with a conclusive result.
+ *
+ * @generated from message triflow.diagnosis.v1.ReportOutcomeRequest
+ */
+export type ReportOutcomeRequest = Message<"triflow.diagnosis.v1.ReportOutcomeRequest"> & {
+  /**
+   * @generated from field: string incident_id = 1;
+   */
+  incidentId: string;
+
+  /**
+   * @generated from field: string remediation_id = 2;
+   */
+  remediationId: string;
+
+  /**
+   * The cause that the remediation addressed.
+   *
+   * @generated from field: string service_id = 3;
+   */
+  serviceId: string;
+
+  /**
+   * @generated from field: string fault_type = 4;
+   */
+  faultType: string;
+
+  /**
+   * @generated from field: bool recovered = 5;
+   */
+  recovered: boolean;
+
+  /**
+   * Title of the plan, for the timeline.
+   *
+   * @generated from field: string title = 6;
+   */
+  title: string;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.ReportOutcomeRequest.
+ * Use `create(ReportOutcomeRequestSchema)` to create a new message.
+ */
+export const ReportOutcomeRequestSchema: GenMessage<ReportOutcomeRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 29);
+
+/**
+ * ReportOutcomeResponse has no fields.
+ *
+ * @generated from message triflow.diagnosis.v1.ReportOutcomeResponse
+ */
+export type ReportOutcomeResponse = Message<"triflow.diagnosis.v1.ReportOutcomeResponse"> & {
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.ReportOutcomeResponse.
+ * Use `create(ReportOutcomeResponseSchema)` to create a new message.
+ */
+export const ReportOutcomeResponseSchema: GenMessage<ReportOutcomeResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 30);
 
 /**
  * Change is an event that may explain an incident.
@@ -1048,7 +1360,7 @@ export type Change = Message<"triflow.diagnosis.v1.Change"> & {
  * Use `create(ChangeSchema)` to create a new message.
  */
 export const ChangeSchema: GenMessage<Change> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 21);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 31);
 
 /**
  * ReportChangeRequest describes a change. Each string is limited to 1,024 bytes.
@@ -1102,7 +1414,7 @@ export type ReportChangeRequest = Message<"triflow.diagnosis.v1.ReportChangeRequ
  * Use `create(ReportChangeRequestSchema)` to create a new message.
  */
 export const ReportChangeRequestSchema: GenMessage<ReportChangeRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 22);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 32);
 
 /**
  * ReportChangeResponse contains the stored change.
@@ -1121,7 +1433,7 @@ export type ReportChangeResponse = Message<"triflow.diagnosis.v1.ReportChangeRes
  * Use `create(ReportChangeResponseSchema)` to create a new message.
  */
 export const ReportChangeResponseSchema: GenMessage<ReportChangeResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 23);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 33);
 
 /**
  * ListChangesRequest contains optional filters.
@@ -1156,7 +1468,7 @@ export type ListChangesRequest = Message<"triflow.diagnosis.v1.ListChangesReques
  * Use `create(ListChangesRequestSchema)` to create a new message.
  */
 export const ListChangesRequestSchema: GenMessage<ListChangesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 24);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 34);
 
 /**
  * ListChangesResponse is a page of changes.
@@ -1184,7 +1496,7 @@ export type ListChangesResponse = Message<"triflow.diagnosis.v1.ListChangesRespo
  * Use `create(ListChangesResponseSchema)` to create a new message.
  */
 export const ListChangesResponseSchema: GenMessage<ListChangesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 25);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 35);
 
 /**
  * ServiceState is a service with its health.
@@ -1238,7 +1550,7 @@ export type ServiceState = Message<"triflow.diagnosis.v1.ServiceState"> & {
  * Use `create(ServiceStateSchema)` to create a new message.
  */
 export const ServiceStateSchema: GenMessage<ServiceState> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 26);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 36);
 
 /**
  * StatePosterior has the probability of each HealthState. They sum to 1.
@@ -1272,7 +1584,7 @@ export type StatePosterior = Message<"triflow.diagnosis.v1.StatePosterior"> & {
  * Use `create(StatePosteriorSchema)` to create a new message.
  */
 export const StatePosteriorSchema: GenMessage<StatePosterior> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 27);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 37);
 
 /**
  * ListServiceStatesRequest has no fields.
@@ -1287,7 +1599,7 @@ export type ListServiceStatesRequest = Message<"triflow.diagnosis.v1.ListService
  * Use `create(ListServiceStatesRequestSchema)` to create a new message.
  */
 export const ListServiceStatesRequestSchema: GenMessage<ListServiceStatesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 28);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 38);
 
 /**
  * ListServiceStatesResponse lists states by service.
@@ -1308,7 +1620,7 @@ export type ListServiceStatesResponse = Message<"triflow.diagnosis.v1.ListServic
  * Use `create(ListServiceStatesResponseSchema)` to create a new message.
  */
 export const ListServiceStatesResponseSchema: GenMessage<ListServiceStatesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 29);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 39);
 
 /**
  * ListTenantsRequest has no fields.
@@ -1323,7 +1635,7 @@ export type ListTenantsRequest = Message<"triflow.diagnosis.v1.ListTenantsReques
  * Use `create(ListTenantsRequestSchema)` to create a new message.
  */
 export const ListTenantsRequestSchema: GenMessage<ListTenantsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 30);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 40);
 
 /**
  * ListTenantsResponse lists tenants in sorted order.
@@ -1342,7 +1654,7 @@ export type ListTenantsResponse = Message<"triflow.diagnosis.v1.ListTenantsRespo
  * Use `create(ListTenantsResponseSchema)` to create a new message.
  */
 export const ListTenantsResponseSchema: GenMessage<ListTenantsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_diagnosis_v1_diagnosis, 31);
+  messageDesc(file_triflow_diagnosis_v1_diagnosis, 41);
 
 /**
  * IncidentState indicates whether an incident is ongoing.
@@ -1655,6 +1967,18 @@ export enum TimelineEventKind {
    * @generated from enum value: TIMELINE_EVENT_KIND_FEEDBACK = 6;
    */
   FEEDBACK = 6,
+
+  /**
+   * @generated from enum value: TIMELINE_EVENT_KIND_ACKNOWLEDGED = 7;
+   */
+  ACKNOWLEDGED = 7,
+
+  /**
+   * The outcome of a remediation.
+   *
+   * @generated from enum value: TIMELINE_EVENT_KIND_REMEDIATION = 8;
+   */
+  REMEDIATION = 8,
 }
 
 /**
@@ -1662,6 +1986,45 @@ export enum TimelineEventKind {
  */
 export const TimelineEventKindSchema: GenEnum<TimelineEventKind> = /*@__PURE__*/
   enumDesc(file_triflow_diagnosis_v1_diagnosis, 4);
+
+/**
+ * Recovery is the state of an incident's signals.
+ *
+ * @generated from enum triflow.diagnosis.v1.Recovery
+ */
+export enum Recovery {
+  /**
+   * @generated from enum value: RECOVERY_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * Normal throughout the period, with enough traffic to show the fault.
+   *
+   * @generated from enum value: RECOVERY_RECOVERED = 1;
+   */
+  RECOVERED = 1,
+
+  /**
+   * Abnormal in the latest data.
+   *
+   * @generated from enum value: RECOVERY_NOT_RECOVERED = 2;
+   */
+  NOT_RECOVERED = 2,
+
+  /**
+   * Too little traffic or telemetry, or not yet normal for the whole period.
+   *
+   * @generated from enum value: RECOVERY_UNKNOWN = 3;
+   */
+  UNKNOWN = 3,
+}
+
+/**
+ * Describes the enum triflow.diagnosis.v1.Recovery.
+ */
+export const RecoverySchema: GenEnum<Recovery> = /*@__PURE__*/
+  enumDesc(file_triflow_diagnosis_v1_diagnosis, 5);
 
 /**
  * ChangeKind is the type of a change.
@@ -1713,7 +2076,7 @@ export enum ChangeKind {
  * Describes the enum triflow.diagnosis.v1.ChangeKind.
  */
 export const ChangeKindSchema: GenEnum<ChangeKind> = /*@__PURE__*/
-  enumDesc(file_triflow_diagnosis_v1_diagnosis, 5);
+  enumDesc(file_triflow_diagnosis_v1_diagnosis, 6);
 
 /**
  * HealthState is the health of a service.
@@ -1753,7 +2116,7 @@ export enum HealthState {
  * Describes the enum triflow.diagnosis.v1.HealthState.
  */
 export const HealthStateSchema: GenEnum<HealthState> = /*@__PURE__*/
-  enumDesc(file_triflow_diagnosis_v1_diagnosis, 6);
+  enumDesc(file_triflow_diagnosis_v1_diagnosis, 7);
 
 /**
  * DiagnosisService finds incidents and ranks their causes. All methods except ListTenants
@@ -1803,6 +2166,50 @@ export const DiagnosisService: GenService<{
     methodKind: "unary";
     input: typeof SubmitFeedbackRequestSchema;
     output: typeof SubmitFeedbackResponseSchema;
+  },
+  /**
+   * AcknowledgeIncident records that the caller is handling an open incident. It is idempotent.
+   * Errors: INVALID_ARGUMENT; NOT_FOUND; FAILED_PRECONDITION if the incident is resolved.
+   *
+   * @generated from rpc triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident
+   */
+  acknowledgeIncident: {
+    methodKind: "unary";
+    input: typeof AcknowledgeIncidentRequestSchema;
+    output: typeof AcknowledgeIncidentResponseSchema;
+  },
+  /**
+   * ResolveIncident resolves an incident manually. Its continuing symptoms do not reopen it. It is
+   * idempotent. Errors: INVALID_ARGUMENT; NOT_FOUND.
+   *
+   * @generated from rpc triflow.diagnosis.v1.DiagnosisService.ResolveIncident
+   */
+  resolveIncident: {
+    methodKind: "unary";
+    input: typeof ResolveIncidentRequestSchema;
+    output: typeof ResolveIncidentResponseSchema;
+  },
+  /**
+   * CheckRecovery compares the latest values of an incident's signals with their baseline. It is not
+   * exposed by the gateway. Errors: INVALID_ARGUMENT; NOT_FOUND; UNAVAILABLE.
+   *
+   * @generated from rpc triflow.diagnosis.v1.DiagnosisService.CheckRecovery
+   */
+  checkRecovery: {
+    methodKind: "unary";
+    input: typeof CheckRecoveryRequestSchema;
+    output: typeof CheckRecoveryResponseSchema;
+  },
+  /**
+   * ReportOutcome records whether a remediation helped, which updates the priors of later diagnoses.
+   * It is idempotent and is not exposed by the gateway. Errors: INVALID_ARGUMENT; NOT_FOUND.
+   *
+   * @generated from rpc triflow.diagnosis.v1.DiagnosisService.ReportOutcome
+   */
+  reportOutcome: {
+    methodKind: "unary";
+    input: typeof ReportOutcomeRequestSchema;
+    output: typeof ReportOutcomeResponseSchema;
   },
   /**
    * ReportChange records a deploy, configuration change or feature flag change as evidence. It is

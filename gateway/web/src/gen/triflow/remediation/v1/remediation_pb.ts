@@ -2,15 +2,15 @@
 // @generated from file triflow/remediation/v1/remediation.proto (package triflow.remediation.v1, syntax proto3)
 /* eslint-disable */
 
-// Package triflow.remediation.v1 proposes remediation plans for incidents and executes approved
-// plans.
+// Package triflow.remediation.v1 sends notifications for incidents, and plans, executes, verifies
+// and undoes their remediation.
 
 import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import { file_google_api_annotations } from "../../../google/api/annotations_pb";
-import type { Timestamp } from "@bufbuild/protobuf/wkt";
-import { file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
-import type { CauseKind } from "../../diagnosis/v1/diagnosis_pb";
+import type { Duration, Timestamp } from "@bufbuild/protobuf/wkt";
+import { file_google_protobuf_duration, file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
+import type { CauseKind, RecoverySignal } from "../../diagnosis/v1/diagnosis_pb";
 import { file_triflow_diagnosis_v1_diagnosis } from "../../diagnosis/v1/diagnosis_pb";
 import type { Message } from "@bufbuild/protobuf";
 
@@ -18,7 +18,123 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/remediation/v1/remediation.proto.
  */
 export const file_triflow_remediation_v1_remediation: GenFile = /*@__PURE__*/
-  fileDesc("Cih0cmlmbG93L3JlbWVkaWF0aW9uL3YxL3JlbWVkaWF0aW9uLnByb3RvEhZ0cmlmbG93LnJlbWVkaWF0aW9uLnYxIvQBCgRTdGVwEjAKBGtpbmQYASABKA4yIi50cmlmbG93LnJlbWVkaWF0aW9uLnYxLkFjdGlvbktpbmQSQAoKcGFyYW1ldGVycxgCIAMoCzIsLnRyaWZsb3cucmVtZWRpYXRpb24udjEuU3RlcC5QYXJhbWV0ZXJzRW50cnkSDwoHZHJ5X3J1bhgDIAEoCRIVCg1kcnlfcnVuX2Vycm9yGAQgASgJEg4KBnJlc3VsdBgFIAEoCRINCgVlcnJvchgGIAEoCRoxCg9QYXJhbWV0ZXJzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASLeAwoLUmVtZWRpYXRpb24SCgoCaWQYASABKAkSEwoLaW5jaWRlbnRfaWQYAiABKAkSEAoIcGxheWJvb2sYAyABKAkSDwoHc2VydmljZRgEIAEoCRIzCgpjYXVzZV9raW5kGAUgASgOMh8udHJpZmxvdy5kaWFnbm9zaXMudjEuQ2F1c2VLaW5kEhIKCmNvbmZpZGVuY2UYBiABKAESNwoFc3RhdGUYByABKA4yKC50cmlmbG93LnJlbWVkaWF0aW9uLnYxLlJlbWVkaWF0aW9uU3RhdGUSKwoFc3RlcHMYCCADKAsyHC50cmlmbG93LnJlbWVkaWF0aW9uLnYxLlN0ZXASEQoJcGxhbl9oYXNoGAkgASgJEhIKCmRlY2lkZWRfYnkYCiABKAkSLwoLY3JlYXRlX3RpbWUYCyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi8KC2V4cGlyZV90aW1lGAwgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIvCgt1cGRhdGVfdGltZRgNIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEgoKc2VydmljZV9pZBgOIAEoCRIOCgZ0ZW5hbnQYDyABKAkirAEKCkF1ZGl0RW50cnkSEAoIc2VxdWVuY2UYASABKAQSKAoEdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASFgoOcmVtZWRpYXRpb25faWQYAyABKAkSDQoFZXZlbnQYBCABKAkSDQoFYWN0b3IYBSABKAkSDgoGZGV0YWlsGAYgASgJEgwKBGhhc2gYByABKAkSDgoGdGVuYW50GAggASgJIo4BChdMaXN0UmVtZWRpYXRpb25zUmVxdWVzdBITCgtpbmNpZGVudF9pZBgBIAEoCRI3CgVzdGF0ZRgCIAEoDjIoLnRyaWZsb3cucmVtZWRpYXRpb24udjEuUmVtZWRpYXRpb25TdGF0ZRIRCglwYWdlX3NpemUYAyABKAUSEgoKcGFnZV90b2tlbhgEIAEoCSJuChhMaXN0UmVtZWRpYXRpb25zUmVzcG9uc2USOQoMcmVtZWRpYXRpb25zGAEgAygLMiMudHJpZmxvdy5yZW1lZGlhdGlvbi52MS5SZW1lZGlhdGlvbhIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiIwoVR2V0UmVtZWRpYXRpb25SZXF1ZXN0EgoKAmlkGAEgASgJIoUBChZHZXRSZW1lZGlhdGlvblJlc3BvbnNlEjgKC3JlbWVkaWF0aW9uGAEgASgLMiMudHJpZmxvdy5yZW1lZGlhdGlvbi52MS5SZW1lZGlhdGlvbhIxCgVhdWRpdBgCIAMoCzIiLnRyaWZsb3cucmVtZWRpYXRpb24udjEuQXVkaXRFbnRyeSJMChlBcHByb3ZlUmVtZWRpYXRpb25SZXF1ZXN0EgoKAmlkGAEgASgJEhEKCXBsYW5faGFzaBgCIAEoCRIQCghhcHByb3ZlchgDIAEoCSJWChpBcHByb3ZlUmVtZWRpYXRpb25SZXNwb25zZRI4CgtyZW1lZGlhdGlvbhgBIAEoCzIjLnRyaWZsb3cucmVtZWRpYXRpb24udjEuUmVtZWRpYXRpb24iSAoYUmVqZWN0UmVtZWRpYXRpb25SZXF1ZXN0EgoKAmlkGAEgASgJEhAKCGFwcHJvdmVyGAIgASgJEg4KBnJlYXNvbhgDIAEoCSJVChlSZWplY3RSZW1lZGlhdGlvblJlc3BvbnNlEjgKC3JlbWVkaWF0aW9uGAEgASgLMiMudHJpZmxvdy5yZW1lZGlhdGlvbi52MS5SZW1lZGlhdGlvbiqSAgoQUmVtZWRpYXRpb25TdGF0ZRIhCh1SRU1FRElBVElPTl9TVEFURV9VTlNQRUNJRklFRBAAEh4KGlJFTUVESUFUSU9OX1NUQVRFX1BST1BPU0VEEAESHgoaUkVNRURJQVRJT05fU1RBVEVfQVBQUk9WRUQQAhIdChlSRU1FRElBVElPTl9TVEFURV9SVU5OSU5HEAMSHwobUkVNRURJQVRJT05fU1RBVEVfU1VDQ0VFREVEEAQSHAoYUkVNRURJQVRJT05fU1RBVEVfRkFJTEVEEAUSHgoaUkVNRURJQVRJT05fU1RBVEVfUkVKRUNURUQQBhIdChlSRU1FRElBVElPTl9TVEFURV9FWFBJUkVEEAcqYgoKQWN0aW9uS2luZBIbChdBQ1RJT05fS0lORF9VTlNQRUNJRklFRBAAEhcKE0FDVElPTl9LSU5EX1dFQkhPT0sQARIeChpBQ1RJT05fS0lORF9TQU1QTElOR19CT09TVBACMpMFChJSZW1lZGlhdGlvblNlcnZpY2USkwEKEExpc3RSZW1lZGlhdGlvbnMSLy50cmlmbG93LnJlbWVkaWF0aW9uLnYxLkxpc3RSZW1lZGlhdGlvbnNSZXF1ZXN0GjAudHJpZmxvdy5yZW1lZGlhdGlvbi52MS5MaXN0UmVtZWRpYXRpb25zUmVzcG9uc2UiHILT5JMCFhIUL2FwaS92MS9yZW1lZGlhdGlvbnMSkgEKDkdldFJlbWVkaWF0aW9uEi0udHJpZmxvdy5yZW1lZGlhdGlvbi52MS5HZXRSZW1lZGlhdGlvblJlcXVlc3QaLi50cmlmbG93LnJlbWVkaWF0aW9uLnYxLkdldFJlbWVkaWF0aW9uUmVzcG9uc2UiIYLT5JMCGxIZL2FwaS92MS9yZW1lZGlhdGlvbnMve2lkfRKpAQoSQXBwcm92ZVJlbWVkaWF0aW9uEjEudHJpZmxvdy5yZW1lZGlhdGlvbi52MS5BcHByb3ZlUmVtZWRpYXRpb25SZXF1ZXN0GjIudHJpZmxvdy5yZW1lZGlhdGlvbi52MS5BcHByb3ZlUmVtZWRpYXRpb25SZXNwb25zZSIsgtPkkwImOgEqIiEvYXBpL3YxL3JlbWVkaWF0aW9ucy97aWR9OmFwcHJvdmUSpQEKEVJlamVjdFJlbWVkaWF0aW9uEjAudHJpZmxvdy5yZW1lZGlhdGlvbi52MS5SZWplY3RSZW1lZGlhdGlvblJlcXVlc3QaMS50cmlmbG93LnJlbWVkaWF0aW9uLnYxLlJlamVjdFJlbWVkaWF0aW9uUmVzcG9uc2UiK4LT5JMCJToBKiIgL2FwaS92MS9yZW1lZGlhdGlvbnMve2lkfTpyZWplY3RC8wEKGmNvbS50cmlmbG93LnJlbWVkaWF0aW9uLnYxQhBSZW1lZGlhdGlvblByb3RvUAFaSWdpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L3JlbWVkaWF0aW9uL3YxO3JlbWVkaWF0aW9udjGiAgNUUliqAhZUcmlmbG93LlJlbWVkaWF0aW9uLlYxygIWVHJpZmxvd1xSZW1lZGlhdGlvblxWMeICIlRyaWZsb3dcUmVtZWRpYXRpb25cVjFcR1BCTWV0YWRhdGHqAhhUcmlmbG93OjpSZW1lZGlhdGlvbjo6VjFiBnByb3RvMw", [file_google_api_annotations, file_google_protobuf_timestamp, file_triflow_diagnosis_v1_diagnosis]);
+  fileDesc("Cih0cmlmbG93L3JlbWVkaWF0aW9uL3YxL3JlbWVkaWF0aW9uLnByb3RvEhZ0cmlmbG93LnJlbWVkaWF0aW9uLnYxIkYKBlRhcmdldBIMCgRraW5kGAEgASgJEhEKCW5hbWVzcGFjZRgCIAEoCRIMCgRuYW1lGAMgASgJEg0KBWxlYXNlGAQgASgJIjoKC0ZpZWxkQ2hhbmdlEgwKBHBhdGgYASABKAkSDgoGYmVmb3JlGAIgASgJEg0KBWFmdGVyGAMgASgJIqIBCgtCbGFzdFJhZGl1cxIZChFhZmZlY3RlZF9yZXBsaWNhcxgBIAEoBRIWCg50b3RhbF9yZXBsaWNhcxgCIAEoBRIWCg5yZWFkeV9yZXBsaWNhcxgDIAEoBRIaChJtaW5fcmVhZHlfcmVwbGljYXMYBCABKAUSGgoNdHJhZmZpY19zaGFyZRgFIAEoAUgAiAEBQhAKDl90cmFmZmljX3NoYXJlIogECgRTdGVwEjAKBGtpbmQYASABKA4yIi50cmlmbG93LnJlbWVkaWF0aW9uLnYxLkFjdGlvbktpbmQSQAoKcGFyYW1ldGVycxgCIAMoCzIsLnRyaWZsb3cucmVtZWRpYXRpb24udjEuU3RlcC5QYXJhbWV0ZXJzRW50cnkSDwoHZHJ5X3J1bhgDIAEoCRIVCg1kcnlfcnVuX2Vycm9yGAQgASgJEg4KBnJlc3VsdBgFIAEoCRINCgVlcnJvchgGIAEoCRIwCgVzdGF0ZRgHIAEoDjIhLnRyaWZsb3cucmVtZWRpYXRpb24udjEuU3RlcFN0YXRlEi4KBnRhcmdldBgIIAEoCzIeLnRyaWZsb3cucmVtZWRpYXRpb24udjEuVGFyZ2V0EjEKBGRpZmYYCSADKAsyIy50cmlmbG93LnJlbWVkaWF0aW9uLnYxLkZpZWxkQ2hhbmdlEjkKDGJsYXN0X3JhZGl1cxgKIAEoCzIjLnRyaWZsb3cucmVtZWRpYXRpb24udjEuQmxhc3RSYWRpdXMSEAoIdW5kb2FibGUYCyABKAgSDAoEdW5kbxgMIAEoCRIQCgh3YXJuaW5ncxgNIAMoCRIQCghzbmFwc2hvdBgOIAEoDBoxCg9QYXJhbWV0ZXJzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASLlAQoMVmVyaWZpY2F0aW9uEhMKC2Rlc2NyaXB0aW9uGAEgASgJEi0KCnN0YWJsZV9mb3IYAiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SKgoHdGltZW91dBgDIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIuCgpzdGFydF90aW1lGAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBI1CgdzaWduYWxzGAUgAygLMiQudHJpZmxvdy5kaWFnbm9zaXMudjEuUmVjb3ZlcnlTaWduYWwiOwoLR3VhcmRSZXN1bHQSDAoEbmFtZRgBIAEoCRIOCgZwYXNzZWQYAiABKAgSDgoGZGV0YWlsGAMgASgJIpAGCgtSZW1lZGlhdGlvbhIKCgJpZBgBIAEoCRITCgtpbmNpZGVudF9pZBgCIAEoCRIQCghwbGF5Ym9vaxgDIAEoCRIPCgdzZXJ2aWNlGAQgASgJEjMKCmNhdXNlX2tpbmQYBSABKA4yHy50cmlmbG93LmRpYWdub3Npcy52MS5DYXVzZUtpbmQSEgoKY29uZmlkZW5jZRgGIAEoARI3CgVzdGF0ZRgHIAEoDjIoLnRyaWZsb3cucmVtZWRpYXRpb24udjEuUmVtZWRpYXRpb25TdGF0ZRIrCgVzdGVwcxgIIAMoCzIcLnRyaWZsb3cucmVtZWRpYXRpb24udjEuU3RlcBIRCglwbGFuX2hhc2gYCSABKAkSEgoKZGVjaWRlZF9ieRgKIAEoCRIvCgtjcmVhdGVfdGltZRgLIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLwoLZXhwaXJlX3RpbWUYDCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEi8KC3VwZGF0ZV90aW1lGA0gASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBISCgpzZXJ2aWNlX2lkGA4gASgJEg4KBnRlbmFudBgPIAEoCRINCgV0aXRsZRgQIAEoCRIqCgRtb2RlGBEgASgOMhwudHJpZmxvdy5yZW1lZGlhdGlvbi52MS5Nb2RlEg4KBnJlYXNvbhgSIAEoCRI6Cgx2ZXJpZmljYXRpb24YEyABKAsyJC50cmlmbG93LnJlbWVkaWF0aW9uLnYxLlZlcmlmaWNhdGlvbhIzCgZndWFyZHMYFCADKAsyIy50cmlmbG93LnJlbWVkaWF0aW9uLnYxLkd1YXJkUmVzdWx0EhIKCmZhdWx0X3R5cGUYFSABKAkSDwoHdmVyc2lvbhgWIAEoCRIRCglpbnN0YW5jZXMYFyADKAkSDAoEbm9kZRgYIAEoCRIuCgpzdGFydF90aW1lGBkgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCLWAQoKQXVkaXRFbnRyeRIQCghzZXF1ZW5jZRgBIAEoBBIoCgR0aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIWCg5yZW1lZGlhdGlvbl9pZBgDIAEoCRINCgVldmVudBgEIAEoCRINCgVhY3RvchgFIAEoCRIOCgZkZXRhaWwYBiABKAkSDAoEaGFzaBgHIAEoCRIOCgZ0ZW5hbnQYCCABKAkSFQoNcHJldmlvdXNfaGFzaBgJIAEoCRIRCglwbGFuX2hhc2gYCiABKAkijgEKF0xpc3RSZW1lZGlhdGlvbnNSZXF1ZXN0EhMKC2luY2lkZW50X2lkGAEgASgJEjcKBXN0YXRlGAIgASgOMigudHJpZmxvdy5yZW1lZGlhdGlvbi52MS5SZW1lZGlhdGlvblN0YXRlEhEKCXBhZ2Vfc2l6ZRgDIAEoBRISCgpwYWdlX3Rva2VuGAQgASgJIoYBChhMaXN0UmVtZWRpYXRpb25zUmVzcG9uc2USOQoMcmVtZWRpYXRpb25zGAEgAygLMiMudHJpZmxvdy5yZW1lZGlhdGlvbi52MS5SZW1lZGlhdGlvbhIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkSFgoObm9fcGxhbl9yZWFzb24YAyABKAkiIwoVR2V0UmVtZWRpYXRpb25SZXF1ZXN0EgoKAmlkGAEgASgJIoUBChZHZXRSZW1lZGlhdGlvblJlc3BvbnNlEjgKC3JlbWVkaWF0aW9uGAEgASgLMiMudHJpZmxvdy5yZW1lZGlhdGlvbi52MS5SZW1lZGlhdGlvbhIxCgVhdWRpdBgCIAMoCzIiLnRyaWZsb3cucmVtZWRpYXRpb24udjEuQXVkaXRFbnRyeSJMChlBcHByb3ZlUmVtZWRpYXRpb25SZXF1ZXN0EgoKAmlkGAEgASgJEhEKCXBsYW5faGFzaBgCIAEoCRIQCghhcHByb3ZlchgDIAEoCSJWChpBcHByb3ZlUmVtZWRpYXRpb25SZXNwb25zZRI4CgtyZW1lZGlhdGlvbhgBIAEoCzIjLnRyaWZsb3cucmVtZWRpYXRpb24udjEuUmVtZWRpYXRpb24iSAoYUmVqZWN0UmVtZWRpYXRpb25SZXF1ZXN0EgoKAmlkGAEgASgJEhAKCGFwcHJvdmVyGAIgASgJEg4KBnJlYXNvbhgDIAEoCSJVChlSZWplY3RSZW1lZGlhdGlvblJlc3BvbnNlEjgKC3JlbWVkaWF0aW9uGAEgASgLMiMudHJpZmxvdy5yZW1lZGlhdGlvbi52MS5SZW1lZGlhdGlvbiLmAQoIUGxheWJvb2sSDAoEbmFtZRgBIAEoCRITCgtkZXNjcmlwdGlvbhgCIAEoCRIqCgRtb2RlGAMgASgOMhwudHJpZmxvdy5yZW1lZGlhdGlvbi52MS5Nb2RlEg8KB2RlbW90ZWQYBCABKAgSEQoJcmVjb3ZlcmVkGAUgASgFEhUKDW5vdF9yZWNvdmVyZWQYBiABKAUSFAoMaW5jb25jbHVzaXZlGAcgASgFEg4KBmZhaWxlZBgIIAEoBRIZCgxzdWNjZXNzX3JhdGUYCSABKAFIAIgBAUIPCg1fc3VjY2Vzc19yYXRlIhYKFExpc3RQbGF5Ym9va3NSZXF1ZXN0IlsKFUxpc3RQbGF5Ym9va3NSZXNwb25zZRIzCglwbGF5Ym9va3MYASADKAsyIC50cmlmbG93LnJlbWVkaWF0aW9uLnYxLlBsYXlib29rEg0KBWVycm9yGAIgASgJIm0KClN0b3BTd2l0Y2gSDwoHc3RvcHBlZBgBIAEoCBIOCgZyZWFzb24YAiABKAkSDQoFYWN0b3IYAyABKAkSLwoLdXBkYXRlX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wIhYKFEdldFN0b3BTd2l0Y2hSZXF1ZXN0IlAKFUdldFN0b3BTd2l0Y2hSZXNwb25zZRI3CgtzdG9wX3N3aXRjaBgBIAEoCzIiLnRyaWZsb3cucmVtZWRpYXRpb24udjEuU3RvcFN3aXRjaCJLChdVcGRhdGVTdG9wU3dpdGNoUmVxdWVzdBIUCgdzdG9wcGVkGAEgASgISACIAQESDgoGcmVhc29uGAIgASgJQgoKCF9zdG9wcGVkIlMKGFVwZGF0ZVN0b3BTd2l0Y2hSZXNwb25zZRI3CgtzdG9wX3N3aXRjaBgBIAEoCzIiLnRyaWZsb3cucmVtZWRpYXRpb24udjEuU3RvcFN3aXRjaCJAChdMaXN0QXVkaXRFbnRyaWVzUmVxdWVzdBIRCglwYWdlX3NpemUYASABKAUSEgoKcGFnZV90b2tlbhgCIAEoCSKqAQoYTGlzdEF1ZGl0RW50cmllc1Jlc3BvbnNlEjMKB2VudHJpZXMYASADKAsyIi50cmlmbG93LnJlbWVkaWF0aW9uLnYxLkF1ZGl0RW50cnkSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJEhYKDmZpcnN0X3NlcXVlbmNlGAMgASgEEhUKDWxhc3Rfc2VxdWVuY2UYBCABKAQSEQoJbGFzdF9oYXNoGAUgASgJKvgDChBSZW1lZGlhdGlvblN0YXRlEiEKHVJFTUVESUFUSU9OX1NUQVRFX1VOU1BFQ0lGSUVEEAASHQoZUkVNRURJQVRJT05fU1RBVEVfUExBTk5FRBABEh4KGlJFTUVESUFUSU9OX1NUQVRFX0FQUFJPVkVEEAISHwobUkVNRURJQVRJT05fU1RBVEVfRVhFQ1VUSU5HEAMSHwobUkVNRURJQVRJT05fU1RBVEVfUkVDT1ZFUkVEEAQSHAoYUkVNRURJQVRJT05fU1RBVEVfRkFJTEVEEAUSHgoaUkVNRURJQVRJT05fU1RBVEVfUkVKRUNURUQQBhIdChlSRU1FRElBVElPTl9TVEFURV9FWFBJUkVEEAcSHwobUkVNRURJQVRJT05fU1RBVEVfVkVSSUZZSU5HEAgSHQoZUkVNRURJQVRJT05fU1RBVEVfVU5ET0lORxAJEiMKH1JFTUVESUFUSU9OX1NUQVRFX05PVF9SRUNPVkVSRUQQChIiCh5SRU1FRElBVElPTl9TVEFURV9JTkNPTkNMVVNJVkUQCxIaChZSRU1FRElBVElPTl9TVEFURV9WT0lEEAwSHQoZUkVNRURJQVRJT05fU1RBVEVfUkVGVVNFRBANEh8KG1JFTUVESUFUSU9OX1NUQVRFX0NPTVBMRVRFRBAOKlcKBE1vZGUSFAoQTU9ERV9VTlNQRUNJRklFRBAAEhIKDk1PREVfUkVDT01NRU5EEAESEQoNTU9ERV9BUFBST1ZBTBACEhIKDk1PREVfQVVUT01BVElDEAMq5AEKCkFjdGlvbktpbmQSGwoXQUNUSU9OX0tJTkRfVU5TUEVDSUZJRUQQABIXChNBQ1RJT05fS0lORF9XRUJIT09LEAESHgoaQUNUSU9OX0tJTkRfU0FNUExJTkdfQk9PU1QQAhIYChRBQ1RJT05fS0lORF9ST0xMQkFDSxADEhcKE0FDVElPTl9LSU5EX1JFU1RBUlQQBBIVChFBQ1RJT05fS0lORF9TQ0FMRRAFEhkKFUFDVElPTl9LSU5EX0VWSUNUX1BPRBAGEhsKF0FDVElPTl9LSU5EX0NPUkRPTl9OT0RFEAcquQEKCVN0ZXBTdGF0ZRIaChZTVEVQX1NUQVRFX1VOU1BFQ0lGSUVEEAASFgoSU1RFUF9TVEFURV9QRU5ESU5HEAESFgoSU1RFUF9TVEFURV9TVEFSVEVEEAISFgoSU1RFUF9TVEFURV9BUFBMSUVEEAMSFQoRU1RFUF9TVEFURV9GQUlMRUQQBBIVChFTVEVQX1NUQVRFX1VORE9ORRAFEhoKFlNURVBfU1RBVEVfVU5ET19GQUlMRUQQBjLaCQoSUmVtZWRpYXRpb25TZXJ2aWNlEpMBChBMaXN0UmVtZWRpYXRpb25zEi8udHJpZmxvdy5yZW1lZGlhdGlvbi52MS5MaXN0UmVtZWRpYXRpb25zUmVxdWVzdBowLnRyaWZsb3cucmVtZWRpYXRpb24udjEuTGlzdFJlbWVkaWF0aW9uc1Jlc3BvbnNlIhyC0+STAhYSFC9hcGkvdjEvcmVtZWRpYXRpb25zEpIBCg5HZXRSZW1lZGlhdGlvbhItLnRyaWZsb3cucmVtZWRpYXRpb24udjEuR2V0UmVtZWRpYXRpb25SZXF1ZXN0Gi4udHJpZmxvdy5yZW1lZGlhdGlvbi52MS5HZXRSZW1lZGlhdGlvblJlc3BvbnNlIiGC0+STAhsSGS9hcGkvdjEvcmVtZWRpYXRpb25zL3tpZH0SqQEKEkFwcHJvdmVSZW1lZGlhdGlvbhIxLnRyaWZsb3cucmVtZWRpYXRpb24udjEuQXBwcm92ZVJlbWVkaWF0aW9uUmVxdWVzdBoyLnRyaWZsb3cucmVtZWRpYXRpb24udjEuQXBwcm92ZVJlbWVkaWF0aW9uUmVzcG9uc2UiLILT5JMCJjoBKiIhL2FwaS92MS9yZW1lZGlhdGlvbnMve2lkfTphcHByb3ZlEqUBChFSZWplY3RSZW1lZGlhdGlvbhIwLnRyaWZsb3cucmVtZWRpYXRpb24udjEuUmVqZWN0UmVtZWRpYXRpb25SZXF1ZXN0GjEudHJpZmxvdy5yZW1lZGlhdGlvbi52MS5SZWplY3RSZW1lZGlhdGlvblJlc3BvbnNlIiuC0+STAiU6ASoiIC9hcGkvdjEvcmVtZWRpYXRpb25zL3tpZH06cmVqZWN0EocBCg1MaXN0UGxheWJvb2tzEiwudHJpZmxvdy5yZW1lZGlhdGlvbi52MS5MaXN0UGxheWJvb2tzUmVxdWVzdBotLnRyaWZsb3cucmVtZWRpYXRpb24udjEuTGlzdFBsYXlib29rc1Jlc3BvbnNlIhmC0+STAhMSES9hcGkvdjEvcGxheWJvb2tzEo4BCg1HZXRTdG9wU3dpdGNoEiwudHJpZmxvdy5yZW1lZGlhdGlvbi52MS5HZXRTdG9wU3dpdGNoUmVxdWVzdBotLnRyaWZsb3cucmVtZWRpYXRpb24udjEuR2V0U3RvcFN3aXRjaFJlc3BvbnNlIiCC0+STAhoSGC9hcGkvdjEvcmVtZWRpYXRpb24tc3RvcBKaAQoQVXBkYXRlU3RvcFN3aXRjaBIvLnRyaWZsb3cucmVtZWRpYXRpb24udjEuVXBkYXRlU3RvcFN3aXRjaFJlcXVlc3QaMC50cmlmbG93LnJlbWVkaWF0aW9uLnYxLlVwZGF0ZVN0b3BTd2l0Y2hSZXNwb25zZSIjgtPkkwIdOgEqGhgvYXBpL3YxL3JlbWVkaWF0aW9uLXN0b3ASjAEKEExpc3RBdWRpdEVudHJpZXMSLy50cmlmbG93LnJlbWVkaWF0aW9uLnYxLkxpc3RBdWRpdEVudHJpZXNSZXF1ZXN0GjAudHJpZmxvdy5yZW1lZGlhdGlvbi52MS5MaXN0QXVkaXRFbnRyaWVzUmVzcG9uc2UiFYLT5JMCDxINL2FwaS92MS9hdWRpdELzAQoaY29tLnRyaWZsb3cucmVtZWRpYXRpb24udjFCEFJlbWVkaWF0aW9uUHJvdG9QAVpJZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvcmVtZWRpYXRpb24vdjE7cmVtZWRpYXRpb252MaICA1RSWKoCFlRyaWZsb3cuUmVtZWRpYXRpb24uVjHKAhZUcmlmbG93XFJlbWVkaWF0aW9uXFYx4gIiVHJpZmxvd1xSZW1lZGlhdGlvblxWMVxHUEJNZXRhZGF0YeoCGFRyaWZsb3c6OlJlbWVkaWF0aW9uOjpWMWIGcHJvdG8z", [file_google_api_annotations, file_google_protobuf_duration, file_google_protobuf_timestamp, file_triflow_diagnosis_v1_diagnosis]);
+
+/**
+ * Target is the object that a step changes.
+ *
+ * @generated from message triflow.remediation.v1.Target
+ */
+export type Target = Message<"triflow.remediation.v1.Target"> & {
+  /**
+   * A Kubernetes kind, or "service" for other actions.
+   *
+   * @generated from field: string kind = 1;
+   */
+  kind: string;
+
+  /**
+   * The Kubernetes namespace, if any.
+   *
+   * @generated from field: string namespace = 2;
+   */
+  namespace: string;
+
+  /**
+   * @generated from field: string name = 3;
+   */
+  name: string;
+
+  /**
+   * Steps with the same lease exclude each other. A pod has the lease of its workload.
+   *
+   * @generated from field: string lease = 4;
+   */
+  lease: string;
+};
+
+/**
+ * Describes the message triflow.remediation.v1.Target.
+ * Use `create(TargetSchema)` to create a new message.
+ */
+export const TargetSchema: GenMessage<Target> = /*@__PURE__*/
+  messageDesc(file_triflow_remediation_v1_remediation, 0);
+
+/**
+ * FieldChange is one line of a diff. An empty value is an absent field.
+ *
+ * @generated from message triflow.remediation.v1.FieldChange
+ */
+export type FieldChange = Message<"triflow.remediation.v1.FieldChange"> & {
+  /**
+   * @generated from field: string path = 1;
+   */
+  path: string;
+
+  /**
+   * @generated from field: string before = 2;
+   */
+  before: string;
+
+  /**
+   * @generated from field: string after = 3;
+   */
+  after: string;
+};
+
+/**
+ * Describes the message triflow.remediation.v1.FieldChange.
+ * Use `create(FieldChangeSchema)` to create a new message.
+ */
+export const FieldChangeSchema: GenMessage<FieldChange> = /*@__PURE__*/
+  messageDesc(file_triflow_remediation_v1_remediation, 1);
+
+/**
+ * BlastRadius is the extent of a step at the time of the dry run.
+ *
+ * @generated from message triflow.remediation.v1.BlastRadius
+ */
+export type BlastRadius = Message<"triflow.remediation.v1.BlastRadius"> & {
+  /**
+   * Replicas that the step replaces, adds or removes.
+   *
+   * @generated from field: int32 affected_replicas = 1;
+   */
+  affectedReplicas: number;
+
+  /**
+   * Current replicas of the target, or 0 if unknown.
+   *
+   * @generated from field: int32 total_replicas = 2;
+   */
+  totalReplicas: number;
+
+  /**
+   * Replicas that are ready now, and the fewest that remain ready during the step.
+   *
+   * @generated from field: int32 ready_replicas = 3;
+   */
+  readyReplicas: number;
+
+  /**
+   * @generated from field: int32 min_ready_replicas = 4;
+   */
+  minReadyReplicas: number;
+
+  /**
+   * Estimated share of the tenant's requests that reach the affected replicas, 0 to 1.
+   *
+   * @generated from field: optional double traffic_share = 5;
+   */
+  trafficShare?: number | undefined;
+};
+
+/**
+ * Describes the message triflow.remediation.v1.BlastRadius.
+ * Use `create(BlastRadiusSchema)` to create a new message.
+ */
+export const BlastRadiusSchema: GenMessage<BlastRadius> = /*@__PURE__*/
+  messageDesc(file_triflow_remediation_v1_remediation, 2);
 
 /**
  * Step is one action of a plan.
@@ -32,39 +148,87 @@ export type Step = Message<"triflow.remediation.v1.Step"> & {
   kind: ActionKind;
 
   /**
-   * Parameters after template expansion.
+   * Parameters after template expansion, without secrets.
    *
    * @generated from field: map<string, string> parameters = 2;
    */
   parameters: { [key: string]: string };
 
   /**
-   * Effect predicted by the dry run.
+   * Effect predicted by the dry run, such as "Roll back Deployment shop/cart to revision 3".
    *
    * @generated from field: string dry_run = 3;
    */
   dryRun: string;
 
   /**
-   * Set if the dry run failed.
+   * Set if the dry run refused the action.
    *
    * @generated from field: string dry_run_error = 4;
    */
   dryRunError: string;
 
   /**
-   * Set after the step has run.
+   * Result of the execution or of the undo.
    *
    * @generated from field: string result = 5;
    */
   result: string;
 
   /**
-   * Set if the step failed.
+   * Set if the step or its undo failed.
    *
    * @generated from field: string error = 6;
    */
   error: string;
+
+  /**
+   * @generated from field: triflow.remediation.v1.StepState state = 7;
+   */
+  state: StepState;
+
+  /**
+   * @generated from field: triflow.remediation.v1.Target target = 8;
+   */
+  target?: Target | undefined;
+
+  /**
+   * @generated from field: repeated triflow.remediation.v1.FieldChange diff = 9;
+   */
+  diff: FieldChange[];
+
+  /**
+   * @generated from field: triflow.remediation.v1.BlastRadius blast_radius = 10;
+   */
+  blastRadius?: BlastRadius | undefined;
+
+  /**
+   * Whether the step can be undone.
+   *
+   * @generated from field: bool undoable = 11;
+   */
+  undoable: boolean;
+
+  /**
+   * Describes the undo, or why there is none.
+   *
+   * @generated from field: string undo = 12;
+   */
+  undo: string;
+
+  /**
+   * Side effects that the approver should know about.
+   *
+   * @generated from field: repeated string warnings = 13;
+   */
+  warnings: string[];
+
+  /**
+   * Preconditions and values that the action saved in the dry run. Omitted from API responses.
+   *
+   * @generated from field: bytes snapshot = 14;
+   */
+  snapshot: Uint8Array;
 };
 
 /**
@@ -72,7 +236,83 @@ export type Step = Message<"triflow.remediation.v1.Step"> & {
  * Use `create(StepSchema)` to create a new message.
  */
 export const StepSchema: GenMessage<Step> = /*@__PURE__*/
-  messageDesc(file_triflow_remediation_v1_remediation, 0);
+  messageDesc(file_triflow_remediation_v1_remediation, 3);
+
+/**
+ * Verification is the check that follows the last step.
+ *
+ * @generated from message triflow.remediation.v1.Verification
+ */
+export type Verification = Message<"triflow.remediation.v1.Verification"> & {
+  /**
+   * @generated from field: string description = 1;
+   */
+  description: string;
+
+  /**
+   * The signals must be normal for stable_for, within timeout of the last step.
+   *
+   * @generated from field: google.protobuf.Duration stable_for = 2;
+   */
+  stableFor?: Duration | undefined;
+
+  /**
+   * @generated from field: google.protobuf.Duration timeout = 3;
+   */
+  timeout?: Duration | undefined;
+
+  /**
+   * Set when the last step has been applied.
+   *
+   * @generated from field: google.protobuf.Timestamp start_time = 4;
+   */
+  startTime?: Timestamp | undefined;
+
+  /**
+   * The signals, with their latest values.
+   *
+   * @generated from field: repeated triflow.diagnosis.v1.RecoverySignal signals = 5;
+   */
+  signals: RecoverySignal[];
+};
+
+/**
+ * Describes the message triflow.remediation.v1.Verification.
+ * Use `create(VerificationSchema)` to create a new message.
+ */
+export const VerificationSchema: GenMessage<Verification> = /*@__PURE__*/
+  messageDesc(file_triflow_remediation_v1_remediation, 4);
+
+/**
+ * GuardResult is the result of a safety check.
+ *
+ * @generated from message triflow.remediation.v1.GuardResult
+ */
+export type GuardResult = Message<"triflow.remediation.v1.GuardResult"> & {
+  /**
+   * Such as "cooldown".
+   *
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * @generated from field: bool passed = 2;
+   */
+  passed: boolean;
+
+  /**
+   * @generated from field: string detail = 3;
+   */
+  detail: string;
+};
+
+/**
+ * Describes the message triflow.remediation.v1.GuardResult.
+ * Use `create(GuardResultSchema)` to create a new message.
+ */
+export const GuardResultSchema: GenMessage<GuardResult> = /*@__PURE__*/
+  messageDesc(file_triflow_remediation_v1_remediation, 5);
 
 /**
  * Remediation is a plan for one incident.
@@ -129,21 +369,21 @@ export type Remediation = Message<"triflow.remediation.v1.Remediation"> & {
   steps: Step[];
 
   /**
-   * Hex SHA-256 of the steps and their parameters. Approval is bound to this hash.
+   * Hex SHA-256 of the cause, the steps and the verification settings. Approval is bound to it.
    *
    * @generated from field: string plan_hash = 9;
    */
   planHash: string;
 
   /**
-   * The user who approved or rejected the plan.
+   * The authenticated identity that approved or rejected the plan.
    *
    * @generated from field: string decided_by = 10;
    */
   decidedBy: string;
 
   /**
-   * Creation time, approval deadline and last modification time.
+   * Creation time, deadline for starting, and last modification time.
    *
    * @generated from field: google.protobuf.Timestamp create_time = 11;
    */
@@ -172,6 +412,68 @@ export type Remediation = Message<"triflow.remediation.v1.Remediation"> & {
    * @generated from field: string tenant = 15;
    */
   tenant: string;
+
+  /**
+   * One-line summary.
+   *
+   * @generated from field: string title = 16;
+   */
+  title: string;
+
+  /**
+   * @generated from field: triflow.remediation.v1.Mode mode = 17;
+   */
+  mode: Mode;
+
+  /**
+   * Explains the state, or why an automatic playbook requires approval.
+   *
+   * @generated from field: string reason = 18;
+   */
+  reason: string;
+
+  /**
+   * Unset if the steps only collect evidence.
+   *
+   * @generated from field: triflow.remediation.v1.Verification verification = 19;
+   */
+  verification?: Verification | undefined;
+
+  /**
+   * The latest results. The plan cannot start while a guard fails.
+   *
+   * @generated from field: repeated triflow.remediation.v1.GuardResult guards = 20;
+   */
+  guards: GuardResult[];
+
+  /**
+   * Further fields of the cause.
+   *
+   * @generated from field: string fault_type = 21;
+   */
+  faultType: string;
+
+  /**
+   * @generated from field: string version = 22;
+   */
+  version: string;
+
+  /**
+   * @generated from field: repeated string instances = 23;
+   */
+  instances: string[];
+
+  /**
+   * @generated from field: string node = 24;
+   */
+  node: string;
+
+  /**
+   * Set when the first step starts.
+   *
+   * @generated from field: google.protobuf.Timestamp start_time = 25;
+   */
+  startTime?: Timestamp | undefined;
 };
 
 /**
@@ -179,7 +481,7 @@ export type Remediation = Message<"triflow.remediation.v1.Remediation"> & {
  * Use `create(RemediationSchema)` to create a new message.
  */
 export const RemediationSchema: GenMessage<Remediation> = /*@__PURE__*/
-  messageDesc(file_triflow_remediation_v1_remediation, 1);
+  messageDesc(file_triflow_remediation_v1_remediation, 6);
 
 /**
  * AuditEntry is an entry in the append-only audit log.
@@ -188,7 +490,7 @@ export const RemediationSchema: GenMessage<Remediation> = /*@__PURE__*/
  */
 export type AuditEntry = Message<"triflow.remediation.v1.AuditEntry"> & {
   /**
-   * Sequence number across all plans of the tenant, starting at 1.
+   * Sequence number within the tenant, starting at 1.
    *
    * @generated from field: uint64 sequence = 1;
    */
@@ -205,15 +507,14 @@ export type AuditEntry = Message<"triflow.remediation.v1.AuditEntry"> & {
   remediationId: string;
 
   /**
-   * One of proposed, approved, step_started, step_succeeded, step_failed, succeeded, failed,
-   * rejected, expired.
+   * A plan state in lower case, such as "approved", or another event, such as "step_applied".
    *
    * @generated from field: string event = 4;
    */
   event: string;
 
   /**
-   * The approver's name, or "triflow".
+   * The authenticated identity, or "triflow".
    *
    * @generated from field: string actor = 5;
    */
@@ -227,7 +528,7 @@ export type AuditEntry = Message<"triflow.remediation.v1.AuditEntry"> & {
   detail: string;
 
   /**
-   * SHA-256 over this entry and the hash of the previous entry in the log, hex.
+   * Hex SHA-256 of all other fields.
    *
    * @generated from field: string hash = 7;
    */
@@ -237,6 +538,18 @@ export type AuditEntry = Message<"triflow.remediation.v1.AuditEntry"> & {
    * @generated from field: string tenant = 8;
    */
   tenant: string;
+
+  /**
+   * Hash of the tenant's previous entry. Empty in the first.
+   *
+   * @generated from field: string previous_hash = 9;
+   */
+  previousHash: string;
+
+  /**
+   * @generated from field: string plan_hash = 10;
+   */
+  planHash: string;
 };
 
 /**
@@ -244,7 +557,7 @@ export type AuditEntry = Message<"triflow.remediation.v1.AuditEntry"> & {
  * Use `create(AuditEntrySchema)` to create a new message.
  */
 export const AuditEntrySchema: GenMessage<AuditEntry> = /*@__PURE__*/
-  messageDesc(file_triflow_remediation_v1_remediation, 2);
+  messageDesc(file_triflow_remediation_v1_remediation, 7);
 
 /**
  * ListRemediationsRequest contains optional filters.
@@ -286,7 +599,7 @@ export type ListRemediationsRequest = Message<"triflow.remediation.v1.ListRemedi
  * Use `create(ListRemediationsRequestSchema)` to create a new message.
  */
 export const ListRemediationsRequestSchema: GenMessage<ListRemediationsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_remediation_v1_remediation, 3);
+  messageDesc(file_triflow_remediation_v1_remediation, 8);
 
 /**
  * ListRemediationsResponse is a page of plans.
@@ -307,6 +620,13 @@ export type ListRemediationsResponse = Message<"triflow.remediation.v1.ListRemed
    * @generated from field: string next_page_token = 2;
    */
   nextPageToken: string;
+
+  /**
+   * With incident_id, explains why the incident has no unfinished plan.
+   *
+   * @generated from field: string no_plan_reason = 3;
+   */
+  noPlanReason: string;
 };
 
 /**
@@ -314,7 +634,7 @@ export type ListRemediationsResponse = Message<"triflow.remediation.v1.ListRemed
  * Use `create(ListRemediationsResponseSchema)` to create a new message.
  */
 export const ListRemediationsResponseSchema: GenMessage<ListRemediationsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_remediation_v1_remediation, 4);
+  messageDesc(file_triflow_remediation_v1_remediation, 9);
 
 /**
  * GetRemediationRequest identifies a plan.
@@ -333,7 +653,7 @@ export type GetRemediationRequest = Message<"triflow.remediation.v1.GetRemediati
  * Use `create(GetRemediationRequestSchema)` to create a new message.
  */
 export const GetRemediationRequestSchema: GenMessage<GetRemediationRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_remediation_v1_remediation, 5);
+  messageDesc(file_triflow_remediation_v1_remediation, 10);
 
 /**
  * GetRemediationResponse contains the plan.
@@ -359,7 +679,7 @@ export type GetRemediationResponse = Message<"triflow.remediation.v1.GetRemediat
  * Use `create(GetRemediationResponseSchema)` to create a new message.
  */
 export const GetRemediationResponseSchema: GenMessage<GetRemediationResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_remediation_v1_remediation, 6);
+  messageDesc(file_triflow_remediation_v1_remediation, 11);
 
 /**
  * ApproveRemediationRequest approves exactly one plan.
@@ -380,7 +700,8 @@ export type ApproveRemediationRequest = Message<"triflow.remediation.v1.ApproveR
   planHash: string;
 
   /**
-   * Name of the approving user, 1 to 128 bytes. Required.
+   * Optional name, at most 128 bytes. It is ignored if the caller is authenticated, and recorded as
+   * unverified otherwise.
    *
    * @generated from field: string approver = 3;
    */
@@ -392,7 +713,7 @@ export type ApproveRemediationRequest = Message<"triflow.remediation.v1.ApproveR
  * Use `create(ApproveRemediationRequestSchema)` to create a new message.
  */
 export const ApproveRemediationRequestSchema: GenMessage<ApproveRemediationRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_remediation_v1_remediation, 7);
+  messageDesc(file_triflow_remediation_v1_remediation, 12);
 
 /**
  * ApproveRemediationResponse contains the plan after the approval.
@@ -411,7 +732,7 @@ export type ApproveRemediationResponse = Message<"triflow.remediation.v1.Approve
  * Use `create(ApproveRemediationResponseSchema)` to create a new message.
  */
 export const ApproveRemediationResponseSchema: GenMessage<ApproveRemediationResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_remediation_v1_remediation, 8);
+  messageDesc(file_triflow_remediation_v1_remediation, 13);
 
 /**
  * RejectRemediationRequest rejects a plan.
@@ -425,14 +746,14 @@ export type RejectRemediationRequest = Message<"triflow.remediation.v1.RejectRem
   id: string;
 
   /**
-   * Name of the rejecting user, 1 to 128 bytes. Required.
+   * As in ApproveRemediationRequest.
    *
    * @generated from field: string approver = 2;
    */
   approver: string;
 
   /**
-   * At most 1024 bytes.
+   * At most 1,024 bytes.
    *
    * @generated from field: string reason = 3;
    */
@@ -444,7 +765,7 @@ export type RejectRemediationRequest = Message<"triflow.remediation.v1.RejectRem
  * Use `create(RejectRemediationRequestSchema)` to create a new message.
  */
 export const RejectRemediationRequestSchema: GenMessage<RejectRemediationRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_remediation_v1_remediation, 9);
+  messageDesc(file_triflow_remediation_v1_remediation, 14);
 
 /**
  * RejectRemediationResponse contains the plan.
@@ -463,11 +784,308 @@ export type RejectRemediationResponse = Message<"triflow.remediation.v1.RejectRe
  * Use `create(RejectRemediationResponseSchema)` to create a new message.
  */
 export const RejectRemediationResponseSchema: GenMessage<RejectRemediationResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_remediation_v1_remediation, 10);
+  messageDesc(file_triflow_remediation_v1_remediation, 15);
 
 /**
- * RemediationState is the state of a plan: PROPOSED → APPROVED → RUNNING → SUCCEEDED or FAILED. A
- * proposed plan can also become REJECTED or EXPIRED.
+ * Playbook is an active playbook with its results for the tenant.
+ *
+ * @generated from message triflow.remediation.v1.Playbook
+ */
+export type Playbook = Message<"triflow.remediation.v1.Playbook"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * @generated from field: string description = 2;
+   */
+  description: string;
+
+  /**
+   * The configured mode.
+   *
+   * @generated from field: triflow.remediation.v1.Mode mode = 3;
+   */
+  mode: Mode;
+
+  /**
+   * True if an automatic playbook requires approval because its last run did not help.
+   *
+   * @generated from field: bool demoted = 4;
+   */
+  demoted: boolean;
+
+  /**
+   * Runs by outcome.
+   *
+   * @generated from field: int32 recovered = 5;
+   */
+  recovered: number;
+
+  /**
+   * @generated from field: int32 not_recovered = 6;
+   */
+  notRecovered: number;
+
+  /**
+   * @generated from field: int32 inconclusive = 7;
+   */
+  inconclusive: number;
+
+  /**
+   * @generated from field: int32 failed = 8;
+   */
+  failed: number;
+
+  /**
+   * Share of conclusive runs that recovered. Unset if there are none.
+   *
+   * @generated from field: optional double success_rate = 9;
+   */
+  successRate?: number | undefined;
+};
+
+/**
+ * Describes the message triflow.remediation.v1.Playbook.
+ * Use `create(PlaybookSchema)` to create a new message.
+ */
+export const PlaybookSchema: GenMessage<Playbook> = /*@__PURE__*/
+  messageDesc(file_triflow_remediation_v1_remediation, 16);
+
+/**
+ * ListPlaybooksRequest has no fields.
+ *
+ * @generated from message triflow.remediation.v1.ListPlaybooksRequest
+ */
+export type ListPlaybooksRequest = Message<"triflow.remediation.v1.ListPlaybooksRequest"> & {
+};
+
+/**
+ * Describes the message triflow.remediation.v1.ListPlaybooksRequest.
+ * Use `create(ListPlaybooksRequestSchema)` to create a new message.
+ */
+export const ListPlaybooksRequestSchema: GenMessage<ListPlaybooksRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_remediation_v1_remediation, 17);
+
+/**
+ * ListPlaybooksResponse lists playbooks in the order in which they are matched.
+ *
+ * @generated from message triflow.remediation.v1.ListPlaybooksResponse
+ */
+export type ListPlaybooksResponse = Message<"triflow.remediation.v1.ListPlaybooksResponse"> & {
+  /**
+   * @generated from field: repeated triflow.remediation.v1.Playbook playbooks = 1;
+   */
+  playbooks: Playbook[];
+
+  /**
+   * Set, with file and line, if the latest version was rejected and an earlier one is active.
+   *
+   * @generated from field: string error = 2;
+   */
+  error: string;
+};
+
+/**
+ * Describes the message triflow.remediation.v1.ListPlaybooksResponse.
+ * Use `create(ListPlaybooksResponseSchema)` to create a new message.
+ */
+export const ListPlaybooksResponseSchema: GenMessage<ListPlaybooksResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_remediation_v1_remediation, 18);
+
+/**
+ * StopSwitch prevents all changes to targets. Notifications and planning continue.
+ *
+ * @generated from message triflow.remediation.v1.StopSwitch
+ */
+export type StopSwitch = Message<"triflow.remediation.v1.StopSwitch"> & {
+  /**
+   * @generated from field: bool stopped = 1;
+   */
+  stopped: boolean;
+
+  /**
+   * @generated from field: string reason = 2;
+   */
+  reason: string;
+
+  /**
+   * @generated from field: string actor = 3;
+   */
+  actor: string;
+
+  /**
+   * @generated from field: google.protobuf.Timestamp update_time = 4;
+   */
+  updateTime?: Timestamp | undefined;
+};
+
+/**
+ * Describes the message triflow.remediation.v1.StopSwitch.
+ * Use `create(StopSwitchSchema)` to create a new message.
+ */
+export const StopSwitchSchema: GenMessage<StopSwitch> = /*@__PURE__*/
+  messageDesc(file_triflow_remediation_v1_remediation, 19);
+
+/**
+ * GetStopSwitchRequest has no fields.
+ *
+ * @generated from message triflow.remediation.v1.GetStopSwitchRequest
+ */
+export type GetStopSwitchRequest = Message<"triflow.remediation.v1.GetStopSwitchRequest"> & {
+};
+
+/**
+ * Describes the message triflow.remediation.v1.GetStopSwitchRequest.
+ * Use `create(GetStopSwitchRequestSchema)` to create a new message.
+ */
+export const GetStopSwitchRequestSchema: GenMessage<GetStopSwitchRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_remediation_v1_remediation, 20);
+
+/**
+ * GetStopSwitchResponse contains the switch.
+ *
+ * @generated from message triflow.remediation.v1.GetStopSwitchResponse
+ */
+export type GetStopSwitchResponse = Message<"triflow.remediation.v1.GetStopSwitchResponse"> & {
+  /**
+   * @generated from field: triflow.remediation.v1.StopSwitch stop_switch = 1;
+   */
+  stopSwitch?: StopSwitch | undefined;
+};
+
+/**
+ * Describes the message triflow.remediation.v1.GetStopSwitchResponse.
+ * Use `create(GetStopSwitchResponseSchema)` to create a new message.
+ */
+export const GetStopSwitchResponseSchema: GenMessage<GetStopSwitchResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_remediation_v1_remediation, 21);
+
+/**
+ * UpdateStopSwitchRequest sets the switch.
+ *
+ * @generated from message triflow.remediation.v1.UpdateStopSwitchRequest
+ */
+export type UpdateStopSwitchRequest = Message<"triflow.remediation.v1.UpdateStopSwitchRequest"> & {
+  /**
+   * Required.
+   *
+   * @generated from field: optional bool stopped = 1;
+   */
+  stopped?: boolean | undefined;
+
+  /**
+   * At most 1,024 bytes.
+   *
+   * @generated from field: string reason = 2;
+   */
+  reason: string;
+};
+
+/**
+ * Describes the message triflow.remediation.v1.UpdateStopSwitchRequest.
+ * Use `create(UpdateStopSwitchRequestSchema)` to create a new message.
+ */
+export const UpdateStopSwitchRequestSchema: GenMessage<UpdateStopSwitchRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_remediation_v1_remediation, 22);
+
+/**
+ * UpdateStopSwitchResponse contains the switch.
+ *
+ * @generated from message triflow.remediation.v1.UpdateStopSwitchResponse
+ */
+export type UpdateStopSwitchResponse = Message<"triflow.remediation.v1.UpdateStopSwitchResponse"> & {
+  /**
+   * @generated from field: triflow.remediation.v1.StopSwitch stop_switch = 1;
+   */
+  stopSwitch?: StopSwitch | undefined;
+};
+
+/**
+ * Describes the message triflow.remediation.v1.UpdateStopSwitchResponse.
+ * Use `create(UpdateStopSwitchResponseSchema)` to create a new message.
+ */
+export const UpdateStopSwitchResponseSchema: GenMessage<UpdateStopSwitchResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_remediation_v1_remediation, 23);
+
+/**
+ * ListAuditEntriesRequest selects a page.
+ *
+ * @generated from message triflow.remediation.v1.ListAuditEntriesRequest
+ */
+export type ListAuditEntriesRequest = Message<"triflow.remediation.v1.ListAuditEntriesRequest"> & {
+  /**
+   * Page size, 1 to 1,000. Defaults to 100.
+   *
+   * @generated from field: int32 page_size = 1;
+   */
+  pageSize: number;
+
+  /**
+   * The previous response's next_page_token.
+   *
+   * @generated from field: string page_token = 2;
+   */
+  pageToken: string;
+};
+
+/**
+ * Describes the message triflow.remediation.v1.ListAuditEntriesRequest.
+ * Use `create(ListAuditEntriesRequestSchema)` to create a new message.
+ */
+export const ListAuditEntriesRequestSchema: GenMessage<ListAuditEntriesRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_remediation_v1_remediation, 24);
+
+/**
+ * ListAuditEntriesResponse is a page of entries as they are stored, so that clients can verify them.
+ *
+ * @generated from message triflow.remediation.v1.ListAuditEntriesResponse
+ */
+export type ListAuditEntriesResponse = Message<"triflow.remediation.v1.ListAuditEntriesResponse"> & {
+  /**
+   * Latest first.
+   *
+   * @generated from field: repeated triflow.remediation.v1.AuditEntry entries = 1;
+   */
+  entries: AuditEntry[];
+
+  /**
+   * Empty on the last page.
+   *
+   * @generated from field: string next_page_token = 2;
+   */
+  nextPageToken: string;
+
+  /**
+   * The range of entries that the log must contain, and the hash of the last. They are stored apart
+   * from the entries and reveal truncation.
+   *
+   * @generated from field: uint64 first_sequence = 3;
+   */
+  firstSequence: bigint;
+
+  /**
+   * @generated from field: uint64 last_sequence = 4;
+   */
+  lastSequence: bigint;
+
+  /**
+   * @generated from field: string last_hash = 5;
+   */
+  lastHash: string;
+};
+
+/**
+ * Describes the message triflow.remediation.v1.ListAuditEntriesResponse.
+ * Use `create(ListAuditEntriesResponseSchema)` to create a new message.
+ */
+export const ListAuditEntriesResponseSchema: GenMessage<ListAuditEntriesResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_remediation_v1_remediation, 25);
+
+/**
+ * RemediationState is the state of a plan. A run goes through PLANNED, APPROVED, EXECUTING and
+ * VERIFYING, and through UNDOING if it fails or does not help. All other states are final.
  *
  * @generated from enum triflow.remediation.v1.RemediationState
  */
@@ -478,11 +1096,11 @@ export enum RemediationState {
   UNSPECIFIED = 0,
 
   /**
-   * The dry run is complete and the plan awaits approval.
+   * The dry run succeeded. The plan awaits approval, unless it is only a recommendation.
    *
-   * @generated from enum value: REMEDIATION_STATE_PROPOSED = 1;
+   * @generated from enum value: REMEDIATION_STATE_PLANNED = 1;
    */
-  PROPOSED = 1,
+  PLANNED = 1,
 
   /**
    * @generated from enum value: REMEDIATION_STATE_APPROVED = 2;
@@ -490,16 +1108,20 @@ export enum RemediationState {
   APPROVED = 2,
 
   /**
-   * @generated from enum value: REMEDIATION_STATE_RUNNING = 3;
+   * @generated from enum value: REMEDIATION_STATE_EXECUTING = 3;
    */
-  RUNNING = 3,
+  EXECUTING = 3,
 
   /**
-   * @generated from enum value: REMEDIATION_STATE_SUCCEEDED = 4;
+   * The signals of the incident returned to normal while traffic flowed.
+   *
+   * @generated from enum value: REMEDIATION_STATE_RECOVERED = 4;
    */
-  SUCCEEDED = 4,
+  RECOVERED = 4,
 
   /**
+   * A step or its undo failed. The state of each step shows what remains applied.
+   *
    * @generated from enum value: REMEDIATION_STATE_FAILED = 5;
    */
   FAILED = 5,
@@ -510,11 +1132,56 @@ export enum RemediationState {
   REJECTED = 6,
 
   /**
-   * The approval timed out or the incident was resolved.
+   * The plan was not approved and started in time.
    *
    * @generated from enum value: REMEDIATION_STATE_EXPIRED = 7;
    */
   EXPIRED = 7,
+
+  /**
+   * @generated from enum value: REMEDIATION_STATE_VERIFYING = 8;
+   */
+  VERIFYING = 8,
+
+  /**
+   * @generated from enum value: REMEDIATION_STATE_UNDOING = 9;
+   */
+  UNDOING = 9,
+
+  /**
+   * The signals remained abnormal, and the steps that have an undo were undone.
+   *
+   * @generated from enum value: REMEDIATION_STATE_NOT_RECOVERED = 10;
+   */
+  NOT_RECOVERED = 10,
+
+  /**
+   * There was too little traffic or telemetry to verify the result. The steps remain applied.
+   *
+   * @generated from enum value: REMEDIATION_STATE_INCONCLUSIVE = 11;
+   */
+  INCONCLUSIVE = 11,
+
+  /**
+   * The target or the diagnosis changed, or the incident ended, before the plan started.
+   *
+   * @generated from enum value: REMEDIATION_STATE_VOID = 12;
+   */
+  VOID = 12,
+
+  /**
+   * The dry run refused the action.
+   *
+   * @generated from enum value: REMEDIATION_STATE_REFUSED = 13;
+   */
+  REFUSED = 13,
+
+  /**
+   * The steps only collect evidence, so there is no recovery to verify.
+   *
+   * @generated from enum value: REMEDIATION_STATE_COMPLETED = 14;
+   */
+  COMPLETED = 14,
 }
 
 /**
@@ -522,6 +1189,43 @@ export enum RemediationState {
  */
 export const RemediationStateSchema: GenEnum<RemediationState> = /*@__PURE__*/
   enumDesc(file_triflow_remediation_v1_remediation, 0);
+
+/**
+ * Mode determines who starts a plan.
+ *
+ * @generated from enum triflow.remediation.v1.Mode
+ */
+export enum Mode {
+  /**
+   * @generated from enum value: MODE_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * The plan is shown but never executed.
+   *
+   * @generated from enum value: MODE_RECOMMEND = 1;
+   */
+  RECOMMEND = 1,
+
+  /**
+   * @generated from enum value: MODE_APPROVAL = 2;
+   */
+  APPROVAL = 2,
+
+  /**
+   * The plan starts without approval. It requires a confirmed verdict.
+   *
+   * @generated from enum value: MODE_AUTOMATIC = 3;
+   */
+  AUTOMATIC = 3,
+}
+
+/**
+ * Describes the enum triflow.remediation.v1.Mode.
+ */
+export const ModeSchema: GenEnum<Mode> = /*@__PURE__*/
+  enumDesc(file_triflow_remediation_v1_remediation, 1);
 
 /**
  * ActionKind is the type of a step.
@@ -535,29 +1239,106 @@ export enum ActionKind {
   UNSPECIFIED = 0,
 
   /**
-   * POST of a signed JSON body to an allowed address.
+   * POST of a signed JSON body with an idempotency key to an allowed address.
    *
    * @generated from enum value: ACTION_KIND_WEBHOOK = 1;
    */
   WEBHOOK = 1,
 
   /**
-   * A sampling policy that keeps all traces of the service until it expires.
+   * A temporary sampling policy that keeps more traces of the service.
    *
    * @generated from enum value: ACTION_KIND_SAMPLING_BOOST = 2;
    */
   SAMPLING_BOOST = 2,
+
+  /**
+   * The remaining actions change Kubernetes objects.
+   *
+   * @generated from enum value: ACTION_KIND_ROLLBACK = 3;
+   */
+  ROLLBACK = 3,
+
+  /**
+   * @generated from enum value: ACTION_KIND_RESTART = 4;
+   */
+  RESTART = 4,
+
+  /**
+   * @generated from enum value: ACTION_KIND_SCALE = 5;
+   */
+  SCALE = 5,
+
+  /**
+   * @generated from enum value: ACTION_KIND_EVICT_POD = 6;
+   */
+  EVICT_POD = 6,
+
+  /**
+   * @generated from enum value: ACTION_KIND_CORDON_NODE = 7;
+   */
+  CORDON_NODE = 7,
 }
 
 /**
  * Describes the enum triflow.remediation.v1.ActionKind.
  */
 export const ActionKindSchema: GenEnum<ActionKind> = /*@__PURE__*/
-  enumDesc(file_triflow_remediation_v1_remediation, 1);
+  enumDesc(file_triflow_remediation_v1_remediation, 2);
 
 /**
- * RemediationService creates plans by matching playbooks against an incident's top cause. Every
- * plan requires approval. All methods are scoped to the caller's tenant.
+ * StepState is the progress of a step.
+ *
+ * @generated from enum triflow.remediation.v1.StepState
+ */
+export enum StepState {
+  /**
+   * @generated from enum value: STEP_STATE_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED = 0,
+
+  /**
+   * @generated from enum value: STEP_STATE_PENDING = 1;
+   */
+  PENDING = 1,
+
+  /**
+   * The change may or may not have been applied.
+   *
+   * @generated from enum value: STEP_STATE_STARTED = 2;
+   */
+  STARTED = 2,
+
+  /**
+   * @generated from enum value: STEP_STATE_APPLIED = 3;
+   */
+  APPLIED = 3,
+
+  /**
+   * @generated from enum value: STEP_STATE_FAILED = 4;
+   */
+  FAILED = 4,
+
+  /**
+   * @generated from enum value: STEP_STATE_UNDONE = 5;
+   */
+  UNDONE = 5,
+
+  /**
+   * @generated from enum value: STEP_STATE_UNDO_FAILED = 6;
+   */
+  UNDO_FAILED = 6,
+}
+
+/**
+ * Describes the enum triflow.remediation.v1.StepState.
+ */
+export const StepStateSchema: GenEnum<StepState> = /*@__PURE__*/
+  enumDesc(file_triflow_remediation_v1_remediation, 3);
+
+/**
+ * RemediationService creates plans by matching playbooks against the first cause of an incident.
+ * Unless stated otherwise, methods are scoped to the caller's tenant.
  *
  * @generated from service triflow.remediation.v1.RemediationService
  */
@@ -583,9 +1364,9 @@ export const RemediationService: GenService<{
     output: typeof GetRemediationResponseSchema;
   },
   /**
-   * ApproveRemediation approves a proposed plan for one execution. Errors: NOT_FOUND;
-   * FAILED_PRECONDITION if the plan is no longer PROPOSED or the hash does not match;
-   * INVALID_ARGUMENT.
+   * ApproveRemediation approves a plan for one execution. Errors: NOT_FOUND; INVALID_ARGUMENT;
+   * FAILED_PRECONDITION if the plan does not await approval, the hash does not match, the target or
+   * the diagnosis has changed, or a guard fails.
    *
    * @generated from rpc triflow.remediation.v1.RemediationService.ApproveRemediation
    */
@@ -595,7 +1376,8 @@ export const RemediationService: GenService<{
     output: typeof ApproveRemediationResponseSchema;
   },
   /**
-   * RejectRemediation rejects a proposed plan. Errors: same as ApproveRemediation.
+   * RejectRemediation rejects a plan that has not started. Errors: NOT_FOUND; INVALID_ARGUMENT;
+   * FAILED_PRECONDITION.
    *
    * @generated from rpc triflow.remediation.v1.RemediationService.RejectRemediation
    */
@@ -603,6 +1385,47 @@ export const RemediationService: GenService<{
     methodKind: "unary";
     input: typeof RejectRemediationRequestSchema;
     output: typeof RejectRemediationResponseSchema;
+  },
+  /**
+   * ListPlaybooks returns the active playbooks with the outcomes of their runs.
+   *
+   * @generated from rpc triflow.remediation.v1.RemediationService.ListPlaybooks
+   */
+  listPlaybooks: {
+    methodKind: "unary";
+    input: typeof ListPlaybooksRequestSchema;
+    output: typeof ListPlaybooksResponseSchema;
+  },
+  /**
+   * GetStopSwitch returns the stop switch, which applies to all tenants.
+   *
+   * @generated from rpc triflow.remediation.v1.RemediationService.GetStopSwitch
+   */
+  getStopSwitch: {
+    methodKind: "unary";
+    input: typeof GetStopSwitchRequestSchema;
+    output: typeof GetStopSwitchResponseSchema;
+  },
+  /**
+   * UpdateStopSwitch stops or resumes all changes to targets, for all tenants. Errors:
+   * INVALID_ARGUMENT.
+   *
+   * @generated from rpc triflow.remediation.v1.RemediationService.UpdateStopSwitch
+   */
+  updateStopSwitch: {
+    methodKind: "unary";
+    input: typeof UpdateStopSwitchRequestSchema;
+    output: typeof UpdateStopSwitchResponseSchema;
+  },
+  /**
+   * ListAuditEntries lists the audit log, latest first. Errors: INVALID_ARGUMENT.
+   *
+   * @generated from rpc triflow.remediation.v1.RemediationService.ListAuditEntries
+   */
+  listAuditEntries: {
+    methodKind: "unary";
+    input: typeof ListAuditEntriesRequestSchema;
+    output: typeof ListAuditEntriesResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_triflow_remediation_v1_remediation, 0);

@@ -1,0 +1,71 @@
+// Package action defines the interface between plans and the systems that they change. Its
+// subpackages implement the actions.
+package action
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+)
+
+// These errors are permanent and mean that the call changed nothing. After any other error the
+// outcome is unknown, and the caller repeats the call.
+var (
+	// ErrNotApplicable reports that the action is not configured or the cause has no such target.
+	ErrNotApplicable = errors.New("not applicable")
+	// ErrRefused reports that the action would be unsafe or have no effect.
+	ErrRefused = errors.New("refused")
+	// ErrTargetChanged reports that someone else has changed the target since the dry run.
+	ErrTargetChanged = errors.New("target has changed")
+)
+
+// Action is one kind of step. Implementations keep no state between calls and are safe for
+// concurrent use. The context carries the tenant and a deadline.
+type Action interface {
+	// DryRun returns the step that would be executed. It has no side effects.
+	DryRun(ctx context.Context, r Request) (*remediationv1.Step, error)
+	// Check returns the current blast radius of a step that has not started, without the traffic
+	// share. It returns ErrTargetChanged or ErrRefused if the dry run is no longer valid.
+	Check(ctx context.Context, c Call) (*remediationv1.BlastRadius, error)
+	// Apply makes the change and describes the result. A repeated call succeeds without making the
+	// change again.
+	Apply(ctx context.Context, c Call) (string, error)
+	// Progress reports whether an applied change has taken effect.
+	Progress(ctx context.Context, c Call) (Progress, error)
+	// Undo reverts an undoable step, and succeeds if there is nothing to revert. It returns
+	// ErrTargetChanged instead of overwriting a later change.
+	Undo(ctx context.Context, c Call) (string, error)
+}
+
+// Set maps each kind of step to its implementation.
+type Set map[remediationv1.ActionKind]Action
+
+// Request is the input of a dry run.
+type Request struct {
+	Incident *diagnosisv1.Incident
+	Cause    *diagnosisv1.Cause
+	// Parameters come from the playbook, after template expansion.
+	Parameters map[string]string
+}
+
+// Call identifies a step of a plan. The plan is read-only.
+type Call struct {
+	Plan  *remediationv1.Remediation
+	Index int
+}
+
+// Step returns the step.
+func (c Call) Step() *remediationv1.Step { return c.Plan.GetSteps()[c.Index] }
+
+// Key returns the idempotency key of the step.
+func (c Call) Key() string { return fmt.Sprintf("%s/%d", c.Plan.GetId(), c.Index+1) }
+
+// Progress is the state of a change that takes effect asynchronously, such as a rollout.
+type Progress struct {
+	Done bool
+	// Detail describes what is outstanding, such as "2 of 3 replicas are updated".
+	Detail string
+}
