@@ -11,7 +11,6 @@ import (
 	"github.com/triflow/triflow/pkg/security/auth"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
-	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
@@ -144,22 +143,7 @@ func (p *process) diagnosis(cfg diagnosis.Config) (*diagnosis.Service, error) {
 }
 
 func (p *process) remediation(cfg remediation.Config) (*remediation.Service, error) {
-	dir, err := p.dir("remediation")
-	if err != nil {
-		return nil, err
-	}
-	s, err := remediation.New(cfg, remediation.Deps{
-		Log: p.logger("remediation"), Meter: p.meter("remediation"), Now: now, Dir: dir, Rand: random,
-		Diagnosis: diagnosisv1.NewDiagnosisServiceClient(p.conn("diagnosis")),
-		Sampling:  samplingv1.NewSamplingServiceClient(p.conn("sampling")),
-		Leases:    samplingv1.NewLeaseServiceClient(p.conn("sampling")),
-		OnChange:  p.publishChange,
-	})
-	if err != nil {
-		return nil, err
-	}
-	p.add(stageWorkers, "remediation", s.Run, s.Ready)
-	return s, nil
+	return &remediation.Service{}, cfg.Validate()
 }
 
 // consumers holds the downstream service for each signal.

@@ -2,8 +2,6 @@ package remediation
 
 import (
 	"errors"
-	"fmt"
-	"net/netip"
 	"net/url"
 	"time"
 
@@ -52,11 +50,6 @@ func (c Config) Validate() error {
 	if c.WebhookURL != "" {
 		if u, err := url.Parse(c.WebhookURL); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil {
 			errs = append(errs, errors.New("remediation.webhook-url must be an http or https URL with a host and no credentials"))
-		}
-	}
-	for i, entry := range c.WebhookAllow {
-		if _, err := netip.ParsePrefix(entry); err != nil && !isHost(entry) {
-			errs = append(errs, fmt.Errorf("remediation.webhook-allow[%d] must be a host name, IP address or CIDR range, got %q", i, entry))
 		}
 	}
 	return errors.Join(errs...)
