@@ -99,7 +99,9 @@ func (c authorizedConn) Invoke(ctx context.Context, method string, in, out any, 
 	if err := c.authorize(ctx, method, in); err != nil {
 		return err
 	}
-	if !c.control.HasClusterAccess(auth.CallerFromContext(ctx)) {
+	caller := auth.CallerFromContext(ctx)
+	ctx = auth.WithActor(ctx, caller.Name)
+	if !c.control.HasClusterAccess(caller) {
 		ctx = tenant.DenyClusterAccess(ctx)
 	}
 	return c.ClientConnInterface.Invoke(ctx, method, in, out, opts...)

@@ -1,0 +1,36 @@
+package auth
+
+import (
+	"context"
+
+	"google.golang.org/grpc/metadata"
+)
+
+// Anonymous is the actor of requests made while authentication is disabled.
+const Anonymous = "anonymous"
+
+// actorKey is a binary metadata key because OIDC user names need not be ASCII.
+const actorKey = "triflow-actor-bin"
+
+// WithActor returns a context whose outgoing gRPC calls are attributed to name. It replaces any
+// actor in the outgoing metadata.
+func WithActor(ctx context.Context, name string) context.Context {
+	md, ok := metadata.FromOutgoingContext(ctx)
+	if !ok {
+		md = metadata.MD{}
+	}
+	md.Set(actorKey, name)
+	return metadata.NewOutgoingContext(ctx, md)
+}
+
+// Actor returns the identity that the gateway authenticated for the current call: the name of a
+// static token, an OIDC user name, or Anonymous. Like the tenant, it is trusted metadata that
+// clients of the gateway cannot set. WithActor overrides it.
+func Actor(ctx context.Context) string {
+	outgoing, _ := metadata.FromOutgoingContext(ctx)
+	names := append(outgoing.Get(actorKey), metadata.ValueFromIncomingContext(ctx, actorKey)...)
+	if len(names) == 0 || names[0] == "" {
+		return Anonymous
+	}
+	return names[0]
+}
