@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 )
 
 func TestAttestationKeyIsGeneratedOnce(t *testing.T) {
@@ -16,6 +18,6 @@ func TestAttestationKeyIsGeneratedOnce(t *testing.T) {
 	require.Zero(t, code)
 	require.Equal(t, first, again)
 	code, _, stderr = triflow("attestation-key", filepath.Join(path, "below"))
-	require.Equal(t, exitFailed, code)
+	require.Equal(t, cli.ExitFailed, code)
 	require.Contains(t, stderr, "triflow: attestation key: ")
 }

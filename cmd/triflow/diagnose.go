@@ -14,6 +14,7 @@ import (
 	"connectrpc.com/connect"
 	"github.com/alecthomas/kong"
 
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/cmd/triflow/internal/incidenttext"
 	"github.com/triflow/triflow/cmd/triflow/internal/offline"
 	"github.com/triflow/triflow/pkg/entity"
@@ -24,7 +25,7 @@ import (
 
 // diagnoseCmd finds incidents and their causes in files.
 type diagnoseCmd struct {
-	outputFlags
+	cli.OutputFlags
 	Paths     []string         `arg:"" name:"path" help:"OTLP files (JSON, JSON lines or protobuf, optionally gzip or zstd), directories of them, or one evidence bundle."`
 	Service   string           `help:"Name or ID of an affected service. Selects the incidents that involve it or, with --start or --end, puts its fault first."`
 	Start     time.Time        `placeholder:"TIME" help:"Explain the time range that starts at this RFC 3339 time, instead of searching for incidents."`
@@ -70,7 +71,7 @@ func (c *diagnoseCmd) request() *diagnosisv1.DiagnoseRequest {
 	if c.Start.IsZero() && c.End.IsZero() {
 		return nil
 	}
-	return &diagnosisv1.DiagnoseRequest{Service: c.Service, StartTime: timestampOrNil(c.Start), EndTime: timestampOrNil(c.End)}
+	return &diagnosisv1.DiagnoseRequest{Service: c.Service, StartTime: cli.TimestampOrNil(c.Start), EndTime: cli.TimestampOrNil(c.End)}
 }
 
 func (c *diagnoseCmd) analyzeBundle(out io.Writer, bundle []byte) error {
@@ -79,7 +80,7 @@ func (c *diagnoseCmd) analyzeBundle(out io.Writer, bundle []byte) error {
 		if err != nil {
 			return err
 		}
-		return c.write(out, resp, incidenttext.Diagnosis(resp))
+		return c.Write(out, resp, incidenttext.Diagnosis(resp))
 	}
 	incidents, err := diagnosis.AnalyzeBundle(c.Diagnosis, bundle)
 	if err != nil {
@@ -97,7 +98,7 @@ func (c *diagnoseCmd) analyzeStored(ctx context.Context, out io.Writer, client d
 		if err != nil {
 			return fmt.Errorf("diagnose: %w", err)
 		}
-		return c.write(out, resp.Msg, incidenttext.Diagnosis(resp.Msg))
+		return c.Write(out, resp.Msg, incidenttext.Diagnosis(resp.Msg))
 	}
 	incidents, err := offline.Incidents(ctx, client)
 	if err != nil {
@@ -115,7 +116,7 @@ func (c *diagnoseCmd) writeIncidents(out io.Writer, incidents []*diagnosisv1.Inc
 	for _, i := range incidents {
 		sections = append(sections, incidenttext.Details(i))
 	}
-	return c.write(out, &diagnosisv1.ListIncidentsResponse{Incidents: incidents}, strings.Join(sections, "\n"))
+	return c.Write(out, &diagnosisv1.ListIncidentsResponse{Incidents: incidents}, strings.Join(sections, "\n"))
 }
 
 // runOffline calls use while all services run on a temporary directory and an in-memory network. Only

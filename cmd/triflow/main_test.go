@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
+
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -40,7 +42,7 @@ func TestUsageErrors(t *testing.T) {
 	} {
 		t.Run(line, func(t *testing.T) {
 			code, _, stderr := triflow(strings.Fields(line)...)
-			require.Equal(t, exitUsage, code)
+			require.Equal(t, cli.ExitUsage, code)
 			require.Contains(t, stderr, want)
 		})
 	}
@@ -48,10 +50,10 @@ func TestUsageErrors(t *testing.T) {
 
 func TestStartupErrors(t *testing.T) {
 	code, _, stderr := triflow("all", "--redis", "nowhere")
-	require.Equal(t, exitFailed, code)
+	require.Equal(t, cli.ExitFailed, code)
 	require.Contains(t, stderr, `redis: "nowhere"`)
 	code, _, stderr = triflow("gateway", "--gateway-listen", "127.0.0.1:0", "--admin", "192.0.2.1:1")
-	require.Equal(t, exitFailed, code)
+	require.Equal(t, cli.ExitFailed, code)
 	require.Contains(t, stderr, "admin: listen tcp 192.0.2.1:1")
 }
 
@@ -92,7 +94,7 @@ remediation: {webhook-allow: [a.example, b.example], webhook-secret: hunter2}
 
 	require.NoError(t, os.WriteFile(path, []byte("assembly: {quiett: 3s}\n"), 0o600))
 	code, _, stderr = triflow("config", "--config", path)
-	require.Equal(t, exitUsage, code)
+	require.Equal(t, cli.ExitUsage, code)
 	require.Contains(t, stderr, "assembly-quiett: unknown setting")
 }
 
@@ -112,7 +114,7 @@ func TestRejectsUnsupportedSecurityVariables(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv(name, "file")
 			code, _, stderr := triflow("config")
-			require.Equal(t, exitUsage, code)
+			require.Equal(t, cli.ExitUsage, code)
 			require.Contains(t, stderr, name+" is not supported")
 		})
 	}

@@ -1,4 +1,4 @@
-package main
+package incidentcmd
 
 import (
 	"context"
@@ -12,9 +12,17 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/emptypb"
 
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/cmd/triflow/internal/clitest"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
 )
+
+var triflow = clitest.Run[struct {
+	Incidents    Incidents    `cmd:""`
+	Changes      Changes      `cmd:""`
+	Availability Availability `cmd:""`
+}]
 
 // runAgainst runs a command against a diagnosis API that responds with handle, and returns its output.
 func runAgainst(t *testing.T, args string, handle func(request proto.Message) connect.AnyResponse) string {
@@ -67,6 +75,6 @@ func TestIncidentsJSONIncludesAllPages(t *testing.T) {
 
 func TestCorrectionRequiresServiceOrType(t *testing.T) {
 	code, _, stderr := triflow("incidents", "correct", "i1")
-	require.Equal(t, exitUsage, code)
+	require.Equal(t, cli.ExitUsage, code)
 	require.Contains(t, stderr, "--service or --type is required")
 }

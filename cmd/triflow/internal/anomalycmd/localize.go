@@ -1,4 +1,4 @@
-package main
+package anomalycmd
 
 import (
 	"fmt"
@@ -8,18 +8,19 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/cmd/triflow/internal/csvfile"
 	"github.com/triflow/triflow/pkg/anomaly/localize"
 )
 
-// localizeCmd finds the attribute combinations that account for a change.
-type localizeCmd struct {
+// Localize finds the attribute combinations that account for a change.
+type Localize struct {
 	File string `arg:"" help:"CSV file, or - for standard input. Columns: the attributes, actual, expected and, for a ratio, actual_denominator and expected_denominator."`
 }
 
 // Run prints one row per cause.
-func (c localizeCmd) Run(out io.Writer) error {
-	return readFileOrStdin(c.File, func(in io.Reader) error {
+func (c Localize) Run(out io.Writer) error {
+	return cli.ReadFileOrStdin(c.File, func(in io.Reader) error {
 		table, err := csvfile.ReadLeaves(in)
 		if err != nil {
 			return err

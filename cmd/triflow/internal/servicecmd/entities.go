@@ -1,4 +1,4 @@
-package main
+package servicecmd
 
 import (
 	"context"
@@ -10,18 +10,19 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
-// entitiesCmd lists entities.
-type entitiesCmd struct {
+// Entities lists entities.
+type Entities struct {
 	rangeFlags
 	Kind    string `default:"all" enum:"all,service,instance,version,host,workload,pod,container,database,queue,external" help:"Kind of entity: ${enum}."`
 	Service string `help:"Include only the entities of the service with this name or ID."`
 }
 
 // Run prints one row per entity.
-func (c entitiesCmd) Run(ctx context.Context, out io.Writer) error {
+func (c Entities) Run(ctx context.Context, out io.Writer) error {
 	kind := assemblyv1.EntityKind(assemblyv1.EntityKind_value["ENTITY_KIND_"+strings.ToUpper(c.Kind)])
 	req := &assemblyv1.ListEntitiesRequest{Kind: kind, Service: c.Service, PageSize: 1000}
 	req.Window, req.StartTime, req.EndTime = c.bounds()
@@ -44,7 +45,7 @@ func (c entitiesCmd) Run(ctx context.Context, out io.Writer) error {
 func printEntity(w io.Writer, e *assemblyv1.Entity) {
 	var relations []string
 	for _, r := range e.GetRelations() {
-		relations = append(relations, enumWord(r.GetKind(), "RELATION_KIND_")+" "+r.GetEntityId())
+		relations = append(relations, cli.EnumWord(r.GetKind(), "RELATION_KIND_")+" "+r.GetEntityId())
 	}
 	fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", e.GetId(), strings.Join(e.GetSignals(), ","),
 		e.GetFirstSeenTime().AsTime().Format(time.RFC3339), e.GetLastSeenTime().AsTime().Format(time.RFC3339), strings.Join(relations, "; "))

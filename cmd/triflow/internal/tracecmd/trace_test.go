@@ -1,4 +1,4 @@
-package main
+package tracecmd
 
 import (
 	"flag"
@@ -11,7 +11,13 @@ import (
 
 	"github.com/google/pprof/profile"
 	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/cmd/triflow/internal/clitest"
 )
+
+var triflow = clitest.Run[struct {
+	Trace Trace `cmd:""`
+}]
 
 // To regenerate the golden files, run: go test ./cmd/triflow -run Trace -update
 var update = flag.Bool("update", false, "write the golden files")
@@ -111,7 +117,7 @@ func TestTraceErrors(t *testing.T) {
 }
 
 func TestTraceGuideMatchesOutput(t *testing.T) {
-	text, err := os.ReadFile("../../docs/how-to/analyze-traces.md")
+	text, err := os.ReadFile("../../../../docs/how-to/analyze-traces.md")
 	require.NoError(t, err)
 	shown := regexp.MustCompile("(?s)triflow trace checkout.json\n```\n\n```\n(.*?)```").FindStringSubmatch(string(text))
 	require.NotNil(t, shown)

@@ -1,4 +1,5 @@
-package main
+// Package anomalycmd implements the anomalies, detect and localize commands.
+package anomalycmd
 
 import (
 	"cmp"
@@ -15,22 +16,23 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/pkg/anomaly/localize"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/anomaly/v1/anomalyv1connect"
 )
 
-// anomaliesCmd lists anomalies or shows one.
-type anomaliesCmd struct {
-	clientFlags
+// Anomalies lists anomalies or shows one.
+type Anomalies struct {
+	cli.ClientFlags
 	ID      string `arg:"" optional:"" help:"Show this anomaly with its examples, contributing metrics and affected attributes."`
 	Service string `help:"Include only the anomalies of the service with this name or ID, and of its calls."`
 	Active  bool   `help:"Include only ongoing anomalies."`
 }
 
 // Run prints one anomaly, or one table per entity with the latest anomaly first.
-func (c anomaliesCmd) Run(ctx context.Context, out io.Writer) error {
-	client := anomalyv1connect.NewAnomalyServiceClient(c.client(), c.Server)
+func (c Anomalies) Run(ctx context.Context, out io.Writer) error {
+	client := anomalyv1connect.NewAnomalyServiceClient(c.Client(), c.Server)
 	if c.ID != "" {
 		return c.show(ctx, client, out)
 	}
@@ -68,7 +70,7 @@ func printAnomalies(out io.Writer, byEntity map[string][]*anomalyv1.Anomaly) err
 	return w.Flush()
 }
 
-func (c anomaliesCmd) show(ctx context.Context, client anomalyv1connect.AnomalyServiceClient, out io.Writer) error {
+func (c Anomalies) show(ctx context.Context, client anomalyv1connect.AnomalyServiceClient, out io.Writer) error {
 	found, err := client.GetAnomaly(ctx, connect.NewRequest(&anomalyv1.GetAnomalyRequest{Id: c.ID}))
 	if err != nil {
 		return fmt.Errorf("get anomaly: %w", err)

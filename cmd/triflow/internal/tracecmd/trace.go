@@ -1,4 +1,5 @@
-package main
+// Package tracecmd implements the trace command, which analyzes trace files.
+package tracecmd
 
 import (
 	"cmp"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/trace/align"
 	"github.com/triflow/triflow/pkg/trace/bottleneck"
@@ -18,8 +20,8 @@ import (
 	"github.com/triflow/triflow/pkg/trace/tree"
 )
 
-// traceCmd analyzes trace files offline.
-type traceCmd struct {
+// Trace analyzes trace files offline.
+type Trace struct {
 	Files []string `arg:"" type:"existingfile" help:"Trace files in OTLP (including Collector file exporter output), Jaeger or Zipkin format."`
 
 	ID      string   `help:"Include only traces with this ID prefix."`
@@ -34,7 +36,7 @@ type traceCmd struct {
 }
 
 // Validate checks the numeric flags.
-func (c *traceCmd) Validate() error {
+func (c *Trace) Validate() error {
 	if c.Traces < 0 || c.Lines < 1 {
 		return fmt.Errorf("--traces must be at least 0 and --lines at least 1, got --traces %d --lines %d", c.Traces, c.Lines)
 	}
@@ -42,12 +44,12 @@ func (c *traceCmd) Validate() error {
 }
 
 // Run prints the slowest traces and a summary of all traces, and writes any requested flame graphs.
-func (c *traceCmd) Run(out io.Writer) error {
+func (c *Trace) Run(out io.Writer) error {
 	traces, rejected, err := c.read(c.Files)
 	if err != nil {
 		return err
 	}
-	baseline, _, err := (&traceCmd{}).read(c.Against)
+	baseline, _, err := (&Trace{}).read(c.Against)
 	if err != nil {
 		return err
 	}
@@ -84,8 +86,8 @@ func (c *traceCmd) Run(out io.Writer) error {
 }
 
 // read returns the traces in files that match --id, and the rejected spans.
-func (c *traceCmd) read(files []string) ([]*recording.Trace, []otlp.Rejection, error) {
-	all, err := readTraceFiles(files)
+func (c *Trace) read(files []string) ([]*recording.Trace, []otlp.Rejection, error) {
+	all, err := cli.ReadTraceFiles(files)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -100,21 +102,7 @@ func (c *traceCmd) read(files []string) ([]*recording.Trace, []otlp.Rejection, e
 	return traces, all.Rejected, nil
 }
 
-func readTraceFiles(files []string) (*recording.Recording, error) {
-	all := new(recording.Recording)
-	for _, file := range files {
-		b, err := os.ReadFile(file)
-		if err != nil {
-			return nil, fmt.Errorf("read traces: %w", err)
-		}
-		if err := all.Add(b); err != nil {
-			return nil, fmt.Errorf("read traces from %s: %w", file, err)
-		}
-	}
-	return all, nil
-}
-
-func (c *traceCmd) writeFlameGraphs(profile flame.Profile) error {
+func (c *Trace) writeFlameGraphs(profile flame.Profile) error {
 	for _, f := range []struct {
 		path  string
 		write func(io.Writer) error

@@ -1,15 +1,15 @@
-package main
+package anomalycmd
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 
 	"github.com/alecthomas/kong"
 
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/cmd/triflow/internal/csvdetect"
 	"github.com/triflow/triflow/pkg/anomaly/multivariate"
 )
@@ -17,8 +17,8 @@ import (
 // detectProgressValues is the number of values between two progress messages.
 const detectProgressValues = 250_000
 
-// detectCmd detects anomalies in a CSV file.
-type detectCmd struct {
+// Detect detects anomalies in a CSV file.
+type Detect struct {
 	File   string              `arg:"" help:"CSV file with the header timestamp,value[,value...], or - for standard input. Timestamps are RFC 3339, YYYY-MM-DD hh:mm:ss or Unix seconds. An empty value is a gap."`
 	Output string              `enum:"table,csv" default:"table" help:"Output format: table lists the anomalies, and csv writes timestamp,score,anomaly,alert for every input row."`
 	Method multivariate.Method `enum:"mahalanobis,iforest,ocsvm-rbf,ocsvm-linear,ocsvm-polynomial" default:"mahalanobis" help:"Method for files with several value columns: ${enum}."`
@@ -26,8 +26,8 @@ type detectCmd struct {
 }
 
 // Run writes results to standard output and progress to standard error.
-func (c detectCmd) Run(ctx context.Context, k *kong.Context) error {
-	return readFileOrStdin(c.File, func(in io.Reader) error {
+func (c Detect) Run(ctx context.Context, k *kong.Context) error {
+	return cli.ReadFileOrStdin(c.File, func(in io.Reader) error {
 		scanner, err := csvdetect.NewScanner(in, c.Method)
 		if err != nil {
 			return err
@@ -82,20 +82,4 @@ func scoreRows(ctx context.Context, scanner *csvdetect.Scanner, outputs []csvdet
 		fmt.Fprintf(stderr, "Rows not scored because of a repeated or out-of-order timestamp: %d.\n", skipped)
 	}
 	return ctx.Err()
-}
-
-// readFileOrStdin calls read with the named file, or with standard input if path is "-".
-func readFileOrStdin(path string, read func(io.Reader) error) error {
-	if path == "-" {
-		return read(os.Stdin)
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	if err := read(f); err != nil {
-		return fmt.Errorf("%s: %w", path, err)
-	}
-	return nil
 }

@@ -1,20 +1,21 @@
-package main
+package cli
 
 import (
 	"fmt"
 	"io"
+	"strings"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 )
 
-// outputFlags selects between text and the JSON of the REST API.
-type outputFlags struct {
+// OutputFlags selects between text and the JSON of the REST API.
+type OutputFlags struct {
 	Output string `enum:"table,json" default:"table" help:"Output format: ${enum}."`
 }
 
-// write writes either message as JSON or its text form.
-func (f outputFlags) write(out io.Writer, message proto.Message, text string) error {
+// Write writes either message as JSON or its text form.
+func (f OutputFlags) Write(out io.Writer, message proto.Message, text string) error {
 	if f.Output == "json" {
 		data, err := protojson.MarshalOptions{Multiline: true, EmitDefaultValues: true}.Marshal(message)
 		if err != nil {
@@ -24,4 +25,9 @@ func (f outputFlags) write(out io.Writer, message proto.Message, text string) er
 	}
 	_, err := io.WriteString(out, text)
 	return err
+}
+
+// EnumWord returns the name of an enum value in lower case, without its prefix.
+func EnumWord(value fmt.Stringer, prefix string) string {
+	return strings.ToLower(strings.TrimPrefix(value.String(), prefix))
 }

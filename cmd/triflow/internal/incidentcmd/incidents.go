@@ -1,24 +1,25 @@
-package main
+// Package incidentcmd implements the incidents, changes and availability commands.
+package incidentcmd
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
 	"strings"
 	"time"
 
 	"connectrpc.com/connect"
 
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/cmd/triflow/internal/incidenttext"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
 )
 
-// incidentsCmd holds the incident commands. Without a subcommand, it lists incidents.
-type incidentsCmd struct {
+// Incidents holds the incident commands. Without a subcommand, it lists incidents.
+type Incidents struct {
 	List     listIncidentsCmd   `cmd:"" default:"withargs" help:"List incidents, latest first (default)."`
 	Show     showIncidentCmd    `cmd:"" help:"Print the cause, evidence and timeline of an incident."`
 	Confirm  confirmIncidentCmd `cmd:"" help:"Confirm the first cause of an incident."`
@@ -27,20 +28,9 @@ type incidentsCmd struct {
 	Diagnose diagnoseRangeCmd   `cmd:"" help:"Diagnose a service and time range, whether or not it has an incident."`
 }
 
-// analysisTimeout allows for requests that read hours of telemetry.
-const analysisTimeout = 2 * time.Minute
-
-func (f clientFlags) analysisClient() *http.Client {
-	return &http.Client{Timeout: analysisTimeout, Transport: f}
-}
-
-func (f clientFlags) diagnosis() diagnosisv1connect.DiagnosisServiceClient {
-	return diagnosisv1connect.NewDiagnosisServiceClient(f.analysisClient(), f.Server)
-}
-
 type listIncidentsCmd struct {
-	clientFlags
-	outputFlags
+	cli.ClientFlags
+	cli.OutputFlags
 	Service string `help:"List only the incidents that involve the service with this name or ID."`
 	State   string `enum:"all,open,resolved" default:"all" help:"State of the incidents: ${enum}."`
 }
@@ -51,7 +41,7 @@ func (c listIncidentsCmd) Run(ctx context.Context, out io.Writer) error {
 	req := &diagnosisv1.ListIncidentsRequest{Service: c.Service, State: diagnosisv1.IncidentState(state)}
 	all := new(diagnosisv1.ListIncidentsResponse)
 	for {
-		resp, err := c.diagnosis().ListIncidents(ctx, connect.NewRequest(req))
+		resp, err := c.Diagnosis().ListIncidents(ctx, connect.NewRequest(req))
 		if err != nil {
 			return fmt.Errorf("list incidents: %w", err)
 		}
@@ -60,45 +50,45 @@ func (c listIncidentsCmd) Run(ctx context.Context, out io.Writer) error {
 		}
 		all.Incidents = append(all.Incidents, resp.Msg.GetIncidents()...)
 		if req.PageToken = resp.Msg.GetNextPageToken(); req.GetPageToken() == "" {
-			return c.write(out, all, incidenttext.List(all.GetIncidents()))
+			return c.Write(out, all, incidenttext.List(all.GetIncidents()))
 		}
 	}
 }
 
 // incidentArgs selects a gateway and an incident.
 type incidentArgs struct {
-	clientFlags
+	cli.ClientFlags
 	ID string `arg:"" help:"ID of the incident."`
 }
 
 type showIncidentCmd struct {
 	incidentArgs
-	outputFlags
+	cli.OutputFlags
 }
 
 // Run prints the incident.
 func (c showIncidentCmd) Run(ctx context.Context, out io.Writer) error {
-	resp, err := c.diagnosis().GetIncident(ctx, connect.NewRequest(&diagnosisv1.GetIncidentRequest{Id: c.ID}))
+	resp, err := c.Diagnosis().GetIncident(ctx, connect.NewRequest(&diagnosisv1.GetIncidentRequest{Id: c.ID}))
 	if err != nil {
 		return fmt.Errorf("get incident: %w", err)
 	}
-	return c.write(out, resp.Msg, incidenttext.Details(resp.Msg.GetIncident()))
+	return c.Write(out, resp.Msg, incidenttext.Details(resp.Msg.GetIncident()))
 }
 
 // feedbackArgs holds the arguments that confirm and correct share.
 type feedbackArgs struct {
 	incidentArgs
-	outputFlags
+	cli.OutputFlags
 	Comment string `help:"Note to store with the feedback."`
 }
 
 func (a feedbackArgs) submit(ctx context.Context, out io.Writer, req *diagnosisv1.SubmitFeedbackRequest) error {
 	req.Id, req.Comment = a.ID, a.Comment
-	resp, err := a.diagnosis().SubmitFeedback(ctx, connect.NewRequest(req))
+	resp, err := a.Diagnosis().SubmitFeedback(ctx, connect.NewRequest(req))
 	if err != nil {
 		return fmt.Errorf("submit feedback: %w", err)
 	}
-	return a.write(out, resp.Msg, "Cause "+incidenttext.Feedback(resp.Msg.GetIncident().GetFeedback())+".\n")
+	return a.Write(out, resp.Msg, "Cause "+incidenttext.Feedback(resp.Msg.GetIncident().GetFeedback())+".\n")
 }
 
 type confirmIncidentCmd struct{ feedbackArgs }
@@ -134,7 +124,7 @@ type exportIncidentCmd struct {
 
 // Run writes the bundle. Only the user can read a new file, because it contains telemetry.
 func (c exportIncidentCmd) Run(ctx context.Context) error {
-	client := diagnosisv1connect.NewEvidenceServiceClient(c.analysisClient(), c.Server)
+	client := diagnosisv1connect.NewEvidenceServiceClient(c.AnalysisClient(), c.Server)
 	resp, err := client.ExportEvidence(ctx, connect.NewRequest(&diagnosisv1.ExportEvidenceRequest{IncidentId: c.ID}))
 	if err != nil {
 		return fmt.Errorf("export incident: %w", err)
@@ -143,8 +133,8 @@ func (c exportIncidentCmd) Run(ctx context.Context) error {
 }
 
 type diagnoseRangeCmd struct {
-	clientFlags
-	outputFlags
+	cli.ClientFlags
+	cli.OutputFlags
 	Service string    `help:"Name or ID of an affected service. Defaults to all services."`
 	Start   time.Time `placeholder:"TIME" help:"Start of the fault in RFC 3339 format. Defaults to 5 minutes before the end."`
 	End     time.Time `placeholder:"TIME" help:"End of the time range in RFC 3339 format. Defaults to the end of the data."`
@@ -152,10 +142,10 @@ type diagnoseRangeCmd struct {
 
 // Run prints the diagnosis.
 func (c diagnoseRangeCmd) Run(ctx context.Context, out io.Writer) error {
-	req := &diagnosisv1.DiagnoseRequest{Service: c.Service, StartTime: timestampOrNil(c.Start), EndTime: timestampOrNil(c.End)}
-	resp, err := c.diagnosis().Diagnose(ctx, connect.NewRequest(req))
+	req := &diagnosisv1.DiagnoseRequest{Service: c.Service, StartTime: cli.TimestampOrNil(c.Start), EndTime: cli.TimestampOrNil(c.End)}
+	resp, err := c.Diagnosis().Diagnose(ctx, connect.NewRequest(req))
 	if err != nil {
 		return fmt.Errorf("diagnose: %w", err)
 	}
-	return c.write(out, resp.Msg, incidenttext.Diagnosis(resp.Msg))
+	return c.Write(out, resp.Msg, incidenttext.Diagnosis(resp.Msg))
 }

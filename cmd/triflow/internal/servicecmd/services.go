@@ -1,11 +1,11 @@
-package main
+// Package servicecmd implements the services, graph, entities and ledger commands.
+package servicecmd
 
 import (
 	"cmp"
 	"context"
 	"fmt"
 	"io"
-	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/assembly/v1/assemblyv1connect"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -20,14 +21,14 @@ import (
 
 // rangeFlags selects a gateway and a time range. The server validates the range.
 type rangeFlags struct {
-	clientFlags
+	cli.ClientFlags
 	Window time.Duration `placeholder:"DURATION" help:"Length of the time range, such as 24h. Defaults to one minute for statistics and to all retained data for entities."`
 	Start  time.Time     `placeholder:"TIME" help:"Start of the time range in RFC 3339 format, instead of --window."`
 	End    time.Time     `placeholder:"TIME" help:"End of the time range in RFC 3339 format. Defaults to now."`
 }
 
 func (f rangeFlags) assembly() assemblyv1connect.AssemblyServiceClient {
-	return assemblyv1connect.NewAssemblyServiceClient(f.client(), f.Server)
+	return assemblyv1connect.NewAssemblyServiceClient(f.Client(), f.Server)
 }
 
 // bounds returns the flags as request fields, which are nil if unset.
@@ -35,25 +36,17 @@ func (f rangeFlags) bounds() (window *durationpb.Duration, start, end *timestamp
 	if f.Window != 0 {
 		window = durationpb.New(f.Window)
 	}
-	return window, timestampOrNil(f.Start), timestampOrNil(f.End)
+	return window, cli.TimestampOrNil(f.Start), cli.TimestampOrNil(f.End)
 }
 
-// timestampOrNil returns nil for the zero time of an unset flag.
-func timestampOrNil(t time.Time) *timestamppb.Timestamp {
-	if t.IsZero() {
-		return nil
-	}
-	return timestamppb.New(t)
-}
-
-// servicesCmd prints service statistics.
-type servicesCmd struct {
+// Services prints service statistics.
+type Services struct {
 	rangeFlags
 	Service string `arg:"" optional:"" help:"ID or name of a service whose operations, versions, instances and calls are shown."`
 }
 
 // Run prints all services, or the details of one.
-func (c servicesCmd) Run(ctx context.Context, out io.Writer) error {
+func (c Services) Run(ctx context.Context, out io.Writer) error {
 	if c.Service != "" {
 		return c.describe(ctx, out)
 	}
@@ -70,25 +63,25 @@ func (c servicesCmd) Run(ctx context.Context, out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "SERVICE\tKIND\t%s\tCURRENT STATE\tREASON\n", redHeader)
 	for _, s := range resp.Msg.GetServices() {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", s.GetId(), enumWord(s.GetKind(), "NODE_KIND_"), redCells(s.GetRed()), cmp.Or(states[s.GetId()], "unknown\t"))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", s.GetId(), cli.EnumWord(s.GetKind(), "NODE_KIND_"), redCells(s.GetRed()), cmp.Or(states[s.GetId()], "unknown\t"))
 	}
 	return w.Flush()
 }
 
 // states returns the state and reason cells by service ID.
-func (c servicesCmd) states(ctx context.Context) (map[string]string, error) {
-	resp, err := c.diagnosis().ListServiceStates(ctx, connect.NewRequest(new(diagnosisv1.ListServiceStatesRequest)))
+func (c Services) states(ctx context.Context) (map[string]string, error) {
+	resp, err := c.Diagnosis().ListServiceStates(ctx, connect.NewRequest(new(diagnosisv1.ListServiceStatesRequest)))
 	if err != nil {
 		return nil, fmt.Errorf("list service states: %w", err)
 	}
 	cells := make(map[string]string)
 	for _, s := range resp.Msg.GetStates() {
-		cells[s.GetServiceId()] = enumWord(s.GetState(), "HEALTH_STATE_") + "\t" + s.GetReason()
+		cells[s.GetServiceId()] = cli.EnumWord(s.GetState(), "HEALTH_STATE_") + "\t" + s.GetReason()
 	}
 	return cells, nil
 }
 
-func (c servicesCmd) describe(ctx context.Context, out io.Writer) error {
+func (c Services) describe(ctx context.Context, out io.Writer) error {
 	req := &assemblyv1.GetServiceRequest{Service: c.Service}
 	req.Window, req.StartTime, req.EndTime = c.bounds()
 	resp, err := c.assembly().GetService(ctx, connect.NewRequest(req))
@@ -114,11 +107,11 @@ func (c servicesCmd) describe(ctx context.Context, out io.Writer) error {
 	return w.Flush()
 }
 
-// graphCmd prints the service graph.
-type graphCmd struct{ rangeFlags }
+// Graph prints the service graph.
+type Graph struct{ rangeFlags }
 
 // Run prints one row per edge.
-func (c graphCmd) Run(ctx context.Context, out io.Writer) error {
+func (c Graph) Run(ctx context.Context, out io.Writer) error {
 	req := new(assemblyv1.GetGraphRequest)
 	req.Window, req.StartTime, req.EndTime = c.bounds()
 	resp, err := c.assembly().GetGraph(ctx, connect.NewRequest(req))
@@ -150,9 +143,4 @@ func durationCell(d *durationpb.Duration) string {
 		return "-"
 	}
 	return d.AsDuration().Round(10 * time.Microsecond).String()
-}
-
-// enumWord returns the name of an enum value in lower case, without its prefix.
-func enumWord(value fmt.Stringer, prefix string) string {
-	return strings.ToLower(strings.TrimPrefix(value.String(), prefix))
 }

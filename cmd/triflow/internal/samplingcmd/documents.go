@@ -1,73 +1,32 @@
-package main
+// Package samplingcmd implements the policies and documents commands.
+package samplingcmd
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
-	"strings"
 	"text/tabwriter"
 	"time"
 
 	"connectrpc.com/connect"
 
-	"github.com/triflow/triflow/pkg/security/certificate"
-	"github.com/triflow/triflow/pkg/tenant"
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/sampling/v1/samplingv1connect"
 )
 
-const requestTimeout = 10 * time.Second
-
-// clientFlags configures the connection to a running gateway.
-type clientFlags struct {
-	Server    string `default:"http://127.0.0.1:8080" help:"URL of the gateway."`
-	TokenFile string `type:"path" help:"File containing the bearer token, if the gateway requires authentication." placeholder:"FILE"`
-	Tenant    string `help:"Tenant to act as. Defaults to the tenant of the token, or 'default'."`
-	CAFile    string `name:"ca-file" type:"path" help:"PEM CA bundle for verifying the gateway. Defaults to the system roots." placeholder:"FILE"`
+func documentsClient(f cli.ClientFlags) samplingv1connect.DocumentServiceClient {
+	return samplingv1connect.NewDocumentServiceClient(f.Client(), f.Server)
 }
 
-func (f clientFlags) client() *http.Client {
-	return &http.Client{Timeout: requestTimeout, Transport: f}
+func samplingClient(f cli.ClientFlags) samplingv1connect.SamplingServiceClient {
+	return samplingv1connect.NewSamplingServiceClient(f.Client(), f.Server)
 }
 
-// RoundTrip implements http.RoundTripper using the configured token, tenant and CA bundle.
-func (f clientFlags) RoundTrip(r *http.Request) (*http.Response, error) {
-	authorities, err := certificate.LoadCAPool(os.ReadFile, f.CAFile)
-	if err != nil {
-		return nil, fmt.Errorf("ca-file: %w", err)
-	}
-	r = r.Clone(r.Context())
-	if f.Tenant != "" {
-		r.Header.Set(tenant.Header, f.Tenant)
-	}
-	if f.TokenFile != "" {
-		token, err := os.ReadFile(f.TokenFile)
-		if err != nil {
-			return nil, fmt.Errorf("token-file: %w", err)
-		}
-		r.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
-	}
-	transport := &http.Transport{
-		Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, ForceAttemptHTTP2: true,
-		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: authorities},
-	}
-	return transport.RoundTrip(r)
-}
-
-func (f clientFlags) documents() samplingv1connect.DocumentServiceClient {
-	return samplingv1connect.NewDocumentServiceClient(f.client(), f.Server)
-}
-
-func (f clientFlags) sampling() samplingv1connect.SamplingServiceClient {
-	return samplingv1connect.NewSamplingServiceClient(f.client(), f.Server)
-}
-
-// documentsCmd manages the versioned configuration documents on a server.
-type documentsCmd struct {
+// Documents manages the versioned configuration documents on a server.
+type Documents struct {
 	List     listDocumentsCmd    `cmd:"" help:"List all documents, or the versions of one document."`
 	Get      getDocumentCmd      `cmd:"" help:"Print a document."`
 	Put      putDocumentCmd      `cmd:"" help:"Upload a file as a new version of a document."`
@@ -76,7 +35,7 @@ type documentsCmd struct {
 }
 
 type listDocumentsCmd struct {
-	clientFlags
+	cli.ClientFlags
 	Name string `arg:"" optional:"" help:"Document whose versions to list, newest first."`
 }
 
@@ -84,13 +43,13 @@ type listDocumentsCmd struct {
 func (c listDocumentsCmd) Run(ctx context.Context, out io.Writer) error {
 	var list []*samplingv1.Document
 	if c.Name == "" {
-		resp, err := c.documents().ListDocuments(ctx, connect.NewRequest(&samplingv1.ListDocumentsRequest{}))
+		resp, err := documentsClient(c.ClientFlags).ListDocuments(ctx, connect.NewRequest(&samplingv1.ListDocumentsRequest{}))
 		if err != nil {
 			return fmt.Errorf("list documents: %w", err)
 		}
 		list = resp.Msg.GetDocuments()
 	} else {
-		resp, err := c.documents().ListDocumentVersions(ctx, connect.NewRequest(&samplingv1.ListDocumentVersionsRequest{Name: c.Name}))
+		resp, err := documentsClient(c.ClientFlags).ListDocumentVersions(ctx, connect.NewRequest(&samplingv1.ListDocumentVersionsRequest{Name: c.Name}))
 		if err != nil {
 			return fmt.Errorf("list versions of %s: %w", c.Name, err)
 		}
@@ -105,14 +64,14 @@ func (c listDocumentsCmd) Run(ctx context.Context, out io.Writer) error {
 }
 
 type getDocumentCmd struct {
-	clientFlags
+	cli.ClientFlags
 	Name    string `arg:"" help:"Name of the document."`
 	Version uint64 `help:"Version to print. Defaults to the current version."`
 }
 
 // Run prints the document verbatim.
 func (c getDocumentCmd) Run(ctx context.Context, out io.Writer) error {
-	resp, err := c.documents().GetDocument(ctx, connect.NewRequest(&samplingv1.GetDocumentRequest{Name: c.Name, Version: c.Version}))
+	resp, err := documentsClient(c.ClientFlags).GetDocument(ctx, connect.NewRequest(&samplingv1.GetDocumentRequest{Name: c.Name, Version: c.Version}))
 	if err != nil {
 		return fmt.Errorf("get document %s: %w", c.Name, err)
 	}
@@ -122,7 +81,7 @@ func (c getDocumentCmd) Run(ctx context.Context, out io.Writer) error {
 
 // updateFlags is shared by the commands that modify a document.
 type updateFlags struct {
-	clientFlags
+	cli.ClientFlags
 	Author string `env:"USER" help:"Author of the change."`
 	Etag   string `help:"Fail unless the current version has this ETag."`
 }
@@ -133,7 +92,7 @@ func (f updateFlags) expectedEtag(ctx context.Context, name string) (string, err
 	if f.Etag != "" {
 		return f.Etag, nil
 	}
-	resp, err := f.documents().GetDocument(ctx, connect.NewRequest(&samplingv1.GetDocumentRequest{Name: name}))
+	resp, err := documentsClient(f.ClientFlags).GetDocument(ctx, connect.NewRequest(&samplingv1.GetDocumentRequest{Name: name}))
 	if connect.CodeOf(err) == connect.CodeNotFound {
 		return "", nil
 	}
@@ -160,7 +119,7 @@ func (c putDocumentCmd) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	resp, err := c.documents().UpdateDocument(ctx, connect.NewRequest(&samplingv1.UpdateDocumentRequest{
+	resp, err := documentsClient(c.ClientFlags).UpdateDocument(ctx, connect.NewRequest(&samplingv1.UpdateDocumentRequest{
 		Name: c.Name, Content: string(text), Etag: etag, Author: c.Author, Comment: c.Comment,
 	}))
 	if err != nil {
@@ -171,7 +130,7 @@ func (c putDocumentCmd) Run(ctx context.Context, out io.Writer) error {
 }
 
 type diffDocumentCmd struct {
-	clientFlags
+	cli.ClientFlags
 	Name string `arg:"" help:"Name of the document."`
 	From uint64 `help:"Old version. Defaults to the previous version."`
 	To   uint64 `help:"New version. Defaults to the current version."`
@@ -179,7 +138,7 @@ type diffDocumentCmd struct {
 
 // Run prints a unified diff.
 func (c diffDocumentCmd) Run(ctx context.Context, out io.Writer) error {
-	resp, err := c.documents().DiffDocument(ctx, connect.NewRequest(&samplingv1.DiffDocumentRequest{Name: c.Name, FromVersion: c.From, ToVersion: c.To}))
+	resp, err := documentsClient(c.ClientFlags).DiffDocument(ctx, connect.NewRequest(&samplingv1.DiffDocumentRequest{Name: c.Name, FromVersion: c.From, ToVersion: c.To}))
 	if err != nil {
 		return fmt.Errorf("compare versions of %s: %w", c.Name, err)
 	}
@@ -199,7 +158,7 @@ func (c rollbackDocumentCmd) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	resp, err := c.documents().RollbackDocument(ctx, connect.NewRequest(&samplingv1.RollbackDocumentRequest{
+	resp, err := documentsClient(c.ClientFlags).RollbackDocument(ctx, connect.NewRequest(&samplingv1.RollbackDocumentRequest{
 		Name: c.Name, Version: c.Version, Etag: etag, Author: c.Author,
 	}))
 	if err != nil {
@@ -211,7 +170,7 @@ func (c rollbackDocumentCmd) Run(ctx context.Context, out io.Writer) error {
 
 // applyPoliciesCmd activates policies on a server, or evaluates them in shadow mode.
 type applyPoliciesCmd struct {
-	clientFlags
+	cli.ClientFlags
 	File    string `arg:"" type:"existingfile" help:"Policies in YAML or JSON."`
 	Shadow  bool   `help:"Evaluate the policies on live traffic without affecting decisions. An empty policy set stops shadow evaluation."`
 	Author  string `env:"USER" help:"Author of the change."`
@@ -228,7 +187,7 @@ func (c applyPoliciesCmd) Run(ctx context.Context, out io.Writer) error {
 		return errors.New("an empty policy set would drop every trace; to stop shadow evaluation, add --shadow")
 	}
 	if c.Shadow {
-		if _, err := c.sampling().UpdateShadow(ctx, connect.NewRequest(&samplingv1.UpdateShadowRequest{PolicySet: set, Author: c.Author, Comment: c.Comment})); err != nil {
+		if _, err := samplingClient(c.ClientFlags).UpdateShadow(ctx, connect.NewRequest(&samplingv1.UpdateShadowRequest{PolicySet: set, Author: c.Author, Comment: c.Comment})); err != nil {
 			return fmt.Errorf("apply shadow policies: %w", err)
 		}
 		if len(set.GetPolicies()) == 0 {
@@ -238,11 +197,11 @@ func (c applyPoliciesCmd) Run(ctx context.Context, out io.Writer) error {
 		_, err = fmt.Fprintf(out, "%d policies are in shadow mode: see %s/api/v1/sampling/trial\n", len(set.GetPolicies()), c.Server)
 		return err
 	}
-	current, err := c.sampling().GetPolicySet(ctx, connect.NewRequest(&samplingv1.GetPolicySetRequest{}))
+	current, err := samplingClient(c.ClientFlags).GetPolicySet(ctx, connect.NewRequest(&samplingv1.GetPolicySetRequest{}))
 	if err != nil {
 		return fmt.Errorf("get active policies: %w", err)
 	}
-	resp, err := c.sampling().UpdatePolicySet(ctx, connect.NewRequest(&samplingv1.UpdatePolicySetRequest{
+	resp, err := samplingClient(c.ClientFlags).UpdatePolicySet(ctx, connect.NewRequest(&samplingv1.UpdatePolicySetRequest{
 		PolicySet: set, Etag: current.Msg.GetPolicySet().GetEtag(), Author: c.Author, Comment: c.Comment,
 	}))
 	if err != nil {

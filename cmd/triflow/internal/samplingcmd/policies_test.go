@@ -1,4 +1,4 @@
-package main
+package samplingcmd
 
 import (
 	"os"
@@ -9,10 +9,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/pkg/sampling/policy"
 )
 
-const guide = "../../docs/how-to/tail-sampling.md"
+const guide = "../../../../docs/how-to/tail-sampling.md"
 
 func TestSamplingGuideCommands(t *testing.T) {
 	text, err := os.ReadFile(guide)
@@ -70,14 +71,14 @@ func TestInvalidPolicyErrors(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "p.yaml")
 	require.NoError(t, os.WriteFile(path, []byte("policies: [{name: a, latency: {}}, {name: A, always: {}}]"), 0o600))
 	code, _, stderr := triflow("policies", "check", path)
-	require.Equal(t, exitFailed, code)
+	require.Equal(t, cli.ExitFailed, code)
 	require.Contains(t, stderr, "2 errors\n  policies[0].latency.min: 0s, want more than 0s\n  policies[1].name: ")
 	require.NoError(t, os.WriteFile(path, []byte("policies: [{nam: a}]"), 0o600))
 	_, _, stderr = triflow("policies", "check", path)
 	require.Contains(t, stderr, `unknown field "nam"`)
 	require.NoError(t, os.WriteFile(path, []byte("a: 1"), 0o600))
 	code, _, stderr = triflow("policies", "import", "--from", "collector", path)
-	require.Equal(t, exitFailed, code)
+	require.Equal(t, cli.ExitFailed, code)
 	require.Contains(t, stderr, path)
 }
 
@@ -85,7 +86,7 @@ func TestImportRequiresConsentToApproximate(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "collector.yaml")
 	require.NoError(t, os.WriteFile(path, []byte("policies: [{name: volume, type: bytes_limiting, bytes_limiting: {bytes_per_second: 9}}]"), 0o600))
 	code, stdout, stderr := triflow("policies", "import", "--from", "collector", path)
-	require.Equal(t, exitFailed, code)
+	require.Equal(t, cli.ExitFailed, code)
 	require.Empty(t, stdout)
 	require.Contains(t, stderr, `("volume"): approximated`)
 	code, stdout, _ = triflow("policies", "import", "--approximate", "--from", "collector", path)

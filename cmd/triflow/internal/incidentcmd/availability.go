@@ -1,4 +1,4 @@
-package main
+package incidentcmd
 
 import (
 	"context"
@@ -13,13 +13,14 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
 )
 
-// availabilityCmd calculates availability from MTBF and MTTR, either given or observed.
-type availabilityCmd struct {
-	clientFlags
+// Availability calculates availability from MTBF and MTTR, either given or observed.
+type Availability struct {
+	cli.ClientFlags
 	MTBF     time.Duration `name:"mtbf" help:"Mean uptime between failures, such as 720h. If omitted, outages are derived from the server's incidents."`
 	MTTR     time.Duration `name:"mttr" help:"Mean time to repair, such as 30m."`
 	Replicas int           `name:"replicas" default:"1" help:"Number of redundant replicas, 1 to 10. Failures are assumed to be independent."`
@@ -27,14 +28,14 @@ type availabilityCmd struct {
 }
 
 // Help returns the long help text.
-func (availabilityCmd) Help() string {
+func (Availability) Help() string {
 	return `Availability is MTBF/(MTBF + MTTR), and 1 - (1 - A)^k for k replicas that fail independently.
 
 Without --mtbf and --mttr, both are derived from incidents. An incident counts as an outage of the service that is its most probable cause, from its first anomaly until it is resolved. This includes periods of high latency or errors, not only complete outages. Deleted incidents and periods without telemetry are not covered. An estimate based on few outages is unreliable.`
 }
 
 // Validate reports all invalid flags.
-func (c availabilityCmd) Validate() error {
+func (c Availability) Validate() error {
 	var errs []error
 	if c.MTBF < 0 || c.MTTR < 0 || c.MTBF == 0 && c.MTTR != 0 {
 		errs = append(errs, fmt.Errorf("--mtbf must be positive and --mttr must not be negative, got %v and %v", c.MTBF, c.MTTR))
@@ -49,7 +50,7 @@ func (c availabilityCmd) Validate() error {
 }
 
 // Run prints the availability table.
-func (c availabilityCmd) Run(ctx context.Context, out io.Writer) error {
+func (c Availability) Run(ctx context.Context, out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	if c.MTBF > 0 {
 		fmt.Fprintln(w, "REPLICAS\tAVAILABILITY\tDOWNTIME PER YEAR")
@@ -84,8 +85,8 @@ func (c availabilityCmd) Run(ctx context.Context, out io.Writer) error {
 }
 
 // incidents fetches all incidents from the server.
-func (c availabilityCmd) incidents(ctx context.Context) (all []*diagnosisv1.Incident, err error) {
-	client := diagnosisv1connect.NewDiagnosisServiceClient(c.client(), c.Server)
+func (c Availability) incidents(ctx context.Context) (all []*diagnosisv1.Incident, err error) {
+	client := diagnosisv1connect.NewDiagnosisServiceClient(c.Client(), c.Server)
 	for req := (&diagnosisv1.ListIncidentsRequest{PageSize: 200}); ; {
 		got, err := client.ListIncidents(ctx, connect.NewRequest(req))
 		if err != nil {

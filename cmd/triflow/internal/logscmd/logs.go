@@ -1,4 +1,5 @@
-package main
+// Package logscmd implements the commands that analyze logs.
+package logscmd
 
 import (
 	"cmp"
@@ -14,6 +15,7 @@ import (
 	"github.com/alecthomas/kong"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/cmd/triflow/internal/logfile"
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/logmining/drain"
@@ -22,15 +24,6 @@ import (
 	"github.com/triflow/triflow/services/logs"
 )
 
-// logsGroup holds the log commands. Without a subcommand, it runs the service.
-type logsGroup struct {
-	Serve      logsCmd           `cmd:"" default:"withargs" help:"Run the logs service, which stores logs and mines templates (default)."`
-	Parse      logsParseCmd      `cmd:"" help:"Mine templates from log files and print them with their counts."`
-	Sequences  logsSequencesCmd  `cmd:"" help:"List frequent sequences of log templates in traces or sessions."`
-	Parameters logsParametersCmd `cmd:"" help:"List the most frequent parameter values of a log template."`
-	Trace      logsTraceCmd      `cmd:"" help:"List the log records of a trace, including likely ones without a trace ID."`
-}
-
 const (
 	// parseBatchRecords is the number of records after which evicted templates are released.
 	parseBatchRecords = 1000
@@ -38,13 +31,13 @@ const (
 	parseProgressRecords = 250_000
 )
 
-// logsParseCmd mines templates from files.
-type logsParseCmd struct {
+// Parse mines templates from files.
+type Parse struct {
 	Files []string `arg:"" help:"UTF-8 log files, or - for standard input. Indented lines and stack traces belong to the preceding record."`
 }
 
 // Run writes the templates to standard output and progress to standard error.
-func (c logsParseCmd) Run(ctx context.Context, k *kong.Context) error {
+func (c Parse) Run(ctx context.Context, k *kong.Context) error {
 	cfg := settings.Defaults[logs.Config]()
 	miner := drain.New("", drain.Limits{Templates: cfg.MaxTemplates, Tokens: cfg.MaxTokens})
 	records := 0
@@ -59,7 +52,7 @@ func (c logsParseCmd) Run(ctx context.Context, k *kong.Context) error {
 			}
 			return ctx.Err()
 		}
-		if err := readFileOrStdin(path, func(in io.Reader) error { return logfile.Read(in, add) }); err != nil {
+		if err := cli.ReadFileOrStdin(path, func(in io.Reader) error { return logfile.Read(in, add) }); err != nil {
 			return err
 		}
 	}
@@ -78,9 +71,9 @@ func printMinedTemplates(out io.Writer, miner *drain.Miner) error {
 	return w.Flush()
 }
 
-// logsSequencesCmd lists frequent sequences of log templates.
-type logsSequencesCmd struct {
-	clientFlags
+// Sequences lists frequent sequences of log templates.
+type Sequences struct {
+	cli.ClientFlags
 	Service     string    `help:"Include only the records of the service with this name or ID."`
 	Start       time.Time `help:"Start of the time range (RFC 3339)."`
 	End         time.Time `help:"End of the time range (RFC 3339)."`
@@ -93,7 +86,7 @@ type logsSequencesCmd struct {
 }
 
 // Run prints the patterns, most frequent first.
-func (c logsSequencesCmd) Run(ctx context.Context, out io.Writer) error {
+func (c Sequences) Run(ctx context.Context, out io.Writer) error {
 	req := &logsv1.ListSequencesRequest{
 		Service: c.Service, GroupBy: c.GroupBy, MinSupport: c.MinSupport, MinShare: c.MinShare,
 		MaxLength: c.MaxLength, MaxPatterns: c.MaxPatterns, All: c.All,
@@ -104,7 +97,7 @@ func (c logsSequencesCmd) Run(ctx context.Context, out io.Writer) error {
 	if !c.End.IsZero() {
 		req.EndTime = timestamppb.New(c.End)
 	}
-	resp, err := logsv1connect.NewLogsServiceClient(c.client(), c.Server).ListSequences(ctx, connect.NewRequest(req))
+	resp, err := logsv1connect.NewLogsServiceClient(c.Client(), c.Server).ListSequences(ctx, connect.NewRequest(req))
 	if err != nil {
 		return fmt.Errorf("list log sequences: %w", err)
 	}
@@ -128,16 +121,16 @@ func formatSequences(r *logsv1.ListSequencesResponse, unit string) string {
 	return b.String()
 }
 
-// logsParametersCmd lists the most frequent parameter values of a template.
-type logsParametersCmd struct {
-	clientFlags
+// Parameters lists the most frequent parameter values of a template.
+type Parameters struct {
+	cli.ClientFlags
 	TemplateID string `arg:"" help:"Template ID, 16 hex digits."`
 }
 
 // Run prints one row per parameter and value.
-func (c logsParametersCmd) Run(ctx context.Context, out io.Writer) error {
+func (c Parameters) Run(ctx context.Context, out io.Writer) error {
 	req := connect.NewRequest(&logsv1.ListParametersRequest{TemplateId: c.TemplateID})
-	resp, err := logsv1connect.NewLogsServiceClient(c.client(), c.Server).ListParameters(ctx, req)
+	resp, err := logsv1connect.NewLogsServiceClient(c.Client(), c.Server).ListParameters(ctx, req)
 	if err != nil {
 		return fmt.Errorf("list parameters: %w", err)
 	}
@@ -151,17 +144,17 @@ func (c logsParametersCmd) Run(ctx context.Context, out io.Writer) error {
 	return w.Flush()
 }
 
-// logsTraceCmd lists the log records of a trace.
-type logsTraceCmd struct {
-	clientFlags
+// Trace lists the log records of a trace.
+type Trace struct {
+	cli.ClientFlags
 	TraceID       string  `arg:"" help:"Trace ID, 32 hex digits."`
 	MinConfidence float64 `help:"Omit matches with a lower confidence, 0 to 1."`
 }
 
 // Run prints one row per record, oldest first.
-func (c logsTraceCmd) Run(ctx context.Context, out io.Writer) error {
+func (c Trace) Run(ctx context.Context, out io.Writer) error {
 	req := connect.NewRequest(&logsv1.GetTraceLogsRequest{TraceId: c.TraceID, MinConfidence: c.MinConfidence})
-	resp, err := logsv1connect.NewLogsServiceClient(c.client(), c.Server).GetTraceLogs(ctx, req)
+	resp, err := logsv1connect.NewLogsServiceClient(c.Client(), c.Server).GetTraceLogs(ctx, req)
 	if err != nil {
 		return fmt.Errorf("get trace logs: %w", err)
 	}

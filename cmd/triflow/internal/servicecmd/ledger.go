@@ -1,4 +1,4 @@
-package main
+package servicecmd
 
 import (
 	"context"
@@ -11,18 +11,19 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/ingestion/v1/ingestionv1connect"
 )
 
-// ledgerCmd prints item counts by signal and outcome.
-type ledgerCmd struct {
-	clientFlags
+// Ledger prints item counts by signal and outcome.
+type Ledger struct {
+	cli.ClientFlags
 }
 
 // Run prints the ledger.
-func (c ledgerCmd) Run(ctx context.Context, out io.Writer) error {
-	client := ingestionv1connect.NewIngestionServiceClient(c.client(), c.Server)
+func (c Ledger) Run(ctx context.Context, out io.Writer) error {
+	client := ingestionv1connect.NewIngestionServiceClient(c.Client(), c.Server)
 	resp, err := client.GetLedger(ctx, connect.NewRequest(new(ingestionv1.GetLedgerRequest)))
 	if err != nil {
 		return fmt.Errorf("get ledger: %w", err)
@@ -48,7 +49,7 @@ func printLedger(out io.Writer, ledger *ingestionv1.GetLedgerResponse) error {
 }
 
 func printSignalLedger(w io.Writer, s *ingestionv1.SignalLedger) {
-	signal, o := enumWord(s.GetSignal(), "SIGNAL_"), s.GetOutcomes()
+	signal, o := cli.EnumWord(s.GetSignal(), "SIGNAL_"), s.GetOutcomes()
 	row := func(outcome string, n uint64) {
 		if n > 0 {
 			fmt.Fprintf(w, "%s\t%s\t%d\n", signal, outcome, n)

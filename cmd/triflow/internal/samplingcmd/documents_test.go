@@ -1,4 +1,4 @@
-package main
+package samplingcmd
 
 import (
 	"encoding/pem"
@@ -10,7 +10,15 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/cmd/triflow/internal/clitest"
 )
+
+var triflow = clitest.Run[struct {
+	Documents Documents `cmd:""`
+	Policies  Policies  `cmd:""`
+}]
 
 func TestConnectionErrorsIncludeServerAddress(t *testing.T) {
 	stopped := httptest.NewServer(http.NotFoundHandler())
@@ -22,7 +30,7 @@ func TestConnectionErrorsIncludeServerAddress(t *testing.T) {
 		"documents rollback policies 1", "policies apply " + file, "policies apply --shadow " + file,
 	} {
 		code, stdout, stderr := triflow(append(strings.Fields(args), "--server", stopped.URL)...)
-		require.Equal(t, exitFailed, code, args)
+		require.Equal(t, cli.ExitFailed, code, args)
 		require.Empty(t, stdout)
 		require.Contains(t, stderr, strings.TrimPrefix(stopped.URL, "http://"), args)
 	}
@@ -42,7 +50,7 @@ func TestTokenIsSentOnlyToTrustedServer(t *testing.T) {
 	require.Zero(t, code, stderr)
 	require.Equal(t, "Bearer ann-0123456789abcdef", <-authHeaders)
 	code, _, stderr = triflow("documents", "list", "--server", srv.URL, "--token-file", token)
-	require.Equal(t, exitFailed, code)
+	require.Equal(t, cli.ExitFailed, code)
 	require.Contains(t, stderr, "certificate")
 	require.Empty(t, authHeaders)
 }

@@ -1,4 +1,4 @@
-package main
+package samplingcmd
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/pkg/sampling/policy"
 	"github.com/triflow/triflow/pkg/sampling/policy/importer"
 	"github.com/triflow/triflow/pkg/trace/recording"
@@ -16,7 +17,7 @@ import (
 	"github.com/triflow/triflow/services/assembly"
 )
 
-type policiesCmd struct {
+type Policies struct {
 	Import importPoliciesCmd `cmd:"" help:"Convert an OpenTelemetry Collector or Refinery sampling configuration to policies."`
 	Check  checkPoliciesCmd  `cmd:"" help:"Validate a policy file."`
 	Apply  applyPoliciesCmd  `cmd:"" help:"Apply policies to a running server."`
@@ -121,7 +122,7 @@ type outcomeCount struct {
 
 // Run prints trace counts by outcome, followed by the totals.
 func (c tryPoliciesCmd) Run(out io.Writer) error {
-	recorded, err := readTraceFiles(c.Files)
+	recorded, err := cli.ReadTraceFiles(c.Files)
 	if err != nil {
 		return err
 	}

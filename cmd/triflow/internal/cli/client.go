@@ -1,0 +1,76 @@
+package cli
+
+import (
+	"crypto/tls"
+	"fmt"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/security/certificate"
+	"github.com/triflow/triflow/pkg/tenant"
+	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
+)
+
+const requestTimeout = 10 * time.Second
+
+// ClientFlags configures the connection to a running gateway.
+type ClientFlags struct {
+	Server    string `default:"http://127.0.0.1:8080" help:"URL of the gateway."`
+	TokenFile string `type:"path" help:"File containing the bearer token, if the gateway requires authentication." placeholder:"FILE"`
+	Tenant    string `help:"Tenant to act as. Defaults to the tenant of the token, or 'default'."`
+	CAFile    string `name:"ca-file" type:"path" help:"PEM CA bundle for verifying the gateway. Defaults to the system roots." placeholder:"FILE"`
+}
+
+// Client returns an HTTP client for ordinary requests.
+func (f ClientFlags) Client() *http.Client {
+	return &http.Client{Timeout: requestTimeout, Transport: f}
+}
+
+// RoundTrip implements http.RoundTripper using the configured token, tenant and CA bundle.
+func (f ClientFlags) RoundTrip(r *http.Request) (*http.Response, error) {
+	authorities, err := certificate.LoadCAPool(os.ReadFile, f.CAFile)
+	if err != nil {
+		return nil, fmt.Errorf("ca-file: %w", err)
+	}
+	r = r.Clone(r.Context())
+	if f.Tenant != "" {
+		r.Header.Set(tenant.Header, f.Tenant)
+	}
+	if f.TokenFile != "" {
+		token, err := os.ReadFile(f.TokenFile)
+		if err != nil {
+			return nil, fmt.Errorf("token-file: %w", err)
+		}
+		r.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
+	}
+	transport := &http.Transport{
+		Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, ForceAttemptHTTP2: true,
+		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: authorities},
+	}
+	return transport.RoundTrip(r)
+}
+
+// analysisTimeout allows for requests that read hours of telemetry.
+const analysisTimeout = 2 * time.Minute
+
+// AnalysisClient returns an HTTP client with a longer timeout than Client.
+func (f ClientFlags) AnalysisClient() *http.Client {
+	return &http.Client{Timeout: analysisTimeout, Transport: f}
+}
+
+// TimestampOrNil returns nil for the zero time of an unset flag.
+func TimestampOrNil(t time.Time) *timestamppb.Timestamp {
+	if t.IsZero() {
+		return nil
+	}
+	return timestamppb.New(t)
+}
+
+// Diagnosis returns a client of the diagnosis API.
+func (f ClientFlags) Diagnosis() diagnosisv1connect.DiagnosisServiceClient {
+	return diagnosisv1connect.NewDiagnosisServiceClient(f.AnalysisClient(), f.Server)
+}

@@ -1,0 +1,40 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/triflow/triflow/pkg/trace/recording"
+)
+
+// ReadFileOrStdin calls read with the named file, or with standard input if path is "-".
+func ReadFileOrStdin(path string, read func(io.Reader) error) error {
+	if path == "-" {
+		return read(os.Stdin)
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if err := read(f); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return nil
+}
+
+// ReadTraceFiles reads trace files in any format that package recording supports.
+func ReadTraceFiles(files []string) (*recording.Recording, error) {
+	all := new(recording.Recording)
+	for _, file := range files {
+		b, err := os.ReadFile(file)
+		if err != nil {
+			return nil, fmt.Errorf("read traces: %w", err)
+		}
+		if err := all.Add(b); err != nil {
+			return nil, fmt.Errorf("read traces from %s: %w", file, err)
+		}
+	}
+	return all, nil
+}
