@@ -208,6 +208,7 @@ func (r *reconciler) hold(old *diagnosisv1.IncidentRecord) bool {
 // put adds an update unless it changes nothing.
 func (r *reconciler) put(u Update) {
 	before, after := u.Old.GetIncident(), u.New.GetIncident()
+	after.Live = before.GetLive() || r.isLive(after, before)
 	if after.UpdateTime = before.GetUpdateTime(); !proto.Equal(before, after) {
 		after.UpdateTime = timestamppb.New(r.Now)
 	}

@@ -329,7 +329,7 @@ const (
 	TimelineEventKind_TIMELINE_EVENT_KIND_RESOLVED      TimelineEventKind = 5
 	TimelineEventKind_TIMELINE_EVENT_KIND_FEEDBACK      TimelineEventKind = 6
 	TimelineEventKind_TIMELINE_EVENT_KIND_ACKNOWLEDGED  TimelineEventKind = 7
-	// The outcome of a remediation.
+	// The start or outcome of a remediation.
 	TimelineEventKind_TIMELINE_EVENT_KIND_REMEDIATION TimelineEventKind = 8
 )
 
@@ -564,7 +564,7 @@ func (HealthState) EnumDescriptor() ([]byte, []int) {
 }
 
 // Incident is the period in which one fault caused symptoms. Its times come from the telemetry,
-// except for update_time and the times of feedback.
+// except for update_time and the times of user actions and remediations.
 type Incident struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// ID that is unique within the tenant and sorts by the start time that was first estimated.
@@ -2737,6 +2737,105 @@ func (x *CheckRecoveryResponse) GetSignals() []*RecoverySignal {
 	return nil
 }
 
+// ReportActionRequest describes a remediation that is starting.
+type ReportActionRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	IncidentId    string                 `protobuf:"bytes,1,opt,name=incident_id,json=incidentId,proto3" json:"incident_id,omitempty"`
+	RemediationId string                 `protobuf:"bytes,2,opt,name=remediation_id,json=remediationId,proto3" json:"remediation_id,omitempty"`
+	// Title of the plan, for the timeline.
+	Title         string `protobuf:"bytes,3,opt,name=title,proto3" json:"title,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportActionRequest) Reset() {
+	*x = ReportActionRequest{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportActionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportActionRequest) ProtoMessage() {}
+
+func (x *ReportActionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportActionRequest.ProtoReflect.Descriptor instead.
+func (*ReportActionRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *ReportActionRequest) GetIncidentId() string {
+	if x != nil {
+		return x.IncidentId
+	}
+	return ""
+}
+
+func (x *ReportActionRequest) GetRemediationId() string {
+	if x != nil {
+		return x.RemediationId
+	}
+	return ""
+}
+
+func (x *ReportActionRequest) GetTitle() string {
+	if x != nil {
+		return x.Title
+	}
+	return ""
+}
+
+// ReportActionResponse has no fields.
+type ReportActionResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportActionResponse) Reset() {
+	*x = ReportActionResponse{}
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportActionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportActionResponse) ProtoMessage() {}
+
+func (x *ReportActionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportActionResponse.ProtoReflect.Descriptor instead.
+func (*ReportActionResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{30}
+}
+
 // ReportOutcomeRequest describes a remediation with a conclusive result.
 type ReportOutcomeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2754,7 +2853,7 @@ type ReportOutcomeRequest struct {
 
 func (x *ReportOutcomeRequest) Reset() {
 	*x = ReportOutcomeRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[29]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2766,7 +2865,7 @@ func (x *ReportOutcomeRequest) String() string {
 func (*ReportOutcomeRequest) ProtoMessage() {}
 
 func (x *ReportOutcomeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[29]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2779,7 +2878,7 @@ func (x *ReportOutcomeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportOutcomeRequest.ProtoReflect.Descriptor instead.
 func (*ReportOutcomeRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{29}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ReportOutcomeRequest) GetIncidentId() string {
@@ -2833,7 +2932,7 @@ type ReportOutcomeResponse struct {
 
 func (x *ReportOutcomeResponse) Reset() {
 	*x = ReportOutcomeResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[30]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2845,7 +2944,7 @@ func (x *ReportOutcomeResponse) String() string {
 func (*ReportOutcomeResponse) ProtoMessage() {}
 
 func (x *ReportOutcomeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[30]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2858,7 +2957,7 @@ func (x *ReportOutcomeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportOutcomeResponse.ProtoReflect.Descriptor instead.
 func (*ReportOutcomeResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{30}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{32}
 }
 
 // Change is an event that may explain an incident.
@@ -2885,7 +2984,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[31]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2897,7 +2996,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[31]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2910,7 +3009,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{31}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Change) GetTime() *timestamppb.Timestamp {
@@ -3010,7 +3109,7 @@ type ReportChangeRequest struct {
 
 func (x *ReportChangeRequest) Reset() {
 	*x = ReportChangeRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[32]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3022,7 +3121,7 @@ func (x *ReportChangeRequest) String() string {
 func (*ReportChangeRequest) ProtoMessage() {}
 
 func (x *ReportChangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[32]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3035,7 +3134,7 @@ func (x *ReportChangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportChangeRequest.ProtoReflect.Descriptor instead.
 func (*ReportChangeRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{32}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ReportChangeRequest) GetService() string {
@@ -3090,7 +3189,7 @@ type ReportChangeResponse struct {
 
 func (x *ReportChangeResponse) Reset() {
 	*x = ReportChangeResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[33]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3102,7 +3201,7 @@ func (x *ReportChangeResponse) String() string {
 func (*ReportChangeResponse) ProtoMessage() {}
 
 func (x *ReportChangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[33]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3115,7 +3214,7 @@ func (x *ReportChangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportChangeResponse.ProtoReflect.Descriptor instead.
 func (*ReportChangeResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{33}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ReportChangeResponse) GetChange() *Change {
@@ -3140,7 +3239,7 @@ type ListChangesRequest struct {
 
 func (x *ListChangesRequest) Reset() {
 	*x = ListChangesRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[34]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3152,7 +3251,7 @@ func (x *ListChangesRequest) String() string {
 func (*ListChangesRequest) ProtoMessage() {}
 
 func (x *ListChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[34]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3165,7 +3264,7 @@ func (x *ListChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChangesRequest.ProtoReflect.Descriptor instead.
 func (*ListChangesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{34}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ListChangesRequest) GetService() string {
@@ -3202,7 +3301,7 @@ type ListChangesResponse struct {
 
 func (x *ListChangesResponse) Reset() {
 	*x = ListChangesResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[35]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3214,7 +3313,7 @@ func (x *ListChangesResponse) String() string {
 func (*ListChangesResponse) ProtoMessage() {}
 
 func (x *ListChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[35]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3227,7 +3326,7 @@ func (x *ListChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListChangesResponse.ProtoReflect.Descriptor instead.
 func (*ListChangesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{35}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ListChangesResponse) GetChanges() []*Change {
@@ -3264,7 +3363,7 @@ type ServiceState struct {
 
 func (x *ServiceState) Reset() {
 	*x = ServiceState{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[36]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3276,7 +3375,7 @@ func (x *ServiceState) String() string {
 func (*ServiceState) ProtoMessage() {}
 
 func (x *ServiceState) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[36]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3289,7 +3388,7 @@ func (x *ServiceState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceState.ProtoReflect.Descriptor instead.
 func (*ServiceState) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{36}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ServiceState) GetService() string {
@@ -3347,7 +3446,7 @@ type StatePosterior struct {
 
 func (x *StatePosterior) Reset() {
 	*x = StatePosterior{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[37]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3359,7 +3458,7 @@ func (x *StatePosterior) String() string {
 func (*StatePosterior) ProtoMessage() {}
 
 func (x *StatePosterior) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[37]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3372,7 +3471,7 @@ func (x *StatePosterior) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatePosterior.ProtoReflect.Descriptor instead.
 func (*StatePosterior) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{37}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *StatePosterior) GetHealthy() float64 {
@@ -3412,7 +3511,7 @@ type ListServiceStatesRequest struct {
 
 func (x *ListServiceStatesRequest) Reset() {
 	*x = ListServiceStatesRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[38]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3424,7 +3523,7 @@ func (x *ListServiceStatesRequest) String() string {
 func (*ListServiceStatesRequest) ProtoMessage() {}
 
 func (x *ListServiceStatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[38]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3437,7 +3536,7 @@ func (x *ListServiceStatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServiceStatesRequest.ProtoReflect.Descriptor instead.
 func (*ListServiceStatesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{38}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{40}
 }
 
 // ListServiceStatesResponse lists states by service.
@@ -3451,7 +3550,7 @@ type ListServiceStatesResponse struct {
 
 func (x *ListServiceStatesResponse) Reset() {
 	*x = ListServiceStatesResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[39]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3463,7 +3562,7 @@ func (x *ListServiceStatesResponse) String() string {
 func (*ListServiceStatesResponse) ProtoMessage() {}
 
 func (x *ListServiceStatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[39]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3476,7 +3575,7 @@ func (x *ListServiceStatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServiceStatesResponse.ProtoReflect.Descriptor instead.
 func (*ListServiceStatesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{39}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ListServiceStatesResponse) GetStates() []*ServiceState {
@@ -3495,7 +3594,7 @@ type ListTenantsRequest struct {
 
 func (x *ListTenantsRequest) Reset() {
 	*x = ListTenantsRequest{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[40]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3507,7 +3606,7 @@ func (x *ListTenantsRequest) String() string {
 func (*ListTenantsRequest) ProtoMessage() {}
 
 func (x *ListTenantsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[40]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3520,7 +3619,7 @@ func (x *ListTenantsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsRequest.ProtoReflect.Descriptor instead.
 func (*ListTenantsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{40}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{42}
 }
 
 // ListTenantsResponse lists tenants in sorted order.
@@ -3533,7 +3632,7 @@ type ListTenantsResponse struct {
 
 func (x *ListTenantsResponse) Reset() {
 	*x = ListTenantsResponse{}
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[41]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3545,7 +3644,7 @@ func (x *ListTenantsResponse) String() string {
 func (*ListTenantsResponse) ProtoMessage() {}
 
 func (x *ListTenantsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[41]
+	mi := &file_triflow_diagnosis_v1_diagnosis_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3558,7 +3657,7 @@ func (x *ListTenantsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTenantsResponse.ProtoReflect.Descriptor instead.
 func (*ListTenantsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{41}
+	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ListTenantsResponse) GetTenants() []string {
@@ -3761,7 +3860,13 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x15CheckRecoveryResponse\x12:\n" +
 	"\brecovery\x18\x01 \x01(\x0e2\x1e.triflow.diagnosis.v1.RecoveryR\brecovery\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12>\n" +
-	"\asignals\x18\x03 \x03(\v2$.triflow.diagnosis.v1.RecoverySignalR\asignals\"\xd0\x01\n" +
+	"\asignals\x18\x03 \x03(\v2$.triflow.diagnosis.v1.RecoverySignalR\asignals\"s\n" +
+	"\x13ReportActionRequest\x12\x1f\n" +
+	"\vincident_id\x18\x01 \x01(\tR\n" +
+	"incidentId\x12%\n" +
+	"\x0eremediation_id\x18\x02 \x01(\tR\rremediationId\x12\x14\n" +
+	"\x05title\x18\x03 \x01(\tR\x05title\"\x16\n" +
+	"\x14ReportActionResponse\"\xd0\x01\n" +
 	"\x14ReportOutcomeRequest\x12\x1f\n" +
 	"\vincident_id\x18\x01 \x01(\tR\n" +
 	"incidentId\x12%\n" +
@@ -3895,7 +4000,7 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x14HEALTH_STATE_HEALTHY\x10\x01\x12\x19\n" +
 	"\x15HEALTH_STATE_DEGRADED\x10\x02\x12\x18\n" +
 	"\x14HEALTH_STATE_FAILING\x10\x03\x12\x18\n" +
-	"\x14HEALTH_STATE_UNKNOWN\x10\x042\xc5\f\n" +
+	"\x14HEALTH_STATE_UNKNOWN\x10\x042\xac\r\n" +
 	"\x10DiagnosisService\x12\x83\x01\n" +
 	"\rListIncidents\x12*.triflow.diagnosis.v1.ListIncidentsRequest\x1a+.triflow.diagnosis.v1.ListIncidentsResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/incidents\x12\x82\x01\n" +
 	"\vGetIncident\x12(.triflow.diagnosis.v1.GetIncidentRequest\x1a).triflow.diagnosis.v1.GetIncidentResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/incidents/{id}\x12t\n" +
@@ -3903,7 +4008,8 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x0eSubmitFeedback\x12+.triflow.diagnosis.v1.SubmitFeedbackRequest\x1a,.triflow.diagnosis.v1.SubmitFeedbackResponse\"*\x82\xd3\xe4\x93\x02$:\x01*\"\x1f/api/v1/incidents/{id}/feedback\x12\xa9\x01\n" +
 	"\x13AcknowledgeIncident\x120.triflow.diagnosis.v1.AcknowledgeIncidentRequest\x1a1.triflow.diagnosis.v1.AcknowledgeIncidentResponse\"-\x82\xd3\xe4\x93\x02':\x01*\"\"/api/v1/incidents/{id}:acknowledge\x12\x99\x01\n" +
 	"\x0fResolveIncident\x12,.triflow.diagnosis.v1.ResolveIncidentRequest\x1a-.triflow.diagnosis.v1.ResolveIncidentResponse\")\x82\xd3\xe4\x93\x02#:\x01*\"\x1e/api/v1/incidents/{id}:resolve\x12h\n" +
-	"\rCheckRecovery\x12*.triflow.diagnosis.v1.CheckRecoveryRequest\x1a+.triflow.diagnosis.v1.CheckRecoveryResponse\x12h\n" +
+	"\rCheckRecovery\x12*.triflow.diagnosis.v1.CheckRecoveryRequest\x1a+.triflow.diagnosis.v1.CheckRecoveryResponse\x12e\n" +
+	"\fReportAction\x12).triflow.diagnosis.v1.ReportActionRequest\x1a*.triflow.diagnosis.v1.ReportActionResponse\x12h\n" +
 	"\rReportOutcome\x12*.triflow.diagnosis.v1.ReportOutcomeRequest\x1a+.triflow.diagnosis.v1.ReportOutcomeResponse\x12\x81\x01\n" +
 	"\fReportChange\x12).triflow.diagnosis.v1.ReportChangeRequest\x1a*.triflow.diagnosis.v1.ReportChangeResponse\"\x1a\x82\xd3\xe4\x93\x02\x14:\x01*\"\x0f/api/v1/changes\x12{\n" +
 	"\vListChanges\x12(.triflow.diagnosis.v1.ListChangesRequest\x1a).triflow.diagnosis.v1.ListChangesResponse\"\x17\x82\xd3\xe4\x93\x02\x11\x12\x0f/api/v1/changes\x12\x94\x01\n" +
@@ -3924,7 +4030,7 @@ func file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_diagnosis_v1_diagnosis_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
-var file_triflow_diagnosis_v1_diagnosis_proto_msgTypes = make([]protoimpl.MessageInfo, 42)
+var file_triflow_diagnosis_v1_diagnosis_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
 var file_triflow_diagnosis_v1_diagnosis_proto_goTypes = []any{
 	(IncidentState)(0),                  // 0: triflow.diagnosis.v1.IncidentState
 	(CauseKind)(0),                      // 1: triflow.diagnosis.v1.CauseKind
@@ -3963,64 +4069,66 @@ var file_triflow_diagnosis_v1_diagnosis_proto_goTypes = []any{
 	(*RecoverySignal)(nil),              // 34: triflow.diagnosis.v1.RecoverySignal
 	(*CheckRecoveryRequest)(nil),        // 35: triflow.diagnosis.v1.CheckRecoveryRequest
 	(*CheckRecoveryResponse)(nil),       // 36: triflow.diagnosis.v1.CheckRecoveryResponse
-	(*ReportOutcomeRequest)(nil),        // 37: triflow.diagnosis.v1.ReportOutcomeRequest
-	(*ReportOutcomeResponse)(nil),       // 38: triflow.diagnosis.v1.ReportOutcomeResponse
-	(*Change)(nil),                      // 39: triflow.diagnosis.v1.Change
-	(*ReportChangeRequest)(nil),         // 40: triflow.diagnosis.v1.ReportChangeRequest
-	(*ReportChangeResponse)(nil),        // 41: triflow.diagnosis.v1.ReportChangeResponse
-	(*ListChangesRequest)(nil),          // 42: triflow.diagnosis.v1.ListChangesRequest
-	(*ListChangesResponse)(nil),         // 43: triflow.diagnosis.v1.ListChangesResponse
-	(*ServiceState)(nil),                // 44: triflow.diagnosis.v1.ServiceState
-	(*StatePosterior)(nil),              // 45: triflow.diagnosis.v1.StatePosterior
-	(*ListServiceStatesRequest)(nil),    // 46: triflow.diagnosis.v1.ListServiceStatesRequest
-	(*ListServiceStatesResponse)(nil),   // 47: triflow.diagnosis.v1.ListServiceStatesResponse
-	(*ListTenantsRequest)(nil),          // 48: triflow.diagnosis.v1.ListTenantsRequest
-	(*ListTenantsResponse)(nil),         // 49: triflow.diagnosis.v1.ListTenantsResponse
-	(*timestamppb.Timestamp)(nil),       // 50: google.protobuf.Timestamp
-	(*v1.Anomaly)(nil),                  // 51: triflow.anomaly.v1.Anomaly
-	(*durationpb.Duration)(nil),         // 52: google.protobuf.Duration
+	(*ReportActionRequest)(nil),         // 37: triflow.diagnosis.v1.ReportActionRequest
+	(*ReportActionResponse)(nil),        // 38: triflow.diagnosis.v1.ReportActionResponse
+	(*ReportOutcomeRequest)(nil),        // 39: triflow.diagnosis.v1.ReportOutcomeRequest
+	(*ReportOutcomeResponse)(nil),       // 40: triflow.diagnosis.v1.ReportOutcomeResponse
+	(*Change)(nil),                      // 41: triflow.diagnosis.v1.Change
+	(*ReportChangeRequest)(nil),         // 42: triflow.diagnosis.v1.ReportChangeRequest
+	(*ReportChangeResponse)(nil),        // 43: triflow.diagnosis.v1.ReportChangeResponse
+	(*ListChangesRequest)(nil),          // 44: triflow.diagnosis.v1.ListChangesRequest
+	(*ListChangesResponse)(nil),         // 45: triflow.diagnosis.v1.ListChangesResponse
+	(*ServiceState)(nil),                // 46: triflow.diagnosis.v1.ServiceState
+	(*StatePosterior)(nil),              // 47: triflow.diagnosis.v1.StatePosterior
+	(*ListServiceStatesRequest)(nil),    // 48: triflow.diagnosis.v1.ListServiceStatesRequest
+	(*ListServiceStatesResponse)(nil),   // 49: triflow.diagnosis.v1.ListServiceStatesResponse
+	(*ListTenantsRequest)(nil),          // 50: triflow.diagnosis.v1.ListTenantsRequest
+	(*ListTenantsResponse)(nil),         // 51: triflow.diagnosis.v1.ListTenantsResponse
+	(*timestamppb.Timestamp)(nil),       // 52: google.protobuf.Timestamp
+	(*v1.Anomaly)(nil),                  // 53: triflow.anomaly.v1.Anomaly
+	(*durationpb.Duration)(nil),         // 54: google.protobuf.Duration
 }
 var file_triflow_diagnosis_v1_diagnosis_proto_depIdxs = []int32{
 	0,  // 0: triflow.diagnosis.v1.Incident.state:type_name -> triflow.diagnosis.v1.IncidentState
-	50, // 1: triflow.diagnosis.v1.Incident.start_time:type_name -> google.protobuf.Timestamp
-	50, // 2: triflow.diagnosis.v1.Incident.end_time:type_name -> google.protobuf.Timestamp
-	50, // 3: triflow.diagnosis.v1.Incident.update_time:type_name -> google.protobuf.Timestamp
+	52, // 1: triflow.diagnosis.v1.Incident.start_time:type_name -> google.protobuf.Timestamp
+	52, // 2: triflow.diagnosis.v1.Incident.end_time:type_name -> google.protobuf.Timestamp
+	52, // 3: triflow.diagnosis.v1.Incident.update_time:type_name -> google.protobuf.Timestamp
 	13, // 4: triflow.diagnosis.v1.Incident.causes:type_name -> triflow.diagnosis.v1.Cause
-	51, // 5: triflow.diagnosis.v1.Incident.anomalies:type_name -> triflow.anomaly.v1.Anomaly
-	50, // 6: triflow.diagnosis.v1.Incident.last_time:type_name -> google.protobuf.Timestamp
+	53, // 5: triflow.diagnosis.v1.Incident.anomalies:type_name -> triflow.anomaly.v1.Anomaly
+	52, // 6: triflow.diagnosis.v1.Incident.last_time:type_name -> google.protobuf.Timestamp
 	2,  // 7: triflow.diagnosis.v1.Incident.verdict:type_name -> triflow.diagnosis.v1.Verdict
 	3,  // 8: triflow.diagnosis.v1.Incident.severity:type_name -> triflow.diagnosis.v1.Severity
 	10, // 9: triflow.diagnosis.v1.Incident.impact:type_name -> triflow.diagnosis.v1.Impact
 	15, // 10: triflow.diagnosis.v1.Incident.rejected_causes:type_name -> triflow.diagnosis.v1.RejectedCause
-	39, // 11: triflow.diagnosis.v1.Incident.changes:type_name -> triflow.diagnosis.v1.Change
+	41, // 11: triflow.diagnosis.v1.Incident.changes:type_name -> triflow.diagnosis.v1.Change
 	11, // 12: triflow.diagnosis.v1.Incident.timeline:type_name -> triflow.diagnosis.v1.TimelineEvent
 	12, // 13: triflow.diagnosis.v1.Incident.feedback:type_name -> triflow.diagnosis.v1.Feedback
 	9,  // 14: triflow.diagnosis.v1.Incident.acknowledgement:type_name -> triflow.diagnosis.v1.UserAction
 	9,  // 15: triflow.diagnosis.v1.Incident.manual_resolution:type_name -> triflow.diagnosis.v1.UserAction
-	50, // 16: triflow.diagnosis.v1.UserAction.time:type_name -> google.protobuf.Timestamp
-	50, // 17: triflow.diagnosis.v1.TimelineEvent.time:type_name -> google.protobuf.Timestamp
+	52, // 16: triflow.diagnosis.v1.UserAction.time:type_name -> google.protobuf.Timestamp
+	52, // 17: triflow.diagnosis.v1.TimelineEvent.time:type_name -> google.protobuf.Timestamp
 	4,  // 18: triflow.diagnosis.v1.TimelineEvent.kind:type_name -> triflow.diagnosis.v1.TimelineEventKind
 	1,  // 19: triflow.diagnosis.v1.Feedback.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	50, // 20: triflow.diagnosis.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
+	52, // 20: triflow.diagnosis.v1.Feedback.create_time:type_name -> google.protobuf.Timestamp
 	1,  // 21: triflow.diagnosis.v1.Cause.kind:type_name -> triflow.diagnosis.v1.CauseKind
 	16, // 22: triflow.diagnosis.v1.Cause.evidence:type_name -> triflow.diagnosis.v1.Evidence
 	1,  // 23: triflow.diagnosis.v1.Cause.mechanism:type_name -> triflow.diagnosis.v1.CauseKind
 	14, // 24: triflow.diagnosis.v1.Cause.why_chain:type_name -> triflow.diagnosis.v1.WhyStep
 	16, // 25: triflow.diagnosis.v1.WhyStep.evidence:type_name -> triflow.diagnosis.v1.Evidence
 	1,  // 26: triflow.diagnosis.v1.RejectedCause.kind:type_name -> triflow.diagnosis.v1.CauseKind
-	51, // 27: triflow.diagnosis.v1.Evidence.series:type_name -> triflow.anomaly.v1.Anomaly
+	53, // 27: triflow.diagnosis.v1.Evidence.series:type_name -> triflow.anomaly.v1.Anomaly
 	19, // 28: triflow.diagnosis.v1.Evidence.edge:type_name -> triflow.diagnosis.v1.EdgeEvidence
 	20, // 29: triflow.diagnosis.v1.Evidence.trace:type_name -> triflow.diagnosis.v1.TraceEvidence
 	21, // 30: triflow.diagnosis.v1.Evidence.log_template:type_name -> triflow.diagnosis.v1.LogTemplateEvidence
 	17, // 31: triflow.diagnosis.v1.Evidence.chart:type_name -> triflow.diagnosis.v1.Chart
 	18, // 32: triflow.diagnosis.v1.Chart.points:type_name -> triflow.diagnosis.v1.ChartPoint
-	50, // 33: triflow.diagnosis.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
+	52, // 33: triflow.diagnosis.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
 	0,  // 34: triflow.diagnosis.v1.ListIncidentsRequest.state:type_name -> triflow.diagnosis.v1.IncidentState
 	8,  // 35: triflow.diagnosis.v1.ListIncidentsResponse.incidents:type_name -> triflow.diagnosis.v1.Incident
-	50, // 36: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_time:type_name -> google.protobuf.Timestamp
+	52, // 36: triflow.diagnosis.v1.ListIncidentsResponse.analyzed_time:type_name -> google.protobuf.Timestamp
 	8,  // 37: triflow.diagnosis.v1.GetIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
-	50, // 38: triflow.diagnosis.v1.DiagnoseRequest.start_time:type_name -> google.protobuf.Timestamp
-	50, // 39: triflow.diagnosis.v1.DiagnoseRequest.end_time:type_name -> google.protobuf.Timestamp
+	52, // 38: triflow.diagnosis.v1.DiagnoseRequest.start_time:type_name -> google.protobuf.Timestamp
+	52, // 39: triflow.diagnosis.v1.DiagnoseRequest.end_time:type_name -> google.protobuf.Timestamp
 	8,  // 40: triflow.diagnosis.v1.DiagnoseResponse.diagnosis:type_name -> triflow.diagnosis.v1.Incident
 	8,  // 41: triflow.diagnosis.v1.DiagnoseResponse.concurrent:type_name -> triflow.diagnosis.v1.Incident
 	1,  // 42: triflow.diagnosis.v1.SubmitFeedbackRequest.kind:type_name -> triflow.diagnosis.v1.CauseKind
@@ -4028,19 +4136,19 @@ var file_triflow_diagnosis_v1_diagnosis_proto_depIdxs = []int32{
 	8,  // 44: triflow.diagnosis.v1.AcknowledgeIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
 	8,  // 45: triflow.diagnosis.v1.ResolveIncidentResponse.incident:type_name -> triflow.diagnosis.v1.Incident
 	5,  // 46: triflow.diagnosis.v1.RecoverySignal.recovery:type_name -> triflow.diagnosis.v1.Recovery
-	50, // 47: triflow.diagnosis.v1.CheckRecoveryRequest.start_time:type_name -> google.protobuf.Timestamp
-	52, // 48: triflow.diagnosis.v1.CheckRecoveryRequest.stable_for:type_name -> google.protobuf.Duration
+	52, // 47: triflow.diagnosis.v1.CheckRecoveryRequest.start_time:type_name -> google.protobuf.Timestamp
+	54, // 48: triflow.diagnosis.v1.CheckRecoveryRequest.stable_for:type_name -> google.protobuf.Duration
 	5,  // 49: triflow.diagnosis.v1.CheckRecoveryResponse.recovery:type_name -> triflow.diagnosis.v1.Recovery
 	34, // 50: triflow.diagnosis.v1.CheckRecoveryResponse.signals:type_name -> triflow.diagnosis.v1.RecoverySignal
-	50, // 51: triflow.diagnosis.v1.Change.time:type_name -> google.protobuf.Timestamp
+	52, // 51: triflow.diagnosis.v1.Change.time:type_name -> google.protobuf.Timestamp
 	6,  // 52: triflow.diagnosis.v1.Change.kind:type_name -> triflow.diagnosis.v1.ChangeKind
 	6,  // 53: triflow.diagnosis.v1.ReportChangeRequest.kind:type_name -> triflow.diagnosis.v1.ChangeKind
-	50, // 54: triflow.diagnosis.v1.ReportChangeRequest.time:type_name -> google.protobuf.Timestamp
-	39, // 55: triflow.diagnosis.v1.ReportChangeResponse.change:type_name -> triflow.diagnosis.v1.Change
-	39, // 56: triflow.diagnosis.v1.ListChangesResponse.changes:type_name -> triflow.diagnosis.v1.Change
+	52, // 54: triflow.diagnosis.v1.ReportChangeRequest.time:type_name -> google.protobuf.Timestamp
+	41, // 55: triflow.diagnosis.v1.ReportChangeResponse.change:type_name -> triflow.diagnosis.v1.Change
+	41, // 56: triflow.diagnosis.v1.ListChangesResponse.changes:type_name -> triflow.diagnosis.v1.Change
 	7,  // 57: triflow.diagnosis.v1.ServiceState.state:type_name -> triflow.diagnosis.v1.HealthState
-	45, // 58: triflow.diagnosis.v1.ServiceState.posterior:type_name -> triflow.diagnosis.v1.StatePosterior
-	44, // 59: triflow.diagnosis.v1.ListServiceStatesResponse.states:type_name -> triflow.diagnosis.v1.ServiceState
+	47, // 58: triflow.diagnosis.v1.ServiceState.posterior:type_name -> triflow.diagnosis.v1.StatePosterior
+	46, // 59: triflow.diagnosis.v1.ListServiceStatesResponse.states:type_name -> triflow.diagnosis.v1.ServiceState
 	22, // 60: triflow.diagnosis.v1.DiagnosisService.ListIncidents:input_type -> triflow.diagnosis.v1.ListIncidentsRequest
 	24, // 61: triflow.diagnosis.v1.DiagnosisService.GetIncident:input_type -> triflow.diagnosis.v1.GetIncidentRequest
 	26, // 62: triflow.diagnosis.v1.DiagnosisService.Diagnose:input_type -> triflow.diagnosis.v1.DiagnoseRequest
@@ -4048,25 +4156,27 @@ var file_triflow_diagnosis_v1_diagnosis_proto_depIdxs = []int32{
 	30, // 64: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:input_type -> triflow.diagnosis.v1.AcknowledgeIncidentRequest
 	32, // 65: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:input_type -> triflow.diagnosis.v1.ResolveIncidentRequest
 	35, // 66: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:input_type -> triflow.diagnosis.v1.CheckRecoveryRequest
-	37, // 67: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:input_type -> triflow.diagnosis.v1.ReportOutcomeRequest
-	40, // 68: triflow.diagnosis.v1.DiagnosisService.ReportChange:input_type -> triflow.diagnosis.v1.ReportChangeRequest
-	42, // 69: triflow.diagnosis.v1.DiagnosisService.ListChanges:input_type -> triflow.diagnosis.v1.ListChangesRequest
-	46, // 70: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
-	48, // 71: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
-	23, // 72: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
-	25, // 73: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
-	27, // 74: triflow.diagnosis.v1.DiagnosisService.Diagnose:output_type -> triflow.diagnosis.v1.DiagnoseResponse
-	29, // 75: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:output_type -> triflow.diagnosis.v1.SubmitFeedbackResponse
-	31, // 76: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:output_type -> triflow.diagnosis.v1.AcknowledgeIncidentResponse
-	33, // 77: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:output_type -> triflow.diagnosis.v1.ResolveIncidentResponse
-	36, // 78: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:output_type -> triflow.diagnosis.v1.CheckRecoveryResponse
-	38, // 79: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:output_type -> triflow.diagnosis.v1.ReportOutcomeResponse
-	41, // 80: triflow.diagnosis.v1.DiagnosisService.ReportChange:output_type -> triflow.diagnosis.v1.ReportChangeResponse
-	43, // 81: triflow.diagnosis.v1.DiagnosisService.ListChanges:output_type -> triflow.diagnosis.v1.ListChangesResponse
-	47, // 82: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
-	49, // 83: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
-	72, // [72:84] is the sub-list for method output_type
-	60, // [60:72] is the sub-list for method input_type
+	37, // 67: triflow.diagnosis.v1.DiagnosisService.ReportAction:input_type -> triflow.diagnosis.v1.ReportActionRequest
+	39, // 68: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:input_type -> triflow.diagnosis.v1.ReportOutcomeRequest
+	42, // 69: triflow.diagnosis.v1.DiagnosisService.ReportChange:input_type -> triflow.diagnosis.v1.ReportChangeRequest
+	44, // 70: triflow.diagnosis.v1.DiagnosisService.ListChanges:input_type -> triflow.diagnosis.v1.ListChangesRequest
+	48, // 71: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:input_type -> triflow.diagnosis.v1.ListServiceStatesRequest
+	50, // 72: triflow.diagnosis.v1.DiagnosisService.ListTenants:input_type -> triflow.diagnosis.v1.ListTenantsRequest
+	23, // 73: triflow.diagnosis.v1.DiagnosisService.ListIncidents:output_type -> triflow.diagnosis.v1.ListIncidentsResponse
+	25, // 74: triflow.diagnosis.v1.DiagnosisService.GetIncident:output_type -> triflow.diagnosis.v1.GetIncidentResponse
+	27, // 75: triflow.diagnosis.v1.DiagnosisService.Diagnose:output_type -> triflow.diagnosis.v1.DiagnoseResponse
+	29, // 76: triflow.diagnosis.v1.DiagnosisService.SubmitFeedback:output_type -> triflow.diagnosis.v1.SubmitFeedbackResponse
+	31, // 77: triflow.diagnosis.v1.DiagnosisService.AcknowledgeIncident:output_type -> triflow.diagnosis.v1.AcknowledgeIncidentResponse
+	33, // 78: triflow.diagnosis.v1.DiagnosisService.ResolveIncident:output_type -> triflow.diagnosis.v1.ResolveIncidentResponse
+	36, // 79: triflow.diagnosis.v1.DiagnosisService.CheckRecovery:output_type -> triflow.diagnosis.v1.CheckRecoveryResponse
+	38, // 80: triflow.diagnosis.v1.DiagnosisService.ReportAction:output_type -> triflow.diagnosis.v1.ReportActionResponse
+	40, // 81: triflow.diagnosis.v1.DiagnosisService.ReportOutcome:output_type -> triflow.diagnosis.v1.ReportOutcomeResponse
+	43, // 82: triflow.diagnosis.v1.DiagnosisService.ReportChange:output_type -> triflow.diagnosis.v1.ReportChangeResponse
+	45, // 83: triflow.diagnosis.v1.DiagnosisService.ListChanges:output_type -> triflow.diagnosis.v1.ListChangesResponse
+	49, // 84: triflow.diagnosis.v1.DiagnosisService.ListServiceStates:output_type -> triflow.diagnosis.v1.ListServiceStatesResponse
+	51, // 85: triflow.diagnosis.v1.DiagnosisService.ListTenants:output_type -> triflow.diagnosis.v1.ListTenantsResponse
+	73, // [73:86] is the sub-list for method output_type
+	60, // [60:73] is the sub-list for method input_type
 	60, // [60:60] is the sub-list for extension type_name
 	60, // [60:60] is the sub-list for extension extendee
 	0,  // [0:60] is the sub-list for field type_name
@@ -4084,7 +4194,7 @@ func file_triflow_diagnosis_v1_diagnosis_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_diagnosis_v1_diagnosis_proto_rawDesc), len(file_triflow_diagnosis_v1_diagnosis_proto_rawDesc)),
 			NumEnums:      8,
-			NumMessages:   42,
+			NumMessages:   44,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -28,6 +28,7 @@ const (
 	DiagnosisService_AcknowledgeIncident_FullMethodName = "/triflow.diagnosis.v1.DiagnosisService/AcknowledgeIncident"
 	DiagnosisService_ResolveIncident_FullMethodName     = "/triflow.diagnosis.v1.DiagnosisService/ResolveIncident"
 	DiagnosisService_CheckRecovery_FullMethodName       = "/triflow.diagnosis.v1.DiagnosisService/CheckRecovery"
+	DiagnosisService_ReportAction_FullMethodName        = "/triflow.diagnosis.v1.DiagnosisService/ReportAction"
 	DiagnosisService_ReportOutcome_FullMethodName       = "/triflow.diagnosis.v1.DiagnosisService/ReportOutcome"
 	DiagnosisService_ReportChange_FullMethodName        = "/triflow.diagnosis.v1.DiagnosisService/ReportChange"
 	DiagnosisService_ListChanges_FullMethodName         = "/triflow.diagnosis.v1.DiagnosisService/ListChanges"
@@ -61,6 +62,10 @@ type DiagnosisServiceClient interface {
 	// CheckRecovery compares the latest values of an incident's signals with their baseline. It is not
 	// exposed by the gateway. Errors: INVALID_ARGUMENT; NOT_FOUND; UNAVAILABLE.
 	CheckRecovery(ctx context.Context, in *CheckRecoveryRequest, opts ...grpc.CallOption) (*CheckRecoveryResponse, error)
+	// ReportAction records that a remediation is about to change the system. The incident then keeps
+	// its causes, so that the change is not mistaken for the fault. It is idempotent and is not exposed
+	// by the gateway. Errors: INVALID_ARGUMENT; NOT_FOUND.
+	ReportAction(ctx context.Context, in *ReportActionRequest, opts ...grpc.CallOption) (*ReportActionResponse, error)
 	// ReportOutcome records whether a remediation helped, which updates the priors of later diagnoses.
 	// It is idempotent and is not exposed by the gateway. Errors: INVALID_ARGUMENT; NOT_FOUND.
 	ReportOutcome(ctx context.Context, in *ReportOutcomeRequest, opts ...grpc.CallOption) (*ReportOutcomeResponse, error)
@@ -155,6 +160,16 @@ func (c *diagnosisServiceClient) CheckRecovery(ctx context.Context, in *CheckRec
 	return out, nil
 }
 
+func (c *diagnosisServiceClient) ReportAction(ctx context.Context, in *ReportActionRequest, opts ...grpc.CallOption) (*ReportActionResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReportActionResponse)
+	err := c.cc.Invoke(ctx, DiagnosisService_ReportAction_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *diagnosisServiceClient) ReportOutcome(ctx context.Context, in *ReportOutcomeRequest, opts ...grpc.CallOption) (*ReportOutcomeResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ReportOutcomeResponse)
@@ -231,6 +246,10 @@ type DiagnosisServiceServer interface {
 	// CheckRecovery compares the latest values of an incident's signals with their baseline. It is not
 	// exposed by the gateway. Errors: INVALID_ARGUMENT; NOT_FOUND; UNAVAILABLE.
 	CheckRecovery(context.Context, *CheckRecoveryRequest) (*CheckRecoveryResponse, error)
+	// ReportAction records that a remediation is about to change the system. The incident then keeps
+	// its causes, so that the change is not mistaken for the fault. It is idempotent and is not exposed
+	// by the gateway. Errors: INVALID_ARGUMENT; NOT_FOUND.
+	ReportAction(context.Context, *ReportActionRequest) (*ReportActionResponse, error)
 	// ReportOutcome records whether a remediation helped, which updates the priors of later diagnoses.
 	// It is idempotent and is not exposed by the gateway. Errors: INVALID_ARGUMENT; NOT_FOUND.
 	ReportOutcome(context.Context, *ReportOutcomeRequest) (*ReportOutcomeResponse, error)
@@ -275,6 +294,9 @@ func (UnimplementedDiagnosisServiceServer) ResolveIncident(context.Context, *Res
 }
 func (UnimplementedDiagnosisServiceServer) CheckRecovery(context.Context, *CheckRecoveryRequest) (*CheckRecoveryResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CheckRecovery not implemented")
+}
+func (UnimplementedDiagnosisServiceServer) ReportAction(context.Context, *ReportActionRequest) (*ReportActionResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReportAction not implemented")
 }
 func (UnimplementedDiagnosisServiceServer) ReportOutcome(context.Context, *ReportOutcomeRequest) (*ReportOutcomeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReportOutcome not implemented")
@@ -438,6 +460,24 @@ func _DiagnosisService_CheckRecovery_Handler(srv interface{}, ctx context.Contex
 	return interceptor(ctx, in, info, handler)
 }
 
+func _DiagnosisService_ReportAction_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReportActionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DiagnosisServiceServer).ReportAction(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DiagnosisService_ReportAction_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DiagnosisServiceServer).ReportAction(ctx, req.(*ReportActionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _DiagnosisService_ReportOutcome_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ReportOutcomeRequest)
 	if err := dec(in); err != nil {
@@ -562,6 +602,10 @@ var DiagnosisService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "CheckRecovery",
 			Handler:    _DiagnosisService_CheckRecovery_Handler,
+		},
+		{
+			MethodName: "ReportAction",
+			Handler:    _DiagnosisService_ReportAction_Handler,
 		},
 		{
 			MethodName: "ReportOutcome",

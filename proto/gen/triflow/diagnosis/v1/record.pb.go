@@ -24,8 +24,9 @@ const (
 
 // IncidentRecord is the storage format of an incident. It is not part of the API.
 type IncidentRecord struct {
-	state    protoimpl.MessageState `protogen:"open.v1"`
-	Incident *Incident              `protobuf:"bytes,1,opt,name=incident,proto3" json:"incident,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The state and end are those of the symptoms, even after a manual resolution.
+	Incident *Incident `protobuf:"bytes,1,opt,name=incident,proto3" json:"incident,omitempty"`
 	// Wall-clock time at which the incident was first stored.
 	CreateTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
 	// The latest normal time before the incident, sorted.
@@ -35,7 +36,13 @@ type IncidentRecord struct {
 	// The telemetry on which the diagnosis is based.
 	Support *IncidentRecord_Support `protobuf:"bytes,5,opt,name=support,proto3" json:"support,omitempty"`
 	// Wall-clock time since which every analysis has contradicted the incident, if the last one did.
-	DisputeTime   *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=dispute_time,json=disputeTime,proto3" json:"dispute_time,omitempty"`
+	DisputeTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=dispute_time,json=disputeTime,proto3" json:"dispute_time,omitempty"`
+	// The signals that were abnormal, most significant first.
+	Signals []*IncidentRecord_Signal `protobuf:"bytes,7,rep,name=signals,proto3" json:"signals,omitempty"`
+	// Oldest first.
+	Remediations []*IncidentRecord_Remediation `protobuf:"bytes,8,rep,name=remediations,proto3" json:"remediations,omitempty"`
+	// The latest symptom when a user resolved the incident, in Unix milliseconds.
+	ManualEnd     int64 `protobuf:"varint,9,opt,name=manual_end,json=manualEnd,proto3" json:"manual_end,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -110,6 +117,27 @@ func (x *IncidentRecord) GetDisputeTime() *timestamppb.Timestamp {
 		return x.DisputeTime
 	}
 	return nil
+}
+
+func (x *IncidentRecord) GetSignals() []*IncidentRecord_Signal {
+	if x != nil {
+		return x.Signals
+	}
+	return nil
+}
+
+func (x *IncidentRecord) GetRemediations() []*IncidentRecord_Remediation {
+	if x != nil {
+		return x.Remediations
+	}
+	return nil
+}
+
+func (x *IncidentRecord) GetManualEnd() int64 {
+	if x != nil {
+		return x.ManualEnd
+	}
+	return 0
 }
 
 // Range is (start, end] in Unix milliseconds.
@@ -279,11 +307,126 @@ func (x *IncidentRecord_Support) GetLogs() bool {
 	return false
 }
 
+// Signal is a symptom of an entity, or of its calls to a peer.
+type IncidentRecord_Signal struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Entity        string                 `protobuf:"bytes,2,opt,name=entity,proto3" json:"entity,omitempty"`
+	Peer          string                 `protobuf:"bytes,3,opt,name=peer,proto3" json:"peer,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IncidentRecord_Signal) Reset() {
+	*x = IncidentRecord_Signal{}
+	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IncidentRecord_Signal) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IncidentRecord_Signal) ProtoMessage() {}
+
+func (x *IncidentRecord_Signal) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IncidentRecord_Signal.ProtoReflect.Descriptor instead.
+func (*IncidentRecord_Signal) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_record_proto_rawDescGZIP(), []int{0, 3}
+}
+
+func (x *IncidentRecord_Signal) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *IncidentRecord_Signal) GetEntity() string {
+	if x != nil {
+		return x.Entity
+	}
+	return ""
+}
+
+func (x *IncidentRecord_Signal) GetPeer() string {
+	if x != nil {
+		return x.Peer
+	}
+	return ""
+}
+
+// Remediation is an action that was taken on the incident.
+type IncidentRecord_Remediation struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Unset until the result is conclusive.
+	Outcome       *ReportOutcomeRequest `protobuf:"bytes,2,opt,name=outcome,proto3" json:"outcome,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *IncidentRecord_Remediation) Reset() {
+	*x = IncidentRecord_Remediation{}
+	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *IncidentRecord_Remediation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*IncidentRecord_Remediation) ProtoMessage() {}
+
+func (x *IncidentRecord_Remediation) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_diagnosis_v1_record_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use IncidentRecord_Remediation.ProtoReflect.Descriptor instead.
+func (*IncidentRecord_Remediation) Descriptor() ([]byte, []int) {
+	return file_triflow_diagnosis_v1_record_proto_rawDescGZIP(), []int{0, 4}
+}
+
+func (x *IncidentRecord_Remediation) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *IncidentRecord_Remediation) GetOutcome() *ReportOutcomeRequest {
+	if x != nil {
+		return x.Outcome
+	}
+	return nil
+}
+
 var File_triflow_diagnosis_v1_record_proto protoreflect.FileDescriptor
 
 const file_triflow_diagnosis_v1_record_proto_rawDesc = "" +
 	"\n" +
-	"!triflow/diagnosis/v1/record.proto\x12\x14triflow.diagnosis.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\"\xfc\x06\n" +
+	"!triflow/diagnosis/v1/record.proto\x12\x14triflow.diagnosis.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$triflow/diagnosis/v1/diagnosis.proto\"\xe7\t\n" +
 	"\x0eIncidentRecord\x12:\n" +
 	"\bincident\x18\x01 \x01(\v2\x1e.triflow.diagnosis.v1.IncidentR\bincident\x12;\n" +
 	"\vcreate_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\n" +
@@ -291,7 +434,11 @@ const file_triflow_diagnosis_v1_record_proto_rawDesc = "" +
 	"\bbaseline\x18\x03 \x03(\v2*.triflow.diagnosis.v1.IncidentRecord.RangeR\bbaseline\x12N\n" +
 	"\bsymptoms\x18\x04 \x03(\v22.triflow.diagnosis.v1.IncidentRecord.SymptomsEntryR\bsymptoms\x12F\n" +
 	"\asupport\x18\x05 \x01(\v2,.triflow.diagnosis.v1.IncidentRecord.SupportR\asupport\x12=\n" +
-	"\fdispute_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\vdisputeTime\x1a/\n" +
+	"\fdispute_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\vdisputeTime\x12E\n" +
+	"\asignals\x18\a \x03(\v2+.triflow.diagnosis.v1.IncidentRecord.SignalR\asignals\x12T\n" +
+	"\fremediations\x18\b \x03(\v20.triflow.diagnosis.v1.IncidentRecord.RemediationR\fremediations\x12\x1d\n" +
+	"\n" +
+	"manual_end\x18\t \x01(\x03R\tmanualEnd\x1a/\n" +
 	"\x05Range\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\x03R\x03end\x1a\xa4\x01\n" +
@@ -304,7 +451,14 @@ const file_triflow_diagnosis_v1_record_proto_rawDesc = "" +
 	"\x05range\x18\x01 \x01(\v2*.triflow.diagnosis.v1.IncidentRecord.RangeR\x05range\x12\x16\n" +
 	"\x06points\x18\x02 \x01(\x03R\x06points\x12\x14\n" +
 	"\x05spans\x18\x03 \x01(\bR\x05spans\x12\x12\n" +
-	"\x04logs\x18\x04 \x01(\bR\x04logs\x1aj\n" +
+	"\x04logs\x18\x04 \x01(\bR\x04logs\x1aH\n" +
+	"\x06Signal\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x16\n" +
+	"\x06entity\x18\x02 \x01(\tR\x06entity\x12\x12\n" +
+	"\x04peer\x18\x03 \x01(\tR\x04peer\x1ac\n" +
+	"\vRemediation\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12D\n" +
+	"\aoutcome\x18\x02 \x01(\v2*.triflow.diagnosis.v1.ReportOutcomeRequestR\aoutcome\x1aj\n" +
 	"\rSymptomsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12C\n" +
 	"\x05value\x18\x02 \x01(\v2-.triflow.diagnosis.v1.IncidentRecord.SymptomsR\x05value:\x028\x01B\xe0\x01\n" +
@@ -322,32 +476,38 @@ func file_triflow_diagnosis_v1_record_proto_rawDescGZIP() []byte {
 	return file_triflow_diagnosis_v1_record_proto_rawDescData
 }
 
-var file_triflow_diagnosis_v1_record_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_triflow_diagnosis_v1_record_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_triflow_diagnosis_v1_record_proto_goTypes = []any{
-	(*IncidentRecord)(nil),          // 0: triflow.diagnosis.v1.IncidentRecord
-	(*IncidentRecord_Range)(nil),    // 1: triflow.diagnosis.v1.IncidentRecord.Range
-	(*IncidentRecord_Symptoms)(nil), // 2: triflow.diagnosis.v1.IncidentRecord.Symptoms
-	(*IncidentRecord_Support)(nil),  // 3: triflow.diagnosis.v1.IncidentRecord.Support
-	nil,                             // 4: triflow.diagnosis.v1.IncidentRecord.SymptomsEntry
-	nil,                             // 5: triflow.diagnosis.v1.IncidentRecord.Symptoms.StrengthsEntry
-	(*Incident)(nil),                // 6: triflow.diagnosis.v1.Incident
-	(*timestamppb.Timestamp)(nil),   // 7: google.protobuf.Timestamp
+	(*IncidentRecord)(nil),             // 0: triflow.diagnosis.v1.IncidentRecord
+	(*IncidentRecord_Range)(nil),       // 1: triflow.diagnosis.v1.IncidentRecord.Range
+	(*IncidentRecord_Symptoms)(nil),    // 2: triflow.diagnosis.v1.IncidentRecord.Symptoms
+	(*IncidentRecord_Support)(nil),     // 3: triflow.diagnosis.v1.IncidentRecord.Support
+	(*IncidentRecord_Signal)(nil),      // 4: triflow.diagnosis.v1.IncidentRecord.Signal
+	(*IncidentRecord_Remediation)(nil), // 5: triflow.diagnosis.v1.IncidentRecord.Remediation
+	nil,                                // 6: triflow.diagnosis.v1.IncidentRecord.SymptomsEntry
+	nil,                                // 7: triflow.diagnosis.v1.IncidentRecord.Symptoms.StrengthsEntry
+	(*Incident)(nil),                   // 8: triflow.diagnosis.v1.Incident
+	(*timestamppb.Timestamp)(nil),      // 9: google.protobuf.Timestamp
+	(*ReportOutcomeRequest)(nil),       // 10: triflow.diagnosis.v1.ReportOutcomeRequest
 }
 var file_triflow_diagnosis_v1_record_proto_depIdxs = []int32{
-	6, // 0: triflow.diagnosis.v1.IncidentRecord.incident:type_name -> triflow.diagnosis.v1.Incident
-	7, // 1: triflow.diagnosis.v1.IncidentRecord.create_time:type_name -> google.protobuf.Timestamp
-	1, // 2: triflow.diagnosis.v1.IncidentRecord.baseline:type_name -> triflow.diagnosis.v1.IncidentRecord.Range
-	4, // 3: triflow.diagnosis.v1.IncidentRecord.symptoms:type_name -> triflow.diagnosis.v1.IncidentRecord.SymptomsEntry
-	3, // 4: triflow.diagnosis.v1.IncidentRecord.support:type_name -> triflow.diagnosis.v1.IncidentRecord.Support
-	7, // 5: triflow.diagnosis.v1.IncidentRecord.dispute_time:type_name -> google.protobuf.Timestamp
-	5, // 6: triflow.diagnosis.v1.IncidentRecord.Symptoms.strengths:type_name -> triflow.diagnosis.v1.IncidentRecord.Symptoms.StrengthsEntry
-	1, // 7: triflow.diagnosis.v1.IncidentRecord.Support.range:type_name -> triflow.diagnosis.v1.IncidentRecord.Range
-	2, // 8: triflow.diagnosis.v1.IncidentRecord.SymptomsEntry.value:type_name -> triflow.diagnosis.v1.IncidentRecord.Symptoms
-	9, // [9:9] is the sub-list for method output_type
-	9, // [9:9] is the sub-list for method input_type
-	9, // [9:9] is the sub-list for extension type_name
-	9, // [9:9] is the sub-list for extension extendee
-	0, // [0:9] is the sub-list for field type_name
+	8,  // 0: triflow.diagnosis.v1.IncidentRecord.incident:type_name -> triflow.diagnosis.v1.Incident
+	9,  // 1: triflow.diagnosis.v1.IncidentRecord.create_time:type_name -> google.protobuf.Timestamp
+	1,  // 2: triflow.diagnosis.v1.IncidentRecord.baseline:type_name -> triflow.diagnosis.v1.IncidentRecord.Range
+	6,  // 3: triflow.diagnosis.v1.IncidentRecord.symptoms:type_name -> triflow.diagnosis.v1.IncidentRecord.SymptomsEntry
+	3,  // 4: triflow.diagnosis.v1.IncidentRecord.support:type_name -> triflow.diagnosis.v1.IncidentRecord.Support
+	9,  // 5: triflow.diagnosis.v1.IncidentRecord.dispute_time:type_name -> google.protobuf.Timestamp
+	4,  // 6: triflow.diagnosis.v1.IncidentRecord.signals:type_name -> triflow.diagnosis.v1.IncidentRecord.Signal
+	5,  // 7: triflow.diagnosis.v1.IncidentRecord.remediations:type_name -> triflow.diagnosis.v1.IncidentRecord.Remediation
+	7,  // 8: triflow.diagnosis.v1.IncidentRecord.Symptoms.strengths:type_name -> triflow.diagnosis.v1.IncidentRecord.Symptoms.StrengthsEntry
+	1,  // 9: triflow.diagnosis.v1.IncidentRecord.Support.range:type_name -> triflow.diagnosis.v1.IncidentRecord.Range
+	10, // 10: triflow.diagnosis.v1.IncidentRecord.Remediation.outcome:type_name -> triflow.diagnosis.v1.ReportOutcomeRequest
+	2,  // 11: triflow.diagnosis.v1.IncidentRecord.SymptomsEntry.value:type_name -> triflow.diagnosis.v1.IncidentRecord.Symptoms
+	12, // [12:12] is the sub-list for method output_type
+	12, // [12:12] is the sub-list for method input_type
+	12, // [12:12] is the sub-list for extension type_name
+	12, // [12:12] is the sub-list for extension extendee
+	0,  // [0:12] is the sub-list for field type_name
 }
 
 func init() { file_triflow_diagnosis_v1_record_proto_init() }
@@ -362,7 +522,7 @@ func file_triflow_diagnosis_v1_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_diagnosis_v1_record_proto_rawDesc), len(file_triflow_diagnosis_v1_record_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

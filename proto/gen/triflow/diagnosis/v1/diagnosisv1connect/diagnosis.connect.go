@@ -55,6 +55,9 @@ const (
 	// DiagnosisServiceCheckRecoveryProcedure is the fully-qualified name of the DiagnosisService's
 	// CheckRecovery RPC.
 	DiagnosisServiceCheckRecoveryProcedure = "/triflow.diagnosis.v1.DiagnosisService/CheckRecovery"
+	// DiagnosisServiceReportActionProcedure is the fully-qualified name of the DiagnosisService's
+	// ReportAction RPC.
+	DiagnosisServiceReportActionProcedure = "/triflow.diagnosis.v1.DiagnosisService/ReportAction"
 	// DiagnosisServiceReportOutcomeProcedure is the fully-qualified name of the DiagnosisService's
 	// ReportOutcome RPC.
 	DiagnosisServiceReportOutcomeProcedure = "/triflow.diagnosis.v1.DiagnosisService/ReportOutcome"
@@ -93,6 +96,10 @@ type DiagnosisServiceClient interface {
 	// CheckRecovery compares the latest values of an incident's signals with their baseline. It is not
 	// exposed by the gateway. Errors: INVALID_ARGUMENT; NOT_FOUND; UNAVAILABLE.
 	CheckRecovery(context.Context, *connect.Request[v1.CheckRecoveryRequest]) (*connect.Response[v1.CheckRecoveryResponse], error)
+	// ReportAction records that a remediation is about to change the system. The incident then keeps
+	// its causes, so that the change is not mistaken for the fault. It is idempotent and is not exposed
+	// by the gateway. Errors: INVALID_ARGUMENT; NOT_FOUND.
+	ReportAction(context.Context, *connect.Request[v1.ReportActionRequest]) (*connect.Response[v1.ReportActionResponse], error)
 	// ReportOutcome records whether a remediation helped, which updates the priors of later diagnoses.
 	// It is idempotent and is not exposed by the gateway. Errors: INVALID_ARGUMENT; NOT_FOUND.
 	ReportOutcome(context.Context, *connect.Request[v1.ReportOutcomeRequest]) (*connect.Response[v1.ReportOutcomeResponse], error)
@@ -162,6 +169,12 @@ func NewDiagnosisServiceClient(httpClient connect.HTTPClient, baseURL string, op
 			connect.WithSchema(diagnosisServiceMethods.ByName("CheckRecovery")),
 			connect.WithClientOptions(opts...),
 		),
+		reportAction: connect.NewClient[v1.ReportActionRequest, v1.ReportActionResponse](
+			httpClient,
+			baseURL+DiagnosisServiceReportActionProcedure,
+			connect.WithSchema(diagnosisServiceMethods.ByName("ReportAction")),
+			connect.WithClientOptions(opts...),
+		),
 		reportOutcome: connect.NewClient[v1.ReportOutcomeRequest, v1.ReportOutcomeResponse](
 			httpClient,
 			baseURL+DiagnosisServiceReportOutcomeProcedure,
@@ -204,6 +217,7 @@ type diagnosisServiceClient struct {
 	acknowledgeIncident *connect.Client[v1.AcknowledgeIncidentRequest, v1.AcknowledgeIncidentResponse]
 	resolveIncident     *connect.Client[v1.ResolveIncidentRequest, v1.ResolveIncidentResponse]
 	checkRecovery       *connect.Client[v1.CheckRecoveryRequest, v1.CheckRecoveryResponse]
+	reportAction        *connect.Client[v1.ReportActionRequest, v1.ReportActionResponse]
 	reportOutcome       *connect.Client[v1.ReportOutcomeRequest, v1.ReportOutcomeResponse]
 	reportChange        *connect.Client[v1.ReportChangeRequest, v1.ReportChangeResponse]
 	listChanges         *connect.Client[v1.ListChangesRequest, v1.ListChangesResponse]
@@ -244,6 +258,11 @@ func (c *diagnosisServiceClient) ResolveIncident(ctx context.Context, req *conne
 // CheckRecovery calls triflow.diagnosis.v1.DiagnosisService.CheckRecovery.
 func (c *diagnosisServiceClient) CheckRecovery(ctx context.Context, req *connect.Request[v1.CheckRecoveryRequest]) (*connect.Response[v1.CheckRecoveryResponse], error) {
 	return c.checkRecovery.CallUnary(ctx, req)
+}
+
+// ReportAction calls triflow.diagnosis.v1.DiagnosisService.ReportAction.
+func (c *diagnosisServiceClient) ReportAction(ctx context.Context, req *connect.Request[v1.ReportActionRequest]) (*connect.Response[v1.ReportActionResponse], error) {
+	return c.reportAction.CallUnary(ctx, req)
 }
 
 // ReportOutcome calls triflow.diagnosis.v1.DiagnosisService.ReportOutcome.
@@ -293,6 +312,10 @@ type DiagnosisServiceHandler interface {
 	// CheckRecovery compares the latest values of an incident's signals with their baseline. It is not
 	// exposed by the gateway. Errors: INVALID_ARGUMENT; NOT_FOUND; UNAVAILABLE.
 	CheckRecovery(context.Context, *connect.Request[v1.CheckRecoveryRequest]) (*connect.Response[v1.CheckRecoveryResponse], error)
+	// ReportAction records that a remediation is about to change the system. The incident then keeps
+	// its causes, so that the change is not mistaken for the fault. It is idempotent and is not exposed
+	// by the gateway. Errors: INVALID_ARGUMENT; NOT_FOUND.
+	ReportAction(context.Context, *connect.Request[v1.ReportActionRequest]) (*connect.Response[v1.ReportActionResponse], error)
 	// ReportOutcome records whether a remediation helped, which updates the priors of later diagnoses.
 	// It is idempotent and is not exposed by the gateway. Errors: INVALID_ARGUMENT; NOT_FOUND.
 	ReportOutcome(context.Context, *connect.Request[v1.ReportOutcomeRequest]) (*connect.Response[v1.ReportOutcomeResponse], error)
@@ -358,6 +381,12 @@ func NewDiagnosisServiceHandler(svc DiagnosisServiceHandler, opts ...connect.Han
 		connect.WithSchema(diagnosisServiceMethods.ByName("CheckRecovery")),
 		connect.WithHandlerOptions(opts...),
 	)
+	diagnosisServiceReportActionHandler := connect.NewUnaryHandler(
+		DiagnosisServiceReportActionProcedure,
+		svc.ReportAction,
+		connect.WithSchema(diagnosisServiceMethods.ByName("ReportAction")),
+		connect.WithHandlerOptions(opts...),
+	)
 	diagnosisServiceReportOutcomeHandler := connect.NewUnaryHandler(
 		DiagnosisServiceReportOutcomeProcedure,
 		svc.ReportOutcome,
@@ -404,6 +433,8 @@ func NewDiagnosisServiceHandler(svc DiagnosisServiceHandler, opts ...connect.Han
 			diagnosisServiceResolveIncidentHandler.ServeHTTP(w, r)
 		case DiagnosisServiceCheckRecoveryProcedure:
 			diagnosisServiceCheckRecoveryHandler.ServeHTTP(w, r)
+		case DiagnosisServiceReportActionProcedure:
+			diagnosisServiceReportActionHandler.ServeHTTP(w, r)
 		case DiagnosisServiceReportOutcomeProcedure:
 			diagnosisServiceReportOutcomeHandler.ServeHTTP(w, r)
 		case DiagnosisServiceReportChangeProcedure:
@@ -449,6 +480,10 @@ func (UnimplementedDiagnosisServiceHandler) ResolveIncident(context.Context, *co
 
 func (UnimplementedDiagnosisServiceHandler) CheckRecovery(context.Context, *connect.Request[v1.CheckRecoveryRequest]) (*connect.Response[v1.CheckRecoveryResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.CheckRecovery is not implemented"))
+}
+
+func (UnimplementedDiagnosisServiceHandler) ReportAction(context.Context, *connect.Request[v1.ReportActionRequest]) (*connect.Response[v1.ReportActionResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.diagnosis.v1.DiagnosisService.ReportAction is not implemented"))
 }
 
 func (UnimplementedDiagnosisServiceHandler) ReportOutcome(context.Context, *connect.Request[v1.ReportOutcomeRequest]) (*connect.Response[v1.ReportOutcomeResponse], error) {

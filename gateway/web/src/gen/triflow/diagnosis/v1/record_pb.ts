@@ -6,7 +6,7 @@ import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import { file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
-import type { Incident } from "./diagnosis_pb";
+import type { Incident, ReportOutcomeRequest } from "./diagnosis_pb";
 import { file_triflow_diagnosis_v1_diagnosis } from "./diagnosis_pb";
 import type { Message } from "@bufbuild/protobuf";
 
@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/diagnosis/v1/record.proto.
  */
 export const file_triflow_diagnosis_v1_record: GenFile = /*@__PURE__*/
-  fileDesc("CiF0cmlmbG93L2RpYWdub3Npcy92MS9yZWNvcmQucHJvdG8SFHRyaWZsb3cuZGlhZ25vc2lzLnYxIvAFCg5JbmNpZGVudFJlY29yZBIwCghpbmNpZGVudBgBIAEoCzIeLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50Ei8KC2NyZWF0ZV90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBI8CghiYXNlbGluZRgDIAMoCzIqLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkLlJhbmdlEkQKCHN5bXB0b21zGAQgAygLMjIudHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuU3ltcHRvbXNFbnRyeRI9CgdzdXBwb3J0GAUgASgLMiwudHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuU3VwcG9ydBIwCgxkaXNwdXRlX3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wGiMKBVJhbmdlEg0KBXN0YXJ0GAEgASgDEgsKA2VuZBgCIAEoAxqNAQoIU3ltcHRvbXMSTwoJc3RyZW5ndGhzGAEgAygLMjwudHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuU3ltcHRvbXMuU3RyZW5ndGhzRW50cnkaMAoOU3RyZW5ndGhzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgBOgI4ARpxCgdTdXBwb3J0EjkKBXJhbmdlGAEgASgLMioudHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuUmFuZ2USDgoGcG9pbnRzGAIgASgDEg0KBXNwYW5zGAMgASgIEgwKBGxvZ3MYBCABKAgaXgoNU3ltcHRvbXNFbnRyeRILCgNrZXkYASABKAkSPAoFdmFsdWUYAiABKAsyLS50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudFJlY29yZC5TeW1wdG9tczoCOAFC4AEKGGNvbS50cmlmbG93LmRpYWdub3Npcy52MUILUmVjb3JkUHJvdG9QAVpFZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvZGlhZ25vc2lzL3YxO2RpYWdub3Npc3YxogIDVERYqgIUVHJpZmxvdy5EaWFnbm9zaXMuVjHKAhRUcmlmbG93XERpYWdub3Npc1xWMeICIFRyaWZsb3dcRGlhZ25vc2lzXFYxXEdQQk1ldGFkYXRh6gIWVHJpZmxvdzo6RGlhZ25vc2lzOjpWMWIGcHJvdG8z", [file_google_protobuf_timestamp, file_triflow_diagnosis_v1_diagnosis]);
+  fileDesc("CiF0cmlmbG93L2RpYWdub3Npcy92MS9yZWNvcmQucHJvdG8SFHRyaWZsb3cuZGlhZ25vc2lzLnYxIpgICg5JbmNpZGVudFJlY29yZBIwCghpbmNpZGVudBgBIAEoCzIeLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50Ei8KC2NyZWF0ZV90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBI8CghiYXNlbGluZRgDIAMoCzIqLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkLlJhbmdlEkQKCHN5bXB0b21zGAQgAygLMjIudHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuU3ltcHRvbXNFbnRyeRI9CgdzdXBwb3J0GAUgASgLMiwudHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuU3VwcG9ydBIwCgxkaXNwdXRlX3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEjwKB3NpZ25hbHMYByADKAsyKy50cmlmbG93LmRpYWdub3Npcy52MS5JbmNpZGVudFJlY29yZC5TaWduYWwSRgoMcmVtZWRpYXRpb25zGAggAygLMjAudHJpZmxvdy5kaWFnbm9zaXMudjEuSW5jaWRlbnRSZWNvcmQuUmVtZWRpYXRpb24SEgoKbWFudWFsX2VuZBgJIAEoAxojCgVSYW5nZRINCgVzdGFydBgBIAEoAxILCgNlbmQYAiABKAMajQEKCFN5bXB0b21zEk8KCXN0cmVuZ3RocxgBIAMoCzI8LnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkLlN5bXB0b21zLlN0cmVuZ3Roc0VudHJ5GjAKDlN0cmVuZ3Roc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoAToCOAEacQoHU3VwcG9ydBI5CgVyYW5nZRgBIAEoCzIqLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkLlJhbmdlEg4KBnBvaW50cxgCIAEoAxINCgVzcGFucxgDIAEoCBIMCgRsb2dzGAQgASgIGjQKBlNpZ25hbBIMCgRraW5kGAEgASgJEg4KBmVudGl0eRgCIAEoCRIMCgRwZWVyGAMgASgJGlYKC1JlbWVkaWF0aW9uEgoKAmlkGAEgASgJEjsKB291dGNvbWUYAiABKAsyKi50cmlmbG93LmRpYWdub3Npcy52MS5SZXBvcnRPdXRjb21lUmVxdWVzdBpeCg1TeW1wdG9tc0VudHJ5EgsKA2tleRgBIAEoCRI8CgV2YWx1ZRgCIAEoCzItLnRyaWZsb3cuZGlhZ25vc2lzLnYxLkluY2lkZW50UmVjb3JkLlN5bXB0b21zOgI4AULgAQoYY29tLnRyaWZsb3cuZGlhZ25vc2lzLnYxQgtSZWNvcmRQcm90b1ABWkVnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9kaWFnbm9zaXMvdjE7ZGlhZ25vc2lzdjGiAgNURFiqAhRUcmlmbG93LkRpYWdub3Npcy5WMcoCFFRyaWZsb3dcRGlhZ25vc2lzXFYx4gIgVHJpZmxvd1xEaWFnbm9zaXNcVjFcR1BCTWV0YWRhdGHqAhZUcmlmbG93OjpEaWFnbm9zaXM6OlYxYgZwcm90bzM", [file_google_protobuf_timestamp, file_triflow_diagnosis_v1_diagnosis]);
 
 /**
  * IncidentRecord is the storage format of an incident. It is not part of the API.
@@ -23,6 +23,8 @@ export const file_triflow_diagnosis_v1_record: GenFile = /*@__PURE__*/
  */
 export type IncidentRecord = Message<"triflow.diagnosis.v1.IncidentRecord"> & {
   /**
+   * The state and end are those of the symptoms, even after a manual resolution.
+   *
    * @generated from field: triflow.diagnosis.v1.Incident incident = 1;
    */
   incident?: Incident | undefined;
@@ -61,6 +63,27 @@ export type IncidentRecord = Message<"triflow.diagnosis.v1.IncidentRecord"> & {
    * @generated from field: google.protobuf.Timestamp dispute_time = 6;
    */
   disputeTime?: Timestamp | undefined;
+
+  /**
+   * The signals that were abnormal, most significant first.
+   *
+   * @generated from field: repeated triflow.diagnosis.v1.IncidentRecord.Signal signals = 7;
+   */
+  signals: IncidentRecord_Signal[];
+
+  /**
+   * Oldest first.
+   *
+   * @generated from field: repeated triflow.diagnosis.v1.IncidentRecord.Remediation remediations = 8;
+   */
+  remediations: IncidentRecord_Remediation[];
+
+  /**
+   * The latest symptom when a user resolved the incident, in Unix milliseconds.
+   *
+   * @generated from field: int64 manual_end = 9;
+   */
+  manualEnd: bigint;
 };
 
 /**
@@ -146,4 +169,59 @@ export type IncidentRecord_Support = Message<"triflow.diagnosis.v1.IncidentRecor
  */
 export const IncidentRecord_SupportSchema: GenMessage<IncidentRecord_Support> = /*@__PURE__*/
   messageDesc(file_triflow_diagnosis_v1_record, 0, 2);
+
+/**
+ * Signal is a symptom of an entity, or of its calls to a peer.
+ *
+ * @generated from message triflow.diagnosis.v1.IncidentRecord.Signal
+ */
+export type IncidentRecord_Signal = Message<"triflow.diagnosis.v1.IncidentRecord.Signal"> & {
+  /**
+   * @generated from field: string kind = 1;
+   */
+  kind: string;
+
+  /**
+   * @generated from field: string entity = 2;
+   */
+  entity: string;
+
+  /**
+   * @generated from field: string peer = 3;
+   */
+  peer: string;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.IncidentRecord.Signal.
+ * Use `create(IncidentRecord_SignalSchema)` to create a new message.
+ */
+export const IncidentRecord_SignalSchema: GenMessage<IncidentRecord_Signal> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_record, 0, 3);
+
+/**
+ * Remediation is an action that was taken on the incident.
+ *
+ * @generated from message triflow.diagnosis.v1.IncidentRecord.Remediation
+ */
+export type IncidentRecord_Remediation = Message<"triflow.diagnosis.v1.IncidentRecord.Remediation"> & {
+  /**
+   * @generated from field: string id = 1;
+   */
+  id: string;
+
+  /**
+   * Unset until the result is conclusive.
+   *
+   * @generated from field: triflow.diagnosis.v1.ReportOutcomeRequest outcome = 2;
+   */
+  outcome?: ReportOutcomeRequest | undefined;
+};
+
+/**
+ * Describes the message triflow.diagnosis.v1.IncidentRecord.Remediation.
+ * Use `create(IncidentRecord_RemediationSchema)` to create a new message.
+ */
+export const IncidentRecord_RemediationSchema: GenMessage<IncidentRecord_Remediation> = /*@__PURE__*/
+  messageDesc(file_triflow_diagnosis_v1_record, 0, 4);
 

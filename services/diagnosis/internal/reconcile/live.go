@@ -1,0 +1,30 @@
+package reconcile
+
+import (
+	"time"
+
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
+)
+
+const (
+	// maxLiveLag is the age up to which a symptom is current: the default export interval of metrics,
+	// and the time to store and analyze it.
+	maxLiveLag = 90 * time.Second
+	// maxSteadyLag applies instead if the lag changes by at most lagJitter while new symptoms arrive,
+	// as it does with clock skew or a delayed exporter.
+	maxSteadyLag, lagJitter = 5 * time.Minute, 10 * time.Second
+)
+
+// isLive reports whether after has new symptoms that are occurring now. before may be nil.
+func (r *reconciler) isLive(after, before *diagnosisv1.Incident) bool {
+	last, previous := report.Fault(after).End.UTC(), report.Fault(before).End.UTC()
+	// The rest of the stored data may show that the fault has ended.
+	incomplete := r.Truncated && r.Snapshot.Range.End.UTC().Before(r.Now)
+	if !report.IsOpen(after) || incomplete || !last.After(previous) {
+		return false
+	}
+	lag := r.Now.Sub(last)
+	steady := r.Provisional && before != nil && (lag-before.GetUpdateTime().AsTime().Sub(previous)).Abs() <= lagJitter
+	return lag.Abs() <= maxLiveLag || steady && lag.Abs() <= maxSteadyLag
+}
