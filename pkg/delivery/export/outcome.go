@@ -45,7 +45,7 @@ type outcome struct {
 	// reason is the key for Stats.Dropped.
 	reason string
 	err    error
-	// parseRetryAfter is the delay requested by the backend.
+	// ParseRetryAfter is the delay requested by the backend.
 	retryAfter time.Duration
 	// rejected and message come from a partial success response.
 	rejected                               int64
@@ -115,7 +115,7 @@ func classifyHTTPStatus(code int, header http.Header, body []byte, now time.Time
 	o.err = fmt.Errorf("%s: %s", o.reason, statusText(body))
 	switch code {
 	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-		o.result, o.retryAfter = resultRetry, parseRetryAfter(header.Get("Retry-After"), now)
+		o.result, o.retryAfter = resultRetry, ParseRetryAfter(header.Get("Retry-After"), now)
 	case http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity, http.StatusInternalServerError:
 		o.contentError = true
 	case http.StatusUnsupportedMediaType:
@@ -133,8 +133,8 @@ func unreachable(err error) outcome {
 	return o
 }
 
-// parseRetryAfter parses seconds or a date (RFC 9110, section 10.2.3). It returns 0 if invalid.
-func parseRetryAfter(value string, now time.Time) time.Duration {
+// ParseRetryAfter parses seconds or a date (RFC 9110, section 10.2.3). It returns 0 if invalid.
+func ParseRetryAfter(value string, now time.Time) time.Duration {
 	value = strings.TrimSpace(value)
 	seconds, err := strconv.ParseUint(value, 10, 64)
 	switch {

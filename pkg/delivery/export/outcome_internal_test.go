@@ -82,7 +82,7 @@ func TestParseRetryAfter(t *testing.T) {
 		noon.Add(-time.Hour).Format(http.TimeFormat):       0,
 		noon.Add(time.Hour).Format(http.TimeFormat):        maxThrottle,
 	} {
-		require.Equal(t, want, parseRetryAfter(value, noon), "%q", value)
+		require.Equal(t, want, ParseRetryAfter(value, noon), "%q", value)
 	}
 }
 

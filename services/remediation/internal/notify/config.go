@@ -1,0 +1,73 @@
+package notify
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"strings"
+
+	"github.com/triflow/triflow/pkg/config/settings"
+	"github.com/triflow/triflow/pkg/security/signature"
+	"github.com/triflow/triflow/pkg/tenant"
+	"github.com/triflow/triflow/services/remediation/internal/notify/receiver"
+)
+
+// Config configures notifications.
+type Config struct {
+	Alertmanager  URLs            `name:"alertmanager" placeholder:"URL" help:"Alertmanager URLs, one for each replica. TENANT=URL limits a receiver to one tenant."`
+	Slack         URLs            `name:"slack" placeholder:"URL" help:"URLs of Slack-compatible incoming webhooks. TENANT=URL limits a receiver to one tenant."`
+	Webhook       URLs            `name:"webhook" placeholder:"URL" help:"URLs that receive signed JSON notifications. TENANT=URL limits a receiver to one tenant."`
+	WebhookSecret settings.Secret `name:"webhook-secret" help:"Secret that signs notification webhooks in the Standard Webhooks format."`
+	ExternalURL   string          `name:"external-url" placeholder:"URL" help:"URL of the web UI for links in notifications. Defaults to the gateway's address in a single process, and otherwise to http://127.0.0.1:8080."`
+}
+
+// URLs lists receivers in the form URL or TENANT=URL.
+type URLs []settings.Secret
+
+// String returns a redacted, comma-separated list.
+func (u URLs) String() string { return strings.TrimSuffix(strings.Repeat("***,", len(u)), ",") }
+
+// Validate returns an error if c is invalid. The error contains no URL or secret.
+func (c Config) Validate() error {
+	if c.ExternalURL != "" && (parseHTTP(c.ExternalURL) == nil || strings.ContainsAny(c.ExternalURL, "?#@|<> ")) {
+		return errors.New("remediation.notify-external-url must be an http or https URL without credentials, query or fragment")
+	}
+	_, err := c.receivers()
+	return err
+}
+
+// receivers returns the receivers, named by kind and position so that a corrected URL keeps its
+// pending notifications.
+func (c Config) receivers() ([]receiver.Receiver, error) {
+	key, err := signature.ParseKey(string(c.WebhookSecret))
+	if err != nil && len(c.Webhook) > 0 {
+		return nil, fmt.Errorf("remediation.notify-webhook-secret: %w", err)
+	}
+	var all []receiver.Receiver
+	for _, list := range []struct {
+		kind receiver.Kind
+		urls URLs
+	}{{receiver.Alertmanager, c.Alertmanager}, {receiver.Slack, c.Slack}, {receiver.Webhook, c.Webhook}} {
+		for i, entry := range list.urls {
+			r := receiver.Receiver{Name: fmt.Sprint(list.kind, "-", i+1), Kind: list.kind, Key: key}
+			address := strings.TrimSpace(string(entry))
+			if id, rest, ok := strings.Cut(address, "="); ok && tenant.Validate(id) == nil {
+				r.Tenant, address = id, rest
+			}
+			if r.URL = parseHTTP(address); r.URL == nil {
+				return nil, fmt.Errorf("remediation.notify-%s: entry %d must be an http or https URL, optionally preceded by TENANT=", list.kind, i+1)
+			}
+			all = append(all, r)
+		}
+	}
+	return all, nil
+}
+
+// parseHTTP returns nil unless s is an absolute HTTP or HTTPS URL.
+func parseHTTP(s string) *url.URL {
+	u, err := url.Parse(s)
+	if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" {
+		return nil
+	}
+	return u
+}

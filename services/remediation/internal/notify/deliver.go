@@ -1,0 +1,111 @@
+package notify
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/cenkalti/backoff/v5"
+
+	"github.com/triflow/triflow/pkg/ctxtime"
+	"github.com/triflow/triflow/pkg/tenant"
+	"github.com/triflow/triflow/services/remediation/internal/notify/event"
+	"github.com/triflow/triflow/services/remediation/internal/notify/receiver"
+)
+
+const (
+	maxBackoff = 30 * time.Second
+	// resendInterval is how often alerts are repeated. Alertmanager loses them when it restarts.
+	resendInterval = time.Minute
+	// idleInterval is how often an idle worker checks for alerts to repeat.
+	idleInterval = 10 * time.Second
+)
+
+// deliver serves one receiver until ctx is done. Each round makes at most one request per tenant,
+// so that one tenant's backlog does not block the others.
+func (n *Notifier) deliver(ctx context.Context, r receiver.Receiver, wake <-chan struct{}) {
+	send := n.sendEvent
+	if r.Kind == receiver.Alertmanager {
+		send = n.sendAlerts
+	}
+	retry := backoff.NewExponentialBackOff()
+	retry.MaxInterval = maxBackoff
+	for ctx.Err() == nil {
+		idle := true
+		for id, o := range n.allOutboxes() {
+			if !r.Accepts(id) || !n.isDue(r, o) {
+				continue
+			}
+			idle = false
+			if err := send(tenant.NewContext(ctx, id), r, o); err == nil {
+				retry.Reset()
+			} else if ctx.Err() == nil {
+				delay := retryDelay(retry, err)
+				n.deps.Log.Warn("notification failed", "receiver", r.Name, "tenant", id, "retry_in", delay, "error", err)
+				_ = ctxtime.Sleep(ctx, delay) // the outer loop checks ctx
+			}
+		}
+		if idle {
+			select {
+			case <-ctx.Done():
+			case <-wake:
+			case <-time.After(idleInterval):
+			}
+		}
+	}
+}
+
+func retryDelay(retry backoff.BackOff, err error) time.Duration {
+	if s := (receiver.StatusError{}); errors.As(err, &s) {
+		return max(retry.NextBackOff(), s.RetryAfter)
+	}
+	return retry.NextBackOff()
+}
+
+// isDue reports whether r has undelivered notifications or alerts that must be repeated.
+func (n *Notifier) isDue(r receiver.Receiver, o *outbox) bool {
+	s, pending := o.status(r)
+	if pending > 0 || r.Kind != receiver.Alertmanager {
+		return pending > 0
+	}
+	state, version := o.state()
+	return version > 0 && len(state.Alerts) > 0 && n.deps.Now().Sub(s.lastSuccess) >= resendInterval
+}
+
+func (n *Notifier) sendAlerts(ctx context.Context, r receiver.Receiver, o *outbox) error {
+	state, version := o.state()
+	err := n.client.SendAlerts(ctx, r, state.Alerts)
+	o.recordAttempt(r.Name, version, n.deps.Now(), err)
+	n.metrics.countRequest(ctx, r.Name, err)
+	return err
+}
+
+// sendEvent delivers or drops the oldest undelivered event.
+func (n *Notifier) sendEvent(ctx context.Context, r receiver.Receiver, o *outbox) error {
+	e, sequence, err := o.peek(r.Name)
+	if err != nil {
+		return err
+	}
+	if n.deps.Now().Sub(e.Time) > event.MaxAge {
+		n.reportDropped(ctx, r, "expired", 1)
+	} else {
+		err := n.client.Send(ctx, r, e)
+		o.recordAttempt(r.Name, 0, n.deps.Now(), err)
+		n.metrics.countRequest(ctx, r.Name, err)
+		if receiver.IsRejected(err) {
+			n.reportDropped(ctx, r, "rejected", 1)
+		} else if err != nil {
+			return err
+		}
+	}
+	evicted, err := o.advance(r.Name, sequence)
+	if evicted > 0 {
+		n.reportDropped(ctx, r, "overflow", evicted)
+	}
+	return err
+}
+
+func (n *Notifier) reportDropped(ctx context.Context, r receiver.Receiver, reason string, count int64) {
+	n.deps.Log.Error("notifications dropped", "receiver", r.Name, "tenant", tenant.FromContext(ctx), "reason", reason, "count", count)
+	n.metrics.countDropped(ctx, r.Name, reason, count)
+}

@@ -1,0 +1,68 @@
+package event
+
+import (
+	"time"
+
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+)
+
+// AlertTTL is how long a receiver keeps an alert firing without a refresh. An ended alert is
+// repeated for the same time, in case its end was lost or ignored.
+const AlertTTL = 5 * time.Minute
+
+// Labels identify an alert. They change only with a reported cause change or a rise in severity,
+// which ends the alert and starts another.
+type Labels struct {
+	Name, IncidentID, PlanID, Severity string
+	Fault                              Fault
+}
+
+// Alert is a condition that requires attention: an open incident, or one of its plans that awaits
+// approval or did not succeed.
+type Alert struct {
+	Labels Labels
+	// Event describes the latest state of the condition. Its time is the start of the incident.
+	Event Event
+	// EndTime is zero while the alert is firing.
+	EndTime time.Time
+}
+
+// updateAlerts derives the firing alerts from the records and ends all other previous alerts.
+func (t *Transition) updateAlerts(previous []Alert, plans map[string][]*remediationv1.Remediation) {
+	for _, id := range t.State.OpenIncidents() {
+		t.State.Alerts = append(t.State.Alerts, t.State.Records[id].alerts(plans[id])...)
+	}
+	firing := map[Labels]bool{}
+	for _, a := range t.State.Alerts {
+		firing[a.Labels] = true
+	}
+	continued := 0
+	for _, a := range previous {
+		if a.EndTime.IsZero() {
+			if firing[a.Labels] {
+				continued++
+				continue
+			}
+			a.EndTime, t.Changed = t.now, true
+		}
+		if !firing[a.Labels] && t.now.Sub(a.EndTime) < AlertTTL {
+			t.State.Alerts = append(t.State.Alerts, a)
+		}
+	}
+	t.Changed = t.Changed || continued < len(firing)
+}
+
+func (r record) alerts(plans []*remediationv1.Remediation) []Alert {
+	a := Alert{
+		Labels: Labels{Name: "TriflowIncident", IncidentID: r.Incident.ID, Severity: enumWord(r.PeakSeverity, "SEVERITY_"), Fault: r.Reported},
+		Event:  Event{Type: Opened, Time: r.Incident.StartTime, Incident: r.Incident},
+	}
+	alerts := []Alert{a}
+	for _, p := range plans {
+		if a.Event.Type, a.Labels.Name = classifyPlan(p); a.Labels.Name != "" {
+			a.Labels.PlanID, a.Event.Plan = p.GetId(), summarizePlan(p)
+			alerts = append(alerts, a)
+		}
+	}
+	return alerts
+}

@@ -1,0 +1,120 @@
+// Package event derives notifications and alerts from successive snapshots of a tenant's incidents
+// and plans. It performs no I/O.
+package event
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/triflow/triflow/pkg/truncate"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+)
+
+// Type is the type of an Event.
+type Type string
+
+// Event types.
+const (
+	Opened           Type = "incident.opened"
+	CauseChanged     Type = "incident.cause_changed"
+	Resolved         Type = "incident.resolved"
+	ApprovalRequired Type = "plan.approval_required"
+	PlanFinished     Type = "plan.finished"
+	Test             Type = "test"
+)
+
+// maxTextBytes limits each string that may derive from telemetry.
+const maxTextBytes = 500
+
+// Event is a notification. Its JSON form is part of the public webhook format.
+type Event struct {
+	ID       string    `json:"id"`
+	Type     Type      `json:"type"`
+	Time     time.Time `json:"timestamp"`
+	Incident Incident  `json:"incident,omitzero"`
+	Plan     Plan      `json:"plan,omitzero"`
+}
+
+// Incident summarizes an incident.
+type Incident struct {
+	ID        string    `json:"id"`
+	Title     string    `json:"title"`
+	Severity  string    `json:"severity"`
+	Verdict   string    `json:"verdict"`
+	Impact    string    `json:"impact"`
+	Cause     Cause     `json:"cause,omitzero"`
+	StartTime time.Time `json:"startTime"`
+	EndTime   time.Time `json:"endTime,omitzero"`
+	// Resolution is "automatic", "manual" or "withdrawn", or empty while the incident is open.
+	Resolution     string `json:"resolution,omitempty"`
+	ResolvedBy     string `json:"resolvedBy,omitempty"`
+	AcknowledgedBy string `json:"acknowledgedBy,omitempty"`
+}
+
+// Withdrawn is the resolution of an incident that a later analysis removed.
+const Withdrawn = "withdrawn"
+
+// Fault identifies a cause.
+type Fault struct {
+	Service   string `json:"service"`
+	ServiceID string `json:"serviceId"`
+	FaultType string `json:"faultType"`
+}
+
+// Cause is the most probable cause of an incident.
+type Cause struct {
+	Fault
+	Explanation string  `json:"explanation"`
+	Confidence  float64 `json:"confidence"`
+	Tied        bool    `json:"tied,omitempty"`
+}
+
+// Plan summarizes a plan. It omits step parameters, which may contain internal addresses.
+type Plan struct {
+	ID         string    `json:"id"`
+	Title      string    `json:"title"`
+	State      string    `json:"state"`
+	Reason     string    `json:"reason,omitempty"`
+	Hash       string    `json:"planHash"`
+	ExpireTime time.Time `json:"expireTime"`
+}
+
+func summarizeIncident(in *diagnosisv1.Incident) Incident {
+	out := Incident{
+		ID: in.GetId(), Title: clip(in.GetTitle()), Impact: clip(in.GetImpact().GetSummary()),
+		Severity: enumWord(in.GetSeverity(), "SEVERITY_"), Verdict: enumWord(in.GetVerdict(), "VERDICT_"),
+		StartTime: in.GetStartTime().AsTime(), AcknowledgedBy: clip(in.GetAcknowledgement().GetActor()),
+	}
+	if causes := in.GetCauses(); len(causes) > 0 {
+		c := causes[0]
+		out.Cause = Cause{Fault: faultOf(c), Explanation: clip(c.GetExplanation()), Confidence: c.GetConfidence(), Tied: c.GetTied()}
+	}
+	if in.GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED {
+		out.EndTime, out.Resolution = in.GetEndTime().AsTime(), "automatic"
+		if manual := in.GetManualResolution(); manual != nil {
+			out.Resolution, out.ResolvedBy = "manual", clip(manual.GetActor())
+		}
+	}
+	return out
+}
+
+func (i Incident) isOpen() bool { return i.Resolution == "" }
+
+func faultOf(c *diagnosisv1.Cause) Fault {
+	return Fault{Service: clip(c.GetService()), ServiceID: clip(c.GetServiceId()), FaultType: clip(c.GetFaultType())}
+}
+
+func summarizePlan(p *remediationv1.Remediation) Plan {
+	return Plan{
+		ID: p.GetId(), Title: clip(p.GetTitle()), State: enumWord(p.GetState(), "REMEDIATION_STATE_"),
+		Reason: clip(p.GetReason()), Hash: p.GetPlanHash(), ExpireTime: p.GetExpireTime().AsTime(),
+	}
+}
+
+func clip(s string) string { return truncate.Valid(s, maxTextBytes) }
+
+func enumWord(value fmt.Stringer, prefix string) string {
+	return strings.ToLower(strings.TrimPrefix(value.String(), prefix))
+}

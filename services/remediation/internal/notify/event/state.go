@@ -1,0 +1,173 @@
+package event
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+)
+
+const (
+	// MaxAge is the age at which an event is no longer reported.
+	MaxAge = 24 * time.Hour
+	// maxRecords is the record count above which resolved incidents are removed before MaxAge,
+	// unless they are in the snapshot.
+	maxRecords = 500
+	// causeHold is how long a new cause must rank first before it is reported. It doubles with each
+	// reported change of an incident, up to maxHoldDoublings times.
+	causeHold        = 15 * time.Second
+	maxHoldDoublings = 6
+)
+
+// State records the events reported for one tenant. It is immutable and can be stored as JSON. The
+// zero value is the initial state.
+type State struct {
+	Records map[string]record // by incident ID
+	// Alerts lists the firing and recently ended alerts.
+	Alerts []Alert
+}
+
+type record struct {
+	Incident     Incident
+	PeakSeverity diagnosisv1.Severity
+	// Reported is the last reported cause. Candidate has ranked first since CandidateSince.
+	Reported, Candidate Fault
+	CandidateSince      time.Time
+	CauseChanges        int
+	// PlanEvents has the plan ID and type of each reported plan event.
+	PlanEvents []string
+}
+
+// Snapshot is the current state of a tenant. Both lists are ordered latest first.
+type Snapshot struct {
+	// Incidents must include those in State.OpenIncidents, unless they were withdrawn.
+	Incidents []*diagnosisv1.Incident
+	Plans     []*remediationv1.Remediation
+}
+
+// Transition is the result of State.Next.
+type Transition struct {
+	State State
+	// Events lists the new events in order, without IDs.
+	Events []Event
+	// Changed reports whether there are events or an alert started or ended. Otherwise State need
+	// not be stored.
+	Changed bool
+
+	now time.Time
+}
+
+// OpenIncidents returns the sorted IDs of the incidents that were reported as open.
+func (s State) OpenIncidents() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.Records)), func(id string) bool { return !s.Records[id].Incident.isOpen() })
+}
+
+// Next compares a snapshot with s. Incidents that are not live are ignored, as are their plans.
+func (s State) Next(snapshot Snapshot, now time.Time) Transition {
+	t := Transition{State: State{Records: map[string]record{}}, now: now}
+	plans := map[string][]*remediationv1.Remediation{}
+	for _, p := range slices.Backward(snapshot.Plans) {
+		plans[p.GetIncidentId()] = append(plans[p.GetIncidentId()], p)
+	}
+	for _, in := range slices.Backward(snapshot.Incidents) {
+		if _, duplicate := t.State.Records[in.GetId()]; !duplicate {
+			t.updateListed(s.Records[in.GetId()], in, plans[in.GetId()])
+		}
+	}
+	for _, id := range slices.Backward(slices.Sorted(maps.Keys(s.Records))) {
+		if _, listed := t.State.Records[id]; !listed {
+			t.updateUnlisted(s.Records[id], plans[id])
+		}
+	}
+	t.updateAlerts(s.Alerts, plans)
+	return t
+}
+
+// updateListed handles an incident in the snapshot. r is zero if the incident is new.
+func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*remediationv1.Remediation) {
+	isNew, wasOpen := r.Incident.ID == "", r.Incident.isOpen()
+	r.Incident, r.PeakSeverity = summarizeIncident(in), max(r.PeakSeverity, in.GetSeverity())
+	open := r.Incident.isOpen()
+	switch {
+	case isNew && (!in.GetLive() || t.isExpired(r.Incident)):
+		return
+	case isNew, open && !wasOpen:
+		r.Reported, r.Candidate = r.Incident.Cause.Fault, r.Incident.Cause.Fault
+		t.emit(Opened, r.Incident, Plan{})
+	case open:
+		t.updateCause(&r, in.GetCauses())
+	}
+	t.updatePlans(&r, plans)
+	if !open && (isNew || wasOpen) {
+		t.emit(Resolved, r.Incident, Plan{})
+	}
+	t.State.Records[in.GetId()] = r
+}
+
+// updateUnlisted handles a recorded incident that is not in the snapshot.
+func (t *Transition) updateUnlisted(r record, plans []*remediationv1.Remediation) {
+	if r.Incident.isOpen() {
+		r.Incident.Resolution, r.Incident.EndTime = Withdrawn, t.now
+		t.emit(Resolved, r.Incident, Plan{})
+	}
+	t.updatePlans(&r, plans)
+	if !t.isExpired(r.Incident) && len(t.State.Records) < maxRecords {
+		t.State.Records[r.Incident.ID] = r
+	}
+}
+
+func (t *Transition) isExpired(in Incident) bool {
+	return !in.isOpen() && t.now.Sub(in.EndTime) > MaxAge
+}
+
+func (t *Transition) updateCause(r *record, causes []*diagnosisv1.Cause) {
+	first := r.Incident.Cause.Fault
+	if slices.ContainsFunc(causes, func(c *diagnosisv1.Cause) bool { return c.GetTied() && faultOf(c) == r.Reported }) {
+		first = r.Reported
+	}
+	if first != r.Candidate {
+		r.Candidate, r.CandidateSince = first, t.now
+	}
+	if first != r.Reported && t.now.Sub(r.CandidateSince) >= causeHold<<min(r.CauseChanges, maxHoldDoublings) {
+		r.Reported = first
+		r.CauseChanges++
+		t.emit(CauseChanged, r.Incident, Plan{})
+	}
+}
+
+func (t *Transition) updatePlans(r *record, plans []*remediationv1.Remediation) {
+	for _, p := range plans {
+		typ, _ := classifyPlan(p)
+		if typ == "" || typ == ApprovalRequired && !r.Incident.isOpen() {
+			continue
+		}
+		if key := p.GetId() + " " + string(typ); !slices.Contains(r.PlanEvents, key) {
+			r.PlanEvents = append(slices.Clip(r.PlanEvents), key)
+			t.emit(typ, r.Incident, summarizePlan(p))
+		}
+	}
+}
+
+// classifyPlan returns the event and the alert for the state of a plan. Either may be empty.
+func classifyPlan(p *remediationv1.Remediation) (typ Type, alertName string) {
+	switch p.GetState() {
+	case remediationv1.RemediationState_REMEDIATION_STATE_PLANNED:
+		if p.GetMode() == remediationv1.Mode_MODE_APPROVAL {
+			return ApprovalRequired, "TriflowApprovalRequired"
+		}
+	case remediationv1.RemediationState_REMEDIATION_STATE_RECOVERED,
+		remediationv1.RemediationState_REMEDIATION_STATE_COMPLETED:
+		return PlanFinished, ""
+	case remediationv1.RemediationState_REMEDIATION_STATE_FAILED,
+		remediationv1.RemediationState_REMEDIATION_STATE_NOT_RECOVERED,
+		remediationv1.RemediationState_REMEDIATION_STATE_INCONCLUSIVE:
+		return PlanFinished, "TriflowPlanUnsuccessful"
+	}
+	return "", ""
+}
+
+func (t *Transition) emit(typ Type, in Incident, p Plan) {
+	t.Events, t.Changed = append(t.Events, Event{Type: typ, Time: t.now, Incident: in, Plan: p}), true
+}

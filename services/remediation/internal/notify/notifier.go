@@ -1,0 +1,206 @@
+// Package notify reports incidents and plans to external receivers.
+//
+// Observe compares the state of a tenant with a durable record and appends the differences to the
+// tenant's event log. Each webhook reads the log through its own cursor, so delivery is ordered and
+// at least once. An Alertmanager instead receives all current alerts after each change and every
+// minute. See docs/decisions/0072-notifications.md.
+package notify
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"go.opentelemetry.io/otel/metric"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/triflow/triflow/pkg/storage/table"
+	"github.com/triflow/triflow/pkg/tenant"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+	"github.com/triflow/triflow/services/remediation/internal/notify/event"
+	"github.com/triflow/triflow/services/remediation/internal/notify/receiver"
+)
+
+const defaultExternalURL = "http://127.0.0.1:8080"
+
+// IncidentGetter is the part of the diagnosis client that a Notifier uses.
+type IncidentGetter interface {
+	GetIncident(context.Context, *diagnosisv1.GetIncidentRequest, ...grpc.CallOption) (*diagnosisv1.GetIncidentResponse, error)
+}
+
+// Deps holds the dependencies of a Notifier.
+type Deps struct {
+	Log   *slog.Logger
+	Meter metric.Meter
+	Now   func() time.Time
+	// Dir is the directory of the event table.
+	Dir       string
+	Diagnosis IncidentGetter
+	// GatewayURL returns the default of Config.ExternalURL, or "" if it is unknown. It may be nil.
+	// New does not call it.
+	GatewayURL func() string
+	// Transport defaults to http.DefaultTransport.
+	Transport http.RoundTripper
+}
+
+// Notifier delivers notifications and implements NotificationService. It is safe for concurrent
+// use.
+type Notifier struct {
+	remediationv1.UnimplementedNotificationServiceServer
+
+	deps      Deps
+	client    receiver.Client
+	receivers []receiver.Receiver
+	wake      []chan struct{} // one for each receiver
+	table     *table.Table[row]
+	metrics   metrics
+
+	mu       sync.Mutex         // guards outboxes
+	outboxes map[string]*outbox // by tenant, for tenants that have had an incident
+}
+
+// New opens the event table. The caller must call Close.
+func New(cfg Config, deps Deps) (*Notifier, error) {
+	receivers, err := cfg.receivers()
+	if err != nil {
+		return nil, err
+	}
+	n := &Notifier{deps: deps, receivers: receivers, outboxes: map[string]*outbox{}}
+	n.client = receiver.Client{Transport: deps.Transport, Now: deps.Now, ExternalURL: func() string {
+		if cfg.ExternalURL == "" && deps.GatewayURL != nil {
+			return cmp.Or(deps.GatewayURL(), defaultExternalURL)
+		}
+		return cmp.Or(cfg.ExternalURL, defaultExternalURL)
+	}}
+	for range receivers {
+		n.wake = append(n.wake, make(chan struct{}, 1))
+	}
+	if n.table, err = table.Open(deps.Dir, maxEvents, func() row { return new(wrapperspb.BytesValue) }); err != nil {
+		return nil, err
+	}
+	for _, id := range n.table.Tenants() {
+		if _, err := n.openOutbox(id); err != nil {
+			return nil, errors.Join(err, n.table.Close())
+		}
+	}
+	if n.metrics, err = newMetrics(deps.Meter, n.pending); err != nil {
+		return nil, errors.Join(err, n.table.Close())
+	}
+	return n, nil
+}
+
+// Run delivers notifications until ctx is done. Each receiver has its own goroutine.
+func (n *Notifier) Run(ctx context.Context) {
+	var workers sync.WaitGroup
+	for i, r := range n.receivers {
+		workers.Go(func() { n.deliver(ctx, r, n.wake[i]) })
+	}
+	<-ctx.Done()
+	workers.Wait()
+}
+
+// Close closes the event table. Run and Observe must have returned.
+func (n *Notifier) Close() error {
+	return errors.Join(n.metrics.registration.Unregister(), n.table.Close())
+}
+
+// Tenants returns the sorted tenants that have alerts. They must be observed even if they have no
+// incidents.
+func (n *Notifier) Tenants() []string {
+	var ids []string
+	for id, o := range n.allOutboxes() {
+		if state, _ := o.state(); len(state.Alerts) > 0 {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// Observe stores the notifications for the tenant in ctx and returns without waiting for delivery.
+// It takes the open and recently resolved incidents and their plans, latest first. After an error,
+// the next call reports the same changes. Calls for one tenant must not overlap.
+func (n *Notifier) Observe(ctx context.Context, incidents []*diagnosisv1.Incident, plans []*remediationv1.Remediation) error {
+	o, err := n.openOutbox(tenant.FromContext(ctx))
+	if err != nil {
+		return err
+	}
+	state, _ := o.state()
+	if incidents, err = n.addUnlisted(ctx, incidents, state.OpenIncidents()); err != nil {
+		return err
+	}
+	if err := o.update(event.Snapshot{Incidents: incidents, Plans: plans}, n.deps.Now().UTC()); err != nil {
+		return err
+	}
+	for _, wake := range n.wake {
+		select {
+		case wake <- struct{}{}:
+		default:
+		}
+	}
+	return nil
+}
+
+// addUnlisted appends the incidents with the given IDs that exist but are not listed, so that a
+// truncated list does not report them as withdrawn.
+func (n *Notifier) addUnlisted(ctx context.Context, incidents []*diagnosisv1.Incident, ids []string) ([]*diagnosisv1.Incident, error) {
+	incidents = slices.Clip(incidents)
+	for _, id := range ids {
+		if slices.ContainsFunc(incidents, func(in *diagnosisv1.Incident) bool { return in.GetId() == id }) {
+			continue
+		}
+		resp, err := n.deps.Diagnosis.GetIncident(ctx, &diagnosisv1.GetIncidentRequest{Id: id})
+		if err == nil {
+			incidents = append(incidents, resp.GetIncident())
+		} else if status.Code(err) != codes.NotFound {
+			return nil, fmt.Errorf("get incident %s: %w", id, err)
+		}
+	}
+	return incidents, nil
+}
+
+func (n *Notifier) openOutbox(tenantID string) (*outbox, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.outboxes[tenantID] == nil {
+		o, err := loadOutbox(n.table, tenantID, n.receivers)
+		if err != nil {
+			return nil, err
+		}
+		n.outboxes[tenantID] = o
+	}
+	return n.outboxes[tenantID], nil
+}
+
+func (n *Notifier) allOutboxes() map[string]*outbox {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return maps.Clone(n.outboxes)
+}
+
+// pending returns the number of undelivered notifications by receiver.
+func (n *Notifier) pending() map[string]int64 {
+	totals := map[string]int64{}
+	for id, o := range n.allOutboxes() {
+		for _, r := range n.receiversOf(id) {
+			_, pending := o.status(r)
+			totals[r.Name] += pending
+		}
+	}
+	return totals
+}
+
+func (n *Notifier) receiversOf(tenantID string) []receiver.Receiver {
+	return slices.DeleteFunc(slices.Clone(n.receivers), func(r receiver.Receiver) bool { return !r.Accepts(tenantID) })
+}

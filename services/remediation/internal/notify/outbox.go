@@ -1,0 +1,177 @@
+package notify
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/triflow/triflow/pkg/storage/table"
+	"github.com/triflow/triflow/services/remediation/internal/notify/event"
+	"github.com/triflow/triflow/services/remediation/internal/notify/receiver"
+)
+
+// maxEvents is the length of a tenant's event log. A receiver that lags further loses the oldest.
+const maxEvents = 1000
+
+// row is an event.Event in JSON.
+type row = *wrapperspb.BytesValue
+
+func rowID(sequence int64) string { return fmt.Sprintf("%016x", sequence) }
+
+// checkpoint is committed atomically with new events, so each event is appended exactly once.
+type checkpoint struct {
+	State event.State
+	// Next is the sequence number of the next event.
+	Next int64
+	// Cursors has the first undelivered event of each receiver other than an Alertmanager.
+	Cursors map[string]int64
+}
+
+// outbox is the event log and alert set of one tenant. It is safe for concurrent use.
+type outbox struct {
+	tenant string
+	table  *table.Table[row]
+
+	mu      sync.Mutex // guards the fields below and orders commits
+	current checkpoint
+	// version counts the changes of the state. It is 0 until the first snapshot after a start, so
+	// that outdated alerts are not sent.
+	version  int64
+	statuses map[string]deliveryStatus // by receiver
+}
+
+// deliveryStatus describes the attempts for one receiver and tenant since the process started.
+type deliveryStatus struct {
+	lastSuccess time.Time
+	err         error
+	// version is the last outbox version that an Alertmanager accepted.
+	version int64
+}
+
+// loadOutbox reads a tenant's checkpoint. A new receiver starts at the end of the log.
+func loadOutbox(t *table.Table[row], tenantID string, receivers []receiver.Receiver) (*outbox, error) {
+	o := &outbox{tenant: tenantID, table: t, statuses: map[string]deliveryStatus{}}
+	data, err := t.Checkpoint(tenantID)
+	if err == nil && data != nil {
+		err = json.Unmarshal(data, &o.current)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("load notifications of tenant %s: %w", tenantID, err)
+	}
+	cursors := map[string]int64{}
+	for _, r := range receivers {
+		if r.Accepts(tenantID) && r.Kind != receiver.Alertmanager {
+			cursors[r.Name] = o.current.Next
+			if stored, ok := o.current.Cursors[r.Name]; ok {
+				cursors[r.Name] = stored
+			}
+		}
+	}
+	o.current.Cursors = cursors
+	return o, nil
+}
+
+// state returns the current state and its version.
+func (o *outbox) state() (event.State, int64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.current.State, o.version
+}
+
+// update appends the events that a snapshot causes. It writes nothing if nothing changed.
+func (o *outbox) update(snapshot event.Snapshot, now time.Time) error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	t := o.current.State.Next(snapshot, now)
+	if !t.Changed {
+		o.current.State, o.version = t.State, max(o.version, 1)
+		return nil
+	}
+	next, rows := o.current, map[string]row{}
+	next.State = t.State
+	for _, e := range t.Events {
+		e.ID = rand.Text()
+		data, err := json.Marshal(e)
+		if err != nil {
+			return fmt.Errorf("encode notification: %w", err)
+		}
+		rows[rowID(next.Next)] = wrapperspb.Bytes(data)
+		next.Next++
+	}
+	if err := o.commit(rows, next); err != nil {
+		return err
+	}
+	o.current = next
+	o.version++
+	return nil
+}
+
+// peek returns a receiver's oldest undelivered event and its sequence number. One must be pending.
+func (o *outbox) peek(name string) (e event.Event, sequence int64, err error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	sequence = o.first(name)
+	stored, err := o.table.Get(o.tenant, rowID(sequence))
+	if err == nil {
+		err = json.Unmarshal(stored.GetValue(), &e)
+	}
+	if err != nil {
+		return event.Event{}, 0, fmt.Errorf("read notification: %w", err)
+	}
+	return e, sequence, nil
+}
+
+// first returns the oldest retained event that is undelivered. The caller must hold o.mu.
+func (o *outbox) first(name string) int64 {
+	return max(o.current.Cursors[name], o.current.Next-maxEvents)
+}
+
+// advance moves a receiver's cursor past an event and returns the number of earlier events that
+// were evicted before delivery. The cursor moves even if the write fails, so that a full disk does
+// not repeat notifications.
+func (o *outbox) advance(name string, sequence int64) (evicted int64, err error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	evicted = sequence - o.current.Cursors[name]
+	o.current.Cursors[name] = sequence + 1
+	return evicted, o.commit(nil, o.current)
+}
+
+func (o *outbox) commit(rows map[string]row, c checkpoint) error {
+	data, err := json.Marshal(c)
+	if err == nil {
+		err = o.table.Commit(o.tenant, rows, data)
+	}
+	if err != nil {
+		return fmt.Errorf("store notifications: %w", err)
+	}
+	return nil
+}
+
+// recordAttempt records the result of a request. version is that of the alerts sent, if any.
+func (o *outbox) recordAttempt(name string, version int64, now time.Time, err error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	s := o.statuses[name]
+	if s.err = err; err == nil {
+		s.lastSuccess, s.version = now, version
+	}
+	o.statuses[name] = s
+}
+
+// status returns the status of a receiver and the number of its undelivered events or alerts.
+func (o *outbox) status(r receiver.Receiver) (s deliveryStatus, pending int64) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	s = o.statuses[r.Name]
+	if r.Kind != receiver.Alertmanager {
+		pending = o.current.Next - o.first(r.Name)
+	} else if s.version != o.version || s.err != nil {
+		pending = int64(len(o.current.State.Alerts))
+	}
+	return s, pending
+}

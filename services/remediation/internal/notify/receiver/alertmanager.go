@@ -1,0 +1,78 @@
+package receiver
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/triflow/triflow/services/remediation/internal/notify/event"
+)
+
+const (
+	alertsPath = "/api/v2/alerts"
+	// clockSkew is subtracted from the end of an alert, because Alertmanager ignores a resolution
+	// that is in its future.
+	clockSkew = 10 * time.Second
+	// testAlertAge backdates a test alert so that Alertmanager skips its group_wait.
+	testAlertAge = 5 * time.Minute
+)
+
+// postableAlert is an alert in the Alertmanager API v2.
+type postableAlert struct {
+	Labels       map[string]string `json:"labels"`
+	Annotations  map[string]string `json:"annotations"`
+	StartsAt     time.Time         `json:"startsAt"`
+	EndsAt       time.Time         `json:"endsAt"`
+	GeneratorURL string            `json:"generatorURL"`
+}
+
+// SendAlerts posts alerts to an Alertmanager. Firing alerts expire after event.AlertTTL unless they
+// are sent again.
+func (c Client) SendAlerts(ctx context.Context, r Receiver, alerts []event.Alert) error {
+	batch := make([]postableAlert, len(alerts))
+	for i, a := range alerts {
+		batch[i] = c.newAlert(ctx, a)
+	}
+	return c.postAlerts(ctx, r, batch)
+}
+
+func (c Client) sendTestAlert(ctx context.Context, r Receiver, e event.Event) error {
+	e.Time = e.Time.Add(-testAlertAge)
+	a := c.newAlert(ctx, event.Alert{Labels: event.Labels{Name: "TriflowTest", Severity: "info"}, Event: e})
+	a.Labels["test_id"] = e.ID // prevents deduplication of repeated tests
+	return c.postAlerts(ctx, r, []postableAlert{a})
+}
+
+func (c Client) postAlerts(ctx context.Context, r Receiver, batch []postableAlert) error {
+	if !strings.HasSuffix(r.URL.Path, alertsPath) {
+		r.URL = r.URL.JoinPath(alertsPath)
+	}
+	return c.post(ctx, r, "", batch)
+}
+
+func (c Client) newAlert(ctx context.Context, a event.Alert) postableAlert {
+	m, l, now := c.newMessage(ctx, a.Event), a.Labels, c.Now()
+	end := now.Add(event.AlertTTL)
+	if !a.EndTime.IsZero() {
+		end = a.EndTime.Add(-clockSkew)
+	}
+	return postableAlert{
+		Labels: withoutEmpty(map[string]string{
+			"alertname": l.Name, "tenant": m.Tenant, "incident_id": l.IncidentID, "plan_id": l.PlanID, "severity": l.Severity,
+			"service": l.Fault.Service, "service_id": l.Fault.ServiceID, "fault_type": l.Fault.FaultType,
+		}),
+		Annotations: withoutEmpty(map[string]string{
+			"summary": m.Summary, "description": strings.Join(m.details(), "\n"), "cause": m.cause(), "impact": m.Incident.Impact,
+		}),
+		// The start comes from telemetry, and Alertmanager rejects a start after the end.
+		StartsAt: slices.MinFunc([]time.Time{m.Time, now, end}, time.Time.Compare),
+		EndsAt:   end, GeneratorURL: m.URL,
+	}
+}
+
+func withoutEmpty(m map[string]string) map[string]string {
+	maps.DeleteFunc(m, func(_, value string) bool { return value == "" })
+	return m
+}

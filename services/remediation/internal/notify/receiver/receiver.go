@@ -1,0 +1,138 @@
+// Package receiver formats notifications and posts them to Alertmanager, Slack-compatible webhooks
+// and generic webhooks. Receiver URLs are credentials, so errors contain no part of a URL or of a
+// response body.
+package receiver
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/triflow/triflow/pkg/delivery/export"
+	"github.com/triflow/triflow/pkg/security/signature"
+	"github.com/triflow/triflow/services/remediation/internal/notify/event"
+)
+
+// Kind is the protocol of a receiver.
+type Kind string
+
+// Receiver kinds.
+const (
+	Alertmanager Kind = "alertmanager"
+	Slack        Kind = "slack"
+	Webhook      Kind = "webhook"
+)
+
+const requestTimeout = 5 * time.Second
+
+// Receiver is a destination of notifications.
+type Receiver struct {
+	Name string
+	Kind Kind
+	// Tenant restricts the receiver to one tenant, unless it is empty.
+	Tenant string
+	URL    *url.URL
+	// Key signs the requests to a Webhook.
+	Key signature.Key
+}
+
+// Accepts reports whether r receives the notifications of a tenant.
+func (r Receiver) Accepts(tenantID string) bool { return r.Tenant == "" || r.Tenant == tenantID }
+
+// StatusError is a response with a status other than 2xx.
+type StatusError struct {
+	Code int
+	// RetryAfter is the delay that the receiver requested, or 0.
+	RetryAfter time.Duration
+}
+
+// Error implements error.
+func (e StatusError) Error() string {
+	return fmt.Sprintf("HTTP %d %s", e.Code, http.StatusText(e.Code))
+}
+
+// IsRejected reports whether err rejects the content of a request, so that a retry cannot succeed.
+// Other client errors, such as 401, can be fixed by configuration.
+func IsRejected(err error) bool {
+	var s StatusError
+	return errors.As(err, &s) &&
+		slices.Contains([]int{http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity}, s.Code)
+}
+
+// Client makes single delivery attempts of at most 5 s for the tenant in the context. It is safe
+// for concurrent use.
+type Client struct {
+	// Transport defaults to http.DefaultTransport.
+	Transport http.RoundTripper
+	Now       func() time.Time
+	// ExternalURL returns the base URL of links to the web UI.
+	ExternalURL func() string
+}
+
+// Send posts an event. The only event that may be sent to an Alertmanager is event.Test.
+func (c Client) Send(ctx context.Context, r Receiver, e event.Event) error {
+	switch r.Kind {
+	case Alertmanager:
+		return c.sendTestAlert(ctx, r, e)
+	case Slack:
+		return c.post(ctx, r, e.ID, c.newMessage(ctx, e).slack())
+	default:
+		return c.post(ctx, r, e.ID, c.newMessage(ctx, e))
+	}
+}
+
+func (c Client) post(ctx context.Context, r Receiver, id string, payload any) error {
+	body, err := json.Marshal(payload)
+	if err != nil {
+		return fmt.Errorf("encode notification: %w", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, r.URL.String(), bytes.NewReader(body))
+	if err != nil {
+		return redact(err)
+	}
+	req.Header.Set("Content-Type", "application/json")
+	if r.Kind == Webhook {
+		signature.Sign(req.Header, r.Key, id, c.Now(), body)
+	}
+	// A redirect could turn the request into a GET, whose success would hide the lost notification.
+	client := http.Client{Transport: c.Transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	resp, err := client.Do(req)
+	if err != nil {
+		return redact(err)
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode/100 != 2 {
+		return StatusError{Code: resp.StatusCode, RetryAfter: export.ParseRetryAfter(resp.Header.Get("Retry-After"), c.Now())}
+	}
+	return nil
+}
+
+// redact replaces a transport error, which may quote the URL or the host, with its category.
+func redact(err error) error {
+	var errno syscall.Errno
+	switch {
+	case errors.As(err, new(*net.DNSError)):
+		return errors.New("DNS lookup failed")
+	case errors.Is(err, context.DeadlineExceeded):
+		return fmt.Errorf("no response within %v", requestTimeout)
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		return errors.New("TLS certificate verification failed")
+	case errors.Is(err, http.ErrSchemeMismatch):
+		return http.ErrSchemeMismatch
+	case errors.As(err, &errno):
+		return errno
+	default:
+		return errors.New("connection closed without a valid HTTP response")
+	}
+}
