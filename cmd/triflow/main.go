@@ -13,6 +13,7 @@ import (
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/cmd/triflow/internal/incidentcmd"
 	"github.com/triflow/triflow/cmd/triflow/internal/logscmd"
+	"github.com/triflow/triflow/cmd/triflow/internal/notifycmd"
 	"github.com/triflow/triflow/cmd/triflow/internal/samplingcmd"
 	"github.com/triflow/triflow/cmd/triflow/internal/servicecmd"
 	"github.com/triflow/triflow/cmd/triflow/internal/tracecmd"
@@ -42,6 +43,7 @@ type commands struct {
 	Entities       servicecmd.Entities      `cmd:"" help:"List the services, instances, hosts, workloads and dependencies seen in telemetry."`
 	Anomalies      anomalycmd.Anomalies     `cmd:"" help:"List anomalies by entity, or show and localize one."`
 	Incidents      incidentcmd.Incidents    `cmd:"" help:"List, inspect and export incidents, and confirm or correct their causes."`
+	Notifications  notifycmd.Notifications  `cmd:"" help:"List and test the receivers of notifications."`
 	Changes        incidentcmd.Changes      `cmd:"" help:"Report and list deploys, configuration changes and feature flag changes."`
 	Diagnose       diagnoseCmd              `cmd:"" help:"Find incidents and their causes in OTLP files or an evidence bundle, without a server."`
 	Ledger         servicecmd.Ledger        `cmd:"" help:"Print how many spans, log records and metric points were accepted, stored and discarded."`
