@@ -44,6 +44,8 @@ type options struct {
 	// decisions is the number of stored decisions at which sampling's memory is measured.
 	decisions    uint64
 	live, stored uint64
+	// incidents is the number of rounds of the notification benchmark.
+	incidents int
 }
 
 func parse(args []string) (o options, err error) {
@@ -51,7 +53,7 @@ func parse(args []string) (o options, err error) {
 	flags.StringVar(&o.binary, "triflow", "../.bin/triflow", "binary to measure")
 	flags.StringVar(&o.out, "out", "", "Markdown file to update; by default results are only printed")
 	flags.StringVar(&o.data, "data", os.TempDir(), "parent of the data directories; its disk affects the results")
-	flags.StringVar(&o.only, "only", "", "run one suite: ingestion, sampling, assembly, system or, with -baseline, metrics")
+	flags.StringVar(&o.only, "only", "", "run one suite: ingestion, sampling, assembly, system, notification or, with -baseline, metrics")
 	flags.StringVar(&o.collector, "collector", "", "only compare with this OpenTelemetry Collector binary, which needs otlp, tail_sampling and file_storage")
 	flags.StringVar(&o.baseline, "baseline", "", "only compare the CPU per span of 'triflow all' with this other triflow binary")
 	flags.DurationVar(&o.row, "row", 5*time.Second, "duration of each ingestion and sampling benchmark; assembly uses twice this")
@@ -69,9 +71,9 @@ func parse(args []string) (o options, err error) {
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}
-	o.decisions = 10_000_000
+	o.decisions, o.incidents = 10_000_000, 10
 	if *quick {
-		o.row, o.decisions, o.live, o.stored = time.Second, 500_000, 50_000, 200_000
+		o.row, o.decisions, o.live, o.stored, o.incidents = time.Second, 500_000, 50_000, 200_000, 1
 	}
 	if o.data, err = filepath.Abs(o.data); err != nil {
 		return o, fmt.Errorf("data: %w", err)
@@ -87,7 +89,7 @@ func (o options) validate() error {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	want(slices.Contains([]string{"", "ingestion", "sampling", "assembly", "system", "metrics"}, o.only), "-only must be ingestion, sampling, assembly, system or metrics, got %q", o.only)
+	want(slices.Contains([]string{"", "ingestion", "sampling", "assembly", "system", "notification", "metrics"}, o.only), "-only must be ingestion, sampling, assembly, system, notification or metrics, got %q", o.only)
 	want(o.only != "metrics" || o.baseline != "", "-only metrics requires -baseline")
 	want(o.rows == nil || o.out == "", "-rows cannot be combined with -out, which needs all rows")
 	want(o.live >= 1, "-live must be at least 1")
@@ -165,6 +167,13 @@ func run(ctx context.Context, args []string) error {
 			return err
 		}
 		sections, ledgerErr = append(sections, r.Section()), r.LedgerError()
+	}
+	if o.selected("notification") {
+		section, err := system.MeasureNotification(ctx, env, o.binary, o.data, o.incidents)
+		if err != nil {
+			return err
+		}
+		sections = append(sections, section)
 	}
 	if o.rows == nil { // with -rows, the tables would be incomplete
 		fmt.Print(report.Merge("", sections...))
