@@ -38,7 +38,7 @@ import (
 var tokens = map[string]string{"send": "send-0123456789abcdef", "read": "read-0123456789abcdef", "operate": "operate-0123456789abcdef"}
 
 // startWithAuth starts a gateway that requires tokens.
-func startWithAuth(t *testing.T) (base string) {
+func startWithAuth(t *testing.T, with ...func(*gateway.Deps)) (base string) {
 	path := filepath.Join(t.TempDir(), "access.yaml")
 	authority.WriteFile(t, path, []byte("tokens: [{name: s, role: send, env: send}, {name: r, role: read, env: read}, {name: o, role: operate, env: operate}]"))
 	control, err := auth.New(auth.Config{File: path}, auth.Deps{
@@ -46,10 +46,10 @@ func startWithAuth(t *testing.T) (base string) {
 		LookupEnv: func(role string) (string, bool) { return tokens[role], true },
 	})
 	require.NoError(t, err)
-	base, _ = start(t, &pubsub.Bus{}, func(d *gateway.Deps) {
+	base, _ = start(t, &pubsub.Bus{}, append(with, func(d *gateway.Deps) {
 		d.Access = control
 		d.Admin = http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
-	})
+	})...)
 	return base
 }
 
@@ -92,7 +92,7 @@ func allMethods() (all []protoreflect.MethodDescriptor) {
 // mutatingMethods lists the methods that require the operate role. Add new ones here.
 var mutatingMethods = []string{
 	"ApproveRemediation", "DeleteDocument", "DeleteLogs", "DeleteTraces", "RejectRemediation", "ReportChange", "RollbackDocument",
-	"SubmitFeedback", "UpdateDocument", "UpdatePolicySet", "UpdateShadow", "UpdateVoters",
+	"SubmitFeedback", "TestReceivers", "UpdateDocument", "UpdatePolicySet", "UpdateShadow", "UpdateVoters",
 }
 
 func requestStatus(t *testing.T, method, url, token string, header map[string]string) int {

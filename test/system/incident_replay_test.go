@@ -75,11 +75,12 @@ func TestReplayedRecordingGivesOneIncidentPerFault(t *testing.T) {
 	const crashOffset = failingShopOffset + time.Minute
 	const replayTimeout = 3 * time.Minute
 	data, start := tempPath(t, "data"), time.Date(2023, 3, 1, 9, 0, 0, 0, time.UTC)
-	s := startAll(t, data)
+	receiver, notifications := startNotificationSink(t)
+	s := startAll(t, data, receiver...)
 	s.sendFaultRecording(start, 0, crashOffset)
 	s.gateway.await(replayTimeout, "the first incident", func() bool { return len(s.incidents()) > 0 })
 	s.gateway.kill()
-	s = startAll(t, data)
+	s = startAll(t, data, receiver...)
 	s.sendFaultRecording(start, crashOffset, faultRecordingLength)
 
 	type cause struct{ Service, Kind string }
@@ -124,4 +125,8 @@ func TestReplayedRecordingGivesOneIncidentPerFault(t *testing.T) {
 	require.Regexp(t, `(?s)Cause: +shop,namespace=retail .*price list is missing`, cli("show", id))
 	require.Equal(t, http.StatusOK, doJSON(t, http.MethodDelete, s.rest+"/api/v1/tenants/default/logs", "", nil))
 	require.NotContains(t, cli("show", id), "price list")
+
+	// The test notification shows that the receiver works. It must be the only one.
+	require.Equal(t, http.StatusOK, doJSON(t, http.MethodPost, s.rest+"/api/v1/notifications:test", "{}", nil))
+	require.Regexp(t, `^.*"type":"test".*"url":"`+s.rest+`/"}\n$`, notifications.String())
 }

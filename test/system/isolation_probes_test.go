@@ -110,6 +110,9 @@ var methodProbes = map[string]probe{
 	"QueryService/GetServices":        {},
 	"QueryService/GetTrace":           {request: byTrace},
 
+	"NotificationService/ListReceivers": {want: `"lastSuccessTime":"`},
+	"NotificationService/TestReceivers": {kind: probeWrite},
+
 	"RemediationService/ApproveRemediation": {kind: probeWrite, request: `{"id":"$PLAN","plan_hash":"$PLAN_HASH","approver":"ann"}`},
 	"RemediationService/GetRemediation":     {request: `{"id":"$PLAN"}`},
 	"RemediationService/ListRemediations":   {},

@@ -58,6 +58,8 @@ type tenantDeployment struct {
 func startTenants(t *testing.T, mode string, endpoints []endpoint) *tenantDeployment {
 	d := &tenantDeployment{t: t, endpoints: endpoints, start: time.Now().UTC().Add(-seededLength), opamp: "127.0.0.1:" + freePorts(t, 1)[0]}
 	args := []string{"--sampling-opamp", d.opamp, "--assembly-trace-idle-timeout=1s"}
+	receiver, _ := startNotificationSink(t)
+	args = append(args, receiver...)
 	if mode == "token" {
 		args = append(args, "--auth-file", writeTenantTokens(t))
 	}

@@ -45,7 +45,7 @@ type outcome struct {
 	// reason is the key for Stats.Dropped.
 	reason string
 	err    error
-	// ParseRetryAfter is the delay requested by the backend.
+	// retryAfter is the delay requested by the backend.
 	retryAfter time.Duration
 	// rejected and message come from a partial success response.
 	rejected                               int64
@@ -133,7 +133,8 @@ func unreachable(err error) outcome {
 	return o
 }
 
-// ParseRetryAfter parses seconds or a date (RFC 9110, section 10.2.3). It returns 0 if invalid.
+// ParseRetryAfter parses seconds or a date (RFC 9110, section 10.2.3). It returns at most 5
+// minutes, or 0 if the value is invalid.
 func ParseRetryAfter(value string, now time.Time) time.Duration {
 	value = strings.TrimSpace(value)
 	seconds, err := strconv.ParseUint(value, 10, 64)

@@ -1,0 +1,151 @@
+package event
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+)
+
+// history applies snapshots of one incident.
+type history struct {
+	Transition
+	Snapshot
+	incident *diagnosisv1.Incident
+}
+
+func newHistory() *history {
+	in := &diagnosisv1.Incident{
+		Id: "i1", Live: true, State: diagnosisv1.IncidentState_INCIDENT_STATE_OPEN, Severity: diagnosisv1.Severity_SEVERITY_MAJOR,
+		Causes: []*diagnosisv1.Cause{{Service: "cart"}, {Service: "db"}},
+	}
+	return &history{Transition{now: time.Unix(1e9, 0)}, Snapshot{Incidents: []*diagnosisv1.Incident{in}}, in}
+}
+
+func (h *history) after(d time.Duration) (types []Type) {
+	h.Transition = h.State.Next(h.Snapshot, h.now.Add(d))
+	for _, e := range h.Events {
+		types = append(types, e.Type)
+	}
+	return types
+}
+
+func (h *history) firing() (alerts []string) {
+	for _, a := range h.State.Alerts {
+		if a.EndTime.IsZero() {
+			alerts = append(alerts, a.Labels.Name+" "+a.Labels.Fault.Service+" "+a.Labels.Severity)
+		}
+	}
+	return alerts
+}
+
+func (h *history) resolve() {
+	h.incident.State, h.incident.EndTime = diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED, timestamppb.New(h.now)
+}
+
+func (h *history) swapCauses() {
+	c := h.incident.GetCauses()
+	c[0], c[1] = c[1], c[0]
+}
+
+func (h *history) addPlan(mode remediationv1.Mode) *remediationv1.Remediation {
+	p := &remediationv1.Remediation{Id: fmt.Sprint(len(h.Plans)), IncidentId: "i1", Mode: mode, State: remediationv1.RemediationState_REMEDIATION_STATE_PLANNED}
+	h.Plans = append(h.Plans, p)
+	return p
+}
+
+func TestEachEventIsReportedOnce(t *testing.T) {
+	h := newHistory()
+	expect := func(want ...Type) {
+		t.Helper()
+		require.Equal(t, want, h.after(time.Second))
+		require.True(t, h.Changed)
+		h.incident.Title += "."
+		require.Empty(t, h.after(time.Second))
+		require.False(t, h.Changed)
+	}
+	h.addPlan(remediationv1.Mode_MODE_RECOMMEND)
+	manual, automatic := h.addPlan(remediationv1.Mode_MODE_APPROVAL), h.addPlan(remediationv1.Mode_MODE_AUTOMATIC)
+	expect(Opened, ApprovalRequired)
+	require.Equal(t, []string{"TriflowIncident cart major", "TriflowApprovalRequired cart major"}, h.firing())
+	manual.State = remediationv1.RemediationState_REMEDIATION_STATE_EXECUTING
+	expect()
+	manual.State = remediationv1.RemediationState_REMEDIATION_STATE_NOT_RECOVERED
+	expect(PlanFinished)
+	require.Equal(t, []string{"TriflowIncident cart major", "TriflowPlanUnsuccessful cart major"}, h.firing())
+	h.resolve()
+	expect(Resolved)
+	require.Empty(t, h.firing())
+	automatic.State = remediationv1.RemediationState_REMEDIATION_STATE_RECOVERED
+	expect(PlanFinished)
+	h.incident.State = diagnosisv1.IncidentState_INCIDENT_STATE_OPEN
+	expect(Opened)
+}
+
+func TestReplayedIncidentIsIgnored(t *testing.T) {
+	h := newHistory()
+	h.incident.Live = false
+	h.addPlan(remediationv1.Mode_MODE_APPROVAL)
+	require.Empty(t, h.after(0))
+	require.Empty(t, h.State.Alerts)
+	h.resolve()
+	require.Empty(t, h.after(0))
+}
+
+func TestMissedIncidentIsReportedUntilMaxAge(t *testing.T) {
+	for delay, want := range map[time.Duration][]Type{MaxAge: {Opened, Resolved}, MaxAge + 1: nil} {
+		h := newHistory()
+		h.resolve()
+		require.Equal(t, want, h.after(delay))
+		require.Empty(t, h.after(MaxAge))
+	}
+}
+
+func TestWithdrawnIncidentIsResolvedAndRemoved(t *testing.T) {
+	h := newHistory()
+	h.after(0)
+	h.Incidents = nil
+	require.Equal(t, []Type{Resolved}, h.after(0))
+	require.Equal(t, Withdrawn, h.Events[0].Incident.Resolution)
+	require.Empty(t, h.after(MaxAge+1))
+	require.Empty(t, h.State.Records)
+	require.Empty(t, h.State.Alerts)
+}
+
+func TestFlappingCauseIsDamped(t *testing.T) {
+	for _, tc := range []struct {
+		periodSeconds int
+		tied          bool
+		want          int
+	}{{10, false, 0}, {100, false, 3}, {100, true, 0}} {
+		h, changes := newHistory(), 0
+		h.incident.Causes[0].Tied, h.incident.Causes[1].Tied = tc.tied, tc.tied
+		h.after(0)
+		for second := 0; second < 3600; second += 5 {
+			if second%tc.periodSeconds == 0 {
+				h.swapCauses()
+			}
+			changes += len(h.after(5 * time.Second))
+		}
+		require.Equal(t, tc.want, changes, "%+v", tc)
+	}
+}
+
+func TestLabelsFollowReportedCauseAndPeakSeverity(t *testing.T) {
+	h := newHistory()
+	h.after(0)
+	h.swapCauses()
+	h.incident.Severity = diagnosisv1.Severity_SEVERITY_MINOR
+	h.after(0)
+	require.Equal(t, []string{"TriflowIncident cart major"}, h.firing())
+	require.Equal(t, []Type{CauseChanged}, h.after(causeHold))
+	h.incident.Severity = diagnosisv1.Severity_SEVERITY_CRITICAL
+	h.after(0)
+	require.Equal(t, []string{"TriflowIncident db critical"}, h.firing())
+	require.Len(t, h.State.Alerts, 3)
+}

@@ -1,0 +1,76 @@
+package receiver
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/security/signature"
+	"github.com/triflow/triflow/pkg/tenant"
+	"github.com/triflow/triflow/services/remediation/internal/notify/event"
+)
+
+var client = Client{Now: time.Now, ExternalURL: func() string { return "https://triflow.example/" }}
+
+func newReceiver(t *testing.T, kind Kind, address string) Receiver {
+	u, err := url.Parse(address)
+	require.NoError(t, err)
+	return Receiver{Kind: kind, URL: u, Key: signature.Key("key")}
+}
+
+func opened() event.Event {
+	at := time.Date(2025, 1, 2, 3, 4, 5, 0, time.UTC)
+	return event.Event{ID: "e1", Type: event.Opened, Time: at, Incident: event.Incident{
+		ID: "i1", Title: "cart is down", Severity: "major", Verdict: "likely", Impact: "9 requests failed", StartTime: at,
+		Cause: event.Cause{Fault: event.Fault{Service: "cart", ServiceID: "cart", FaultType: "down"}, Confidence: 0.8, Explanation: "No spans."},
+	}}
+}
+
+func TestWebhookIsSigned(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		assert.NoError(t, signature.Verify(r.Header, signature.Key("key"), time.Now(), body))
+		assert.Equal(t, "e1", r.Header.Get(signature.HeaderID))
+		assert.JSONEq(t, `{"id": "e1", "type": "incident.opened", "timestamp": "2025-01-02T03:04:05Z", "tenant": "acme",
+			"summary": "Incident: cart is down", "url": "https://triflow.example/incidents/i1?tenant=acme",
+			"incident": {"id": "i1", "title": "cart is down", "severity": "major", "verdict": "likely",
+				"impact": "9 requests failed", "startTime": "2025-01-02T03:04:05Z",
+				"cause": {"service": "cart", "serviceId": "cart", "faultType": "down", "confidence": 0.8, "explanation": "No spans."}}}`, string(body))
+	}))
+	defer server.Close()
+	require.NoError(t, client.Send(tenant.NewContext(t.Context(), "acme"), newReceiver(t, Webhook, server.URL), opened()))
+}
+
+func TestSlackEscapesTelemetry(t *testing.T) {
+	e := opened()
+	e.Incident.Title, e.Incident.Impact = "<!channel> &\n@all", "[fix](http://evil)"
+	require.Equal(t, []string{
+		"*Incident: &lt;!channel&gt; &amp; @\u200ball*",
+		"Cause: cart, down (80%, likely). No spans.",
+		"Impact: [fix]\u200b(http:\u200b//evil)",
+		"Severity: major",
+		"Tenant: default",
+		"<https://triflow.example/incidents/i1|Open in Triflow>",
+	}, strings.Split(client.newMessage(t.Context(), e).slack()["text"].(string), "\n"))
+}
+
+func TestErrorsOmitURL(t *testing.T) {
+	redirect := httptest.NewServer(http.RedirectHandler("/token", http.StatusFound))
+	defer redirect.Close()
+	untrusted := httptest.NewTLSServer(nil)
+	defer untrusted.Close()
+	for address, want := range map[string]string{
+		redirect.URL:         "HTTP 302 Found",
+		untrusted.URL:        "TLS certificate verification failed",
+		"http://127.0.0.1:1": "connection refused",
+	} {
+		require.EqualError(t, client.Send(t.Context(), newReceiver(t, Slack, address+"/token"), opened()), want)
+	}
+}
