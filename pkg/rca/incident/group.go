@@ -124,8 +124,7 @@ func (f *finder) newGroup(es episodes) *group {
 			g.fault.Start = e.Range.Start
 		}
 	}
-	// A runtime may keep its memory long after a fault.
-	significant = significant.prefer(func(e episode.Episode) bool { return e.Kind != symptom.Memory })
+	significant = significant.prefer(func(e episode.Episode) bool { return !f.mayOutlastFault(e) })
 	fine = significant.finest()
 	g.fault.End, g.ongoing = fine.quantile(1, endOf), fine.ongoing()
 	outlasts := func(e episode.Episode) bool {
@@ -138,6 +137,14 @@ func (f *finder) newGroup(es episodes) *group {
 	}
 	g.fault.End = max(g.fault.End, g.fault.Start.Add(g.step))
 	return g
+}
+
+// mayOutlastFault reports whether e can continue after a recovery. A runtime may keep its memory, and
+// scaling out gives CPU usage a new normal level.
+func (f *finder) mayOutlastFault(e episode.Episode) bool {
+	return e.Kind == symptom.Memory || e.Kind == symptom.CPU && slices.ContainsFunc(f.Snapshot.Changes, func(c evidence.Change) bool {
+		return c.Kind == evidence.Scale && c.Entity == e.Entity && e.Range.Contains(c.Time)
+	})
 }
 
 func (f *finder) isSignificant(e episode.Episode) bool { return e.Significance >= f.threshold }

@@ -3,6 +3,7 @@
 package incident
 
 import (
+	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -23,6 +24,9 @@ type Incident struct {
 type Known struct {
 	Window  symptom.Window `json:"window"`
 	Ongoing bool           `json:"ongoing"`
+	// Dismissed, if set, is the time at which a user resolved the incident. New symptoms after it form
+	// another incident even if they have the same cause.
+	Dismissed evidence.Time `json:"dismissed,omitempty"`
 }
 
 // Severity classifies an incident by its impact.

@@ -49,7 +49,7 @@ func (f *finder) mergeDuplicates(groups []*group) []*group {
 	var distinct []*group
 	for _, g := range groups {
 		same := func(a *group) bool {
-			return a.fault.Overlaps(g.fault) && causeOf(f.diagnosisOf(a)) == causeOf(f.diagnosisOf(g))
+			return a.fault.Overlaps(g.fault) && !f.followsDismissal(a, g) && causeOf(f.diagnosisOf(a)) == causeOf(f.diagnosisOf(g))
 		}
 		if i := slices.IndexFunc(distinct, same); i >= 0 {
 			f.merge(distinct[i], g)
@@ -80,6 +80,13 @@ func (f *finder) ownerOf(g *group, active []*group) *group {
 	if g.trails(latest) {
 		return latest
 	}
+	if f.followsDismissal(latest, g) {
+		if f.lastsInto(latest, g) {
+			g.background = evidence.Range{Start: latest.fault.Start, End: g.fault.Start}
+		}
+		g.cause = causeOf(f.diagnosisOf(g))
+		return nil
+	}
 	var owner *group
 	for _, d := range f.faultsIn(g.opening) {
 		cause := causeOf(d)
@@ -101,6 +108,16 @@ func (f *finder) ownerOf(g *group, active []*group) *group {
 		return latest
 	}
 	return owner
+}
+
+// followsDismissal reports whether g has a new symptom that began after a user resolved a.
+func (f *finder) followsDismissal(a, g *group) bool {
+	dismissed := slices.ContainsFunc(f.Known, func(k Known) bool {
+		return k.Dismissed > a.fault.Start && k.Dismissed <= g.fault.Start && k.Window.Fault.Start.Sub(a.fault.Start).Abs() <= a.tolerance()
+	})
+	return dismissed && slices.ContainsFunc(g.episodes, func(e episode.Episode) bool {
+		return f.isDecisive(e) && !slices.ContainsFunc(a.episodes, func(o episode.Episode) bool { return o.Kind == e.Kind && o.Entity == e.Entity })
+	})
 }
 
 // trails reports whether g has late symptoms of a, whatever their diagnosis.

@@ -73,6 +73,9 @@ func (a *analysis) assess(n *node, c evidence.Change) (assessment string, implic
 	if delay < -allowed {
 		return fmt.Sprintf("The symptoms of %s began %s before this change.", n.name(), -delay), false
 	}
+	if a.isRollback(c) {
+		return "This change reverts a deploy after the symptoms began.", false
+	}
 	subject := "a " + string(c.Kind) + " event"
 	switch c.Kind {
 	case evidence.Config, evidence.Flag:
@@ -94,6 +97,13 @@ func (a *analysis) assess(n *node, c evidence.Change) (assessment string, implic
 		return fmt.Sprintf("%s had no symptoms for %s after this change.", n.name(), delay), false
 	}
 	return fmt.Sprintf("The symptoms of %s began within %s of %s.", n.name(), max(delay.Abs(), resolution, time.Second), subject), true
+}
+
+// isRollback reports whether c replaces an implicated version during the fault.
+func (a *analysis) isRollback(c evidence.Change) bool {
+	return c.Kind == evidence.Deploy && c.Time > a.window.Fault.Start && slices.ContainsFunc(a.changes, func(earlier Change) bool {
+		return earlier.Implicated && earlier.Entity == c.Entity && c.Version != "" && earlier.Previous == c.Version
+	})
 }
 
 // startupTime returns the time from a deploy to the first telemetry of its version, up to limit.

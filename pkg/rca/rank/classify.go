@@ -31,10 +31,11 @@ type typeResult struct {
 type typeModel struct {
 	base     *knowledge.Base
 	examples map[knowledge.Kind][]Example
+	outcomes []Outcome
 }
 
 func newTypeModel(m Model) typeModel {
-	t := typeModel{m.Knowledge, map[knowledge.Kind][]Example{}}
+	t := typeModel{m.Knowledge, map[knowledge.Kind][]Example{}, m.Outcomes}
 	for _, e := range m.Examples {
 		t.examples[e.Kind] = append(t.examples[e.Kind], e)
 	}
@@ -88,7 +89,7 @@ func (t typeModel) mostProbable(n *node, faults []*knowledge.Fault) typeResult {
 	}
 	prior := make([]float64, len(faults))
 	for i, f := range faults {
-		prior[i] = f.Prior * t.learnedOdds(n, f)
+		prior[i] = f.Prior * t.learnedOdds(n, f) * outcomeOdds(t.outcomes, func(o Outcome) bool { return o.Entity == n.ID && o.Kind == f.Kind })
 	}
 	var network bayesnet.Network
 	kind := must(network.Add(nil, [][]float64{normalize(prior)}))

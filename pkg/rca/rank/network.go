@@ -93,6 +93,7 @@ func (a *analysis) prior(n *node) float64 {
 			weight = min(weight+examplePrior, maxLearnedPrior)
 		}
 	}
+	weight *= outcomeOdds(a.Outcomes, func(o Outcome) bool { return o.Entity == n.ID })
 	if n.lacks(impactKinds...) && !n.has(symptom.CodePath, symptom.LostContext, symptom.ErrorLogs) {
 		weight *= harmlessPrior
 	}

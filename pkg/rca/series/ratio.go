@@ -32,7 +32,7 @@ func deriveErrorRatios(prepared []Prepared) {
 // eventsAt returns the number of events that p counts at each time of other, or nil if it has no
 // point at one of them.
 func (p *Prepared) eventsAt(other *Prepared) []float64 {
-	periods := float64(interval(p.Times)) / float64(p.period())
+	periods := float64(Interval(p.Times)) / float64(p.period())
 	events, at := make([]float64, len(other.Times)), 0
 	for i, t := range other.Times {
 		for at < len(p.Times)-1 && p.Times[at] < t {

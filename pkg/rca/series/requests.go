@@ -80,7 +80,7 @@ func sumRequests(group []*Prepared) requestTotals {
 	}
 	slices.Sort(t.times)
 	t.times = slices.Compact(t.times)
-	t.intervalSeconds = interval(t.times).Seconds()
+	t.intervalSeconds = Interval(t.times).Seconds()
 	n := len(t.times)
 	t.requests, t.failed, t.duration = make([]float64, n), make([]float64, n), make([]float64, n)
 	for i := range group {
@@ -132,9 +132,9 @@ func (t *requestTotals) perRequest(p Prepared, totals []float64) Prepared {
 	return p
 }
 
-// interval estimates the median time between points. For a single point it returns the default export
+// Interval estimates the median time between points. For a single point it returns the default export
 // interval of the OpenTelemetry SDKs.
-func interval(times []evidence.Time) time.Duration {
+func Interval(times []evidence.Time) time.Duration {
 	if len(times) < 2 {
 		return time.Minute
 	}

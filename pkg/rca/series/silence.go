@@ -112,7 +112,7 @@ func (o *observer) silentInstances(items []*evidence.Series, fault evidence.Rang
 		if !ok || g.length < silentGaps || instance[0].Instance == "" {
 			continue
 		}
-		step := interval(timesOf(instance))
+		step := Interval(timesOf(instance))
 		replacement := evidence.Range{Start: max(starts[i].Add(step), g.Start.Add(-maxSilenceLead)), End: g.Start.Add(2 * step)}
 		if slices.ContainsFunc(starts, replacement.Contains) {
 			continue
@@ -131,7 +131,7 @@ func (o *observer) silentInstances(items []*evidence.Series, fault evidence.Rang
 func (o *observer) longestGap(items []*evidence.Series, fault evidence.Range) (gap, bool) {
 	times := timesOf(items)
 	first := times.ticksUntil(fault.Start) - 1
-	if first < 0 || fault.Start.Sub(times[first]) > maxSilenceLead+2*interval(times) {
+	if first < 0 || fault.Start.Sub(times[first]) > maxSilenceLead+2*Interval(times) {
 		first++
 	}
 	var g gap

@@ -28,7 +28,7 @@ func (p *Prepared) Support(r evidence.Range) float64 {
 	if from == to {
 		return 1
 	}
-	perPoint := min(interval(p.Times), max(time.Minute, interval(p.load.Times)))
+	perPoint := min(Interval(p.Times), max(time.Minute, Interval(p.load.Times)))
 	rate := stat.Mean(p.load.Values[from:to], nil) / p.load.period().Seconds()
 	requests := rate * perPoint.Seconds() * float64(pointsIn(&p.Series, r))
 	return min(exceeds(requests, minRequests), exceeds(requests*p.decidingShare(r), minEvents))
@@ -80,5 +80,5 @@ func (p *Prepared) period() time.Duration {
 	if p.Rate || fractional || split(p.Name+" "+p.Unit).has("rate rps qps tps ops s sec second") {
 		return time.Second
 	}
-	return interval(p.Times)
+	return Interval(p.Times)
 }

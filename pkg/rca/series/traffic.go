@@ -71,7 +71,7 @@ func sum(parts []*Prepared) *Prepared {
 	total.Instance, total.Operation, total.Attributes = "", "", nil
 	for _, p := range parts {
 		// A value is held until the next one, allowing for jitter.
-		hold := interval(p.Times) * 3 / 2
+		hold := Interval(p.Times) * 3 / 2
 		for i, t := range total.Times {
 			if last := clock(p.Times).ticksUntil(t) - 1; last >= 0 && t.Sub(p.Times[last]) < hold {
 				total.Values[i] += p.Values[last]

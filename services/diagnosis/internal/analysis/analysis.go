@@ -27,7 +27,8 @@ type Input struct {
 	Snapshot  *evidence.Snapshot `json:"-"`
 	Knowledge []knowledge.File   `json:"knowledge,omitempty"`
 	Examples  []rank.Example     `json:"examples,omitempty"`
-	// Known has the stored incidents that began before Snapshot.Range.
+	Outcomes  []rank.Outcome     `json:"outcomes,omitempty"`
+	// Known has the stored incidents that began before Snapshot.Range or were resolved manually.
 	Known []incident.Known `json:"known,omitempty"`
 	// Subject is set in the bundle of an incident.
 	Subject *Subject `json:"subject,omitempty"`
@@ -67,7 +68,7 @@ func Decode(bundle []byte) (in Input, err error) {
 // Model returns the model of in. It fails if a knowledge file is invalid.
 func (in Input) Model() (rca.Model, error) {
 	base, err := knowledge.Load(in.Knowledge...)
-	return rca.Model{Knowledge: base, Examples: in.Examples}, err
+	return rca.Model{Knowledge: base, Examples: in.Examples, Outcomes: in.Outcomes}, err
 }
 
 // Report returns the incidents of in, latest first, or only its subject if that is among them.

@@ -9,12 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"google.golang.org/protobuf/types/known/timestamppb"
-
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rpc"
-	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
@@ -24,14 +21,13 @@ func (srv *server) SubmitFeedback(ctx context.Context, in *diagnosisv1.SubmitFee
 	if err != nil {
 		return nil, err
 	}
-	err = srv.Store.Edit(tenant.FromContext(ctx), in.GetId(), func(r *diagnosisv1.IncidentRecord) error {
+	err = srv.edit(ctx, in.GetId(), func(r *diagnosisv1.IncidentRecord) error {
 		service, err := resolveEntity(r, in.GetService())
 		if err != nil {
 			return rpc.InvalidArgument("service", err.Error())
 		}
 		i := r.GetIncident()
 		kind, first := cmp.Or(kind, diagnosedType(i, service)), report.FirstCause(i)
-		i.UpdateTime = timestamppb.New(srv.Now())
 		report.SetFeedback(i, &diagnosisv1.Feedback{
 			Confirmed: first.GetServiceId() == service && first.GetFaultType() == string(kind),
 			Service:   entity.ServiceName(service), ServiceId: service, Kind: report.CauseKind(kind), FaultType: string(kind),
@@ -40,7 +36,7 @@ func (srv *server) SubmitFeedback(ctx context.Context, in *diagnosisv1.SubmitFee
 		return nil
 	})
 	if err != nil {
-		return nil, incidentError(in.GetId(), err)
+		return nil, err
 	}
 	out, err := srv.GetIncident(ctx, &diagnosisv1.GetIncidentRequest{Id: in.GetId()})
 	if err != nil {

@@ -30,6 +30,8 @@ const (
 	defaultPage, maxPage = 50, 200
 	// maxTextBytes limits each string that a user submits.
 	maxTextBytes = 1024
+	// recentlyResolved is how long a resolved live incident keeps its tenant in ListTenants.
+	recentlyResolved = 24 * time.Hour
 )
 
 // Deps holds the server's dependencies.
@@ -74,13 +76,13 @@ func (srv *server) ListIncidents(ctx context.Context, in *diagnosisv1.ListIncide
 		records, out.NextPageToken = records[:size], pagination.Encode(in, records[size-1].GetIncident().GetId())
 	}
 	for _, r := range records {
-		out.Incidents = append(out.Incidents, summary(r.GetIncident()))
+		out.Incidents = append(out.Incidents, summary(report.Public(r)))
 	}
 	return out, nil
 }
 
 func matches(in *diagnosisv1.ListIncidentsRequest, e store.Entry) bool {
-	return (in.GetState() == 0 || e.Ongoing == (in.GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_OPEN)) &&
+	return (in.GetState() == 0 || isOpen(e) == (in.GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_OPEN)) &&
 		slices.ContainsFunc(e.Services, func(id string) bool { return entity.MatchService(in.GetService(), id) })
 }
 
@@ -98,7 +100,7 @@ func (srv *server) GetIncident(ctx context.Context, in *diagnosisv1.GetIncidentR
 	if err != nil {
 		return nil, incidentError(in.GetId(), err)
 	}
-	i := record.GetIncident()
+	i := report.Public(record)
 	if err := anomalies.Refresh(ctx, srv.Anomaly, i); err != nil {
 		report.Warn(i, "Related anomalies may be missing, because the anomaly service is unreachable.")
 	}
@@ -135,11 +137,12 @@ func (srv *server) ListServiceStates(ctx context.Context, _ *diagnosisv1.ListSer
 }
 
 func (srv *server) ListTenants(context.Context, *diagnosisv1.ListTenantsRequest) (*diagnosisv1.ListTenantsResponse, error) {
-	open := slices.DeleteFunc(srv.Store.Tenants(), func(name string) bool { return !slices.ContainsFunc(srv.Store.View(name).Entries, isOpen) })
-	return &diagnosisv1.ListTenantsResponse{Tenants: open}, nil
+	active := func(e store.Entry) bool { return isOpen(e) || e.Live && srv.Now().Sub(e.Updated) < recentlyResolved }
+	tenants := slices.DeleteFunc(srv.Store.Tenants(), func(name string) bool { return !slices.ContainsFunc(srv.Store.View(name).Entries, active) })
+	return &diagnosisv1.ListTenantsResponse{Tenants: tenants}, nil
 }
 
-func isOpen(e store.Entry) bool { return e.Ongoing }
+func isOpen(e store.Entry) bool { return e.Ongoing && e.Dismissed == 0 }
 
 func checkLength(s string) error {
 	if len(s) > maxTextBytes {

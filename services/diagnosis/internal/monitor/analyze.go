@@ -69,7 +69,7 @@ func (m *Monitor) analyze(ctx context.Context, task schedule.Task) (outcome sche
 		return outcome, err
 	}
 	updates, deferred := reconcile.Reconcile(reconcile.Pass{
-		Snapshot: s, Found: found, Stored: stored, Range: task.Range, Written: task.Written, HasFeedback: len(in.Examples) > 0,
+		Snapshot: s, Found: found, Stored: stored, Range: task.Range, Written: task.Written, HasFeedback: len(in.Examples)+len(in.Outcomes) > 0,
 		Provisional: task.Provisional, Truncated: state.coverage.Continues(s.Range.End), Now: m.deps.Now(),
 	})
 	if err := m.commit(ctx, view, in, updates); err != nil {
@@ -153,28 +153,33 @@ func (m *Monitor) commit(ctx context.Context, view store.View, in analysis.Input
 		return err
 	}
 	for _, u := range updates {
-		m.announce(ctx, u.Old.GetIncident(), u.New.GetIncident())
+		m.Announce(ctx, report.Public(u.Old), report.Public(u.New))
 	}
 	return nil
 }
 
-// announce logs and counts the transitions of an incident. Either version may be nil.
-func (m *Monitor) announce(ctx context.Context, before, after *diagnosisv1.Incident) {
+// Announce logs and counts the transitions of an incident. Either version may be nil.
+func (m *Monitor) Announce(ctx context.Context, before, after *diagnosisv1.Incident) {
 	i := cmp.Or(after, before)
 	log := m.deps.Log.With("tenant", tenant.FromContext(ctx), "incident", i.GetId(), "title", i.GetTitle(),
 		"confidence", fmt.Sprintf("%.2f", report.FirstCause(i).GetConfidence()))
 	opened := before == nil || !report.IsOpen(before) && report.IsOpen(after)
 	switch {
 	case opened:
-		log.Info("incident opened", "start", i.GetStartTime().AsTime())
+		log.Info("incident opened", "start", i.GetStartTime().AsTime(), "live", i.GetLive())
 		m.transitions.Add(ctx, 1, metric.WithAttributes(attribute.Bool("open", true)))
 	case after == nil:
 		log.Info("incident withdrawn")
 	case !report.SameCause(before, after):
 		log.Info("incident cause changed", "previous", before.GetTitle())
+	case before.GetAcknowledgement() == nil && after.GetAcknowledgement() != nil:
+		log.Info("incident acknowledged", "actor", after.GetAcknowledgement().GetActor())
 	}
 	if (opened || report.IsOpen(before)) && !report.IsOpen(after) {
 		m.transitions.Add(ctx, 1, metric.WithAttributes(attribute.Bool("open", false)))
+		if a := after.GetManualResolution(); a != nil {
+			log = log.With("actor", a.GetActor())
+		}
 		if after != nil {
 			log.Info("incident resolved", "end", i.GetEndTime().AsTime())
 		}

@@ -76,6 +76,8 @@ type Monitor struct {
 type tenantState struct {
 	coverage schedule.Coverage
 	health   health.Report
+	// written is the wall-clock time of the last poll that found new telemetry.
+	written time.Time
 	// redactions is the value of store.View.Redactions to which health and the cache correspond.
 	redactions  int
 	invalidated []evidence.Time
@@ -167,6 +169,7 @@ func (m *Monitor) poll(ctx context.Context) error {
 	}
 	for name, state := range m.tenants {
 		for _, r := range written[name] {
+			state.written = now
 			add(name, r, m.polled, now)
 			if next, ok := state.following(r.End, now); ok {
 				add(name, next, m.polled, now)
@@ -246,6 +249,17 @@ func (m *Monitor) AnalyzedTime(tenant string) time.Time {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.schedule.AnalyzedTime(tenant, m.polled)
+}
+
+// IdleTime returns how long polls have found no new telemetry of a tenant, up to a day.
+func (m *Monitor) IdleTime(tenant string) time.Duration {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	const maxIdle = 24 * time.Hour
+	if state := m.tenants[tenant]; state != nil && !state.written.IsZero() {
+		return min(max(0, m.polled.Sub(state.written)), maxIdle)
+	}
+	return maxIdle
 }
 
 // Health returns the latest assessment of a tenant's services, with unknown states if it is outdated.

@@ -43,7 +43,7 @@ type Pass struct {
 	// Range is the range whose data may have changed. Written is the part that is known to have new
 	// telemetry. It is empty if a restart or a reported change caused the pass.
 	Range, Written evidence.Range
-	// HasFeedback is true if the model has learned from feedback.
+	// HasFeedback is true if the model has learned from feedback or remediations.
 	HasFeedback bool
 	// Provisional is true if the data is live, so that a decision can wait for the next pass.
 	Provisional bool
@@ -127,6 +127,7 @@ func (r *reconciler) revise(old, next *diagnosisv1.IncidentRecord) {
 	case contradicts(after, before) && r.hold(old):
 	default:
 		after.Id, after.Anomalies, next.CreateTime = before.GetId(), before.GetAnomalies(), old.GetCreateTime()
+		after.Acknowledgement = before.GetAcknowledgement()
 		if !r.isRewritten(old) || r.Provisional || r.isEstablished(old) {
 			report.RecordRevisions(after, before) // omitted for the intermediate results of a replay
 		}
@@ -166,7 +167,9 @@ func (r *reconciler) retire(old *diagnosisv1.IncidentRecord, opened []*diagnosis
 		return
 	}
 	replaced := slices.ContainsFunc(opened, func(o *diagnosisv1.IncidentRecord) bool { return coincide(fault(o), fault(old)) })
-	withdraw := r.isRevisable(old) && (!r.isEstablished(old) || r.isRewritten(old))
+	// Notifications link to a live incident, so it is kept unless another one or late data replaces it.
+	tentative := !r.isEstablished(old) && (replaced || !old.GetIncident().GetLive())
+	withdraw := r.isRevisable(old) && old.GetIncident().GetAcknowledgement() == nil && (tentative || r.isRewritten(old))
 	resolve := report.IsOpen(old.GetIncident()) && r.showsRecovery(old)
 	switch {
 	case !withdraw && !resolve, !replaced && r.hold(old):
@@ -219,7 +222,8 @@ func (r *reconciler) put(u Update) {
 
 // isRevisable reports whether the pass may replace the diagnosis of an incident.
 func (r *reconciler) isRevisable(old *diagnosisv1.IncidentRecord) bool {
-	return old.GetIncident().GetFeedback() == nil && r.coversStart(old) && hasSupport(r.Snapshot, old.GetSupport())
+	pinned := old.GetIncident().GetFeedback() != nil || old.GetManualEnd() != 0 || len(old.GetRemediations()) > 0
+	return !pinned && r.coversStart(old) && hasSupport(r.Snapshot, old.GetSupport())
 }
 
 func (r *reconciler) coversStart(old *diagnosisv1.IncidentRecord) bool {

@@ -38,6 +38,11 @@ func livePass(now int, found ...rca.Incident) Pass {
 	}
 }
 
+func replayed(p Pass) Pass {
+	p.Now = p.Now.AddDate(0, 0, 1)
+	return p
+}
+
 func TestReconcile(t *testing.T) {
 	opened := livePass(125, ongoing("a", 100, 120))
 	merged := func(now int) Pass {
@@ -61,7 +66,8 @@ func TestReconcile(t *testing.T) {
 		"lasting disagreement revises":   {[]Pass{opened, livePass(130, ongoing("b", 100, 125)), livePass(140, ongoing("b", 100, 135))}, "125 b open revised"},
 		"final pass revises at once":     {[]Pass{opened, final}, "125 b open revised"},
 		"one miss is ignored":            {[]Pass{opened, livePass(130)}, "125 a open"},
-		"recent incident is withdrawn":   {[]Pass{opened, livePass(130), livePass(140)}, ""},
+		"recent incident is withdrawn":   {[]Pass{replayed(opened), replayed(livePass(130)), replayed(livePass(140))}, ""},
+		"live one is resolved":           {[]Pass{opened, livePass(130), livePass(140)}, "125 a"},
 		"established one is resolved":    {[]Pass{opened, livePass(300), livePass(310)}, "125 a"},
 		"late data withdraws":            {[]Pass{opened, rewritten}, ""},
 		"partial snapshot is ignored":    {[]Pass{opened, partial}, "125 a open"},

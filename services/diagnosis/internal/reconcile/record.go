@@ -15,10 +15,16 @@ import (
 // baselineLength is how much of its baseline a long incident keeps.
 const baselineLength = 15 * time.Minute
 
+// maxSignals limits the signals of an incident that are checked for a recovery.
+const maxSignals = 100
+
 func newRecord(s *evidence.Snapshot, f rca.Incident) *diagnosisv1.IncidentRecord {
 	record := &diagnosisv1.IncidentRecord{
 		Incident: report.Incident(s, f), Support: measureSupport(s, f.Window.Fault),
 		Symptoms: map[string]*diagnosisv1.IncidentRecord_Symptoms{},
+	}
+	for _, e := range f.Episodes[:min(len(f.Episodes), maxSignals)] {
+		record.Signals = append(record.Signals, &diagnosisv1.IncidentRecord_Signal{Kind: string(e.Kind), Entity: e.Entity, Peer: e.Peer})
 	}
 	remaining := baselineLength
 	for _, r := range slices.Backward(f.Window.Baseline) {
@@ -39,7 +45,7 @@ func newRecord(s *evidence.Snapshot, f rca.Incident) *diagnosisv1.IncidentRecord
 
 // Known returns what later analyses need to know about a stored incident.
 func Known(record *diagnosisv1.IncidentRecord) incident.Known {
-	k := incident.Known{Window: symptom.Window{Fault: fault(record)}, Ongoing: report.IsOpen(record.GetIncident())}
+	k := incident.Known{Window: symptom.Window{Fault: fault(record)}, Ongoing: report.IsOpen(record.GetIncident()), Dismissed: evidence.Time(record.GetManualEnd())}
 	for _, r := range record.GetBaseline() {
 		k.Window.Baseline = append(k.Window.Baseline, fromProto(r))
 	}

@@ -14,15 +14,17 @@ import (
 
 // Abbreviations of the timeline event kinds.
 const (
-	changed  = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_CHANGE
-	started  = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_STARTED
-	affected = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_SYMPTOM
-	revised  = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_CAUSE_CHANGED
-	resolved = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_RESOLVED
-	reviewed = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_FEEDBACK
+	changed      = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_CHANGE
+	started      = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_STARTED
+	affected     = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_SYMPTOM
+	revised      = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_CAUSE_CHANGED
+	resolved     = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_RESOLVED
+	reviewed     = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_FEEDBACK
+	acknowledged = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_ACKNOWLEDGED
+	remediated   = diagnosisv1.TimelineEventKind_TIMELINE_EVENT_KIND_REMEDIATION
 )
 
-// maxEventsPerKind limits the symptoms and the revisions in a timeline.
+// maxEventsPerKind limits the symptoms, revisions and remediation events in a timeline.
 const maxEventsPerKind = 10
 
 var changeNames = map[evidence.ChangeKind]string{
@@ -87,7 +89,7 @@ func SetFeedback(i *diagnosisv1.Incident, f *diagnosisv1.Feedback) {
 // RecordRevisions copies the revisions in the timeline of previous to i, and adds one if their first
 // causes differ.
 func RecordRevisions(i, previous *diagnosisv1.Incident) {
-	events := slices.DeleteFunc(slices.Clone(previous.GetTimeline()), func(e *diagnosisv1.TimelineEvent) bool { return e.GetKind() != revised })
+	events := eventsOf(previous, revised)
 	if !SameCause(i, previous) {
 		events = append(events, event(Fault(i).End, revised, fmt.Sprintf("The diagnosis changed from %q to %q", previous.GetTitle(), i.GetTitle())))
 	}

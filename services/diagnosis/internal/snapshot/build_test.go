@@ -109,6 +109,15 @@ func TestChangesFromResources(t *testing.T) {
 			[]Series{run("a", "1", 5, 110, 5), run("b", "2", 105, 300, 5), run("c", "2", 205, 300, 5)},
 			[]string{"100 deploy cart b 1 2", "200 scale cart c"},
 		},
+		"deploy repeated in place": {
+			[]Series{run("a", "1", 5, 300, 5).Overlay(run("a", "1", 405, 500, 5)), run("a", "2", 305, 400, 5).Overlay(run("a", "2", 505, 520, 5))},
+			[]string{"300 deploy cart a 1 2", "400 deploy cart a 2 1", "500 deploy cart a 1 2"},
+		},
+		"deploy repeated with new instances": {
+			[]Series{run("a", "1", 5, 100, 5), run("b", "2", 105, 200, 5), run("c", "1", 205, 300, 5), run("d", "2", 305, 310, 5)},
+			[]string{"100 deploy cart b 1 2", "200 deploy cart c 2 1", "300 deploy cart d 1 2"},
+		},
+		"pause beside another version": {[]Series{run("", "1", 5, 300, 5), run("", "2", 5, 100, 5).Overlay(run("", "2", 300, 300, 5))}, nil},
 		"rollback in place": {
 			[]Series{run("a", "1", 5, 100, 5).Overlay(run("a", "1", 205, 300, 5)), run("a", "2", 105, 200, 5)},
 			[]string{"100 deploy cart a 1 2", "200 deploy cart a 2 1"},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	rcaseries "github.com/triflow/triflow/pkg/rca/series"
 )
 
 const (
@@ -45,7 +46,7 @@ func changes(in *Input, entities *directory) []evidence.Change {
 	out := eventChanges(in, entities)
 	for _, group := range processes(in) {
 		out = append(out, processChanges(group)...)
-		out = append(out, rollbacks(group)...)
+		out = append(out, redeploys(group)...)
 	}
 	slices.SortFunc(out, func(a, b evidence.Change) int {
 		return cmp.Or(cmp.Compare(a.Time, b.Time), slices.Compare(
@@ -189,30 +190,57 @@ func (p *process) outgoingVersion(preceding []*process) string {
 	return ""
 }
 
-// rollbacks returns the deploys in which an instance went back to its previous version. They resume a
+// redeploys returns the deploys in which an instance went back to an earlier version. They resume a
 // known process instead of starting one.
-func rollbacks(group []*process) (out []evidence.Change) {
-	for i, p := range group {
-		for _, old := range group[:i] {
-			if !p.started || !p.stopped || old.instance != p.instance || old.version == p.version || old.version == "" || p.version == "" {
-				continue
-			}
-			if resumed := old.firstAfter(p.seen.Start.Add(minAbsence)); resumed >= p.seen.End {
-				out = append(out, deploy(resumed.Add(-eventtime.Step), old, p.version))
+func redeploys(group []*process) (out []evidence.Change) {
+	for _, p := range group {
+		others := slices.DeleteFunc(slices.Clone(group), func(o *process) bool {
+			return o.instance != p.instance || o.version == p.version || o.version == "" || p.version == ""
+		})
+		if len(others) == 0 {
+			continue
+		}
+		for _, pause := range p.pauses() {
+			if i := slices.IndexFunc(others, func(o *process) bool { return o.ranOnlyDuring(pause) }); i >= 0 {
+				out = append(out, deploy(pause.End.Add(-eventtime.Step), p, others[i].version))
 			}
 		}
 	}
 	return out
 }
 
-// firstAfter returns the end of the first window after t in which p has telemetry, or 0.
-func (p *process) firstAfter(t evidence.Time) (first evidence.Time) {
+// windows returns the sorted ends of the windows in which p has telemetry.
+func (p *process) windows() (times []evidence.Time) {
 	for _, s := range p.items {
-		if i, _ := slices.BinarySearch(s.Times, t+1); i < len(s.Times) && (first == 0 || s.Times[i] < first) {
-			first = s.Times[i]
+		times = append(times, s.Times...)
+	}
+	slices.Sort(times)
+	return slices.Compact(times)
+}
+
+// pauses returns the unusually long ranges between two windows of p.
+func (p *process) pauses() (pauses []evidence.Range) {
+	times := p.windows()
+	absence := max(minAbsence, absenceFactor*rcaseries.Interval(times))
+	for i := 1; i < len(times); i++ {
+		if times[i].Sub(times[i-1]) > absence {
+			pauses = append(pauses, evidence.Range{Start: times[i-1], End: times[i]})
 		}
 	}
-	return first
+	return pauses
+}
+
+// ranOnlyDuring reports whether p started and stopped within a pause of another process. Versions that
+// run side by side do not.
+func (p *process) ranOnlyDuring(pause evidence.Range) bool {
+	start := p.seen.Start.Add(eventtime.Step)
+	for _, own := range append(p.pauses(), evidence.Range{Start: p.seen.End}) {
+		if start > pause.Start.Add(-minAbsence) && start < own.Start && pause.Contains(own.Start) {
+			return true
+		}
+		start = own.End
+	}
+	return false
 }
 
 func deploy(at evidence.Time, p *process, previous string) evidence.Change {

@@ -17,6 +17,7 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
+	"github.com/triflow/triflow/services/diagnosis/internal/reconcile"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 	"github.com/triflow/triflow/services/diagnosis/internal/store"
 )
@@ -28,6 +29,8 @@ const (
 	maxChanges, maxExamples, maxKnown, maxBaselines = 500, 500, 100, 8
 	// maxAdHoc limits the snapshots that requests hold in memory. Further requests wait.
 	maxAdHoc = 2
+	// faultSample is how much of each end of a long incident Latest reads.
+	faultSample = 15 * time.Minute
 )
 
 // Collector is implemented by collect.Collector.
@@ -53,15 +56,36 @@ func New(c Collector, db *store.Store, files []knowledge.File) *Source {
 
 // AdHoc calls use with the input for a user's request, which bypasses the cache.
 func (s *Source) AdHoc(ctx context.Context, r evidence.Range, service string, use func(analysis.Input) error) error {
+	req := collect.Request{Range: r, Fresh: true}
+	if service != "" {
+		req.Services = []string{service}
+	}
+	return s.withInput(ctx, req, use)
+}
+
+// Latest calls use with a snapshot that has the baseline of an incident, its symptoms and at least
+// the latest period of the telemetry before now.
+func (s *Source) Latest(ctx context.Context, record *diagnosisv1.IncidentRecord, period time.Duration, now time.Time, use func(*evidence.Snapshot) error) error {
+	extent, err := s.Extent(ctx)
+	if err != nil {
+		return status.Convert(err).Err()
+	}
+	w := reconcile.Known(record).Window
+	end := max(w.Fault.End, min(extent.End, evidence.TimeOf(now)))
+	req := collect.Request{Range: evidence.Range{Start: w.Fault.Start, End: end}, Services: slices.Clone(record.GetIncident().GetServiceIds())}
+	if start := end.Add(-period - faultSample); start > w.Fault.Start {
+		req.Range.Start = start
+		req.Baselines = append(w.Baseline, evidence.Range{Start: w.Fault.Start, End: min(w.Fault.End, w.Fault.Start.Add(faultSample))})
+	}
+	return s.withInput(ctx, req, func(in analysis.Input) error { return use(in.Snapshot) })
+}
+
+func (s *Source) withInput(ctx context.Context, req collect.Request, use func(analysis.Input) error) error {
 	select {
 	case s.slots <- struct{}{}:
 		defer func() { <-s.slots }()
 	case <-ctx.Done():
 		return status.FromContextError(ctx.Err()).Err()
-	}
-	req := collect.Request{Range: r, Fresh: true}
-	if service != "" {
-		req.Services = []string{service}
 	}
 	in, err := s.Input(ctx, req, s.store.View(tenant.FromContext(ctx)))
 	if err != nil {
@@ -78,15 +102,18 @@ func (s *Source) Input(ctx context.Context, req collect.Request, view store.View
 		if e.Example != nil && len(in.Examples) < maxExamples {
 			in.Examples = append(in.Examples, *e.Example)
 		}
+		if len(in.Outcomes) < maxExamples {
+			in.Outcomes = append(in.Outcomes, e.Outcomes...)
+		}
 		fault := e.Window.Fault
 		active := fault.Overlaps(req.Range) || e.Ongoing && fault.Overlaps(withHistory(req.Range))
 		if active {
 			req.Services = append(req.Services, e.Services...)
 		}
-		if fault.Start >= req.Range.Start || !active && len(in.Known) >= maxKnown {
+		if fault.Start >= req.Range.Start && e.Dismissed == 0 || !active && len(in.Known) >= maxKnown {
 			continue
 		}
-		in.Known = append(in.Known, incident.Known{Window: e.Window, Ongoing: e.Ongoing && active})
+		in.Known = append(in.Known, incident.Known{Window: e.Window, Ongoing: e.Ongoing && active, Dismissed: e.Dismissed})
 		if active && len(req.Baselines) < maxBaselines {
 			req.Baselines = append(req.Baselines, e.Window.Baseline...)
 		}

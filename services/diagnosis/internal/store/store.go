@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
@@ -39,8 +40,13 @@ type Entry struct {
 	incident.Known
 	ID       string
 	Services []string
+	Cause    string
+	Live     bool
+	Updated  time.Time
 	// Example is set if the incident has feedback.
 	Example *rank.Example
+	// Outcomes has one element per remediated cause. Feedback replaces them.
+	Outcomes []rank.Outcome
 }
 
 // View is an immutable index of the incidents of a tenant.
@@ -91,14 +97,31 @@ func Open(dir string, limit int, onChange func(tenant, id string)) (*Store, erro
 }
 
 func newEntry(r *diagnosisv1.IncidentRecord) Entry {
-	e := Entry{Known: reconcile.Known(r), ID: r.GetIncident().GetId(), Services: r.GetIncident().GetServiceIds()}
-	if f := r.GetIncident().GetFeedback(); f != nil {
+	i := r.GetIncident()
+	e := Entry{
+		Known: reconcile.Known(r), ID: i.GetId(), Services: i.GetServiceIds(), Cause: report.FirstCause(i).GetServiceId(),
+		Live: i.GetLive(), Updated: i.GetUpdateTime().AsTime(),
+	}
+	if f := i.GetFeedback(); f != nil {
 		e.Example = &rank.Example{Entity: f.GetServiceId(), Kind: knowledge.Kind(f.GetFaultType()), Symptoms: map[symptom.Kind]float64{}}
 		for kind, strength := range r.GetSymptoms()[f.GetServiceId()].GetStrengths() {
 			e.Example.Symptoms[symptom.Kind(kind)] = strength
 		}
+	} else {
+		e.Outcomes = outcomes(r)
 	}
 	return e
+}
+
+// outcomes returns the last outcome for each cause, so that several attempts count once.
+func outcomes(r *diagnosisv1.IncidentRecord) (all []rank.Outcome) {
+	for _, remediation := range r.GetRemediations() {
+		if o := remediation.GetOutcome(); o != nil {
+			next := rank.Outcome{Entity: o.GetServiceId(), Kind: knowledge.Kind(o.GetFaultType()), Recovered: o.GetRecovered()}
+			all = append(slices.DeleteFunc(all, func(old rank.Outcome) bool { return old.Entity == next.Entity && old.Kind == next.Kind }), next)
+		}
+	}
+	return all
 }
 
 // Close closes the store, which must not be used afterward.

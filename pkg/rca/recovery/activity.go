@@ -1,0 +1,86 @@
+package recovery
+
+import (
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/flow"
+	"github.com/triflow/triflow/pkg/rca/series"
+)
+
+// windows returns the sorted ends of the windows with telemetry. An empty argument matches all.
+func (c *checker) windows(entity string, source evidence.Source) (times []evidence.Time) {
+	for i := range c.Snapshot.Series {
+		s := &c.Snapshot.Series[i]
+		if s.Signal == evidence.Items && (entity == "" || s.Entity == entity) && (source == "" || s.Source == source) {
+			times = append(times, s.Times...)
+		}
+	}
+	slices.Sort(times)
+	return slices.Compact(times)
+}
+
+// silences returns, for each source, the time by which the telemetry of an entity is overdue. It has
+// points only while some entity sends that source.
+func (c *checker) silences(entity string) (all []*measure) {
+	for _, source := range []evidence.Source{evidence.Spans, evidence.Metrics, evidence.Logs} {
+		own, grid := c.windows(entity, source), c.windows("", source)
+		m := &measure{step: stepOf(&evidence.Series{Source: source, Times: grid}), sign: 1, floor: eventtime.Step.Seconds()}
+		m.Series = evidence.Series{Entity: entity, Source: source, Name: "time without " + string(source), Unit: "s"}
+		usual := series.Interval(own)
+		for _, t := range grid {
+			if next, _ := slices.BinarySearch(own, t+1); next > 0 {
+				m.points = append(m.points, point{t, max(0, t.Sub(own[next-1])-usual).Seconds(), 1})
+			}
+		}
+		all = append(all, m)
+	}
+	return all
+}
+
+// errorLogs returns the rate of each error template of an entity, and their sum.
+func (c *checker) errorLogs(entity string) (all []*measure) {
+	isError := map[string]bool{}
+	for i := range c.Snapshot.Templates {
+		t := &c.Snapshot.Templates[i]
+		isError[t.ID] = t.Entity == entity && flow.IsFailure(t)
+	}
+	var rates []*evidence.Series
+	grid := c.logWindows(entity)
+	for i := range c.Snapshot.Series {
+		if s := &c.Snapshot.Series[i]; s.Signal == evidence.LogRecords && s.Entity == entity && isError[s.Name] {
+			rates, all = append(rates, s), append(all, logRate(entity, grid, s))
+		}
+	}
+	// The sum is first, so that it wins a tie and a different error is not a recovery.
+	return slices.Insert(all, 0, logRate(entity, grid, rates...))
+}
+
+// logWindows returns the windows in which an error of an entity would have been logged. It uses the
+// narrowest telemetry that was regular before the fault.
+func (c *checker) logWindows(entity string) []evidence.Time {
+	const maxInterval = 15 * time.Second
+	for _, times := range [][]evidence.Time{c.windows(entity, evidence.Logs), c.windows(entity, "")} {
+		if n, _ := slices.BinarySearch(times, c.Window.Fault.Start); n > minBaselinePoints && series.Interval(times[:n]) <= maxInterval {
+			return times
+		}
+	}
+	return c.windows("", "")
+}
+
+func logRate(entity string, grid []evidence.Time, rates ...*evidence.Series) *measure {
+	m := &measure{step: eventtime.Step, sign: 1, floor: logRateFloor, counted: true}
+	m.Series, m.Class = evidence.Series{Entity: entity, Source: evidence.Logs, Name: "error logs", Unit: "1/s"}, series.Errors
+	for _, t := range grid {
+		p := point{time: t, weight: eventtime.Step.Seconds()}
+		for _, s := range rates {
+			if i, ok := slices.BinarySearch(s.Times, t); ok {
+				p.value += s.Values[i]
+			}
+		}
+		m.points = append(m.points, p)
+	}
+	return m
+}

@@ -1,0 +1,175 @@
+package recovery
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/series"
+)
+
+const (
+	minBaselinePoints = 3
+	// A period must have minRequests, and so many that the fault would have caused minFailures. A
+	// continuing fault then goes unnoticed with a probability below 1%.
+	minRequests, minFailures = 10, 5
+	// These are shares of the deviation during the fault. A residual above normalShare is not normal
+	// unless it is noise, and one above noiseShare never is. One below abnormalShare is not a failure.
+	normalShare, noiseShare, abnormalShare = 1.0 / 3, 0.5, 0.1
+	// regressionFactor widens the tolerance of a signal that was not part of the incident.
+	regressionFactor = 4
+	// spikeInterval is the number of points of which one may be a spike.
+	spikeInterval = 5
+)
+
+// reference is a measure with its levels before and during the fault.
+type reference struct {
+	*measure
+	baseline, during float64
+	// noise is the variation of the baseline, and effect the smallest deviation that matters.
+	noise, effect float64
+	// A level is normal up to normal, and a failure above abnormal.
+	normal, abnormal float64
+	// events is the weight of the fault, and required the weight that a checked period needs.
+	events, required float64
+	// intermittent is true if the fault had many normal points.
+	intermittent bool
+}
+
+// references returns the measures of s that have a baseline.
+func (c *checker) references(s Subject) (all []reference) {
+	for _, m := range c.measures(s) {
+		if before := m.sample(c.Window.Baseline...); len(before) >= minBaselinePoints {
+			all = append(all, newReference(m, before, m.sample(c.Window.Fault)))
+		}
+	}
+	return all
+}
+
+func newReference(m *measure, before, during points) reference {
+	slices.SortFunc(before, byValue)
+	upper := len(before) * 9 / 10
+	r := reference{measure: m, baseline: before[:upper+1].mean(), during: during.mean(), events: during.weight()}
+	if m.Class == series.Errors {
+		r.baseline = before.mean() // rare errors are not outliers
+	}
+	r.noise = 2 * max(0, before[upper-1].value-before[len(before)/2].value)
+	r.effect = max(math.Abs(r.baseline)/2, m.floor)
+	shift := r.during - r.baseline
+	tolerance := min(r.effect, normalShare*shift)
+	if m.Class == series.CPU {
+		tolerance = normalShare * shift // usage per instance depends on their number
+	}
+	r.normal = r.baseline + min(max(r.noise, tolerance), noiseShare*shift)
+	r.abnormal = max(r.normal, r.baseline+abnormalShare*shift)
+	r.intermittent = 3*during.above(r.abnormal) < 2*len(during)
+	if m.counted {
+		r.required = minRequests
+		if m.Class == series.Errors && shift > 0 {
+			r.required = max(minRequests, minFailures/shift)
+		}
+	}
+	return r
+}
+
+func (r reference) showsFault() bool {
+	return r.events > 0 && r.during-r.baseline > max(r.effect/2, r.noise)
+}
+
+// byClarity prefers spans, which are the most timely, and then the largest deviation in standard
+// errors. That selects an operation if the fault is confined to it, and otherwise the whole entity.
+func byClarity(a, b reference) int {
+	if a.Source != b.Source {
+		order := []evidence.Source{evidence.Logs, evidence.Metrics, evidence.Spans}
+		return cmp.Compare(slices.Index(order, a.Source), slices.Index(order, b.Source))
+	}
+	clarity := func(r reference) float64 {
+		return (r.during - r.baseline) * math.Sqrt(r.events) / max(r.noise, r.effect)
+	}
+	return cmp.Compare(clarity(a), clarity(b))
+}
+
+// forRegression returns r with limits that do not depend on the fault.
+func (r reference) forRegression() reference {
+	r.normal = r.baseline + regressionFactor*r.effect + r.noise
+	if r.Ratio {
+		r.normal = min(r.normal, (1+r.baseline)/2)
+	}
+	r.abnormal, r.required, r.intermittent = r.normal, 0, false
+	return r
+}
+
+func (c *checker) judge(s Subject, r reference) Signal {
+	signal := Signal{Subject: s, Series: &r.Series, Baseline: r.sign * r.baseline, During: r.sign * r.during}
+	// A point covers the preceding step, which must not begin before the period.
+	recent := r.sample(evidence.Range{Start: c.after.Start.Add(r.step) - 1, End: c.after.End})
+	if len(recent) == 0 || c.isStale(recent[len(recent)-1].time, r.step) {
+		return signal
+	}
+	period := r.latest(recent, c.StableFor)
+	signal.Current = r.sign * period.mean()
+	switch covered := period.extent(r.step); {
+	case r.isAbnormal(period):
+		signal.State = NotRecovered
+	case !c.hasTraffic(s.Entity, r.Source, covered):
+		signal.State = NoData
+	case covered.Duration() < c.StableFor && r.Source == evidence.Spans, !r.isNormal(period):
+		signal.State = Unstable
+	case r.suffices(period, c.StableFor):
+		signal.State = Recovered
+	}
+	return signal
+}
+
+// latest returns the shortest sufficient suffix of ps, or ps.
+func (r reference) latest(ps points, d time.Duration) points {
+	from := len(ps) - 1
+	for from > 0 && !r.suffices(ps[from:], d) {
+		from--
+	}
+	return ps[from:]
+}
+
+// suffices reports whether ps spans d, has data for at least half of it, and has enough events.
+func (r reference) suffices(ps points, d time.Duration) bool {
+	return ps.extent(r.step).Duration() >= d && 2*time.Duration(len(ps))*r.step >= d && ps.weight() >= r.required
+}
+
+// strayError returns the contribution of a single error to the mean of ps.
+func (r reference) strayError(ps points) float64 {
+	if r.counted && r.Class == series.Errors {
+		return 1 / ps.weight()
+	}
+	return 0
+}
+
+// isAbnormal reports whether the fault lasts until the end of a period.
+func (r reference) isAbnormal(ps points) bool {
+	const pausePoints = 3 // a brief pause affects two adjacent points
+	n := pausePoints
+	if r.step >= time.Minute/2 {
+		n = 1
+	}
+	if len(ps) < n {
+		return false
+	}
+	exceeds := func(ps points) bool { return len(ps) > 0 && ps.mean() > r.abnormal+r.strayError(ps) }
+	last, half := ps[len(ps)-n:], len(ps)/2
+	return last.above(r.abnormal) == n && exceeds(last) || r.intermittent && exceeds(ps[:half]) && exceeds(ps[half:])
+}
+
+// isNormal reports whether a period is normal, apart from spikes that cannot be the fault.
+func (r reference) isNormal(ps points) bool {
+	if last := ps[len(ps)-1:]; last.mean() > (r.baseline+r.during)/2+r.strayError(last) {
+		return false
+	}
+	if spikes := len(ps) / spikeInterval; spikes > 0 && !r.intermittent && r.Class != series.Errors {
+		// The first point is kept, because it may be the end of the fault.
+		ps = slices.Clone(ps)
+		slices.SortFunc(ps[1:], byValue)
+		ps = ps[:len(ps)-spikes]
+	}
+	return ps.mean() <= r.normal+r.strayError(ps)
+}

@@ -1,0 +1,201 @@
+// Package recovery decides whether the signals of an incident have returned to their baseline.
+//
+// Missing data never counts as a recovery, and an isolated spike or a small residual never counts as
+// a failure. See docs/decisions/0073-incident-recovery.md.
+package recovery
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/series"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// State is the result of a check. Greater values take precedence when signals disagree.
+type State int
+
+// The states. Only Recovered and NotRecovered are conclusive.
+const (
+	// NoData means that there is too little recent traffic or telemetry.
+	NoData State = iota
+	// Recovered means normal throughout the period.
+	Recovered
+	// Unstable means neither normal throughout the period nor clearly abnormal at its end.
+	Unstable
+	// NotRecovered means clearly abnormal in the latest data.
+	NotRecovered
+)
+
+// Subject is a symptom of an entity, or of its calls to Peer.
+type Subject struct {
+	Kind         symptom.Kind
+	Entity, Peer string
+}
+
+// Input holds the arguments of Check.
+type Input struct {
+	// Snapshot covers Window. The checked period ends with its range.
+	Snapshot *evidence.Snapshot
+	Window   symptom.Window
+	// Subjects has the symptoms of the incident, most significant first.
+	Subjects []Subject
+	// Cause is the entity at fault, if known.
+	Cause string
+	// Since excludes earlier data from the checked period. It is usually the end of an action.
+	Since evidence.Time
+	// StableFor is the length of the checked period, which is extended if it has too few requests.
+	StableFor time.Duration
+	// Idle is the wall-clock time since any telemetry arrived.
+	Idle time.Duration
+}
+
+// Signal is the result for one subject.
+type Signal struct {
+	Subject
+	State State
+	// Series provides the name and unit of the values.
+	Series *evidence.Series
+	// Baseline, During and Current are typical values. Current is invalid if State is NoData.
+	Baseline, During, Current float64
+}
+
+// Result is the outcome of Check.
+type Result struct {
+	State State
+	// Signals begins with the signal that determines State. It is empty if none can be measured.
+	Signals []Signal
+}
+
+// checker holds the state of one call to Check.
+type checker struct {
+	Input
+	prepared map[Subject][]*series.Prepared
+	// after is the time from Since to the end of the data.
+	after evidence.Range
+}
+
+// Check compares the latest values of an incident's signals with their baseline. It is deterministic,
+// does not modify its argument and is safe for concurrent use.
+func Check(in Input) Result {
+	c := newChecker(in)
+	signals := slices.Concat(c.inSeries(isImpact), c.inTraces(isStructural))
+	if len(signals) == 0 {
+		signals = c.inTraces(isImpact)
+	}
+	if len(signals) == 0 {
+		// Resource usage counts only here, because a successful restart or scaling also changes it.
+		signals = c.inSeries(func(k symptom.Kind) bool { return !isImpact(k) })
+	}
+	if len(signals) == 0 {
+		return Result{}
+	}
+	slices.SortStableFunc(signals, func(a, b Signal) int { return cmp.Compare(c.distance(a.Subject), c.distance(b.Subject)) })
+	signals = append(signals, c.regressions(signals)...)
+	// The primary signal must have data. The others may concern rare requests.
+	if signals[0].State != NoData || slices.ContainsFunc(signals, func(s Signal) bool { return s.State == NotRecovered }) {
+		slices.SortStableFunc(signals, func(a, b Signal) int { return cmp.Compare(b.State, a.State) })
+	}
+	return Result{signals[0].State, signals}
+}
+
+func newChecker(in Input) *checker {
+	c := &checker{Input: in, prepared: map[Subject][]*series.Prepared{}}
+	c.after = evidence.Range{Start: max(in.Since, in.Window.Fault.Start), End: in.Snapshot.Range.End}
+	if in.Since.Sub(in.Window.Fault.Start) >= time.Minute { // enough to measure the fault before the action
+		c.Window.Fault.End = min(in.Window.Fault.End, in.Since)
+	}
+	prepared := series.Prepare(in.Snapshot)
+	for i := range prepared {
+		p := &prepared[i]
+		s := Subject{p.Kind, p.Entity, p.Peer}
+		c.prepared[s] = append(c.prepared[s], p)
+	}
+	return c
+}
+
+func isImpact(k symptom.Kind) bool {
+	return !slices.Contains([]symptom.Kind{symptom.CPU, symptom.Memory, symptom.Disk, symptom.Network, symptom.Metric}, k)
+}
+
+// isStructural reports whether only traces can show a symptom.
+func isStructural(k symptom.Kind) bool { return k == symptom.CodePath || k == symptom.LostContext }
+
+// distance is lowest for the subjects that show the fault most directly.
+func (c *checker) distance(s Subject) int {
+	switch {
+	case s.Kind == symptom.PoolWait, s.Kind == symptom.ErrorLogs: // a healthy service may have no data
+		return 2
+	case s.Entity != c.Cause && s.Peer != c.Cause:
+		return 1
+	}
+	return 0
+}
+
+// inSeries checks each selected subject on the measure that shows its fault most clearly.
+func (c *checker) inSeries(selected func(symptom.Kind) bool) (signals []Signal) {
+	for _, s := range c.Subjects {
+		if !selected(s.Kind) {
+			continue
+		}
+		if all := slices.DeleteFunc(c.references(s), func(r reference) bool { return !r.showsFault() }); len(all) > 0 {
+			signals = append(signals, c.judge(s, slices.MaxFunc(all, byClarity)))
+		}
+	}
+	return signals
+}
+
+// regressions returns the request signals of the affected entities that became abnormal only after
+// Since, as when fast failures replace slow successes.
+func (c *checker) regressions(signals []Signal) (found []Signal) {
+	checked := map[Subject]bool{}
+	for _, s := range signals {
+		checked[s.Subject] = true
+	}
+	for _, s := range c.Subjects {
+		for _, s.Kind = range []symptom.Kind{symptom.Errors, symptom.CallErrors, symptom.Latency} {
+			if checked[s] {
+				continue
+			}
+			checked[s] = true
+			for _, r := range c.references(s) {
+				if signal := c.judge(s, r.forRegression()); signal.State == NotRecovered {
+					found = append(found, signal)
+					break
+				}
+			}
+		}
+	}
+	return found
+}
+
+// isStale reports whether data that is sampled every step has stopped at last.
+func (c *checker) isStale(last evidence.Time, step time.Duration) bool {
+	const exportDelay = 20 * time.Second
+	return c.after.End.Sub(last)+c.Idle > 2*step+exportDelay
+}
+
+// hasTraffic reports whether an entity had enough of its usual requests in r, if they are measured.
+func (c *checker) hasTraffic(entity string, source evidence.Source, r evidence.Range) bool {
+	const minShare = 0.2
+	var usual, faulty, current float64
+	baseline := c.Window.Baseline[len(c.Window.Baseline)-1]
+	for _, p := range c.prepared[Subject{Kind: symptom.TrafficUp, Entity: entity}] {
+		// Sources have different export intervals, so another one may have no point in r.
+		if !p.Client && (p.Source == source || p.Source == evidence.Spans) {
+			usual, faulty, current = usual+meanRate(p, baseline), faulty+meanRate(p, c.Window.Fault), current+meanRate(p, r)
+		}
+	}
+	return current >= minShare*min(usual, cmp.Or(faulty, usual))
+}
+
+// meanRate returns the mean of a rate over r, where missing points count as 0.
+func meanRate(p *series.Prepared, r evidence.Range) (rate float64) {
+	from, to := p.Bounds(r)
+	for _, v := range p.Values[from:to] {
+		rate += v
+	}
+	return rate / max(1, float64(to-from), float64(r.Duration())/float64(stepOf(&p.Series)))
+}

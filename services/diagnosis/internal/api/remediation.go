@@ -1,0 +1,114 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/recovery"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/tenant"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/diagnosis/internal/reconcile"
+	"github.com/triflow/triflow/services/diagnosis/internal/report"
+	"github.com/triflow/triflow/services/diagnosis/internal/store"
+)
+
+const (
+	defaultStableFor, maxStableFor = 30 * time.Second, time.Hour
+	// maxRemediations limits the remediations that an incident records. The oldest are deleted first.
+	maxRemediations = 50
+)
+
+func (srv *server) CheckRecovery(ctx context.Context, in *diagnosisv1.CheckRecoveryRequest) (out *diagnosisv1.CheckRecoveryResponse, err error) {
+	var violations rpc.Violations
+	violations.Check("start_time", checkTime(in.GetStartTime()))
+	stableFor := cmp.Or(in.GetStableFor().AsDuration(), defaultStableFor)
+	if stableFor < 0 || stableFor > maxStableFor {
+		violations.Add("stable_for", fmt.Sprintf("must be between 0s and %v, got %v", maxStableFor, stableFor))
+	}
+	if err := violations.Err(); err != nil {
+		return nil, err
+	}
+	name := tenant.FromContext(ctx)
+	record, err := srv.Store.Get(name, in.GetIncidentId())
+	if err != nil {
+		return nil, incidentError(in.GetIncidentId(), err)
+	}
+	check := recovery.Input{
+		Window: reconcile.Known(record).Window, Subjects: ownSubjects(record, srv.Store.View(name)),
+		Cause: report.FirstCause(record.GetIncident()).GetServiceId(),
+		Since: evidence.TimeOf(in.GetStartTime().AsTime()), StableFor: stableFor, Idle: srv.Monitor.IdleTime(name),
+	}
+	err = srv.Source.Latest(ctx, record, stableFor, srv.Now(), func(s *evidence.Snapshot) error {
+		if s.Partial {
+			return status.Error(codes.Unavailable, "traces or logs are unavailable")
+		}
+		check.Snapshot = s
+		out = report.Recovery(recovery.Check(check))
+		return nil
+	})
+	return out, err
+}
+
+// ownSubjects returns the signals of an incident, without those of callers that an ongoing fault of
+// another entity also affects.
+func ownSubjects(record *diagnosisv1.IncidentRecord, view store.View) (subjects []recovery.Subject) {
+	cause, start := report.FirstCause(record.GetIncident()).GetServiceId(), report.Fault(record.GetIncident()).Start
+	for _, s := range record.GetSignals() {
+		shared := slices.ContainsFunc(view.Entries, func(e store.Entry) bool {
+			return e.Ongoing && e.Window.Fault.End > start && e.Cause != cause && slices.Contains(e.Services, s.GetEntity())
+		})
+		if !shared || cause == "" || s.GetEntity() == cause || s.GetPeer() == cause {
+			subjects = append(subjects, recovery.Subject{Kind: symptom.Kind(s.GetKind()), Entity: s.GetEntity(), Peer: s.GetPeer()})
+		}
+	}
+	return subjects
+}
+
+func (srv *server) ReportAction(ctx context.Context, in *diagnosisv1.ReportActionRequest) (*diagnosisv1.ReportActionResponse, error) {
+	remediation := &diagnosisv1.IncidentRecord_Remediation{Id: in.GetRemediationId()}
+	if err := srv.putRemediation(ctx, in.GetIncidentId(), remediation, "Remediation started: "+in.GetTitle()); err != nil {
+		return nil, err
+	}
+	return new(diagnosisv1.ReportActionResponse), nil
+}
+
+func (srv *server) ReportOutcome(ctx context.Context, in *diagnosisv1.ReportOutcomeRequest) (*diagnosisv1.ReportOutcomeResponse, error) {
+	result := "Remediation did not help: "
+	if in.GetRecovered() {
+		result = "Recovery verified: "
+	}
+	remediation := &diagnosisv1.IncidentRecord_Remediation{Id: in.GetRemediationId(), Outcome: in}
+	if err := srv.putRemediation(ctx, in.GetIncidentId(), remediation, result+in.GetTitle()); err != nil {
+		return nil, err
+	}
+	return new(diagnosisv1.ReportOutcomeResponse), nil
+}
+
+// putRemediation adds a remediation, or its first outcome, to an incident and its timeline.
+func (srv *server) putRemediation(ctx context.Context, incidentID string, next *diagnosisv1.IncidentRecord_Remediation, event string) error {
+	if next.GetId() == "" {
+		return rpc.InvalidArgument("remediation_id", "is required")
+	}
+	return srv.edit(ctx, incidentID, func(r *diagnosisv1.IncidentRecord) error {
+		all := r.GetRemediations()
+		switch i := slices.IndexFunc(all, func(old *diagnosisv1.IncidentRecord_Remediation) bool { return old.GetId() == next.GetId() }); {
+		case i < 0:
+			r.Remediations = append(all[max(0, len(all)+1-maxRemediations):], next)
+		case all[i].GetOutcome() == nil && next.GetOutcome() != nil:
+			all[i] = next
+		default:
+			return errUnchanged
+		}
+		report.AddRemediationEvent(r.GetIncident(), srv.Now(), event)
+		return nil
+	})
+}

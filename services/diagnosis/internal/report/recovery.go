@@ -1,0 +1,41 @@
+package report
+
+import (
+	"fmt"
+
+	"github.com/triflow/triflow/pkg/rca/recovery"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+)
+
+var recoveries = map[recovery.State]struct {
+	value  diagnosisv1.Recovery
+	reason string
+}{
+	recovery.NoData:       {diagnosisv1.Recovery_RECOVERY_UNKNOWN, "There is too little recent traffic or telemetry"},
+	recovery.Recovered:    {diagnosisv1.Recovery_RECOVERY_RECOVERED, "The signals of the incident returned to their baseline"},
+	recovery.Unstable:     {diagnosisv1.Recovery_RECOVERY_UNKNOWN, "A signal has not been normal for the whole period"},
+	recovery.NotRecovered: {diagnosisv1.Recovery_RECOVERY_NOT_RECOVERED, "A signal is abnormal"},
+}
+
+// maxRecoverySignals limits the signals in a response. The decisive ones are first.
+const maxRecoverySignals = 8
+
+// Recovery converts the result of a recovery check.
+func Recovery(r recovery.Result) *diagnosisv1.CheckRecoveryResponse {
+	out := &diagnosisv1.CheckRecoveryResponse{Recovery: recoveries[r.State].value, Reason: recoveries[r.State].reason + "."}
+	for _, s := range r.Signals[:min(len(r.Signals), maxRecoverySignals)] {
+		signal := &diagnosisv1.RecoverySignal{
+			Title: text(chartTitle(s.Series)), Unit: chartUnit(s.Series), Baseline: s.Baseline, During: s.During, Recovery: recoveries[s.State].value,
+		}
+		if s.State != recovery.NoData {
+			signal.Current = &s.Current
+		}
+		out.Signals = append(out.Signals, signal)
+	}
+	if len(r.Signals) == 0 {
+		out.Reason = "No signal of the incident can be compared with a baseline."
+	} else if r.State != recovery.Recovered {
+		out.Reason = fmt.Sprintf("%s (%s).", recoveries[r.State].reason, out.GetSignals()[0].GetTitle())
+	}
+	return out
+}
