@@ -294,3 +294,20 @@ func TestSlowDrift(t *testing.T) {
 		})
 	}
 }
+
+func TestNewSymptomsAfterDismissalAreAnotherIncident(t *testing.T) {
+	s := newSystem(500)
+	s.chain(constant(20), healthy("web"), healthy("api").slow(200, 500).failing(0.5, 400, 500))
+	merged := rca.Analyze(&s.Snapshot, rca.Model{})
+	checkCauses(t, merged, "api")
+	known := incident.Known{Window: merged[0].Window, Ongoing: true, Dismissed: at(300)}
+	check(t, rca.Analyze(&s.Snapshot, rca.Model{}, known), outcome{"api", 200, ongoing}, outcome{"api", 400, ongoing})
+}
+
+func TestCPUUsageAfterScalingDoesNotProlongIncident(t *testing.T) {
+	s := newSystem(500)
+	s.chain(constant(20), healthy("api").slow(200, 300))
+	s.gauge("api", "process.cpu.utilization", 5, constant(0.19).with(0.97, 200, 300).with(0.5, 300, 500))
+	s.Changes = []evidence.Change{{Time: at(300), Kind: evidence.Scale, Entity: "api"}}
+	check(t, rca.Analyze(&s.Snapshot, rca.Model{}), outcome{"api", 200, 300})
+}

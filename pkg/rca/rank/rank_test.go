@@ -367,3 +367,26 @@ func TestErrorLogsNameDependency(t *testing.T) {
 		require.False(t, d.Causes[0].Tied)
 	}
 }
+
+func TestOutcomesUpdatePriorsLessThanFeedback(t *testing.T) {
+	s := new(scenario).with(symptom.Latency, "a b")
+	for _, outcome := range []Outcome{{Entity: "b", Recovered: true}, {Entity: "a"}} {
+		s.model = Model{}
+		require.Equal(t, "a/unknown", label(s.rank()))
+		s.model.Outcomes = slices.Repeat([]Outcome{outcome}, 50)
+		require.Equal(t, "b/unknown", label(s.rank()))
+		s.model.Examples = []Example{{Entity: "a", Kind: knowledge.Unknown}}
+		require.Equal(t, "a/unknown", label(s.rank()))
+	}
+}
+
+func TestPromptRollbackIsNotBlamed(t *testing.T) {
+	s := shop().slowPay()
+	s.snapshot.Changes = []evidence.Change{
+		{Time: faultStart, Kind: evidence.Deploy, Entity: "pay", Version: "2", Previous: "1"},
+		{Time: faultStart.Add(changeDelay), Kind: evidence.Deploy, Entity: "pay", Version: "1", Previous: "2"},
+	}
+	d := s.rank()
+	require.Equal(t, "2", d.Causes[0].Version)
+	require.False(t, d.Changes[1].Implicated)
+}

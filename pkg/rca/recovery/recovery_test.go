@@ -1,0 +1,192 @@
+package recovery
+
+import (
+	"math"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// The times of a test, in seconds.
+const onset, action, end = 300, 480, 600
+
+// absent is the value of a missing point.
+const absent = -1
+
+func at(second int) evidence.Time { return evidence.Time(1_800_000_000+second) * 1000 }
+
+type curve func(second int) float64
+
+func levels(before, during, after float64) curve {
+	return curve(func(int) float64 { return before }).with(during, onset, action).with(after, action, end)
+}
+
+// with returns c with the value v in (from, to].
+func (c curve) with(v float64, from, to int) curve {
+	return func(second int) float64 {
+		if second > from && second <= to {
+			return v
+		}
+		return c(second)
+	}
+}
+
+// fill adds points to a series of the service "pay". count is 0 for a gauge.
+func fill(s evidence.Series, step int, count float64, c curve) evidence.Series {
+	s.Entity = "pay"
+	for t := step; t <= end; t += step {
+		if v := c(t); v != absent {
+			if s.Times, s.Values = append(s.Times, at(t)), append(s.Values, v); count > 0 {
+				s.Counts = append(s.Counts, count)
+			}
+		}
+	}
+	return s
+}
+
+func spans(signal evidence.Signal, c curve) evidence.Series {
+	return fill(evidence.Series{Source: evidence.Spans, Signal: signal}, 5, 20, c)
+}
+
+func input(kind symptom.Kind, all ...evidence.Series) Input {
+	return Input{
+		Snapshot: &evidence.Snapshot{
+			Range: evidence.Range{Start: at(0), End: at(end)}, Complete: at(end), Series: all,
+			Templates: []evidence.Template{{ID: "e", Entity: "pay", Text: "charge failed", Severity: 17}},
+		},
+		Window:   symptom.Window{Fault: evidence.Range{Start: at(onset), End: at(action)}, Baseline: []evidence.Range{{Start: at(0), End: at(onset)}}},
+		Subjects: []Subject{{Kind: symptom.CPU, Entity: "pay"}, {Kind: kind, Entity: "pay"}},
+		Cause:    "pay", Since: at(action), StableFor: 30 * time.Second,
+	}
+}
+
+func slow(c curve, more ...evidence.Series) Input {
+	return input(symptom.Latency, append(more, spans(evidence.Latency, c))...)
+}
+
+func failing(c curve, more ...evidence.Series) Input {
+	return input(symptom.Errors, append(more, spans(evidence.Errors, c))...)
+}
+
+// gauge returns a metric of one pod with the default export interval.
+func gauge(name, pod string, c curve) evidence.Series {
+	return fill(evidence.Series{Source: evidence.Metrics, Name: name, Instance: pod, Attributes: map[string]string{"pod": pod}}, 60, 0, c)
+}
+
+func replaced(kind symptom.Kind, name string, after float64, more ...evidence.Series) Input {
+	return input(kind, append(more, gauge(name, "old", levels(100, 900, absent)), gauge(name, "new", levels(absent, absent, after)))...)
+}
+
+func logged(errors, items curve) Input {
+	return input(symptom.ErrorLogs, spans(evidence.Items, levels(4, 4, 4)),
+		fill(evidence.Series{Source: evidence.Logs, Signal: evidence.LogRecords, Name: "e"}, 5, 10, errors),
+		fill(evidence.Series{Source: evidence.Logs, Signal: evidence.Items}, 5, 20, items))
+}
+
+func silent(own, others curve) Input {
+	other := spans(evidence.Items, others)
+	other.Entity = "web"
+	return input(symptom.Silence, spans(evidence.Items, own), other)
+}
+
+// traced returns an incident that only traces show. A request fails where c is 1.
+func traced(c curve) Input {
+	in := input(symptom.ErrorOrigin)
+	for t := 2; t <= end; t += 2 {
+		span := evidence.Span{Parent: -1, Entity: "pay", Name: "charge", Duration: time.Millisecond, Failed: c(t) == 1}
+		if c(t) != absent {
+			in.Snapshot.Traces = append(in.Snapshot.Traces, evidence.Trace{Start: at(t), Weight: 1, Spans: []evidence.Span{span}})
+		}
+	}
+	return in
+}
+
+func TestCheck(t *testing.T) {
+	fixed, unfixed, steady := levels(0.02, 0.6, 0.02), levels(0.02, 0.6, 0.6), levels(4, 4, 4)
+	early, idle, untreated := slow(fixed), slow(unfixed), slow(unfixed)
+	early.Since, idle.Idle, untreated.Since = at(end-20), time.Minute, 0
+	operation := fill(evidence.Series{Source: evidence.Spans, Signal: evidence.Errors, Operation: "refund"}, 5, 4, levels(0, 1, absent))
+	bursts := func(second int) float64 {
+		if second > onset && second%15 == 5 {
+			return 0.6
+		}
+		return 0.02
+	}
+	for want, cases := range map[State]map[string]Input{
+		Recovered: {
+			"latency":             slow(fixed),
+			"one spike":           slow(fixed.with(2, end-15, end-10)),
+			"after warm-up":       slow(fixed.with(0.2, action, action+60)),
+			"residual CPU":        slow(fixed, gauge("process.cpu.utilization", "a", levels(0.2, 0.97, 0.6))),
+			"usual errors":        failing(levels(0.15, 0.8, 0.17)),
+			"one stray error":     failing(levels(0, 0.5, 0).with(0.05, end-5, end)),
+			"metric of a new pod": replaced(symptom.Latency, "request_latency_ms", 110),
+			"memory":              replaced(symptom.Memory, "process.memory.usage", 80),
+			"logs":                logged(levels(absent, 2, absent), steady),
+			"silence":             silent(levels(4, absent, 4), steady),
+			"traces":              traced(levels(0, 1, 0)),
+		},
+		NotRecovered: {
+			"latency":             slow(unfixed),
+			"before any action":   untreated,
+			"partial improvement": slow(levels(0.02, 0.6, 0.15)),
+			"relapse":             slow(fixed.with(0.6, end-15, end)),
+			"intermittent":        slow(bursts),
+			"fast failures":       slow(fixed, spans(evidence.Errors, levels(0, 0, 0.5))),
+			"slow successes":      failing(levels(0, 0.5, 0), spans(evidence.Latency, levels(0.02, 0.02, 3))),
+			"fewer errors":        failing(levels(0, 0.8, 0.2)),
+			"metric of a new pod": replaced(symptom.Latency, "request_latency_ms", 800),
+			"logs":                logged(levels(absent, 2, 2), steady),
+			"silence":             silent(levels(4, absent, absent), steady),
+			"crashed again":       silent(levels(4, absent, 4).with(absent, end-40, end), steady),
+			"traces":              traced(levels(0, 1, 1)),
+		},
+		Unstable: {
+			"too soon":         early,
+			"ended recently":   slow(fixed.with(0.6, action, end-25)),
+			"pause at the end": slow(fixed.with(2, end-10, end)),
+			"small residual":   slow(levels(0.02, 0.6, 0.06)),
+		},
+		NoData: {
+			"no series":                 input(symptom.Latency),
+			"traffic stopped":           slow(levels(0.02, 0.6, absent)),
+			"traffic stopped later":     slow(fixed.with(absent, action+60, end)),
+			"only health checks remain": slow(fixed, spans(evidence.Requests, levels(100, 100, 4))),
+			"operation stopped":         failing(levels(0, 0.2, 0), operation),
+			"rare errors":               failing(levels(0, 0.008, 0)),
+			"telemetry stopped":         idle,
+			"idle process":              replaced(symptom.Memory, "process.memory.usage", 80, spans(evidence.Requests, levels(4, 4, absent))),
+			"logs stopped":              logged(levels(absent, 2, absent), levels(4, 4, absent)),
+			"all services silent":       silent(levels(4, absent, absent), levels(4, 4, absent)),
+			"traces stopped":            traced(levels(0, 1, absent)),
+		},
+	} {
+		for name, in := range cases {
+			if got := Check(in); got.State != want {
+				t.Errorf("%s: got %+v, want state %v", name, got, want)
+			}
+		}
+	}
+}
+
+func TestNoiseDoesNotReverseTheResult(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	noisy := func(c curve) curve {
+		return func(second int) float64 { return c(second) * math.Exp(0.4*random.NormFloat64()) }
+	}
+	recovered := 0
+	for range 100 {
+		require.NotEqual(t, Recovered, Check(slow(noisy(levels(0.1, 0.5, 0.5)))).State)
+		state := Check(slow(noisy(levels(0.1, 0.5, 0.1)))).State
+		require.NotEqual(t, NotRecovered, state)
+		if state == Recovered {
+			recovered++
+		}
+	}
+	require.GreaterOrEqual(t, recovered, 95)
+}
