@@ -91,6 +91,7 @@ func allMethods() (all []protoreflect.MethodDescriptor) {
 
 // mutatingMethods lists the methods that require the operate role. Add new ones here.
 var mutatingMethods = []string{
+	"AcknowledgeIncident", "ResolveIncident",
 	"ApproveRemediation", "DeleteDocument", "DeleteLogs", "DeleteTraces", "RejectRemediation", "ReportChange", "RollbackDocument",
 	"SubmitFeedback", "TestReceivers", "UpdateDocument", "UpdatePolicySet", "UpdateShadow", "UpdateVoters",
 }
@@ -168,10 +169,13 @@ func TestEveryMethodRequiresRole(t *testing.T) {
 }
 
 // Methods without a REST binding trust their caller, so no role may reach them.
-func TestInternalAnomalyMethodsAreNotServed(t *testing.T) {
+func TestInternalMethodsAreNotServed(t *testing.T) {
 	base := startWithAuth(t)
-	for _, method := range []string{"AnomalyService/ReportAnomalies", "AnomalyService/ReportProgress", "SeriesService/AddIncrements"} {
-		code := requestStatus(t, http.MethodPost, base+"/triflow.anomaly.v1."+method, tokens["operate"], nil)
+	for _, method := range []string{
+		"anomaly.v1.AnomalyService/ReportAnomalies", "anomaly.v1.AnomalyService/ReportProgress", "anomaly.v1.SeriesService/AddIncrements",
+		"diagnosis.v1.DiagnosisService/CheckRecovery", "diagnosis.v1.DiagnosisService/ReportAction", "diagnosis.v1.DiagnosisService/ReportOutcome",
+	} {
+		code := requestStatus(t, http.MethodPost, base+"/triflow."+method, tokens["operate"], nil)
 		require.Contains(t, []int{http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotImplemented}, code, method)
 	}
 }

@@ -260,6 +260,19 @@ func (c *tenantClient) mutableState() (all []string) {
 	return append(all, c.vars["STATE"])
 }
 
+// orderedWrites returns the writes with ResolveIncident last, because others need an open incident.
+func (d *tenantDeployment) orderedWrites() []endpoint {
+	var first, last []endpoint
+	for _, e := range d.ofKind(probeWrite) {
+		if e.name == "DiagnosisService/ResolveIncident" {
+			last = append(last, e)
+		} else {
+			first = append(first, e)
+		}
+	}
+	return append(first, last...)
+}
+
 func (d *tenantDeployment) checkWrites() {
 	for _, owner := range d.owners() {
 		before := owner.mutableState()
@@ -273,7 +286,7 @@ func (d *tenantDeployment) checkWrites() {
 	for i, skipped := range []string{"RemediationService/ApproveRemediation", "RemediationService/RejectRemediation"} {
 		owner, other := d.owners()[i], d.owners()[1-i]
 		before := other.mutableState()
-		for _, e := range d.ofKind(probeWrite) {
+		for _, e := range d.orderedWrites() {
 			if e.contentType == unaryJSON && e.name != skipped {
 				r := owner.call(e, owner)
 				assert.True(d.t, r.ok, "%v: %s", e, r.text)

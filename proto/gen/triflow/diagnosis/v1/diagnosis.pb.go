@@ -2616,6 +2616,7 @@ func (x *RecoverySignal) GetRecovery() Recovery {
 }
 
 // CheckRecoveryRequest selects the latest stable_for of telemetry, none of it before start_time.
+// start_time is optional. stable_for defaults to 30 seconds and is at most 1 hour.
 type CheckRecoveryRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	IncidentId    string                 `protobuf:"bytes,1,opt,name=incident_id,json=incidentId,proto3" json:"incident_id,omitempty"`

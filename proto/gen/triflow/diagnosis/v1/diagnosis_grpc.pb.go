@@ -78,7 +78,8 @@ type DiagnosisServiceClient interface {
 	// ListServiceStates returns the state of every known service. While telemetry cannot be read, no
 	// service is HEALTHY. Errors: UNAVAILABLE if no services are known in that case.
 	ListServiceStates(ctx context.Context, in *ListServiceStatesRequest, opts ...grpc.CallOption) (*ListServiceStatesResponse, error)
-	// ListTenants lists the tenants that have an open incident. It is not exposed by the gateway.
+	// ListTenants lists the tenants that have an open incident, or a live one that changed in the last
+	// 24 hours. It is not exposed by the gateway.
 	ListTenants(ctx context.Context, in *ListTenantsRequest, opts ...grpc.CallOption) (*ListTenantsResponse, error)
 }
 
@@ -262,7 +263,8 @@ type DiagnosisServiceServer interface {
 	// ListServiceStates returns the state of every known service. While telemetry cannot be read, no
 	// service is HEALTHY. Errors: UNAVAILABLE if no services are known in that case.
 	ListServiceStates(context.Context, *ListServiceStatesRequest) (*ListServiceStatesResponse, error)
-	// ListTenants lists the tenants that have an open incident. It is not exposed by the gateway.
+	// ListTenants lists the tenants that have an open incident, or a live one that changed in the last
+	// 24 hours. It is not exposed by the gateway.
 	ListTenants(context.Context, *ListTenantsRequest) (*ListTenantsResponse, error)
 	mustEmbedUnimplementedDiagnosisServiceServer()
 }

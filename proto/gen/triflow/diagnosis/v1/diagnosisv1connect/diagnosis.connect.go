@@ -112,7 +112,8 @@ type DiagnosisServiceClient interface {
 	// ListServiceStates returns the state of every known service. While telemetry cannot be read, no
 	// service is HEALTHY. Errors: UNAVAILABLE if no services are known in that case.
 	ListServiceStates(context.Context, *connect.Request[v1.ListServiceStatesRequest]) (*connect.Response[v1.ListServiceStatesResponse], error)
-	// ListTenants lists the tenants that have an open incident. It is not exposed by the gateway.
+	// ListTenants lists the tenants that have an open incident, or a live one that changed in the last
+	// 24 hours. It is not exposed by the gateway.
 	ListTenants(context.Context, *connect.Request[v1.ListTenantsRequest]) (*connect.Response[v1.ListTenantsResponse], error)
 }
 
@@ -328,7 +329,8 @@ type DiagnosisServiceHandler interface {
 	// ListServiceStates returns the state of every known service. While telemetry cannot be read, no
 	// service is HEALTHY. Errors: UNAVAILABLE if no services are known in that case.
 	ListServiceStates(context.Context, *connect.Request[v1.ListServiceStatesRequest]) (*connect.Response[v1.ListServiceStatesResponse], error)
-	// ListTenants lists the tenants that have an open incident. It is not exposed by the gateway.
+	// ListTenants lists the tenants that have an open incident, or a live one that changed in the last
+	// 24 hours. It is not exposed by the gateway.
 	ListTenants(context.Context, *connect.Request[v1.ListTenantsRequest]) (*connect.Response[v1.ListTenantsResponse], error)
 }
 

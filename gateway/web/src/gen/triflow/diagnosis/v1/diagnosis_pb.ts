@@ -1166,6 +1166,7 @@ export const RecoverySignalSchema: GenMessage<RecoverySignal> = /*@__PURE__*/
 
 /**
  * CheckRecoveryRequest selects the latest stable_for of telemetry, none of it before start_time.
+ * start_time is optional. stable_for defaults to 30 seconds and is at most 1 hour.
  *
  * @generated from message triflow.diagnosis.v1.CheckRecoveryRequest
  */
@@ -2303,7 +2304,8 @@ export const DiagnosisService: GenService<{
     output: typeof ListServiceStatesResponseSchema;
   },
   /**
-   * ListTenants lists the tenants that have an open incident. It is not exposed by the gateway.
+   * ListTenants lists the tenants that have an open incident, or a live one that changed in the last
+   * 24 hours. It is not exposed by the gateway.
    *
    * @generated from rpc triflow.diagnosis.v1.DiagnosisService.ListTenants
    */
