@@ -91,9 +91,9 @@ func allMethods() (all []protoreflect.MethodDescriptor) {
 
 // mutatingMethods lists the methods that require the operate role. Add new ones here.
 var mutatingMethods = []string{
-	"AcknowledgeIncident", "ResolveIncident",
-	"ApproveRemediation", "DeleteDocument", "DeleteLogs", "DeleteTraces", "RejectRemediation", "ReportChange", "RollbackDocument",
-	"SubmitFeedback", "TestReceivers", "UpdateDocument", "UpdatePolicySet", "UpdateShadow", "UpdateVoters",
+	"AcknowledgeIncident", "ApproveRemediation", "DeleteDocument", "DeleteLogs", "DeleteTraces", "RejectRemediation", "ReportChange",
+	"ResolveIncident", "RollbackDocument", "SubmitFeedback", "TestReceivers", "UpdateDocument", "UpdatePolicySet", "UpdateShadow",
+	"UpdateStopSwitch", "UpdateVoters",
 }
 
 func requestStatus(t *testing.T, method, url, token string, header map[string]string) int {
