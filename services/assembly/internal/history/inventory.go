@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/entity/entityid"
 	"github.com/triflow/triflow/pkg/spanseries"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
@@ -187,11 +188,6 @@ func (o observation) container(r entity.Resource) *record {
 	return o.record(assemblyv1.EntityKind_ENTITY_KIND_CONTAINER, cmp.Or(r.Host, r.ContainerID), r.Container)
 }
 
-// entityID returns an ID such as "pod:shop/api-0". It omits empty leading elements.
 func entityID(kind assemblyv1.EntityKind, path ...string) string {
-	escaped := make([]string, len(path))
-	for i, part := range path {
-		escaped[i] = strings.ReplaceAll(strings.ReplaceAll(part, "%", "%25"), "/", "%2F")
-	}
-	return strings.ToLower(strings.TrimPrefix(kind.String(), "ENTITY_KIND_")) + ":" + strings.TrimLeft(strings.Join(escaped, "/"), "/")
+	return entityid.Format(strings.ToLower(strings.TrimPrefix(kind.String(), "ENTITY_KIND_")), path...)
 }

@@ -1,0 +1,203 @@
+package kube
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/util/retry"
+
+	"github.com/triflow/triflow/pkg/tenant"
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+	"github.com/triflow/triflow/services/remediation/internal/action"
+)
+
+const (
+	fieldManager = "triflow"
+	pageSize     = 250
+	// maxListed bounds the objects or entities in one list.
+	maxListed = 20_000
+)
+
+const (
+	kindDeployment  = "Deployment"
+	kindStatefulSet = "StatefulSet"
+	kindDaemonSet   = "DaemonSet"
+	kindReplicaSet  = "ReplicaSet"
+	kindRevision    = "ControllerRevision"
+	kindAutoscaler  = "HorizontalPodAutoscaler"
+	kindPod         = "Pod"
+	kindNode        = "Node"
+)
+
+// ref identifies an object, or a collection if Name is empty.
+type ref struct{ Kind, Namespace, Name string }
+
+func targetOf(call action.Call) ref {
+	t := call.Step().GetTarget()
+	return ref{t.GetKind(), t.GetNamespace(), t.GetName()}
+}
+
+func (r ref) String() string { return r.Kind + " " + path.Join(r.Namespace, r.Name) }
+
+// target returns r as a target that is changed under the lease of owner.
+func (r ref) target(owner ref) *remediationv1.Target {
+	return &remediationv1.Target{
+		Kind: r.Kind, Namespace: r.Namespace, Name: r.Name,
+		Lease: path.Join("kubernetes", owner.Kind, owner.Namespace, owner.Name),
+	}
+}
+
+func (r ref) apiPath() string {
+	switch r.Kind {
+	case kindPod, kindNode:
+		return "/api/v1"
+	case kindAutoscaler:
+		return "/apis/autoscaling/v2"
+	}
+	return "/apis/apps/v1"
+}
+
+// cluster accesses the API server on behalf of the tenant in the context.
+type cluster struct {
+	cfg      Config
+	entities Entities
+	client   *rest.RESTClient // nil if no namespace is allowed
+}
+
+func newClient(kubeconfig string) (*rest.RESTClient, error) {
+	load := rest.InClusterConfig
+	if kubeconfig != "" {
+		load = func() (*rest.Config, error) { return clientcmd.BuildConfigFromFlags("", kubeconfig) }
+	}
+	cfg, err := load()
+	if err != nil {
+		return nil, err
+	}
+	cfg.UserAgent, cfg.WarningHandler = fieldManager, rest.NoWarnings{}
+	cfg.QPS, cfg.Burst, cfg.Timeout = 50, 100, 15*time.Second
+	return rest.UnversionedRESTClientFor(dynamic.ConfigFor(cfg))
+}
+
+func (c *cluster) authorize(ctx context.Context, r ref) error {
+	switch id := tenant.FromContext(ctx); {
+	case r.Kind == kindNode && !slices.Contains(c.cfg.NodeTenants, id):
+		return refused("tenant %s is not in remediation.kube-node-tenants", id)
+	case r.Kind != kindNode && !c.cfg.AllowsNamespace(id, r.Namespace):
+		return refused("namespace %q is not in remediation.kube-namespaces for tenant %s", r.Namespace, id)
+	}
+	return nil
+}
+
+// do sends one request and decodes the response into out, unless it is nil. All requests go through
+// do, which enforces the tenant's allowlist. Permanent rejections wrap action.ErrRefused.
+func (c *cluster) do(ctx context.Context, method string, r ref, out any, configure func(*rest.Request)) error {
+	if err := c.authorize(ctx, r); err != nil {
+		return err
+	}
+	// Automatic retries would skip the read that must precede each write.
+	req := c.client.Verb(method).MaxRetries(0).AbsPath(r.apiPath()).
+		NamespaceIfScoped(r.Namespace, r.Kind != kindNode).Resource(strings.ToLower(r.Kind) + "s")
+	if r.Name != "" {
+		req.Name(r.Name)
+	}
+	configure(req)
+	if err := req.Error(); err != nil {
+		return refused("%s: %v", r, err)
+	}
+	result := req.Do(ctx)
+	switch err := result.Error(); {
+	case apierrors.IsForbidden(err), apierrors.IsInvalid(err), apierrors.IsBadRequest(err):
+		return refused("%v", err)
+	case err != nil:
+		return fmt.Errorf("%s %s: %w", method, r, err)
+	case out == nil:
+		return nil
+	}
+	body, _ := result.Raw()
+	return json.Unmarshal(body, out)
+}
+
+func (c *cluster) get(ctx context.Context, r ref, out any) error {
+	return c.do(ctx, http.MethodGet, r, out, func(*rest.Request) {})
+}
+
+// getSame is like get, but returns action.ErrTargetChanged unless the object exists with the given UID.
+func (c *cluster) getSame(ctx context.Context, r ref, uid types.UID, out metav1.Object) error {
+	err := c.get(ctx, r, out)
+	if apierrors.IsNotFound(err) || err == nil && (out.GetUID() != uid || out.GetDeletionTimestamp() != nil) {
+		return changed("%s was deleted or replaced", r)
+	}
+	return err
+}
+
+// list returns the objects in a namespace that match selector, or all if it is nil.
+func list[T any](ctx context.Context, c *cluster, kind, namespace string, selector *metav1.LabelSelector) ([]T, error) {
+	var items []T
+	for next := ""; len(items) < maxListed; {
+		var page struct {
+			Metadata metav1.ListMeta
+			Items    []T
+		}
+		err := c.do(ctx, http.MethodGet, ref{Kind: kind, Namespace: namespace}, &page, func(req *rest.Request) {
+			req.Param("limit", strconv.Itoa(pageSize)).Param("continue", next)
+			if selector != nil {
+				req.Param("labelSelector", metav1.FormatLabelSelector(selector))
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+		if items, next = append(items, page.Items...), page.Metadata.Continue; next == "" {
+			return items, nil
+		}
+	}
+	return nil, refused("there are more than %d objects of kind %s", maxListed, kind)
+}
+
+// writeMode determines whether the API server stores a change or only validates it.
+type writeMode int
+
+const (
+	persist writeMode = iota
+	dryRun
+)
+
+// patch replaces fields, which are keyed by JSON pointer. It returns a conflict unless the object is
+// at resourceVersion. Unlike a merge, a replacement also removes list items and map keys.
+func (c *cluster) patch(ctx context.Context, mode writeMode, r ref, resourceVersion string, fields map[string]any, out any) error {
+	// A failed "test" operation would be indistinguishable from a validation error.
+	ops := []map[string]any{{"op": "replace", "path": "/metadata/resourceVersion", "value": resourceVersion}}
+	for pointer, value := range fields {
+		ops = append(ops, map[string]any{"op": "add", "path": pointer, "value": value})
+	}
+	body, err := json.Marshal(ops)
+	if err != nil {
+		return err
+	}
+	return c.do(ctx, http.MethodPatch, r, out, func(req *rest.Request) {
+		req.SetHeader("Content-Type", string(types.JSONPatchType)).Param("fieldManager", fieldManager).Body(body)
+		if mode == dryRun {
+			req.Param("dryRun", metav1.DryRunAll)
+		}
+	})
+}
+
+// retryOnConflict repeats a read followed by a patch. Conflicts are common, because each status
+// update changes the resource version.
+func retryOnConflict(update func() error) error {
+	return retry.RetryOnConflict(wait.Backoff{Steps: 20, Duration: 10 * time.Millisecond, Factor: 1.2, Jitter: 1}, update)
+}

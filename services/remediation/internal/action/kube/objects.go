@@ -1,0 +1,155 @@
+package kube
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/apimachinery/pkg/util/wait"
+
+	"github.com/triflow/triflow/services/remediation/internal/action"
+)
+
+// The types in this file declare only the fields that the actions read. Specs are written from
+// untyped maps, which preserves fields that were added in later Kubernetes versions.
+
+type condition struct{ Type, Status, Reason, Message string }
+
+func isReady(conditions []condition) bool {
+	return slices.ContainsFunc(conditions, func(c condition) bool { return c.Type == "Ready" && c.Status == "True" })
+}
+
+// metadata is the part of metav1.ObjectMeta that is retained for listed objects.
+type metadata struct {
+	Namespace, Name   string
+	UID               types.UID
+	Labels            map[string]string
+	OwnerReferences   []metav1.OwnerReference
+	CreationTimestamp time.Time
+	DeletionTimestamp *time.Time
+}
+
+// controller returns the owner in the apps API group that manages the object, or the zero value.
+func (m metadata) controller() ref {
+	owner := metav1.GetControllerOf(&metav1.ObjectMeta{OwnerReferences: m.OwnerReferences})
+	if owner == nil || owner.APIVersion != "apps/v1" {
+		return ref{}
+	}
+	return ref{owner.Kind, m.Namespace, owner.Name}
+}
+
+type pod struct {
+	Metadata metadata
+	Spec     struct{ NodeName string }
+	Status   struct{ Conditions []condition }
+}
+
+func (p pod) ref() ref          { return ref{kindPod, p.Metadata.Namespace, p.Metadata.Name} }
+func (p pod) terminating() bool { return p.Metadata.DeletionTimestamp != nil }
+func (p pod) ready() bool       { return !p.terminating() && isReady(p.Status.Conditions) }
+
+type strategy struct {
+	Type          string
+	RollingUpdate struct {
+		MaxUnavailable, MaxSurge *intstr.IntOrString
+		Partition                int32
+	}
+}
+
+// workload is a Deployment, StatefulSet or DaemonSet.
+type workload struct {
+	Kind              string
+	metav1.ObjectMeta `json:"metadata"`
+	Spec              workloadSpec
+	Status            struct {
+		ObservedGeneration int64
+		Conditions         []condition
+
+		Replicas, UpdatedReplicas, ReadyReplicas, AvailableReplicas int32
+		// A DaemonSet has these counts instead.
+		DesiredNumberScheduled, CurrentNumberScheduled, UpdatedNumberScheduled, NumberReady, NumberAvailable int32
+	}
+}
+
+type workloadSpec struct {
+	Replicas, RevisionHistoryLimit int32
+	Selector                       *metav1.LabelSelector
+	Template                       podTemplate
+	Paused                         bool
+	Strategy, UpdateStrategy       strategy
+	PodManagementPolicy            string
+
+	PersistentVolumeClaimRetentionPolicy struct{ WhenScaled string }
+
+	raw map[string]any // all fields
+}
+
+func (s *workloadSpec) UnmarshalJSON(data []byte) error {
+	type plain workloadSpec
+	return errors.Join(json.Unmarshal(data, (*plain)(s)), json.Unmarshal(data, &s.raw))
+}
+
+func (w *workload) ref() ref { return ref{w.Kind, w.Namespace, w.Name} }
+
+// observed reports whether the status and the revisions reflect the current spec.
+func (w *workload) observed() bool { return w.Status.ObservedGeneration >= w.Generation }
+
+type replicaCounts struct{ desired, current, updated, ready, available int32 }
+
+func (w *workload) replicas() replicaCounts {
+	s := w.Status
+	if w.Kind == kindDaemonSet {
+		return replicaCounts{s.DesiredNumberScheduled, s.CurrentNumberScheduled, s.UpdatedNumberScheduled, s.NumberReady, s.NumberAvailable}
+	}
+	return replicaCounts{w.Spec.Replicas, s.Replicas, s.UpdatedReplicas, s.ReadyReplicas, s.AvailableReplicas}
+}
+
+// progress relies on replica counts, because a stuck rollout can be Available and have equal current
+// and update revisions.
+func (w *workload) progress() action.Progress {
+	if !w.observed() {
+		return action.Progress{Detail: "the controller has not yet observed the change"}
+	}
+	n := w.replicas()
+	if n.current == n.desired && n.updated == n.desired && n.available == n.desired {
+		return action.Progress{Done: true}
+	}
+	detail := fmt.Sprintf("%d of %d replicas are updated, %d are outdated and %d are available", n.updated, n.desired, n.current-n.updated, n.available)
+	for _, c := range w.Status.Conditions {
+		if c.Type == "ReplicaFailure" || c.Reason == "ProgressDeadlineExceeded" {
+			detail += "; " + c.Message
+		}
+	}
+	return action.Progress{Detail: detail}
+}
+
+func (c *cluster) podsOf(ctx context.Context, w *workload) ([]pod, error) {
+	return list[pod](ctx, c, kindPod, w.Namespace, w.Spec.Selector)
+}
+
+// observedWorkload reads a workload once its controller has processed the current spec.
+func (c *cluster) observedWorkload(ctx context.Context, r ref, uid types.UID) (*workload, error) {
+	var w *workload
+	err := wait.PollUntilContextCancel(ctx, 100*time.Millisecond, true, func(ctx context.Context) (bool, error) {
+		w = new(workload)
+		err := c.getSame(ctx, r, uid, w)
+		return w.observed(), err
+	})
+	if wait.Interrupted(err) {
+		err = fmt.Errorf("wait for the controller of %s: %w", r, err)
+	}
+	return w, err
+}
+
+// digest returns the hex SHA-256 of a decoded JSON object.
+func digest(object map[string]any) string {
+	data, _ := json.Marshal(object) // decoded JSON can always be encoded
+	return fmt.Sprintf("%x", sha256.Sum256(data))
+}

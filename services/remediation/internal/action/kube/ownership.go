@@ -1,0 +1,72 @@
+package kube
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/client-go/util/csaupgrade"
+)
+
+// releaseFields gives up the ownership of the fields that Triflow has written, which would make the
+// next server-side apply fail with a conflict. If deployer is set, it becomes the owner, so that its
+// next apply removes the fields that are not in its manifest.
+func (c *cluster) releaseFields(ctx context.Context, w *workload, deployer string) error {
+	entries := filter(w.ManagedFields, func(e metav1.ManagedFieldsEntry) bool { return e.Manager != fieldManager })
+	if len(entries) == len(w.ManagedFields) {
+		return nil
+	}
+	if deployer != "" {
+		object := &metav1.PartialObjectMetadata{ObjectMeta: *w.DeepCopy()}
+		if err := csaupgrade.UpgradeManagedFields(object, sets.New(fieldManager), deployer); err != nil {
+			return fmt.Errorf("transfer fields to %s: %w", deployer, err)
+		}
+		entries = object.ManagedFields
+	}
+	return c.patch(ctx, persist, w.ref(), w.ResourceVersion, map[string]any{"/metadata/managedFields": entries}, nil)
+}
+
+// fieldOwners returns the managers of a field or of any field within it.
+func fieldOwners(object metav1.Object, field ...string) []metav1.ManagedFieldsEntry {
+	return filter(object.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool {
+		entry, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(&e) // e was decoded from JSON
+		_, owns, _ := unstructured.NestedFieldNoCopy(entry, append([]string{"fieldsV1"}, field...)...)
+		return owns
+	})
+}
+
+// soleApplier returns the field manager of the pod spec if there is only one and it uses server-side
+// apply. Otherwise it returns "".
+func soleApplier(w *workload) string {
+	owners := fieldOwners(w, "f:spec", "f:template", "f:spec")
+	if len(owners) == 1 && owners[0].Operation == metav1.ManagedFieldsOperationApply {
+		return owners[0].Manager
+	}
+	return ""
+}
+
+// managedBy names the GitOps tool or operator that reconciles w, or returns "".
+func managedBy(w *workload) string {
+	if owner := metav1.GetControllerOf(w); owner != nil {
+		return owner.Kind + " " + owner.Name
+	}
+	markers := slices.Concat(slices.Sorted(maps.Keys(w.Labels)), slices.Sorted(maps.Keys(w.Annotations)))
+	for _, e := range w.ManagedFields {
+		markers = append(markers, e.Manager)
+	}
+	for _, marker := range markers {
+		switch prefix, _, _ := strings.Cut(marker, "/"); prefix {
+		case "argocd.argoproj.io", "argocd-controller":
+			return "Argo CD"
+		case "kustomize.toolkit.fluxcd.io", "helm.toolkit.fluxcd.io":
+			return "Flux"
+		}
+	}
+	return ""
+}

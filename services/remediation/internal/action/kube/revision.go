@@ -1,0 +1,138 @@
+package kube
+
+import (
+	"cmp"
+	"context"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+)
+
+const restartedAt = "kubectl.kubernetes.io/restartedAt"
+
+// podTemplate is a decoded PodTemplateSpec.
+type podTemplate map[string]any
+
+// metadata returns a non-nil copy of the labels or annotations.
+func (t podTemplate) metadata(field string) map[string]string {
+	if m, ok, _ := unstructured.NestedStringMap(t, "metadata", field); ok {
+		return m
+	}
+	return map[string]string{}
+}
+
+// digest identifies the template. It omits the given annotations.
+func (t podTemplate) digest(omit ...string) string {
+	annotations := t.metadata("annotations")
+	for _, key := range omit {
+		delete(annotations, key)
+	}
+	return digest(map[string]any{"labels": t.metadata("labels"), "annotations": annotations, "spec": t["spec"]})
+}
+
+// equivalent reports whether two templates differ by at most a restart.
+func (t podTemplate) equivalent(other podTemplate) bool {
+	return t.digest(restartedAt) == other.digest(restartedAt)
+}
+
+// images returns the container images, sorted.
+func (t podTemplate) images() []string {
+	var images []string
+	for field, value := range flatten("spec", t["spec"]) {
+		if strings.HasSuffix(field, "].image") {
+			images = append(images, value)
+		}
+	}
+	slices.Sort(images)
+	return images
+}
+
+// declares reports whether the template has version in one of the usual sources of service.version.
+// It ignores a "v" prefix.
+func (t podTemplate) declares(version string) bool {
+	labels := t.metadata("labels")
+	declared := []string{labels["app.kubernetes.io/version"], labels["version"], t.metadata("annotations")["resource.opentelemetry.io/service.version"]}
+	for _, image := range t.images() {
+		name, imageDigest, _ := strings.Cut(path.Base(image), "@")
+		_, tag, _ := strings.Cut(name, ":")
+		declared = append(declared, tag, imageDigest, tag+"@"+imageDigest)
+	}
+	for field, value := range flatten("spec", t["spec"]) {
+		if !strings.HasSuffix(field, ".env[OTEL_RESOURCE_ATTRIBUTES].value") {
+			continue
+		}
+		for attribute := range strings.SplitSeq(value, ",") {
+			if v, ok := strings.CutPrefix(strings.TrimSpace(attribute), "service.version="); ok {
+				declared = append(declared, v)
+			}
+		}
+	}
+	version = strings.TrimPrefix(version, "v")
+	return version != "" && slices.ContainsFunc(declared, func(v string) bool { return strings.TrimPrefix(v, "v") == version })
+}
+
+// revision is a ReplicaSet of a Deployment, or a ControllerRevision of another workload.
+type revision struct {
+	name     string
+	number   int64
+	created  time.Time
+	template podTemplate
+}
+
+// owns reports whether p was created from the revision.
+func (r revision) owns(p pod) bool {
+	owner, hash := p.Metadata.controller(), p.Metadata.Labels["controller-revision-hash"]
+	switch owner.Kind {
+	case kindStatefulSet:
+		return r.name == hash
+	case kindDaemonSet:
+		return r.name == owner.Name+"-"+hash
+	}
+	return r.name == owner.Name
+}
+
+// revisions returns the history of w, latest first.
+func (c *cluster) revisions(ctx context.Context, w *workload) ([]revision, error) {
+	type spec struct{ Template podTemplate }
+	type object struct {
+		Metadata metav1.ObjectMeta
+		Spec     spec
+		Data     struct{ Spec spec }
+		Revision int64
+	}
+	kind := kindRevision
+	if w.Kind == kindDeployment {
+		kind = kindReplicaSet
+	}
+	objects, err := list[object](ctx, c, kind, w.Namespace, w.Spec.Selector)
+	var history []revision
+	for _, o := range objects {
+		if !metav1.IsControlledBy(&o.Metadata, w) {
+			continue
+		}
+		r := revision{o.Metadata.Name, o.Revision, o.Metadata.CreationTimestamp.Time, o.Data.Spec.Template}
+		if kind == kindReplicaSet {
+			r.number, _ = strconv.ParseInt(o.Metadata.Annotations["deployment.kubernetes.io/revision"], 10, 64) // 0 if adopted
+			r.template = o.Spec.Template
+			unstructured.RemoveNestedField(r.template, "metadata", "labels", "pod-template-hash")
+		}
+		delete(r.template, "$patch")
+		history = append(history, r)
+	}
+	slices.SortFunc(history, func(a, b revision) int { return cmp.Compare(b.number, a.number) })
+	return history, err
+}
+
+func findRevision(history []revision, templateDigest string) (revision, bool) {
+	for _, r := range history {
+		if r.template.digest() == templateDigest {
+			return r, true
+		}
+	}
+	return revision{}, false
+}

@@ -1,0 +1,141 @@
+package kube
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/entity/entityid"
+	"github.com/triflow/triflow/pkg/tenant"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	"github.com/triflow/triflow/services/remediation/internal/action"
+)
+
+// lookback is the period before an incident in which entities are considered, so that a service that
+// has stopped reporting can be located.
+const lookback = 5 * time.Minute
+
+// Entities lists the entities of the tenant in the context.
+type Entities interface {
+	ListEntities(context.Context, *assemblyv1.ListEntitiesRequest, ...grpc.CallOption) (*assemblyv1.ListEntitiesResponse, error)
+}
+
+// report is a pod or workload as telemetry describes it. Its contents are untrusted.
+type report struct {
+	cluster, namespace string
+	workload           ref    // zero if unknown
+	pod                string // name or UID
+	instance, version  string
+	lastSeen           time.Time
+}
+
+// inventory holds entities by ID.
+type inventory map[string]*assemblyv1.Entity
+
+// listEntities returns the entities that match req and were seen during the incident.
+func (c *cluster) listEntities(ctx context.Context, r action.Request, req *assemblyv1.ListEntitiesRequest) (inventory, error) {
+	if id := tenant.FromContext(ctx); len(c.cfg.namespacesOf(id)) == 0 {
+		return nil, notApplicable("remediation.kube-namespaces has no namespace for tenant %s", id)
+	}
+	req.StartTime, req.PageSize = timestamppb.New(r.Incident.GetStartTime().AsTime().Add(-lookback)), 1000
+	for inv := (inventory{}); len(inv) < maxListed; {
+		page, err := c.entities.ListEntities(ctx, req)
+		if err != nil {
+			return nil, fmt.Errorf("list entities: %w", err)
+		}
+		for _, e := range page.GetEntities() {
+			inv[e.GetId()] = e
+		}
+		if req.PageToken = page.GetNextPageToken(); req.PageToken == "" {
+			return inv, nil
+		}
+	}
+	return nil, refused("the cause has more than %d entities", maxListed)
+}
+
+// serviceReports returns the pods and workloads of the service at fault.
+func (c *cluster) serviceReports(ctx context.Context, r action.Request) ([]report, error) {
+	inv, err := c.listEntities(ctx, r, &assemblyv1.ListEntitiesRequest{Service: entity.ExactFilter(r.Cause.GetServiceId())})
+	var reports []report
+	for _, id := range slices.Sorted(maps.Keys(inv)) {
+		switch e := inv[id]; e.GetKind() {
+		case assemblyv1.EntityKind_ENTITY_KIND_WORKLOAD:
+			reports = append(reports, workloadReport(e))
+		case assemblyv1.EntityKind_ENTITY_KIND_INSTANCE:
+			reports = append(reports, inv.instanceReports(e)...)
+		}
+	}
+	return reports, err
+}
+
+// nodeReports returns the pods on the node at fault.
+func (c *cluster) nodeReports(ctx context.Context, r action.Request) ([]report, error) {
+	inv, err := c.listEntities(ctx, r, &assemblyv1.ListEntitiesRequest{Kind: assemblyv1.EntityKind_ENTITY_KIND_POD})
+	host := entityid.Format("host", r.Cause.GetNode())
+	var reports []report
+	for _, id := range slices.Sorted(maps.Keys(inv)) {
+		if slices.ContainsFunc(inv[id].GetRelations(), func(rel *assemblyv1.Relation) bool { return rel.GetEntityId() == host }) {
+			reports = append(reports, inv.podReport(inv[id]))
+		}
+	}
+	return reports, err
+}
+
+func workloadReport(e *assemblyv1.Entity) report {
+	p := entityid.Path(e.GetId(), 4)
+	return report{cluster: p[0], namespace: p[1], workload: ref{Namespace: p[1], Kind: p[2], Name: p[3]}}
+}
+
+func (inv inventory) podReport(e *assemblyv1.Entity) report {
+	p := entityid.Path(e.GetId(), 3)
+	r := report{cluster: p[0], namespace: p[1], pod: p[2], lastSeen: lastSeen(e)}
+	if owners := inv.related(e, assemblyv1.EntityKind_ENTITY_KIND_WORKLOAD); len(owners) == 1 {
+		r.workload = workloadReport(owners[0]).workload
+	}
+	return r
+}
+
+// instanceReports returns a report for each combination of a pod and a version of an instance.
+func (inv inventory) instanceReports(instance *assemblyv1.Entity) []report {
+	pods := inv.related(instance, assemblyv1.EntityKind_ENTITY_KIND_POD)
+	for _, container := range inv.related(instance, assemblyv1.EntityKind_ENTITY_KIND_CONTAINER) {
+		pods = append(pods, inv.related(container, assemblyv1.EntityKind_ENTITY_KIND_POD)...)
+	}
+	versions := inv.related(instance, assemblyv1.EntityKind_ENTITY_KIND_VERSION)
+	var reports []report
+	for _, p := range pods {
+		r := inv.podReport(p)
+		r.instance, r.lastSeen = instance.GetName(), lastSeen(instance)
+		if len(versions) == 0 {
+			reports = append(reports, r)
+		}
+		for _, v := range versions {
+			r.version = v.GetName()
+			reports = append(reports, r)
+		}
+	}
+	return reports
+}
+
+func (inv inventory) related(e *assemblyv1.Entity, kind assemblyv1.EntityKind) []*assemblyv1.Entity {
+	var found []*assemblyv1.Entity
+	for _, rel := range e.GetRelations() {
+		if to := inv[rel.GetEntityId()]; to.GetKind() == kind {
+			found = append(found, to)
+		}
+	}
+	return found
+}
+
+func lastSeen(e *assemblyv1.Entity) time.Time { return e.GetLastSeenTime().AsTime() }
+
+// filter returns the items for which keep is true, without modifying items.
+func filter[T any](items []T, keep func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(items), func(item T) bool { return !keep(item) })
+}

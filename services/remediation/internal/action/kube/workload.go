@@ -1,0 +1,254 @@
+package kube
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+	"github.com/triflow/triflow/services/remediation/internal/action"
+)
+
+// edit is a change to one field in the spec of a workload. Values of the field are represented as
+// strings that contain no secrets.
+type edit interface {
+	// check returns the blast radius of setting the field, or an error if that is not safe now.
+	check(ctx context.Context, w *workload, value string) (*remediationv1.BlastRadius, error)
+	// plan describes the step and sets s.Requested.
+	plan(ctx context.Context, in planInput, s *workloadSnapshot) (*remediationv1.Step, error)
+	// value returns the current value of the field.
+	value(w *workload) string
+	// fields returns the patch that sets the field.
+	fields(ctx context.Context, w *workload, value string) (map[string]any, error)
+	// sequence returns a number that increases with each change to the field.
+	sequence(ctx context.Context, w *workload) (int64, error)
+}
+
+type planInput struct {
+	action.Request
+	workload *workload
+	reports  []report
+}
+
+// workloadSnapshot is the state that the dry run of an edit saves.
+type workloadSnapshot struct {
+	UID        types.UID
+	SpecDigest string
+	// Autoscaled excludes the replica count from SpecDigest.
+	Autoscaled bool
+	Sequence   int64
+	// Values of the field. After is Requested with defaulting and admission applied.
+	Before, Requested, After string
+	// Deployer is the field manager that receives ownership of the changed fields, if any.
+	Deployer string
+	// Evict holds the pods that would block the rollout, by name.
+	Evict map[string]types.UID
+}
+
+func (s *workloadSnapshot) specDigest(w *workload) string {
+	spec := maps.Clone(w.Spec.raw)
+	if s.Autoscaled {
+		delete(spec, "replicas")
+	}
+	return digest(spec)
+}
+
+// workloadAction implements action.Action for an edit.
+type workloadAction struct {
+	*cluster
+	edit edit
+}
+
+func (a workloadAction) DryRun(ctx context.Context, r action.Request) (*remediationv1.Step, error) {
+	reports, err := a.serviceReports(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	target, err := a.resolveWorkload(ctx, reports, r.Cause)
+	if err != nil {
+		return nil, err
+	}
+	var step *remediationv1.Step
+	err = retryOnConflict(func() error {
+		w, err := a.observedWorkload(ctx, target.ref(), target.UID)
+		if err == nil {
+			step, err = a.plan(ctx, planInput{r, w, reports})
+		}
+		return err
+	})
+	return step, err
+}
+
+func (a workloadAction) plan(ctx context.Context, in planInput) (*remediationv1.Step, error) {
+	w := in.workload
+	autoscaler, err := a.autoscalerOf(ctx, w)
+	if err != nil {
+		return nil, err
+	}
+	s := workloadSnapshot{UID: w.UID, Autoscaled: autoscaler != "", Before: a.edit.value(w)}
+	step, err := a.edit.plan(ctx, in, &s)
+	if err != nil {
+		return nil, err
+	}
+	if step.BlastRadius, err = a.edit.check(ctx, w, s.Requested); err != nil {
+		return nil, err
+	}
+	if s.Sequence, err = a.edit.sequence(ctx, w); err != nil {
+		return nil, err
+	}
+	result, err := a.write(ctx, dryRun, w, s.Requested)
+	if err != nil {
+		return nil, err
+	}
+	if s.SpecDigest, s.After = s.specDigest(w), a.edit.value(result); s.After == s.Before {
+		return nil, refused("the step would not change %s", w.ref())
+	}
+	step.Parameters, step.Target = in.Parameters, w.ref().target(w.ref())
+	step.Diff = append(diff("spec", w.Spec.raw, result.Spec.raw), step.Diff...)
+	if manager := managedBy(w); manager != "" {
+		step.Warnings = append(step.Warnings, fmt.Sprintf("%s is managed by %s, which may revert this change.", w.ref(), manager))
+	}
+	step.Snapshot, err = json.Marshal(s)
+	return step, err
+}
+
+func (a workloadAction) write(ctx context.Context, mode writeMode, w *workload, value string) (*workload, error) {
+	fields, err := a.edit.fields(ctx, w, value)
+	if err != nil {
+		return nil, err
+	}
+	result := new(workload)
+	return result, a.patch(ctx, mode, w.ref(), w.ResourceVersion, fields, result)
+}
+
+func (a workloadAction) Check(ctx context.Context, call action.Call) (*remediationv1.BlastRadius, error) {
+	s, err := decodeSnapshot[workloadSnapshot](call)
+	if err != nil {
+		return nil, err
+	}
+	w, err := a.observedWorkload(ctx, targetOf(call), s.UID)
+	if err != nil {
+		return nil, err
+	}
+	return a.precondition(ctx, w, s, 0)
+}
+
+// precondition checks that the step can be applied after the given number of earlier steps on w.
+func (a workloadAction) precondition(ctx context.Context, w *workload, s workloadSnapshot, earlier int64) (*remediationv1.BlastRadius, error) {
+	if earlier == 0 && s.specDigest(w) != s.SpecDigest {
+		return nil, changed("the spec of %s was modified after the dry run", w.ref())
+	}
+	if err := a.expect(ctx, w, s.Before, s.Sequence+earlier); err != nil {
+		return nil, err
+	}
+	if err := a.evictBlockingPods(ctx, dryRun, w, s); err != nil {
+		return nil, err
+	}
+	return a.edit.check(ctx, w, s.Requested)
+}
+
+// expect checks that the field has had the given value since sequence. The value alone would not
+// reveal an earlier attempt that someone else has reverted, which takes two changes.
+func (a workloadAction) expect(ctx context.Context, w *workload, value string, sequence int64) error {
+	current, err := a.edit.sequence(ctx, w)
+	if err == nil && (a.edit.value(w) != value || current >= sequence+2) {
+		return changed("%s was modified by another client", w.ref())
+	}
+	return err
+}
+
+// countSteps returns how many of the steps have the same workload as call.
+func countSteps(steps []*remediationv1.Step, call action.Call) int64 {
+	lease := call.Step().GetTarget().GetLease()
+	return int64(len(filter(steps, func(s *remediationv1.Step) bool { return s.GetTarget().GetLease() == lease })))
+}
+
+func (a workloadAction) Apply(ctx context.Context, call action.Call) (string, error) {
+	s, err := decodeSnapshot[workloadSnapshot](call)
+	if err != nil {
+		return "", err
+	}
+	err = a.update(ctx, targetOf(call), s, func(w *workload) error {
+		if a.edit.value(w) == s.After {
+			return nil
+		}
+		_, err := a.precondition(ctx, w, s, countSteps(call.Plan.GetSteps()[:call.Index], call))
+		if err == nil {
+			_, err = a.write(ctx, persist, w, s.Requested)
+		}
+		return err
+	})
+	if err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("Updated %s", targetOf(call)), a.finish(ctx, targetOf(call), s)
+}
+
+func (a workloadAction) Undo(ctx context.Context, call action.Call) (string, error) {
+	s, err := decodeSnapshot[workloadSnapshot](call)
+	if err != nil || !call.Step().GetUndoable() {
+		return "", err
+	}
+	// The earlier steps have been applied, and the later ones may have been applied and undone.
+	steps := call.Plan.GetSteps()
+	sequence := s.Sequence + countSteps(steps[:call.Index+1], call) + 2*countSteps(steps[call.Index+1:], call)
+	err = a.update(ctx, targetOf(call), s, func(w *workload) error {
+		if a.edit.value(w) == s.Before {
+			return nil
+		}
+		err := a.expect(ctx, w, s.After, sequence)
+		if err == nil {
+			_, err = a.write(ctx, persist, w, s.Before)
+		}
+		return err
+	})
+	if err != nil {
+		return "", err
+	}
+	s.Evict = nil
+	return fmt.Sprintf("Restored %s", targetOf(call)), a.finish(ctx, targetOf(call), s)
+}
+
+// update calls change with the current workload until there is no conflict.
+func (a workloadAction) update(ctx context.Context, r ref, s workloadSnapshot, change func(*workload) error) error {
+	return retryOnConflict(func() error {
+		w, err := a.observedWorkload(ctx, r, s.UID)
+		if err != nil {
+			return err
+		}
+		return change(w)
+	})
+}
+
+// finish makes the idempotent changes that follow a write to the spec.
+func (a workloadAction) finish(ctx context.Context, r ref, s workloadSnapshot) error {
+	err := a.update(ctx, r, s, func(w *workload) error {
+		if err := a.releaseFields(ctx, w, s.Deployer); err != nil {
+			return err
+		}
+		return a.evictBlockingPods(ctx, persist, w, s)
+	})
+	if err != nil {
+		// The error is not wrapped, because a permanent error means that nothing has changed.
+		return fmt.Errorf("complete the change to %s: %s", r, err.Error())
+	}
+	return nil
+}
+
+func (a workloadAction) Progress(ctx context.Context, call action.Call) (action.Progress, error) {
+	s, err := decodeSnapshot[workloadSnapshot](call)
+	if err != nil {
+		return action.Progress{}, err
+	}
+	w := new(workload)
+	if err := a.getSame(ctx, targetOf(call), s.UID, w); err != nil {
+		return action.Progress{}, err
+	}
+	if a.edit.value(w) != s.After && countSteps(call.Plan.GetSteps()[call.Index+1:], call) == 0 {
+		return action.Progress{}, changed("another client has overwritten the change to %s", w.ref())
+	}
+	return w.progress(), nil
+}
