@@ -97,10 +97,7 @@ func (c *allCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) (err e
 	}
 	return p.run(ctx, func(context.Context) {
 		fmt.Fprintf(out, "Triflow %s is ready.\n", version)
-		scheme := "http"
-		if p.auth.TLSEnabled() {
-			scheme = "https"
-		}
+		scheme := p.scheme()
 		fmt.Fprintf(out, "  Home page  %s://%s\n", scheme, g.Addr())
 		fmt.Fprintf(out, "  REST       %s://%s/api/v1/services (OpenAPI: /openapi.json)\n", scheme, g.Addr())
 		fmt.Fprintf(out, "  OTLP       %s over gRPC, %s://%s over HTTP\n", grpcAddr, scheme, httpAddr)

@@ -63,6 +63,7 @@ type process struct {
 	auth         *auth.Authenticator                              // nil disables public TLS and authentication
 	internalTLS  *certificate.PeerTLS                             // nil disables internal TLS
 	disk         *diskspace.Monitor                               // nil until a service asks for its data directory
+	gatewayURL   string                                           // set before run if the process has a gateway
 	components   []component
 	closers      []func() error
 }

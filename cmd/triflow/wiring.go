@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"os"
 
 	"github.com/triflow/triflow/gateway"
@@ -100,7 +101,7 @@ func newNodeID() string { return fmt.Sprintf("%.48s-%08x", hostname(), rand.Uint
 func hostname() string {
 	name, err := os.Hostname()
 	if err != nil {
-		return "assembly"
+		return "localhost"
 	}
 	return name
 }
@@ -179,5 +180,22 @@ func (p *process) gateway(cfg gateway.Config, effective []*gatewayv1.Setting) (*
 		return nil, err
 	}
 	p.add(stageFrontend, "gateway", g.Run, g.Ready)
+	p.gatewayURL = p.scheme() + "://" + linkAddress(g.Addr().String())
 	return g, nil
+}
+
+// scheme returns the URL scheme of the public listeners.
+func (p *process) scheme() string {
+	if p.auth.TLSEnabled() {
+		return "https"
+	}
+	return "http"
+}
+
+// linkAddress replaces a wildcard host in a listen address with the host name.
+func linkAddress(listen string) string {
+	if host, port, err := net.SplitHostPort(listen); err == nil && net.ParseIP(host).IsUnspecified() {
+		return net.JoinHostPort(hostname(), port)
+	}
+	return listen
 }
