@@ -6,6 +6,8 @@
 // Request.StateVersion. Any other status refuses the request.
 package hook
 
+import "net/url"
+
 // Phase is the purpose of a request.
 type Phase string
 
@@ -77,4 +79,13 @@ type Replicas struct {
 	Ready    int32 `json:"ready"`
 	// MinReady is the lowest number of ready replicas during the change.
 	MinReady int32 `json:"min_ready"`
+}
+
+// Redact returns the scheme and host of a URL. Its other parts may contain secrets.
+func Redact(address string) string {
+	u, err := url.Parse(address)
+	if err != nil || u.Host == "" {
+		return "invalid URL"
+	}
+	return u.Scheme + "://" + u.Host
 }

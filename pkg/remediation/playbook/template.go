@@ -1,0 +1,94 @@
+package playbook
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"cel.dev/cel-go/cel"
+	"cel.dev/cel-go/common/types"
+)
+
+// maxValueBytes limits an expanded template.
+const maxValueBytes = 16 << 10
+
+// template is text with ${…} placeholders.
+type template struct {
+	// literals surround the expressions, so there is one more of them.
+	literals    []string
+	expressions []expression
+	isURL       bool
+}
+
+// compileTemplate compiles text. Each placeholder ends at the first "}".
+func compileTemplate(env *cel.Env, text string) (template, error) {
+	var t template
+	for {
+		literal, rest, found := strings.Cut(text, "${")
+		t.literals = append(t.literals, literal)
+		if !found {
+			return t, nil
+		}
+		source, after, closed := strings.Cut(rest, "}")
+		if !closed {
+			return t, errors.New("${ has no closing }")
+		}
+		e, err := compileExpression(env, source)
+		if err != nil {
+			return t, err
+		}
+		switch result := e.checked.OutputType(); result.Kind() {
+		case types.StringKind, types.IntKind, types.UintKind, types.DoubleKind, types.BoolKind, types.TimestampKind:
+		default:
+			return t, fmt.Errorf("${%s} must be a string or number, got %s", source, result)
+		}
+		t.expressions, text = append(t.expressions, e), after
+	}
+}
+
+// compileURL compiles a URL whose placeholders, as the schema requires, follow the host. Errors do
+// not quote the URL, which may contain a secret.
+func compileURL(env *cel.Env, text string) (template, error) {
+	t, err := compileTemplate(env, text)
+	if err != nil {
+		return t, err
+	}
+	t.isURL = true
+	sample := strings.Join(t.literals, "x")
+	if u, err := url.Parse(sample); err != nil || u.Hostname() == "" || strings.ContainsAny(sample, " #") {
+		return t, errors.New("must be a valid URL without spaces or a fragment")
+	}
+	return t, nil
+}
+
+func (t template) expand(f facts) (string, error) {
+	var b strings.Builder
+	b.WriteString(t.literals[0])
+	for i, e := range t.expressions {
+		value, err := e.evaluate(f)
+		if err == nil && t.isURL {
+			value, err = escapeURL(b.String(), value)
+		}
+		if err != nil {
+			return "", fmt.Errorf("${%s}: %w", e.source, err)
+		}
+		if b.WriteString(value + t.literals[i+1]); b.Len() > maxValueBytes {
+			return "", fmt.Errorf("value exceeds %d bytes", maxValueBytes)
+		}
+	}
+	return b.String(), nil
+}
+
+// escapeURL escapes a value that follows prefix in a URL. In the path, it rejects empty and dot
+// segments, because some proxies decode a path before they normalize it.
+func escapeURL(prefix, value string) (string, error) {
+	if !strings.Contains(prefix, "?") {
+		segments := strings.FieldsFunc(value, func(r rune) bool { return strings.ContainsRune(`/\;`, r) })
+		if len(segments) == 0 || slices.Contains(segments, ".") || slices.Contains(segments, "..") {
+			return "", fmt.Errorf("%q is not allowed in a URL path", value)
+		}
+	}
+	return strings.ReplaceAll(url.QueryEscape(value), "+", "%20"), nil
+}
