@@ -1,0 +1,9 @@
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: any
+spec:
+  template:
+    spec:
+      serviceAccountName: triflow-remediation
+      automountServiceAccountToken: true
