@@ -35,6 +35,11 @@ help: ## List the targets
 run: build ## Run all services with the demo shop (DATA=dir keeps the data)
 	@exec $(BIN)/triflow all --demo $(if $(DATA),--data "$(DATA)")
 
+.PHONY: kube
+kube: conda-packages ## Run a local Kubernetes control plane and print its kubeconfig paths
+	go -C test build -o $(BIN)/kube ./kube
+	@exec $(BIN)/kube
+
 .PHONY: testbed
 testbed: testbed-packages build ## Run Triflow with real Node.js and Go services under load (DURATION=1h RECORD=dir)
 	go -C $(TESTBED) build -o $(BIN)/testbed ./cmd/testbed

@@ -25,7 +25,7 @@ const nodeCount = 3
 func (c *Cluster) addNodes(ctx context.Context) error {
 	for i := range nodeCount {
 		name := fmt.Sprint("node-", i)
-		if err := c.Apply(ctx, "", "{apiVersion: v1, kind: Node, metadata: {name: "+name+"}}"); err != nil {
+		if err := c.Apply(ctx, "", fmt.Sprintf("{apiVersion: v1, kind: Node, metadata: {name: %s, labels: {kubernetes.io/hostname: %[1]s}}}", name)); err != nil {
 			return err
 		}
 		if err := setStatus(ctx, c.Resource("v1", "Node", ""), name, metav1.ConditionTrue); err != nil {

@@ -36,7 +36,7 @@ func TestIntegrationCordon(t *testing.T) {
 	}{
 		{other, cordon, uncordon, "only 1 of 3"},
 		{target, cordon, uncordon, "cordoned"},
-		{target, `metadata: {labels: {node-role.kubernetes.io/control-plane: ""}}`, "metadata: {labels: null}", "control plane"},
+		{target, `metadata: {labels: {node-role.kubernetes.io/control-plane: ""}}`, "metadata: {labels: {node-role.kubernetes.io/control-plane: null}}", "control plane"},
 	} {
 		f.patch(tc.node, tc.patch)
 		f.requireError(cordonKind, action.ErrRefused, tc.want)

@@ -2,10 +2,16 @@ package kube
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/rest"
 
 	"github.com/triflow/triflow/services/remediation/internal/action"
 )
@@ -94,4 +100,25 @@ func TestIntegrationEvictionRespectsBudgets(t *testing.T) {
 			require.ErrorIs(t, p.apply(), action.ErrRefused)
 		})
 	}
+}
+
+// A running controller processes a budget too quickly to test this against the API server.
+func TestUnprocessedBudgetIsNotRefusal(t *testing.T) {
+	var requests atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		requests.Add(1)
+		w.Header().Set("Content-Type", "application/json")
+		w.Header().Set("Retry-After", "1")
+		w.WriteHeader(http.StatusTooManyRequests)
+		fmt.Fprint(w, `{"apiVersion": "v1", "kind": "Status", "status": "Failure", "code": 429,
+			"details": {"retryAfterSeconds": 1, "causes": [{"reason": "DisruptionBudget"}]}}`)
+	}))
+	defer server.Close()
+	client, err := rest.UnversionedRESTClientFor(dynamic.ConfigFor(&rest.Config{Host: server.URL}))
+	require.NoError(t, err)
+	c := cluster{cfg: Config{Namespaces: []string{"shop"}}, client: client}
+	err = c.evict(t.Context(), persist, pod{Metadata: metadata{Namespace: "shop", Name: "cart-0"}})
+	require.True(t, apierrors.HasStatusCause(err, "DisruptionBudget"), err)
+	require.NotErrorIs(t, err, action.ErrRefused)
+	require.EqualValues(t, 1, requests.Load(), "a retry must read the pod first")
 }

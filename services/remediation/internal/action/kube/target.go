@@ -55,7 +55,7 @@ func (c *cluster) existingPods(ctx context.Context, reports []report) ([]reporte
 			versions := sets.New[string]()
 			for _, r := range slices.Concat(byPod[p.ref()], byPod[ref{kindPod, namespace, string(p.Metadata.UID)}]) {
 				// A StatefulSet reuses names, so an earlier report is from a previous pod.
-				if !r.lastSeen.Before(p.Metadata.CreationTimestamp) {
+				if p.Metadata.controller().Kind != kindStatefulSet || !r.lastSeen.Before(p.Metadata.CreationTimestamp) {
 					versions.Insert(r.version)
 				}
 			}
