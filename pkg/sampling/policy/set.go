@@ -57,11 +57,15 @@ func Validate(m *samplingv1.PolicySet) []FieldError {
 // match nothing, so that a set written by a newer version remains usable.
 func Compile(m *samplingv1.PolicySet) (*Set, []FieldError) {
 	s, c := &Set{thresholds: map[keyName]threshold.Threshold{}}, &compiler{}
-	if n := len(m.GetPolicies()); n > maxPolicies {
+	own := &samplingv1.PolicySet{Policies: slices.DeleteFunc(slices.Clone(m.GetPolicies()), IsBoost), Budgets: m.GetBudgets()}
+	if n := len(own.GetPolicies()); n > maxPolicies {
 		c.errorf("policies", "%d policies, want at most %d", n, maxPolicies)
 		return s, c.errs
 	}
-	own := &samplingv1.PolicySet{Policies: m.GetPolicies(), Budgets: m.GetBudgets()}
+	if n := len(m.GetPolicies()) - len(own.GetPolicies()); n > MaxBoosts {
+		c.errorf("policies", "%d boosts, want at most %d", n, MaxBoosts)
+		return s, c.errs
+	}
 	if n := proto.Size(own); n > maxSetBytes {
 		c.errorf("policies", "%d bytes, want at most %d", n, maxSetBytes)
 	}
@@ -85,6 +89,9 @@ func Compile(m *samplingv1.PolicySet) (*Set, []FieldError) {
 
 func (c *compiler) policy(path string, p *samplingv1.Policy, budgets []budget) policy {
 	c.name(path+".name", p.GetName())
+	if strings.HasPrefix(p.GetName(), BoostPrefix) && !IsBoost(p) {
+		c.errorf(path+".name", "the prefix %q is reserved for sampling boosts", BoostPrefix)
+	}
 	compiled := policy{name: p.GetName(), service: p.GetService(), otherwise: p.GetOtherwise(), budget: none}
 	if t := p.GetExpireTime(); t != nil {
 		if t.CheckValid() != nil {

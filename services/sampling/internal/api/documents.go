@@ -167,7 +167,7 @@ func normalizeContent(name, content string) (string, error) {
 		_, err := strategy.Parse([]byte(content))
 		violations.Check("content", err)
 		return content, violations.Err()
-	case name != document.Policies && name != document.Shadow && name != document.Thresholds:
+	case name != document.Policies && name != document.Shadow && name != document.Thresholds && name != policy.BoostDocument:
 		return content, nil
 	}
 	if name == document.Thresholds {
@@ -184,7 +184,20 @@ func normalizeContent(name, content string) (string, error) {
 	if err := violations.Err(); err != nil {
 		return "", err
 	}
+	if name == policy.BoostDocument {
+		return normalizeBoosts(set.GetPolicies())
+	}
 	return fsm.EncodePolicySet(withoutOutputFields(set))
+}
+
+func normalizeBoosts(boosts []*samplingv1.Policy) (string, error) {
+	for i, p := range boosts {
+		if !policy.IsBoost(p) {
+			return "", rpc.InvalidArgument(fmt.Sprintf("content.policies[%d]", i),
+				"must have service, always, ratio, expire_time and a name that starts with "+policy.BoostPrefix)
+		}
+	}
+	return fsm.EncodePolicySet(&samplingv1.PolicySet{Policies: boosts})
 }
 
 func normalizeThresholds(content string) (string, error) {

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -84,6 +85,7 @@ func validatePolicySet(violations rpc.Violations, set *samplingv1.PolicySet) err
 func withoutOutputFields(m *samplingv1.PolicySet) *samplingv1.PolicySet {
 	m = proto.CloneOf(m)
 	m.Epoch, m.Etag, m.UpdateTime, m.AttributeKeys, m.Thresholds, m.Shadow = 0, "", nil, nil, nil, nil
+	m.Policies = slices.DeleteFunc(m.Policies, policy.IsBoost)
 	return m
 }
 

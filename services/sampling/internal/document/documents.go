@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/sampling/policy"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
@@ -172,7 +173,7 @@ func (s *State) append(d *samplingv1.Document) (*samplingv1.Document, error) {
 	case Thresholds:
 		limit = maxThresholdVersions
 		s.epoch++
-	case Policies, Shadow:
+	case Policies, Shadow, policy.BoostDocument:
 		s.epoch++
 	}
 	if len(s.documents[name]) > limit {

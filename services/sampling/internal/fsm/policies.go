@@ -19,13 +19,16 @@ type Rules struct {
 	Epoch    uint64
 }
 
-// newRules combines the policies, shadow and thresholds documents, each a PolicySet in JSON.
+// newRules combines the policies, boosts, shadow and thresholds documents, each a PolicySet in JSON.
 func newRules(d *document.State) Rules {
 	m := readSet(d, document.Policies)
 	if m == nil {
 		return Rules{Compiled: &policy.Set{}, Epoch: d.Epoch()}
 	}
 	m.Epoch = d.Epoch()
+	// Boosts come last, so that they do not affect otherwise policies.
+	boosts := readSet(d, policy.BoostDocument).GetPolicies()
+	m.Policies = append(m.Policies, policy.Unexpired(boosts, m.GetUpdateTime().AsTime())...)
 	m.Shadow = readSet(d, document.Shadow)
 	m.Thresholds = readSet(d, document.Thresholds).GetThresholds()
 	set, _ := policy.Compile(m) // validated before commit; unknown policies match nothing
