@@ -9,6 +9,7 @@ import (
 	"iter"
 	"regexp"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 
@@ -37,13 +38,13 @@ type problem struct {
 // parseDocument parses a file and validates it against the schema.
 func parseDocument(f File) *document {
 	d := &document{name: f.Name}
-	root, err := parseYAML(f.Text)
-	var value any
-	if err == nil {
-		err = root.Decode(&value)
+	if len(f.Text) > maxFileBytes {
+		d.problems = []problem{{line: 1, text: fmt.Sprintf("file exceeds %d bytes", maxFileBytes)}}
+		return d
 	}
+	root, value, err := parseYAML(f.Text)
 	if err != nil {
-		d.reportYAML(err)
+		d.problems = yamlProblems(f.Text, err)
 		return d
 	}
 	d.root = root
@@ -54,35 +55,41 @@ func parseDocument(f File) *document {
 	return d
 }
 
-func parseYAML(text []byte) (*yaml.Node, error) {
-	if len(text) > maxFileBytes {
-		return nil, fmt.Errorf("file exceeds %d bytes", maxFileBytes)
-	}
+func parseYAML(text []byte) (root *yaml.Node, value any, err error) {
 	var first, next yaml.Node
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	if err := decoder.Decode(&first); errors.Is(err, io.EOF) {
 		// A file is briefly empty while it is rewritten, which must not enable disabled defaults.
-		return nil, errors.New(`file is empty; write "playbooks: []" for no playbooks`)
+		return nil, nil, errors.New(`file is empty; write "playbooks: []" for no playbooks`)
 	} else if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if err := decoder.Decode(&next); !errors.Is(err, io.EOF) {
-		return nil, cmp.Or(err, fmt.Errorf("line %d: file must contain a single YAML document", next.Line))
+		return nil, nil, cmp.Or(err, errors.New("file must contain a single YAML document"))
 	}
-	return first.Content[0], nil
+	err = first.Decode(&value)
+	return first.Content[0], value, err
 }
 
-// reportYAML records an error that has its line in the text. The YAML parser omits line 1.
-func (d *document) reportYAML(err error) {
-	messages := []string{err.Error()}
-	if list := (*yaml.TypeError)(nil); errors.As(err, &list) {
-		messages = list.Errors
+// yamlProblems converts an error of parseYAML.
+func yamlProblems(text []byte, err error) (problems []problem) {
+	var list *yaml.TypeError
+	if errors.As(err, &list) {
+		for _, message := range list.Errors {
+			m := yamlError.FindStringSubmatch(message)
+			line, _ := strconv.Atoi(m[1])
+			problems = append(problems, problem{line: max(line, 1), text: m[2]})
+		}
+		return problems
 	}
-	for _, message := range messages {
-		m := yamlError.FindStringSubmatch(message)
-		line, _ := strconv.Atoi(m[1])
-		d.problems = append(d.problems, problem{line: max(line, 1), text: m[2]})
-	}
+	// A syntax error may have no line, or that of the enclosing block. Search for the shortest
+	// prefix that has the same error.
+	lines := slices.Collect(bytes.Lines(text))
+	last := sort.Search(len(lines), func(i int) bool {
+		_, _, prefixErr := parseYAML(bytes.Join(lines[:i+1], nil))
+		return prefixErr != nil && prefixErr.Error() == err.Error()
+	})
+	return []problem{{line: last + 1, text: yamlError.FindStringSubmatch(err.Error())[2]}}
 }
 
 // entries yields the playbooks that conform to the schema.
@@ -101,7 +108,7 @@ func (d *document) entries() iter.Seq2[location, entry] {
 			}
 			var e entry
 			if err := node.Decode(&e); err != nil {
-				d.reportYAML(err)
+				at.report(err)
 			} else if !yield(at, e) {
 				return
 			}

@@ -158,10 +158,10 @@ func (l *layer) step(at location, action string, given map[string]any) step {
 			continue
 		}
 		compile := compileTemplate
-		switch name {
-		case "url", "undo_url", "dry_run_url":
+		switch {
+		case IsURL(name):
 			compile = compileURL
-		case "for":
+		case name == "for":
 			parseDuration(at.to(name), fmt.Sprint(value), time.Minute, 24*time.Hour)
 		}
 		t, err := compile(l.env, fmt.Sprint(value))

@@ -19,6 +19,11 @@ import (
 // DataPrefix precedes the keys of a webhook's data in the parameters of a step.
 const DataPrefix = "data."
 
+// IsURL reports whether a step parameter is a URL, which may contain a secret.
+func IsURL(parameter string) bool {
+	return parameter == "url" || parameter == "undo_url" || parameter == "dry_run_url"
+}
+
 // ErrSuppressed is the error of a matching playbook with an empty list of steps.
 var ErrSuppressed = errors.New("the playbook has no steps and suppresses later playbooks")
 

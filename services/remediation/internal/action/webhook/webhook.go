@@ -114,8 +114,8 @@ func (a *Action) DryRun(ctx context.Context, r action.Request) (*remediationv1.S
 // one host, so that a guard does not mistake them for the same action.
 func (a *Action) publicParameters(given map[string]string) (map[string]string, error) {
 	public := maps.Clone(given)
-	for _, name := range []string{"url", "undo_url", "dry_run_url"} {
-		if address, ok := given[name]; ok || name == "url" {
+	for _, name := range slices.Sorted(maps.Keys(given)) {
+		if address := given[name]; playbook.IsURL(name) {
 			if err := a.checkURL(address); err != nil {
 				return nil, fmt.Errorf("%w (%s)", err, name)
 			}
