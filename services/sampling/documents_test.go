@@ -139,6 +139,8 @@ func TestRejectsInvalidDocument(t *testing.T) {
 		{"shadow", "policies:\n- name: x\n", "content.policies[0]: line 2: "},
 		{"thresholds", `{"thresholds": [{"threshold": "x"}]}`, "content.thresholds[0].threshold"},
 		{"remote-sampling", `{"boosts": [{}]}`, "content: boosts[0].service is required"},
+		{"boosts", "policies: [{name: a, always: {}}]", "content.policies[0]: must have service"},
+		{"policies", "policies: [{name: boost/a, always: {}}]", "reserved for sampling boosts"},
 		{"big", strings.Repeat("x", 1<<20+1), "content: must be 0 to 1048576 bytes, got 1048577"},
 	} {
 		_, err := v.documents.UpdateDocument(t.Context(), &samplingv1.UpdateDocumentRequest{Name: c.name, Content: c.content})
@@ -221,4 +223,46 @@ func TestLeaseSurvivesLeaderChange(t *testing.T) {
 	require.NoError(t, err)
 	_, err = acquire(other, "x", time.Hour)
 	require.NoError(t, err)
+}
+
+func TestBoostIsIndependentOfPolicyChanges(t *testing.T) {
+	v, ctx := startSingle(t, t.TempDir(), nil), t.Context()
+	get := func() *samplingv1.PolicySet {
+		resp, err := v.client.GetPolicySet(ctx, &samplingv1.GetPolicySetRequest{})
+		require.NoError(t, err)
+		return resp.GetPolicySet()
+	}
+	put := func(set *samplingv1.PolicySet) {
+		_, err := v.client.UpdatePolicySet(ctx, &samplingv1.UpdatePolicySetRequest{PolicySet: set, Etag: get().GetEtag()})
+		require.NoError(t, err)
+	}
+	var traces int
+	decidingPolicy := func() string {
+		traces++
+		req := facts(traces, 1)
+		req.Traces[0].Services = []string{"cart"}
+		resp, err := v.client.Decide(ctx, req)
+		require.NoError(t, err)
+		return resp.GetDecisions()[0].GetPolicy()
+	}
+	put(halfPolicySet())
+	boosts := update(t, v.documents, "boosts", "", "policies: [{name: boost/a, service: cart, always: {}, ratio: 1, expire_time: '2999-01-01T00:00:00Z'}]")
+	require.Equal(t, "boost/a", decidingPolicy())
+	boosted := get()
+
+	put(halfPolicySet())
+	require.Equal(t, "boost/a", decidingPolicy())
+	full := []string{"policies:"}
+	for i := range 100 {
+		full = append(full, fmt.Sprintf("- {name: p%d, always: {}, ratio: 0.1}", i))
+	}
+	update(t, v.documents, "policies", get().GetEtag(), strings.Join(full, "\n"))
+	require.Equal(t, "boost/a", decidingPolicy(), "boosts do not count toward the limit")
+	_, err := v.documents.RollbackDocument(ctx, &samplingv1.RollbackDocumentRequest{Name: "policies", Version: 2, Etag: get().GetEtag()})
+	require.NoError(t, err)
+	require.Equal(t, "boost/a", decidingPolicy())
+
+	update(t, v.documents, "boosts", boosts.GetEtag(), "{}")
+	put(boosted)
+	require.Equal(t, "half", decidingPolicy(), "writing back a set that was read earlier does not restore the boost")
 }
