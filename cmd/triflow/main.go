@@ -14,6 +14,7 @@ import (
 	"github.com/triflow/triflow/cmd/triflow/internal/incidentcmd"
 	"github.com/triflow/triflow/cmd/triflow/internal/logscmd"
 	"github.com/triflow/triflow/cmd/triflow/internal/notifycmd"
+	"github.com/triflow/triflow/cmd/triflow/internal/playbookcmd"
 	"github.com/triflow/triflow/cmd/triflow/internal/samplingcmd"
 	"github.com/triflow/triflow/cmd/triflow/internal/servicecmd"
 	"github.com/triflow/triflow/cmd/triflow/internal/tracecmd"
@@ -44,6 +45,7 @@ type commands struct {
 	Anomalies      anomalycmd.Anomalies     `cmd:"" help:"List anomalies by entity, or show and localize one."`
 	Incidents      incidentcmd.Incidents    `cmd:"" help:"List, inspect and export incidents, and confirm or correct their causes."`
 	Notifications  notifycmd.Notifications  `cmd:"" help:"List and test the receivers of notifications."`
+	Playbook       playbookcmd.Playbook     `cmd:"" help:"List, validate and test remediation playbooks."`
 	Changes        incidentcmd.Changes      `cmd:"" help:"Report and list deploys, configuration changes and feature flag changes."`
 	Diagnose       diagnoseCmd              `cmd:"" help:"Find incidents and their causes in OTLP files or an evidence bundle, without a server."`
 	Ledger         servicecmd.Ledger        `cmd:"" help:"Print how many spans, log records and metric points were accepted, stored and discarded."`

@@ -14,7 +14,7 @@ func Details(i *diagnosisv1.Incident) string {
 		first = i.GetCauses()[0]
 	}
 	return join("\n",
-		section(singleLine(i.GetTitle()), summary(i, first)),
+		section(SingleLine(i.GetTitle()), summary(i, first)),
 		section("Why-chain", whyChain(first)),
 		section("Evidence", evidence(first)),
 		section("Ranked causes", ranked(i.GetCauses())),

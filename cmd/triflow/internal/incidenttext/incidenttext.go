@@ -53,7 +53,7 @@ func Feedback(f *diagnosisv1.Feedback) string {
 	if f.GetConfirmed() {
 		action = "confirmed as "
 	}
-	return singleLine(action + causeName(f.GetServiceId(), f.GetFaultType()))
+	return SingleLine(action + causeName(f.GetServiceId(), f.GetFaultType()))
 }
 
 // changeDetails returns the description of a change, followed by the details that it does not mention.
@@ -111,7 +111,8 @@ func join(separator string, parts ...string) string {
 	return strings.Join(kept, separator)
 }
 
-func singleLine(s string) string {
+// SingleLine replaces each run of control characters with a space.
+func SingleLine(s string) string {
 	return strings.Join(strings.FieldsFunc(s, unicode.IsControl), " ")
 }
 
@@ -136,7 +137,7 @@ func (t *table) format(indent string) string {
 	for _, row := range *t {
 		cells := make([]string, len(row))
 		for n, cell := range row {
-			cells[n] = singleLine(cell)
+			cells[n] = SingleLine(cell)
 		}
 		fmt.Fprintln(w, indent+strings.Join(cells, "\t"))
 	}
