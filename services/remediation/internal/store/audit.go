@@ -1,0 +1,136 @@
+package store
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/remediation/audit"
+	"github.com/triflow/triflow/pkg/storage/table"
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+)
+
+// checkpoint is stored as JSON with every change of a tenant.
+type checkpoint struct {
+	Head *remediationv1.AuditEntry `json:"head"`
+	// Stop is set only for the default tenant.
+	Stop *remediationv1.StopSwitch `json:"stop,omitempty"`
+}
+
+func entryID(sequence uint64) string { return fmt.Sprintf("%020d", sequence) }
+
+// load reads the state of a tenant and verifies its audit log.
+func (s *Store) load(tenant string) error {
+	t := s.tenants.Get(tenant)
+	data, err := s.plans.Checkpoint(tenant)
+	if data != nil {
+		err = json.Unmarshal(data, &t.checkpoint)
+	}
+	if err != nil {
+		return err
+	}
+	if t.plans, _, err = s.plans.List(tenant, "", maxRows, nil); err != nil {
+		return err
+	}
+	for _, p := range t.plans {
+		t.trails[p.GetId()] = nil
+	}
+	log, _, err := s.Audit(tenant, "", maxEntries)
+	if err != nil {
+		return err
+	}
+	for _, e := range slices.Backward(log.GetEntries()) {
+		if trail, ok := t.trails[e.GetRemediationId()]; ok {
+			t.trails[e.GetRemediationId()] = append(trail, e.GetSequence())
+		}
+	}
+	var v audit.Verifier
+	if err := cmp.Or(v.Add(log), v.Finish()); err != nil {
+		t.corrupt = fmt.Errorf("audit log is corrupt: %w", err)
+	}
+	return nil
+}
+
+// newEntry returns the tenant's next entry, or nil if the event has no name. The caller holds s.mu.
+func (s *Store) newEntry(tenant string, p *remediationv1.Remediation, event Event) *remediationv1.AuditEntry {
+	if event.Name == "" {
+		return nil
+	}
+	head := s.tenants.Get(tenant).Head
+	e := &remediationv1.AuditEntry{
+		Sequence: head.GetSequence() + 1, PreviousHash: head.GetHash(), Time: timestamppb.New(s.now()),
+		Tenant: tenant, RemediationId: p.GetId(), PlanHash: p.GetPlanHash(),
+		Event: event.Name, Actor: limitText(cmp.Or(event.Actor, SystemActor)), Detail: limitText(event.Detail),
+	}
+	e.Hash = audit.Hash(e)
+	return e
+}
+
+// commit stores rows and replaces the tenant's checkpoint. The caller holds s.mu.
+func (s *Store) commit(tenant string, rows map[string]*remediationv1.Remediation, next checkpoint) error {
+	t := s.tenants.Get(tenant)
+	if err := s.copyHead(t); err != nil {
+		return err
+	}
+	data, err := json.Marshal(next)
+	if err == nil {
+		err = s.plans.Commit(tenant, rows, data)
+	}
+	if err != nil {
+		return fmt.Errorf("store plans: %w", err)
+	}
+	t.checkpoint, t.copied = next, next.Head == t.Head
+	return nil
+}
+
+// copyHead adds the latest entry to the audit table unless it is there. The caller holds s.mu.
+func (s *Store) copyHead(t *state) error {
+	if t.copied || t.Head == nil {
+		return nil
+	}
+	tenant, id := t.Head.GetTenant(), entryID(t.Head.GetSequence())
+	_, err := s.entries.Get(tenant, id)
+	if errors.Is(err, table.ErrNotFound) {
+		err = s.entries.Put(tenant, id, t.Head)
+	}
+	t.copied = err == nil
+	return err
+}
+
+// Audit returns a page of the tenant's log, without a page token. before and next are as in
+// table.Table.List.
+func (s *Store) Audit(tenant, before string, limit int) (page *remediationv1.ListAuditEntriesResponse, next string, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	t := s.tenants.Peek(tenant)
+	if err := s.copyHead(t); err != nil {
+		return nil, "", err
+	}
+	last := t.Head.GetSequence()
+	page = &remediationv1.ListAuditEntriesResponse{FirstSequence: min(last, max(last, maxEntries)-maxEntries+1), LastSequence: last, LastHash: t.Head.GetHash()}
+	page.Entries, next, err = s.entries.List(tenant, before, limit, nil)
+	return page, next, err
+}
+
+// Trail returns the retained entries of a plan, oldest first.
+func (s *Store) Trail(tenant, id string) (entries []*remediationv1.AuditEntry, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	t := s.tenants.Peek(tenant)
+	if err := s.copyHead(t); err != nil {
+		return nil, err
+	}
+	for _, sequence := range t.trails[id] {
+		switch e, err := s.entries.Get(tenant, entryID(sequence)); {
+		case err == nil:
+			entries = append(entries, e)
+		case !errors.Is(err, table.ErrNotFound):
+			return nil, err
+		}
+	}
+	return entries, nil
+}

@@ -1,0 +1,215 @@
+// Package store keeps plans, the audit log and the stop switch.
+//
+// A change is one atomic commit of the plan and of the tenant's checkpoint, which contains the new
+// audit entry. The entry is copied to the audit table before that table is next used.
+package store
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/storage/table"
+	"github.com/triflow/triflow/pkg/tenant"
+	"github.com/triflow/triflow/pkg/truncate"
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+	"github.com/triflow/triflow/services/remediation/internal/plan"
+)
+
+// SystemActor is the actor of events that no user caused.
+const SystemActor = "triflow"
+
+const (
+	// maxFinished limits a tenant's finished runs and, separately, its plans that ended without a run.
+	maxFinished = 1000
+	// maxRows exceeds all finished and unfinished plans, so that the table itself evicts none.
+	maxRows      = 4 * maxFinished
+	maxEntries   = 50_000
+	maxTextBytes = 2048
+)
+
+// Event describes a change for the audit log.
+type Event struct {
+	// Name defaults to the new state if the state changes. Otherwise an empty name adds no entry.
+	Name string
+	// Actor defaults to SystemActor.
+	Actor  string
+	Detail string
+}
+
+// Store is safe for concurrent use. The messages and slices that it returns must not be modified.
+type Store struct {
+	now      func() time.Time
+	onChange func(*remediationv1.Remediation, *remediationv1.AuditEntry)
+	plans    *table.Table[*remediationv1.Remediation]
+	entries  *table.Table[*remediationv1.AuditEntry]
+
+	mu      sync.Mutex // guards tenants and serializes writes
+	tenants *tenant.Map[*state]
+}
+
+// state is the in-memory state of a tenant.
+type state struct {
+	checkpoint
+	plans   []*remediationv1.Remediation // latest first; copied on write
+	trails  map[string][]uint64          // sequence numbers by plan ID
+	copied  bool                         // whether Head is in the audit table
+	corrupt error
+}
+
+// Open opens or creates a store. onChange is called after each write with the plan and the audit
+// entry, either of which may be nil. If the audit log of a tenant is corrupt, its plans are read-only.
+func Open(dir string, now func() time.Time, onChange func(*remediationv1.Remediation, *remediationv1.AuditEntry)) (s *Store, err error) {
+	s = &Store{now: now, onChange: onChange, tenants: tenant.NewMap(func() *state { return &state{trails: map[string][]uint64{}} })}
+	if s.plans, err = table.Open(filepath.Join(dir, "plans"), maxRows, func() *remediationv1.Remediation { return &remediationv1.Remediation{} }); err != nil {
+		return nil, err
+	}
+	if s.entries, err = table.Open(filepath.Join(dir, "audit"), maxEntries, func() *remediationv1.AuditEntry { return &remediationv1.AuditEntry{} }); err != nil {
+		return nil, errors.Join(err, s.plans.Close())
+	}
+	names := slices.Concat(s.plans.Tenants(), s.entries.Tenants(), []string{tenant.Default})
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		if err := s.load(name); err != nil {
+			return nil, errors.Join(fmt.Errorf("load plans of tenant %s: %w", name, err), s.Close())
+		}
+	}
+	return s, nil
+}
+
+// Close closes the tables.
+func (s *Store) Close() error { return errors.Join(s.plans.Close(), s.entries.Close()) }
+
+// Plans returns the plans of a tenant, latest first.
+func (s *Store) Plans(tenant string) []*remediationv1.Remediation {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.tenants.Peek(tenant).plans
+}
+
+// Get returns a plan, or nil.
+func (s *Store) Get(tenant, id string) *remediationv1.Remediation { return find(s.Plans(tenant), id) }
+
+func find(plans []*remediationv1.Remediation, id string) *remediationv1.Remediation {
+	if i := slices.IndexFunc(plans, func(p *remediationv1.Remediation) bool { return p.GetId() == id }); i >= 0 {
+		return plans[i]
+	}
+	return nil
+}
+
+// Unfinished returns the unfinished plans of all tenants.
+func (s *Store) Unfinished() (plans []*remediationv1.Remediation) {
+	for name := range s.tenants.All() {
+		for _, p := range s.Plans(name) {
+			if !plan.IsFinal(p.GetState()) {
+				plans = append(plans, p)
+			}
+		}
+	}
+	return plans
+}
+
+// Create stores a copy of a new planned or refused plan, with its hash.
+func (s *Store) Create(p *remediationv1.Remediation) (*remediationv1.Remediation, error) {
+	return s.Update(p.GetTenant(), p.GetId(), func(next *remediationv1.Remediation) (Event, error) {
+		proto.Merge(next, p)
+		next.PlanHash = plan.Hash(next)
+		return Event{Detail: fmt.Sprintf("playbook %s: %s", p.GetPlaybook(), p.GetTitle())}, nil
+	})
+}
+
+// Update atomically applies change to a copy of a plan, which is empty if the plan does not exist.
+// It stores nothing if change fails or the transition is invalid. change must not use the store.
+func (s *Store) Update(tenant, id string, change func(*remediationv1.Remediation) (Event, error)) (*remediationv1.Remediation, error) {
+	p, entry, err := s.update(tenant, id, change)
+	if err != nil {
+		return nil, err
+	}
+	s.onChange(p, entry)
+	return p, nil
+}
+
+func (s *Store) update(tenant, id string, change func(*remediationv1.Remediation) (Event, error)) (*remediationv1.Remediation, *remediationv1.AuditEntry, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	t := s.tenants.Get(tenant)
+	old := cmp.Or(find(t.plans, id), &remediationv1.Remediation{})
+	p := proto.CloneOf(old)
+	event, err := change(p)
+	if err = cmp.Or(t.corrupt, err, plan.CheckTransition(old.GetState(), p.GetState())); err != nil {
+		return nil, nil, err
+	}
+	if p.GetState() != old.GetState() {
+		event.Name = cmp.Or(event.Name, plan.Name(p.GetState()))
+	}
+	p.UpdateTime, p.Reason = timestamppb.New(s.now()), limitText(p.GetReason())
+	for _, step := range p.GetSteps() {
+		step.Result, step.Error, step.DryRunError = limitText(step.GetResult()), limitText(step.GetError()), limitText(step.GetDryRunError())
+	}
+	entry := s.newEntry(tenant, p, event)
+	plans, rows := withPlan(t.plans, p)
+	if err := s.commit(tenant, rows, checkpoint{Head: cmp.Or(entry, t.Head), Stop: t.Stop}); err != nil {
+		return nil, nil, err
+	}
+	if t.plans = plans; entry != nil {
+		t.trails[id] = append(t.trails[id], entry.GetSequence())
+	}
+	for id, row := range rows {
+		if row == nil {
+			delete(t.trails, id)
+		}
+	}
+	return p, entry, nil
+}
+
+// withPlan returns the plans after p is stored and the oldest are evicted, and the rows to commit.
+func withPlan(old []*remediationv1.Remediation, p *remediationv1.Remediation) ([]*remediationv1.Remediation, map[string]*remediationv1.Remediation) {
+	plans, rows := []*remediationv1.Remediation{p}, map[string]*remediationv1.Remediation{p.GetId(): p}
+	finished := map[bool]int{} // by whether the plan started
+	for _, q := range old {
+		if started := q.GetStartTime() != nil; plan.IsFinal(q.GetState()) {
+			if finished[started]++; finished[started] > maxFinished {
+				rows[q.GetId()] = nil
+			}
+		}
+		if _, changed := rows[q.GetId()]; !changed {
+			plans = append(plans, q)
+		}
+	}
+	slices.SortFunc(plans, func(a, b *remediationv1.Remediation) int { return cmp.Compare(b.GetId(), a.GetId()) })
+	return plans, rows
+}
+
+func limitText(s string) string { return truncate.Valid(s, maxTextBytes) }
+
+// StopSwitch returns the stop switch.
+func (s *Store) StopSwitch() *remediationv1.StopSwitch {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return cmp.Or(s.tenants.Get(tenant.Default).Stop, &remediationv1.StopSwitch{})
+}
+
+// SetStopSwitch takes ownership of stop, stores it, and adds an audit entry for the default tenant.
+func (s *Store) SetStopSwitch(stop *remediationv1.StopSwitch) (*remediationv1.StopSwitch, error) {
+	stop.UpdateTime = timestamppb.New(s.now())
+	event := Event{Name: "resumed", Actor: stop.GetActor(), Detail: stop.GetReason()}
+	if stop.GetStopped() {
+		event.Name = "stopped"
+	}
+	s.mu.Lock()
+	entry := s.newEntry(tenant.Default, nil, event)
+	err := s.commit(tenant.Default, nil, checkpoint{Head: entry, Stop: stop})
+	s.mu.Unlock()
+	if err != nil {
+		return nil, err
+	}
+	s.onChange(nil, entry)
+	return stop, nil
+}
