@@ -22,6 +22,11 @@ var (
 	ErrTargetChanged = errors.New("target has changed")
 )
 
+// IsPermanent reports whether err is one of the permanent errors.
+func IsPermanent(err error) bool {
+	return errors.Is(err, ErrNotApplicable) || errors.Is(err, ErrRefused) || errors.Is(err, ErrTargetChanged)
+}
+
 // Action is one kind of step. Implementations keep no state between calls and are safe for
 // concurrent use. The context carries the tenant and a deadline.
 type Action interface {

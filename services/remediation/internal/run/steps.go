@@ -1,0 +1,181 @@
+package run
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+	"github.com/triflow/triflow/services/remediation/internal/action"
+	"github.com/triflow/triflow/services/remediation/internal/plan"
+	"github.com/triflow/triflow/services/remediation/internal/store"
+)
+
+const (
+	stepPending    = remediationv1.StepState_STEP_STATE_PENDING
+	stepStarted    = remediationv1.StepState_STEP_STATE_STARTED
+	stepApplied    = remediationv1.StepState_STEP_STATE_APPLIED
+	stepFailed     = remediationv1.StepState_STEP_STATE_FAILED
+	stepUndone     = remediationv1.StepState_STEP_STATE_UNDONE
+	stepUndoFailed = remediationv1.StepState_STEP_STATE_UNDO_FAILED
+)
+
+func (e *execution) start(ctx context.Context) error {
+	if !e.starting.TryLock() {
+		return errWaiting
+	}
+	defer e.starting.Unlock()
+	err := e.acquire(ctx)
+	if err == nil {
+		err = e.Preflight(ctx, e.plan)
+	}
+	if err != nil {
+		e.release(ctx)
+		return err
+	}
+	return e.update(store.Event{Detail: e.plan.GetTitle()}, func(p *remediationv1.Remediation) { p.State, p.StartTime = plan.Executing, timestamppb.New(e.Now()) })
+}
+
+// execute applies the next step, or leaves the executing state.
+func (e *execution) execute(ctx context.Context) error {
+	steps, verification := e.plan.GetSteps(), e.plan.GetVerification()
+	i := slices.IndexFunc(steps, func(s *remediationv1.Step) bool { return s.GetState() != stepApplied })
+	switch {
+	case i < 0 && verification == nil:
+		return e.setState(plan.Completed, "all steps were applied")
+	case i < 0:
+		return e.update(store.Event{Detail: verification.GetDescription()}, func(p *remediationv1.Remediation) {
+			p.State, p.Verification.StartTime = plan.Verifying, timestamppb.New(e.Now())
+		})
+	case steps[i].GetError() != "":
+		return e.setState(plan.Undoing, fmt.Sprintf("step %d failed: %s", i+1, steps[i].GetError()))
+	}
+	timeout := e.StepTimeout
+	if i > 0 && steps[i].GetState() == stepPending { // waiting for a rollout
+		timeout = max(timeout, verification.GetTimeout().AsDuration())
+	}
+	// The timeout includes downtime, so an old decision is not executed after a long outage.
+	if e.Now().Sub(e.plan.GetUpdateTime().AsTime()) > timeout {
+		return e.failStep(i, fmt.Errorf("timed out after %v: %w", timeout, cmp.Or(e.stepErr, errors.New("the service was interrupted"))))
+	}
+	e.stepErr = e.apply(ctx, i)
+	return e.stepErr
+}
+
+func (e *execution) apply(ctx context.Context, i int) error {
+	step := e.plan.GetSteps()[i]
+	if step.GetState() == stepPending {
+		if err := e.checkMayChange(ctx); err != nil {
+			return err
+		}
+		if err := e.checkProgress(ctx, i); action.IsPermanent(err) {
+			return e.failStep(i, err)
+		} else if err != nil {
+			return err
+		}
+		e.reportAction(ctx)
+		if err := e.setStep(i, "step_started", stepStarted, "", nil); err != nil {
+			return err
+		}
+	}
+	if err := e.checkMayChange(ctx); err != nil {
+		return err
+	}
+	result, err := e.Actions[step.GetKind()].Apply(ctx, action.Call{Plan: e.plan, Index: i})
+	switch {
+	case err == nil:
+		return e.setStep(i, "step_applied", stepApplied, result, nil)
+	case action.IsPermanent(err):
+		return e.failStep(i, err)
+	}
+	return err
+}
+
+// reportAction asks diagnosis not to mistake the change for a cause. A failure does not stop the fix.
+func (e *execution) reportAction(ctx context.Context) {
+	if e.plan.GetVerification() == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+	in := &diagnosisv1.ReportActionRequest{IncidentId: e.plan.GetIncidentId(), RemediationId: e.plan.GetId(), Title: e.plan.GetTitle()}
+	if _, err := e.Diagnosis.ReportAction(ctx, in); err != nil {
+		e.Log.Warn("failed to report an action to diagnosis", "plan", e.plan.GetId(), "error", err)
+	}
+}
+
+// checkProgress returns nil if the first n steps have taken effect.
+func (e *execution) checkProgress(ctx context.Context, n int) error {
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout/3)
+	defer cancel()
+	for i, step := range e.plan.GetSteps()[:n] {
+		progress, err := e.Actions[step.GetKind()].Progress(ctx, action.Call{Plan: e.plan, Index: i})
+		if err != nil {
+			return fmt.Errorf("step %d: %w", i+1, err)
+		}
+		if !progress.Done {
+			return fmt.Errorf("%w for step %d: %s", errWaiting, i+1, progress.Detail)
+		}
+	}
+	return nil
+}
+
+// failStep records an error. If an earlier attempt may have made the change, the step remains started
+// and is therefore undone.
+func (e *execution) failStep(i int, err error) error {
+	if e.plan.GetSteps()[i].GetState() == stepStarted {
+		return e.setStep(i, "step_failed", stepStarted, "", fmt.Errorf("%w; the change may have been applied", err))
+	}
+	return e.setStep(i, "step_failed", stepFailed, "", err)
+}
+
+func (e *execution) setStep(i int, event string, state remediationv1.StepState, result string, failure error) error {
+	message := ""
+	if failure != nil {
+		message = failure.Error()
+	}
+	detail := fmt.Sprintf("step %d: %s", i+1, cmp.Or(message, result, e.plan.GetSteps()[i].GetDryRun()))
+	return e.update(store.Event{Name: event, Detail: detail}, func(p *remediationv1.Remediation) {
+		s := p.GetSteps()[i]
+		s.State, s.Result, s.Error = state, cmp.Or(result, s.GetResult()), cmp.Or(message, s.GetError())
+	})
+}
+
+// undo reverts the last step that may still be applied, or ends the run.
+func (e *execution) undo(ctx context.Context) error {
+	state, reason := plan.NotRecovered, e.plan.GetReason()
+	for i, step := range slices.Backward(e.plan.GetSteps()) {
+		applied := step.GetState() == stepApplied || step.GetState() == stepStarted
+		switch {
+		case applied && step.GetUndoable():
+			return e.undoStep(ctx, i)
+		case applied:
+			reason += fmt.Sprintf("; step %d has no undo", i+1)
+		case step.GetState() == stepUndoFailed:
+			reason += fmt.Sprintf("; the undo of step %d failed", i+1)
+		}
+		if step.GetError() != "" {
+			state = plan.Failed
+		}
+	}
+	return e.setState(state, reason)
+}
+
+func (e *execution) undoStep(ctx context.Context, i int) error {
+	if err := e.checkMayChange(ctx); err != nil {
+		return err
+	}
+	result, err := e.Actions[e.plan.GetSteps()[i].GetKind()].Undo(ctx, action.Call{Plan: e.plan, Index: i})
+	switch {
+	case err == nil:
+		return e.setStep(i, "step_undone", stepUndone, result, nil)
+	case !action.IsPermanent(err) && e.mayRetry():
+		return err
+	}
+	return e.setStep(i, "undo_failed", stepUndoFailed, "", err)
+}
