@@ -1,0 +1,144 @@
+package planner
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+	"github.com/triflow/triflow/services/remediation/internal/action"
+	"github.com/triflow/triflow/services/remediation/internal/guard"
+	"github.com/triflow/triflow/services/remediation/internal/plan"
+)
+
+// Preflight returns nil if an approved plan may start now. It ends a plan that is outdated, and
+// stores the results of the guards.
+func (pl *Planner) Preflight(ctx context.Context, p *remediationv1.Remediation) error {
+	p, err := pl.refresh(ctx, p)
+	if err != nil {
+		return err
+	}
+	return checkReady(p, plan.Approved)
+}
+
+// checkReady returns ErrPrecondition unless p has the given state and its guards have passed.
+func checkReady(p *remediationv1.Remediation, state remediationv1.RemediationState) error {
+	if p.GetState() != state {
+		return stateError(p)
+	}
+	if err := guard.Err(p.GetGuards()); err != nil {
+		return fmt.Errorf("%w: %w", ErrPrecondition, err)
+	}
+	return nil
+}
+
+func stateError(p *remediationv1.Remediation) error {
+	if p.GetReason() != "" && plan.IsFinal(p.GetState()) {
+		return fmt.Errorf("%w: plan is %s: %s", ErrPrecondition, plan.Name(p.GetState()), p.GetReason())
+	}
+	return fmt.Errorf("%w: plan is %s", ErrPrecondition, plan.Name(p.GetState()))
+}
+
+func isWaiting(p *remediationv1.Remediation) bool {
+	return p.GetState() == plan.Planned || p.GetState() == plan.Approved
+}
+
+// refresh checks a waiting plan against the current diagnosis, target and guards, and returns the
+// updated plan.
+func (pl *Planner) refresh(ctx context.Context, p *remediationv1.Remediation) (*remediationv1.Remediation, error) {
+	if !pl.deps.Now().Before(p.GetExpireTime().AsTime()) {
+		return pl.end(p, plan.Expired, "the plan did not start within the approval timeout")
+	}
+	incident, err := pl.incident(ctx, p.GetIncidentId())
+	if err != nil {
+		return nil, err
+	}
+	if reason := pl.outdated(p, incident); reason != "" {
+		return pl.end(p, plan.Void, reason)
+	}
+	current, err := pl.checkTargets(ctx, p)
+	if action.IsPermanent(err) {
+		return pl.end(p, plan.Void, err.Error())
+	}
+	if err != nil {
+		return nil, err
+	}
+	pl.evaluateGuards(ctx, current, incident)
+	sameGuards := slices.EqualFunc(p.GetGuards(), current.GetGuards(), func(a, b *remediationv1.GuardResult) bool { return proto.Equal(a, b) })
+	if sameGuards && len(p.GetVerification().GetSignals()) == len(current.GetVerification().GetSignals()) {
+		return p, nil
+	}
+	return pl.storeGuards(current)
+}
+
+// outdated returns why p no longer follows from the incident and the playbooks, or "".
+func (pl *Planner) outdated(p *remediationv1.Remediation, incident *diagnosisv1.Incident) string {
+	if incident.GetState() != diagnosisv1.IncidentState_INCIDENT_STATE_OPEN {
+		return "the incident has ended"
+	}
+	if cause := causeOf(incident); !addresses(p, cause) {
+		return "the diagnosis has changed"
+	}
+	for _, m := range pl.matches(p.GetTenant(), incident) {
+		if m.Name != p.GetPlaybook() || m.Err != nil {
+			continue
+		}
+		// A user's approval remains valid if the plan could now start without it.
+		mode, _ := pl.mode(p, m.Mode, incident)
+		if mode == p.GetMode() || mode == remediationv1.Mode_MODE_AUTOMATIC && p.GetState() == plan.Approved {
+			return ""
+		}
+		return "the verdict or the playbook now requires a different mode"
+	}
+	return "the playbook no longer matches the incident"
+}
+
+// addresses reports whether p was planned for c.
+func addresses(p *remediationv1.Remediation, c *diagnosisv1.Cause) bool {
+	return p.GetServiceId() == c.GetServiceId() && p.GetCauseKind() == c.GetKind() && p.GetFaultType() == c.GetFaultType() &&
+		p.GetVersion() == c.GetVersion() && p.GetNode() == c.GetNode() &&
+		slices.Equal(p.GetInstances(), slices.Sorted(slices.Values(c.GetInstances())))
+}
+
+// checkTargets returns a copy of p with the current blast radius of each step.
+func (pl *Planner) checkTargets(ctx context.Context, p *remediationv1.Remediation) (*remediationv1.Remediation, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	current := proto.CloneOf(p)
+	for i, step := range current.GetSteps() {
+		radius, err := pl.deps.Actions[step.GetKind()].Check(ctx, action.Call{Plan: p, Index: i})
+		if err != nil {
+			return nil, fmt.Errorf("step %d: %w", i+1, err)
+		}
+		step.BlastRadius = radius
+	}
+	return current, nil
+}
+
+// evaluateGuards sets the guard results and the signals of p. If the signals are unavailable, only
+// the time of the latest symptom determines whether the evidence is fresh.
+func (pl *Planner) evaluateGuards(ctx context.Context, p *remediationv1.Remediation, incident *diagnosisv1.Incident) {
+	recovered := false
+	if v := p.GetVerification(); v != nil {
+		ctx, cancel := context.WithTimeout(ctx, optionalTimeout)
+		defer cancel()
+		out, err := pl.deps.Diagnosis.CheckRecovery(ctx, &diagnosisv1.CheckRecoveryRequest{IncidentId: incident.GetId(), StableFor: v.GetStableFor()})
+		if err == nil {
+			v.Signals, recovered = out.GetSignals(), out.GetRecovery() == diagnosisv1.Recovery_RECOVERY_RECOVERED
+		}
+	}
+	in := pl.guardInput(p, incident)
+	in.Recovered = recovered
+	p.Guards = guard.Evaluate(in)
+}
+
+func (pl *Planner) guardInput(p *remediationv1.Remediation, incident *diagnosisv1.Incident) guard.Input {
+	return guard.Input{
+		Limits: pl.cfg.Limits, Now: pl.deps.Now(), Plan: p, History: pl.deps.Store.Plans(p.GetTenant()),
+		LastSymptom: incident.GetLastTime().AsTime(), Stopped: pl.deps.Store.StopSwitch().GetStopped(),
+		AllowsNamespace: pl.deps.AllowsNamespace,
+	}
+}

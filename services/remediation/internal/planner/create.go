@@ -1,0 +1,138 @@
+package planner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/remediation/playbook"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+	"github.com/triflow/triflow/services/remediation/internal/action"
+	"github.com/triflow/triflow/services/remediation/internal/guard"
+	"github.com/triflow/triflow/services/remediation/internal/plan"
+	"github.com/triflow/triflow/services/remediation/internal/traffic"
+)
+
+// draft returns the plan that m describes, before its dry run.
+func (pl *Planner) draft(tenant string, incident *diagnosisv1.Incident, m playbook.Match) *remediationv1.Remediation {
+	c, now := causeOf(incident), pl.deps.Now()
+	p := &remediationv1.Remediation{
+		Id: id.New(now, pl.deps.Rand()), Tenant: tenant, IncidentId: incident.GetId(), Playbook: m.Name, State: plan.Planned,
+		Service: c.GetService(), ServiceId: c.GetServiceId(), CauseKind: c.GetKind(), FaultType: c.GetFaultType(), Confidence: c.GetConfidence(),
+		Version: c.GetVersion(), Instances: slices.Sorted(slices.Values(c.GetInstances())), Node: c.GetNode(),
+		Steps: m.Steps, Verification: m.Verification,
+		CreateTime: timestamppb.New(now), ExpireTime: timestamppb.New(now.Add(pl.cfg.ApprovalTimeout)),
+	}
+	p.Mode, p.Reason = pl.mode(p, m.Mode, incident)
+	return p
+}
+
+// try completes and stores a draft. It returns a skipError if the playbook cannot be used.
+func (pl *Planner) try(ctx context.Context, p *remediationv1.Remediation, incident *diagnosisv1.Incident, m playbook.Match) error {
+	if m.Err != nil {
+		return skipError{m.Err}
+	}
+	refusedBefore := false
+	for _, q := range pl.incidentPlans(p.GetTenant(), p.GetIncidentId()) {
+		switch {
+		case q.GetPlaybook() != p.GetPlaybook() || q.GetServiceId() != p.GetServiceId():
+		case q.GetState() == plan.Refused:
+			refusedBefore = true
+		case q.GetState() != plan.Void && q.GetState() != plan.Expired:
+			return skipError{fmt.Errorf("plan %s is %s", q.GetId(), plan.Name(q.GetState()))}
+		}
+	}
+	err := pl.dryRun(ctx, p, incident)
+	if errors.Is(err, action.ErrRefused) && !refusedBefore {
+		p.State, p.Reason, p.Title = plan.Refused, err.Error(), fmt.Sprintf("Playbook %s for %s", p.GetPlaybook(), p.GetService())
+		if _, err := pl.create(p); err != nil {
+			return err
+		}
+	}
+	if errors.Is(err, action.ErrRefused) || errors.Is(err, action.ErrNotApplicable) {
+		return skipError{err}
+	}
+	if err != nil {
+		return err
+	}
+	if err := pl.guardInput(p, incident).CheckRepeat(); err != nil {
+		return skipError{err}
+	}
+	p.Title = title(p)
+	pl.addTrafficShare(ctx, p)
+	pl.evaluateGuards(ctx, p, incident)
+	if p, err = pl.create(p); err != nil {
+		return err
+	}
+	return pl.approveAutomatic(p)
+}
+
+// dryRun replaces each step of p with the result of its dry run, up to the first error.
+func (pl *Planner) dryRun(ctx context.Context, p *remediationv1.Remediation, incident *diagnosisv1.Incident) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	for i, s := range p.GetSteps() {
+		step, err := pl.deps.Actions[s.GetKind()].DryRun(ctx, action.Request{Incident: incident, Cause: causeOf(incident), Parameters: s.GetParameters()})
+		if err != nil {
+			// Only the action can remove secrets from the parameters.
+			for _, rest := range p.GetSteps()[i:] {
+				rest.Parameters = nil
+			}
+			s.DryRunError = err.Error()
+			return err
+		}
+		step.Kind, step.State = s.GetKind(), remediationv1.StepState_STEP_STATE_PENDING
+		p.Steps[i] = step
+	}
+	return nil
+}
+
+func title(p *remediationv1.Remediation) string {
+	steps := p.GetSteps()
+	if len(steps) == 1 {
+		return steps[0].GetDryRun()
+	}
+	return fmt.Sprintf("%s (first of %d steps)", steps[0].GetDryRun(), len(steps))
+}
+
+// addTrafficShare sets the traffic share of the steps that change the service, if it is known.
+func (pl *Planner) addTrafficShare(ctx context.Context, p *remediationv1.Remediation) {
+	if !guard.IsFix(p) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, optionalTimeout)
+	defer cancel()
+	graph, err := pl.deps.Graph.GetGraph(ctx, &assemblyv1.GetGraphRequest{})
+	if err != nil {
+		return
+	}
+	for _, s := range p.GetSteps() {
+		if s.GetKind() == remediationv1.ActionKind_ACTION_KIND_SAMPLING_BOOST || s.GetKind() == remediationv1.ActionKind_ACTION_KIND_CORDON_NODE {
+			continue
+		}
+		if s.BlastRadius == nil {
+			s.BlastRadius = &remediationv1.BlastRadius{}
+		}
+		s.BlastRadius.TrafficShare = traffic.Share(graph, p.GetServiceId(), s.BlastRadius)
+	}
+}
+
+// checkPending limits the unfinished plans of a tenant. Fixes and other plans are counted separately.
+func (pl *Planner) checkPending(next *remediationv1.Remediation) error {
+	n := 0
+	for _, p := range pl.deps.Store.Plans(next.GetTenant()) {
+		if !plan.IsFinal(p.GetState()) && guard.IsFix(p) == guard.IsFix(next) {
+			n++
+		}
+	}
+	if n >= pl.cfg.MaxPending {
+		return fmt.Errorf("the tenant has reached the limit of %d unfinished plans (remediation.max-pending)", pl.cfg.MaxPending)
+	}
+	return nil
+}

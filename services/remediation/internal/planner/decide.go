@@ -1,0 +1,90 @@
+package planner
+
+import (
+	"context"
+	"fmt"
+
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+	"github.com/triflow/triflow/services/remediation/internal/guard"
+	"github.com/triflow/triflow/services/remediation/internal/plan"
+	"github.com/triflow/triflow/services/remediation/internal/store"
+)
+
+// Approve approves p if it has the given hash and may start now. Otherwise it returns
+// ErrPrecondition, or another error if the diagnosis or the target cannot be read.
+func (pl *Planner) Approve(ctx context.Context, p *remediationv1.Remediation, hash, actor string) (*remediationv1.Remediation, error) {
+	switch {
+	case p.GetState() != plan.Planned:
+		return nil, stateError(p)
+	case p.GetMode() == remediationv1.Mode_MODE_RECOMMEND:
+		return nil, fmt.Errorf("%w: playbook %s only recommends this plan", ErrPrecondition, p.GetPlaybook())
+	case hash != p.GetPlanHash() || hash != plan.Hash(p):
+		return nil, fmt.Errorf("%w: plan_hash does not match; review the plan again", ErrPrecondition)
+	}
+	p, err := pl.refresh(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	return pl.approve(p, actor, p.GetTitle())
+}
+
+func (pl *Planner) approveAutomatic(p *remediationv1.Remediation) (err error) {
+	if p.GetMode() == remediationv1.Mode_MODE_AUTOMATIC && checkReady(p, plan.Planned) == nil {
+		_, err = pl.approve(p, store.SystemActor, "the playbook is automatic and the verdict is confirmed")
+	}
+	return err
+}
+
+func (pl *Planner) approve(p *remediationv1.Remediation, actor, detail string) (*remediationv1.Remediation, error) {
+	return pl.update(p, func(next *remediationv1.Remediation) (store.Event, error) {
+		err := checkReady(next, plan.Planned)
+		next.State, next.DecidedBy, next.Reason = plan.Approved, actor, ""
+		return store.Event{Actor: actor, Detail: detail}, err
+	})
+}
+
+// Reject rejects p. It returns ErrPrecondition if p has started or ended.
+func (pl *Planner) Reject(p *remediationv1.Remediation, actor, reason string) (*remediationv1.Remediation, error) {
+	return pl.update(p, func(next *remediationv1.Remediation) (store.Event, error) {
+		next.State, next.DecidedBy, next.Reason = plan.Rejected, actor, reason
+		return store.Event{Actor: actor, Detail: reason}, nil
+	})
+}
+
+func (pl *Planner) end(p *remediationv1.Remediation, state remediationv1.RemediationState, reason string) (*remediationv1.Remediation, error) {
+	return pl.update(p, func(next *remediationv1.Remediation) (store.Event, error) {
+		next.State, next.Reason = state, reason
+		return store.Event{Detail: reason}, nil
+	})
+}
+
+// storeGuards stores the guard results and signals of p.
+func (pl *Planner) storeGuards(p *remediationv1.Remediation) (*remediationv1.Remediation, error) {
+	return pl.update(p, func(next *remediationv1.Remediation) (store.Event, error) {
+		var event store.Event
+		if err := guard.Err(p.GetGuards()); err != nil && guard.Err(next.GetGuards()) == nil {
+			event = store.Event{Name: "blocked", Detail: err.Error()}
+		}
+		next.Guards, next.Verification = p.GetGuards(), p.GetVerification()
+		return event, nil
+	})
+}
+
+// update changes the stored version of p, unless it has started or ended.
+func (pl *Planner) update(p *remediationv1.Remediation, change func(*remediationv1.Remediation) (store.Event, error)) (*remediationv1.Remediation, error) {
+	return pl.deps.Store.Update(p.GetTenant(), p.GetId(), func(next *remediationv1.Remediation) (store.Event, error) {
+		if !isWaiting(next) {
+			return store.Event{}, stateError(next)
+		}
+		return change(next)
+	})
+}
+
+func (pl *Planner) create(p *remediationv1.Remediation) (*remediationv1.Remediation, error) {
+	pl.createMu.Lock()
+	defer pl.createMu.Unlock()
+	if err := pl.checkPending(p); err != nil {
+		return nil, err
+	}
+	return pl.deps.Store.Create(p)
+}

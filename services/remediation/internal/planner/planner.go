@@ -1,0 +1,123 @@
+// Package planner creates plans for incidents and manages them until they start. See
+// docs/decisions/0070-planning-and-guards.md.
+package planner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/triflow/triflow/pkg/config/settings"
+	"github.com/triflow/triflow/pkg/remediation/playbook"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	"github.com/triflow/triflow/services/remediation/internal/action"
+	"github.com/triflow/triflow/services/remediation/internal/guard"
+	"github.com/triflow/triflow/services/remediation/internal/store"
+)
+
+const (
+	callTimeout = 15 * time.Second
+	// optionalTimeout limits calls whose result a plan does not require.
+	optionalTimeout = 2 * time.Second
+)
+
+// ErrPrecondition reports that the state, hash or guards of a plan do not allow an operation.
+var ErrPrecondition = errors.New("precondition failed")
+
+// Config configures planning and the guards.
+type Config struct {
+	ApprovalTimeout time.Duration `name:"approval-timeout" default:"1h" help:"Time after which a plan that has not started expires (1m to 168h)."`
+	MaxPending      int           `name:"max-pending" default:"20" help:"Maximum unfinished plans per tenant (1 to 200). Plans that only collect evidence are counted separately."`
+	guard.Limits
+}
+
+// Validate returns an error that lists every invalid field.
+func (c Config) Validate() error {
+	return errors.Join(
+		settings.CheckRange("remediation.approval-timeout", c.ApprovalTimeout, time.Minute, 168*time.Hour),
+		settings.CheckRange("remediation.max-pending", c.MaxPending, 1, 200),
+		settings.CheckRange("remediation.cooldown", c.Cooldown, 0, 24*time.Hour),
+		settings.CheckRange("remediation.max-runs-per-hour", c.MaxRunsPerHour, 1, 1000),
+		settings.CheckRange("remediation.min-healthy-share", c.MinHealthyShare, 0, 1),
+		settings.CheckRange("remediation.max-evidence-age", c.MaxEvidenceAge, 30*time.Second, time.Hour),
+	)
+}
+
+// Diagnosis is the part of the diagnosis client that a Planner uses.
+type Diagnosis interface {
+	GetIncident(context.Context, *diagnosisv1.GetIncidentRequest, ...grpc.CallOption) (*diagnosisv1.GetIncidentResponse, error)
+	CheckRecovery(context.Context, *diagnosisv1.CheckRecoveryRequest, ...grpc.CallOption) (*diagnosisv1.CheckRecoveryResponse, error)
+}
+
+// Graph is the part of the assembly client that a Planner uses.
+type Graph interface {
+	GetGraph(context.Context, *assemblyv1.GetGraphRequest, ...grpc.CallOption) (*assemblyv1.GetGraphResponse, error)
+}
+
+// Deps holds the dependencies of a Planner.
+type Deps struct {
+	Now       func() time.Time
+	Rand      func() uint32
+	Store     *store.Store
+	Playbooks func() *playbook.Set
+	// Actions has an entry for every kind of step.
+	Actions         action.Set
+	AllowsNamespace func(tenant, namespace string) bool
+	Diagnosis       Diagnosis
+	Graph           Graph
+}
+
+// Planner is safe for concurrent use. The contexts of its methods carry the tenant.
+type Planner struct {
+	cfg      Config
+	deps     Deps
+	createMu sync.Mutex // makes the check of MaxPending atomic with the creation of a plan
+}
+
+// New returns a Planner.
+func New(cfg Config, deps Deps) *Planner { return &Planner{cfg: cfg, deps: deps} }
+
+// incident returns nil if the incident does not exist.
+func (pl *Planner) incident(ctx context.Context, id string) (*diagnosisv1.Incident, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	out, err := pl.deps.Diagnosis.GetIncident(ctx, &diagnosisv1.GetIncidentRequest{Id: id})
+	if err != nil && status.Code(err) != codes.NotFound {
+		return nil, fmt.Errorf("get incident %s: %w", id, err)
+	}
+	return out.GetIncident(), nil
+}
+
+func (pl *Planner) matches(tenant string, incident *diagnosisv1.Incident) []playbook.Match {
+	return pl.deps.Playbooks().Match(tenant, incident, causeOf(incident))
+}
+
+// causeOf returns the cause that a user stated, else the most probable one, else nil.
+func causeOf(incident *diagnosisv1.Incident) *diagnosisv1.Cause {
+	f := incident.GetFeedback()
+	for _, c := range incident.GetCauses() {
+		if f == nil {
+			return c
+		}
+		if c.GetServiceId() == f.GetServiceId() && c.GetFaultType() == f.GetFaultType() {
+			c = proto.CloneOf(c)
+			c.Confidence, c.Tied = 1, false
+			return c
+		}
+	}
+	if f == nil {
+		return nil
+	}
+	return &diagnosisv1.Cause{
+		Service: f.GetService(), ServiceId: f.GetServiceId(), Kind: f.GetKind(), Mechanism: f.GetKind(), FaultType: f.GetFaultType(),
+		Confidence: 1, Explanation: "A user identified " + f.GetService() + " as the cause.",
+	}
+}

@@ -1,0 +1,153 @@
+package planner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/triflow/triflow/pkg/tenant"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+	"github.com/triflow/triflow/services/remediation/internal/guard"
+	"github.com/triflow/triflow/services/remediation/internal/plan"
+)
+
+// After immediateReplans void plans for one incident and playbook, the next plan is delayed
+// exponentially, up to 64 times replanDelay.
+const (
+	immediateReplans = 2
+	replanDelay      = 5 * time.Second
+)
+
+// skipError explains why a playbook gives no plan and the next one is tried.
+type skipError struct{ error }
+
+// Reconcile checks the waiting plans of an incident and creates a plan if no fix is unfinished. If
+// that is not possible, it returns the reason. Calls for one incident must not overlap.
+func (pl *Planner) Reconcile(ctx context.Context, incidentID string) (reason string, err error) {
+	name := tenant.FromContext(ctx)
+	var errs []error
+	for _, p := range pl.incidentPlans(name, incidentID) {
+		if isWaiting(p) {
+			p, err := pl.refresh(ctx, p)
+			if err == nil {
+				err = pl.approveAutomatic(p)
+			}
+			if !errors.Is(err, ErrPrecondition) { // the plan was decided concurrently
+				errs = append(errs, err)
+			}
+		}
+	}
+	plans := pl.incidentPlans(name, incidentID)
+	if !slices.ContainsFunc(plans, func(p *remediationv1.Remediation) bool { return guard.IsFix(p) && !plan.IsFinal(p.GetState()) }) {
+		reason, err = pl.propose(ctx, incidentID, plans)
+	}
+	return reason, errors.Join(append(errs, err)...)
+}
+
+// incidentPlans returns the plans of an incident, latest first.
+func (pl *Planner) incidentPlans(tenant, incidentID string) (plans []*remediationv1.Remediation) {
+	for _, p := range pl.deps.Store.Plans(tenant) {
+		if p.GetIncidentId() == incidentID {
+			plans = append(plans, p)
+		}
+	}
+	return plans
+}
+
+// propose tries the matching playbooks in order until one gives a fix.
+func (pl *Planner) propose(ctx context.Context, incidentID string, plans []*remediationv1.Remediation) (string, error) {
+	incident, err := pl.incident(ctx, incidentID)
+	if err != nil {
+		return "", err
+	}
+	if reason := pl.ineligible(incident, plans); reason != "" {
+		return reason, nil
+	}
+	var reasons []string
+	for _, m := range pl.matches(tenant.FromContext(ctx), incident) {
+		p := pl.draft(tenant.FromContext(ctx), incident, m)
+		if t := replanTime(p, plans); pl.deps.Now().Before(t) {
+			reasons = append(reasons, fmt.Sprintf("%s: earlier plans became void, so the next is delayed until %s", p.GetPlaybook(), t.Format(time.RFC3339)))
+			if guard.IsFix(p) {
+				break
+			}
+			continue
+		}
+		switch err := pl.try(ctx, p, incident, m); {
+		case err == nil && guard.IsFix(p):
+			return "", nil
+		case err == nil:
+		case errors.As(err, &skipError{}) || !guard.IsFix(p):
+			reasons = append(reasons, fmt.Sprintf("%s: %v", p.GetPlaybook(), err))
+		default:
+			return "", fmt.Errorf("playbook %s: %w", p.GetPlaybook(), err)
+		}
+	}
+	if reasons == nil {
+		return "no playbook with a fix matches the diagnosis", nil
+	}
+	return strings.Join(reasons, "; "), nil
+}
+
+// ineligible returns why an incident gets no new plan from any playbook, or "".
+func (pl *Planner) ineligible(incident *diagnosisv1.Incident, plans []*remediationv1.Remediation) string {
+	switch {
+	case incident.GetState() != diagnosisv1.IncidentState_INCIDENT_STATE_OPEN:
+		return "the incident has ended"
+	case !incident.GetLive():
+		return "the incident is from replayed telemetry"
+	case causeOf(incident) == nil:
+		return "the incident has no diagnosed cause"
+	}
+	last := incident.GetLastTime().AsTime()
+	for _, p := range plans {
+		applied := p.GetState() == plan.Recovered || p.GetState() == plan.Inconclusive
+		if applied && !last.After(p.GetUpdateTime().AsTime()) {
+			return fmt.Sprintf("there have been no symptoms since plan %s ended", p.GetId())
+		}
+	}
+	if err := (guard.Input{Limits: pl.cfg.Limits, Now: pl.deps.Now(), LastSymptom: last}).CheckEvidence(); err != nil {
+		return err.Error()
+	}
+	return ""
+}
+
+// replanTime returns the earliest time at which next may replace the void plans of its playbook.
+func replanTime(next *remediationv1.Remediation, plans []*remediationv1.Remediation) time.Time {
+	void := slices.DeleteFunc(slices.Clone(plans), func(p *remediationv1.Remediation) bool {
+		return p.GetPlaybook() != next.GetPlaybook() || p.GetState() != plan.Void
+	})
+	if len(void) <= immediateReplans {
+		return time.Time{}
+	}
+	return void[0].GetUpdateTime().AsTime().Add(replanDelay << min(len(void)-immediateReplans-1, 6))
+}
+
+// mode returns the mode of p, and the reason if it differs from the configured one.
+func (pl *Planner) mode(p *remediationv1.Remediation, configured remediationv1.Mode, incident *diagnosisv1.Incident) (remediationv1.Mode, string) {
+	attempted := func(q *remediationv1.Remediation) bool {
+		return q.GetId() != p.GetId() && guard.IsFix(q) && (q.GetStartTime() != nil || q.GetState() == plan.Rejected)
+	}
+	var reason string
+	switch causes := incident.GetCauses(); {
+	case configured != remediationv1.Mode_MODE_AUTOMATIC:
+		return configured, ""
+	case len(causes) == 0 || !addresses(p, causes[0]):
+		reason = "a user corrected the cause"
+	case causes[0].GetTied():
+		reason = "the cause is tied with another"
+	case incident.GetVerdict() != diagnosisv1.Verdict_VERDICT_CONFIRMED:
+		reason = "the verdict is not confirmed"
+	case pl.outcomes(p.GetTenant(), p.GetPlaybook()).GetDemoted():
+		reason = "the playbook's last run was unsuccessful"
+	case guard.IsFix(p) && slices.ContainsFunc(pl.incidentPlans(p.GetTenant(), p.GetIncidentId()), attempted):
+		reason = "another fix for this incident has run or was rejected"
+	default:
+		return configured, ""
+	}
+	return remediationv1.Mode_MODE_APPROVAL, "approval is required because " + reason
+}

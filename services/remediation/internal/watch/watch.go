@@ -1,0 +1,130 @@
+// Package watch polls the diagnosis service and passes its incidents to the notifier and the planner.
+package watch
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"go.opentelemetry.io/otel/metric"
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
+
+	"github.com/triflow/triflow/pkg/ctxtime"
+	"github.com/triflow/triflow/pkg/tenant"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+)
+
+const (
+	pollTimeout = 10 * time.Second
+	// parallelTenants limits the tenants that are polled at a time.
+	parallelTenants = 8
+	// maxOpen and maxResolved limit the incidents per tenant and poll. The latest ones are used.
+	maxOpen     = 1000
+	maxResolved = 20
+	maxPageSize = 200
+)
+
+// Diagnosis is the part of the diagnosis client that a Watcher uses.
+type Diagnosis interface {
+	ListTenants(context.Context, *diagnosisv1.ListTenantsRequest, ...grpc.CallOption) (*diagnosisv1.ListTenantsResponse, error)
+	ListIncidents(context.Context, *diagnosisv1.ListIncidentsRequest, ...grpc.CallOption) (*diagnosisv1.ListIncidentsResponse, error)
+}
+
+// Deps holds the dependencies of a Watcher. The contexts passed to its functions carry the tenant.
+type Deps struct {
+	Log         *slog.Logger
+	Now         func() time.Time
+	FailedPolls metric.Int64Counter
+	Diagnosis   Diagnosis
+	// Tenants returns the tenants to poll even if they have no open incident.
+	Tenants func() []string
+	// Plans returns the plans of a tenant, latest first.
+	Plans func(tenant string) []*remediationv1.Remediation
+	// Notify receives the open and recently resolved incidents of a tenant.
+	Notify func(context.Context, []*diagnosisv1.Incident, []*remediationv1.Remediation) error
+	// Reconcile updates the plans of an incident and explains why it has none. Calls for one incident
+	// do not overlap.
+	Reconcile func(ctx context.Context, incidentID string) (string, error)
+}
+
+// Watcher polls incidents. It plans in the background, so a slow dry run delays neither
+// notifications nor other incidents. It is safe for concurrent use.
+type Watcher struct {
+	deps    Deps
+	workers sync.WaitGroup
+
+	mu    sync.Mutex                  // guards tasks and their fields
+	tasks map[string]map[string]*task // by tenant and incident ID
+}
+
+// New returns a Watcher.
+func New(deps Deps) *Watcher { return &Watcher{deps: deps, tasks: map[string]map[string]*task{}} }
+
+// Run polls at the given interval until ctx is done.
+func (w *Watcher) Run(ctx context.Context, interval time.Duration) {
+	defer w.workers.Wait()
+	failing := false
+	for range ctxtime.Ticks(ctx, interval) {
+		err := w.poll(ctx)
+		if err != nil && ctx.Err() == nil {
+			w.deps.FailedPolls.Add(ctx, 1)
+			if !failing {
+				w.deps.Log.Warn("failed to poll incidents", "error", err)
+			}
+		}
+		failing = err != nil
+	}
+}
+
+func (w *Watcher) poll(ctx context.Context) error {
+	listCtx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	out, err := w.deps.Diagnosis.ListTenants(listCtx, &diagnosisv1.ListTenantsRequest{})
+	tenants := slices.Concat(out.GetTenants(), w.deps.Tenants(), w.tenantsWithTasks())
+	slices.Sort(tenants)
+	var g errgroup.Group
+	g.SetLimit(parallelTenants)
+	for _, name := range slices.Compact(tenants) {
+		g.Go(func() error { return w.pollTenant(tenant.NewContext(ctx, name)) })
+	}
+	return errors.Join(err, g.Wait())
+}
+
+func (w *Watcher) pollTenant(ctx context.Context) error {
+	pollCtx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	open, err := w.list(pollCtx, diagnosisv1.IncidentState_INCIDENT_STATE_OPEN, maxOpen)
+	w.schedule(ctx, open) // plans expire even if diagnosis is unavailable
+	if err != nil {
+		return err
+	}
+	resolved, err := w.list(pollCtx, diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED, maxResolved)
+	if err != nil {
+		return err
+	}
+	for _, r := range resolved { // an incident may have been resolved between the calls
+		open = slices.DeleteFunc(open, func(i *diagnosisv1.Incident) bool { return i.GetId() == r.GetId() })
+	}
+	return w.deps.Notify(pollCtx, append(open, resolved...), w.deps.Plans(tenant.FromContext(ctx)))
+}
+
+func (w *Watcher) list(ctx context.Context, state diagnosisv1.IncidentState, limit int) ([]*diagnosisv1.Incident, error) {
+	var incidents []*diagnosisv1.Incident
+	in := &diagnosisv1.ListIncidentsRequest{State: state, PageSize: int32(min(limit, maxPageSize))}
+	for {
+		page, err := w.deps.Diagnosis.ListIncidents(ctx, in)
+		if err != nil {
+			return nil, fmt.Errorf("list incidents of tenant %s: %w", tenant.FromContext(ctx), err)
+		}
+		incidents = append(incidents, page.GetIncidents()...)
+		if in.PageToken = page.GetNextPageToken(); in.PageToken == "" || len(incidents) >= limit {
+			return incidents, nil
+		}
+	}
+}
