@@ -13,6 +13,7 @@ import (
 	"github.com/triflow/triflow/pkg/tenant"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
@@ -44,6 +45,7 @@ func isClusterWide(method, callerTenant string, request any) bool {
 	case gatewayv1.ConfigService_GetConfig_FullMethodName,
 		ingestionv1.IngestionService_ListDestinations_FullMethodName,
 		ingestionv1.IngestionService_ListRuntimeConfigs_FullMethodName,
+		remediationv1.RemediationService_UpdateStopSwitch_FullMethodName,
 		samplingv1.LeaseService_ListLeases_FullMethodName,
 		samplingv1.SamplingService_GetCluster_FullMethodName,
 		samplingv1.SamplingService_UpdateVoters_FullMethodName:

@@ -9,6 +9,7 @@ import (
 	"github.com/triflow/triflow/gateway"
 	"github.com/triflow/triflow/gateway/web"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/remediation/playbook"
 	"github.com/triflow/triflow/pkg/security/auth"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
@@ -143,8 +144,21 @@ func (p *process) diagnosis(cfg diagnosis.Config) (*diagnosis.Service, error) {
 	return s, nil
 }
 
-func (p *process) remediation(cfg remediation.Config) (*remediation.Service, error) {
-	return &remediation.Service{}, cfg.Validate()
+func (p *process) remediation(cfg remediation.Config, playbooks ...playbook.File) (*remediation.Service, error) {
+	dir, err := p.dir("remediation")
+	if err != nil {
+		return nil, err
+	}
+	s, err := remediation.New(cfg, remediation.Deps{
+		Log: p.logger("remediation"), Meter: p.meter("remediation"), Now: now, Dir: dir, Rand: random,
+		Diagnosis: p.conn("diagnosis"), Assembly: p.conn("assembly"), Sampling: p.conn("sampling"),
+		Playbooks: playbooks, GatewayURL: func() string { return p.gatewayURL }, OnChange: p.publishChange,
+	})
+	if err != nil {
+		return nil, err
+	}
+	p.add(stageWorkers, "remediation", s.Run, nil)
+	return s, nil
 }
 
 // consumers holds the downstream service for each signal.

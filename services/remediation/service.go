@@ -1,15 +1,164 @@
-// Package remediation implements the remediation service.
 package remediation
 
 import (
-	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+	"context"
+	"errors"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/grpc"
+
+	"github.com/triflow/triflow/pkg/remediation/playbook"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/remediation/internal/action"
+	"github.com/triflow/triflow/services/remediation/internal/action/boost"
+	"github.com/triflow/triflow/services/remediation/internal/action/kube"
+	"github.com/triflow/triflow/services/remediation/internal/action/webhook"
+	"github.com/triflow/triflow/services/remediation/internal/api"
+	"github.com/triflow/triflow/services/remediation/internal/notify"
+	"github.com/triflow/triflow/services/remediation/internal/planner"
+	"github.com/triflow/triflow/services/remediation/internal/playbooks"
+	"github.com/triflow/triflow/services/remediation/internal/run"
+	"github.com/triflow/triflow/services/remediation/internal/store"
+	"github.com/triflow/triflow/services/remediation/internal/watch"
 )
 
-// Service is the remediation service.
-type Service struct{}
+// Deps holds the service's dependencies.
+type Deps struct {
+	Log   *slog.Logger
+	Meter metric.Meter
+	Now   func() time.Time
+	// Dir is the service's data directory. It must exist.
+	Dir string
+	// Rand returns random bits for IDs. It must be safe for concurrent use.
+	Rand func() uint32
+	// Connections to the peer services.
+	Diagnosis, Assembly, Sampling grpc.ClientConnInterface
+	// Playbooks are matched after the user's playbooks and before the built-in ones.
+	Playbooks []playbook.File
+	// GatewayURL, if set, returns the default base URL of links in notifications.
+	GatewayURL func() string
+	// OnChange, if set, is called with (tenant, "remediation", id) when a plan changes. It must not block.
+	OnChange func(tenant, kind, id string)
+}
 
-// Register adds the API to r.
+// Service is the remediation service. It is safe for concurrent use.
+type Service struct {
+	cfg       Config
+	deps      Deps
+	metrics   metrics
+	playbooks *playbooks.Source
+	actions   action.Set
+	webhook   *webhook.Action
+	store     *store.Store
+	notifier  *notify.Notifier
+	planner   *planner.Planner
+	watcher   *watch.Watcher
+	runner    *run.Runner
+}
+
+// New loads the playbooks and opens the stores in deps.Dir. Call Run to start processing.
+func New(cfg Config, deps Deps) (s *Service, err error) {
+	if err := cfg.Validate(); err != nil {
+		return nil, err
+	}
+	s = &Service{cfg: cfg, deps: deps}
+	if s.metrics, err = newMetrics(deps.Meter); err != nil {
+		return nil, err
+	}
+	if s.playbooks, err = playbooks.Open(cfg.Playbooks, deps.Playbooks, deps.Log); err != nil {
+		return nil, err
+	}
+	if err := s.createActions(); err != nil {
+		return nil, err
+	}
+	if s.store, err = store.Open(deps.Dir, deps.Now, s.handleChange); err != nil {
+		return nil, err
+	}
+	diagnosis := diagnosisv1.NewDiagnosisServiceClient(deps.Diagnosis)
+	s.notifier, err = notify.New(cfg.Notify, notify.Deps{
+		Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Dir: filepath.Join(deps.Dir, "notifications"),
+		Diagnosis: diagnosis, GatewayURL: deps.GatewayURL,
+	})
+	if err != nil {
+		return nil, errors.Join(err, s.store.Close())
+	}
+	s.planner = planner.New(cfg.Planner, planner.Deps{
+		Now: deps.Now, Rand: deps.Rand, Store: s.store, Playbooks: s.playbooks.Set, Actions: s.actions,
+		AllowsNamespace: cfg.Kube.AllowsNamespace, Diagnosis: diagnosis, Graph: assemblyv1.NewAssemblyServiceClient(deps.Assembly),
+	})
+	s.watcher = watch.New(watch.Deps{
+		Log: deps.Log, Now: deps.Now, FailedPolls: s.metrics.failedPolls, Diagnosis: diagnosis,
+		Tenants: s.activeTenants, Plans: s.store.Plans, Notify: s.notifier.Observe, Reconcile: s.planner.Reconcile,
+	})
+	s.runner = run.New(run.Deps{
+		Log: deps.Log, Now: deps.Now, Store: s.store, Actions: s.actions, Preflight: s.planner.Preflight,
+		Diagnosis: diagnosis, Leases: samplingv1.NewLeaseServiceClient(deps.Sampling), StepTimeout: cfg.StepTimeout,
+	})
+	return s, nil
+}
+
+func (s *Service) createActions() (err error) {
+	if s.actions, err = kube.New(s.cfg.Kube, assemblyv1.NewAssemblyServiceClient(s.deps.Assembly)); err != nil {
+		return err
+	}
+	if s.webhook, err = webhook.New(s.cfg.Webhook, s.deps.Now); err != nil {
+		return err
+	}
+	s.actions[remediationv1.ActionKind_ACTION_KIND_WEBHOOK] = s.webhook
+	s.actions[remediationv1.ActionKind_ACTION_KIND_SAMPLING_BOOST] = boost.New(
+		samplingv1.NewSamplingServiceClient(s.deps.Sampling), samplingv1.NewDocumentServiceClient(s.deps.Sampling), s.deps.Now)
+	return nil
+}
+
+// Register registers RemediationService and NotificationService with r.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
-	remediationv1.RegisterRemediationServiceServer(r, remediationv1.UnimplementedRemediationServiceServer{})
+	remediationv1.RegisterRemediationServiceServer(r, &api.Server{
+		Store: s.store, Planner: s.planner, NoPlanReason: s.watcher.NoPlanReason, PlaybookErr: s.playbooks.Err,
+	})
+	remediationv1.RegisterNotificationServiceServer(r, s.notifier)
+}
+
+// Run processes incidents and plans until ctx is canceled, and then closes the stores. Interrupted
+// runs and deliveries resume after a restart.
+func (s *Service) Run(ctx context.Context) error {
+	var wg sync.WaitGroup
+	wg.Go(func() { s.playbooks.Run(ctx) })
+	wg.Go(func() { s.notifier.Run(ctx) })
+	wg.Go(func() { s.runner.Run(ctx) })
+	s.watcher.Run(ctx, s.cfg.PollInterval)
+	wg.Wait()
+	s.webhook.Close()
+	return errors.Join(s.notifier.Close(), s.store.Close())
+}
+
+// activeTenants returns the tenants with alerts or unfinished plans, possibly with duplicates.
+func (s *Service) activeTenants() []string {
+	tenants := slices.Clone(s.notifier.Tenants())
+	for _, p := range s.store.Unfinished() {
+		tenants = append(tenants, p.GetTenant())
+	}
+	return tenants
+}
+
+// handleChange is called after each write to the store. Either argument may be nil.
+func (s *Service) handleChange(p *remediationv1.Remediation, e *remediationv1.AuditEntry) {
+	if p != nil && s.deps.OnChange != nil {
+		s.deps.OnChange(p.GetTenant(), "remediation", p.GetId())
+	}
+	if e == nil {
+		return
+	}
+	s.runner.Wake()
+	s.metrics.events.Add(context.Background(), 1, metric.WithAttributes(attribute.String("tenant", e.GetTenant()), attribute.String("event", e.GetEvent())))
+	s.deps.Log.Info("remediation event", "event", e.GetEvent(), "tenant", e.GetTenant(), "incident", p.GetIncidentId(),
+		"plan", p.GetId(), "playbook", p.GetPlaybook(), "actor", e.GetActor(), "detail", e.GetDetail())
 }

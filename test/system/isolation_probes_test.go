@@ -117,8 +117,12 @@ var methodProbes = map[string]probe{
 
 	"RemediationService/ApproveRemediation": {kind: probeWrite, request: `{"id":"$PLAN","plan_hash":"$PLAN_HASH","approver":"ann"}`},
 	"RemediationService/GetRemediation":     {request: `{"id":"$PLAN"}`},
+	"RemediationService/GetStopSwitch":      {kind: probeStatic},
+	"RemediationService/ListAuditEntries":   {},
+	"RemediationService/ListPlaybooks":      {want: `"playbooks"`},
 	"RemediationService/ListRemediations":   {},
 	"RemediationService/RejectRemediation":  {kind: probeWrite, request: `{"id":"$PLAN","approver":"ann","reason":"no"}`},
+	"RemediationService/UpdateStopSwitch":   {kind: probeCluster},
 
 	"SamplingService/GetCluster":      {kind: probeCluster},
 	"SamplingService/GetDecision":     {request: byTrace},

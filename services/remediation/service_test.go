@@ -1,0 +1,181 @@
+package remediation
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+	"github.com/triflow/triflow/services/remediation/internal/action"
+)
+
+func TestApprovedPlanRunsOnce(t *testing.T) {
+	withService(t, "approval", func(t *testing.T, f *fixture) {
+		p := f.expect(time.Second, "first planned")
+		require.InDelta(t, 0.25, p.Steps[0].GetBlastRadius().GetTrafficShare(), 1e-9)
+		require.Len(t, p.GetVerification().GetSignals(), 1)
+		require.Empty(t, p.Steps[0].GetSnapshot())
+		require.ErrorContains(t, f.approve(&remediationv1.Remediation{Id: p.GetId(), PlanHash: "other"}), "plan_hash")
+		require.Equal(t, p.GetUpdateTime().AsTime(), f.expect(time.Minute, "first planned").GetUpdateTime().AsTime())
+		require.Empty(t, f.applied)
+
+		require.NoError(t, f.approve(p))
+		require.Equal(t, codes.FailedPrecondition, status.Code(f.approve(p)))
+		require.Equal(t, "ann (unverified)", f.expect(time.Minute, "first recovered").GetDecidedBy())
+		require.Equal(t, []remediationv1.ActionKind{restart}, f.applied)
+
+		f.openIncident("b", "cart")
+		require.ErrorContains(t, f.approve(f.expect(time.Second, "first planned")), "cooldown")
+		require.NoError(t, f.approve(f.expect(2*time.Minute, "first planned")))
+	})
+}
+
+func TestChangeBeforeApproval(t *testing.T) {
+	replaced := []string{"first void", "first planned"}
+	for message, tc := range map[string]struct {
+		change func(*world)
+		want   []string
+	}{
+		"target has changed":    {func(w *world) { w.generation++ }, replaced},
+		"diagnosis has changed": {func(w *world) { w.incident.Causes[0].Version = "3" }, replaced},
+		"incident has ended":    {func(w *world) { w.incident.State = diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED }, replaced[:1]},
+		"older than":            {func(w *world) { w.symptomAge = time.Hour }, replaced[1:]},
+		"already recovered":     {func(w *world) { w.recovered = true }, replaced[1:]},
+	} {
+		withService(t, "approval", func(t *testing.T, f *fixture) {
+			p := f.expect(time.Second, "first planned")
+			f.do(func() { tc.change(f.world) })
+			require.ErrorContains(t, f.approve(p), message)
+			f.expect(time.Second, tc.want...)
+			require.Empty(t, f.applied)
+		})
+	}
+}
+
+func TestChangeWhileWaitingForLease(t *testing.T) {
+	withService(t, "automatic", func(t *testing.T, f *fixture) {
+		f.do(func() { f.leaseErr = status.Error(codes.Unavailable, "no leader") })
+		f.expect(time.Second, "first approved")
+		f.do(func() { f.leaseErr, f.incident.Verdict = nil, diagnosisv1.Verdict_VERDICT_LIKELY })
+		f.expect(time.Minute, "first void", "first planned")
+		require.Empty(t, f.applied)
+	})
+}
+
+func TestUnstableTargetCausesFewPlans(t *testing.T) {
+	withService(t, "approval", func(t *testing.T, f *fixture) {
+		for range 150 {
+			f.do(func() { f.generation++ })
+			advance(time.Second)
+		}
+		require.InDelta(t, 7, len(f.list().GetRemediations()), 1)
+	})
+}
+
+func TestExpiryAndRejection(t *testing.T) {
+	withService(t, "approval", func(t *testing.T, f *fixture) {
+		expired := f.expect(time.Second, "first planned")
+		p := f.expect(200*time.Second, "first expired", "first planned")
+		require.ErrorContains(t, f.approve(expired), "approval timeout")
+		_, err := f.api.RejectRemediation(f.ctx, &remediationv1.RejectRemediationRequest{Id: p.GetId()})
+		require.NoError(t, err)
+		f.expect(time.Second, "first expired", "first rejected", "second planned")
+	})
+}
+
+func TestDryRunErrors(t *testing.T) {
+	withService(t, "approval", func(t *testing.T, f *fixture) {
+		f.do(func() { f.dryRunErrors = map[remediationv1.ActionKind]error{restart: errors.New("connection reset")} })
+		f.expect(time.Second)
+		require.Contains(t, f.list().GetNoPlanReason(), "connection reset")
+		f.do(func() {
+			f.dryRunErrors = map[remediationv1.ActionKind]error{restart: action.ErrRefused, rollback: action.ErrNotApplicable}
+		})
+		f.expect(time.Minute, "first refused")
+		require.Contains(t, f.list().GetNoPlanReason(), "first: refused; second: not applicable")
+		f.do(func() { f.dryRunErrors = nil })
+		f.expect(10*time.Second, "first refused", "first planned")
+	})
+}
+
+func TestEvidenceDoesNotBlockFix(t *testing.T) {
+	withService(t, "approval", func(t *testing.T, f *fixture) {
+		f.do(func() { f.incident.Causes[0].FaultType = "slow_code" })
+		require.NoError(t, f.approve(f.expect(time.Second, "first planned", "evidence planned")))
+		require.NoError(t, f.approve(f.expect(10*time.Second, "evidence completed", "first planned")))
+		f.expect(time.Minute, "evidence completed", "first recovered")
+	})
+}
+
+func TestRecommendationCannotBeApproved(t *testing.T) {
+	withService(t, "recommend", func(t *testing.T, f *fixture) {
+		require.ErrorContains(t, f.approve(f.expect(time.Second, "first planned")), "only recommends")
+	})
+}
+
+func TestReplayedIncidentGetsNoPlan(t *testing.T) {
+	withService(t, "automatic", func(t *testing.T, f *fixture) {
+		f.do(func() { f.incident.Live = false })
+		f.expect(time.Minute)
+		require.Contains(t, f.list().GetNoPlanReason(), "replayed")
+	})
+}
+
+func TestAutomaticRequiresConfirmedCause(t *testing.T) {
+	for reason, change := range map[string]func(*diagnosisv1.Incident){
+		"not confirmed": func(i *diagnosisv1.Incident) { i.Verdict = diagnosisv1.Verdict_VERDICT_LIKELY },
+		"tied":          func(i *diagnosisv1.Incident) { i.Causes[0].Tied = true },
+		"corrected": func(i *diagnosisv1.Incident) {
+			i.Feedback = &diagnosisv1.Feedback{ServiceId: "web", FaultType: "bad_deploy"}
+		},
+	} {
+		withService(t, "automatic", func(t *testing.T, f *fixture) {
+			f.do(func() { change(f.incident) })
+			require.Contains(t, f.expect(time.Minute, "first planned").GetReason(), reason)
+			f.openIncident("a", "cart")
+			f.expect(time.Minute, "first void", "first recovered")
+		})
+	}
+}
+
+func TestUnsuccessfulPlaybookFallsBackToApproval(t *testing.T) {
+	withService(t, "automatic", func(t *testing.T, f *fixture) {
+		f.do(func() { f.cure = rollback })
+		require.NoError(t, f.approve(f.expect(time.Minute, "first not_recovered", "second planned")))
+		f.expect(time.Minute, "first not_recovered", "second recovered")
+		require.Equal(t, []remediationv1.ActionKind{restart}, f.undone)
+
+		f.stop()
+		f.cure = restart
+		f.start()
+		f.openIncident("b", "cart")
+		f.expect(time.Second, "second planned") // the restart is not repeated, and the cooldown applies
+		f.openIncident("c", "web")
+		p := f.expect(time.Minute, "first planned")
+		require.Contains(t, p.GetReason(), "unsuccessful")
+		require.NoError(t, f.approve(p))
+		f.expect(time.Minute, "first recovered")
+		out, err := f.api.ListPlaybooks(f.ctx, nil)
+		require.NoError(t, err)
+		require.InDelta(t, 0.5, out.Playbooks[1].GetSuccessRate(), 1e-9)
+		f.openIncident("d", "ads")
+		f.expect(time.Minute, "first recovered")
+	})
+}
+
+func TestStopSwitch(t *testing.T) {
+	withService(t, "automatic", func(t *testing.T, f *fixture) {
+		f.setStopped(true)
+		f.stop()
+		f.start()
+		require.ErrorContains(t, f.approve(f.expect(time.Minute, "first planned")), "stop_switch")
+		require.NotContains(t, f.list().String(), "migration")
+		f.setStopped(false)
+		f.expect(time.Minute, "first recovered")
+	})
+}
