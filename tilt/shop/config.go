@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net"
 	"time"
+
+	"github.com/triflow/triflow/pkg/config/settings"
 )
 
 // Load limits in requests per second. Above maxRate, the load generator and the services compete
@@ -16,13 +18,14 @@ const (
 
 // Config configures the demo shop.
 type Config struct {
-	Endpoint       string        `name:"endpoint" default:"127.0.0.1:4317" placeholder:"HOST:PORT" help:"OTLP/gRPC endpoint to send telemetry to, without TLS."`
-	ControlAddress string        `name:"control-address" default:"127.0.0.1:7070" placeholder:"HOST:PORT" help:"Listen address of the fault injection HTTP API. Port 0 selects a free port."`
-	Rate           float64       `name:"rate" default:"20" help:"User requests per second, 0.1 to 2000."`
-	Fault          string        `name:"fault" default:"" help:"Fault to inject: slow-leaf, failing-service, saturation, lost-context or retry-storm. Empty disables injection."`
-	FaultTarget    string        `name:"fault-target" default:"" help:"Service to inject the fault into. The default depends on the fault."`
-	FaultAfter     time.Duration `name:"fault-after" default:"60s" help:"Delay before injecting the fault, 0s to 24h."`
-	Seed           uint64        `name:"seed" default:"1" help:"Random seed for latencies and generated requests."`
+	Endpoint       string          `name:"endpoint" default:"127.0.0.1:4317" placeholder:"HOST:PORT" help:"OTLP/gRPC endpoint to send telemetry to, without TLS."`
+	ControlAddress string          `name:"control-address" default:"127.0.0.1:7070" placeholder:"HOST:PORT" help:"Listen address of the control API for faults and operations. Port 0 selects a free port."`
+	Rate           float64         `name:"rate" default:"20" help:"User requests per second, 0.1 to 2000."`
+	Fault          string          `name:"fault" default:"" help:"Fault to inject: bad-deploy, slow-leaf, failing-service, saturation, lost-context or retry-storm. Empty disables injection."`
+	FaultTarget    string          `name:"fault-target" default:"" help:"Service to inject the fault into. The default depends on the fault."`
+	FaultAfter     time.Duration   `name:"fault-after" default:"60s" help:"Delay before injecting the fault, 0s to 24h."`
+	WebhookSecret  settings.Secret `name:"webhook-secret" help:"Secret that verifies remediation webhooks. Without it, they are rejected."`
+	Seed           uint64          `name:"seed" default:"1" help:"Random seed for latencies and generated requests."`
 }
 
 // Validate returns all configuration errors, joined.

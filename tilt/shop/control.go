@@ -1,13 +1,22 @@
 package shop
 
 import (
-	"encoding/json"
+	_ "embed"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/triflow/triflow/tilt/shop/internal/operation"
 )
+
+//go:embed playbooks.yaml
+var playbooks string
+
+// Playbooks returns remediation playbooks, in YAML, that call the control API.
+func (s *Shop) Playbooks() []byte {
+	return []byte(strings.ReplaceAll(playbooks, "http://127.0.0.1:7070", s.ControlURL()))
+}
 
 // faultView is the JSON representation of a fault.
 type faultView struct {
@@ -18,25 +27,25 @@ type faultView struct {
 	Description string     `json:"description"`
 }
 
-// control serves the fault injection HTTP API.
-type control struct {
-	faults *faultSet
-	log    *slog.Logger
-}
-
-func (c *control) handler() http.Handler {
+// controlHandler serves the control API.
+func (s *Shop) controlHandler() http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /{$}", c.help)
+	mux.HandleFunc("GET /{$}", serveHelp)
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
-	mux.HandleFunc("GET /faults", c.list)
-	mux.HandleFunc("PUT /faults/{kind}", c.enable)
-	mux.HandleFunc("DELETE /faults/{kind}", c.disable)
+	mux.HandleFunc("GET /faults", s.listFaults)
+	mux.HandleFunc("PUT /faults/{kind}", s.putFault)
+	mux.HandleFunc("DELETE /faults/{kind}", s.deleteFault)
+	s.services.Register(mux, s.webhookKey)
 	return mux
 }
 
-func (c *control) help(w http.ResponseWriter, r *http.Request) {
+func serveHelp(w http.ResponseWriter, r *http.Request) {
 	var b strings.Builder
-	fmt.Fprintf(&b, "Demo shop fault injection API:\n\n"+
+	fmt.Fprintf(&b, "Demo shop control API:\n\n"+
+		"  curl http://%[1]s/services\n"+
+		"  curl -X POST http://%[1]s/services/checkout/rollback\n"+
+		"  curl -X POST http://%[1]s/services/payment/restart\n"+
+		"  curl -X POST http://%[1]s/services/pricing/scale?replicas=4\n\n"+
 		"  curl http://%[1]s/faults\n"+
 		"  curl -X PUT http://%[1]s/faults/slow-leaf?target=stock-db\n"+
 		"  curl -X DELETE http://%[1]s/faults/slow-leaf\n\n", r.Host)
@@ -47,61 +56,49 @@ func (c *control) help(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprint(w, b.String())
 }
 
-func (c *control) list(w http.ResponseWriter, _ *http.Request) {
+func (s *Shop) listFaults(w http.ResponseWriter, _ *http.Request) {
 	views := []faultView{}
 	for _, f := range Faults() {
-		views = append(views, c.view(f))
+		views = append(views, s.view(f))
 	}
-	writeJSON(w, http.StatusOK, views)
+	operation.WriteJSON(w, http.StatusOK, views)
 }
 
-func (c *control) view(f Fault) faultView {
+func (s *Shop) view(f Fault) faultView {
 	v := faultView{Kind: f.Kind, Target: f.Target, Description: f.Description}
-	if o, active, _ := c.faults.get(f.Kind); active {
+	if o, active, _ := s.faults.get(f.Kind); active {
 		v.Active, v.Target, v.Since = true, o.target, &o.since
 	}
 	return v
 }
 
-func (c *control) enable(w http.ResponseWriter, r *http.Request) {
+func (s *Shop) putFault(w http.ResponseWriter, r *http.Request) {
 	kind := Kind(r.PathValue("kind"))
 	target, err := resolveTarget(kind, r.URL.Query().Get("target"))
 	if err != nil {
-		writeBadRequest(w, err)
+		operation.WriteError(w, http.StatusBadRequest, err)
 		return
 	}
-	c.faults.set(kind, target, time.Now())
-	c.log.Info("fault enabled", "fault", kind, "target", target)
-	c.writeFault(w, kind)
+	s.writeFault(w, kind, s.enable(kind, target))
 }
 
-func (c *control) disable(w http.ResponseWriter, r *http.Request) {
+func (s *Shop) deleteFault(w http.ResponseWriter, r *http.Request) {
 	kind := Kind(r.PathValue("kind"))
 	if _, err := resolveTarget(kind, ""); err != nil {
-		writeBadRequest(w, err)
+		operation.WriteError(w, http.StatusBadRequest, err)
 		return
 	}
-	c.faults.clear(kind)
-	c.log.Info("fault disabled", "fault", kind)
-	c.writeFault(w, kind)
+	s.writeFault(w, kind, s.disable(kind))
 }
 
-func (c *control) writeFault(w http.ResponseWriter, kind Kind) {
+func (s *Shop) writeFault(w http.ResponseWriter, kind Kind, err error) {
+	if err != nil {
+		operation.WriteError(w, http.StatusInternalServerError, err)
+		return
+	}
 	for _, f := range Faults() {
 		if f.Kind == kind {
-			writeJSON(w, http.StatusOK, c.view(f))
+			operation.WriteJSON(w, http.StatusOK, s.view(f))
 		}
 	}
-}
-
-func writeBadRequest(w http.ResponseWriter, err error) {
-	writeJSON(w, http.StatusBadRequest, map[string]string{"error": err.Error()})
-}
-
-func writeJSON(w http.ResponseWriter, status int, body any) {
-	w.Header().Set("Content-Type", "application/json")
-	w.WriteHeader(status)
-	enc := json.NewEncoder(w)
-	enc.SetIndent("", "  ")
-	_ = enc.Encode(body) // fails only if the client disconnected
 }

@@ -3,7 +3,6 @@ package shop
 import (
 	"encoding/json"
 	"io"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -13,10 +12,10 @@ import (
 )
 
 func TestControlTogglesFaults(t *testing.T) {
-	c := &control{newFaultSet(), slog.New(slog.DiscardHandler)}
+	s := simulatedShop(t)
 	request := func(method, path string) (int, string) {
 		w := httptest.NewRecorder()
-		c.handler().ServeHTTP(w, httptest.NewRequest(method, path, nil))
+		s.controlHandler().ServeHTTP(w, httptest.NewRequest(method, path, nil))
 		return w.Code, w.Body.String()
 	}
 	list := func() map[Kind]faultView {
@@ -37,7 +36,7 @@ func TestControlTogglesFaults(t *testing.T) {
 
 	status, _ := request("PUT", "/faults/slow-leaf?target=search")
 	require.Equal(t, 200, status)
-	require.True(t, c.faults.affects(SlowLeaf, "search"))
+	require.True(t, s.faults.affects(SlowLeaf, "search"))
 	require.True(t, list()[SlowLeaf].Active)
 	require.Equal(t, "search", list()[SlowLeaf].Target)
 	require.NotNil(t, list()[SlowLeaf].Since)
@@ -49,7 +48,7 @@ func TestControlTogglesFaults(t *testing.T) {
 }
 
 func TestControlRejectsInvalidFaults(t *testing.T) {
-	c := &control{newFaultSet(), slog.New(slog.DiscardHandler)}
+	s := simulatedShop(t)
 	for _, tc := range []struct{ method, path, want string }{
 		{"PUT", "/faults/flood", `unknown fault "flood": must be one of slow-leaf, failing-service, saturation, lost-context, retry-storm`},
 		{"DELETE", "/faults/flood", `unknown fault "flood": must be one of slow-leaf`},
@@ -58,7 +57,7 @@ func TestControlRejectsInvalidFaults(t *testing.T) {
 	} {
 		t.Run(tc.method+" "+tc.path, func(t *testing.T) {
 			w := httptest.NewRecorder()
-			c.handler().ServeHTTP(w, httptest.NewRequest(tc.method, tc.path, nil))
+			s.controlHandler().ServeHTTP(w, httptest.NewRequest(tc.method, tc.path, nil))
 			require.Equal(t, http.StatusBadRequest, w.Code)
 			var body map[string]string
 			require.NoError(t, json.Unmarshal(w.Body.Bytes(), &body))
@@ -68,9 +67,9 @@ func TestControlRejectsInvalidFaults(t *testing.T) {
 }
 
 func TestControlHelpListsFaults(t *testing.T) {
-	c := &control{newFaultSet(), slog.New(slog.DiscardHandler)}
+	s := simulatedShop(t)
 	w := httptest.NewRecorder()
-	c.handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/", nil))
+	s.controlHandler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/", nil))
 	for _, f := range Faults() {
 		require.Contains(t, w.Body.String(), f.Description)
 	}

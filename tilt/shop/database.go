@@ -22,15 +22,15 @@ const (
 )
 
 // do sends the statement in a database client span.
-func (q query) do(ctx context.Context, s *service, _ job) error {
-	return s.callWithRetries(ctx, q.to, func(ctx context.Context) (err error) {
+func (q query) do(ctx context.Context, r *replica, _ job) error {
+	return r.callWithRetries(ctx, q.to, func(ctx context.Context) (err error) {
 		attrs := statementAttributes(q.summary)
 		start := time.Now()
-		ctx, span := s.tracer.Start(ctx, q.summary, trace.WithSpanKind(trace.SpanKindClient), trace.WithTimestamp(start),
+		ctx, span := r.tracer.Start(ctx, q.summary, trace.WithSpanKind(trace.SpanKindClient), trace.WithTimestamp(start),
 			trace.WithAttributes(attrs...), trace.WithAttributes(semconv.ServerAddress(q.to), semconv.ServerPort(databasePort)))
 		defer func() {
 			endSpan(span, err)
-			record(ctx, s.dbClientDuration, start, err, attrs...)
+			record(ctx, r.dbClientDuration, start, err, attrs...)
 		}()
 
 		req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+q.to+"/query", nil)
@@ -38,29 +38,28 @@ func (q query) do(ctx context.Context, s *service, _ job) error {
 			return fmt.Errorf("query to %s: %w", q.to, err)
 		}
 		req.Header.Set(summaryHeader, q.summary)
-		s.propagator.Inject(ctx, propagation.HeaderCarrier(req.Header))
-		return roundTrip(s.dbClient, q.to, req)
+		r.propagator.Inject(ctx, propagation.HeaderCarrier(req.Header))
+		return roundTrip(r.dbClient, q.to, req)
 	})
 }
 
 // queryHandler executes each statement in a database server span.
-func (s *service) queryHandler(abortCtx context.Context) http.Handler {
+func (r *replica) queryHandler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		summary := req.Header.Get(summaryHeader)
-		steps, known := s.database.statements[summary]
+		steps, known := r.database.statements[summary]
 		if !known {
 			http.Error(w, "unknown statement", http.StatusBadRequest)
 			return
 		}
-		ctx, cancel := detach(s.propagator.Extract(req.Context(), propagation.HeaderCarrier(req.Header)), abortCtx)
-		defer cancel()
-		attrs := append(statementAttributes(summary), semconv.DBNamespace(s.database.namespace))
+		ctx := r.propagator.Extract(req.Context(), propagation.HeaderCarrier(req.Header))
+		attrs := append(statementAttributes(summary), semconv.DBNamespace(r.database.namespace))
 		start := time.Now()
-		ctx, span := s.tracer.Start(ctx, summary, trace.WithSpanKind(trace.SpanKindServer), trace.WithTimestamp(start),
-			trace.WithAttributes(attrs...), trace.WithAttributes(semconv.ServerAddress(s.name), semconv.ServerPort(databasePort)))
-		err := s.runSteps(ctx, steps, job{id: newOrder(s.rand)})
+		ctx, span := r.tracer.Start(ctx, summary, trace.WithSpanKind(trace.SpanKindServer), trace.WithTimestamp(start),
+			trace.WithAttributes(attrs...), trace.WithAttributes(semconv.ServerAddress(r.name), semconv.ServerPort(databasePort)))
+		err := r.runSteps(ctx, steps, job{id: newOrder(r.rand)})
 		endSpan(span, err)
-		record(ctx, s.dbServerDuration, start, err, attrs...)
+		record(ctx, r.dbServerDuration, start, err, attrs...)
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 		}

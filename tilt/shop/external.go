@@ -13,9 +13,9 @@ import (
 )
 
 // do emits only a client span, because the external host is not instrumented.
-func (o externalCall) do(ctx context.Context, s *service, _ job) error {
+func (o externalCall) do(ctx context.Context, r *replica, _ job) error {
 	method, path, _ := strings.Cut(o.pattern, " ")
-	ctx, span := s.tracer.Start(ctx, o.pattern, trace.WithSpanKind(trace.SpanKindClient), trace.WithAttributes(
+	ctx, span := r.tracer.Start(ctx, o.pattern, trace.WithSpanKind(trace.SpanKindClient), trace.WithAttributes(
 		semconv.HTTPRequestMethodKey.String(method),
 		semconv.URLFull("https://"+o.host+path),
 		semconv.URLTemplate(path),
@@ -27,7 +27,7 @@ func (o externalCall) do(ctx context.Context, s *service, _ job) error {
 		semconv.ServicePeerName(o.host),
 	))
 	defer span.End()
-	if err := ctxtime.Sleep(ctx, s.rand.latency(o.median)); err != nil {
+	if err := ctxtime.Sleep(ctx, r.rand.latency(o.median)); err != nil {
 		span.SetAttributes(semconv.ErrorType(err))
 		return err
 	}

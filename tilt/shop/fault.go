@@ -13,6 +13,7 @@ type Kind string
 
 // Fault kinds. See Faults for descriptions.
 const (
+	BadDeploy      Kind = "bad-deploy"
 	SlowLeaf       Kind = "slow-leaf"
 	FailingService Kind = "failing-service"
 	Saturation     Kind = "saturation"
@@ -23,7 +24,7 @@ const (
 // Fault parameters.
 const (
 	slowLeafDelay = 400 * time.Millisecond // median delay added by slow-leaf
-	failureRatio  = 0.5                    // fraction of requests that fail under failing-service
+	failureRatio  = 0.5                    // fraction of requests that fail under bad-deploy and failing-service
 	stormAttempts = 7                      // short attempts under retry-storm, before one with the normal timeout
 	stormTimeout  = 3 * time.Millisecond   // shorter than almost all calls
 )
@@ -40,10 +41,11 @@ type Fault struct {
 func Faults() []Fault {
 	return []Fault{
 		{SlowLeaf, "a slow disk adds about 400 ms to each operation", "stock-db", namesWhere(func(spec) bool { return true })},
-		{FailingService, "half of the requests fail with an internal error", "payment", namesWhere(func(spec) bool { return true })},
-		{Saturation, "background load saturates the CPU, so requests queue", "pricing", namesWhere(func(spec) bool { return true })},
+		{FailingService, "corrupt memory makes the running replicas fail half of their requests", "payment", namesWhere(func(spec) bool { return true })},
+		{Saturation, "background load saturates the CPU of a single replica, so requests queue", "pricing", namesWhere(func(spec) bool { return true })},
 		{LostContext, "outgoing calls and messages carry no trace context", "checkout", namesWhere(propagatesContext)},
 		{RetryStorm, "calls time out after 3 ms and are tried up to 8 times", "cart", namesWhere(makesCalls)},
+		{BadDeploy, "a new version fails half of its requests", "checkout", namesWhere(func(spec) bool { return true })},
 	}
 }
 

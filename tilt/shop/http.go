@@ -23,29 +23,27 @@ func (e *upstreamError) Error() string {
 	return fmt.Sprintf("%s returned status %d", e.service, e.status)
 }
 
-// handler serves the service's routes. Jobs are canceled only by abortCtx, which models a server
-// that keeps working after its client disconnects.
-func (s *service) handler(abortCtx context.Context) http.Handler {
+// newHandler returns the handler for the routes of the replica.
+func (r *replica) newHandler() http.Handler {
 	mux := http.NewServeMux()
-	for _, r := range s.routes {
+	for _, rt := range r.routes {
 		// Instrument each route separately so that the pattern is known when the span starts.
-		mux.Handle(r.pattern, otelhttp.NewHandler(s.serve(abortCtx, r), r.pattern, s.instrumentation()...))
+		mux.Handle(rt.pattern, otelhttp.NewHandler(r.serve(rt), rt.pattern, r.instrumentation()...))
 	}
-	if s.database != nil {
-		mux.Handle(queryPattern, s.queryHandler(abortCtx))
+	if r.database != nil {
+		mux.Handle(queryPattern, r.queryHandler())
 	}
 	return mux
 }
 
-func (s *service) serve(abortCtx context.Context, r route) http.Handler {
+func (r *replica) serve(rt route) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		ctx, cancel := detach(req.Context(), abortCtx)
-		defer cancel()
+		ctx := req.Context()
 		j := job{id: req.PathValue("id")}
 		if j.id == "" {
-			j.id = newOrder(s.rand)
+			j.id = newOrder(r.rand)
 		}
-		err := s.runSteps(ctx, r.steps, j)
+		err := r.runSteps(ctx, rt.steps, j)
 		if err == nil {
 			fmt.Fprintf(w, "{\"id\":%q}\n", j.id) // write errors mean that the client disconnected
 			return
@@ -54,11 +52,11 @@ func (s *service) serve(abortCtx context.Context, r route) http.Handler {
 		var upstream *upstreamError
 		switch {
 		case status == http.StatusNotFound:
-			s.log.WarnContext(ctx, "product "+j.id+" not found", "shop.id", j.id)
+			r.log.WarnContext(ctx, "product "+j.id+" not found", "shop.id", j.id)
 		case errors.As(err, &upstream):
-			s.log.ErrorContext(ctx, r.pattern+" failed: "+err.Error(), "service.peer.name", upstream.service)
+			r.log.ErrorContext(ctx, rt.pattern+" failed: "+err.Error(), "service.peer.name", upstream.service)
 		case status == http.StatusGatewayTimeout:
-			s.log.ErrorContext(ctx, r.pattern+" failed: timeout", "error.message", err.Error())
+			r.log.ErrorContext(ctx, rt.pattern+" failed: timeout", "error.message", err.Error())
 		}
 		http.Error(w, err.Error(), status)
 	})
@@ -79,16 +77,9 @@ func statusOf(err error) int {
 	}
 }
 
-// detach returns a context that has the values of ctx and is canceled by abortCtx.
-func detach(ctx, abortCtx context.Context) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	stop := context.AfterFunc(abortCtx, cancel)
-	return ctx, func() { stop(); cancel() }
-}
-
-func (c call) do(ctx context.Context, s *service, j job) error {
-	return s.callWithRetries(ctx, c.to, func(ctx context.Context) error {
-		return send(context.WithValue(ctx, patternKey{}, c.pattern), s.httpClient, c.to, c.pattern, j)
+func (c call) do(ctx context.Context, r *replica, j job) error {
+	return r.callWithRetries(ctx, c.to, func(ctx context.Context) error {
+		return send(context.WithValue(ctx, patternKey{}, c.pattern), r.httpClient, c.to, c.pattern, j)
 	})
 }
 

@@ -10,17 +10,10 @@ import (
 	"github.com/triflow/triflow/pkg/ctxtime"
 )
 
-// CPU hogs compete with requests for workers. With four per worker, a new request queues behind
-// three.
-const (
-	hogsPerWorker = 4
-	hogDuration   = 40 * time.Millisecond
-)
-
 // maxUtilization is reported when all workers are busy. The rest models operating system overhead.
 const maxUtilization = 0.97
 
-// pool simulates a service's CPU as a set of workers with a FIFO queue, and tracks their
+// pool simulates a replica's CPU as a set of workers with a FIFO queue, and tracks their
 // utilization.
 type pool struct {
 	workers         int
@@ -79,16 +72,4 @@ func (p *pool) utilization(now time.Time) float64 {
 	}
 	p.lastBusyTime, p.lastReadAt = p.busyTime, now
 	return p.idleUtilization + (maxUtilization-p.idleUtilization)*busy
-}
-
-// overload runs CPU hogs until ctx is done.
-func (p *pool) overload(ctx context.Context) {
-	var hogs sync.WaitGroup
-	for range hogsPerWorker * p.workers {
-		hogs.Go(func() {
-			for p.hold(ctx, hogDuration) == nil {
-			}
-		})
-	}
-	hogs.Wait()
 }

@@ -41,7 +41,8 @@ func TestPoolOverloadDelayIsBounded(t *testing.T) {
 		p := newPool(2, 0.1, time.Now())
 		ctx, stop := context.WithCancel(t.Context())
 		var hogs sync.WaitGroup
-		hogs.Go(func() { p.overload(ctx) })
+		d := &deployment{spec: spec{workers: 2}, replicas: []*replica{{pool: p}}}
+		hogs.Go(func() { d.overload(ctx) })
 		synctest.Wait()
 
 		start := time.Now()

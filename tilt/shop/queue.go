@@ -41,30 +41,29 @@ func newQueues() map[string]*queue {
 }
 
 // do enqueues the job in a producer span.
-func (p publish) do(ctx context.Context, s *service, j job) error {
-	ctx, span := s.tracer.Start(ctx, "send "+p.queue, trace.WithSpanKind(trace.SpanKindProducer), trace.WithAttributes(
+func (p publish) do(ctx context.Context, r *replica, j job) error {
+	ctx, span := r.tracer.Start(ctx, "send "+p.queue, trace.WithSpanKind(trace.SpanKindProducer), trace.WithAttributes(
 		append(messageAttributes(p.queue, j), semconv.MessagingOperationTypeSend, semconv.MessagingOperationName("send"))...))
 	m := message{headers: propagation.MapCarrier{}, job: j}
-	s.propagator.Inject(ctx, m.headers)
+	r.propagator.Inject(ctx, m.headers)
 	var err error
 	select {
-	case s.queues[p.queue].messages <- m:
+	case r.queues[p.queue].messages <- m:
 	default:
 		err = errQueueFull
-		s.log.ErrorContext(ctx, "message rejected by "+p.queue+": queue full", "messaging.destination.name", p.queue)
+		r.log.ErrorContext(ctx, "message rejected by "+p.queue+": queue full", "messaging.destination.name", p.queue)
 	}
 	endSpan(span, err)
 	return err
 }
 
-// consume runs one consumer per worker until the queue is closed and drained. abortCtx cancels
-// jobs.
-func (s *service) consume(abortCtx context.Context) {
+// consume dispatches messages until the queue is closed and drained. abortCtx cancels jobs.
+func (d *deployment) consume(abortCtx context.Context) {
 	var consumers sync.WaitGroup
-	for range s.workers {
+	for range d.workers {
 		consumers.Go(func() {
-			for m := range s.queues[s.consumes.queue].messages {
-				s.process(abortCtx, m)
+			for m := range d.env.queues[d.consumes.queue].messages {
+				d.dispatch(func(r *replica) { r.process(abortCtx, m) })
 			}
 		})
 	}
@@ -73,15 +72,15 @@ func (s *service) consume(abortCtx context.Context) {
 
 // process handles a message in a consumer span. The span is a child of the producer span and
 // usually outlives the user request.
-func (s *service) process(abortCtx context.Context, m message) {
-	ctx := s.propagator.Extract(abortCtx, m.headers)
-	queue := s.consumes.queue
+func (r *replica) process(abortCtx context.Context, m message) {
+	ctx := r.propagator.Extract(abortCtx, m.headers)
+	queue := r.consumes.queue
 	start := time.Now()
-	ctx, span := s.tracer.Start(ctx, "process "+queue, trace.WithSpanKind(trace.SpanKindConsumer), trace.WithTimestamp(start),
+	ctx, span := r.tracer.Start(ctx, "process "+queue, trace.WithSpanKind(trace.SpanKindConsumer), trace.WithTimestamp(start),
 		trace.WithAttributes(append(messageAttributes(queue, m.job), semconv.MessagingOperationTypeProcess, semconv.MessagingOperationName("process"))...))
-	err := s.runSteps(ctx, s.consumes.steps, m.job)
+	err := r.runSteps(ctx, r.consumes.steps, m.job)
 	endSpan(span, err)
-	record(ctx, s.processDuration, start, err, messagingSystem, semconv.MessagingDestinationName(queue), semconv.MessagingOperationName("process"))
+	record(ctx, r.processDuration, start, err, messagingSystem, semconv.MessagingDestinationName(queue), semconv.MessagingOperationName("process"))
 }
 
 func messageAttributes(queue string, j job) []attribute.KeyValue {

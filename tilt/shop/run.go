@@ -11,8 +11,6 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-
-	"github.com/triflow/triflow/pkg/ctxtime"
 )
 
 // serve starts the service and control servers in group. The returned function shuts them down,
@@ -29,12 +27,12 @@ func (s *Shop) serve(abortCtx context.Context, group *errgroup.Group) (shutdown 
 			return nil
 		})
 	}
-	for _, svc := range s.services {
-		if svc.consumes == nil {
-			start(svc.name, s.net.listeners[svc.name], svc.handler(abortCtx))
+	for _, d := range s.deployments {
+		if d.consumes == nil {
+			start(d.name, s.net.listeners[d.name], d.handler(abortCtx))
 		}
 	}
-	start("control", s.control, (&control{s.faults, s.log}).handler())
+	start("control", s.control, s.controlHandler())
 	return func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(abortCtx), drainTimeout+time.Second)
 		defer cancel()
@@ -60,9 +58,9 @@ func (s *Shop) consume(abortCtx context.Context) (drain func()) {
 	for _, name := range queues() {
 		consumers[name] = &sync.WaitGroup{}
 	}
-	for _, svc := range s.services {
-		if svc.consumes != nil {
-			consumers[svc.consumes.queue].Go(func() { svc.consume(abortCtx) })
+	for _, d := range s.deployments {
+		if d.consumes != nil {
+			consumers[d.consumes.queue].Go(func() { d.consume(abortCtx) })
 		}
 	}
 	return func() {
@@ -71,36 +69,6 @@ func (s *Shop) consume(abortCtx context.Context) (drain func()) {
 			consumers[name].Wait()
 		}
 	}
-}
-
-// saturate overloads the target of the saturation fault while the fault is active.
-func (s *Shop) saturate(ctx context.Context) {
-	for ctx.Err() == nil {
-		o, active, changed := s.faults.get(Saturation)
-		loadCtx, stop := context.WithCancel(ctx)
-		var busy sync.WaitGroup
-		for _, svc := range s.services {
-			if active && svc.name == o.target {
-				busy.Go(func() { svc.pool.overload(loadCtx) })
-			}
-		}
-		// A change to any fault restarts the loop, briefly interrupting the load.
-		select {
-		case <-changed:
-		case <-ctx.Done():
-		}
-		stop()
-		busy.Wait()
-	}
-}
-
-// injectConfiguredFault enables cfg.Fault after cfg.FaultAfter.
-func (s *Shop) injectConfiguredFault(ctx context.Context) {
-	if s.cfg.Fault == "" || ctxtime.Sleep(ctx, s.cfg.FaultAfter) != nil {
-		return
-	}
-	s.faults.set(Kind(s.cfg.Fault), s.target, time.Now())
-	s.log.Info("fault enabled", "fault", s.cfg.Fault, "target", s.target)
 }
 
 // release flushes telemetry and frees the resources acquired by New.
@@ -112,10 +80,10 @@ func (s *Shop) release() {
 		defer time.AfterFunc(flushTimeout, s.cancelExports).Stop()
 		defer s.cancelExports()
 	}
-	for _, svc := range s.services {
+	for _, d := range s.deployments {
 		flushing.Go(func() {
-			if err := svc.shutdown(context.Background()); err != nil {
-				s.log.Warn("failed to flush telemetry on shutdown", "service.name", svc.name, "error", err)
+			if err := d.close(); err != nil {
+				s.log.Warn("failed to flush telemetry on shutdown", "service.name", d.name, "error", err)
 			}
 		})
 	}

@@ -11,6 +11,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc"
+
+	"github.com/triflow/triflow/pkg/security/signature"
+	"github.com/triflow/triflow/tilt/shop/internal/operation"
 )
 
 // Shutdown timeouts for in-flight work and for the final telemetry export.
@@ -29,7 +32,9 @@ type Shop struct {
 	net           *network
 	control       net.Listener
 	conn          *grpc.ClientConn
-	services      []*service
+	deployments   map[string]*deployment
+	services      *operation.Controller
+	webhookKey    signature.Key
 	cancelExports context.CancelFunc
 }
 
@@ -39,7 +44,7 @@ func New(cfg Config, log *slog.Logger) (_ *Shop, err error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("shop: %w", err)
 	}
-	s := &Shop{cfg: cfg, log: log, faults: newFaultSet(), queues: newQueues()}
+	s := &Shop{cfg: cfg, log: log, faults: newFaultSet(), queues: newQueues(), deployments: map[string]*deployment{}}
 	defer func() {
 		if err != nil {
 			s.release()
@@ -48,6 +53,11 @@ func New(cfg Config, log *slog.Logger) (_ *Shop, err error) {
 	if cfg.Fault != "" {
 		if s.target, err = resolveTarget(Kind(cfg.Fault), cfg.FaultTarget); err != nil {
 			return nil, fmt.Errorf("shop: %w", err)
+		}
+	}
+	if cfg.WebhookSecret != "" {
+		if s.webhookKey, err = signature.ParseKey(string(cfg.WebhookSecret)); err != nil {
+			return nil, fmt.Errorf("shop: webhook-secret: %w", err)
 		}
 	}
 	if s.control, err = net.Listen("tcp", cfg.ControlAddress); err != nil {
@@ -59,26 +69,44 @@ func New(cfg Config, log *slog.Logger) (_ *Shop, err error) {
 	if s.conn, err = dial(cfg.Endpoint); err != nil {
 		return nil, fmt.Errorf("shop: %w", err)
 	}
-	env := environment{seed: cfg.Seed, net: s.net, faults: s.faults, queues: s.queues}
-	exportCtx, cancelExports := context.WithCancel(context.Background())
-	s.cancelExports = cancelExports
-	wrap := newExportWrapper(exportCtx, log, cfg.Endpoint)
-	for _, sp := range topology() {
-		ex, err := newExporters(context.Background(), s.conn, wrap)
-		if err != nil {
-			return nil, fmt.Errorf("shop: %s: %w", sp.name, err)
-		}
-		svc, err := newService(sp, env, ex)
-		if err != nil {
-			return nil, fmt.Errorf("shop: %w", err)
-		}
-		s.services = append(s.services, svc)
+	if err := s.deploy(); err != nil {
+		return nil, fmt.Errorf("shop: %w", err)
 	}
 	return s, nil
 }
 
-// ControlURL returns the base URL of the fault injection API, such as "http://127.0.0.1:7070".
-func (s *Shop) ControlURL() string { return "http://" + s.control.Addr().String() }
+// deploy starts one replica of each service.
+func (s *Shop) deploy() error {
+	exportCtx, cancelExports := context.WithCancel(context.Background())
+	s.cancelExports = cancelExports
+	wrap := newExportWrapper(exportCtx, s.log, s.cfg.Endpoint)
+	env := environment{
+		seed: s.cfg.Seed, net: s.net, faults: s.faults, queues: s.queues,
+		newExporters: func() (exporters, error) { return newExporters(exportCtx, s.conn, wrap) },
+	}
+	states := map[string]operation.State{}
+	for _, sp := range topology() {
+		states[sp.name] = operation.State{Version: sp.version, Replicas: 1}
+		s.deployments[sp.name] = newDeployment(sp, env)
+		if err := s.deployments[sp.name].update(operation.State{}, states[sp.name]); err != nil {
+			return err
+		}
+	}
+	s.services = operation.NewController(states, s.update)
+	return nil
+}
+
+// ControlURL returns the base URL of the control API, such as "http://127.0.0.1:7070".
+func (s *Shop) ControlURL() string { return "http://" + s.ControlAddr().String() }
+
+// ControlAddr returns the address at which local clients reach the control API.
+func (s *Shop) ControlAddr() *net.TCPAddr {
+	addr := *s.control.Addr().(*net.TCPAddr)
+	if addr.IP.IsUnspecified() {
+		addr.IP = net.IPv4(127, 0, 0, 1)
+	}
+	return &addr
+}
 
 // Run generates traffic until ctx is done, then drains in-flight work, flushes telemetry and
 // returns nil. It returns an error if a server fails.
@@ -97,7 +125,7 @@ func (s *Shop) Run(ctx context.Context) error {
 	wg.Go(func() { users.run(ctx, abortCtx) })
 	wg.Go(func() { s.saturate(ctx) })
 	wg.Go(func() { s.injectConfiguredFault(ctx) })
-	s.log.Info("shop started", "services", len(s.services), "rate", s.cfg.Rate, "server.address", s.cfg.Endpoint, "url.full", s.ControlURL())
+	s.log.Info("shop started", "services", len(s.deployments), "rate", s.cfg.Rate, "server.address", s.cfg.Endpoint, "url.full", s.ControlURL())
 
 	// Stop the load, then the servers, then the queues, so that every trace is complete.
 	wg.Wait()

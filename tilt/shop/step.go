@@ -9,7 +9,7 @@ import (
 
 // step is one action in handling a job. Steps run in order until one fails.
 type step interface {
-	do(ctx context.Context, s *service, j job) error
+	do(ctx context.Context, r *replica, j job) error
 }
 
 // job identifies the product or order that a request, query or message refers to.
@@ -48,13 +48,13 @@ type emitLog struct {
 	text        string
 }
 
-func (w work) do(ctx context.Context, s *service, _ job) error { return s.compute(ctx, w.median) }
+func (w work) do(ctx context.Context, r *replica, _ job) error { return r.compute(ctx, w.median) }
 
-func (p parallel) do(ctx context.Context, s *service, j job) error {
+func (p parallel) do(ctx context.Context, r *replica, j job) error {
 	errs := make([]error, len(p))
 	var wg sync.WaitGroup
 	for i, st := range p {
-		wg.Go(func() { errs[i] = st.do(ctx, s, j) })
+		wg.Go(func() { errs[i] = st.do(ctx, r, j) })
 	}
 	wg.Wait()
 	for _, err := range errs {
@@ -65,17 +65,17 @@ func (p parallel) do(ctx context.Context, s *service, j job) error {
 	return nil
 }
 
-func (f notFound) do(_ context.Context, s *service, _ job) error {
-	if s.rand.chance(f.probability) {
+func (f notFound) do(_ context.Context, r *replica, _ job) error {
+	if r.rand.chance(f.probability) {
 		return errNotFound
 	}
 	return nil
 }
 
-func (l emitLog) do(ctx context.Context, s *service, j job) error {
-	if s.rand.chance(l.probability) {
-		text, attrs := expandTemplate(l.text, j, s.rand)
-		s.log.LogAttrs(ctx, l.level, text, attrs...)
+func (l emitLog) do(ctx context.Context, r *replica, j job) error {
+	if r.rand.chance(l.probability) {
+		text, attrs := expandTemplate(l.text, j, r.rand)
+		r.log.LogAttrs(ctx, l.level, text, attrs...)
 	}
 	return nil
 }

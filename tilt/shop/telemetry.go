@@ -26,7 +26,7 @@ const (
 	scope          = "github.com/triflow/triflow/tilt/shop"
 )
 
-// telemetry is the OpenTelemetry SDK of one service.
+// telemetry is the OpenTelemetry SDK of one replica.
 type telemetry struct {
 	traces  *sdktrace.TracerProvider
 	metrics *sdkmetric.MeterProvider
@@ -37,19 +37,19 @@ type telemetry struct {
 	propagator propagation.TextMapPropagator
 }
 
-// newTelemetry starts a service's SDK. The caller must call shutdown. Outgoing calls carry trace
+// newTelemetry starts a replica's SDK. The caller must call shutdown. Outgoing calls carry trace
 // context only while shouldInject returns true.
-func newTelemetry(sp spec, d *random, ex exporters, shouldInject func() bool) (*telemetry, error) {
+func newTelemetry(name, version string, d *random, ex exporters, shouldInject func() bool) (*telemetry, error) {
 	res, err := resource.New(context.Background(), resource.WithTelemetrySDK(), resource.WithSchemaURL(semconv.SchemaURL),
 		resource.WithAttributes(
-			semconv.ServiceName(sp.name),
-			semconv.ServiceVersion(sp.version),
+			semconv.ServiceName(name),
+			semconv.ServiceVersion(version),
 			semconv.ServiceNamespace("shop"),
-			semconv.ServiceInstanceID(fmt.Sprintf("%s-%08x", sp.name, d.intN(1<<32))),
+			semconv.ServiceInstanceID(fmt.Sprintf("%s-%08x", name, d.intN(1<<32))),
 			semconv.DeploymentEnvironmentNameKey.String("demo"),
 		))
 	if err != nil {
-		return nil, fmt.Errorf("resource of %s: %w", sp.name, err)
+		return nil, fmt.Errorf("resource of %s: %w", name, err)
 	}
 	t := &telemetry{
 		traces: sdktrace.NewTracerProvider(sdktrace.WithResource(res), sdktrace.WithSampler(sdktrace.ParentBased(sdktrace.AlwaysSample())),
