@@ -6,9 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
-	"time"
 
 	"github.com/alecthomas/kong"
 	"google.golang.org/grpc"
@@ -23,7 +21,6 @@ import (
 	"github.com/triflow/triflow/services/logs"
 	"github.com/triflow/triflow/services/remediation"
 	"github.com/triflow/triflow/services/sampling"
-	"github.com/triflow/triflow/tilt/shop"
 )
 
 // serviceConfigs holds the configuration of every service.
@@ -42,15 +39,6 @@ type serviceConfigs struct {
 func (c serviceConfigs) Validate() error {
 	return errors.Join(c.Ingestion.Validate(), c.Sampling.Validate(), c.Assembly.Validate(), c.Logs.Validate(),
 		c.Anomaly.Validate(), c.Diagnosis.Validate(), c.Remediation.Validate(), c.Gateway.Validate())
-}
-
-// demoFlags configures the demo shop in "triflow all".
-type demoFlags struct {
-	Demo           bool          `name:"demo" help:"Also run the demo shop and inject a fault into it." group:"demo"`
-	DemoFault      string        `name:"demo-fault" default:"slow-leaf" enum:"none,slow-leaf,failing-service,saturation,lost-context,retry-storm" help:"Fault to inject: none, slow-leaf, failing-service, saturation, lost-context or retry-storm." group:"demo"`
-	DemoFaultAfter time.Duration `name:"demo-fault-after" default:"60s" help:"Delay before the fault starts, 0s to 24h. A fault in the first minute is learned as the baseline and raises no incident." group:"demo"`
-	DemoControl    string        `name:"demo-control" default:"127.0.0.1:7070" help:"Listen address of the fault injection API." group:"demo"`
-	DemoRate       float64       `name:"demo-rate" default:"20" help:"Simulated user requests per second, 0.1 to 2000." group:"demo"`
 }
 
 // allCmd runs all services in one process.
@@ -73,6 +61,7 @@ func (c *allCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) (err e
 	if err := p.setupAuth(c.Access); err != nil {
 		return err
 	}
+	c.setDemoDefaults(k)
 	otlp, err := c.addServices(p)
 	if err != nil {
 		return err
@@ -89,12 +78,6 @@ func (c *allCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) (err e
 		return err
 	}
 	grpcAddr, httpAddr := otlp.Addrs()
-	var controlURL string
-	if c.Demo {
-		if controlURL, err = p.addShop(c.demoFlags, grpcAddr); err != nil {
-			return err
-		}
-	}
 	return p.run(ctx, func(context.Context) {
 		fmt.Fprintf(out, "Triflow %s is ready.\n", version)
 		scheme := p.scheme()
@@ -107,21 +90,9 @@ func (c *allCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) (err e
 		}
 		fmt.Fprintf(out, "  Data       %s%s\n", p.flags.Data, note)
 		if c.Demo {
-			c.printBanner(out, controlURL)
+			c.printBanner(out, c.controlURL)
 		}
 	})
-}
-
-// printBanner prints the fault injection URL and the scheduled fault.
-func (d demoFlags) printBanner(out io.Writer, controlURL string) {
-	fmt.Fprintf(out, "  Shop       %s (fault injection API)\n", controlURL)
-	if d.DemoFault != "none" {
-		outcome := "an incident will appear in the web UI"
-		if d.DemoFaultAfter < time.Minute {
-			outcome = "too early to raise an incident, because the baseline takes a minute to learn"
-		}
-		fmt.Fprintf(out, "             %s starts in %v; %s\n", d.DemoFault, d.DemoFaultAfter, outcome)
-	}
 }
 
 // addServices creates all services except the gateway and connects them in-process.
@@ -150,13 +121,17 @@ func (c *allCmd) addServices(p *process) (*ingestion.Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	remediationSvc, err := p.remediation(c.Remediation)
-	if err != nil {
-		return nil, err
-	}
 	ingestionSvc, err := p.ingestion(c.Ingestion, consumers{
 		traces: p.pauseWhenFull(assemblySvc), logs: p.pauseWhenFull(logsSvc), metrics: p.pauseWhenFull(anomalySvc),
 	})
+	if err != nil {
+		return nil, err
+	}
+	playbooks, err := c.addDemo(p, ingestionSvc)
+	if err != nil {
+		return nil, err
+	}
+	remediationSvc, err := p.remediation(c.Remediation, playbooks...)
 	if err != nil {
 		return nil, err
 	}
@@ -182,23 +157,4 @@ func (c *allCmd) addAttestationServer(p *process, ingestionSvc *ingestion.Servic
 	}
 	p.add(stageFrontend, "attestation", func(ctx context.Context) error { return srv.serve(ctx, listener) }, nil)
 	return nil
-}
-
-// addShop adds the demo shop, exporting to otlp, and returns the URL of its fault injection API.
-func (p *process) addShop(d demoFlags, otlp net.Addr) (controlURL string, err error) {
-	if p.auth != nil {
-		return "", errors.New("--demo cannot be combined with TLS or authentication, which the demo shop does not support")
-	}
-	cfg := shop.Config{
-		Endpoint: otlp.String(), ControlAddress: d.DemoControl, Rate: d.DemoRate, FaultAfter: d.DemoFaultAfter, Seed: 1,
-	}
-	if d.DemoFault != "none" {
-		cfg.Fault = d.DemoFault
-	}
-	s, err := shop.New(cfg, p.logger("shop"))
-	if err != nil {
-		return "", fmt.Errorf("demo shop: %w", err)
-	}
-	p.add(stageFrontend, "demo shop", s.Run, nil)
-	return s.ControlURL(), nil
 }

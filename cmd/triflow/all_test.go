@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alecthomas/kong"
 	"github.com/stretchr/testify/require"
 )
 
@@ -14,4 +15,19 @@ func TestBannerAnnouncesIncidentOnlyAfterBaseline(t *testing.T) {
 		demoFlags{DemoFault: "slow-leaf", DemoFaultAfter: after}.printBanner(&out, "http://127.0.0.1:7070")
 		require.Equal(t, announced, strings.Contains(out.String(), "an incident will appear"), out.String())
 	}
+}
+
+func TestDemoRelaxesOnlyTheDefaultCooldown(t *testing.T) {
+	cooldown := func(args ...string) time.Duration {
+		var c allCmd
+		k, err := kong.Must(&c, kong.DefaultEnvars("TRIFLOW")).Parse(args)
+		require.NoError(t, err)
+		c.setDemoDefaults(k)
+		return c.Remediation.Planner.Cooldown
+	}
+	require.Equal(t, 10*time.Minute, cooldown())
+	require.Zero(t, cooldown("--demo"))
+	require.Equal(t, 10*time.Minute, cooldown("--demo", "--remediation-cooldown=10m"))
+	t.Setenv("TRIFLOW_REMEDIATION_COOLDOWN", "1m")
+	require.Equal(t, time.Minute, cooldown("--demo"))
 }

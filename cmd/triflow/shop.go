@@ -1,11 +1,23 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
 	"log/slog"
 	"os"
+	"slices"
+	"time"
+
+	"github.com/alecthomas/kong"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/telemetry"
+	"github.com/triflow/triflow/pkg/config/settings"
+	"github.com/triflow/triflow/pkg/remediation/playbook"
+	"github.com/triflow/triflow/services/ingestion"
 	"github.com/triflow/triflow/tilt/shop"
 )
 
@@ -21,4 +33,74 @@ func (c *shopCmd) Run(ctx context.Context) error {
 		return err
 	}
 	return s.Run(ctx)
+}
+
+// demoFlags configures the demo shop in "triflow all".
+type demoFlags struct {
+	Demo           bool          `name:"demo" help:"Also run the demo shop, inject a fault into it and load its playbooks. Relaxes the default remediation cooldown and rate limit." group:"demo"`
+	DemoFault      string        `name:"demo-fault" default:"bad-deploy" enum:"none,bad-deploy,slow-leaf,failing-service,saturation,lost-context,retry-storm" help:"Fault to inject: none, bad-deploy, slow-leaf, failing-service, saturation, lost-context or retry-storm." group:"demo"`
+	DemoFaultAfter time.Duration `name:"demo-fault-after" default:"60s" help:"Delay before the fault starts, 0s to 24h. A fault in the first minute is learned as the baseline and raises no incident." group:"demo"`
+	DemoControl    string        `name:"demo-control" default:"127.0.0.1:7070" help:"Listen address of the shop's control API." group:"demo"`
+	DemoRate       float64       `name:"demo-rate" default:"20" help:"Simulated user requests per second, 0.1 to 2000." group:"demo"`
+
+	controlURL string // set by addDemo
+}
+
+// printBanner prints the URL of the control API and the scheduled fault.
+func (d demoFlags) printBanner(out io.Writer, controlURL string) {
+	fmt.Fprintf(out, "  Shop       %s (control API)\n", controlURL)
+	if d.DemoFault != "none" {
+		outcome := "an incident will appear in the web UI"
+		if d.DemoFaultAfter < time.Minute {
+			outcome = "too early to raise an incident, because the baseline takes a minute to learn"
+		}
+		fmt.Fprintf(out, "             %s starts in %v; %s\n", d.DemoFault, d.DemoFaultAfter, outcome)
+	}
+}
+
+// setDemoDefaults generates a webhook secret and relaxes the guards that would prevent repeating the
+// demo. It keeps the values that the user has set.
+func (c *allCmd) setDemoDefaults(k *kong.Context) {
+	if !c.Demo {
+		return
+	}
+	c.Remediation.Webhook.Secret = cmp.Or(c.Remediation.Webhook.Secret, settings.Secret(rand.Text()))
+	if !isSet(k, "remediation-cooldown") {
+		c.Remediation.Planner.Cooldown = 0
+	}
+	if !isSet(k, "remediation-max-runs-per-hour") {
+		c.Remediation.Planner.MaxRunsPerHour = 1000
+	}
+}
+
+// isSet reports whether a flag has a value from the command line, a file or the environment.
+func isSet(k *kong.Context, name string) bool {
+	return slices.ContainsFunc(k.Path, func(p *kong.Path) bool { return p.Flag != nil && p.Flag.Name == name }) ||
+		slices.ContainsFunc(k.Flags(), func(f *kong.Flag) bool { return f.Name == name && os.Getenv(f.Envs[0]) != "" })
+}
+
+// addDemo adds the demo shop if it is enabled, allows webhooks to it and returns its playbooks.
+func (c *allCmd) addDemo(p *process, otlp *ingestion.Service) ([]playbook.File, error) {
+	if !c.Demo {
+		return nil, nil
+	}
+	if p.auth != nil {
+		return nil, errors.New("--demo cannot be combined with TLS or authentication, which the demo shop does not support")
+	}
+	endpoint, _ := otlp.Addrs()
+	cfg := shop.Config{
+		Endpoint: endpoint.String(), ControlAddress: c.DemoControl, Rate: c.DemoRate, FaultAfter: c.DemoFaultAfter, Seed: 1,
+		WebhookSecret: c.Remediation.Webhook.Secret,
+	}
+	if c.DemoFault != "none" {
+		cfg.Fault = c.DemoFault
+	}
+	s, err := shop.New(cfg, p.logger("shop"))
+	if err != nil {
+		return nil, fmt.Errorf("demo shop: %w", err)
+	}
+	p.add(stageFrontend, "demo shop", s.Run, nil)
+	c.controlURL = s.ControlURL()
+	c.Remediation.Webhook.Allow = append(c.Remediation.Webhook.Allow, s.ControlAddr().IP.String())
+	return []playbook.File{{Name: "demo", Text: s.Playbooks()}}, nil
 }

@@ -111,7 +111,7 @@ func (c *checker) served(address string) bool {
 	}
 	switch {
 	case u.Port() == "7070":
-		return strings.HasPrefix(u.Path, "/faults")
+		return strings.HasPrefix(u.Path, "/faults") || strings.HasPrefix(u.Path, "/services")
 	case u.Port() == "4320":
 		return u.Path == "/v1/opamp"
 	case u.Port() == "4318":

@@ -5,7 +5,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -13,13 +12,28 @@ import (
 	"github.com/triflow/triflow/test/program"
 )
 
-// The browser opens an incident and its trace, and approves the remediation plan.
-func TestIntegrationBrowserApprovesRemediation(t *testing.T) {
+// This is the demo of "make run": the user approves the rollback of a faulty version.
+func TestIntegrationBrowserRollsBackBadDeploy(t *testing.T) {
 	t.Parallel()
 	b := openBrowser(t)
-	s := startAll(t, tempPath(t, "data"), "--demo", "--demo-control", "127.0.0.1:0", "--demo-fault-after", "75s")
-	s.gateway.await(3*time.Minute, "incident", func() bool { return len(s.incidents()) > 0 })
-	b.run(s.rest, "e2e")
+	s, shop := startDemo(t)
+	s.awaitPlan("shop-rollback", "PLANNED")
+	require.Equal(t, shopService{Version: "3.3.0", Replicas: 1, Generation: 1}, shop.service("checkout"))
+
+	b.run(s.rest, "e2e", "-t", "bad-deploy")
+	s.awaitPlan("shop-rollback", "RECOVERED")
+	require.Equal(t, shopService{Version: "3.2.1", Replicas: 1, Generation: 2}, shop.service("checkout"))
+}
+
+func TestIntegrationBrowserUndoesIneffectiveScaling(t *testing.T) {
+	t.Parallel()
+	b := openBrowser(t)
+	s, shop := startDemo(t, "--demo-fault", "slow-leaf")
+	s.awaitPlan("shop-scale", "PLANNED")
+
+	b.run(s.rest, "e2e", "-t", "slow-leaf")
+	s.awaitPlan("shop-scale", "NOT_RECOVERED")
+	require.Equal(t, shopService{Version: "17.6", Replicas: 1, Generation: 2}, shop.service("stock-db"))
 }
 
 // The browser test runs the sample command shown in the empty web UI, then inspects senders and a

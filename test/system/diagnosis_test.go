@@ -43,7 +43,7 @@ func TestEndToEndFromSDKToIncident(t *testing.T) {
 
 func TestIntegrationDiagnosesFault(t *testing.T) {
 	t.Parallel()
-	for _, fault := range []string{"slow-leaf", "retry-storm", "saturation"} {
+	for _, fault := range []string{"retry-storm", "saturation"} {
 		t.Run(fault, func(t *testing.T) {
 			t.Parallel()
 			s := startAll(t, tempPath(t, "data"))

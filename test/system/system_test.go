@@ -5,8 +5,10 @@ import (
 	"io"
 	"net/http"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -45,6 +47,26 @@ func startShop(t *testing.T, s *system) *shop {
 	t.Helper()
 	p := start(t, "shop", "--endpoint", s.otlp, "--control-address", "127.0.0.1:0")
 	return &shop{t: t, control: p.match(`url.full=(\S+)`)[0]}
+}
+
+// startDemo starts `triflow all --demo`.
+func startDemo(t *testing.T, args ...string) (*system, *shop) {
+	t.Helper()
+	s := startAll(t, tempPath(t, "data"), append([]string{"--demo", "--demo-control", "127.0.0.1:0"}, args...)...)
+	return s, &shop{t: t, control: s.gateway.match(`Shop +(http://\S+)`)[0]}
+}
+
+// shopService is the state of a service of the shop. Generation counts its changes.
+type shopService struct {
+	Version              string
+	Replicas, Generation int
+}
+
+func (s *shop) service(name string) shopService {
+	s.t.Helper()
+	var all map[string]shopService
+	require.Equal(s.t, http.StatusOK, doJSON(s.t, http.MethodGet, s.control+"/services", "", &all))
+	return all[name]
 }
 
 // injectFault enables a fault and returns the affected service.
@@ -106,6 +128,17 @@ func (s *system) incidents() []incident {
 	var list struct{ Incidents []incident }
 	require.Equal(s.t, http.StatusOK, s.get("/api/v1/incidents", &list))
 	return list.Incidents
+}
+
+// awaitPlan waits until a plan of the playbook has the given state, such as "PLANNED".
+func (s *system) awaitPlan(playbook, state string) {
+	s.t.Helper()
+	type plan struct{ Playbook, State string }
+	s.gateway.await(3*time.Minute, playbook+" in state "+state, func() bool {
+		var list struct{ Remediations []plan }
+		require.Equal(s.t, http.StatusOK, s.get("/api/v1/remediations", &list))
+		return slices.Contains(list.Remediations, plan{playbook, "REMEDIATION_STATE_" + state})
+	})
 }
 
 // ledger is assembly's span ledger.

@@ -1,12 +1,14 @@
+// Each test needs its own "triflow all --demo", with the fault that starts the name of the test.
 import { mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Browser } from "playwright-core";
+import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { openPage, startBrowser } from "./browser";
-import { handleIncident } from "./incident-workflow";
+import { approvePlan, handleIncident, openIncident } from "./incident-workflow";
 
 const url = process.env.TRIFLOW_URL;
+const timeout = 120_000;
 let browser: Browser;
 
 beforeAll(async () => {
@@ -16,14 +18,43 @@ beforeAll(async () => {
 
 afterAll(() => browser?.close());
 
-test("investigates an incident and approves its plan", async () => {
+test("bad-deploy: an approved rollback resolves the incident", () =>
+  withPage(async (page) => {
+    await handleIncident(page, timeout);
+    await page.getByRole("heading", { name: "Version 3.3.0 of checkout is faulty" }).first().waitFor();
+    await expectInPlan(page, "Roll back checkout from 3.3.0 to 3.2.1");
+    await expectInPlan(page, "Recovered");
+    await page.getByText("Resolved", { exact: true }).first().waitFor({ timeout });
+  }));
+
+test("slow-leaf: scaling does not help and is undone", () =>
+  withPage(async (page) => {
+    await openIncident(page, timeout);
+    await expectInPlan(page, "Scale stock-db from 1 to 4 replicas");
+    await approvePlan(page, timeout);
+    // A plan that collects more traces follows the one that did not help.
+    const earlier = page.getByRole("table", { name: "Earlier plans" });
+    await earlier
+      .getByRole("row", { name: /Not recovered/ })
+      .getByRole("link")
+      .first()
+      .click({ timeout });
+    await page.getByText("Undone", { exact: true }).first().waitFor();
+  }));
+
+async function expectInPlan(page: Page, text: string): Promise<void> {
+  await page.getByRole("region", { name: "Plan" }).getByText(text, { exact: true }).first().waitFor({ timeout });
+}
+
+/** Runs steps on a new page, which must report no errors. It saves a screenshot if a step fails. */
+async function withPage(steps: (page: Page) => Promise<void>): Promise<void> {
   const { page, errors } = await openPage(browser, new URL(url!).origin);
   try {
-    await handleIncident(page, 120_000);
+    await steps(page);
   } catch (caught) {
     const shot = join(await mkdtemp(join(tmpdir(), "triflow-")), "page.png");
     await page.screenshot({ path: shot, fullPage: true });
     throw new Error(`failed at ${page.url()}, screenshot: ${shot}`, { cause: caught });
   }
   expect(errors).toEqual([]);
-});
+}
