@@ -29,6 +29,7 @@ type world struct {
 	recovered       bool
 	generation      byte
 	leaseErr        error
+	rollingOut      bool
 	dryRunErrors    map[remediationv1.ActionKind]error
 	applied, undone []remediationv1.ActionKind
 }
@@ -111,8 +112,10 @@ func (f fakeAction) Apply(context.Context, action.Call) (string, error) {
 	return "applied", nil
 }
 
-func (fakeAction) Progress(context.Context, action.Call) (action.Progress, error) {
-	return action.Progress{Done: true}, nil
+func (f fakeAction) Progress(context.Context, action.Call) (action.Progress, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return action.Progress{Done: !f.rollingOut}, nil
 }
 
 func (f fakeAction) Undo(context.Context, action.Call) (string, error) {

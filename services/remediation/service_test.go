@@ -179,3 +179,20 @@ func TestStopSwitch(t *testing.T) {
 		f.expect(time.Minute, "first recovered")
 	})
 }
+
+func TestRunsAreParallelAndResumeAfterRestart(t *testing.T) {
+	withService(t, "automatic", func(t *testing.T, f *fixture) {
+		f.do(func() { f.rollingOut = true })
+		f.expect(5*time.Second, "first verifying")
+		f.openIncident("b", "web")
+		f.expect(5*time.Second, "first verifying")
+		out, err := f.api.ListRemediations(f.ctx, &remediationv1.ListRemediationsRequest{State: remediationv1.RemediationState_REMEDIATION_STATE_VERIFYING})
+		require.NoError(t, err)
+		require.Len(t, out.GetRemediations(), 2)
+		f.stop()
+		f.rollingOut = false
+		f.start()
+		f.expect(5*time.Second, "first recovered")
+		require.Len(t, f.applied, 2)
+	})
+}

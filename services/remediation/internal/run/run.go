@@ -129,7 +129,6 @@ func (e *execution) run(ctx context.Context) {
 		e.plan = p
 		err := e.advance(ctx)
 		if err == nil || ctx.Err() != nil {
-			e.failingSince = time.Time{}
 			continue
 		}
 		if !errors.Is(err, errWaiting) && err.Error() != logged {
@@ -169,6 +168,9 @@ func (e *execution) update(event store.Event, change func(*remediationv1.Remedia
 		change(p)
 		return event, nil
 	})
+	if err == nil && event != (store.Event{}) {
+		e.failingSince = time.Time{}
+	}
 	return err
 }
 

@@ -1,0 +1,46 @@
+package audit
+
+import (
+	"cmp"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+)
+
+type page = remediationv1.ListAuditEntriesResponse
+
+// verify changes a log of three entries and verifies it in two pages.
+func verify(change func(*page)) error {
+	log := &page{FirstSequence: 1, LastSequence: 3}
+	for i := range log.LastSequence {
+		e := &remediationv1.AuditEntry{
+			Sequence: i + 1, PreviousHash: log.LastHash, Time: &timestamppb.Timestamp{Nanos: 1},
+			Tenant: "acme", RemediationId: "a", PlanHash: "b", Event: "approved", Actor: "ann", Detail: "restart",
+		}
+		e.Hash = Hash(e)
+		log.Entries, log.LastHash = slices.Insert(log.Entries, 0, e), e.Hash
+	}
+	change(log)
+	rest := &page{FirstSequence: log.FirstSequence, Entries: log.Entries[1:]}
+	log.Entries = log.Entries[:1]
+	var v Verifier
+	return cmp.Or(v.Add(log), v.Add(rest), v.Finish())
+}
+
+func TestVerifier(t *testing.T) {
+	require.NoError(t, new(Verifier).Finish())
+	require.NoError(t, verify(func(*page) {}))
+	require.NoError(t, verify(func(p *page) { p.FirstSequence, p.Entries = 2, p.Entries[:2] }), "retention")
+	for i := range 3 {
+		require.Error(t, verify(func(p *page) { p.Entries = slices.Delete(p.Entries, i, i+1) }))
+		require.Error(t, verify(func(p *page) { e := p.Entries[i]; e.Actor = "bob"; e.Hash = Hash(e) }))
+	}
+	fields := new(remediationv1.AuditEntry).ProtoReflect().Descriptor().Fields()
+	for i := range fields.Len() {
+		require.Error(t, verify(func(p *page) { p.Entries[1].ProtoReflect().Clear(fields.Get(i)) }), fields.Get(i).Name())
+	}
+}

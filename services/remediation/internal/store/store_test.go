@@ -1,0 +1,61 @@
+package store
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+	"github.com/triflow/triflow/services/remediation/internal/plan"
+)
+
+func TestAuditLogAfterRestart(t *testing.T) {
+	dir := t.TempDir()
+	var s *Store
+	reopen := func() {
+		if s != nil {
+			require.NoError(t, s.Close())
+		}
+		var err error
+		s, err = Open(dir, time.Now, func(*remediationv1.Remediation, *remediationv1.AuditEntry) {})
+		require.NoError(t, err)
+	}
+	setState := func(tenant string, state remediationv1.RemediationState) error {
+		_, err := s.Update(tenant, "a", func(p *remediationv1.Remediation) (Event, error) { p.State = state; return Event{Detail: "\xff"}, nil })
+		return err
+	}
+	reopen()
+	defer func() { s.Close() }()
+	for _, tenant := range []string{"acme", "globex"} {
+		_, err := s.Create(&remediationv1.Remediation{Tenant: tenant, Id: "a", State: plan.Planned})
+		require.NoError(t, err)
+		require.ErrorContains(t, setState(tenant, plan.Executing), "cannot become")
+		require.NoError(t, setState(tenant, plan.Approved))
+	}
+	reopen() // as after a crash, the latest entries are only in the checkpoints
+	trail, err := s.Trail("acme", "a")
+	require.NoError(t, err)
+	require.Len(t, trail, 2)
+	require.Equal(t, "approved", trail[1].GetEvent())
+
+	trail[0].Actor = "bob"
+	require.NoError(t, s.entries.Put("acme", entryID(1), trail[0]))
+	reopen()
+	require.ErrorContains(t, setState("acme", plan.Executing), "hash mismatch in entry 1")
+	require.NoError(t, setState("globex", plan.Executing))
+}
+
+func TestVoidPlansDoNotEvictRuns(t *testing.T) {
+	var old []*remediationv1.Remediation
+	for i := maxFinished; i >= 0; i-- {
+		old = append(old, &remediationv1.Remediation{Id: fmt.Sprintf("c%04d", i), State: plan.Void})
+	}
+	old = append(old, &remediationv1.Remediation{Id: "b", State: plan.Failed, StartTime: timestamppb.Now()}, &remediationv1.Remediation{Id: "a", State: plan.Planned})
+	p := &remediationv1.Remediation{Id: "d", State: plan.Planned}
+	plans, rows := withPlan(old, p)
+	require.Equal(t, map[string]*remediationv1.Remediation{"d": p, "c0000": nil}, rows)
+	require.Len(t, plans, len(old))
+}
