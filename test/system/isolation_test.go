@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"slices"
 	"strings"
@@ -59,7 +60,7 @@ func startTenants(t *testing.T, mode string, endpoints []endpoint) *tenantDeploy
 	d := &tenantDeployment{t: t, endpoints: endpoints, start: time.Now().UTC().Add(-seededLength), opamp: "127.0.0.1:" + freePorts(t, 1)[0]}
 	args := []string{"--sampling-opamp", d.opamp, "--assembly-trace-idle-timeout=1s"}
 	receiver, _ := startNotificationSink(t)
-	args = append(args, receiver...)
+	args = slices.Concat(args, receiver, webhookPlaybookFlags(t))
 	if mode == "token" {
 		args = append(args, "--auth-file", writeTenantTokens(t))
 	}
@@ -85,6 +86,21 @@ func startTenants(t *testing.T, mode string, endpoints []endpoint) *tenantDeploy
 		d.restricted = append(d.restricted, client("read", tenant.Default, "walrus"))
 	}
 	return d
+}
+
+// webhookPlaybookFlags returns flags with which every incident gets a plan that can be approved.
+func webhookPlaybookFlags(t *testing.T) []string {
+	target := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	t.Cleanup(target.Close)
+	file := tempPath(t, "playbooks.yaml")
+	require.NoError(t, os.WriteFile(file, fmt.Appendf(nil, `playbooks:
+- {name: fix, match: {ties: true, min_confidence: 0}, steps: [{webhook: {url: "%s", message: "Fix ${cause.service}"}}]}
+- {name: last, match: {ties: true, min_confidence: 0}, steps: []}
+`, target.URL), 0o600))
+	return []string{
+		"--remediation-playbooks", file, "--remediation-webhook-allow=127.0.0.1", "--remediation-webhook-secret=key",
+		"--remediation-max-evidence-age=1h",
+	}
 }
 
 // writeTenantTokens returns an auth file with the tokens ROLE-TENANT.
