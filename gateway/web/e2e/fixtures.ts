@@ -5,6 +5,7 @@ import { AnyValueSchema, type KeyValue, KeyValueSchema } from "../src/gen/opente
 import { duration, timestamp } from "../src/model/time";
 import { incidentHandlers } from "./incident-fixtures";
 import { ingestionHandlers } from "./ingestion-fixtures";
+import { remediationHandlers } from "./remediation-fixtures";
 import { samplingHandlers } from "./sampling-fixtures";
 import type { Handlers } from "./server";
 
@@ -133,53 +134,10 @@ const record = {
   templateId: "t1",
 };
 
-/** Serves a plan that succeeds as soon as it is approved. */
-function plans(): Handlers {
-  let by = "";
-  const plan = () => ({
-    id: "r1",
-    incidentId: "i1",
-    playbook: "boost-sampling",
-    service: "cart",
-    serviceId: "cart",
-    causeKind: 1,
-    confidence: 0.72,
-    state: by ? 4 : 1,
-    steps: [
-      { kind: 2, parameters: { service: "cart", for: "10m" }, dryRun: "Would keep all traces of cart for 10 min." },
-    ],
-    planHash: "ab12",
-    decidedBy: by,
-    createTime: at(25),
-    expireTime: timestamp(Date.now() + 600_000),
-    updateTime: at(26),
-  });
-  const entry = (sequence: bigint, event: string, actor: string) => ({
-    sequence,
-    event,
-    actor,
-    time: at(26),
-    remediationId: "r1",
-    detail: `Plan ${event}.`,
-    hash: "c0ffee00".repeat(8),
-  });
-  return {
-    "RemediationService/ListRemediations": () => ({ remediations: [plan()] }),
-    "RemediationService/GetRemediation": () => ({
-      remediation: plan(),
-      audit: [entry(1n, "proposed", "triflow"), ...(by ? [entry(2n, "approved", by)] : [])],
-    }),
-    "RemediationService/ApproveRemediation": (request) => {
-      by = (request as unknown as { approver: string }).approver;
-      return { remediation: plan() };
-    },
-  };
-}
-
 /** Returns handlers for all services, with fresh state. */
 export function shopHandlers(): Handlers {
   return {
-    ...plans(),
+    ...remediationHandlers(),
     "CallerService/GetCaller": () => ({ tenant: "default", clusterAccess: true }),
     ...ingestionHandlers(),
     ...samplingHandlers(traceId),

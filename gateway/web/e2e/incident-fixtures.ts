@@ -61,16 +61,28 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
   const incident = {
     ...diagnosis,
     id: "i1",
+    live: true,
     state: IncidentState.OPEN,
     severity: Severity.MAJOR,
     impact: { summary: "750 requests were slow." },
     timeline: [{ time: at(20), description: "The incident started." }],
     anomalies: [anomaly],
   };
+  const userAction = (request: object) => ({
+    actor: "ada",
+    time: at(70),
+    comment: (request as { comment: string }).comment,
+  });
   let feedback: object | undefined;
   return {
     "DiagnosisService/ListIncidents": () => ({ incidents: [incident] }),
     "DiagnosisService/GetIncident": () => ({ incident: { ...incident, feedback } }),
+    "DiagnosisService/AcknowledgeIncident": (request) => ({
+      incident: Object.assign(incident, { acknowledgement: userAction(request) }),
+    }),
+    "DiagnosisService/ResolveIncident": (request) => ({
+      incident: Object.assign(incident, { state: IncidentState.RESOLVED, manualResolution: userAction(request) }),
+    }),
     "DiagnosisService/Diagnose": (request) => ({
       diagnosis: {
         ...diagnosis,

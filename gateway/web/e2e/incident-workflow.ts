@@ -10,7 +10,8 @@ export async function handleIncident(page: Page, timeout: number): Promise<void>
   await approvePlan(page, timeout);
 }
 
-async function openIncident(page: Page, timeout: number): Promise<void> {
+/** Opens the latest incident and waits for its cause. */
+export async function openIncident(page: Page, timeout: number): Promise<void> {
   await page.goto("/incidents");
   const row = page.getByRole("table", { name: "Incidents" }).getByRole("link").first();
   await row.waitFor({ timeout });
@@ -33,16 +34,21 @@ async function openExampleTrace(page: Page, timeout: number): Promise<void> {
     .waitFor({ timeout });
 }
 
-async function approvePlan(page: Page, timeout: number): Promise<void> {
+/** Approves the displayed plan as "ada" and waits for its audit entry. */
+export async function approvePlan(page: Page, timeout: number): Promise<void> {
   const approve = page.getByRole("button", { name: "Approve plan" }).first();
   await approve.waitFor({ timeout });
-  expect(await page.getByText("Dry run:").count()).toBeGreaterThan(0);
-  await approve.click();
+  expect(await page.getByText(/^(Undo|No undo)$/).count()).toBeGreaterThan(0);
+  await approve.click({ timeout });
   const dialog = page.getByRole("dialog", { name: "Approve this plan?" });
-  await dialog.getByLabel("Your name (for the audit log)").fill("ada");
+  await dialog.getByLabel("Your name").fill("ada");
   await dialog.getByRole("button", { name: "Approve and run" }).click();
   await dialog.waitFor({ state: "hidden", timeout });
-  await page.getByText("Reviewed by ada").waitFor({ timeout });
-  const audit = page.getByRole("table", { name: "Audit log" }).first();
+  await page
+    .getByText(/Approved by .*ada/)
+    .first()
+    .waitFor({ timeout });
+  await page.getByText("Audit trail").click();
+  const audit = page.getByRole("table", { name: "Audit trail" }).first();
   await audit.getByRole("cell", { name: "approved", exact: true }).waitFor({ timeout });
 }

@@ -1,11 +1,9 @@
-import type { Browser } from "playwright-core";
-import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
-import type { AggregateLogsRequest, SearchLogsRequest } from "../src/gen/triflow/logs/v1/logs_pb";
-import { expectAccessible, openPage, startBrowser } from "./browser";
+import { expect, test } from "vitest";
+import { expectAccessible, openPage } from "./browser";
 import { shopHandlers, traceId } from "./fixtures";
-import { handleIncident } from "./incident-workflow";
 import { senders } from "./ingestion-fixtures";
-import { type Handlers, type Mock, RpcError, startMock } from "./server";
+import { browser, mock, startSuite } from "./mock-suite";
+import { type Handlers, RpcError } from "./server";
 
 const paths = [
   "/",
@@ -35,20 +33,7 @@ const paths = [
   "/system",
 ];
 
-let browser: Browser;
-let mock: Mock;
-
-beforeAll(async () => {
-  [browser, mock] = await Promise.all([startBrowser(), startMock()]);
-});
-
-// Open pages keep polling the shared mock, which would affect later tests.
-afterEach(() => Promise.all(browser.contexts().map((context) => context.close())));
-
-afterAll(async () => {
-  mock?.close();
-  await browser?.close();
-});
+startSuite();
 
 test.each(["light", "dark"] as const)(
   "all views are accessible and comply with the CSP in the %s theme",
@@ -68,7 +53,7 @@ test("views do not overflow narrow screens", async () => {
   mock.handlers = shopHandlers();
   const { page } = await openPage(browser, mock.url);
   await page.setViewportSize({ width: 400, height: 800 });
-  for (const path of paths.filter((p) => /^\/(diagnose|incidents|ingestion|sampling|traces)/.test(p))) {
+  for (const path of paths.filter((p) => /^\/(diagnose|incidents|ingestion|remediations|sampling|traces)/.test(p))) {
     await page.goto(path);
     await page.waitForFunction(() => !document.querySelector(".loading"));
     const widths = await page.evaluate(() =>
@@ -105,74 +90,6 @@ test("shows errors and recovers on retry", async () => {
   mock.handlers = shopHandlers();
   await page.getByRole("button", { name: "Retry" }).first().click();
   await page.getByText("Balanced").waitFor();
-});
-
-test("investigates an incident and approves its plan", async () => {
-  mock.handlers = shopHandlers();
-  const { page, errors } = await openPage(browser, mock.url);
-  await handleIncident(page, 30_000);
-  expect(errors).toEqual([]);
-});
-
-test("summarizes an incident on the first screen", async () => {
-  mock.handlers = shopHandlers();
-  const { page } = await openPage(browser, mock.url);
-  await page.setViewportSize({ width: 1366, height: 768 });
-  await page.goto("/incidents/i1");
-  await page.getByRole("link", { name: "Review plan" }).waitFor();
-  const answers = {
-    "Possible cause": /cart: bad deploy.*version 2.0.*lock wait timeout.*Tied with cart-db, slow dependency/s,
-    Impact: /750 requests.*frontend/s,
-    Changes: /Deploy: cart 10 s before the start.*Implicated.*1.9 → 2.0.*4 more/s,
-    "Next steps": /Roll back cart/,
-  };
-  for (const [name, text] of Object.entries(answers)) {
-    const region = page.getByRole("region", { name });
-    expect(await region.textContent()).toMatch(text);
-    expect(await region.evaluate((e) => e.getBoundingClientRect().bottom), name).toBeLessThan(768);
-  }
-  expect(await page.locator(".stats").textContent()).toMatch(/Major.*Inconclusive.*45 % confidence, tied/s);
-  expect(await page.locator(".edge.is-bad").textContent()).toContain("frontend → cart:");
-});
-
-test("confirms and corrects a cause", async () => {
-  mock.handlers = shopHandlers();
-  const submit = vi.spyOn(mock.handlers, "DiagnosisService/SubmitFeedback");
-  const { page, errors } = await openPage(browser, mock.url);
-  await page.goto("/incidents/i1");
-  await page.getByRole("button", { name: "Confirm cause" }).click();
-  await page.getByRole("button", { name: "Save" }).click();
-  await page.getByText("Confirmed by a user").waitFor();
-  expect(submit.mock.lastCall).toMatchObject([{ id: "i1", service: "cart", faultType: "bad_deploy" }]);
-
-  await page.getByRole("button", { name: "Correct cause" }).click();
-  const dialog = page.getByRole("dialog");
-  await dialog.getByLabel("Service").fill("cart-db");
-  await dialog.getByLabel("Fault type").selectOption("disk pressure");
-  await dialog.getByLabel("Comment").fill("Volume full");
-  await expectAccessible(page);
-  await dialog.getByRole("button", { name: "Save" }).click();
-  await page.getByText(/Corrected by a user.*cart-db, disk pressure.*Volume full/).waitFor();
-  await page.getByRole("region", { name: "Original diagnosis" }).waitFor();
-  expect(errors).toEqual([]);
-});
-
-test("diagnoses a service and time range on demand", async () => {
-  mock.handlers = shopHandlers();
-  const diagnose = vi.spyOn(mock.handlers, "DiagnosisService/Diagnose");
-  const { page } = await openPage(browser, mock.url);
-  await page.goto("/services/cart");
-  await page.getByText("80 % failing, 20 % degraded").waitFor();
-  await page.getByRole("link", { name: "Diagnose" }).click();
-  await page.getByRole("region", { name: "Possible cause" }).waitFor();
-  expect(diagnose.mock.lastCall).toMatchObject([{ service: "cart" }]);
-
-  const from = "2026-01-02T10:00:20";
-  await page.getByRole("combobox", { name: "Service" }).fill("ads");
-  await page.getByLabel("From").fill(from);
-  await page.getByRole("button", { name: "Diagnose" }).click();
-  await page.getByText("No symptoms found").waitFor();
-  expect(diagnose.mock.lastCall).toMatchObject([{ startTime: { seconds: BigInt(Date.parse(from) / 1000) } }]);
 });
 
 test("compares search results with a baseline", async () => {
@@ -489,70 +406,6 @@ test("compares and promotes shadow policies", async () => {
   await page.getByRole("row", { name: /^Version 3, / }).waitFor();
   await page.getByRole("link", { name: "Shadow" }).click();
   await page.getByText("No shadow policies").waitFor();
-});
-
-test("counts, expands and filters log records", async () => {
-  const requests: SearchLogsRequest[] = [];
-  const handlers = shopHandlers();
-  mock.handlers = {
-    ...handlers,
-    "LogsService/SearchLogs": (request) => {
-      requests.push(request as SearchLogsRequest);
-      return handlers["LogsService/SearchLogs"]!(request);
-    },
-  };
-  const { page, errors } = await openPage(browser, mock.url);
-  await page.goto("/logs?from=2026-01-02T10:00:00Z&to=2026-01-02T10:10:00Z");
-  await page.getByText("50 records in 10 min, errors: 2").waitFor();
-  const row = page.getByRole("table", { name: "Log records" }).locator("a[data-row]");
-  await row.click();
-  const record = page.getByRole("region", { name: "Record", exact: true });
-  await record.getByText("SELECT 1").waitFor();
-  await record.getByRole("link", { name: "cart-0" }).click();
-  await expect.poll(() => requests.at(-1)?.attribute).toEqual(["k8s.pod.name=cart-0"]);
-  await record.getByRole("link", { name: "Exclude this db.statement" }).click();
-  await expect.poll(() => requests.at(-1)?.attribute).toEqual(["k8s.pod.name=cart-0", "db.statement!=SELECT 1"]);
-  expect(await page.getByLabel("Attributes").inputValue()).toBe('k8s.pod.name=cart-0 db.statement!="SELECT 1"');
-  await page.getByLabel("Search log messages").fill("lock");
-  await page.keyboard.press("Enter");
-  await expect.poll(() => requests.at(-1)?.contains).toBe("lock");
-  await page.locator(".histogram a").first().click();
-  await expect.poll(() => requests.at(-1)?.endTime?.seconds).toBe(BigInt(Date.parse("2026-01-02T10:00:10Z") / 1000));
-  await row.click();
-  await record.waitFor({ state: "detached" });
-  await row.click();
-  await record.getByRole("link", { name: "View trace" }).click();
-  await page.getByRole("region", { name: "Trace logs" }).waitFor();
-  expect(errors).toEqual([]);
-});
-
-test("groups logs by attribute and filters by value", async () => {
-  const requests: AggregateLogsRequest[] = [];
-  const handlers = shopHandlers();
-  mock.handlers = {
-    ...handlers,
-    "LogsService/AggregateLogs": (request) => {
-      requests.push(request as AggregateLogsRequest);
-      const by = requests.at(-1)!.groupBy;
-      if (by.length > 1) return handlers["LogsService/AggregateLogs"]!(request);
-      return {
-        groups: [
-          { values: ["cart-0"], count: 3n },
-          { values: [""], count: 1n },
-        ],
-        other: 4n,
-      };
-    },
-  };
-  const { page, errors } = await openPage(browser, mock.url);
-  await page.goto(`/logs?show=${"0e".repeat(16)}`);
-  await page.getByRole("link", { name: "k8s.pod.name", exact: true }).click();
-  const values = page.getByRole("region", { name: "By resource.k8s.pod.name" });
-  await values.getByText("4 records have other values").waitFor();
-  await values.getByText("38 %").waitFor();
-  await values.getByRole("link", { name: "cart-0" }).click();
-  await expect.poll(() => requests.at(-1)?.logs?.attribute).toEqual(["k8s.pod.name=cart-0"]);
-  expect(errors).toEqual([]);
 });
 
 test("supports keyboard-only navigation", async () => {

@@ -18,6 +18,7 @@ import {
 } from "../src/gen/triflow/gateway/v1/gateway_pb";
 import { IngestionService } from "../src/gen/triflow/ingestion/v1/ingestion_pb";
 import { LogsService } from "../src/gen/triflow/logs/v1/logs_pb";
+import { NotificationService } from "../src/gen/triflow/remediation/v1/notification_pb";
 import { RemediationService } from "../src/gen/triflow/remediation/v1/remediation_pb";
 import { AgentService } from "../src/gen/triflow/sampling/v1/agent_pb";
 import { DocumentService } from "../src/gen/triflow/sampling/v1/document_pb";
@@ -34,6 +35,7 @@ const services: DescService[] = [
   IngestionService,
   LiveService,
   LogsService,
+  NotificationService,
   RemediationService,
   SamplingService,
 ];
@@ -65,17 +67,30 @@ export interface Mock {
   handlers: Handlers;
   /** Whether changes are streamed. */
   streams: boolean;
+  /** Makes all open pages refresh. */
+  resync(): void;
   close(): void;
 }
 
 /** Starts on a free port of the loopback interface. */
 export async function startMock(): Promise<Mock> {
-  const mock: Mock = { url: "", handlers: {}, streams: true, close: () => undefined };
+  const watchers = new Set<ServerResponse>();
+  const mock: Mock = {
+    url: "",
+    handlers: {},
+    streams: true,
+    resync: () => watchers.forEach(sendResync),
+    close: () => undefined,
+  };
   const server = createServer(async (req, res) => {
     res.setHeader("Content-Security-Policy", contentSecurityPolicy);
     const path = new URL(req.url ?? "/", "http://mock").pathname;
     if (!path.startsWith("/triflow.")) return serveFile(path, res);
-    if (path.endsWith("/Watch") && !mock.streams) return void res.writeHead(404).end();
+    if (path.endsWith("/Watch")) {
+      if (!mock.streams) return void res.writeHead(404).end();
+      watchers.add(res.on("close", () => watchers.delete(res)));
+      return sendResync(res.setHeader("Content-Type", "application/connect+proto"));
+    }
     const chunks: Buffer[] = [];
     for await (const chunk of req) chunks.push(chunk as Buffer);
     handleRpc(path, Buffer.concat(chunks), res, mock.handlers);
@@ -107,10 +122,6 @@ function handleRpc(path: string, body: Buffer, res: ServerResponse, handlers: Ha
     res.writeHead(404).end();
     return;
   }
-  if (method.methodKind === "server_streaming") {
-    watch(res);
-    return;
-  }
   try {
     const handler = handlers[`${found.name}/${name}`] ?? handlers["*"];
     const message = create(
@@ -134,9 +145,9 @@ function badRequest(fields: Record<string, string>): object {
 }
 
 // Sends one Connect envelope (1 flag byte, 4 length bytes, message) and leaves the stream open.
-function watch(res: ServerResponse): void {
+function sendResync(res: ServerResponse): void {
   const message = toBinary(WatchResponseSchema, create(WatchResponseSchema, { kind: ChangeKind.RESYNC }));
   const head = Buffer.alloc(5);
   head.writeUInt32BE(message.length, 1);
-  res.setHeader("Content-Type", "application/connect+proto").write(Buffer.concat([head, message]));
+  res.write(Buffer.concat([head, message]));
 }

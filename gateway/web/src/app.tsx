@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { diagnosis, remediation } from "./api";
+import { diagnosis } from "./api";
 import { CurrentTenant, CurrentUser, SignIn } from "./components/auth";
 import { Help } from "./components/help";
 import { Icon, type IconName } from "./components/icons";
@@ -10,7 +10,6 @@ import { ReadinessWarning } from "./components/readiness";
 import { Empty } from "./components/states";
 import { IncidentState } from "./gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "./gen/triflow/gateway/v1/gateway_pb";
-import { RemediationState } from "./gen/triflow/remediation/v1/remediation_pb";
 import { moveRow, useKeys } from "./keys";
 import { liveState } from "./live";
 import { AnomaliesPage } from "./pages/anomalies";
@@ -18,7 +17,8 @@ import { IncidentsPage } from "./pages/incidents";
 import { LogsPage } from "./pages/logs";
 import { MapPage } from "./pages/map";
 import { OverviewPage } from "./pages/overview";
-import { RemediationPage, RemediationsPage } from "./pages/remediations";
+import { usePlansAwaitingApproval } from "./pages/remediation/awaiting";
+import { StopBanner } from "./pages/remediation/stop-switch";
 import { ServicePage } from "./pages/service";
 import { SystemPage } from "./pages/system";
 import { TracePage } from "./pages/trace";
@@ -140,6 +140,16 @@ const DiagnosePage = lazy(
   async () => (await import("./pages/incident/diagnose")).DiagnosePage,
   pageFallback("Diagnose"),
 );
+const RemediationsPage = lazy(
+  "remediations",
+  async () => (await import("./pages/remediation/page")).RemediationsPage,
+  pageFallback("Remediations"),
+);
+const RemediationPage = lazy(
+  "remediation",
+  async () => (await import("./pages/remediation/page")).RemediationPage,
+  pageFallback("Plan"),
+);
 const EntitiesPage = lazy(
   "entities",
   async () => (await import("./pages/entities")).EntitiesPage,
@@ -173,6 +183,7 @@ function MainRegion({ path, children }: { path: string; children: ComponentChild
   return (
     <main id="main" class="main" tabIndex={-1} ref={main}>
       <ReadinessWarning />
+      <StopBanner />
       {children}
     </main>
   );
@@ -184,21 +195,17 @@ function Sidebar({ first, onHelp }: { first: string; onHelp: () => void }) {
     (signal) => diagnosis.listIncidents({ state: IncidentState.OPEN, pageSize: 200 }, { signal }),
     { refreshOn: ChangeKind.INCIDENT },
   );
-  const proposed = useQuery(
-    "sidebar plans",
-    (signal) => remediation.listRemediations({ state: RemediationState.PROPOSED, pageSize: 200 }, { signal }),
-    { refreshOn: ChangeKind.REMEDIATION },
-  );
+  const awaiting = usePlansAwaitingApproval().length;
   const counts: Record<string, [number, string]> = {
     "/incidents": [open.data?.incidents.length ?? 0, "open"],
-    "/remediations": [proposed.data?.remediations.length ?? 0, "awaiting approval"],
+    "/remediations": [awaiting, "awaiting approval"],
   };
   const pages = useRef<HTMLElement>(null);
   useEffect(() => {
     // The navigation scrolls on narrow screens. Keep the current item visible, even when badges
     // shift it.
     pages.current?.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest", inline: "nearest" });
-  }, [first, open.data, proposed.data]);
+  }, [first, open.data, awaiting]);
   return (
     <header class="sidebar">
       <a class="brand" href="/">

@@ -24,6 +24,16 @@ export function setTenant(tenant: string): void {
   location.assign("/");
 }
 
+/**
+ * Selects the tenant named in the link of a notification. A token still takes precedence. Other pages
+ * use the same parameter as a filter.
+ */
+export function selectLinkedTenant(): void {
+  const tenant = new URLSearchParams(location.search).get("tenant") ?? "";
+  if (/^\/(incidents|remediations)\b/.test(location.pathname) && /^(?!\.\.?$)[\w.-]{1,64}$/.test(tenant))
+    sessionStorage.setItem(tenantKey, tenant);
+}
+
 /** Stores or clears the token, then reloads to discard data fetched as the previous user. */
 export function setToken(token: string): void {
   if (token) sessionStorage.setItem(storageKey, token);

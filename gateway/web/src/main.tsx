@@ -1,5 +1,6 @@
 import { render } from "preact";
 import { App } from "./app";
+import { selectLinkedTenant } from "./auth";
 import { startKeys } from "./keys";
 import { startLive } from "./live";
 import { startNow } from "./now";
@@ -12,6 +13,7 @@ import "./components/dialog.css";
 import "./components/visualizations.css";
 import "./pages/pages.css";
 
+selectLinkedTenant();
 startRouter();
 startKeys();
 startNow();

@@ -11,7 +11,7 @@ export function ReadinessWarning() {
   const reason = useQuery("readiness", fetchNotReadyReason, { intervalMillis: 10_000 }).data;
   if (!reason) return null;
   return (
-    <p class="readiness-warning" role="alert">
+    <p class="banner" role="alert">
       <Status tone="bad">Triflow is not ready. Data may be out of date.</Status>
       <span class="muted">{reason}</span>
     </p>

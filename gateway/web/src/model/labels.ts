@@ -3,7 +3,6 @@
 import { FindingKind, NodeKind, TracePhase, TraceState } from "../gen/triflow/assembly/v1/assembly_pb";
 import { CauseKind, ChangeKind, HealthState, Severity, Verdict } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { Signal } from "../gen/triflow/handoff/v1/handoff_pb";
-import { ActionKind, RemediationState } from "../gen/triflow/remediation/v1/remediation_pb";
 import { Completeness } from "../gen/triflow/sampling/v1/sampling_pb";
 
 /** A status category. Each has its own color and icon shape. */
@@ -66,17 +65,6 @@ export const incidentSeverityLabels: Record<Severity, [Tone, string]> = {
   [Severity.CRITICAL]: ["bad", "Critical"],
 };
 
-export const remediationLabels: Record<RemediationState, [Tone, string]> = {
-  [RemediationState.UNSPECIFIED]: ["off", "Unknown"],
-  [RemediationState.PROPOSED]: ["warn", "Awaiting approval"],
-  [RemediationState.APPROVED]: ["busy", "Approved"],
-  [RemediationState.RUNNING]: ["busy", "Running"],
-  [RemediationState.SUCCEEDED]: ["good", "Succeeded"],
-  [RemediationState.FAILED]: ["bad", "Failed"],
-  [RemediationState.REJECTED]: ["off", "Rejected"],
-  [RemediationState.EXPIRED]: ["off", "Expired"],
-};
-
 export const traceLabels: Record<TraceState, [Tone, string]> = {
   [TraceState.UNSPECIFIED]: ["off", "Unknown"],
   [TraceState.OPEN]: ["busy", "Live"],
@@ -107,12 +95,6 @@ export const nodeLabels: Record<NodeKind, string> = {
   [NodeKind.DATABASE]: "database",
   [NodeKind.QUEUE]: "queue",
   [NodeKind.EXTERNAL]: "external",
-};
-
-export const actionLabels: Record<ActionKind, [string, string]> = {
-  [ActionKind.UNSPECIFIED]: ["Unknown action", ""],
-  [ActionKind.WEBHOOK]: ["Call a webhook", "POST a signed JSON body to an allowlisted URL"],
-  [ActionKind.SAMPLING_BOOST]: ["Keep all traces", "Add a temporary sampling policy for the service"],
 };
 
 export const findingLabels: Record<FindingKind, string> = {

@@ -106,3 +106,8 @@ export function chartData({ times, values }: Samples): [number[], (number | null
   });
   return [xs, ys];
 }
+
+/** Returns the name to pass to formatValue for a series that has only a title. Some senders use the unit "1" for counts. */
+export function seriesNameOf(title: string, unit: string, values: number[]): string {
+  return unit === "1" && values.every((v) => v <= 1) ? `${title} ratio` : title;
+}

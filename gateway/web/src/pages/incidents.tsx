@@ -12,6 +12,7 @@ import { formatPercent } from "../model/number";
 import { millis } from "../model/time";
 import { useQuery } from "../query";
 import { useRoute, withQuery } from "../router";
+import { usePlansAwaitingApproval } from "./remediation/awaiting";
 
 const states: Record<string, IncidentState> = { open: IncidentState.OPEN, resolved: IncidentState.RESOLVED };
 
@@ -62,6 +63,7 @@ export function IncidentsPage() {
 }
 
 function Incidents({ rows }: { rows: Incident[] }) {
+  const awaiting = new Set(usePlansAwaitingApproval().map((p) => p.incidentId));
   return (
     <Table
       label="Incidents"
@@ -69,7 +71,20 @@ function Incidents({ rows }: { rows: Incident[] }) {
       id={(i) => i.id}
       href={(i) => `/incidents/${encodeURIComponent(i.id)}`}
       columns={[
-        { title: "Incident", cell: (i) => <strong>{i.title}</strong> },
+        {
+          title: "Incident",
+          cell: (i) => (
+            <span class="links">
+              <strong>{i.title}</strong>
+              <IncidentBadges incident={i} />
+              {awaiting.has(i.id) && (
+                <Status tone="warn" soft>
+                  Awaiting approval
+                </Status>
+              )}
+            </span>
+          ),
+        },
         { title: "State", width: "116px", cell: (i) => <IncidentStatus state={i.state} /> },
         { title: "Severity", width: "104px", cell: (i) => <IncidentSeverity severity={i.severity} /> },
         { title: "Cause", width: "230px", hideMedium: true, cell: causeText },
@@ -105,4 +120,21 @@ export function IncidentSeverity({ severity }: { severity: Severity }) {
 
 export function IncidentStatus({ state }: { state: IncidentState }) {
   return state === IncidentState.OPEN ? <Status tone="bad">Open</Status> : <Status tone="good">Resolved</Status>;
+}
+
+export function IncidentBadges({ incident: { state, acknowledgement, live } }: { incident: Incident }) {
+  return (
+    <>
+      {acknowledgement && state === IncidentState.OPEN && (
+        <Status tone="busy" soft>
+          Acknowledged
+        </Status>
+      )}
+      {!live && (
+        <Status tone="off" soft>
+          Replayed
+        </Status>
+      )}
+    </>
+  );
 }

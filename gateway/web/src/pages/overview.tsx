@@ -1,4 +1,4 @@
-import { anomaly, assembly, diagnosis, remediation } from "../api";
+import { anomaly, assembly, diagnosis } from "../api";
 import { Sparkline } from "../components/chart";
 import { Page, RelativeTime, Section, Stat } from "../components/page";
 import { ServiceName } from "../components/service";
@@ -8,7 +8,6 @@ import { Table } from "../components/table";
 import type { Service } from "../gen/triflow/assembly/v1/assembly_pb";
 import { HealthState, type Incident, IncidentState, type ServiceState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
-import { RemediationState } from "../gen/triflow/remediation/v1/remediation_pb";
 import { faultLabel, formatPosterior } from "../model/incident";
 import { healthLabels, nodeLabels, pluralize } from "../model/labels";
 import { formatCount, formatPercent, formatRate } from "../model/number";
@@ -19,7 +18,9 @@ import { durationMillis, formatDuration, millis } from "../model/time";
 import { useQuery } from "../query";
 import { RangePicker, useRange, useServiceHref } from "./filters";
 import { GettingStarted } from "./getting-started";
+import { IncidentBadges } from "./incidents";
 import { GraphSection } from "./map";
+import { usePlansAwaitingApproval } from "./remediation/awaiting";
 
 const refresh = { refreshOn: ChangeKind.INCIDENT, intervalMillis: 5000 };
 const mostSevereFirst = [HealthState.FAILING, HealthState.DEGRADED, HealthState.UNKNOWN, HealthState.HEALTHY];
@@ -102,12 +103,7 @@ function OpenIncidents() {
     (signal) => diagnosis.listIncidents({ state: IncidentState.OPEN, pageSize: 5 }, { signal }),
     { refreshOn: ChangeKind.INCIDENT },
   );
-  const plans = useQuery(
-    "overview plans",
-    (signal) => remediation.listRemediations({ state: RemediationState.PROPOSED, pageSize: 50 }, { signal }),
-    { refreshOn: ChangeKind.REMEDIATION },
-  );
-  const waiting = new Map((plans.data?.remediations ?? []).map((r) => [r.incidentId, r.id]));
+  const waiting = new Map(usePlansAwaitingApproval().map((r) => [r.incidentId, r.id]));
   return (
     <QueryView query={incidents} rows={2}>
       {({ incidents }) =>
@@ -140,7 +136,7 @@ function IncidentCard({ incident, plan }: { incident: Incident; plan: string | u
         </h2>
         <p class="alert-note">
           Started <RelativeTime ms={millis(incident.startTime)} /> · {pluralize(incident.services.length, "service")}{" "}
-          affected
+          affected <IncidentBadges incident={incident} />
         </p>
       </div>
       {cause && (

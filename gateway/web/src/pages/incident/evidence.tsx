@@ -1,6 +1,7 @@
 import { Chart } from "../../components/chart";
 import type { Chart as ChartData, Evidence, Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { anomalyHref } from "../../model/anomaly";
+import { seriesNameOf } from "../../model/series";
 import { millis } from "../../model/time";
 import { hrefDuring, incidentRange } from "./links";
 
@@ -63,13 +64,15 @@ export function ErrorText({ text }: { text: string }) {
 }
 
 function EvidenceChart({ chart: { title, unit, points }, incident }: { chart: ChartData; incident: Incident }) {
-  // Some senders also use the unit "1" for counts.
-  const isRatio = unit === "1" && points.every((p) => p.value <= 1);
   return (
     <figure>
       <figcaption class="muted">{title}</figcaption>
       <Chart
-        name={isRatio ? `${title} ratio` : title}
+        name={seriesNameOf(
+          title,
+          unit,
+          points.map((p) => p.value),
+        )}
         unit={unit}
         label={title}
         samples={{

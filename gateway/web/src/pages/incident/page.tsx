@@ -5,18 +5,20 @@ import { IncrementalList } from "../../components/paged";
 import { QueryView } from "../../components/states";
 import type { Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../../gen/triflow/gateway/v1/gateway_pb";
-import { RemediationState } from "../../gen/triflow/remediation/v1/remediation_pb";
 import { pluralize } from "../../model/labels";
+import { currentPlan } from "../../model/plan";
 import { millis } from "../../model/time";
 import { useQuery } from "../../query";
 import { href } from "../../router";
 import { AnomalyTable } from "../anomalies";
-import { Plan } from "../plan";
+import { PlanTable } from "../remediation/list";
+import { Plan } from "../remediation/plan";
 import { FeedbackButtons } from "./feedback";
 import { Reasoning } from "./reasoning";
+import { StateButtons } from "./state";
 import { Summary } from "./summary";
 
-/** An incident: the summary, followed by the reasoning, timeline and remediation plans. */
+/** An incident: the summary and remediation plans, followed by the reasoning and timeline. */
 export function IncidentPage({ id }: { id: string }) {
   const result = useQuery(
     `incident ${id}`,
@@ -25,6 +27,7 @@ export function IncidentPage({ id }: { id: string }) {
   );
   const actions = result.data && (
     <div class="incident-actions">
+      <StateButtons incident={result.data} />
       <FeedbackButtons incident={result.data} />
       <a
         class="button"
@@ -48,21 +51,46 @@ export function IncidentPage({ id }: { id: string }) {
 }
 
 function Content({ incident }: { incident: Incident }) {
-  const plans = useQuery(
-    `plans of ${incident.id}`,
-    async (signal) =>
-      (await remediation.listRemediations({ incidentId: incident.id, pageSize: 20 }, { signal })).remediations,
-    { refreshOn: ChangeKind.REMEDIATION },
-  );
   return (
     <>
-      <Summary incident={incident} planId={plans.data?.find((p) => p.state === RemediationState.PROPOSED)?.id} />
+      <Summary incident={incident}>
+        <Plans incidentId={incident.id} />
+      </Summary>
       <Reasoning incident={incident} />
       <Timeline incident={incident} />
-      <QueryView query={plans} rows={3}>
-        {(rows) => rows.map((p) => <Plan key={p.id} id={p.id} />)}
-      </QueryView>
     </>
+  );
+}
+
+function Plans({ incidentId }: { incidentId: string }) {
+  const plans = useQuery(
+    `plans of ${incidentId}`,
+    (signal) => remediation.listRemediations({ incidentId, pageSize: 200 }, { signal }),
+    { refreshOn: ChangeKind.REMEDIATION, intervalMillis: 10_000 },
+  );
+  return (
+    <QueryView query={plans} rows={1}>
+      {({ remediations, noPlanReason }) => {
+        const current = currentPlan(remediations);
+        const earlier = remediations.filter((p) => p !== current);
+        return (
+          <>
+            {/* The key closes the approval dialog of a plan that is replaced. */}
+            {current && <Plan key={current.id} id={current.id} />}
+            {noPlanReason && (
+              <p class="name">
+                <strong>{current ? "No further plan:" : "No plan:"}</strong> {noPlanReason}
+              </p>
+            )}
+            {earlier.length > 0 && (
+              <Section title="Earlier plans" flush>
+                <PlanTable label="Earlier plans" rows={earlier} />
+              </Section>
+            )}
+          </>
+        );
+      }}
+    </QueryView>
   );
 }
 

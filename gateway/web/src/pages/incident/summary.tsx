@@ -19,22 +19,28 @@ import { formatTimestamp, millis } from "../../model/time";
 import { IncidentSeverity, IncidentStatus } from "../incidents";
 import { ErrorText } from "./evidence";
 import { ServiceLinkDuring } from "./links";
+import { UserActionNote } from "./state";
 import "./incident.css";
 
-/** The first screen of an incident or diagnosis. planId is a plan that awaits approval. */
-export function Summary({ incident, planId }: { incident: Incident; planId?: string }) {
+/** The first screen of an incident or diagnosis. children are shown below the cause. */
+export function Summary({ incident, children }: { incident: Incident; children?: ComponentChildren }) {
   const [cause] = incident.causes;
   return (
     <>
       <Stats incident={incident} />
       {incident.feedback && <FeedbackNote feedback={incident.feedback} />}
+      <UserActionNote verb="Acknowledged" action={incident.acknowledgement} />
+      <UserActionNote verb="Resolved" action={incident.manualResolution} />
       <Warnings warnings={incident.warnings} />
       <div class="incident-columns">
         <Section title={causeHeading(incident)}>
           {cause ? <RootCause cause={cause} incident={incident} /> : <p class="muted">No cause was identified.</p>}
         </Section>
         <Impact incident={incident} />
-        <NextSteps steps={cause?.nextSteps ?? []} planId={planId} />
+      </div>
+      {children}
+      <div class="incident-columns">
+        <NextSteps steps={cause?.nextSteps ?? []} />
         <Changes incident={incident} />
       </div>
     </>
@@ -48,7 +54,7 @@ function Stats({ incident }: { incident: Incident }) {
     <dl class="stats">
       {incident.id && (
         <>
-          <Stat label="State">
+          <Stat label="State" note={!incident.live && "Replayed history"}>
             <IncidentStatus state={incident.state} />
           </Stat>
           <Stat label="Severity">
@@ -129,7 +135,7 @@ function Impact({ incident }: { incident: Incident }) {
   );
 }
 
-function NextSteps({ steps, planId }: { steps: string[]; planId?: string }) {
+function NextSteps({ steps }: { steps: string[] }) {
   return (
     <Section title="Next steps">
       <div class="incident-stack">
@@ -141,13 +147,6 @@ function NextSteps({ steps, planId }: { steps: string[]; planId?: string }) {
               <li key={step}>{step}</li>
             ))}
           </ol>
-        )}
-        {planId && (
-          <p>
-            <a class="button is-primary" href={`/remediations/${planId}`}>
-              Review plan
-            </a>
-          </p>
         )}
       </div>
     </Section>

@@ -1,0 +1,165 @@
+import type { Page } from "playwright-core";
+import { expect, test, vi } from "vitest";
+import { RemediationState, StepState } from "../src/gen/triflow/remediation/v1/remediation_pb";
+import { expectAccessible, openPage } from "./browser";
+import { shopHandlers } from "./fixtures";
+import { handleIncident } from "./incident-workflow";
+import { browser, mock, startSuite } from "./mock-suite";
+import { remediationHandlers, rollbackPlan } from "./remediation-fixtures";
+
+startSuite();
+
+async function open(path: string, plans = [rollbackPlan()]): Promise<Page> {
+  mock.handlers = { ...shopHandlers(), ...remediationHandlers(plans) };
+  const { page } = await openPage(browser, mock.url);
+  await page.goto(path);
+  await page.getByRole("status").getByText("Live").waitFor();
+  return page;
+}
+
+async function submitComment(page: Page, name: string, comment: string): Promise<void> {
+  await page.getByRole("button", { name }).click();
+  await page.getByLabel("Comment").fill(comment);
+  await page.getByRole("dialog").getByRole("button", { name }).click();
+}
+
+test("investigates an incident and approves its plan", async () => {
+  mock.handlers = shopHandlers();
+  const { page, errors } = await openPage(browser, mock.url);
+  await handleIncident(page, 30_000);
+  expect(errors).toEqual([]);
+});
+
+test("summarizes an incident on the first screen", async () => {
+  mock.handlers = { ...shopHandlers(), ...remediationHandlers([]) };
+  const { page } = await openPage(browser, mock.url);
+  await page.setViewportSize({ width: 1366, height: 768 });
+  await page.goto("/incidents/i1");
+  await page.getByText("No plan: No playbook matches.").waitFor();
+  const answers = {
+    "Possible cause": /cart: bad deploy.*version 2.0.*lock wait timeout.*Tied with cart-db, slow dependency/s,
+    Impact: /750 requests.*frontend/s,
+    Changes: /Deploy: cart 10 s before the start.*Implicated.*1.9 → 2.0.*4 more/s,
+    "Next steps": /Roll back cart/,
+  };
+  for (const [name, text] of Object.entries(answers)) {
+    const region = page.getByRole("region", { name });
+    expect(await region.textContent()).toMatch(text);
+    expect(await region.evaluate((e) => e.getBoundingClientRect().bottom), name).toBeLessThan(768);
+  }
+  expect(await page.locator(".stats").textContent()).toMatch(/Major.*Inconclusive.*45 % confidence, tied/s);
+  expect(await page.locator(".edge.is-bad").textContent()).toContain("frontend → cart:");
+});
+
+test("confirms and corrects a cause", async () => {
+  mock.handlers = shopHandlers();
+  const submit = vi.spyOn(mock.handlers, "DiagnosisService/SubmitFeedback");
+  const { page, errors } = await openPage(browser, mock.url);
+  await page.goto("/incidents/i1");
+  await page.getByRole("button", { name: "Confirm cause" }).click();
+  await page.getByRole("button", { name: "Save" }).click();
+  await page.getByText("Confirmed by a user").waitFor();
+  expect(submit.mock.lastCall).toMatchObject([{ id: "i1", service: "cart", faultType: "bad_deploy" }]);
+
+  await page.getByRole("button", { name: "Correct cause" }).click();
+  const dialog = page.getByRole("dialog");
+  await dialog.getByLabel("Service").fill("cart-db");
+  await dialog.getByLabel("Fault type").selectOption("disk pressure");
+  await dialog.getByLabel("Comment").fill("Volume full");
+  await expectAccessible(page);
+  await dialog.getByRole("button", { name: "Save" }).click();
+  await page.getByText(/Corrected by a user.*cart-db, disk pressure.*Volume full/).waitFor();
+  await page.getByRole("region", { name: "Original diagnosis" }).waitFor();
+  expect(errors).toEqual([]);
+});
+
+test("diagnoses a service and time range on demand", async () => {
+  mock.handlers = shopHandlers();
+  const diagnose = vi.spyOn(mock.handlers, "DiagnosisService/Diagnose");
+  const { page } = await openPage(browser, mock.url);
+  await page.goto("/services/cart");
+  await page.getByText("80 % failing, 20 % degraded").waitFor();
+  await page.getByRole("link", { name: "Diagnose" }).click();
+  await page.getByRole("region", { name: "Possible cause" }).waitFor();
+  expect(diagnose.mock.lastCall).toMatchObject([{ service: "cart" }]);
+
+  const from = "2026-01-02T10:00:20";
+  await page.getByRole("combobox", { name: "Service" }).fill("ads");
+  await page.getByLabel("From").fill(from);
+  await page.getByRole("button", { name: "Diagnose" }).click();
+  await page.getByText("No symptoms found").waitFor();
+  expect(diagnose.mock.lastCall).toMatchObject([{ startTime: { seconds: BigInt(Date.parse(from) / 1000) } }]);
+});
+
+test("acknowledges and resolves an incident", async () => {
+  const page = await open("/incidents/i1");
+  await submitComment(page, "Acknowledge", "Investigating");
+  await page.getByText(/Acknowledged by ada.*Investigating/).waitFor();
+  await page.goto("/incidents");
+  await page.getByRole("link", { name: /cart is slow.*Acknowledged.*Awaiting approval/ }).click();
+  await submitComment(page, "Resolve", "Load test");
+  await page.getByText(/Resolved by ada.*Load test/).waitFor();
+  expect(await page.getByRole("button", { name: /Acknowledge|Resolve/ }).count()).toBe(0);
+});
+
+test("shows a plan on the first screen and follows its progress", async () => {
+  const plan = rollbackPlan();
+  const page = await open("/incidents/i1", [plan]);
+  const region = page.getByRole("region", { name: "Plan", exact: true });
+  expect(await region.textContent()).toMatch(
+    /Expires in.*- cart:2.0\+ cart:1.9.*4 replicas affected.*40 % of traffic.*Restore revision 4.*Baseline 20 ms/s,
+  );
+  expect(await page.locator(".diff").evaluate((e) => e.getBoundingClientRect().bottom)).toBeLessThan(768);
+
+  Object.assign(plan.guards[0]!, { passed: false, detail: "Changed 1 min ago." });
+  mock.resync();
+  await region.getByText("cooldown failed: Changed 1 min ago.").waitFor();
+  expect(await page.getByRole("button", { name: "Approve plan" }).isDisabled()).toBe(true);
+
+  plan.state = RemediationState.NOT_RECOVERED;
+  plan.steps[0]!.state = StepState.UNDONE;
+  plan.verification!.signals[0]!.current = 0.19;
+  mock.resync();
+  await expect.poll(() => region.textContent()).toMatch(/Not recovered.*Undone.*latest 190 ms/s);
+});
+
+test("does not approve a plan that changed or was replaced during the review", async () => {
+  const plans = [rollbackPlan()];
+  const page = await open("/incidents/i1", plans);
+  await page.getByRole("button", { name: "Approve plan" }).click();
+  Object.assign(plans[0]!, { planHash: "ff", title: "Changed plan" });
+  mock.resync();
+  await page.getByText("Changed plan").waitFor();
+  await page.getByRole("button", { name: "Approve and run" }).click();
+  await page.getByText("plan_hash does not match").waitFor();
+
+  plans[0]!.state = RemediationState.VOID;
+  plans.unshift(rollbackPlan("r2"));
+  mock.resync();
+  await page.getByRole("table", { name: "Earlier plans" }).getByText("Void").waitFor();
+  expect(await page.getByRole("dialog").count()).toBe(0);
+
+  await page.getByRole("button", { name: "Reject plan" }).click();
+  await page.getByRole("dialog").getByRole("button", { name: "Reject" }).click();
+  await expect.poll(() => plans.map((p) => p.state)).toEqual([RemediationState.REJECTED, RemediationState.VOID]);
+});
+
+test("shows playbooks, tests receivers, and stops and resumes remediation", async () => {
+  const page = await open("/remediations");
+  await page.getByRole("row", { name: /Demoted.*3 recovered, 1 not recovered 75 %/ }).waitFor();
+  await page.getByRole("alert").getByText("playbooks.yaml:7").waitFor();
+  await page.getByRole("button", { name: "Send test notification" }).click();
+  expect(await page.getByRole("table", { name: "Test results" }).textContent()).toMatch(/pagerDelivered.*chatHTTP 404/);
+
+  await submitComment(page, "Stop remediation", "Maintenance");
+  const banner = page.getByText(/Stopped by ada.*Maintenance/);
+  await banner.waitFor();
+  await submitComment(page, "Resume remediation", "");
+  await banner.waitFor({ state: "hidden" });
+});
+
+test("selects the tenant of a notification link", async () => {
+  const page = await open("/");
+  const [request] = await Promise.all([page.waitForRequest(/GetIncident$/), page.goto("/incidents/i1?tenant=acme")]);
+  expect(request.headers()["x-scope-orgid"]).toBe("acme");
+});

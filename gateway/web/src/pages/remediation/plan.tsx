@@ -1,0 +1,136 @@
+import { useState } from "preact/hooks";
+import { remediation } from "../../api";
+import { CopyButton, RelativeTime, Section, TimeOfDay } from "../../components/page";
+import { QueryView } from "../../components/states";
+import { Table } from "../../components/table";
+import { ChangeKind } from "../../gen/triflow/gateway/v1/gateway_pb";
+import {
+  type AuditEntry,
+  Mode,
+  type Remediation,
+  RemediationState,
+} from "../../gen/triflow/remediation/v1/remediation_pb";
+import { useKeys } from "../../keys";
+import { formatPercent } from "../../model/number";
+import { awaitsApproval, isPending } from "../../model/plan";
+import { millis } from "../../model/time";
+import { useQuery } from "../../query";
+import { Guards, Verification } from "./checks";
+import { PlanStatus, planCause, planHref } from "./list";
+import { type Review, ReviewDialog } from "./review-dialog";
+import { Steps } from "./steps";
+import "./plan.css";
+
+/** A remediation plan with its approval controls, progress and audit trail. */
+export function Plan({ id, expandAudit = false }: { id: string; expandAudit?: boolean }) {
+  // Guards and signals change without a change of state.
+  const result = useQuery(`plan ${id}`, (signal) => remediation.getRemediation({ id }, { signal }), {
+    refreshOn: ChangeKind.REMEDIATION,
+    intervalMillis: 5000,
+  });
+  return (
+    <QueryView query={result} rows={4}>
+      {({ remediation: plan, audit }) =>
+        plan && (
+          <Section
+            title="Plan"
+            note={<Origin plan={plan} />}
+            actions={<CopyButton label="plan hash" value={plan.planHash} text={plan.planHash.slice(0, 12)} />}
+          >
+            <div class="plan">
+              <Decision plan={plan} />
+              {plan.reason && <p>{plan.reason}</p>}
+              <div class="plan-columns">
+                <Steps steps={plan.steps} />
+                <div class="plan">
+                  <Guards guards={plan.guards} />
+                  <Verification plan={plan} />
+                </div>
+              </div>
+              <details open={expandAudit}>
+                <summary>Audit trail</summary>
+                <Audit entries={audit} />
+              </details>
+            </div>
+          </Section>
+        )
+      }
+    </QueryView>
+  );
+}
+
+function Origin({ plan }: { plan: Remediation }) {
+  return (
+    <>
+      <a href={planHref(plan)}>{plan.playbook}</a> for{" "}
+      <a href={`/incidents/${encodeURIComponent(plan.incidentId)}`}>{planCause(plan)}</a> with{" "}
+      {formatPercent(plan.confidence)} confidence
+    </>
+  );
+}
+
+function Decision({ plan }: { plan: Remediation }) {
+  const [review, setReview] = useState<Review>();
+  const blocked = plan.guards.some((g) => !g.passed);
+  const approve = () => awaitsApproval(plan) && !blocked && setReview({ action: "approve", plan });
+  const reject = () => isPending(plan) && setReview({ action: "reject", plan });
+  useKeys({ a: approve, x: reject });
+  return (
+    <div class="state-line">
+      <strong class="plan-title">{plan.title}</strong>
+      <span role="status">
+        <PlanStatus plan={plan} />
+      </span>
+      <span class="muted plan-note">
+        {plan.decidedBy &&
+          `${plan.state === RemediationState.REJECTED ? "Rejected" : "Approved"} by ${plan.decidedBy}. `}
+        {plan.mode === Mode.RECOMMEND && "Triflow does not execute recommendations. "}
+        {isPending(plan) && (
+          <>
+            {blocked && "Blocked by a guard. "}Expires <RelativeTime ms={millis(plan.expireTime)} />.
+          </>
+        )}
+      </span>
+      {awaitsApproval(plan) && (
+        <button type="button" class="button is-primary" disabled={blocked} onClick={approve}>
+          Approve plan
+        </button>
+      )}
+      {isPending(plan) && (
+        <button type="button" class="button" onClick={reject}>
+          Reject plan
+        </button>
+      )}
+      {review && <ReviewDialog {...review} onClose={() => setReview(undefined)} />}
+    </div>
+  );
+}
+
+function Audit({ entries }: { entries: AuditEntry[] }) {
+  return (
+    <Table
+      label="Audit trail"
+      rows={entries}
+      id={(e) => String(e.sequence)}
+      columns={[
+        { title: "#", width: "64px", hideSmall: true, cell: (e) => String(e.sequence) },
+        { title: "Event", width: "150px", cell: (e) => e.event.replaceAll("_", " ") },
+        { title: "Actor", width: "150px", hideSmall: true, cell: (e) => e.actor },
+        { title: "Details", cell: (e) => e.detail },
+        {
+          title: "Hash",
+          width: "110px",
+          hideSmall: true,
+          cell: (e) => <code title={e.hash}>{e.hash.slice(0, 8)}</code>,
+        },
+        {
+          title: "Time",
+          alignRight: true,
+          width: "92px",
+          hideSmall: true,
+          cell: (e) => <TimeOfDay ms={millis(e.time)} />,
+        },
+      ]}
+    />
+  );
+}

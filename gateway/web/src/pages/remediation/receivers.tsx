@@ -1,0 +1,69 @@
+import { createClient } from "@connectrpc/connect";
+import { useState } from "preact/hooks";
+import { transport } from "../../api";
+import { RelativeTime, Section } from "../../components/page";
+import { Empty, QueryView } from "../../components/states";
+import { Status } from "../../components/status";
+import { type Column, Table } from "../../components/table";
+import { NotificationService, type Receiver } from "../../gen/triflow/remediation/v1/notification_pb";
+import { millis } from "../../model/time";
+import { useQuery } from "../../query";
+
+const notifications = createClient(NotificationService, transport);
+
+const name: Column<Receiver> = { title: "Receiver", cell: (r) => <strong class="name">{r.name}</strong> };
+const errorText = (r: Receiver) => <span class="tone-bad name">{r.error}</span>;
+
+const statusColumns: Column<Receiver>[] = [
+  name,
+  { title: "Kind", width: "130px", hideSmall: true, cell: (r) => r.kind },
+  { title: "Error", cell: errorText },
+  { title: "Pending", width: "90px", alignRight: true, cell: (r) => r.pending },
+  {
+    title: "Last delivery",
+    width: "130px",
+    alignRight: true,
+    hideSmall: true,
+    cell: (r) => <RelativeTime ms={millis(r.lastSuccessTime)} />,
+  },
+];
+
+const testColumns: Column<Receiver>[] = [
+  name,
+  { title: "Test result", cell: (r) => (r.error ? errorText(r) : <Status tone="good">Delivered</Status>) },
+];
+
+/** The notification receivers, with a button that sends a test to each. */
+export function Receivers() {
+  const list = useQuery("receivers", (signal) => notifications.listReceivers({}, { signal }), {
+    intervalMillis: 10_000,
+  });
+  const [tests, setTests] = useState(0);
+  const test = useQuery(tests > 0 ? `test ${tests}` : "", (signal) => notifications.testReceivers({}, { signal }));
+  const button = (
+    <button
+      type="button"
+      class="button"
+      disabled={test.loading || !list.data?.receivers.length}
+      onClick={() => setTests(tests + 1)}
+    >
+      Send test notification
+    </button>
+  );
+  return (
+    <Section title="Notification receivers" flush actions={button}>
+      <QueryView query={list} rows={2}>
+        {({ receivers }) =>
+          receivers.length === 0 ? (
+            <Empty title="No receivers">Configure Alertmanager, Slack or a webhook to be notified of incidents.</Empty>
+          ) : (
+            <Table label="Receivers" rows={receivers} id={(r) => r.name} columns={statusColumns} />
+          )
+        }
+      </QueryView>
+      <QueryView query={test} rows={2}>
+        {({ receivers }) => <Table label="Test results" rows={receivers} id={(r) => r.name} columns={testColumns} />}
+      </QueryView>
+    </Section>
+  );
+}

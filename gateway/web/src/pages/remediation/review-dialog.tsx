@@ -1,0 +1,52 @@
+import { remediation } from "../../api";
+import { storedName, storeName } from "../../author";
+import { useCaller } from "../../components/auth";
+import { FormDialog } from "../../components/form-dialog";
+import { ChangeKind } from "../../gen/triflow/gateway/v1/gateway_pb";
+import type { Remediation } from "../../gen/triflow/remediation/v1/remediation_pb";
+import { notifyChange } from "../../live";
+import { Steps } from "./steps";
+
+export interface Review {
+  action: "approve" | "reject";
+  /** The plan when the dialog opened. It is not refreshed, so only the hash that the user saw can be approved. */
+  plan: Remediation;
+}
+
+/** Confirms the approval or rejection of a plan. */
+export function ReviewDialog({ action, plan, onClose }: Review & { onClose: () => void }) {
+  const anonymous = useCaller()?.name === "";
+  const approving = action === "approve";
+  const submit = async (form: FormData) => {
+    const approver = String(form.get("name") ?? "").trim();
+    if (approver) storeName(approver);
+    try {
+      if (approving) await remediation.approveRemediation({ id: plan.id, planHash: plan.planHash, approver });
+      else await remediation.rejectRemediation({ id: plan.id, approver, reason: String(form.get("reason")) });
+    } finally {
+      notifyChange(ChangeKind.REMEDIATION, plan.id); // a failure usually means that the plan has changed
+    }
+  };
+  return (
+    <FormDialog
+      title={approving ? "Approve this plan?" : "Reject this plan?"}
+      label={approving ? "Approve and run" : "Reject"}
+      onSubmit={submit}
+      onClose={onClose}
+    >
+      <Steps steps={plan.steps} />
+      {!approving && (
+        <label class="field">
+          Reason (optional)
+          <textarea name="reason" maxLength={1024} />
+        </label>
+      )}
+      {anonymous && (
+        <label class="field">
+          Your name (optional, recorded as unverified)
+          <input name="name" maxLength={128} defaultValue={storedName()} />
+        </label>
+      )}
+    </FormDialog>
+  );
+}

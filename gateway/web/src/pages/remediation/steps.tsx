@@ -1,0 +1,66 @@
+import { Fragment } from "preact";
+import { Status, StatusIcon } from "../../components/status";
+import type { Step } from "../../gen/triflow/remediation/v1/remediation_pb";
+import { formatBlastRadius, stepLabels } from "../../model/plan";
+
+/** The steps of a plan, each with its diff, blast radius, undo and result. */
+export function Steps({ steps }: { steps: Step[] }) {
+  return (
+    <ol class="steps">
+      {steps.map((s, i) => (
+        <StepItem key={i} step={s} />
+      ))}
+    </ol>
+  );
+}
+
+function StepItem({ step }: { step: Step }) {
+  const [tone, label] = stepLabels[step.state];
+  const { target, blastRadius } = step;
+  const parameters = Object.entries(step.parameters).sort();
+  return (
+    <li>
+      <div class="state-line">
+        <h3>{step.dryRun || step.dryRunError}</h3>
+        <Status tone={tone}>{label}</Status>
+      </div>
+      {step.diff.length > 0 && (
+        <pre class="diff">
+          {step.diff.map(({ path, before, after }) => (
+            <Fragment key={path}>
+              <span class="is-head">{path}</span>
+              {before && <span class="is-removed">- {before}</span>}
+              {after && <span class="is-added">+ {after}</span>}
+            </Fragment>
+          ))}
+        </pre>
+      )}
+      <dl class="parameters">
+        <Field
+          label="Target"
+          text={target && `${target.kind} ${[target.namespace, target.name].filter(Boolean).join("/")}`}
+        />
+        <Field label="Parameters" text={parameters.map((p) => p.join("=")).join(", ")} />
+        <Field label="Blast radius" text={blastRadius && formatBlastRadius(blastRadius)} />
+        <Field label={step.undoable ? "Undo" : "No undo"} text={step.undo} />
+        <Field label="Result" text={step.result} />
+      </dl>
+      {step.warnings.map((text) => (
+        <p key={text}>
+          <StatusIcon tone="warn" /> {text}
+        </p>
+      ))}
+      {step.error && <p class="tone-bad">{step.error}</p>}
+    </li>
+  );
+}
+
+function Field({ label, text }: { label: string; text: string | undefined }) {
+  if (!text) return null;
+  return (
+    <div>
+      <dt>{label}</dt>
+      <dd>{text}</dd>
+    </div>
+  );
+}
