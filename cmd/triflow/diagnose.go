@@ -39,7 +39,7 @@ func (c *diagnoseCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) e
 	if err != nil {
 		return err
 	}
-	printWarnings(k.Stderr, in.Warnings)
+	cli.Warn(k.Stderr, in.Warnings...)
 	if in.Bundle != nil {
 		if err := c.analyzeBundle(out, in.Bundle); err != nil {
 			return fmt.Errorf("%s: %w", in.BundlePath, err)
@@ -53,17 +53,11 @@ func (c *diagnoseCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) e
 		if err != nil {
 			return err
 		}
-		printWarnings(k.Stderr, warnings)
+		cli.Warn(k.Stderr, warnings...)
 		return c.analyzeStored(ctx, &result, diagnosisv1connect.NewDiagnosisServiceClient(client, offline.GatewayURL))
 	})
 	_, writeErr := result.WriteTo(out)
 	return errors.Join(err, writeErr)
-}
-
-func printWarnings(stderr io.Writer, warnings []string) {
-	for _, w := range warnings {
-		fmt.Fprintln(stderr, "triflow: warning:", w)
-	}
 }
 
 // request returns nil unless a time range is given.

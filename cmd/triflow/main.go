@@ -14,6 +14,7 @@ import (
 	"github.com/triflow/triflow/cmd/triflow/internal/incidentcmd"
 	"github.com/triflow/triflow/cmd/triflow/internal/logscmd"
 	"github.com/triflow/triflow/cmd/triflow/internal/notifycmd"
+	"github.com/triflow/triflow/cmd/triflow/internal/plancmd"
 	"github.com/triflow/triflow/cmd/triflow/internal/playbookcmd"
 	"github.com/triflow/triflow/cmd/triflow/internal/samplingcmd"
 	"github.com/triflow/triflow/cmd/triflow/internal/servicecmd"
@@ -43,9 +44,11 @@ type commands struct {
 	Graph          servicecmd.Graph         `cmd:"" help:"Print the calls between services and to their dependencies."`
 	Entities       servicecmd.Entities      `cmd:"" help:"List the services, instances, hosts, workloads and dependencies seen in telemetry."`
 	Anomalies      anomalycmd.Anomalies     `cmd:"" help:"List anomalies by entity, or show and localize one."`
-	Incidents      incidentcmd.Incidents    `cmd:"" help:"List, inspect and export incidents, and confirm or correct their causes."`
+	Incidents      incidentcmd.Incidents    `cmd:"" help:"List, inspect, acknowledge, resolve and export incidents, and confirm or correct their causes."`
 	Notifications  notifycmd.Notifications  `cmd:"" help:"List and test the receivers of notifications."`
 	Playbook       playbookcmd.Playbook     `cmd:"" help:"List, validate and test remediation playbooks."`
+	Plans          plancmd.Plans            `cmd:"" help:"Review, approve and reject remediation plans, or stop all remediation."`
+	Audit          plancmd.Audit            `cmd:"" help:"List and verify the audit log of remediations."`
 	Changes        incidentcmd.Changes      `cmd:"" help:"Report and list deploys, configuration changes and feature flag changes."`
 	Diagnose       diagnoseCmd              `cmd:"" help:"Find incidents and their causes in OTLP files or an evidence bundle, without a server."`
 	Ledger         servicecmd.Ledger        `cmd:"" help:"Print how many spans, log records and metric points were accepted, stored and discarded."`

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"math"
-	"regexp"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -63,8 +61,8 @@ func printAnomalies(out io.Writer, byEntity map[string][]*anomalyv1.Anomaly) err
 		for _, a := range byEntity[entity] {
 			name := a.GetSeries().GetName()
 			fmt.Fprintf(w, "  %s\t%s\t%s\t%s\t%s\t%s\t%.1f\t%s\n", a.GetId(), a.GetStartTime().AsTime().Format(time.RFC3339),
-				anomalyDuration(a), anomalyKind(a), formatMeasurement(name, a.GetUnit(), a.GetValue()),
-				formatMeasurement(name, a.GetUnit(), a.GetExpected()), a.GetScore(), formatSeries(a.GetSeries()))
+				anomalyDuration(a), anomalyKind(a), cli.FormatMeasurement(name, a.GetUnit(), a.GetValue()),
+				cli.FormatMeasurement(name, a.GetUnit(), a.GetExpected()), a.GetScore(), formatSeries(a.GetSeries()))
 		}
 	}
 	return w.Flush()
@@ -93,7 +91,7 @@ func printAnomaly(out io.Writer, a *anomalyv1.Anomaly) error {
 		}
 	}
 	change := func(s *anomalyv1.Series, unit string, value, expected float64) string {
-		return formatMeasurement(s.GetName(), unit, value) + ", expected " + formatMeasurement(s.GetName(), unit, expected)
+		return cli.FormatMeasurement(s.GetName(), unit, value) + ", expected " + cli.FormatMeasurement(s.GetName(), unit, expected)
 	}
 	field("Entity", anomalyEntity(a))
 	field("Series", formatSeries(a.GetSeries()))
@@ -117,7 +115,7 @@ func printBreakdowns(out io.Writer, l *anomalyv1.LocalizeAnomalyResponse) error 
 	if reason := l.GetUnavailableReason(); reason != "" {
 		fmt.Fprintf(out, "\nNo localization: %s.\n", reason)
 	}
-	format := func(v float64) string { return formatMeasurement(l.GetMeasure(), l.GetUnit(), v) }
+	format := func(v float64) string { return cli.FormatMeasurement(l.GetMeasure(), l.GetUnit(), v) }
 	for _, b := range l.GetBreakdowns() {
 		fmt.Fprintf(out, "\nLocalization: %s by %s\n", l.GetMeasure(), strings.Join(b.GetAttributes(), ", "))
 		if err := printLocalization(out, breakdownResult(b), format); err != nil {
@@ -140,32 +138,6 @@ func breakdownResult(b *anomalyv1.Breakdown) localize.Result {
 		r.Outcome, r.Causes = localize.Localized, append(r.Causes, cause)
 	}
 	return r
-}
-
-var (
-	unitAnnotation = regexp.MustCompile(`\{.*?\}|^1\b`)
-	fractionName   = regexp.MustCompile(`[._ ](ratio|utilization)\b`)
-)
-
-// formatMeasurement formats a value of the named series that has a UCUM unit.
-func formatMeasurement(name, unit string, value float64) string {
-	switch size := math.Abs(value); {
-	case unit == "1" && fractionName.MatchString(name):
-		return fmt.Sprintf("%.3g%%", 100*value)
-	case unit == "s" && size < 1:
-		value, unit = value*1e3, "ms"
-	case (unit == "By" || unit == "By/s") && size >= 1e6:
-		value, unit = value/1e6, "MB"+unit[2:]
-	case unit == "By" || unit == "By/s":
-		unit = "B" + unit[2:]
-	}
-	if unit = unitAnnotation.ReplaceAllString(unit, ""); unit != "" && unit[0] != '/' {
-		unit = " " + unit
-	}
-	if size := math.Abs(value); size >= 1e3 && size < 1e12 {
-		return fmt.Sprintf("%.0f%s", value, unit)
-	}
-	return fmt.Sprintf("%.4g%s", value, unit)
 }
 
 func anomalyKind(a *anomalyv1.Anomaly) string {

@@ -49,7 +49,7 @@ func Run(grammar any, args []string, stdout, stderr io.Writer, options ...kong.O
 	context.AfterFunc(signalCtx, stop) // a second Ctrl-C exits immediately
 	ctx.BindTo(signalCtx, (*context.Context)(nil))
 	if err := ctx.Run(ctx); err != nil {
-		fmt.Fprintf(stderr, "triflow: %v\n", err)
+		fmt.Fprintln(stderr, "triflow:", escape(err.Error()))
 		return ExitFailed
 	}
 	return 0

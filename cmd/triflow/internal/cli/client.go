@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"cmp"
+	"context"
 	"crypto/tls"
 	"fmt"
 	"net/http"
@@ -8,11 +10,14 @@ import (
 	"strings"
 	"time"
 
+	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/security/certificate"
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+	"github.com/triflow/triflow/proto/gen/triflow/remediation/v1/remediationv1connect"
 )
 
 const requestTimeout = 10 * time.Second
@@ -73,4 +78,27 @@ func TimestampOrNil(t time.Time) *timestamppb.Timestamp {
 // Diagnosis returns a client of the diagnosis API.
 func (f ClientFlags) Diagnosis() diagnosisv1connect.DiagnosisServiceClient {
 	return diagnosisv1connect.NewDiagnosisServiceClient(f.AnalysisClient(), f.Server)
+}
+
+// Remediation returns a client of the remediation API. It has the longer timeout because an approval
+// checks the target of the plan.
+func (f ClientFlags) Remediation() remediationv1connect.RemediationServiceClient {
+	return remediationv1connect.NewRemediationServiceClient(f.AnalysisClient(), f.Server)
+}
+
+// ListPlans returns all plans in a state and of an incident. Zero values match all plans.
+func (f ClientFlags) ListPlans(ctx context.Context, incidentID string, state remediationv1.RemediationState) (*remediationv1.ListRemediationsResponse, error) {
+	req := &remediationv1.ListRemediationsRequest{IncidentId: incidentID, State: state, PageSize: 200}
+	all := new(remediationv1.ListRemediationsResponse)
+	for {
+		resp, err := f.Remediation().ListRemediations(ctx, connect.NewRequest(req))
+		if err != nil {
+			return nil, fmt.Errorf("list plans: %w", err)
+		}
+		all.Remediations = append(all.Remediations, resp.Msg.GetRemediations()...)
+		all.NoPlanReason = cmp.Or(all.GetNoPlanReason(), resp.Msg.GetNoPlanReason())
+		if req.PageToken = resp.Msg.GetNextPageToken(); req.GetPageToken() == "" {
+			return all, nil
+		}
+	}
 }

@@ -3,10 +3,14 @@ package cli
 import (
 	"fmt"
 	"io"
+	"math"
+	"regexp"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
 )
 
 // OutputFlags selects between text and the JSON of the REST API.
@@ -30,4 +34,40 @@ func (f OutputFlags) Write(out io.Writer, message proto.Message, text string) er
 // EnumWord returns the name of an enum value in lower case, without its prefix.
 func EnumWord(value fmt.Stringer, prefix string) string {
 	return strings.ToLower(strings.TrimPrefix(value.String(), prefix))
+}
+
+// FormatTime formats t in UTC and RFC 3339 format.
+func FormatTime(t *timestamppb.Timestamp) string { return t.AsTime().Format(time.RFC3339) }
+
+var (
+	unitAnnotation = regexp.MustCompile(`\{.*?\}|^1\b`)
+	fractionName   = regexp.MustCompile(`[._ ](ratio|utilization)\b`)
+)
+
+// FormatMeasurement formats a value of the named series that has a UCUM unit.
+func FormatMeasurement(name, unit string, value float64) string {
+	switch size := math.Abs(value); {
+	case unit == "1" && fractionName.MatchString(name):
+		return fmt.Sprintf("%.3g%%", 100*value)
+	case unit == "s" && size < 1:
+		value, unit = value*1e3, "ms"
+	case (unit == "By" || unit == "By/s") && size >= 1e6:
+		value, unit = value/1e6, "MB"+unit[2:]
+	case unit == "By" || unit == "By/s":
+		unit = "B" + unit[2:]
+	}
+	if unit = unitAnnotation.ReplaceAllString(unit, ""); unit != "" && unit[0] != '/' {
+		unit = " " + unit
+	}
+	if size := math.Abs(value); size >= 1e3 && size < 1e12 {
+		return fmt.Sprintf("%.0f%s", value, unit)
+	}
+	return fmt.Sprintf("%.4g%s", value, unit)
+}
+
+// Warn prints one line per warning.
+func Warn(stderr io.Writer, warnings ...string) {
+	for _, w := range warnings {
+		fmt.Fprintln(stderr, "triflow: warning:", SingleLine(w))
+	}
 }

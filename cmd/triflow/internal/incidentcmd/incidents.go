@@ -11,17 +11,22 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"github.com/alecthomas/kong"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/cmd/triflow/internal/incidenttext"
+	"github.com/triflow/triflow/cmd/triflow/internal/plantext"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 )
 
 // Incidents holds the incident commands. Without a subcommand, it lists incidents.
 type Incidents struct {
 	List     listIncidentsCmd   `cmd:"" default:"withargs" help:"List incidents, latest first (default)."`
-	Show     showIncidentCmd    `cmd:"" help:"Print the cause, evidence and timeline of an incident."`
+	Show     showIncidentCmd    `cmd:"" help:"Print the cause, evidence, timeline and plans of an incident."`
+	Ack      ackIncidentCmd     `cmd:"" help:"Acknowledge an open incident."`
+	Resolve  resolveIncidentCmd `cmd:"" help:"Resolve an incident, even if its symptoms continue."`
 	Confirm  confirmIncidentCmd `cmd:"" help:"Confirm the first cause of an incident."`
 	Correct  correctIncidentCmd `cmd:"" help:"Record the actual cause of an incident."`
 	Export   exportIncidentCmd  `cmd:"" help:"Save an incident as a bundle for 'triflow diagnose'."`
@@ -66,23 +71,31 @@ type showIncidentCmd struct {
 	cli.OutputFlags
 }
 
-// Run prints the incident.
-func (c showIncidentCmd) Run(ctx context.Context, out io.Writer) error {
+// Run prints the incident. The text form includes its plans, if they are available.
+func (c showIncidentCmd) Run(ctx context.Context, k *kong.Context) error {
 	resp, err := c.Diagnosis().GetIncident(ctx, connect.NewRequest(&diagnosisv1.GetIncidentRequest{Id: c.ID}))
 	if err != nil {
 		return fmt.Errorf("get incident: %w", err)
 	}
-	return c.Write(out, resp.Msg, incidenttext.Details(resp.Msg.GetIncident()))
+	if err := c.Write(k.Stdout, resp.Msg, incidenttext.Details(resp.Msg.GetIncident())); err != nil || c.Output == "json" {
+		return err
+	}
+	if plans, err := c.ListPlans(ctx, c.ID, remediationv1.RemediationState_REMEDIATION_STATE_UNSPECIFIED); err != nil {
+		cli.Warn(k.Stderr, err.Error())
+	} else {
+		fmt.Fprint(k.Stdout, "\n", plantext.List(plans))
+	}
+	return nil
 }
 
-// feedbackArgs holds the arguments that confirm and correct share.
-type feedbackArgs struct {
+// updateArgs holds the arguments of the commands that modify an incident.
+type updateArgs struct {
 	incidentArgs
 	cli.OutputFlags
-	Comment string `help:"Note to store with the feedback."`
+	Comment string `help:"Note to store with the incident."`
 }
 
-func (a feedbackArgs) submit(ctx context.Context, out io.Writer, req *diagnosisv1.SubmitFeedbackRequest) error {
+func (a updateArgs) submitFeedback(ctx context.Context, out io.Writer, req *diagnosisv1.SubmitFeedbackRequest) error {
 	req.Id, req.Comment = a.ID, a.Comment
 	resp, err := a.Diagnosis().SubmitFeedback(ctx, connect.NewRequest(req))
 	if err != nil {
@@ -91,15 +104,37 @@ func (a feedbackArgs) submit(ctx context.Context, out io.Writer, req *diagnosisv
 	return a.Write(out, resp.Msg, "Cause "+incidenttext.Feedback(resp.Msg.GetIncident().GetFeedback())+".\n")
 }
 
-type confirmIncidentCmd struct{ feedbackArgs }
+type ackIncidentCmd struct{ updateArgs }
+
+// Run acknowledges the incident.
+func (c ackIncidentCmd) Run(ctx context.Context, out io.Writer) error {
+	resp, err := c.Diagnosis().AcknowledgeIncident(ctx, connect.NewRequest(&diagnosisv1.AcknowledgeIncidentRequest{Id: c.ID, Comment: c.Comment}))
+	if err != nil {
+		return fmt.Errorf("acknowledge incident: %w", err)
+	}
+	return c.Write(out, resp.Msg, cli.Join(" ", "Acknowledged", incidenttext.UserAction(resp.Msg.GetIncident().GetAcknowledgement()))+"\n")
+}
+
+type resolveIncidentCmd struct{ updateArgs }
+
+// Run resolves the incident.
+func (c resolveIncidentCmd) Run(ctx context.Context, out io.Writer) error {
+	resp, err := c.Diagnosis().ResolveIncident(ctx, connect.NewRequest(&diagnosisv1.ResolveIncidentRequest{Id: c.ID, Comment: c.Comment}))
+	if err != nil {
+		return fmt.Errorf("resolve incident: %w", err)
+	}
+	return c.Write(out, resp.Msg, cli.Join(" ", "Resolved", incidenttext.UserAction(resp.Msg.GetIncident().GetManualResolution()))+"\n")
+}
+
+type confirmIncidentCmd struct{ updateArgs }
 
 // Run confirms the first cause and prints it.
 func (c confirmIncidentCmd) Run(ctx context.Context, out io.Writer) error {
-	return c.submit(ctx, out, new(diagnosisv1.SubmitFeedbackRequest))
+	return c.submitFeedback(ctx, out, new(diagnosisv1.SubmitFeedbackRequest))
 }
 
 type correctIncidentCmd struct {
-	feedbackArgs
+	updateArgs
 	Service string `help:"Name or ID of the entity at fault. Defaults to that of the first cause."`
 	Type    string `help:"Fault type, such as cpu or bad_deploy. Defaults to the type diagnosed for the entity."`
 }
@@ -114,7 +149,7 @@ func (c correctIncidentCmd) Validate() error {
 
 // Run records the cause and prints it.
 func (c correctIncidentCmd) Run(ctx context.Context, out io.Writer) error {
-	return c.submit(ctx, out, &diagnosisv1.SubmitFeedbackRequest{Service: c.Service, FaultType: c.Type})
+	return c.submitFeedback(ctx, out, &diagnosisv1.SubmitFeedbackRequest{Service: c.Service, FaultType: c.Type})
 }
 
 type exportIncidentCmd struct {

@@ -1,8 +1,6 @@
 package incidentcmd
 
 import (
-	"context"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
@@ -15,7 +13,7 @@ import (
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/cmd/triflow/internal/clitest"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
-	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
+	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 )
 
 var triflow = clitest.Run[struct {
@@ -24,19 +22,10 @@ var triflow = clitest.Run[struct {
 	Availability Availability `cmd:""`
 }]
 
-// runAgainst runs a command against a diagnosis API that responds with handle, and returns its output.
+// runAgainst runs a command against an API that responds with handle, and returns its output.
 func runAgainst(t *testing.T, args string, handle func(request proto.Message) connect.AnyResponse) string {
 	t.Helper()
-	respond := connect.UnaryInterceptorFunc(func(connect.UnaryFunc) connect.UnaryFunc {
-		return func(_ context.Context, req connect.AnyRequest) (connect.AnyResponse, error) {
-			request, _ := req.Any().(proto.Message)
-			return handle(request), nil
-		}
-	})
-	_, handler := diagnosisv1connect.NewDiagnosisServiceHandler(diagnosisv1connect.UnimplementedDiagnosisServiceHandler{}, connect.WithInterceptors(respond))
-	srv := httptest.NewServer(handler)
-	defer srv.Close()
-	code, stdout, stderr := triflow(append(strings.Fields(args), "--server", srv.URL)...)
+	code, stdout, stderr := triflow(append(strings.Fields(args), "--server", clitest.Serve(t, handle))...)
 	require.Zero(t, code, stderr)
 	return stdout
 }
@@ -77,4 +66,37 @@ func TestCorrectionRequiresServiceOrType(t *testing.T) {
 	code, _, stderr := triflow("incidents", "correct", "i1")
 	require.Equal(t, cli.ExitUsage, code)
 	require.Contains(t, stderr, "--service or --type is required")
+}
+
+func TestAcknowledgeAndResolve(t *testing.T) {
+	handle := func(request proto.Message) connect.AnyResponse {
+		i := new(diagnosisv1.Incident)
+		switch r := request.(type) {
+		case *diagnosisv1.AcknowledgeIncidentRequest:
+			i.Acknowledgement = &diagnosisv1.UserAction{Actor: "ada", Comment: r.GetId() + " " + r.GetComment()}
+		case *diagnosisv1.ResolveIncidentRequest:
+			i.ManualResolution = &diagnosisv1.UserAction{Actor: "ada", Comment: r.GetId() + " " + r.GetComment()}
+		}
+		return connect.NewResponse(&diagnosisv1.GetIncidentResponse{Incident: i})
+	}
+	require.Regexp(t, "^Acknowledged by ada at .*: i1 mine", runAgainst(t, "incidents ack i1 --comment mine", handle))
+	require.Regexp(t, "^Resolved by ada at .*: i1 done", runAgainst(t, "incidents resolve i1 --comment done", handle))
+}
+
+func TestShowIncludesPlansIfAvailable(t *testing.T) {
+	url := clitest.Serve(t, func(request proto.Message) connect.AnyResponse {
+		switch r, ok := request.(*remediationv1.ListRemediationsRequest); {
+		case !ok:
+			return connect.NewResponse(&diagnosisv1.GetIncidentResponse{Incident: &diagnosisv1.Incident{Title: "cart is slow"}})
+		case r.GetIncidentId() == "i1":
+			return connect.NewResponse(&remediationv1.ListRemediationsResponse{NoPlanReason: "no playbook matches"})
+		}
+		return nil
+	})
+	for id, want := range map[string]string{"i1": "No plans: no playbook matches", "i2": "warning: list plans: unavailable"} {
+		code, stdout, stderr := triflow("incidents", "show", id, "--server", url)
+		require.Zero(t, code)
+		require.Contains(t, stdout, "cart is slow")
+		require.Contains(t, stdout+stderr, want)
+	}
 }

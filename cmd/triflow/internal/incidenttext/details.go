@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -13,13 +14,13 @@ func Details(i *diagnosisv1.Incident) string {
 	if len(i.GetCauses()) > 0 {
 		first = i.GetCauses()[0]
 	}
-	return join("\n",
-		section(SingleLine(i.GetTitle()), summary(i, first)),
-		section("Why-chain", whyChain(first)),
-		section("Evidence", evidence(first)),
-		section("Ranked causes", ranked(i.GetCauses())),
-		section("Rejected alternatives", rejected(i.GetRejectedCauses())),
-		section("Timeline", timeline(i.GetTimeline())))
+	return cli.Join("\n",
+		cli.Section(i.GetTitle(), summary(i, first)),
+		cli.Section("Why-chain", whyChain(first)),
+		cli.Section("Evidence", evidence(first)),
+		cli.Section("Ranked causes", ranked(i.GetCauses())),
+		cli.Section("Rejected alternatives", rejected(i.GetRejectedCauses())),
+		cli.Section("Timeline", timeline(i.GetTimeline())))
 }
 
 // Diagnosis returns the details of an on-demand diagnosis and of the concurrent faults.
@@ -28,66 +29,61 @@ func Diagnosis(r *diagnosisv1.DiagnoseResponse) string {
 	for _, i := range r.GetConcurrent() {
 		parts = append(parts, "Concurrent fault: "+Details(i))
 	}
-	return join("\n", parts...)
+	return cli.Join("\n", parts...)
 }
 
-func section(title string, t table) string {
-	if len(t) == 0 {
-		return ""
-	}
-	return title + "\n" + t.format("  ")
-}
-
-func summary(i *diagnosisv1.Incident, first *diagnosisv1.Cause) (t table) {
-	t.field("ID:", i.GetId())
-	t.field("Start:", timestamp(i.GetStartTime()))
-	t.field("Duration:", duration(i))
-	t.field("Severity:", enumWord(i.GetSeverity()))
-	t.field("Affected:", strings.Join(i.GetServiceIds(), ", "))
-	t.field("Impact:", i.GetImpact().GetSummary())
+func summary(i *diagnosisv1.Incident, first *diagnosisv1.Cause) (t cli.Table) {
+	t.Field("ID:", i.GetId())
+	t.Field("Start:", cli.FormatTime(i.GetStartTime()))
+	t.Field("Duration:", duration(i))
+	t.Field("Acknowledged:", UserAction(i.GetAcknowledgement()))
+	t.Field("Resolved:", UserAction(i.GetManualResolution()))
+	t.Field("Severity:", enumWord(i.GetSeverity()))
+	t.Field("Affected:", strings.Join(i.GetServiceIds(), ", "))
+	t.Field("Impact:", i.GetImpact().GetSummary())
 	if first == nil {
-		t.field("Cause:", "none identified")
+		t.Field("Cause:", "none identified")
 	} else {
-		t.field("Cause:", causeName(first.GetServiceId(), first.GetFaultType()), first.GetExplanation())
-		t.field("Verdict:", enumWord(i.GetVerdict())+", confidence "+confidenceOf(first))
+		t.Field("Cause:", causeName(first.GetServiceId(), first.GetFaultType()), first.GetExplanation())
+		t.Field("Verdict:", enumWord(i.GetVerdict())+", confidence "+confidenceOf(first))
 	}
 	if f := i.GetFeedback(); f != nil {
-		t.field("Feedback:", Feedback(f), f.GetComment())
+		t.Field("Feedback:", Feedback(f), f.GetComment())
 	}
-	t.field("Instances:", strings.Join(first.GetInstances(), ", "))
-	t.field("Version:", first.GetVersion())
-	t.field("Node:", first.GetNode())
-	t.field("Error:", first.GetErrorText())
+	t.Field("Instances:", strings.Join(first.GetInstances(), ", "))
+	t.Field("Version:", first.GetVersion())
+	t.Field("Node:", first.GetNode())
+	t.Field("Error:", first.GetErrorText())
 	if path := first.GetPropagationPath(); len(path) > 1 {
-		t.field("Propagation:", strings.Join(path, " -> "))
+		t.Field("Propagation:", strings.Join(path, " -> "))
 	}
 	for _, c := range i.GetChanges() {
-		subject := fmt.Sprintf("%s %s (%s)", timestamp(c.GetTime()), c.GetServiceId(), enumWord(c.GetKind()))
-		t.field("Change:", join(": ", subject, changeDetails(c)), c.GetAssessment())
+		subject := fmt.Sprintf("%s %s (%s)", cli.FormatTime(c.GetTime()), c.GetServiceId(), enumWord(c.GetKind()))
+		t.Field("Change:", cli.Join(": ", subject, changeDetails(c)), c.GetAssessment())
 	}
-	t.field("Next steps:", first.GetNextSteps()...)
-	t.field("Warnings:", i.GetWarnings()...)
+	t.Field("Next steps:", first.GetNextSteps()...)
+	t.Field("Warnings:", i.GetWarnings()...)
 	return t
 }
 
-func whyChain(c *diagnosisv1.Cause) (t table) {
+func whyChain(c *diagnosisv1.Cause) (t cli.Table) {
 	for n, step := range c.GetWhyChain() {
-		t.field(fmt.Sprintf("%d.", n+1), step.GetQuestion(), step.GetAnswer())
+		t.Field(fmt.Sprintf("%d.", n+1), step.GetQuestion(), step.GetAnswer())
 		if s := step.GetEvidence().GetStatement(); !strings.Contains(step.GetAnswer(), s) {
-			t.row("", s)
+			t.Row("", s)
 		}
 	}
 	return t
 }
 
-func evidence(c *diagnosisv1.Cause) (t table) {
+func evidence(c *diagnosisv1.Cause) (t cli.Table) {
 	detail := func(label, value string) {
 		if value != "" {
-			t.row("", label+": "+value)
+			t.Row("", label+": "+value)
 		}
 	}
 	for _, e := range c.GetEvidence() {
-		t.row("-", e.GetStatement())
+		t.Row("-", e.GetStatement())
 		detail("Error", e.GetErrorText())
 		if template := e.GetLogTemplate().GetTemplate(); !strings.Contains(e.GetStatement(), template) {
 			detail("Log template", template)
@@ -97,23 +93,23 @@ func evidence(c *diagnosisv1.Cause) (t table) {
 	return t
 }
 
-func ranked(causes []*diagnosisv1.Cause) (t table) {
+func ranked(causes []*diagnosisv1.Cause) (t cli.Table) {
 	for n, c := range causes {
-		t.row(fmt.Sprintf("%d.", n+1), causeName(c.GetServiceId(), c.GetFaultType()), confidenceOf(c))
+		t.Row(fmt.Sprintf("%d.", n+1), causeName(c.GetServiceId(), c.GetFaultType()), confidenceOf(c))
 	}
 	return t
 }
 
-func rejected(causes []*diagnosisv1.RejectedCause) (t table) {
+func rejected(causes []*diagnosisv1.RejectedCause) (t cli.Table) {
 	for _, c := range causes {
-		t.row(causeName(c.GetServiceId(), c.GetFaultType()), c.GetReason())
+		t.Row(causeName(c.GetServiceId(), c.GetFaultType()), c.GetReason())
 	}
 	return t
 }
 
-func timeline(events []*diagnosisv1.TimelineEvent) (t table) {
+func timeline(events []*diagnosisv1.TimelineEvent) (t cli.Table) {
 	for _, e := range events {
-		t.row(timestamp(e.GetTime()), e.GetDescription())
+		t.Row(cli.FormatTime(e.GetTime()), e.GetDescription())
 	}
 	return t
 }

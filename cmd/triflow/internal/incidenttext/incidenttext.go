@@ -1,5 +1,5 @@
 // Package incidenttext formats incidents, diagnoses and changes for a terminal. Times are in UTC.
-// Control characters in telemetry are replaced with spaces.
+// Control characters in telemetry are escaped.
 package incidenttext
 
 import (
@@ -7,12 +7,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
-	"unicode"
 
-	"google.golang.org/protobuf/types/known/timestamppb"
-
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
@@ -21,7 +18,7 @@ func List(incidents []*diagnosisv1.Incident) string {
 	if len(incidents) == 0 {
 		return "No incidents.\n"
 	}
-	t := table{{"ID", "START", "DURATION", "SEVERITY", "VERDICT", "CONFIDENCE", "TITLE"}}
+	t := cli.Table{{"ID", "START", "DURATION", "STATE", "SEVERITY", "VERDICT", "CONFIDENCE", "TITLE"}}
 	for _, i := range incidents {
 		confidence, title := "-", i.GetTitle()
 		if causes := i.GetCauses(); len(causes) > 0 {
@@ -30,9 +27,9 @@ func List(incidents []*diagnosisv1.Incident) string {
 		if f := i.GetFeedback(); f != nil {
 			title += "; " + Feedback(f)
 		}
-		t.row(i.GetId(), timestamp(i.GetStartTime()), duration(i), enumWord(i.GetSeverity()), enumWord(i.GetVerdict()), confidence, title)
+		t.Row(i.GetId(), cli.FormatTime(i.GetStartTime()), duration(i), state(i), enumWord(i.GetSeverity()), enumWord(i.GetVerdict()), confidence, title)
 	}
-	return t.format("")
+	return t.Format("")
 }
 
 // Changes returns a table with one row per change.
@@ -40,11 +37,11 @@ func Changes(changes []*diagnosisv1.Change) string {
 	if len(changes) == 0 {
 		return "No changes.\n"
 	}
-	t := table{{"TIME", "SERVICE", "KIND", "DETAILS"}}
+	t := cli.Table{{"TIME", "SERVICE", "KIND", "DETAILS"}}
 	for _, c := range changes {
-		t.row(timestamp(c.GetTime()), cmp.Or(c.GetServiceId(), c.GetService()), enumWord(c.GetKind()), changeDetails(c))
+		t.Row(cli.FormatTime(c.GetTime()), cmp.Or(c.GetServiceId(), c.GetService()), enumWord(c.GetKind()), changeDetails(c))
 	}
-	return t.format("")
+	return t.Format("")
 }
 
 // Feedback returns a phrase such as "corrected to cart (cpu)".
@@ -53,7 +50,7 @@ func Feedback(f *diagnosisv1.Feedback) string {
 	if f.GetConfirmed() {
 		action = "confirmed as "
 	}
-	return SingleLine(action + causeName(f.GetServiceId(), f.GetFaultType()))
+	return cli.SingleLine(action + causeName(f.GetServiceId(), f.GetFaultType()))
 }
 
 // changeDetails returns the description of a change, followed by the details that it does not mention.
@@ -61,10 +58,10 @@ func changeDetails(c *diagnosisv1.Change) string {
 	mentioned := func(s string) bool { return strings.Contains(c.GetDescription(), s) }
 	var versions string
 	if !mentioned(c.GetPreviousVersion()) || !mentioned(c.GetVersion()) {
-		versions = join(" -> ", c.GetPreviousVersion(), c.GetVersion())
+		versions = cli.Join(" -> ", c.GetPreviousVersion(), c.GetVersion())
 	}
 	details := slices.DeleteFunc([]string{versions, c.GetInstance(), c.GetReason()}, mentioned)
-	return join("; ", c.GetDescription(), join("; ", details...))
+	return cli.Join("; ", c.GetDescription(), cli.Join("; ", details...))
 }
 
 func causeName(serviceID, faultType string) string {
@@ -85,6 +82,25 @@ func confidenceOf(c *diagnosisv1.Cause) string {
 	return text
 }
 
+func state(i *diagnosisv1.Incident) string {
+	text := enumWord(i.GetState())
+	if i.GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_OPEN && i.GetAcknowledgement() != nil {
+		text = "acknowledged"
+	}
+	if text != "" && !i.GetLive() {
+		text += " (replayed)"
+	}
+	return text
+}
+
+// UserAction returns a phrase such as "by ada at 2026-01-02T10:00:00Z", or "" if a is nil.
+func UserAction(a *diagnosisv1.UserAction) string {
+	if a == nil {
+		return ""
+	}
+	return cli.SingleLine(cli.Join(": ", "by "+a.GetActor()+" at "+cli.FormatTime(a.GetTime()), a.GetComment()))
+}
+
 func duration(i *diagnosisv1.Incident) string {
 	if i.GetEndTime() == nil {
 		return "ongoing"
@@ -92,55 +108,8 @@ func duration(i *diagnosisv1.Incident) string {
 	return i.GetEndTime().AsTime().Sub(i.GetStartTime().AsTime()).Round(time.Second).String()
 }
 
-func timestamp(t *timestamppb.Timestamp) string { return t.AsTime().Format(time.RFC3339) }
-
 // enumWord returns the last word of an enum value in lower case, or "" if it is unspecified.
 func enumWord(value fmt.Stringer) string {
 	name := strings.TrimSuffix(value.String(), "UNSPECIFIED")
 	return strings.ToLower(name[strings.LastIndex(name, "_")+1:])
-}
-
-// join joins the parts that are not empty.
-func join(separator string, parts ...string) string {
-	var kept []string
-	for _, p := range parts {
-		if p != "" {
-			kept = append(kept, p)
-		}
-	}
-	return strings.Join(kept, separator)
-}
-
-// SingleLine replaces each run of control characters with a space.
-func SingleLine(s string) string {
-	return strings.Join(strings.FieldsFunc(s, unicode.IsControl), " ")
-}
-
-// table holds rows of cells.
-type table [][]string
-
-func (t *table) row(cells ...string) { *t = append(*t, cells) }
-
-// field adds a row for each value that is not empty, with the label in the first row.
-func (t *table) field(label string, values ...string) {
-	for _, v := range values {
-		if v != "" {
-			t.row(label, v)
-			label = ""
-		}
-	}
-}
-
-func (t *table) format(indent string) string {
-	var b strings.Builder
-	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	for _, row := range *t {
-		cells := make([]string, len(row))
-		for n, cell := range row {
-			cells[n] = SingleLine(cell)
-		}
-		fmt.Fprintln(w, indent+strings.Join(cells, "\t"))
-	}
-	_ = w.Flush() // writes to a strings.Builder cannot fail
-	return b.String()
 }

@@ -14,7 +14,7 @@ func tiedIncident(t *testing.T) *diagnosisv1.Incident {
 	var i diagnosisv1.Incident
 	require.NoError(t, protojson.Unmarshal([]byte(`{
 		"id": "i1", "title": "cart is failing", "startTime": "2026-01-02T10:00:00Z",
-		"severity": "SEVERITY_MAJOR", "verdict": "VERDICT_INCONCLUSIVE",
+		"state": "INCIDENT_STATE_OPEN", "severity": "SEVERITY_MAJOR", "verdict": "VERDICT_INCONCLUSIVE",
 		"feedback": {"serviceId": "db", "faultType": "disk"},
 		"causes": [
 			{"serviceId": "cart", "faultType": "errors", "confidence": 0.45, "tied": true,
@@ -26,8 +26,8 @@ func tiedIncident(t *testing.T) *diagnosisv1.Incident {
 }
 
 func TestListShowsTiesAndCorrections(t *testing.T) {
-	require.Equal(t, `ID  START                 DURATION  SEVERITY  VERDICT       CONFIDENCE  TITLE
-i1  2026-01-02T10:00:00Z  ongoing   major     inconclusive  45% (tied)  cart is failing; corrected to db (disk)
+	require.Equal(t, `ID  START                 DURATION  STATE            SEVERITY  VERDICT       CONFIDENCE  TITLE
+i1  2026-01-02T10:00:00Z  ongoing   open (replayed)  major     inconclusive  45% (tied)  cart is failing; corrected to db (disk)
 `, List([]*diagnosisv1.Incident{tiedIncident(t)}))
 }
 
@@ -40,7 +40,7 @@ func TestDetailsOmitEmptySectionsAndControlCharacters(t *testing.T) {
   Cause:       cart (errors)
   Verdict:     inconclusive, confidence 45% (tied)
   Feedback:    corrected to db (disk)
-  Error:       timeout at db.js [2J
+  Error:       timeout at db.js\x1b[2J
   Next steps:  Read the logs.
                Roll back.
 

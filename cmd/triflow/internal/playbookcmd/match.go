@@ -11,7 +11,6 @@ import (
 	"slices"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
-	"github.com/triflow/triflow/cmd/triflow/internal/incidenttext"
 	"github.com/triflow/triflow/pkg/remediation/hook"
 	"github.com/triflow/triflow/pkg/remediation/playbook"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -146,14 +145,14 @@ func (c testCmd) write(out io.Writer, results []incidentResult) error {
 }
 
 func (r incidentResult) writeTable(out io.Writer) error {
-	fmt.Fprintf(out, "%s: %s (%s)\nFirst match: %s\n\n", r.Bundle, incidenttext.SingleLine(r.Title), r.Verdict, cmp.Or(r.FirstMatch, noPlaybook))
+	fmt.Fprintf(out, "%s: %s (%s)\nFirst match: %s\n\n", r.Bundle, cli.SingleLine(r.Title), r.Verdict, cmp.Or(r.FirstMatch, noPlaybook))
 	w := newTable(out, "PLAYBOOK\tMODE\tMATCH\tDETAILS")
 	for _, p := range r.Playbooks {
 		matched := "no"
 		if p.Matched {
 			matched = "yes"
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", p.Name, p.Mode, matched, incidenttext.SingleLine(p.Reason))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", p.Name, p.Mode, matched, cli.SingleLine(p.Reason))
 		for i, s := range p.Steps {
 			fmt.Fprintf(w, "\t\t\tstep %d: %s", i+1, s.Action)
 			for _, name := range slices.Sorted(maps.Keys(s.Parameters)) {

@@ -11,7 +11,6 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
-	"github.com/triflow/triflow/cmd/triflow/internal/incidenttext"
 	"github.com/triflow/triflow/pkg/remediation/playbook"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/remediation/v1/remediationv1connect"
@@ -68,7 +67,7 @@ func (c validateCmd) Run(out io.Writer) error {
 	}
 	w := newTable(out, "PLAYBOOK\tMODE\tSOURCE\tDESCRIPTION")
 	for _, p := range set.Playbooks() {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", p.Name, cli.EnumWord(p.Mode, "MODE_"), p.Source, incidenttext.SingleLine(p.Description))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", p.Name, cli.EnumWord(p.Mode, "MODE_"), p.Source, cli.SingleLine(p.Description))
 	}
 	return w.Flush()
 }
