@@ -25,6 +25,18 @@ type edit interface {
 	fields(ctx context.Context, w *workload, value string) (map[string]any, error)
 	// sequence returns a number that increases with each change to the field.
 	sequence(ctx context.Context, w *workload) (int64, error)
+	// writtenBy reports whether steps of a kind can change the field.
+	writtenBy(kind remediationv1.ActionKind) bool
+	// advancedBy reports whether steps of a kind increase the sequence.
+	advancedBy(kind remediationv1.ActionKind) bool
+}
+
+func writesTemplate(kind remediationv1.ActionKind) bool {
+	return kind == remediationv1.ActionKind_ACTION_KIND_ROLLBACK || kind == remediationv1.ActionKind_ACTION_KIND_RESTART
+}
+
+func writesSpec(kind remediationv1.ActionKind) bool {
+	return writesTemplate(kind) || kind == remediationv1.ActionKind_ACTION_KIND_SCALE
 }
 
 type planInput struct {
@@ -133,15 +145,15 @@ func (a workloadAction) Check(ctx context.Context, call action.Call) (*remediati
 	if err != nil {
 		return nil, err
 	}
-	return a.precondition(ctx, w, s, 0)
+	return a.precondition(ctx, w, s, nil)
 }
 
-// precondition checks that the step can be applied after the given number of earlier steps on w.
-func (a workloadAction) precondition(ctx context.Context, w *workload, s workloadSnapshot, earlier int64) (*remediationv1.BlastRadius, error) {
-	if earlier == 0 && s.specDigest(w) != s.SpecDigest {
+// precondition checks that the step can be applied after the earlier steps on w.
+func (a workloadAction) precondition(ctx context.Context, w *workload, s workloadSnapshot, earlier []remediationv1.ActionKind) (*remediationv1.BlastRadius, error) {
+	if count(earlier, writesSpec) == 0 && s.specDigest(w) != s.SpecDigest {
 		return nil, changed("the spec of %s was modified after the dry run", w.ref())
 	}
-	if err := a.expect(ctx, w, s.Before, s.Sequence+earlier); err != nil {
+	if err := a.expect(ctx, w, s.Before, s.Sequence+count(earlier, a.edit.advancedBy)); err != nil {
 		return nil, err
 	}
 	if err := a.evictBlockingPods(ctx, dryRun, w, s); err != nil {
@@ -160,11 +172,21 @@ func (a workloadAction) expect(ctx context.Context, w *workload, value string, s
 	return err
 }
 
-// countSteps returns how many of the steps have the same workload as call.
-func countSteps(steps []*remediationv1.Step, call action.Call) int64 {
-	lease := call.Step().GetTarget().GetLease()
-	return int64(len(filter(steps, func(s *remediationv1.Step) bool { return s.GetTarget().GetLease() == lease })))
+// otherSteps returns the kinds of the other steps that may have changed the workload of call.
+func otherSteps(call action.Call) (earlier, later []remediationv1.ActionKind) {
+	for i, s := range call.Plan.GetSteps() {
+		switch {
+		case s.GetTarget().GetLease() != call.Step().GetTarget().GetLease():
+		case i < call.Index:
+			earlier = append(earlier, s.GetKind())
+		case i > call.Index && s.GetState() != remediationv1.StepState_STEP_STATE_PENDING && s.GetState() != remediationv1.StepState_STEP_STATE_FAILED:
+			later = append(later, s.GetKind())
+		}
+	}
+	return earlier, later
 }
+
+func count[T any](items []T, match func(T) bool) int64 { return int64(len(filter(items, match))) }
 
 func (a workloadAction) Apply(ctx context.Context, call action.Call) (string, error) {
 	s, err := decodeSnapshot[workloadSnapshot](call)
@@ -175,7 +197,8 @@ func (a workloadAction) Apply(ctx context.Context, call action.Call) (string, er
 		if a.edit.value(w) == s.After {
 			return nil
 		}
-		_, err := a.precondition(ctx, w, s, countSteps(call.Plan.GetSteps()[:call.Index], call))
+		earlier, _ := otherSteps(call)
+		_, err := a.precondition(ctx, w, s, earlier)
 		if err == nil {
 			_, err = a.write(ctx, persist, w, s.Requested)
 		}
@@ -193,8 +216,8 @@ func (a workloadAction) Undo(ctx context.Context, call action.Call) (string, err
 		return "", err
 	}
 	// The earlier steps have been applied, and the later ones may have been applied and undone.
-	steps := call.Plan.GetSteps()
-	sequence := s.Sequence + countSteps(steps[:call.Index+1], call) + 2*countSteps(steps[call.Index+1:], call)
+	earlier, later := otherSteps(call)
+	sequence := s.Sequence + count(earlier, a.edit.advancedBy) + 1 + 2*count(later, a.edit.advancedBy)
 	err = a.update(ctx, targetOf(call), s, func(w *workload) error {
 		if a.edit.value(w) == s.Before {
 			return nil
@@ -247,7 +270,7 @@ func (a workloadAction) Progress(ctx context.Context, call action.Call) (action.
 	if err := a.getSame(ctx, targetOf(call), s.UID, w); err != nil {
 		return action.Progress{}, err
 	}
-	if a.edit.value(w) != s.After && countSteps(call.Plan.GetSteps()[call.Index+1:], call) == 0 {
+	if _, later := otherSteps(call); a.edit.value(w) != s.After && count(later, a.edit.writtenBy) == 0 {
 		return action.Progress{}, changed("another client has overwritten the change to %s", w.ref())
 	}
 	return w.progress(), nil
