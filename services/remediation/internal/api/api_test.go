@@ -22,7 +22,7 @@ func newServer(t *testing.T) *Server {
 	require.NoError(t, err)
 	t.Cleanup(func() { s.Close() })
 	for _, id := range []string{"a", "b", "c"} {
-		_, err := s.Create(&remediationv1.Remediation{Id: id, Tenant: tenant.Default, State: plan.Planned})
+		_, err := s.Create(&remediationv1.Remediation{Id: id, Tenant: tenant.Default, State: plan.Planned}, "")
 		require.NoError(t, err)
 	}
 	return &Server{Store: s, Planner: planner.New(planner.Config{}, planner.Deps{Store: s}), NoPlanReason: func(_, _ string) string { return "" }}

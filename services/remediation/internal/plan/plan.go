@@ -34,7 +34,7 @@ var successors = map[remediationv1.RemediationState][]remediationv1.RemediationS
 
 	Planned:   {Approved, Rejected, Expired, Void},
 	Approved:  {Executing, Rejected, Expired, Void},
-	Executing: {Verifying, Completed, Undoing},
+	Executing: {Verifying, Completed, Inconclusive, Undoing},
 	Verifying: {Recovered, Inconclusive, Undoing},
 	Undoing:   {NotRecovered, Failed},
 }

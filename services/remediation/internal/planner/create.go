@@ -51,7 +51,7 @@ func (pl *Planner) try(ctx context.Context, p *remediationv1.Remediation, incide
 	err := pl.dryRun(ctx, p, incident)
 	if errors.Is(err, action.ErrRefused) && !refusedBefore {
 		p.State, p.Reason, p.Title = plan.Refused, err.Error(), fmt.Sprintf("Playbook %s for %s", p.GetPlaybook(), p.GetService())
-		if _, err := pl.create(p); err != nil {
+		if _, err := pl.create(p, incident); err != nil {
 			return err
 		}
 	}
@@ -67,7 +67,7 @@ func (pl *Planner) try(ctx context.Context, p *remediationv1.Remediation, incide
 	p.Title = title(p)
 	pl.addTrafficShare(ctx, p)
 	pl.evaluateGuards(ctx, p, incident)
-	if p, err = pl.create(p); err != nil {
+	if p, err = pl.create(p, incident); err != nil {
 		return err
 	}
 	return pl.approveAutomatic(p)
@@ -91,6 +91,16 @@ func (pl *Planner) dryRun(ctx context.Context, p *remediationv1.Remediation, inc
 		p.Steps[i] = step
 	}
 	return nil
+}
+
+// describeEvidence summarizes a cause for the audit log.
+func describeEvidence(c *diagnosisv1.Cause) string {
+	const maxStatements = 3
+	text := fmt.Sprintf("cause: %s (confidence %.2f).", c.GetTitle(), c.GetConfidence())
+	for _, e := range c.GetEvidence()[:min(len(c.GetEvidence()), maxStatements)] {
+		text += " " + e.GetStatement()
+	}
+	return text
 }
 
 func title(p *remediationv1.Remediation) string {

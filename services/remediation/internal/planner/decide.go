@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/guard"
 	"github.com/triflow/triflow/services/remediation/internal/plan"
@@ -80,11 +81,11 @@ func (pl *Planner) update(p *remediationv1.Remediation, change func(*remediation
 	})
 }
 
-func (pl *Planner) create(p *remediationv1.Remediation) (*remediationv1.Remediation, error) {
+func (pl *Planner) create(p *remediationv1.Remediation, incident *diagnosisv1.Incident) (*remediationv1.Remediation, error) {
 	pl.createMu.Lock()
 	defer pl.createMu.Unlock()
 	if err := pl.checkPending(p); err != nil {
 		return nil, err
 	}
-	return pl.deps.Store.Create(p)
+	return pl.deps.Store.Create(p, describeEvidence(causeOf(incident)))
 }

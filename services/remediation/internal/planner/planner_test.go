@@ -30,7 +30,7 @@ func TestPendingLimit(t *testing.T) {
 	defer s.Close()
 	pl := New(Config{MaxPending: 1}, Deps{Store: s})
 	create := func(tenant, id string, v *remediationv1.Verification) error {
-		_, err := pl.create(&remediationv1.Remediation{Tenant: tenant, Id: id, State: plan.Planned, Verification: v})
+		_, err := pl.create(&remediationv1.Remediation{Tenant: tenant, Id: id, State: plan.Planned, Verification: v}, nil)
 		return err
 	}
 	require.NoError(t, create("acme", "evidence", nil))

@@ -1,76 +1,171 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
-	"sync"
+	"net/http"
+	"runtime/debug"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/semaphore"
 	"google.golang.org/protobuf/types/known/durationpb"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/rest"
 
+	"github.com/triflow/triflow/pkg/remediation/audit"
+	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/action"
+	"github.com/triflow/triflow/services/remediation/internal/action/kube"
+	"github.com/triflow/triflow/services/remediation/internal/action/webhook"
 	"github.com/triflow/triflow/services/remediation/internal/plan"
+	"github.com/triflow/triflow/services/remediation/internal/store"
 )
 
-// newSimulation approves three plans on two targets.
-func newSimulation(t *testing.T, seed uint64, faultRate float64) *simulation {
+func newSimulation(t *testing.T, seed uint64) *simulation {
 	s := &simulation{
-		t: t, rand: rand.New(rand.NewPCG(seed, 0)), faultRate: faultRate, now: time.Unix(1e9, 0),
-		plans: map[string]*remediationv1.Remediation{}, recovery: map[string]diagnosisv1.Recovery{}, leases: map[string]lease{}, changes: map[string]remediationv1.StepState{},
-		checked: map[string]bool{}, reported: map[string]bool{},
+		t: t, rand: rand.New(rand.NewPCG(seed, 0)), now: time.Unix(1e9, 0),
+		recovery: map[string]diagnosisv1.Recovery{}, checked: map[string]bool{}, reported: map[string]bool{}, leases: map[string]lease{},
+		objects: map[string]*object{"cart": newObject(), "web": newObject(), "node": newObject()}, webhooks: map[string]string{},
+		changes: map[string]remediationv1.StepState{}, reverted: map[string]bool{}, repeats: map[remediationv1.ActionKind]int{},
 	}
-	for _, id := range planIDs {
-		p := &remediationv1.Remediation{Id: id, IncidentId: id, State: plan.Approved, Verification: &remediationv1.Verification{
-			StableFor: durationpb.New(5 * time.Second), Timeout: durationpb.New(15 * time.Second),
-		}}
-		for range 1 + s.rand.IntN(2) {
-			p.Steps = append(p.Steps, &remediationv1.Step{State: stepPending, Undoable: s.rand.IntN(4) > 0, Target: &remediationv1.Target{Lease: fmt.Sprint(s.rand.IntN(2))}})
-		}
-		s.plans[id], s.recovery[id] = p, diagnosisv1.Recovery(1+s.rand.IntN(3))
+	s.plans, s.entries = newTable[*remediationv1.Remediation](s), newTable[*remediationv1.AuditEntry](s)
+	client, err := rest.UnversionedRESTClientForConfigAndClient(dynamic.ConfigFor(&rest.Config{QPS: -1}), &http.Client{Transport: s})
+	require.NoError(t, err)
+	s.actions = kube.NewWithClient(kube.Config{Namespaces: []string{"shop"}, NodeTenants: []string{tenant.Default}}, s, client)
+	s.actions[remediationv1.ActionKind_ACTION_KIND_WEBHOOK], err = webhook.NewWithTransport(webhook.Config{Allow: []string{"hooks.example"}, Secret: "secret"}, s.clock, s)
+	require.NoError(t, err)
+	for kind, a := range s.actions {
+		s.actions[kind] = trackedAction{a, s}
 	}
+	s.restart()
 	return s
 }
 
-var planIDs = []string{"a", "b", "c"}
+func (s *simulation) clock() time.Time { return s.now }
+
+// restart loads the store until that succeeds.
+func (s *simulation) restart() {
+	for err := errLost; err != nil; {
+		require.ErrorIs(s.t, err, errLost)
+		s.crashed = false
+		s.store, err = store.New(s.plans, s.entries, s.clock, func(*remediationv1.Remediation, *remediationv1.AuditEntry) {})
+	}
+}
+
+// dryRuns returns steps that are valid at the start of any simulation.
+func dryRuns(t *testing.T) (steps []*remediationv1.Step) {
+	s := newSimulation(t, 0)
+	add := func(kind remediationv1.ActionKind, service string, parameters map[string]string) {
+		cause := &diagnosisv1.Cause{ServiceId: "service:" + service, Version: "2", Instances: []string{"web-0"}, Node: "node"}
+		step, err := s.actions[kind].DryRun(t.Context(), action.Request{Cause: cause, Parameters: parameters})
+		require.NoError(t, err, kind)
+		step.State = stepPending
+		steps = append(steps, step)
+	}
+	add(remediationv1.ActionKind_ACTION_KIND_ROLLBACK, "cart", nil)
+	add(remediationv1.ActionKind_ACTION_KIND_SCALE, "cart", map[string]string{"add": "1"})
+	add(remediationv1.ActionKind_ACTION_KIND_RESTART, "web", nil)
+	add(remediationv1.ActionKind_ACTION_KIND_EVICT_POD, "web", nil)
+	add(remediationv1.ActionKind_ACTION_KIND_CORDON_NODE, "web", nil)
+	add(remediationv1.ActionKind_ACTION_KIND_WEBHOOK, "cart", map[string]string{"url": "https://hooks.example"})
+	add(remediationv1.ActionKind_ACTION_KIND_WEBHOOK, "cart", map[string]string{"url": "https://hooks.example", "undo_url": "https://hooks.example"})
+	return steps
+}
+
+// approve stores an approved plan, after which the signals will have the given state.
+func (s *simulation) approve(id string, recovery diagnosisv1.Recovery, steps ...*remediationv1.Step) {
+	s.recovery[id] = recovery
+	_, err := s.store.Create(&remediationv1.Remediation{
+		Tenant: tenant.Default, Id: id, IncidentId: id, State: plan.Planned, Steps: steps,
+		Verification: &remediationv1.Verification{StableFor: durationpb.New(retryInterval), Timeout: durationpb.New(2 * retryInterval)},
+	}, "")
+	require.NoError(s.t, err)
+	require.NoError(s.t, s.execution(id).setState(plan.Approved, ""))
+}
+
+func (s *simulation) execution(id string) *execution {
+	return &execution{plan: s.store.Get(tenant.Default, id), starting: semaphore.NewWeighted(1), Deps: Deps{
+		Log: slog.New(slog.DiscardHandler), Now: s.clock, Store: s.store, Actions: s.actions,
+		Diagnosis: s, Leases: s, StepTimeout: time.Minute, Preflight: s.preflight,
+	}}
+}
+
+func (s *simulation) preflight(ctx context.Context, p *remediationv1.Remediation) error {
+	s.requireLeases(p)
+	for i, step := range p.GetSteps() {
+		_, err := s.actions[step.GetKind()].Check(ctx, action.Call{Plan: p, Index: i})
+		if action.IsPermanent(err) {
+			_ = s.execution(p.GetId()).setState(plan.Void, "")
+		}
+		if err != nil {
+			return err
+		}
+	}
+	s.checked[p.GetId()] = true
+	return nil
+}
 
 // finish interleaves the runs until all have ended.
 func (s *simulation) finish() {
-	deps := Deps{
-		Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return s.now }, Store: s, Actions: action.Set{0: s},
-		Diagnosis: s, Leases: s, StepTimeout: time.Minute,
-		Preflight: func(_ context.Context, p *remediationv1.Remediation) error {
-			return s.call(func() error { s.requireLeases(p); s.checked[p.GetId()] = true; return nil })
-		},
-	}
 	runs := map[string]*execution{}
-	for n := 0; len(s.Unfinished()) > 0; n++ {
-		if n == 2000 {
-			s.t.Fatalf("runs are stuck: %v", s.Unfinished())
+	for range 2000 {
+		unfinished := s.store.Unfinished()
+		if len(unfinished) == 0 {
+			return
 		}
-		p := s.Unfinished()[s.rand.IntN(len(s.Unfinished()))]
-		if runs[p.GetId()] == nil {
-			runs[p.GetId()] = &execution{Deps: deps, starting: new(sync.Mutex)}
+		if stop := s.fault(); stop != s.store.StopSwitch().GetStopped() {
+			_, _ = s.store.SetStopSwitch(&remediationv1.StopSwitch{Stopped: stop})
 		}
-		e := runs[p.GetId()]
-		e.plan, s.stopped = p, s.fault()
+		p := unfinished[s.rand.IntN(len(unfinished))]
+		e := cmp.Or(runs[p.GetId()], s.execution(p.GetId()))
+		runs[p.GetId()], e.plan = e, p
 		if err := e.advance(s.t.Context()); err != nil {
 			s.now = s.now.Add(retryInterval)
-		} else if plan.IsFinal(s.plans[p.GetId()].GetState()) {
+		} else if plan.IsFinal(s.plans.rows[p.GetId()].GetState()) {
 			e.release(s.t.Context())
 		}
 		if s.crashed {
 			clear(runs)
-			s.crashed, s.now = false, s.now.Add(time.Duration(s.rand.ExpFloat64()*float64(20*time.Second)))
+			s.now = s.now.Add(time.Duration(s.rand.ExpFloat64() * float64(20*time.Second)))
+			s.restart()
 		}
 		if s.fault() {
 			s.electionEnd = s.now.Add(5 * time.Second)
+		}
+	}
+	s.t.Fatalf("runs are stuck: %v", s.store.Unfinished())
+}
+
+// checkAudit verifies the log and checks that it records each change and final state exactly once.
+func (s *simulation) checkAudit() {
+	s.restart()
+	page, _, err := s.store.Audit(tenant.Default, "", 1000)
+	var v audit.Verifier
+	require.NoError(s.t, cmp.Or(err, v.Add(page), v.Finish()))
+	count := func(id, event, detail string) (n int) {
+		for _, e := range page.GetEntries() {
+			if e.GetRemediationId() == id && e.GetEvent() == event && strings.HasPrefix(e.GetDetail(), detail) {
+				n++
+			}
+		}
+		return n
+	}
+	for id, p := range s.plans.rows {
+		require.Equal(s.t, 1, count(id, plan.Name(p.GetState()), ""))
+		for i := range p.GetSteps() {
+			if _, changed := s.changes[action.Call{Plan: p, Index: i}.Key()]; changed {
+				require.Equal(s.t, 1, count(id, "step_started", fmt.Sprintf("step %d:", i+1)))
+			}
 		}
 	}
 }
@@ -79,9 +174,13 @@ func (s *simulation) finish() {
 func (s *simulation) checkResult(p *remediationv1.Remediation) error {
 	reverted := p.GetState() == plan.Failed || p.GetState() == plan.NotRecovered
 	for i, step := range p.GetSteps() {
-		actual := s.changes[action.Call{Plan: p, Index: i}.Key()]
+		key := action.Call{Plan: p, Index: i}.Key()
+		actual := s.changes[key]
 		switch state := step.GetState(); {
-		case !reverted && state != stepApplied,
+		case s.reverted[key] && p.GetState() != plan.Recovered:
+		case s.reverted[key],
+			p.GetState() == plan.Recovered && state != stepApplied,
+			!reverted && actual == stepUndone,
 			state == stepApplied && actual != stepApplied,
 			actual == stepApplied && (state == stepPending || state == stepFailed || state == stepUndone),
 			actual == stepApplied && reverted && step.GetUndoable() && state != stepUndoFailed,
@@ -93,7 +192,7 @@ func (s *simulation) checkResult(p *remediationv1.Remediation) error {
 		diagnosisv1.Recovery_RECOVERY_RECOVERED: plan.Recovered, diagnosisv1.Recovery_RECOVERY_NOT_RECOVERED: plan.NotRecovered, diagnosisv1.Recovery_RECOVERY_UNKNOWN: plan.Inconclusive,
 	}[s.recovery[p.GetId()]]
 	conclusive := p.GetState() == plan.Recovered || p.GetState() == plan.NotRecovered
-	if p.GetState() != want && (conclusive || s.faultRate == 0) {
+	if p.GetState() != want && (conclusive || s.faultRate == 0 && !s.gitOps && p.GetState() != plan.Void) {
 		return fmt.Errorf("want state %v", want)
 	}
 	if conclusive && !s.reported[p.GetId()] {
@@ -102,21 +201,82 @@ func (s *simulation) checkResult(p *remediationv1.Remediation) error {
 	return nil
 }
 
+// historyCount is lower under the race detector, which is slow and has only one goroutine to check.
+func historyCount() uint64 {
+	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		return 110
+	}
+	return 1100
+}
+
 // The simulation checks the preconditions of every change. Every eleventh history has no faults.
 func TestHistories(t *testing.T) {
-	states, repeats := map[remediationv1.RemediationState]int{}, 0
-	for seed := range uint64(1100) {
+	all := dryRuns(t)
+	states, repeats := map[remediationv1.RemediationState]int{}, map[remediationv1.ActionKind]int{}
+	for seed := range historyCount() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			s := newSimulation(t, seed, 0.005*float64(seed%11))
+			s, steps := newSimulation(t, seed), slices.Clone(all)
+			s.rand.Shuffle(len(steps), func(i, j int) { steps[i], steps[j] = steps[j], steps[i] })
+			s.approve("a", diagnosisv1.Recovery(1+s.rand.IntN(3)), steps[0])
+			s.approve("b", diagnosisv1.Recovery(1+s.rand.IntN(3)), steps[1:3]...)
+			s.faultRate, s.gitOps, s.repeats = 0.005*float64(seed%11), seed%3 == 0, repeats
 			s.finish()
-			for _, p := range s.plans {
+			s.checkAudit()
+			for _, p := range s.plans.rows {
 				require.NoError(t, s.checkResult(p), p)
 				states[p.GetState()]++
 			}
-			repeats += s.repeats
 		})
 	}
-	t.Logf("%v, %d repeated calls", states, repeats)
-	require.Len(t, states, 4)
-	require.Greater(t, repeats, 100)
+	t.Logf("final states: %v; calls repeated after the change: %v", states, repeats)
+	require.Len(t, states, 5)
+	require.Len(t, repeats, 6)
+}
+
+func TestUnknownOutcomeAfterLongOutage(t *testing.T) {
+	rollback := dryRuns(t)[0]
+	for _, tt := range []struct {
+		recovery diagnosisv1.Recovery
+		state    remediationv1.RemediationState
+		template string
+	}{
+		{diagnosisv1.Recovery_RECOVERY_RECOVERED, plan.Inconclusive, goodTemplate},
+		{diagnosisv1.Recovery_RECOVERY_NOT_RECOVERED, plan.Failed, badTemplate},
+		{diagnosisv1.Recovery_RECOVERY_UNKNOWN, plan.Failed, badTemplate},
+	} {
+		s := newSimulation(t, 0)
+		s.approve("a", tt.recovery, rollback)
+		e := s.execution("a")
+		require.NoError(t, cmp.Or(e.start(t.Context()), e.setStep(0, "step_started", stepStarted, "", nil)))
+		_, err := s.actions[rollback.GetKind()].Apply(t.Context(), action.Call{Plan: e.plan})
+		require.NoError(t, err)
+		s.now = s.now.Add(time.Hour)
+		s.finish()
+		require.Equal(t, tt.state, s.plans.rows["a"].GetState())
+		require.Equal(t, tt.template, s.objects["cart"].fields["/spec/template"])
+	}
+}
+
+func TestRevertedStepIsNotRepeatedAfterAnotherStep(t *testing.T) {
+	s, steps := newSimulation(t, 0), dryRuns(t)
+	rollback, scale := steps[0], steps[1]
+	s.approve("a", diagnosisv1.Recovery_RECOVERY_NOT_RECOVERED, scale, rollback)
+	e := s.execution("a")
+	require.NoError(t, cmp.Or(e.start(t.Context()), e.apply(t.Context(), 0), e.setStep(1, "step_started", stepStarted, "", nil)))
+	s.gitOps = true
+	for _, want := range []error{nil, action.ErrTargetChanged} {
+		_, err := s.actions[rollback.GetKind()].Apply(t.Context(), action.Call{Plan: e.plan, Index: 1})
+		require.ErrorIs(t, err, want)
+	}
+}
+
+func TestCorruptAuditLogPreventsChanges(t *testing.T) {
+	s := newSimulation(t, 0)
+	s.approve("a", diagnosisv1.Recovery_RECOVERY_RECOVERED, dryRuns(t)[0])
+	e := s.execution("a")
+	require.NoError(t, cmp.Or(e.start(t.Context()), e.setStep(0, "step_started", stepStarted, "", nil)))
+	clear(s.entries.rows)
+	s.restart()
+	require.ErrorContains(t, s.execution("a").advance(t.Context()), "missing")
+	require.Empty(t, s.changes)
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
 	"google.golang.org/grpc"
 
 	"github.com/triflow/triflow/pkg/ctxtime"
@@ -33,14 +34,6 @@ var (
 	errStopped = errors.New("remediation is stopped")
 )
 
-// Store is the part of store.Store that a Runner uses.
-type Store interface {
-	Unfinished() []*remediationv1.Remediation
-	Get(tenant, id string) *remediationv1.Remediation
-	Update(tenant, id string, change func(*remediationv1.Remediation) (store.Event, error)) (*remediationv1.Remediation, error)
-	StopSwitch() *remediationv1.StopSwitch
-}
-
 // Diagnosis is the part of the diagnosis client that a Runner uses.
 type Diagnosis interface {
 	ReportAction(context.Context, *diagnosisv1.ReportActionRequest, ...grpc.CallOption) (*diagnosisv1.ReportActionResponse, error)
@@ -52,7 +45,7 @@ type Diagnosis interface {
 type Deps struct {
 	Log       *slog.Logger
 	Now       func() time.Time
-	Store     Store
+	Store     *store.Store
 	Actions   action.Set
 	Diagnosis Diagnosis
 	Leases    Leases
@@ -67,12 +60,12 @@ type Deps struct {
 type Runner struct {
 	deps     Deps
 	wake     chan struct{}
-	starting *tenant.Map[*sync.Mutex]
+	starting *tenant.Map[*semaphore.Weighted]
 }
 
 // New returns a Runner.
 func New(deps Deps) *Runner {
-	return &Runner{deps: deps, wake: make(chan struct{}, 1), starting: tenant.NewMap(func() *sync.Mutex { return new(sync.Mutex) })}
+	return &Runner{deps: deps, wake: make(chan struct{}, 1), starting: tenant.NewMap(func() *semaphore.Weighted { return semaphore.NewWeighted(1) })}
 }
 
 // Wake must be called after a plan is approved. It does not block.
@@ -111,7 +104,7 @@ func (r *Runner) Run(ctx context.Context) {
 type execution struct {
 	Deps
 	plan     *remediationv1.Remediation
-	starting *sync.Mutex
+	starting *semaphore.Weighted
 	// failingSince is the time of the first failed call for the current transition.
 	failingSince time.Time
 	// stepErr is the result of the last attempt to apply a step.
@@ -141,6 +134,9 @@ func (e *execution) run(ctx context.Context) {
 
 // advance stores the next transition, or returns why it must be tried again later.
 func (e *execution) advance(ctx context.Context) error {
+	if err := e.Store.CheckWritable(e.plan.GetTenant()); err != nil {
+		return err // a change could not be recorded
+	}
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	switch e.plan.GetState() {

@@ -1,7 +1,6 @@
 package run
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -10,36 +9,50 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/remediation/internal/action"
-	"github.com/triflow/triflow/services/remediation/internal/plan"
 	"github.com/triflow/triflow/services/remediation/internal/store"
 )
 
 var errLost = errors.New("connection lost")
 
-// simulation is the store, the peers and the targets of a deterministic history. Its targets detect
-// repeated calls by key. The tests of each action check that the real targets do so too.
+// simulation is the disk, the peers and the targets of a deterministic history. The runner, the store
+// and the actions are real.
 type simulation struct {
-	action.Action
 	t         *testing.T
 	rand      *rand.Rand
 	faultRate float64
+	// If gitOps is set, another client immediately reverts each step that changes a Deployment.
+	gitOps bool
 
 	now, electionEnd time.Time
 	// While crashed is set, no call or write has an effect.
-	crashed, stopped  bool
-	plans             map[string]*remediationv1.Remediation
+	crashed bool
+	store   *store.Store
+	plans   *memoryTable[*remediationv1.Remediation]
+	entries *memoryTable[*remediationv1.AuditEntry]
+	actions action.Set
+
 	recovery          map[string]diagnosisv1.Recovery
 	checked, reported map[string]bool // by plan
 	leases            map[string]lease
-	changes           map[string]remediationv1.StepState // by idempotency key
-	repeats           int
+	objects           map[string]*object
+	podUID            int
+	webhooks          map[string]string // request bodies by idempotency key
+
+	current  change
+	changes  map[string]remediationv1.StepState // by step
+	reverted map[string]bool                    // by step
+	repeats  map[remediationv1.ActionKind]int
+}
+
+// change is a call to Apply or Undo.
+type change struct {
+	action.Call
+	result remediationv1.StepState
 }
 
 type lease struct {
@@ -49,40 +62,20 @@ type lease struct {
 
 func (s *simulation) fault() bool { return s.rand.Float64() < s.faultRate }
 
+func (s *simulation) dropRequest() bool {
+	s.crashed = s.crashed || s.fault()
+	return s.crashed || s.fault()
+}
+
 // call runs f unless the process crashes or the request is lost. It may also lose the response.
 func (s *simulation) call(f func() error) error {
-	if s.crashed = s.crashed || s.fault(); s.crashed || s.fault() {
+	if s.dropRequest() {
 		return errLost
 	}
 	if err := f(); !s.fault() {
 		return err
 	}
 	return errLost
-}
-
-func (s *simulation) Unfinished() (plans []*remediationv1.Remediation) {
-	for _, id := range planIDs {
-		if !plan.IsFinal(s.plans[id].GetState()) {
-			plans = append(plans, s.plans[id])
-		}
-	}
-	return plans
-}
-
-func (s *simulation) Get(_, id string) *remediationv1.Remediation { return s.plans[id] }
-
-func (s *simulation) StopSwitch() *remediationv1.StopSwitch {
-	return &remediationv1.StopSwitch{Stopped: s.stopped}
-}
-
-func (s *simulation) Update(_, id string, change func(*remediationv1.Remediation) (store.Event, error)) (*remediationv1.Remediation, error) {
-	p := proto.CloneOf(s.plans[id])
-	return p, s.call(func() error {
-		_, err := change(p)
-		require.NoError(s.t, cmp.Or(err, plan.CheckTransition(s.plans[id].GetState(), p.GetState())))
-		p.UpdateTime, s.plans[id] = timestamppb.New(s.now), p
-		return nil
-	})
 }
 
 func (s *simulation) AcquireLease(_ context.Context, in *samplingv1.AcquireLeaseRequest, _ ...grpc.CallOption) (*samplingv1.AcquireLeaseResponse, error) {
@@ -111,37 +104,49 @@ func (s *simulation) requireLeases(p *remediationv1.Remediation) {
 	}
 }
 
-func (s *simulation) change(c action.Call, result remediationv1.StepState) (string, error) {
-	return "", s.call(func() error {
-		s.requireLeases(c.Plan)
-		require.True(s.t, s.checked[c.Plan.GetId()] && !s.stopped, "change without preflight or while stopped")
-		if result == stepApplied {
-			require.Equal(s.t, stepStarted, s.plans[c.Plan.GetId()].Steps[c.Index].GetState())
-			require.NotEqual(s.t, stepUndone, s.changes[c.Key()], "applied twice")
-		}
-		if s.fault() {
-			return action.ErrTargetChanged
-		}
-		if s.changes[c.Key()] == result {
-			s.repeats++
-		}
-		s.changes[c.Key()] = result
-		return nil
-	})
-}
-
-func (s *simulation) Apply(_ context.Context, c action.Call) (string, error) {
-	return s.change(c, stepApplied)
-}
-
-func (s *simulation) Undo(_ context.Context, c action.Call) (string, error) {
+func (s *simulation) requireMayChange() {
+	c := s.current
+	s.requireLeases(c.Plan)
+	require.True(s.t, s.checked[c.Plan.GetId()], "change without preflight")
+	require.False(s.t, s.store.StopSwitch().GetStopped(), "change while stopped")
+	stored := s.plans.rows[c.Plan.GetId()].GetSteps()
+	if c.result == stepApplied {
+		require.Equal(s.t, stepStarted, stored[c.Index].GetState())
+		return
+	}
 	require.True(s.t, c.Step().GetUndoable())
-	return s.change(c, stepUndone)
+	for _, later := range stored[c.Index+1:] {
+		require.False(s.t, later.GetUndoable() && later.GetState() == stepApplied, "undo out of order")
+	}
 }
 
-func (s *simulation) Progress(context.Context, action.Call) (p action.Progress, err error) {
-	err = s.call(func() error { p.Done = !s.fault(); return nil })
-	return p, err
+// recordChange is called by a target for each change that it makes.
+func (s *simulation) recordChange() {
+	s.requireMayChange()
+	c := s.current
+	if last := s.changes[c.Key()]; last == c.result || last == stepUndone {
+		s.t.Fatalf("step %s (%v) changed its target twice", c.Key(), c.Step().GetKind())
+	}
+	s.changes[c.Key()] = c.result
+}
+
+// trackedAction attributes the requests of an action to a step.
+type trackedAction struct {
+	action.Action
+	s *simulation
+}
+
+func (a trackedAction) Apply(ctx context.Context, c action.Call) (string, error) {
+	if a.s.changes[c.Key()] == stepApplied {
+		a.s.repeats[c.Step().GetKind()]++
+	}
+	a.s.current = change{c, stepApplied}
+	return a.Action.Apply(ctx, c)
+}
+
+func (a trackedAction) Undo(ctx context.Context, c action.Call) (string, error) {
+	a.s.current = change{c, stepUndone}
+	return a.Action.Undo(ctx, c)
 }
 
 func (s *simulation) ReportAction(context.Context, *diagnosisv1.ReportActionRequest, ...grpc.CallOption) (*diagnosisv1.ReportActionResponse, error) {
@@ -153,7 +158,10 @@ func (s *simulation) CheckRecovery(_ context.Context, in *diagnosisv1.CheckRecov
 	if s.now.Sub(in.GetStartTime().AsTime()) >= in.GetStableFor().AsDuration() {
 		out.Recovery = s.recovery[in.GetIncidentId()]
 	}
-	return out, s.call(func() error { return nil })
+	if err := s.call(func() error { return nil }); err != nil {
+		return nil, err
+	}
+	return out, nil
 }
 
 func (s *simulation) ReportOutcome(_ context.Context, in *diagnosisv1.ReportOutcomeRequest, _ ...grpc.CallOption) (*diagnosisv1.ReportOutcomeResponse, error) {

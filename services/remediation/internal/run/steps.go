@@ -26,10 +26,11 @@ const (
 )
 
 func (e *execution) start(ctx context.Context) error {
-	if !e.starting.TryLock() {
+	// Waiters are served in order, so plans with a slow preflight cannot starve the others.
+	if err := e.starting.Acquire(ctx, 1); err != nil {
 		return errWaiting
 	}
-	defer e.starting.Unlock()
+	defer e.starting.Release(1)
 	err := e.acquire(ctx)
 	if err == nil {
 		err = e.Preflight(ctx, e.plan)
@@ -53,7 +54,7 @@ func (e *execution) execute(ctx context.Context) error {
 			p.State, p.Verification.StartTime = plan.Verifying, timestamppb.New(e.Now())
 		})
 	case steps[i].GetError() != "":
-		return e.setState(plan.Undoing, fmt.Sprintf("step %d failed: %s", i+1, steps[i].GetError()))
+		return e.abort(ctx, i)
 	}
 	timeout := e.StepTimeout
 	if i > 0 && steps[i].GetState() == stepPending { // waiting for a rollout
@@ -126,12 +127,33 @@ func (e *execution) checkProgress(ctx context.Context, n int) error {
 }
 
 // failStep records an error. If an earlier attempt may have made the change, the step remains started
-// and is therefore undone.
+// and can therefore be undone.
 func (e *execution) failStep(i int, err error) error {
 	if e.plan.GetSteps()[i].GetState() == stepStarted {
 		return e.setStep(i, "step_failed", stepStarted, "", fmt.Errorf("%w; the change may have been applied", err))
 	}
 	return e.setStep(i, "step_failed", stepFailed, "", err)
+}
+
+// abort ends the execution after step i has failed. If its outcome is unknown, the step may have fixed
+// the fault, and an undo would then bring the fault back.
+func (e *execution) abort(ctx context.Context, i int) error {
+	step := e.plan.GetSteps()[i]
+	reason := fmt.Sprintf("step %d failed: %s", i+1, step.GetError())
+	if step.GetState() != stepStarted || e.plan.GetVerification() == nil {
+		return e.setState(plan.Undoing, reason)
+	}
+	_ = e.acquire(ctx) // as in verify
+	out, err := e.Diagnosis.CheckRecovery(ctx, &diagnosisv1.CheckRecoveryRequest{
+		IncidentId: e.plan.GetIncidentId(), StartTime: e.plan.GetStartTime(), StableFor: e.plan.GetVerification().GetStableFor(),
+	})
+	switch {
+	case out.GetRecovery() == diagnosisv1.Recovery_RECOVERY_RECOVERED:
+		return e.setState(plan.Inconclusive, reason+"; the signals have recovered, so nothing was undone")
+	case out.GetRecovery() != diagnosisv1.Recovery_RECOVERY_NOT_RECOVERED && e.mayRetry():
+		return cmp.Or(err, errWaiting)
+	}
+	return e.setState(plan.Undoing, reason)
 }
 
 func (e *execution) setStep(i int, event string, state remediationv1.StepState, result string, failure error) error {

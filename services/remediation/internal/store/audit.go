@@ -12,6 +12,7 @@ import (
 	"github.com/triflow/triflow/pkg/remediation/audit"
 	"github.com/triflow/triflow/pkg/storage/table"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
+	"github.com/triflow/triflow/services/remediation/internal/plan"
 )
 
 // checkpoint is stored as JSON with every change of a tenant.
@@ -49,8 +50,22 @@ func (s *Store) load(tenant string) error {
 		}
 	}
 	var v audit.Verifier
-	if err := cmp.Or(v.Add(log), v.Finish()); err != nil {
-		t.corrupt = fmt.Errorf("audit log is corrupt: %w", err)
+	if err := cmp.Or(v.Add(log), v.Finish(), checkHashes(t.plans, log.GetEntries())); err != nil {
+		t.corrupt = fmt.Errorf("audit log verification failed: %w", err)
+	}
+	return nil
+}
+
+// checkHashes returns an error if an unfinished plan was modified after it was recorded in the log.
+func checkHashes(plans []*remediationv1.Remediation, entries []*remediationv1.AuditEntry) error {
+	recorded := map[string]string{}
+	for _, e := range entries {
+		recorded[e.GetRemediationId()] = e.GetPlanHash()
+	}
+	for _, p := range plans {
+		if !plan.IsFinal(p.GetState()) && plan.Hash(p) != cmp.Or(recorded[p.GetId()], p.GetPlanHash()) {
+			return fmt.Errorf("hash mismatch in plan %s", p.GetId())
+		}
 	}
 	return nil
 }
@@ -95,7 +110,7 @@ func (s *Store) copyHead(t *state) error {
 	tenant, id := t.Head.GetTenant(), entryID(t.Head.GetSequence())
 	_, err := s.entries.Get(tenant, id)
 	if errors.Is(err, table.ErrNotFound) {
-		err = s.entries.Put(tenant, id, t.Head)
+		err = s.entries.Commit(tenant, map[string]*remediationv1.AuditEntry{id: t.Head}, nil)
 	}
 	t.copied = err == nil
 	return err

@@ -44,12 +44,25 @@ type Event struct {
 	Detail string
 }
 
+// ChangeFunc is called after each write with the plan and the audit entry. Either may be nil.
+type ChangeFunc func(*remediationv1.Remediation, *remediationv1.AuditEntry)
+
+// Table is the part of table.Table that a Store uses. A commit that fails must have no effect.
+type Table[T proto.Message] interface {
+	Tenants() []string
+	Commit(tenant string, rows map[string]T, checkpoint []byte) error
+	Checkpoint(tenant string) ([]byte, error)
+	Get(tenant, id string) (T, error)
+	List(tenant, before string, limit int, keep func(T) bool) ([]T, string, error)
+	Close() error
+}
+
 // Store is safe for concurrent use. The messages and slices that it returns must not be modified.
 type Store struct {
 	now      func() time.Time
-	onChange func(*remediationv1.Remediation, *remediationv1.AuditEntry)
-	plans    *table.Table[*remediationv1.Remediation]
-	entries  *table.Table[*remediationv1.AuditEntry]
+	onChange ChangeFunc
+	plans    Table[*remediationv1.Remediation]
+	entries  Table[*remediationv1.AuditEntry]
 
 	mu      sync.Mutex // guards tenants and serializes writes
 	tenants *tenant.Map[*state]
@@ -64,15 +77,25 @@ type state struct {
 	corrupt error
 }
 
-// Open opens or creates a store. onChange is called after each write with the plan and the audit
-// entry, either of which may be nil. If the audit log of a tenant is corrupt, its plans are read-only.
-func Open(dir string, now func() time.Time, onChange func(*remediationv1.Remediation, *remediationv1.AuditEntry)) (s *Store, err error) {
-	s = &Store{now: now, onChange: onChange, tenants: tenant.NewMap(func() *state { return &state{trails: map[string][]uint64{}} })}
-	if s.plans, err = table.Open(filepath.Join(dir, "plans"), maxRows, func() *remediationv1.Remediation { return &remediationv1.Remediation{} }); err != nil {
+// Open calls New with the tables in dir, which it creates if necessary.
+func Open(dir string, now func() time.Time, onChange ChangeFunc) (*Store, error) {
+	plans, err := table.Open(filepath.Join(dir, "plans"), maxRows, func() *remediationv1.Remediation { return &remediationv1.Remediation{} })
+	if err != nil {
 		return nil, err
 	}
-	if s.entries, err = table.Open(filepath.Join(dir, "audit"), maxEntries, func() *remediationv1.AuditEntry { return &remediationv1.AuditEntry{} }); err != nil {
-		return nil, errors.Join(err, s.plans.Close())
+	entries, err := table.Open(filepath.Join(dir, "audit"), maxEntries, func() *remediationv1.AuditEntry { return &remediationv1.AuditEntry{} })
+	if err != nil {
+		return nil, errors.Join(err, plans.Close())
+	}
+	return New(plans, entries, now, onChange)
+}
+
+// New takes ownership of the tables and loads them. If the audit log of a tenant is corrupt or does
+// not match an unfinished plan, the tenant's plans are read-only.
+func New(plans Table[*remediationv1.Remediation], entries Table[*remediationv1.AuditEntry], now func() time.Time, onChange ChangeFunc) (*Store, error) {
+	s := &Store{
+		now: now, onChange: onChange, plans: plans, entries: entries,
+		tenants: tenant.NewMap(func() *state { return &state{trails: map[string][]uint64{}} }),
 	}
 	names := slices.Concat(s.plans.Tenants(), s.entries.Tenants(), []string{tenant.Default})
 	slices.Sort(names)
@@ -86,6 +109,13 @@ func Open(dir string, now func() time.Time, onChange func(*remediationv1.Remedia
 
 // Close closes the tables.
 func (s *Store) Close() error { return errors.Join(s.plans.Close(), s.entries.Close()) }
+
+// CheckWritable returns an error if the plans of a tenant are read-only.
+func (s *Store) CheckWritable(tenant string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.tenants.Peek(tenant).corrupt
+}
 
 // Plans returns the plans of a tenant, latest first.
 func (s *Store) Plans(tenant string) []*remediationv1.Remediation {
@@ -116,12 +146,13 @@ func (s *Store) Unfinished() (plans []*remediationv1.Remediation) {
 	return plans
 }
 
-// Create stores a copy of a new planned or refused plan, with its hash.
-func (s *Store) Create(p *remediationv1.Remediation) (*remediationv1.Remediation, error) {
+// Create stores a copy of a new planned or refused plan, with its hash. The audit entry includes
+// evidence, because it can outlive the plan and the incident.
+func (s *Store) Create(p *remediationv1.Remediation, evidence string) (*remediationv1.Remediation, error) {
 	return s.Update(p.GetTenant(), p.GetId(), func(next *remediationv1.Remediation) (Event, error) {
 		proto.Merge(next, p)
 		next.PlanHash = plan.Hash(next)
-		return Event{Detail: fmt.Sprintf("playbook %s: %s", p.GetPlaybook(), p.GetTitle())}, nil
+		return Event{Detail: fmt.Sprintf("incident %s, playbook %s: %s; %s", p.GetIncidentId(), p.GetPlaybook(), p.GetTitle(), evidence)}, nil
 	})
 }
 

@@ -30,7 +30,7 @@ func TestAuditLogAfterRestart(t *testing.T) {
 	reopen()
 	defer func() { s.Close() }()
 	for _, tenant := range []string{"acme", "globex"} {
-		_, err := s.Create(&remediationv1.Remediation{Tenant: tenant, Id: "a", State: plan.Planned})
+		_, err := s.Create(&remediationv1.Remediation{Tenant: tenant, Id: "a", State: plan.Planned, IncidentId: "i"}, "errors rose")
 		require.NoError(t, err)
 		require.ErrorContains(t, setState(tenant, plan.Executing), "cannot become")
 		require.NoError(t, setState(tenant, plan.Approved))
@@ -39,13 +39,21 @@ func TestAuditLogAfterRestart(t *testing.T) {
 	trail, err := s.Trail("acme", "a")
 	require.NoError(t, err)
 	require.Len(t, trail, 2)
+	require.Regexp(t, "incident i,.*errors rose", trail[0].GetDetail())
 	require.Equal(t, "approved", trail[1].GetEvent())
 
 	trail[0].Actor = "bob"
-	require.NoError(t, s.entries.Put("acme", entryID(1), trail[0]))
+	require.NoError(t, s.entries.Commit("acme", map[string]*remediationv1.AuditEntry{entryID(1): trail[0]}, nil))
 	reopen()
 	require.ErrorContains(t, setState("acme", plan.Executing), "hash mismatch in entry 1")
 	require.NoError(t, setState("globex", plan.Executing))
+
+	modified := s.Get("globex", "a")
+	modified.Node = "other"
+	modified.PlanHash = plan.Hash(modified)
+	require.NoError(t, s.plans.Commit("globex", map[string]*remediationv1.Remediation{"a": modified}, nil))
+	reopen()
+	require.ErrorContains(t, s.CheckWritable("globex"), "hash mismatch in plan a")
 }
 
 func TestVoidPlansDoNotEvictRuns(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/client-go/rest"
 
 	"github.com/triflow/triflow/pkg/tenant"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
@@ -69,20 +70,26 @@ func splitNamespace(entry string) (tenantID, namespace string) {
 // New returns the Kubernetes actions. It loads the credentials but does not contact the cluster. For
 // a tenant without allowed namespaces, dry runs return action.ErrNotApplicable.
 func New(cfg Config, entities Entities) (action.Set, error) {
-	c := &cluster{cfg: cfg, entities: entities}
+	var client *rest.RESTClient
 	if len(cfg.Namespaces) > 0 {
 		var err error
-		if c.client, err = newClient(cfg.Kubeconfig); err != nil {
+		if client, err = newClient(cfg.Kubeconfig); err != nil {
 			return nil, fmt.Errorf("load Kubernetes credentials (remediation.kube-config): %w", err)
 		}
 	}
+	return NewWithClient(cfg, entities, client), nil
+}
+
+// NewWithClient is like New, but uses client instead of cfg.Kubeconfig.
+func NewWithClient(cfg Config, entities Entities, client *rest.RESTClient) action.Set {
+	c := &cluster{cfg: cfg, entities: entities, client: client}
 	return action.Set{
 		remediationv1.ActionKind_ACTION_KIND_ROLLBACK:    workloadAction{c, rollback{rollout{c}}},
 		remediationv1.ActionKind_ACTION_KIND_RESTART:     workloadAction{c, restart{rollout{c}}},
 		remediationv1.ActionKind_ACTION_KIND_SCALE:       workloadAction{c, scale{c}},
 		remediationv1.ActionKind_ACTION_KIND_EVICT_POD:   evictAction{c},
 		remediationv1.ActionKind_ACTION_KIND_CORDON_NODE: cordonAction{c},
-	}, nil
+	}
 }
 
 func notApplicable(format string, args ...any) error {

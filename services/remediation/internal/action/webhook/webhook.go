@@ -29,18 +29,28 @@ import (
 type Action struct {
 	key       signature.Key
 	allow     allowList
-	transport *http.Transport
+	transport Transport
 	now       func() time.Time
+}
+
+// Transport is the part of http.Transport that an Action uses.
+type Transport interface {
+	http.RoundTripper
+	CloseIdleConnections()
 }
 
 // New returns the action for a valid configuration. With an empty allowlist it refuses every step.
 func New(cfg Config, now func() time.Time) (*Action, error) {
+	return NewWithTransport(cfg, now, newTransport(newAllowList(cfg.Allow)))
+}
+
+// NewWithTransport is like New, but transport is responsible for checking resolved addresses.
+func NewWithTransport(cfg Config, now func() time.Time, transport Transport) (*Action, error) {
 	key, err := cfg.key()
 	if err != nil {
 		return nil, err
 	}
-	allow := newAllowList(cfg.Allow)
-	return &Action{key: key, allow: allow, transport: newTransport(allow), now: now}, nil
+	return &Action{key: key, allow: newAllowList(cfg.Allow), transport: transport, now: now}, nil
 }
 
 // Close closes idle connections.
