@@ -26,7 +26,7 @@ func (g *group) reach() evidence.Range {
 func (f *finder) separate(groups []*group) []*group {
 	var faults []*group
 	for i, g := range groups {
-		active := slices.DeleteFunc(slices.Clone(faults), func(a *group) bool { return a.reach().End < g.fault.Start })
+		active := slices.DeleteFunc(slices.Clone(faults), func(a *group) bool { return a.reach().End < g.fault.Start || f.followsDeploy(a, g) })
 		g.opening = g.until(groups[i+1:])
 		if owner := f.ownerOf(g, active); owner != nil {
 			f.merge(owner, g)
@@ -108,6 +108,15 @@ func (f *finder) ownerOf(g *group, active []*group) *group {
 		return latest
 	}
 	return owner
+}
+
+// followsDeploy reports whether a had ended and g began with a later deploy of the entity that caused
+// a. This is not a relapse, however short the pause. A deploy closer to the end of a is its fix.
+func (f *finder) followsDeploy(a, g *group) bool {
+	return a.fault.End < g.fault.Start && slices.ContainsFunc(f.Snapshot.Changes, func(c evidence.Change) bool {
+		return c.Kind == evidence.Deploy && g.fault.Start.Sub(c.Time).Abs() < min(g.tolerance(), c.Time.Sub(a.fault.End)) &&
+			c.Entity == f.initialCause(a)
+	})
 }
 
 // followsDismissal reports whether g has a new symptom that began after a user resolved a.
