@@ -77,7 +77,8 @@ func openBrowser(t *testing.T) browser {
 // run runs an npm script against the web UI at url. Vitest enforces the timeouts.
 func (b browser) run(url, script string, args ...string) {
 	b.t.Helper()
-	cmd := exec.CommandContext(b.t.Context(), "npm", append([]string{"run", script, "--"}, args...)...)
+	// At normal priority, browsers delay the demo shops of parallel tests enough to raise incidents.
+	cmd := exec.CommandContext(b.t.Context(), "nice", append([]string{"-n", "10", "npm", "run", script, "--"}, args...)...)
 	cmd.Dir, cmd.Env = b.web, append(os.Environ(), "TRIFLOW_URL="+url)
 	out, err := cmd.CombinedOutput()
 	require.NoError(b.t, err, "%s", out)

@@ -3,9 +3,9 @@
 playbooks:
   - name: shop-rollback
     description: Roll back a faulty version in the demo shop.
-    match: {fault_types: [bad_deploy]}
+    match: {fault_types: [bad_deploy], min_confidence: 0.5}
     when: cause.service_id.endsWith(",namespace=shop,environment=demo")
-    verify: {stable_for: 15s, timeout: 45s}
+    verify: {stable_for: 15s, timeout: 2m}
     steps:
       - webhook:
           url: http://127.0.0.1:7070/webhook
@@ -15,9 +15,9 @@ playbooks:
 
   - name: shop-restart
     description: Restart a failing service of the demo shop.
-    match: {fault_types: [errors]}
+    match: {fault_types: [errors], min_confidence: 0.5}
     when: cause.service_id.endsWith(",namespace=shop,environment=demo")
-    verify: {stable_for: 15s, timeout: 45s}
+    verify: {stable_for: 15s, timeout: 2m}
     steps:
       - webhook:
           url: http://127.0.0.1:7070/webhook
@@ -26,7 +26,7 @@ playbooks:
 
   - name: shop-scale
     description: Add replicas to a slow service of the demo shop.
-    match: {fault_types: [cpu, overload, slow_code]}
+    match: {fault_types: [cpu, overload, slow_code], min_confidence: 0.5}
     when: cause.service_id.endsWith(",namespace=shop,environment=demo")
     verify: {stable_for: 15s, timeout: 45s}
     steps:

@@ -1,19 +1,19 @@
 import type { Page } from "playwright-core";
 import { expect } from "vitest";
 
-/** Opens the first incident, inspects its example trace and approves its plan. */
-export async function handleIncident(page: Page, timeout: number): Promise<void> {
-  await openIncident(page, timeout);
+/** Opens an incident, inspects its example trace and approves its plan. */
+export async function handleIncident(page: Page, timeout: number, title = ""): Promise<void> {
+  await openIncident(page, timeout, title);
   const incident = page.url();
   await openExampleTrace(page, timeout);
   await page.goto(incident);
   await approvePlan(page, timeout);
 }
 
-/** Opens the latest incident and waits for its cause. */
-export async function openIncident(page: Page, timeout: number): Promise<void> {
+/** Opens the latest incident whose title contains the given text and waits for its cause. */
+export async function openIncident(page: Page, timeout: number, title = ""): Promise<void> {
   await page.goto("/incidents");
-  const row = page.getByRole("table", { name: "Incidents" }).getByRole("link").first();
+  const row = page.getByRole("table", { name: "Incidents" }).getByRole("link").filter({ hasText: title }).first();
   await row.waitFor({ timeout });
   await row.click();
   await page

@@ -20,8 +20,7 @@ afterAll(() => browser?.close());
 
 test("bad-deploy: an approved rollback resolves the incident", () =>
   withPage(async (page) => {
-    await handleIncident(page, timeout);
-    await page.getByRole("heading", { name: "Version 3.3.0 of checkout is faulty" }).first().waitFor();
+    await handleIncident(page, timeout, "Version 3.3.0 of checkout is faulty");
     await expectInPlan(page, "Roll back checkout from 3.3.0 to 3.2.1");
     await expectInPlan(page, "Recovered");
     await page.getByText("Resolved", { exact: true }).first().waitFor({ timeout });
@@ -29,17 +28,11 @@ test("bad-deploy: an approved rollback resolves the incident", () =>
 
 test("slow-leaf: scaling does not help and is undone", () =>
   withPage(async (page) => {
-    await openIncident(page, timeout);
+    await openIncident(page, timeout, "stock-db is slow");
     await expectInPlan(page, "Scale stock-db from 1 to 4 replicas");
     await approvePlan(page, timeout);
-    // A plan that collects more traces follows the one that did not help.
-    const earlier = page.getByRole("table", { name: "Earlier plans" });
-    await earlier
-      .getByRole("row", { name: /Not recovered/ })
-      .getByRole("link")
-      .first()
-      .click({ timeout });
-    await page.getByText("Undone", { exact: true }).first().waitFor();
+    await expectInPlan(page, "Not recovered");
+    await expectInPlan(page, "Undone");
   }));
 
 async function expectInPlan(page: Page, text: string): Promise<void> {
