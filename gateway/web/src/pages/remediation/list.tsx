@@ -27,7 +27,7 @@ export function PlanTable({ label, rows }: { label: string; rows: Remediation[] 
       href={planHref}
       columns={[
         { title: "Plan", cell: (r) => <strong class="name">{r.title || r.playbook}</strong> },
-        { title: "State", width: "180px", cell: (r) => <PlanStatus plan={r} /> },
+        { title: "State", width: "210px", cell: (r) => <PlanStatus plan={r} /> },
         { title: "Reason", hideSmall: true, cell: (r) => <span class="name">{r.reason}</span> },
         { title: "Cause", width: "200px", hideMedium: true, cell: planCause },
         {

@@ -21,7 +21,7 @@ const columns: Column<Playbook>[] = [
   },
   {
     title: "Mode",
-    width: "180px",
+    width: "210px",
     hideSmall: true,
     cell: (p) => (p.demoted ? <Status tone="warn">Demoted to approval</Status> : modeLabels[p.mode]),
   },
