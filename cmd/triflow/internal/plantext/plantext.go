@@ -150,14 +150,13 @@ func guards(results []*remediationv1.GuardResult) (t cli.Table) {
 }
 
 func verification(v *remediationv1.Verification) (t cli.Table) {
-	if v == nil {
-		return nil
-	}
 	t.Field("Check:", v.GetDescription())
-	t.Field("Stable for:", v.GetStableFor().AsDuration().String())
-	t.Field("Timeout:", v.GetTimeout().AsDuration().String())
 	for _, s := range v.GetSignals() {
-		format := func(value float64) string { return cli.FormatMeasurement(s.GetTitle(), s.GetUnit(), value) }
+		name := s.GetTitle()
+		if max(s.GetBaseline(), s.GetDuring(), s.GetCurrent()) <= 1 {
+			name += " ratio" // a percentage, if the signal is dimensionless
+		}
+		format := func(value float64) string { return cli.FormatMeasurement(name, s.GetUnit(), value) }
 		text := fmt.Sprintf("%s: baseline %s, incident %s", s.GetTitle(), format(s.GetBaseline()), format(s.GetDuring()))
 		if s.Current != nil {
 			text += ", latest " + format(s.GetCurrent())

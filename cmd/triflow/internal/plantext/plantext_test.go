@@ -20,7 +20,8 @@ func TestDetailsShowExactDiffAndUnknownValues(t *testing.T) {
 			 "blastRadius": {"affectedReplicas": 4, "totalReplicas": 4, "readyReplicas": 3, "minReadyReplicas": 2, "trafficShare": 0.4}},
 			{"kind": "ACTION_KIND_WEBHOOK", "blastRadius": {}, "undo": "No undo_url."}],
 		"guards": [{"name": "cooldown", "detail": "2m left"}, {"name": "rate_limit", "passed": true}],
-		"verification": {"stableFor": "30s", "timeout": "300s", "signals": [{"title": "Latency", "unit": "s", "baseline": 0.02, "during": 0.2}]}}}`), &r))
+		"verification": {"description": "Normal for 30s.", "signals": [
+			{"title": "Errors", "unit": "1", "during": 0.5, "current": 0}, {"title": "Latency", "unit": "s", "baseline": 0.02, "during": 0.2}]}}}`), &r))
 	require.Equal(t, `Roll back\x1b[2J
   ID:         p1
   State:      awaiting approval
@@ -49,8 +50,8 @@ Guards
   passed  rate_limit
 
 Verification
-  Stable for:  30s
-  Timeout:     5m0s
-  Signal:      Latency: baseline 20 ms, incident 200 ms
+  Check:   Normal for 30s.
+  Signal:  Errors: baseline 0%, incident 50%, latest 0%
+  Signal:  Latency: baseline 20 ms, incident 200 ms
 `, Details(&r))
 }

@@ -4,7 +4,7 @@ import type { RecoverySignal } from "../../gen/triflow/diagnosis/v1/diagnosis_pb
 import { type GuardResult, type Remediation, RemediationState } from "../../gen/triflow/remediation/v1/remediation_pb";
 import { recoveryLabels } from "../../model/plan";
 import { formatValue, seriesNameOf } from "../../model/series";
-import { durationMillis, formatDuration, millis } from "../../model/time";
+import { durationMillis, millis } from "../../model/time";
 
 /** The verification of a plan, with the latest value of each signal. */
 export function Verification({ plan: { verification: v, state } }: { plan: Remediation }) {
@@ -14,15 +14,11 @@ export function Verification({ plan: { verification: v, state } }: { plan: Remed
     <div>
       <h3>Verification</h3>
       <p>{v.description}</p>
-      <p class="muted">
-        Stable period: {formatDuration(durationMillis(v.stableFor))}. Timeout:{" "}
-        {state === RemediationState.VERIFYING ? (
-          <RelativeTime ms={millis(v.startTime) + timeout} />
-        ) : (
-          formatDuration(timeout)
-        )}
-        .
-      </p>
+      {state === RemediationState.VERIFYING && (
+        <p class="muted">
+          Times out <RelativeTime ms={millis(v.startTime) + timeout} />.
+        </p>
+      )}
       <ul class="plan-list">
         {v.signals.map((s, i) => (
           <Signal key={i} signal={s} />
