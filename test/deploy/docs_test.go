@@ -49,7 +49,7 @@ func TestDocumentationLinks(t *testing.T) {
 // Checks shell examples against the Makefile, the CLI help, the source tree and the OpenAPI
 // description. A command that the checker does not recognize fails the test.
 func TestDocumentationCommands(t *testing.T) {
-	c := checker{t, read(t, "Makefile"), apiPaths(t), compile(t)}
+	c := checker{t, read(t, "Makefile"), read(t, "docs/reference/commands.md"), apiPaths(t), compile(t)}
 	block := regexp.MustCompile("(?ms)^```sh\n(.*?)^```")
 	for _, doc := range documents(t) {
 		for _, m := range block.FindAllStringSubmatch(read(t, doc), -1) {
@@ -61,13 +61,15 @@ func TestDocumentationCommands(t *testing.T) {
 }
 
 type checker struct {
-	t        *testing.T
-	makefile string
-	paths    []*regexp.Regexp
-	binary   *binary
+	t         *testing.T
+	makefile  string
+	reference string // the generated reference of flags and environment variables
+	paths     []*regexp.Regexp
+	binary    *binary
 }
 
 func (c *checker) command(doc, line string) {
+	line, _, _ = strings.Cut(line, " # ")
 	words := strings.Fields(line)
 	if len(words) == 0 || strings.HasPrefix(line, "#") {
 		return
@@ -89,7 +91,8 @@ func (c *checker) command(doc, line string) {
 	case "curl":
 		check(slices.ContainsFunc(words, c.served), "unknown endpoint")
 	case "export":
-		check(strings.HasPrefix(words[1], "OTEL_"), "not an OpenTelemetry SDK variable")
+		variable, _, _ := strings.Cut(words[1], "=")
+		check(strings.HasPrefix(variable, "OTEL_") || strings.Contains(c.reference, "`"+variable+"`"), "no such variable")
 	case "kubectl", "docker", "go", "npm", "tools/node_modules/.bin/buf":
 		for _, word := range words[1:] {
 			if head, _, _ := strings.Cut(strings.TrimPrefix(word, "./"), "/"); slices.Contains([]string{"deploy", "docs", "services"}, head) {
@@ -97,7 +100,7 @@ func (c *checker) command(doc, line string) {
 				check(err == nil, "no such path: "+word)
 			}
 		}
-	case "apt-get", "openssl", "sed", "tr":
+	case "apt-get", "echo", "openssl", "sed", "tr":
 	default:
 		check(false, "unrecognized command")
 	}
