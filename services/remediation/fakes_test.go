@@ -2,6 +2,7 @@ package remediation
 
 import (
 	"context"
+	"strconv"
 	"sync"
 	"time"
 
@@ -27,6 +28,9 @@ type world struct {
 	// cure is the action that ends the fault.
 	cure            remediationv1.ActionKind
 	recovered       bool
+	improved        bool
+	replicas        int32
+	updated         int // replicas of an unfinished rollout
 	generation      byte
 	leaseErr        error
 	rollingOut      bool
@@ -68,7 +72,7 @@ func (f fakePeers) Invoke(ctx context.Context, _ string, in, out any, _ ...grpc.
 		out.Incident = incident
 	case *diagnosisv1.CheckRecoveryResponse:
 		out.Recovery, out.Signals = diagnosisv1.Recovery_RECOVERY_NOT_RECOVERED, []*diagnosisv1.RecoverySignal{{Title: "latency"}}
-		if f.recovered {
+		if out.Improved = f.improved; f.recovered {
 			out.Recovery = diagnosisv1.Recovery_RECOVERY_RECOVERED
 		}
 	case *assemblyv1.GetGraphResponse:
@@ -99,7 +103,7 @@ func (f fakeAction) Check(_ context.Context, c action.Call) (*remediationv1.Blas
 	if c.Step().GetSnapshot()[0] != f.generation {
 		return nil, action.ErrTargetChanged
 	}
-	return &remediationv1.BlastRadius{}, nil
+	return &remediationv1.BlastRadius{AffectedReplicas: min(f.replicas, 1), TotalReplicas: f.replicas}, nil
 }
 
 func (f fakeAction) Apply(context.Context, action.Call) (string, error) {
@@ -115,7 +119,7 @@ func (f fakeAction) Apply(context.Context, action.Call) (string, error) {
 func (f fakeAction) Progress(context.Context, action.Call) (action.Progress, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return action.Progress{Done: !f.rollingOut}, nil
+	return action.Progress{Done: !f.rollingOut, Detail: strconv.Itoa(f.updated)}, nil
 }
 
 func (f fakeAction) Undo(context.Context, action.Call) (string, error) {

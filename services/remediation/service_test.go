@@ -196,3 +196,38 @@ func TestRunsAreParallelAndResumeAfterRestart(t *testing.T) {
 		require.Len(t, f.applied, 2)
 	})
 }
+
+func TestBlastRadiusFollowsTarget(t *testing.T) {
+	withService(t, "approval", func(t *testing.T, f *fixture) {
+		before := f.expect(time.Second, "first planned")
+		f.do(func() { f.replicas = 10 })
+		radius := f.expect(10*time.Second, "first planned").Steps[0].GetBlastRadius()
+		require.EqualValues(t, 10, radius.GetTotalReplicas())
+		require.InDelta(t, 0.025, radius.GetTrafficShare(), 1e-9)
+		require.NoError(t, f.approve(before))
+	})
+}
+
+func TestSlowRolloutIsUndoneOnlyIfStuck(t *testing.T) {
+	withService(t, "approval", func(t *testing.T, f *fixture) {
+		f.do(func() { f.cure, f.rollingOut = rollback, true })
+		require.NoError(t, f.approve(f.expect(time.Second, "first planned")))
+		for range 5 {
+			f.do(func() { f.updated++ })
+			f.expect(25*time.Second, "first verifying")
+		}
+		for i := range 4 { // a replica that crashes repeatedly is not progress
+			f.do(func() { f.updated = 4 + i%2 })
+			advance(5 * time.Second)
+		}
+		f.expect(0, "first not_recovered", "second planned")
+	})
+}
+
+func TestImprovementIsNotUndone(t *testing.T) {
+	withService(t, "automatic", func(t *testing.T, f *fixture) {
+		f.do(func() { f.cure, f.improved = rollback, true })
+		require.Contains(t, f.expect(time.Minute, "second planned", "first inconclusive").GetReason(), "improved")
+		require.Empty(t, f.undone)
+	})
+}

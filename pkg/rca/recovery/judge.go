@@ -18,6 +18,8 @@ const (
 	// These are shares of the deviation during the fault. A residual above normalShare is not normal
 	// unless it is noise, and one above noiseShare never is. One below abnormalShare is not a failure.
 	normalShare, noiseShare, abnormalShare = 1.0 / 3, 0.5, 0.1
+	// improvedShare is the largest share of its deviation that an improved signal retains.
+	improvedShare = 0.5
 	// regressionFactor widens the tolerance of a signal that was not part of the incident.
 	regressionFactor = 4
 	// spikeInterval is the number of points of which one may be a spike.
@@ -112,7 +114,9 @@ func (c *checker) judge(s Subject, r reference) Signal {
 	signal.Current = r.sign * period.mean()
 	switch covered := period.extent(r.step); {
 	case r.isAbnormal(period):
+		before := r.sample(evidence.Range{Start: c.Window.Fault.Start, End: c.after.Start})
 		signal.State = NotRecovered
+		signal.Improved = len(before) > 0 && period.mean()-r.baseline <= improvedShare*(before.mean()-r.baseline)
 	case !c.hasTraffic(s.Entity, r.Source, covered):
 		signal.State = NoData
 	case covered.Duration() < c.StableFor && r.Source == evidence.Spans, !r.isNormal(period):

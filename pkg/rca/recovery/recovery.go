@@ -60,6 +60,8 @@ type Signal struct {
 	Series *evidence.Series
 	// Baseline, During and Current are typical values. Current is invalid if State is NoData.
 	Baseline, During, Current float64
+	// Improved is true if the signal has lost at least half of the deviation that it had before Since.
+	Improved bool
 }
 
 // Result is the outcome of Check.
@@ -67,6 +69,11 @@ type Result struct {
 	State State
 	// Signals begins with the signal that determines State. It is empty if none can be measured.
 	Signals []Signal
+}
+
+// Improved reports whether the state is NotRecovered although every abnormal signal has improved.
+func (r Result) Improved() bool {
+	return r.State == NotRecovered && !slices.ContainsFunc(r.Signals, func(s Signal) bool { return s.State == NotRecovered && !s.Improved })
 }
 
 // checker holds the state of one call to Check.

@@ -190,3 +190,21 @@ func TestNoiseDoesNotReverseTheResult(t *testing.T) {
 	}
 	require.GreaterOrEqual(t, recovered, 95)
 }
+
+func TestImproved(t *testing.T) {
+	untreated, prompt := failing(levels(0, 0.9, 0.15)), failing(levels(0, 0.9, 0.2).with(0.2, onset+20, action))
+	untreated.Since, prompt.Since = 0, at(onset+20)
+	for name, tt := range map[string]struct {
+		in   Input
+		want bool
+	}{
+		"fewer errors":           {failing(levels(0, 0.9, 0.15)), true},
+		"action after 20s":       {prompt, true},
+		"slightly fewer errors":  {failing(levels(0, 0.9, 0.6)), false},
+		"fewer errors but slow":  {failing(levels(0, 0.9, 0.15), spans(evidence.Latency, levels(0.02, 0.02, 3))), false},
+		"before any action":      {untreated, false},
+		"recovered, not partial": {failing(levels(0, 0.9, 0)), false},
+	} {
+		require.Equal(t, tt.want, Check(tt.in).Improved(), name)
+	}
+}

@@ -22,7 +22,7 @@ const maxRecoverySignals = 8
 
 // Recovery converts the result of a recovery check.
 func Recovery(r recovery.Result) *diagnosisv1.CheckRecoveryResponse {
-	out := &diagnosisv1.CheckRecoveryResponse{Recovery: recoveries[r.State].value, Reason: recoveries[r.State].reason + "."}
+	out := &diagnosisv1.CheckRecoveryResponse{Recovery: recoveries[r.State].value, Reason: recoveries[r.State].reason + ".", Improved: r.Improved()}
 	for _, s := range r.Signals[:min(len(r.Signals), maxRecoverySignals)] {
 		signal := &diagnosisv1.RecoverySignal{
 			Title: text(chartTitle(s.Series)), Unit: chartUnit(s.Series), Baseline: s.Baseline, During: s.During, Recovery: recoveries[s.State].value,

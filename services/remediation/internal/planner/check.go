@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -68,10 +69,14 @@ func (pl *Planner) refresh(ctx context.Context, p *remediationv1.Remediation) (*
 	}
 	pl.evaluateGuards(ctx, current, incident)
 	sameGuards := slices.EqualFunc(p.GetGuards(), current.GetGuards(), func(a, b *remediationv1.GuardResult) bool { return proto.Equal(a, b) })
-	if sameGuards && len(p.GetVerification().GetSignals()) == len(current.GetVerification().GetSignals()) {
+	sameSteps := slices.EqualFunc(p.GetSteps(), current.GetSteps(), func(a, b *remediationv1.Step) bool { return proto.Equal(a, b) })
+	if !sameSteps {
+		pl.addTrafficShare(ctx, current)
+	}
+	if sameGuards && sameSteps && len(p.GetVerification().GetSignals()) == len(current.GetVerification().GetSignals()) {
 		return p, nil
 	}
-	return pl.storeGuards(current)
+	return pl.storeChecks(current)
 }
 
 // outdated returns why p no longer follows from the incident and the playbooks, or "".
@@ -113,7 +118,10 @@ func (pl *Planner) checkTargets(ctx context.Context, p *remediationv1.Remediatio
 		if err != nil {
 			return nil, fmt.Errorf("step %d: %w", i+1, err)
 		}
-		step.BlastRadius = radius
+		if radius != nil {
+			radius.TrafficShare, radius.OtherReplicas = cmp.Or(step.BlastRadius, radius).TrafficShare, step.GetBlastRadius().GetOtherReplicas()
+			step.BlastRadius = radius
+		}
 	}
 	return current, nil
 }

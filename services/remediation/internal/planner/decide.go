@@ -59,14 +59,14 @@ func (pl *Planner) end(p *remediationv1.Remediation, state remediationv1.Remedia
 	})
 }
 
-// storeGuards stores the guard results and signals of p.
-func (pl *Planner) storeGuards(p *remediationv1.Remediation) (*remediationv1.Remediation, error) {
+// storeChecks stores the guard results, signals and blast radii of p.
+func (pl *Planner) storeChecks(p *remediationv1.Remediation) (*remediationv1.Remediation, error) {
 	return pl.update(p, func(next *remediationv1.Remediation) (store.Event, error) {
 		var event store.Event
 		if err := guard.Err(p.GetGuards()); err != nil && guard.Err(next.GetGuards()) == nil {
 			event = store.Event{Name: "blocked", Detail: err.Error()}
 		}
-		next.Guards, next.Verification = p.GetGuards(), p.GetVerification()
+		next.Guards, next.Verification, next.Steps = p.GetGuards(), p.GetVerification(), p.GetSteps()
 		return event, nil
 	})
 }

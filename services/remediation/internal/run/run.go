@@ -27,6 +27,8 @@ const (
 	// attemptTimeout limits the calls for one transition. It is shorter than leaseTTL.
 	attemptTimeout = 45 * time.Second
 	peerTimeout    = 5 * time.Second
+	// maxRolloutStates limits how often a rollout can restart the verification timeout.
+	maxRolloutStates = 2000
 )
 
 var (
@@ -109,6 +111,10 @@ type execution struct {
 	failingSince time.Time
 	// stepErr is the result of the last attempt to apply a step.
 	stepErr error
+	// rolloutStates holds the states that an unfinished rollout has had during verification, and
+	// progressTime is when the latest new one was seen.
+	rolloutStates map[string]bool
+	progressTime  time.Time
 }
 
 func (e *execution) run(ctx context.Context) {

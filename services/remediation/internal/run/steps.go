@@ -144,10 +144,10 @@ func (e *execution) abort(ctx context.Context, i int) error {
 		return e.setState(plan.Undoing, reason)
 	}
 	_ = e.acquire(ctx) // as in verify
-	out, err := e.Diagnosis.CheckRecovery(ctx, &diagnosisv1.CheckRecoveryRequest{
-		IncidentId: e.plan.GetIncidentId(), StartTime: e.plan.GetStartTime(), StableFor: e.plan.GetVerification().GetStableFor(),
-	})
+	out, err := e.checkRecovery(ctx, e.plan.GetStartTime())
 	switch {
+	case out.GetImproved():
+		return e.setState(plan.Inconclusive, reason+improvedSuffix)
 	case out.GetRecovery() == diagnosisv1.Recovery_RECOVERY_RECOVERED:
 		return e.setState(plan.Inconclusive, reason+"; the signals have recovered, so nothing was undone")
 	case out.GetRecovery() != diagnosisv1.Recovery_RECOVERY_NOT_RECOVERED && e.mayRetry():

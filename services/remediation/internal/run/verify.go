@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/timestamppb"
 
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
@@ -17,6 +19,9 @@ import (
 	"github.com/triflow/triflow/services/remediation/internal/plan"
 	"github.com/triflow/triflow/services/remediation/internal/store"
 )
+
+// improvedSuffix explains why a change remains although the incident has not recovered.
+const improvedSuffix = "; the signals have improved by at least half, so nothing was undone"
 
 // verify checks the signals of the incident once.
 func (e *execution) verify(ctx context.Context) error {
@@ -26,20 +31,13 @@ func (e *execution) verify(ctx context.Context) error {
 		return e.setState(plan.Inconclusive, progress.Error())
 	}
 	v := e.plan.GetVerification()
-	overdue := e.Now().Sub(v.GetStartTime().AsTime()) - v.GetTimeout().AsDuration()
-	out, err := e.Diagnosis.CheckRecovery(ctx, &diagnosisv1.CheckRecoveryRequest{
-		IncidentId: e.plan.GetIncidentId(), StartTime: v.GetStartTime(), StableFor: v.GetStableFor(),
-	})
+	overdue := e.Now().Sub(e.timeoutStart(progress)) - v.GetTimeout().AsDuration()
+	out, err := e.checkRecovery(ctx, v.GetStartTime())
 	if err != nil {
 		if status.Code(err) != codes.NotFound && (overdue < 0 || e.mayRetry()) {
 			return err
 		}
 		return e.setState(plan.Inconclusive, "the signals are unavailable: "+status.Convert(err).Message())
-	}
-	if !slices.EqualFunc(v.GetSignals(), out.GetSignals(), func(a, b *diagnosisv1.RecoverySignal) bool { return proto.Equal(a, b) }) {
-		if err := e.update(store.Event{}, func(p *remediationv1.Remediation) { p.Verification.Signals = out.GetSignals() }); err != nil {
-			return err
-		}
 	}
 	reason := strings.TrimSuffix(out.GetReason(), ".")
 	if progress != nil {
@@ -48,6 +46,8 @@ func (e *execution) verify(ctx context.Context) error {
 	switch {
 	case out.GetRecovery() == diagnosisv1.Recovery_RECOVERY_RECOVERED && progress == nil:
 		return e.conclude(ctx, plan.Recovered, reason)
+	case out.GetImproved() && overdue >= 0:
+		return e.setState(plan.Inconclusive, reason+improvedSuffix)
 	case out.GetRecovery() == diagnosisv1.Recovery_RECOVERY_NOT_RECOVERED && overdue >= 0:
 		return e.conclude(ctx, plan.Undoing, reason)
 	case overdue < v.GetStableFor().AsDuration(): // the signals may have just become normal
@@ -56,6 +56,32 @@ func (e *execution) verify(ctx context.Context) error {
 		return progress
 	}
 	return e.setState(plan.Inconclusive, reason)
+}
+
+// timeoutStart returns the time from which the verification timeout counts. It moves whenever a
+// rollout reaches a new state, so that a slow rollout is not undone but a stuck or flapping one is.
+func (e *execution) timeoutStart(progress error) time.Time {
+	state, finished := fmt.Sprint(progress), progress == nil && e.rolloutStates != nil
+	if (finished || errors.Is(progress, errWaiting)) && !e.rolloutStates[state] && len(e.rolloutStates) < maxRolloutStates {
+		if e.rolloutStates == nil {
+			e.rolloutStates = map[string]bool{}
+		}
+		e.rolloutStates[state], e.progressTime = true, e.Now()
+	}
+	if start := e.plan.GetVerification().GetStartTime().AsTime(); start.After(e.progressTime) {
+		return start
+	}
+	return e.progressTime
+}
+
+// checkRecovery checks the signals since a given time and stores their values in the plan.
+func (e *execution) checkRecovery(ctx context.Context, since *timestamppb.Timestamp) (*diagnosisv1.CheckRecoveryResponse, error) {
+	v := e.plan.GetVerification()
+	out, err := e.Diagnosis.CheckRecovery(ctx, &diagnosisv1.CheckRecoveryRequest{IncidentId: e.plan.GetIncidentId(), StartTime: since, StableFor: v.GetStableFor()})
+	if err == nil && !slices.EqualFunc(v.GetSignals(), out.GetSignals(), func(a, b *diagnosisv1.RecoverySignal) bool { return proto.Equal(a, b) }) {
+		err = e.update(store.Event{}, func(p *remediationv1.Remediation) { p.Verification.Signals = out.GetSignals() })
+	}
+	return out, err
 }
 
 // conclude reports the outcome before storing it, so that a crash cannot lose the report.

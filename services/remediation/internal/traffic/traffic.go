@@ -34,7 +34,7 @@ func Share(graph *assemblyv1.GetGraphResponse, serviceID string, radius *remedia
 	}
 	share := min(1, rate/entering)
 	if total := radius.GetTotalReplicas(); total > 0 {
-		share *= min(1, float64(radius.GetAffectedReplicas())/float64(total))
+		share *= min(1, float64(radius.GetAffectedReplicas())/float64(total+radius.GetOtherReplicas()))
 	}
 	return &share
 }

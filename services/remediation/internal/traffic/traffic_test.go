@@ -26,6 +26,7 @@ func TestShare(t *testing.T) {
 		require.InDelta(t, want, *Share(graph, service, nil), 1e-9, service)
 	}
 	require.InDelta(t, 0.1, *Share(graph, "cart", &remediationv1.BlastRadius{AffectedReplicas: 1, TotalReplicas: 4}), 1e-9)
+	require.InDelta(t, 0.04, *Share(graph, "cart", &remediationv1.BlastRadius{AffectedReplicas: 1, TotalReplicas: 1, OtherReplicas: 9}), 1e-9)
 	require.Nil(t, Share(graph, "unknown", nil))
 	require.Nil(t, Share(&assemblyv1.GetGraphResponse{Services: graph.Services[:1]}, "browser", nil))
 }

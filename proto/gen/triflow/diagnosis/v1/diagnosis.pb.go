@@ -2679,10 +2679,13 @@ func (x *CheckRecoveryRequest) GetStableFor() *durationpb.Duration {
 
 // CheckRecoveryResponse has the overall result and that of each signal.
 type CheckRecoveryResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Recovery      Recovery               `protobuf:"varint,1,opt,name=recovery,proto3,enum=triflow.diagnosis.v1.Recovery" json:"recovery,omitempty"`
-	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
-	Signals       []*RecoverySignal      `protobuf:"bytes,3,rep,name=signals,proto3" json:"signals,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Recovery Recovery               `protobuf:"varint,1,opt,name=recovery,proto3,enum=triflow.diagnosis.v1.Recovery" json:"recovery,omitempty"`
+	Reason   string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	Signals  []*RecoverySignal      `protobuf:"bytes,3,rep,name=signals,proto3" json:"signals,omitempty"`
+	// Set with NOT_RECOVERED if every abnormal signal has lost at least half of the deviation that it
+	// had before start_time.
+	Improved      bool `protobuf:"varint,4,opt,name=improved,proto3" json:"improved,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2736,6 +2739,13 @@ func (x *CheckRecoveryResponse) GetSignals() []*RecoverySignal {
 		return x.Signals
 	}
 	return nil
+}
+
+func (x *CheckRecoveryResponse) GetImproved() bool {
+	if x != nil {
+		return x.Improved
+	}
+	return false
 }
 
 // ReportActionRequest describes a remediation that is starting.
@@ -3857,11 +3867,12 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\n" +
 	"start_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x128\n" +
 	"\n" +
-	"stable_for\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\tstableFor\"\xab\x01\n" +
+	"stable_for\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\tstableFor\"\xc7\x01\n" +
 	"\x15CheckRecoveryResponse\x12:\n" +
 	"\brecovery\x18\x01 \x01(\x0e2\x1e.triflow.diagnosis.v1.RecoveryR\brecovery\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x12>\n" +
-	"\asignals\x18\x03 \x03(\v2$.triflow.diagnosis.v1.RecoverySignalR\asignals\"s\n" +
+	"\asignals\x18\x03 \x03(\v2$.triflow.diagnosis.v1.RecoverySignalR\asignals\x12\x1a\n" +
+	"\bimproved\x18\x04 \x01(\bR\bimproved\"s\n" +
 	"\x13ReportActionRequest\x12\x1f\n" +
 	"\vincident_id\x18\x01 \x01(\tR\n" +
 	"incidentId\x12%\n" +

@@ -454,7 +454,9 @@ type BlastRadius struct {
 	ReadyReplicas    int32 `protobuf:"varint,3,opt,name=ready_replicas,json=readyReplicas,proto3" json:"ready_replicas,omitempty"`
 	MinReadyReplicas int32 `protobuf:"varint,4,opt,name=min_ready_replicas,json=minReadyReplicas,proto3" json:"min_ready_replicas,omitempty"`
 	// Estimated share of the tenant's requests that reach the affected replicas, 0 to 1.
-	TrafficShare  *float64 `protobuf:"fixed64,5,opt,name=traffic_share,json=trafficShare,proto3,oneof" json:"traffic_share,omitempty"`
+	TrafficShare *float64 `protobuf:"fixed64,5,opt,name=traffic_share,json=trafficShare,proto3,oneof" json:"traffic_share,omitempty"`
+	// Replicas of the service outside the target, such as the stable pods beside a canary.
+	OtherReplicas int32 `protobuf:"varint,6,opt,name=other_replicas,json=otherReplicas,proto3" json:"other_replicas,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -520,6 +522,13 @@ func (x *BlastRadius) GetMinReadyReplicas() int32 {
 func (x *BlastRadius) GetTrafficShare() float64 {
 	if x != nil && x.TrafficShare != nil {
 		return *x.TrafficShare
+	}
+	return 0
+}
+
+func (x *BlastRadius) GetOtherReplicas() int32 {
+	if x != nil {
+		return x.OtherReplicas
 	}
 	return 0
 }
@@ -686,7 +695,8 @@ func (x *Step) GetSnapshot() []byte {
 type Verification struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Description string                 `protobuf:"bytes,1,opt,name=description,proto3" json:"description,omitempty"`
-	// The signals must be normal for stable_for, within timeout of the last step.
+	// The signals must be normal for stable_for, within timeout of the last step or, if that is
+	// later, of the latest progress of its rollout.
 	StableFor *durationpb.Duration `protobuf:"bytes,2,opt,name=stable_for,json=stableFor,proto3" json:"stable_for,omitempty"`
 	Timeout   *durationpb.Duration `protobuf:"bytes,3,opt,name=timeout,proto3" json:"timeout,omitempty"`
 	// Set when the last step has been applied.
@@ -2256,13 +2266,14 @@ const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\vFieldChange\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06before\x18\x02 \x01(\tR\x06before\x12\x14\n" +
-	"\x05after\x18\x03 \x01(\tR\x05after\"\xf2\x01\n" +
+	"\x05after\x18\x03 \x01(\tR\x05after\"\x99\x02\n" +
 	"\vBlastRadius\x12+\n" +
 	"\x11affected_replicas\x18\x01 \x01(\x05R\x10affectedReplicas\x12%\n" +
 	"\x0etotal_replicas\x18\x02 \x01(\x05R\rtotalReplicas\x12%\n" +
 	"\x0eready_replicas\x18\x03 \x01(\x05R\rreadyReplicas\x12,\n" +
 	"\x12min_ready_replicas\x18\x04 \x01(\x05R\x10minReadyReplicas\x12(\n" +
-	"\rtraffic_share\x18\x05 \x01(\x01H\x00R\ftrafficShare\x88\x01\x01B\x10\n" +
+	"\rtraffic_share\x18\x05 \x01(\x01H\x00R\ftrafficShare\x88\x01\x01\x12%\n" +
+	"\x0eother_replicas\x18\x06 \x01(\x05R\rotherReplicasB\x10\n" +
 	"\x0e_traffic_share\"\x90\x05\n" +
 	"\x04Step\x126\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\".triflow.remediation.v1.ActionKindR\x04kind\x12L\n" +
