@@ -1,7 +1,9 @@
 package remediation
 
 import (
+	"bytes"
 	"errors"
+	"os"
 	"testing"
 	"time"
 
@@ -229,5 +231,46 @@ func TestImprovementIsNotUndone(t *testing.T) {
 		f.do(func() { f.cure, f.improved = rollback, true })
 		require.Contains(t, f.expect(time.Minute, "second planned", "first inconclusive").GetReason(), "improved")
 		require.Empty(t, f.undone)
+	})
+}
+
+func TestDelayedUndoUsesCurrentState(t *testing.T) {
+	for want, change := range map[string]func(*world){
+		"first recovered": func(w *world) { w.recovered, w.symptomAge = true, time.Hour },
+		"first inconclusive": func(w *world) {
+			w.incident.State, w.incident.ManualResolution = diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED, &diagnosisv1.UserAction{Actor: "ann"}
+		},
+	} {
+		withService(t, "automatic", func(t *testing.T, f *fixture) {
+			f.do(func() { f.cure = rollback })
+			f.expect(time.Second, "first verifying")
+			f.setStopped(true)
+			f.expect(time.Minute, "first verifying")
+			f.do(func() { change(f.world) })
+			f.setStopped(false)
+			f.expect(5*time.Second, want)
+			require.Empty(t, f.undone)
+		})
+	}
+}
+
+func TestEditedPlaybookVoidsPlan(t *testing.T) {
+	withService(t, "approval", func(t *testing.T, f *fixture) {
+		f.expect(time.Second, "first planned")
+		edit := func(from, to string) {
+			text, err := os.ReadFile(f.cfg.Playbooks)
+			require.NoError(t, err)
+			require.NoError(t, os.WriteFile(f.cfg.Playbooks, bytes.Replace(text, []byte(from), []byte(to), 1), 0o600))
+		}
+		edit("ties: true", "min_confidence: 0.9")
+		f.do(func() { f.incident.Causes[0].Confidence = 0.8 })
+		f.expect(30*time.Second, "first planned")
+
+		edit("restart: {}", "scale: {add: 1}")
+		f.do(func() { f.incident.Causes[0].Confidence = 0.95 })
+		require.Equal(t, "the playbook was edited", f.expect(30*time.Second, "first planned", "first void").GetReason())
+
+		f.do(func() { f.incident.Causes[0].Confidence = 0.7 })
+		require.Contains(t, f.expect(30*time.Second, "second planned", "first void", "first void").GetReason(), "confidence")
 	})
 }

@@ -44,6 +44,8 @@ type Input struct {
 	Subjects []Subject
 	// Cause is the entity at fault, if known.
 	Cause string
+	// Shared lists the entities that another ongoing fault affects. Their new symptoms are ignored.
+	Shared []string
 	// Since excludes earlier data from the checked period. It is usually the end of an action.
 	Since evidence.Time
 	// StableFor is the length of the checked period, which is extended if it has too few requests.
@@ -71,9 +73,18 @@ type Result struct {
 	Signals []Signal
 }
 
-// Improved reports whether the state is NotRecovered although every abnormal signal has improved.
+// Improved reports whether the state is NotRecovered although the incident has become less severe:
+// each abnormal signal has improved, or shows no failures while the failures of the incident have
+// ended or improved.
 func (r Result) Improved() bool {
-	return r.State == NotRecovered && !slices.ContainsFunc(r.Signals, func(s Signal) bool { return s.State == NotRecovered && !s.Improved })
+	fewerFailures := slices.ContainsFunc(r.Signals, func(s Signal) bool { return isFailure(s.Kind) && (s.State == Recovered || s.Improved) })
+	return r.State == NotRecovered && !slices.ContainsFunc(r.Signals, func(s Signal) bool {
+		return s.State == NotRecovered && !s.Improved && (isFailure(s.Kind) || !fewerFailures)
+	})
+}
+
+func isFailure(k symptom.Kind) bool {
+	return slices.Contains([]symptom.Kind{symptom.Errors, symptom.OwnErrors, symptom.CallErrors, symptom.ErrorOrigin, symptom.Unanswered, symptom.Silence}, k)
 }
 
 // checker holds the state of one call to Check.
@@ -163,7 +174,7 @@ func (c *checker) regressions(signals []Signal) (found []Signal) {
 	}
 	for _, s := range c.Subjects {
 		for _, s.Kind = range []symptom.Kind{symptom.Errors, symptom.CallErrors, symptom.Latency} {
-			if checked[s] {
+			if checked[s] || slices.Contains(c.Shared, s.Entity) {
 				continue
 			}
 			checked[s] = true

@@ -110,6 +110,8 @@ func TestCheck(t *testing.T) {
 	fixed, unfixed, steady := levels(0.02, 0.6, 0.02), levels(0.02, 0.6, 0.6), levels(4, 4, 4)
 	early, idle, untreated := slow(fixed), slow(unfixed), slow(unfixed)
 	early.Since, idle.Idle, untreated.Since = at(end-20), time.Minute, 0
+	shared := failing(levels(0, 0.5, 0), spans(evidence.Latency, levels(0.02, 0.02, 3)))
+	shared.Shared = []string{"pay"}
 	operation := fill(evidence.Series{Source: evidence.Spans, Signal: evidence.Errors, Operation: "refund"}, 5, 4, levels(0, 1, absent))
 	bursts := func(second int) float64 {
 		if second > onset && second%15 == 5 {
@@ -120,6 +122,7 @@ func TestCheck(t *testing.T) {
 	for want, cases := range map[State]map[string]Input{
 		Recovered: {
 			"latency":             slow(fixed),
+			"another fault":       shared,
 			"one spike":           slow(fixed.with(2, end-15, end-10)),
 			"after warm-up":       slow(fixed.with(0.2, action, action+60)),
 			"residual CPU":        slow(fixed, gauge("process.cpu.utilization", "a", levels(0.2, 0.97, 0.6))),
@@ -201,7 +204,9 @@ func TestImproved(t *testing.T) {
 		"fewer errors":           {failing(levels(0, 0.9, 0.15)), true},
 		"action after 20s":       {prompt, true},
 		"slightly fewer errors":  {failing(levels(0, 0.9, 0.6)), false},
-		"fewer errors but slow":  {failing(levels(0, 0.9, 0.15), spans(evidence.Latency, levels(0.02, 0.02, 3))), false},
+		"fewer errors but slow":  {failing(levels(0, 0.9, 0.15), spans(evidence.Latency, levels(0.02, 0.02, 3))), true},
+		"same errors and slow":   {failing(levels(0, 0.9, 0.9), spans(evidence.Latency, levels(0.02, 0.02, 3))), false},
+		"fast failures":          {slow(levels(0.02, 0.6, 0.02), spans(evidence.Errors, levels(0, 0, 0.5))), false},
 		"before any action":      {untreated, false},
 		"recovered, not partial": {failing(levels(0, 0.9, 0)), false},
 	} {

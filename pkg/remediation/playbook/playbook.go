@@ -3,6 +3,8 @@
 package playbook
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"maps"
@@ -51,6 +53,8 @@ type Match struct {
 	Steps []*remediationv1.Step
 	// Verification is nil if the steps only collect evidence.
 	Verification *remediationv1.Verification
+	// Digest changes if the steps or the verification of the playbook are edited.
+	Digest string
 	// Err is ErrSuppressed or an evaluation error. If it is set, there are no steps and no later
 	// playbook matches, so that a more general one does not run by accident.
 	Err error
@@ -138,7 +142,22 @@ func (r *rule) evaluate(f facts) Match {
 	if err != nil {
 		return Match{Err: err}
 	}
-	return Match{Matched: true, Reason: strings.Join(met, "; "), Steps: steps, Verification: r.verification()}
+	return Match{Matched: true, Reason: strings.Join(met, "; "), Steps: steps, Verification: r.verification(), Digest: r.digest()}
+}
+
+func (r *rule) digest() string {
+	h := sha256.New()
+	fmt.Fprintln(h, r.stableFor, r.timeout)
+	for _, s := range r.steps {
+		fmt.Fprintln(h, s.kind)
+		for _, name := range slices.Sorted(maps.Keys(s.parameters)) {
+			fmt.Fprintf(h, "%q %q\n", name, s.parameters[name].literals)
+			for _, e := range s.parameters[name].expressions {
+				fmt.Fprintf(h, "%q\n", e.source)
+			}
+		}
+	}
+	return hex.EncodeToString(h.Sum(nil)[:8])
 }
 
 func (r *rule) expand(f facts) ([]*remediationv1.Step, error) {

@@ -24,7 +24,7 @@ func List(incidents []*diagnosisv1.Incident) string {
 		if causes := i.GetCauses(); len(causes) > 0 {
 			confidence = confidenceOf(causes[0])
 		}
-		if f := i.GetFeedback(); f != nil {
+		if f := i.GetFeedback(); f.GetConfirmed() { // the title already names a corrected cause
 			title += "; " + Feedback(f)
 		}
 		t.Row(i.GetId(), cli.FormatTime(i.GetStartTime()), duration(i), state(i), enumWord(i.GetSeverity()), enumWord(i.GetVerdict()), confidence, title)

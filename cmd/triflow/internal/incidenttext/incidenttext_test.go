@@ -27,7 +27,7 @@ func tiedIncident(t *testing.T) *diagnosisv1.Incident {
 
 func TestListShowsTiesAndCorrections(t *testing.T) {
 	require.Equal(t, `ID  START                 DURATION  STATE            SEVERITY  VERDICT       CONFIDENCE  TITLE
-i1  2026-01-02T10:00:00Z  ongoing   open (replayed)  major     inconclusive  45% (tied)  cart is failing; corrected to db (disk)
+i1  2026-01-02T10:00:00Z  ongoing   open (replayed)  major     inconclusive  45% (tied)  cart is failing
 `, List([]*diagnosisv1.Incident{tiedIncident(t)}))
 }
 

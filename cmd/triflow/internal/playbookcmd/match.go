@@ -90,10 +90,7 @@ func analyze(path string) ([]*diagnosisv1.Incident, error) {
 
 func (c testCmd) match(set *playbook.Set, path string, incident *diagnosisv1.Incident) (r incidentResult, err error) {
 	r = incidentResult{Bundle: path, Title: incident.GetTitle(), Verdict: cli.EnumWord(incident.GetVerdict(), "VERDICT_")}
-	var cause *diagnosisv1.Cause
-	if causes := incident.GetCauses(); len(causes) > 0 {
-		cause = causes[0]
-	}
+	cause := playbook.CauseOf(incident)
 	for _, m := range set.Explain(c.Tenant, incident, cause) {
 		if m.Matched {
 			r.FirstMatch = cmp.Or(r.FirstMatch, m.Name)

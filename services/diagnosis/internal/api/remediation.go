@@ -42,8 +42,9 @@ func (srv *server) CheckRecovery(ctx context.Context, in *diagnosisv1.CheckRecov
 	if err != nil {
 		return nil, incidentError(in.GetIncidentId(), err)
 	}
+	shared := sharedEntities(record.GetIncident(), srv.Store.View(name))
 	check := recovery.Input{
-		Window: reconcile.Known(record).Window, Subjects: ownSubjects(record, srv.Store.View(name)),
+		Window: reconcile.Known(record).Window, Subjects: ownSubjects(record, shared), Shared: shared,
 		Cause: report.FirstCause(record.GetIncident()).GetServiceId(),
 		Since: evidence.TimeOf(in.GetStartTime().AsTime()), StableFor: stableFor, Idle: srv.Monitor.IdleTime(name),
 	}
@@ -58,15 +59,22 @@ func (srv *server) CheckRecovery(ctx context.Context, in *diagnosisv1.CheckRecov
 	return out, err
 }
 
-// ownSubjects returns the signals of an incident, without those of callers that an ongoing fault of
-// another entity also affects.
-func ownSubjects(record *diagnosisv1.IncidentRecord, view store.View) (subjects []recovery.Subject) {
-	cause, start := report.FirstCause(record.GetIncident()).GetServiceId(), report.Fault(record.GetIncident()).Start
+// sharedEntities returns the entities that ongoing faults of other entities affect during an incident.
+func sharedEntities(incident *diagnosisv1.Incident, view store.View) (shared []string) {
+	cause, start := report.FirstCause(incident).GetServiceId(), report.Fault(incident).Start
+	for _, e := range view.Entries {
+		if e.Ongoing && e.Window.Fault.End > start && e.Cause != cause {
+			shared = append(shared, e.Services...)
+		}
+	}
+	return shared
+}
+
+// ownSubjects returns the signals of an incident, without those of shared callers.
+func ownSubjects(record *diagnosisv1.IncidentRecord, shared []string) (subjects []recovery.Subject) {
+	cause := report.FirstCause(record.GetIncident()).GetServiceId()
 	for _, s := range record.GetSignals() {
-		shared := slices.ContainsFunc(view.Entries, func(e store.Entry) bool {
-			return e.Ongoing && e.Window.Fault.End > start && e.Cause != cause && slices.Contains(e.Services, s.GetEntity())
-		})
-		if !shared || cause == "" || s.GetEntity() == cause || s.GetPeer() == cause {
+		if !slices.Contains(shared, s.GetEntity()) || cause == "" || s.GetEntity() == cause || s.GetPeer() == cause {
 			subjects = append(subjects, recovery.Subject{Kind: symptom.Kind(s.GetKind()), Entity: s.GetEntity(), Peer: s.GetPeer()})
 		}
 	}

@@ -5,15 +5,21 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/pkg/remediation/playbook"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/action"
 	"github.com/triflow/triflow/services/remediation/internal/guard"
 	"github.com/triflow/triflow/services/remediation/internal/plan"
 )
+
+// confidenceMargin is how far the confidence may fall below a playbook's minimum before a plan that
+// a user reviews becomes void. The confidence varies from one analysis to the next.
+const confidenceMargin = 0.15
 
 // Preflight returns nil if an approved plan may start now. It ends a plan that is outdated, and
 // stores the results of the guards.
@@ -38,9 +44,13 @@ func checkReady(p *remediationv1.Remediation, state remediationv1.RemediationSta
 
 func stateError(p *remediationv1.Remediation) error {
 	if p.GetReason() != "" && plan.IsFinal(p.GetState()) {
-		return fmt.Errorf("%w: plan is %s: %s", ErrPrecondition, plan.Name(p.GetState()), p.GetReason())
+		return fmt.Errorf("%w: plan is %s: %s", ErrPrecondition, describeState(p), p.GetReason())
 	}
-	return fmt.Errorf("%w: plan is %s", ErrPrecondition, plan.Name(p.GetState()))
+	return fmt.Errorf("%w: plan is %s", ErrPrecondition, describeState(p))
+}
+
+func describeState(p *remediationv1.Remediation) string {
+	return strings.ReplaceAll(plan.Name(p.GetState()), "_", " ")
 }
 
 func isWaiting(p *remediationv1.Remediation) bool {
@@ -69,14 +79,19 @@ func (pl *Planner) refresh(ctx context.Context, p *remediationv1.Remediation) (*
 	}
 	pl.evaluateGuards(ctx, current, incident)
 	sameGuards := slices.EqualFunc(p.GetGuards(), current.GetGuards(), func(a, b *remediationv1.GuardResult) bool { return proto.Equal(a, b) })
-	sameSteps := slices.EqualFunc(p.GetSteps(), current.GetSteps(), func(a, b *remediationv1.Step) bool { return proto.Equal(a, b) })
-	if !sameSteps {
+	equal := func(a, b *remediationv1.Step) bool { return proto.Equal(a, b) }
+	if !slices.EqualFunc(p.GetSteps(), current.GetSteps(), equal) || !slices.ContainsFunc(p.GetSteps(), hasTrafficShare) {
 		pl.addTrafficShare(ctx, current)
 	}
+	sameSteps := slices.EqualFunc(p.GetSteps(), current.GetSteps(), equal)
 	if sameGuards && sameSteps && len(p.GetVerification().GetSignals()) == len(current.GetVerification().GetSignals()) {
 		return p, nil
 	}
 	return pl.storeChecks(current)
+}
+
+func hasTrafficShare(s *remediationv1.Step) bool {
+	return s.GetBlastRadius() != nil && s.BlastRadius.TrafficShare != nil
 }
 
 // outdated returns why p no longer follows from the incident and the playbooks, or "".
@@ -84,12 +99,21 @@ func (pl *Planner) outdated(p *remediationv1.Remediation, incident *diagnosisv1.
 	if incident.GetState() != diagnosisv1.IncidentState_INCIDENT_STATE_OPEN {
 		return "the incident has ended"
 	}
-	if cause := causeOf(incident); !addresses(p, cause) {
+	cause := proto.CloneOf(playbook.CauseOf(incident))
+	if !addresses(p, cause) {
 		return "the diagnosis has changed"
 	}
-	for _, m := range pl.matches(p.GetTenant(), incident) {
-		if m.Name != p.GetPlaybook() || m.Err != nil {
+	if p.GetMode() != remediationv1.Mode_MODE_AUTOMATIC {
+		cause.Confidence = max(cause.Confidence, min(p.GetConfidence(), cause.Confidence+confidenceMargin))
+	}
+	for _, m := range pl.deps.Playbooks().Explain(p.GetTenant(), incident, cause) {
+		switch {
+		case m.Name != p.GetPlaybook():
 			continue
+		case !m.Matched || m.Err != nil:
+			return "the playbook no longer matches the incident: " + m.Reason
+		case m.Digest != p.GetPlaybookDigest():
+			return "the playbook was edited"
 		}
 		// A user's approval remains valid if the plan could now start without it.
 		mode, _ := pl.mode(p, m.Mode, incident)
@@ -98,7 +122,7 @@ func (pl *Planner) outdated(p *remediationv1.Remediation, incident *diagnosisv1.
 		}
 		return "the verdict or the playbook now requires a different mode"
 	}
-	return "the playbook no longer matches the incident"
+	return "the playbook was removed"
 }
 
 // addresses reports whether p was planned for c.

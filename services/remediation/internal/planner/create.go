@@ -21,9 +21,9 @@ import (
 
 // draft returns the plan that m describes, before its dry run.
 func (pl *Planner) draft(tenant string, incident *diagnosisv1.Incident, m playbook.Match) *remediationv1.Remediation {
-	c, now := causeOf(incident), pl.deps.Now()
+	c, now := playbook.CauseOf(incident), pl.deps.Now()
 	p := &remediationv1.Remediation{
-		Id: id.New(now, pl.deps.Rand()), Tenant: tenant, IncidentId: incident.GetId(), Playbook: m.Name, State: plan.Planned,
+		Id: id.New(now, pl.deps.Rand()), Tenant: tenant, IncidentId: incident.GetId(), Playbook: m.Name, PlaybookDigest: m.Digest, State: plan.Planned,
 		Service: c.GetService(), ServiceId: c.GetServiceId(), CauseKind: c.GetKind(), FaultType: c.GetFaultType(), Confidence: c.GetConfidence(),
 		Version: c.GetVersion(), Instances: slices.Sorted(slices.Values(c.GetInstances())), Node: c.GetNode(),
 		Steps: m.Steps, Verification: m.Verification,
@@ -45,7 +45,7 @@ func (pl *Planner) try(ctx context.Context, p *remediationv1.Remediation, incide
 		case q.GetState() == plan.Refused:
 			refusedBefore = true
 		case q.GetState() != plan.Void && q.GetState() != plan.Expired:
-			return skipError{fmt.Errorf("plan %s is %s", q.GetId(), plan.Name(q.GetState()))}
+			return skipError{fmt.Errorf("plan %s is %s", q.GetId(), describeState(q))}
 		}
 	}
 	err := pl.dryRun(ctx, p, incident)
@@ -78,7 +78,7 @@ func (pl *Planner) dryRun(ctx context.Context, p *remediationv1.Remediation, inc
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	for i, s := range p.GetSteps() {
-		step, err := pl.deps.Actions[s.GetKind()].DryRun(ctx, action.Request{Incident: incident, Cause: causeOf(incident), Parameters: s.GetParameters()})
+		step, err := pl.deps.Actions[s.GetKind()].DryRun(ctx, action.Request{Incident: incident, Cause: playbook.CauseOf(incident), Parameters: s.GetParameters()})
 		if err != nil {
 			// Only the action can remove secrets from the parameters.
 			for _, rest := range p.GetSteps()[i:] {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/triflow/triflow/pkg/remediation/playbook"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/guard"
@@ -87,5 +88,5 @@ func (pl *Planner) create(p *remediationv1.Remediation, incident *diagnosisv1.In
 	if err := pl.checkPending(p); err != nil {
 		return nil, err
 	}
-	return pl.deps.Store.Create(p, describeEvidence(causeOf(incident)))
+	return pl.deps.Store.Create(p, describeEvidence(playbook.CauseOf(incident)))
 }

@@ -12,7 +12,6 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/remediation/playbook"
@@ -94,30 +93,4 @@ func (pl *Planner) incident(ctx context.Context, id string) (*diagnosisv1.Incide
 		return nil, fmt.Errorf("get incident %s: %w", id, err)
 	}
 	return out.GetIncident(), nil
-}
-
-func (pl *Planner) matches(tenant string, incident *diagnosisv1.Incident) []playbook.Match {
-	return pl.deps.Playbooks().Match(tenant, incident, causeOf(incident))
-}
-
-// causeOf returns the cause that a user stated, else the most probable one, else nil.
-func causeOf(incident *diagnosisv1.Incident) *diagnosisv1.Cause {
-	f := incident.GetFeedback()
-	for _, c := range incident.GetCauses() {
-		if f == nil {
-			return c
-		}
-		if c.GetServiceId() == f.GetServiceId() && c.GetFaultType() == f.GetFaultType() {
-			c = proto.CloneOf(c)
-			c.Confidence, c.Tied = 1, false
-			return c
-		}
-	}
-	if f == nil {
-		return nil
-	}
-	return &diagnosisv1.Cause{
-		Service: f.GetService(), ServiceId: f.GetServiceId(), Kind: f.GetKind(), Mechanism: f.GetKind(), FaultType: f.GetFaultType(),
-		Confidence: 1, Explanation: "A user identified " + f.GetService() + " as the cause.",
-	}
 }

@@ -6,23 +6,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 	"github.com/triflow/triflow/services/remediation/internal/plan"
 	"github.com/triflow/triflow/services/remediation/internal/store"
 )
-
-func TestFeedbackSelectsCause(t *testing.T) {
-	require.Nil(t, causeOf(nil))
-	i := &diagnosisv1.Incident{Causes: []*diagnosisv1.Cause{{ServiceId: "web", Tied: true}, {ServiceId: "cart", FaultType: "bad_deploy", Version: "2", Tied: true}}}
-	require.Equal(t, "web", causeOf(i).GetServiceId())
-	i.Feedback = &diagnosisv1.Feedback{ServiceId: "cart", FaultType: "bad_deploy"}
-	require.Equal(t, "2", causeOf(i).GetVersion())
-	require.False(t, causeOf(i).GetTied())
-	i.Feedback.FaultType = "memory"
-	require.Equal(t, "memory", causeOf(i).GetFaultType())
-	require.Empty(t, causeOf(i).GetVersion())
-}
 
 func TestPendingLimit(t *testing.T) {
 	s, err := store.Open(t.TempDir(), time.Now, func(*remediationv1.Remediation, *remediationv1.AuditEntry) {})

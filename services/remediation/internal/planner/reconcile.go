@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/triflow/triflow/pkg/remediation/playbook"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
@@ -68,7 +69,7 @@ func (pl *Planner) propose(ctx context.Context, incidentID string, plans []*reme
 		return reason, nil
 	}
 	var reasons []string
-	for _, m := range pl.matches(tenant.FromContext(ctx), incident) {
+	for _, m := range pl.deps.Playbooks().Match(tenant.FromContext(ctx), incident, playbook.CauseOf(incident)) {
 		p := pl.draft(tenant.FromContext(ctx), incident, m)
 		if t := replanTime(p, plans); pl.deps.Now().Before(t) {
 			reasons = append(reasons, fmt.Sprintf("%s: earlier plans became void, so the next is delayed until %s", p.GetPlaybook(), t.Format(time.RFC3339)))
@@ -100,7 +101,7 @@ func (pl *Planner) ineligible(incident *diagnosisv1.Incident, plans []*remediati
 		return "the incident has ended"
 	case !incident.GetLive():
 		return "the incident is from replayed telemetry"
-	case causeOf(incident) == nil:
+	case playbook.CauseOf(incident) == nil:
 		return "the incident has no diagnosed cause"
 	}
 	last := incident.GetLastTime().AsTime()

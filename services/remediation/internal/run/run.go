@@ -38,6 +38,7 @@ var (
 
 // Diagnosis is the part of the diagnosis client that a Runner uses.
 type Diagnosis interface {
+	GetIncident(context.Context, *diagnosisv1.GetIncidentRequest, ...grpc.CallOption) (*diagnosisv1.GetIncidentResponse, error)
 	ReportAction(context.Context, *diagnosisv1.ReportActionRequest, ...grpc.CallOption) (*diagnosisv1.ReportActionResponse, error)
 	CheckRecovery(context.Context, *diagnosisv1.CheckRecoveryRequest, ...grpc.CallOption) (*diagnosisv1.CheckRecoveryResponse, error)
 	ReportOutcome(context.Context, *diagnosisv1.ReportOutcomeRequest, ...grpc.CallOption) (*diagnosisv1.ReportOutcomeResponse, error)

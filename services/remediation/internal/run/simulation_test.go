@@ -149,6 +149,10 @@ func (a trackedAction) Undo(ctx context.Context, c action.Call) (string, error) 
 	return a.Action.Undo(ctx, c)
 }
 
+func (s *simulation) GetIncident(context.Context, *diagnosisv1.GetIncidentRequest, ...grpc.CallOption) (*diagnosisv1.GetIncidentResponse, error) {
+	return nil, s.call(func() error { return nil })
+}
+
 func (s *simulation) ReportAction(context.Context, *diagnosisv1.ReportActionRequest, ...grpc.CallOption) (*diagnosisv1.ReportActionResponse, error) {
 	return nil, s.call(func() error { return nil })
 }

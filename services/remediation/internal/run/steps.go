@@ -153,6 +153,9 @@ func (e *execution) abort(ctx context.Context, i int) error {
 	case out.GetRecovery() != diagnosisv1.Recovery_RECOVERY_NOT_RECOVERED && e.mayRetry():
 		return cmp.Or(err, errWaiting)
 	}
+	if kept, err := e.keepChange(ctx, reason); kept || err != nil {
+		return err
+	}
 	return e.setState(plan.Undoing, reason)
 }
 

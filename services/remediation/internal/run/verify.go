@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,7 +22,7 @@ import (
 )
 
 // improvedSuffix explains why a change remains although the incident has not recovered.
-const improvedSuffix = "; the signals have improved by at least half, so nothing was undone"
+const improvedSuffix = "; the incident has improved, so nothing was undone"
 
 // verify checks the signals of the incident once.
 func (e *execution) verify(ctx context.Context) error {
@@ -49,6 +50,9 @@ func (e *execution) verify(ctx context.Context) error {
 	case out.GetImproved() && overdue >= 0:
 		return e.setState(plan.Inconclusive, reason+improvedSuffix)
 	case out.GetRecovery() == diagnosisv1.Recovery_RECOVERY_NOT_RECOVERED && overdue >= 0:
+		if kept, err := e.keepChange(ctx, reason); kept || err != nil {
+			return err
+		}
 		return e.conclude(ctx, plan.Undoing, reason)
 	case overdue < v.GetStableFor().AsDuration(): // the signals may have just become normal
 		return errWaiting
@@ -56,6 +60,22 @@ func (e *execution) verify(ctx context.Context) error {
 		return progress
 	}
 	return e.setState(plan.Inconclusive, reason)
+}
+
+// keepChange ends the run without an undo if a user has resolved the incident. It returns an error
+// while an undo could not start, so that a delayed undo is based on current signals.
+func (e *execution) keepChange(ctx context.Context, reason string) (kept bool, err error) {
+	out, err := e.Diagnosis.GetIncident(ctx, &diagnosisv1.GetIncidentRequest{Id: e.plan.GetIncidentId()})
+	if err != nil && e.mayRetry() {
+		return false, err
+	}
+	if manual := out.GetIncident().GetManualResolution(); manual != nil {
+		return true, e.setState(plan.Inconclusive, fmt.Sprintf("%s; %s resolved the incident, so nothing was undone", reason, cmp.Or(manual.GetActor(), "a user")))
+	}
+	if !slices.ContainsFunc(e.plan.GetSteps(), (*remediationv1.Step).GetUndoable) {
+		return false, nil
+	}
+	return false, e.checkMayChange(ctx)
 }
 
 // timeoutStart returns the time from which the verification timeout counts. It moves whenever a

@@ -2684,7 +2684,7 @@ type CheckRecoveryResponse struct {
 	Reason   string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
 	Signals  []*RecoverySignal      `protobuf:"bytes,3,rep,name=signals,proto3" json:"signals,omitempty"`
 	// Set with NOT_RECOVERED if every abnormal signal has lost at least half of the deviation that it
-	// had before start_time.
+	// had before start_time, or if the incident's errors have and only latency remains abnormal.
 	Improved      bool `protobuf:"varint,4,opt,name=improved,proto3" json:"improved,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -876,9 +876,11 @@ type Remediation struct {
 	Instances []string `protobuf:"bytes,23,rep,name=instances,proto3" json:"instances,omitempty"`
 	Node      string   `protobuf:"bytes,24,opt,name=node,proto3" json:"node,omitempty"`
 	// Set when the first step starts.
-	StartTime     *timestamppb.Timestamp `protobuf:"bytes,25,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	StartTime *timestamppb.Timestamp `protobuf:"bytes,25,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	// Identifies the steps and verification settings that the playbook had when the plan was created.
+	PlaybookDigest string `protobuf:"bytes,26,opt,name=playbook_digest,json=playbookDigest,proto3" json:"playbook_digest,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Remediation) Reset() {
@@ -1084,6 +1086,13 @@ func (x *Remediation) GetStartTime() *timestamppb.Timestamp {
 		return x.StartTime
 	}
 	return nil
+}
+
+func (x *Remediation) GetPlaybookDigest() string {
+	if x != nil {
+		return x.PlaybookDigest
+	}
+	return ""
 }
 
 // AuditEntry is an entry in the append-only audit log.
@@ -2307,7 +2316,7 @@ const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\vGuardResult\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06passed\x18\x02 \x01(\bR\x06passed\x12\x16\n" +
-	"\x06detail\x18\x03 \x01(\tR\x06detail\"\xff\a\n" +
+	"\x06detail\x18\x03 \x01(\tR\x06detail\"\xa8\b\n" +
 	"\vRemediation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1f\n" +
 	"\vincident_id\x18\x02 \x01(\tR\n" +
@@ -2345,7 +2354,8 @@ const file_triflow_remediation_v1_remediation_proto_rawDesc = "" +
 	"\tinstances\x18\x17 \x03(\tR\tinstances\x12\x12\n" +
 	"\x04node\x18\x18 \x01(\tR\x04node\x129\n" +
 	"\n" +
-	"start_time\x18\x19 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\"\xb1\x02\n" +
+	"start_time\x18\x19 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x12'\n" +
+	"\x0fplaybook_digest\x18\x1a \x01(\tR\x0eplaybookDigest\"\xb1\x02\n" +
 	"\n" +
 	"AuditEntry\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12.\n" +

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/triflow/triflow/pkg/remediation/playbook"
 	"github.com/triflow/triflow/pkg/truncate"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
@@ -63,7 +64,7 @@ type Fault struct {
 	FaultType string `json:"faultType"`
 }
 
-// Cause is the most probable cause of an incident.
+// Cause is the cause that a user stated, or else the most probable one.
 type Cause struct {
 	Fault
 	Explanation string  `json:"explanation"`
@@ -87,8 +88,10 @@ func summarizeIncident(in *diagnosisv1.Incident) Incident {
 		Severity: enumWord(in.GetSeverity(), "SEVERITY_"), Verdict: enumWord(in.GetVerdict(), "VERDICT_"),
 		StartTime: in.GetStartTime().AsTime(), AcknowledgedBy: clip(in.GetAcknowledgement().GetActor()),
 	}
-	if causes := in.GetCauses(); len(causes) > 0 {
-		c := causes[0]
+	if in.GetFeedback() != nil {
+		out.Verdict = "confirmed"
+	}
+	if c := playbook.CauseOf(in); c != nil {
 		out.Cause = Cause{Fault: faultOf(c), Explanation: clip(c.GetExplanation()), Confidence: c.GetConfidence(), Tied: c.GetTied()}
 	}
 	if in.GetState() == diagnosisv1.IncidentState_INCIDENT_STATE_RESOLVED {

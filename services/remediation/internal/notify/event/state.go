@@ -97,7 +97,7 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 		r.Reported, r.Candidate = r.Incident.Cause.Fault, r.Incident.Cause.Fault
 		t.emit(Opened, r.Incident, Plan{})
 	case open:
-		t.updateCause(&r, in.GetCauses())
+		t.updateCause(&r, in)
 	}
 	t.updatePlans(&r, plans)
 	if !open && (isNew || wasOpen) {
@@ -122,15 +122,15 @@ func (t *Transition) isExpired(in Incident) bool {
 	return !in.isOpen() && t.now.Sub(in.EndTime) > MaxAge
 }
 
-func (t *Transition) updateCause(r *record, causes []*diagnosisv1.Cause) {
-	first := r.Incident.Cause.Fault
-	if slices.ContainsFunc(causes, func(c *diagnosisv1.Cause) bool { return c.GetTied() && faultOf(c) == r.Reported }) {
+func (t *Transition) updateCause(r *record, in *diagnosisv1.Incident) {
+	first, stated := r.Incident.Cause.Fault, in.GetFeedback() != nil
+	if !stated && slices.ContainsFunc(in.GetCauses(), func(c *diagnosisv1.Cause) bool { return c.GetTied() && faultOf(c) == r.Reported }) {
 		first = r.Reported
 	}
 	if first != r.Candidate {
 		r.Candidate, r.CandidateSince = first, t.now
 	}
-	if first != r.Reported && t.now.Sub(r.CandidateSince) >= causeHold<<min(r.CauseChanges, maxHoldDoublings) {
+	if first != r.Reported && (stated || t.now.Sub(r.CandidateSince) >= causeHold<<min(r.CauseChanges, maxHoldDoublings)) {
 		r.Reported = first
 		r.CauseChanges++
 		t.emit(CauseChanged, r.Incident, Plan{})

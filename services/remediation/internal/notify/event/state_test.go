@@ -149,3 +149,12 @@ func TestLabelsFollowReportedCauseAndPeakSeverity(t *testing.T) {
 	require.Equal(t, []string{"TriflowIncident db critical"}, h.firing())
 	require.Len(t, h.State.Alerts, 3)
 }
+
+func TestCorrectedCauseIsReportedImmediately(t *testing.T) {
+	h := newHistory()
+	require.Equal(t, []Type{Opened}, h.after(0))
+	h.incident.Causes[0].Tied = true
+	h.incident.Feedback = &diagnosisv1.Feedback{Service: "web", ServiceId: "web", FaultType: "bad_config"}
+	require.Equal(t, []Type{CauseChanged}, h.after(time.Second))
+	require.Equal(t, []string{"TriflowIncident web major"}, h.firing())
+}

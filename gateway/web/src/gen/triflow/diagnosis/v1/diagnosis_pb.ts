@@ -1217,7 +1217,7 @@ export type CheckRecoveryResponse = Message<"triflow.diagnosis.v1.CheckRecoveryR
 
   /**
    * Set with NOT_RECOVERED if every abnormal signal has lost at least half of the deviation that it
-   * had before start_time.
+   * had before start_time, or if the incident's errors have and only latency remains abnormal.
    *
    * @generated from field: bool improved = 4;
    */
