@@ -62,9 +62,9 @@ func (a *analysis) independentFaults() []ranking {
 		return nil
 	}
 	explained := maps.Clone(faults[0][0].explained)
-	for len(faults) < maxFaults {
+	for len(faults) < len(a.candidates) {
 		next := a.locate(explained)
-		if !next[0].independent(explained) && !next[0].disjointFrom(faults) {
+		if !next[0].independent(explained) && !next[0].disjointFrom(faults) || !next[0].changed() && countUnchanged(faults) >= maxFaults {
 			break
 		}
 		faults = append(faults, next)
@@ -78,6 +78,21 @@ func (a *analysis) independentFaults() []ranking {
 		}
 	}
 	return faults
+}
+
+// changed reports whether the fault of n is attributed to its own deploy or configuration change.
+func (n *node) changed() bool {
+	kind := n.fault().fault.Kind
+	return kind == knowledge.BadDeploy || kind == knowledge.BadConfig
+}
+
+func countUnchanged(faults []ranking) (count int) {
+	for _, r := range faults {
+		if !r[0].changed() {
+			count++
+		}
+	}
+	return count
 }
 
 // negligible reports whether h rests on a small deviation that has no effect on requests.
@@ -99,7 +114,9 @@ func (h hypothesis) independent(explained findingSet) bool {
 		return false
 	}
 	located := slices.ContainsFunc(h.present(), func(f *finding) bool {
-		return !explained[f] && f.locatesFault()
+		// Among many simultaneous faults, each has only a small share of the errors.
+		afterChange := h.changed() && f.Kind == symptom.OwnErrors && f.Score >= clearScore
+		return !explained[f] && (f.locatesFault() || afterChange)
 	})
 	return located && h.surprise(func(f *finding) bool { return !explained[f] }) >= independentSurprise
 }

@@ -16,7 +16,8 @@ import (
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
-// maxFaults bounds the independent faults that are reported for one window.
+// maxFaults bounds the independent faults of one window that have no change of their own. More of
+// them suggest a common cause that sends no telemetry. maxCandidates bounds the others.
 const maxFaults = 3
 
 // analysis holds the state of one call of Rank.
