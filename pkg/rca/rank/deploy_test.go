@@ -65,3 +65,15 @@ func TestFaultsWithoutChangesAreLimited(t *testing.T) {
 	s.snapshot.Changes = nil
 	require.Len(t, s.rank().Concurrent, maxFaults-1)
 }
+
+func TestCauseOfDeployIsTheSameDuringAndAfterTheRollout(t *testing.T) {
+	during := shop().slowPay("pay-0").change(evidence.Deploy, "pay", time.Second, 1).rank().Causes[0]
+	require.Equal(t, "2", during.Version)
+	require.Empty(t, during.Instances)
+
+	// Only the instances locate a version that telemetry does not show.
+	s := shop().slowPay("pay-0").change(evidence.Deploy, "pay", time.Second, 0)
+	s.snapshot.Entities[1].Instances[0].Version = ""
+	require.Equal(t, "pay/bad_deploy", label(s.rank()))
+	require.Equal(t, []string{"pay-0"}, s.rank().Causes[0].Instances)
+}

@@ -60,6 +60,9 @@ func (a *analysis) cause(h hypothesis) Cause {
 		Title:      h.expand(fault.Title),
 		Path:       a.path(h.node, h.affected),
 	}
+	if fault.Kind == knowledge.BadDeploy && len(h.instancesOf(h.version)) > 0 {
+		c.Instances = nil // they change during the rollout, and the version identifies them
+	}
 	findings := slices.Concat(h.defining(h.trigger.fault), h.defining(h.mechanism.fault), h.present(), h.findings[:1])
 	c.ErrorText = a.errorText(findings, c.Path)
 	c.Evidence = distinctEvidence(findings)

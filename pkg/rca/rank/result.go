@@ -43,7 +43,8 @@ type Cause struct {
 	// Mechanism is the way in which a bad deploy, configuration, instance or node fails, such as
 	// knowledge.SlowCode. For other types it equals Kind.
 	Mechanism knowledge.Kind
-	// Instances, Version and Node are set if the fault is confined to them.
+	// Instances, Version and Node are set if the fault is confined to them. A bad deploy has no
+	// Instances if telemetry shows which instances run its Version.
 	Instances     []string
 	Version, Node string
 	// Confidence is the probability that this is the cause.
