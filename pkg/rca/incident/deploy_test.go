@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/rank"
@@ -49,4 +50,45 @@ func TestSimultaneousDeploysAreSeparateIncidents(t *testing.T) {
 			require.Equal(t, rank.Confirmed, i.Diagnosis.Verdict)
 		}
 	}
+}
+
+func TestCauseFollowsTheFailingVersion(t *testing.T) {
+	good, bad := release{"1", 0, 100}, release{"2", 100, 140}
+	for name, test := range map[string]struct {
+		releases []release
+		end      int
+		want     string
+	}{
+		"faulty fix":           {[]release{good, bad, {"3", 130, ongoing}}, ongoing, "3"},
+		"faulty canary":        {[]release{{"1", 0, ongoing}, bad, {"3", 130, ongoing}}, ongoing, "3"},
+		"two faulty fixes":     {[]release{good, bad, {"3", 130, 180}, {"4", 175, ongoing}}, ongoing, "4"},
+		"second fix works":     {[]release{good, bad, {"3", 130, 180}, {"4", 175, ongoing}}, 180, "3"},
+		"back to the first":    {[]release{good, bad, {"3", 130, 180}, {"2", 175, ongoing}}, ongoing, "2"},
+		"working fix":          {[]release{good, bad, {"3", 130, ongoing}}, 140, "2"},
+		"prompt working fix":   {[]release{good, bad, {"3", 110, ongoing}}, 140, "2"},
+		"slow rollout of fix":  {[]release{good, {"2", 100, ongoing}, {"3", 130, ongoing}}, ongoing, "2"},
+		"ineffective rollback": {[]release{good, bad, {"1", 130, ongoing}}, ongoing, "2"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSystem(240)
+			s.chain(constant(5), healthy("web"), healthy("api").failing(0.6, 100, test.end))
+			s.deploy("api", test.releases...)
+			incidents := s.analyze()
+			check(t, incidents, outcome{"api", 100, test.end})
+			cause := incidents[0].Diagnosis.Causes[0]
+			require.Equal(t, knowledge.BadDeploy, cause.Kind)
+			require.Equal(t, test.want, cause.Version)
+			if test.want != "2" {
+				require.Contains(t, cause.Explanation, "began with version 2 and continued on version "+test.want)
+			}
+		})
+	}
+}
+
+func TestWorkingFixIsNotBlamedInALongerWindow(t *testing.T) {
+	s := newSystem(240)
+	s.chain(constant(5), healthy("web"), healthy("api").failing(0.6, 100, 180))
+	s.deploy("api", release{"1", 0, 100}, release{"2", 100, 180}, release{"3", 130, ongoing})
+	d := rca.Diagnose(&s.Snapshot, evidence.Range{Start: at(100), End: at(240)}, "", rca.Model{})
+	require.Equal(t, "2", d.Causes[0].Version)
 }

@@ -233,7 +233,7 @@ faults:
     trigger: true
     required: [[new_version]]
     expected: {some_instances: 0.5, new_config: 0.5}
-    why: The fault came with version {version} of {entity}.
+    why: The fault is in version {version} of {entity}.
     next_steps:
       - Roll back {entity} and review the changes in version {version}.
 

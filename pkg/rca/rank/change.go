@@ -38,6 +38,10 @@ func (a *analysis) assessChanges() {
 			continue
 		}
 		n := a.byID[c.Entity]
+		if first, ok := a.supersededDeploy(n, c); ok {
+			a.addSuccessor(n, first, c)
+			continue
+		}
 		assessment, implicated := a.assess(n, c)
 		if implicated && c.Kind != evidence.Deploy && !n.corroborates(c) {
 			assessment += " No other evidence connects them with this change."
