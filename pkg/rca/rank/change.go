@@ -160,11 +160,12 @@ func (a *analysis) compareVersions(n *node, version string) (assessment string, 
 	return "", false
 }
 
-// onset returns the start of the main symptoms of n and the sampling interval of their series.
+// onset returns the start of the main symptoms of n and the sampling interval of their series. A
+// weaker symptom with a shorter interval refines the result, unless it began later.
 func (a *analysis) onset(n *node) (onset evidence.Time, resolution time.Duration) {
 	onset = a.window.Fault.Start
 	for _, f := range n.present() {
-		if step := interval(f.Series); step > 0 && (resolution == 0 || step < resolution) {
+		if step := interval(f.Series); step > 0 && (resolution == 0 || step < resolution && f.Onset.Sub(onset) <= resolution) {
 			onset, resolution = cmp.Or(f.Onset, onset), step
 		}
 	}

@@ -93,10 +93,15 @@ func (n *node) explanation() string {
 }
 
 // errorText returns the first error message in the findings of the cause or, for a cause that reports
-// none, in those of the nearest entity on the propagation path.
+// none, in those of the nearest entity on the propagation path. A cause that is only slow explains no
+// errors other than timeouts.
 func (a *analysis) errorText(findings []*finding, path []string) string {
+	cause := a.byID[path[0]]
+	onlySlow := cause.has(slowKinds...) && !cause.has(failureKinds...) && !cause.has(symptom.Silence)
 	for _, id := range path[1:] {
-		findings = slices.Concat(findings, a.byID[id].present())
+		findings = slices.Concat(findings, slices.DeleteFunc(a.byID[id].present(), func(f *finding) bool {
+			return onlySlow && a.byID[id].has(symptom.OwnErrors) && !timeoutText.MatchString(f.ErrorText)
+		}))
 	}
 	text, owner := "", ""
 	for _, f := range findings {
