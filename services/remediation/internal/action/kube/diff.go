@@ -3,7 +3,7 @@ package kube
 import (
 	"cmp"
 	"fmt"
-	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -13,9 +13,15 @@ import (
 )
 
 // diff returns the changed fields of two decoded JSON objects, sorted by path. It redacts the values
-// of environment variables and probe headers.
+// of environment variables and probe headers. Reordered list items are a change to "PATH (order)".
 func diff(root string, before, after map[string]any) []*remediationv1.FieldChange {
 	old, updated := flatten(root, before), flatten(root, after)
+	oldLists, updatedLists := lists(root, before), lists(root, after)
+	for field, a := range oldLists {
+		if b := updatedLists[field]; !slices.Equal(filter(a, sets.New(b...).Has), filter(b, sets.New(a...).Has)) {
+			old[field+" (order)"], updated[field+" (order)"] = strings.Join(a, ", "), strings.Join(b, ", ")
+		}
+	}
 	var changes []*remediationv1.FieldChange
 	for _, field := range sets.List(sets.KeySet(old).Union(sets.KeySet(updated))) {
 		if old[field] != updated[field] {
@@ -33,33 +39,58 @@ func redact(field, value string) string {
 }
 
 // flatten returns the leaves of a decoded JSON value by path, such as "spec.containers[app].image".
-// List items are identified by name, or by index if the name is absent or repeated.
 func flatten(root string, value any) map[string]string {
 	leaves := map[string]string{}
-	switch v := value.(type) {
-	case nil:
-	case map[string]any:
-		if len(v) == 0 {
-			leaves[root] = "{}"
+	walk(root, value, func(field string, value any) {
+		switch v := value.(type) {
+		case nil, []any:
+		case map[string]any:
+			if len(v) == 0 {
+				leaves[field] = "{}"
+			}
+		case float64:
+			leaves[field] = strconv.FormatFloat(v, 'f', -1, 64)
+		default:
+			leaves[field] = cmp.Or(fmt.Sprint(v), `""`)
 		}
+	})
+	return leaves
+}
+
+// lists returns the item keys of each list in a decoded JSON value by path.
+func lists(root string, value any) map[string][]string {
+	keys := map[string][]string{}
+	walk(root, value, func(field string, value any) {
+		if items, ok := value.([]any); ok {
+			keys[field] = itemKeys(items)
+		}
+	})
+	return keys
+}
+
+func walk(field string, value any, visit func(field string, value any)) {
+	visit(field, value)
+	switch v := value.(type) {
+	case map[string]any:
 		for key, child := range v {
-			maps.Copy(leaves, flatten(root+"."+key, child))
+			walk(field+"."+key, child, visit)
 		}
 	case []any:
-		seen := sets.New("")
-		for i, child := range v {
-			object, _ := child.(map[string]any)
-			key, _ := object["name"].(string)
-			if seen.Has(key) {
-				key = strconv.Itoa(i)
-			}
-			seen.Insert(key)
-			maps.Copy(leaves, flatten(root+"["+key+"]", child))
+		for i, key := range itemKeys(v) {
+			walk(field+"["+key+"]", v[i], visit)
 		}
-	case float64:
-		leaves[root] = strconv.FormatFloat(v, 'f', -1, 64)
-	default:
-		leaves[root] = cmp.Or(fmt.Sprint(v), `""`)
 	}
-	return leaves
+}
+
+// itemKeys identifies list items by name, or by index if the name is absent or repeated.
+func itemKeys(items []any) []string {
+	keys, seen := make([]string, len(items)), sets.New("")
+	for i, item := range items {
+		object, _ := item.(map[string]any)
+		if keys[i], _ = object["name"].(string); seen.Has(keys[i]) {
+			keys[i] = strconv.Itoa(i)
+		}
+		seen.Insert(keys[i])
+	}
+	return keys
 }
