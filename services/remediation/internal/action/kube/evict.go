@@ -61,7 +61,7 @@ func (a evictAction) resolvePod(ctx context.Context, r action.Request) (pod, err
 	if len(r.Cause.GetInstances()) == 0 {
 		return pod{}, notApplicable("the cause is not confined to an instance")
 	}
-	reports, err := a.serviceReports(ctx, r)
+	reports, err := a.serviceReports(ctx, r, lookback)
 	if err != nil {
 		return pod{}, err
 	}

@@ -133,7 +133,7 @@ func (inv inventory) ListEntities(_ context.Context, req *assemblyv1.ListEntitie
 func (inv inventory) add(kind string, idPath []string, relations ...*assemblyv1.Relation) *assemblyv1.Relation {
 	id := entityid.Format(kind, idPath...)
 	inv[id] = &assemblyv1.Entity{
-		Id: id, Name: idPath[len(idPath)-1], Relations: relations, LastSeenTime: timestamppb.Now(),
+		Id: id, Name: idPath[len(idPath)-1], Relations: relations, FirstSeenTime: timestamppb.Now(), LastSeenTime: timestamppb.Now(),
 		Kind: assemblyv1.EntityKind(assemblyv1.EntityKind_value["ENTITY_KIND_"+strings.ToUpper(kind)]),
 	}
 	return &assemblyv1.Relation{EntityId: id}

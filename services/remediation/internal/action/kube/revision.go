@@ -52,28 +52,33 @@ func (t podTemplate) images() []string {
 	return images
 }
 
-// declares reports whether the template has version in one of the usual sources of service.version.
-// It ignores a "v" prefix.
-func (t podTemplate) declares(version string) bool {
-	labels := t.metadata("labels")
-	declared := []string{labels["app.kubernetes.io/version"], labels["version"], t.metadata("annotations")["resource.opentelemetry.io/service.version"]}
+// imageVersions returns the tags and digests of the container images.
+func (t podTemplate) imageVersions() []string {
+	var versions []string
 	for _, image := range t.images() {
 		name, imageDigest, _ := strings.Cut(path.Base(image), "@")
 		_, tag, _ := strings.Cut(name, ":")
-		declared = append(declared, tag, imageDigest, tag+"@"+imageDigest)
+		versions = append(versions, tag, imageDigest, tag+"@"+imageDigest)
 	}
+	return versions
+}
+
+// versionMarkers returns the other usual sources of service.version, by label, annotation or path.
+func (t podTemplate) versionMarkers() map[string]string {
+	const label, annotation = "app.kubernetes.io/version", "resource.opentelemetry.io/service.version"
+	labels := t.metadata("labels")
+	markers := map[string]string{label: labels[label], "version": labels["version"], annotation: t.metadata("annotations")[annotation]}
 	for field, value := range flatten("spec", t["spec"]) {
 		if !strings.HasSuffix(field, ".env[OTEL_RESOURCE_ATTRIBUTES].value") {
 			continue
 		}
 		for attribute := range strings.SplitSeq(value, ",") {
 			if v, ok := strings.CutPrefix(strings.TrimSpace(attribute), "service.version="); ok {
-				declared = append(declared, v)
+				markers[field] = v
 			}
 		}
 	}
-	version = strings.TrimPrefix(version, "v")
-	return version != "" && slices.ContainsFunc(declared, func(v string) bool { return strings.TrimPrefix(v, "v") == version })
+	return markers
 }
 
 // revision is a ReplicaSet of a Deployment, or a ControllerRevision of another workload.
@@ -129,10 +134,5 @@ func (c *cluster) revisions(ctx context.Context, w *workload) ([]revision, error
 }
 
 func findRevision(history []revision, templateDigest string) (revision, bool) {
-	for _, r := range history {
-		if r.template.digest() == templateDigest {
-			return r, true
-		}
-	}
-	return revision{}, false
+	return first(history, func(r revision) bool { return r.template.digest() == templateDigest })
 }

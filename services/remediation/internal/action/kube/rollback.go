@@ -1,20 +1,14 @@
 package kube
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
 )
-
-// If the cause has no version, the current template must have been created in this period around the
-// start of the incident, which is an estimate.
-const rolloutBeforeStart, rolloutAfterStart = time.Hour, time.Minute
 
 // rollback replaces the pod template with that of an earlier revision. Its values are template
 // digests, because revision numbers change and templates may contain secrets.
@@ -26,10 +20,21 @@ func (r rollback) plan(ctx context.Context, in planInput, s *workloadSnapshot) (
 	if err != nil {
 		return nil, err
 	}
-	if err := r.checkAtFault(ctx, in, history); err != nil {
+	pods, err := r.podsOf(ctx, w)
+	if err != nil {
 		return nil, err
 	}
-	good, err := lastGoodRevision(in, history)
+	// The baseline ended with the rollout at fault, which can be long before the incident.
+	reports, err := r.serviceReports(ctx, in.Request, recentRollout+lookback)
+	if err != nil {
+		return nil, err
+	}
+	reports = filter(reports, func(rep report) bool { return rep.cluster == r.cfg.Cluster })
+	t := newTimeline(in, history, reports, pods)
+	if err := r.checkAtFault(ctx, t); err != nil {
+		return nil, err
+	}
+	good, err := t.baseline()
 	if err != nil {
 		return nil, err
 	}
@@ -50,13 +55,13 @@ func (r rollback) plan(ctx context.Context, in planInput, s *workloadSnapshot) (
 }
 
 // checkAtFault refuses to roll back a template other than the one at fault, such as a fix.
-func (r rollback) checkAtFault(ctx context.Context, in planInput, history []revision) error {
-	w, version := in.workload, in.Cause.GetVersion()
-	current := filter(history, func(rev revision) bool { return rev.template.equivalent(w.Spec.Template) })
+func (r rollback) checkAtFault(ctx context.Context, t timeline) error {
+	w, version := t.workload, t.Cause.GetVersion()
 	if version == "" {
-		return checkRecent(in, current, history)
+		return checkRecent(t)
 	}
-	pods, err := r.existingPods(ctx, filter(in.reports, func(r report) bool { return r.namespace == w.Namespace }))
+	current := t.equivalents(w.Spec.Template)
+	pods, err := r.existingPods(ctx, filter(t.reports, func(r report) bool { return r.namespace == w.Namespace }))
 	if err != nil {
 		return err
 	}
@@ -67,47 +72,24 @@ func (r rollback) checkAtFault(ctx context.Context, in planInput, history []revi
 			reported.Insert(p.versions[0])
 		}
 	}
-	if reported.Has(version) || len(reported) == 0 && w.Spec.Template.declares(version) {
+	if reported.Has(version) || len(reported) == 0 && t.declares(w.Spec.Template, version) {
 		return nil
 	}
 	return refused("the current revision of %s does not run version %q", w.ref(), version)
 }
 
 // checkRecent checks that the current template is the newest and dates from the start of the incident.
-func checkRecent(in planInput, current, history []revision) error {
-	w, start := in.workload, in.Incident.GetStartTime().AsTime()
-	var created time.Time
-	if len(current) > 0 {
-		created = slices.MinFunc(current, func(a, b revision) int { return a.created.Compare(b.created) }).created
-	}
-	if created.Before(start.Add(-rolloutBeforeStart)) || created.After(start.Add(rolloutAfterStart)) {
+func checkRecent(t timeline) error {
+	w, start := t.workload, t.Incident.GetStartTime().AsTime()
+	switch created := t.created(w.Spec.Template); {
+	case created.Before(start.Add(-recentRollout)):
 		return refused("the cause has no version, and the pod template of %s is not from the hour before the incident", w.ref())
-	}
-	if slices.ContainsFunc(history, func(r revision) bool { return r.created.After(created) && !r.template.equivalent(w.Spec.Template) }) {
+	case created.After(start.Add(startTolerance)):
+		return refused("the cause has no version, and the pod template of %s is newer than the incident", w.ref())
+	case slices.ContainsFunc(t.history, func(r revision) bool { return r.created.After(created) && !r.template.equivalent(w.Spec.Template) }):
 		return refused("%s has already been rolled back", w.ref())
 	}
 	return nil
-}
-
-// lastGoodRevision returns the latest revision of the version that ran before the one at fault, or
-// else the latest of any other version.
-func lastGoodRevision(in planInput, history []revision) (revision, error) {
-	current, version := in.workload.Spec.Template, in.Cause.GetVersion()
-	versionInImage := version != "" && !current.declares(version)
-	candidates := filter(history, func(r revision) bool {
-		sameVersion := r.template.declares(version) || versionInImage && slices.Equal(r.template.images(), current.images())
-		return !sameVersion && !r.template.equivalent(current)
-	})
-	if len(candidates) == 0 {
-		return revision{}, refused("%s has no revision of an earlier version", in.workload.ref())
-	}
-	var previous string
-	for _, change := range in.Incident.GetChanges() {
-		if change.GetServiceId() == in.Cause.GetServiceId() && change.GetVersion() == version {
-			previous = cmp.Or(change.GetPreviousVersion(), previous)
-		}
-	}
-	return candidates[max(0, slices.IndexFunc(candidates, func(r revision) bool { return r.template.declares(previous) }))], nil
 }
 
 func (rollback) value(w *workload) string { return w.Spec.Template.digest() }

@@ -1,7 +1,6 @@
 package kube
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -73,7 +72,7 @@ func TestIntegrationRollbackSkipsRestarts(t *testing.T) {
 func TestIntegrationRollbackSelectsRevision(t *testing.T) {
 	f := newFixture(t, kindDeployment)
 	f.deploy(v1, release{version: "1.5"}, v2, release{version: "2", env: "{name: DEBUG}"})
-	require.Contains(t, f.plan(rollbackKind).changes(), "containers[app].image: cart:2 -> cart:1.5")
+	f.requireError(rollbackKind, action.ErrRefused, "does not show which revision")
 	f.request.Incident.Changes = []*diagnosisv1.Change{{ServiceId: "cart", Version: "2", PreviousVersion: "v1"}}
 	require.Contains(t, f.plan(rollbackKind).changes(), "containers[app].image: cart:2 -> cart:1")
 	f.deploy(v3)
@@ -85,17 +84,10 @@ func TestIntegrationRollbackWithoutVersionRequiresRecentRollout(t *testing.T) {
 	f.request.Cause.Version = ""
 	f.deploy(v1, release{version: "1", env: "{name: DEBUG}"})
 	require.Equal(t, []string{"containers[app].env[DEBUG].name: DEBUG -> "}, f.plan(rollbackKind).changes())
-	for _, offset := range []time.Duration{-time.Hour, 2 * time.Hour} {
+	for offset, want := range map[time.Duration]string{-time.Hour: "newer than the incident", 2 * time.Hour: "hour before the incident"} {
 		f.request.Incident.StartTime = timestamppb.New(time.Now().Add(offset))
-		f.requireError(rollbackKind, action.ErrRefused, "hour before the incident")
+		f.requireError(rollbackKind, action.ErrRefused, want)
 	}
-}
-
-func TestRollbackWithoutVersionDoesNotToggle(t *testing.T) {
-	start := time.Unix(10_000, 0)
-	history := []revision{{created: start.Add(-time.Minute)}, {created: start, template: podTemplate{"spec": "bad"}}}
-	in := planInput{Request: action.Request{Incident: &diagnosisv1.Incident{StartTime: timestamppb.New(start)}}, workload: &workload{}}
-	require.ErrorContains(t, checkRecent(in, history[:1], history), "already been rolled back")
 }
 
 func TestIntegrationRestartsConsumeHistory(t *testing.T) {
@@ -106,8 +98,9 @@ func TestIntegrationRestartsConsumeHistory(t *testing.T) {
 		require.Len(t, p.Warnings, warnings)
 		p.run()
 	}
-	f.await(func() bool { return errors.Is(errorOf(f.dryRun(rollbackKind)), action.ErrRefused) })
-	f.requireError(rollbackKind, action.ErrRefused, "no revision of an earlier version")
+	f.await(func() bool {
+		return strings.Contains(fmt.Sprint(errorOf(f.dryRun(rollbackKind))), "no revision of an earlier version")
+	})
 }
 
 func TestIntegrationNextDeployIsNotBlocked(t *testing.T) {

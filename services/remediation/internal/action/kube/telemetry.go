@@ -28,22 +28,23 @@ type Entities interface {
 
 // report is a pod or workload as telemetry describes it. Its contents are untrusted.
 type report struct {
-	cluster, namespace string
-	workload           ref    // zero if unknown
-	pod                string // name or UID
-	instance, version  string
-	lastSeen           time.Time
+	cluster, namespace  string
+	workload            ref    // zero if unknown
+	pod                 string // name or UID
+	instance, version   string
+	firstSeen, lastSeen time.Time
 }
 
 // inventory holds entities by ID.
 type inventory map[string]*assemblyv1.Entity
 
-// listEntities returns the entities that match req and were seen during the incident.
-func (c *cluster) listEntities(ctx context.Context, r action.Request, req *assemblyv1.ListEntitiesRequest) (inventory, error) {
+// listEntities returns the entities that match req and were seen since the given period before the
+// incident.
+func (c *cluster) listEntities(ctx context.Context, r action.Request, before time.Duration, req *assemblyv1.ListEntitiesRequest) (inventory, error) {
 	if id := tenant.FromContext(ctx); len(c.cfg.namespacesOf(id)) == 0 {
 		return nil, notApplicable("remediation.kube-namespaces has no namespace for tenant %s", id)
 	}
-	req.StartTime, req.PageSize = timestamppb.New(r.Incident.GetStartTime().AsTime().Add(-lookback)), 1000
+	req.StartTime, req.PageSize = timestamppb.New(r.Incident.GetStartTime().AsTime().Add(-before)), 1000
 	for inv := (inventory{}); len(inv) < maxListed; {
 		page, err := c.entities.ListEntities(ctx, req)
 		if err != nil {
@@ -60,8 +61,8 @@ func (c *cluster) listEntities(ctx context.Context, r action.Request, req *assem
 }
 
 // serviceReports returns the pods and workloads of the service at fault.
-func (c *cluster) serviceReports(ctx context.Context, r action.Request) ([]report, error) {
-	inv, err := c.listEntities(ctx, r, &assemblyv1.ListEntitiesRequest{Service: entity.ExactFilter(r.Cause.GetServiceId())})
+func (c *cluster) serviceReports(ctx context.Context, r action.Request, before time.Duration) ([]report, error) {
+	inv, err := c.listEntities(ctx, r, before, &assemblyv1.ListEntitiesRequest{Service: entity.ExactFilter(r.Cause.GetServiceId())})
 	var reports []report
 	for _, id := range slices.Sorted(maps.Keys(inv)) {
 		switch e := inv[id]; e.GetKind() {
@@ -76,7 +77,7 @@ func (c *cluster) serviceReports(ctx context.Context, r action.Request) ([]repor
 
 // nodeReports returns the pods on the node at fault.
 func (c *cluster) nodeReports(ctx context.Context, r action.Request) ([]report, error) {
-	inv, err := c.listEntities(ctx, r, &assemblyv1.ListEntitiesRequest{Kind: assemblyv1.EntityKind_ENTITY_KIND_POD})
+	inv, err := c.listEntities(ctx, r, lookback, &assemblyv1.ListEntitiesRequest{Kind: assemblyv1.EntityKind_ENTITY_KIND_POD})
 	host := entityid.Format("host", r.Cause.GetNode())
 	var reports []report
 	for _, id := range slices.Sorted(maps.Keys(inv)) {
@@ -94,7 +95,7 @@ func workloadReport(e *assemblyv1.Entity) report {
 
 func (inv inventory) podReport(e *assemblyv1.Entity) report {
 	p := entityid.Path(e.GetId(), 3)
-	r := report{cluster: p[0], namespace: p[1], pod: p[2], lastSeen: lastSeen(e)}
+	r := report{cluster: p[0], namespace: p[1], pod: p[2], firstSeen: firstSeen(e), lastSeen: lastSeen(e)}
 	if owners := inv.related(e, assemblyv1.EntityKind_ENTITY_KIND_WORKLOAD); len(owners) == 1 {
 		r.workload = workloadReport(owners[0]).workload
 	}
@@ -110,14 +111,14 @@ func (inv inventory) instanceReports(instance *assemblyv1.Entity) []report {
 	versions := inv.related(instance, assemblyv1.EntityKind_ENTITY_KIND_VERSION)
 	var reports []report
 	for _, p := range pods {
-		r := inv.podReport(p)
-		r.instance, r.lastSeen = instance.GetName(), lastSeen(instance)
+		r := inv.podReport(p).during(instance)
+		r.instance = instance.GetName()
 		if len(versions) == 0 {
 			reports = append(reports, r)
 		}
 		for _, v := range versions {
 			r.version = v.GetName()
-			reports = append(reports, r)
+			reports = append(reports, r.during(v))
 		}
 	}
 	return reports
@@ -133,7 +134,19 @@ func (inv inventory) related(e *assemblyv1.Entity, kind assemblyv1.EntityKind) [
 	return found
 }
 
-func lastSeen(e *assemblyv1.Entity) time.Time { return e.GetLastSeenTime().AsTime() }
+// during narrows the period of r to that in which e was seen.
+func (r report) during(e *assemblyv1.Entity) report {
+	if firstSeen(e).After(r.firstSeen) {
+		r.firstSeen = firstSeen(e)
+	}
+	if lastSeen(e).Before(r.lastSeen) {
+		r.lastSeen = lastSeen(e)
+	}
+	return r
+}
+
+func firstSeen(e *assemblyv1.Entity) time.Time { return e.GetFirstSeenTime().AsTime() }
+func lastSeen(e *assemblyv1.Entity) time.Time  { return e.GetLastSeenTime().AsTime() }
 
 // filter returns the items for which keep is true, without modifying items.
 func filter[T any](items []T, keep func(T) bool) []T {

@@ -42,7 +42,6 @@ func writesSpec(kind remediationv1.ActionKind) bool {
 type planInput struct {
 	action.Request
 	workload *workload
-	reports  []report
 }
 
 // workloadSnapshot is the state that the dry run of an edit saves.
@@ -75,7 +74,7 @@ type workloadAction struct {
 }
 
 func (a workloadAction) DryRun(ctx context.Context, r action.Request) (*remediationv1.Step, error) {
-	reports, err := a.serviceReports(ctx, r)
+	reports, err := a.serviceReports(ctx, r, lookback)
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +86,7 @@ func (a workloadAction) DryRun(ctx context.Context, r action.Request) (*remediat
 	err = retryOnConflict(func() error {
 		w, err := a.observedWorkload(ctx, target.ref(), target.UID)
 		if err == nil {
-			step, err = a.plan(ctx, planInput{r, w, reports})
+			step, err = a.plan(ctx, planInput{r, w})
 		}
 		return err
 	})
