@@ -3,6 +3,7 @@ package kube
 import (
 	"context"
 	"maps"
+	"regexp"
 	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -84,12 +85,15 @@ func atFault(reports []report, cause *diagnosisv1.Cause) []report {
 }
 
 // resolveWorkload returns the workload at fault, given the reports of its service.
-func (c *cluster) resolveWorkload(ctx context.Context, reports []report, cause *diagnosisv1.Cause) (*workload, error) {
-	reports, err := c.inCluster(atFault(reports, cause))
+func (c *cluster) resolveWorkload(ctx context.Context, all []report, cause *diagnosisv1.Cause) (*workload, error) {
+	reports, err := c.inCluster(atFault(all, cause))
 	if err != nil {
 		return nil, err
 	}
 	pods, err := c.existingPods(ctx, reports)
+	if err == nil && len(pods) == 0 {
+		pods, err = c.replacements(ctx, reports, all)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -106,6 +110,31 @@ func (c *cluster) resolveWorkload(ctx context.Context, reports []report, cause *
 	}
 	return c.soleWorkload(ctx, controllers)
 }
+
+// replacements returns the existing pods that have replaced the reported pods in gone. Pods that still
+// report have not been replaced, but are in another cluster.
+func (c *cluster) replacements(ctx context.Context, gone, all []report) ([]reportedPod, error) {
+	gone = filter(gone, func(r report) bool { return r.pod != "" })
+	if len(gone) == 0 {
+		return nil, nil
+	}
+	last := slices.MaxFunc(gone, func(a, b report) int { return a.lastSeen.Compare(b.lastSeen) })
+	return c.existingPods(ctx, filter(all, func(r report) bool {
+		return r.firstSeen.After(last.firstSeen) && r.lastSeen.After(last.lastSeen) && slices.ContainsFunc(gone, r.sameWorkload)
+	}))
+}
+
+// sameWorkload reports whether two pods belong to one workload. If the telemetry does not name it,
+// their names must differ only in the generated suffix and the template hash.
+func (r report) sameWorkload(other report) bool {
+	if r.workload != (ref{}) && other.workload != (ref{}) {
+		return r.workload == other.workload
+	}
+	return r.namespace == other.namespace && generatedSuffix.ReplaceAllString(r.pod, "") == generatedSuffix.ReplaceAllString(other.pod, "")
+}
+
+// generatedSuffix matches the end of a pod name. Kubernetes generates it without vowels.
+var generatedSuffix = regexp.MustCompile(`(-[bcdf4-9]{6,10})?-[bcdfghj-np-tv-xz24-9]{5}$`)
 
 // soleWorkload returns the workload that the controllers are or belong to. It ignores other kinds,
 // such as a Job that reports the same service name.

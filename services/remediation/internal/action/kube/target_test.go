@@ -66,6 +66,29 @@ func TestIntegrationTargetInAnotherCluster(t *testing.T) {
 	f.requireError(restartKind, action.ErrRefused, `also reported from cluster "prod"`)
 }
 
+func TestIntegrationTargetAfterPodsWereReplaced(t *testing.T) {
+	f := newFixture(t, kindDeployment)
+	clear(f.entities)
+	f.deploy(v1)
+	old := f.pods()[0]
+	f.blame(old)
+	f.plan(restartKind).run()
+	f.await(func() bool {
+		p, err := f.cluster.findPod(t.Context(), old.ref(), old.Metadata.UID)
+		return p == nil && err == nil
+	})
+	replacement := f.pods()[0]
+
+	f.ref.Name = "cart-stable"
+	f.deploy(v1)
+	f.reportPod(f.pods()[0], "1")
+	f.requireError(restartKind, action.ErrRefused, "none of the reported pods exists")
+	f.reportPod(replacement, "3")
+	require.Equal(t, "cart", f.plan(restartKind).Target.Name)
+	f.blame(old) // it still reports, so it is in another cluster
+	f.requireError(restartKind, action.ErrRefused, "none of the reported pods exists")
+}
+
 func TestIntegrationForgedAttributes(t *testing.T) {
 	f := newFixture(t, kindDeployment)
 	f.deploy(v1, v2)
