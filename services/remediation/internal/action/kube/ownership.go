@@ -14,6 +14,17 @@ import (
 	"k8s.io/client-go/util/csaupgrade"
 )
 
+// conflictWarning is needed because the API server makes every writer an owner, so the release is a
+// separate request.
+const conflictWarning = `If the step is interrupted, the next server-side apply may conflict with the field manager "` +
+	fieldManager + `". Repeat that apply with --force-conflicts.`
+
+func usesServerSideApply(w *workload) bool {
+	return slices.ContainsFunc(fieldOwners(w, "f:spec"), func(e metav1.ManagedFieldsEntry) bool {
+		return e.Operation == metav1.ManagedFieldsOperationApply
+	})
+}
+
 // releaseFields gives up the ownership of the fields that Triflow has written, which would make the
 // next server-side apply fail with a conflict. If deployer is set, it becomes the owner, so that its
 // next apply removes the fields that are not in its manifest.

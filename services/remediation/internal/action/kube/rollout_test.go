@@ -31,7 +31,7 @@ func TestIntegrationRollbackAndUndoApplyOnce(t *testing.T) {
 			"containers[app].image: cart:2 -> cart:1",
 		}, p.changes())
 		require.NotContains(t, p.String(), "secret")
-		require.Empty(t, p.Warnings)
+		require.Equal(t, []string{conflictWarning}, p.Warnings)
 		require.NoError(t, p.check())
 		require.NoError(t, p.undo(), "there is nothing to undo")
 		require.Equal(t, bad.Generation, f.workload().Generation)
@@ -95,7 +95,7 @@ func TestIntegrationRestartsConsumeHistory(t *testing.T) {
 	f.deploy(v1, release{version: "2", spec: "revisionHistoryLimit: 2"})
 	for warnings := range 2 {
 		p := f.plan(restartKind)
-		require.Len(t, p.Warnings, warnings)
+		require.Len(t, p.Warnings, 1+warnings)
 		p.run()
 	}
 	f.await(func() bool {

@@ -122,6 +122,9 @@ func (a workloadAction) plan(ctx context.Context, in planInput) (*remediationv1.
 	if manager := managedBy(w); manager != "" {
 		step.Warnings = append(step.Warnings, fmt.Sprintf("%s is managed by %s, which may revert this change.", w.ref(), manager))
 	}
+	if usesServerSideApply(w) {
+		step.Warnings = append(step.Warnings, conflictWarning)
+	}
 	step.Snapshot, err = json.Marshal(s)
 	return step, err
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/triflow/triflow/services/remediation/internal/action"
 )
@@ -65,6 +66,24 @@ func TestIntegrationScaleAndUndoApplyOnce(t *testing.T) {
 		f.patch(f.ref, "spec: {replicas: 2}")
 		require.ErrorIs(t, p.undo(), action.ErrTargetChanged, "another client has set the same value")
 	}, kindDeployment, kindStatefulSet)
+}
+
+func TestIntegrationPlanExplainsConflictAfterInterruption(t *testing.T) {
+	f := newFixture(t, kindDeployment)
+	f.deploy(v1, v2)
+	p := f.plan(rollbackKind)
+	require.Contains(t, p.Warnings, conflictWarning)
+	f.transport.lossy = true
+	require.ErrorIs(t, p.apply(), errLost)
+	apply := func(force bool) error {
+		const manifest = `{apiVersion: apps/v1, kind: Deployment, metadata: {name: cart}, spec: {selector: {matchLabels: {app: cart}},
+  template: {metadata: {labels: {app: cart}}, spec: {containers: [{name: app, image: "cart:3"}]}}}}`
+		options := metav1.PatchOptions{FieldManager: f.workload().ManagedFields[0].Manager, Force: &force}
+		return errorOf(resource(f.ref).Patch(t.Context(), f.ref.Name, types.ApplyPatchType, []byte(manifest), options))
+	}
+	require.ErrorContains(t, apply(false), `conflict with "triflow"`)
+	require.NoError(t, apply(true))
+	f.deploy(release{version: "4"})
 }
 
 func TestIntegrationAutoscaler(t *testing.T) {
