@@ -150,7 +150,12 @@ func (cordonAction) Progress(context.Context, action.Call) (action.Progress, err
 }
 
 func (a cordonAction) Undo(ctx context.Context, call action.Call) (string, error) {
-	return fmt.Sprintf("Uncordoned %s", targetOf(call)), a.update(ctx, call, func(n *node) error {
+	var result string
+	err := a.update(ctx, call, func(n *node) error {
+		result = nothingToRestore(n.ref())
+		if n.Spec.Unschedulable {
+			result = fmt.Sprintf("Uncordoned %s", n.ref())
+		}
 		applied := n.Annotations[cordonedBy] == call.Key()
 		// The annotation remains if an administrator uncordons the node and cordons it again.
 		overwritten := slices.ContainsFunc(fieldOwners(n, "f:spec", "f:unschedulable"), func(e metav1.ManagedFieldsEntry) bool { return e.Manager != fieldManager })
@@ -163,4 +168,5 @@ func (a cordonAction) Undo(ctx context.Context, call action.Call) (string, error
 		delete(n.Annotations, cordonedBy)
 		return a.patch(ctx, persist, n.ref(), n.ResourceVersion, map[string]any{"/spec/unschedulable": false, "/metadata/annotations": n.Annotations}, nil)
 	})
+	return result, err
 }

@@ -104,6 +104,11 @@ func changed(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", action.ErrTargetChanged, fmt.Sprintf(format, args...))
 }
 
+// nothingToRestore is the result of an undo that did not have to change its target.
+func nothingToRestore(r ref) string {
+	return fmt.Sprintf("Nothing to restore: %s is already in its previous state", r)
+}
+
 func decodeSnapshot[T any](call action.Call) (T, error) {
 	var s T
 	if err := json.Unmarshal(call.Step().GetSnapshot(), &s); err != nil {

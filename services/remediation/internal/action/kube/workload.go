@@ -220,10 +220,13 @@ func (a workloadAction) Undo(ctx context.Context, call action.Call) (string, err
 	// The earlier steps have been applied, and the later ones may have been applied and undone.
 	earlier, later := otherSteps(call)
 	sequence := s.Sequence + count(earlier, a.edit.advancedBy) + 1 + 2*count(later, a.edit.advancedBy)
+	var result string
 	err = a.update(ctx, targetOf(call), s, func(w *workload) error {
 		if a.edit.value(w) == s.Before {
+			result = nothingToRestore(w.ref())
 			return nil
 		}
+		result = fmt.Sprintf("Restored %s", w.ref())
 		err := a.expect(ctx, w, s.After, sequence)
 		if err == nil {
 			_, err = a.write(ctx, persist, w, s.Before)
@@ -234,7 +237,7 @@ func (a workloadAction) Undo(ctx context.Context, call action.Call) (string, err
 		return "", err
 	}
 	s.Evict = nil
-	return fmt.Sprintf("Restored %s", targetOf(call)), a.finish(ctx, targetOf(call), s)
+	return result, a.finish(ctx, targetOf(call), s)
 }
 
 // update calls change with the current workload until there is no conflict.

@@ -68,6 +68,21 @@ func TestIntegrationScaleAndUndoApplyOnce(t *testing.T) {
 	}, kindDeployment, kindStatefulSet)
 }
 
+func TestIntegrationUndoReportsWhetherItRestored(t *testing.T) {
+	f := newFixture(t, kindDeployment)
+	f.deploy(v1)
+	for _, want := range []string{"Restored", "Nothing to restore"} {
+		p := f.plan(scaleKind)
+		require.NoError(t, p.apply())
+		if want != "Restored" {
+			f.patch(f.ref, "spec: {replicas: 1}")
+		}
+		result, err := f.actions[scaleKind].Undo(t.Context(), p.call)
+		require.NoError(t, err)
+		require.Contains(t, result, want)
+	}
+}
+
 func TestIntegrationPlanExplainsConflictAfterInterruption(t *testing.T) {
 	f := newFixture(t, kindDeployment)
 	f.deploy(v1, v2)
