@@ -103,11 +103,27 @@ func (l *layer) add(at location, e entry) {
 	}
 	for i, s := range e.Steps {
 		for action, parameters := range s {
-			r.steps = append(r.steps, l.step(at.to("steps", i, action), action, parameters))
+			next := l.step(at.to("steps", i, action), action, parameters)
+			if changesWorkload(next) && slices.ContainsFunc(r.steps, changesWorkload) {
+				at.to("steps", i, action).errorf("a playbook can have only one rollback, restart, scale or evict_pod step; move this step to another playbook")
+			}
+			r.steps = append(r.steps, next)
 		}
 	}
 	l.configure(at, e, r)
 	l.rules, l.base = append(l.rules, r), slices.DeleteFunc(l.base, sameName)
+}
+
+// changesWorkload reports whether s changes the workload of the cause. All dry runs precede the first
+// step, so that of a second such step would be wrong.
+func changesWorkload(s step) bool {
+	switch s.kind {
+	case remediationv1.ActionKind_ACTION_KIND_ROLLBACK, remediationv1.ActionKind_ACTION_KIND_RESTART,
+		remediationv1.ActionKind_ACTION_KIND_SCALE, remediationv1.ActionKind_ACTION_KIND_EVICT_POD:
+		return true
+	default:
+		return false
+	}
 }
 
 // configure applies the fields of e that can also adjust a built-in playbook.

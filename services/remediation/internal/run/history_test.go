@@ -118,7 +118,10 @@ func (s *simulation) preflight(ctx context.Context, p *remediationv1.Remediation
 // finish interleaves the runs until all have ended.
 func (s *simulation) finish() {
 	runs := map[string]*execution{}
-	for range 2000 {
+	for i := range 2000 {
+		if i == 1500 {
+			s.faultRate = 0 // each crash restarts the retry timeout, so endless crashes can delay a run indefinitely
+		}
 		unfinished := s.store.Unfinished()
 		if len(unfinished) == 0 {
 			return
@@ -217,6 +220,9 @@ func TestHistories(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			s, steps := newSimulation(t, seed), slices.Clone(all)
 			s.rand.Shuffle(len(steps), func(i, j int) { steps[i], steps[j] = steps[j], steps[i] })
+			if a, b := steps[1].GetTarget(), steps[2].GetTarget(); a.GetLease() == b.GetLease() && a.GetNamespace() != "" {
+				steps[0], steps[1] = steps[1], steps[0] // a plan has only one step for a workload
+			}
 			s.approve("a", diagnosisv1.Recovery(1+s.rand.IntN(3)), steps[0])
 			s.approve("b", diagnosisv1.Recovery(1+s.rand.IntN(3)), steps[1:3]...)
 			s.faultRate, s.gitOps, s.repeats = 0.005*float64(seed%11), seed%3 == 0, repeats
@@ -257,15 +263,14 @@ func TestUnknownOutcomeAfterLongOutage(t *testing.T) {
 	}
 }
 
-func TestRevertedStepIsNotRepeatedAfterAnotherStep(t *testing.T) {
-	s, steps := newSimulation(t, 0), dryRuns(t)
-	rollback, scale := steps[0], steps[1]
-	s.approve("a", diagnosisv1.Recovery_RECOVERY_NOT_RECOVERED, scale, rollback)
+func TestRevertedStepIsNotRepeated(t *testing.T) {
+	s, rollback := newSimulation(t, 0), dryRuns(t)[0]
+	s.approve("a", diagnosisv1.Recovery_RECOVERY_NOT_RECOVERED, rollback)
 	e := s.execution("a")
-	require.NoError(t, cmp.Or(e.start(t.Context()), e.apply(t.Context(), 0), e.setStep(1, "step_started", stepStarted, "", nil)))
+	require.NoError(t, cmp.Or(e.start(t.Context()), e.setStep(0, "step_started", stepStarted, "", nil)))
 	s.gitOps = true
 	for _, want := range []error{nil, action.ErrTargetChanged} {
-		_, err := s.actions[rollback.GetKind()].Apply(t.Context(), action.Call{Plan: e.plan, Index: 1})
+		_, err := s.actions[rollback.GetKind()].Apply(t.Context(), action.Call{Plan: e.plan})
 		require.ErrorIs(t, err, want)
 	}
 }

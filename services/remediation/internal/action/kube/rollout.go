@@ -61,9 +61,6 @@ func (r rollout) sequence(ctx context.Context, w *workload) (int64, error) {
 	return history[0].number, nil
 }
 
-func (rollout) writtenBy(kind remediationv1.ActionKind) bool  { return writesTemplate(kind) }
-func (rollout) advancedBy(kind remediationv1.ActionKind) bool { return writesTemplate(kind) }
-
 // planEvictions adds the unready pods of an OrderedReady StatefulSet to the step. The controller
 // replaces no pod until they are ready or deleted.
 func (r rollout) planEvictions(ctx context.Context, w *workload, step *remediationv1.Step, s *workloadSnapshot) error {

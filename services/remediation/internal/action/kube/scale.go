@@ -84,12 +84,6 @@ func (scale) fields(_ context.Context, _ *workload, value string) (map[string]an
 
 func (scale) sequence(_ context.Context, w *workload) (int64, error) { return w.Generation, nil }
 
-func (scale) writtenBy(kind remediationv1.ActionKind) bool {
-	return kind == remediationv1.ActionKind_ACTION_KIND_SCALE
-}
-
-func (scale) advancedBy(kind remediationv1.ActionKind) bool { return writesSpec(kind) }
-
 // autoscalerOf returns the name of the HorizontalPodAutoscaler that targets w, or "".
 func (c *cluster) autoscalerOf(ctx context.Context, w *workload) (string, error) {
 	type autoscaler struct {

@@ -25,18 +25,6 @@ type edit interface {
 	fields(ctx context.Context, w *workload, value string) (map[string]any, error)
 	// sequence returns a number that increases with each change to the field.
 	sequence(ctx context.Context, w *workload) (int64, error)
-	// writtenBy reports whether steps of a kind can change the field.
-	writtenBy(kind remediationv1.ActionKind) bool
-	// advancedBy reports whether steps of a kind increase the sequence.
-	advancedBy(kind remediationv1.ActionKind) bool
-}
-
-func writesTemplate(kind remediationv1.ActionKind) bool {
-	return kind == remediationv1.ActionKind_ACTION_KIND_ROLLBACK || kind == remediationv1.ActionKind_ACTION_KIND_RESTART
-}
-
-func writesSpec(kind remediationv1.ActionKind) bool {
-	return writesTemplate(kind) || kind == remediationv1.ActionKind_ACTION_KIND_SCALE
 }
 
 type planInput struct {
@@ -67,7 +55,8 @@ func (s *workloadSnapshot) specDigest(w *workload) string {
 	return digest(spec)
 }
 
-// workloadAction implements action.Action for an edit.
+// workloadAction implements action.Action for an edit. It relies on the rule that a playbook has only
+// one step that changes a workload.
 type workloadAction struct {
 	*cluster
 	edit edit
@@ -147,15 +136,15 @@ func (a workloadAction) Check(ctx context.Context, call action.Call) (*remediati
 	if err != nil {
 		return nil, err
 	}
-	return a.precondition(ctx, w, s, nil)
+	return a.precondition(ctx, w, s)
 }
 
-// precondition checks that the step can be applied after the earlier steps on w.
-func (a workloadAction) precondition(ctx context.Context, w *workload, s workloadSnapshot, earlier []remediationv1.ActionKind) (*remediationv1.BlastRadius, error) {
-	if count(earlier, writesSpec) == 0 && s.specDigest(w) != s.SpecDigest {
+// precondition checks that the step can be applied to w.
+func (a workloadAction) precondition(ctx context.Context, w *workload, s workloadSnapshot) (*remediationv1.BlastRadius, error) {
+	if s.specDigest(w) != s.SpecDigest {
 		return nil, changed("the spec of %s was modified after the dry run", w.ref())
 	}
-	if err := a.expect(ctx, w, s.Before, s.Sequence+count(earlier, a.edit.advancedBy)); err != nil {
+	if err := a.expect(ctx, w, s.Before, s.Sequence); err != nil {
 		return nil, err
 	}
 	if err := a.evictBlockingPods(ctx, dryRun, w, s); err != nil {
@@ -174,22 +163,6 @@ func (a workloadAction) expect(ctx context.Context, w *workload, value string, s
 	return err
 }
 
-// otherSteps returns the kinds of the other steps that may have changed the workload of call.
-func otherSteps(call action.Call) (earlier, later []remediationv1.ActionKind) {
-	for i, s := range call.Plan.GetSteps() {
-		switch {
-		case s.GetTarget().GetLease() != call.Step().GetTarget().GetLease():
-		case i < call.Index:
-			earlier = append(earlier, s.GetKind())
-		case i > call.Index && s.GetState() != remediationv1.StepState_STEP_STATE_PENDING && s.GetState() != remediationv1.StepState_STEP_STATE_FAILED:
-			later = append(later, s.GetKind())
-		}
-	}
-	return earlier, later
-}
-
-func count[T any](items []T, match func(T) bool) int64 { return int64(len(filter(items, match))) }
-
 func (a workloadAction) Apply(ctx context.Context, call action.Call) (string, error) {
 	s, err := decodeSnapshot[workloadSnapshot](call)
 	if err != nil {
@@ -199,8 +172,7 @@ func (a workloadAction) Apply(ctx context.Context, call action.Call) (string, er
 		if a.edit.value(w) == s.After {
 			return nil
 		}
-		earlier, _ := otherSteps(call)
-		_, err := a.precondition(ctx, w, s, earlier)
+		_, err := a.precondition(ctx, w, s)
 		if err == nil {
 			_, err = a.write(ctx, persist, w, s.Requested)
 		}
@@ -217,9 +189,6 @@ func (a workloadAction) Undo(ctx context.Context, call action.Call) (string, err
 	if err != nil || !call.Step().GetUndoable() {
 		return "", err
 	}
-	// The earlier steps have been applied, and the later ones may have been applied and undone.
-	earlier, later := otherSteps(call)
-	sequence := s.Sequence + count(earlier, a.edit.advancedBy) + 1 + 2*count(later, a.edit.advancedBy)
 	var result string
 	err = a.update(ctx, targetOf(call), s, func(w *workload) error {
 		if a.edit.value(w) == s.Before {
@@ -227,7 +196,7 @@ func (a workloadAction) Undo(ctx context.Context, call action.Call) (string, err
 			return nil
 		}
 		result = fmt.Sprintf("Restored %s", w.ref())
-		err := a.expect(ctx, w, s.After, sequence)
+		err := a.expect(ctx, w, s.After, s.Sequence+1)
 		if err == nil {
 			_, err = a.write(ctx, persist, w, s.Before)
 		}
@@ -275,7 +244,7 @@ func (a workloadAction) Progress(ctx context.Context, call action.Call) (action.
 	if err := a.getSame(ctx, targetOf(call), s.UID, w); err != nil {
 		return action.Progress{}, err
 	}
-	if _, later := otherSteps(call); a.edit.value(w) != s.After && count(later, a.edit.writtenBy) == 0 {
+	if a.edit.value(w) != s.After {
 		return action.Progress{}, changed("another client has overwritten the change to %s", w.ref())
 	}
 	return w.progress(), nil

@@ -39,18 +39,6 @@ func TestIntegrationChangeBetweenReadAndWrite(t *testing.T) {
 	require.Equal(t, "cart:3", f.image())
 }
 
-func TestIntegrationStepsShareWorkload(t *testing.T) {
-	f := newFixture(t, kindDeployment)
-	f.deploy(v1, v2)
-	before, first := f.workload().Spec, f.plan(scaleKind)
-	second := first.then(rollbackKind)
-	first.run()
-	second.run()
-	require.NoError(t, second.undo())
-	require.NoError(t, first.undo())
-	require.Equal(t, before, f.workload().Spec)
-}
-
 func TestIntegrationScaleAndUndoApplyOnce(t *testing.T) {
 	forKinds(t, func(t *testing.T, f *fixture) {
 		f.deploy(v1)
