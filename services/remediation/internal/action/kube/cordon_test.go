@@ -58,4 +58,7 @@ func TestIntegrationCordon(t *testing.T) {
 	f.patch(target, cordon)
 	require.ErrorIs(t, p.undo(), action.ErrTargetChanged)
 	f.patch(target, uncordon)
+	result, err := f.actions[cordonKind].Undo(t.Context(), p.call)
+	require.NoError(t, err)
+	require.Contains(t, result, "Nothing to restore")
 }
