@@ -152,3 +152,21 @@ func lastSeen(e *assemblyv1.Entity) time.Time  { return e.GetLastSeenTime().AsTi
 func filter[T any](items []T, keep func(T) bool) []T {
 	return slices.DeleteFunc(slices.Clone(items), func(item T) bool { return !keep(item) })
 }
+
+// otherReplicas counts the pods that still report and belong to a workload other than target.
+func otherReplicas(reports []report, target ref) int32 {
+	const maxSilence = 30 * time.Second
+	var latest time.Time
+	for _, r := range reports {
+		if r.lastSeen.After(latest) {
+			latest = r.lastSeen
+		}
+	}
+	pods := map[[3]string]bool{}
+	for _, r := range reports {
+		if r.pod != "" && r.workload != (ref{}) && r.workload != target && latest.Sub(r.lastSeen) <= maxSilence {
+			pods[[3]string{r.cluster, r.namespace, r.pod}] = true
+		}
+	}
+	return int32(len(pods))
+}

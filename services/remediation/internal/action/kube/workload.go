@@ -79,7 +79,11 @@ func (a workloadAction) DryRun(ctx context.Context, r action.Request) (*remediat
 		}
 		return err
 	})
-	return step, err
+	if err != nil {
+		return nil, err
+	}
+	step.BlastRadius.OtherReplicas = otherReplicas(reports, target.ref())
+	return step, nil
 }
 
 func (a workloadAction) plan(ctx context.Context, in planInput) (*remediationv1.Step, error) {
