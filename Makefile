@@ -103,7 +103,7 @@ test-go: build $(BIN)/gotestsum ## Run only the Go part of make test
 	$(GO_TEST) unit
 
 .PHONY: test-integration
-test-integration: apt-packages conda-packages testbed-packages build $(BIN)/gotestsum ## Run Consul, Redis, Kubernetes, browser, testbed, crash, consensus and model tests
+test-integration: apt-packages conda-packages testbed-packages chserver build $(BIN)/gotestsum ## Run ClickHouse, Consul, Redis, Kubernetes, browser, testbed, crash, consensus and model tests
 	$(GO_TEST) integration
 
 .PHONY: check-models
@@ -209,7 +209,7 @@ $(BIN)/golangci-lint: tools/golangci/go.mod tools/golangci/go.sum
 	npm --prefix $* ci --no-audit --no-fund
 	@touch $@
 
-# The next three targets only warn if they cannot install something. The tests that need it then fail
+# The next four targets only warn if they cannot install something. The tests that need it then fail
 # in CI and are skipped elsewhere (see internal/testenv).
 
 # Each entry is a package name, or program:package if the two differ.
@@ -236,6 +236,17 @@ conda-packages:
 	rm -rf $(CONDA); \
 	micromamba create -y -q -p $(CONDA) -c conda-forge $(CONDA_PACKAGES) && echo '$(CONDA_PACKAGES)' >$(CONDA)/installed || \
 		echo 'warning: could not install with micromamba: $(CONDA_PACKAGES)'
+
+# The ClickHouse engine as a library, behind an HTTP server. The library is built for linux/amd64.
+.PHONY: chserver
+chserver:
+	@$(MAKE) --no-print-directory $(BIN)/chserver || \
+		echo 'warning: could not build chserver; set TRIFLOW_TEST_CLICKHOUSE to the URL of a ClickHouse server'
+
+$(BIN)/chserver: test/chserver/node_modules/.package-lock.json $(wildcard test/chserver/*.go)
+	CGO_ENABLED=1 go -C test build -o $@ ./chserver
+	ln -f test/chserver/node_modules/@chdb/lib-linux-x64-gnu/libchdb.so $(BIN)/libchdb.so
+	@touch $@
 
 .PHONY: consul-source
 consul-source: ## Build a newer Consul from source, for use through TRIFLOW_CONSUL (optional)

@@ -24,6 +24,7 @@ import (
 	"github.com/triflow/triflow/pkg/rpc/pubsub"
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/security/certificate"
+	"github.com/triflow/triflow/pkg/storage/clickhouse"
 	"github.com/triflow/triflow/pkg/storage/diskspace"
 )
 
@@ -41,6 +42,8 @@ type commonFlags struct {
 	InternalCert string `name:"internal-tls-cert-file" type:"path" help:"PEM certificate chain for mTLS between services." placeholder:"FILE"`
 	InternalKey  string `name:"internal-tls-key-file" type:"path" help:"PEM private key for mTLS between services." placeholder:"FILE"`
 	Profiles     bool   `name:"profiles" help:"Serve pprof profiles at /debug/pprof/ on the admin address."`
+
+	ClickHouse clickhouse.Config `embed:""`
 }
 
 // bus delivers change notifications, in-process or through Redis.
@@ -56,7 +59,8 @@ type process struct {
 	metrics      *telemetry.Metrics
 	interceptors *rpc.Interceptors
 	bus          bus
-	redis        *redis.Client // nil if not configured
+	redis        *redis.Client  // nil if not configured
+	clickhouse   *clickhouse.DB // nil if not configured
 	conn         func(service string) grpc.ClientConnInterface
 	members      func(service string) (*discovery.Members, error) // caller closes the result; nil in "triflow all"
 	listen       func(address string) (net.Listener, error)       // nil uses TCP
@@ -103,6 +107,12 @@ func newProcess(service string, s commonFlags, stderr io.Writer) (_ *process, er
 			return nil, fmt.Errorf("create temporary data directory: %w", err)
 		}
 		p.closers = append(p.closers, func() error { return os.RemoveAll(p.flags.Data) })
+	}
+	if p.clickhouse, err = clickhouse.Open(s.ClickHouse); err != nil {
+		return nil, err
+	}
+	if p.clickhouse != nil {
+		p.closers = append(p.closers, p.clickhouse.Close)
 	}
 	if s.Redis != "" {
 		options, err := redis.ParseURL(s.Redis)

@@ -141,7 +141,7 @@ func (c *Cluster) writeCredentials(server string) error {
 func (c *Cluster) run(ctx context.Context, name string, args ...string) {
 	c.running.Go(func() {
 		cmd := exec.CommandContext(ctx, name, args...)
-		cmd.Dir, cmd.SysProcAttr = c.dir, exitWithParent()
+		cmd.Dir, cmd.SysProcAttr = c.dir, testenv.ExitWithParent()
 		_, err := cmd.Output() // retains only the start and end of stderr
 		if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 			err = fmt.Errorf("%w\n%s", err, exit.Stderr)

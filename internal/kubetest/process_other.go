@@ -1,9 +1,0 @@
-//go:build !linux
-
-package kubetest
-
-import (
-	"syscall"
-)
-
-func exitWithParent() *syscall.SysProcAttr { return nil }

@@ -1,0 +1,75 @@
+// Package clickhouse connects to ClickHouse and creates tables, on a single server or as replicated
+// and distributed tables on a cluster. The stores of the services define their own schemas.
+package clickhouse
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
+
+	"github.com/ClickHouse/clickhouse-go/v2"
+	"github.com/ClickHouse/clickhouse-go/v2/lib/driver"
+
+	"github.com/triflow/triflow/pkg/config/settings"
+)
+
+// Config selects a ClickHouse database.
+type Config struct {
+	URL     settings.Secret `name:"clickhouse" placeholder:"URL" help:"Store data in ClickHouse instead of the data directory, which allows replicas: http[s]://USER:PASSWORD@HOST:8123/DATABASE or clickhouse://HOST:9000/DATABASE. The database must exist."`
+	Cluster string          `name:"clickhouse-cluster" placeholder:"NAME" help:"Create replicated and distributed tables on this ClickHouse cluster."`
+}
+
+var identifier = regexp.MustCompile(`^[\w-]+$`)
+
+// DB is a connection pool. It is safe for concurrent use.
+type DB struct {
+	driver.Conn
+	database, cluster string
+}
+
+// Open returns a pool that connects on first use, or nil if cfg.URL is empty. Errors do not contain
+// the URL, which may hold a password.
+func Open(cfg Config) (*DB, error) {
+	if cfg.Cluster != "" && (cfg.URL == "" || !identifier.MatchString(cfg.Cluster)) {
+		return nil, fmt.Errorf("clickhouse-cluster requires clickhouse and may contain only letters, digits, _ and -, got %q", cfg.Cluster)
+	}
+	if cfg.URL == "" {
+		return nil, nil
+	}
+	options, err := parseURL(string(cfg.URL))
+	if err != nil {
+		return nil, err
+	}
+	// Writers batch rows themselves, and must know that an insert is stored when it returns.
+	options.Settings["async_insert"] = 0
+	if cfg.Cluster != "" {
+		options.Settings["distributed_foreground_insert"] = 1
+	}
+	conn, err := clickhouse.Open(options)
+	if err != nil {
+		return nil, fmt.Errorf("clickhouse: %w", err)
+	}
+	return &DB{Conn: conn, database: cmp.Or(options.Auth.Database, "default"), cluster: cfg.Cluster}, nil
+}
+
+func parseURL(text string) (*clickhouse.Options, error) {
+	u, err := url.Parse(text)
+	if err != nil || u.Host == "" || !slices.Contains([]string{"http", "https", "clickhouse", "tcp"}, u.Scheme) {
+		return nil, errors.New("clickhouse must be a URL with a host and the scheme http, https, clickhouse or tcp")
+	}
+	if query := u.Query(); u.Scheme == "https" && !query.Has("secure") { // the driver requires both
+		query.Set("secure", "true")
+		u.RawQuery = query.Encode()
+	}
+	options, err := clickhouse.ParseDSN(u.String())
+	if err != nil {
+		return nil, fmt.Errorf("clickhouse: %w", err)
+	}
+	if name := options.Auth.Database; name != "" && !identifier.MatchString(name) {
+		return nil, fmt.Errorf("clickhouse: the database name may contain only letters, digits, _ and -, got %q", name)
+	}
+	return options, nil
+}
