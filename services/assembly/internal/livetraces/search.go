@@ -92,7 +92,7 @@ type liveTraceScanner struct {
 }
 
 func (sc *liveTraceScanner) reset() {
-	sc.matcher, sc.start, sc.end, sc.next = sc.query.Matcher(), math.MaxInt64, 0, 0
+	sc.matcher, sc.start, sc.end, sc.next = sc.query.Matcher(nil), math.MaxInt64, 0, 0
 }
 
 // scan examines up to limit more spans and reports whether any remain.
@@ -172,7 +172,8 @@ func (buf *Buffer) scanWaiting(g *liveTraceScanner) (more bool) {
 }
 
 // Search returns the positions of the live traces that match q, unordered and possibly repeated,
-// and reports whether the scan was truncated. It ignores the limit and cursor of q.
+// and reports whether the scan was truncated. It ignores the limit and cursor of q, and filter
+// conditions on the root and duration of a trace.
 func (buf *Buffer) Search(q *tracestore.Query) (found []model.Match, more bool) {
 	g := liveTraceScanner{query: q}
 	last := buf.newest(q.Tenant)

@@ -106,7 +106,8 @@ func (l *Local) StartTimes(tenant string, traces []id.Trace, visit func(i int, s
 
 // liveSummaries summarizes up to limit live traces in order. It skips those that are partly stored,
 // because the store search finds them.
-func (l *Local) liveSummaries(tenant string, found []model.Match, limit int) (summaries []*model.TraceSummary, err error) {
+func (l *Local) liveSummaries(q *tracestore.Query, found []model.Match, limit int) (summaries []*model.TraceSummary, err error) {
+	tenant := q.Tenant
 	for chunk := range slices.Chunk(found, liveCopyBatch) {
 		if len(summaries) >= limit {
 			break
@@ -127,6 +128,9 @@ func (l *Local) liveSummaries(tenant string, found []model.Match, limit int) (su
 			r, err := newLiveTrace(fresh[i], u.Spans, u.State)
 			if err != nil {
 				return nil, err
+			}
+			if len(q.Filters) > 0 && !r.matches(q) {
+				continue // the live search cannot evaluate conditions on the summary
 			}
 			r.Summary.SetClocks(l.Clocks.Peek(tenant), nil, r.View, l.Now())
 			r.Summary.FoundAt = places[i]

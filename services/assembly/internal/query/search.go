@@ -166,7 +166,7 @@ func (qr *Querier) searchLive(ctx context.Context, q tracestore.Query) (live []*
 	if len(remote) > 0 {
 		live, err = qr.mergedLiveSummaries(ctx, &q, found, q.Limit+1)
 	} else {
-		live, err = qr.local.liveSummaries(q.Tenant, found, q.Limit+1)
+		live, err = qr.local.liveSummaries(&q, found, q.Limit+1)
 	}
 	return live, more, err
 }
@@ -254,7 +254,7 @@ func (qr *Querier) mergedSummary(ctx context.Context, q *tracestore.Query, part 
 
 // matches evaluates q against a merged trace.
 func (t *Trace) matches(q *tracestore.Query) bool {
-	m := q.Matcher()
+	m := q.Matcher(tracestore.FilterTrace(t.Summary.Proto))
 	for i := range int32(len(t.View.Entries)) {
 		m.AddEntry(t.View.Request(i), &t.View.Entries[i], t.View.ServiceID(i))
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/storage/filter"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 )
@@ -17,18 +18,34 @@ type Matcher struct {
 	hasService, hasOperation, hasError bool
 	// missing holds the attributes not seen yet.
 	missing []Attribute
+	// unsatisfied holds the filters that no span has satisfied yet.
+	unsatisfied []filter.Expr
+	trace       *filter.Trace
 }
 
-// Matcher returns a matcher for one trace.
-func (q *Query) Matcher() Matcher {
-	return Matcher{query: q, hasService: q.Service == "", hasOperation: q.Operation == "", missing: slices.Clone(q.Attributes)}
+// Matcher returns a matcher for one trace. If trace is nil, conditions on the root and duration of
+// the trace are assumed to match, and the caller must check a match again once it has a summary.
+func (q *Query) Matcher(trace *filter.Trace) Matcher {
+	return Matcher{
+		query: q, hasService: q.Service == "", hasOperation: q.Operation == "",
+		missing: slices.Clone(q.Attributes), unsatisfied: slices.Clone(q.Filters), trace: trace,
+	}
 }
 
-// Add examines a span, whose Raw, Name, Keys, Resource and Status must be set. service is its
-// service ID and may be empty if the query has no service.
+// FilterTrace returns the values of a summary that filters can refer to.
+func FilterTrace(s *assemblyv1.TraceSummary) *filter.Trace {
+	return &filter.Trace{Duration: s.GetDuration().AsDuration(), RootName: s.GetRootOperation(), RootService: s.GetRootService()}
+}
+
+// Add examines a span, which must have the fields that filter.Span requires. service is its service
+// ID and may be empty if the query has no service and no filters.
 func (m *Matcher) Add(v *otlp.Traces, s *otlp.Span, service string) {
 	if len(m.missing) > 0 {
 		m.missing = slices.DeleteFunc(m.missing, func(a Attribute) bool { return hasAttribute(v, s, a) })
+	}
+	if len(m.unsatisfied) > 0 {
+		span := filter.Span{Traces: v, Span: s, Service: entity.ServiceName(service), Trace: m.trace}
+		m.unsatisfied = slices.DeleteFunc(m.unsatisfied, span.Match)
 	}
 	if !entity.MatchService(m.query.Service, service) {
 		return
@@ -40,12 +57,14 @@ func (m *Matcher) Add(v *otlp.Traces, s *otlp.Span, service string) {
 
 // Matches reports whether the spans added so far satisfy the query, ignoring its time bounds.
 func (m *Matcher) Matches() bool {
-	return m.hasService && m.hasOperation && len(m.missing) == 0 && statusMatches(m.query.Status, m.hasError)
+	return m.hasService && m.hasOperation && len(m.missing) == 0 && len(m.unsatisfied) == 0 && statusMatches(m.query.Status, m.hasError)
 }
 
 // AddEntry is Add for an indexed span.
 func (m *Matcher) AddEntry(v *otlp.Traces, e *model.Entry, service string) {
-	m.Add(v, &otlp.Span{Raw: e.Raw, Name: e.Name, Keys: e.Keys, Resource: e.Resource, Status: e.Status}, service)
+	m.Add(v, &otlp.Span{
+		Raw: e.Raw, Name: e.Name, Keys: e.Keys, Resource: e.Resource, Scope: e.Scope, Kind: e.Kind, Status: e.Status, Start: e.Start, End: e.End,
+	}, service)
 }
 
 // MatchesTimes reports whether a start in Unix nanoseconds and a duration are within the bounds.
@@ -68,14 +87,14 @@ func statusMatches(f assemblyv1.StatusFilter, failed bool) bool {
 
 // hasAttribute reports whether the span, its resource or one of its events has the attribute.
 func hasAttribute(v *otlp.Traces, s *otlp.Span, a Attribute) bool {
-	if value, ok := v.SpanAttr(s, a.Key); ok && string(ValueText(value)) == a.Value {
+	if value, ok := v.SpanAttr(s, a.Key); ok && filter.MatchText(value, a.Value) {
 		return true
 	}
-	if value, ok := v.ResourceAttr(s.Resource, a.Key); ok && string(ValueText(value)) == a.Value {
+	if value, ok := v.ResourceAttr(s.Resource, a.Key); ok && filter.MatchText(value, a.Value) {
 		return true
 	}
 	for e := range v.Events(s) {
-		if value, ok := v.EventOrLinkAttr(e, a.Key); ok && string(ValueText(value)) == a.Value {
+		if value, ok := v.EventOrLinkAttr(e, a.Key); ok && filter.MatchText(value, a.Value) {
 			return true
 		}
 	}

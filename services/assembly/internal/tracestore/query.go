@@ -7,6 +7,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/pkg/storage/filter"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 )
@@ -20,8 +21,10 @@ type Query struct {
 	Status             assemblyv1.StatusFilter
 	// MinDuration and MaxDuration are inclusive.
 	MinDuration, MaxDuration time.Duration
-	// Attributes must each occur on a span, a resource or an event.
+	// Attributes must each occur on a span, a resource or an event; see filter.MatchText.
 	Attributes []Attribute
+	// Filters must each be satisfied by one span of the trace, in any service.
+	Filters []filter.Expr
 	// The trace must start in [From, Until).
 	From, Until time.Time
 	// Limit is the page size.
@@ -29,6 +32,9 @@ type Query struct {
 	// Cursor comes from the previous page.
 	Cursor string
 }
+
+// ReadsSpans reports whether q has conditions that a trace summary cannot decide.
+func (q *Query) ReadsSpans() bool { return len(q.Attributes) > 0 || len(q.Filters) > 0 }
 
 // Attribute is a key with a value in text form.
 type Attribute struct{ Key, Value string }

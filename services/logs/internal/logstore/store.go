@@ -13,6 +13,7 @@ import (
 	"github.com/triflow/triflow/pkg/logmining/drain"
 	"github.com/triflow/triflow/pkg/logmining/novelty"
 	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/storage/filter"
 	"github.com/triflow/triflow/pkg/storage/groupby"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/services/logs/internal/lineage"
@@ -187,10 +188,12 @@ type Query struct {
 	// Resolve, if set, returns the template by which a record is filtered, grouped and scanned. It
 	// must be safe for concurrent use.
 	Resolve func(serviceID string, stored drain.ID, number uint64) drain.ID
-	// Attributes must all be present on the record, its resource or its scope.
+	// Attributes must all be present on the record, its resource or its scope; see filter.MatchText.
 	Attributes []Attribute
 	// Without lists attributes that must be absent from the record, its resource and its scope.
 	Without []Attribute
+	// Filter must be satisfied by the record. Its severity number is SeverityRank.
+	Filter filter.Expr
 	// Contains is a lower-case substring of the body, matched case-insensitively.
 	Contains string
 	// From and Until define the time range [From, Until).

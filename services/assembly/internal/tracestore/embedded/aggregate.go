@@ -46,7 +46,7 @@ func (s *Store) Aggregate(ctx context.Context, q tracestore.Query, by tracestore
 	defer snapshot.Close()
 	var parts int
 	var count func(c *aggregator, part int) error
-	if len(q.Attributes) > 0 || by.HasAttributes() {
+	if q.ReadsSpans() || by.HasAttributes() {
 		at := s.spans.SelectBlocks(bounds)
 		parts = len(at)
 		count = func(c *aggregator, part int) error { return s.spans.ScanBlock(&bounds, at[part], c.countChunk) }

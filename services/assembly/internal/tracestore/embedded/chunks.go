@@ -2,12 +2,14 @@ package embedded
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/pkg/storage/filter"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
@@ -102,7 +104,7 @@ func (b *chunkBuilder) groups(groups []model.Group) {
 	}
 }
 
-// attributes indexes span, resource and event attributes.
+// attributes indexes the attributes in all scopes.
 func (b *chunkBuilder) attributes(spans *model.Spans) error {
 	b.view.Spans = slices.Grow(b.view.Spans[:0], spans.Count())
 	if err := b.view.Scan(spans.Request, otlp.LevelFraming); err != nil {
@@ -111,21 +113,32 @@ func (b *chunkBuilder) attributes(spans *model.Spans) error {
 	for i := range b.view.Resources {
 		b.resource(int32(i))
 	}
+	for i := range b.view.Scopes {
+		for key, value := range b.view.ScopeAttrs(int32(i)) {
+			b.attribute(key, value)
+		}
+	}
 	for i := range b.view.Spans {
 		s := &b.view.Spans[i]
 		for key, value := range b.view.SpanAttrs(s) {
 			b.attribute(key, value)
 		}
-		if s.Events == 0 {
-			continue
+		if s.Events > 0 {
+			b.eventsOrLinks(b.view.Events(s))
 		}
-		for e := range b.view.Events(s) {
-			for key, value := range b.view.EventOrLinkAttrs(e) {
-				b.attribute(key, value)
-			}
+		if s.Links > 0 {
+			b.eventsOrLinks(b.view.Links(s))
 		}
 	}
 	return nil
+}
+
+func (b *chunkBuilder) eventsOrLinks(all iter.Seq[otlp.EventOrLink]) {
+	for e := range all {
+		for key, value := range b.view.EventOrLinkAttrs(e) {
+			b.attribute(key, value)
+		}
+	}
 }
 
 // resource indexes the attributes of resource i.
@@ -149,12 +162,16 @@ func (b *chunkBuilder) resource(i int32) {
 }
 
 func (b *chunkBuilder) attribute(key []byte, v otlp.Value) {
-	text, ok := v.StringBytes()
-	if !ok {
-		b.text = v.AppendText(b.text[:0])
-		text = b.text
+	filter.IndexTexts(v, &b.text, func(text []byte) { b.terms = append(b.terms, blockstore.Term(termAttribute, key, text)) })
+}
+
+// requiredTerms returns the equalities that the attributes and filters of q imply.
+func requiredTerms(q *tracestore.Query) []filter.Term {
+	all := filter.Terms(filter.AllOf(q.Filters...))
+	for _, a := range q.Attributes {
+		all = append(all, filter.Term{Key: a.Key, Text: a.Value})
 	}
-	b.terms = append(b.terms, blockstore.Term(termAttribute, key, text))
+	return all
 }
 
 // queryTerms returns the index terms that a matching trace must have.
@@ -172,8 +189,17 @@ func queryTerms(q *tracestore.Query) []uint64 {
 	if q.Status == assemblyv1.StatusFilter_STATUS_FILTER_ERROR {
 		all = append(all, blockstore.Term(termFailed, service, nil))
 	}
-	for _, a := range q.Attributes {
-		all = append(all, blockstore.Term(termAttribute, []byte(a.Key), []byte(a.Value)))
+	for _, t := range requiredTerms(q) {
+		switch {
+		case t.Intrinsic == "":
+			all = append(all, blockstore.Term(termAttribute, []byte(t.Key), []byte(t.Text)))
+		case t.Intrinsic == filter.Name, t.Intrinsic == filter.RootName:
+			all = append(all, blockstore.Term(termOperation, nil, []byte(t.Text)))
+		case t.Intrinsic == filter.Service, t.Intrinsic == filter.RootService:
+			all = append(all, blockstore.Term(termService, serviceTerm(t.Text), nil))
+		case t.Intrinsic == filter.Status && t.Text == "error":
+			all = append(all, blockstore.Term(termFailed, nil, nil))
+		}
 	}
 	return all
 }

@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/pkg/storage/filter"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
@@ -66,6 +68,9 @@ func blockQuery(q *tracestore.Query) (blockstore.Query, error) {
 	if q.MaxDuration > 0 {
 		in.MaxDuration = int64(q.MaxDuration)
 	}
+	for _, e := range q.Filters {
+		narrowDuration(&in, e)
+	}
 	if !q.From.IsZero() {
 		in.MinStart = blockstore.UnixNano(q.From)
 	}
@@ -75,6 +80,23 @@ func blockQuery(q *tracestore.Query) (blockstore.Query, error) {
 	after, err := tracestore.ParseCursor(q.Cursor)
 	in.After = after
 	return in, err
+}
+
+// narrowDuration applies the bounds on the duration of a trace that e implies.
+func narrowDuration(q *blockstore.Query, e filter.Expr) {
+	for _, conjunct := range filter.Conjuncts(e) {
+		c, ok := conjunct.(filter.Comparison)
+		if !ok || c.Value.Type == filter.TypeDouble {
+			continue
+		}
+		ofTrace := c.Field.Intrinsic == filter.TraceDuration
+		if (ofTrace || c.Field.Intrinsic == filter.SpanDuration) && (c.Op == filter.Greater || c.Op == filter.GreaterOrEqual) {
+			q.MinDuration = max(q.MinDuration, c.Value.Int)
+		}
+		if ofTrace && (c.Op == filter.Less || c.Op == filter.LessOrEqual) {
+			q.MaxDuration = min(q.MaxDuration, c.Value.Int)
+		}
+	}
 }
 
 // searcher is the state of one search.
@@ -92,8 +114,8 @@ type searcher struct {
 
 func newSearcher(s *Store, snapshot pebble.Reader, q *tracestore.Query) searcher {
 	l := searcher{store: s, snapshot: snapshot, query: q, entities: new(entity.Cache)}
-	for _, a := range q.Attributes {
-		if encodings := otlp.Literals(a.Value); encodings != nil {
+	for _, t := range requiredTerms(q) {
+		if encodings := otlp.Literals(t.Text); t.Intrinsic == "" && encodings != nil {
 			l.literals = append(l.literals, encodings)
 		}
 	}
@@ -169,14 +191,16 @@ func (sr *searcher) spans(h *blockstore.Hit) ([]model.Spans, error) {
 
 // spansMatch evaluates the conditions that the summary cannot decide.
 func (sr *searcher) spansMatch(all []model.Spans) (bool, error) {
-	v, seen := &sr.view, sr.query.Matcher()
+	v, seen := &sr.view, sr.query.Matcher(&filter.Trace{
+		Duration: time.Duration(sr.summary.duration), RootName: string(sr.summary.operation), RootService: string(serviceName(sr.summary.root)),
+	})
 	for _, spans := range all {
 		if err := v.Scan(spans.Request, otlp.LevelFraming); err != nil {
 			return false, err
 		}
 		for i := range v.Spans {
 			service := ""
-			if sr.query.Service != "" {
+			if sr.query.Service != "" || len(sr.query.Filters) > 0 {
 				service = sr.serviceID(v, &v.Spans[i])
 			}
 			seen.Add(v, &v.Spans[i], service)

@@ -129,7 +129,7 @@ func (v *summaryView) matches(q *tracestore.Query) (match, checkSpans bool) {
 	case q.Status == assemblyv1.StatusFilter_STATUS_FILTER_OK && failed:
 		return false, false
 	}
-	return true, inconclusive || len(q.Attributes) > 0
+	return true, inconclusive || q.ReadsSpans()
 }
 
 func matchesService(q *tracestore.Query, serviceID []byte) bool {

@@ -12,6 +12,7 @@ import (
 	"github.com/triflow/triflow/pkg/logmining/drain"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/pkg/storage/filter"
 	"github.com/triflow/triflow/services/logs/internal/body"
 	"github.com/triflow/triflow/services/logs/internal/fold"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
@@ -38,7 +39,7 @@ func (s *Store) newSearcher(q *logstore.Query) (*searcher, error) {
 		return nil, err
 	}
 	l := &searcher{query: q, blockQuery: bq, chunk: chunkView{store: s}, contains: []byte(q.Contains), ascii: fold.IsASCII(q.Contains)}
-	for _, a := range q.Attributes {
+	for _, a := range requiredAttributes(q) {
 		if forms := otlp.Literals(a.Value); forms != nil {
 			l.literals = append(l.literals, forms)
 		}
@@ -99,6 +100,9 @@ func (s *searcher) matches(i int) bool {
 			return false
 		}
 	}
+	if q.Filter != nil && !(&filter.Record{Logs: v, Record: r, Severity: logstore.SeverityRank(v, r)}).Match(q.Filter) {
+		return false
+	}
 	return len(s.contains) == 0 || s.bodyContains(v.BytesOf(r.Body))
 }
 
@@ -126,7 +130,7 @@ func (s *searcher) bodyContains(value []byte) bool {
 
 // hasAttribute reports whether the record, its resource or its scope has attribute a.
 func hasAttribute(v *otlp.Logs, r *otlp.LogRecord, a logstore.Attribute) bool {
-	equal := func(value otlp.Value, ok bool) bool { return ok && string(textOf(value)) == a.Value }
+	equal := func(value otlp.Value, ok bool) bool { return ok && filter.MatchText(value, a.Value) }
 	return equal(v.RecordAttr(r, a.Key)) || equal(v.ResourceAttr(r.Resource, a.Key)) || equal(v.ScopeAttr(r.Scope, a.Key))
 }
 

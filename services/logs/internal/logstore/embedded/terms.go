@@ -8,6 +8,7 @@ import (
 	"github.com/triflow/triflow/pkg/logmining/drain"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/pkg/storage/filter"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
 
@@ -92,12 +93,18 @@ func (t *termBuilder) record(v *otlp.Logs, r *otlp.LogRecord, template drain.ID)
 }
 
 func (t *termBuilder) attribute(key []byte, v otlp.Value) {
-	text, ok := v.StringBytes()
-	if !ok {
-		t.text = v.AppendText(t.text[:0])
-		text = t.text
+	filter.IndexTexts(v, &t.text, func(text []byte) { t.add(blockstore.Term(termAttribute, key, text)) })
+}
+
+// requiredAttributes returns the indexed attribute values that every match of q has.
+func requiredAttributes(q *logstore.Query) []logstore.Attribute {
+	all := slices.Clone(q.Attributes)
+	for _, t := range filter.Terms(q.Filter) {
+		if t.Intrinsic == "" {
+			all = append(all, logstore.Attribute{Key: t.Key, Value: t.Text})
+		}
 	}
-	t.add(blockstore.Term(termAttribute, key, text))
+	return all
 }
 
 // serviceTerm returns the same term for the name and the ID of a service.
@@ -126,7 +133,7 @@ func queryTerms(q *logstore.Query) (all []uint64) {
 			break
 		}
 	}
-	for _, a := range q.Attributes {
+	for _, a := range requiredAttributes(q) {
 		all = append(all, blockstore.Term(termAttribute, []byte(a.Key), []byte(a.Value)))
 	}
 	return all
