@@ -28,7 +28,7 @@ func (srv *server) SearchLogs(ctx context.Context, in *logsv1.SearchLogsRequest)
 	if !ok {
 		return &logsv1.SearchLogsResponse{}, nil
 	}
-	found, err := t.Records().Search(q)
+	found, err := t.Records().Search(ctx, q)
 	if err != nil {
 		return nil, toStatus(err)
 	}
@@ -112,7 +112,7 @@ func (srv *server) GetLog(ctx context.Context, in *logsv1.GetLogRequest) (*logsv
 	if !ok {
 		return nil, toStatus(logstore.ErrNotFound)
 	}
-	log, err := t.Records().Record(r)
+	log, err := t.Records().Record(ctx, r)
 	if err != nil {
 		return nil, toStatus(err)
 	}
@@ -156,7 +156,7 @@ func (srv *server) DeleteLogs(ctx context.Context, in *logsv1.DeleteLogsRequest)
 	if !ok {
 		return &logsv1.DeleteLogsResponse{}, nil
 	}
-	n, err := t.Delete()
+	n, err := t.Delete(ctx)
 	if err != nil {
 		return nil, toStatus(err)
 	}

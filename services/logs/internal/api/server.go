@@ -36,7 +36,7 @@ type Tenant interface {
 	ListTemplates(keep func(*logsv1.LogTemplate) bool) []*logsv1.LogTemplate
 	LookupTemplates(ids []drain.ID, keep func(*logsv1.LogTemplate) bool) []*logsv1.LogTemplate
 	Ledger() logstore.Ledger
-	Delete() (records int, err error)
+	Delete(ctx context.Context) (records int, err error)
 	DeleteAnomalies(ctx context.Context) error
 }
 

@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
@@ -71,7 +72,7 @@ func BenchmarkMillion(b *testing.B) {
 			reportCPUQuantiles(b, func(n int) {
 				q := all
 				draw(&q, n)
-				page, err := st.Search(q)
+				page, err := st.Search(context.Background(), q)
 				require.NoError(b, err)
 				require.NotEmpty(b, page.Logs)
 			})

@@ -32,7 +32,7 @@ func (t *Tenant) commit(ctx context.Context, jobs []job) error {
 	c, err := t.prepare(jobs)
 	if err == nil && len(c.Positions) > 0 {
 		start := t.now()
-		err = t.store.Commit(c)
+		err = t.store.Commit(ctx, c)
 		t.metrics.commit.Record(ctx, t.now().Sub(start).Seconds())
 		t.metrics.group.Record(ctx, int64(len(jobs)))
 	}

@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -46,7 +47,7 @@ func TestRecordsAreDeduplicatedAcrossRestarts(t *testing.T) {
 				in = newIngester(t, testConfig(), fs, "logs", smallOptions, newSink())
 			}
 			defer func() { require.NoError(t, in.Close()) }()
-			page, err := defaultTenant(t, in).Records().Search(logstore.Query{Limit: 100, ScanLimit: 1000})
+			page, err := defaultTenant(t, in).Records().Search(context.Background(), logstore.Query{Limit: 100, ScanLimit: 1000})
 			require.NoError(t, err)
 			require.Len(t, page.Logs, c.want)
 			require.EqualValues(t, sent-c.want, defaultTenant(t, in).Ledger().Discarded[reasonDuplicate])

@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
 	"io/fs"
@@ -155,7 +156,7 @@ func BenchmarkStored(b *testing.B) {
 		return func() int {
 			q := q()
 			q.Limit, q.ScanLimit = 100, scan
-			page, err := s.Search(q)
+			page, err := s.Search(context.Background(), q)
 			require.NoError(b, err)
 			return len(page.Logs)
 		}

@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -53,7 +54,7 @@ func TestCountsAgreeAfterMergesEvictionsAndRestarts(t *testing.T) {
 		q := logstore.Query{Limit: 1000, ScanLimit: 10_000}
 		require.NoError(t, q.Template.UnmarshalText([]byte(row.GetId())))
 		logs.ResolveTemplates(&q)
-		page, err := logs.Records().Search(q)
+		page, err := logs.Records().Search(context.Background(), q)
 		require.NoError(t, err)
 		require.Len(t, page.Logs, int(row.GetCount()))
 		logs.SetTemplates(page.Logs...)

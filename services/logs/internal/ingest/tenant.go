@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"sync"
@@ -72,11 +73,11 @@ func (t *Tenant) restore() error {
 func (t *Tenant) Records() logstore.Reader { return t.store }
 
 // Delete removes all records and templates from memory and disk, and returns the number of records.
-func (t *Tenant) Delete() (int, error) {
+func (t *Tenant) Delete(ctx context.Context) (int, error) {
 	t.writeMu.Lock()
 	defer t.writeMu.Unlock()
 	t.sequences.Reset()
-	n, err := t.store.Clear()
+	n, err := t.store.Clear(ctx)
 	return n, errors.Join(err, t.restore())
 }
 

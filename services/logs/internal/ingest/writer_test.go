@@ -55,7 +55,7 @@ func TestCountsDoNotDependOnDelivery(t *testing.T) {
 		require.NoError(t, in.report(context.Background()))
 		require.Equal(t, want, out.counts)
 
-		page, err := defaultTenant(t, in).Records().Search(logstore.Query{Limit: 100, ScanLimit: 10_000})
+		page, err := defaultTenant(t, in).Records().Search(context.Background(), logstore.Query{Limit: 100, ScanLimit: 10_000})
 		require.NoError(t, err)
 		require.Len(t, page.Logs, len(records))
 		ledger, mined := defaultTenant(t, in).Ledger(), uint64(0)
@@ -144,11 +144,11 @@ type failingStore struct {
 	err error
 }
 
-func (s *failingStore) Commit(c *logstore.Commit) (err error) {
+func (s *failingStore) Commit(ctx context.Context, c *logstore.Commit) (err error) {
 	if err, s.err = s.err, nil; err != nil {
 		return err
 	}
-	return s.Store.Commit(c)
+	return s.Store.Commit(ctx, c)
 }
 
 func TestFailedCommitStopsWithoutAcknowledging(t *testing.T) {

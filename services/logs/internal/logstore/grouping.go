@@ -8,6 +8,9 @@ import (
 	"time"
 )
 
+// MaxGroupValue is the length in bytes at which event names and attribute values are truncated.
+const MaxGroupValue = 1000
+
 // Grouping defines the groups of an aggregation.
 type Grouping struct {
 	Keys []GroupKey

@@ -48,40 +48,50 @@ type Provider interface {
 type Reader interface {
 	// Record returns a record with its resource and scope. It returns ErrNotFound if there is none,
 	// or a blockstore corruption error if it is unreadable.
-	Record(r RecordID) (*logsv1.LogRecord, error)
+	Record(ctx context.Context, r RecordID) (*logsv1.LogRecord, error)
 	// Search returns one page of records, newest first.
-	Search(q Query) (Page, error)
+	Search(ctx context.Context, q Query) (Page, error)
 	// Scan visits matching records, roughly newest first. It returns false if it stopped at ScanLimit.
 	Scan(ctx context.Context, q Query, visit func(ScannedRecord)) (complete bool, err error)
-	// Aggregate counts matching records by group, ignoring Limit, ScanLimit and Cursor. Each call
-	// uses all CPUs, so concurrent calls are serialized.
+	// Aggregate counts matching records by group, ignoring Limit, ScanLimit and Cursor.
 	Aggregate(ctx context.Context, q Query, by Grouping) (*groupby.Table, error)
+}
+
+// Records is the record storage of one tenant.
+type Records interface {
+	Reader
+	// Retain deletes records received before the given time, then deletes in insertion order until
+	// at most maxBytes remain on the local disk. It returns the number of records whose space was
+	// reclaimed. The others can reappear after a restart, until the next call.
+	Retain(before time.Time, maxBytes int64) (records int, err error)
+	// NextNumber returns a lower bound of the record numbers of the next commit. It does not block.
+	NextNumber() uint64
+	// Size returns the number and size of the records on the local disk.
+	Size() (records, bytes int64)
+}
+
+// LocalState is the state of one tenant that a replica keeps on its own disk.
+type LocalState interface {
+	increments.Outbox
+	// Recover returns the committed state.
+	Recover() (Recovered, error)
+	// SaveSequenceState durably replaces the state of missing-successor detection.
+	SaveSequenceState(state []byte) error
+	// LoadSequenceState returns the state saved since the last Clear, or nil.
+	LoadSequenceState() ([]byte, error)
 }
 
 // Store persists the records, templates, outbox and checkpoint of one tenant. Implementations are
 // safe for concurrent use.
 type Store interface {
-	Reader
-	increments.Outbox
-	// Recover returns the committed state.
-	Recover() (Recovered, error)
-	// Commit writes c atomically and durably. A failed commit may be retried.
-	Commit(c *Commit) error
-	// Retain deletes records received before the given time, then deletes in insertion order until
-	// at most maxBytes remain. It returns the number of records whose space was reclaimed. The
-	// others can reappear after a restart, until the next call.
-	Retain(before time.Time, maxBytes int64) (records int, err error)
+	Records
+	LocalState
+	// Commit writes c durably. After a failure, the caller recovers and commits the batches that are
+	// not covered by the stored positions. No record is then returned or counted twice.
+	Commit(ctx context.Context, c *Commit) error
 	// Clear removes all records, templates and hashes from disk and returns the number of records.
 	// It keeps the checkpoint, positions and outbox, which contain no log text.
-	Clear() (records int, err error)
-	// SaveSequenceState durably replaces the state of missing-successor detection.
-	SaveSequenceState(state []byte) error
-	// LoadSequenceState returns the state saved since the last Clear, or nil.
-	LoadSequenceState() ([]byte, error)
-	// NextNumber returns the lowest record number of the next commit. It does not block.
-	NextNumber() uint64
-	// Size returns the number and size of the records on disk.
-	Size() (records, bytes int64)
+	Clear(ctx context.Context) (records int, err error)
 	// Close closes the store. Later operations return ErrClosed.
 	Close() error
 }

@@ -69,7 +69,7 @@ func (f Finder) candidates(ctx context.Context, store logstore.Reader, all []log
 			return records, false, ctx.Err()
 		}
 		q.Limit, q.ScanLimit = maxPerQuery, f.ScanLimit
-		page, err := store.Search(q)
+		page, err := store.Search(ctx, q)
 		if err != nil {
 			return nil, false, err
 		}

@@ -65,7 +65,7 @@ func (b *backend) addRecord(service string, millis int, body string) *logsv1.Log
 	return r
 }
 
-func (b *backend) Search(q logstore.Query) (page logstore.Page, err error) {
+func (b *backend) Search(_ context.Context, q logstore.Query) (page logstore.Page, err error) {
 	for _, r := range b.records {
 		switch t := r.GetTime().AsTime(); {
 		case len(q.Attributes) > 0, !strings.Contains(r.GetBody(), q.Contains),

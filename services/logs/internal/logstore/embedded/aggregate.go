@@ -12,7 +12,7 @@ import (
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
 
-// Aggregate implements logstore.Store.
+// Aggregate implements logstore.Store. Each call uses all CPUs, so concurrent calls are serialized.
 func (s *Store) Aggregate(ctx context.Context, q logstore.Query, by logstore.Grouping) (*groupby.Table, error) {
 	q.Cursor = ""
 	_, done, err := s.acquire()
@@ -112,7 +112,4 @@ func (c *aggregator) appendGroupKey(dst []byte, i int, at int64) []byte {
 	return dst
 }
 
-// maxValue is the length in bytes at which group values are truncated.
-const maxValue = 1000
-
-func truncateValue(text []byte) []byte { return text[:min(len(text), maxValue)] }
+func truncateValue(text []byte) []byte { return text[:min(len(text), logstore.MaxGroupValue)] }

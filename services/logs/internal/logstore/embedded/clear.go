@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -16,7 +17,7 @@ const currentDir, nextDir, deletedDir = "current", "next", "deleted"
 
 // Clear implements logstore.Store. It replaces the directory, because deleted Pebble keys can stay
 // in tables and recycled WAL files indefinitely. It waits for running queries.
-func (s *Store) Clear() (int, error) {
+func (s *Store) Clear(context.Context) (int, error) {
 	s.openMu.Lock()
 	defer s.openMu.Unlock()
 	records := s.stored.Load() - s.first.Load()

@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -23,7 +24,7 @@ func TestCorruptBlockIsIsolatedAndLogged(t *testing.T) {
 	for i := range 20 {
 		commit(t, s, entry{service: "cart", body: fmt.Sprint(i, " ", strings.Repeat("x", 200))})
 	}
-	full, err := s.Search(logstore.Query{Limit: 100, ScanLimit: 1000})
+	full, err := s.Search(context.Background(), logstore.Query{Limit: 100, ScanLimit: 1000})
 	require.NoError(t, err)
 	require.Len(t, full.Logs, 20)
 	require.NoError(t, s.Close())
@@ -41,7 +42,7 @@ func TestCorruptBlockIsIsolatedAndLogged(t *testing.T) {
 
 	s = openStore(t, fs, "logs", o)
 	defer s.Close()
-	remaining, err := s.Search(logstore.Query{Limit: 100, ScanLimit: 1000})
+	remaining, err := s.Search(context.Background(), logstore.Query{Limit: 100, ScanLimit: 1000})
 	require.NoError(t, err)
 	require.Len(t, remaining.Logs, 19)
 	require.Contains(t, logged.String(), "stored log records cannot be read")
@@ -49,14 +50,14 @@ func TestCorruptBlockIsIsolatedAndLogged(t *testing.T) {
 	for _, l := range full.Logs {
 		r, err := id.ParseTrace(l.GetId())
 		require.NoError(t, err)
-		if _, err = s.Record(r); err != nil {
+		if _, err = s.Record(context.Background(), r); err != nil {
 			require.True(t, blockstore.IsLost(err) || errors.Is(err, logstore.ErrNotFound), err)
 			lost++
 		}
 	}
 	require.Equal(t, 1, lost)
 	commit(t, s, entry{body: "next"})
-	remaining, err = s.Search(logstore.Query{Limit: 100, ScanLimit: 1000})
+	remaining, err = s.Search(context.Background(), logstore.Query{Limit: 100, ScanLimit: 1000})
 	require.NoError(t, err)
 	require.Len(t, remaining.Logs, 20)
 }

@@ -109,7 +109,7 @@ func (m *storeModel) remove(matches func(entry) bool) int {
 }
 
 func (m *storeModel) delete() {
-	n, err := m.store.Clear()
+	n, err := m.store.Clear(context.Background())
 	require.NoError(m.t, err)
 	require.GreaterOrEqual(m.t, n, len(m.kept))
 	m.kept = nil
@@ -119,7 +119,7 @@ func (m *storeModel) delete() {
 func (m *storeModel) all(q logstore.Query) (logs []*logsv1.LogRecord) {
 	q.Limit, q.ScanLimit = rapid.IntRange(1, 7).Draw(m.t, "limit"), rapid.IntRange(1, 50).Draw(m.t, "scan")
 	for {
-		page, err := m.store.Search(q)
+		page, err := m.store.Search(context.Background(), q)
 		require.NoError(m.t, err)
 		require.LessOrEqual(m.t, len(page.Logs), q.Limit)
 		logs = append(logs, page.Logs...)
@@ -196,7 +196,7 @@ func (m *storeModel) search() {
 		got[l.GetService()]++
 		r, err := id.ParseTrace(l.GetId())
 		require.NoError(m.t, err)
-		full, err := m.store.Record(r)
+		full, err := m.store.Record(context.Background(), r)
 		require.NoError(m.t, err)
 		require.Equal(m.t, l.GetBody(), full.GetBody())
 	}

@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
@@ -10,7 +11,7 @@ import (
 )
 
 // Record implements logstore.Store.
-func (s *Store) Record(r logstore.RecordID) (*logsv1.LogRecord, error) {
+func (s *Store) Record(_ context.Context, r logstore.RecordID) (*logsv1.LogRecord, error) {
 	_, done, err := s.acquire()
 	if err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -11,7 +12,7 @@ import (
 )
 
 // Search implements logstore.Store.
-func (s *Store) Search(q logstore.Query) (page logstore.Page, err error) {
+func (s *Store) Search(_ context.Context, q logstore.Query) (page logstore.Page, err error) {
 	_, done, err := s.acquire()
 	if err != nil {
 		return logstore.Page{}, err

@@ -6,6 +6,7 @@
 package embedded
 
 import (
+	"context"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -166,8 +167,8 @@ func (s *Store) Recover() (logstore.Recovered, error) {
 	return rec, nil
 }
 
-// Commit implements logstore.Store.
-func (s *Store) Commit(c *logstore.Commit) error {
+// Commit implements logstore.Store. It is atomic.
+func (s *Store) Commit(_ context.Context, c *logstore.Commit) error {
 	db, done, err := s.acquire()
 	if err != nil {
 		return err

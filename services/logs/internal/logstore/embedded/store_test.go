@@ -105,7 +105,7 @@ func commit(t require.TestingT, s logstore.Store, entries ...entry) {
 			c.Time = b.Received
 		}
 	}
-	require.NoError(t, s.Commit(&c))
+	require.NoError(t, s.Commit(context.Background(), &c))
 }
 
 // tenEntries returns records one second apart whose bodies start with their index.
@@ -189,7 +189,7 @@ func testFilters(t *testing.T, s logstore.Store, reopen func() logstore.Store) {
 			{logstore.Query{Until: time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC), From: received.Add(9 * time.Second)}, "9"},
 		} {
 			c.q.Limit, c.q.ScanLimit = 100, 1000
-			page, err := s.Search(c.q)
+			page, err := s.Search(context.Background(), c.q)
 			require.NoError(t, err)
 			require.Equal(t, c.want, numbers(page.Logs), "%+v", c.q)
 			require.Empty(t, page.Cursor)
@@ -203,14 +203,14 @@ func testPagination(t *testing.T, s logstore.Store, _ func() logstore.Store) {
 		e.at = e.at / 4 * time.Duration(e.at.Seconds()) // uneven spacing
 		commit(t, s, e)
 	}
-	full, err := s.Search(logstore.Query{Service: "cart", Limit: 100, ScanLimit: 1000})
+	full, err := s.Search(context.Background(), logstore.Query{Service: "cart", Limit: 100, ScanLimit: 1000})
 	require.NoError(t, err)
 	require.Len(t, full.Logs, 6)
 	for limit := 1; limit < 5; limit++ {
 		for scan := 1; scan < 6; scan++ {
 			q, got := logstore.Query{Service: "cart", Limit: limit, ScanLimit: scan}, ""
 			for {
-				page, err := s.Search(q)
+				page, err := s.Search(context.Background(), q)
 				require.NoError(t, err)
 				require.LessOrEqual(t, len(page.Logs), limit)
 				got += numbers(page.Logs)
@@ -230,8 +230,8 @@ func testRecovery(t *testing.T, s logstore.Store, reopen func() logstore.Store) 
 	}
 	templates, _ := m.Changed()
 	all, deleted := map[string][]drain.Template{"cart": templates}, templates[0].ID
-	require.NoError(t, s.Commit(&logstore.Commit{Templates: all, Positions: map[string]uint64{"a": 7}}))
-	require.NoError(t, s.Commit(&logstore.Commit{Removed: map[string][]drain.ID{"cart": {deleted}}, Positions: map[string]uint64{"a": 8, "b": 1}}))
+	require.NoError(t, s.Commit(context.Background(), &logstore.Commit{Templates: all, Positions: map[string]uint64{"a": 7}}))
+	require.NoError(t, s.Commit(context.Background(), &logstore.Commit{Removed: map[string][]drain.ID{"cart": {deleted}}, Positions: map[string]uint64{"a": 8, "b": 1}}))
 	s = reopen()
 	rec, err := s.Recover()
 	require.NoError(t, err)
@@ -242,7 +242,7 @@ func testRecovery(t *testing.T, s logstore.Store, reopen func() logstore.Store) 
 		require.True(t, got.First.Equal(received))
 		require.EqualValues(t, 17, got.Severity)
 	}
-	require.NoError(t, s.Commit(&logstore.Commit{Templates: all, Removed: map[string][]drain.ID{"cart": {deleted}}}))
+	require.NoError(t, s.Commit(context.Background(), &logstore.Commit{Templates: all, Removed: map[string][]drain.ID{"cart": {deleted}}}))
 	rec, err = s.Recover()
 	require.NoError(t, err)
 	require.Len(t, rec.Templates["cart"], 3, "a template removed and recreated in one commit must remain")
@@ -250,13 +250,13 @@ func testRecovery(t *testing.T, s logstore.Store, reopen func() logstore.Store) 
 
 func testRecord(t *testing.T, s logstore.Store, reopen func() logstore.Store) {
 	commit(t, s, tenEntries()...)
-	page, err := s.Search(logstore.Query{Limit: 100, ScanLimit: 1000})
+	page, err := s.Search(context.Background(), logstore.Query{Limit: 100, ScanLimit: 1000})
 	require.NoError(t, err)
 	s = reopen()
 	for _, listed := range page.Logs {
 		r, err := id.ParseTrace(listed.GetId())
 		require.NoError(t, err)
-		full, err := s.Record(r)
+		full, err := s.Record(context.Background(), r)
 		require.NoError(t, err)
 		require.Equal(t, listed.GetService(), full.GetResource().GetAttributes()[0].GetValue().GetStringValue())
 		require.Equal(t, "a", full.GetScope().GetAttributes()[0].GetValue().GetStringValue())
@@ -265,7 +265,7 @@ func testRecord(t *testing.T, s logstore.Store, reopen func() logstore.Store) {
 		require.True(t, proto.Equal(listed, full))
 	}
 	for _, r := range []logstore.RecordID{{}, {1}, recordID(0, 99), recordID(99, 0)} {
-		_, err = s.Record(r)
+		_, err = s.Record(context.Background(), r)
 		require.ErrorIs(t, err, logstore.ErrNotFound)
 	}
 }
@@ -307,7 +307,7 @@ func testAggregate(t *testing.T, s logstore.Store, _ func() logstore.Store) {
 }
 
 func searchAll(t require.TestingT, s logstore.Store) string {
-	page, err := s.Search(logstore.Query{Limit: 1000, ScanLimit: 10_000})
+	page, err := s.Search(context.Background(), logstore.Query{Limit: 1000, ScanLimit: 10_000})
 	require.NoError(t, err)
 	return numbers(page.Logs)
 }
@@ -345,8 +345,8 @@ func testClear(t *testing.T, s logstore.Store, reopen func() logstore.Store) {
 		Positions: map[string]uint64{"a": 7}, Checkpoint: logstore.Checkpoint{Source: "s", Sequence: 1},
 		Outbox: []increments.Entry{{Sequence: 1, Tenant: "shop", Data: []byte{1}}},
 	}
-	require.NoError(t, s.Commit(c))
-	n, err := s.Clear()
+	require.NoError(t, s.Commit(context.Background(), c))
+	n, err := s.Clear(context.Background())
 	require.NoError(t, err)
 	require.Equal(t, 10, n)
 	s = reopen()
@@ -362,10 +362,10 @@ func testClear(t *testing.T, s logstore.Store, reopen func() logstore.Store) {
 
 func testClosed(t *testing.T, s logstore.Store, _ func() logstore.Store) {
 	require.NoError(t, s.Close())
-	_, err := s.Search(logstore.Query{Limit: 1, ScanLimit: 1})
+	_, err := s.Search(context.Background(), logstore.Query{Limit: 1, ScanLimit: 1})
 	require.ErrorIs(t, err, logstore.ErrClosed)
-	require.ErrorIs(t, s.Commit(&logstore.Commit{}), logstore.ErrClosed)
-	_, err = s.Clear()
+	require.ErrorIs(t, s.Commit(context.Background(), &logstore.Commit{}), logstore.ErrClosed)
+	_, err = s.Clear(context.Background())
 	require.ErrorIs(t, err, logstore.ErrClosed)
 	_, err = s.Retain(received, 1)
 	require.ErrorIs(t, err, logstore.ErrClosed)

@@ -1,4 +1,4 @@
-package embedded
+package logstore
 
 import (
 	"testing"
@@ -7,13 +7,10 @@ import (
 	"github.com/stretchr/testify/require"
 	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
 	otlplogsv1 "go.opentelemetry.io/proto/otlp/logs/v1"
-	"go.uber.org/goleak"
 
 	"github.com/triflow/triflow/pkg/otlp"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var received = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
