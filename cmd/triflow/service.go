@@ -230,6 +230,9 @@ func (f *serviceFlags) serve(ctx context.Context, service string, build func(*pr
 	if err := p.serveAdmin(f.Admin); err != nil {
 		return err
 	}
+	if err := p.refuseReplicas(ctx, service); err != nil {
+		return err
+	}
 	svc, err := build(p)
 	if err != nil {
 		return err
