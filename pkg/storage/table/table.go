@@ -1,5 +1,5 @@
-// Package table stores a bounded number of protobuf messages per tenant in Pebble, under
-// time-ordered IDs.
+// Package table stores a bounded number of protobuf messages per tenant under time-ordered IDs, in
+// Pebble or in ClickHouse.
 //
 // Writes are durable on return, and a tenant's oldest rows are evicted first. The key of a row is
 // "t", the length-prefixed tenant and the ID. The key of a checkpoint is "c" and the tenant. Only one
@@ -28,25 +28,45 @@ const (
 	maxID = "\xff"
 )
 
-// ErrNotFound is returned when no row has the requested ID.
-var ErrNotFound = errors.New("not found")
+var (
+	// ErrNotFound is returned when no row has the requested ID.
+	ErrNotFound = errors.New("not found")
+	// ErrClosed is returned after Close.
+	ErrClosed = errors.New("table is closed")
+)
 
 // Table is a durable, ordered collection of messages. It is safe for concurrent use.
 type Table[T proto.Message] struct {
 	db         *pebble.DB
 	newMessage func() T
 	limit      int
+	// remote and stopWorkers are nil unless the table is shared.
+	remote      *remote
+	stopWorkers func()
 
-	mu   sync.Mutex     // guards rows and makes insertion and eviction atomic
-	rows map[string]int // row count by tenant
+	mu        sync.Mutex // serializes commits and guards uncertain
+	uncertain []string   // keys of a failed commit that has not been reverted
+
+	rowsMu sync.Mutex     // guards rows, together with mu for writes
+	rows   map[string]int // row count by tenant
+
+	closeMu sync.RWMutex // guards closed, together with mu for writes; read-locked while reading db
+	closed  bool
 }
 
 // Open opens or creates the table in dir. limit is the maximum row count per tenant and must be
 // positive.
 func Open[T proto.Message](dir string, limit int, newMessage func() T) (*Table[T], error) {
+	return open(dir, limit, newMessage, func(*pebble.DB) error { return nil })
+}
+
+func open[T proto.Message](dir string, limit int, newMessage func() T, load func(*pebble.DB) error) (*Table[T], error) {
 	db, err := pebbledb.Open(vfs.Default, dir, &pebble.Options{MemTableSize: 4 << 20})
 	if err != nil {
 		return nil, fmt.Errorf("open table %s: %w", dir, err)
+	}
+	if err := load(db); err != nil {
+		return nil, errors.Join(err, db.Close())
 	}
 	t := &Table[T]{db: db, newMessage: newMessage, limit: limit, rows: map[string]int{}}
 	err = t.scan([]byte{prefixRow}, []byte{prefixRow + 1}, func(key, _ []byte) (bool, error) {
@@ -62,8 +82,8 @@ func Open[T proto.Message](dir string, limit int, newMessage func() T) (*Table[T
 
 // Tenants returns the sorted tenants that have rows.
 func (t *Table[T]) Tenants() []string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+	t.rowsMu.Lock()
+	defer t.rowsMu.Unlock()
 	return slices.Sorted(maps.Keys(t.rows))
 }
 
@@ -75,8 +95,18 @@ func (t *Table[T]) Put(tenant, id string, m T) error {
 // Commit is like Put for several rows, keyed by ID. A nil message deletes its row. Unless checkpoint
 // is nil, it also replaces the tenant's checkpoint. All changes are applied atomically.
 func (t *Table[T]) Commit(tenant string, rows map[string]T, checkpoint []byte) error {
+	return t.commit(tenant, rows, checkpoint, t.limit)
+}
+
+// Clear atomically deletes the rows of a tenant, but not its checkpoint.
+func (t *Table[T]) Clear(tenant string) error { return t.commit(tenant, nil, nil, 0) }
+
+func (t *Table[T]) commit(tenant string, rows map[string]T, checkpoint []byte, limit int) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if t.closed {
+		return ErrClosed
+	}
 	batch := t.db.NewIndexedBatch()
 	defer batch.Close()
 	count := t.rows[tenant]
@@ -87,17 +117,21 @@ func (t *Table[T]) Commit(tenant string, rows map[string]T, checkpoint []byte) e
 		}
 		count += added
 	}
-	err := dropOldest(batch, tenant, count-t.limit)
+	err := dropOldest(batch, tenant, count-limit)
 	if err == nil && checkpoint != nil {
 		err = batch.Set(checkpointKey(tenant), checkpoint, nil)
 	}
-	if err == nil {
+	if err == nil && t.remote != nil {
+		err = t.commitShared(batch)
+	} else if err == nil {
 		err = batch.Commit(pebble.Sync)
 	}
 	if err != nil {
 		return fmt.Errorf("commit %d rows: %w", len(rows), err)
 	}
-	if t.rows[tenant] = min(count, t.limit); count == 0 {
+	t.rowsMu.Lock()
+	defer t.rowsMu.Unlock()
+	if t.rows[tenant] = min(count, limit); t.rows[tenant] == 0 {
 		delete(t.rows, tenant)
 	}
 	return nil
@@ -124,12 +158,25 @@ func set(batch *pebble.Batch, key []byte, m proto.Message) (added int, err error
 
 // Checkpoint returns the tenant's last committed checkpoint, or nil if there is none.
 func (t *Table[T]) Checkpoint(tenant string) ([]byte, error) {
-	value, closer, err := t.db.Get(checkpointKey(tenant))
+	value, err := t.get(checkpointKey(tenant))
 	if errors.Is(err, pebble.ErrNotFound) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("get checkpoint: %w", err)
+	}
+	return value, nil
+}
+
+func (t *Table[T]) get(key []byte) ([]byte, error) {
+	t.closeMu.RLock()
+	defer t.closeMu.RUnlock()
+	if t.closed {
+		return nil, ErrClosed
+	}
+	value, closer, err := t.db.Get(key)
+	if err != nil {
+		return nil, err
 	}
 	defer closer.Close()
 	return slices.Clone(value), nil
@@ -138,14 +185,13 @@ func (t *Table[T]) Checkpoint(tenant string) ([]byte, error) {
 // Get returns the tenant's row with the given ID, or ErrNotFound.
 func (t *Table[T]) Get(tenant, id string) (T, error) {
 	var zero T
-	value, closer, err := t.db.Get(key(tenant, id))
+	value, err := t.get(key(tenant, id))
 	if errors.Is(err, pebble.ErrNotFound) {
 		return zero, ErrNotFound
 	}
 	if err != nil {
 		return zero, fmt.Errorf("get %s: %w", id, err)
 	}
-	defer closer.Close()
 	m := t.newMessage()
 	if err := proto.Unmarshal(value, m); err != nil {
 		return zero, fmt.Errorf("get %s: %w", id, err)
@@ -155,6 +201,7 @@ func (t *Table[T]) Get(tenant, id string) (T, error) {
 
 // List returns up to limit rows with IDs less than before ("" for all), newest first, filtered by
 // keep if it is not nil. next is the value of before for the next page, or "" on the last page.
+// keep must not use the table.
 func (t *Table[T]) List(tenant, before string, limit int, keep func(T) bool) (rows []T, next string, err error) {
 	var last string
 	prefix := key(tenant, "")
@@ -176,8 +223,19 @@ func (t *Table[T]) List(tenant, before string, limit int, keep func(T) bool) (ro
 	return rows, next, err
 }
 
-// Close closes the table, which must not be used afterward.
+// Close waits for calls in progress and closes the table. It must be called once.
 func (t *Table[T]) Close() error {
+	if t.remote != nil {
+		t.stopWorkers()
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.remote != nil {
+		_ = t.revert() // see OpenShared for the effect of a failure
+	}
+	t.closeMu.Lock()
+	defer t.closeMu.Unlock()
+	t.closed = true
 	if err := t.db.Close(); err != nil {
 		return fmt.Errorf("close table: %w", err)
 	}
@@ -186,6 +244,11 @@ func (t *Table[T]) Close() error {
 
 // scan visits the keys in [lower, upper) in descending order until visit returns false.
 func (t *Table[T]) scan(lower, upper []byte, visit func(key, value []byte) (bool, error)) error {
+	t.closeMu.RLock()
+	defer t.closeMu.RUnlock()
+	if t.closed {
+		return ErrClosed
+	}
 	it, err := t.db.NewIter(&pebble.IterOptions{LowerBound: lower, UpperBound: upper})
 	if err != nil {
 		return fmt.Errorf("scan table: %w", err)

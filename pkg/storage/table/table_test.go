@@ -7,20 +7,51 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
+	"github.com/triflow/triflow/internal/clickhousetest"
 	"github.com/triflow/triflow/pkg/storage/table"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(withClickHouse{m}) }
 
-func open(t *testing.T, dir string, limit int) *table.Table[*diagnosisv1.Incident] {
-	t.Helper()
-	tb, err := table.Open(dir, limit, func() *diagnosisv1.Incident { return &diagnosisv1.Incident{} })
-	require.NoError(t, err)
-	return tb
+type withClickHouse struct{ *testing.M }
+
+func (m withClickHouse) Run() int {
+	defer clickhousetest.Stop()
+	return m.M.Run()
 }
 
-func put(t *testing.T, tb *table.Table[*diagnosisv1.Incident], id, title string) {
+type incidents = table.Table[*diagnosisv1.Incident]
+
+// opener opens the same table each time that it is called.
+type opener func(limit int) *incidents
+
+func newIncident() *diagnosisv1.Incident { return &diagnosisv1.Incident{} }
+
+func TestEmbedded(t *testing.T) {
+	testConformance(t, func(t *testing.T) opener {
+		dir := t.TempDir()
+		return func(limit int) *incidents {
+			tb, err := table.Open(dir, limit, newIncident)
+			require.NoError(t, err)
+			return tb
+		}
+	})
+}
+
+func testConformance(t *testing.T, newTable func(*testing.T) opener) {
+	for name, test := range map[string]func(*testing.T, opener){
+		"ListPaginatesNewestFirst":                    testListPaginatesNewestFirst,
+		"PutReplacesAndPersists":                      testPutReplacesAndPersists,
+		"OldestRowsAreEvicted":                        testOldestRowsAreEvicted,
+		"TenantsHaveSeparateRowsLimitsAndCheckpoints": testTenantsHaveSeparateRowsLimitsAndCheckpoints,
+		"DeletionsPersist":                            testDeletionsPersist,
+	} {
+		t.Run(name, func(t *testing.T) { test(t, newTable(t)) })
+	}
+}
+
+func put(t *testing.T, tb *incidents, id, title string) {
 	t.Helper()
 	require.NoError(t, tb.Put("shop", id, &diagnosisv1.Incident{Id: id, Title: title}))
 }
@@ -32,8 +63,8 @@ func titles(rows []*diagnosisv1.Incident) (out []string) {
 	return out
 }
 
-func TestListPaginatesNewestFirst(t *testing.T) {
-	tb := open(t, t.TempDir(), 100)
+func testListPaginatesNewestFirst(t *testing.T, open opener) {
+	tb := open(100)
 	defer func() { require.NoError(t, tb.Close()) }()
 	for i := range 5 {
 		put(t, tb, fmt.Sprintf("%02d", i), fmt.Sprint(i))
@@ -56,14 +87,13 @@ func TestListPaginatesNewestFirst(t *testing.T) {
 	require.Empty(t, next)
 }
 
-func TestPutReplacesAndPersists(t *testing.T) {
-	dir := t.TempDir()
-	tb := open(t, dir, 100)
+func testPutReplacesAndPersists(t *testing.T, open opener) {
+	tb := open(100)
 	put(t, tb, "a", "first")
 	put(t, tb, "a", "second")
 	require.NoError(t, tb.Close())
 
-	tb = open(t, dir, 100)
+	tb = open(100)
 	defer func() { require.NoError(t, tb.Close()) }()
 	got, err := tb.Get("shop", "a")
 	require.NoError(t, err)
@@ -72,9 +102,8 @@ func TestPutReplacesAndPersists(t *testing.T) {
 	require.ErrorIs(t, err, table.ErrNotFound)
 }
 
-func TestOldestRowsAreEvicted(t *testing.T) {
-	dir := t.TempDir()
-	tb := open(t, dir, 3)
+func testOldestRowsAreEvicted(t *testing.T, open opener) {
+	tb := open(3)
 	for i := range 6 {
 		put(t, tb, fmt.Sprintf("%02d", i), fmt.Sprint(i))
 	}
@@ -84,7 +113,7 @@ func TestOldestRowsAreEvicted(t *testing.T) {
 	require.Equal(t, []string{"five", "4", "3"}, titles(rows))
 	require.NoError(t, tb.Close())
 
-	tb = open(t, dir, 2)
+	tb = open(2)
 	defer func() { require.NoError(t, tb.Close()) }()
 	put(t, tb, "06", "6")
 	rows, _, err = tb.List("shop", "", 10, nil)
@@ -92,15 +121,14 @@ func TestOldestRowsAreEvicted(t *testing.T) {
 	require.Equal(t, []string{"6", "five"}, titles(rows), "a lower limit applies from the next Put")
 }
 
-func TestTenantsHaveSeparateRowsLimitsAndCheckpoints(t *testing.T) {
-	dir := t.TempDir()
-	tb := open(t, dir, 2)
+func testTenantsHaveSeparateRowsLimitsAndCheckpoints(t *testing.T, open opener) {
+	tb := open(2)
 	put(t, tb, "0", "kept")
 	many := map[string]*diagnosisv1.Incident{"p1": {Title: "1"}, "p2": {Title: "2"}, "p3": {Title: "3"}}
 	require.NoError(t, tb.Commit("sho", many, []byte("position")))
 	require.NoError(t, tb.Close())
 
-	tb = open(t, dir, 2)
+	tb = open(2)
 	defer func() { require.NoError(t, tb.Close()) }()
 	require.Equal(t, []string{"sho", "shop"}, tb.Tenants())
 	for tenant, want := range map[string][]string{"sho": {"3", "2"}, "shop": {"kept"}, "bank": nil} {
@@ -113,4 +141,31 @@ func TestTenantsHaveSeparateRowsLimitsAndCheckpoints(t *testing.T) {
 	}
 	_, err := tb.Get("shop", "3")
 	require.ErrorIs(t, err, table.ErrNotFound)
+}
+
+func testDeletionsPersist(t *testing.T, open opener) {
+	tb := open(10)
+	put(t, tb, "a", "deleted")
+	put(t, tb, "b", "")
+	require.NoError(t, tb.Put("shop", "a", nil))
+	require.NoError(t, tb.Put("shop", "c", newIncident()))
+	require.NoError(t, tb.Put("bank", "a", newIncident()))
+	require.NoError(t, tb.Clear("bank"))
+	require.Equal(t, []string{"shop"}, tb.Tenants())
+	require.NoError(t, tb.Close())
+	_, err := tb.Get("shop", "b")
+	require.ErrorIs(t, err, table.ErrClosed)
+	require.ErrorIs(t, tb.Clear("shop"), table.ErrClosed)
+
+	tb = open(10)
+	defer func() { require.NoError(t, tb.Close()) }()
+	require.Equal(t, []string{"shop"}, tb.Tenants())
+	require.Equal(t, []string{"", ""}, list(t, tb))
+}
+
+func list(t *testing.T, tb *incidents) []string {
+	t.Helper()
+	rows, _, err := tb.List("shop", "", 100, nil)
+	require.NoError(t, err)
+	return titles(rows)
 }

@@ -1,0 +1,119 @@
+package table
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/triflow/triflow/pkg/ctxtime"
+	"github.com/triflow/triflow/pkg/storage/clickhouse"
+)
+
+const revertInterval = time.Second
+
+var (
+	// ErrUnavailable wraps the errors of ClickHouse.
+	ErrUnavailable = errors.New("shared storage is unavailable")
+	// ErrSuperseded is returned once the shared table has been opened again.
+	ErrSuperseded = errors.New("another process has opened the shared table")
+)
+
+// Shared is a ClickHouse database that holds tables.
+type Shared struct {
+	DB  *clickhouse.DB
+	Log *slog.Logger
+	// OnSuperseded is called when a commit fails with ErrSuperseded. Reads of that table may then be
+	// outdated. It must not block.
+	OnSuperseded func(error)
+}
+
+// OpenShared is like Open, but keeps the rows in the ClickHouse table with the given name, which must
+// be an SQL identifier. It reads from a local copy next to dir. If shared is nil, it calls Open.
+//
+// The table contains every successful commit of the process that opened it before, whose later
+// commits fail with ErrSuperseded. A commit that fails has no effect, with one exception: if the
+// process ends before ClickHouse is reachable again, the next process may see all of that commit.
+func OpenShared[T proto.Message](shared *Shared, name, dir string, limit int, newMessage func() T) (*Table[T], error) {
+	if shared == nil {
+		return Open(dir, limit, newMessage)
+	}
+	r := &remote{Shared: shared, name: name}
+	if err := r.open(); err != nil {
+		return nil, err
+	}
+	dir += ".cache"
+	if err := os.RemoveAll(dir); err != nil {
+		return nil, fmt.Errorf("open table %s: %w", name, err)
+	}
+	t, err := open(dir, limit, newMessage, func(db *pebble.DB) error {
+		return r.read(func(key, value string) error { return db.Set([]byte(key), []byte(value), pebble.NoSync) })
+	})
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var workers sync.WaitGroup
+	t.remote, t.stopWorkers = r, func() { cancel(); workers.Wait() }
+	workers.Go(func() { r.dropOldEpochs(ctx) })
+	workers.Go(func() {
+		for range ctxtime.Ticks(ctx, revertInterval) {
+			t.mu.Lock()
+			_ = t.revert() // the failed commit has reported the outage
+			t.mu.Unlock()
+		}
+	})
+	return t, nil
+}
+
+// commitShared writes a batch to ClickHouse and then to the local copy. The caller holds t.mu.
+func (t *Table[T]) commitShared(batch *pebble.Batch) error {
+	if err := t.revert(); err != nil {
+		return err
+	}
+	changes := map[string]change{}
+	for r := batch.Reader(); ; {
+		kind, key, value, ok, err := r.Next()
+		if err != nil {
+			return err
+		}
+		if !ok {
+			break
+		}
+		changes[string(key)] = change{value: string(value), deleted: kind == pebble.InternalKeyKindDelete}
+	}
+	err := t.remote.commit(changes)
+	if err == nil {
+		err = batch.Commit(pebble.NoSync)
+	}
+	if err != nil {
+		for key := range changes {
+			t.uncertain = append(t.uncertain, key)
+		}
+	}
+	return err
+}
+
+// revert overwrites the keys of the last failed commit, which ClickHouse may have stored or may yet
+// store, with their local values. The caller holds t.mu.
+func (t *Table[T]) revert() error {
+	changes := map[string]change{}
+	for _, key := range t.uncertain {
+		value, err := t.get([]byte(key))
+		if err != nil && !errors.Is(err, pebble.ErrNotFound) {
+			return err
+		}
+		changes[key] = change{value: string(value), deleted: err != nil}
+	}
+	err := t.remote.commit(changes)
+	if err == nil {
+		t.uncertain = nil
+	}
+	return err
+}
