@@ -160,11 +160,11 @@ type clusterStore struct {
 	*cluster
 }
 
-func (s clusterStore) Commit(c *tracestore.Commit) error {
+func (s clusterStore) Commit(_ context.Context, c *tracestore.Commit) error {
 	for i, b := range s.nodes {
 		own := *c
 		own.Fragments = slices.DeleteFunc(slices.Clone(c.Fragments), func(f tracestore.Fragment) bool { return int(f.Trace[15])%len(s.nodes) != i })
-		if err := b.store.Commit(&own); err != nil {
+		if err := b.store.Commit(context.Background(), &own); err != nil {
 			return err
 		}
 	}
@@ -172,7 +172,7 @@ func (s clusterStore) Commit(c *tracestore.Commit) error {
 }
 
 // Trace implements tracestore.Store.
-func (s clusterStore) Trace(t model.TraceKey) (*model.TraceSummary, []model.Spans, error) {
+func (s clusterStore) Trace(_ context.Context, t model.TraceKey) (*model.TraceSummary, []model.Spans, error) {
 	found, err := s.nodes[0].querier.Trace(tenant.NewContext(context.Background(), t.Tenant), t.ID)
 	if err != nil {
 		return nil, nil, err
@@ -181,7 +181,7 @@ func (s clusterStore) Trace(t model.TraceKey) (*model.TraceSummary, []model.Span
 }
 
 // Search implements tracestore.Store.
-func (s clusterStore) Search(q tracestore.Query) (tracestore.Page, error) {
+func (s clusterStore) Search(_ context.Context, q tracestore.Query) (tracestore.Page, error) {
 	return s.nodes[0].querier.SearchStored(tenant.NewContext(context.Background(), q.Tenant), q)
 }
 
@@ -197,9 +197,9 @@ func (s clusterStore) Delete(ctx context.Context, name string) (int, error) {
 }
 
 // Retain implements tracestore.Store.
-func (s clusterStore) Retain(before time.Time, maxBytes int64) (all int, err error) {
+func (s clusterStore) Retain(_ context.Context, before time.Time, maxBytes int64) (all int, err error) {
 	for _, b := range s.nodes {
-		n, failed := b.store.Retain(before, maxBytes)
+		n, failed := b.store.Retain(context.Background(), before, maxBytes)
 		all, err = all+n, errors.Join(err, failed)
 	}
 	return all, err

@@ -119,7 +119,7 @@ func (rt *refTrace) store(t *rapid.T, s tracestore.Store, number uint64) {
 	for i, part := range parts {
 		f := NewFragment(t, number, part, parts[:i]...)
 		f.Summary.Proto.AdjustedCount = rt.weight
-		require.NoError(t, s.Commit(&tracestore.Commit{Time: BaseTime(), Fragments: []tracestore.Fragment{f}}))
+		require.NoError(t, s.Commit(context.Background(), &tracestore.Commit{Time: BaseTime(), Fragments: []tracestore.Fragment{f}}))
 	}
 }
 

@@ -19,7 +19,7 @@ func testTenantDeletion(t *testing.T, s tracestore.Store, reopen func() tracesto
 	number := uint64(0)
 	rapid.Check(t, func(t *rapid.T) {
 		spans := make(map[model.TraceKey][]string)
-		_, err := s.Retain(time.Unix(0, 0), 0) // empty the store
+		_, err := s.Retain(context.Background(), time.Unix(0, 0), 0) // empty the store
 		require.NoError(t, err)
 		t.Repeat(map[string]func(*rapid.T){
 			"store": func(t *rapid.T) {
@@ -27,7 +27,7 @@ func testTenantDeletion(t *testing.T, s tracestore.Store, reopen func() tracesto
 				trace := rapid.Uint64Range(max(number, 3)-2, number).Draw(t, "trace")
 				tenant := rapid.SampledFrom([]string{"ann", "bob", "eve"}).Draw(t, "tenant")
 				key := model.TraceKey{Tenant: tenant, ID: TraceID(trace)}
-				_, stored, err := s.Trace(key)
+				_, stored, err := s.Trace(context.Background(), key)
 				if err != nil {
 					require.ErrorIs(t, err, tracestore.ErrNotFound)
 				}
@@ -40,7 +40,7 @@ func testTenantDeletion(t *testing.T, s tracestore.Store, reopen func() tracesto
 				tv, err := model.ParseView(append(stored, f.Spans))
 				require.NoError(t, err)
 				f.Summary = model.Summarize(f.Trace, tv, 2, nil)
-				require.NoError(t, s.Commit(&tracestore.Commit{Time: BaseTime(), Fragments: []tracestore.Fragment{f}}))
+				require.NoError(t, s.Commit(context.Background(), &tracestore.Commit{Time: BaseTime(), Fragments: []tracestore.Fragment{f}}))
 				spans[key] = append(spans[key], name)
 			},
 			"delete": func(t *rapid.T) {
@@ -66,11 +66,11 @@ func testTenantDeletion(t *testing.T, s tracestore.Store, reopen func() tracesto
 			"": func(t *rapid.T) {
 				got := make(map[model.TraceKey][]string)
 				for _, tenant := range []string{"ann", "bob", "eve"} {
-					page, err := s.Search(tracestore.Query{Tenant: tenant, Limit: 200})
+					page, err := s.Search(context.Background(), tracestore.Query{Tenant: tenant, Limit: 200})
 					require.NoError(t, err)
 					for _, summary := range page.Traces {
 						key := model.TraceKey{Tenant: tenant, ID: summary.ID()}
-						_, tv, err := tracestore.ReadView(s, key)
+						_, tv, err := tracestore.ReadView(context.Background(), s, key)
 						require.NoError(t, err)
 						for i := range tv.Entries {
 							got[key] = append(got[key], tv.Operation(int32(i)))

@@ -1,6 +1,7 @@
 package assembly
 
 import (
+	"context"
 	"log/slog"
 	"slices"
 	"testing"
@@ -64,11 +65,11 @@ func testLedgerRecovery(t *testing.T, s tracestore.Store, reopen func() tracesto
 	mark := func(sender string, position, trace uint64) tracestore.Marker {
 		return tracestore.Marker{Sender: sender, Position: position, Trace: TraceID(trace), Spans: position}
 	}
-	require.NoError(t, s.Commit(&tracestore.Commit{
+	require.NoError(t, s.Commit(context.Background(), &tracestore.Commit{
 		Time: BaseTime(), Totals: totals, Senders: []tracestore.SenderOffset{{Sender: "a", Position: 3, Spans: 30}, {Sender: "b", Position: 1, Spans: 10}},
 		Markers: []tracestore.Marker{mark("a", 4, 1), mark("a", 7, 1), mark("b", 2, 2), mark("b", 2, 3)},
 	}))
-	require.NoError(t, s.Commit(&tracestore.Commit{Time: BaseTime(), Totals: totals, Senders: []tracestore.SenderOffset{{Sender: "a", Position: 4, Spans: 34}}}))
+	require.NoError(t, s.Commit(context.Background(), &tracestore.Commit{Time: BaseTime(), Totals: totals, Senders: []tracestore.SenderOffset{{Sender: "a", Position: 4, Spans: 34}}}))
 	require.NoError(t, s.Close())
 	s = reopen()
 	defer s.Close()
@@ -81,22 +82,22 @@ func testLedgerRecovery(t *testing.T, s tracestore.Store, reopen func() tracesto
 }
 
 func testFragments(t *testing.T, s tracestore.Store, reopen func() tracestore.Store) {
-	_, _, err := s.Trace(Key(1))
+	_, _, err := s.Trace(context.Background(), Key(1))
 	require.ErrorIs(t, err, tracestore.ErrNotFound)
 	late := EncodeRequest(t, ServiceSpans("cart", NewSpan(1, 2, 1, "late", KindServer, 50, 60)))
 	early := EncodeRequest(t, ServiceSpans("front", NewSpan(1, 1, 0, "GET", KindServer, 10, 90)))
-	require.NoError(t, s.Commit(&tracestore.Commit{Time: BaseTime(), Fragments: []tracestore.Fragment{NewFragment(t, 1, late)}}))
-	require.NoError(t, s.Commit(&tracestore.Commit{Time: BaseTime(), Fragments: []tracestore.Fragment{NewFragment(t, 1, early, late)}}))
+	require.NoError(t, s.Commit(context.Background(), &tracestore.Commit{Time: BaseTime(), Fragments: []tracestore.Fragment{NewFragment(t, 1, late)}}))
+	require.NoError(t, s.Commit(context.Background(), &tracestore.Commit{Time: BaseTime(), Fragments: []tracestore.Fragment{NewFragment(t, 1, early, late)}}))
 	require.NoError(t, s.Close())
 	s = reopen()
 	defer s.Close()
-	summary, spans, err := s.Trace(Key(1))
+	summary, spans, err := s.Trace(context.Background(), Key(1))
 	require.NoError(t, err)
 	arrivals := []model.Arrival{{Spans: 1, Time: BaseTime().UnixNano()}}
 	require.Equal(t, []model.Spans{{Tenant: tenant.Default, Request: late, Arrivals: arrivals}, {Tenant: tenant.Default, Request: early, Arrivals: arrivals}}, spans)
 	require.Equal(t, "front", summary.Proto.GetRootService())
 	for _, service := range []string{"front", "cart", ""} {
-		found, err := s.Search(tracestore.Query{Tenant: tenant.Default, Service: service, Limit: 10})
+		found, err := s.Search(context.Background(), tracestore.Query{Tenant: tenant.Default, Service: service, Limit: 10})
 		require.NoError(t, err)
 		require.Len(t, found.Traces, 1, "listed once, at its new start")
 		require.True(t, proto.Equal(summary.Proto, found.Traces[0].Proto))
@@ -105,13 +106,13 @@ func testFragments(t *testing.T, s tracestore.Store, reopen func() tracestore.St
 
 func testDropExpiry(t *testing.T, s tracestore.Store, _ func() tracestore.Store) {
 	defer s.Close()
-	require.NoError(t, s.Commit(&tracestore.Commit{Time: BaseTime(), Dropped: []model.TraceKey{Key(1)}}))
+	require.NoError(t, s.Commit(context.Background(), &tracestore.Commit{Time: BaseTime(), Dropped: []model.TraceKey{Key(1)}}))
 	for d, want := range map[time.Duration]bool{0: true, time.Hour: true} {
 		got, err := s.Dropped(Key(1), BaseTime().Add(d))
 		require.NoError(t, err)
 		require.Equal(t, want, got)
 	}
-	require.NoError(t, s.Commit(&tracestore.Commit{Time: BaseTime().Add(5 * time.Hour)}))
+	require.NoError(t, s.Commit(context.Background(), &tracestore.Commit{Time: BaseTime().Add(5 * time.Hour)}))
 	got, err := s.Dropped(Key(1), BaseTime())
 	require.NoError(t, err)
 	require.False(t, got)
@@ -123,7 +124,7 @@ func testSearchFilters(t *testing.T, s tracestore.Store, _ func() tracestore.Sto
 	PutTrace(t, s, 2, "front", "POST", 1000, 20)
 	PutTrace(t, s, 3, "cart", "get", 2000, 30)
 	bad := EncodeRequest(t, ServiceSpans("cart", WithError(NewSpan(4, 1, 0, "get", KindServer, 3000, 3040), "no")), ServiceSpans("front", NewSpan(4, 2, 1, "GET", KindServer, 3001, 3002)))
-	require.NoError(t, s.Commit(&tracestore.Commit{Time: BaseTime(), Fragments: []tracestore.Fragment{NewFragment(t, 4, bad)}}))
+	require.NoError(t, s.Commit(context.Background(), &tracestore.Commit{Time: BaseTime(), Fragments: []tracestore.Fragment{NewFragment(t, 4, bad)}}))
 	const ok, failed = assemblyv1.StatusFilter_STATUS_FILTER_OK, assemblyv1.StatusFilter_STATUS_FILTER_ERROR
 	for _, c := range []struct {
 		name string
@@ -149,7 +150,7 @@ func testSearchFilters(t *testing.T, s tracestore.Store, _ func() tracestore.Sto
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			c.q.Tenant, c.q.Limit = tenant.Default, 10
-			page, err := s.Search(c.q)
+			page, err := s.Search(context.Background(), c.q)
 			require.NoError(t, err)
 			require.Empty(t, page.Cursor)
 			require.Equal(t, c.want, TraceNumbers(page))
@@ -173,9 +174,9 @@ func testAttributeTypes(t *testing.T, s tracestore.Store, _ func() tracestore.St
 	first, late := EncodeRequest(t, ServiceSpans("cart", odd)), EncodeRequest(t, ServiceSpans("cart", NewSpan(1, 2, 1, "put", KindServer, 0, 1)))
 	PutTrace(t, s, 2, "cart", "get", 0, 1)
 	for _, f := range []tracestore.Fragment{NewFragment(t, 1, first), NewFragment(t, 1, late, first)} {
-		require.NoError(t, s.Commit(&tracestore.Commit{Time: BaseTime(), Fragments: []tracestore.Fragment{f}}))
+		require.NoError(t, s.Commit(context.Background(), &tracestore.Commit{Time: BaseTime(), Fragments: []tracestore.Fragment{f}}))
 		for want := range values {
-			page, err := s.Search(tracestore.Query{Tenant: tenant.Default, Limit: 5, Attributes: []tracestore.Attribute{{Key: "is " + want, Value: want}}})
+			page, err := s.Search(context.Background(), tracestore.Query{Tenant: tenant.Default, Limit: 5, Attributes: []tracestore.Attribute{{Key: "is " + want, Value: want}}})
 			require.NoError(t, err)
 			require.Equal(t, []uint64{1}, TraceNumbers(page), want)
 		}
@@ -193,7 +194,7 @@ func testStablePagination(t *testing.T, s tracestore.Store, _ func() tracestore.
 		q := tracestore.Query{Tenant: tenant.Default, Service: service, Limit: rapid.IntRange(1, 5).Draw(t, "limit")}
 		var seen []uint64
 		for {
-			page, err := s.Search(q)
+			page, err := s.Search(context.Background(), q)
 			require.NoError(t, err)
 			require.LessOrEqual(t, len(page.Traces), q.Limit)
 			seen = append(seen, TraceNumbers(page)...)
@@ -216,23 +217,23 @@ func testRetention(t *testing.T, s tracestore.Store, _ func() tracestore.Store) 
 	for i := range 10 {
 		start := (i - 8) * 365 * 24 * 3600 * 1000 // from years ago to next year
 		f := NewFragment(t, uint64(i+1), EncodeRequest(t, ServiceSpans("front", NewSpan(uint64(i+1), 1, 0, "GET", KindServer, start, start+10))))
-		require.NoError(t, s.Commit(&tracestore.Commit{Time: BaseTime().Add(time.Duration(i) * time.Second), Fragments: []tracestore.Fragment{f}}))
-		n, err := s.Retain(BaseTime(), 1<<40)
+		require.NoError(t, s.Commit(context.Background(), &tracestore.Commit{Time: BaseTime().Add(time.Duration(i) * time.Second), Fragments: []tracestore.Fragment{f}}))
+		n, err := s.Retain(context.Background(), BaseTime(), 1<<40)
 		require.NoError(t, err)
 		require.Zero(t, n, "age is counted from the commit")
 	}
-	n, err := s.Retain(BaseTime().Add(4*time.Second), 1<<40)
+	n, err := s.Retain(context.Background(), BaseTime().Add(4*time.Second), 1<<40)
 	require.NoError(t, err)
 	require.Equal(t, 4, n)
-	page, err := s.Search(tracestore.Query{Tenant: tenant.Default, Service: "front", Limit: 20})
+	page, err := s.Search(context.Background(), tracestore.Query{Tenant: tenant.Default, Service: "front", Limit: 20})
 	require.NoError(t, err)
 	require.Equal(t, []uint64{10, 9, 8, 7, 6, 5}, TraceNumbers(page))
-	_, _, err = s.Trace(Key(1))
+	_, _, err = s.Trace(context.Background(), Key(1))
 	require.ErrorIs(t, err, tracestore.ErrNotFound)
-	n, err = s.Retain(BaseTime(), 0)
+	n, err = s.Retain(context.Background(), BaseTime(), 0)
 	require.NoError(t, err)
 	require.Equal(t, 6, n)
-	n, err = s.Retain(BaseTime().Add(time.Hour), 0)
+	n, err = s.Retain(context.Background(), BaseTime().Add(time.Hour), 0)
 	require.NoError(t, err)
 	require.Zero(t, n)
 }
@@ -240,9 +241,9 @@ func testRetention(t *testing.T, s tracestore.Store, _ func() tracestore.Store) 
 func testClosedStore(t *testing.T, s tracestore.Store, _ func() tracestore.Store) {
 	require.NoError(t, s.Close())
 	require.NoError(t, s.Close())
-	require.Error(t, s.Commit(&tracestore.Commit{}))
-	_, _, err := s.Trace(Key(1))
+	require.Error(t, s.Commit(context.Background(), &tracestore.Commit{}))
+	_, _, err := s.Trace(context.Background(), Key(1))
 	require.Error(t, err)
-	_, err = s.Search(tracestore.Query{Tenant: tenant.Default, Limit: 1})
+	_, err = s.Search(context.Background(), tracestore.Query{Tenant: tenant.Default, Limit: 1})
 	require.Error(t, err)
 }

@@ -2,6 +2,7 @@ package assembly
 
 import (
 	"bytes"
+	"context"
 	"testing"
 	"time"
 
@@ -46,11 +47,11 @@ func TestCorruptSpansAreReportedAndSkipped(t *testing.T) {
 	require.ErrorContains(t, err, "stored spans are corrupt")
 	for _, q := range []tracestore.Query{{Limit: 5}, {Limit: 5, Service: "cart"}} {
 		q.Tenant = tenant.Default
-		page, err := h.store.Search(q)
+		page, err := h.store.Search(context.Background(), q)
 		require.NoError(t, err)
 		require.Equal(t, []uint64{7}, TraceNumbers(page), "the summary is intact")
 	}
-	page, err := h.store.Search(tracestore.Query{Tenant: tenant.Default, Limit: 5, Attributes: []tracestore.Attribute{{Key: "db.system.name", Value: "postgresql"}}})
+	page, err := h.store.Search(context.Background(), tracestore.Query{Tenant: tenant.Default, Limit: 5, Attributes: []tracestore.Attribute{{Key: "db.system.name", Value: "postgresql"}}})
 	require.NoError(t, err)
 	require.Empty(t, page.Traces)
 

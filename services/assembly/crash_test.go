@@ -318,7 +318,7 @@ type faultyStore struct {
 
 var errDisk = errors.New("disk is full")
 
-func (s *faultyStore) Commit(c *tracestore.Commit) error {
+func (s *faultyStore) Commit(_ context.Context, c *tracestore.Commit) error {
 	if s.down {
 		return errDisk
 	}
@@ -327,5 +327,5 @@ func (s *faultyStore) Commit(c *tracestore.Commit) error {
 		size += len(f.Spans.Request)
 	}
 	s.maxTraces, s.maxBytes = max(s.maxTraces, len(c.Fragments)), max(s.maxBytes, size)
-	return s.Store.Commit(c)
+	return s.Store.Commit(context.Background(), c)
 }

@@ -1,6 +1,7 @@
 package assembly
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -68,7 +69,7 @@ func TestMostCompleteCopyReplacesStoredSpan(t *testing.T) {
 			require.Equal(t, uint32(test.conflicting), got.GetSummary().GetConflictingCopies())
 			require.Equal(t, uint32(2), got.GetSummary().GetSpanCount())
 
-			page, err := h.store.Search(tracestore.Query{Tenant: tenant.Default, Limit: 5})
+			page, err := h.store.Search(context.Background(), tracestore.Query{Tenant: tenant.Default, Limit: 5})
 			require.NoError(t, err)
 			require.Equal(t, uint32(test.conflicting), page.Traces[0].Proto.GetConflictingCopies())
 			table, err := h.store.Aggregate(t.Context(), tracestore.Query{Tenant: tenant.Default}, tracestore.Grouping{Keys: []tracestore.GroupKey{{Field: tracestore.BySpan, Attribute: "note"}}})

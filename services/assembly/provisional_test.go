@@ -171,7 +171,7 @@ func TestReconcileAdoptsWinningThreshold(t *testing.T) {
 	for _, state := range traceStates(got) {
 		require.Contains(t, state, "th:0")
 	}
-	found, err := h.store.Search(tracestore.Query{Tenant: tenant.Default, Limit: 10})
+	found, err := h.store.Search(context.Background(), tracestore.Query{Tenant: tenant.Default, Limit: 10})
 	require.NoError(t, err)
 	require.Len(t, found.Traces, 1)
 }

@@ -25,7 +25,7 @@ func fillStore(h *harness, n uint64) *embedded.Store {
 		one := WithAttrs(NewSpan(trace+1, 1, 0, "GET", KindServer, int(trace), int(trace)+1), StringAttr("user", fmt.Sprint(trace*0x9e3779b97f4a7c15)))
 		c.Fragments = append(c.Fragments, NewFragment(h.t, trace+1, EncodeRequest(h.t, ServiceSpans("front", one))))
 		if len(c.Fragments) == 1000 || trace == n-1 {
-			require.NoError(h.t, h.store.Commit(c))
+			require.NoError(h.t, h.store.Commit(context.Background(), c))
 			c.Fragments, c.Time = c.Fragments[:0], c.Time.Add(time.Millisecond)
 		}
 	}
@@ -57,7 +57,7 @@ func TestRetainBoundsWorkPerCall(t *testing.T) {
 	gone, sweeps := 0, 0
 	for err := tracestore.ErrMoreWork; err != nil; {
 		var n int
-		if n, err = s.Retain(BaseTime().Add(24*time.Hour), 1<<40); err != nil {
+		if n, err = s.Retain(context.Background(), BaseTime().Add(24*time.Hour), 1<<40); err != nil {
 			require.ErrorIs(t, err, tracestore.ErrMoreWork)
 		}
 		if gone += n; n == 0 {

@@ -195,7 +195,7 @@ func (s *Service) flushOnce(ctx context.Context) {
 	if now.Before(s.lastRetention.Add(retentionInterval)) {
 		return
 	}
-	n, err := s.store.Retain(now.Add(-s.cfg.Retention), s.cfg.MaxStoreBytes)
+	n, err := s.store.Retain(ctx, now.Add(-s.cfg.Retention), s.cfg.MaxStoreBytes)
 	if errors.Is(err, tracestore.ErrMoreWork) {
 		err = nil // continue on the next tick
 	} else {

@@ -43,7 +43,7 @@ func (srv *peerServer) ReadTraces(ctx context.Context, req *assemblyv1.ReadTrace
 	}
 	resp := &assemblyv1.ReadTracesResponse{Node: srv.node}
 	for bytes := 0; len(resp.Parts) < len(traces) && bytes < maxPartBytes && ctx.Err() == nil; {
-		part, err := query.EncodePart(read(model.TraceKey{Tenant: tenant.FromContext(ctx), ID: traces[len(resp.Parts)]}))
+		part, err := query.EncodePart(read(ctx, model.TraceKey{Tenant: tenant.FromContext(ctx), ID: traces[len(resp.Parts)]}))
 		if err != nil {
 			return nil, toStatus(err)
 		}
@@ -76,7 +76,7 @@ func (srv *peerServer) FindTraces(ctx context.Context, req *assemblyv1.FindTrace
 		return nil, err
 	}
 	resp := &assemblyv1.FindTracesResponse{Node: srv.node}
-	err = srv.local.StartTimes(tenant.FromContext(ctx), traces, func(i int, start int64) {
+	err = srv.local.StartTimes(ctx, tenant.FromContext(ctx), traces, func(i int, start int64) {
 		resp.Positions = append(resp.Positions, &assemblyv1.TracePosition{Index: uint32(i), Start: start})
 	})
 	if err != nil {
@@ -91,7 +91,7 @@ func (srv *peerServer) SearchStored(ctx context.Context, req *assemblyv1.SearchS
 		return nil, err
 	}
 	q.Tenant, q.Cursor = tenant.FromContext(ctx), string(req.GetCursor())
-	page, err := srv.local.Store.Search(q)
+	page, err := srv.local.Store.Search(ctx, q)
 	if err != nil {
 		return nil, toStatus(err)
 	}

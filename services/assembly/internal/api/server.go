@@ -163,7 +163,7 @@ func toStatus(err error) error {
 	if errors.Is(err, tracestore.ErrClosed) {
 		return rpc.Unavailable(time.Second, "assembly is stopping")
 	}
-	if errors.Is(err, fanout.ErrUnreachable) {
+	if errors.Is(err, fanout.ErrUnreachable) || errors.Is(err, tracestore.ErrUnavailable) {
 		return rpc.Unavailable(time.Second, err.Error())
 	}
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {

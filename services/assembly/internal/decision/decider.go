@@ -79,7 +79,7 @@ func (dc *Decider) Decide(ctx context.Context, traces []*livetraces.Trace) ([]De
 	if err == nil {
 		return decided, nil
 	}
-	decided, localErr := dc.decideProvisionally(dc.cfg.Now(), traces)
+	decided, localErr := dc.decideProvisionally(ctx, dc.cfg.Now(), traces)
 	if decided == nil {
 		return nil, errors.Join(err, localErr)
 	}
@@ -132,8 +132,8 @@ func (dc *Decider) propose(ctx context.Context, traces []*livetraces.Trace) ([]D
 
 // Recall reconstructs the decision on a trace from the store, for when the sampling service is
 // unavailable or has expired it. It returns nil for an unknown trace.
-func (dc *Decider) Recall(t model.TraceKey, now time.Time) (*samplingv1.Decision, error) {
-	summary, view, err := tracestore.ReadView(dc.cfg.Store, t)
+func (dc *Decider) Recall(ctx context.Context, stored tracestore.Getter, t model.TraceKey, now time.Time) (*samplingv1.Decision, error) {
+	summary, view, err := tracestore.ReadView(ctx, stored, t)
 	if errors.Is(err, tracestore.ErrNotFound) {
 		if dropped, err := dc.cfg.Store.Dropped(t, now); err != nil || !dropped {
 			return nil, err
@@ -144,8 +144,8 @@ func (dc *Decider) Recall(t model.TraceKey, now time.Time) (*samplingv1.Decision
 		return nil, err
 	}
 	d := &samplingv1.Decision{Verdict: samplingv1.Verdict_VERDICT_KEEP, Policy: summary.Proto.GetPolicy(), AdjustedCount: summary.Proto.GetAdjustedCount()}
-	if stored := view.Upstream(); stored.HasThreshold {
-		d.Threshold = stored.Threshold.String()
+	if state := view.Upstream(); state.HasThreshold {
+		d.Threshold = state.Threshold.String()
 	}
 	return d, nil
 }

@@ -24,15 +24,15 @@ import (
 const reconcileBatch = 4096
 
 // decideProvisionally applies the last known policies. It returns nil until the outage has lasted
-// for ProvisionalAfter. Late spans follow the locally stored decision.
-func (dc *Decider) decideProvisionally(now time.Time, traces []*livetraces.Trace) ([]DecidedTrace, error) {
+// for ProvisionalAfter. Late spans follow the stored decision.
+func (dc *Decider) decideProvisionally(ctx context.Context, now time.Time, traces []*livetraces.Trace) ([]DecidedTrace, error) {
 	loaded := func(p *proposer) bool { return p.set != nil }
 	if now.Sub(dc.outageStart) < dc.cfg.ProvisionalAfter || !slices.ContainsFunc(slices.Collect(maps.Values(dc.proposers)), loaded) {
 		return nil, nil
 	}
 	var all []DecidedTrace
 	for _, b := range dc.splitByTenant(traces, now) {
-		decided, err := dc.decideLocally(b.proposer, now, b.traces)
+		decided, err := dc.decideLocally(ctx, b.proposer, now, b.traces)
 		if err != nil {
 			return nil, err
 		}
@@ -43,17 +43,25 @@ func (dc *Decider) decideProvisionally(now time.Time, traces []*livetraces.Trace
 
 // decideLocally decides the traces of one tenant. If its policies were never loaded, it keeps all
 // traces, because waiting would block the other tenants.
-func (dc *Decider) decideLocally(p *proposer, now time.Time, traces []*livetraces.Trace) ([]DecidedTrace, error) {
+func (dc *Decider) decideLocally(ctx context.Context, p *proposer, now time.Time, traces []*livetraces.Trace) ([]DecidedTrace, error) {
 	if p.set == nil {
 		keepAll := &samplingv1.Policy{Name: "policies-unavailable", Rule: &samplingv1.Policy_Always{Always: &samplingv1.AlwaysRule{}}}
 		p.setPolicies(&samplingv1.PolicySet{Epoch: 1, Policies: []*samplingv1.Policy{keepAll}})
 		p.outdated = true
 	}
+	keys := make([]model.TraceKey, len(traces))
+	for i, t := range traces {
+		keys[i] = t.Key()
+	}
+	stored, err := dc.cfg.Store.PrefetchCommitted(ctx, keys)
+	if err != nil {
+		return nil, err
+	}
 	p.evaluate(now, traces)
 	decided := p.localResults(traces)
 	for i := range decided {
 		r := &decided[i]
-		known, err := dc.Recall(r.Trace.Key(), now)
+		known, err := dc.Recall(ctx, stored, r.Trace.Key(), now)
 		if err != nil {
 			return nil, err
 		}
@@ -158,13 +166,14 @@ func groupProposals(waiting []tracestore.Provisional) (all []*samplingv1.Proposa
 // submitProvisional proposes decisions that were already applied. It reports conflicts and updates
 // the thresholds of traces that another decision kept first.
 func (dc *Decider) submitProvisional(ctx context.Context, q *samplingv1.Proposals) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	call, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	resp, err := dc.cfg.Sampling.Decide(ctx, &samplingv1.DecideRequest{Proposals: q})
+	resp, err := dc.cfg.Sampling.Decide(call, &samplingv1.DecideRequest{Proposals: q})
 	if err != nil {
 		return fmt.Errorf("reconcile %d provisional decisions: %w", len(q.GetOutcomeIndexes()), err)
 	}
-	var amended []tracestore.Fragment
+	var kept []model.TraceKey
+	var decisions []*samplingv1.Decision // parallel to kept
 	for _, e := range resp.GetEarlier() {
 		at := e.GetIndex()
 		if int(at) >= len(q.GetOutcomeIndexes()) {
@@ -178,10 +187,17 @@ func (dc *Decider) submitProvisional(ctx context.Context, q *samplingv1.Proposal
 		if cause, detail := r.Conflict(); cause != "" {
 			dc.cfg.ReportFault(control.Fault{Tenant: tenant.FromContext(ctx), Cause: cause, Trace: t, Detail: detail}, dc.cfg.Now())
 		}
-		if r.Proposed != control.Keep || r.Final != control.Keep {
-			continue
+		if r.Proposed == control.Keep && r.Final == control.Keep {
+			kept, decisions = append(kept, model.TraceKey{Tenant: tenant.FromContext(ctx), ID: t}), append(decisions, e.GetDecision())
 		}
-		f, err := dc.amend(model.TraceKey{Tenant: tenant.FromContext(ctx), ID: t}, e.GetDecision())
+	}
+	stored, err := dc.cfg.Store.PrefetchCommitted(ctx, kept)
+	if err != nil {
+		return err
+	}
+	var amended []tracestore.Fragment
+	for i, t := range kept {
+		f, err := amend(ctx, stored, t, decisions[i])
 		if errors.Is(err, tracestore.ErrNotFound) { // deleted by retention
 			continue
 		}
@@ -194,12 +210,12 @@ func (dc *Decider) submitProvisional(ctx context.Context, q *samplingv1.Proposal
 	for i := range traces {
 		traces[i] = model.TraceKey{Tenant: tenant.FromContext(ctx), ID: id.Trace(q.GetTraceIds()[16*i:])}
 	}
-	return dc.cfg.Store.MarkReconciled(dc.cfg.Now(), traces, amended)
+	return dc.cfg.Store.MarkReconciled(ctx, dc.cfg.Now(), traces, amended)
 }
 
 // amend rewrites a stored trace with the threshold of d, so that all replicas agree on it.
-func (dc *Decider) amend(t model.TraceKey, d *samplingv1.Decision) (tracestore.Fragment, error) {
-	summary, view, err := tracestore.ReadView(dc.cfg.Store, t)
+func amend(ctx context.Context, stored tracestore.Getter, t model.TraceKey, d *samplingv1.Decision) (tracestore.Fragment, error) {
+	summary, view, err := tracestore.ReadView(ctx, stored, t)
 	if err != nil {
 		return tracestore.Fragment{}, err
 	}

@@ -20,10 +20,10 @@ import (
 const maxGrowth = 4
 
 // applyDecision keeps or drops the spans of a trace and adds the resulting writes to c.
-func (fl *Flusher) applyDecision(r decision.DecidedTrace, c *tracestore.Commit) (checkpoint.Outcome, error) {
+func (fl *Flusher) applyDecision(ctx context.Context, r decision.DecidedTrace, c *tracestore.Commit) (checkpoint.Outcome, error) {
 	o := checkpoint.Outcome{Trace: r.Trace.ID, Parts: r.Trace.Parts, Duplicates: r.Trace.Duplicates, Conflicting: r.Trace.Conflicting}
 	if r.Decision.GetVerdict() == samplingv1.Verdict_VERDICT_FORGOTTEN {
-		known, err := fl.cfg.Decider.Recall(r.Trace.Key(), c.Time)
+		known, err := fl.cfg.Decider.Recall(ctx, fl.stored, r.Trace.Key(), c.Time)
 		if err != nil {
 			return o, err
 		}
@@ -32,7 +32,7 @@ func (fl *Flusher) applyDecision(r decision.DecidedTrace, c *tracestore.Commit) 
 		}
 	}
 	if r.Decision.GetVerdict() == samplingv1.Verdict_VERDICT_KEEP {
-		return o, fl.keep(r, &o, c)
+		return o, fl.keep(ctx, r, &o, c)
 	}
 	late := false
 	if r.Proposed != nil { // a trace without an earlier decision cannot have been dropped
@@ -45,7 +45,7 @@ func (fl *Flusher) applyDecision(r decision.DecidedTrace, c *tracestore.Commit) 
 	if late {
 		o.Reason = checkpoint.ReasonLateSampledOut
 		if r.Trace.Failed {
-			fl.cfg.LateErrors.Add(context.Background(), 1)
+			fl.cfg.LateErrors.Add(ctx, 1)
 		}
 	}
 	c.Dropped = append(c.Dropped, r.Trace.Key())
@@ -54,14 +54,14 @@ func (fl *Flusher) applyDecision(r decision.DecidedTrace, c *tracestore.Commit) 
 
 // keep adds a fragment to c, omitting spans that are already stored unless the copy is more
 // complete.
-func (fl *Flusher) keep(r decision.DecidedTrace, o *checkpoint.Outcome, c *tracestore.Commit) error {
+func (fl *Flusher) keep(ctx context.Context, r decision.DecidedTrace, o *checkpoint.Outcome, c *tracestore.Commit) error {
 	t := r.Trace
 	if fl.loaded != t { // may still be loaded from inspect
 		fl.load(t)
 	}
 	m := mergeResult{view: &fl.view, fresh: t.Entries}
 	phase, provisional := assemblyv1.TracePhase_TRACE_PHASE_SETTLED, r.Provisional != nil
-	key, stored, err := fl.storageKey(t, c.Time)
+	key, stored, err := fl.storageKey(ctx, t, c.Time)
 	switch {
 	case errors.Is(err, tracestore.ErrNotFound):
 		o.NewKept = true
@@ -73,7 +73,7 @@ func (fl *Flusher) keep(r decision.DecidedTrace, o *checkpoint.Outcome, c *trace
 		return nil
 	default:
 		phase, provisional = assemblyv1.TracePhase_TRACE_PHASE_AMENDED, stored.Proto.GetProvisional()
-		if m, err = fl.merge(t, key); err != nil {
+		if m, err = fl.merge(ctx, t, key); err != nil {
 			return err
 		}
 	}
@@ -85,9 +85,7 @@ func (fl *Flusher) keep(r decision.DecidedTrace, o *checkpoint.Outcome, c *trace
 	}
 	conflicting := uint32(o.Conflicting)
 	if len(m.fresh) == 0 {
-		if conflicting > 0 {
-			c.Annotations = append(c.Annotations, tracestore.Annotation{Trace: key, Conflicting: conflicting})
-		}
+		c.Annotations = append(c.Annotations, tracestore.Annotation{Trace: key, Conflicting: conflicting})
 		return nil
 	}
 	fl.cfg.SpanMetrics.OfferExemplars(t.Key(), t.Failed)

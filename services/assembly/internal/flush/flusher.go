@@ -13,6 +13,7 @@ import (
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/pkg/trace/skew"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
 	"github.com/triflow/triflow/services/assembly/internal/control"
 	"github.com/triflow/triflow/services/assembly/internal/decision"
@@ -66,6 +67,8 @@ type Flusher struct {
 
 	view      model.TraceView
 	loaded    *livetraces.Trace // the trace in view
+	keys      []model.TraceKey  // reused input of stored
+	stored    tracestore.Getter // earlier fragments of the current decision batch
 	out       otlp.Writer
 	encoded   []byte // encoded spans of the current round
 	round     round
@@ -149,7 +152,7 @@ func (fl *Flusher) Flush(ctx context.Context) error {
 
 func (fl *Flusher) flushDue(ctx context.Context) error {
 	if fl.uncommitted != nil {
-		if err := fl.persist(fl.uncommitted); err != nil {
+		if err := fl.persist(ctx, fl.uncommitted); err != nil {
 			return err
 		}
 		fl.uncommitted = nil
@@ -160,7 +163,7 @@ func (fl *Flusher) flushDue(ctx context.Context) error {
 		if len(r.decided) == 0 && fl.cfg.Ledger.Idle() {
 			return err
 		}
-		if failed := fl.commit(r); failed != nil || err != nil || !more {
+		if failed := fl.commit(ctx, r); failed != nil || err != nil || !more {
 			return errors.Join(err, failed)
 		}
 	}
@@ -217,7 +220,7 @@ func (fl *Flusher) decideBatch(ctx context.Context, r *round, traces []*livetrac
 	if err != nil {
 		return err
 	}
-	if err := fl.addToRound(r, got); err != nil {
+	if err := fl.addToRound(ctx, r, got); err != nil {
 		r.reset(r.commit.Time)
 		return err // the ledger is unchanged, so the traces are retried
 	}
@@ -275,9 +278,19 @@ func (fl *Flusher) retain(b []byte) []byte {
 }
 
 // addToRound applies decisions and records their outcomes.
-func (fl *Flusher) addToRound(r *round, decided []decision.DecidedTrace) error {
+func (fl *Flusher) addToRound(ctx context.Context, r *round, decided []decision.DecidedTrace) (err error) {
+	fl.keys = fl.keys[:0]
 	for _, d := range decided {
-		o, err := fl.applyDecision(d, &r.commit)
+		if d.Decision.GetVerdict() != samplingv1.Verdict_VERDICT_DROP {
+			fl.keys = append(fl.keys, d.Trace.Key())
+		}
+	}
+	if fl.stored, err = fl.cfg.Store.PrefetchCommitted(ctx, fl.keys); err != nil {
+		return err
+	}
+	defer func() { fl.stored = nil }()
+	for _, d := range decided {
+		o, err := fl.applyDecision(ctx, d, &r.commit)
 		if err != nil {
 			return err
 		}
@@ -290,7 +303,7 @@ func (fl *Flusher) addToRound(r *round, decided []decision.DecidedTrace) error {
 }
 
 // commit updates the ledger and makes a round durable.
-func (fl *Flusher) commit(r *round) error {
+func (fl *Flusher) commit(ctx context.Context, r *round) error {
 	r.done = fl.cfg.Ledger.Apply(&r.commit, r.outcomes)
 	fl.cfg.Live.Advance(r.traces, control.EventSample, control.EventPropagate)
 	fl.detectControlFaults(r.decided, r.outcomes, &r.commit)
@@ -299,7 +312,7 @@ func (fl *Flusher) commit(r *round) error {
 			fl.quality.Get(t.Tenant).record(t.Quality, &r.outcomes[i])
 		}
 	}
-	if err := fl.persist(r); err != nil {
+	if err := fl.persist(ctx, r); err != nil {
 		fl.uncommitted = r
 		return err
 	}
@@ -307,7 +320,7 @@ func (fl *Flusher) commit(r *round) error {
 }
 
 // persist writes a round and releases its traces and batches. It can be retried.
-func (fl *Flusher) persist(r *round) error {
+func (fl *Flusher) persist(ctx context.Context, r *round) error {
 	// This commit ends the redelivery of these batches. Normally they were counted seconds ago.
 	for _, b := range r.done {
 		if err := fl.cfg.SpanMetrics.Sync(b.MetricsRound); err != nil {
@@ -320,7 +333,7 @@ func (fl *Flusher) persist(r *round) error {
 		}
 		r.forwarded = true
 	}
-	if err := fl.cfg.Store.Commit(&r.commit); err != nil {
+	if err := fl.cfg.Store.Commit(ctx, &r.commit); err != nil {
 		return err
 	}
 	if len(r.commit.Provisional) > 0 {

@@ -2,6 +2,7 @@ package flush
 
 import (
 	"bytes"
+	"context"
 	"slices"
 
 	"github.com/triflow/triflow/services/assembly/internal/livetraces"
@@ -24,8 +25,8 @@ const maxConflicts = 1000
 
 // merge combines the trace stored under key with t, which must be loaded in the view. The most
 // complete copy of a span wins, and the stored copy wins ties.
-func (fl *Flusher) merge(t *livetraces.Trace, key model.TraceKey) (m mergeResult, err error) {
-	summary, view, err := tracestore.ReadView(fl.cfg.Store, key)
+func (fl *Flusher) merge(ctx context.Context, t *livetraces.Trace, key model.TraceKey) (m mergeResult, err error) {
+	summary, view, err := tracestore.ReadView(ctx, fl.stored, key)
 	if err != nil {
 		return m, err
 	}

@@ -2,6 +2,7 @@ package flush
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -16,16 +17,16 @@ import (
 
 // storageKey returns the key under which t is stored and the existing summary. For a new trace it
 // returns the key with tracestore.ErrNotFound.
-func (fl *Flusher) storageKey(t *livetraces.Trace, now time.Time) (model.TraceKey, *model.TraceSummary, error) {
+func (fl *Flusher) storageKey(ctx context.Context, t *livetraces.Trace, now time.Time) (model.TraceKey, *model.TraceSummary, error) {
 	key := t.Key()
 	for range model.MaxReuses {
-		summary, err := fl.cfg.Store.Summary(key)
+		summary, err := fl.stored.Summary(ctx, key)
 		if err != nil || !startsAfterGap(summary, t) {
 			return key, summary, err
 		}
 		next := model.TraceKey{Tenant: t.Tenant, ID: model.SuccessorID(key.ID)}
-		if _, err := fl.cfg.Store.Summary(next); errors.Is(err, tracestore.ErrNotFound) {
-			f, reused, err := fl.collision(t, key)
+		if _, err := fl.stored.Summary(ctx, next); errors.Is(err, tracestore.ErrNotFound) {
+			f, reused, err := fl.collision(ctx, t, key)
 			if err != nil || !reused {
 				return key, summary, err
 			}
@@ -35,7 +36,7 @@ func (fl *Flusher) storageKey(t *livetraces.Trace, now time.Time) (model.TraceKe
 		}
 		key = next
 	}
-	summary, err := fl.cfg.Store.Summary(key)
+	summary, err := fl.stored.Summary(ctx, key)
 	return key, summary, err
 }
 
@@ -46,8 +47,8 @@ func startsAfterGap(stored *model.TraceSummary, t *livetraces.Trace) bool {
 }
 
 // collision reports whether t is a different trace from the one stored under key.
-func (fl *Flusher) collision(t *livetraces.Trace, key model.TraceKey) (f control.Fault, reused bool, err error) {
-	_, combined, err := tracestore.ReadView(fl.cfg.Store, key)
+func (fl *Flusher) collision(ctx context.Context, t *livetraces.Trace, key model.TraceKey) (f control.Fault, reused bool, err error) {
+	_, combined, err := tracestore.ReadView(ctx, fl.stored, key)
 	if err != nil {
 		return f, false, err
 	}

@@ -43,8 +43,8 @@ func New(store tracestore.Store, client Client) *Store {
 }
 
 // Commit implements tracestore.Store.
-func (s *Store) Commit(c *tracestore.Commit) error {
-	if err := s.Store.Commit(c); err != nil || s.client == nil {
+func (s *Store) Commit(ctx context.Context, c *tracestore.Commit) error {
+	if err := s.Store.Commit(ctx, c); err != nil || s.client == nil {
 		return err
 	}
 	byTenant := map[string]updates.Windows{}

@@ -19,7 +19,7 @@ type fake struct {
 	ends []int64
 }
 
-func (*fake) Commit(*tracestore.Commit) error { return nil }
+func (*fake) Commit(context.Context, *tracestore.Commit) error { return nil }
 
 func (f *fake) ReportStoredTraces(_ context.Context, in *evidencev1.ReportStoredTracesRequest, _ ...grpc.CallOption) (*evidencev1.ReportStoredTracesResponse, error) {
 	for _, r := range in.GetRanges() {
@@ -32,7 +32,7 @@ func TestReportIsRepeatedUntilItSucceeds(t *testing.T) {
 	f := &fake{err: errors.New("unavailable")}
 	s := New(f, f)
 	fragment := spantest.NewFragment(t, 1, spantest.EncodeRequest(t, spantest.ShopTraceAt(1, 7000)...))
-	require.NoError(t, s.Commit(&tracestore.Commit{Time: spantest.BaseTime(), Fragments: []tracestore.Fragment{fragment}}))
+	require.NoError(t, s.Commit(context.Background(), &tracestore.Commit{Time: spantest.BaseTime(), Fragments: []tracestore.Fragment{fragment}}))
 	require.Error(t, s.Report(t.Context()))
 	f.err = nil
 	require.NoError(t, s.Report(t.Context()))

@@ -35,9 +35,9 @@ type Local struct {
 
 // Trace reads a live or stored trace. Once a trace is stored, its late spans are visible only after
 // they are flushed too. It returns tracestore.ErrNotFound for an unknown trace.
-func (l *Local) Trace(t model.TraceKey) (*Trace, error) {
+func (l *Local) Trace(ctx context.Context, t model.TraceKey) (*Trace, error) {
 	live := l.Live.Snapshots(t.Tenant, t.ID)[0] // read first, so that a concurrent flush cannot hide the trace
-	summary, spans, err := l.Store.Trace(t)
+	summary, spans, err := l.Store.Trace(ctx, t)
 	if errors.Is(err, tracestore.ErrNotFound) && len(live.Spans) > 0 {
 		return newLiveTrace(t.ID, live.Spans, live.State)
 	}
@@ -64,8 +64,8 @@ func newLiveTrace(t id.Trace, spans []model.Spans, state control.State) (*Trace,
 const liveCopyBatch = 20
 
 // StoredTrace reads a trace from the store, ignoring live spans.
-func (l *Local) StoredTrace(t model.TraceKey) (*Trace, error) {
-	summary, spans, err := l.Store.Trace(t)
+func (l *Local) StoredTrace(ctx context.Context, t model.TraceKey) (*Trace, error) {
+	summary, spans, err := l.Store.Trace(ctx, t)
 	if err != nil {
 		return nil, err
 	}
@@ -86,13 +86,16 @@ func (l *Local) Faults(tenant string) ([]*assemblyv1.ControlFault, error) {
 // number of traces.
 func (l *Local) Delete(ctx context.Context, tenant string) (int, error) {
 	l.Forget(tenant) // first, so that later commits do not store the faults again
+	if err := l.Store.DeleteFaults(tenant); err != nil {
+		return 0, err
+	}
 	return l.Store.Delete(ctx, tenant)
 }
 
 // StartTimes calls visit with the index and start of each trace that is stored locally.
-func (l *Local) StartTimes(tenant string, traces []id.Trace, visit func(i int, start int64)) error {
+func (l *Local) StartTimes(ctx context.Context, tenant string, traces []id.Trace, visit func(i int, start int64)) error {
 	for i, t := range traces {
-		summary, err := l.Store.Summary(model.TraceKey{Tenant: tenant, ID: t})
+		summary, err := l.Store.Summary(ctx, model.TraceKey{Tenant: tenant, ID: t})
 		if errors.Is(err, tracestore.ErrNotFound) {
 			continue
 		}
@@ -106,7 +109,7 @@ func (l *Local) StartTimes(tenant string, traces []id.Trace, visit func(i int, s
 
 // liveSummaries summarizes up to limit live traces in order. It skips those that are partly stored,
 // because the store search finds them.
-func (l *Local) liveSummaries(q *tracestore.Query, found []model.Match, limit int) (summaries []*model.TraceSummary, err error) {
+func (l *Local) liveSummaries(ctx context.Context, q *tracestore.Query, found []model.Match, limit int) (summaries []*model.TraceSummary, err error) {
 	tenant := q.Tenant
 	for chunk := range slices.Chunk(found, liveCopyBatch) {
 		if len(summaries) >= limit {
@@ -115,7 +118,7 @@ func (l *Local) liveSummaries(q *tracestore.Query, found []model.Match, limit in
 		var fresh []id.Trace
 		var places []blockstore.Position
 		for _, at := range chunk {
-			if _, err := l.Store.Summary(model.TraceKey{Tenant: tenant, ID: at.Trace}); errors.Is(err, tracestore.ErrNotFound) {
+			if _, err := l.Store.Summary(ctx, model.TraceKey{Tenant: tenant, ID: at.Trace}); errors.Is(err, tracestore.ErrNotFound) {
 				fresh, places = append(fresh, at.Trace), append(places, at.Position)
 			} else if err != nil {
 				return nil, err

@@ -73,7 +73,7 @@ func (qr *Querier) SearchStored(ctx context.Context, q tracestore.Query) (traces
 // appears once per distinct start time.
 func (qr *Querier) scan(ctx context.Context, q tracestore.Query) (page tracestore.Page, multiReplica bool, err error) {
 	remote, err := fanout.Call(ctx, qr.peers, fanout.QueryTimeout, func() (err error) {
-		page, err = qr.local.Store.Search(q)
+		page, err = qr.local.Store.Search(ctx, q)
 		return err
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*peerPage, error) {
 		resp, err := c.SearchStored(ctx, &assemblyv1.SearchStoredRequest{Traces: searchRequest(&q), Cursor: []byte(q.Cursor)})
@@ -166,7 +166,7 @@ func (qr *Querier) searchLive(ctx context.Context, q tracestore.Query) (live []*
 	if len(remote) > 0 {
 		live, err = qr.mergedLiveSummaries(ctx, &q, found, q.Limit+1)
 	} else {
-		live, err = qr.local.liveSummaries(&q, found, q.Limit+1)
+		live, err = qr.local.liveSummaries(ctx, &q, found, q.Limit+1)
 	}
 	return live, more, err
 }
@@ -203,7 +203,7 @@ func (qr *Querier) mergedLiveSummaries(ctx context.Context, q *tracestore.Query,
 func (qr *Querier) StartTimes(ctx context.Context, traces []id.Trace) (starts [][]int64, err error) {
 	starts = make([][]int64, len(traces))
 	remote, err := fanout.Call(ctx, qr.peers, fanout.QueryTimeout, func() error {
-		return qr.local.StartTimes(tenant.FromContext(ctx), traces, func(i int, start int64) { starts[i] = append(starts[i], start) })
+		return qr.local.StartTimes(ctx, tenant.FromContext(ctx), traces, func(i int, start int64) { starts[i] = append(starts[i], start) })
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.FindTracesResponse, error) {
 		return c.FindTraces(ctx, &assemblyv1.FindTracesRequest{TraceIds: encodeIDs(traces)})
 	})

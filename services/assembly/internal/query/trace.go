@@ -69,7 +69,7 @@ func (qr *Querier) gather(ctx context.Context, traces []id.Trace, scope readScop
 	results := make([]traceResult, len(traces))
 	remote, err := fanout.Call(ctx, qr.peers, fanout.QueryTimeout, func() error {
 		for i, t := range traces {
-			results[i].Trace, results[i].err = read(model.TraceKey{Tenant: tenant.FromContext(ctx), ID: t})
+			results[i].Trace, results[i].err = read(ctx, model.TraceKey{Tenant: tenant.FromContext(ctx), ID: t})
 		}
 		return nil
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*peerTraces, error) {

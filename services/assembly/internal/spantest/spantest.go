@@ -1,6 +1,7 @@
 package spantest
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
 	"time"
@@ -126,7 +127,7 @@ func NewFragment(t require.TestingT, trace uint64, request []byte, earlier ...[]
 // PutTrace commits a single-span trace. Times are in milliseconds.
 func PutTrace(t require.TestingT, s tracestore.Store, trace uint64, service, operation string, start, duration int) {
 	spans := EncodeRequest(t, ServiceSpans(service, WithAttrs(NewSpan(trace, 1, 0, operation, KindServer, start, start+duration), StringAttr("user", fmt.Sprint(trace)))))
-	require.NoError(t, s.Commit(&tracestore.Commit{Time: BaseTime(), Fragments: []tracestore.Fragment{NewFragment(t, trace, spans)}}))
+	require.NoError(t, s.Commit(context.Background(), &tracestore.Commit{Time: BaseTime(), Fragments: []tracestore.Fragment{NewFragment(t, trace, spans)}}))
 }
 
 // TraceNumbers returns the low 16 bits of the trace IDs on a page.

@@ -21,42 +21,70 @@ var ErrMoreWork = errors.New("retention has more traces to delete")
 // ErrNotFound is returned for a trace that is not stored.
 var ErrNotFound = errors.New("not found")
 
-// Store persists kept traces together with the ledger. It is safe for concurrent use.
-type Store interface {
+// ErrUnavailable wraps the error from a storage server that cannot be reached.
+var ErrUnavailable = errors.New("trace storage is unavailable")
+
+// Getter reads traces by key.
+type Getter interface {
+	// Summary returns the summary of a trace, or ErrNotFound.
+	Summary(ctx context.Context, t model.TraceKey) (*model.TraceSummary, error)
+	// Trace returns the summary and the deduplicated spans of a trace, or ErrNotFound. Corrupt
+	// fragments are omitted and flagged in the summary.
+	Trace(ctx context.Context, t model.TraceKey) (*model.TraceSummary, []model.Spans, error)
+}
+
+// Traces holds the kept traces, which replicas may share. It is safe for concurrent use.
+type Traces interface {
+	Getter
+	// Prefetch returns a Getter for one goroutine that reads the given traces without a round trip
+	// for each. It may not reflect later writes.
+	Prefetch(ctx context.Context, traces []model.TraceKey) (Getter, error)
+	// Search returns one page of trace summaries, newest first.
+	Search(ctx context.Context, q Query) (Page, error)
+	// Aggregate groups the traces that match q, or their spans of the queried service and
+	// operation. It ignores Limit and Cursor.
+	Aggregate(ctx context.Context, q Query, by Grouping) (*groupby.Table, error)
+	// Retain expires traces last written before the given time, then deletes the oldest while they
+	// use more than maxBytes of local disk. It returns the number deleted from the local disk, with
+	// ErrMoreWork if it stopped at its per-call limit.
+	Retain(ctx context.Context, before time.Time, maxBytes int64) (int, error)
+	// Delete removes a tenant's traces and returns their number. It can be retried after an error.
+	Delete(ctx context.Context, tenant string) (traces int, err error)
+}
+
+// Checkpoint is the state of one replica, which is always on its own disk. It is safe for
+// concurrent use.
+type Checkpoint interface {
 	// Recover returns the last committed ledger state.
 	Recover() (Recovered, error)
-	// Commit writes c durably and atomically. It can be retried after an error.
-	Commit(c *Commit) error
-	// Summary returns the summary of a trace, or ErrNotFound.
-	Summary(t model.TraceKey) (*model.TraceSummary, error)
-	// Trace returns the summary and the fragments of a trace in commit order, or ErrNotFound.
-	// Corrupt fragments are omitted and flagged in the summary.
-	Trace(t model.TraceKey) (*model.TraceSummary, []model.Spans, error)
 	// Dropped reports whether the trace was dropped. Drops are retained for at least an hour.
 	Dropped(t model.TraceKey, now time.Time) (bool, error)
 	// Provisional returns up to limit unreconciled decisions.
 	Provisional(limit int) ([]Provisional, error)
+	// DeleteFaults removes a tenant's control-flow faults.
+	DeleteFaults(tenant string) error
+}
+
+// Store combines the traces and the checkpoint with the writes that affect both. It is safe for
+// concurrent use.
+type Store interface {
+	Traces
+	Checkpoint
+	// Commit durably writes the traces of c, and its checkpoint with or after them. After an error,
+	// it must be retried with the same argument before any other write.
+	Commit(ctx context.Context, c *Commit) error
+	// PrefetchCommitted is like Prefetch but omits the writes of this replica that its checkpoint
+	// does not cover. Their spans are replayed, and must not be counted as duplicates.
+	PrefetchCommitted(ctx context.Context, traces []model.TraceKey) (Getter, error)
 	// MarkReconciled removes the provisional decisions on traces and writes the amended fragments.
-	MarkReconciled(now time.Time, traces []model.TraceKey, amended []Fragment) error
-	// Search returns one page of trace summaries, newest first.
-	Search(q Query) (Page, error)
-	// Aggregate groups the traces that match q, or their spans of the queried service and
-	// operation. It ignores Limit and Cursor. Calls use all CPUs and run one at a time.
-	Aggregate(ctx context.Context, q Query, by Grouping) (*groupby.Table, error)
-	// Retain deletes traces last written before the given time, then the oldest segments while the
-	// store exceeds maxBytes. It returns the number of traces deleted, with ErrMoreWork if it
-	// stopped at its per-call limit.
-	Retain(before time.Time, maxBytes int64) (int, error)
-	// Delete removes a tenant's traces and control faults and returns the number of traces. The
-	// totals are unchanged. It can be retried after an error.
-	Delete(ctx context.Context, tenant string) (traces int, err error)
+	MarkReconciled(ctx context.Context, now time.Time, traces []model.TraceKey, amended []Fragment) error
 	// Close closes the store. Later operations return ErrClosed.
 	Close() error
 }
 
 // ReadView reads a stored trace and indexes its spans.
-func ReadView(s Store, t model.TraceKey) (*model.TraceSummary, *model.TraceView, error) {
-	summary, spans, err := s.Trace(t)
+func ReadView(ctx context.Context, s Getter, t model.TraceKey) (*model.TraceSummary, *model.TraceView, error) {
+	summary, spans, err := s.Trace(ctx, t)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -85,6 +113,8 @@ type Commit struct {
 	Markers []Marker
 	// Faults holds the control-flow faults that changed.
 	Faults map[string][]control.SavedFault // by tenant
+	// WriteState, if not nil, replaces Recovered.WriteState.
+	WriteState []byte
 }
 
 // Fragment is a set of spans added to a kept trace.
@@ -100,7 +130,8 @@ type Fragment struct {
 	ReplacesSome bool
 }
 
-// Annotation counts spans that arrived for a stored trace but were not written.
+// Annotation counts spans that arrived for a stored trace but were not written. Both counts are zero
+// if all of them were exact copies.
 type Annotation struct {
 	Trace model.TraceKey
 	// Truncated spans exceeded the size limit, and Conflicting spans contradict stored ones.
@@ -141,6 +172,9 @@ type Recovered struct {
 	Senders []SenderOffset
 	Markers []Marker
 	Faults  map[string][]control.SavedFault // by tenant
+	// WriteState identifies the writes to external storage that the checkpoint covers. Only the
+	// store interprets it.
+	WriteState []byte
 }
 
 // Key returns the tenant and ID of the trace.

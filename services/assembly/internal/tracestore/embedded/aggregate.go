@@ -23,6 +23,7 @@ import (
 const summaryRanges = 32
 
 // Aggregate implements tracestore.Store. It reads only summaries unless attributes are involved.
+// Calls use all CPUs and run one at a time.
 func (s *Store) Aggregate(ctx context.Context, q tracestore.Query, by tracestore.Grouping) (*groupby.Table, error) {
 	q.Cursor = ""
 	db, done, err := s.db.Acquire()

@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"fmt"
 	"io/fs"
@@ -158,7 +159,7 @@ func fill(b *testing.B, s tracestore.Store, traces int) {
 			c.Fragments = append(c.Fragments, templates[rng.IntN(len(templates))].instantiate(rng, n))
 		}
 		from := time.Now()
-		require.NoError(b, s.Commit(&c))
+		require.NoError(b, s.Commit(context.Background(), &c))
 		storing += time.Since(from)
 	}
 	b.Logf("write: %d ns/span", storing.Nanoseconds()/int64(traces*8))
@@ -179,7 +180,7 @@ func BenchmarkStored(b *testing.B) {
 		return s
 	}
 	s := open()
-	if newest, err := s.Search(tracestore.Query{Tenant: tenant.Default, Limit: 1}); err != nil || len(newest.Traces) == 0 {
+	if newest, err := s.Search(context.Background(), tracestore.Query{Tenant: tenant.Default, Limit: 1}); err != nil || len(newest.Traces) == 0 {
 		require.NoError(b, err)
 		fill(b, s, traces)
 		require.NoError(b, s.Close())
@@ -204,7 +205,7 @@ func BenchmarkStored(b *testing.B) {
 		return func() int {
 			q := q()
 			q.Limit = 20
-			page, err := s.Search(q)
+			page, err := s.Search(context.Background(), q)
 			require.NoError(b, err)
 			return len(page.Traces)
 		}
@@ -238,12 +239,12 @@ func BenchmarkStored(b *testing.B) {
 		{"count traces by service", count(everything, "service", true)},
 		{"count spans of a minute by address", count(minute, "span.server.address", false)},
 		{"by id", func() int {
-			_, spans, err := s.Trace(model.TraceKey{Tenant: tenant.Default, ID: storedTrace(rng.IntN(traces))})
+			_, spans, err := s.Trace(context.Background(), model.TraceKey{Tenant: tenant.Default, ID: storedTrace(rng.IntN(traces))})
 			require.NoError(b, err)
 			return len(spans)
 		}},
 		{"unknown id", func() int {
-			_, err := s.Summary(model.TraceKey{Tenant: tenant.Default, ID: storedTrace(traces + rng.IntN(traces))})
+			_, err := s.Summary(context.Background(), model.TraceKey{Tenant: tenant.Default, ID: storedTrace(traces + rng.IntN(traces))})
 			require.ErrorIs(b, err, tracestore.ErrNotFound)
 			return 0
 		}},

@@ -22,9 +22,9 @@ func (s *Store) Delete(ctx context.Context, tenant string) (traces int, err erro
 		return 0, err
 	}
 	defer done()
-	if err := s.deleteDerived(db, tenant); err != nil {
-		return 0, fmt.Errorf("delete control faults of tenant %s: %w", tenant, err)
-	}
+	s.writeMu.Lock()
+	s.chunks = chunkBuilder{} // its cache holds resources of the tenant
+	s.writeMu.Unlock()
 	byTenant := unboundedQuery()
 	byTenant.Terms = []uint64{tenantTerm(tenant)}
 	for _, at := range s.spans.SelectBlocks(byTenant) {
@@ -72,10 +72,17 @@ func (s *Store) deleteInBlock(db *pebble.DB, tenant string, at blockstore.Locati
 	return len(seen), err
 }
 
-// deleteDerived removes the control faults of a tenant and the cached resources of all tenants.
-func (s *Store) deleteDerived(db *pebble.DB, tenant string) error {
+// DeleteFaults implements tracestore.Store.
+func (s *Store) DeleteFaults(tenant string) error {
+	db, done, err := s.db.Acquire()
+	if err != nil {
+		return err
+	}
+	defer done()
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
-	s.chunks = chunkBuilder{}
-	return db.DeleteRange(faultKey(tenant, 0), faultKey(tenant, math.MaxUint64), pebble.NoSync)
+	if err := db.DeleteRange(faultKey(tenant, 0), faultKey(tenant, math.MaxUint64), pebble.Sync); err != nil {
+		return fmt.Errorf("delete control faults of tenant %s: %w", tenant, err)
+	}
+	return nil
 }

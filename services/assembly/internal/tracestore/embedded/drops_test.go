@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -37,16 +38,16 @@ func TestDropsAreCompactedAndExpire(t *testing.T) {
 			n++
 			c.Dropped = append(c.Dropped, Key(uint64(n)))
 		}
-		require.NoError(t, s.Commit(&c))
+		require.NoError(t, s.Commit(context.Background(), &c))
 	}
 	require.Less(t, len(s.drops.rounds), maxRounds)
 	requireDropped(t, s, n, BaseTime())
 	require.NoError(t, s.Close())
 	s = open()
 	requireDropped(t, s, n, BaseTime().Add(time.Hour))
-	require.NoError(t, s.Commit(&tracestore.Commit{Time: BaseTime().Add(time.Hour), Dropped: []model.TraceKey{Key(uint64(n + 1))}}))
+	require.NoError(t, s.Commit(context.Background(), &tracestore.Commit{Time: BaseTime().Add(time.Hour), Dropped: []model.TraceKey{Key(uint64(n + 1))}}))
 	requireDropped(t, s, n+1, BaseTime().Add(time.Hour))
-	require.NoError(t, s.Commit(&tracestore.Commit{Time: BaseTime().Add(3 * time.Hour)}))
+	require.NoError(t, s.Commit(context.Background(), &tracestore.Commit{Time: BaseTime().Add(3 * time.Hour)}))
 	requireDropped(t, s, 0, BaseTime().Add(3*time.Hour))
 	for _, prefix := range []byte{prefixDropRound, prefixDropBucket} {
 		db, done, err := s.db.Acquire()
@@ -71,7 +72,7 @@ func BenchmarkDropped(b *testing.B) {
 			n++
 			c.Dropped[i] = Key(n)
 		}
-		require.NoError(b, s.Commit(&c))
+		require.NoError(b, s.Commit(context.Background(), &c))
 	}
 	for name, from := range map[string]uint64{"dropped": 0, "unknown": 2 * drops} {
 		b.Run(name, func(b *testing.B) {

@@ -24,6 +24,7 @@ import (
 //	"b" index                    → unflushed chunk (written by blockdb)
 //	"l" tenant                   → totals
 //	"s"                          → end of the block store
+//	"w"                          → tracestore.Commit.WriteState
 //
 // A digest is model.TraceKey.Digest. The block store maps it to the newest chunk, whose start
 // completes the summary key.
@@ -38,6 +39,7 @@ const (
 	prefixTotals      = 'l'
 	prefixEnd         = 's'
 	prefixExpiry      = 'e'
+	prefixWriteState  = 'w'
 )
 
 func summaryKey(start int64, t id.Trace) []byte {

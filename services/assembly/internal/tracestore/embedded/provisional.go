@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -36,7 +37,7 @@ func (s *Store) Provisional(limit int) ([]tracestore.Provisional, error) {
 }
 
 // MarkReconciled implements tracestore.Store.
-func (s *Store) MarkReconciled(now time.Time, traces []model.TraceKey, amended []tracestore.Fragment) error {
+func (s *Store) MarkReconciled(_ context.Context, now time.Time, traces []model.TraceKey, amended []tracestore.Fragment) error {
 	if len(traces) == 0 {
 		return nil
 	}

@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -51,6 +52,13 @@ func (s *Store) Recover() (tracestore.Recovered, error) {
 	if err != nil {
 		return rec, err
 	}
+	err = blockdb.Scan(db, prefixWriteState, func(_, value []byte) error {
+		rec.WriteState = slices.Clone(value)
+		return nil
+	})
+	if err != nil {
+		return rec, err
+	}
 	err = blockdb.Scan(db, prefixFault, func(key, value []byte) error {
 		tenant, slot, _ := strings.Cut(string(key[1:]), "\x00")
 		if len(slot) != 8 {
@@ -72,8 +80,16 @@ func corruptIf(bad bool, item string) error {
 	return nil
 }
 
+// Prefetch implements tracestore.Store. Local reads need no batching.
+func (s *Store) Prefetch(context.Context, []model.TraceKey) (tracestore.Getter, error) { return s, nil }
+
+// PrefetchCommitted implements tracestore.Store. The checkpoint covers every write.
+func (s *Store) PrefetchCommitted(context.Context, []model.TraceKey) (tracestore.Getter, error) {
+	return s, nil
+}
+
 // Summary implements tracestore.Store.
-func (s *Store) Summary(t model.TraceKey) (*model.TraceSummary, error) {
+func (s *Store) Summary(_ context.Context, t model.TraceKey) (*model.TraceSummary, error) {
 	db, done, err := s.db.Acquire()
 	if err != nil {
 		return nil, err
@@ -87,7 +103,7 @@ func (s *Store) Summary(t model.TraceKey) (*model.TraceSummary, error) {
 }
 
 // Trace implements tracestore.Store.
-func (s *Store) Trace(t model.TraceKey) (*model.TraceSummary, []model.Spans, error) {
+func (s *Store) Trace(_ context.Context, t model.TraceKey) (*model.TraceSummary, []model.Spans, error) {
 	db, done, err := s.db.Acquire()
 	if err != nil {
 		return nil, nil, err

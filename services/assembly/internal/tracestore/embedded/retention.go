@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -23,7 +24,7 @@ type sweep struct {
 // Retain implements tracestore.Store. Expired summaries are deleted at once, and spans when their
 // entire segment has expired. The size limit deletes segments with all summaries that refer to
 // them.
-func (s *Store) Retain(before time.Time, maxBytes int64) (int, error) {
+func (s *Store) Retain(_ context.Context, before time.Time, maxBytes int64) (int, error) {
 	db, done, err := s.db.Acquire()
 	if err != nil {
 		return 0, err

@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -21,7 +22,7 @@ import (
 const maxSearchScan = 50_000
 
 // Search implements tracestore.Store. It scans candidate blocks, newest first.
-func (s *Store) Search(q tracestore.Query) (page tracestore.Page, err error) {
+func (s *Store) Search(_ context.Context, q tracestore.Query) (page tracestore.Page, err error) {
 	db, done, err := s.db.Acquire()
 	if err != nil {
 		return tracestore.Page{}, err

@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"cmp"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -81,8 +82,8 @@ func Open(fs vfs.FS, dir string, o Options) (*Store, error) {
 // Close implements tracestore.Store.
 func (s *Store) Close() error { return s.db.Close() }
 
-// Commit implements tracestore.Store.
-func (s *Store) Commit(c *tracestore.Commit) error {
+// Commit implements tracestore.Store. It is atomic.
+func (s *Store) Commit(_ context.Context, c *tracestore.Commit) error {
 	db, done, err := s.db.Acquire()
 	if err != nil {
 		return err
@@ -102,6 +103,9 @@ func (s *Store) commit(db *pebble.DB, c *tracestore.Commit) error {
 		return fmt.Errorf("commit %d traces: %w", len(c.Fragments), err)
 	}
 	for _, a := range c.Annotations {
+		if a.Truncated == 0 && a.Conflicting == 0 {
+			continue
+		}
 		err := s.updateSummary(db, w, a.Trace, func(ts *model.TraceSummary) { ts.Annotate(a.Truncated, a.Conflicting) })
 		if err != nil {
 			return fmt.Errorf("annotate trace %s: %w", a.Trace.ID, err)
@@ -125,6 +129,9 @@ func (s *Store) commit(db *pebble.DB, c *tracestore.Commit) error {
 	}
 	for tenant, totals := range c.Totals {
 		w.Set(totalsKey(tenant), appendTotals(nil, totals))
+	}
+	if c.WriteState != nil {
+		w.Set([]byte{prefixWriteState}, c.WriteState)
 	}
 	w.Set([]byte{prefixEnd}, binary.AppendUvarint(binary.AppendUvarint(nil, draft.End.Segment), draft.End.Offset))
 	s.publishMu.Lock()

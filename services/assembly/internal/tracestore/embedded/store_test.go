@@ -1,6 +1,7 @@
 package embedded
 
 import (
+	"context"
 	"io/fs"
 	"log/slog"
 	"strings"
@@ -22,7 +23,7 @@ func TestCommitFreesLargeBuffer(t *testing.T) {
 		large := WithAttrs(NewSpan(n+1, 1, 0, "large", KindInternal, 0, 10), StringAttr("blob", string(make([]byte, maxIdleBytes/8))))
 		c.Fragments = append(c.Fragments, NewFragment(t, n+1, EncodeRequest(t, ServiceSpans("cart", large))))
 	}
-	require.NoError(t, s.Commit(c))
+	require.NoError(t, s.Commit(context.Background(), c))
 	PutTrace(t, s, 10, "front", "GET", 0, 10)
 	require.LessOrEqual(t, cap(s.chunks.bytes), maxIdleBytes)
 }
@@ -46,10 +47,10 @@ func TestRetainRetriesFailedRemoval(t *testing.T) {
 	require.NoError(t, err)
 	defer s.Close()
 	PutTrace(t, s, 1, "front", "GET", 0, 10)
-	_, err = s.Retain(BaseTime(), 0)
+	_, err = s.Retain(context.Background(), BaseTime(), 0)
 	require.ErrorIs(t, err, fs.ErrPermission)
 	disk.stuck = false
-	_, err = s.Retain(BaseTime(), 0)
+	_, err = s.Retain(context.Background(), BaseTime(), 0)
 	require.NoError(t, err)
 	require.Zero(t, s.SizeBytes())
 }
