@@ -8,8 +8,10 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
+	"github.com/triflow/triflow/pkg/storage/filter"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
@@ -45,7 +47,21 @@ func parseQuery(req *assemblyv1.SearchTracesRequest) (q tracestore.Query, violat
 		}
 		q.Attributes = append(q.Attributes, tracestore.Attribute{Key: key, Value: value})
 	}
+	q.Filters = parseFilters(&violations, req.GetFilter())
 	return q, violations
+}
+
+func parseFilters(violations *rpc.Violations, texts []string) (all []filter.Expr) {
+	if len(texts) > filter.MaxPerSearch {
+		violations.Add("filter", fmt.Sprintf("must have at most %d elements, got %d", filter.MaxPerSearch, len(texts)))
+		return nil
+	}
+	for i, text := range texts {
+		e, err := filter.Parse(otlp.SignalTraces, text)
+		violations.Check(fmt.Sprintf("filter[%d]", i), err)
+		all = append(all, e)
+	}
+	return all
 }
 
 // parseSubquery validates a search nested in the given request field.

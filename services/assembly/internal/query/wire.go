@@ -31,6 +31,9 @@ func searchRequest(q *tracestore.Query) *assemblyv1.SearchTracesRequest {
 	for _, a := range q.Attributes {
 		req.Attribute = append(req.Attribute, a.Key+"="+a.Value)
 	}
+	for _, e := range q.Filters {
+		req.Filter = append(req.Filter, e.String())
+	}
 	return req
 }
 

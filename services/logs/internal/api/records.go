@@ -11,8 +11,10 @@ import (
 
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/logmining/drain"
+	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
+	"github.com/triflow/triflow/pkg/storage/filter"
 	"github.com/triflow/triflow/pkg/tenant"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
@@ -75,6 +77,10 @@ func (srv *server) parseQuery(in *logsv1.SearchLogsRequest) (q logstore.Query, v
 		} else {
 			q.Attributes = append(q.Attributes, logstore.Attribute{Key: key, Value: value})
 		}
+	}
+	if in.GetFilter() != "" {
+		q.Filter, err = filter.Parse(otlp.SignalLogs, in.GetFilter())
+		violations.Check("filter", err)
 	}
 	if in.GetTemplateId() != "" {
 		if err = q.Template.UnmarshalText([]byte(in.GetTemplateId())); err == nil && q.Template == (drain.ID{}) {

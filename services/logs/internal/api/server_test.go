@@ -23,6 +23,7 @@ func TestSearchAndListValidation(t *testing.T) {
 		"trace_id":            {TraceId: "abc"},
 		"span_id":             {SpanId: "0000000000000000"},
 		"attribute":           {Attribute: slices.Repeat([]string{"a=b"}, 11)},
+		"filter":              {Filter: "duration > 1s"},
 		"attribute[1]":        {Attribute: []string{"a!=b=c", "!=b"}},
 		"template_id":         {TemplateId: "zzzzzzzzzzzzzzzz"},
 		"service":             {Service: strings.Repeat("x", 1025)},

@@ -2138,7 +2138,7 @@ type SearchTracesRequest struct {
 	// ERROR: a span has error status (of the service, if one is given); OK: none has.
 	Status StatusFilter `protobuf:"varint,5,opt,name=status,proto3,enum=triflow.assembly.v1.StatusFilter" json:"status,omitempty"`
 	// "key=value" on a span, its resource or one of its events, compared as text; repeatable, at most
-	// 10.
+	// 10. An array also matches if one of its elements does.
 	Attribute []string `protobuf:"bytes,6,rep,name=attribute,proto3" json:"attribute,omitempty"`
 	// Bounds of the trace's start, [start_time, end_time). Defaults to all retained data.
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
@@ -2148,7 +2148,11 @@ type SearchTracesRequest struct {
 	// The previous response's next_page_token. All other fields must be unchanged.
 	PageToken string `protobuf:"bytes,10,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	// Exclude live traces. Aggregations and comparisons always exclude them.
-	SettledOnly   bool `protobuf:"varint,11,opt,name=settled_only,json=settledOnly,proto3" json:"settled_only,omitempty"`
+	SettledOnly bool `protobuf:"varint,11,opt,name=settled_only,json=settledOnly,proto3" json:"settled_only,omitempty"`
+	// A TraceQL condition without braces, such as `span.http.response.status_code >= 500 && kind =
+	// server`, of at most 16 KiB; repeatable, at most 20. Each must be satisfied by one span of the
+	// trace, in any service.
+	Filter        []string `protobuf:"bytes,12,rep,name=filter,proto3" json:"filter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2258,6 +2262,13 @@ func (x *SearchTracesRequest) GetSettledOnly() bool {
 		return x.SettledOnly
 	}
 	return false
+}
+
+func (x *SearchTracesRequest) GetFilter() []string {
+	if x != nil {
+		return x.Filter
+	}
+	return nil
 }
 
 // SearchTracesResponse is a page of trace summaries.
@@ -5118,7 +5129,7 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\x12conflicting_copies\x18\x1c \x01(\rR\x11conflictingCopies\x12&\n" +
 	"\x0froot_service_id\x18\x1d \x01(\tR\rrootServiceId\x12\x1f\n" +
 	"\vservice_ids\x18\x1e \x03(\tR\n" +
-	"serviceIds\"\xf3\x03\n" +
+	"serviceIds\"\x8b\x04\n" +
 	"\x13SearchTracesRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
 	"\toperation\x18\x02 \x01(\tR\toperation\x12<\n" +
@@ -5133,7 +5144,8 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\n" +
 	"page_token\x18\n" +
 	" \x01(\tR\tpageToken\x12!\n" +
-	"\fsettled_only\x18\v \x01(\bR\vsettledOnly\"\x96\x01\n" +
+	"\fsettled_only\x18\v \x01(\bR\vsettledOnly\x12\x16\n" +
+	"\x06filter\x18\f \x03(\tR\x06filter\"\x96\x01\n" +
 	"\x14SearchTracesResponse\x129\n" +
 	"\x06traces\x18\x01 \x03(\v2!.triflow.assembly.v1.TraceSummaryR\x06traces\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x1b\n" +

@@ -476,12 +476,15 @@ type SearchLogsRequest struct {
 	// The previous response's next_page_token. All other fields must be unchanged.
 	PageToken string `protobuf:"bytes,9,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	// "key=value" on the record, its resource or its scope, compared as text, or "key!=value" on none
-	// of them; repeatable, at most 10.
+	// of them; repeatable, at most 10. An array also has the value of each of its elements.
 	Attribute []string `protobuf:"bytes,10,rep,name=attribute,proto3" json:"attribute,omitempty"`
 	// 16 hex digits.
 	SpanId string `protobuf:"bytes,11,opt,name=span_id,json=spanId,proto3" json:"span_id,omitempty"`
 	// If set to a tenant other than the caller's, no records match.
-	Tenant        string `protobuf:"bytes,12,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Tenant string `protobuf:"bytes,12,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// A condition on the record in TraceQL syntax without braces, such as `log.retries > 2 &&
+	// resource.region =~ "eu-.*"`, of at most 16 KiB.
+	Filter        string `protobuf:"bytes,13,opt,name=filter,proto3" json:"filter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -596,6 +599,13 @@ func (x *SearchLogsRequest) GetSpanId() string {
 func (x *SearchLogsRequest) GetTenant() string {
 	if x != nil {
 		return x.Tenant
+	}
+	return ""
+}
+
+func (x *SearchLogsRequest) GetFilter() string {
+	if x != nil {
+		return x.Filter
 	}
 	return ""
 }
@@ -2220,7 +2230,7 @@ const file_triflow_logs_v1_logs_proto_rawDesc = "" +
 	"\btemplate\x18\x1b \x01(\tR\btemplate\x12\x1e\n" +
 	"\n" +
 	"parameters\x18\x1c \x03(\tR\n" +
-	"parameters\"\xb2\x03\n" +
+	"parameters\"\xca\x03\n" +
 	"\x11SearchLogsRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x19\n" +
 	"\btrace_id\x18\x02 \x01(\tR\atraceId\x12\x1f\n" +
@@ -2237,7 +2247,8 @@ const file_triflow_logs_v1_logs_proto_rawDesc = "" +
 	"\tattribute\x18\n" +
 	" \x03(\tR\tattribute\x12\x17\n" +
 	"\aspan_id\x18\v \x01(\tR\x06spanId\x12\x16\n" +
-	"\x06tenant\x18\f \x01(\tR\x06tenant\"l\n" +
+	"\x06tenant\x18\f \x01(\tR\x06tenant\x12\x16\n" +
+	"\x06filter\x18\r \x01(\tR\x06filter\"l\n" +
 	"\x12SearchLogsResponse\x12.\n" +
 	"\x04logs\x18\x01 \x03(\v2\x1a.triflow.logs.v1.LogRecordR\x04logs\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x1f\n" +
