@@ -114,6 +114,8 @@ func TestSearchMatchesFiltersOnOneSpan(t *testing.T) {
 		"tags=" + url.QueryEscape(`{"error":"true"}`):                                    {"new"},
 		"tags=" + url.QueryEscape(`{"http.response.status_code":"500","host.name":"a"}`): {"new"},
 		"tags=" + url.QueryEscape(`{"error":"true","host.name":"a"}`):                    nil, // no single span has both
+		"tag=otel.status_code:ERROR":                                                     {"new"},
+		"tag=error:false&service=cart":                                                   {"old"},
 		"tag=span.kind:client":                                                           {"old"},
 	} {
 		code, body := get(page + "&" + query)
@@ -124,8 +126,8 @@ func TestSearchMatchesFiltersOnOneSpan(t *testing.T) {
 	_, body := get("/api/traces?service=web&limit=1&tags=" + url.QueryEscape(`{"error":"true","a":"b"}`))
 	require.Equal(t, `{"data":[],"total":0,"limit":0,"offset":0,"errors":null}`, strings.TrimSpace(body))
 	require.Equal(t, "web", s.LastSearch.GetService())
-	require.Equal(t, assemblyv1.StatusFilter_STATUS_FILTER_ERROR, s.LastSearch.GetStatus())
-	require.Equal(t, []string{"a=b"}, s.LastSearch.GetAttribute())
+	require.Equal(t, []string{`span:service = "web" && (span.a = text("b") || resource.a = text("b") || event.a = text("b") || ` +
+		`instrumentation.a = text("b") || link.a = text("b")) && status = error`}, s.LastSearch.GetFilter())
 	require.Equal(t, now.Add(-48*time.Hour), s.LastSearch.GetStartTime().AsTime())
 	_, _ = get("/api/traces?lookback=90m")
 	require.Equal(t, now.Add(-90*time.Minute), s.LastSearch.GetStartTime().AsTime())

@@ -14,13 +14,13 @@ import (
 
 	"github.com/triflow/triflow/gateway/internal/lookup"
 	"github.com/triflow/triflow/pkg/rpc"
-	"github.com/triflow/triflow/pkg/translator/jaeger"
+	"github.com/triflow/triflow/pkg/storage/filter"
 )
 
 // defaultLimit is the default number of search results.
 const defaultLimit = 100
 
-// translate converts q to an assembly prefilter and an exact span predicate.
+// translate converts q to a search for traces in which one span satisfies all conditions.
 func translate(q *gatewayv1.JaegerQuery) (lookup.Query, error) {
 	var errs rpc.Violations
 	start, end := q.GetStartTimeMin(), q.GetStartTimeMax()
@@ -36,50 +36,78 @@ func translate(q *gatewayv1.JaegerQuery) (lookup.Query, error) {
 	if len(q.GetFilter()) > 0 {
 		errs.Add("query.filter", "structured filters are not supported, use the other query fields")
 	}
-	prefilter := &assemblyv1.SearchTracesRequest{
-		Service: q.GetServiceName(), Operation: q.GetOperationName(), MinDuration: q.GetDurationMin(), StartTime: start, EndTime: end,
+	if _, ok := q.GetAttributes()[""]; ok {
+		errs.Add("query.attributes", "keys must not be empty")
+	}
+	condition := spanCondition(q)
+	out := lookup.Query{
+		Prefilter: &assemblyv1.SearchTracesRequest{Service: q.GetServiceName(), Operation: q.GetOperationName(), StartTime: start, EndTime: end},
+		Limit:     defaultLimit,
+		Find:      lookup.Each(func(s *lookup.Span) bool { return s.Encoded.Match(condition) }),
+	}
+	// Without a filter, assembly matches the service and operation without reading any spans.
+	if shortest > 0 || longest != 0 || len(q.GetAttributes()) > 0 {
+		out.Filters = []filter.Expr{condition}
+	}
+	if q.GetSearchDepth() > 0 {
+		out.Limit = int(q.GetSearchDepth())
+	}
+	return out, errs.Err()
+}
+
+// spanCondition returns the conditions of q other than its time range, or nil if there are none.
+func spanCondition(q *gatewayv1.JaegerQuery) filter.Expr {
+	var all []filter.Expr
+	if name := q.GetServiceName(); name != "" {
+		all = append(all, compare(filter.Service, filter.Equal, filter.String(name)))
+	}
+	if name := q.GetOperationName(); name != "" {
+		all = append(all, compare(filter.Name, filter.Equal, filter.String(name)))
+	}
+	if d := q.GetDurationMin().AsDuration(); d > 0 {
+		all = append(all, compare(filter.SpanDuration, filter.GreaterOrEqual, filter.Duration(d)))
+	}
+	if d := q.GetDurationMax().AsDuration(); d != 0 {
+		all = append(all, compare(filter.SpanDuration, filter.LessOrEqual, filter.Duration(d)))
 	}
 	for _, key := range slices.Sorted(maps.Keys(q.GetAttributes())) {
-		switch value := q.GetAttributes()[key]; {
-		case key == "error" && value == "true", key == "otel.status_code" && value == "ERROR":
-			prefilter.Status = assemblyv1.StatusFilter_STATUS_FILTER_ERROR
-		case !syntheticTags[key]:
-			prefilter.Attribute = append(prefilter.Attribute, key+"="+value)
-		}
+		all = append(all, tagCondition(key, q.GetAttributes()[key]))
 	}
-	limit := defaultLimit
-	if q.GetSearchDepth() > 0 {
-		limit = int(q.GetSearchDepth())
-	}
-	return lookup.Query{Prefilter: prefilter, Limit: limit, Find: lookup.Each(func(s *lookup.Span) bool {
-		duration := s.Note.GetDuration().AsDuration()
-		return (prefilter.GetService() == "" || s.Note.GetService() == prefilter.GetService()) &&
-			(prefilter.GetOperation() == "" || s.GetName() == prefilter.GetOperation()) &&
-			duration >= shortest && (longest == 0 || duration <= longest) && hasTags(s, q.GetAttributes())
-	})}, errs.Err()
+	return filter.AllOf(all...)
 }
 
-// syntheticTags are Jaeger tags derived from span fields rather than attributes.
-var syntheticTags = map[string]bool{
-	"error": true, "span.kind": true, "otel.status_code": true, "otel.status_description": true, "w3c.tracestate": true,
-	"otel.scope.name": true, "otel.scope.version": true,
+func compare(i filter.Intrinsic, op filter.Op, v filter.Value) filter.Expr {
+	return filter.Comparison{Field: filter.Field{Intrinsic: i}, Op: op, Value: v}
 }
 
-// hasTags reports whether each wanted tag is on the span or its process.
-func hasTags(s *lookup.Span, want map[string]string) bool {
-	if len(want) == 0 {
-		return true
+// stringTags maps the tags and log fields that Jaeger derives from strings in a span to intrinsics.
+var stringTags = map[string]filter.Intrinsic{
+	"otel.status_description": filter.StatusMessage, "w3c.tracestate": filter.TraceState,
+	"otel.scope.name": filter.ScopeName, "otel.scope.version": filter.ScopeVersion, "event": filter.EventName,
+}
+
+// tagCondition matches a tag as text against the attributes in every scope, and against the span
+// field that Jaeger displays under the key. As in Jaeger's memory store, error=true and error=false
+// refer only to the status.
+func tagCondition(key, value string) filter.Expr {
+	var all []filter.Expr
+	failed, _ := filter.Keyword("error")
+	switch keyword, _ := filter.Keyword(strings.ToLower(value)); {
+	case key == "error" && value == "true":
+		return compare(filter.Status, filter.Equal, failed)
+	case key == "error" && value == "false":
+		return compare(filter.Status, filter.NotEqual, failed)
+	case key == "otel.status_code" && keyword.Type == filter.TypeStatus:
+		all = append(all, compare(filter.Status, filter.Equal, keyword))
+	case key == "span.kind" && keyword.Type == filter.TypeKind:
+		all = append(all, compare(filter.Kind, filter.Equal, keyword))
+	case stringTags[key] != "":
+		all = append(all, compare(stringTags[key], filter.Equal, filter.String(value)))
 	}
-	tags := jaeger.SpanTags(s.Span, s.Scope)
-	for _, a := range s.Resource.GetAttributes() {
-		tags = append(tags, jaeger.TagOf(a))
+	for _, scope := range []filter.Scope{filter.ScopeSpan, filter.ScopeResource, filter.ScopeEvent, filter.ScopeInstrumentation, filter.ScopeLink} {
+		all = append(all, filter.Comparison{Field: filter.Field{Scope: scope, Key: key}, Op: filter.Equal, Value: filter.Text(value)})
 	}
-	for key, value := range want {
-		if !slices.ContainsFunc(tags, func(t jaeger.Tag) bool { return t.Key == key && t.Text() == value }) {
-			return false
-		}
-	}
-	return true
+	return filter.AnyOf(all...)
 }
 
 // Summary converts a trace to a Jaeger search result.

@@ -1,15 +1,13 @@
 // Package lookup searches live and stored traces for the Jaeger and Tempo APIs.
 //
-// Those APIs require all conditions to hold on a single span, whereas assembly matches each
-// condition anywhere in the trace. Search therefore fetches candidates from assembly and filters
-// their spans.
+// Assembly selects the traces by evaluating filters. Search fetches them to find the matching spans,
+// and to evaluate conditions that relate several spans.
 package lookup
 
 import (
 	"context"
 	"fmt"
 	"iter"
-	"slices"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -18,6 +16,7 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/storage/filter"
 )
 
 const (
@@ -38,11 +37,11 @@ type Assembly interface {
 
 // Query selects traces with matching spans.
 type Query struct {
-	// Prefilter selects candidate traces. Search overwrites its pagination fields and truncates its
-	// attributes to MaxAttributes.
+	// Prefilter selects candidate traces. Search overwrites its filters and pagination fields.
 	Prefilter *assemblyv1.SearchTracesRequest
-	// Trace, if set, is the ID of the only candidate. Prefilter is then ignored.
-	Trace string
+	// Filters must be implied by Find, and number at most filter.MaxPerSearch. If one requires a
+	// trace ID, that trace is the only candidate and Prefilter is ignored.
+	Filters []filter.Expr
 	// Find returns the matching spans of a trace, or nil.
 	Find func(trace []Span) []Set
 	// Limit is the maximum number of results. It must be positive.
@@ -76,15 +75,7 @@ func (e *TooManyError) GRPCStatus() *status.Status { return status.New(codes.Out
 func Search(ctx context.Context, client Assembly, q Query) iter.Seq2[*Hit, error] {
 	return func(yield func(*Hit, error) bool) {
 		found, read := 0, 0
-		prefilter := q.Prefilter
-		prefilter.Attribute = prefilter.Attribute[:min(len(prefilter.Attribute), MaxAttributes)]
-		rows := Summaries(ctx, client, prefilter, q.Limit)
-		if _, err := id.ParseTrace(q.Trace); err == nil {
-			rows = func(yield func(*assemblyv1.TraceSummary, error) bool) {
-				yield(&assemblyv1.TraceSummary{TraceId: q.Trace}, nil)
-			}
-		}
-		for row, err := range rows {
+		for row, err := range q.candidates(ctx, client) {
 			if err == nil && read == ScanLimit {
 				err = &TooManyError{Found: found}
 			}
@@ -101,7 +92,11 @@ func Search(ctx context.Context, client Assembly, q Query) iter.Seq2[*Hit, error
 				yield(nil, err)
 				return
 			}
-			hit := &Hit{GetTraceResponse: trace, All: slices.Collect(Spans(trace)), Read: read}
+			hit := &Hit{GetTraceResponse: trace, Read: read}
+			if hit.All, err = Index(trace); err != nil {
+				yield(nil, err)
+				return
+			}
 			if hit.Sets = q.Find(hit.All); len(hit.Sets) == 0 {
 				continue
 			}
@@ -110,6 +105,25 @@ func Search(ctx context.Context, client Assembly, q Query) iter.Seq2[*Hit, error
 			}
 		}
 	}
+}
+
+// candidates yields the traces that satisfy the filters. Only their IDs are certain to be set.
+func (q *Query) candidates(ctx context.Context, client Assembly) iter.Seq2[*assemblyv1.TraceSummary, error] {
+	q.Prefilter.Filter = nil
+	for _, e := range q.Filters {
+		for _, t := range filter.Terms(e) {
+			if _, err := id.ParseTrace(t.Text); t.Intrinsic == filter.TraceID && err == nil {
+				return func(yield func(*assemblyv1.TraceSummary, error) bool) {
+					yield(&assemblyv1.TraceSummary{TraceId: t.Text}, nil)
+				}
+			}
+		}
+		// Formatting or combining conditions can exceed the limits. Find still evaluates them.
+		if text := e.String(); len(text) <= filter.MaxLength && filter.Depth(e) <= filter.MaxDepth {
+			q.Prefilter.Filter = append(q.Prefilter.Filter, text)
+		}
+	}
+	return Summaries(ctx, client, q.Prefilter, q.Limit)
 }
 
 // Summaries yields all results of search, newest first. wanted is a page size hint.

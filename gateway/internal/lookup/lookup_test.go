@@ -44,7 +44,7 @@ func (e *endless) GetTrace(_ context.Context, in *assemblyv1.GetTraceRequest, _ 
 
 func TestSearchStopsAtScanLimit(t *testing.T) {
 	query := func(limit int, match func(*Span) bool) Query {
-		return Query{Prefilter: &assemblyv1.SearchTracesRequest{Attribute: make([]string, 30)}, Find: Each(match), Limit: limit}
+		return Query{Prefilter: new(assemblyv1.SearchTracesRequest), Find: Each(match), Limit: limit}
 	}
 	found := 0
 	for hit, err := range Search(t.Context(), new(endless), query(5, func(s *Span) bool { return s.GetName() != "1" })) {

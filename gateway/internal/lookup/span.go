@@ -2,13 +2,19 @@ package lookup
 
 import (
 	"encoding/binary"
+	"fmt"
 	"iter"
+	"slices"
 
 	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
 	resourcev1 "go.opentelemetry.io/proto/otlp/resource/v1"
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
+	"google.golang.org/protobuf/proto"
 
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/storage/filter"
 )
 
 // Span is a span with its resource, scope and derived metadata.
@@ -17,7 +23,27 @@ type Span struct {
 	Resource *resourcev1.Resource
 	Scope    *commonv1.InstrumentationScope
 	Note     *assemblyv1.SpanNote
-	Trace    *assemblyv1.TraceSummary
+	// Encoded evaluates filters on the span as it was when Index returned it. Spans does not set it.
+	Encoded filter.Span
+}
+
+// Index returns the spans of a trace in order, prepared for evaluating filters.
+func Index(t *assemblyv1.GetTraceResponse) ([]Span, error) {
+	view := new(otlp.Traces)
+	b, err := proto.Marshal(&tracev1.TracesData{ResourceSpans: t.GetResourceSpans()})
+	if err == nil {
+		err = view.Scan(b, otlp.LevelFraming)
+	}
+	summary := t.GetSummary()
+	if err != nil {
+		return nil, fmt.Errorf("index trace %s: %w", summary.GetTraceId(), err)
+	}
+	trace := &filter.Trace{Duration: summary.GetDuration().AsDuration(), RootName: summary.GetRootOperation(), RootService: summary.GetRootService()}
+	all := slices.Collect(Spans(t))
+	for i := range all {
+		all[i].Encoded = filter.Span{Traces: view, Span: &view.Spans[i], Service: all[i].Note.GetService(), Trace: trace}
+	}
+	return all, nil
 }
 
 // Spans yields the spans of a trace in order.
@@ -31,7 +57,7 @@ func Spans(t *assemblyv1.GetTraceResponse) iter.Seq[Span] {
 					if len(notes) > 0 {
 						note, notes = notes[0], notes[1:]
 					}
-					if !yield(Span{s, r.GetResource(), scope.GetScope(), note, t.GetSummary()}) {
+					if !yield(Span{Span: s, Resource: r.GetResource(), Scope: scope.GetScope(), Note: note}) {
 						return
 					}
 				}

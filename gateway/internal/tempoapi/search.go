@@ -21,6 +21,7 @@ import (
 	"github.com/triflow/triflow/gateway/internal/lookup"
 	"github.com/triflow/triflow/gateway/internal/params"
 	"github.com/triflow/triflow/gateway/internal/traceql"
+	"github.com/triflow/triflow/pkg/storage/filter"
 	"github.com/triflow/triflow/pkg/translator/jaeger"
 )
 
@@ -74,11 +75,10 @@ func (a *API) search(w http.ResponseWriter, r *http.Request) {
 	if text != "" && q.Get("tags") != "" {
 		q.Reject("tags", "cannot be combined with q")
 	}
-	var matches func(*assemblyv1.TraceSummary) bool
 	query, err := traceql.Parse(text)
 	switch {
 	case text == "":
-		matches = parseTags(&q, prefilter)
+		parseTags(&q, prefilter)
 	case err != nil:
 		q.Reject("q", "invalid TraceQL query: %v", err)
 	}
@@ -88,10 +88,9 @@ func (a *API) search(w http.ResponseWriter, r *http.Request) {
 	}
 	out := searchResponse{Traces: []row{}, Metrics: metrics{Completed: 1, Total: 1}}
 	if text == "" {
-		err = out.byTags(r.Context(), a.Assembly, prefilter, matches, limit)
+		err = out.byTags(r.Context(), a.Assembly, prefilter, limit)
 	} else {
-		query.Narrow(prefilter)
-		err = out.bySpans(lookup.Search(r.Context(), a.Assembly, lookup.Query{Prefilter: prefilter, Trace: query.Trace(), Find: query.Find, Limit: limit}), query, spans)
+		err = out.bySpans(lookup.Search(r.Context(), a.Assembly, lookup.Query{Prefilter: prefilter, Filters: query.Filters(), Find: query.Find, Limit: limit}), query, spans)
 	}
 	if err != nil {
 		writeError(w, err)
@@ -179,14 +178,12 @@ func rowOf(t *assemblyv1.TraceSummary) row {
 }
 
 // byTags collects the results of a tag search.
-func (r *searchResponse) byTags(ctx context.Context, client lookup.Assembly, search *assemblyv1.SearchTracesRequest, matches func(*assemblyv1.TraceSummary) bool, limit int) error {
+func (r *searchResponse) byTags(ctx context.Context, client lookup.Assembly, search *assemblyv1.SearchTracesRequest, limit int) error {
 	for t, err := range lookup.Summaries(ctx, client, search, limit) {
 		if err != nil {
 			return err
 		}
-		if r.Metrics.Traces++; !matches(t) {
-			continue
-		}
+		r.Metrics.Traces++
 		if r.Traces = append(r.Traces, rowOf(t)); len(r.Traces) == limit {
 			break
 		}
@@ -194,10 +191,8 @@ func (r *searchResponse) byTags(ctx context.Context, client lookup.Assembly, sea
 	return nil
 }
 
-// parseTags adds the tags parameter to search and returns a predicate for the tags that assembly
-// cannot filter by. Each tag may match a different span.
-func parseTags(q *params.Values, search *assemblyv1.SearchTracesRequest) func(*assemblyv1.TraceSummary) bool {
-	var rootName, rootService string
+// parseTags adds the tags parameter to search. Each tag may match a different span.
+func parseTags(q *params.Values, search *assemblyv1.SearchTracesRequest) {
 	tags, err := logfmt(q.Get("tags"))
 	if err != nil {
 		q.Reject("tags", "%v", err)
@@ -206,10 +201,9 @@ func parseTags(q *params.Values, search *assemblyv1.SearchTracesRequest) func(*a
 		switch t.key {
 		case "name":
 			search.Operation = t.value
-		case "root.name":
-			rootName = t.value
-		case "root.service.name":
-			rootService = t.value
+		case "root.name", "root.service.name":
+			f := filter.Field{Intrinsic: filter.Intrinsic(v1TagNames[t.key])}
+			search.Filter = append(search.Filter, filter.Comparison{Field: f, Op: filter.Equal, Value: filter.String(t.value)}.String())
 		case "error", "status", "status.code":
 			if t.value != "error" && t.value != "true" {
 				q.Reject("tags", "%s=%s, want error", t.key, t.value)
@@ -223,7 +217,4 @@ func parseTags(q *params.Values, search *assemblyv1.SearchTracesRequest) func(*a
 		q.Reject("tags", "%d attributes, want at most %d", n, lookup.MaxAttributes)
 	}
 	slices.Sort(search.Attribute)
-	return func(t *assemblyv1.TraceSummary) bool {
-		return (rootName == "" || t.GetRootOperation() == rootName) && (rootService == "" || t.GetRootService() == rootService)
-	}
 }

@@ -115,8 +115,7 @@ func (a *API) newest(r *http.Request, q *params.Values) iter.Seq2[*lookup.Span, 
 			return
 		}
 		query := optionalQuery(q)
-		query.Narrow(prefilter)
-		for hit, err := range lookup.Search(r.Context(), a.Assembly, lookup.Query{Prefilter: prefilter, Trace: query.Trace(), Find: query.Find, Limit: sampleSize}) {
+		for hit, err := range lookup.Search(r.Context(), a.Assembly, lookup.Query{Prefilter: prefilter, Filters: query.Filters(), Find: query.Find, Limit: sampleSize}) {
 			if _, ok := isPartial(err); ok {
 				return
 			}

@@ -123,7 +123,7 @@ func TestTraceQLSearch(t *testing.T) {
 		"spanSets":[{"matched":1,"spans":[{"spanID":"00000000000000a2","name":"add","startTimeUnixNano":"1767225600000002000","durationNanos":"1000000",
 			"attributes":[{"key":"service.name","value":{"stringValue":"cart"}},{"key":"status","value":{"stringValue":"error"}}]}]}]}],
 		"metrics":{"inspectedTraces":1,"completedJobs":1,"totalJobs":1}}`, body)
-	require.Equal(t, "cart", s.LastSearch.GetService())
+	require.Equal(t, []string{`resource.service.name = "cart" && duration > 500µs && status = error`}, s.LastSearch.GetFilter())
 	require.EqualValues(t, 1767222000, s.LastSearch.GetStartTime().GetSeconds())
 
 	_, body = get(search(`{}`)+"&spss=1", "")
@@ -183,9 +183,10 @@ func TestTagSearch(t *testing.T) {
 	require.NotContains(t, body, "spanSets")
 	got, err := protojson.Marshal(s.LastSearch)
 	require.NoError(t, err)
-	require.JSONEq(t, `{"operation":"GET /","minDuration":"0.001s","maxDuration":"1s","status":"STATUS_FILTER_ERROR","attribute":["http.method=GET","service.name=cart"],"pageSize":20}`, string(got))
-	_, body = get("/api/search?tags=root.name%3Dnone", "")
-	require.Contains(t, body, `"traces":[]`)
+	require.JSONEq(t, `{"operation":"GET /","minDuration":"0.001s","maxDuration":"1s","status":"STATUS_FILTER_ERROR","attribute":["http.method=GET","service.name=cart"],
+		"filter":["rootServiceName = \"web\""],"pageSize":20}`, string(got))
+	_, _ = get("/api/search?tags=root.name%3Dnone", "")
+	require.Equal(t, []string{`rootName = "none"`}, s.LastSearch.GetFilter())
 }
 
 func TestTagNamesAndValues(t *testing.T) {
@@ -194,7 +195,7 @@ func TestTagNamesAndValues(t *testing.T) {
 		{Name: "start"}, {Name: "retry", Attributes: []*commonv1.KeyValue{{Key: "try", Value: textValue("2")}}},
 	}
 	intrinsic := `["duration","event:name","event:timeSinceStart","instrumentation:name","instrumentation:version","kind","link:spanID","link:traceID","name","rootName","rootServiceName","span:id","span:parentID",
-		"status","statusMessage","trace:id","traceDuration"]`
+		"span:service","span:traceState","status","statusMessage","trace:id","traceDuration"]`
 	texts := func(kind string, all ...string) string {
 		values := []tagValue{}
 		for _, v := range all {

@@ -33,7 +33,7 @@ const (
 func (p *parser) relation() (*relation, modifier) {
 	for i := range relations {
 		for _, f := range []modifier{plain, negated, bothSides} {
-			if p.accept(string(f) + relations[i].op) {
+			if p.Accept(string(f) + relations[i].op) {
 				return &relations[i], f
 			}
 		}

@@ -1,22 +1,18 @@
 package traceql
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
-	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
-
 	"github.com/triflow/triflow/gateway/internal/lookup"
+	"github.com/triflow/triflow/pkg/storage/filter"
 )
 
 // stage transforms the spansets of one trace.
 type stage struct {
 	run func(trace []lookup.Span, in []lookup.Set) []lookup.Set // nil is the identity
-	// prefilter is satisfied by every trace for which the stage has output.
-	prefilter *assemblyv1.SearchTracesRequest
-	// trace, if set, is the only trace ID that can match.
-	trace string
+	// filters are each satisfied by a span of every trace for which the stage has output.
+	filters []filter.Expr
 }
 
 func (s stage) apply(trace []lookup.Span, in []lookup.Set) []lookup.Set {
@@ -43,30 +39,20 @@ func filterSets(pick func(trace []lookup.Span, in lookup.Set) []int) func([]look
 	}
 }
 
-// narrow merges more into r. Service, operation and status are copied together because assembly
-// applies them to the same service.
-func narrow(r, more *assemblyv1.SearchTracesRequest) {
-	if r.GetService() == "" && r.GetOperation() == "" && r.GetStatus() == assemblyv1.StatusFilter_STATUS_FILTER_UNSPECIFIED {
-		r.Service, r.Operation, r.Status = more.GetService(), more.GetOperation(), more.GetStatus()
-	}
-	if more.GetMinDuration().AsDuration() > r.GetMinDuration().AsDuration() {
-		r.MinDuration = more.GetMinDuration()
-	}
-	if longest := more.GetMaxDuration(); longest != nil && (r.GetMaxDuration() == nil || longest.AsDuration() < r.GetMaxDuration().AsDuration()) {
-		r.MaxDuration = longest
-	}
-	if longest := r.GetMaxDuration(); longest != nil && longest.AsDuration() < r.GetMinDuration().AsDuration() {
-		r.MaxDuration = nil // contradictory bounds match nothing but are not an error
-	}
-	r.Attribute = append(r.Attribute, more.GetAttribute()...)
+// both returns a stage with the filters that hold if a and b both have output.
+func both(a, b stage) stage {
+	all := slices.Concat(a.filters, b.filters)
+	return stage{filters: all[:min(len(all), filter.MaxPerSearch)]}
 }
 
-// both returns a stage with the combined prefilters of a and b.
-func both(a, b stage) stage {
-	prefilter := new(assemblyv1.SearchTracesRequest)
-	narrow(prefilter, a.prefilter)
-	narrow(prefilter, b.prefilter)
-	return stage{prefilter: prefilter, trace: cmp.Or(a.trace, b.trace)}
+// either returns a stage with the filters that hold if a or b has output.
+func either(a, b stage) (s stage) {
+	for _, left := range a.filters {
+		for _, right := range b.filters[:min(len(b.filters), filter.MaxPerSearch-len(s.filters))] {
+			s.filters = append(s.filters, filter.AnyOf(left, right))
+		}
+	}
+	return s
 }
 
 // join is a binary spanset operator.
@@ -83,7 +69,7 @@ func (p *parser) sets() stage {
 	s := p.related()
 	for {
 		switch {
-		case p.accept("&&"):
+		case p.Accept("&&"):
 			a, b := s, p.related()
 			s = both(a, b)
 			s.run = join(func(trace []lookup.Span, left, right []int) []int {
@@ -92,8 +78,10 @@ func (p *parser) sets() stage {
 				}
 				return merge(trace, left, right)
 			}).apply(a, b)
-		case p.accept("||"):
-			s = stage{run: join(merge).apply(s, p.related())}
+		case p.Accept("||"):
+			a, b := s, p.related()
+			s = either(a, b)
+			s.run = join(merge).apply(a, b)
 		default:
 			return s
 		}
@@ -109,7 +97,7 @@ func (p *parser) related() stage {
 			return s
 		}
 		if p.grouped { // would be quadratic: each spanset scans the entire trace
-			p.fail(p.rest, "want coalesce() between by(…) and %s%s", f, r.op)
+			p.Fail(p.Rest(), "want coalesce() between by(…) and %s%s", f, r.op)
 		}
 		a, b := s, p.set()
 		if s = both(a, b); f == negated { // the left side may be empty
@@ -122,36 +110,33 @@ func (p *parser) related() stage {
 // set parses a spanset filter or a parenthesized pipeline.
 func (p *parser) set() stage {
 	switch {
-	case p.accept("{"):
-		return p.filter()
-	case p.accept("("):
+	case p.Accept("{"):
+		return p.selector()
+	case p.Accept("("):
 		before := p.grouped
 		s := p.pipeline()
-		if p.grouped = before; !p.accept(")") {
-			p.fail(p.rest, "want an operator, | or )")
+		if p.grouped = before; !p.Accept(")") {
+			p.Fail(p.Rest(), "want an operator, | or )")
 		}
 		return s
 	}
-	p.fail(p.rest, "want { … }")
+	p.Fail(p.Rest(), "want { … }")
 	return stage{}
 }
 
-// filter parses a spanset filter after its opening brace.
-func (p *parser) filter() stage {
-	if p.accept("}") {
+// selector parses a spanset filter after its opening brace.
+func (p *parser) selector() stage {
+	if p.Accept("}") {
 		return stage{}
 	}
-	c := p.conditions()
-	if !p.accept("}") {
-		p.fail(p.rest, "want &&, || or }")
+	c := p.Expr()
+	if !p.Accept("}") {
+		p.Fail(p.Rest(), "want &&, || or }")
 	}
-	s := stage{prefilter: new(assemblyv1.SearchTracesRequest), trace: c.trace}
-	for _, set := range c.prefilter {
-		set(s.prefilter)
-	}
+	s := stage{filters: []filter.Expr{c}}
 	s.run = filterSets(func(trace []lookup.Span, in lookup.Set) (out []int) {
 		for _, i := range in.Spans {
-			if c.match(&trace[i]) {
+			if trace[i].Encoded.Match(c) {
 				out = append(out, i)
 			}
 		}
@@ -181,6 +166,5 @@ func union(all []lookup.Set) []int {
 
 // atSpanset reports whether a spanset expression is next.
 func (p *parser) atSpanset() bool {
-	p.accept("")
-	return strings.HasPrefix(p.rest, "{") || strings.HasPrefix(p.rest, "(")
+	return strings.HasPrefix(p.Rest(), "{") || strings.HasPrefix(p.Rest(), "(")
 }

@@ -7,13 +7,14 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/proto"
 
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 
 	"github.com/triflow/triflow/gateway/internal/lookup"
+	"github.com/triflow/triflow/pkg/otlp"
 )
 
 // testTrace returns this tree plus the orphan f, with some spans listed before their parents:
@@ -36,18 +37,18 @@ func testTrace(t *testing.T) []lookup.Span {
 		{"a", -1, tracev1.Span_SPAN_KIND_SERVER, 100 * time.Millisecond, ""},
 		{"f", -1, tracev1.Span_SPAN_KIND_SERVER, 0, ""},
 	} {
-		note := &assemblyv1.SpanNote{Duration: durationpb.New(s.took)}
+		note := new(assemblyv1.SpanNote)
 		if s.parent >= 0 {
 			parent := uint32(s.parent)
 			note.Parent = &parent
 		}
-		span := &tracev1.Span{Name: s.name, Kind: s.kind}
+		span := &tracev1.Span{Name: s.name, Kind: s.kind, StartTimeUnixNano: 1, EndTimeUnixNano: 1 + uint64(s.took)}
 		if s.bytes != "" {
 			span.Attributes = attributes(t, `{"key":"bytes","value":`+s.bytes+`}`)
 		}
 		trace = append(trace, lookup.Span{Span: span, Note: note})
 	}
-	return trace
+	return index(t, nil, trace...)
 }
 
 // evaluate runs a query and formats the span names and attributes of each spanset.
@@ -61,7 +62,9 @@ func evaluate(t *testing.T, text string, trace []lookup.Span) string {
 			names += trace[i].GetName()
 		}
 		for _, a := range set.Attributes {
-			names += fmt.Sprintf(" %s=%v", a.GetKey(), first(attribute(set.Attributes, a.GetKey())))
+			value, err := proto.Marshal(a.GetValue())
+			require.NoError(t, err)
+			names += fmt.Sprintf(" %s=%s", a.GetKey(), otlp.ValueOf(value).Text())
 		}
 		all = append(all, names)
 	}

@@ -16,6 +16,7 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 
 	"github.com/triflow/triflow/gateway/internal/lookup"
+	"github.com/triflow/triflow/pkg/storage/filter"
 )
 
 func attributes(t *testing.T, text string) []*commonv1.KeyValue {
@@ -25,24 +26,36 @@ func attributes(t *testing.T, text string) []*commonv1.KeyValue {
 }
 
 func span(t *testing.T) *lookup.Span {
-	return &lookup.Span{
+	return &index(t, &assemblyv1.TraceSummary{Duration: durationpb.New(2 * time.Second), RootService: "web", RootOperation: "GET /"}, lookup.Span{
 		Span: &tracev1.Span{
 			TraceId: []byte("\x01\xab"), SpanId: []byte("\x02\xcd"), ParentSpanId: []byte("\x03\xef"),
 			Name: "GET /cart", Kind: tracev1.Span_SPAN_KIND_SERVER, Status: &tracev1.Status{Code: tracev1.Status_STATUS_CODE_ERROR, Message: "no room"},
-			StartTimeUnixNano: 1000,
+			StartTimeUnixNano: 1000, EndTimeUnixNano: 1000 + 1.5e9,
 			Events: []*tracev1.Span_Event{
 				{Name: "start", TimeUnixNano: 1500, Attributes: attributes(t, `{"key":"try","value":{"intValue":"1"}}`)},
 				{Name: "exception", TimeUnixNano: 3000, Attributes: attributes(t, `{"key":"exception.type","value":{"stringValue":"Timeout"}},{"key":"try","value":{"intValue":"2"}}`)},
 			},
 			Links: []*tracev1.Span_Link{{TraceId: []byte("\x04"), SpanId: []byte("\x05"), Attributes: attributes(t, `{"key":"why","value":{"stringValue":"batch"}}`)}},
 			Attributes: attributes(t, `{"key":"code","value":{"intValue":"500"}},{"key":"ratio","value":{"doubleValue":0.5}},{"key":"beta","value":{"boolValue":true}},
-				{"key":"both","value":{"stringValue":"span"}},{"key":"a b","value":{"stringValue":"x"}},{"key":"list","value":{"arrayValue":{}}}`),
+				{"key":"both","value":{"stringValue":"span"}},{"key":"a b","value":{"stringValue":"x"}},{"key":"list","value":{"arrayValue":{"values":[{"stringValue":"y"},{"intValue":"7"}]}}}`),
 		},
 		Resource: &resourcev1.Resource{Attributes: attributes(t, `{"key":"service.name","value":{"stringValue":"cart"}},{"key":"both","value":{"stringValue":"resource"}}`)},
+		Note:     new(assemblyv1.SpanNote),
 		Scope:    &commonv1.InstrumentationScope{Name: "http", Version: "1.2", Attributes: attributes(t, `{"key":"lang","value":{"stringValue":"go"}}`)},
-		Note:     &assemblyv1.SpanNote{Duration: durationpb.New(1500 * time.Millisecond)},
-		Trace:    &assemblyv1.TraceSummary{Duration: durationpb.New(2 * time.Second), RootService: "web", RootOperation: "GET /"},
+	})[0]
+}
+
+// index prepares spans for evaluation.
+func index(t *testing.T, summary *assemblyv1.TraceSummary, spans ...lookup.Span) []lookup.Span {
+	trace := &assemblyv1.GetTraceResponse{Summary: summary}
+	for _, s := range spans {
+		scopes := []*tracev1.ScopeSpans{{Scope: s.Scope, Spans: []*tracev1.Span{s.Span}}}
+		trace.ResourceSpans = append(trace.ResourceSpans, &tracev1.ResourceSpans{Resource: s.Resource, ScopeSpans: scopes})
+		trace.SpanNotes = append(trace.SpanNotes, s.Note)
 	}
+	all, err := lookup.Index(trace)
+	require.NoError(t, err)
+	return all
 }
 
 func TestComparisons(t *testing.T) {
@@ -94,6 +107,8 @@ func TestComparisons(t *testing.T) {
 		`{link.why!="batch"}`:                                            false,
 		`{instrumentation.lang="go"}`:                                    true,
 		`{span.list="x"}`:                                                false,
+		`{span.list="y" && span.list>6}`:                                 true,
+		`{!(span.none="x") && !(span.code=1)}`:                           true,
 		`{span.list!=nil}`:                                               true,
 		`{status=error} | select(span.code, name)`:                       true,
 		`{status=error} with (most_recent=true)`:                         true,
@@ -104,36 +119,30 @@ func TestComparisons(t *testing.T) {
 	}
 }
 
-func TestPrefilter(t *testing.T) {
-	for text, want := range map[string]string{
-		`{resource.service.name="cart" && name="add" && status=error && duration>1s && duration>=500ms}`: `{"service":"cart","operation":"add","minDuration":"1s","status":"STATUS_FILTER_ERROR"}`,
-		`{traceDuration<2s && span.code=500 && span.beta=true && .user="a=b"}`:                           `{"maxDuration":"2s","attribute":["code=500","beta=true","user=a=b"]}`,
-		`{name="a" || name="b"}`: `{}`,
-		`{(name="a" || name="b") && kind=server && status=ok && span.big=1000000 && span.f=1.5 && name!="c" && span.x=nil && span.name="" && rootName="r" && span:id="1"}`: `{}`,
-		`{span.name="n" && span.status="s"}`: `{"attribute":["name=n","status=s"]}`,
-		`{event.exception.type="T" && .a="b" && event.name="e" && event:timeSinceStart>1s && link.c="d" && instrumentation.e="f"}`: `{"attribute":["exception.type=T","a=b"]}`,
-		`{name="a" && duration>1s} && {resource.service.name="cart" && span.b="c" && duration>2s}`:                                 `{"operation":"a","minDuration":"2s","attribute":["b=c"]}`,
-		`{span.a="b"} >> {status=error} | count() > 2`:                                                                             `{"status":"STATUS_FILTER_ERROR","attribute":["a=b"]}`,
-		`{span.a="b"} !>> {status=error} | by(name) | {span.c="d"}`:                                                                `{"status":"STATUS_FILTER_ERROR","attribute":["c=d"]}`,
-		`{span.a="b"} || {status=error}`:                                                                                           `{}`,
-		`({name="a"} | select(name)) > {} | {traceDuration<2s}`:                                                                    `{"operation":"a","maxDuration":"2s"}`,
+func TestFilters(t *testing.T) {
+	for text, want := range map[string][]string{
+		`{}`:                                                nil,
+		`{span.code>=500 || name!~"a"}`:                     {`span.code >= 500 || name !~ "a"`},
+		`{.a=1} && {.b=2}`:                                  {`.a = 1`, `.b = 2`},
+		`{.a=1} >> {status=error} | count() > 2`:            {`.a = 1`, `status = error`},
+		`{.a=1} !>> {.b=2} | by(name) | {.c=3}`:             {`.b = 2`, `.c = 3`},
+		`{.a=1} || {.b=2}`:                                  {`.a = 1 || .b = 2`},
+		`{.a=1} > {.b=2} || {.c=3 && .d=4}`:                 {`.a = 1 || (.c = 3 && .d = 4)`, `.b = 2 || (.c = 3 && .d = 4)`},
+		`{.a=1} || {}`:                                      nil,
+		`({.a=1} | select(name)) > {} | {traceDuration<2s}`: {`.a = 1`, `traceDuration < 2s`},
 	} {
 		q, err := Parse(text)
 		require.NoError(t, err, text)
-		r := new(assemblyv1.SearchTracesRequest)
-		q.Narrow(r)
-		got, err := protojson.Marshal(r)
-		require.NoError(t, err)
-		require.JSONEq(t, want, string(got), text)
+		var got []string
+		for _, e := range q.Filters() {
+			got = append(got, e.String())
+		}
+		require.Equal(t, want, got, text)
 	}
-}
-
-func TestNarrowKeepsTighterBounds(t *testing.T) {
-	r := &assemblyv1.SearchTracesRequest{MinDuration: durationpb.New(3 * time.Second), MaxDuration: durationpb.New(4 * time.Second)}
-	q, err := Parse(`{traceDuration>2s && traceDuration<9s}`)
+	many := "(" + strings.Repeat("{.a=1} && ", 30) + "{})"
+	q, err := Parse(many + " || " + many)
 	require.NoError(t, err)
-	q.Narrow(r)
-	require.Equal(t, []time.Duration{3 * time.Second, 4 * time.Second}, []time.Duration{r.GetMinDuration().AsDuration(), r.GetMaxDuration().AsDuration()})
+	require.Len(t, q.Filters(), filter.MaxPerSearch)
 }
 
 func TestReferencedAttributes(t *testing.T) {
@@ -148,41 +157,41 @@ func TestReferencedAttributes(t *testing.T) {
 
 func TestParseErrors(t *testing.T) {
 	for text, want := range map[string]string{
-		``:                                     `character 1: "" is not supported; valid stages are { … }, by(field)`,
-		`cart`:                                 `character 1: "cart" is not supported`,
-		`{name="é" && }`:                       `character 14: "" is not supported; fields are`,
-		`{name="a"`:                            "character 10: want &&, || or }",
-		`{name="a}`:                            "character 7: unterminated string",
-		`{name}`:                               "character 6: want one of =",
-		`{name=a}`:                             `character 7: "a", want a quoted string`,
-		`{name=5}`:                             "character 7: 5 is not a valid value for name",
-		`{event:name=5}`:                       "character 13: 5 is not a valid value for event:name",
-		`{status="error"}`:                     "error is not a valid value for status",
-		`{status=server}`:                      "server is not a valid value for status",
-		`{span.x=error}`:                       "error is not a valid value for span.x",
-		`{duration>"1s"}`:                      "1s is not a valid value for duration",
-		`{span.x>nil}`:                         "nil can only be compared with = or !=",
-		`{name=~"("}`:                          "want a regular expression",
-		`{parent.x="x"}`:                       `character 2: "parent.x" is not supported`,
-		`{(name="a"}`:                          "want &&, || or )",
-		`{duration * 2 > 1s}`:                  "character 11: want one of = != < <= > >= =~ !~ after duration",
-		`{name="a"} && name="b"`:               "character 15: want { … }",
-		`({name="a"} >> {name="b"}`:            "character 26: want an operator, | or )",
-		`{name="a"} {name="b"}`:                "character 12: want an operator and { … }, or | and a stage",
-		`{name="a"} | count() + 1 > 2`:         "character 22: want one of = != < <= > >= after count(…)",
-		`{name="a"} | count > 2`:               "character 20: want (",
-		`{name="a"} | count() > "2"`:           "character 24: want a number or a duration",
-		`{name="a"} | count(name) > 2`:         "character 14: count has 1 arguments; valid stages are { … }",
-		`{name="a"} | avg(name) > 2`:           "character 14: name is not numeric",
-		`{name="a"} | avg(size) > 2`:           `character 18: "size" is not supported`,
-		`{name="a"} | select(name`:             "want , or )",
-		`{} | by(span:id) | {} >> {}`:          "character 25: want coalesce() between by(…) and >>",
-		`{name="a"} | by()`:                    "character 14: by has 0 arguments",
-		`{name="a"} | rate()`:                  `character 14: "rate" is not supported; valid stages are { … }`,
-		`{name="a"} | rate() by (name)`:        `character 14: "rate" is not supported`,
-		"{" + strings.Repeat("(", maxLength-1): `"" is not supported`,
-		strings.Repeat("(", maxLength):         `"" is not supported`,
-		strings.Repeat("{", 1+maxLength):       "16385 bytes, want at most 16384",
+		``:                              `character 1: "" is not supported; valid stages are { … }, by(field)`,
+		`cart`:                          `character 1: "cart" is not supported`,
+		`{name="é" && }`:                `character 14: "" is not supported; fields are`,
+		`{name="a"`:                     "character 10: want &&, || or }",
+		`{name="a}`:                     "character 7: unterminated string",
+		`{name}`:                        "character 6: want one of =",
+		`{name=a}`:                      `character 7: "a", want a quoted string`,
+		`{name=5}`:                      "character 7: 5 is not a valid value for name",
+		`{event:name=5}`:                "character 13: 5 is not a valid value for event:name",
+		`{status="error"}`:              `"error" is not a valid value for status`,
+		`{status=server}`:               "server is not a valid value for status",
+		`{span.x=error}`:                "error is not a valid value for span.x",
+		`{duration>"1s"}`:               `"1s" is not a valid value for duration`,
+		`{span.x>nil}`:                  "nil can only be compared with = or !=",
+		`{name=~"("}`:                   "want a regular expression",
+		`{parent.x="x"}`:                `character 2: "parent.x" is not supported`,
+		`{(name="a"}`:                   "want &&, || or )",
+		`{duration * 2 > 1s}`:           "character 11: want one of = != < <= > >= =~ !~ after duration",
+		`{name="a"} && name="b"`:        "character 15: want { … }",
+		`({name="a"} >> {name="b"}`:     "character 26: want an operator, | or )",
+		`{name="a"} {name="b"}`:         "character 12: want an operator and { … }, or | and a stage",
+		`{name="a"} | count() + 1 > 2`:  "character 22: want one of = != < <= > >= after count(…)",
+		`{name="a"} | count > 2`:        "character 20: want (",
+		`{name="a"} | count() > "2"`:    "character 24: want a number or a duration",
+		`{name="a"} | count(name) > 2`:  "character 14: count has 1 arguments; valid stages are { … }",
+		`{name="a"} | avg(name) > 2`:    "character 14: name is not numeric",
+		`{name="a"} | avg(size) > 2`:    `character 18: "size" is not supported`,
+		`{name="a"} | select(name`:      "want , or )",
+		`{} | by(span:id) | {} >> {}`:   "character 26: want coalesce() between by(…) and >>",
+		`{name="a"} | by()`:             "character 14: by has 0 arguments",
+		`{name="a"} | rate()`:           `character 14: "rate" is not supported; valid stages are { … }`,
+		`{name="a"} | rate() by (name)`: `character 14: "rate" is not supported`,
+		"{" + strings.Repeat("(", filter.MaxLength-1): "nested more than 32 deep",
+		strings.Repeat("(", filter.MaxLength):         `"" is not supported`,
+		strings.Repeat("{", 1+filter.MaxLength):       "16385 bytes, want at most 16384",
 	} {
 		_, err := Parse(text)
 		require.ErrorContains(t, err, want, text)
@@ -198,9 +207,11 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
-		s := lookup.Span{Span: new(tracev1.Span), Note: new(assemblyv1.SpanNote)}
-		q.Find([]lookup.Span{s})
-		q.Attributes(&s)
-		q.Narrow(new(assemblyv1.SearchTracesRequest))
+		s := span(t)
+		q.Find([]lookup.Span{*s})
+		q.Attributes(s)
+		for _, e := range q.Filters() {
+			require.NotEmpty(t, e.String())
+		}
 	})
 }
