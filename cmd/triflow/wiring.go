@@ -113,7 +113,7 @@ func (p *process) logs(cfg logs.Config) (*logs.Service, error) {
 		return nil, err
 	}
 	s, err := logs.New(cfg, logs.Deps{
-		Log: p.logger("logs"), Meter: p.meter("logs"), Now: now, Dir: dir,
+		Log: p.logger("logs"), Meter: p.meter("logs"), Now: now, Dir: dir, ClickHouse: p.clickhouse,
 		Traces:      assemblyv1.NewAssemblyServiceClient(p.conn("assembly")),
 		SpanMetrics: anomalyv1.NewSeriesServiceClient(p.conn("anomaly")),
 		Series:      anomalyv1.NewSeriesServiceClient(p.conn("anomaly")),

@@ -102,13 +102,15 @@ var serviceImports = map[string]map[string][]string{
 		"action/webhook":  nil,
 	},
 	"logs": {
-		"api":               {"logstore", "sequence", "tracelogs"},
-		"evidenceapi":       {"logstore"},
-		"tracelogs":         {"logstore"},
-		"sequence":          {"logstore"},
-		"ingest":            {"logstore", "sequence"},
-		"logstore/embedded": {"logstore"},
-		"logstore":          nil,
+		"api":                 {"logstore", "sequence", "tracelogs"},
+		"evidenceapi":         {"logstore"},
+		"tracelogs":           {"logstore"},
+		"sequence":            {"logstore"},
+		"ingest":              {"logstore", "sequence"},
+		"logstore/embedded":   {"logstore"},
+		"logstore/clickhouse": {"logstore"},
+		"logstore/storetest":  {"logstore"},
+		"logstore":            nil,
 	},
 }
 

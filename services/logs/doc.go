@@ -8,8 +8,10 @@
 // Retention deletes records by receive time or by size, and keeps the templates. Deleting a tenant's
 // logs removes its records and templates from memory and disk.
 //
+// With ClickHouse, replicas share records and templates, and each answers every query.
+//
 // This package wires together the following internal packages:
 //   - ingest: decoding, template mining and delivery of counts
-//   - logstore: the storage interface, implemented by logstore/embedded
+//   - logstore: the storage interface, implemented by logstore/embedded and logstore/clickhouse
 //   - api: gRPC handlers
 package logs

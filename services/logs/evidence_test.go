@@ -10,10 +10,8 @@ import (
 	"go.opentelemetry.io/collector/pdata/plog"
 
 	"github.com/triflow/triflow/pkg/config/settings"
-	"github.com/triflow/triflow/pkg/tenant"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	"github.com/triflow/triflow/services/logs/internal/evidenceapi"
-	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
 
 // evidenceOf stores the records that fill adds, at times in milliseconds after received.
@@ -32,8 +30,7 @@ func evidenceOf(t *testing.T, fill func(add func(at int, resource map[string]any
 	require.NoError(t, err)
 	start(t, s)
 	push(t, s, "a", 1, encoded)
-	stored, _ := s.ingester.Tenant(tenant.Default)
-	return evidenceapi.New(func(string) logstore.Reader { return stored.Records() })
+	return evidenceapi.New(s.records)
 }
 
 func millisAfterReceived(start, end int64) *evidencev1.Range {

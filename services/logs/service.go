@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"path/filepath"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -13,15 +14,20 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/delivery/increments"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/pkg/storage/clickhouse"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/services/logs/internal/api"
 	"github.com/triflow/triflow/services/logs/internal/evidenceapi"
 	"github.com/triflow/triflow/services/logs/internal/ingest"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
+	clickhousestore "github.com/triflow/triflow/services/logs/internal/logstore/clickhouse"
 	"github.com/triflow/triflow/services/logs/internal/logstore/embedded"
 	"github.com/triflow/triflow/services/logs/internal/tracelogs"
 )
+
+// takeoverDelay exceeds the time that a healthy replica takes to commit a queued batch.
+const takeoverDelay = 2 * time.Second
 
 // Deps holds the service's dependencies.
 type Deps struct {
@@ -30,6 +36,8 @@ type Deps struct {
 	Now   func() time.Time
 	// Dir is the service's data directory. It must exist.
 	Dir string
+	// ClickHouse, if not nil, stores the records and templates of all replicas.
+	ClickHouse *clickhouse.DB
 	// Traces and SpanMetrics are read for trace-log correlation.
 	Traces      tracelogs.TraceClient
 	SpanMetrics tracelogs.MetricClient
@@ -49,40 +57,61 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	stores, err := embedded.NewProvider(vfs.Default, deps.Dir, embedded.Options{SegmentBytes: blockstore.SegmentBytesFor(cfg.MaxBytes), Log: deps.Log})
+	stores, err := newProvider(cfg, deps)
 	if err != nil {
 		return nil, err
 	}
 	ingester, err := ingest.New(ingest.Config{
 		Retention: cfg.Retention, MaxBytes: cfg.MaxBytes, QueueSize: cfg.QueueSize,
-		MaxTemplates: cfg.MaxTemplates, MaxServices: cfg.MaxServices, MaxTokens: cfg.MaxTokens,
+		MaxTemplates: cfg.MaxTemplates, MaxServices: cfg.MaxServices, MaxTokens: cfg.MaxTokens, TakeoverDelay: takeoverDelay,
 	}, ingest.Deps{Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Series: deps.Series, Anomaly: deps.Anomaly}, stores)
 	if err != nil {
 		return nil, err
 	}
 	traceLogs := tracelogs.Finder{Traces: deps.Traces, Metrics: deps.SpanMetrics, ScanLimit: cfg.ScanLimit}
-	lookup := func(name string) (api.Tenant, bool) { return ingester.Tenant(name) }
+	lookup := func(ctx context.Context, name string) (api.Tenant, error) {
+		t, err := ingester.Lookup(ctx, name)
+		if t == nil || err != nil {
+			return nil, err
+		}
+		return t, nil
+	}
 	return &Service{ingester: ingester, server: api.NewServer(lookup, cfg.ScanLimit, traceLogs)}, nil
+}
+
+func newProvider(cfg Config, deps Deps) (logstore.Provider, error) {
+	if deps.ClickHouse == nil {
+		return embedded.NewProvider(vfs.Default, deps.Dir, embedded.Options{SegmentBytes: blockstore.SegmentBytesFor(cfg.MaxBytes), Log: deps.Log})
+	}
+	local, err := embedded.NewProvider(vfs.Default, filepath.Join(deps.Dir, "clickhouse"), embedded.Options{Log: deps.Log})
+	if err != nil {
+		return nil, err
+	}
+	return clickhousestore.NewProvider(deps.ClickHouse, local, cfg.Retention), nil
 }
 
 // Register registers the gRPC services with r.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
 	logsv1.RegisterLogsServiceServer(r, s.server)
-	evidencev1.RegisterLogEvidenceServiceServer(r, evidenceapi.New(func(name string) logstore.Reader {
-		if t, ok := s.ingester.Tenant(name); ok {
-			return t.Records()
-		}
-		return nil
-	}))
+	evidencev1.RegisterLogEvidenceServiceServer(r, evidenceapi.New(s.records))
+}
+
+// records returns the records of a tenant, or nil if it has sent none.
+func (s *Service) records(ctx context.Context, name string) (logstore.Reader, error) {
+	t, err := s.ingester.Lookup(ctx, name)
+	if t == nil || err != nil {
+		return nil, err
+	}
+	return t.Records(), nil
 }
 
 // Push implements handoff.Consumer. It blocks while the write queue is full.
 func (s *Service) Push(ctx context.Context, b handoff.Batch) error { return s.ingester.Push(ctx, b) }
 
-// Ready returns nil while the service accepts batches.
+// Ready returns nil while the service accepts batches and its storage is available.
 func (s *Service) Ready() error { return s.ingester.Ready() }
 
-// Run processes batches until ctx is canceled or a write fails, then closes the stores.
+// Run processes batches until ctx is canceled or a write fails permanently, then closes the stores.
 func (s *Service) Run(ctx context.Context) error {
 	return errors.Join(s.ingester.Run(ctx), s.ingester.Close())
 }

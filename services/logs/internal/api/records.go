@@ -26,9 +26,9 @@ func (srv *server) SearchLogs(ctx context.Context, in *logsv1.SearchLogsRequest)
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	t, ok := srv.bind(ctx, in.GetTenant(), &q)
-	if !ok {
-		return &logsv1.SearchLogsResponse{}, nil
+	t, err := srv.bind(ctx, in.GetTenant(), &q)
+	if t == nil {
+		return &logsv1.SearchLogsResponse{}, err
 	}
 	found, err := t.Records().Search(ctx, q)
 	if err != nil {
@@ -39,16 +39,17 @@ func (srv *server) SearchLogs(ctx context.Context, in *logsv1.SearchLogsRequest)
 	return &logsv1.SearchLogsResponse{Logs: found.Logs, NextPageToken: pagination.Encode(in, found.Cursor)}, nil
 }
 
-// bind returns the logs of the caller's tenant and resolves the templates of q. It returns false
-// if the tenant has no logs or tenantFilter excludes it.
-func (srv *server) bind(ctx context.Context, tenantFilter string, q *logstore.Query) (Tenant, bool) {
-	name := tenant.FromContext(ctx)
-	t, ok := srv.lookup(name)
-	if !ok || cmp.Or(tenantFilter, name) != name {
-		return nil, false
+// bind returns the logs of the caller's tenant and resolves the templates of q. It returns nil
+// after an error, or if the tenant has no logs or tenantFilter excludes it.
+func (srv *server) bind(ctx context.Context, tenantFilter string, q *logstore.Query) (Tenant, error) {
+	if tenantFilter != "" && tenantFilter != tenant.FromContext(ctx) {
+		return nil, nil
 	}
-	t.ResolveTemplates(q)
-	return t, true
+	t, err := srv.lookup(ctx)
+	if t != nil {
+		t.ResolveTemplates(q)
+	}
+	return t, err
 }
 
 // parseQuery converts a request to a query and collects its field violations.
@@ -114,9 +115,9 @@ func (srv *server) GetLog(ctx context.Context, in *logsv1.GetLogRequest) (*logsv
 	if err != nil {
 		return nil, rpc.InvalidArgument("id", err.Error())
 	}
-	t, ok := srv.lookup(tenant.FromContext(ctx))
-	if !ok {
-		return nil, toStatus(logstore.ErrNotFound)
+	t, err := srv.lookup(ctx)
+	if t == nil {
+		return nil, cmp.Or(err, toStatus(logstore.ErrNotFound))
 	}
 	log, err := t.Records().Record(ctx, r)
 	if err != nil {
@@ -132,9 +133,9 @@ func (srv *server) AggregateLogs(ctx context.Context, in *logsv1.AggregateLogsRe
 	if err != nil {
 		return nil, err
 	}
-	t, ok := srv.bind(ctx, in.GetLogs().GetTenant(), &q)
-	if !ok {
-		return &logsv1.AggregateLogsResponse{}, nil
+	t, err := srv.bind(ctx, in.GetLogs().GetTenant(), &q)
+	if t == nil {
+		return &logsv1.AggregateLogsResponse{}, err
 	}
 	table, err := t.Records().Aggregate(ctx, q, by)
 	if err != nil {
@@ -158,9 +159,9 @@ func (srv *server) DeleteLogs(ctx context.Context, in *logsv1.DeleteLogsRequest)
 	if in.GetTenant() != tenant.FromContext(ctx) {
 		return nil, rpc.NotFound("tenant", in.GetTenant())
 	}
-	t, ok := srv.lookup(tenant.FromContext(ctx))
-	if !ok {
-		return &logsv1.DeleteLogsResponse{}, nil
+	t, err := srv.lookup(ctx)
+	if t == nil {
+		return &logsv1.DeleteLogsResponse{}, err
 	}
 	n, err := t.Delete(ctx)
 	if err != nil {

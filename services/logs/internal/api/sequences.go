@@ -7,7 +7,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/logmining/prefixspan"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
-	"github.com/triflow/triflow/pkg/tenant"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/services/logs/internal/sequence"
 )
@@ -24,9 +23,9 @@ func (srv *server) ListSequences(ctx context.Context, in *logsv1.ListSequencesRe
 	if err != nil {
 		return nil, err
 	}
-	t, ok := srv.lookup(tenant.FromContext(ctx))
-	if !ok {
-		return &logsv1.ListSequencesResponse{}, nil
+	t, err := srv.lookup(ctx)
+	if t == nil {
+		return &logsv1.ListSequencesResponse{}, err
 	}
 	select {
 	case srv.miningSlots <- struct{}{}:

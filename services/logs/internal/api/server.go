@@ -40,25 +40,37 @@ type Tenant interface {
 	DeleteAnomalies(ctx context.Context) error
 }
 
+// Lookup returns the logs of a tenant, or nil if it has sent none.
+type Lookup func(ctx context.Context, name string) (Tenant, error)
+
 type server struct {
 	logsv1.UnimplementedLogsServiceServer
-	lookup    func(name string) (Tenant, bool)
+	tenants   Lookup
 	scanLimit int
 	traceLogs tracelogs.Finder
 	// miningSlots is the semaphore of ListSequences.
 	miningSlots chan struct{}
 }
 
-// NewServer returns a LogsService that scans about scanLimit records at most per search page. lookup
-// returns false for a tenant that has sent no logs.
-func NewServer(lookup func(name string) (Tenant, bool), scanLimit int, traceLogs tracelogs.Finder) logsv1.LogsServiceServer {
-	return &server{lookup: lookup, scanLimit: scanLimit, traceLogs: traceLogs, miningSlots: make(chan struct{}, maxMiningCalls)}
+// NewServer returns a LogsService that scans about scanLimit records at most per search page.
+func NewServer(tenants Lookup, scanLimit int, traceLogs tracelogs.Finder) logsv1.LogsServiceServer {
+	return &server{tenants: tenants, scanLimit: scanLimit, traceLogs: traceLogs, miningSlots: make(chan struct{}, maxMiningCalls)}
+}
+
+// lookup returns the logs of the caller's tenant. It returns nil if there are none, or with a gRPC
+// status error.
+func (srv *server) lookup(ctx context.Context) (Tenant, error) {
+	t, err := srv.tenants(ctx, tenant.FromContext(ctx))
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	return t, nil
 }
 
 func (srv *server) GetLedger(ctx context.Context, _ *logsv1.GetLedgerRequest) (*logsv1.GetLedgerResponse, error) {
-	t, ok := srv.lookup(tenant.FromContext(ctx))
-	if !ok {
-		return &logsv1.GetLedgerResponse{}, nil
+	t, err := srv.lookup(ctx)
+	if t == nil {
+		return &logsv1.GetLedgerResponse{}, err
 	}
 	l := t.Ledger()
 	return &logsv1.GetLedgerResponse{Received: l.Received, Stored: l.Stored, Discarded: l.Discarded, Uncounted: l.Uncounted}, nil
@@ -72,6 +84,8 @@ func toStatus(err error) error {
 		return rpc.Unavailable(time.Second, "logs service is shutting down")
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return status.FromContextError(err).Err()
+	case errors.Is(err, logstore.ErrUnavailable):
+		return rpc.Unavailable(time.Second, err.Error())
 	case errors.Is(err, logstore.ErrNotFound):
 		return status.Error(codes.NotFound, "log record not found")
 	case errors.As(err, &corruption):

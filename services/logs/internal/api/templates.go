@@ -11,7 +11,6 @@ import (
 	"github.com/triflow/triflow/pkg/logmining/drain"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
-	"github.com/triflow/triflow/pkg/tenant"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 )
 
@@ -32,9 +31,9 @@ func (srv *server) ListTemplates(ctx context.Context, in *logsv1.ListTemplatesRe
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	logs, ok := srv.lookup(tenant.FromContext(ctx))
-	if !ok {
-		return &logsv1.ListTemplatesResponse{}, nil
+	logs, err := srv.lookup(ctx)
+	if logs == nil {
+		return &logsv1.ListTemplatesResponse{}, err
 	}
 	rows := logs.LookupTemplates(ids, func(t *logsv1.LogTemplate) bool {
 		return entity.MatchService(in.GetService(), t.GetServiceId()) &&

@@ -6,7 +6,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/rpc"
-	"github.com/triflow/triflow/pkg/tenant"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/services/logs/internal/parameter"
 )
@@ -21,9 +20,9 @@ func (srv *server) GetTraceLogs(ctx context.Context, in *logsv1.GetTraceLogsRequ
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	t, ok := srv.lookup(tenant.FromContext(ctx))
-	if !ok {
-		return &logsv1.GetTraceLogsResponse{}, nil
+	t, err := srv.lookup(ctx)
+	if t == nil {
+		return &logsv1.GetTraceLogsResponse{}, err
 	}
 	out, err := srv.traceLogs.Find(ctx, t.Records(), trace, in.GetMinConfidence())
 	if err != nil {

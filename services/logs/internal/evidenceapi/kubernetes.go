@@ -30,7 +30,11 @@ func eventAttributes() []logstore.Attribute {
 }
 
 func (srv *server) ListKubernetesEvents(ctx context.Context, in *evidencev1.ListKubernetesEventsRequest) (*evidencev1.ListKubernetesEventsResponse, error) {
-	out, store := &evidencev1.ListKubernetesEventsResponse{}, srv.records(tenant.FromContext(ctx))
+	store, err := srv.records(ctx, tenant.FromContext(ctx))
+	if err != nil {
+		return nil, status.Error(codes.Unavailable, err.Error())
+	}
+	out := &evidencev1.ListKubernetesEventsResponse{}
 	if store == nil {
 		return out, nil
 	}

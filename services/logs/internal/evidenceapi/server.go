@@ -2,6 +2,7 @@
 package evidenceapi
 
 import (
+	"context"
 	"time"
 
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
@@ -13,11 +14,11 @@ const scanLimit = 30_000
 
 type server struct {
 	evidencev1.UnimplementedLogEvidenceServiceServer
-	records func(tenant string) logstore.Reader
+	records func(ctx context.Context, tenant string) (logstore.Reader, error)
 }
 
 // New returns a LogEvidenceService. records returns nil for a tenant that has sent no logs.
-func New(records func(tenant string) logstore.Reader) evidencev1.LogEvidenceServiceServer {
+func New(records func(ctx context.Context, tenant string) (logstore.Reader, error)) evidencev1.LogEvidenceServiceServer {
 	return &server{records: records}
 }
 

@@ -43,7 +43,11 @@ func (srv *server) ReadTraceLogs(ctx context.Context, in *evidencev1.ReadTraceLo
 		}
 		traces = append(traces, id.Trace(t))
 	}
-	out, store := &evidencev1.ReadTraceLogsResponse{}, srv.records(tenant.FromContext(ctx))
+	store, err := srv.records(ctx, tenant.FromContext(ctx))
+	if err != nil {
+		return nil, status.Error(codes.Unavailable, err.Error())
+	}
+	out := &evidencev1.ReadTraceLogsResponse{}
 	if store == nil {
 		return out, nil
 	}

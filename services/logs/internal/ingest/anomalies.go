@@ -45,6 +45,9 @@ func (in *Ingester) anomalyLoop(ctx context.Context) {
 }
 
 func (t *Tenant) reportAnomalies(ctx context.Context) error {
+	if err := t.refresh(ctx, noService); err != nil { // another replica may have deleted the logs
+		return err
+	}
 	t.reportMu.Lock()
 	defer t.reportMu.Unlock()
 	return errors.Join(t.reportNewTemplates(ctx), t.sequences.Report(ctx, t.anomalies))

@@ -3,6 +3,7 @@ package ingest
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
@@ -23,12 +24,22 @@ const (
 	// maxUnsent limits the batches of a tenant that are tracked as pending. The older ones that are
 	// tracked keep the watermark from advancing.
 	maxUnsent = 10_000
+	// commitTimeout limits one attempt to commit to shared storage.
+	commitTimeout = 30 * time.Second
 )
 
 // commit mines and stores the jobs that are new. After an error, it may be retried.
 func (t *Tenant) commit(ctx context.Context, jobs []job) error {
-	t.writeMu.Lock()
-	defer t.writeMu.Unlock()
+	// Shutdown does not cancel a commit, so that the queue can be drained.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commitTimeout)
+	defer cancel()
+	if err := t.lock(ctx); err != nil {
+		return err
+	}
+	defer t.unlock()
+	if err := t.syncJobs(ctx, jobs); err != nil {
+		return err
+	}
 	c, err := t.prepare(jobs)
 	if err == nil && len(c.Positions) > 0 {
 		start := t.now()
@@ -37,8 +48,10 @@ func (t *Tenant) commit(ctx context.Context, jobs []job) error {
 		t.metrics.group.Record(ctx, int64(len(jobs)))
 	}
 	if err != nil {
+		t.unconfirmed = c.Batches
 		return cmp.Or(t.restore(), err)
 	}
+	t.unconfirmed = nil
 	t.sequences.Observe(ctx, c.Batches)
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -72,6 +85,9 @@ func (t *Tenant) prepare(jobs []job) (c *logstore.Commit, err error) {
 	for _, j := range admitted {
 		t.count(&j, counts, &c.Checkpoint.Ledger)
 		c.Batches = append(c.Batches, j.batch)
+	}
+	if t.shared != nil {
+		c.Activity = t.catalog.activity(c.Templates)
 	}
 	if t.checkpoint.Sequence-t.sent >= maxOutbox {
 		moves = nil

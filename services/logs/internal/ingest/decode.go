@@ -32,6 +32,7 @@ type job struct {
 	undecodable    uint64 // number of records if the payload is invalid
 	digest         uint64 // hash of the payload, or 0 if an equal payload is not necessarily a retry
 	progress       *progress.Batch
+	queued         time.Time
 	done           func()
 }
 
@@ -45,14 +46,14 @@ type line struct {
 }
 
 func (in *Ingester) newJob(ctx context.Context, b handoff.Batch) job {
-	j := job{tenant: cmp.Or(b.Tenant, tenant.Default), sender: b.Sender, position: b.Position, done: b.Done}
+	j := job{tenant: cmp.Or(b.Tenant, tenant.Default), sender: b.Sender, position: b.Position, queued: in.deps.Now(), done: b.Done}
 	records, lines, err := decode(b.Payload, b.ReceiveTime, &in.entities)
 	if err != nil {
 		j.undecodable = uint64(b.Items)
 		in.metrics.undecodable.Add(ctx, 1)
 		in.deps.Log.Error("log batch dropped", "sender", b.Sender, "position", b.Position, "error", err)
 	}
-	j.batch, j.lines = logstore.Batch{Received: b.ReceiveTime, Logs: records}, lines
+	j.batch, j.lines = logstore.Batch{Sender: b.Sender, Position: b.Position, Received: b.ReceiveTime, Logs: records}, lines
 	timed := slices.ContainsFunc(lines, func(l line) bool { return !l.untimed })
 	setFingerprints(records, lines)
 	if timed && isDistinctive(lines) {

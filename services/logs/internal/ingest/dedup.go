@@ -147,6 +147,7 @@ func (j *job) remove(marked []bool) {
 	for i, remove := range marked {
 		if !remove {
 			logs.Records, lines = append(logs.Records, j.batch.Logs.Records[i]), append(lines, j.lines[i])
+			j.batch.Indexes = append(j.batch.Indexes, i)
 		}
 	}
 	j.batch.Logs, j.lines = logs, lines

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/internal/clickhousetest"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
@@ -26,7 +27,15 @@ import (
 	"github.com/triflow/triflow/services/logs/internal/logstore/embedded"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(withClickHouse{m}) }
+
+// withClickHouse stops the server before the search for leaks.
+type withClickHouse struct{ *testing.M }
+
+func (m withClickHouse) Run() int {
+	defer clickhousetest.Stop()
+	return m.M.Run()
+}
 
 var received = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 

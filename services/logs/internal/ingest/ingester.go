@@ -7,6 +7,7 @@
 package ingest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,7 +25,6 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/increments"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime/progress"
-	"github.com/triflow/triflow/pkg/storage/diskspace"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
@@ -43,6 +43,8 @@ type Config struct {
 	MaxBytes                             int64
 	MaxTemplates, MaxServices, MaxTokens int
 	QueueSize                            int
+	// TakeoverDelay is how long another replica must be idle before this one continues with its sender.
+	TakeoverDelay time.Duration
 }
 
 // Deps holds the Ingester's dependencies.
@@ -62,12 +64,18 @@ type Ingester struct {
 	cfg      Config
 	deps     Deps
 	stores   logstore.Provider
+	shared   logstore.SharedProvider // stores, or nil if they are not shared
 	entities entity.Cache
 	progress progress.Tracker
 	metrics  *metrics
 	jobs     chan job
 	stopped  chan struct{}
 	failure  atomic.Pointer[error]
+	// unavailable is the reason why shared storage cannot be written, or nil.
+	unavailable atomic.Pointer[error]
+
+	openMu sync.Mutex // serializes opening and closing stores; acquired before mu
+	closed bool
 
 	mu      sync.Mutex         // guards tenants
 	tenants map[string]*Tenant // bounded by the tenant limit of ingestion
@@ -78,6 +86,10 @@ func New(cfg Config, deps Deps, stores logstore.Provider) (*Ingester, error) {
 	in := &Ingester{
 		cfg: cfg, deps: deps, stores: stores,
 		jobs: make(chan job, cfg.QueueSize), stopped: make(chan struct{}), tenants: map[string]*Tenant{},
+	}
+	if shared, ok := stores.(logstore.SharedProvider); ok {
+		in.shared = shared
+		in.unavailable.Store(&logstore.ErrUnavailable)
 	}
 	names, err := stores.Tenants()
 	if err != nil {
@@ -104,7 +116,7 @@ func (in *Ingester) Push(ctx context.Context, b handoff.Batch) error {
 	if b.Signal != handoffv1.Signal_SIGNAL_LOGS {
 		return handoff.Permanent(fmt.Errorf("push %s/%d: signal must be logs, got %v", b.Sender, b.Position, b.Signal))
 	}
-	if err := in.Ready(); err != nil {
+	if err := in.running(); err != nil {
 		return err
 	}
 	if b.ReceiveTime.IsZero() {
@@ -123,8 +135,15 @@ func (in *Ingester) Push(ctx context.Context, b handoff.Batch) error {
 	}
 }
 
-// Ready returns nil while batches are accepted.
+// Ready returns nil while batches are accepted and storage is available.
 func (in *Ingester) Ready() error {
+	if err := in.unavailable.Load(); err != nil {
+		return cmp.Or(in.running(), *err)
+	}
+	return in.running()
+}
+
+func (in *Ingester) running() error {
 	if err := in.failure.Load(); err != nil {
 		return *err
 	}
@@ -137,7 +156,7 @@ func (in *Ingester) Ready() error {
 }
 
 // Run commits batches, applies retention and reports counts until ctx is canceled, then drains the
-// queue. A failed commit is fatal unless the disk is full.
+// queue. A failed commit is fatal unless the disk is full or shared storage is unavailable.
 func (in *Ingester) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
@@ -146,12 +165,15 @@ func (in *Ingester) Run(ctx context.Context) error {
 	wg.Go(func() { in.reportLoop(ctx) })
 	wg.Go(func() { in.anomalyLoop(ctx) })
 	defer in.flushSequences(ctx)
-	err := in.write(ctx)
+	err := in.prepare(ctx)
+	if err == nil {
+		err = in.write(ctx)
+	}
 	close(in.stopped)
 	if err == nil {
 		err = in.drain(ctx)
 	}
-	if err == nil || errors.Is(err, diskspace.ErrFull) { // the batches are redelivered after a restart
+	if err == nil || isTemporary(err) { // the batches are redelivered after a restart
 		return nil
 	}
 	in.failure.Store(&err)
@@ -160,6 +182,9 @@ func (in *Ingester) Run(ctx context.Context) error {
 
 // Close closes all stores. Run must have returned.
 func (in *Ingester) Close() error {
+	in.openMu.Lock()
+	defer in.openMu.Unlock()
+	in.closed = true
 	var errs []error
 	for _, t := range in.allTenants() {
 		errs = append(errs, t.store.Close())
@@ -167,8 +192,8 @@ func (in *Ingester) Close() error {
 	return errors.Join(errs...)
 }
 
-// Tenant returns the logs of a tenant, or false if it has sent none.
-func (in *Ingester) Tenant(name string) (*Tenant, bool) {
+// tenant returns a tenant whose store is open.
+func (in *Ingester) tenant(name string) (*Tenant, bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	t, ok := in.tenants[name]
@@ -181,10 +206,15 @@ func (in *Ingester) allTenants() []*Tenant {
 	return slices.Collect(maps.Values(in.tenants))
 }
 
-// open returns a tenant, opening its store if necessary. Calls for one tenant must be serialized.
+// open returns a tenant, opening its store if necessary.
 func (in *Ingester) open(name string) (*Tenant, error) {
-	if t, ok := in.Tenant(name); ok {
+	in.openMu.Lock()
+	defer in.openMu.Unlock()
+	if t, ok := in.tenant(name); ok {
 		return t, nil
+	}
+	if in.closed {
+		return nil, logstore.ErrClosed
 	}
 	store, err := in.stores.Open(name)
 	if err != nil {
@@ -193,8 +223,13 @@ func (in *Ingester) open(name string) (*Tenant, error) {
 	t := &Tenant{
 		name: name, cfg: in.cfg, now: in.deps.Now, store: store, metrics: in.metrics, progress: &in.progress,
 		anomalies: in.deps.Anomaly, reported: map[string][]newTemplate{}, unreported: map[string][]newTemplate{},
+		writeSlot: make(chan struct{}, 1),
 	}
-	if err := errors.Join(t.restore(), in.openSequences(t)); err != nil {
+	if in.shared != nil { // other replicas may have stored records that have since expired
+		t.shared = store.(logstore.SharedStore)
+		_, err = store.Retain(in.deps.Now().Add(-in.cfg.Retention), in.cfg.MaxBytes)
+	}
+	if err := errors.Join(err, t.restore(), in.openSequences(t)); err != nil {
 		return nil, errors.Join(err, store.Close())
 	}
 	in.mu.Lock()

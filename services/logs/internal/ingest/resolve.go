@@ -2,6 +2,7 @@ package ingest
 
 import (
 	"cmp"
+	"math"
 
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/logmining/drain"
@@ -15,6 +16,9 @@ func (t *Tenant) ResolveTemplates(q *logstore.Query) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	tables, committed := make(map[string]lineage.Table, len(t.catalog.miners)), t.store.NextNumber()
+	if t.shared != nil { // numbers do not follow the order of commits
+		committed = math.MaxUint64
+	}
 	for service, m := range t.catalog.miners {
 		tables[service] = m.lineage.Table()
 		if found := m.lineage.Template(q.Template); found != nil {

@@ -20,6 +20,7 @@ type Tenant struct {
 	cfg      Config
 	now      func() time.Time
 	store    logstore.Store
+	shared   logstore.SharedStore // store, or nil if it is not shared
 	metrics  *metrics
 	progress *progress.Tracker
 
@@ -30,19 +31,23 @@ type Tenant struct {
 	reportMu             sync.Mutex
 	reported, unreported map[string][]newTemplate // by service ID
 
-	writeMu   sync.Mutex        // serializes commits and deletions, and guards the three fields below
-	positions map[string]uint64 // last applied position per sender
-	digests   digestSet
-	recent    recentRecords
+	// writeSlot is a semaphore that serializes commits, deletions and reads of the shared state. It
+	// guards the four fields below.
+	writeSlot   chan struct{}
+	positions   map[string]uint64 // last applied position per sender
+	digests     digestSet
+	recent      recentRecords
+	unconfirmed []logstore.Batch // of a failed commit that may have taken effect
 
-	mu         sync.Mutex // guards the fields below; acquired after writeMu
+	mu         sync.Mutex // guards the fields below; acquired after writeSlot
 	catalog    *catalog
 	checkpoint logstore.Checkpoint // as committed
+	others     logstore.Ledger     // sum of the other replicas
 	sent       uint64              // sequence number of the last outbox entry known to be delivered
 	unsent     []*progress.Batch   // committed batches whose counts may be in the outbox
 }
 
-// restore resets the state in memory to that of the store. The caller holds writeMu.
+// restore resets the state in memory to that of the store. The caller holds writeSlot.
 func (t *Tenant) restore() error {
 	rec, err := t.store.Recover()
 	if err != nil {
@@ -74,18 +79,25 @@ func (t *Tenant) Records() logstore.Reader { return t.store }
 
 // Delete removes all records and templates from memory and disk, and returns the number of records.
 func (t *Tenant) Delete(ctx context.Context) (int, error) {
-	t.writeMu.Lock()
-	defer t.writeMu.Unlock()
+	if err := t.lock(ctx); err != nil {
+		return 0, err
+	}
+	defer t.unlock()
 	t.sequences.Reset()
 	n, err := t.store.Clear(ctx)
-	return n, errors.Join(err, t.restore())
+	if err = errors.Join(err, t.restore()); err == nil {
+		_, err = t.sync(ctx, noService)
+	}
+	return n, err
 }
 
-// Ledger returns a copy of the committed ledger.
+// Ledger returns the sum of the committed ledgers of all replicas.
 func (t *Tenant) Ledger() logstore.Ledger {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.checkpoint.Ledger.Clone()
+	ledger := t.checkpoint.Ledger.Clone()
+	ledger.Add(t.others)
+	return ledger
 }
 
 // ListTemplates returns the templates that keep accepts, by descending count and then by ID.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/storage/diskspace"
+	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
 
 const (
@@ -22,14 +23,18 @@ const (
 	maxConcurrency = 8
 	// retentionInterval is how often retention runs.
 	retentionInterval = 5 * time.Second
-	// diskFullPause is the time between commit attempts while the disk is full.
-	diskFullPause = time.Second
+	// retryPause is the time between attempts while the disk is full or shared storage is unavailable.
+	retryPause = time.Second
 )
 
 // write runs the writer loop until ctx is canceled.
 func (in *Ingester) write(ctx context.Context) error {
 	deletions := time.NewTicker(retentionInterval)
 	defer deletions.Stop()
+	pause := commitPause
+	if in.shared != nil {
+		pause = sharedCommitPause
+	}
 	for {
 		select {
 		case <-ctx.Done():
@@ -40,7 +45,7 @@ func (in *Ingester) write(ctx context.Context) error {
 				return err
 			}
 			if len(jobs) < min(maxGroup, in.cfg.QueueSize) && len(in.jobs) < in.cfg.QueueSize/2 {
-				_ = ctxtime.Sleep(ctx, commitPause) // the select handles cancellation
+				_ = ctxtime.Sleep(ctx, pause) // the select handles cancellation
 			}
 		case <-deletions.C:
 			if err := in.retain(ctx); err != nil {
@@ -78,14 +83,33 @@ func (in *Ingester) collectGroup(first job) []job {
 	return jobs
 }
 
-// apply commits and acknowledges jobs. While the disk is full, it retries until ctx is canceled.
-func (in *Ingester) apply(ctx context.Context, jobs []job) error {
-	err := in.commit(ctx, jobs)
-	for errors.Is(err, diskspace.ErrFull) && ctxtime.Sleep(ctx, diskFullPause) == nil {
-		if err = in.retain(ctx); err == nil {
-			err = in.commit(ctx, jobs)
+func isTemporary(err error) bool {
+	return errors.Is(err, diskspace.ErrFull) || errors.Is(err, logstore.ErrUnavailable)
+}
+
+// retry repeats attempt while its error is temporary and ctx is not canceled. The service is not ready
+// while shared storage is unavailable. Its queue fills, and further batches stay in the WAL.
+func (in *Ingester) retry(ctx context.Context, attempt func() error) error {
+	for logged := false; ; {
+		err := attempt()
+		if !errors.Is(err, logstore.ErrUnavailable) {
+			in.unavailable.Store(nil)
+		} else if in.unavailable.Store(&err); !logged && ctx.Err() == nil {
+			in.deps.Log.Warn("waiting for log storage", "error", err)
+			logged = true
+		}
+		if !isTemporary(err) || ctxtime.Sleep(ctx, retryPause) != nil {
+			return err
+		}
+		if err := in.retain(ctx); err != nil && !isTemporary(err) {
+			return err
 		}
 	}
+}
+
+// apply commits and acknowledges jobs. It retries temporary failures until ctx is canceled.
+func (in *Ingester) apply(ctx context.Context, jobs []job) error {
+	err := in.retry(ctx, func() error { return in.commit(ctx, jobs) })
 	if err != nil {
 		return err
 	}

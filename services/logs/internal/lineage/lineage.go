@@ -27,6 +27,9 @@ func (t Table) Resolve(stored drain.ID, number uint64) drain.ID {
 	if e, ok := t.Entries[stored]; ok && number >= e.Since {
 		return e.Current
 	}
+	if _, ok := t.Entries[t.Other]; !ok { // nothing was evicted, so the record is newer than the table
+		return stored
+	}
 	return t.Other
 }
 

@@ -105,6 +105,8 @@ type Commit struct {
 	Removed   map[string][]drain.ID
 	// Histories holds the histories to replace, by service ID.
 	Histories map[string]History
+	// Activity holds the rates of Templates, by service ID. Only a SharedStore uses it.
+	Activity map[string]Activity
 	// Positions holds the last applied position of each sender in this commit.
 	Positions map[string]uint64
 	// Digests holds hashes of the requests. The store keeps the last MaxDigests.
@@ -136,6 +138,8 @@ type Checkpoint struct {
 	Source   string
 	Sequence uint64
 	Ledger   Ledger
+	// Epoch identifies the last Clear of a SharedStore that this replica has applied.
+	Epoch uint64
 }
 
 // Ledger counts records. The fields are documented in logsv1.GetLedgerResponse.
@@ -154,10 +158,15 @@ func (l Ledger) Clone() Ledger {
 
 // Batch holds the records of one export request.
 type Batch struct {
+	// Sender and Position locate the request in the WAL.
+	Sender   string
+	Position uint64
 	Received time.Time
 	// Logs holds the records. Templates is parallel to Logs.Records.
 	Logs      *otlp.Logs
 	Templates []drain.ID
+	// Indexes holds the index of each record in the request. It is nil if none was removed.
+	Indexes []int
 }
 
 // Recovered is the state that ingestion resumes from after a restart.

@@ -14,6 +14,7 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
+	"github.com/triflow/triflow/services/logs/internal/logstore/storetest"
 )
 
 func TestCorruptBlockIsIsolatedAndLogged(t *testing.T) {
@@ -22,7 +23,7 @@ func TestCorruptBlockIsIsolatedAndLogged(t *testing.T) {
 	o := Options{SegmentBytes: 1 << 20, BlockBytes: 10, Log: slog.New(slog.NewTextHandler(&logged, nil))}
 	s := openStore(t, fs, "logs", o)
 	for i := range 20 {
-		commit(t, s, entry{service: "cart", body: fmt.Sprint(i, " ", strings.Repeat("x", 200))})
+		storetest.Commit(t, s, storetest.Entry{Service: "cart", Body: fmt.Sprint(i, " ", strings.Repeat("x", 200))})
 	}
 	full, err := s.Search(context.Background(), logstore.Query{Limit: 100, ScanLimit: 1000})
 	require.NoError(t, err)
@@ -56,7 +57,7 @@ func TestCorruptBlockIsIsolatedAndLogged(t *testing.T) {
 		}
 	}
 	require.Equal(t, 1, lost)
-	commit(t, s, entry{body: "next"})
+	storetest.Commit(t, s, storetest.Entry{Body: "next"})
 	remaining, err = s.Search(context.Background(), logstore.Query{Limit: 100, ScanLimit: 1000})
 	require.NoError(t, err)
 	require.Len(t, remaining.Logs, 20)

@@ -18,6 +18,7 @@ import (
 	"github.com/triflow/triflow/pkg/logmining/drain"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
+	"github.com/triflow/triflow/services/logs/internal/logstore/storetest"
 )
 
 // storeModel pairs a store with its expected contents.
@@ -25,7 +26,7 @@ type storeModel struct {
 	t       *rapid.T
 	fs      *vfs.MemFS
 	store   logstore.Store
-	kept    []entry // in commit order; bodies are unique
+	kept    []storetest.Entry // in commit order; bodies are unique
 	created int
 	// before is the retention cutoff.
 	before time.Duration
@@ -44,23 +45,23 @@ func (m *storeModel) second(name string) time.Duration {
 }
 
 func (m *storeModel) append() {
-	var all []entry
+	var all []storetest.Entry
 	for range rapid.IntRange(0, 5).Draw(m.t, "records") {
 		m.created++
-		e := entry{
-			service: m.draw("service", "cart", "pay"), at: m.second("time"),
-			body:     fmt.Sprintf("%s %d%s", m.draw("text", "Disk FULL", "ok", "été"), m.created, strings.Repeat(" more", rapid.IntRange(0, 60).Draw(m.t, "length"))),
-			severity: rapid.Int32Range(0, 24).Draw(m.t, "severity"), template: rapid.ByteRange(0, 2).Draw(m.t, "template"),
-			resource: m.draw("region", "north", "south"), scope: m.draw("library", "a", "b"), user: m.draw("user", "7", "ann", ""),
+		e := storetest.Entry{
+			Service: m.draw("service", "cart", "pay"), At: m.second("time"),
+			Body:     fmt.Sprintf("%s %d%s", m.draw("text", "Disk FULL", "ok", "été"), m.created, strings.Repeat(" more", rapid.IntRange(0, 60).Draw(m.t, "length"))),
+			Severity: rapid.Int32Range(0, 24).Draw(m.t, "severity"), Template: rapid.ByteRange(0, 2).Draw(m.t, "template"),
+			Resource: m.draw("region", "north", "south"), Scope: m.draw("library", "a", "b"), User: m.draw("user", "7", "ann", ""),
 		}
 		if rapid.Bool().Draw(m.t, "in a trace") {
-			e.trace, e.span = id.Trace{rapid.ByteRange(1, 3).Draw(m.t, "trace")}, id.Span{rapid.ByteRange(1, 3).Draw(m.t, "span")}
+			e.Trace, e.Span = id.Trace{rapid.ByteRange(1, 3).Draw(m.t, "trace")}, id.Span{rapid.ByteRange(1, 3).Draw(m.t, "span")}
 		}
 		all = append(all, e)
 	}
-	commit(m.t, m.store, all...)
+	storetest.Commit(m.t, m.store, all...)
 	for _, e := range all {
-		if e.at >= m.before {
+		if e.At >= m.before {
 			m.kept = append(m.kept, e)
 		}
 	}
@@ -83,7 +84,7 @@ func (m *storeModel) expire() {
 	before := m.second("before") / 2
 	_, err := m.store.Retain(received.Add(before), 1<<40)
 	require.NoError(m.t, err)
-	m.remove(func(e entry) bool { return e.at < before })
+	m.remove(func(e storetest.Entry) bool { return e.At < before })
 	m.before = max(m.before, before)
 }
 
@@ -98,11 +99,11 @@ func (m *storeModel) shrink() {
 	for _, l := range m.all(logstore.Query{}) {
 		remaining[l.GetBody()] = true
 	}
-	m.remove(func(e entry) bool { return !remaining[e.body] })
+	m.remove(func(e storetest.Entry) bool { return !remaining[e.Body] })
 	require.Len(m.t, m.kept, len(remaining))
 }
 
-func (m *storeModel) remove(matches func(entry) bool) int {
+func (m *storeModel) remove(matches func(storetest.Entry) bool) int {
 	before := len(m.kept)
 	m.kept = slices.DeleteFunc(m.kept, matches)
 	return before - len(m.kept)
@@ -130,49 +131,51 @@ func (m *storeModel) all(q logstore.Query) (logs []*logsv1.LogRecord) {
 }
 
 // query generates a query and the equivalent predicate.
-func (m *storeModel) query() (logstore.Query, func(entry) bool) {
+func (m *storeModel) query() (logstore.Query, func(storetest.Entry) bool) {
 	var q logstore.Query
-	var rules []func(entry) bool
-	rule := func(name string, matches func(entry) bool) bool {
+	var rules []func(storetest.Entry) bool
+	rule := func(name string, matches func(storetest.Entry) bool) bool {
 		if rapid.IntRange(0, 4).Draw(m.t, name) > 0 {
 			return false
 		}
 		rules = append(rules, matches)
 		return true
 	}
-	if rule("by service", func(e entry) bool { return e.service == q.Service }) {
+	if rule("by service", func(e storetest.Entry) bool { return e.Service == q.Service }) {
 		q.Service = m.draw("service", "cart", "pay", "none")
 	}
-	if rule("by trace", func(e entry) bool { return e.trace == q.Trace }) {
+	if rule("by trace", func(e storetest.Entry) bool { return e.Trace == q.Trace }) {
 		q.Trace = id.Trace{rapid.ByteRange(1, 4).Draw(m.t, "trace")}
 	}
-	if rule("by span", func(e entry) bool { return e.span == q.Span }) {
+	if rule("by span", func(e storetest.Entry) bool { return e.Span == q.Span }) {
 		q.Span = id.Span{rapid.ByteRange(1, 4).Draw(m.t, "span")}
 	}
-	if rule("by template", func(e entry) bool { return q.Template == drain.ID{e.template} }) {
+	if rule("by template", func(e storetest.Entry) bool { return q.Template == drain.ID{e.Template} }) {
 		q.Template, q.Merged = drain.ID{rapid.ByteRange(1, 2).Draw(m.t, "template")}, rapid.Bool().Draw(m.t, "merged")
 	}
-	if rule("by severity", func(e entry) bool { return e.severity >= q.MinSeverity }) {
+	if rule("by severity", func(e storetest.Entry) bool { return e.Severity >= q.MinSeverity }) {
 		q.MinSeverity = rapid.Int32Range(1, 24).Draw(m.t, "severity")
 	}
-	if rule("by text", func(e entry) bool { return strings.Contains(strings.ToLower(e.body), q.Contains) }) {
+	if rule("by text", func(e storetest.Entry) bool { return strings.Contains(strings.ToLower(e.Body), q.Contains) }) {
 		q.Contains = m.draw("text", "disk full", "été", "ok 1", "none")
 	}
-	if rule("by user", func(e entry) bool { return e.user == q.Attributes[0].Value }) {
+	if rule("by user", func(e storetest.Entry) bool { return e.User == q.Attributes[0].Value }) {
 		q.Attributes = append(q.Attributes, logstore.Attribute{Key: "user", Value: m.draw("user", "7", "ann", "bob", "")})
 	}
-	if rule("by region", func(e entry) bool { return e.resource == q.Attributes[len(q.Attributes)-1].Value }) {
+	if rule("by region", func(e storetest.Entry) bool { return e.Resource == q.Attributes[len(q.Attributes)-1].Value }) {
 		q.Attributes = append(q.Attributes, logstore.Attribute{Key: "region", Value: m.draw("region", "north", "south")})
 	}
-	if rule("not by region", func(e entry) bool { return e.resource != q.Without[0].Value }) {
+	if rule("not by region", func(e storetest.Entry) bool { return e.Resource != q.Without[0].Value }) {
 		q.Without = append(q.Without, logstore.Attribute{Key: "region", Value: m.draw("no region", "north", "south")})
 	}
-	if rule("by time", func(e entry) bool { return !received.Add(e.at).Before(q.From) && received.Add(e.at).Before(q.Until) }) {
+	if rule("by time", func(e storetest.Entry) bool {
+		return !received.Add(e.At).Before(q.From) && received.Add(e.At).Before(q.Until)
+	}) {
 		q.From = received.Add(m.second("from"))
 		q.Until = q.From.Add(m.second("for") + 1)
 	}
-	return q, func(e entry) bool {
-		return !slices.ContainsFunc(rules, func(matches func(entry) bool) bool { return !matches(e) })
+	return q, func(e storetest.Entry) bool {
+		return !slices.ContainsFunc(rules, func(matches func(storetest.Entry) bool) bool { return !matches(e) })
 	}
 }
 
@@ -182,7 +185,7 @@ func (m *storeModel) search() {
 	want, found := map[string]int{}, m.all(q)
 	for _, e := range m.kept {
 		if matches(e) {
-			want[e.service]++
+			want[e.Service]++
 		}
 	}
 	require.True(m.t, slices.IsSortedFunc(found, func(a, b *logsv1.LogRecord) int {
@@ -190,7 +193,7 @@ func (m *storeModel) search() {
 	}))
 	got, seen := map[string]int{}, map[string]bool{}
 	for _, l := range found {
-		i := slices.IndexFunc(m.kept, func(e entry) bool { return e.body == l.GetBody() })
+		i := slices.IndexFunc(m.kept, func(e storetest.Entry) bool { return e.Body == l.GetBody() })
 		require.True(m.t, i >= 0 && matches(m.kept[i]) && !seen[l.GetBody()], "query %+v returned %v", q, l)
 		seen[l.GetBody()] = true
 		got[l.GetService()]++

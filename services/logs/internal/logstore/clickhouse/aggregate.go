@@ -1,0 +1,107 @@
+package clickhouse
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/triflow/triflow/pkg/logmining/drain"
+	"github.com/triflow/triflow/pkg/storage/clickhouse"
+	"github.com/triflow/triflow/pkg/storage/codec"
+	"github.com/triflow/triflow/pkg/storage/groupby"
+	"github.com/triflow/triflow/services/logs/internal/logstore"
+)
+
+// Aggregate implements logstore.Store. If SQL cannot decide whether a record matches, it reads every
+// candidate instead of the groups.
+func (s *Store) Aggregate(ctx context.Context, q logstore.Query, by logstore.Grouping) (*groupby.Table, error) {
+	where, err := s.where(ctx, &q)
+	if err != nil {
+		return nil, err
+	}
+	var r row
+	var request string
+	var count uint64
+	var keys []string
+	var args, dest []any
+	add := func(c clickhouse.SQL, to *string) {
+		keys, args, dest = append(keys, fmt.Sprintf("%s AS k%d", c.Text, len(keys))), append(args, c.Args...), append(dest, to)
+	}
+	values := make([]string, len(by.Keys))
+	for i, k := range by.Keys {
+		add(groupValue(k, &by), &values[i])
+	}
+	byTemplate := q.Template != drain.ID{} || slices.ContainsFunc(by.Keys, func(k logstore.GroupKey) bool { return k.Field == logstore.ByTemplate })
+	if byTemplate {
+		add(clickhouse.SQL{Text: "ServiceId"}, &r.service)
+		add(clickhouse.SQL{Text: "TemplateId"}, &r.stored)
+	}
+	sql := "SELECT %s FROM %s FINAL WHERE %s GROUP BY ALL ORDER BY n DESC"
+	counter := "count() AS n"
+	if needsRecord(&q) {
+		add(clickhouse.SQL{Text: "Otlp"}, &request)
+		sql, counter = "SELECT %s FROM %s FINAL WHERE %s", "toUInt64(1)"
+	}
+	sql = fmt.Sprintf(sql, strings.Join(append(keys, counter), ", "), recordsTable, where.Text)
+	table := groupby.New(logstore.MaxGroups)
+	err = s.provider.query(ctx, sql, append(args, where.Args...), append(dest, &count), func() (err error) {
+		var template drain.ID
+		if byTemplate {
+			if template, err = resolve(&q, r.service, r.stored); err != nil || !matchesTemplate(&q, template) {
+				return err
+			}
+		}
+		if needsRecord(&q) {
+			if err := r.decode(request); err != nil || !matchesRecord(&q, &r) {
+				return err
+			}
+		}
+		if count > 0 {
+			table.MergeRow(groupby.Row{Key: groupKey(&by, values, template), Group: &groupby.Group{Kept: count, Count: float64(count)}})
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("aggregate logs: %w", err)
+	}
+	return table, nil
+}
+
+// groupValue returns the expression for one value in the format that Grouping.Values decodes.
+func groupValue(k logstore.GroupKey, by *logstore.Grouping) clickhouse.SQL {
+	truncated := func(sql string, args ...any) clickhouse.SQL {
+		return clickhouse.Bind("substring(?, 1, ?)", clickhouse.Bind(sql, args...), logstore.MaxGroupValue)
+	}
+	switch k.Field {
+	case logstore.BySeverity:
+		return clickhouse.SQL{Text: "char(intDiv(SeverityNumber + 3, 4))"}
+	case logstore.ByTime:
+		start := clickhouse.Bind("intDiv(toUnixTimestamp64Nano(Timestamp), ?) * ?", int64(by.Step), int64(by.Step))
+		return clickhouse.Bind("unhex(leftPad(hex(?), 16, '0'))", start)
+	case logstore.ByEvent:
+		return truncated("EventName")
+	case logstore.ByResource:
+		return truncated("ResourceAttributes[?]", k.Attribute)
+	case logstore.ByScope:
+		return truncated("ScopeAttributes[?]", k.Attribute)
+	case logstore.ByRecord:
+		return truncated("LogAttributes[?]", k.Attribute)
+	}
+	return clickhouse.SQL{Text: [...]string{
+		logstore.ByTenant: "Tenant", logstore.ByService: "ServiceName", logstore.ByServiceID: "ServiceId",
+		logstore.ByInstance: "Instance", logstore.ByHost: "Host", logstore.ByTemplate: "TemplateId",
+	}[k.Field]}
+}
+
+func groupKey(by *logstore.Grouping, values []string, template drain.ID) string {
+	var key []byte
+	for i, k := range by.Keys {
+		if k.Field == logstore.ByTemplate {
+			key = codec.AppendBytes(key, template[:])
+		} else {
+			key = codec.AppendBytes(key, values[i])
+		}
+	}
+	return string(key)
+}

@@ -1,0 +1,94 @@
+// Package clickhouse implements logstore.SharedStore on ClickHouse.
+//
+// A commit has three steps. It inserts the records, whose IDs depend only on their place in the WAL,
+// so that reads can skip repetitions. One atomic insert then stores the templates, the sender
+// positions and a copy of the local changes. Finally it commits those changes to the local store.
+// If that step is missed, the next Sync completes it from the copy.
+package clickhouse
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/storage/clickhouse"
+	"github.com/triflow/triflow/services/logs/internal/logstore"
+)
+
+// queryTimeout limits a read whose caller has a later deadline or none.
+const queryTimeout = time.Minute
+
+// Provider opens the stores of one replica. It is safe for concurrent use.
+type Provider struct {
+	logstore.Provider // holds the local state and no records
+
+	db        *clickhouse.DB
+	retention time.Duration
+	entities  entity.Cache
+}
+
+// NewProvider returns a provider that keeps its checkpoints in local. It does not connect.
+func NewProvider(db *clickhouse.DB, local logstore.Provider, retention time.Duration) *Provider {
+	return &Provider{Provider: local, db: db, retention: retention}
+}
+
+// Has implements logstore.SharedProvider.
+func (p *Provider) Has(ctx context.Context, tenant string) (bool, error) {
+	n, err := p.count(ctx, "SELECT count() FROM (SELECT 1 FROM "+stateTable+" WHERE Tenant = ? LIMIT 1)", tenant)
+	return n > 0, err
+}
+
+// Open implements logstore.Provider. It does not connect.
+func (p *Provider) Open(tenant string) (logstore.Store, error) {
+	local, err := p.Provider.Open(tenant)
+	if err != nil {
+		return nil, err
+	}
+	return &Store{LocalState: local, local: local, provider: p, tenant: tenant, known: map[string]uint64{}}, nil
+}
+
+func (p *Provider) count(ctx context.Context, sql string, args ...any) (n uint64, err error) {
+	err = p.query(ctx, sql, args, []any{&n}, func() error { return nil })
+	return n, err
+}
+
+// query scans each row into dest and then calls visit, whose errors it returns unchanged.
+func (p *Provider) query(ctx context.Context, sql string, args, dest []any, visit func() error) error {
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+	defer cancel()
+	rows, err := p.db.Query(ctx, sql, args...)
+	if err != nil {
+		return unavailable("query", err)
+	}
+	defer rows.Close()
+	for rows.Next() {
+		if err := rows.Scan(dest...); err != nil {
+			return unavailable("read row", err)
+		}
+		if err := visit(); err != nil {
+			return err
+		}
+	}
+	return unavailable("read rows", rows.Err())
+}
+
+// insert sends the rows that fill adds as one block.
+func (p *Provider) insert(ctx context.Context, table string, fill func(add func(values ...any) error) error) error {
+	batch, err := p.db.PrepareBatch(ctx, "INSERT INTO "+table)
+	if err == nil {
+		defer batch.Close()
+		if err = fill(batch.Append); err == nil {
+			err = batch.Send()
+		}
+	}
+	return unavailable("insert into "+table, err)
+}
+
+// unavailable wraps a failure of ClickHouse. It returns nil if err is nil.
+func unavailable(operation string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %s: %w", logstore.ErrUnavailable, operation, err)
+}

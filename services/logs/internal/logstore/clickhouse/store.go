@@ -1,0 +1,127 @@
+package clickhouse
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/services/logs/internal/logstore"
+)
+
+// Store is the log store of one tenant. See logstore.SharedStore for the rules of concurrent use.
+type Store struct {
+	logstore.LocalState
+	local    logstore.Store
+	provider *Provider
+	tenant   string
+	closed   atomic.Bool
+	// cutoff hides the records received earlier, in Unix nanoseconds, until the TTL deletes them.
+	cutoff atomic.Int64
+
+	checkpoint logstore.Checkpoint // as committed locally
+	known      map[string]uint64   // version of each service that the caller has
+	version    uint64              // highest version read or written
+}
+
+// Close implements logstore.Store.
+func (s *Store) Close() error {
+	s.closed.Store(true)
+	return s.local.Close()
+}
+
+func (s *Store) checkOpen() error {
+	if s.closed.Load() {
+		return logstore.ErrClosed
+	}
+	return nil
+}
+
+// Retain implements logstore.Store. It only hides records, and ignores the size limit.
+func (s *Store) Retain(before time.Time, _ int64) (int, error) {
+	s.cutoff.Store(max(s.cutoff.Load(), blockstore.UnixNano(before)))
+	return 0, s.checkOpen()
+}
+
+// NextNumber implements logstore.Store. Numbers follow the receive time, so there is no better bound.
+func (s *Store) NextNumber() uint64 { return 0 }
+
+// Size implements logstore.Store.
+func (s *Store) Size() (records, bytes int64) { return 0, 0 }
+
+// Recover implements logstore.Store.
+func (s *Store) Recover() (logstore.Recovered, error) {
+	clear(s.known)
+	rec, err := s.local.Recover()
+	s.checkpoint = rec.Checkpoint
+	return rec, err
+}
+
+// nextVersion returns a version above all that were read. The clock orders it after those of failed
+// inserts, which ClickHouse may still execute.
+func (s *Store) nextVersion(now time.Time) uint64 {
+	s.version = max(s.version+1, uint64(max(0, blockstore.UnixNano(now))))
+	return s.version
+}
+
+// Commit implements logstore.Store.
+func (s *Store) Commit(ctx context.Context, c *logstore.Commit) error {
+	if err := s.checkOpen(); err != nil {
+		return err
+	}
+	version := s.nextVersion(c.Time)
+	local := &logstore.Commit{
+		Time: c.Time, Digests: c.Digests, Fingerprints: c.Fingerprints, ExpiredFingerprints: c.ExpiredFingerprints,
+		Outbox: c.Outbox, Checkpoint: c.Checkpoint,
+	}
+	rows, err := stateRows(c, local, s.provider.ID(), version)
+	if err != nil {
+		return fmt.Errorf("encode log templates: %w", err)
+	}
+	if err := s.insertRecords(ctx, c.Batches, version); err != nil {
+		return err
+	}
+	if err := s.insertState(ctx, c.Time, rows); err != nil {
+		return err
+	}
+	for service := range c.Templates {
+		s.known[service] = version
+	}
+	return s.commitLocal(ctx, local)
+}
+
+func (s *Store) commitLocal(ctx context.Context, c *logstore.Commit) error {
+	err := s.local.Commit(ctx, c)
+	if err == nil {
+		s.checkpoint = c.Checkpoint
+	}
+	return err
+}
+
+// Clear implements logstore.Store. It starts a new epoch, which hides the templates of earlier ones,
+// and waits until ClickHouse has rewritten the affected parts. Each replica, including this one,
+// clears its local state in its next Sync.
+func (s *Store) Clear(ctx context.Context) (int, error) {
+	if err := s.checkOpen(); err != nil {
+		return 0, err
+	}
+	if _, err := s.readState(ctx, nil, false); err != nil { // advances s.version
+		return 0, err
+	}
+	p, epoch := s.provider, s.nextVersion(time.Time{})
+	records, err := p.count(ctx, "SELECT count() FROM "+recordsTable+" FINAL WHERE Tenant = ?", s.tenant)
+	if err != nil {
+		return 0, err
+	}
+	if err := s.insertState(ctx, time.Unix(0, 0), []stateRow{{kind: kindEpoch, version: epoch}}); err != nil {
+		return 0, err
+	}
+	const wait = " SETTINGS mutations_sync = 2"
+	err = p.db.Exec(ctx, "ALTER TABLE "+p.db.Local(recordsTable)+" DELETE WHERE Tenant = ? AND Epoch < ?"+wait, s.tenant, epoch)
+	if err == nil {
+		err = p.db.Exec(ctx, "ALTER TABLE "+p.db.Local(stateTable)+" DELETE WHERE Tenant = ? AND Epoch < ? AND Kind IN (?, ?, ?, ?)"+wait,
+			s.tenant, epoch, kindService, kindHistory, kindTemplate, kindLocal)
+	}
+	return int(records), unavailable("delete logs", err)
+}

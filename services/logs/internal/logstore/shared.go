@@ -1,0 +1,80 @@
+package logstore
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/triflow/triflow/pkg/logmining/drain"
+)
+
+// ErrUnavailable is wrapped by failures of shared storage. The operation may have taken effect.
+var ErrUnavailable = errors.New("log storage is unavailable")
+
+// SharedProvider is a Provider whose stores several replicas use. They implement SharedStore, and
+// Tenants returns only the tenants that this replica has opened.
+type SharedProvider interface {
+	Provider
+	// Prepare creates or verifies the schema. Errors other than ErrUnavailable are permanent.
+	Prepare(ctx context.Context) error
+	// Has reports whether any replica has committed logs of the tenant.
+	Has(ctx context.Context, tenant string) (bool, error)
+}
+
+// SharedStore is a Store whose records, templates and positions are shared by all replicas. Recover
+// returns only the local state, and Sync the rest. Calls to Recover, Sync, Commit and Clear must be
+// serialized, and each Commit must follow a Sync.
+type SharedStore interface {
+	Store
+	// Sync returns a consistent snapshot. It includes each service that this store has not returned or
+	// committed since Recover, and each that has changed and for which want returns true.
+	Sync(ctx context.Context, want func(serviceID string) bool) (Snapshot, error)
+}
+
+// Snapshot is the shared state of a tenant.
+type Snapshot struct {
+	// Completed reports that Sync has completed a failed commit, and Cleared that it has applied a
+	// Clear. In both cases the other fields are empty, and the caller must Recover and Sync again.
+	Completed, Cleared bool
+
+	Positions map[string]Position // by sender
+	Services  map[string]Service  // by service ID
+	// Ledger is the sum of the ledgers of the other replicas.
+	Ledger Ledger
+}
+
+// Position is the last applied position of a sender.
+type Position struct {
+	Position uint64
+	Time     time.Time // of the commit
+	Foreign  bool      // another replica made the commit
+}
+
+// Service is the state of one miner.
+type Service struct {
+	Templates []drain.Template
+	History   History
+	Activity  Activity
+	Foreign   bool // another replica made the last commit
+}
+
+// Activity is the input to the current rates of a service's templates.
+type Activity struct {
+	// Delay is the receive time minus the event time of the last record.
+	Delay   time.Duration
+	Windows map[drain.ID][]Window
+}
+
+// Window is the number of records in the event-time window that ends at End, in Unix milliseconds.
+type Window struct{ End, Records int64 }
+
+// Add adds the counts of o to l, whose maps must not be nil.
+func (l *Ledger) Add(o Ledger) {
+	l.Received, l.Stored = l.Received+o.Received, l.Stored+o.Stored
+	for reason, n := range o.Discarded {
+		l.Discarded[reason] += n
+	}
+	for reason, n := range o.Uncounted {
+		l.Uncounted[reason] += n
+	}
+}
