@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/internal/loopback"
+	"github.com/triflow/triflow/internal/clickhousetest"
 	"github.com/triflow/triflow/test/program"
 )
 
@@ -30,7 +31,9 @@ func TestMain(m *testing.M) {
 			os.Exit(1)
 		}
 	}
-	os.Exit(program.RunTests(m, root, &binaryPath))
+	code := program.RunTests(m, root, &binaryPath)
+	clickhousetest.Stop()
+	os.Exit(code)
 }
 
 // root is the repository root.
