@@ -127,6 +127,9 @@ func testFilters(t *testing.T, s logstore.Store, reopen func() logstore.Store) {
 				RequireCount(t, s, c.q, len(c.want))
 			}
 		}
+		if _, shared := s.(logstore.SharedStore); shared { // has no local index to reload
+			return
+		}
 		s = reopen()
 	}
 }
