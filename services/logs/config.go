@@ -10,7 +10,7 @@ import (
 // Config configures log retention, template mining and search.
 type Config struct {
 	Retention    time.Duration `name:"retention" default:"72h" help:"Retention period, measured from when a record was received (1m to 8760h)."`
-	MaxBytes     int64         `name:"max-bytes" default:"4294967296" help:"Maximum size of stored records, excluding the index (at least 1048576). The oldest records of the largest tenant are deleted first."`
+	MaxBytes     int64         `name:"max-bytes" default:"4294967296" help:"Maximum size of stored records, excluding the index (at least 1048576). The oldest records of the largest tenant are deleted first. Ignored with --clickhouse."`
 	MaxTemplates int           `name:"max-templates" default:"1000" help:"Maximum templates per service (1 to 100000). Further lines are counted under \"other\"."`
 	MaxServices  int           `name:"max-services" default:"500" help:"Maximum services mined separately per tenant (1 to 100000). Further services share one set of templates."`
 	MaxTokens    int           `name:"max-tokens" default:"128" help:"Maximum tokens per line used for template mining (4 to 1024)."`
