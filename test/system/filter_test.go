@@ -28,13 +28,18 @@ func TestSearchesFindRareTrace(t *testing.T) {
 		spans[i] = fmt.Sprintf(`{"traceId":"f%031x","spanId":"0000000000000001","name":"GET","startTimeUnixNano":"%d","endTimeUnixNano":"%d",
 			"attributes":[{"key":"http.response.status_code","value":{"intValue":%d}},{"key":"user","value":{"stringValue":%q}}]}`, i, at, at+1e6*int64(code), code, user)
 	}
+	// This trace starts ten minutes before its last span.
+	for i, name := range []string{"enqueue", "process"} {
+		at := start + int64(i-1)*int64(10*time.Minute)
+		spans = append(spans, fmt.Sprintf(`{"traceId":"e%031x","spanId":"%016x","name":%q,"startTimeUnixNano":"%d","endTimeUnixNano":"%[4]d"}`, 0, i+1, name, at))
+	}
 	body := `{"resourceSpans":[{"resource":{"attributes":[{"key":"service.name","value":{"stringValue":"web"}}]},"scopeSpans":[{"spans":[` + strings.Join(spans, ",") + `]}]}]}`
 	resp, err := http.Post(s.otlpHTTP+"/v1/traces", "application/json", strings.NewReader(body))
 	require.NoError(t, err)
 	resp.Body.Close()
 	require.Equal(t, http.StatusOK, resp.StatusCode)
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		reportCheck{Get: "/api/v1/aggregate", Items: "groups.*.kept", Reduce: "sum", Equals: traces}.verify(c, s)
+		reportCheck{Get: "/api/v1/aggregate", Items: "groups.*.kept", Reduce: "sum", Equals: len(spans)}.verify(c, s)
 	}, 2*time.Minute, 250*time.Millisecond)
 
 	check := func(path, parameter, value, items string) {
@@ -54,5 +59,11 @@ func TestSearchesFindRareTrace(t *testing.T) {
 	check("/tempo/api/search?", "tags", "http.response.status_code=503 root.name=GET", "traces.*.traceID")
 	check("/jaeger/api/traces?service=web&", "tags", `{"http.response.status_code":"503"}`, "data.*.traceID")
 	check("/jaeger/api/traces?service=web&", "minDuration", "500ms", "data.*.traceID")
-	check("/api/v1/traces?", "filter", `!(span.user = "bob")`, "traces.*.traceId")
+	check("/api/v1/traces?", "filter", `span.user != "bob"`, "traces.*.traceId")
+
+	// The time range of a Jaeger search applies to the matching span.
+	for operation, want := range map[string]int{"process": 1, "enqueue": 0} {
+		query := map[string]string{"service": "web", "operation": operation, "lookback": "9m"}
+		reportCheck{What: operation, Get: "/jaeger/api/traces", Query: query, Items: "data.*", Reduce: "count", Equals: want}.verify(t, s)
+	}
 }

@@ -13,6 +13,7 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 
 	"github.com/triflow/triflow/gateway/internal/assemblytest"
+	"github.com/triflow/triflow/gateway/internal/lookup"
 	"github.com/triflow/triflow/gateway/internal/route"
 	"github.com/triflow/triflow/pkg/trace/recording"
 )
@@ -128,9 +129,9 @@ func TestSearchMatchesFiltersOnOneSpan(t *testing.T) {
 	require.Equal(t, "web", s.LastSearch.GetService())
 	require.Equal(t, []string{`span:service = "web" && (span.a = text("b") || resource.a = text("b") || event.a = text("b") || ` +
 		`instrumentation.a = text("b") || link.a = text("b")) && status = error`}, s.LastSearch.GetFilter())
-	require.Equal(t, now.Add(-48*time.Hour), s.LastSearch.GetStartTime().AsTime())
+	require.Equal(t, now.Add(-48*time.Hour-lookup.MaxLookback), s.LastSearch.GetStartTime().AsTime())
 	_, _ = get("/api/traces?lookback=90m")
-	require.Equal(t, now.Add(-90*time.Minute), s.LastSearch.GetStartTime().AsTime())
+	require.Equal(t, now.Add(-90*time.Minute-lookup.MaxLookback), s.LastSearch.GetStartTime().AsTime())
 }
 
 func TestV3ReturnsOTLP(t *testing.T) {

@@ -1,6 +1,7 @@
 package jaegerapi
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -43,7 +44,12 @@ func translate(q *gatewayv1.JaegerQuery) (lookup.Query, error) {
 	out := lookup.Query{
 		Prefilter: &assemblyv1.SearchTracesRequest{Service: q.GetServiceName(), Operation: q.GetOperationName(), StartTime: start, EndTime: end},
 		Limit:     defaultLimit,
-		Find:      lookup.Each(func(s *lookup.Span) bool { return s.Encoded.Match(condition) }),
+		Overlap:   true,
+		Find: lookup.Each(func(s *lookup.Span) bool {
+			ns := cmp.Or(s.GetStartTimeUnixNano(), s.GetEndTimeUnixNano())
+			at := time.Unix(0, int64(ns))
+			return (ns == 0 || !at.Before(start.AsTime()) && !at.After(end.AsTime())) && s.Encoded.Match(condition)
+		}),
 	}
 	// Without a filter, assembly matches the service and operation without reading any spans.
 	if shortest > 0 || longest != 0 || len(q.GetAttributes()) > 0 {

@@ -42,6 +42,9 @@ type Query struct {
 	// Filters must be implied by Find, and number at most filter.MaxPerSearch. If one requires a
 	// trace ID, that trace is the only candidate and Prefilter is ignored.
 	Filters []filter.Expr
+	// Overlap also selects traces that start up to MaxLookback before Prefilter.StartTime and end
+	// after it.
+	Overlap bool
 	// Find returns the matching spans of a trace, or nil.
 	Find func(trace []Span) []Set
 	// Limit is the maximum number of results. It must be positive.
@@ -122,6 +125,9 @@ func (q *Query) candidates(ctx context.Context, client Assembly) iter.Seq2[*asse
 		if text := e.String(); len(text) <= filter.MaxLength && filter.Depth(e) <= filter.MaxDepth {
 			q.Prefilter.Filter = append(q.Prefilter.Filter, text)
 		}
+	}
+	if q.Overlap {
+		return overlapping(ctx, client, q.Prefilter, q.Limit)
 	}
 	return Summaries(ctx, client, q.Prefilter, q.Limit)
 }
