@@ -213,7 +213,7 @@ $(BIN)/golangci-lint: tools/golangci/go.mod tools/golangci/go.sum
 # in CI and are skipped elsewhere (see internal/testenv).
 
 # Each entry is a package name, or program:package if the two differ.
-APT_PACKAGES := chromium curl prometheus-alertmanager redis-server spin ip:iproute2 nft:nftables mkfs.ext4:e2fsprogs
+APT_PACKAGES := chromium curl prometheus prometheus-alertmanager redis-server spin victoria-metrics ip:iproute2 nft:nftables mkfs.ext4:e2fsprogs
 .PHONY: apt-packages
 apt-packages:
 	@missing=; for p in $(APT_PACKAGES); do command -v $${p%:*} >/dev/null || missing="$$missing $${p#*:}"; done; \

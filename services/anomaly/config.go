@@ -7,6 +7,7 @@ import (
 	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/anomaly/multivariate"
 	"github.com/triflow/triflow/pkg/config/settings"
+	"github.com/triflow/triflow/pkg/storage/metricstore/remote"
 )
 
 // Config configures anomaly detection and metric storage.
@@ -26,6 +27,8 @@ type Config struct {
 	SeriesRetention time.Duration `name:"series-retention" default:"360h" help:"Retention period of the metric store, counted from the write (3h to 87600h)."`
 	SeriesBytes     int64         `name:"series-bytes" default:"3221225472" help:"Maximum size of the metric store on disk (64 MiB to 16 TiB). The oldest data of the largest tenants is deleted first."`
 	SeriesActive    int           `name:"series-active" default:"150000" help:"Maximum stored series written in the last two hours (1000 to 50000000). Tenants, services and metrics share it fairly, and one metric of one service may use 80%. Series derived from spans and logs have separate capacity."`
+
+	Remote remote.Config `embed:"" prefix:"remote-"`
 }
 
 // Validate returns an error that lists every out-of-range field.
@@ -44,6 +47,7 @@ func (c Config) Validate() error {
 		settings.CheckRange("anomaly.series-bytes", c.SeriesBytes, 64<<20, 16<<40),
 		settings.CheckRange("anomaly.series-active", c.SeriesActive, 1000, 50_000_000),
 		c.MultivariateMethod.Validate("anomaly.multivariate-method"),
+		c.Remote.Validate("anomaly.remote-"),
 	)
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/metric/noop"
 	"go.uber.org/goleak"
 	"google.golang.org/grpc"
@@ -56,12 +57,16 @@ type harness struct {
 }
 
 func newHarness(t testing.TB, change func(*Config)) *harness {
+	return newHarnessWithMeter(t, change, noop.Meter{})
+}
+
+func newHarnessWithMeter(t testing.TB, change func(*Config), meter metric.Meter) *harness {
 	h := &harness{t: t, cfg: settings.Defaults[Config](), tenant: tenant.Default, backlog: &anomalyv1.ReportBacklogRequest{}}
 	if change != nil {
 		change(&h.cfg)
 	}
 	h.deps = Deps{
-		Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Dir: t.TempDir(), Logs: &h.templates,
+		Log: slog.New(slog.DiscardHandler), Meter: meter, Dir: t.TempDir(), Logs: &h.templates,
 		Now:      func() time.Time { return begin.Add(time.Duration(h.clock.Load())) },
 		OnChange: func(_, _, _ string) { h.changes.Add(1) },
 	}

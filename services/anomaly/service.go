@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
+	"github.com/triflow/triflow/pkg/storage/metricstore/remote"
 	"github.com/triflow/triflow/pkg/storage/metricstore/spanview"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
@@ -48,7 +50,11 @@ type Deps struct {
 // ErrStopped is returned after Run has ended.
 var ErrStopped = errors.New("anomaly service has stopped")
 
-const evaluationInterval = 500 * time.Millisecond
+const (
+	evaluationInterval = 500 * time.Millisecond
+	// maxExportHold is how long remote write waits for the data queued for a service that is down.
+	maxExportHold = time.Hour
+)
 
 // Service is the anomaly service. It is safe for concurrent use.
 type Service struct {
@@ -58,7 +64,8 @@ type Service struct {
 	anomalies *anomalystore.Store
 	monitor   *monitor.Monitor
 	ingester  *ingest.Ingester
-	closers   []func() error // in opening order
+	remote    *remote.Storage // nil if not configured
+	closers   []func() error  // in opening order
 	stopped   atomic.Bool
 }
 
@@ -77,11 +84,17 @@ func New(cfg Config, deps Deps) (*Service, error) {
 
 func (s *Service) open(cfg Config) (err error) {
 	spanMetrics := spanview.New()
+	local := func(stored metricstore.Source) metricstore.Source {
+		return promview.New(spanMetrics(stored), s.monitor)
+	}
 	s.store, err = metricstore.Open(metricstore.Options{
 		Dir: filepath.Join(s.deps.Dir, "series"), Log: s.deps.Log, Now: s.deps.Now,
 		Retention: cfg.SeriesRetention, MaxBytes: cfg.SeriesBytes, MaxSeries: cfg.SeriesActive,
 		View: func(stored metricstore.Source) metricstore.Source {
-			return promview.New(spanMetrics(stored), s.monitor)
+			if s.remote != nil {
+				return s.remote.View(local(stored))
+			}
+			return local(stored)
 		},
 	})
 	if err != nil {
@@ -110,6 +123,17 @@ func (s *Service) open(cfg Config) (err error) {
 		return err
 	}
 	s.closers = append(s.closers, s.monitor.SaveBaselines, s.monitor.Save, s.ingester.Close)
+	if cfg.Remote.Enabled() {
+		s.remote, err = remote.Open(cfg.Remote, remote.Options{
+			Dir: filepath.Join(s.deps.Dir, "remote"), Log: s.deps.Log, Meter: s.deps.Meter, Now: s.deps.Now,
+			Store: s.store, View: local, Retention: cfg.SeriesRetention,
+			Frontier: func() time.Time { return s.monitor.Frontier(maxExportHold) },
+		})
+		if err != nil {
+			return err
+		}
+		s.closers = append(s.closers, s.remote.Close)
+	}
 	gauges, err := s.metrics.observe(s.monitor, s.store)
 	if err != nil {
 		return err
@@ -151,13 +175,18 @@ func (s *Service) Ready() error {
 	return nil
 }
 
-// Run evaluates series until ctx is canceled, then closes the stores.
+// Run evaluates and exports series until ctx is canceled, then closes the stores.
 func (s *Service) Run(ctx context.Context) error {
+	var export sync.WaitGroup
+	if s.remote != nil {
+		export.Go(func() { s.remote.Run(ctx) })
+	}
 	for range ctxtime.Ticks(ctx, evaluationInterval) {
 		if err := s.evaluate(ctx); err != nil && ctx.Err() == nil {
 			s.deps.Log.Error("failed to evaluate series", "error", err)
 		}
 	}
+	export.Wait()
 	return s.close()
 }
 

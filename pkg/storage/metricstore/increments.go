@@ -91,6 +91,7 @@ func (x *transaction) addSeries(in *anomalyv1.IncrementSeries, written updates.W
 			continue
 		}
 		x.rows.AddIncrement(ls, at, v)
+		x.countLate(at)
 		written[at] = true
 		counts[Stored]++
 	}

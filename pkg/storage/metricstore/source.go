@@ -30,8 +30,11 @@ type Family struct {
 	metadata.Metadata
 }
 
+// Stored returns the tenant's series without Options.View.
+func (s *Store) Stored(ctx context.Context) Source { return storedSource{s, tenant.FromContext(ctx)} }
+
 func (s *Store) source(ctx context.Context) Source {
-	stored := storedSource{s, tenant.FromContext(ctx)}
+	stored := s.Stored(ctx)
 	if s.opts.View != nil {
 		return s.opts.View(stored)
 	}
@@ -99,6 +102,12 @@ type relabeledSeries struct {
 }
 
 func (s relabeledSeries) Labels() labels.Labels { return s.labels }
+
+func (s relabeledSeries) IsTotal() bool { return pointdb.IsTotal(s.Series) }
+
+func (s relabeledSeries) InitialTotal() pointdb.Value {
+	return s.Series.(pointdb.Totaler).InitialTotal()
+}
 
 func (q streamQuerier) Select(ctx context.Context, _ bool, hints *storage.SelectHints, matchers ...*labels.Matcher) storage.SeriesSet {
 	var short []relabeledSeries

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -49,6 +50,7 @@ type Store struct {
 	parser   parser.Parser
 	limits   *limiter
 	unsynced chan func()
+	late     atomic.Int64 // see LateWrites
 
 	stop       context.CancelFunc
 	background sync.WaitGroup

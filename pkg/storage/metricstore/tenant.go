@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/prometheus/prometheus/model/metadata"
@@ -58,6 +59,8 @@ type tenantStore struct {
 	streams   seqmap.Map[stream]
 	lastWrite int64  // wall time in Unix ms
 	exemplars uint64 // number written
+
+	exported atomic.Int64 // see MarkExported
 
 	updates UpdateLogs // replaced under both Store.writeMu and Store.mu
 

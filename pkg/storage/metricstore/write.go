@@ -82,6 +82,7 @@ func (x *transaction) writePoints(b Batch, counts Counts) {
 	for p := range translate.Points(b.Metrics) {
 		if outcome := w.writePoint(p); outcome == Stored {
 			resources.add(p)
+			x.countLate(int64(p.Time / 1e6))
 			stored++
 		} else {
 			counts[outcome]++

@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/prometheus/tsdb/chunkenc"
 
 	"github.com/triflow/triflow/pkg/spanseries"
+	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
 )
 
 // series is a series of a view. It has a sample wherever one of its inputs has one.
@@ -34,6 +35,21 @@ func (s *series) Iterator(chunkenc.Iterator) chunkenc.Iterator {
 		it.cursors = append(it.cursors, c)
 	}
 	return it
+}
+
+// IsTotal implements pointdb.Totaler.
+func (s *series) IsTotal() bool { return s.form != formOne && !s.form.isLoad() }
+
+// InitialTotal implements pointdb.Totaler. It returns the first sample, which for increments after a
+// gap repeats the earlier total.
+func (s *series) InitialTotal() (total pointdb.Value) {
+	switch it := s.Iterator(nil); it.Next() {
+	case chunkenc.ValFloat:
+		_, total.F = it.At()
+	case chunkenc.ValFloatHistogram:
+		_, total.H = it.AtFloatHistogram(nil)
+	}
+	return total
 }
 
 const exhausted = math.MaxInt64

@@ -104,6 +104,12 @@ func New(opts Options) (*Monitor, error) {
 
 func (m *Monitor) now() int64 { return m.opts.Now().UnixNano() }
 
+// Frontier returns the receive time up to which all signals have been stored. It waits at most hold
+// for a service that is down.
+func (m *Monitor) Frontier(hold time.Duration) time.Time {
+	return time.Unix(0, m.watermarks.Frontier(m.now(), hold))
+}
+
 // AddProgress records the progress of an assembly or logs replica.
 func (m *Monitor) AddProgress(in *anomalyv1.ReportProgressRequest) {
 	m.watermarks.AddProgress(m.now(), in)

@@ -80,8 +80,9 @@ func (q *queues) delivered(signal handoffv1.Signal, accepted int64) (until int64
 	return until, queued
 }
 
-// frontiers returns the frontier of each signal, and the lowest among those that may have queued data.
-func (q *queues) frontiers(now int64) (bySignal map[handoffv1.Signal]int64, lowest int64) {
+// frontiers returns the frontier of each signal, and the lowest among those that may have queued data
+// and have been down for at most hold.
+func (q *queues) frontiers(now, hold int64) (bySignal map[handoffv1.Signal]int64, lowest int64) {
 	bySignal, lowest = map[handoffv1.Signal]int64{}, now
 	for signal, replicas := range q.consumers {
 		frontier, reported := now, q.started
@@ -93,7 +94,7 @@ func (q *queues) frontiers(now int64) (bySignal map[handoffv1.Signal]int64, lowe
 			frontier, reported, queued = min(frontier, c.frontier), max(reported, c.at), queued || c.pending
 		}
 		bySignal[signal] = frontier
-		if down := now - reported; down <= reportTimeout || queued && down <= maxHold {
+		if down := now - reported; down <= reportTimeout || queued && down <= hold {
 			lowest = min(lowest, frontier)
 		}
 	}

@@ -124,6 +124,15 @@ func (t *Tracker) add(key Key, instance string, r Report) {
 	}
 }
 
+// Frontier returns the receive time up to which all signals have been stored, or 0 if it is unknown.
+// It ignores the data queued for a consumer that has been down for longer than hold.
+func (t *Tracker) Frontier(now int64, hold time.Duration) int64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	_, lowest := t.queues.frontiers(now, int64(hold))
+	return lowest
+}
+
 // Watermarks is a snapshot of all watermarks.
 type Watermarks struct {
 	// Tenants holds the position of each tenant's most advanced sender, at most the wall clock. It
@@ -146,7 +155,7 @@ func (w Watermarks) Of(key Key) Marks {
 func (t *Tracker) Compute(now int64) Watermarks {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	frontiers, lowest := t.queues.frontiers(now)
+	frontiers, lowest := t.queues.frontiers(now, maxHold)
 	// Whether a log template is new depends on when the other signals of its service began.
 	frontiers[handoffv1.Signal_SIGNAL_LOGS] = min(frontiers[handoffv1.Signal_SIGNAL_LOGS], lowest)
 	w := Watermarks{Tenants: t.tenants(lowest), Services: make(map[Key]Marks, len(t.services)), Backlogs: map[handoffv1.Signal]time.Duration{}}

@@ -36,15 +36,34 @@ func (q querier) Select(ctx context.Context, _ bool, hints *storage.SelectHints,
 	var found []storage.Series
 	for _, s := range q.table.Select(matchers) {
 		if ctx.Err() == nil && q.hasSamples(s) {
-			found = append(found, &storage.SeriesEntry{Lset: s.Labels, SampleIteratorFn: func(chunkenc.Iterator) chunkenc.Iterator {
-				return &iterator{reader: q.Reader, series: s, mint: q.mint, maxt: q.maxt, at: never, previous: never}
-			}})
+			found = append(found, &selectedSeries{q, s})
 		}
 	}
 	if err := cmp.Or(ctx.Err(), q.err); err != nil {
 		return storage.ErrSeriesSet(err)
 	}
 	return NewSeriesSet(found)
+}
+
+// selectedSeries is a series within the range of a querier.
+type selectedSeries struct {
+	q      querier
+	series Series
+}
+
+func (s *selectedSeries) Labels() labels.Labels { return s.series.Labels }
+
+func (s *selectedSeries) Iterator(chunkenc.Iterator) chunkenc.Iterator {
+	return &iterator{reader: s.q.Reader, series: s.series, mint: s.q.mint, maxt: s.q.maxt, at: never, previous: never}
+}
+
+func (s *selectedSeries) IsTotal() bool { return s.series.kind != kindSample }
+
+func (s *selectedSeries) InitialTotal() (total Value) {
+	for p := range s.q.Points(s.series, -1, s.q.mint-1, 0) {
+		total.Add(p.Value)
+	}
+	return total
 }
 
 // hasSamples reports whether s exists during the querier's range.

@@ -76,18 +76,24 @@ func appendRow(b []byte, age int64, v Value) []byte {
 // decodeRow reverses appendRow. A histogram is decoded into h.
 func decodeRow(b []byte, h *histogram.FloatHistogram) (age int64, v Value, err error) {
 	r := codec.Reader{Buf: b}
-	age, v.F = r.Varint(), ReadFloat(&r)
-	if len(r.Buf) > 0 {
-		h.Count, h.Schema = v.F, int32(r.Varint())
-		h.Sum, h.ZeroCount, h.ZeroThreshold = ReadFloat(&r), ReadFloat(&r), ReadFloat(&r)
-		h.PositiveSpans, h.PositiveBuckets = readBuckets(&r, h.PositiveSpans[:0], h.PositiveBuckets[:0])
-		h.NegativeSpans, h.NegativeBuckets = readBuckets(&r, h.NegativeSpans[:0], h.NegativeBuckets[:0])
-		v = Value{H: h}
-	}
+	age, v = r.Varint(), ReadValue(&r, h)
 	if r.Failed {
 		return 0, Value{}, ErrCorrupt
 	}
 	return age, v, nil
+}
+
+// ReadValue reverses Value.Append for a value at the end of r. A histogram is decoded into h.
+func ReadValue(r *codec.Reader, h *histogram.FloatHistogram) Value {
+	f := ReadFloat(r)
+	if len(r.Buf) == 0 {
+		return Value{F: f}
+	}
+	h.Count, h.Schema = f, int32(r.Varint())
+	h.Sum, h.ZeroCount, h.ZeroThreshold = ReadFloat(r), ReadFloat(r), ReadFloat(r)
+	h.PositiveSpans, h.PositiveBuckets = readBuckets(r, h.PositiveSpans[:0], h.PositiveBuckets[:0])
+	h.NegativeSpans, h.NegativeBuckets = readBuckets(r, h.NegativeSpans[:0], h.NegativeBuckets[:0])
+	return Value{H: h}
 }
 
 func appendBuckets(b []byte, spans []histogram.Span, counts []float64) []byte {

@@ -1,0 +1,76 @@
+package remote
+
+import (
+	"context"
+	"strings"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/triflow/triflow/pkg/tenant"
+)
+
+const (
+	// tenantLabel holds the tenant of every series in the backend.
+	tenantLabel = "triflow_tenant"
+	// writerMetric has a sample at the end of each exported range. Its value identifies the data
+	// directory of the writer.
+	writerMetric = "triflow_remote_write_writer_id"
+)
+
+// reserved reports whether name is tenantLabel after any number of "exported_" prefixes.
+func reserved(name string) bool {
+	prefix, ok := strings.CutSuffix(name, tenantLabel)
+	return ok && strings.ReplaceAll(prefix, model.ExportedLabelPrefix, "") == ""
+}
+
+// remoteName returns the name of a label in the backend, which is never tenantLabel.
+func remoteName(name string) string {
+	if reserved(name) {
+		return model.ExportedLabelPrefix + name
+	}
+	return name
+}
+
+// localName reverses remoteName.
+func localName(name string) string {
+	if reserved(name) {
+		return strings.TrimPrefix(name, model.ExportedLabelPrefix)
+	}
+	return name
+}
+
+// remoteLabels returns the labels of a series in the backend.
+func remoteLabels(ctx context.Context, ls labels.Labels) labels.Labels {
+	b := labels.NewScratchBuilder(ls.Len() + 1)
+	ls.Range(func(l labels.Label) { b.Add(remoteName(l.Name), l.Value) })
+	b.Add(tenantLabel, tenant.FromContext(ctx))
+	b.Sort()
+	return b.Labels()
+}
+
+// localLabels reverses remoteLabels. It reports whether the series belongs to the tenant.
+func localLabels(ctx context.Context, set model.LabelSet) (labels.Labels, bool) {
+	b := labels.NewScratchBuilder(len(set))
+	for name, value := range set {
+		if name != tenantLabel {
+			b.Add(localName(string(name)), string(value))
+		}
+	}
+	b.Sort()
+	return b.Labels(), string(set[tenantLabel]) == tenant.FromContext(ctx)
+}
+
+// selector returns the PromQL selector for the tenant's series that satisfy matchers. Values and
+// unusual label names are quoted.
+func selector(ctx context.Context, matchers ...*labels.Matcher) string {
+	parts := []string{labels.MustNewMatcher(labels.MatchEqual, tenantLabel, tenant.FromContext(ctx)).String()}
+	for _, m := range matchers {
+		parts = append(parts, (&labels.Matcher{Type: m.Type, Name: remoteName(m.Name), Value: m.Value}).String())
+	}
+	return "{" + strings.Join(parts, ",") + "}"
+}
+
+func nameMatcher(t labels.MatchType, name string) *labels.Matcher {
+	return labels.MustNewMatcher(t, model.MetricNameLabel, name)
+}

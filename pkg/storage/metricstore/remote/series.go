@@ -1,0 +1,73 @@
+package remote
+
+import (
+	"slices"
+
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/promql"
+	"github.com/prometheus/prometheus/storage"
+	"github.com/prometheus/prometheus/tsdb/chunkenc"
+
+	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
+)
+
+// series is a series of the backend in [start, end], extended by the local series of the same labels.
+type series struct {
+	labels     labels.Labels
+	remote     []sample
+	local      storage.Series // may be nil
+	start, end int64
+}
+
+func (s *series) Labels() labels.Labels { return s.labels }
+
+func (s *series) Iterator(chunkenc.Iterator) chunkenc.Iterator {
+	samples, err := s.join()
+	if err != nil {
+		return failedIterator{chunkenc.NewNopIterator(), err}
+	}
+	var out promql.Series
+	for _, p := range samples {
+		if p.H == nil {
+			out.Floats = append(out.Floats, promql.FPoint{T: p.at, F: p.F})
+		} else {
+			out.Histograms = append(out.Histograms, promql.HPoint{T: p.at, H: p.H})
+		}
+	}
+	return promql.NewStorageSeries(out).Iterator(nil)
+}
+
+// join adds the local samples before and after the remote ones. It shifts those of a running total,
+// so that the transitions neither add an increase nor look like a counter reset.
+func (s *series) join() ([]sample, error) {
+	if s.local == nil || len(s.remote) == 0 {
+		return s.remote, nil
+	}
+	first, last := s.remote[0], s.remote[len(s.remote)-1]
+	head, err := readSamples(s.local, s.start-1, first.at)
+	if err != nil {
+		return nil, err
+	}
+	var tail []sample
+	if pointdb.IsTotal(s.local) {
+		if len(head) > 0 && first.Count() != 0 {
+			var base pointdb.Value
+			base.Add(head[len(head)-1].Value)
+			shift(head, base, first.Value)
+		}
+		tail, err = continueTotal(s.local, last.at, s.end, last.Value)
+	} else {
+		tail, err = readSamples(s.local, last.at, s.end)
+	}
+	head = head[:countUntil(head, first.at-1)]
+	all := slices.Concat(head, s.remote, tail)
+	unifyZeroThreshold(all)
+	return all, err
+}
+
+type failedIterator struct {
+	chunkenc.Iterator
+	err error
+}
+
+func (it failedIterator) Err() error { return it.err }
