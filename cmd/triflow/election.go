@@ -5,10 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
 
+	"go.opentelemetry.io/otel/metric"
+	"google.golang.org/grpc"
+
+	"github.com/triflow/triflow/pkg/instrument"
 	"github.com/triflow/triflow/pkg/rpc/election"
+	"github.com/triflow/triflow/pkg/storage/table"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
@@ -61,4 +69,66 @@ func (p *process) refuseReplicas(ctx context.Context, service string) error {
 	}
 	p.add(stageSampling, "lease", func(ctx context.Context) error { return explain(lease.KeepExclusive(ctx)) }, nil) // stops after the service
 	return explain(lease.AcquireExclusive(ctx))
+}
+
+// addSingleton adds a service of which only one instance may run at a time. With ClickHouse, it is
+// opened when the database is reachable and, in microservices mode, this instance holds the lease.
+func (p *process) addSingleton(service string, apis []*grpc.ServiceDesc, open func(dir string, shared *table.Shared) (election.Service, error)) (rpcService, error) {
+	dir, err := p.dir(service)
+	if err != nil {
+		return nil, err
+	}
+	if p.clickhouse == nil {
+		s, err := open(dir, nil)
+		if err != nil {
+			return nil, err
+		}
+		p.add(stageWorkers, service, s.Run, nil)
+		return s, nil
+	}
+	opts := election.Options{
+		Log: p.logger(service), APIs: apis, Dial: p.dialAddress,
+		Retryable: func(err error) bool {
+			return errors.Is(err, table.ErrUnavailable) || errors.Is(err, table.ErrSuperseded)
+		},
+		Open: func(resign context.CancelCauseFunc) (election.Service, error) {
+			return open(dir, &table.Shared{DB: p.clickhouse, Log: p.logger(service), OnSuperseded: resign})
+		},
+	}
+	if p.rpcAddress != nil {
+		if opts.Lease, err = p.lease(service); err != nil {
+			return nil, err
+		}
+		if opts.Lease.Address, err = p.rpcAddress(); err != nil {
+			return nil, err
+		}
+	}
+	replica := election.NewReplica(opts)
+	p.add(stageWorkers, service, replica.Run, replica.Ready)
+	set := instrument.NewSet(p.meter(service), "triflow."+service+".")
+	active := set.Gauge("active", "", "1 on the active instance, 0 on a standby.")
+	_, err = set.Observe(func(_ context.Context, o metric.Observer) error {
+		var value int64
+		if replica.IsActive() {
+			value = 1
+		}
+		o.ObserveInt64(active, value)
+		return nil
+	})
+	return replica, err
+}
+
+// forwardingAddress is like advertisedAddress, but replaces a wildcard with the address of the host
+// name. In a container, that is the container's address.
+func forwardingAddress(ctx context.Context, addr net.Addr, advertise string) (string, error) {
+	host, port, err := advertisedAddress(addr, advertise)
+	if err != nil {
+		ctx, cancel := context.WithTimeout(ctx, rpcTimeout)
+		defer cancel()
+		ips, _ := net.DefaultResolver.LookupIP(ctx, "ip", hostname()) // err explains what to do
+		if i := slices.IndexFunc(ips, net.IP.IsGlobalUnicast); i >= 0 {
+			host, port, err = advertisedAddress(addr, ips[i].String())
+		}
+	}
+	return net.JoinHostPort(host, strconv.Itoa(port)), err
 }

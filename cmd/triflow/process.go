@@ -63,6 +63,7 @@ type process struct {
 	clickhouse   *clickhouse.DB // nil if not configured
 	conn         func(service string) grpc.ClientConnInterface
 	members      func(service string) (*discovery.Members, error) // caller closes the result; nil in "triflow all"
+	rpcAddress   func() (string, error)                           // host:port at which peers reach this instance; nil in "triflow all"
 	listen       func(address string) (net.Listener, error)       // nil uses TCP
 	auth         *auth.Authenticator                              // nil disables public TLS and authentication
 	internalTLS  *certificate.PeerTLS                             // nil disables internal TLS

@@ -36,7 +36,7 @@ type serviceFlags struct {
 	commonFlags
 	discoveryFlags
 	Listen    string `name:"listen" default:"127.0.0.1:74${port_suffix}" help:"Listen address of the internal gRPC API."`
-	Advertise string `name:"advertise" help:"Host to register in Consul. Defaults to the host in --listen." placeholder:"HOST"`
+	Advertise string `name:"advertise" help:"Host to register in Consul, and to which standby instances forward calls. Defaults to the host in --listen." placeholder:"HOST"`
 	Admin     string `name:"admin" default:"127.0.0.1:75${port_suffix}" help:"Listen address for /healthz, /readyz and /metrics."`
 }
 
@@ -227,6 +227,7 @@ func (f *serviceFlags) serve(ctx context.Context, service string, build func(*pr
 		return fmt.Errorf("listen: %w", err)
 	}
 	defer listener.Close()
+	p.rpcAddress = func() (string, error) { return forwardingAddress(ctx, listener.Addr(), f.Advertise) }
 	if err := p.serveAdmin(f.Admin); err != nil {
 		return err
 	}

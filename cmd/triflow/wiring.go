@@ -10,7 +10,9 @@ import (
 	"github.com/triflow/triflow/gateway/web"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/remediation/playbook"
+	"github.com/triflow/triflow/pkg/rpc/election"
 	"github.com/triflow/triflow/pkg/security/auth"
+	"github.com/triflow/triflow/pkg/storage/table"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
@@ -126,39 +128,25 @@ func (p *process) logs(cfg logs.Config) (*logs.Service, error) {
 	return s, nil
 }
 
-func (p *process) diagnosis(cfg diagnosis.Config) (*diagnosis.Service, error) {
-	dir, err := p.dir("diagnosis")
-	if err != nil {
-		return nil, err
-	}
-	s, err := diagnosis.New(cfg, diagnosis.Deps{
-		Log: p.logger("diagnosis"), Meter: p.meter("diagnosis"), Now: now, Dir: dir,
-		Stores:   diagnosis.NewStores(p.conn("anomaly"), p.conn("assembly"), p.conn("logs")),
-		Anomaly:  anomalyv1.NewAnomalyServiceClient(p.conn("anomaly")),
-		OnChange: p.publishChange,
+func (p *process) diagnosis(cfg diagnosis.Config) (rpcService, error) {
+	return p.addSingleton("diagnosis", diagnosis.APIs(), func(dir string, shared *table.Shared) (election.Service, error) {
+		return diagnosis.New(cfg, diagnosis.Deps{
+			Log: p.logger("diagnosis"), Meter: p.meter("diagnosis"), Now: now, Dir: dir, Shared: shared,
+			Stores:   diagnosis.NewStores(p.conn("anomaly"), p.conn("assembly"), p.conn("logs")),
+			Anomaly:  anomalyv1.NewAnomalyServiceClient(p.conn("anomaly")),
+			OnChange: p.publishChange,
+		})
 	})
-	if err != nil {
-		return nil, err
-	}
-	p.add(stageWorkers, "diagnosis", s.Run, s.Ready)
-	return s, nil
 }
 
-func (p *process) remediation(cfg remediation.Config, playbooks ...playbook.File) (*remediation.Service, error) {
-	dir, err := p.dir("remediation")
-	if err != nil {
-		return nil, err
-	}
-	s, err := remediation.New(cfg, remediation.Deps{
-		Log: p.logger("remediation"), Meter: p.meter("remediation"), Now: now, Dir: dir, Rand: random,
-		Diagnosis: p.conn("diagnosis"), Assembly: p.conn("assembly"), Sampling: p.conn("sampling"),
-		Playbooks: playbooks, GatewayURL: func() string { return p.gatewayURL }, OnChange: p.publishChange,
+func (p *process) remediation(cfg remediation.Config, playbooks ...playbook.File) (rpcService, error) {
+	return p.addSingleton("remediation", remediation.APIs(), func(dir string, shared *table.Shared) (election.Service, error) {
+		return remediation.New(cfg, remediation.Deps{
+			Log: p.logger("remediation"), Meter: p.meter("remediation"), Now: now, Dir: dir, Shared: shared, Rand: random,
+			Diagnosis: p.conn("diagnosis"), Assembly: p.conn("assembly"), Sampling: p.conn("sampling"),
+			Playbooks: playbooks, GatewayURL: func() string { return p.gatewayURL }, OnChange: p.publishChange,
+		})
 	})
-	if err != nil {
-		return nil, err
-	}
-	p.add(stageWorkers, "remediation", s.Run, nil)
-	return s, nil
 }
 
 // consumers holds the downstream service for each signal.

@@ -9,6 +9,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 	"google.golang.org/grpc"
 
+	"github.com/triflow/triflow/pkg/storage/table"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
 	"github.com/triflow/triflow/services/diagnosis/internal/api"
@@ -26,6 +27,8 @@ type Deps struct {
 	Now   func() time.Time
 	// Dir is the service's data directory. It must exist.
 	Dir string
+	// Shared, if set, holds the stored data instead of Dir.
+	Shared *table.Shared
 	// Stores provides the telemetry to analyze.
 	Stores Stores
 	// Anomaly provides the anomalies that incidents list.
@@ -51,7 +54,7 @@ type Service struct {
 	exporter diagnosisv1.EvidenceServiceServer
 }
 
-// New opens the store in deps.Dir. Call Run to start the analysis.
+// New opens the store. Call Run to start the analysis.
 func New(cfg Config, deps Deps) (*Service, error) {
 	return newService(cfg, deps, collect.New(deps.Stores, deps.Now))
 }
@@ -64,7 +67,7 @@ func newService(cfg Config, deps Deps, collector source.Collector) (*Service, er
 	if err != nil {
 		return nil, err
 	}
-	db, err := store.Open(deps.Dir, cfg.MaxIncidents, func(tenant, id string) {
+	db, err := store.Open(deps.Shared, deps.Dir, cfg.MaxIncidents, func(tenant, id string) {
 		if deps.OnChange != nil {
 			deps.OnChange(tenant, "incident", id)
 		}
@@ -81,14 +84,16 @@ func newService(cfg Config, deps Deps, collector source.Collector) (*Service, er
 	return &Service{store: db, monitor: m, server: server, exporter: export.NewServer(inputs, db)}, nil
 }
 
+// APIs returns the gRPC services that Register registers.
+func APIs() []*grpc.ServiceDesc {
+	return []*grpc.ServiceDesc{&diagnosisv1.DiagnosisService_ServiceDesc, &diagnosisv1.EvidenceService_ServiceDesc}
+}
+
 // Register registers the DiagnosisService and the EvidenceService with r.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
 	diagnosisv1.RegisterDiagnosisServiceServer(r, s.server)
 	diagnosisv1.RegisterEvidenceServiceServer(r, s.exporter)
 }
-
-// Ready always returns nil, because stored incidents can be served without peer services.
-func (s *Service) Ready() error { return nil }
 
 // Run analyzes telemetry until ctx is canceled, then closes the store.
 func (s *Service) Run(ctx context.Context) error {

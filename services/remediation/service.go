@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/triflow/triflow/pkg/remediation/playbook"
+	"github.com/triflow/triflow/pkg/storage/table"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	remediationv1 "github.com/triflow/triflow/proto/gen/triflow/remediation/v1"
@@ -38,6 +39,8 @@ type Deps struct {
 	Now   func() time.Time
 	// Dir is the service's data directory. It must exist.
 	Dir string
+	// Shared, if set, holds the stored data instead of Dir.
+	Shared *table.Shared
 	// Rand returns random bits for IDs. It must be safe for concurrent use.
 	Rand func() uint32
 	// Connections to the peer services.
@@ -65,7 +68,7 @@ type Service struct {
 	runner    *run.Runner
 }
 
-// New loads the playbooks and opens the stores in deps.Dir. Call Run to start processing.
+// New loads the playbooks and opens the stores. Call Run to start processing.
 func New(cfg Config, deps Deps) (s *Service, err error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -80,13 +83,13 @@ func New(cfg Config, deps Deps) (s *Service, err error) {
 	if err := s.createActions(); err != nil {
 		return nil, err
 	}
-	if s.store, err = store.Open(deps.Dir, deps.Now, s.handleChange); err != nil {
+	if s.store, err = store.Open(deps.Shared, deps.Dir, deps.Now, s.handleChange); err != nil {
 		return nil, err
 	}
 	diagnosis := diagnosisv1.NewDiagnosisServiceClient(deps.Diagnosis)
 	s.notifier, err = notify.New(cfg.Notify, notify.Deps{
 		Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Dir: filepath.Join(deps.Dir, "notifications"),
-		Diagnosis: diagnosis, GatewayURL: deps.GatewayURL,
+		Shared: deps.Shared, Diagnosis: diagnosis, GatewayURL: deps.GatewayURL,
 	})
 	if err != nil {
 		return nil, errors.Join(err, s.store.Close())
@@ -117,6 +120,11 @@ func (s *Service) createActions() (err error) {
 	s.actions[remediationv1.ActionKind_ACTION_KIND_SAMPLING_BOOST] = boost.New(
 		samplingv1.NewSamplingServiceClient(s.deps.Sampling), samplingv1.NewDocumentServiceClient(s.deps.Sampling), s.deps.Now)
 	return nil
+}
+
+// APIs returns the gRPC services that Register registers.
+func APIs() []*grpc.ServiceDesc {
+	return []*grpc.ServiceDesc{&remediationv1.RemediationService_ServiceDesc, &remediationv1.NotificationService_ServiceDesc}
 }
 
 // Register registers RemediationService and NotificationService with r.

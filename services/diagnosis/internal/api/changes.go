@@ -33,7 +33,7 @@ func (srv *server) ReportChange(ctx context.Context, in *diagnosisv1.ReportChang
 	case errors.Is(err, store.ErrTooManyTenants):
 		return nil, status.Error(codes.ResourceExhausted, err.Error())
 	case err != nil:
-		return nil, status.Error(codes.Internal, err.Error())
+		return nil, writeError(err)
 	}
 	srv.Monitor.Invalidate(name, evidence.TimeOf(c.GetTime().AsTime()))
 	return &diagnosisv1.ReportChangeResponse{Change: c}, nil

@@ -17,6 +17,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
+	"github.com/triflow/triflow/pkg/storage/table"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
@@ -115,6 +116,14 @@ func incidentError(id string, err error) error {
 	}
 	if _, ok := status.FromError(err); ok {
 		return err
+	}
+	return writeError(err)
+}
+
+// writeError converts an unexpected error of the store to a gRPC status.
+func writeError(err error) error {
+	if errors.Is(err, table.ErrUnavailable) {
+		return rpc.Unavailable(time.Second, err.Error())
 	}
 	return status.Error(codes.Internal, err.Error())
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/storage/table"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
@@ -144,6 +145,9 @@ func (m *Monitor) commit(ctx context.Context, view store.View, in analysis.Input
 				return errEncode
 			}
 			err = errors.Join(err, m.deps.Store.PutBundle(name, view, u.ID(), bundle))
+		}
+		if errors.Is(err, table.ErrUnavailable) { // the analysis is repeated, so that the bundle matches
+			return err
 		}
 		if err != nil && ctx.Err() == nil {
 			m.deps.Log.Warn("failed to store some evidence", "tenant", name, "incident", u.ID(), "error", err)

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -61,7 +60,7 @@ type View struct {
 type Store struct {
 	incidents *table.Table[*diagnosisv1.IncidentRecord]
 	changes   *table.Table[*diagnosisv1.Change]
-	bundleDir string
+	bundles   bundleStore
 	limit     int
 	onChange  func(tenant, id string)
 
@@ -70,17 +69,21 @@ type Store struct {
 }
 
 // Open opens or creates a store that keeps limit incidents per tenant. onChange is called for each
-// incident that is written or withdrawn, and must not block.
-func Open(dir string, limit int, onChange func(tenant, id string)) (*Store, error) {
-	incidents, err := table.Open(filepath.Join(dir, "records"), limit, func() *diagnosisv1.IncidentRecord { return new(diagnosisv1.IncidentRecord) })
+// incident that is written or withdrawn, and must not block. shared may be nil.
+func Open(shared *table.Shared, dir string, limit int, onChange func(tenant, id string)) (*Store, error) {
+	incidents, err := table.OpenShared(shared, "diagnosis_incidents", filepath.Join(dir, "records"), limit, func() *diagnosisv1.IncidentRecord { return new(diagnosisv1.IncidentRecord) })
 	if err != nil {
 		return nil, err
 	}
-	changes, err := table.Open(filepath.Join(dir, "changes"), maxChanges, func() *diagnosisv1.Change { return new(diagnosisv1.Change) })
+	changes, err := table.OpenShared(shared, "diagnosis_changes", filepath.Join(dir, "changes"), maxChanges, func() *diagnosisv1.Change { return new(diagnosisv1.Change) })
 	if err != nil {
 		return nil, errors.Join(err, incidents.Close())
 	}
-	s := &Store{incidents: incidents, changes: changes, bundleDir: filepath.Join(dir, "bundles"), limit: limit, onChange: onChange, views: map[string]View{}}
+	bundles, err := openBundles(shared, filepath.Join(dir, "bundles"))
+	if err != nil {
+		return nil, errors.Join(err, incidents.Close(), changes.Close())
+	}
+	s := &Store{incidents: incidents, changes: changes, bundles: bundles, limit: limit, onChange: onChange, views: map[string]View{}}
 	for _, name := range incidents.Tenants() {
 		var entries []Entry
 		_, _, err := incidents.List(name, "", 1, func(r *diagnosisv1.IncidentRecord) bool {
@@ -125,7 +128,9 @@ func outcomes(r *diagnosisv1.IncidentRecord) (all []rank.Outcome) {
 }
 
 // Close closes the store, which must not be used afterward.
-func (s *Store) Close() error { return errors.Join(s.incidents.Close(), s.changes.Close()) }
+func (s *Store) Close() error {
+	return errors.Join(s.incidents.Close(), s.changes.Close(), s.bundles.close())
+}
 
 // Tenants returns the sorted tenants that have incidents.
 func (s *Store) Tenants() []string { return s.incidents.Tenants() }
@@ -185,7 +190,7 @@ func (s *Store) Commit(tenant string, base View, updates []reconcile.Update) err
 	rows := map[string]*diagnosisv1.IncidentRecord{}
 	for _, u := range updates {
 		if rows[u.ID()] = u.New; u.New == nil {
-			if err := s.removeBundle(tenant, u.ID()); err != nil {
+			if err := s.bundles.remove(tenant, u.ID()); err != nil {
 				return err
 			}
 		}
@@ -234,7 +239,7 @@ func (s *Store) Redact(tenant string) error {
 			return err
 		}
 	}
-	return os.RemoveAll(s.tenantDir(tenant))
+	return s.bundles.clear(tenant)
 }
 
 // write stores rows and updates the index. A nil record deletes its row. The caller holds s.mu.
@@ -256,7 +261,7 @@ func (s *Store) write(tenant string, rows map[string]*diagnosisv1.IncidentRecord
 	slices.SortFunc(v.Entries, func(a, b Entry) int { return cmp.Compare(a.ID, b.ID) })
 	var err error
 	for ; len(v.Entries) > s.limit; v.Entries = v.Entries[1:] { // the table has evicted these rows
-		err = errors.Join(err, s.removeBundle(tenant, v.Entries[0].ID))
+		err = errors.Join(err, s.bundles.remove(tenant, v.Entries[0].ID))
 	}
 	s.views[tenant] = v
 	return err

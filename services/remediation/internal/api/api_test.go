@@ -18,7 +18,7 @@ import (
 )
 
 func newServer(t *testing.T) *Server {
-	s, err := store.Open(t.TempDir(), time.Now, func(*remediationv1.Remediation, *remediationv1.AuditEntry) {})
+	s, err := store.Open(nil, t.TempDir(), time.Now, func(*remediationv1.Remediation, *remediationv1.AuditEntry) {})
 	require.NoError(t, err)
 	t.Cleanup(func() { s.Close() })
 	for _, id := range []string{"a", "b", "c"} {

@@ -33,7 +33,7 @@ func (n *Notifier) deliver(ctx context.Context, r receiver.Receiver, wake <-chan
 	for ctx.Err() == nil {
 		idle := true
 		for id, o := range n.allOutboxes() {
-			if !r.Accepts(id) || !n.isDue(r, o) {
+			if !r.Accepts(id) || !n.isDue(r, o) || ctx.Err() != nil {
 				continue
 			}
 			idle = false

@@ -44,8 +44,9 @@ type Deps struct {
 	Log   *slog.Logger
 	Meter metric.Meter
 	Now   func() time.Time
-	// Dir is the directory of the event table.
+	// Dir is the directory of the event table, which is kept in Shared if that is set.
 	Dir       string
+	Shared    *table.Shared
 	Diagnosis IncidentGetter
 	// GatewayURL returns the default of Config.ExternalURL, or "" if it is unknown. It may be nil.
 	// New does not call it.
@@ -86,7 +87,7 @@ func New(cfg Config, deps Deps) (*Notifier, error) {
 	for range receivers {
 		n.wake = append(n.wake, make(chan struct{}, 1))
 	}
-	if n.table, err = table.Open(deps.Dir, maxEvents, func() row { return new(wrapperspb.BytesValue) }); err != nil {
+	if n.table, err = table.OpenShared(deps.Shared, "remediation_notifications", deps.Dir, maxEvents, func() row { return new(wrapperspb.BytesValue) }); err != nil {
 		return nil, err
 	}
 	for _, id := range n.table.Tenants() {

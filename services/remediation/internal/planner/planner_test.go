@@ -12,7 +12,7 @@ import (
 )
 
 func TestPendingLimit(t *testing.T) {
-	s, err := store.Open(t.TempDir(), time.Now, func(*remediationv1.Remediation, *remediationv1.AuditEntry) {})
+	s, err := store.Open(nil, t.TempDir(), time.Now, func(*remediationv1.Remediation, *remediationv1.AuditEntry) {})
 	require.NoError(t, err)
 	defer s.Close()
 	pl := New(Config{MaxPending: 1}, Deps{Store: s})

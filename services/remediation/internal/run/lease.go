@@ -1,6 +1,7 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -62,7 +63,7 @@ func (e *execution) release(ctx context.Context) {
 
 // checkMayChange renews the leases and returns nil if the target may be changed now.
 func (e *execution) checkMayChange(ctx context.Context) error {
-	err := e.acquire(ctx)
+	err := cmp.Or(e.acquire(ctx), e.runErr())
 	if err == nil && e.Store.StopSwitch().GetStopped() {
 		return errStopped
 	}

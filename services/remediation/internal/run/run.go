@@ -108,6 +108,9 @@ type execution struct {
 	Deps
 	plan     *remediationv1.Remediation
 	starting *semaphore.Weighted
+	// runErr is the Err method of the run's context. It fails as soon as this instance may no longer be
+	// the active one, which derived contexts can notice late after a pause of the process.
+	runErr func() error
 	// failingSince is the time of the first failed call for the current transition.
 	failingSince time.Time
 	// stepErr is the result of the last attempt to apply a step.
@@ -144,6 +147,7 @@ func (e *execution) advance(ctx context.Context) error {
 	if err := e.Store.CheckWritable(e.plan.GetTenant()); err != nil {
 		return err // a change could not be recorded
 	}
+	e.runErr = ctx.Err
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	switch e.plan.GetState() {

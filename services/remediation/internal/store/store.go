@@ -47,7 +47,8 @@ type Event struct {
 // ChangeFunc is called after each write with the plan and the audit entry. Either may be nil.
 type ChangeFunc func(*remediationv1.Remediation, *remediationv1.AuditEntry)
 
-// Table is the part of table.Table that a Store uses. A commit that fails must have no effect.
+// Table is the part of table.Table that a Store uses. A commit that fails must have no effect,
+// unless the process ends before its next successful commit.
 type Table[T proto.Message] interface {
 	Tenants() []string
 	Commit(tenant string, rows map[string]T, checkpoint []byte) error
@@ -77,13 +78,13 @@ type state struct {
 	corrupt error
 }
 
-// Open calls New with the tables in dir, which it creates if necessary.
-func Open(dir string, now func() time.Time, onChange ChangeFunc) (*Store, error) {
-	plans, err := table.Open(filepath.Join(dir, "plans"), maxRows, func() *remediationv1.Remediation { return &remediationv1.Remediation{} })
+// Open calls New with the tables in shared or, if it is nil, in dir. It creates them if necessary.
+func Open(shared *table.Shared, dir string, now func() time.Time, onChange ChangeFunc) (*Store, error) {
+	plans, err := table.OpenShared(shared, "remediation_plans", filepath.Join(dir, "plans"), maxRows, func() *remediationv1.Remediation { return &remediationv1.Remediation{} })
 	if err != nil {
 		return nil, err
 	}
-	entries, err := table.Open(filepath.Join(dir, "audit"), maxEntries, func() *remediationv1.AuditEntry { return &remediationv1.AuditEntry{} })
+	entries, err := table.OpenShared(shared, "remediation_audit", filepath.Join(dir, "audit"), maxEntries, func() *remediationv1.AuditEntry { return &remediationv1.AuditEntry{} })
 	if err != nil {
 		return nil, errors.Join(err, plans.Close())
 	}

@@ -20,7 +20,7 @@ func TestAuditLogAfterRestart(t *testing.T) {
 			require.NoError(t, s.Close())
 		}
 		var err error
-		s, err = Open(dir, time.Now, func(*remediationv1.Remediation, *remediationv1.AuditEntry) {})
+		s, err = Open(nil, dir, time.Now, func(*remediationv1.Remediation, *remediationv1.AuditEntry) {})
 		require.NoError(t, err)
 	}
 	setState := func(tenant string, state remediationv1.RemediationState) error {
