@@ -89,7 +89,7 @@ func (p *process) assembly(cfg assembly.Config, members assembly.Members) (*asse
 		Sampling: p.samplingClient(), LookupEnv: os.LookupEnv,
 		Anomaly: anomalyv1.NewAnomalyServiceClient(p.conn("anomaly")), Series: anomalyv1.NewSeriesServiceClient(p.conn("anomaly")),
 		Updates: evidencev1.NewSeriesEvidenceServiceClient(p.conn("anomaly")),
-		Members: members, Dial: p.dialAddress,
+		Members: members, Dial: p.dialAddress, ClickHouse: p.clickhouse,
 	})
 	if err != nil {
 		return nil, err

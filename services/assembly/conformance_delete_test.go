@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
@@ -19,8 +18,10 @@ func testTenantDeletion(t *testing.T, s tracestore.Store, reopen func() tracesto
 	number := uint64(0)
 	rapid.Check(t, func(t *rapid.T) {
 		spans := make(map[model.TraceKey][]string)
-		_, err := s.Retain(context.Background(), time.Unix(0, 0), 0) // empty the store
-		require.NoError(t, err)
+		for _, tenant := range []string{"ann", "bob", "eve"} {
+			_, err := s.Delete(context.Background(), tenant)
+			require.NoError(t, err)
+		}
 		t.Repeat(map[string]func(*rapid.T){
 			"store": func(t *rapid.T) {
 				number++

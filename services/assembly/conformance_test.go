@@ -25,7 +25,7 @@ import (
 func TestEmbeddedStoreConformance(t *testing.T) {
 	for name, block := range map[string]int{"small blocks": 1000, "unflushed chunks": 0} {
 		t.Run(name, func(t *testing.T) {
-			runConformance(t, func() (tracestore.Store, func() tracestore.Store) {
+			runConformance(t, func(t *testing.T) (tracestore.Store, func() tracestore.Store) {
 				disk := vfs.NewMem()
 				open := func() tracestore.Store {
 					s, err := embedded.Open(disk, "traces", embedded.Options{SegmentBytes: 2000, BlockBytes: block, Log: slog.New(slog.DiscardHandler)})
@@ -40,21 +40,23 @@ func TestEmbeddedStoreConformance(t *testing.T) {
 
 // runConformance tests a Store implementation. fresh returns an empty store and a function that
 // reopens it.
-func runConformance(t *testing.T, fresh func() (tracestore.Store, func() tracestore.Store)) {
+func runConformance(t *testing.T, fresh func(*testing.T) (tracestore.Store, func() tracestore.Store)) {
 	for name, test := range map[string]func(*testing.T, tracestore.Store, func() tracestore.Store){
 		"ledger recovery":   testLedgerRecovery,
 		"fragments":         testFragments,
 		"drop expiry":       testDropExpiry,
 		"search filters":    testSearchFilters,
 		"stable pagination": testStablePagination,
-		"retention":         testRetention,
+		"expiry":            testExpiry,
+		"round trip":        testRoundTrip,
+		"filter types":      testFilterTypes,
 		"attribute types":   testAttributeTypes,
 		"aggregation":       testAggregation,
 		"tenant deletion":   testTenantDeletion,
 		"closed store":      testClosedStore,
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, reopen := fresh()
+			s, reopen := fresh(t)
 			test(t, s, reopen)
 		})
 	}
@@ -75,6 +77,7 @@ func testLedgerRecovery(t *testing.T, s tracestore.Store, reopen func() tracesto
 	defer s.Close()
 	rec, err := s.Recover()
 	require.NoError(t, err)
+	rec.WriteState = nil
 	require.Equal(t, tracestore.Recovered{
 		Faults: map[string][]control.SavedFault{},
 		Totals: totals, Senders: []tracestore.SenderOffset{{Sender: "a", Position: 4, Spans: 34}, {Sender: "b", Position: 1, Spans: 10}}, Markers: []tracestore.Marker{mark("a", 7, 1), mark("b", 2, 2), mark("b", 2, 3)},
@@ -212,7 +215,9 @@ func testStablePagination(t *testing.T, s tracestore.Store, _ func() tracestore.
 	})
 }
 
-func testRetention(t *testing.T, s tracestore.Store, _ func() tracestore.Store) {
+func TestEmbeddedStoreRetention(t *testing.T) {
+	s, err := embedded.Open(vfs.NewMem(), "traces", embedded.Options{SegmentBytes: 2000, BlockBytes: 1000, Log: slog.New(slog.DiscardHandler)})
+	require.NoError(t, err)
 	defer s.Close()
 	for i := range 10 {
 		start := (i - 8) * 365 * 24 * 3600 * 1000 // from years ago to next year

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -21,6 +22,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/internal/clickhousetest"
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/id"
@@ -29,10 +31,19 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/fanout"
 	"github.com/triflow/triflow/services/assembly/internal/query"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore/embedded"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(stopsClickHouse{m}) }
+
+// stopsClickHouse stops the test server before goroutines are checked.
+type stopsClickHouse struct{ *testing.M }
+
+func (m stopsClickHouse) Run() int {
+	defer clickhousetest.Stop()
+	return m.M.Run()
+}
 
 // fakeClock advances only when the test moves it.
 type fakeClock struct {
@@ -189,7 +200,9 @@ type harness struct {
 	querier *query.Querier
 	engine  *embedded.Store
 	faulty  *faultyStore // wraps engine
-	log     *slog.Logger
+	// wrap, if set, returns the store of the service, given the one on its disk.
+	wrap func(tracestore.Store) tracestore.Store
+	log  *slog.Logger
 }
 
 func newHarness(t require.TestingT, change ...func(*Config)) *harness {
@@ -199,6 +212,9 @@ func newHarness(t require.TestingT, change ...func(*Config)) *harness {
 	}
 	if m, measured := t.(*testing.B); measured {
 		b.dir, b.segment, b.block = m.TempDir(), 0, 0
+	}
+	if test, ok := t.(*testing.T); ok && strings.HasPrefix(test.Name(), "TestIntegrationServiceOnClickHouse/") {
+		b.wrap = onClickHouse(test, clickhousetest.New(test))
 	}
 	b.cfg.TraceIdleTimeout = 2 * time.Second // the tests assume this value
 	for _, c := range change {
@@ -216,10 +232,14 @@ func (h *harness) start() {
 	store, err := embedded.Open(fs, filepath.Join(h.dir, "traces"), embedded.Options{SegmentBytes: h.segment, BlockBytes: h.block, Log: h.log})
 	require.NoError(h.t, err)
 	h.engine, h.faulty = store, &faultyStore{Store: store}
+	wrapped := tracestore.Store(h.faulty)
+	if h.wrap != nil {
+		wrapped = h.wrap(wrapped)
+	}
 	h.Service, err = newWithStore(h.cfg, Deps{
 		Log: h.log, Meter: h.meter, Now: h.clock.read, Sampling: h.sampler, Anomaly: h.anomaly, Series: h.anomaly,
 		Dir: h.dir, Node: h.node, Members: h.members, Dial: h.dial,
-	}, fs, h.faulty)
+	}, fs, wrapped)
 	require.NoError(h.t, err)
 	h.querier = query.New(h.local, h.peers)
 }

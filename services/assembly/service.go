@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"sync/atomic"
 	"time"
 
@@ -17,7 +16,7 @@ import (
 	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/delivery/increments"
-	"github.com/triflow/triflow/pkg/storage/blockstore"
+	"github.com/triflow/triflow/pkg/storage/clickhouse"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
@@ -34,7 +33,7 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/query"
 	"github.com/triflow/triflow/services/assembly/internal/spanmetrics"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
-	"github.com/triflow/triflow/services/assembly/internal/tracestore/embedded"
+	chstore "github.com/triflow/triflow/services/assembly/internal/tracestore/clickhouse"
 )
 
 // ErrSignal is returned for a batch that does not contain spans. It is permanent.
@@ -46,7 +45,8 @@ var ErrStopped = errors.New("assembly has stopped")
 // Members discovers the replicas of the service.
 type Members interface{ fanout.Members }
 
-// Deps holds the dependencies of the service. LookupEnv, Updates, Members and Dial are optional.
+// Deps holds the dependencies of the service. ClickHouse, LookupEnv, Updates, Members and Dial are
+// optional.
 type Deps struct {
 	Log   *slog.Logger
 	Meter metric.Meter
@@ -54,7 +54,9 @@ type Deps struct {
 	Now func() time.Time
 	// Dir is an existing directory owned by the service.
 	Dir string
-	// Rand returns retry jitter in [0, 1). It must be safe for concurrent use.
+	// ClickHouse stores the traces instead of Dir. Several replicas require it.
+	ClickHouse *clickhouse.DB
+	// Rand returns a random number in [0, 1). It must be safe for concurrent use.
 	Rand func() float64
 	// LookupEnv resolves environment variables in the forwarding configuration.
 	LookupEnv func(name string) (value string, ok bool)
@@ -79,6 +81,8 @@ const (
 	publishInterval   = 500 * time.Millisecond
 	retentionInterval = time.Second
 	drainTimeout      = 3 * time.Second
+	// clickHouseFlushInterval limits the rate of inserts, each of which creates a data part.
+	clickHouseFlushInterval = time.Second
 )
 
 // Service is the assembly service. It is safe for concurrent use; Run must be called once.
@@ -103,8 +107,10 @@ type Service struct {
 
 	lastRetention time.Time             // when retention last finished
 	commitErr     atomic.Pointer[error] // nil while commits succeed
-	running       atomic.Bool
-	stopped       atomic.Bool
+	// connectErr is set until retention first succeeds, which creates the ClickHouse tables.
+	connectErr atomic.Pointer[error]
+	running    atomic.Bool
+	stopped    atomic.Bool
 }
 
 // New opens the store in deps.Dir and restores the ledger. It starts no goroutines.
@@ -112,9 +118,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	store, err := embedded.Open(vfs.Default, filepath.Join(deps.Dir, "traces"), embedded.Options{
-		SegmentBytes: blockstore.SegmentBytesFor(cfg.MaxStoreBytes), Log: deps.Log,
-	})
+	store, err := openStore(&cfg, &deps)
 	if err != nil {
 		return nil, err
 	}
@@ -144,7 +148,7 @@ func (s *Service) Run(ctx context.Context) error {
 	defer s.running.Store(false)
 	stopForwarder := s.startForwarder(context.WithoutCancel(ctx))
 	g, run := errgroup.WithContext(ctx)
-	g.Go(func() error { return every(run, livetraces.Tick, s.flushOnce) })
+	g.Go(func() error { return s.flushLoop(run) })
 	g.Go(func() error { return every(run, countInterval, s.countOnce) })
 	g.Go(func() error { return every(run, publishInterval, s.publishOnce) })
 	err := g.Wait()
@@ -178,6 +182,21 @@ func every(ctx context.Context, step time.Duration, fn func(context.Context)) er
 	return nil
 }
 
+// flushLoop flushes until ctx is done or the tables turn out to be unusable.
+func (s *Service) flushLoop(ctx context.Context) error {
+	interval := livetraces.Tick
+	if s.deps.ClickHouse != nil {
+		interval = clickHouseFlushInterval
+	}
+	for range ctxtime.TicksFromNow(ctx, interval) {
+		s.flushOnce(ctx)
+		if err := s.connectErr.Load(); err != nil && errors.Is(*err, chstore.ErrLayout) {
+			return *err
+		}
+	}
+	return nil
+}
+
 // flushOnce flushes due traces and periodically applies retention. Both write to the store, so they
 // share a goroutine.
 func (s *Service) flushOnce(ctx context.Context) {
@@ -201,6 +220,11 @@ func (s *Service) flushOnce(ctx context.Context) {
 	} else {
 		s.lastRetention = now
 	}
+	if err == nil {
+		s.connectErr.Store(nil)
+	} else if s.connectErr.Load() != nil {
+		s.connectErr.Store(new(err))
+	}
 	s.retentionTask.Report(ctx, s.deps.Log, err)
 	s.metrics.expired.Add(ctx, int64(n))
 }
@@ -218,6 +242,9 @@ func (s *Service) publishOnce(ctx context.Context) {
 func (s *Service) Ready() error {
 	if !s.running.Load() {
 		return errors.New("assembly is not running")
+	}
+	if err := s.connectErr.Load(); err != nil {
+		return fmt.Errorf("assembly cannot store traces: %w", *err)
 	}
 	if commitErr := s.commitErr.Load(); commitErr != nil {
 		return fmt.Errorf("assembly cannot commit traces: %w", *commitErr)

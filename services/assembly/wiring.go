@@ -12,6 +12,7 @@ import (
 	"go.opentelemetry.io/otel/metric"
 
 	"github.com/triflow/triflow/pkg/delivery/export"
+	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/pkg/storage/diskspace"
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/pkg/trace/skew"
@@ -30,7 +31,28 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/spancount"
 	"github.com/triflow/triflow/services/assembly/internal/spanmetrics"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+	chstore "github.com/triflow/triflow/services/assembly/internal/tracestore/clickhouse"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore/embedded"
 )
+
+// openStore opens the embedded store, which holds only the checkpoint if there is ClickHouse.
+func openStore(cfg *Config, deps *Deps) (tracestore.Store, error) {
+	local, err := embedded.Open(vfs.Default, filepath.Join(deps.Dir, "traces"), embedded.Options{
+		SegmentBytes: blockstore.SegmentBytesFor(cfg.MaxStoreBytes), Log: deps.Log,
+	})
+	if err != nil {
+		return nil, err
+	}
+	if deps.ClickHouse == nil {
+		return local, nil
+	}
+	random := func() uint64 { return uint64(deps.Rand() * (1 << 63)) }
+	shared, err := chstore.Open(context.Background(), deps.ClickHouse, local, deps.Now(), chstore.Options{Retention: cfg.Retention, Rand: random})
+	if err != nil {
+		return nil, errors.Join(err, local.Close())
+	}
+	return shared, nil
+}
 
 // newWithStore wires the components around an open store.
 func newWithStore(cfg Config, deps Deps, fs vfs.FS, store tracestore.Store) (*Service, error) {
@@ -53,6 +75,9 @@ func newWithStore(cfg Config, deps Deps, fs vfs.FS, store tracestore.Store) (*Se
 		countTask:     periodic.Task{Name: "count spans"},
 		notifyTask:    periodic.Task{Name: "report stored traces"},
 		publishTask:   periodic.Task{Name: "publish span metrics"},
+	}
+	if deps.ClickHouse != nil {
+		s.connectErr.Store(new(errors.New("not yet connected to ClickHouse")))
 	}
 	if s.metrics, err = newMetrics(deps.Meter); err != nil {
 		return nil, err

@@ -1,14 +1,17 @@
 package tracestore
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/codec"
+	"github.com/triflow/triflow/services/assembly/internal/model"
 )
 
 // Grouping defines the groups of an aggregation.
@@ -104,6 +107,43 @@ var (
 	kindNames   = []string{"unspecified", "internal", "server", "client", "producer", "consumer"}
 	statusNames = []string{"unset", "ok", "error"}
 )
+
+// AppendKey appends the group key of a span or trace. values holds the results of ReadAttributes.
+func (g *Grouping) AppendKey(key, service, operation []byte, o *model.SpanOutline, values [][]byte) []byte {
+	for i := range g.Keys {
+		switch g.Keys[i].Field {
+		case ByService:
+			key = codec.AppendBytes(key, truncateValue(ServiceName(service)))
+		case ByServiceID:
+			key = codec.AppendBytes(key, truncateValue(service))
+		case ByOperation:
+			key = codec.AppendBytes(key, truncateValue(operation))
+		case ByKind:
+			key = append(key, 1, o.Kind)
+		case ByStatus:
+			key = append(key, 1, o.Status)
+		case ByTime:
+			at := o.Start - o.Start%int64(g.Step)
+			key = binary.BigEndian.AppendUint64(append(key, 8), uint64(at))
+		default:
+			key = codec.AppendBytes(key, truncateValue(values[i]))
+		}
+	}
+	return key
+}
+
+// ServiceName returns the name in a service ID. It does not copy an unqualified name.
+func ServiceName(service []byte) []byte {
+	if bytes.IndexByte(service, ',') < 0 {
+		return service
+	}
+	return []byte(entity.ServiceName(string(service)))
+}
+
+// maxGroupValueBytes is the length at which group values are truncated.
+const maxGroupValueBytes = 1000
+
+func truncateValue(text []byte) []byte { return text[:min(len(text), maxGroupValueBytes)] }
 
 // Values decodes a group key into one string per dimension.
 func (g *Grouping) Values(key string) []string {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
@@ -217,38 +216,6 @@ func (a *aggregator) addTrace() {
 }
 
 func (a *aggregator) add(service, operation []byte, o *model.SpanOutline) {
-	a.key = a.key[:0]
-	for i := range a.by.Keys {
-		switch a.by.Keys[i].Field {
-		case tracestore.ByService:
-			a.key = codec.AppendBytes(a.key, truncateValue(serviceName(service)))
-		case tracestore.ByServiceID:
-			a.key = codec.AppendBytes(a.key, truncateValue(service))
-		case tracestore.ByOperation:
-			a.key = codec.AppendBytes(a.key, truncateValue(operation))
-		case tracestore.ByKind:
-			a.key = append(a.key, 1, o.Kind)
-		case tracestore.ByStatus:
-			a.key = append(a.key, 1, o.Status)
-		case tracestore.ByTime:
-			at := o.Start - o.Start%int64(a.by.Step)
-			a.key = binary.BigEndian.AppendUint64(append(a.key, 8), uint64(at))
-		default:
-			a.key = codec.AppendBytes(a.key, truncateValue(a.values[i]))
-		}
-	}
+	a.key = a.by.AppendKey(a.key[:0], service, operation, o, a.values)
 	a.table.Add(a.key, &groupby.Sample{Weight: a.summary.weight, Duration: o.Duration, Failed: o.Status == otlp.StatusError})
 }
-
-// serviceName returns the name in a service ID. It does not copy an unqualified name.
-func serviceName(service []byte) []byte {
-	if bytes.IndexByte(service, ',') < 0 {
-		return service
-	}
-	return []byte(entity.ServiceName(string(service)))
-}
-
-// maxGroupValueBytes is the length at which group values are truncated.
-const maxGroupValueBytes = 1000
-
-func truncateValue(text []byte) []byte { return text[:min(len(text), maxGroupValueBytes)] }

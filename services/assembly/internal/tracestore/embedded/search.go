@@ -193,7 +193,7 @@ func (sr *searcher) spans(h *blockstore.Hit) ([]model.Spans, error) {
 // spansMatch evaluates the conditions that the summary cannot decide.
 func (sr *searcher) spansMatch(all []model.Spans) (bool, error) {
 	v, seen := &sr.view, sr.query.Matcher(&filter.Trace{
-		Duration: time.Duration(sr.summary.duration), RootName: string(sr.summary.operation), RootService: string(serviceName(sr.summary.root)),
+		Duration: time.Duration(sr.summary.duration), RootName: string(sr.summary.operation), RootService: string(tracestore.ServiceName(sr.summary.root)),
 	})
 	for _, spans := range all {
 		if err := v.Scan(spans.Request, otlp.LevelFraming); err != nil {

@@ -1,0 +1,248 @@
+package assembly
+
+import (
+	"flag"
+	"log/slog"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/internal/clickhousetest"
+	"github.com/triflow/triflow/pkg/tenant"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	. "github.com/triflow/triflow/services/assembly/internal/spantest"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+	chstore "github.com/triflow/triflow/services/assembly/internal/tracestore/clickhouse"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore/embedded"
+)
+
+// testRetention keeps the TTL from deleting rows that were written at BaseTime.
+const testRetention = 30 * 365 * 24 * time.Hour
+
+// onClickHouse returns a function that opens a ClickHouse store on a checkpoint.
+func onClickHouse(t testing.TB, server *clickhousetest.Server) func(tracestore.Store) tracestore.Store {
+	db := server.Open(t)
+	return func(local tracestore.Store) tracestore.Store {
+		s, err := chstore.Open(t.Context(), db, local, BaseTime(), chstore.Options{Retention: testRetention, Rand: rand.Uint64})
+		require.NoError(t, err)
+		return s
+	}
+}
+
+func openCheckpoint(t testing.TB, disk vfs.FS) tracestore.Store {
+	s, err := embedded.Open(disk, "traces", embedded.Options{Log: slog.New(slog.DiscardHandler)})
+	require.NoError(t, err)
+	return s
+}
+
+// newClickHouseHarness returns a harness whose faulty store is the checkpoint.
+func newClickHouseHarness(t *testing.T, server *clickhousetest.Server) *harness {
+	h := newHarness(t)
+	h.close()
+	h.wrap = onClickHouse(t, server)
+	h.start()
+	return h
+}
+
+// setFlag sets a flag until the test ends, unless the command line did.
+func setFlag(t *testing.T, name, value string) {
+	if f := flag.Lookup(name); f.Value.String() == f.DefValue {
+		require.NoError(t, f.Value.Set(value))
+		t.Cleanup(func() { require.NoError(t, f.Value.Set(f.DefValue)) })
+	}
+}
+
+func TestIntegrationClickHouseStoreConformance(t *testing.T) {
+	runConformance(t, func(t *testing.T) (tracestore.Store, func() tracestore.Store) {
+		// Each step of a property test makes several round trips.
+		checks := "2"
+		if t.Name() == "TestIntegrationClickHouseStoreConformance/aggregation" {
+			checks = "15"
+		}
+		setFlag(t, "rapid.checks", checks)
+		setFlag(t, "rapid.steps", "6")
+		disk, wrap := vfs.NewMem(), onClickHouse(t, clickhousetest.New(t))
+		open := func() tracestore.Store { return wrap(openCheckpoint(t, disk)) }
+		return open(), open
+	})
+}
+
+// newHarness uses ClickHouse within this test.
+func TestIntegrationServiceOnClickHouse(t *testing.T) {
+	for name, test := range map[string]func(*testing.T){
+		"copies":         TestMostCompleteCopyReplacesStoredSpan,
+		"truncation":     TestTruncatedTraceIsIncomplete,
+		"tenants":        TestSameTraceIDInTwoTenants,
+		"deletion":       TestDeleteRemovesTracesAndFaultsOfOneTenant,
+		"namespaces":     TestSameServiceNameInTwoNamespaces,
+		"reused ID":      TestReusedIDIsStoredSeparately,
+		"outage":         TestLateSpansFollowStoreDuringOutage,
+		"reconciliation": TestReconcileAdoptsWinningThreshold,
+		"crash":          TestCrashBeforeCheckpointKeepsLedgerExact,
+	} {
+		t.Run(name, test)
+	}
+}
+
+func requireLedger(t *testing.T, h *harness, traces, kept, duplicates uint64) {
+	t.Helper()
+	l := h.checkLedger()
+	require.Equal(t, []uint64{traces, kept, duplicates, 0}, []uint64{l.GetTracesKept(), l.GetKept(), l.GetDuplicates(), l.GetPending()})
+}
+
+// With ClickHouse, the failing commit has already written the spans.
+func TestCrashBeforeCheckpointKeepsLedgerExact(t *testing.T) {
+	h := newHarness(t)
+	defer h.close()
+	trace := ShopTrace(1)
+	for range 2 {
+		done := h.push(1, trace[1])
+		h.faulty.down = true
+		h.clock.advance(h.cfg.TraceMaxWait + time.Second)
+		require.ErrorIs(t, h.flusher.Flush(t.Context()), errDisk)
+		require.False(t, *done)
+		h.crash()
+	}
+	h.push(1, trace[1])
+	h.push(2, trace[0]) // the replay groups the spans differently
+	h.wait(3 * time.Second)
+	requireLedger(t, h, 1, 4, 0)
+	requireCounts(t, h.store, 1, 4)
+	h.crash()
+	h.push(3, trace...)
+	h.wait(3 * time.Second)
+	requireLedger(t, h, 1, 4, 4)
+	requireCounts(t, h.store, 1, 4)
+}
+
+func TestIntegrationClickHouseOutageLosesNothing(t *testing.T) {
+	server := clickhousetest.New(t)
+	server.SetReachable(false)
+	h := newClickHouseHarness(t, server)
+	defer h.close()
+	done := h.push(1, ShopTrace(1)...)
+	h.clock.advance(3 * time.Second)
+	require.ErrorIs(t, h.flusher.Flush(t.Context()), tracestore.ErrUnavailable)
+	require.False(t, *done)
+	server.SetReachable(true)
+	h.wait(time.Second)
+	require.True(t, *done)
+	requireLedger(t, h, 1, 4, 0)
+
+	// The first retry inserts without a response, and the second repeats all inserts.
+	done, h.faulty.down = h.push(2, ShopTrace(2)...), true
+	h.clock.advance(3 * time.Second)
+	require.ErrorIs(t, h.flusher.Flush(t.Context()), errDisk)
+	h.faulty.down = false
+	server.SetLosingResponses(true)
+	require.ErrorIs(t, h.flusher.Flush(t.Context()), tracestore.ErrUnavailable)
+	require.False(t, *done)
+	server.SetLosingResponses(false)
+	h.wait(time.Second)
+	require.True(t, *done)
+	requireLedger(t, h, 2, 8, 0)
+	requireCounts(t, h.store, 2, 8)
+}
+
+func TestIntegrationLateSpansOnAnotherReplica(t *testing.T) {
+	first := newClickHouseHarness(t, clickhousetest.New(t))
+	defer first.close()
+	second := first.newReplica()
+	defer second.close()
+	first.push(1, ShopTrace(1)[1])
+	first.wait(first.cfg.TraceMaxWait + time.Second)
+	second.push(1, ShopTrace(1)...)
+	second.wait(3 * time.Second)
+	requireLedger(t, first, 1, 2, 0)
+	requireLedger(t, second, 0, 2, 2)
+	requireCounts(t, first.store, 1, 4)
+	got, err := first.trace(1)
+	require.NoError(t, err)
+	require.Len(t, spansOf(got), 4)
+	require.Equal(t, "front", got.GetSummary().GetRootService())
+	require.Equal(t, assemblyv1.TraceState_TRACE_STATE_COMPLETE, got.GetSummary().GetState())
+}
+
+// Neither writer has seen the other's part, so no stored summary describes the trace.
+func TestIntegrationConcurrentWritesAreMerged(t *testing.T) {
+	wrap := onClickHouse(t, clickhousetest.New(t))
+	root, child := NewSpan(1, 1, 0, "GET", KindServer, 0, 10), WithError(NewSpan(1, 2, 1, "get", KindServer, 5, 100), "failed")
+	var s tracestore.Store
+	for _, request := range [][]byte{EncodeRequest(t, ServiceSpans("cart", child)), EncodeRequest(t, ServiceSpans("front", root))} {
+		s = wrap(openCheckpoint(t, vfs.NewMem()))
+		defer s.Close()
+		require.NoError(t, s.Commit(t.Context(), &tracestore.Commit{Time: BaseTime(), Fragments: []tracestore.Fragment{NewFragment(t, 1, request)}}))
+	}
+	requireCounts(t, s, 1, 2)
+	for _, c := range []struct {
+		q    tracestore.Query
+		want []uint64
+	}{
+		{tracestore.Query{Service: "cart", MinDuration: 100 * time.Millisecond}, []uint64{1}},
+		{tracestore.Query{Status: assemblyv1.StatusFilter_STATUS_FILTER_OK}, nil},
+		{tracestore.Query{From: BaseTime().Add(time.Millisecond)}, nil},
+	} {
+		c.q.Tenant, c.q.Limit = tenant.Default, 1
+		page, err := s.Search(t.Context(), c.q)
+		require.NoError(t, err)
+		require.Equal(t, c.want, TraceNumbers(page))
+	}
+}
+
+// A replica fails after inserting the parts of a trace, and another receives the replay.
+func TestIntegrationReplayRestoresIndex(t *testing.T) {
+	server := clickhousetest.New(t)
+	h := newClickHouseHarness(t, server)
+	defer h.close()
+	h.push(1, ShopTrace(1)...)
+	h.wait(3 * time.Second)
+	require.NoError(t, server.Open(t).Exec(t.Context(), "TRUNCATE TABLE triflow_trace_index"))
+	other := h.newReplica()
+	defer other.close()
+	other.push(1, ShopTrace(1)...)
+	other.wait(3 * time.Second)
+	requireCounts(t, other.store, 1, 4)
+}
+
+// There are more traces than in the first window of a search with conditions on spans.
+func TestIntegrationSearchContinuesAcrossWindows(t *testing.T) {
+	s := onClickHouse(t, clickhousetest.New(t))(openCheckpoint(t, vfs.NewMem()))
+	defer s.Close()
+	c := &tracestore.Commit{Time: BaseTime()}
+	for n := uint64(1); n <= 10_002; n++ {
+		span := NewSpan(n, 1, 0, "GET", KindServer, -int(n), 0)
+		if n == 1 || n >= 10_000 {
+			WithAttrs(span, StringAttr("user", "ann"))
+		}
+		c.Fragments = append(c.Fragments, NewFragment(t, n, EncodeRequest(t, ServiceSpans("front", span))))
+	}
+	require.NoError(t, s.Commit(t.Context(), c))
+	page, err := s.Search(t.Context(), tracestore.Query{Tenant: tenant.Default, Attributes: []tracestore.Attribute{{Key: "user", Value: "ann"}}, Limit: 9})
+	require.NoError(t, err)
+	require.Equal(t, []uint64{1, 10_000, 10_001, 10_002}, TraceNumbers(page))
+}
+
+func TestIntegrationForeignTableIsRejected(t *testing.T) {
+	server := clickhousetest.New(t)
+	require.NoError(t, server.Open(t).Exec(t.Context(), "CREATE TABLE otel_traces (Timestamp DateTime64(9)) ENGINE = MergeTree ORDER BY Timestamp"))
+	h := newClickHouseHarness(t, server)
+	h.connectErr.Store(new(errDown))
+	require.ErrorContains(t, h.Run(t.Context()), "otel_traces has no column TraceId String")
+}
+
+func TestIntegrationTTLFollowsRetention(t *testing.T) {
+	db := clickhousetest.New(t).Open(t)
+	for retention, want := range map[time.Duration]string{time.Hour: "toIntervalSecond(3600)", time.Minute: "toIntervalSecond(60)"} {
+		s, err := chstore.Open(t.Context(), db, openCheckpoint(t, vfs.NewMem()), BaseTime(), chstore.Options{Retention: retention, Rand: rand.Uint64})
+		require.NoError(t, err)
+		_, err = s.Retain(t.Context(), BaseTime(), 1<<40)
+		require.NoError(t, err)
+		require.NoError(t, s.Close())
+		var tables uint64
+		require.NoError(t, db.QueryRow(t.Context(), "SELECT count() FROM system.tables WHERE database = currentDatabase() AND position(engine_full, ?) > 0", want).Scan(&tables))
+		require.EqualValues(t, 3, tables)
+	}
+}
