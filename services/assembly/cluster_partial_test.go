@@ -30,6 +30,7 @@ func TestUnreachablePeerYieldsPartialResults(t *testing.T) {
 					b.push(1, ShopTrace(uint64(i+1))...)
 				}
 				cl.wait(3 * time.Second)
+				cl.nodes[2].push(2, ShopTrace(4)...)
 				conn := cl.conns[cl.addresses[0]].ClientConnInterface
 				client, store, third := assemblyv1.NewAssemblyServiceClient(conn), assemblyv1.NewStoreServiceClient(conn), cl.conns[cl.addresses[2]]
 
@@ -40,30 +41,30 @@ func TestUnreachablePeerYieldsPartialResults(t *testing.T) {
 					require.NoError(t, err)
 					return len(resp.GetTraces())
 				}
-				require.Equal(t, 3, search())
+				require.Equal(t, 4, search())
 				require.Empty(t, missing.Get(rpc.PartialHeader))
 
 				third.set(!hangs, hangs)
 				for range 5 {
-					require.Equal(t, 2, search())
+					require.Equal(t, 3, search(), "only the live trace is missing")
 					require.Equal(t, []string{cl.addresses[2]}, missing.Get(rpc.PartialHeader))
 				}
 				require.Equal(t, fanout.BreakerFailures, third.callCount(), "the circuit breaker opens")
-				_, err := client.GetTrace(t.Context(), &assemblyv1.GetTraceRequest{TraceId: TraceID(2).String()})
+				_, err := client.GetTrace(t.Context(), &assemblyv1.GetTraceRequest{TraceId: TraceID(3).String()})
 				require.NoError(t, err)
-				_, err = client.GetTrace(t.Context(), &assemblyv1.GetTraceRequest{TraceId: TraceID(3).String()})
+				_, err = client.GetTrace(t.Context(), &assemblyv1.GetTraceRequest{TraceId: TraceID(4).String()})
 				require.Equal(t, codes.Unavailable, status.Code(err))
 				require.ErrorContains(t, err, "may be on unreachable replica 10.0.0.3:7403")
 				_, err = store.DeleteTraces(t.Context(), &assemblyv1.DeleteTracesRequest{Tenant: tenant.Default})
 				require.Equal(t, codes.Unavailable, status.Code(err))
-				require.ErrorContains(t, err, "unreachable: 10.0.0.3:7403; deleted 2 traces on the other replicas, retry to delete the rest")
+				require.ErrorContains(t, err, "unreachable: 10.0.0.3:7403; deleted 3 traces, retry")
 
 				third.set(false, false)
 				cl.advance(fanout.BreakerTimeout)
 				gone, err := store.DeleteTraces(t.Context(), &assemblyv1.DeleteTracesRequest{Tenant: tenant.Default})
 				require.NoError(t, err)
-				require.Equal(t, uint64(1), gone.GetTraces())
-				require.Zero(t, search())
+				require.Zero(t, gone.GetTraces())
+				require.Equal(t, 1, search())
 				require.Empty(t, missing.Get(rpc.PartialHeader))
 			})
 		})
@@ -74,7 +75,7 @@ func TestReplicaDoesNotQueryItself(t *testing.T) {
 	cl := newCluster(t, 1)
 	defer cl.close()
 	for range 3 {
-		_, err := cl.nodes[0].querier.SearchStored(context.Background(), tracestore.Query{Limit: 1})
+		_, _, err := cl.nodes[0].querier.Counts(context.Background())
 		require.NoError(t, err)
 	}
 	require.Equal(t, 1, cl.conns[cl.addresses[0]].callCount())
@@ -104,12 +105,13 @@ func TestMembershipChanges(t *testing.T) {
 		cl.setMembers(c.members)
 		for range 2 {
 			ctx, missing := fanout.WithMissing(context.Background())
-			page, err := cl.nodes[0].querier.SearchStored(ctx, tracestore.Query{Limit: 9})
+			page, _, err := cl.nodes[0].querier.Search(ctx, tracestore.Query{Limit: 9})
 			require.NoError(t, err)
-			require.ElementsMatch(t, c.want, TraceNumbers(page))
+			require.ElementsMatch(t, []uint64{1, 2, 3}, TraceNumbers(page))
+			require.Empty(t, missing.Addresses, "stored traces do not depend on the members")
+			ledger, _, err := cl.nodes[0].querier.Counts(ctx)
+			require.NoError(t, err)
 			require.Equal(t, c.left, missing.Addresses)
-			ledger, _, err := cl.nodes[0].querier.Counts(context.Background())
-			require.NoError(t, err)
 			require.Equal(t, uint64(4*len(c.want)), ledger.GetKept())
 		}
 	}
@@ -123,16 +125,15 @@ func TestMembershipChanges(t *testing.T) {
 func TestReplacementAtSameAddressIsQueried(t *testing.T) {
 	cl := newCluster(t, 2)
 	defer cl.close()
-	cl.nodes[1].push(1, ShopTraceAt(1, 0)...)
-	cl.wait(3 * time.Second)
 	_, _, err := cl.nodes[0].querier.Counts(t.Context()) // learns the original name
 	require.NoError(t, err)
 	cl.nodes[1].close()
 	cl.nodes[1].node, cl.conns["replacement"] = "replacement", cl.conns[cl.addresses[1]]
 	cl.start(cl.nodes[1])
+	cl.nodes[1].push(1, ShopTrace(1)...)
 	ctx, missing := fanout.WithMissing(t.Context())
-	page, _, err := cl.nodes[0].querier.Search(ctx, tracestore.Query{Limit: 1}) // fans out for live and then stored traces
+	ledger, _, err := cl.nodes[0].querier.Counts(ctx)
 	require.NoError(t, err)
-	require.Equal(t, []uint64{1}, TraceNumbers(page))
+	require.Equal(t, uint64(4), ledger.GetPending())
 	require.Equal(t, cl.addresses[1], missing.String())
 }

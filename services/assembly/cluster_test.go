@@ -2,14 +2,13 @@ package assembly
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/metric/noop"
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
@@ -19,20 +18,20 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/triflow/triflow/pkg/rpc"
-	"github.com/triflow/triflow/pkg/storage/groupby"
-	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/api"
-	"github.com/triflow/triflow/services/assembly/internal/model"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore/embedded"
 )
 
-// cluster is a set of connected replicas, each named after its address.
+// cluster is a set of connected replicas, each named after its address. They share one embedded store
+// in place of ClickHouse, so only their in-memory ledgers are meaningful.
 type cluster struct {
 	*fakeClock
 	nodes []*harness
 	conns map[string]*faultyConn
+	store tracestore.Store
 
 	mu        sync.Mutex // guards addresses and changed
 	addresses []string
@@ -95,6 +94,9 @@ func (c *faultyConn) Invoke(ctx context.Context, method string, in, out any, opt
 
 func newCluster(t require.TestingT, nodes int, change ...func(*Config)) *cluster {
 	cl := &cluster{fakeClock: &fakeClock{now: BaseTime().Add(10 * time.Second)}, conns: make(map[string]*faultyConn), changed: make(chan struct{})}
+	var err error
+	cl.store, err = embedded.Open(vfs.NewMem(), "traces", embedded.Options{Log: slog.New(slog.DiscardHandler)})
+	require.NoError(t, err)
 	for i := range nodes {
 		cl.addresses = append(cl.addresses, fmt.Sprintf("10.0.0.%d:7403", i+1))
 	}
@@ -106,6 +108,7 @@ func newCluster(t require.TestingT, nodes int, change ...func(*Config)) *cluster
 		})
 		h.close()
 		h.clock, h.node, h.members = cl.fakeClock, address, cl
+		h.wrap = func(local tracestore.Store) tracestore.Store { return sharedStore{cl.store, local} }
 		h.dial = func(to string) (grpc.ClientConnInterface, func() error, error) {
 			return cl.conns[to], func() error { return nil }, nil
 		}
@@ -114,6 +117,14 @@ func newCluster(t require.TestingT, nodes int, change ...func(*Config)) *cluster
 	}
 	return cl
 }
+
+// sharedStore closes the unused store of a replica instead of the shared one.
+type sharedStore struct {
+	tracestore.Store
+	local tracestore.Store
+}
+
+func (s sharedStore) Close() error { return s.local.Close() }
 
 // start starts or restarts a replica.
 func (cl *cluster) start(h *harness) {
@@ -141,6 +152,7 @@ func (cl *cluster) close() {
 	for _, b := range cl.nodes {
 		b.close()
 	}
+	require.NoError(cl.nodes[0].t, cl.store.Close())
 }
 
 // wait advances the clock, flushing all replicas every second.
@@ -151,77 +163,6 @@ func (cl *cluster) wait(d time.Duration) {
 			b.publish()
 			require.NoError(b.t, b.flusher.Flush(context.Background()))
 		}
-	}
-}
-
-// clusterStore distributes commits over the replicas and reads through the first.
-type clusterStore struct {
-	tracestore.Store
-	*cluster
-}
-
-func (s clusterStore) Commit(_ context.Context, c *tracestore.Commit) error {
-	for i, b := range s.nodes {
-		own := *c
-		own.Fragments = slices.DeleteFunc(slices.Clone(c.Fragments), func(f tracestore.Fragment) bool { return int(f.Trace[15])%len(s.nodes) != i })
-		if err := b.store.Commit(context.Background(), &own); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// Trace implements tracestore.Store.
-func (s clusterStore) Trace(_ context.Context, t model.TraceKey) (*model.TraceSummary, []model.Spans, error) {
-	found, err := s.nodes[0].querier.Trace(tenant.NewContext(context.Background(), t.Tenant), t.ID)
-	if err != nil {
-		return nil, nil, err
-	}
-	return found.Summary, found.Spans, nil
-}
-
-// Search implements tracestore.Store.
-func (s clusterStore) Search(_ context.Context, q tracestore.Query) (tracestore.Page, error) {
-	return s.nodes[0].querier.SearchStored(tenant.NewContext(context.Background(), q.Tenant), q)
-}
-
-// Aggregate implements tracestore.Store.
-func (s clusterStore) Aggregate(ctx context.Context, q tracestore.Query, by tracestore.Grouping) (*groupby.Table, error) {
-	return s.nodes[0].querier.Aggregate(ctx, q, by)
-}
-
-// Delete implements tracestore.Store.
-func (s clusterStore) Delete(ctx context.Context, name string) (int, error) {
-	n, err := s.nodes[0].querier.DeleteTenant(tenant.NewContext(ctx, name))
-	return int(n), err
-}
-
-// Retain implements tracestore.Store.
-func (s clusterStore) Retain(_ context.Context, before time.Time, maxBytes int64) (all int, err error) {
-	for _, b := range s.nodes {
-		n, failed := b.store.Retain(context.Background(), before, maxBytes)
-		all, err = all+n, errors.Join(err, failed)
-	}
-	return all, err
-}
-
-// Close does nothing; the test closes the cluster.
-func (s clusterStore) Close() error { return nil }
-
-func TestClusterConformance(t *testing.T) {
-	for name, test := range map[string]func(*testing.T, tracestore.Store, func() tracestore.Store){
-		"search filters":    testSearchFilters,
-		"stable pagination": testStablePagination,
-		"attribute types":   testAttributeTypes,
-		"aggregation":       testAggregation,
-		"tenant deletion":   testTenantDeletion,
-	} {
-		t.Run(name, func(t *testing.T) {
-			cl := newCluster(t, 3)
-			defer cl.close()
-			s := clusterStore{cluster: cl}
-			test(t, s, func() tracestore.Store { return s })
-		})
 	}
 }
 
@@ -350,7 +291,8 @@ func requireSameTrace(t *rapid.T, a, b *api.Server, trace string) {
 	require.NoError(t, err)
 	want, err := b.GetTrace(ctx, req)
 	require.NoError(t, err)
-	want.Summary.SettleTime, got.Summary.SettleTime = nil, nil // depends on the last part flushed
+	// These depend on the last part flushed.
+	want.Summary.SettleTime, got.Summary.SettleTime, got.Summary.Phase = nil, nil, min(got.GetSummary().GetPhase(), assemblyv1.TracePhase_TRACE_PHASE_SETTLED)
 	require.Equal(t, want.GetSummary().String(), got.GetSummary().String())
 	require.ElementsMatch(t, spanTexts(want), spanTexts(got))
 	require.ElementsMatch(t, texts(want.GetFindings()), texts(got.GetFindings()))

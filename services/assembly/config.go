@@ -17,7 +17,7 @@ type Config struct {
 	ProvisionalAfter  time.Duration            `name:"provisional-after" default:"1m" help:"Duration of a sampling service outage after which the last known policies decide provisionally (1s to 24h)."`
 	OrphanTimeout     time.Duration            `name:"orphan-timeout" default:"5m" help:"Time without new spans after which a missing parent is reported as a control-flow fault (1s to 1h)."`
 	Retention         time.Duration            `name:"retention" default:"72h" help:"Retention period for kept traces, counted from when they are stored (at least 1m)."`
-	MaxStoreBytes     int64                    `name:"max-store-bytes" default:"21474836480" help:"Maximum compressed size of kept traces, counted from when they are stored (at least 1 MiB). The oldest are deleted first."`
+	MaxStoreBytes     int64                    `name:"max-store-bytes" default:"21474836480" help:"Maximum compressed size of kept traces, counted from when they are stored (at least 1 MiB). The oldest are deleted first. Does not apply to ClickHouse."`
 	MaxJournalBytes   int64                    `name:"max-journal-bytes" default:"1073741824" help:"Disk space for matching late and repeated spans in span metrics (1 MiB to 8 GiB), at most 5% of the volume. A quarter as much buffers metrics while the anomaly service is down."`
 	MaxServices       int                      `name:"max-services" default:"1000" help:"Maximum services per tenant in span metrics. The rest are aggregated as other."`
 	MaxOperations     int                      `name:"max-operations" default:"500" help:"Maximum operations per service in span metrics (1 to 500). The rest are aggregated as other."`

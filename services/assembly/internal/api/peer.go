@@ -8,9 +8,7 @@ import (
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
-	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/query"
-	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
 // peerServer implements PeerService from local data only.
@@ -25,6 +23,10 @@ func NewPeerServer(node string, local *query.Local) assemblyv1.PeerServiceServer
 	return &peerServer{node: node, local: local}
 }
 
+func (srv *peerServer) Identify(context.Context, *assemblyv1.IdentifyRequest) (*assemblyv1.IdentifyResponse, error) {
+	return &assemblyv1.IdentifyResponse{Node: srv.node}, nil
+}
+
 const (
 	// maxPeerTraceIDs bounds the trace IDs in a peer request.
 	maxPeerTraceIDs = 1000
@@ -32,21 +34,14 @@ const (
 	maxPartBytes = 32 << 20
 )
 
-func (srv *peerServer) ReadTraces(ctx context.Context, req *assemblyv1.ReadTracesRequest) (*assemblyv1.ReadTracesResponse, error) {
+func (srv *peerServer) ReadLiveTraces(ctx context.Context, req *assemblyv1.ReadLiveTracesRequest) (*assemblyv1.ReadLiveTracesResponse, error) {
 	traces, err := parseTraceIDs(req.GetTraceIds())
 	if err != nil {
 		return nil, err
 	}
-	read := srv.local.Trace
-	if req.GetStored() {
-		read = srv.local.StoredTrace
-	}
-	resp := &assemblyv1.ReadTracesResponse{Node: srv.node}
+	resp := &assemblyv1.ReadLiveTracesResponse{Node: srv.node}
 	for bytes := 0; len(resp.Parts) < len(traces) && bytes < maxPartBytes && ctx.Err() == nil; {
-		part, err := query.EncodePart(read(ctx, model.TraceKey{Tenant: tenant.FromContext(ctx), ID: traces[len(resp.Parts)]}))
-		if err != nil {
-			return nil, toStatus(err)
-		}
+		part := query.EncodePart(srv.local.Live.Snapshots(tenant.FromContext(ctx), traces[len(resp.Parts)])[0])
 		for _, spans := range part.GetSpans() {
 			bytes += len(spans)
 		}
@@ -70,43 +65,6 @@ func parseTraceIDs(ids [][]byte) ([]id.Trace, error) {
 	return traces, nil
 }
 
-func (srv *peerServer) FindTraces(ctx context.Context, req *assemblyv1.FindTracesRequest) (*assemblyv1.FindTracesResponse, error) {
-	traces, err := parseTraceIDs(req.GetTraceIds())
-	if err != nil {
-		return nil, err
-	}
-	resp := &assemblyv1.FindTracesResponse{Node: srv.node}
-	err = srv.local.StartTimes(ctx, tenant.FromContext(ctx), traces, func(i int, start int64) {
-		resp.Positions = append(resp.Positions, &assemblyv1.TracePosition{Index: uint32(i), Start: start})
-	})
-	if err != nil {
-		return nil, toStatus(err)
-	}
-	return resp, nil
-}
-
-func (srv *peerServer) SearchStored(ctx context.Context, req *assemblyv1.SearchStoredRequest) (*assemblyv1.SearchStoredResponse, error) {
-	q, violations := parseQuery(req.GetTraces())
-	if err := violations.Err(); err != nil {
-		return nil, err
-	}
-	q.Tenant, q.Cursor = tenant.FromContext(ctx), string(req.GetCursor())
-	page, err := srv.local.Store.Search(ctx, q)
-	if err != nil {
-		return nil, toStatus(err)
-	}
-	resp := &assemblyv1.SearchStoredResponse{Node: srv.node, Cursor: []byte(page.Cursor)}
-	for _, summary := range page.Traces {
-		summary.Outline = nil // only needed for aggregation
-		b, err := model.AppendSummary(nil, summary)
-		if err != nil {
-			return nil, toStatus(err)
-		}
-		resp.Summaries = append(resp.Summaries, b)
-	}
-	return resp, nil
-}
-
 func (srv *peerServer) SearchLive(ctx context.Context, req *assemblyv1.SearchLiveRequest) (*assemblyv1.SearchLiveResponse, error) {
 	q, violations := parseQuery(req.GetTraces())
 	if err := violations.Err(); err != nil {
@@ -117,24 +75,6 @@ func (srv *peerServer) SearchLive(ctx context.Context, req *assemblyv1.SearchLiv
 	resp := &assemblyv1.SearchLiveResponse{Node: srv.node, More: more}
 	for _, at := range found {
 		resp.Positions = append(resp.Positions, &assemblyv1.LiveTracePosition{TraceId: at.Trace[:], Start: at.Position.Start})
-	}
-	return resp, nil
-}
-
-func (srv *peerServer) AggregateTraces(ctx context.Context, req *assemblyv1.PeerServiceAggregateTracesRequest) (*assemblyv1.PeerServiceAggregateTracesResponse, error) {
-	q, by, _, err := parseAggregation(req.GetTraces())
-	if err != nil {
-		return nil, err
-	}
-	q.Tenant = tenant.FromContext(ctx)
-	table, err := srv.local.Store.Aggregate(ctx, q, by)
-	if err != nil {
-		return nil, toStatus(err)
-	}
-	groups, other := table.Top(tracestore.MaxAggregateGroups)
-	resp := &assemblyv1.PeerServiceAggregateTracesResponse{Node: srv.node, Other: query.EncodeGroup("", &other)}
-	for _, r := range groups {
-		resp.Groups = append(resp.Groups, query.EncodeGroup(r.Key, r.Group))
 	}
 	return resp, nil
 }
@@ -151,10 +91,9 @@ func (srv *peerServer) ReadFaults(ctx context.Context, _ *assemblyv1.ReadFaultsR
 	return &assemblyv1.ReadFaultsResponse{Node: srv.node, Faults: all}, nil
 }
 
-func (srv *peerServer) DeleteSpans(ctx context.Context, _ *assemblyv1.DeleteSpansRequest) (*assemblyv1.DeleteSpansResponse, error) {
-	n, err := srv.local.Delete(ctx, tenant.FromContext(ctx))
-	if err != nil {
+func (srv *peerServer) DeleteDerived(ctx context.Context, _ *assemblyv1.DeleteDerivedRequest) (*assemblyv1.DeleteDerivedResponse, error) {
+	if err := srv.local.DeleteDerived(tenant.FromContext(ctx)); err != nil {
 		return nil, toStatus(err)
 	}
-	return &assemblyv1.DeleteSpansResponse{Node: srv.node, Traces: uint64(n)}, nil
+	return &assemblyv1.DeleteDerivedResponse{Node: srv.node}, nil
 }

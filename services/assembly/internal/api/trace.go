@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -14,7 +13,6 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/trace/critical"
 	"github.com/triflow/triflow/pkg/trace/skew"
@@ -252,8 +250,8 @@ func (srv *Server) reuseAnomalies(ctx context.Context, r *query.Trace) []*assemb
 		add("the spans were sent with trace ID " + sent + ", which an earlier trace already used")
 	}
 	next := model.SuccessorID(r.Summary.ID())
-	if starts, err := srv.querier.StartTimes(ctx, []id.Trace{next}); err == nil && len(starts[0]) > 0 {
-		add(fmt.Sprintf("the ID was reused by a trace that started at %s and is stored as %s", time.Unix(0, slices.Min(starts[0])).UTC().Format(time.RFC3339), next))
+	if summary, err := srv.querier.StoredSummary(ctx, next); err == nil {
+		add(fmt.Sprintf("the ID was reused by a trace that started at %s and is stored as %s", summary.Start().UTC().Format(time.RFC3339), next))
 	}
 	return all
 }

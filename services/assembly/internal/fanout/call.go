@@ -34,7 +34,6 @@ func Call[A Response](ctx context.Context, p *Peers, timeout time.Duration, loca
 ) ([]A, error) {
 	others := p.others()
 	if len(others) == 0 {
-		MissingFrom(ctx).add(p.departedAddresses()...)
 		return nil, local()
 	}
 	peerCtx, cancel := context.WithCancelCause(ctx)
@@ -79,7 +78,6 @@ func Call[A Response](ctx context.Context, p *Peers, timeout time.Duration, loca
 			seen, results = append(seen, node), append(results, a)
 		}
 	}
-	missing.add(p.departedAddresses()...)
 	return results, nil
 }
 
@@ -91,7 +89,7 @@ func callPeer[A Response](ctx context.Context, p *Peers, o *peer, remote func(co
 	}
 	defer func() { permit.Done(p.now(), breakerOutcome(ctx, err)) }()
 	if o.node.Load() == nil {
-		pong, err := o.client.FindTraces(ctx, new(assemblyv1.FindTracesRequest))
+		pong, err := o.client.Identify(ctx, new(assemblyv1.IdentifyRequest))
 		if err != nil {
 			return a, err
 		}

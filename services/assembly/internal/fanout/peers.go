@@ -161,13 +161,15 @@ func (p *Peers) identify(o *peer, node string) {
 	delete(p.departed, node)
 }
 
-// departedAddresses returns the addresses of replicas that left recently and may still hold traces.
-func (p *Peers) departedAddresses() (addresses []string) {
+// ReportDeparted adds the replicas that left recently to the Missing of ctx. It is for responses that
+// would include their counters.
+func (p *Peers) ReportDeparted(ctx context.Context) {
 	if p == nil {
-		return nil
+		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	var addresses []string
 	for node, d := range p.departed {
 		if p.now().Sub(d.at) > DepartureTTL {
 			delete(p.departed, node)
@@ -176,7 +178,7 @@ func (p *Peers) departedAddresses() (addresses []string) {
 		addresses = append(addresses, d.address)
 	}
 	slices.Sort(addresses)
-	return addresses
+	MissingFrom(ctx).add(addresses...)
 }
 
 func (p *Peers) connect(address string) *peer {

@@ -20,7 +20,7 @@ var ErrCorruptSummary = errors.New("corrupt trace summary")
 //	version, protobuf summary, groups × (service, operation, failed), more, tenant, outline
 const SummaryVersion = 3
 
-// AppendSummary encodes a summary for storage or for a peer.
+// AppendSummary encodes a summary for storage.
 func AppendSummary(dst []byte, r *TraceSummary) ([]byte, error) {
 	summary, err := proto.Marshal(r.Proto)
 	if err != nil {

@@ -234,20 +234,6 @@ func (tv *TraceView) groups() (groups []Group, more bool) {
 	return groups, false
 }
 
-// Inherit copies the fields that cannot be derived from spans from the summary of a part.
-func (ts *TraceSummary) Inherit(part *TraceSummary) {
-	s, src := ts.Proto, part.Proto
-	ts.Annotate(src.GetTruncatedSpanCount(), src.GetConflictingCopies())
-	if part.Corrupt {
-		ts.MarkCorrupt()
-	}
-	s.Provisional = s.GetProvisional() || src.GetProvisional()
-	s.ReusedTraceId = cmp.Or(s.GetReusedTraceId(), src.GetReusedTraceId())
-	if len(src.GetClocks()) > len(s.GetClocks()) {
-		s.Clocks = src.GetClocks()
-	}
-}
-
 // TraceQuality describes the data quality of one trace.
 type TraceQuality struct {
 	Services              []string

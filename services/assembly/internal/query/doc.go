@@ -1,3 +1,2 @@
-// Package query reads traces and statistics from the local replica and merges them with those of
-// its peers.
+// Package query reads stored traces and merges them with the live traces and counters of all replicas.
 package query

@@ -8,9 +8,9 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/fanout"
 )
 
-// Querier merges the data of all replicas. Unreachable peers do not fail a read but are recorded in
-// the fanout.Missing of its context. Every method is scoped to the tenant of its context, which
-// overrides Query.Tenant. It is safe for concurrent use.
+// Querier combines the store with the live traces and counters of all replicas. Unreachable peers do
+// not fail a read but are recorded in the fanout.Missing of its context. Every method is scoped to the
+// tenant of its context, which overrides Query.Tenant. It is safe for concurrent use.
 type Querier struct {
 	local *Local
 	peers *fanout.Peers
@@ -24,8 +24,3 @@ func New(local *Local, peers *fanout.Peers) *Querier { return &Querier{local: lo
 func (qr *Querier) ClockOffsets(ctx context.Context, reference string) (string, []skew.Clock) {
 	return qr.local.Clocks.Peek(tenant.FromContext(ctx)).Clocks(reference, qr.local.Now())
 }
-
-// readScope selects the traces that a read considers.
-type readScope bool
-
-const liveAndStored, storedOnly readScope = false, true

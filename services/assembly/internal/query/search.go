@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -37,77 +36,11 @@ func (qr *Querier) Search(ctx context.Context, q tracestore.Query) (tracestore.P
 	return merged, more, nil
 }
 
-// SearchStored runs Store.Search on all replicas. A split trace matches if one part and the merged
-// trace both match. It is listed once, at its earliest matching part, which keeps pages stable.
+// SearchStored returns one page of stored traces.
 func (qr *Querier) SearchStored(ctx context.Context, q tracestore.Query) (tracestore.Page, error) {
 	q.Tenant = tenant.FromContext(ctx)
-	page, multiReplica, err := qr.scan(ctx, q)
-	if err != nil || !multiReplica {
-		return page, err
-	}
-	traces := make([]id.Trace, len(page.Traces))
-	for i, summary := range page.Traces {
-		traces[i] = summary.ID()
-	}
-	starts, err := qr.StartTimes(ctx, traces)
-	if err != nil {
-		return page, err
-	}
-	summaries := page.Traces
-	page.Traces = nil
-	for i, summary := range summaries {
-		if len(starts[i]) > 1 {
-			if summary, err = qr.mergedSummary(ctx, &q, summary, starts[i]); err != nil {
-				return page, err
-			}
-		}
-		if summary != nil {
-			page.Traces = append(page.Traces, summary)
-		}
-	}
-	slices.SortStableFunc(page.Traces, func(a, b *model.TraceSummary) int { return b.Start().Compare(a.Start()) })
-	return page, nil
+	return qr.local.Store.Search(ctx, q)
 }
-
-// scan returns the next page from all stores and reports whether any peer responded. A split trace
-// appears once per distinct start time.
-func (qr *Querier) scan(ctx context.Context, q tracestore.Query) (page tracestore.Page, multiReplica bool, err error) {
-	remote, err := fanout.Call(ctx, qr.peers, fanout.QueryTimeout, func() (err error) {
-		page, err = qr.local.Store.Search(ctx, q)
-		return err
-	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*peerPage, error) {
-		resp, err := c.SearchStored(ctx, &assemblyv1.SearchStoredRequest{Traces: searchRequest(&q), Cursor: []byte(q.Cursor)})
-		if err != nil {
-			return nil, err
-		}
-		r := &peerPage{node: resp.GetNode(), Page: tracestore.Page{Cursor: string(resp.GetCursor())}}
-		for _, b := range resp.GetSummaries() {
-			summary, err := model.ParseSummary(b)
-			if err != nil {
-				return nil, err
-			}
-			r.Traces = append(r.Traces, summary)
-		}
-		return r, nil
-	})
-	if err != nil || len(remote) == 0 {
-		return page, false, err
-	}
-	pages := []tracestore.Page{page}
-	for _, o := range remote {
-		pages = append(pages, o.Page)
-	}
-	return mergePages(pages, q.Limit), true, nil
-}
-
-// peerPage is the search result of one peer.
-type peerPage struct {
-	node string
-	tracestore.Page
-}
-
-// GetNode implements fanout.Response.
-func (p *peerPage) GetNode() string { return p.node }
 
 // mergePages merges pages for the same query and cursor. The result ends at the first of their
 // cursors, because not every source has been searched beyond it.
@@ -163,93 +96,56 @@ func (qr *Querier) searchLive(ctx context.Context, q tracestore.Query) (live []*
 	}
 	// Deduplicate before applying the cursor, or each part of a split trace would be listed.
 	found = slices.DeleteFunc(newestFirst(found), func(at model.Match) bool { return tracestore.FormatCursor(at.Position) <= q.Cursor })
-	if len(remote) > 0 {
-		live, err = qr.mergedLiveSummaries(ctx, &q, found, q.Limit+1)
-	} else {
-		live, err = qr.local.liveSummaries(ctx, &q, found, q.Limit+1)
-	}
-	return live, more, err
-}
-
-// mergedLiveSummaries is liveSummaries for traces that may be split. The merged trace must match
-// too.
-func (qr *Querier) mergedLiveSummaries(ctx context.Context, q *tracestore.Query, found []model.Match, limit int) (summaries []*model.TraceSummary, err error) {
-	for chunk := range slices.Chunk(found, liveCopyBatch) {
-		if len(summaries) >= limit {
+	// The live search saw only parts of split traces, and cannot evaluate filters on the summary.
+	confirm := len(remote) > 0 || len(q.Filters) > 0
+	for batch := range slices.Chunk(found, liveCopyBatch) {
+		if len(live) > q.Limit {
 			break
 		}
-		traces := make([]id.Trace, len(chunk))
-		for i, at := range chunk {
-			traces[i] = at.Trace
-		}
-		results, err := qr.gather(ctx, traces, liveAndStored)
+		traces, err := qr.readUnstored(ctx, batch)
 		if err != nil {
-			return nil, err
+			return nil, false, err
 		}
-		for i, merged := range results {
-			if merged.err != nil || merged.Stored() {
-				continue // flushed concurrently, or unreadable
-			}
-			if merged.matches(q) {
-				merged.Summary.FoundAt = chunk[i].Position
-				summaries = append(summaries, merged.Summary)
+		for _, t := range traces {
+			if !confirm || t.matches(&q) {
+				t.Summary.SetClocks(qr.local.Clocks.Peek(q.Tenant), nil, t.View, qr.local.Now())
+				live = append(live, t.Summary)
 			}
 		}
 	}
-	return summaries[:min(len(summaries), limit)], nil
+	return live[:min(len(live), q.Limit+1)], more, nil
 }
 
-// StartTimes returns the start, in Unix nanoseconds, of every stored part of each trace.
-func (qr *Querier) StartTimes(ctx context.Context, traces []id.Trace) (starts [][]int64, err error) {
-	starts = make([][]int64, len(traces))
-	remote, err := fanout.Call(ctx, qr.peers, fanout.QueryTimeout, func() error {
-		return qr.local.StartTimes(ctx, tenant.FromContext(ctx), traces, func(i int, start int64) { starts[i] = append(starts[i], start) })
-	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.FindTracesResponse, error) {
-		return c.FindTraces(ctx, &assemblyv1.FindTracesRequest{TraceIds: encodeIDs(traces)})
-	})
-	for _, o := range remote {
-		for _, p := range o.GetPositions() {
-			if i := p.GetIndex(); int(i) < len(starts) {
-				starts[i] = append(starts[i], p.GetStart())
-			}
-		}
+// liveCopyBatch is the number of live traces that a search copies at once.
+const liveCopyBatch = 20
+
+// readUnstored reads live traces in order. It skips those that are partly stored, because the store
+// search finds them.
+func (qr *Querier) readUnstored(ctx context.Context, found []model.Match) ([]*Trace, error) {
+	keys := make([]model.TraceKey, len(found))
+	for i, at := range found {
+		keys[i] = model.TraceKey{Tenant: tenant.FromContext(ctx), ID: at.Trace}
 	}
-	return starts, err
-}
-
-// mergedSummary returns the summary of a split trace of which part matched. It returns nil if the
-// merged trace does not match or is listed at an earlier part.
-func (qr *Querier) mergedSummary(ctx context.Context, q *tracestore.Query, part *model.TraceSummary, starts []int64) (*model.TraceSummary, error) {
-	all, err := qr.gather(ctx, []id.Trace{part.ID()}, storedOnly)
+	stored, err := qr.local.Store.Prefetch(ctx, keys)
 	if err != nil {
 		return nil, err
 	}
-	if errors.Is(all[0].err, tracestore.ErrNotFound) {
-		return nil, nil // deleted concurrently
-	}
-	if all[0].err != nil {
-		return part, nil // corrupt spans
-	}
-	if !all[0].matches(q) {
-		return nil, nil
-	}
-	for _, start := range starts {
-		at := time.Unix(0, start)
-		if !at.Before(part.Start()) || !q.From.IsZero() && at.Before(q.From) {
-			continue
-		}
-		probe := *q
-		probe.From, probe.Until, probe.Cursor, probe.Limit = at, at.Add(1), "", selectPageSize
-		page, _, err := qr.scan(ctx, probe)
-		if err != nil {
+	var unstored []model.Match
+	var ids []id.Trace
+	for i, key := range keys {
+		if _, err := stored.Summary(ctx, key); errors.Is(err, tracestore.ErrNotFound) {
+			unstored, ids = append(unstored, found[i]), append(ids, key.ID)
+		} else if err != nil {
 			return nil, err
 		}
-		if slices.ContainsFunc(page.Traces, func(r *model.TraceSummary) bool { return r.Proto.GetTraceId() == part.Proto.GetTraceId() }) {
-			return nil, nil
+	}
+	traces, err := qr.readLive(ctx, ids)
+	for i, t := range traces {
+		if t != nil {
+			t.Summary.FoundAt = unstored[i].Position
 		}
 	}
-	all[0].Summary.FoundAt = part.Position()
-	return all[0].Summary, nil
+	return slices.DeleteFunc(traces, func(t *Trace) bool { return t == nil }), err // flushed concurrently
 }
 
 // matches evaluates q against a merged trace.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
@@ -67,7 +68,8 @@ func (qr *Querier) Select(ctx context.Context, q tracestore.Query, limit int, ex
 // Visit reads the traces in order and corrects each for clock skew. It stops at the span limit and
 // reports whether it read all of them.
 func (qr *Querier) Visit(ctx context.Context, traces []Selected, visit func(i int, tv *model.TraceView)) (all bool, err error) {
-	spans, next := 0, qr.prefetch(ctx, traces)
+	var stored tracestore.Getter
+	spans := 0
 	for i, t := range traces {
 		if ctx.Err() != nil {
 			return false, ctx.Err()
@@ -75,9 +77,14 @@ func (qr *Querier) Visit(ctx context.Context, traces []Selected, visit func(i in
 		if spans += t.spans; spans > maxReadSpans && i > 0 {
 			return false, nil
 		}
-		r, err := next()
-		if errors.Is(err, tracestore.ErrNotFound) {
-			continue // deleted concurrently
+		if i%selectPageSize == 0 {
+			if stored, err = qr.prefetch(ctx, traces[i:min(i+selectPageSize, len(traces))]); err != nil {
+				return false, err
+			}
+		}
+		r, err := readStored(ctx, stored, model.TraceKey{Tenant: tenant.FromContext(ctx), ID: t.ID})
+		if errors.Is(err, tracestore.ErrNotFound) || errors.Is(err, errCorrupt) {
+			continue // deleted concurrently, or unreadable
 		}
 		if err != nil {
 			return false, err
@@ -86,6 +93,14 @@ func (qr *Querier) Visit(ctx context.Context, traces []Selected, visit func(i in
 		visit(i, r.View)
 	}
 	return true, nil
+}
+
+func (qr *Querier) prefetch(ctx context.Context, traces []Selected) (tracestore.Getter, error) {
+	keys := make([]model.TraceKey, len(traces))
+	for i, t := range traces {
+		keys[i] = model.TraceKey{Tenant: tenant.FromContext(ctx), ID: t.ID}
+	}
+	return qr.local.Store.Prefetch(ctx, keys)
 }
 
 const (

@@ -16,23 +16,10 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
-// Aggregate runs Store.Aggregate on all replicas. A split trace counts once per replica.
-func (qr *Querier) Aggregate(ctx context.Context, q tracestore.Query, by tracestore.Grouping) (table *groupby.Table, err error) {
+// Aggregate groups stored traces or their spans.
+func (qr *Querier) Aggregate(ctx context.Context, q tracestore.Query, by tracestore.Grouping) (*groupby.Table, error) {
 	q.Tenant = tenant.FromContext(ctx)
-	remote, err := fanout.Call(ctx, qr.peers, fanout.QueryTimeout, func() (err error) {
-		table, err = qr.local.Store.Aggregate(ctx, q, by)
-		return err
-	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*peerTable, error) {
-		resp, err := c.AggregateTraces(ctx, &assemblyv1.PeerServiceAggregateTracesRequest{Traces: aggregateRequest(&by, &q)})
-		if err != nil {
-			return nil, err
-		}
-		return parseTable(resp)
-	})
-	for _, o := range remote {
-		table.Merge(o.Table)
-	}
-	return table, err
+	return qr.local.Store.Aggregate(ctx, q, by)
 }
 
 // Counts sums the ledgers and data quality counts of all replicas.
@@ -44,6 +31,7 @@ func (qr *Querier) Counts(ctx context.Context) (*assemblyv1.GetLedgerResponse, *
 	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.ReadCountsResponse, error) {
 		return c.ReadCounts(ctx, new(assemblyv1.ReadCountsRequest))
 	})
+	qr.peers.ReportDeparted(ctx)
 	for _, o := range remote {
 		addLedger(ledger, o.GetLedger())
 		quality.Services = append(quality.Services, o.GetQuality().GetServices()...)
@@ -117,28 +105,30 @@ func (qr *Querier) Faults(ctx context.Context, q control.Query) (page []*assembl
 	if err != nil {
 		return nil, "", err
 	}
+	qr.peers.ReportDeparted(ctx)
 	for _, o := range remote {
 		lists = append(lists, o.GetFaults())
 	}
 	return control.MergeFaults(lists...).List(q)
 }
 
-// DeleteTenant deletes a tenant's spans on all replicas and returns the sum of affected traces. If
-// peers are unreachable, it returns fanout.ErrUnreachable and does not undo the other deletions.
-func (qr *Querier) DeleteTenant(ctx context.Context) (traces uint64, err error) {
+// DeleteTenant deletes a tenant's stored traces and the data that each replica derived from them, and
+// returns the number of traces. If peers are unreachable, it deletes the rest and returns
+// fanout.ErrUnreachable.
+func (qr *Querier) DeleteTenant(ctx context.Context) (uint64, error) {
+	name := tenant.FromContext(ctx)
 	ctx, missing := fanout.WithMissing(ctx)
-	remote, err := fanout.Call(ctx, qr.peers, fanout.DeleteTimeout, func() error {
-		n, err := qr.local.Delete(ctx, tenant.FromContext(ctx))
-		traces = uint64(n)
-		return err
-	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.DeleteSpansResponse, error) {
-		return c.DeleteSpans(ctx, new(assemblyv1.DeleteSpansRequest))
+	_, err := fanout.Call(ctx, qr.peers, fanout.DeleteTimeout, func() error {
+		return qr.local.DeleteDerived(name)
+	}, func(ctx context.Context, c assemblyv1.PeerServiceClient) (*assemblyv1.DeleteDerivedResponse, error) {
+		return c.DeleteDerived(ctx, new(assemblyv1.DeleteDerivedRequest))
 	})
-	for _, o := range remote {
-		traces += o.GetTraces()
+	if err != nil {
+		return 0, err
 	}
+	traces, err := qr.local.Store.Delete(ctx, name)
 	if err == nil && missing.Any() {
-		err = fmt.Errorf("%w: %s; deleted %d traces on the other replicas, retry to delete the rest", fanout.ErrUnreachable, missing, traces)
+		err = fmt.Errorf("%w: %s; deleted %d traces, retry to delete the control-flow faults of these replicas", fanout.ErrUnreachable, missing, traces)
 	}
-	return traces, err
+	return uint64(traces), err
 }

@@ -21,31 +21,27 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// ReadTracesRequest identifies traces.
-type ReadTracesRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// 16 bytes each, at most 1000.
-	TraceIds [][]byte `protobuf:"bytes,1,rep,name=trace_ids,json=traceIds,proto3" json:"trace_ids,omitempty"`
-	// Exclude spans that have not been flushed.
-	Stored        bool `protobuf:"varint,2,opt,name=stored,proto3" json:"stored,omitempty"`
+// IdentifyRequest has no fields.
+type IdentifyRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *ReadTracesRequest) Reset() {
-	*x = ReadTracesRequest{}
+func (x *IdentifyRequest) Reset() {
+	*x = IdentifyRequest{}
 	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *ReadTracesRequest) String() string {
+func (x *IdentifyRequest) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*ReadTracesRequest) ProtoMessage() {}
+func (*IdentifyRequest) ProtoMessage() {}
 
-func (x *ReadTracesRequest) ProtoReflect() protoreflect.Message {
+func (x *IdentifyRequest) ProtoReflect() protoreflect.Message {
 	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -57,49 +53,33 @@ func (x *ReadTracesRequest) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use ReadTracesRequest.ProtoReflect.Descriptor instead.
-func (*ReadTracesRequest) Descriptor() ([]byte, []int) {
+// Deprecated: Use IdentifyRequest.ProtoReflect.Descriptor instead.
+func (*IdentifyRequest) Descriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{0}
 }
 
-func (x *ReadTracesRequest) GetTraceIds() [][]byte {
-	if x != nil {
-		return x.TraceIds
-	}
-	return nil
-}
-
-func (x *ReadTracesRequest) GetStored() bool {
-	if x != nil {
-		return x.Stored
-	}
-	return false
-}
-
-// ReadTracesResponse covers a prefix of the requested traces.
-type ReadTracesResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	// In request order. An unknown trace has an empty part.
-	Parts         []*TracePart `protobuf:"bytes,2,rep,name=parts,proto3" json:"parts,omitempty"`
+// IdentifyResponse names a replica.
+type IdentifyResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *ReadTracesResponse) Reset() {
-	*x = ReadTracesResponse{}
+func (x *IdentifyResponse) Reset() {
+	*x = IdentifyResponse{}
 	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *ReadTracesResponse) String() string {
+func (x *IdentifyResponse) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*ReadTracesResponse) ProtoMessage() {}
+func (*IdentifyResponse) ProtoMessage() {}
 
-func (x *ReadTracesResponse) ProtoReflect() protoreflect.Message {
+func (x *IdentifyResponse) ProtoReflect() protoreflect.Message {
 	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -111,108 +91,20 @@ func (x *ReadTracesResponse) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use ReadTracesResponse.ProtoReflect.Descriptor instead.
-func (*ReadTracesResponse) Descriptor() ([]byte, []int) {
+// Deprecated: Use IdentifyResponse.ProtoReflect.Descriptor instead.
+func (*IdentifyResponse) Descriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{1}
 }
 
-func (x *ReadTracesResponse) GetNode() string {
+func (x *IdentifyResponse) GetNode() string {
 	if x != nil {
 		return x.Node
 	}
 	return ""
 }
 
-func (x *ReadTracesResponse) GetParts() []*TracePart {
-	if x != nil {
-		return x.Parts
-	}
-	return nil
-}
-
-// TracePart is the part of a trace held by one replica.
-type TracePart struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The summary and spans in their storage encoding.
-	Summary []byte   `protobuf:"bytes,1,opt,name=summary,proto3" json:"summary,omitempty"`
-	Spans   [][]byte `protobuf:"bytes,2,rep,name=spans,proto3" json:"spans,omitempty"`
-	// Some of the stored spans cannot be read.
-	Corrupt bool `protobuf:"varint,3,opt,name=corrupt,proto3" json:"corrupt,omitempty"`
-	// Set if the trace exists but none of its spans can be read.
-	Error string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
-	// Control state. Relevant only before the trace is stored.
-	State         ControlState `protobuf:"varint,5,opt,name=state,proto3,enum=triflow.assembly.v1.ControlState" json:"state,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *TracePart) Reset() {
-	*x = TracePart{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[2]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *TracePart) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*TracePart) ProtoMessage() {}
-
-func (x *TracePart) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[2]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use TracePart.ProtoReflect.Descriptor instead.
-func (*TracePart) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{2}
-}
-
-func (x *TracePart) GetSummary() []byte {
-	if x != nil {
-		return x.Summary
-	}
-	return nil
-}
-
-func (x *TracePart) GetSpans() [][]byte {
-	if x != nil {
-		return x.Spans
-	}
-	return nil
-}
-
-func (x *TracePart) GetCorrupt() bool {
-	if x != nil {
-		return x.Corrupt
-	}
-	return false
-}
-
-func (x *TracePart) GetError() string {
-	if x != nil {
-		return x.Error
-	}
-	return ""
-}
-
-func (x *TracePart) GetState() ControlState {
-	if x != nil {
-		return x.State
-	}
-	return ControlState_CONTROL_STATE_UNSPECIFIED
-}
-
-// FindTracesRequest identifies traces.
-type FindTracesRequest struct {
+// ReadLiveTracesRequest identifies traces.
+type ReadLiveTracesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 16 bytes each, at most 1000.
 	TraceIds      [][]byte `protobuf:"bytes,1,rep,name=trace_ids,json=traceIds,proto3" json:"trace_ids,omitempty"`
@@ -220,21 +112,21 @@ type FindTracesRequest struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *FindTracesRequest) Reset() {
-	*x = FindTracesRequest{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[3]
+func (x *ReadLiveTracesRequest) Reset() {
+	*x = ReadLiveTracesRequest{}
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *FindTracesRequest) String() string {
+func (x *ReadLiveTracesRequest) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*FindTracesRequest) ProtoMessage() {}
+func (*ReadLiveTracesRequest) ProtoMessage() {}
 
-func (x *FindTracesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[3]
+func (x *ReadLiveTracesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -245,41 +137,96 @@ func (x *FindTracesRequest) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use FindTracesRequest.ProtoReflect.Descriptor instead.
-func (*FindTracesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{3}
+// Deprecated: Use ReadLiveTracesRequest.ProtoReflect.Descriptor instead.
+func (*ReadLiveTracesRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{2}
 }
 
-func (x *FindTracesRequest) GetTraceIds() [][]byte {
+func (x *ReadLiveTracesRequest) GetTraceIds() [][]byte {
 	if x != nil {
 		return x.TraceIds
 	}
 	return nil
 }
 
-// FindTracesResponse lists the traces that are stored locally.
-type FindTracesResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	Positions     []*TracePosition       `protobuf:"bytes,2,rep,name=positions,proto3" json:"positions,omitempty"`
+// ReadLiveTracesResponse covers a prefix of the requested traces.
+type ReadLiveTracesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	// In request order. An unknown trace has an empty part.
+	Parts         []*LiveTracePart `protobuf:"bytes,2,rep,name=parts,proto3" json:"parts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *FindTracesResponse) Reset() {
-	*x = FindTracesResponse{}
+func (x *ReadLiveTracesResponse) Reset() {
+	*x = ReadLiveTracesResponse{}
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadLiveTracesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadLiveTracesResponse) ProtoMessage() {}
+
+func (x *ReadLiveTracesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadLiveTracesResponse.ProtoReflect.Descriptor instead.
+func (*ReadLiveTracesResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ReadLiveTracesResponse) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *ReadLiveTracesResponse) GetParts() []*LiveTracePart {
+	if x != nil {
+		return x.Parts
+	}
+	return nil
+}
+
+// LiveTracePart is the part of a live trace held by one replica.
+type LiveTracePart struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The spans in their storage encoding.
+	Spans         [][]byte     `protobuf:"bytes,1,rep,name=spans,proto3" json:"spans,omitempty"`
+	State         ControlState `protobuf:"varint,2,opt,name=state,proto3,enum=triflow.assembly.v1.ControlState" json:"state,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LiveTracePart) Reset() {
+	*x = LiveTracePart{}
 	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *FindTracesResponse) String() string {
+func (x *LiveTracePart) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*FindTracesResponse) ProtoMessage() {}
+func (*LiveTracePart) ProtoMessage() {}
 
-func (x *FindTracesResponse) ProtoReflect() protoreflect.Message {
+func (x *LiveTracePart) ProtoReflect() protoreflect.Message {
 	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -291,195 +238,23 @@ func (x *FindTracesResponse) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use FindTracesResponse.ProtoReflect.Descriptor instead.
-func (*FindTracesResponse) Descriptor() ([]byte, []int) {
+// Deprecated: Use LiveTracePart.ProtoReflect.Descriptor instead.
+func (*LiveTracePart) Descriptor() ([]byte, []int) {
 	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{4}
 }
 
-func (x *FindTracesResponse) GetNode() string {
+func (x *LiveTracePart) GetSpans() [][]byte {
 	if x != nil {
-		return x.Node
-	}
-	return ""
-}
-
-func (x *FindTracesResponse) GetPositions() []*TracePosition {
-	if x != nil {
-		return x.Positions
+		return x.Spans
 	}
 	return nil
 }
 
-// TracePosition is the sort key of a stored trace.
-type TracePosition struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Index in the request.
-	Index uint32 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
-	// Earliest local span start, in Unix nanoseconds.
-	Start         int64 `protobuf:"fixed64,2,opt,name=start,proto3" json:"start,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *TracePosition) Reset() {
-	*x = TracePosition{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[5]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *TracePosition) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*TracePosition) ProtoMessage() {}
-
-func (x *TracePosition) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[5]
+func (x *LiveTracePart) GetState() ControlState {
 	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
+		return x.State
 	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use TracePosition.ProtoReflect.Descriptor instead.
-func (*TracePosition) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{5}
-}
-
-func (x *TracePosition) GetIndex() uint32 {
-	if x != nil {
-		return x.Index
-	}
-	return 0
-}
-
-func (x *TracePosition) GetStart() int64 {
-	if x != nil {
-		return x.Start
-	}
-	return 0
-}
-
-// SearchStoredRequest is a search that uses a cursor instead of a page token.
-type SearchStoredRequest struct {
-	state  protoimpl.MessageState `protogen:"open.v1"`
-	Traces *SearchTracesRequest   `protobuf:"bytes,1,opt,name=traces,proto3" json:"traces,omitempty"`
-	// Cursor returned by any replica. Empty for the first page.
-	Cursor        []byte `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *SearchStoredRequest) Reset() {
-	*x = SearchStoredRequest{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[6]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *SearchStoredRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*SearchStoredRequest) ProtoMessage() {}
-
-func (x *SearchStoredRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[6]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use SearchStoredRequest.ProtoReflect.Descriptor instead.
-func (*SearchStoredRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{6}
-}
-
-func (x *SearchStoredRequest) GetTraces() *SearchTracesRequest {
-	if x != nil {
-		return x.Traces
-	}
-	return nil
-}
-
-func (x *SearchStoredRequest) GetCursor() []byte {
-	if x != nil {
-		return x.Cursor
-	}
-	return nil
-}
-
-// SearchStoredResponse is a page of results.
-type SearchStoredResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	// Summaries in their storage encoding, newest first.
-	Summaries [][]byte `protobuf:"bytes,2,rep,name=summaries,proto3" json:"summaries,omitempty"`
-	// Position at which the scan stopped. Empty at the end.
-	Cursor        []byte `protobuf:"bytes,3,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *SearchStoredResponse) Reset() {
-	*x = SearchStoredResponse{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[7]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *SearchStoredResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*SearchStoredResponse) ProtoMessage() {}
-
-func (x *SearchStoredResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[7]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use SearchStoredResponse.ProtoReflect.Descriptor instead.
-func (*SearchStoredResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{7}
-}
-
-func (x *SearchStoredResponse) GetNode() string {
-	if x != nil {
-		return x.Node
-	}
-	return ""
-}
-
-func (x *SearchStoredResponse) GetSummaries() [][]byte {
-	if x != nil {
-		return x.Summaries
-	}
-	return nil
-}
-
-func (x *SearchStoredResponse) GetCursor() []byte {
-	if x != nil {
-		return x.Cursor
-	}
-	return nil
+	return ControlState_CONTROL_STATE_UNSPECIFIED
 }
 
 // SearchLiveRequest is an unpaginated search.
@@ -492,7 +267,7 @@ type SearchLiveRequest struct {
 
 func (x *SearchLiveRequest) Reset() {
 	*x = SearchLiveRequest{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[8]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -504,7 +279,7 @@ func (x *SearchLiveRequest) String() string {
 func (*SearchLiveRequest) ProtoMessage() {}
 
 func (x *SearchLiveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[8]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -517,7 +292,7 @@ func (x *SearchLiveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchLiveRequest.ProtoReflect.Descriptor instead.
 func (*SearchLiveRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{8}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *SearchLiveRequest) GetTraces() *SearchTracesRequest {
@@ -541,7 +316,7 @@ type SearchLiveResponse struct {
 
 func (x *SearchLiveResponse) Reset() {
 	*x = SearchLiveResponse{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[9]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -553,7 +328,7 @@ func (x *SearchLiveResponse) String() string {
 func (*SearchLiveResponse) ProtoMessage() {}
 
 func (x *SearchLiveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[9]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -566,7 +341,7 @@ func (x *SearchLiveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SearchLiveResponse.ProtoReflect.Descriptor instead.
 func (*SearchLiveResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{9}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SearchLiveResponse) GetNode() string {
@@ -603,7 +378,7 @@ type LiveTracePosition struct {
 
 func (x *LiveTracePosition) Reset() {
 	*x = LiveTracePosition{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[10]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -615,7 +390,7 @@ func (x *LiveTracePosition) String() string {
 func (*LiveTracePosition) ProtoMessage() {}
 
 func (x *LiveTracePosition) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[10]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -628,7 +403,7 @@ func (x *LiveTracePosition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveTracePosition.ProtoReflect.Descriptor instead.
 func (*LiveTracePosition) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{10}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *LiveTracePosition) GetTraceId() []byte {
@@ -645,212 +420,6 @@ func (x *LiveTracePosition) GetStart() int64 {
 	return 0
 }
 
-// PeerServiceAggregateTracesRequest wraps an aggregation request.
-type PeerServiceAggregateTracesRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// max_groups is ignored.
-	Traces        *AggregateTracesRequest `protobuf:"bytes,1,opt,name=traces,proto3" json:"traces,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *PeerServiceAggregateTracesRequest) Reset() {
-	*x = PeerServiceAggregateTracesRequest{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[11]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *PeerServiceAggregateTracesRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*PeerServiceAggregateTracesRequest) ProtoMessage() {}
-
-func (x *PeerServiceAggregateTracesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[11]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use PeerServiceAggregateTracesRequest.ProtoReflect.Descriptor instead.
-func (*PeerServiceAggregateTracesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{11}
-}
-
-func (x *PeerServiceAggregateTracesRequest) GetTraces() *AggregateTracesRequest {
-	if x != nil {
-		return x.Traces
-	}
-	return nil
-}
-
-// PeerServiceAggregateTracesResponse contains all groups.
-type PeerServiceAggregateTracesResponse struct {
-	state  protoimpl.MessageState `protogen:"open.v1"`
-	Node   string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	Groups []*PartialAggregate    `protobuf:"bytes,2,rep,name=groups,proto3" json:"groups,omitempty"`
-	// Overflow group.
-	Other         *PartialAggregate `protobuf:"bytes,3,opt,name=other,proto3" json:"other,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *PeerServiceAggregateTracesResponse) Reset() {
-	*x = PeerServiceAggregateTracesResponse{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[12]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *PeerServiceAggregateTracesResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*PeerServiceAggregateTracesResponse) ProtoMessage() {}
-
-func (x *PeerServiceAggregateTracesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[12]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use PeerServiceAggregateTracesResponse.ProtoReflect.Descriptor instead.
-func (*PeerServiceAggregateTracesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{12}
-}
-
-func (x *PeerServiceAggregateTracesResponse) GetNode() string {
-	if x != nil {
-		return x.Node
-	}
-	return ""
-}
-
-func (x *PeerServiceAggregateTracesResponse) GetGroups() []*PartialAggregate {
-	if x != nil {
-		return x.Groups
-	}
-	return nil
-}
-
-func (x *PeerServiceAggregateTracesResponse) GetOther() *PartialAggregate {
-	if x != nil {
-		return x.Other
-	}
-	return nil
-}
-
-// PartialAggregate is one replica's contribution to a group.
-type PartialAggregate struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Encoded group values.
-	Key []byte `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	// Stored count, adjusted count and adjusted error count.
-	Kept   uint64  `protobuf:"varint,2,opt,name=kept,proto3" json:"kept,omitempty"`
-	Count  float64 `protobuf:"fixed64,3,opt,name=count,proto3" json:"count,omitempty"`
-	Failed float64 `protobuf:"fixed64,4,opt,name=failed,proto3" json:"failed,omitempty"`
-	// Longest duration in ns.
-	Max uint64 `protobuf:"varint,5,opt,name=max,proto3" json:"max,omitempty"`
-	// Duration histogram with 32 buckets per power of two: delta-encoded bucket indexes and their
-	// weights.
-	Buckets       []uint32  `protobuf:"varint,6,rep,packed,name=buckets,proto3" json:"buckets,omitempty"`
-	Weights       []float64 `protobuf:"fixed64,7,rep,packed,name=weights,proto3" json:"weights,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *PartialAggregate) Reset() {
-	*x = PartialAggregate{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[13]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *PartialAggregate) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*PartialAggregate) ProtoMessage() {}
-
-func (x *PartialAggregate) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[13]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use PartialAggregate.ProtoReflect.Descriptor instead.
-func (*PartialAggregate) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{13}
-}
-
-func (x *PartialAggregate) GetKey() []byte {
-	if x != nil {
-		return x.Key
-	}
-	return nil
-}
-
-func (x *PartialAggregate) GetKept() uint64 {
-	if x != nil {
-		return x.Kept
-	}
-	return 0
-}
-
-func (x *PartialAggregate) GetCount() float64 {
-	if x != nil {
-		return x.Count
-	}
-	return 0
-}
-
-func (x *PartialAggregate) GetFailed() float64 {
-	if x != nil {
-		return x.Failed
-	}
-	return 0
-}
-
-func (x *PartialAggregate) GetMax() uint64 {
-	if x != nil {
-		return x.Max
-	}
-	return 0
-}
-
-func (x *PartialAggregate) GetBuckets() []uint32 {
-	if x != nil {
-		return x.Buckets
-	}
-	return nil
-}
-
-func (x *PartialAggregate) GetWeights() []float64 {
-	if x != nil {
-		return x.Weights
-	}
-	return nil
-}
-
 // ReadCountsRequest has no fields.
 type ReadCountsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -860,7 +429,7 @@ type ReadCountsRequest struct {
 
 func (x *ReadCountsRequest) Reset() {
 	*x = ReadCountsRequest{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[14]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -872,7 +441,7 @@ func (x *ReadCountsRequest) String() string {
 func (*ReadCountsRequest) ProtoMessage() {}
 
 func (x *ReadCountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[14]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -885,7 +454,7 @@ func (x *ReadCountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadCountsRequest.ProtoReflect.Descriptor instead.
 func (*ReadCountsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{14}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{8}
 }
 
 // ReadCountsResponse contains one replica's GetLedger and ListQuality results.
@@ -900,7 +469,7 @@ type ReadCountsResponse struct {
 
 func (x *ReadCountsResponse) Reset() {
 	*x = ReadCountsResponse{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[15]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -912,7 +481,7 @@ func (x *ReadCountsResponse) String() string {
 func (*ReadCountsResponse) ProtoMessage() {}
 
 func (x *ReadCountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[15]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -925,7 +494,7 @@ func (x *ReadCountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadCountsResponse.ProtoReflect.Descriptor instead.
 func (*ReadCountsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{15}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ReadCountsResponse) GetNode() string {
@@ -958,7 +527,7 @@ type ReadFaultsRequest struct {
 
 func (x *ReadFaultsRequest) Reset() {
 	*x = ReadFaultsRequest{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[16]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -970,7 +539,7 @@ func (x *ReadFaultsRequest) String() string {
 func (*ReadFaultsRequest) ProtoMessage() {}
 
 func (x *ReadFaultsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[16]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -983,7 +552,7 @@ func (x *ReadFaultsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadFaultsRequest.ProtoReflect.Descriptor instead.
 func (*ReadFaultsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{16}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{10}
 }
 
 // ReadFaultsResponse contains the faults, latest first.
@@ -997,7 +566,7 @@ type ReadFaultsResponse struct {
 
 func (x *ReadFaultsResponse) Reset() {
 	*x = ReadFaultsResponse{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[17]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1009,7 +578,7 @@ func (x *ReadFaultsResponse) String() string {
 func (*ReadFaultsResponse) ProtoMessage() {}
 
 func (x *ReadFaultsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[17]
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1022,7 +591,7 @@ func (x *ReadFaultsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadFaultsResponse.ProtoReflect.Descriptor instead.
 func (*ReadFaultsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{17}
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ReadFaultsResponse) GetNode() string {
@@ -1039,28 +608,28 @@ func (x *ReadFaultsResponse) GetFaults() []*ControlFault {
 	return nil
 }
 
-// DeleteSpansRequest has no fields. It applies to the tenant of the call.
-type DeleteSpansRequest struct {
+// DeleteDerivedRequest has no fields. It applies to the tenant of the call.
+type DeleteDerivedRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *DeleteSpansRequest) Reset() {
-	*x = DeleteSpansRequest{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[18]
+func (x *DeleteDerivedRequest) Reset() {
+	*x = DeleteDerivedRequest{}
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *DeleteSpansRequest) String() string {
+func (x *DeleteDerivedRequest) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*DeleteSpansRequest) ProtoMessage() {}
+func (*DeleteDerivedRequest) ProtoMessage() {}
 
-func (x *DeleteSpansRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[18]
+func (x *DeleteDerivedRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1071,36 +640,34 @@ func (x *DeleteSpansRequest) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use DeleteSpansRequest.ProtoReflect.Descriptor instead.
-func (*DeleteSpansRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{18}
+// Deprecated: Use DeleteDerivedRequest.ProtoReflect.Descriptor instead.
+func (*DeleteDerivedRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{12}
 }
 
-// DeleteSpansResponse reports the result of a deletion.
-type DeleteSpansResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	// Number of traces from which spans were deleted.
-	Traces        uint64 `protobuf:"varint,2,opt,name=traces,proto3" json:"traces,omitempty"`
+// DeleteDerivedResponse confirms a deletion.
+type DeleteDerivedResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *DeleteSpansResponse) Reset() {
-	*x = DeleteSpansResponse{}
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[19]
+func (x *DeleteDerivedResponse) Reset() {
+	*x = DeleteDerivedResponse{}
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *DeleteSpansResponse) String() string {
+func (x *DeleteDerivedResponse) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*DeleteSpansResponse) ProtoMessage() {}
+func (*DeleteDerivedResponse) ProtoMessage() {}
 
-func (x *DeleteSpansResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[19]
+func (x *DeleteDerivedResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_assembly_v1_peer_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1111,57 +678,34 @@ func (x *DeleteSpansResponse) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use DeleteSpansResponse.ProtoReflect.Descriptor instead.
-func (*DeleteSpansResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{19}
+// Deprecated: Use DeleteDerivedResponse.ProtoReflect.Descriptor instead.
+func (*DeleteDerivedResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_assembly_v1_peer_proto_rawDescGZIP(), []int{13}
 }
 
-func (x *DeleteSpansResponse) GetNode() string {
+func (x *DeleteDerivedResponse) GetNode() string {
 	if x != nil {
 		return x.Node
 	}
 	return ""
 }
 
-func (x *DeleteSpansResponse) GetTraces() uint64 {
-	if x != nil {
-		return x.Traces
-	}
-	return 0
-}
-
 var File_triflow_assembly_v1_peer_proto protoreflect.FileDescriptor
 
 const file_triflow_assembly_v1_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x1etriflow/assembly/v1/peer.proto\x12\x13triflow.assembly.v1\x1a\"triflow/assembly/v1/assembly.proto\x1a\x1ftriflow/assembly/v1/store.proto\"H\n" +
-	"\x11ReadTracesRequest\x12\x1b\n" +
-	"\ttrace_ids\x18\x01 \x03(\fR\btraceIds\x12\x16\n" +
-	"\x06stored\x18\x02 \x01(\bR\x06stored\"^\n" +
-	"\x12ReadTracesResponse\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\x124\n" +
-	"\x05parts\x18\x02 \x03(\v2\x1e.triflow.assembly.v1.TracePartR\x05parts\"\xa4\x01\n" +
-	"\tTracePart\x12\x18\n" +
-	"\asummary\x18\x01 \x01(\fR\asummary\x12\x14\n" +
-	"\x05spans\x18\x02 \x03(\fR\x05spans\x12\x18\n" +
-	"\acorrupt\x18\x03 \x01(\bR\acorrupt\x12\x14\n" +
-	"\x05error\x18\x04 \x01(\tR\x05error\x127\n" +
-	"\x05state\x18\x05 \x01(\x0e2!.triflow.assembly.v1.ControlStateR\x05state\"0\n" +
-	"\x11FindTracesRequest\x12\x1b\n" +
-	"\ttrace_ids\x18\x01 \x03(\fR\btraceIds\"j\n" +
-	"\x12FindTracesResponse\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\x12@\n" +
-	"\tpositions\x18\x02 \x03(\v2\".triflow.assembly.v1.TracePositionR\tpositions\";\n" +
-	"\rTracePosition\x12\x14\n" +
-	"\x05index\x18\x01 \x01(\rR\x05index\x12\x14\n" +
-	"\x05start\x18\x02 \x01(\x10R\x05start\"o\n" +
-	"\x13SearchStoredRequest\x12@\n" +
-	"\x06traces\x18\x01 \x01(\v2(.triflow.assembly.v1.SearchTracesRequestR\x06traces\x12\x16\n" +
-	"\x06cursor\x18\x02 \x01(\fR\x06cursor\"`\n" +
-	"\x14SearchStoredResponse\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1c\n" +
-	"\tsummaries\x18\x02 \x03(\fR\tsummaries\x12\x16\n" +
-	"\x06cursor\x18\x03 \x01(\fR\x06cursor\"U\n" +
+	"\x1etriflow/assembly/v1/peer.proto\x12\x13triflow.assembly.v1\x1a\"triflow/assembly/v1/assembly.proto\"\x11\n" +
+	"\x0fIdentifyRequest\"&\n" +
+	"\x10IdentifyResponse\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\"4\n" +
+	"\x15ReadLiveTracesRequest\x12\x1b\n" +
+	"\ttrace_ids\x18\x01 \x03(\fR\btraceIds\"f\n" +
+	"\x16ReadLiveTracesResponse\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x128\n" +
+	"\x05parts\x18\x02 \x03(\v2\".triflow.assembly.v1.LiveTracePartR\x05parts\"^\n" +
+	"\rLiveTracePart\x12\x14\n" +
+	"\x05spans\x18\x01 \x03(\fR\x05spans\x127\n" +
+	"\x05state\x18\x02 \x01(\x0e2!.triflow.assembly.v1.ControlStateR\x05state\"U\n" +
 	"\x11SearchLiveRequest\x12@\n" +
 	"\x06traces\x18\x01 \x01(\v2(.triflow.assembly.v1.SearchTracesRequestR\x06traces\"\x82\x01\n" +
 	"\x12SearchLiveResponse\x12\x12\n" +
@@ -1170,21 +714,7 @@ const file_triflow_assembly_v1_peer_proto_rawDesc = "" +
 	"\x04more\x18\x03 \x01(\bR\x04more\"D\n" +
 	"\x11LiveTracePosition\x12\x19\n" +
 	"\btrace_id\x18\x01 \x01(\fR\atraceId\x12\x14\n" +
-	"\x05start\x18\x02 \x01(\x10R\x05start\"h\n" +
-	"!PeerServiceAggregateTracesRequest\x12C\n" +
-	"\x06traces\x18\x01 \x01(\v2+.triflow.assembly.v1.AggregateTracesRequestR\x06traces\"\xb4\x01\n" +
-	"\"PeerServiceAggregateTracesResponse\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\x12=\n" +
-	"\x06groups\x18\x02 \x03(\v2%.triflow.assembly.v1.PartialAggregateR\x06groups\x12;\n" +
-	"\x05other\x18\x03 \x01(\v2%.triflow.assembly.v1.PartialAggregateR\x05other\"\xac\x01\n" +
-	"\x10PartialAggregate\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\fR\x03key\x12\x12\n" +
-	"\x04kept\x18\x02 \x01(\x04R\x04kept\x12\x14\n" +
-	"\x05count\x18\x03 \x01(\x01R\x05count\x12\x16\n" +
-	"\x06failed\x18\x04 \x01(\x01R\x06failed\x12\x10\n" +
-	"\x03max\x18\x05 \x01(\x04R\x03max\x12\x18\n" +
-	"\abuckets\x18\x06 \x03(\rR\abuckets\x12\x18\n" +
-	"\aweights\x18\a \x03(\x01R\aweights\"\x13\n" +
+	"\x05start\x18\x02 \x01(\x10R\x05start\"\x13\n" +
 	"\x11ReadCountsRequest\"\xac\x01\n" +
 	"\x12ReadCountsResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12>\n" +
@@ -1193,25 +723,20 @@ const file_triflow_assembly_v1_peer_proto_rawDesc = "" +
 	"\x11ReadFaultsRequest\"c\n" +
 	"\x12ReadFaultsResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x129\n" +
-	"\x06faults\x18\x02 \x03(\v2!.triflow.assembly.v1.ControlFaultR\x06faults\"\x14\n" +
-	"\x12DeleteSpansRequest\"A\n" +
-	"\x13DeleteSpansResponse\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
-	"\x06traces\x18\x02 \x01(\x04R\x06traces2\xb4\x06\n" +
-	"\vPeerService\x12]\n" +
+	"\x06faults\x18\x02 \x03(\v2!.triflow.assembly.v1.ControlFaultR\x06faults\"\x16\n" +
+	"\x14DeleteDerivedRequest\"+\n" +
+	"\x15DeleteDerivedResponse\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node2\xd6\x04\n" +
+	"\vPeerService\x12W\n" +
+	"\bIdentify\x12$.triflow.assembly.v1.IdentifyRequest\x1a%.triflow.assembly.v1.IdentifyResponse\x12i\n" +
+	"\x0eReadLiveTraces\x12*.triflow.assembly.v1.ReadLiveTracesRequest\x1a+.triflow.assembly.v1.ReadLiveTracesResponse\x12]\n" +
 	"\n" +
-	"ReadTraces\x12&.triflow.assembly.v1.ReadTracesRequest\x1a'.triflow.assembly.v1.ReadTracesResponse\x12]\n" +
-	"\n" +
-	"FindTraces\x12&.triflow.assembly.v1.FindTracesRequest\x1a'.triflow.assembly.v1.FindTracesResponse\x12c\n" +
-	"\fSearchStored\x12(.triflow.assembly.v1.SearchStoredRequest\x1a).triflow.assembly.v1.SearchStoredResponse\x12]\n" +
-	"\n" +
-	"SearchLive\x12&.triflow.assembly.v1.SearchLiveRequest\x1a'.triflow.assembly.v1.SearchLiveResponse\x12\x82\x01\n" +
-	"\x0fAggregateTraces\x126.triflow.assembly.v1.PeerServiceAggregateTracesRequest\x1a7.triflow.assembly.v1.PeerServiceAggregateTracesResponse\x12]\n" +
+	"SearchLive\x12&.triflow.assembly.v1.SearchLiveRequest\x1a'.triflow.assembly.v1.SearchLiveResponse\x12]\n" +
 	"\n" +
 	"ReadCounts\x12&.triflow.assembly.v1.ReadCountsRequest\x1a'.triflow.assembly.v1.ReadCountsResponse\x12]\n" +
 	"\n" +
-	"ReadFaults\x12&.triflow.assembly.v1.ReadFaultsRequest\x1a'.triflow.assembly.v1.ReadFaultsResponse\x12`\n" +
-	"\vDeleteSpans\x12'.triflow.assembly.v1.DeleteSpansRequest\x1a(.triflow.assembly.v1.DeleteSpansResponseB\xd7\x01\n" +
+	"ReadFaults\x12&.triflow.assembly.v1.ReadFaultsRequest\x1a'.triflow.assembly.v1.ReadFaultsResponse\x12f\n" +
+	"\rDeleteDerived\x12).triflow.assembly.v1.DeleteDerivedRequest\x1a*.triflow.assembly.v1.DeleteDerivedResponseB\xd7\x01\n" +
 	"\x17com.triflow.assembly.v1B\tPeerProtoP\x01ZCgithub.com/triflow/triflow/proto/gen/triflow/assembly/v1;assemblyv1\xa2\x02\x03TAX\xaa\x02\x13Triflow.Assembly.V1\xca\x02\x13Triflow\\Assembly\\V1\xe2\x02\x1fTriflow\\Assembly\\V1\\GPBMetadata\xea\x02\x15Triflow::Assembly::V1b\x06proto3"
 
 var (
@@ -1226,69 +751,53 @@ func file_triflow_assembly_v1_peer_proto_rawDescGZIP() []byte {
 	return file_triflow_assembly_v1_peer_proto_rawDescData
 }
 
-var file_triflow_assembly_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_triflow_assembly_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_triflow_assembly_v1_peer_proto_goTypes = []any{
-	(*ReadTracesRequest)(nil),                  // 0: triflow.assembly.v1.ReadTracesRequest
-	(*ReadTracesResponse)(nil),                 // 1: triflow.assembly.v1.ReadTracesResponse
-	(*TracePart)(nil),                          // 2: triflow.assembly.v1.TracePart
-	(*FindTracesRequest)(nil),                  // 3: triflow.assembly.v1.FindTracesRequest
-	(*FindTracesResponse)(nil),                 // 4: triflow.assembly.v1.FindTracesResponse
-	(*TracePosition)(nil),                      // 5: triflow.assembly.v1.TracePosition
-	(*SearchStoredRequest)(nil),                // 6: triflow.assembly.v1.SearchStoredRequest
-	(*SearchStoredResponse)(nil),               // 7: triflow.assembly.v1.SearchStoredResponse
-	(*SearchLiveRequest)(nil),                  // 8: triflow.assembly.v1.SearchLiveRequest
-	(*SearchLiveResponse)(nil),                 // 9: triflow.assembly.v1.SearchLiveResponse
-	(*LiveTracePosition)(nil),                  // 10: triflow.assembly.v1.LiveTracePosition
-	(*PeerServiceAggregateTracesRequest)(nil),  // 11: triflow.assembly.v1.PeerServiceAggregateTracesRequest
-	(*PeerServiceAggregateTracesResponse)(nil), // 12: triflow.assembly.v1.PeerServiceAggregateTracesResponse
-	(*PartialAggregate)(nil),                   // 13: triflow.assembly.v1.PartialAggregate
-	(*ReadCountsRequest)(nil),                  // 14: triflow.assembly.v1.ReadCountsRequest
-	(*ReadCountsResponse)(nil),                 // 15: triflow.assembly.v1.ReadCountsResponse
-	(*ReadFaultsRequest)(nil),                  // 16: triflow.assembly.v1.ReadFaultsRequest
-	(*ReadFaultsResponse)(nil),                 // 17: triflow.assembly.v1.ReadFaultsResponse
-	(*DeleteSpansRequest)(nil),                 // 18: triflow.assembly.v1.DeleteSpansRequest
-	(*DeleteSpansResponse)(nil),                // 19: triflow.assembly.v1.DeleteSpansResponse
-	(ControlState)(0),                          // 20: triflow.assembly.v1.ControlState
-	(*SearchTracesRequest)(nil),                // 21: triflow.assembly.v1.SearchTracesRequest
-	(*AggregateTracesRequest)(nil),             // 22: triflow.assembly.v1.AggregateTracesRequest
-	(*GetLedgerResponse)(nil),                  // 23: triflow.assembly.v1.GetLedgerResponse
-	(*ListQualityResponse)(nil),                // 24: triflow.assembly.v1.ListQualityResponse
-	(*ControlFault)(nil),                       // 25: triflow.assembly.v1.ControlFault
+	(*IdentifyRequest)(nil),        // 0: triflow.assembly.v1.IdentifyRequest
+	(*IdentifyResponse)(nil),       // 1: triflow.assembly.v1.IdentifyResponse
+	(*ReadLiveTracesRequest)(nil),  // 2: triflow.assembly.v1.ReadLiveTracesRequest
+	(*ReadLiveTracesResponse)(nil), // 3: triflow.assembly.v1.ReadLiveTracesResponse
+	(*LiveTracePart)(nil),          // 4: triflow.assembly.v1.LiveTracePart
+	(*SearchLiveRequest)(nil),      // 5: triflow.assembly.v1.SearchLiveRequest
+	(*SearchLiveResponse)(nil),     // 6: triflow.assembly.v1.SearchLiveResponse
+	(*LiveTracePosition)(nil),      // 7: triflow.assembly.v1.LiveTracePosition
+	(*ReadCountsRequest)(nil),      // 8: triflow.assembly.v1.ReadCountsRequest
+	(*ReadCountsResponse)(nil),     // 9: triflow.assembly.v1.ReadCountsResponse
+	(*ReadFaultsRequest)(nil),      // 10: triflow.assembly.v1.ReadFaultsRequest
+	(*ReadFaultsResponse)(nil),     // 11: triflow.assembly.v1.ReadFaultsResponse
+	(*DeleteDerivedRequest)(nil),   // 12: triflow.assembly.v1.DeleteDerivedRequest
+	(*DeleteDerivedResponse)(nil),  // 13: triflow.assembly.v1.DeleteDerivedResponse
+	(ControlState)(0),              // 14: triflow.assembly.v1.ControlState
+	(*SearchTracesRequest)(nil),    // 15: triflow.assembly.v1.SearchTracesRequest
+	(*GetLedgerResponse)(nil),      // 16: triflow.assembly.v1.GetLedgerResponse
+	(*ListQualityResponse)(nil),    // 17: triflow.assembly.v1.ListQualityResponse
+	(*ControlFault)(nil),           // 18: triflow.assembly.v1.ControlFault
 }
 var file_triflow_assembly_v1_peer_proto_depIdxs = []int32{
-	2,  // 0: triflow.assembly.v1.ReadTracesResponse.parts:type_name -> triflow.assembly.v1.TracePart
-	20, // 1: triflow.assembly.v1.TracePart.state:type_name -> triflow.assembly.v1.ControlState
-	5,  // 2: triflow.assembly.v1.FindTracesResponse.positions:type_name -> triflow.assembly.v1.TracePosition
-	21, // 3: triflow.assembly.v1.SearchStoredRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
-	21, // 4: triflow.assembly.v1.SearchLiveRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
-	10, // 5: triflow.assembly.v1.SearchLiveResponse.positions:type_name -> triflow.assembly.v1.LiveTracePosition
-	22, // 6: triflow.assembly.v1.PeerServiceAggregateTracesRequest.traces:type_name -> triflow.assembly.v1.AggregateTracesRequest
-	13, // 7: triflow.assembly.v1.PeerServiceAggregateTracesResponse.groups:type_name -> triflow.assembly.v1.PartialAggregate
-	13, // 8: triflow.assembly.v1.PeerServiceAggregateTracesResponse.other:type_name -> triflow.assembly.v1.PartialAggregate
-	23, // 9: triflow.assembly.v1.ReadCountsResponse.ledger:type_name -> triflow.assembly.v1.GetLedgerResponse
-	24, // 10: triflow.assembly.v1.ReadCountsResponse.quality:type_name -> triflow.assembly.v1.ListQualityResponse
-	25, // 11: triflow.assembly.v1.ReadFaultsResponse.faults:type_name -> triflow.assembly.v1.ControlFault
-	0,  // 12: triflow.assembly.v1.PeerService.ReadTraces:input_type -> triflow.assembly.v1.ReadTracesRequest
-	3,  // 13: triflow.assembly.v1.PeerService.FindTraces:input_type -> triflow.assembly.v1.FindTracesRequest
-	6,  // 14: triflow.assembly.v1.PeerService.SearchStored:input_type -> triflow.assembly.v1.SearchStoredRequest
-	8,  // 15: triflow.assembly.v1.PeerService.SearchLive:input_type -> triflow.assembly.v1.SearchLiveRequest
-	11, // 16: triflow.assembly.v1.PeerService.AggregateTraces:input_type -> triflow.assembly.v1.PeerServiceAggregateTracesRequest
-	14, // 17: triflow.assembly.v1.PeerService.ReadCounts:input_type -> triflow.assembly.v1.ReadCountsRequest
-	16, // 18: triflow.assembly.v1.PeerService.ReadFaults:input_type -> triflow.assembly.v1.ReadFaultsRequest
-	18, // 19: triflow.assembly.v1.PeerService.DeleteSpans:input_type -> triflow.assembly.v1.DeleteSpansRequest
-	1,  // 20: triflow.assembly.v1.PeerService.ReadTraces:output_type -> triflow.assembly.v1.ReadTracesResponse
-	4,  // 21: triflow.assembly.v1.PeerService.FindTraces:output_type -> triflow.assembly.v1.FindTracesResponse
-	7,  // 22: triflow.assembly.v1.PeerService.SearchStored:output_type -> triflow.assembly.v1.SearchStoredResponse
-	9,  // 23: triflow.assembly.v1.PeerService.SearchLive:output_type -> triflow.assembly.v1.SearchLiveResponse
-	12, // 24: triflow.assembly.v1.PeerService.AggregateTraces:output_type -> triflow.assembly.v1.PeerServiceAggregateTracesResponse
-	15, // 25: triflow.assembly.v1.PeerService.ReadCounts:output_type -> triflow.assembly.v1.ReadCountsResponse
-	17, // 26: triflow.assembly.v1.PeerService.ReadFaults:output_type -> triflow.assembly.v1.ReadFaultsResponse
-	19, // 27: triflow.assembly.v1.PeerService.DeleteSpans:output_type -> triflow.assembly.v1.DeleteSpansResponse
-	20, // [20:28] is the sub-list for method output_type
-	12, // [12:20] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	4,  // 0: triflow.assembly.v1.ReadLiveTracesResponse.parts:type_name -> triflow.assembly.v1.LiveTracePart
+	14, // 1: triflow.assembly.v1.LiveTracePart.state:type_name -> triflow.assembly.v1.ControlState
+	15, // 2: triflow.assembly.v1.SearchLiveRequest.traces:type_name -> triflow.assembly.v1.SearchTracesRequest
+	7,  // 3: triflow.assembly.v1.SearchLiveResponse.positions:type_name -> triflow.assembly.v1.LiveTracePosition
+	16, // 4: triflow.assembly.v1.ReadCountsResponse.ledger:type_name -> triflow.assembly.v1.GetLedgerResponse
+	17, // 5: triflow.assembly.v1.ReadCountsResponse.quality:type_name -> triflow.assembly.v1.ListQualityResponse
+	18, // 6: triflow.assembly.v1.ReadFaultsResponse.faults:type_name -> triflow.assembly.v1.ControlFault
+	0,  // 7: triflow.assembly.v1.PeerService.Identify:input_type -> triflow.assembly.v1.IdentifyRequest
+	2,  // 8: triflow.assembly.v1.PeerService.ReadLiveTraces:input_type -> triflow.assembly.v1.ReadLiveTracesRequest
+	5,  // 9: triflow.assembly.v1.PeerService.SearchLive:input_type -> triflow.assembly.v1.SearchLiveRequest
+	8,  // 10: triflow.assembly.v1.PeerService.ReadCounts:input_type -> triflow.assembly.v1.ReadCountsRequest
+	10, // 11: triflow.assembly.v1.PeerService.ReadFaults:input_type -> triflow.assembly.v1.ReadFaultsRequest
+	12, // 12: triflow.assembly.v1.PeerService.DeleteDerived:input_type -> triflow.assembly.v1.DeleteDerivedRequest
+	1,  // 13: triflow.assembly.v1.PeerService.Identify:output_type -> triflow.assembly.v1.IdentifyResponse
+	3,  // 14: triflow.assembly.v1.PeerService.ReadLiveTraces:output_type -> triflow.assembly.v1.ReadLiveTracesResponse
+	6,  // 15: triflow.assembly.v1.PeerService.SearchLive:output_type -> triflow.assembly.v1.SearchLiveResponse
+	9,  // 16: triflow.assembly.v1.PeerService.ReadCounts:output_type -> triflow.assembly.v1.ReadCountsResponse
+	11, // 17: triflow.assembly.v1.PeerService.ReadFaults:output_type -> triflow.assembly.v1.ReadFaultsResponse
+	13, // 18: triflow.assembly.v1.PeerService.DeleteDerived:output_type -> triflow.assembly.v1.DeleteDerivedResponse
+	13, // [13:19] is the sub-list for method output_type
+	7,  // [7:13] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_triflow_assembly_v1_peer_proto_init() }
@@ -1297,14 +806,13 @@ func file_triflow_assembly_v1_peer_proto_init() {
 		return
 	}
 	file_triflow_assembly_v1_assembly_proto_init()
-	file_triflow_assembly_v1_store_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_assembly_v1_peer_proto_rawDesc), len(file_triflow_assembly_v1_peer_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   20,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

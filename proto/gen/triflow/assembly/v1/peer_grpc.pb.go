@@ -19,45 +19,38 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	PeerService_ReadTraces_FullMethodName      = "/triflow.assembly.v1.PeerService/ReadTraces"
-	PeerService_FindTraces_FullMethodName      = "/triflow.assembly.v1.PeerService/FindTraces"
-	PeerService_SearchStored_FullMethodName    = "/triflow.assembly.v1.PeerService/SearchStored"
-	PeerService_SearchLive_FullMethodName      = "/triflow.assembly.v1.PeerService/SearchLive"
-	PeerService_AggregateTraces_FullMethodName = "/triflow.assembly.v1.PeerService/AggregateTraces"
-	PeerService_ReadCounts_FullMethodName      = "/triflow.assembly.v1.PeerService/ReadCounts"
-	PeerService_ReadFaults_FullMethodName      = "/triflow.assembly.v1.PeerService/ReadFaults"
-	PeerService_DeleteSpans_FullMethodName     = "/triflow.assembly.v1.PeerService/DeleteSpans"
+	PeerService_Identify_FullMethodName       = "/triflow.assembly.v1.PeerService/Identify"
+	PeerService_ReadLiveTraces_FullMethodName = "/triflow.assembly.v1.PeerService/ReadLiveTraces"
+	PeerService_SearchLive_FullMethodName     = "/triflow.assembly.v1.PeerService/SearchLive"
+	PeerService_ReadCounts_FullMethodName     = "/triflow.assembly.v1.PeerService/ReadCounts"
+	PeerService_ReadFaults_FullMethodName     = "/triflow.assembly.v1.PeerService/ReadFaults"
+	PeerService_DeleteDerived_FullMethodName  = "/triflow.assembly.v1.PeerService/DeleteDerived"
 )
 
 // PeerServiceClient is the client API for PeerService service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// PeerService is the internal API for query fan-out between assembly replicas. Every method uses
-// local data only. Clients should use AssemblyService and StoreService.
+// PeerService is the internal API through which assembly replicas read each other's live traces and
+// counters. Stored traces are shared through ClickHouse. Clients should use AssemblyService and
+// StoreService.
 //
 // Each response includes the node ID stored in the replica's data directory, so that the caller can
 // recognize itself and replicas reachable at several addresses.
 type PeerServiceClient interface {
-	// ReadTraces returns the local spans for a non-empty prefix of the requested traces. Call it
-	// again for the rest. Errors: INVALID_ARGUMENT for a malformed ID.
-	ReadTraces(ctx context.Context, in *ReadTracesRequest, opts ...grpc.CallOption) (*ReadTracesResponse, error)
-	// FindTraces reports which of the traces are stored locally. Errors: INVALID_ARGUMENT for a
-	// malformed ID.
-	FindTraces(ctx context.Context, in *FindTracesRequest, opts ...grpc.CallOption) (*FindTracesResponse, error)
-	// SearchStored searches stored traces. Errors: INVALID_ARGUMENT.
-	SearchStored(ctx context.Context, in *SearchStoredRequest, opts ...grpc.CallOption) (*SearchStoredResponse, error)
+	// Identify returns the node ID.
+	Identify(ctx context.Context, in *IdentifyRequest, opts ...grpc.CallOption) (*IdentifyResponse, error)
+	// ReadLiveTraces returns the unflushed spans for a non-empty prefix of the requested traces. Call
+	// it again for the rest. Errors: INVALID_ARGUMENT for a malformed ID.
+	ReadLiveTraces(ctx context.Context, in *ReadLiveTracesRequest, opts ...grpc.CallOption) (*ReadLiveTracesResponse, error)
 	// SearchLive searches live traces. Errors: INVALID_ARGUMENT.
 	SearchLive(ctx context.Context, in *SearchLiveRequest, opts ...grpc.CallOption) (*SearchLiveResponse, error)
-	// AggregateTraces returns mergeable partial results for StoreService.AggregateTraces, and the
-	// same errors.
-	AggregateTraces(ctx context.Context, in *PeerServiceAggregateTracesRequest, opts ...grpc.CallOption) (*PeerServiceAggregateTracesResponse, error)
 	// ReadCounts returns the ledger and quality counters.
 	ReadCounts(ctx context.Context, in *ReadCountsRequest, opts ...grpc.CallOption) (*ReadCountsResponse, error)
 	// ReadFaults returns the detected control flow faults.
 	ReadFaults(ctx context.Context, in *ReadFaultsRequest, opts ...grpc.CallOption) (*ReadFaultsResponse, error)
-	// DeleteSpans is the local part of StoreService.DeleteTraces and returns the same errors.
-	DeleteSpans(ctx context.Context, in *DeleteSpansRequest, opts ...grpc.CallOption) (*DeleteSpansResponse, error)
+	// DeleteDerived deletes the tenant's control flow faults, quality counters and clock offsets.
+	DeleteDerived(ctx context.Context, in *DeleteDerivedRequest, opts ...grpc.CallOption) (*DeleteDerivedResponse, error)
 }
 
 type peerServiceClient struct {
@@ -68,30 +61,20 @@ func NewPeerServiceClient(cc grpc.ClientConnInterface) PeerServiceClient {
 	return &peerServiceClient{cc}
 }
 
-func (c *peerServiceClient) ReadTraces(ctx context.Context, in *ReadTracesRequest, opts ...grpc.CallOption) (*ReadTracesResponse, error) {
+func (c *peerServiceClient) Identify(ctx context.Context, in *IdentifyRequest, opts ...grpc.CallOption) (*IdentifyResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ReadTracesResponse)
-	err := c.cc.Invoke(ctx, PeerService_ReadTraces_FullMethodName, in, out, cOpts...)
+	out := new(IdentifyResponse)
+	err := c.cc.Invoke(ctx, PeerService_Identify_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
 	return out, nil
 }
 
-func (c *peerServiceClient) FindTraces(ctx context.Context, in *FindTracesRequest, opts ...grpc.CallOption) (*FindTracesResponse, error) {
+func (c *peerServiceClient) ReadLiveTraces(ctx context.Context, in *ReadLiveTracesRequest, opts ...grpc.CallOption) (*ReadLiveTracesResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(FindTracesResponse)
-	err := c.cc.Invoke(ctx, PeerService_FindTraces_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *peerServiceClient) SearchStored(ctx context.Context, in *SearchStoredRequest, opts ...grpc.CallOption) (*SearchStoredResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(SearchStoredResponse)
-	err := c.cc.Invoke(ctx, PeerService_SearchStored_FullMethodName, in, out, cOpts...)
+	out := new(ReadLiveTracesResponse)
+	err := c.cc.Invoke(ctx, PeerService_ReadLiveTraces_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -102,16 +85,6 @@ func (c *peerServiceClient) SearchLive(ctx context.Context, in *SearchLiveReques
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(SearchLiveResponse)
 	err := c.cc.Invoke(ctx, PeerService_SearchLive_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *peerServiceClient) AggregateTraces(ctx context.Context, in *PeerServiceAggregateTracesRequest, opts ...grpc.CallOption) (*PeerServiceAggregateTracesResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(PeerServiceAggregateTracesResponse)
-	err := c.cc.Invoke(ctx, PeerService_AggregateTraces_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -138,10 +111,10 @@ func (c *peerServiceClient) ReadFaults(ctx context.Context, in *ReadFaultsReques
 	return out, nil
 }
 
-func (c *peerServiceClient) DeleteSpans(ctx context.Context, in *DeleteSpansRequest, opts ...grpc.CallOption) (*DeleteSpansResponse, error) {
+func (c *peerServiceClient) DeleteDerived(ctx context.Context, in *DeleteDerivedRequest, opts ...grpc.CallOption) (*DeleteDerivedResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(DeleteSpansResponse)
-	err := c.cc.Invoke(ctx, PeerService_DeleteSpans_FullMethodName, in, out, cOpts...)
+	out := new(DeleteDerivedResponse)
+	err := c.cc.Invoke(ctx, PeerService_DeleteDerived_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -152,31 +125,26 @@ func (c *peerServiceClient) DeleteSpans(ctx context.Context, in *DeleteSpansRequ
 // All implementations must embed UnimplementedPeerServiceServer
 // for forward compatibility.
 //
-// PeerService is the internal API for query fan-out between assembly replicas. Every method uses
-// local data only. Clients should use AssemblyService and StoreService.
+// PeerService is the internal API through which assembly replicas read each other's live traces and
+// counters. Stored traces are shared through ClickHouse. Clients should use AssemblyService and
+// StoreService.
 //
 // Each response includes the node ID stored in the replica's data directory, so that the caller can
 // recognize itself and replicas reachable at several addresses.
 type PeerServiceServer interface {
-	// ReadTraces returns the local spans for a non-empty prefix of the requested traces. Call it
-	// again for the rest. Errors: INVALID_ARGUMENT for a malformed ID.
-	ReadTraces(context.Context, *ReadTracesRequest) (*ReadTracesResponse, error)
-	// FindTraces reports which of the traces are stored locally. Errors: INVALID_ARGUMENT for a
-	// malformed ID.
-	FindTraces(context.Context, *FindTracesRequest) (*FindTracesResponse, error)
-	// SearchStored searches stored traces. Errors: INVALID_ARGUMENT.
-	SearchStored(context.Context, *SearchStoredRequest) (*SearchStoredResponse, error)
+	// Identify returns the node ID.
+	Identify(context.Context, *IdentifyRequest) (*IdentifyResponse, error)
+	// ReadLiveTraces returns the unflushed spans for a non-empty prefix of the requested traces. Call
+	// it again for the rest. Errors: INVALID_ARGUMENT for a malformed ID.
+	ReadLiveTraces(context.Context, *ReadLiveTracesRequest) (*ReadLiveTracesResponse, error)
 	// SearchLive searches live traces. Errors: INVALID_ARGUMENT.
 	SearchLive(context.Context, *SearchLiveRequest) (*SearchLiveResponse, error)
-	// AggregateTraces returns mergeable partial results for StoreService.AggregateTraces, and the
-	// same errors.
-	AggregateTraces(context.Context, *PeerServiceAggregateTracesRequest) (*PeerServiceAggregateTracesResponse, error)
 	// ReadCounts returns the ledger and quality counters.
 	ReadCounts(context.Context, *ReadCountsRequest) (*ReadCountsResponse, error)
 	// ReadFaults returns the detected control flow faults.
 	ReadFaults(context.Context, *ReadFaultsRequest) (*ReadFaultsResponse, error)
-	// DeleteSpans is the local part of StoreService.DeleteTraces and returns the same errors.
-	DeleteSpans(context.Context, *DeleteSpansRequest) (*DeleteSpansResponse, error)
+	// DeleteDerived deletes the tenant's control flow faults, quality counters and clock offsets.
+	DeleteDerived(context.Context, *DeleteDerivedRequest) (*DeleteDerivedResponse, error)
 	mustEmbedUnimplementedPeerServiceServer()
 }
 
@@ -187,20 +155,14 @@ type PeerServiceServer interface {
 // pointer dereference when methods are called.
 type UnimplementedPeerServiceServer struct{}
 
-func (UnimplementedPeerServiceServer) ReadTraces(context.Context, *ReadTracesRequest) (*ReadTracesResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ReadTraces not implemented")
+func (UnimplementedPeerServiceServer) Identify(context.Context, *IdentifyRequest) (*IdentifyResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Identify not implemented")
 }
-func (UnimplementedPeerServiceServer) FindTraces(context.Context, *FindTracesRequest) (*FindTracesResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method FindTraces not implemented")
-}
-func (UnimplementedPeerServiceServer) SearchStored(context.Context, *SearchStoredRequest) (*SearchStoredResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method SearchStored not implemented")
+func (UnimplementedPeerServiceServer) ReadLiveTraces(context.Context, *ReadLiveTracesRequest) (*ReadLiveTracesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReadLiveTraces not implemented")
 }
 func (UnimplementedPeerServiceServer) SearchLive(context.Context, *SearchLiveRequest) (*SearchLiveResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SearchLive not implemented")
-}
-func (UnimplementedPeerServiceServer) AggregateTraces(context.Context, *PeerServiceAggregateTracesRequest) (*PeerServiceAggregateTracesResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method AggregateTraces not implemented")
 }
 func (UnimplementedPeerServiceServer) ReadCounts(context.Context, *ReadCountsRequest) (*ReadCountsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReadCounts not implemented")
@@ -208,8 +170,8 @@ func (UnimplementedPeerServiceServer) ReadCounts(context.Context, *ReadCountsReq
 func (UnimplementedPeerServiceServer) ReadFaults(context.Context, *ReadFaultsRequest) (*ReadFaultsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReadFaults not implemented")
 }
-func (UnimplementedPeerServiceServer) DeleteSpans(context.Context, *DeleteSpansRequest) (*DeleteSpansResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method DeleteSpans not implemented")
+func (UnimplementedPeerServiceServer) DeleteDerived(context.Context, *DeleteDerivedRequest) (*DeleteDerivedResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method DeleteDerived not implemented")
 }
 func (UnimplementedPeerServiceServer) mustEmbedUnimplementedPeerServiceServer() {}
 func (UnimplementedPeerServiceServer) testEmbeddedByValue()                     {}
@@ -232,56 +194,38 @@ func RegisterPeerServiceServer(s grpc.ServiceRegistrar, srv PeerServiceServer) {
 	s.RegisterService(&PeerService_ServiceDesc, srv)
 }
 
-func _PeerService_ReadTraces_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ReadTracesRequest)
+func _PeerService_Identify_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(IdentifyRequest)
 	if err := dec(in); err != nil {
 		return nil, err
 	}
 	if interceptor == nil {
-		return srv.(PeerServiceServer).ReadTraces(ctx, in)
+		return srv.(PeerServiceServer).Identify(ctx, in)
 	}
 	info := &grpc.UnaryServerInfo{
 		Server:     srv,
-		FullMethod: PeerService_ReadTraces_FullMethodName,
+		FullMethod: PeerService_Identify_FullMethodName,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(PeerServiceServer).ReadTraces(ctx, req.(*ReadTracesRequest))
+		return srv.(PeerServiceServer).Identify(ctx, req.(*IdentifyRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
 
-func _PeerService_FindTraces_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(FindTracesRequest)
+func _PeerService_ReadLiveTraces_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReadLiveTracesRequest)
 	if err := dec(in); err != nil {
 		return nil, err
 	}
 	if interceptor == nil {
-		return srv.(PeerServiceServer).FindTraces(ctx, in)
+		return srv.(PeerServiceServer).ReadLiveTraces(ctx, in)
 	}
 	info := &grpc.UnaryServerInfo{
 		Server:     srv,
-		FullMethod: PeerService_FindTraces_FullMethodName,
+		FullMethod: PeerService_ReadLiveTraces_FullMethodName,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(PeerServiceServer).FindTraces(ctx, req.(*FindTracesRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _PeerService_SearchStored_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(SearchStoredRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(PeerServiceServer).SearchStored(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: PeerService_SearchStored_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(PeerServiceServer).SearchStored(ctx, req.(*SearchStoredRequest))
+		return srv.(PeerServiceServer).ReadLiveTraces(ctx, req.(*ReadLiveTracesRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -300,24 +244,6 @@ func _PeerService_SearchLive_Handler(srv interface{}, ctx context.Context, dec f
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(PeerServiceServer).SearchLive(ctx, req.(*SearchLiveRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _PeerService_AggregateTraces_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(PeerServiceAggregateTracesRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(PeerServiceServer).AggregateTraces(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: PeerService_AggregateTraces_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(PeerServiceServer).AggregateTraces(ctx, req.(*PeerServiceAggregateTracesRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -358,20 +284,20 @@ func _PeerService_ReadFaults_Handler(srv interface{}, ctx context.Context, dec f
 	return interceptor(ctx, in, info, handler)
 }
 
-func _PeerService_DeleteSpans_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(DeleteSpansRequest)
+func _PeerService_DeleteDerived_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeleteDerivedRequest)
 	if err := dec(in); err != nil {
 		return nil, err
 	}
 	if interceptor == nil {
-		return srv.(PeerServiceServer).DeleteSpans(ctx, in)
+		return srv.(PeerServiceServer).DeleteDerived(ctx, in)
 	}
 	info := &grpc.UnaryServerInfo{
 		Server:     srv,
-		FullMethod: PeerService_DeleteSpans_FullMethodName,
+		FullMethod: PeerService_DeleteDerived_FullMethodName,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(PeerServiceServer).DeleteSpans(ctx, req.(*DeleteSpansRequest))
+		return srv.(PeerServiceServer).DeleteDerived(ctx, req.(*DeleteDerivedRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -384,24 +310,16 @@ var PeerService_ServiceDesc = grpc.ServiceDesc{
 	HandlerType: (*PeerServiceServer)(nil),
 	Methods: []grpc.MethodDesc{
 		{
-			MethodName: "ReadTraces",
-			Handler:    _PeerService_ReadTraces_Handler,
+			MethodName: "Identify",
+			Handler:    _PeerService_Identify_Handler,
 		},
 		{
-			MethodName: "FindTraces",
-			Handler:    _PeerService_FindTraces_Handler,
-		},
-		{
-			MethodName: "SearchStored",
-			Handler:    _PeerService_SearchStored_Handler,
+			MethodName: "ReadLiveTraces",
+			Handler:    _PeerService_ReadLiveTraces_Handler,
 		},
 		{
 			MethodName: "SearchLive",
 			Handler:    _PeerService_SearchLive_Handler,
-		},
-		{
-			MethodName: "AggregateTraces",
-			Handler:    _PeerService_AggregateTraces_Handler,
 		},
 		{
 			MethodName: "ReadCounts",
@@ -412,8 +330,8 @@ var PeerService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _PeerService_ReadFaults_Handler,
 		},
 		{
-			MethodName: "DeleteSpans",
-			Handler:    _PeerService_DeleteSpans_Handler,
+			MethodName: "DeleteDerived",
+			Handler:    _PeerService_DeleteDerived_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

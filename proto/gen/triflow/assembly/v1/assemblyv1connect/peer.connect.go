@@ -33,47 +33,37 @@ const (
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// PeerServiceReadTracesProcedure is the fully-qualified name of the PeerService's ReadTraces RPC.
-	PeerServiceReadTracesProcedure = "/triflow.assembly.v1.PeerService/ReadTraces"
-	// PeerServiceFindTracesProcedure is the fully-qualified name of the PeerService's FindTraces RPC.
-	PeerServiceFindTracesProcedure = "/triflow.assembly.v1.PeerService/FindTraces"
-	// PeerServiceSearchStoredProcedure is the fully-qualified name of the PeerService's SearchStored
-	// RPC.
-	PeerServiceSearchStoredProcedure = "/triflow.assembly.v1.PeerService/SearchStored"
+	// PeerServiceIdentifyProcedure is the fully-qualified name of the PeerService's Identify RPC.
+	PeerServiceIdentifyProcedure = "/triflow.assembly.v1.PeerService/Identify"
+	// PeerServiceReadLiveTracesProcedure is the fully-qualified name of the PeerService's
+	// ReadLiveTraces RPC.
+	PeerServiceReadLiveTracesProcedure = "/triflow.assembly.v1.PeerService/ReadLiveTraces"
 	// PeerServiceSearchLiveProcedure is the fully-qualified name of the PeerService's SearchLive RPC.
 	PeerServiceSearchLiveProcedure = "/triflow.assembly.v1.PeerService/SearchLive"
-	// PeerServiceAggregateTracesProcedure is the fully-qualified name of the PeerService's
-	// AggregateTraces RPC.
-	PeerServiceAggregateTracesProcedure = "/triflow.assembly.v1.PeerService/AggregateTraces"
 	// PeerServiceReadCountsProcedure is the fully-qualified name of the PeerService's ReadCounts RPC.
 	PeerServiceReadCountsProcedure = "/triflow.assembly.v1.PeerService/ReadCounts"
 	// PeerServiceReadFaultsProcedure is the fully-qualified name of the PeerService's ReadFaults RPC.
 	PeerServiceReadFaultsProcedure = "/triflow.assembly.v1.PeerService/ReadFaults"
-	// PeerServiceDeleteSpansProcedure is the fully-qualified name of the PeerService's DeleteSpans RPC.
-	PeerServiceDeleteSpansProcedure = "/triflow.assembly.v1.PeerService/DeleteSpans"
+	// PeerServiceDeleteDerivedProcedure is the fully-qualified name of the PeerService's DeleteDerived
+	// RPC.
+	PeerServiceDeleteDerivedProcedure = "/triflow.assembly.v1.PeerService/DeleteDerived"
 )
 
 // PeerServiceClient is a client for the triflow.assembly.v1.PeerService service.
 type PeerServiceClient interface {
-	// ReadTraces returns the local spans for a non-empty prefix of the requested traces. Call it
-	// again for the rest. Errors: INVALID_ARGUMENT for a malformed ID.
-	ReadTraces(context.Context, *connect.Request[v1.ReadTracesRequest]) (*connect.Response[v1.ReadTracesResponse], error)
-	// FindTraces reports which of the traces are stored locally. Errors: INVALID_ARGUMENT for a
-	// malformed ID.
-	FindTraces(context.Context, *connect.Request[v1.FindTracesRequest]) (*connect.Response[v1.FindTracesResponse], error)
-	// SearchStored searches stored traces. Errors: INVALID_ARGUMENT.
-	SearchStored(context.Context, *connect.Request[v1.SearchStoredRequest]) (*connect.Response[v1.SearchStoredResponse], error)
+	// Identify returns the node ID.
+	Identify(context.Context, *connect.Request[v1.IdentifyRequest]) (*connect.Response[v1.IdentifyResponse], error)
+	// ReadLiveTraces returns the unflushed spans for a non-empty prefix of the requested traces. Call
+	// it again for the rest. Errors: INVALID_ARGUMENT for a malformed ID.
+	ReadLiveTraces(context.Context, *connect.Request[v1.ReadLiveTracesRequest]) (*connect.Response[v1.ReadLiveTracesResponse], error)
 	// SearchLive searches live traces. Errors: INVALID_ARGUMENT.
 	SearchLive(context.Context, *connect.Request[v1.SearchLiveRequest]) (*connect.Response[v1.SearchLiveResponse], error)
-	// AggregateTraces returns mergeable partial results for StoreService.AggregateTraces, and the
-	// same errors.
-	AggregateTraces(context.Context, *connect.Request[v1.PeerServiceAggregateTracesRequest]) (*connect.Response[v1.PeerServiceAggregateTracesResponse], error)
 	// ReadCounts returns the ledger and quality counters.
 	ReadCounts(context.Context, *connect.Request[v1.ReadCountsRequest]) (*connect.Response[v1.ReadCountsResponse], error)
 	// ReadFaults returns the detected control flow faults.
 	ReadFaults(context.Context, *connect.Request[v1.ReadFaultsRequest]) (*connect.Response[v1.ReadFaultsResponse], error)
-	// DeleteSpans is the local part of StoreService.DeleteTraces and returns the same errors.
-	DeleteSpans(context.Context, *connect.Request[v1.DeleteSpansRequest]) (*connect.Response[v1.DeleteSpansResponse], error)
+	// DeleteDerived deletes the tenant's control flow faults, quality counters and clock offsets.
+	DeleteDerived(context.Context, *connect.Request[v1.DeleteDerivedRequest]) (*connect.Response[v1.DeleteDerivedResponse], error)
 }
 
 // NewPeerServiceClient constructs a client for the triflow.assembly.v1.PeerService service. By
@@ -87,34 +77,22 @@ func NewPeerServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 	baseURL = strings.TrimRight(baseURL, "/")
 	peerServiceMethods := v1.File_triflow_assembly_v1_peer_proto.Services().ByName("PeerService").Methods()
 	return &peerServiceClient{
-		readTraces: connect.NewClient[v1.ReadTracesRequest, v1.ReadTracesResponse](
+		identify: connect.NewClient[v1.IdentifyRequest, v1.IdentifyResponse](
 			httpClient,
-			baseURL+PeerServiceReadTracesProcedure,
-			connect.WithSchema(peerServiceMethods.ByName("ReadTraces")),
+			baseURL+PeerServiceIdentifyProcedure,
+			connect.WithSchema(peerServiceMethods.ByName("Identify")),
 			connect.WithClientOptions(opts...),
 		),
-		findTraces: connect.NewClient[v1.FindTracesRequest, v1.FindTracesResponse](
+		readLiveTraces: connect.NewClient[v1.ReadLiveTracesRequest, v1.ReadLiveTracesResponse](
 			httpClient,
-			baseURL+PeerServiceFindTracesProcedure,
-			connect.WithSchema(peerServiceMethods.ByName("FindTraces")),
-			connect.WithClientOptions(opts...),
-		),
-		searchStored: connect.NewClient[v1.SearchStoredRequest, v1.SearchStoredResponse](
-			httpClient,
-			baseURL+PeerServiceSearchStoredProcedure,
-			connect.WithSchema(peerServiceMethods.ByName("SearchStored")),
+			baseURL+PeerServiceReadLiveTracesProcedure,
+			connect.WithSchema(peerServiceMethods.ByName("ReadLiveTraces")),
 			connect.WithClientOptions(opts...),
 		),
 		searchLive: connect.NewClient[v1.SearchLiveRequest, v1.SearchLiveResponse](
 			httpClient,
 			baseURL+PeerServiceSearchLiveProcedure,
 			connect.WithSchema(peerServiceMethods.ByName("SearchLive")),
-			connect.WithClientOptions(opts...),
-		),
-		aggregateTraces: connect.NewClient[v1.PeerServiceAggregateTracesRequest, v1.PeerServiceAggregateTracesResponse](
-			httpClient,
-			baseURL+PeerServiceAggregateTracesProcedure,
-			connect.WithSchema(peerServiceMethods.ByName("AggregateTraces")),
 			connect.WithClientOptions(opts...),
 		),
 		readCounts: connect.NewClient[v1.ReadCountsRequest, v1.ReadCountsResponse](
@@ -129,10 +107,10 @@ func NewPeerServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			connect.WithSchema(peerServiceMethods.ByName("ReadFaults")),
 			connect.WithClientOptions(opts...),
 		),
-		deleteSpans: connect.NewClient[v1.DeleteSpansRequest, v1.DeleteSpansResponse](
+		deleteDerived: connect.NewClient[v1.DeleteDerivedRequest, v1.DeleteDerivedResponse](
 			httpClient,
-			baseURL+PeerServiceDeleteSpansProcedure,
-			connect.WithSchema(peerServiceMethods.ByName("DeleteSpans")),
+			baseURL+PeerServiceDeleteDerivedProcedure,
+			connect.WithSchema(peerServiceMethods.ByName("DeleteDerived")),
 			connect.WithClientOptions(opts...),
 		),
 	}
@@ -140,39 +118,27 @@ func NewPeerServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 
 // peerServiceClient implements PeerServiceClient.
 type peerServiceClient struct {
-	readTraces      *connect.Client[v1.ReadTracesRequest, v1.ReadTracesResponse]
-	findTraces      *connect.Client[v1.FindTracesRequest, v1.FindTracesResponse]
-	searchStored    *connect.Client[v1.SearchStoredRequest, v1.SearchStoredResponse]
-	searchLive      *connect.Client[v1.SearchLiveRequest, v1.SearchLiveResponse]
-	aggregateTraces *connect.Client[v1.PeerServiceAggregateTracesRequest, v1.PeerServiceAggregateTracesResponse]
-	readCounts      *connect.Client[v1.ReadCountsRequest, v1.ReadCountsResponse]
-	readFaults      *connect.Client[v1.ReadFaultsRequest, v1.ReadFaultsResponse]
-	deleteSpans     *connect.Client[v1.DeleteSpansRequest, v1.DeleteSpansResponse]
+	identify       *connect.Client[v1.IdentifyRequest, v1.IdentifyResponse]
+	readLiveTraces *connect.Client[v1.ReadLiveTracesRequest, v1.ReadLiveTracesResponse]
+	searchLive     *connect.Client[v1.SearchLiveRequest, v1.SearchLiveResponse]
+	readCounts     *connect.Client[v1.ReadCountsRequest, v1.ReadCountsResponse]
+	readFaults     *connect.Client[v1.ReadFaultsRequest, v1.ReadFaultsResponse]
+	deleteDerived  *connect.Client[v1.DeleteDerivedRequest, v1.DeleteDerivedResponse]
 }
 
-// ReadTraces calls triflow.assembly.v1.PeerService.ReadTraces.
-func (c *peerServiceClient) ReadTraces(ctx context.Context, req *connect.Request[v1.ReadTracesRequest]) (*connect.Response[v1.ReadTracesResponse], error) {
-	return c.readTraces.CallUnary(ctx, req)
+// Identify calls triflow.assembly.v1.PeerService.Identify.
+func (c *peerServiceClient) Identify(ctx context.Context, req *connect.Request[v1.IdentifyRequest]) (*connect.Response[v1.IdentifyResponse], error) {
+	return c.identify.CallUnary(ctx, req)
 }
 
-// FindTraces calls triflow.assembly.v1.PeerService.FindTraces.
-func (c *peerServiceClient) FindTraces(ctx context.Context, req *connect.Request[v1.FindTracesRequest]) (*connect.Response[v1.FindTracesResponse], error) {
-	return c.findTraces.CallUnary(ctx, req)
-}
-
-// SearchStored calls triflow.assembly.v1.PeerService.SearchStored.
-func (c *peerServiceClient) SearchStored(ctx context.Context, req *connect.Request[v1.SearchStoredRequest]) (*connect.Response[v1.SearchStoredResponse], error) {
-	return c.searchStored.CallUnary(ctx, req)
+// ReadLiveTraces calls triflow.assembly.v1.PeerService.ReadLiveTraces.
+func (c *peerServiceClient) ReadLiveTraces(ctx context.Context, req *connect.Request[v1.ReadLiveTracesRequest]) (*connect.Response[v1.ReadLiveTracesResponse], error) {
+	return c.readLiveTraces.CallUnary(ctx, req)
 }
 
 // SearchLive calls triflow.assembly.v1.PeerService.SearchLive.
 func (c *peerServiceClient) SearchLive(ctx context.Context, req *connect.Request[v1.SearchLiveRequest]) (*connect.Response[v1.SearchLiveResponse], error) {
 	return c.searchLive.CallUnary(ctx, req)
-}
-
-// AggregateTraces calls triflow.assembly.v1.PeerService.AggregateTraces.
-func (c *peerServiceClient) AggregateTraces(ctx context.Context, req *connect.Request[v1.PeerServiceAggregateTracesRequest]) (*connect.Response[v1.PeerServiceAggregateTracesResponse], error) {
-	return c.aggregateTraces.CallUnary(ctx, req)
 }
 
 // ReadCounts calls triflow.assembly.v1.PeerService.ReadCounts.
@@ -185,32 +151,26 @@ func (c *peerServiceClient) ReadFaults(ctx context.Context, req *connect.Request
 	return c.readFaults.CallUnary(ctx, req)
 }
 
-// DeleteSpans calls triflow.assembly.v1.PeerService.DeleteSpans.
-func (c *peerServiceClient) DeleteSpans(ctx context.Context, req *connect.Request[v1.DeleteSpansRequest]) (*connect.Response[v1.DeleteSpansResponse], error) {
-	return c.deleteSpans.CallUnary(ctx, req)
+// DeleteDerived calls triflow.assembly.v1.PeerService.DeleteDerived.
+func (c *peerServiceClient) DeleteDerived(ctx context.Context, req *connect.Request[v1.DeleteDerivedRequest]) (*connect.Response[v1.DeleteDerivedResponse], error) {
+	return c.deleteDerived.CallUnary(ctx, req)
 }
 
 // PeerServiceHandler is an implementation of the triflow.assembly.v1.PeerService service.
 type PeerServiceHandler interface {
-	// ReadTraces returns the local spans for a non-empty prefix of the requested traces. Call it
-	// again for the rest. Errors: INVALID_ARGUMENT for a malformed ID.
-	ReadTraces(context.Context, *connect.Request[v1.ReadTracesRequest]) (*connect.Response[v1.ReadTracesResponse], error)
-	// FindTraces reports which of the traces are stored locally. Errors: INVALID_ARGUMENT for a
-	// malformed ID.
-	FindTraces(context.Context, *connect.Request[v1.FindTracesRequest]) (*connect.Response[v1.FindTracesResponse], error)
-	// SearchStored searches stored traces. Errors: INVALID_ARGUMENT.
-	SearchStored(context.Context, *connect.Request[v1.SearchStoredRequest]) (*connect.Response[v1.SearchStoredResponse], error)
+	// Identify returns the node ID.
+	Identify(context.Context, *connect.Request[v1.IdentifyRequest]) (*connect.Response[v1.IdentifyResponse], error)
+	// ReadLiveTraces returns the unflushed spans for a non-empty prefix of the requested traces. Call
+	// it again for the rest. Errors: INVALID_ARGUMENT for a malformed ID.
+	ReadLiveTraces(context.Context, *connect.Request[v1.ReadLiveTracesRequest]) (*connect.Response[v1.ReadLiveTracesResponse], error)
 	// SearchLive searches live traces. Errors: INVALID_ARGUMENT.
 	SearchLive(context.Context, *connect.Request[v1.SearchLiveRequest]) (*connect.Response[v1.SearchLiveResponse], error)
-	// AggregateTraces returns mergeable partial results for StoreService.AggregateTraces, and the
-	// same errors.
-	AggregateTraces(context.Context, *connect.Request[v1.PeerServiceAggregateTracesRequest]) (*connect.Response[v1.PeerServiceAggregateTracesResponse], error)
 	// ReadCounts returns the ledger and quality counters.
 	ReadCounts(context.Context, *connect.Request[v1.ReadCountsRequest]) (*connect.Response[v1.ReadCountsResponse], error)
 	// ReadFaults returns the detected control flow faults.
 	ReadFaults(context.Context, *connect.Request[v1.ReadFaultsRequest]) (*connect.Response[v1.ReadFaultsResponse], error)
-	// DeleteSpans is the local part of StoreService.DeleteTraces and returns the same errors.
-	DeleteSpans(context.Context, *connect.Request[v1.DeleteSpansRequest]) (*connect.Response[v1.DeleteSpansResponse], error)
+	// DeleteDerived deletes the tenant's control flow faults, quality counters and clock offsets.
+	DeleteDerived(context.Context, *connect.Request[v1.DeleteDerivedRequest]) (*connect.Response[v1.DeleteDerivedResponse], error)
 }
 
 // NewPeerServiceHandler builds an HTTP handler from the service implementation. It returns the path
@@ -220,34 +180,22 @@ type PeerServiceHandler interface {
 // and JSON codecs. They also support gzip compression.
 func NewPeerServiceHandler(svc PeerServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
 	peerServiceMethods := v1.File_triflow_assembly_v1_peer_proto.Services().ByName("PeerService").Methods()
-	peerServiceReadTracesHandler := connect.NewUnaryHandler(
-		PeerServiceReadTracesProcedure,
-		svc.ReadTraces,
-		connect.WithSchema(peerServiceMethods.ByName("ReadTraces")),
+	peerServiceIdentifyHandler := connect.NewUnaryHandler(
+		PeerServiceIdentifyProcedure,
+		svc.Identify,
+		connect.WithSchema(peerServiceMethods.ByName("Identify")),
 		connect.WithHandlerOptions(opts...),
 	)
-	peerServiceFindTracesHandler := connect.NewUnaryHandler(
-		PeerServiceFindTracesProcedure,
-		svc.FindTraces,
-		connect.WithSchema(peerServiceMethods.ByName("FindTraces")),
-		connect.WithHandlerOptions(opts...),
-	)
-	peerServiceSearchStoredHandler := connect.NewUnaryHandler(
-		PeerServiceSearchStoredProcedure,
-		svc.SearchStored,
-		connect.WithSchema(peerServiceMethods.ByName("SearchStored")),
+	peerServiceReadLiveTracesHandler := connect.NewUnaryHandler(
+		PeerServiceReadLiveTracesProcedure,
+		svc.ReadLiveTraces,
+		connect.WithSchema(peerServiceMethods.ByName("ReadLiveTraces")),
 		connect.WithHandlerOptions(opts...),
 	)
 	peerServiceSearchLiveHandler := connect.NewUnaryHandler(
 		PeerServiceSearchLiveProcedure,
 		svc.SearchLive,
 		connect.WithSchema(peerServiceMethods.ByName("SearchLive")),
-		connect.WithHandlerOptions(opts...),
-	)
-	peerServiceAggregateTracesHandler := connect.NewUnaryHandler(
-		PeerServiceAggregateTracesProcedure,
-		svc.AggregateTraces,
-		connect.WithSchema(peerServiceMethods.ByName("AggregateTraces")),
 		connect.WithHandlerOptions(opts...),
 	)
 	peerServiceReadCountsHandler := connect.NewUnaryHandler(
@@ -262,30 +210,26 @@ func NewPeerServiceHandler(svc PeerServiceHandler, opts ...connect.HandlerOption
 		connect.WithSchema(peerServiceMethods.ByName("ReadFaults")),
 		connect.WithHandlerOptions(opts...),
 	)
-	peerServiceDeleteSpansHandler := connect.NewUnaryHandler(
-		PeerServiceDeleteSpansProcedure,
-		svc.DeleteSpans,
-		connect.WithSchema(peerServiceMethods.ByName("DeleteSpans")),
+	peerServiceDeleteDerivedHandler := connect.NewUnaryHandler(
+		PeerServiceDeleteDerivedProcedure,
+		svc.DeleteDerived,
+		connect.WithSchema(peerServiceMethods.ByName("DeleteDerived")),
 		connect.WithHandlerOptions(opts...),
 	)
 	return "/triflow.assembly.v1.PeerService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
-		case PeerServiceReadTracesProcedure:
-			peerServiceReadTracesHandler.ServeHTTP(w, r)
-		case PeerServiceFindTracesProcedure:
-			peerServiceFindTracesHandler.ServeHTTP(w, r)
-		case PeerServiceSearchStoredProcedure:
-			peerServiceSearchStoredHandler.ServeHTTP(w, r)
+		case PeerServiceIdentifyProcedure:
+			peerServiceIdentifyHandler.ServeHTTP(w, r)
+		case PeerServiceReadLiveTracesProcedure:
+			peerServiceReadLiveTracesHandler.ServeHTTP(w, r)
 		case PeerServiceSearchLiveProcedure:
 			peerServiceSearchLiveHandler.ServeHTTP(w, r)
-		case PeerServiceAggregateTracesProcedure:
-			peerServiceAggregateTracesHandler.ServeHTTP(w, r)
 		case PeerServiceReadCountsProcedure:
 			peerServiceReadCountsHandler.ServeHTTP(w, r)
 		case PeerServiceReadFaultsProcedure:
 			peerServiceReadFaultsHandler.ServeHTTP(w, r)
-		case PeerServiceDeleteSpansProcedure:
-			peerServiceDeleteSpansHandler.ServeHTTP(w, r)
+		case PeerServiceDeleteDerivedProcedure:
+			peerServiceDeleteDerivedHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -295,24 +239,16 @@ func NewPeerServiceHandler(svc PeerServiceHandler, opts ...connect.HandlerOption
 // UnimplementedPeerServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedPeerServiceHandler struct{}
 
-func (UnimplementedPeerServiceHandler) ReadTraces(context.Context, *connect.Request[v1.ReadTracesRequest]) (*connect.Response[v1.ReadTracesResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.PeerService.ReadTraces is not implemented"))
+func (UnimplementedPeerServiceHandler) Identify(context.Context, *connect.Request[v1.IdentifyRequest]) (*connect.Response[v1.IdentifyResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.PeerService.Identify is not implemented"))
 }
 
-func (UnimplementedPeerServiceHandler) FindTraces(context.Context, *connect.Request[v1.FindTracesRequest]) (*connect.Response[v1.FindTracesResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.PeerService.FindTraces is not implemented"))
-}
-
-func (UnimplementedPeerServiceHandler) SearchStored(context.Context, *connect.Request[v1.SearchStoredRequest]) (*connect.Response[v1.SearchStoredResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.PeerService.SearchStored is not implemented"))
+func (UnimplementedPeerServiceHandler) ReadLiveTraces(context.Context, *connect.Request[v1.ReadLiveTracesRequest]) (*connect.Response[v1.ReadLiveTracesResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.PeerService.ReadLiveTraces is not implemented"))
 }
 
 func (UnimplementedPeerServiceHandler) SearchLive(context.Context, *connect.Request[v1.SearchLiveRequest]) (*connect.Response[v1.SearchLiveResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.PeerService.SearchLive is not implemented"))
-}
-
-func (UnimplementedPeerServiceHandler) AggregateTraces(context.Context, *connect.Request[v1.PeerServiceAggregateTracesRequest]) (*connect.Response[v1.PeerServiceAggregateTracesResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.PeerService.AggregateTraces is not implemented"))
 }
 
 func (UnimplementedPeerServiceHandler) ReadCounts(context.Context, *connect.Request[v1.ReadCountsRequest]) (*connect.Response[v1.ReadCountsResponse], error) {
@@ -323,6 +259,6 @@ func (UnimplementedPeerServiceHandler) ReadFaults(context.Context, *connect.Requ
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.PeerService.ReadFaults is not implemented"))
 }
 
-func (UnimplementedPeerServiceHandler) DeleteSpans(context.Context, *connect.Request[v1.DeleteSpansRequest]) (*connect.Response[v1.DeleteSpansResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.PeerService.DeleteSpans is not implemented"))
+func (UnimplementedPeerServiceHandler) DeleteDerived(context.Context, *connect.Request[v1.DeleteDerivedRequest]) (*connect.Response[v1.DeleteDerivedResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.assembly.v1.PeerService.DeleteDerived is not implemented"))
 }

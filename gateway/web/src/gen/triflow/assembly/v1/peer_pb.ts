@@ -6,50 +6,75 @@ import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegen
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { ControlFault, ControlState, GetLedgerResponse, ListQualityResponse, SearchTracesRequest } from "./assembly_pb";
 import { file_triflow_assembly_v1_assembly } from "./assembly_pb";
-import type { AggregateTracesRequest } from "./store_pb";
-import { file_triflow_assembly_v1_store } from "./store_pb";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file triflow/assembly/v1/peer.proto.
  */
 export const file_triflow_assembly_v1_peer: GenFile = /*@__PURE__*/
-  fileDesc("Ch50cmlmbG93L2Fzc2VtYmx5L3YxL3BlZXIucHJvdG8SE3RyaWZsb3cuYXNzZW1ibHkudjEiNgoRUmVhZFRyYWNlc1JlcXVlc3QSEQoJdHJhY2VfaWRzGAEgAygMEg4KBnN0b3JlZBgCIAEoCCJRChJSZWFkVHJhY2VzUmVzcG9uc2USDAoEbm9kZRgBIAEoCRItCgVwYXJ0cxgCIAMoCzIeLnRyaWZsb3cuYXNzZW1ibHkudjEuVHJhY2VQYXJ0In0KCVRyYWNlUGFydBIPCgdzdW1tYXJ5GAEgASgMEg0KBXNwYW5zGAIgAygMEg8KB2NvcnJ1cHQYAyABKAgSDQoFZXJyb3IYBCABKAkSMAoFc3RhdGUYBSABKA4yIS50cmlmbG93LmFzc2VtYmx5LnYxLkNvbnRyb2xTdGF0ZSImChFGaW5kVHJhY2VzUmVxdWVzdBIRCgl0cmFjZV9pZHMYASADKAwiWQoSRmluZFRyYWNlc1Jlc3BvbnNlEgwKBG5vZGUYASABKAkSNQoJcG9zaXRpb25zGAIgAygLMiIudHJpZmxvdy5hc3NlbWJseS52MS5UcmFjZVBvc2l0aW9uIi0KDVRyYWNlUG9zaXRpb24SDQoFaW5kZXgYASABKA0SDQoFc3RhcnQYAiABKBAiXwoTU2VhcmNoU3RvcmVkUmVxdWVzdBI4CgZ0cmFjZXMYASABKAsyKC50cmlmbG93LmFzc2VtYmx5LnYxLlNlYXJjaFRyYWNlc1JlcXVlc3QSDgoGY3Vyc29yGAIgASgMIkcKFFNlYXJjaFN0b3JlZFJlc3BvbnNlEgwKBG5vZGUYASABKAkSEQoJc3VtbWFyaWVzGAIgAygMEg4KBmN1cnNvchgDIAEoDCJNChFTZWFyY2hMaXZlUmVxdWVzdBI4CgZ0cmFjZXMYASABKAsyKC50cmlmbG93LmFzc2VtYmx5LnYxLlNlYXJjaFRyYWNlc1JlcXVlc3QiawoSU2VhcmNoTGl2ZVJlc3BvbnNlEgwKBG5vZGUYASABKAkSOQoJcG9zaXRpb25zGAIgAygLMiYudHJpZmxvdy5hc3NlbWJseS52MS5MaXZlVHJhY2VQb3NpdGlvbhIMCgRtb3JlGAMgASgIIjQKEUxpdmVUcmFjZVBvc2l0aW9uEhAKCHRyYWNlX2lkGAEgASgMEg0KBXN0YXJ0GAIgASgQImAKIVBlZXJTZXJ2aWNlQWdncmVnYXRlVHJhY2VzUmVxdWVzdBI7CgZ0cmFjZXMYASABKAsyKy50cmlmbG93LmFzc2VtYmx5LnYxLkFnZ3JlZ2F0ZVRyYWNlc1JlcXVlc3QinwEKIlBlZXJTZXJ2aWNlQWdncmVnYXRlVHJhY2VzUmVzcG9uc2USDAoEbm9kZRgBIAEoCRI1CgZncm91cHMYAiADKAsyJS50cmlmbG93LmFzc2VtYmx5LnYxLlBhcnRpYWxBZ2dyZWdhdGUSNAoFb3RoZXIYAyABKAsyJS50cmlmbG93LmFzc2VtYmx5LnYxLlBhcnRpYWxBZ2dyZWdhdGUiewoQUGFydGlhbEFnZ3JlZ2F0ZRILCgNrZXkYASABKAwSDAoEa2VwdBgCIAEoBBINCgVjb3VudBgDIAEoARIOCgZmYWlsZWQYBCABKAESCwoDbWF4GAUgASgEEg8KB2J1Y2tldHMYBiADKA0SDwoHd2VpZ2h0cxgHIAMoASITChFSZWFkQ291bnRzUmVxdWVzdCKVAQoSUmVhZENvdW50c1Jlc3BvbnNlEgwKBG5vZGUYASABKAkSNgoGbGVkZ2VyGAIgASgLMiYudHJpZmxvdy5hc3NlbWJseS52MS5HZXRMZWRnZXJSZXNwb25zZRI5CgdxdWFsaXR5GAMgASgLMigudHJpZmxvdy5hc3NlbWJseS52MS5MaXN0UXVhbGl0eVJlc3BvbnNlIhMKEVJlYWRGYXVsdHNSZXF1ZXN0IlUKElJlYWRGYXVsdHNSZXNwb25zZRIMCgRub2RlGAEgASgJEjEKBmZhdWx0cxgCIAMoCzIhLnRyaWZsb3cuYXNzZW1ibHkudjEuQ29udHJvbEZhdWx0IhQKEkRlbGV0ZVNwYW5zUmVxdWVzdCIzChNEZWxldGVTcGFuc1Jlc3BvbnNlEgwKBG5vZGUYASABKAkSDgoGdHJhY2VzGAIgASgEMrQGCgtQZWVyU2VydmljZRJdCgpSZWFkVHJhY2VzEiYudHJpZmxvdy5hc3NlbWJseS52MS5SZWFkVHJhY2VzUmVxdWVzdBonLnRyaWZsb3cuYXNzZW1ibHkudjEuUmVhZFRyYWNlc1Jlc3BvbnNlEl0KCkZpbmRUcmFjZXMSJi50cmlmbG93LmFzc2VtYmx5LnYxLkZpbmRUcmFjZXNSZXF1ZXN0GicudHJpZmxvdy5hc3NlbWJseS52MS5GaW5kVHJhY2VzUmVzcG9uc2USYwoMU2VhcmNoU3RvcmVkEigudHJpZmxvdy5hc3NlbWJseS52MS5TZWFyY2hTdG9yZWRSZXF1ZXN0GikudHJpZmxvdy5hc3NlbWJseS52MS5TZWFyY2hTdG9yZWRSZXNwb25zZRJdCgpTZWFyY2hMaXZlEiYudHJpZmxvdy5hc3NlbWJseS52MS5TZWFyY2hMaXZlUmVxdWVzdBonLnRyaWZsb3cuYXNzZW1ibHkudjEuU2VhcmNoTGl2ZVJlc3BvbnNlEoIBCg9BZ2dyZWdhdGVUcmFjZXMSNi50cmlmbG93LmFzc2VtYmx5LnYxLlBlZXJTZXJ2aWNlQWdncmVnYXRlVHJhY2VzUmVxdWVzdBo3LnRyaWZsb3cuYXNzZW1ibHkudjEuUGVlclNlcnZpY2VBZ2dyZWdhdGVUcmFjZXNSZXNwb25zZRJdCgpSZWFkQ291bnRzEiYudHJpZmxvdy5hc3NlbWJseS52MS5SZWFkQ291bnRzUmVxdWVzdBonLnRyaWZsb3cuYXNzZW1ibHkudjEuUmVhZENvdW50c1Jlc3BvbnNlEl0KClJlYWRGYXVsdHMSJi50cmlmbG93LmFzc2VtYmx5LnYxLlJlYWRGYXVsdHNSZXF1ZXN0GicudHJpZmxvdy5hc3NlbWJseS52MS5SZWFkRmF1bHRzUmVzcG9uc2USYAoLRGVsZXRlU3BhbnMSJy50cmlmbG93LmFzc2VtYmx5LnYxLkRlbGV0ZVNwYW5zUmVxdWVzdBooLnRyaWZsb3cuYXNzZW1ibHkudjEuRGVsZXRlU3BhbnNSZXNwb25zZULXAQoXY29tLnRyaWZsb3cuYXNzZW1ibHkudjFCCVBlZXJQcm90b1ABWkNnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9hc3NlbWJseS92MTthc3NlbWJseXYxogIDVEFYqgITVHJpZmxvdy5Bc3NlbWJseS5WMcoCE1RyaWZsb3dcQXNzZW1ibHlcVjHiAh9UcmlmbG93XEFzc2VtYmx5XFYxXEdQQk1ldGFkYXRh6gIVVHJpZmxvdzo6QXNzZW1ibHk6OlYxYgZwcm90bzM", [file_triflow_assembly_v1_assembly, file_triflow_assembly_v1_store]);
+  fileDesc("Ch50cmlmbG93L2Fzc2VtYmx5L3YxL3BlZXIucHJvdG8SE3RyaWZsb3cuYXNzZW1ibHkudjEiEQoPSWRlbnRpZnlSZXF1ZXN0IiAKEElkZW50aWZ5UmVzcG9uc2USDAoEbm9kZRgBIAEoCSIqChVSZWFkTGl2ZVRyYWNlc1JlcXVlc3QSEQoJdHJhY2VfaWRzGAEgAygMIlkKFlJlYWRMaXZlVHJhY2VzUmVzcG9uc2USDAoEbm9kZRgBIAEoCRIxCgVwYXJ0cxgCIAMoCzIiLnRyaWZsb3cuYXNzZW1ibHkudjEuTGl2ZVRyYWNlUGFydCJQCg1MaXZlVHJhY2VQYXJ0Eg0KBXNwYW5zGAEgAygMEjAKBXN0YXRlGAIgASgOMiEudHJpZmxvdy5hc3NlbWJseS52MS5Db250cm9sU3RhdGUiTQoRU2VhcmNoTGl2ZVJlcXVlc3QSOAoGdHJhY2VzGAEgASgLMigudHJpZmxvdy5hc3NlbWJseS52MS5TZWFyY2hUcmFjZXNSZXF1ZXN0ImsKElNlYXJjaExpdmVSZXNwb25zZRIMCgRub2RlGAEgASgJEjkKCXBvc2l0aW9ucxgCIAMoCzImLnRyaWZsb3cuYXNzZW1ibHkudjEuTGl2ZVRyYWNlUG9zaXRpb24SDAoEbW9yZRgDIAEoCCI0ChFMaXZlVHJhY2VQb3NpdGlvbhIQCgh0cmFjZV9pZBgBIAEoDBINCgVzdGFydBgCIAEoECITChFSZWFkQ291bnRzUmVxdWVzdCKVAQoSUmVhZENvdW50c1Jlc3BvbnNlEgwKBG5vZGUYASABKAkSNgoGbGVkZ2VyGAIgASgLMiYudHJpZmxvdy5hc3NlbWJseS52MS5HZXRMZWRnZXJSZXNwb25zZRI5CgdxdWFsaXR5GAMgASgLMigudHJpZmxvdy5hc3NlbWJseS52MS5MaXN0UXVhbGl0eVJlc3BvbnNlIhMKEVJlYWRGYXVsdHNSZXF1ZXN0IlUKElJlYWRGYXVsdHNSZXNwb25zZRIMCgRub2RlGAEgASgJEjEKBmZhdWx0cxgCIAMoCzIhLnRyaWZsb3cuYXNzZW1ibHkudjEuQ29udHJvbEZhdWx0IhYKFERlbGV0ZURlcml2ZWRSZXF1ZXN0IiUKFURlbGV0ZURlcml2ZWRSZXNwb25zZRIMCgRub2RlGAEgASgJMtYECgtQZWVyU2VydmljZRJXCghJZGVudGlmeRIkLnRyaWZsb3cuYXNzZW1ibHkudjEuSWRlbnRpZnlSZXF1ZXN0GiUudHJpZmxvdy5hc3NlbWJseS52MS5JZGVudGlmeVJlc3BvbnNlEmkKDlJlYWRMaXZlVHJhY2VzEioudHJpZmxvdy5hc3NlbWJseS52MS5SZWFkTGl2ZVRyYWNlc1JlcXVlc3QaKy50cmlmbG93LmFzc2VtYmx5LnYxLlJlYWRMaXZlVHJhY2VzUmVzcG9uc2USXQoKU2VhcmNoTGl2ZRImLnRyaWZsb3cuYXNzZW1ibHkudjEuU2VhcmNoTGl2ZVJlcXVlc3QaJy50cmlmbG93LmFzc2VtYmx5LnYxLlNlYXJjaExpdmVSZXNwb25zZRJdCgpSZWFkQ291bnRzEiYudHJpZmxvdy5hc3NlbWJseS52MS5SZWFkQ291bnRzUmVxdWVzdBonLnRyaWZsb3cuYXNzZW1ibHkudjEuUmVhZENvdW50c1Jlc3BvbnNlEl0KClJlYWRGYXVsdHMSJi50cmlmbG93LmFzc2VtYmx5LnYxLlJlYWRGYXVsdHNSZXF1ZXN0GicudHJpZmxvdy5hc3NlbWJseS52MS5SZWFkRmF1bHRzUmVzcG9uc2USZgoNRGVsZXRlRGVyaXZlZBIpLnRyaWZsb3cuYXNzZW1ibHkudjEuRGVsZXRlRGVyaXZlZFJlcXVlc3QaKi50cmlmbG93LmFzc2VtYmx5LnYxLkRlbGV0ZURlcml2ZWRSZXNwb25zZULXAQoXY29tLnRyaWZsb3cuYXNzZW1ibHkudjFCCVBlZXJQcm90b1ABWkNnaXRodWIuY29tL3RyaWZsb3cvdHJpZmxvdy9wcm90by9nZW4vdHJpZmxvdy9hc3NlbWJseS92MTthc3NlbWJseXYxogIDVEFYqgITVHJpZmxvdy5Bc3NlbWJseS5WMcoCE1RyaWZsb3dcQXNzZW1ibHlcVjHiAh9UcmlmbG93XEFzc2VtYmx5XFYxXEdQQk1ldGFkYXRh6gIVVHJpZmxvdzo6QXNzZW1ibHk6OlYxYgZwcm90bzM", [file_triflow_assembly_v1_assembly]);
 
 /**
- * ReadTracesRequest identifies traces.
+ * IdentifyRequest has no fields.
  *
- * @generated from message triflow.assembly.v1.ReadTracesRequest
+ * @generated from message triflow.assembly.v1.IdentifyRequest
  */
-export type ReadTracesRequest = Message<"triflow.assembly.v1.ReadTracesRequest"> & {
+export type IdentifyRequest = Message<"triflow.assembly.v1.IdentifyRequest"> & {
+};
+
+/**
+ * Describes the message triflow.assembly.v1.IdentifyRequest.
+ * Use `create(IdentifyRequestSchema)` to create a new message.
+ */
+export const IdentifyRequestSchema: GenMessage<IdentifyRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_assembly_v1_peer, 0);
+
+/**
+ * IdentifyResponse names a replica.
+ *
+ * @generated from message triflow.assembly.v1.IdentifyResponse
+ */
+export type IdentifyResponse = Message<"triflow.assembly.v1.IdentifyResponse"> & {
+  /**
+   * @generated from field: string node = 1;
+   */
+  node: string;
+};
+
+/**
+ * Describes the message triflow.assembly.v1.IdentifyResponse.
+ * Use `create(IdentifyResponseSchema)` to create a new message.
+ */
+export const IdentifyResponseSchema: GenMessage<IdentifyResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_assembly_v1_peer, 1);
+
+/**
+ * ReadLiveTracesRequest identifies traces.
+ *
+ * @generated from message triflow.assembly.v1.ReadLiveTracesRequest
+ */
+export type ReadLiveTracesRequest = Message<"triflow.assembly.v1.ReadLiveTracesRequest"> & {
   /**
    * 16 bytes each, at most 1000.
    *
    * @generated from field: repeated bytes trace_ids = 1;
    */
   traceIds: Uint8Array[];
-
-  /**
-   * Exclude spans that have not been flushed.
-   *
-   * @generated from field: bool stored = 2;
-   */
-  stored: boolean;
 };
 
 /**
- * Describes the message triflow.assembly.v1.ReadTracesRequest.
- * Use `create(ReadTracesRequestSchema)` to create a new message.
+ * Describes the message triflow.assembly.v1.ReadLiveTracesRequest.
+ * Use `create(ReadLiveTracesRequestSchema)` to create a new message.
  */
-export const ReadTracesRequestSchema: GenMessage<ReadTracesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 0);
+export const ReadLiveTracesRequestSchema: GenMessage<ReadLiveTracesRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_assembly_v1_peer, 2);
 
 /**
- * ReadTracesResponse covers a prefix of the requested traces.
+ * ReadLiveTracesResponse covers a prefix of the requested traces.
  *
- * @generated from message triflow.assembly.v1.ReadTracesResponse
+ * @generated from message triflow.assembly.v1.ReadLiveTracesResponse
  */
-export type ReadTracesResponse = Message<"triflow.assembly.v1.ReadTracesResponse"> & {
+export type ReadLiveTracesResponse = Message<"triflow.assembly.v1.ReadLiveTracesResponse"> & {
   /**
    * @generated from field: string node = 1;
    */
@@ -58,196 +83,43 @@ export type ReadTracesResponse = Message<"triflow.assembly.v1.ReadTracesResponse
   /**
    * In request order. An unknown trace has an empty part.
    *
-   * @generated from field: repeated triflow.assembly.v1.TracePart parts = 2;
+   * @generated from field: repeated triflow.assembly.v1.LiveTracePart parts = 2;
    */
-  parts: TracePart[];
+  parts: LiveTracePart[];
 };
 
 /**
- * Describes the message triflow.assembly.v1.ReadTracesResponse.
- * Use `create(ReadTracesResponseSchema)` to create a new message.
+ * Describes the message triflow.assembly.v1.ReadLiveTracesResponse.
+ * Use `create(ReadLiveTracesResponseSchema)` to create a new message.
  */
-export const ReadTracesResponseSchema: GenMessage<ReadTracesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 1);
+export const ReadLiveTracesResponseSchema: GenMessage<ReadLiveTracesResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_assembly_v1_peer, 3);
 
 /**
- * TracePart is the part of a trace held by one replica.
+ * LiveTracePart is the part of a live trace held by one replica.
  *
- * @generated from message triflow.assembly.v1.TracePart
+ * @generated from message triflow.assembly.v1.LiveTracePart
  */
-export type TracePart = Message<"triflow.assembly.v1.TracePart"> & {
+export type LiveTracePart = Message<"triflow.assembly.v1.LiveTracePart"> & {
   /**
-   * The summary and spans in their storage encoding.
+   * The spans in their storage encoding.
    *
-   * @generated from field: bytes summary = 1;
-   */
-  summary: Uint8Array;
-
-  /**
-   * @generated from field: repeated bytes spans = 2;
+   * @generated from field: repeated bytes spans = 1;
    */
   spans: Uint8Array[];
 
   /**
-   * Some of the stored spans cannot be read.
-   *
-   * @generated from field: bool corrupt = 3;
-   */
-  corrupt: boolean;
-
-  /**
-   * Set if the trace exists but none of its spans can be read.
-   *
-   * @generated from field: string error = 4;
-   */
-  error: string;
-
-  /**
-   * Control state. Relevant only before the trace is stored.
-   *
-   * @generated from field: triflow.assembly.v1.ControlState state = 5;
+   * @generated from field: triflow.assembly.v1.ControlState state = 2;
    */
   state: ControlState;
 };
 
 /**
- * Describes the message triflow.assembly.v1.TracePart.
- * Use `create(TracePartSchema)` to create a new message.
+ * Describes the message triflow.assembly.v1.LiveTracePart.
+ * Use `create(LiveTracePartSchema)` to create a new message.
  */
-export const TracePartSchema: GenMessage<TracePart> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 2);
-
-/**
- * FindTracesRequest identifies traces.
- *
- * @generated from message triflow.assembly.v1.FindTracesRequest
- */
-export type FindTracesRequest = Message<"triflow.assembly.v1.FindTracesRequest"> & {
-  /**
-   * 16 bytes each, at most 1000.
-   *
-   * @generated from field: repeated bytes trace_ids = 1;
-   */
-  traceIds: Uint8Array[];
-};
-
-/**
- * Describes the message triflow.assembly.v1.FindTracesRequest.
- * Use `create(FindTracesRequestSchema)` to create a new message.
- */
-export const FindTracesRequestSchema: GenMessage<FindTracesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 3);
-
-/**
- * FindTracesResponse lists the traces that are stored locally.
- *
- * @generated from message triflow.assembly.v1.FindTracesResponse
- */
-export type FindTracesResponse = Message<"triflow.assembly.v1.FindTracesResponse"> & {
-  /**
-   * @generated from field: string node = 1;
-   */
-  node: string;
-
-  /**
-   * @generated from field: repeated triflow.assembly.v1.TracePosition positions = 2;
-   */
-  positions: TracePosition[];
-};
-
-/**
- * Describes the message triflow.assembly.v1.FindTracesResponse.
- * Use `create(FindTracesResponseSchema)` to create a new message.
- */
-export const FindTracesResponseSchema: GenMessage<FindTracesResponse> = /*@__PURE__*/
+export const LiveTracePartSchema: GenMessage<LiveTracePart> = /*@__PURE__*/
   messageDesc(file_triflow_assembly_v1_peer, 4);
-
-/**
- * TracePosition is the sort key of a stored trace.
- *
- * @generated from message triflow.assembly.v1.TracePosition
- */
-export type TracePosition = Message<"triflow.assembly.v1.TracePosition"> & {
-  /**
-   * Index in the request.
-   *
-   * @generated from field: uint32 index = 1;
-   */
-  index: number;
-
-  /**
-   * Earliest local span start, in Unix nanoseconds.
-   *
-   * @generated from field: sfixed64 start = 2;
-   */
-  start: bigint;
-};
-
-/**
- * Describes the message triflow.assembly.v1.TracePosition.
- * Use `create(TracePositionSchema)` to create a new message.
- */
-export const TracePositionSchema: GenMessage<TracePosition> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 5);
-
-/**
- * SearchStoredRequest is a search that uses a cursor instead of a page token.
- *
- * @generated from message triflow.assembly.v1.SearchStoredRequest
- */
-export type SearchStoredRequest = Message<"triflow.assembly.v1.SearchStoredRequest"> & {
-  /**
-   * @generated from field: triflow.assembly.v1.SearchTracesRequest traces = 1;
-   */
-  traces?: SearchTracesRequest | undefined;
-
-  /**
-   * Cursor returned by any replica. Empty for the first page.
-   *
-   * @generated from field: bytes cursor = 2;
-   */
-  cursor: Uint8Array;
-};
-
-/**
- * Describes the message triflow.assembly.v1.SearchStoredRequest.
- * Use `create(SearchStoredRequestSchema)` to create a new message.
- */
-export const SearchStoredRequestSchema: GenMessage<SearchStoredRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 6);
-
-/**
- * SearchStoredResponse is a page of results.
- *
- * @generated from message triflow.assembly.v1.SearchStoredResponse
- */
-export type SearchStoredResponse = Message<"triflow.assembly.v1.SearchStoredResponse"> & {
-  /**
-   * @generated from field: string node = 1;
-   */
-  node: string;
-
-  /**
-   * Summaries in their storage encoding, newest first.
-   *
-   * @generated from field: repeated bytes summaries = 2;
-   */
-  summaries: Uint8Array[];
-
-  /**
-   * Position at which the scan stopped. Empty at the end.
-   *
-   * @generated from field: bytes cursor = 3;
-   */
-  cursor: Uint8Array;
-};
-
-/**
- * Describes the message triflow.assembly.v1.SearchStoredResponse.
- * Use `create(SearchStoredResponseSchema)` to create a new message.
- */
-export const SearchStoredResponseSchema: GenMessage<SearchStoredResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 7);
 
 /**
  * SearchLiveRequest is an unpaginated search.
@@ -266,7 +138,7 @@ export type SearchLiveRequest = Message<"triflow.assembly.v1.SearchLiveRequest">
  * Use `create(SearchLiveRequestSchema)` to create a new message.
  */
 export const SearchLiveRequestSchema: GenMessage<SearchLiveRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 8);
+  messageDesc(file_triflow_assembly_v1_peer, 5);
 
 /**
  * SearchLiveResponse lists matches among up to 10,000 live traces and those awaiting a decision.
@@ -299,7 +171,7 @@ export type SearchLiveResponse = Message<"triflow.assembly.v1.SearchLiveResponse
  * Use `create(SearchLiveResponseSchema)` to create a new message.
  */
 export const SearchLiveResponseSchema: GenMessage<SearchLiveResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 9);
+  messageDesc(file_triflow_assembly_v1_peer, 6);
 
 /**
  * LiveTracePosition is the sort key of a live trace.
@@ -327,117 +199,7 @@ export type LiveTracePosition = Message<"triflow.assembly.v1.LiveTracePosition">
  * Use `create(LiveTracePositionSchema)` to create a new message.
  */
 export const LiveTracePositionSchema: GenMessage<LiveTracePosition> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 10);
-
-/**
- * PeerServiceAggregateTracesRequest wraps an aggregation request.
- *
- * @generated from message triflow.assembly.v1.PeerServiceAggregateTracesRequest
- */
-export type PeerServiceAggregateTracesRequest = Message<"triflow.assembly.v1.PeerServiceAggregateTracesRequest"> & {
-  /**
-   * max_groups is ignored.
-   *
-   * @generated from field: triflow.assembly.v1.AggregateTracesRequest traces = 1;
-   */
-  traces?: AggregateTracesRequest | undefined;
-};
-
-/**
- * Describes the message triflow.assembly.v1.PeerServiceAggregateTracesRequest.
- * Use `create(PeerServiceAggregateTracesRequestSchema)` to create a new message.
- */
-export const PeerServiceAggregateTracesRequestSchema: GenMessage<PeerServiceAggregateTracesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 11);
-
-/**
- * PeerServiceAggregateTracesResponse contains all groups.
- *
- * @generated from message triflow.assembly.v1.PeerServiceAggregateTracesResponse
- */
-export type PeerServiceAggregateTracesResponse = Message<"triflow.assembly.v1.PeerServiceAggregateTracesResponse"> & {
-  /**
-   * @generated from field: string node = 1;
-   */
-  node: string;
-
-  /**
-   * @generated from field: repeated triflow.assembly.v1.PartialAggregate groups = 2;
-   */
-  groups: PartialAggregate[];
-
-  /**
-   * Overflow group.
-   *
-   * @generated from field: triflow.assembly.v1.PartialAggregate other = 3;
-   */
-  other?: PartialAggregate | undefined;
-};
-
-/**
- * Describes the message triflow.assembly.v1.PeerServiceAggregateTracesResponse.
- * Use `create(PeerServiceAggregateTracesResponseSchema)` to create a new message.
- */
-export const PeerServiceAggregateTracesResponseSchema: GenMessage<PeerServiceAggregateTracesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 12);
-
-/**
- * PartialAggregate is one replica's contribution to a group.
- *
- * @generated from message triflow.assembly.v1.PartialAggregate
- */
-export type PartialAggregate = Message<"triflow.assembly.v1.PartialAggregate"> & {
-  /**
-   * Encoded group values.
-   *
-   * @generated from field: bytes key = 1;
-   */
-  key: Uint8Array;
-
-  /**
-   * Stored count, adjusted count and adjusted error count.
-   *
-   * @generated from field: uint64 kept = 2;
-   */
-  kept: bigint;
-
-  /**
-   * @generated from field: double count = 3;
-   */
-  count: number;
-
-  /**
-   * @generated from field: double failed = 4;
-   */
-  failed: number;
-
-  /**
-   * Longest duration in ns.
-   *
-   * @generated from field: uint64 max = 5;
-   */
-  max: bigint;
-
-  /**
-   * Duration histogram with 32 buckets per power of two: delta-encoded bucket indexes and their
-   * weights.
-   *
-   * @generated from field: repeated uint32 buckets = 6;
-   */
-  buckets: number[];
-
-  /**
-   * @generated from field: repeated double weights = 7;
-   */
-  weights: number[];
-};
-
-/**
- * Describes the message triflow.assembly.v1.PartialAggregate.
- * Use `create(PartialAggregateSchema)` to create a new message.
- */
-export const PartialAggregateSchema: GenMessage<PartialAggregate> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 13);
+  messageDesc(file_triflow_assembly_v1_peer, 7);
 
 /**
  * ReadCountsRequest has no fields.
@@ -452,7 +214,7 @@ export type ReadCountsRequest = Message<"triflow.assembly.v1.ReadCountsRequest">
  * Use `create(ReadCountsRequestSchema)` to create a new message.
  */
 export const ReadCountsRequestSchema: GenMessage<ReadCountsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 14);
+  messageDesc(file_triflow_assembly_v1_peer, 8);
 
 /**
  * ReadCountsResponse contains one replica's GetLedger and ListQuality results.
@@ -481,7 +243,7 @@ export type ReadCountsResponse = Message<"triflow.assembly.v1.ReadCountsResponse
  * Use `create(ReadCountsResponseSchema)` to create a new message.
  */
 export const ReadCountsResponseSchema: GenMessage<ReadCountsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 15);
+  messageDesc(file_triflow_assembly_v1_peer, 9);
 
 /**
  * ReadFaultsRequest has no fields.
@@ -496,7 +258,7 @@ export type ReadFaultsRequest = Message<"triflow.assembly.v1.ReadFaultsRequest">
  * Use `create(ReadFaultsRequestSchema)` to create a new message.
  */
 export const ReadFaultsRequestSchema: GenMessage<ReadFaultsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 16);
+  messageDesc(file_triflow_assembly_v1_peer, 10);
 
 /**
  * ReadFaultsResponse contains the faults, latest first.
@@ -520,52 +282,46 @@ export type ReadFaultsResponse = Message<"triflow.assembly.v1.ReadFaultsResponse
  * Use `create(ReadFaultsResponseSchema)` to create a new message.
  */
 export const ReadFaultsResponseSchema: GenMessage<ReadFaultsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 17);
+  messageDesc(file_triflow_assembly_v1_peer, 11);
 
 /**
- * DeleteSpansRequest has no fields. It applies to the tenant of the call.
+ * DeleteDerivedRequest has no fields. It applies to the tenant of the call.
  *
- * @generated from message triflow.assembly.v1.DeleteSpansRequest
+ * @generated from message triflow.assembly.v1.DeleteDerivedRequest
  */
-export type DeleteSpansRequest = Message<"triflow.assembly.v1.DeleteSpansRequest"> & {
+export type DeleteDerivedRequest = Message<"triflow.assembly.v1.DeleteDerivedRequest"> & {
 };
 
 /**
- * Describes the message triflow.assembly.v1.DeleteSpansRequest.
- * Use `create(DeleteSpansRequestSchema)` to create a new message.
+ * Describes the message triflow.assembly.v1.DeleteDerivedRequest.
+ * Use `create(DeleteDerivedRequestSchema)` to create a new message.
  */
-export const DeleteSpansRequestSchema: GenMessage<DeleteSpansRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 18);
+export const DeleteDerivedRequestSchema: GenMessage<DeleteDerivedRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_assembly_v1_peer, 12);
 
 /**
- * DeleteSpansResponse reports the result of a deletion.
+ * DeleteDerivedResponse confirms a deletion.
  *
- * @generated from message triflow.assembly.v1.DeleteSpansResponse
+ * @generated from message triflow.assembly.v1.DeleteDerivedResponse
  */
-export type DeleteSpansResponse = Message<"triflow.assembly.v1.DeleteSpansResponse"> & {
+export type DeleteDerivedResponse = Message<"triflow.assembly.v1.DeleteDerivedResponse"> & {
   /**
    * @generated from field: string node = 1;
    */
   node: string;
-
-  /**
-   * Number of traces from which spans were deleted.
-   *
-   * @generated from field: uint64 traces = 2;
-   */
-  traces: bigint;
 };
 
 /**
- * Describes the message triflow.assembly.v1.DeleteSpansResponse.
- * Use `create(DeleteSpansResponseSchema)` to create a new message.
+ * Describes the message triflow.assembly.v1.DeleteDerivedResponse.
+ * Use `create(DeleteDerivedResponseSchema)` to create a new message.
  */
-export const DeleteSpansResponseSchema: GenMessage<DeleteSpansResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_assembly_v1_peer, 19);
+export const DeleteDerivedResponseSchema: GenMessage<DeleteDerivedResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_assembly_v1_peer, 13);
 
 /**
- * PeerService is the internal API for query fan-out between assembly replicas. Every method uses
- * local data only. Clients should use AssemblyService and StoreService.
+ * PeerService is the internal API through which assembly replicas read each other's live traces and
+ * counters. Stored traces are shared through ClickHouse. Clients should use AssemblyService and
+ * StoreService.
  *
  * Each response includes the node ID stored in the replica's data directory, so that the caller can
  * recognize itself and replicas reachable at several addresses.
@@ -574,36 +330,25 @@ export const DeleteSpansResponseSchema: GenMessage<DeleteSpansResponse> = /*@__P
  */
 export const PeerService: GenService<{
   /**
-   * ReadTraces returns the local spans for a non-empty prefix of the requested traces. Call it
-   * again for the rest. Errors: INVALID_ARGUMENT for a malformed ID.
+   * Identify returns the node ID.
    *
-   * @generated from rpc triflow.assembly.v1.PeerService.ReadTraces
+   * @generated from rpc triflow.assembly.v1.PeerService.Identify
    */
-  readTraces: {
+  identify: {
     methodKind: "unary";
-    input: typeof ReadTracesRequestSchema;
-    output: typeof ReadTracesResponseSchema;
+    input: typeof IdentifyRequestSchema;
+    output: typeof IdentifyResponseSchema;
   },
   /**
-   * FindTraces reports which of the traces are stored locally. Errors: INVALID_ARGUMENT for a
-   * malformed ID.
+   * ReadLiveTraces returns the unflushed spans for a non-empty prefix of the requested traces. Call
+   * it again for the rest. Errors: INVALID_ARGUMENT for a malformed ID.
    *
-   * @generated from rpc triflow.assembly.v1.PeerService.FindTraces
+   * @generated from rpc triflow.assembly.v1.PeerService.ReadLiveTraces
    */
-  findTraces: {
+  readLiveTraces: {
     methodKind: "unary";
-    input: typeof FindTracesRequestSchema;
-    output: typeof FindTracesResponseSchema;
-  },
-  /**
-   * SearchStored searches stored traces. Errors: INVALID_ARGUMENT.
-   *
-   * @generated from rpc triflow.assembly.v1.PeerService.SearchStored
-   */
-  searchStored: {
-    methodKind: "unary";
-    input: typeof SearchStoredRequestSchema;
-    output: typeof SearchStoredResponseSchema;
+    input: typeof ReadLiveTracesRequestSchema;
+    output: typeof ReadLiveTracesResponseSchema;
   },
   /**
    * SearchLive searches live traces. Errors: INVALID_ARGUMENT.
@@ -614,17 +359,6 @@ export const PeerService: GenService<{
     methodKind: "unary";
     input: typeof SearchLiveRequestSchema;
     output: typeof SearchLiveResponseSchema;
-  },
-  /**
-   * AggregateTraces returns mergeable partial results for StoreService.AggregateTraces, and the
-   * same errors.
-   *
-   * @generated from rpc triflow.assembly.v1.PeerService.AggregateTraces
-   */
-  aggregateTraces: {
-    methodKind: "unary";
-    input: typeof PeerServiceAggregateTracesRequestSchema;
-    output: typeof PeerServiceAggregateTracesResponseSchema;
   },
   /**
    * ReadCounts returns the ledger and quality counters.
@@ -647,14 +381,14 @@ export const PeerService: GenService<{
     output: typeof ReadFaultsResponseSchema;
   },
   /**
-   * DeleteSpans is the local part of StoreService.DeleteTraces and returns the same errors.
+   * DeleteDerived deletes the tenant's control flow faults, quality counters and clock offsets.
    *
-   * @generated from rpc triflow.assembly.v1.PeerService.DeleteSpans
+   * @generated from rpc triflow.assembly.v1.PeerService.DeleteDerived
    */
-  deleteSpans: {
+  deleteDerived: {
     methodKind: "unary";
-    input: typeof DeleteSpansRequestSchema;
-    output: typeof DeleteSpansResponseSchema;
+    input: typeof DeleteDerivedRequestSchema;
+    output: typeof DeleteDerivedResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_triflow_assembly_v1_peer, 0);
