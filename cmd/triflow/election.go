@@ -49,7 +49,7 @@ func (p *process) refuseReplicas(ctx context.Context, service string) error {
 	switch service {
 	case "anomaly":
 		advice = "anomaly keeps its metric store in the data directory, even with --clickhouse, and supports only one instance"
-	case "logs", "diagnosis", "remediation":
+	case "assembly", "logs", "diagnosis", "remediation":
 		if p.clickhouse != nil {
 			return nil
 		}

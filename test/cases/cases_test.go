@@ -9,15 +9,23 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/internal/clickhousetest"
 	"github.com/triflow/triflow/test/program"
 )
 
 // binaryPath is set by TestMain.
 var binaryPath string
 
-func TestMain(m *testing.M) { os.Exit(program.RunTests(m, "../..", &binaryPath)) }
+func TestMain(m *testing.M) {
+	code := program.RunTests(m, "../..", &binaryPath)
+	clickhousetest.Stop()
+	os.Exit(code)
+}
 
 func TestBuiltinCases(t *testing.T) { runDir(t, "testdata") }
+
+// These cases run several assembly replicas, which requires ClickHouse.
+func TestIntegrationClusterCases(t *testing.T) { runDir(t, "testdata/cluster") }
 
 func TestIntegrationExternalCases(t *testing.T) {
 	dir := os.Getenv("TRIFLOW_CASES")
@@ -76,7 +84,7 @@ func runCase(t *testing.T, path string, mode transport) {
 func runClusterCase(t *testing.T, path string) {
 	d, err := loadClusterCase(path)
 	require.NoError(t, err)
-	d.binary, d.dir = binaryPath, t.TempDir()
+	d.binary, d.dir, d.clickhouse = binaryPath, t.TempDir(), clickhousetest.New(t).URL
 	v, err := d.execute(t.Context())
 	report(t, v)
 	for i, n := range d.nodes {

@@ -58,7 +58,7 @@ func (c config) paddingBytes() int {
 const unreachableTarget = "static:///127.0.0.1:9"
 
 // newNodes configures size nodes with their data in dir, without starting them.
-func newNodes(binary, dir string, size int, c config) ([]*node, error) {
+func newNodes(binary, dir, clickhouse string, size int, c config) ([]*node, error) {
 	const portsPerNode = 4
 	ports, err := loopback.Ports(portsPerNode * size)
 	if err != nil {
@@ -74,7 +74,7 @@ func newNodes(binary, dir string, size int, c config) ([]*node, error) {
 	for i := range size {
 		name, data := fmt.Sprintf("v%d", i+1), filepath.Join(dir, fmt.Sprint(i+1))
 		common := []string{"--data", data, "--admin", "127.0.0.1:0"}
-		var assemblyFlags []string
+		assemblyFlags := []string{"--clickhouse", clickhouse}
 		if c.MaxTraces > 0 {
 			assemblyFlags = append(assemblyFlags, "--assembly-max-pending-bytes", fmt.Sprint(pendingBytes))
 		}

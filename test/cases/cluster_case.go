@@ -25,6 +25,7 @@ type clusterCase struct {
 	Expect expect
 
 	binary, dir string
+	clickhouse  string // URL of the database that the nodes share
 	config      config
 	nodes       []*node
 
@@ -147,7 +148,7 @@ func (cc *clusterCase) startCluster(ctx context.Context, s clusterStep) error {
 		return err
 	}
 	cc.config = s.Config
-	if cc.nodes, err = newNodes(cc.binary, cc.dir, size, s.Config); err != nil {
+	if cc.nodes, err = newNodes(cc.binary, cc.dir, cc.clickhouse, size, s.Config); err != nil {
 		return err
 	}
 	for _, n := range cc.nodes {

@@ -167,9 +167,13 @@ func (cc *clusterCase) decisions(ctx context.Context, trace int, check func(*sam
 	return nil
 }
 
-// stored returns the span numbers of a trace across all nodes. It fails while any span is pending.
+// stored returns the span numbers of a stored trace. It fails while any node has pending spans.
 func (cc *clusterCase) stored(ctx context.Context, trace int) (spans []int, err error) {
-	for _, n := range cc.runningNodes() {
+	nodes := cc.runningNodes()
+	if len(nodes) == 0 {
+		return nil, nil
+	}
+	for _, n := range nodes {
 		ledger, err := n.GetLedger(ctx, &assemblyv1.GetLedgerRequest{})
 		if err != nil {
 			return nil, err
@@ -177,18 +181,15 @@ func (cc *clusterCase) stored(ctx context.Context, trace int) (spans []int, err 
 		if ledger.GetPending() > 0 {
 			return nil, fmt.Errorf("%d spans are pending", ledger.GetPending())
 		}
-		got, err := n.GetTrace(ctx, &assemblyv1.GetTraceRequest{TraceId: hex.EncodeToString(traceOf(trace))})
-		if status.Code(err) == codes.NotFound {
-			continue
-		}
-		if err != nil {
-			return nil, err
-		}
-		for _, r := range got.GetResourceSpans() {
-			for _, scope := range r.GetScopeSpans() {
-				for _, s := range scope.GetSpans() {
-					spans = append(spans, int(binary.BigEndian.Uint64(s.GetSpanId())))
-				}
+	}
+	got, err := nodes[0].GetTrace(ctx, &assemblyv1.GetTraceRequest{TraceId: hex.EncodeToString(traceOf(trace))})
+	if err != nil && status.Code(err) != codes.NotFound {
+		return nil, err
+	}
+	for _, r := range got.GetResourceSpans() {
+		for _, scope := range r.GetScopeSpans() {
+			for _, s := range scope.GetSpans() {
+				spans = append(spans, int(binary.BigEndian.Uint64(s.GetSpanId())))
 			}
 		}
 	}

@@ -12,14 +12,15 @@ import (
 	resourcepb "go.opentelemetry.io/proto/otlp/resource/v1"
 	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
 
+	"github.com/triflow/triflow/internal/clickhousetest"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 )
 
-// Two assembly replicas each receive half of a trace. Both must return all of it, and responses
-// must be marked as partial after one is killed.
-func TestAssemblyQueriesFanOut(t *testing.T) {
+// Two assembly replicas each receive half of a trace. Both must return all of it, responses must
+// be marked as partial after one is killed, and the trace must survive the loss of both disks.
+func TestIntegrationAssemblyReplicasShareTraces(t *testing.T) {
 	t.Parallel()
-	c, ports := &cluster{t: t, data: t.TempDir()}, freePorts(t, 4)
+	c, ports := &cluster{t: t, data: t.TempDir(), clickhouse: clickhousetest.New(t).URL}, freePorts(t, 5)
 	c.raft, c.rpc = []string{"127.0.0.1:" + ports[0]}, []string{"127.0.0.1:" + ports[1]}
 	c.voters = append(c.voters, c.startVoter(0))
 	both := "assembly=static:///127.0.0.1:" + ports[2] + ",127.0.0.1:" + ports[3]
@@ -44,12 +45,14 @@ func TestAssemblyQueriesFanOut(t *testing.T) {
 	for _, n := range c.nodes[:2] {
 		n.await(time.Minute, "both halves", func() bool {
 			found, err := n.assembly.SearchTraces(t.Context(), &assemblyv1.SearchTracesRequest{Service: "cart"})
-			require.NoError(t, err)
-			return len(found.GetTraces()) == 1 && found.GetTraces()[0].GetSpanCount() == 2
+			return err == nil && len(found.GetTraces()) == 1 && found.GetTraces()[0].GetSpanCount() == 2
 		})
 		// Search also finds live traces, so the spans may not be stored yet.
 		n.await(time.Minute, "both spans to be stored", func() bool { return n.ledger(t).GetKept() == 2 })
 	}
+
+	// The ledger counts spans just before they are written.
+	c.nodes[0].await(time.Minute, "the trace to be stored", func() bool { return storedSpans(t, c.nodes[0]) == 2 })
 
 	args := []string{"gateway", "--gateway-listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--peer", both}
 	for _, service := range services {
@@ -71,4 +74,16 @@ func TestAssemblyQueriesFanOut(t *testing.T) {
 	for range 5 {
 		require.Equal(t, []string{"127.0.0.1:" + ports[3]}, list())
 	}
+	c.nodes[0].kill()
+	require.Equal(t, uint32(2), storedSpans(t, c.newNode(2, "127.0.0.1:"+ports[4])), "read by a replica with an empty disk")
+}
+
+// storedSpans returns the number of spans in the newest stored traces.
+func storedSpans(t *testing.T, n *node) (spans uint32) {
+	found, err := n.assembly.SearchTraces(t.Context(), &assemblyv1.SearchTracesRequest{SettledOnly: true})
+	require.NoError(t, err)
+	for _, summary := range found.GetTraces() {
+		spans += summary.GetSpanCount()
+	}
+	return spans
 }

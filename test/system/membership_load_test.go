@@ -32,13 +32,13 @@ type load struct {
 	stop    func()
 
 	scheduled map[int]*[nodes][]*tracepb.Span // by step
-	sent      map[string]*[nodes]int          // spans by trace
+	sent      map[string]int                  // spans by trace
 	sums      [nodes]uint64
 }
 
 // newLoad starts sending. stop returns after all scheduled spans have been sent.
 func newLoad(c *cluster) *load {
-	l := &load{cluster: c, scheduled: map[int]*[nodes][]*tracepb.Span{}, sent: map[string]*[nodes]int{}}
+	l := &load{cluster: c, scheduled: map[int]*[nodes][]*tracepb.Span{}, sent: map[string]int{}}
 	end := make(chan struct{})
 	var group sync.WaitGroup
 	group.Go(func() {
@@ -71,7 +71,6 @@ func newLoad(c *cluster) *load {
 func (l *load) plan(step int, n uint64) {
 	hash := (n + 1) * 0x9e3779b97f4a7c15
 	trace := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, n+1), hash)
-	l.sent[hex.EncodeToString(trace)] = &[nodes]int{}
 	now := uint64(time.Now().UnixNano())
 	add := func(after, part int, id uint64) {
 		s := &tracepb.Span{
@@ -112,7 +111,7 @@ func (l *load) send(step int) {
 		}
 		l.sums[i] += uint64(len(spans[i]))
 		for _, s := range spans[i] {
-			l.sent[hex.EncodeToString(s.GetTraceId())][i]++
+			l.sent[hex.EncodeToString(s.GetTraceId())]++
 		}
 		group.Go(func() error {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -139,39 +138,37 @@ func (l *load) traces() []string { return slices.Sorted(maps.Keys(l.sent)) }
 func (l *load) check(decisions map[string]*samplingv1.Decision) {
 	t := l.cluster.t
 	t.Helper()
-	stored := map[string]*[nodes]int{}
-	for i, n := range l.cluster.nodes {
-		kept := 0
-		for _, trace := range n.traces(l.cluster) {
-			got, err := n.assembly.GetTrace(t.Context(), &assemblyv1.GetTraceRequest{TraceId: trace})
-			require.NoError(t, err)
-			if stored[trace] == nil {
-				stored[trace] = &[nodes]int{}
-			}
-			for _, r := range got.GetResourceSpans() {
-				for _, scope := range r.GetScopeSpans() {
-					for _, s := range scope.GetSpans() {
-						th, _, _ := strings.Cut(s.GetTraceState(), ";rv:")
-						require.Equal(t, "ot=th:"+decisions[trace].GetThreshold(), th, "trace %s on node %d", trace, i)
-						stored[trace][i]++
-						kept++
-					}
+	stored, storedSpans, reader := map[string]int{}, 0, l.cluster.nodes[0]
+	for _, trace := range reader.traces(l.cluster) {
+		got, err := reader.assembly.GetTrace(t.Context(), &assemblyv1.GetTraceRequest{TraceId: trace})
+		require.NoError(t, err)
+		for _, r := range got.GetResourceSpans() {
+			for _, scope := range r.GetScopeSpans() {
+				for _, s := range scope.GetSpans() {
+					th, _, _ := strings.Cut(s.GetTraceState(), ";rv:")
+					require.Equal(t, "ot=th:"+decisions[trace].GetThreshold(), th, "trace %s", trace)
+					stored[trace]++
+					storedSpans++
 				}
 			}
 		}
+	}
+	kept := 0
+	for i, n := range l.cluster.nodes {
 		now := n.ledger(t)
 		require.Equal(t, l.total(i), now.GetReceived(), "node %d", i)
-		require.Equal(t, uint64(kept), now.GetKept(), "node %d", i)
 		require.Zero(t, now.GetPending()+now.GetDuplicates(), "node %d", i)
+		kept += int(now.GetKept())
 	}
+	require.Equal(t, storedSpans, kept)
 	count := map[string]int{}
 	for trace, sent := range l.sent {
 		switch d := decisions[trace]; {
 		case d.GetVerdict() == samplingv1.Verdict_VERDICT_DROP:
-			require.Nil(t, stored[trace], "%v", d)
+			require.Zero(t, stored[trace], "%v", d)
 			count["dropped"]++
 		case d.GetUpgraded():
-			require.NotNil(t, stored[trace], "%v", d)
+			require.NotZero(t, stored[trace], "%v", d)
 			count["upgraded"]++
 		default:
 			require.Equal(t, sent, stored[trace], "%v", d)
@@ -182,7 +179,7 @@ func (l *load) check(decisions map[string]*samplingv1.Decision) {
 	require.Len(t, count, 4, "the load must produce every outcome")
 }
 
-// traces returns the IDs of the traces stored on a node.
+// traces returns the IDs of the stored traces.
 func (n *node) traces(c *cluster) (all []string) {
 	in := &assemblyv1.SearchTracesRequest{PageSize: 200, SettledOnly: true}
 	for {

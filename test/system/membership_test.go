@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/triflow/triflow/internal/clickhousetest"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
@@ -31,11 +32,12 @@ type node struct {
 
 // cluster is a set of sampling voters and the nodes that use them.
 type cluster struct {
-	t         *testing.T
-	data      string
-	raft, rpc []string // addresses of all voters, including those not started yet
-	voters    []*voter // started voters
-	nodes     [nodes]*node
+	t          *testing.T
+	data       string
+	clickhouse string   // URL of the database that the nodes share
+	raft, rpc  []string // addresses of all voters, including those not started yet
+	voters     []*voter // started voters
+	nodes      [nodes]*node
 }
 
 // Three nodes each receive part of every trace. The cluster goes from one voter to three, five and
@@ -62,7 +64,7 @@ func TestIntegrationNoPartialTracesAcrossMembershipChanges(t *testing.T) {
 }
 
 func newCluster(t *testing.T) *cluster {
-	c := &cluster{t: t, data: t.TempDir()}
+	c := &cluster{t: t, data: t.TempDir(), clickhouse: clickhousetest.New(t).URL}
 	for i, port := range freePorts(t, 2*maxVoters+nodes) {
 		address := "127.0.0.1:" + port
 		switch {
@@ -82,7 +84,7 @@ func (c *cluster) newNode(i int, address string, args ...string) *node {
 	dir := fmt.Sprintf("%s/node%d", c.data, i)
 	n := &node{process: start(c.t, append([]string{
 		"assembly", "--data", dir, "--listen", address, "--admin", "127.0.0.1:0", "--peer", "sampling=static:///" + strings.Join(c.rpc, ","),
-		"--peer", unreachablePeer("anomaly"), "--assembly-trace-idle-timeout", "300ms", "--assembly-trace-max-wait", "1s",
+		"--clickhouse", c.clickhouse, "--peer", unreachablePeer("anomaly"), "--assembly-trace-idle-timeout", "300ms", "--assembly-trace-max-wait", "1s",
 	}, args...)...)}
 	n.assembly = assemblyv1.NewAssemblyServiceClient(c.dial(address))
 	in := start(c.t, "ingestion", "--data", dir, "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0",
