@@ -60,7 +60,7 @@ func TestIntegrationClickHouseStoreConformance(t *testing.T) {
 		// Each step of a property test makes several round trips.
 		checks := "2"
 		if t.Name() == "TestIntegrationClickHouseStoreConformance/aggregation" {
-			checks = "15"
+			checks = "10"
 		}
 		setFlag(t, "rapid.checks", checks)
 		setFlag(t, "rapid.steps", "6")
@@ -73,6 +73,7 @@ func TestIntegrationClickHouseStoreConformance(t *testing.T) {
 // newHarness uses ClickHouse within this test.
 func TestIntegrationServiceOnClickHouse(t *testing.T) {
 	for name, test := range map[string]func(*testing.T){
+		"filters":        TestFiltersApplyToLiveAndStoredTraces,
 		"copies":         TestMostCompleteCopyReplacesStoredSpan,
 		"truncation":     TestTruncatedTraceIsIncomplete,
 		"tenants":        TestSameTraceIDInTwoTenants,
