@@ -20,7 +20,7 @@ import (
 // be marked as partial after one is killed, and the trace must survive the loss of both disks.
 func TestIntegrationAssemblyReplicasShareTraces(t *testing.T) {
 	t.Parallel()
-	c, ports := &cluster{t: t, data: t.TempDir(), clickhouse: clickhousetest.New(t).URL}, freePorts(t, 5)
+	c, ports := &cluster{t: t, data: t.TempDir(), clickhouse: clickhousetest.New(t)}, freePorts(t, 5)
 	c.raft, c.rpc = []string{"127.0.0.1:" + ports[0]}, []string{"127.0.0.1:" + ports[1]}
 	c.voters = append(c.voters, c.startVoter(0))
 	both := "assembly=static:///127.0.0.1:" + ports[2] + ",127.0.0.1:" + ports[3]

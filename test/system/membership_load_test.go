@@ -138,21 +138,15 @@ func (l *load) traces() []string { return slices.Sorted(maps.Keys(l.sent)) }
 func (l *load) check(decisions map[string]*samplingv1.Decision) {
 	t := l.cluster.t
 	t.Helper()
-	stored, storedSpans, reader := map[string]int{}, 0, l.cluster.nodes[0]
-	for _, trace := range reader.traces(l.cluster) {
-		got, err := reader.assembly.GetTrace(t.Context(), &assemblyv1.GetTraceRequest{TraceId: trace})
-		require.NoError(t, err)
-		for _, r := range got.GetResourceSpans() {
-			for _, scope := range r.GetScopeSpans() {
-				for _, s := range scope.GetSpans() {
-					th, _, _ := strings.Cut(s.GetTraceState(), ";rv:")
-					require.Equal(t, "ot=th:"+decisions[trace].GetThreshold(), th, "trace %s", trace)
-					stored[trace]++
-					storedSpans++
-				}
-			}
-		}
+	var spans []struct{ TraceId, TraceState string }
+	require.NoError(t, l.cluster.clickhouse.Open(t).Select(t.Context(), &spans, "SELECT TraceId, TraceState FROM otel_traces FINAL"))
+	stored := map[string]int{}
+	for _, s := range spans {
+		th, _, _ := strings.Cut(s.TraceState, ";rv:")
+		require.Equal(t, "ot=th:"+decisions[s.TraceId].GetThreshold(), th, "trace %s", s.TraceId)
+		stored[s.TraceId]++
 	}
+	require.Equal(t, stored, l.cluster.nodes[0].traces(l.cluster))
 	kept := 0
 	for i, n := range l.cluster.nodes {
 		now := n.ledger(t)
@@ -160,7 +154,7 @@ func (l *load) check(decisions map[string]*samplingv1.Decision) {
 		require.Zero(t, now.GetPending()+now.GetDuplicates(), "node %d", i)
 		kept += int(now.GetKept())
 	}
-	require.Equal(t, storedSpans, kept)
+	require.Len(t, spans, kept)
 	count := map[string]int{}
 	for trace, sent := range l.sent {
 		switch d := decisions[trace]; {
@@ -179,14 +173,15 @@ func (l *load) check(decisions map[string]*samplingv1.Decision) {
 	require.Len(t, count, 4, "the load must produce every outcome")
 }
 
-// traces returns the IDs of the stored traces.
-func (n *node) traces(c *cluster) (all []string) {
+// traces returns the span count of each stored trace.
+func (n *node) traces(c *cluster) map[string]int {
+	all := map[string]int{}
 	in := &assemblyv1.SearchTracesRequest{PageSize: 200, SettledOnly: true}
 	for {
 		got, err := n.assembly.SearchTraces(c.t.Context(), in)
 		require.NoError(c.t, err)
 		for _, s := range got.GetTraces() {
-			all = append(all, s.GetTraceId())
+			all[s.GetTraceId()] += int(s.GetSpanCount())
 		}
 		if in.PageToken = got.GetNextPageToken(); in.PageToken == "" {
 			return all

@@ -34,9 +34,9 @@ type node struct {
 type cluster struct {
 	t          *testing.T
 	data       string
-	clickhouse string   // URL of the database that the nodes share
-	raft, rpc  []string // addresses of all voters, including those not started yet
-	voters     []*voter // started voters
+	clickhouse *clickhousetest.Server // shared by the nodes
+	raft, rpc  []string               // addresses of all voters, including those not started yet
+	voters     []*voter               // started voters
 	nodes      [nodes]*node
 }
 
@@ -64,7 +64,7 @@ func TestIntegrationNoPartialTracesAcrossMembershipChanges(t *testing.T) {
 }
 
 func newCluster(t *testing.T) *cluster {
-	c := &cluster{t: t, data: t.TempDir(), clickhouse: clickhousetest.New(t).URL}
+	c := &cluster{t: t, data: t.TempDir(), clickhouse: clickhousetest.New(t)}
 	for i, port := range freePorts(t, 2*maxVoters+nodes) {
 		address := "127.0.0.1:" + port
 		switch {
@@ -84,7 +84,7 @@ func (c *cluster) newNode(i int, address string, args ...string) *node {
 	dir := fmt.Sprintf("%s/node%d", c.data, i)
 	n := &node{process: start(c.t, append([]string{
 		"assembly", "--data", dir, "--listen", address, "--admin", "127.0.0.1:0", "--peer", "sampling=static:///" + strings.Join(c.rpc, ","),
-		"--clickhouse", c.clickhouse, "--peer", unreachablePeer("anomaly"), "--assembly-trace-idle-timeout", "300ms", "--assembly-trace-max-wait", "1s",
+		"--clickhouse", c.clickhouse.URL, "--peer", unreachablePeer("anomaly"), "--assembly-trace-idle-timeout", "300ms", "--assembly-trace-max-wait", "1s",
 	}, args...)...)}
 	n.assembly = assemblyv1.NewAssemblyServiceClient(c.dial(address))
 	in := start(c.t, "ingestion", "--data", dir, "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0",
@@ -235,6 +235,17 @@ func (c *cluster) drain(l *load) {
 			return current.GetPending() == 0 && current.GetReceived() >= l.total(i)
 		})
 	}
+	// The ledger counts spans just before they are written.
+	c.nodes[0].await(time.Minute, "kept spans to be stored", func() bool {
+		missing := 0
+		for _, n := range c.nodes {
+			missing += int(n.ledger(c.t).GetKept())
+		}
+		for _, spans := range c.nodes[0].traces(c) {
+			missing -= spans
+		}
+		return missing <= 0
+	})
 }
 
 // decisions returns the decision for each trace and checks that the voters agree.
