@@ -39,6 +39,20 @@ type Batch struct {
 	// Done must be called exactly once, from any goroutine, when every item has been stored,
 	// counted or decided. It does not block.
 	Done func()
+	// Progress is the work that consumers reported for earlier deliveries of the batch.
+	Progress Progress
+	// OnProgress, if not nil, reports additional work once it is durable. It may be called from any
+	// goroutine, does not block and does not retain its argument. Reports can be lost.
+	OnProgress func(Progress)
+}
+
+// Progress is the committed work on a batch of spans that is not acknowledged yet. It lets a
+// consumer continue where another one stopped.
+type Progress struct {
+	// TraceIDs holds the concatenated IDs of the traces whose spans in the batch are done.
+	TraceIDs []byte
+	// Counted is set if span metrics include the batch.
+	Counted bool
 }
 
 // DoneAfter returns a function that calls done on its nth call, for a batch split into n parts.

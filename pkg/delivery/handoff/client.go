@@ -10,6 +10,8 @@ import (
 	"sync"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/pkg/ctxtime"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
@@ -88,6 +90,7 @@ func (c *Client) Push(ctx context.Context, b Batch) error {
 	if err := c.window.acquire(ctx, n, c.stopped); err != nil {
 		return fmt.Errorf("push batch %d of %s: %w", b.Position, b.Sender, err)
 	}
+	b.Progress.TraceIDs = slices.Clip(b.Progress.TraceIDs) // the parts of a batch share the array
 	u := unackedBatch{Batch: b, bytes: n}
 	if err := c.reserveOutbox(ctx, &u); err != nil {
 		c.window.release(n)
@@ -135,6 +138,21 @@ func (c *Client) Pending() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.unacked)
+}
+
+// Unacknowledged transfers the unacknowledged batches to the caller, in order. It must be called
+// after Run has returned. A batch without a Payload must be reloaded.
+func (c *Client) Unacknowledged() []Batch {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	batches := make([]Batch, len(c.unacked))
+	for i, u := range c.unacked {
+		if batches[i] = u.Batch; u.Payload == nil {
+			batches[i].Retain = nil // already called
+		}
+	}
+	c.unacked, c.sent = nil, 0
+	return batches
 }
 
 // enqueue appends the batch and returns true unless it is already queued or acknowledged.
@@ -190,7 +208,7 @@ func (c *Client) Run(ctx context.Context) error {
 			level, f.Items = slog.LevelWarn, uint64(rejected.Items)
 			c.onFault(f)
 		}
-		if dropped || c.position() > before {
+		if dropped || c.position() > before || status.Code(err) == codes.Aborted {
 			wait.Reset()
 		}
 		delay := wait.NextBackOff()
@@ -237,6 +255,7 @@ func (c *Client) stream(ctx context.Context) error {
 			reportedDuplicates = n
 		}
 		c.acknowledge(r.GetDonePosition())
+		c.recordProgress(r.GetProgress())
 	}
 }
 
@@ -327,6 +346,19 @@ func (c *Client) acknowledge(position uint64) {
 	}
 	c.mu.Unlock()
 	c.finish(done)
+}
+
+// recordProgress adds reported work to the unacknowledged batches, which carry it when resent.
+func (c *Client) recordProgress(reports []*handoffv1.Progress) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, r := range reports {
+		i := sort.Search(len(c.unacked), func(i int) bool { return c.unacked[i].Position >= r.GetPosition() })
+		if i < len(c.unacked) && c.unacked[i].Position == r.GetPosition() {
+			p := &c.unacked[i].Progress
+			p.TraceIDs, p.Counted = append(p.TraceIDs, r.GetTraceIds()...), p.Counted || r.GetCounted()
+		}
+	}
 }
 
 // dropRejected drops and returns the batch that err identifies as permanently rejected, if any.

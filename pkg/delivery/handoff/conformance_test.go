@@ -36,7 +36,7 @@ func TestBatchRoundTrip(t *testing.T) {
 			require.NoError(t, l.Push(t.Context(), b))
 			<-done
 			got := r.wait(t, int(p))[p-1]
-			got.Done, b.Done = nil, nil
+			got.Done, got.OnProgress, b.Done = nil, nil, nil
 			require.Equal(t, b, got)
 		}
 	})

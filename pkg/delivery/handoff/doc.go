@@ -7,7 +7,8 @@
 // A Dispatcher reads from the WAL checkpoint and advances it as batches are done. A Client adds
 // sequence numbers and checksums, and resends unacknowledged batches after reconnecting. A Server
 // pushes each sender's batches sequentially and acknowledges cumulatively, even if they finish out
-// of order.
+// of order. It also forwards the Progress that a consumer reports, which the Client includes when it
+// resends a batch.
 //
 // Undecodable and permanently rejected batches are counted, logged and skipped so that they cannot
 // block the WAL. All other failures are retried indefinitely.

@@ -23,6 +23,9 @@ func TestFrameDecodesAsPushRequest(t *testing.T) {
 		if rapid.Bool().Draw(rt, "received") {
 			b.ReceiveTime = time.Unix(rapid.Int64Range(0, 1<<33).Draw(rt, "seconds"), rapid.Int64Range(0, 999_999_999).Draw(rt, "nanos")).UTC()
 		}
+		if rapid.Bool().Draw(rt, "resent") {
+			b.Progress = Progress{TraceIDs: rapid.SliceOfN(rapid.Byte(), 16, 16).Draw(rt, "trace"), Counted: rapid.Bool().Draw(rt, "counted")}
+		}
 		payload := []byte(strings.Repeat("x", rapid.IntRange(1, 4000).Draw(rt, "bytes")))
 		sequence, sum := rapid.Uint64().Draw(rt, "sequence"), rapid.Uint32().Draw(rt, "digest")
 		freed := 0
@@ -38,6 +41,9 @@ func TestFrameDecodesAsPushRequest(t *testing.T) {
 		}
 		if !b.ReceiveTime.IsZero() {
 			want.ReceiveTime = timestamppb.New(b.ReceiveTime)
+		}
+		if b.Progress.TraceIDs != nil {
+			want.Progress = &handoffv1.Progress{TraceIds: b.Progress.TraceIDs, Counted: b.Progress.Counted}
 		}
 		got := new(handoffv1.PushRequest)
 		require.NoError(rt, proto.Unmarshal(wire, got))

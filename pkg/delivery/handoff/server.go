@@ -26,6 +26,7 @@ type Server struct {
 	metrics  *metrics
 	draining chan struct{}
 	drain    func()
+	admit    func(ctx context.Context, sender string) error
 
 	mu       sync.Mutex          // guards sessions
 	sessions map[string]*session // by sender
@@ -40,6 +41,7 @@ func NewServer(consumer Consumer, signal handoffv1.Signal, meter metric.Meter) (
 	s := &Server{
 		consumer: consumer, signal: signal, metrics: m,
 		draining: make(chan struct{}), sessions: make(map[string]*session),
+		admit: func(context.Context, string) error { return nil },
 	}
 	s.drain = sync.OnceFunc(func() { close(s.draining) })
 	return s, nil
@@ -48,14 +50,37 @@ func NewServer(consumer Consumer, signal handoffv1.Signal, meter metric.Meter) (
 // Drain fails current and future streams with Unavailable so that clients retry or fail over.
 func (s *Server) Drain() { s.drain() }
 
+// SetAdmission registers a check that runs before the first batch of each stream, with the stream's
+// context. Its error ends the stream. SetAdmission must be called before the server is used.
+func (s *Server) SetAdmission(admit func(ctx context.Context, sender string) error) { s.admit = admit }
+
+// Disconnect ends the streams of the matching senders with Aborted, and waits until they have
+// stopped using the consumer. Streams that it misses have yet to be admitted.
+func (s *Server) Disconnect(match func(sender string) bool) {
+	var matched []*session
+	s.mu.Lock()
+	for sender, sess := range s.sessions {
+		if match(sender) {
+			sess.cancel()
+			matched = append(matched, sess)
+		}
+	}
+	s.mu.Unlock()
+	for _, sess := range matched {
+		// Do not wait for the stream to end: it can be blocked in a write to a paused sender.
+		sess.pushing <- struct{}{}
+		<-sess.pushing
+	}
+}
+
 // Push implements handoffv1.HandoffServiceServer. It sends acknowledgments while a second goroutine
 // receives batches.
 func (s *Server) Push(stream handoffv1.HandoffService_PushServer) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
 	sess := &session{
-		server: s, cancel: cancel, ended: make(chan struct{}),
-		advanced: make(chan struct{}, 1), readErr: make(chan error, 1),
+		server: s, cancel: cancel, ended: make(chan struct{}), pushing: make(chan struct{}, 1),
+		advanced: make(chan struct{}, 1), readErr: make(chan error, 1), progress: make(map[uint64]*handoffv1.Progress),
 	}
 	go sess.run(ctx, stream) // exits when this function returns
 	var acked, reportedDuplicates uint64
@@ -73,8 +98,9 @@ func (s *Server) Push(stream handoffv1.HandoffService_PushServer) error {
 		case <-ctx.Done():
 			return status.Error(codes.Aborted, "stream was canceled or superseded by a newer stream from the same sender")
 		}
-		if position, duplicates := sess.tracker.Position(), sess.duplicates.Load(); position > acked || duplicates > reportedDuplicates {
-			if err := stream.Send(&handoffv1.PushResponse{DonePosition: position, Duplicates: duplicates}); err != nil {
+		position, duplicates := sess.tracker.Position(), sess.duplicates.Load()
+		if progress := sess.takeProgress(position); position > acked || duplicates > reportedDuplicates || len(progress) > 0 {
+			if err := stream.Send(&handoffv1.PushResponse{DonePosition: position, Duplicates: duplicates, Progress: progress}); err != nil {
 				return err
 			}
 			acked, reportedDuplicates = position, duplicates

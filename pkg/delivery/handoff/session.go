@@ -18,12 +18,16 @@ type session struct {
 	sender   string
 	cancel   context.CancelFunc
 	ended    chan struct{} // closed once the session has stopped using the consumer
+	pushing  chan struct{} // semaphore held during a call to the consumer
 	tracker  Tracker
 	advanced chan struct{} // signaled when the tracker may have advanced
 	readErr  chan error    // result of run; nil if the client closed the stream
 
 	sequence, position uint64 // of the previous batch
 	duplicates         atomic.Uint64
+
+	mu       sync.Mutex                     // guards progress
+	progress map[uint64]*handoffv1.Progress // unsent reports by position
 }
 
 // run receives and pushes batches sequentially until the stream ends.
@@ -50,22 +54,42 @@ func (s *session) handle(ctx context.Context, r *handoffv1.PushRequest) error {
 		if err := s.server.register(ctx, s); err != nil {
 			return status.FromContextError(err).Err()
 		}
+		if err := s.server.admit(ctx, s.sender); err != nil {
+			return err
+		}
 	}
 	fresh, err := s.check(ctx, r)
 	if !fresh || err != nil {
 		return err
 	}
-	s.tracker.Begin(r.GetPosition())
+	position := r.GetPosition() // the callbacks must not keep the payload in memory
+	s.tracker.Begin(position)
 	b := Batch{
 		Sender: r.GetSender(), Position: r.GetPosition(), TotalItems: r.GetTotalItems(), Items: int(r.GetItems()),
 		Signal: r.GetSignal(), Tenant: r.GetTenant(), Payload: r.GetPayload(), Checksum: r.GetCrc32C(),
-		Done: sync.OnceFunc(func() { s.done(r.GetPosition()) }),
+		Done:       sync.OnceFunc(func() { s.done(position) }),
+		Progress:   Progress{TraceIDs: r.GetProgress().GetTraceIds(), Counted: r.GetProgress().GetCounted()},
+		OnProgress: func(p Progress) { s.addProgress(position, p) },
 	}
 	if r.GetReceiveTime() != nil {
 		b.ReceiveTime = r.GetReceiveTime().AsTime()
 	}
 	s.server.metrics.received.Add(ctx, 1)
-	if err := s.server.consumer.Push(ctx, b); err != nil {
+	return s.push(ctx, b)
+}
+
+// push passes b to the consumer unless the session was canceled.
+func (s *session) push(ctx context.Context, b Batch) error {
+	s.pushing <- struct{}{}
+	defer func() { <-s.pushing }()
+	err := ctx.Err()
+	if err == nil {
+		err = s.server.consumer.Push(ctx, b)
+	}
+	if err != nil && ctx.Err() != nil {
+		return status.Error(codes.Aborted, "stream was canceled")
+	}
+	if err != nil {
 		return pushError(b.Position, err)
 	}
 	return nil
@@ -109,6 +133,32 @@ func (s *session) check(ctx context.Context, r *handoffv1.PushRequest) (fresh bo
 func (s *session) done(position uint64) {
 	s.tracker.Done(position)
 	s.wake()
+}
+
+// addProgress implements Batch.OnProgress. It may be called after the stream has ended.
+func (s *session) addProgress(position uint64, p Progress) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	report := s.progress[position]
+	if report == nil {
+		report = &handoffv1.Progress{Position: position}
+		s.progress[position] = report
+	}
+	report.TraceIds, report.Counted = append(report.TraceIds, p.TraceIDs...), report.GetCounted() || p.Counted
+	s.wake()
+}
+
+// takeProgress removes the unsent reports and returns those for batches after a position.
+func (s *session) takeProgress(after uint64) (reports []*handoffv1.Progress) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for position, report := range s.progress {
+		if position > after {
+			reports = append(reports, report)
+		}
+	}
+	clear(s.progress)
+	return reports
 }
 
 // wake signals the acknowledging goroutine.

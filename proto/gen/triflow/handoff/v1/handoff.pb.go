@@ -102,7 +102,9 @@ type PushRequest struct {
 	// received.
 	Payload []byte `protobuf:"bytes,9,opt,name=payload,proto3" json:"payload,omitempty"`
 	// Tenant name, at most 128 bytes. Empty if unknown.
-	Tenant        string `protobuf:"bytes,10,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Tenant string `protobuf:"bytes,10,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	// The work that consumers reported for earlier deliveries of this batch. Its position is unset.
+	Progress      *Progress `protobuf:"bytes,11,opt,name=progress,proto3" json:"progress,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -207,13 +209,22 @@ func (x *PushRequest) GetTenant() string {
 	return ""
 }
 
+func (x *PushRequest) GetProgress() *Progress {
+	if x != nil {
+		return x.Progress
+	}
+	return nil
+}
+
 // PushResponse acknowledges cumulatively.
 type PushResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// All batches at or below this position are processed and may be released by the sender.
 	DonePosition uint64 `protobuf:"varint,1,opt,name=done_position,json=donePosition,proto3" json:"done_position,omitempty"`
 	// Number of duplicate batches skipped on this stream.
-	Duplicates    uint64 `protobuf:"varint,2,opt,name=duplicates,proto3" json:"duplicates,omitempty"`
+	Duplicates uint64 `protobuf:"varint,2,opt,name=duplicates,proto3" json:"duplicates,omitempty"`
+	// Work committed since the last response on batches after done_position.
+	Progress      []*Progress `protobuf:"bytes,3,rep,name=progress,proto3" json:"progress,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -262,11 +273,294 @@ func (x *PushResponse) GetDuplicates() uint64 {
 	return 0
 }
 
+func (x *PushResponse) GetProgress() []*Progress {
+	if x != nil {
+		return x.Progress
+	}
+	return nil
+}
+
+// Progress is the committed work on an unacknowledged batch of spans. The sender includes it when it
+// resends the batch, so that another consumer does not repeat that work.
+type Progress struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// WAL position of the batch.
+	Position uint64 `protobuf:"varint,1,opt,name=position,proto3" json:"position,omitempty"`
+	// Concatenated 16-byte IDs of the traces whose spans in this batch are stored or dropped.
+	TraceIds []byte `protobuf:"bytes,2,opt,name=trace_ids,json=traceIds,proto3" json:"trace_ids,omitempty"`
+	// Whether span metrics include the batch.
+	Counted       bool `protobuf:"varint,3,opt,name=counted,proto3" json:"counted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Progress) Reset() {
+	*x = Progress{}
+	mi := &file_triflow_handoff_v1_handoff_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Progress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Progress) ProtoMessage() {}
+
+func (x *Progress) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_handoff_v1_handoff_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Progress.ProtoReflect.Descriptor instead.
+func (*Progress) Descriptor() ([]byte, []int) {
+	return file_triflow_handoff_v1_handoff_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Progress) GetPosition() uint64 {
+	if x != nil {
+		return x.Position
+	}
+	return 0
+}
+
+func (x *Progress) GetTraceIds() []byte {
+	if x != nil {
+		return x.TraceIds
+	}
+	return nil
+}
+
+func (x *Progress) GetCounted() bool {
+	if x != nil {
+		return x.Counted
+	}
+	return false
+}
+
+// Assignment maps the partitions of a signal to the instances of its consumer.
+type Assignment struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Starts at 1 and increases with each change.
+	Epoch uint64 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	// One owner per partition. There are 12, 48 or 192, and the number never decreases.
+	Owners        []*Owner `protobuf:"bytes,2,rep,name=owners,proto3" json:"owners,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Assignment) Reset() {
+	*x = Assignment{}
+	mi := &file_triflow_handoff_v1_handoff_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Assignment) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Assignment) ProtoMessage() {}
+
+func (x *Assignment) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_handoff_v1_handoff_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
+func (*Assignment) Descriptor() ([]byte, []int) {
+	return file_triflow_handoff_v1_handoff_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Assignment) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *Assignment) GetOwners() []*Owner {
+	if x != nil {
+		return x.Owners
+	}
+	return nil
+}
+
+// Owner is the instance that receives a partition.
+type Owner struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// host:port of its gRPC server.
+	Address string `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
+	// The epoch in which it received the partition.
+	SinceEpoch    uint64 `protobuf:"varint,2,opt,name=since_epoch,json=sinceEpoch,proto3" json:"since_epoch,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Owner) Reset() {
+	*x = Owner{}
+	mi := &file_triflow_handoff_v1_handoff_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Owner) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Owner) ProtoMessage() {}
+
+func (x *Owner) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_handoff_v1_handoff_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Owner.ProtoReflect.Descriptor instead.
+func (*Owner) Descriptor() ([]byte, []int) {
+	return file_triflow_handoff_v1_handoff_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Owner) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *Owner) GetSinceEpoch() uint64 {
+	if x != nil {
+		return x.SinceEpoch
+	}
+	return 0
+}
+
+// HeartbeatRequest describes a sender.
+type HeartbeatRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Identifies the ingestion instance across restarts.
+	Sender string `protobuf:"bytes,1,opt,name=sender,proto3" json:"sender,omitempty"`
+	// The assignment that the sender follows. Unset if it knows none.
+	Assignment    *Assignment `protobuf:"bytes,2,opt,name=assignment,proto3" json:"assignment,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HeartbeatRequest) Reset() {
+	*x = HeartbeatRequest{}
+	mi := &file_triflow_handoff_v1_handoff_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HeartbeatRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HeartbeatRequest) ProtoMessage() {}
+
+func (x *HeartbeatRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_handoff_v1_handoff_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HeartbeatRequest.ProtoReflect.Descriptor instead.
+func (*HeartbeatRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_handoff_v1_handoff_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *HeartbeatRequest) GetSender() string {
+	if x != nil {
+		return x.Sender
+	}
+	return ""
+}
+
+func (x *HeartbeatRequest) GetAssignment() *Assignment {
+	if x != nil {
+		return x.Assignment
+	}
+	return nil
+}
+
+// HeartbeatResponse updates a sender.
+type HeartbeatResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Set if the consumer knows a newer assignment than the sender.
+	Assignment    *Assignment `protobuf:"bytes,1,opt,name=assignment,proto3" json:"assignment,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HeartbeatResponse) Reset() {
+	*x = HeartbeatResponse{}
+	mi := &file_triflow_handoff_v1_handoff_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HeartbeatResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HeartbeatResponse) ProtoMessage() {}
+
+func (x *HeartbeatResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_handoff_v1_handoff_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HeartbeatResponse.ProtoReflect.Descriptor instead.
+func (*HeartbeatResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_handoff_v1_handoff_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *HeartbeatResponse) GetAssignment() *Assignment {
+	if x != nil {
+		return x.Assignment
+	}
+	return nil
+}
+
 var File_triflow_handoff_v1_handoff_proto protoreflect.FileDescriptor
 
 const file_triflow_handoff_v1_handoff_proto_rawDesc = "" +
 	"\n" +
-	" triflow/handoff/v1/handoff.proto\x12\x12triflow.handoff.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\xd1\x02\n" +
+	" triflow/handoff/v1/handoff.proto\x12\x12triflow.handoff.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8b\x03\n" +
 	"\vPushRequest\x12\x16\n" +
 	"\x06sender\x18\x01 \x01(\tR\x06sender\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12\x1a\n" +
@@ -279,19 +573,44 @@ const file_triflow_handoff_v1_handoff_proto_rawDesc = "" +
 	"\freceive_time\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\vreceiveTime\x12\x18\n" +
 	"\apayload\x18\t \x01(\fR\apayload\x12\x16\n" +
 	"\x06tenant\x18\n" +
-	" \x01(\tR\x06tenant\"S\n" +
+	" \x01(\tR\x06tenant\x128\n" +
+	"\bprogress\x18\v \x01(\v2\x1c.triflow.handoff.v1.ProgressR\bprogress\"\x8d\x01\n" +
 	"\fPushResponse\x12#\n" +
 	"\rdone_position\x18\x01 \x01(\x04R\fdonePosition\x12\x1e\n" +
 	"\n" +
 	"duplicates\x18\x02 \x01(\x04R\n" +
-	"duplicates*X\n" +
+	"duplicates\x128\n" +
+	"\bprogress\x18\x03 \x03(\v2\x1c.triflow.handoff.v1.ProgressR\bprogress\"]\n" +
+	"\bProgress\x12\x1a\n" +
+	"\bposition\x18\x01 \x01(\x04R\bposition\x12\x1b\n" +
+	"\ttrace_ids\x18\x02 \x01(\fR\btraceIds\x12\x18\n" +
+	"\acounted\x18\x03 \x01(\bR\acounted\"U\n" +
+	"\n" +
+	"Assignment\x12\x14\n" +
+	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x121\n" +
+	"\x06owners\x18\x02 \x03(\v2\x19.triflow.handoff.v1.OwnerR\x06owners\"B\n" +
+	"\x05Owner\x12\x18\n" +
+	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x1f\n" +
+	"\vsince_epoch\x18\x02 \x01(\x04R\n" +
+	"sinceEpoch\"j\n" +
+	"\x10HeartbeatRequest\x12\x16\n" +
+	"\x06sender\x18\x01 \x01(\tR\x06sender\x12>\n" +
+	"\n" +
+	"assignment\x18\x02 \x01(\v2\x1e.triflow.handoff.v1.AssignmentR\n" +
+	"assignment\"S\n" +
+	"\x11HeartbeatResponse\x12>\n" +
+	"\n" +
+	"assignment\x18\x01 \x01(\v2\x1e.triflow.handoff.v1.AssignmentR\n" +
+	"assignment*X\n" +
 	"\x06Signal\x12\x16\n" +
 	"\x12SIGNAL_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rSIGNAL_TRACES\x10\x01\x12\x0f\n" +
 	"\vSIGNAL_LOGS\x10\x02\x12\x12\n" +
 	"\x0eSIGNAL_METRICS\x10\x032_\n" +
 	"\x0eHandoffService\x12M\n" +
-	"\x04Push\x12\x1f.triflow.handoff.v1.PushRequest\x1a .triflow.handoff.v1.PushResponse(\x010\x01B\xd3\x01\n" +
+	"\x04Push\x12\x1f.triflow.handoff.v1.PushRequest\x1a .triflow.handoff.v1.PushResponse(\x010\x012l\n" +
+	"\x10PartitionService\x12X\n" +
+	"\tHeartbeat\x12$.triflow.handoff.v1.HeartbeatRequest\x1a%.triflow.handoff.v1.HeartbeatResponseB\xd3\x01\n" +
 	"\x16com.triflow.handoff.v1B\fHandoffProtoP\x01ZAgithub.com/triflow/triflow/proto/gen/triflow/handoff/v1;handoffv1\xa2\x02\x03THX\xaa\x02\x12Triflow.Handoff.V1\xca\x02\x12Triflow\\Handoff\\V1\xe2\x02\x1eTriflow\\Handoff\\V1\\GPBMetadata\xea\x02\x14Triflow::Handoff::V1b\x06proto3"
 
 var (
@@ -307,23 +626,35 @@ func file_triflow_handoff_v1_handoff_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_handoff_v1_handoff_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_triflow_handoff_v1_handoff_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_triflow_handoff_v1_handoff_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_triflow_handoff_v1_handoff_proto_goTypes = []any{
 	(Signal)(0),                   // 0: triflow.handoff.v1.Signal
 	(*PushRequest)(nil),           // 1: triflow.handoff.v1.PushRequest
 	(*PushResponse)(nil),          // 2: triflow.handoff.v1.PushResponse
-	(*timestamppb.Timestamp)(nil), // 3: google.protobuf.Timestamp
+	(*Progress)(nil),              // 3: triflow.handoff.v1.Progress
+	(*Assignment)(nil),            // 4: triflow.handoff.v1.Assignment
+	(*Owner)(nil),                 // 5: triflow.handoff.v1.Owner
+	(*HeartbeatRequest)(nil),      // 6: triflow.handoff.v1.HeartbeatRequest
+	(*HeartbeatResponse)(nil),     // 7: triflow.handoff.v1.HeartbeatResponse
+	(*timestamppb.Timestamp)(nil), // 8: google.protobuf.Timestamp
 }
 var file_triflow_handoff_v1_handoff_proto_depIdxs = []int32{
 	0, // 0: triflow.handoff.v1.PushRequest.signal:type_name -> triflow.handoff.v1.Signal
-	3, // 1: triflow.handoff.v1.PushRequest.receive_time:type_name -> google.protobuf.Timestamp
-	1, // 2: triflow.handoff.v1.HandoffService.Push:input_type -> triflow.handoff.v1.PushRequest
-	2, // 3: triflow.handoff.v1.HandoffService.Push:output_type -> triflow.handoff.v1.PushResponse
-	3, // [3:4] is the sub-list for method output_type
-	2, // [2:3] is the sub-list for method input_type
-	2, // [2:2] is the sub-list for extension type_name
-	2, // [2:2] is the sub-list for extension extendee
-	0, // [0:2] is the sub-list for field type_name
+	8, // 1: triflow.handoff.v1.PushRequest.receive_time:type_name -> google.protobuf.Timestamp
+	3, // 2: triflow.handoff.v1.PushRequest.progress:type_name -> triflow.handoff.v1.Progress
+	3, // 3: triflow.handoff.v1.PushResponse.progress:type_name -> triflow.handoff.v1.Progress
+	5, // 4: triflow.handoff.v1.Assignment.owners:type_name -> triflow.handoff.v1.Owner
+	4, // 5: triflow.handoff.v1.HeartbeatRequest.assignment:type_name -> triflow.handoff.v1.Assignment
+	4, // 6: triflow.handoff.v1.HeartbeatResponse.assignment:type_name -> triflow.handoff.v1.Assignment
+	1, // 7: triflow.handoff.v1.HandoffService.Push:input_type -> triflow.handoff.v1.PushRequest
+	6, // 8: triflow.handoff.v1.PartitionService.Heartbeat:input_type -> triflow.handoff.v1.HeartbeatRequest
+	2, // 9: triflow.handoff.v1.HandoffService.Push:output_type -> triflow.handoff.v1.PushResponse
+	7, // 10: triflow.handoff.v1.PartitionService.Heartbeat:output_type -> triflow.handoff.v1.HeartbeatResponse
+	9, // [9:11] is the sub-list for method output_type
+	7, // [7:9] is the sub-list for method input_type
+	7, // [7:7] is the sub-list for extension type_name
+	7, // [7:7] is the sub-list for extension extendee
+	0, // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_triflow_handoff_v1_handoff_proto_init() }
@@ -337,9 +668,9 @@ func file_triflow_handoff_v1_handoff_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_handoff_v1_handoff_proto_rawDesc), len(file_triflow_handoff_v1_handoff_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   2,
+			NumMessages:   7,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_triflow_handoff_v1_handoff_proto_goTypes,
 		DependencyIndexes: file_triflow_handoff_v1_handoff_proto_depIdxs,

@@ -39,6 +39,7 @@ type HandoffServiceClient interface {
 	//   - INVALID_ARGUMENT with BATCH_REJECTED and the position to skip: wrong signal; do not retry.
 	//   - DATA_LOSS with BATCH_GAP, BATCH_REORDERED or BATCH_CORRUPT: resend.
 	//   - UNAVAILABLE with DRAINING: retry.
+	//   - ABORTED: the stream was superseded, or its partition has moved.
 	Push(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[PushRequest, PushResponse], error)
 }
 
@@ -78,6 +79,7 @@ type HandoffServiceServer interface {
 	//   - INVALID_ARGUMENT with BATCH_REJECTED and the position to skip: wrong signal; do not retry.
 	//   - DATA_LOSS with BATCH_GAP, BATCH_REORDERED or BATCH_CORRUPT: resend.
 	//   - UNAVAILABLE with DRAINING: retry.
+	//   - ABORTED: the stream was superseded, or its partition has moved.
 	Push(grpc.BidiStreamingServer[PushRequest, PushResponse]) error
 	mustEmbedUnimplementedHandoffServiceServer()
 }
@@ -135,5 +137,113 @@ var HandoffService_ServiceDesc = grpc.ServiceDesc{
 			ClientStreams: true,
 		},
 	},
+	Metadata: "triflow/handoff/v1/handoff.proto",
+}
+
+const (
+	PartitionService_Heartbeat_FullMethodName = "/triflow.handoff.v1.PartitionService/Heartbeat"
+)
+
+// PartitionServiceClient is the client API for PartitionService service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// PartitionService is implemented by consumers that need all data of a partition, from all senders.
+type PartitionServiceClient interface {
+	// Heartbeat reports that a sender is alive and exchanges the newest known assignment.
+	Heartbeat(ctx context.Context, in *HeartbeatRequest, opts ...grpc.CallOption) (*HeartbeatResponse, error)
+}
+
+type partitionServiceClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewPartitionServiceClient(cc grpc.ClientConnInterface) PartitionServiceClient {
+	return &partitionServiceClient{cc}
+}
+
+func (c *partitionServiceClient) Heartbeat(ctx context.Context, in *HeartbeatRequest, opts ...grpc.CallOption) (*HeartbeatResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(HeartbeatResponse)
+	err := c.cc.Invoke(ctx, PartitionService_Heartbeat_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// PartitionServiceServer is the server API for PartitionService service.
+// All implementations must embed UnimplementedPartitionServiceServer
+// for forward compatibility.
+//
+// PartitionService is implemented by consumers that need all data of a partition, from all senders.
+type PartitionServiceServer interface {
+	// Heartbeat reports that a sender is alive and exchanges the newest known assignment.
+	Heartbeat(context.Context, *HeartbeatRequest) (*HeartbeatResponse, error)
+	mustEmbedUnimplementedPartitionServiceServer()
+}
+
+// UnimplementedPartitionServiceServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedPartitionServiceServer struct{}
+
+func (UnimplementedPartitionServiceServer) Heartbeat(context.Context, *HeartbeatRequest) (*HeartbeatResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Heartbeat not implemented")
+}
+func (UnimplementedPartitionServiceServer) mustEmbedUnimplementedPartitionServiceServer() {}
+func (UnimplementedPartitionServiceServer) testEmbeddedByValue()                          {}
+
+// UnsafePartitionServiceServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to PartitionServiceServer will
+// result in compilation errors.
+type UnsafePartitionServiceServer interface {
+	mustEmbedUnimplementedPartitionServiceServer()
+}
+
+func RegisterPartitionServiceServer(s grpc.ServiceRegistrar, srv PartitionServiceServer) {
+	// If the following call panics, it indicates UnimplementedPartitionServiceServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&PartitionService_ServiceDesc, srv)
+}
+
+func _PartitionService_Heartbeat_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(HeartbeatRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PartitionServiceServer).Heartbeat(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: PartitionService_Heartbeat_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PartitionServiceServer).Heartbeat(ctx, req.(*HeartbeatRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// PartitionService_ServiceDesc is the grpc.ServiceDesc for PartitionService service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var PartitionService_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "triflow.handoff.v1.PartitionService",
+	HandlerType: (*PartitionServiceServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "Heartbeat",
+			Handler:    _PartitionService_Heartbeat_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
 	Metadata: "triflow/handoff/v1/handoff.proto",
 }

@@ -24,6 +24,8 @@ const _ = connect.IsAtLeastVersion1_13_0
 const (
 	// HandoffServiceName is the fully-qualified name of the HandoffService service.
 	HandoffServiceName = "triflow.handoff.v1.HandoffService"
+	// PartitionServiceName is the fully-qualified name of the PartitionService service.
+	PartitionServiceName = "triflow.handoff.v1.PartitionService"
 )
 
 // These constants are the fully-qualified names of the RPCs defined in this package. They're
@@ -36,6 +38,9 @@ const (
 const (
 	// HandoffServicePushProcedure is the fully-qualified name of the HandoffService's Push RPC.
 	HandoffServicePushProcedure = "/triflow.handoff.v1.HandoffService/Push"
+	// PartitionServiceHeartbeatProcedure is the fully-qualified name of the PartitionService's
+	// Heartbeat RPC.
+	PartitionServiceHeartbeatProcedure = "/triflow.handoff.v1.PartitionService/Heartbeat"
 )
 
 // HandoffServiceClient is a client for the triflow.handoff.v1.HandoffService service.
@@ -48,6 +53,7 @@ type HandoffServiceClient interface {
 	//   - INVALID_ARGUMENT with BATCH_REJECTED and the position to skip: wrong signal; do not retry.
 	//   - DATA_LOSS with BATCH_GAP, BATCH_REORDERED or BATCH_CORRUPT: resend.
 	//   - UNAVAILABLE with DRAINING: retry.
+	//   - ABORTED: the stream was superseded, or its partition has moved.
 	Push(context.Context) *connect.BidiStreamForClient[v1.PushRequest, v1.PushResponse]
 }
 
@@ -91,6 +97,7 @@ type HandoffServiceHandler interface {
 	//   - INVALID_ARGUMENT with BATCH_REJECTED and the position to skip: wrong signal; do not retry.
 	//   - DATA_LOSS with BATCH_GAP, BATCH_REORDERED or BATCH_CORRUPT: resend.
 	//   - UNAVAILABLE with DRAINING: retry.
+	//   - ABORTED: the stream was superseded, or its partition has moved.
 	Push(context.Context, *connect.BidiStream[v1.PushRequest, v1.PushResponse]) error
 }
 
@@ -122,4 +129,76 @@ type UnimplementedHandoffServiceHandler struct{}
 
 func (UnimplementedHandoffServiceHandler) Push(context.Context, *connect.BidiStream[v1.PushRequest, v1.PushResponse]) error {
 	return connect.NewError(connect.CodeUnimplemented, errors.New("triflow.handoff.v1.HandoffService.Push is not implemented"))
+}
+
+// PartitionServiceClient is a client for the triflow.handoff.v1.PartitionService service.
+type PartitionServiceClient interface {
+	// Heartbeat reports that a sender is alive and exchanges the newest known assignment.
+	Heartbeat(context.Context, *connect.Request[v1.HeartbeatRequest]) (*connect.Response[v1.HeartbeatResponse], error)
+}
+
+// NewPartitionServiceClient constructs a client for the triflow.handoff.v1.PartitionService
+// service. By default, it uses the Connect protocol with the binary Protobuf Codec, asks for
+// gzipped responses, and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply
+// the connect.WithGRPC() or connect.WithGRPCWeb() options.
+//
+// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
+// http://api.acme.com or https://acme.com/grpc).
+func NewPartitionServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) PartitionServiceClient {
+	baseURL = strings.TrimRight(baseURL, "/")
+	partitionServiceMethods := v1.File_triflow_handoff_v1_handoff_proto.Services().ByName("PartitionService").Methods()
+	return &partitionServiceClient{
+		heartbeat: connect.NewClient[v1.HeartbeatRequest, v1.HeartbeatResponse](
+			httpClient,
+			baseURL+PartitionServiceHeartbeatProcedure,
+			connect.WithSchema(partitionServiceMethods.ByName("Heartbeat")),
+			connect.WithClientOptions(opts...),
+		),
+	}
+}
+
+// partitionServiceClient implements PartitionServiceClient.
+type partitionServiceClient struct {
+	heartbeat *connect.Client[v1.HeartbeatRequest, v1.HeartbeatResponse]
+}
+
+// Heartbeat calls triflow.handoff.v1.PartitionService.Heartbeat.
+func (c *partitionServiceClient) Heartbeat(ctx context.Context, req *connect.Request[v1.HeartbeatRequest]) (*connect.Response[v1.HeartbeatResponse], error) {
+	return c.heartbeat.CallUnary(ctx, req)
+}
+
+// PartitionServiceHandler is an implementation of the triflow.handoff.v1.PartitionService service.
+type PartitionServiceHandler interface {
+	// Heartbeat reports that a sender is alive and exchanges the newest known assignment.
+	Heartbeat(context.Context, *connect.Request[v1.HeartbeatRequest]) (*connect.Response[v1.HeartbeatResponse], error)
+}
+
+// NewPartitionServiceHandler builds an HTTP handler from the service implementation. It returns the
+// path on which to mount the handler and the handler itself.
+//
+// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
+// and JSON codecs. They also support gzip compression.
+func NewPartitionServiceHandler(svc PartitionServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
+	partitionServiceMethods := v1.File_triflow_handoff_v1_handoff_proto.Services().ByName("PartitionService").Methods()
+	partitionServiceHeartbeatHandler := connect.NewUnaryHandler(
+		PartitionServiceHeartbeatProcedure,
+		svc.Heartbeat,
+		connect.WithSchema(partitionServiceMethods.ByName("Heartbeat")),
+		connect.WithHandlerOptions(opts...),
+	)
+	return "/triflow.handoff.v1.PartitionService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case PartitionServiceHeartbeatProcedure:
+			partitionServiceHeartbeatHandler.ServeHTTP(w, r)
+		default:
+			http.NotFound(w, r)
+		}
+	})
+}
+
+// UnimplementedPartitionServiceHandler returns CodeUnimplemented from all methods.
+type UnimplementedPartitionServiceHandler struct{}
+
+func (UnimplementedPartitionServiceHandler) Heartbeat(context.Context, *connect.Request[v1.HeartbeatRequest]) (*connect.Response[v1.HeartbeatResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.handoff.v1.PartitionService.Heartbeat is not implemented"))
 }

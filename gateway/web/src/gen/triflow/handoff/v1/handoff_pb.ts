@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/handoff/v1/handoff.proto.
  */
 export const file_triflow_handoff_v1_handoff: GenFile = /*@__PURE__*/
-  fileDesc("CiB0cmlmbG93L2hhbmRvZmYvdjEvaGFuZG9mZi5wcm90bxISdHJpZmxvdy5oYW5kb2ZmLnYxIvQBCgtQdXNoUmVxdWVzdBIOCgZzZW5kZXIYASABKAkSEAoIc2VxdWVuY2UYAiABKAQSEAoIcG9zaXRpb24YAyABKAQSEwoLdG90YWxfaXRlbXMYBCABKAQSDQoFaXRlbXMYBSABKA0SKgoGc2lnbmFsGAYgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIOCgZjcmMzMmMYByABKAcSMAoMcmVjZWl2ZV90aW1lGAggASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIPCgdwYXlsb2FkGAkgASgMEg4KBnRlbmFudBgKIAEoCSI5CgxQdXNoUmVzcG9uc2USFQoNZG9uZV9wb3NpdGlvbhgBIAEoBBISCgpkdXBsaWNhdGVzGAIgASgEKlgKBlNpZ25hbBIWChJTSUdOQUxfVU5TUEVDSUZJRUQQABIRCg1TSUdOQUxfVFJBQ0VTEAESDwoLU0lHTkFMX0xPR1MQAhISCg5TSUdOQUxfTUVUUklDUxADMl8KDkhhbmRvZmZTZXJ2aWNlEk0KBFB1c2gSHy50cmlmbG93LmhhbmRvZmYudjEuUHVzaFJlcXVlc3QaIC50cmlmbG93LmhhbmRvZmYudjEuUHVzaFJlc3BvbnNlKAEwAULTAQoWY29tLnRyaWZsb3cuaGFuZG9mZi52MUIMSGFuZG9mZlByb3RvUAFaQWdpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2hhbmRvZmYvdjE7aGFuZG9mZnYxogIDVEhYqgISVHJpZmxvdy5IYW5kb2ZmLlYxygISVHJpZmxvd1xIYW5kb2ZmXFYx4gIeVHJpZmxvd1xIYW5kb2ZmXFYxXEdQQk1ldGFkYXRh6gIUVHJpZmxvdzo6SGFuZG9mZjo6VjFiBnByb3RvMw", [file_google_protobuf_timestamp]);
+  fileDesc("CiB0cmlmbG93L2hhbmRvZmYvdjEvaGFuZG9mZi5wcm90bxISdHJpZmxvdy5oYW5kb2ZmLnYxIqQCCgtQdXNoUmVxdWVzdBIOCgZzZW5kZXIYASABKAkSEAoIc2VxdWVuY2UYAiABKAQSEAoIcG9zaXRpb24YAyABKAQSEwoLdG90YWxfaXRlbXMYBCABKAQSDQoFaXRlbXMYBSABKA0SKgoGc2lnbmFsGAYgASgOMhoudHJpZmxvdy5oYW5kb2ZmLnYxLlNpZ25hbBIOCgZjcmMzMmMYByABKAcSMAoMcmVjZWl2ZV90aW1lGAggASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIPCgdwYXlsb2FkGAkgASgMEg4KBnRlbmFudBgKIAEoCRIuCghwcm9ncmVzcxgLIAEoCzIcLnRyaWZsb3cuaGFuZG9mZi52MS5Qcm9ncmVzcyJpCgxQdXNoUmVzcG9uc2USFQoNZG9uZV9wb3NpdGlvbhgBIAEoBBISCgpkdXBsaWNhdGVzGAIgASgEEi4KCHByb2dyZXNzGAMgAygLMhwudHJpZmxvdy5oYW5kb2ZmLnYxLlByb2dyZXNzIkAKCFByb2dyZXNzEhAKCHBvc2l0aW9uGAEgASgEEhEKCXRyYWNlX2lkcxgCIAEoDBIPCgdjb3VudGVkGAMgASgIIkYKCkFzc2lnbm1lbnQSDQoFZXBvY2gYASABKAQSKQoGb3duZXJzGAIgAygLMhkudHJpZmxvdy5oYW5kb2ZmLnYxLk93bmVyIi0KBU93bmVyEg8KB2FkZHJlc3MYASABKAkSEwoLc2luY2VfZXBvY2gYAiABKAQiVgoQSGVhcnRiZWF0UmVxdWVzdBIOCgZzZW5kZXIYASABKAkSMgoKYXNzaWdubWVudBgCIAEoCzIeLnRyaWZsb3cuaGFuZG9mZi52MS5Bc3NpZ25tZW50IkcKEUhlYXJ0YmVhdFJlc3BvbnNlEjIKCmFzc2lnbm1lbnQYASABKAsyHi50cmlmbG93LmhhbmRvZmYudjEuQXNzaWdubWVudCpYCgZTaWduYWwSFgoSU0lHTkFMX1VOU1BFQ0lGSUVEEAASEQoNU0lHTkFMX1RSQUNFUxABEg8KC1NJR05BTF9MT0dTEAISEgoOU0lHTkFMX01FVFJJQ1MQAzJfCg5IYW5kb2ZmU2VydmljZRJNCgRQdXNoEh8udHJpZmxvdy5oYW5kb2ZmLnYxLlB1c2hSZXF1ZXN0GiAudHJpZmxvdy5oYW5kb2ZmLnYxLlB1c2hSZXNwb25zZSgBMAEybAoQUGFydGl0aW9uU2VydmljZRJYCglIZWFydGJlYXQSJC50cmlmbG93LmhhbmRvZmYudjEuSGVhcnRiZWF0UmVxdWVzdBolLnRyaWZsb3cuaGFuZG9mZi52MS5IZWFydGJlYXRSZXNwb25zZULTAQoWY29tLnRyaWZsb3cuaGFuZG9mZi52MUIMSGFuZG9mZlByb3RvUAFaQWdpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2hhbmRvZmYvdjE7aGFuZG9mZnYxogIDVEhYqgISVHJpZmxvdy5IYW5kb2ZmLlYxygISVHJpZmxvd1xIYW5kb2ZmXFYx4gIeVHJpZmxvd1xIYW5kb2ZmXFYxXEdQQk1ldGFkYXRh6gIUVHJpZmxvdzo6SGFuZG9mZjo6VjFiBnByb3RvMw", [file_google_protobuf_timestamp]);
 
 /**
  * PushRequest is an encoded OTLP export request and its position in the sender's WAL.
@@ -94,6 +94,13 @@ export type PushRequest = Message<"triflow.handoff.v1.PushRequest"> & {
    * @generated from field: string tenant = 10;
    */
   tenant: string;
+
+  /**
+   * The work that consumers reported for earlier deliveries of this batch. Its position is unset.
+   *
+   * @generated from field: triflow.handoff.v1.Progress progress = 11;
+   */
+  progress?: Progress | undefined;
 };
 
 /**
@@ -122,6 +129,13 @@ export type PushResponse = Message<"triflow.handoff.v1.PushResponse"> & {
    * @generated from field: uint64 duplicates = 2;
    */
   duplicates: bigint;
+
+  /**
+   * Work committed since the last response on batches after done_position.
+   *
+   * @generated from field: repeated triflow.handoff.v1.Progress progress = 3;
+   */
+  progress: Progress[];
 };
 
 /**
@@ -130,6 +144,147 @@ export type PushResponse = Message<"triflow.handoff.v1.PushResponse"> & {
  */
 export const PushResponseSchema: GenMessage<PushResponse> = /*@__PURE__*/
   messageDesc(file_triflow_handoff_v1_handoff, 1);
+
+/**
+ * Progress is the committed work on an unacknowledged batch of spans. The sender includes it when it
+ * resends the batch, so that another consumer does not repeat that work.
+ *
+ * @generated from message triflow.handoff.v1.Progress
+ */
+export type Progress = Message<"triflow.handoff.v1.Progress"> & {
+  /**
+   * WAL position of the batch.
+   *
+   * @generated from field: uint64 position = 1;
+   */
+  position: bigint;
+
+  /**
+   * Concatenated 16-byte IDs of the traces whose spans in this batch are stored or dropped.
+   *
+   * @generated from field: bytes trace_ids = 2;
+   */
+  traceIds: Uint8Array;
+
+  /**
+   * Whether span metrics include the batch.
+   *
+   * @generated from field: bool counted = 3;
+   */
+  counted: boolean;
+};
+
+/**
+ * Describes the message triflow.handoff.v1.Progress.
+ * Use `create(ProgressSchema)` to create a new message.
+ */
+export const ProgressSchema: GenMessage<Progress> = /*@__PURE__*/
+  messageDesc(file_triflow_handoff_v1_handoff, 2);
+
+/**
+ * Assignment maps the partitions of a signal to the instances of its consumer.
+ *
+ * @generated from message triflow.handoff.v1.Assignment
+ */
+export type Assignment = Message<"triflow.handoff.v1.Assignment"> & {
+  /**
+   * Starts at 1 and increases with each change.
+   *
+   * @generated from field: uint64 epoch = 1;
+   */
+  epoch: bigint;
+
+  /**
+   * One owner per partition. There are 12, 48 or 192, and the number never decreases.
+   *
+   * @generated from field: repeated triflow.handoff.v1.Owner owners = 2;
+   */
+  owners: Owner[];
+};
+
+/**
+ * Describes the message triflow.handoff.v1.Assignment.
+ * Use `create(AssignmentSchema)` to create a new message.
+ */
+export const AssignmentSchema: GenMessage<Assignment> = /*@__PURE__*/
+  messageDesc(file_triflow_handoff_v1_handoff, 3);
+
+/**
+ * Owner is the instance that receives a partition.
+ *
+ * @generated from message triflow.handoff.v1.Owner
+ */
+export type Owner = Message<"triflow.handoff.v1.Owner"> & {
+  /**
+   * host:port of its gRPC server.
+   *
+   * @generated from field: string address = 1;
+   */
+  address: string;
+
+  /**
+   * The epoch in which it received the partition.
+   *
+   * @generated from field: uint64 since_epoch = 2;
+   */
+  sinceEpoch: bigint;
+};
+
+/**
+ * Describes the message triflow.handoff.v1.Owner.
+ * Use `create(OwnerSchema)` to create a new message.
+ */
+export const OwnerSchema: GenMessage<Owner> = /*@__PURE__*/
+  messageDesc(file_triflow_handoff_v1_handoff, 4);
+
+/**
+ * HeartbeatRequest describes a sender.
+ *
+ * @generated from message triflow.handoff.v1.HeartbeatRequest
+ */
+export type HeartbeatRequest = Message<"triflow.handoff.v1.HeartbeatRequest"> & {
+  /**
+   * Identifies the ingestion instance across restarts.
+   *
+   * @generated from field: string sender = 1;
+   */
+  sender: string;
+
+  /**
+   * The assignment that the sender follows. Unset if it knows none.
+   *
+   * @generated from field: triflow.handoff.v1.Assignment assignment = 2;
+   */
+  assignment?: Assignment | undefined;
+};
+
+/**
+ * Describes the message triflow.handoff.v1.HeartbeatRequest.
+ * Use `create(HeartbeatRequestSchema)` to create a new message.
+ */
+export const HeartbeatRequestSchema: GenMessage<HeartbeatRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_handoff_v1_handoff, 5);
+
+/**
+ * HeartbeatResponse updates a sender.
+ *
+ * @generated from message triflow.handoff.v1.HeartbeatResponse
+ */
+export type HeartbeatResponse = Message<"triflow.handoff.v1.HeartbeatResponse"> & {
+  /**
+   * Set if the consumer knows a newer assignment than the sender.
+   *
+   * @generated from field: triflow.handoff.v1.Assignment assignment = 1;
+   */
+  assignment?: Assignment | undefined;
+};
+
+/**
+ * Describes the message triflow.handoff.v1.HeartbeatResponse.
+ * Use `create(HeartbeatResponseSchema)` to create a new message.
+ */
+export const HeartbeatResponseSchema: GenMessage<HeartbeatResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_handoff_v1_handoff, 6);
 
 /**
  * Signal is one of the three kinds of telemetry.
@@ -180,6 +335,7 @@ export const HandoffService: GenService<{
    *   - INVALID_ARGUMENT with BATCH_REJECTED and the position to skip: wrong signal; do not retry.
    *   - DATA_LOSS with BATCH_GAP, BATCH_REORDERED or BATCH_CORRUPT: resend.
    *   - UNAVAILABLE with DRAINING: retry.
+   *   - ABORTED: the stream was superseded, or its partition has moved.
    *
    * @generated from rpc triflow.handoff.v1.HandoffService.Push
    */
@@ -190,4 +346,23 @@ export const HandoffService: GenService<{
   },
 }> = /*@__PURE__*/
   serviceDesc(file_triflow_handoff_v1_handoff, 0);
+
+/**
+ * PartitionService is implemented by consumers that need all data of a partition, from all senders.
+ *
+ * @generated from service triflow.handoff.v1.PartitionService
+ */
+export const PartitionService: GenService<{
+  /**
+   * Heartbeat reports that a sender is alive and exchanges the newest known assignment.
+   *
+   * @generated from rpc triflow.handoff.v1.PartitionService.Heartbeat
+   */
+  heartbeat: {
+    methodKind: "unary";
+    input: typeof HeartbeatRequestSchema;
+    output: typeof HeartbeatResponseSchema;
+  },
+}> = /*@__PURE__*/
+  serviceDesc(file_triflow_handoff_v1_handoff, 1);
 
