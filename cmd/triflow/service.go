@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"net"
 	"os"
 	"strconv"
@@ -166,7 +167,10 @@ func (p *process) remoteConsumer(service string, signal handoffv1.Signal) (hando
 		return nil, fmt.Errorf("peer %s: %w", service, err)
 	}
 	p.closers = append(p.closers, members.Close)
-	r := partition.New(partition.Config{Signal: signal, Members: members, Dial: p.dialAddress, Logger: p.logger("ingestion").With("peer", service)})
+	r := partition.New(partition.Config{
+		Name: fmt.Sprintf("%.64s-%08x", hostname(), crc32.ChecksumIEEE([]byte(p.flags.Data))), Signal: signal, Members: members,
+		Store: partition.NewRaftStore(p.conn("sampling"), service), Dial: p.dialAddress, Logger: p.logger("ingestion").With("peer", service),
+	})
 	p.add(stageWorkers, "stream to "+service, r.Run, nil) // stops after ingestion, which writes to it
 	return r, nil
 }
@@ -282,6 +286,14 @@ func newRPCServer(p *process, service string, svc rpcService) (*rpcServer, error
 			return nil, err
 		}
 		handoffv1.RegisterHandoffServiceServer(s.server, s.streams)
+	}
+	if owner, ok := svc.(*assembly.Service); ok {
+		fence := partition.NewFence(partition.FenceConfig{
+			Server: s.streams, Store: partition.NewRaftStore(p.conn("sampling"), service), Revoke: owner.Revoke, Now: now, Logger: p.logger(service),
+		})
+		owner.DelayDecisionsAfter(fence.LastInterruption)
+		handoffv1.RegisterPartitionServiceServer(s.server, fence)
+		p.add(stageFrontend, "partitions", fence.Run, nil)
 	}
 	healthv1.RegisterHealthServer(s.server, s.health)
 	reflection.Register(s.server)

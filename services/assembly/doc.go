@@ -20,6 +20,8 @@
 //   - Kept spans carry their sampling threshold in the tracestate (ot=th).
 //   - Span metrics cover all spans. They do not depend on delay, batching, repetition or
 //     restarts within the lateness bound.
+//   - When a partition moves, its undecided traces are discarded and the new replica receives all of
+//     their spans. It skips the work that this replica has reported.
 //   - At MaxPendingBytes, traces are decided early and Push blocks.
 //
 // A span is identified by its ID, kind, service and instance.

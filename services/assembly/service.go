@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -105,6 +106,10 @@ type Service struct {
 
 	flushTask, reportTask, retentionTask, countTask, publishTask, notifyTask periodic.Task
 
+	flushMu       sync.Mutex       // serializes the use of flusher
+	interruptions func() time.Time // nil unless spans arrive in partitions
+
+	lastCount     time.Time             // when countOnce last finished
 	lastRetention time.Time             // when retention last finished
 	commitErr     atomic.Pointer[error] // nil while commits succeed
 	// connectErr is set until retention first succeeds, which creates the ClickHouse tables.
@@ -200,6 +205,8 @@ func (s *Service) flushLoop(ctx context.Context) error {
 // flushOnce flushes due traces and periodically applies retention. Both write to the store, so they
 // share a goroutine.
 func (s *Service) flushOnce(ctx context.Context) {
+	s.flushMu.Lock()
+	defer s.flushMu.Unlock()
 	err := s.flusher.Flush(ctx)
 	s.flushTask.Report(ctx, s.deps.Log, err)
 	if !s.flusher.Stalled() {
@@ -230,7 +237,11 @@ func (s *Service) flushOnce(ctx context.Context) {
 }
 
 func (s *Service) countOnce(ctx context.Context) {
-	s.countTask.Report(ctx, s.deps.Log, s.spanMetrics.Commit())
+	// After a pause, first learn whether another replica has taken over the recorded batches.
+	if s.lastInterruption().IsZero() || s.deps.Now().Sub(s.lastCount) < 3*countInterval {
+		s.countTask.Report(ctx, s.deps.Log, s.spanMetrics.Commit())
+	}
+	s.lastCount = s.deps.Now()
 }
 
 func (s *Service) publishOnce(ctx context.Context) {

@@ -134,7 +134,7 @@ func (s *Service) wireWritePath(faults *tenant.Map[*control.FaultRegistry], cloc
 	s.live = livetraces.New(livetraces.Limits{
 		TraceIdleTimeout: cfg.TraceIdleTimeout, TraceMaxWait: cfg.TraceMaxWait, ServiceMaxWait: cfg.ServiceMaxWait,
 		MaxTraceSpans: cfg.MaxTraceSpans, MaxTraceBytes: cfg.MaxTraceBytes, MaxPendingBytes: cfg.MaxPendingBytes,
-	}, livetraces.Deps{Ledger: s.ledger, Spans: s.spanMetrics, Now: deps.Now, Log: deps.Log, Repeated: m.repeated})
+	}, livetraces.Deps{Ledger: s.ledger, Spans: s.spanMetrics, Now: deps.Now, Log: deps.Log, Repeated: m.repeated, LastInterruption: s.lastInterruption})
 	s.decider = decision.New(decision.Config{
 		Node: deps.Node, ProvisionalAfter: cfg.ProvisionalAfter, Sampling: deps.Sampling, Store: s.store,
 		Now: deps.Now, ReportFault: reportFault, Failures: m.decideFailures,

@@ -11,7 +11,7 @@ import (
 
 // Config configures the ingestion service.
 type Config struct {
-	Name                   string   `name:"name" default:"ingestion" help:"Name of this ingestion instance, 1 to 100 bytes. Must be stable across restarts."`
+	Name                   string   `name:"name" default:"ingestion" help:"Name of this ingestion instance, 1 to 90 bytes. Must be stable across restarts."`
 	GRPC                   string   `name:"grpc" default:"127.0.0.1:4317" help:"Listen address for OTLP/gRPC."`
 	HTTP                   string   `name:"http" default:"127.0.0.1:4318" help:"Listen address for OTLP/HTTP and Zipkin."`
 	MaxBytes               int      `name:"max-bytes" default:"16777216" help:"Maximum request size after decompression, 1024 to 33554432."`
@@ -50,7 +50,7 @@ func (c Config) Validate() error {
 			errs = append(errs, fmt.Errorf("ingestion."+format, args...))
 		}
 	}
-	check(len(c.Name) >= 1 && len(c.Name) <= 100, "name must be 1 to 100 bytes long, got %d", len(c.Name))
+	check(len(c.Name) >= 1 && len(c.Name) <= 90, "name must be 1 to 90 bytes long, got %d", len(c.Name))
 	check(c.GRPC != "", "grpc must not be empty")
 	check(c.HTTP != "", "http must not be empty")
 	check(c.TenantHeader != "", "tenant-header must not be empty")

@@ -85,7 +85,7 @@ func TestRemoteFaultsAreReported(t *testing.T) {
 }
 
 func (f *fakeRemote) Members() []partition.Member {
-	return []partition.Member{{Address: "10.0.0.3:7403", Changed: time.Unix(7, 0), LastError: "connection refused", Partitions: 3, Pending: 2}}
+	return []partition.Member{{Address: "10.0.0.3:7403", Changed: time.Unix(7, 0), LastError: "connection refused", Partitions: 3, TotalPartitions: 12, Pending: 2}}
 }
 
 func TestConsumerInstancesAreListed(t *testing.T) {
@@ -100,7 +100,7 @@ func TestConsumerInstancesAreListed(t *testing.T) {
 	got := list.GetDestinations()[0].GetEndpoints()
 	require.Len(t, got, 1)
 	require.True(t, proto.Equal(&ingestionv1.Endpoint{
-		Address: "10.0.0.3:7403", ChangedTime: &timestamppb.Timestamp{Seconds: 7}, LastError: "connection refused", InFlight: 2, Partitions: 3, TotalPartitions: partition.Count,
+		Address: "10.0.0.3:7403", ChangedTime: &timestamppb.Timestamp{Seconds: 7}, LastError: "connection refused", InFlight: 2, Partitions: 3, TotalPartitions: 12,
 	}, got[0]), "%v", got[0])
 }
 

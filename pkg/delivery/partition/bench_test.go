@@ -49,20 +49,19 @@ func TypicalRequest(t testing.TB) []byte {
 
 func BenchmarkSplit(b *testing.B) {
 	payload := TypicalRequest(b)
-	c := newSplitter(handoffv1.Signal_SIGNAL_TRACES)
+	c := newSplitter(handoffv1.Signal_SIGNAL_TRACES, minCount)
 	b.SetBytes(int64(len(payload)))
 	b.ReportAllocs()
 	parts, bytes := 0, 0
 	for i := range b.N {
-		c.split(handoff.Batch{
+		all := c.split(handoff.Batch{
 			Sender: "a", Position: uint64(i + 1), Items: 512, Payload: payload, Done: func() {},
 			Reload: func(_ context.Context) ([]byte, error) { return payload, nil },
 		})
-		parts, bytes = len(c.parts), 0
-		for p := c.next(); p != nil; p = c.next() {
+		parts, bytes = len(all), 0
+		for _, p := range all {
 			bytes += len(p.Payload)
 			p.Retain()()
-			c.advance()
 		}
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*512), "ns/span")

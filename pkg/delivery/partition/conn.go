@@ -3,12 +3,17 @@ package partition
 import (
 	"context"
 	"errors"
+	"strconv"
 	"sync"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 )
+
+// epochKey is the metadata key for the epoch of the assignment under which a stream was opened.
+const epochKey = "triflow-partition-epoch"
 
 var errReassigned = errors.New("partition was reassigned")
 
@@ -16,6 +21,7 @@ var errReassigned = errors.New("partition was reassigned")
 type partitionConn struct {
 	mu      sync.Mutex // guards the fields below
 	owner   *member    // nil if unassigned
+	epoch   uint64
 	changed chan struct{}
 	cancel  context.CancelCauseFunc // cancels the current stream
 }
@@ -24,14 +30,15 @@ func newPartitionConn() *partitionConn {
 	return &partitionConn{changed: make(chan struct{}), cancel: func(error) {}}
 }
 
-// setOwner changes the owner, which may be nil, and cancels the stream to the previous one.
-func (c *partitionConn) setOwner(owner *member) {
+// setOwner sets the owner, which may be nil, and the epoch in which it received the partition. A
+// change cancels the current stream.
+func (c *partitionConn) setOwner(owner *member, epoch uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.owner == owner {
+	if c.owner == owner && c.epoch == epoch {
 		return
 	}
-	c.owner = owner
+	c.owner, c.epoch = owner, epoch
 	c.cancel(errReassigned)
 	close(c.changed)
 	c.changed = make(chan struct{})
@@ -49,7 +56,7 @@ func (c *partitionConn) streamContext(ctx context.Context) (*member, context.Con
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.owner != nil {
-		ctx, c.cancel = context.WithCancelCause(ctx)
+		ctx, c.cancel = context.WithCancelCause(metadata.AppendToOutgoingContext(ctx, epochKey, strconv.FormatUint(c.epoch, 10)))
 	}
 	return c.owner, ctx, c.changed
 }

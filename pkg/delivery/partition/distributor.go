@@ -1,7 +1,9 @@
 package partition
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -15,6 +17,9 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
+// heartbeatInterval is the default interval of probes, heartbeats and reads of the assignment.
+const heartbeatInterval = time.Second
+
 // members provides the sorted instance addresses and a channel that is closed when they change.
 type members interface {
 	Addresses() (addresses []string, changed <-chan struct{})
@@ -22,11 +27,15 @@ type members interface {
 
 // Config configures a Distributor. Health and Logger are optional.
 type Config struct {
+	// Name identifies this sender among all others and is stable across restarts. 1 to 256 bytes.
+	Name    string
 	Signal  handoffv1.Signal
 	Members members
-	// Dial returns a connection and its close function. The connection must reconnect at least once
-	// per Health.Interval.
-	Dial   func(address string) (grpc.ClientConnInterface, func() error, error)
+	Store   Store
+	// Dial returns a connection that reconnects by itself, and its close function.
+	Dial func(address string) (grpc.ClientConnInterface, func() error, error)
+	// Health defaults to one probe per second with a timeout of 1s. Ten failures make an instance
+	// unhealthy and three successes healthy.
 	Health balance.HealthSettings
 	Logger *slog.Logger
 }
@@ -35,21 +44,17 @@ type Config struct {
 // Push must not be called concurrently.
 type Distributor struct {
 	cfg        Config
-	unsplit    *route // used until a second instance appears
-	partitions [Count]*route
-	rebalance  chan struct{} // signaled when routes may need reassignment
+	latest     *latestAssignment
+	batches    chan handoff.Batch // unbuffered
+	reassign   chan struct{}      // signaled when the routes were replaced
+	loaded     chan struct{}      // closed after the first attempt to read the assignment
+	markLoaded func()
+	stopped    chan struct{} // closed when Run returns
 	onFault    func(handoff.Fault)
-	splitter   splitter // used only by Push
 
-	mu          sync.Mutex // guards the fields below
-	partitioned bool
-	members     []*member // sorted by address; written only by Run
-}
-
-// route connects a partition to its current owner.
-type route struct {
-	client *handoff.Client
-	conn   *partitionConn
+	mu      sync.Mutex // guards the fields below; the slices are replaced, not modified
+	routes  []*route   // by partition
+	members []*member  // sorted by address; written only by Run
 }
 
 // New returns a distributor. Call Run to start it.
@@ -57,107 +62,70 @@ func New(cfg Config) *Distributor {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	cfg.Health = cfg.Health.WithDefaults()
-	d := &Distributor{cfg: cfg, rebalance: make(chan struct{}, 1), onFault: func(handoff.Fault) {}, splitter: newSplitter(cfg.Signal)}
-	d.unsplit = d.newRoute(false)
-	for i := range d.partitions {
-		d.partitions[i] = d.newRoute(true)
+	h := &cfg.Health
+	h.Interval, h.Timeout = cmp.Or(h.Interval, heartbeatInterval), cmp.Or(h.Timeout, heartbeatInterval)
+	h.UnhealthyThreshold, h.HealthyThreshold = cmp.Or(h.UnhealthyThreshold, 10), cmp.Or(h.HealthyThreshold, 3)
+	d := &Distributor{
+		cfg: cfg, latest: newLatestAssignment(), batches: make(chan handoff.Batch), reassign: make(chan struct{}, 1),
+		loaded: make(chan struct{}), stopped: make(chan struct{}), onFault: func(handoff.Fault) {},
 	}
+	d.markLoaded = sync.OnceFunc(func() { close(d.loaded) })
 	return d
-}
-
-func (d *Distributor) newRoute(queueWhileDisconnected bool) *route {
-	conn := newPartitionConn()
-	return &route{conn: conn, client: handoff.NewClient(conn, handoff.ClientOptions{
-		Signal: d.cfg.Signal, Logger: d.cfg.Logger, QueueWhileDisconnected: queueWhileDisconnected,
-	})}
 }
 
 // OnFault registers a callback for delivery faults and failed probes. It must be called before Run.
 // f is called concurrently and must not block.
-func (d *Distributor) OnFault(f func(handoff.Fault)) {
-	d.onFault = f
-	for _, rt := range d.routes() {
-		rt.client.OnFault(f)
-	}
-}
+func (d *Distributor) OnFault(f func(handoff.Fault)) { d.onFault = f }
 
-func (d *Distributor) routes() []*route { return append(d.partitions[:], d.unsplit) }
+// fenced reports whether the instances run a Fence.
+func (d *Distributor) fenced() bool { return d.cfg.Signal == handoffv1.Signal_SIGNAL_TRACES }
 
-// Push implements handoff.Consumer. It blocks until an instance is discovered. When a second
-// instance first appears, it waits for all earlier batches to finish.
+// Push implements handoff.Consumer. It blocks until a single instance is discovered or an assignment
+// is known, and while the previous batch waits for a slow instance.
 func (d *Distributor) Push(ctx context.Context, b handoff.Batch) error {
-	partitioned, err := d.shouldPartition(ctx)
-	if err != nil {
-		return fmt.Errorf("push batch %d of %s: %w", b.Position, b.Sender, err)
-	}
-	if !partitioned {
-		return d.unsplit.client.Push(ctx, b)
-	}
-	d.splitter.split(b)
-	for p := d.splitter.next(); p != nil; p = d.splitter.next() {
-		if err := d.partitions[p.partition].client.Push(ctx, p.Batch); err != nil {
-			return err // a retry resumes with this part
-		}
-		d.splitter.advance()
-	}
-	return nil
-}
-
-// shouldPartition reports whether to split batches. Once true, it stays true.
-func (d *Distributor) shouldPartition(ctx context.Context) (bool, error) {
-	d.mu.Lock()
-	partitioned := d.partitioned
-	d.mu.Unlock()
-	for !partitioned {
-		addresses, changed := d.cfg.Members.Addresses()
-		if len(addresses) == 1 {
-			return false, nil
-		}
-		if len(addresses) > 1 {
-			if !d.unsplit.client.WaitIdle(ctx) {
-				return false, ctx.Err()
-			}
-			d.mu.Lock()
-			d.partitioned, partitioned = true, true
-			d.mu.Unlock()
-			d.requestRebalance()
-			continue
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return false, ctx.Err()
-		}
-	}
-	return true, nil
-}
-
-func (d *Distributor) requestRebalance() {
 	select {
-	case d.rebalance <- struct{}{}:
+	case d.batches <- b:
+		return nil
+	case <-d.stopped:
+		return fmt.Errorf("push batch %d of %s: %w", b.Position, b.Sender, handoff.ErrStopped)
+	case <-ctx.Done():
+		return fmt.Errorf("push batch %d of %s: %w", b.Position, b.Sender, ctx.Err())
+	}
+}
+
+func (d *Distributor) requestReassign() {
+	select {
+	case d.reassign <- struct{}{}:
 	default:
 	}
 }
 
-// Run delivers batches until ctx is done. Done is never called for unacknowledged batches.
+// Run delivers batches until ctx is done and must be called only once. Done is never called for
+// unacknowledged batches.
 func (d *Distributor) Run(ctx context.Context) error {
+	defer close(d.stopped)
 	var wg sync.WaitGroup
-	for _, rt := range d.routes() {
-		wg.Go(func() { _ = rt.client.Run(ctx) }) // always returns nil
-	}
+	wg.Go(func() { d.deliver(ctx) })
+	wg.Go(func() { (&coordinator{Distributor: d}).run(ctx) })
 	for ctx.Err() == nil {
-		addresses, changed := d.cfg.Members.Addresses()
-		removed := d.updateMembers(ctx, &wg, addresses)
-		d.reassign()
+		current, reassigned := d.latest.get()
+		discovered, changed := d.cfg.Members.Addresses()
+		addresses := slices.Clone(discovered)
+		for _, o := range current.GetOwners() { // discovery can lag behind the coordinator's
+			addresses = append(addresses, o.GetAddress())
+		}
+		slices.Sort(addresses)
+		removed := d.updateMembers(ctx, &wg, slices.Compact(addresses))
+		d.setOwners(current)
 		d.closeMembers(removed)
 		var noMembers <-chan time.Time
 		if len(addresses) == 0 {
-			noMembers = time.After(d.cfg.Health.Interval)
+			noMembers = time.After(d.cfg.Health.Interval * time.Duration(d.cfg.Health.UnhealthyThreshold))
 		}
 		select {
 		case <-changed:
-		case <-d.rebalance:
+		case <-reassigned:
+		case <-d.reassign:
 		case <-noMembers:
 			d.onFault(handoff.Fault{Kind: handoff.Unreachable, Message: "no instances discovered"})
 		case <-ctx.Done():
@@ -188,6 +156,9 @@ func (d *Distributor) updateMembers(ctx context.Context, wg *sync.WaitGroup, add
 			var watchCtx context.Context
 			watchCtx, m.stopWatch = context.WithCancel(ctx)
 			wg.Go(func() { d.watch(watchCtx, m) })
+			if d.fenced() {
+				wg.Go(func() { m.sendHeartbeats(watchCtx, d.cfg.Name, d.latest, d.cfg.Health) })
+			}
 		}
 		known = append(known, m)
 	}
@@ -203,8 +174,10 @@ func (d *Distributor) updateMembers(ctx context.Context, wg *sync.WaitGroup, add
 func (d *Distributor) watch(ctx context.Context, m *member) {
 	m.watch(ctx, d.cfg.Health, func(healthy bool) {
 		d.cfg.Logger.Warn("instance health changed", "server.address", m.address, "healthy", healthy)
-		d.requestRebalance()
 	}, func(err error) {
+		if current, _ := d.latest.get(); errors.Is(err, errNotServing) && current != nil && !owns(current, m.address) {
+			return // a standby
+		}
 		d.onFault(handoff.Fault{Kind: handoff.Unreachable, Message: fmt.Sprintf("%s: %v", m.address, err)})
 	})
 }
@@ -218,34 +191,32 @@ func (d *Distributor) closeMembers(removed []*member) {
 	}
 }
 
-// reassign points each active route at its current owner.
-func (d *Distributor) reassign() {
+// setOwners points each route at its owner in current, which may be nil.
+func (d *Distributor) setOwners(current *handoffv1.Assignment) {
 	d.mu.Lock()
-	known, partitioned := d.members, d.partitioned
+	known, routes := d.members, d.routes
 	d.mu.Unlock()
-	if len(known) == 0 {
-		for _, rt := range d.routes() {
-			rt.conn.setOwner(nil)
+	find := func(address string) *member {
+		if at := slices.IndexFunc(known, func(m *member) bool { return m.address == address }); at >= 0 {
+			return known[at]
 		}
-		return
+		return nil
 	}
-	names := make([]string, len(known))
-	healthy := make([]bool, len(known))
-	for i, m := range known {
-		h, _ := m.state()
-		names[i], healthy[i] = m.address, !h.Unhealthy
-	}
-	if !partitioned {
-		at := slices.Index(known, d.unsplit.conn.currentOwner())
-		if better := slices.Index(healthy, true); at < 0 || better >= 0 && !healthy[at] {
-			at = max(better, 0)
+	for partition, rt := range routes {
+		previous := rt.conn.currentOwner()
+		switch owners := current.GetOwners(); {
+		case len(owners) == len(routes):
+			rt.conn.setOwner(find(owners[partition].GetAddress()), owners[partition].GetSinceEpoch())
+		case len(owners) > len(routes): // the route is about to be replaced, but may have to finish first
+			if !d.fenced() && (previous == nil || !owns(current, previous.address)) {
+				rt.conn.setOwner(find(owners[partition].GetAddress()), 0)
+			}
+		case current != nil: // the routes belong to a newer assignment, which the next call applies
+		case len(routes) == 1 && len(known) == 1:
+			rt.conn.setOwner(known[0], 0)
+		case !slices.Contains(known, previous):
+			rt.conn.setOwner(nil, 0)
 		}
-		d.unsplit.conn.setOwner(known[at])
-		return
-	}
-	d.unsplit.conn.setOwner(nil)
-	for partition, at := range currentOwners(names, func(i int) bool { return healthy[i] }) {
-		d.partitions[partition].conn.setOwner(known[at])
 	}
 }
 
@@ -256,36 +227,31 @@ type Member struct {
 	Healthy   bool
 	Changed   time.Time
 	LastError string // set if the last probe failed
-	// Partitions is the number of partitions assigned to the instance, and Pending the number of
-	// its unacknowledged batches.
-	Partitions, Pending int
+	// Partitions is the number of partitions assigned to the instance, out of TotalPartitions.
+	Partitions, TotalPartitions int
+	// Pending is the number of its unacknowledged batches.
+	Pending int
 }
 
-// Members returns the status of all discovered instances, sorted by address.
+// Members returns the status of all instances that are discovered or own partitions, sorted by
+// address.
 func (d *Distributor) Members() []Member {
 	d.mu.Lock()
-	known, partitioned := d.members, d.partitioned
+	known, routes := d.members, d.routes
 	d.mu.Unlock()
 	out := make([]Member, len(known))
 	for i, m := range known {
-		h, err := m.state()
-		out[i] = Member{Address: m.address, Healthy: !h.Unhealthy, Changed: h.Changed}
+		h, _, err := m.state()
+		out[i] = Member{Address: m.address, Healthy: !h.Unhealthy, Changed: h.Changed, TotalPartitions: max(len(routes), minCount)}
 		if err != nil {
 			out[i].LastError = err.Error()
 		}
 	}
-	count := func(rt *route, partitions int) {
+	for _, rt := range routes {
 		if i := slices.Index(known, rt.conn.currentOwner()); i >= 0 {
-			out[i].Partitions += partitions
+			out[i].Partitions += out[i].TotalPartitions / len(routes) // an unsplit WAL counts as all partitions
 			out[i].Pending += rt.client.Pending()
 		}
-	}
-	if !partitioned {
-		count(d.unsplit, Count)
-		return out
-	}
-	for _, rt := range d.partitions {
-		count(rt, 1)
 	}
 	return out
 }

@@ -7,9 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"github.com/triflow/triflow/pkg/delivery/partition"
 )
 
 func TestSingleInstanceGetsUnsplitWAL(t *testing.T) {
@@ -17,7 +16,7 @@ func TestSingleInstanceGetsUnsplitWAL(t *testing.T) {
 	e.startSender()
 	e.await(300)
 	require.Equal(t, []string{"log"}, e.instances[0].senders())
-	require.Equal(t, partition.Count, e.distributor.Members()[0].Partitions)
+	require.Equal(t, 12, e.distributor.Members()[0].Partitions)
 }
 
 func TestTraceAffinityAndDeduplicationAcrossSenderRestarts(t *testing.T) {
@@ -46,21 +45,75 @@ func TestTraceAffinityAndDeduplicationAcrossSenderRestarts(t *testing.T) {
 	require.Len(t, copies, 3*records)
 }
 
-func TestScaleOutCausesNoDuplicates(t *testing.T) {
-	const records = 2000
-	e := newCluster(t, 2, 1, records/2)
-	e.startSender()
-	e.await(300)
-	e.setMembers(e.instances...)
-	e.fillTo(records)
-	e.await(records)
-	require.Contains(t, e.instances[0].senders(), "log")
-	require.NotEmpty(t, e.instances[1].senders())
-	_, copies := e.stored()
-	require.Len(t, copies, 3*records)
-	for s, n := range copies {
-		require.Equal(t, 1, n, "%v", s)
+// The instances hold every batch, as assembly does with undecided traces. Each change in the number
+// of partitions must resend them without waiting.
+func TestScaleOutResendsUnacknowledgedBatches(t *testing.T) {
+	const records, spans = 100, 300
+	e := newCluster(t, 13, 1, records)
+	held := func() (n int) {
+		for _, p := range e.instances[:2] {
+			n += locked(&p.mu, &p.held)
+		}
+		return n
 	}
+	setHolding := func(holding bool) {
+		for _, p := range e.instances[:2] {
+			p.mu.Lock()
+			p.holding = holding
+			p.mu.Unlock()
+		}
+	}
+	setHolding(true)
+	e.startSender()
+	require.Eventually(t, func() bool { return held() == spans }, time.Minute, time.Millisecond)
+	e.setMembers(e.instances[:2]...)
+	require.EventuallyWithT(t, func(t *assert.CollectT) { assert.Equal(t, 2*spans, held()) }, time.Minute, time.Millisecond)
+	setHolding(false)
+	e.setMembers(e.instances...)
+	e.fillTo(2 * records)
+	e.await(2 * records)
+	require.Len(t, locked(&e.store.mu, &e.store.assignment).GetOwners(), 48)
+	holders, _ := e.stored()
+	require.Len(t, holders, 2*spans)
+	resumed := 0
+	for _, p := range e.instances[2:] {
+		resumed += locked(&p.mu, &p.resumed)
+	}
+	require.Positive(t, resumed, "progress must reach the new owners")
+}
+
+func TestSenderFollowsTheStoredAssignmentAndNotItsOwnView(t *testing.T) {
+	e := newCluster(t, 3, 2, 200)
+	stored := assignment(1, "p2:1")
+	e.store.assignment, e.store.holder = stored, "another sender"
+	e.startSender()
+	e.await(200)
+	e.awaitPartitions(0, 0, 12)
+	require.Len(t, locked(&e.instances[2].mu, &e.instances[2].stored), 600)
+	require.Same(t, stored, locked(&e.store.mu, &e.store.assignment))
+}
+
+func TestRestartedSenderLearnsTheAssignmentWithoutQuorum(t *testing.T) {
+	e := newCluster(t, 2, 2, 100)
+	stop := e.startSender()
+	e.await(100)
+	stop()
+	e.store.mu.Lock()
+	e.store.down = true
+	e.store.mu.Unlock()
+	e.fillTo(200)
+	e.startSender()
+	e.await(200)
+	e.awaitPartitions(6, 6)
+}
+
+func TestInstanceThatNeverServedGetsNoPartitions(t *testing.T) {
+	e := newCluster(t, 2, 2, 100)
+	e.instances[0].stop()
+	e.startSender()
+	e.await(100)
+	require.Equal(t, uint64(1), locked(&e.store.mu, &e.store.assignment).GetEpoch())
+	e.awaitPartitions(0, 12)
 }
 
 func TestFailoverAndFailback(t *testing.T) {
@@ -68,21 +121,15 @@ func TestFailoverAndFailback(t *testing.T) {
 	e := newCluster(t, 3, 3, 1000)
 	e.startSender()
 	e.await(100)
-	partitions := func() (all []int) {
-		for _, m := range e.distributor.Members() {
-			all = append(all, m.Partitions)
-		}
-		return all
-	}
-	require.Equal(t, []int{4, 4, 4}, partitions())
+	e.awaitPartitions(4, 4, 4)
 	e.instances[1].stop()
 	e.fillTo(2000)
 	e.await(2000)
-	require.Zero(t, partitions()[1])
+	e.awaitPartitions(6, 0, 6)
 	require.False(t, e.distributor.Members()[1].Healthy)
 	require.NotEmpty(t, e.distributor.Members()[1].LastError)
 	e.instances[1].start(t)
-	require.Eventually(t, func() bool { return slices.Equal(partitions(), []int{4, 4, 4}) }, time.Minute, time.Millisecond)
+	e.awaitPartitions(4, 4, 4)
 	e.fillTo(records)
 	e.await(records)
 	holders, _ := e.stored()

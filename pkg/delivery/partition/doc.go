@@ -1,19 +1,21 @@
-// Package partition distributes a WAL across the instances of a service, with failover.
+// Package partition distributes the WALs of all ingestion instances across the instances of a
+// service, with failover.
 //
-//	                     ┌─ partition 0 ── handoff.Client ── partitionConn ──► current owner
-//	batch ── splitter ──►├─ partition 1 ── handoff.Client ── partitionConn ──► current owner
+//	                     ┌─ partition 0 ── handoff.Client ── partitionConn ──► Fence ─► owner
+//	batch ── splitter ──►├─ partition 1 ── handoff.Client ── partitionConn ──► Fence ─► owner
 //	                     └─ ...
 //
-// The number of partitions is fixed. Spans are partitioned by trace ID, and log records and data
-// points by tenant and service. Consumers see each partition as a separate sender that uses the
-// WAL's positions. Consistent hashing assigns each partition to an instance, with a fallback while
-// that instance is unhealthy. When a partition moves, its unacknowledged batches are resent.
+// Spans are partitioned by trace ID, and log records and data points by tenant and service.
+// Consumers see each partition as a separate sender that uses the WAL's positions. Its content
+// depends only on the batch, so consumers can deduplicate by position regardless of membership
+// changes and restarts. Until a second instance is discovered, batches are sent unsplit under the
+// WAL's own name, without copying.
 //
-// The content of a partition depends only on the batch, so consumers can deduplicate by position
-// regardless of membership changes and restarts.
+// Every Distributor follows one assignment of partitions to instances, which a Store keeps in Raft.
+// The Distributor that holds the lease changes it according to discovery and its own probes, and
+// each change has a new epoch. When a partition moves, all senders resend its unacknowledged batches
+// to the new owner.
 //
-// With a single instance, batches are sent unsplit under the WAL's own name, without copying.
-// Partitioning starts when a second instance appears, but only after all unsplit batches are done.
-// Otherwise a restart could resend those as partitions, and a consumer that had already seen later
-// positions would discard them.
+// Consumers of spans also run a Fence, which makes the previous owner discard its undecided traces
+// and reject senders with an earlier epoch. See docs/decisions/0077-partition-ownership.md.
 package partition

@@ -6,12 +6,14 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"slices"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/metric/noop"
 	collectorv1 "go.opentelemetry.io/proto/otlp/collector/trace/v1"
@@ -45,13 +47,17 @@ type instance struct {
 
 	mu        sync.Mutex // guards the fields below
 	listener  *bufconn.Listener
+	store     partition.Store
+	holding   bool              // if set, batches are reported as counted but not committed
+	held      int               // spans received while holding
+	resumed   int               // batches received with progress
 	kill      func()            // nil while stopped
 	committed map[string]uint64 // committed position per sender
 	stored    map[span]int      // times each span was stored
 }
 
-func newInstance(address string) *instance {
-	return &instance{address: address, listener: bufconn.Listen(1 << 20), committed: make(map[string]uint64), stored: make(map[span]int)}
+func newInstance(address string, store partition.Store) *instance {
+	return &instance{address: address, store: store, listener: bufconn.Listen(1 << 20), committed: make(map[string]uint64), stored: make(map[span]int)}
 }
 
 func (i *instance) start(t *testing.T) {
@@ -63,11 +69,16 @@ func (i *instance) start(t *testing.T) {
 	defer i.mu.Unlock()
 	listener, server := bufconn.Listen(1<<20), grpc.NewServer()
 	handoffv1.RegisterHandoffServiceServer(server, service)
+	fence := partition.NewFence(partition.FenceConfig{Server: service, Store: i.store, Now: time.Now, Logger: slog.New(slog.DiscardHandler), Revoke: func(func(string) bool) {}})
+	handoffv1.RegisterPartitionServiceServer(server, fence)
+	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
+	wg.Go(func() { _ = fence.Run(ctx) })
 	wg.Go(func() { _ = server.Serve(listener) })
 	wg.Go(l.write)
 	i.listener, i.kill = listener, func() {
 		close(l.ended)
+		cancel()
 		server.Stop()
 		wg.Wait()
 	}
@@ -108,6 +119,19 @@ type consumer struct {
 }
 
 func (c *consumer) Push(ctx context.Context, b handoff.Batch) error {
+	c.instance.mu.Lock()
+	holding := c.instance.holding
+	if b.Progress.Counted {
+		c.instance.resumed++
+	}
+	if holding {
+		c.instance.held += len(spansOf(b.Payload))
+	}
+	c.instance.mu.Unlock()
+	if holding {
+		b.OnProgress(handoff.Progress{Counted: true})
+		return nil
+	}
 	b.Payload = bytes.Clone(b.Payload)
 	select {
 	case c.jobs <- b:
@@ -173,6 +197,7 @@ func spansOf(payload []byte) (all []span) {
 type cluster struct {
 	t           *testing.T
 	instances   []*instance
+	store       *memoryStore
 	resolver    *manual.Resolver
 	members     *discovery.Members
 	log         *wal.Log
@@ -182,9 +207,9 @@ type cluster struct {
 
 // newCluster starts the instances, makes the first known of them discoverable and fills the WAL.
 func newCluster(t *testing.T, instances, known, records int) *cluster {
-	e := &cluster{t: t, resolver: manual.NewBuilderWithScheme("cluster"), reached: make(chan uint64, 10_000)}
+	e := &cluster{t: t, store: new(memoryStore), resolver: manual.NewBuilderWithScheme("cluster"), reached: make(chan uint64, 10_000)}
 	for i := range instances {
-		p := newInstance(fmt.Sprintf("p%d:1", i))
+		p := newInstance(fmt.Sprintf("p%d:1", i), e.store)
 		p.start(t)
 		t.Cleanup(p.stop)
 		e.instances = append(e.instances, p)
@@ -250,7 +275,7 @@ func (c *cluster) dial(address string) (grpc.ClientConnInterface, func() error, 
 // startSender dispatches the WAL until stop is called.
 func (c *cluster) startSender() (stop func()) {
 	c.distributor = partition.New(partition.Config{
-		Signal: traces, Members: c.members, Dial: c.dial, Health: balance.HealthSettings{Interval: 5 * time.Millisecond, Timeout: time.Minute},
+		Name: "a", Signal: traces, Members: c.members, Store: c.store, Dial: c.dial, Health: balance.HealthSettings{Interval: 5 * time.Millisecond, Timeout: time.Minute},
 	})
 	dispatcher, err := handoff.NewDispatcher(handoff.DispatcherConfig{
 		Sender: "log", Signal: traces, Source: source{c.log}, Consumer: c.distributor, DrainTimeout: time.Nanosecond, MaxBatches: 200,
@@ -310,4 +335,58 @@ func (s source) Next(ctx context.Context, after uint64) (handoff.Entry, error) {
 func (s source) Read(ctx context.Context, position uint64) ([]byte, error) {
 	r, err := s.Reader(position).Next(ctx)
 	return r.Data, err
+}
+
+// memoryStore is a Store whose lease never expires.
+type memoryStore struct {
+	mu         sync.Mutex // guards all fields
+	assignment *handoffv1.Assignment
+	holder     string
+	down       bool
+}
+
+func (s *memoryStore) Load(context.Context) (*handoffv1.Assignment, string, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.down {
+		return nil, "", errors.New("no leader")
+	}
+	return s.assignment, fmt.Sprint(s.assignment.GetEpoch()), nil
+}
+
+func (s *memoryStore) Save(_ context.Context, a *handoffv1.Assignment, etag string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.down || etag != fmt.Sprint(s.assignment.GetEpoch()) {
+		return errors.New("not saved")
+	}
+	s.assignment = a
+	return nil
+}
+
+func (s *memoryStore) Lead(_ context.Context, holder string) (bool, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.holder == "" {
+		s.holder = holder
+	}
+	return s.holder == holder, nil
+}
+
+// awaitPartitions waits until the sender assigns the given numbers of partitions to its members.
+func (c *cluster) awaitPartitions(want ...int) {
+	c.t.Helper()
+	require.EventuallyWithT(c.t, func(t *assert.CollectT) {
+		var got []int
+		for _, m := range c.distributor.Members() {
+			got = append(got, m.Partitions)
+		}
+		assert.Equal(t, want, got)
+	}, time.Minute, time.Millisecond)
+}
+
+func locked[T any](mu *sync.Mutex, value *T) T {
+	mu.Lock()
+	defer mu.Unlock()
+	return *value
 }

@@ -14,9 +14,12 @@ import (
 
 	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/delivery/balance"
+	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-// member is a discovered instance.
+var errNotServing = errors.New("instance is not serving")
+
+// member is an instance that is discovered or owns partitions.
 type member struct {
 	address   string
 	conn      grpc.ClientConnInterface
@@ -25,6 +28,7 @@ type member struct {
 
 	mu     sync.Mutex // guards the fields below
 	health balance.Health
+	probed bool
 	err    error // result of the last probe
 }
 
@@ -38,6 +42,7 @@ func (m *member) watch(ctx context.Context, s balance.HealthSettings, onChange f
 		m.mu.Lock()
 		before := m.health.Unhealthy
 		m.health, m.err = m.health.AfterProbe(err == nil, time.Now(), s), err
+		m.probed = true
 		unhealthy := m.health.Unhealthy
 		m.mu.Unlock()
 		if err != nil {
@@ -60,13 +65,34 @@ func (m *member) probe(ctx context.Context, timeout time.Duration) error {
 	case err != nil:
 		return errors.New(status.Convert(err).Message())
 	case r.GetStatus() != healthv1.HealthCheckResponse_SERVING:
-		return fmt.Errorf("health status is %v", r.GetStatus())
+		return fmt.Errorf("%w: health status is %v", errNotServing, r.GetStatus())
 	}
 	return nil
 }
 
-func (m *member) state() (balance.Health, error) {
+// sendHeartbeats exchanges assignments with the member until ctx is done, at each interval and as
+// soon as the assignment changes. Errors are ignored, because probes report them.
+func (m *member) sendHeartbeats(ctx context.Context, sender string, latest *latestAssignment, s balance.HealthSettings) {
+	tick := time.NewTicker(s.Interval)
+	defer tick.Stop()
+	for ctx.Err() == nil {
+		current, changed := latest.get()
+		callCtx, cancel := context.WithTimeout(ctx, s.Timeout)
+		r, err := handoffv1.NewPartitionServiceClient(m.conn).Heartbeat(callCtx, &handoffv1.HeartbeatRequest{Sender: sender, Assignment: current})
+		cancel()
+		if err == nil {
+			latest.update(r.GetAssignment())
+		}
+		select {
+		case <-tick.C:
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (m *member) state() (health balance.Health, probed bool, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.health, m.err
+	return m.health, m.probed, m.err
 }

@@ -13,6 +13,7 @@ import (
 // partitioner assigns the items of a request to partitions. It is not safe for concurrent use.
 type partitioner struct {
 	signal  handoffv1.Signal
+	count   uint64 // number of partitions
 	traces  otlp.Traces
 	logs    otlp.Logs
 	metrics otlp.Metrics
@@ -20,13 +21,13 @@ type partitioner struct {
 
 	partitions         []uint8 // by item
 	resourcePartitions []uint8 // by resource
-	items              [Count]int
+	items              [maxCount]int
 }
 
 // assign computes the partition of each item. It returns the first item's partition and whether all
 // items share it. Empty and malformed requests go to partition 0, where the consumer handles them.
 func (p *partitioner) assign(request []byte, tenant string) (first int, single bool) {
-	p.partitions, p.items = p.partitions[:0], [Count]int{}
+	p.partitions, p.items = p.partitions[:0], [maxCount]int{}
 	if err := p.scan(request, tenant); err != nil || len(p.partitions) == 0 {
 		return 0, true
 	}
@@ -44,7 +45,7 @@ func (p *partitioner) scan(request []byte, tenant string) error {
 			return err
 		}
 		for i := range p.traces.Spans {
-			p.partitions = append(p.partitions, uint8(xxhash.Sum64(p.traces.Spans[i].Trace[:])%Count))
+			p.partitions = append(p.partitions, uint8(xxhash.Sum64(p.traces.Spans[i].Trace[:])%p.count))
 		}
 	case handoffv1.Signal_SIGNAL_LOGS:
 		if err := p.logs.Scan(request, otlp.LevelFraming); err != nil {
@@ -79,12 +80,12 @@ func (p *partitioner) assignResources(g *otlp.Groups, tenant string) {
 			name, _ := v.Bytes()
 			_, _ = p.key.Write(name)
 		}
-		p.resourcePartitions = append(p.resourcePartitions, uint8(p.key.Sum64()%Count))
+		p.resourcePartitions = append(p.resourcePartitions, uint8(p.key.Sum64()%p.count))
 	}
 }
 
 // writeTo writes each item of the current request to its partition's writer, skipping nil writers.
-func (p *partitioner) writeTo(writers *[Count]*otlp.Writer) {
+func (p *partitioner) writeTo(writers *[maxCount]*otlp.Writer) {
 	for i, s := range p.partitions {
 		w := writers[s]
 		if w == nil {
@@ -107,6 +108,7 @@ func (p *partitioner) reset() { p.traces.Bytes, p.logs.Bytes, p.metrics.Bytes = 
 // partitionerPool serves concurrent payload reloads.
 type partitionerPool struct {
 	signal handoffv1.Signal
+	count  uint64
 	pool   sync.Pool
 }
 
@@ -114,14 +116,14 @@ type partitionerPool struct {
 func (p *partitionerPool) extract(request []byte, tenant string, partition int) ([]byte, error) {
 	d, _ := p.pool.Get().(*partitioner)
 	if d == nil {
-		d = &partitioner{signal: p.signal}
+		d = &partitioner{signal: p.signal, count: p.count}
 	}
 	defer p.pool.Put(d)
 	defer d.reset()
 	if d.assign(request, tenant); d.items[partition] == 0 {
 		return nil, fmt.Errorf("reloaded request has no items in partition %d", partition)
 	}
-	var writers [Count]*otlp.Writer
+	var writers [maxCount]*otlp.Writer
 	writers[partition] = new(otlp.Writer)
 	d.writeTo(&writers)
 	return writers[partition].Bytes(), nil

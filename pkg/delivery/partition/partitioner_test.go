@@ -3,7 +3,6 @@ package partition
 import (
 	"context"
 	"fmt"
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -101,7 +100,7 @@ func TestSplitIsLosslessAndDeterministic(t *testing.T) {
 	for signal, codec := range signals {
 		t.Run(signal.String(), func(t *testing.T) {
 			owner := map[string]string{}
-			first, position := newSplitter(signal), uint64(0)
+			first, position := newSplitter(signal, minCount), uint64(0)
 			rapid.Check(t, func(rt *rapid.T) {
 				var all []item
 				for i := range rapid.IntRange(1, 30).Draw(rt, "items") {
@@ -116,20 +115,19 @@ func TestSplitIsLosslessAndDeterministic(t *testing.T) {
 				position++
 				done := 0
 				parts := func(c *splitter) (out []handoff.Batch) {
-					c.split(handoff.Batch{
+					all := c.split(handoff.Batch{
 						Sender: "log", Position: position, Items: len(all), Signal: signal, Tenant: "shop", Payload: payload, Done: func() { done++ },
 						Reload: func(context.Context) ([]byte, error) { return payload, nil },
 					})
-					for p := c.next(); p != nil; p = c.next() {
+					for _, p := range all {
 						out = append(out, p.Batch)
-						c.advance()
 					}
 					return out
 				}
 				var got []item
-				restarted := newSplitter(signal)
-				afterRestart := parts(&restarted)
-				beforeRestart := parts(&first)
+				restarted := newSplitter(signal, minCount)
+				afterRestart := parts(restarted)
+				beforeRestart := parts(first)
 				for i, p := range beforeRestart {
 					items := codec.read(t, p.Payload)
 					require.Len(t, items, p.Items)
@@ -161,41 +159,10 @@ func TestSinglePartitionBatchIsNotCopied(t *testing.T) {
 	payload, err := proto.Marshal(signals[handoffv1.Signal_SIGNAL_LOGS].write([]item{{resource: "a"}, {resource: "a"}}))
 	require.NoError(t, err)
 	for _, payload := range [][]byte{payload, []byte("this is not a request")} {
-		c := newSplitter(handoffv1.Signal_SIGNAL_LOGS)
-		c.split(handoff.Batch{Sender: "log", Position: 1, Items: 2, Payload: payload, Checksum: 7})
-		require.Len(t, c.parts, 1)
-		require.Same(t, &payload[0], &c.next().Payload[0])
-		require.EqualValues(t, 7, c.next().Checksum)
-	}
-}
-
-func TestAssignmentIsBalancedAndStable(t *testing.T) {
-	for n := 2; n <= 30; n++ {
-		var names []string
-		for i := range n {
-			names = append(names, fmt.Sprintf("10.0.0.%d:7403", i))
-		}
-		load := make([]int, n)
-		all := preferredOwners(names)
-		for _, at := range all {
-			load[at]++
-		}
-		require.LessOrEqual(t, slices.Max(load)-slices.Min(load), 1, "%d processes", n)
-		failedOver := currentOwners(names, func(i int) bool { return i != 1 })
-		for partition, at := range all {
-			if at == 1 {
-				require.NotEqual(t, 1, failedOver[partition])
-			} else {
-				require.Equal(t, at, failedOver[partition], "healthy members keep their partitions")
-			}
-		}
-		require.Equal(t, all, currentOwners(names, func(int) bool { return false }), "health is ignored when all members are unhealthy")
-		moved := 0
-		for partition, at := range preferredOwners(slices.Delete(slices.Clone(names), n-1, n)) {
-			if at != all[partition] {
-				moved++
-			}
-		}
-		require.LessOrEqual(t, moved, load[n-1]+Count/3, "%d processes", n)
+		c := newSplitter(handoffv1.Signal_SIGNAL_LOGS, minCount)
+		parts := c.split(handoff.Batch{Sender: "log", Position: 1, Items: 2, Payload: payload, Checksum: 7})
+		require.Len(t, parts, 1)
+		require.Same(t, &payload[0], &parts[0].Payload[0])
+		require.EqualValues(t, 7, parts[0].Checksum)
 	}
 }

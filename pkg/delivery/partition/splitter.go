@@ -3,6 +3,7 @@ package partition
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 
 	"github.com/triflow/triflow/pkg/delivery/handoff"
@@ -15,12 +16,9 @@ type splitter struct {
 	partitioner partitioner
 	pool        *partitionerPool
 	writers     *sync.Pool // of *otlp.Writer
-	names       [Count]string
-	sender      string // the sender from which names were derived
-
-	position uint64 // position of the current batch
-	parts    []part
-	pushed   int // number of parts already pushed
+	names       []string   // by partition
+	sender      string     // the WAL from which names were derived
+	parts       []part
 }
 
 // part is the subset of a batch that belongs to one partition.
@@ -29,26 +27,43 @@ type part struct {
 	partition int
 }
 
-func newSplitter(signal handoffv1.Signal) splitter {
-	return splitter{
-		partitioner: partitioner{signal: signal}, pool: &partitionerPool{signal: signal},
-		writers: &sync.Pool{New: func() any { return new(otlp.Writer) }},
+func newSplitter(signal handoffv1.Signal, count int) *splitter {
+	return &splitter{
+		partitioner: partitioner{signal: signal, count: uint64(count)}, pool: &partitionerPool{signal: signal, count: uint64(count)},
+		writers: &sync.Pool{New: func() any { return new(otlp.Writer) }}, names: make([]string, count),
 	}
 }
 
-// split prepares the parts of b for next. If b is a retry of a partially pushed batch, iteration
-// resumes where it stopped.
-func (s *splitter) split(b handoff.Batch) {
-	if b.Position == s.position && s.pushed < len(s.parts) {
-		return
+// senderName returns the name under which consumers know one partition of a WAL.
+func senderName(wal string, partition, count int) string {
+	return fmt.Sprintf("%s#%d/%d", wal, partition, count)
+}
+
+// parseSender reverses senderName. An unsplit WAL is partition 0 of 1.
+func parseSender(sender string) (wal string, partition, count int) {
+	if at := strings.LastIndexByte(sender, '#'); at >= 0 {
+		_, err := fmt.Sscanf(sender[at:], "#%d/%d", &partition, &count)
+		if err == nil && partition >= 0 && partition < count && senderName(sender[:at], partition, count) == sender {
+			return sender[:at], partition, count
+		}
+	}
+	return sender, 0, 1
+}
+
+// split returns the parts of b, whose sender must be the name of the WAL. The result is valid until
+// the next call.
+func (s *splitter) split(b handoff.Batch) []part {
+	s.parts = s.parts[:0]
+	if len(s.names) == 1 {
+		s.parts = append(s.parts, part{b, 0})
+		return s.parts
 	}
 	if b.Sender != s.sender {
 		s.sender = b.Sender
 		for i := range s.names {
-			s.names[i] = fmt.Sprintf("%s#%d", b.Sender, i)
+			s.names[i] = senderName(b.Sender, i, len(s.names))
 		}
 	}
-	s.position, s.parts, s.pushed = b.Position, s.parts[:0], 0
 	first, single := s.partitioner.assign(b.Payload, b.Tenant)
 	if single {
 		b.Sender = s.names[first]
@@ -57,24 +72,11 @@ func (s *splitter) split(b handoff.Batch) {
 		s.buildParts(b)
 	}
 	s.partitioner.reset()
-}
-
-// next returns the first unpushed part, or nil.
-func (s *splitter) next() *part {
-	if s.pushed == len(s.parts) {
-		return nil
-	}
-	return &s.parts[s.pushed]
-}
-
-// advance marks the part returned by next as pushed.
-func (s *splitter) advance() {
-	s.parts[s.pushed] = part{} // release the payload
-	s.pushed++
+	return s.parts
 }
 
 func (s *splitter) buildParts(b handoff.Batch) {
-	var writers [Count]*otlp.Writer
+	var writers [maxCount]*otlp.Writer
 	n := 0
 	for partition, items := range s.partitioner.items {
 		if items > 0 {

@@ -49,7 +49,7 @@ func BenchmarkDistribute(b *testing.B) {
 			members, err := discovery.Watch("static:///"+strings.Join(addresses, ","), discovery.NewStaticBuilder())
 			require.NoError(b, err)
 			defer members.Close()
-			r := partition.New(partition.Config{Signal: traces, Members: members, Dial: func(address string) (grpc.ClientConnInterface, func() error, error) {
+			r := partition.New(partition.Config{Name: "a", Signal: traces, Members: members, Store: new(memoryStore), Dial: func(address string) (grpc.ClientConnInterface, func() error, error) {
 				conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
 				return conn, conn.Close, err
 			}})

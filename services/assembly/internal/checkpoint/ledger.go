@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
@@ -28,13 +29,14 @@ const (
 //
 // At all times and for each tenant, received = kept + dropped + duplicates + pending.
 type Ledger struct {
-	mu        sync.Mutex // guards all fields, the sender queues and the batch counters
-	senders   map[string]*sender
-	accounts  map[string]*account // by tenant
-	received  uint64              // of all tenants; restored from the offsets and markers
-	malformed []*Batch            // batches that failed to parse
-	finished  []*Batch            // batches completed by the next commit
-	dirty     []*sender           // senders of the finished batches
+	mu         sync.Mutex // guards all fields, the sender queues and the batch counters
+	senders    map[string]*sender
+	accounts   map[string]*account // by tenant
+	received   uint64              // of all tenants; restored from the offsets and markers
+	malformed  []*Batch            // batches that failed to parse
+	finished   []*Batch            // batches completed by the next commit
+	dirty      []*sender           // senders of the finished batches
+	progressed []*Batch            // batches with unreported progress
 }
 
 // sender tracks the batches of one ingestion instance.
@@ -43,15 +45,16 @@ type sender struct {
 	position uint64   // all batches up to here are accounted for; the commit may be in progress
 	spans    uint64   // spans in those batches
 	queue    []*Batch // batches beyond position, and earlier ones awaiting their commit
-	// recovered holds the markers found at startup, by position, until the batch is replayed.
+	// recovered holds the markers found at startup or left by Revoke, by position, until the batch is
+	// replayed.
 	recovered map[uint64]*Replay
 	dirty     bool
 }
 
-// Replay lists the groups of a batch that were committed before a crash.
+// Replay lists the groups of a batch that were committed during an earlier delivery.
 type Replay struct {
 	groups map[id.Trace]uint64
-	spans  uint64
+	spans  uint64 // accounted for by this replica
 }
 
 // Has reports whether the group of t is already committed. A nil Replay is empty.
@@ -80,6 +83,8 @@ type Batch struct {
 	done     func()
 	retries  []func()
 	released bool
+	revoked  bool
+	progress
 }
 
 // NewLedger restores a ledger from its last committed state.
@@ -122,16 +127,17 @@ type Groups interface {
 	Group(i int) (t id.Trace, spans int)
 }
 
-// Begin enqueues b and returns the groups that were committed before a crash. accepted is false for
-// a repeated batch. In that case the caller must call done if ackNow is set; otherwise done is
-// called when the original batch is released.
-func (l *Ledger) Begin(name string, b *Batch, in Groups, done func()) (r *Replay, accepted, ackNow bool) {
+// Begin enqueues b and returns the groups that were committed earlier, here or by another replica.
+// accepted is false for a repeated batch. In that case the caller must call hb.Done if ackNow is set;
+// otherwise it is called when the original batch is released.
+func (l *Ledger) Begin(hb *handoff.Batch, b *Batch, in Groups) (r *Replay, accepted, ackNow bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s := l.sender(name)
+	s, done := l.sender(hb.Sender), hb.Done
 	at, found := slices.BinarySearchFunc(s.queue, b.Position, func(q *Batch, p uint64) int { return cmp.Compare(q.Position, p) })
 	if found {
 		q := s.queue[at]
+		l.subscribe(q, hb)
 		if !q.released {
 			q.retries = append(q.retries, done)
 		}
@@ -144,18 +150,20 @@ func (l *Ledger) Begin(name string, b *Batch, in Groups, done func()) (r *Replay
 	b.sender, b.done = s, done
 	groups, spans := in.Size()
 	b.groups, b.pending = groups+1, uint64(spans)
-	if r = s.recovered[b.Position]; r != nil {
+	if r = s.recovered[b.Position].with(hb.Progress.TraceIDs); r != nil {
 		delete(s.recovered, b.Position)
 		// A replayed batch may differ from the original, for example after a pipeline change.
 		// Committed counts stay unchanged, and traces with a marker are skipped entirely.
 		for i := range groups {
 			if t, spans := in.Group(i); r.Has(t) {
+				b.committed = append(b.committed, t)
 				b.groups--
 				b.pending -= uint64(spans)
 			}
 		}
 		b.spans = r.spans
 	}
+	l.subscribe(b, hb)
 	b.spans += b.pending
 	l.received += b.pending
 	b.account = l.account(b.Tenant)
@@ -238,6 +246,7 @@ func (l *Ledger) Apply(c *tracestore.Commit, round []Outcome) []*Batch {
 		for _, p := range round[i].Parts {
 			if b := p.Batch; b.Position > b.sender.position { // otherwise the sender's offset covers it
 				c.Markers = append(c.Markers, tracestore.Marker{Sender: b.sender.name, Position: b.Position, Trace: round[i].Trace, Spans: p.Spans})
+				l.addProgress(b, round[i].Trace)
 			}
 		}
 	}

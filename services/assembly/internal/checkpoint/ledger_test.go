@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
@@ -19,7 +20,7 @@ func TestReleaseEmptiesSenderQueue(t *testing.T) {
 	l := NewLedger(tracestore.Recovered{})
 	batches := []*Batch{{Position: 1}, {Position: 2}, {Position: 3}}
 	for _, b := range batches {
-		_, accepted, _ := l.Begin("a", b, singleSpan{}, func() {})
+		_, accepted, _ := l.Begin(&handoff.Batch{Sender: "a", Done: func() {}}, b, singleSpan{})
 		require.True(t, accepted)
 		l.End(b)
 	}

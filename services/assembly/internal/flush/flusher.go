@@ -90,6 +90,15 @@ func New(cfg Config) *Flusher {
 // Stalled reports whether the last commit failed and has yet to be retried successfully.
 func (fl *Flusher) Stalled() bool { return fl.uncommitted != nil }
 
+// Revoke discards the uncommitted traces of the matching senders; see livetraces.Buffer.Revoke.
+func (fl *Flusher) Revoke(match func(sender string) bool) (discarded int) {
+	var decided []*livetraces.Trace
+	if fl.uncommitted != nil {
+		decided = fl.uncommitted.traces
+	}
+	return fl.cfg.Live.Revoke(match, decided)
+}
+
 // Quality returns the data quality counts, sorted by service.
 func (fl *Flusher) Quality(tenant string) *assemblyv1.ListQualityResponse {
 	return fl.quality.Peek(tenant).list()

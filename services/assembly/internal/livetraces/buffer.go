@@ -24,21 +24,23 @@ const shardCount = 16
 // SpanRecorder counts spans as they arrive; see spanmetrics.Recorder.
 type SpanRecorder interface {
 	Reserve(ctx context.Context) error
-	Record(sender string, position uint64, r *spancount.Request) (round uint64)
+	Record(sender string, position uint64, r *spancount.Request, counted func()) (round uint64)
 }
 
 // Deps holds the dependencies of a Buffer.
 type Deps struct {
-	Ledger   *checkpoint.Ledger
-	Spans    SpanRecorder
-	Now      func() time.Time
-	Log      *slog.Logger
-	Repeated metric.Int64Counter // batches pushed more than once
+	Ledger *checkpoint.Ledger
+	Spans  SpanRecorder
+	Now    func() time.Time
+	// LastInterruption, if not nil, returns when the delivery of spans was last interrupted.
+	LastInterruption func() time.Time
+	Log              *slog.Logger
+	Repeated         metric.Int64Counter // batches pushed more than once
 }
 
 // Buffer holds live traces. A trace is open while it collects spans in a shard, and waiting from
-// when it closes until it is committed. CloseDue, Waiting, Advance and Release must be called from
-// a single flushing goroutine; the other methods are safe for concurrent use.
+// when it closes until it is committed. CloseDue, Waiting, Advance, Release and Revoke must be called
+// from a single flushing goroutine; the other methods are safe for concurrent use.
 type Buffer struct {
 	deps     Deps
 	limits   Limits
@@ -46,6 +48,7 @@ type Buffer struct {
 	shards   [shardCount]shard
 	parsers  sync.Pool // of *batchParser
 	entities entity.Cache
+	delay    closeDelay
 
 	waitingMu sync.Mutex // guards writes to waiting, and reads outside the flushing goroutine
 	waiting   []*Trace   // oldest first
@@ -63,7 +66,10 @@ func New(limits Limits, deps Deps) *Buffer {
 // target have closed. It returns their number and the shard at which to continue.
 func (buf *Buffer) CloseDue(from, target int) (closed, next int) {
 	now, before := buf.deps.Now().UnixNano(), len(buf.waiting)
-	_, p := buf.memory.usage()
+	used, p := buf.memory.usage()
+	if buf.delayed(now) && used <= buf.limits.MaxPendingBytes/2 && p == pressureNone {
+		return 0, len(buf.shards)
+	}
 	for next = from; next < len(buf.shards) && len(buf.waiting)-before < target; next++ {
 		// Hold waitingMu so that a reader finds each trace in the shard or in the list.
 		buf.waitingMu.Lock()
@@ -170,6 +176,7 @@ func (buf *Buffer) Release(traces []*Trace, batches []*checkpoint.Batch) {
 		}
 		buf.memory.release(b.Bytes)
 	}
+	buf.deps.Ledger.ReportCommitted()
 }
 
 func (buf *Buffer) shardOf(t *id.Trace) *shard { return &buf.shards[hashTrace(t)%shardCount] }

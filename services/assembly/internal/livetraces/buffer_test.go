@@ -21,8 +21,8 @@ import (
 
 type discardSpans struct{}
 
-func (discardSpans) Reserve(context.Context) error                    { return nil }
-func (discardSpans) Record(string, uint64, *spancount.Request) uint64 { return 0 }
+func (discardSpans) Reserve(context.Context) error                            { return nil }
+func (discardSpans) Record(string, uint64, *spancount.Request, func()) uint64 { return 0 }
 
 func TestReleaseLeavesBoundedState(t *testing.T) {
 	for name, reserved := range map[string]int64{"no pressure": 0, "memory pressure": 1<<30/4*3 + 1} {

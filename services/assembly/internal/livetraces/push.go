@@ -39,7 +39,7 @@ func (buf *Buffer) Push(ctx context.Context, hb handoff.Batch) error {
 	if parseErr != nil {
 		parser.groups, parser.spans = append(parser.groups, spanGroup{first: -1, spans: uint32(hb.Items)}), hb.Items
 	}
-	replay, accepted, ackNow := buf.deps.Ledger.Begin(hb.Sender, b, parser, hb.Done)
+	replay, accepted, ackNow := buf.deps.Ledger.Begin(&hb, b, parser)
 	switch {
 	case !accepted:
 		buf.memory.release(b.Bytes)
@@ -56,20 +56,22 @@ func (buf *Buffer) Push(ctx context.Context, hb handoff.Batch) error {
 		if !hb.ReceiveTime.IsZero() {
 			b.Received = hb.ReceiveTime.UnixNano()
 		}
-		buf.insert(hb.Sender, b, parser, replay)
+		buf.insert(&hb, b, parser, replay)
 		buf.deps.Ledger.End(b)
 	}
 	return nil
 }
 
 // insert records the span metrics of b and adds its groups to their traces, skipping committed ones.
-// Span metrics have their own checkpoint, so they receive all groups.
-func (buf *Buffer) insert(sender string, b *checkpoint.Batch, parser *batchParser, replay *checkpoint.Replay) {
+// Span metrics have their own checkpoint, so they receive all groups or none.
+func (buf *Buffer) insert(hb *handoff.Batch, b *checkpoint.Batch, parser *batchParser, replay *checkpoint.Replay) {
 	now := buf.deps.Now().UnixNano()
-	b.MetricsRound = buf.deps.Spans.Record(sender, b.Position, &spancount.Request{
-		Tenant: b.Tenant, Received: time.Unix(0, cmp.Or(b.Received, now)),
-		View: &parser.view, Resources: b.Resources, Spans: parser.spansByTrace(),
-	})
+	if !hb.Progress.Counted {
+		b.MetricsRound = buf.deps.Spans.Record(hb.Sender, b.Position, &spancount.Request{
+			Tenant: b.Tenant, Received: time.Unix(0, cmp.Or(b.Received, now)),
+			View: &parser.view, Resources: b.Resources, Spans: parser.spansByTrace(),
+		}, func() { buf.deps.Ledger.ReportCounted(b) })
+	}
 	for _, g := range parser.groups {
 		if !replay.Has(parser.traceID(g)) {
 			buf.shardOf(&parser.view.Spans[g.first].Trace).insert(b, parser, g, now, &buf.limits)

@@ -123,6 +123,15 @@ func (s *slotTable) tenant(i uint32) string {
 	return s.batches.all[l.batch[0]].Tenant
 }
 
+// firstBatch returns the batch that opened the trace in an occupied slot.
+func (s *slotTable) firstBatch(i uint32) *checkpoint.Batch {
+	l := s.at(i)
+	if l.large != 0 {
+		return s.large[l.large-1].Parts[0].Batch
+	}
+	return s.batches.all[l.batch[0]]
+}
+
 // alloc returns a slot for a new trace. received is the ingestion time, or 0 if unknown.
 func (s *slotTable) alloc(key id.Trace, received, now int64) uint32 {
 	i := s.count

@@ -147,12 +147,14 @@ func (rec *Recorder) Reserve(ctx context.Context) error {
 func (rec *Recorder) outboxFull() bool { return rec.store.outboxBytes.Load() >= rec.cfg.MaxOutboxBytes }
 
 // Record adds a batch to the next round and returns the number of that round, or 0 if the batch was
-// counted before a restart. The positions of a sender must increase. It does not retain r.
-func (rec *Recorder) Record(sender string, position uint64, r *spancount.Request) uint64 {
+// counted before a restart. The positions of a sender must increase. It does not retain r. counted is
+// called once the batch is committed, and must not block.
+func (rec *Recorder) Record(sender string, position uint64, r *spancount.Request, counted func()) uint64 {
 	times := eventTimes(r)
 	rec.publisher.tracker.Accept(times)
 	if position <= rec.recovered[sender] {
 		rec.publisher.tracker.Release(times)
+		counted()
 		return 0
 	}
 	b := rec.batches.Get().(*spancount.Batch)
@@ -161,9 +163,26 @@ func (rec *Recorder) Record(sender string, position uint64, r *spancount.Request
 	rec.extractor.Extract(b, r)
 	next := rec.next
 	next.batches, next.times = append(next.batches, b), append(next.times, times)
-	next.origins = append(next.origins, origin{r.Tenant, sender, position})
+	next.origins = append(next.origins, origin{r.Tenant, sender, position, counted})
 	next.cost += b.Cost
 	return next.number
+}
+
+// Revoke discards the batches of the matching senders whose round has not started.
+func (rec *Recorder) Revoke(match func(sender string) bool) {
+	rec.mu.Lock()
+	defer rec.mu.Unlock()
+	next, n := rec.next, 0
+	for i, o := range next.origins {
+		if match(o.sender) {
+			next.cost -= next.batches[i].Cost
+			rec.publisher.tracker.Release(next.times[i])
+			continue
+		}
+		next.batches[n], next.origins[n], next.times[n] = next.batches[i], o, next.times[i]
+		n++
+	}
+	next.batches, next.origins, next.times = next.batches[:n], next.origins[:n], next.times[:n]
 }
 
 func eventTimes(r *spancount.Request) *progress.Batch {

@@ -28,6 +28,7 @@ type round struct {
 type origin struct {
 	tenant, sender string
 	position       uint64
+	counted        func()
 }
 
 // Commit counts and commits all recorded batches, and expires old traces from the journal. After an
@@ -121,6 +122,9 @@ func (rec *Recorder) finish() error {
 		return err
 	}
 	rec.unfinished = nil
+	for _, o := range r.origins {
+		o.counted()
+	}
 	rec.publisher.track(rec.checkpoint.Sequence, r.times)
 	rec.mu.Lock()
 	defer rec.mu.Unlock()

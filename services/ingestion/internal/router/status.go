@@ -68,7 +68,7 @@ func (s *Stream) Status() *ingestionv1.Destination {
 		for _, m := range partitioned.Members() {
 			e := &ingestionv1.Endpoint{
 				Address: m.Address, Healthy: m.Healthy, InFlight: uint32(m.Pending), LastError: m.LastError,
-				Partitions: uint32(m.Partitions), TotalPartitions: partition.Count,
+				Partitions: uint32(m.Partitions), TotalPartitions: uint32(m.TotalPartitions),
 			}
 			if !m.Changed.IsZero() {
 				e.ChangedTime = timestamppb.New(m.Changed)
