@@ -38,6 +38,13 @@ func TestIntegrationMicroservicesSurviveRedisLoss(t *testing.T) {
 
 func TestIntegrationConsulDiscovery(t *testing.T) {
 	t.Parallel()
+	s := startMicroservices(t, tempPath(t, "data"), []string{"0", "0", "0", "0", "0", "0", "0"}, "--discovery", "consul", "--consul", startConsul(t))
+	diagnose(t, s, startShop(t, s), "slow-leaf", func() {})
+}
+
+// startConsul runs a Consul agent until the test ends and returns its URL.
+func startConsul(t *testing.T) string {
+	t.Helper()
 	consul := testenv.Program(t, cmp.Or(os.Getenv("TRIFLOW_CONSUL"), "consul"))
 	ports := freePorts(t, 3)
 	agentURL := "http://127.0.0.1:" + ports[0]
@@ -45,8 +52,7 @@ func TestIntegrationConsulDiscovery(t *testing.T) {
 		"-serf-lan-port", ports[2], "-dns-port", "-1", "-grpc-port", "-1", "-serf-wan-port", "-1")
 	t.Cleanup(agent.kill) // Consul exits with code 1 on SIGINT
 	agent.match(`(New leader elected|leader elected)`)
-	s := startMicroservices(t, tempPath(t, "data"), []string{"0", "0", "0", "0", "0", "0", "0"}, "--discovery", "consul", "--consul", agentURL)
-	diagnose(t, s, startShop(t, s), "slow-leaf", func() {})
+	return agentURL
 }
 
 // startMicroservices starts each service as a separate process on the corresponding port.
