@@ -48,6 +48,7 @@ func runConformance(t *testing.T, fresh func(*testing.T) (tracestore.Store, func
 		"search filters":    testSearchFilters,
 		"stable pagination": testStablePagination,
 		"expiry":            testExpiry,
+		"quantiles":         testQuantiles,
 		"round trip":        testRoundTrip,
 		"filter types":      testFilterTypes,
 		"attribute types":   testAttributeTypes,

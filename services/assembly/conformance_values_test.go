@@ -90,6 +90,18 @@ func testFilterTypes(t *testing.T, s tracestore.Store, _ func() tracestore.Store
 	}
 }
 
+func testQuantiles(t *testing.T, s tracestore.Store, _ func() tracestore.Store) {
+	defer s.Close()
+	request := EncodeRequest(t, ServiceSpans("front",
+		NewSpan(1, 1, 0, "get", KindServer, 0, 3000), NewSpan(1, 2, 1, "get", KindServer, 0, 20), NewSpan(1, 3, 1, "get", KindServer, 0, 0)))
+	require.NoError(t, s.Commit(t.Context(), &tracestore.Commit{Time: BaseTime(), Fragments: []tracestore.Fragment{NewFragment(t, 1, request)}}))
+	table, err := s.Aggregate(t.Context(), tracestore.Query{Tenant: tenant.Default}, tracestore.Grouping{})
+	require.NoError(t, err)
+	_, all := table.Top(0)
+	require.Zero(t, all.Quantile(0.1))
+	require.InEpsilon(t, float64(20*time.Millisecond), all.Quantile(0.5), 0.011)
+}
+
 func testExpiry(t *testing.T, s tracestore.Store, _ func() tracestore.Store) {
 	defer s.Close()
 	const year = 365 * 24 * 3600 * 1000

@@ -165,8 +165,5 @@ func (g *Grouping) Values(key string) []string {
 	return texts
 }
 
-// String is the inverse of ParseGroupKey.
-func (k *GroupKey) String() string { return fieldNames[k.Field] + k.Attribute }
-
 // MaxAggregateGroups bounds the groups of an aggregation. The rest are counted as other.
 const MaxAggregateGroups = 10_000
