@@ -165,9 +165,18 @@ func (n *node) expand(text string) string {
 		"{entity}", n.name(),
 		"{peer}", cmp.Or(entity.ServiceName(peer), "a dependency"),
 		"{instance}", strings.Join(n.instances(), ", "),
+		"Version {version}", versionPhrase("Version ", n.version, "The new version"),
+		"version {version}", versionPhrase("version ", n.version, "the new version"),
 		"{version}", cmp.Or(n.version, "unknown"),
 		"{node}", n.host,
 	).Replace(text)
+}
+
+func versionPhrase(prefix, version, unknown string) string {
+	if version == "" {
+		return unknown
+	}
+	return prefix + version
 }
 
 // rejectEntity returns the reason why h is less probable than the first cause.
