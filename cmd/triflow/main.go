@@ -8,6 +8,7 @@ import (
 	"os"
 
 	"github.com/alecthomas/kong"
+	_ "golang.org/x/crypto/x509roots/fallback" // used only if the system has no CA roots, as in the image
 
 	"github.com/triflow/triflow/cmd/triflow/internal/anomalycmd"
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
