@@ -45,11 +45,12 @@ func TestIntegrationKubernetesAdmitsManifests(t *testing.T) {
 		{"microservices", "internal-tls"},
 		{"single", "remediation"},
 		{"microservices", "remediation"},
+		{"../production", ""},
 	} {
-		name := strings.TrimSuffix(tc.base+"-"+tc.component, "-")
+		name := strings.TrimSuffix(filepath.Base(tc.base)+"-"+tc.component, "-")
 		t.Run(name, func(t *testing.T) {
 			c := &controlPlane{t, cluster.AdminConfig}
-			overlay := filepath.Join(files, name)
+			overlay := filepath.Join(files, "my-"+name)
 			require.NoError(t, os.MkdirAll(overlay, 0o750))
 			text := fmt.Sprintf("namespace: %s\nresources: [../base/%s]\n", name, tc.base)
 			if tc.component != "" {

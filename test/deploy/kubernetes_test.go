@@ -119,6 +119,36 @@ func TestBaseWorkloads(t *testing.T) {
 	require.Equal(t, int32(1), *single.sets["triflow"].Spec.Replicas)
 }
 
+func TestProductionToleratesLossOfOnePod(t *testing.T) {
+	b, c := compile(t), build(t, "../production")
+	require.Len(t, c.pods, 8)
+	require.Len(t, c.policies, 1)
+	for name, pod := range c.pods {
+		if set, ok := c.sets[name]; ok {
+			require.Greater(t, *set.Spec.Replicas, int32(1), name)
+		}
+		require.True(t, selects(c.budgets[name].Spec.Selector, pod.Labels), "%s has no PodDisruptionBudget", name)
+		require.True(t, selects(pod.Spec.TopologySpreadConstraints[0].LabelSelector, pod.Labels), "%s is not spread over nodes", name)
+		checkPod(t, pod.Spec)
+		var variables []string
+		for _, v := range pod.Spec.Containers[0].Env {
+			variables = append(variables, v.Name)
+			require.Contains(t, b.help(name), "$"+v.Name)
+		}
+		require.Subset(t, variables, []string{"TRIFLOW_CLICKHOUSE", "TRIFLOW_REDIS", "TRIFLOW_INTERNAL_TLS_CA_FILE"}, name)
+	}
+}
+
+func TestDevOverlayProvidesStorage(t *testing.T) {
+	c := build(t, "../dev")
+	settings := c.settings[c.pods["assembly"].Spec.Containers[0].EnvFrom[0].ConfigMapRef.Name].Data
+	for _, name := range []string{"clickhouse", "redis"} {
+		service := c.services[name].Spec
+		require.True(t, selects(&metav1.LabelSelector{MatchLabels: service.Selector}, c.pods[name].Labels), name)
+		require.Contains(t, settings["TRIFLOW_"+strings.ToUpper(name)], fmt.Sprintf("//%s:%d", name, service.Ports[0].Port))
+	}
+}
+
 func TestTLSAndTokensComeFromSecrets(t *testing.T) {
 	b := compile(t)
 	for _, c := range []struct {
@@ -280,6 +310,7 @@ func TestImageIsMinimalAndNonRoot(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, string(text), "\nFROM scratch\n")
 	require.Contains(t, string(text), "\nUSER 65532:65532\n")
+	require.Regexp(t, `(?s)\nCOPY --chown=65532:65532 \S+ /data\n.*\nVOLUME /data\n`, string(text))
 }
 
 func anyPod(c manifests, ok func(corev1.PodTemplateSpec) bool) bool {

@@ -29,31 +29,36 @@ type fakeTilt struct {
 	commands  []string // serve_cmd values
 }
 
+// builtBinary is the output of the build, relative to the Tiltfile.
+const builtBinary = "../.bin/triflow"
+
 // params lists the allowed parameters of each Tilt builtin.
 var params = map[string][]string{
 	"local_resource": {
 		"name", "cmd", "dir", "env", "deps", "ignore", "serve_cmd", "serve_dir", "serve_env", "resource_deps",
 		"readiness_probe", "links", "labels",
 	},
-	"docker_build":    {"ref", "context", "dockerfile", "build_args", "only"},
-	"k8s_yaml":        {"yaml"},
-	"kustomize":       {"pathToDir"},
-	"k8s_resource":    {"workload", "resource_deps", "port_forwards", "labels"},
-	"probe":           {"http_get", "period_secs"},
-	"http_get_action": {"port", "path"},
-	"link":            {"url", "name"},
+	"docker_build":      {"ref", "context", "dockerfile", "build_args", "only"},
+	"k8s_yaml":          {"yaml"},
+	"kustomize":         {"pathToDir"},
+	"k8s_resource":      {"workload", "resource_deps", "port_forwards", "labels"},
+	"probe":             {"http_get", "tcp_socket", "period_secs"},
+	"tcp_socket_action": {"port"},
+	"http_get_action":   {"port", "path"},
+	"link":              {"url", "name"},
 }
 
 func TestTiltfileModes(t *testing.T) {
 	b := compile(t)
 	pods := []string{
 		"binary", "ingestion", "sampling", "assembly", "logs", "anomaly", "diagnosis", "remediation", "gateway", "shop", "web",
+		"clickhouse", "redis",
 	}
 	for name, tc := range map[string]struct {
 		flag string
 		want []string
 	}{
-		"microservices": {"", pods},
+		"microservices": {"", append([]string{"consul"}, pods...)},
 		"all":           {"all", []string{"binary", "triflow", "shop", "web"}},
 		"kubernetes":    {"kubernetes", pods},
 	} {
@@ -145,8 +150,13 @@ func (ft *fakeTilt) record(_ *starlark.Thread, b *starlark.Builtin, args starlar
 	}
 	if deps, ok := given["deps"].(*starlark.List); ok {
 		for v := range deps.Elements() {
-			ft.exists(text(v))
+			if text(v) != builtBinary {
+				ft.exists(text(v))
+			}
 		}
+	}
+	if strings.HasPrefix(text(given["serve_cmd"]), ".bin/triflow ") {
+		require.Contains(ft.t, fmt.Sprint(given["deps"]), builtBinary, "%s must restart after a rebuild", given["name"])
 	}
 	return starlark.String(b.Name()), nil
 }

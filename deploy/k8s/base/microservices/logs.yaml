@@ -12,6 +12,12 @@ spec:
     metadata:
       labels: {app.kubernetes.io/component: logs}
     spec:
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app.kubernetes.io/component: logs}
       containers:
         - name: triflow
           image: triflow

@@ -12,6 +12,12 @@ spec:
     metadata:
       labels: {app.kubernetes.io/component: remediation}
     spec:
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app.kubernetes.io/component: remediation}
       containers:
         - name: triflow
           image: triflow
