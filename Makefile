@@ -36,7 +36,7 @@ run: build ## Run all services with the demo shop (DATA=dir keeps the data)
 	@exec $(BIN)/triflow all --demo $(if $(DATA),--data "$(DATA)")
 
 .PHONY: run-cluster
-run-cluster: conda-packages chserver build ## Run replicas of every service on Consul, Redis and ClickHouse, with the demo shop
+run-cluster: conda-packages chserver build ## Run replicated services on Consul, Redis and ClickHouse, with the demo shop
 	@$(MAKE) --no-print-directory apt-packages APT_PACKAGES=redis-server
 	go -C test build -o $(BIN)/cluster ./cluster
 	@exec $(BIN)/cluster

@@ -1,4 +1,4 @@
-// Command cluster runs replicas of every service on Consul, Redis and ClickHouse, with the demo shop,
+// Command cluster runs replicas of the services on Consul, Redis and ClickHouse, with the demo shop,
 // until it is interrupted. "make run-cluster" starts it in the root of the repository.
 //
 // A process that exits is restarted after a delay, so that you can kill any of them and watch the
@@ -171,8 +171,9 @@ func (c *cluster) services(common []string, secret string) (all []process) {
 			"--sampling-voters="+strings.Join(raft, ";"), "--sampling-voter-rpc="+strings.Join(rpc, ";"),
 			"--sampling-opamp=127.0.0.1:0", "--sampling-remote-grpc=127.0.0.1:0", "--sampling-remote-http=127.0.0.1:0")
 	}
+	add("anomaly", 0, "--listen="+c.address()) // it cannot be replicated
 	for i := range replicas {
-		for _, service := range []string{"assembly", "logs", "anomaly", "diagnosis"} {
+		for _, service := range []string{"assembly", "logs", "diagnosis"} {
 			add(service, i, "--listen="+c.address())
 		}
 		add("remediation", i, "--listen="+c.address(), "--remediation-playbooks=tilt/shop/playbooks.yaml", "--remediation-cooldown=0s",

@@ -119,10 +119,12 @@ func TestBaseWorkloads(t *testing.T) {
 	require.Equal(t, int32(1), *single.sets["triflow"].Spec.Replicas)
 }
 
-func TestProductionToleratesLossOfOnePod(t *testing.T) {
+func TestProductionReplicatesServices(t *testing.T) {
 	b, c := compile(t), build(t, "../production")
 	require.Len(t, c.pods, 8)
 	require.Len(t, c.policies, 1)
+	require.EqualValues(t, 1, *c.sets["anomaly"].Spec.Replicas, "a second anomaly instance would be refused")
+	delete(c.pods, "anomaly")
 	for name, pod := range c.pods {
 		if set, ok := c.sets[name]; ok {
 			require.Greater(t, *set.Spec.Replicas, int32(1), name)

@@ -1,5 +1,5 @@
-# Replicas of every service on ClickHouse and Redis, with TLS, tokens and mTLS. Create the Secrets
-# first: see docs/how-to/production.md.
+# Replicas on ClickHouse and Redis, with TLS, tokens and mTLS. The anomaly service cannot be
+# replicated. Create the Secrets first: see docs/how-to/production.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
@@ -12,7 +12,6 @@ replicas:
   - {name: ingestion, count: 3}
   - {name: assembly, count: 3}
   - {name: logs, count: 2}
-  - {name: anomaly, count: 2}
   - {name: diagnosis, count: 2}
   - {name: remediation, count: 2}
 patches:

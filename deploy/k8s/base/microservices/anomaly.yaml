@@ -12,12 +12,6 @@ spec:
     metadata:
       labels: {app.kubernetes.io/component: anomaly}
     spec:
-      topologySpreadConstraints:
-        - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels: {app.kubernetes.io/component: anomaly}
       containers:
         - name: triflow
           image: triflow
