@@ -120,7 +120,7 @@ func (s *Storage) setSent(tenant string, until int64) {
 // nextStart returns the time after which the next samples may be, which is far in the future if
 // there are none.
 func (s *Storage) nextStart(ctx context.Context, c checkpoint) (int64, error) {
-	before, after := int64(margin), c.until-margin
+	before, after := margin, c.until-margin
 	if c.takeover {
 		// Repeated totals and zeros would describe time in which the other writer was active.
 		before, after = 2*window, c.until
