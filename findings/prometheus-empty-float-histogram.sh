@@ -5,8 +5,11 @@
 # Exits non-zero if the output differs from the expected lines below.
 set -euo pipefail
 dir=$(mktemp -d)
+(cd "$dir" && apt-get -qq download 'prometheus=2.42.0*' 2>/dev/null && dpkg -x prometheus_*.deb package)
+prometheus=$dir/package/usr/bin/prometheus
+"$prometheus" --version 2>&1 | sed -n 1p
 port=$(python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])')
-prometheus --config.file=/dev/null --storage.tsdb.path="$dir" --web.listen-address="127.0.0.1:$port" \
+"$prometheus" --config.file=/dev/null --storage.tsdb.path="$dir/data" --web.listen-address="127.0.0.1:$port" \
 	--web.enable-remote-write-receiver --enable-feature=native-histograms 2>/dev/null &
 trap 'kill $!; wait; rm -rf "$dir"' EXIT
 until curl -sf "http://127.0.0.1:$port/-/ready" >/dev/null; do kill -0 $!; sleep 0.1; done
