@@ -18,15 +18,15 @@ func TestSearchesFindRareTrace(t *testing.T) {
 	s := startAll(t, t.TempDir())
 	const traces = 5000
 	start := time.Now().Add(-time.Minute).UnixNano()
-	spans := make([]string, traces)
-	for i := range spans {
+	spans := []string{}
+	for i := range traces {
 		code, user := 200, "bob"
 		if i == 0 {
 			code, user = 503, "ann"
 		}
 		at := start + int64(i)*1e6
-		spans[i] = fmt.Sprintf(`{"traceId":"f%031x","spanId":"0000000000000001","name":"GET","startTimeUnixNano":"%d","endTimeUnixNano":"%d",
-			"attributes":[{"key":"http.response.status_code","value":{"intValue":%d}},{"key":"user","value":{"stringValue":%q}}]}`, i, at, at+1e6*int64(code), code, user)
+		spans = append(spans, fmt.Sprintf(`{"traceId":"f%031x","spanId":"0000000000000001","name":"GET","startTimeUnixNano":"%d","endTimeUnixNano":"%d",
+			"attributes":[{"key":"http.response.status_code","value":{"intValue":%d}},{"key":"user","value":{"stringValue":%q}}]}`, i, at, at+1e6*int64(code), code, user))
 	}
 	// This trace starts ten minutes before its last span.
 	for i, name := range []string{"enqueue", "process"} {
