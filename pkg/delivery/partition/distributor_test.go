@@ -85,7 +85,9 @@ func TestScaleOutResendsUnacknowledgedBatches(t *testing.T) {
 func TestSenderFollowsTheStoredAssignmentAndNotItsOwnView(t *testing.T) {
 	e := newCluster(t, 3, 2, 200)
 	stored := assignment(1, "p2:1")
+	e.store.mu.Lock()
 	e.store.assignment, e.store.holder = stored, "another sender"
+	e.store.mu.Unlock()
 	e.startSender()
 	e.await(200)
 	e.awaitPartitions(0, 0, 12)
