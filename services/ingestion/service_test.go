@@ -50,7 +50,7 @@ func TestSDKExportOverGRPC(t *testing.T) {
 func TestNewWALChangesSenderID(t *testing.T) {
 	t.Parallel()
 	cfg := smallConfig()
-	cfg.Name = strings.Repeat("n", 100)
+	cfg.Name = strings.Repeat("n", 90)
 	sender := func(dir string) string {
 		to := ingesttest.NewSink()
 		close(to.Open)
