@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
@@ -11,6 +12,7 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
+	"github.com/triflow/triflow/services/assembly/internal/tracestore/embedded"
 )
 
 // testTenantDeletion interleaves deletions with commits, including trace IDs shared by tenants.
@@ -20,6 +22,10 @@ func testTenantDeletion(t *testing.T, s tracestore.Store, reopen func() tracesto
 		spans := make(map[model.TraceKey][]string)
 		for _, tenant := range []string{"ann", "bob", "eve"} {
 			_, err := s.Delete(context.Background(), tenant)
+			require.NoError(t, err)
+		}
+		if _, ok := s.(*embedded.Store); ok { // searches would otherwise scan the chunks of all earlier checks
+			_, err := s.Retain(context.Background(), time.Unix(0, 0), 0)
 			require.NoError(t, err)
 		}
 		t.Repeat(map[string]func(*rapid.T){
