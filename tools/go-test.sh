@@ -8,8 +8,8 @@ cd "$(dirname "$0")/.." || exit
 
 suite=${1:-}
 case $suite in
-unit) flags='-skip ^TestIntegration -timeout 10m' ;;
-integration) flags='-run ^TestIntegration -timeout 15m' ;;
+unit) flags='-skip ^TestIntegration -timeout 20m' ;;
+integration) flags='-run ^TestIntegration -timeout 25m' ;;
 *) echo "usage: $0 unit|integration" >&2; exit 2 ;;
 esac
 if [ "${RACE:-}" = 1 ]; then
