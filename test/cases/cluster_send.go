@@ -10,6 +10,8 @@ import (
 	commonpb "go.opentelemetry.io/proto/otlp/common/v1"
 	resourcepb "go.opentelemetry.io/proto/otlp/resource/v1"
 	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
+
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
 
 // shortSpan is a compact span description with integer IDs.
@@ -29,7 +31,9 @@ func traceOf(number int) []byte {
 // send exports spans, retrying like an SDK until they are acknowledged.
 func (cc *clusterCase) send(ctx context.Context, n *node, spans []shortSpan) error {
 	request := &collectorpb.ExportTraceServiceRequest{}
+	traces := map[int]bool{}
 	for _, s := range spans {
+		traces[s.Trace] = true
 		status, known := tracepb.Status_StatusCode_value["STATUS_CODE_"+s.Status]
 		if !known && s.Status != "" {
 			return unknown("status " + s.Status)
@@ -65,11 +69,18 @@ func (cc *clusterCase) send(ctx context.Context, n *node, spans []shortSpan) err
 		}
 		cc.sent[s.Trace][s.Span] = true
 	}
-	return eventually(ctx, time.Minute, func() error {
+	err := eventually(ctx, time.Minute, func() error {
 		limited, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()
 		_, err := n.Export(limited, request)
 		return err
+	})
+	if err != nil || cc.config.MaxTraces == 0 || len(traces) <= cc.config.MaxTraces {
+		return err
+	}
+	// A case expects the oldest trace to be evicted before its next step, but that happens at the next flush.
+	return eventually(ctx, time.Minute, func() error {
+		return cc.decisions(ctx, spans[0].Trace, func(*samplingv1.Decision) error { return nil })
 	})
 }
 
