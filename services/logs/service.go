@@ -26,9 +26,6 @@ import (
 	"github.com/triflow/triflow/services/logs/internal/tracelogs"
 )
 
-// takeoverDelay exceeds the time that a healthy replica takes to commit a queued batch.
-const takeoverDelay = 2 * time.Second
-
 // Deps holds the service's dependencies.
 type Deps struct {
 	Log   *slog.Logger
@@ -63,7 +60,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	}
 	ingester, err := ingest.New(ingest.Config{
 		Retention: cfg.Retention, MaxBytes: cfg.MaxBytes, QueueSize: cfg.QueueSize,
-		MaxTemplates: cfg.MaxTemplates, MaxServices: cfg.MaxServices, MaxTokens: cfg.MaxTokens, TakeoverDelay: takeoverDelay,
+		MaxTemplates: cfg.MaxTemplates, MaxServices: cfg.MaxServices, MaxTokens: cfg.MaxTokens,
 	}, ingest.Deps{Log: deps.Log, Meter: deps.Meter, Now: deps.Now, Series: deps.Series, Anomaly: deps.Anomaly}, stores)
 	if err != nil {
 		return nil, err

@@ -70,6 +70,7 @@ func TestIntegrationLogsReplicasShareClickHouse(t *testing.T) {
 	}
 	before := requireAll(3)
 
+	ingestion.match(`assigned partitions.*peer=logs.*instances="(\[\S+ \S+\])"`)
 	db.SetReachable(false)
 	send("dave")
 	replicas[0].match(`(waiting for log storage)`)

@@ -43,8 +43,6 @@ type Config struct {
 	MaxBytes                             int64
 	MaxTemplates, MaxServices, MaxTokens int
 	QueueSize                            int
-	// TakeoverDelay is how long another replica must be idle before this one continues with its sender.
-	TakeoverDelay time.Duration
 }
 
 // Deps holds the Ingester's dependencies.

@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
-	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/logmining/drain"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
@@ -72,40 +72,37 @@ func (t *Tenant) refresh(ctx context.Context, want func(serviceID string) bool) 
 		return err
 	}
 	defer t.unlock()
-	_, err := t.sync(ctx, want)
-	return err
+	return t.sync(ctx, want)
 }
 
 func noService(string) bool { return false }
 
 // sync loads the positions and ledgers, and the changes to the services that want accepts. The caller
 // holds writeSlot.
-func (t *Tenant) sync(ctx context.Context, want func(serviceID string) bool) (map[string]logstore.Position, error) {
+func (t *Tenant) sync(ctx context.Context, want func(serviceID string) bool) error {
 	for t.shared != nil {
 		s, err := t.shared.Sync(ctx, want)
 		switch {
 		case err != nil:
-			return nil, err
+			return err
 		case s.Completed:
 			t.sequences.Observe(ctx, t.unconfirmed)
 		case s.Cleared:
 			t.sequences.Reset()
 		default:
 			t.load(s)
-			return s.Positions, nil
+			return nil
 		}
 		t.unconfirmed = nil
 		if err := t.restore(); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return nil, nil
+	return nil
 }
 
 func (t *Tenant) load(s logstore.Snapshot) {
-	for sender, p := range s.Positions {
-		t.positions[sender] = p.Position
-	}
+	maps.Copy(t.positions, s.Positions)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.others = s.Ledger
@@ -114,40 +111,55 @@ func (t *Tenant) load(s logstore.Snapshot) {
 	}
 }
 
-// syncJobs loads the state that jobs depend on. ClickHouse has no conditional write, and the previous
-// owner of a partition may still be committing the same batches. syncJobs therefore waits until that
-// replica has made no progress for Config.TakeoverDelay. The caller holds writeSlot.
+// syncJobs loads the state that jobs depend on, and makes this replica its only writer. The previous
+// owner of a partition may still be committing the same batches, or others of the same services. The
+// caller holds writeSlot.
 func (t *Tenant) syncJobs(ctx context.Context, jobs []job) error {
 	if t.shared == nil {
 		return nil
 	}
-	services := map[string]bool{overflowService: true}
+	wanted := map[string]bool{overflowService: true}
 	for _, j := range jobs {
 		for i := range j.lines {
-			services[j.lines[i].resource.ServiceID] = true
+			wanted[j.lines[i].resource.ServiceID] = true
 		}
 	}
-	var previous map[string]uint64
 	for {
-		positions, err := t.sync(ctx, func(service string) bool { return services[service] })
-		if err != nil {
+		if err := t.sync(ctx, func(service string) bool { return wanted[service] }); err != nil {
 			return err
 		}
-		foreign, idle := map[string]uint64{}, t.cfg.TakeoverDelay
-		for _, j := range jobs {
-			// An unknown sender may be in its first commit on another replica, but is usually new.
-			if p := positions[j.sender]; p.Foreign && j.position > p.Position {
-				foreign[j.sender], idle = p.Position, max(0, min(idle, t.now().Sub(p.Time), t.now().Sub(j.queued)))
+		services, senders := t.writeSet(jobs)
+		if owned, err := t.shared.Acquire(ctx, services, senders); owned || err != nil {
+			return err
+		}
+	}
+}
+
+// writeSet returns the services and senders whose state a commit of jobs can change. It omits
+// overflowService, which all replicas write to. The caller holds writeSlot.
+func (t *Tenant) writeSet(jobs []job) (serviceIDs, senders []string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	services, room := map[string]bool{}, t.catalog.maxServices-len(t.catalog.miners)
+	for _, j := range jobs {
+		if j.position <= t.positions[j.sender] {
+			continue
+		}
+		if !slices.Contains(senders, j.sender) {
+			senders = append(senders, j.sender)
+		}
+		for i := range j.lines {
+			switch service := j.lines[i].resource.ServiceID; {
+			case services[service]:
+			case t.catalog.miners[service] != nil:
+				services[service] = true
+			case room > 0:
+				services[service] = true
+				room--
 			}
 		}
-		if idle == t.cfg.TakeoverDelay || maps.Equal(foreign, previous) {
-			return nil
-		}
-		if err := ctxtime.Sleep(ctx, t.cfg.TakeoverDelay-idle); err != nil {
-			return fmt.Errorf("%w: wait for another replica: %w", logstore.ErrUnavailable, err)
-		}
-		previous = foreign
 	}
+	return slices.Collect(maps.Keys(services)), senders
 }
 
 // replace sets the state of a service to that in shared storage.

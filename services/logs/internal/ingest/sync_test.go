@@ -41,7 +41,6 @@ func (p *failingProvider) Open(name string) (logstore.Store, error) {
 
 func newReplica(t *testing.T, server *clickhousetest.Server, fs vfs.FS, out *sink) replica {
 	log, cfg := slog.New(slog.DiscardHandler), testConfig()
-	cfg.TakeoverDelay = time.Millisecond
 	local, err := embedded.NewProvider(fs, "logs", embedded.Options{Log: log})
 	require.NoError(t, err)
 	r := replica{disk: &failingProvider{Provider: local}}
@@ -189,16 +188,55 @@ func TestIntegrationInterruptedInsertsCountOnce(t *testing.T) {
 	require.EqualValues(t, 6, out.total())
 }
 
-func TestIntegrationTakeoverWaitsForPreviousOwner(t *testing.T) {
-	server, out := clickhousetest.New(t), newSink()
+func TestIntegrationConcurrentOwnersCountOnce(t *testing.T) {
+	server := clickhousetest.New(t)
+	fromOtherSender := func(b handoff.Batch) handoff.Batch {
+		b.Sender = "other"
+		return b
+	}
+	position, records := uint64(0), 0
+	next := func() handoff.Batch {
+		position++
+		records += 2
+		return untimed(t, position)
+	}
+	out := newSink()
 	a, b := newReplica(t, server, vfs.NewMem(), out).prepared(t), newReplica(t, server, vfs.NewMem(), out)
-	deliver(t, a.Ingester, untimed(t, 1))
+	requireCounts := func() {
+		t.Helper()
+		for _, r := range []replica{a, b} {
+			r.requireRecords(t, records)
+			require.EqualValues(t, records, defaultTenant(t, r.Ingester).Ledger().Stored)
+			require.NoError(t, r.report(t.Context()))
+		}
+		require.EqualValues(t, records, out.total())
+	}
+	// stall makes b commit batches while a is about to commit its own, which a then retries.
+	stall := func(own handoff.Batch, batches ...handoff.Batch) {
+		t.Helper()
+		logs := defaultTenant(t, a.Ingester)
+		store := logs.store
+		logs.store = interceptedStore{store, func(commit func() error) error {
+			deliver(t, b.Ingester, batches...)
+			return commit()
+		}}
+		require.ErrorIs(t, a.attempt(t, own), logstore.ErrConflict)
+		logs.store = store
+		deliver(t, a.Ingester, own)
+		requireCounts()
+	}
+	first := next()
+	stall(first, first, next()) // in the first commit of a sender
+	later := next()
+	stall(later, later)
+	stall(next(), fromOtherSender(next())) // two senders disagree about the owner of a service
+
 	// The previous owner commits the batch right after the new one has read the positions.
-	logs := defaultTenant(t, b.Ingester)
-	logs.shared = syncHook{logs.shared, sync.OnceFunc(func() { deliver(t, a.Ingester, untimed(t, 2)) })}
-	deliver(t, b.Ingester, untimed(t, 2))
-	b.requireRecords(t, 4)
-	require.EqualValues(t, 4, logs.Ledger().Stored)
+	deliver(t, a.Ingester, next())
+	last, logs := next(), defaultTenant(t, b.Ingester)
+	logs.shared = syncHook{logs.shared, sync.OnceFunc(func() { deliver(t, a.Ingester, last) })}
+	deliver(t, b.Ingester, last)
+	requireCounts()
 }
 
 type syncHook struct {

@@ -86,7 +86,7 @@ func (t *Tenant) Delete(ctx context.Context) (int, error) {
 	t.sequences.Reset()
 	n, err := t.store.Clear(ctx)
 	if err = errors.Join(err, t.restore()); err == nil {
-		_, err = t.sync(ctx, noService)
+		err = t.sync(ctx, noService)
 	}
 	return n, err
 }

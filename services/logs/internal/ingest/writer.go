@@ -23,7 +23,7 @@ const (
 	maxConcurrency = 8
 	// retentionInterval is how often retention runs.
 	retentionInterval = 5 * time.Second
-	// retryPause is the time between attempts while the disk is full or shared storage is unavailable.
+	// retryPause is the time between attempts after a temporary failure.
 	retryPause = time.Second
 )
 
@@ -84,7 +84,7 @@ func (in *Ingester) collectGroup(first job) []job {
 }
 
 func isTemporary(err error) bool {
-	return errors.Is(err, diskspace.ErrFull) || errors.Is(err, logstore.ErrUnavailable)
+	return errors.Is(err, diskspace.ErrFull) || errors.Is(err, logstore.ErrUnavailable) || errors.Is(err, logstore.ErrConflict)
 }
 
 // retry repeats attempt while its error is temporary and ctx is not canceled. The service is not ready

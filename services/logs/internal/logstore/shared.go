@@ -11,6 +11,10 @@ import (
 // ErrUnavailable is wrapped by failures of shared storage. The operation may have taken effect.
 var ErrUnavailable = errors.New("log storage is unavailable")
 
+// ErrConflict is returned by the Commit of a SharedStore if another change came first. The caller
+// recovers and tries again.
+var ErrConflict = errors.New("log state was changed concurrently")
+
 // SharedProvider is a Provider whose stores several replicas use. They implement SharedStore, and
 // Tenants returns only the tenants that this replica has opened.
 type SharedProvider interface {
@@ -22,13 +26,17 @@ type SharedProvider interface {
 }
 
 // SharedStore is a Store whose records, templates and positions are shared by all replicas. Recover
-// returns only the local state, and Sync the rest. Calls to Recover, Sync, Commit and Clear must be
-// serialized, and each Commit must follow a Sync.
+// returns only the local state, and Sync the rest. Calls to Recover, Sync, Acquire, Commit and Clear
+// must be serialized. Each Commit must follow a Sync and an Acquire that returned true.
 type SharedStore interface {
 	Store
 	// Sync returns a consistent snapshot. It includes each service that this store has not returned or
 	// committed since Recover, and each that has changed and for which want returns true.
 	Sync(ctx context.Context, want func(serviceID string) bool) (Snapshot, error)
+	// Acquire reports whether this replica owned the services and senders at the last Sync. If not, it
+	// tries to take them over, and the caller must Sync and Acquire again. A takeover fails the Commit
+	// that the previous owner has in progress.
+	Acquire(ctx context.Context, serviceIDs, senders []string) (owned bool, err error)
 }
 
 // Snapshot is the shared state of a tenant.
@@ -37,17 +45,10 @@ type Snapshot struct {
 	// Clear. In both cases the other fields are empty, and the caller must Recover and Sync again.
 	Completed, Cleared bool
 
-	Positions map[string]Position // by sender
-	Services  map[string]Service  // by service ID
+	Positions map[string]uint64  // last applied position, by sender
+	Services  map[string]Service // by service ID
 	// Ledger is the sum of the ledgers of the other replicas.
 	Ledger Ledger
-}
-
-// Position is the last applied position of a sender.
-type Position struct {
-	Position uint64
-	Time     time.Time // of the commit
-	Foreign  bool      // another replica made the commit
 }
 
 // Service is the state of one miner.

@@ -4,6 +4,10 @@
 // so that reads can skip repetitions. One atomic insert then stores the templates, the sender
 // positions and a copy of the local changes. Finally it commits those changes to the local store.
 // If that step is missed, the next Sync completes it from the copy.
+//
+// Each service and sender has one owner. The inserts that change a replica's state, including those
+// that take a part of it away, are numbered, and the number is their deduplication token. Of two
+// concurrent inserts only one is stored, which makes the second step a compare-and-set.
 package clickhouse
 
 import (
@@ -45,7 +49,10 @@ func (p *Provider) Open(tenant string) (logstore.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Store{LocalState: local, local: local, provider: p, tenant: tenant, known: map[string]uint64{}}, nil
+	return &Store{
+		LocalState: local, local: local, provider: p, tenant: tenant,
+		known: map[string]uint64{}, owners: map[string]string{}, sequences: map[string]uint64{},
+	}, nil
 }
 
 func (p *Provider) count(ctx context.Context, sql string, args ...any) (n uint64, err error) {

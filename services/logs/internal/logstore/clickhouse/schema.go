@@ -102,7 +102,8 @@ func (p *Provider) Prepare(ctx context.Context) error {
 		Name: stateTable, Engine: "ReplacingMergeTree", EngineArguments: "Version", ShardKey: "cityHash64(Tenant)",
 		Columns: define(stateColumns) + ", InsertTime DateTime DEFAULT now()",
 		Clauses: `ORDER BY (Tenant, Kind, Name, TemplateId) TTL InsertTime + toIntervalDay(7) WHERE Kind = 'template' AND Value = ''
-			SETTINGS min_age_to_force_merge_seconds = 3600`,
+			SETTINGS min_age_to_force_merge_seconds = 3600,
+			non_replicated_deduplication_window = 10000, replicated_deduplication_window = 10000`,
 	})
 	if err != nil {
 		return err

@@ -17,6 +17,8 @@ import (
 const (
 	kindEpoch    = "epoch"    // no name or value; the version is the epoch
 	kindPosition = "position" // sender; no value; the version is the position
+	kindOwner    = "owner"    // see ownerKey; no value; the replica that wrote the row is the owner
+	kindSequence = "sequence" // replica; no value; the version counts the changes to the state that it owns
 	kindLedger   = "ledger"   // replica; logstore.Ledger
 	kindLocal    = "local"    // replica; the local part of its last logstore.Commit
 	kindService  = "service"  // service ID; logstore.Activity.Delay; written by each commit of the service
@@ -31,7 +33,6 @@ type stateRow struct {
 	// Set by insertState.
 	epoch   uint64
 	replica string
-	time    time.Time
 }
 
 type templateValue struct {
@@ -85,7 +86,7 @@ func (s *Store) insertState(ctx context.Context, now time.Time, rows []stateRow)
 // readState returns the small rows of the tenant, the templates and histories of the given services
 // and optionally the local changes of this replica. One query reads a consistent snapshot.
 func (s *Store) readState(ctx context.Context, services []string, withLocal bool) (rows []stateRow, err error) {
-	where, args := "Kind IN (?, ?, ?, ?)", []any{s.tenant, kindEpoch, kindPosition, kindLedger, kindService}
+	where, args := "Kind IN (?)", []any{s.tenant, []string{kindEpoch, kindPosition, kindOwner, kindSequence, kindLedger, kindService}}
 	if withLocal {
 		where, args = where+" OR Kind = ? AND Name = ?", append(args, kindLocal, s.provider.ID())
 	}
@@ -96,8 +97,8 @@ func (s *Store) readState(ctx context.Context, services []string, withLocal bool
 		where, args = where+" OR Kind IN (?, ?) AND Name IN (?)", append(args, kindHistory, kindTemplate, services)
 	}
 	var r stateRow
-	err = s.provider.query(ctx, "SELECT Kind, Name, Epoch, Version, Replica, Time, Value FROM "+stateTable+" FINAL WHERE Tenant = ? AND ("+where+")",
-		args, []any{&r.kind, &r.name, &r.epoch, &r.version, &r.replica, &r.time, &r.value}, func() error {
+	err = s.provider.query(ctx, "SELECT Kind, Name, Epoch, Version, Replica, Value FROM "+stateTable+" FINAL WHERE Tenant = ? AND ("+where+")",
+		args, []any{&r.kind, &r.name, &r.epoch, &r.version, &r.replica, &r.value}, func() error {
 			if r.kind != kindPosition {
 				s.version = max(s.version, r.version)
 			}
@@ -136,6 +137,7 @@ func (s *Store) Sync(ctx context.Context, want func(serviceID string) bool) (log
 			}
 		}
 		if len(services) == read {
+			s.loadOwners(rows)
 			return s.snapshot(rows, services)
 		}
 	}
@@ -189,7 +191,7 @@ func (s *Store) complete(ctx context.Context, ledger logstore.Ledger) error {
 
 // snapshot decodes rows, which include the templates of services.
 func (s *Store) snapshot(rows []stateRow, services []string) (logstore.Snapshot, error) {
-	out := logstore.Snapshot{Positions: map[string]logstore.Position{}, Services: map[string]logstore.Service{}, Ledger: logstore.Ledger{}.Clone()}
+	out := logstore.Snapshot{Positions: map[string]uint64{}, Services: map[string]logstore.Service{}, Ledger: logstore.Ledger{}.Clone()}
 	for _, name := range services {
 		out.Services[name] = logstore.Service{
 			History:  logstore.History{Lineage: map[drain.ID]lineage.Entry{}},
@@ -201,7 +203,7 @@ func (s *Store) snapshot(rows []stateRow, services []string) (logstore.Snapshot,
 		foreign := r.replica != s.provider.ID()
 		switch service, wanted := out.Services[r.name]; {
 		case r.kind == kindPosition:
-			out.Positions[r.name] = logstore.Position{Position: r.version, Time: r.time, Foreign: foreign}
+			out.Positions[r.name] = r.version
 		case r.kind == kindLedger && foreign:
 			var ledger logstore.Ledger
 			err = r.decode(&ledger)

@@ -23,6 +23,8 @@ type Store struct {
 	checkpoint logstore.Checkpoint // as committed locally
 	known      map[string]uint64   // version of each service that the caller has
 	version    uint64              // highest version read or written
+	owners     map[string]string   // replica by ownerKey, as of the last Sync
+	sequences  map[string]uint64   // by replica, as of the last Sync or Commit
 }
 
 // Close implements logstore.Store.
@@ -82,13 +84,32 @@ func (s *Store) Commit(ctx context.Context, c *logstore.Commit) error {
 	if err := s.insertRecords(ctx, c.Batches, version); err != nil {
 		return err
 	}
-	if err := s.insertState(ctx, c.Time, rows); err != nil {
+	if err := s.commitState(ctx, c.Time, rows, version); err != nil {
 		return err
 	}
 	for service := range c.Templates {
 		s.known[service] = version
 	}
 	return s.commitLocal(ctx, local)
+}
+
+// commitState inserts rows, which include the ledger with the given version, unless another replica
+// has acquired something from this one since the last Sync.
+func (s *Store) commitState(ctx context.Context, now time.Time, rows []stateRow, version uint64) error {
+	self := s.provider.ID()
+	if err := s.insertNext(ctx, self, now, rows); err != nil {
+		return err
+	}
+	stored, err := s.provider.count(ctx, "SELECT count() FROM "+stateTable+" WHERE Tenant = ? AND Kind = ? AND Name = ? AND Version = ?",
+		s.tenant, kindLedger, self, version)
+	if err != nil {
+		return err
+	}
+	if stored == 0 {
+		return logstore.ErrConflict
+	}
+	s.sequences[self]++
+	return nil
 }
 
 func (s *Store) commitLocal(ctx context.Context, c *logstore.Commit) error {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"testing"
 	"time"
 
@@ -59,9 +60,7 @@ func recoverAll(s logstore.Store) (logstore.Recovered, error) {
 	if err == nil && (snapshot.Cleared || snapshot.Completed) {
 		return recoverAll(s)
 	}
-	for sender, p := range snapshot.Positions {
-		rec.Positions[sender] = p.Position
-	}
+	maps.Copy(rec.Positions, snapshot.Positions)
 	for name, service := range snapshot.Services {
 		rec.Templates[name], rec.Histories[name] = service.Templates, service.History
 	}
