@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 
+	"github.com/triflow/triflow/internal/testenv"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
@@ -53,12 +54,16 @@ func (e *endlessSender) next() handoff.Batch {
 
 // Other traces must be accepted without blocking and decided exactly at their idle timeout.
 func TestEndlessTraceDoesNotStarveOthers(t *testing.T) {
+	large := 10_000 // a million open spans
+	if testenv.Race {
+		large /= 10
+	}
 	for name, c := range map[string]struct {
 		batch  int // spans per batch, at four batches per second
 		change func(*Config)
 		open   uint64 // minimum pending spans at the end
 	}{
-		"one million open spans":  {10_000, func(c *Config) { c.MaxTraceSpans, c.MaxTraceBytes = 10_000_000, 1<<30 }, 1_000_000},
+		"within the memory limit": {large, func(c *Config) { c.MaxTraceSpans, c.MaxTraceBytes = 10_000_000, 1<<30 }, 100 * uint64(large)},
 		"beyond the memory limit": {1000, func(c *Config) { c.MaxTraceSpans, c.MaxPendingBytes = 8000, 2<<20 }, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
