@@ -46,6 +46,9 @@ type options struct {
 	live, stored uint64
 	// incidents is the number of rounds of the notification benchmark.
 	incidents int
+	// chserver is the binary for the insert and search benchmarks, and rounds applies to the former.
+	chserver string
+	rounds   int
 }
 
 func parse(args []string) (o options, err error) {
@@ -53,16 +56,18 @@ func parse(args []string) (o options, err error) {
 	flags.StringVar(&o.binary, "triflow", "../.bin/triflow", "binary to measure")
 	flags.StringVar(&o.out, "out", "", "Markdown file to update; by default results are only printed")
 	flags.StringVar(&o.data, "data", os.TempDir(), "parent of the data directories; its disk affects the results")
-	flags.StringVar(&o.only, "only", "", "run one suite: ingestion, sampling, assembly, system, notification or, with -baseline, metrics")
+	flags.StringVar(&o.only, "only", "", "run one suite: ingestion, sampling, assembly, system, notification, insert, search or, with -baseline, metrics")
 	flags.StringVar(&o.collector, "collector", "", "only compare with this OpenTelemetry Collector binary, which needs otlp, tail_sampling and file_storage")
 	flags.StringVar(&o.baseline, "baseline", "", "only compare the CPU per span of 'triflow all' with this other triflow binary")
 	flags.DurationVar(&o.row, "row", 5*time.Second, "duration of each ingestion and sampling benchmark; assembly uses twice this")
-	flags.Func("rows", "run only the ingestion or metrics benchmarks that match this regular expression", func(text string) (err error) {
+	flags.Func("rows", "run only the ingestion, search or metrics benchmarks that match this regular expression", func(text string) (err error) {
 		o.rows, err = regexp.Compile(text)
 		return err
 	})
 	flags.Uint64Var(&o.live, "live", 1_000_000, "number of live traces for the assembly memory benchmark")
-	flags.Uint64Var(&o.stored, "stored", 10_000_000, "number of stored spans for the query benchmarks")
+	flags.Uint64Var(&o.stored, "stored", 10_000_000, "number of stored spans for the query, insert and search benchmarks")
+	flags.StringVar(&o.chserver, "chserver", "../.bin/chserver", "ClickHouse server for -only insert and -only search")
+	flags.IntVar(&o.rounds, "rounds", 3, "rounds of -only insert, for which -collector needs the clickhouse exporter")
 	quick := flags.Bool("quick", false, "smoke test with 1s benchmarks and small data sets")
 	o.load.Shape = loadgen.ShopShape(512)
 	flags.DurationVar(&o.load.Duration, "duration", 20*time.Second, "load duration for the system suite and for comparisons, which add a warm-up of equal length")
@@ -89,11 +94,12 @@ func (o options) validate() error {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	want(slices.Contains([]string{"", "ingestion", "sampling", "assembly", "system", "notification", "metrics"}, o.only), "-only must be ingestion, sampling, assembly, system, notification or metrics, got %q", o.only)
+	want(slices.Contains([]string{"", "ingestion", "sampling", "assembly", "system", "notification", "insert", "search", "metrics"}, o.only), "-only must be ingestion, sampling, assembly, system, notification, insert, search or metrics, got %q", o.only)
 	want(o.only != "metrics" || o.baseline != "", "-only metrics requires -baseline")
 	want(o.rows == nil || o.out == "", "-rows cannot be combined with -out, which needs all rows")
 	want(o.live >= 1, "-live must be at least 1")
 	want(o.stored >= 1, "-stored must be at least 1")
+	want(o.rounds >= 1, "-rounds must be at least 1")
 	want(o.row > 0, "-row must be positive, got %v", o.row)
 	want(o.load.Duration > 0, "-duration must be positive, got %v", o.load.Duration)
 	want(o.load.Connections >= 1, "-connections must be at least 1, got %d", o.load.Connections)
@@ -115,6 +121,9 @@ func run(ctx context.Context, args []string) error {
 		return err
 	}
 	env := report.NewEnvironment(ctx, args, o.data)
+	if o.only == "insert" || o.only == "search" {
+		return runStorage(ctx, o, env)
+	}
 	var sections []report.Section
 	var ledgerErr error
 	if o.selected("ingestion") {

@@ -1,0 +1,28 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+
+	"github.com/triflow/triflow/test/bench/internal/report"
+	"github.com/triflow/triflow/test/bench/internal/system"
+)
+
+// runStorage runs the insert or the search benchmark. They need chserver, so they run only on request.
+func runStorage(ctx context.Context, o options, env report.Environment) (err error) {
+	s := system.Storage{Triflow: o.binary, Chserver: o.chserver, Collector: o.collector, Dir: o.data, Spans: o.stored, Progress: os.Stderr}
+	var section report.Section
+	if o.only == "insert" {
+		section, err = s.MeasureInsert(ctx, env, o.rounds)
+	} else {
+		section, err = s.MeasureSearch(ctx, env, o.rows)
+	}
+	if err != nil {
+		return err
+	}
+	if fmt.Print(report.Merge("", section)); o.out == "" {
+		return nil
+	}
+	return report.Write(o.out, []report.Section{section})
+}
