@@ -26,7 +26,7 @@ func (s *Store) Delete(ctx context.Context, tenant string) (traces int, err erro
 	s.chunks = chunkBuilder{} // its cache holds resources of the tenant
 	s.writeMu.Unlock()
 	byTenant := unboundedQuery()
-	byTenant.Terms = []uint64{tenantTerm(tenant)}
+	byTenant.Terms = []uint64{tracestore.TenantTerm(tenant)}
 	for _, at := range s.spans.SelectBlocks(byTenant) {
 		n := 0
 		if err = ctx.Err(); err == nil {

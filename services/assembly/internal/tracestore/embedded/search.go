@@ -65,7 +65,7 @@ func unboundedQuery() blockstore.Query {
 // blockQuery translates q for the block store.
 func blockQuery(q *tracestore.Query) (blockstore.Query, error) {
 	in := unboundedQuery()
-	in.MinDuration, in.Terms, in.Limit = int64(q.MinDuration), queryTerms(q), q.Limit
+	in.MinDuration, in.Terms, in.Limit = int64(q.MinDuration), q.Terms(), q.Limit
 	if q.MaxDuration > 0 {
 		in.MaxDuration = int64(q.MaxDuration)
 	}
@@ -115,7 +115,7 @@ type searcher struct {
 
 func newSearcher(s *Store, snapshot pebble.Reader, q *tracestore.Query) searcher {
 	l := searcher{store: s, snapshot: snapshot, query: q, entities: new(entity.Cache)}
-	for _, t := range requiredTerms(q) {
+	for _, t := range q.Equalities() {
 		if encodings := otlp.Literals(t.Text); t.Intrinsic == "" && encodings != nil {
 			l.literals = append(l.literals, encodings)
 		}
