@@ -37,7 +37,7 @@ func TestRoundOfLinkedTracesIsBounded(t *testing.T) {
 	h.sampler.down = false
 	h.clock.advance(decision.MaxBackoff)
 	require.NoError(t, h.flusher.Flush(t.Context()))
-	require.Equal(t, flush.MaxRoundTraces, h.faulty.maxTraces)
+	require.Equal(t, flush.LocalLimits().RoundTraces, h.faulty.maxTraces)
 	require.Equal(t, uint64(6000), h.checkLedger().GetTracesKept(), "one flush runs all rounds")
 }
 
@@ -53,7 +53,7 @@ func TestRoundBytesAreBounded(t *testing.T) {
 	}
 	h.wait(3 * time.Second)
 	require.Equal(t, uint64(80), h.checkLedger().GetKept())
-	require.LessOrEqual(t, h.faulty.maxBytes, 3*flush.MaxRoundBytes)
+	require.LessOrEqual(t, h.faulty.maxBytes, 3*flush.LocalLimits().RoundBytes)
 }
 
 func TestLinkedTracesAreInspectedDuringOutage(t *testing.T) {

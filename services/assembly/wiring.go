@@ -139,9 +139,13 @@ func (s *Service) wireWritePath(faults *tenant.Map[*control.FaultRegistry], cloc
 		Node: deps.Node, ProvisionalAfter: cfg.ProvisionalAfter, Sampling: deps.Sampling, Store: s.store,
 		Now: deps.Now, ReportFault: reportFault, Failures: m.decideFailures,
 	})
+	limits := flush.LocalLimits()
+	if deps.ClickHouse != nil {
+		limits = flush.RemoteLimits()
+	}
 	s.flusher = flush.New(flush.Config{
 		TraceIdleTimeout: cfg.TraceIdleTimeout, TraceMaxWait: cfg.TraceMaxWait,
-		OrphanTimeout: cfg.OrphanTimeout, MaxTraceSpans: cfg.MaxTraceSpans,
+		OrphanTimeout: cfg.OrphanTimeout, MaxTraceSpans: cfg.MaxTraceSpans, Limits: limits,
 		Live: s.live, Decider: s.decider, Ledger: s.ledger, Store: s.notifier, Forwarder: s.forwarder,
 		SpanMetrics: s.spanMetrics, Clocks: clocks, Faults: faults, ReportFault: reportFault,
 		Now: deps.Now, Log: deps.Log, Lag: m.lag, LateErrors: m.lateErrors,

@@ -95,7 +95,7 @@ func (fl *Flusher) keep(ctx context.Context, r decision.DecidedTrace, o *checkpo
 	}
 	state := model.SamplingState(t.ID, upstream, r.Decision)
 	spans := model.Encode(&fl.out, fl.view.Sources, m.fresh, state)
-	if spans.Request = fl.retain(spans.Request); len(spans.Request) > MaxRoundBytes {
+	if spans.Request = fl.retain(spans.Request); len(spans.Request) > fl.cfg.RoundBytes {
 		fl.out = otlp.Writer{} // release its equally large buffer
 	}
 	summary := model.Summarize(key.ID, m.view, phase, r.Decision)

@@ -24,21 +24,32 @@ import (
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
-const (
-	// decideBatchSize is the number of traces per call to the sampling service.
-	decideBatchSize = 512
-	// MaxRoundTraces is the number of traces at which a round is committed.
-	MaxRoundTraces = 4096
-	// MaxRoundBytes is the size of kept spans at which a round is committed. It also bounds the
-	// buffers kept between rounds.
-	MaxRoundBytes = 16 << 20
-)
+// Limits bounds the work between two calls to the sampling service or the store.
+type Limits struct {
+	// BatchTraces is the number of traces that are decided and looked up together.
+	BatchTraces int
+	// A round is committed at RoundTraces traces or RoundBytes of kept spans. RoundBytes also bounds
+	// the buffers kept between rounds.
+	RoundTraces, RoundBytes int
+}
+
+// LocalLimits suits embedded storage. Small batches stay in the CPU cache while they are evaluated
+// and stored.
+func LocalLimits() Limits { return Limits{BatchTraces: 512, RoundTraces: 4096, RoundBytes: 16 << 20} }
+
+// RemoteLimits suits ClickHouse, where each statement has a high fixed cost. A batch is the largest
+// that the sampling service accepts.
+func RemoteLimits() Limits {
+	return Limits{BatchTraces: 4096, RoundTraces: 16384, RoundBytes: 64 << 20}
+}
 
 // Config holds the settings and dependencies of a Flusher.
 type Config struct {
 	// These settings correspond to those of assembly.Config.
 	TraceIdleTimeout, TraceMaxWait, OrphanTimeout time.Duration
 	MaxTraceSpans                                 int
+
+	Limits
 
 	Live        *livetraces.Buffer
 	Decider     *decision.Decider
@@ -179,9 +190,9 @@ func (fl *Flusher) flushDue(ctx context.Context) error {
 }
 
 // closeDue closes about one decision batch of due traces. It returns false once all shards have
-// been visited. Small batches stay in the CPU cache while they are evaluated and stored.
+// been visited.
 func (fl *Flusher) closeDue() bool {
-	closed, next := fl.cfg.Live.CloseDue(fl.shard, decideBatchSize)
+	closed, next := fl.cfg.Live.CloseDue(fl.shard, fl.cfg.BatchTraces)
 	fl.shard = next
 	return closed > 0
 }
@@ -191,7 +202,7 @@ func (fl *Flusher) closeDue() bool {
 func (fl *Flusher) decide(ctx context.Context) (r *round, more bool, err error) {
 	r = &fl.round
 	r.reset(fl.cfg.Now())
-	if fl.encoded = fl.encoded[:0]; cap(fl.encoded) > MaxRoundBytes {
+	if fl.encoded = fl.encoded[:0]; cap(fl.encoded) > fl.cfg.RoundBytes {
 		fl.encoded = nil
 	}
 	fl.selection.reset()
@@ -205,7 +216,7 @@ func (fl *Flusher) decide(ctx context.Context) (r *round, more bool, err error) 
 			return r, false, err
 		}
 	}
-	for traces := range slices.Chunk(fl.selection.followers, decideBatchSize) {
+	for traces := range slices.Chunk(fl.selection.followers, fl.cfg.BatchTraces) {
 		if err := fl.decideBatch(ctx, r, traces); err != nil {
 			fl.inspect(fl.selection.followers)
 			return r, false, err
@@ -216,7 +227,7 @@ func (fl *Flusher) decide(ctx context.Context) (r *round, more bool, err error) 
 
 // roundFull reports whether the current round has reached a size limit.
 func (fl *Flusher) roundFull() bool {
-	return len(fl.selection.ids) >= MaxRoundTraces || len(fl.encoded) >= MaxRoundBytes
+	return len(fl.selection.ids) >= fl.cfg.RoundTraces || len(fl.encoded) >= fl.cfg.RoundBytes
 }
 
 // decideBatch decides traces and adds them to the round.
@@ -248,7 +259,7 @@ type roundSelection struct {
 
 func (s *roundSelection) reset() {
 	if s.ids == nil {
-		s.ids = make(map[model.TraceKey]struct{}, MaxRoundTraces)
+		s.ids = make(map[model.TraceKey]struct{})
 	}
 	clear(s.ids)
 	clear(s.traces)
@@ -262,7 +273,7 @@ func (fl *Flusher) nextBatch() []*livetraces.Trace {
 	c := &fl.selection
 	c.traces = c.traces[:0]
 	waiting, bytes := fl.cfg.Live.Waiting(), int64(0)
-	for ; c.next < len(waiting) && len(c.traces) < decideBatchSize && len(c.ids) < MaxRoundTraces && bytes < MaxRoundBytes; c.next++ {
+	for ; c.next < len(waiting) && len(c.traces) < fl.cfg.BatchTraces && len(c.ids) < fl.cfg.RoundTraces && bytes < int64(fl.cfg.RoundBytes); c.next++ {
 		t := waiting[c.next]
 		if _, ok := c.ids[t.Key()]; ok {
 			c.more = true
