@@ -26,6 +26,10 @@ func main() {
 	if *dir == "" {
 		log.Fatal("-data is required")
 	}
+	// With a relative path, inserts fail in tables that sync their part directories.
+	if *dir, err = filepath.Abs(*dir); err != nil {
+		log.Fatal(err)
+	}
 	if err := load(*library); err != nil {
 		log.Fatal(err)
 	}
