@@ -45,6 +45,21 @@ func (s *Store) AddIncrements(ctx context.Context, in *anomalyv1.AddIncrementsRe
 		return err
 	}
 	defer s.calls.Done()
+	if err := s.WriteIncrements(ctx, in); err != nil {
+		return err
+	}
+	if err := s.sync(); err != nil {
+		return fmt.Errorf("sync increments: %w", err)
+	}
+	return nil
+}
+
+// WriteIncrements is like AddIncrements, but does not wait until the request is durable.
+func (s *Store) WriteIncrements(ctx context.Context, in *anomalyv1.AddIncrementsRequest) error {
+	if err := s.enter(); err != nil {
+		return err
+	}
+	defer s.calls.Done()
 	err := s.update(ctx, delivery{keySequence, in.GetSource(), in.GetSequence()}, func(x *transaction) {
 		if x.tenant != nil {
 			x.rows = x.tenant.derived.Begin(x.batch)
@@ -61,9 +76,6 @@ func (s *Store) AddIncrements(ctx context.Context, in *anomalyv1.AddIncrementsRe
 		x.recordUpdate(evidencev1.Source_SOURCE_SPANS, spans.Ranges())
 		x.recordUpdate(evidencev1.Source_SOURCE_LOGS, logs.Ranges())
 	})
-	if err == nil {
-		err = s.sync()
-	}
 	if err != nil {
 		return fmt.Errorf("add increments: %w", err)
 	}

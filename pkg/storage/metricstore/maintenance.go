@@ -30,6 +30,8 @@ func (s *Store) maintenanceLoop(ctx context.Context) {
 
 // maintain expires idle streams, applies retention and compacts the TSDBs.
 func (s *Store) maintain(ctx context.Context) error {
+	s.maintainMu.Lock()
+	defer s.maintainMu.Unlock()
 	now, tenants := s.opts.Now(), s.allTenants()
 	s.limits.expire(now)
 	limit, err := s.fairSize(tenants)

@@ -22,6 +22,9 @@ import (
 // ErrClosed is returned after Close has been called.
 var ErrClosed = errors.New("metric store is closed")
 
+// Subdirectories of Options.Dir.
+const pointsDir, tsdbDir = "points", "tsdb"
+
 // maxUnsynced limits the callbacks that wait for a sync. Beyond it, AfterSync blocks.
 const maxUnsynced = 1024
 
@@ -56,7 +59,8 @@ type Store struct {
 	background sync.WaitGroup
 	calls      sync.WaitGroup // calls in progress and open queriers
 
-	writeMu sync.Mutex // serializes writes and deletions; never taken by reads
+	maintainMu sync.Mutex // held during maintenance, which replaces files; taken before writeMu
+	writeMu    sync.Mutex // serializes writes and deletions; never taken by reads
 
 	mu       sync.Mutex // guards the fields below
 	closed   bool
@@ -94,7 +98,7 @@ func (s *Store) openFiles() (err error) {
 		return err
 	}
 	// Pebble charges its memtables to the cache.
-	s.kv, err = pebbledb.Open(vfs.Default, filepath.Join(s.opts.Dir, "points"), &pebble.Options{MemTableSize: 8 << 20, CacheSize: 48 << 20})
+	s.kv, err = pebbledb.Open(vfs.Default, filepath.Join(s.opts.Dir, pointsDir), &pebble.Options{MemTableSize: 8 << 20, CacheSize: 48 << 20})
 	if err != nil {
 		return err
 	}

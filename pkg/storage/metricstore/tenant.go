@@ -33,15 +33,16 @@ const (
 
 // A Pebble key consists of one of these bytes, the tenant, and a suffix.
 const (
-	keyTenant     = 't'
-	keyLedger     = 'l'
-	keyPosition   = 'p' // + sender
-	keySequence   = 'q' // + source
-	keyExemplars  = 'x' // + slot
-	keyDerived    = 'd' // + pointdb key
-	keyPoints     = 'o' // + pointdb key
-	keyDescriptor = 'm' // + Prometheus name
-	keyUpdates    = 'u' // + source
+	keyTenant      = 't'
+	keyLedger      = 'l'
+	keyPosition    = 'p' // + sender
+	keySequence    = 'q' // + source
+	keyExemplars   = 'x' // + slot
+	keyDerived     = 'd' // + pointdb key
+	keyPoints      = 'o' // + pointdb key
+	keyDescriptor  = 'm' // + Prometheus name
+	keyUpdates     = 'u' // + source
+	keyLogPosition = 'r' // for the empty tenant
 )
 
 func tenantKey(kind byte, tenant string) []byte {
@@ -91,7 +92,7 @@ func (s *Store) tenantForWrite(name string) (*tenantStore, error) {
 }
 
 func (s *Store) openTenant(name string) (t *tenantStore, err error) {
-	dir := filepath.Join(s.opts.Dir, "tsdb", fmt.Sprintf("%.16x", sha256.Sum256([]byte(name))))
+	dir := filepath.Join(s.opts.Dir, tsdbDir, fmt.Sprintf("%.16x", sha256.Sum256([]byte(name))))
 	t = &tenantStore{
 		name: name, samples: newSampleDB(dir, s.opts, stripeSize(len(s.allTenants()))),
 		families: map[string]metadata.Metadata{}, descriptors: map[string]*translate.Descriptor{}, updates: UpdateLogs{},

@@ -61,7 +61,7 @@ func (s *Store) update(ctx context.Context, d delivery, apply func(*transaction)
 		return err
 	}
 	name := tenant.FromContext(ctx)
-	x := &transaction{store: s, batch: s.kv.NewIndexedBatch(), now: s.opts.Now().UnixMilli()}
+	x := &transaction{store: s, batch: s.kv.NewIndexedBatch(), now: s.writeTime(ctx).UnixMilli()}
 	defer x.batch.Close()
 	if !x.advance(name, d) {
 		return x.err
