@@ -71,7 +71,7 @@ func (p *process) connect(n discoveryFlags, agent *api.Client) error {
 		resolvers = append(resolvers, discovery.NewConsulBuilder(agent, p.log))
 	}
 	options := append(p.dialOptions(), grpc.WithResolvers(resolvers...))
-	conns := make(map[string]*grpc.ClientConn)
+	conns := make(map[string]grpc.ClientConnInterface)
 	for _, service := range serviceNames() {
 		conn, err := rpc.Dial(n.target(service), rpcTimeout, options...)
 		if err != nil {
@@ -80,6 +80,7 @@ func (p *process) connect(n discoveryFlags, agent *api.Client) error {
 		p.closers = append(p.closers, conn.Close)
 		conns[service] = conn
 	}
+	conns["anomaly"] = p.connectToActive("anomaly", conns["anomaly"], conns["sampling"])
 	p.conn = func(service string) grpc.ClientConnInterface { return conns[service] }
 	p.members = func(service string) (*discovery.Members, error) {
 		return discovery.Watch(n.target(service), resolvers...)

@@ -45,18 +45,10 @@ func (p *process) lease(service string) (*election.Lease, error) {
 // refuseReplicas fails, now or later, if another instance of a service is running although the
 // service keeps its data in the data directory.
 func (p *process) refuseReplicas(ctx context.Context, service string) error {
-	var advice string
-	switch service {
-	case "anomaly":
-		advice = "anomaly keeps its metric store in the data directory, even with --clickhouse, and supports only one instance"
-	case "assembly", "logs", "diagnosis", "remediation":
-		if p.clickhouse != nil {
-			return nil
-		}
-		advice = service + " supports only one instance on embedded storage; set --clickhouse on all instances to run replicas"
-	default:
+	if p.clickhouse != nil || service == "ingestion" || service == "sampling" {
 		return nil
 	}
+	advice := service + " supports only one instance on embedded storage; set --clickhouse on all instances to run replicas"
 	lease, err := p.lease(service)
 	if err != nil {
 		return err
@@ -86,14 +78,20 @@ func (p *process) addSingleton(service string, apis []*grpc.ServiceDesc, open fu
 		p.add(stageWorkers, service, s.Run, nil)
 		return s, nil
 	}
-	opts := election.Options{
-		Log: p.logger(service), APIs: apis, Dial: p.dialAddress,
-		Retryable: func(err error) bool {
-			return errors.Is(err, table.ErrUnavailable) || errors.Is(err, table.ErrSuperseded)
-		},
-		Open: func(resign context.CancelCauseFunc) (election.Service, error) {
+	return p.addReplica(service, stageWorkers, election.Options{
+		APIs: apis,
+		Open: func(_ context.Context, resign context.CancelCauseFunc) (election.Service, error) {
 			return open(dir, &table.Shared{DB: p.clickhouse, Log: p.logger(service), OnSuperseded: resign})
 		},
+	})
+}
+
+// addReplica adds an active or standby instance of a service that keeps its state in ClickHouse. It
+// sets the options that are the same for all services.
+func (p *process) addReplica(service string, s stage, opts election.Options) (_ rpcService, err error) {
+	opts.Log, opts.Dial = p.logger(service), p.dialAddress
+	opts.Retryable = func(err error) bool {
+		return errors.Is(err, table.ErrUnavailable) || errors.Is(err, table.ErrSuperseded)
 	}
 	if p.rpcAddress != nil {
 		if opts.Lease, err = p.lease(service); err != nil {
@@ -104,7 +102,7 @@ func (p *process) addSingleton(service string, apis []*grpc.ServiceDesc, open fu
 		}
 	}
 	replica := election.NewReplica(opts)
-	p.add(stageWorkers, service, replica.Run, replica.Ready)
+	p.add(s, service, replica.Run, replica.Ready)
 	set := instrument.NewSet(p.meter(service), "triflow."+service+".")
 	active := set.Gauge("active", "", "1 on the active instance, 0 on a standby.")
 	_, err = set.Observe(func(_ context.Context, o metric.Observer) error {
@@ -116,6 +114,16 @@ func (p *process) addSingleton(service string, apis []*grpc.ServiceDesc, open fu
 		return nil
 	})
 	return replica, err
+}
+
+// connectToActive returns a connection to the active instance of a service. It uses discovered while
+// none is known, as on embedded storage.
+func (p *process) connectToActive(service string, discovered, sampling grpc.ClientConnInterface) grpc.ClientConnInterface {
+	conn := election.NewConn(election.ConnOptions{
+		Client: samplingv1.NewLeaseServiceClient(sampling), Log: p.log, Service: service, Discovered: discovered, Dial: p.dialAddress,
+	})
+	p.add(stageAdmin, "connection to "+service, conn.Run, nil) // stops after its users
+	return conn
 }
 
 // forwardingAddress is like advertisedAddress, but replaces a wildcard with the address of the host

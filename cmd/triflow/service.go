@@ -119,7 +119,12 @@ func (c *logsCmd) Run(ctx context.Context) error {
 
 // Run serves until ctx is canceled.
 func (c *anomalyCmd) Run(ctx context.Context) error {
-	return c.serve(ctx, "anomaly", func(p *process) (rpcService, error) { return p.anomaly(c.Anomaly) })
+	return c.serve(ctx, "anomaly", func(p *process) (rpcService, error) {
+		if p.clickhouse != nil {
+			return p.anomalyReplica(c.Anomaly)
+		}
+		return p.anomaly(c.Anomaly)
+	})
 }
 
 // Run serves until ctx is canceled.
@@ -146,10 +151,11 @@ func (c *ingestionCmd) Run(ctx context.Context) error {
 		if err != nil {
 			return nil, err
 		}
-		metrics, err := p.remoteConsumer("anomaly", handoffv1.Signal_SIGNAL_METRICS)
-		if err != nil {
-			return nil, err
-		}
+		// Metrics are not partitioned, because one instance of anomaly is active.
+		metrics := handoff.NewClient(p.conn("anomaly"), handoff.ClientOptions{
+			Signal: handoffv1.Signal_SIGNAL_METRICS, Logger: p.logger("ingestion").With("peer", "anomaly"),
+		})
+		p.add(stageWorkers, "stream to anomaly", metrics.Run, nil)
 		s, err := p.ingestion(c.Ingestion, consumers{traces, logs, metrics})
 		if err != nil {
 			return nil, err

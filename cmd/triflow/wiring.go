@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -62,20 +63,50 @@ func (p *process) samplingClient() samplingv1.SamplingServiceClient {
 	return sampling.NewCachedClient(client, p.redis, p.log)
 }
 
-func (p *process) anomaly(cfg anomaly.Config) (*anomaly.Service, error) {
+func (p *process) anomalyDeps() (anomaly.Deps, error) {
 	dir, err := p.dir("anomaly")
+	return anomaly.Deps{
+		Log: p.logger("anomaly"), Meter: p.meter("anomaly"), Now: now, Dir: dir,
+		Logs: logsv1.NewLogsServiceClient(p.conn("logs")),
+	}, err
+}
+
+// anomaly adds the only instance of the anomaly service, which keeps its state in the data directory.
+func (p *process) anomaly(cfg anomaly.Config) (*anomaly.Service, error) {
+	deps, err := p.anomalyDeps()
 	if err != nil {
 		return nil, err
 	}
-	s, err := anomaly.New(cfg, anomaly.Deps{
-		Log: p.logger("anomaly"), Meter: p.meter("anomaly"), Now: now, Dir: dir,
-		Logs: logsv1.NewLogsServiceClient(p.conn("logs")),
-	})
+	s, err := anomaly.New(cfg, deps)
 	if err != nil {
 		return nil, err
 	}
 	p.add(stageAnomaly, "anomaly", s.Run, s.Ready)
 	return s, nil
+}
+
+// anomalyReplica adds an instance of the anomaly service that shares its state through ClickHouse.
+func (p *process) anomalyReplica(cfg anomaly.Config) (rpcService, error) {
+	deps, err := p.anomalyDeps()
+	if err != nil {
+		return nil, err
+	}
+	r, err := anomaly.NewReplica(cfg, deps, p.clickhouse)
+	if err != nil {
+		return nil, err
+	}
+	p.add(stageAnomaly, "anomaly log", r.Run, nil)
+	p.add(stageFrontend, "anomaly streams", func(ctx context.Context) error {
+		<-ctx.Done()
+		r.Drain()
+		return nil
+	}, nil)
+	return p.addReplica("anomaly", stageWorkers, election.Options{
+		APIs: anomaly.APIs(), Eligible: r.Ready,
+		Open: func(ctx context.Context, resign context.CancelCauseFunc) (election.Service, error) {
+			return r.Activate(ctx, resign)
+		},
+	})
 }
 
 // assembly adds the assembly service. members lists its replicas and is nil for a single instance.

@@ -33,6 +33,8 @@ var serviceImports = map[string]map[string][]string{
 		"ingest":       {"monitor", "journal"},
 		"promview":     {"monitor"},
 		"monitor":      {"anomalystore"},
+		"replication":  {"sharedlog", "ingest", "monitor"},
+		"sharedlog":    nil,
 		"anomalystore": nil,
 		"journal":      nil,
 		"seriesapi":    nil,

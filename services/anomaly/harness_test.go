@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/internal/clickhousetest"
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/eventtime/progress"
@@ -27,7 +28,15 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { goleak.VerifyTestMain(stopsClickHouse{m}) }
+
+// stopsClickHouse stops the test server before goroutines are checked.
+type stopsClickHouse struct{ *testing.M }
+
+func (m stopsClickHouse) Run() int {
+	defer clickhousetest.Stop()
+	return m.M.Run()
+}
 
 var begin = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 

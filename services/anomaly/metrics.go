@@ -16,6 +16,8 @@ type metrics struct {
 	set     *instrument.Set
 	ingest  ingest.Metrics
 	changes metric.Int64Counter
+
+	replicationFailures, replicationQueueFull metric.Int64Counter
 }
 
 // newMetrics creates the counters. observe reports any error.
@@ -24,6 +26,9 @@ func newMetrics(m metric.Meter) *metrics {
 	return &metrics{
 		set:     set,
 		changes: set.Counter("changes", "{change}", "Anomalies opened, updated, resolved or deleted."),
+
+		replicationFailures:  set.Counter("replication.failures", "{failure}", "Failures to append, apply, follow or snapshot the log in ClickHouse, by operation. They are retried."),
+		replicationQueueFull: set.Counter("replication.queue_full", "{request}", "Writes that waited for room in the queue of the log."),
 		ingest: ingest.Metrics{
 			Accepted:       set.Counter("points.accepted", "{point}", "OTLP points added to their stream."),
 			JournalDropped: set.Counter("journal.dropped", "{point}", "Points that could not be journaled and will not be replayed after a restart."),

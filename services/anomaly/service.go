@@ -1,8 +1,10 @@
 package anomaly
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"path/filepath"
 	"slices"
@@ -18,8 +20,11 @@ import (
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/storage/metricstore/remote"
 	"github.com/triflow/triflow/pkg/storage/metricstore/spanview"
+	"github.com/triflow/triflow/pkg/storage/table"
+	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/anomalystore"
 	"github.com/triflow/triflow/services/anomaly/internal/api"
 	"github.com/triflow/triflow/services/anomaly/internal/breakdown"
@@ -63,7 +68,8 @@ type Service struct {
 	store     *metricstore.Store
 	anomalies *anomalystore.Store
 	monitor   *monitor.Monitor
-	ingester  *ingest.Ingester
+	ingester  handoff.Consumer
+	spanView  func(metricstore.Source) metricstore.Source
 	remote    *remote.Storage // nil if not configured
 	closers   []func() error  // in opening order
 	stopped   atomic.Bool
@@ -75,7 +81,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	s := &Service{deps: deps, metrics: newMetrics(deps.Meter)}
+	s := &Service{deps: deps, metrics: newMetrics(deps.Meter), spanView: spanview.New()}
 	if err := s.open(cfg); err != nil {
 		return nil, errors.Join(err, s.close())
 	}
@@ -83,25 +89,48 @@ func New(cfg Config, deps Deps) (*Service, error) {
 }
 
 func (s *Service) open(cfg Config) (err error) {
-	spanMetrics := spanview.New()
-	local := func(stored metricstore.Source) metricstore.Source {
-		return promview.New(spanMetrics(stored), s.monitor)
-	}
-	s.store, err = metricstore.Open(metricstore.Options{
-		Dir: filepath.Join(s.deps.Dir, "series"), Log: s.deps.Log, Now: s.deps.Now,
-		Retention: cfg.SeriesRetention, MaxBytes: cfg.SeriesBytes, MaxSeries: cfg.SeriesActive,
-		View: func(stored metricstore.Source) metricstore.Source {
-			if s.remote != nil {
-				return s.remote.View(local(stored))
-			}
-			return local(stored)
-		},
-	})
-	if err != nil {
+	if s.store, err = metricstore.Open(storeOptions(cfg, s.deps, s.view)); err != nil {
 		return err
 	}
 	s.closers = append(s.closers, s.store.Close)
-	if s.anomalies, err = anomalystore.Open(filepath.Join(s.deps.Dir, "anomalies"), cfg.MaxAnomalies, s.notify); err != nil {
+	if err := s.openDetection(cfg, nil); err != nil {
+		return err
+	}
+	ingester, err := ingest.Open(journal.Options{
+		Dir: filepath.Join(s.deps.Dir, "journal"), Retention: cfg.ReplayWindow, MaxBytes: cfg.JournalBytes, Log: s.deps.Log,
+	}, s.monitor, s.store, s.metrics.ingest)
+	if err != nil {
+		return err
+	}
+	s.ingester, s.closers = ingester, append(s.closers, s.monitor.SaveBaselines, s.monitor.Save, ingester.Close)
+	return s.openExport(cfg)
+}
+
+func storeOptions(cfg Config, deps Deps, view func(metricstore.Source) metricstore.Source) metricstore.Options {
+	return metricstore.Options{
+		Dir: filepath.Join(deps.Dir, "series"), Log: deps.Log, Now: deps.Now,
+		Retention: cfg.SeriesRetention, MaxBytes: cfg.SeriesBytes, MaxSeries: cfg.SeriesActive, View: view,
+	}
+}
+
+// localView adds the series that are computed at query time.
+func (s *Service) localView(stored metricstore.Source) metricstore.Source {
+	return promview.New(s.spanView(stored), s.monitor)
+}
+
+// view returns all series that PromQL reads.
+func (s *Service) view(stored metricstore.Source) metricstore.Source {
+	if s.remote != nil {
+		return s.remote.View(s.localView(stored))
+	}
+	return s.localView(stored)
+}
+
+func anomaliesDir(deps Deps) string { return filepath.Join(deps.Dir, "anomalies") }
+
+// openDetection opens the anomalies and restores the baselines. shared may be nil.
+func (s *Service) openDetection(cfg Config, shared *table.Shared) (err error) {
+	if s.anomalies, err = anomalystore.Open(anomaliesDir(s.deps), shared, cfg.MaxAnomalies, s.notify); err != nil {
 		return err
 	}
 	s.closers = append(s.closers, s.anomalies.Close)
@@ -116,17 +145,15 @@ func (s *Service) open(cfg Config) (err error) {
 	if err := s.monitor.LoadBaselines(); err != nil {
 		s.deps.Log.Error("failed to restore baselines; rebuilding them from recent data", "error", err)
 	}
-	s.ingester, err = ingest.Open(journal.Options{
-		Dir: filepath.Join(s.deps.Dir, "journal"), Retention: cfg.ReplayWindow, MaxBytes: cfg.JournalBytes, Log: s.deps.Log,
-	}, s.monitor, s.store, s.metrics.ingest)
-	if err != nil {
-		return err
-	}
-	s.closers = append(s.closers, s.monitor.SaveBaselines, s.monitor.Save, s.ingester.Close)
+	return nil
+}
+
+// openExport opens remote storage and registers the gauges.
+func (s *Service) openExport(cfg Config) (err error) {
 	if cfg.Remote.Enabled() {
 		s.remote, err = remote.Open(cfg.Remote, remote.Options{
 			Dir: filepath.Join(s.deps.Dir, "remote"), Log: s.deps.Log, Meter: s.deps.Meter, Now: s.deps.Now,
-			Store: s.store, View: local, Retention: cfg.SeriesRetention,
+			Store: s.store, View: s.localView, Retention: cfg.SeriesRetention,
 			Frontier: func() time.Time { return s.monitor.Frontier(maxExportHold) },
 		})
 		if err != nil {
@@ -151,9 +178,21 @@ func (s *Service) notify(tenant, id string) {
 
 // Register registers the gRPC services with r.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
+	s.register(r, s.seriesServer(), s.evidenceServer())
+}
+
+func (s *Service) seriesServer() anomalyv1.SeriesServiceServer {
+	return api.WithDetection(seriesapi.New(s.store, s.deps.Now), s.monitor)
+}
+
+func (s *Service) evidenceServer() evidencev1.SeriesEvidenceServiceServer {
+	return evidenceapi.New(s.store, s.monitor, s.anomalies)
+}
+
+func (s *Service) register(r grpc.ServiceRegistrar, series anomalyv1.SeriesServiceServer, evidence evidencev1.SeriesEvidenceServiceServer) {
 	anomalyv1.RegisterAnomalyServiceServer(r, templatetext.Wrap(api.New(s.monitor, s.anomalies, breakdown.New(s.store, s.monitor)), s.deps.Logs))
-	anomalyv1.RegisterSeriesServiceServer(r, api.WithDetection(seriesapi.New(s.store, s.deps.Now), s.monitor))
-	evidencev1.RegisterSeriesEvidenceServiceServer(r, evidenceapi.New(s.store, s.monitor, s.anomalies))
+	anomalyv1.RegisterSeriesServiceServer(r, series)
+	evidencev1.RegisterSeriesEvidenceServiceServer(r, evidence)
 }
 
 // Push implements handoff.Consumer for metrics. After Run returns, it returns ErrStopped.
@@ -161,6 +200,10 @@ func (s *Service) Push(ctx context.Context, b handoff.Batch) error {
 	if err := s.Ready(); err != nil {
 		return err
 	}
+	if b.Signal != handoffv1.Signal_SIGNAL_METRICS {
+		return handoff.Permanent(fmt.Errorf("push %s/%d: signal must be metrics, got %v", b.Sender, b.Position, b.Signal))
+	}
+	b.Tenant = cmp.Or(b.Tenant, tenant.Default)
 	if b.ReceiveTime.IsZero() {
 		b.ReceiveTime = s.deps.Now()
 	}
@@ -177,6 +220,11 @@ func (s *Service) Ready() error {
 
 // Run evaluates and exports series until ctx is canceled, then closes the stores.
 func (s *Service) Run(ctx context.Context) error {
+	s.run(ctx)
+	return s.close()
+}
+
+func (s *Service) run(ctx context.Context) {
 	var export sync.WaitGroup
 	if s.remote != nil {
 		export.Go(func() { s.remote.Run(ctx) })
@@ -187,7 +235,6 @@ func (s *Service) Run(ctx context.Context) error {
 		}
 	}
 	export.Wait()
-	return s.close()
 }
 
 func (s *Service) evaluate(ctx context.Context) (err error) {

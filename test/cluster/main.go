@@ -171,9 +171,8 @@ func (c *cluster) services(common []string, secret string) (all []process) {
 			"--sampling-voters="+strings.Join(raft, ";"), "--sampling-voter-rpc="+strings.Join(rpc, ";"),
 			"--sampling-opamp=127.0.0.1:0", "--sampling-remote-grpc=127.0.0.1:0", "--sampling-remote-http=127.0.0.1:0")
 	}
-	add("anomaly", 0, "--listen="+c.address()) // it cannot be replicated
 	for i := range replicas {
-		for _, service := range []string{"assembly", "logs", "diagnosis"} {
+		for _, service := range []string{"assembly", "logs", "anomaly", "diagnosis"} {
 			add(service, i, "--listen="+c.address())
 		}
 		add("remediation", i, "--listen="+c.address(), "--remediation-playbooks=tilt/shop/playbooks.yaml", "--remediation-cooldown=0s",

@@ -109,7 +109,7 @@ func TestIntegrationDiagnosisAndRemediationFailOver(t *testing.T) {
 
 	// The incident opens while remediation cannot store anything.
 	planDB.SetReachable(false)
-	s.sendFailingService()
+	s.sendFailingService("cart", time.Now())
 	holders[1].match("failed to plan.*shared storage is unavailable")
 	planDB.SetReachable(true)
 	type plan struct{ ID, IncidentID, PlanHash, Playbook, State string }
@@ -152,11 +152,12 @@ func TestIntegrationDiagnosisAndRemediationFailOver(t *testing.T) {
 }
 
 // startWithReplicas starts the gateway and the services that are not in replicated, which has the
-// flags of the others. startReplica starts instance 0 or 1 of one of those.
+// flags of the others. startReplica starts instance 0 or 1 of one of those with an empty disk. The
+// services use mTLS, and replicas advertise a name that is not in the certificate.
 func startWithReplicas(t *testing.T, replicated map[string][]string) (s *system, startReplica func(service string, i int) *process) {
 	t.Helper()
 	ports, addresses := freePorts(t, 2*len(services)), map[string][]string{}
-	common := []string{"--admin", "127.0.0.1:0"}
+	common := append(internalTLSFlags(t, t.TempDir()), "--admin", "127.0.0.1:0")
 	for i, service := range services {
 		addresses[service] = []string{"127.0.0.1:" + ports[2*i]}
 		if replicated[service] != nil {
@@ -168,21 +169,26 @@ func startWithReplicas(t *testing.T, replicated map[string][]string) (s *system,
 		return start(t, slices.Concat([]string{service, "--data", t.TempDir(), "--listen", addresses[service][i]}, common, args)...)
 	}
 	run("sampling", 0).match("msg=serving")
-	run("anomaly", 0)
-	run("logs", 0)
+	for _, service := range []string{"anomaly", "logs", "diagnosis"} {
+		if replicated[service] == nil {
+			run(service, 0)
+		}
+	}
 	run("assembly", 0, "--assembly-trace-idle-timeout", "300ms")
 	ingestion := run("ingestion", 0, "--ingestion-grpc", "127.0.0.1:0", "--ingestion-http", "127.0.0.1:0")
 	s = &system{t: t, gateway: start(t, append([]string{"gateway", "--gateway-listen", "127.0.0.1:0"}, common...)...)}
 	s.rest = "http://" + s.gateway.match(`serving.*service=gateway server.address=(\S+)`)[0]
 	s.otlpHTTP = "http://" + ingestion.match(`receiving OTLP.*http.address=(\S+)`)[0]
 	ingestion.match("msg=serving")
-	return s, func(service string, i int) *process { return run(service, i, replicated[service]...) }
+	return s, func(service string, i int) *process {
+		return run(service, i, slices.Concat(replicated[service], []string{"--advertise", "localhost"})...)
+	}
 }
 
-// sendFailingService sends the last five minutes of a service that has failed for one minute.
-func (s *system) sendFailingService() {
+// sendFailingService sends 600 requests of the five minutes before now. Those of the last minute fail.
+func (s *system) sendFailingService(name string, now time.Time) {
 	s.t.Helper()
-	now, traces := time.Now(), payload{path: "/v1/traces"}
+	traces := payload{path: "/v1/traces"}
 	for age := 5 * time.Minute; age > 0; age -= time.Second / 2 {
 		id, start := []byte(rand.Text()[:16]), uint64(now.Add(-age).UnixNano())
 		span := &tracepb.Span{
@@ -192,7 +198,7 @@ func (s *system) sendFailingService() {
 		if age <= time.Minute {
 			span.Status = &tracepb.Status{Code: tracepb.Status_STATUS_CODE_ERROR}
 		}
-		traces.body = append(traces.body, spanPayload(resourceWith("service.name", "cart"), span).body...)
+		traces.body = append(traces.body, spanPayload(resourceWith("service.name", name), span).body...)
 	}
 	resp, body := s.postOTLP(traces)
 	require.Equal(s.t, http.StatusOK, resp.StatusCode, body)

@@ -54,6 +54,7 @@ type instance struct {
 	replica                  *Replica
 	stop                     func()
 	partitioned, storageDown atomic.Bool
+	behind, unresponsive     atomic.Bool
 	pause                    atomic.Int64 // time that has passed without timers firing
 	term                     atomic.Pointer[context.Context]
 }
@@ -90,6 +91,12 @@ func (i *instance) ReleaseLease(_ context.Context, in *samplingv1.ReleaseLeaseRe
 func (i *instance) ListLeases(context.Context, *samplingv1.ListLeasesRequest, ...grpc.CallOption) (*samplingv1.ListLeasesResponse, error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
+	if i.partitioned.Load() {
+		return nil, status.Error(codes.Unavailable, "no quorum")
+	}
+	if !time.Now().Before(i.expiry) {
+		return &samplingv1.ListLeasesResponse{}, nil
+	}
 	return &samplingv1.ListLeasesResponse{Leases: []*samplingv1.Lease{{Name: "diagnosis", Holder: i.holder, ExpireTime: timestamppb.New(i.expiry)}}}, nil
 }
 
@@ -108,6 +115,10 @@ func (i *instance) Run(ctx context.Context) error {
 }
 
 func (i *instance) GetIncident(ctx context.Context, in *diagnosisv1.GetIncidentRequest) (*diagnosisv1.GetIncidentResponse, error) {
+	if i.unresponsive.Load() {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
 	return &diagnosisv1.GetIncidentResponse{Incident: &diagnosisv1.Incident{Id: i.lease.ID + "/" + tenant.FromContext(ctx) + "/" + in.GetId()}}, nil
 }
 
@@ -123,7 +134,13 @@ func (i *instance) start() *instance {
 	i.replica = NewReplica(Options{
 		Log: i.lease.Log, Lease: i.lease, APIs: []*grpc.ServiceDesc{&diagnosisv1.DiagnosisService_ServiceDesc}, Dial: i.dial,
 		Retryable: func(err error) bool { return errors.Is(err, errStorage) },
-		Open: func(context.CancelCauseFunc) (Service, error) {
+		Eligible: func() error {
+			if i.behind.Load() {
+				return errStorage
+			}
+			return nil
+		},
+		Open: func(context.Context, context.CancelCauseFunc) (Service, error) {
 			if i.storageDown.Load() {
 				return nil, errStorage
 			}
@@ -151,7 +168,11 @@ func (i *instance) start() *instance {
 func (i *instance) call() string {
 	conn, closeConn, _ := i.dial(i.lease.Address)
 	defer closeConn()
-	out, err := diagnosisv1.NewDiagnosisServiceClient(conn).GetIncident(tenant.NewContext(i.t.Context(), "shop"), &diagnosisv1.GetIncidentRequest{Id: "1"})
+	return call(i.t.Context(), conn)
+}
+
+func call(ctx context.Context, conn grpc.ClientConnInterface) string {
+	out, err := diagnosisv1.NewDiagnosisServiceClient(conn).GetIncident(tenant.NewContext(ctx, "shop"), &diagnosisv1.GetIncidentRequest{Id: "1"})
 	if err != nil {
 		return status.Code(err).String()
 	}
@@ -209,6 +230,45 @@ func TestHolderWithoutStorageReleasesLease(t *testing.T) {
 		a.storageDown.Store(true)
 		require.ErrorIs(t, a.start().replica.Ready(), errStorage)
 		require.Equal(t, "b/shop/1", c.instance("b").start().call())
+	})
+}
+
+func TestIneligibleReplicaForwardsButDoesNotTakeOver(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		a, b := c.instance("a").start(), c.instance("b")
+		b.behind.Store(true)
+		require.ErrorIs(t, b.start().replica.Ready(), errStorage)
+		require.Equal(t, "a/shop/1", b.call())
+		a.stop()
+		advance(ttl)
+		require.Equal(t, "Unavailable", b.call())
+		b.behind.Store(false)
+		advance(interval)
+		require.Equal(t, "b/shop/1", b.call())
+	})
+}
+
+func TestConnFollowsTheHolder(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		a, b, client := c.instance("a").start(), c.instance("b").start(), c.instance("client")
+		discovered, closeDiscovered, _ := c.dial("a")
+		defer closeDiscovered()
+		conn := NewConn(ConnOptions{Client: client, Log: a.lease.Log, Service: "diagnosis", Discovered: discovered, Dial: c.dial})
+		go func() { _ = conn.Run(t.Context()) }()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		require.Equal(t, "a/shop/1", call(ctx, conn))
+
+		a.unresponsive.Store(true)
+		a.partitioned.Store(true)
+		require.Equal(t, "b/shop/1", call(ctx, conn), "a call in progress moves to the new holder")
+
+		a.unresponsive.Store(false)
+		a.partitioned.Store(false)
+		client.partitioned.Store(true)
+		b.stop()
+		advance(ttl + 2*interval)
+		require.Equal(t, "a/shop/1", call(ctx, conn), "discovery is used without the lease")
 	})
 }
 

@@ -23,14 +23,27 @@ func unavailable() error {
 // and fail with Unavailable if there is neither.
 func (r *Replica) Register(s grpc.ServiceRegistrar) {
 	for _, api := range r.opts.APIs {
-		if len(api.Streams) > 0 {
-			panic("election: " + api.ServiceName + " has streaming methods")
-		}
 		desc := &grpc.ServiceDesc{ServiceName: api.ServiceName, HandlerType: (*any)(nil), Metadata: api.Metadata}
 		for _, m := range api.Methods {
 			desc.Methods = append(desc.Methods, grpc.MethodDesc{MethodName: m.MethodName, Handler: r.handler(api.ServiceName, m)})
 		}
+		for _, stream := range api.Streams {
+			stream.Handler = r.streamHandler(api.ServiceName, stream.Handler)
+			desc.Streams = append(desc.Streams, stream)
+		}
 		s.RegisterService(desc, r)
+	}
+}
+
+func (r *Replica) streamHandler(service string, handle grpc.StreamHandler) grpc.StreamHandler {
+	return func(_ any, stream grpc.ServerStream) error {
+		r.mu.Lock()
+		a := r.active
+		r.mu.Unlock()
+		if a == nil || a.ctx.Err() != nil {
+			return rpc.Unavailable(interval, "the instance is not active")
+		}
+		return handle(a.handlers[service], stream)
 	}
 }
 

@@ -2,8 +2,9 @@
 // sampling service.
 //
 // With shared storage, a Replica runs the service while it holds the lease, and otherwise forwards
-// calls to the holder. With embedded storage, AcquireExclusive and KeepExclusive detect a second
-// instance. See docs/decisions/0078-active-standby.md.
+// calls to the holder. A client that uses a Conn calls the holder directly. With embedded storage,
+// AcquireExclusive and KeepExclusive detect a second instance. See
+// docs/decisions/0078-active-standby.md.
 package election
 
 import (
@@ -83,16 +84,35 @@ func (l *Lease) acquire(ctx context.Context) (other *samplingv1.Lease, err error
 		if status.Code(err) != codes.Aborted {
 			return nil, fmt.Errorf("acquire lease from sampling: %w", err)
 		}
-		list, err := l.Client.ListLeases(ctx, &samplingv1.ListLeasesRequest{Prefix: l.Service})
-		if err != nil {
-			return nil, fmt.Errorf("read lease from sampling: %w", err)
-		}
-		for _, held := range list.GetLeases() {
-			if held.GetName() == l.Service && held.GetHolder() != l.holder() {
-				return held, nil
-			}
+		if other, err = l.other(ctx); other != nil || err != nil {
+			return other, err
 		}
 	}
+}
+
+// other returns the lease if another instance holds it, and otherwise nil.
+func (l *Lease) other(ctx context.Context) (*samplingv1.Lease, error) {
+	held, err := lookup(ctx, l.Client, l.Service)
+	if held.GetHolder() == l.holder() {
+		return nil, nil
+	}
+	return held, err
+}
+
+// lookup returns the lease of a service, or nil if no instance holds it.
+func lookup(ctx context.Context, client Client, service string) (*samplingv1.Lease, error) {
+	ctx, cancel := callContext(ctx)
+	defer cancel()
+	list, err := client.ListLeases(ctx, &samplingv1.ListLeasesRequest{Prefix: service})
+	if err != nil {
+		return nil, fmt.Errorf("read lease from sampling: %w", err)
+	}
+	for _, held := range list.GetLeases() {
+		if held.GetName() == service {
+			return held, nil
+		}
+	}
+	return nil, nil
 }
 
 // release releases the lease, even if ctx is done. If that fails, the lease expires.

@@ -27,11 +27,15 @@ type Options struct {
 	Log *slog.Logger
 	// Lease is nil if the service cannot have other instances.
 	Lease *Lease
-	// APIs lists the gRPC services that the Service registers. They must have only unary methods.
+	// APIs lists the gRPC services that the Service registers. A standby rejects streams, so their
+	// clients need a Conn. The Service must end its streams when it stops.
 	APIs []*grpc.ServiceDesc
 	// Open creates the service each time the replica becomes active. Calling resign stops the service
 	// and releases the lease. Without a Lease, Run then returns the cause.
-	Open func(resign context.CancelCauseFunc) (Service, error)
+	Open func(ctx context.Context, resign context.CancelCauseFunc) (Service, error)
+	// Eligible, if set, returns why the replica cannot become active yet. Until it returns nil, the
+	// replica is not ready and does not compete for the Lease.
+	Eligible func() error
 	// Retryable reports whether an error of Open is temporary. Run returns other errors.
 	Retryable func(error) bool
 	// Dial connects to the holder of the lease.
@@ -101,6 +105,15 @@ func (r *Replica) attempt(ctx context.Context) error {
 	if l == nil {
 		return r.serve(ctx)
 	}
+	if r.opts.Eligible != nil {
+		if reason := r.opts.Eligible(); reason != nil {
+			r.setReady(reason)
+			if other, err := l.other(ctx); err == nil {
+				_ = r.follow(holderAddress(other))
+			}
+			return nil
+		}
+	}
 	requested := l.Now()
 	other, err := l.acquire(ctx)
 	switch {
@@ -135,9 +148,9 @@ func (c resignable) Err() error {
 func (r *Replica) serve(term context.Context) error {
 	ctx, resign := context.WithCancelCause(term)
 	defer resign(nil)
-	service, err := r.opts.Open(resign)
+	service, err := r.opts.Open(ctx, resign)
 	if err != nil {
-		if !r.opts.Retryable(err) {
+		if !r.opts.Retryable(err) && term.Err() == nil {
 			return err
 		}
 		r.setReady(err)

@@ -6,11 +6,15 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 
 	"github.com/klauspost/compress/s2"
 )
 
 const blockBytes = 64 << 10
+
+// SnapshotPath returns the path of the snapshot of the store in dir.
+func SnapshotPath(dir string) string { return filepath.Join(dir, "baselines") }
 
 // WriteSnapshot replaces the snapshot, a compressed and checksummed file, with the output of write.
 // After an error or a crash, it has either its old or its new contents. Calls must not overlap.

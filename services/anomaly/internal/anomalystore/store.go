@@ -53,18 +53,21 @@ type Store struct {
 	staged map[string]changes // by tenant
 }
 
-// Open opens a store for up to limit anomalies per tenant. onChange is called after a change is durable.
-func Open(dir string, limit int, onChange func(tenant, id string)) (*Store, error) {
-	t, err := table.Open(filepath.Join(dir, "rows"), limit, func() *anomalyv1.Anomaly { return &anomalyv1.Anomaly{} })
+// Open opens a store for up to limit anomalies per tenant. Unless shared is nil, everything but the
+// snapshot is kept there. onChange is called after a change is durable.
+func Open(dir string, shared *table.Shared, limit int, onChange func(tenant, id string)) (*Store, error) {
+	t, err := table.OpenShared(shared, "anomalies", filepath.Join(dir, "rows"), limit, func() *anomalyv1.Anomaly { return &anomalyv1.Anomaly{} })
 	if err != nil {
 		return nil, err
 	}
-	charts, err := table.Open(filepath.Join(dir, "charts"), limit, func() *anomalyv1.GetAnomalyResponse { return &anomalyv1.GetAnomalyResponse{} })
+	charts, err := table.OpenShared(shared, "anomaly_charts", filepath.Join(dir, "charts"), limit, func() *anomalyv1.GetAnomalyResponse {
+		return &anomalyv1.GetAnomalyResponse{}
+	})
 	if err != nil {
 		return nil, errors.Join(err, t.Close())
 	}
 	return &Store{
-		snapshotPath: filepath.Join(dir, "baselines"), limit: limit, onChange: onChange,
+		snapshotPath: SnapshotPath(dir), limit: limit, onChange: onChange,
 		table: t, charts: charts, staged: map[string]changes{},
 	}, nil
 }

@@ -10,7 +10,7 @@ import (
 
 func TestFailedWriteIsRetriedBeforeNotifying(t *testing.T) {
 	var notified []string
-	s, err := Open(t.TempDir(), 10, func(tenant, id string) { notified = append(notified, tenant+"/"+id) })
+	s, err := Open(t.TempDir(), nil, 10, func(tenant, id string) { notified = append(notified, tenant+"/"+id) })
 	require.NoError(t, err)
 	defer s.Close()
 	s.Stage("acme", "1", &anomalyv1.Anomaly{Id: "1"})

@@ -14,6 +14,21 @@ type checkpoint struct {
 	Groups      []groupState
 	Watermarks  watermark.Checkpoint
 	Unevaluated map[ledgerKey]map[string]uint64
+	LogPosition []byte
+}
+
+// SetLogPosition records that the input up to a position of a log has been staged. Save stores it.
+func (m *Monitor) SetLogPosition(position []byte) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.logPosition = position
+}
+
+// LogPosition returns the last position that was set or loaded, or nil.
+func (m *Monitor) LogPosition() []byte {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.logPosition
 }
 
 // Save stores the changed anomalies and a checkpoint.
@@ -23,7 +38,7 @@ func (m *Monitor) Save() error {
 	c := checkpoint{Watermarks: m.watermarks.Checkpoint()}
 	var encoded bytes.Buffer
 	m.mu.Lock()
-	c.Unevaluated = m.unevaluated
+	c.Unevaluated, c.LogPosition = m.unevaluated, m.logPosition
 	for _, g := range m.groups {
 		c.Groups = append(c.Groups, g.groupState)
 	}
@@ -44,7 +59,7 @@ func (m *Monitor) load() error {
 	if err != nil {
 		return fmt.Errorf("load checkpoint: %w", err)
 	}
-	m.watermarks = watermark.New(m.now(), c.Watermarks)
+	m.watermarks, m.logPosition = watermark.New(m.now(), c.Watermarks), c.LogPosition
 	for _, state := range c.Groups {
 		if g := m.group(state.Key); g != nil {
 			g.groupState, g.marks = state, watermark.Marks{Lead: state.Evaluated, Complete: state.Complete}

@@ -38,6 +38,11 @@ func (m *Monitor) NotifyIncrements(tenant string, stored []*anomalyv1.IncrementS
 	return nil
 }
 
+// StageIncrements is like NotifyIncrements, but the schedule is not durable until Save.
+func (m *Monitor) StageIncrements(tenant string, stored []*anomalyv1.IncrementSeries) {
+	m.markWindows(tenant, stored)
+}
+
 // markWindows reports whether any window is outside the blocks that a restart would read.
 func (m *Monitor) markWindows(tenant string, stored []*anomalyv1.IncrementSeries) (added bool) {
 	now := m.now()

@@ -14,6 +14,12 @@ import (
 // AddMetrics evaluates OTLP metrics and stores the changed anomalies. It is idempotent and returns
 // the number of new points, even with an error.
 func (m *Monitor) AddMetrics(tenant string, req *metricdata.Request, received time.Time) (accepted int, err error) {
+	accepted = m.StageMetrics(tenant, req, received)
+	return accepted, m.opts.Anomalies.Flush()
+}
+
+// StageMetrics is like AddMetrics, but leaves storing the anomalies to Evaluate or Save.
+func (m *Monitor) StageMetrics(tenant string, req *metricdata.Request, received time.Time) (accepted int) {
 	now := m.now()
 	m.mu.Lock()
 	result := m.meter.Read(tenant, req, received, func(in *meter.Stream, from int64) {
@@ -38,7 +44,7 @@ func (m *Monitor) AddMetrics(tenant string, req *metricdata.Request, received ti
 	m.mu.Unlock()
 	m.metricProgress.Accept(result.Progress)
 	m.metricProgress.Release(result.Progress)
-	return result.Accepted, m.opts.Anomalies.Flush()
+	return result.Accepted
 }
 
 // ReplayMetrics restores the effect of a request that was passed to AddMetrics before a restart.

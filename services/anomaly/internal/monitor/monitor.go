@@ -75,6 +75,7 @@ type Monitor struct {
 	unevaluated map[ledgerKey]map[string]uint64   // points by reason
 	restored    map[anomalyKey]*anomalyv1.Anomaly // open before the restart and not yet reproduced
 	merges      map[string]map[string]string      // pending, by tenant and merged template
+	logPosition []byte
 
 	streamConfigs map[detect.Kind]*track.Config
 	buffers       streamBuffers

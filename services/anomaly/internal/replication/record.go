@@ -1,0 +1,109 @@
+package replication
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/triflow/triflow/pkg/delivery/handoff"
+	"github.com/triflow/triflow/pkg/eventtime/updates"
+	"github.com/triflow/triflow/pkg/otlp/metricdata"
+	"github.com/triflow/triflow/pkg/storage/codec"
+	"github.com/triflow/triflow/pkg/storage/metricstore"
+	"github.com/triflow/triflow/pkg/tenant"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
+	"github.com/triflow/triflow/services/anomaly/internal/ingest"
+	"github.com/triflow/triflow/services/anomaly/internal/monitor"
+	"github.com/triflow/triflow/services/anomaly/internal/sharedlog"
+)
+
+// A record is one of these bytes, followed by the length-prefixed tenant and request.
+const (
+	kindMetrics      = 'm' // PushRequest
+	kindIncrements   = 'i' // AddIncrementsRequest
+	kindStoredTraces = 't' // ReportStoredTracesRequest
+)
+
+var errCorrupt = errors.New("record is corrupt or from a later version")
+
+func encodeRecord(kind byte, tenant string, request proto.Message) ([]byte, error) {
+	data, err := proto.Marshal(request)
+	return codec.AppendBytes(codec.AppendBytes([]byte{kind}, tenant), data), err
+}
+
+// forEachRecord decodes the records of an entry and passes them to visit in order.
+func forEachRecord(e sharedlog.Entry, visit func(tenant string, request proto.Message) error) error {
+	for _, data := range [][]byte{e.Metrics, e.Other} {
+		for r := (codec.Reader{Buf: data}); len(r.Buf) > 0; {
+			var request proto.Message
+			switch r.Byte() {
+			case kindMetrics:
+				request = new(handoffv1.PushRequest)
+			case kindIncrements:
+				request = new(anomalyv1.AddIncrementsRequest)
+			case kindStoredTraces:
+				request = new(evidencev1.ReportStoredTracesRequest)
+			}
+			name, encoded := string(r.Bytes()), r.Bytes()
+			err := errCorrupt
+			if request != nil && !r.Failed && proto.Unmarshal(encoded, request) == nil {
+				err = visit(name, request)
+			}
+			if err != nil {
+				return fmt.Errorf("apply log entry %v: %w", e.Position, err)
+			}
+		}
+	}
+	return nil
+}
+
+// apply writes an entry to the store of w and stages it in m, which is nil on a standby. It is
+// idempotent.
+func apply(ctx context.Context, e sharedlog.Entry, w *ingest.Writer, m *monitor.Monitor) error {
+	ctx = metricstore.WithWriteTime(ctx, e.Time)
+	err := forEachRecord(e, func(name string, request proto.Message) error {
+		ctx := tenant.NewContext(ctx, name)
+		switch in := request.(type) {
+		case *handoffv1.PushRequest:
+			b := handoff.Batch{
+				Tenant: name, Sender: in.GetSender(), Position: in.GetPosition(), Items: int(in.GetItems()),
+				ReceiveTime: in.GetReceiveTime().AsTime(), Payload: in.GetPayload(),
+			}
+			return w.Write(ctx, b, func(req *metricdata.Request) error {
+				if m != nil {
+					w.Metrics.Accepted.Add(ctx, int64(m.StageMetrics(name, req, b.ReceiveTime)))
+				}
+				return nil
+			})
+		case *anomalyv1.AddIncrementsRequest:
+			err := w.Store.WriteIncrements(ctx, in)
+			if err == nil && m != nil {
+				stageIncrements(m, name, in)
+			}
+			return err
+		case *evidencev1.ReportStoredTracesRequest:
+			var ranges []updates.Range
+			for _, r := range in.GetRanges() {
+				ranges = append(ranges, updates.Range{Start: r.GetStart(), End: r.GetEnd()})
+			}
+			return w.Store.RecordUpdate(ctx, evidencev1.Source_SOURCE_STORED_TRACES, ranges)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if m != nil {
+		m.SetLogPosition(e.Position.Bytes())
+	}
+	return w.Store.SetLogPosition(e.Position.Bytes())
+}
+
+func stageIncrements(m *monitor.Monitor, tenant string, in *anomalyv1.AddIncrementsRequest) {
+	m.NotifyMerges(tenant, in.GetRelabels())
+	m.StageIncrements(tenant, in.GetSeries())
+}
