@@ -5,7 +5,7 @@
 //	batch ── splitter ──►├─ partition 1 ── handoff.Client ── partitionConn ──► Fence ─► owner
 //	                     └─ ...
 //
-// Spans are partitioned by trace ID, and log records and data points by tenant and service.
+// Spans are partitioned by trace ID, and log records by tenant and service.
 // Consumers see each partition as a separate sender that uses the WAL's positions. Its content
 // depends only on the batch, so consumers can deduplicate by position regardless of membership
 // changes and restarts. Until a second instance is discovered, batches are sent unsplit under the

@@ -12,12 +12,11 @@ import (
 
 // partitioner assigns the items of a request to partitions. It is not safe for concurrent use.
 type partitioner struct {
-	signal  handoffv1.Signal
-	count   uint64 // number of partitions
-	traces  otlp.Traces
-	logs    otlp.Logs
-	metrics otlp.Metrics
-	key     xxhash.Digest
+	signal handoffv1.Signal
+	count  uint64 // number of partitions
+	traces otlp.Traces
+	logs   otlp.Logs
+	key    xxhash.Digest
 
 	partitions         []uint8 // by item
 	resourcePartitions []uint8 // by resource
@@ -55,14 +54,6 @@ func (p *partitioner) scan(request []byte, tenant string) error {
 		for i := range p.logs.Records {
 			p.partitions = append(p.partitions, p.resourcePartitions[p.logs.Records[i].Resource])
 		}
-	case handoffv1.Signal_SIGNAL_METRICS:
-		if err := p.metrics.Scan(request, otlp.LevelFraming); err != nil {
-			return err
-		}
-		p.assignResources(&p.metrics.Groups, tenant)
-		for i := range p.metrics.Points {
-			p.partitions = append(p.partitions, p.resourcePartitions[p.metrics.Metrics[p.metrics.Points[i].Metric].Resource])
-		}
 	default:
 		return fmt.Errorf("cannot partition signal %v", p.signal)
 	}
@@ -91,19 +82,16 @@ func (p *partitioner) writeTo(writers *[maxCount]*otlp.Writer) {
 		if w == nil {
 			continue
 		}
-		switch p.signal {
-		case handoffv1.Signal_SIGNAL_TRACES:
+		if p.signal == handoffv1.Signal_SIGNAL_TRACES {
 			w.AddSpan(&p.traces, &p.traces.Spans[i])
-		case handoffv1.Signal_SIGNAL_LOGS:
+		} else {
 			w.AddRecord(&p.logs, &p.logs.Records[i])
-		default:
-			w.AddPoint(&p.metrics, &p.metrics.Points[i])
 		}
 	}
 }
 
 // reset drops references to the request.
-func (p *partitioner) reset() { p.traces.Bytes, p.logs.Bytes, p.metrics.Bytes = nil, nil, nil }
+func (p *partitioner) reset() { p.traces.Bytes, p.logs.Bytes = nil, nil }
 
 // partitionerPool serves concurrent payload reloads.
 type partitionerPool struct {

@@ -7,11 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 	collectorlogsv1 "go.opentelemetry.io/proto/otlp/collector/logs/v1"
-	collectormetricsv1 "go.opentelemetry.io/proto/otlp/collector/metrics/v1"
 	collectorv1 "go.opentelemetry.io/proto/otlp/collector/trace/v1"
 	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
 	logsv1 "go.opentelemetry.io/proto/otlp/logs/v1"
-	metricsv1 "go.opentelemetry.io/proto/otlp/metrics/v1"
 	resourcev1 "go.opentelemetry.io/proto/otlp/resource/v1"
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
@@ -69,26 +67,6 @@ var signals = map[handoffv1.Signal]struct {
 		for _, r := range m.GetResourceLogs() {
 			for _, l := range r.GetScopeLogs()[0].GetLogRecords() {
 				all = append(all, item{service(r.GetResource()), service(r.GetResource()), l.GetEventName()})
-			}
-		}
-		return all
-	}},
-	handoffv1.Signal_SIGNAL_METRICS: {func(all []item) proto.Message {
-		m := &collectormetricsv1.ExportMetricsServiceRequest{}
-		for _, i := range all {
-			m.ResourceMetrics = append(m.ResourceMetrics, &metricsv1.ResourceMetrics{Resource: resource(i.resource), ScopeMetrics: []*metricsv1.ScopeMetrics{{
-				Metrics: []*metricsv1.Metric{{Name: i.name, Data: &metricsv1.Metric_Gauge{Gauge: &metricsv1.Gauge{DataPoints: []*metricsv1.NumberDataPoint{{}}}}}},
-			}}})
-		}
-		return m
-	}, func(t *testing.T, b []byte) (all []item) {
-		var m collectormetricsv1.ExportMetricsServiceRequest
-		require.NoError(t, proto.Unmarshal(b, &m))
-		for _, r := range m.GetResourceMetrics() {
-			for _, s := range r.GetScopeMetrics()[0].GetMetrics() {
-				for range s.GetGauge().GetDataPoints() {
-					all = append(all, item{service(r.GetResource()), service(r.GetResource()), s.GetName()})
-				}
 			}
 		}
 		return all
