@@ -123,8 +123,6 @@ func TestProductionReplicatesServices(t *testing.T) {
 	b, c := compile(t), build(t, "../production")
 	require.Len(t, c.pods, 8)
 	require.Len(t, c.policies, 1)
-	require.EqualValues(t, 1, *c.sets["anomaly"].Spec.Replicas, "a second anomaly instance would be refused")
-	delete(c.pods, "anomaly")
 	for name, pod := range c.pods {
 		if set, ok := c.sets[name]; ok {
 			require.Greater(t, *set.Spec.Replicas, int32(1), name)
@@ -138,6 +136,9 @@ func TestProductionReplicatesServices(t *testing.T) {
 			require.Contains(t, b.help(name), "$"+v.Name)
 		}
 		require.Subset(t, variables, []string{"TRIFLOW_CLICKHOUSE", "TRIFLOW_REDIS", "TRIFLOW_INTERNAL_TLS_CA_FILE"}, name)
+		if slices.Contains([]string{"anomaly", "diagnosis", "remediation"}, name) {
+			require.Contains(t, variables, "TRIFLOW_ADVERTISE", "the lease of %s must name the address of its pod", name)
+		}
 	}
 }
 

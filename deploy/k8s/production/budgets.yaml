@@ -20,6 +20,15 @@ spec:
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
+  name: anomaly
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app.kubernetes.io/component: anomaly}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
   name: diagnosis
 spec:
   maxUnavailable: 1

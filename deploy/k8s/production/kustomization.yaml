@@ -1,5 +1,5 @@
-# Replicas on ClickHouse and Redis, with TLS, tokens and mTLS. The anomaly service cannot be
-# replicated. Create the Secrets first: see docs/how-to/production.md.
+# Replicas on ClickHouse and Redis, with TLS, tokens and mTLS. Create the Secrets first: see
+# docs/how-to/production.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
@@ -12,8 +12,12 @@ replicas:
   - {name: ingestion, count: 3}
   - {name: assembly, count: 3}
   - {name: logs, count: 2}
+  - {name: anomaly, count: 2}
   - {name: diagnosis, count: 2}
   - {name: remediation, count: 2}
 patches:
   - path: pod.yaml
     target: {kind: StatefulSet|Deployment}
+  # An empty replica restores the metric store before it is ready. Allow 30 minutes.
+  - target: {kind: StatefulSet, name: anomaly}
+    patch: '[{"op": "replace", "path": "/spec/template/spec/containers/0/startupProbe/failureThreshold", "value": 900}]'
