@@ -20,7 +20,7 @@ type Config struct {
 	ResolveTimeout    time.Duration `name:"resolve-timeout" default:"1m" help:"Event time without points after which an anomaly is resolved (1s to 1h). Extended to three reporting intervals for sparse series."`
 	SeriesTTL         time.Duration `name:"series-ttl" default:"2h" help:"Time without points after which the baseline of a series is discarded (resolve-timeout to 168h). Extended for old baselines and sparse series unless max-series is reached."`
 	ReplayWindow      time.Duration `name:"replay-window" default:"1h" help:"History of OTLP metrics replayed on startup to restore recent points (1m to 24h)."`
-	JournalBytes      int64         `name:"journal-bytes" default:"67108864" help:"Maximum size of the replay journal (1 MiB to 16 GiB). The oldest points are deleted first."`
+	JournalBytes      int64         `name:"journal-bytes" default:"67108864" help:"Maximum size of the OTLP metrics that are replayed on startup (1 MiB to 16 GiB). The oldest points are omitted first."`
 
 	MultivariateMethod multivariate.Method `name:"multivariate-method" default:"mahalanobis" help:"Method that scores the metrics of a resource together: mahalanobis, iforest, ocsvm-rbf, ocsvm-linear or ocsvm-polynomial. At most 256 resources use a forest or an SVM; the others use mahalanobis."`
 

@@ -15,4 +15,7 @@
 //   - A restart restores baselines and open anomalies from a snapshot, and updates them from the
 //     metric store, or from the journal for OTLP metrics.
 //   - All memory and disk usage is bounded.
+//
+// A Service keeps its state in the data directory. A Replica shares it through ClickHouse, and runs a
+// Service while it is active.
 package anomaly

@@ -138,7 +138,6 @@ func (f *Follower) position() (sharedlog.Position, error) {
 func (f *Follower) catchUp(ctx context.Context) error {
 	err := f.follow(ctx)
 	if errors.Is(err, sharedlog.ErrMissing) {
-		f.setBehind(errBehind)
 		err = f.restore(ctx)
 	}
 	f.created = err == nil // the tables may have been dropped
@@ -183,7 +182,9 @@ func (f *Follower) restore(ctx context.Context) error {
 		return nil
 	case err != nil:
 		return err
-	case snapshot == f.unusable:
+	}
+	f.setBehind(errBehind)
+	if snapshot == f.unusable {
 		return errors.New("anomaly_log lacks entries after the latest snapshot; drop anomaly_snapshots to continue from a local store")
 	}
 	f.opts.Log.Info("restoring the metric store from ClickHouse", "snapshot", snapshot.Time.UTC())
