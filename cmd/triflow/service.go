@@ -37,7 +37,7 @@ type serviceFlags struct {
 	commonFlags
 	discoveryFlags
 	Listen    string `name:"listen" default:"127.0.0.1:74${port_suffix}" help:"Listen address of the internal gRPC API."`
-	Advertise string `name:"advertise" help:"Host to register in Consul, and to which standby instances forward calls. Defaults to the host in --listen." placeholder:"HOST"`
+	Advertise string `name:"advertise" help:"Host to register in Consul, and at which other instances reach this one while it is active. Defaults to the host in --listen." placeholder:"HOST"`
 	Admin     string `name:"admin" default:"127.0.0.1:75${port_suffix}" help:"Listen address for /healthz, /readyz and /metrics."`
 }
 
