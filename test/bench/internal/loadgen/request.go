@@ -23,13 +23,37 @@ type Shape struct {
 	Spans              int // the last trace is incomplete unless this is a multiple of SpansPerTrace
 	Resources          int // 1 to 6; remaining services share the first resource
 	ResourceAttributes int // per resource, at least 3
+	// PerService selects a chain of four services, each of which exports Spans spans in a request of
+	// its own. Resources must be 4.
+	PerService bool
 }
 
 // ShopShape has six services with minimal resources.
-func ShopShape(spans int) Shape { return Shape{spans, 6, 3} }
+func ShopShape(spans int) Shape { return Shape{Spans: spans, Resources: 6, ResourceAttributes: 3} }
 
 // WideShape has the resource attributes that SDKs typically detect in Kubernetes.
-func WideShape(spans int) Shape { return Shape{spans, 4, 12} }
+func WideShape(spans int) Shape { return Shape{Spans: spans, Resources: 4, ResourceAttributes: 12} }
+
+// SDKShape is like WideShape, but grouped as SDKs export spans: a request has the spans of one
+// service, and each trace is spread over four requests.
+func SDKShape(spans int) Shape {
+	return Shape{Spans: spans, Resources: 4, ResourceAttributes: 12, PerService: true}
+}
+
+// roundSpans returns the number of spans whose IDs are generated together.
+func (s Shape) roundSpans() int {
+	if s.PerService {
+		return s.Spans * s.Resources
+	}
+	return s.Spans
+}
+
+func (s Shape) steps() []Step {
+	if s.PerService {
+		return chainSteps()
+	}
+	return Steps()
+}
 
 // Source supplies the request bodies for one connection.
 type Source interface {
@@ -62,6 +86,21 @@ func Steps() []Step {
 	}
 }
 
+// chainSteps returns a trace in which each of four services handles a request and makes a call.
+func chainSteps() []Step {
+	const ms, server, client = time.Millisecond, tracev1.Span_SPAN_KIND_SERVER, tracev1.Span_SPAN_KIND_CLIENT
+	return []Step{
+		{"frontend", "POST /orders/{order}/checkout", server, -1, 0, 80 * ms},
+		{"frontend", "CartService/Checkout", client, 0, 2 * ms, 76 * ms},
+		{"cart", "CartService/Checkout", server, 1, 3 * ms, 75 * ms},
+		{"cart", "PaymentService/Charge", client, 2, 10 * ms, 70 * ms},
+		{"payment", "PaymentService/Charge", server, 3, 11 * ms, 69 * ms},
+		{"payment", "StockService/Reserve", client, 4, 20 * ms, 40 * ms},
+		{"stock", "StockService/Reserve", server, 5, 21 * ms, 39 * ms},
+		{"stock", "SELECT stock.items", client, 6, 25 * ms, 35 * ms},
+	}
+}
+
 // patch is a position in an encoded request that is rewritten for each export.
 type patch struct {
 	pos    int
@@ -80,6 +119,10 @@ type Request struct {
 	spans  []patch
 	times  []patch
 	users  []patch
+	// With Shape.PerService, Body is the concatenation of one request per service. sizes holds their
+	// lengths, and unsent is the number that Next has yet to return in this round.
+	sizes  []int
+	unsent int
 	// UserCount is the number of distinct user.id values. If 0, the values are not rewritten.
 	UserCount uint64
 }
@@ -93,6 +136,11 @@ func NewRequest(spec Shape) (*Request, error) {
 		return nil, fmt.Errorf("encode request: %w", err)
 	}
 	r := &Request{Shape: spec, Body: body}
+	if spec.PerService {
+		for i := range m.ResourceSpans {
+			r.sizes = append(r.sizes, proto.Size(&collectortracev1.ExportTraceServiceRequest{ResourceSpans: m.ResourceSpans[i : i+1]}))
+		}
+	}
 	for n, id := range d.traceIDs {
 		r.traces = append(r.traces, find(body, id, patch{n: n})...)
 	}
@@ -130,8 +178,25 @@ func find(body, value []byte, m patch) []patch {
 	}
 }
 
-// Next implements Source, with new IDs and spans that end just before now.
+// Next implements Source, with new IDs and spans that end just before now. With Shape.PerService,
+// consecutive calls return the parts of the same traces, callees first.
 func (r *Request) Next(now time.Time) []byte {
+	if r.unsent == 0 {
+		r.nextRound(now)
+		r.unsent = len(r.sizes)
+	}
+	if !r.Shape.PerService {
+		return r.Body
+	}
+	r.unsent--
+	from := 0
+	for _, size := range r.sizes[:r.unsent] {
+		from += size
+	}
+	return r.Body[from : from+r.sizes[r.unsent]]
+}
+
+func (r *Request) nextRound(now time.Time) {
 	r.Round++
 	base := r.Base(r.Round)
 	for _, m := range r.traces {
@@ -150,11 +215,10 @@ func (r *Request) Next(now time.Time) []byte {
 	for _, m := range r.times {
 		binary.LittleEndian.PutUint64(r.Body[m.pos:], uint64(start.Add(m.offset).UnixNano()))
 	}
-	return r.Body
 }
 
 // Base returns the value from which the IDs of a round are derived.
-func (r *Request) Base(round uint64) uint64 { return r.seed<<48 ^ round*uint64(r.Shape.Spans) }
+func (r *Request) Base(round uint64) uint64 { return r.seed<<48 ^ round*uint64(r.Shape.roundSpans()) }
 
 // TraceAt returns the ID of trace n in the round with the given base.
 func TraceAt(base uint64, n int) (trace [16]byte) {
@@ -191,7 +255,8 @@ func (b *requestBuilder) message() *collectortracev1.ExportTraceServiceRequest {
 	b.times = map[time.Duration]struct{}{}
 	m := &collectortracev1.ExportTraceServiceRequest{}
 	scopes := map[string]*tracev1.ScopeSpans{} // by service
-	for _, s := range Steps() {
+	steps, spans := b.shape.steps(), b.shape.roundSpans()
+	for _, s := range steps {
 		switch {
 		case scopes[s.Service] != nil:
 		case len(m.ResourceSpans) < b.shape.Resources:
@@ -204,13 +269,17 @@ func (b *requestBuilder) message() *collectortracev1.ExportTraceServiceRequest {
 			scopes[s.Service] = m.ResourceSpans[0].ScopeSpans[0]
 		}
 	}
-	for len(b.spanIDs) < b.shape.Spans {
+	for len(b.spanIDs) < spans {
 		trace, first := b.id(16), len(b.spanIDs)
 		b.traceIDs = append(b.traceIDs, trace)
-		for _, s := range Steps()[:min(SpansPerTrace, b.shape.Spans-first)] {
+		for i, s := range steps[:min(SpansPerTrace, spans-first)] {
 			n := len(b.spanIDs)
 			b.spanIDs = append(b.spanIDs, b.id(8))
-			span := b.span(n, s)
+			server := s.Service
+			if b.shape.PerService && s.kind == tracev1.Span_SPAN_KIND_CLIENT && i+1 < len(steps) {
+				server = steps[i+1].Service
+			}
+			span := b.span(n, s, server)
 			span.TraceId, span.SpanId = trace, b.spanIDs[n]
 			if s.parent >= 0 {
 				span.ParentSpanId = b.spanIDs[first+s.parent]
@@ -233,7 +302,7 @@ func resourceAttributes(service string) []*commonv1.KeyValue {
 
 // span returns span n without IDs. It has ten attributes; 20% of spans have an event and 2% an
 // error.
-func (b *requestBuilder) span(n int, s Step) *tracev1.Span {
+func (b *requestBuilder) span(n int, s Step, server string) *tracev1.Span {
 	skew := time.Duration(n/SpansPerTrace) * 131 * time.Microsecond // varies start time and duration between traces
 	path, user := fmt.Sprintf("/orders/%06d", b.rand.IntN(1e6)), UserName(uint64(b.rand.Uint32()))
 	b.users = append(b.users, user)
@@ -242,7 +311,7 @@ func (b *requestBuilder) span(n int, s Step) *tracev1.Span {
 		StartTimeUnixNano: b.time(s.from + skew), EndTimeUnixNano: b.time(s.to + 2*skew),
 		Attributes: []*commonv1.KeyValue{
 			StringAttribute("http.request.method", "POST"), StringAttribute("url.path", path),
-			StringAttribute("server.address", s.Service+".shop.svc"), intAttribute("server.port", 8080),
+			StringAttribute("server.address", server+".shop.svc"), intAttribute("server.port", 8080),
 			StringAttribute("user.id", user), StringAttribute("user_agent.original", "Mozilla/5.0 (Linux; Android 16; Pixel 9) shop/5.12.0 Mobile Safari"),
 			StringAttribute("network.peer.address", fmt.Sprintf("10.0.%d.%d", b.rand.IntN(256), b.rand.IntN(256))),
 			StringAttribute("thread.name", fmt.Sprintf("worker-%02d", b.rand.IntN(100))),

@@ -163,3 +163,24 @@ func TestEachTraceHasOneUser(t *testing.T) {
 	last := TraceAt(r.Base(1), 63)
 	require.Contains(t, byTrace, string(last[:]))
 }
+
+func TestSDKShapeSpreadsTracesOverFourRequests(t *testing.T) {
+	r, err := NewRequest(SDKShape(64))
+	require.NoError(t, err)
+	requests := map[string][]int{} // by trace, one element per span
+	for i := range 8 {
+		body := r.Next(time.Now())
+		var m collectortracev1.ExportTraceServiceRequest
+		require.NoError(t, proto.Unmarshal(body, &m))
+		require.Len(t, m.GetResourceSpans(), 1)
+		spans := decode(t, body)
+		require.Len(t, spans, 64)
+		for _, s := range spans {
+			requests[string(s.GetTraceId())] = append(requests[string(s.GetTraceId())], i%4)
+		}
+	}
+	require.Len(t, requests, 8*64/SpansPerTrace)
+	for _, got := range requests {
+		require.Equal(t, []int{0, 0, 1, 1, 2, 2, 3, 3}, got)
+	}
+}
