@@ -8,7 +8,6 @@ import (
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/pkg/storage/codec"
 	"github.com/triflow/triflow/services/assembly/internal/model"
-	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
 
 // Pebble key layout. Numbers are big-endian, and ^start sorts the newest trace first.
@@ -19,7 +18,7 @@ import (
 //	"e" segment time             → start and digest of each trace written by one commit
 //	"p" trace tenant             → provisional proposal
 //	"a" sender                   → position, spans
-//	"m" sender 0 position trace  → spans
+//	"m" sender 0 position trace  → traces and their spans, from one commit
 //	"c" tenant 0 slot            → last report number, ControlFault
 //	"b" index                    → unflushed chunk (written by blockdb)
 //	"l" tenant                   → totals
@@ -71,28 +70,6 @@ func offsetKey(sender string) []byte { return append([]byte{prefixOffset}, sende
 func faultKey(tenant string, slot uint64) []byte {
 	key := append(append([]byte{prefixFault}, tenant...), 0)
 	return binary.BigEndian.AppendUint64(key, slot)
-}
-
-func markerKey(sender string, position uint64, t id.Trace) []byte {
-	return append(markerPrefix(sender, position), t[:]...)
-}
-
-func markerPrefix(sender string, position uint64) []byte {
-	key := append(append([]byte{prefixMarker}, sender...), 0)
-	return binary.BigEndian.AppendUint64(key, position)
-}
-
-// parseMarkerKey parses from the end, where the fields have fixed lengths.
-func parseMarkerKey(key []byte) (tracestore.Marker, bool) {
-	var m tracestore.Marker
-	n := len(key) - 16 - 8 - 1
-	if n < 1 {
-		return m, false
-	}
-	m.Sender = string(key[1:n])
-	m.Position = binary.BigEndian.Uint64(key[n+1:])
-	copy(m.Trace[:], key[n+1+8:])
-	return m, true
 }
 
 // traceRecord is the Pebble value of a trace.

@@ -42,12 +42,9 @@ func (s *Store) Recover() (tracestore.Recovered, error) {
 	if err != nil {
 		return rec, err
 	}
-	err = blockdb.Scan(db, prefixMarker, func(key, value []byte) error {
-		m, ok := parseMarkerKey(key)
-		r := codec.Reader{Buf: value}
-		m.Spans = r.Uvarint()
-		rec.Markers = append(rec.Markers, m)
-		return corruptIf(!ok || r.Failed, "marker")
+	err = blockdb.Scan(db, prefixMarker, func(key, value []byte) (err error) {
+		rec.Markers, err = appendMarkers(rec.Markers, key, value)
+		return err
 	})
 	if err != nil {
 		return rec, err

@@ -63,7 +63,7 @@ func Open(fs vfs.FS, dir string, o Options) (*Store, error) {
 	s := &Store{aggregating: make(chan struct{}, 1)}
 	db, err := blockdb.Open(dir, blockdb.Options{
 		Pebble: &pebble.Options{
-			Cache: cache, MemTableSize: 32 << 20, MemTableStopWritesThreshold: 4,
+			Cache: cache, MemTableSize: 8 << 20, MemTableStopWritesThreshold: 4,
 			Levels: [7]pebble.LevelOptions{{FilterPolicy: bloom.FilterPolicy(10), BlockSize: pebbleBlockBytes}},
 		},
 		Blocks: blockstore.Options{
@@ -115,9 +115,7 @@ func (s *Store) commit(db *pebble.DB, c *tracestore.Commit) error {
 	for _, p := range c.Provisional {
 		w.Set(provisionalKey(model.TraceKey{Tenant: p.Tenant, ID: p.Trace}), p.Proposal)
 	}
-	for _, m := range c.Markers {
-		w.Set(markerKey(m.Sender, m.Position, m.Trace), binary.AppendUvarint(nil, m.Spans))
-	}
+	putMarkers(w, c.Markers)
 	for _, a := range c.Senders {
 		w.Set(offsetKey(a.Sender), binary.AppendUvarint(binary.AppendUvarint(nil, a.Position), a.Spans))
 		w.DeleteRange(markerPrefix(a.Sender, 0), markerPrefix(a.Sender, a.Position+1))
