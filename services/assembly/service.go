@@ -82,6 +82,8 @@ const (
 	publishInterval   = 500 * time.Millisecond
 	retentionInterval = time.Second
 	drainTimeout      = 3 * time.Second
+	// maxFlushInterval spreads the fixed cost of a flush, mainly its syncs, over many traces.
+	maxFlushInterval = 250 * time.Millisecond
 	// clickHouseFlushInterval limits the rate of inserts, each of which creates a data part.
 	clickHouseFlushInterval = time.Second
 )
@@ -193,7 +195,13 @@ func (s *Service) flushLoop(ctx context.Context) error {
 	if s.deps.ClickHouse != nil {
 		interval = clickHouseFlushInterval
 	}
+	// Ticks are skipped to commit larger rounds, as long as that adds little to the wait of a trace.
+	ticksPerFlush, ticks := min(s.cfg.TraceIdleTimeout/24, maxFlushInterval)/interval, time.Duration(0)
 	for range ctxtime.TicksFromNow(ctx, interval) {
+		if ticks--; ticks > 0 && !s.live.UnderPressure() {
+			continue
+		}
+		ticks = ticksPerFlush
 		s.flushOnce(ctx)
 		if err := s.connectErr.Load(); err != nil && errors.Is(*err, chstore.ErrLayout) {
 			return *err

@@ -90,6 +90,12 @@ func (buf *Buffer) SizeBytes() int64 {
 	return used
 }
 
+// UnderPressure reports whether traces close early because the buffer is nearly full.
+func (buf *Buffer) UnderPressure() bool {
+	_, p := buf.memory.usage()
+	return p != pressureNone
+}
+
 // OpenSpans counts the spans of open traces, including duplicates. It decodes every trace and is
 // meant for consistency checks against the ledger.
 func (buf *Buffer) OpenSpans() (n uint64) {
