@@ -33,9 +33,14 @@ const (
 
 // decode returns the oneof member that is set. As in protobuf, the last one wins.
 func (v Value) decode() (k ValueKind, bits uint64, b []byte) {
-	// Fast path: a single short string.
+	// Fast path: a single short string or integer.
 	if r := v.raw; len(r) > 1 && r[0] == 1<<3|wire.Bytes && r[1] < 0x80 && int(r[1]) == len(r)-2 {
 		return ValueString, 0, r[2:]
+	}
+	if r := v.raw; len(r) > 1 && r[0] == uint8(ValueInt)<<3 {
+		if n, end := wire.Uvarint(r, 1); end == len(r) {
+			return ValueInt, n, nil
+		}
 	}
 	c := wire.Cursor{Buf: v.raw, End: len(v.raw)}
 	for c.Next() {
@@ -222,13 +227,29 @@ func findAttr(b []byte, r Range, num uint32, key string) (Value, bool) {
 // attrs yields the attributes in field num of the message at r.
 func attrs(b []byte, r Range, num uint32) iter.Seq2[[]byte, Value] {
 	return func(yield func([]byte, Value) bool) {
-		c := wire.NewCursor(b, r)
-		for c.Next() {
-			if c.Num == num && c.Type == wire.Bytes {
-				if k, v := splitKeyValue(c.Value()); !yield(k, v) {
-					return
-				}
+		for c := wire.NewCursor(b, r); ; {
+			if k, v, ok := nextAttr(&c, num); !ok || !yield(k, v) {
+				return
 			}
 		}
 	}
+}
+
+// nextAttr advances c past the next attribute in field num. It only maintains the position of c.
+func nextAttr(c *wire.Cursor, num uint32) (key []byte, v Value, ok bool) {
+	// Fast path: a short attribute, with one key followed by one value, is next.
+	if b := c.Buf[c.Pos:c.End]; len(b) > 4 && num < 16 && uint32(b[0]) == num<<3|wire.Bytes && b[2] == 1<<3|wire.Bytes {
+		end, keyEnd := 2+int(b[1]), 4+int(b[3])
+		if b[1] < 0x80 && end <= len(b) && keyEnd+2 <= end && b[keyEnd] == 2<<3|wire.Bytes && keyEnd+2+int(b[keyEnd+1]) == end {
+			c.Pos += end
+			return b[4:keyEnd], Value{b[keyEnd+2 : end]}, true
+		}
+	}
+	for c.Next() {
+		if c.Num == num && c.Type == wire.Bytes {
+			key, v = splitKeyValue(c.Value())
+			return key, v, true
+		}
+	}
+	return nil, Value{}, false
 }
