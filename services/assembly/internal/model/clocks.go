@@ -1,11 +1,14 @@
 package model
 
 import (
+	"bytes"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/trace/clocks"
 	"github.com/triflow/triflow/pkg/trace/skew"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
@@ -22,7 +25,24 @@ func (ts *TraceSummary) Clocks() clocks.Clocks {
 
 // ClockTrace returns the spans with their hosts, for clock skew analysis.
 func (tv *TraceView) ClockTrace() *clocks.Trace {
-	return &clocks.Trace{Spans: tv.spans, Tree: tv.Tree, Host: func(i int32) []byte { return clocks.Host(tv.Request(i), tv.Entries[i].Resource) }}
+	return &clocks.Trace{Spans: tv.spans, Tree: tv.Tree, Host: tv.host}
+}
+
+// maxCachedHosts bounds TraceView.hosts, which is cleared when full.
+const maxCachedHosts = 4096
+
+// host returns clocks.Host for span i.
+func (tv *TraceView) host(i int32) []byte {
+	resource := tv.Resource(i)
+	name, ok := tv.hosts[resource]
+	if !ok {
+		if tv.hosts == nil || len(tv.hosts) == maxCachedHosts {
+			tv.hosts = make(map[*entity.Resolved][]byte)
+		}
+		name = bytes.Clone(clocks.Host(tv.Request(i), tv.Entries[i].Resource))
+		tv.hosts[resource] = name
+	}
+	return name
 }
 
 // Align corrects the span tree for clock skew and returns the server spans whose offset was
@@ -48,9 +68,16 @@ func (ts *TraceSummary) SetClocks(estimator *skew.Estimator, stored *TraceSummar
 
 // CorrectTimes adjusts the start and duration for the recorded clock offsets.
 func (ts *TraceSummary) CorrectTimes(tv *TraceView) {
+	if !slices.ContainsFunc(ts.Proto.GetClocks(), excludesZero) { // avoids building the map
+		return
+	}
 	if t, _ := ts.Clocks().Align(tv.ClockTrace()); t != tv.Tree {
 		ts.Proto.StartTime, ts.Proto.Duration = timestamppb.New(Time(t.Start)), durationpb.New(Duration(t.End-t.Start))
 	}
+}
+
+func excludesZero(c *assemblyv1.ClockOffset) bool {
+	return c.GetLower().AsDuration() > 0 || c.GetUpper().AsDuration() < 0
 }
 
 // ClockOffset converts an offset to its protobuf form.

@@ -28,6 +28,8 @@ type TraceView struct {
 	Workload tree.Workload
 
 	builder tree.Builder
+	// hosts caches the host of each resource across traces.
+	hosts map[*entity.Resolved][]byte
 
 	// spanGroup holds each span's index into TraceSummary.Groups.
 	spanGroup []int32
