@@ -15,12 +15,18 @@ func fingerprint(term uint64) uint32 { return uint32(term >> 32) }
 // terms are unknown.
 func (w *writer) collectFingerprints(chunks []Chunk) []uint32 {
 	w.fingerprints = w.fingerprints[:0]
+	// Most terms repeat within a block, so recent ones are removed before sorting. The low bits select
+	// an element, and its initial value does not have those bits.
+	recent := [1024]uint32{0: 1}
 	for i := range chunks {
 		if chunks[i].Terms == nil {
 			return nil
 		}
 		for _, t := range chunks[i].Terms {
-			w.fingerprints = append(w.fingerprints, fingerprint(t))
+			if fp := fingerprint(t); recent[fp%uint32(len(recent))] != fp {
+				recent[fp%uint32(len(recent))] = fp
+				w.fingerprints = append(w.fingerprints, fp)
+			}
 		}
 	}
 	w.scratch = slices.Grow(w.scratch[:0], len(w.fingerprints))[:len(w.fingerprints)]
