@@ -46,9 +46,10 @@ type options struct {
 	live, stored uint64
 	// incidents is the number of rounds of the notification benchmark.
 	incidents int
-	// chserver is the binary for the insert and search benchmarks, and rounds applies to the former.
+	// chserver is the binary for the insert and search benchmarks.
 	chserver string
-	rounds   int
+	// rounds applies to the sdk and insert benchmarks.
+	rounds int
 }
 
 func parse(args []string) (o options, err error) {
@@ -56,7 +57,7 @@ func parse(args []string) (o options, err error) {
 	flags.StringVar(&o.binary, "triflow", "../.bin/triflow", "binary to measure")
 	flags.StringVar(&o.out, "out", "", "Markdown file to update; by default results are only printed")
 	flags.StringVar(&o.data, "data", os.TempDir(), "parent of the data directories; its disk affects the results")
-	flags.StringVar(&o.only, "only", "", "run one suite: ingestion, sampling, assembly, system, notification, insert, search or, with -baseline, metrics")
+	flags.StringVar(&o.only, "only", "", "run one suite: ingestion, sampling, assembly, sdk, system, notification, insert, search or, with -baseline, metrics")
 	flags.StringVar(&o.collector, "collector", "", "only compare with this OpenTelemetry Collector binary, which needs otlp, tail_sampling and file_storage")
 	flags.StringVar(&o.baseline, "baseline", "", "only compare the CPU per span of 'triflow all' with this other triflow binary")
 	flags.DurationVar(&o.row, "row", 5*time.Second, "duration of each ingestion and sampling benchmark; assembly uses twice this")
@@ -67,7 +68,7 @@ func parse(args []string) (o options, err error) {
 	flags.Uint64Var(&o.live, "live", 1_000_000, "number of live traces for the assembly memory benchmark")
 	flags.Uint64Var(&o.stored, "stored", 10_000_000, "number of stored spans for the query, insert and search benchmarks")
 	flags.StringVar(&o.chserver, "chserver", "../.bin/chserver", "ClickHouse server for -only insert and -only search")
-	flags.IntVar(&o.rounds, "rounds", 3, "rounds of -only insert, for which -collector needs the clickhouse exporter")
+	flags.IntVar(&o.rounds, "rounds", 3, "rounds of the sdk suite and of -only insert, for which -collector needs the clickhouse exporter")
 	quick := flags.Bool("quick", false, "smoke test with 1s benchmarks and small data sets")
 	o.load.Shape = loadgen.ShopShape(512)
 	flags.DurationVar(&o.load.Duration, "duration", 20*time.Second, "load duration for the system suite and for comparisons, which add a warm-up of equal length")
@@ -78,6 +79,7 @@ func parse(args []string) (o options, err error) {
 	}
 	o.decisions, o.incidents = 10_000_000, 10
 	if *quick {
+		o.rounds = 1
 		o.row, o.decisions, o.live, o.stored, o.incidents = time.Second, 500_000, 50_000, 200_000, 1
 	}
 	if o.data, err = filepath.Abs(o.data); err != nil {
@@ -94,7 +96,7 @@ func (o options) validate() error {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	want(slices.Contains([]string{"", "ingestion", "sampling", "assembly", "system", "notification", "insert", "search", "metrics"}, o.only), "-only must be ingestion, sampling, assembly, system, notification, insert, search or metrics, got %q", o.only)
+	want(slices.Contains([]string{"", "ingestion", "sampling", "assembly", "sdk", "system", "notification", "insert", "search", "metrics"}, o.only), "-only must be ingestion, sampling, assembly, sdk, system, notification, insert, search or metrics, got %q", o.only)
 	want(o.only != "metrics" || o.baseline != "", "-only metrics requires -baseline")
 	want(o.rows == nil || o.out == "", "-rows cannot be combined with -out, which needs all rows")
 	want(o.live >= 1, "-live must be at least 1")
@@ -148,7 +150,15 @@ func run(ctx context.Context, args []string) error {
 		}
 		sections = append(sections, s.Section(env))
 	}
-	if o.collector != "" {
+	if o.selected("sdk") || o.only == "sdk" {
+		s := system.SDKSuite{Collector: o.collector, Baseline: o.baseline, Duration: o.load.Duration, Rounds: o.rounds}
+		section, err := s.Measure(ctx, env, o.binary, o.data, os.Stderr)
+		if err != nil {
+			return err
+		}
+		sections = append(sections, section)
+	}
+	if o.collector != "" && o.only != "sdk" {
 		all := system.CollectorComparisons(o.collector, o.load.Duration)
 		for _, c := range all {
 			if err := c.Measure(ctx, o.binary, o.data, os.Stderr); err != nil {
@@ -163,7 +173,7 @@ func run(ctx context.Context, args []string) error {
 			return err
 		}
 		sections = append(sections, section)
-	} else if o.baseline != "" {
+	} else if o.baseline != "" && o.only != "sdk" {
 		c := system.BaselineComparison(o.baseline, o.load)
 		if err := c.Measure(ctx, o.binary, o.data, os.Stderr); err != nil {
 			return err

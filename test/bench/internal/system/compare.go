@@ -146,12 +146,8 @@ func (c *Comparison) Measure(ctx context.Context, binary, dir string, progress i
 			func() (target, error) { return c.start(ctx, binary, dir) },
 			func() (target, error) { return c.reference(ctx, dir) },
 		} {
-			r, err := start()
-			if err != nil {
-				return err
-			}
-			round[i], err = c.run(ctx, r)
-			if err := errors.Join(err, r.stop()); err != nil {
+			var err error
+			if round[i], err = c.measure(ctx, start); err != nil {
 				return fmt.Errorf("%s: %w", c.title, err)
 			}
 		}
@@ -162,6 +158,16 @@ func (c *Comparison) Measure(ctx context.Context, binary, dir string, progress i
 		}
 	}
 	return nil
+}
+
+// measure starts a target, runs the load and stops the target.
+func (c *Comparison) measure(ctx context.Context, start func() (target, error)) (roundResult, error) {
+	r, err := start()
+	if err != nil {
+		return roundResult{}, err
+	}
+	e, err := c.run(ctx, r)
+	return e, errors.Join(err, r.stop())
 }
 
 // run sends the load twice and measures the second pass. The first grows the heap and tables.
