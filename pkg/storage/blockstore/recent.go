@@ -22,8 +22,7 @@ func (r *recentBlocks) decompress(b *block) error {
 		return nil
 	}
 	if b.data = r.find(b); b.data != nil {
-		_, err := b.segment.compressedBody(&b.header)
-		return err
+		return b.segment.readBody(&b.header, nil)
 	}
 	if err := b.decompress(); err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/klauspost/compress/s2"
@@ -49,6 +50,8 @@ type segment struct {
 	index        *index
 	newest       map[id.Trace]Entry
 	fingerprints [][]uint32
+
+	bodies sync.Pool // of *[]byte, for readBody
 }
 
 func (s *segment) lastWriteTime() int64 {
@@ -89,12 +92,16 @@ func (s *segment) corruption(offset uint64, reason string) *CorruptionError {
 
 // read returns n bytes at offset. A short read is reported as corruption.
 func (s *segment) read(offset uint64, n int) ([]byte, error) {
+	return s.readInto(make([]byte, n), offset)
+}
+
+// readInto is like read, but fills and returns b.
+func (s *segment) readInto(b []byte, offset uint64) ([]byte, error) {
 	if s.file == nil {
 		return nil, ErrDropped
 	}
-	b := make([]byte, n)
 	got, err := s.file.ReadAt(b, int64(offset))
-	if got == n {
+	if got == len(b) {
 		return b, nil
 	}
 	if err == nil || errors.Is(err, io.EOF) {
@@ -133,25 +140,36 @@ func (s *segment) readFingerprints(h *blockHeader) ([]uint32, error) {
 	return parseFingerprints(b), nil
 }
 
-func (s *segment) compressedBody(h *blockHeader) ([]byte, error) {
-	b, err := s.read(h.Offset+uint64(h.bodyOffset()), int(h.CompressedSize))
-	if err == nil && checksum(b) != h.BodyChecksum {
-		err = s.corruption(h.Offset, "body checksum mismatch")
+// readBody verifies the compressed body of a block and passes it to use, if not nil, which must not
+// retain it.
+func (s *segment) readBody(h *blockHeader, use func(compressed []byte) error) error {
+	buf, ok := s.bodies.Get().(*[]byte)
+	if !ok {
+		buf = new([]byte)
 	}
-	return b, err
+	defer s.bodies.Put(buf)
+	*buf = slices.Grow((*buf)[:0], int(h.CompressedSize))
+	b, err := s.readInto((*buf)[:h.CompressedSize], h.Offset+uint64(h.bodyOffset()))
+	switch {
+	case err != nil:
+		return err
+	case checksum(b) != h.BodyChecksum:
+		return s.corruption(h.Offset, "body checksum mismatch")
+	case use == nil:
+		return nil
+	}
+	return use(b)
 }
 
 // body returns the decompressed chunk data of a block.
-func (s *segment) body(h *blockHeader) ([]byte, error) {
-	b, err := s.compressedBody(h)
-	if err != nil {
-		return nil, err
-	}
-	raw, err := s2.Decode(make([]byte, h.RawSize), b)
-	if err != nil || len(raw) != int(h.RawSize) {
-		return nil, s.corruption(h.Offset, "body cannot be decompressed")
-	}
-	return raw, nil
+func (s *segment) body(h *blockHeader) (raw []byte, err error) {
+	err = s.readBody(h, func(compressed []byte) (err error) {
+		if raw, err = s2.Decode(make([]byte, h.RawSize), compressed); err != nil || len(raw) != int(h.RawSize) {
+			return s.corruption(h.Offset, "body cannot be decompressed")
+		}
+		return nil
+	})
+	return raw, err
 }
 
 // scan rebuilds the block list from the file up to end, reporting and skipping corrupt regions.

@@ -254,7 +254,7 @@ func (st *Store) Verify(p Location) error {
 	defer st.mu.RUnlock()
 	b, err := st.block(p)
 	if err == nil && b.data == nil {
-		_, err = b.segment.compressedBody(&b.header)
+		err = b.segment.readBody(&b.header, nil)
 	}
 	st.report(err)
 	return err
