@@ -151,8 +151,12 @@ func (tv *TraceView) CriticalPathTime(trace id.Trace) time.Duration {
 
 // ParseView scans encoded spans into a new view, preserving their order.
 func ParseView(fragments []Spans) (*TraceView, error) {
+	return ParseViewCached(fragments, new(entity.Cache))
+}
+
+// ParseViewCached is like ParseView, but shares resolved resources with other calls.
+func ParseViewCached(fragments []Spans, entities *entity.Cache) (*TraceView, error) {
 	var sources []*Source
-	var entities entity.Cache
 	count := 0
 	for _, f := range fragments {
 		count += f.Count()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/assembly/internal/model"
@@ -69,6 +70,7 @@ func (qr *Querier) Select(ctx context.Context, q tracestore.Query, limit int, ex
 // reports whether it read all of them.
 func (qr *Querier) Visit(ctx context.Context, traces []Selected, visit func(i int, tv *model.TraceView)) (all bool, err error) {
 	var stored tracestore.Getter
+	var entities entity.Cache
 	spans := 0
 	for i, t := range traces {
 		if ctx.Err() != nil {
@@ -82,7 +84,7 @@ func (qr *Querier) Visit(ctx context.Context, traces []Selected, visit func(i in
 				return false, err
 			}
 		}
-		r, err := readStored(ctx, stored, model.TraceKey{Tenant: tenant.FromContext(ctx), ID: t.ID})
+		r, err := readStored(ctx, stored, model.TraceKey{Tenant: tenant.FromContext(ctx), ID: t.ID}, &entities)
 		if errors.Is(err, tracestore.ErrNotFound) || errors.Is(err, errCorrupt) {
 			continue // deleted concurrently, or unreadable
 		}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
@@ -36,7 +37,8 @@ func (t *Trace) Stored() bool {
 // trace.
 func (qr *Querier) Trace(ctx context.Context, t id.Trace) (*Trace, error) {
 	key := model.TraceKey{Tenant: tenant.FromContext(ctx), ID: t}
-	if r, err := readStored(ctx, qr.local.Store, key); !errors.Is(err, tracestore.ErrNotFound) {
+	var entities entity.Cache
+	if r, err := readStored(ctx, qr.local.Store, key, &entities); !errors.Is(err, tracestore.ErrNotFound) {
 		return r, err
 	}
 	live, err := qr.readLive(ctx, []id.Trace{t})
@@ -44,7 +46,7 @@ func (qr *Querier) Trace(ctx context.Context, t id.Trace) (*Trace, error) {
 		return nil, err
 	}
 	// The trace may have been flushed since the first read.
-	if r, err := readStored(ctx, qr.local.Store, key); live[0] == nil || !errors.Is(err, tracestore.ErrNotFound) {
+	if r, err := readStored(ctx, qr.local.Store, key, &entities); live[0] == nil || !errors.Is(err, tracestore.ErrNotFound) {
 		return r, err
 	}
 	live[0].Summary.SetClocks(qr.local.Clocks.Peek(key.Tenant), nil, live[0].View, qr.local.Now())
@@ -56,7 +58,7 @@ func (qr *Querier) StoredSummary(ctx context.Context, t id.Trace) (*model.TraceS
 	return qr.local.Store.Summary(ctx, model.TraceKey{Tenant: tenant.FromContext(ctx), ID: t})
 }
 
-func readStored(ctx context.Context, from tracestore.Getter, t model.TraceKey) (*Trace, error) {
+func readStored(ctx context.Context, from tracestore.Getter, t model.TraceKey, entities *entity.Cache) (*Trace, error) {
 	summary, spans, err := from.Trace(ctx, t)
 	if err != nil {
 		return nil, err
@@ -64,7 +66,7 @@ func readStored(ctx context.Context, from tracestore.Getter, t model.TraceKey) (
 	if len(spans) == 0 {
 		return nil, fmt.Errorf("read trace %s: %w", t.ID, errCorrupt)
 	}
-	view, err := model.ParseView(spans)
+	view, err := model.ParseViewCached(spans, entities)
 	return &Trace{Summary: summary, Spans: spans, View: view}, err
 }
 
