@@ -108,19 +108,13 @@ func (fl *Flusher) unmatchedTarget(i int32) string {
 	continues := func(child int32) bool {
 		return tv.Tree.Spans[child].Kind > tree.Internal && !tv.Tree.Spans[child].Connect
 	}
-	if !tv.Tree.Spans[i].Kind.Sends() || slices.ContainsFunc(tv.Tree.Children(i), continues) {
+	peer := tv.Endpoint(i)
+	if peer.Kind == spanclass.NoPeer || !tv.Tree.Spans[i].Kind.Sends() || slices.ContainsFunc(tv.Tree.Children(i), continues) {
 		return ""
 	}
 	var name [64]byte
-	if len(tv.AppendAttr(name[:0], i, "db.system.name", "db.system")) > 0 { // cheaper than Class
-		return ""
-	}
-	class := tv.Class(i)
-	if class.Role != spanclass.Call || class.Peer.Kind != spanclass.Endpoint {
-		return ""
-	}
-	target := fl.cfg.SpanMetrics.ServiceAt(tv.Tenant(), tv.ServiceID(i), string(class.Peer.AppendName(name[:0])))
-	if target = cmp.Or(target, string(class.Peer.Location)); target == tv.ServiceID(i) || target == tv.Service(i) {
+	target := fl.cfg.SpanMetrics.ServiceAt(tv.Tenant(), tv.ServiceID(i), string(peer.AppendName(name[:0])))
+	if target = cmp.Or(target, string(peer.Location)); target == tv.ServiceID(i) || target == tv.Service(i) {
 		return ""
 	}
 	return target

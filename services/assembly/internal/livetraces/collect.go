@@ -7,7 +7,6 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
-	"github.com/triflow/triflow/services/assembly/internal/model"
 )
 
 // Collect groups the spans of OTLP requests into closed traces, in order of first appearance. It
@@ -32,7 +31,7 @@ func Collect(requests [][]byte) ([]*Trace, error) {
 			}
 			t.Parts = append(t.Parts, checkpoint.Part{Batch: b, Spans: uint64(g.spans)})
 			for i := g.first; i >= 0; i = parser.next[i] {
-				t.add(model.NewEntry(&parser.view, &parser.view.Spans[i], int32(len(t.Parts)-1)))
+				t.add(parser.entry(i, len(t.Parts)-1))
 			}
 		}
 	}

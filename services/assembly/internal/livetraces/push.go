@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"hash/maphash"
 	"slices"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/tenant"
+	"github.com/triflow/triflow/pkg/trace/spanclass"
 	"github.com/triflow/triflow/services/assembly/internal/checkpoint"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/spancount"
@@ -69,7 +71,7 @@ func (buf *Buffer) insert(hb *handoff.Batch, b *checkpoint.Batch, parser *batchP
 	if !hb.Progress.Counted {
 		b.MetricsRound = buf.deps.Spans.Record(hb.Sender, b.Position, &spancount.Request{
 			Tenant: b.Tenant, Received: time.Unix(0, cmp.Or(b.Received, now)),
-			View: &parser.view, Resources: b.Resources, Spans: parser.spansByTrace(),
+			View: &parser.view, Resources: b.Resources, Classes: parser.classes, Spans: parser.spansByTrace(),
 		}, func() { buf.deps.Ledger.ReportCounted(b) })
 	}
 	for _, g := range parser.groups {
@@ -81,16 +83,17 @@ func (buf *Buffer) insert(hb *handoff.Batch, b *checkpoint.Batch, parser *batchP
 
 // batchParser groups the spans of a request by trace. Parsers are pooled.
 type batchParser struct {
-	view     otlp.Traces
-	groups   []spanGroup
-	next     []int32 // per span: the next span of its group, or -1
-	table    []int32 // open-addressing table from trace ID to group index + 1
-	spans    int     // total over all groups
-	keys     []otlp.KeyFilter
-	keyIndex []int32    // per span: index into keys
-	keyCache [128]int32 // by hash: index + 1 into keys
-	order    []int32    // reused by spansByTrace
-	resolved []*entity.Resolved
+	view       otlp.Traces
+	groups     []spanGroup
+	next       []int32           // per span: the next span of its group, or -1
+	table      []int32           // open-addressing table from trace ID to group index + 1
+	spans      int               // total over all groups
+	classes    []spanclass.Class // per span
+	traits     []model.Traits
+	traitIndex []int32    // per span: index into traits
+	traitCache [256]int32 // by hash: index + 1 into traits
+	order      []int32    // reused by spansByTrace
+	resolved   []*entity.Resolved
 
 	resources []*entity.Resolved // shared with the previous batch; must not be modified
 }
@@ -122,12 +125,15 @@ func (parser *batchParser) parse(payload []byte) error {
 	}
 	parser.table = append(parser.table[:0], make([]int32, size)...)
 	parser.next = slices.Grow(parser.next[:0], n)[:n]
-	parser.keyIndex, parser.keys = slices.Grow(parser.keyIndex[:0], n)[:n], parser.keys[:0]
-	clear(parser.keyCache[:])
+	parser.traitIndex, parser.traits = slices.Grow(parser.traitIndex[:0], n)[:n], parser.traits[:0]
+	parser.classes = slices.Grow(parser.classes[:0], n)[:n]
+	clear(parser.traitCache[:])
 	for i := range parser.view.Spans {
-		if parser.view.Spans[i].Violation == 0 {
+		if s := &parser.view.Spans[i]; s.Violation == 0 {
 			parser.addToGroup(int32(i))
-			parser.keyIndex[i] = parser.internKeys(&parser.view.Spans[i].Keys)
+			parser.classes[i] = spanclass.Classify(&parser.view, s)
+			traits := model.NewTraits(&parser.view, s, &parser.classes[i])
+			parser.traitIndex[i] = parser.intern(&traits)
 			parser.spans++
 		}
 	}
@@ -145,14 +151,25 @@ func (parser *batchParser) spansByTrace() []int32 {
 	return parser.order
 }
 
-// internKeys returns the index of an attribute key filter. Most spans of a batch share a few.
-func (parser *batchParser) internKeys(k *otlp.KeyFilter) int32 {
-	at := &parser.keyCache[k.Hash()%uint64(len(parser.keyCache))]
-	if *at == 0 || parser.keys[*at-1] != *k {
-		parser.keys = append(parser.keys, *k)
-		*at = int32(len(parser.keys))
+// intern returns the index of t. Most spans of a batch share a few traits.
+func (parser *batchParser) intern(t *model.Traits) int32 {
+	h := t.Keys.Hash() + uint64(model.BoolToInt(t.Failed)+2*model.BoolToInt(t.Connect))
+	if len(t.Endpoint.Location) > 0 {
+		h += maphash.Bytes(seed, t.Endpoint.Location) + 4*uint64(t.Endpoint.Port)
+	}
+	at := &parser.traitCache[h%uint64(len(parser.traitCache))]
+	if *at == 0 || !parser.traits[*at-1].Equal(t) {
+		parser.traits = append(parser.traits, *t)
+		*at = int32(len(parser.traits))
 	}
 	return *at - 1
+}
+
+// entry returns the entry of span i in a trace whose given part is this batch.
+func (parser *batchParser) entry(i int32, part int) model.Entry {
+	e := model.NewEntry(&parser.view.Spans[i], &parser.traits[parser.traitIndex[i]], int32(part))
+	e.Traits = parser.traitIndex[i]
+	return e
 }
 
 // addToGroup appends span i to the group of its trace.
@@ -177,7 +194,7 @@ func (parser *batchParser) addToGroup(i int32) {
 
 // source returns a view of the payload that remains valid when the parser is reused.
 func (parser *batchParser) source(tenant string, entities *entity.Cache) model.Source {
-	s := model.Source{Tenant: tenant, View: otlp.Traces{Groups: parser.view.Clone()}, Keys: slices.Clone(parser.keys)}
+	s := model.Source{Tenant: tenant, View: otlp.Traces{Groups: parser.view.Clone()}, Traits: slices.Clone(parser.traits)}
 	parser.resolved = parser.resolved[:0]
 	for r := range s.View.Resources {
 		parser.resolved = append(parser.resolved, entities.Resolve(&s.View.Groups, int32(r)))

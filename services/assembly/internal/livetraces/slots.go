@@ -68,7 +68,7 @@ func (p *progress) observe(s *otlp.Span) {
 type spanRef struct {
 	offset, size uint32 // the low bits of size hold the part
 	scope        uint16
-	keys         uint16 // index into Source.Keys
+	traits       uint16 // index into Source.Traits
 	flags        uint16 // trace flags, then status, then a has-links bit
 	fingerprint  uint16 // of the span ID; avoids decoding when checking for duplicates
 }
@@ -92,11 +92,11 @@ func fingerprint(s id.Span) uint16 {
 // newSpanRef returns the reference to span i, or false if a field does not fit.
 func newSpanRef(parser *batchParser, i int32, part uint8) (spanRef, bool) {
 	s := &parser.view.Spans[i]
-	if !s.Ordered || s.Raw.Len >= 1<<(32-partBits) || s.Scope > math.MaxUint16 || parser.keyIndex[i] > math.MaxUint16 || s.Flags >= 1<<flagBits || s.Status >= 1<<statusBits {
+	if !s.Ordered || s.Raw.Len >= 1<<(32-partBits) || s.Scope > math.MaxUint16 || parser.traitIndex[i] > math.MaxUint16 || s.Flags >= 1<<flagBits || s.Status >= 1<<statusBits {
 		return spanRef{}, false
 	}
 	flags := uint16(s.Flags) | uint16(s.Status)<<flagBits | uint16(min(s.Links, 1))<<(flagBits+statusBits)
-	return spanRef{s.Raw.Off, s.Raw.Len<<partBits | uint32(part), uint16(s.Scope), uint16(parser.keyIndex[i]), flags, fingerprint(s.ID)}, true
+	return spanRef{s.Raw.Off, s.Raw.Len<<partBits | uint32(part), uint16(s.Scope), uint16(parser.traitIndex[i]), flags, fingerprint(s.ID)}, true
 }
 
 // entry decodes the span.
@@ -104,11 +104,13 @@ func (s *spanRef) entry(parts []checkpoint.Part) model.Entry {
 	n := s.size & (slotParts - 1)
 	from := &parts[n].Batch.Source
 	span := otlp.Span{
-		Raw: otlp.Range{Off: s.offset, Len: s.size >> partBits}, Scope: int32(s.scope), Resource: from.View.Scopes[s.scope].Parent, Keys: from.Keys[s.keys],
+		Raw: otlp.Range{Off: s.offset, Len: s.size >> partBits}, Scope: int32(s.scope), Resource: from.View.Scopes[s.scope].Parent,
 		Flags: uint32(s.flags & (1<<flagBits - 1)), Status: uint8(s.flags >> flagBits & (1<<statusBits - 1)), Links: uint32(s.flags >> (flagBits + statusBits)),
 	}
 	from.View.ScanHead(&span)
-	return model.NewEntry(&from.View, &span, int32(n))
+	e := model.NewEntry(&span, &from.Traits[s.traits], int32(n))
+	e.Traits = int32(s.traits)
+	return e
 }
 
 func (s *slotTable) at(i uint32) *slot { return &s.pages[i/slotsPerPage][i%slotsPerPage] }
@@ -188,7 +190,7 @@ func (s *slotTable) add(i uint32, b *checkpoint.Batch, parser *batchParser, g sp
 		t.Parts = append(t.Parts, checkpoint.Part{Batch: b, Spans: uint64(g.spans)})
 	}
 	for ; at >= 0; at = parser.next[at] {
-		t.add(model.NewEntry(&parser.view, &parser.view.Spans[at], int32(len(t.Parts)-1)))
+		t.add(parser.entry(at, len(t.Parts)-1))
 	}
 }
 

@@ -70,7 +70,7 @@ func TestSlotsMatchTraceObjects(t *testing.T) {
 			want := existing[at]
 			want.Parts = append(want.Parts, checkpoint.Part{Batch: b, Spans: uint64(in.groups[0].spans)})
 			for i := in.groups[0].first; i >= 0; i = in.next[i] {
-				want.add(model.NewEntry(&in.view, &in.view.Spans[i], int32(len(want.Parts)-1)))
+				want.add(in.entry(i, len(want.Parts)-1))
 			}
 			s.add(at, b, in, in.groups[0])
 			for i, w := range existing {

@@ -12,15 +12,10 @@ func (tv *TraceView) Class(i int32) spanclass.Class {
 	return spanclass.Classify(tv.Request(i), &otlp.Span{Raw: e.Raw, Name: e.Name, Kind: e.Kind, Status: e.Status})
 }
 
-// failed reports whether span i has an error other than a response such as 404, or is a call
-// without a response. It does not read the attributes of most successful spans.
-func (tv *TraceView) failed(i int32) bool {
+// Endpoint returns Traits.Endpoint of span i of a live trace.
+func (tv *TraceView) Endpoint(i int32) *spanclass.Peer {
 	e := &tv.Entries[i]
-	if e.Kind != otlp.KindClient || !e.Failed() && !spanclass.MayLackResponse(&e.Keys) {
-		return e.Failed()
-	}
-	class := tv.Class(i)
-	return class.Failed()
+	return &tv.Sources[e.Part].Traits[e.Traits].Endpoint
 }
 
 // TransitTo returns the name of the service that client span i called, or "" if it has no server

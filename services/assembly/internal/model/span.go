@@ -1,6 +1,7 @@
 package model
 
 import (
+	"bytes"
 	"math"
 
 	"github.com/triflow/triflow/pkg/entity"
@@ -14,11 +15,48 @@ type Source struct {
 	View otlp.Traces
 	// Resources holds the entities of each resource.
 	Resources []*entity.Resolved
-	// Keys holds the distinct attribute key filters of the spans.
-	Keys []otlp.KeyFilter
+	// Traits holds the distinct traits of the spans. It is set only for live traces.
+	Traits []Traits
 	// Received is the ingestion time in Unix nanoseconds, or 0 if unknown.
 	Received int64
 	Tenant   string
+}
+
+// Traits holds the properties of a span that are derived from its name and attributes, and that many
+// spans of a request share. Deriving them when the trace closes would cost several CPU cache misses.
+type Traits struct {
+	Keys otlp.KeyFilter
+	// Endpoint is the target of a call to an address or peer.service, and otherwise zero. It aliases the
+	// request.
+	Endpoint spanclass.Peer
+	// Connect is spanclass.IsConnect. Failed reports an error other than a response such as 404, or a
+	// call without a response.
+	Connect, Failed bool
+}
+
+// NewTraits returns the traits of a span. If class is nil, it omits the endpoint and reads the
+// attributes only if the span may have failed.
+func NewTraits(view *otlp.Traces, s *otlp.Span, class *spanclass.Class) Traits {
+	t := Traits{Keys: s.Keys, Connect: spanclass.IsConnect(s.Kind, view.BytesOf(s.Name)), Failed: s.Status == otlp.StatusError}
+	if class != nil && class.Role == spanclass.Call && class.Peer.Kind == spanclass.Endpoint {
+		t.Endpoint = class.Peer
+	}
+	switch {
+	case s.Kind != otlp.KindClient || !t.Failed && !spanclass.MayLackResponse(&s.Keys):
+	case class != nil:
+		t.Failed = class.Failed()
+	default:
+		c := spanclass.Classify(view, s)
+		t.Failed = c.Failed()
+	}
+	return t
+}
+
+// Equal reports whether two traits are the same.
+func (t *Traits) Equal(o *Traits) bool {
+	a, b := &t.Endpoint, &o.Endpoint
+	return t.Keys == o.Keys && t.Connect == o.Connect && t.Failed == o.Failed &&
+		a.Kind == b.Kind && a.IsHost == b.IsHost && a.Port == b.Port && bytes.Equal(a.Location, b.Location)
 }
 
 // Entry holds the frequently used fields of a span and the location of its encoding.
@@ -33,23 +71,25 @@ type Entry struct {
 	Resource   int32
 	Scope      int32
 	// Part is the index of the span's Source within its trace.
-	Part   int32
+	Part int32
+	// Traits is an index into Source.Traits, if that is set.
+	Traits int32
 	Kind   uint8
 	Status uint8
 	// Flags holds the W3C trace flags and the remote-parent bits.
 	Flags uint16
 	// Links is the number of links. It saturates at 255, or at 1 in small live traces.
 	Links uint8
-	// connect caches spanclass.IsConnect. Reading the name later would cost a CPU cache miss per span.
-	connect bool
+	// connect and failed are copied from the span's Traits.
+	connect, failed bool
 }
 
 // NewEntry returns the entry of a span in the source with the given index.
-func NewEntry(view *otlp.Traces, s *otlp.Span, part int32) Entry {
+func NewEntry(s *otlp.Span, t *Traits, part int32) Entry {
 	return Entry{
-		ID: s.ID, Parent: s.Parent, Start: s.Start, End: s.End, Raw: s.Raw, Name: s.Name, State: s.TraceState, Keys: s.Keys,
+		ID: s.ID, Parent: s.Parent, Start: s.Start, End: s.End, Raw: s.Raw, Name: s.Name, State: s.TraceState, Keys: t.Keys,
 		Resource: s.Resource, Scope: s.Scope, Part: part, Kind: s.Kind, Status: s.Status,
-		Flags: uint16(s.Flags), Links: uint8(min(s.Links, math.MaxUint8)), connect: spanclass.IsConnect(s.Kind, view.BytesOf(s.Name)),
+		Flags: uint16(s.Flags), Links: uint8(min(s.Links, math.MaxUint8)), connect: t.Connect, failed: t.Failed,
 	}
 }
 

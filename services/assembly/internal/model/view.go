@@ -71,7 +71,7 @@ func (tv *TraceView) Reset(sources []*Source, entries []Entry) {
 		}
 		tv.spans = append(tv.spans, tree.Span{
 			ID: e.ID, Parent: e.Parent, Start: e.Start, End: e.End, Service: int32(number), Kind: tree.Kind(e.Kind), Error: e.Failed(),
-			Failed: tv.failed(int32(i)), Connect: e.connect,
+			Failed: e.failed, Connect: e.connect,
 		})
 	}
 	tv.Tree = tv.builder.Build(tv.spans)
@@ -178,7 +178,8 @@ func ParseViewCached(fragments []Spans, entities *entity.Cache) (*TraceView, err
 				continue
 			}
 			for i := range spans[:n] {
-				entries = append(entries, NewEntry(&s.View, &spans[i], int32(len(sources))))
+				traits := NewTraits(&s.View, &spans[i], nil)
+				entries = append(entries, NewEntry(&spans[i], &traits, int32(len(sources))))
 			}
 			source := s
 			source.Received, source.Tenant = a.Time, f.Tenant

@@ -26,6 +26,8 @@ type Request struct {
 	Received  time.Time
 	View      *otlp.Traces
 	Resources []*entity.Resolved
+	// Classes is parallel to View.Spans.
+	Classes []spanclass.Class
 	// Spans holds indexes into View.Spans. Counting is faster if the spans of a trace are adjacent.
 	Spans []int32
 }
@@ -98,7 +100,7 @@ func (x *Extractor) Extract(b *Batch, r *Request) {
 				s.start = in.Start
 			}
 		}
-		if s.op = x.operation(r, in, s); in.Links > 0 && s.op.consumes() {
+		if s.op = x.operation(r, i, s); in.Links > 0 && s.op.consumes() {
 			s.setLink(r.View, in)
 		}
 		b.Cost += 1 + int(min(s.duration(), maxLoadDuration)/step)
@@ -140,9 +142,10 @@ type traits struct {
 	longRunning, emptyBatch bool
 }
 
-// operation returns the operation of a span. It does not allocate if that was used in the same period.
-func (x *Extractor) operation(r *Request, in *otlp.Span, s *span) *operation {
-	t := traits{Class: spanclass.Classify(r.View, in), name: truncate.Prefix(r.View.BytesOf(in.Name), maxLabelBytes)}
+// operation returns the operation of span i. It does not allocate if that was used in the same period.
+func (x *Extractor) operation(r *Request, i int32, s *span) *operation {
+	in := &r.View.Spans[i]
+	t := traits{Class: r.Classes[i], name: truncate.Prefix(r.View.BytesOf(in.Name), maxLabelBytes)}
 	t.longRunning = s.duration() >= slowThreshold && isLongRunning(r.View, in, &t.Class)
 	t.emptyBatch = t.Operation == spanclass.Receive && attrText(r.View, in, "messaging.batch.message_count") == "0"
 	t.process = x.resources[in.Resource].process
