@@ -22,11 +22,11 @@ const SummaryVersion = 3
 
 // AppendSummary encodes a summary for storage.
 func AppendSummary(dst []byte, r *TraceSummary) ([]byte, error) {
-	summary, err := proto.Marshal(r.Proto)
+	dst = binary.AppendUvarint(append(dst, SummaryVersion), uint64(proto.Size(r.Proto)))
+	dst, err := proto.MarshalOptions{UseCachedSize: true}.MarshalAppend(dst, r.Proto)
 	if err != nil {
 		return nil, fmt.Errorf("encode summary of trace %s: %w", r.Proto.GetTraceId(), err)
 	}
-	dst = codec.AppendBytes(append(dst, SummaryVersion), summary)
 	dst = binary.AppendUvarint(dst, uint64(len(r.Groups)))
 	for _, g := range r.Groups {
 		dst = codec.AppendBytes(codec.AppendBytes(dst, []byte(g.Service)), []byte(g.Operation))

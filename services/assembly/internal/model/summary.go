@@ -204,13 +204,7 @@ func (tv *TraceView) groups() (groups []Group, more bool) {
 	tv.seenGroups, tv.spanGroup = tv.seenGroups[:0], tv.spanGroup[:0]
 	for i := range tv.Entries {
 		service, name := tv.spans[i].Service, tv.Request(int32(i)).BytesOf(tv.Entries[i].Name)
-		number, known := tv.groupNumbers[operationKey{service, string(name)}]
-		if !known {
-			key := operationKey{service, string(name)}
-			number = int32(len(tv.seenGroups))
-			tv.groupNumbers[key] = number
-			tv.seenGroups = append(tv.seenGroups, numberedGroup{Group{Service: tv.Services[service], Operation: key.name}, number})
-		}
+		number := tv.groupNumber(service, name)
 		tv.seenGroups[number].Failed = tv.seenGroups[number].Failed || tv.Entries[i].Failed()
 		tv.spanGroup = append(tv.spanGroup, number)
 	}
@@ -232,6 +226,28 @@ func (tv *TraceView) groups() (groups []Group, more bool) {
 		tv.spanGroup[i] = tv.sortedIndex[number]
 	}
 	return groups, false
+}
+
+// maxScannedSpans is the trace size up to which a linear search of the groups is faster than a map.
+const maxScannedSpans = 32
+
+// groupNumber returns the index of a group in seenGroups, adding it if necessary.
+func (tv *TraceView) groupNumber(service int32, name []byte) int32 {
+	small := len(tv.Entries) <= maxScannedSpans
+	if small {
+		for i := range tv.seenGroups {
+			if g := &tv.seenGroups[i]; g.Operation == string(name) && g.Service == tv.Services[service] {
+				return g.number
+			}
+		}
+	} else if number, known := tv.groupNumbers[operationKey{service, string(name)}]; known {
+		return number
+	}
+	g := numberedGroup{Group{Service: tv.Services[service], Operation: string(name)}, int32(len(tv.seenGroups))}
+	if tv.seenGroups = append(tv.seenGroups, g); !small {
+		tv.groupNumbers[operationKey{service, g.Operation}] = g.number
+	}
+	return g.number
 }
 
 // TraceQuality describes the data quality of one trace.
