@@ -66,11 +66,15 @@ type engine struct {
 	dir string
 
 	mu   sync.Mutex // guards idle
-	idle []connection
+	idle []*connection
 }
 
 // connection keeps its database and settings between statements.
-type connection struct{ c *C.conn_t }
+type connection struct {
+	c        *C.conn_t
+	database string
+	settings map[string]string // those that were set
+}
 
 // cStrings allocates strings in C memory.
 type cStrings []*C.char
@@ -95,7 +99,7 @@ func load(library string) error {
 	return nil
 }
 
-func (e *engine) acquire() (connection, error) {
+func (e *engine) acquire() (*connection, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if n := len(e.idle); n > 0 {
@@ -105,19 +109,19 @@ func (e *engine) acquire() (connection, error) {
 	}
 	c := C.w_connect(C.CString("clickhouse"), C.CString("--path="+e.dir)) // the connection may retain them
 	if c == nil {
-		return connection{}, errors.New("chdb_connect failed")
+		return nil, errors.New("chdb_connect failed")
 	}
-	return connection{c}, nil
+	return &connection{c: c, settings: map[string]string{}}, nil
 }
 
-func (e *engine) release(c connection) {
+func (e *engine) release(c *connection) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.idle = append(e.idle, c)
 }
 
 // query runs a statement and returns its result in the given format.
-func (c connection) query(sql, format string, parameters map[string]string) ([]byte, error) {
+func (c *connection) query(sql, format string, parameters map[string]string) ([]byte, error) {
 	var mem cStrings
 	defer mem.free()
 	var names, values []*C.char
@@ -139,7 +143,7 @@ func result(r C.res_t) ([]byte, error) {
 }
 
 // insert runs an INSERT statement, without its FORMAT clause, on the rows in data.
-func (c connection) insert(sql, format string, data io.Reader) error {
+func (c *connection) insert(sql, format string, data io.Reader) error {
 	var mem cStrings
 	defer mem.free()
 	stream := C.w_ins(c.c, mem.add(sql), C.size_t(len(sql)), mem.add(format), C.size_t(len(format)))

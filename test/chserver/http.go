@@ -74,18 +74,16 @@ func (e *engine) execute(r *http.Request) ([]byte, error) {
 	defer e.release(c)
 	values, parameters := r.URL.Query(), map[string]string{}
 	database := cmp.Or(r.Header.Get("X-ClickHouse-Database"), values.Get("database"), "default")
-	if _, err := c.query("USE `"+strings.ReplaceAll(database, "`", "``")+"`", "Null", nil); err != nil {
-		return nil, err
-	}
+	settings := map[string]string{}
 	for name := range values {
 		if parameter, ok := strings.CutPrefix(name, "param_"); ok {
 			parameters[parameter] = values.Get(name)
 		} else if isSetting(name) {
-			if _, err := c.query("SET "+name+" = '"+strings.ReplaceAll(values.Get(name), "'", `\'`)+"'", "Null", nil); err != nil {
-				return nil, err
-			}
-			defer func() { _, _ = c.query("SET "+name+" = DEFAULT", "Null", nil) }()
+			settings[name] = values.Get(name)
 		}
+	}
+	if err := c.configure(database, settings); err != nil {
+		return nil, err
 	}
 	// The statement is the URL's query followed by the body.
 	const maxInsertPrefix = 64 << 10
@@ -109,6 +107,33 @@ func (e *engine) execute(r *http.Request) ([]byte, error) {
 		return upgradeNative(out, revision)
 	}
 	return out, err
+}
+
+// configure changes only what differs from the previous request, because each change is a statement.
+func (c *connection) configure(database string, settings map[string]string) error {
+	if database != c.database {
+		if _, err := c.query("USE `"+strings.ReplaceAll(database, "`", "``")+"`", "Null", nil); err != nil {
+			return err
+		}
+		c.database = database
+	}
+	for name := range c.settings {
+		if _, wanted := settings[name]; !wanted {
+			if _, err := c.query("SET "+name+" = DEFAULT", "Null", nil); err != nil {
+				return err
+			}
+			delete(c.settings, name)
+		}
+	}
+	for name, value := range settings {
+		if current, set := c.settings[name]; !set || current != value {
+			if _, err := c.query("SET "+name+" = '"+strings.ReplaceAll(value, "'", `\'`)+"'", "Null", nil); err != nil {
+				return err
+			}
+			c.settings[name] = value
+		}
+	}
+	return nil
 }
 
 func decodeBody(r *http.Request) (body io.Reader, err error) {
