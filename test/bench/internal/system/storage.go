@@ -51,17 +51,24 @@ func (s *Storage) startKeepingAll(ctx context.Context, flags ...string) (*triflo
 
 // send exports all spans over OTLP/HTTP as fast as possible. Batch n starts at from + n*step.
 func (s *Storage) send(ctx context.Context, baseURL string, from time.Time, step time.Duration) error {
-	const connections = 2 // the number that http.DefaultClient keeps open
+	const concurrentBatches = 2
+	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: concurrentBatches * loadgen.VariedServices}}
+	defer client.CloseIdleConnections()
 	var next atomic.Uint64
 	group, ctx := errgroup.WithContext(ctx)
-	for range connections {
+	for range concurrentBatches {
 		group.Go(func() error {
 			var source loadgen.Varied
 			for n := next.Add(1) - 1; n < s.batches(); n = next.Add(1) - 1 {
+				var services errgroup.Group
 				for _, request := range source.Batch(n, from.Add(time.Duration(n)*step), step) {
-					if _, err := post(ctx, baseURL+"/v1/traces", "application/x-protobuf", request); err != nil {
+					services.Go(func() error {
+						_, err := post(ctx, client, baseURL+"/v1/traces", "application/x-protobuf", request)
 						return err
-					}
+					})
+				}
+				if err := services.Wait(); err != nil {
+					return err
 				}
 			}
 			return nil
@@ -71,7 +78,7 @@ func (s *Storage) send(ctx context.Context, baseURL string, from time.Time, step
 }
 
 // post returns the body of the response. It retries while the server is overloaded.
-func post(ctx context.Context, url, contentType string, body []byte) ([]byte, error) {
+func post(ctx context.Context, client *http.Client, url, contentType string, body []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, harness.DrainTimeout)
 	defer cancel()
 	for {
@@ -80,7 +87,7 @@ func post(ctx context.Context, url, contentType string, body []byte) ([]byte, er
 			return nil, err
 		}
 		req.Header.Set("Content-Type", contentType)
-		resp, err := http.DefaultClient.Do(req)
+		resp, err := client.Do(req)
 		if err != nil {
 			return nil, err
 		}
@@ -124,7 +131,7 @@ func (s *Storage) startClickHouse(ctx context.Context, data string) (*clickHouse
 
 // number runs a query whose result is one unsigned integer.
 func (c *clickHouse) number(ctx context.Context, query string) (uint64, error) {
-	text, err := post(ctx, c.url, "text/plain", []byte(query))
+	text, err := post(ctx, http.DefaultClient, c.url, "text/plain", []byte(query))
 	if err != nil {
 		return 0, err
 	}
