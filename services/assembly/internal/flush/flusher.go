@@ -202,7 +202,9 @@ func (fl *Flusher) closeDue() bool {
 func (fl *Flusher) decide(ctx context.Context) (r *round, more bool, err error) {
 	r = &fl.round
 	r.reset(fl.cfg.Now())
-	if fl.encoded = fl.encoded[:0]; cap(fl.encoded) > fl.cfg.RoundBytes {
+	// A full round exceeds the limit by up to one batch. Its buffer is kept until the backlog ends.
+	full := len(fl.encoded) >= fl.cfg.RoundBytes
+	if fl.encoded = fl.encoded[:0]; !full && cap(fl.encoded) > fl.cfg.RoundBytes {
 		fl.encoded = nil
 	}
 	fl.selection.reset()
