@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/internal/clickhousetest"
+	"github.com/triflow/triflow/pkg/storage/filter"
 	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
@@ -221,7 +222,7 @@ func TestIntegrationSearchContinuesAcrossWindows(t *testing.T) {
 		c.Fragments = append(c.Fragments, NewFragment(t, n, EncodeRequest(t, ServiceSpans("front", span))))
 	}
 	require.NoError(t, s.Commit(t.Context(), c))
-	page, err := s.Search(t.Context(), tracestore.Query{Tenant: tenant.Default, Attributes: []tracestore.Attribute{{Key: "user", Value: "ann"}}, Limit: 9})
+	page, err := s.Search(t.Context(), tracestore.Query{Tenant: tenant.Default, Filters: []filter.Expr{filter.Exists{Field: filter.Field{Key: "user"}}}, Limit: 9})
 	require.NoError(t, err)
 	require.Equal(t, []uint64{1, 10_000, 10_001, 10_002}, TraceNumbers(page))
 }
@@ -244,6 +245,6 @@ func TestIntegrationTTLFollowsRetention(t *testing.T) {
 		require.NoError(t, s.Close())
 		var tables uint64
 		require.NoError(t, db.QueryRow(t.Context(), "SELECT count() FROM system.tables WHERE database = currentDatabase() AND position(engine_full, ?) > 0", want).Scan(&tables))
-		require.EqualValues(t, 3, tables)
+		require.EqualValues(t, 4, tables)
 	}
 }

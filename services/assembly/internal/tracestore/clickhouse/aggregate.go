@@ -108,7 +108,7 @@ func (s *Store) group(ctx context.Context, samples clickhouse.SQL, by *tracestor
 	values := make([][]byte, len(by.Keys))
 	dest := []any{&service, &operation, &kind, &status, &o.Start, &attributes, &bucket, &sums.Kept, &sums.Count, &sums.Failed, &sums.Max}
 	return s.query(ctx, statement, dest, func() error {
-		o.Kind, o.Status = uint8(max(slices.Index(kindNames, any(kind)), 0)), uint8(max(slices.Index(statusNames, any(status)), 0))
+		o.Kind, o.Status = uint8(max(slices.Index(kindNames, kind), 0)), uint8(max(slices.Index(statusNames, status), 0))
 		for i, text := range attributes {
 			values[i] = []byte(text)
 		}

@@ -29,10 +29,12 @@ type part struct {
 	storedAt time.Time
 	// summary covers the spans of this part and of those that its writer had read.
 	summary *model.TraceSummary
-	// hasSpans is false for a part that only updates the summary.
-	hasSpans bool
-	chunk    []byte // nil until the spans are read
+	at      location
+	chunk   []byte // nil until the spans are read
 }
+
+// hasSpans returns false for a part that only updates the summary.
+func (p *part) hasSpans() bool { return p.at.size > 0 }
 
 // trace is a stored trace.
 type trace struct {
@@ -60,7 +62,7 @@ func (t *trace) latest() *model.TraceSummary { return t.parts[len(t.parts)-1].su
 // written returns the times of the first and last parts that have spans, or zero times.
 func (t *trace) written() (first, last time.Time) {
 	for _, p := range t.parts {
-		if p.hasSpans {
+		if p.hasSpans() {
 			first, last = cmp.Or(first, p.storedAt), p.storedAt
 		}
 	}
@@ -121,7 +123,8 @@ func (s *Store) find(ctx context.Context, keys []model.TraceKey, excluded []uint
 	found := make(map[model.TraceKey]*trace)
 	var p part
 	var encoded string
-	err := s.selectParts(ctx, keys, excluded, "StoredAt, HasSpans, Summary", []any{&p.storedAt, &p.hasSpans, &encoded}, func(key model.TraceKey, write uint64) (err error) {
+	dest := []any{&p.storedAt, &encoded, &p.at.block, &p.at.offset, &p.at.size}
+	err := s.selectParts(ctx, keys, excluded, "StoredAt, Summary, BlockId, ChunkOffset, ChunkSize", dest, func(key model.TraceKey, write uint64) (err error) {
 		if p.summary, err = model.ParseSummary([]byte(encoded)); err != nil {
 			return fmt.Errorf("read trace %s: %w", key.ID, err)
 		}
@@ -191,20 +194,7 @@ func (s *Store) each(ctx context.Context, traces []*trace, d detail, visit func(
 
 // readSpans reads and merges the spans of the parts that were found.
 func (s *Store) readSpans(ctx context.Context, traces []*trace) error {
-	keys, byKey := make([]model.TraceKey, len(traces)), make(map[model.TraceKey][]*trace, len(traces))
-	for i, t := range traces {
-		keys[i], byKey[t.key] = t.key, append(byKey[t.key], t)
-	}
-	var chunk string
-	err := s.selectParts(ctx, keys, nil, "Spans", []any{&chunk}, func(key model.TraceKey, write uint64) error {
-		for _, t := range byKey[key] {
-			if at := slices.IndexFunc(t.parts, func(p part) bool { return p.write == write }); at >= 0 {
-				t.parts[at].chunk = []byte(chunk)
-			}
-		}
-		return nil
-	})
-	if err != nil {
+	if err := s.readChunks(ctx, traces); err != nil {
 		return err
 	}
 	for _, t := range traces {

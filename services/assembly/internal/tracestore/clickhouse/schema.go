@@ -1,6 +1,7 @@
 package clickhouse
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,9 +16,10 @@ import (
 var ErrLayout = errors.New("table has a foreign layout")
 
 const (
-	spansTable = "otel_traces"
-	partsTable = "triflow_trace_parts"
-	indexTable = "triflow_trace_index"
+	spansTable  = "otel_traces"
+	blocksTable = "triflow_trace_blocks"
+	partsTable  = "triflow_trace_parts"
+	indexTable  = "triflow_trace_index"
 
 	attributeMap = "Map(LowCardinality(String), String)"
 	dictionary   = "LowCardinality(String)"
@@ -32,6 +34,7 @@ type table struct {
 	// version selects the row that remains among those with equal sorting keys.
 	version         string
 	order, settings string
+	shardKey        string // defaults to a hash of the trace ID
 }
 
 const plain, delta = "ZSTD(1)", "Delta, ZSTD(1)"
@@ -77,7 +80,25 @@ func spansSchema() table {
 		version: "EndTime",
 		order: "PRIMARY KEY (ServiceName, SpanName, toDateTime(Timestamp)) " +
 			"ORDER BY (ServiceName, SpanName, toDateTime(Timestamp), TraceId, SpanId, SpanKind, Tenant, ServiceId, InstanceHash)",
-		settings: "index_granularity = 8192",
+		// Merging column by column takes half the CPU time of merging row by row. A compact data part is
+		// cheaper to insert than one with a file per column.
+		settings: "index_granularity = 8192, vertical_merge_algorithm_min_rows_to_activate = 8192, min_bytes_for_wide_part = 134217728",
+	}
+}
+
+func blocksSchema() table {
+	return table{
+		name: blocksTable,
+		columns: []column{
+			{"BlockId", "UInt64", "NONE"},
+			{"Tenant", dictionary, plain},
+			{"WriteId", "UInt64", plain},
+			{"StoredAt", "DateTime64(9)", plain},
+			{"Data", "String", "NONE"}, // compressed by the writer, so that merges only copy it
+		},
+		order:    "PRIMARY KEY BlockId ORDER BY (BlockId, Tenant, WriteId)",
+		shardKey: "BlockId",
+		settings: "index_granularity = 4, min_compress_block_size = 2048, merge_max_block_size = 256",
 	}
 }
 
@@ -90,9 +111,10 @@ func partsSchema() table {
 			{"TraceId", "String", plain},
 			{"WriteId", "UInt64", plain},
 			{"StoredAt", "DateTime64(9)", plain},
-			{"HasSpans", "Bool", plain},
 			{"Summary", "String", plain},
-			{"Spans", "String", plain},
+			{"BlockId", "UInt64", plain},
+			{"ChunkOffset", "UInt32", plain},
+			{"ChunkSize", "UInt32", plain},
 		},
 		order: "PRIMARY KEY Key ORDER BY (Key, Tenant, TraceId, WriteId)",
 		// A lookup reads one granule per trace and data part.
@@ -122,10 +144,13 @@ func indexSchema() table {
 			{"ServiceNames", "Array(" + dictionary + ")", plain},
 			{"Operations", "Array(" + dictionary + ")", plain},
 			{"Failures", "Array(Bool)", plain},
+			// Terms holds the results of tracestore.Indexer, shortened by shortTerm.
+			{"Terms", "Array(UInt32)", plain},
 		},
+		indexes:  []string{"idx_terms Terms TYPE bloom_filter(0.005)"},
 		version:  "Version",
 		order:    "PRIMARY KEY (Tenant, ReverseStart) ORDER BY (Tenant, ReverseStart, Digest)",
-		settings: "index_granularity = 8192",
+		settings: "index_granularity = 2048, vertical_merge_algorithm_min_rows_to_activate = 8192",
 	}
 }
 
@@ -144,7 +169,7 @@ func (t *table) definition(retention time.Duration) clickhouse.Table {
 		items = append(items, "INDEX "+index+" GRANULARITY 1")
 	}
 	return clickhouse.Table{
-		Name: t.name, Columns: strings.Join(items, ", "), Engine: "ReplacingMergeTree", EngineArguments: t.version, ShardKey: "cityHash64(TraceId)",
+		Name: t.name, Columns: strings.Join(items, ", "), Engine: "ReplacingMergeTree", EngineArguments: t.version, ShardKey: cmp.Or(t.shardKey, "cityHash64(TraceId)"),
 		Clauses: fmt.Sprintf("PARTITION BY toDate(StoredAt) %s %s SETTINGS %s, ttl_only_drop_parts = 1, materialize_ttl_recalculate_only = 1",
 			t.order, ttl(retention), t.settings),
 	}

@@ -24,6 +24,8 @@ const (
 	// Conditions on spans are evaluated for firstWindow traces, and then for windowGrowth times as many
 	// at each step, so that a common condition reads only the newest spans.
 	firstWindow, windowGrowth = 10_000, 16
+	// maxDirectCandidates is the number of traces that are cheaper to read than the spans written with them.
+	maxDirectCandidates = 500
 )
 
 // spanColumns locates the fields of filters in spansTable.
@@ -111,12 +113,24 @@ func indexCondition(q *tracestore.Query) clickhouse.SQL {
 	return clickhouse.And(all...)
 }
 
-// spanConditions returns conditions on spansTable that some span of each matching trace satisfies.
-func spanConditions(q *tracestore.Query) (all []clickhouse.SQL) {
-	for _, a := range q.Attributes {
-		all = append(all, spanColumns.Candidates(filter.Comparison{Field: filter.Field{Key: a.Key}, Op: filter.Equal, Value: filter.Text(a.Value)}))
+// hasTerms selects the index rows that have the terms of q.
+func hasTerms(q *tracestore.Query) clickhouse.SQL {
+	var all []clickhouse.SQL
+	for _, term := range q.Terms() {
+		if term != tracestore.TenantTerm(q.Tenant) {
+			all = append(all, clickhouse.Bind("has(Terms, toUInt32(?))", shortTerm(term)))
+		}
 	}
+	return clickhouse.And(all...)
+}
+
+// spanConditions returns conditions on spansTable that some span of each matching trace satisfies. It
+// omits single equalities, for which the terms select nearly the same traces.
+func spanConditions(q *tracestore.Query) (all []clickhouse.SQL) {
 	for _, e := range q.Filters {
+		if c, ok := e.(filter.Comparison); ok && c.Field.Intrinsic == "" && len(filter.Terms(e)) > 0 {
+			continue
+		}
 		if condition := spanColumns.Candidates(e); !condition.IsTrue() {
 			all = append(all, condition)
 		}
@@ -167,8 +181,10 @@ func (c *candidates) nextWindow(ctx context.Context) error {
 		copy(c.windowEnd.ID[:], digest)
 		all = append(all, clickhouse.Bind("ReverseStart <= ? AND NOT (?)", reverseStart, after(c.windowEnd)))
 	}
-	for _, condition := range c.conditions {
-		all = append(all, clickhouse.Bind("TraceId GLOBAL IN (SELECT TraceId FROM "+spansTable+" WHERE Tenant = ? AND ? AND (?))", c.tenant, storedBetween(first, last), condition))
+	if rows > maxDirectCandidates {
+		for _, condition := range c.conditions {
+			all = append(all, clickhouse.Bind("TraceId GLOBAL IN (SELECT TraceId FROM "+spansTable+" WHERE Tenant = ? AND ? AND (?))", c.tenant, storedBetween(first, last), condition))
+		}
 	}
 	c.window, c.windowSize = clickhouse.And(all...), c.windowSize*windowGrowth
 	return nil
@@ -212,7 +228,7 @@ func (s *Store) scan(ctx context.Context, q *tracestore.Query, d detail, batch, 
 		return nil, err
 	}
 	c := candidates{
-		store: s, tenant: q.Tenant, index: clickhouse.And(s.indexScope(q), indexCondition(q)), conditions: spanConditions(q),
+		store: s, tenant: q.Tenant, index: clickhouse.And(s.indexScope(q), hasTerms(q), indexCondition(q)), conditions: spanConditions(q),
 		at: at, windowSize: firstWindow,
 	}
 	if q.ReadsSpans() {

@@ -1,12 +1,12 @@
 package clickhouse
 
 import (
+	"encoding/hex"
 	"fmt"
-	"iter"
 	"math"
 	"time"
 
-	chcolumn "github.com/ClickHouse/clickhouse-go/v2/lib/column"
+	"github.com/ClickHouse/clickhouse-go/v2/lib/driver"
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/triflow/triflow/pkg/entity"
@@ -19,163 +19,140 @@ import (
 
 // The exporter's names of the OTLP enum values.
 var (
-	kindNames   = []any{"Unspecified", "Internal", "Server", "Client", "Producer", "Consumer"}
-	statusNames = []any{"Unset", "Ok", "Error"}
+	kindNames   = []string{"Unspecified", "Internal", "Server", "Client", "Producer", "Consumer"}
+	statusNames = []string{"Unset", "Ok", "Error"}
 )
 
 // Field numbers of InstrumentationScope and Span.Link.
 const scopeNameField, scopeVersionField, linkTraceStateField = 1, 2, 3
 
-// attributes is a map column value that keeps the order and the repeated keys of its source. It
-// spares the driver from using reflection.
-type attributes struct {
-	keys, values []any
-	at           int
-}
-
-// Put implements column.IterableOrderedMap.
-func (a *attributes) Put(key, value any) {
-	a.keys, a.values = append(a.keys, key), append(a.values, value)
-}
-
-// Iterator implements column.IterableOrderedMap. Only one iterator can be used at a time.
-func (a *attributes) Iterator() chcolumn.MapIterator {
-	a.at = -1
-	return a
-}
-
-// Next implements column.MapIterator.
-func (a *attributes) Next() bool {
-	a.at++
-	return a.at < len(a.keys)
-}
-
-// Key implements column.MapIterator.
-func (a *attributes) Key() any { return a.keys[a.at] }
-
-// Value implements column.MapIterator.
-func (a *attributes) Value() any { return a.values[a.at] }
-
-// spanEncoder converts the spans of one write to rows of spansTable.
+// spanEncoder converts the spans of one write to the columns of spansTable.
 type spanEncoder struct {
 	view     otlp.Traces
 	entities entity.Cache
-	// resources holds the attributes of encoded resources, and names the strings that many rows share.
-	resources map[string]*attributes
-	names     map[string]any
-	attrs     attributes
-	row       []any
+	// resources is keyed by the encoded resource.
+	resources           map[string]mapRow
+	rows, events, links int
+
+	timestamp, duration, instance, end, weight, storedAt                    numberColumn
+	trace, span, parent, traceState, scopeName, scopeVersion, statusMessage stringColumn
+	name, kind, service, status, tenant, serviceID                          dictionaryColumn
+	resourceAttributes, spanAttributes, eventAttributes, linkAttributes     mapColumn
+	eventEnds, eventTime, linkEnds                                          numberColumn
+	eventName                                                               dictionaryColumn
+	linkTrace, linkSpan, linkState                                          stringColumn
 }
 
-func appendSpans(w *write, add addRow) error {
-	e := spanEncoder{resources: make(map[string]*attributes), names: make(map[string]any)}
+func (w *write) loadSpans(batch driver.Batch) error {
+	e := &spanEncoder{resources: make(map[string]mapRow)}
 	for i := range w.fragments {
-		if err := e.appendFragment(&w.fragments[i], w.time, add); err != nil {
+		if err := e.addFragment(&w.fragments[i], w.time); err != nil {
 			return fmt.Errorf("trace %s: %w", w.fragments[i].Trace, err)
 		}
 	}
-	return nil
+	return loadColumns(batch, e.rows, []nativeColumn{
+		&e.timestamp, &e.trace, &e.span, &e.parent, &e.traceState, &e.name, &e.kind, &e.service, &e.resourceAttributes,
+		&e.scopeName, &e.scopeVersion, &e.spanAttributes, &e.duration, &e.status, &e.statusMessage,
+		arrayColumn{&e.eventEnds, &e.eventTime},
+		arrayColumn{&e.eventEnds, &e.eventName},
+		arrayColumn{&e.eventEnds, &e.eventAttributes},
+		arrayColumn{&e.linkEnds, &e.linkTrace},
+		arrayColumn{&e.linkEnds, &e.linkSpan},
+		arrayColumn{&e.linkEnds, &e.linkState},
+		arrayColumn{&e.linkEnds, &e.linkAttributes},
+		&e.tenant, &e.serviceID, &e.instance, &e.end, &e.weight, &e.storedAt,
+	})
 }
 
-func (e *spanEncoder) appendFragment(f *tracestore.Fragment, now time.Time, add addRow) error {
+func (e *spanEncoder) addFragment(f *tracestore.Fragment, now time.Time) error {
 	v := &e.view
 	if err := v.Scan(f.Spans.Request, otlp.LevelFraming); err != nil {
 		return err
 	}
-	// Converting these once saves an allocation per row.
-	var trace, tenant, weight, storedAt any = f.Summary.Proto.GetTraceId(), f.Summary.Tenant, max(f.Summary.Proto.GetAdjustedCount(), 1), now
-	var scopeName, scopeVersion, service, serviceID any
-	var resource *attributes
+	begin, weight := f.Start(), math.Float64bits(max(f.Summary.Proto.GetAdjustedCount(), 1))
+	var scope []byte
 	var resolved *entity.Resolved
-	begin := f.Start()
+	e.rows += len(v.Spans)
 	for i := range v.Spans {
 		s := &v.Spans[i]
 		if i == 0 || s.Scope != v.Spans[i-1].Scope {
-			scope := v.BytesOf(v.Scopes[s.Scope].Self)
-			scopeName, scopeVersion = e.name(bytesField(scope, scopeNameField)), e.name(bytesField(scope, scopeVersionField))
-			resource, resolved = e.resource(s.Resource), e.entities.Resolve(&v.Groups, s.Resource)
-			service, serviceID = resolved.Service.Name, resolved.ServiceID
+			scope, resolved = v.BytesOf(v.Scopes[s.Scope].Self), e.entities.Resolve(&v.Groups, s.Resource)
 		}
-		e.attrs.keys, e.attrs.values = e.attrs.keys[:0], e.attrs.values[:0]
-		e.row = append(e.row[:0],
-			timestamp(uint64(model.EventTime(s.Start, s.End, begin))), trace, s.ID.String(), spanID(s.Parent), e.name(v.BytesOf(s.TraceState)),
-			e.name(v.BytesOf(s.Name)), kindNames[model.ValidEnum(s.Kind, otlp.KindConsumer)], service, resource, scopeName, scopeVersion,
-			e.fill(&e.attrs, v.SpanAttrs(s)), model.SpanDuration(s.Start, s.End), statusNames[model.ValidEnum(s.Status, otlp.StatusError)], v.StatusMessage(s))
-		e.appendEvents(s)
-		e.appendLinks(s)
-		e.row = append(e.row, tenant, serviceID, spanclass.Instance(v, s, resolved.Instance), s.End, weight, storedAt)
-		if err := add(e.row...); err != nil {
-			return err
-		}
+		e.timestamp.add64(timestamp(uint64(model.EventTime(s.Start, s.End, begin))))
+		e.trace.add([]byte(f.Summary.Proto.GetTraceId()))
+		e.span.addHex(s.ID[:])
+		e.parent.addSpanID(s.Parent)
+		e.traceState.add(v.BytesOf(s.TraceState))
+		e.name.add(v.BytesOf(s.Name))
+		e.kind.add([]byte(kindNames[model.ValidEnum(s.Kind, otlp.KindConsumer)]))
+		e.service.add([]byte(resolved.Service.Name))
+		e.addResource(s.Resource)
+		e.scopeName.add(bytesField(scope, scopeNameField))
+		e.scopeVersion.add(bytesField(scope, scopeVersionField))
+		e.spanAttributes.add(v.SpanAttrs(s))
+		e.duration.add64(model.SpanDuration(s.Start, s.End))
+		e.status.add([]byte(statusNames[model.ValidEnum(s.Status, otlp.StatusError)]))
+		e.statusMessage.add([]byte(v.StatusMessage(s)))
+		e.addEvents(s)
+		e.addLinks(s)
+		e.tenant.add([]byte(f.Summary.Tenant))
+		e.serviceID.add([]byte(resolved.ServiceID))
+		e.instance.add32(spanclass.Instance(v, s, resolved.Instance))
+		e.end.add64(s.End)
+		e.weight.add64(weight)
+		e.storedAt.add64(uint64(now.UnixNano()))
 	}
 	return nil
 }
 
-func (e *spanEncoder) appendEvents(s *otlp.Span) {
-	var times []time.Time
-	var names []string
-	var attrs []chcolumn.IterableOrderedMap
+func (e *spanEncoder) addEvents(s *otlp.Span) {
 	if s.Events > 0 {
 		for event := range e.view.Events(s) {
-			times, names = append(times, timestamp(event.Time)), append(names, e.view.Text(event.Name))
-			attrs = append(attrs, e.fill(new(attributes), e.view.EventOrLinkAttrs(event)))
+			e.events++
+			e.eventTime.add64(timestamp(event.Time))
+			e.eventName.add(e.view.BytesOf(event.Name))
+			e.eventAttributes.add(e.view.EventOrLinkAttrs(event))
 		}
 	}
-	e.row = append(e.row, times, names, attrs)
+	e.eventEnds.add64(uint64(e.events))
 }
 
-func (e *spanEncoder) appendLinks(s *otlp.Span) {
-	var traces, spans, states []string
-	var attrs []chcolumn.IterableOrderedMap
+func (e *spanEncoder) addLinks(s *otlp.Span) {
 	if s.Links > 0 {
 		for link := range e.view.Links(s) {
 			trace, span := e.view.LinkTarget(link)
-			traces, spans = append(traces, trace.String()), append(spans, spanID(span))
-			states = append(states, string(bytesField(e.view.BytesOf(link.Raw), linkTraceStateField)))
-			attrs = append(attrs, e.fill(new(attributes), e.view.EventOrLinkAttrs(link)))
+			e.links++
+			e.linkTrace.addHex(trace[:])
+			e.linkSpan.addSpanID(span)
+			e.linkState.add(bytesField(e.view.BytesOf(link.Raw), linkTraceStateField))
+			e.linkAttributes.add(e.view.EventOrLinkAttrs(link))
 		}
 	}
-	e.row = append(e.row, traces, spans, states, attrs)
+	e.linkEnds.add64(uint64(e.links))
 }
 
-func (e *spanEncoder) resource(i int32) *attributes {
+func (e *spanEncoder) addResource(i int32) {
 	encoded := e.view.BytesOf(e.view.Resources[i].Self)
-	a := e.resources[string(encoded)]
-	if a == nil {
-		a = e.fill(new(attributes), e.view.ResourceAttrs(i))
-		e.resources[string(encoded)] = a
+	if row, known := e.resources[string(encoded)]; known {
+		e.resourceAttributes.repeat(row)
+	} else {
+		e.resources[string(encoded)] = e.resourceAttributes.add(e.view.ResourceAttrs(i))
 	}
-	return a
 }
 
-// fill adds attributes to a in their text form.
-func (e *spanEncoder) fill(a *attributes, from iter.Seq2[[]byte, otlp.Value]) *attributes {
-	for key, value := range from {
-		a.Put(e.name(key), value.Text())
-	}
-	return a
-}
+// timestamp limits Unix nanoseconds to the range of DateTime.
+func timestamp(ns uint64) uint64 { return min(ns, math.MaxUint32*uint64(time.Second)) }
 
-// name returns b as a string, which is allocated once per write.
-func (e *spanEncoder) name(b []byte) any {
-	name, known := e.names[string(b)]
-	if !known {
-		text := string(b)
-		name = text
-		e.names[text] = name
-	}
-	return name
-}
+// addHex adds the hexadecimal form of an ID.
+func (c *stringColumn) addHex(b []byte) { *c = hex.AppendEncode(append(*c, byte(2*len(b))), b) }
 
-// timestamp converts Unix nanoseconds, limited to the range of DateTime.
-func timestamp(ns uint64) time.Time { return model.Time(min(ns, math.MaxUint32*uint64(time.Second))) }
-
-// spanID returns "" for an absent ID, as the exporter does.
-func spanID(s id.Span) string {
+// addSpanID adds "" for an absent ID, as the exporter does.
+func (c *stringColumn) addSpanID(s id.Span) {
 	if s.IsZero() {
-		return ""
+		c.add(nil)
+	} else {
+		c.addHex(s[:])
 	}
-	return s.String()
 }
 
 // bytesField returns the last occurrence of a length-delimited field in a protobuf message.

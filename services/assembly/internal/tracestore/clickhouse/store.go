@@ -40,6 +40,7 @@ type Store struct {
 	local tracestore.Store // holds the checkpoint and receives no traces
 	db    *clickhouse.DB
 	opts  Options
+	codec *blockCodec
 
 	created, closed atomic.Bool
 	expiredBefore   atomic.Int64 // Unix nanoseconds
@@ -60,7 +61,11 @@ func Open(ctx context.Context, db *clickhouse.DB, local tracestore.Store, now ti
 		return nil, fmt.Errorf("read checkpoint: %w", err)
 	}
 	o.Retention = min(o.Retention, maxRetention)
-	s := &Store{Checkpoint: local, local: local, db: db, opts: o, nextWrite: o.Rand()}
+	codec, err := newBlockCodec()
+	if err != nil {
+		return nil, err
+	}
+	s := &Store{Checkpoint: local, local: local, db: db, opts: o, codec: codec, nextWrite: o.Rand()}
 	for b := rec.WriteState; len(b) >= 8; b = b[8:] {
 		s.uncommitted = append(s.uncommitted, binary.BigEndian.Uint64(b))
 	}
@@ -106,7 +111,7 @@ func (s *Store) createTables(ctx context.Context) error {
 	if s.created.Load() {
 		return nil
 	}
-	for _, t := range []table{spansSchema(), partsSchema(), indexSchema()} {
+	for _, t := range []table{spansSchema(), blocksSchema(), partsSchema(), indexSchema()} {
 		if err := t.create(ctx, s.db, s.opts.Retention); err != nil {
 			return classify(err)
 		}
@@ -166,7 +171,7 @@ func (s *Store) Delete(ctx context.Context, tenant string) (int, error) {
 		if err != nil {
 			return err
 		}
-		for _, name := range []string{indexTable, partsTable, spansTable} {
+		for _, name := range []string{indexTable, partsTable, blocksTable, spansTable} {
 			if err := s.db.Exec(ctx, "DELETE FROM "+s.db.Local(name)+" WHERE Tenant = ?", tenant); err != nil {
 				return classify(err)
 			}

@@ -7,6 +7,10 @@ import (
 	"strings"
 	"time"
 
+	chgo "github.com/ClickHouse/clickhouse-go/v2"
+	"github.com/ClickHouse/clickhouse-go/v2/lib/driver"
+	"golang.org/x/sync/errgroup"
+
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
@@ -101,17 +105,27 @@ func (s *Store) MarkReconciled(ctx context.Context, now time.Time, keys []model.
 
 // write inserts into the tables in the order that the package comment explains.
 func (s *Store) write(ctx context.Context, w *write) error {
+	var locations []location
+	var own [][]any
 	if len(w.fragments) > 0 {
-		if err := s.insert(ctx, spansSchema(), func(add addRow) error { return appendSpans(w, add) }); err != nil {
+		group, ctx := errgroup.WithContext(ctx)
+		group.Go(func() error { return s.insertBatch(ctx, spansSchema(), w.loadSpans) })
+		group.Go(func() (err error) {
+			if locations, err = s.insertBlocks(ctx, w); err == nil {
+				own, err = w.ownIndexRows(locations)
+			}
+			return err
+		})
+		if err := group.Wait(); err != nil {
 			return err
 		}
 	}
 	if len(w.fragments) > 0 || len(w.summaries) > 0 {
-		if err := s.insert(ctx, partsSchema(), w.appendParts); err != nil {
+		if err := s.insert(ctx, partsSchema(), func(add addRow) error { return w.appendParts(locations, add) }); err != nil {
 			return err
 		}
 	}
-	rows, err := s.indexRows(ctx, w)
+	rows, err := s.indexRows(ctx, w, own)
 	if err != nil || len(rows) == 0 {
 		return err
 	}
@@ -130,16 +144,21 @@ type addRow func(values ...any) error
 
 // insert sends the rows that fill adds as one block.
 func (s *Store) insert(ctx context.Context, t table, fill func(addRow) error) error {
-	names := make([]string, len(t.columns))
+	return s.insertBatch(ctx, t, func(batch driver.Batch) error { return fill(batch.Append) })
+}
+
+func (s *Store) insertBatch(ctx context.Context, t table, fill func(driver.Batch) error) error {
+	names, types := make([]string, len(t.columns)), make([]chgo.ColumnNameAndType, len(t.columns))
 	for i, c := range t.columns {
-		names[i] = c.name
+		names[i], types[i] = c.name, chgo.ColumnNameAndType{Name: c.name, Type: c.kind}
 	}
+	ctx = chgo.Context(ctx, chgo.WithColumnNamesAndTypes(types)) // saves a query over HTTP
 	batch, err := s.db.PrepareBatch(ctx, "INSERT INTO "+t.name+" ("+strings.Join(names, ", ")+")")
 	if err != nil {
 		return fmt.Errorf("insert into %s: %w", t.name, classify(err))
 	}
 	defer batch.Close()
-	if err = fill(batch.Append); err == nil {
+	if err = fill(batch); err == nil {
 		err = classify(batch.Send())
 	}
 	if err != nil {
@@ -148,76 +167,89 @@ func (s *Store) insert(ctx context.Context, t table, fill func(addRow) error) er
 	return nil
 }
 
-func (w *write) appendParts(add addRow) error {
-	var encoded, chunk []byte
-	addPart := func(summary *model.TraceSummary, chunk []byte) (err error) {
+func (w *write) appendParts(locations []location, add addRow) error {
+	var encoded []byte
+	addPart := func(summary *model.TraceSummary, at location) (err error) {
 		trimmed := *summary
 		trimmed.Outline = nil // aggregations use spansTable
 		if encoded, err = model.AppendSummary(encoded[:0], &trimmed); err != nil {
 			return err
 		}
 		key := model.TraceKey{Tenant: summary.Tenant, ID: summary.ID()}
-		return add(lookupKey(key), key.Tenant, summary.Proto.GetTraceId(), w.id, w.time, len(chunk) > 0, encoded, chunk)
+		return add(lookupKey(key), key.Tenant, summary.Proto.GetTraceId(), w.id, w.time, encoded, at.block, at.offset, at.size)
 	}
 	for i := range w.fragments {
-		f, kind := &w.fragments[i], model.ChunkAppend
-		if f.ReplacesAll {
-			kind = model.ChunkReplace
-		}
-		chunk = model.AppendChunk(chunk[:0], &f.Spans, kind)
-		if err := addPart(f.Summary, chunk); err != nil {
+		if err := addPart(w.fragments[i].Summary, locations[i]); err != nil {
 			return err
 		}
 	}
 	for _, summary := range w.summaries {
-		if err := addPart(summary, []byte{}); err != nil {
+		if err := addPart(summary, location{}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// indexRows returns the index rows for the traces of w, whose parts must have been inserted.
-func (s *Store) indexRows(ctx context.Context, w *write) (rows [][]any, err error) {
+// ownIndexRows returns one row per fragment, which is correct if its trace has no other parts.
+func (w *write) ownIndexRows(locations []location) ([][]any, error) {
+	var b indexBuilder
+	for i, f := range w.fragments {
+		t := trace{key: f.Key(), parts: []part{{storedAt: w.time, summary: f.Summary, at: locations[i]}}, summary: f.Summary, spans: []model.Spans{f.Spans}}
+		if err := b.add(&t); err != nil {
+			return nil, err
+		}
+	}
+	return b.rows, nil
+}
+
+// indexRows returns the index rows for the traces of w, whose parts must have been inserted. own is the
+// result of ownIndexRows.
+func (s *Store) indexRows(ctx context.Context, w *write, own [][]any) ([][]any, error) {
 	keys := make([]model.TraceKey, len(w.fragments))
 	for i := range w.fragments {
 		keys[i] = w.fragments[i].Key()
 	}
 	merge, hasOthers := slices.Clone(w.reindex), make(map[model.TraceKey]bool)
-	err = s.selectParts(ctx, keys, []uint64{w.id}, "HasSpans", []any{new(bool)}, func(key model.TraceKey, _ uint64) error {
+	err := s.selectParts(ctx, keys, []uint64{w.id}, "ChunkSize", []any{new(uint32)}, func(key model.TraceKey, _ uint64) error {
 		merge, hasOthers[key] = append(merge, key), true
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	for i, f := range w.fragments {
-		if hasOthers[keys[i]] {
-			continue
-		}
-		t := trace{key: keys[i], parts: []part{{storedAt: w.time, summary: f.Summary, hasSpans: true}}, summary: f.Summary, spans: []model.Spans{f.Spans}}
-		if rows, err = t.appendIndexRows(rows); err != nil {
-			return nil, err
+	var b indexBuilder
+	for i, row := range own {
+		if !hasOthers[keys[i]] {
+			b.rows = append(b.rows, row)
 		}
 	}
 	traces, err := s.find(ctx, merge, nil)
 	if err != nil {
 		return nil, err
 	}
-	err = s.each(ctx, traces, withSpans, func(t *trace) (more bool, err error) {
-		rows, err = t.appendIndexRows(rows)
-		return true, err
-	})
-	return rows, err
+	err = s.each(ctx, traces, withSpans, func(t *trace) (bool, error) { return true, b.add(t) })
+	return b.rows, err
 }
 
-// appendIndexRows appends the current row of a trace, and a superseded row for each other start.
-func (t *trace) appendIndexRows(rows [][]any) ([][]any, error) {
+// indexBuilder collects rows of indexTable.
+type indexBuilder struct {
+	rows    [][]any
+	indexer tracestore.Indexer
+	terms   []uint64
+	short   []uint32
+}
+
+// add adds the current row of a trace, and a superseded row for each other start.
+func (b *indexBuilder) add(t *trace) error {
 	groups, err := t.groups()
 	if err != nil {
-		return nil, err
+		return err
 	}
-	n := len(groups)
+	if b.terms, err = b.indexer.AppendTerms(b.terms[:0], t.key.Tenant, groups, t.spans); err != nil {
+		return fmt.Errorf("index trace %s: %w", t.key.ID, err)
+	}
+	n, terms := len(groups), b.shortTerms()
 	services, names, operations, failures := make([]string, n), make([]string, n), make([]string, n), make([]bool, n)
 	for i, g := range groups {
 		services[i], names[i], operations[i], failures[i] = g.Service, entity.ServiceName(g.Service), g.Operation, g.Failed
@@ -232,13 +264,29 @@ func (t *trace) appendIndexRows(rows [][]any) ([][]any, error) {
 	first, last := t.written()
 	digest, summary, current := t.key.Digest(), t.summary.Proto, t.indexStart()
 	for _, start := range slices.Compact(starts) {
-		rows = append(rows, []any{
+		b.rows = append(b.rows, []any{
 			t.key.Tenant, ^start, digest[:], summary.GetTraceId(), version, start != current, first, last,
 			int64(summary.GetDuration().AsDuration()), max(summary.GetAdjustedCount(), 1), summary.GetRootServiceId(), summary.GetRootOperation(),
-			services, names, operations, failures,
+			services, names, operations, failures, terms,
 		})
 	}
-	return rows, nil
+	return nil
+}
+
+// shortTerm returns the stored form of a term, which is never zero.
+func shortTerm(term uint64) uint32 { return max(uint32(term), 1) }
+
+// shortTerms returns the stored form of b.terms. It omits most repetitions, which is cheaper than
+// sorting them out.
+func (b *indexBuilder) shortTerms() []uint32 {
+	var recent [1024]uint32
+	b.short = b.short[:0]
+	for _, long := range b.terms {
+		if term := shortTerm(long); recent[term%1024] != term {
+			recent[term%1024], b.short = term, append(b.short, term)
+		}
+	}
+	return slices.Clone(b.short)
 }
 
 // groups returns the groups of the summary, or one per span if those are truncated.
