@@ -152,7 +152,9 @@ func (s *Store) insertBatch(ctx context.Context, t table, fill func(driver.Batch
 	for i, c := range t.columns {
 		names[i], types[i] = c.name, chgo.ColumnNameAndType{Name: c.name, Type: c.kind}
 	}
-	ctx = chgo.Context(ctx, chgo.WithColumnNamesAndTypes(types)) // saves a query over HTTP
+	// The types save a query over HTTP. Reads deduplicate, and merging the inserted block row by row would
+	// triple the server's cost.
+	ctx = chgo.Context(ctx, chgo.WithColumnNamesAndTypes(types), chgo.WithSettings(chgo.Settings{"optimize_on_insert": 0}))
 	batch, err := s.db.PrepareBatch(ctx, "INSERT INTO "+t.name+" ("+strings.Join(names, ", ")+")")
 	if err != nil {
 		return fmt.Errorf("insert into %s: %w", t.name, classify(err))
