@@ -1,10 +1,12 @@
 package metricstore
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"math"
 	"os"
+	"sync"
 	"testing"
 	"time"
 
@@ -172,6 +174,41 @@ func TestBackfillIsCompactedIntoOneBlock(t *testing.T) {
 	require.Len(t, h.tenant(tenant.Default).samples.db.Load().Blocks(), 1)
 	h.restart()
 	h.expect("count_over_time(g[1d])", day, 24)
+}
+
+// writerFunc calls a function before each write to a buffer.
+type writerFunc struct {
+	buffer *bytes.Buffer
+	before func()
+}
+
+func (w writerFunc) Write(p []byte) (int, error) { w.before(); return w.buffer.Write(p) }
+
+func TestSnapshotExcludesConcurrentWritesAndCompaction(t *testing.T) {
+	h := newHarness(t, 100)
+	writeDay := func(start time.Duration) {
+		for at := start + time.Hour; at <= start+day; at += time.Hour {
+			h.write(newBatch().gauge("g", at, 1, nil))
+		}
+		h.add(spans("a", start+day, 1))
+		h.wait(time.Minute) // compacts most of the samples
+		require.NoError(t, h.SetLogPosition([]byte(start.String())))
+	}
+	writeDay(0)
+	const all = `{__name__=~".+"}[2d]`
+	want, ledger := h.text(all, 2*day), h.ledger()
+	var snapshot bytes.Buffer
+	require.NoError(t, h.WriteSnapshot(writerFunc{&snapshot, sync.OnceFunc(func() { writeDay(day) })}))
+	require.NotEqual(t, want, h.text(all, 2*day))
+	require.NoError(t, h.Close())
+
+	require.NoError(t, Restore(h.opts.Dir, &snapshot))
+	h.open(h.opts)
+	require.Equal(t, want, h.text(all, 2*day))
+	require.Equal(t, ledger, h.ledger())
+	position, err := h.LogPosition()
+	require.NoError(t, err)
+	require.Equal(t, "0s", string(position))
 }
 
 func TestSizeLimitTrimsTheLargestUser(t *testing.T) {
