@@ -65,6 +65,7 @@ func Register(ctx context.Context, client *api.Client, r Registration) (deregist
 			TLSSkipVerify:                  r.TLS, // certificates do not list the dynamic instance addresses
 			Interval:                       r.CheckInterval.String(),
 			Timeout:                        time.Second.String(),
+			FailuresBeforeCritical:         2, // one slow response must not move partitions
 			DeregisterCriticalServiceAfter: r.DeregisterAfter.String(),
 		},
 	}, api.ServiceRegisterOpts{ReplaceExistingChecks: true}.WithContext(ctx))
