@@ -273,7 +273,8 @@ func (f *serviceFlags) serve(ctx context.Context, service string, build func(*pr
 type rpcServer struct {
 	server  *grpc.Server
 	health  *health.Server
-	streams *handoff.Server // nil unless the service consumes a signal
+	streams *handoff.Server  // nil unless the service consumes a signal
+	fence   *partition.Fence // nil unless it consumes spans
 	ready   func() error
 }
 
@@ -294,12 +295,12 @@ func newRPCServer(p *process, service string, svc rpcService) (*rpcServer, error
 		handoffv1.RegisterHandoffServiceServer(s.server, s.streams)
 	}
 	if owner, ok := svc.(*assembly.Service); ok {
-		fence := partition.NewFence(partition.FenceConfig{
+		s.fence = partition.NewFence(partition.FenceConfig{
 			Server: s.streams, Store: partition.NewRaftStore(p.conn("sampling"), service), Revoke: owner.Revoke, Now: now, Logger: p.logger(service),
 		})
-		owner.DelayDecisionsAfter(fence.LastInterruption)
-		handoffv1.RegisterPartitionServiceServer(s.server, fence)
-		p.add(stageFrontend, "partitions", fence.Run, nil)
+		owner.DelayDecisionsAfter(s.fence.LastInterruption)
+		handoffv1.RegisterPartitionServiceServer(s.server, s.fence)
+		p.add(stageFrontend, "partitions", s.fence.Run, nil)
 	}
 	healthv1.RegisterHealthServer(s.server, s.health)
 	reflection.Register(s.server)
@@ -328,6 +329,11 @@ func (s *rpcServer) serve(ctx context.Context, listener net.Listener) error {
 		break
 	}
 	s.health.Shutdown()
+	if s.fence != nil {
+		handover, cancel := context.WithTimeout(context.WithoutCancel(ctx), handoverTimeout)
+		_ = s.fence.Drain(handover) // after a timeout, the next owner repeats the unreported work
+		cancel()
+	}
 	if s.streams != nil {
 		s.streams.Drain()
 	}
@@ -340,4 +346,8 @@ func (s *rpcServer) serve(ctx context.Context, listener net.Listener) error {
 	return nil
 }
 
-const drainTimeout = 2 * time.Second
+const (
+	drainTimeout = 2 * time.Second
+	// handoverTimeout is how long a shutdown waits for the flush in progress, to report its result.
+	handoverTimeout = 5 * time.Second
+)

@@ -38,7 +38,10 @@ func newFencedReplica(t *testing.T, h *harness) *fencedReplica {
 	r := &fencedReplica{harness: h, revoked: make(chan struct{})}
 	r.fence = partition.NewFence(partition.FenceConfig{
 		Server: server, Store: emptyStore{}, Now: h.clock.read, Logger: h.log,
-		Revoke: func(match func(string) bool) { h.Revoke(match); r.revoked <- struct{}{} },
+		Revoke: func(ctx context.Context, match func(string) bool) error {
+			defer func() { r.revoked <- struct{}{} }()
+			return h.Revoke(ctx, match)
+		},
 	})
 	h.DelayDecisionsAfter(r.fence.LastInterruption)
 	var wg sync.WaitGroup
@@ -227,7 +230,7 @@ func TestRevokeKeepsOtherPartitionsAndTheRoundBeingCommitted(t *testing.T) {
 	h.faulty.down = true
 	h.clock.advance(3 * time.Second)
 	require.Error(t, h.flusher.Flush(t.Context()))
-	h.Revoke(func(sender string) bool { return sender == "moved" })
+	require.NoError(t, h.Revoke(t.Context(), func(sender string) bool { return sender == "moved" }))
 	h.faulty.down = false
 	h.wait(time.Minute)
 	require.Equal(t, map[string]bool{"other": true}, done)

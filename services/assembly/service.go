@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -108,7 +107,7 @@ type Service struct {
 
 	flushTask, reportTask, retentionTask, countTask, publishTask, notifyTask periodic.Task
 
-	flushMu       sync.Mutex       // serializes the use of flusher
+	flushing      chan struct{}    // semaphore that serializes the use of flusher
 	interruptions func() time.Time // nil unless spans arrive in partitions
 
 	lastCount     time.Time             // when countOnce last finished
@@ -213,8 +212,8 @@ func (s *Service) flushLoop(ctx context.Context) error {
 // flushOnce flushes due traces and periodically applies retention. Both write to the store, so they
 // share a goroutine.
 func (s *Service) flushOnce(ctx context.Context) {
-	s.flushMu.Lock()
-	defer s.flushMu.Unlock()
+	s.flushing <- struct{}{}
+	defer func() { <-s.flushing }()
 	err := s.flusher.Flush(ctx)
 	s.flushTask.Report(ctx, s.deps.Log, err)
 	if !s.flusher.Stalled() {

@@ -69,6 +69,7 @@ func newWithStore(cfg Config, deps Deps, fs vfs.FS, store tracestore.Store) (*Se
 	clocks := tenant.NewMap(newSkewEstimator)
 	s := &Service{
 		cfg: cfg, deps: deps, store: store, notifier: notify.New(store, deps.Updates), ledger: checkpoint.NewLedger(rec),
+		flushing:      make(chan struct{}, 1),
 		flushTask:     periodic.Task{Name: "flush traces"},
 		reportTask:    periodic.Task{Name: "report traffic"},
 		retentionTask: periodic.Task{Name: "apply retention"},

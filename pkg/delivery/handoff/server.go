@@ -54,14 +54,15 @@ func (s *Server) Drain() { s.drain() }
 // context. Its error ends the stream. SetAdmission must be called before the server is used.
 func (s *Server) SetAdmission(admit func(ctx context.Context, sender string) error) { s.admit = admit }
 
-// Disconnect ends the streams of the matching senders with Aborted, and waits until they have
-// stopped using the consumer. Streams that it misses have yet to be admitted.
-func (s *Server) Disconnect(match func(sender string) bool) {
+// Disconnect ends the streams of the matching senders with Aborted. Once they have stopped using the
+// consumer, it calls finish. Each stream then sends the acknowledgments and progress that were reported
+// before finish returned. Streams that Disconnect misses have yet to be admitted.
+func (s *Server) Disconnect(match func(sender string) bool, finish func()) {
 	var matched []*session
 	s.mu.Lock()
 	for sender, sess := range s.sessions {
 		if match(sender) {
-			sess.cancel()
+			sess.stopPushing()
 			matched = append(matched, sess)
 		}
 	}
@@ -71,6 +72,10 @@ func (s *Server) Disconnect(match func(sender string) bool) {
 		sess.pushing <- struct{}{}
 		<-sess.pushing
 	}
+	finish()
+	for _, sess := range matched {
+		sess.cancel()
+	}
 }
 
 // Push implements handoffv1.HandoffServiceServer. It sends acknowledgments while a second goroutine
@@ -78,25 +83,27 @@ func (s *Server) Disconnect(match func(sender string) bool) {
 func (s *Server) Push(stream handoffv1.HandoffService_PushServer) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
+	pushCtx, stopPushing := context.WithCancel(ctx)
+	defer stopPushing()
 	sess := &session{
-		server: s, cancel: cancel, ended: make(chan struct{}), pushing: make(chan struct{}, 1),
+		server: s, cancel: cancel, stopPushing: stopPushing, ended: make(chan struct{}), pushing: make(chan struct{}, 1),
 		advanced: make(chan struct{}, 1), readErr: make(chan error, 1), progress: make(map[uint64]*handoffv1.Progress),
 	}
-	go sess.run(ctx, stream) // exits when this function returns
+	go sess.run(pushCtx, stream) // exits when this function returns
 	var acked, reportedDuplicates uint64
-	read := sess.readErr
-	for {
+	for closed := false; ; {
+		var end error // returned after the last response
 		select {
 		case <-sess.advanced:
-		case err := <-read:
-			if err != nil {
+		case err := <-sess.readErr:
+			if err != nil && pushCtx.Err() == nil {
 				return err
 			}
-			read = nil // the client closed its side; keep acknowledging batches in flight
+			closed = err == nil // the client closed its side; keep acknowledging batches in flight
 		case <-s.draining:
-			return reasonError(codes.Unavailable, drainingReason, "server is draining")
+			end = reasonError(codes.Unavailable, drainingReason, "server is draining")
 		case <-ctx.Done():
-			return status.Error(codes.Aborted, "stream was canceled or superseded by a newer stream from the same sender")
+			end = status.Error(codes.Aborted, "stream was disconnected or superseded by a newer stream from the same sender")
 		}
 		position, duplicates := sess.tracker.Position(), sess.duplicates.Load()
 		if progress := sess.takeProgress(position); position > acked || duplicates > reportedDuplicates || len(progress) > 0 {
@@ -105,8 +112,8 @@ func (s *Server) Push(stream handoffv1.HandoffService_PushServer) error {
 			}
 			acked, reportedDuplicates = position, duplicates
 		}
-		if read == nil && sess.tracker.Pending() == 0 {
-			return nil
+		if end != nil || closed && sess.tracker.Pending() == 0 {
+			return end
 		}
 	}
 }

@@ -14,14 +14,15 @@ import (
 
 // session is the server-side state of a stream.
 type session struct {
-	server   *Server
-	sender   string
-	cancel   context.CancelFunc
-	ended    chan struct{} // closed once the session has stopped using the consumer
-	pushing  chan struct{} // semaphore held during a call to the consumer
-	tracker  Tracker
-	advanced chan struct{} // signaled when the tracker may have advanced
-	readErr  chan error    // result of run; nil if the client closed the stream
+	server      *Server
+	sender      string
+	cancel      context.CancelFunc // ends the stream
+	stopPushing context.CancelFunc // stops calls to the consumer, but not responses
+	ended       chan struct{}      // closed once the session has stopped using the consumer
+	pushing     chan struct{}      // semaphore held during a call to the consumer
+	tracker     Tracker
+	advanced    chan struct{} // signaled when the tracker may have advanced
+	readErr     chan error    // result of run; nil if the client closed the stream
 
 	sequence, position uint64 // of the previous batch
 	duplicates         atomic.Uint64

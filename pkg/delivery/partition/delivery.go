@@ -57,7 +57,7 @@ func (d *Distributor) runRoutes(ctx context.Context, count int, backlog []handof
 	running, stop := context.WithCancel(ctx)
 	routes := make([]*route, count)
 	for i := range routes {
-		conn := newPartitionConn()
+		conn := newPartitionConn(d.requestReassign)
 		client := handoff.NewClient(conn, handoff.ClientOptions{Signal: d.cfg.Signal, Logger: d.cfg.Logger, QueueWhileDisconnected: count > 1})
 		client.OnFault(d.onFault)
 		routes[i] = &route{client: client, conn: conn}
@@ -73,7 +73,9 @@ func (d *Distributor) runRoutes(ctx context.Context, count int, backlog []handof
 		d.awaitCount(running, count)
 		close(outdated)
 		if d.fenced() {
-			stop() // waiting for acknowledgments would let the owners decide incomplete traces
+			// Waiting for all acknowledgments would let the owners decide incomplete traces.
+			handOverAll(routes)
+			stop()
 		}
 	})
 	unsent := d.send(running, outdated, routes, backlog)
@@ -89,6 +91,17 @@ func (d *Distributor) runRoutes(ctx context.Context, count int, backlog []handof
 	}
 	slices.SortStableFunc(unsent, func(a, b handoff.Batch) int { return cmp.Compare(a.Position, b.Position) })
 	return unsent
+}
+
+// handOverAll waits until the owners have ended the streams of routes.
+func handOverAll(routes []*route) {
+	var streams []<-chan struct{}
+	for _, rt := range routes {
+		streams = append(streams, rt.conn.handOver(nil, 0))
+	}
+	for _, ended := range streams {
+		<-ended
+	}
 }
 
 // send pushes the backlog and then new batches to routes, until outdated is closed or ctx is done.

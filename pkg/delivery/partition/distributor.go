@@ -17,8 +17,13 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
-// heartbeatInterval is the default interval of probes, heartbeats and reads of the assignment.
-const heartbeatInterval = time.Second
+const (
+	// heartbeatInterval is the default interval of probes, heartbeats and reads of the assignment.
+	heartbeatInterval = time.Second
+	// maxUnansweredProbes is the number of consecutive probes without a response after which a handover
+	// stops waiting for the previous owner.
+	maxUnansweredProbes = 3
+)
 
 // members provides the sorted instance addresses and a channel that is closed when they change.
 type members interface {
@@ -46,7 +51,7 @@ type Distributor struct {
 	cfg        Config
 	latest     *latestAssignment
 	batches    chan handoff.Batch // unbuffered
-	reassign   chan struct{}      // signaled when the routes were replaced
+	reassign   chan struct{}      // signaled when the routes were replaced or a handover ended
 	loaded     chan struct{}      // closed after the first attempt to read the assignment
 	markLoaded func()
 	stopped    chan struct{} // closed when Run returns
@@ -107,6 +112,7 @@ func (d *Distributor) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	wg.Go(func() { d.deliver(ctx) })
 	wg.Go(func() { (&coordinator{Distributor: d}).run(ctx) })
+	var retired []*member // no longer members, but still connected
 	for ctx.Err() == nil {
 		current, reassigned := d.latest.get()
 		discovered, changed := d.cfg.Members.Addresses()
@@ -115,9 +121,9 @@ func (d *Distributor) Run(ctx context.Context) error {
 			addresses = append(addresses, o.GetAddress())
 		}
 		slices.Sort(addresses)
-		removed := d.updateMembers(ctx, &wg, slices.Compact(addresses))
+		retired = append(retired, d.updateMembers(ctx, &wg, slices.Compact(addresses))...)
 		d.setOwners(current)
-		d.closeMembers(removed)
+		retired = d.closeUnused(retired)
 		var noMembers <-chan time.Time
 		if len(addresses) == 0 {
 			noMembers = time.After(d.cfg.Health.Interval * time.Duration(d.cfg.Health.UnhealthyThreshold))
@@ -132,7 +138,7 @@ func (d *Distributor) Run(ctx context.Context) error {
 		}
 	}
 	wg.Wait()
-	d.closeMembers(d.updateMembers(ctx, &wg, nil))
+	d.closeMembers(append(retired, d.updateMembers(ctx, &wg, nil)...))
 	return nil
 }
 
@@ -157,7 +163,7 @@ func (d *Distributor) updateMembers(ctx context.Context, wg *sync.WaitGroup, add
 			watchCtx, m.stopWatch = context.WithCancel(ctx)
 			wg.Go(func() { d.watch(watchCtx, m) })
 			if d.fenced() {
-				wg.Go(func() { m.sendHeartbeats(watchCtx, d.cfg.Name, d.latest, d.cfg.Health) })
+				wg.Go(func() { m.sendHeartbeats(watchCtx, d.cfg.Name, d.latest, d.handingOver, d.cfg.Health) })
 			}
 		}
 		known = append(known, m)
@@ -174,12 +180,40 @@ func (d *Distributor) updateMembers(ctx context.Context, wg *sync.WaitGroup, add
 func (d *Distributor) watch(ctx context.Context, m *member) {
 	m.watch(ctx, d.cfg.Health, func(healthy bool) {
 		d.cfg.Logger.Warn("instance health changed", "server.address", m.address, "healthy", healthy)
-	}, func(err error) {
+	}, func(err error, unanswered int) {
+		if unanswered >= maxUnansweredProbes {
+			for _, rt := range d.currentRoutes() {
+				rt.conn.cancelHandover(m)
+			}
+		}
 		if current, _ := d.latest.get(); errors.Is(err, errNotServing) && current != nil && !owns(current, m.address) {
 			return // a standby
 		}
 		d.onFault(handoff.Fault{Kind: handoff.Unreachable, Message: fmt.Sprintf("%s: %v", m.address, err)})
 	})
+}
+
+func (d *Distributor) currentRoutes() []*route {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.routes
+}
+
+// handingOver reports whether a partition waits for its previous owner.
+func (d *Distributor) handingOver() bool {
+	return slices.ContainsFunc(d.currentRoutes(), func(rt *route) bool { return rt.conn.previousOwner() != nil })
+}
+
+// closeUnused closes the members that are not in a handover, and returns the others.
+func (d *Distributor) closeUnused(members []*member) (used []*member) {
+	for _, m := range members {
+		if slices.ContainsFunc(d.currentRoutes(), func(rt *route) bool { return rt.conn.previousOwner() == m }) {
+			used = append(used, m)
+		} else {
+			d.closeMembers([]*member{m})
+		}
+	}
+	return used
 }
 
 func (d *Distributor) closeMembers(removed []*member) {
@@ -205,10 +239,14 @@ func (d *Distributor) setOwners(current *handoffv1.Assignment) {
 	for partition, rt := range routes {
 		previous := rt.conn.currentOwner()
 		switch owners := current.GetOwners(); {
+		case len(owners) == len(routes) && d.fenced():
+			rt.conn.handOver(find(owners[partition].GetAddress()), owners[partition].GetSinceEpoch())
 		case len(owners) == len(routes):
 			rt.conn.setOwner(find(owners[partition].GetAddress()), owners[partition].GetSinceEpoch())
 		case len(owners) > len(routes): // the route is about to be replaced, but may have to finish first
-			if !d.fenced() && (previous == nil || !owns(current, previous.address)) {
+			if d.fenced() {
+				rt.conn.handOver(nil, 0)
+			} else if previous == nil || !owns(current, previous.address) {
 				rt.conn.setOwner(find(owners[partition].GetAddress()), 0)
 			}
 		case current != nil: // the routes belong to a newer assignment, which the next call applies

@@ -1,14 +1,19 @@
 package partition_test
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/delivery/partition"
+	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
 func TestSingleInstanceGetsUnsplitWAL(t *testing.T) {
@@ -80,6 +85,63 @@ func TestScaleOutResendsUnacknowledgedBatches(t *testing.T) {
 		resumed += locked(&p.mu, &p.resumed)
 	}
 	require.Positive(t, resumed, "progress must reach the new owners")
+}
+
+// The previous owner finishes a commit only after the sender has applied the new assignment.
+func TestHandoverCarriesTheLastReports(t *testing.T) {
+	const records, spans = 100, 300
+	for name, c := range map[string]struct {
+		previous, removed int // of three instances
+		shutdown          bool
+	}{
+		"first assignment": {previous: 1},
+		"replacement":      {previous: 2, removed: 2},
+		"shutdown":         {previous: 2, removed: 2, shutdown: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			e := newCluster(t, 3, c.previous, records)
+			previous, next := e.instances[:c.previous], e.instances[c.removed:]
+			sum := func(instances []*instance, field func(*instance) *int) (n int) {
+				for _, p := range instances {
+					n += locked(&p.mu, field(p))
+				}
+				return n
+			}
+			for _, p := range previous {
+				p.mu.Lock()
+				p.holding = true
+				p.mu.Unlock()
+			}
+			e.startSender()
+			require.Eventually(t, func() bool { return sum(previous, func(p *instance) *int { return &p.held }) == spans }, time.Minute, time.Millisecond)
+			finish := make(chan struct{})
+			var drains sync.WaitGroup
+			for _, p := range previous {
+				p.mu.Lock()
+				p.holding = false
+				p.onRevoke = func(ctx context.Context) {
+					select {
+					case <-finish:
+					case <-ctx.Done():
+					}
+				}
+				p.mu.Unlock()
+				if c.shutdown {
+					drains.Go(func() { assert.NoError(t, p.fence.Drain(t.Context())) })
+				}
+			}
+			e.setMembers(next...)
+			require.Eventually(t, func() bool {
+				stored, _, _ := e.store.Load(t.Context())
+				return slices.ContainsFunc(stored.GetOwners(), func(o *handoffv1.Owner) bool { return o.GetAddress() == "p2:1" }) &&
+					!slices.ContainsFunc(e.distributor.Members(), func(m partition.Member) bool { return m.Address == "p0:1" && m.Partitions > 0 })
+			}, time.Minute, time.Millisecond)
+			close(finish)
+			drains.Wait()
+			e.await(records)
+			require.Equal(t, spans, sum(next, func(p *instance) *int { return &p.handedOver }))
+		})
+	}
 }
 
 func TestSenderFollowsTheStoredAssignmentAndNotItsOwnView(t *testing.T) {

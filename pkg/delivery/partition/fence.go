@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -35,8 +36,9 @@ type FenceConfig struct {
 	Server *handoff.Server
 	Store  Store
 	// Revoke makes the consumer discard its unfinished work for the matching senders, without
-	// acknowledging it. None of them push during the call.
-	Revoke func(match func(sender string) bool)
+	// acknowledging it. None of them push during the call. When it returns nil, all their finished work
+	// has been acknowledged or reported as progress. It fails only if ctx is done.
+	Revoke func(ctx context.Context, match func(sender string) bool) error
 	Now    func() time.Time
 	Logger *slog.Logger
 }
@@ -46,10 +48,11 @@ type FenceConfig struct {
 // delivering. It is safe for concurrent use.
 type Fence struct {
 	handoffv1.UnimplementedPartitionServiceServer
-	cfg     FenceConfig
-	started time.Time
-	latest  *latestAssignment // streams from earlier epochs are rejected
-	applied *latestAssignment // the work of earlier epochs is revoked
+	cfg      FenceConfig
+	started  time.Time
+	latest   *latestAssignment // streams from earlier epochs are rejected
+	applied  *latestAssignment // the work of earlier epochs is revoked
+	draining atomic.Bool
 
 	mu          sync.Mutex // guards the fields below
 	senders     map[string]*senderState
@@ -85,9 +88,9 @@ func (f *Fence) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		next, changed := f.latest.get()
 		if previous, _ := f.applied.get(); next != previous {
-			moved := func(sender string) bool { return movedAfter(next, sender, previous.GetEpoch()) }
-			f.cfg.Server.Disconnect(moved)
-			f.cfg.Revoke(moved)
+			if f.revoke(ctx, func(sender string) bool { return movedAfter(next, sender, previous.GetEpoch()) }) != nil {
+				break
+			}
 			f.mu.Lock()
 			f.interrupted = f.cfg.Now()
 			f.mu.Unlock()
@@ -102,6 +105,18 @@ func (f *Fence) Run(ctx context.Context) error {
 	return nil
 }
 
+// Drain revokes the work of all senders and admits no further streams, so that other instances can
+// continue after a shutdown without repeating anything. It fails if ctx is done first.
+func (f *Fence) Drain(ctx context.Context) error {
+	f.draining.Store(true)
+	return f.revoke(ctx, func(string) bool { return true })
+}
+
+func (f *Fence) revoke(ctx context.Context, match func(sender string) bool) (err error) {
+	f.cfg.Server.Disconnect(match, func() { err = f.cfg.Revoke(ctx, match) })
+	return err
+}
+
 // admit waits until the epoch of a stream is applied, and rejects the stream if its partition has
 // moved since.
 func (f *Fence) admit(ctx context.Context, sender string) error {
@@ -114,13 +129,13 @@ func (f *Fence) admit(ctx context.Context, sender string) error {
 		if latest, _ := f.latest.get(); latest.GetEpoch() >= epoch && movedAfter(latest, sender, epoch) {
 			return status.Errorf(codes.Aborted, "partition %s has moved since epoch %d; the current epoch is %d", sender, epoch, latest.GetEpoch())
 		}
-		if applied.GetEpoch() >= epoch {
+		if applied.GetEpoch() >= epoch && !f.draining.Load() {
 			return nil
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return status.Error(codes.Aborted, "stream ended before its epoch was applied")
+			return status.Error(codes.Aborted, "stream ended before it was admitted")
 		}
 	}
 }

@@ -71,7 +71,7 @@ func TestFenceWaitsForASilentSenderForALimitedTime(t *testing.T) {
 	server, err := handoff.NewServer(noopConsumer{}, traces, noop.Meter{})
 	require.NoError(t, err)
 	fence := partition.NewFence(partition.FenceConfig{
-		Server: server, Store: new(memoryStore), Revoke: func(func(string) bool) {}, Logger: slog.New(slog.DiscardHandler),
+		Server: server, Store: new(memoryStore), Revoke: func(context.Context, func(string) bool) error { return nil }, Logger: slog.New(slog.DiscardHandler),
 		Now: func() time.Time { return locked(&mu, &now) },
 	})
 	var wg sync.WaitGroup

@@ -45,15 +45,19 @@ type span struct{ trace, id uint64 }
 type instance struct {
 	address string
 
-	mu        sync.Mutex // guards the fields below
-	listener  *bufconn.Listener
-	store     partition.Store
-	holding   bool              // if set, batches are reported as counted but not committed
-	held      int               // spans received while holding
-	resumed   int               // batches received with progress
-	kill      func()            // nil while stopped
-	committed map[string]uint64 // committed position per sender
-	stored    map[span]int      // times each span was stored
+	mu         sync.Mutex // guards the fields below
+	listener   *bufconn.Listener
+	store      partition.Store
+	holding    bool // if set, batches are reported as counted but not committed
+	held       int  // spans received while holding
+	resumed    int  // batches received with progress
+	fence      *partition.Fence
+	onRevoke   func(ctx context.Context) // runs during a revocation, before its reports
+	unreported []handoff.Batch           // held batches whose traces are reported by a revocation
+	handedOver int                       // spans received with such a report
+	kill       func()                    // nil while stopped
+	committed  map[string]uint64         // committed position per sender
+	stored     map[span]int              // times each span was stored
 }
 
 func newInstance(address string, store partition.Store) *instance {
@@ -69,14 +73,14 @@ func (i *instance) start(t *testing.T) {
 	defer i.mu.Unlock()
 	listener, server := bufconn.Listen(1<<20), grpc.NewServer()
 	handoffv1.RegisterHandoffServiceServer(server, service)
-	fence := partition.NewFence(partition.FenceConfig{Server: service, Store: i.store, Now: time.Now, Logger: slog.New(slog.DiscardHandler), Revoke: func(func(string) bool) {}})
+	fence := partition.NewFence(partition.FenceConfig{Server: service, Store: i.store, Now: time.Now, Logger: slog.New(slog.DiscardHandler), Revoke: l.revoke})
 	handoffv1.RegisterPartitionServiceServer(server, fence)
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = fence.Run(ctx) })
 	wg.Go(func() { _ = server.Serve(listener) })
 	wg.Go(l.write)
-	i.listener, i.kill = listener, func() {
+	i.fence, i.listener, i.kill = fence, listener, func() {
 		close(l.ended)
 		cancel()
 		server.Stop()
@@ -124,7 +128,11 @@ func (c *consumer) Push(ctx context.Context, b handoff.Batch) error {
 	if b.Progress.Counted {
 		c.instance.resumed++
 	}
+	if len(b.Progress.TraceIDs) > 0 {
+		c.instance.handedOver += len(spansOf(b.Payload))
+	}
 	if holding {
+		c.instance.unreported = append(c.instance.unreported, b)
 		c.instance.held += len(spansOf(b.Payload))
 	}
 	c.instance.mu.Unlock()
@@ -141,6 +149,23 @@ func (c *consumer) Push(ctx context.Context, b handoff.Batch) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+// revoke simulates a flush that commits the held batches after their partitions have moved.
+func (c *consumer) revoke(ctx context.Context, match func(string) bool) error {
+	i := c.instance
+	if wait := locked(&i.mu, &i.onRevoke); wait != nil {
+		wait(ctx)
+	}
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.unreported = slices.DeleteFunc(i.unreported, func(b handoff.Batch) bool {
+		if match(b.Sender) {
+			b.OnProgress(handoff.Progress{TraceIDs: make([]byte, 16)})
+		}
+		return match(b.Sender)
+	})
+	return ctx.Err()
 }
 
 func (c *consumer) write() {

@@ -32,8 +32,10 @@ type member struct {
 	err    error // result of the last probe
 }
 
-// watch probes the member until ctx is done, reporting health changes and each failed probe.
-func (m *member) watch(ctx context.Context, s balance.HealthSettings, onChange func(healthy bool), onFailure func(error)) {
+// watch probes the member until ctx is done, reporting health changes and each failed probe,
+// with the number of consecutive probes that had no response.
+func (m *member) watch(ctx context.Context, s balance.HealthSettings, onChange func(healthy bool), onFailure func(err error, unanswered int)) {
+	unanswered := 0
 	for range ctxtime.TicksFromNow(ctx, s.Interval) {
 		err := m.probe(ctx, s.Timeout)
 		if ctx.Err() != nil {
@@ -45,8 +47,11 @@ func (m *member) watch(ctx context.Context, s balance.HealthSettings, onChange f
 		m.probed = true
 		unhealthy := m.health.Unhealthy
 		m.mu.Unlock()
+		if unanswered++; err == nil || errors.Is(err, errNotServing) {
+			unanswered = 0
+		}
 		if err != nil {
-			onFailure(err)
+			onFailure(err, unanswered)
 		}
 		if unhealthy != before {
 			onChange(!unhealthy)
@@ -70,18 +75,23 @@ func (m *member) probe(ctx context.Context, timeout time.Duration) error {
 	return nil
 }
 
-// sendHeartbeats exchanges assignments with the member until ctx is done, at each interval and as
-// soon as the assignment changes. Errors are ignored, because probes report them.
-func (m *member) sendHeartbeats(ctx context.Context, sender string, latest *latestAssignment, s balance.HealthSettings) {
+// sendHeartbeats exchanges assignments with the member until ctx is done, as soon as the assignment
+// changes and at each interval. While delayed returns true, it omits the periodic heartbeats, so that
+// the member does not decide traces. Errors are ignored, because probes report them.
+func (m *member) sendHeartbeats(ctx context.Context, sender string, latest *latestAssignment, delayed func() bool, s balance.HealthSettings) {
 	tick := time.NewTicker(s.Interval)
 	defer tick.Stop()
+	var sent *handoffv1.Assignment
 	for ctx.Err() == nil {
 		current, changed := latest.get()
-		callCtx, cancel := context.WithTimeout(ctx, s.Timeout)
-		r, err := handoffv1.NewPartitionServiceClient(m.conn).Heartbeat(callCtx, &handoffv1.HeartbeatRequest{Sender: sender, Assignment: current})
-		cancel()
-		if err == nil {
-			latest.update(r.GetAssignment())
+		if current != sent || !delayed() {
+			callCtx, cancel := context.WithTimeout(ctx, s.Timeout)
+			r, err := handoffv1.NewPartitionServiceClient(m.conn).Heartbeat(callCtx, &handoffv1.HeartbeatRequest{Sender: sender, Assignment: current})
+			cancel()
+			if err == nil {
+				sent = current
+				latest.update(r.GetAssignment())
+			}
 		}
 		select {
 		case <-tick.C:

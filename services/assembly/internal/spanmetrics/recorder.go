@@ -168,8 +168,11 @@ func (rec *Recorder) Record(sender string, position uint64, r *spancount.Request
 	return next.number
 }
 
-// Revoke discards the batches of the matching senders whose round has not started.
+// Revoke discards the batches of the matching senders whose round has not started. It waits for a round
+// in progress.
 func (rec *Recorder) Revoke(match func(sender string) bool) {
+	rec.roundMu.Lock()
+	defer rec.roundMu.Unlock()
 	rec.mu.Lock()
 	defer rec.mu.Unlock()
 	next, n := rec.next, 0
