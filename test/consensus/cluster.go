@@ -57,7 +57,7 @@ func newCluster(home, binary string, number, size int, caps capabilities) (c *cl
 		if c.links, err = newLinks(number, size); err != nil {
 			return c, err
 		}
-		c.subnet, port = c.links.network.subnet, relayPort
+		c.subnet, port = c.links.network.Subnet, relayPort
 	}
 	var members, rpc []string
 	for i := range size {
@@ -81,7 +81,7 @@ func (c *cluster) add(args ...string) (err error) {
 		return err
 	}
 	if c.caps.links {
-		v.host = c.links.network.hosts[i]
+		v.host = c.links.network.Hosts[i]
 	}
 	if c.caps.disks {
 		if v.disk, err = disk.New(dir, diskBytes); err != nil {

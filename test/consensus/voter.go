@@ -20,13 +20,14 @@ import (
 
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/test/disk"
+	"github.com/triflow/triflow/test/netns"
 	"github.com/triflow/triflow/test/program"
 )
 
 // voter is a restartable `triflow sampling` process and a client for it.
 type voter struct {
 	name   string
-	host   namespace
+	host   netns.Namespace
 	disk   *disk.Disk // nil without disk fault injection
 	binary string
 	args   []string
@@ -43,7 +44,7 @@ func (v *voter) connect(rpc string) (err error) {
 	quick := backoff.Config{BaseDelay: 20 * time.Millisecond, Multiplier: 1.5, MaxDelay: 200 * time.Millisecond}
 	v.conn, err = grpc.NewClient("passthrough:///"+rpc, grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: quick, MinConnectTimeout: time.Second}),
-		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) { return v.host.dial(ctx, address) }),
+		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) { return v.host.Dial(ctx, address) }),
 		grpc.WithDefaultCallOptions(grpc.WaitForReady(true)), grpc.WithDisableRetry())
 	v.SamplingServiceClient = samplingv1.NewSamplingServiceClient(v.conn)
 	v.DocumentServiceClient, v.LeaseServiceClient = samplingv1.NewDocumentServiceClient(v.conn), samplingv1.NewLeaseServiceClient(v.conn)
@@ -51,7 +52,7 @@ func (v *voter) connect(rpc string) (err error) {
 }
 
 func (v *voter) start() error {
-	return v.host.do(func() (err error) {
+	return v.host.Do(func() (err error) {
 		if v.Program, err = program.Start(v.binary, nil, v.args...); err == nil {
 			v.processes = append(v.processes, v.Program)
 		}
