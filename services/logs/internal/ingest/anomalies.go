@@ -27,16 +27,7 @@ func (in *Ingester) openSequences(t *Tenant) (err error) {
 func (in *Ingester) anomalyLoop(ctx context.Context) {
 	failing := false
 	for range ctxtime.TicksFromNow(ctx, anomalyInterval) {
-		var g errgroup.Group
-		g.SetLimit(maxConcurrency)
-		for _, t := range in.allTenants() {
-			g.Go(func() error {
-				ctx, cancel := context.WithTimeout(tenant.NewContext(ctx, t.name), reportTimeout)
-				defer cancel()
-				return t.reportAnomalies(ctx)
-			})
-		}
-		err := g.Wait()
+		err := in.reportAnomalies(ctx)
 		if err != nil && ctx.Err() == nil && !failing {
 			in.deps.Log.Warn("failed to report log anomalies", "error", err)
 		}
@@ -44,10 +35,38 @@ func (in *Ingester) anomalyLoop(ctx context.Context) {
 	}
 }
 
-func (t *Tenant) reportAnomalies(ctx context.Context) error {
-	if err := t.refresh(ctx, noService); err != nil { // another replica may have deleted the logs
-		return err
+// reportAnomalies must not be called concurrently.
+func (in *Ingester) reportAnomalies(ctx context.Context) error {
+	tenants := in.allTenants()
+	// Another replica may have deleted logs. One query checks all tenants, most of which can be idle.
+	var epochs map[string]uint64
+	if in.shared != nil && len(tenants) > 0 {
+		ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+		defer cancel()
+		var err error
+		if epochs, err = in.shared.Epochs(ctx); err != nil {
+			return err
+		}
 	}
+	var g errgroup.Group
+	g.SetLimit(maxConcurrency)
+	for _, t := range tenants {
+		g.Go(func() error {
+			ctx, cancel := context.WithTimeout(tenant.NewContext(ctx, t.name), reportTimeout)
+			defer cancel()
+			if epochs[t.name] != t.checkedEpoch {
+				if err := t.refresh(ctx, noService); err != nil {
+					return err
+				}
+				t.checkedEpoch = epochs[t.name]
+			}
+			return t.reportAnomalies(ctx)
+		})
+	}
+	return g.Wait()
+}
+
+func (t *Tenant) reportAnomalies(ctx context.Context) error {
 	t.reportMu.Lock()
 	defer t.reportMu.Unlock()
 	return errors.Join(t.reportNewTemplates(ctx), t.sequences.Report(ctx, t.anomalies))

@@ -129,6 +129,24 @@ func TestIntegrationReplicaContinuesAfterAnother(t *testing.T) {
 	b.requireRecords(t, 2)
 }
 
+func TestIntegrationOnlyDeletionReloadsIdleTenant(t *testing.T) {
+	server, out := clickhousetest.New(t), newSink()
+	a, b := newReplica(t, server, vfs.NewMem(), out).prepared(t), newReplica(t, server, vfs.NewMem(), out)
+	deliver(t, a.Ingester, untimed(t, 1))
+	logs, reads := defaultTenant(t, a.Ingester), 0
+	logs.shared = syncHook{logs.shared, func() { reads++ }}
+	require.NoError(t, a.reportAnomalies(t.Context()))
+	require.Zero(t, reads)
+
+	_, err := defaultTenant(t, b.Ingester).Delete(t.Context())
+	require.NoError(t, err)
+	require.NoError(t, a.reportAnomalies(t.Context()))
+	require.Empty(t, logs.catalog.miners)
+	reads = 0
+	require.NoError(t, a.reportAnomalies(t.Context()))
+	require.Zero(t, reads)
+}
+
 func TestIntegrationCrashBeforeCheckpointCountsOnce(t *testing.T) {
 	server, fs, out := clickhousetest.New(t), vfs.NewMem(), newSink()
 	r := newReplica(t, server, fs, out).prepared(t)

@@ -26,6 +26,8 @@ type Tenant struct {
 
 	sequences *sequence.Monitor // must not be called while mu is held
 	anomalies sequence.Client
+	// checkedEpoch is the epoch for which Ingester.reportAnomalies, its only user, has synchronized.
+	checkedEpoch uint64
 
 	// reportMu orders the calls to anomalies and guards the two maps below. It is acquired first.
 	reportMu             sync.Mutex

@@ -23,6 +23,8 @@ type SharedProvider interface {
 	Prepare(ctx context.Context) error
 	// Has reports whether any replica has committed logs of the tenant.
 	Has(ctx context.Context, tenant string) (bool, error)
+	// Epochs returns a number for each tenant whose logs were cleared. It changes with each Clear.
+	Epochs(ctx context.Context) (map[string]uint64, error)
 }
 
 // SharedStore is a Store whose records, templates and positions are shared by all replicas. Recover

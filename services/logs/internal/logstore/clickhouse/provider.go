@@ -43,6 +43,18 @@ func (p *Provider) Has(ctx context.Context, tenant string) (bool, error) {
 	return n > 0, err
 }
 
+// Epochs implements logstore.SharedProvider.
+func (p *Provider) Epochs(ctx context.Context) (map[string]uint64, error) {
+	var tenant string
+	var epoch uint64
+	epochs := map[string]uint64{}
+	err := p.query(ctx, "SELECT Tenant, max(Version) FROM "+stateTable+" WHERE Kind = ? GROUP BY Tenant", []any{kindEpoch}, []any{&tenant, &epoch}, func() error {
+		epochs[tenant] = epoch
+		return nil
+	})
+	return epochs, err
+}
+
 // Open implements logstore.Provider. It does not connect.
 func (p *Provider) Open(tenant string) (logstore.Store, error) {
 	local, err := p.Provider.Open(tenant)
