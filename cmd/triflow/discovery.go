@@ -164,30 +164,32 @@ func advertisedAddress(addr net.Addr, advertise string) (host string, port int, 
 const (
 	registerTimeout   = 5 * time.Second
 	deregisterTimeout = time.Second
-	// Registration is repeated so that it survives an agent losing its state.
-	registerInterval = 30 * time.Second
+	// registerInterval is how often the registration is verified. An agent that has lost its state
+	// reports that there are no instances until they register again.
+	registerInterval = 2 * time.Second
+	maxRegisterDelay = 10 * time.Second
 )
 
 // keepRegistered keeps a service registered in Consul until ctx is canceled. Errors are logged and
 // retried, so an unavailable agent does not stop the service.
 func keepRegistered(ctx context.Context, agent *api.Client, registration discovery.Registration, log *slog.Logger) error {
 	retry := backoff.NewExponentialBackOff()
-	retry.MaxInterval = registerInterval
+	retry.MaxInterval = maxRegisterDelay
 	cleanup := func(context.Context) error { return nil }
-	for ctx.Err() == nil {
+	for registered := false; ctx.Err() == nil; {
 		wait := registerInterval
 		attemptCtx, cancel := context.WithTimeout(ctx, registerTimeout)
-		deregister, err := discovery.Register(attemptCtx, agent, registration)
-		cancel()
-		if err != nil {
-			wait = retry.NextBackOff()
-			if ctx.Err() == nil {
+		// Registering again would restart the health check.
+		if !registered || discovery.IsUnregistered(attemptCtx, agent, registration.ID) {
+			deregister, err := discovery.Register(attemptCtx, agent, registration)
+			if registered = err == nil; registered {
+				retry.Reset()
+				cleanup = deregister
+			} else if wait = retry.NextBackOff(); ctx.Err() == nil {
 				log.Warn("Consul registration failed, retrying", "error", err, "delay", wait)
 			}
-		} else {
-			retry.Reset()
-			cleanup = deregister
 		}
+		cancel()
 		select {
 		case <-ctx.Done():
 		case <-time.After(wait):

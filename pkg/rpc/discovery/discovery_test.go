@@ -132,6 +132,15 @@ func testWatchHealthyInstances(t *testing.T, client *api.Client) {
 }
 
 // Only newer Consul versions reject an unknown service ID, so this test uses the fake.
+func TestIntegrationLostRegistrationIsDetected(t *testing.T) {
+	client := startConsul(t)
+	deregister, err := discovery.Register(t.Context(), client, discovery.Registration{ID: "logs@10.0.0.1:1", Name: "logs", Address: "127.0.0.1", Port: 1})
+	require.NoError(t, err)
+	require.False(t, discovery.IsUnregistered(t.Context(), client, "logs@10.0.0.1:1"))
+	require.NoError(t, deregister(t.Context()))
+	require.True(t, discovery.IsUnregistered(t.Context(), client, "logs@10.0.0.1:1"))
+}
+
 func TestDeregisterReturnsAgentError(t *testing.T) {
 	_, client := startFake(t)
 	deregister := testService{port: 1}.register(t, client)

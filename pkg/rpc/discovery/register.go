@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"strconv"
 	"time"
 
@@ -48,6 +49,13 @@ func (r *Registration) normalize() error {
 	check(r.CheckInterval >= time.Second && r.CheckInterval <= 5*time.Second, "check interval must be between 1s and 5s, got %v", r.CheckInterval)
 	check(r.DeregisterAfter >= time.Minute, "deregistration delay must be at least 1m, got %v", r.DeregisterAfter)
 	return errors.Join(errs...)
+}
+
+// IsUnregistered reports whether the agent responds that it does not know an instance.
+func IsUnregistered(ctx context.Context, client *api.Client, id string) bool {
+	_, _, err := client.Agent().Service(id, (&api.QueryOptions{}).WithContext(ctx))
+	var response api.StatusError
+	return errors.As(err, &response) && response.Code == http.StatusNotFound
 }
 
 // Register adds or replaces an instance in Consul. It becomes discoverable after its first
