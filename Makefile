@@ -126,11 +126,12 @@ soak: ## Run tests with random seeds, then long overload and crash tests (SOAK=1
 	TRIFLOW_TEST_SOAK=$(SOAK) TRIFLOW_TEST_KILLS=$(KILLS) go -C test test -count=1 -v -timeout 120m ./soak
 	TRIFLOW_TEST_SEEDS=$(SEEDS) go -C test test -count=1 -v -timeout 120m ./consensus
 
-FAULTS ?= .
+FAULTS   ?= .
+CLUSTERS ?= 1
 .PHONY: chaos
-chaos: conda-packages chserver build ## Inject faults into a replicated cluster and print the tables of docs/reliability.md (as root; FAULTS=regexp)
+chaos: conda-packages chserver build ## Inject faults into a replicated cluster and print the tables of docs/reliability.md (as root; FAULTS=regexp CLUSTERS=1)
 	@$(MAKE) --no-print-directory apt-packages APT_PACKAGES='redis-server ip:iproute2 nft:nftables'
-	TRIFLOW_TEST_CHAOS='$(FAULTS)' TRIFLOW_TEST_BINARY=$(BIN)/triflow go -C test test -count=1 -v -parallel 2 -timeout 60m ./chaos
+	TRIFLOW_TEST_CHAOS='$(FAULTS)' TRIFLOW_TEST_BINARY=$(BIN)/triflow go -C test test -count=1 -v -parallel $(CLUSTERS) -timeout 60m ./chaos
 
 # Go fuzzes one target at a time and saves failing inputs in testdata; commit them with the fix.
 # Minimization is capped because its default, one minute per input, would use most of FUZZTIME.

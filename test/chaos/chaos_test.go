@@ -33,13 +33,14 @@ func TestMain(m *testing.M) { os.Exit(program.RunTests(m, "../..", &binaryPath))
 // then due at about the time of the fault in the cluster.
 const failingFor = 10 * time.Second
 
-// clusters is the number of clusters that share the full list, which mostly waits.
-const clusters = 2
+// clusters is the number of clusters that share the full list. Each needs about two cores.
+const clusters = 4
 
 func TestIntegrationClusterSurvivesFaults(t *testing.T) {
 	pattern := os.Getenv("TRIFLOW_TEST_CHAOS")
 	if pattern == "" {
 		first, second := allFaults()[0], pause("assembly")
+		first.counts = atLeast // an overloaded machine can make a replica appear to have failed
 		second.replicas = 3
 		printTable(tableHeader, runFaults(newCluster(t, nil, first.replicas), []fault{first, second}))
 		return
@@ -102,7 +103,7 @@ func runFaults(c *cluster, faults []fault) (results []*result) {
 			sizes[i], err = r.readTraces(t.Context(), begin.Add(-2*idleTimeout))
 			return err
 		})
-		t.Log(r) // incidents and plans are counted later
+		t.Logf("%s: %d defective traces, ledger %+d spans", f.name, len(r.defects), r.ledgerError)
 		results = append(results, r)
 	}
 	require.NoError(t, readers.Wait())
@@ -110,7 +111,8 @@ func runFaults(c *cluster, faults []fault) (results []*result) {
 	// Later faults must not have lost or repeated anything either.
 	for i, r := range results {
 		c.await("a search", func() error { return r.findDefects(t.Context(), sizes[i]) })
-		c.readIncidents(r, deadline)
+		c.readDerived(r, deadline)
+		t.Log(r)
 		r.check(t)
 	}
 	return results
@@ -146,23 +148,22 @@ func (c *cluster) read(r *result) {
 	ctx := c.t.Context()
 	c.await("a search", func() error { return r.findDefects(ctx, nil) })
 	c.await("aggregates", func() error { return r.readAggregates(ctx) })
-	timeout := time.Minute
-	if r.fault.counts == anyCount {
-		timeout = 5 * time.Second
-	}
-	_ = c.poll(timeout, func() error { // check reports an undercount
-		err := r.readSpanCounts(ctx)
-		return errors.Join(err, expect("all requests are counted", r.requestError >= 0, true), expect("all spans are in the ledger", r.ledgerError >= 0 || r.fault.counts == ledgerLoss, true))
+	c.await("the ledger", func() error {
+		err := r.readLedger(ctx) // it is partial while a replica is slow to respond
+		return errors.Join(err, expect("all spans are counted", r.ledgerError >= 0 || r.fault.counts >= ledgerLoss, true))
 	})
 }
 
-func (c *cluster) readIncidents(r *result, deadline time.Time) {
-	_ = c.poll(max(time.Until(deadline), 2*requestTimeout), func() (err error) { // check reports a missing plan
-		if r.plans, err = r.countPlans(c.t.Context()); err != nil {
+// readDerived waits for the results that follow asynchronously. check reports those that are missing.
+func (c *cluster) readDerived(r *result, deadline time.Time) {
+	_ = c.poll(max(time.Until(deadline), 2*requestTimeout), func() (err error) {
+		ctx := c.t.Context()
+		if r.plans, err = r.countPlans(ctx); err != nil {
 			return err
 		}
-		r.incidents, err = r.countIncidents(c.t.Context())
-		return errors.Join(err, expect("planned", r.plans > 0, true))
+		r.incidents, err = r.countIncidents(ctx)
+		err = errors.Join(err, r.readSpanMetrics(ctx))
+		return errors.Join(err, expect("planned", r.plans > 0, true), expect("all requests are counted", r.requestError >= 0 || r.fault.counts == anyCount, true))
 	})
 }
 

@@ -165,12 +165,18 @@ func (r *result) readAggregates(ctx context.Context) error {
 	return err
 }
 
-// readSpanCounts reads the ledger and the number of requests in span metrics, two for each trace.
-func (r *result) readSpanCounts(ctx context.Context) error {
-	var list assemblyv1.ListServicesResponse
+func (r *result) readLedger(ctx context.Context) error {
 	var ledger assemblyv1.GetLedgerResponse
-	err := errors.Join(r.client.get(ctx, r.tenant, "/api/v1/services?"+r.timeRange(""), &list), r.client.get(ctx, r.tenant, "/api/v1/ledger", &ledger))
-	r.requestError, r.ledgerError = -2*r.traces, int(ledger.GetReceived())-r.traces*spansPerTrace
+	err := r.client.get(ctx, r.tenant, "/api/v1/ledger", &ledger)
+	r.ledgerError = int(ledger.GetReceived()) - r.traces*spansPerTrace
+	return err
+}
+
+// readSpanMetrics reads the number of requests, of which each trace has two.
+func (r *result) readSpanMetrics(ctx context.Context) error {
+	var list assemblyv1.ListServicesResponse
+	err := r.client.get(ctx, r.tenant, "/api/v1/services?"+r.timeRange(""), &list)
+	r.requestError = -2 * r.traces
 	for _, s := range list.GetServices() {
 		r.requestError += int(s.GetRed().GetRequests())
 	}
