@@ -90,14 +90,15 @@ func runFaults(c *cluster, faults []fault) (results []*result) {
 		begin := time.Now()
 		t.Logf("%s: %s", begin.Format(time.TimeOnly), f.name)
 		f.inject(c)
-		ended := time.Now()
 		c.awaitRecovery()
+		_ = c.poll(15*time.Second, func() error { // continue the traffic, so that the incident is live
+			return errors.Join(r.readIncidents(t.Context()), expect("diagnosed", r.incidents > 0, true))
+		})
 		require.NoError(t, r.stop())
 		if i+1 < len(faults) {
 			next = c.startTenant(faults[i+1].name, failingFor)
 		}
 		c.await("the backlog to drain", func() error { return r.checkDrained(t.Context(), len(c.replicas("ingestion"))) })
-		r.recovery = time.Since(ended)
 		c.read(r)
 		readers.Go(func() (err error) {
 			sizes[i], err = r.readTraces(t.Context(), begin.Add(-2*idleTimeout))
@@ -161,9 +162,9 @@ func (c *cluster) readDerived(r *result, deadline time.Time) {
 		if r.plans, err = r.countPlans(ctx); err != nil {
 			return err
 		}
-		r.incidents, err = r.countIncidents(ctx)
-		err = errors.Join(err, r.readSpanMetrics(ctx))
-		return errors.Join(err, expect("planned", r.plans > 0, true), expect("all requests are counted", r.requestError >= 0 || r.fault.counts == anyCount, true))
+		err = errors.Join(r.readIncidents(ctx), r.readSpanMetrics(ctx))
+		return errors.Join(err, expect("diagnosed and planned", r.incidents > 0 && r.plans >= r.wantPlans, true),
+			expect("all requests are counted", r.requestError >= 0 || r.fault.counts == anyCount, true))
 	})
 }
 
@@ -171,7 +172,7 @@ func (r *result) check(t *testing.T) {
 	assert.Empty(t, r.defects, r.fault.name)
 	errs := []error{
 		expect("error of the span aggregate", r.aggregateError, 0),
-		expect("incidents", r.incidents, 1), expect("plans", r.plans, 1),
+		expect("incidents", r.incidents, 1), expect("plans", r.plans, r.wantPlans),
 	}
 	// A request that the client repeats on another ingestion instance is received twice.
 	ledger, requests, logs, templates := r.ledgerError, r.requestError, r.logError, r.templateError

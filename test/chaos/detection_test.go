@@ -72,8 +72,8 @@ func measureDetection(c *cluster) {
 	addRow := func(class, fault string, times []time.Duration) {
 		slices.Sort(times)
 		rows = append(rows, fmt.Sprintf("| %s | %s | %.2f s | %.2f s | %.2f s |", class, fault, times[0].Seconds(), times[len(times)/2].Seconds(), times[len(times)-1].Seconds()))
+		c.t.Log(rows[len(rows)-1])
 	}
-	incidents, plans := c.measureIncidents()
 	for _, d := range detectors() {
 		var times []time.Duration
 		for range repetitions {
@@ -90,6 +90,7 @@ func measureDetection(c *cluster) {
 		}
 		addRow(d.class.String(), d.fault, times)
 	}
+	incidents, plans := c.measureIncidents()
 	addRow("Incident", "A third of an application's requests fail", incidents)
 	addRow("Plan", "The same", plans)
 }

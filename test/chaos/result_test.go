@@ -22,8 +22,6 @@ import (
 type result struct {
 	*workload
 	fault fault
-	// recovery is the time from the end of the fault until all data was processed.
-	recovery time.Duration
 
 	// defects describes the traces that are returned incorrectly, by trace ID.
 	defects map[string]defect
@@ -31,6 +29,8 @@ type result struct {
 	aggregateError, logError, templateError, ledgerError, requestError int
 
 	incidents, plans int
+	// wantPlans counts the live incidents. One that is found long after its traffic has ended has no plan.
+	wantPlans int
 }
 
 // defect is a must-keep trace that is lost, split or doubled, or another trace that is unexpected.
@@ -189,14 +189,26 @@ func (w *workload) countIncidents(ctx context.Context) (int, error) {
 	return len(list.GetIncidents()), err
 }
 
+func (r *result) readIncidents(ctx context.Context) error {
+	var list diagnosisv1.ListIncidentsResponse
+	err := r.client.get(ctx, r.tenant, "/api/v1/incidents", &list)
+	r.incidents, r.wantPlans = len(list.GetIncidents()), 0
+	for _, incident := range list.GetIncidents() {
+		if incident.GetLive() {
+			r.wantPlans++
+		}
+	}
+	return err
+}
+
 func (w *workload) countPlans(ctx context.Context) (int, error) {
 	var list remediationv1.ListRemediationsResponse
 	err := w.client.get(ctx, w.tenant, "/api/v1/remediations", &list)
 	return len(list.GetRemediations()), err
 }
 
-const tableHeader = `| Fault | Must-keep traces | Lost | Split | Doubled | Aggregate | Logs | Templates | Ledger | Span metrics | Incidents | Plans | Recovery |
-|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|`
+const tableHeader = `| Fault | Must-keep traces | Lost | Split | Doubled | Aggregate | Logs | Templates | Ledger | Span metrics | Incidents | Plans |
+|---|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|`
 
 // String returns a row of the table.
 func (r *result) String() string {
@@ -206,8 +218,8 @@ func (r *result) String() string {
 		}
 		return fmt.Sprintf("%+.2f%%", 100*float64(difference)/float64(total))
 	}
-	return fmt.Sprintf("| %s | %d | %d | %d | %d | %s | %s | %s | %s | %s | %d | %d | %.0f s |", r.fault.name, len(r.mustKeep),
+	return fmt.Sprintf("| %s | %d | %d | %d | %d | %s | %s | %s | %s | %s | %d | %d |", r.fault.name, len(r.mustKeep),
 		r.count("lost"), r.count("split"), r.count("doubled"),
 		percent(r.aggregateError, len(r.mustKeep)*spansPerTrace), percent(r.logError, r.records), percent(r.templateError, r.records),
-		percent(r.ledgerError, r.traces*spansPerTrace), percent(r.requestError, 2*r.traces), r.incidents, r.plans, r.recovery.Seconds())
+		percent(r.ledgerError, r.traces*spansPerTrace), percent(r.requestError, 2*r.traces), r.incidents, r.plans)
 }
