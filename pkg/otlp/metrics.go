@@ -31,8 +31,6 @@ type Metric struct {
 	// First and Points are the start index and length of the metric's range in Metrics.Points.
 	First, Points int32
 	Kind          MetricKind
-
-	header, data header
 }
 
 // Metrics is a view of an ExportMetricsServiceRequest or the wire-compatible MetricsData. The zero
@@ -64,7 +62,7 @@ func (m *Metrics) invalidate(from int, f Violation) {
 }
 
 func (m *Metrics) add(scope int32, rng Range) (int, wire.Status) {
-	metric := Metric{Raw: rng, Resource: int32(len(m.Resources)) - 1, Scope: scope, First: int32(len(m.Points)), header: newHeader(schema.Metric, rng)}
+	metric := Metric{Raw: rng, Resource: int32(len(m.Resources)) - 1, Scope: scope, First: int32(len(m.Points))}
 	violation := Violation(0)
 	c := wire.NewCursor(m.Bytes, metric.Raw)
 	for c.Next() {
@@ -117,14 +115,10 @@ func (m *Metrics) validateHeaderField(c *wire.Cursor) (f Violation, at int, stat
 
 // addData scans the data field of a metric.
 func (m *Metrics) addData(metric *Metric, field *wire.Cursor) (int, wire.Status) {
-	metric.header.addChild(field)
 	metric.Kind = MetricKind(field.Num)
-	metric.header.kind = metric.Kind
-	metric.data = newHeader(metric.Kind.data(), field.Range())
 	c := wire.NewCursor(m.Bytes, field.Range())
 	for c.Next() {
 		if c.Num == 1 && c.Type == wire.Bytes {
-			metric.data.addChild(&c)
 			metric.Points++
 			m.Points = append(m.Points, Point{Raw: c.Range(), Metric: int32(len(m.Metrics))})
 			if at, status := m.Points[len(m.Points)-1].scan(m.Bytes, metric.Kind, m.level); status != wire.OK {

@@ -125,7 +125,6 @@ func requireSameRecords(t require.TestingT, m *collectorlogsv1.ExportLogsService
 func requireSamePoints(t require.TestingT, m *collectormetricsv1.ExportMetricsServiceRequest, b []byte) {
 	var view otlp.Metrics
 	require.NoError(t, view.Scan(b, otlp.LevelAll))
-	var w otlp.Writer
 	n := 0
 	for _, resource := range m.GetResourceMetrics() {
 		for _, g := range resource.GetScopeMetrics() {
@@ -134,14 +133,10 @@ func requireSamePoints(t require.TestingT, m *collectormetricsv1.ExportMetricsSe
 				n++
 				require.Equal(t, []string{want.GetName(), want.GetDescription(), want.GetUnit()}, []string{view.Text(got.Name), view.Text(got.Description), view.Text(got.Unit)})
 				requireSameData(t, want, &view, got)
-				for i := range view.PointsOf(got) {
-					w.AddPoint(&view, &view.PointsOf(got)[i])
-				}
 			}
 		}
 	}
 	require.Len(t, view.Metrics, n)
-	requireSameItems(t, otlp.SignalMetrics, w.Bytes(), b)
 }
 
 // requireSameItems checks that two requests have the same items in the same order, under the same

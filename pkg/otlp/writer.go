@@ -81,14 +81,6 @@ func (w *Writer) enterScope(g *Groups, scope int32) {
 	w.enter(g.Bytes, &g.root, []pathGroup{{g.Resources[s.Parent].header, 1}, {s.header, 2}})
 }
 
-// AddPoint appends a data point of v. It uses only p.Raw and p.Metric.
-func (w *Writer) AddPoint(v *Metrics, p *Point) {
-	m := &v.Metrics[p.Metric]
-	s := &v.Scopes[m.Scope]
-	w.enter(v.Bytes, &v.root, []pathGroup{{v.Resources[s.Parent].header, 1}, {s.header, 2}, {m.header, 2}, {m.data, uint32(m.Kind)}})
-	w.out = wire.AppendBytes(w.out, 1, v.BytesOf(p.Raw))
-}
-
 // Bytes returns the request and resets the writer. The result is valid until the writer is used
 // again.
 func (w *Writer) Bytes() []byte {
