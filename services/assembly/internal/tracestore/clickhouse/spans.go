@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	chproto "github.com/ClickHouse/ch-go/proto"
 	"github.com/ClickHouse/clickhouse-go/v2/lib/driver"
 	"google.golang.org/protobuf/encoding/protowire"
 
@@ -31,36 +32,39 @@ type spanEncoder struct {
 	view     otlp.Traces
 	entities entity.Cache
 	// resources is keyed by the encoded resource.
-	resources           map[string]mapRow
-	rows, events, links int
+	resources map[string][]chproto.KV[string, string]
 
-	timestamp, duration, instance, end, weight, storedAt                    numberColumn
-	trace, span, parent, traceState, scopeName, scopeVersion, statusMessage stringColumn
-	name, kind, service, status, tenant, serviceID                          dictionaryColumn
-	resourceAttributes, spanAttributes, eventAttributes, linkAttributes     mapColumn
-	eventEnds, eventTime, linkEnds                                          numberColumn
-	eventName                                                               dictionaryColumn
-	linkTrace, linkSpan, linkState                                          stringColumn
+	timestamp, duration, end, storedAt, eventTime, eventEnds, linkEnds      chproto.ColUInt64
+	instance                                                                chproto.ColUInt32
+	weight                                                                  chproto.ColFloat64
+	trace, span, parent, traceState, scopeName, scopeVersion, statusMessage chproto.ColStr
+	linkTrace, linkSpan, linkState                                          chproto.ColStr
+	name, kind, service, status, tenant, serviceID, eventName               *dictionaryColumn
+	resourceAttributes, spanAttributes, eventAttributes, linkAttributes     *mapColumn
+}
+
+func newSpanEncoder() *spanEncoder {
+	e := &spanEncoder{resources: make(map[string][]chproto.KV[string, string])}
+	for _, c := range []**dictionaryColumn{&e.name, &e.kind, &e.service, &e.status, &e.tenant, &e.serviceID, &e.eventName} {
+		*c = newDictionaryColumn()
+	}
+	e.resourceAttributes, e.spanAttributes, e.eventAttributes, e.linkAttributes = newMapColumn(), newMapColumn(), newMapColumn(), newMapColumn()
+	return e
 }
 
 func (w *write) loadSpans(batch driver.Batch) error {
-	e := &spanEncoder{resources: make(map[string]mapRow)}
+	e := newSpanEncoder()
 	for i := range w.fragments {
 		if err := e.addFragment(&w.fragments[i], w.time); err != nil {
 			return fmt.Errorf("trace %s: %w", w.fragments[i].Trace, err)
 		}
 	}
-	return loadColumns(batch, e.rows, []nativeColumn{
-		&e.timestamp, &e.trace, &e.span, &e.parent, &e.traceState, &e.name, &e.kind, &e.service, &e.resourceAttributes,
-		&e.scopeName, &e.scopeVersion, &e.spanAttributes, &e.duration, &e.status, &e.statusMessage,
-		arrayColumn{&e.eventEnds, &e.eventTime},
-		arrayColumn{&e.eventEnds, &e.eventName},
-		arrayColumn{&e.eventEnds, &e.eventAttributes},
-		arrayColumn{&e.linkEnds, &e.linkTrace},
-		arrayColumn{&e.linkEnds, &e.linkSpan},
-		arrayColumn{&e.linkEnds, &e.linkState},
-		arrayColumn{&e.linkEnds, &e.linkAttributes},
-		&e.tenant, &e.serviceID, &e.instance, &e.end, &e.weight, &e.storedAt,
+	return loadColumns(batch, e.timestamp.Rows(), []chproto.ColInput{
+		&e.timestamp, &e.trace, &e.span, &e.parent, &e.traceState, e.name, e.kind, e.service, e.resourceAttributes,
+		&e.scopeName, &e.scopeVersion, e.spanAttributes, &e.duration, e.status, &e.statusMessage,
+		arrayOf(e.eventEnds, &e.eventTime), arrayOf(e.eventEnds, e.eventName), arrayOf(e.eventEnds, e.eventAttributes),
+		arrayOf(e.linkEnds, &e.linkTrace), arrayOf(e.linkEnds, &e.linkSpan), arrayOf(e.linkEnds, &e.linkState), arrayOf(e.linkEnds, e.linkAttributes),
+		e.tenant, e.serviceID, &e.instance, &e.end, &e.weight, &e.storedAt,
 	})
 }
 
@@ -69,38 +73,37 @@ func (e *spanEncoder) addFragment(f *tracestore.Fragment, now time.Time) error {
 	if err := v.Scan(f.Spans.Request, otlp.LevelFraming); err != nil {
 		return err
 	}
-	begin, weight := f.Start(), math.Float64bits(max(f.Summary.Proto.GetAdjustedCount(), 1))
+	begin, weight := f.Start(), max(f.Summary.Proto.GetAdjustedCount(), 1)
 	var scope []byte
 	var resolved *entity.Resolved
-	e.rows += len(v.Spans)
 	for i := range v.Spans {
 		s := &v.Spans[i]
 		if i == 0 || s.Scope != v.Spans[i-1].Scope {
 			scope, resolved = v.BytesOf(v.Scopes[s.Scope].Self), e.entities.Resolve(&v.Groups, s.Resource)
 		}
-		e.timestamp.add64(timestamp(uint64(model.EventTime(s.Start, s.End, begin))))
-		e.trace.add([]byte(f.Summary.Proto.GetTraceId()))
-		e.span.addHex(s.ID[:])
-		e.parent.addSpanID(s.Parent)
-		e.traceState.add(v.BytesOf(s.TraceState))
-		e.name.add(v.BytesOf(s.Name))
-		e.kind.add([]byte(kindNames[model.ValidEnum(s.Kind, otlp.KindConsumer)]))
-		e.service.add([]byte(resolved.Service.Name))
+		e.timestamp.Append(timestamp(uint64(model.EventTime(s.Start, s.End, begin))))
+		e.trace.Append(f.Summary.Proto.GetTraceId())
+		addHex(&e.span, s.ID[:])
+		addSpanID(&e.parent, s.Parent)
+		e.traceState.AppendBytes(v.BytesOf(s.TraceState))
+		e.name.Append(borrow(v.BytesOf(s.Name)))
+		e.kind.Append(kindNames[model.ValidEnum(s.Kind, otlp.KindConsumer)])
+		e.service.Append(resolved.Service.Name)
 		e.addResource(s.Resource)
-		e.scopeName.add(bytesField(scope, scopeNameField))
-		e.scopeVersion.add(bytesField(scope, scopeVersionField))
+		e.scopeName.AppendBytes(bytesField(scope, scopeNameField))
+		e.scopeVersion.AppendBytes(bytesField(scope, scopeVersionField))
 		e.spanAttributes.add(v.SpanAttrs(s))
-		e.duration.add64(model.SpanDuration(s.Start, s.End))
-		e.status.add([]byte(statusNames[model.ValidEnum(s.Status, otlp.StatusError)]))
-		e.statusMessage.add([]byte(v.StatusMessage(s)))
+		e.duration.Append(model.SpanDuration(s.Start, s.End))
+		e.status.Append(statusNames[model.ValidEnum(s.Status, otlp.StatusError)])
+		e.statusMessage.Append(v.StatusMessage(s))
 		e.addEvents(s)
 		e.addLinks(s)
-		e.tenant.add([]byte(f.Summary.Tenant))
-		e.serviceID.add([]byte(resolved.ServiceID))
-		e.instance.add32(spanclass.Instance(v, s, resolved.Instance))
-		e.end.add64(s.End)
-		e.weight.add64(weight)
-		e.storedAt.add64(uint64(now.UnixNano()))
+		e.tenant.Append(f.Summary.Tenant)
+		e.serviceID.Append(resolved.ServiceID)
+		e.instance.Append(spanclass.Instance(v, s, resolved.Instance))
+		e.end.Append(s.End)
+		e.weight.Append(weight)
+		e.storedAt.Append(uint64(now.UnixNano()))
 	}
 	return nil
 }
@@ -108,50 +111,54 @@ func (e *spanEncoder) addFragment(f *tracestore.Fragment, now time.Time) error {
 func (e *spanEncoder) addEvents(s *otlp.Span) {
 	if s.Events > 0 {
 		for event := range e.view.Events(s) {
-			e.events++
-			e.eventTime.add64(timestamp(event.Time))
-			e.eventName.add(e.view.BytesOf(event.Name))
+			e.eventTime.Append(timestamp(event.Time))
+			e.eventName.Append(borrow(e.view.BytesOf(event.Name)))
 			e.eventAttributes.add(e.view.EventOrLinkAttrs(event))
 		}
 	}
-	e.eventEnds.add64(uint64(e.events))
+	e.eventEnds.Append(uint64(e.eventTime.Rows()))
 }
 
 func (e *spanEncoder) addLinks(s *otlp.Span) {
 	if s.Links > 0 {
 		for link := range e.view.Links(s) {
 			trace, span := e.view.LinkTarget(link)
-			e.links++
-			e.linkTrace.addHex(trace[:])
-			e.linkSpan.addSpanID(span)
-			e.linkState.add(bytesField(e.view.BytesOf(link.Raw), linkTraceStateField))
+			addHex(&e.linkTrace, trace[:])
+			addSpanID(&e.linkSpan, span)
+			e.linkState.AppendBytes(bytesField(e.view.BytesOf(link.Raw), linkTraceStateField))
 			e.linkAttributes.add(e.view.EventOrLinkAttrs(link))
 		}
 	}
-	e.linkEnds.add64(uint64(e.links))
+	e.linkEnds.Append(uint64(e.linkTrace.Rows()))
 }
 
 func (e *spanEncoder) addResource(i int32) {
 	encoded := e.view.BytesOf(e.view.Resources[i].Self)
-	if row, known := e.resources[string(encoded)]; known {
-		e.resourceAttributes.repeat(row)
-	} else {
-		e.resources[string(encoded)] = e.resourceAttributes.add(e.view.ResourceAttrs(i))
+	row, known := e.resources[string(encoded)]
+	if !known {
+		for key, value := range e.view.ResourceAttrs(i) {
+			row = append(row, chproto.KV[string, string]{Key: string(key), Value: string(value.AppendText(nil))})
+		}
+		e.resources[string(encoded)] = row
 	}
+	e.resourceAttributes.AppendKV(row)
 }
 
 // timestamp limits Unix nanoseconds to the range of DateTime.
 func timestamp(ns uint64) uint64 { return min(ns, math.MaxUint32*uint64(time.Second)) }
 
 // addHex adds the hexadecimal form of an ID.
-func (c *stringColumn) addHex(b []byte) { *c = hex.AppendEncode(append(*c, byte(2*len(b))), b) }
+func addHex(c *chproto.ColStr, b []byte) {
+	var text [32]byte
+	c.AppendBytes(hex.AppendEncode(text[:0], b))
+}
 
 // addSpanID adds "" for an absent ID, as the exporter does.
-func (c *stringColumn) addSpanID(s id.Span) {
+func addSpanID(c *chproto.ColStr, s id.Span) {
 	if s.IsZero() {
-		c.add(nil)
+		c.Append("")
 	} else {
-		c.addHex(s[:])
+		addHex(c, s[:])
 	}
 }
 
