@@ -25,6 +25,8 @@ const (
 	// maxSendTime is how long Publish sends a backlog before it reports progress.
 	maxSendTime   = time.Second
 	reportTimeout = 5 * time.Second
+	// entriesPerSend is the number of entries between checks of maxSendTime.
+	entriesPerSend = 32
 	// maxTrackedBatches bounds the batches in the outbox whose event times are in memory.
 	maxTrackedBatches = 1 << 15
 )
@@ -80,7 +82,7 @@ func (p *publisher) report(sent uint64) *anomalyv1.ReportProgressRequest {
 func (rec *Recorder) Publish(ctx context.Context) (err error) {
 	p, s := &rec.publisher, rec.store
 	for deadline := rec.cfg.Now().Add(maxSendTime); s.sent.Load() < s.committed.Load(); {
-		err = p.sender.Send(ctx, s.sent.Load()+1)
+		err = p.sender.Send(ctx, s.sent.Load()+entriesPerSend)
 		if p.failing.Store(err != nil && ctx.Err() == nil); err != nil || rec.cfg.Now().After(deadline) {
 			break
 		}

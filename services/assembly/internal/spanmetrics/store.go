@@ -115,9 +115,9 @@ func setJSON(b *pebble.Batch, key []byte, v any) error {
 	return b.Set(key, value, nil)
 }
 
-// Oldest implements increments.Outbox.
-func (s *store) Oldest() (e increments.Entry, ok bool, err error) {
-	next := s.sent.Load() + 1
+// Next implements increments.Outbox.
+func (s *store) Next(after uint64) (e increments.Entry, ok bool, err error) {
+	next := max(after, s.sent.Load()) + 1
 	if next > s.committed.Load() {
 		return e, false, nil
 	}

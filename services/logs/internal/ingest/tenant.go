@@ -55,7 +55,7 @@ func (t *Tenant) restore() error {
 	if err != nil {
 		return err
 	}
-	oldest, pending, err := t.store.Oldest()
+	oldest, pending, err := t.store.Next(0)
 	if err != nil {
 		return err
 	}

@@ -9,15 +9,15 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/increments"
 )
 
-// Oldest implements increments.Outbox.
-func (s *Store) Oldest() (e increments.Entry, ok bool, err error) {
+// Next implements increments.Outbox.
+func (s *Store) Next(after uint64) (e increments.Entry, ok bool, err error) {
 	db, done, err := s.acquire()
 	if err != nil {
 		return e, false, err
 	}
 	defer done()
 	// The lower bound skips the tombstones of removed entries.
-	it, err := db.NewIter(&pebble.IterOptions{LowerBound: numberKey(kindOutbox, s.removed.Load()+1), UpperBound: []byte{kindOutbox + 1}})
+	it, err := db.NewIter(&pebble.IterOptions{LowerBound: numberKey(kindOutbox, max(after, s.removed.Load())+1), UpperBound: []byte{kindOutbox + 1}})
 	if err != nil {
 		return e, false, err
 	}

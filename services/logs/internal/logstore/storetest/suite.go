@@ -289,7 +289,7 @@ func testClear(t *testing.T, s logstore.Store, reopen func() logstore.Store) {
 	require.NoError(t, err)
 	rec.Checkpoint.Epoch = 0
 	require.Equal(t, logstore.Recovered{Templates: map[string][]drain.Template{}, Histories: map[string]logstore.History{}, Positions: c.Positions, Checkpoint: c.Checkpoint}, rec)
-	oldest, _, err := s.Oldest()
+	oldest, _, err := s.Next(0)
 	require.NoError(t, err)
 	require.Equal(t, c.Outbox[0], oldest)
 	Commit(t, s, TenEntries()[9])
