@@ -12,8 +12,16 @@ import (
 	"github.com/triflow/triflow/test/program"
 )
 
+// This test does not call t.Parallel, so that the package's other tests wait for it. Browsers run at low
+// priority, and those tests would leave them almost no CPU time.
+func TestIntegrationBrowser(t *testing.T) {
+	t.Run("rolls back a bad deploy", testRollsBackBadDeploy)
+	t.Run("undoes ineffective scaling", testUndoesIneffectiveScaling)
+	t.Run("onboarding", testOnboarding)
+}
+
 // This is the demo of "make run": the user approves the rollback of a faulty version.
-func TestIntegrationBrowserRollsBackBadDeploy(t *testing.T) {
+func testRollsBackBadDeploy(t *testing.T) {
 	t.Parallel()
 	b := openBrowser(t)
 	s, shop := startDemo(t)
@@ -25,7 +33,7 @@ func TestIntegrationBrowserRollsBackBadDeploy(t *testing.T) {
 	require.Equal(t, shopService{Version: "3.2.1", Replicas: 1, Generation: 2}, shop.service("checkout"))
 }
 
-func TestIntegrationBrowserUndoesIneffectiveScaling(t *testing.T) {
+func testUndoesIneffectiveScaling(t *testing.T) {
 	t.Parallel()
 	b := openBrowser(t)
 	s, shop := startDemo(t, "--demo-fault", "slow-leaf")
@@ -38,7 +46,7 @@ func TestIntegrationBrowserUndoesIneffectiveScaling(t *testing.T) {
 
 // The browser test runs the sample command shown in the empty web UI, then inspects senders and a
 // rejected span. The UI displays the configured ports, so they cannot be 0.
-func TestIntegrationBrowserOnboarding(t *testing.T) {
+func testOnboarding(t *testing.T) {
 	t.Parallel()
 	b := openBrowser(t)
 	testenv.Program(t, "curl")

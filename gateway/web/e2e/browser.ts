@@ -27,6 +27,7 @@ export async function openPage(
     colorScheme: theme,
     baseURL: url,
   });
+  context.setDefaultTimeout(90_000); // the browser runs at low priority
   const page = await context.newPage();
   const errors: string[] = [];
   page.on("pageerror", (e) => errors.push(String(e)));
