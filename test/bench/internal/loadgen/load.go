@@ -91,7 +91,9 @@ func (l Load) connection(ctx context.Context, address string, e Source, i int, s
 		if l.Rate > 0 {
 			due = start.Add(time.Duration(float64(k*l.Connections+i) * float64(l.Shape.Spans) / l.Rate * float64(time.Second)))
 		}
-		if !due.Before(end) || !time.Now().Before(end) {
+		// Incomplete traces would be decided much later, and the wait would count as CPU time.
+		complete := !l.Shape.PerService || k%l.Shape.Resources == 0
+		if complete && (!due.Before(end) || !time.Now().Before(end)) {
 			return out, nil
 		}
 		if err := program.Sleep(ctx, time.Until(due)); err != nil {
