@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
+	"github.com/triflow/triflow/internal/testenv"
 	"github.com/triflow/triflow/pkg/tenant"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/control"
@@ -23,6 +24,7 @@ import (
 )
 
 func TestEmbeddedStoreConformance(t *testing.T) {
+	testenv.SkipIfShort(t)
 	for name, block := range map[string]int{"small blocks": 1000, "unflushed chunks": 0} {
 		t.Run(name, func(t *testing.T) {
 			runConformance(t, func(t *testing.T) (tracestore.Store, func() tracestore.Store) {

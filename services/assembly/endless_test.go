@@ -54,10 +54,8 @@ func (e *endlessSender) next() handoff.Batch {
 
 // Other traces must be accepted without blocking and decided exactly at their idle timeout.
 func TestEndlessTraceDoesNotStarveOthers(t *testing.T) {
-	large := 10_000 // a million open spans
-	if testenv.Race {
-		large /= 10
-	}
+	testenv.SkipIfShort(t)
+	const large = 10_000 // a million open spans
 	for name, c := range map[string]struct {
 		batch  int // spans per batch, at four batches per second
 		change func(*Config)

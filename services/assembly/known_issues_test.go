@@ -13,6 +13,7 @@ import (
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/internal/testenv"
 	"github.com/triflow/triflow/pkg/sampling/threshold"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
@@ -133,6 +134,7 @@ func TestLinkedTracesShareUnbiasedVerdict(t *testing.T) {
 // opentelemetry-collector-contrib#29762, #32551, #44884, #48874: memory leaked with every trace.
 // The livetraces, checkpoint and decision packages test their own bounds.
 func TestFlushReleasesMemory(t *testing.T) {
+	testenv.SkipIfShort(t)
 	h := newHarness(t)
 	defer h.close()
 	h.sampler.policies = &samplingv1.PolicySet{Epoch: 1}

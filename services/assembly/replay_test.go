@@ -10,6 +10,8 @@ import (
 	"pgregory.net/rapid"
 
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
+
+	"github.com/triflow/triflow/internal/testenv"
 )
 
 func TestRepeatedBatchWaitsForCommit(t *testing.T) {
@@ -75,6 +77,7 @@ func TestReplayedBatchMayDiffer(t *testing.T) {
 
 // Like TestLedgerIsExactAcrossCrashes, but replayed batches may change or become malformed.
 func TestLedgerBalancesWhenReplaysDiffer(t *testing.T) {
+	testenv.SkipIfShort(t)
 	rapid.Check(t, func(t *rapid.T) {
 		sim := newSimulation(t)
 		sim.mutateReplays = true

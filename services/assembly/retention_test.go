@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/internal/testenv"
 	"github.com/triflow/triflow/services/assembly/internal/livetraces"
 	. "github.com/triflow/triflow/services/assembly/internal/spantest"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
@@ -33,6 +34,7 @@ func fillStore(h *harness, n uint64) *embedded.Store {
 }
 
 func TestRetentionKeepsUpWithWrites(t *testing.T) {
+	testenv.SkipIfShort(t)
 	for name, after := range map[string]time.Duration{"size limit": 0, "age limit": 24 * time.Hour} {
 		t.Run(name, func(t *testing.T) {
 			h := newHarness(t, func(c *Config) { c.MaxStoreBytes, c.Retention = 1<<20, time.Hour })
@@ -50,6 +52,7 @@ func TestRetentionKeepsUpWithWrites(t *testing.T) {
 }
 
 func TestRetainBoundsWorkPerCall(t *testing.T) {
+	testenv.SkipIfShort(t)
 	h := newHarness(t)
 	defer h.close()
 	const traces = 20_000

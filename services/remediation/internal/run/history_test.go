@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net/http"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -204,9 +203,9 @@ func (s *simulation) checkResult(p *remediationv1.Remediation) error {
 	return nil
 }
 
-// historyCount is lower under the race detector, which is slow and has only one goroutine to check.
+// historyCount is lower with -short, which "make test-race" sets.
 func historyCount() uint64 {
-	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+	if testing.Short() {
 		return 110
 	}
 	return 1100
