@@ -168,7 +168,7 @@ func (r *Replica) commitBatch(ctx context.Context, node *raft.Raft, batch []comm
 		all[i], traces = a.proposals, traces+a.proposals.Len()
 	}
 	start := r.deps.Now()
-	result, err := apply(node, decide.EncodeProposals(start, all...))
+	result, err := r.apply(node, decide.EncodeProposals(start, all...))
 	if err == nil {
 		r.deps.OnCommit(ctx, traces, result, r.deps.Now().Sub(start))
 	}
@@ -186,9 +186,9 @@ func (r *Replica) commitBatch(ctx context.Context, node *raft.Raft, batch []comm
 }
 
 // apply blocks until the command is applied locally. After an error it may still be committed.
-func apply(node *raft.Raft, command []byte) (decide.Result, error) {
+func (r *Replica) apply(node *raft.Raft, command []byte) (decide.Result, error) {
 	f := node.Apply(command, enqueueTimeout)
-	if err := f.Error(); err != nil {
+	if err := r.wait(f); err != nil {
 		return decide.Result{}, err
 	}
 	done, ok := f.Response().(fsm.ApplyResult)

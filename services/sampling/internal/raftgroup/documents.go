@@ -33,7 +33,7 @@ func (t Tenant) Change(request proto.Message) (fsm.ChangeResult, error) {
 	if !t.IsLeader() {
 		return fsm.ChangeResult{}, ErrNotLeader
 	}
-	return applyChange(t.replica.node.Load(), t.replica.deps.Now(), t.id, request)
+	return t.replica.applyChange(t.replica.node.Load(), t.replica.deps.Now(), t.id, request)
 }
 
 // PutDocument writes a new version of a document. etag must match the current version, or be empty
@@ -64,13 +64,13 @@ func (t Tenant) Policies() *samplingv1.PolicySet { return t.replica.FSM.Rules(t.
 
 // applyChange blocks until the request is applied locally. After an error it may still be
 // committed.
-func applyChange(node *raft.Raft, now time.Time, owner string, request proto.Message) (fsm.ChangeResult, error) {
+func (r *Replica) applyChange(node *raft.Raft, now time.Time, owner string, request proto.Message) (fsm.ChangeResult, error) {
 	command, err := document.Encode(now, request)
 	if err != nil {
 		return fsm.ChangeResult{}, err
 	}
 	f := node.Apply(document.Scope(owner, command), enqueueTimeout)
-	if err := f.Error(); err != nil {
+	if err := r.wait(f); err != nil {
 		return fsm.ChangeResult{}, err
 	}
 	done, ok := f.Response().(fsm.ChangeResult)

@@ -86,7 +86,7 @@ func (r *Replica) admit(n peerStatus, origin joinOrigin) error {
 	default:
 		return nil
 	}
-	if err := change.Error(); err != nil {
+	if err := r.wait(change); err != nil {
 		return fmt.Errorf("update membership of Raft group %d for %s: %w", r.Group, n.Name, err)
 	}
 	r.deps.Log.Info("membership changed", "raft_group", r.Group, "voter", n.Name)
@@ -134,7 +134,7 @@ func (r *Replica) reconfigureStep(ctx context.Context, wanted []transport.Member
 		if retained[string(m.ID)] || string(m.ID) == r.cfg.Node {
 			continue
 		}
-		if err := r.node.Load().RemoveServer(m.ID, index, changeTimeout).Error(); err != nil {
+		if err := r.wait(r.node.Load().RemoveServer(m.ID, index, changeTimeout)); err != nil {
 			return fmt.Errorf("remove %s from Raft group %d: %w", m.ID, r.Group, err)
 		}
 		return ErrChangePending

@@ -30,7 +30,7 @@ func (r *Replica) verifyLeader() error {
 	if !r.IsLeader() {
 		return ErrNotLeader
 	}
-	return r.barriers.do(func() error { return r.node.Load().Barrier(barrierTimeout).Error() })
+	return r.barriers.do(func() error { return r.wait(r.node.Load().Barrier(barrierTimeout)) })
 }
 
 // barrierGroup lets concurrent callers share a barrier that starts after all of them arrived.

@@ -51,6 +51,7 @@ type Replica struct {
 	stopped    chan struct{} // closed by Stop
 	state      atomic.Pointer[replicaState]
 	node       atomic.Pointer[raft.Raft]
+	shutdown   atomic.Pointer[chan struct{}] // closed when node has been shut down
 	// readyTerm is the latest term in which this replica completed initLeader, or 0.
 	readyTerm atomic.Uint64
 	offline   atomic.Pointer[string] // reason the replica is offline, or nil
@@ -137,6 +138,8 @@ func (r *Replica) Run(ctx context.Context) error {
 	if err != nil {
 		return errors.Join(err, c.close())
 	}
+	shutdown := make(chan struct{})
+	r.shutdown.Store(&shutdown)
 	r.node.Store(node)
 	r.offline.Store(nil)
 	work, stop := context.WithCancel(context.WithoutCancel(ctx))
@@ -156,10 +159,11 @@ func (r *Replica) Run(ctx context.Context) error {
 		r.offline.Store(&reason)
 	}
 	r.readyTerm.Store(0)
-	_ = c.stream.Close()                              // abort pending RPCs, which would delay shutdown
-	err = runWithTimeout(closeTimeout, func() error { // also unblocks the committers
+	_ = c.stream.Close() // abort pending RPCs, which would delay shutdown
+	err = runWithTimeout(closeTimeout, func() error {
 		return errors.Join(node.Shutdown().Error(), c.close())
 	})
+	close(shutdown)
 	stop()
 	wg.Wait()
 	return errors.Join(c.guard.failure(), err)
@@ -218,12 +222,12 @@ func (r *Replica) watchLeadership(ctx context.Context, node *raft.Raft) {
 // initLeader applies all entries of earlier terms, then commits this voter's retention limits and,
 // in a new cluster, the default policies.
 func (r *Replica) initLeader(node *raft.Raft) error {
-	if err := node.Barrier(barrierTimeout).Error(); err != nil {
+	if err := r.wait(node.Barrier(barrierTimeout)); err != nil {
 		return fmt.Errorf("catch up: %w", err)
 	}
 	want := decide.Limits{Decisions: max(1, r.cfg.MaxDecisions/r.cfg.RaftGroups), Retention: r.cfg.Retention}
 	if r.FSM.Limits() != want || r.Driver.AppliedIndex() == 0 { // promotion of a new member requires an applied command
-		if _, err := apply(node, decide.EncodeLimits(want)); err != nil {
+		if _, err := r.apply(node, decide.EncodeLimits(want)); err != nil {
 			return fmt.Errorf("set limits: %w", err)
 		}
 	}
@@ -237,7 +241,7 @@ func (r *Replica) initLeader(node *raft.Raft) error {
 	if err != nil {
 		return err
 	}
-	if _, err := applyChange(node, r.deps.Now(), document.Template, &samplingv1.UpdateDocumentRequest{
+	if _, err := r.applyChange(node, r.deps.Now(), document.Template, &samplingv1.UpdateDocumentRequest{
 		Name: document.Policies, Content: first, Author: "triflow", Comment: "default policy: keep all traces",
 	}); err != nil {
 		return fmt.Errorf("set default policies: %w", err)
@@ -253,7 +257,7 @@ func (r *Replica) updateOwnAddress(node *raft.Raft) error {
 	if len(list) != 1 || list[0].Address == to {
 		return nil
 	}
-	if err := node.AddVoter(list[0].ID, to, index, changeTimeout).Error(); err != nil {
+	if err := r.wait(node.AddVoter(list[0].ID, to, index, changeTimeout)); err != nil {
 		return fmt.Errorf("update own address: %w", err)
 	}
 	return nil
