@@ -3,6 +3,7 @@ package system
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -14,7 +15,11 @@ import (
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/test/bench/internal/harness"
+	"github.com/triflow/triflow/test/program"
 )
+
+var errUnavailable = errors.New("service unavailable")
 
 // call sends a REST request, without a body if in is nil. Unknown response fields are ignored,
 // because the server may be a different version.
@@ -43,6 +48,9 @@ func (t *triflow) call(ctx context.Context, method, path string, in, out proto.M
 	if err != nil {
 		return fmt.Errorf("%s %s: %w", method, path, err)
 	}
+	if resp.StatusCode == http.StatusServiceUnavailable {
+		return fmt.Errorf("%s %s: %w: %s", method, path, errUnavailable, b)
+	}
 	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("%s %s: %s: %s", method, path, resp.Status, b)
 	}
@@ -59,7 +67,19 @@ func (t *triflow) setSamplingRatio(ctx context.Context, ratio float64) error {
 	}}})
 }
 
+// setPolicies retries while sampling replays its log.
 func (t *triflow) setPolicies(ctx context.Context, set *samplingv1.PolicySet) error {
+	ctx, cancel := context.WithTimeout(ctx, harness.ReadyTimeout)
+	defer cancel()
+	for {
+		err := t.updatePolicies(ctx, set)
+		if !errors.Is(err, errUnavailable) || program.Sleep(ctx, 200*time.Millisecond) != nil {
+			return err
+		}
+	}
+}
+
+func (t *triflow) updatePolicies(ctx context.Context, set *samplingv1.PolicySet) error {
 	const path = "/api/v1/sampling/policies"
 	var current samplingv1.GetPolicySetResponse
 	if err := t.call(ctx, http.MethodGet, path, nil, &current); err != nil {
