@@ -74,7 +74,7 @@ func spansSchema() table {
 			{"StoredAt", "DateTime64(9)", delta},
 		},
 		indexes: []string{
-			"idx_trace_id TraceId TYPE bloom_filter(0.001)", "idx_span_attr_value mapValues(SpanAttributes) TYPE bloom_filter(0.01)",
+			"idx_trace_id TraceId TYPE bloom_filter(0.001)",
 			"idx_duration Duration TYPE minmax", "idx_timestamp Timestamp TYPE minmax", "idx_stored_at StoredAt TYPE minmax",
 		},
 		version: "EndTime",

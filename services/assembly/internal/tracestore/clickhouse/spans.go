@@ -27,45 +27,47 @@ var (
 // Field numbers of InstrumentationScope and Span.Link.
 const scopeNameField, scopeVersionField, linkTraceStateField = 1, 2, 3
 
-// spanEncoder converts the spans of one write to the columns of spansTable.
+// spanEncoder converts spans to the columns of spansTable. The zero value is ready to use.
 type spanEncoder struct {
 	view     otlp.Traces
 	entities entity.Cache
+	loader   columnLoader
 	// resources is keyed by the encoded resource.
-	resources map[string][]chproto.KV[string, string]
+	resources map[string]mapRow
 
 	timestamp, duration, end, storedAt, eventTime, eventEnds, linkEnds      chproto.ColUInt64
 	instance                                                                chproto.ColUInt32
 	weight                                                                  chproto.ColFloat64
 	trace, span, parent, traceState, scopeName, scopeVersion, statusMessage chproto.ColStr
 	linkTrace, linkSpan, linkState                                          chproto.ColStr
-	name, kind, service, status, tenant, serviceID, eventName               *dictionaryColumn
-	resourceAttributes, spanAttributes, eventAttributes, linkAttributes     *mapColumn
+	name, kind, service, status, tenant, serviceID, eventName               dictionaryColumn
+	resourceAttributes, spanAttributes, eventAttributes, linkAttributes     mapColumn
 }
 
-func newSpanEncoder() *spanEncoder {
-	e := &spanEncoder{resources: make(map[string][]chproto.KV[string, string])}
-	for _, c := range []**dictionaryColumn{&e.name, &e.kind, &e.service, &e.status, &e.tenant, &e.serviceID, &e.eventName} {
-		*c = newDictionaryColumn()
+// load fills an empty batch with the spans of w. It reuses the memory of the previous call.
+func (e *spanEncoder) load(batch driver.Batch, w *write) error {
+	columns := []columnData{
+		&e.timestamp, &e.trace, &e.span, &e.parent, &e.traceState, &e.name, &e.kind, &e.service, &e.resourceAttributes,
+		&e.scopeName, &e.scopeVersion, &e.spanAttributes, &e.duration, &e.status, &e.statusMessage,
+		arrayColumn{&e.eventEnds, &e.eventTime},
+		arrayColumn{&e.eventEnds, &e.eventName},
+		arrayColumn{&e.eventEnds, &e.eventAttributes},
+		arrayColumn{&e.linkEnds, &e.linkTrace},
+		arrayColumn{&e.linkEnds, &e.linkSpan},
+		arrayColumn{&e.linkEnds, &e.linkState},
+		arrayColumn{&e.linkEnds, &e.linkAttributes},
+		&e.tenant, &e.serviceID, &e.instance, &e.end, &e.weight, &e.storedAt,
 	}
-	e.resourceAttributes, e.spanAttributes, e.eventAttributes, e.linkAttributes = newMapColumn(), newMapColumn(), newMapColumn(), newMapColumn()
-	return e
-}
-
-func (w *write) loadSpans(batch driver.Batch) error {
-	e := newSpanEncoder()
+	for _, c := range columns {
+		c.Reset()
+	}
+	e.resources = make(map[string]mapRow)
 	for i := range w.fragments {
 		if err := e.addFragment(&w.fragments[i], w.time); err != nil {
 			return fmt.Errorf("trace %s: %w", w.fragments[i].Trace, err)
 		}
 	}
-	return loadColumns(batch, e.timestamp.Rows(), []chproto.ColInput{
-		&e.timestamp, &e.trace, &e.span, &e.parent, &e.traceState, e.name, e.kind, e.service, e.resourceAttributes,
-		&e.scopeName, &e.scopeVersion, e.spanAttributes, &e.duration, e.status, &e.statusMessage,
-		arrayOf(e.eventEnds, &e.eventTime), arrayOf(e.eventEnds, e.eventName), arrayOf(e.eventEnds, e.eventAttributes),
-		arrayOf(e.linkEnds, &e.linkTrace), arrayOf(e.linkEnds, &e.linkSpan), arrayOf(e.linkEnds, &e.linkState), arrayOf(e.linkEnds, e.linkAttributes),
-		e.tenant, e.serviceID, &e.instance, &e.end, &e.weight, &e.storedAt,
-	})
+	return e.loader.load(batch, e.timestamp.Rows(), columns)
 }
 
 func (e *spanEncoder) addFragment(f *tracestore.Fragment, now time.Time) error {
@@ -86,20 +88,20 @@ func (e *spanEncoder) addFragment(f *tracestore.Fragment, now time.Time) error {
 		addHex(&e.span, s.ID[:])
 		addSpanID(&e.parent, s.Parent)
 		e.traceState.AppendBytes(v.BytesOf(s.TraceState))
-		e.name.Append(borrow(v.BytesOf(s.Name)))
-		e.kind.Append(kindNames[model.ValidEnum(s.Kind, otlp.KindConsumer)])
-		e.service.Append(resolved.Service.Name)
+		e.name.add(v.BytesOf(s.Name))
+		e.kind.add([]byte(kindNames[model.ValidEnum(s.Kind, otlp.KindConsumer)]))
+		e.service.add([]byte(resolved.Service.Name))
 		e.addResource(s.Resource)
 		e.scopeName.AppendBytes(bytesField(scope, scopeNameField))
 		e.scopeVersion.AppendBytes(bytesField(scope, scopeVersionField))
 		e.spanAttributes.add(v.SpanAttrs(s))
 		e.duration.Append(model.SpanDuration(s.Start, s.End))
-		e.status.Append(statusNames[model.ValidEnum(s.Status, otlp.StatusError)])
+		e.status.add([]byte(statusNames[model.ValidEnum(s.Status, otlp.StatusError)]))
 		e.statusMessage.Append(v.StatusMessage(s))
 		e.addEvents(s)
 		e.addLinks(s)
-		e.tenant.Append(f.Summary.Tenant)
-		e.serviceID.Append(resolved.ServiceID)
+		e.tenant.add([]byte(f.Summary.Tenant))
+		e.serviceID.add([]byte(resolved.ServiceID))
 		e.instance.Append(spanclass.Instance(v, s, resolved.Instance))
 		e.end.Append(s.End)
 		e.weight.Append(weight)
@@ -112,7 +114,7 @@ func (e *spanEncoder) addEvents(s *otlp.Span) {
 	if s.Events > 0 {
 		for event := range e.view.Events(s) {
 			e.eventTime.Append(timestamp(event.Time))
-			e.eventName.Append(borrow(e.view.BytesOf(event.Name)))
+			e.eventName.add(e.view.BytesOf(event.Name))
 			e.eventAttributes.add(e.view.EventOrLinkAttrs(event))
 		}
 	}
@@ -134,14 +136,11 @@ func (e *spanEncoder) addLinks(s *otlp.Span) {
 
 func (e *spanEncoder) addResource(i int32) {
 	encoded := e.view.BytesOf(e.view.Resources[i].Self)
-	row, known := e.resources[string(encoded)]
-	if !known {
-		for key, value := range e.view.ResourceAttrs(i) {
-			row = append(row, chproto.KV[string, string]{Key: string(key), Value: string(value.AppendText(nil))})
-		}
-		e.resources[string(encoded)] = row
+	if row, known := e.resources[string(encoded)]; known {
+		e.resourceAttributes.repeat(row)
+	} else {
+		e.resources[string(encoded)] = e.resourceAttributes.add(e.view.ResourceAttrs(i))
 	}
-	e.resourceAttributes.AppendKV(row)
 }
 
 // timestamp limits Unix nanoseconds to the range of DateTime.

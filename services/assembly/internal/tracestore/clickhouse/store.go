@@ -41,6 +41,8 @@ type Store struct {
 	db    *clickhouse.DB
 	opts  Options
 	codec *blockCodec
+	// idleEncoder keeps the buffers of one write for the next.
+	idleEncoder chan *spanEncoder
 
 	created, closed atomic.Bool
 	expiredBefore   atomic.Int64 // Unix nanoseconds
@@ -65,7 +67,7 @@ func Open(ctx context.Context, db *clickhouse.DB, local tracestore.Store, now ti
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{Checkpoint: local, local: local, db: db, opts: o, codec: codec, nextWrite: o.Rand()}
+	s := &Store{Checkpoint: local, local: local, db: db, opts: o, codec: codec, idleEncoder: make(chan *spanEncoder, 1), nextWrite: o.Rand()}
 	for b := rec.WriteState; len(b) >= 8; b = b[8:] {
 		s.uncommitted = append(s.uncommitted, binary.BigEndian.Uint64(b))
 	}

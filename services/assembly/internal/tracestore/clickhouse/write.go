@@ -109,7 +109,7 @@ func (s *Store) write(ctx context.Context, w *write) error {
 	var own [][]any
 	if len(w.fragments) > 0 {
 		group, ctx := errgroup.WithContext(ctx)
-		group.Go(func() error { return s.insertBatch(ctx, spansSchema(), w.loadSpans) })
+		group.Go(func() error { return s.insertSpans(ctx, w) })
 		group.Go(func() (err error) {
 			if locations, err = s.insertBlocks(ctx, w); err == nil {
 				own, err = w.ownIndexRows(locations)
@@ -137,6 +137,21 @@ func (s *Store) write(ctx context.Context, w *write) error {
 		}
 		return nil
 	})
+}
+
+func (s *Store) insertSpans(ctx context.Context, w *write) error {
+	var e *spanEncoder
+	select {
+	case e = <-s.idleEncoder:
+	default:
+		e = new(spanEncoder)
+	}
+	err := s.insertBatch(ctx, spansSchema(), func(batch driver.Batch) error { return e.load(batch, w) })
+	select {
+	case s.idleEncoder <- e:
+	default:
+	}
+	return err
 }
 
 // addRow appends one value to each column of a batch. It does not retain its arguments.
