@@ -37,6 +37,7 @@ type Regexp struct {
 	Negated bool
 
 	pattern  string
+	prefix   string // of every matching string
 	anchored *regexp.Regexp
 }
 
@@ -89,11 +90,13 @@ func Conjuncts(e Expr) []Expr {
 // NewRegexp returns a Regexp for a pattern in RE2 syntax, in which "." also matches a newline.
 func NewRegexp(f Field, pattern string) (Regexp, error) {
 	// A pattern such as "a)|(b" is invalid on its own, but would escape the anchors.
-	if _, err := regexp.Compile(pattern); err != nil {
+	plain, err := regexp.Compile(pattern)
+	if err != nil {
 		return Regexp{}, err
 	}
+	prefix, _ := plain.LiteralPrefix()
 	anchored, err := regexp.Compile("^(?s:" + pattern + ")$")
-	return Regexp{Field: f, pattern: pattern, anchored: anchored}, err
+	return Regexp{Field: f, pattern: pattern, prefix: prefix, anchored: anchored}, err
 }
 
 // Anchored returns the pattern with its anchors and flags, for use with another RE2 engine.

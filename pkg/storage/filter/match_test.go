@@ -201,6 +201,9 @@ func checkFilters(t *rapid.T, signal otlp.Signal, item *decodedItem, encoded []b
 		require.Equal(t, e, parsed)
 		want := item.holds(e)
 		require.Equal(t, want, match(e), "%s", e)
+		for _, text := range Substrings(e) {
+			require.True(t, !want || strings.Contains(string(encoded), text), "%s: %q", e, text)
+		}
 		for _, term := range Terms(e) {
 			if !want || term.Intrinsic != "" {
 				continue

@@ -36,6 +36,17 @@ func Terms(e Expr) (all []Term) {
 	return all
 }
 
+// Substrings returns strings that the encoded attributes of every match of e contain. They are the
+// literal prefixes of its regular expressions.
+func Substrings(e Expr) (all []string) {
+	for _, conjunct := range Conjuncts(e) {
+		if r, ok := conjunct.(Regexp); ok && !r.Negated && r.Field.Intrinsic == "" && r.prefix != "" {
+			all = append(all, r.prefix)
+		}
+	}
+	return all
+}
+
 // maxExactInteger is the magnitude from which several integers convert to the same double.
 const maxExactInteger = 1 << 53
 

@@ -157,7 +157,7 @@ func (a *aggregator) countChunk(h *blockstore.Hit) error {
 // countSpans aggregates a trace from its spans, first matching them if checkSpans is set.
 func (a *aggregator) countSpans(all []model.Spans, checkSpans bool) error {
 	if checkSpans {
-		if match, err := a.spansMatch(all); !match || err != nil {
+		if match, err := a.spansMatch(all, a.summary.trace()); !match || err != nil {
 			return err
 		}
 	}

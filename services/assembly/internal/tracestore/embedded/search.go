@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -120,22 +119,34 @@ func newSearcher(s *Store, snapshot pebble.Reader, q *tracestore.Query) searcher
 			l.literals = append(l.literals, encodings)
 		}
 	}
+	for _, text := range filter.Substrings(filter.AllOf(q.Filters...)) {
+		l.literals = append(l.literals, [][]byte{[]byte(text)})
+	}
 	return l
 }
 
-// lacksLiteral reports whether a complete chunk lacks a queried value. This check is about 20 times
-// cheaper than reading the summary and scanning the spans.
-func (sr *searcher) lacksLiteral(h *blockstore.Hit) (bool, error) {
-	if len(sr.literals) == 0 {
+// excludes reports whether h is a complete chunk whose spans cannot match. Looking for a literal is
+// about 20 times cheaper than reading the summary, and evaluating the filters is also cheaper.
+func (sr *searcher) excludes(h *blockstore.Hit) (bool, error) {
+	if len(sr.literals) == 0 && len(sr.query.Filters) == 0 {
 		return false, nil
 	}
 	data, err := h.Data()
 	if err != nil || !model.IsCompleteChunk(data) {
 		return false, err
 	}
-	return slices.ContainsFunc(sr.literals, func(encodings [][]byte) bool {
+	lacksLiteral := slices.ContainsFunc(sr.literals, func(encodings [][]byte) bool {
 		return !slices.ContainsFunc(encodings, func(f []byte) bool { return bytes.Contains(data, f) })
-	}), nil
+	})
+	if lacksLiteral || len(sr.query.Filters) == 0 {
+		return lacksLiteral, nil
+	}
+	spans, _, err := model.ParseChunk(data)
+	if err != nil {
+		return false, err
+	}
+	match, err := sr.spansMatch([]model.Spans{spans}, nil)
+	return !match, err
 }
 
 // accept reports whether h is the newest chunk of a matching trace.
@@ -148,13 +159,13 @@ func (sr *searcher) accept(h *blockstore.Hit) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	return sr.spansMatch(spans)
+	return sr.spansMatch(spans, sr.summary.trace())
 }
 
 // matchSummary applies summaryView.matches if h is the newest chunk of its trace. Afterwards only
 // the detached fields of the summary are valid.
 func (sr *searcher) matchSummary(h *blockstore.Hit) (match, checkSpans bool, err error) {
-	if absent, err := sr.lacksLiteral(h); absent || err != nil {
+	if excluded, err := sr.excludes(h); excluded || err != nil {
 		return false, false, err
 	}
 	err = get(sr.snapshot, summaryKey(h.Start, h.ID), func(v []byte) error {
@@ -190,11 +201,9 @@ func (sr *searcher) spans(h *blockstore.Hit) ([]model.Spans, error) {
 	return all, err
 }
 
-// spansMatch evaluates the conditions that the summary cannot decide.
-func (sr *searcher) spansMatch(all []model.Spans) (bool, error) {
-	v, seen := &sr.view, sr.query.Matcher(&filter.Trace{
-		Duration: time.Duration(sr.summary.duration), RootName: string(sr.summary.operation), RootService: string(tracestore.ServiceName(sr.summary.root)),
-	})
+// spansMatch evaluates the conditions that the summary cannot decide. See Query.Matcher for trace.
+func (sr *searcher) spansMatch(all []model.Spans, trace *filter.Trace) (bool, error) {
+	v, seen := &sr.view, sr.query.Matcher(trace)
 	for _, spans := range all {
 		if err := v.Scan(spans.Request, otlp.LevelFraming); err != nil {
 			return false, err

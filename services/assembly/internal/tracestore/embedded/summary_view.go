@@ -8,6 +8,7 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 	"github.com/triflow/triflow/pkg/storage/codec"
+	"github.com/triflow/triflow/pkg/storage/filter"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/model"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
@@ -130,6 +131,11 @@ func (v *summaryView) matches(q *tracestore.Query) (match, checkSpans bool) {
 		return false, false
 	}
 	return true, inconclusive || q.ReadsSpans()
+}
+
+// trace returns the values that filters can refer to.
+func (v *summaryView) trace() *filter.Trace {
+	return &filter.Trace{Duration: time.Duration(v.duration), RootName: string(v.operation), RootService: string(tracestore.ServiceName(v.root))}
 }
 
 func matchesService(q *tracestore.Query, serviceID []byte) bool {
