@@ -298,7 +298,7 @@ func newRPCServer(p *process, service string, svc rpcService) (*rpcServer, error
 		s.fence = partition.NewFence(partition.FenceConfig{
 			Server: s.streams, Store: partition.NewRaftStore(p.conn("sampling"), service), Revoke: owner.Revoke, Now: now, Logger: p.logger(service),
 		})
-		owner.DelayDecisionsAfter(s.fence.LastInterruption)
+		owner.SetDeliveryStatus(s.fence)
 		handoffv1.RegisterPartitionServiceServer(s.server, s.fence)
 		p.add(stageFrontend, "partitions", s.fence.Run, nil)
 	}

@@ -23,16 +23,32 @@ func (s *Service) Revoke(ctx context.Context, match func(sender string) bool) er
 	return nil
 }
 
-// DelayDecisionsAfter keeps traces open until TraceIdleTimeout after the time that lastInterruption
-// returns, so that they are not decided while some of their spans are delayed. The delay ends after
-// a minute, or when half of MaxPendingBytes is in use. It must be called before Run.
-func (s *Service) DelayDecisionsAfter(lastInterruption func() time.Time) {
-	s.interruptions = lastInterruption
+// DeliveryStatus reports on the ingestion instances. It is implemented by partition.Fence.
+type DeliveryStatus interface {
+	LastInterruption() time.Time
+	StrandedUntil() time.Time
 }
 
+// SetDeliveryStatus protects traces whose spans are delayed. It must be called before Run.
+//
+// Traces stay open until TraceIdleTimeout after the last interruption. That delay ends after a minute,
+// or when half of MaxPendingBytes is in use. Traces that may have stranded spans are kept, unless a drop
+// policy matches, because the policies cannot see those spans.
+func (s *Service) SetDeliveryStatus(status DeliveryStatus) { s.delivery = status }
+
 func (s *Service) lastInterruption() time.Time {
-	if s.interruptions == nil {
+	if s.delivery == nil {
 		return time.Time{}
 	}
-	return s.interruptions()
+	return s.delivery.LastInterruption()
+}
+
+// keepOpenedBefore implements decision.Config.KeepOpenedBefore.
+func (s *Service) keepOpenedBefore() int64 {
+	if s.delivery != nil {
+		if until := s.delivery.StrandedUntil(); !until.IsZero() {
+			return until.Add(s.cfg.TraceIdleTimeout).UnixNano()
+		}
+	}
+	return 0
 }

@@ -43,7 +43,7 @@ func newFencedReplica(t *testing.T, h *harness) *fencedReplica {
 			return h.Revoke(ctx, match)
 		},
 	})
-	h.DelayDecisionsAfter(r.fence.LastInterruption)
+	h.SetDeliveryStatus(r.fence)
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = r.fence.Run(t.Context()) })
 	t.Cleanup(func() { wg.Wait(); h.close() })
@@ -242,4 +242,48 @@ func TestRevokeKeepsOtherPartitionsAndTheRoundBeingCommitted(t *testing.T) {
 	l := h.checkLedger()
 	require.Equal(t, []uint64{3, 3, 0}, []uint64{l.GetReceived(), l.GetKept(), l.GetDuplicates()})
 	require.Zero(t, h.live.SizeBytes())
+}
+
+// A machine with an ingestion and an assembly instance fails. The error spans of undecided traces are
+// then only in its WAL, and it returns after the new owner has stopped waiting.
+func TestTracesWithStrandedSpansAreKept(t *testing.T) {
+	first := newHarness(t)
+	first.sampler.policies.Policies = []*samplingv1.Policy{{Name: "errors", Rule: &samplingv1.Policy_Status{
+		Status: &samplingv1.StatusRule{Codes: []samplingv1.StatusCode{samplingv1.StatusCode_STATUS_CODE_ERROR}},
+	}}}
+	second := first.newReplica()
+	replicas := [2]*fencedReplica{newFencedReplica(t, first), newFencedReplica(t, second)}
+	survivor, failed := &partitionSender{name: "a", epoch: 1, done: map[int]bool{}}, &partitionSender{name: "b", epoch: 1, done: map[int]bool{}}
+	run := func(seconds int, senders ...*partitionSender) {
+		for range seconds {
+			for _, s := range senders {
+				s.deliver(t, replicas)
+			}
+			first.clock.advance(time.Second)
+			for _, r := range replicas {
+				if !r.paused {
+					require.NoError(t, r.flusher.Flush(t.Context()))
+				}
+			}
+		}
+	}
+	const stranded, unaffected = 1, 2
+	run(15, survivor, failed)
+	survivor.write(t, first.clock.read(), NewSpan(stranded, 1, 0, "get", KindInternal, 0, 10))
+	failed.write(t, first.clock.read(), WithError(NewSpan(stranded, 2, 1, "get", KindInternal, 1, 2), "failed"))
+	run(1, survivor, failed)
+
+	replicas[0].paused = true
+	run(5, survivor)
+	survivor.follow(2)
+	run(10, survivor)
+	survivor.write(t, first.clock.read(), NewSpan(unaffected, 1, 0, "get", KindInternal, 0, 10))
+	run(45, survivor)
+	failed.follow(2)
+	run(20, survivor, failed)
+
+	trace, err := second.trace(stranded)
+	require.NoError(t, err)
+	require.Len(t, spansOf(trace), 2)
+	require.EqualValues(t, 1, second.checkLedger().GetTracesDropped(), "later traces follow the policies")
 }

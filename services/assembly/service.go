@@ -107,8 +107,8 @@ type Service struct {
 
 	flushTask, reportTask, retentionTask, countTask, publishTask, notifyTask periodic.Task
 
-	flushing      chan struct{}    // semaphore that serializes the use of flusher
-	interruptions func() time.Time // nil unless spans arrive in partitions
+	flushing chan struct{}  // semaphore that serializes the use of flusher
+	delivery DeliveryStatus // may be nil
 
 	lastCount     time.Time             // when countOnce last finished
 	lastRetention time.Time             // when retention last finished

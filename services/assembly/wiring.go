@@ -138,7 +138,7 @@ func (s *Service) wireWritePath(faults *tenant.Map[*control.FaultRegistry], cloc
 	}, livetraces.Deps{Ledger: s.ledger, Spans: s.spanMetrics, Now: deps.Now, Log: deps.Log, Repeated: m.repeated, LastInterruption: s.lastInterruption})
 	s.decider = decision.New(decision.Config{
 		Node: deps.Node, ProvisionalAfter: cfg.ProvisionalAfter, Sampling: deps.Sampling, Store: s.store,
-		Now: deps.Now, ReportFault: reportFault, Failures: m.decideFailures,
+		Now: deps.Now, ReportFault: reportFault, Failures: m.decideFailures, KeepOpenedBefore: s.keepOpenedBefore,
 	})
 	limits := flush.LocalLimits()
 	if deps.ClickHouse != nil {

@@ -33,15 +33,17 @@ type fault struct {
 	replicas int
 	counts   accuracy
 	inject   func(*cluster)
+	// keepsMore allows traces to be kept that the policies drop.
+	keepsMore bool
 }
 
 // allFaults returns the full list.
 func allFaults() []fault {
 	faults := []fault{
-		{"scale 1 to 3", 1, exact, func(c *cluster) { c.scale(3, scalableServices()...) }},
-		{"scale 3 to 2", 3, ledgerLoss, func(c *cluster) { c.scale(2, scalableServices()...) }},
-		{"graceful restart", 2, exact, gracefulRestart},
-		{"scale ingestion 1 to 3 to 2", 2, atLeast, func(c *cluster) {
+		{name: "scale 1 to 3", replicas: 1, counts: exact, inject: func(c *cluster) { c.scale(3, scalableServices()...) }},
+		{name: "scale 3 to 2", replicas: 3, counts: ledgerLoss, inject: func(c *cluster) { c.scale(2, scalableServices()...) }},
+		{name: "graceful restart", replicas: 2, counts: exact, inject: gracefulRestart},
+		{name: "scale ingestion 1 to 3 to 2", replicas: 2, counts: atLeast, inject: func(c *cluster) {
 			for _, replicas := range []int{1, 3} {
 				c.scale(replicas, "ingestion")
 				c.awaitRecovery()
@@ -55,7 +57,19 @@ func allFaults() []fault {
 	for _, service := range []string{"sampling", "assembly", "logs", "anomaly", "diagnosis", "remediation"} { // the gateway has no data
 		faults = append(faults, wipe(service))
 	}
-	return faults
+	return append(faults, fault{name: "kill ingestion and assembly", replicas: 2, counts: atLeast, inject: killMachine, keepsMore: true})
+}
+
+// killMachine kills an ingestion and an assembly instance for longer than decisions wait.
+func killMachine(c *cluster) {
+	targets := []*localcluster.Process{c.target("ingestion"), c.target("assembly")}
+	for _, p := range targets {
+		p.Kill()
+	}
+	require.NoError(c.t, ctxtime.Sleep(c.t.Context(), time.Minute))
+	for _, p := range targets {
+		c.start(p)
+	}
 }
 
 // gracefulRestart stops the first or active replica of each scalable service until its partitions have
@@ -78,7 +92,7 @@ func outage(verb, service string, begin func(*cluster, *localcluster.Process) (e
 	case "ingestion", "anomaly", "diagnosis", "remediation", "clickhouse":
 		duration = 13 * time.Second
 	}
-	return fault{verb + " " + service, 2, atLeast, func(c *cluster) {
+	return fault{name: verb + " " + service, replicas: 2, counts: atLeast, inject: func(c *cluster) {
 		end := begin(c, c.target(service))
 		defer end()
 		require.NoError(c.t, ctxtime.Sleep(c.t.Context(), duration))

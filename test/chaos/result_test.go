@@ -28,6 +28,9 @@ type result struct {
 	// These are the differences from the numbers that were sent.
 	aggregateError, logError, templateError, ledgerError, requestError int
 
+	// extraSpans counts the spans of the additional traces that fault.keepsMore allows.
+	extraSpans int
+
 	incidents, plans int
 	// wantPlans counts the live incidents. One that is found long after its traffic has ended has no plan.
 	wantPlans int
@@ -116,8 +119,13 @@ func (r *result) findDefects(ctx context.Context, sizes map[string]traceSize) er
 		}
 		delete(listed, id)
 	}
+	r.extraSpans = 0
 	for id := range listed {
-		r.defects[id] = defect{"unexpected", "the policies drop it"}
+		if r.fault.keepsMore {
+			r.extraSpans += spans[id]
+		} else {
+			r.defects[id] = defect{"unexpected", "the policies drop it"}
+		}
 	}
 	return nil
 }
@@ -152,7 +160,7 @@ func (r *result) readAggregates(ctx context.Context) error {
 		r.client.get(ctx, r.tenant, "/api/v1/aggregate-logs?group_by=service&"+r.timeRange("logs."), &records),
 		r.client.get(ctx, r.tenant, "/api/v1/log-templates", &templates),
 	)
-	r.aggregateError, r.logError, r.templateError = -len(r.mustKeep)*spansPerTrace, -r.records, -r.records
+	r.aggregateError, r.logError, r.templateError = -len(r.mustKeep)*spansPerTrace-r.extraSpans, -r.records, -r.records
 	for _, g := range spans.GetGroups() {
 		r.aggregateError += int(g.GetKept())
 	}

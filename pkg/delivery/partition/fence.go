@@ -57,6 +57,7 @@ type Fence struct {
 	mu          sync.Mutex // guards the fields below
 	senders     map[string]*senderState
 	interrupted time.Time
+	stranded    time.Time // result of StrandedUntil for the senders that were forgotten
 }
 
 type senderState struct {
@@ -195,9 +196,33 @@ func (f *Fence) LastInterruption() time.Time {
 		case s.lateSince.IsZero():
 			s.lateSince = now
 		case now.Sub(s.lateSince) > forgetAfter:
+			f.stranded = s.strandedUntil(f.stranded, now, latest)
 			delete(f.senders, name)
 		}
 		f.interrupted = now
 	}
 	return f.interrupted
+}
+
+// StrandedUntil returns the latest time at which a silent sender may have accepted data that no consumer
+// has. That is the case if it has missed a change of the assignment: the previous owners discarded its
+// unfinished data, and it has not resent it. The result is zero if there is no such sender.
+func (f *Fence) StrandedUntil() time.Time {
+	latest, _ := f.latest.get()
+	now := f.cfg.Now()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	until := f.stranded
+	for _, s := range f.senders {
+		until = s.strandedUntil(until, now, latest)
+	}
+	return until
+}
+
+// strandedUntil returns the later of known and the result of Fence.StrandedUntil for s.
+func (s *senderState) strandedUntil(known, now time.Time, latest *handoffv1.Assignment) time.Time {
+	if until := s.heard.Add(lateAfter); s.epoch < latest.GetEpoch() && now.After(until) && until.After(known) {
+		return until
+	}
+	return known
 }

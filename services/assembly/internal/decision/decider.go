@@ -50,6 +50,9 @@ type Config struct {
 	Now              func() time.Time
 	ReportFault      func(control.Fault, time.Time)
 	Failures         metric.Int64Counter // failed decision calls
+	// KeepOpenedBefore, if not nil, returns the time in Unix nanoseconds before which traces may lack
+	// acknowledged spans. Those traces are kept unless a drop policy matches.
+	KeepOpenedBefore func() int64
 }
 
 // Decider obtains sampling decisions for closed traces. It is not safe for concurrent use.

@@ -21,6 +21,8 @@ import (
 // maxReasonBytes is the longest reason that the sampling service accepts.
 const maxReasonBytes = 256
 
+const strandedReason = "an unavailable ingestion instance may hold more spans of the trace"
+
 // proposer evaluates the policies of one tenant and proposes the outcomes to the sampling service.
 type proposer struct {
 	sampling SamplingClient
@@ -35,6 +37,8 @@ type proposer struct {
 	memory   policy.State
 	shadow   *shadowSet // nil without a shadow policy set
 	report   trafficReport
+	// keepOpenedBefore is Config.KeepOpenedBefore.
+	keepOpenedBefore func() int64
 	// linked maps each trace being evaluated to the decision on its link target.
 	linked map[id.Trace]*samplingv1.Decision
 
@@ -241,11 +245,18 @@ func (p *proposer) evaluate(now time.Time, traces []*livetraces.Trace) {
 	p.outcomes = p.set.Evaluate(&p.memory, now, p.traces)
 	clear(p.outcomeIndex)
 	p.decisions = p.decisions[:0]
+	var keepBefore int64
+	if p.keepOpenedBefore != nil {
+		keepBefore = p.keepOpenedBefore()
+	}
 	for i, t := range traces {
 		q.TraceIds = append(q.TraceIds, t.ID[:]...)
 		o := p.outcomes[i]
 		if t.Follows {
 			o = p.applyLink(t, o)
+		}
+		if dropPolicy := !o.Matched && o.Policy != ""; t.Opened < keepBefore && !dropPolicy {
+			o = policy.Outcome{Keep: true, Matched: true, Threshold: p.traces[i].Incoming, Reason: strandedReason}
 		}
 		if t.EarlyReason != "" {
 			o.Reason = strings.ToValidUTF8(o.Reason[:min(len(o.Reason), maxReasonBytes-len(t.EarlyReason))], "") + t.EarlyReason

@@ -38,6 +38,7 @@ func (dc *Decider) proposerOf(owner string, now time.Time) *proposer {
 			delete(dc.proposers, oldest.tenant)
 		}
 		p = newProposer(dc.cfg.Sampling, owner, now)
+		p.keepOpenedBefore = dc.cfg.KeepOpenedBefore
 		dc.proposers[owner] = p
 	}
 	if now.Sub(p.lastUsed) > reportIdleTimeout { // no report has checked the epoch since
