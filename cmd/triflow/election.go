@@ -42,10 +42,11 @@ func (p *process) lease(service string) (*election.Lease, error) {
 	}, nil
 }
 
-// refuseReplicas fails, now or later, if another instance of a service is running although the
-// service keeps its data in the data directory.
+// refuseReplicas fails, now or later, if another instance of a service is running although one of the
+// two keeps its data in the data directory.
 func (p *process) refuseReplicas(ctx context.Context, service string) error {
-	if p.clickhouse != nil || service == "ingestion" || service == "sampling" {
+	partitioned := service == "assembly" || service == "logs"
+	if service == "ingestion" || service == "sampling" || p.clickhouse != nil && !partitioned { // see addReplica
 		return nil
 	}
 	advice := service + " supports only one instance on embedded storage; set --clickhouse on all instances to run replicas"
@@ -53,13 +54,17 @@ func (p *process) refuseReplicas(ctx context.Context, service string) error {
 	if err != nil {
 		return err
 	}
+	keep := lease.KeepExclusive
+	if p.clickhouse != nil {
+		lease.ID, keep = "replicas on ClickHouse", lease.KeepShared
+	}
 	explain := func(err error) error {
 		if err != nil {
 			return fmt.Errorf("%w: %s", err, advice)
 		}
 		return nil
 	}
-	p.add(stageSampling, "lease", func(ctx context.Context) error { return explain(lease.KeepExclusive(ctx)) }, nil) // stops after the service
+	p.add(stageSampling, "lease", func(ctx context.Context) error { return explain(keep(ctx)) }, nil) // stops after the service
 	return explain(lease.AcquireExclusive(ctx))
 }
 
@@ -102,7 +107,13 @@ func (p *process) addReplica(service string, s stage, opts election.Options) (_ 
 		}
 	}
 	replica := election.NewReplica(opts)
-	p.add(s, service, replica.Run, replica.Ready)
+	p.add(s, service, func(ctx context.Context) error {
+		err := replica.Run(ctx)
+		if errors.Is(err, table.ErrSuperseded) {
+			err = fmt.Errorf(`%w: only one "triflow all" can use a database; run the services separately for replicas`, err)
+		}
+		return err
+	}, replica.Ready)
 	set := instrument.NewSet(p.meter(service), "triflow."+service+".")
 	active := set.Gauge("active", "", "1 on the active instance, 0 on a standby.")
 	_, err = set.Observe(func(_ context.Context, o metric.Observer) error {

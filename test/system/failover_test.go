@@ -48,6 +48,33 @@ func TestSecondInstanceOnEmbeddedStorageIsRefused(t *testing.T) {
 	require.Regexp(t, `another instance is running .* set --clickhouse`, second.output.String())
 }
 
+func TestIntegrationReplicaWithOtherStorageIsRefused(t *testing.T) {
+	t.Parallel()
+	shared := []string{"--clickhouse", clickhousetest.New(t).URL}
+	for service, storage := range map[string][2][]string{"assembly": {shared, nil}, "logs": {nil, shared}} {
+		port := freePorts(t, 1)[0]
+		start(t, "sampling", "--listen", "127.0.0.1:"+port, "--admin", "127.0.0.1:0").match(`became leader`)
+		run := func(storage []string) *process {
+			return start(t, append([]string{
+				service, "--data", t.TempDir(), "--listen", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--peer", "sampling=static:///127.0.0.1:" + port,
+			}, storage...)...)
+		}
+		first := run(storage[0])
+		first.match(`serving`)
+		second := run(storage[1])
+		var refused *process
+		select {
+		case <-first.exited: // it had not yet reached sampling
+			refused = first
+		case <-second.exited:
+			refused = second
+		case <-time.After(time.Minute):
+			require.Fail(t, "both instances are still running")
+		}
+		require.Regexp(t, `another instance is running .* set --clickhouse on all instances`, refused.output.String())
+	}
+}
+
 func TestIntegrationAllKeepsRemediationStateInClickHouse(t *testing.T) {
 	t.Parallel()
 	db := clickhousetest.New(t)

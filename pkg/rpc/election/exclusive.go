@@ -43,6 +43,12 @@ func (l *Lease) AcquireExclusive(ctx context.Context) error {
 // KeepExclusive repeats AcquireExclusive until it fails or ctx is done, and then releases the lease.
 func (l *Lease) KeepExclusive(ctx context.Context) error {
 	defer l.release(ctx)
+	return l.KeepShared(ctx)
+}
+
+// KeepShared is like KeepExclusive for a group of instances that use the same ID. It does not release
+// the lease, because the others still need it.
+func (l *Lease) KeepShared(ctx context.Context) error {
 	for range ctxtime.Ticks(ctx, interval) {
 		if err := l.AcquireExclusive(ctx); err != nil {
 			return err
