@@ -66,6 +66,7 @@ func TestFiltersApplyToLiveAndStoredTraces(t *testing.T) {
 			`link.why = "retry" && instrumentation.lang = "go"`:             {2},
 			`status = error && kind = client && duration = 190ms`:           {2},
 			`span:service = "front" && name =~ "G.*"`:                       {1},
+			`span:service = "front" && name =~ "G\\p{Letter}.*"`:            {1},
 			`rootName = "POST" && rootServiceName = "edge" && name = "add"`: {2},
 			`!(rootName = "POST")`:                                          {1},
 			`traceDuration <= 100ms`:                                        {1},

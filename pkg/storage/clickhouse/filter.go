@@ -59,6 +59,10 @@ func (c *FilterColumns) bounds(e filter.Expr) (possible, certain SQL) {
 			return exact, exact
 		}
 	case filter.Regexp:
+		// ClickHouse 26.7 lacks some of Go's names of Unicode classes, and rejects long repetitions of them.
+		if strings.Contains(strings.ToLower(e.Anchored()), `\p`) {
+			break
+		}
 		match := func(text SQL) SQL { return Bind("match(?, ?) != ?", text, e.Anchored(), e.Negated) }
 		if e.Field.Intrinsic == "" {
 			possible, _ = c.attribute(e.Field, func(text SQL) SQL { return Or(match(text), isArray(text)) })
