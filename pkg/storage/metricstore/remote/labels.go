@@ -66,7 +66,11 @@ func localLabels(ctx context.Context, set model.LabelSet) (labels.Labels, bool) 
 func selector(ctx context.Context, matchers ...*labels.Matcher) string {
 	parts := []string{labels.MustNewMatcher(labels.MatchEqual, tenantLabel, tenant.FromContext(ctx)).String()}
 	for _, m := range matchers {
-		parts = append(parts, (&labels.Matcher{Type: m.Type, Name: remoteName(m.Name), Value: m.Value}).String())
+		value := m.Value
+		if (m.Type == labels.MatchRegexp || m.Type == labels.MatchNotRegexp) && strings.Contains(value, ".") {
+			value = "(?s:" + value + ")" // before Prometheus 3, a dot does not match a newline
+		}
+		parts = append(parts, (&labels.Matcher{Type: m.Type, Name: remoteName(m.Name), Value: value}).String())
 	}
 	return "{" + strings.Join(parts, ",") + "}"
 }
