@@ -87,7 +87,9 @@ func parseAggregation(req *assemblyv1.AggregateTracesRequest) (q tracestore.Quer
 }
 
 func aggregateGroup(g *groupby.Group, values []string) *assemblyv1.AggregateGroup {
-	quantile := func(q float64) *durationpb.Duration { return durationpb.New(time.Duration(g.Quantile(q))) }
+	quantile := func(q float64) *durationpb.Duration {
+		return durationpb.New(model.Duration(uint64(min(g.Quantile(q), 1<<63))))
+	}
 	return &assemblyv1.AggregateGroup{
 		Values: values, Count: g.Count, ErrorRatio: g.Failed / g.Count, Kept: g.Kept,
 		P50: quantile(0.5), P90: quantile(0.9), P99: quantile(0.99), Max: durationpb.New(model.Duration(g.Max)),
