@@ -69,6 +69,9 @@ func (p *Process) Start() error {
 	return os.WriteFile(p.Dir+".pid", fmt.Appendln(nil, cmd.Process.Pid), 0o600)
 }
 
+// PID returns the ID of the process. Start must have succeeded.
+func (p *Process) PID() int { return p.cmd.Process.Pid }
+
 // Exited returns a channel that is closed when the process has exited. Start must have succeeded.
 func (p *Process) Exited() <-chan struct{} { return p.exited }
 

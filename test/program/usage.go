@@ -11,8 +11,11 @@ import (
 )
 
 // CPU returns the user and system CPU time that the process has used.
-func (p *Program) CPU() (time.Duration, error) {
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.PID()))
+func (p *Program) CPU() (time.Duration, error) { return CPU(p.PID()) }
+
+// CPU is like Program.CPU for any process.
+func CPU(pid int) (time.Duration, error) {
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return 0, fmt.Errorf("read cpu time: %w", err)
 	}
@@ -32,13 +35,16 @@ func parseCPUTime(stat []byte) (time.Duration, error) {
 }
 
 // PeakRSS returns the peak resident set size in bytes.
-func (p *Program) PeakRSS() (int64, error) { return p.memory("VmHWM") }
+func (p *Program) PeakRSS() (int64, error) { return PeakRSS(p.PID()) }
+
+// PeakRSS is like Program.PeakRSS for any process.
+func PeakRSS(pid int) (int64, error) { return memory(pid, "VmHWM") }
 
 // RSS returns the current resident set size in bytes.
-func (p *Program) RSS() (int64, error) { return p.memory("VmRSS") }
+func (p *Program) RSS() (int64, error) { return memory(p.PID(), "VmRSS") }
 
-func (p *Program) memory(name string) (int64, error) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.PID()))
+func memory(pid int, name string) (int64, error) {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
 		return 0, fmt.Errorf("read memory: %w", err)
 	}
