@@ -82,7 +82,7 @@ func measureDetection(c *cluster) {
 			times = append(times, c.timeUntil(begin, 20*time.Millisecond, func(ctx context.Context) error { return c.checkReported(ctx, d, begin) }))
 			if end != nil {
 				// After a shorter fault, Consul could still remove the instance once it has recovered.
-				c.await("partitions to move", func() error { return expect("moved", c.checkOwners() != nil, true) })
+				c.timeUntil(begin, pollInterval, func(context.Context) error { return expect("partitions have moved", c.checkOwners() != nil, true) })
 				end()
 				c.awaitRecovery()
 				c.await("reports to end", func() error {
