@@ -30,7 +30,7 @@ spec:
             - {name: rpc, containerPort: 7406}
             - {name: admin, containerPort: 7506}
           resources:
-            requests: {cpu: 250m, memory: 256Mi}
+            requests: {cpu: 100m, memory: 256Mi}
             limits: {memory: 512Mi}
           volumeMounts:
             - {name: data, mountPath: /data}

@@ -25,7 +25,7 @@ spec:
             - {name: http, containerPort: 8080}
             - {name: admin, containerPort: 7508}
           resources:
-            requests: {cpu: 250m, memory: 128Mi}
+            requests: {cpu: 100m, memory: 128Mi}
             limits: {memory: 512Mi}
 ---
 apiVersion: v1

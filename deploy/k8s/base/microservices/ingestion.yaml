@@ -33,7 +33,7 @@ spec:
             - {name: rpc, containerPort: 7401}
             - {name: admin, containerPort: 7501}
           resources:
-            requests: {cpu: "1", memory: 512Mi}
+            requests: {cpu: 500m, memory: 256Mi}
             limits: {memory: 1Gi}
           volumeMounts:
             - {name: data, mountPath: /data}
