@@ -108,9 +108,10 @@ test-web: $(WEB_DEPS) ## Run only the web UI part of make test
 test-go: build $(BIN)/gotestsum ## Run only the Go part of make test
 	$(GO_TEST) unit
 
+# With -short, property tests run a fifth of RAPID_CHECKS cases. "make test" runs 100.
 .PHONY: test-race
 test-race: $(BIN)/gotestsum ## Run the short unit tests of concurrent packages under the race detector
-	RAPID_CHECKS=20 $(GO_TEST) race
+	RAPID_CHECKS=20 RAPID_SEED=1 $(GO_TEST) race
 
 .PHONY: test-integration
 test-integration: apt-packages conda-packages testbed-packages chserver build $(BIN)/gotestsum ## Run ClickHouse, Consul, Redis, Kubernetes, browser, testbed, crash, consensus and model tests

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
+	"github.com/triflow/triflow/internal/testenv"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
@@ -75,6 +76,7 @@ var signals = map[handoffv1.Signal]struct {
 
 // Reloading a part and splitting again after a restart must produce the same bytes.
 func TestSplitIsLosslessAndDeterministic(t *testing.T) {
+	testenv.SkipIfShort(t) // too few cases would run to cover all keys
 	for signal, codec := range signals {
 		t.Run(signal.String(), func(t *testing.T) {
 			owner := map[string]string{}

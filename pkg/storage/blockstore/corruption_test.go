@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/internal/testenv"
 	"github.com/triflow/triflow/pkg/storage/blockstore"
 )
 
@@ -52,6 +53,7 @@ func flipBit(t *testing.T, fs vfs.FS, name string, at int64) {
 }
 
 func TestBitFlipLosesAtMostOneBlock(t *testing.T) {
+	testenv.SkipIfShort(t)
 	fs, all, end := populatedStore(t)
 	names, err := fs.List("a")
 	require.NoError(t, err)

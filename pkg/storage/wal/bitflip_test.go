@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/internal/testenv"
 )
 
 // Setting everyBitEnv makes the test flip all 524,288 bits instead of every 17th.
@@ -37,6 +39,7 @@ func fillFirstSegment(t *testing.T) (*memDisk, map[uint64]extent, []Record) {
 }
 
 func TestBitFlipLosesAtMostOneRecord(t *testing.T) {
+	testenv.SkipIfShort(t)
 	d, extents, records := fillFirstSegment(t)
 	stride, name := 17, segmentName(1)
 	if os.Getenv(everyBitEnv) != "" {
