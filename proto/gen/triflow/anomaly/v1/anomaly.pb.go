@@ -13,6 +13,7 @@ import (
 	_ "google.golang.org/genproto/googleapis/api/annotations"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	durationpb "google.golang.org/protobuf/types/known/durationpb"
 	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
@@ -3352,11 +3353,264 @@ func (x *Coverage) GetUnmonitoredReason() string {
 	return ""
 }
 
+// ChartMetricsRequest is a query evaluated at every step from start_time to end_time.
+type ChartMetricsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// PromQL for an instant vector or a scalar.
+	Query     string                 `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
+	StartTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	EndTime   *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
+	// At least 1 s. The range may contain at most 2000 steps.
+	Step *durationpb.Duration `protobuf:"bytes,4,opt,name=step,proto3" json:"step,omitempty"`
+	// Add expected ranges and anomalous periods. The detector sees only the points of this query,
+	// starting 120 steps before start_time, so the result can differ from ListAnomalies.
+	Detect        bool `protobuf:"varint,5,opt,name=detect,proto3" json:"detect,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChartMetricsRequest) Reset() {
+	*x = ChartMetricsRequest{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChartMetricsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChartMetricsRequest) ProtoMessage() {}
+
+func (x *ChartMetricsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChartMetricsRequest.ProtoReflect.Descriptor instead.
+func (*ChartMetricsRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *ChartMetricsRequest) GetQuery() string {
+	if x != nil {
+		return x.Query
+	}
+	return ""
+}
+
+func (x *ChartMetricsRequest) GetStartTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StartTime
+	}
+	return nil
+}
+
+func (x *ChartMetricsRequest) GetEndTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.EndTime
+	}
+	return nil
+}
+
+func (x *ChartMetricsRequest) GetStep() *durationpb.Duration {
+	if x != nil {
+		return x.Step
+	}
+	return nil
+}
+
+func (x *ChartMetricsRequest) GetDetect() bool {
+	if x != nil {
+		return x.Detect
+	}
+	return false
+}
+
+// ChartMetricsResponse contains the result of a query.
+type ChartMetricsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// At most 50, ordered by labels.
+	Series []*ChartSeries `protobuf:"bytes,1,rep,name=series,proto3" json:"series,omitempty"`
+	// PromQL annotations, and reasons why the result is incomplete.
+	Warnings      []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChartMetricsResponse) Reset() {
+	*x = ChartMetricsResponse{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChartMetricsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChartMetricsResponse) ProtoMessage() {}
+
+func (x *ChartMetricsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChartMetricsResponse.ProtoReflect.Descriptor instead.
+func (*ChartMetricsResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *ChartMetricsResponse) GetSeries() []*ChartSeries {
+	if x != nil {
+		return x.Series
+	}
+	return nil
+}
+
+func (x *ChartMetricsResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+// ChartSeries is one series of a query result.
+type ChartSeries struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Includes the metric name, if any, as __name__.
+	Labels map[string]string `protobuf:"bytes,1,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Oldest first. Values may be NaN or infinite.
+	Points []*ChartPoint `protobuf:"bytes,2,rep,name=points,proto3" json:"points,omitempty"`
+	// Oldest first.
+	Anomalies     []*AnomalousPeriod `protobuf:"bytes,3,rep,name=anomalies,proto3" json:"anomalies,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChartSeries) Reset() {
+	*x = ChartSeries{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChartSeries) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChartSeries) ProtoMessage() {}
+
+func (x *ChartSeries) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChartSeries.ProtoReflect.Descriptor instead.
+func (*ChartSeries) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *ChartSeries) GetLabels() map[string]string {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
+func (x *ChartSeries) GetPoints() []*ChartPoint {
+	if x != nil {
+		return x.Points
+	}
+	return nil
+}
+
+func (x *ChartSeries) GetAnomalies() []*AnomalousPeriod {
+	if x != nil {
+		return x.Anomalies
+	}
+	return nil
+}
+
+// AnomalousPeriod extends from the first to the last anomalous point.
+type AnomalousPeriod struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	StartTime     *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	EndTime       *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AnomalousPeriod) Reset() {
+	*x = AnomalousPeriod{}
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AnomalousPeriod) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AnomalousPeriod) ProtoMessage() {}
+
+func (x *AnomalousPeriod) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AnomalousPeriod.ProtoReflect.Descriptor instead.
+func (*AnomalousPeriod) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *AnomalousPeriod) GetStartTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StartTime
+	}
+	return nil
+}
+
+func (x *AnomalousPeriod) GetEndTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.EndTime
+	}
+	return nil
+}
+
 var File_triflow_anomaly_v1_anomaly_proto protoreflect.FileDescriptor
 
 const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\n" +
-	" triflow/anomaly/v1/anomaly.proto\x12\x12triflow.anomaly.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/handoff/v1/handoff.proto\"\x97\x01\n" +
+	" triflow/anomaly/v1/anomaly.proto\x12\x12triflow.anomaly.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a triflow/handoff/v1/handoff.proto\"\x97\x01\n" +
 	"\x06Series\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12>\n" +
 	"\x06labels\x18\x02 \x03(\v2&.triflow.anomaly.v1.Series.LabelsEntryR\x06labels\x1a9\n" +
@@ -3623,7 +3877,28 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\n" +
 	"service_id\x18\x01 \x01(\tR\tserviceId\x12A\n" +
 	"\x0eevaluated_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\revaluatedTime\x12-\n" +
-	"\x12unmonitored_reason\x18\x03 \x01(\tR\x11unmonitoredReason*L\n" +
+	"\x12unmonitored_reason\x18\x03 \x01(\tR\x11unmonitoredReason\"\xe4\x01\n" +
+	"\x13ChartMetricsRequest\x12\x14\n" +
+	"\x05query\x18\x01 \x01(\tR\x05query\x129\n" +
+	"\n" +
+	"start_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
+	"\bend_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12-\n" +
+	"\x04step\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x04step\x12\x16\n" +
+	"\x06detect\x18\x05 \x01(\bR\x06detect\"k\n" +
+	"\x14ChartMetricsResponse\x127\n" +
+	"\x06series\x18\x01 \x03(\v2\x1f.triflow.anomaly.v1.ChartSeriesR\x06series\x12\x1a\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\x88\x02\n" +
+	"\vChartSeries\x12C\n" +
+	"\x06labels\x18\x01 \x03(\v2+.triflow.anomaly.v1.ChartSeries.LabelsEntryR\x06labels\x126\n" +
+	"\x06points\x18\x02 \x03(\v2\x1e.triflow.anomaly.v1.ChartPointR\x06points\x12A\n" +
+	"\tanomalies\x18\x03 \x03(\v2#.triflow.anomaly.v1.AnomalousPeriodR\tanomalies\x1a9\n" +
+	"\vLabelsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x83\x01\n" +
+	"\x0fAnomalousPeriod\x129\n" +
+	"\n" +
+	"start_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
+	"\bend_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime*L\n" +
 	"\tDirection\x12\x19\n" +
 	"\x15DIRECTION_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fDIRECTION_UP\x10\x01\x12\x12\n" +
@@ -3664,7 +3939,8 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x0ePOINT_MARK_GAP\x10\x01\x12\x19\n" +
 	"\x15POINT_MARK_NON_FINITE\x10\x02\x12\x14\n" +
 	"\x10POINT_MARK_FIRST\x10\x03\x12\x14\n" +
-	"\x10POINT_MARK_RESET\x10\x042\xa3\t\n" +
+	"\x10POINT_MARK_RESET\x10\x042\xa4\n" +
+	"\n" +
 	"\x0eAnomalyService\x12\x7f\n" +
 	"\rListAnomalies\x12(.triflow.anomaly.v1.ListAnomaliesRequest\x1a).triflow.anomaly.v1.ListAnomaliesResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/anomalies\x12{\n" +
 	"\n" +
@@ -3672,7 +3948,8 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x0fLocalizeAnomaly\x12*.triflow.anomaly.v1.LocalizeAnomalyRequest\x1a+.triflow.anomaly.v1.LocalizeAnomalyResponse\"+\x82\xd3\xe4\x93\x02%\x12#/api/v1/anomalies/{id}/localization\x12j\n" +
 	"\x0fReportAnomalies\x12*.triflow.anomaly.v1.ReportAnomaliesRequest\x1a+.triflow.anomaly.v1.ReportAnomaliesResponse\x12v\n" +
 	"\vQuerySeries\x12&.triflow.anomaly.v1.QuerySeriesRequest\x1a'.triflow.anomaly.v1.QuerySeriesResponse\"\x16\x82\xd3\xe4\x93\x02\x10\x12\x0e/api/v1/series\x12z\n" +
-	"\fQueryMetrics\x12'.triflow.anomaly.v1.QueryMetricsRequest\x1a(.triflow.anomaly.v1.QueryMetricsResponse\"\x17\x82\xd3\xe4\x93\x02\x11\x12\x0f/api/v1/metrics\x12g\n" +
+	"\fQueryMetrics\x12'.triflow.anomaly.v1.QueryMetricsRequest\x1a(.triflow.anomaly.v1.QueryMetricsResponse\"\x17\x82\xd3\xe4\x93\x02\x11\x12\x0f/api/v1/metrics\x12\x7f\n" +
+	"\fChartMetrics\x12'.triflow.anomaly.v1.ChartMetricsRequest\x1a(.triflow.anomaly.v1.ChartMetricsResponse\"\x1c\x82\xd3\xe4\x93\x02\x16\x12\x14/api/v1/metric-chart\x12g\n" +
 	"\x0eReportProgress\x12).triflow.anomaly.v1.ReportProgressRequest\x1a*.triflow.anomaly.v1.ReportProgressResponse\x12d\n" +
 	"\rReportBacklog\x12(.triflow.anomaly.v1.ReportBacklogRequest\x1a).triflow.anomaly.v1.ReportBacklogResponse\x12g\n" +
 	"\x0eListWatermarks\x12).triflow.anomaly.v1.ListWatermarksRequest\x1a*.triflow.anomaly.v1.ListWatermarksResponse\x12a\n" +
@@ -3692,7 +3969,7 @@ func file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_anomaly_v1_anomaly_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_triflow_anomaly_v1_anomaly_proto_msgTypes = make([]protoimpl.MessageInfo, 45)
+var file_triflow_anomaly_v1_anomaly_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
 var file_triflow_anomaly_v1_anomaly_proto_goTypes = []any{
 	(Direction)(0),                  // 0: triflow.anomaly.v1.Direction
 	(AnomalyKind)(0),                // 1: triflow.anomaly.v1.AnomalyKind
@@ -3740,23 +4017,29 @@ var file_triflow_anomaly_v1_anomaly_proto_goTypes = []any{
 	(*ListCoverageRequest)(nil),     // 43: triflow.anomaly.v1.ListCoverageRequest
 	(*ListCoverageResponse)(nil),    // 44: triflow.anomaly.v1.ListCoverageResponse
 	(*Coverage)(nil),                // 45: triflow.anomaly.v1.Coverage
-	nil,                             // 46: triflow.anomaly.v1.Series.LabelsEntry
-	nil,                             // 47: triflow.anomaly.v1.LocalizedCause.AttributesEntry
-	nil,                             // 48: triflow.anomaly.v1.AttributeCombination.AttributesEntry
-	nil,                             // 49: triflow.anomaly.v1.MetricStream.LabelsEntry
-	nil,                             // 50: triflow.anomaly.v1.MetricStream.ResourceEntry
-	(*timestamppb.Timestamp)(nil),   // 51: google.protobuf.Timestamp
-	(v1.Signal)(0),                  // 52: triflow.handoff.v1.Signal
+	(*ChartMetricsRequest)(nil),     // 46: triflow.anomaly.v1.ChartMetricsRequest
+	(*ChartMetricsResponse)(nil),    // 47: triflow.anomaly.v1.ChartMetricsResponse
+	(*ChartSeries)(nil),             // 48: triflow.anomaly.v1.ChartSeries
+	(*AnomalousPeriod)(nil),         // 49: triflow.anomaly.v1.AnomalousPeriod
+	nil,                             // 50: triflow.anomaly.v1.Series.LabelsEntry
+	nil,                             // 51: triflow.anomaly.v1.LocalizedCause.AttributesEntry
+	nil,                             // 52: triflow.anomaly.v1.AttributeCombination.AttributesEntry
+	nil,                             // 53: triflow.anomaly.v1.MetricStream.LabelsEntry
+	nil,                             // 54: triflow.anomaly.v1.MetricStream.ResourceEntry
+	nil,                             // 55: triflow.anomaly.v1.ChartSeries.LabelsEntry
+	(*timestamppb.Timestamp)(nil),   // 56: google.protobuf.Timestamp
+	(v1.Signal)(0),                  // 57: triflow.handoff.v1.Signal
+	(*durationpb.Duration)(nil),     // 58: google.protobuf.Duration
 }
 var file_triflow_anomaly_v1_anomaly_proto_depIdxs = []int32{
-	46, // 0: triflow.anomaly.v1.Series.labels:type_name -> triflow.anomaly.v1.Series.LabelsEntry
+	50, // 0: triflow.anomaly.v1.Series.labels:type_name -> triflow.anomaly.v1.Series.LabelsEntry
 	6,  // 1: triflow.anomaly.v1.Anomaly.series:type_name -> triflow.anomaly.v1.Series
 	0,  // 2: triflow.anomaly.v1.Anomaly.direction:type_name -> triflow.anomaly.v1.Direction
-	51, // 3: triflow.anomaly.v1.Anomaly.start_time:type_name -> google.protobuf.Timestamp
-	51, // 4: triflow.anomaly.v1.Anomaly.last_time:type_name -> google.protobuf.Timestamp
-	51, // 5: triflow.anomaly.v1.Anomaly.end_time:type_name -> google.protobuf.Timestamp
-	51, // 6: triflow.anomaly.v1.Anomaly.detect_time:type_name -> google.protobuf.Timestamp
-	51, // 7: triflow.anomaly.v1.Anomaly.end_detect_time:type_name -> google.protobuf.Timestamp
+	56, // 3: triflow.anomaly.v1.Anomaly.start_time:type_name -> google.protobuf.Timestamp
+	56, // 4: triflow.anomaly.v1.Anomaly.last_time:type_name -> google.protobuf.Timestamp
+	56, // 5: triflow.anomaly.v1.Anomaly.end_time:type_name -> google.protobuf.Timestamp
+	56, // 6: triflow.anomaly.v1.Anomaly.detect_time:type_name -> google.protobuf.Timestamp
+	56, // 7: triflow.anomaly.v1.Anomaly.end_detect_time:type_name -> google.protobuf.Timestamp
 	22, // 8: triflow.anomaly.v1.Anomaly.peaks:type_name -> triflow.anomaly.v1.Peak
 	23, // 9: triflow.anomaly.v1.Anomaly.entities:type_name -> triflow.anomaly.v1.Entities
 	1,  // 10: triflow.anomaly.v1.Anomaly.kind:type_name -> triflow.anomaly.v1.AnomalyKind
@@ -3765,80 +4048,91 @@ var file_triflow_anomaly_v1_anomaly_proto_depIdxs = []int32{
 	6,  // 13: triflow.anomaly.v1.Contribution.series:type_name -> triflow.anomaly.v1.Series
 	7,  // 14: triflow.anomaly.v1.GetAnomalyResponse.anomaly:type_name -> triflow.anomaly.v1.Anomaly
 	12, // 15: triflow.anomaly.v1.GetAnomalyResponse.points:type_name -> triflow.anomaly.v1.ChartPoint
-	51, // 16: triflow.anomaly.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
+	56, // 16: triflow.anomaly.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
 	13, // 17: triflow.anomaly.v1.ChartPoint.band:type_name -> triflow.anomaly.v1.Band
 	16, // 18: triflow.anomaly.v1.LocalizeAnomalyResponse.breakdowns:type_name -> triflow.anomaly.v1.Breakdown
 	2,  // 19: triflow.anomaly.v1.Breakdown.outcome:type_name -> triflow.anomaly.v1.LocalizationOutcome
 	17, // 20: triflow.anomaly.v1.Breakdown.causes:type_name -> triflow.anomaly.v1.LocalizedCause
-	47, // 21: triflow.anomaly.v1.LocalizedCause.attributes:type_name -> triflow.anomaly.v1.LocalizedCause.AttributesEntry
+	51, // 21: triflow.anomaly.v1.LocalizedCause.attributes:type_name -> triflow.anomaly.v1.LocalizedCause.AttributesEntry
 	18, // 22: triflow.anomaly.v1.LocalizedCause.ties:type_name -> triflow.anomaly.v1.AttributeCombination
-	48, // 23: triflow.anomaly.v1.AttributeCombination.attributes:type_name -> triflow.anomaly.v1.AttributeCombination.AttributesEntry
+	52, // 23: triflow.anomaly.v1.AttributeCombination.attributes:type_name -> triflow.anomaly.v1.AttributeCombination.AttributesEntry
 	7,  // 24: triflow.anomaly.v1.ReportAnomaliesRequest.anomalies:type_name -> triflow.anomaly.v1.Anomaly
 	7,  // 25: triflow.anomaly.v1.ReportAnomaliesRequest.retracted:type_name -> triflow.anomaly.v1.Anomaly
 	20, // 26: triflow.anomaly.v1.ReportAnomaliesRequest.replaced:type_name -> triflow.anomaly.v1.AnomalySelector
 	1,  // 27: triflow.anomaly.v1.AnomalySelector.kind:type_name -> triflow.anomaly.v1.AnomalyKind
-	51, // 28: triflow.anomaly.v1.Peak.time:type_name -> google.protobuf.Timestamp
-	51, // 29: triflow.anomaly.v1.ListAnomaliesRequest.start_time:type_name -> google.protobuf.Timestamp
-	51, // 30: triflow.anomaly.v1.ListAnomaliesRequest.end_time:type_name -> google.protobuf.Timestamp
+	56, // 28: triflow.anomaly.v1.Peak.time:type_name -> google.protobuf.Timestamp
+	56, // 29: triflow.anomaly.v1.ListAnomaliesRequest.start_time:type_name -> google.protobuf.Timestamp
+	56, // 30: triflow.anomaly.v1.ListAnomaliesRequest.end_time:type_name -> google.protobuf.Timestamp
 	7,  // 31: triflow.anomaly.v1.ListAnomaliesResponse.anomalies:type_name -> triflow.anomaly.v1.Anomaly
-	51, // 32: triflow.anomaly.v1.QuerySeriesRequest.start_time:type_name -> google.protobuf.Timestamp
-	51, // 33: triflow.anomaly.v1.QuerySeriesRequest.end_time:type_name -> google.protobuf.Timestamp
+	56, // 32: triflow.anomaly.v1.QuerySeriesRequest.start_time:type_name -> google.protobuf.Timestamp
+	56, // 33: triflow.anomaly.v1.QuerySeriesRequest.end_time:type_name -> google.protobuf.Timestamp
 	6,  // 34: triflow.anomaly.v1.SeriesPoints.series:type_name -> triflow.anomaly.v1.Series
-	51, // 35: triflow.anomaly.v1.SeriesPoints.times:type_name -> google.protobuf.Timestamp
+	56, // 35: triflow.anomaly.v1.SeriesPoints.times:type_name -> google.protobuf.Timestamp
 	27, // 36: triflow.anomaly.v1.QuerySeriesResponse.series:type_name -> triflow.anomaly.v1.SeriesPoints
-	49, // 37: triflow.anomaly.v1.MetricStream.labels:type_name -> triflow.anomaly.v1.MetricStream.LabelsEntry
+	53, // 37: triflow.anomaly.v1.MetricStream.labels:type_name -> triflow.anomaly.v1.MetricStream.LabelsEntry
 	3,  // 38: triflow.anomaly.v1.MetricStream.type:type_name -> triflow.anomaly.v1.MetricType
 	4,  // 39: triflow.anomaly.v1.MetricStream.temporality:type_name -> triflow.anomaly.v1.Temporality
 	30, // 40: triflow.anomaly.v1.MetricStream.points:type_name -> triflow.anomaly.v1.MetricPoint
 	31, // 41: triflow.anomaly.v1.MetricStream.stats:type_name -> triflow.anomaly.v1.StreamStats
-	50, // 42: triflow.anomaly.v1.MetricStream.resource:type_name -> triflow.anomaly.v1.MetricStream.ResourceEntry
+	54, // 42: triflow.anomaly.v1.MetricStream.resource:type_name -> triflow.anomaly.v1.MetricStream.ResourceEntry
 	23, // 43: triflow.anomaly.v1.MetricStream.entities:type_name -> triflow.anomaly.v1.Entities
-	51, // 44: triflow.anomaly.v1.MetricPoint.start_time:type_name -> google.protobuf.Timestamp
-	51, // 45: triflow.anomaly.v1.MetricPoint.time:type_name -> google.protobuf.Timestamp
+	56, // 44: triflow.anomaly.v1.MetricPoint.start_time:type_name -> google.protobuf.Timestamp
+	56, // 45: triflow.anomaly.v1.MetricPoint.time:type_name -> google.protobuf.Timestamp
 	5,  // 46: triflow.anomaly.v1.MetricPoint.marks:type_name -> triflow.anomaly.v1.PointMark
-	51, // 47: triflow.anomaly.v1.QueryMetricsRequest.start_time:type_name -> google.protobuf.Timestamp
-	51, // 48: triflow.anomaly.v1.QueryMetricsRequest.end_time:type_name -> google.protobuf.Timestamp
+	56, // 47: triflow.anomaly.v1.QueryMetricsRequest.start_time:type_name -> google.protobuf.Timestamp
+	56, // 48: triflow.anomaly.v1.QueryMetricsRequest.end_time:type_name -> google.protobuf.Timestamp
 	29, // 49: triflow.anomaly.v1.QueryMetricsResponse.streams:type_name -> triflow.anomaly.v1.MetricStream
-	52, // 50: triflow.anomaly.v1.ReportProgressRequest.signal:type_name -> triflow.handoff.v1.Signal
-	51, // 51: triflow.anomaly.v1.ReportProgressRequest.pending_receive_time:type_name -> google.protobuf.Timestamp
-	51, // 52: triflow.anomaly.v1.ReportProgressRequest.last_receive_time:type_name -> google.protobuf.Timestamp
+	57, // 50: triflow.anomaly.v1.ReportProgressRequest.signal:type_name -> triflow.handoff.v1.Signal
+	56, // 51: triflow.anomaly.v1.ReportProgressRequest.pending_receive_time:type_name -> google.protobuf.Timestamp
+	56, // 52: triflow.anomaly.v1.ReportProgressRequest.last_receive_time:type_name -> google.protobuf.Timestamp
 	35, // 53: triflow.anomaly.v1.ReportProgressRequest.senders:type_name -> triflow.anomaly.v1.SenderProgress
-	51, // 54: triflow.anomaly.v1.SenderProgress.latest_time:type_name -> google.protobuf.Timestamp
-	51, // 55: triflow.anomaly.v1.SenderProgress.receive_time:type_name -> google.protobuf.Timestamp
-	51, // 56: triflow.anomaly.v1.ReportBacklogRequest.start_time:type_name -> google.protobuf.Timestamp
+	56, // 54: triflow.anomaly.v1.SenderProgress.latest_time:type_name -> google.protobuf.Timestamp
+	56, // 55: triflow.anomaly.v1.SenderProgress.receive_time:type_name -> google.protobuf.Timestamp
+	56, // 56: triflow.anomaly.v1.ReportBacklogRequest.start_time:type_name -> google.protobuf.Timestamp
 	38, // 57: triflow.anomaly.v1.ReportBacklogRequest.backlogs:type_name -> triflow.anomaly.v1.Backlog
-	52, // 58: triflow.anomaly.v1.Backlog.signal:type_name -> triflow.handoff.v1.Signal
-	51, // 59: triflow.anomaly.v1.Backlog.receive_time:type_name -> google.protobuf.Timestamp
-	51, // 60: triflow.anomaly.v1.Backlog.last_receive_time:type_name -> google.protobuf.Timestamp
+	57, // 58: triflow.anomaly.v1.Backlog.signal:type_name -> triflow.handoff.v1.Signal
+	56, // 59: triflow.anomaly.v1.Backlog.receive_time:type_name -> google.protobuf.Timestamp
+	56, // 60: triflow.anomaly.v1.Backlog.last_receive_time:type_name -> google.protobuf.Timestamp
 	42, // 61: triflow.anomaly.v1.ListWatermarksResponse.watermarks:type_name -> triflow.anomaly.v1.Watermark
-	51, // 62: triflow.anomaly.v1.Watermark.time:type_name -> google.protobuf.Timestamp
+	56, // 62: triflow.anomaly.v1.Watermark.time:type_name -> google.protobuf.Timestamp
 	45, // 63: triflow.anomaly.v1.ListCoverageResponse.services:type_name -> triflow.anomaly.v1.Coverage
-	51, // 64: triflow.anomaly.v1.Coverage.evaluated_time:type_name -> google.protobuf.Timestamp
-	24, // 65: triflow.anomaly.v1.AnomalyService.ListAnomalies:input_type -> triflow.anomaly.v1.ListAnomaliesRequest
-	10, // 66: triflow.anomaly.v1.AnomalyService.GetAnomaly:input_type -> triflow.anomaly.v1.GetAnomalyRequest
-	14, // 67: triflow.anomaly.v1.AnomalyService.LocalizeAnomaly:input_type -> triflow.anomaly.v1.LocalizeAnomalyRequest
-	19, // 68: triflow.anomaly.v1.AnomalyService.ReportAnomalies:input_type -> triflow.anomaly.v1.ReportAnomaliesRequest
-	26, // 69: triflow.anomaly.v1.AnomalyService.QuerySeries:input_type -> triflow.anomaly.v1.QuerySeriesRequest
-	32, // 70: triflow.anomaly.v1.AnomalyService.QueryMetrics:input_type -> triflow.anomaly.v1.QueryMetricsRequest
-	34, // 71: triflow.anomaly.v1.AnomalyService.ReportProgress:input_type -> triflow.anomaly.v1.ReportProgressRequest
-	37, // 72: triflow.anomaly.v1.AnomalyService.ReportBacklog:input_type -> triflow.anomaly.v1.ReportBacklogRequest
-	40, // 73: triflow.anomaly.v1.AnomalyService.ListWatermarks:input_type -> triflow.anomaly.v1.ListWatermarksRequest
-	43, // 74: triflow.anomaly.v1.AnomalyService.ListCoverage:input_type -> triflow.anomaly.v1.ListCoverageRequest
-	25, // 75: triflow.anomaly.v1.AnomalyService.ListAnomalies:output_type -> triflow.anomaly.v1.ListAnomaliesResponse
-	11, // 76: triflow.anomaly.v1.AnomalyService.GetAnomaly:output_type -> triflow.anomaly.v1.GetAnomalyResponse
-	15, // 77: triflow.anomaly.v1.AnomalyService.LocalizeAnomaly:output_type -> triflow.anomaly.v1.LocalizeAnomalyResponse
-	21, // 78: triflow.anomaly.v1.AnomalyService.ReportAnomalies:output_type -> triflow.anomaly.v1.ReportAnomaliesResponse
-	28, // 79: triflow.anomaly.v1.AnomalyService.QuerySeries:output_type -> triflow.anomaly.v1.QuerySeriesResponse
-	33, // 80: triflow.anomaly.v1.AnomalyService.QueryMetrics:output_type -> triflow.anomaly.v1.QueryMetricsResponse
-	36, // 81: triflow.anomaly.v1.AnomalyService.ReportProgress:output_type -> triflow.anomaly.v1.ReportProgressResponse
-	39, // 82: triflow.anomaly.v1.AnomalyService.ReportBacklog:output_type -> triflow.anomaly.v1.ReportBacklogResponse
-	41, // 83: triflow.anomaly.v1.AnomalyService.ListWatermarks:output_type -> triflow.anomaly.v1.ListWatermarksResponse
-	44, // 84: triflow.anomaly.v1.AnomalyService.ListCoverage:output_type -> triflow.anomaly.v1.ListCoverageResponse
-	75, // [75:85] is the sub-list for method output_type
-	65, // [65:75] is the sub-list for method input_type
-	65, // [65:65] is the sub-list for extension type_name
-	65, // [65:65] is the sub-list for extension extendee
-	0,  // [0:65] is the sub-list for field type_name
+	56, // 64: triflow.anomaly.v1.Coverage.evaluated_time:type_name -> google.protobuf.Timestamp
+	56, // 65: triflow.anomaly.v1.ChartMetricsRequest.start_time:type_name -> google.protobuf.Timestamp
+	56, // 66: triflow.anomaly.v1.ChartMetricsRequest.end_time:type_name -> google.protobuf.Timestamp
+	58, // 67: triflow.anomaly.v1.ChartMetricsRequest.step:type_name -> google.protobuf.Duration
+	48, // 68: triflow.anomaly.v1.ChartMetricsResponse.series:type_name -> triflow.anomaly.v1.ChartSeries
+	55, // 69: triflow.anomaly.v1.ChartSeries.labels:type_name -> triflow.anomaly.v1.ChartSeries.LabelsEntry
+	12, // 70: triflow.anomaly.v1.ChartSeries.points:type_name -> triflow.anomaly.v1.ChartPoint
+	49, // 71: triflow.anomaly.v1.ChartSeries.anomalies:type_name -> triflow.anomaly.v1.AnomalousPeriod
+	56, // 72: triflow.anomaly.v1.AnomalousPeriod.start_time:type_name -> google.protobuf.Timestamp
+	56, // 73: triflow.anomaly.v1.AnomalousPeriod.end_time:type_name -> google.protobuf.Timestamp
+	24, // 74: triflow.anomaly.v1.AnomalyService.ListAnomalies:input_type -> triflow.anomaly.v1.ListAnomaliesRequest
+	10, // 75: triflow.anomaly.v1.AnomalyService.GetAnomaly:input_type -> triflow.anomaly.v1.GetAnomalyRequest
+	14, // 76: triflow.anomaly.v1.AnomalyService.LocalizeAnomaly:input_type -> triflow.anomaly.v1.LocalizeAnomalyRequest
+	19, // 77: triflow.anomaly.v1.AnomalyService.ReportAnomalies:input_type -> triflow.anomaly.v1.ReportAnomaliesRequest
+	26, // 78: triflow.anomaly.v1.AnomalyService.QuerySeries:input_type -> triflow.anomaly.v1.QuerySeriesRequest
+	32, // 79: triflow.anomaly.v1.AnomalyService.QueryMetrics:input_type -> triflow.anomaly.v1.QueryMetricsRequest
+	46, // 80: triflow.anomaly.v1.AnomalyService.ChartMetrics:input_type -> triflow.anomaly.v1.ChartMetricsRequest
+	34, // 81: triflow.anomaly.v1.AnomalyService.ReportProgress:input_type -> triflow.anomaly.v1.ReportProgressRequest
+	37, // 82: triflow.anomaly.v1.AnomalyService.ReportBacklog:input_type -> triflow.anomaly.v1.ReportBacklogRequest
+	40, // 83: triflow.anomaly.v1.AnomalyService.ListWatermarks:input_type -> triflow.anomaly.v1.ListWatermarksRequest
+	43, // 84: triflow.anomaly.v1.AnomalyService.ListCoverage:input_type -> triflow.anomaly.v1.ListCoverageRequest
+	25, // 85: triflow.anomaly.v1.AnomalyService.ListAnomalies:output_type -> triflow.anomaly.v1.ListAnomaliesResponse
+	11, // 86: triflow.anomaly.v1.AnomalyService.GetAnomaly:output_type -> triflow.anomaly.v1.GetAnomalyResponse
+	15, // 87: triflow.anomaly.v1.AnomalyService.LocalizeAnomaly:output_type -> triflow.anomaly.v1.LocalizeAnomalyResponse
+	21, // 88: triflow.anomaly.v1.AnomalyService.ReportAnomalies:output_type -> triflow.anomaly.v1.ReportAnomaliesResponse
+	28, // 89: triflow.anomaly.v1.AnomalyService.QuerySeries:output_type -> triflow.anomaly.v1.QuerySeriesResponse
+	33, // 90: triflow.anomaly.v1.AnomalyService.QueryMetrics:output_type -> triflow.anomaly.v1.QueryMetricsResponse
+	47, // 91: triflow.anomaly.v1.AnomalyService.ChartMetrics:output_type -> triflow.anomaly.v1.ChartMetricsResponse
+	36, // 92: triflow.anomaly.v1.AnomalyService.ReportProgress:output_type -> triflow.anomaly.v1.ReportProgressResponse
+	39, // 93: triflow.anomaly.v1.AnomalyService.ReportBacklog:output_type -> triflow.anomaly.v1.ReportBacklogResponse
+	41, // 94: triflow.anomaly.v1.AnomalyService.ListWatermarks:output_type -> triflow.anomaly.v1.ListWatermarksResponse
+	44, // 95: triflow.anomaly.v1.AnomalyService.ListCoverage:output_type -> triflow.anomaly.v1.ListCoverageResponse
+	85, // [85:96] is the sub-list for method output_type
+	74, // [74:85] is the sub-list for method input_type
+	74, // [74:74] is the sub-list for extension type_name
+	74, // [74:74] is the sub-list for extension extendee
+	0,  // [0:74] is the sub-list for field type_name
 }
 
 func init() { file_triflow_anomaly_v1_anomaly_proto_init() }
@@ -3857,7 +4151,7 @@ func file_triflow_anomaly_v1_anomaly_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_anomaly_v1_anomaly_proto_rawDesc), len(file_triflow_anomaly_v1_anomaly_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   45,
+			NumMessages:   50,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -27,6 +27,7 @@ const (
 	AnomalyService_ReportAnomalies_FullMethodName = "/triflow.anomaly.v1.AnomalyService/ReportAnomalies"
 	AnomalyService_QuerySeries_FullMethodName     = "/triflow.anomaly.v1.AnomalyService/QuerySeries"
 	AnomalyService_QueryMetrics_FullMethodName    = "/triflow.anomaly.v1.AnomalyService/QueryMetrics"
+	AnomalyService_ChartMetrics_FullMethodName    = "/triflow.anomaly.v1.AnomalyService/ChartMetrics"
 	AnomalyService_ReportProgress_FullMethodName  = "/triflow.anomaly.v1.AnomalyService/ReportProgress"
 	AnomalyService_ReportBacklog_FullMethodName   = "/triflow.anomaly.v1.AnomalyService/ReportBacklog"
 	AnomalyService_ListWatermarks_FullMethodName  = "/triflow.anomaly.v1.AnomalyService/ListWatermarks"
@@ -56,6 +57,9 @@ type AnomalyServiceClient interface {
 	// QueryMetrics lists OTLP metric streams with their most recent points, ordered by name and then
 	// by first arrival. Errors: INVALID_ARGUMENT.
 	QueryMetrics(ctx context.Context, in *QueryMetricsRequest, opts ...grpc.CallOption) (*QueryMetricsResponse, error)
+	// ChartMetrics evaluates a PromQL range query and can run anomaly detection on the result. It
+	// returns the errors of SeriesService.QueryRange.
+	ChartMetrics(ctx context.Context, in *ChartMetricsRequest, opts ...grpc.CallOption) (*ChartMetricsResponse, error)
 	// ReportProgress tells the service which windows are complete. Assembly and logs call it about
 	// every second, even when idle, after the increments that it describes have been stored.
 	ReportProgress(ctx context.Context, in *ReportProgressRequest, opts ...grpc.CallOption) (*ReportProgressResponse, error)
@@ -137,6 +141,16 @@ func (c *anomalyServiceClient) QueryMetrics(ctx context.Context, in *QueryMetric
 	return out, nil
 }
 
+func (c *anomalyServiceClient) ChartMetrics(ctx context.Context, in *ChartMetricsRequest, opts ...grpc.CallOption) (*ChartMetricsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ChartMetricsResponse)
+	err := c.cc.Invoke(ctx, AnomalyService_ChartMetrics_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *anomalyServiceClient) ReportProgress(ctx context.Context, in *ReportProgressRequest, opts ...grpc.CallOption) (*ReportProgressResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ReportProgressResponse)
@@ -200,6 +214,9 @@ type AnomalyServiceServer interface {
 	// QueryMetrics lists OTLP metric streams with their most recent points, ordered by name and then
 	// by first arrival. Errors: INVALID_ARGUMENT.
 	QueryMetrics(context.Context, *QueryMetricsRequest) (*QueryMetricsResponse, error)
+	// ChartMetrics evaluates a PromQL range query and can run anomaly detection on the result. It
+	// returns the errors of SeriesService.QueryRange.
+	ChartMetrics(context.Context, *ChartMetricsRequest) (*ChartMetricsResponse, error)
 	// ReportProgress tells the service which windows are complete. Assembly and logs call it about
 	// every second, even when idle, after the increments that it describes have been stored.
 	ReportProgress(context.Context, *ReportProgressRequest) (*ReportProgressResponse, error)
@@ -238,6 +255,9 @@ func (UnimplementedAnomalyServiceServer) QuerySeries(context.Context, *QuerySeri
 }
 func (UnimplementedAnomalyServiceServer) QueryMetrics(context.Context, *QueryMetricsRequest) (*QueryMetricsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method QueryMetrics not implemented")
+}
+func (UnimplementedAnomalyServiceServer) ChartMetrics(context.Context, *ChartMetricsRequest) (*ChartMetricsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ChartMetrics not implemented")
 }
 func (UnimplementedAnomalyServiceServer) ReportProgress(context.Context, *ReportProgressRequest) (*ReportProgressResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReportProgress not implemented")
@@ -380,6 +400,24 @@ func _AnomalyService_QueryMetrics_Handler(srv interface{}, ctx context.Context, 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _AnomalyService_ChartMetrics_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ChartMetricsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AnomalyServiceServer).ChartMetrics(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AnomalyService_ChartMetrics_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AnomalyServiceServer).ChartMetrics(ctx, req.(*ChartMetricsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _AnomalyService_ReportProgress_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ReportProgressRequest)
 	if err := dec(in); err != nil {
@@ -482,6 +520,10 @@ var AnomalyService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "QueryMetrics",
 			Handler:    _AnomalyService_QueryMetrics_Handler,
+		},
+		{
+			MethodName: "ChartMetrics",
+			Handler:    _AnomalyService_ChartMetrics_Handler,
 		},
 		{
 			MethodName: "ReportProgress",

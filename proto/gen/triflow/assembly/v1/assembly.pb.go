@@ -2152,7 +2152,13 @@ type SearchTracesRequest struct {
 	// A TraceQL condition without braces, such as `span.http.response.status_code >= 500 && kind =
 	// server`, of at most 16 KiB; repeatable, at most 20. Each must be satisfied by one span of the
 	// trace, in any service.
-	Filter        []string `protobuf:"bytes,12,rep,name=filter,proto3" json:"filter,omitempty"`
+	Filter []string `protobuf:"bytes,12,rep,name=filter,proto3" json:"filter,omitempty"`
+	// A condition as in filter that no span of the trace may satisfy; repeatable, at most 20.
+	Exclude []string `protobuf:"bytes,13,rep,name=exclude,proto3" json:"exclude,omitempty"`
+	// A search such as `service=checkout duration>500ms`, or TraceQL, of at most 16 KiB. It applies in
+	// addition to the other fields. See docs/reference/query-syntax.md. The description of a syntax
+	// error starts with "character N: ".
+	Query         string `protobuf:"bytes,14,opt,name=query,proto3" json:"query,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2269,6 +2275,20 @@ func (x *SearchTracesRequest) GetFilter() []string {
 		return x.Filter
 	}
 	return nil
+}
+
+func (x *SearchTracesRequest) GetExclude() []string {
+	if x != nil {
+		return x.Exclude
+	}
+	return nil
+}
+
+func (x *SearchTracesRequest) GetQuery() string {
+	if x != nil {
+		return x.Query
+	}
+	return ""
 }
 
 // SearchTracesResponse is a page of trace summaries.
@@ -5129,7 +5149,7 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"\x12conflicting_copies\x18\x1c \x01(\rR\x11conflictingCopies\x12&\n" +
 	"\x0froot_service_id\x18\x1d \x01(\tR\rrootServiceId\x12\x1f\n" +
 	"\vservice_ids\x18\x1e \x03(\tR\n" +
-	"serviceIds\"\x8b\x04\n" +
+	"serviceIds\"\xbb\x04\n" +
 	"\x13SearchTracesRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x1c\n" +
 	"\toperation\x18\x02 \x01(\tR\toperation\x12<\n" +
@@ -5145,7 +5165,9 @@ const file_triflow_assembly_v1_assembly_proto_rawDesc = "" +
 	"page_token\x18\n" +
 	" \x01(\tR\tpageToken\x12!\n" +
 	"\fsettled_only\x18\v \x01(\bR\vsettledOnly\x12\x16\n" +
-	"\x06filter\x18\f \x03(\tR\x06filter\"\x96\x01\n" +
+	"\x06filter\x18\f \x03(\tR\x06filter\x12\x18\n" +
+	"\aexclude\x18\r \x03(\tR\aexclude\x12\x14\n" +
+	"\x05query\x18\x0e \x01(\tR\x05query\"\x96\x01\n" +
 	"\x14SearchTracesResponse\x129\n" +
 	"\x06traces\x18\x01 \x03(\v2!.triflow.assembly.v1.TraceSummaryR\x06traces\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x1b\n" +

@@ -484,7 +484,11 @@ type SearchLogsRequest struct {
 	Tenant string `protobuf:"bytes,12,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	// A condition on the record in TraceQL syntax without braces, such as `log.retries > 2 &&
 	// resource.region =~ "eu-.*"`, of at most 16 KiB.
-	Filter        string `protobuf:"bytes,13,opt,name=filter,proto3" json:"filter,omitempty"`
+	Filter string `protobuf:"bytes,13,opt,name=filter,proto3" json:"filter,omitempty"`
+	// A search such as `service=checkout severity>=warn timeout`, of at most 16 KiB. It applies in
+	// addition to the other fields. See docs/reference/query-syntax.md. The description of a syntax
+	// error starts with "character N: ".
+	Query         string `protobuf:"bytes,14,opt,name=query,proto3" json:"query,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -610,6 +614,13 @@ func (x *SearchLogsRequest) GetFilter() string {
 	return ""
 }
 
+func (x *SearchLogsRequest) GetQuery() string {
+	if x != nil {
+		return x.Query
+	}
+	return ""
+}
+
 // SearchLogsResponse is a page of records.
 type SearchLogsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -666,6 +677,107 @@ func (x *SearchLogsResponse) GetNextPageToken() string {
 	return ""
 }
 
+// TailLogsRequest selects records.
+type TailLogsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The time range and the pagination fields are ignored.
+	Logs          *SearchLogsRequest `protobuf:"bytes,1,opt,name=logs,proto3" json:"logs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TailLogsRequest) Reset() {
+	*x = TailLogsRequest{}
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TailLogsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TailLogsRequest) ProtoMessage() {}
+
+func (x *TailLogsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TailLogsRequest.ProtoReflect.Descriptor instead.
+func (*TailLogsRequest) Descriptor() ([]byte, []int) {
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *TailLogsRequest) GetLogs() *SearchLogsRequest {
+	if x != nil {
+		return x.Logs
+	}
+	return nil
+}
+
+// TailLogsResponse contains the records found since the previous response.
+type TailLogsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Oldest first. Only the first response can be empty.
+	Logs []*LogRecord `protobuf:"bytes,1,rep,name=logs,proto3" json:"logs,omitempty"`
+	// Whether records may have been omitted before these, because they arrived too fast.
+	Skipped       bool `protobuf:"varint,2,opt,name=skipped,proto3" json:"skipped,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TailLogsResponse) Reset() {
+	*x = TailLogsResponse{}
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TailLogsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TailLogsResponse) ProtoMessage() {}
+
+func (x *TailLogsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TailLogsResponse.ProtoReflect.Descriptor instead.
+func (*TailLogsResponse) Descriptor() ([]byte, []int) {
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *TailLogsResponse) GetLogs() []*LogRecord {
+	if x != nil {
+		return x.Logs
+	}
+	return nil
+}
+
+func (x *TailLogsResponse) GetSkipped() bool {
+	if x != nil {
+		return x.Skipped
+	}
+	return false
+}
+
 // GetLogRequest identifies a record.
 type GetLogRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -677,7 +789,7 @@ type GetLogRequest struct {
 
 func (x *GetLogRequest) Reset() {
 	*x = GetLogRequest{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[3]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -689,7 +801,7 @@ func (x *GetLogRequest) String() string {
 func (*GetLogRequest) ProtoMessage() {}
 
 func (x *GetLogRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[3]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -702,7 +814,7 @@ func (x *GetLogRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLogRequest.ProtoReflect.Descriptor instead.
 func (*GetLogRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{3}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *GetLogRequest) GetId() string {
@@ -723,7 +835,7 @@ type GetLogResponse struct {
 
 func (x *GetLogResponse) Reset() {
 	*x = GetLogResponse{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[4]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -735,7 +847,7 @@ func (x *GetLogResponse) String() string {
 func (*GetLogResponse) ProtoMessage() {}
 
 func (x *GetLogResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[4]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -748,7 +860,7 @@ func (x *GetLogResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLogResponse.ProtoReflect.Descriptor instead.
 func (*GetLogResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{4}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *GetLogResponse) GetLog() *LogRecord {
@@ -771,7 +883,7 @@ type GetTraceLogsRequest struct {
 
 func (x *GetTraceLogsRequest) Reset() {
 	*x = GetTraceLogsRequest{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[5]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -783,7 +895,7 @@ func (x *GetTraceLogsRequest) String() string {
 func (*GetTraceLogsRequest) ProtoMessage() {}
 
 func (x *GetTraceLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[5]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -796,7 +908,7 @@ func (x *GetTraceLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTraceLogsRequest.ProtoReflect.Descriptor instead.
 func (*GetTraceLogsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{5}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *GetTraceLogsRequest) GetTraceId() string {
@@ -826,7 +938,7 @@ type GetTraceLogsResponse struct {
 
 func (x *GetTraceLogsResponse) Reset() {
 	*x = GetTraceLogsResponse{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[6]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -838,7 +950,7 @@ func (x *GetTraceLogsResponse) String() string {
 func (*GetTraceLogsResponse) ProtoMessage() {}
 
 func (x *GetTraceLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[6]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -851,7 +963,7 @@ func (x *GetTraceLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTraceLogsResponse.ProtoReflect.Descriptor instead.
 func (*GetTraceLogsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{6}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *GetTraceLogsResponse) GetMatches() []*LogMatch {
@@ -885,7 +997,7 @@ type LogMatch struct {
 
 func (x *LogMatch) Reset() {
 	*x = LogMatch{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[7]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -897,7 +1009,7 @@ func (x *LogMatch) String() string {
 func (*LogMatch) ProtoMessage() {}
 
 func (x *LogMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[7]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -910,7 +1022,7 @@ func (x *LogMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogMatch.ProtoReflect.Descriptor instead.
 func (*LogMatch) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{7}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *LogMatch) GetLog() *LogRecord {
@@ -967,7 +1079,7 @@ type AggregateLogsRequest struct {
 
 func (x *AggregateLogsRequest) Reset() {
 	*x = AggregateLogsRequest{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[8]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -979,7 +1091,7 @@ func (x *AggregateLogsRequest) String() string {
 func (*AggregateLogsRequest) ProtoMessage() {}
 
 func (x *AggregateLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[8]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -992,7 +1104,7 @@ func (x *AggregateLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AggregateLogsRequest.ProtoReflect.Descriptor instead.
 func (*AggregateLogsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{8}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *AggregateLogsRequest) GetLogs() *SearchLogsRequest {
@@ -1035,7 +1147,7 @@ type LogGroup struct {
 
 func (x *LogGroup) Reset() {
 	*x = LogGroup{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[9]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1047,7 +1159,7 @@ func (x *LogGroup) String() string {
 func (*LogGroup) ProtoMessage() {}
 
 func (x *LogGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[9]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1060,7 +1172,7 @@ func (x *LogGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogGroup.ProtoReflect.Descriptor instead.
 func (*LogGroup) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{9}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *LogGroup) GetValues() []string {
@@ -1090,7 +1202,7 @@ type AggregateLogsResponse struct {
 
 func (x *AggregateLogsResponse) Reset() {
 	*x = AggregateLogsResponse{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[10]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1102,7 +1214,7 @@ func (x *AggregateLogsResponse) String() string {
 func (*AggregateLogsResponse) ProtoMessage() {}
 
 func (x *AggregateLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[10]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1115,7 +1227,7 @@ func (x *AggregateLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AggregateLogsResponse.ProtoReflect.Descriptor instead.
 func (*AggregateLogsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{10}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AggregateLogsResponse) GetGroups() []*LogGroup {
@@ -1160,7 +1272,7 @@ type ListSequencesRequest struct {
 
 func (x *ListSequencesRequest) Reset() {
 	*x = ListSequencesRequest{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[11]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1172,7 +1284,7 @@ func (x *ListSequencesRequest) String() string {
 func (*ListSequencesRequest) ProtoMessage() {}
 
 func (x *ListSequencesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[11]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1185,7 +1297,7 @@ func (x *ListSequencesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSequencesRequest.ProtoReflect.Descriptor instead.
 func (*ListSequencesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{11}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListSequencesRequest) GetService() string {
@@ -1269,7 +1381,7 @@ type ListSequencesResponse struct {
 
 func (x *ListSequencesResponse) Reset() {
 	*x = ListSequencesResponse{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[12]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1281,7 +1393,7 @@ func (x *ListSequencesResponse) String() string {
 func (*ListSequencesResponse) ProtoMessage() {}
 
 func (x *ListSequencesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[12]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1294,7 +1406,7 @@ func (x *ListSequencesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSequencesResponse.ProtoReflect.Descriptor instead.
 func (*ListSequencesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{12}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListSequencesResponse) GetPatterns() []*SequencePattern {
@@ -1348,7 +1460,7 @@ type SequencePattern struct {
 
 func (x *SequencePattern) Reset() {
 	*x = SequencePattern{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[13]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1360,7 +1472,7 @@ func (x *SequencePattern) String() string {
 func (*SequencePattern) ProtoMessage() {}
 
 func (x *SequencePattern) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[13]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1373,7 +1485,7 @@ func (x *SequencePattern) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SequencePattern.ProtoReflect.Descriptor instead.
 func (*SequencePattern) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{13}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SequencePattern) GetSteps() []*SequenceStep {
@@ -1426,7 +1538,7 @@ type SequenceStep struct {
 
 func (x *SequenceStep) Reset() {
 	*x = SequenceStep{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[14]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1438,7 +1550,7 @@ func (x *SequenceStep) String() string {
 func (*SequenceStep) ProtoMessage() {}
 
 func (x *SequenceStep) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[14]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1451,7 +1563,7 @@ func (x *SequenceStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SequenceStep.ProtoReflect.Descriptor instead.
 func (*SequenceStep) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{14}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SequenceStep) GetTemplateId() string {
@@ -1493,7 +1605,7 @@ type DeleteLogsRequest struct {
 
 func (x *DeleteLogsRequest) Reset() {
 	*x = DeleteLogsRequest{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[15]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1505,7 +1617,7 @@ func (x *DeleteLogsRequest) String() string {
 func (*DeleteLogsRequest) ProtoMessage() {}
 
 func (x *DeleteLogsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[15]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1518,7 +1630,7 @@ func (x *DeleteLogsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteLogsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteLogsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{15}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DeleteLogsRequest) GetTenant() string {
@@ -1539,7 +1651,7 @@ type DeleteLogsResponse struct {
 
 func (x *DeleteLogsResponse) Reset() {
 	*x = DeleteLogsResponse{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[16]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1551,7 +1663,7 @@ func (x *DeleteLogsResponse) String() string {
 func (*DeleteLogsResponse) ProtoMessage() {}
 
 func (x *DeleteLogsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[16]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1564,7 +1676,7 @@ func (x *DeleteLogsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteLogsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteLogsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{16}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DeleteLogsResponse) GetRecords() uint64 {
@@ -1605,7 +1717,7 @@ type LogTemplate struct {
 
 func (x *LogTemplate) Reset() {
 	*x = LogTemplate{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[17]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1617,7 +1729,7 @@ func (x *LogTemplate) String() string {
 func (*LogTemplate) ProtoMessage() {}
 
 func (x *LogTemplate) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[17]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1630,7 +1742,7 @@ func (x *LogTemplate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogTemplate.ProtoReflect.Descriptor instead.
 func (*LogTemplate) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{17}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *LogTemplate) GetId() string {
@@ -1731,7 +1843,7 @@ type ListTemplatesRequest struct {
 
 func (x *ListTemplatesRequest) Reset() {
 	*x = ListTemplatesRequest{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[18]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1743,7 +1855,7 @@ func (x *ListTemplatesRequest) String() string {
 func (*ListTemplatesRequest) ProtoMessage() {}
 
 func (x *ListTemplatesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[18]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1756,7 +1868,7 @@ func (x *ListTemplatesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTemplatesRequest.ProtoReflect.Descriptor instead.
 func (*ListTemplatesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{18}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListTemplatesRequest) GetService() string {
@@ -1814,7 +1926,7 @@ type ListTemplatesResponse struct {
 
 func (x *ListTemplatesResponse) Reset() {
 	*x = ListTemplatesResponse{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[19]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1826,7 +1938,7 @@ func (x *ListTemplatesResponse) String() string {
 func (*ListTemplatesResponse) ProtoMessage() {}
 
 func (x *ListTemplatesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[19]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1839,7 +1951,7 @@ func (x *ListTemplatesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTemplatesResponse.ProtoReflect.Descriptor instead.
 func (*ListTemplatesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{19}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListTemplatesResponse) GetTemplates() []*LogTemplate {
@@ -1867,7 +1979,7 @@ type ListParametersRequest struct {
 
 func (x *ListParametersRequest) Reset() {
 	*x = ListParametersRequest{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[20]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1879,7 +1991,7 @@ func (x *ListParametersRequest) String() string {
 func (*ListParametersRequest) ProtoMessage() {}
 
 func (x *ListParametersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[20]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1892,7 +2004,7 @@ func (x *ListParametersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListParametersRequest.ProtoReflect.Descriptor instead.
 func (*ListParametersRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{20}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListParametersRequest) GetTemplateId() string {
@@ -1916,7 +2028,7 @@ type ListParametersResponse struct {
 
 func (x *ListParametersResponse) Reset() {
 	*x = ListParametersResponse{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[21]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1928,7 +2040,7 @@ func (x *ListParametersResponse) String() string {
 func (*ListParametersResponse) ProtoMessage() {}
 
 func (x *ListParametersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[21]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1941,7 +2053,7 @@ func (x *ListParametersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListParametersResponse.ProtoReflect.Descriptor instead.
 func (*ListParametersResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{21}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListParametersResponse) GetTemplate() string {
@@ -1977,7 +2089,7 @@ type Parameter struct {
 
 func (x *Parameter) Reset() {
 	*x = Parameter{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[22]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1989,7 +2101,7 @@ func (x *Parameter) String() string {
 func (*Parameter) ProtoMessage() {}
 
 func (x *Parameter) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[22]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2002,7 +2114,7 @@ func (x *Parameter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Parameter.ProtoReflect.Descriptor instead.
 func (*Parameter) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{22}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Parameter) GetDistinctValues() uint32 {
@@ -2030,7 +2142,7 @@ type ParameterValue struct {
 
 func (x *ParameterValue) Reset() {
 	*x = ParameterValue{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[23]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2042,7 +2154,7 @@ func (x *ParameterValue) String() string {
 func (*ParameterValue) ProtoMessage() {}
 
 func (x *ParameterValue) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[23]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2055,7 +2167,7 @@ func (x *ParameterValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ParameterValue.ProtoReflect.Descriptor instead.
 func (*ParameterValue) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{23}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ParameterValue) GetValue() string {
@@ -2081,7 +2193,7 @@ type GetLedgerRequest struct {
 
 func (x *GetLedgerRequest) Reset() {
 	*x = GetLedgerRequest{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[24]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2093,7 +2205,7 @@ func (x *GetLedgerRequest) String() string {
 func (*GetLedgerRequest) ProtoMessage() {}
 
 func (x *GetLedgerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[24]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2106,7 +2218,7 @@ func (x *GetLedgerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLedgerRequest.ProtoReflect.Descriptor instead.
 func (*GetLedgerRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{24}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{26}
 }
 
 // GetLedgerResponse counts a tenant's records over the lifetime of the store. Counts are exact across
@@ -2130,7 +2242,7 @@ type GetLedgerResponse struct {
 
 func (x *GetLedgerResponse) Reset() {
 	*x = GetLedgerResponse{}
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[25]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2142,7 +2254,7 @@ func (x *GetLedgerResponse) String() string {
 func (*GetLedgerResponse) ProtoMessage() {}
 
 func (x *GetLedgerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_logs_v1_logs_proto_msgTypes[25]
+	mi := &file_triflow_logs_v1_logs_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2155,7 +2267,7 @@ func (x *GetLedgerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLedgerResponse.ProtoReflect.Descriptor instead.
 func (*GetLedgerResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{25}
+	return file_triflow_logs_v1_logs_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *GetLedgerResponse) GetReceived() uint64 {
@@ -2230,7 +2342,7 @@ const file_triflow_logs_v1_logs_proto_rawDesc = "" +
 	"\btemplate\x18\x1b \x01(\tR\btemplate\x12\x1e\n" +
 	"\n" +
 	"parameters\x18\x1c \x03(\tR\n" +
-	"parameters\"\xca\x03\n" +
+	"parameters\"\xe0\x03\n" +
 	"\x11SearchLogsRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x19\n" +
 	"\btrace_id\x18\x02 \x01(\tR\atraceId\x12\x1f\n" +
@@ -2248,10 +2360,16 @@ const file_triflow_logs_v1_logs_proto_rawDesc = "" +
 	" \x03(\tR\tattribute\x12\x17\n" +
 	"\aspan_id\x18\v \x01(\tR\x06spanId\x12\x16\n" +
 	"\x06tenant\x18\f \x01(\tR\x06tenant\x12\x16\n" +
-	"\x06filter\x18\r \x01(\tR\x06filter\"l\n" +
+	"\x06filter\x18\r \x01(\tR\x06filter\x12\x14\n" +
+	"\x05query\x18\x0e \x01(\tR\x05query\"l\n" +
 	"\x12SearchLogsResponse\x12.\n" +
 	"\x04logs\x18\x01 \x03(\v2\x1a.triflow.logs.v1.LogRecordR\x04logs\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x1f\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"I\n" +
+	"\x0fTailLogsRequest\x126\n" +
+	"\x04logs\x18\x01 \x01(\v2\".triflow.logs.v1.SearchLogsRequestR\x04logs\"\\\n" +
+	"\x10TailLogsResponse\x12.\n" +
+	"\x04logs\x18\x01 \x03(\v2\x1a.triflow.logs.v1.LogRecordR\x04logs\x12\x18\n" +
+	"\askipped\x18\x02 \x01(\bR\askipped\"\x1f\n" +
 	"\rGetLogRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\">\n" +
 	"\x0eGetLogResponse\x12,\n" +
@@ -2388,10 +2506,11 @@ const file_triflow_logs_v1_logs_proto_rawDesc = "" +
 	"\x1dMATCH_METHOD_TRACE_ID_IN_TEXT\x10\x02\x12\"\n" +
 	"\x1eMATCH_METHOD_INSTANCE_AND_TIME\x10\x03\x12!\n" +
 	"\x1dMATCH_METHOD_SERVICE_AND_TIME\x10\x04\x12\x19\n" +
-	"\x15MATCH_METHOD_KEYWORDS\x10\x052\xd2\b\n" +
+	"\x15MATCH_METHOD_KEYWORDS\x10\x052\xc0\t\n" +
 	"\vLogsService\x12k\n" +
 	"\n" +
-	"SearchLogs\x12\".triflow.logs.v1.SearchLogsRequest\x1a#.triflow.logs.v1.SearchLogsResponse\"\x14\x82\xd3\xe4\x93\x02\x0e\x12\f/api/v1/logs\x12d\n" +
+	"SearchLogs\x12\".triflow.logs.v1.SearchLogsRequest\x1a#.triflow.logs.v1.SearchLogsResponse\"\x14\x82\xd3\xe4\x93\x02\x0e\x12\f/api/v1/logs\x12l\n" +
+	"\bTailLogs\x12 .triflow.logs.v1.TailLogsRequest\x1a!.triflow.logs.v1.TailLogsResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/tail-logs0\x01\x12d\n" +
 	"\x06GetLog\x12\x1e.triflow.logs.v1.GetLogRequest\x1a\x1f.triflow.logs.v1.GetLogResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/logs/{id}\x12\x83\x01\n" +
 	"\fGetTraceLogs\x12$.triflow.logs.v1.GetTraceLogsRequest\x1a%.triflow.logs.v1.GetTraceLogsResponse\"&\x82\xd3\xe4\x93\x02 \x12\x1e/api/v1/traces/{trace_id}/logs\x12~\n" +
 	"\rAggregateLogs\x12%.triflow.logs.v1.AggregateLogsRequest\x1a&.triflow.logs.v1.AggregateLogsResponse\"\x1e\x82\xd3\xe4\x93\x02\x18\x12\x16/api/v1/aggregate-logs\x12|\n" +
@@ -2416,97 +2535,103 @@ func file_triflow_logs_v1_logs_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_logs_v1_logs_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_triflow_logs_v1_logs_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_triflow_logs_v1_logs_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_triflow_logs_v1_logs_proto_goTypes = []any{
 	(Mining)(0),                     // 0: triflow.logs.v1.Mining
 	(MatchMethod)(0),                // 1: triflow.logs.v1.MatchMethod
 	(*LogRecord)(nil),               // 2: triflow.logs.v1.LogRecord
 	(*SearchLogsRequest)(nil),       // 3: triflow.logs.v1.SearchLogsRequest
 	(*SearchLogsResponse)(nil),      // 4: triflow.logs.v1.SearchLogsResponse
-	(*GetLogRequest)(nil),           // 5: triflow.logs.v1.GetLogRequest
-	(*GetLogResponse)(nil),          // 6: triflow.logs.v1.GetLogResponse
-	(*GetTraceLogsRequest)(nil),     // 7: triflow.logs.v1.GetTraceLogsRequest
-	(*GetTraceLogsResponse)(nil),    // 8: triflow.logs.v1.GetTraceLogsResponse
-	(*LogMatch)(nil),                // 9: triflow.logs.v1.LogMatch
-	(*AggregateLogsRequest)(nil),    // 10: triflow.logs.v1.AggregateLogsRequest
-	(*LogGroup)(nil),                // 11: triflow.logs.v1.LogGroup
-	(*AggregateLogsResponse)(nil),   // 12: triflow.logs.v1.AggregateLogsResponse
-	(*ListSequencesRequest)(nil),    // 13: triflow.logs.v1.ListSequencesRequest
-	(*ListSequencesResponse)(nil),   // 14: triflow.logs.v1.ListSequencesResponse
-	(*SequencePattern)(nil),         // 15: triflow.logs.v1.SequencePattern
-	(*SequenceStep)(nil),            // 16: triflow.logs.v1.SequenceStep
-	(*DeleteLogsRequest)(nil),       // 17: triflow.logs.v1.DeleteLogsRequest
-	(*DeleteLogsResponse)(nil),      // 18: triflow.logs.v1.DeleteLogsResponse
-	(*LogTemplate)(nil),             // 19: triflow.logs.v1.LogTemplate
-	(*ListTemplatesRequest)(nil),    // 20: triflow.logs.v1.ListTemplatesRequest
-	(*ListTemplatesResponse)(nil),   // 21: triflow.logs.v1.ListTemplatesResponse
-	(*ListParametersRequest)(nil),   // 22: triflow.logs.v1.ListParametersRequest
-	(*ListParametersResponse)(nil),  // 23: triflow.logs.v1.ListParametersResponse
-	(*Parameter)(nil),               // 24: triflow.logs.v1.Parameter
-	(*ParameterValue)(nil),          // 25: triflow.logs.v1.ParameterValue
-	(*GetLedgerRequest)(nil),        // 26: triflow.logs.v1.GetLedgerRequest
-	(*GetLedgerResponse)(nil),       // 27: triflow.logs.v1.GetLedgerResponse
-	nil,                             // 28: triflow.logs.v1.GetLedgerResponse.DiscardedEntry
-	nil,                             // 29: triflow.logs.v1.GetLedgerResponse.UncountedEntry
-	(*timestamppb.Timestamp)(nil),   // 30: google.protobuf.Timestamp
-	(*v1.KeyValue)(nil),             // 31: opentelemetry.proto.common.v1.KeyValue
-	(*v1.AnyValue)(nil),             // 32: opentelemetry.proto.common.v1.AnyValue
-	(*v11.Resource)(nil),            // 33: opentelemetry.proto.resource.v1.Resource
-	(*v1.InstrumentationScope)(nil), // 34: opentelemetry.proto.common.v1.InstrumentationScope
-	(*durationpb.Duration)(nil),     // 35: google.protobuf.Duration
+	(*TailLogsRequest)(nil),         // 5: triflow.logs.v1.TailLogsRequest
+	(*TailLogsResponse)(nil),        // 6: triflow.logs.v1.TailLogsResponse
+	(*GetLogRequest)(nil),           // 7: triflow.logs.v1.GetLogRequest
+	(*GetLogResponse)(nil),          // 8: triflow.logs.v1.GetLogResponse
+	(*GetTraceLogsRequest)(nil),     // 9: triflow.logs.v1.GetTraceLogsRequest
+	(*GetTraceLogsResponse)(nil),    // 10: triflow.logs.v1.GetTraceLogsResponse
+	(*LogMatch)(nil),                // 11: triflow.logs.v1.LogMatch
+	(*AggregateLogsRequest)(nil),    // 12: triflow.logs.v1.AggregateLogsRequest
+	(*LogGroup)(nil),                // 13: triflow.logs.v1.LogGroup
+	(*AggregateLogsResponse)(nil),   // 14: triflow.logs.v1.AggregateLogsResponse
+	(*ListSequencesRequest)(nil),    // 15: triflow.logs.v1.ListSequencesRequest
+	(*ListSequencesResponse)(nil),   // 16: triflow.logs.v1.ListSequencesResponse
+	(*SequencePattern)(nil),         // 17: triflow.logs.v1.SequencePattern
+	(*SequenceStep)(nil),            // 18: triflow.logs.v1.SequenceStep
+	(*DeleteLogsRequest)(nil),       // 19: triflow.logs.v1.DeleteLogsRequest
+	(*DeleteLogsResponse)(nil),      // 20: triflow.logs.v1.DeleteLogsResponse
+	(*LogTemplate)(nil),             // 21: triflow.logs.v1.LogTemplate
+	(*ListTemplatesRequest)(nil),    // 22: triflow.logs.v1.ListTemplatesRequest
+	(*ListTemplatesResponse)(nil),   // 23: triflow.logs.v1.ListTemplatesResponse
+	(*ListParametersRequest)(nil),   // 24: triflow.logs.v1.ListParametersRequest
+	(*ListParametersResponse)(nil),  // 25: triflow.logs.v1.ListParametersResponse
+	(*Parameter)(nil),               // 26: triflow.logs.v1.Parameter
+	(*ParameterValue)(nil),          // 27: triflow.logs.v1.ParameterValue
+	(*GetLedgerRequest)(nil),        // 28: triflow.logs.v1.GetLedgerRequest
+	(*GetLedgerResponse)(nil),       // 29: triflow.logs.v1.GetLedgerResponse
+	nil,                             // 30: triflow.logs.v1.GetLedgerResponse.DiscardedEntry
+	nil,                             // 31: triflow.logs.v1.GetLedgerResponse.UncountedEntry
+	(*timestamppb.Timestamp)(nil),   // 32: google.protobuf.Timestamp
+	(*v1.KeyValue)(nil),             // 33: opentelemetry.proto.common.v1.KeyValue
+	(*v1.AnyValue)(nil),             // 34: opentelemetry.proto.common.v1.AnyValue
+	(*v11.Resource)(nil),            // 35: opentelemetry.proto.resource.v1.Resource
+	(*v1.InstrumentationScope)(nil), // 36: opentelemetry.proto.common.v1.InstrumentationScope
+	(*durationpb.Duration)(nil),     // 37: google.protobuf.Duration
 }
 var file_triflow_logs_v1_logs_proto_depIdxs = []int32{
-	30, // 0: triflow.logs.v1.LogRecord.time:type_name -> google.protobuf.Timestamp
-	31, // 1: triflow.logs.v1.LogRecord.attributes:type_name -> opentelemetry.proto.common.v1.KeyValue
-	32, // 2: triflow.logs.v1.LogRecord.body_value:type_name -> opentelemetry.proto.common.v1.AnyValue
+	32, // 0: triflow.logs.v1.LogRecord.time:type_name -> google.protobuf.Timestamp
+	33, // 1: triflow.logs.v1.LogRecord.attributes:type_name -> opentelemetry.proto.common.v1.KeyValue
+	34, // 2: triflow.logs.v1.LogRecord.body_value:type_name -> opentelemetry.proto.common.v1.AnyValue
 	0,  // 3: triflow.logs.v1.LogRecord.mining:type_name -> triflow.logs.v1.Mining
-	33, // 4: triflow.logs.v1.LogRecord.resource:type_name -> opentelemetry.proto.resource.v1.Resource
-	34, // 5: triflow.logs.v1.LogRecord.scope:type_name -> opentelemetry.proto.common.v1.InstrumentationScope
-	30, // 6: triflow.logs.v1.SearchLogsRequest.start_time:type_name -> google.protobuf.Timestamp
-	30, // 7: triflow.logs.v1.SearchLogsRequest.end_time:type_name -> google.protobuf.Timestamp
+	35, // 4: triflow.logs.v1.LogRecord.resource:type_name -> opentelemetry.proto.resource.v1.Resource
+	36, // 5: triflow.logs.v1.LogRecord.scope:type_name -> opentelemetry.proto.common.v1.InstrumentationScope
+	32, // 6: triflow.logs.v1.SearchLogsRequest.start_time:type_name -> google.protobuf.Timestamp
+	32, // 7: triflow.logs.v1.SearchLogsRequest.end_time:type_name -> google.protobuf.Timestamp
 	2,  // 8: triflow.logs.v1.SearchLogsResponse.logs:type_name -> triflow.logs.v1.LogRecord
-	2,  // 9: triflow.logs.v1.GetLogResponse.log:type_name -> triflow.logs.v1.LogRecord
-	9,  // 10: triflow.logs.v1.GetTraceLogsResponse.matches:type_name -> triflow.logs.v1.LogMatch
-	2,  // 11: triflow.logs.v1.LogMatch.log:type_name -> triflow.logs.v1.LogRecord
-	1,  // 12: triflow.logs.v1.LogMatch.method:type_name -> triflow.logs.v1.MatchMethod
-	3,  // 13: triflow.logs.v1.AggregateLogsRequest.logs:type_name -> triflow.logs.v1.SearchLogsRequest
-	35, // 14: triflow.logs.v1.AggregateLogsRequest.step:type_name -> google.protobuf.Duration
-	11, // 15: triflow.logs.v1.AggregateLogsResponse.groups:type_name -> triflow.logs.v1.LogGroup
-	30, // 16: triflow.logs.v1.ListSequencesRequest.start_time:type_name -> google.protobuf.Timestamp
-	30, // 17: triflow.logs.v1.ListSequencesRequest.end_time:type_name -> google.protobuf.Timestamp
-	15, // 18: triflow.logs.v1.ListSequencesResponse.patterns:type_name -> triflow.logs.v1.SequencePattern
-	16, // 19: triflow.logs.v1.SequencePattern.steps:type_name -> triflow.logs.v1.SequenceStep
-	30, // 20: triflow.logs.v1.LogTemplate.first_time:type_name -> google.protobuf.Timestamp
-	30, // 21: triflow.logs.v1.LogTemplate.last_time:type_name -> google.protobuf.Timestamp
-	30, // 22: triflow.logs.v1.ListTemplatesRequest.first_seen_after:type_name -> google.protobuf.Timestamp
-	19, // 23: triflow.logs.v1.ListTemplatesResponse.templates:type_name -> triflow.logs.v1.LogTemplate
-	24, // 24: triflow.logs.v1.ListParametersResponse.parameters:type_name -> triflow.logs.v1.Parameter
-	25, // 25: triflow.logs.v1.Parameter.top_values:type_name -> triflow.logs.v1.ParameterValue
-	28, // 26: triflow.logs.v1.GetLedgerResponse.discarded:type_name -> triflow.logs.v1.GetLedgerResponse.DiscardedEntry
-	29, // 27: triflow.logs.v1.GetLedgerResponse.uncounted:type_name -> triflow.logs.v1.GetLedgerResponse.UncountedEntry
-	3,  // 28: triflow.logs.v1.LogsService.SearchLogs:input_type -> triflow.logs.v1.SearchLogsRequest
-	5,  // 29: triflow.logs.v1.LogsService.GetLog:input_type -> triflow.logs.v1.GetLogRequest
-	7,  // 30: triflow.logs.v1.LogsService.GetTraceLogs:input_type -> triflow.logs.v1.GetTraceLogsRequest
-	10, // 31: triflow.logs.v1.LogsService.AggregateLogs:input_type -> triflow.logs.v1.AggregateLogsRequest
-	17, // 32: triflow.logs.v1.LogsService.DeleteLogs:input_type -> triflow.logs.v1.DeleteLogsRequest
-	13, // 33: triflow.logs.v1.LogsService.ListSequences:input_type -> triflow.logs.v1.ListSequencesRequest
-	20, // 34: triflow.logs.v1.LogsService.ListTemplates:input_type -> triflow.logs.v1.ListTemplatesRequest
-	22, // 35: triflow.logs.v1.LogsService.ListParameters:input_type -> triflow.logs.v1.ListParametersRequest
-	26, // 36: triflow.logs.v1.LogsService.GetLedger:input_type -> triflow.logs.v1.GetLedgerRequest
-	4,  // 37: triflow.logs.v1.LogsService.SearchLogs:output_type -> triflow.logs.v1.SearchLogsResponse
-	6,  // 38: triflow.logs.v1.LogsService.GetLog:output_type -> triflow.logs.v1.GetLogResponse
-	8,  // 39: triflow.logs.v1.LogsService.GetTraceLogs:output_type -> triflow.logs.v1.GetTraceLogsResponse
-	12, // 40: triflow.logs.v1.LogsService.AggregateLogs:output_type -> triflow.logs.v1.AggregateLogsResponse
-	18, // 41: triflow.logs.v1.LogsService.DeleteLogs:output_type -> triflow.logs.v1.DeleteLogsResponse
-	14, // 42: triflow.logs.v1.LogsService.ListSequences:output_type -> triflow.logs.v1.ListSequencesResponse
-	21, // 43: triflow.logs.v1.LogsService.ListTemplates:output_type -> triflow.logs.v1.ListTemplatesResponse
-	23, // 44: triflow.logs.v1.LogsService.ListParameters:output_type -> triflow.logs.v1.ListParametersResponse
-	27, // 45: triflow.logs.v1.LogsService.GetLedger:output_type -> triflow.logs.v1.GetLedgerResponse
-	37, // [37:46] is the sub-list for method output_type
-	28, // [28:37] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	3,  // 9: triflow.logs.v1.TailLogsRequest.logs:type_name -> triflow.logs.v1.SearchLogsRequest
+	2,  // 10: triflow.logs.v1.TailLogsResponse.logs:type_name -> triflow.logs.v1.LogRecord
+	2,  // 11: triflow.logs.v1.GetLogResponse.log:type_name -> triflow.logs.v1.LogRecord
+	11, // 12: triflow.logs.v1.GetTraceLogsResponse.matches:type_name -> triflow.logs.v1.LogMatch
+	2,  // 13: triflow.logs.v1.LogMatch.log:type_name -> triflow.logs.v1.LogRecord
+	1,  // 14: triflow.logs.v1.LogMatch.method:type_name -> triflow.logs.v1.MatchMethod
+	3,  // 15: triflow.logs.v1.AggregateLogsRequest.logs:type_name -> triflow.logs.v1.SearchLogsRequest
+	37, // 16: triflow.logs.v1.AggregateLogsRequest.step:type_name -> google.protobuf.Duration
+	13, // 17: triflow.logs.v1.AggregateLogsResponse.groups:type_name -> triflow.logs.v1.LogGroup
+	32, // 18: triflow.logs.v1.ListSequencesRequest.start_time:type_name -> google.protobuf.Timestamp
+	32, // 19: triflow.logs.v1.ListSequencesRequest.end_time:type_name -> google.protobuf.Timestamp
+	17, // 20: triflow.logs.v1.ListSequencesResponse.patterns:type_name -> triflow.logs.v1.SequencePattern
+	18, // 21: triflow.logs.v1.SequencePattern.steps:type_name -> triflow.logs.v1.SequenceStep
+	32, // 22: triflow.logs.v1.LogTemplate.first_time:type_name -> google.protobuf.Timestamp
+	32, // 23: triflow.logs.v1.LogTemplate.last_time:type_name -> google.protobuf.Timestamp
+	32, // 24: triflow.logs.v1.ListTemplatesRequest.first_seen_after:type_name -> google.protobuf.Timestamp
+	21, // 25: triflow.logs.v1.ListTemplatesResponse.templates:type_name -> triflow.logs.v1.LogTemplate
+	26, // 26: triflow.logs.v1.ListParametersResponse.parameters:type_name -> triflow.logs.v1.Parameter
+	27, // 27: triflow.logs.v1.Parameter.top_values:type_name -> triflow.logs.v1.ParameterValue
+	30, // 28: triflow.logs.v1.GetLedgerResponse.discarded:type_name -> triflow.logs.v1.GetLedgerResponse.DiscardedEntry
+	31, // 29: triflow.logs.v1.GetLedgerResponse.uncounted:type_name -> triflow.logs.v1.GetLedgerResponse.UncountedEntry
+	3,  // 30: triflow.logs.v1.LogsService.SearchLogs:input_type -> triflow.logs.v1.SearchLogsRequest
+	5,  // 31: triflow.logs.v1.LogsService.TailLogs:input_type -> triflow.logs.v1.TailLogsRequest
+	7,  // 32: triflow.logs.v1.LogsService.GetLog:input_type -> triflow.logs.v1.GetLogRequest
+	9,  // 33: triflow.logs.v1.LogsService.GetTraceLogs:input_type -> triflow.logs.v1.GetTraceLogsRequest
+	12, // 34: triflow.logs.v1.LogsService.AggregateLogs:input_type -> triflow.logs.v1.AggregateLogsRequest
+	19, // 35: triflow.logs.v1.LogsService.DeleteLogs:input_type -> triflow.logs.v1.DeleteLogsRequest
+	15, // 36: triflow.logs.v1.LogsService.ListSequences:input_type -> triflow.logs.v1.ListSequencesRequest
+	22, // 37: triflow.logs.v1.LogsService.ListTemplates:input_type -> triflow.logs.v1.ListTemplatesRequest
+	24, // 38: triflow.logs.v1.LogsService.ListParameters:input_type -> triflow.logs.v1.ListParametersRequest
+	28, // 39: triflow.logs.v1.LogsService.GetLedger:input_type -> triflow.logs.v1.GetLedgerRequest
+	4,  // 40: triflow.logs.v1.LogsService.SearchLogs:output_type -> triflow.logs.v1.SearchLogsResponse
+	6,  // 41: triflow.logs.v1.LogsService.TailLogs:output_type -> triflow.logs.v1.TailLogsResponse
+	8,  // 42: triflow.logs.v1.LogsService.GetLog:output_type -> triflow.logs.v1.GetLogResponse
+	10, // 43: triflow.logs.v1.LogsService.GetTraceLogs:output_type -> triflow.logs.v1.GetTraceLogsResponse
+	14, // 44: triflow.logs.v1.LogsService.AggregateLogs:output_type -> triflow.logs.v1.AggregateLogsResponse
+	20, // 45: triflow.logs.v1.LogsService.DeleteLogs:output_type -> triflow.logs.v1.DeleteLogsResponse
+	16, // 46: triflow.logs.v1.LogsService.ListSequences:output_type -> triflow.logs.v1.ListSequencesResponse
+	23, // 47: triflow.logs.v1.LogsService.ListTemplates:output_type -> triflow.logs.v1.ListTemplatesResponse
+	25, // 48: triflow.logs.v1.LogsService.ListParameters:output_type -> triflow.logs.v1.ListParametersResponse
+	29, // 49: triflow.logs.v1.LogsService.GetLedger:output_type -> triflow.logs.v1.GetLedgerResponse
+	40, // [40:50] is the sub-list for method output_type
+	30, // [30:40] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_triflow_logs_v1_logs_proto_init() }
@@ -2520,7 +2645,7 @@ func file_triflow_logs_v1_logs_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_logs_v1_logs_proto_rawDesc), len(file_triflow_logs_v1_logs_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   28,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

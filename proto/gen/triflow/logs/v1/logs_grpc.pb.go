@@ -22,6 +22,7 @@ const _ = grpc.SupportPackageIsVersion9
 
 const (
 	LogsService_SearchLogs_FullMethodName     = "/triflow.logs.v1.LogsService/SearchLogs"
+	LogsService_TailLogs_FullMethodName       = "/triflow.logs.v1.LogsService/TailLogs"
 	LogsService_GetLog_FullMethodName         = "/triflow.logs.v1.LogsService/GetLog"
 	LogsService_GetTraceLogs_FullMethodName   = "/triflow.logs.v1.LogsService/GetTraceLogs"
 	LogsService_AggregateLogs_FullMethodName  = "/triflow.logs.v1.LogsService/AggregateLogs"
@@ -41,6 +42,10 @@ const (
 type LogsServiceClient interface {
 	// SearchLogs lists records, newest first. Errors: INVALID_ARGUMENT.
 	SearchLogs(ctx context.Context, in *SearchLogsRequest, opts ...grpc.CallOption) (*SearchLogsResponse, error)
+	// TailLogs streams the latest 100 matching records, and then new ones until the call is canceled.
+	// It examines the newest 2000 matches of the last five minutes about once per second, so a record
+	// that arrives later than that is found only by SearchLogs. Errors: INVALID_ARGUMENT.
+	TailLogs(ctx context.Context, in *TailLogsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[TailLogsResponse], error)
 	// GetLog returns a record with its resource and scope. Errors: INVALID_ARGUMENT for a malformed
 	// ID; NOT_FOUND if it was deleted; DATA_LOSS if it is corrupt.
 	GetLog(ctx context.Context, in *GetLogRequest, opts ...grpc.CallOption) (*GetLogResponse, error)
@@ -85,6 +90,25 @@ func (c *logsServiceClient) SearchLogs(ctx context.Context, in *SearchLogsReques
 	}
 	return out, nil
 }
+
+func (c *logsServiceClient) TailLogs(ctx context.Context, in *TailLogsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[TailLogsResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &LogsService_ServiceDesc.Streams[0], LogsService_TailLogs_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[TailLogsRequest, TailLogsResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type LogsService_TailLogsClient = grpc.ServerStreamingClient[TailLogsResponse]
 
 func (c *logsServiceClient) GetLog(ctx context.Context, in *GetLogRequest, opts ...grpc.CallOption) (*GetLogResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
@@ -175,6 +199,10 @@ func (c *logsServiceClient) GetLedger(ctx context.Context, in *GetLedgerRequest,
 type LogsServiceServer interface {
 	// SearchLogs lists records, newest first. Errors: INVALID_ARGUMENT.
 	SearchLogs(context.Context, *SearchLogsRequest) (*SearchLogsResponse, error)
+	// TailLogs streams the latest 100 matching records, and then new ones until the call is canceled.
+	// It examines the newest 2000 matches of the last five minutes about once per second, so a record
+	// that arrives later than that is found only by SearchLogs. Errors: INVALID_ARGUMENT.
+	TailLogs(*TailLogsRequest, grpc.ServerStreamingServer[TailLogsResponse]) error
 	// GetLog returns a record with its resource and scope. Errors: INVALID_ARGUMENT for a malformed
 	// ID; NOT_FOUND if it was deleted; DATA_LOSS if it is corrupt.
 	GetLog(context.Context, *GetLogRequest) (*GetLogResponse, error)
@@ -212,6 +240,9 @@ type UnimplementedLogsServiceServer struct{}
 
 func (UnimplementedLogsServiceServer) SearchLogs(context.Context, *SearchLogsRequest) (*SearchLogsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SearchLogs not implemented")
+}
+func (UnimplementedLogsServiceServer) TailLogs(*TailLogsRequest, grpc.ServerStreamingServer[TailLogsResponse]) error {
+	return status.Error(codes.Unimplemented, "method TailLogs not implemented")
 }
 func (UnimplementedLogsServiceServer) GetLog(context.Context, *GetLogRequest) (*GetLogResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetLog not implemented")
@@ -275,6 +306,17 @@ func _LogsService_SearchLogs_Handler(srv interface{}, ctx context.Context, dec f
 	}
 	return interceptor(ctx, in, info, handler)
 }
+
+func _LogsService_TailLogs_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(TailLogsRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(LogsServiceServer).TailLogs(m, &grpc.GenericServerStream[TailLogsRequest, TailLogsResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type LogsService_TailLogsServer = grpc.ServerStreamingServer[TailLogsResponse]
 
 func _LogsService_GetLog_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(GetLogRequest)
@@ -464,6 +506,12 @@ var LogsService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _LogsService_GetLedger_Handler,
 		},
 	},
-	Streams:  []grpc.StreamDesc{},
+	Streams: []grpc.StreamDesc{
+		{
+			StreamName:    "TailLogs",
+			Handler:       _LogsService_TailLogs_Handler,
+			ServerStreams: true,
+		},
+	},
 	Metadata: "triflow/logs/v1/logs.proto",
 }

@@ -52,6 +52,9 @@ const (
 	// AnomalyServiceQueryMetricsProcedure is the fully-qualified name of the AnomalyService's
 	// QueryMetrics RPC.
 	AnomalyServiceQueryMetricsProcedure = "/triflow.anomaly.v1.AnomalyService/QueryMetrics"
+	// AnomalyServiceChartMetricsProcedure is the fully-qualified name of the AnomalyService's
+	// ChartMetrics RPC.
+	AnomalyServiceChartMetricsProcedure = "/triflow.anomaly.v1.AnomalyService/ChartMetrics"
 	// AnomalyServiceReportProgressProcedure is the fully-qualified name of the AnomalyService's
 	// ReportProgress RPC.
 	AnomalyServiceReportProgressProcedure = "/triflow.anomaly.v1.AnomalyService/ReportProgress"
@@ -85,6 +88,9 @@ type AnomalyServiceClient interface {
 	// QueryMetrics lists OTLP metric streams with their most recent points, ordered by name and then
 	// by first arrival. Errors: INVALID_ARGUMENT.
 	QueryMetrics(context.Context, *connect.Request[v1.QueryMetricsRequest]) (*connect.Response[v1.QueryMetricsResponse], error)
+	// ChartMetrics evaluates a PromQL range query and can run anomaly detection on the result. It
+	// returns the errors of SeriesService.QueryRange.
+	ChartMetrics(context.Context, *connect.Request[v1.ChartMetricsRequest]) (*connect.Response[v1.ChartMetricsResponse], error)
 	// ReportProgress tells the service which windows are complete. Assembly and logs call it about
 	// every second, even when idle, after the increments that it describes have been stored.
 	ReportProgress(context.Context, *connect.Request[v1.ReportProgressRequest]) (*connect.Response[v1.ReportProgressResponse], error)
@@ -145,6 +151,12 @@ func NewAnomalyServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(anomalyServiceMethods.ByName("QueryMetrics")),
 			connect.WithClientOptions(opts...),
 		),
+		chartMetrics: connect.NewClient[v1.ChartMetricsRequest, v1.ChartMetricsResponse](
+			httpClient,
+			baseURL+AnomalyServiceChartMetricsProcedure,
+			connect.WithSchema(anomalyServiceMethods.ByName("ChartMetrics")),
+			connect.WithClientOptions(opts...),
+		),
 		reportProgress: connect.NewClient[v1.ReportProgressRequest, v1.ReportProgressResponse](
 			httpClient,
 			baseURL+AnomalyServiceReportProgressProcedure,
@@ -180,6 +192,7 @@ type anomalyServiceClient struct {
 	reportAnomalies *connect.Client[v1.ReportAnomaliesRequest, v1.ReportAnomaliesResponse]
 	querySeries     *connect.Client[v1.QuerySeriesRequest, v1.QuerySeriesResponse]
 	queryMetrics    *connect.Client[v1.QueryMetricsRequest, v1.QueryMetricsResponse]
+	chartMetrics    *connect.Client[v1.ChartMetricsRequest, v1.ChartMetricsResponse]
 	reportProgress  *connect.Client[v1.ReportProgressRequest, v1.ReportProgressResponse]
 	reportBacklog   *connect.Client[v1.ReportBacklogRequest, v1.ReportBacklogResponse]
 	listWatermarks  *connect.Client[v1.ListWatermarksRequest, v1.ListWatermarksResponse]
@@ -214,6 +227,11 @@ func (c *anomalyServiceClient) QuerySeries(ctx context.Context, req *connect.Req
 // QueryMetrics calls triflow.anomaly.v1.AnomalyService.QueryMetrics.
 func (c *anomalyServiceClient) QueryMetrics(ctx context.Context, req *connect.Request[v1.QueryMetricsRequest]) (*connect.Response[v1.QueryMetricsResponse], error) {
 	return c.queryMetrics.CallUnary(ctx, req)
+}
+
+// ChartMetrics calls triflow.anomaly.v1.AnomalyService.ChartMetrics.
+func (c *anomalyServiceClient) ChartMetrics(ctx context.Context, req *connect.Request[v1.ChartMetricsRequest]) (*connect.Response[v1.ChartMetricsResponse], error) {
+	return c.chartMetrics.CallUnary(ctx, req)
 }
 
 // ReportProgress calls triflow.anomaly.v1.AnomalyService.ReportProgress.
@@ -255,6 +273,9 @@ type AnomalyServiceHandler interface {
 	// QueryMetrics lists OTLP metric streams with their most recent points, ordered by name and then
 	// by first arrival. Errors: INVALID_ARGUMENT.
 	QueryMetrics(context.Context, *connect.Request[v1.QueryMetricsRequest]) (*connect.Response[v1.QueryMetricsResponse], error)
+	// ChartMetrics evaluates a PromQL range query and can run anomaly detection on the result. It
+	// returns the errors of SeriesService.QueryRange.
+	ChartMetrics(context.Context, *connect.Request[v1.ChartMetricsRequest]) (*connect.Response[v1.ChartMetricsResponse], error)
 	// ReportProgress tells the service which windows are complete. Assembly and logs call it about
 	// every second, even when idle, after the increments that it describes have been stored.
 	ReportProgress(context.Context, *connect.Request[v1.ReportProgressRequest]) (*connect.Response[v1.ReportProgressResponse], error)
@@ -311,6 +332,12 @@ func NewAnomalyServiceHandler(svc AnomalyServiceHandler, opts ...connect.Handler
 		connect.WithSchema(anomalyServiceMethods.ByName("QueryMetrics")),
 		connect.WithHandlerOptions(opts...),
 	)
+	anomalyServiceChartMetricsHandler := connect.NewUnaryHandler(
+		AnomalyServiceChartMetricsProcedure,
+		svc.ChartMetrics,
+		connect.WithSchema(anomalyServiceMethods.ByName("ChartMetrics")),
+		connect.WithHandlerOptions(opts...),
+	)
 	anomalyServiceReportProgressHandler := connect.NewUnaryHandler(
 		AnomalyServiceReportProgressProcedure,
 		svc.ReportProgress,
@@ -349,6 +376,8 @@ func NewAnomalyServiceHandler(svc AnomalyServiceHandler, opts ...connect.Handler
 			anomalyServiceQuerySeriesHandler.ServeHTTP(w, r)
 		case AnomalyServiceQueryMetricsProcedure:
 			anomalyServiceQueryMetricsHandler.ServeHTTP(w, r)
+		case AnomalyServiceChartMetricsProcedure:
+			anomalyServiceChartMetricsHandler.ServeHTTP(w, r)
 		case AnomalyServiceReportProgressProcedure:
 			anomalyServiceReportProgressHandler.ServeHTTP(w, r)
 		case AnomalyServiceReportBacklogProcedure:
@@ -388,6 +417,10 @@ func (UnimplementedAnomalyServiceHandler) QuerySeries(context.Context, *connect.
 
 func (UnimplementedAnomalyServiceHandler) QueryMetrics(context.Context, *connect.Request[v1.QueryMetricsRequest]) (*connect.Response[v1.QueryMetricsResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.AnomalyService.QueryMetrics is not implemented"))
+}
+
+func (UnimplementedAnomalyServiceHandler) ChartMetrics(context.Context, *connect.Request[v1.ChartMetricsRequest]) (*connect.Response[v1.ChartMetricsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.AnomalyService.ChartMetrics is not implemented"))
 }
 
 func (UnimplementedAnomalyServiceHandler) ReportProgress(context.Context, *connect.Request[v1.ReportProgressRequest]) (*connect.Response[v1.ReportProgressResponse], error) {

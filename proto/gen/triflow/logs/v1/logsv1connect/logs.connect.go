@@ -36,6 +36,8 @@ const (
 const (
 	// LogsServiceSearchLogsProcedure is the fully-qualified name of the LogsService's SearchLogs RPC.
 	LogsServiceSearchLogsProcedure = "/triflow.logs.v1.LogsService/SearchLogs"
+	// LogsServiceTailLogsProcedure is the fully-qualified name of the LogsService's TailLogs RPC.
+	LogsServiceTailLogsProcedure = "/triflow.logs.v1.LogsService/TailLogs"
 	// LogsServiceGetLogProcedure is the fully-qualified name of the LogsService's GetLog RPC.
 	LogsServiceGetLogProcedure = "/triflow.logs.v1.LogsService/GetLog"
 	// LogsServiceGetTraceLogsProcedure is the fully-qualified name of the LogsService's GetTraceLogs
@@ -63,6 +65,10 @@ const (
 type LogsServiceClient interface {
 	// SearchLogs lists records, newest first. Errors: INVALID_ARGUMENT.
 	SearchLogs(context.Context, *connect.Request[v1.SearchLogsRequest]) (*connect.Response[v1.SearchLogsResponse], error)
+	// TailLogs streams the latest 100 matching records, and then new ones until the call is canceled.
+	// It examines the newest 2000 matches of the last five minutes about once per second, so a record
+	// that arrives later than that is found only by SearchLogs. Errors: INVALID_ARGUMENT.
+	TailLogs(context.Context, *connect.Request[v1.TailLogsRequest]) (*connect.ServerStreamForClient[v1.TailLogsResponse], error)
 	// GetLog returns a record with its resource and scope. Errors: INVALID_ARGUMENT for a malformed
 	// ID; NOT_FOUND if it was deleted; DATA_LOSS if it is corrupt.
 	GetLog(context.Context, *connect.Request[v1.GetLogRequest]) (*connect.Response[v1.GetLogResponse], error)
@@ -105,6 +111,12 @@ func NewLogsServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			httpClient,
 			baseURL+LogsServiceSearchLogsProcedure,
 			connect.WithSchema(logsServiceMethods.ByName("SearchLogs")),
+			connect.WithClientOptions(opts...),
+		),
+		tailLogs: connect.NewClient[v1.TailLogsRequest, v1.TailLogsResponse](
+			httpClient,
+			baseURL+LogsServiceTailLogsProcedure,
+			connect.WithSchema(logsServiceMethods.ByName("TailLogs")),
 			connect.WithClientOptions(opts...),
 		),
 		getLog: connect.NewClient[v1.GetLogRequest, v1.GetLogResponse](
@@ -161,6 +173,7 @@ func NewLogsServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 // logsServiceClient implements LogsServiceClient.
 type logsServiceClient struct {
 	searchLogs     *connect.Client[v1.SearchLogsRequest, v1.SearchLogsResponse]
+	tailLogs       *connect.Client[v1.TailLogsRequest, v1.TailLogsResponse]
 	getLog         *connect.Client[v1.GetLogRequest, v1.GetLogResponse]
 	getTraceLogs   *connect.Client[v1.GetTraceLogsRequest, v1.GetTraceLogsResponse]
 	aggregateLogs  *connect.Client[v1.AggregateLogsRequest, v1.AggregateLogsResponse]
@@ -174,6 +187,11 @@ type logsServiceClient struct {
 // SearchLogs calls triflow.logs.v1.LogsService.SearchLogs.
 func (c *logsServiceClient) SearchLogs(ctx context.Context, req *connect.Request[v1.SearchLogsRequest]) (*connect.Response[v1.SearchLogsResponse], error) {
 	return c.searchLogs.CallUnary(ctx, req)
+}
+
+// TailLogs calls triflow.logs.v1.LogsService.TailLogs.
+func (c *logsServiceClient) TailLogs(ctx context.Context, req *connect.Request[v1.TailLogsRequest]) (*connect.ServerStreamForClient[v1.TailLogsResponse], error) {
+	return c.tailLogs.CallServerStream(ctx, req)
 }
 
 // GetLog calls triflow.logs.v1.LogsService.GetLog.
@@ -220,6 +238,10 @@ func (c *logsServiceClient) GetLedger(ctx context.Context, req *connect.Request[
 type LogsServiceHandler interface {
 	// SearchLogs lists records, newest first. Errors: INVALID_ARGUMENT.
 	SearchLogs(context.Context, *connect.Request[v1.SearchLogsRequest]) (*connect.Response[v1.SearchLogsResponse], error)
+	// TailLogs streams the latest 100 matching records, and then new ones until the call is canceled.
+	// It examines the newest 2000 matches of the last five minutes about once per second, so a record
+	// that arrives later than that is found only by SearchLogs. Errors: INVALID_ARGUMENT.
+	TailLogs(context.Context, *connect.Request[v1.TailLogsRequest], *connect.ServerStream[v1.TailLogsResponse]) error
 	// GetLog returns a record with its resource and scope. Errors: INVALID_ARGUMENT for a malformed
 	// ID; NOT_FOUND if it was deleted; DATA_LOSS if it is corrupt.
 	GetLog(context.Context, *connect.Request[v1.GetLogRequest]) (*connect.Response[v1.GetLogResponse], error)
@@ -258,6 +280,12 @@ func NewLogsServiceHandler(svc LogsServiceHandler, opts ...connect.HandlerOption
 		LogsServiceSearchLogsProcedure,
 		svc.SearchLogs,
 		connect.WithSchema(logsServiceMethods.ByName("SearchLogs")),
+		connect.WithHandlerOptions(opts...),
+	)
+	logsServiceTailLogsHandler := connect.NewServerStreamHandler(
+		LogsServiceTailLogsProcedure,
+		svc.TailLogs,
+		connect.WithSchema(logsServiceMethods.ByName("TailLogs")),
 		connect.WithHandlerOptions(opts...),
 	)
 	logsServiceGetLogHandler := connect.NewUnaryHandler(
@@ -312,6 +340,8 @@ func NewLogsServiceHandler(svc LogsServiceHandler, opts ...connect.HandlerOption
 		switch r.URL.Path {
 		case LogsServiceSearchLogsProcedure:
 			logsServiceSearchLogsHandler.ServeHTTP(w, r)
+		case LogsServiceTailLogsProcedure:
+			logsServiceTailLogsHandler.ServeHTTP(w, r)
 		case LogsServiceGetLogProcedure:
 			logsServiceGetLogHandler.ServeHTTP(w, r)
 		case LogsServiceGetTraceLogsProcedure:
@@ -339,6 +369,10 @@ type UnimplementedLogsServiceHandler struct{}
 
 func (UnimplementedLogsServiceHandler) SearchLogs(context.Context, *connect.Request[v1.SearchLogsRequest]) (*connect.Response[v1.SearchLogsResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.logs.v1.LogsService.SearchLogs is not implemented"))
+}
+
+func (UnimplementedLogsServiceHandler) TailLogs(context.Context, *connect.Request[v1.TailLogsRequest], *connect.ServerStream[v1.TailLogsResponse]) error {
+	return connect.NewError(connect.CodeUnimplemented, errors.New("triflow.logs.v1.LogsService.TailLogs is not implemented"))
 }
 
 func (UnimplementedLogsServiceHandler) GetLog(context.Context, *connect.Request[v1.GetLogRequest]) (*connect.Response[v1.GetLogResponse], error) {

@@ -19,7 +19,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/logs/v1/logs.proto.
  */
 export const file_triflow_logs_v1_logs: GenFile = /*@__PURE__*/
-  fileDesc("Chp0cmlmbG93L2xvZ3MvdjEvbG9ncy5wcm90bxIPdHJpZmxvdy5sb2dzLnYxIpQGCglMb2dSZWNvcmQSKAoEdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDwoHc2VydmljZRgCIAEoCRIXCg9zZXZlcml0eV9udW1iZXIYAyABKAUSFQoNc2V2ZXJpdHlfdGV4dBgEIAEoCRIMCgRib2R5GAUgASgJEhAKCHRyYWNlX2lkGAYgASgJEg8KB3NwYW5faWQYByABKAkSEwoLdGVtcGxhdGVfaWQYCCABKAkSOwoKYXR0cmlidXRlcxgJIAMoCzInLm9wZW50ZWxlbWV0cnkucHJvdG8uY29tbW9uLnYxLktleVZhbHVlEhIKCmV2ZW50X25hbWUYCiABKAkSFgoOdGltZV91bml4X25hbm8YCyABKAQSHwoXb2JzZXJ2ZWRfdGltZV91bml4X25hbm8YDCABKAQSFQoNcXVhbGl0eV9mbGFncxgNIAMoCRI7Cgpib2R5X3ZhbHVlGA4gASgLMicub3BlbnRlbGVtZXRyeS5wcm90by5jb21tb24udjEuQW55VmFsdWUSJwoGbWluaW5nGA8gASgOMhcudHJpZmxvdy5sb2dzLnYxLk1pbmluZxITCgttaW5lZF9maWVsZBgQIAEoCRISCgpzY29wZV9uYW1lGBEgASgJEiAKGGRyb3BwZWRfYXR0cmlidXRlc19jb3VudBgSIAEoDRINCgVmbGFncxgTIAEoDRIKCgJpZBgUIAEoCRIOCgZ0ZW5hbnQYFSABKAkSOwoIcmVzb3VyY2UYFiABKAsyKS5vcGVudGVsZW1ldHJ5LnByb3RvLnJlc291cmNlLnYxLlJlc291cmNlEkIKBXNjb3BlGBcgASgLMjMub3BlbnRlbGVtZXRyeS5wcm90by5jb21tb24udjEuSW5zdHJ1bWVudGF0aW9uU2NvcGUSEgoKc2VydmljZV9pZBgYIAEoCRIQCghpbnN0YW5jZRgZIAEoCRIMCgRob3N0GBogASgJEhAKCHRlbXBsYXRlGBsgASgJEhIKCnBhcmFtZXRlcnMYHCADKAkiwwIKEVNlYXJjaExvZ3NSZXF1ZXN0Eg8KB3NlcnZpY2UYASABKAkSEAoIdHJhY2VfaWQYAiABKAkSEwoLdGVtcGxhdGVfaWQYAyABKAkSGwoTbWluX3NldmVyaXR5X251bWJlchgEIAEoBRIQCghjb250YWlucxgFIAEoCRIuCgpzdGFydF90aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgHIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEQoJcGFnZV9zaXplGAggASgFEhIKCnBhZ2VfdG9rZW4YCSABKAkSEQoJYXR0cmlidXRlGAogAygJEg8KB3NwYW5faWQYCyABKAkSDgoGdGVuYW50GAwgASgJEg4KBmZpbHRlchgNIAEoCSJXChJTZWFyY2hMb2dzUmVzcG9uc2USKAoEbG9ncxgBIAMoCzIaLnRyaWZsb3cubG9ncy52MS5Mb2dSZWNvcmQSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIhsKDUdldExvZ1JlcXVlc3QSCgoCaWQYASABKAkiOQoOR2V0TG9nUmVzcG9uc2USJwoDbG9nGAEgASgLMhoudHJpZmxvdy5sb2dzLnYxLkxvZ1JlY29yZCI/ChNHZXRUcmFjZUxvZ3NSZXF1ZXN0EhAKCHRyYWNlX2lkGAEgASgJEhYKDm1pbl9jb25maWRlbmNlGAIgASgBIlQKFEdldFRyYWNlTG9nc1Jlc3BvbnNlEioKB21hdGNoZXMYASADKAsyGS50cmlmbG93LmxvZ3MudjEuTG9nTWF0Y2gSEAoId2FybmluZ3MYAiADKAkimAEKCExvZ01hdGNoEicKA2xvZxgBIAEoCzIaLnRyaWZsb3cubG9ncy52MS5Mb2dSZWNvcmQSLAoGbWV0aG9kGAIgASgOMhwudHJpZmxvdy5sb2dzLnYxLk1hdGNoTWV0aG9kEg8KB3NwYW5faWQYAyABKAkSEgoKY29uZmlkZW5jZRgEIAEoARIQCghrZXl3b3JkcxgFIAMoCSKXAQoUQWdncmVnYXRlTG9nc1JlcXVlc3QSMAoEbG9ncxgBIAEoCzIiLnRyaWZsb3cubG9ncy52MS5TZWFyY2hMb2dzUmVxdWVzdBIQCghncm91cF9ieRgCIAMoCRInCgRzdGVwGAMgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhIKCm1heF9ncm91cHMYBCABKAUiKQoITG9nR3JvdXASDgoGdmFsdWVzGAEgAygJEg0KBWNvdW50GAIgASgEIlEKFUFnZ3JlZ2F0ZUxvZ3NSZXNwb25zZRIpCgZncm91cHMYASADKAsyGS50cmlmbG93LmxvZ3MudjEuTG9nR3JvdXASDQoFb3RoZXIYAiABKAQi9gEKFExpc3RTZXF1ZW5jZXNSZXF1ZXN0Eg8KB3NlcnZpY2UYASABKAkSLgoKc3RhcnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhAKCGdyb3VwX2J5GAQgASgJEhMKC21pbl9zdXBwb3J0GAUgASgFEhEKCW1pbl9zaGFyZRgGIAEoARISCgptYXhfbGVuZ3RoGAcgASgFEhQKDG1heF9wYXR0ZXJucxgIIAEoBRILCgNhbGwYCSABKAginQEKFUxpc3RTZXF1ZW5jZXNSZXNwb25zZRIyCghwYXR0ZXJucxgBIAMoCzIgLnRyaWZsb3cubG9ncy52MS5TZXF1ZW5jZVBhdHRlcm4SFgoOc2VxdWVuY2VfY291bnQYAiABKAUSEwoLbWluX3N1cHBvcnQYAyABKAUSEQoJdHJ1bmNhdGVkGAQgASgIEhAKCHdhcm5pbmdzGAUgAygJIpcBCg9TZXF1ZW5jZVBhdHRlcm4SLAoFc3RlcHMYASADKAsyHS50cmlmbG93LmxvZ3MudjEuU2VxdWVuY2VTdGVwEg8KB3N1cHBvcnQYAiABKAUSDQoFc2hhcmUYAyABKAESGQoRZXhhbXBsZV90cmFjZV9pZHMYBCADKAkSGwoTZXhhbXBsZV9zZXNzaW9uX2lkcxgFIAMoCSJaCgxTZXF1ZW5jZVN0ZXASEwoLdGVtcGxhdGVfaWQYASABKAkSEAoIdGVtcGxhdGUYAiABKAkSDwoHc2VydmljZRgDIAEoCRISCgpzZXJ2aWNlX2lkGAQgASgJIiMKEURlbGV0ZUxvZ3NSZXF1ZXN0Eg4KBnRlbmFudBgBIAEoCSIlChJEZWxldGVMb2dzUmVzcG9uc2USDwoHcmVjb3JkcxgBIAEoBCKOAgoLTG9nVGVtcGxhdGUSCgoCaWQYASABKAkSDwoHc2VydmljZRgCIAEoCRIQCgh0ZW1wbGF0ZRgDIAEoCRINCgVjb3VudBgEIAEoBBIuCgpmaXJzdF90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBItCglsYXN0X3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhsKE21heF9zZXZlcml0eV9udW1iZXIYByABKAUSDwoHZXhhbXBsZRgIIAEoCRIMCgRyYXRlGAkgASgBEhIKCnNlcnZpY2VfaWQYCiABKAkSEgoKbWVyZ2VkX2lkcxgLIAMoCSKuAQoUTGlzdFRlbXBsYXRlc1JlcXVlc3QSDwoHc2VydmljZRgBIAEoCRIbChNtaW5fc2V2ZXJpdHlfbnVtYmVyGAIgASgFEjQKEGZpcnN0X3NlZW5fYWZ0ZXIYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhEKCXBhZ2Vfc2l6ZRgEIAEoBRISCgpwYWdlX3Rva2VuGAUgASgJEgsKA2lkcxgGIAMoCSJhChVMaXN0VGVtcGxhdGVzUmVzcG9uc2USLwoJdGVtcGxhdGVzGAEgAygLMhwudHJpZmxvdy5sb2dzLnYxLkxvZ1RlbXBsYXRlEhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSIsChVMaXN0UGFyYW1ldGVyc1JlcXVlc3QSEwoLdGVtcGxhdGVfaWQYASABKAkiawoWTGlzdFBhcmFtZXRlcnNSZXNwb25zZRIQCgh0ZW1wbGF0ZRgBIAEoCRIPCgdyZWNvcmRzGAIgASgNEi4KCnBhcmFtZXRlcnMYAyADKAsyGi50cmlmbG93LmxvZ3MudjEuUGFyYW1ldGVyIlkKCVBhcmFtZXRlchIXCg9kaXN0aW5jdF92YWx1ZXMYASABKA0SMwoKdG9wX3ZhbHVlcxgCIAMoCzIfLnRyaWZsb3cubG9ncy52MS5QYXJhbWV0ZXJWYWx1ZSIuCg5QYXJhbWV0ZXJWYWx1ZRINCgV2YWx1ZRgBIAEoCRINCgVjb3VudBgCIAEoDSISChBHZXRMZWRnZXJSZXF1ZXN0IqUCChFHZXRMZWRnZXJSZXNwb25zZRIQCghyZWNlaXZlZBgBIAEoBBIOCgZzdG9yZWQYAiABKAQSRAoJZGlzY2FyZGVkGAMgAygLMjEudHJpZmxvdy5sb2dzLnYxLkdldExlZGdlclJlc3BvbnNlLkRpc2NhcmRlZEVudHJ5EkQKCXVuY291bnRlZBgEIAMoCzIxLnRyaWZsb3cubG9ncy52MS5HZXRMZWRnZXJSZXNwb25zZS5VbmNvdW50ZWRFbnRyeRowCg5EaXNjYXJkZWRFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAQ6AjgBGjAKDlVuY291bnRlZEVudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoBDoCOAEqkwEKBk1pbmluZxIWChJNSU5JTkdfVU5TUEVDSUZJRUQQABIPCgtNSU5JTkdfVEVYVBABEhAKDE1JTklOR19GSUVMRBACEhQKEE1JTklOR19TVFJVQ1RVUkUQAxIQCgxNSU5JTkdfVkFMVUUQBBIVChFNSU5JTkdfRVZFTlRfTkFNRRAFEg8KC01JTklOR19OT05FEAYqywEKC01hdGNoTWV0aG9kEhwKGE1BVENIX01FVEhPRF9VTlNQRUNJRklFRBAAEhkKFU1BVENIX01FVEhPRF9UUkFDRV9JRBABEiEKHU1BVENIX01FVEhPRF9UUkFDRV9JRF9JTl9URVhUEAISIgoeTUFUQ0hfTUVUSE9EX0lOU1RBTkNFX0FORF9USU1FEAMSIQodTUFUQ0hfTUVUSE9EX1NFUlZJQ0VfQU5EX1RJTUUQBBIZChVNQVRDSF9NRVRIT0RfS0VZV09SRFMQBTLSCAoLTG9nc1NlcnZpY2USawoKU2VhcmNoTG9ncxIiLnRyaWZsb3cubG9ncy52MS5TZWFyY2hMb2dzUmVxdWVzdBojLnRyaWZsb3cubG9ncy52MS5TZWFyY2hMb2dzUmVzcG9uc2UiFILT5JMCDhIML2FwaS92MS9sb2dzEmQKBkdldExvZxIeLnRyaWZsb3cubG9ncy52MS5HZXRMb2dSZXF1ZXN0Gh8udHJpZmxvdy5sb2dzLnYxLkdldExvZ1Jlc3BvbnNlIhmC0+STAhMSES9hcGkvdjEvbG9ncy97aWR9EoMBCgxHZXRUcmFjZUxvZ3MSJC50cmlmbG93LmxvZ3MudjEuR2V0VHJhY2VMb2dzUmVxdWVzdBolLnRyaWZsb3cubG9ncy52MS5HZXRUcmFjZUxvZ3NSZXNwb25zZSImgtPkkwIgEh4vYXBpL3YxL3RyYWNlcy97dHJhY2VfaWR9L2xvZ3MSfgoNQWdncmVnYXRlTG9ncxIlLnRyaWZsb3cubG9ncy52MS5BZ2dyZWdhdGVMb2dzUmVxdWVzdBomLnRyaWZsb3cubG9ncy52MS5BZ2dyZWdhdGVMb2dzUmVzcG9uc2UiHoLT5JMCGBIWL2FwaS92MS9hZ2dyZWdhdGUtbG9ncxJ8CgpEZWxldGVMb2dzEiIudHJpZmxvdy5sb2dzLnYxLkRlbGV0ZUxvZ3NSZXF1ZXN0GiMudHJpZmxvdy5sb2dzLnYxLkRlbGV0ZUxvZ3NSZXNwb25zZSIlgtPkkwIfKh0vYXBpL3YxL3RlbmFudHMve3RlbmFudH0vbG9ncxJ9Cg1MaXN0U2VxdWVuY2VzEiUudHJpZmxvdy5sb2dzLnYxLkxpc3RTZXF1ZW5jZXNSZXF1ZXN0GiYudHJpZmxvdy5sb2dzLnYxLkxpc3RTZXF1ZW5jZXNSZXNwb25zZSIdgtPkkwIXEhUvYXBpL3YxL2xvZy1zZXF1ZW5jZXMSfQoNTGlzdFRlbXBsYXRlcxIlLnRyaWZsb3cubG9ncy52MS5MaXN0VGVtcGxhdGVzUmVxdWVzdBomLnRyaWZsb3cubG9ncy52MS5MaXN0VGVtcGxhdGVzUmVzcG9uc2UiHYLT5JMCFxIVL2FwaS92MS9sb2ctdGVtcGxhdGVzEpkBCg5MaXN0UGFyYW1ldGVycxImLnRyaWZsb3cubG9ncy52MS5MaXN0UGFyYW1ldGVyc1JlcXVlc3QaJy50cmlmbG93LmxvZ3MudjEuTGlzdFBhcmFtZXRlcnNSZXNwb25zZSI2gtPkkwIwEi4vYXBpL3YxL2xvZy10ZW1wbGF0ZXMve3RlbXBsYXRlX2lkfS9wYXJhbWV0ZXJzElIKCUdldExlZGdlchIhLnRyaWZsb3cubG9ncy52MS5HZXRMZWRnZXJSZXF1ZXN0GiIudHJpZmxvdy5sb2dzLnYxLkdldExlZGdlclJlc3BvbnNlQrsBChNjb20udHJpZmxvdy5sb2dzLnYxQglMb2dzUHJvdG9QAVo7Z2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvbG9ncy92MTtsb2dzdjGiAgNUTFiqAg9UcmlmbG93LkxvZ3MuVjHKAg9UcmlmbG93XExvZ3NcVjHiAhtUcmlmbG93XExvZ3NcVjFcR1BCTWV0YWRhdGHqAhFUcmlmbG93OjpMb2dzOjpWMWIGcHJvdG8z", [file_google_api_annotations, file_google_protobuf_duration, file_google_protobuf_timestamp, file_opentelemetry_proto_common_v1_common, file_opentelemetry_proto_resource_v1_resource]);
+  fileDesc("Chp0cmlmbG93L2xvZ3MvdjEvbG9ncy5wcm90bxIPdHJpZmxvdy5sb2dzLnYxIpQGCglMb2dSZWNvcmQSKAoEdGltZRgBIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASDwoHc2VydmljZRgCIAEoCRIXCg9zZXZlcml0eV9udW1iZXIYAyABKAUSFQoNc2V2ZXJpdHlfdGV4dBgEIAEoCRIMCgRib2R5GAUgASgJEhAKCHRyYWNlX2lkGAYgASgJEg8KB3NwYW5faWQYByABKAkSEwoLdGVtcGxhdGVfaWQYCCABKAkSOwoKYXR0cmlidXRlcxgJIAMoCzInLm9wZW50ZWxlbWV0cnkucHJvdG8uY29tbW9uLnYxLktleVZhbHVlEhIKCmV2ZW50X25hbWUYCiABKAkSFgoOdGltZV91bml4X25hbm8YCyABKAQSHwoXb2JzZXJ2ZWRfdGltZV91bml4X25hbm8YDCABKAQSFQoNcXVhbGl0eV9mbGFncxgNIAMoCRI7Cgpib2R5X3ZhbHVlGA4gASgLMicub3BlbnRlbGVtZXRyeS5wcm90by5jb21tb24udjEuQW55VmFsdWUSJwoGbWluaW5nGA8gASgOMhcudHJpZmxvdy5sb2dzLnYxLk1pbmluZxITCgttaW5lZF9maWVsZBgQIAEoCRISCgpzY29wZV9uYW1lGBEgASgJEiAKGGRyb3BwZWRfYXR0cmlidXRlc19jb3VudBgSIAEoDRINCgVmbGFncxgTIAEoDRIKCgJpZBgUIAEoCRIOCgZ0ZW5hbnQYFSABKAkSOwoIcmVzb3VyY2UYFiABKAsyKS5vcGVudGVsZW1ldHJ5LnByb3RvLnJlc291cmNlLnYxLlJlc291cmNlEkIKBXNjb3BlGBcgASgLMjMub3BlbnRlbGVtZXRyeS5wcm90by5jb21tb24udjEuSW5zdHJ1bWVudGF0aW9uU2NvcGUSEgoKc2VydmljZV9pZBgYIAEoCRIQCghpbnN0YW5jZRgZIAEoCRIMCgRob3N0GBogASgJEhAKCHRlbXBsYXRlGBsgASgJEhIKCnBhcmFtZXRlcnMYHCADKAki0gIKEVNlYXJjaExvZ3NSZXF1ZXN0Eg8KB3NlcnZpY2UYASABKAkSEAoIdHJhY2VfaWQYAiABKAkSEwoLdGVtcGxhdGVfaWQYAyABKAkSGwoTbWluX3NldmVyaXR5X251bWJlchgEIAEoBRIQCghjb250YWlucxgFIAEoCRIuCgpzdGFydF90aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgHIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEQoJcGFnZV9zaXplGAggASgFEhIKCnBhZ2VfdG9rZW4YCSABKAkSEQoJYXR0cmlidXRlGAogAygJEg8KB3NwYW5faWQYCyABKAkSDgoGdGVuYW50GAwgASgJEg4KBmZpbHRlchgNIAEoCRINCgVxdWVyeRgOIAEoCSJXChJTZWFyY2hMb2dzUmVzcG9uc2USKAoEbG9ncxgBIAMoCzIaLnRyaWZsb3cubG9ncy52MS5Mb2dSZWNvcmQSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIkMKD1RhaWxMb2dzUmVxdWVzdBIwCgRsb2dzGAEgASgLMiIudHJpZmxvdy5sb2dzLnYxLlNlYXJjaExvZ3NSZXF1ZXN0Ik0KEFRhaWxMb2dzUmVzcG9uc2USKAoEbG9ncxgBIAMoCzIaLnRyaWZsb3cubG9ncy52MS5Mb2dSZWNvcmQSDwoHc2tpcHBlZBgCIAEoCCIbCg1HZXRMb2dSZXF1ZXN0EgoKAmlkGAEgASgJIjkKDkdldExvZ1Jlc3BvbnNlEicKA2xvZxgBIAEoCzIaLnRyaWZsb3cubG9ncy52MS5Mb2dSZWNvcmQiPwoTR2V0VHJhY2VMb2dzUmVxdWVzdBIQCgh0cmFjZV9pZBgBIAEoCRIWCg5taW5fY29uZmlkZW5jZRgCIAEoASJUChRHZXRUcmFjZUxvZ3NSZXNwb25zZRIqCgdtYXRjaGVzGAEgAygLMhkudHJpZmxvdy5sb2dzLnYxLkxvZ01hdGNoEhAKCHdhcm5pbmdzGAIgAygJIpgBCghMb2dNYXRjaBInCgNsb2cYASABKAsyGi50cmlmbG93LmxvZ3MudjEuTG9nUmVjb3JkEiwKBm1ldGhvZBgCIAEoDjIcLnRyaWZsb3cubG9ncy52MS5NYXRjaE1ldGhvZBIPCgdzcGFuX2lkGAMgASgJEhIKCmNvbmZpZGVuY2UYBCABKAESEAoIa2V5d29yZHMYBSADKAkilwEKFEFnZ3JlZ2F0ZUxvZ3NSZXF1ZXN0EjAKBGxvZ3MYASABKAsyIi50cmlmbG93LmxvZ3MudjEuU2VhcmNoTG9nc1JlcXVlc3QSEAoIZ3JvdXBfYnkYAiADKAkSJwoEc3RlcBgDIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhISCgptYXhfZ3JvdXBzGAQgASgFIikKCExvZ0dyb3VwEg4KBnZhbHVlcxgBIAMoCRINCgVjb3VudBgCIAEoBCJRChVBZ2dyZWdhdGVMb2dzUmVzcG9uc2USKQoGZ3JvdXBzGAEgAygLMhkudHJpZmxvdy5sb2dzLnYxLkxvZ0dyb3VwEg0KBW90aGVyGAIgASgEIvYBChRMaXN0U2VxdWVuY2VzUmVxdWVzdBIPCgdzZXJ2aWNlGAEgASgJEi4KCnN0YXJ0X3RpbWUYAiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEiwKCGVuZF90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIQCghncm91cF9ieRgEIAEoCRITCgttaW5fc3VwcG9ydBgFIAEoBRIRCgltaW5fc2hhcmUYBiABKAESEgoKbWF4X2xlbmd0aBgHIAEoBRIUCgxtYXhfcGF0dGVybnMYCCABKAUSCwoDYWxsGAkgASgIIp0BChVMaXN0U2VxdWVuY2VzUmVzcG9uc2USMgoIcGF0dGVybnMYASADKAsyIC50cmlmbG93LmxvZ3MudjEuU2VxdWVuY2VQYXR0ZXJuEhYKDnNlcXVlbmNlX2NvdW50GAIgASgFEhMKC21pbl9zdXBwb3J0GAMgASgFEhEKCXRydW5jYXRlZBgEIAEoCBIQCgh3YXJuaW5ncxgFIAMoCSKXAQoPU2VxdWVuY2VQYXR0ZXJuEiwKBXN0ZXBzGAEgAygLMh0udHJpZmxvdy5sb2dzLnYxLlNlcXVlbmNlU3RlcBIPCgdzdXBwb3J0GAIgASgFEg0KBXNoYXJlGAMgASgBEhkKEWV4YW1wbGVfdHJhY2VfaWRzGAQgAygJEhsKE2V4YW1wbGVfc2Vzc2lvbl9pZHMYBSADKAkiWgoMU2VxdWVuY2VTdGVwEhMKC3RlbXBsYXRlX2lkGAEgASgJEhAKCHRlbXBsYXRlGAIgASgJEg8KB3NlcnZpY2UYAyABKAkSEgoKc2VydmljZV9pZBgEIAEoCSIjChFEZWxldGVMb2dzUmVxdWVzdBIOCgZ0ZW5hbnQYASABKAkiJQoSRGVsZXRlTG9nc1Jlc3BvbnNlEg8KB3JlY29yZHMYASABKAQijgIKC0xvZ1RlbXBsYXRlEgoKAmlkGAEgASgJEg8KB3NlcnZpY2UYAiABKAkSEAoIdGVtcGxhdGUYAyABKAkSDQoFY291bnQYBCABKAQSLgoKZmlyc3RfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLQoJbGFzdF90aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIbChNtYXhfc2V2ZXJpdHlfbnVtYmVyGAcgASgFEg8KB2V4YW1wbGUYCCABKAkSDAoEcmF0ZRgJIAEoARISCgpzZXJ2aWNlX2lkGAogASgJEhIKCm1lcmdlZF9pZHMYCyADKAkirgEKFExpc3RUZW1wbGF0ZXNSZXF1ZXN0Eg8KB3NlcnZpY2UYASABKAkSGwoTbWluX3NldmVyaXR5X251bWJlchgCIAEoBRI0ChBmaXJzdF9zZWVuX2FmdGVyGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIRCglwYWdlX3NpemUYBCABKAUSEgoKcGFnZV90b2tlbhgFIAEoCRILCgNpZHMYBiADKAkiYQoVTGlzdFRlbXBsYXRlc1Jlc3BvbnNlEi8KCXRlbXBsYXRlcxgBIAMoCzIcLnRyaWZsb3cubG9ncy52MS5Mb2dUZW1wbGF0ZRIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiLAoVTGlzdFBhcmFtZXRlcnNSZXF1ZXN0EhMKC3RlbXBsYXRlX2lkGAEgASgJImsKFkxpc3RQYXJhbWV0ZXJzUmVzcG9uc2USEAoIdGVtcGxhdGUYASABKAkSDwoHcmVjb3JkcxgCIAEoDRIuCgpwYXJhbWV0ZXJzGAMgAygLMhoudHJpZmxvdy5sb2dzLnYxLlBhcmFtZXRlciJZCglQYXJhbWV0ZXISFwoPZGlzdGluY3RfdmFsdWVzGAEgASgNEjMKCnRvcF92YWx1ZXMYAiADKAsyHy50cmlmbG93LmxvZ3MudjEuUGFyYW1ldGVyVmFsdWUiLgoOUGFyYW1ldGVyVmFsdWUSDQoFdmFsdWUYASABKAkSDQoFY291bnQYAiABKA0iEgoQR2V0TGVkZ2VyUmVxdWVzdCKlAgoRR2V0TGVkZ2VyUmVzcG9uc2USEAoIcmVjZWl2ZWQYASABKAQSDgoGc3RvcmVkGAIgASgEEkQKCWRpc2NhcmRlZBgDIAMoCzIxLnRyaWZsb3cubG9ncy52MS5HZXRMZWRnZXJSZXNwb25zZS5EaXNjYXJkZWRFbnRyeRJECgl1bmNvdW50ZWQYBCADKAsyMS50cmlmbG93LmxvZ3MudjEuR2V0TGVkZ2VyUmVzcG9uc2UuVW5jb3VudGVkRW50cnkaMAoORGlzY2FyZGVkRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgEOgI4ARowCg5VbmNvdW50ZWRFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAQ6AjgBKpMBCgZNaW5pbmcSFgoSTUlOSU5HX1VOU1BFQ0lGSUVEEAASDwoLTUlOSU5HX1RFWFQQARIQCgxNSU5JTkdfRklFTEQQAhIUChBNSU5JTkdfU1RSVUNUVVJFEAMSEAoMTUlOSU5HX1ZBTFVFEAQSFQoRTUlOSU5HX0VWRU5UX05BTUUQBRIPCgtNSU5JTkdfTk9ORRAGKssBCgtNYXRjaE1ldGhvZBIcChhNQVRDSF9NRVRIT0RfVU5TUEVDSUZJRUQQABIZChVNQVRDSF9NRVRIT0RfVFJBQ0VfSUQQARIhCh1NQVRDSF9NRVRIT0RfVFJBQ0VfSURfSU5fVEVYVBACEiIKHk1BVENIX01FVEhPRF9JTlNUQU5DRV9BTkRfVElNRRADEiEKHU1BVENIX01FVEhPRF9TRVJWSUNFX0FORF9USU1FEAQSGQoVTUFUQ0hfTUVUSE9EX0tFWVdPUkRTEAUywAkKC0xvZ3NTZXJ2aWNlEmsKClNlYXJjaExvZ3MSIi50cmlmbG93LmxvZ3MudjEuU2VhcmNoTG9nc1JlcXVlc3QaIy50cmlmbG93LmxvZ3MudjEuU2VhcmNoTG9nc1Jlc3BvbnNlIhSC0+STAg4SDC9hcGkvdjEvbG9ncxJsCghUYWlsTG9ncxIgLnRyaWZsb3cubG9ncy52MS5UYWlsTG9nc1JlcXVlc3QaIS50cmlmbG93LmxvZ3MudjEuVGFpbExvZ3NSZXNwb25zZSIZgtPkkwITEhEvYXBpL3YxL3RhaWwtbG9nczABEmQKBkdldExvZxIeLnRyaWZsb3cubG9ncy52MS5HZXRMb2dSZXF1ZXN0Gh8udHJpZmxvdy5sb2dzLnYxLkdldExvZ1Jlc3BvbnNlIhmC0+STAhMSES9hcGkvdjEvbG9ncy97aWR9EoMBCgxHZXRUcmFjZUxvZ3MSJC50cmlmbG93LmxvZ3MudjEuR2V0VHJhY2VMb2dzUmVxdWVzdBolLnRyaWZsb3cubG9ncy52MS5HZXRUcmFjZUxvZ3NSZXNwb25zZSImgtPkkwIgEh4vYXBpL3YxL3RyYWNlcy97dHJhY2VfaWR9L2xvZ3MSfgoNQWdncmVnYXRlTG9ncxIlLnRyaWZsb3cubG9ncy52MS5BZ2dyZWdhdGVMb2dzUmVxdWVzdBomLnRyaWZsb3cubG9ncy52MS5BZ2dyZWdhdGVMb2dzUmVzcG9uc2UiHoLT5JMCGBIWL2FwaS92MS9hZ2dyZWdhdGUtbG9ncxJ8CgpEZWxldGVMb2dzEiIudHJpZmxvdy5sb2dzLnYxLkRlbGV0ZUxvZ3NSZXF1ZXN0GiMudHJpZmxvdy5sb2dzLnYxLkRlbGV0ZUxvZ3NSZXNwb25zZSIlgtPkkwIfKh0vYXBpL3YxL3RlbmFudHMve3RlbmFudH0vbG9ncxJ9Cg1MaXN0U2VxdWVuY2VzEiUudHJpZmxvdy5sb2dzLnYxLkxpc3RTZXF1ZW5jZXNSZXF1ZXN0GiYudHJpZmxvdy5sb2dzLnYxLkxpc3RTZXF1ZW5jZXNSZXNwb25zZSIdgtPkkwIXEhUvYXBpL3YxL2xvZy1zZXF1ZW5jZXMSfQoNTGlzdFRlbXBsYXRlcxIlLnRyaWZsb3cubG9ncy52MS5MaXN0VGVtcGxhdGVzUmVxdWVzdBomLnRyaWZsb3cubG9ncy52MS5MaXN0VGVtcGxhdGVzUmVzcG9uc2UiHYLT5JMCFxIVL2FwaS92MS9sb2ctdGVtcGxhdGVzEpkBCg5MaXN0UGFyYW1ldGVycxImLnRyaWZsb3cubG9ncy52MS5MaXN0UGFyYW1ldGVyc1JlcXVlc3QaJy50cmlmbG93LmxvZ3MudjEuTGlzdFBhcmFtZXRlcnNSZXNwb25zZSI2gtPkkwIwEi4vYXBpL3YxL2xvZy10ZW1wbGF0ZXMve3RlbXBsYXRlX2lkfS9wYXJhbWV0ZXJzElIKCUdldExlZGdlchIhLnRyaWZsb3cubG9ncy52MS5HZXRMZWRnZXJSZXF1ZXN0GiIudHJpZmxvdy5sb2dzLnYxLkdldExlZGdlclJlc3BvbnNlQrsBChNjb20udHJpZmxvdy5sb2dzLnYxQglMb2dzUHJvdG9QAVo7Z2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvbG9ncy92MTtsb2dzdjGiAgNUTFiqAg9UcmlmbG93LkxvZ3MuVjHKAg9UcmlmbG93XExvZ3NcVjHiAhtUcmlmbG93XExvZ3NcVjFcR1BCTWV0YWRhdGHqAhFUcmlmbG93OjpMb2dzOjpWMWIGcHJvdG8z", [file_google_api_annotations, file_google_protobuf_duration, file_google_protobuf_timestamp, file_opentelemetry_proto_common_v1_common, file_opentelemetry_proto_resource_v1_resource]);
 
 /**
  * LogRecord is one stored record.
@@ -327,6 +327,15 @@ export type SearchLogsRequest = Message<"triflow.logs.v1.SearchLogsRequest"> & {
    * @generated from field: string filter = 13;
    */
   filter: string;
+
+  /**
+   * A search such as `service=checkout severity>=warn timeout`, of at most 16 KiB. It applies in
+   * addition to the other fields. See docs/reference/query-syntax.md. The description of a syntax
+   * error starts with "character N: ".
+   *
+   * @generated from field: string query = 14;
+   */
+  query: string;
 };
 
 /**
@@ -366,6 +375,55 @@ export const SearchLogsResponseSchema: GenMessage<SearchLogsResponse> = /*@__PUR
   messageDesc(file_triflow_logs_v1_logs, 2);
 
 /**
+ * TailLogsRequest selects records.
+ *
+ * @generated from message triflow.logs.v1.TailLogsRequest
+ */
+export type TailLogsRequest = Message<"triflow.logs.v1.TailLogsRequest"> & {
+  /**
+   * The time range and the pagination fields are ignored.
+   *
+   * @generated from field: triflow.logs.v1.SearchLogsRequest logs = 1;
+   */
+  logs?: SearchLogsRequest | undefined;
+};
+
+/**
+ * Describes the message triflow.logs.v1.TailLogsRequest.
+ * Use `create(TailLogsRequestSchema)` to create a new message.
+ */
+export const TailLogsRequestSchema: GenMessage<TailLogsRequest> = /*@__PURE__*/
+  messageDesc(file_triflow_logs_v1_logs, 3);
+
+/**
+ * TailLogsResponse contains the records found since the previous response.
+ *
+ * @generated from message triflow.logs.v1.TailLogsResponse
+ */
+export type TailLogsResponse = Message<"triflow.logs.v1.TailLogsResponse"> & {
+  /**
+   * Oldest first. Only the first response can be empty.
+   *
+   * @generated from field: repeated triflow.logs.v1.LogRecord logs = 1;
+   */
+  logs: LogRecord[];
+
+  /**
+   * Whether records may have been omitted before these, because they arrived too fast.
+   *
+   * @generated from field: bool skipped = 2;
+   */
+  skipped: boolean;
+};
+
+/**
+ * Describes the message triflow.logs.v1.TailLogsResponse.
+ * Use `create(TailLogsResponseSchema)` to create a new message.
+ */
+export const TailLogsResponseSchema: GenMessage<TailLogsResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_logs_v1_logs, 4);
+
+/**
  * GetLogRequest identifies a record.
  *
  * @generated from message triflow.logs.v1.GetLogRequest
@@ -384,7 +442,7 @@ export type GetLogRequest = Message<"triflow.logs.v1.GetLogRequest"> & {
  * Use `create(GetLogRequestSchema)` to create a new message.
  */
 export const GetLogRequestSchema: GenMessage<GetLogRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 3);
+  messageDesc(file_triflow_logs_v1_logs, 5);
 
 /**
  * GetLogResponse contains a record.
@@ -405,7 +463,7 @@ export type GetLogResponse = Message<"triflow.logs.v1.GetLogResponse"> & {
  * Use `create(GetLogResponseSchema)` to create a new message.
  */
 export const GetLogResponseSchema: GenMessage<GetLogResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 4);
+  messageDesc(file_triflow_logs_v1_logs, 6);
 
 /**
  * GetTraceLogsRequest identifies a trace.
@@ -433,7 +491,7 @@ export type GetTraceLogsRequest = Message<"triflow.logs.v1.GetTraceLogsRequest">
  * Use `create(GetTraceLogsRequestSchema)` to create a new message.
  */
 export const GetTraceLogsRequestSchema: GenMessage<GetTraceLogsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 5);
+  messageDesc(file_triflow_logs_v1_logs, 7);
 
 /**
  * GetTraceLogsResponse contains the records of a trace.
@@ -461,7 +519,7 @@ export type GetTraceLogsResponse = Message<"triflow.logs.v1.GetTraceLogsResponse
  * Use `create(GetTraceLogsResponseSchema)` to create a new message.
  */
 export const GetTraceLogsResponseSchema: GenMessage<GetTraceLogsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 6);
+  messageDesc(file_triflow_logs_v1_logs, 8);
 
 /**
  * LogMatch attributes a record to a trace.
@@ -506,7 +564,7 @@ export type LogMatch = Message<"triflow.logs.v1.LogMatch"> & {
  * Use `create(LogMatchSchema)` to create a new message.
  */
 export const LogMatchSchema: GenMessage<LogMatch> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 7);
+  messageDesc(file_triflow_logs_v1_logs, 9);
 
 /**
  * AggregateLogsRequest specifies a filter and grouping.
@@ -550,7 +608,7 @@ export type AggregateLogsRequest = Message<"triflow.logs.v1.AggregateLogsRequest
  * Use `create(AggregateLogsRequestSchema)` to create a new message.
  */
 export const AggregateLogsRequestSchema: GenMessage<AggregateLogsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 8);
+  messageDesc(file_triflow_logs_v1_logs, 10);
 
 /**
  * LogGroup counts the records with one combination of values.
@@ -576,7 +634,7 @@ export type LogGroup = Message<"triflow.logs.v1.LogGroup"> & {
  * Use `create(LogGroupSchema)` to create a new message.
  */
 export const LogGroupSchema: GenMessage<LogGroup> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 9);
+  messageDesc(file_triflow_logs_v1_logs, 11);
 
 /**
  * AggregateLogsResponse contains the groups.
@@ -604,7 +662,7 @@ export type AggregateLogsResponse = Message<"triflow.logs.v1.AggregateLogsRespon
  * Use `create(AggregateLogsResponseSchema)` to create a new message.
  */
 export const AggregateLogsResponseSchema: GenMessage<AggregateLogsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 10);
+  messageDesc(file_triflow_logs_v1_logs, 12);
 
 /**
  * ListSequencesRequest selects records and patterns. A sequence consists of the selected records of
@@ -680,7 +738,7 @@ export type ListSequencesRequest = Message<"triflow.logs.v1.ListSequencesRequest
  * Use `create(ListSequencesRequestSchema)` to create a new message.
  */
 export const ListSequencesRequestSchema: GenMessage<ListSequencesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 11);
+  messageDesc(file_triflow_logs_v1_logs, 13);
 
 /**
  * ListSequencesResponse contains frequent patterns.
@@ -727,7 +785,7 @@ export type ListSequencesResponse = Message<"triflow.logs.v1.ListSequencesRespon
  * Use `create(ListSequencesResponseSchema)` to create a new message.
  */
 export const ListSequencesResponseSchema: GenMessage<ListSequencesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 12);
+  messageDesc(file_triflow_logs_v1_logs, 14);
 
 /**
  * SequencePattern lists templates that occur in this order, possibly with others between them.
@@ -770,7 +828,7 @@ export type SequencePattern = Message<"triflow.logs.v1.SequencePattern"> & {
  * Use `create(SequencePatternSchema)` to create a new message.
  */
 export const SequencePatternSchema: GenMessage<SequencePattern> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 13);
+  messageDesc(file_triflow_logs_v1_logs, 15);
 
 /**
  * SequenceStep is a template in a pattern.
@@ -808,7 +866,7 @@ export type SequenceStep = Message<"triflow.logs.v1.SequenceStep"> & {
  * Use `create(SequenceStepSchema)` to create a new message.
  */
 export const SequenceStepSchema: GenMessage<SequenceStep> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 14);
+  messageDesc(file_triflow_logs_v1_logs, 16);
 
 /**
  * DeleteLogsRequest identifies a tenant.
@@ -829,7 +887,7 @@ export type DeleteLogsRequest = Message<"triflow.logs.v1.DeleteLogsRequest"> & {
  * Use `create(DeleteLogsRequestSchema)` to create a new message.
  */
 export const DeleteLogsRequestSchema: GenMessage<DeleteLogsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 15);
+  messageDesc(file_triflow_logs_v1_logs, 17);
 
 /**
  * DeleteLogsResponse reports the result of a deletion.
@@ -850,7 +908,7 @@ export type DeleteLogsResponse = Message<"triflow.logs.v1.DeleteLogsResponse"> &
  * Use `create(DeleteLogsResponseSchema)` to create a new message.
  */
 export const DeleteLogsResponseSchema: GenMessage<DeleteLogsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 16);
+  messageDesc(file_triflow_logs_v1_logs, 18);
 
 /**
  * LogTemplate is a message pattern with variable parts replaced by <*>.
@@ -940,7 +998,7 @@ export type LogTemplate = Message<"triflow.logs.v1.LogTemplate"> & {
  * Use `create(LogTemplateSchema)` to create a new message.
  */
 export const LogTemplateSchema: GenMessage<LogTemplate> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 17);
+  messageDesc(file_triflow_logs_v1_logs, 19);
 
 /**
  * ListTemplatesRequest contains optional filters.
@@ -996,7 +1054,7 @@ export type ListTemplatesRequest = Message<"triflow.logs.v1.ListTemplatesRequest
  * Use `create(ListTemplatesRequestSchema)` to create a new message.
  */
 export const ListTemplatesRequestSchema: GenMessage<ListTemplatesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 18);
+  messageDesc(file_triflow_logs_v1_logs, 20);
 
 /**
  * ListTemplatesResponse is a page of templates.
@@ -1024,7 +1082,7 @@ export type ListTemplatesResponse = Message<"triflow.logs.v1.ListTemplatesRespon
  * Use `create(ListTemplatesResponseSchema)` to create a new message.
  */
 export const ListTemplatesResponseSchema: GenMessage<ListTemplatesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 19);
+  messageDesc(file_triflow_logs_v1_logs, 21);
 
 /**
  * ListParametersRequest identifies a template.
@@ -1045,7 +1103,7 @@ export type ListParametersRequest = Message<"triflow.logs.v1.ListParametersReque
  * Use `create(ListParametersRequestSchema)` to create a new message.
  */
 export const ListParametersRequestSchema: GenMessage<ListParametersRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 20);
+  messageDesc(file_triflow_logs_v1_logs, 22);
 
 /**
  * ListParametersResponse describes the parameters of a template.
@@ -1078,7 +1136,7 @@ export type ListParametersResponse = Message<"triflow.logs.v1.ListParametersResp
  * Use `create(ListParametersResponseSchema)` to create a new message.
  */
 export const ListParametersResponseSchema: GenMessage<ListParametersResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 21);
+  messageDesc(file_triflow_logs_v1_logs, 23);
 
 /**
  * Parameter summarizes the values of one wildcard.
@@ -1104,7 +1162,7 @@ export type Parameter = Message<"triflow.logs.v1.Parameter"> & {
  * Use `create(ParameterSchema)` to create a new message.
  */
 export const ParameterSchema: GenMessage<Parameter> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 22);
+  messageDesc(file_triflow_logs_v1_logs, 24);
 
 /**
  * ParameterValue counts the records with one value.
@@ -1128,7 +1186,7 @@ export type ParameterValue = Message<"triflow.logs.v1.ParameterValue"> & {
  * Use `create(ParameterValueSchema)` to create a new message.
  */
 export const ParameterValueSchema: GenMessage<ParameterValue> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 23);
+  messageDesc(file_triflow_logs_v1_logs, 25);
 
 /**
  * GetLedgerRequest has no fields.
@@ -1143,7 +1201,7 @@ export type GetLedgerRequest = Message<"triflow.logs.v1.GetLedgerRequest"> & {
  * Use `create(GetLedgerRequestSchema)` to create a new message.
  */
 export const GetLedgerRequestSchema: GenMessage<GetLedgerRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 24);
+  messageDesc(file_triflow_logs_v1_logs, 26);
 
 /**
  * GetLedgerResponse counts a tenant's records over the lifetime of the store. Counts are exact across
@@ -1187,7 +1245,7 @@ export type GetLedgerResponse = Message<"triflow.logs.v1.GetLedgerResponse"> & {
  * Use `create(GetLedgerResponseSchema)` to create a new message.
  */
 export const GetLedgerResponseSchema: GenMessage<GetLedgerResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_logs_v1_logs, 25);
+  messageDesc(file_triflow_logs_v1_logs, 27);
 
 /**
  * Mining identifies the part of a record from which its template was mined.
@@ -1320,6 +1378,18 @@ export const LogsService: GenService<{
     methodKind: "unary";
     input: typeof SearchLogsRequestSchema;
     output: typeof SearchLogsResponseSchema;
+  },
+  /**
+   * TailLogs streams the latest 100 matching records, and then new ones until the call is canceled.
+   * It examines the newest 2000 matches of the last five minutes about once per second, so a record
+   * that arrives later than that is found only by SearchLogs. Errors: INVALID_ARGUMENT.
+   *
+   * @generated from rpc triflow.logs.v1.LogsService.TailLogs
+   */
+  tailLogs: {
+    methodKind: "server_streaming";
+    input: typeof TailLogsRequestSchema;
+    output: typeof TailLogsResponseSchema;
   },
   /**
    * GetLog returns a record with its resource and scope. Errors: INVALID_ARGUMENT for a malformed
