@@ -72,6 +72,27 @@ func TestReplayDoesNotDependOnOrder(t *testing.T) {
 	}
 }
 
+func TestListsSelectTimeRange(t *testing.T) {
+	h := newHarness(t, faults{"cart": minutes(28, 38), "mail": minutes(60, 63)})
+	h.send(0, 80)
+	stamp := func(minute float64) *timestamppb.Timestamp { return timestamppb.New(at(minute).UTC()) }
+	for _, minute := range []float64{30, 60} {
+		_, err := h.server.ReportChange(t.Context(), &diagnosisv1.ReportChangeRequest{Service: "other", Kind: diagnosisv1.ChangeKind_CHANGE_KIND_CONFIG, Time: stamp(minute)})
+		require.NoError(t, err)
+	}
+	for _, c := range []struct {
+		start, end         float64
+		incidents, changes int
+	}{{0, 20, 0, 0}, {31, 35, 1, 0}, {30, 61, 2, 2}, {40, 59, 0, 0}, {60, 80, 1, 1}} {
+		incidents, err := h.server.ListIncidents(t.Context(), &diagnosisv1.ListIncidentsRequest{StartTime: stamp(c.start), EndTime: stamp(c.end)})
+		require.NoError(t, err)
+		require.Len(t, incidents.GetIncidents(), c.incidents, "%v", c)
+		changes, err := h.server.ListChanges(t.Context(), &diagnosisv1.ListChangesRequest{StartTime: stamp(c.start), EndTime: stamp(c.end)})
+		require.NoError(t, err)
+		require.Len(t, changes.GetChanges(), c.changes, "%v", c)
+	}
+}
+
 func TestLongOutageKeepsItsBaseline(t *testing.T) {
 	h := newHarness(t, faults{"cart": minutes(10, 120)})
 	for minute := 0.0; minute < 120; minute += 4 {

@@ -61,10 +61,15 @@ func (srv *server) ListChanges(ctx context.Context, in *diagnosisv1.ListChangesR
 	violations.Check("page_size", err)
 	before, err := pagination.Decode(in, in.GetPageToken())
 	violations.Check("page_token", err)
+	during := parseInterval(&violations, in.GetStartTime(), in.GetEndTime())
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	changes, next, err := srv.Store.ListChanges(tenant.FromContext(ctx), in.GetService(), before, size)
+	changes, next, err := srv.Store.ListChanges(tenant.FromContext(ctx), before, size, func(c *diagnosisv1.Change) bool {
+		at := evidence.TimeOf(c.GetTime().AsTime())
+		return at >= during.start && at < during.end &&
+			(entity.MatchService(in.GetService(), c.GetServiceId()) || entity.MatchService(c.GetServiceId(), in.GetService()))
+	})
 	if err != nil {
 		return nil, status.Error(codes.Internal, err.Error())
 	}

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
@@ -62,6 +63,7 @@ func (srv *server) ListIncidents(ctx context.Context, in *diagnosisv1.ListIncide
 	if _, known := diagnosisv1.IncidentState_name[int32(in.GetState())]; !known {
 		violations.Add("state", fmt.Sprintf("unknown IncidentState %d", in.GetState()))
 	}
+	during := parseInterval(&violations, in.GetStartTime(), in.GetEndTime())
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
@@ -69,7 +71,10 @@ func (srv *server) ListIncidents(ctx context.Context, in *diagnosisv1.ListIncide
 	if t := srv.Monitor.AnalyzedTime(name); !t.IsZero() { // read first, so that the incidents are no older
 		out.AnalyzedTime = timestamppb.New(t)
 	}
-	records, err := srv.Store.Select(name, size+1, func(e store.Entry) bool { return (before == "" || e.ID < before) && matches(in, e) })
+	records, err := srv.Store.Select(name, size+1, func(e store.Entry) bool {
+		fault := e.Window.Fault
+		return (before == "" || e.ID < before) && matches(in, e) && fault.Start < during.end && (isOpen(e) || fault.End >= during.start)
+	})
 	if err != nil {
 		return nil, status.Error(codes.Internal, err.Error())
 	}
@@ -80,6 +85,26 @@ func (srv *server) ListIncidents(ctx context.Context, in *diagnosisv1.ListIncide
 		out.Incidents = append(out.Incidents, summary(report.Public(r)))
 	}
 	return out, nil
+}
+
+// interval is the time range [start, end) of a list request.
+type interval struct{ start, end evidence.Time }
+
+// parseInterval validates an optional start_time and end_time.
+func parseInterval(violations *rpc.Violations, start, end *timestamppb.Timestamp) interval {
+	out := interval{math.MinInt64, math.MaxInt64}
+	if start != nil {
+		violations.Check("start_time", start.CheckValid())
+		out.start = evidence.TimeOf(start.AsTime())
+	}
+	if end != nil {
+		violations.Check("end_time", end.CheckValid())
+		out.end = evidence.TimeOf(end.AsTime())
+	}
+	if out.end <= out.start {
+		violations.Add("end_time", "must be after start_time, got "+end.AsTime().Format(time.RFC3339Nano))
+	}
+	return out
 }
 
 func matches(in *diagnosisv1.ListIncidentsRequest, e store.Entry) bool {

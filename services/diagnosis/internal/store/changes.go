@@ -7,7 +7,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -35,11 +34,9 @@ func (s *Store) PutChange(tenant string, c *diagnosisv1.Change) error {
 	return s.changes.Put(tenant, id.New(c.GetTime().AsTime(), crc32.ChecksumIEEE(content)), c)
 }
 
-// ListChanges returns a page of the changes of a service, or of all if it is empty; see table.List.
-func (s *Store) ListChanges(tenant, service, before string, limit int) (changes []*diagnosisv1.Change, next string, err error) {
-	return s.changes.List(tenant, before, limit, func(c *diagnosisv1.Change) bool {
-		return entity.MatchService(service, c.GetServiceId()) || entity.MatchService(c.GetServiceId(), service)
-	})
+// ListChanges returns a page of the changes that keep accepts; see table.List.
+func (s *Store) ListChanges(tenant, before string, limit int, keep func(*diagnosisv1.Change) bool) (changes []*diagnosisv1.Change, next string, err error) {
+	return s.changes.List(tenant, before, limit, keep)
 }
 
 // ChangesUntil returns the latest changes up to a time, latest first.
