@@ -190,7 +190,7 @@ func (s *Service) evidenceServer() evidencev1.SeriesEvidenceServiceServer {
 }
 
 func (s *Service) register(r grpc.ServiceRegistrar, series anomalyv1.SeriesServiceServer, evidence evidencev1.SeriesEvidenceServiceServer) {
-	anomalyv1.RegisterAnomalyServiceServer(r, templatetext.Wrap(api.New(s.monitor, s.anomalies, breakdown.New(s.store, s.monitor)), s.deps.Logs))
+	anomalyv1.RegisterAnomalyServiceServer(r, templatetext.Wrap(api.New(s.monitor, s.anomalies, breakdown.New(s.store, s.monitor), series), s.deps.Logs))
 	anomalyv1.RegisterSeriesServiceServer(r, series)
 	evidencev1.RegisterSeriesEvidenceServiceServer(r, evidence)
 }

@@ -34,11 +34,12 @@ type server struct {
 	monitor   *monitor.Monitor
 	anomalies *anomalystore.Store
 	localizer *breakdown.Localizer
+	promQL    RangeQuerier
 }
 
 // New returns the handlers, which are safe for concurrent use.
-func New(m *monitor.Monitor, anomalies *anomalystore.Store, localizer *breakdown.Localizer) anomalyv1.AnomalyServiceServer {
-	return &server{monitor: m, anomalies: anomalies, localizer: localizer}
+func New(m *monitor.Monitor, anomalies *anomalystore.Store, localizer *breakdown.Localizer, promQL RangeQuerier) anomalyv1.AnomalyServiceServer {
+	return &server{monitor: m, anomalies: anomalies, localizer: localizer, promQL: promQL}
 }
 
 func (s *server) ListAnomalies(ctx context.Context, in *anomalyv1.ListAnomaliesRequest) (*anomalyv1.ListAnomaliesResponse, error) {

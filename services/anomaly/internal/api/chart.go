@@ -1,0 +1,94 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/pkg/anomaly/detect"
+	"github.com/triflow/triflow/pkg/rpc"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+)
+
+const (
+	maxChartSeries, maxChartSteps = 50, 2000
+	// baselineSteps is the number of points before a chart from which the detector learns.
+	baselineSteps = 120
+)
+
+// RangeQuerier evaluates PromQL.
+type RangeQuerier interface {
+	QueryRange(context.Context, *anomalyv1.QueryRangeRequest) (*anomalyv1.QueryRangeResponse, error)
+}
+
+func (s *server) ChartMetrics(ctx context.Context, in *anomalyv1.ChartMetricsRequest) (*anomalyv1.ChartMetricsResponse, error) {
+	var violations rpc.Violations
+	violations.Check("start_time", in.GetStartTime().CheckValid())
+	violations.Check("end_time", in.GetEndTime().CheckValid())
+	start, end, step := in.GetStartTime().AsTime(), in.GetEndTime().AsTime(), in.GetStep().AsDuration()
+	switch {
+	case end.Before(start):
+		violations.Add("end_time", "must not be before start_time")
+	case step < time.Second || step > 365*24*time.Hour:
+		violations.Add("step", fmt.Sprintf("must be between 1s and one year, got %v", step))
+	case end.Sub(start)/step > maxChartSteps:
+		violations.Add("step", fmt.Sprintf("%v results in %d steps, exceeding the limit of %d", step, end.Sub(start)/step, maxChartSteps))
+	}
+	if err := violations.Err(); err != nil {
+		return nil, err
+	}
+	query := &anomalyv1.QueryRangeRequest{Query: in.GetQuery(), StartTime: in.GetStartTime(), EndTime: in.GetEndTime(), Step: in.GetStep()}
+	if in.GetDetect() {
+		query.StartTime = timestamppb.New(start.Add(-baselineSteps * step))
+	}
+	found, err := s.promQL.QueryRange(ctx, query)
+	if err != nil {
+		return nil, err
+	}
+	result := found.GetResult()
+	out := &anomalyv1.ChartMetricsResponse{Warnings: slices.Concat(result.GetWarnings(), result.GetInfos())}
+	if slices.ContainsFunc(result.GetSeries(), func(s *anomalyv1.SampleStream) bool { return len(s.GetHistograms()) > 0 }) {
+		out.Warnings = append(out.Warnings, "native histograms cannot be charted; apply histogram_quantile or histogram_count")
+	}
+	series := slices.DeleteFunc(result.GetSeries(), func(s *anomalyv1.SampleStream) bool {
+		return len(s.GetTimes()) == 0 || slices.Max(s.GetTimes()) < start.UnixMilli()
+	})
+	if len(series) > maxChartSeries {
+		out.Warnings = append(out.Warnings, fmt.Sprintf("showing %d of %d series; aggregate them or use topk", maxChartSeries, len(series)))
+	}
+	for _, stream := range series[:min(len(series), maxChartSeries)] {
+		chart := &anomalyv1.ChartSeries{Labels: stream.GetLabels()}
+		for i, ms := range stream.GetTimes() {
+			chart.Points = append(chart.Points, &anomalyv1.ChartPoint{Time: timestamppb.New(time.UnixMilli(ms)), Value: stream.GetValues()[i]})
+		}
+		if in.GetDetect() {
+			addBands(chart)
+		}
+		chart.Points = slices.DeleteFunc(chart.Points, func(p *anomalyv1.ChartPoint) bool { return p.GetTime().AsTime().UnixMilli() < start.UnixMilli() })
+		chart.Anomalies = slices.DeleteFunc(chart.Anomalies, func(a *anomalyv1.AnomalousPeriod) bool { return a.GetEndTime().AsTime().Before(start) })
+		out.Series = append(out.Series, chart)
+	}
+	return out, nil
+}
+
+// addBands runs a new detector over the points of a series.
+func addBands(chart *anomalyv1.ChartSeries) {
+	detector := detect.New(detect.Untyped, detect.DefaultOptions())
+	var period *anomalyv1.AnomalousPeriod
+	for _, p := range chart.GetPoints() {
+		r := detector.Add(detect.Point{At: p.GetTime().AsTime().UnixNano(), Value: p.GetValue()})
+		if r.Scored {
+			p.Band = &anomalyv1.Band{Expected: r.Expected, Lower: r.Lower, Upper: r.Upper}
+		}
+		if r.Change == detect.Opened {
+			period = new(anomalyv1.AnomalousPeriod)
+			chart.Anomalies = append(chart.Anomalies, period)
+		}
+		if a := detector.Open(); a != nil && period != nil {
+			period.StartTime, period.EndTime = timestamppb.New(time.Unix(0, a.Start)), timestamppb.New(time.Unix(0, a.Last))
+		}
+	}
+}

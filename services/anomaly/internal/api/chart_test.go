@@ -1,0 +1,66 @@
+package api
+
+import (
+	"context"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+)
+
+// sampler answers every query with the given number of series.
+type sampler struct {
+	series int
+	value  func(time.Time) float64
+}
+
+func (s sampler) QueryRange(_ context.Context, in *anomalyv1.QueryRangeRequest) (*anomalyv1.QueryRangeResponse, error) {
+	result := new(anomalyv1.QueryResult)
+	for range s.series {
+		stream := new(anomalyv1.SampleStream)
+		for at := in.GetStartTime().AsTime(); !at.After(in.GetEndTime().AsTime()); at = at.Add(in.GetStep().AsDuration()) {
+			stream.Times, stream.Values = append(stream.Times, at.UnixMilli()), append(stream.Values, s.value(at))
+		}
+		result.Series = append(result.Series, stream)
+	}
+	return &anomalyv1.QueryRangeResponse{Result: result}, nil
+}
+
+func TestChartMetrics(t *testing.T) {
+	start := time.Date(2026, 1, 2, 10, 0, 0, 0, time.UTC)
+	faultStart, faultEnd := start.Add(30*time.Minute), start.Add(40*time.Minute)
+	noise := rand.New(rand.NewPCG(1, 2))
+	value := func(at time.Time) float64 {
+		if !at.Before(faultStart) && !at.After(faultEnd) {
+			return 150 + noise.NormFloat64()
+		}
+		return 100 + noise.NormFloat64()
+	}
+	req := &anomalyv1.ChartMetricsRequest{
+		Query: "x", StartTime: timestamppb.New(start), EndTime: timestamppb.New(start.Add(time.Hour)), Step: durationpb.New(15 * time.Second), Detect: true,
+	}
+	got, err := (&server{promQL: sampler{1, value}}).ChartMetrics(t.Context(), req)
+	require.NoError(t, err)
+	series := got.GetSeries()[0]
+	require.Len(t, series.GetPoints(), 241)
+	require.InDelta(t, 100, series.GetPoints()[0].GetBand().GetExpected(), 2, "the baseline precedes the chart")
+	require.Len(t, series.GetAnomalies(), 1)
+	require.WithinDuration(t, faultStart, series.GetAnomalies()[0].GetStartTime().AsTime(), time.Minute)
+	require.WithinDuration(t, faultEnd, series.GetAnomalies()[0].GetEndTime().AsTime(), 2*time.Minute)
+
+	req.Detect = false
+	got, err = (&server{promQL: sampler{51, value}}).ChartMetrics(t.Context(), req)
+	require.NoError(t, err)
+	require.Len(t, got.GetSeries(), 50)
+	require.Nil(t, got.GetSeries()[0].GetPoints()[100].GetBand())
+	require.Equal(t, []string{"showing 50 of 51 series; aggregate them or use topk"}, got.GetWarnings())
+
+	req.Step = durationpb.New(time.Second)
+	_, err = new(server).ChartMetrics(t.Context(), req)
+	require.ErrorContains(t, err, "3600 steps")
+}
