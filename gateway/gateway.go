@@ -148,7 +148,7 @@ func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (
 	conn := func(service string) grpc.ClientConnInterface {
 		c, ok := local[service]
 		if !ok {
-			c = ledgerConn{sampleDeletingConn{partialHeaderConn{deps.Conn(service)}, ingestion, evidence}, deps.Conn}
+			c = ledgerConn{sampleDeletingConn{traceQLConn{partialHeaderConn{deps.Conn(service)}}, ingestion, evidence}, deps.Conn}
 		}
 		return authorizedConn{streams.wrap(analysisTimeoutConn{c}), access}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/triflow/triflow/cmd/triflow/internal/plancmd"
 	"github.com/triflow/triflow/cmd/triflow/internal/playbookcmd"
 	"github.com/triflow/triflow/cmd/triflow/internal/samplingcmd"
+	"github.com/triflow/triflow/cmd/triflow/internal/searchcmd"
 	"github.com/triflow/triflow/cmd/triflow/internal/servicecmd"
 	"github.com/triflow/triflow/cmd/triflow/internal/tracecmd"
 )
@@ -44,6 +45,7 @@ type commands struct {
 	Services       servicecmd.Services      `cmd:"" help:"Print request statistics of all services, or the details of one."`
 	Graph          servicecmd.Graph         `cmd:"" help:"Print the calls between services and to their dependencies."`
 	Entities       servicecmd.Entities      `cmd:"" help:"List the services, instances, hosts, workloads and dependencies seen in telemetry."`
+	Search         searchcmd.Search         `cmd:"" help:"Search traces or logs, or follow logs."`
 	Anomalies      anomalycmd.Anomalies     `cmd:"" help:"List anomalies by entity, or show and localize one."`
 	Incidents      incidentcmd.Incidents    `cmd:"" help:"List, inspect, acknowledge, resolve and export incidents, and confirm or correct their causes."`
 	Notifications  notifycmd.Notifications  `cmd:"" help:"List and test the receivers of notifications."`

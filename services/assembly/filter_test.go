@@ -74,6 +74,25 @@ func TestFiltersApplyToLiveAndStoredTraces(t *testing.T) {
 		} {
 			check(&assemblyv1.SearchTracesRequest{Filter: []string{text}}, want...)
 		}
+		for text, want := range map[string][]uint64{
+			`service=cart`:                      {2, 1},
+			`service=cart status=error`:         {2},
+			`service=edge status=error`:         nil,
+			`service=edge service=cart code=5*`: {2},
+			`service=cart operation=GET`:        nil,
+			`service!=edge`:                     {1},
+			`service=cart code!=404`:            {2},
+			`status=ok`:                         {1},
+			`duration<200ms`:                    {1},
+			`NOT duration<200ms`:                {2},
+			`span.duration<20ms`:                {1},
+			`code=~"4.." OR kind=client`:        {2, 1},
+			`FULL`:                              {2},
+			`code=200 { span.code = 404 }`:      {1},
+		} {
+			check(&assemblyv1.SearchTracesRequest{Query: text}, want...)
+		}
+		check(&assemblyv1.SearchTracesRequest{Exclude: []string{`span.code = 404`}}, 2)
 		check(&assemblyv1.SearchTracesRequest{Filter: []string{`span.code = 200`, `span.code = 404`}}, 1)
 		check(&assemblyv1.SearchTracesRequest{Service: "edge", Filter: []string{`name = "add"`}}, 2)
 		check(&assemblyv1.SearchTracesRequest{Attribute: []string{`list=say "hi"`}}, 2)

@@ -35,6 +35,10 @@ func TestFiltersAndArrayAttributes(t *testing.T) {
 	check(&logsv1.SearchLogsRequest{Filter: `log.size = 1000000 && .roles = "admin"`}, "large")
 	check(&logsv1.SearchLogsRequest{Filter: `log.size < 2.5 && resource.service.name = "cart"`}, "small")
 	check(&logsv1.SearchLogsRequest{Filter: `severityNumber >= 17 || body =~ "s.*"`}, "small", "large")
+	check(&logsv1.SearchLogsRequest{Query: `service=cart severity>=warn LAR size>100`}, "large")
+	check(&logsv1.SearchLogsRequest{Query: `service!=shop roles!=adm*`}, "small")
+	check(&logsv1.SearchLogsRequest{Query: `(service=cart OR service=shop) -small`, Filter: `log.size > 0`}, "large")
+	check(&logsv1.SearchLogsRequest{Query: `all`, Contains: "s"}, "small")
 	check(&logsv1.SearchLogsRequest{Attribute: []string{"roles=admin"}}, "large")
 	check(&logsv1.SearchLogsRequest{Attribute: []string{"roles!=admin"}}, "small")
 }

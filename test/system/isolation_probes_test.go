@@ -39,6 +39,7 @@ var methodProbes = map[string]probe{
 	"AnomalyService/GetAnomaly":      {request: `{"id":"$ANOMALY"}`},
 	"AnomalyService/ListAnomalies":   {},
 	"AnomalyService/LocalizeAnomaly": {request: `{"id":"$ANOMALY"}`, want: `"measure"`},
+	"AnomalyService/ChartMetrics":    {request: `{"query":"queue_depth","start_time":"$START","end_time":"$END","step":"60s"}`},
 	"AnomalyService/QueryMetrics":    {request: `{"name":"queue.depth","start_time":"$START","end_time":"$END"}`},
 	"AnomalyService/QuerySeries":     {request: `{"name":"service.latency.p90","start_time":"$START","end_time":"$END"}`},
 
@@ -103,6 +104,7 @@ var methodProbes = map[string]probe{
 	"LogsService/ListSequences":  {request: `{"min_support":1}`},
 	"LogsService/ListParameters": {request: `{"template_id":"$TEMPLATE"}`},
 	"LogsService/ListTemplates":  {},
+	"LogsService/TailLogs":       {kind: probeWatch},
 	"LogsService/SearchLogs":     {request: byTrace},
 
 	"QueryService/FindTraceSummaries": {request: jaegerQuery},

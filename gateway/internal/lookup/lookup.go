@@ -112,7 +112,6 @@ func Search(ctx context.Context, client Assembly, q Query) iter.Seq2[*Hit, error
 
 // candidates yields the traces that satisfy the filters. Only their IDs are certain to be set.
 func (q *Query) candidates(ctx context.Context, client Assembly) iter.Seq2[*assemblyv1.TraceSummary, error] {
-	q.Prefilter.Filter = nil
 	for _, e := range q.Filters {
 		for _, t := range filter.Terms(e) {
 			if _, err := id.ParseTrace(t.Text); t.Intrinsic == filter.TraceID && err == nil {
@@ -121,15 +120,23 @@ func (q *Query) candidates(ctx context.Context, client Assembly) iter.Seq2[*asse
 				}
 			}
 		}
-		// Formatting or combining conditions can exceed the limits. Find still evaluates them.
-		if text := e.String(); len(text) <= filter.MaxLength && filter.Depth(e) <= filter.MaxDepth {
-			q.Prefilter.Filter = append(q.Prefilter.Filter, text)
-		}
 	}
+	q.Prefilter.Filter = FilterTexts(q.Filters)
 	if q.Overlap {
 		return overlapping(ctx, client, q.Prefilter, q.Limit)
 	}
 	return Summaries(ctx, client, q.Prefilter, q.Limit)
+}
+
+// FilterTexts formats filters for a search request. It omits those that exceed the limits after
+// formatting or combining conditions, so the caller must evaluate the results.
+func FilterTexts(filters []filter.Expr) (texts []string) {
+	for _, e := range filters {
+		if text := e.String(); len(text) <= filter.MaxLength && filter.Depth(e) <= filter.MaxDepth {
+			texts = append(texts, text)
+		}
+	}
+	return texts
 }
 
 // Summaries yields all results of search, newest first. wanted is a page size hint.

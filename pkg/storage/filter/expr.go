@@ -35,6 +35,8 @@ type Comparison struct {
 type Regexp struct {
 	Field   Field
 	Negated bool
+	// Text, written text("5.."), matches the text form of attributes of any type; see TypeText.
+	Text bool
 
 	pattern  string
 	prefix   string // of every matching string
@@ -128,10 +130,14 @@ func (c Comparison) String() string {
 }
 
 func (r Regexp) String() string {
-	if r.Negated {
-		return r.Field.String() + " !~ " + strconv.Quote(r.pattern)
+	pattern := String(r.pattern)
+	if r.Text {
+		pattern = Text(r.pattern)
 	}
-	return r.Field.String() + " =~ " + strconv.Quote(r.pattern)
+	if r.Negated {
+		return r.Field.String() + " !~ " + pattern.String()
+	}
+	return r.Field.String() + " =~ " + pattern.String()
 }
 
 func (e Exists) String() string { return e.Field.String() + " != nil" }

@@ -82,6 +82,8 @@ const (
 	// SeverityNumber is the integer in Record.Severity.
 	SeverityNumber Intrinsic = "severityNumber"
 	LogEventName   Intrinsic = "eventName"
+	// LogService is the service name that package entity resolves.
+	LogService Intrinsic = "serviceName"
 )
 
 var intrinsics = map[otlp.Signal][]Intrinsic{
@@ -89,7 +91,7 @@ var intrinsics = map[otlp.Signal][]Intrinsic{
 		TraceID, SpanID, ScopeName, ScopeVersion, Name, StatusMessage, Status, Kind, SpanDuration, ParentID, TraceState, Service,
 		EventName, EventTimeSinceStart, LinkTraceID, LinkSpanID, TraceDuration, RootName, RootService,
 	},
-	otlp.SignalLogs: {TraceID, SpanID, ScopeName, ScopeVersion, Body, SeverityText, SeverityNumber, LogEventName},
+	otlp.SignalLogs: {TraceID, SpanID, ScopeName, ScopeVersion, Body, SeverityText, SeverityNumber, LogEventName, LogService},
 }
 
 // aliases holds the other names of intrinsics in TraceQL.

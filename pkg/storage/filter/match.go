@@ -104,6 +104,9 @@ func (v *fieldValue) satisfiesItself(condition Expr) bool {
 	case Comparison:
 		return v.compare(c.Op, &c.Value)
 	case Regexp:
+		if c.Text {
+			return c.anchored.Match(textOf(v.attribute)) != c.Negated
+		}
 		return v.typ == TypeString && c.anchored.Match(v.str) != c.Negated
 	}
 	return true // Exists

@@ -144,6 +144,7 @@ func (d *decodedItem) intrinsic(name Intrinsic) []any {
 		"duration": {int64(0)}, "span:parentID": {hex.EncodeToString(s.GetParentSpanId())}, "span:traceState": {s.GetTraceState()}, "span:service": {d.service},
 		"traceDuration": {int64(d.trace.Duration)}, "rootName": {d.trace.RootName}, "rootServiceName": {d.trace.RootService},
 		"body": {encode(r.GetBody()).Text()}, "severityText": {r.GetSeverityText()}, "severityNumber": {int64(r.GetSeverityNumber())}, "eventName": {r.GetEventName()},
+		"serviceName": {d.service},
 	}
 	start := int64(s.GetStartTimeUnixNano())
 	if start > 0 {
@@ -188,7 +189,7 @@ func (d *decodedItem) encodedRecord(t require.TestingT) *Record {
 	require.NoError(t, err)
 	v := new(otlp.Logs)
 	require.NoError(t, v.Scan(b, otlp.LevelFraming))
-	return &Record{Logs: v, Record: &v.Records[0], Severity: int32(v.Records[0].Severity)}
+	return &Record{Logs: v, Record: &v.Records[0], Severity: int32(v.Records[0].Severity), Service: d.service}
 }
 
 // checkFilters compares match with the reference evaluator on random filters. It also checks that

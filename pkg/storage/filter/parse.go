@@ -71,10 +71,19 @@ func (p *Parser) Rest() string {
 func (p *Parser) Fail(at, format string, args ...any) {
 	if p.err == nil {
 		position := utf8.RuneCountInString(p.text[:len(p.text)-len(at)]) + 1
-		p.err = fmt.Errorf("character %d: %s", position, fmt.Sprintf(format, args...))
+		p.err = &SyntaxError{Position: position, Message: fmt.Sprintf(format, args...)}
 	}
 	p.rest = ""
 }
+
+// SyntaxError is a syntax or type error.
+type SyntaxError struct {
+	// Position is the 1-based index of a character.
+	Position int
+	Message  string
+}
+
+func (e *SyntaxError) Error() string { return fmt.Sprintf("character %d: %s", e.Position, e.Message) }
 
 // Accept skips whitespace and consumes token if it is next.
 func (p *Parser) Accept(token string) (ok bool) {
@@ -159,13 +168,16 @@ func (p *Parser) regexp(f Field) Regexp {
 	v := p.Value()
 	r, err := NewRegexp(f, v.Str)
 	switch {
-	case v.Type != TypeString:
+	case v.Type != TypeString && v.Type != TypeText:
 		p.Fail(at, "want a regular expression in quotes")
 	case err != nil:
 		p.Fail(at, "want a regular expression: %v", err)
 	case !accepts(f, TypeString):
 		p.Fail(at, "%s is not a string", f)
+	case !accepts(f, v.Type):
+		p.Fail(at, "%s is not a valid value for %s", v, f)
 	}
+	r.Text = v.Type == TypeText
 	return r
 }
 

@@ -8,6 +8,8 @@ type Record struct {
 	Record *otlp.LogRecord
 	// Severity is the severity number, derived from the severity text if the record has no valid one.
 	Severity int32
+	// Service is the value of the LogService intrinsic.
+	Service string
 }
 
 // Match reports whether the record satisfies e. A nil e matches.
@@ -46,6 +48,8 @@ func (r *Record) intrinsic(i Intrinsic) fieldValue {
 		return fieldValue{typ: TypeInt, int: int64(r.Severity)}
 	case LogEventName:
 		return stringValue(r.Logs.BytesOf(r.Record.EventName))
+	case LogService:
+		return stringValue([]byte(r.Service))
 	case TraceID:
 		return idValue(r.Record.Trace[:])
 	case SpanID:

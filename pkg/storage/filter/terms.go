@@ -40,7 +40,7 @@ func Terms(e Expr) (all []Term) {
 // literal prefixes of its regular expressions.
 func Substrings(e Expr) (all []string) {
 	for _, conjunct := range Conjuncts(e) {
-		if r, ok := conjunct.(Regexp); ok && !r.Negated && r.Field.Intrinsic == "" && r.prefix != "" {
+		if r, ok := conjunct.(Regexp); ok && !r.Negated && !r.Text && r.Field.Intrinsic == "" && r.prefix != "" {
 			all = append(all, r.prefix)
 		}
 	}

@@ -73,7 +73,7 @@ func (srv *Server) CompareTraces(ctx context.Context, req *assemblyv1.CompareTra
 // defaultBaseline returns the baseline query for a request that specifies none.
 func defaultBaseline(q tracestore.Query) tracestore.Query {
 	baseline := tracestore.Query{Service: q.Service, Operation: q.Operation}
-	if q.Status == 0 && q.MinDuration == 0 && q.MaxDuration == 0 && len(q.Attributes) == 0 && len(q.Filters) == 0 {
+	if q.Status == 0 && q.MinDuration == 0 && q.MaxDuration == 0 && !q.ReadsSpans() {
 		return tracestore.Query{}
 	}
 	return baseline

@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
 	"github.com/triflow/triflow/pkg/storage/filter"
+	"github.com/triflow/triflow/pkg/storage/search"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/services/assembly/internal/tracestore"
 )
@@ -47,18 +49,39 @@ func parseQuery(req *assemblyv1.SearchTracesRequest) (q tracestore.Query, violat
 		}
 		q.Attributes = append(q.Attributes, tracestore.Attribute{Key: key, Value: value})
 	}
-	q.Filters = parseFilters(&violations, req.GetFilter())
+	q.Filters = parseFilters(&violations, "filter", req.GetFilter())
+	q.Excluded = parseFilters(&violations, "exclude", req.GetExclude())
+	violations.Check("query", addSearch(&q, req.GetQuery()))
 	return q, violations
 }
 
-func parseFilters(violations *rpc.Violations, texts []string) (all []filter.Expr) {
+// addSearch adds the conditions of a search text to q.
+func addSearch(q *tracestore.Query, text string) error {
+	s, err := search.ParseTraces(text)
+	if err != nil {
+		return err
+	}
+	if s.Service != "" || s.Operation != "" {
+		if q.Service != "" || q.Operation != "" || q.Status != 0 {
+			return errors.New("must not select a service or an operation if the service, operation or status field is set")
+		}
+		q.Service, q.Operation = s.Service, s.Operation
+	}
+	q.Filters, q.Excluded = append(q.Filters, s.Filters...), append(q.Excluded, s.Excluded...)
+	if n := max(len(q.Filters), len(q.Excluded)); n > filter.MaxPerSearch {
+		return fmt.Errorf("must have at most %d conditions on separate spans, got %d", filter.MaxPerSearch, n)
+	}
+	return nil
+}
+
+func parseFilters(violations *rpc.Violations, field string, texts []string) (all []filter.Expr) {
 	if len(texts) > filter.MaxPerSearch {
-		violations.Add("filter", fmt.Sprintf("must have at most %d elements, got %d", filter.MaxPerSearch, len(texts)))
+		violations.Add(field, fmt.Sprintf("must have at most %d elements, got %d", filter.MaxPerSearch, len(texts)))
 		return nil
 	}
 	for i, text := range texts {
 		e, err := filter.Parse(otlp.SignalTraces, text)
-		violations.Check(fmt.Sprintf("filter[%d]", i), err)
+		violations.Check(fmt.Sprintf("%s[%d]", field, i), err)
 		all = append(all, e)
 	}
 	return all

@@ -97,7 +97,7 @@ func (qr *Querier) searchLive(ctx context.Context, q tracestore.Query) (live []*
 	// Deduplicate before applying the cursor, or each part of a split trace would be listed.
 	found = slices.DeleteFunc(newestFirst(found), func(at model.Match) bool { return tracestore.FormatCursor(at.Position) <= q.Cursor })
 	// The live search saw only parts of split traces, and cannot evaluate filters on the summary.
-	confirm := len(remote) > 0 || len(q.Filters) > 0
+	confirm := len(remote) > 0 || q.HasFilters()
 	for batch := range slices.Chunk(found, liveCopyBatch) {
 		if len(live) > q.Limit {
 			break

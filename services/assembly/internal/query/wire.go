@@ -32,6 +32,9 @@ func searchRequest(q *tracestore.Query) *assemblyv1.SearchTracesRequest {
 	for _, e := range q.Filters {
 		req.Filter = append(req.Filter, e.String())
 	}
+	for _, e := range q.Excluded {
+		req.Exclude = append(req.Exclude, e.String())
+	}
 	return req
 }
 

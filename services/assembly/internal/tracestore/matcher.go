@@ -20,16 +20,23 @@ type Matcher struct {
 	missing []Attribute
 	// unsatisfied holds the filters that no span has satisfied yet.
 	unsatisfied []filter.Expr
-	trace       *filter.Trace
+	// required must be satisfied by every span. violated is set once a span does not.
+	required filter.Expr
+	violated bool
+	trace    *filter.Trace
 }
 
 // Matcher returns a matcher for one trace. If trace is nil, conditions on the root and duration of
 // the trace are assumed to match, and the caller must check a match again once it has a summary.
 func (q *Query) Matcher(trace *filter.Trace) Matcher {
-	return Matcher{
+	m := Matcher{
 		query: q, hasService: q.Service == "", hasOperation: q.Operation == "",
 		missing: slices.Clone(q.Attributes), unsatisfied: slices.Clone(q.Filters), trace: trace,
 	}
+	if len(q.Excluded) > 0 {
+		m.required = filter.Not{Expr: filter.AnyOf(q.Excluded...)}
+	}
+	return m
 }
 
 // FilterTrace returns the values of a summary that filters can refer to.
@@ -43,9 +50,10 @@ func (m *Matcher) Add(v *otlp.Traces, s *otlp.Span, service string) {
 	if len(m.missing) > 0 {
 		m.missing = slices.DeleteFunc(m.missing, func(a Attribute) bool { return hasAttribute(v, s, a) })
 	}
-	if len(m.unsatisfied) > 0 {
+	if len(m.unsatisfied) > 0 || m.required != nil {
 		span := filter.Span{Traces: v, Span: s, Service: entity.ServiceName(service), Trace: m.trace}
 		m.unsatisfied = slices.DeleteFunc(m.unsatisfied, span.Match)
+		m.violated = m.violated || !span.Match(m.required)
 	}
 	if !entity.MatchService(m.query.Service, service) {
 		return
@@ -57,7 +65,8 @@ func (m *Matcher) Add(v *otlp.Traces, s *otlp.Span, service string) {
 
 // Matches reports whether the spans added so far satisfy the query, ignoring its time bounds.
 func (m *Matcher) Matches() bool {
-	return m.hasService && m.hasOperation && len(m.missing) == 0 && len(m.unsatisfied) == 0 && statusMatches(m.query.Status, m.hasError)
+	return m.hasService && m.hasOperation && len(m.missing) == 0 && len(m.unsatisfied) == 0 && !m.violated &&
+		statusMatches(m.query.Status, m.hasError)
 }
 
 // AddEntry is Add for an indexed span.

@@ -25,6 +25,8 @@ type Query struct {
 	Attributes []Attribute
 	// Filters must each be satisfied by one span of the trace, in any service.
 	Filters []filter.Expr
+	// Excluded must not be satisfied by any span of the trace.
+	Excluded []filter.Expr
 	// The trace must start in [From, Until).
 	From, Until time.Time
 	// Limit is the page size.
@@ -34,7 +36,10 @@ type Query struct {
 }
 
 // ReadsSpans reports whether q has conditions that a trace summary cannot decide.
-func (q *Query) ReadsSpans() bool { return len(q.Attributes) > 0 || len(q.Filters) > 0 }
+func (q *Query) ReadsSpans() bool { return len(q.Attributes) > 0 || q.HasFilters() }
+
+// HasFilters reports whether q has Filters or Excluded.
+func (q *Query) HasFilters() bool { return len(q.Filters) > 0 || len(q.Excluded) > 0 }
 
 // Attribute is a key with a value in text form.
 type Attribute struct{ Key, Value string }

@@ -15,6 +15,7 @@ import (
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
 	"github.com/triflow/triflow/pkg/storage/filter"
+	"github.com/triflow/triflow/pkg/storage/search"
 	"github.com/triflow/triflow/pkg/tenant"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
@@ -26,17 +27,26 @@ func (srv *server) SearchLogs(ctx context.Context, in *logsv1.SearchLogsRequest)
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	t, err := srv.bind(ctx, in.GetTenant(), &q)
+	found, err := srv.search(ctx, in.GetTenant(), q)
+	if err != nil {
+		return nil, err
+	}
+	return &logsv1.SearchLogsResponse{Logs: found.Logs, NextPageToken: pagination.Encode(in, found.Cursor)}, nil
+}
+
+// search returns one page of records with their templates, or a gRPC status error.
+func (srv *server) search(ctx context.Context, tenantFilter string, q logstore.Query) (logstore.Page, error) {
+	t, err := srv.bind(ctx, tenantFilter, &q)
 	if t == nil {
-		return &logsv1.SearchLogsResponse{}, err
+		return logstore.Page{}, err
 	}
 	found, err := t.Records().Search(ctx, q)
 	if err != nil {
-		return nil, toStatus(err)
+		return logstore.Page{}, toStatus(err)
 	}
 	t.SetTemplates(found.Logs...)
 	parameter.Set(found.Logs...)
-	return &logsv1.SearchLogsResponse{Logs: found.Logs, NextPageToken: pagination.Encode(in, found.Cursor)}, nil
+	return found, nil
 }
 
 // bind returns the logs of the caller's tenant and resolves the templates of q. It returns nil
@@ -93,6 +103,7 @@ func (srv *server) parseQuery(in *logsv1.SearchLogsRequest) (q logstore.Query, v
 	violations.Check("contains", checkLength(in.GetContains(), maxContains))
 	q.Contains = strings.ToLower(in.GetContains())
 	violations.Check("min_severity_number", checkSeverity(in.GetMinSeverityNumber()))
+	violations.Check("query", addSearch(&q, in.GetQuery()))
 	q.From, err = parseTime(in.GetStartTime())
 	violations.Check("start_time", err)
 	q.Until, err = parseTime(in.GetEndTime())
@@ -108,6 +119,27 @@ func (srv *server) parseQuery(in *logsv1.SearchLogsRequest) (q logstore.Query, v
 	}
 	violations.Check("page_token", err)
 	return q, violations
+}
+
+// addSearch adds the conditions of a search text to q.
+func addSearch(q *logstore.Query, text string) error {
+	s, err := search.ParseLogs(text)
+	switch {
+	case err != nil:
+		return err
+	case s.Service != "" && q.Service != "":
+		return errors.New("must not select a service if the service field is set")
+	case s.Template != drain.ID{} && q.Template != drain.ID{}:
+		return errors.New("must not select a template if the template_id field is set")
+	}
+	q.Service, q.Template = cmp.Or(q.Service, s.Service), cmp.Or(q.Template, s.Template)
+	q.Trace, q.Contains = cmp.Or(q.Trace, s.Trace), cmp.Or(q.Contains, s.Contains)
+	q.MinSeverity = max(q.MinSeverity, s.MinSeverity)
+	if q.Filter != nil {
+		s.Filters = append(s.Filters, q.Filter)
+	}
+	q.Filter = filter.AllOf(s.Filters...)
+	return nil
 }
 
 func (srv *server) GetLog(ctx context.Context, in *logsv1.GetLogRequest) (*logsv1.GetLogResponse, error) {
@@ -173,13 +205,18 @@ func (srv *server) DeleteLogs(ctx context.Context, in *logsv1.DeleteLogsRequest)
 	return &logsv1.DeleteLogsResponse{Records: uint64(n)}, nil
 }
 
-// parseAggregation validates and converts a request. The error lists every invalid field.
-func (srv *server) parseAggregation(in *logsv1.AggregateLogsRequest) (q logstore.Query, by logstore.Grouping, groups int, err error) {
-	q, found := srv.parseQuery(in.GetLogs())
-	var violations rpc.Violations
+// parseSubquery is parseQuery for a search in the request field "logs".
+func (srv *server) parseSubquery(in *logsv1.SearchLogsRequest) (q logstore.Query, violations rpc.Violations) {
+	q, found := srv.parseQuery(in)
 	for _, f := range found {
 		violations.Add("logs."+f.GetField(), f.GetDescription())
 	}
+	return q, violations
+}
+
+// parseAggregation validates and converts a request. The error lists every invalid field.
+func (srv *server) parseAggregation(in *logsv1.AggregateLogsRequest) (q logstore.Query, by logstore.Grouping, groups int, err error) {
+	q, violations := srv.parseSubquery(in.GetLogs())
 	groups, err = pagination.Size(in.GetMaxGroups(), 100, logstore.MaxGroups)
 	violations.Check("max_groups", err)
 	if n := len(in.GetGroupBy()); n > 4 {

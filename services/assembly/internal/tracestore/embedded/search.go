@@ -210,7 +210,7 @@ func (sr *searcher) spansMatch(all []model.Spans, trace *filter.Trace) (bool, er
 		}
 		for i := range v.Spans {
 			service := ""
-			if sr.query.Service != "" || len(sr.query.Filters) > 0 {
+			if sr.query.Service != "" || sr.query.HasFilters() {
 				service = sr.serviceID(v, &v.Spans[i])
 			}
 			seen.Add(v, &v.Spans[i], service)

@@ -27,7 +27,7 @@ var filterColumns = clickhouse.FilterColumns{
 		filter.TraceID: {Expression: "TraceId"}, filter.SpanID: {Expression: "SpanId"},
 		filter.ScopeName: {Expression: "ScopeName"}, filter.ScopeVersion: {Expression: "ScopeVersion"},
 		filter.SeverityText: {Expression: "SeverityText"}, filter.SeverityNumber: {Expression: "SeverityNumber"},
-		filter.LogEventName: {Expression: "EventName"},
+		filter.LogEventName: {Expression: "EventName"}, filter.LogService: {Expression: "ServiceName"},
 	},
 }
 
@@ -141,7 +141,7 @@ func matchesTemplate(q *logstore.Query, template drain.ID) bool {
 func needsRecord(q *logstore.Query) bool { return q.Filter != nil || !fold.IsASCII(q.Contains) }
 
 func matchesRecord(q *logstore.Query, r *row) bool {
-	record := filter.Record{Logs: &r.logs, Record: r.record(), Severity: logstore.SeverityRank(&r.logs, r.record())}
+	record := filter.Record{Logs: &r.logs, Record: r.record(), Severity: logstore.SeverityRank(&r.logs, r.record()), Service: entity.ServiceName(r.service)}
 	if !record.Match(q.Filter) {
 		return false
 	}

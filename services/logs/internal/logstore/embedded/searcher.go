@@ -100,8 +100,11 @@ func (s *searcher) matches(i int) bool {
 			return false
 		}
 	}
-	if q.Filter != nil && !(&filter.Record{Logs: v, Record: r, Severity: logstore.SeverityRank(v, r)}).Match(q.Filter) {
-		return false
+	if q.Filter != nil {
+		record := filter.Record{Logs: v, Record: r, Severity: logstore.SeverityRank(v, r), Service: s.chunk.resource(r.Resource).Service.Name}
+		if !record.Match(q.Filter) {
+			return false
+		}
 	}
 	return len(s.contains) == 0 || s.bodyContains(v.BytesOf(r.Body))
 }

@@ -109,6 +109,8 @@ func testTypedFilters(t *testing.T, s logstore.Store, _ func() logstore.Store) {
 		`log.v >= 500`:                       "73",
 		`log.v = 9007199254740993`:           "3",
 		`log.v = true`:                       "5",
+		`log.v =~ text("1|tr.e")`:            "5210",
+		`serviceName != "x" && body = "4"`:   "4",
 		`log.v = "repeated"`:                 "",
 		`log.v =~ "É.*"`:                     "7",
 		`!(log.v = 1) && severityNumber < 5`: "430",

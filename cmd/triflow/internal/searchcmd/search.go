@@ -1,0 +1,146 @@
+// Package searchcmd implements the commands that search stored traces and logs.
+package searchcmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"github.com/alecthomas/kong"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
+	"github.com/triflow/triflow/proto/gen/triflow/assembly/v1/assemblyv1connect"
+	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
+	"github.com/triflow/triflow/proto/gen/triflow/logs/v1/logsv1connect"
+)
+
+// pageSize is within the limits of both APIs.
+const pageSize = 200
+
+// Search groups the search commands.
+type Search struct {
+	Traces Traces `cmd:"" help:"List the newest traces that match a query, such as 'service=checkout duration>500ms'."`
+	Logs   Logs   `cmd:"" help:"Print the newest log records that match a query, such as 'severity>=warn timeout'."`
+}
+
+// Flags are common to both searches.
+type Flags struct {
+	cli.ClientFlags
+	cli.OutputFlags
+	Query []string      `arg:"" optional:"" help:"Conditions, as in the web UI. Quote them for the shell."`
+	Since time.Duration `default:"1h" help:"Length of the time range."`
+	End   time.Time     `help:"End of the time range (RFC 3339). Defaults to now."`
+	Limit int           `default:"50" help:"Maximum number of results."`
+}
+
+// Validate checks the numeric flags.
+func (f *Flags) Validate() error {
+	if f.Since <= 0 || f.Limit < 1 {
+		return fmt.Errorf("--since and --limit must be positive, got --since %v --limit %d", f.Since, f.Limit)
+	}
+	return nil
+}
+
+func (f *Flags) query() string { return strings.Join(f.Query, " ") }
+
+func (f *Flags) start() *timestamppb.Timestamp {
+	return timestamppb.New(cmp.Or(f.End, time.Now()).Add(-f.Since))
+}
+
+// Traces searches traces.
+type Traces struct{ Flags }
+
+// Run prints one row per trace, newest first.
+func (c *Traces) Run(ctx context.Context, out io.Writer) error {
+	client := assemblyv1connect.NewAssemblyServiceClient(c.AnalysisClient(), c.Server)
+	req := &assemblyv1.SearchTracesRequest{Query: c.query(), StartTime: c.start(), EndTime: cli.TimestampOrNil(c.End), PageSize: int32(min(c.Limit, pageSize))}
+	all := new(assemblyv1.SearchTracesResponse)
+	for more := true; more; more = req.GetPageToken() != "" && len(all.GetTraces()) < c.Limit {
+		page, err := client.SearchTraces(ctx, connect.NewRequest(req))
+		if err != nil {
+			return fmt.Errorf("search traces: %w", err)
+		}
+		all.Traces, req.PageToken = append(all.Traces, page.Msg.GetTraces()...), page.Msg.GetNextPageToken()
+	}
+	all.Traces = all.Traces[:min(len(all.Traces), c.Limit)]
+	table := cli.Table{{"START", "TRACE ID", "DURATION", "SPANS", "ERRORS", "SERVICE", "OPERATION"}}
+	for _, t := range all.GetTraces() {
+		table.Row(cli.FormatTime(t.GetStartTime()), t.GetTraceId(), t.GetDuration().AsDuration().Round(time.Microsecond).String(),
+			strconv.Itoa(int(t.GetSpanCount())), strconv.Itoa(int(t.GetErrorCount())), t.GetRootService(), t.GetRootOperation())
+	}
+	return c.Write(out, all, table.Format(""))
+}
+
+// Logs searches or follows log records.
+type Logs struct {
+	Flags
+	Follow bool `short:"f" help:"Print new records until interrupted. The time range and the limit do not apply."`
+}
+
+// Run prints one line per record, oldest first.
+func (c *Logs) Run(ctx context.Context, k *kong.Context) error {
+	req := &logsv1.SearchLogsRequest{Query: c.query()}
+	if c.Follow {
+		return c.follow(ctx, k, req)
+	}
+	client := logsv1connect.NewLogsServiceClient(c.AnalysisClient(), c.Server)
+	req.StartTime, req.EndTime, req.PageSize = c.start(), cli.TimestampOrNil(c.End), int32(min(c.Limit, pageSize))
+	var all []*logsv1.LogRecord
+	for more := true; more; more = req.GetPageToken() != "" && len(all) < c.Limit {
+		page, err := client.SearchLogs(ctx, connect.NewRequest(req))
+		if err != nil {
+			return fmt.Errorf("search logs: %w", err)
+		}
+		all, req.PageToken = append(all, page.Msg.GetLogs()...), page.Msg.GetNextPageToken()
+	}
+	all = all[:min(len(all), c.Limit)]
+	slices.Reverse(all)
+	return c.Write(k.Stdout, &logsv1.SearchLogsResponse{Logs: all}, formatRecords(all))
+}
+
+func (c *Logs) follow(ctx context.Context, k *kong.Context, req *logsv1.SearchLogsRequest) error {
+	client := logsv1connect.NewLogsServiceClient(&http.Client{Transport: c.ClientFlags}, c.Server)
+	stream, err := client.TailLogs(ctx, connect.NewRequest(&logsv1.TailLogsRequest{Logs: req}))
+	if err != nil {
+		return fmt.Errorf("follow logs: %w", err)
+	}
+	defer stream.Close()
+	for stream.Receive() {
+		if stream.Msg().GetSkipped() {
+			cli.Warn(k.Stderr, "records were skipped because they arrive too fast; narrow the query")
+		}
+		if err := c.Write(k.Stdout, stream.Msg(), formatRecords(stream.Msg().GetLogs())); err != nil {
+			return err
+		}
+	}
+	if err := stream.Err(); err != nil && ctx.Err() == nil {
+		return fmt.Errorf("follow logs: %w", err)
+	}
+	return nil
+}
+
+func formatRecords(records []*logsv1.LogRecord) string {
+	var b strings.Builder
+	for _, r := range records {
+		fmt.Fprintf(&b, "%s %-5s %s %s\n", r.GetTime().AsTime().Format("2006-01-02T15:04:05.000Z"), severity(r.GetSeverityNumber()),
+			cli.SingleLine(r.GetServiceId()), cli.SingleLine(cmp.Or(r.GetBody(), r.GetEventName())))
+	}
+	return b.String()
+}
+
+// severity returns the name of an OTLP severity level.
+func severity(number int32) string {
+	if number < 1 || number > 24 {
+		return "-"
+	}
+	return []string{"TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL"}[(number-1)/4]
+}

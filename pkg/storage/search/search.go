@@ -1,0 +1,119 @@
+package search
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/triflow/triflow/pkg/id"
+	"github.com/triflow/triflow/pkg/logmining/drain"
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/storage/filter"
+)
+
+// Traces is a parsed trace search. A trace must satisfy all fields that are set.
+type Traces struct {
+	// Service, a filter for entity.MatchService, and Operation must match the same span.
+	Service, Operation string
+	// Filters must each be satisfied by a span, and Excluded by none.
+	Filters, Excluded []filter.Expr
+}
+
+// ParseTraces parses a trace search of at most filter.MaxLength bytes. Empty text matches all traces.
+func ParseTraces(text string) (Traces, error) {
+	p, terms := parse(otlp.SignalTraces, text)
+	var out Traces
+	// Conditions apply to one span until they repeat a field, as in service=a service=b.
+	spans := [][]term{nil}
+	for _, t := range terms {
+		switch last := len(spans) - 1; {
+		case t.negated:
+			out.Excluded = append(out.Excluded, t.expr)
+		case t.anySpan:
+			out.Filters = append(out.Filters, t.expr)
+		case t.field != "" && slices.ContainsFunc(spans[last], func(other term) bool { return other.field == t.field }):
+			spans = append(spans, []term{t})
+		default:
+			spans[last] = append(spans[last], t)
+		}
+	}
+	for n, span := range spans {
+		var conditions []filter.Expr
+		needsFilter := false
+		for _, t := range span {
+			switch conditions = append(conditions, t.expr); {
+			case n == 0 && t.field == string(filter.Service):
+				out.Service = t.value
+			case n == 0 && t.field == string(filter.Name) && t.value != "":
+				out.Operation = t.value
+			case t.topLevel != "":
+				p.Fail(t.at, "%s must be the first service in the query", t.topLevel)
+			default:
+				needsFilter = true
+			}
+		}
+		if needsFilter {
+			out.Filters = append(out.Filters, filter.AllOf(conditions...))
+		}
+	}
+	if err := p.Err(); err != nil {
+		return Traces{}, err
+	}
+	return out, nil
+}
+
+// Logs is a parsed log search.
+type Logs struct {
+	// A record must match Service, a filter for entity.MatchService, Template and all Filters.
+	Service  string
+	Template drain.ID
+	Filters  []filter.Expr
+	// Filters imply the remaining fields, which a store can evaluate faster. Contains is a substring
+	// of the body in lower case.
+	Trace       id.Trace
+	MinSeverity int32
+	Contains    string
+}
+
+// ParseLogs parses a log search of at most filter.MaxLength bytes. Empty text matches all records.
+func ParseLogs(text string) (Logs, error) {
+	p, terms := parse(otlp.SignalLogs, text)
+	var out Logs
+	seen := make(map[string]bool)
+	for _, t := range terms {
+		if t.negated {
+			out.Filters = append(out.Filters, t.condition())
+			continue
+		}
+		if seen[t.field] && t.field != "" && t.field != string(textField) {
+			p.Fail(t.at, "a record has only one value for this field; use OR to select several")
+		}
+		seen[t.field] = true
+		switch filter.Intrinsic(t.field) { // the values have been validated
+		case filter.LogService:
+			out.Service = t.value
+			continue
+		case templateField:
+			_ = out.Template.UnmarshalText([]byte(t.value))
+			continue
+		case filter.TraceID:
+			out.Trace, _ = id.ParseTrace(t.value)
+		case textField:
+			if len(t.value) > len(out.Contains) {
+				out.Contains = strings.ToLower(t.value)
+			}
+		}
+		out.Filters, out.MinSeverity = append(out.Filters, t.expr), max(out.MinSeverity, minSeverity(t.expr))
+	}
+	if err := p.Err(); err != nil {
+		return Logs{}, err
+	}
+	return out, nil
+}
+
+// minSeverity returns the lower bound on the severity that e implies, or 0.
+func minSeverity(e filter.Expr) int32 {
+	if c, ok := filter.Conjuncts(e)[0].(filter.Comparison); ok && c.Field.Intrinsic == filter.SeverityNumber && c.Op == filter.GreaterOrEqual {
+		return int32(min(c.Value.Int, 24))
+	}
+	return 0
+}

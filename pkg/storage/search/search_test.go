@@ -1,0 +1,116 @@
+package search
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/storage/filter"
+)
+
+func TestParseTraces(t *testing.T) {
+	for text, want := range map[string]string{
+		``:                                        `"" "" [] []`,
+		`service=cart operation="GET /cart"`:      `"cart" "GET /cart" [] []`,
+		`service="api,namespace=shop"`:            `"api,namespace=shop" "" [] []`,
+		`duration > 500ms`:                        `"" "" [traceDuration > 500ms] []`,
+		`service=cart AND span.duration>=1s`:      `"cart" "" [span:service = "cart" && duration >= 1s] []`,
+		`service=a service=b status=error`:        `"a" "" [span:service = "b" && status = error] []`,
+		`service!=cart status=ok`:                 `"" "" [] [span:service = "cart" status = error]`,
+		`status!=ok`:                              `"" "" [status = error] []`,
+		`error=true&&span.kind=SERVER`:            `"" "" [status = error && kind = server] []`,
+		`a=1 b=2 or c=3`:                          `"" "" [(.a = text("1") && .b = text("2")) || .c = text("3")] []`,
+		`NOT (a=1 OR a=2) -b=*`:                   `"" "" [] [.a = text("1") || .a = text("2") .b != nil]`,
+		`code=5* resource.zone=~'eu-\d'`:          `"" "" [.code =~ text("5.*") && resource.zone =~ text("eu-\\d")] []`,
+		`url.query=a=1&b=2 "status"==x .kind>1.5`: `"" "" [.url.query = text("a=1&b=2") && .status = text("x") && .kind > 1.5] []`,
+		`{ span.a = 1 } && { status = error }`:    `"" "" [span.a = 1 status = error] []`,
+		`{ span.a = 1 } || { span.a = 2 }`:        `"" "" [span.a = 1 || span.a = 2] []`,
+		`a.b`:                                     `"" "" [span:service =~ "(?i).*a\\.b.*" || name =~ "(?i).*a\\.b.*" || statusMessage =~ "(?i).*a\\.b.*"] []`,
+	} {
+		s, err := ParseTraces(text)
+		require.NoError(t, err, text)
+		assert.Equal(t, want, fmt.Sprintf("%q %q %v %v", s.Service, s.Operation, s.Filters, s.Excluded), text)
+	}
+}
+
+func TestParseLogs(t *testing.T) {
+	for text, want := range map[string]string{
+		`service=cart severity>warn`: `"cart" 17 "" [severityNumber >= 17 && severityNumber <= 24]`,
+		`level=Warning`:              `"" 13 "" [severityNumber >= 13 && severityNumber <= 16]`,
+		`not Found`:                  `"" 0 "found" [body =~ "(?i).*not.*" body =~ "(?i).*Found.*"]`,
+		`-health service!=a`:         `"" 0 "" [!(body =~ "(?i).*health.*") !(serviceName = "a")]`,
+		`a!=1 OR severity>=error`:    `"" 0 "" [!(.a = text("1")) || (severityNumber >= 17 && severityNumber <= 24)]`,
+		`log.iostream=stderr`:        `"" 0 "" [.log.iostream = text("stderr") || log.iostream = text("stderr")]`,
+		`http://db can't`:            `"" 0 "http://db" [body =~ "(?i).*http://db.*" body =~ "(?i).*can't.*"]`,
+	} {
+		s, err := ParseLogs(text)
+		require.NoError(t, err, text)
+		assert.Equal(t, want, fmt.Sprintf("%q %d %q %v", s.Service, s.MinSeverity, s.Contains, s.Filters), text)
+	}
+}
+
+func TestErrorsHavePositions(t *testing.T) {
+	for text, want := range map[string]string{
+		`service=`:                       "character 9: want a value after service=",
+		`service= status=error`:          "character 10: want a value",
+		`é=1 duration>500`:               "character 14: duration must be compared with a number and a unit",
+		`a=>1`:                           "character 2: unknown operator =>",
+		`status=500`:                     "character 8: status must equal one of error, ok",
+		`service:cart`:                   "character 1: write service=cart",
+		`a=1,b=2`:                        "character 3: put a value",
+		`a=~x|y`:                         "character 4: put a value",
+		`a=~"("`:                         "character 4: error parsing regexp",
+		`a>b`:                            "character 3: the attribute a can be ordered only",
+		`operation=GET /cart`:            "character 11: put an operation",
+		`a="b`:                           "character 3: missing closing quote",
+		`x (a=1`:                         "character 3: missing closing parenthesis",
+		`a=1)`:                           "character 4: unexpected closing",
+		`a=1 AND`:                        "character 8: want a condition",
+		`OR a=1`:                         "character 1: want a condition before",
+		`a=1 | count()`:                  "character 3: put a value",
+		`a=1 OR b!=2`:                    "character 8: this condition applies to all spans",
+		`service!="a,namespace=b"`:       "character 1: a service with a namespace or an environment cannot be negated",
+		`service="a,namespace=b" OR c=1`: "character 1: a service with a namespace or an environment cannot be combined",
+		`{ foo = 1 }`:                    `character 3: "foo" is not supported`,
+		`{} >> {}`:                       "character 4: structural operators",
+		`trace_id=xyz`:                   "character 10: trace_id",
+		strings.Repeat("(", 100):         "character 13: conditions are nested",
+	} {
+		_, err := ParseTraces(text)
+		assert.ErrorContains(t, err, want, text)
+	}
+	for text, want := range map[string]string{
+		`{service_name="cart"} |= "x"`: "character 1: LogQL is not supported",
+		`severity=loud`:                "character 10: severity must be",
+		`service=a service=b`:          "character 11: a record has only one value",
+		`template=1`:                   "character 10: want a template ID",
+	} {
+		_, err := ParseLogs(text)
+		assert.ErrorContains(t, err, want, text)
+	}
+}
+
+// Replicas exchange filters as text, so each must parse to itself.
+func FuzzFiltersRoundTrip(f *testing.F) {
+	for _, text := range []string{`service=a b!=c* "d e" (f>1 OR g=~"h")`, `{ .a = 1 } NOT duration<1s`, `severity<info "a b"=c`} {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		traces, _ := ParseTraces(text)
+		logs, _ := ParseLogs(text)
+		for signal, all := range map[otlp.Signal][]filter.Expr{otlp.SignalTraces: append(traces.Filters, traces.Excluded...), otlp.SignalLogs: logs.Filters} {
+			for _, e := range all {
+				if len(e.String()) > filter.MaxLength {
+					continue
+				}
+				parsed, err := filter.Parse(signal, e.String())
+				require.NoError(t, err, e.String())
+				require.Equal(t, e.String(), parsed.String())
+			}
+		}
+	})
+}
