@@ -31,6 +31,7 @@ func testRollsBackBadDeploy(t *testing.T) {
 	b.run(s.rest, "e2e", "-t", "bad-deploy")
 	s.awaitPlan("shop-rollback", "RECOVERED")
 	require.Equal(t, shopService{Version: "3.2.1", Replicas: 1, Generation: 2}, shop.service("checkout"))
+	b.run(s.rest, "e2e:pages")
 }
 
 func testUndoesIneffectiveScaling(t *testing.T) {

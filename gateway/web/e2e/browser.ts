@@ -17,14 +17,9 @@ export interface MonitoredPage {
 }
 
 /** Opens a blank page and collects its errors. */
-export async function openPage(
-  browser: Browser,
-  url: string,
-  theme: "light" | "dark" = "light",
-): Promise<MonitoredPage> {
+export async function openPage(browser: Browser, url: string): Promise<MonitoredPage> {
   const context = await browser.newContext({
     viewport: { width: 1400, height: 900 },
-    colorScheme: theme,
     baseURL: url,
   });
   context.setDefaultTimeout(90_000); // the browser runs at low priority
@@ -40,21 +35,35 @@ export async function openPage(
   return { page, errors };
 }
 
-/** Checks the current page against WCAG 2 A and AA and axe's best practices. */
-export async function expectAccessible(page: Page): Promise<void> {
+/** Waits until the page has rendered and has no loading indicator. */
+export async function waitForData(page: Page): Promise<void> {
+  await page.waitForFunction(() => document.querySelector("h1") && !document.querySelector(".loading"));
+}
+
+/**
+ * Checks the current page against WCAG 2 A and AA and axe's best practices, and its contrast in the dark
+ * theme too. It calls inspect in each theme.
+ */
+export async function expectAccessible(page: Page, inspect?: (theme: string) => unknown): Promise<void> {
   const source = await readFile(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
   await page.evaluate(source); // evaluation through the debugger bypasses the CSP
-  const violations = await page.evaluate(async () => {
-    const { axe } = window as unknown as { axe: { run(): Promise<AxeResults> } };
-    const found = await axe.run();
-    return found.violations.map(
-      (v) =>
-        `${v.id}: ${v.help}: ${v.nodes
-          .map((n) => n.html.slice(0, 160))
-          .slice(0, 3)
-          .join(" | ")}`,
+  const violations: string[] = [];
+  for (const colorScheme of ["dark", "light"] as const) {
+    await page.emulateMedia({ colorScheme });
+    const rules = colorScheme === "dark" ? { runOnly: ["color-contrast", "link-in-text-block"] } : {};
+    const found = await page.evaluate(
+      (options) => (window as unknown as { axe: { run(options: object): Promise<AxeResults> } }).axe.run(options),
+      { ...rules, resultTypes: ["violations"] },
     );
-  });
+    for (const { id, help, nodes } of found.violations)
+      violations.push(
+        `${colorScheme}: ${id}: ${help}: ${nodes
+          .slice(0, 3)
+          .map((n) => n.html.slice(0, 160))
+          .join(" | ")}`,
+      );
+    await inspect?.(colorScheme);
+  }
   if (violations.length > 0) throw new Error(violations.join("\n"));
 }
 

@@ -342,6 +342,12 @@ export function shopHandlers(): Handlers {
     "AnomalyService/QuerySeries": () => ({
       series: [{ series, unit: "s", times: [0, 10, 20, 30, 40].map(at), values: [0.03, 0.03, 0.2, 0.4, 0.35] }],
     }),
+    "AnomalyService/ChartMetrics": () => ({
+      series: ["cart", "frontend"].map((service) => ({
+        labels: { service },
+        points: [0, 10, 20].map((seconds) => ({ time: at(seconds), value: seconds })),
+      })),
+    }),
     "LogsService/SearchLogs": () => ({ logs: [record] }),
     "LogsService/GetTraceLogs": () => ({ matches: [{ log: record, method: 1, confidence: 1 }] }),
     "LogsService/ListParameters": () => ({

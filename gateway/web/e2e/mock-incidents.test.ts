@@ -85,10 +85,14 @@ test("diagnoses a service and time range on demand", async () => {
 
   const from = "2026-01-02T10:00:20";
   await page.getByRole("combobox", { name: "Service" }).fill("ads");
-  await page.getByLabel("From").fill(from);
   await page.getByRole("button", { name: "Diagnose" }).click();
   await page.getByText("No symptoms found").waitFor();
-  expect(diagnose.mock.lastCall).toMatchObject([{ startTime: { seconds: BigInt(Date.parse(from) / 1000) } }]);
+  await page.getByRole("button", { name: /^Time range/ }).click();
+  await page.getByLabel("From").fill(from);
+  await page.getByRole("button", { name: "Apply" }).click();
+  await expect
+    .poll(() => diagnose.mock.lastCall)
+    .toMatchObject([{ startTime: { seconds: BigInt(Date.parse(from) / 1000) } }]);
 });
 
 test("acknowledges and resolves an incident", async () => {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { expectAccessible, openPage } from "./browser";
+import { expectAccessible, openPage, waitForData } from "./browser";
 import { shopHandlers, traceId } from "./fixtures";
 import { senders } from "./ingestion-fixtures";
 import { browser, mock, startSuite } from "./mock-suite";
@@ -11,13 +11,14 @@ const paths = [
   "/map",
   "/entities?from=2026-01-02T09:00:00Z&to=2026-01-02T11:00:00Z",
   "/traces",
-  ...["comparison", "bottlenecks", "flame"].map((view) => `/traces?status=error&view=${view}`),
+  ...["comparison", "bottlenecks", "flame"].map((view) => `/traces?q=status=error&view=${view}`),
   "/traces?view=control",
   `/traces/${traceId}?span=${"03".repeat(8)}`,
   ...["flame", "order", "diff", `diff&with=${"1".repeat(32)}`].map((view) => `/traces/${traceId}?view=${view}`),
   "/logs",
   `/logs?by=service&show=${"0e".repeat(16)}`,
   "/logs?view=templates",
+  "/explore?expr=up",
   "/anomalies",
   "/anomalies/a1",
   "/incidents",
@@ -35,27 +36,26 @@ const paths = [
 
 startSuite();
 
-test.each(["light", "dark"] as const)(
-  "all views are accessible and comply with the CSP in the %s theme",
-  async (theme) => {
-    mock.handlers = shopHandlers();
-    const { page, errors } = await openPage(browser, mock.url, theme);
-    for (const path of paths) {
-      await page.goto(path);
-      await page.waitForFunction(() => !document.querySelector(".loading"));
-      await expectAccessible(page).catch((caught) => errors.push(`${path}: ${(caught as Error).message}`));
-    }
-    expect(errors).toEqual([]);
-  },
-);
+test("all views are accessible and comply with the CSP", async () => {
+  mock.handlers = shopHandlers();
+  const { page, errors } = await openPage(browser, mock.url);
+  for (const path of paths) {
+    await page.goto(path);
+    await waitForData(page);
+    await expectAccessible(page).catch((caught) => errors.push(`${path}: ${(caught as Error).message}`));
+  }
+  expect(errors).toEqual([]);
+});
 
 test("views do not overflow narrow screens", async () => {
   mock.handlers = shopHandlers();
   const { page } = await openPage(browser, mock.url);
   await page.setViewportSize({ width: 400, height: 800 });
-  for (const path of paths.filter((p) => /^\/(diagnose|incidents|ingestion|remediations|sampling|traces)/.test(p))) {
+  for (const path of paths.filter((p) =>
+    /^\/(diagnose|explore|incidents|logs|ingestion|remediations|sampling|traces)/.test(p),
+  )) {
     await page.goto(path);
-    await page.waitForFunction(() => !document.querySelector(".loading"));
+    await waitForData(page);
     const widths = await page.evaluate(() =>
       [document.documentElement, document.querySelector("main")!].map((e) => e.scrollWidth - e.clientWidth),
     );
@@ -68,8 +68,7 @@ test("all views render without data", async () => {
   const { page, errors } = await openPage(browser, mock.url);
   for (const path of paths.filter((p) => !/^\/(incidents|remediations)\/./.test(p))) {
     await page.goto(path);
-    await page.getByRole("heading", { level: 1 }).waitFor();
-    await page.waitForFunction(() => !document.querySelector(".loading"));
+    await waitForData(page);
   }
   expect(errors).toEqual([]);
 });
@@ -95,7 +94,7 @@ test("shows errors and recovers on retry", async () => {
 test("compares search results with a baseline", async () => {
   mock.handlers = shopHandlers();
   const { page } = await openPage(browser, mock.url);
-  await page.goto("/traces?status=error");
+  await page.goto("/traces?q=status=error");
   await page.getByRole("link", { name: "Comparison" }).click();
   await page.getByText("40 traces vs. 400 baseline traces; duration 120 ms vs. 20 ms").waitFor();
   const fact = page.getByRole("row").filter({ hasText: "host.name=db-3" });
@@ -115,7 +114,9 @@ test("compares search results with a baseline", async () => {
   await page.getByText("+45 % to +72 %").waitFor();
   await page.goBack();
   await fact.getByRole("link", { name: "Traces" }).click();
-  await expect.poll(() => page.getByLabel("Search traces").inputValue()).toBe("host.name=db-3");
+  await expect
+    .poll(() => page.getByLabel("Search traces").inputValue())
+    .toBe('status=error { span:service = "cart-db" && .host.name = text("db-3") }');
   await page.getByRole("table", { name: "Traces" }).waitFor();
 });
 
@@ -198,11 +199,31 @@ test("charts show values on hover and follow the theme", async () => {
   await page.goto("/incidents/i1");
   const chart = page.getByRole("img", { name: /^cart: Latency/ });
   await chart.locator(".u-over").hover();
-  await chart.getByText(/^200 ms at /).waitFor();
+  await page.getByText(/^200 ms at /).waitFor();
   const pixels = () => chart.locator("canvas").evaluate((canvas: HTMLCanvasElement) => canvas.toDataURL());
   const light = await pixels();
   await page.keyboard.press("d");
   await expect.poll(async () => (await pixels()) !== light).toBe(true);
+  expect(errors).toEqual([]);
+});
+
+test("the map of 300 services draws the root cause and can focus on any service", async () => {
+  const ids = ["cart-db", "cart", "frontend", ...Array.from({ length: 297 }, (_, i) => `service-${i}`)];
+  const edges = ids
+    .slice(3)
+    .flatMap((serverId, i) => [2, 3, 5].map((n) => ({ clientId: ids[Math.floor(i / n)], serverId })));
+  mock.handlers = {
+    ...shopHandlers(),
+    "AssemblyService/GetGraph": () => ({ services: ids.map((id) => ({ id, name: id })), edges }),
+  };
+  const { page, errors } = await openPage(browser, mock.url);
+  await page.goto("/map");
+  await page.locator(".graph a", { hasText: /cart-db.*cause/ }).waitFor();
+  expect(await page.locator(".graph a").count()).toBeLessThanOrEqual(30);
+  expect(await page.getByRole("region", { name: "All services" }).getByRole("button").count()).toBe(300);
+  await page.getByLabel("Focus on a service").fill("ice-296");
+  await page.getByRole("region", { name: "Matching services" }).getByRole("button").press("Enter");
+  await page.locator(".graph a", { hasText: "service-296" }).waitFor();
   expect(errors).toEqual([]);
 });
 

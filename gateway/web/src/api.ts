@@ -4,7 +4,7 @@
 import { BinaryReader } from "@bufbuild/protobuf/wire";
 import { Code, ConnectError, createClient } from "@connectrpc/connect";
 import { createConnectTransport } from "@connectrpc/connect-web";
-import { withToken } from "./auth";
+import { authorization, withToken } from "./auth";
 import { AnomalyService } from "./gen/triflow/anomaly/v1/anomaly_pb";
 import { AssemblyService } from "./gen/triflow/assembly/v1/assembly_pb";
 import { DiagnosisService } from "./gen/triflow/diagnosis/v1/diagnosis_pb";
@@ -26,6 +26,14 @@ export const remediation = createClient(RemediationService, transport);
 export const config = createClient(ConfigService, transport);
 export const live = createClient(LiveService, transport);
 export const caller = createClient(CallerService, transport);
+
+/** Fetches JSON from the Tempo or Prometheus API. Empty parameters are omitted. */
+export async function getJson<T>(path: string, parameters: Record<string, string> = {}): Promise<T> {
+  const query = new URLSearchParams(Object.entries(parameters).filter(([, value]) => value));
+  const response = await fetch(`${path}?${query}`, { headers: authorization(), signal: AbortSignal.timeout(60_000) });
+  if (!response.ok) throw new Error(await response.text());
+  return response.json();
+}
 
 /** A failed RPC, prepared for display. */
 export interface ApiError {

@@ -24,7 +24,7 @@ import { SystemPage } from "./pages/system";
 import { TracePage } from "./pages/trace";
 import { TracesPage } from "./pages/traces";
 import { useQuery } from "./query";
-import { navigate, useRoute } from "./router";
+import { href, navigate, useRoute } from "./router";
 import { useStore } from "./store";
 import { isDark, theme, toggleTheme } from "./theme";
 
@@ -44,6 +44,7 @@ const navItems: NavItem[] = [
   { path: "/entities", label: "Entities", icon: "entity", key: "e", prefixes: ["entities"] },
   { path: "/traces", label: "Traces", icon: "trace", key: "t", prefixes: ["traces"] },
   { path: "/logs", label: "Logs", icon: "log", key: "l", prefixes: ["logs"] },
+  { path: "/explore", label: "Metrics", icon: "metric", key: "x", prefixes: ["explore"] },
   { path: "/anomalies", label: "Anomalies", icon: "anomaly", key: "a", prefixes: ["anomalies"] },
   { path: "/remediations", label: "Remediations", icon: "plan", key: "r", prefixes: ["remediations"] },
   { path: "/ingestion", label: "Ingestion", icon: "ingestion", key: "v", prefixes: ["ingestion"] },
@@ -56,7 +57,7 @@ export function App() {
   const { parts } = useRoute();
   const [help, setHelp] = useState(false);
   useKeys({
-    ...Object.fromEntries(navItems.map((e) => [`g ${e.key}`, () => navigate(e.path)])),
+    ...Object.fromEntries(navItems.map((e) => [`g ${e.key}`, () => navigate(href(e.path))])),
     j: () => moveRow(1),
     k: () => moveRow(-1),
     "/": () => document.querySelector<HTMLElement>("main [data-search]")?.focus(),
@@ -94,6 +95,8 @@ function renderPage([first = "", second, ...rest]: string[]): ComponentChildren 
         return <TracePage key={second} id={second!} />;
       case "logs":
         return <LogsPage />;
+      case "explore":
+        return <MetricsPage />;
       case "incidents":
         return <IncidentsPage />;
       case "incidents/*":
@@ -150,6 +153,7 @@ const RemediationPage = lazy(
   async () => (await import("./pages/remediation/page")).RemediationPage,
   pageFallback("Plan"),
 );
+const MetricsPage = lazy("metrics", async () => (await import("./pages/metrics")).MetricsPage, pageFallback("Metrics"));
 const EntitiesPage = lazy(
   "entities",
   async () => (await import("./pages/entities")).EntitiesPage,
@@ -181,7 +185,8 @@ function MainRegion({ path, children }: { path: string; children: ComponentChild
     main.current?.scrollTo(0, 0);
   }, [path]);
   return (
-    <main id="main" class="main" tabIndex={-1} ref={main}>
+    // biome-ignore lint/a11y/noNoninteractiveTabindex: the region scrolls, and some pages have no other tab stop
+    <main id="main" class="main" tabIndex={0} ref={main}>
       <ReadinessWarning />
       <StopBanner />
       {children}
@@ -190,6 +195,7 @@ function MainRegion({ path, children }: { path: string; children: ComponentChild
 }
 
 function Sidebar({ first, onHelp }: { first: string; onHelp: () => void }) {
+  useRoute(); // the links include the time range
   const open = useQuery(
     "sidebar incidents",
     (signal) => diagnosis.listIncidents({ state: IncidentState.OPEN, pageSize: 200 }, { signal }),
@@ -217,7 +223,7 @@ function Sidebar({ first, onHelp }: { first: string; onHelp: () => void }) {
           const current = e.path === "/" ? first === "" || e.prefixes.includes(first) : e.prefixes.includes(first);
           const [n, label] = counts[e.path] ?? [0, ""];
           return (
-            <a key={e.path} href={e.path} class="sidebar-link" aria-current={current ? "page" : undefined}>
+            <a key={e.path} href={href(e.path)} class="sidebar-link" aria-current={current ? "page" : undefined}>
               <Icon name={e.icon} />
               <span class="sidebar-label">{e.label}</span>
               {n > 0 ? (

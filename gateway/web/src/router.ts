@@ -37,8 +37,11 @@ export function useView<T extends { id: string }>(views: readonly T[]): T {
   return views.find((v) => v.id === requested) ?? views[0]!;
 }
 
-export function navigate(href: string): void {
-  history.pushState(null, "", href);
+/** Opens a URL. The time range is kept on the way to another page, unless the URL has its own. */
+export function navigate(target: string): void {
+  const url = new URL(target, location.href);
+  const samePage = url.pathname === location.pathname;
+  history.pushState(null, "", samePage ? target : href(url.pathname, Object.fromEntries(url.searchParams)));
   route.set(parseLocation());
 }
 
@@ -65,9 +68,11 @@ export function withQuery(changes: Record<string, string | undefined>): string {
   return location.pathname + (text ? `?${text}` : "");
 }
 
-/** Builds a URL from a path and query parameters, omitting empty values. */
+/** Builds a URL from a path and query parameters, omitting empty values. It keeps the time range by default. */
 export function href(path: string, query: Record<string, string | undefined> = {}): string {
-  const text = new URLSearchParams(Object.entries(query).filter((kv): kv is [string, string] => !!kv[1])).toString();
+  const current = new URLSearchParams(location.search);
+  const all = query.from || query.to ? query : { ...query, from: current.get("from"), to: current.get("to") };
+  const text = new URLSearchParams(Object.entries(all).filter((kv): kv is [string, string] => !!kv[1])).toString();
   return path + (text ? `?${text}` : "");
 }
 

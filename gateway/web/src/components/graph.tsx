@@ -7,7 +7,10 @@ import { formatPercent, formatRate } from "../model/number";
 import { serviceLabel } from "../model/service";
 import { durationMillis, formatDuration } from "../model/time";
 
-const spacing = { nodeWidth: 196, nodeHeight: 40, layerGap: 64, nodeGap: 16 };
+const spacing = { nodeWidth: 184, nodeHeight: 54, layerGap: 36, nodeGap: 14 };
+
+/** A wide graph shrinks to this scale before it scrolls. */
+const minScale = 0.72;
 
 /** The service dependency graph. Each node links to its service page. */
 export function ServiceGraph({
@@ -15,18 +18,14 @@ export function ServiceGraph({
   edges,
   state,
   href,
-  note = (s) =>
-    `${state(s.id)[1]} · ${formatRate(s.red?.rate ?? Number.NaN)} · ${formatPercent(s.red?.errorRatio ?? Number.NaN)} err`,
-  highlight = (e) => (e.red?.errorRatio ?? 0) >= 0.05,
+  highlight,
 }: {
   services: Service[];
   edges: Edge[];
   state: (id: string) => [Tone, string];
   href: (id: string) => string;
-  /** Returns the second line of a node. Defaults to the state, request rate and error rate. */
-  note?: (service: Service) => string;
-  /** Selects the calls to emphasize. Defaults to failing calls. */
-  highlight?: (edge: Edge) => boolean;
+  /** Selects the calls to emphasize. */
+  highlight: (edge: Edge) => boolean;
 }) {
   const ids = services.map((s) => s.id);
   const links = edges.map((e) => ({ client: e.clientId, server: e.serverId }));
@@ -34,10 +33,17 @@ export function ServiceGraph({
   const topology = JSON.stringify([ids, links]);
   const graph = useMemo(() => layout(ids, links, spacing), [topology]);
   const place = (id: string) => graph.nodes.get(id);
+  const isAmbiguous = (s: Service) => services.some((other) => other !== s && other.name === s.name);
   const width = Math.max(graph.width, spacing.nodeWidth);
   return (
     <div class="graph-box">
-      <svg class="graph" width={width + 4} height={graph.height} viewBox={`-2 0 ${width + 4} ${graph.height}`}>
+      <svg
+        class="graph is-scaled"
+        style={{ minWidth: `${minScale * width}px` }}
+        width={width + 4}
+        height={graph.height}
+        viewBox={`-2 0 ${width + 4} ${graph.height}`}
+      >
         <title>Service graph</title>
         {edges.map((e, i) => (
           <Call
@@ -50,7 +56,14 @@ export function ServiceGraph({
           />
         ))}
         {services.map((s) => (
-          <Node key={s.id} href={href(s.id)} service={s} position={place(s.id)!} tone={state(s.id)[0]} note={note(s)} />
+          <Node
+            key={s.id}
+            href={href(s.id)}
+            service={s}
+            label={isAmbiguous(s) ? serviceLabel(s.id) : s.name}
+            position={place(s.id)!}
+            state={state(s.id)}
+          />
         ))}
       </svg>
     </div>
@@ -59,30 +72,35 @@ export function ServiceGraph({
 
 function Node({
   service,
+  label: fullName,
   href,
   position,
-  tone,
-  note,
+  state: [tone, label],
 }: {
   service: Service;
+  label: string;
   href: string;
   position: PositionedNode;
-  tone: Tone;
-  note: string;
+  state: [Tone, string];
 }) {
   const { nodeWidth: w, nodeHeight: h } = spacing;
-  const fullName = serviceLabel(service.id);
-  const name = fullName.length > 21 ? `${fullName.slice(0, 20)}…` : fullName;
+  const name = fullName.length > 20 ? `${fullName.slice(0, 19)}…` : fullName;
   return (
     <a href={href} data-row>
-      <title>{`${fullName}, ${nodeLabels[service.kind]}`}</title>
+      <title>{`${serviceLabel(service.id)}, ${nodeLabels[service.kind]}`}</title>
       <g transform={`translate(${position.x - w / 2} ${position.y - h / 2})`}>
         <rect class={`node tone-${tone}`} width={w} height={h} rx="8" />
         <text x="12" y="17" class="node-name">
           {name}
         </text>
         <text x="12" y="32" class="node-note">
-          {note}
+          {formatPercent(service.red?.errorRatio ?? Number.NaN)} errors · p90{" "}
+          {formatDuration(durationMillis(service.red?.p90))}
+        </text>
+        <text x="12" y="46" class="node-note">
+          {formatRate(service.red?.rate ?? Number.NaN)}
+          {label && " · "}
+          <tspan class={tone === "bad" ? "strong" : undefined}>{label}</tspan>
         </text>
       </g>
     </a>

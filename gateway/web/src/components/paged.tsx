@@ -1,6 +1,9 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { type ApiError, toApiError } from "../api";
+import { type SearchTimes, searchTimes } from "../model/range";
+import { type RefreshOptions, useQuery } from "../query";
+import type { PageRange } from "../range";
 import { ErrorAlert } from "./states";
 import { LoadMore } from "./table";
 
@@ -8,6 +11,36 @@ import { LoadMore } from "./table";
 export interface ResultPage<T> {
   rows: T[];
   token: string;
+}
+
+/** The number of empty pages after which a search waits for the user to continue. */
+const maxEmptyPages = 10;
+
+/**
+ * Fetches the first page of a list in a time range, and returns the props of Paged as its data. Page
+ * tokens require identical requests, so a relative range is resolved once for all pages.
+ */
+export function usePages<P extends ResultPage<unknown>>(
+  key: string,
+  range: PageRange,
+  fetchPage: (request: SearchTimes & { pageToken: string }, signal?: AbortSignal) => Promise<P>,
+  options?: RefreshOptions,
+) {
+  return useQuery(
+    key && `${key} ${range.key}`,
+    async (signal) => {
+      const times = searchTimes(range, Date.now());
+      // A search scans a limited number of items per page, so a page can be empty without being the last.
+      const next = async (pageToken: string, abort?: AbortSignal) => {
+        let page = await fetchPage({ ...times, pageToken }, abort);
+        for (let n = 1; n < maxEmptyPages && page.token && page.rows.length === 0; n++)
+          page = await fetchPage({ ...times, pageToken: page.token }, abort);
+        return page;
+      };
+      return { first: await next("", signal), next };
+    },
+    options,
+  );
 }
 
 /**
@@ -57,14 +90,14 @@ export function Paged<T>({
   );
 }
 
-const step = 100;
-
 /** Reveals an already loaded list in increments. */
 export function IncrementalList<T>({
   rows,
+  step = 100,
   children,
 }: {
   rows: readonly T[];
+  step?: number;
   children: (rows: T[]) => ComponentChildren;
 }) {
   const [shown, setShown] = useState(step);

@@ -2,56 +2,75 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
-import { chartData, formatValue, type Samples, valueRange } from "../model/series";
+import { absolute, type Bounds } from "../model/range";
+import { chartData, type Line, type Samples, valueRange } from "../model/series";
 import { formatTime, formatTimestamp } from "../model/time";
+import { zoomTo } from "../range";
+import { href } from "../router";
 import { theme } from "../theme";
-
-/** The baseline and time range of an anomaly. */
-export interface Annotation {
-  /** The expected value and range at each scored point, in time order. */
-  band: { time: number; expected: number; lower: number; upper: number }[];
-  /** The anomalous period, in epoch milliseconds. */
-  from: number;
-  to: number;
-}
 
 /** A small trend line without axes. tone is a CSS class that sets its color. */
 export function Sparkline({ samples, tone = "" }: { samples: Samples | undefined; tone?: string }) {
   const ref = usePlot(
-    samples,
-    { axes: [{ show: false }, { show: false }], cursor: { show: false }, padding: [1, 0, 1, 0] },
-    [tone],
+    samples ? chartData(samples) : [[], []],
+    {
+      series: [{}, { stroke: (u) => cssValue(u, "color"), width: 1.4, points: { show: false } }],
+      scales: { y: { range: (_, min, max) => valueRange(min, max) } },
+      axes: [{ show: false }, { show: false }],
+      cursor: { show: false },
+      padding: [1, 0, 1, 0],
+    },
+    tone,
+    [samples],
   );
   return <div ref={ref} class={`sparkline ${tone}`} aria-hidden="true" />;
 }
 
-/** A line chart that shows values on hover. name and unit are as in formatValue. */
-export function Chart({
-  name,
-  unit,
-  samples,
-  annotation,
-  label,
-}: {
-  name: string;
-  unit: string;
-  samples: Samples;
-  annotation?: Annotation;
+export interface ChartProps {
+  /** The accessible name. */
   label: string;
-}) {
+  lines: Line[];
+  format: (value: number) => string;
+  /**
+   * The bounds of the shared time range, which dragging then changes. Without them, the chart shows all
+   * of its data and zooms by itself.
+   */
+  bounds?: Bounds;
+  /** If set, each sample is a bar of this width in milliseconds. Later lines cover earlier ones. */
+  barMillis?: number;
+  /** Periods to shade as anomalous. */
+  periods?: Bounds[];
+  /** Events such as deploys. */
+  markers?: { time: number; label: string }[];
+  /** The searches for the data behind the chart, and its PromQL query. */
+  related: { traces?: string; logs?: string; metrics?: string };
+}
+
+/** The shortest drag that zooms, in CSS pixels. */
+const minDrag = 5;
+
+/** A chart that shows values on hover, zooms on drag, and links to the traces and logs of its range. */
+export function Chart(props: ChartProps) {
+  const { label, lines, bounds, barMillis, periods, markers, related } = props;
   const [readout, setReadout] = useState("");
-  const axis: uPlot.Axis = {
-    stroke: (u) => cssValue(u, "--text-muted"),
-    font: "11px system-ui, sans-serif",
-    ticks: { show: false },
+  const [zoom, setZoom] = useState<Bounds>();
+  // The plot outlives renders, so its callbacks read the latest props.
+  const latest = useRef({ ...props, zoom });
+  latest.current = { ...props, zoom };
+
+  const onSelect = (u: uPlot) => {
+    const { left, width } = u.select;
+    const selected = { from: u.posToVal(left, "x"), to: u.posToVal(left + width, "x") };
+    u.setSelect({ left: 0, top: 0, width: 0, height: 0 }, false);
+    if (width >= minDrag) (latest.current.bounds ? zoomTo : setZoom)(selected);
   };
-  const showReadout = (u: uPlot) => {
-    const [time, value] = u.data.map((column) => column[u.cursor.idx ?? -1]);
-    setReadout(time == null || value == null ? "" : `${formatValue(name, value, unit)} at ${formatTime(time)}`);
-  };
+  const axis: uPlot.Axis = { stroke: (u) => cssValue(u, "--text-muted"), font, ticks: { show: false } };
+  const columns = lines.map(({ samples }) => (barMillis ? barData(samples, barMillis) : chartData(samples)));
+  const data = columns.length > 0 ? uPlot.join(columns) : ([[]] as uPlot.AlignedData);
   const ref = usePlot(
-    samples,
+    data,
     {
+      series: [{}, ...lines.map((_, i) => seriesStyle(() => latest.current.lines[i], barMillis))],
       axes: [
         { ...axis, size: 22, space: 80, grid: { show: false }, values: (_, ticks) => timeLabels(ticks) },
         {
@@ -59,44 +78,110 @@ export function Chart({
           size: 64,
           space: 22,
           grid: { stroke: (u) => cssValue(u, "--line"), width: 1 },
-          values: (_, ticks) => ticks.map((v) => formatValue(name, v, unit)),
+          values: (_, ticks) => ticks.map(latest.current.format),
         },
       ],
       scales: {
-        y: { range: (_, min, max) => (annotation ? bandRange(min, max, annotation) : valueRange(min, max)) },
+        x: {
+          range: (_, min, max) => {
+            const { from, to } = latest.current.bounds ?? latest.current.zoom ?? { from: min, to: max };
+            return [from, to];
+          },
+        },
+        y: { range: (_, min, max) => yRange(min, max, latest.current.lines) },
       },
-      cursor: { y: false, drag: { x: false, y: false } },
-      hooks: { setCursor: [showReadout], drawAxes: [(u) => annotation && drawAnnotation(u, annotation)] },
+      cursor: { y: false, points: { show: false }, drag: { x: true, y: false, setScale: false } },
+      hooks: {
+        setCursor: [(u) => setReadout(nearestValue(u, latest.current))],
+        setSelect: [onSelect],
+        drawAxes: [(u) => clipped(u, () => drawBackground(u, latest.current))],
+        draw: [(u) => clipped(u, () => drawMarkers(u, latest.current))],
+      },
     },
-    [name, unit, JSON.stringify(annotation)],
+    `${lines.length} ${barMillis}`,
+    [lines, bounds, zoom, periods, markers],
   );
+  const times = data[0];
+  const visible = zoom ?? { from: times[0] ?? 0, to: times[times.length - 1] ?? 0 };
+  const range = bounds || times.length === 0 ? {} : absolute(visible);
+  const link = (text: string, path: string, name: string, query: string | undefined) =>
+    query !== undefined && (
+      <a href={href(path, { [name]: query, ...range })} aria-label={`${text} for ${label}`}>
+        {text}
+      </a>
+    );
   return (
-    <div class="chart" role="img" aria-label={label}>
-      <div ref={ref} class="chart-plot" />
-      <span class="chart-readout">{readout}</span>
+    <div class="chart">
+      <div ref={ref} class="chart-plot" role="img" aria-label={label} title="Drag to zoom" />
+      <p class="chart-foot">
+        <span class="chart-readout">{readout}</span>
+        {zoom && (
+          <button type="button" class="chip" onClick={() => setZoom(undefined)}>
+            Reset zoom
+          </button>
+        )}
+        {link("Traces", "/traces", "q", related.traces)}
+        {link("Logs", "/logs", "q", related.logs)}
+        {link("Explore", "/explore", "expr", related.metrics)}
+      </p>
     </div>
   );
 }
 
-/** Mounts a plot that fills the referenced element. It is recreated only when deps change. */
-function usePlot(samples: Samples | undefined, options: Partial<uPlot.Options>, deps: unknown[]) {
+const font = "11px system-ui, sans-serif";
+
+/** Centers each value in its interval. */
+function barData({ times, values }: Samples, width: number): [number[], number[]] {
+  return [Array.from(times, (t) => t + width / 2), Array.from(values)];
+}
+
+function seriesStyle(line: () => Line | undefined, barMillis: number | undefined): uPlot.Series {
+  const color = (u: uPlot) => cssValue(u, line()?.color ?? "color");
+  if (!barMillis) return { stroke: color, width: 1.4, points: { size: 4, fill: color, show: false, filter: isolated } };
+  const width = (u: uPlot) => [Math.max(barMillis * 0.9, (u.scales.x!.max! - u.scales.x!.min!) / u.width)];
+  const starts = (u: uPlot) => Array.from(u.data[0], (t) => t - width(u)[0]! / 2);
+  const paths = uPlot.paths.bars!({ disp: { x0: { unit: 1, values: starts }, size: { unit: 1, values: width } } });
+  return { fill: color, width: 0, points: { show: false }, paths };
+}
+
+/** Returns the indexes of the values without neighbors, which a line would not show. */
+function isolated(u: uPlot, series: number): number[] {
+  const present = Array.from(u.data[series]!, (value, index) => ({ value, index })).filter(
+    (p) => p.value !== undefined,
+  );
+  return present
+    .filter((p, i) => p.value !== null && present[i - 1]?.value == null && present[i + 1]?.value == null)
+    .map((p) => p.index);
+}
+
+/** Describes the value that is nearest to the cursor. */
+function nearestValue(u: uPlot, { lines, format }: ChartProps): string {
+  const index = u.cursor.idx ?? -1;
+  const distance = (value: number) => Math.abs(u.valToPos(value, "y") - (u.cursor.top ?? 0));
+  const [nearest] = lines
+    .flatMap((line, i) => {
+      const value = u.data[i + 1]?.[index];
+      return value == null ? [] : [{ line, value }];
+    })
+    .sort((a, b) => distance(a.value) - distance(b.value));
+  if (!nearest) return "";
+  const time = formatTimestamp(u.data[0][index]!).slice(5, 19);
+  return `${format(nearest.value)} at ${time}${nearest.line.label ? `, ${nearest.line.label}` : ""}`;
+}
+
+/** Mounts a plot that fills the referenced element. It is recreated if shape changes, and updated if inputs do. */
+function usePlot(
+  data: uPlot.AlignedData,
+  options: Omit<uPlot.Options, "width" | "height">,
+  shape: string,
+  inputs: unknown[],
+) {
   const ref = useRef<HTMLDivElement>(null);
   const plot = useRef<uPlot>(undefined);
   useEffect(() => {
     const element = ref.current!;
     const size = () => ({ width: element.clientWidth, height: element.clientHeight });
-    const u = new uPlot(
-      {
-        ...size(),
-        ms: 1,
-        legend: { show: false },
-        series: [{}, { stroke: (u) => cssValue(u, "color"), width: 1.4, points: { show: false } }],
-        scales: { y: { range: (_, min, max) => valueRange(min, max) } },
-        ...options,
-      },
-      [[], []],
-      element,
-    );
+    const u = new uPlot({ ...size(), ms: 1, legend: { show: false }, ...options }, data, element);
     plot.current = u;
     const observer = new ResizeObserver(() => u.setSize(size()));
     observer.observe(element);
@@ -111,10 +196,8 @@ function usePlot(samples: Samples | undefined, options: Partial<uPlot.Options>, 
       observer.disconnect();
       u.destroy();
     };
-  }, deps);
-  useEffect(() => {
-    plot.current?.setData(samples ? chartData(samples) : [[], []]);
-  }, [samples, ...deps]);
+  }, [shape]);
+  useEffect(() => plot.current?.setData(data), inputs);
   return ref;
 }
 
@@ -124,44 +207,70 @@ function timeLabels(ticks: number[]): string[] {
   return ticks.map((t) => (long ? formatTimestamp(t).slice(5, 16) : formatTime(t)));
 }
 
-/** Returns a y-axis range for the values and the baseline. It omits zero if that would hide a small change. */
-function bandRange(min: number, max: number, { band }: Annotation): [number, number] {
-  const expected = band.map((b) => b.expected);
+/** Returns a y-axis range for the values and baselines. With a baseline, it omits zero if that would hide a small change. */
+function yRange(min: number, max: number, lines: Line[]): [number, number] {
+  const expected = lines.flatMap((line) => line.band?.map((b) => b.expected) ?? []);
   const [low, high] = [Math.min(min, ...expected), Math.max(max, ...expected)];
   const margin = (high - low) / 4;
-  return margin > 0 && low > high / 2 ? [low - margin, high + margin] : valueRange(low, high);
+  return expected.length > 0 && margin > 0 && low > high / 2 ? [low - margin, high + margin] : valueRange(low, high);
 }
 
 function cssValue(u: uPlot, property: string): string {
   return getComputedStyle(u.root).getPropertyValue(property);
 }
 
-function drawAnnotation(u: uPlot, { band, from, to }: Annotation): void {
-  const { ctx } = u;
-  const { left, top, width, height } = u.bbox;
-  const x = (time: number) => u.valToPos(time, "x", true);
-  const y = (value: number) => u.valToPos(value, "y", true);
+/** Calls draw with the canvas clipped to the plot area. */
+function clipped({ ctx, bbox }: uPlot, draw: () => void): void {
   ctx.save();
   ctx.beginPath();
-  ctx.rect(left, top, width, height);
+  ctx.rect(bbox.left, bbox.top, bbox.width, bbox.height);
   ctx.clip();
-
-  ctx.globalAlpha = 0.13;
-  ctx.fillStyle = cssValue(u, "--bad");
-  ctx.fillRect(x(from), top, Math.max(2 * uPlot.pxRatio, x(to) - x(from)), height);
-  ctx.fillStyle = cssValue(u, "--good");
-  ctx.globalAlpha = 0.2;
-  ctx.beginPath();
-  for (const b of band) ctx.lineTo(x(b.time), y(b.upper));
-  for (const b of [...band].reverse()) ctx.lineTo(x(b.time), y(b.lower));
-  ctx.fill();
-
-  ctx.globalAlpha = 1;
-  ctx.strokeStyle = cssValue(u, "--good");
   ctx.lineWidth = uPlot.pxRatio;
   ctx.setLineDash([4 * uPlot.pxRatio]);
-  ctx.beginPath();
-  for (const b of band) ctx.lineTo(x(b.time), y(b.expected));
-  ctx.stroke();
+  draw();
   ctx.restore();
+}
+
+/** Draws the anomalous periods and the bands. */
+function drawBackground(u: uPlot, { lines, periods = [] }: ChartProps): void {
+  const { ctx } = u;
+  const x = (time: number) => u.valToPos(time, "x", true);
+  const y = (value: number) => u.valToPos(value, "y", true);
+  ctx.globalAlpha = 0.13;
+  ctx.fillStyle = cssValue(u, "--bad");
+  for (const { from, to } of periods)
+    ctx.fillRect(x(from), u.bbox.top, Math.max(2 * uPlot.pxRatio, x(to) - x(from)), u.bbox.height);
+  for (const { band = [], color } of lines) {
+    ctx.fillStyle = ctx.strokeStyle = cssValue(u, color ?? "--good");
+    ctx.globalAlpha = 0.18;
+    ctx.beginPath();
+    for (const b of band) ctx.lineTo(x(b.time), y(b.upper));
+    for (const b of band.toReversed()) ctx.lineTo(x(b.time), y(b.lower));
+    ctx.fill();
+    ctx.globalAlpha = 1;
+    ctx.beginPath();
+    for (const b of band) ctx.lineTo(x(b.time), y(b.expected));
+    ctx.stroke();
+  }
+}
+
+/** Draws a vertical line for each marker, and the labels that do not overlap, starting with the latest. */
+function drawMarkers(u: uPlot, { markers = [] }: ChartProps): void {
+  const { ctx, bbox } = u;
+  const gap = 4 * uPlot.pxRatio;
+  ctx.fillStyle = ctx.strokeStyle = cssValue(u, "--text");
+  ctx.font = font.replace("11", `${11 * uPlot.pxRatio}`);
+  ctx.textAlign = "right";
+  ctx.textBaseline = "top";
+  let free = bbox.left + bbox.width;
+  for (const { time, label } of markers.toSorted((a, b) => b.time - a.time)) {
+    const x = u.valToPos(time, "x", true);
+    ctx.beginPath();
+    ctx.moveTo(x, bbox.top);
+    ctx.lineTo(x, bbox.top + bbox.height);
+    ctx.stroke();
+    if (x > free) continue;
+    ctx.fillText(label, x - gap, bbox.top);
+    free = x - ctx.measureText(label).width - 2 * gap;
+  }
 }

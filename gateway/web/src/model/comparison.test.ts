@@ -7,7 +7,7 @@ import {
   FactKind,
   FactSchema,
 } from "../gen/triflow/assembly/v1/compare_pb";
-import { differenceText, differingSpans, factFilters, factText, withEarlierBaseline } from "./comparison";
+import { differenceText, differingSpans, factCondition, factText, withEarlierBaseline } from "./comparison";
 import { duration, millis, timestamp } from "./time";
 
 test("formats each fact kind", () => {
@@ -35,17 +35,14 @@ test("shifts the baseline time range and preserves its length", () => {
   expect(bounds(withEarlierBaseline(range, 300, 1000))).toEqual([500, 700, 200, 400]);
 });
 
-test("converts a fact to filters unless they conflict with the search", () => {
-  const filters = { service: "", operation: "", status: "", attribute: "" };
-  const fact = (f: MessageInitShape<typeof FactSchema>) =>
-    create(FactSchema, { serviceId: "cart", name: "host", ...f });
-  const host = fact({ kind: FactKind.RESOURCE_ATTRIBUTE, value: "db 3" });
-  expect(factFilters(host, { ...filters, service: "web", attribute: "a=1" })).toEqual({ attribute: 'a=1 host="db 3"' });
-  expect(factFilters(fact({ kind: FactKind.RESOURCE_ATTRIBUTE }), filters)).toBeUndefined();
-  const service = fact({ kind: FactKind.SERVICE });
-  expect(factFilters(service, filters)).toEqual({ service: "cart" });
-  expect(factFilters(service, { ...filters, service: "web" })).toBeUndefined();
-  expect(factFilters(service, { ...filters, status: "error" })).toBeUndefined(); // would match only errors in cart
+test("converts a fact to a condition on any span", () => {
+  const convert = (f: MessageInitShape<typeof FactSchema>) =>
+    factCondition(create(FactSchema, { serviceId: "cart", name: "host", ...f }));
+  expect(convert({ kind: FactKind.RESOURCE_ATTRIBUTE, value: "db 3" })).toBe(
+    '{ span:service = "cart" && .host = text("db 3") }',
+  );
+  expect(convert({ kind: FactKind.RESOURCE_ATTRIBUTE })).toBeUndefined();
+  expect(convert({ kind: FactKind.SERVICE })).toBe('{ span:service = "cart" }');
 });
 
 test("formats an estimate with its confidence interval", () => {

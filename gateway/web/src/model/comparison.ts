@@ -13,8 +13,8 @@ import {
   type TimeShift,
 } from "../gen/triflow/assembly/v1/compare_pb";
 import { formatPercent, formatShort, formatSigned } from "./number";
-import { withAttribute } from "./search";
-import { serviceLabel } from "./service";
+import { anySpan } from "./search";
+import { parseServiceId, serviceLabel } from "./service";
 import { durationMillis, formatDuration, millis, timestamp } from "./time";
 
 /** Formats a fact without its service name. */
@@ -50,29 +50,28 @@ export function withEarlierBaseline(search: Search, offsetMillis: number, now: n
   return { selected: between(start, end), baseline: between(start - offsetMillis, end - offsetMillis) };
 }
 
-type Filters = Record<"service" | "operation" | "status" | "attribute", string>;
-
 const maxFactValueLength = 256; // the server truncates longer fact values
 
-/**
- * Returns the filters that narrow a search to traces with the fact, or undefined if search cannot
- * express it.
- */
-export function factFilters(f: Fact, filters: Filters): Partial<Filters> | undefined {
-  const unscoped = !filters.service && !filters.operation; // each takes one value and scopes the status filter
+/** Returns the condition that selects the traces with a fact, or undefined if search cannot express it. */
+export function factCondition(f: Fact): string | undefined {
+  const service: [string, string][] = f.serviceId
+    ? [["span:service", JSON.stringify(parseServiceId(f.serviceId).name)]]
+    : [];
+  const name = JSON.stringify(f.name);
   switch (f.kind) {
     case FactKind.SERVICE:
-      return unscoped && !filters.status ? { service: f.serviceId } : undefined;
+      return anySpan(...service);
     case FactKind.OPERATION:
-      return unscoped ? { operation: f.name, ...(filters.status ? {} : { service: f.serviceId }) } : undefined;
+      return anySpan(...service, ["name", name]);
     case FactKind.FAILURE:
-      return unscoped ? { service: f.serviceId, operation: f.name, status: "error" } : undefined;
+      return anySpan(...service, ["name", name], ["status", "error"]);
     case FactKind.EVENT:
+      return anySpan(...service, ["event:name", name]);
     case FactKind.PATH:
       return undefined;
     default:
       if (!f.value || f.value.length >= maxFactValueLength) return undefined;
-      return { attribute: withAttribute(filters.attribute, f.name, f.value) };
+      return anySpan(...service, [`.${/^[\w.]+$/.test(f.name) ? f.name : name}`, `text(${JSON.stringify(f.value)})`]);
   }
 }
 

@@ -1,16 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { expect, test } from "vitest";
 import { LogGroupSchema } from "../gen/triflow/logs/v1/logs_pb";
-import { bars, bucketStep } from "./histogram";
-
-const hour = 3_600_000;
-
-test("chooses a step that yields at most 60 buckets", () => {
-  expect([1, 60_000, hour, hour + 1, 24 * hour, 30 * 24 * hour].map(bucketStep)).toEqual([
-    1000, 1000, 60_000, 120_000, 1_800_000, 43_200_000,
-  ]);
-  expect(bucketStep(365 * 24 * hour)).toBe(24 * hour);
-});
+import { bars } from "./histogram";
 
 test("sums all severities in a bucket", () => {
   const group = (time: string, severity: string, count: bigint) =>

@@ -11,18 +11,6 @@ export interface Bar {
   warnings: number;
 }
 
-const second = 1000;
-const steps = [1, 2, 5, 10, 30, 60, 120, 300, 600, 1800, 3600, 7200, 21_600, 43_200].map((s) => s * second);
-const maxBuckets = 60;
-
-/**
- * Returns the smallest step that yields at most 60 buckets, capped at one day. All values are
- * milliseconds.
- */
-export function bucketStep(length: number): number {
-  return steps.find((s) => length / s <= maxBuckets) ?? 86_400 * second;
-}
-
 /** Converts (time, severity) groups to bars. Empty buckets are omitted. */
 export function bars(groups: readonly LogGroup[]): Bar[] {
   const out = new Map<number, Bar>();

@@ -1,46 +1,128 @@
-import { duration, timestamp } from "./time";
+// Time ranges, written as in Grafana's URLs: from=now-6h&to=now, or absolute times.
 
-/** The preset ranges of service statistics, in milliseconds. */
-export const windows = new Map([
-  ["1m", 60_000],
-  ["5m", 5 * 60_000],
-  ["15m", 15 * 60_000],
-  ["1h", 3_600_000],
-  ["24h", 24 * 3_600_000],
-  ["7d", 7 * 24 * 3_600_000],
-]);
+import { duration, formatTimestamp, timestamp } from "./time";
 
-/** The time range of service statistics and entities. */
-export interface StatsRange {
-  /** The selected preset, or "" if the range has an absolute start. */
-  preset: string;
-  /** Absolute bounds in Unix milliseconds, NaN if unset. */
+/** An interval in epoch milliseconds. */
+export interface Bounds {
   from: number;
   to: number;
-  /** Identifies the range in query keys. */
-  key: string;
-  /** The URL parameters that select the range. */
-  params: Record<string, string | undefined>;
-  /** The fields of an API request. */
-  request: Partial<Record<"window" | "startTime" | "endTime", ReturnType<typeof timestamp>>>;
 }
 
-/** Parses the URL parameters window, from and to. It ignores invalid values. */
-export function parseRange(query: URLSearchParams, defaultPreset: string): StatsRange {
-  const params = Object.fromEntries(["window", "from", "to"].map((name) => [name, query.get(name) ?? undefined]));
-  const from = Date.parse(params.from ?? "");
-  const to = Date.parse(params.to ?? "");
-  const selected = params.window && windows.has(params.window) ? params.window : defaultPreset;
-  const preset = Number.isNaN(from) ? selected : "";
-  const request = {
-    ...(preset ? { window: duration(windows.get(preset)!) } : { startTime: timestamp(from) }),
-    ...(Number.isNaN(to) ? {} : { endTime: timestamp(to) }),
-  };
-  return { preset, from, to, key: `${preset} ${from} ${to}`, params, request };
+/** The URL parameters of a time range. Each is an expression that parseTime accepts. */
+export interface TimeRange {
+  from: string;
+  to: string;
 }
 
-/** Returns the bounds of trend charts: the last 20 minutes of a range. */
-export function trendBounds({ to }: StatsRange, now: number) {
-  const startTime = timestamp((Number.isNaN(to) ? now : to) - 20 * 60_000);
-  return Number.isNaN(to) ? { startTime } : { startTime, endTime: timestamp(to) };
+const units = { s: "second", m: "minute", h: "hour", d: "day", w: "week" };
+const unitMillis = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 7 * 86_400_000 };
+const relativePattern = /^now(?:-(\d+)([smhdw]))?$/;
+const absolutePattern = /^(\d{4})-(\d\d)-(\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?)(Z|[+-]\d\d:\d\d)?)?$/;
+const maxTime = Date.UTC(2200, 0);
+
+/** Returns the range that ends now and has a length such as "15m". */
+export const last = (length: string): TimeRange => ({ from: `now-${length}`, to: "now" });
+
+export const allTime: TimeRange = { from: "0", to: "now" };
+
+export const presets = [...["1m", "5m", "15m", "1h", "3h", "6h", "12h", "24h", "2d", "7d", "30d"].map(last), allTime];
+
+/**
+ * Parses "now", "now-6h", epoch milliseconds, or a date with an optional time. The time zone defaults
+ * to the local one. It returns NaN for other text.
+ */
+export function parseTime(text: string, now: number): number {
+  const relative = relativePattern.exec(text);
+  if (relative) return Math.max(0, now - Number(relative[1] ?? 0) * unitMillis[(relative[2] ?? "s") as "s"]);
+  const [, year, month, day, time = "00:00", zone = ""] = absolutePattern.exec(text) ?? [];
+  const isDate = new Date(Date.UTC(Number(year), Number(month) - 1, Number(day))).getUTCDate() === Number(day);
+  const ms = isDate ? Date.parse(`${year}-${month}-${day}T${time}${zone}`) : /^(0|\d{12,})$/.test(text) ? +text : -1;
+  return ms >= 0 && ms < maxTime ? ms : Number.NaN;
+}
+
+export function resolve({ from, to }: TimeRange, now: number): Bounds {
+  return { from: parseTime(from, now), to: parseTime(to, now) };
+}
+
+/** Returns the reason why a range is invalid, or "". */
+export function rangeError(range: TimeRange, now: number): string {
+  const { from, to } = resolve(range, now);
+  const invalid = Number.isNaN(from) ? range.from : Number.isNaN(to) ? range.to : undefined;
+  if (invalid !== undefined) return `"${invalid}" is not a time such as now-6h or 2026-01-02 22:00.`;
+  return from < to ? "" : "The start must be before the end.";
+}
+
+/** Returns the absolute range of whole seconds that contains the bounds. */
+export function absolute({ from, to }: Bounds): TimeRange {
+  const text = (seconds: number) => new Date(seconds * 1000).toISOString().replace(".000", "");
+  const start = Math.max(0, Math.floor(from / 1000));
+  return { from: text(start), to: text(Math.max(start + 1, Math.ceil(to / 1000))) };
+}
+
+/** Returns an expression for an input field: relative as it is, and absolute in local time. */
+export function editableTime(text: string): string {
+  return relativePattern.test(text) || text === allTime.from ? text : formatTimestamp(parseTime(text, 0)).slice(0, 19);
+}
+
+/** Describes a valid range: "Last 6 hours" or "2026-01-02 22:00:00 to 23:30:00". */
+export function rangeLabel(range: TimeRange): string {
+  const [, count, unit] = relativePattern.exec(range.from) ?? [];
+  if (range.to === "now" && range.from === allTime.from) return "All time";
+  if (range.to === "now" && count) return `Last ${count} ${units[unit as "s"]}${count === "1" ? "" : "s"}`;
+  const [from, to] = [editableTime(range.from), editableTime(range.to)];
+  return `${from} to ${to.startsWith(from.slice(0, 11)) && from.length > 11 ? to.slice(11) : to}`;
+}
+
+/** Moves a range by a multiple of its length, but not into the future. */
+export function shift(range: TimeRange, lengths: number, now: number): TimeRange {
+  const { from, to } = resolve(range, now);
+  const offset = Math.min(lengths * (to - from), Math.max(0, now - to));
+  return absolute({ from: from + offset, to: to + offset });
+}
+
+/** Doubles the length of a range. */
+export function zoomOut(range: TimeRange, now: number): TimeRange {
+  const [, count, unit] = relativePattern.exec(range.from) ?? [];
+  if (range.to === "now" && count) return last(`${2 * Number(count)}${unit}`);
+  const { from, to } = resolve(range, now);
+  const end = Math.max(to, Math.min(now, to + (to - from) / 2));
+  return absolute({ from: end - 2 * (to - from), to: end });
+}
+
+/** Returns the time fields of a search request. A range that ends now is open, in case the clocks differ. */
+export function searchTimes(range: TimeRange, now: number) {
+  const { from, to } = resolve(range, now);
+  return { startTime: from > 0 ? timestamp(from) : undefined, endTime: range.to === "now" ? undefined : timestamp(to) };
+}
+
+export type SearchTimes = ReturnType<typeof searchTimes>;
+
+/** Charts and statistics of all time cover this length, which is twice the default retention of metrics. */
+const allTimeMillis = 30 * unitMillis.d;
+
+/** Returns the bounds of charts and statistics, which cannot be open. */
+export function closedBounds(range: TimeRange, now: number): Bounds {
+  const { from, to } = resolve(range, now);
+  return { from: from || Math.max(0, to - allTimeMillis), to };
+}
+
+/** Returns the time fields of a request for statistics. The server's clock ends a relative range. */
+export function statisticsTimes(range: TimeRange, now: number) {
+  const { from, to } = closedBounds(range, now);
+  if (range.to === "now" && relativePattern.test(range.from)) return { window: duration(to - from) };
+  return { startTime: timestamp(from), endTime: timestamp(to) };
+}
+
+/** Returns how often to reload a range: never if it is absolute, and less often if it is long. */
+export function refreshMillis(range: TimeRange, minimum: number): number | undefined {
+  if (!range.to.startsWith("now")) return undefined;
+  const { from, to } = closedBounds(range, Date.now());
+  return Math.min(300_000, Math.max(minimum, 5000 * Math.floor((to - from) / 360 / 5000)));
+}
+
+const steps = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 1800, 3600, 7200, 21_600, 43_200, 86_400].map((s) => s * 1000);
+
+/** Returns the smallest round step that divides the bounds into at most count intervals. */
+export function stepOf({ from, to }: Bounds, count: number): number {
+  return steps.find((s) => (to - from) / s <= count) ?? Math.ceil((to - from) / count / unitMillis.d) * unitMillis.d;
 }

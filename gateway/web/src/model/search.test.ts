@@ -1,22 +1,39 @@
 import { expect, test } from "vitest";
-import { attributeList, parseSearch, searchText, withAttribute } from "./search";
+import { attributeCondition, attributeKeys, narrow, parseQueryError, serviceCondition, slotAt } from "./search";
 
-test("search text round-trips", () => {
-  const fields = { operation: "GET /cart", min: "200ms", max: "", attribute: "http.route=/cart user.tier=gold" };
-  expect(parseSearch(searchText(fields))).toEqual({
-    operation: "GET /cart",
-    min: "200ms",
-    attribute: "http.route=/cart user.tier=gold",
-  });
+test("quotes keys and values that have a special meaning", () => {
+  expect(attributeCondition("http.route", "/cart")).toBe("http.route=/cart");
+  expect(attributeCondition("status", 'a "b"*', "!=")).toBe('"status"!="a \\"b\\"*"');
 });
 
-test("parses a bare word as an operation", () => {
-  expect(parseSearch("checkout")).toEqual({ operation: "checkout" });
+test("narrows a query without changing its meaning", () => {
+  expect(narrow("", "a=1")).toBe("a=1");
+  expect(narrow("a=1 b=2", "a=1")).toBe("a=1 b=2");
+  expect(narrow("a=1 or b=2", "c=3")).toBe("(a=1 or b=2) c=3");
+  expect(narrow("(a=1 OR b=2)", "c=3")).toBe("(a=1 OR b=2) c=3");
 });
 
-test("attribute values may contain spaces and quotes", () => {
-  for (const value of ["SELECT 1", 'SELECT "a b" FROM t', "C:\\a b\\", '["a","b"]', '"a"', ""]) {
-    const { attribute } = parseSearch(withAttribute("user!=ada", "db.statement", value));
-    expect(attributeList(attribute!)).toEqual(["user!=ada", `db.statement=${value}`]);
-  }
+test.each([
+  ["|", { start: 0, end: 0, prefix: "" }],
+  ["a=1 se|", { start: 4, end: 6, prefix: "se" }],
+  ["a=1 |", { start: 4, end: 4, prefix: "" }],
+  ["(service != ch|eck)", { start: 12, end: 17, prefix: "ch", field: "service" }],
+  ['operation="GET /c|', { start: 10, end: 17, prefix: "GET /c", field: "operation" }],
+  ['"a phr|', undefined],
+  ["{ span.|", undefined],
+])("finds the completion slot in %s", (text, want) => {
+  expect(slotAt(text.replace("|", ""), text.indexOf("|"))).toEqual(want);
+});
+
+test("extracts attribute keys and the service", () => {
+  const query = 'service=a servce=b resource.zone!="x y=1" timeout { .c = 1 }';
+  expect(attributeKeys(query)).toEqual(["servce", "zone"]);
+  expect(serviceCondition(query)).toBe("service=a");
+  expect(serviceCondition("service=a OR service=b")).toBe("");
+});
+
+test("parses error positions", () => {
+  expect(parseQueryError("character 9: want a value")).toEqual({ index: 8, message: "want a value" });
+  expect(parseQueryError("1:5: parse error: unclosed")).toEqual({ index: 4, message: "unclosed" });
+  expect(parseQueryError("too long")).toBeUndefined();
 });

@@ -1,55 +1,136 @@
-// Trace search syntax: "operation=checkout min=200ms http.route=/cart".
+// Builds and completes queries for traces and logs. The server parses them; see
+// docs/reference/query-syntax.md.
 
-export interface SearchFields {
-  operation: string;
-  min: string;
-  max: string;
-  /** Space-separated key=value pairs. */
-  attribute: string;
+export type Signal = "traces" | "logs";
+
+/** A built-in field. values lists its keywords, and op is its usual operator. */
+export interface BuiltinField {
+  name: string;
+  description: string;
+  op?: string;
+  values?: string[];
 }
 
-/** Query parameters controlled by the search box. */
-export const searchKeys = ["operation", "min", "max", "attribute"];
+const durations = ["100ms", "500ms", "1s", "5s"];
 
-/** Accepted in the search box but displayed as filter chips. */
-const timeKeys = ["from", "to"];
+export const builtinFields: Record<Signal, BuiltinField[]> = {
+  traces: [
+    { name: "service", description: "Service name" },
+    { name: "operation", description: "Span name" },
+    { name: "status", description: "Span status", values: ["error", "ok"] },
+    { name: "duration", description: "Duration of the trace", op: ">", values: durations },
+    { name: "span.duration", description: "Duration of the span", op: ">", values: durations },
+    { name: "kind", description: "Span kind", values: ["server", "client", "producer", "consumer", "internal"] },
+    { name: "message", description: "Status message" },
+    { name: "event", description: "Name of a span event" },
+    { name: "root.service", description: "Service of the root span" },
+    { name: "root.operation", description: "Name of the root span" },
+    { name: "trace_id", description: "32 hex digits", values: [] },
+  ],
+  logs: [
+    { name: "service", description: "Service name" },
+    {
+      name: "severity",
+      description: "Severity level",
+      op: ">=",
+      values: ["error", "warn", "info", "debug", "trace", "fatal"],
+    },
+    { name: "body", description: "Entire body", values: [] },
+    { name: "event", description: "Event name" },
+    { name: "template", description: "Template ID", values: [] },
+    { name: "trace_id", description: "32 hex digits", values: [] },
+    { name: "span_id", description: "16 hex digits", values: [] },
+  ],
+};
 
-/** Quotes and escapes a value that contains whitespace or starts with a quote. */
-function quoted(value: string): string {
-  return /\s|^"/.test(value) ? `"${value.replace(/["\\]/g, "\\$&")}"` : value;
+/** Matches the keys that are built-in fields or start with a scope. */
+const reservedKey =
+  /^(service(_?name)?|operation|name|span_(name|id)|(trace)?duration|status(message)?|error|message|kind|event(name)?|trace_id|severity(text|number)?|level|body|template|root(service)?name|and|or|not|(span|resource|root)\..*)$/i;
+
+/** Quotes a value unless it consists of characters without special meaning. */
+export function quote(value: string): string {
+  if (/^[\w./:@-]+$/.test(value)) return value;
+  return `"${value.replace(/["\\]/g, "\\$&").replaceAll("\n", "\\n").replaceAll("\r", "\\r")}"`;
 }
 
-/** Splits text into raw tokens, with the key and unquoted value of each key=value pair. */
-function tokenize(text: string): [word: string, key?: string, value?: string][] {
-  const found = text.matchAll(/([^\s"=]+)=(?:"((?:[^"\\]|\\.)*)"|(\S*))|"[^"]*"|\S+/g);
-  return Array.from(found, ([token, key, inner, plain]) => [token, key, inner?.replace(/\\(["\\])/g, "$1") ?? plain]);
+/** Returns a condition on a built-in field. */
+export const condition = (field: string, value: string, op = "="): string => `${field}${op}${quote(value)}`;
+
+/** Returns the name of an attribute in a query. */
+export function attributeName(key: string): string {
+  return /^\w[\w.-]*$/.test(key) && !reservedKey.test(key) ? key : JSON.stringify(key);
 }
 
-/** Appends an attribute filter. */
-export function withAttribute(line: string, key: string, value: string): string {
-  return `${line} ${key}=${quoted(value)}`.trim();
+export const attributeCondition = (key: string, value: string, op = "="): string =>
+  condition(attributeName(key), value, op);
+
+/** Returns a TraceQL condition, which any span of a trace can satisfy. Each field is compared with a literal. */
+export function anySpan(...comparisons: [field: string, literal: string][]): string {
+  return `{ ${comparisons.map(([field, literal]) => `${field} = ${literal}`).join(" && ")} }`;
 }
 
-/** Formats filters for the search box. */
-export function searchText(f: SearchFields): string {
-  const named = (["operation", "min", "max"] as const).filter((k) => f[k]).map((k) => `${k}=${quoted(f[k])}`);
-  return [...named, f.attribute].filter(Boolean).join(" ");
+/** Adds a condition to a query, unless the query already has it. */
+export function narrow(query: string, added: string): string {
+  const text = query.trim();
+  if (/\sor\s|\|\|/i.test(text.replace(/\([^()]*\)|\{[^{}]*\}/g, ""))) return `(${text}) ${added}`;
+  return ` ${text} `.includes(` ${added} `) ? text : `${text} ${added}`.trim();
 }
 
-/** Parses search text. A token without "=" is an operation name. */
-export function parseSearch(text: string): Record<string, string> {
-  const out: Record<string, string> = {};
-  const rest: string[] = [];
-  for (const [token, key, value] of tokenize(text)) {
-    if (key === undefined) out.operation = token.replaceAll('"', "");
-    else if (searchKeys.includes(key) || timeKeys.includes(key)) out[key] = value!;
-    else rest.push(token);
+/** The part of a query that completion replaces. field is set if it is a value. */
+export interface Slot {
+  start: number;
+  end: number;
+  prefix: string;
+  field?: string;
+}
+
+const string = `"(?:[^"\\\\]|\\\\.)*"?`;
+const termPattern = new RegExp(`(${string}|[^\\s"(){}=<>!~|&]+)(?:(\\s*[=<>!~]+\\s*)(${string}|[^\\s()]*))?`, "g");
+
+/** Returns the key or value at the cursor, or undefined inside TraceQL or a phrase. */
+export function slotAt(text: string, cursor: number): Slot | undefined {
+  if (/\{[^}]*$/.test(text.slice(0, cursor).replace(new RegExp(string, "g"), ""))) return undefined;
+  for (const { 0: term, 1: key = "", 2: op, index } of text.matchAll(termPattern)) {
+    const [keyEnd, end] = [index + key.length, index + term.length];
+    if (cursor < index || cursor > end) continue;
+    if (op && cursor >= keyEnd + op.length) {
+      const start = keyEnd + op.length;
+      return { start, end, prefix: text.slice(start, cursor).replace(/^"|"$/g, ""), field: key.replace(/^-/, "") };
+    }
+    const start = index + (key.startsWith("-") ? 1 : 0);
+    return op || key.startsWith('"') ? undefined : { start, end, prefix: text.slice(start, cursor) };
   }
-  if (rest.length) out.attribute = rest.join(" ");
-  return out;
+  return { start: cursor, end: cursor, prefix: "" };
 }
 
-/** Returns unquoted key=value pairs, as the API expects. */
-export function attributeList(text: string): string[] {
-  return tokenize(text).map(([token, key, value]) => (key ? `${key}=${value}` : token));
+/** Returns the unquoted attribute keys that a query compares, without their scopes. */
+export function attributeKeys(text: string): string[] {
+  return [...text.replace(/\{.*\}/g, "").matchAll(termPattern)]
+    .filter(([, key, op]) => op && !key!.startsWith('"'))
+    .map(([, key]) => key!.replace(/^-?(resource)?\.?/, ""))
+    .filter((key) => !reservedKey.test(key) && !key.includes(":"));
+}
+
+/** Returns the service that a query selects, if it has exactly one such condition. */
+export function serviceCondition(text: string): string {
+  const found = [...text.matchAll(termPattern)].filter(([, key, op]) => key === "service" && op?.trim() === "=");
+  return found.length === 1 && !/\bNOT\b/.test(text) ? found[0]![0] : "";
+}
+
+/** A syntax error at a zero-based character index. */
+export interface QueryError {
+  index: number;
+  message: string;
+}
+
+/** Parses the description of a syntax error in a search, or in PromQL on one line. */
+export function parseQueryError(description: string): QueryError | undefined {
+  const [, character, column, message] = /^(?:character (\d+)|1:(\d+): parse error): (.*)$/s.exec(description) ?? [];
+  return message === undefined ? undefined : { index: Number(character ?? column) - 1, message };
+}
+
+/** Returns the candidates that contain prefix in any case. Those that start with it come first. */
+export function rankMatches<T>(candidates: T[], text: (candidate: T) => string, prefix: string): T[] {
+  const position = (c: T) => text(c).toLowerCase().indexOf(prefix.toLowerCase());
+  return candidates.filter((c) => position(c) >= 0).sort((a, b) => Math.sign(position(a)) - Math.sign(position(b)));
 }

@@ -1,6 +1,6 @@
 // Time series formatting and chart data.
 
-import type { Entities, Series, SeriesPoints } from "../gen/triflow/anomaly/v1/anomaly_pb";
+import type { ChartPoint, Entities, Series, SeriesPoints } from "../gen/triflow/anomaly/v1/anomaly_pb";
 import { formatBytes, formatPercent, formatShort } from "./number";
 import { serviceLabel } from "./service";
 import { formatDuration, millis } from "./time";
@@ -13,6 +13,30 @@ export interface Samples {
 
 export function toSamples(points: SeriesPoints): Samples {
   return { times: Float64Array.from(points.times, millis), values: Float64Array.from(points.values) };
+}
+
+/** The number of CSS properties --series-0, --series-1 and so on. */
+export const colorCount = 8;
+
+/** A series in a chart. */
+export interface Line {
+  samples: Samples;
+  /** The expected value and range at each scored point, in time order. */
+  band?: { time: number; expected: number; lower: number; upper: number }[];
+  /** Distinguishes the line from others. */
+  label?: string;
+  /** The name of a CSS property. Defaults to the accent color. */
+  color?: string;
+}
+
+export function toLine(points: (Pick<ChartPoint, "time" | "value"> & Partial<Pick<ChartPoint, "band">>)[]): Line {
+  return {
+    samples: {
+      times: Float64Array.from(points, (p) => millis(p.time)),
+      values: Float64Array.from(points, (p) => p.value),
+    },
+    band: points.flatMap((p) => (p.band ? [{ ...p.band, time: millis(p.time) }] : [])),
+  };
 }
 
 const unitMillis = new Map(Object.entries({ ns: 1e-6, us: 1e-3, ms: 1, s: 1000, min: 60_000, h: 3_600_000 }));

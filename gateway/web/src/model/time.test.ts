@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { formatDuration, formatRelativeTime, parseDuration, timestamp } from "./time";
+import { formatDuration, formatRelativeTime, timestamp } from "./time";
 
 test.each([
   [0, "0"],
@@ -13,17 +13,6 @@ test.each([
   [Number.NaN, "–"],
 ])("formats %f ms as %s", (ms, text) => {
   expect(formatDuration(ms)).toBe(text);
-});
-
-test.each([
-  ["250ms", 250],
-  ["1.5 s", 1500],
-  ["2m", 120_000],
-  ["40", 40],
-  ["soon", undefined],
-  ["-1s", undefined],
-])("parses %s as %s ms", (text, ms) => {
-  expect(parseDuration(text)).toBe(ms);
 });
 
 test("pre-epoch timestamps have non-negative nanos", () => {

@@ -52,23 +52,6 @@ function digits(v: number): string {
   return String(Number(v.toPrecision(3)));
 }
 
-const unitMillis: Record<string, number> = {
-  us: 0.001,
-  µs: 0.001,
-  ms: 1,
-  s: 1000,
-  m: 60_000,
-  min: 60_000,
-  h: 3_600_000,
-};
-
-/** Parses "250ms", "1.5 s" or "2m" as milliseconds, the default unit. Returns undefined for invalid input. */
-export function parseDuration(text: string): number | undefined {
-  const match = /^(\d+(?:\.\d+)?)\s*(us|µs|ms|s|min|m|h)?$/.exec(text.trim());
-  if (!match) return undefined;
-  return Number(match[1]) * (unitMillis[match[2] ?? "ms"] ?? 1);
-}
-
 /** Formats the local time of day: "14:03:07". */
 export function formatTime(ms: number): string {
   if (!Number.isFinite(ms)) return "–";

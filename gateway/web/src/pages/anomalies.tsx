@@ -1,9 +1,10 @@
 import { anomaly } from "../api";
 import { Page, Section, Tabs, TimeOfDay } from "../components/page";
-import { Paged } from "../components/paged";
+import { Paged, usePages } from "../components/paged";
 import { Empty, QueryView } from "../components/states";
 import { Status } from "../components/status";
 import { Table } from "../components/table";
+import { TimeRangePicker } from "../components/time-range";
 import type { Anomaly } from "../gen/triflow/anomaly/v1/anomaly_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
 import {
@@ -15,9 +16,10 @@ import {
   kindLabels,
   qualifier,
 } from "../model/anomaly";
+import { allTime } from "../model/range";
 import { seriesTitle } from "../model/series";
 import { formatDuration, millis } from "../model/time";
-import { useQuery } from "../query";
+import { useTimeRange } from "../range";
 import { setQuery, useRoute, withQuery } from "../router";
 import { SeriesChart } from "./anomaly-chart";
 import { FilterChip } from "./filters";
@@ -29,20 +31,30 @@ const chartedEntities = 8;
 export function AnomaliesPage() {
   const { query } = useRoute();
   const [service, active] = [query.get("service") ?? "", query.get("active") === "yes"];
-  const fetchPage = (pageToken: string, signal?: AbortSignal) =>
-    anomaly
-      .listAnomalies({ service, active, pageSize: 100, pageToken }, { signal })
-      .then((r) => ({ rows: r.anomalies, token: r.nextPageToken }));
-  const first = useQuery(`anomalies ${service} ${active}`, (signal) => fetchPage("", signal), {
-    refreshOn: ChangeKind.INCIDENT,
-    intervalMillis: 10_000,
-  });
+  const range = useTimeRange(allTime);
+  const pages = usePages(
+    `anomalies ${service} ${active}`,
+    range,
+    (page, signal) =>
+      anomaly
+        .listAnomalies({ ...page, service, active, pageSize: 100 }, { signal })
+        .then((r) => ({ rows: r.anomalies, token: r.nextPageToken })),
+    { refreshOn: ChangeKind.INCIDENT, intervalMillis: 10_000 },
+  );
   const tabs = [
     { id: "all", label: "All", href: withQuery({ active: undefined }) },
     { id: "active", label: "Ongoing", href: withQuery({ active: "yes" }) },
   ];
   return (
-    <Page title="Anomalies" actions={<Tabs label="State" current={active ? "active" : "all"} items={tabs} />}>
+    <Page
+      title="Anomalies"
+      actions={
+        <>
+          <Tabs label="State" current={active ? "active" : "all"} items={tabs} />
+          <TimeRangePicker range={range} />
+        </>
+      }
+    >
       <form class="filters" onSubmit={(e) => e.preventDefault()}>
         <label class="field">
           Service
@@ -50,12 +62,14 @@ export function AnomaliesPage() {
         </label>
         {service && <FilterChip name="service" value={service} query="service" />}
       </form>
-      <QueryView query={first} rows={8}>
+      <QueryView query={pages} rows={8}>
         {(data) =>
-          data.rows.length === 0 ? (
-            <Empty title="No anomalies">Detection starts once a series has enough history for a baseline.</Empty>
+          data.first.rows.length === 0 ? (
+            <Empty title={range.selected ? "No anomalies in this time range" : "No anomalies"}>
+              Detection starts once a series has enough history for a baseline.
+            </Empty>
           ) : (
-            <Paged first={data} next={fetchPage}>
+            <Paged {...data}>
               {(all) =>
                 groupByEntity(all).map(([entity, rows], i) => (
                   <Section key={entity} title={entity} flush>

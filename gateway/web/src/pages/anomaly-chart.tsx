@@ -4,7 +4,8 @@ import { Chart } from "../components/chart";
 import { Empty, QueryView } from "../components/states";
 import type { Anomaly, ChartPoint } from "../gen/triflow/anomaly/v1/anomaly_pb";
 import { anomalyHref, formatChange } from "../model/anomaly";
-import { seriesSubject, seriesTitle } from "../model/series";
+import { relatedSearches } from "../model/promql";
+import { formatValue, seriesSubject, seriesTitle, toLine } from "../model/series";
 import { serviceLabel } from "../model/service";
 import { millis } from "../model/time";
 import { useQuery } from "../query";
@@ -53,17 +54,14 @@ export function BandChart({ detected, points }: { detected: Anomaly; points: Cha
   const name = detected.series?.name ?? "";
   return (
     <Chart
-      name={name}
-      unit={detected.unit}
-      samples={{
-        times: Float64Array.from(points, (p) => millis(p.time)),
-        values: Float64Array.from(points, (p) => p.value),
-      }}
-      annotation={{
-        band: points.flatMap((p) => (p.band ? [{ ...p.band, time: millis(p.time) }] : [])),
-        from: millis(detected.startTime),
-        to: millis(detected.endTime ?? detected.lastTime),
-      }}
+      lines={[toLine(points)]}
+      format={(value) => formatValue(name, value, detected.unit)}
+      periods={[{ from: millis(detected.startTime), to: millis(detected.endTime ?? detected.lastTime) }]}
+      related={relatedSearches({
+        service_id: name.startsWith("edge.") ? "" : detected.serviceId,
+        ...detected.series?.labels,
+        __name__: name.replaceAll(".", "_"),
+      })}
       label={`${serviceLabel(detected.serviceId)}: ${seriesTitle(name)}: ${formatChange(detected)}`}
     />
   );

@@ -5,6 +5,7 @@ import { Table } from "../components/table";
 import type { Anomaly, ChartPoint } from "../gen/triflow/anomaly/v1/anomaly_pb";
 import { entityLabel, formatChange, hasMeasurement, kindLabels, qualifier } from "../model/anomaly";
 import { formatPercent } from "../model/number";
+import { condition } from "../model/search";
 import { formatValue, seriesAttributes, seriesTitle } from "../model/series";
 import { serviceHref } from "../model/service";
 import { formatTimestamp, millis } from "../model/time";
@@ -103,18 +104,18 @@ function Examples({ detected: a }: { detected: Anomaly }) {
   const to = new Date(millis(a.lastTime) + paddingMillis).toISOString();
   const template = a.series?.name.startsWith("log.template.") && a.series.labels.template_id;
   const links = [
-    ...(template ? [{ text: "Logs with this template", filter: { template } }] : []),
-    ...a.exampleTraceIds.map((trace) => ({ text: `Logs of trace ${trace}`, filter: { trace } })),
-    ...a.exampleSessionIds.map((id) => ({ text: `Logs of session ${id}`, filter: { attribute: `session.id=${id}` } })),
+    ...(template ? [{ text: "Logs with this template", q: `template=${template}` }] : []),
+    ...a.exampleTraceIds.map((trace) => ({ text: `Logs of trace ${trace}`, q: `trace_id=${trace}` })),
+    ...a.exampleSessionIds.map((id) => ({ text: `Logs of session ${id}`, q: condition("session.id", id) })),
   ];
   if (links.length === 0) return null;
   return (
     <Section title="Examples">
       {a.logTemplate?.example && <pre>{a.logTemplate.example}</pre>}
       <ul class="evidence">
-        {links.map(({ text, filter }) => (
+        {links.map(({ text, q }) => (
           <li key={text}>
-            <a href={href("/logs", { ...filter, from, to })}>{text}</a>
+            <a href={href("/logs", { q, from, to })}>{text}</a>
           </li>
         ))}
       </ul>

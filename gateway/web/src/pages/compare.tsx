@@ -16,17 +16,19 @@ import {
   callText,
   differenceText,
   durationDelta,
-  factFilters,
+  factCondition,
   factText,
   shiftText,
   withEarlierBaseline,
 } from "../model/comparison";
 import { pluralize } from "../model/labels";
 import { formatPercent, formatSigned } from "../model/number";
+import { narrow } from "../model/search";
 import { serviceLabel } from "../model/service";
 import { durationMillis, formatDuration } from "../model/time";
 import { useQuery } from "../query";
 import { setQuery, useRoute, withQuery } from "../router";
+import { useSearchText } from "./search";
 
 type Search = MessageInitShape<typeof SearchTracesRequestSchema>;
 
@@ -85,7 +87,7 @@ function ComparisonResults({ data }: { data: CompareTracesResponse }) {
   if (!data.baseline?.traces)
     return (
       <Empty title="No baseline traces">
-        Narrow the search, for example to <a href="/traces?status=error&view=comparison">traces with errors</a>.
+        Narrow the search, for example to <a href={withQuery({ q: "status=error" })}>traces with errors</a>.
       </Empty>
     );
   if (data.facts.length + shifts.length === 0)
@@ -180,20 +182,15 @@ function Facts({ rows }: { rows: FactDifference[] }) {
 
 /** Links to the matching traces, if search can express the fact. */
 function Examples({ difference }: { difference: FactDifference }) {
-  const { query } = useRoute();
-  const [service, operation, status, attribute] = ["service", "operation", "status", "attribute"].map(
-    (key) => query.get(key) ?? "",
-  ) as [string, string, string, string];
-  for (const fact of difference.facts) {
-    const filters = factFilters(fact, { service, operation, status, attribute });
-    if (filters) return <a href={withQuery({ view: undefined, ...filters })}>Traces</a>;
-  }
-  return null;
+  const query = useSearchText();
+  const added = difference.facts.map(factCondition).find(Boolean);
+  return added ? <a href={withQuery({ view: undefined, q: narrow(query, added) })}>Traces</a> : null;
 }
 
 /** Shows the operations that contribute most to the latency of the slowest traces. */
 export function Bottlenecks({ name, search }: { name: string; search: Search }) {
   const found = useQuery(`bottlenecks ${name}`, (signal) => assembly.getBottlenecks({ traces: search }, { signal }));
+  const query = useSearchText();
   const threshold = found.data?.slowDuration && durationMillis(found.data.slowDuration);
   return (
     <Section
@@ -202,7 +199,12 @@ export function Bottlenecks({ name, search }: { name: string; search: Search }) 
       note={found.data && slowNote(found.data)}
       actions={
         threshold !== undefined && (
-          <a href={withQuery({ view: undefined, min: `${threshold < 1 ? threshold : Math.floor(threshold)}ms` })}>
+          <a
+            href={withQuery({
+              view: undefined,
+              q: narrow(query, `duration>=${threshold < 1 ? threshold.toFixed(6) : Math.floor(threshold)}ms`),
+            })}
+          >
             View slow traces
           </a>
         )

@@ -1,6 +1,6 @@
 import { assembly } from "../api";
 import { RelativeTime, Section, Stat } from "../components/page";
-import { Paged } from "../components/paged";
+import { Paged, usePages } from "../components/paged";
 import { Empty, QueryView } from "../components/states";
 import { Status } from "../components/status";
 import { Table } from "../components/table";
@@ -8,10 +8,11 @@ import { type ControlFault, ControlPattern } from "../gen/triflow/assembly/v1/as
 import { controlCauseLabels, flowText, patternLabels, stateLabels } from "../model/control";
 import { formatCount } from "../model/number";
 import { serviceLabel } from "../model/service";
-import { formatTime, millis, timestamp } from "../model/time";
+import { formatTime, millis } from "../model/time";
 import { useQuery } from "../query";
+import type { PageRange } from "../range";
 import { setQuery, useRoute } from "../router";
-import { FilterChip, TimeRangePicker } from "./filters";
+import { FilterChip } from "./filters";
 
 const patterns = [ControlPattern.LOST_SIGNAL, ControlPattern.LOOP, ControlPattern.CONFLICT].map((pattern) => ({
   pattern,
@@ -19,30 +20,19 @@ const patterns = [ControlPattern.LOST_SIGNAL, ControlPattern.LOOP, ControlPatter
 }));
 
 /** Lists control flow faults, grouped by location. */
-export function ControlFaults() {
+export function ControlFaults({ range }: { range: PageRange }) {
   const { query } = useRoute();
   const selected = patterns.find((p) => p.name === query.get("pattern"));
   const service = query.get("service") ?? "";
-  const bound = (name: string) => {
-    const ms = Date.parse(query.get(name) ?? "");
-    return Number.isFinite(ms) ? timestamp(ms) : undefined;
-  };
-  const fetchPage = (pageToken: string, signal?: AbortSignal) =>
-    assembly
-      .listControlFaults(
-        {
-          pattern: selected?.pattern,
-          service,
-          startTime: bound("from"),
-          endTime: bound("to"),
-          pageSize: 50,
-          pageToken,
-        },
-        { signal },
-      )
-      .then((r) => ({ rows: r.faults, token: r.nextPageToken }));
-  const key = `control faults ${selected?.name} ${service} ${query.get("from")} ${query.get("to")}`;
-  const first = useQuery(key, (signal) => fetchPage("", signal), { intervalMillis: 5000 });
+  const pages = usePages(
+    `control faults ${selected?.name} ${service}`,
+    range,
+    (page, signal) =>
+      assembly
+        .listControlFaults({ ...page, pattern: selected?.pattern, service, pageSize: 50 }, { signal })
+        .then((r) => ({ rows: r.faults, token: r.nextPageToken })),
+    { intervalMillis: 5000 },
+  );
   return (
     <>
       <form class="filters" onSubmit={(e) => e.preventDefault()}>
@@ -58,17 +48,14 @@ export function ControlFaults() {
           </select>
         </label>
         {service && <FilterChip name="service" value={service} query="service" />}
-        <TimeRangePicker label="Time range" />
       </form>
       <Section title="Control flow" flush note="Faults across all traces, newest first">
-        <QueryView query={first} rows={8}>
+        <QueryView query={pages} rows={8}>
           {(data) =>
-            data.rows.length === 0 ? (
+            data.first.rows.length === 0 ? (
               <Empty title="No control flow faults">No lost signals, loops or sampling conflicts were detected.</Empty>
             ) : (
-              <Paged key={key} first={data} next={fetchPage}>
-                {(rows) => <ControlFaultTable rows={rows} />}
-              </Paged>
+              <Paged {...data}>{(rows) => <ControlFaultTable rows={rows} />}</Paged>
             )
           }
         </QueryView>

@@ -1,35 +1,37 @@
 import { assembly } from "../api";
 import { Page, RelativeTime, Section } from "../components/page";
-import { Paged } from "../components/paged";
+import { Paged, usePages } from "../components/paged";
 import { ServiceName } from "../components/service";
 import { Empty, QueryView } from "../components/states";
 import { Table } from "../components/table";
+import { TimeRangePicker } from "../components/time-range";
 import { type Entity, EntityKind, RelationKind } from "../gen/triflow/assembly/v1/entity_pb";
-import { millis } from "../model/time";
-import { useQuery } from "../query";
+import { last, refreshMillis } from "../model/range";
+import { millis, timestamp } from "../model/time";
+import { useTimeRange } from "../range";
 import { setQuery, useRoute, withQuery } from "../router";
-import { RangePicker, useRange } from "./filters";
 
 const kinds = Object.values(EntityKind).filter((k): k is EntityKind => typeof k === "number" && k > 0);
 const kindName = (kind: EntityKind) => EntityKind[kind].toLowerCase();
 const relationName = (kind: RelationKind) => RelationKind[kind].toLowerCase().replace("_", " ");
-const defaultPreset = "24h";
 
 /** The services, infrastructure and dependencies seen in any signal. */
 export function EntitiesPage() {
   const { query } = useRoute();
-  const range = useRange(defaultPreset);
+  const range = useTimeRange(last("24h"));
   const service = query.get("service") ?? "";
   const kind = kinds.find((k) => kindName(k) === query.get("kind")) ?? EntityKind.UNSPECIFIED;
-  const fetchPage = (pageToken: string, signal?: AbortSignal) =>
-    assembly
-      .listEntities({ ...range.request, kind, service, pageToken }, { signal })
-      .then((r) => ({ rows: r.entities, token: r.nextPageToken }));
-  const first = useQuery(`entities ${range.key} ${kind} ${service}`, (signal) => fetchPage("", signal), {
-    intervalMillis: 30_000,
-  });
+  const pages = usePages(
+    `entities ${kind} ${service}`,
+    range,
+    (page, signal) =>
+      assembly
+        .listEntities({ ...page, startTime: page.startTime ?? timestamp(0), kind, service }, { signal })
+        .then((r) => ({ rows: r.entities, token: r.nextPageToken })),
+    { intervalMillis: refreshMillis(range, 30_000) },
+  );
   return (
-    <Page title="Entities" actions={<RangePicker defaultPreset={defaultPreset} />}>
+    <Page title="Entities" actions={<TimeRangePicker range={range} />}>
       <div class="filters">
         <label class="field">
           <span>Service</span>
@@ -46,14 +48,12 @@ export function EntitiesPage() {
         </label>
       </div>
       <Section title="Entities" flush note="From spans, logs and metrics">
-        <QueryView query={first} rows={8}>
+        <QueryView query={pages} rows={8}>
           {(data) =>
-            data.rows.length === 0 ? (
+            data.first.rows.length === 0 ? (
               <Empty title="No matching entities in this time range" />
             ) : (
-              <Paged first={data} next={fetchPage}>
-                {(rows) => <Entities rows={rows} />}
-              </Paged>
+              <Paged {...data}>{(rows) => <Entities rows={rows} />}</Paged>
             )
           }
         </QueryView>

@@ -1,16 +1,18 @@
 import { diagnosis } from "../api";
 import { Page, RelativeTime, Section, Tabs } from "../components/page";
-import { Paged } from "../components/paged";
+import { Paged, usePages } from "../components/paged";
 import { Empty, QueryView } from "../components/states";
 import { Status } from "../components/status";
 import { Table } from "../components/table";
+import { SearchAllTime, TimeRangePicker } from "../components/time-range";
 import { type Incident, IncidentState, type Severity } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
 import { causeLabel, incidentDuration } from "../model/incident";
 import { incidentSeverityLabels, verdictLabels } from "../model/labels";
 import { formatPercent } from "../model/number";
+import { allTime } from "../model/range";
 import { millis } from "../model/time";
-import { useQuery } from "../query";
+import { useTimeRange } from "../range";
 import { useRoute, withQuery } from "../router";
 import { usePlansAwaitingApproval } from "./remediation/awaiting";
 
@@ -19,13 +21,16 @@ const states: Record<string, IncidentState> = { open: IncidentState.OPEN, resolv
 export function IncidentsPage() {
   const selected = useRoute().query.get("state") ?? "";
   const state = states[selected] ?? IncidentState.UNSPECIFIED;
-  const fetchPage = (pageToken: string, signal?: AbortSignal) =>
-    diagnosis
-      .listIncidents({ state, pageSize: 50, pageToken }, { signal })
-      .then((r) => ({ rows: r.incidents, token: r.nextPageToken }));
-  const first = useQuery(`incidents ${selected}`, (signal) => fetchPage("", signal), {
-    refreshOn: ChangeKind.INCIDENT,
-  });
+  const range = useTimeRange(allTime);
+  const pages = usePages(
+    `incidents ${selected}`,
+    range,
+    (page, signal) =>
+      diagnosis
+        .listIncidents({ ...page, state, pageSize: 50 }, { signal })
+        .then((r) => ({ rows: r.incidents, token: r.nextPageToken })),
+    { refreshOn: ChangeKind.INCIDENT },
+  );
   const tabs = [
     { id: "", label: "All" },
     { id: "open", label: "Open" },
@@ -40,20 +45,20 @@ export function IncidentsPage() {
           <a class="button" href="/diagnose">
             Diagnose
           </a>
+          <TimeRangePicker range={range} />
         </>
       }
     >
       <Section title="Incidents" flush note="Newest first">
-        <QueryView query={first} rows={6}>
+        <QueryView query={pages} rows={6}>
           {(data) =>
-            data.rows.length === 0 ? (
-              <Empty title={selected ? `No ${selected} incidents` : "No incidents"}>
+            data.first.rows.length === 0 ? (
+              <Empty title={`No ${selected && `${selected} `}incidents${range.selected ? " in this time range" : ""}`}>
                 An incident opens when traces, metrics or logs show a fault, or when a service stops reporting.
+                <SearchAllTime range={range} />
               </Empty>
             ) : (
-              <Paged first={data} next={fetchPage}>
-                {(rows) => <Incidents rows={rows} />}
-              </Paged>
+              <Paged {...data}>{(rows) => <Incidents rows={rows} />}</Paged>
             )
           }
         </QueryView>

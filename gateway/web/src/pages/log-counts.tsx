@@ -3,20 +3,23 @@ import { Section } from "../components/page";
 import { Empty, QueryView } from "../components/states";
 import { Table } from "../components/table";
 import type { LogGroup } from "../gen/triflow/logs/v1/logs_pb";
-import { type LogFilters, logRequest, withTimeBounds } from "../model/logs";
 import { formatCount, formatPercent } from "../model/number";
-import { withAttribute } from "../model/search";
+import { searchTimes } from "../model/range";
+import { attributeCondition, condition, narrow } from "../model/search";
+import { serviceLabel } from "../model/service";
 import { useQuery } from "../query";
+import type { PageRange } from "../range";
 import { withQuery } from "../router";
+import { useSearchText } from "./search";
 
 const maxGroups = 10;
 
 /** The most frequent values of a log field, each linked to its records. */
-export function LogCounts({ by, filters }: { by: string; filters: LogFilters }) {
-  const found = useQuery(`log values ${by} ${JSON.stringify(filters)}`, (signal) =>
+export function LogCounts({ by, query, range }: { by: string; query: string; range: PageRange }) {
+  const found = useQuery(`log values ${by} ${query} ${range.key}`, (signal) =>
     logs.aggregateLogs(
       {
-        logs: logRequest(withTimeBounds(filters, Date.now())),
+        logs: { query, ...searchTimes(range, Date.now()) },
         groupBy: [by === "service" ? "service_id" : by],
         maxGroups,
       },
@@ -44,11 +47,16 @@ export function LogCounts({ by, filters }: { by: string; filters: LogFilters }) 
 }
 
 function Values({ by, rows, all }: { by: string; rows: LogGroup[]; all: bigint }) {
+  const query = useSearchText();
   const value = (g: LogGroup) => g.values[0]!;
   const cell = (g: LogGroup) => {
-    const to = filter(by, value(g));
+    const added = groupCondition(by, value(g));
     if (!value(g)) return <span class="muted">none</span>;
-    return to ? <a href={withQuery(to)}>{value(g)}</a> : value(g);
+    return added ? (
+      <a href={withQuery({ q: narrow(query, added) })}>{by === "service" ? serviceLabel(value(g)) : value(g)}</a>
+    ) : (
+      value(g)
+    );
   };
   return (
     <Table
@@ -64,10 +72,9 @@ function Values({ by, rows, all }: { by: string; rows: LogGroup[]; all: bigint }
   );
 }
 
-/** Returns the query parameters that select a group, or undefined if the field is not filterable. */
-function filter(by: string, value: string): Record<string, string> | undefined {
+/** Returns the condition that selects a group, or undefined if the field is not searchable. */
+function groupCondition(by: string, value: string): string | undefined {
   const [, attribute] = /^(?:record|resource|scope)\.(.+)$/.exec(by) ?? [];
-  const current = new URLSearchParams(location.search).get("attribute") ?? "";
-  if (attribute) return { attribute: withAttribute(current, attribute, value) };
-  return ["service", "template"].includes(by) ? { [by]: value } : undefined;
+  if (attribute) return attributeCondition(attribute, value);
+  return ["service", "severity", "template"].includes(by) ? condition(by, value) : undefined;
 }

@@ -3,7 +3,8 @@ import { type AttributeLinks, Attributes } from "../components/attributes";
 import { QueryView } from "../components/states";
 import type { LogRecord } from "../gen/triflow/logs/v1/logs_pb";
 import { attributes } from "../model/attributes";
-import { withAttribute } from "../model/search";
+import { absolute } from "../model/range";
+import { attributeCondition, condition, narrow } from "../model/search";
 import { serviceLabel } from "../model/service";
 import { formatTimestamp, millis } from "../model/time";
 import { useQuery } from "../query";
@@ -29,13 +30,13 @@ function RecordFields({ record: r }: { record: LogRecord }) {
     <>
       <p class="links">
         <span class="muted">{formatTimestamp(at)}</span>
-        <a href={filteredLogsHref({ service: r.serviceId })}>{serviceLabel(r.serviceId)}</a>
+        <a href={newSearchHref(r, condition("service", r.serviceId))}>{serviceLabel(r.serviceId)}</a>
         {r.instance && <span class="muted">Instance {r.instance}</span>}
         {r.traceId && <a href={href(`/traces/${r.traceId}`, { span: r.spanId })}>View trace</a>}
-        {r.templateId && <a href={filteredLogsHref({ template: r.templateId })}>Similar logs</a>}
+        {r.templateId && <a href={newSearchHref(r, `template=${r.templateId}`)}>Similar logs</a>}
         <a
           href={href("/logs", {
-            service: r.serviceId,
+            q: condition("service", r.serviceId),
             from: iso(at - contextMillis),
             to: iso(at + contextMillis),
             show: r.id,
@@ -54,14 +55,14 @@ function RecordFields({ record: r }: { record: LogRecord }) {
         <p class="tone-warn">Data quality warnings: {r.qualityFlags.map((f) => f.replaceAll("_", " ")).join(", ")}</p>
       )}
       <div class="two-columns">
-        <Attributes title="Attributes" list={attributes(r.attributes)} links={attributeLinks("record")} />
+        <Attributes title="Attributes" list={attributes(r.attributes)} links={attributeLinks(r, "record")} />
         <Attributes
           title="Resource"
           list={attributes(r.resource?.attributes ?? [])}
-          links={attributeLinks("resource")}
+          links={attributeLinks(r, "resource")}
         />
         {(r.scope?.attributes.length ?? 0) > 0 && (
-          <Attributes title="Scope" list={attributes(r.scope!.attributes)} links={attributeLinks("scope")} />
+          <Attributes title="Scope" list={attributes(r.scope!.attributes)} links={attributeLinks(r, "scope")} />
         )}
       </div>
       {r.scope?.name && (
@@ -73,17 +74,22 @@ function RecordFields({ record: r }: { record: LogRecord }) {
   );
 }
 
-/** Returns a Logs URL with additional filters. On the Logs page, existing filters are preserved. */
-function filteredLogsHref(changes: Record<string, string>): string {
-  return location.pathname === "/logs" ? withQuery(changes) : href("/logs", changes);
+/** Returns a Logs URL. On the Logs page it keeps the other parameters, and elsewhere it covers the record. */
+function filteredLogsHref(record: LogRecord, changes: Record<string, string>): string {
+  return location.pathname === "/logs" ? withQuery(changes) : href("/logs", { ...changes, ...around(record) });
 }
 
-function attributeLinks(source: "record" | "resource" | "scope"): AttributeLinks {
-  const current = new URLSearchParams(location.search).get("attribute") ?? "";
-  const filter = (key: string, value: string) => filteredLogsHref({ attribute: withAttribute(current, key, value) });
+const newSearchHref = (record: LogRecord, q: string) => filteredLogsHref(record, { q, show: "" });
+
+/** Returns the hour around a record. */
+const around = ({ time }: LogRecord) => absolute({ from: millis(time) - 1_800_000, to: millis(time) + 1_800_000 });
+
+function attributeLinks(record: LogRecord, source: "record" | "resource" | "scope"): AttributeLinks {
+  const current = new URLSearchParams(location.search).get("q") ?? "";
+  const filter = (added: string) => filteredLogsHref(record, { q: narrow(current, added) });
   return {
-    include: (a) => filter(a.key, a.value),
-    exclude: (a) => filter(`${a.key}!`, a.value),
-    groupBy: (a) => filteredLogsHref({ by: `${source}.${a.key}` }),
+    include: (a) => filter(attributeCondition(a.key, a.value)),
+    exclude: (a) => filter(attributeCondition(a.key, a.value, "!=")),
+    groupBy: (a) => filteredLogsHref(record, { by: `${source}.${a.key}`, view: "" }),
   };
 }

@@ -4,21 +4,21 @@ import { Empty, QueryView } from "../components/states";
 import { Status } from "../components/status";
 import { Table } from "../components/table";
 import type { SequencePattern } from "../gen/triflow/logs/v1/logs_pb";
-import { logFilters, logRequest } from "../model/logs";
 import { formatCount, formatPercent } from "../model/number";
+import { searchTimes } from "../model/range";
+import { condition } from "../model/search";
 import { serviceLabel } from "../model/service";
 import { useQuery } from "../query";
+import type { PageRange } from "../range";
 import { href, setQuery, useRoute } from "../router";
-import { TimeRangePicker } from "./filters";
 
 /** The closed sequences of log templates in traces or sessions. */
-export function LogSequences() {
+export function LogSequences({ range }: { range: PageRange }) {
   const { query } = useRoute();
-  const filters = logFilters(query);
-  const { service, startTime, endTime } = logRequest(filters);
+  const service = query.get("service") ?? "";
   const groupBy = query.get("group") === "session" ? "session" : "trace";
-  const result = useQuery(`sequences ${groupBy} ${JSON.stringify(filters)}`, (signal) =>
-    logs.listSequences({ service, startTime, endTime, groupBy }, { signal }),
+  const result = useQuery(`sequences ${groupBy} ${service} ${range.key}`, (signal) =>
+    logs.listSequences({ service, groupBy, ...searchTimes(range, Date.now()) }, { signal }),
   );
   return (
     <>
@@ -34,7 +34,6 @@ export function LogSequences() {
             <option value="session">Session</option>
           </select>
         </label>
-        <TimeRangePicker label="Time range" />
       </form>
       <QueryView query={result} rows={10}>
         {(data) => (
@@ -84,8 +83,8 @@ function steps(p: SequencePattern) {
 
 function examples(p: SequencePattern) {
   const links = [
-    ...p.exampleTraceIds.map((id) => ({ text: id.slice(0, 8), to: href("/logs", { trace: id }) })),
-    ...p.exampleSessionIds.map((id) => ({ text: id, to: href("/logs", { attribute: `session.id=${id}` }) })),
+    ...p.exampleTraceIds.map((id) => ({ text: id.slice(0, 8), to: href("/logs", { q: `trace_id=${id}` }) })),
+    ...p.exampleSessionIds.map((id) => ({ text: id, to: href("/logs", { q: condition("session.id", id) }) })),
   ];
   return links.map(({ text, to }) => (
     <div key={to}>

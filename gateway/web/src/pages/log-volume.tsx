@@ -1,30 +1,43 @@
 import { logs } from "../api";
+import { Chart } from "../components/chart";
 import { Section } from "../components/page";
 import { QueryView } from "../components/states";
-import { type Bar, bars, bucketStep } from "../model/histogram";
-import { type LogFilters, logRequest, withTimeBounds } from "../model/logs";
+import { type Bar, bars } from "../model/histogram";
 import { formatCount } from "../model/number";
-import { duration, formatDuration, formatTime } from "../model/time";
+import { type Bounds, resolve, searchTimes, stepOf } from "../model/range";
+import { serviceCondition } from "../model/search";
+import { duration, formatDuration } from "../model/time";
 import { useQuery } from "../query";
+import type { PageRange } from "../range";
 import { withQuery } from "../router";
 
 interface LogVolume {
-  from: number;
-  to: number;
+  bounds: Bounds;
   step: number;
   bars: Bar[];
 }
 
-/** Log volume over time. Clicking a bar narrows the time range. */
-export function LogHistogram({ filters }: { filters: LogFilters }) {
-  const volume = useQuery(`log counts ${JSON.stringify(filters)}`, async (signal): Promise<LogVolume> => {
-    const range = withTimeBounds(filters, Date.now());
-    const step = bucketStep(range.to - range.from);
+const maxBars = 90;
+/** The limit of the API. */
+const maxStepMillis = 86_400_000;
+
+/** The number of matching records over time. It reloads when revision changes. */
+export function LogHistogram({ query, range, revision }: { query: string; range: PageRange; revision: number }) {
+  const volume = useQuery(`log volume ${query} ${range.key} ${revision}`, async (signal): Promise<LogVolume> => {
+    const now = Date.now();
+    const bounds = resolve(range, now);
+    const step = Math.min(maxStepMillis, stepOf(bounds, maxBars));
     const found = await logs.aggregateLogs(
-      { logs: logRequest(range), groupBy: ["time", "severity"], step: duration(step), maxGroups: 1000 },
+      {
+        logs: { query, ...searchTimes(range, now) },
+        groupBy: ["time", "severity"],
+        step: duration(step),
+        maxGroups: 10_000,
+      },
       { signal },
     );
-    return { from: range.from, to: range.to, step, bars: bars(found.groups) };
+    const all = bars(found.groups);
+    return { bounds: { ...bounds, from: bounds.from || (all[0]?.time ?? bounds.to - step) }, step, bars: all };
   });
   return (
     <Section
@@ -37,45 +50,36 @@ export function LogHistogram({ filters }: { filters: LogFilters }) {
       ))}
     >
       <QueryView query={volume} rows={2}>
-        {(found) => <Bars volume={found} />}
+        {({ bounds, step, bars }) => {
+          const line = (label: string, color: string, value: (b: Bar) => number) => ({
+            label,
+            color,
+            samples: { times: Float64Array.from(bars, (b) => b.time), values: Float64Array.from(bars, value) },
+          });
+          return (
+            <div class="chart-short">
+              <Chart
+                label="the log volume"
+                lines={[
+                  line("all records", "--line-strong", (b) => b.count),
+                  line("warnings and errors", "--warn", (b) => b.warnings + b.errors),
+                  line("errors", "--bad", (b) => b.errors),
+                ]}
+                format={(value) => (Number.isInteger(value) ? formatCount(value) : "")}
+                bounds={bounds}
+                barMillis={step}
+                related={{ traces: serviceCondition(query) }}
+              />
+            </div>
+          );
+        }}
       </QueryView>
     </Section>
   );
 }
 
-function summarize({ from, to, step, bars }: LogVolume): string {
+function summarize({ step, bars }: LogVolume): string {
   const sum = (value: (b: Bar) => number) => bars.reduce((n, b) => n + value(b), 0);
   const [all, errors] = [sum((b) => b.count), sum((b) => b.errors)];
-  return `${formatCount(all)} ${all === 1 ? "record" : "records"} in ${formatDuration(to - from)}, errors: ${formatCount(errors)}, interval: ${formatDuration(step)}`;
-}
-
-/** Hidden from screen readers: the heading has a summary, and the filters can also set the time range. */
-function Bars({ volume: { from, to, step, bars } }: { volume: LogVolume }) {
-  const highest = Math.max(...bars.map((b) => b.count), 1);
-  const share = (part: number, total: number) => `${(part / total) * 100}%`;
-  const start = from - (from % step);
-  const length = to - start;
-  const iso = (at: number) => new Date(at).toISOString();
-  return (
-    <div class="histogram" aria-hidden="true">
-      <div class="histogram-bars">
-        {bars.map((b) => (
-          <a
-            key={b.time}
-            href={withQuery({ from: iso(b.time), to: iso(b.time + step) })}
-            tabIndex={-1}
-            title={`${formatTime(b.time)}: ${b.count} records, ${b.errors} errors, ${b.warnings} warnings`}
-            style={{ left: share(b.time - start, length), width: share(step, length), height: share(b.count, highest) }}
-          >
-            <span class="is-bad" style={{ height: share(b.errors, b.count) }} />
-            <span class="is-warn" style={{ height: share(b.warnings, b.count) }} />
-          </a>
-        ))}
-      </div>
-      <p class="muted">
-        <span>{formatTime(start)}</span>
-        <span>{formatTime(to)}</span>
-      </p>
-    </div>
-  );
+  return `${formatCount(all)} ${all === 1 ? "record" : "records"}, errors: ${formatCount(errors)}, interval: ${formatDuration(step)}`;
 }

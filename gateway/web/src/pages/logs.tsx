@@ -1,125 +1,146 @@
+import { useState } from "preact/hooks";
 import { logs } from "../api";
 import { Page, RelativeTime, Section, Tabs, TimeOfDay } from "../components/page";
-import { Paged } from "../components/paged";
-import { Empty, QueryView, Search } from "../components/states";
+import { IncrementalList, Paged, usePages } from "../components/paged";
+import { syntaxError } from "../components/query-bar";
+import { Empty, ErrorAlert, Loading, QueryView } from "../components/states";
 import { Severity } from "../components/status";
 import { Table } from "../components/table";
+import { TimeRangePicker } from "../components/time-range";
 import type { LogRecord, LogTemplate } from "../gen/triflow/logs/v1/logs_pb";
-import { logFilters, logRequest } from "../model/logs";
 import { formatCount, formatRate } from "../model/number";
+import { last, searchTimes } from "../model/range";
+import { narrow } from "../model/search";
 import { serviceLabel } from "../model/service";
 import { millis } from "../model/time";
-import { useQuery } from "../query";
-import { href, setQuery, useRoute, withQuery } from "../router";
-import { FilterChip, TimeRangePicker } from "./filters";
+import { type QueryResult, useQuery } from "../query";
+import { type PageRange, useTimeRange } from "../range";
+import { href, setQuery, useRoute, useView, withQuery } from "../router";
+import { maxTailRecords, type Tail, useTail } from "../tail";
 import { LogCounts } from "./log-counts";
 import { LogParameters } from "./log-parameters";
 import { RecordDetail } from "./log-record";
 import { LogSequences } from "./log-sequences";
 import { LogHistogram } from "./log-volume";
+import { NoMatches, SearchBar, useSearchText } from "./search";
 
-const views = { records: "Records", templates: "Templates", sequences: "Sequences" };
+const views = [
+  { id: "", label: "Records" },
+  { id: "tail", label: "Live tail" },
+  { id: "templates", label: "Templates" },
+  { id: "sequences", label: "Sequences" },
+];
 
 /** Log records, or the templates and sequences mined from them. */
 export function LogsPage() {
-  const { query } = useRoute();
-  const view = Object.keys(views).find((id) => id === query.get("view")) ?? "records";
-  const tabs = Object.entries(views).map(([id, label]) => ({
-    id,
-    label,
-    href: withQuery({ view: id, template: undefined, show: undefined }),
-  }));
+  const view = useView(views).id;
+  const range = useTimeRange(last("1h"));
+  const tabs = views.map((v) => ({ ...v, href: withQuery({ view: v.id, show: undefined }) }));
   return (
-    <Page title="Logs" actions={<Tabs label="View" current={view} items={tabs} />}>
-      {view === "sequences" ? <LogSequences /> : <FilterBar records={view === "records"} />}
-      {view === "records" && <Records />}
-      {view === "templates" && (
-        <Templates service={query.get("service") ?? ""} severity={Number(query.get("severity") ?? 0)} />
-      )}
+    <Page
+      title="Logs"
+      actions={
+        <>
+          <Tabs label="View" current={view} items={tabs} />
+          {view !== "tail" && <TimeRangePicker range={range} />}
+        </>
+      }
+    >
+      {view === "sequences" ? <LogSequences range={range} /> : <LogSearch view={view} range={range} />}
     </Page>
   );
 }
 
-function FilterBar({ records }: { records: boolean }) {
-  const { query } = useRoute();
-  return (
-    <form class="filters" onSubmit={(e) => e.preventDefault()}>
-      {records && (
-        <Search
-          label="Search log messages"
-          value={query.get("contains") ?? ""}
-          onChange={(contains) => setQuery({ contains: contains.trim() })}
-        />
-      )}
-      <label class="field">
-        Service
-        <input value={query.get("service") ?? ""} onChange={(e) => setQuery({ service: e.currentTarget.value })} />
-      </label>
-      {records && (
-        <label class="field">
-          Attributes
-          <input
-            value={query.get("attribute") ?? ""}
-            placeholder="user.id=7 http.route=/cart"
-            onChange={(e) => setQuery({ attribute: e.currentTarget.value.trim() })}
-          />
-        </label>
-      )}
-      <label class="field">
-        Severity
-        <select value={query.get("severity") ?? ""} onChange={(e) => setQuery({ severity: e.currentTarget.value })}>
-          <option value="">Any</option>
-          <option value="9">Info and above</option>
-          <option value="13">Warn and above</option>
-          <option value="17">Error and above</option>
-        </select>
-      </label>
-      {records && <TimeRangePicker label="Time range" />}
-      {["template", "trace"].map(
-        (k) => query.get(k) && <FilterChip key={k} name={k} value={query.get(k)!} query={k} />,
-      )}
-    </form>
+function useRecords(key: string, query: string, range: PageRange) {
+  return usePages(key, range, (page, signal) =>
+    logs
+      .searchLogs({ ...page, query, pageSize: 100 }, { signal })
+      .then((r) => ({ rows: r.logs, token: r.nextPageToken })),
   );
 }
 
-function Records() {
-  const { query } = useRoute();
-  const filters = logFilters(query);
-  const name = JSON.stringify(filters);
-  const templateId = query.get("template");
-  const by = query.get("by");
-  const fetchPage = (pageToken: string, signal?: AbortSignal) =>
-    logs
-      .searchLogs({ ...logRequest(filters), pageSize: 100, pageToken }, { signal })
-      .then((r) => ({ rows: r.logs, token: r.nextPageToken }));
-  const first = useQuery(`logs ${name}`, (signal) => fetchPage("", signal));
+/** The query bar and the views that it filters. */
+function LogSearch({ view, range }: { view: string; range: PageRange }) {
+  const query = useSearchText();
+  const by = useRoute().query.get("by");
+  const [revision, setRevision] = useState(0);
+  const keyFor = (id: string) => (view === id ? `logs ${query} ${range.key} ${revision}` : "");
+  const records = useRecords(keyFor(""), query, range);
+  const templates = useQuery(keyFor("templates"), (signal) => countTemplates(query, range, signal));
+  const tail = useTail(view === "tail" ? query : undefined);
+  const error = syntaxError(records.error ?? templates.error ?? tail.error);
+  const templateId = /(?:^|\s)template=([0-9a-f]{16})\b/.exec(query)?.[1];
   return (
     <>
-      <LogHistogram filters={filters} />
-      {templateId && <LogParameters templateId={templateId} />}
-      {by && <LogCounts by={by} filters={filters} />}
-      <Section title="Records" flush note="Newest first">
-        <QueryView query={first} rows={10}>
-          {(data) =>
-            data.rows.length === 0 && !data.token ? (
-              <Empty title="No matching logs">
-                <a href="/logs">Clear filters</a>
-              </Empty>
-            ) : (
-              <Paged key={name} first={data} next={fetchPage}>
-                {(rows) =>
-                  rows.length > 0 ? (
-                    <LogTable rows={rows} />
-                  ) : (
-                    <Empty title="No matches yet">Older records have not been searched yet.</Empty>
-                  )
-                }
-              </Paged>
-            )
-          }
-        </QueryView>
-      </Section>
+      <SearchBar
+        signal="logs"
+        range={range}
+        error={error}
+        onSubmit={(q) => (q === query ? setRevision(revision + 1) : setQuery({ q }))}
+      />
+      {!error && view === "" && (
+        <>
+          <LogHistogram query={query} range={range} revision={revision} />
+          {templateId && <LogParameters templateId={templateId} />}
+          {by && <LogCounts by={by} query={query} range={range} />}
+          <Records pages={records} range={range} />
+        </>
+      )}
+      {!error && view === "tail" && <LiveTail key={query} tail={tail} />}
+      {!error && view === "templates" && <Templates result={templates} range={range} />}
     </>
+  );
+}
+
+function Records({ pages, range }: { pages: ReturnType<typeof useRecords>; range: PageRange }) {
+  return (
+    <Section title="Records" flush note="Newest first">
+      <QueryView query={pages} rows={10}>
+        {(data) =>
+          data.first.rows.length === 0 && !data.first.token ? (
+            <NoMatches signal="logs" range={range} />
+          ) : (
+            <Paged {...data}>
+              {(rows) =>
+                rows.length > 0 ? (
+                  <LogTable rows={rows} />
+                ) : (
+                  <Empty title="No matches yet">Older records have not been searched yet.</Empty>
+                )
+              }
+            </Paged>
+          )
+        }
+      </QueryView>
+    </Section>
+  );
+}
+
+/** New records as they arrive. Expanding one pauses the list. */
+function LiveTail({ tail }: { tail: Tail }) {
+  const [paused, setPaused] = useState<LogRecord[]>();
+  const expanded = useRoute().query.has("show");
+  if (expanded && !paused && tail.records) setPaused(tail.records);
+  const rows = paused ?? tail.records;
+  const toggle = () => {
+    setQuery({ show: undefined });
+    setPaused(paused ? undefined : rows);
+  };
+  return (
+    <Section
+      title="Live tail"
+      flush
+      note={`${paused ? "Paused" : `The newest ${maxTailRecords} records`}${tail.skipped ? "; some were skipped because they arrive too fast" : ""}`}
+      actions={
+        <button type="button" class="button" onClick={toggle}>
+          {paused ? "Resume" : "Pause"}
+        </button>
+      }
+    >
+      {tail.error && <ErrorAlert error={tail.error} />}
+      {!rows && !tail.error && <Loading />}
+      {rows && (rows.length > 0 ? <LogTable rows={rows} /> : <Empty title="Waiting for matching records" />)}
+    </Section>
   );
 }
 
@@ -136,7 +157,12 @@ export function LogTable({ rows }: { rows: LogRecord[] }) {
       columns={[
         { title: "Time", width: "96px", cell: (r) => <TimeOfDay ms={millis(r.time)} /> },
         { title: "Severity", width: "92px", cell: (r) => <Severity number={r.severityNumber} /> },
-        { title: "Service", width: "150px", hideSmall: true, cell: (r) => serviceLabel(r.serviceId) },
+        {
+          title: "Service",
+          width: "150px",
+          hideSmall: true,
+          cell: (r) => <span title={serviceLabel(r.serviceId)}>{r.service}</span>,
+        },
         { title: "Body", cell: (r) => <span class="body">{r.body || r.eventName}</span> },
         {
           title: "Trace",
@@ -153,24 +179,26 @@ export function LogTable({ rows }: { rows: LogRecord[] }) {
   );
 }
 
-function Templates({ service, severity }: { service: string; severity: number }) {
-  const fetchPage = (pageToken: string, signal?: AbortSignal) =>
-    logs
-      .listTemplates({ service, minSeverityNumber: severity, pageSize: 100, pageToken }, { signal })
-      .then((r) => ({ rows: r.templates, token: r.nextPageToken }));
-  const first = useQuery(`templates ${service} ${severity}`, (signal) => fetchPage("", signal), {
-    intervalMillis: 10_000,
-  });
+/** Returns the most frequent templates of the matching records, each with its number of matches. */
+async function countTemplates(query: string, range: PageRange, signal: AbortSignal): Promise<LogTemplate[]> {
+  const search = { query, ...searchTimes(range, Date.now()) };
+  const { groups } = await logs.aggregateLogs({ logs: search, groupBy: ["template"], maxGroups: 1000 }, { signal });
+  const counts = new Map(groups.map((g) => [g.values[0]!, g.count]));
+  const ids = [...counts.keys()].filter(Boolean);
+  if (ids.length === 0) return [];
+  const { templates } = await logs.listTemplates({ ids, pageSize: 1000 }, { signal });
+  return templates.map((t) => ({ ...t, count: counts.get(t.id) ?? 0n })).sort((a, b) => Number(b.count - a.count));
+}
+
+function Templates({ result, range }: { result: QueryResult<LogTemplate[]>; range: PageRange }) {
   return (
-    <Section title="Templates" flush note="Sorted by count; <*> marks a variable">
-      <QueryView query={first} rows={10}>
-        {(data) =>
-          data.rows.length === 0 ? (
-            <Empty title="No matching templates" />
+    <Section title="Templates" flush note="Of the matching records, most frequent first; <*> marks a variable">
+      <QueryView query={result} rows={10}>
+        {(all) =>
+          all.length === 0 ? (
+            <NoMatches signal="logs" range={range} />
           ) : (
-            <Paged first={data} next={fetchPage}>
-              {(rows) => <TemplateTable rows={rows} />}
-            </Paged>
+            <IncrementalList rows={all}>{(rows) => <TemplateTable rows={rows} />}</IncrementalList>
           )
         }
       </QueryView>
@@ -179,18 +207,19 @@ function Templates({ service, severity }: { service: string; severity: number })
 }
 
 function TemplateTable({ rows }: { rows: LogTemplate[] }) {
+  const query = useSearchText();
   return (
     <Table
       label="Log templates"
       rows={rows}
       id={(t) => t.id}
-      href={(t) => href("/logs", { view: "records", service: t.serviceId, template: t.id })}
+      href={(t) => href("/logs", { q: narrow(query, `template=${t.id}`) })}
       columns={[
         { title: "Template", cell: (t) => <code class="body">{t.template}</code> },
         { title: "Service", width: "150px", cell: (t) => serviceLabel(t.serviceId) },
         { title: "Severity", width: "92px", hideSmall: true, cell: (t) => <Severity number={t.maxSeverityNumber} /> },
         { title: "Records", alignRight: true, width: "100px", cell: (t) => formatCount(t.count) },
-        { title: "Rate", alignRight: true, width: "90px", hideSmall: true, cell: (t) => formatRate(t.rate) },
+        { title: "Current rate", alignRight: true, width: "110px", hideSmall: true, cell: (t) => formatRate(t.rate) },
         {
           title: "First seen",
           alignRight: true,

@@ -1,57 +1,201 @@
+import { useId } from "preact/hooks";
 import { assembly, diagnosis } from "../api";
 import { lazy } from "../components/lazy";
 import { Page, Section } from "../components/page";
 import { Empty, QueryView } from "../components/states";
-import { HealthState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
-import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
-import { healthLabels } from "../model/labels";
+import { Status, StatusIcon } from "../components/status";
+import { TimeRangePicker } from "../components/time-range";
+import type { Edge, Service } from "../gen/triflow/assembly/v1/assembly_pb";
+import { HealthState, type Incident, IncidentState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
+import { causeHeading, isOnPath } from "../model/incident";
+import { healthLabels, type Tone } from "../model/labels";
+import { maxNodes, neighborhood } from "../model/map";
+import { formatPercent } from "../model/number";
+import { last, refreshMillis, searchTimes, statisticsTimes } from "../model/range";
+import { serviceHref, serviceLabel } from "../model/service";
+import { durationMillis, formatDuration } from "../model/time";
 import { useQuery } from "../query";
-import { RangePicker, useRange, useServiceHref } from "./filters";
+import { type PageRange, useTimeRange } from "../range";
+import { href, setQuery, useRoute } from "../router";
 
 const ServiceGraph = lazy("service graph", async () => (await import("../components/graph")).ServiceGraph);
 
+interface MapData {
+  services: Service[];
+  edges: Edge[];
+  incidents: Incident[];
+  /** The current health, which is unknown for a range in the past. */
+  health: Map<string, HealthState>;
+}
+
+/** Loads the graph with the open incidents or, for a range in the past, with those of that range. */
+function useMap(range: PageRange) {
+  const current = range.to === "now";
+  return useQuery(
+    `graph ${range.key}`,
+    async (signal): Promise<MapData> => {
+      const now = Date.now();
+      const filter = current ? { state: IncidentState.OPEN } : searchTimes(range, now);
+      const [{ services, edges }, { incidents }, listed] = await Promise.all([
+        assembly.getGraph(statisticsTimes(range, now), { signal }),
+        diagnosis.listIncidents(filter, { signal }),
+        current ? diagnosis.listServiceStates({}, { signal }) : undefined,
+      ]);
+      return { services, edges, incidents, health: new Map(listed?.states.map((s) => [s.serviceId, s.state])) };
+    },
+    { intervalMillis: refreshMillis(range, 10_000) },
+  );
+}
+
+const causeOf = (i: Incident) => i.feedback?.serviceId ?? i.causes[0]?.serviceId;
+
+function stateOf({ incidents, health }: MapData, id: string): [Tone, string] {
+  const caused = incidents.find((i) => causeOf(i) === id);
+  if (caused) return ["bad", caused.feedback ? "Root cause" : causeHeading(caused)];
+  if (incidents.some((i) => i.serviceIds.includes(id))) return ["warn", "Affected"];
+  return health.size > 0 ? healthLabels[health.get(id) ?? HealthState.UNSPECIFIED] : ["off", ""];
+}
+
+/** Orders services by state, then by error rate, then by request rate. */
+function byImportance(data: MapData): Service[] {
+  const severity = new Map(data.services.map(({ id }) => [id, ["warn", "bad"].indexOf(stateOf(data, id)[0])]));
+  const failing = (s: Service) => ((s.red?.errorRatio ?? 0) >= 0.01 ? s.red!.errorRatio : 0);
+  const magnitude = (s: Service) => Math.round(Math.log2(s.red?.rate || 1e-9)); // coarse, so that the order is stable
+  return data.services.toSorted(
+    (a, b) => severity.get(b.id)! - severity.get(a.id)! || failing(b) - failing(a) || magnitude(b) - magnitude(a),
+  );
+}
+
+const toLink = (e: Edge) => ({ client: e.clientId, server: e.serverId });
+
+/** Returns the IDs of the services to draw, and how they were selected. */
+function select(data: MapData, ranked: string[], focus: string, depth: number): [Set<string>, string] {
+  const links = data.edges.map(toLink);
+  if (focus) return [neighborhood(ranked, links, [focus], depth), `callers and dependencies of ${serviceLabel(focus)}`];
+  if (ranked.length <= maxNodes) return [new Set(ranked), ""];
+  const paths = data.incidents.flatMap((i) => [causeOf(i) ?? "", ...(i.causes[0]?.propagationPath ?? [])]);
+  const unhealthy = ranked.filter((id) => ["bad", "warn"].includes(stateOf(data, id)[0]));
+  const seeds = [...new Set([...paths, ...unhealthy])].filter((id) => ranked.includes(id));
+  if (seeds.length > 0) return [neighborhood(ranked, links, seeds, 1), "unhealthy services and their neighbors"];
+  return [neighborhood(ranked, links, ranked.slice(0, 3), Infinity), "the busiest services and their neighbors"];
+}
+
 export function MapPage() {
+  const range = useTimeRange(last("1m"));
+  const { query } = useRoute();
+  const result = useMap(range);
+  const typed = query.get("focus") ?? "";
+  const depth = Number(query.get("depth")) || 2;
+  const list = useId();
+  const services = result.data?.services ?? [];
+  const focus = (services.find((s) => s.id === typed) ?? services.find((s) => s.name === typed))?.id ?? "";
   return (
-    <Page title="Service map" actions={<RangePicker />}>
-      <GraphSection />
+    <Page title="Service map" actions={<TimeRangePicker range={range} />}>
+      <form class="filters" onSubmit={(e) => e.preventDefault()}>
+        <label class="field">
+          Focus on a service
+          <input
+            data-search
+            type="search"
+            list={list}
+            value={typed}
+            onInput={(e) => setQuery({ focus: e.currentTarget.value }, "replace")}
+          />
+          <datalist id={list}>
+            {services.map((s) => (
+              <option key={s.id} value={s.id} />
+            ))}
+          </datalist>
+        </label>
+        <label class="field">
+          Depth
+          <select value={depth} disabled={!focus} onChange={(e) => setQuery({ depth: e.currentTarget.value })}>
+            {[1, 2, 3, 5, 10].map((n) => (
+              <option key={n}>{n}</option>
+            ))}
+          </select>
+        </label>
+      </form>
+      <QueryView query={result}>
+        {(data) => (
+          <>
+            <Causes incidents={data.incidents} />
+            <Graph data={data} focus={focus} depth={depth} />
+            {(data.services.length > maxNodes || typed) && <ServiceTiles data={data} filter={focus ? "" : typed} />}
+          </>
+        )}
+      </QueryView>
     </Page>
   );
 }
 
-/** The service dependency graph, colored by health. */
-export function GraphSection() {
-  const range = useRange();
-  const serviceHref = useServiceHref();
-  const result = useQuery(
-    `graph ${range.key}`,
-    async (signal) => {
-      const [graph, states] = await Promise.all([
-        assembly.getGraph(range.request, { signal }),
-        diagnosis.listServiceStates({}, { signal }),
-      ]);
-      return { graph, states: new Map(states.states.map((s) => [s.serviceId, s.state])) };
-    },
-    { refreshOn: ChangeKind.INCIDENT, intervalMillis: 10_000 },
-  );
+/** The service graph for the overview. */
+export function GraphSection({ range }: { range: PageRange }) {
+  return <QueryView query={useMap(range)}>{(data) => <Graph data={data} focus="" depth={1} />}</QueryView>;
+}
+
+function Causes({ incidents }: { incidents: Incident[] }) {
+  return incidents.slice(0, 5).map((i) => (
+    <p key={i.id} class="state-line">
+      <Status tone="bad" soft>
+        {causeOf(i) ? `${causeHeading(i)}: ${serviceLabel(causeOf(i)!)}` : "Unknown cause"}
+      </Status>
+      <a href={`/incidents/${i.id}`}>{i.title}</a>
+    </p>
+  ));
+}
+
+function Graph({ data, focus, depth }: { data: MapData; focus: string; depth: number }) {
+  const ranked = byImportance(data).map((s) => s.id);
+  const [shown, selection] = select(data, ranked, focus, depth);
+  const onPath = (e: Edge) => data.incidents.some((i) => isOnPath(i.causes[0]?.propagationPath ?? [], toLink(e)));
+  const legend = "calls flow left to right; red calls fail or propagate a fault; dashed ones are asynchronous";
   return (
     <Section
       title="Service graph"
-      note="Calls flow left to right; dashed lines are asynchronous; colors show the current state"
+      note={selection ? `${shown.size} of ${ranked.length} services: ${selection}` : `All services; ${legend}`}
+      actions={selection && location.pathname !== "/map" && <a href={href("/map")}>All services</a>}
     >
-      <QueryView query={result}>
-        {({ graph, states }) =>
-          graph.services.length === 0 ? (
-            <Empty title="No calls in this time range" />
-          ) : (
-            <ServiceGraph
-              services={graph.services}
-              edges={graph.edges}
-              href={serviceHref}
-              state={(id) => healthLabels[states.get(id) ?? HealthState.UNSPECIFIED]}
-            />
-          )
-        }
-      </QueryView>
+      {ranked.length === 0 ? (
+        <Empty title="No calls in this time range" />
+      ) : (
+        <ServiceGraph
+          services={data.services.filter((s) => shown.has(s.id))}
+          edges={data.edges.filter((e) => shown.has(e.clientId) && shown.has(e.serverId))}
+          href={(id) => href(serviceHref(id))}
+          state={(id) => stateOf(data, id)}
+          highlight={(e) => onPath(e) || (e.red?.errorRatio ?? 0) >= 0.05}
+        />
+      )}
+    </Section>
+  );
+}
+
+/** Every service as a tile that focuses the graph on it. */
+function ServiceTiles({ data, filter }: { data: MapData; filter: string }) {
+  const services = byImportance(data).filter((s) => s.id.toLowerCase().includes(filter.toLowerCase()));
+  const focusOn = (id: string) => {
+    setQuery({ focus: id });
+    document.querySelector("main")?.scrollTo(0, 0);
+  };
+  return (
+    <Section title={filter ? "Matching services" : "All services"} note="Unhealthy first; select one to focus on it">
+      {services.length === 0 && <Empty title={`No service matches "${filter}" in this time range`} />}
+      <div class="service-tiles">
+        {services.map(({ id, red }) => {
+          const [tone, label] = stateOf(data, id);
+          return (
+            <button key={id} type="button" class={`is-${tone}`} title={serviceLabel(id)} onClick={() => focusOn(id)}>
+              <StatusIcon tone={tone} />
+              <strong class="clip">{serviceLabel(id)}</strong>
+              <span class="sr-only">{label}</span>
+              <span class="tile-note">
+                {formatPercent(red?.errorRatio ?? Number.NaN)} errors · p90 {formatDuration(durationMillis(red?.p90))}
+              </span>
+            </button>
+          );
+        })}
+      </div>
     </Section>
   );
 }

@@ -1,55 +1,64 @@
 import { anomaly, assembly, diagnosis } from "../api";
 import { Sparkline } from "../components/chart";
 import { Page, RelativeTime, Section, Stat } from "../components/page";
+import { IncrementalList } from "../components/paged";
 import { ServiceName } from "../components/service";
 import { Empty, QueryView } from "../components/states";
 import { Confidence, Status, StatusIcon } from "../components/status";
 import { Table } from "../components/table";
+import { TimeRangePicker } from "../components/time-range";
 import type { Service } from "../gen/triflow/assembly/v1/assembly_pb";
 import { HealthState, type Incident, IncidentState, type ServiceState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
 import { faultLabel, formatPosterior } from "../model/incident";
 import { healthLabels, nodeLabels, pluralize } from "../model/labels";
 import { formatCount, formatPercent, formatRate } from "../model/number";
-import { type StatsRange, trendBounds } from "../model/range";
+import { closedBounds, last, refreshMillis, statisticsTimes } from "../model/range";
 import { type Samples, toSamples } from "../model/series";
-import { seriesServiceId } from "../model/service";
-import { durationMillis, formatDuration, millis } from "../model/time";
+import { seriesServiceId, serviceHref } from "../model/service";
+import { durationMillis, formatDuration, millis, timestamp } from "../model/time";
 import { useQuery } from "../query";
-import { RangePicker, useRange, useServiceHref } from "./filters";
+import { type PageRange, useTimeRange } from "../range";
+import { href } from "../router";
 import { GettingStarted } from "./getting-started";
 import { IncidentBadges } from "./incidents";
 import { GraphSection } from "./map";
 import { usePlansAwaitingApproval } from "./remediation/awaiting";
 
-const refresh = { refreshOn: ChangeKind.INCIDENT, intervalMillis: 5000 };
 const mostSevereFirst = [HealthState.FAILING, HealthState.DEGRADED, HealthState.UNKNOWN, HealthState.HEALTHY];
 
 /** Service health, open incidents and plans awaiting approval. */
 export function OverviewPage() {
-  const range = useRange();
+  const range = useTimeRange(last("1m"));
   const services = useQuery(
     `services ${range.key}`,
     async (signal) => {
       const [listed, states] = await Promise.all([
-        assembly.listServices(range.request, { signal }),
+        assembly.listServices(statisticsTimes(range, Date.now()), { signal }),
         diagnosis.listServiceStates({}, { signal }),
       ]);
       return join(listed.services, states.states);
     },
-    refresh,
+    { intervalMillis: refreshMillis(range, 5000) },
   );
-  const trends = useQuery(`overview lines ${range.to}`, (signal) => fetchTrends(range, signal), {
-    intervalMillis: 10_000,
+  const trends = useQuery(`overview lines ${range.key}`, (signal) => fetchTrends(range, signal), {
+    intervalMillis: refreshMillis(range, 10_000),
   });
   return (
-    <Page title="Overview" actions={<RangePicker />}>
+    <Page title="Overview" actions={<TimeRangePicker range={range} />}>
       <OpenIncidents />
       <OverviewStats services={services.data} />
-      <Section title="Services" flush note={services.data && pluralize(services.data.length, "node")}>
+      <Section
+        title="Services"
+        flush
+        note={
+          services.data &&
+          `${pluralize(services.data.length, "node")}; states are current, and trends cover the 20 minutes before the end of the range`
+        }
+      >
         <QueryView query={services} rows={8}>
           {(rows) =>
-            rows.length === 0 && !Number.isNaN(range.to) ? (
+            rows.length === 0 && range.to !== "now" ? (
               <Empty title="No services in this time range" />
             ) : rows.length === 0 ? (
               <GettingStarted />
@@ -59,7 +68,7 @@ export function OverviewPage() {
           }
         </QueryView>
       </Section>
-      <GraphSection />
+      <GraphSection range={range} />
     </Page>
   );
 }
@@ -78,12 +87,16 @@ function join(services: Service[], states: ServiceState[]): Row[] {
   return rows.sort((a, b) => mostSevereFirst.indexOf(healthOf(a)) - mostSevereFirst.indexOf(healthOf(b)));
 }
 
+/** Trends cover a fixed period, because they are loaded for all services at full resolution. */
+const trendMillis = 20 * 60_000;
+
 /** Fetches request rate and p90 latency, keyed by service ID. */
 async function fetchTrends(
-  range: StatsRange,
+  range: PageRange,
   signal: AbortSignal,
 ): Promise<Map<string, { rate?: Samples; latency?: Samples }>> {
-  const bounds = trendBounds(range, Date.now());
+  const { to } = closedBounds(range, Date.now());
+  const bounds = { startTime: timestamp(to - trendMillis), endTime: timestamp(to) };
   const [rates, latencies] = await Promise.all([
     anomaly.querySeries({ name: "service.request.rate", ...bounds }, { signal }),
     anomaly.querySeries({ name: "service.latency.p90", ...bounds }, { signal }),
@@ -209,81 +222,89 @@ function Services({
   rows: Row[];
   trends: Map<string, { rate?: Samples; latency?: Samples }> | undefined;
 }) {
-  const serviceHref = useServiceHref();
   return (
-    <Table
-      label="Services"
-      rows={rows}
-      id={(r) => r.service.id}
-      href={(r) => serviceHref(r.service.id)}
-      columns={[
-        {
-          title: "Service",
-          width: "17%",
-          cell: (r) => (
-            <strong class="name">
-              <ServiceName id={r.service.id} />
-            </strong>
-          ),
-        },
-        {
-          title: "State",
-          width: "124px",
-          cell: (r) => (
-            <span title={r.state?.posterior && formatPosterior(r.state.posterior)}>
-              <Health state={r.state} />
-            </span>
-          ),
-        },
-        {
-          title: "Kind",
-          width: "84px",
-          hideSmall: true,
-          cell: (r) => <span class="muted">{nodeLabels[r.service.kind]}</span>,
-        },
-        { title: "Rate", alignRight: true, width: "104px", cell: (r) => formatRate(r.service.red?.rate ?? Number.NaN) },
-        {
-          title: "Rate trend",
-          width: "116px",
-          hideMedium: true,
-          cell: (r) => <Sparkline samples={trends?.get(r.service.id)?.rate} />,
-        },
-        {
-          title: "Errors",
-          alignRight: true,
-          width: "72px",
-          cell: (r) => <ErrorRate value={r.service.red?.errorRatio} />,
-        },
-        {
-          title: "p90",
-          alignRight: true,
-          width: "78px",
-          cell: (r) => formatDuration(durationMillis(r.service.red?.p90)),
-        },
-        {
-          title: "p99",
-          alignRight: true,
-          width: "78px",
-          hideSmall: true,
-          cell: (r) => formatDuration(durationMillis(r.service.red?.p99)),
-        },
-        {
-          title: "p90 trend",
-          width: "116px",
-          hideMedium: true,
-          cell: (r) => <Sparkline samples={trends?.get(r.service.id)?.latency} tone={healthTone(r.state)} />,
-        },
-        {
-          title: "Reason",
-          cell: (r) => (
-            <span class="clip muted" title={r.state?.reason}>
-              {r.state?.reason}
-            </span>
-          ),
-          hideMedium: true,
-        },
-      ]}
-    />
+    <IncrementalList rows={rows}>
+      {(shown) => (
+        <Table
+          label="Services"
+          rows={shown}
+          id={(r) => r.service.id}
+          href={(r) => href(serviceHref(r.service.id))}
+          columns={[
+            {
+              title: "Service",
+              width: "17%",
+              cell: (r) => (
+                <strong class="name">
+                  <ServiceName id={r.service.id} />
+                </strong>
+              ),
+            },
+            {
+              title: "State",
+              width: "124px",
+              cell: (r) => (
+                <span title={r.state?.posterior && formatPosterior(r.state.posterior)}>
+                  <Health state={r.state} />
+                </span>
+              ),
+            },
+            {
+              title: "Kind",
+              width: "84px",
+              hideSmall: true,
+              cell: (r) => <span class="muted">{nodeLabels[r.service.kind]}</span>,
+            },
+            {
+              title: "Rate",
+              alignRight: true,
+              width: "104px",
+              cell: (r) => formatRate(r.service.red?.rate ?? Number.NaN),
+            },
+            {
+              title: "Rate trend",
+              width: "116px",
+              hideMedium: true,
+              cell: (r) => <Sparkline samples={trends?.get(r.service.id)?.rate} />,
+            },
+            {
+              title: "Errors",
+              alignRight: true,
+              width: "72px",
+              cell: (r) => <ErrorRate value={r.service.red?.errorRatio} />,
+            },
+            {
+              title: "p90",
+              alignRight: true,
+              width: "78px",
+              cell: (r) => formatDuration(durationMillis(r.service.red?.p90)),
+            },
+            {
+              title: "p99",
+              alignRight: true,
+              width: "78px",
+              hideSmall: true,
+              cell: (r) => formatDuration(durationMillis(r.service.red?.p99)),
+            },
+            {
+              title: "p90 trend",
+              width: "116px",
+              hideMedium: true,
+              cell: (r) => <Sparkline samples={trends?.get(r.service.id)?.latency} tone={healthTone(r.state)} />,
+            },
+            {
+              title: "Reason",
+              cell: (r) => (
+                <span class="clip muted" title={r.state?.reason}>
+                  {r.state?.reason}
+                </span>
+              ),
+              hideMedium: true,
+            },
+          ]}
+        />
+      )}
+    </IncrementalList>
   );
 }
 

@@ -1,52 +1,60 @@
-import { anomaly, assembly, diagnosis } from "../api";
+import { assembly, diagnosis } from "../api";
 import { Chart } from "../components/chart";
 import { Page, RelativeTime, Section, Stat } from "../components/page";
+import { IncrementalList } from "../components/paged";
+import type { ChartProps } from "../components/plot";
 import { ServiceName } from "../components/service";
 import { Empty, QueryView } from "../components/states";
 import { Status } from "../components/status";
 import { Table } from "../components/table";
-import type {
-  Edge,
-  GetServiceResponse,
-  Operation,
-  Red,
-  ServiceInstance,
-  ServiceVersion,
+import { TimeRangePicker } from "../components/time-range";
+import {
+  type Edge,
+  type GetServiceResponse,
+  NodeKind,
+  type Operation,
+  type Red,
+  type ServiceInstance,
+  type ServiceVersion,
 } from "../gen/triflow/assembly/v1/assembly_pb";
-import { HealthState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
+import { type Change, HealthState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
 import { formatPosterior } from "../model/incident";
 import { healthLabels, nodeLabels, pluralize } from "../model/labels";
 import { formatPercent, formatRate, formatShort } from "../model/number";
-import { trendBounds } from "../model/range";
-import { seriesTitle, toSamples } from "../model/series";
-import { seriesServiceId, serviceLabel } from "../model/service";
-import { durationMillis, formatDuration, millis } from "../model/time";
+import { serviceSelector } from "../model/promql";
+import { last, refreshMillis, searchTimes, statisticsTimes } from "../model/range";
+import { condition } from "../model/search";
+import { colorCount, formatValue, seriesTitle, toLine } from "../model/series";
+import { parseServiceId, serviceHref, serviceLabel } from "../model/service";
+import { durationMillis, formatDuration, formatTimestamp, millis } from "../model/time";
 import { useQuery } from "../query";
+import { type PageRange, useTimeRange } from "../range";
 import { href } from "../router";
-import { RangePicker, useRange, useServiceHref } from "./filters";
-
-const charted = ["service.request.rate", "service.error.ratio", "service.latency.p90"];
+import { changeLabel, toMarkers, useChanges, useMetricChart } from "./metric-chart";
 
 /** RED metrics, operations, instances and edges of a service, given by ID or unique name. */
 export function ServicePage({ name }: { name: string }) {
-  const range = useRange();
+  const range = useTimeRange(last("15m"));
   const result = useQuery(
     `service ${name} ${range.key}`,
-    (signal) => assembly.getService({ service: name, ...range.request }, { signal }),
-    { intervalMillis: 5000 },
+    (signal) => assembly.getService({ service: name, ...statisticsTimes(range, Date.now()) }, { signal }),
+    { intervalMillis: refreshMillis(range, 5000) },
   );
   const id = result.data?.service?.id ?? name;
   return (
-    <Page title={serviceLabel(id)} breadcrumb={{ href: "/", label: "Services" }} actions={<RangePicker />}>
+    <Page
+      title={serviceLabel(id)}
+      breadcrumb={{ href: "/", label: "Services" }}
+      actions={<TimeRangePicker range={range} />}
+    >
       <State id={id} />
-      <QueryView query={result}>{(data) => <Content id={id} data={data} />}</QueryView>
+      <QueryView query={result}>{(data) => <Content id={id} data={data} range={range} />}</QueryView>
     </Page>
   );
 }
 
 function State({ id }: { id: string }) {
-  const { from, to } = useRange().params;
   const states = useQuery("service states", (signal) => diagnosis.listServiceStates({}, { signal }), {
     refreshOn: ChangeKind.INCIDENT,
     intervalMillis: 10_000,
@@ -61,18 +69,31 @@ function State({ id }: { id: string }) {
       {state?.posterior && <span class="muted">Probability: {formatPosterior(state.posterior)}</span>}
       {state?.reason && <span>{state.reason}</span>}
       {state?.incidentId && <a href={`/incidents/${state.incidentId}`}>View incident</a>}
-      <a href={href("/diagnose", { service: id, from, to })}>Diagnose</a>
+      <a href={href("/diagnose", { service: id })}>Diagnose</a>
     </p>
   );
 }
 
-function Content({ id, data }: { id: string; data: GetServiceResponse }) {
+function Content({ id, data, range }: { id: string; data: GetServiceResponse; range: PageRange }) {
+  const changes = useChanges(id, range);
+  const own = ownCondition(data);
   const red = data.service?.red;
   return (
     <>
       <dl class="stats">
-        <Stat label="Kind">{nodeLabels[data.service?.kind ?? 0]}</Stat>
-        <Stat label="Rate">{formatRate(red?.rate ?? Number.NaN)}</Stat>
+        <Stat
+          label="Kind"
+          note={
+            <>
+              last span <RelativeTime ms={millis(data.service?.lastSeenTime)} />
+            </>
+          }
+        >
+          {nodeLabels[data.service?.kind ?? 0]}
+        </Stat>
+        <Stat label="Rate" note="mean over the range">
+          {formatRate(red?.rate ?? Number.NaN)}
+        </Stat>
         <Stat label="Errors">{formatPercent(red?.errorRatio ?? Number.NaN)}</Stat>
         <Stat label="p50">{formatDuration(durationMillis(red?.p50))}</Stat>
         <Stat label="p90">{formatDuration(durationMillis(red?.p90))}</Stat>
@@ -81,11 +102,11 @@ function Content({ id, data }: { id: string; data: GetServiceResponse }) {
           {formatShort(red?.meanConcurrency ?? Number.NaN)}
         </Stat>
         <Stat label="Utilization">{formatPercent(red?.utilisation ?? Number.NaN)}</Stat>
-        <Stat label="Last span">
-          <RelativeTime ms={millis(data.service?.lastSeenTime)} />
-        </Stat>
       </dl>
-      <Charts id={id} />
+      <Charts id={id} data={data} range={range} changes={changes.data} />
+      <QueryView query={changes} rows={0}>
+        {(all) => <Changes changes={all} />}
+      </QueryView>
       <Section
         title="Operations"
         flush
@@ -95,8 +116,8 @@ function Content({ id, data }: { id: string; data: GetServiceResponse }) {
         }
         actions={
           <>
-            <a href={href("/traces", { service: id })}>Traces</a>
-            <a href={href("/logs", { view: "records", service: id })}>Logs</a>
+            <a href={href("/traces", { q: own })}>Traces</a>
+            <a href={href("/logs", { q: own })}>Logs</a>
             <a href={href("/entities", { service: id })}>Entities</a>
           </>
         }
@@ -108,7 +129,7 @@ function Content({ id, data }: { id: string; data: GetServiceResponse }) {
             label="Operations"
             rows={data.operations}
             id={(o) => o.name}
-            href={(o) => href("/traces", { service: id, operation: o.name })}
+            href={(o) => href("/traces", { q: `${own} ${condition("operation", o.name)}` })}
             columns={[
               {
                 title: "Operation",
@@ -136,7 +157,7 @@ function Content({ id, data }: { id: string; data: GetServiceResponse }) {
           />
         )}
       </Section>
-      <Versions versions={data.versions} />
+      <Versions versions={data.versions} own={own} />
       <Instances instances={data.instances} />
       <Edges title="Callers" edges={data.callers} peer={(e) => e.clientId} emptyTitle="No callers in this time range" />
       <Edges
@@ -149,37 +170,140 @@ function Content({ id, data }: { id: string; data: GetServiceResponse }) {
   );
 }
 
-function Charts({ id }: { id: string }) {
-  const range = useRange();
-  const series = useQuery(
-    `service series ${id} ${range.to}`,
-    (signal) => anomaly.querySeries({ service: id, ...trendBounds(range, Date.now()) }, { signal }),
-    { intervalMillis: 10_000 },
+/** Returns the condition that selects the spans or records of a node. Those of a dependency belong to its callers. */
+function ownCondition({ service, callers }: GetServiceResponse): string {
+  if (service?.kind === NodeKind.SERVICE || callers.length === 0) return condition("service", service?.id ?? "");
+  const names = new Set(callers.map((e) => condition("service", parseServiceId(e.clientId).name)));
+  return names.size === 1 ? [...names].join() : `(${[...names].join(" OR ")})`;
+}
+
+function Charts({
+  id,
+  data,
+  range,
+  changes,
+}: {
+  id: string;
+  data: GetServiceResponse;
+  range: PageRange;
+  changes: Change[] | undefined;
+}) {
+  const incidents = useQuery(
+    `service incidents ${id} ${range.key}`,
+    (signal) => diagnosis.listIncidents({ service: id, ...searchTimes(range, Date.now()), pageSize: 200 }, { signal }),
+    { refreshOn: ChangeKind.INCIDENT },
   );
+  const periods = incidents.data?.incidents.map((i) => ({
+    from: millis(i.startTime),
+    to: i.endTime ? millis(i.endTime) : Date.now(),
+  }));
+  const own = ownCondition(data);
+  const p90 = durationMillis(data.service?.red?.p90);
+  // A dependency is measured by its callers, so it has one series for each.
+  const source = data.service?.kind === NodeKind.SERVICE ? "service" : "edge";
+  const charts = [
+    { name: `${source}.request.rate`, unit: "/s", traces: own, logs: own },
+    { name: `${source}.error.ratio`, unit: "1", traces: `${own} status=error`, logs: `${own} severity>=error` },
+    {
+      name: `${source}.latency.p90`,
+      unit: "s",
+      traces: p90 > 0 ? `${own} span.duration>=${+p90.toPrecision(2)}ms` : own,
+      logs: own,
+    },
+  ];
   return (
-    <QueryView query={series} rows={3}>
-      {(data) => (
-        <div class="charts">
-          {charted.map((n) => {
-            const found = data.series.find((s) => s.series?.name === n && seriesServiceId(s.series) === id);
-            return (
-              <Section key={n} title={seriesTitle(n)}>
-                {found ? (
-                  <Chart
-                    name={n}
-                    unit={found.unit}
-                    samples={toSamples(found)}
-                    label={`${seriesTitle(n)} of ${serviceLabel(id)} over the last 20 minutes of the range`}
-                  />
-                ) : (
-                  <Empty title="No data" />
-                )}
-              </Section>
-            );
-          })}
-        </div>
-      )}
-    </QueryView>
+    <div class="charts">
+      {charts.map((chart) => (
+        <ServiceChart
+          key={chart.name}
+          {...chart}
+          id={id}
+          range={range}
+          periods={periods}
+          markers={toMarkers(changes)}
+        />
+      ))}
+    </div>
+  );
+}
+
+function ServiceChart({
+  id,
+  name,
+  unit,
+  traces,
+  logs,
+  range,
+  periods,
+  markers,
+}: Record<"id" | "name" | "unit" | "traces" | "logs", string> & { range: PageRange } & Pick<
+    ChartProps,
+    "periods" | "markers"
+  >) {
+  const selector = serviceSelector(
+    `triflow_${name.replaceAll(".", "_")}${unit === "s" ? "_seconds" : ""}`,
+    name.startsWith("edge.") ? "server" : "service",
+    id,
+  );
+  const metrics = `avg_over_time(${selector}[$__interval])`;
+  const chart = useMetricChart(metrics, range);
+  return (
+    <Section title={seriesTitle(name)} note={chart.data && `${formatDuration(chart.data.step)} average`}>
+      <QueryView query={chart} rows={3}>
+        {({ series, bounds }) =>
+          series.length === 0 ? (
+            <Empty title="No data" />
+          ) : (
+            <Chart
+              label={`${seriesTitle(name)} of ${serviceLabel(id)}`}
+              lines={series.map((s, i) => ({
+                ...toLine(s.points),
+                label: s.labels.client,
+                color: `--series-${i % colorCount}`,
+              }))}
+              format={(value) => formatValue(name, value, unit)}
+              bounds={bounds}
+              periods={periods}
+              markers={markers}
+              related={{ traces, logs, metrics }}
+            />
+          )
+        }
+      </QueryView>
+    </Section>
+  );
+}
+
+function Changes({ changes }: { changes: Change[] }) {
+  if (changes.length === 0) return null;
+  return (
+    <Section title="Changes" flush note="Marked on the charts by dashed lines; incidents are shaded red">
+      <IncrementalList rows={changes} step={5}>
+        {(rows) => (
+          <Table
+            label="Changes"
+            rows={rows}
+            id={(c) => `${millis(c.time)} ${c.kind} ${c.instance} ${c.description}`}
+            columns={[
+              { title: "Change", width: "240px", cell: (c) => <strong class="name">{changeLabel(c)}</strong> },
+              {
+                title: "Details",
+                cell: (c) =>
+                  [c.previousVersion && `from ${c.previousVersion}`, c.instance, c.description]
+                    .filter(Boolean)
+                    .join(" · "),
+              },
+              {
+                title: "Time",
+                alignRight: true,
+                width: "170px",
+                cell: (c) => formatTimestamp(millis(c.time)).slice(0, 19),
+              },
+            ]}
+          />
+        )}
+      </IncrementalList>
+    </Section>
   );
 }
 
@@ -193,7 +317,7 @@ const lastRequestColumn = {
 
 const nameOrUnknown = (name: string) => <span class={name ? "name" : "muted"}>{name || "unknown"}</span>;
 
-function Versions({ versions }: { versions: ServiceVersion[] }) {
+function Versions({ versions, own }: { versions: ServiceVersion[]; own: string }) {
   if (!versions.some((v) => v.version)) return null;
   return (
     <Section title="Versions" flush>
@@ -201,6 +325,7 @@ function Versions({ versions }: { versions: ServiceVersion[] }) {
         label="Versions"
         rows={versions}
         id={(v) => v.version}
+        href={(v) => href("/traces", { q: v.version ? `${own} ${condition("service.version", v.version)}` : own })}
         columns={[
           { title: "Version", cell: (v) => nameOrUnknown(v.version) },
           ...redColumns<ServiceVersion>((v) => v.red),
@@ -241,7 +366,6 @@ function Edges({
   peer: (e: Edge) => string;
   emptyTitle: string;
 }) {
-  const serviceHref = useServiceHref();
   return (
     <Section title={title} flush>
       {edges.length === 0 ? (
@@ -251,7 +375,7 @@ function Edges({
           label={title}
           rows={edges}
           id={peer}
-          href={(e) => serviceHref(peer(e))}
+          href={(e) => href(serviceHref(peer(e)))}
           columns={[
             {
               title: "Service",

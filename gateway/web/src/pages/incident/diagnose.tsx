@@ -1,42 +1,42 @@
 import { diagnosis } from "../../api";
 import { Page, Section } from "../../components/page";
 import { Empty, QueryView } from "../../components/states";
+import { TimeRangePicker } from "../../components/time-range";
 import type { Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
+import { closedBounds, last } from "../../model/range";
 import { formatTimestamp, millis, timestamp } from "../../model/time";
 import { useQuery } from "../../query";
+import { useTimeRange } from "../../range";
 import { setQuery, useRoute, withQuery } from "../../router";
 import { Reasoning } from "./reasoning";
 import { ServiceInput } from "./service-input";
 import { Summary, Warnings } from "./summary";
 
-const optionalTimestamp = (ms: number) => (Number.isNaN(ms) ? undefined : timestamp(ms));
-const localTime = (ms: number) => (Number.isNaN(ms) ? "" : formatTimestamp(ms).slice(0, 19));
-const isoTime = (local: string) => local && new Date(local).toISOString();
+const localTime = (ms: number) => formatTimestamp(ms).slice(0, 19);
 
 /** On-demand diagnosis of the service and time range in the URL. */
 export function DiagnosePage() {
-  const { query } = useRoute();
-  const service = query.get("service") ?? "";
-  const from = Date.parse(query.get("from") ?? "");
-  const to = Date.parse(query.get("to") ?? "");
-  const key = `diagnosis ${service} ${from} ${to}`;
-  const result = useQuery(key, (signal) =>
-    diagnosis.diagnose({ service, startTime: optionalTimestamp(from), endTime: optionalTimestamp(to) }, { signal }),
-  );
+  const service = useRoute().query.get("service") ?? "";
+  const range = useTimeRange(last("5m"));
+  const result = useQuery(`diagnosis ${service} ${range.key} ${range.selected}`, (signal) => {
+    const { from, to } = closedBounds(range, Date.now());
+    const times = range.selected ? { startTime: timestamp(from), endTime: timestamp(to) } : {};
+    return diagnosis.diagnose({ service, ...times }, { signal });
+  });
   const submit = (e: Event) => {
     e.preventDefault();
-    const form = new FormData(e.currentTarget as HTMLFormElement);
-    const field = (name: string) => String(form.get(name)).trim();
-    const previous = location.search;
-    setQuery({ service: field("service"), from: isoTime(field("from")), to: isoTime(field("to")) });
-    if (location.search === previous) result.reload();
+    const entered = String(new FormData(e.currentTarget as HTMLFormElement).get("service")).trim();
+    if (entered === service) result.reload();
+    else setQuery({ service: entered });
   };
   return (
-    <Page title="Diagnose" breadcrumb={{ href: "/incidents", label: "Incidents" }}>
-      <form key={key} class="filters" onSubmit={submit}>
+    <Page
+      title="Diagnose"
+      breadcrumb={{ href: "/incidents", label: "Incidents" }}
+      actions={<TimeRangePicker range={range} />}
+    >
+      <form key={service} class="filters" onSubmit={submit}>
         <ServiceInput defaultValue={service} placeholder="All services" />
-        <TimeField label="From" name="from" ms={from} />
-        <TimeField label="To" name="to" ms={to} />
         <button type="submit" class="button is-primary">
           Diagnose
         </button>
@@ -51,15 +51,6 @@ export function DiagnosePage() {
         )}
       </QueryView>
     </Page>
-  );
-}
-
-function TimeField({ label, name, ms }: { label: string; name: string; ms: number }) {
-  return (
-    <label class="field">
-      {label}
-      <input type="datetime-local" step={1} name={name} defaultValue={localTime(ms).replace(" ", "T")} />
-    </label>
   );
 }
 

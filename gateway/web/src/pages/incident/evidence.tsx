@@ -1,7 +1,8 @@
 import { Chart } from "../../components/chart";
 import type { Chart as ChartData, Evidence, Incident } from "../../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { anomalyHref } from "../../model/anomaly";
-import { seriesNameOf } from "../../model/series";
+import { relatedSearches } from "../../model/promql";
+import { formatValue, seriesNameOf, toLine } from "../../model/series";
 import { millis } from "../../model/time";
 import { hrefDuring, incidentRange } from "./links";
 
@@ -19,7 +20,7 @@ export function EvidenceList({ evidence, incident }: { evidence: Evidence[]; inc
             )}
             <EvidenceLinks evidence={e} incident={incident} />
           </div>
-          {e.chart && <EvidenceChart chart={e.chart} incident={incident} />}
+          {e.chart && <EvidenceChart chart={e.chart} evidence={e} incident={incident} />}
         </li>
       ))}
     </ul>
@@ -38,7 +39,7 @@ export function EvidenceLinks({
     <p class="links">
       {trace && <a href={`/traces/${trace.traceId}`}>Example trace {trace.traceId.slice(0, 8)}</a>}
       {logTemplate?.template && (
-        <a href={hrefDuring(incident, "/logs", { template: logTemplate.templateId })}>Log records</a>
+        <a href={hrefDuring(incident, "/logs", { q: `template=${logTemplate.templateId}` })}>Log records</a>
       )}
       {series && <a href={anomalyHref(series)}>Anomaly</a>}
     </p>
@@ -63,23 +64,25 @@ export function ErrorText({ text }: { text: string }) {
   );
 }
 
-function EvidenceChart({ chart: { title, unit, points }, incident }: { chart: ChartData; incident: Incident }) {
+function EvidenceChart({ chart, evidence, incident }: { chart: ChartData; evidence: Evidence; incident: Incident }) {
+  const { title, unit, points } = chart;
+  const name = seriesNameOf(
+    title,
+    unit,
+    points.map((p) => p.value),
+  );
   return (
     <figure>
       <figcaption class="muted">{title}</figcaption>
       <Chart
-        name={seriesNameOf(
-          title,
-          unit,
-          points.map((p) => p.value),
-        )}
-        unit={unit}
         label={title}
-        samples={{
-          times: Float64Array.from(points, (p) => millis(p.time)),
-          values: Float64Array.from(points, (p) => p.value),
-        }}
-        annotation={{ band: [], from: millis(incident.startTime), to: incidentRange(incident).to }}
+        lines={[toLine(points)]}
+        format={(value) => formatValue(name, value, unit)}
+        periods={[{ from: millis(incident.startTime), to: incidentRange(incident).to }]}
+        related={relatedSearches({
+          service_id: evidence.edge?.clientId || evidence.serviceId,
+          template_id: evidence.logTemplate?.templateId ?? "",
+        })}
       />
     </figure>
   );

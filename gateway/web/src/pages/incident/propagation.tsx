@@ -42,7 +42,6 @@ export function Propagation({ cause, incident }: { cause: Cause; incident: Incid
                 edges={edges}
                 state={role}
                 href={(id) => hrefDuring(incident, serviceHref(id))}
-                note={(s) => role(s.id)[1]}
                 highlight={(e) => isOnPath(cause.propagationPath, toLink(e))}
               />
             );

@@ -1,0 +1,34 @@
+// Infers deploys from the times at which the versions of a service handled requests.
+
+/** The start of a version's traffic. */
+export interface Deploy {
+  time: number;
+  version: string;
+  previousVersion: string;
+}
+
+/**
+ * Returns the deploys, oldest first. activity holds the times with requests by version. A version that
+ * returns is a deploy only if it replaces the others, so that a canary with few requests is reported once.
+ */
+export function inferDeploys(activity: Map<string, number[]>): Deploy[] {
+  const activeAt = new Map<number, string[]>();
+  for (const [version, times] of activity)
+    for (const t of times) activeAt.set(t, [...(activeAt.get(t) ?? []), version]);
+  const steps = [...activeAt].sort((a, b) => a[0] - b[0]);
+  return steps.flatMap(([time, versions], i) => {
+    const before = steps[i - 1]?.[1];
+    if (!before) return [];
+    const replacesOthers = (version: string) => {
+      const end = steps.findIndex(([, active], j) => j > i && !active.includes(version));
+      const run = steps.slice(i, end < 0 ? undefined : end).slice(-minStepsAlone);
+      return run.length === minStepsAlone && run.every(([, active]) => !before.some((v) => active.includes(v)));
+    };
+    return versions
+      .filter((v) => !before.includes(v) && (Math.min(...activity.get(v)!) === time || replacesOthers(v)))
+      .map((version) => ({ time, version, previousVersion: before.join(", ") }));
+  });
+}
+
+/** With few requests, either of two versions can be alone for a step or two by chance. */
+const minStepsAlone = 4;

@@ -1,0 +1,129 @@
+// Helpers for the metrics explorer. The server parses PromQL.
+
+import { condition, type Slot } from "./search";
+import { parseServiceId } from "./service";
+
+/** The functions and keywords that completion offers. */
+export const promqlFunctions = `rate( increase( irate( delta( deriv( sum( avg( min( max( count( topk( bottomk( quantile(
+  histogram_quantile( histogram_count( histogram_avg( avg_over_time( max_over_time( min_over_time( sum_over_time(
+  abs( absent( changes( clamp_min( label_replace( predict_linear( by( without( on( offset`.split(/\s+/);
+
+/** The text to complete: a metric or function, a label name, or a value of the label field. */
+export interface PromqlSlot extends Slot {
+  kind: "metric" | "label" | "value";
+  /** The metric whose labels apply, or "". */
+  metric: string;
+}
+
+/** Returns the slot at the cursor, or undefined inside a range or another string. */
+export function promqlSlotAt(text: string, cursor: number): PromqlSlot | undefined {
+  const before = text.slice(0, cursor);
+  const [, metric = "", matchers] = /([\w:]*)\{((?:[^{}"]|"(?:[^"\\]|\\.)*"?)*)$/.exec(before) ?? [];
+  const unclosed = (before.replace(/\\./g, "").match(/"/g)?.length ?? 0) % 2 === 1;
+  const value = matchers && (unclosed ? /(\w+)\s*[=!][=~]?\s*("[^"]*)$/ : /(\w+)\s*[=!][=~]?\s*()$/).exec(matchers);
+  if (value) {
+    const end = cursor + (unclosed ? (/^[^",}]*"/.exec(text.slice(cursor))?.[0].length ?? 0) : 0);
+    return {
+      kind: "value",
+      metric,
+      field: value[1],
+      start: cursor - value[2]!.length,
+      end,
+      prefix: value[2]!.slice(1),
+    };
+  }
+  if (unclosed || /\[[^\]]*$/.test(before)) return undefined;
+  const prefix = /[\w:]*$/.exec(before)![0];
+  const slot = { start: cursor - prefix.length, end: cursor + /^[\w:]*/.exec(text.slice(cursor))![0].length, prefix };
+  if (matchers !== undefined && !/\}\s*[^{]*$/.test(matchers.replace(/"[^"]*"/g, "")))
+    return /(^|,)\s*\w*$/.test(matchers) ? { ...slot, kind: "label", metric } : undefined;
+  if (/\b(by|without|on|ignoring)\s*\([^)]*$/.test(before)) return { ...slot, kind: "label", metric: "" };
+  return /^\d/.test(prefix) || (!prefix && before.trim() && !/\($/.test(before))
+    ? undefined
+    : { ...slot, kind: "metric", metric: "" };
+}
+
+/** Replaces Grafana's interval variables. Padding preserves the positions of errors. */
+export function expandIntervals(query: string, stepMillis: number): string {
+  const seconds = stepMillis / 1000;
+  return query.replace(/\$__(rate_)?interval\b/g, (name, rate) =>
+    `${rate ? Math.max(4 * seconds, 120) : seconds}s`.padEnd(name.length),
+  );
+}
+
+/** Returns a query that charts a metric of a Prometheus type. */
+export function defaultQuery(name: string, type: string): string {
+  const rate = `rate(${name}[$__rate_interval])`;
+  if (name.endsWith("_bucket")) return `histogram_quantile(0.9, sum by (service_name, le) (${rate}))`;
+  if (type === "histogram") return `histogram_quantile(0.9, sum by (service_name) (${rate}))`;
+  return type === "counter" || /_(total|count|sum)$/.test(name) ? `sum by (service_name) (${rate})` : name;
+}
+
+/** Returns the UCUM unit of a query's result if the form of the query determines it, or "". */
+export function unitOf(query: string): string {
+  const bare = query.replace(/\{[^}]*\}|\[[^\]]*\]|\b(by|without)\s*\([^)]*\)|\s/g, "");
+  const [, selected = ""] =
+    /^(?:(?:avg|min|max|sum)(?:_over_time)?\(|(?:topk|bottomk)\(\d+,)*(\w+)\)*$/.exec(bare) ??
+    /^histogram_quantile\([\d.]+,(?:sum\()?rate\((\w+?)(?:_bucket)?\)+$/.exec(bare) ??
+    [];
+  const units = { _seconds: "s", _milliseconds: "ms", _bytes: "By", _ratio: "1", _rate: "/s" };
+  return Object.entries(units).find(([suffix]) => selected.endsWith(suffix))?.[1] ?? "";
+}
+
+/** Formats labels as Prometheus does. */
+export function formatLabels({ __name__: name = "", ...labels }: Record<string, string>): string {
+  const pairs = Object.entries(labels).map(([k, v]) => `${k}=${JSON.stringify(v)}`);
+  return pairs.length > 0 || !name ? `${name}{${pairs.sort().join(", ")}}` : name;
+}
+
+/** Returns, for each series, the labels whose values differ between the series. */
+export function distinctLabels(all: Record<string, string>[]): Record<string, string>[] {
+  if (all.length < 2) return all;
+  const differs = ([k, v]: [string, string]) => all.some((other) => other[k] !== v);
+  return all.map((labels) => Object.fromEntries(Object.entries(labels).filter(differs)));
+}
+
+/** Returns the labels that have one equality matcher in a query, and no other matcher. */
+export function matchedLabels(query: string): Record<string, string> {
+  const found = [...query.matchAll(/(\w+)\s*(=~|!~|!=|=)\s*"([^"\\]*)"/g)];
+  const unique = found.filter((m) => found.every((o) => o[1] !== m[1] || (o[2] === "=" && o[3] === m[3])));
+  return Object.fromEntries(unique.map((m) => [m[1], m[3]]));
+}
+
+/** Returns the ID or name of the service that a series describes, or "". For a call, it is the client. */
+export function serviceOf(labels: Record<string, string>): string {
+  const job = labels.job === "triflow" ? "" : (labels.job?.replace(/^[^/]*\//, "") ?? "");
+  const { service_id, service, service_name, client_id, client } = labels;
+  return service_id || service || service_name || client_id || client || job;
+}
+
+/** Returns the searches for the traces and logs behind a series. */
+export function relatedSearches(labels: Record<string, string>): { traces: string; logs: string } {
+  const service = serviceOf(labels);
+  const join = (...conditions: (string | false | undefined)[]) =>
+    [service && condition("service", service), ...conditions].filter(Boolean).join(" ");
+  return {
+    traces: join(
+      labels.span_name && condition("operation", labels.span_name),
+      labels.http_route && condition("http.route", labels.http_route),
+      (labels.status_code === "STATUS_CODE_ERROR" || /error_ratio$/.test(labels.__name__ ?? "")) && "status=error",
+    ),
+    logs: join(/^[0-9a-f]{16}$/.test(labels.template_id ?? "") && `template=${labels.template_id}`),
+  };
+}
+
+/** Returns the selector of a derived series whose label "service" or "server" identifies a service. */
+export function serviceSelector(metric: string, label: string, id: string): string {
+  const value = JSON.stringify(id);
+  return `${metric}{${id === parseServiceId(id).name ? `${label}_id="", ${label}=${value}` : `${label}_id=${value}`}}`;
+}
+
+/** Returns a query with one series per version of a service, which has a point for each step with requests. */
+export function versionActivity(id: string, stepMillis: number): string {
+  const { name, namespace, environment } = parseServiceId(id);
+  const labels = { service_name: name, service_namespace: namespace, deployment_environment_name: environment };
+  const matchers = Object.entries(labels).map(([label, value]) => `${label}=${JSON.stringify(value)}`);
+  // A range excludes its start, and increase needs the sample there.
+  const requests = `triflow_instance_requests_total{${matchers.join(", ")}, service_version!=""}[${stepMillis + 5000}ms]`;
+  return `sum by (service_version) (increase(${requests})) > 0`;
+}

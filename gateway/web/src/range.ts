@@ -1,0 +1,33 @@
+// The time range that all pages share. The router keeps it in the URL.
+
+import { absolute, type Bounds, rangeError, type TimeRange } from "./model/range";
+import { setQuery, useRoute } from "./router";
+
+/** The time range of a page. */
+export interface PageRange extends TimeRange {
+  /** Identifies the range in query keys. */
+  key: string;
+  /** Whether the URL selects the range. If not, it is the default of the page. */
+  selected: boolean;
+  /** Why the range in the URL is ignored, or "". */
+  error: string;
+}
+
+/** Returns the range in the URL, or fallback if there is no valid one. */
+export function useTimeRange(fallback: TimeRange): PageRange {
+  const { query } = useRoute();
+  const requested = { from: query.get("from") ?? fallback.from, to: query.get("to") ?? "now" };
+  const error = rangeError(requested, Date.now());
+  const range = error ? fallback : requested;
+  return { ...range, key: `${range.from} ${range.to}`, selected: query.has("from") || query.has("to"), error };
+}
+
+/** Selects a range, or without one restores the defaults of all pages. */
+export function setTimeRange(range?: TimeRange): void {
+  setQuery({ from: range?.from, to: range?.to });
+}
+
+/** Selects the absolute range that the user dragged on a chart. */
+export function zoomTo(bounds: Bounds): void {
+  setTimeRange(absolute(bounds));
+}
