@@ -51,6 +51,8 @@ type Deps struct {
 	UI fs.FS
 	// Admin serves /healthz, /readyz and /metrics.
 	Admin http.Handler
+	// Version is the version of Triflow, for the OpenAPI description.
+	Version string
 }
 
 // Watcher delivers change notifications and closes the channel when ctx is done. pubsub.Bus
@@ -152,7 +154,7 @@ func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (
 		}
 		return authorizedConn{streams.wrap(analysisTimeoutConn{c}), access}
 	}
-	if err := mountREST(mux, conn); err != nil {
+	if err := mountREST(mux, conn, deps.Version); err != nil {
 		return nil, err
 	}
 	mountConnect(mux, conn)
@@ -161,6 +163,7 @@ func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (
 	for _, path := range []string{"/healthz", "/readyz", "/metrics"} {
 		mux.Handle(path, deps.Admin)
 	}
+	mountReflection(mux)
 	mountUI(mux, deps.UI)
 	handler := http.NewCrossOriginProtection().Handler(access.authenticate(mux))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -7,6 +7,8 @@ import (
 	"connectrpc.com/connect"
 
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/descriptorpb"
 
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
@@ -17,7 +19,7 @@ import (
 
 // mountQueryService serves jaeger.api_v3.QueryService over Connect, gRPC and gRPC-Web.
 func mountQueryService(mux *route.Mux, api *jaegerapi.API) {
-	const service = "/jaeger.api_v3.QueryService/"
+	const service = "/jaeger.api_v3.QueryService/" // see also queryServiceFile
 	handleUnary(mux, service+"GetServices", api.Services)
 	handleUnary(mux, service+"GetOperations", api.Operations)
 	handleUnary(mux, service+"GetDependencies", api.Dependencies)
@@ -33,6 +35,31 @@ func mountQueryService(mux *route.Mux, api *jaegerapi.API) {
 	handleStream(mux, service+"FindTraceSummaries", findTraces(api, func(t *assemblyv1.GetTraceResponse) *gatewayv1.JaegerFindTraceSummariesResponse {
 		return &gatewayv1.JaegerFindTraceSummariesResponse{Summaries: []*gatewayv1.JaegerTraceSummary{jaegerapi.Summary(t)}}
 	}))
+}
+
+// queryServiceFile describes jaeger.api_v3.QueryService for reflection. Its messages have the same
+// encoding as Jaeger's, but other names.
+func queryServiceFile() *descriptorpb.FileDescriptorProto {
+	const unary, stream = false, true
+	method := func(name string, in, out proto.Message, streams bool) *descriptorpb.MethodDescriptorProto {
+		return &descriptorpb.MethodDescriptorProto{
+			Name: &name, ServerStreaming: &streams,
+			InputType: new("." + string(proto.MessageName(in))), OutputType: new("." + string(proto.MessageName(out))),
+		}
+	}
+	find, traces := new(gatewayv1.JaegerFindTracesRequest), new(tracev1.TracesData)
+	return &descriptorpb.FileDescriptorProto{
+		Name: new("jaeger/api_v3/query_service.proto"), Package: new("jaeger.api_v3"), Syntax: new("proto3"),
+		Dependency: []string{find.ProtoReflect().Descriptor().ParentFile().Path(), traces.ProtoReflect().Descriptor().ParentFile().Path()},
+		Service: []*descriptorpb.ServiceDescriptorProto{{Name: new("QueryService"), Method: []*descriptorpb.MethodDescriptorProto{
+			method("GetServices", new(gatewayv1.JaegerGetServicesRequest), new(gatewayv1.JaegerGetServicesResponse), unary),
+			method("GetOperations", new(gatewayv1.JaegerGetOperationsRequest), new(gatewayv1.JaegerGetOperationsResponse), unary),
+			method("GetDependencies", new(gatewayv1.JaegerGetDependenciesRequest), new(gatewayv1.JaegerGetDependenciesResponse), unary),
+			method("GetTrace", new(gatewayv1.JaegerGetTraceRequest), traces, stream),
+			method("FindTraces", find, traces, stream),
+			method("FindTraceSummaries", find, new(gatewayv1.JaegerFindTraceSummariesResponse), stream),
+		}}},
+	}
 }
 
 // findTraces returns a search handler that converts each result.

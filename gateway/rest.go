@@ -26,7 +26,7 @@ import (
 )
 
 // mountREST serves the google.api.http bindings under /api/, and the OpenAPI description.
-func mountREST(mux *route.Mux, conn func(string) grpc.ClientConnInterface) error {
+func mountREST(mux *route.Mux, conn func(string) grpc.ClientConnInterface, version string) error {
 	rest := runtime.NewServeMux(
 		runtime.WithMarshalerOption(runtime.MIMEWildcard, &marshaler{runtime.JSONPb{
 			MarshalOptions: protojson.MarshalOptions{EmitDefaultValues: true},
@@ -44,9 +44,13 @@ func mountREST(mux *route.Mux, conn func(string) grpc.ClientConnInterface) error
 		}
 	}
 	mux.Handle("/api/", rest)
+	description, err := openapi.Document(version)
+	if err != nil {
+		return err
+	}
 	mux.HandleFunc("GET /openapi.json", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		_, _ = w.Write(openapi.Document)
+		_, _ = w.Write(description)
 	})
 	return nil
 }

@@ -100,7 +100,7 @@ func (c *checker) command(doc, line string) {
 				check(err == nil, "no such path: "+word)
 			}
 		}
-	case "apt-get", "echo", "openssl", "sed", "tr":
+	case "apt-get", "echo", "grpcurl", "openssl", "sed", "tr":
 	default:
 		check(false, "unrecognized command")
 	}

@@ -66,6 +66,8 @@ var methodProbes = map[string]probe{
 	"ConfigService/GetConfig": {kind: probeCluster},
 	"LiveService/Watch":       {kind: probeWatch, want: "$INCIDENT"},
 
+	"ServerReflection/ServerReflectionInfo": {kind: probeStatic, request: `{"list_services":"*"}`, want: "AssemblyService"},
+
 	"DiagnosisService/AcknowledgeIncident": {kind: probeWrite, request: `{"id":"$INCIDENT"}`},
 	"DiagnosisService/Diagnose":            {request: `{"start_time":"$FAULT","end_time":"$END"}`},
 	"DiagnosisService/GetIncident":         {request: `{"id":"$INCIDENT"}`},

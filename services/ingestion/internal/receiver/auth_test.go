@@ -18,7 +18,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
+	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/metadata"
+	reflectionv1 "google.golang.org/grpc/reflection/grpc_reflection_v1"
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/pkg/otlp"
@@ -114,4 +116,25 @@ func TestTLSListenerRejectsPlaintext(t *testing.T) {
 	require.Equal(t, codes.Unavailable, status.Code(err))
 	resp, _ := r.Do(t, http.MethodPost, "/v1/traces", typeProtobuf, "", ingesttest.Request(t, ingesttest.Span(1)))
 	require.Equal(t, http.StatusBadRequest, resp.StatusCode)
+}
+
+func TestReflectionRequiresSendRole(t *testing.T) {
+	r, trust := startSecure(t, ingesttest.NewSink())
+	conn, err := grpc.NewClient("passthrough:///"+r.grpcAddr.String(), grpc.WithTransportCredentials(credentials.NewTLS(trust)))
+	require.NoError(t, err)
+	defer conn.Close()
+	for header, want := range map[string]codes.Code{
+		"": codes.Unauthenticated, "Bearer " + readToken: codes.PermissionDenied, "Bearer " + sendToken: codes.OK,
+	} {
+		ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", header)
+		stream, err := reflectionv1.NewServerReflectionClient(conn).ServerReflectionInfo(ctx)
+		require.NoError(t, err)
+		_ = stream.Send(&reflectionv1.ServerReflectionRequest{MessageRequest: &reflectionv1.ServerReflectionRequest_ListServices{}}) // Recv returns the status
+		_, err = stream.Recv()
+		require.Equal(t, want, status.Code(err), header)
+	}
+	watch, err := healthv1.NewHealthClient(conn).Watch(t.Context(), new(healthv1.HealthCheckRequest))
+	require.NoError(t, err)
+	_, err = watch.Recv()
+	require.NoError(t, err, "health checks need no token")
 }

@@ -71,6 +71,7 @@ func newGRPCServer(rcv *Receiver) *grpcServer {
 	g.server = grpc.NewServer(
 		grpc.InTapHandle(g.openStream),
 		grpc.StatsHandler(g),
+		grpc.StreamInterceptor(g.authorizeReflection),
 		grpc.UnknownServiceHandler(unknownMethod),
 		grpc.RPCDecompressor(zstdDecompressor{rcv.decompressors}), //nolint:staticcheck // the replacement is process-wide
 		grpc.StaticStreamWindowSize(streamWindowBytes),
@@ -138,7 +139,7 @@ func (g *grpcServer) openStream(ctx context.Context, info *tap.Info) (context.Co
 	slots := g.otherSlots
 	if _, ok := g.signals[info.FullMethodName]; ok {
 		slots = g.exportSlots
-	} else if strings.HasPrefix(info.FullMethodName, "/grpc.reflection.") {
+	} else if isReflection(info.FullMethodName) {
 		slots = g.reflectionSlots
 	}
 	select {
@@ -155,6 +156,19 @@ func (g *grpcServer) openStream(ctx context.Context, info *tap.Info) (context.Co
 		}
 	}
 	return context.WithValue(ctx, callStateKey{}, call), nil
+}
+
+func isReflection(method string) bool { return strings.HasPrefix(method, "/grpc.reflection.") }
+
+// authorizeReflection is a grpc.StreamServerInterceptor that requires the same credentials for
+// reflection as for an export. Health checks need none.
+func (g *grpcServer) authorizeReflection(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler) error {
+	if ctx := stream.Context(); isReflection(info.FullMethod) {
+		if _, err := g.rcv.deps.Auth.AuthorizeSender(ctx, header(ctx, "authorization"), header(ctx, g.rcv.tenantHeader)); err != nil {
+			return err
+		}
+	}
+	return next(srv, stream)
 }
 
 // rejectUnhandled counts a call that never reaches an export handler, and returns rej.

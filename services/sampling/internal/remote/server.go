@@ -56,13 +56,25 @@ type Server struct {
 // Limits on the services for which requests are counted.
 const maxServices, maxServiceNameBytes = 1000, 256
 
+// tenantOf authenticates a request and returns its tenant, or a gRPC status error.
+func (s *Server) tenantOf(ctx context.Context, header func(name string) string) (string, error) {
+	token, named := header("authorization"), header(tenant.Header)
+	if token == "" && named == "" {
+		return tenant.Default, nil
+	}
+	return s.access.SenderTenant(ctx, token, named)
+}
+
+// grpcHeader returns a function that looks up the metadata of an incoming call.
+func grpcHeader(ctx context.Context) func(name string) string {
+	return func(name string) string { return cmp.Or(metadata.ValueFromIncomingContext(ctx, name)...) }
+}
+
 // strategyFor returns the strategy of a service of the request's tenant, or a gRPC status error.
 func (s *Server) strategyFor(ctx context.Context, header func(name string) string, service string) (response strategy.Response, err error) {
-	owner := tenant.Default
-	if token, named := header("authorization"), header(tenant.Header); token != "" || named != "" {
-		if owner, err = s.access.SenderTenant(ctx, token, named); err != nil {
-			return response, err
-		}
+	owner, err := s.tenantOf(ctx, header)
+	if err != nil {
+		return response, err
 	}
 	response, err = s.strategies(owner).For(service)
 	if errors.Is(err, errNotReady) {
@@ -132,8 +144,11 @@ func (s *Server) Close() {
 // Run serves until ctx ends. A listener failure is only logged: SDKs keep their last strategy, and
 // the voter must remain available.
 func (s *Server) Run(ctx context.Context) {
-	g := grpc.NewServer(grpc.MaxRecvMsgSize(maxRequestBytes), grpc.ConnectionTimeout(requestTimeout))
+	g := grpc.NewServer(grpc.MaxRecvMsgSize(maxRequestBytes), grpc.ConnectionTimeout(requestTimeout), grpc.StreamInterceptor(s.authorizeStream))
 	jaegerv2.RegisterSamplingManagerServer(g, s)
+	if err := registerReflection(g); err != nil {
+		s.log.Error("gRPC reflection is unavailable", "error", err)
+	}
 	h := &http.Server{
 		Handler: s, ReadTimeout: requestTimeout, WriteTimeout: requestTimeout, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: maxRequestBytes,
 	}
@@ -179,8 +194,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // GetSamplingStrategy implements Jaeger's SamplingManager gRPC service.
 func (s *Server) GetSamplingStrategy(ctx context.Context, in *jaegerv2.SamplingStrategyParameters) (*jaegerv2.SamplingStrategyResponse, error) {
-	header := func(name string) string { return cmp.Or(metadata.ValueFromIncomingContext(ctx, name)...) }
-	response, err := s.strategyFor(ctx, header, in.GetServiceName())
+	response, err := s.strategyFor(ctx, grpcHeader(ctx), in.GetServiceName())
 	if err != nil {
 		return nil, err
 	}
