@@ -118,7 +118,8 @@ func labelMatchers(q *params.Values) string {
 			q.Reject("spanKind", "%q, want unspecified, internal, server, client, producer or consumer", kind)
 		}
 	}
-	return fmt.Sprintf("service_name=~%q,span_kind=~%q", strings.Join(services, "|"), strings.Join(kinds, "|"))
+	// The job excludes series of the same name from a spanmetrics connector, which count the same spans.
+	return fmt.Sprintf(`job="triflow",service_name=~%q,span_kind=~%q`, strings.Join(services, "|"), strings.Join(kinds, "|"))
 }
 
 // family is the JSON form of Jaeger's MetricFamily.

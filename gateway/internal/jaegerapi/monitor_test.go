@@ -47,7 +47,8 @@ func streamOf(s promql.Series) *anomalyv1.SampleStream {
 }
 
 // spanMetrics stores 20 minutes of span metrics. Every second there are two calls of add (one
-// fails), one of get and one database query, each taking 0.5 to 1 s.
+// fails), one of get and one database query, each taking 0.5 to 1 s. A connector reports the same
+// calls under another job.
 func spanMetrics(t *testing.T, until time.Time) database {
 	store, err := metricstore.Open(metricstore.Options{
 		Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Retention: 24 * time.Hour, MaxBytes: 1 << 30, MaxSeries: 100,
@@ -57,7 +58,9 @@ func spanMetrics(t *testing.T, until time.Time) database {
 	since := until.Add(-20 * time.Minute)
 	for at := since; !at.After(until); at = at.Add(time.Minute) {
 		all := pmetric.NewMetrics()
-		to := all.ResourceMetrics().AppendEmpty().ScopeMetrics().AppendEmpty().Metrics()
+		resource := all.ResourceMetrics().AppendEmpty()
+		resource.Resource().Attributes().PutStr("service.name", "triflow")
+		to := resource.ScopeMetrics().AppendEmpty().Metrics()
 		calls, durations := to.AppendEmpty(), to.AppendEmpty()
 		calls.SetName("traces.span.metrics.calls")
 		calls.SetEmptySum().SetIsMonotonic(true)
@@ -85,6 +88,9 @@ func spanMetrics(t *testing.T, until time.Time) database {
 			c.SetTimestamp(pcommon.NewTimestampFromTime(at))
 			d.SetTimestamp(c.Timestamp())
 		}
+		connector := all.ResourceMetrics().AppendEmpty()
+		resource.CopyTo(connector)
+		connector.Resource().Attributes().PutStr("service.name", "cart")
 		_, err := store.Write(t.Context(), metricstore.Batch{Metrics: metricdatatest.FromPdata(all), Received: at})
 		require.NoError(t, err)
 	}
