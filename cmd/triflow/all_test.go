@@ -7,6 +7,8 @@ import (
 
 	"github.com/alecthomas/kong"
 	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/config/settings"
 )
 
 func TestBannerAnnouncesIncidentOnlyAfterBaseline(t *testing.T) {
@@ -20,7 +22,7 @@ func TestBannerAnnouncesIncidentOnlyAfterBaseline(t *testing.T) {
 func TestDemoRelaxesOnlyTheDefaultCooldown(t *testing.T) {
 	cooldown := func(args ...string) time.Duration {
 		var c allCmd
-		k, err := kong.Must(&c, kong.DefaultEnvars("TRIFLOW")).Parse(args)
+		k, err := kong.Must(&c, settings.Units(), kong.DefaultEnvars("TRIFLOW")).Parse(args)
 		require.NoError(t, err)
 		c.setDemoDefaults(k)
 		return c.Remediation.Planner.Cooldown

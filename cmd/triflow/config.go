@@ -6,15 +6,16 @@ import (
 	"io"
 	"maps"
 	"os"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/alecthomas/kong"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/security/auth"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 )
@@ -23,8 +24,15 @@ import (
 type configCmd struct {
 	commonFlags
 	discoveryFlags
+	demoFlags
 	serviceConfigs
 	Access auth.Config `embed:""`
+
+	// Only some commands have these settings, with different defaults.
+	Listen            string `name:"listen" help:"Listen address of the internal gRPC API of a single service."`
+	Advertise         string `name:"advertise" help:"Host at which other instances reach a single service." placeholder:"HOST"`
+	Admin             string `name:"admin" help:"Listen address for /healthz, /readyz and /metrics."`
+	AttestationListen string `name:"attestation-listen" help:"Listen address of 'triflow all' for receipts from other ingestion instances."`
 }
 
 // Validate reports all invalid settings.
@@ -32,17 +40,12 @@ func (c configCmd) Validate() error {
 	return errors.Join(c.discoveryFlags.Validate(), c.serviceConfigs.Validate(), c.Access.Validate())
 }
 
-// Run prints the settings and marks non-default values with an asterisk.
-func (configCmd) Run(k *kong.Context, out io.Writer) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	for _, s := range effectiveSettings(k) {
-		mark := " "
-		if s.GetValue() != s.GetDefault() {
-			mark = "*"
-		}
-		fmt.Fprintf(w, "%s %s\t%s\n", mark, s.GetName(), s.GetValue())
+// Run prints the settings as YAML.
+func (c *configCmd) Run(k *kong.Context, out io.Writer) error {
+	if c.Demo {
+		c.relaxRemediationLimits(k)
 	}
-	return w.Flush()
+	return printConfig(k, out)
 }
 
 // effectiveSettings returns the settings of the selected command, sorted by name. Secrets are
@@ -54,6 +57,9 @@ func effectiveSettings(k *kong.Context) []*gatewayv1.Setting {
 			continue
 		}
 		value := k.FlagValue(flag)
+		if flag.Tag.Type == "bytes" {
+			value = settings.Bytes(reflect.ValueOf(value).Int())
+		}
 		list = append(list, &gatewayv1.Setting{Name: flag.Name, Value: formatValue(value), Default: formatDefault(value, flag.Default), Help: flag.Help})
 	}
 	slices.SortFunc(list, func(a, b *gatewayv1.Setting) int { return strings.Compare(a.GetName(), b.GetName()) })
@@ -63,10 +69,6 @@ func effectiveSettings(k *kong.Context) []*gatewayv1.Setting {
 // formatDefault normalizes a default so that it can be compared with formatValue(value).
 func formatDefault(value any, raw string) string {
 	switch value.(type) {
-	case time.Duration:
-		if d, err := time.ParseDuration(raw); err == nil {
-			return formatValue(d)
-		}
 	case bool:
 		return formatValue(raw == "true")
 	case float64:
@@ -85,7 +87,9 @@ func formatValue(v any) string {
 	case map[string]time.Duration:
 		return formatMap(v)
 	case []string:
-		return strings.Join(v, ",")
+		return kong.JoinEscaped(v, ',')
+	case time.Duration:
+		return settings.FormatDuration(v)
 	default:
 		return fmt.Sprint(v)
 	}
@@ -94,11 +98,14 @@ func formatValue(v any) string {
 func formatMap[V any](pairs map[string]V) string {
 	var all []string
 	for key, value := range pairs {
-		all = append(all, fmt.Sprint(key, "=", value))
+		all = append(all, key+"="+formatValue(value))
 	}
 	slices.Sort(all)
-	return strings.Join(all, ";")
+	return kong.JoinEscaped(all, ';')
 }
+
+// redacted replaces secrets in the output of "triflow config". Loading it as a secret is an error.
+const redacted = "***"
 
 // yamlResolver resolves flags from a YAML file: "logs: {retention: 1h}" sets --logs-retention.
 type yamlResolver struct {
@@ -166,7 +173,14 @@ func (r yamlResolver) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (a
 			return nil, nil
 		}
 	}
-	switch v := r.values[flag.Name].(type) {
+	value := r.values[flag.Name]
+	if _, isSection := value.(map[string]any); !isSection && strings.Contains(fmt.Sprint(value), redacted) {
+		return nil, fmt.Errorf("the value in %s is redacted (%s); replace it or set %s", r.name, redacted, strings.Join(flag.Envs, " or "))
+	}
+	if value == "" && flag.Default == "" {
+		return nil, nil // Kong would expand an empty path to the working directory
+	}
+	switch v := value.(type) {
 	case map[string]any:
 		if !flag.IsMap() {
 			return nil, nil
@@ -175,13 +189,13 @@ func (r yamlResolver) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (a
 		for _, key := range slices.Sorted(maps.Keys(v)) {
 			pairs = append(pairs, fmt.Sprintf("%s=%v", key, v[key]))
 		}
-		return strings.Join(pairs, string(flag.Tag.MapSep)), nil
+		return kong.JoinEscaped(pairs, flag.Tag.MapSep), nil
 	case []any:
 		var items []string
 		for _, item := range v {
 			items = append(items, fmt.Sprint(item))
 		}
-		return strings.Join(items, string(flag.Tag.Sep)), nil
+		return kong.JoinEscaped(items, flag.Tag.Sep), nil
 	case nil:
 		return nil, nil
 	default:

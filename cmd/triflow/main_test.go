@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
+	"go.yaml.in/yaml/v3"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 )
@@ -26,7 +27,6 @@ func TestUsageErrors(t *testing.T) {
 	t.Setenv("TRIFLOW_LOG_LEVEL", "")
 	require.NoError(t, os.Unsetenv("TRIFLOW_LOG_LEVEL"))
 	for line, want := range map[string]string{
-		"":                                       "expected one of",
 		"fly":                                    "unexpected argument fly",
 		"all --colour red":                       "unknown flag --colour",
 		"all --assembly-trace-idle-timeout soon": "--assembly-trace-idle-timeout",
@@ -35,8 +35,8 @@ func TestUsageErrors(t *testing.T) {
 		"assembly --peer rocket=x:1":             `--peer: unknown service "rocket", must be one of ingestion, sampling`,
 		"assembly --discovery dns":               "--discovery must be one of",
 		"config --config /does/not/exist":        "/does/not/exist",
-		"all --assembly-trace-idle-timeout 2h":   "assembly.trace-idle-timeout must be between 100ms and 1m0s, got 2h0m0s",
-		"config --logs-retention 1s":             "logs.retention must be between 1m0s and 8760h0m0s, got 1s",
+		"all --assembly-trace-idle-timeout 2h":   "assembly.trace-idle-timeout must be between 100ms and 1m, got 2h",
+		"config --logs-retention 1s":             "logs.retention must be between 1m and 365d, got 1s",
 		"gateway --gateway-listen 8080":          `gateway.listen must be host:port, got "8080"`,
 		"sampling --sampling-voters b=a:1":       `sampling.voters must include this node ("node-1")`,
 	} {
@@ -77,18 +77,14 @@ remediation: {webhook-allow: [a.example, b.example], webhook-secret: hunter2}
 	t.Setenv("TRIFLOW_ASSEMBLY_TRACE_MAX_WAIT", "25s")
 	code, stdout, stderr := triflow("config", "--config", path, "--assembly-trace-idle-timeout", "4s")
 	require.Zero(t, code, stderr)
-	got := map[string]string{}
-	for line := range strings.Lines(stdout) {
-		if f := strings.Fields(strings.TrimPrefix(line, "*")); len(f) == 2 {
-			got[f[0]] = f[1]
-		}
-	}
+	var got map[string]any
+	require.NoError(t, yaml.Unmarshal([]byte(stdout), &got))
 	require.Equal(t, "4s", got["assembly-trace-idle-timeout"], "flag")
 	require.Equal(t, "25s", got["assembly-trace-max-wait"], "environment")
-	require.Equal(t, "7", got["assembly-max-edges"], "file")
-	require.Equal(t, "1h0m0s", got["logs-retention"], "file, flat")
-	require.Equal(t, "logs=dns:///l:2;sampling=dns:///s:1", got["peer"])
-	require.Equal(t, "a.example,b.example", got["remediation-webhook-allow"])
+	require.Equal(t, 7, got["assembly-max-edges"], "file")
+	require.Equal(t, "1h", got["logs-retention"], "file, flat")
+	require.Equal(t, map[string]any{"logs": "dns:///l:2", "sampling": "dns:///s:1"}, got["peer"])
+	require.Equal(t, []any{"a.example", "b.example"}, got["remediation-webhook-allow"])
 	require.Equal(t, "***", got["remediation-webhook-secret"])
 	require.NotContains(t, stdout, "hunter2")
 

@@ -7,6 +7,8 @@ import (
 	"runtime/debug"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
+
+	"github.com/triflow/triflow/pkg/config/settings"
 )
 
 const (
@@ -22,7 +24,7 @@ const (
 // limit.
 func limitMemory(limit int64, log *slog.Logger) (undo func() error, err error) {
 	if limit != 0 && limit < minMemoryBytes {
-		return nil, fmt.Errorf("--memory-limit must be 0 or at least %d, got %d", minMemoryBytes, limit)
+		return nil, fmt.Errorf("--memory-limit must be 0 or at least %v, got %v", settings.Bytes(minMemoryBytes), settings.Bytes(limit))
 	}
 	source := "setting"
 	if limit == 0 {

@@ -35,7 +35,7 @@ const rpcTimeout = 10 * time.Second
 type commonFlags struct {
 	Data         string `name:"data" type:"path" help:"Data directory, with one subdirectory per service. Defaults to a temporary directory that is removed on exit." placeholder:"DIR"`
 	Redis        string `name:"redis" help:"Optional Redis (redis://host:port) for sharing cached decisions, tenant limits and change notifications. It needs no persistence." placeholder:"URL"`
-	Memory       int64  `name:"memory-limit" default:"0" help:"Process memory limit in bytes, at least 134217728. The Go runtime's limit is lower by 10% or 48 MiB, whichever is more. 0 uses GOMEMLIMIT if set, otherwise the cgroup or machine memory."`
+	Memory       int64  `name:"memory-limit" type:"bytes" default:"0" help:"Process memory limit, at least 128MiB. The Go runtime's limit is lower by 10% or 48MiB, whichever is more. 0 uses GOMEMLIMIT if set, otherwise the cgroup or machine memory."`
 	LogLevel     string `name:"log-level" default:"info" enum:"debug,info,warn,error" help:"Minimum log level: debug, info, warn or error."`
 	LogFormat    string `name:"log-format" default:"text" enum:"text,json" help:"Log format: text or json."`
 	InternalCA   string `name:"internal-tls-ca-file" type:"path" help:"PEM CA bundle for mTLS between services, including Raft and attestation. Peer certificates must have the DNS name triflow. Reloaded on change. If unset, internal traffic is unencrypted." placeholder:"FILE"`

@@ -39,7 +39,7 @@ func (c *shopCmd) Run(ctx context.Context) error {
 type demoFlags struct {
 	Demo           bool          `name:"demo" help:"Also run the demo shop, inject a fault into it and load its playbooks. Relaxes the default remediation cooldown and rate limit." group:"demo"`
 	DemoFault      string        `name:"demo-fault" default:"bad-deploy" enum:"none,bad-deploy,slow-leaf,failing-service,saturation,lost-context,retry-storm" help:"Fault to inject: none, bad-deploy, slow-leaf, failing-service, saturation, lost-context or retry-storm." group:"demo"`
-	DemoFaultAfter time.Duration `name:"demo-fault-after" default:"60s" help:"Delay before the fault starts, 0s to 24h. A fault in the first minute is learned as the baseline and raises no incident." group:"demo"`
+	DemoFaultAfter time.Duration `name:"demo-fault-after" default:"1m" help:"Delay before the fault starts, 0s to 24h. A fault in the first minute is learned as the baseline and raises no incident." group:"demo"`
 	DemoControl    string        `name:"demo-control" default:"127.0.0.1:7070" help:"Listen address of the shop's control API." group:"demo"`
 	DemoRate       float64       `name:"demo-rate" default:"20" help:"Simulated user requests per second, 0.1 to 2000." group:"demo"`
 
@@ -65,6 +65,11 @@ func (c *allCmd) setDemoDefaults(k *kong.Context) {
 		return
 	}
 	c.Remediation.Webhook.Secret = cmp.Or(c.Remediation.Webhook.Secret, settings.Secret(rand.Text()))
+	c.relaxRemediationLimits(k)
+}
+
+// relaxRemediationLimits changes the defaults that would keep the demo from being repeated.
+func (c *serviceConfigs) relaxRemediationLimits(k *kong.Context) {
 	if !isSet(k, "remediation-cooldown") {
 		c.Remediation.Planner.Cooldown = 0
 	}

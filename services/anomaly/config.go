@@ -18,14 +18,14 @@ type Config struct {
 	MaxSeries         int           `name:"max-series" default:"150000" help:"Maximum series in anomaly detection (1 to 1000000), separately for spans, logs and OTLP metric streams. Tenants and services share it fairly, and one metric of one service may use 80%."`
 	MaxAnomalies      int           `name:"max-anomalies" default:"10000" help:"Maximum stored anomalies per tenant (1 to 1000000). The oldest are deleted first."`
 	ResolveTimeout    time.Duration `name:"resolve-timeout" default:"1m" help:"Event time without points after which an anomaly is resolved (1s to 1h). Extended to three reporting intervals for sparse series."`
-	SeriesTTL         time.Duration `name:"series-ttl" default:"2h" help:"Time without points after which the baseline of a series is discarded (resolve-timeout to 168h). Extended for old baselines and sparse series unless max-series is reached."`
-	ReplayWindow      time.Duration `name:"replay-window" default:"1h" help:"History of OTLP metrics replayed on startup to restore recent points (1m to 24h)."`
-	JournalBytes      int64         `name:"journal-bytes" default:"67108864" help:"Maximum size of the OTLP metrics that are replayed on startup (1 MiB to 16 GiB). The oldest points are omitted first."`
+	SeriesTTL         time.Duration `name:"series-ttl" default:"2h" help:"Time without points after which the baseline of a series is discarded (resolve-timeout to 7d). Extended for old baselines and sparse series unless max-series is reached."`
+	ReplayWindow      time.Duration `name:"replay-window" default:"1h" help:"History of OTLP metrics replayed on startup to restore recent points (1m to 1d)."`
+	JournalBytes      int64         `name:"journal-bytes" type:"bytes" default:"64MiB" help:"Maximum size of the OTLP metrics that are replayed on startup (1MiB to 16GiB). The oldest points are omitted first."`
 
 	MultivariateMethod multivariate.Method `name:"multivariate-method" default:"mahalanobis" help:"Method that scores the metrics of a resource together: mahalanobis, iforest, ocsvm-rbf, ocsvm-linear or ocsvm-polynomial. At most 256 resources use a forest or an SVM; the others use mahalanobis."`
 
-	SeriesRetention time.Duration `name:"series-retention" default:"360h" help:"Retention period of the metric store, counted from the write (3h to 87600h)."`
-	SeriesBytes     int64         `name:"series-bytes" default:"3221225472" help:"Maximum size of the metric store on disk (64 MiB to 16 TiB). The oldest data of the largest tenants is deleted first."`
+	SeriesRetention time.Duration `name:"series-retention" default:"15d" help:"Retention period of the metric store, counted from the write (3h to 3650d)."`
+	SeriesBytes     int64         `name:"series-bytes" type:"bytes" default:"3GiB" help:"Maximum size of the metric store on disk (64MiB to 16TiB). The oldest data of the largest tenants is deleted first."`
 	SeriesActive    int           `name:"series-active" default:"150000" help:"Maximum stored series written in the last two hours (1000 to 50000000). Tenants, services and metrics share it fairly, and one metric of one service may use 80%. Series derived from spans and logs have separate capacity."`
 
 	Remote remote.Config `embed:"" prefix:"remote-"`
@@ -42,9 +42,9 @@ func (c Config) Validate() error {
 		settings.CheckRange("anomaly.resolve-timeout", c.ResolveTimeout, time.Second, time.Hour),
 		settings.CheckRange("anomaly.series-ttl", c.SeriesTTL, max(c.ResolveTimeout, time.Second), 168*time.Hour),
 		settings.CheckRange("anomaly.replay-window", c.ReplayWindow, time.Minute, 24*time.Hour),
-		settings.CheckRange("anomaly.journal-bytes", c.JournalBytes, 1<<20, 16<<30),
+		settings.CheckRange("anomaly.journal-bytes", settings.Bytes(c.JournalBytes), 1<<20, 16<<30),
 		settings.CheckRange("anomaly.series-retention", c.SeriesRetention, 3*time.Hour, 87_600*time.Hour),
-		settings.CheckRange("anomaly.series-bytes", c.SeriesBytes, 64<<20, 16<<40),
+		settings.CheckRange("anomaly.series-bytes", settings.Bytes(c.SeriesBytes), 64<<20, 16<<40),
 		settings.CheckRange("anomaly.series-active", c.SeriesActive, 1000, 50_000_000),
 		c.MultivariateMethod.Validate("anomaly.multivariate-method"),
 		c.Remote.Validate("anomaly.remote-"),

@@ -14,13 +14,13 @@ type Config struct {
 	Name                   string   `name:"name" default:"ingestion" help:"Name of this ingestion instance, 1 to 90 bytes. Must be stable across restarts."`
 	GRPC                   string   `name:"grpc" default:"127.0.0.1:4317" help:"Listen address for OTLP/gRPC."`
 	HTTP                   string   `name:"http" default:"127.0.0.1:4318" help:"Listen address for OTLP/HTTP and Zipkin."`
-	MaxBytes               int      `name:"max-bytes" default:"16777216" help:"Maximum request size after decompression, 1024 to 33554432."`
-	InFlightBytes          int64    `name:"in-flight-bytes" default:"268435456" help:"Memory limit for all in-flight requests. At least twice max-bytes."`
-	WALBytes               int64    `name:"wal-bytes" default:"4294967296" help:"Maximum WAL size per signal. At least two segments."`
-	WALQuarantineWarnBytes int64    `name:"wal-quarantine-warn-bytes" default:"1073741824" help:"Log an error when the quarantined (corrupt) files of a WAL exceed this size. They are never deleted automatically."`
+	MaxBytes               int      `name:"max-bytes" type:"bytes" default:"16MiB" help:"Maximum request size after decompression, 1KiB to 32MiB."`
+	InFlightBytes          int64    `name:"in-flight-bytes" type:"bytes" default:"256MiB" help:"Memory limit for all in-flight requests. At least twice max-bytes."`
+	WALBytes               int64    `name:"wal-bytes" type:"bytes" default:"4GiB" help:"Maximum WAL size per signal. At least two segments."`
+	WALQuarantineWarnBytes int64    `name:"wal-quarantine-warn-bytes" type:"bytes" default:"1GiB" help:"Log an error when the quarantined (corrupt) files of a WAL exceed this size. They are never deleted automatically."`
 	Durability             string   `name:"durability" default:"always" enum:"always,interval,none" help:"WAL fsync policy: always (before acknowledging a request), interval (within one second) or none."`
-	MaxUnackedBytes        int64    `name:"max-unacked-bytes" default:"268435456" help:"Maximum unacknowledged bytes per signal, held in the memory of the consuming service. Must cover the traffic that arrives while a trace awaits its sampling decision, and be at least max-bytes."`
-	SegmentBytes           int64    `name:"segment-bytes" default:"67108864" help:"WAL segment size. At least max-bytes + 4096. Reduced automatically on a small volume."`
+	MaxUnackedBytes        int64    `name:"max-unacked-bytes" type:"bytes" default:"256MiB" help:"Maximum unacknowledged bytes per signal, held in the memory of the consuming service. Must cover the traffic that arrives while a trace awaits its sampling decision, and be at least max-bytes."`
+	SegmentBytes           int64    `name:"segment-bytes" type:"bytes" default:"64MiB" help:"WAL segment size. At least max-bytes + 4KiB. Reduced automatically on a small volume."`
 	TenantHeader           string   `name:"tenant-header" default:"x-scope-orgid" help:"Header that carries the tenant ID. Requests without it belong to the tenant 'default'."`
 	Limits                 string   `name:"limits" help:"Per-tenant limits: a YAML or JSON file, or document:NAME (see 'triflow documents'). Reloaded on change. Unlimited by default."`
 	Tenants                int      `name:"tenants" default:"1000" help:"Maximum number of tenants per signal besides 'default', 1 to 100000. Requests of additional tenants are rejected."`
@@ -35,15 +35,15 @@ type Config struct {
 // Validate returns an error that lists every invalid field.
 func (c Config) Validate() error {
 	errs := []error{
-		settings.CheckRange("ingestion.max-bytes", c.MaxBytes, 1024, 32<<20),
-		settings.CheckMin("ingestion.in-flight-bytes", c.InFlightBytes, 2*int64(c.MaxBytes)),
-		settings.CheckMin("ingestion.segment-bytes", c.SegmentBytes, int64(c.MaxBytes)+4096),
+		settings.CheckRange("ingestion.max-bytes", settings.Bytes(c.MaxBytes), 1024, 32<<20),
+		settings.CheckMin("ingestion.in-flight-bytes", settings.Bytes(c.InFlightBytes), 2*settings.Bytes(c.MaxBytes)),
+		settings.CheckMin("ingestion.segment-bytes", settings.Bytes(c.SegmentBytes), settings.Bytes(c.MaxBytes)+4096),
 		settings.CheckRange("ingestion.tenants", c.Tenants, 1, 100_000),
 		settings.CheckRange("ingestion.load-shed-threshold", c.LoadShedThreshold, 0.1, 0.99),
 		settings.CheckRange("ingestion.attestation-batches", c.AttestationBatches, 1000, 1_000_000),
-		settings.CheckMin("ingestion.max-unacked-bytes", c.MaxUnackedBytes, int64(c.MaxBytes)),
-		settings.CheckMin("ingestion.wal-bytes", c.WALBytes, 2*c.SegmentBytes),
-		settings.CheckMin("ingestion.wal-quarantine-warn-bytes", c.WALQuarantineWarnBytes, 1),
+		settings.CheckMin("ingestion.max-unacked-bytes", settings.Bytes(c.MaxUnackedBytes), settings.Bytes(c.MaxBytes)),
+		settings.CheckMin("ingestion.wal-bytes", settings.Bytes(c.WALBytes), 2*settings.Bytes(c.SegmentBytes)),
+		settings.CheckMin("ingestion.wal-quarantine-warn-bytes", settings.Bytes(c.WALQuarantineWarnBytes), 1),
 	}
 	check := func(ok bool, format string, args ...any) {
 		if !ok {

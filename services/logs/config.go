@@ -9,8 +9,8 @@ import (
 
 // Config configures log retention, template mining and search.
 type Config struct {
-	Retention    time.Duration `name:"retention" default:"72h" help:"Retention period, measured from when a record was received (1m to 8760h)."`
-	MaxBytes     int64         `name:"max-bytes" default:"4294967296" help:"Maximum size of stored records, excluding the index (at least 1048576). The oldest records of the largest tenant are deleted first. Ignored with --clickhouse."`
+	Retention    time.Duration `name:"retention" default:"3d" help:"Retention period, measured from when a record was received (1m to 365d)."`
+	MaxBytes     int64         `name:"max-bytes" type:"bytes" default:"4GiB" help:"Maximum size of stored records, excluding the index (at least 1MiB). The oldest records of the largest tenant are deleted first. Ignored with --clickhouse."`
 	MaxTemplates int           `name:"max-templates" default:"1000" help:"Maximum templates per service (1 to 100000). Further lines are counted under \"other\"."`
 	MaxServices  int           `name:"max-services" default:"500" help:"Maximum services mined separately per tenant (1 to 100000). Further services share one set of templates."`
 	MaxTokens    int           `name:"max-tokens" default:"128" help:"Maximum tokens per line used for template mining (4 to 1024)."`
@@ -22,7 +22,7 @@ type Config struct {
 func (c Config) Validate() error {
 	return errors.Join(
 		settings.CheckRange("logs.retention", c.Retention, time.Minute, 8760*time.Hour),
-		settings.CheckRange("logs.max-bytes", c.MaxBytes, 1<<20, 1<<60),
+		settings.CheckRange("logs.max-bytes", settings.Bytes(c.MaxBytes), 1<<20, 1<<60),
 		settings.CheckRange("logs.max-templates", c.MaxTemplates, 1, 100_000),
 		settings.CheckRange("logs.max-services", c.MaxServices, 1, 100_000),
 		settings.CheckRange("logs.max-tokens", c.MaxTokens, 4, 1024),

@@ -24,7 +24,7 @@ type Config struct {
 	RemoteGRPC   string            `name:"remote-grpc" default:"127.0.0.1:5779" help:"Listen address for Jaeger remote sampling over gRPC. Empty disables it."`
 	RemoteHTTP   string            `name:"remote-http" default:"127.0.0.1:5778" help:"Listen address for Jaeger remote sampling over HTTP. Empty disables it."`
 	RaftGroups   int               `name:"raft-groups" default:"1" help:"Number of Raft groups that partition the decisions: 1, 2, 4, 8 or 16. Must match on all voters and cannot change after bootstrap."`
-	Retention    time.Duration     `name:"retention" default:"1h" help:"Retention of sampling decisions (1s to 87600h). Should exceed the longest span delay. The leader's value applies."`
+	Retention    time.Duration     `name:"retention" default:"1h" help:"Retention of sampling decisions (1s to 3650d). Should exceed the longest span delay. The leader's value applies."`
 	MaxDecisions int               `name:"max-decisions" default:"4000000" help:"Maximum retained decisions (1 to 1073741824); the oldest are evicted first. One million use 32 MB. The leader's value applies."`
 }
 

@@ -27,7 +27,7 @@ func TestValidateListsAllErrors(t *testing.T) {
 		`sampling.remote-grpc must be host:port or empty, got "5779"`,
 		`sampling.remote-http must be host:port or empty, got "localhost"`,
 		`sampling.max-decisions must be between 1 and 1073741824, got 0`,
-		`sampling.retention must be between 1s and 87600h0m0s, got 0s`,
+		`sampling.retention must be between 1s and 3650d, got 0s`,
 		`sampling.raft-groups must be 1, 2, 4, 8 or 16, got 3`,
 		`sampling.voters must include this node ("")`,
 		`sampling.voters[a] must be host:port, got "a:0"`,

@@ -3,7 +3,6 @@ package deploy
 import (
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -13,7 +12,7 @@ import (
 	"github.com/triflow/triflow/test/program"
 )
 
-// binary provides the --help output of the triflow binary.
+// binary provides the --help-all output of the triflow binary.
 type binary struct {
 	t     *testing.T
 	path  string
@@ -27,20 +26,14 @@ func compile(t *testing.T) *binary {
 	return &binary{t, path, map[string]string{}}
 }
 
-// defaultCommand matches the entry of a default subcommand, whose description may wrap.
-var defaultCommand = regexp.MustCompile(`(?m)^  (\w+ \w+)  .*(?:\n {3}.*)?\(default\)`)
-
 // help returns the help text of a command and its default subcommand, or "" if it does not exist.
 func (b *binary) help(command string) string {
 	if text, known := b.texts[command]; known {
 		return text
 	}
-	out, err := exec.CommandContext(b.t.Context(), b.path, append(strings.Fields(command), "--help")...).CombinedOutput()
+	out, err := exec.CommandContext(b.t.Context(), b.path, append(strings.Fields(command), "--help-all")...).CombinedOutput()
 	if err == nil {
 		b.texts[command] = string(out)
-		if m := defaultCommand.FindSubmatch(out); m != nil && command != "" {
-			b.texts[command] += b.help(string(m[1]))
-		}
 	} else {
 		b.texts[command] = ""
 	}

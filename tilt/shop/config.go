@@ -23,7 +23,7 @@ type Config struct {
 	Rate           float64         `name:"rate" default:"20" help:"User requests per second, 0.1 to 2000."`
 	Fault          string          `name:"fault" default:"" help:"Fault to inject: bad-deploy, slow-leaf, failing-service, saturation, lost-context or retry-storm. Empty disables injection."`
 	FaultTarget    string          `name:"fault-target" default:"" help:"Service to inject the fault into. The default depends on the fault."`
-	FaultAfter     time.Duration   `name:"fault-after" default:"60s" help:"Delay before injecting the fault, 0s to 24h."`
+	FaultAfter     time.Duration   `name:"fault-after" default:"1m" help:"Delay before injecting the fault, 0s to 24h."`
 	WebhookSecret  settings.Secret `name:"webhook-secret" help:"Secret that verifies remediation webhooks. Without it, they are rejected."`
 	Seed           uint64          `name:"seed" default:"1" help:"Random seed for latencies and generated requests."`
 }

@@ -1,8 +1,10 @@
-// Package settings reads configuration defaults from struct tags and validates ranges.
+// Package settings reads configuration defaults from struct tags, parses durations and sizes, and
+// validates ranges.
 package settings
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/alecthomas/kong"
 )
@@ -10,7 +12,7 @@ import (
 // Defaults returns a T with each field set to its default tag. It panics if a tag is invalid.
 func Defaults[T any]() T {
 	var c T
-	if err := kong.ApplyDefaults(&c); err != nil {
+	if err := kong.ApplyDefaults(&c, Units()); err != nil {
 		panic(err)
 	}
 	return c
@@ -25,7 +27,7 @@ func CheckRange[T number](name string, v, low, high T) error {
 	if v >= low && v <= high {
 		return nil
 	}
-	return fmt.Errorf("%s must be between %v and %v, got %v", name, low, high, v)
+	return fmt.Errorf("%s must be between %s and %s, got %s", name, format(low), format(high), format(v))
 }
 
 // CheckMin returns an error that names the setting unless v >= low. It rejects NaN.
@@ -33,5 +35,12 @@ func CheckMin[T number](name string, v, low T) error {
 	if v >= low {
 		return nil
 	}
-	return fmt.Errorf("%s must be at least %v, got %v", name, low, v)
+	return fmt.Errorf("%s must be at least %s, got %s", name, format(low), format(v))
+}
+
+func format(v any) string {
+	if d, ok := v.(time.Duration); ok {
+		return FormatDuration(d)
+	}
+	return fmt.Sprint(v)
 }

@@ -23,6 +23,7 @@ import (
 // Anomalies lists anomalies or shows one.
 type Anomalies struct {
 	cli.ClientFlags
+	cli.OutputFlags
 	ID      string `arg:"" optional:"" help:"Show this anomaly with its examples, contributing metrics and affected attributes."`
 	Service string `help:"Include only the anomalies of the service with this name or ID, and of its calls."`
 	Active  bool   `help:"Include only ongoing anomalies."`
@@ -35,7 +36,7 @@ func (c Anomalies) Run(ctx context.Context, out io.Writer) error {
 		return c.show(ctx, client, out)
 	}
 	req := &anomalyv1.ListAnomaliesRequest{Service: c.Service, Active: c.Active, PageSize: 1000}
-	byEntity := map[string][]*anomalyv1.Anomaly{}
+	all, byEntity := new(anomalyv1.ListAnomaliesResponse), map[string][]*anomalyv1.Anomaly{}
 	for {
 		resp, err := client.ListAnomalies(ctx, connect.NewRequest(req))
 		if err != nil {
@@ -43,12 +44,16 @@ func (c Anomalies) Run(ctx context.Context, out io.Writer) error {
 		}
 		for _, a := range resp.Msg.GetAnomalies() {
 			entity := anomalyEntity(a)
-			byEntity[entity] = append(byEntity[entity], a)
+			all.Anomalies, byEntity[entity] = append(all.Anomalies, a), append(byEntity[entity], a)
 		}
 		if req.PageToken = resp.Msg.GetNextPageToken(); req.GetPageToken() == "" {
-			return printAnomalies(out, byEntity)
+			break
 		}
 	}
+	if c.JSON() {
+		return c.Write(out, all, "")
+	}
+	return printAnomalies(out, byEntity)
 }
 
 func printAnomalies(out io.Writer, byEntity map[string][]*anomalyv1.Anomaly) error {
@@ -72,6 +77,9 @@ func (c Anomalies) show(ctx context.Context, client anomalyv1connect.AnomalyServ
 	found, err := client.GetAnomaly(ctx, connect.NewRequest(&anomalyv1.GetAnomalyRequest{Id: c.ID}))
 	if err != nil {
 		return fmt.Errorf("get anomaly: %w", err)
+	}
+	if c.JSON() {
+		return c.Write(out, found.Msg, "")
 	}
 	if err := printAnomaly(out, found.Msg.GetAnomaly()); err != nil {
 		return err

@@ -20,7 +20,7 @@ const detectProgressValues = 250_000
 // Detect detects anomalies in a CSV file.
 type Detect struct {
 	File   string              `arg:"" help:"CSV file with the header timestamp,value[,value...], or - for standard input. Timestamps are RFC 3339, YYYY-MM-DD hh:mm:ss or Unix seconds. An empty value is a gap."`
-	Output string              `enum:"table,csv" default:"table" help:"Output format: table lists the anomalies, and csv writes timestamp,score,anomaly,alert for every input row."`
+	Output string              `short:"o" enum:"table,csv" default:"table" help:"Output format: table lists the anomalies, and csv writes timestamp,score,anomaly,alert for every input row."`
 	Method multivariate.Method `enum:"mahalanobis,iforest,ocsvm-rbf,ocsvm-linear,ocsvm-polynomial" default:"mahalanobis" help:"Method for files with several value columns: ${enum}."`
 	Plot   string              `placeholder:"FILE" help:"Write an SVG chart of the values, expected range, score and anomalies."`
 }

@@ -8,9 +8,15 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"reflect"
+	"strings"
 	"syscall"
+	"time"
 
+	"connectrpc.com/connect"
 	"github.com/alecthomas/kong"
+
+	"github.com/triflow/triflow/pkg/config/settings"
 )
 
 // Exit codes.
@@ -19,29 +25,28 @@ const (
 	ExitUsage  = 2
 )
 
-// Run parses args into the Kong grammar, runs the selected command and returns the exit code. The
-// Run method of a command may take a context.Context, a *kong.Context and standard output as an
-// io.Writer.
+// Run parses args into the Kong grammar, runs the selected command and returns the exit code. Flags
+// may precede the name of their command. The Run method of a command may take a context.Context, a
+// *kong.Context and standard output as an io.Writer.
 func Run(grammar any, args []string, stdout, stderr io.Writer, options ...kong.Option) int {
 	exitCode := -1
 	parser, err := kong.New(grammar, append(options,
-		kong.Name("triflow"), kong.DefaultEnvars("TRIFLOW"),
+		kong.Name("triflow"), kong.DefaultEnvars("TRIFLOW"), kong.Embed(new(helpFlags)),
 		kong.Writers(stdout, stderr), kong.Exit(func(code int) { exitCode = code }),
-		kong.ConfigureHelp(kong.HelpOptions{Compact: true, NoExpandSubcommands: true, WrapUpperBound: 120}),
+		kong.ConfigureHelp(helpOptions()), kong.Help(printShortHelp),
+		settings.Units(), kong.TypeMapper(reflect.TypeFor[time.Time](), kong.MapperFunc(decodeTime)),
 		kong.BindTo(stdout, (*io.Writer)(nil)))...)
 	if err != nil {
 		fmt.Fprintln(stderr, "triflow:", err)
 		return ExitUsage
 	}
-	ctx, err := parser.Parse(args)
-	if exitCode >= 0 { // --help was printed
+	line := splitCommand(parser.Model, args)
+	ctx, err := parser.Parse(append(line.names, line.rest...))
+	if exitCode >= 0 { // help was printed
 		return exitCode
 	}
 	if err != nil {
-		fmt.Fprintf(stderr, "triflow: %v\n", err)
-		if at := new(kong.ParseError); errors.As(err, &at) {
-			fmt.Fprintf(stderr, "See `triflow %s`.\n", helpArgs(at.Context))
-		}
+		fmt.Fprintf(stderr, "triflow: %s\n%s\n", escape(line.explain(err)), line.helpHint())
 		return ExitUsage
 	}
 	signalCtx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -50,15 +55,97 @@ func Run(grammar any, args []string, stdout, stderr io.Writer, options ...kong.O
 	ctx.BindTo(signalCtx, (*context.Context)(nil))
 	if err := ctx.Run(ctx); err != nil {
 		fmt.Fprintln(stderr, "triflow:", escape(err.Error()))
+		switch {
+		case errors.Is(err, errCannotConnect):
+			fmt.Fprintln(stderr, "Start a server with `triflow all`, or set --server or TRIFLOW_SERVER to the URL of a running one.")
+		case connect.CodeOf(err) == connect.CodeUnauthenticated:
+			fmt.Fprintln(stderr, "Set --token-file or TRIFLOW_TOKEN_FILE to a file that contains a valid token.")
+		case connect.CodeOf(err) == connect.CodeUnimplemented || strings.Contains(err.Error(), "malformed HTTP response"):
+			fmt.Fprintln(stderr, "Check that --server is the URL of the gateway (port 8080 by default), not of an OTLP receiver.")
+		case connect.CodeOf(err) == connect.CodeInvalidArgument:
+			fmt.Fprintln(stderr, line.helpHint())
+		}
 		return ExitFailed
 	}
 	return 0
 }
 
-// helpArgs returns the arguments that print help for the command being parsed.
-func helpArgs(ctx *kong.Context) string {
-	if at := ctx.Selected(); at != nil {
-		return at.Path() + " --help"
+// decodeTime replaces Kong's mapper, whose errors consist of a Go time layout.
+func decodeTime(ctx *kong.DecodeContext, target reflect.Value) error {
+	var text string
+	if err := ctx.Scan.PopValueInto("time", &text); err != nil {
+		return err
 	}
-	return "--help"
+	t, err := time.Parse(time.RFC3339, text)
+	if err != nil {
+		return fmt.Errorf("expected an RFC 3339 time such as 2026-01-02T15:04:05Z, got %q", text)
+	}
+	target.Set(reflect.ValueOf(t))
+	return nil
+}
+
+// commandLine is a list of arguments, split into the names that select a command and all others.
+type commandLine struct {
+	command     *kong.Node
+	names, rest []string
+	// positional is the first argument in rest that is neither a flag nor its value.
+	positional string
+}
+
+// splitCommand finds the command that args name. Unlike Kong, it continues after an invalid flag.
+func splitCommand(app *kong.Application, args []string) commandLine {
+	isBool := make(map[string]bool)
+	_ = kong.Visit(app, func(node kong.Visitable, next kong.Next) error { // the visitor returns no error
+		if flag, ok := node.(*kong.Flag); ok && flag.IsBool() {
+			isBool["--"+flag.Name], isBool["-"+string(flag.Short)] = true, true
+		}
+		return next(nil)
+	})
+	line, isValue := commandLine{command: app.Node}, false
+	for i, arg := range args {
+		switch child := findChild(line.command, arg); {
+		case arg != "--" && arg != "-" && strings.HasPrefix(arg, "-"):
+			// A short flag can include its value, as in -ojson.
+			isValue = !isBool[arg] && !strings.Contains(arg, "=") && (arg[1] == '-' || len(arg) == 2)
+			line.rest = append(line.rest, arg)
+		case isValue:
+			line.rest, isValue = append(line.rest, arg), false
+		case child != nil:
+			line.command, line.names = child, append(line.names, arg)
+		default:
+			line.rest, line.positional = append(line.rest, args[i:]...), arg
+			return line
+		}
+	}
+	return line
+}
+
+func findChild(node *kong.Node, name string) *kong.Node {
+	for _, child := range node.Children {
+		if child.Name == name {
+			return child
+		}
+	}
+	return nil
+}
+
+// explain returns the message for a usage error. Kong reports a misspelled subcommand as an
+// unexpected argument of the default subcommand.
+func (l commandLine) explain(err error) string {
+	if l.command.DefaultCmd == nil || err.Error() != "unexpected argument "+l.positional {
+		return err.Error()
+	}
+	var names []string
+	for _, child := range l.command.Children {
+		names = append(names, child.Name)
+	}
+	return fmt.Sprintf("unknown command %q, expected one of %s", l.positional, strings.Join(names, ", "))
+}
+
+func (l commandLine) helpHint() string {
+	flag := "--help"
+	if primaryFlags(l.command) != nil {
+		flag = "--help-all"
+	}
+	return fmt.Sprintf("See `%s %s`.", l.command.FullPath(), flag)
 }

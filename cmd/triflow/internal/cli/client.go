@@ -4,8 +4,11 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
+	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"strings"
 	"time"
@@ -28,6 +31,16 @@ type ClientFlags struct {
 	TokenFile string `type:"path" help:"File containing the bearer token, if the gateway requires authentication." placeholder:"FILE"`
 	Tenant    string `help:"Tenant to act as. Defaults to the tenant of the token, or 'default'."`
 	CAFile    string `name:"ca-file" type:"path" help:"PEM CA bundle for verifying the gateway. Defaults to the system roots." placeholder:"FILE"`
+}
+
+var errCannotConnect = errors.New("cannot connect")
+
+// Validate rejects a server that is not an HTTP or HTTPS URL.
+func (f ClientFlags) Validate() error {
+	if u, err := url.Parse(f.Server); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
+		return fmt.Errorf("--server must be a URL such as http://127.0.0.1:8080, got %q", f.Server)
+	}
+	return nil
 }
 
 // Client returns an HTTP client for ordinary requests.
@@ -56,7 +69,11 @@ func (f ClientFlags) RoundTrip(r *http.Request) (*http.Response, error) {
 		Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, ForceAttemptHTTP2: true,
 		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: authorities},
 	}
-	return transport.RoundTrip(r)
+	resp, err := transport.RoundTrip(r)
+	if dial := new(net.OpError); errors.As(err, &dial) && dial.Op == "dial" {
+		return nil, fmt.Errorf("%w to %s: %w", errCannotConnect, r.URL.Host, dial.Err)
+	}
+	return resp, err
 }
 
 // analysisTimeout allows for requests that read hours of telemetry.

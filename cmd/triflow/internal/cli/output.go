@@ -15,12 +15,15 @@ import (
 
 // OutputFlags selects between text and the JSON of the REST API.
 type OutputFlags struct {
-	Output string `enum:"table,json" default:"table" help:"Output format: ${enum}."`
+	Output string `short:"o" enum:"table,json" default:"table" help:"Output format: ${enum}."`
 }
+
+// JSON reports whether JSON is selected.
+func (f OutputFlags) JSON() bool { return f.Output == "json" }
 
 // Write writes either message as JSON or its text form.
 func (f OutputFlags) Write(out io.Writer, message proto.Message, text string) error {
-	if f.Output == "json" {
+	if f.JSON() {
 		data, err := protojson.MarshalOptions{Multiline: true, EmitDefaultValues: true}.Marshal(message)
 		if err != nil {
 			return fmt.Errorf("encode JSON: %w", err)

@@ -18,7 +18,7 @@ import (
 
 // Playbook holds the playbook commands.
 type Playbook struct {
-	List     listCmd     `cmd:"" help:"List the active playbooks of a server with their success rates."`
+	List     listCmd     `cmd:"" default:"withargs" help:"List the active playbooks of a server with their success rates (default)."`
 	Validate validateCmd `cmd:"" help:"Validate playbooks and print them in the order in which they are matched."`
 	Test     testCmd     `cmd:"" help:"Match playbooks against incident bundles, without a server and without running any step."`
 	Schema   schemaCmd   `cmd:"" help:"Print the JSON Schema of playbook files."`

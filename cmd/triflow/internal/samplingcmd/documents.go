@@ -27,7 +27,7 @@ func samplingClient(f cli.ClientFlags) samplingv1connect.SamplingServiceClient {
 
 // Documents manages the versioned configuration documents on a server.
 type Documents struct {
-	List     listDocumentsCmd    `cmd:"" help:"List all documents, or the versions of one document."`
+	List     listDocumentsCmd    `cmd:"" default:"withargs" help:"List all documents, or the versions of one document (default)."`
 	Get      getDocumentCmd      `cmd:"" help:"Print a document."`
 	Put      putDocumentCmd      `cmd:"" help:"Upload a file as a new version of a document."`
 	Diff     diffDocumentCmd     `cmd:"" help:"Compare two versions of a document."`

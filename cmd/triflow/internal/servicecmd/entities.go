@@ -26,20 +26,26 @@ func (c Entities) Run(ctx context.Context, out io.Writer) error {
 	kind := assemblyv1.EntityKind(assemblyv1.EntityKind_value["ENTITY_KIND_"+strings.ToUpper(c.Kind)])
 	req := &assemblyv1.ListEntitiesRequest{Kind: kind, Service: c.Service, PageSize: 1000}
 	req.Window, req.StartTime, req.EndTime = c.bounds()
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "ENTITY\tSIGNALS\tFIRST SEEN\tLAST SEEN\tRELATIONS")
+	all := new(assemblyv1.ListEntitiesResponse)
 	for {
 		resp, err := c.assembly().ListEntities(ctx, connect.NewRequest(req))
 		if err != nil {
 			return fmt.Errorf("list entities: %w", err)
 		}
-		for _, e := range resp.Msg.GetEntities() {
-			printEntity(w, e)
-		}
+		all.Entities = append(all.Entities, resp.Msg.GetEntities()...)
 		if req.PageToken = resp.Msg.GetNextPageToken(); req.GetPageToken() == "" {
-			return w.Flush()
+			break
 		}
 	}
+	if c.JSON() {
+		return c.Write(out, all, "")
+	}
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "ENTITY\tSIGNALS\tFIRST SEEN\tLAST SEEN\tRELATIONS")
+	for _, e := range all.GetEntities() {
+		printEntity(w, e)
+	}
+	return w.Flush()
 }
 
 func printEntity(w io.Writer, e *assemblyv1.Entity) {

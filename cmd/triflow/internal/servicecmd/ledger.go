@@ -19,6 +19,7 @@ import (
 // Ledger prints item counts by signal and outcome.
 type Ledger struct {
 	cli.ClientFlags
+	cli.OutputFlags
 }
 
 // Run prints the ledger.
@@ -27,6 +28,9 @@ func (c Ledger) Run(ctx context.Context, out io.Writer) error {
 	resp, err := client.GetLedger(ctx, connect.NewRequest(new(ingestionv1.GetLedgerRequest)))
 	if err != nil {
 		return fmt.Errorf("get ledger: %w", err)
+	}
+	if c.JSON() {
+		return errors.Join(c.Write(out, resp.Msg, ""), printLedger(io.Discard, resp.Msg))
 	}
 	return printLedger(out, resp.Msg)
 }

@@ -22,7 +22,8 @@ import (
 // rangeFlags selects a gateway and a time range. The server validates the range.
 type rangeFlags struct {
 	cli.ClientFlags
-	Window time.Duration `placeholder:"DURATION" help:"Length of the time range, such as 24h. Defaults to one minute for statistics and to all retained data for entities."`
+	cli.OutputFlags
+	Window time.Duration `placeholder:"DURATION" help:"Length of the time range, such as 1h or 7d. Defaults to one minute for statistics and to all retained data for entities."`
 	Start  time.Time     `placeholder:"TIME" help:"Start of the time range in RFC 3339 format, instead of --window."`
 	End    time.Time     `placeholder:"TIME" help:"End of the time range in RFC 3339 format. Defaults to now."`
 }
@@ -56,6 +57,13 @@ func (c Services) Run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("list services: %w", err)
 	}
+	if c.JSON() {
+		return c.Write(out, resp.Msg, "")
+	}
+	if len(resp.Msg.GetServices()) == 0 {
+		_, err := fmt.Fprintln(out, "No services in the time range. Use --window for a longer one.")
+		return err
+	}
 	states, err := c.states(ctx)
 	if err != nil {
 		return err
@@ -88,6 +96,9 @@ func (c Services) describe(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("get service: %w", err)
 	}
+	if c.JSON() {
+		return c.Write(out, resp.Msg, "")
+	}
 	w, s := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0), resp.Msg
 	fmt.Fprintf(w, "SERVICE\t%s\n%s\t%s\n", redHeader, s.GetService().GetId(), redCells(s.GetService().GetRed()))
 	fmt.Fprintf(w, "\nOPERATION\t%s\n", redHeader)
@@ -117,6 +128,9 @@ func (c Graph) Run(ctx context.Context, out io.Writer) error {
 	resp, err := c.assembly().GetGraph(ctx, connect.NewRequest(req))
 	if err != nil {
 		return fmt.Errorf("get service graph: %w", err)
+	}
+	if c.JSON() {
+		return c.Write(out, resp.Msg, "")
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	printEdges(w, resp.Msg.GetEdges())

@@ -23,7 +23,7 @@ const (
 
 // Limits configures the guards.
 type Limits struct {
-	Cooldown        time.Duration `name:"cooldown" default:"10m" help:"Minimum time between runs on the same target (0s to 24h)."`
+	Cooldown        time.Duration `name:"cooldown" default:"10m" help:"Minimum time between runs on the same target (0s to 1d)."`
 	MaxRunsPerHour  int           `name:"max-runs-per-hour" default:"10" help:"Maximum runs that a tenant can start in any hour (1 to 1000)."`
 	MinHealthyShare float64       `name:"min-healthy-share" default:"0.5" help:"A step must not reduce the share of ready replicas to less than this (0 to 1)."`
 	MaxEvidenceAge  time.Duration `name:"max-evidence-age" default:"5m" help:"A plan cannot start if the latest symptom of its incident is older than this (30s to 1h)."`

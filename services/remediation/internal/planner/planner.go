@@ -33,7 +33,7 @@ var ErrPrecondition = errors.New("precondition failed")
 
 // Config configures planning and the guards.
 type Config struct {
-	ApprovalTimeout time.Duration `name:"approval-timeout" default:"1h" help:"Time after which a plan that has not started expires (1m to 168h)."`
+	ApprovalTimeout time.Duration `name:"approval-timeout" default:"1h" help:"Time after which a plan that has not started expires (1m to 7d)."`
 	MaxPending      int           `name:"max-pending" default:"20" help:"Maximum unfinished plans per tenant (1 to 200). Plans that only collect evidence are counted separately."`
 	guard.Limits
 }

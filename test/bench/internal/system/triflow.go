@@ -53,9 +53,12 @@ func startTriflow(ctx context.Context, binary, dir string, flags ...string) (*tr
 }
 
 // ephemeralPortFlags returns flags that move every listener to port 0. It takes their names from
-// --help, so that it works with binaries from other commits.
+// the help text, so that it works with binaries from other commits.
 func ephemeralPortFlags(ctx context.Context, binary string) ([]string, error) {
-	help, err := exec.CommandContext(ctx, binary, "all", "--help").Output()
+	help, err := exec.CommandContext(ctx, binary, "all", "--help-all").Output()
+	if err != nil { // older binaries list every flag in --help
+		help, err = exec.CommandContext(ctx, binary, "all", "--help").Output()
+	}
 	if err != nil {
 		return nil, fmt.Errorf("list flags of %s: %w", binary, err)
 	}
