@@ -7,7 +7,9 @@ import (
 	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/anomaly/multivariate"
 	"github.com/triflow/triflow/pkg/config/settings"
+	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/storage/metricstore/remote"
+	"github.com/triflow/triflow/pkg/storage/metricstore/spanview"
 )
 
 // Config configures anomaly detection and metric storage.
@@ -27,6 +29,8 @@ type Config struct {
 	SeriesRetention time.Duration `name:"series-retention" default:"15d" help:"Retention period of the metric store, counted from the write (3h to 3650d)."`
 	SeriesBytes     int64         `name:"series-bytes" type:"bytes" default:"3GiB" help:"Maximum size of the metric store on disk (64MiB to 16TiB). The oldest data of the largest tenants is deleted first."`
 	SeriesActive    int           `name:"series-active" default:"150000" help:"Maximum stored series written in the last two hours (1000 to 50000000). Tenants, services and metrics share it fairly, and one metric of one service may use 80%. Series derived from spans and logs have separate capacity."`
+
+	CollectorSpanMetrics bool `name:"collector-span-metrics" help:"Also provide traces_span_metrics_duration_milliseconds, the default histogram of the Collector's spanmetrics connector, for existing dashboards. With remote write, it adds 19 series per span series."`
 
 	Remote remote.Config `embed:"" prefix:"remote-"`
 }
@@ -53,4 +57,8 @@ func (c Config) Validate() error {
 
 func (c Config) options() detect.Options {
 	return detect.Options{FalseAlarmsPerDay: c.FalseAlarmsPerDay}
+}
+
+func (c Config) spanView() func(metricstore.Source) metricstore.Source {
+	return spanview.New(spanview.Options{CollectorHistogram: c.CollectorSpanMetrics})
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/storage/clickhouse"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
-	"github.com/triflow/triflow/pkg/storage/metricstore/spanview"
 	"github.com/triflow/triflow/pkg/storage/table"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
@@ -106,7 +105,7 @@ func (r *Replica) Activate(ctx context.Context, resign context.CancelCauseFunc) 
 	if err != nil {
 		return nil, err
 	}
-	s := &Service{deps: r.deps, metrics: newMetrics(r.deps.Meter), spanView: spanview.New(), store: leader.Store(), ingester: leader}
+	s := &Service{deps: r.deps, metrics: newMetrics(r.deps.Meter), spanView: r.cfg.spanView(), store: leader.Store(), ingester: leader}
 	s.closers = []func() error{leader.Close, func() error { r.active.Store(nil); return nil }}
 	a := &Active{service: s, leader: leader, resign: resign}
 	if err := r.open(ctx, a); err != nil {

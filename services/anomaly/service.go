@@ -19,7 +19,6 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/storage/metricstore/remote"
-	"github.com/triflow/triflow/pkg/storage/metricstore/spanview"
 	"github.com/triflow/triflow/pkg/storage/table"
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
@@ -81,7 +80,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	s := &Service{deps: deps, metrics: newMetrics(deps.Meter), spanView: spanview.New()}
+	s := &Service{deps: deps, metrics: newMetrics(deps.Meter), spanView: cfg.spanView()}
 	if err := s.open(cfg); err != nil {
 		return nil, errors.Join(err, s.close())
 	}

@@ -74,7 +74,7 @@ func (a *fakeAnomaly) ReadIncrements(ctx context.Context, in *anomalyv1.ReadIncr
 func (h *harness) withMetricStore(t *testing.T) *harness {
 	store, err := metricstore.Open(metricstore.Options{
 		Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Now: h.clock.read, Retention: 24 * time.Hour, MaxBytes: 1 << 30, MaxSeries: 10_000,
-		View: spanview.New(),
+		View: spanview.New(spanview.Options{}),
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, store.Close()) })

@@ -54,7 +54,7 @@ func (q *querier) selectViews(ctx context.Context, hints storage.SelectHints, ma
 	err := q.each(ctx, hints, matchers, func(v *view, o output, stored storage.Series) {
 		key := o.labels.String()
 		if all[key] == nil {
-			all[key] = &series{output: o, form: v.form, start: hints.Start}
+			all[key] = &series{output: o, form: v.form, unitsPerSecond: v.unitsPerSecond, start: hints.Start}
 		}
 		all[key].inputs = append(all[key].inputs, stored)
 	})

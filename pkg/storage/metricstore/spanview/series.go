@@ -17,9 +17,10 @@ import (
 // series is a series of a view. It has a sample wherever one of its inputs has one.
 type series struct {
 	output
-	form   form
-	start  int64 // earlier samples only initialize the value
-	inputs []storage.Series
+	form           form
+	unitsPerSecond float64
+	start          int64 // earlier samples only initialize the value
+	inputs         []storage.Series
 }
 
 func (s *series) Labels() labels.Labels { return s.labels }
@@ -106,7 +107,7 @@ func (c *cursor) value(s *series) (v float64) {
 	case s.form == formFailedCount && !c.failed:
 		return 0
 	case s.form == formSum:
-		return c.histogram.Sum
+		return c.histogram.Sum * s.unitsPerSecond
 	case math.IsInf(s.upper, 1):
 		return c.histogram.Count
 	}
@@ -114,6 +115,9 @@ func (c *cursor) value(s *series) (v float64) {
 	for buckets := c.histogram.PositiveBucketIterator(); buckets.Next(); {
 		b := buckets.At()
 		if b.Upper > s.upper {
+			if b.Lower < s.upper { // interpolate exponentially, as histogram_fraction does
+				v += b.Count * math.Log(s.upper/b.Lower) / math.Log(b.Upper/b.Lower)
+			}
 			break
 		}
 		v += b.Count

@@ -15,9 +15,19 @@ import (
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 )
 
+// Options selects optional views.
+type Options struct {
+	// CollectorHistogram adds the duration histogram of the spanmetrics connector with its default
+	// name, unit and buckets.
+	CollectorHistogram bool
+}
+
 // New returns a function for metricstore.Options.View. It is safe for concurrent use.
-func New() func(metricstore.Source) metricstore.Source {
+func New(opts Options) func(metricstore.Source) metricstore.Source {
 	c := newCatalog()
+	if opts.CollectorHistogram {
+		c.addCollectorHistogram()
+	}
 	return func(base metricstore.Source) metricstore.Source { return &source{c, base} }
 }
 
@@ -84,6 +94,9 @@ func (v *view) exemplars(stored exemplar.QueryResult, selectors [][]*labels.Matc
 		within := slices.DeleteFunc(slices.Clone(stored.Exemplars), func(e exemplar.Exemplar) bool {
 			return e.Value <= o.lower || e.Value > o.upper
 		})
+		for i := range within {
+			within[i].Value *= v.unitsPerSecond
+		}
 		if len(within) > 0 && slices.ContainsFunc(selectors, o.matches) {
 			all = append(all, exemplar.QueryResult{SeriesLabels: o.labels, Exemplars: within})
 		}

@@ -19,7 +19,7 @@ var start = time.Unix(1_800_000_000, 0)
 // one of 4 s fails in minutes 10 and 200.
 func openStore(t *testing.T) *metricstore.Store {
 	store, err := metricstore.Open(metricstore.Options{
-		Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Retention: time.Hour, MaxBytes: 1 << 30, MaxSeries: 100, View: New(),
+		Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Retention: time.Hour, MaxBytes: 1 << 30, MaxSeries: 100, View: New(Options{}),
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, store.Close()) })
@@ -111,4 +111,52 @@ func TestViewsHaveLabelsMetadataAndExemplars(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, exemplars, 1)
 	assert.Equal(t, "4", exemplars[0].SeriesLabels.Get("le"))
+}
+
+func TestCollectorHistogram(t *testing.T) {
+	store, err := metricstore.Open(metricstore.Options{
+		Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Retention: time.Hour, MaxBytes: 1 << 30, MaxSeries: 100,
+		View: New(Options{CollectorHistogram: true}),
+	})
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, store.Close()) })
+	// Ten spans each end in the native buckets of 31.25 ms, 1 s and (1.354 s, 1.414 s].
+	require.NoError(t, store.AddIncrements(t.Context(), &anomalyv1.AddIncrementsRequest{Source: "test", Sequence: 1, Series: []*anomalyv1.IncrementSeries{{
+		Name:   spanseries.Spans,
+		Labels: map[string]string{spanseries.Service: "api", spanseries.SpanName: "SELECT", spanseries.SpanKind: "SPAN_KIND_CLIENT"},
+		Increments: []*anomalyv1.Increment{{Time: start.UnixMilli(), Count: 30, Distribution: &anomalyv1.Distribution{
+			Sum: 24, BucketIndexes: []int32{-80, 0, 8}, BucketCounts: []float64{10, 10, 10},
+		}}},
+		Exemplars: []*anomalyv1.Exemplar{{Labels: map[string]string{"trace_id": "ab"}, Value: 0.03125, Time: start.UnixMilli()}},
+	}}}))
+	const name = "traces_span_metrics_duration_milliseconds"
+	for query, want := range map[string]float64{
+		name + `_count{service_name="api",span_name="SELECT",span_kind="SPAN_KIND_CLIENT"}`: 30,
+		name + `_sum`:                                         24_000,
+		name + `_bucket{le="10"}`:                             0,
+		name + `_bucket{le="50"}`:                             10,
+		name + `_bucket{le="800"}`:                            10,
+		name + `_bucket{le="1000"}`:                           20,
+		name + `_bucket{le="1400"}`:                           27.67,
+		name + `_bucket{le="2000"}`:                           30,
+		name + `_bucket{le="+Inf"}`:                           30,
+		`count(` + name + `_bucket)`:                          17,
+		`histogram_sum(traces_span_metrics_duration_seconds)`: 24,
+	} {
+		q, err := store.InstantQuery(t.Context(), query, start, 0)
+		require.NoError(t, err)
+		vector, err := q.Exec(t.Context()).Vector()
+		if assert.NoError(t, err) && assert.Len(t, vector, 1, query) {
+			assert.InDelta(t, want, vector[0].F, 0.01, query)
+		}
+		q.Close()
+	}
+
+	expr, err := store.Parse(name + "_bucket")
+	require.NoError(t, err)
+	exemplars, err := store.Exemplars(t.Context(), expr, time.Time{}, time.Time{})
+	require.NoError(t, err)
+	require.Len(t, exemplars, 1)
+	assert.Equal(t, "50", exemplars[0].SeriesLabels.Get("le"))
+	assert.Equal(t, 31.25, exemplars[0].Exemplars[0].Value)
 }

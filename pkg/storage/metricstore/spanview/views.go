@@ -42,6 +42,10 @@ type view struct {
 	input
 	name string
 	form form
+	// unitsPerSecond converts stored durations to the unit of the view.
+	unitsPerSecond float64
+	// bounds holds the finite upper bounds of formBucket, in the unit of the view.
+	bounds []float64
 }
 
 // catalog holds all views and their metadata.
@@ -83,6 +87,16 @@ func (c *catalog) addSpans() {
 	c.add("triflow_operation_waits_by_design", formOne, longRunning, "1 for long polls, streams and subscriptions.")
 }
 
+// addCollectorHistogram adds the default histogram of the spanmetrics connector, as of v0.165.
+func (c *catalog) addCollectorHistogram() {
+	const name = "traces_span_metrics_duration_milliseconds"
+	bounds := []float64{2, 4, 6, 8, 10, 50, 100, 200, 400, 800, 1000, 1400, 2000, 5000, 10_000, 15_000}
+	c.addBuckets(name, input{stored(spanseries.Spans), serviceLabels("service_name")}, 1000, bounds)
+	c.families = append(c.families, metricstore.Family{Name: name, Metadata: metadata.Metadata{
+		Type: model.MetricTypeHistogram, Unit: "milliseconds", Help: "Duration of spans before sampling.",
+	}})
+}
+
 func (c *catalog) addEdges() {
 	const prefix = "traces_service_graph_request"
 	client := input{stored(spanseries.EdgeClient), edgeLabels}
@@ -113,7 +127,7 @@ func (c *catalog) add(name string, f form, in input, help string) {
 	case formCount, formFailedCount:
 		meta.Type = model.MetricTypeCounter
 	}
-	c.views = append(c.views, view{in, name, f})
+	c.views = append(c.views, view{input: in, name: name, form: f, unitsPerSecond: 1})
 	c.families = append(c.families, metricstore.Family{Name: name, Metadata: meta})
 }
 
@@ -123,8 +137,21 @@ func (c *catalog) addHistogram(name string, in input, help string) {
 	c.addClassic(name, in)
 }
 
+// addClassic adds classic series in seconds. The buckets end at powers of two from 2 ms to 16 s, which
+// are native bucket bounds too.
 func (c *catalog) addClassic(name string, in input) {
-	c.views = append(c.views, view{in, name + "_bucket", formBucket}, view{in, name + "_count", formCount}, view{in, name + "_sum", formSum})
+	var bounds []float64
+	for upper := 1.0 / 512; upper <= 16; upper *= 2 {
+		bounds = append(bounds, upper)
+	}
+	c.addBuckets(name, in, 1, bounds)
+}
+
+func (c *catalog) addBuckets(name string, in input, unitsPerSecond float64, bounds []float64) {
+	c.views = append(c.views,
+		view{in, name + "_bucket", formBucket, unitsPerSecond, bounds},
+		view{in, name + "_count", formCount, unitsPerSecond, nil},
+		view{in, name + "_sum", formSum, unitsPerSecond, nil})
 }
 
 func stored(name string, matchers ...*labels.Matcher) [][]*labels.Matcher {
@@ -154,13 +181,10 @@ func splitID(b *labels.Builder, idLabel, nameLabel, prefix string) {
 	b.Set(prefix+"service_namespace", s.Namespace).Set(prefix+"deployment_environment_name", s.Environment)
 }
 
-// Classic buckets end at powers of two from 2 ms to 16 s, which are native bucket bounds too.
-const lowestBound, highestBound = 1.0 / 512, 16
-
 // output is one series of a view.
 type output struct {
 	labels labels.Labels
-	// lower and upper are the bounds of a classic bucket. They are infinite for other series.
+	// lower and upper are the bounds of a classic bucket in seconds. They are infinite for other series.
 	lower, upper float64
 }
 
@@ -170,8 +194,10 @@ func (v *view) outputs(source labels.Labels) (all []output) {
 	v.relabel(b.Set(model.MetricNameLabel, v.name).Set(model.JobLabel, "triflow"))
 	lower := math.Inf(-1)
 	if v.form == formBucket {
-		for upper := lowestBound; upper <= highestBound; lower, upper = upper, 2*upper {
-			all = append(all, output{b.Set(model.BucketLabel, strconv.FormatFloat(upper, 'f', -1, 64)).Labels(), lower, upper})
+		for _, bound := range v.bounds {
+			upper := bound / v.unitsPerSecond
+			all = append(all, output{b.Set(model.BucketLabel, strconv.FormatFloat(bound, 'f', -1, 64)).Labels(), lower, upper})
+			lower = upper
 		}
 		b.Set(model.BucketLabel, "+Inf")
 	}

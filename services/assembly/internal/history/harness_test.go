@@ -42,7 +42,7 @@ func newHarness(t *testing.T) *harness {
 	now := func() time.Time { return writeTime.Add(time.Duration(h.elapsed.Load())) }
 	store, err := metricstore.Open(metricstore.Options{
 		Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler), Now: now,
-		Retention: time.Hour, MaxBytes: 1 << 30, MaxSeries: 1000, View: spanview.New(),
+		Retention: time.Hour, MaxBytes: 1 << 30, MaxSeries: 1000, View: spanview.New(spanview.Options{}),
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, store.Close()) })
