@@ -1,6 +1,7 @@
 package incidentcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,37 +9,48 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"text/tabwriter"
+	"strconv"
 	"time"
 
 	"connectrpc.com/connect"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/pkg/config/settings"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
 )
 
-// Availability calculates availability from MTBF and MTTR, either given or observed.
+const (
+	// minOutages is the number of outages below which MTBF and MTTR are not estimated.
+	minOutages = 3
+	// minObserved is the period below which the output warns that it is not representative.
+	minObserved = 24 * time.Hour
+)
+
+// Availability reports the observed availability of services, or calculates an availability from an
+// assumed MTBF and MTTR.
 type Availability struct {
 	cli.ClientFlags
-	MTBF     time.Duration `name:"mtbf" help:"Mean uptime between failures, such as 720h. If omitted, outages are derived from the server's incidents."`
-	MTTR     time.Duration `name:"mttr" help:"Mean time to repair, such as 30m."`
-	Replicas int           `name:"replicas" default:"1" help:"Number of redundant replicas, 1 to 10. Failures are assumed to be independent."`
-	Window   time.Duration `name:"window" default:"720h" help:"Period over which outages are counted. It should not exceed the time Triflow has been running."`
+	Window   time.Duration `name:"window" default:"30d" help:"How far back to look for outages. Only the time for which the server has data counts as observed."`
+	MTBF     time.Duration `name:"mtbf" placeholder:"DURATION" help:"Assumed mean time between failures, such as 30d. With --mttr, calculates availability without a server."`
+	MTTR     time.Duration `name:"mttr" placeholder:"DURATION" help:"Assumed mean time to repair, such as 30m."`
+	Replicas int           `name:"replicas" default:"1" help:"Also estimate the availability of this many redundant replicas, 1 to 10, assuming that they fail independently."`
 }
 
 // Help returns the long help text.
 func (Availability) Help() string {
-	return `Availability is MTBF/(MTBF + MTTR), and 1 - (1 - A)^k for k replicas that fail independently.
+	return `An incident counts as an outage of the service that is its most probable cause, from its first anomaly until it is resolved. This includes periods of high latency or errors, not only complete outages. Deleted incidents are not counted.
 
-Without --mtbf and --mttr, both are derived from incidents. An incident counts as an outage of the service that is its most probable cause, from its first anomaly until it is resolved. This includes periods of high latency or errors, not only complete outages. Deleted incidents and periods without telemetry are not covered. An estimate based on few outages is unreliable.`
+The observed period of a service starts with its first retained telemetry and excludes the time in which no service handled requests, such as while Triflow was not running. MTBF and MTTR are estimated from three or more outages.
+
+With --mtbf and --mttr, nothing is observed: availability is A = MTBF/(MTBF + MTTR), and 1 - (1 - A)^k for k replicas.`
 }
 
 // Validate reports all invalid flags.
 func (c Availability) Validate() error {
 	var errs []error
-	if c.MTBF < 0 || c.MTTR < 0 || c.MTBF == 0 && c.MTTR != 0 {
-		errs = append(errs, fmt.Errorf("--mtbf must be positive and --mttr must not be negative, got %v and %v", c.MTBF, c.MTTR))
+	if (c.MTBF != 0 || c.MTTR != 0) && (c.MTBF <= 0 || c.MTTR <= 0) {
+		errs = append(errs, fmt.Errorf("--mtbf and --mttr must both be positive, got %s and %s", settings.FormatDuration(c.MTBF), settings.FormatDuration(c.MTTR)))
 	}
 	if c.Replicas < 1 || c.Replicas > 10 {
 		errs = append(errs, fmt.Errorf("--replicas must be between 1 and 10, got %d", c.Replicas))
@@ -51,38 +63,82 @@ func (c Availability) Validate() error {
 
 // Run prints the availability table.
 func (c Availability) Run(ctx context.Context, out io.Writer) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	if c.MTBF > 0 {
-		fmt.Fprintln(w, "REPLICAS\tAVAILABILITY\tDOWNTIME PER YEAR")
-		for k := 1; k <= c.Replicas; k++ {
-			down := math.Pow(unavailability(c.MTBF, c.MTTR), float64(k))
-			fmt.Fprintf(w, "%d\t%s\t%s\n", k, formatAvailability(down), formatYearlyDowntime(down))
-		}
-		return w.Flush()
+		_, err := io.WriteString(out, c.formatAssumed())
+		return err
 	}
 	incidents, err := c.incidents(ctx)
 	if err != nil {
 		return err
 	}
 	now := time.Now()
-	all := outages(incidents, now.Add(-c.Window), now)
-	if len(all) == 0 {
-		_, err := fmt.Fprintf(out, "No incident in the last %v was attributed to a service.\n", c.Window)
+	o, err := c.observe(ctx, period{now.Add(-c.Window), now})
+	if err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "SERVICE\tOUTAGES\tMTBF\tMTTR\tAVAILABILITY\tWITH %d REPLICAS\n", max(2, c.Replicas))
-	for _, service := range slices.Sorted(maps.Keys(all)) {
-		n, down := time.Duration(len(all[service])), time.Duration(0)
-		for _, o := range all[service] {
-			down += o.until.Sub(o.from)
-		}
-		mtbf, mttr := (c.Window-down)/n, down/n
-		fraction := unavailability(mtbf, mttr)
-		fmt.Fprintf(w, "%s\t%d\t%v\t%v\t%s\t%s\n", service, n, mtbf.Round(time.Second), mttr.Round(time.Second), formatAvailability(fraction),
-			formatAvailability(math.Pow(fraction, float64(max(2, c.Replicas)))))
-	}
-	return w.Flush()
+	_, err = io.WriteString(out, c.formatObserved(o, incidents))
+	return err
 }
+
+func (c Availability) formatAssumed() string {
+	table := cli.Table{{"REPLICAS", "AVAILABILITY", "DOWNTIME PER YEAR"}}
+	for k := 1; k <= c.Replicas; k++ {
+		down := math.Pow(unavailability(c.MTBF, c.MTTR), float64(k))
+		table.Row(strconv.Itoa(k), formatAvailability(down), formatYearlyDowntime(down))
+	}
+	return fmt.Sprintf("Assumed, not observed: MTBF %s, MTTR %s and independent failures.\n\n%s",
+		settings.FormatDuration(c.MTBF), settings.FormatDuration(c.MTTR), table.Format(""))
+}
+
+func (c Availability) formatObserved(o observation, incidents []*diagnosisv1.Incident) string {
+	total := o.covered.within(o.span)
+	if total == 0 {
+		return fmt.Sprintf("Too little data: no requests were observed in the last %s.\n", settings.FormatDuration(c.Window))
+	}
+	text := fmt.Sprintf("Observed %s of the last %s, between %s and %s.\n", formatSeconds(total), settings.FormatDuration(c.Window),
+		o.span.from.UTC().Format(time.RFC3339), o.span.until.UTC().Format(time.RFC3339))
+	if total < minObserved {
+		text += "Too little data: a period of less than a day does not indicate long-term availability.\n"
+	}
+	table := cli.Table{{"SERVICE", "OBSERVED", "OUTAGES", "DOWNTIME", "AVAILABILITY", "MTBF", "MTTR"}}
+	assumed := cli.Table{{"SERVICE", "AVAILABILITY"}}
+	footnote := ""
+	all := outages(incidents, o.span)
+	for _, service := range slices.Sorted(maps.Keys(all)) {
+		lifetime := o.span // for dependencies, which send no telemetry
+		if first, ok := o.firstSeen[service]; ok && first.After(lifetime.from) {
+			lifetime.from = first
+		}
+		var down time.Duration
+		for _, outage := range all[service] {
+			outage, _ = outage.intersect(lifetime)
+			down += o.covered.within(outage)
+		}
+		n, observed := len(all[service]), o.covered.within(lifetime)
+		availability, mtbf, mttr := "-", "-", "-"
+		if observed > 0 {
+			fraction := unavailability(observed-down, down)
+			availability = formatAvailability(fraction)
+			assumed.Row(service, formatAvailability(math.Pow(fraction, float64(c.Replicas))))
+		}
+		if n >= minOutages && observed > 0 {
+			mtbf, mttr = formatSeconds((observed-down)/time.Duration(n)), formatSeconds(down/time.Duration(n))
+		} else {
+			footnote = fmt.Sprintf("\nMTBF and MTTR need at least %d observed outages.\n", minOutages)
+		}
+		table.Row(service, formatSeconds(observed), strconv.Itoa(n), formatSeconds(down), availability, mtbf, mttr)
+	}
+	if len(all) == 0 {
+		return text + "No incident in this period was attributed to a service.\n"
+	}
+	text += "\n" + table.Format("") + footnote
+	if c.Replicas > 1 {
+		text += fmt.Sprintf("\nAssumed, not observed: %d replicas that fail independently.\n\n%s", c.Replicas, assumed.Format(""))
+	}
+	return text
+}
+
+func formatSeconds(d time.Duration) string { return settings.FormatDuration(d.Round(time.Second)) }
 
 // incidents fetches all incidents from the server.
 func (c Availability) incidents(ctx context.Context) (all []*diagnosisv1.Incident, err error) {
@@ -121,28 +177,21 @@ func formatYearlyDowntime(down float64) string {
 	const year = 365.25 * 24 * float64(time.Hour)
 	d := time.Duration(down * year)
 	if d >= time.Minute {
-		return d.Round(time.Second).String()
+		return formatSeconds(d)
 	}
 	return d.Round(time.Millisecond).String()
 }
 
-type outage struct{ from, until time.Time }
-
-// outages returns each service's outages within [from, until), sorted and with overlaps merged.
-func outages(incidents []*diagnosisv1.Incident, from, until time.Time) map[string][]outage {
-	all := map[string][]outage{}
+// outages returns each service's outages within span, sorted and with overlaps merged.
+func outages(incidents []*diagnosisv1.Incident, span period) map[string][]period {
+	all := map[string][]period{}
 	for _, i := range incidents {
-		o := outage{i.GetStartTime().AsTime(), until}
+		o := period{i.GetStartTime().AsTime(), span.until}
 		if i.GetEndTime() != nil {
 			o.until = i.GetEndTime().AsTime()
 		}
-		if o.from.Before(from) {
-			o.from = from
-		}
-		if o.until.After(until) {
-			o.until = until
-		}
-		if !o.from.Before(o.until) {
+		o, ok := o.intersect(span)
+		if !ok {
 			continue
 		}
 		for _, service := range rootCauseServices(i) {
@@ -150,7 +199,7 @@ func outages(incidents []*diagnosisv1.Incident, from, until time.Time) map[strin
 		}
 	}
 	for service, periods := range all {
-		slices.SortFunc(periods, func(a, b outage) int { return a.from.Compare(b.from) })
+		slices.SortFunc(periods, func(a, b period) int { return a.from.Compare(b.from) })
 		merged := periods[:1]
 		for _, o := range periods[1:] {
 			if last := &merged[len(merged)-1]; o.from.After(last.until) {
@@ -164,16 +213,17 @@ func outages(incidents []*diagnosisv1.Incident, from, until time.Time) map[strin
 	return all
 }
 
-// rootCauseServices returns the service that a user named as the cause of an incident, or else those
-// tied for the most probable cause. Lost trace context does not count as an outage.
+// rootCauseServices returns the ID of the service that a user named as the cause of an incident, or
+// else of those tied for the most probable cause. Lost trace context is not an outage.
 func rootCauseServices(i *diagnosisv1.Incident) (services []string) {
 	causes := i.GetCauses()
 	if f := i.GetFeedback(); f != nil {
-		causes = []*diagnosisv1.Cause{{Service: f.GetService(), Kind: f.GetKind()}}
+		causes = []*diagnosisv1.Cause{{Service: f.GetService(), ServiceId: f.GetServiceId(), Kind: f.GetKind()}}
 	}
 	for rank, c := range causes {
-		if (rank == 0 || c.GetTied()) && c.GetKind() != diagnosisv1.CauseKind_CAUSE_KIND_CONTEXT_LOST && !slices.Contains(services, c.GetService()) {
-			services = append(services, c.GetService())
+		id := cmp.Or(c.GetServiceId(), c.GetService())
+		if (rank == 0 || c.GetTied()) && c.GetKind() != diagnosisv1.CauseKind_CAUSE_KIND_CONTEXT_LOST && !slices.Contains(services, id) {
+			services = append(services, id)
 		}
 	}
 	return services
