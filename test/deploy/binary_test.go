@@ -53,7 +53,7 @@ func (b *binary) checkArgs(words []string) string {
 	}
 	for _, word := range words[end:] {
 		flag, _, _ := strings.Cut(word, "=")
-		if strings.HasPrefix(flag, "--") && !strings.Contains(help, flag+"=") && !strings.Contains(help, flag+" ") {
+		if strings.HasPrefix(flag, "--") && !strings.Contains(help, flag+"=") && !strings.Contains(help, flag+" ") && !strings.Contains(help, flag+"\n") {
 			return "no flag " + flag
 		}
 	}
