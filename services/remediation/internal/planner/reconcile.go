@@ -69,8 +69,10 @@ func (pl *Planner) propose(ctx context.Context, incidentID string, plans []*reme
 		return reason, nil
 	}
 	var reasons []string
+	fixMatched := false
 	for _, m := range pl.deps.Playbooks().Match(tenant.FromContext(ctx), incident, playbook.CauseOf(incident)) {
 		p := pl.draft(tenant.FromContext(ctx), incident, m)
+		fixMatched = fixMatched || guard.IsFix(p)
 		if t := replanTime(p, plans); pl.deps.Now().Before(t) {
 			reasons = append(reasons, fmt.Sprintf("%s: earlier plans became void, so the next is delayed until %s", p.GetPlaybook(), t.Format(time.RFC3339)))
 			if guard.IsFix(p) {
@@ -88,8 +90,8 @@ func (pl *Planner) propose(ctx context.Context, incidentID string, plans []*reme
 			return "", fmt.Errorf("playbook %s: %w", p.GetPlaybook(), err)
 		}
 	}
-	if reasons == nil {
-		return "no playbook with a fix matches the diagnosis", nil
+	if !fixMatched {
+		reasons = slices.Insert(reasons, 0, "no playbook with a fix matches the diagnosis")
 	}
 	return strings.Join(reasons, "; "), nil
 }
