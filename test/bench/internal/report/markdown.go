@@ -18,14 +18,13 @@ type Section struct {
 	Text  string // ends with a newline
 }
 
-// Merge replaces the sections of old that have the same titles as measured, inserts new ones at the
-// top and preserves everything else.
+// Merge replaces the sections of old that have the same titles as measured, appends new ones
+// and preserves everything else.
 func Merge(old string, measured ...Section) string {
 	parts := strings.Split(old, Heading)
 	if parts[0] == "" {
 		parts[0] = "# Benchmarks\n"
 	}
-	fresh := 1
 	for _, s := range measured {
 		part := s.Title + "\n\n" + s.Text
 		at := slices.IndexFunc(parts[1:], func(p string) bool { return strings.HasPrefix(p, s.Title+"\n") })
@@ -33,8 +32,7 @@ func Merge(old string, measured ...Section) string {
 			parts[at+1] = part
 			continue
 		}
-		parts = slices.Insert(parts, fresh, part)
-		fresh++
+		parts = append(parts, part)
 	}
 	return strings.Join(parts, Heading)
 }
