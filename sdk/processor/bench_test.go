@@ -13,7 +13,7 @@ import (
 
 // BenchmarkOnEnd compares this processor with the SDK's batch processor. One operation is one span,
 // exported or dropped. "flat" overloads the worker and mostly measures dropping. "yield" calls
-// Gosched every 64 spans, like an application waiting for I/O. See docs/benchmarks.md for results.
+// Gosched every 64 spans, like an application waiting for I/O.
 func BenchmarkOnEnd(b *testing.B) {
 	kinds := []struct {
 		name string
