@@ -114,7 +114,7 @@ test-race: $(BIN)/gotestsum ## Run the short unit tests of concurrent packages u
 	RAPID_CHECKS=20 RAPID_SEED=1 $(GO_TEST) race
 
 .PHONY: test-integration
-test-integration: apt-packages conda-packages testbed-packages chserver build $(BIN)/gotestsum ## Run ClickHouse, Consul, Redis, Kubernetes, browser, testbed, crash, consensus and model tests
+test-integration: apt-packages conda-packages testbed-packages chserver otelcol build $(BIN)/gotestsum ## Run ClickHouse, Consul, Redis, Kubernetes, browser, testbed, tutorial, crash, consensus and model tests
 	$(GO_TEST) integration
 
 .PHONY: check-models
@@ -221,6 +221,13 @@ $(GO_TOOLS): tools/go.mod tools/go.sum
 
 $(BIN)/golangci-lint: tools/golangci/go.mod tools/golangci/go.sum
 	go -C tools/golangci build -o $@ tool
+	@touch $@
+
+.PHONY: otelcol
+otelcol: $(BIN)/otelcol ## Build .bin/otelcol, a minimal OpenTelemetry Collector for the tutorials
+
+$(BIN)/otelcol: $(wildcard tools/otelcol/*)
+	go -C tools/otelcol build -ldflags '-s -w' -o $@ .
 	@touch $@
 
 %/node_modules/.package-lock.json: %/package-lock.json
