@@ -18,7 +18,7 @@ const (
 )
 
 // The demo shop is instrumented with the OpenTelemetry SDK, so this covers the entire pipeline. The
-// faults follow each other without a pause, as in the README.
+// faults follow each other without a pause.
 func TestEndToEndFromSDKToIncident(t *testing.T) {
 	t.Parallel()
 	s := startAll(t, tempPath(t, "data"))

@@ -1,0 +1,68 @@
+package system
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/internal/kubetest"
+	"github.com/triflow/triflow/internal/testenv"
+)
+
+func TestIntegrationTutorialFirstIncident(t *testing.T) {
+	t.Parallel()
+	testenv.Program(t, "curl")
+	testenv.Program(t, "node")
+	runTutorial(t, "first-incident.md", t.TempDir())
+}
+
+// The test uses the npm packages of the testbed instead of installing them again.
+func TestIntegrationTutorialOwnApplication(t *testing.T) {
+	t.Parallel()
+	testenv.Program(t, "curl")
+	testenv.Program(t, "node")
+	testenv.Program(t, "otelcol")
+	testbed, err := filepath.Abs(filepath.Join(root, "test/testbed/node"))
+	require.NoError(t, err)
+	if _, err := os.Stat(filepath.Join(testbed, "node_modules")); err != nil {
+		testenv.Missing(t, "the npm packages of the testbed are not installed (run make testbed-packages)")
+	}
+	text, err := os.ReadFile(filepath.Join(testbed, "package.json"))
+	require.NoError(t, err)
+	var manifest struct{ Dependencies map[string]string }
+	require.NoError(t, json.Unmarshal(text, &manifest))
+	const name = "own-application.md"
+	for _, dependency := range []string{"@opentelemetry/auto-instrumentations-node", "express"} {
+		require.Contains(t, readTutorial(t, name), dependency+"@"+manifest.Dependencies[dependency], "the tutorial must install the tested version")
+	}
+
+	dir := t.TempDir()
+	require.NoError(t, os.Symlink(filepath.Join(testbed, "node_modules"), filepath.Join(dir, "node_modules")))
+	runTutorial(t, name, dir)
+}
+
+// The nodes are simulated, so the steps that need containers are marked as skipped.
+func TestIntegrationTutorialKubernetes(t *testing.T) {
+	t.Parallel()
+	testenv.Program(t, "kubectl")
+	cluster, dir := kubetest.New(t, root), t.TempDir()
+	require.NoError(t, os.CopyFS(filepath.Join(dir, "deploy/k8s"), os.DirFS(filepath.Join(root, "deploy/k8s"))))
+	runTutorial(t, "kubernetes.md", dir, "KUBECONFIG="+cluster.AdminConfig, "HOME="+dir)
+}
+
+func TestTutorialOutputPattern(t *testing.T) {
+	pattern := outputPattern("ID   STATE\n...  open (1.0)\n...\ndone\n")
+	for output, want := range map[string]bool{
+		"ID STATE\nx1 open (1.0)\ndone\n":                     true,
+		"log\n  ID  STATE\nlog\nx1   open (1.0)\ndone\nlog\n": true,
+		"ID STATE\nx1 open (120)\ndone\n":                     false,
+		"ID STATE\nx1 open (1.0)\nnot done\n":                 false,
+		"done\nID STATE\nx1 open (1.0)\n":                     false,
+		"ID STATE\nx1\nopen (1.0)\ndone\n":                    false,
+	} {
+		require.Equal(t, want, pattern.MatchString(output), output)
+	}
+}
