@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"encoding/json"
 	"io/fs"
 	"net/url"
@@ -17,7 +18,7 @@ import (
 // documents returns the paths of the Markdown documentation.
 func documents(t *testing.T) []string {
 	t.Helper()
-	found := []string{"README.md", "CONTRIBUTING.md", "sdk/README.md"}
+	found := []string{"README.md", "CHANGELOG.md", "CONTRIBUTING.md", "sdk/README.md"}
 	require.NoError(t, fs.WalkDir(os.DirFS(root), "docs", func(p string, d fs.DirEntry, err error) error {
 		if err == nil && strings.HasSuffix(p, ".md") {
 			found = append(found, p)
@@ -35,13 +36,43 @@ func read(t *testing.T, path string) string {
 }
 
 func TestDocumentationLinks(t *testing.T) {
-	link := regexp.MustCompile(`\]\(([^)#]+)[^)]*\)`)
+	link := regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	for _, doc := range documents(t) {
 		for _, m := range link.FindAllStringSubmatch(read(t, doc), -1) {
-			if !strings.Contains(m[1], "://") {
-				_, err := os.Stat(filepath.Join(root, filepath.Dir(doc), m[1]))
-				require.NoError(t, err, "link in %s", doc)
+			if strings.Contains(m[1], "://") {
+				continue
 			}
+			file, anchor, _ := strings.Cut(m[1], "#")
+			target := filepath.Join(filepath.Dir(doc), cmp.Or(file, filepath.Base(doc)))
+			if _, err := os.Stat(filepath.Join(root, target)); err != nil {
+				t.Errorf("link in %s: %v", doc, err)
+			} else if anchor != "" && !slices.Contains(anchors(read(t, target)), anchor) {
+				t.Errorf("link in %s: %s has no heading #%s", doc, target, anchor)
+			}
+		}
+	}
+}
+
+// anchors returns the IDs that GitHub assigns to the headings of a Markdown document.
+func anchors(text string) []string {
+	var ids []string
+	punctuation := regexp.MustCompile(`[^\pL\pN_ -]`)
+	for _, m := range regexp.MustCompile(`(?m)^#+ (.*)`).FindAllStringSubmatch(text, -1) {
+		ids = append(ids, strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-"))
+	}
+	return ids
+}
+
+func TestIndexListsEveryPage(t *testing.T) {
+	for _, doc := range documents(t) {
+		index := "docs/README.md"
+		if dir := filepath.Dir(doc); dir == "docs/decisions" && filepath.Base(doc) != "README.md" {
+			index = filepath.Join(dir, "README.md")
+		}
+		link, err := filepath.Rel(filepath.Dir(index), doc)
+		require.NoError(t, err)
+		if doc != index && doc != "README.md" && !strings.Contains(read(t, index), "]("+link+")") {
+			t.Errorf("%s does not link to %s", index, doc)
 		}
 	}
 }
@@ -52,6 +83,9 @@ func TestDocumentationCommands(t *testing.T) {
 	c := checker{t, read(t, "Makefile"), read(t, "docs/reference/commands.md"), apiPaths(t), compile(t)}
 	block := regexp.MustCompile("(?ms)^```sh\n(.*?)^```")
 	for _, doc := range documents(t) {
+		if strings.HasPrefix(doc, "docs/tutorials/") {
+			continue // test/system runs them
+		}
 		for _, m := range block.FindAllStringSubmatch(read(t, doc), -1) {
 			for line := range strings.Lines(strings.ReplaceAll(m[1], "\\\n", " ")) {
 				c.command(doc, strings.TrimSpace(line))
