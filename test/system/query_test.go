@@ -48,7 +48,7 @@ func TestSearchQueries(t *testing.T) {
 	}, time.Minute, 100*time.Millisecond)
 
 	run := func(args ...string) *exec.Cmd {
-		return exec.CommandContext(t.Context(), binary, append(append([]string{"search"}, args...), "--server", s.rest)...)
+		return exec.CommandContext(t.Context(), binaryPath, append(append([]string{"search"}, args...), "--server", s.rest)...)
 	}
 	for query, want := range map[string]string{
 		`service=web duration>5`: "character 22: duration must be",

@@ -42,12 +42,12 @@ type Flags struct {
 	Limit int           `default:"50" help:"Maximum number of results."`
 }
 
-// Validate checks the numeric flags.
+// Validate checks the numeric flags and the server.
 func (f *Flags) Validate() error {
 	if f.Since <= 0 || f.Limit < 1 {
 		return fmt.Errorf("--since and --limit must be positive, got --since %v --limit %d", f.Since, f.Limit)
 	}
-	return nil
+	return f.ClientFlags.Validate()
 }
 
 func (f *Flags) query() string { return strings.Join(f.Query, " ") }
