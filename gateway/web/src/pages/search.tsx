@@ -14,9 +14,8 @@ import { useRoute, withQuery } from "../router";
 /** The first example of each signal is the placeholder. */
 const examples: Record<Signal, [query: string, meaning: string][]> = {
   traces: [
-    ["duration>100ms status=error", "Slow traces with an error"],
-    ["kind=client span.duration>=50ms", "Conditions apply to the same span"],
-    ["http.route!=/health", "!= and NOT exclude the traces that have such a span"],
+    ["duration>100ms http.route!=/health", "Slow traces; != and NOT exclude the traces that have such a span"],
+    ["kind=client status=error span.duration>=50ms", "Conditions apply to the same span"],
     ["http.response.status_code>=500 OR event=exception", "Any attribute; =~ takes a regular expression"],
     ["operation=GET*", "* is a wildcard. Put values with spaces in quotes."],
     ["timeout", "Text in a service, operation or status message"],
