@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/resolver"
 
 	"github.com/triflow/triflow/gateway/fanout"
+	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/discovery"
 )
@@ -31,7 +32,7 @@ const firstPort = 7401
 // discoveryFlags configures service discovery in microservices mode.
 type discoveryFlags struct {
 	Discovery string            `name:"discovery" default:"static" enum:"static,consul" help:"Service discovery method: static (see --peer) or consul."`
-	Consul    string            `name:"consul" default:"http://127.0.0.1:8500" help:"Address of the Consul agent." placeholder:"URL"`
+	Consul    settings.URL      `name:"consul" default:"http://127.0.0.1:8500" help:"Address of the Consul agent." placeholder:"URL"`
 	Peer      map[string]string `name:"peer" help:"gRPC target of a service for static discovery, such as dns:///host:port or static:///host:port,host:port. Defaults to the service's default port on 127.0.0.1." placeholder:"SERVICE=TARGET"`
 }
 
@@ -120,8 +121,11 @@ func (f discoveryFlags) consulClient() (*api.Client, error) {
 	if f.Discovery != "consul" {
 		return nil, nil
 	}
+	if f.Consul.String() != string(f.Consul) { // the client would treat credentials as part of the host, and log them
+		return nil, fmt.Errorf("consul must not contain credentials or a query, got %q; set CONSUL_HTTP_TOKEN or CONSUL_HTTP_AUTH", f.Consul)
+	}
 	cfg := api.DefaultConfig()
-	cfg.Address = f.Consul
+	cfg.Address = string(f.Consul)
 	client, err := api.NewClient(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("consul: %q: %w", f.Consul, err)

@@ -2,6 +2,8 @@ package assembly
 
 import (
 	"errors"
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/triflow/triflow/pkg/config/settings"
@@ -47,10 +49,21 @@ func (c Config) Validate() error {
 		settings.CheckRange("assembly.max-operations", c.MaxOperations, 1, 500),
 		settings.CheckMin("assembly.max-edges", c.MaxEdges, 1),
 		settings.CheckMin("assembly.forward-max-bytes", settings.Bytes(c.ForwardMaxBytes), 64<<20),
+		checkForward(c.Forward),
 		settings.CheckRange("assembly.max-span-series", c.MaxSpanSeries, 1, 1_000_000),
 	}
 	for service, d := range c.ServiceMaxWait {
 		errs = append(errs, settings.CheckRange("assembly.service-max-wait["+service+"]", d, c.TraceIdleTimeout, 50*time.Second))
 	}
 	return errors.Join(errs...)
+}
+
+// checkForward rejects URLs that may contain a secret, because they are displayed.
+func checkForward(urls []string) error {
+	for _, u := range urls {
+		if redacted := settings.URL(u).String(); redacted != u || strings.Contains(u, settings.Redacted) {
+			return fmt.Errorf("assembly.forward must not contain credentials or a query, got %q; use assembly.forward-token-file", redacted)
+		}
+	}
+	return nil
 }

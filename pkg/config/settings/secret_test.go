@@ -2,7 +2,9 @@ package settings_test
 
 import (
 	"fmt"
+	"io"
 	"log/slog"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -18,4 +20,31 @@ func TestSecretIsRedacted(t *testing.T) {
 	slog.New(slog.NewJSONHandler(&out, nil)).Info("loaded", "config", cfg, "key", cfg.Key)
 	require.Equal(t, 5, strings.Count(out.String(), "***"), out.String())
 	require.Empty(t, settings.Secret("").String())
+}
+
+func TestURLRedactsCredentials(t *testing.T) {
+	for text, want := range map[string]string{
+		"":                             "",
+		"redis://host:6379/1":          "redis://host:6379/1",
+		"redis://:hunter2@host:6379/1": "redis://***@host:6379/1",
+		"redis://u:hun/te@r2@host":     "redis://***@host",
+		"redis://u:hunter2?@host":      "redis://***",
+		"https://host/a?token=hunter2": "https://host/a?***",
+		"https://hunter2@host?hunter2": "https://***@host?***",
+		"u:hunter2@host:8500":          "***@host:8500",
+	} {
+		require.Equal(t, want, fmt.Sprint(settings.URL(text)))
+		require.NoError(t, new(settings.URL).UnmarshalText([]byte(text)))
+		if want != text {
+			require.ErrorContains(t, new(settings.URL).UnmarshalText([]byte(want)), "redaction marker")
+		}
+	}
+}
+
+func TestRedactError(t *testing.T) {
+	_, err := url.Parse("https://u:hunter2/@host")
+	require.EqualError(t, settings.RedactError(err), "invalid URL https://***@host")
+	err = settings.RedactError(&url.Error{Op: "Post", URL: "https://host?key=hunter2", Err: io.EOF})
+	require.EqualError(t, err, `Post "https://host?***": EOF`)
+	require.ErrorIs(t, err, io.EOF)
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/delivery/balance"
 	"github.com/triflow/triflow/pkg/delivery/breaker"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
@@ -125,7 +126,7 @@ func (c Config) Validate() error {
 	for i, e := range c.Endpoints {
 		err := e.validate()
 		check(err == nil, "endpoints[%d].%w", i, err)
-		check(!seen[e.URL], "endpoints[%d].url %q is a duplicate", i, e.URL)
+		check(!seen[e.URL], "endpoints[%d].url %q is a duplicate", i, settings.URL(e.URL))
 		seen[e.URL] = true
 	}
 	return errors.Join(errs...)
@@ -134,13 +135,13 @@ func (c Config) Validate() error {
 func (e Endpoint) validate() error {
 	u, err := url.Parse(e.URL)
 	if err != nil {
-		return fmt.Errorf("url: %w", err)
+		return fmt.Errorf("url: %w", settings.RedactError(err))
 	}
 	switch {
 	case u.User != nil: // keep the credentials out of the error
 		return errors.New("url must not contain credentials; set an Authorization header in secrets")
 	case u.Host == "" || u.RawQuery != "" || u.Fragment != "":
-		return fmt.Errorf("url must have the form scheme://host:port, got %q", e.URL)
+		return fmt.Errorf("url must have the form scheme://host:port, got %q", settings.URL(e.URL))
 	case isGRPC(u):
 		if _, port, err := net.SplitHostPort(u.Host); err != nil || port == "" || strings.Trim(u.Path, "/") != "" {
 			return fmt.Errorf("url must have the form %s://host:port, got %q", u.Scheme, e.URL)

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/triflow/triflow/pkg/config/reload"
+	"github.com/triflow/triflow/pkg/config/settings"
 )
 
 // Secret is the source of a sensitive header value. Exactly one of Env and File must be set. The
@@ -94,7 +95,7 @@ func (h *headers) forEach(f func(name, value string)) {
 // redact removes secrets from text, because some backends echo rejected tokens.
 func (h *headers) redact(text string) string {
 	for _, s := range h.secrets {
-		text = strings.ReplaceAll(text, s.value(), "***")
+		text = strings.ReplaceAll(text, s.value(), settings.Redacted)
 	}
 	return text
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/prompb"
 
+	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/tenant"
 )
 
@@ -127,7 +128,7 @@ func (c *client) write(ctx context.Context, series []prompb.TimeSeries) error {
 	req.Header.Set("X-Prometheus-Remote-Write-Version", "0.1.0")
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return err
+		return settings.RedactError(err)
 	}
 	defer resp.Body.Close()
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, maxErrorBytes)) // the status code suffices
@@ -144,7 +145,7 @@ func (c *client) read(ctx context.Context, selector string, start, end int64) (m
 	// The time is sent as a float, which a backend may round down.
 	result, warnings, _, err := c.api.Query(ctx, query, time.UnixMilli(end+1))
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, settings.RedactError(err)
 	}
 	matrix, ok := result.(model.Matrix)
 	if !ok {

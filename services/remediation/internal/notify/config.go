@@ -25,7 +25,9 @@ type Config struct {
 type URLs []settings.Secret
 
 // String returns a redacted, comma-separated list.
-func (u URLs) String() string { return strings.TrimSuffix(strings.Repeat("***,", len(u)), ",") }
+func (u URLs) String() string {
+	return strings.TrimSuffix(strings.Repeat(settings.Redacted+",", len(u)), ",")
+}
 
 // Validate returns an error if c is invalid. The error contains no URL or secret.
 func (c Config) Validate() error {
