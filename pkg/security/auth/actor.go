@@ -26,11 +26,30 @@ func WithActor(ctx context.Context, name string) context.Context {
 // Actor returns the identity that the gateway authenticated for the current call: the name of a
 // static token, an OIDC user name, or Anonymous. Like the tenant, it is trusted metadata that
 // clients of the gateway cannot set. WithActor overrides it.
-func Actor(ctx context.Context) string {
+func Actor(ctx context.Context) string { return Author(ctx, "") }
+
+// Author returns the name to record for a change: the Actor if the call is authenticated, and
+// otherwise the name that the client claims, marked as unverified.
+func Author(ctx context.Context, claimed string) string {
 	outgoing, _ := metadata.FromOutgoingContext(ctx)
 	names := append(outgoing.Get(actorKey), metadata.ValueFromIncomingContext(ctx, actorKey)...)
-	if len(names) == 0 || names[0] == "" {
-		return Anonymous
+	switch {
+	case len(names) > 0 && names[0] != "":
+		return names[0]
+	case claimed != "":
+		return claimed + " (unverified)"
 	}
-	return names[0]
+	return Anonymous
+}
+
+const redactKey = "triflow-redact"
+
+// WithRedaction returns a context whose outgoing gRPC calls must not return secrets.
+func WithRedaction(ctx context.Context) context.Context {
+	return metadata.AppendToOutgoingContext(ctx, redactKey, "true")
+}
+
+// NeedsRedaction reports whether the current call was made with a context from WithRedaction.
+func NeedsRedaction(ctx context.Context) bool {
+	return len(metadata.ValueFromIncomingContext(ctx, redactKey)) > 0
 }

@@ -39,6 +39,7 @@ type Authenticator struct {
 	tlsConfig   *reload.Value[*tls.Config]  // nil if TLS is disabled
 	credentials *reload.Value[*credentials] // nil if authentication is disabled
 	rejected    metric.Int64Counter
+	now         func() time.Time
 }
 
 // New loads the configured files. For the zero Config it returns nil, which allows all requests.
@@ -49,7 +50,7 @@ func New(cfg Config, deps Deps) (*Authenticator, error) {
 	if cfg == (Config{}) {
 		return nil, nil
 	}
-	c := new(Authenticator)
+	c := &Authenticator{now: deps.Now}
 	var err error
 	if c.rejected, err = deps.Meter.Int64Counter("triflow.auth.rejected", metric.WithUnit("{request}"),
 		metric.WithDescription("Requests rejected by authentication or authorization, by reason.")); err != nil {
@@ -124,11 +125,20 @@ func (a *Authenticator) Authenticate(ctx context.Context, authorization string) 
 }
 
 func (a *Authenticator) authenticate(ctx context.Context, authorization string) (Caller, error) {
-	scheme, token, _ := strings.Cut(authorization, " ")
-	if token = strings.Trim(token, " "); !strings.EqualFold(scheme, "bearer") || token == "" {
+	token := BearerToken(authorization)
+	if token == "" {
 		return Caller{}, errNoToken
 	}
 	return a.credentials.Get().authenticate(ctx, token)
+}
+
+// BearerToken returns the token in an Authorization header, or "" for any other scheme.
+func BearerToken(authorization string) string {
+	scheme, token, _ := strings.Cut(authorization, " ")
+	if !strings.EqualFold(scheme, "bearer") {
+		return ""
+	}
+	return strings.Trim(token, " ")
 }
 
 // Authorize returns an *Error unless the caller has the required role.

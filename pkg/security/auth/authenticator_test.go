@@ -284,3 +284,19 @@ func TestClientCertificateIsRequired(t *testing.T) {
 		require.Equal(t, ca == a, err == nil, "%s: %v", name, err)
 	}
 }
+
+func TestRejectsInvalidSessionAndAgentSettings(t *testing.T) {
+	const issuer = "issuers: [{url: 'https://a.example', audience: a, role_claim: r, roles: {a: read}, login: {redirect_url: "
+	for file, want := range map[string]string{
+		issuer + "'http://b.example/auth/callback'}}]":                               "issuers[0].login.redirect_url must be",
+		issuer + "'https://b.example/auth/callback'}}]":                              "issuers[0].login.cookie_secret.env, file: exactly one",
+		issuer + "'https://b.example/auth/callback', cookie_secret: {env: ADMIN}}}]": "at least 32 characters, got 22",
+		"tokens: [{name: a, role: read, env: ADMIN}]\nsession_duration: 1s":          "session_duration must be between",
+		"tokens: [{name: a, role: send, env: ADMIN, agent_documents: [otelcol]}]":    "tokens[0].agent_documents must be",
+	} {
+		path := filepath.Join(t.TempDir(), "auth.yaml")
+		authority.WriteFile(t, path, []byte(file))
+		_, err := auth.New(auth.Config{File: path}, deps(slog.DiscardHandler))
+		require.ErrorContains(t, err, want)
+	}
+}

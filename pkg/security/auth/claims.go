@@ -38,10 +38,19 @@ func (i *issuer) caller(subject string, claims map[string]any) Caller {
 			return Caller{Name: c.Name}
 		}
 	}
-	for _, value := range claimValues(claims, i.RoleClaim) {
-		c.Role |= i.roles[value]
+	c.Role = i.role(claimValues(claims, i.RoleClaim))
+	if i.AgentDocumentsClaim != "" {
+		c.AgentDocuments = claimValues(claims, i.AgentDocumentsClaim)
 	}
 	return c
+}
+
+// role returns the union of the roles that values of the role claim grant.
+func (i *issuer) role(values []string) (role Role) {
+	for _, value := range values {
+		role |= i.roles[value]
+	}
+	return role
 }
 
 // lookupClaim returns a claim by name or by dotted path, such as realm_access.roles.

@@ -8,7 +8,8 @@ import (
 // Error is an authentication or authorization failure. Its gRPC code is Unauthenticated,
 // PermissionDenied or, if the issuer is unreachable, Unavailable.
 type Error struct {
-	// Reason is one of no_token, unknown_token, expired_token, issuer, role and tenant.
+	// Reason is one of no_token, unknown_token, expired_token, issuer, role, tenant, session and
+	// login.
 	Reason  string
 	code    codes.Code
 	message string
@@ -18,6 +19,9 @@ var (
 	errNoToken           = &Error{"no_token", codes.Unauthenticated, "missing token; set the header Authorization: Bearer <token>"}
 	errInvalidToken      = &Error{"unknown_token", codes.Unauthenticated, "invalid token"}
 	errExpired           = &Error{"expired_token", codes.Unauthenticated, "token has expired"}
+	errNotStaticToken    = &Error{"login", codes.Unauthenticated, "only static tokens can be exchanged for a session; sign in through the token's issuer"}
+	errInvalidSession    = &Error{"session", codes.Unauthenticated, "session is no longer valid"}
+	errSessionExpired    = &Error{"session", codes.Unauthenticated, "session has expired"}
 	errIssuerUnavailable = &Error{"issuer", codes.Unavailable, "token issuer is unavailable"}
 )
 

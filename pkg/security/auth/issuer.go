@@ -43,6 +43,23 @@ type issuerConfig struct {
 	RoleClaim   string            `yaml:"role_claim"`
 	Roles       map[string]string `yaml:"roles"`
 	TenantClaim string            `yaml:"tenant_claim"`
+	// AgentDocumentsClaim names the claim that holds Caller.AgentDocuments.
+	AgentDocumentsClaim string       `yaml:"agent_documents_claim"`
+	Login               *loginConfig `yaml:"login"`
+}
+
+// clientID returns the audience of the ID tokens that a sign-in returns.
+func (c issuerConfig) clientID() string {
+	if c.Login != nil && c.Login.ClientID != "" {
+		return c.Login.ClientID
+	}
+	return c.Audience
+}
+
+// discovered holds an issuer's metadata and the verifiers of its bearer tokens and ID tokens.
+type discovered struct {
+	provider                *oidc.Provider
+	verifier, loginVerifier *oidc.IDTokenVerifier
 }
 
 // issuer verifies the JWTs of one provider, using OpenID Connect Discovery 1.0.
@@ -50,13 +67,14 @@ type issuer struct {
 	issuerConfig
 	caPool        *x509.CertPool
 	roles         map[string]Role
-	client        *http.Client
+	transport     http.RoundTripper
+	client        *http.Client // rate-limited
 	now           func() time.Time
 	log           *slog.Logger
-	discoverMu    sync.Mutex                           // serializes discovery
-	verifier      atomic.Pointer[oidc.IDTokenVerifier] // nil until discovery succeeds
-	failing       atomic.Bool                          // suppresses repeated warnings
-	cooldownUntil atomic.Int64                         // Unix nanoseconds
+	discoverMu    sync.Mutex                 // serializes discovery
+	discovered    atomic.Pointer[discovered] // nil until discovery succeeds
+	failing       atomic.Bool                // suppresses repeated warnings
+	cooldownUntil atomic.Int64               // Unix nanoseconds
 
 	mu    sync.Mutex // guards cache
 	cache map[digest]cachedCaller
@@ -71,9 +89,8 @@ type cachedCaller struct {
 func newIssuer(c issuerConfig, read reload.ReadFunc, deps Deps) (*issuer, error) {
 	i := &issuer{issuerConfig: c, roles: make(map[string]Role), now: deps.Now, log: deps.Log, cache: make(map[digest]cachedCaller)}
 	u, err := url.Parse(c.URL)
-	local := err == nil && u.Scheme == "http" && (u.Hostname() == "127.0.0.1" || u.Hostname() == "localhost")
 	switch {
-	case err != nil || u.Host == "" || u.Scheme != "https" && !local:
+	case err != nil || !isSecure(u):
 		return nil, fmt.Errorf("url must use https, or http on localhost, got %q", c.URL)
 	case c.Audience == "":
 		return nil, errors.New("audience is required")
@@ -93,11 +110,16 @@ func newIssuer(c issuerConfig, read reload.ReadFunc, deps Deps) (*issuer, error)
 	}
 	i.caPool = caPool
 	tlsConfig := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: caPool}
+	i.transport = &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: tlsConfig, DisableKeepAlives: true, ForceAttemptHTTP2: true}
 	i.client = &http.Client{Timeout: issuerTimeout, Transport: &rateLimitedTransport{
-		next:  &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: tlsConfig, DisableKeepAlives: true, ForceAttemptHTTP2: true},
-		limit: rate.NewLimiter(rate.Every(time.Second), issuerBurst),
+		next: i.transport, limit: rate.NewLimiter(rate.Every(time.Second), issuerBurst),
 	}}
 	return i, nil
+}
+
+// isSecure reports whether u uses HTTPS, or HTTP on the local machine.
+func isSecure(u *url.URL) bool {
+	return u.Scheme == "https" && u.Host != "" || u.Scheme == "http" && (u.Hostname() == "127.0.0.1" || u.Hostname() == "localhost")
 }
 
 // reuseIfUnchanged returns previous, with its caches, if it has the same configuration, and else i.
@@ -124,7 +146,11 @@ func (i *issuer) authenticate(ctx context.Context, d digest, token string) (Call
 	}
 	ctx, cancel := context.WithTimeout(ctx, issuerTimeout)
 	defer cancel()
-	idToken, err := i.verify(ctx, token)
+	metadata, err := i.discover(ctx)
+	if err != nil {
+		return Caller{}, err
+	}
+	idToken, err := i.verify(ctx, metadata.verifier, token)
 	if err != nil {
 		return Caller{}, err
 	}
@@ -143,11 +169,7 @@ func (i *issuer) authenticate(ctx context.Context, d digest, token string) (Call
 }
 
 // verify checks the signature, issuer, audience and validity period.
-func (i *issuer) verify(ctx context.Context, token string) (*oidc.IDToken, error) {
-	verifier, err := i.discover(ctx)
-	if err != nil {
-		return nil, err
-	}
+func (i *issuer) verify(ctx context.Context, verifier *oidc.IDTokenVerifier, token string) (*oidc.IDToken, error) {
 	var fetchErr error
 	idToken, err := verifier.Verify(context.WithValue(ctx, fetchErrorKey{}, &fetchErr), token)
 	expired := new(oidc.TokenExpiredError)
@@ -164,15 +186,14 @@ func (i *issuer) verify(ctx context.Context, token string) (*oidc.IDToken, error
 	return idToken, nil
 }
 
-// discover returns the verifier, fetching the issuer's metadata on first use. Concurrent callers
-// wait for that request.
-func (i *issuer) discover(ctx context.Context) (*oidc.IDTokenVerifier, error) {
-	if cached := i.verifier.Load(); cached != nil {
+// discover fetches the issuer's metadata on first use. Concurrent callers wait for that request.
+func (i *issuer) discover(ctx context.Context) (*discovered, error) {
+	if cached := i.discovered.Load(); cached != nil {
 		return cached, nil
 	}
 	i.discoverMu.Lock()
 	defer i.discoverMu.Unlock()
-	if cached := i.verifier.Load(); cached != nil {
+	if cached := i.discovered.Load(); cached != nil {
 		return cached, nil
 	}
 	if i.inCooldown() {
@@ -189,9 +210,12 @@ func (i *issuer) discover(ctx context.Context) (*oidc.IDTokenVerifier, error) {
 		return nil, i.unavailable(err)
 	}
 	keys := oidc.NewRemoteKeySet(oidc.ClientContext(context.Background(), i.client), metadata.Keys)
-	verifier := oidc.NewVerifier(i.URL, fetchErrorKeySet{keys}, &oidc.Config{ClientID: i.Audience, SupportedSigningAlgs: signingAlgorithms, Now: i.now})
-	i.verifier.Store(verifier)
-	return verifier, nil
+	verifier := func(audience string) *oidc.IDTokenVerifier {
+		return oidc.NewVerifier(i.URL, fetchErrorKeySet{keys}, &oidc.Config{ClientID: audience, SupportedSigningAlgs: signingAlgorithms, Now: i.now})
+	}
+	d := &discovered{provider: provider, verifier: verifier(i.Audience), loginVerifier: verifier(i.clientID())}
+	i.discovered.Store(d)
+	return d, nil
 }
 
 // unavailable records a failed request to the issuer and returns errIssuerUnavailable.

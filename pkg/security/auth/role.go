@@ -56,6 +56,9 @@ type Caller struct {
 	Role Role
 	// Tenant is the only tenant to which Role applies.
 	Tenant string
+	// AgentDocuments lists the documents that the caller may receive over OpAMP, as patterns for
+	// path.Match. It must not be modified.
+	AgentDocuments []string
 }
 
 type callerKey struct{}

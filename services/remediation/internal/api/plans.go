@@ -76,7 +76,7 @@ func (s *Server) ApproveRemediation(ctx context.Context, in *remediationv1.Appro
 	if err != nil {
 		return nil, err
 	}
-	if p, err = s.Planner.Approve(ctx, p, in.GetPlanHash(), actor(ctx, in.GetApprover())); err != nil {
+	if p, err = s.Planner.Approve(ctx, p, in.GetPlanHash(), auth.Author(ctx, in.GetApprover())); err != nil {
 		return nil, toStatus(err)
 	}
 	return &remediationv1.ApproveRemediationResponse{Remediation: withoutSnapshots(p)}, nil
@@ -94,7 +94,7 @@ func (s *Server) RejectRemediation(ctx context.Context, in *remediationv1.Reject
 	if err != nil {
 		return nil, err
 	}
-	if p, err = s.Planner.Reject(p, actor(ctx, in.GetApprover()), in.GetReason()); err != nil {
+	if p, err = s.Planner.Reject(p, auth.Author(ctx, in.GetApprover()), in.GetReason()); err != nil {
 		return nil, toStatus(err)
 	}
 	return &remediationv1.RejectRemediationResponse{Remediation: withoutSnapshots(p)}, nil
@@ -105,14 +105,6 @@ func (s *Server) find(ctx context.Context, id string) (*remediationv1.Remediatio
 		return p, nil
 	}
 	return nil, rpc.NotFound("remediation", id)
-}
-
-// actor returns the authenticated identity. It uses the claimed name only if there is none.
-func actor(ctx context.Context, claimed string) string {
-	if name := auth.Actor(ctx); name != auth.Anonymous || claimed == "" {
-		return name
-	}
-	return claimed + " (unverified)"
 }
 
 // withoutSnapshots returns a copy of p without the private data of actions, which can contain secrets.
