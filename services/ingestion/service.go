@@ -19,6 +19,7 @@ import (
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/security/auth"
+	"github.com/triflow/triflow/pkg/security/origin"
 	"github.com/triflow/triflow/pkg/storage/diskspace"
 	"github.com/triflow/triflow/pkg/storage/wal"
 	ingestionv1 "github.com/triflow/triflow/proto/gen/triflow/ingestion/v1"
@@ -51,6 +52,8 @@ type Deps struct {
 	LookupEnv func(name string) (value string, ok bool)
 	// Auth provides TLS listeners and authenticates senders. Nil disables both.
 	Auth *auth.Authenticator
+	// Guard validates the Host header of OTLP/HTTP requests. It may be nil.
+	Guard *origin.Guard
 	// Listen opens the OTLP listeners. It defaults to Auth.Listen.
 	Listen func(address string) (net.Listener, error)
 	// Traces, Logs and Metrics are the consuming services.
@@ -203,7 +206,7 @@ func (s *Service) initReceiver() (err error) {
 	s.receiver, err = receiver.New(receiver.Config{
 		MaxBytes: s.cfg.MaxBytes, TenantHeader: s.cfg.TenantHeader, CORSOrigins: s.cfg.CORSOrigins,
 	}, receiver.Deps{
-		Log: s.deps.Log, Meter: s.deps.Meter, Now: s.deps.Now, Auth: s.deps.Auth,
+		Log: s.deps.Log, Meter: s.deps.Meter, Now: s.deps.Now, Auth: s.deps.Auth, Guard: s.deps.Guard,
 		Admission: s.admission, Queues: s.queues, Buffers: s.buffers, DiskErr: s.deps.DiskErr,
 		Senders: s.senders, Faults: s.faults, OnAccept: s.attestor.Offer,
 	})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/config/settings"
+	"github.com/triflow/triflow/pkg/security/origin"
 )
 
 // Load limits in requests per second. Above maxRate, the load generator and the services compete
@@ -20,6 +21,7 @@ const (
 type Config struct {
 	Endpoint       string          `name:"endpoint" default:"127.0.0.1:4317" placeholder:"HOST:PORT" help:"OTLP/gRPC endpoint to send telemetry to, without TLS."`
 	ControlAddress string          `name:"control-address" default:"127.0.0.1:7070" placeholder:"HOST:PORT" help:"Listen address of the control API for faults and operations. Port 0 selects a free port."`
+	AllowedHosts   []string        `name:"allowed-hosts" placeholder:"HOST" help:"Host names, besides localhost, that requests to the control API on a loopback address may use. * allows all."`
 	Rate           float64         `name:"rate" default:"20" help:"User requests per second, 0.1 to 2000."`
 	Fault          string          `name:"fault" default:"" help:"Fault to inject: bad-deploy, slow-leaf, failing-service, saturation, lost-context or retry-storm. Empty disables injection."`
 	FaultTarget    string          `name:"fault-target" default:"" help:"Service to inject the fault into. The default depends on the fault."`
@@ -30,7 +32,7 @@ type Config struct {
 
 // Validate returns all configuration errors, joined.
 func (c Config) Validate() error {
-	var errs []error
+	errs := []error{origin.ValidateHosts(c.AllowedHosts)}
 	if err := checkAddress(c.Endpoint); err != nil {
 		errs = append(errs, fmt.Errorf("endpoint %w", err))
 	}

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/triflow/triflow/pkg/security/origin"
 )
 
 // serve starts the service and control servers in group. The returned function shuts them down,
@@ -32,7 +34,7 @@ func (s *Shop) serve(abortCtx context.Context, group *errgroup.Group) (shutdown 
 			start(d.name, s.net.listeners[d.name], d.handler(abortCtx))
 		}
 	}
-	start("control", s.control, s.controlHandler())
+	start("control", s.control, origin.NewGuard(s.cfg.AllowedHosts, s.log).Handler(s.controlHandler()))
 	return func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(abortCtx), drainTimeout+time.Second)
 		defer cancel()

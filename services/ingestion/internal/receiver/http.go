@@ -1,6 +1,7 @@
 package receiver
 
 import (
+	"fmt"
 	"io"
 	"log/slog"
 	"math"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/rs/cors"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -27,21 +29,40 @@ func (rcv *Receiver) httpServer() *http.Server {
 	protocols.SetHTTP2(true)
 	protocols.SetUnencryptedHTTP2(true)
 	return &http.Server{
-		Handler: rcv.withCORS(rcv), Protocols: &protocols,
+		Handler: rcv.withOriginChecks(rcv), Protocols: &protocols,
 		HTTP2:             &http.HTTP2Config{MaxConcurrentStreams: 1000, MaxReadFrameSize: 1 << 16},
 		ReadHeaderTimeout: 10 * time.Second, ReadTimeout: time.Minute, IdleTimeout: 2 * time.Minute,
 		ErrorLog: slog.NewLogLogger(rcv.deps.Log.Handler(), slog.LevelDebug),
 	}
 }
 
-func (rcv *Receiver) withCORS(h http.Handler) http.Handler {
-	if len(rcv.cfg.CORSOrigins) == 0 {
-		return h
+// withOriginChecks validates the Host header unless a token is required, and rejects exports from
+// web pages other than those of CORSOrigins.
+func (rcv *Receiver) withOriginChecks(h http.Handler) http.Handler {
+	isAllowed := func(*http.Request) bool { return false }
+	if len(rcv.cfg.CORSOrigins) > 0 {
+		c := cors.New(cors.Options{
+			AllowedOrigins: rcv.cfg.CORSOrigins, AllowedMethods: []string{http.MethodPost}, AllowedHeaders: []string{"*"},
+			ExposedHeaders: []string{"Retry-After"}, MaxAge: 7200,
+		})
+		h, isAllowed = c.Handler(h), c.OriginAllowed
 	}
-	return cors.New(cors.Options{
-		AllowedOrigins: rcv.cfg.CORSOrigins, AllowedMethods: []string{http.MethodPost}, AllowedHeaders: []string{"*"},
-		ExposedHeaders: []string{"Retry-After"}, MaxAge: 7200,
-	}).Handler(h)
+	crossOrigin := http.NewCrossOriginProtection()
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var err error
+		if !rcv.deps.Auth.RequiresToken() {
+			err = rcv.deps.Guard.CheckHost(r)
+		}
+		if err == nil && crossOrigin.Check(r) != nil && !isAllowed(r) {
+			err = fmt.Errorf("origin %.255q is not allowed; add it to --ingestion-cors-origins", r.Header.Get("Origin"))
+		}
+		if err != nil {
+			f, _ := formatOf(r)
+			writeStatus(w, f, http.StatusForbidden, status.New(codes.PermissionDenied, err.Error()))
+			return
+		}
+		h.ServeHTTP(w, r)
+	})
 }
 
 // ServeHTTP handles OTLP/HTTP and Zipkin requests.

@@ -38,6 +38,10 @@ func TestCORS(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, resp.Body.Close())
 		require.Equal(t, allowed, resp.Header.Get("Access-Control-Allow-Origin"))
+		if allowed == "" {
+			require.Equal(t, http.StatusForbidden, resp.StatusCode)
+			continue
+		}
 		<-sink.Got
 	}
 	plain := start(t, smallConfig(), sink)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/security/auth"
+	"github.com/triflow/triflow/pkg/security/origin"
 	"github.com/triflow/triflow/services/ingestion/internal/admission"
 	"github.com/triflow/triflow/services/ingestion/internal/buffer"
 	"github.com/triflow/triflow/services/ingestion/internal/fault"
@@ -39,12 +40,13 @@ type Config struct {
 	CORSOrigins  []string
 }
 
-// Deps holds the dependencies of a Receiver. Only Auth may be nil.
+// Deps holds the dependencies of a Receiver. Only Auth and Guard may be nil.
 type Deps struct {
 	Log       *slog.Logger
 	Meter     metric.Meter
 	Now       func() time.Time
 	Auth      *auth.Authenticator
+	Guard     *origin.Guard
 	Admission *admission.Controller
 	Queues    [3]*queue.Queue // by signal
 	Buffers   *buffer.Pool

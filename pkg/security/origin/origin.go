@@ -1,0 +1,98 @@
+// Package origin protects HTTP listeners from web pages that a user of the same machine visits.
+//
+// A page can reach a loopback port in two ways. It can send a cross-origin request, whose response
+// it cannot read but which may change state. Or its own host name can resolve to 127.0.0.1 (DNS
+// rebinding), so that the browser treats the port as the page's origin. The Host header then
+// contains that name.
+package origin
+
+import (
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/time/rate"
+)
+
+// Guard validates the Host header. A nil Guard allows only IP addresses and localhost. It is safe
+// for concurrent use.
+type Guard struct {
+	allowed []string
+	log     *slog.Logger
+	warning rate.Sometimes
+}
+
+var hostName = regexp.MustCompile(`^[\w.-]+$`)
+
+// ValidateHosts returns an error unless each entry is a host name or "*".
+func ValidateHosts(names []string) error {
+	for _, name := range names {
+		if name != "*" && !hostName.MatchString(name) {
+			return fmt.Errorf("allowed-hosts must be host names without a scheme or port, or *, got %q", name)
+		}
+	}
+	return nil
+}
+
+// NewGuard returns a Guard that also allows the given host names. "*" allows all names. At most one
+// rejection per minute is logged.
+func NewGuard(allowedHosts []string, log *slog.Logger) *Guard {
+	g := &Guard{log: log, warning: rate.Sometimes{Interval: time.Minute}}
+	for _, name := range allowedHosts {
+		g.allowed = append(g.allowed, normalize(name))
+	}
+	return g
+}
+
+// CheckHost returns an error if r arrived on a loopback address and its Host is not allowed. Using
+// the address of the connection also protects wildcard listeners and kubectl port-forward. TLS
+// requests are exempt, because the browser has checked the name against the certificate.
+func (g *Guard) CheckHost(r *http.Request) error {
+	local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
+	if !ok || !local.IP.IsLoopback() || r.TLS != nil {
+		return nil
+	}
+	name := normalize(r.Host)
+	if isLocal(name) || g != nil && (slices.Contains(g.allowed, name) || slices.Contains(g.allowed, "*")) {
+		return nil
+	}
+	err := fmt.Errorf("host %.255q is not allowed; use localhost or an IP address, or add the name to --allowed-hosts", name)
+	if g != nil { // many SDKs do not log response bodies
+		g.warning.Do(func() { g.log.Warn("request rejected", "server.address", local.String(), "error", err) })
+	}
+	return err
+}
+
+// Handler responds with 403 to requests that fail CheckHost, and to cross-origin browser requests
+// whose method is not GET, HEAD or OPTIONS.
+func (g *Guard) Handler(next http.Handler) http.Handler {
+	next = http.NewCrossOriginProtection().Handler(next)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if err := g.CheckHost(r); err != nil {
+			http.Error(w, err.Error(), http.StatusForbidden)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// normalize returns host in lower case, without a port or trailing dot.
+func normalize(host string) string {
+	if name, _, err := net.SplitHostPort(host); err == nil {
+		host = name
+	}
+	return strings.ToLower(strings.TrimSuffix(strings.Trim(host, "[]"), "."))
+}
+
+// isLocal reports whether name does not depend on DNS (RFC 6761, section 6.3). It is empty in
+// HTTP/1.0 health checks, but never in a browser's request.
+func isLocal(name string) bool {
+	_, err := netip.ParseAddr(name)
+	return err == nil || name == "" || name == "localhost" || strings.HasSuffix(name, ".localhost")
+}
