@@ -65,6 +65,11 @@ func startCollector(t *testing.T, v *voter, scheme string, id byte) *collector {
 
 func startTenantCollector(t *testing.T, v *voter, owner, scheme string, id byte) *collector {
 	t.Helper()
+	return startCollectorWithHeader(t, v, http.Header{tenant.Header: {owner}}, scheme, id)
+}
+
+func startCollectorWithHeader(t *testing.T, v *voter, header http.Header, scheme string, id byte) *collector {
+	t.Helper()
 	c := &collector{client: client.NewWebSocket(nil)}
 	if scheme == "http" {
 		c.client = client.NewHTTP(nil)
@@ -80,7 +85,7 @@ func startTenantCollector(t *testing.T, v *voter, owner, scheme string, id byte)
 	beat := 20 * time.Millisecond
 	require.NoError(t, c.client.Start(t.Context(), types.StartSettings{
 		OpAMPServerURL: scheme + "://" + v.agents.Addr().String() + opamp.Path, InstanceUid: types.InstanceUid{id},
-		Header: http.Header{tenant.Header: {owner}}, HeartbeatInterval: &beat, Callbacks: types.Callbacks{OnMessage: c.onMessage, GetEffectiveConfig: c.effective},
+		Header: header, HeartbeatInterval: &beat, Callbacks: types.Callbacks{OnMessage: c.onMessage, GetEffectiveConfig: c.effective},
 	}))
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), testTimeout)

@@ -22,6 +22,7 @@ import (
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/security/certificate/authority"
 	"github.com/triflow/triflow/pkg/tenant"
+	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/sampling/internal/opamp"
 )
 
@@ -80,4 +81,36 @@ func TestListenersUseTLSAndAuthentication(t *testing.T) {
 	claimed := metadata.AppendToOutgoingContext(t.Context(), tenant.Header, "any")
 	_, err = jaegerv2.NewSamplingManagerClient(conn).GetSamplingStrategy(claimed, &jaegerv2.SamplingStrategyParameters{ServiceName: "shop"})
 	require.Equal(t, codes.Unauthenticated, status.Code(err), "the header alone must not select a tenant")
+}
+
+func TestAgentReceivesOnlyDocumentsOfItsToken(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "access.yaml")
+	setTokens := func(list string) { authority.WriteFile(t, file, []byte("tokens: ["+list+"]")) }
+	setTokens("{name: otelcol, role: send, env: otelcol, agent_documents: [agent.collector]}, {name: sdk, role: send, env: sdk}")
+	const suffix = "-0123456789abcdefgh"
+	deps := testDeps(t.TempDir())
+	var err error
+	deps.Access, err = auth.New(auth.Config{File: file}, auth.Deps{
+		Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now, LookupEnv: func(name string) (string, bool) { return name + suffix, true },
+	})
+	require.NoError(t, err)
+	v := startWith(t, defaults(), deps, "127.0.0.1:0")
+	v.awaitReady(t)
+	startCollectorWithHeader(t, v, http.Header{"Authorization": {"Bearer otelcol" + suffix}}, "ws", 1)
+	sdk := startCollectorWithHeader(t, v, http.Header{"Authorization": {"Bearer sdk" + suffix}}, "ws", 2) // claims the same service.name
+	update(t, v.documents, "agent.collector", "", "key: secret")
+	applied := func(a *samplingv1.Agent) bool {
+		return a.GetConfigState() == samplingv1.ConfigState_CONFIG_STATE_APPLIED
+	}
+	awaitAgents(t, v, func(l []*samplingv1.Agent) bool {
+		return len(l) == 2 && applied(l[0]) && len(l[1].GetDeniedDocuments()) == 1
+	})
+	sdk.mu.Lock()
+	offered := sdk.offered
+	sdk.mu.Unlock()
+	require.Zero(t, offered)
+
+	// Changes to the auth file apply to open WebSockets.
+	setTokens("{name: sdk, role: send, env: sdk, agent_documents: [agent.*]}")
+	awaitAgents(t, v, func(l []*samplingv1.Agent) bool { return !l[0].GetConnected() && applied(l[1]) })
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/security/certificate"
+	"github.com/triflow/triflow/pkg/security/origin"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/sampling/internal/adaptive"
 	"github.com/triflow/triflow/services/sampling/internal/api"
@@ -31,6 +32,8 @@ type Deps struct {
 	Dir string
 	// Access configures TLS and authentication for SDKs and agents. Nil disables both.
 	Access *auth.Authenticator
+	// Guard validates the Host header for SDKs and agents. It may be nil.
+	Guard *origin.Guard
 	// Peers configures TLS between voters. Nil disables it.
 	Peers *certificate.PeerTLS
 	// Listen opens the Raft listener. It defaults to Peers.Listen.
@@ -81,11 +84,11 @@ func newWithHost(host raftgroup.Host, cfg Config, deps Deps) (*Service, error) {
 	if s.adaptive, err = adaptive.NewTenants(store, deps.Meter, deps.Log, deps.Now); err != nil {
 		return nil, errors.Join(err, node.Close())
 	}
-	listeners := remote.Config{GRPC: cfg.RemoteGRPC, HTTP: cfg.RemoteHTTP, Access: deps.Access}
+	listeners := remote.Config{GRPC: cfg.RemoteGRPC, HTTP: cfg.RemoteHTTP, Access: deps.Access, Guard: deps.Guard}
 	if s.remote, err = remote.NewServer(listeners, s.adaptive.Strategies, deps.Log); err != nil {
 		return nil, errors.Join(err, node.Close())
 	}
-	if s.agents, err = opamp.NewServer(cfg.OpAMP, node.Primary().FSM, deps.Access, deps.Log, deps.Now); err != nil {
+	if s.agents, err = opamp.NewServer(cfg.OpAMP, node.Primary().FSM, deps.Access, deps.Guard, deps.Log, deps.Now); err != nil {
 		s.remote.Close()
 		return nil, errors.Join(err, node.Close())
 	}

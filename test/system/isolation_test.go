@@ -109,7 +109,7 @@ func writeTenantTokens(t *testing.T) string {
 	for _, name := range []string{"acme", "", "globex"} {
 		for _, role := range []string{"send", "read", "operate"} {
 			sum := sha256.Sum256([]byte(role + "-" + cmp.Or(name, tenant.Default)))
-			text += fmt.Sprintf("- {name: ann, role: %s, tenant: %q, sha256: %x}\n", role, name, sum)
+			text += fmt.Sprintf("- {name: ann, role: %s, tenant: %q, sha256: %x, agent_documents: [agent.*]}\n", role, name, sum)
 		}
 	}
 	file := tempPath(t, "access.yaml")

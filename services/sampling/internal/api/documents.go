@@ -4,16 +4,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/aymanbagabas/go-udiff"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/sampling/policy"
 	"github.com/triflow/triflow/pkg/sampling/threshold"
+	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/tenant"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/sampling/internal/document"
@@ -58,7 +62,11 @@ func (s *Server) DiffDocument(ctx context.Context, in *samplingv1.DiffDocumentRe
 		}
 	}
 	label := func(d *samplingv1.Document) string { return fmt.Sprintf("%s version %d", in.GetName(), d.GetVersion()) }
-	return &samplingv1.DiffDocumentResponse{Diff: udiff.Unified(label(from), label(to), from.GetContent(), to.GetContent())}, nil
+	diff := udiff.Unified(label(from), label(to), from.GetContent(), to.GetContent())
+	if diff == "" && from.GetVersion() != to.GetVersion() && document.IsRedacted(to.GetContent()) { // an empty diff would mean equal versions
+		return nil, status.Error(codes.PermissionDenied, "the versions have the same keys; comparing their values requires the operate role")
+	}
+	return &samplingv1.DiffDocumentResponse{Diff: diff}, nil
 }
 
 // UpdateDocument validates and stores a new version if the etag matches.
@@ -91,7 +99,7 @@ func (s *Server) WatchDocuments(in *samplingv1.WatchDocumentsRequest, to grpc.Se
 	for {
 		changes, updated := s.primary.FSM.DocumentChanges(tenant.FromContext(to.Context()), in.GetPrefix(), seen)
 		for _, d := range changes {
-			if err := to.Send(&samplingv1.WatchDocumentsResponse{Document: d}); err != nil {
+			if err := to.Send(&samplingv1.WatchDocumentsResponse{Document: redact(to.Context(), d)}); err != nil {
 				return err
 			}
 		}
@@ -106,7 +114,23 @@ func (s *Server) WatchDocuments(in *samplingv1.WatchDocumentsRequest, to grpc.Se
 }
 
 func (s *Server) get(ctx context.Context, name string, version uint64) (*samplingv1.Document, error) {
-	return readDocuments(ctx, s, func(d *document.State) (*samplingv1.Document, error) { return d.Get(name, version) })
+	d, err := readDocuments(ctx, s, func(d *document.State) (*samplingv1.Document, error) { return d.Get(name, version) })
+	if err != nil {
+		return nil, err
+	}
+	return redact(ctx, d), nil
+}
+
+// redact returns d, or a copy without its values if it may contain secrets that the caller must not
+// read. Only the formats of sampling settings are known to have no secrets.
+func redact(ctx context.Context, d *samplingv1.Document) *samplingv1.Document {
+	public := []string{document.Policies, document.Shadow, document.Thresholds, policy.BoostDocument, remote.SettingsDocument}
+	if !auth.NeedsRedaction(ctx) || slices.Contains(public, d.GetName()) {
+		return d
+	}
+	d = proto.CloneOf(d)
+	d.Content = document.Redact(d.GetContent())
+	return d
 }
 
 // readDocuments reads local state. It fails until the replica has applied the initial policies, to
@@ -158,6 +182,8 @@ func validateChange(in proto.Message) error {
 // normalizeContent validates documents with a known format and returns the content to store.
 func normalizeContent(name, content string) (string, error) {
 	switch {
+	case document.IsRedacted(content):
+		return "", rpc.InvalidArgument("content", "is a redacted copy; read the document with the operate role")
 	case strings.HasPrefix(name, fleet.Prefix):
 		var violations rpc.Violations
 		violations.Check("content", fleet.Validate(name, content))

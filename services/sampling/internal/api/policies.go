@@ -61,7 +61,7 @@ func (s *Server) UpdateShadow(ctx context.Context, in *samplingv1.UpdateShadowRe
 			Name: document.Shadow, Etag: etag, Author: in.GetAuthor(), Comment: in.GetComment(),
 		})
 	case etag != "":
-		_, err = s.documents(ctx).Change(&samplingv1.DeleteDocumentRequest{Name: document.Shadow, Etag: etag})
+		_, err = s.documents(ctx).Change(&samplingv1.DeleteDocumentRequest{Name: document.Shadow, Etag: etag, Author: in.GetAuthor()})
 	case !s.primary.IsLeader():
 		err = raftgroup.ErrNotLeader // the leader may have a shadow evaluation that is not yet applied here
 	}

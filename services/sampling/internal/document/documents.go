@@ -119,7 +119,7 @@ func (s *State) remove(r *samplingv1.DeleteDocumentRequest) error {
 	if r.GetName() == Policies {
 		return fmt.Errorf("document %s %w: a policy set is required", Policies, ErrRequired)
 	}
-	_, err := s.append(&samplingv1.Document{Name: r.GetName(), Deleted: true})
+	_, err := s.append(&samplingv1.Document{Name: r.GetName(), Author: r.GetAuthor(), Deleted: true})
 	return err
 }
 

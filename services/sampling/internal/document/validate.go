@@ -36,6 +36,7 @@ func Validate(request proto.Message) []Violation {
 	case *samplingv1.DeleteDocumentRequest:
 		c.name(r.GetName())
 		c.etag(r.GetEtag())
+		c.length("author", r.GetAuthor(), 0, maxNoteBytes)
 	case *samplingv1.RollbackDocumentRequest:
 		c.name(r.GetName())
 		c.etag(r.GetEtag())

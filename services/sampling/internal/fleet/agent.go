@@ -27,6 +27,7 @@ const (
 
 // agent holds the last reported state of an agent.
 type agent struct {
+	credential   Credential
 	sequence     uint64
 	capabilities uint64
 	attributes   map[string]string

@@ -4,6 +4,8 @@
 // A configuration moves from OFFERED through APPLYING to APPLIED or FAILED.
 //
 // Invariants:
+//   - An agent receives only documents that its credential allows. Its attributes select among them.
+//   - While an agent is connected, its instance UID cannot be used under another credential name.
 //   - An offer is repeated at most every 30 seconds until the agent reports its status, even a
 //     failure. Agents that do not report status receive each configuration once.
 //   - After a sequence gap, or a first message without a description, the server requests the

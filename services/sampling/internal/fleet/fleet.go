@@ -50,7 +50,7 @@ func (f *Fleet) SetDocuments(documents []*samplingv1.Document) {
 
 // Receive processes a message and returns the agent's ID, which is zero if the message is rejected,
 // and the response. A persistent connection counts as open until Disconnect.
-func (f *Fleet) Receive(m *protobufs.AgentToServer, persistent bool, now time.Time) (ID, *protobufs.ServerToAgent) {
+func (f *Fleet) Receive(m *protobufs.AgentToServer, credential Credential, persistent bool, now time.Time) (ID, *protobufs.ServerToAgent) {
 	response := &protobufs.ServerToAgent{InstanceUid: m.GetInstanceUid(), Capabilities: uint64(serverCaps)}
 	if len(m.GetInstanceUid()) != len(ID{}) {
 		response.ErrorResponse = &protobufs.ServerErrorResponse{
@@ -61,16 +61,20 @@ func (f *Fleet) Receive(m *protobufs.AgentToServer, persistent bool, now time.Ti
 	}
 	id := ID(m.GetInstanceUid())
 	a, known := f.agents[id]
-	if !known {
-		if !f.reserve(now) {
-			response.ErrorResponse = &protobufs.ServerErrorResponse{
-				Type:         protobufs.ServerErrorResponseType_ServerErrorResponseType_Unavailable,
-				ErrorMessage: fmt.Sprintf("limit of %d agents reached", maxAgents),
-				Details:      &protobufs.ServerErrorResponse_RetryInfo{RetryInfo: &protobufs.RetryInfo{RetryAfterNanoseconds: uint64(retryAfter)}},
-			}
+	if known && !a.credential.Equal(credential) {
+		if a.credential.Name != credential.Name && a.connected(now) {
+			response.ErrorResponse = unavailable("instance_uid is in use by an agent with another credential")
 			return ID{}, response
 		}
-		a = &agent{}
+		delete(f.agents, id)
+		known = false
+	}
+	if !known {
+		if !f.reserve(now) {
+			response.ErrorResponse = unavailable(fmt.Sprintf("limit of %d agents reached", maxAgents))
+			return ID{}, response
+		}
+		a = &agent{credential: credential}
 		f.agents[id] = a
 	}
 	inSequence := m.GetSequenceNum() == a.sequence+1
@@ -83,6 +87,15 @@ func (f *Fleet) Receive(m *protobufs.AgentToServer, persistent bool, now time.Ti
 	}
 	response.RemoteConfig = f.offer(a, now)
 	return id, response
+}
+
+// unavailable returns an error after which an agent retries.
+func unavailable(message string) *protobufs.ServerErrorResponse {
+	return &protobufs.ServerErrorResponse{
+		Type:         protobufs.ServerErrorResponseType_ServerErrorResponseType_Unavailable,
+		ErrorMessage: message,
+		Details:      &protobufs.ServerErrorResponse_RetryInfo{RetryInfo: &protobufs.RetryInfo{RetryAfterNanoseconds: uint64(retryAfter)}},
+	}
 }
 
 // Offer returns a configuration message to push to an agent, or nil if none is due.
@@ -114,13 +127,16 @@ func (f *Fleet) List(after string, n int, now time.Time) []*samplingv1.Agent {
 	var out []*samplingv1.Agent
 	for _, id := range ids[from:min(len(ids), from+n)] {
 		a := f.agents[id]
-		out = append(out, a.toProto(id, f.sourcesFor(a), now))
+		allowed, denied := f.sourcesFor(a)
+		m := a.toProto(id, allowed, now)
+		m.Credential, m.DeniedDocuments = a.credential.Name, denied
+		out = append(out, m)
 	}
 	return out
 }
 
 func (f *Fleet) offer(a *agent, now time.Time) *protobufs.AgentRemoteConfig {
-	sources := f.sourcesFor(a)
+	sources, _ := f.sourcesFor(a)
 	hash := configHash(sources)
 	if !a.needsConfig(hash, now) {
 		return nil
@@ -133,17 +149,22 @@ func (f *Fleet) offer(a *agent, now time.Time) *protobufs.AgentRemoteConfig {
 	return &protobufs.AgentRemoteConfig{Config: &protobufs.AgentConfigMap{ConfigMap: files}, ConfigHash: hash}
 }
 
-func (f *Fleet) sourcesFor(a *agent) []source {
+// sourcesFor returns the documents that select an agent and that its credential allows, and the
+// names of those that it does not allow.
+func (f *Fleet) sourcesFor(a *agent) (allowed []source, denied []string) {
 	if a.attributes == nil {
-		return nil // no description received yet
+		return nil, nil // no description received yet
 	}
-	var matching []source
 	for _, s := range f.sources {
-		if s.matches(a.attributes) {
-			matching = append(matching, s)
+		switch {
+		case !s.matches(a.attributes):
+		case a.credential.allows(s):
+			allowed = append(allowed, s)
+		default:
+			denied = append(denied, Prefix+s.name)
 		}
 	}
-	return matching
+	return allowed, denied
 }
 
 // reserve reports whether another agent fits, evicting the least recently seen disconnected one if

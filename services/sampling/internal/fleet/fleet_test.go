@@ -3,6 +3,8 @@ package fleet_test
 import (
 	"encoding/binary"
 	"fmt"
+	"maps"
+	"slices"
 	"testing"
 	"time"
 
@@ -65,7 +67,7 @@ func TestDocumentSelectors(t *testing.T) {
 	} {
 		f := fleet.New()
 		f.SetDocuments(documents(map[string]string{"other": content, "collector": `{"b": 2}`}))
-		_, response := f.Receive(hello(1, reports), true, time.Unix(1, 0))
+		_, response := f.Receive(hello(1, reports), fleet.Unrestricted(), true, time.Unix(1, 0))
 		files := response.GetRemoteConfig().GetConfig().GetConfigMap()
 		require.Equal(t, "application/json", files["collector"].GetContentType())
 		if !matches {
@@ -84,12 +86,12 @@ func TestOfferRepeatsUntilStatusIsReported(t *testing.T) {
 	now := time.Unix(1000, 0)
 	f := fleet.New()
 	f.SetDocuments(documents(map[string]string{"collector": "one"}))
-	_, response := f.Receive(hello(1, reports), false, now)
+	_, response := f.Receive(hello(1, reports), fleet.Unrestricted(), false, now)
 	hash := response.GetRemoteConfig().GetConfigHash()
 	require.NotEmpty(t, hash)
-	_, response = f.Receive(next(1, 2), false, now.Add(29*time.Second))
+	_, response = f.Receive(next(1, 2), fleet.Unrestricted(), false, now.Add(29*time.Second))
 	require.Nil(t, response.GetRemoteConfig())
-	_, response = f.Receive(next(1, 3), false, now.Add(30*time.Second))
+	_, response = f.Receive(next(1, 3), fleet.Unrestricted(), false, now.Add(30*time.Second))
 	require.Equal(t, hash, response.GetRemoteConfig().GetConfigHash(), "the first offer may have been lost")
 
 	rejection := next(1, 4)
@@ -98,7 +100,7 @@ func TestOfferRepeatsUntilStatusIsReported(t *testing.T) {
 	}
 	for n := range 10 {
 		rejection.SequenceNum = uint64(4 + n)
-		_, response = f.Receive(rejection, false, now.Add(time.Hour*time.Duration(n)))
+		_, response = f.Receive(rejection, fleet.Unrestricted(), false, now.Add(time.Hour*time.Duration(n)))
 		require.Nil(t, response.GetRemoteConfig())
 		require.Zero(t, response.GetFlags())
 	}
@@ -118,11 +120,11 @@ func TestOfferRepeatsUntilStatusIsReported(t *testing.T) {
 func TestOffersRespectCapabilities(t *testing.T) {
 	f := fleet.New()
 	f.SetDocuments(documents(map[string]string{"collector": "one"}))
-	_, quiet := f.Receive(hello(1, accepts), false, time.Unix(1, 0))
+	_, quiet := f.Receive(hello(1, accepts), fleet.Unrestricted(), false, time.Unix(1, 0))
 	require.NotNil(t, quiet.GetRemoteConfig())
-	_, quiet = f.Receive(next(1, 2), false, time.Unix(10_000, 0))
+	_, quiet = f.Receive(next(1, 2), fleet.Unrestricted(), false, time.Unix(10_000, 0))
 	require.Nil(t, quiet.GetRemoteConfig())
-	_, other := f.Receive(hello(2, protobufs.AgentCapabilities_AgentCapabilities_ReportsStatus), false, time.Unix(1, 0))
+	_, other := f.Receive(hello(2, protobufs.AgentCapabilities_AgentCapabilities_ReportsStatus), fleet.Unrestricted(), false, time.Unix(1, 0))
 	require.Nil(t, other.GetRemoteConfig())
 	require.Equal(t, samplingv1.ConfigState_CONFIG_STATE_UNSPECIFIED, f.List("", 2, time.Unix(1, 0))[1].GetConfigState())
 }
@@ -135,10 +137,10 @@ func TestFullStateRequestedAfterGap(t *testing.T) {
 	}{
 		{next(1, 7), full}, {next(1, 8), 0}, {next(1, 10), full}, {hello(2, reports), 0}, {next(2, 2), 0}, {next(2, 2), full}, {next(2, 3), 0},
 	} {
-		_, response := f.Receive(c.message, true, time.Unix(1, 0))
+		_, response := f.Receive(c.message, fleet.Unrestricted(), true, time.Unix(1, 0))
 		require.Equal(t, c.want, response.GetFlags(), "%v", c.message)
 	}
-	_, response := f.Receive(&protobufs.AgentToServer{InstanceUid: []byte("short")}, true, time.Unix(1, 0))
+	_, response := f.Receive(&protobufs.AgentToServer{InstanceUid: []byte("short")}, fleet.Unrestricted(), true, time.Unix(1, 0))
 	require.Equal(t, protobufs.ServerErrorResponseType_ServerErrorResponseType_BadRequest, response.GetErrorResponse().GetType())
 	require.Equal(t, "instance_uid must be 16 bytes, got 5", response.GetErrorResponse().GetErrorMessage())
 }
@@ -147,17 +149,41 @@ func TestDisconnectedAgentIsEvicted(t *testing.T) {
 	const limit = 10_000
 	f, now := fleet.New(), time.Unix(1000, 0)
 	for n := range limit {
-		_, response := f.Receive(hello(n, reports), true, now)
+		_, response := f.Receive(hello(n, reports), fleet.Unrestricted(), true, now)
 		require.Nil(t, response.GetErrorResponse())
 	}
-	_, response := f.Receive(hello(limit, reports), true, now.Add(time.Hour))
+	_, response := f.Receive(hello(limit, reports), fleet.Unrestricted(), true, now.Add(time.Hour))
 	require.Equal(t, protobufs.ServerErrorResponseType_ServerErrorResponseType_Unavailable, response.GetErrorResponse().GetType())
 	require.Equal(t, uint64(30*time.Second), response.GetErrorResponse().GetRetryInfo().GetRetryAfterNanoseconds())
 	f.Disconnect(fleet.ID(uid(3)))
 	require.False(t, f.List(fmt.Sprintf("%x", uid(2)), 1, now)[0].GetConnected())
-	_, response = f.Receive(hello(limit, reports), true, now)
+	_, response = f.Receive(hello(limit, reports), fleet.Unrestricted(), true, now)
 	require.Nil(t, response.GetErrorResponse())
 	list := f.List(fmt.Sprintf("%x", uid(2)), limit, now)
 	require.Len(t, list, limit-3)
 	require.Equal(t, fmt.Sprintf("%x", uid(4)), list[0].GetInstanceId())
+}
+
+func TestCredentialLimitsDocuments(t *testing.T) {
+	f, now := fleet.New(), time.Unix(1, 0)
+	f.SetDocuments(documents(map[string]string{"collector": "key: secret", "sdk-all": "# agents: *"}))
+	sdk, collector := fleet.Credential{Name: "sdk", Documents: []string{"agent.sdk-*"}}, fleet.Credential{Name: "collector", Documents: []string{"agent.*"}}
+	receive := func(n int, c fleet.Credential, now time.Time) *protobufs.ServerToAgent {
+		_, response := f.Receive(hello(n, reports), c, false, now)
+		return response
+	}
+	files := func(m *protobufs.ServerToAgent) []string {
+		return slices.Sorted(maps.Keys(m.GetRemoteConfig().GetConfig().GetConfigMap()))
+	}
+	require.Equal(t, []string{"sdk-all"}, files(receive(1, sdk, now)), "the claimed service.name is not enough")
+	require.Equal(t, []string{"collector", "sdk-all"}, files(receive(2, collector, now)))
+	require.Empty(t, files(receive(3, fleet.Credential{Name: "other"}, now)))
+	listed := f.List("", 1, now)[0]
+	require.Equal(t, "sdk", listed.GetCredential())
+	require.Equal(t, []string{"agent.collector"}, listed.GetDeniedDocuments())
+
+	response := receive(2, sdk, now)
+	require.Contains(t, response.GetErrorResponse().GetErrorMessage(), "another credential")
+	require.Empty(t, files(response))
+	require.Equal(t, []string{"sdk-all"}, files(receive(2, sdk, now.Add(time.Hour))), "a reused instance UID inherits no documents")
 }

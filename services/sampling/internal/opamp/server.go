@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/pkg/security/auth"
+	"github.com/triflow/triflow/pkg/security/origin"
 	"github.com/triflow/triflow/pkg/tenant"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/sampling/internal/document"
@@ -40,6 +41,7 @@ type Server struct {
 	log       *slog.Logger
 	now       func() time.Time
 	access    *auth.Authenticator
+	guard     *origin.Guard
 	listener  *trackingListener
 	documents *fsm.FSM
 
@@ -50,13 +52,22 @@ type Server struct {
 // tenantAgents holds the agents of one tenant.
 type tenantAgents struct {
 	fleet *fleet.Fleet
-	conns map[fleet.ID]types.Connection // open WebSockets
-	seen  map[string]uint64             // revisions of the documents in fleet
+	conns map[fleet.ID]*connection // open WebSockets
+	seen  map[string]uint64        // revisions of the documents in fleet
+}
+
+// connection is a WebSocket or a single HTTP request.
+type connection struct {
+	types.Connection // set before the first message
+	persistent       bool
+	authorization    string
+	owner            string
+	credential       fleet.Credential
 }
 
 // NewServer listens on address. An empty address disables the server.
-func NewServer(address string, documents *fsm.FSM, access *auth.Authenticator, log *slog.Logger, now func() time.Time) (*Server, error) {
-	s := &Server{log: log, now: now, access: access, documents: documents, tenants: map[string]*tenantAgents{}}
+func NewServer(address string, documents *fsm.FSM, access *auth.Authenticator, guard *origin.Guard, log *slog.Logger, now func() time.Time) (*Server, error) {
+	s := &Server{log: log, now: now, access: access, guard: guard, documents: documents, tenants: map[string]*tenantAgents{}}
 	if address == "" {
 		return s, nil
 	}
@@ -82,8 +93,12 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc(Path, handle)
+	var handler http.Handler = mux
+	if !s.access.RequiresToken() {
+		handler = s.guard.Handler(mux) // the WebSocket handshake checks the origin itself
+	}
 	srv := &http.Server{
-		Handler: mux, ConnContext: withConn, ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
+		Handler: handler, ConnContext: withConn, ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
 		ReadHeaderTimeout: readHeaderTimeout, ReadTimeout: readTimeout, IdleTimeout: idleTimeout,
 	}
 	var group errgroup.Group
@@ -115,10 +130,10 @@ func (s *Server) watchDocuments(ctx context.Context) {
 }
 
 // pendingOffers loads changed documents and returns the messages to push.
-func (s *Server) pendingOffers() map[types.Connection][]*protobufs.ServerToAgent {
+func (s *Server) pendingOffers() map[*connection][]*protobufs.ServerToAgent {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	offers := map[types.Connection][]*protobufs.ServerToAgent{}
+	offers := map[*connection][]*protobufs.ServerToAgent{}
 	for owner, a := range s.tenants {
 		if !s.loadDocuments(owner, a) {
 			continue
@@ -148,20 +163,23 @@ func (s *Server) agentsOf(owner string) *tenantAgents {
 	a := s.tenants[owner]
 	// Tenants with documents are bounded separately, so unknown tenants cannot exclude them.
 	if a == nil && (len(s.tenants) < document.MaxTenants || s.documents.Configured(owner)) {
-		a = &tenantAgents{fleet.New(), map[fleet.ID]types.Connection{}, map[string]uint64{}}
+		a = &tenantAgents{fleet.New(), map[fleet.ID]*connection{}, map[string]uint64{}}
 		s.tenants[owner] = a
 		s.loadDocuments(owner, a)
 	}
 	return a
 }
 
-// pushConfigs sends the documents to connected agents that lack them. An agent whose send fails is
-// disconnected and receives them when it reconnects.
+// pushConfigs sends the documents to connected agents that lack them. An agent whose send fails or
+// whose credential has changed is disconnected, and receives them if it can reconnect.
 func (s *Server) pushConfigs(ctx context.Context) {
 	var group errgroup.Group
 	group.SetLimit(maxConcurrentPushes)
 	for conn, all := range s.pendingOffers() {
 		group.Go(func() error {
+			if !s.isStillAuthorized(ctx, conn) {
+				return conn.Disconnect()
+			}
 			for _, offer := range all {
 				if err := conn.Send(ctx, offer); err != nil {
 					s.log.Debug("failed to send configuration to agent", "instance", fmt.Sprintf("%x", offer.GetInstanceUid()), "error", err)
@@ -174,9 +192,27 @@ func (s *Server) pushConfigs(ctx context.Context) {
 	_ = group.Wait() // errors are logged above
 }
 
-// accept requires the send role. The content type distinguishes HTTP polling from WebSocket.
+// authenticate requires the send role, and returns the tenant and credential of an agent.
+func (s *Server) authenticate(ctx context.Context, authorization, requestedTenant string) (string, fleet.Credential, error) {
+	if !s.access.RequiresToken() {
+		owner, err := s.access.SenderTenant(ctx, authorization, requestedTenant)
+		return owner, fleet.Unrestricted(), err
+	}
+	caller, err := s.access.AuthorizeRequest(ctx, authorization, requestedTenant, auth.Send)
+	return caller.Tenant, fleet.Credential{Name: caller.Name, Documents: caller.AgentDocuments}, err
+}
+
+// isStillAuthorized reports whether the token of c is as valid as when c was accepted. It may block,
+// so s.mu must not be held.
+func (s *Server) isStillAuthorized(ctx context.Context, c *connection) bool {
+	_, credential, err := s.authenticate(ctx, c.authorization, c.owner)
+	return err == nil && credential.Equal(c.credential)
+}
+
+// accept authenticates an agent. The content type distinguishes HTTP polling from WebSocket.
 func (s *Server) accept(r *http.Request) types.ConnectionResponse {
-	owner, err := s.access.SenderTenant(r.Context(), r.Header.Get("Authorization"), r.Header.Get(tenant.Header))
+	authorization := r.Header.Get("Authorization")
+	owner, credential, err := s.authenticate(r.Context(), authorization, r.Header.Get(tenant.Header))
 	if err != nil {
 		return types.ConnectionResponse{
 			HTTPStatusCode: runtime.HTTPStatusFromCode(status.Code(err)), HTTPResponseHeader: map[string]string{"WWW-Authenticate": auth.Challenge},
@@ -187,9 +223,15 @@ func (s *Server) accept(r *http.Request) types.ConnectionResponse {
 		return types.ConnectionResponse{HTTPStatusCode: http.StatusTooManyRequests}
 	}
 	persistent, responded := r.Header.Get("Content-Type") != "application/x-protobuf", false
+	c := &connection{persistent: persistent, authorization: authorization, owner: owner, credential: credential}
 	callbacks := types.ConnectionCallbacks{
-		OnMessage: func(_ context.Context, conn types.Connection, m *protobufs.AgentToServer) *protobufs.ServerToAgent {
-			response := s.receive(agents, conn, persistent, m)
+		OnConnected: func(_ context.Context, conn types.Connection) { c.Connection = conn },
+		OnMessage: func(ctx context.Context, _ types.Connection, m *protobufs.AgentToServer) *protobufs.ServerToAgent {
+			if persistent && !s.isStillAuthorized(ctx, c) {
+				_ = c.Disconnect() // fails only if the connection is already closed
+				return nil
+			}
+			response := s.receive(agents, c, m)
 			if persistent && responded && response.GetFlags() == 0 && response.GetRemoteConfig() == nil && response.GetErrorResponse() == nil {
 				return nil // the response would be empty
 			}
@@ -198,23 +240,27 @@ func (s *Server) accept(r *http.Request) types.ConnectionResponse {
 		},
 	}
 	if persistent {
-		callbacks.OnConnectionClose = func(conn types.Connection) { s.disconnect(agents, conn) }
+		callbacks.OnConnectionClose = func(types.Connection) { s.disconnect(agents, c) }
 	}
 	return types.ConnectionResponse{Accept: true, ConnectionCallbacks: callbacks}
 }
 
-func (s *Server) receive(a *tenantAgents, conn types.Connection, persistent bool, m *protobufs.AgentToServer) *protobufs.ServerToAgent {
+func (s *Server) receive(a *tenantAgents, conn *connection, m *protobufs.AgentToServer) *protobufs.ServerToAgent {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	id, response := a.fleet.Receive(m, persistent, s.now())
-	if persistent && response.GetErrorResponse() == nil {
+	id, response := a.fleet.Receive(m, conn.credential, conn.persistent, s.now())
+	switch previous := a.conns[id]; {
+	case response.GetErrorResponse() != nil:
+	case conn.persistent:
 		a.conns[id] = conn
+	case previous != nil && !previous.credential.Equal(conn.credential):
+		delete(a.conns, id) // it must not receive the documents of the new credential
 	}
 	return response
 }
 
 // disconnect marks the agents on conn as disconnected, unless they have already reconnected.
-func (s *Server) disconnect(a *tenantAgents, conn types.Connection) {
+func (s *Server) disconnect(a *tenantAgents, conn *connection) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id, current := range a.conns {

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/pkg/security/auth"
+	"github.com/triflow/triflow/pkg/security/origin"
 	"github.com/triflow/triflow/pkg/tenant"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/sampling/internal/document"
@@ -38,6 +39,8 @@ type Config struct {
 	GRPC, HTTP string
 	// Access provides TLS and authentication. Nil disables both.
 	Access *auth.Authenticator
+	// Guard validates the Host header. It may be nil.
+	Guard *origin.Guard
 }
 
 // Server implements Jaeger's remote sampling protocol over gRPC and HTTP. Most SDKs cannot attach a
@@ -46,6 +49,7 @@ type Server struct {
 	strategies   func(tenant string) *Strategies
 	log          *slog.Logger
 	access       *auth.Authenticator
+	guard        *origin.Guard
 	grpcListener net.Listener
 	httpListener net.Listener
 
@@ -116,7 +120,7 @@ func (s *Server) Samplers(owner string) (all []*samplingv1.RemoteSampler) {
 
 // NewServer opens the listeners. An empty address disables that protocol.
 func NewServer(cfg Config, strategies func(tenant string) *Strategies, log *slog.Logger) (*Server, error) {
-	s := &Server{strategies: strategies, log: log, access: cfg.Access, requests: map[string]map[string]uint64{}}
+	s := &Server{strategies: strategies, log: log, access: cfg.Access, guard: cfg.Guard, requests: map[string]map[string]uint64{}}
 	var err error
 	if cfg.GRPC != "" {
 		if s.grpcListener, err = cfg.Access.Listen(cfg.GRPC); err != nil {
@@ -150,7 +154,7 @@ func (s *Server) Run(ctx context.Context) {
 		s.log.Error("gRPC reflection is unavailable", "error", err)
 	}
 	h := &http.Server{
-		Handler: s, ReadTimeout: requestTimeout, WriteTimeout: requestTimeout, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: maxRequestBytes,
+		Handler: s.guard.Handler(s), ReadTimeout: requestTimeout, WriteTimeout: requestTimeout, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: maxRequestBytes,
 	}
 	var group sync.WaitGroup
 	serve := func(listener net.Listener, serve func(net.Listener) error) {

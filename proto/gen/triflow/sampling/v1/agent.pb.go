@@ -98,7 +98,7 @@ type Agent struct {
 	Connected bool `protobuf:"varint,4,opt,name=connected,proto3" json:"connected,omitempty"`
 	// Time of the agent's last message.
 	LastSeenTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=last_seen_time,json=lastSeenTime,proto3" json:"last_seen_time,omitempty"`
-	// Sorted names of the matching documents.
+	// Sorted names of the documents that the agent receives.
 	Documents   []string    `protobuf:"bytes,6,rep,name=documents,proto3" json:"documents,omitempty"`
 	ConfigState ConfigState `protobuf:"varint,7,opt,name=config_state,json=configState,proto3,enum=triflow.sampling.v1.ConfigState" json:"config_state,omitempty"`
 	// Error reported while applying the configuration.
@@ -108,9 +108,13 @@ type Agent struct {
 	// Self-reported health.
 	Healthy bool `protobuf:"varint,10,opt,name=healthy,proto3" json:"healthy,omitempty"`
 	// Self-reported health error.
-	HealthError   string `protobuf:"bytes,11,opt,name=health_error,json=healthError,proto3" json:"health_error,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	HealthError string `protobuf:"bytes,11,opt,name=health_error,json=healthError,proto3" json:"health_error,omitempty"`
+	// Name of the agent's token. Empty if authentication is disabled.
+	Credential string `protobuf:"bytes,12,opt,name=credential,proto3" json:"credential,omitempty"`
+	// Sorted names of the matching documents that the agent's token does not allow. They are not sent.
+	DeniedDocuments []string `protobuf:"bytes,13,rep,name=denied_documents,json=deniedDocuments,proto3" json:"denied_documents,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Agent) Reset() {
@@ -218,6 +222,20 @@ func (x *Agent) GetHealthError() string {
 		return x.HealthError
 	}
 	return ""
+}
+
+func (x *Agent) GetCredential() string {
+	if x != nil {
+		return x.Credential
+	}
+	return ""
+}
+
+func (x *Agent) GetDeniedDocuments() []string {
+	if x != nil {
+		return x.DeniedDocuments
+	}
+	return nil
 }
 
 // ListAgentsRequest selects a page.
@@ -407,7 +425,7 @@ var File_triflow_sampling_v1_agent_proto protoreflect.FileDescriptor
 
 const file_triflow_sampling_v1_agent_proto_rawDesc = "" +
 	"\n" +
-	"\x1ftriflow/sampling/v1/agent.proto\x12\x13triflow.sampling.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xa3\x04\n" +
+	"\x1ftriflow/sampling/v1/agent.proto\x12\x13triflow.sampling.v1\x1a\x1cgoogle/api/annotations.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xee\x04\n" +
 	"\x05Agent\x12\x1f\n" +
 	"\vinstance_id\x18\x01 \x01(\tR\n" +
 	"instanceId\x12J\n" +
@@ -423,7 +441,11 @@ const file_triflow_sampling_v1_agent_proto_rawDesc = "" +
 	"\x15effective_config_hash\x18\t \x01(\tR\x13effectiveConfigHash\x12\x18\n" +
 	"\ahealthy\x18\n" +
 	" \x01(\bR\ahealthy\x12!\n" +
-	"\fhealth_error\x18\v \x01(\tR\vhealthError\x1a=\n" +
+	"\fhealth_error\x18\v \x01(\tR\vhealthError\x12\x1e\n" +
+	"\n" +
+	"credential\x18\f \x01(\tR\n" +
+	"credential\x12)\n" +
+	"\x10denied_documents\x18\r \x03(\tR\x0fdeniedDocuments\x1a=\n" +
 	"\x0fAttributesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"O\n" +

@@ -28,7 +28,8 @@ const (
 //
 // AgentService reports on the Collectors and SDKs configured through OpAMP. An agent receives each
 // "agent.NAME" document whose first line is "# agents: *" or a "# agents: KEY=VALUE, ..." selector
-// matching its attributes. Without a selector, NAME must equal the agent's service.name.
+// matching its attributes. Without a selector, NAME must equal the agent's service.name. With
+// authentication, the agent's token must also allow the document.
 type AgentServiceClient interface {
 	// ListAgents lists the agents seen by any voter since startup, ordered by instance ID. Errors:
 	// INVALID_ARGUMENT.
@@ -59,7 +60,8 @@ func (c *agentServiceClient) ListAgents(ctx context.Context, in *ListAgentsReque
 //
 // AgentService reports on the Collectors and SDKs configured through OpAMP. An agent receives each
 // "agent.NAME" document whose first line is "# agents: *" or a "# agents: KEY=VALUE, ..." selector
-// matching its attributes. Without a selector, NAME must equal the agent's service.name.
+// matching its attributes. Without a selector, NAME must equal the agent's service.name. With
+// authentication, the agent's token must also allow the document.
 type AgentServiceServer interface {
 	// ListAgents lists the agents seen by any voter since startup, ordered by instance ID. Errors:
 	// INVALID_ARGUMENT.

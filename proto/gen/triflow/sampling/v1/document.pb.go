@@ -29,7 +29,8 @@ type Document struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 1 to 128 characters of a-z, 0-9, '-', '_' and '.'.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// The text, at most 1 MiB. Policy sets are JSON.
+	// The text, at most 1 MiB. Policy sets are JSON. For callers without the operate role, the values
+	// in documents other than sampling settings are redacted.
 	Content string `protobuf:"bytes,2,opt,name=content,proto3" json:"content,omitempty"`
 	// Version number, starting at 1. Output only.
 	Version uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
@@ -37,7 +38,8 @@ type Document struct {
 	Etag string `protobuf:"bytes,4,opt,name=etag,proto3" json:"etag,omitempty"`
 	// When it was written. Output only.
 	UpdateTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
-	// Client-supplied author and change description, at most 256 bytes each.
+	// Author and change description, at most 256 bytes each. The author is the authenticated caller.
+	// Without authentication, it is the name in the request followed by " (unverified)".
 	Author  string `protobuf:"bytes,6,opt,name=author,proto3" json:"author,omitempty"`
 	Comment string `protobuf:"bytes,7,opt,name=comment,proto3" json:"comment,omitempty"`
 	// Set on the last version of a document that was deleted. Output only.
@@ -361,7 +363,9 @@ type DeleteDocumentRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The etag of the version that was read. Required.
-	Etag          string `protobuf:"bytes,2,opt,name=etag,proto3" json:"etag,omitempty"`
+	Etag string `protobuf:"bytes,2,opt,name=etag,proto3" json:"etag,omitempty"`
+	// As in Document.
+	Author        string `protobuf:"bytes,3,opt,name=author,proto3" json:"author,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -406,6 +410,13 @@ func (x *DeleteDocumentRequest) GetName() string {
 func (x *DeleteDocumentRequest) GetEtag() string {
 	if x != nil {
 		return x.Etag
+	}
+	return ""
+}
+
+func (x *DeleteDocumentRequest) GetAuthor() string {
+	if x != nil {
+		return x.Author
 	}
 	return ""
 }
@@ -1340,10 +1351,11 @@ const file_triflow_sampling_v1_document_proto_rawDesc = "" +
 	"\x06author\x18\x04 \x01(\tR\x06author\x12\x18\n" +
 	"\acomment\x18\x05 \x01(\tR\acomment\"S\n" +
 	"\x16UpdateDocumentResponse\x129\n" +
-	"\bdocument\x18\x01 \x01(\v2\x1d.triflow.sampling.v1.DocumentR\bdocument\"?\n" +
+	"\bdocument\x18\x01 \x01(\v2\x1d.triflow.sampling.v1.DocumentR\bdocument\"W\n" +
 	"\x15DeleteDocumentRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04etag\x18\x02 \x01(\tR\x04etag\"\x18\n" +
+	"\x04etag\x18\x02 \x01(\tR\x04etag\x12\x16\n" +
+	"\x06author\x18\x03 \x01(\tR\x06author\"\x18\n" +
 	"\x16DeleteDocumentResponse\".\n" +
 	"\x14ListDocumentsRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\"T\n" +

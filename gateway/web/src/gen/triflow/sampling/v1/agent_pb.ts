@@ -13,7 +13,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/sampling/v1/agent.proto.
  */
 export const file_triflow_sampling_v1_agent: GenFile = /*@__PURE__*/
-  fileDesc("Ch90cmlmbG93L3NhbXBsaW5nL3YxL2FnZW50LnByb3RvEhN0cmlmbG93LnNhbXBsaW5nLnYxIo4DCgVBZ2VudBITCgtpbnN0YW5jZV9pZBgBIAEoCRI+CgphdHRyaWJ1dGVzGAIgAygLMioudHJpZmxvdy5zYW1wbGluZy52MS5BZ2VudC5BdHRyaWJ1dGVzRW50cnkSDwoHbm9kZV9pZBgDIAEoCRIRCgljb25uZWN0ZWQYBCABKAgSMgoObGFzdF9zZWVuX3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhEKCWRvY3VtZW50cxgGIAMoCRI2Cgxjb25maWdfc3RhdGUYByABKA4yIC50cmlmbG93LnNhbXBsaW5nLnYxLkNvbmZpZ1N0YXRlEhQKDGNvbmZpZ19lcnJvchgIIAEoCRIdChVlZmZlY3RpdmVfY29uZmlnX2hhc2gYCSABKAkSDwoHaGVhbHRoeRgKIAEoCBIUCgxoZWFsdGhfZXJyb3IYCyABKAkaMQoPQXR0cmlidXRlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiOgoRTGlzdEFnZW50c1JlcXVlc3QSEQoJcGFnZV9zaXplGAEgASgFEhIKCnBhZ2VfdG9rZW4YAiABKAkisAEKEkxpc3RBZ2VudHNSZXNwb25zZRIqCgZhZ2VudHMYASADKAsyGi50cmlmbG93LnNhbXBsaW5nLnYxLkFnZW50EhcKD25leHRfcGFnZV90b2tlbhgCIAEoCRIYChBtaXNzaW5nX25vZGVfaWRzGAMgAygJEjsKD3JlbW90ZV9zYW1wbGVycxgEIAMoCzIiLnRyaWZsb3cuc2FtcGxpbmcudjEuUmVtb3RlU2FtcGxlciIzCg1SZW1vdGVTYW1wbGVyEg8KB3NlcnZpY2UYASABKAkSEQoJcmVzcG9uc2VzGAIgASgEKpMBCgtDb25maWdTdGF0ZRIcChhDT05GSUdfU1RBVEVfVU5TUEVDSUZJRUQQABIYChRDT05GSUdfU1RBVEVfT0ZGRVJFRBABEhkKFUNPTkZJR19TVEFURV9BUFBMWUlORxACEhgKFENPTkZJR19TVEFURV9BUFBMSUVEEAMSFwoTQ09ORklHX1NUQVRFX0ZBSUxFRBAEMoUBCgxBZ2VudFNlcnZpY2USdQoKTGlzdEFnZW50cxImLnRyaWZsb3cuc2FtcGxpbmcudjEuTGlzdEFnZW50c1JlcXVlc3QaJy50cmlmbG93LnNhbXBsaW5nLnYxLkxpc3RBZ2VudHNSZXNwb25zZSIWgtPkkwIQEg4vYXBpL3YxL2FnZW50c0LYAQoXY29tLnRyaWZsb3cuc2FtcGxpbmcudjFCCkFnZW50UHJvdG9QAVpDZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvc2FtcGxpbmcvdjE7c2FtcGxpbmd2MaICA1RTWKoCE1RyaWZsb3cuU2FtcGxpbmcuVjHKAhNUcmlmbG93XFNhbXBsaW5nXFYx4gIfVHJpZmxvd1xTYW1wbGluZ1xWMVxHUEJNZXRhZGF0YeoCFVRyaWZsb3c6OlNhbXBsaW5nOjpWMWIGcHJvdG8z", [file_google_api_annotations, file_google_protobuf_timestamp]);
+  fileDesc("Ch90cmlmbG93L3NhbXBsaW5nL3YxL2FnZW50LnByb3RvEhN0cmlmbG93LnNhbXBsaW5nLnYxIrwDCgVBZ2VudBITCgtpbnN0YW5jZV9pZBgBIAEoCRI+CgphdHRyaWJ1dGVzGAIgAygLMioudHJpZmxvdy5zYW1wbGluZy52MS5BZ2VudC5BdHRyaWJ1dGVzRW50cnkSDwoHbm9kZV9pZBgDIAEoCRIRCgljb25uZWN0ZWQYBCABKAgSMgoObGFzdF9zZWVuX3RpbWUYBSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhEKCWRvY3VtZW50cxgGIAMoCRI2Cgxjb25maWdfc3RhdGUYByABKA4yIC50cmlmbG93LnNhbXBsaW5nLnYxLkNvbmZpZ1N0YXRlEhQKDGNvbmZpZ19lcnJvchgIIAEoCRIdChVlZmZlY3RpdmVfY29uZmlnX2hhc2gYCSABKAkSDwoHaGVhbHRoeRgKIAEoCBIUCgxoZWFsdGhfZXJyb3IYCyABKAkSEgoKY3JlZGVudGlhbBgMIAEoCRIYChBkZW5pZWRfZG9jdW1lbnRzGA0gAygJGjEKD0F0dHJpYnV0ZXNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIjoKEUxpc3RBZ2VudHNSZXF1ZXN0EhEKCXBhZ2Vfc2l6ZRgBIAEoBRISCgpwYWdlX3Rva2VuGAIgASgJIrABChJMaXN0QWdlbnRzUmVzcG9uc2USKgoGYWdlbnRzGAEgAygLMhoudHJpZmxvdy5zYW1wbGluZy52MS5BZ2VudBIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkSGAoQbWlzc2luZ19ub2RlX2lkcxgDIAMoCRI7Cg9yZW1vdGVfc2FtcGxlcnMYBCADKAsyIi50cmlmbG93LnNhbXBsaW5nLnYxLlJlbW90ZVNhbXBsZXIiMwoNUmVtb3RlU2FtcGxlchIPCgdzZXJ2aWNlGAEgASgJEhEKCXJlc3BvbnNlcxgCIAEoBCqTAQoLQ29uZmlnU3RhdGUSHAoYQ09ORklHX1NUQVRFX1VOU1BFQ0lGSUVEEAASGAoUQ09ORklHX1NUQVRFX09GRkVSRUQQARIZChVDT05GSUdfU1RBVEVfQVBQTFlJTkcQAhIYChRDT05GSUdfU1RBVEVfQVBQTElFRBADEhcKE0NPTkZJR19TVEFURV9GQUlMRUQQBDKFAQoMQWdlbnRTZXJ2aWNlEnUKCkxpc3RBZ2VudHMSJi50cmlmbG93LnNhbXBsaW5nLnYxLkxpc3RBZ2VudHNSZXF1ZXN0GicudHJpZmxvdy5zYW1wbGluZy52MS5MaXN0QWdlbnRzUmVzcG9uc2UiFoLT5JMCEBIOL2FwaS92MS9hZ2VudHNC2AEKF2NvbS50cmlmbG93LnNhbXBsaW5nLnYxQgpBZ2VudFByb3RvUAFaQ2dpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L3NhbXBsaW5nL3YxO3NhbXBsaW5ndjGiAgNUU1iqAhNUcmlmbG93LlNhbXBsaW5nLlYxygITVHJpZmxvd1xTYW1wbGluZ1xWMeICH1RyaWZsb3dcU2FtcGxpbmdcVjFcR1BCTWV0YWRhdGHqAhVUcmlmbG93OjpTYW1wbGluZzo6VjFiBnByb3RvMw", [file_google_api_annotations, file_google_protobuf_timestamp]);
 
 /**
  * Agent is the status reported by an OpAMP agent.
@@ -57,7 +57,7 @@ export type Agent = Message<"triflow.sampling.v1.Agent"> & {
   lastSeenTime?: Timestamp | undefined;
 
   /**
-   * Sorted names of the matching documents.
+   * Sorted names of the documents that the agent receives.
    *
    * @generated from field: repeated string documents = 6;
    */
@@ -95,6 +95,20 @@ export type Agent = Message<"triflow.sampling.v1.Agent"> & {
    * @generated from field: string health_error = 11;
    */
   healthError: string;
+
+  /**
+   * Name of the agent's token. Empty if authentication is disabled.
+   *
+   * @generated from field: string credential = 12;
+   */
+  credential: string;
+
+  /**
+   * Sorted names of the matching documents that the agent's token does not allow. They are not sent.
+   *
+   * @generated from field: repeated string denied_documents = 13;
+   */
+  deniedDocuments: string[];
 };
 
 /**
@@ -253,7 +267,8 @@ export const ConfigStateSchema: GenEnum<ConfigState> = /*@__PURE__*/
 /**
  * AgentService reports on the Collectors and SDKs configured through OpAMP. An agent receives each
  * "agent.NAME" document whose first line is "# agents: *" or a "# agents: KEY=VALUE, ..." selector
- * matching its attributes. Without a selector, NAME must equal the agent's service.name.
+ * matching its attributes. Without a selector, NAME must equal the agent's service.name. With
+ * authentication, the agent's token must also allow the document.
  *
  * @generated from service triflow.sampling.v1.AgentService
  */
