@@ -3,6 +3,7 @@ package gateway
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"net/http"
 	"slices"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/triflow/triflow/gateway/internal/route"
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/tenant"
+	"github.com/triflow/triflow/pkg/truncate"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
 )
@@ -26,6 +28,7 @@ import (
 // authorizer checks roles per RPC method rather than per URL, so that every protocol and every
 // spelling of a path is subject to the same check.
 type authorizer struct {
+	log      *slog.Logger
 	control  *auth.Authenticator
 	required map[string]auth.Role // by procedure; unlisted procedures are denied
 	// tenantHeaders lists the request headers that can name the tenant.
@@ -99,12 +102,48 @@ func (c authorizedConn) Invoke(ctx context.Context, method string, in, out any, 
 	if err := c.authorize(ctx, method, in); err != nil {
 		return err
 	}
+	ctx = c.withPermissions(ctx)
+	if c.required[method] != auth.Operate {
+		return c.ClientConnInterface.Invoke(ctx, method, in, out, opts...)
+	}
+	setAuthor(ctx, in)
+	err := c.ClientConnInterface.Invoke(ctx, method, in, out, opts...)
+	c.log.Info("change requested", "rpc.method", method, "resource", resourceName(in), "actor", auth.Actor(ctx),
+		"tenant", auth.CallerFromContext(ctx).Tenant, "rpc.grpc.status_code", status.Code(err).String())
+	return err
+}
+
+// withPermissions adds the caller's name and restrictions to the outgoing metadata.
+func (a authorizer) withPermissions(ctx context.Context) context.Context {
 	caller := auth.CallerFromContext(ctx)
 	ctx = auth.WithActor(ctx, caller.Name)
-	if !c.control.HasClusterAccess(caller) {
+	if !a.control.HasClusterAccess(caller) {
 		ctx = tenant.DenyClusterAccess(ctx)
 	}
-	return c.ClientConnInterface.Invoke(ctx, method, in, out, opts...)
+	if a.control.RequiresToken() && !caller.Role.Includes(auth.Operate) {
+		ctx = auth.WithRedaction(ctx)
+	}
+	return ctx
+}
+
+// setAuthor replaces the author field, if the request has one, with the result of auth.Author.
+func setAuthor(ctx context.Context, request any) {
+	if message, ok := request.(proto.Message); ok {
+		m := message.ProtoReflect()
+		if f := m.Descriptor().Fields().ByName("author"); f != nil {
+			m.Set(f, protoreflect.ValueOfString(auth.Author(ctx, m.Get(f).String())))
+		}
+	}
+}
+
+// resourceName returns the name or ID in a request, or "".
+func resourceName(request any) string {
+	for _, field := range []protoreflect.Name{"name", "id"} {
+		if v := requestField(request, field); v.IsValid() {
+			return truncate.Valid(v.String(), 128)
+		}
+	}
+	return ""
 }
 
 // NewStream implements grpc.ClientConnInterface.
@@ -112,7 +151,37 @@ func (c authorizedConn) NewStream(ctx context.Context, d *grpc.StreamDesc, metho
 	if err := c.authorize(ctx, method, nil); err != nil {
 		return nil, err
 	}
-	return c.ClientConnInterface.NewStream(ctx, d, method, opts...)
+	stream, err := c.ClientConnInterface.NewStream(c.withPermissions(ctx), d, method, opts...)
+	if identify, ok := ctx.Value(identifyKey{}).(identifyFunc); ok && err == nil {
+		stream = authorizedStream{stream, auth.CallerFromContext(ctx), identify}
+	}
+	return stream, err
+}
+
+// identifyFunc checks the credential of a request and returns its caller.
+type identifyFunc func() (auth.Caller, error)
+
+// identifyKey is the context key of a request's identifyFunc.
+type identifyKey struct{}
+
+// authorizedStream checks the credential before it returns each message, so that a stream ends
+// when its token or session does.
+type authorizedStream struct {
+	grpc.ClientStream
+	caller   auth.Caller
+	identify identifyFunc
+}
+
+// RecvMsg implements grpc.ClientStream.
+func (s authorizedStream) RecvMsg(m any) error {
+	if err := s.ClientStream.RecvMsg(m); err != nil {
+		return err
+	}
+	caller, err := s.identify()
+	if err == nil && (caller.Role != s.caller.Role || caller.Tenant != s.caller.Tenant) {
+		return status.Error(codes.Unavailable, "the role or tenant of the credential has changed; open the stream again")
+	}
+	return err
 }
 
 func (a authorizer) getCaller(ctx context.Context, _ *gatewayv1.GetCallerRequest) (*gatewayv1.GetCallerResponse, error) {
@@ -122,10 +191,10 @@ func (a authorizer) getCaller(ctx context.Context, _ *gatewayv1.GetCallerRequest
 	}, nil
 }
 
-// isPublic reports whether a route is served without authentication: the web UI's static files and
-// the health checks.
+// isPublic reports whether a route is served without authentication: the web UI's static files,
+// sign-in and the health checks.
 func isPublic(pattern string) bool {
-	return slices.Contains([]string{"/", "/healthz", "/readyz"}, pattern)
+	return slices.Contains([]string{"/", sessionRoutes, "/healthz", "/readyz"}, pattern)
 }
 
 // authenticate sets the caller and tenant of every request to a non-public route.
@@ -137,7 +206,8 @@ func (a authorizer) authenticate(mux *route.Mux) http.Handler {
 			return
 		}
 		w.Header().Set("Cache-Control", "no-store") // the response depends on the tenant
-		caller, err := a.identify(r)
+		identify := a.identifier(r)
+		caller, err := identify()
 		if err == nil && pattern == "/metrics" && !a.control.HasClusterAccess(caller) {
 			err = errClusterAccess
 		}
@@ -145,21 +215,34 @@ func (a authorizer) authenticate(mux *route.Mux) http.Handler {
 			writeAuthError(w, r, err)
 			return
 		}
-		r.Header.Del("Authorization") // do not leak the token to backends
-		mux.ServeHTTP(w, r.WithContext(tenant.NewContext(auth.WithCaller(r.Context(), caller), caller.Tenant)))
+		r.Header.Del("Authorization") // do not leak credentials to backends
+		r.Header.Del("Cookie")
+		ctx := context.WithValue(auth.WithCaller(r.Context(), caller), identifyKey{}, identify)
+		mux.ServeHTTP(w, r.WithContext(tenant.NewContext(ctx, caller.Tenant)))
 	})
 }
 
-// identify returns the caller, who has at least the read role if authentication is enabled.
-func (a authorizer) identify(r *http.Request) (auth.Caller, error) {
+// identifier returns the identifyFunc of r. If authentication is enabled, the caller must have at
+// least the read role. A bearer token takes precedence over a session.
+func (a authorizer) identifier(r *http.Request) identifyFunc {
+	ctx, authorization, session := r.Context(), r.Header.Get("Authorization"), cookieValue(r, sessionCookie)
 	requested, err := requestedTenant(r.Header, a.tenantHeaders)
-	if err != nil {
-		return auth.Caller{}, err
+	return func() (auth.Caller, error) {
+		switch {
+		case err != nil:
+			return auth.Caller{}, err
+		case !a.control.RequiresToken():
+			return auth.Caller{Tenant: cmp.Or(requested, tenant.Default)}, nil
+		case session == "" || auth.BearerToken(authorization) != "":
+			return a.control.AuthorizeRequest(ctx, authorization, requested, auth.Read)
+		}
+		// The tenant that a tab has selected is ignored, because the web UI cannot see the cookie.
+		caller, err := a.control.AuthenticateSession(ctx, session)
+		if err != nil {
+			return auth.Caller{}, err
+		}
+		return caller, a.control.Authorize(ctx, caller, auth.Read)
 	}
-	if !a.control.RequiresToken() {
-		return auth.Caller{Tenant: cmp.Or(requested, tenant.Default)}, nil
-	}
-	return a.control.AuthorizeRequest(r.Context(), r.Header.Get("Authorization"), requested, auth.Read)
 }
 
 // writeAuthError writes err in the protocol of the request.

@@ -13,11 +13,14 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/triflow/triflow/gateway/internal/route"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pubsub"
 	"github.com/triflow/triflow/pkg/security/auth"
+	"github.com/triflow/triflow/pkg/security/origin"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	gatewayv1 "github.com/triflow/triflow/proto/gen/triflow/gateway/v1"
@@ -41,6 +44,8 @@ type Deps struct {
 	Conn func(service string) grpc.ClientConnInterface
 	// Access provides TLS and authentication. Nil disables both.
 	Access *auth.Authenticator
+	// Guard validates the Host header while authentication is disabled. It may be nil.
+	Guard *origin.Guard
 	// Listen opens the listener. It defaults to Access.Listen.
 	Listen func(address string) (net.Listener, error)
 	// Changes is the source of change notifications.
@@ -144,7 +149,7 @@ func (g *Gateway) Run(ctx context.Context) error {
 
 func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (http.Handler, error) {
 	local := newLocalConns(deps.Settings, deps.Changes, deps.Interceptors)
-	access := authorizer{control: deps.Access, required: methodRoles(), tenantHeaders: []string{tenant.Header, cfg.TenantHeader}}
+	access := authorizer{log: deps.Log, control: deps.Access, required: methodRoles(), tenantHeaders: []string{tenant.Header, cfg.TenantHeader}}
 	ingestion := ingestionv1.NewIngestionServiceClient(deps.Conn(ingestionv1.IngestionService_ServiceDesc.ServiceName))
 	evidence := diagnosisv1.NewEvidenceServiceClient(deps.Conn(diagnosisv1.EvidenceService_ServiceDesc.ServiceName))
 	conn := func(service string) grpc.ClientConnInterface {
@@ -164,10 +169,19 @@ func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (
 		mux.Handle(path, deps.Admin)
 	}
 	mountReflection(mux)
+	if deps.Access.RequiresToken() {
+		mountSessions(mux, deps.Access, deps.Log)
+	}
 	mountUI(mux, deps.UI)
 	handler := http.NewCrossOriginProtection().Handler(access.authenticate(mux))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		setSecurityHeaders(w.Header())
+		if !deps.Access.RequiresToken() {
+			if err := deps.Guard.CheckHost(r); err != nil {
+				writeAuthError(w, r, status.Error(codes.PermissionDenied, err.Error()))
+				return
+			}
+		}
 		r.Body = http.MaxBytesReader(w, r.Body, bodyLimit(r))
 		handler.ServeHTTP(w, withHeader(r, w.Header()))
 	}), nil

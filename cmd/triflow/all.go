@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
+	"net/url"
 	"os"
 
 	"github.com/alecthomas/kong"
@@ -53,6 +55,9 @@ type allCmd struct {
 
 // Run serves until ctx is canceled.
 func (c *allCmd) Run(ctx context.Context, k *kong.Context, out io.Writer) (err error) {
+	if external, err := url.Parse(c.Remediation.Notify.ExternalURL); err == nil && external.Hostname() != "" && net.ParseIP(external.Hostname()) == nil {
+		c.AllowedHosts = append(c.AllowedHosts, external.Hostname()) // links in notifications must work
+	}
 	p, err := newProcess("all", c.commonFlags, os.Stderr)
 	if err != nil {
 		return err

@@ -19,11 +19,13 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/telemetry"
+	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/discovery"
 	"github.com/triflow/triflow/pkg/rpc/pubsub"
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/security/certificate"
+	"github.com/triflow/triflow/pkg/security/origin"
 	"github.com/triflow/triflow/pkg/storage/clickhouse"
 	"github.com/triflow/triflow/pkg/storage/diskspace"
 )
@@ -33,15 +35,17 @@ const rpcTimeout = 10 * time.Second
 
 // commonFlags is shared by all server commands.
 type commonFlags struct {
-	Data         string `name:"data" type:"path" help:"Data directory, with one subdirectory per service. Defaults to a temporary directory that is removed on exit." placeholder:"DIR"`
-	Redis        string `name:"redis" help:"Optional Redis (redis://host:port) for sharing cached decisions, tenant limits and change notifications. It needs no persistence." placeholder:"URL"`
-	Memory       int64  `name:"memory-limit" type:"bytes" default:"0" help:"Process memory limit, at least 128MiB. The Go runtime's limit is lower by 10% or 48MiB, whichever is more. 0 uses GOMEMLIMIT if set, otherwise the cgroup or machine memory."`
-	LogLevel     string `name:"log-level" default:"info" enum:"debug,info,warn,error" help:"Minimum log level: debug, info, warn or error."`
-	LogFormat    string `name:"log-format" default:"text" enum:"text,json" help:"Log format: text or json."`
-	InternalCA   string `name:"internal-tls-ca-file" type:"path" help:"PEM CA bundle for mTLS between services, including Raft and attestation. Peer certificates must have the DNS name triflow. Reloaded on change. If unset, internal traffic is unencrypted." placeholder:"FILE"`
-	InternalCert string `name:"internal-tls-cert-file" type:"path" help:"PEM certificate chain for mTLS between services." placeholder:"FILE"`
-	InternalKey  string `name:"internal-tls-key-file" type:"path" help:"PEM private key for mTLS between services." placeholder:"FILE"`
-	Profiles     bool   `name:"profiles" help:"Serve pprof profiles at /debug/pprof/ on the admin address."`
+	Data         string       `name:"data" type:"path" help:"Data directory, with one subdirectory per service. Defaults to a temporary directory that is removed on exit." placeholder:"DIR"`
+	Redis        settings.URL `name:"redis" help:"Optional Redis (redis://host:port) for sharing cached decisions, tenant limits and change notifications. It needs no persistence." placeholder:"URL"`
+	Memory       int64        `name:"memory-limit" type:"bytes" default:"0" help:"Process memory limit, at least 128MiB. The Go runtime's limit is lower by 10% or 48MiB, whichever is more. 0 uses GOMEMLIMIT if set, otherwise the cgroup or machine memory."`
+	LogLevel     string       `name:"log-level" default:"info" enum:"debug,info,warn,error" help:"Minimum log level: debug, info, warn or error."`
+	LogFormat    string       `name:"log-format" default:"text" enum:"text,json" help:"Log format: text or json."`
+	InternalCA   string       `name:"internal-tls-ca-file" type:"path" help:"PEM CA bundle for mTLS between services, including Raft and attestation. Peer certificates must have the DNS name triflow. Reloaded on change. If unset, internal traffic is unencrypted." placeholder:"FILE"`
+	InternalCert string       `name:"internal-tls-cert-file" type:"path" help:"PEM certificate chain for mTLS between services." placeholder:"FILE"`
+	InternalKey  string       `name:"internal-tls-key-file" type:"path" help:"PEM private key for mTLS between services." placeholder:"FILE"`
+	Profiles     bool         `name:"profiles" help:"Serve pprof profiles at /debug/pprof/ on the admin address."`
+
+	AllowedHosts []string `name:"allowed-hosts" placeholder:"HOST" help:"Host names, besides localhost, that unauthenticated HTTP requests to a loopback address may use, such as that of a reverse proxy or host.docker.internal. * allows all."`
 
 	ClickHouse clickhouse.Config `embed:""`
 }
@@ -66,6 +70,7 @@ type process struct {
 	rpcAddress   func() (string, error)                           // host:port at which peers reach this instance; nil in "triflow all"
 	listen       func(address string) (net.Listener, error)       // nil uses TCP
 	auth         *auth.Authenticator                              // nil disables public TLS and authentication
+	guard        *origin.Guard                                    // validates the Host header on unauthenticated listeners
 	internalTLS  *certificate.PeerTLS                             // nil disables internal TLS
 	disk         *diskspace.Monitor                               // nil until a service asks for its data directory
 	gatewayURL   string                                           // set before run if the process has a gateway
@@ -79,12 +84,16 @@ func newProcess(service string, s commonFlags, stderr io.Writer) (_ *process, er
 	if err := level.UnmarshalText([]byte(s.LogLevel)); err != nil {
 		return nil, fmt.Errorf("log-level: %w", err)
 	}
+	if err := origin.ValidateHosts(s.AllowedHosts); err != nil {
+		return nil, err
+	}
 	p := &process{flags: s, log: telemetry.NewLogger(stderr, level, s.LogFormat), bus: &pubsub.Bus{}}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, p.close())
 		}
 	}()
+	p.guard = origin.NewGuard(append([]string{hostname()}, s.AllowedHosts...), p.log) // default links use the host name
 	restoreLimit, err := limitMemory(s.Memory, p.log)
 	if err != nil {
 		return nil, err
@@ -116,9 +125,9 @@ func newProcess(service string, s commonFlags, stderr io.Writer) (_ *process, er
 		p.closers = append(p.closers, p.clickhouse.Close)
 	}
 	if s.Redis != "" {
-		options, err := redis.ParseURL(s.Redis)
+		options, err := redis.ParseURL(string(s.Redis))
 		if err != nil {
-			return nil, fmt.Errorf("redis: %q: %w", s.Redis, err)
+			return nil, fmt.Errorf("redis must have the form redis[s]://[USER:PASSWORD@]HOST:PORT[/DB][?OPTIONS], got %q", s.Redis) // err may quote the password
 		}
 		redis.SetLogger(redisLog{p.log})
 		p.redis = redis.NewClient(options)
@@ -227,7 +236,7 @@ func (p *process) serveAdmin(address string) error {
 	if err != nil {
 		return fmt.Errorf("admin: %w", err)
 	}
-	server := &http.Server{Handler: p.withPprof(p.admin()), ReadHeaderTimeout: rpcTimeout}
+	server := &http.Server{Handler: p.guard.Handler(p.withPprof(p.admin())), ReadHeaderTimeout: rpcTimeout}
 	p.add(stageAdmin, "admin", func(ctx context.Context) error {
 		served := make(chan error, 1)
 		go func() { served <- server.Serve(listener) }()

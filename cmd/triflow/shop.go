@@ -95,7 +95,7 @@ func (c *allCmd) addDemo(p *process, otlp *ingestion.Service) ([]playbook.File, 
 	endpoint, _ := otlp.Addrs()
 	cfg := shop.Config{
 		Endpoint: endpoint.String(), ControlAddress: c.DemoControl, Rate: c.DemoRate, FaultAfter: c.DemoFaultAfter, Seed: 1,
-		WebhookSecret: c.Remediation.Webhook.Secret,
+		WebhookSecret: c.Remediation.Webhook.Secret, AllowedHosts: c.AllowedHosts,
 	}
 	if c.DemoFault != "none" {
 		cfg.Fault = c.DemoFault

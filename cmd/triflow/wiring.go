@@ -45,7 +45,7 @@ func (p *process) sampling(cfg sampling.Config) (*sampling.Service, error) {
 	}
 	s, err := sampling.New(cfg, sampling.Deps{
 		Log: p.logger("sampling"), Meter: p.meter("sampling"), Now: now, Dir: dir,
-		Access: p.auth, Peers: p.internalTLS, Listen: p.listen, Dial: p.dialAddress,
+		Access: p.auth, Guard: p.guard, Peers: p.internalTLS, Listen: p.listen, Dial: p.dialAddress,
 	})
 	if err != nil {
 		return nil, err
@@ -190,7 +190,7 @@ func (p *process) ingestion(cfg ingestion.Config, downstream consumers) (*ingest
 	}
 	s, err := ingestion.New(cfg, ingestion.Deps{
 		Log: p.logger("ingestion"), Meter: p.meter("ingestion"), Now: now, Rand: rand.Float64, Dir: dir, DiskErr: p.diskErr,
-		LookupEnv: os.LookupEnv, Auth: p.auth, Traces: downstream.traces, Logs: downstream.logs, Metrics: downstream.metrics, Dial: p.dialAddress,
+		LookupEnv: os.LookupEnv, Auth: p.auth, Guard: p.guard, Traces: downstream.traces, Logs: downstream.logs, Metrics: downstream.metrics, Dial: p.dialAddress,
 		Assembly: assemblyv1.NewAssemblyServiceClient(p.conn("assembly")),
 		Anomaly:  anomalyv1.NewAnomalyServiceClient(p.conn("anomaly")),
 		Sampling: samplingv1.NewAgentServiceClient(p.conn("sampling")), Redis: p.redis, Listen: p.listen,
@@ -206,7 +206,7 @@ func (p *process) ingestion(cfg ingestion.Config, downstream consumers) (*ingest
 func (p *process) gateway(cfg gateway.Config, effective []*gatewayv1.Setting) (*gateway.Gateway, error) {
 	assets, _ := web.Files()
 	g, err := gateway.New(cfg, gateway.Deps{
-		Log: p.logger("gateway"), Interceptors: p.interceptors, Conn: p.connFor, Access: p.auth, Listen: p.listen,
+		Log: p.logger("gateway"), Interceptors: p.interceptors, Conn: p.connFor, Access: p.auth, Guard: p.guard, Listen: p.listen,
 		Changes: p.bus, Settings: effective, UI: assets, Admin: p.admin(), Version: version,
 	})
 	if err != nil {

@@ -22,7 +22,7 @@ const seededLength, seededFault = 5 * time.Minute, 90 * time.Second
 // seedConfiguration stores marked policies, agent configurations and a change.
 func (c *tenantClient) seedConfiguration() {
 	put := func(name, target, fields string) {
-		r := c.do(http.MethodPut, target, fmt.Sprintf(`{%s,"author":"$MARKER","etag":%q}`, fields, c.vars["ETAG_"+name]))
+		r := c.do(http.MethodPut, target, fmt.Sprintf(`{%s,"comment":"$MARKER","etag":%q}`, fields, c.vars["ETAG_"+name]))
 		require.True(c.t, r.ok, r.text)
 		c.awaitField("ETAG_"+name, target, "etag")
 	}
