@@ -12,5 +12,5 @@ export default defineConfig({
     modulePreload: { polyfill: false },
     reportCompressedSize: true,
   },
-  server: { host: "127.0.0.1", proxy: { "^/triflow\\.": triflow, "^/(api|prometheus|tempo)/": triflow } },
+  server: { host: "127.0.0.1", proxy: { "^/triflow\\.": triflow, "^/(api|auth|prometheus|tempo)/": triflow } },
 });

@@ -461,23 +461,47 @@ test("polls when live updates are unavailable", async () => {
   mock.streams = true;
 });
 
-test("signs in with a token and signs out", async () => {
-  let known = false;
+test("signs in and out in all tabs, and does not ask a signed-in user for a name", async () => {
+  let signedIn = false;
   mock.handlers = {
     ...shopHandlers(),
     "CallerService/GetCaller": () => {
-      if (!known) throw new RpcError("unauthenticated", "no token");
-      return { name: "ann", role: "operate" };
+      if (!signedIn) throw new RpcError("unauthenticated", "missing token");
+      return { name: "ann", role: "operate", tenant: "default" };
     },
   };
   const { page } = await openPage(browser, mock.url);
-  await page.goto("/");
-  await page.getByLabel("Token").fill("secret");
+  const context = page.context();
+  await context.route("/auth/providers", (route) =>
+    route.fulfill({ json: { providers: [{ name: "Example", url: "/auth/login?issuer=x" }], error: "" } }),
+  );
+  await context.route("/auth/session", (route) => {
+    const isSignOut = route.request().method() === "DELETE";
+    signedIn = !isSignOut && route.request().headers().authorization === "Bearer secret";
+    return route.fulfill(signedIn || isSignOut ? { status: 204 } : { status: 401, json: { message: "invalid token" } });
+  });
+  const other = await context.newPage();
+  await other.goto("/incidents");
+  await other.getByRole("dialog", { name: "Sign in" }).waitFor();
+  await page.goto("/sampling?view=shadow");
+  expect(await page.getByRole("link", { name: "Sign in with Example" }).getAttribute("href")).toBe(
+    "/auth/login?issuer=x&return_to=%2Fsampling%3Fview%3Dshadow",
+  );
+  await page.getByLabel("Token").fill("wrong");
+  await page.keyboard.press("Enter");
+  await page.getByRole("alert").getByText("invalid token").waitFor();
   await expectAccessible(page);
-  known = true;
-  const shown = page.waitForRequest((r) => r.headers().authorization === "Bearer secret");
-  await page.getByRole("dialog").getByRole("button", { name: "Sign in" }).click();
-  await shown;
-  await page.getByRole("button", { name: "ann" }).click();
-  await page.waitForFunction(() => sessionStorage.length === 0);
+  await page.getByLabel("Token").fill("secret");
+  await page.getByRole("button", { name: "Sign in with a token" }).click();
+  await other.getByRole("button", { name: "ann" }).waitFor();
+
+  const identified = page.waitForResponse(/GetCaller$/);
+  await page.getByRole("button", { name: "Promote to active" }).click();
+  await identified;
+  await page.getByRole("dialog").getByRole("button", { name: "Apply" }).waitFor();
+  expect(await page.getByLabel("Your name").count()).toBe(0);
+
+  await other.getByRole("button", { name: "ann" }).click();
+  await other.getByRole("button", { name: "Sign out" }).click();
+  await page.getByRole("dialog", { name: "Sign in" }).waitFor();
 });

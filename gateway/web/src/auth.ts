@@ -1,18 +1,36 @@
-// The bearer token and the selected tenant. Both are kept in sessionStorage, so they are scoped to the tab.
+// Sign-in and the selected tenant. The session is an HttpOnly cookie, which all tabs share. The tenant
+// is kept in sessionStorage, so it is scoped to the tab, and applies only without authentication.
 
 import { Code, ConnectError, type Interceptor } from "@connectrpc/connect";
+import type { GetCallerResponse } from "./gen/triflow/gateway/v1/gateway_pb";
 import { createStore } from "./store";
 
-const storageKey = "triflow.token";
 const tenantKey = "triflow.tenant";
 
 /** The gateway's authentication error. A non-empty value opens the sign-in dialog. */
 export const authError = createStore("");
 
-/** Returns the header that identifies the tenant: the token, else the selected tenant, else none. */
-export function authorization(): Record<string, string> {
-  const token = sessionStorage.getItem(storageKey);
-  if (token) return { Authorization: `Bearer ${token}` };
+/** The user whose data this tab shows. Empty until a user is signed in. */
+let identity = "";
+let tabs: BroadcastChannel | undefined;
+
+/** Returns the channel on which tabs announce the signed-in user, or "" after signing out. */
+function otherTabs(): BroadcastChannel {
+  if (!tabs) {
+    tabs = new BroadcastChannel("triflow.session");
+    tabs.onmessage = (e: MessageEvent<string>) => switchUser(e.data);
+  }
+  return tabs;
+}
+
+/** Reloads to discard the data of another user. If the user is the same, unsaved input is kept. */
+function switchUser(next: string): void {
+  if (next !== identity) location.reload();
+  else if (next) authError.set("");
+}
+
+/** Returns the header that selects the tenant, if one is selected. */
+function tenantHeader(): Record<string, string> {
   const tenant = sessionStorage.getItem(tenantKey);
   return tenant ? { "X-Scope-OrgID": tenant } : {};
 }
@@ -20,13 +38,12 @@ export function authorization(): Record<string, string> {
 /** Selects a tenant while authentication is disabled, then loads the overview to discard all data. */
 export function setTenant(tenant: string): void {
   sessionStorage.setItem(tenantKey, tenant);
-  sessionStorage.removeItem(storageKey);
   location.assign("/");
 }
 
 /**
- * Selects the tenant named in the link of a notification. A token still takes precedence. Other pages
- * use the same parameter as a filter.
+ * Selects the tenant named in the link of a notification. A session still takes precedence. Other
+ * pages use the same parameter as a filter.
  */
 export function selectLinkedTenant(): void {
   const tenant = new URLSearchParams(location.search).get("tenant") ?? "";
@@ -34,34 +51,73 @@ export function selectLinkedTenant(): void {
     sessionStorage.setItem(tenantKey, tenant);
 }
 
-/** Stores or clears the token, then reloads to discard data fetched as the previous user. */
-export function setToken(token: string): void {
-  if (token) sessionStorage.setItem(storageKey, token);
-  else sessionStorage.removeItem(storageKey);
+export interface SignInOptions {
+  /** The OpenID Connect issuers, with the URLs at which a sign-in begins. */
+  providers: { name: string; url: string }[];
+  /** The reason why the last sign-in through an issuer failed, or an empty string. */
+  error: string;
+}
+
+export async function signInOptions(signal: AbortSignal): Promise<SignInOptions> {
+  return (await request("/auth/providers", { signal })).json();
+}
+
+/** Returns the link that signs in through a provider and then returns to the current page. */
+export function signInLink(providerUrl: string): string {
+  return `${providerUrl}&return_to=${encodeURIComponent(location.pathname + location.search + location.hash)}`;
+}
+
+/** Exchanges a static token for a session, then reloads. It throws if the token is rejected. */
+export async function signInWithToken(token: string): Promise<void> {
+  await request("/auth/session", { method: "POST", headers: { Authorization: `Bearer ${token}` } });
   location.reload();
 }
 
-/** Adds the token or tenant to every request and records authentication failures. */
+/** Ends the session in all tabs. */
+export async function signOut(): Promise<void> {
+  await request("/auth/session", { method: "DELETE" });
+  otherTabs().postMessage("");
+  location.reload();
+}
+
+async function request(path: string, init: RequestInit): Promise<Response> {
+  const response = await fetch(path, init);
+  if (response.ok) return response;
+  const status: { message?: string } = await response.json().catch(() => ({}));
+  throw new Error(status.message ?? `HTTP ${response.status}`);
+}
+
+/** Adds the tenant to every request, records authentication failures and tracks the signed-in user. */
 export const withToken: Interceptor = (next) => async (request) => {
-  for (const [name, value] of Object.entries(authorization())) request.header.set(name, value);
+  for (const [name, value] of Object.entries(tenantHeader())) request.header.set(name, value);
+  const isGetCaller = request.method.name === "GetCaller";
   try {
-    return await next(request);
+    const response = await next(request);
+    const caller = isGetCaller ? (response.message as GetCallerResponse) : undefined;
+    if (caller?.name && !identity) {
+      identity = `${caller.tenant}/${caller.name}`;
+      otherTabs().postMessage(identity);
+    }
+    return response;
   } catch (caught) {
     const error = ConnectError.from(caught);
-    const lacksReadAccess = error.code === Code.PermissionDenied && request.method.name === "GetCaller";
-    if (error.code === Code.Unauthenticated || lacksReadAccess) authError.set(error.rawMessage);
+    if (error.code === Code.Unauthenticated || (error.code === Code.PermissionDenied && isGetCaller)) {
+      otherTabs(); // listen for a sign-in in another tab
+      authError.set(error.rawMessage);
+      throw new ConnectError("Sign in to continue.", error.code); // the dialog shows the reason
+    }
     throw caught;
   }
 };
 
-/** Opens or downloads an API link with the token or tenant, which a plain navigation would not send. */
+/** Opens or downloads an API link with the selected tenant, which a plain navigation would not send. */
 export async function openWithToken(event: MouseEvent): Promise<void> {
-  const headers = authorization();
+  const headers = tenantHeader();
   const link = event.currentTarget as HTMLAnchorElement;
   if (Object.keys(headers).length === 0) return;
   event.preventDefault();
   const response = await fetch(link.href, { headers });
-  if (response.status === 401) return authError.set("the token is no longer valid");
+  if (response.status === 401) return authError.set("session is no longer valid");
   if (!response.ok) return window.alert(await response.text());
   const file = URL.createObjectURL(await response.blob());
   if (!link.download) {

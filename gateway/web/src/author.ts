@@ -1,4 +1,5 @@
-// The author name for audit entries and version history, persisted in localStorage.
+// The name that a user enters for audit entries and version history while authentication is
+// disabled. It is persisted in localStorage.
 
 const nameKey = "triflow.name";
 
@@ -11,10 +12,13 @@ export function storedName(): string {
   }
 }
 
-export function storeName(name: string): void {
+/** Returns and stores the value of a form's AuthorField. It is empty if the user is signed in. */
+export function submittedAuthor(form: FormData): string {
+  const name = String(form.get("author") ?? "").trim();
   try {
-    localStorage.setItem(nameKey, name);
+    if (name) localStorage.setItem(nameKey, name);
   } catch {
     // Without storage, the user enters the name each time.
   }
+  return name;
 }

@@ -1,49 +1,94 @@
 import { useState } from "preact/hooks";
 import { caller } from "../api";
-import { authError, setTenant, setToken } from "../auth";
+import { authError, setTenant, signInLink, signInOptions, signInWithToken, signOut } from "../auth";
+import { storedName } from "../author";
 import { useQuery } from "../query";
 import { useStore } from "../store";
 import { Dialog } from "./dialog";
+import { FormDialog } from "./form-dialog";
+import "./auth.css";
 
-/** Prompts for a token after an authentication failure. */
+/** Opens the sign-in dialog after an authentication failure. */
 export function SignIn() {
   const reason = useStore(authError);
-  if (!reason) return null;
+  return reason ? <SignInDialog reason={reason} /> : null;
+}
+
+function SignInDialog({ reason }: { reason: string }) {
+  const options = useQuery("sign-in", signInOptions);
+  const [tokenError, setTokenError] = useState("");
+  if (options.loading) return null;
+  const providers = options.data?.providers ?? [];
+  // A first visit has no credential, which is not an error.
+  const error = tokenError || options.data?.error || (reason.startsWith("missing token") ? "" : reason);
+  const submit = (e: SubmitEvent) => {
+    e.preventDefault();
+    const token = String(new FormData(e.currentTarget as HTMLFormElement).get("token")).trim();
+    signInWithToken(token).catch((caught: Error) => setTokenError(caught.message));
+  };
   return (
     <Dialog title="Sign in" onClose={() => authError.set("")}>
-      <form
-        class="form-stack"
-        onSubmit={(e) => {
-          e.preventDefault();
-          setToken(String(new FormData(e.currentTarget).get("token")).trim());
-        }}
-      >
-        <p>Authentication required: {reason}.</p>
-        <label>
-          Token <input name="token" type="password" autocomplete="off" pattern="\s*[!-~]+\s*" required />
+      <form class="form-stack sign-in" onSubmit={submit}>
+        {error && (
+          <p class="sign-in-error" role="alert">
+            Not signed in: {error}.
+          </p>
+        )}
+        {providers.map((p, i) => (
+          <a key={p.url} class="button is-primary" href={signInLink(p.url)} target="_self" autofocus={i === 0}>
+            Sign in with {p.name}
+          </a>
+        ))}
+        {providers.length > 0 && <p class="sign-in-divider muted">or</p>}
+        <label class="field">
+          Token
+          <input
+            name="token"
+            type="password"
+            autocomplete="off"
+            pattern="\s*[!-~]+\s*"
+            required
+            autofocus={providers.length === 0}
+          />
         </label>
-        <p class="muted">The token is stored only in this browser tab.</p>
-        <button type="submit" class="button is-primary">
-          Sign in
+        <button type="submit" class={providers.length > 0 ? "button" : "button is-primary"}>
+          Sign in with a token
         </button>
+        <p class="muted">The session applies to all tabs of this browser.</p>
       </form>
     </Dialog>
   );
 }
 
-/** Shows the signed-in user, if authentication is enabled. Clicking signs out. */
+/** Shows the signed-in user, if authentication is enabled. Clicking offers to sign out. */
 export function CurrentUser() {
-  const { name, role } = useCaller() ?? {};
+  const { name, role, tenant } = useCaller() ?? {};
+  const [open, setOpen] = useState(false);
   if (!name) return null;
   return (
-    <button
-      type="button"
-      class="button"
-      title={`Signed in as ${name} (role: ${role}). Click to sign out.`}
-      onClick={() => setToken("")}
-    >
-      {name}
-    </button>
+    <>
+      <button type="button" class="button current-user" title={`Signed in as ${name}`} onClick={() => setOpen(true)}>
+        {name}
+      </button>
+      {open && (
+        <FormDialog title="Account" label="Sign out" onSubmit={signOut} onClose={() => setOpen(false)}>
+          <p>
+            Signed in as <strong>{name}</strong>. Role: {role}. Tenant: {tenant}.
+          </p>
+        </FormDialog>
+      )}
+    </>
+  );
+}
+
+/** Prompts for the author of a change, unless the user is signed in. Read it with submittedAuthor. */
+export function AuthorField() {
+  if (useCaller()?.name !== "") return null;
+  return (
+    <label class="field">
+      Your name (optional, recorded as unverified)
+      <input name="author" maxLength={128} defaultValue={storedName()} />
+    </label>
   );
 }
 

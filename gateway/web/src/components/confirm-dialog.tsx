@@ -1,9 +1,9 @@
 import type { ComponentChildren } from "preact";
-import { useState } from "preact/hooks";
-import { storedName, storeName } from "../author";
+import { submittedAuthor } from "../author";
+import { AuthorField } from "./auth";
 import { FormDialog } from "./form-dialog";
 
-/** Confirms an action and prompts for the user's name. Closes on success and shows the error on failure. */
+/** Confirms an action that records its author. Closes on success and shows the error on failure. */
 export function ConfirmDialog({
   title,
   label,
@@ -18,18 +18,10 @@ export function ConfirmDialog({
   onClose: () => void;
   children: ComponentChildren;
 }) {
-  const [name, setName] = useState(storedName);
-  const submit = async () => {
-    await onConfirm(name);
-    storeName(name);
-  };
   return (
-    <FormDialog title={title} label={label} onSubmit={submit} onClose={onClose}>
+    <FormDialog title={title} label={label} onSubmit={(form) => onConfirm(submittedAuthor(form))} onClose={onClose}>
       {children}
-      <label class="field">
-        Your name (for the audit log)
-        <input required maxLength={128} value={name} onInput={(e) => setName(e.currentTarget.value)} />
-      </label>
+      <AuthorField />
     </FormDialog>
   );
 }

@@ -75,7 +75,7 @@ function AgentTable({ rows }: { rows: Agent[] }) {
           title: "Documents",
           width: "22%",
           cell: (a) =>
-            a.documents.length === 0 ? (
+            a.documents.length + a.deniedDocuments.length === 0 ? (
               <span class="muted">none assigned</span>
             ) : (
               <span class="links">
@@ -90,6 +90,11 @@ function AgentTable({ rows }: { rows: Agent[] }) {
                   >
                     {d}
                   </a>
+                ))}
+                {a.deniedDocuments.map((d) => (
+                  <span key={d} class="muted" title={`Add ${d} to agent_documents of the token ${a.credential}.`}>
+                    {d} (not allowed for {a.credential})
+                  </span>
                 ))}
               </span>
             ),

@@ -1,6 +1,7 @@
 import { useState } from "preact/hooks";
 import { type ApiError, toApiError } from "../api";
-import { storedName, storeName } from "../author";
+import { submittedAuthor } from "../author";
+import { AuthorField } from "../components/auth";
 import { Section } from "../components/page";
 import { ErrorAlert } from "../components/states";
 import type { PolicySet } from "../gen/triflow/sampling/v1/sampling_pb";
@@ -27,13 +28,13 @@ export function PolicyEditor({
   onChange: () => void;
 }) {
   const ref = useScrollIntoView();
-  const [author, setAuthor] = useState(storedName);
   const [comment, setComment] = useState("");
   const [error, setError] = useState<ApiError>();
   const [busy, setBusy] = useState(false);
   const conflict = activeSet.etag !== draft.etag;
   const save = async (e: SubmitEvent) => {
     e.preventDefault();
+    const author = submittedAuthor(new FormData(e.currentTarget as HTMLFormElement));
     const isShadow = (e.submitter as HTMLButtonElement | null)?.value === "shadow";
     const target = isShadow
       ? { name: "shadow", etag: activeSet.shadow?.etag ?? "" }
@@ -42,7 +43,6 @@ export function PolicyEditor({
     setBusy(true);
     try {
       await documents.updateDocument({ ...target, content: draft.text, author, comment });
-      storeName(author);
       onDraft(undefined);
       if (isShadow) navigate("/sampling?view=shadow");
     } catch (caught) {
@@ -80,10 +80,7 @@ export function PolicyEditor({
           )}
           {error && !conflict && <ErrorAlert error={error} />}
           <div class="filters">
-            <label class="field">
-              Your name
-              <input required maxLength={128} value={author} onInput={(e) => setAuthor(e.currentTarget.value)} />
-            </label>
+            <AuthorField />
             <label class="field editor-comment">
               Comment
               <input maxLength={128} value={comment} onInput={(e) => setComment(e.currentTarget.value)} />

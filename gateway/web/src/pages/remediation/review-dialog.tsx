@@ -1,6 +1,6 @@
 import { remediation } from "../../api";
-import { storedName, storeName } from "../../author";
-import { useCaller } from "../../components/auth";
+import { submittedAuthor } from "../../author";
+import { AuthorField } from "../../components/auth";
 import { FormDialog } from "../../components/form-dialog";
 import { ChangeKind } from "../../gen/triflow/gateway/v1/gateway_pb";
 import type { Remediation } from "../../gen/triflow/remediation/v1/remediation_pb";
@@ -15,11 +15,9 @@ export interface Review {
 
 /** Confirms the approval or rejection of a plan. */
 export function ReviewDialog({ action, plan, onClose }: Review & { onClose: () => void }) {
-  const anonymous = useCaller()?.name === "";
   const approving = action === "approve";
   const submit = async (form: FormData) => {
-    const approver = String(form.get("name") ?? "").trim();
-    if (approver) storeName(approver);
+    const approver = submittedAuthor(form);
     try {
       if (approving) await remediation.approveRemediation({ id: plan.id, planHash: plan.planHash, approver });
       else await remediation.rejectRemediation({ id: plan.id, approver, reason: String(form.get("reason")) });
@@ -41,12 +39,7 @@ export function ReviewDialog({ action, plan, onClose }: Review & { onClose: () =
           <textarea name="reason" maxLength={1024} />
         </label>
       )}
-      {anonymous && (
-        <label class="field">
-          Your name (optional, recorded as unverified)
-          <input name="name" maxLength={128} defaultValue={storedName()} />
-        </label>
-      )}
+      <AuthorField />
     </FormDialog>
   );
 }
