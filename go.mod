@@ -2,6 +2,8 @@ module github.com/triflow/triflow
 
 go 1.26.7
 
+toolchain go1.26.10
+
 require (
 	cel.dev/cel-go v0.33.2
 	connectrpc.com/connect v1.21.1
