@@ -4,7 +4,7 @@
 import { BinaryReader } from "@bufbuild/protobuf/wire";
 import { Code, ConnectError, createClient } from "@connectrpc/connect";
 import { createConnectTransport } from "@connectrpc/connect-web";
-import { authorization, withToken } from "./auth";
+import { tenantHeader, withSession } from "./auth";
 import { AnomalyService } from "./gen/triflow/anomaly/v1/anomaly_pb";
 import { AssemblyService } from "./gen/triflow/assembly/v1/assembly_pb";
 import { DiagnosisService } from "./gen/triflow/diagnosis/v1/diagnosis_pb";
@@ -15,7 +15,7 @@ import { RemediationService } from "./gen/triflow/remediation/v1/remediation_pb"
 
 // Binary encoding: in JSON a 10,000-span trace is three times larger and 64-bit timestamps become
 // strings.
-export const transport = createConnectTransport({ baseUrl: "/", useBinaryFormat: true, interceptors: [withToken] });
+export const transport = createConnectTransport({ baseUrl: "/", useBinaryFormat: true, interceptors: [withSession] });
 
 export const ingestion = createClient(IngestionService, transport);
 export const assembly = createClient(AssemblyService, transport);
@@ -30,7 +30,7 @@ export const caller = createClient(CallerService, transport);
 /** Fetches JSON from the Tempo or Prometheus API. Empty parameters are omitted. */
 export async function getJson<T>(path: string, parameters: Record<string, string> = {}): Promise<T> {
   const query = new URLSearchParams(Object.entries(parameters).filter(([, value]) => value));
-  const response = await fetch(`${path}?${query}`, { headers: authorization(), signal: AbortSignal.timeout(60_000) });
+  const response = await fetch(`${path}?${query}`, { headers: tenantHeader(), signal: AbortSignal.timeout(60_000) });
   if (!response.ok) throw new Error(await response.text());
   return response.json();
 }

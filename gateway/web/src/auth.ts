@@ -30,7 +30,7 @@ function switchUser(next: string): void {
 }
 
 /** Returns the header that selects the tenant, if one is selected. */
-function tenantHeader(): Record<string, string> {
+export function tenantHeader(): Record<string, string> {
   const tenant = sessionStorage.getItem(tenantKey);
   return tenant ? { "X-Scope-OrgID": tenant } : {};
 }
@@ -88,7 +88,7 @@ async function request(path: string, init: RequestInit): Promise<Response> {
 }
 
 /** Adds the tenant to every request, records authentication failures and tracks the signed-in user. */
-export const withToken: Interceptor = (next) => async (request) => {
+export const withSession: Interceptor = (next) => async (request) => {
   for (const [name, value] of Object.entries(tenantHeader())) request.header.set(name, value);
   const isGetCaller = request.method.name === "GetCaller";
   try {
@@ -111,7 +111,7 @@ export const withToken: Interceptor = (next) => async (request) => {
 };
 
 /** Opens or downloads an API link with the selected tenant, which a plain navigation would not send. */
-export async function openWithToken(event: MouseEvent): Promise<void> {
+export async function openWithTenant(event: MouseEvent): Promise<void> {
   const headers = tenantHeader();
   const link = event.currentTarget as HTMLAnchorElement;
   if (Object.keys(headers).length === 0) return;

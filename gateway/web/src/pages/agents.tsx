@@ -1,5 +1,5 @@
 import { config } from "../api";
-import { openWithToken } from "../auth";
+import { openWithTenant } from "../auth";
 import { RelativeTime, Section } from "../components/page";
 import { Paged } from "../components/paged";
 import { Empty, QueryView } from "../components/states";
@@ -86,7 +86,7 @@ function AgentTable({ rows }: { rows: Agent[] }) {
                     href={`/api/v1/documents/${d}`}
                     target="_blank"
                     rel="noreferrer"
-                    onClick={openWithToken}
+                    onClick={openWithTenant}
                   >
                     {d}
                   </a>

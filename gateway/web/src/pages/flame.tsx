@@ -1,6 +1,6 @@
 import { useMemo } from "preact/hooks";
 import { assembly } from "../api";
-import { openWithToken } from "../auth";
+import { openWithTenant } from "../auth";
 import { FlameGraph } from "../components/flame";
 import { Operation } from "../components/operation";
 import { Section } from "../components/page";
@@ -54,7 +54,7 @@ function Graph({ data, source }: { data: GetFlameGraphResponse; source: FlameSou
             key={label}
             href={flameExportUrl(source, format)}
             download={`${single ? source.traceId : "traces"}.${extension}`}
-            onClick={openWithToken}
+            onClick={openWithTenant}
           >
             {label}
           </a>

@@ -1,6 +1,6 @@
 import { useMemo, useState } from "preact/hooks";
 import { assembly } from "../api";
-import { openWithToken } from "../auth";
+import { openWithTenant } from "../auth";
 import { lazy } from "../components/lazy";
 import { Operation } from "../components/operation";
 import { CopyButton, Page, Section, Stat, Tabs } from "../components/page";
@@ -52,7 +52,7 @@ export function TracePage({ id }: { id: string }) {
           <a class="button" href={`/sampling?trace=${id}`}>
             Sampling decision
           </a>
-          <a class="button" href={`/api/v1/traces/${id}`} target="_blank" rel="noreferrer" onClick={openWithToken}>
+          <a class="button" href={`/api/v1/traces/${id}`} target="_blank" rel="noreferrer" onClick={openWithTenant}>
             Raw JSON
           </a>
         </>

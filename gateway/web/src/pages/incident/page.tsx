@@ -1,5 +1,5 @@
 import { diagnosis, remediation } from "../../api";
-import { openWithToken } from "../../auth";
+import { openWithTenant } from "../../auth";
 import { Page, Section, TimeOfDay } from "../../components/page";
 import { IncrementalList } from "../../components/paged";
 import { QueryView } from "../../components/states";
@@ -33,7 +33,7 @@ export function IncidentPage({ id }: { id: string }) {
         class="button"
         href={href("/api/v1/evidence", { incident_id: id })}
         download={`incident-${id}.bundle`}
-        onClick={openWithToken}
+        onClick={openWithTenant}
       >
         Download bundle
       </a>
