@@ -104,9 +104,6 @@ func formatMap[V any](pairs map[string]V) string {
 	return kong.JoinEscaped(all, ';')
 }
 
-// redacted replaces secrets in the output of "triflow config". Loading it as a secret is an error.
-const redacted = "***"
-
 // yamlResolver resolves flags from a YAML file: "logs: {retention: 1h}" sets --logs-retention.
 type yamlResolver struct {
 	name   string
@@ -174,8 +171,8 @@ func (r yamlResolver) Resolve(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (a
 		}
 	}
 	value := r.values[flag.Name]
-	if _, isSection := value.(map[string]any); !isSection && strings.Contains(fmt.Sprint(value), redacted) {
-		return nil, fmt.Errorf("the value in %s is redacted (%s); replace it or set %s", r.name, redacted, strings.Join(flag.Envs, " or "))
+	if _, isSection := value.(map[string]any); !isSection && strings.Contains(fmt.Sprint(value), settings.Redacted) {
+		return nil, fmt.Errorf("the value in %s is redacted (%s); replace it or set %s", r.name, settings.Redacted, strings.Join(flag.Envs, " or "))
 	}
 	if value == "" && flag.Default == "" {
 		return nil, nil // Kong would expand an empty path to the working directory

@@ -89,7 +89,7 @@ func TestConfigOutputRestoresEverySetting(t *testing.T) {
 	want := resolve(t, "", args...)
 	for _, s := range effectiveSettings(want) {
 		require.NotEqual(t, s.GetDefault(), s.GetValue(), s.GetName())
-		if strings.Contains(s.GetValue(), redacted) {
+		if strings.Contains(s.GetValue(), "***") {
 			secrets = append(secrets, args[slices.IndexFunc(args, func(arg string) bool { return strings.HasPrefix(arg, "--"+s.GetName()+"=") })])
 		}
 	}

@@ -51,7 +51,7 @@ func TestUsageErrors(t *testing.T) {
 func TestStartupErrors(t *testing.T) {
 	code, _, stderr := triflow("all", "--redis", "nowhere")
 	require.Equal(t, cli.ExitFailed, code)
-	require.Contains(t, stderr, `redis: "nowhere"`)
+	require.Contains(t, stderr, `redis must have the form`)
 	code, _, stderr = triflow("gateway", "--gateway-listen", "127.0.0.1:0", "--admin", "192.0.2.1:1")
 	require.Equal(t, cli.ExitFailed, code)
 	require.Contains(t, stderr, "admin: listen tcp 192.0.2.1:1")

@@ -22,9 +22,11 @@ func TestConfigRedactsSecretsAndRejectsTheMarker(t *testing.T) {
 		args = append(args, "--"+name, url)
 		file := filepath.Join(t.TempDir(), "triflow.yaml")
 		require.NoError(t, os.WriteFile(file, []byte(name+": '"+redacted+"'"), 0o600))
-		code, _, stderr := triflow("config", "--config", file)
-		require.Equal(t, cli.ExitUsage, code, name)
-		require.Regexp(t, name+".*redaction marker", stderr)
+		for _, source := range [][]string{{"--config", file}, {"--" + name, redacted}} {
+			code, _, stderr := triflow(append([]string{"config"}, source...)...)
+			require.Equal(t, cli.ExitUsage, code, source)
+			require.Regexp(t, name+".*redact", stderr)
+		}
 	}
 	code, stdout, stderr := triflow(args...)
 	require.Zero(t, code, stderr)
