@@ -80,7 +80,10 @@ export function formatLabels({ __name__: name = "", ...labels }: Record<string, 
 export function distinctLabels(all: Record<string, string>[]): Record<string, string>[] {
   if (all.length < 2) return all;
   const differs = ([k, v]: [string, string]) => all.some((other) => other[k] !== v);
-  return all.map((labels) => Object.fromEntries(Object.entries(labels).filter(differs)));
+  const distinct = all.map((labels) => Object.fromEntries(Object.entries(labels).filter(differs)));
+  // IDs repeat the names of services, so they are shown only if the names are ambiguous.
+  const short = distinct.map(({ service_id, client_id, server_id, ...others }) => others);
+  return new Set(short.map(formatLabels)).size === all.length ? short : distinct;
 }
 
 /** Returns the labels that have one equality matcher in a query, and no other matcher. */

@@ -233,7 +233,7 @@ function Services({
           columns={[
             {
               title: "Service",
-              width: "17%",
+              width: "21%",
               cell: (r) => (
                 <strong class="name">
                   <ServiceName id={r.service.id} />

@@ -91,7 +91,7 @@ function Content({ id, data, range }: { id: string; data: GetServiceResponse; ra
         >
           {nodeLabels[data.service?.kind ?? 0]}
         </Stat>
-        <Stat label="Rate" note="mean over the range">
+        <Stat label="Rate" note="mean">
           {formatRate(red?.rate ?? Number.NaN)}
         </Stat>
         <Stat label="Errors">{formatPercent(red?.errorRatio ?? Number.NaN)}</Stat>
