@@ -42,7 +42,7 @@ func TestURLRedactsCredentials(t *testing.T) {
 }
 
 func TestRedactError(t *testing.T) {
-	_, err := url.Parse("https://u:hunter2/@host")
+	_, err := url.Parse("https://u:hunter2/@host") //nolint:staticcheck // the error of an invalid URL is under test
 	require.EqualError(t, settings.RedactError(err), "invalid URL https://***@host")
 	err = settings.RedactError(&url.Error{Op: "Post", URL: "https://host?key=hunter2", Err: io.EOF})
 	require.EqualError(t, err, `Post "https://host?***": EOF`)
