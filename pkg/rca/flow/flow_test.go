@@ -106,6 +106,20 @@ func TestCallersThatStopAtOneCalleeImplicateIt(t *testing.T) {
 	checkSymptoms(t, r.snapshot(), r.window(), "code_path payments")
 }
 
+func TestStatementNamesTracesWithSeveralRequests(t *testing.T) {
+	for calls, want := range map[int]string{0: "20 of 20 sampled requests to payments", 2: "20 of 20 sampled traces with requests to payments"} {
+		r := recording{
+			before: 20, during: 20,
+			usual: func(s *shop) { s.orders.calls = append(s.orders.calls, slices.Repeat([]*node{s.payments}, calls)...) },
+			fault: func(s *shop) { s.payments.err = "nil card" },
+		}
+		all := Observe(r.snapshot(), r.window())
+		if !slices.ContainsFunc(all, func(o symptom.Observation) bool { return strings.Contains(o.Statement, want) }) {
+			t.Errorf("no statement contains %q: %+v", want, all)
+		}
+	}
+}
+
 func TestLoopIsNotARetry(t *testing.T) {
 	r := recording{
 		before: 20, during: 20,

@@ -84,6 +84,10 @@ func (s step) String() string {
 
 // sentence states how many of the subjects have the predicate.
 func (c comparison) sentence(subjects, predicate string) string {
+	if 10*c.during.repeated > c.during.n { // the share of traces would be misread as that of requests
+		return fmt.Sprintf("%d of %d sampled traces with %s contain some that %s, compared with %d of %d before.",
+			c.during.hits, c.during.n, subjects, predicate, c.before.hits, c.before.n)
+	}
 	return fmt.Sprintf("%d of %d sampled %s %s, compared with %d of %d before.",
 		c.during.hits, c.during.n, subjects, predicate, c.before.hits, c.before.n)
 }

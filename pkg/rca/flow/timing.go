@@ -68,7 +68,7 @@ func (d distribution) quantile(q float64) time.Duration {
 func (ss samples) above(limit time.Duration) trials {
 	ts := make(trials, len(ss))
 	for i, s := range ss {
-		ts[i] = trial{s.request, s.mean() > limit}
+		ts[i] = trial{request: s.request, hit: s.mean() > limit}
 	}
 	return ts
 }

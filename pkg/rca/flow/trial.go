@@ -28,6 +28,8 @@ const (
 type trial struct {
 	*request
 	hit bool
+	// repeated is set if the trial stands for several requests of its trace.
+	repeated bool
 }
 
 func (t trial) time() evidence.Time { return t.trace.Start }
@@ -39,10 +41,11 @@ type trials []trial
 // with appends a trial. A trace is a hit if any of its requests is.
 func (ts trials) with(r *request, hit bool) trials {
 	if len(ts) == 0 || ts[len(ts)-1].trace != r.trace {
-		return append(ts, trial{r, hit})
+		return append(ts, trial{request: r, hit: hit})
 	}
-	if last := &ts[len(ts)-1]; hit && !last.hit {
-		*last = trial{r, hit}
+	last := &ts[len(ts)-1]
+	if last.repeated = true; hit && !last.hit {
+		last.request, last.hit = r, true
 	}
 	return ts
 }
@@ -58,7 +61,7 @@ func (ts trials) tally() (sum tally) {
 
 // tally counts trials. Tests use the counts, and effect sizes use the sampling weights.
 type tally struct {
-	n, hits           int
+	n, hits, repeated int
 	weight, hitWeight float64
 }
 
@@ -66,6 +69,9 @@ func weightOf(t *evidence.Trace) float64 { return max(t.Weight, 1) }
 
 func (c *tally) add(t trial) {
 	c.n++
+	if t.repeated {
+		c.repeated++
+	}
 	c.weight += weightOf(t.trace)
 	if t.hit {
 		c.hits++
