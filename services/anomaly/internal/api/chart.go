@@ -78,17 +78,28 @@ func (s *server) ChartMetrics(ctx context.Context, in *anomalyv1.ChartMetricsReq
 func addBands(chart *anomalyv1.ChartSeries) {
 	detector := detect.New(detect.Untyped, detect.DefaultOptions())
 	var period *anomalyv1.AnomalousPeriod
-	for _, p := range chart.GetPoints() {
+	var lastChange int64
+	for i, p := range chart.GetPoints() {
+		if i == 0 || p.GetValue() != chart.GetPoints()[i-1].GetValue() {
+			lastChange = p.GetTime().AsTime().UnixNano()
+		}
 		r := detector.Add(detect.Point{At: p.GetTime().AsTime().UnixNano(), Value: p.GetValue()})
 		if r.Scored {
 			p.Band = &anomalyv1.Band{Expected: r.Expected, Lower: r.Lower, Upper: r.Upper}
 		}
-		if r.Change == detect.Opened {
+		a := detector.Open()
+		if a == nil {
+			period = nil
+			continue
+		}
+		// PromQL repeats the last sample of a series for five minutes, which is not an anomaly.
+		if a.Pattern == detect.Flatline || a.Start > lastChange {
+			continue
+		}
+		if period == nil {
 			period = new(anomalyv1.AnomalousPeriod)
 			chart.Anomalies = append(chart.Anomalies, period)
 		}
-		if a := detector.Open(); a != nil && period != nil {
-			period.StartTime, period.EndTime = timestamppb.New(time.Unix(0, a.Start)), timestamppb.New(time.Unix(0, a.Last))
-		}
+		period.StartTime, period.EndTime = timestamppb.New(time.Unix(0, a.Start)), timestamppb.New(time.Unix(0, a.Last))
 	}
 }

@@ -36,18 +36,21 @@ func TestChartMetrics(t *testing.T) {
 	faultStart, faultEnd := start.Add(30*time.Minute), start.Add(40*time.Minute)
 	noise := rand.New(rand.NewPCG(1, 2))
 	value := func(at time.Time) float64 {
+		if at.After(start.Add(55 * time.Minute)) { // the lookback after the last sample
+			return 100.5
+		}
 		if !at.Before(faultStart) && !at.After(faultEnd) {
 			return 150 + noise.NormFloat64()
 		}
 		return 100 + noise.NormFloat64()
 	}
 	req := &anomalyv1.ChartMetricsRequest{
-		Query: "x", StartTime: timestamppb.New(start), EndTime: timestamppb.New(start.Add(time.Hour)), Step: durationpb.New(15 * time.Second), Detect: true,
+		Query: "x", StartTime: timestamppb.New(start), EndTime: timestamppb.New(start.Add(time.Hour)), Step: durationpb.New(5 * time.Second), Detect: true,
 	}
 	got, err := (&server{promQL: sampler{1, value}}).ChartMetrics(t.Context(), req)
 	require.NoError(t, err)
 	series := got.GetSeries()[0]
-	require.Len(t, series.GetPoints(), 241)
+	require.Len(t, series.GetPoints(), 721)
 	require.InDelta(t, 100, series.GetPoints()[0].GetBand().GetExpected(), 2, "the baseline precedes the chart")
 	require.Len(t, series.GetAnomalies(), 1)
 	require.WithinDuration(t, faultStart, series.GetAnomalies()[0].GetStartTime().AsTime(), time.Minute)
