@@ -82,6 +82,8 @@ func TestFiltersApplyToLiveAndStoredTraces(t *testing.T) {
 			`service=cart operation=GET`:        nil,
 			`service!=edge`:                     {1},
 			`service=cart code!=404`:            {2},
+			`status=error service!=edge`:        {2},
+			`service=edge status=ok`:            {2},
 			`status=ok`:                         {1},
 			`duration<200ms`:                    {1},
 			`NOT duration<200ms`:                {2},

@@ -17,6 +17,7 @@ func TestFiltersAndArrayAttributes(t *testing.T) {
 	start(t, s)
 	record := func(body, severity string, size float64, roles ...*commonv1.AnyValue) *otlplogsv1.LogRecord {
 		return &otlplogsv1.LogRecord{Body: text(body), SeverityText: severity, Attributes: []*commonv1.KeyValue{
+			{Key: "exception.message", Value: text(body + " failed")},
 			{Key: "size", Value: &commonv1.AnyValue{Value: &commonv1.AnyValue_DoubleValue{DoubleValue: size}}},
 			{Key: "roles", Value: &commonv1.AnyValue{Value: &commonv1.AnyValue_ArrayValue{ArrayValue: &commonv1.ArrayValue{Values: roles}}}},
 		}}
@@ -38,6 +39,7 @@ func TestFiltersAndArrayAttributes(t *testing.T) {
 	check(&logsv1.SearchLogsRequest{Query: `service=cart severity>=warn LAR size>100`}, "large")
 	check(&logsv1.SearchLogsRequest{Query: `service!=shop roles!=adm*`}, "small")
 	check(&logsv1.SearchLogsRequest{Query: `(service=cart OR service=shop) -small`, Filter: `log.size > 0`}, "large")
+	check(&logsv1.SearchLogsRequest{Query: `"large FAILED"`}, "large")
 	check(&logsv1.SearchLogsRequest{Query: `all`, Contains: "s"}, "small")
 	check(&logsv1.SearchLogsRequest{Attribute: []string{"roles=admin"}}, "large")
 	check(&logsv1.SearchLogsRequest{Attribute: []string{"roles!=admin"}}, "small")

@@ -141,6 +141,9 @@ func compareIntrinsic(e filter.Comparison) func(value SQL) SQL {
 
 // compareText returns a necessary condition on the text of an attribute.
 func compareText(text SQL, op filter.Op, v filter.Value) SQL {
+	if v.Type == filter.TypeText && op != filter.Equal {
+		v, _ = v.Number()
+	}
 	switch {
 	case v.Type == filter.TypeBool:
 		return equalsText(text, strconv.FormatBool(v.Bool == (op == filter.Equal)))

@@ -1,6 +1,7 @@
 package filter
 
 import (
+	"math"
 	"regexp"
 	"strconv"
 	"strings"
@@ -185,7 +186,8 @@ const (
 	TypeStatus
 	TypeKind
 	// TypeText, written text("500"), equals an attribute of any type if otlp.Value.Text returns that
-	// string for the attribute or for one of its elements. It supports only Equal, and no intrinsics.
+	// string for the attribute or for one of its elements. It supports neither NotEqual nor
+	// intrinsics. The other operators compare both texts as doubles; see Value.Number.
 	TypeText
 )
 
@@ -240,6 +242,12 @@ func (v Value) Float() float64 {
 		return v.Double
 	}
 	return float64(v.Int)
+}
+
+// Number converts a TypeText value to a TypeDouble value, and reports whether it is a finite number.
+func (v Value) Number() (Value, bool) {
+	x, err := strconv.ParseFloat(v.Str, 64)
+	return Value{Type: TypeDouble, Double: x}, err == nil && !math.IsNaN(x) && !math.IsInf(x, 0)
 }
 
 // String returns v as a literal.

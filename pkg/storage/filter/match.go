@@ -114,6 +114,10 @@ func (v *fieldValue) satisfiesItself(condition Expr) bool {
 
 func (v *fieldValue) compare(op Op, want *Value) bool {
 	switch {
+	case want.Type == TypeText && op != Equal:
+		got, ok := Text(string(textOf(v.attribute))).Number()
+		limit, _ := want.Number()
+		return ok && Holds(got.Double, op, limit.Double)
 	case want.Type == TypeText:
 		return hasText(v.attribute, want.Str)
 	case v.typ == TypeDouble && want.Type.IsNumeric():

@@ -184,6 +184,7 @@ func (p *Parser) regexp(f Field) Regexp {
 func (p *Parser) comparison(f Field, op Op) Expr {
 	at := p.Rest()
 	v := p.Value()
+	_, isNumber := v.Number()
 	switch ordered := op != Equal && op != NotEqual; {
 	case ordered && v.Type != TypeString && !v.Type.IsNumeric() && v.Type != TypeText:
 		p.Fail(at, "%s can only be compared with = or !=", v)
@@ -193,7 +194,7 @@ func (p *Parser) comparison(f Field, op Op) Expr {
 		return Exists{f}
 	case !accepts(f, v.Type):
 		p.Fail(at, "%s is not a valid value for %s", v, f)
-	case v.Type == TypeText && op != Equal:
+	case v.Type == TypeText && (op == NotEqual || ordered && !isNumber):
 		p.Fail(at, "%s can only be compared with =", v)
 	}
 	return Comparison{f, op, v}

@@ -1,7 +1,6 @@
 package search
 
 import (
-	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -56,6 +55,8 @@ func (p *parser) builtin(name string) filter.Intrinsic {
 func (p *parser) compare(key operand, op string, value operand) term {
 	i := p.builtin(key.text)
 	switch {
+	case p.signal == otlp.SignalLogs && key.text == "status" && !key.quoted && op == "=" && slices.Contains(severities, strings.ToLower(value.text)):
+		return term{expr: filter.AnyOf(p.compareAttribute(key, op, value), p.compareSeverity(op, value).expr)}
 	case i == "" || key.quoted:
 		return term{expr: p.compareAttribute(key, op, value)}
 	case i == filter.SeverityNumber:
@@ -84,10 +85,19 @@ func comparison(i filter.Intrinsic, op filter.Op, v filter.Value) filter.Expr {
 }
 
 func (p *parser) compareString(i filter.Intrinsic, op string, value operand) term {
-	if pattern, ok := patternOf(op, value); ok {
-		return term{expr: p.regexp(filter.Field{Intrinsic: i}, value.at, pattern)}
+	f := filter.Field{Intrinsic: i}
+	pattern, isPattern := patternOf(op, value)
+	switch isMessage := (i == filter.Body || i == filter.StatusMessage) && value.text != ""; {
+	case isMessage && op == "=~":
+		p.regexp(f, value.at, pattern) // it must be valid by itself
+		return term{expr: p.regexp(f, value.at, ".*(?:"+pattern+").*")}
+	case isMessage:
+		return term{expr: p.regexp(f, value.at, containing(value.text))}
+	case isPattern:
+		return term{expr: p.regexp(f, value.at, pattern)}
 	}
-	t, text := term{field: string(i), value: value.text}, value.text
+	text := literal(value.text)
+	t := term{field: string(i), value: text}
 	switch i {
 	case filter.Service, filter.LogService:
 		if text == "" {
@@ -159,24 +169,28 @@ func (p *parser) compareSeverity(op string, value operand) term {
 	return term{expr: filter.AllOf(bound(filter.GreaterOrEqual, low), bound(filter.LessOrEqual, high))}
 }
 
-// compareAttribute compares as text, unless the operator orders numbers.
+// compareAttribute compares as text, so that the type that a sender chose does not matter.
 func (p *parser) compareAttribute(key operand, op string, value operand) filter.Expr {
 	var alternatives []filter.Expr
 	for _, f := range p.attribute(key) {
 		pattern, isPattern := patternOf(op, value)
 		switch {
-		case op == "=" && value.text == "*" && !value.quoted:
+		case op == "=" && statusClass.MatchString(value.text):
+			alternatives = append(alternatives, p.regexp(f, value.at, value.text[:1]+`(\d\d|xx)`))
+		case op == "=" && value.text == "*":
 			alternatives = append(alternatives, filter.Exists{Field: f})
 		case isPattern:
 			alternatives = append(alternatives, p.regexp(f, value.at, pattern))
 		case op == "=":
-			alternatives = append(alternatives, filter.Comparison{Field: f, Op: filter.Equal, Value: filter.Text(value.text)})
+			alternatives = append(alternatives, filter.Comparison{Field: f, Op: filter.Equal, Value: filter.Text(literal(value.text))})
 		default:
 			alternatives = append(alternatives, filter.Comparison{Field: f, Op: filter.Op(op), Value: p.number(key, value)})
 		}
 	}
 	return filter.AnyOf(alternatives...)
 }
+
+var statusClass = regexp.MustCompile(`^[1-5]xx$`)
 
 // attribute returns the attributes that a key can refer to.
 func (p *parser) attribute(key operand) []filter.Field {
@@ -196,27 +210,44 @@ func (p *parser) attribute(key operand) []filter.Field {
 }
 
 func (p *parser) number(key, value operand) filter.Value {
-	if n, err := strconv.ParseInt(value.text, 10, 64); err == nil {
-		return filter.Value{Type: filter.TypeInt, Int: n}
-	}
-	x, err := strconv.ParseFloat(value.text, 64)
-	if err != nil || math.IsNaN(x) || math.IsInf(x, 0) {
+	v := filter.Text(value.text)
+	if _, ok := v.Number(); !ok {
 		p.Fail(value.at, "the attribute %s can be ordered only against a number, got %q", key.text, value.text)
 	}
-	return filter.Value{Type: filter.TypeDouble, Double: x}
+	return v
 }
 
-// patternOf returns the regular expression of =~, or of an unquoted value with wildcards.
+// patternOf returns the regular expression of =~, or of a value with wildcards.
 func patternOf(op string, value operand) (string, bool) {
-	if op == "=" && !value.quoted && strings.Contains(value.text, "*") {
+	if op == "=" && hasWildcard(value.text) {
 		return wildcards(value.text), true
 	}
 	return value.text, op == "=~"
 }
 
-func wildcards(text string) string { return strings.ReplaceAll(regexp.QuoteMeta(text), `\*`, ".*") }
+// escapedStar is a literal asterisk.
+const escapedStar = `\*`
 
-func (p *parser) regexp(f filter.Field, at, pattern string) filter.Expr {
+func hasWildcard(text string) bool {
+	return strings.Count(text, "*") > strings.Count(text, escapedStar)
+}
+
+// literal returns the value of text that has no wildcards.
+func literal(text string) string { return strings.ReplaceAll(text, escapedStar, "*") }
+
+// wildcards converts text with wildcards to a regular expression.
+func wildcards(text string) string {
+	parts := strings.Split(text, escapedStar)
+	for i, part := range parts {
+		parts[i] = strings.ReplaceAll(regexp.QuoteMeta(part), escapedStar, ".*")
+	}
+	return strings.Join(parts, escapedStar)
+}
+
+// containing returns a regular expression for the strings that contain text, in any case.
+func containing(text string) string { return "(?i).*" + wildcards(text) + ".*" }
+
+func (p *parser) regexp(f filter.Field, at, pattern string) filter.Regexp {
 	r, err := filter.NewRegexp(f, pattern)
 	if err != nil {
 		p.Fail(at, "%v", err)
@@ -225,19 +256,35 @@ func (p *parser) regexp(f filter.Field, at, pattern string) filter.Expr {
 	return r
 }
 
+// textFields lists the fields that a word or phrase is searched in.
+var textFields = map[otlp.Signal][]filter.Field{
+	otlp.SignalTraces: {
+		{Intrinsic: filter.Service},
+		{Intrinsic: filter.Name},
+		{Intrinsic: filter.StatusMessage},
+		{Scope: filter.ScopeEvent, Key: "exception.type"},
+		{Scope: filter.ScopeEvent, Key: "exception.message"},
+	},
+	otlp.SignalLogs: {
+		{Intrinsic: filter.Body},
+		{Scope: filter.ScopeLog, Key: "exception.type"},
+		{Scope: filter.ScopeLog, Key: "exception.message"},
+		{Scope: filter.ScopeLog, Key: "error"},
+		{Scope: filter.ScopeLog, Key: "err"},
+		{Scope: filter.ScopeLog, Key: "error.message"},
+	},
+}
+
 // text translates a word or phrase, which matches a substring in any case.
 func (p *parser) text(value operand) term {
-	t, pattern := term{at: value.at, anySpan: true}, wildcards(value.text)
-	if value.quoted || !strings.Contains(value.text, "*") {
-		pattern, t.field, t.value = regexp.QuoteMeta(value.text), string(textField), value.text
+	t := term{at: value.at, anySpan: true}
+	if !hasWildcard(value.text) {
+		t.field, t.value = string(textField), literal(value.text)
 	}
-	fields := []filter.Intrinsic{filter.Body}
-	if p.signal == otlp.SignalTraces {
-		fields = []filter.Intrinsic{filter.Service, filter.Name, filter.StatusMessage}
-	}
+	r := p.regexp(filter.Field{Intrinsic: filter.Body}, value.at, containing(value.text))
 	var alternatives []filter.Expr
-	for _, i := range fields {
-		alternatives = append(alternatives, p.regexp(filter.Field{Intrinsic: i}, value.at, "(?i).*"+pattern+".*"))
+	for _, r.Field = range textFields[p.signal] {
+		alternatives = append(alternatives, r)
 	}
 	if trace, err := id.ParseTrace(value.text); err == nil && len(value.text) == 2*len(trace) {
 		alternatives, t.field = append(alternatives, comparison(filter.TraceID, filter.Equal, filter.String(trace.String()))), ""

@@ -145,11 +145,13 @@ func (p *parser) spanset(at string) term {
 
 var (
 	spansetOperator = regexp.MustCompile(`^([!&]?[<>~]|\|([^|]|$))`)
-	// A word ends at a space, a quote, a bracket or an operator.
-	wordPattern     = regexp.MustCompile("^(?:[^\\s\"`(){}=<>!~|&]|&[^&\\s]|!(?:\\s|$))+")
+	// A word ends at a space, a quote, a bracket or an operator, but includes a route such as /users/{id}.
+	wordPattern     = regexp.MustCompile("^(?:/\\{\\w+\\}|[^\\s\"`(){}=<>!~|&]|&[^&\\s]|!(?:\\s|$))+")
 	operatorPattern = regexp.MustCompile(`^[=<>!~]*[=<>~]`)
 	// An unquoted value can contain operators, as in url.query=a=1.
 	valuePattern = regexp.MustCompile(`^(?:[^\s()|&]|&[^&\s])+`)
+	// slashPattern matches a regular expression between slashes.
+	slashPattern = regexp.MustCompile(`^/.*[.*+\\[].*/$`)
 	// colonPattern matches the key:value syntax of other products.
 	colonPattern = regexp.MustCompile(`^([\pL_][\w.]*):([^/].*)?$`)
 )
@@ -161,6 +163,9 @@ func (p *parser) term() term {
 		p.Fail(at, "want a condition before AND or OR; put the word in quotes to search for it")
 	}
 	key, quoted := p.token(wordPattern)
+	if key == "" && p.hasPrefix("|") {
+		p.Fail(at, "pipelines are not supported; separate conditions with spaces")
+	}
 	if key == "" {
 		p.Fail(at, "want a condition such as service=cart, or text to search for")
 	}
@@ -169,11 +174,33 @@ func (p *parser) term() term {
 		t.at = at
 		return t
 	}
-	if m := colonPattern.FindStringSubmatch(key); m != nil && !quoted && (p.builtin(m[1]) != "" || strings.Contains(m[1], ".")) {
-		p.Fail(at, "write %s=%s to compare a field, or put the text in quotes", m[1], cmp.Or(m[2], "VALUE"))
+	if !quoted {
+		p.rejectOtherSyntax(at, key)
 	}
 	return p.text(operand{at, key, quoted})
 }
+
+// rejectOtherSyntax fails if an unquoted word is probably not meant as text.
+func (p *parser) rejectOtherSyntax(at, word string) {
+	isField := func(name string) bool { return p.builtin(name) != "" || strings.Contains(name, ".") }
+	m, next := colonPattern.FindStringSubmatch(word), strings.ToLower(wordPattern.FindString(p.Rest()))
+	switch {
+	case m != nil && isField(m[1]):
+		p.Fail(at, "write %s=%s to compare a field, or put the text in quotes", m[1], cmp.Or(m[2], "VALUE"))
+	case next == "in" && strings.HasPrefix(strings.TrimSpace(p.Rest()[len(next):]), "("):
+		p.Fail(p.Rest(), "IN is not supported; write %[1]s=a OR %[1]s=b", word)
+	case isField(word) && slices.Contains([]string{"contains", "like", "matches", "exists"}, next):
+		p.Fail(p.Rest(), "%s is not an operator; write %s=*text*, or put the text in quotes", next, word)
+	case strings.EqualFold(word, "not") && p.Rest() != "":
+		p.Fail(at, "write NOT to exclude the next condition, or put the text in quotes")
+	case slashPattern.MatchString(word):
+		p.Fail(at, `write message=~"…" for a regular expression, or put the text in quotes`)
+	case strings.ContainsAny(word, typographicQuotes):
+		p.Fail(at, `want straight quotes (")`)
+	}
+}
+
+const typographicQuotes = "“”„‘"
 
 // operand is a key or a value with its position.
 type operand struct {
@@ -199,9 +226,11 @@ func (p *parser) comparison(key operand) term {
 	case value.quoted:
 	case value.text == "", spaced && strings.ContainsAny(value.text, "=<>"):
 		p.Fail(value.at, "want a value after %s%s", key.text, op)
-	case strings.ContainsAny(value.text, `,"`), p.hasPrefix("(") && len(p.Rest()) == len(value.at)-len(value.text),
-		p.hasPrefix("|") && !p.hasPrefix("||"):
-		p.Fail(value.at, `put a value that contains , " ( or | in quotes, and separate conditions with spaces`)
+	case strings.ContainsAny(value.text, typographicQuotes):
+		p.Fail(value.at, `want straight quotes (")`)
+	case strings.ContainsAny(value.text, `,;"`),
+		len(p.Rest()) == len(value.at)-len(value.text) && (p.hasPrefix("(") || p.hasPrefix("|") && !p.hasPrefix("||")):
+		p.Fail(value.at, `put a value that contains , ; " ( or | in quotes, and separate conditions with spaces`)
 	}
 	var t term
 	switch op {
@@ -250,7 +279,7 @@ var escapes = map[byte]byte{'"': '"', '\'': '\'', '\\': '\\', 'n': '\n', 'r': '\
 func (p *parser) hasPrefix(s string) bool { return strings.HasPrefix(p.Rest(), s) }
 
 // atKeyword reports whether a keyword is next. AND and OR may have any case. NOT must be in upper
-// case, so that a search for not found is a search for text.
+// case, because "not found" is more often meant as text.
 func (p *parser) atKeyword(keyword string) bool {
 	word := wordPattern.FindString(p.Rest())
 	return word == keyword || keyword != "NOT" && strings.EqualFold(word, keyword)

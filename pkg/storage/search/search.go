@@ -24,7 +24,7 @@ func ParseTraces(text string) (Traces, error) {
 	var out Traces
 	// Conditions apply to one span until they repeat a field, as in service=a service=b.
 	spans := [][]term{nil}
-	for _, t := range terms {
+	for _, t := range scopeNegations(terms) {
 		switch last := len(spans) - 1; {
 		case t.negated:
 			out.Excluded = append(out.Excluded, t.expr)
@@ -61,17 +61,61 @@ func ParseTraces(text string) (Traces, error) {
 	return out, nil
 }
 
+// scopeNegations limits negated terms, which by themselves exclude every trace with a matching span.
+// In service=a status=ok, only errors of a exclude a trace. In status=error service!=a, the error must
+// be outside a.
+func scopeNegations(terms []term) []term {
+	isService := func(f filter.Field) bool { return f.Intrinsic == filter.Service }
+	var services []filter.Expr
+	selectsSpan := false
+	for _, t := range terms {
+		switch {
+		case t.negated || t.anySpan:
+		case usesOnly(t.expr, isService):
+			services = append(services, t.expr)
+		case !usesOnly(t.expr, func(f filter.Field) bool { return f.Intrinsic.OfTrace() }):
+			selectsSpan = true
+		}
+	}
+	for i, t := range terms {
+		switch onService := usesOnly(t.expr, isService); {
+		case !t.negated || t.anySpan:
+		case onService && selectsSpan && len(services) == 0:
+			terms[i] = term{at: t.at, expr: t.condition()}
+		case !onService && len(services) > 0:
+			terms[i].expr = filter.AllOf(filter.AnyOf(services...), t.expr)
+		}
+	}
+	return terms
+}
+
+// usesOnly reports whether all fields in e satisfy a predicate.
+func usesOnly(e filter.Expr, accept func(filter.Field) bool) bool {
+	var operands []filter.Expr
+	switch e := e.(type) {
+	case filter.Comparison:
+		return accept(e.Field)
+	case filter.Regexp:
+		return accept(e.Field)
+	case filter.And:
+		operands = e
+	case filter.Or:
+		operands = e
+	}
+	return len(operands) > 0 && !slices.ContainsFunc(operands, func(operand filter.Expr) bool { return !usesOnly(operand, accept) })
+}
+
 // Logs is a parsed log search.
 type Logs struct {
 	// A record must match Service, a filter for entity.MatchService, Template and all Filters.
 	Service  string
 	Template drain.ID
 	Filters  []filter.Expr
-	// Filters imply the remaining fields, which a store can evaluate faster. Contains is a substring
-	// of the body in lower case.
+	// Filters imply the remaining fields, which a store can evaluate faster. Text, in lower
+	// case, occurs in the body or in a string attribute of the record.
 	Trace       id.Trace
 	MinSeverity int32
-	Contains    string
+	Text        string
 }
 
 // ParseLogs parses a log search of at most filter.MaxLength bytes. Empty text matches all records.
@@ -98,8 +142,8 @@ func ParseLogs(text string) (Logs, error) {
 		case filter.TraceID:
 			out.Trace, _ = id.ParseTrace(t.value)
 		case textField:
-			if len(t.value) > len(out.Contains) {
-				out.Contains = strings.ToLower(t.value)
+			if len(t.value) > len(out.Text) {
+				out.Text = strings.ToLower(t.value)
 			}
 		}
 		out.Filters, out.MinSeverity = append(out.Filters, t.expr), max(out.MinSeverity, minSeverity(t.expr))

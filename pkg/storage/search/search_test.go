@@ -2,6 +2,7 @@ package search
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -21,15 +22,19 @@ func TestParseTraces(t *testing.T) {
 		`service=cart AND span.duration>=1s`:      `"cart" "" [span:service = "cart" && duration >= 1s] []`,
 		`service=a service=b status=error`:        `"a" "" [span:service = "b" && status = error] []`,
 		`service!=cart status=ok`:                 `"" "" [] [span:service = "cart" status = error]`,
+		`status=error service!=a`:                 `"" "" [status = error && !(span:service = "a")] []`,
+		`service=a status=ok service!=b`:          `"a" "" [] [span:service = "a" && status = error span:service = "b"]`,
+		`duration>1s service!=a*`:                 `"" "" [traceDuration > 1s] [span:service =~ "a.*"]`,
+		`operation="GET /a*" b="SELECT \*" c=5xx`: `"" "" [name =~ "GET /a.*" && .b = text("SELECT *") && .c =~ text("5(\\d\\d|xx)")] []`,
 		`status!=ok`:                              `"" "" [status = error] []`,
 		`error=true&&span.kind=SERVER`:            `"" "" [status = error && kind = server] []`,
 		`a=1 b=2 or c=3`:                          `"" "" [(.a = text("1") && .b = text("2")) || .c = text("3")] []`,
 		`NOT (a=1 OR a=2) -b=*`:                   `"" "" [] [.a = text("1") || .a = text("2") .b != nil]`,
 		`code=5* resource.zone=~'eu-\d'`:          `"" "" [.code =~ text("5.*") && resource.zone =~ text("eu-\\d")] []`,
-		`url.query=a=1&b=2 "status"==x .kind>1.5`: `"" "" [.url.query = text("a=1&b=2") && .status = text("x") && .kind > 1.5] []`,
+		`url.query=a=1&b=2 "status"==x .kind>1.5`: `"" "" [.url.query = text("a=1&b=2") && .status = text("x") && .kind > text("1.5")] []`,
 		`{ span.a = 1 } && { status = error }`:    `"" "" [span.a = 1 status = error] []`,
 		`{ span.a = 1 } || { span.a = 2 }`:        `"" "" [span.a = 1 || span.a = 2] []`,
-		`a.b`:                                     `"" "" [span:service =~ "(?i).*a\\.b.*" || name =~ "(?i).*a\\.b.*" || statusMessage =~ "(?i).*a\\.b.*"] []`,
+		`a.b`:                                     `"" "" [span:service =~ "(?i).*a\\.b.*" || name =~ "(?i).*a\\.b.*" || statusMessage =~ "(?i).*a\\.b.*" || event.exception.type =~ "(?i).*a\\.b.*" || event.exception.message =~ "(?i).*a\\.b.*"] []`,
 	} {
 		s, err := ParseTraces(text)
 		require.NoError(t, err, text)
@@ -37,19 +42,25 @@ func TestParseTraces(t *testing.T) {
 	}
 }
 
+// textSearch matches the conditions of a word or phrase.
+var textSearch = regexp.MustCompile(`body =~ "\(\?i\)\.\*([^"]*)\.\*"(?: \|\| log\.\S+ =~ "[^"]*")+`)
+
 func TestParseLogs(t *testing.T) {
 	for text, want := range map[string]string{
 		`service=cart severity>warn`: `"cart" 17 "" [severityNumber >= 17 && severityNumber <= 24]`,
 		`level=Warning`:              `"" 13 "" [severityNumber >= 13 && severityNumber <= 16]`,
-		`not Found`:                  `"" 0 "found" [body =~ "(?i).*not.*" body =~ "(?i).*Found.*"]`,
-		`-health service!=a`:         `"" 0 "" [!(body =~ "(?i).*health.*") !(serviceName = "a")]`,
+		`"not Found" it`:             `"" 0 "not found" [text(not Found) text(it)]`,
+		`-health service!=a`:         `"" 0 "" [!(text(health)) !(serviceName = "a")]`,
+		`body=a* body=~"b|c"`:        `"" 0 "" [body =~ "(?i).*a.*.*" body =~ ".*(?:b|c).*"]`,
+		`status=error`:               `"" 0 "" [.status = text("error") || (severityNumber >= 17 && severityNumber <= 20)]`,
 		`a!=1 OR severity>=error`:    `"" 0 "" [!(.a = text("1")) || (severityNumber >= 17 && severityNumber <= 24)]`,
 		`log.iostream=stderr`:        `"" 0 "" [.log.iostream = text("stderr") || log.iostream = text("stderr")]`,
-		`http://db can't`:            `"" 0 "http://db" [body =~ "(?i).*http://db.*" body =~ "(?i).*can't.*"]`,
+		`http://db can't /a/{id}`:    `"" 0 "http://db" [text(http://db) text(can't) text(/a/\\{id\\})]`,
 	} {
 		s, err := ParseLogs(text)
 		require.NoError(t, err, text)
-		assert.Equal(t, want, fmt.Sprintf("%q %d %q %v", s.Service, s.MinSeverity, s.Contains, s.Filters), text)
+		got := fmt.Sprintf("%q %d %q %v", s.Service, s.MinSeverity, s.Text, s.Filters)
+		assert.Equal(t, want, textSearch.ReplaceAllString(got, "text($1)"), text)
 	}
 }
 
@@ -71,7 +82,12 @@ func TestErrorsHavePositions(t *testing.T) {
 		`a=1)`:                           "character 4: unexpected closing",
 		`a=1 AND`:                        "character 8: want a condition",
 		`OR a=1`:                         "character 1: want a condition before",
-		`a=1 | count()`:                  "character 3: put a value",
+		`a=1 | count()`:                  "character 5: pipelines are not supported",
+		`not a=1`:                        "character 1: write NOT",
+		`service in (a, b)`:              "character 9: IN is not supported",
+		`message contains a`:             "character 9: contains is not an operator",
+		`/a.b/`:                          "character 1: write message=~",
+		`a=“b”`:                          "character 3: want straight quotes",
 		`a=1 OR b!=2`:                    "character 8: this condition applies to all spans",
 		`service!="a,namespace=b"`:       "character 1: a service with a namespace or an environment cannot be negated",
 		`service="a,namespace=b" OR c=1`: "character 1: a service with a namespace or an environment cannot be combined",

@@ -133,7 +133,7 @@ func addSearch(q *logstore.Query, text string) error {
 		return errors.New("must not select a template if the template_id field is set")
 	}
 	q.Service, q.Template = cmp.Or(q.Service, s.Service), cmp.Or(q.Template, s.Template)
-	q.Trace, q.Contains = cmp.Or(q.Trace, s.Trace), cmp.Or(q.Contains, s.Contains)
+	q.Trace, q.FilterText = cmp.Or(q.Trace, s.Trace), s.Text
 	q.MinSeverity = max(q.MinSeverity, s.MinSeverity)
 	if q.Filter != nil {
 		s.Filters = append(s.Filters, q.Filter)

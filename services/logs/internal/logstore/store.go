@@ -215,6 +215,9 @@ type Query struct {
 	Filter filter.Expr
 	// Contains is a lower-case substring of the body, matched case-insensitively.
 	Contains string
+	// FilterText is a lower-case string that Filter requires in the body or in a string attribute of the
+	// record, in any case. It only speeds up the search.
+	FilterText string
 	// From and Until define the time range [From, Until).
 	From, Until time.Time
 	// Limit is the page size. ScanLimit approximately bounds the records scanned per call.

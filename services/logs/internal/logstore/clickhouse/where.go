@@ -83,9 +83,17 @@ func (s *Store) where(ctx context.Context, q *logstore.Query) (clickhouse.SQL, e
 	}
 	c = clickhouse.And(c, filterColumns.Candidates(q.Filter))
 	if q.Contains != "" && fold.IsASCII(q.Contains) {
-		c = and(c, "lower(Body) LIKE ?", "%"+strings.NewReplacer(`\`, `\\`, "%", `\%`, "_", `\_`).Replace(q.Contains)+"%")
+		c = and(c, "lower(Body) LIKE ?", likeSubstring(q.Contains))
+	}
+	if q.FilterText != "" && fold.IsASCII(q.FilterText) {
+		pattern := likeSubstring(q.FilterText)
+		c = and(c, "lower(Body) LIKE ? OR arrayExists(value -> lower(value) LIKE ?, mapValues(LogAttributes))", pattern, pattern)
 	}
 	return s.withTemplate(ctx, c, q)
+}
+
+func likeSubstring(text string) string {
+	return "%" + strings.NewReplacer(`\`, `\\`, "%", `\%`, "_", `\_`).Replace(text) + "%"
 }
 
 // hasAttribute is equivalent to filter.MatchText on the record, its resource or its scope.

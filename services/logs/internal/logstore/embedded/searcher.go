@@ -2,6 +2,7 @@ package embedded
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"strings"
 
@@ -71,11 +72,12 @@ func (s *searcher) canSkip(data []byte) bool {
 			return true
 		}
 	}
-	if len(s.contains) == 0 || !s.ascii || isStructured(data) {
+	text := cmp.Or(s.query.Contains, s.query.FilterText)
+	if text == "" || !fold.IsASCII(text) || isStructured(data) {
 		return false
 	}
 	s.text = fold.Append(s.text[:0], data)
-	return !bytes.Contains(s.text, s.contains)
+	return !bytes.Contains(s.text, []byte(text))
 }
 
 // matches reports whether record i passes all filters except the time range.

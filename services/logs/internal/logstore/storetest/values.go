@@ -124,6 +124,11 @@ func testTypedFilters(t *testing.T, s logstore.Store, _ func() logstore.Store) {
 		requireSearch(t, s, logstore.Query{Filter: e}, want)
 		RequireCount(t, s, logstore.Query{Filter: e}, len(want))
 	}
+	for condition, text := range map[string]string{`log.v = "1"`: "1", `body = "0"`: "0"} {
+		e, err := filter.Parse(otlp.SignalLogs, condition)
+		require.NoError(t, err)
+		requireSearch(t, s, logstore.Query{Filter: e, FilterText: text}, "0")
+	}
 	for value, want := range map[string]string{"1": "210", "500": "7", "É'?": "7", "50": "", "": "9", "repeated": ""} {
 		a := []logstore.Attribute{{Key: "v", Value: value}}
 		requireSearch(t, s, logstore.Query{Attributes: a}, want)
