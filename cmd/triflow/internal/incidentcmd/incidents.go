@@ -36,14 +36,18 @@ type Incidents struct {
 type listIncidentsCmd struct {
 	cli.ClientFlags
 	cli.OutputFlags
-	Service string `help:"List only the incidents that involve the service with this name or ID."`
-	State   string `enum:"all,open,resolved" default:"all" help:"State of the incidents: ${enum}."`
+	Service string        `help:"List only the incidents that involve the service with this name or ID."`
+	State   string        `enum:"all,open,resolved" default:"all" help:"State of the incidents: ${enum}."`
+	Since   time.Duration `help:"List only the incidents that were open within this long before now."`
 }
 
 // Run prints all matching incidents.
 func (c listIncidentsCmd) Run(ctx context.Context, out io.Writer) error {
 	state := diagnosisv1.IncidentState_value["INCIDENT_STATE_"+strings.ToUpper(c.State)] // 0 matches all
 	req := &diagnosisv1.ListIncidentsRequest{Service: c.Service, State: diagnosisv1.IncidentState(state)}
+	if c.Since != 0 {
+		req.StartTime = cli.TimestampOrNil(time.Now().Add(-c.Since.Abs()))
+	}
 	all := new(diagnosisv1.ListIncidentsResponse)
 	for {
 		resp, err := c.Diagnosis().ListIncidents(ctx, connect.NewRequest(req))

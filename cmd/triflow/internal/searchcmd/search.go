@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/pkg/id"
 	assemblyv1 "github.com/triflow/triflow/proto/gen/triflow/assembly/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/assembly/v1/assemblyv1connect"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
@@ -36,7 +37,7 @@ type Search struct {
 type Flags struct {
 	cli.ClientFlags
 	cli.OutputFlags
-	Query []string      `arg:"" optional:"" help:"Conditions, as in the web UI. Quote them for the shell."`
+	Query []string      `arg:"" optional:"" help:"Conditions, as in the web UI. Quote them for the shell, and write NOT instead of a leading minus sign."`
 	Since time.Duration `default:"1h" help:"Length of the time range."`
 	End   time.Time     `help:"End of the time range (RFC 3339). Defaults to now."`
 	Limit int           `default:"50" help:"Maximum number of results."`
@@ -56,13 +57,20 @@ func (f *Flags) start() *timestamppb.Timestamp {
 	return timestamppb.New(cmp.Or(f.End, time.Now()).Add(-f.Since))
 }
 
+func (f *Flags) warnEmpty(stderr io.Writer, items string) {
+	cli.Warn(stderr, fmt.Sprintf("no matching %s since %s; check the spelling of attributes, or increase --since", items, cli.FormatTime(f.start())))
+}
+
 // Traces searches traces.
 type Traces struct{ Flags }
 
 // Run prints one row per trace, newest first.
-func (c *Traces) Run(ctx context.Context, out io.Writer) error {
+func (c *Traces) Run(ctx context.Context, k *kong.Context) error {
 	client := assemblyv1connect.NewAssemblyServiceClient(c.AnalysisClient(), c.Server)
 	req := &assemblyv1.SearchTracesRequest{Query: c.query(), StartTime: c.start(), EndTime: cli.TimestampOrNil(c.End), PageSize: int32(min(c.Limit, pageSize))}
+	if _, err := id.ParseTrace(c.query()); err == nil {
+		return c.lookUp(ctx, k.Stdout, client)
+	}
 	all := new(assemblyv1.SearchTracesResponse)
 	for more := true; more; more = req.GetPageToken() != "" && len(all.GetTraces()) < c.Limit {
 		page, err := client.SearchTraces(ctx, connect.NewRequest(req))
@@ -72,6 +80,22 @@ func (c *Traces) Run(ctx context.Context, out io.Writer) error {
 		all.Traces, req.PageToken = append(all.Traces, page.Msg.GetTraces()...), page.Msg.GetNextPageToken()
 	}
 	all.Traces = all.Traces[:min(len(all.Traces), c.Limit)]
+	if len(all.GetTraces()) == 0 {
+		c.warnEmpty(k.Stderr, "traces")
+	}
+	return c.print(k.Stdout, all)
+}
+
+// lookUp prints the trace whose ID is the query, whatever its age.
+func (c *Traces) lookUp(ctx context.Context, out io.Writer, client assemblyv1connect.AssemblyServiceClient) error {
+	trace, err := client.GetTrace(ctx, connect.NewRequest(&assemblyv1.GetTraceRequest{TraceId: c.query(), SummaryOnly: true}))
+	if err != nil {
+		return fmt.Errorf("get trace: %w", err)
+	}
+	return c.print(out, &assemblyv1.SearchTracesResponse{Traces: []*assemblyv1.TraceSummary{trace.Msg.GetSummary()}})
+}
+
+func (c *Traces) print(out io.Writer, all *assemblyv1.SearchTracesResponse) error {
 	table := cli.Table{{"START", "TRACE ID", "DURATION", "SPANS", "ERRORS", "SERVICE", "OPERATION"}}
 	for _, t := range all.GetTraces() {
 		table.Row(cli.FormatTime(t.GetStartTime()), t.GetTraceId(), t.GetDuration().AsDuration().Round(time.Microsecond).String(),
@@ -103,6 +127,9 @@ func (c *Logs) Run(ctx context.Context, k *kong.Context) error {
 		all, req.PageToken = append(all, page.Msg.GetLogs()...), page.Msg.GetNextPageToken()
 	}
 	all = all[:min(len(all), c.Limit)]
+	if len(all) == 0 {
+		c.warnEmpty(k.Stderr, "records")
+	}
 	slices.Reverse(all)
 	return c.Write(k.Stdout, &logsv1.SearchLogsResponse{Logs: all}, formatRecords(all))
 }
