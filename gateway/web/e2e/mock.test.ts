@@ -309,9 +309,7 @@ test("sends the selected tenant with requests", async () => {
   await page.goto("/");
   await page.getByRole("button", { name: "Tenant: default" }).click();
   await page.getByRole("textbox", { name: "Tenant" }).fill("acme");
-  const scoped = page.waitForRequest(
-    (r) => r.url().endsWith("/ListServices") && r.headers()["x-scope-orgid"] === "acme",
-  );
+  const scoped = page.waitForRequest((r) => r.url().endsWith("/GetGraph") && r.headers()["x-scope-orgid"] === "acme");
   await page.keyboard.press("Enter");
   await scoped;
 });

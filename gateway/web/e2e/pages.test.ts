@@ -129,7 +129,10 @@ test("the query bar completes, searches and locates errors", async () => {
   await bar.pressSequentially("status=error");
   await bar.press("Enter");
   expect(parameter("q")).toBe("service=checkout status=error");
-  await rows("Traces").first().waitFor();
+  await rows("Traces").first().getByRole("link").first().click();
+  await page.getByRole("tree", { name: "Spans" }).waitFor();
+  await page.keyboard.press("Escape");
+  await poll(() => parameter("q")).toBe("service=checkout status=error");
 
   const search = async (text: string) => {
     await bar.fill(text);
@@ -183,11 +186,15 @@ test("the metrics explorer completes PromQL and links a series to its traces", a
 });
 
 test("the service page and the map show the deploy and the root cause", async () => {
-  await page.goto("/services/checkout");
+  await page.goto("/services/checkout?from=now-7d");
   await rows("Changes").getByText("deploy 3.3.0").waitFor();
   await rows("Versions").getByText("3.3.0").waitFor();
   await rows("Instances").first().waitFor();
   await rows("Dependencies").getByText("payment").waitFor();
   await page.goto("/map?from=now-1h&to=now-1s");
   await page.locator(".graph a", { hasText: /checkout.*errors · p90.*cause/ }).waitFor();
+  await page.getByRole("navigation", { name: "Pages" }).getByRole("link", { name: "Overview" }).click();
+  await rows("Services")
+    .filter({ hasText: /checkout.*cause/ })
+    .waitFor();
 });

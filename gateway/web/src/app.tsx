@@ -24,7 +24,7 @@ import { SystemPage } from "./pages/system";
 import { TracePage } from "./pages/trace";
 import { TracesPage } from "./pages/traces";
 import { useQuery } from "./query";
-import { href, navigate, useRoute } from "./router";
+import { href, listHref, navigate, useRoute } from "./router";
 import { useStore } from "./store";
 import { isDark, theme, toggleTheme } from "./theme";
 
@@ -63,7 +63,7 @@ export function App() {
     "/": () => document.querySelector<HTMLElement>("main [data-search]")?.focus(),
     "?": () => setHelp(true),
     d: toggleTheme,
-    Escape: () => (parts.length > 1 ? navigate(`/${parts[0] === "services" ? "" : parts[0]}`) : false),
+    Escape: () => (parts.length > 1 ? navigate(listHref(`/${parts[0] === "services" ? "" : parts[0]}`)) : false),
   });
   return (
     <div class="shell">

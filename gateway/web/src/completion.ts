@@ -5,7 +5,7 @@ import type { Completer, Suggestion } from "./components/query-bar";
 import { NodeKind } from "./gen/triflow/assembly/v1/assembly_pb";
 import { promqlFunctions, promqlSlotAt } from "./model/promql";
 import { closedBounds, searchTimes, statisticsTimes, type TimeRange } from "./model/range";
-import { attributeName, builtinFields, quote, rankMatches, type Signal, slotAt } from "./model/search";
+import { attributeName, builtinFields, inTraceql, quote, rankMatches, type Signal, slotAt } from "./model/search";
 
 const cacheMillis = 60_000;
 const cache = new Map<string, Promise<string[]>>();
@@ -34,6 +34,10 @@ async function traceKeys(range: TimeRange): Promise<string[]> {
 }
 
 const traceqlNames: Record<string, string> = {
+  service: "span:service",
+  duration: "traceDuration",
+  "span.duration": "duration",
+  trace_id: "trace:id",
   operation: "name",
   message: "statusMessage",
   event: "event:name",
@@ -48,7 +52,7 @@ async function traceValues(range: TimeRange, field: string, service: string): Pr
     const { services } = await assembly.listServices(statisticsTimes(range, Date.now()));
     return services.filter((s) => s.kind === NodeKind.SERVICE).map((s) => s.name);
   }
-  const name = traceqlNames[field] ?? (/^(span|resource)?\./.test(field) ? field : `.${field}`);
+  const name = traceqlNames[field] ?? (/^(span|resource|event)?\./.test(field) ? field : `.${field}`);
   const found = await getJson<{ tagValues: { value: string }[] }>(
     `/tempo/api/v2/search/tag/${encodeURIComponent(name)}/values`,
     { ...unixTimes(range), q: service && `{span:service=${JSON.stringify(service)}}` },
@@ -88,20 +92,30 @@ export function searchCompleter(signal: Signal, range: TimeRange): Completer {
     const slot = slotAt(text, cursor);
     if (!slot) return;
     const offer = (all: Suggestion[]) => show({ ...slot, suggestions: rankMatches(all, (s) => s.label, slot.prefix) });
-    const { field } = slot;
-    if (field === undefined) {
-      const fields = builtinFields[signal].map((f) => ({ ...f, label: f.name, text: f.name + (f.op ?? "=") }));
+    const traceql = signal === "traces" && inTraceql(text, cursor);
+    if (slot.field === undefined) {
+      const scope = /^(span|resource|event)?\./.exec(slot.prefix)?.[0] ?? (traceql ? "." : "");
+      const suggest = (label: string, op = "=") => ({ label, text: label + op });
+      const fields = builtinFields[signal].map((f) => ({
+        ...f,
+        ...suggest((traceql && traceqlNames[f.name]) || f.name, f.op),
+      }));
       offer(fields);
       const keys = await recentKeys(signal, range);
-      return offer([...fields, ...keys.map((key) => ({ label: key, text: `${attributeName(key)}=` }))]);
+      return offer([...fields, ...keys.map((key) => suggest(scope ? scope + key : attributeName(key)))]);
     }
+    const field =
+      (traceql && Object.keys(traceqlNames).find((name) => traceqlNames[name] === slot.field)) || slot.field;
+    const keywords = builtinFields[signal].find((f) => f.name === field)?.values;
     const service = field === "service" ? "" : (/(?:^|\s)service=([\w.-]+)(?:\s|$)/.exec(text)?.[1] ?? "");
     const values =
-      builtinFields[signal].find((f) => f.name === field)?.values ??
+      keywords ??
       (await cached([signal, range.from, range.to, field, service], () =>
         (signal === "traces" ? traceValues : logValues)(range, field, service),
       ));
-    offer(values.map((value) => ({ label: value, text: `${quote(value)} ` })));
+    const isTyped = (value: string) => keywords || /^(-?\d+|true|false)$/.test(value);
+    const literal = (value: string) => (traceql && !isTyped(value) ? JSON.stringify(value) : quote(value));
+    offer(values.map((value) => ({ label: value, text: `${literal(value)} ` })));
   };
 }
 

@@ -37,9 +37,18 @@ export function useView<T extends { id: string }>(views: readonly T[]): T {
   return views.find((v) => v.id === requested) ?? views[0]!;
 }
 
+/** The query with which the user last left each list, by path. */
+const listQueries = new Map<string, string>();
+
+/** Returns the URL of a list such as "/traces", with the search from which the user opened one of its items. */
+export function listHref(path: string): string {
+  return path + (listQueries.get(path) ?? "");
+}
+
 /** Opens a URL. The time range is kept on the way to another page, unless the URL has its own. */
 export function navigate(target: string): void {
   const url = new URL(target, location.href);
+  if (url.pathname.startsWith(`${location.pathname}/`)) listQueries.set(location.pathname, location.search);
   const samePage = url.pathname === location.pathname;
   history.pushState(null, "", samePage ? target : href(url.pathname, Object.fromEntries(url.searchParams)));
   route.set(parseLocation());

@@ -1,4 +1,4 @@
-import { useMemo } from "preact/hooks";
+import { useEffect, useMemo, useRef } from "preact/hooks";
 import type { Edge, Service } from "../gen/triflow/assembly/v1/assembly_pb";
 import { curve } from "../model/curve";
 import { layout, type Point, type PositionedNode } from "../model/graph";
@@ -19,6 +19,8 @@ export function ServiceGraph({
   state,
   href,
   highlight,
+  hiddenNeighbors,
+  focus,
 }: {
   services: Service[];
   edges: Edge[];
@@ -26,17 +28,26 @@ export function ServiceGraph({
   href: (id: string) => string;
   /** Selects the calls to emphasize. */
   highlight: (edge: Edge) => boolean;
+  /** Counts the callers and dependencies that are not drawn. */
+  hiddenNeighbors?: (id: string) => number;
+  /** The service to outline and scroll to. */
+  focus?: string;
 }) {
   const ids = services.map((s) => s.id);
   const links = edges.map((e) => ({ client: e.clientId, server: e.serverId }));
   // Recompute the layout only when the topology changes, not on every refresh.
   const topology = JSON.stringify([ids, links]);
   const graph = useMemo(() => layout(ids, links, spacing), [topology]);
+  const box = useRef<HTMLDivElement>(null);
+  useEffect(
+    () => void box.current?.querySelector(".is-focused")?.scrollIntoView({ block: "center", inline: "center" }),
+    [focus],
+  );
   const place = (id: string) => graph.nodes.get(id);
   const isAmbiguous = (s: Service) => services.some((other) => other !== s && other.name === s.name);
   const width = Math.max(graph.width, spacing.nodeWidth);
   return (
-    <div class="graph-box">
+    <div class="graph-box" ref={box}>
       <svg
         class="graph is-scaled"
         style={{ minWidth: `${minScale * width}px` }}
@@ -60,6 +71,8 @@ export function ServiceGraph({
             key={s.id}
             href={href(s.id)}
             service={s}
+            hidden={hiddenNeighbors?.(s.id) ?? 0}
+            focused={s.id === focus}
             label={isAmbiguous(s) ? serviceLabel(s.id) : s.name}
             position={place(s.id)!}
             state={state(s.id)}
@@ -72,12 +85,16 @@ export function ServiceGraph({
 
 function Node({
   service,
+  hidden,
+  focused,
   label: fullName,
   href,
   position,
   state: [tone, label],
 }: {
   service: Service;
+  hidden: number;
+  focused: boolean;
   label: string;
   href: string;
   position: PositionedNode;
@@ -86,10 +103,15 @@ function Node({
   const { nodeWidth: w, nodeHeight: h } = spacing;
   const name = fullName.length > 20 ? `${fullName.slice(0, 19)}…` : fullName;
   return (
-    <a href={href} data-row>
+    <a href={href} class={focused ? "is-focused" : undefined} data-row>
       <title>{`${serviceLabel(service.id)}, ${nodeLabels[service.kind]}`}</title>
       <g transform={`translate(${position.x - w / 2} ${position.y - h / 2})`}>
         <rect class={`node tone-${tone}`} width={w} height={h} rx="8" />
+        {hidden > 0 && (
+          <text x={w - 6} y="46" text-anchor="end" class="node-note">
+            <title>{`Neighbors that are not drawn: ${hidden}`}</title>+{hidden}
+          </text>
+        )}
         <text x="12" y="17" class="node-name">
           {name}
         </text>

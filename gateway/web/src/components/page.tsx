@@ -2,6 +2,7 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { formatRelativeTime, formatTime, formatTimestamp } from "../model/time";
 import { useNow } from "../now";
+import { listHref } from "../router";
 import { Icon } from "./icons";
 
 /** Page layout with a breadcrumb, title and actions. */
@@ -31,7 +32,7 @@ export function Page({
         <div class="page-title">
           {breadcrumb && (
             <>
-              <a class="breadcrumb" href={breadcrumb.href}>
+              <a class="breadcrumb" href={listHref(breadcrumb.href)}>
                 {breadcrumb.label}
               </a>
               <span class="breadcrumb-separator" aria-hidden="true">

@@ -10,12 +10,25 @@ import { href } from "../router";
 import { theme } from "../theme";
 
 /** A small trend line without axes. tone is a CSS class that sets its color. */
-export function Sparkline({ samples, tone = "" }: { samples: Samples | undefined; tone?: string }) {
+export function Sparkline({
+  samples,
+  bounds,
+  tone = "",
+}: {
+  samples: Samples | undefined;
+  bounds: Bounds | undefined;
+  tone?: string;
+}) {
+  const latest = useRef(bounds);
+  latest.current = bounds;
   const ref = usePlot(
     samples ? chartData(samples) : [[], []],
     {
       series: [{}, { stroke: (u) => cssValue(u, "color"), width: 1.4, points: { show: false } }],
-      scales: { y: { range: (_, min, max) => valueRange(min, max) } },
+      scales: {
+        x: { range: () => [latest.current?.from ?? 0, latest.current?.to ?? 1] },
+        y: { range: (_, min, max) => valueRange(min, max) },
+      },
       axes: [{ show: false }, { show: false }],
       cursor: { show: false },
       padding: [1, 0, 1, 0],
@@ -88,14 +101,13 @@ export function Chart(props: ChartProps) {
             return [from, to];
           },
         },
-        y: { range: (_, min, max) => yRange(min, max, latest.current.lines) },
+        y: { range: (_, min, max) => withHeadroom(yRange(min, max, latest.current.lines), latest.current) },
       },
       cursor: { y: false, points: { show: false }, drag: { x: true, y: false, setScale: false } },
       hooks: {
         setCursor: [(u) => setReadout(nearestValue(u, latest.current))],
         setSelect: [onSelect],
-        drawAxes: [(u) => clipped(u, () => drawBackground(u, latest.current))],
-        draw: [(u) => clipped(u, () => drawMarkers(u, latest.current))],
+        drawAxes: [drawBackground, drawMarkers].map((draw) => (u: uPlot) => clipped(u, () => draw(u, latest.current))),
       },
     },
     `${lines.length} ${barMillis}`,
@@ -215,6 +227,11 @@ function yRange(min: number, max: number, lines: Line[]): [number, number] {
   return expected.length > 0 && margin > 0 && low > high / 2 ? [low - margin, high + margin] : valueRange(low, high);
 }
 
+/** Leaves room above the lines for the labels of markers. */
+function withHeadroom([low, high]: [number, number], { markers = [] }: ChartProps): [number, number] {
+  return [low, high + 0.18 * Math.min(markers.length, markerRows) * (high - low)];
+}
+
 function cssValue(u: uPlot, property: string): string {
   return getComputedStyle(u.root).getPropertyValue(property);
 }
@@ -254,23 +271,34 @@ function drawBackground(u: uPlot, { lines, periods = [] }: ChartProps): void {
   }
 }
 
-/** Draws a vertical line for each marker, and the labels that do not overlap, starting with the latest. */
+/** The number of rows of marker labels. */
+const markerRows = 3;
+
+/** Draws a vertical line for each marker, with its label as a flag. Labels that would overlap are stacked or omitted. */
 function drawMarkers(u: uPlot, { markers = [] }: ChartProps): void {
   const { ctx, bbox } = u;
-  const gap = 4 * uPlot.pxRatio;
-  ctx.fillStyle = ctx.strokeStyle = cssValue(u, "--text");
+  const [gap, rowHeight] = [3 * uPlot.pxRatio, 14 * uPlot.pxRatio];
+  ctx.strokeStyle = cssValue(u, "--text");
   ctx.font = font.replace("11", `${11 * uPlot.pxRatio}`);
-  ctx.textAlign = "right";
+  ctx.textAlign = "left";
   ctx.textBaseline = "top";
-  let free = bbox.left + bbox.width;
-  for (const { time, label } of markers.toSorted((a, b) => b.time - a.time)) {
+  const rowEnds = new Array<number>(markerRows).fill(0);
+  for (const { time, label } of markers.toSorted((a, b) => a.time - b.time)) {
     const x = u.valToPos(time, "x", true);
+    const width = ctx.measureText(label).width + 2 * gap;
+    const left = x + width > bbox.left + bbox.width ? x - width : x;
+    const row = rowEnds.findIndex((end) => end <= left);
+    // Each line starts at its own label, so that it does not cross those of earlier markers.
+    const top = bbox.top + (row < 0 ? markerRows : row) * rowHeight;
     ctx.beginPath();
-    ctx.moveTo(x, bbox.top);
+    ctx.moveTo(x, top);
     ctx.lineTo(x, bbox.top + bbox.height);
     ctx.stroke();
-    if (x > free) continue;
-    ctx.fillText(label, x - gap, bbox.top);
-    free = x - ctx.measureText(label).width - 2 * gap;
+    if (row < 0) continue;
+    rowEnds[row] = left + width;
+    ctx.fillStyle = cssValue(u, "--line");
+    ctx.fillRect(left, top, width, rowHeight - uPlot.pxRatio);
+    ctx.fillStyle = cssValue(u, "--text");
+    ctx.fillText(label, left + gap, top + uPlot.pxRatio);
   }
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { inferDeploys } from "./deploys";
+import { inferDeploys, transitionPeriod } from "./deploys";
 
 /** Each word lists the versions with requests in one step. */
 function deploys(timeline: string): string[] {
@@ -18,3 +18,9 @@ test.each([
   ["a b b ab a a a a", ["a>b@1", "b>a@3"]],
   ["a ab a a ab a ab ab ab ab", ["a>b@1"]],
 ])("infers deploys from %s", (timeline, want) => expect(deploys(timeline)).toEqual(want));
+
+test("finds the period in which versions change", () => {
+  const activity = new Map([["a", [1, 2, 3, 4, 5, 6]]]);
+  expect(transitionPeriod(activity)).toBeUndefined();
+  expect(transitionPeriod(activity.set("b", [4]))).toEqual({ from: 3, to: 5 });
+});

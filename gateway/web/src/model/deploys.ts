@@ -7,15 +7,30 @@ export interface Deploy {
   previousVersion: string;
 }
 
+/** Returns the times with requests, oldest first, each with its versions. */
+function timeline(activity: Map<string, number[]>): [time: number, versions: string[]][] {
+  const activeAt = new Map<number, string[]>();
+  for (const [version, times] of activity)
+    for (const t of times) activeAt.set(t, [...(activeAt.get(t) ?? []), version]);
+  return [...activeAt].sort((a, b) => a[0] - b[0]);
+}
+
+/** Returns the period that contains every change of versions, or undefined if there is only one version. */
+export function transitionPeriod(activity: Map<string, number[]>): { from: number; to: number } | undefined {
+  const steps = timeline(activity);
+  const differs = (a: string[], b = a) => a.join() !== b.join();
+  const changing = steps.filter(
+    ([, v], i) => v.length > 1 || differs(v, steps[i - 1]?.[1]) || differs(v, steps[i + 1]?.[1]),
+  );
+  return changing[0] && { from: changing[0][0], to: changing.at(-1)![0] };
+}
+
 /**
  * Returns the deploys, oldest first. activity holds the times with requests by version. A version that
  * returns is a deploy only if it replaces the others, so that a canary with few requests is reported once.
  */
 export function inferDeploys(activity: Map<string, number[]>): Deploy[] {
-  const activeAt = new Map<number, string[]>();
-  for (const [version, times] of activity)
-    for (const t of times) activeAt.set(t, [...(activeAt.get(t) ?? []), version]);
-  const steps = [...activeAt].sort((a, b) => a[0] - b[0]);
+  const steps = timeline(activity);
   return steps.flatMap(([time, versions], i) => {
     const before = steps[i - 1]?.[1];
     if (!before) return [];

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { maxNodes, neighborhood } from "./map";
+import { maxPerLevel, neighborhood } from "./map";
 
 const links = (text: string) => text.split(" ").map(([client, server]) => ({ client: client!, server: server! }));
 
@@ -12,5 +12,5 @@ test("follows callers and dependencies, but not siblings", () => {
 test("prefers important neighbors at the limit", () => {
   const ranked = Array.from({ length: 300 }, (_, i) => `s${i}`);
   const star = ranked.toReversed().map((server) => ({ client: "hub", server }));
-  expect([...neighborhood(ranked, star, ["hub"], 2)]).toEqual(["hub", ...ranked.slice(0, maxNodes - 1)]);
+  expect([...neighborhood(ranked, star, ["hub"], 2)]).toEqual(["hub", ...ranked.slice(0, maxPerLevel)]);
 });

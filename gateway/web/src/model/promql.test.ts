@@ -16,7 +16,7 @@ test.each([
 });
 
 test("expands intervals without moving later text", () => {
-  expect(expandIntervals("rate(a[$__rate_interval]) b[$__interval]", 60_000)).toBe(
+  expect(expandIntervals("rate(a[$__rate_interval]) b[$__interval]", 60_000, 0)).toBe(
     "rate(a[240s            ]) b[60s        ]",
   );
 });
@@ -33,6 +33,14 @@ test("derives searches from labels and matchers", () => {
   const labels = { ...matchedLabels('a{job="shop/cart", b="1"} / a{b="2"}'), span_name: "GET /" };
   expect(labels).not.toHaveProperty("b");
   expect(relatedSearches(labels)).toEqual({ traces: 'service=cart operation="GET /"', logs: "service=cart" });
+});
+
+test("carries status patterns and errors into searches", () => {
+  expect(relatedSearches({}, 'a{http_response_status_code=~"5.."}').traces).toBe('http.response.status_code=~"5.."');
+  expect(relatedSearches({}, "avg(triflow_service_error_ratio)")).toEqual({
+    traces: "status=error",
+    logs: "severity>=error",
+  });
 });
 
 test("omits labels that all series share", () => {

@@ -1,5 +1,6 @@
 // Helpers for the metrics explorer. The server parses PromQL.
 
+import { NodeKind } from "../gen/triflow/assembly/v1/assembly_pb";
 import { condition, type Slot } from "./search";
 import { parseServiceId } from "./service";
 
@@ -44,11 +45,13 @@ export function promqlSlotAt(text: string, cursor: number): PromqlSlot | undefin
 }
 
 /** Replaces Grafana's interval variables. Padding preserves the positions of errors. */
-export function expandIntervals(query: string, stepMillis: number): string {
+export function expandIntervals(query: string, stepMillis: number, rangeMillis: number): string {
   const seconds = stepMillis / 1000;
-  return query.replace(/\$__(rate_)?interval\b/g, (name, rate) =>
-    `${rate ? Math.max(4 * seconds, 120) : seconds}s`.padEnd(name.length),
-  );
+  return query
+    .replace(/\$__range\b/g, (name) => `${Math.ceil(rangeMillis / 1000)}s`.padEnd(name.length))
+    .replace(/\$__(rate_)?interval\b/g, (name, rate) =>
+      `${rate ? Math.max(4 * seconds, 120) : seconds}s`.padEnd(name.length),
+    );
 }
 
 /** Returns a query that charts a metric of a Prometheus type. */
@@ -100,19 +103,51 @@ export function serviceOf(labels: Record<string, string>): string {
   return service_id || service || service_name || client_id || client || job;
 }
 
-/** Returns the searches for the traces and logs behind a series. */
-export function relatedSearches(labels: Record<string, string>): { traces: string; logs: string } {
+/** The attributes of the metric labels that spans also have. */
+const spanAttributes = [
+  "http.route",
+  "http.response.status_code",
+  "http.status_code",
+  "http.request.method",
+  "rpc.method",
+  "service.version",
+];
+
+/** Returns the searches for the traces and logs behind a series of a query. */
+export function relatedSearches(labels: Record<string, string>, query = ""): { traces: string; logs: string } {
   const service = serviceOf(labels);
   const join = (...conditions: (string | false | undefined)[]) =>
     [service && condition("service", service), ...conditions].filter(Boolean).join(" ");
+  const attribute = (key: string) => {
+    const label = key.replaceAll(".", "_");
+    const pattern = new RegExp(`\\b${label}\\s*=~\\s*("[^"]*")`).exec(query)?.[1];
+    return labels[label] ? condition(key, labels[label]) : pattern && `${key}=~${pattern}`;
+  };
+  const failed =
+    labels.status_code === "STATUS_CODE_ERROR" || /error_ratio\b|_failed_total\b/.test(`${labels.__name__} ${query}`);
   return {
     traces: join(
       labels.span_name && condition("operation", labels.span_name),
-      labels.http_route && condition("http.route", labels.http_route),
-      (labels.status_code === "STATUS_CODE_ERROR" || /error_ratio$/.test(labels.__name__ ?? "")) && "status=error",
+      ...spanAttributes.map(attribute),
+      failed && "status=error",
     ),
-    logs: join(/^[0-9a-f]{16}$/.test(labels.template_id ?? "") && `template=${labels.template_id}`),
+    logs: join(
+      /^[0-9a-f]{16}$/.test(labels.template_id ?? "") && `template=${labels.template_id}`,
+      (failed || labels.severity === "error") && "severity>=error",
+    ),
   };
+}
+
+/** Returns the condition that selects the spans with which callers reach a dependency such as "redis@cache". */
+export function dependencyCondition(name: string, kind: NodeKind): string {
+  const [, system = "", location = ""] = /^([^@]*)@?(.*)$/.exec(name) ?? [];
+  const anyOf = (keys: string[], value: string) => `(${keys.map((key) => condition(key, value)).join(" OR ")})`;
+  if (kind === NodeKind.DATABASE) return anyOf(["db.system.name", "db.system"], system);
+  if (kind !== NodeKind.QUEUE)
+    return anyOf(["server.address", "peer.service", "net.peer.name"], name.replace(/:\d+$/, ""));
+  return location
+    ? anyOf(["messaging.destination.name", "messaging.destination.template"], location)
+    : condition("messaging.system", system);
 }
 
 /** Returns the selector of a derived series whose label "service" or "server" identifies a service. */

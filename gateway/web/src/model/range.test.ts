@@ -9,6 +9,8 @@ test("parses relative and absolute times", () => {
   ]);
   expect(parseTime("2026-01-02", now)).toBe(new Date(2026, 0, 2).getTime());
   expect(parseTime("2026-01-02 22:30", now)).toBe(new Date(2026, 0, 2, 22, 30).getTime());
+  const day = (isEnd: boolean) => new Date(parseTime("now-1d/d", new Date(2026, 0, 2, 9).getTime(), isEnd));
+  expect([day(false), day(true)]).toEqual([new Date(2026, 0, 1), new Date(2026, 0, 2)]);
   for (const text of ["", "yesterday", "now-1y", "2026-02-30", "2026-01-02 25:00", "2026", "1767348000"])
     expect(parseTime(text, now), text).toBeNaN();
 });

@@ -25,13 +25,23 @@ export const last = (length: string): TimeRange => ({ from: `now-${length}`, to:
 
 export const allTime: TimeRange = { from: "0", to: "now" };
 
-export const presets = [...["1m", "5m", "15m", "1h", "3h", "6h", "12h", "24h", "2d", "7d", "30d"].map(last), allTime];
+const today = { from: "now/d", to: "now" };
+const yesterday = { from: "now-1d/d", to: "now-1d/d" };
+
+export const presets = [
+  ...["1m", "5m", "15m", "1h", "3h", "6h", "12h", "24h", "2d", "7d", "30d"].map(last),
+  today,
+  yesterday,
+  allTime,
+];
 
 /**
  * Parses "now", "now-6h", epoch milliseconds, or a date with an optional time. The time zone defaults
- * to the local one. It returns NaN for other text.
+ * to the local one. The suffix "/d" rounds to the start of the day or, for the end of a range, to its end.
+ * It returns NaN for other text.
  */
-export function parseTime(text: string, now: number): number {
+export function parseTime(text: string, now: number, isEnd = false): number {
+  if (/^now.*\/d$/.test(text)) return new Date(parseTime(text.slice(0, -2), now)).setHours(isEnd ? 24 : 0, 0, 0, 0);
   const relative = relativePattern.exec(text);
   if (relative) return Math.max(0, now - Number(relative[1] ?? 0) * unitMillis[(relative[2] ?? "s") as "s"]);
   const [, year, month, day, time = "00:00", zone = ""] = absolutePattern.exec(text) ?? [];
@@ -41,7 +51,7 @@ export function parseTime(text: string, now: number): number {
 }
 
 export function resolve({ from, to }: TimeRange, now: number): Bounds {
-  return { from: parseTime(from, now), to: parseTime(to, now) };
+  return { from: parseTime(from, now), to: parseTime(to, now, true) };
 }
 
 /** Returns the reason why a range is invalid, or "". */
@@ -61,13 +71,14 @@ export function absolute({ from, to }: Bounds): TimeRange {
 
 /** Returns an expression for an input field: relative as it is, and absolute in local time. */
 export function editableTime(text: string): string {
-  return relativePattern.test(text) || text === allTime.from ? text : formatTimestamp(parseTime(text, 0)).slice(0, 19);
+  return text.startsWith("now") || text === allTime.from ? text : formatTimestamp(parseTime(text, 0)).slice(0, 19);
 }
 
 /** Describes a valid range: "Last 6 hours" or "2026-01-02 22:00:00 to 23:30:00". */
 export function rangeLabel(range: TimeRange): string {
   const [, count, unit] = relativePattern.exec(range.from) ?? [];
-  if (range.to === "now" && range.from === allTime.from) return "All time";
+  for (const [label, named] of Object.entries({ "All time": allTime, Today: today, Yesterday: yesterday }))
+    if (range.from === named.from && range.to === named.to) return label;
   if (range.to === "now" && count) return `Last ${count} ${units[unit as "s"]}${count === "1" ? "" : "s"}`;
   const [from, to] = [editableTime(range.from), editableTime(range.to)];
   return `${from} to ${to.startsWith(from.slice(0, 11)) && from.length > 11 ? to.slice(11) : to}`;

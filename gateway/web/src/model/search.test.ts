@@ -3,7 +3,7 @@ import { attributeCondition, attributeKeys, narrow, parseQueryError, serviceCond
 
 test("quotes keys and values that have a special meaning", () => {
   expect(attributeCondition("http.route", "/cart")).toBe("http.route=/cart");
-  expect(attributeCondition("status", 'a "b"*', "!=")).toBe('"status"!="a \\"b\\"*"');
+  expect(attributeCondition("status", 'a "b"*', "!=")).toBe('"status"!="a \\"b\\"\\*"');
 });
 
 test("narrows a query without changing its meaning", () => {
@@ -20,7 +20,7 @@ test.each([
   ["(service != ch|eck)", { start: 12, end: 17, prefix: "ch", field: "service" }],
   ['operation="GET /c|', { start: 10, end: 17, prefix: "GET /c", field: "operation" }],
   ['"a phr|', undefined],
-  ["{ span.|", undefined],
+  ["{ status = |}", { start: 11, end: 11, prefix: "", field: "status" }],
 ])("finds the completion slot in %s", (text, want) => {
   expect(slotAt(text.replace("|", ""), text.indexOf("|"))).toEqual(want);
 });

@@ -35,7 +35,7 @@ export const builtinFields: Record<Signal, BuiltinField[]> = {
       op: ">=",
       values: ["error", "warn", "info", "debug", "trace", "fatal"],
     },
-    { name: "body", description: "Entire body", values: [] },
+    { name: "body", description: "Part of the body", values: [] },
     { name: "event", description: "Event name" },
     { name: "template", description: "Template ID", values: [] },
     { name: "trace_id", description: "32 hex digits", values: [] },
@@ -50,7 +50,10 @@ const reservedKey =
 /** Quotes a value unless it consists of characters without special meaning. */
 export function quote(value: string): string {
   if (/^[\w./:@-]+$/.test(value)) return value;
-  return `"${value.replace(/["\\]/g, "\\$&").replaceAll("\n", "\\n").replaceAll("\r", "\\r")}"`;
+  return `"${value
+    .replace(/["\\*]/g, "\\$&")
+    .replaceAll("\n", "\\n")
+    .replaceAll("\r", "\\r")}"`;
 }
 
 /** Returns a condition on a built-in field. */
@@ -85,11 +88,15 @@ export interface Slot {
 }
 
 const string = `"(?:[^"\\\\]|\\\\.)*"?`;
-const termPattern = new RegExp(`(${string}|[^\\s"(){}=<>!~|&]+)(?:(\\s*[=<>!~]+\\s*)(${string}|[^\\s()]*))?`, "g");
+const termPattern = new RegExp(`(${string}|[^\\s"(){}=<>!~|&]+)(?:(\\s*[=<>!~]+\\s*)(${string}|[^\\s(){}]*))?`, "g");
 
-/** Returns the key or value at the cursor, or undefined inside TraceQL or a phrase. */
+/** Reports whether the cursor is between the braces of TraceQL. */
+export function inTraceql(text: string, cursor: number): boolean {
+  return /(^|[^/])\{[^}]*$/.test(text.slice(0, cursor).replace(new RegExp(string, "g"), ""));
+}
+
+/** Returns the key or value at the cursor, or undefined inside a phrase. */
 export function slotAt(text: string, cursor: number): Slot | undefined {
-  if (/\{[^}]*$/.test(text.slice(0, cursor).replace(new RegExp(string, "g"), ""))) return undefined;
   for (const { 0: term, 1: key = "", 2: op, index } of text.matchAll(termPattern)) {
     const [keyEnd, end] = [index + key.length, index + term.length];
     if (cursor < index || cursor > end) continue;
@@ -110,6 +117,9 @@ export function attributeKeys(text: string): string[] {
     .map(([, key]) => key!.replace(/^-?(resource)?\.?/, ""))
     .filter((key) => !reservedKey.test(key) && !key.includes(":"));
 }
+
+/** Reports whether a query has a negated condition. */
+export const hasNegation = (text: string): boolean => /![=~]|(^|[\s(])(NOT\b|[-!]\S)|\bstatus=ok\b/.test(text);
 
 /** Returns the service that a query selects, if it has exactly one such condition. */
 export function serviceCondition(text: string): string {

@@ -1,4 +1,4 @@
-import { useId } from "preact/hooks";
+import { useId, useMemo } from "preact/hooks";
 import { assembly, diagnosis } from "../api";
 import { lazy } from "../components/lazy";
 import { Page, Section } from "../components/page";
@@ -6,7 +6,7 @@ import { Empty, QueryView } from "../components/states";
 import { Status, StatusIcon } from "../components/status";
 import { TimeRangePicker } from "../components/time-range";
 import type { Edge, Service } from "../gen/triflow/assembly/v1/assembly_pb";
-import { HealthState, type Incident, IncidentState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
+import { HealthState, type Incident, IncidentState, type ServiceState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { causeHeading, isOnPath } from "../model/incident";
 import { healthLabels, type Tone } from "../model/labels";
 import { maxNodes, neighborhood } from "../model/map";
@@ -20,16 +20,16 @@ import { href, setQuery, useRoute } from "../router";
 
 const ServiceGraph = lazy("service graph", async () => (await import("../components/graph")).ServiceGraph);
 
-interface MapData {
+export interface MapData {
   services: Service[];
   edges: Edge[];
   incidents: Incident[];
   /** The current health, which is unknown for a range in the past. */
-  health: Map<string, HealthState>;
+  health: Map<string, ServiceState>;
 }
 
 /** Loads the graph with the open incidents or, for a range in the past, with those of that range. */
-function useMap(range: PageRange) {
+export function useMap(range: PageRange) {
   const current = range.to === "now";
   return useQuery(
     `graph ${range.key}`,
@@ -41,26 +41,31 @@ function useMap(range: PageRange) {
         diagnosis.listIncidents(filter, { signal }),
         current ? diagnosis.listServiceStates({}, { signal }) : undefined,
       ]);
-      return { services, edges, incidents, health: new Map(listed?.states.map((s) => [s.serviceId, s.state])) };
+      return { services, edges, incidents, health: new Map(listed?.states.map((s) => [s.serviceId, s])) };
     },
-    { intervalMillis: refreshMillis(range, 10_000) },
+    { intervalMillis: refreshMillis(range, 5000) },
   );
 }
 
 const causeOf = (i: Incident) => i.feedback?.serviceId ?? i.causes[0]?.serviceId;
 
-function stateOf({ incidents, health }: MapData, id: string): [Tone, string] {
+const isCause = (data: MapData, id: string) => data.incidents.some((i) => causeOf(i) === id);
+
+export function stateOf({ incidents, health }: MapData, id: string): [Tone, string] {
   const caused = incidents.find((i) => causeOf(i) === id);
   if (caused) return ["bad", caused.feedback ? "Root cause" : causeHeading(caused)];
   if (incidents.some((i) => i.serviceIds.includes(id))) return ["warn", "Affected"];
-  return health.size > 0 ? healthLabels[health.get(id) ?? HealthState.UNSPECIFIED] : ["off", ""];
+  return health.size > 0 ? healthLabels[health.get(id)?.state ?? HealthState.UNSPECIFIED] : ["off", ""];
 }
 
 /** Orders services by state, then by error rate, then by request rate. */
-function byImportance(data: MapData): Service[] {
-  const severity = new Map(data.services.map(({ id }) => [id, ["warn", "bad"].indexOf(stateOf(data, id)[0])]));
-  const failing = (s: Service) => ((s.red?.errorRatio ?? 0) >= 0.01 ? s.red!.errorRatio : 0);
-  const magnitude = (s: Service) => Math.round(Math.log2(s.red?.rate || 1e-9)); // coarse, so that the order is stable
+export function byImportance(data: MapData): Service[] {
+  const severity = new Map(
+    data.services.map(({ id }) => [id, ["warn", "bad"].indexOf(stateOf(data, id)[0]) + Number(isCause(data, id))]),
+  );
+  // The other keys are coarse, so that the order rarely changes.
+  const failing = (s: Service) => Number((s.red?.errorRatio ?? 0) >= 0.05);
+  const magnitude = (s: Service) => Math.round(Math.log10(s.red?.rate || 1e-9));
   return data.services.toSorted(
     (a, b) => severity.get(b.id)! - severity.get(a.id)! || failing(b) - failing(a) || magnitude(b) - magnitude(a),
   );
@@ -74,10 +79,9 @@ function select(data: MapData, ranked: string[], focus: string, depth: number): 
   if (focus) return [neighborhood(ranked, links, [focus], depth), `callers and dependencies of ${serviceLabel(focus)}`];
   if (ranked.length <= maxNodes) return [new Set(ranked), ""];
   const paths = data.incidents.flatMap((i) => [causeOf(i) ?? "", ...(i.causes[0]?.propagationPath ?? [])]);
-  const unhealthy = ranked.filter((id) => ["bad", "warn"].includes(stateOf(data, id)[0]));
-  const seeds = [...new Set([...paths, ...unhealthy])].filter((id) => ranked.includes(id));
-  if (seeds.length > 0) return [neighborhood(ranked, links, seeds, 1), "unhealthy services and their neighbors"];
-  return [neighborhood(ranked, links, ranked.slice(0, 3), Infinity), "the busiest services and their neighbors"];
+  const seeds = [...new Set(paths)].filter((id) => ranked.includes(id));
+  if (seeds.length > 0) return [neighborhood(ranked, links, seeds, Infinity), "root causes and their neighbors"];
+  return [neighborhood(ranked, links, ranked.slice(0, 3), Infinity), "failing or busy services and their neighbors"];
 }
 
 export function MapPage() {
@@ -120,7 +124,7 @@ export function MapPage() {
         {(data) => (
           <>
             <Causes incidents={data.incidents} />
-            <Graph data={data} focus={focus} depth={depth} />
+            {(focus || !typed) && <Graph data={data} focus={focus} depth={depth} />}
             {(data.services.length > maxNodes || typed) && <ServiceTiles data={data} filter={focus ? "" : typed} />}
           </>
         )}
@@ -129,12 +133,7 @@ export function MapPage() {
   );
 }
 
-/** The service graph for the overview. */
-export function GraphSection({ range }: { range: PageRange }) {
-  return <QueryView query={useMap(range)}>{(data) => <Graph data={data} focus="" depth={1} />}</QueryView>;
-}
-
-function Causes({ incidents }: { incidents: Incident[] }) {
+export function Causes({ incidents }: { incidents: Incident[] }) {
   return incidents.slice(0, 5).map((i) => (
     <p key={i.id} class="state-line">
       <Status tone="bad" soft>
@@ -145,9 +144,16 @@ function Causes({ incidents }: { incidents: Incident[] }) {
   ));
 }
 
-function Graph({ data, focus, depth }: { data: MapData; focus: string; depth: number }) {
+export function Graph({ data, focus = "", depth = 1 }: { data: MapData; focus?: string; depth?: number }) {
   const ranked = byImportance(data).map((s) => s.id);
-  const [shown, selection] = select(data, ranked, focus, depth);
+  // Statistics change with every refresh. Selecting again each time would rearrange the graph.
+  const basis = JSON.stringify([focus, depth, data.incidents.map(causeOf), ranked.length > maxNodes]);
+  const [kept, selection] = useMemo(() => select(data, ranked, focus, depth), [basis]);
+  const shown = new Set(ranked.filter((id) => !selection || kept.has(id)));
+  const hidden = (id: string) =>
+    data.edges.filter(
+      (e) => (e.clientId === id && !shown.has(e.serverId)) || (e.serverId === id && !shown.has(e.clientId)),
+    ).length;
   const onPath = (e: Edge) => data.incidents.some((i) => isOnPath(i.causes[0]?.propagationPath ?? [], toLink(e)));
   const legend = "calls flow left to right; red calls fail or propagate a fault; dashed ones are asynchronous";
   return (
@@ -163,6 +169,8 @@ function Graph({ data, focus, depth }: { data: MapData; focus: string; depth: nu
           services={data.services.filter((s) => shown.has(s.id))}
           edges={data.edges.filter((e) => shown.has(e.clientId) && shown.has(e.serverId))}
           href={(id) => href(serviceHref(id))}
+          hiddenNeighbors={hidden}
+          focus={focus}
           state={(id) => stateOf(data, id)}
           highlight={(e) => onPath(e) || (e.red?.errorRatio ?? 0) >= 0.05}
         />
@@ -174,10 +182,6 @@ function Graph({ data, focus, depth }: { data: MapData; focus: string; depth: nu
 /** Every service as a tile that focuses the graph on it. */
 function ServiceTiles({ data, filter }: { data: MapData; filter: string }) {
   const services = byImportance(data).filter((s) => s.id.toLowerCase().includes(filter.toLowerCase()));
-  const focusOn = (id: string) => {
-    setQuery({ focus: id });
-    document.querySelector("main")?.scrollTo(0, 0);
-  };
   return (
     <Section title={filter ? "Matching services" : "All services"} note="Unhealthy first; select one to focus on it">
       {services.length === 0 && <Empty title={`No service matches "${filter}" in this time range`} />}
@@ -185,7 +189,13 @@ function ServiceTiles({ data, filter }: { data: MapData; filter: string }) {
         {services.map(({ id, red }) => {
           const [tone, label] = stateOf(data, id);
           return (
-            <button key={id} type="button" class={`is-${tone}`} title={serviceLabel(id)} onClick={() => focusOn(id)}>
+            <button
+              key={id}
+              type="button"
+              class={`is-${tone}`}
+              title={serviceLabel(id)}
+              onClick={() => setQuery({ focus: id })}
+            >
               <StatusIcon tone={tone} />
               <strong class="clip">{serviceLabel(id)}</strong>
               <span class="sr-only">{label}</span>

@@ -4,7 +4,7 @@ import { create } from "@bufbuild/protobuf";
 import { anomaly, diagnosis } from "../api";
 import type { ChartSeries } from "../gen/triflow/anomaly/v1/anomaly_pb";
 import { type Change, ChangeKind, ChangeSchema } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
-import { type Deploy, inferDeploys } from "../model/deploys";
+import { type Deploy, inferDeploys, transitionPeriod } from "../model/deploys";
 import { expandIntervals, versionActivity } from "../model/promql";
 import { type Bounds, closedBounds, refreshMillis, searchTimes, stepOf } from "../model/range";
 import { duration, formatDuration, millis, timestamp } from "../model/time";
@@ -27,12 +27,12 @@ const minStepMillis = 5000;
 /** Evaluates the PromQL that query returns for a step in milliseconds. */
 async function fetchChart(
   query: (step: number) => string,
-  range: PageRange,
+  bounds: Bounds,
+  points: number,
   detect: boolean,
   signal: AbortSignal,
 ): Promise<MetricChart> {
-  const bounds = closedBounds(range, Date.now());
-  const step = Math.max(minStepMillis, stepOf(bounds, maxPoints));
+  const step = Math.max(minStepMillis, stepOf(bounds, points));
   // The steps are counted from the end, so that a long step does not hide the latest data.
   const end = Math.floor(bounds.to / minStepMillis) * minStepMillis;
   const start = end - Math.max(1, Math.ceil((end - bounds.from) / step)) * step;
@@ -47,8 +47,39 @@ async function fetchChart(
 export function useMetricChart(query: string, range: PageRange, { detect = false } = {}): QueryResult<MetricChart> {
   return useQuery(
     query && `chart ${query} ${range.key} ${detect}`,
-    (signal) => fetchChart((step) => expandIntervals(query, step), range, detect, signal),
+    (signal) => {
+      const bounds = closedBounds(range, Date.now());
+      return fetchChart(
+        (step) => expandIntervals(query, step, bounds.to - bounds.from),
+        bounds,
+        maxPoints,
+        detect,
+        signal,
+      );
+    },
     { intervalMillis: refreshMillis(range, 10_000) },
+  );
+}
+
+/** Just below the limit of the API. */
+const maxDetailPoints = 1990;
+
+/**
+ * Returns the times with requests by version. A deploy and its rollback can fall within one step of a long
+ * range, so the period in which the versions change is read again in more detail.
+ */
+async function fetchActivity(id: string, bounds: Bounds, signal: AbortSignal) {
+  const read = async (period: Bounds, points: number) => {
+    const { series, step } = await fetchChart((step) => versionActivity(id, step), period, points, false, signal);
+    const times = (s: ChartSeries) => s.points.map((p) => millis(p.time));
+    return { step, activity: new Map(series.map((s) => [s.labels.service_version ?? "", times(s)])) };
+  };
+  const coarse = await read(bounds, maxPoints);
+  const period = transitionPeriod(coarse.activity);
+  if (!period || coarse.step === minStepMillis) return coarse;
+  return read(
+    { from: Math.max(bounds.from, period.from - coarse.step), to: Math.min(bounds.to, period.to + coarse.step) },
+    maxDetailPoints,
   );
 }
 
@@ -63,13 +94,10 @@ export function useChanges(id: string, range: PageRange): QueryResult<Change[]> 
   return useQuery(
     id && `changes ${id} ${range.key}`,
     async (signal) => {
-      const [{ changes }, { series, step }] = await Promise.all([
+      const [{ changes }, { activity, step }] = await Promise.all([
         diagnosis.listChanges({ service: id, ...searchTimes(range, Date.now()), pageSize: 200 }, { signal }),
-        fetchChart((step) => versionActivity(id, step), range, false, signal),
+        fetchActivity(id, closedBounds(range, Date.now()), signal),
       ]);
-      const activity = new Map(
-        series.map((s) => [s.labels.service_version ?? "", s.points.map((p) => millis(p.time))]),
-      );
       const isReported = ({ version, time }: Deploy) =>
         changes.some((c) => c.version === version && Math.abs(millis(c.time) - time) < rolloutMillis + step);
       const description = `seen in service.version, to within ${formatDuration(step)}`;

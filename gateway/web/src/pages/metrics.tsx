@@ -103,6 +103,13 @@ function Result({ expr, data, range }: { expr: string; data: MetricChart; range:
           <Status tone="warn">Warning</Status> {warning}
         </p>
       ))}
+      {data.step > 60_000 && !/\$__(rate_)?interval/.test(expr) && (
+        <p>
+          <Status tone="warn">Sampled</Status> The query is evaluated every {formatDuration(data.step)}, so shorter
+          spikes can be missing. Zoom in, or use <code>max_over_time(…[$__interval])</code> or{" "}
+          <code>rate(…[$__rate_interval])</code>.
+        </p>
+      )}
       {rows.length === 0 ? (
         <Empty title="No data">
           Time range: {rangeLabel(range)}. <a href={withQuery({ expr: undefined })}>List the metrics</a>.
@@ -125,7 +132,7 @@ function Result({ expr, data, range }: { expr: string; data: MetricChart; range:
                   .flatMap((r) => (withBands ? r.series.anomalies : []))
                   .map((a) => ({ from: millis(a.startTime), to: millis(a.endTime) }))}
                 markers={toMarkers(changes.data)}
-                related={relatedSearches(common)}
+                related={relatedSearches(common, expr)}
               />
             </div>
           </Section>
@@ -175,8 +182,8 @@ function Result({ expr, data, range }: { expr: string; data: MetricChart; range:
                   width: "120px",
                   cell: (r) => (
                     <span class="links">
-                      <a href={href("/traces", { q: relatedSearches(r.labels).traces })}>Traces</a>
-                      <a href={href("/logs", { q: relatedSearches(r.labels).logs })}>Logs</a>
+                      <a href={href("/traces", { q: relatedSearches(r.labels, expr).traces })}>Traces</a>
+                      <a href={href("/logs", { q: relatedSearches(r.labels, expr).logs })}>Logs</a>
                     </span>
                   ),
                 },

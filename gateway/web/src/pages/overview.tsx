@@ -1,3 +1,4 @@
+import { useState } from "preact/hooks";
 import { anomaly, assembly, diagnosis } from "../api";
 import { Sparkline } from "../components/chart";
 import { Page, RelativeTime, Section, Stat } from "../components/page";
@@ -8,12 +9,12 @@ import { Confidence, Status, StatusIcon } from "../components/status";
 import { Table } from "../components/table";
 import { TimeRangePicker } from "../components/time-range";
 import type { Service } from "../gen/triflow/assembly/v1/assembly_pb";
-import { HealthState, type Incident, IncidentState, type ServiceState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
+import { type Incident, IncidentState, type ServiceState } from "../gen/triflow/diagnosis/v1/diagnosis_pb";
 import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
 import { faultLabel, formatPosterior } from "../model/incident";
-import { healthLabels, nodeLabels, pluralize } from "../model/labels";
+import { nodeLabels, pluralize, type Tone } from "../model/labels";
 import { formatCount, formatPercent, formatRate } from "../model/number";
-import { closedBounds, last, refreshMillis, statisticsTimes } from "../model/range";
+import { type Bounds, closedBounds, last, refreshMillis } from "../model/range";
 import { type Samples, toSamples } from "../model/series";
 import { seriesServiceId, serviceHref } from "../model/service";
 import { durationMillis, formatDuration, millis, timestamp } from "../model/time";
@@ -22,92 +23,99 @@ import { type PageRange, useTimeRange } from "../range";
 import { href } from "../router";
 import { GettingStarted } from "./getting-started";
 import { IncidentBadges } from "./incidents";
-import { GraphSection } from "./map";
+import { byImportance, Causes, Graph, stateOf, useMap } from "./map";
 import { usePlansAwaitingApproval } from "./remediation/awaiting";
 
-const mostSevereFirst = [HealthState.FAILING, HealthState.DEGRADED, HealthState.UNKNOWN, HealthState.HEALTHY];
+const tones: [Tone, string][] = [
+  ["bad", "failing"],
+  ["warn", "degraded"],
+  ["off", "unknown"],
+  ["good", "healthy"],
+];
 
-/** Service health, open incidents and plans awaiting approval. */
+/** Service health, incidents and plans awaiting approval. */
 export function OverviewPage() {
   const range = useTimeRange(last("1m"));
-  const services = useQuery(
-    `services ${range.key}`,
-    async (signal) => {
-      const [listed, states] = await Promise.all([
-        assembly.listServices(statisticsTimes(range, Date.now()), { signal }),
-        diagnosis.listServiceStates({}, { signal }),
-      ]);
-      return join(listed.services, states.states);
-    },
-    { intervalMillis: refreshMillis(range, 5000) },
-  );
+  const current = range.to === "now";
+  const map = useMap(range);
   const trends = useQuery(`overview lines ${range.key}`, (signal) => fetchTrends(range, signal), {
     intervalMillis: refreshMillis(range, 10_000),
   });
+  const [filter, setFilter] = useState("");
+  const { data } = map;
+  const rows =
+    data &&
+    byImportance(data).map((service) => ({
+      service,
+      state: stateOf(data, service.id),
+      health: data.health.get(service.id),
+    }));
   return (
     <Page title="Overview" actions={<TimeRangePicker range={range} />}>
-      <OpenIncidents />
-      <OverviewStats services={services.data} />
+      {current && <OpenIncidents />}
+      {!current &&
+        data &&
+        (data.incidents.length > 0 ? <Causes incidents={data.incidents} /> : <p>No incidents in this time range</p>)}
+      <OverviewStats services={rows} current={current} />
       <Section
         title="Services"
         flush
-        note={
-          services.data &&
-          `${pluralize(services.data.length, "node")}; states are current, and trends cover the 20 minutes before the end of the range`
+        note="Unhealthy first; trends cover the 20 minutes before the end of the range"
+        actions={
+          <label class="field">
+            <span class="sr-only">Filter services</span>
+            <input data-search value={filter} placeholder="Filter" onInput={(e) => setFilter(e.currentTarget.value)} />
+          </label>
         }
       >
-        <QueryView query={services} rows={8}>
-          {(rows) =>
-            rows.length === 0 && range.to !== "now" ? (
-              <Empty title="No services in this time range" />
-            ) : rows.length === 0 ? (
+        <QueryView query={map} rows={8}>
+          {() =>
+            rows?.length ? (
+              <Services
+                rows={rows.filter((r) => r.service.id.toLowerCase().includes(filter.toLowerCase()))}
+                trends={trends.data}
+              />
+            ) : current ? (
               <GettingStarted />
             ) : (
-              <Services rows={rows} trends={trends.data} />
+              <Empty title="No services in this time range" />
             )
           }
         </QueryView>
       </Section>
-      <GraphSection range={range} />
+      {data && <Graph data={data} />}
     </Page>
   );
 }
 
 interface Row {
   service: Service;
-  state: ServiceState | undefined;
+  state: [Tone, string];
+  health: ServiceState | undefined;
 }
 
-const healthOf = (row: Row) => row.state?.state || HealthState.UNKNOWN;
-
-/** Joins services with their health, sorted by severity and then by name. */
-function join(services: Service[], states: ServiceState[]): Row[] {
-  const byId = new Map(states.map((s) => [s.serviceId, s]));
-  const rows = services.map((service) => ({ service, state: byId.get(service.id) }));
-  return rows.sort((a, b) => mostSevereFirst.indexOf(healthOf(a)) - mostSevereFirst.indexOf(healthOf(b)));
+/** Request rate and p90 latency by service ID. */
+interface Trends {
+  bounds: Bounds;
+  rate: Map<string, Samples>;
+  latency: Map<string, Samples>;
 }
 
 /** Trends cover a fixed period, because they are loaded for all services at full resolution. */
 const trendMillis = 20 * 60_000;
 
-/** Fetches request rate and p90 latency, keyed by service ID. */
-async function fetchTrends(
-  range: PageRange,
-  signal: AbortSignal,
-): Promise<Map<string, { rate?: Samples; latency?: Samples }>> {
+async function fetchTrends(range: PageRange, signal: AbortSignal): Promise<Trends> {
   const { to } = closedBounds(range, Date.now());
-  const bounds = { startTime: timestamp(to - trendMillis), endTime: timestamp(to) };
-  const [rates, latencies] = await Promise.all([
-    anomaly.querySeries({ name: "service.request.rate", ...bounds }, { signal }),
-    anomaly.querySeries({ name: "service.latency.p90", ...bounds }, { signal }),
-  ]);
-  const out = new Map<string, { rate?: Samples; latency?: Samples }>();
-  for (const s of rates.series) out.set(seriesServiceId(s.series), { rate: toSamples(s) });
-  for (const s of latencies.series) {
-    const name = seriesServiceId(s.series);
-    out.set(name, { ...out.get(name), latency: toSamples(s) });
-  }
-  return out;
+  const fetchSeries = async (name: string) => {
+    const { series } = await anomaly.querySeries(
+      { name, startTime: timestamp(to - trendMillis), endTime: timestamp(to) },
+      { signal },
+    );
+    return new Map(series.map((s) => [seriesServiceId(s.series), toSamples(s)]));
+  };
+  const [rate, latency] = await Promise.all([fetchSeries("service.request.rate"), fetchSeries("service.latency.p90")]);
+  const from = Math.min(to - 1, ...[...rate.values()].map((s) => s.times[0] ?? to));
+  return { bounds: { from, to }, rate, latency };
 }
 
 function OpenIncidents() {
@@ -173,9 +181,9 @@ function IncidentCard({ incident, plan }: { incident: Incident; plan: string | u
   );
 }
 
-function OverviewStats({ services }: { services: Row[] | undefined }) {
+function OverviewStats({ services, current }: { services: Row[] | undefined; current: boolean }) {
   const ledger = useQuery("overview ledger", (signal) => assembly.getLedger({}, { signal }), { intervalMillis: 5000 });
-  const countByState = (state: HealthState) => services?.filter((r) => healthOf(r) === state).length ?? 0;
+  const countByState = (tone: Tone) => services?.filter((r) => r.state[0] === tone).length ?? 0;
   const rate = services?.reduce((sum, r) => sum + (r.service.red?.rate ?? 0), 0);
   const l = ledger.data;
   const dropped = l?.dropped.reduce((sum, d) => sum + d.spans, 0n);
@@ -184,13 +192,14 @@ function OverviewStats({ services }: { services: Row[] | undefined }) {
       <Stat
         label="Services"
         note={
-          services && (
+          services &&
+          current && (
             <span class="health-counts">
-              {mostSevereFirst.map((s) => (
-                <span key={s} title={healthLabels[s][1]}>
-                  <StatusIcon tone={healthLabels[s][0]} />
-                  {countByState(s)}
-                  <span class="sr-only"> {healthLabels[s][1]}</span>
+              {tones.map(([tone, label]) => (
+                <span key={tone} title={label}>
+                  <StatusIcon tone={tone} />
+                  {countByState(tone)}
+                  <span class="sr-only"> {label}</span>
                 </span>
               ))}
             </span>
@@ -202,28 +211,25 @@ function OverviewStats({ services }: { services: Row[] | undefined }) {
       <Stat label="Requests" note="across all services">
         {rate === undefined ? "–" : formatRate(rate)}
       </Stat>
-      <Stat label="Traces kept" note={l ? `of ${formatCount(l.tracesKept + l.tracesDropped)} evaluated` : undefined}>
+      <Stat
+        label="Traces kept, in total"
+        note={l ? `of ${formatCount(l.tracesKept + l.tracesDropped)} evaluated` : undefined}
+      >
         {l ? formatCount(l.tracesKept) : "–"}
       </Stat>
-      <Stat label="Live traces" note={l ? `${formatCount(l.pending)} spans pending` : undefined}>
+      <Stat label="Live traces, now" note={l ? `${formatCount(l.pending)} spans pending` : undefined}>
         {l ? formatCount(l.tracesOpen) : "–"}
       </Stat>
-      <Stat label="Spans received" note={l ? `${formatCount(dropped ?? 0n)} sampled out` : undefined}>
+      <Stat label="Spans received, in total" note={l ? `${formatCount(dropped ?? 0n)} sampled out` : undefined}>
         {l ? formatCount(l.received) : "–"}
       </Stat>
     </dl>
   );
 }
 
-function Services({
-  rows,
-  trends,
-}: {
-  rows: Row[];
-  trends: Map<string, { rate?: Samples; latency?: Samples }> | undefined;
-}) {
+function Services({ rows, trends }: { rows: Row[]; trends: Trends | undefined }) {
   return (
-    <IncrementalList rows={rows}>
+    <IncrementalList rows={rows} step={50}>
       {(shown) => (
         <Table
           label="Services"
@@ -233,7 +239,6 @@ function Services({
           columns={[
             {
               title: "Service",
-              width: "21%",
               cell: (r) => (
                 <strong class="name">
                   <ServiceName id={r.service.id} />
@@ -242,16 +247,16 @@ function Services({
             },
             {
               title: "State",
-              width: "124px",
+              width: "150px",
               cell: (r) => (
-                <span title={r.state?.posterior && formatPosterior(r.state.posterior)}>
-                  <Health state={r.state} />
+                <span title={r.health?.reason || (r.health?.posterior && formatPosterior(r.health.posterior))}>
+                  {r.state[1] && <Status tone={r.state[0]}>{r.state[1]}</Status>}
                 </span>
               ),
             },
             {
               title: "Kind",
-              width: "84px",
+              width: "100px",
               hideSmall: true,
               cell: (r) => <span class="muted">{nodeLabels[r.service.kind]}</span>,
             },
@@ -265,7 +270,7 @@ function Services({
               title: "Rate trend",
               width: "116px",
               hideMedium: true,
-              cell: (r) => <Sparkline samples={trends?.get(r.service.id)?.rate} />,
+              cell: (r) => <Sparkline samples={trends?.rate.get(r.service.id)} bounds={trends?.bounds} />,
             },
             {
               title: "Errors",
@@ -290,31 +295,19 @@ function Services({
               title: "p90 trend",
               width: "116px",
               hideMedium: true,
-              cell: (r) => <Sparkline samples={trends?.get(r.service.id)?.latency} tone={healthTone(r.state)} />,
-            },
-            {
-              title: "Reason",
               cell: (r) => (
-                <span class="clip muted" title={r.state?.reason}>
-                  {r.state?.reason}
-                </span>
+                <Sparkline
+                  samples={trends?.latency.get(r.service.id)}
+                  bounds={trends?.bounds}
+                  tone={`tone-${r.state[0]}`}
+                />
               ),
-              hideMedium: true,
             },
           ]}
         />
       )}
     </IncrementalList>
   );
-}
-
-function Health({ state }: { state: ServiceState | undefined }) {
-  const [tone, label] = healthLabels[state?.state ?? HealthState.UNSPECIFIED];
-  return <Status tone={tone}>{label}</Status>;
-}
-
-function healthTone(state: ServiceState | undefined): string {
-  return `tone-${healthLabels[state?.state ?? HealthState.UNSPECIFIED][0]}`;
 }
 
 function ErrorRate({ value }: { value: number | undefined }) {

@@ -6,7 +6,7 @@ import { QueryBar } from "../components/query-bar";
 import { Empty } from "../components/states";
 import { SearchAllTime } from "../components/time-range";
 import { rangeLabel } from "../model/range";
-import { attributeKeys, type QueryError, type Signal } from "../model/search";
+import { attributeKeys, hasNegation, type QueryError, type Signal } from "../model/search";
 import { useQuery } from "../query";
 import type { PageRange } from "../range";
 import { useRoute, withQuery } from "../router";
@@ -18,12 +18,12 @@ const examples: Record<Signal, [query: string, meaning: string][]> = {
     ["kind=client status=error span.duration>=50ms", "Conditions apply to the same span"],
     ["http.response.status_code>=500 OR event=exception", "Any attribute; =~ takes a regular expression"],
     ["operation=GET*", "* is a wildcard. Put values with spaces in quotes."],
-    ["timeout", "Text in a service, operation or status message"],
+    ["timeout", "Text in a service, operation, status message or exception"],
     ["{ kind = server } >> { status = error }", "TraceQL"],
   ],
   logs: [
     ["severity>=warn", "Warnings and errors"],
-    ['"connection refused" NOT retry', "Text in the body, in any case"],
+    ['"connection refused" NOT retry', "Text in the body or the exception, in any case"],
     ["http.response.status_code>=500 OR exception.type=*", "Any attribute; * is a wildcard"],
     ['k8s.pod.name!~"canary-.+"', "=~ and !~ take a regular expression"],
   ],
@@ -91,6 +91,11 @@ export function NoMatches({ signal, range }: { signal: Signal; range: PageRange 
           <code>{key}</code> is neither a built-in field nor an attribute of the newest {signal}. Check its spelling.
         </p>
       ))}
+      {signal === "traces" && hasNegation(query) && (
+        <p>
+          A negated condition excludes every trace that has such a span. To negate a condition on one span, use TraceQL.
+        </p>
+      )}
       <SearchAllTime range={range} />
     </Empty>
   );

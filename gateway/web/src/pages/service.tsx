@@ -22,7 +22,7 @@ import { ChangeKind } from "../gen/triflow/gateway/v1/gateway_pb";
 import { formatPosterior } from "../model/incident";
 import { healthLabels, nodeLabels, pluralize } from "../model/labels";
 import { formatPercent, formatRate, formatShort } from "../model/number";
-import { serviceSelector } from "../model/promql";
+import { dependencyCondition, serviceSelector } from "../model/promql";
 import { last, refreshMillis, searchTimes, statisticsTimes } from "../model/range";
 import { condition } from "../model/search";
 import { colorCount, formatValue, seriesTitle, toLine } from "../model/series";
@@ -63,6 +63,7 @@ function State({ id }: { id: string }) {
   const [tone, label] = healthLabels[state?.state ?? HealthState.UNSPECIFIED];
   return (
     <p class="state-line">
+      <span class="muted">Current state:</span>
       <Status tone={tone} soft>
         {label}
       </Status>
@@ -76,7 +77,7 @@ function State({ id }: { id: string }) {
 
 function Content({ id, data, range }: { id: string; data: GetServiceResponse; range: PageRange }) {
   const changes = useChanges(id, range);
-  const own = ownCondition(data);
+  const own = spanCondition(data);
   const red = data.service?.red;
   return (
     <>
@@ -117,7 +118,7 @@ function Content({ id, data, range }: { id: string; data: GetServiceResponse; ra
         actions={
           <>
             <a href={href("/traces", { q: own })}>Traces</a>
-            <a href={href("/logs", { q: own })}>Logs</a>
+            <a href={href("/logs", { q: ownCondition(data) })}>Logs</a>
             <a href={href("/entities", { service: id })}>Entities</a>
           </>
         }
@@ -177,6 +178,11 @@ function ownCondition({ service, callers }: GetServiceResponse): string {
   return names.size === 1 ? [...names].join() : `(${[...names].join(" OR ")})`;
 }
 
+function spanCondition(data: GetServiceResponse): string {
+  const { name = "", kind = NodeKind.SERVICE } = data.service ?? {};
+  return kind === NodeKind.SERVICE ? ownCondition(data) : `${ownCondition(data)} ${dependencyCondition(name, kind)}`;
+}
+
 function Charts({
   id,
   data,
@@ -197,33 +203,44 @@ function Charts({
     from: millis(i.startTime),
     to: i.endTime ? millis(i.endTime) : Date.now(),
   }));
-  const own = ownCondition(data);
+  const [own, logs] = [spanCondition(data), ownCondition(data)];
   const p90 = durationMillis(data.service?.red?.p90);
   // A dependency is measured by its callers, so it has one series for each.
   const source = data.service?.kind === NodeKind.SERVICE ? "service" : "edge";
   const charts = [
-    { name: `${source}.request.rate`, unit: "/s", traces: own, logs: own },
-    { name: `${source}.error.ratio`, unit: "1", traces: `${own} status=error`, logs: `${own} severity>=error` },
+    { name: `${source}.request.rate`, unit: "/s", traces: own, logs },
+    { name: `${source}.error.ratio`, unit: "1", traces: `${own} status=error`, logs: `${logs} severity>=error` },
     {
       name: `${source}.latency.p90`,
       unit: "s",
       traces: p90 > 0 ? `${own} span.duration>=${+p90.toPrecision(2)}ms` : own,
-      logs: own,
+      logs,
     },
   ];
   return (
-    <div class="charts">
-      {charts.map((chart) => (
-        <ServiceChart
-          key={chart.name}
-          {...chart}
-          id={id}
-          range={range}
-          periods={periods}
-          markers={toMarkers(changes)}
-        />
-      ))}
-    </div>
+    <>
+      {incidents.data?.incidents
+        .filter((i) => i.endTime)
+        .slice(0, 3)
+        .map((i) => (
+          <p key={i.id} class="state-line">
+            <span class="muted">Incident at {formatTimestamp(millis(i.startTime)).slice(0, 19)}:</span>
+            <a href={`/incidents/${i.id}`}>{i.title}</a>
+          </p>
+        ))}
+      <div class="charts">
+        {charts.map((chart) => (
+          <ServiceChart
+            key={chart.name}
+            {...chart}
+            id={id}
+            range={range}
+            periods={periods}
+            markers={toMarkers(changes)}
+          />
+        ))}
+      </div>
+    </>
   );
 }
 
