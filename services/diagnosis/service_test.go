@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/rank"
 	"github.com/triflow/triflow/pkg/rca/symptom"
+	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
@@ -136,8 +138,10 @@ func TestFeedbackIsKeptAndLearned(t *testing.T) {
 		_, err := h.server.SubmitFeedback(t.Context(), invalid)
 		require.Equal(t, codes.InvalidArgument, status.Code(err), invalid)
 	}
-	out, err := h.server.SubmitFeedback(t.Context(), &diagnosisv1.SubmitFeedbackRequest{Id: incidentID})
+	out, err := h.server.SubmitFeedback(auth.WithActor(t.Context(), "ann"), &diagnosisv1.SubmitFeedbackRequest{Id: incidentID})
 	require.NoError(t, err)
+	require.Equal(t, "ann", out.GetIncident().GetFeedback().GetActor())
+	require.Contains(t, fmt.Sprint(out.GetIncident().GetTimeline()), "Cause confirmed by ann: cart")
 	require.True(t, out.GetIncident().GetFeedback().GetConfirmed())
 	out, err = h.server.SubmitFeedback(t.Context(), &diagnosisv1.SubmitFeedbackRequest{Id: incidentID, Kind: diagnosisv1.CauseKind_CAUSE_KIND_CPU})
 	require.NoError(t, err)
@@ -201,14 +205,16 @@ func TestBundleReproducesIncident(t *testing.T) {
 	h.send(0, 12)
 	require.Equal(t, "cold_cache", h.latest().GetCauses()[0].GetFaultType())
 
-	change := &diagnosisv1.ReportChangeRequest{Service: "cart", Kind: diagnosisv1.ChangeKind_CHANGE_KIND_FLAG, Time: timestamppb.New(at(6.95).UTC())}
+	change := &diagnosisv1.ReportChangeRequest{Service: "cart", Kind: diagnosisv1.ChangeKind_CHANGE_KIND_FLAG, Time: timestamppb.New(at(7).UTC())}
 	for range 2 {
-		_, err := h.server.ReportChange(t.Context(), change)
+		_, err := h.server.ReportChange(auth.WithActor(t.Context(), "ci"), change)
 		require.NoError(t, err)
 	}
 	h.run(15 * time.Second)
 	want := h.latest()
 	require.Len(t, want.GetChanges(), 1)
+	require.Equal(t, "ci", want.GetChanges()[0].GetActor())
+	require.Contains(t, fmt.Sprint(want.GetTimeline()), "Feature flag change of cart, reported by ci")
 
 	h.expired = at(12)
 	req := &diagnosisv1.ExportEvidenceRequest{IncidentId: want.GetId()}

@@ -92,7 +92,8 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
     }),
     "DiagnosisService/SubmitFeedback": (request) => {
       const { service, kind, comment } = request as SubmitFeedbackRequest;
-      feedback = { confirmed: service === cause.serviceId, serviceId: service, kind: kind || cause.kind, comment };
+      const confirmed = service === cause.serviceId;
+      feedback = { confirmed, serviceId: service, kind: kind || cause.kind, comment, actor: "ann" };
       return {};
     },
   };

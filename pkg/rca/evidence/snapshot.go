@@ -182,4 +182,6 @@ type Change struct {
 	// Reason is the reason of a Kubernetes event, such as OOMKilling.
 	Reason      string `json:"reason,omitempty"`
 	Description string `json:"description,omitempty"`
+	// Actor is the user who reported the change. It is empty for changes found in telemetry.
+	Actor string `json:"actor,omitempty"`
 }

@@ -44,13 +44,13 @@ func Changes(changes []*diagnosisv1.Change) string {
 	return t.Format("")
 }
 
-// Feedback returns a phrase such as "corrected to cart (cpu)".
+// Feedback returns a phrase such as "corrected to cart (cpu) by ann".
 func Feedback(f *diagnosisv1.Feedback) string {
 	action := "corrected to "
 	if f.GetConfirmed() {
 		action = "confirmed as "
 	}
-	return cli.SingleLine(action + causeName(f.GetServiceId(), f.GetFaultType()))
+	return cli.SingleLine(cli.Join(" by ", action+causeName(f.GetServiceId(), f.GetFaultType()), f.GetActor()))
 }
 
 // changeDetails returns the description of a change, followed by the details that it does not mention.
@@ -61,6 +61,9 @@ func changeDetails(c *diagnosisv1.Change) string {
 		versions = cli.Join(" -> ", c.GetPreviousVersion(), c.GetVersion())
 	}
 	details := slices.DeleteFunc([]string{versions, c.GetInstance(), c.GetReason()}, mentioned)
+	if c.GetActor() != "" {
+		details = append(details, "reported by "+c.GetActor())
+	}
 	return cli.Join("; ", c.GetDescription(), cli.Join("; ", details...))
 }
 

@@ -15,7 +15,7 @@ func tiedIncident(t *testing.T) *diagnosisv1.Incident {
 	require.NoError(t, protojson.Unmarshal([]byte(`{
 		"id": "i1", "title": "cart is failing", "startTime": "2026-01-02T10:00:00Z",
 		"state": "INCIDENT_STATE_OPEN", "severity": "SEVERITY_MAJOR", "verdict": "VERDICT_INCONCLUSIVE",
-		"feedback": {"serviceId": "db", "faultType": "disk"},
+		"feedback": {"serviceId": "db", "faultType": "disk", "actor": "ann"},
 		"causes": [
 			{"serviceId": "cart", "faultType": "errors", "confidence": 0.45, "tied": true,
 			 "errorText": "timeout\n\tat db.js\u001b[2J", "nextSteps": ["Read the logs.", "Roll back."],
@@ -39,7 +39,7 @@ func TestDetailsOmitEmptySectionsAndControlCharacters(t *testing.T) {
   Severity:    major
   Cause:       cart (errors)
   Verdict:     inconclusive, confidence 45% (tied)
-  Feedback:    corrected to db (disk)
+  Feedback:    corrected to db (disk) by ann
   Error:       timeout at db.js\x1b[2J
   Next steps:  Read the logs.
                Roll back.
@@ -56,4 +56,8 @@ Ranked causes
   1.  cart (errors)  45% (tied)
   2.  db             44% (tied)
 `, Details(tiedIncident(t)))
+}
+
+func TestChangesShowActor(t *testing.T) {
+	require.Contains(t, Changes([]*diagnosisv1.Change{{Service: "cart", Version: "2", Actor: "ci"}}), "2; reported by ci\n")
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
+	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/tenant"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
@@ -26,7 +27,7 @@ func (srv *server) ReportChange(ctx context.Context, in *diagnosisv1.ReportChang
 	}
 	c := &diagnosisv1.Change{
 		Time: cmp.Or(in.GetTime(), timestamppb.New(srv.Now())), Kind: in.GetKind(), Service: entity.ServiceName(in.GetService()), ServiceId: in.GetService(),
-		Version: in.GetVersion(), PreviousVersion: in.GetPreviousVersion(), Description: in.GetDescription(),
+		Version: in.GetVersion(), PreviousVersion: in.GetPreviousVersion(), Description: in.GetDescription(), Actor: auth.Actor(ctx),
 	}
 	name := tenant.FromContext(ctx)
 	switch err := srv.Store.PutChange(name, c); {

@@ -12,6 +12,7 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/security/auth"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
 )
@@ -31,7 +32,7 @@ func (srv *server) SubmitFeedback(ctx context.Context, in *diagnosisv1.SubmitFee
 		report.SetFeedback(i, &diagnosisv1.Feedback{
 			Confirmed: first.GetServiceId() == service && first.GetFaultType() == string(kind),
 			Service:   entity.ServiceName(service), ServiceId: service, Kind: report.CauseKind(kind), FaultType: string(kind),
-			Comment: in.GetComment(), CreateTime: i.GetUpdateTime(),
+			Comment: in.GetComment(), CreateTime: i.GetUpdateTime(), Actor: auth.Actor(ctx),
 		})
 		return nil
 	})

@@ -61,7 +61,7 @@ func Diagnosis(s *evidence.Snapshot, d rca.Diagnosis) *diagnosisv1.Incident {
 		out.Changes = append(out.Changes, &diagnosisv1.Change{
 			Time: timestamp(c.Time), Kind: changeKinds[c.Kind], Service: entity.ServiceName(c.Entity), ServiceId: c.Entity, Instance: c.Instance,
 			Version: c.Version, PreviousVersion: c.Previous, Reason: c.Reason, Description: text(c.Description),
-			Implicated: c.Implicated, Assessment: text(c.Assessment),
+			Implicated: c.Implicated, Assessment: text(c.Assessment), Actor: c.Actor,
 		})
 	}
 	return out

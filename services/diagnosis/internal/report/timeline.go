@@ -36,15 +36,19 @@ var changeNames = map[evidence.ChangeKind]string{
 func timeline(in rca.Incident) []*diagnosisv1.TimelineEvent {
 	start := in.Window.Fault.Start
 	events := []*diagnosisv1.TimelineEvent{event(start, started, "The incident began")}
-	listed := map[string]bool{}
+	listed := map[string]*diagnosisv1.TimelineEvent{}
 	for _, c := range in.Diagnosis.Changes {
 		description := changeNames[c.Kind] + " of " + entity.ServiceName(c.Entity)
 		if detail := cmp.Or(c.Version, c.Reason); detail != "" {
 			description += " (" + detail + ")"
 		}
-		if (c.Implicated || c.Time >= start) && !listed[description] {
-			listed[description] = true
-			events = append(events, event(c.Time, changed, description))
+		if (c.Implicated || c.Time >= start) && listed[description] == nil {
+			listed[description] = event(c.Time, changed, description)
+			events = append(events, listed[description])
+		}
+		// A deploy that is both reported and found in telemetry has one event.
+		if e := listed[description]; c.Actor != "" && e.GetDescription() == description {
+			e.Description += ", reported by " + c.Actor
 		}
 	}
 	seen := map[string]bool{}
@@ -77,11 +81,11 @@ func SetEnd(i *diagnosisv1.Incident, last evidence.Time, ongoing bool) {
 // SetFeedback sets the feedback of i and the corresponding title and event.
 func SetFeedback(i *diagnosisv1.Incident, f *diagnosisv1.Feedback) {
 	cause := fmt.Sprintf("%s (%s)", f.GetService(), words(f.GetFaultType()))
-	action, title := "corrected", "Corrected cause: "+cause
+	action, title := "Cause corrected", "Corrected cause: "+cause
 	if f.GetConfirmed() {
-		action, title = "confirmed", FirstCause(i).GetTitle()
+		action, title = "Cause confirmed", FirstCause(i).GetTitle()
 	}
-	description := fmt.Sprintf("A user %s the cause: %s", action, cause)
+	description := fmt.Sprintf("%s by %s: %s", action, f.GetActor(), cause)
 	i.Feedback, i.Title = f, title
 	setEvents(i, reviewed, &diagnosisv1.TimelineEvent{Time: f.GetCreateTime(), Kind: reviewed, Description: description})
 }

@@ -141,7 +141,7 @@ func addChanges(s *evidence.Snapshot, reported []*diagnosisv1.Change) {
 		for _, service := range analysis.MatchEntities(s, c.GetServiceId()) {
 			s.Changes = append(s.Changes, evidence.Change{
 				Time: at, Kind: report.ChangeType(c.GetKind()), Entity: service,
-				Version: c.GetVersion(), Previous: c.GetPreviousVersion(), Description: c.GetDescription(),
+				Version: c.GetVersion(), Previous: c.GetPreviousVersion(), Description: c.GetDescription(), Actor: c.GetActor(),
 			})
 		}
 	}

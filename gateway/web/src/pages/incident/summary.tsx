@@ -80,7 +80,7 @@ function FeedbackNote({ feedback }: { feedback: Feedback }) {
   return (
     <p class="state-line name" role="status">
       <Status tone={feedback.confirmed ? "good" : "warn"} soft>
-        {feedback.confirmed ? "Confirmed by a user" : "Corrected by a user"}
+        {`${feedback.confirmed ? "Confirmed" : "Corrected"} by ${feedback.actor}`}
       </Status>
       <strong>{causeLabel(feedback)}</strong>
       {feedback.comment}
@@ -174,6 +174,7 @@ function Changes({ incident }: { incident: Incident }) {
               )}
             </p>
             <p>{changeDetails(c)}</p>
+            {c.actor && <p class="muted name">Reported by {c.actor}</p>}
             <p class="muted">{c.assessment}</p>
           </li>
         ))}

@@ -1003,10 +1003,12 @@ type Feedback struct {
 	Service   string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
 	ServiceId string `protobuf:"bytes,3,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
 	// The type, as in Cause.
-	Kind          CauseKind              `protobuf:"varint,4,opt,name=kind,proto3,enum=triflow.diagnosis.v1.CauseKind" json:"kind,omitempty"`
-	FaultType     string                 `protobuf:"bytes,5,opt,name=fault_type,json=faultType,proto3" json:"fault_type,omitempty"`
-	Comment       string                 `protobuf:"bytes,6,opt,name=comment,proto3" json:"comment,omitempty"`
-	CreateTime    *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
+	Kind       CauseKind              `protobuf:"varint,4,opt,name=kind,proto3,enum=triflow.diagnosis.v1.CauseKind" json:"kind,omitempty"`
+	FaultType  string                 `protobuf:"bytes,5,opt,name=fault_type,json=faultType,proto3" json:"fault_type,omitempty"`
+	Comment    string                 `protobuf:"bytes,6,opt,name=comment,proto3" json:"comment,omitempty"`
+	CreateTime *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=create_time,json=createTime,proto3" json:"create_time,omitempty"`
+	// The authenticated identity that submitted the feedback.
+	Actor         string `protobuf:"bytes,8,opt,name=actor,proto3" json:"actor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1088,6 +1090,13 @@ func (x *Feedback) GetCreateTime() *timestamppb.Timestamp {
 		return x.CreateTime
 	}
 	return nil
+}
+
+func (x *Feedback) GetActor() string {
+	if x != nil {
+		return x.Actor
+	}
+	return ""
 }
 
 // Cause is a candidate root cause.
@@ -3005,8 +3014,10 @@ type Change struct {
 	Reason      string `protobuf:"bytes,8,opt,name=reason,proto3" json:"reason,omitempty"`
 	Description string `protobuf:"bytes,9,opt,name=description,proto3" json:"description,omitempty"`
 	// In an incident, whether the change is evidence for the first cause, and why or why not.
-	Implicated    bool   `protobuf:"varint,10,opt,name=implicated,proto3" json:"implicated,omitempty"`
-	Assessment    string `protobuf:"bytes,11,opt,name=assessment,proto3" json:"assessment,omitempty"`
+	Implicated bool   `protobuf:"varint,10,opt,name=implicated,proto3" json:"implicated,omitempty"`
+	Assessment string `protobuf:"bytes,11,opt,name=assessment,proto3" json:"assessment,omitempty"`
+	// The authenticated identity that reported the change. Empty for changes found in telemetry.
+	Actor         string `protobuf:"bytes,12,opt,name=actor,proto3" json:"actor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3114,6 +3125,13 @@ func (x *Change) GetImplicated() bool {
 func (x *Change) GetAssessment() string {
 	if x != nil {
 		return x.Assessment
+	}
+	return ""
+}
+
+func (x *Change) GetActor() string {
+	if x != nil {
+		return x.Actor
 	}
 	return ""
 }
@@ -3758,7 +3776,7 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\rTimelineEvent\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12;\n" +
 	"\x04kind\x18\x02 \x01(\x0e2'.triflow.diagnosis.v1.TimelineEventKindR\x04kind\x12 \n" +
-	"\vdescription\x18\x03 \x01(\tR\vdescription\"\x8c\x02\n" +
+	"\vdescription\x18\x03 \x01(\tR\vdescription\"\xa2\x02\n" +
 	"\bFeedback\x12\x1c\n" +
 	"\tconfirmed\x18\x01 \x01(\bR\tconfirmed\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x1d\n" +
@@ -3769,7 +3787,8 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"fault_type\x18\x05 \x01(\tR\tfaultType\x12\x18\n" +
 	"\acomment\x18\x06 \x01(\tR\acomment\x12;\n" +
 	"\vcreate_time\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"createTime\"\x9e\x05\n" +
+	"createTime\x12\x14\n" +
+	"\x05actor\x18\b \x01(\tR\x05actor\"\x9e\x05\n" +
 	"\x05Cause\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x123\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1f.triflow.diagnosis.v1.CauseKindR\x04kind\x12\x1e\n" +
@@ -3927,7 +3946,7 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"fault_type\x18\x04 \x01(\tR\tfaultType\x12\x1c\n" +
 	"\trecovered\x18\x05 \x01(\bR\trecovered\x12\x14\n" +
 	"\x05title\x18\x06 \x01(\tR\x05title\"\x17\n" +
-	"\x15ReportOutcomeResponse\"\x82\x03\n" +
+	"\x15ReportOutcomeResponse\"\x98\x03\n" +
 	"\x06Change\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x124\n" +
 	"\x04kind\x18\x02 \x01(\x0e2 .triflow.diagnosis.v1.ChangeKindR\x04kind\x12\x18\n" +
@@ -3945,7 +3964,8 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"implicated\x12\x1e\n" +
 	"\n" +
 	"assessment\x18\v \x01(\tR\n" +
-	"assessment\"\xfc\x01\n" +
+	"assessment\x12\x14\n" +
+	"\x05actor\x18\f \x01(\tR\x05actor\"\xfc\x01\n" +
 	"\x13ReportChangeRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x124\n" +
 	"\x04kind\x18\x02 \x01(\x0e2 .triflow.diagnosis.v1.ChangeKindR\x04kind\x12.\n" +
