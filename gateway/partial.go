@@ -14,7 +14,7 @@ import (
 // headerKey is the context key of the HTTP response header.
 type headerKey struct{}
 
-// withHeader makes the response header h available to partialHeaderConn.
+// withHeader makes the response header h available to partialHeaderConn and limitedConn.
 func withHeader(r *http.Request, h http.Header) *http.Request {
 	return r.WithContext(context.WithValue(r.Context(), headerKey{}, h))
 }

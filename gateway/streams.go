@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"net/http"
 	"sync"
 
 	"google.golang.org/grpc"
@@ -62,7 +63,8 @@ type limitedConn struct {
 	limiter *streamLimiter
 }
 
-// NewStream implements grpc.ClientConnInterface. The stream counts as open until ctx ends.
+// NewStream implements grpc.ClientConnInterface. The stream counts as open until ctx ends. It must
+// be called before the HTTP response starts.
 func (c limitedConn) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
 	if err := c.limiter.acquire(ctx); err != nil {
 		return nil, err
@@ -74,6 +76,9 @@ func (c limitedConn) NewStream(ctx context.Context, desc *grpc.StreamDesc, metho
 	if err != nil {
 		cancel()
 		return nil, err
+	}
+	if h, ok := ctx.Value(headerKey{}).(http.Header); ok {
+		h.Set("X-Accel-Buffering", "no") // nginx otherwise delays messages until its buffer is full
 	}
 	return limitedStream{s, c.limiter.shutdown}, nil
 }

@@ -30,6 +30,7 @@ func overConnect(options ...connect.ClientOption) watch {
 		stream, err := samplingv1connect.NewDocumentServiceClient(http.DefaultClient, base, options...).WatchDocuments(t.Context(), connect.NewRequest(watched))
 		require.NoError(t, err)
 		require.True(t, stream.Receive(), "%v", stream.Err())
+		require.Equal(t, "no", stream.ResponseHeader().Get("X-Accel-Buffering"))
 		return stream.Msg().GetDocument().GetName(), func() codes.Code {
 			require.False(t, stream.Receive())
 			defer stream.Close()
@@ -55,6 +56,7 @@ func overGRPC(t *testing.T, base string) (string, func() codes.Code) {
 func overREST(t *testing.T, base string) (string, func() codes.Code) {
 	resp, err := http.Get(base + "/api/v1/live/documents?prefix=agent.")
 	require.NoError(t, err)
+	require.Equal(t, "no", resp.Header.Get("X-Accel-Buffering"))
 	lines := bufio.NewScanner(resp.Body)
 	require.True(t, lines.Scan())
 	_, rest, _ := strings.Cut(strings.ReplaceAll(lines.Text(), " ", ""), `"name":"`)
