@@ -173,14 +173,16 @@ func newHandler(cfg Config, deps Deps, streams *streamLimiter, mux *route.Mux) (
 		mountSessions(mux, deps.Access, deps.Log)
 	}
 	mountUI(mux, deps.UI)
-	handler := http.NewCrossOriginProtection().Handler(access.authenticate(mux))
+	handler := access.authenticate(mux)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		setSecurityHeaders(w.Header())
-		if !deps.Access.RequiresToken() {
-			if err := deps.Guard.CheckHost(r); err != nil {
-				writeAuthError(w, r, status.Error(codes.PermissionDenied, err.Error()))
-				return
-			}
+		err := origin.Check(r)
+		if err == nil && !deps.Access.RequiresToken() {
+			err = deps.Guard.CheckHost(r)
+		}
+		if err != nil {
+			writeAuthError(w, r, status.Error(codes.PermissionDenied, err.Error()))
+			return
 		}
 		r.Body = http.MaxBytesReader(w, r.Body, bodyLimit(r))
 		handler.ServeHTTP(w, withHeader(r, w.Header()))

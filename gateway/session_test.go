@@ -173,6 +173,7 @@ func TestLoginCreatesSessionOnAllReplicas(t *testing.T) {
 	require.Equal(t, http.StatusOK, resp.StatusCode)
 
 	require.Contains(t, r.caller(session, "Sec-Fetch-Site", "same-site"), "cross-origin")
+	require.Contains(t, r.caller(session, "Origin", "http://proxy.example:8000"), "proxy_set_header Host $http_host")
 	require.Contains(t, r.caller(session, "Authorization", "Bearer wrong"), "invalid token")
 	require.Contains(t, r.caller(&http.Cookie{Name: session.Name, Value: session.Value[:len(session.Value)-4]}), "no longer valid")
 	require.Contains(t, r.caller(findCookie(r.login("/", map[string]any{"groups": nil}, nil), "triflow_session")), `"read"`, "role from UserInfo")

@@ -7,6 +7,7 @@
 package origin
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"net"
@@ -69,12 +70,24 @@ func (g *Guard) CheckHost(r *http.Request) error {
 	return err
 }
 
-// Handler responds with 403 to requests that fail CheckHost, and to cross-origin browser requests
-// whose method is not GET, HEAD or OPTIONS.
+// Check returns an error for a cross-origin browser request whose method is not GET, HEAD or OPTIONS.
+func Check(r *http.Request) error {
+	switch {
+	case new(http.CrossOriginProtection).Check(r) == nil:
+		return nil
+	case r.Header.Get("Sec-Fetch-Site") != "":
+		return fmt.Errorf("cross-origin request from %.255q is not allowed", r.Header.Get("Origin"))
+	}
+	// Browsers omit Sec-Fetch-Site over plain HTTP, so the check has compared Origin with Host.
+	return fmt.Errorf("cross-origin request is not allowed: Origin %.255q does not match Host %.255q; "+
+		"a reverse proxy must forward the original Host header with its port (nginx: proxy_set_header Host $http_host)",
+		r.Header.Get("Origin"), r.Host)
+}
+
+// Handler responds with 403 to requests that fail CheckHost or Check.
 func (g *Guard) Handler(next http.Handler) http.Handler {
-	next = http.NewCrossOriginProtection().Handler(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if err := g.CheckHost(r); err != nil {
+		if err := cmp.Or(g.CheckHost(r), Check(r)); err != nil {
 			http.Error(w, err.Error(), http.StatusForbidden)
 			return
 		}
