@@ -50,13 +50,11 @@ func isClusterWide(method, callerTenant string, request any) bool {
 		samplingv1.SamplingService_GetCluster_FullMethodName,
 		samplingv1.SamplingService_UpdateVoters_FullMethodName:
 		return true
+	case samplingv1.DocumentService_ListDocuments_FullMethodName, samplingv1.DocumentService_WatchDocuments_FullMethodName:
+		return false // the backend omits cluster-wide documents
 	}
-	// Apart from its sampling and agent configuration, any document of the default tenant can hold
-	// the ingestion limits or routes of all tenants.
 	if strings.HasPrefix(method, "/"+samplingv1.DocumentService_ServiceDesc.ServiceName+"/") {
-		name := requestField(request, "name").String()
-		isTenantDocument := name == "policies" || name == "shadow" || strings.HasPrefix(name, "agent.")
-		return callerTenant == tenant.Default && !isTenantDocument
+		return tenant.IsClusterDocument(callerTenant, requestField(request, "name").String())
 	}
 	return requestField(request, "all_tenants").IsValid()
 }

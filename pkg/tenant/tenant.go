@@ -81,3 +81,10 @@ func DenyClusterAccess(ctx context.Context) context.Context {
 func HasClusterAccess(ctx context.Context) bool {
 	return FromContext(ctx) == Default && len(metadata.ValueFromIncomingContext(ctx, noClusterAccessKey)) == 0
 }
+
+// IsClusterDocument reports whether a tenant's document requires cluster access. Apart from its
+// sampling policies and agent configuration, any document of the Default tenant can hold the
+// ingestion limits or routes of all tenants.
+func IsClusterDocument(tenant, name string) bool {
+	return tenant == Default && name != "policies" && name != "shadow" && !strings.HasPrefix(name, "agent.")
+}

@@ -15,6 +15,7 @@ import (
 	"github.com/open-telemetry/opamp-go/protobufs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/tenant"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 	"github.com/triflow/triflow/services/sampling/internal/opamp"
@@ -128,7 +129,13 @@ func TestAgentAppliesAndReportsConfig(t *testing.T) {
 			state(samplingv1.ConfigState_CONFIG_STATE_APPLIED, "level: 2")
 			third := update(t, v.documents, "agent.collector", second.GetEtag(), "level: broken")
 			require.Equal(t, "it is broken", state(samplingv1.ConfigState_CONFIG_STATE_FAILED, "level: 2").GetConfigError())
-			_, err := v.documents.RollbackDocument(t.Context(), &samplingv1.RollbackDocumentRequest{Name: "agent.collector", Version: 1, Etag: third.GetEtag()})
+			require.NoError(t, c.client.SetHealth(&protobufs.ComponentHealth{LastError: "password: hunter2"}))
+			awaitAgents(t, v, func(l []*samplingv1.Agent) bool { return l[0].GetHealthError() == "password: hunter2" })
+			redacted, err := v.fleet.ListAgents(auth.WithRedaction(t.Context()), &samplingv1.ListAgentsRequest{})
+			require.NoError(t, err)
+			require.Contains(t, redacted.GetAgents()[0].GetConfigError(), "redacted")
+			require.Contains(t, redacted.GetAgents()[0].GetHealthError(), "redacted")
+			_, err = v.documents.RollbackDocument(t.Context(), &samplingv1.RollbackDocumentRequest{Name: "agent.collector", Version: 1, Etag: third.GetEtag()})
 			require.NoError(t, err)
 			state(samplingv1.ConfigState_CONFIG_STATE_APPLIED, "level: 1")
 			c.mu.Lock()

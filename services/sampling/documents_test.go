@@ -13,8 +13,10 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/tenant"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
+	"github.com/triflow/triflow/services/sampling/internal/document"
 	"github.com/triflow/triflow/services/sampling/internal/fsm"
 )
 
@@ -265,4 +267,26 @@ func TestBoostIsIndependentOfPolicyChanges(t *testing.T) {
 	update(t, v.documents, "boosts", boosts.GetEtag(), "{}")
 	put(boosted)
 	require.Equal(t, "half", decidingPolicy(), "writing back a set that was read earlier does not restore the boost")
+}
+
+func TestReaderReceivesNoSecretsOrClusterDocuments(t *testing.T) {
+	v := startSingle(t, t.TempDir(), nil)
+	update(t, v.documents, "a-limits", "", "tenants: {acme: {}}")
+	update(t, v.documents, "agent.a", "", "h: {api-key:hunter2}")
+	ctx := auth.WithRedaction(tenant.DenyClusterAccess(t.Context()))
+
+	list, err := v.documents.ListDocuments(ctx, &samplingv1.ListDocumentsRequest{Prefix: "a"})
+	require.NoError(t, err)
+	require.Len(t, list.GetDocuments(), 1)
+	require.Equal(t, "agent.a", list.GetDocuments()[0].GetName())
+
+	watch, err := v.documents.WatchDocuments(ctx, &samplingv1.WatchDocumentsRequest{Prefix: "a"})
+	require.NoError(t, err)
+	first, err := watch.Recv()
+	require.NoError(t, err)
+	require.Equal(t, "agent.a", first.GetDocument().GetName())
+	require.Equal(t, document.Redacted+"\n", first.GetDocument().GetContent())
+
+	_, err = v.documents.DiffDocument(ctx, &samplingv1.DiffDocumentRequest{Name: "agent.a"})
+	require.Equal(t, codes.PermissionDenied, status.Code(err))
 }

@@ -238,6 +238,9 @@ func (d *tenantDeployment) checkSharedState() {
 	require.True(d.t, d.unnamed.do(http.MethodPut, "/api/v1/documents/limits", `{"content":"tenants: {acme: {}}"}`).ok)
 	for _, c := range d.restricted {
 		assert.False(d.t, c.do(http.MethodGet, "/api/v1/documents/limits", "").ok)
+		list := c.do(http.MethodGet, "/api/v1/documents", "")
+		assert.True(d.t, list.ok, list.text)
+		assert.NotContains(d.t, list.text, `"limits"`)
 	}
 	for _, e := range d.ofKind(probeStatic) {
 		text := d.empty.call(e, d.named).text

@@ -81,7 +81,7 @@ func TestDocumentsRecordCredentialAndHideSecrets(t *testing.T) {
 	first := as("ann", http.MethodPut, document, `{"content":"api-key: hunter2","author":"eve"}`)
 	last := as("ann", http.MethodPost, document+"/rollback", fmt.Sprintf(`{"version":1,"etag":%q,"author":"eve"}`, etag(first)))
 	require.Contains(t, as("ann", http.MethodGet, document, ""), "hunter2")
-	for path, want := range map[string]string{document: "api-key", document + "/diff?to_version=1": "api-key", document + "/diff": "operate role", "/config": "***"} {
+	for path, want := range map[string]string{document: "redacted", document + "/diff?to_version=1": "operate role", document + "/diff": "operate role", "/config": "***"} {
 		text := as("bo", http.MethodGet, path, "")
 		require.Contains(t, text, want)
 		require.NotContains(t, text, "hunter2")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/rpc"
 	"github.com/triflow/triflow/pkg/rpc/pagination"
+	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/tenant"
 	samplingv1 "github.com/triflow/triflow/proto/gen/triflow/sampling/v1"
 )
@@ -52,7 +53,20 @@ func (s *Server) ListAgents(ctx context.Context, in *samplingv1.ListAgentsReques
 		out.Agents = out.Agents[:min(size, len(out.Agents))]
 		out.NextPageToken = pagination.Encode(in, out.Agents[len(out.Agents)-1].GetInstanceId())
 	}
+	if auth.NeedsRedaction(ctx) {
+		for _, a := range out.GetAgents() {
+			a.ConfigError, a.HealthError = redactError(a.GetConfigError()), redactError(a.GetHealthError())
+		}
+	}
 	return out, nil
+}
+
+// redactError replaces an error that an agent reported, which can quote its configuration.
+func redactError(text string) string {
+	if text == "" {
+		return ""
+	}
+	return "The error is redacted. Reading it requires the operate role."
 }
 
 // mergeSamplers sums the counts per service and sorts them by service name.

@@ -37,6 +37,7 @@ func (s *Server) GetDocument(ctx context.Context, in *samplingv1.GetDocumentRequ
 // ListDocuments returns the metadata of the documents with a name prefix.
 func (s *Server) ListDocuments(ctx context.Context, in *samplingv1.ListDocumentsRequest) (*samplingv1.ListDocumentsResponse, error) {
 	list, err := readDocuments(ctx, s, func(d *document.State) ([]*samplingv1.Document, error) { return d.List(in.GetPrefix()), nil })
+	list = slices.DeleteFunc(list, func(d *samplingv1.Document) bool { return isHidden(ctx, d) })
 	return &samplingv1.ListDocumentsResponse{Documents: list}, err
 }
 
@@ -48,6 +49,9 @@ func (s *Server) ListDocumentVersions(ctx context.Context, in *samplingv1.ListDo
 
 // DiffDocument returns a unified diff, by default between the last two versions.
 func (s *Server) DiffDocument(ctx context.Context, in *samplingv1.DiffDocumentRequest) (*samplingv1.DiffDocumentResponse, error) {
+	if needsRedaction(ctx, in.GetName()) {
+		return nil, status.Error(codes.PermissionDenied, "comparing the versions of this document requires the operate role")
+	}
 	to, err := s.get(ctx, in.GetName(), in.GetToVersion())
 	if err != nil {
 		return nil, err
@@ -63,9 +67,6 @@ func (s *Server) DiffDocument(ctx context.Context, in *samplingv1.DiffDocumentRe
 	}
 	label := func(d *samplingv1.Document) string { return fmt.Sprintf("%s version %d", in.GetName(), d.GetVersion()) }
 	diff := udiff.Unified(label(from), label(to), from.GetContent(), to.GetContent())
-	if diff == "" && from.GetVersion() != to.GetVersion() && document.IsRedacted(to.GetContent()) { // an empty diff would mean equal versions
-		return nil, status.Error(codes.PermissionDenied, "the versions have the same keys; comparing their values requires the operate role")
-	}
 	return &samplingv1.DiffDocumentResponse{Diff: diff}, nil
 }
 
@@ -99,6 +100,9 @@ func (s *Server) WatchDocuments(in *samplingv1.WatchDocumentsRequest, to grpc.Se
 	for {
 		changes, updated := s.primary.FSM.DocumentChanges(tenant.FromContext(to.Context()), in.GetPrefix(), seen)
 		for _, d := range changes {
+			if isHidden(to.Context(), d) {
+				continue
+			}
 			if err := to.Send(&samplingv1.WatchDocumentsResponse{Document: redact(to.Context(), d)}); err != nil {
 				return err
 			}
@@ -121,15 +125,25 @@ func (s *Server) get(ctx context.Context, name string, version uint64) (*samplin
 	return redact(ctx, d), nil
 }
 
-// redact returns d, or a copy without its values if it may contain secrets that the caller must not
-// read. Only the formats of sampling settings are known to have no secrets.
-func redact(ctx context.Context, d *samplingv1.Document) *samplingv1.Document {
+// needsRedaction reports whether a document may contain secrets that the caller must not read. Only
+// the formats of sampling settings are known to have no secrets.
+func needsRedaction(ctx context.Context, name string) bool {
 	public := []string{document.Policies, document.Shadow, document.Thresholds, policy.BoostDocument, remote.SettingsDocument}
-	if !auth.NeedsRedaction(ctx) || slices.Contains(public, d.GetName()) {
+	return auth.NeedsRedaction(ctx) && !slices.Contains(public, name)
+}
+
+// isHidden reports whether lists and watches omit d. The gateway rejects requests that name it.
+func isHidden(ctx context.Context, d *samplingv1.Document) bool {
+	return tenant.IsClusterDocument(tenant.FromContext(ctx), d.GetName()) && !tenant.HasClusterAccess(ctx)
+}
+
+// redact returns d, or a copy without its content if the caller must not read it.
+func redact(ctx context.Context, d *samplingv1.Document) *samplingv1.Document {
+	if d.GetContent() == "" || !needsRedaction(ctx, d.GetName()) {
 		return d
 	}
 	d = proto.CloneOf(d)
-	d.Content = document.Redact(d.GetContent())
+	d.Content = document.Redacted + "\n"
 	return d
 }
 

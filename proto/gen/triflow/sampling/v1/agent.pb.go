@@ -101,13 +101,13 @@ type Agent struct {
 	// Sorted names of the documents that the agent receives.
 	Documents   []string    `protobuf:"bytes,6,rep,name=documents,proto3" json:"documents,omitempty"`
 	ConfigState ConfigState `protobuf:"varint,7,opt,name=config_state,json=configState,proto3,enum=triflow.sampling.v1.ConfigState" json:"config_state,omitempty"`
-	// Error reported while applying the configuration.
+	// Error reported while applying the configuration. Redacted for callers without the operate role.
 	ConfigError string `protobuf:"bytes,8,opt,name=config_error,json=configError,proto3" json:"config_error,omitempty"`
 	// Hex SHA-256 of the effective configuration, if reported.
 	EffectiveConfigHash string `protobuf:"bytes,9,opt,name=effective_config_hash,json=effectiveConfigHash,proto3" json:"effective_config_hash,omitempty"`
 	// Self-reported health.
 	Healthy bool `protobuf:"varint,10,opt,name=healthy,proto3" json:"healthy,omitempty"`
-	// Self-reported health error.
+	// Self-reported health error. Redacted for callers without the operate role.
 	HealthError string `protobuf:"bytes,11,opt,name=health_error,json=healthError,proto3" json:"health_error,omitempty"`
 	// Name of the agent's token. Empty if authentication is disabled.
 	Credential string `protobuf:"bytes,12,opt,name=credential,proto3" json:"credential,omitempty"`

@@ -29,8 +29,8 @@ type Document struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 1 to 128 characters of a-z, 0-9, '-', '_' and '.'.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// The text, at most 1 MiB. Policy sets are JSON. For callers without the operate role, the values
-	// in documents other than sampling settings are redacted.
+	// The text, at most 1 MiB. Policy sets are JSON. For callers without the operate role, a comment
+	// replaces the content of documents other than sampling settings.
 	Content string `protobuf:"bytes,2,opt,name=content,proto3" json:"content,omitempty"`
 	// Version number, starting at 1. Output only.
 	Version uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`

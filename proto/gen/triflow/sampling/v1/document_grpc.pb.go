@@ -48,7 +48,8 @@ type DocumentServiceClient interface {
 	// DeleteDocument deletes a document. Earlier versions remain readable until evicted. Errors: same
 	// as UpdateDocument, and FAILED_PRECONDITION for "policies".
 	DeleteDocument(ctx context.Context, in *DeleteDocumentRequest, opts ...grpc.CallOption) (*DeleteDocumentResponse, error)
-	// ListDocuments returns all documents without their content, by name.
+	// ListDocuments returns all documents without their content, by name. It omits cluster-wide
+	// documents if the caller has no cluster access, as does WatchDocuments.
 	ListDocuments(ctx context.Context, in *ListDocumentsRequest, opts ...grpc.CallOption) (*ListDocumentsResponse, error)
 	// ListDocumentVersions returns the versions that are kept, without their content, newest first.
 	// Errors: NOT_FOUND.
@@ -179,7 +180,8 @@ type DocumentServiceServer interface {
 	// DeleteDocument deletes a document. Earlier versions remain readable until evicted. Errors: same
 	// as UpdateDocument, and FAILED_PRECONDITION for "policies".
 	DeleteDocument(context.Context, *DeleteDocumentRequest) (*DeleteDocumentResponse, error)
-	// ListDocuments returns all documents without their content, by name.
+	// ListDocuments returns all documents without their content, by name. It omits cluster-wide
+	// documents if the caller has no cluster access, as does WatchDocuments.
 	ListDocuments(context.Context, *ListDocumentsRequest) (*ListDocumentsResponse, error)
 	// ListDocumentVersions returns the versions that are kept, without their content, newest first.
 	// Errors: NOT_FOUND.

@@ -79,7 +79,8 @@ type DocumentServiceClient interface {
 	// DeleteDocument deletes a document. Earlier versions remain readable until evicted. Errors: same
 	// as UpdateDocument, and FAILED_PRECONDITION for "policies".
 	DeleteDocument(context.Context, *connect.Request[v1.DeleteDocumentRequest]) (*connect.Response[v1.DeleteDocumentResponse], error)
-	// ListDocuments returns all documents without their content, by name.
+	// ListDocuments returns all documents without their content, by name. It omits cluster-wide
+	// documents if the caller has no cluster access, as does WatchDocuments.
 	ListDocuments(context.Context, *connect.Request[v1.ListDocumentsRequest]) (*connect.Response[v1.ListDocumentsResponse], error)
 	// ListDocumentVersions returns the versions that are kept, without their content, newest first.
 	// Errors: NOT_FOUND.
@@ -218,7 +219,8 @@ type DocumentServiceHandler interface {
 	// DeleteDocument deletes a document. Earlier versions remain readable until evicted. Errors: same
 	// as UpdateDocument, and FAILED_PRECONDITION for "policies".
 	DeleteDocument(context.Context, *connect.Request[v1.DeleteDocumentRequest]) (*connect.Response[v1.DeleteDocumentResponse], error)
-	// ListDocuments returns all documents without their content, by name.
+	// ListDocuments returns all documents without their content, by name. It omits cluster-wide
+	// documents if the caller has no cluster access, as does WatchDocuments.
 	ListDocuments(context.Context, *connect.Request[v1.ListDocumentsRequest]) (*connect.Response[v1.ListDocumentsResponse], error)
 	// ListDocumentVersions returns the versions that are kept, without their content, newest first.
 	// Errors: NOT_FOUND.

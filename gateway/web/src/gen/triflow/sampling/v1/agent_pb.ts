@@ -69,7 +69,7 @@ export type Agent = Message<"triflow.sampling.v1.Agent"> & {
   configState: ConfigState;
 
   /**
-   * Error reported while applying the configuration.
+   * Error reported while applying the configuration. Redacted for callers without the operate role.
    *
    * @generated from field: string config_error = 8;
    */
@@ -90,7 +90,7 @@ export type Agent = Message<"triflow.sampling.v1.Agent"> & {
   healthy: boolean;
 
   /**
-   * Self-reported health error.
+   * Self-reported health error. Redacted for callers without the operate role.
    *
    * @generated from field: string health_error = 11;
    */

@@ -29,8 +29,8 @@ export type Document = Message<"triflow.sampling.v1.Document"> & {
   name: string;
 
   /**
-   * The text, at most 1 MiB. Policy sets are JSON. For callers without the operate role, the values
-   * in documents other than sampling settings are redacted.
+   * The text, at most 1 MiB. Policy sets are JSON. For callers without the operate role, a comment
+   * replaces the content of documents other than sampling settings.
    *
    * @generated from field: string content = 2;
    */
@@ -701,7 +701,8 @@ export const DocumentService: GenService<{
     output: typeof DeleteDocumentResponseSchema;
   },
   /**
-   * ListDocuments returns all documents without their content, by name.
+   * ListDocuments returns all documents without their content, by name. It omits cluster-wide
+   * documents if the caller has no cluster access, as does WatchDocuments.
    *
    * @generated from rpc triflow.sampling.v1.DocumentService.ListDocuments
    */
