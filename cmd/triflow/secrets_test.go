@@ -3,11 +3,14 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
+	"github.com/triflow/triflow/pkg/config/settings"
+	"github.com/triflow/triflow/pkg/storage/clickhouse"
 )
 
 func TestConfigRedactsSecretsAndRejectsTheMarker(t *testing.T) {
@@ -39,4 +42,26 @@ func TestConfigRedactsSecretsAndRejectsTheMarker(t *testing.T) {
 	}
 	_, err := discoveryFlags{Discovery: "consul", Consul: url}.consulClient()
 	require.ErrorContains(t, err, `must not contain credentials or a query, got "https://***@host.example/?***"`)
+}
+
+func TestErrorsOmitMisplacedSecrets(t *testing.T) {
+	for _, line := range []string{
+		"config --remediation-notify-slack https://a.example/1 https://a.example/hunter2",
+		"config --remediation-webhook-secret= hunter2",
+		"documents https://a.example/hunter2 https://a.example/hunter2",
+		"documents list --server u:hunter2@host",
+	} {
+		code, _, stderr := triflow(strings.Fields(line)...)
+		require.Equal(t, cli.ExitUsage, code, line)
+		require.Contains(t, stderr, settings.Redacted)
+		require.NotContains(t, stderr, "hunter2")
+	}
+	for _, url := range []settings.Secret{
+		"http://u:12/hunter2@host/db", "http://u:12?hunter2@host/db", "http://u:12#hunter2@host/db",
+		"http://u:a@b/hunter2@host/db", "http://host/db?http_proxy=http://u:hunter2/@proxy",
+	} {
+		_, err := clickhouse.Open(clickhouse.Config{URL: url})
+		require.Error(t, err, string(url))
+		require.NotContains(t, err.Error(), "hunter2")
+	}
 }

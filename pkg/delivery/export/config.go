@@ -144,13 +144,13 @@ func (e Endpoint) validate() error {
 		return fmt.Errorf("url must have the form scheme://host:port, got %q", settings.URL(e.URL))
 	case isGRPC(u):
 		if _, port, err := net.SplitHostPort(u.Host); err != nil || port == "" || strings.Trim(u.Path, "/") != "" {
-			return fmt.Errorf("url must have the form %s://host:port, got %q", u.Scheme, e.URL)
+			return fmt.Errorf("url must have the form %s://host:port, got %q", u.Scheme, settings.URL(e.URL))
 		}
 	case u.Scheme != "http" && u.Scheme != "https":
 		return fmt.Errorf("url scheme must be grpc, grpcs, http or https, got %q", u.Scheme)
 	}
 	if e.TLS != (TLS{}) && !isTLS(u) {
-		return fmt.Errorf("tls requires a grpcs or https URL, got %s", e.URL)
+		return fmt.Errorf("tls requires a grpcs or https URL, got %s", settings.URL(e.URL))
 	}
 	for name, value := range e.Headers {
 		if !validHeaderName(name) || !isPrintable(value) {

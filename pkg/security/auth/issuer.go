@@ -19,6 +19,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/triflow/triflow/pkg/config/reload"
+	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/security/certificate"
 )
 
@@ -91,7 +92,7 @@ func newIssuer(c issuerConfig, read reload.ReadFunc, deps Deps) (*issuer, error)
 	u, err := url.Parse(c.URL)
 	switch {
 	case err != nil || !isSecure(u):
-		return nil, fmt.Errorf("url must use https, or http on localhost, got %q", c.URL)
+		return nil, fmt.Errorf("url must use https, or http on localhost, got %q", settings.URL(c.URL))
 	case c.Audience == "":
 		return nil, errors.New("audience is required")
 	case c.RoleClaim == "" || len(c.Roles) == 0:

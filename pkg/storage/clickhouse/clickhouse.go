@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/ClickHouse/clickhouse-go/v2"
 	"github.com/ClickHouse/clickhouse-go/v2/lib/driver"
@@ -60,6 +61,13 @@ func parseURL(text string) (*clickhouse.Options, error) {
 	if err != nil || u.Host == "" || !slices.Contains([]string{"http", "https", "clickhouse", "tcp"}, u.Scheme) {
 		return nil, errors.New("clickhouse must be a URL with a host and the scheme http, https, clickhouse or tcp")
 	}
+	// An unescaped /, ? or # in the password moves the rest of it to a part that errors quote.
+	if firstKey, _, _ := strings.Cut(u.RawQuery, "="); strings.Contains(u.Path+firstKey+u.Fragment, "@") {
+		return nil, errors.New("clickhouse: the characters /, ? and # in a password must be percent-encoded")
+	}
+	if _, err := url.Parse(u.Query().Get("http_proxy")); err != nil { // the driver's error quotes the URL
+		return nil, errors.New("clickhouse: http_proxy must be a URL")
+	}
 	if query := u.Query(); u.Scheme == "https" && !query.Has("secure") { // the driver requires both
 		query.Set("secure", "true")
 		u.RawQuery = query.Encode()
@@ -69,7 +77,7 @@ func parseURL(text string) (*clickhouse.Options, error) {
 		return nil, fmt.Errorf("clickhouse: %w", err)
 	}
 	if name := options.Auth.Database; name != "" && !identifier.MatchString(name) {
-		return nil, fmt.Errorf("clickhouse: the database name may contain only letters, digits, _ and -, got %q", name)
+		return nil, errors.New("clickhouse: the database name may contain only letters, digits, _ and -")
 	}
 	return options, nil
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/signal"
 	"reflect"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -132,6 +133,9 @@ func findChild(node *kong.Node, name string) *kong.Node {
 // explain returns the message for a usage error. Kong reports a misspelled subcommand as an
 // unexpected argument of the default subcommand.
 func (l commandLine) explain(err error) string {
+	if arg, ok := strings.CutPrefix(err.Error(), "unexpected argument "); ok && l.mayBeSecret(arg) {
+		return "unexpected argument " + settings.Redacted + " (redacted); separate the values of a flag with commas, and quote values that contain spaces"
+	}
 	if l.command.DefaultCmd == nil || err.Error() != "unexpected argument "+l.positional {
 		return err.Error()
 	}
@@ -140,6 +144,15 @@ func (l commandLine) explain(err error) string {
 		names = append(names, child.Name)
 	}
 	return fmt.Sprintf("unknown command %q, expected one of %s", l.positional, strings.Join(names, ", "))
+}
+
+// mayBeSecret reports whether an unexpected argument may be a URL with a credential, or part of the
+// value of a secret flag.
+func (l commandLine) mayBeSecret(arg string) bool {
+	return strings.Contains(arg, "://") || strings.Contains(arg, "@") || slices.ContainsFunc(l.rest, func(s string) bool {
+		name, _, _ := strings.Cut(s, "=")
+		return strings.HasPrefix(name, "--") && strings.HasSuffix(name, "-secret")
+	})
 }
 
 func (l commandLine) helpHint() string {

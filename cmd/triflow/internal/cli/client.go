@@ -16,6 +16,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/security/certificate"
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
@@ -38,7 +39,7 @@ var errCannotConnect = errors.New("cannot connect")
 // Validate rejects a server that is not an HTTP or HTTPS URL.
 func (f ClientFlags) Validate() error {
 	if u, err := url.Parse(f.Server); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-		return fmt.Errorf("--server must be a URL such as http://127.0.0.1:8080, got %q", f.Server)
+		return fmt.Errorf("--server must be a URL such as http://127.0.0.1:8080, got %q", settings.URL(f.Server))
 	}
 	return nil
 }
