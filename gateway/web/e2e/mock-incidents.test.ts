@@ -58,7 +58,7 @@ test("confirms and corrects a cause", async () => {
   await page.goto("/incidents/i1");
   await page.getByRole("button", { name: "Confirm cause" }).click();
   await page.getByRole("button", { name: "Save" }).click();
-  await page.getByText("Confirmed by a user").waitFor();
+  await page.getByText("Confirmed by ann").waitFor();
   expect(submit.mock.lastCall).toMatchObject([{ id: "i1", service: "cart", faultType: "bad_deploy" }]);
 
   await page.getByRole("button", { name: "Correct cause" }).click();
@@ -68,7 +68,7 @@ test("confirms and corrects a cause", async () => {
   await dialog.getByLabel("Comment").fill("Volume full");
   await expectAccessible(page);
   await dialog.getByRole("button", { name: "Save" }).click();
-  await page.getByText(/Corrected by a user.*cart-db, disk pressure.*Volume full/).waitFor();
+  await page.getByText(/Corrected by ann.*cart-db, disk pressure.*Volume full/).waitFor();
   await page.getByRole("region", { name: "Original diagnosis" }).waitFor();
   expect(errors).toEqual([]);
 });
@@ -166,4 +166,15 @@ test("selects the tenant of a notification link", async () => {
   const page = await open("/");
   const [request] = await Promise.all([page.waitForRequest(/GetIncident$/), page.goto("/incidents/i1?tenant=acme")]);
   expect(request.headers()["x-scope-orgid"]).toBe("acme");
+});
+
+test("hides incident actions from the read role", async () => {
+  mock.handlers = {
+    ...shopHandlers(),
+    "CallerService/GetCaller": () => ({ name: "bo", role: "read", tenant: "default" }),
+  };
+  const { page } = await openPage(browser, mock.url);
+  await page.goto("/incidents/i1");
+  await page.getByRole("link", { name: "Download bundle" }).waitFor();
+  await expect.poll(() => page.getByRole("button", { name: /Acknowledge|Resolve|Co\w+ cause/ }).count()).toBe(0);
 });

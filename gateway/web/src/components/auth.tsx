@@ -97,6 +97,12 @@ export function useCaller() {
   return useQuery("caller", (signal) => caller.getCaller({}, { signal })).data;
 }
 
+/** Reports whether the caller is known to lack the operate role. Pages then hide controls that make changes. */
+export function useReadOnly(): boolean {
+  const role = useCaller()?.role;
+  return Boolean(role && !role.split(", ").includes("operate"));
+}
+
 /** Shows the tenant. If authentication is disabled, clicking selects another. */
 export function CurrentTenant() {
   const { role, tenant } = useCaller() ?? {};

@@ -1,4 +1,5 @@
 import { useState } from "preact/hooks";
+import { useReadOnly } from "../components/auth";
 import { ConfirmDialog } from "../components/confirm-dialog";
 import { RelativeTime, Section } from "../components/page";
 import { Empty, QueryView } from "../components/states";
@@ -56,6 +57,7 @@ function Version({
 }) {
   const ref = useScrollIntoView();
   const [confirming, setConfirming] = useState(false);
+  const readOnly = useReadOnly();
   const rollback = async (author: string) => {
     await documents.rollbackDocument({ name, version: v.version, etag: activeSet.etag, author });
     setQuery({ version: undefined }, "replace");
@@ -68,7 +70,7 @@ function Version({
         note="Changes from the previous version"
         actions={
           <>
-            {v.version !== activeSet.version && (
+            {!readOnly && v.version !== activeSet.version && (
               <button type="button" class="button" onClick={() => setConfirming(true)}>
                 Roll back to this version
               </button>

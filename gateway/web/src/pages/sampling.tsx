@@ -1,6 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 import { useState } from "preact/hooks";
-import { useCaller } from "../components/auth";
+import { useCaller, useReadOnly } from "../components/auth";
 import { Page, Tabs } from "../components/page";
 import { QueryView } from "../components/states";
 import { type PolicySet, PolicySetSchema } from "../gen/triflow/sampling/v1/sampling_pb";
@@ -63,6 +63,7 @@ function Policies({
     async (signal) => (await sampling.getPolicySet({}, { signal })).policySet ?? create(PolicySetSchema),
     { intervalMillis: 10_000 },
   );
+  const readOnly = useReadOnly();
   const { etag } = result.data ?? {};
   const versions = useQuery(view === "policies" && etag ? `versions ${etag}` : "", (signal) =>
     documents.listDocumentVersions({ name: "policies" }, { signal }),
@@ -84,7 +85,7 @@ function Policies({
               <ActivePolicies
                 set={set}
                 version={versions.data?.versions[0]}
-                onEdit={draft ? undefined : () => edit(set, set)}
+                onEdit={draft || readOnly ? undefined : () => edit(set, set)}
               />
               <QueryView query={versions} rows={3}>
                 {(data) => <Versions versions={data.versions} onChange={result.reload} />}

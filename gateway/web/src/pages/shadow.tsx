@@ -1,5 +1,6 @@
 import { useState } from "preact/hooks";
 import { type ApiError, isNotFound, toApiError } from "../api";
+import { useReadOnly } from "../components/auth";
 import { ConfirmDialog } from "../components/confirm-dialog";
 import { RelativeTime, Section, Stat } from "../components/page";
 import { Empty, ErrorAlert, QueryView } from "../components/states";
@@ -29,14 +30,17 @@ export function ShadowPolicies({
   const result = useQuery(`shadow ${activeSet.shadow?.etag}`, (signal) => sampling.getShadow({}, { signal }), {
     intervalMillis: 5000,
   });
+  const readOnly = useReadOnly();
   const none = result.error ? isNotFound(result.error) : result.data && !result.data.policySet;
   if (none) {
     return (
       <Empty title="No shadow policies">
         Shadow policies are evaluated on live traffic without affecting sampling decisions.
-        <button type="button" class="button" onClick={() => onEdit(activeSet)}>
-          Create shadow policies
-        </button>
+        {!readOnly && (
+          <button type="button" class="button" onClick={() => onEdit(activeSet)}>
+            Create shadow policies
+          </button>
+        )}
       </Empty>
     );
   }
@@ -77,6 +81,7 @@ function ShadowResults({
 }) {
   const [confirming, setConfirming] = useState<{ etag: string }>();
   const [error, setError] = useState<ApiError>();
+  const readOnly = useReadOnly();
   const summary = summarizeShadow(shadow.counts);
   const end = async () => {
     await sampling.updateShadow({});
@@ -101,15 +106,19 @@ function ShadowResults({
           Started <RelativeTime ms={millis(shadow.startTime)} />, {formatCount(summary.traces)} traces evaluated
           {millis(activeSet.updateTime) > millis(shadow.startTime) && "; the active policies have changed since then"}
         </p>
-        <button type="button" class="button" onClick={() => end().catch((caught) => setError(toApiError(caught)))}>
-          Stop evaluation
-        </button>
-        <button type="button" class="button" onClick={() => onEdit(set)}>
-          Edit
-        </button>
-        <button type="button" class="button is-primary" onClick={() => setConfirming({ etag: activeSet.etag })}>
-          Promote to active
-        </button>
+        {!readOnly && (
+          <>
+            <button type="button" class="button" onClick={() => end().catch((caught) => setError(toApiError(caught)))}>
+              Stop evaluation
+            </button>
+            <button type="button" class="button" onClick={() => onEdit(set)}>
+              Edit
+            </button>
+            <button type="button" class="button is-primary" onClick={() => setConfirming({ etag: activeSet.etag })}>
+              Promote to active
+            </button>
+          </>
+        )}
       </div>
       {error && <ErrorAlert error={error} />}
       <dl class="stats">

@@ -1,5 +1,6 @@
 import { diagnosis, remediation } from "../../api";
 import { openWithTenant } from "../../auth";
+import { useReadOnly } from "../../components/auth";
 import { Page, Section, TimeOfDay } from "../../components/page";
 import { IncrementalList } from "../../components/paged";
 import { QueryView } from "../../components/states";
@@ -25,10 +26,11 @@ export function IncidentPage({ id }: { id: string }) {
     async (signal) => (await diagnosis.getIncident({ id }, { signal })).incident!,
     { refreshOn: ChangeKind.INCIDENT },
   );
+  const readOnly = useReadOnly();
   const actions = result.data && (
     <div class="incident-actions">
-      <StateButtons incident={result.data} />
-      <FeedbackButtons incident={result.data} />
+      {!readOnly && <StateButtons incident={result.data} />}
+      {!readOnly && <FeedbackButtons incident={result.data} />}
       <a
         class="button"
         href={href("/api/v1/evidence", { incident_id: id })}

@@ -1,5 +1,6 @@
 import { useState } from "preact/hooks";
 import { remediation } from "../../api";
+import { useReadOnly } from "../../components/auth";
 import { CopyButton, RelativeTime, Section, TimeOfDay } from "../../components/page";
 import { QueryView } from "../../components/states";
 import { Table } from "../../components/table";
@@ -71,9 +72,10 @@ function Origin({ plan }: { plan: Remediation }) {
 
 function Decision({ plan }: { plan: Remediation }) {
   const [review, setReview] = useState<Review>();
+  const readOnly = useReadOnly();
   const blocked = plan.guards.some((g) => !g.passed);
-  const approve = () => awaitsApproval(plan) && !blocked && setReview({ action: "approve", plan });
-  const reject = () => isPending(plan) && setReview({ action: "reject", plan });
+  const approve = () => !readOnly && awaitsApproval(plan) && !blocked && setReview({ action: "approve", plan });
+  const reject = () => !readOnly && isPending(plan) && setReview({ action: "reject", plan });
   useKeys({ a: approve, x: reject });
   return (
     <div class="state-line">
@@ -91,12 +93,12 @@ function Decision({ plan }: { plan: Remediation }) {
           </>
         )}
       </span>
-      {awaitsApproval(plan) && (
+      {!readOnly && awaitsApproval(plan) && (
         <button type="button" class="button is-primary" disabled={blocked} onClick={approve}>
           Approve plan
         </button>
       )}
-      {isPending(plan) && (
+      {!readOnly && isPending(plan) && (
         <button type="button" class="button" onClick={reject}>
           Reject plan
         </button>

@@ -1,6 +1,7 @@
 import { createClient } from "@connectrpc/connect";
 import { useState } from "preact/hooks";
 import { transport } from "../../api";
+import { useReadOnly } from "../../components/auth";
 import { RelativeTime, Section } from "../../components/page";
 import { Empty, QueryView } from "../../components/states";
 import { Status } from "../../components/status";
@@ -40,7 +41,8 @@ export function Receivers() {
   });
   const [tests, setTests] = useState(0);
   const test = useQuery(tests > 0 ? `test ${tests}` : "", (signal) => notifications.testReceivers({}, { signal }));
-  const button = (
+  const readOnly = useReadOnly();
+  const button = !readOnly && (
     <button
       type="button"
       class="button"

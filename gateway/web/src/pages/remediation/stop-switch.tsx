@@ -1,5 +1,5 @@
 import { remediation } from "../../api";
-import { useCaller } from "../../components/auth";
+import { useCaller, useReadOnly } from "../../components/auth";
 import { CommentButton } from "../../components/comment-button";
 import { RelativeTime } from "../../components/page";
 import { Status } from "../../components/status";
@@ -34,10 +34,11 @@ export function StopBanner() {
   );
 }
 
-/** Stops or resumes remediation. It is hidden from callers without cluster access. */
+/** Stops or resumes remediation. It is hidden from callers without cluster access or the operate role. */
 export function StopButton() {
   const stop = useStopSwitch();
-  if (!useCaller()?.clusterAccess) return null;
+  const readOnly = useReadOnly();
+  if (!useCaller()?.clusterAccess || readOnly) return null;
   const update = (stopped: boolean) => async (reason: string) => {
     await remediation.updateStopSwitch({ stopped, reason });
     notifyChange(ChangeKind.REMEDIATION, "");
