@@ -101,7 +101,7 @@ test("the time range is shared by pages, kept in the URL and zoomed by dragging"
   await rows("Traces").first().waitFor();
   expect([parameter("q"), parameter("from"), parameter("to")]).toEqual([expect.stringContaining("checkout"), ...range]);
   await page.getByRole("navigation", { name: "Pages" }).getByRole("link", { name: "Incidents" }).click();
-  await rows("Incidents").first().waitFor();
+  await page.getByRole("heading", { level: 1, name: "Incidents" }).waitFor();
   expect([parameter("from"), parameter("to")]).toEqual(range);
 
   await page.getByRole("button", { name: /^Time range/ }).click();

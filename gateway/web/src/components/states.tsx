@@ -77,15 +77,12 @@ export function Search({
   label,
   value,
   onInput,
-  onChange,
   placeholder,
 }: {
   label: string;
   value: string;
   /** Called on every keystroke. */
-  onInput?: (value: string) => void;
-  /** Called on Enter or blur. Use it for expensive searches. */
-  onChange?: (value: string) => void;
+  onInput: (value: string) => void;
   placeholder?: string;
 }) {
   return (
@@ -97,8 +94,7 @@ export function Search({
         type="search"
         value={value}
         placeholder={placeholder ?? label}
-        onInput={(e) => onInput?.(e.currentTarget.value)}
-        onChange={(e) => onChange?.(e.currentTarget.value)}
+        onInput={(e) => onInput(e.currentTarget.value)}
         spellcheck={false}
         autocomplete="off"
       />
