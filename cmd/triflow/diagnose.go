@@ -17,6 +17,7 @@ import (
 	"github.com/triflow/triflow/cmd/triflow/internal/cli"
 	"github.com/triflow/triflow/cmd/triflow/internal/incidenttext"
 	"github.com/triflow/triflow/cmd/triflow/internal/offline"
+	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/entity"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1/diagnosisv1connect"
@@ -116,10 +117,7 @@ func (c *diagnoseCmd) writeIncidents(out io.Writer, incidents []*diagnosisv1.Inc
 // runOffline calls use while all services run on a temporary directory and an in-memory network. Only
 // diagnosis is configurable, so the settings of a server cannot forward telemetry or run playbooks.
 func runOffline(ctx context.Context, cfg diagnosis.Config, stderr io.Writer, use func(context.Context, *http.Client) error) (err error) {
-	var all allCmd
-	if err := kong.ApplyDefaults(&all); err != nil {
-		return err
-	}
+	all := settings.Defaults[allCmd]()
 	all.Diagnosis, all.LogLevel, all.Ingestion.Durability = cfg, "error", "none"
 	all.Ingestion.HTTP, all.Gateway.Listen = offline.OTLPAddress, offline.GatewayAddress
 	all.Sampling.OpAMP, all.Sampling.RemoteGRPC, all.Sampling.RemoteHTTP = "", "", ""
