@@ -73,6 +73,7 @@ type replicas struct {
 	skew         atomic.Int64 // added to the clock
 }
 
+// Tests that call it cannot be parallel: grpc-gateway keeps its query parser in a global variable.
 func startReplicas(t *testing.T) *replicas {
 	r := &replicas{t: t, issuer: startIssuer(t), file: filepath.Join(t.TempDir(), "access.yaml")}
 	r.configure("[{name: ann, role: operate, env: operate}, {name: shop, role: send, env: send}]", "{sre: operate, developers: read}")
@@ -163,7 +164,6 @@ func (r *replicas) login(returnTo string, claims map[string]any, query url.Value
 }
 
 func TestLoginCreatesSessionOnAllReplicas(t *testing.T) {
-	t.Parallel()
 	r := startReplicas(t)
 	session := findCookie(r.login("/", nil, nil), "triflow_session")
 	require.True(t, session.HttpOnly && session.Secure && session.SameSite == http.SameSiteStrictMode)
@@ -221,7 +221,6 @@ func TestLoginReturnsOnlyToLocalPaths(t *testing.T) {
 }
 
 func TestRevokingTokenEndsSessionAndStreams(t *testing.T) {
-	t.Parallel()
 	r := startReplicas(t)
 	for token, want := range map[string]int{"unknown": http.StatusUnauthorized, tokens["send"]: http.StatusForbidden} {
 		resp, _ := r.do(http.MethodPost, r.a+"/auth/session", "Authorization", "Bearer "+token)
