@@ -12,7 +12,7 @@ import (
 type Marks uint8
 
 const (
-	// Excluded spans count toward neither: probes and canceled hedged calls with their descendants,
+	// Excluded spans count toward neither: probes and superseded calls with their descendants,
 	// and requests that were rejected as the caller's mistake.
 	Excluded Marks = 1 << iota
 	// Abandoned spans were canceled without a failure, as when a user leaves a page. They count only
@@ -55,7 +55,7 @@ func Mark(t *tree.Tree, topDown []int32, nodes []Node) {
 		}
 		nearby := topDown[max(0, at-maxDistance):min(len(topDown), at+maxDistance)]
 		switch request := &nodes[n.request]; {
-		case n.excludesSubtree, n.Purpose == Probe, n.Canceled && !request.Failed() && isHedge(t, nodes, i, nearby):
+		case n.excludesSubtree, n.Purpose == Probe, n.Canceled && isSuperseded(t, nodes, i, nearby):
 			n.Marks = Excluded
 			n.excludesSubtree = true
 		case n.Outcome == CallerError, request.Outcome == CallerError && t.Spans[i].Kind <= tree.Internal:
@@ -71,13 +71,14 @@ func Mark(t *tree.Tree, topDown []int32, nodes []Node) {
 	}
 }
 
-// isHedge reports whether call i was canceled because a concurrent call of its request succeeded. A
-// call that is canceled long after the others, or before its retry, has timed out.
-func isHedge(t *tree.Tree, nodes []Node, i int32, candidates []int32) bool {
-	canceled := &t.Spans[i]
+// isSuperseded reports whether call i was canceled because a concurrent call decided the outcome of its
+// request: a hedged call succeeded, or a required call failed. A call that is canceled long after the
+// others, or before its retry, has timed out.
+func isSuperseded(t *tree.Tree, nodes []Node, i int32, candidates []int32) bool {
+	canceled, failed := &t.Spans[i], nodes[nodes[i].request].Failed()
 	return canceled.Kind == tree.Client && slices.ContainsFunc(candidates, func(j int32) bool {
 		s, half := &t.Spans[j], t.Duration(j)/2
-		if s.Kind != tree.Client || s.Connect || nodes[j].Outcome != OK || nodes[j].Canceled || t.Parent[j] == tree.None {
+		if s.Kind != tree.Client || s.Connect || (nodes[j].Outcome != OK) != failed || nodes[j].Canceled || t.Parent[j] == tree.None {
 			return false
 		}
 		sameRequest := t.Parent[j] == t.Parent[i] || nodes[t.Parent[j]].request == nodes[i].request && t.Parent[i] != j
@@ -95,7 +96,7 @@ func isAbandoned(t *tree.Tree, nodes []Node, i int32) bool {
 		return n == request || !request.Failed()
 	case kind <= tree.Internal:
 		return !request.Failed()
-	case request.Marks&Abandoned != 0:
+	case request.Marks&Abandoned != 0, t.Duration(i) < cancelDelay: // the callee had no time to answer
 		return true
 	}
 	// Node.js reports 200 for a request that the client aborts, and then aborts its calls without an
