@@ -357,3 +357,21 @@ func TestSlowDatabaseQuotesSlowStatement(t *testing.T) {
 		t.Errorf("no observation quotes the slow statement: %+v", observations)
 	}
 }
+
+func TestRunNearTheSmallestRatioStaysOngoing(t *testing.T) {
+	const seeds, normal, total = 100, 500, 1500
+	ended := 0
+	for seed := range uint64(seeds) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		var ts trials
+		for i := range total {
+			ts = ts.with(&request{trace: &evidence.Trace{Start: evidence.Time(300 * i)}}, i >= normal && random.Float64() < 0.33)
+		}
+		if runs := ts.runs(); !runs[len(runs)-1].ongoing() {
+			ended++
+		}
+	}
+	if ended > 3 { // recoveryP allows 1%
+		t.Errorf("%d of %d runs ended during the fault", ended, seeds)
+	}
+}

@@ -45,8 +45,12 @@ func (x *index) includeRejections(traces []evidence.Trace) []evidence.Trace {
 	var periods groups[operation, evidence.Range]
 	for op, ts := range responses.all() {
 		for _, r := range filter(trials(ts).runs(), trials(ts).replacesSuccesses) {
+			period := r.extent()
+			if r.ongoing() {
+				period.End = ts[len(ts)-1].time()
+			}
 			if op.name != "" || trials(ts).removesRoute(r) {
-				periods.add(op, r.extent())
+				periods.add(op, period)
 			}
 		}
 	}

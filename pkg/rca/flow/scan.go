@@ -43,7 +43,7 @@ func (c comparison) switched() bool {
 // run is a period with many hits, compared with the earlier trials outside runs.
 type run struct {
 	comparison
-	// later is the number of trials after the run.
+	// later is the number of trials after the run, or after the last hit if it may continue.
 	later int
 }
 
@@ -56,10 +56,13 @@ func (ts trials) runsAfter(before tally) (runs []run) {
 	for len(ts) > 0 {
 		skip := 1
 		if ts[0].hit && before.n >= minTrials {
-			n := ts.runLength(before.ratio())
-			r := run{comparison{before, ts[:n].tally(), ts[:n]}, len(ts) - n}
+			n, later := ts.runLength(before.ratio(), minAffected)
+			r := run{comparison{before, ts[:n].tally(), ts[:n]}, later}
 			if r.during.hits >= minTrials && r.adjustedSignificance() >= runSignificance {
-				runs, ts = append(runs, r), ts[n:]
+				// A ratio near minAffected falls below it by chance, so the end is sought with half the ratio.
+				n, later = ts.runLength(before.ratio(), min(minAffected, (r.during.ratio()-before.ratio())/2))
+				runs = append(runs, run{comparison{before, ts[:n].tally(), ts[:n]}, later})
+				ts = ts[n:]
 				continue
 			}
 			// A short baseline may underestimate the ratio. Doubling it keeps the cost at n log n.
@@ -73,23 +76,26 @@ func (ts trials) runsAfter(before tally) (runs []run) {
 	return runs
 }
 
-// runLength returns the length, at least 1, of the run that starts at the first trial.
-func (ts trials) runLength(usual float64) int {
-	drift := usual + (1-usual)*minAffected
+// runLength returns the length, at least 1, of the run that starts at the first trial. It lasts
+// while the given share of otherwise normal requests are hits. later is run.later.
+func (ts trials) runLength(usual, affected float64) (length, later int) {
+	drift := usual + (1-usual)*affected
 	length, sum, peak := 1, 0.0, 0.0
 	for i, t := range ts {
 		sum -= drift
+		later++
 		if t.hit {
 			sum++
+			later = 0
 		}
 		if sum <= max(0, peak-maxDrawdown) || i > 0 && t.time().Sub(ts[i-1].time()) > maxGap {
-			break
+			return length, len(ts) - length
 		}
 		if sum > peak {
 			length, peak = i+1, sum
 		}
 	}
-	return length
+	return length, later
 }
 
 // adjustedSignificance puts switches on the scale of other runs.
