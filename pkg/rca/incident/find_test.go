@@ -163,30 +163,33 @@ func TestSilence(t *testing.T) {
 func TestSilenceIsJudgedByDemand(t *testing.T) {
 	steady := constant(10)
 	for name, test := range map[string]struct {
-		calls, errors  curve
-		queue, backlog bool
-		want           []string // the cause of each incident, or "lost"
+		calls, errors curve
+		queue         bool
+		backlogOf     string   // the entity of a metric that shows an empty queue
+		want          []string // the cause of each incident, or "lost"
 	}{
-		"calls succeed":         {calls: steady, errors: constant(0), want: []string{"lost"}},
-		"calls fail":            {calls: steady, errors: constant(0).with(1, 300, ongoing), want: []string{"api"}},
-		"calls end":             {calls: steady.with(0, 300, ongoing), errors: constant(0)},
-		"messages continue":     {calls: steady, errors: constant(0), queue: true, want: []string{"api"}},
-		"messages are consumed": {calls: steady, errors: constant(0), queue: true, backlog: true, want: []string{"lost"}},
-		"messages end":          {calls: steady.with(0, 300, ongoing), errors: constant(0), queue: true},
+		"calls succeed":                {calls: steady, errors: constant(0), want: []string{"lost"}},
+		"calls fail":                   {calls: steady, errors: constant(0).with(1, 300, ongoing), want: []string{"api"}},
+		"calls end":                    {calls: steady.with(0, 300, ongoing), errors: constant(0)},
+		"messages continue":            {calls: steady, errors: constant(0), queue: true, want: []string{"api"}},
+		"messages are consumed":        {calls: steady, errors: constant(0), queue: true, backlogOf: "z@mail", want: []string{"lost"}},
+		"only a label names the queue": {calls: steady, errors: constant(0), queue: true, backlogOf: "broker", want: []string{"lost"}},
+		"messages end":                 {calls: steady.with(0, 300, ongoing), errors: constant(0), queue: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, peer := newSystem(600), "api"
 			s.chain(steady, healthy("web"))
 			s.chain(steady.with(0, 300, ongoing), healthy("api"))
 			if test.queue {
-				peer = "zqueue"
+				peer = "z@mail"
 				s.Entities = append(s.Entities, evidence.Entity{ID: peer, Kind: evidence.Queue})
 				s.Edges = append(s.Edges, evidence.Edge{Caller: peer, Callee: "api", Async: true})
 			}
 			s.Edges = append(s.Edges, evidence.Edge{Caller: "web", Callee: peer, Async: test.queue})
 			s.add(evidence.Series{Entity: "web", Peer: peer, Source: evidence.Spans, Signal: evidence.Errors}, window, test.errors, test.calls)
-			if test.backlog {
-				s.gauge(peer, "rabbitmq_queue_messages_ready", 30, constant(0))
+			if test.backlogOf != "" {
+				s.gauge(test.backlogOf, "rabbitmq_queue_messages_ready", 30, constant(0))
+				s.Series[len(s.Series)-1].Attributes = map[string]string{"queue": "mail"}
 			}
 			var got []string
 			for _, i := range s.analyze() {

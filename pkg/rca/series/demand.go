@@ -1,9 +1,12 @@
 package series
 
 import (
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/semantics"
 )
@@ -72,12 +75,28 @@ func hasNoBacklog(s *evidence.Snapshot, prepared []Prepared, targets map[string]
 		isBroker := func(e evidence.Edge) bool {
 			return !e.Async && e.Callee == p.Entity && targets[e.Caller] == evidence.Queue
 		}
-		if from, to := p.Bounds(r); p.Class == semantics.Lag && from < to && (targets[p.Entity] == evidence.Queue || slices.ContainsFunc(s.Edges, isBroker)) {
+		if p.Class != semantics.Lag {
+			continue
+		}
+		concernsTarget := targets[p.Entity] == evidence.Queue || namesQueue(p, targets) || slices.ContainsFunc(s.Edges, isBroker)
+		if from, to := p.Bounds(r); from < to && concernsTarget {
 			measured = true
 			backlog += p.Values[to-1]
 		}
 	}
 	return measured && 4*backlog < messages
+}
+
+// namesQueue reports whether a label of p is the name of a queue among targets. Spans without the
+// address of a broker give no other link to its metrics.
+func namesQueue(p *Prepared, targets map[string]evidence.EntityKind) bool {
+	for id, kind := range targets {
+		_, name, _ := strings.Cut(entity.ServiceName(id), "@")
+		if kind == evidence.Queue && slices.Contains(slices.Collect(maps.Values(p.Attributes)), name) {
+			return true
+		}
+	}
+	return false
 }
 
 // targetsOf returns the entities to which the demand for an entity is addressed. The value is Queue
