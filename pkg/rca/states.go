@@ -3,6 +3,7 @@ package rca
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -124,7 +125,8 @@ func (all states) wasStopped(s *evidence.Snapshot, entity string, r evidence.Ran
 	const maxDrain = 10 * time.Minute
 	r.Start = r.Start.Add(-maxDrain)
 	return all.has(entity, symptom.Stopped, r) || slices.ContainsFunc(s.Changes, func(c evidence.Change) bool {
-		return c.Entity == entity && c.Kind == evidence.Scale && c.Reason != "" && r.Contains(c.Time)
+		grows := strings.HasPrefix(c.Description, "Scaled up") || strings.HasSuffix(c.Description, "above target")
+		return c.Entity == entity && c.Kind == evidence.Scale && c.Reason != "" && !grows && r.Contains(c.Time)
 	})
 }
 

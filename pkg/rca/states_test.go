@@ -137,6 +137,13 @@ func TestExceptionsDoNotHideBadStates(t *testing.T) {
 	h.metric("n1 node_filesystem_avail_bytes", between(30, 61, 50, 0))
 	h.metric("n1 node_filesystem_readonly", between(31, 61, 0, 1))
 	require.Equal(t, []string{"A disk of n1 is full"}, h.titles(Model{}), "a remount after errors")
+
+	h = newHour()
+	h.Changes = []evidence.Change{{
+		Time: minute(28), Kind: evidence.Scale, Entity: "app", Reason: "ScalingReplicaSet", Description: "Scaled up replica set app-7d to 3",
+	}}
+	h.metric("app up", between(30, 61, 1, 0))
+	require.Equal(t, []string{"Scrapes of app fail"}, h.titles(Model{}), "a scale-up")
 }
 
 func TestOrdinaryStatesOpenNoIncident(t *testing.T) {
