@@ -41,7 +41,7 @@ func eventKind(e *evidencev1.KubernetesEvent) evidence.ChangeKind {
 		return evidence.Scale
 	case reason == "Killing" && strings.Contains(e.GetMessage(), "will be restarted"):
 		return evidence.Restart
-	case e.GetWarning(), reason == "Killing", reason == "Preempted", reason == "TaintManagerEviction", reason == "NodeNotReady",
+	case e.GetWarning(), reason == "Killing", reason == "BackOff", reason == "Preempted", reason == "TaintManagerEviction", reason == "NodeNotReady",
 		reason == "NodeHasDiskPressure", strings.HasPrefix(reason, "NodeHasInsufficient"):
 		return evidence.Event
 	}
