@@ -128,7 +128,7 @@ func (m *Monitor) Step(ctx context.Context) bool {
 	delay := m.schedule.Delay(m.deps.Now())
 	m.mu.Unlock()
 	m.reportDelay(delay)
-	if err == nil && !due {
+	if err == nil {
 		m.reportOutages(ctx)
 	}
 	if err != nil || !due {

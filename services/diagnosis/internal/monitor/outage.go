@@ -33,6 +33,9 @@ func (m *Monitor) reportOutages(ctx context.Context) {
 			state.written.Sub(state.steadySince) < minSteady || len(state.health.Services) == 0 || len(state.coverage) == 0 {
 			continue
 		}
+		if m.AnalyzedTime(name).Before(state.written) {
+			continue // a pending analysis would resolve the incident
+		}
 		state.outageReported = now
 		if state.written.Sub(state.coverage[len(state.coverage)-1].End.UTC()).Abs() > maxPause {
 			continue // a recording was replayed
