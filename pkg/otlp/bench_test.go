@@ -2,6 +2,7 @@ package otlp_test
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"testing"
 
@@ -130,7 +131,6 @@ func BenchmarkRequest(b *testing.B) {
 func BenchmarkView(b *testing.B) {
 	var traces otlp.Traces
 	var logs otlp.Logs
-	var metrics otlp.Metrics
 	for level, name := range []string{"framing", "fields", "all"} {
 		level := otlp.Level(level)
 		b.Run(name, func(b *testing.B) {
@@ -139,7 +139,7 @@ func BenchmarkView(b *testing.B) {
 				case otlp.SignalLogs:
 					return logs.Scan(body, level)
 				case otlp.SignalMetrics:
-					return metrics.Scan(body, level)
+					return errors.ErrUnsupported
 				}
 				return traces.Scan(body, level)
 			})
@@ -173,6 +173,9 @@ func perItem(b *testing.B, do func(otlp.Signal, []byte) error) {
 		for _, items := range []int{50, 512, 8192} {
 			b.Run(fmt.Sprintf("%s/%d", otlp.Signal(s), items), func(b *testing.B) {
 				body := load(b, items)
+				if errors.Is(do(otlp.Signal(s), body), errors.ErrUnsupported) {
+					b.Skip("the operation does not apply to this signal")
+				}
 				b.ReportAllocs()
 				for b.Loop() {
 					if err := do(otlp.Signal(s), body); err != nil {

@@ -35,9 +35,10 @@ func TestNegativeDeltaOfMonotonicSumIsRejected(t *testing.T) {
 			require.Equal(t, 1, r.Rejected)
 			require.Equal(t, "resource_metrics[0].scope_metrics[0].metrics[1].sum.data_points[1]."+c.field+
 				`: metric "orders": negative, want at least 0 for a delta of a monotonic sum`, r.Message(false))
-			var kept otlp.Metrics
-			require.NoError(t, kept.Scan(r.Sanitized(), otlp.LevelAll))
-			require.Len(t, kept.Points, 2)
+			var kept otlp.Request
+			require.NoError(t, kept.Scan(otlp.SignalMetrics, r.Sanitized(), nil))
+			require.Equal(t, 2, kept.Items)
+			require.Zero(t, kept.Rejected)
 		})
 	}
 }

@@ -1,9 +1,9 @@
 // Package otlp reads, validates and writes OTLP without unmarshaling it. Telemetry stays encoded,
-// and views record the offsets of items (spans, log records and data points), resources and
+// and views record the offsets of items (spans and log records), resources and
 // attributes.
 //
 //   - [Request] validates an incoming request, removes invalid items and repairs others.
-//   - [Traces], [Logs] and [Metrics] index the items of a request.
+//   - [Traces] and [Logs] index the items of a request. Package metricdata decodes metrics.
 //   - [Writer] builds a request from items; [Join] and [Split] rebatch entire requests.
 //   - [Transcode] converts OTLP/JSON to protobuf, and [AppendJSON] converts it back.
 //

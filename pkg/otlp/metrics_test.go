@@ -58,28 +58,10 @@ func everyKind() []*metricsv1.Metric {
 	}
 }
 
-func TestMetricsScan(t *testing.T) {
-	m := metricsOf(everyKind()...)
-	b := encode(t, m)
-	var v otlp.Metrics
-	require.NoError(t, v.Scan(b, otlp.LevelAll))
-	require.Len(t, v.Metrics, 6)
-	require.Len(t, v.Points, 6)
-	requireSamePoints(t, m, b)
-
-	queue := &v.Metrics[0]
-	require.Equal(t, []string{"queue", "1", "waiting", "api", "http"}, []string{
-		v.Text(queue.Name), v.Text(queue.Unit), v.Text(queue.Description), v.Service(queue.Resource), v.ScopeName(queue.Scope),
-	})
-	require.Equal(t, otlp.MetricNone, v.Metrics[5].Kind)
-	require.Empty(t, v.PointsOf(&v.Metrics[5]))
-}
-
 func TestRejectsMetricWithTwoDataFields(t *testing.T) {
 	body := wrap([]byte("\x0a\x01m\x2a\x02\x0a\x00\x3a\x02\x0a\x00"), 2, 2, 1)
 	const want = "resource_metrics[0].scope_metrics[0].metrics[0].sum: metric has multiple data types at byte 13"
 	require.EqualError(t, new(otlp.Request).Scan(otlp.SignalMetrics, body, nil), want)
-	require.EqualError(t, new(otlp.Metrics).Scan(body, otlp.LevelFraming), want)
 	_, err := otlp.Split(otlp.SignalMetrics, body, otlp.Limits{})
 	require.EqualError(t, err, want)
 	_, err = otlp.Join(otlp.SignalMetrics, nil, body)
@@ -90,7 +72,31 @@ func TestUnpackedHistogramFields(t *testing.T) {
 	fixed := func(num byte, low byte) []byte { return []byte{num<<3 | 1, low, 0, 0, 0, 0, 0, 0, 0} }
 	point := slices.Concat(fixed(6, 4), []byte("\x32\x08\x05\x00\x00\x00\x00\x00\x00\x00"), fixed(7, 0), fixed(4, 9))
 	exponential := []byte("\x42\x02\x10\x02\x42\x04\x12\x02\x03\x04\x42\x02\x08\x03\x21\x09\x00\x00\x00\x00\x00\x00\x00")
-	var v otlp.Metrics
-	require.NoError(t, v.Scan(wrap(slices.Concat(wrap(wrap(point, 1, 9), 2), wrap(wrap(exponential, 1, 10), 2)), 2, 1), otlp.LevelAll))
-	require.Equal(t, []otlp.Violation{0, 0}, []otlp.Violation{v.Points[0].Violation, v.Points[1].Violation})
+	var r otlp.Request
+	require.NoError(t, r.Scan(otlp.SignalMetrics, wrap(slices.Concat(wrap(wrap(point, 1, 9), 2), wrap(wrap(exponential, 1, 10), 2)), 2, 1), nil))
+	require.Equal(t, 2, r.Items)
+	require.Zero(t, r.Rejected)
+}
+
+func TestInvalidMetricsAreRejectedOrRepaired(t *testing.T) {
+	for name, c := range map[string]struct {
+		change            func(*metricsv1.Metric)
+		rejected, repairs int
+	}{
+		"valid":                {func(*metricsv1.Metric) {}, 0, 0},
+		"unit":                 {func(m *metricsv1.Metric) { m.Unit = bad }, 0, 1},
+		"metadata":             {func(m *metricsv1.Metric) { m.Metadata = []*commonv1.KeyValue{text("k", bad)} }, 0, 1},
+		"too deep metadata":    {func(m *metricsv1.Metric) { m.Metadata = []*commonv1.KeyValue{{Key: "k", Value: nested(65)}} }, 1, 0},
+		"inconsistent buckets": {func(m *metricsv1.Metric) { m.GetHistogram().DataPoints[0].Count = 5 }, 1, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			histogram := everyKind()[2]
+			histogram.GetHistogram().DataPoints[0].Exemplars = nil
+			c.change(histogram)
+			var r otlp.Request
+			require.NoError(t, r.Scan(otlp.SignalMetrics, encodeInvalidUTF8(t, metricsOf(histogram)), nil))
+			require.Equal(t, c.rejected, r.Rejected)
+			require.Len(t, r.Repairs(), c.repairs)
+		})
+	}
 }

@@ -258,14 +258,13 @@ func TestScanDoesNotAllocate(t *testing.T) {
 	var r otlp.Request
 	var traces otlp.Traces
 	var logs otlp.Logs
-	var metrics otlp.Metrics
 	seen := 0
 	require.Zero(t, testing.AllocsPerRun(20, func() {
 		for s, b := range bodies {
 			_ = r.Scan(otlp.Signal(s), b, nil)
 		}
 		for level := otlp.LevelFraming; level <= otlp.LevelAll; level++ {
-			_, _, _ = traces.Scan(bodies[0], level), logs.Scan(bodies[1], level), metrics.Scan(bodies[2], level)
+			_, _ = traces.Scan(bodies[0], level), logs.Scan(bodies[1], level)
 		}
 		for i := range traces.Spans {
 			traces.SpanAttr(&traces.Spans[i], "http.route")
@@ -276,5 +275,5 @@ func TestScanDoesNotAllocate(t *testing.T) {
 			}
 		}
 	}))
-	require.Equal(t, []int{512, 512, 512}, []int{len(traces.Spans), len(logs.Records), len(metrics.Points)})
+	require.Equal(t, []int{512, 512, 512}, []int{len(traces.Spans), len(logs.Records), r.Items})
 }

@@ -1,12 +1,12 @@
 package otlp_test
 
 import (
+	"math"
 	"slices"
 	"strings"
 
 	"github.com/stretchr/testify/require"
 	collectorlogsv1 "go.opentelemetry.io/proto/otlp/collector/logs/v1"
-	collectormetricsv1 "go.opentelemetry.io/proto/otlp/collector/metrics/v1"
 	collectorv1 "go.opentelemetry.io/proto/otlp/collector/trace/v1"
 	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
 	"google.golang.org/protobuf/encoding/protowire"
@@ -30,19 +30,13 @@ func violations(s otlp.Signal, b []byte, level otlp.Level) (out []otlp.Violation
 		for _, i := range v.Records {
 			out = append(out, i.Violation)
 		}
-	case otlp.SignalMetrics:
-		var v otlp.Metrics
-		err = v.Scan(b, level)
-		for _, i := range v.Points {
-			out = append(out, i.Violation)
-		}
 	}
 	return out, err
 }
 
-// requireSameViolations compares the views at each level with r.
+// requireSameViolations compares the views at each level with r. Metrics have no view.
 func requireSameViolations(t require.TestingT, r *otlp.Request, scanned error) {
-	if scanned != nil && strings.Contains(scanned.Error(), "more than") {
+	if r.Signal == otlp.SignalMetrics || scanned != nil && strings.Contains(scanned.Error(), "more than") {
 		return
 	}
 	all, err := violations(r.Signal, r.Bytes, otlp.LevelAll)
@@ -61,13 +55,7 @@ func requireSameViolations(t require.TestingT, r *otlp.Request, scanned error) {
 			rejected++
 		}
 	}
-	unreported := 0
-	for _, f := range r.Rejections() {
-		if f.Violation == otlp.ViolationNegativeDelta {
-			unreported = f.Items
-		}
-	}
-	require.Equal(t, []int{r.Items, r.Rejected - unreported}, []int{len(all), rejected})
+	require.Equal(t, []int{r.Items, r.Rejected}, []int{len(all), rejected})
 	if r.Rejected == 0 {
 		require.True(t, texts == 0 || slices.ContainsFunc(r.Repairs(), func(r otlp.Repair) bool { return r.Kind == otlp.RepairUTF8 }))
 	}
@@ -89,8 +77,6 @@ func requireSameViews(t require.TestingT, m proto.Message, b []byte) {
 		requireSameSpans(t, m, b)
 	case *collectorlogsv1.ExportLogsServiceRequest:
 		requireSameRecords(t, m, b)
-	case *collectormetricsv1.ExportMetricsServiceRequest:
-		requireSamePoints(t, m, b)
 	}
 }
 
@@ -126,23 +112,6 @@ func requireSameRecords(t require.TestingT, m *collectorlogsv1.ExportLogsService
 	}
 	require.Len(t, view.Records, i)
 	requireSameItems(t, otlp.SignalLogs, w.Bytes(), b)
-}
-
-func requireSamePoints(t require.TestingT, m *collectormetricsv1.ExportMetricsServiceRequest, b []byte) {
-	var view otlp.Metrics
-	require.NoError(t, view.Scan(b, otlp.LevelAll))
-	n := 0
-	for _, resource := range m.GetResourceMetrics() {
-		for _, g := range resource.GetScopeMetrics() {
-			for _, want := range g.GetMetrics() {
-				got := &view.Metrics[n]
-				n++
-				require.Equal(t, []string{want.GetName(), want.GetDescription(), want.GetUnit()}, []string{view.Text(got.Name), view.Text(got.Description), view.Text(got.Unit)})
-				requireSameData(t, want, &view, got)
-			}
-		}
-	}
-	require.Len(t, view.Metrics, n)
 }
 
 // requireSameItems checks that two requests have the same items in the same order, under the same
@@ -199,4 +168,9 @@ func requireSameValue(t require.TestingT, want *commonv1.AnyValue, got otlp.Valu
 	case nil:
 		require.Equal(t, otlp.ValueEmpty, got.Kind())
 	}
+}
+
+// requireSameFloat compares bits, as NaN is not equal to itself.
+func requireSameFloat(t require.TestingT, want, got float64) {
+	require.Equal(t, math.Float64bits(want), math.Float64bits(got))
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/require"
 	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
 	logsv1 "go.opentelemetry.io/proto/otlp/logs/v1"
-	metricsv1 "go.opentelemetry.io/proto/otlp/metrics/v1"
 	tracev1 "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
 
@@ -19,11 +18,6 @@ func TestViolationsByLevel(t *testing.T) {
 		r := lowDisk()
 		change(r)
 		return logsOf(r)
-	}
-	point := func(change func(*metricsv1.Metric)) proto.Message {
-		m := everyKind()[2]
-		change(m)
-		return metricsOf(m)
 	}
 	span := func(change func(*tracev1.Span)) proto.Message {
 		m := oneBadSpan(change)
@@ -54,13 +48,6 @@ func TestViolationsByLevel(t *testing.T) {
 		"a body":                    {otlp.SignalLogs, log(func(r *logsv1.LogRecord) { r.Body = text("", bad).Value }), 0, otlp.ViolationUTF8},
 		"deeply nested body":        {otlp.SignalLogs, log(func(r *logsv1.LogRecord) { r.Body = nested(65) }), 0, otlp.ViolationDepth},
 		"too many attributes":       {otlp.SignalLogs, log(func(r *logsv1.LogRecord) { r.Attributes = make([]*commonv1.KeyValue, otlp.MaxElements+1) }), 0, otlp.ViolationCount},
-		"valid metric":              {otlp.SignalMetrics, point(func(*metricsv1.Metric) {}), 0, 0},
-		"a unit":                    {otlp.SignalMetrics, point(func(m *metricsv1.Metric) { m.Unit = bad }), otlp.ViolationUTF8, otlp.ViolationUTF8},
-		"inconsistent buckets":      {otlp.SignalMetrics, point(func(m *metricsv1.Metric) { m.GetHistogram().DataPoints[0].Count = 5 }), 0, otlp.ViolationBuckets},
-		"metadata":                  {otlp.SignalMetrics, point(func(m *metricsv1.Metric) { m.Metadata = []*commonv1.KeyValue{text("k", bad)} }), 0, otlp.ViolationUTF8},
-		"too deep metadata": {otlp.SignalMetrics, point(func(m *metricsv1.Metric) {
-			m.Unit, m.Metadata = bad, []*commonv1.KeyValue{{Key: "k", Value: nested(65)}}
-		}), otlp.ViolationUTF8, otlp.ViolationDepth},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := encodeInvalidUTF8(t, c.m)
