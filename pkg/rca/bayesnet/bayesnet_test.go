@@ -36,13 +36,10 @@ type reference struct {
 		CPT     []row
 	}
 	Queries []struct {
-		Evidence       map[string]state
-		Probability    float64            `json:"probability_of_evidence"`
-		Yes            map[string]float64 `json:"posterior_yes"`
-		Posteriors     map[string][]float64
-		MPE            map[string]state `json:"most_probable_explanation"`
-		Unique         bool             `json:"mpe_unique"`
-		MPEProbability float64          `json:"probability_of_mpe_and_evidence"`
+		Evidence    map[string]state
+		Probability float64            `json:"probability_of_evidence"`
+		Yes         map[string]float64 `json:"posterior_yes"`
+		Posteriors  map[string][]float64
 	}
 	network   bayesnet.Network
 	variables map[string]bayesnet.Variable
@@ -116,24 +113,6 @@ func TestPosteriorsMatchReference(t *testing.T) {
 			for node, p := range q.Posteriors {
 				check(node, p)
 			}
-		}
-	}
-}
-
-func TestMostProbableMatchesReference(t *testing.T) {
-	networks := references(t)
-	delete(networks, "alarm")
-	for name, r := range networks {
-		for _, q := range r.Queries {
-			states, logProbability, err := r.network.MostProbable(r.evidence(q.Evidence))
-			require.NoError(t, err)
-			require.InEpsilon(t, q.MPEProbability, math.Exp(logProbability), 1e-9, name)
-			for node, want := range q.MPE {
-				require.True(t, !q.Unique || states[r.variables[node]] == int(want), "%s %s", name, node)
-			}
-			_, logEvidence, err := r.network.Marginals(r.evidence(q.MPE))
-			require.NoError(t, err)
-			require.InDelta(t, logProbability, logEvidence, 1e-9, "evidence on all nodes")
 		}
 	}
 }

@@ -55,9 +55,7 @@ func (n *Network) multiply(f, g factor) {
 	}
 }
 
-// reduction removes all variables from f except keep.
-type reduction func(f factor, keep []Variable) factor
-
+// maximize and sum remove all variables from f except keep.
 func (n *Network) maximize(f factor, keep []Variable) factor {
 	out := n.ones(keep)
 	floats.AddConst(math.Inf(-1), out.logs)

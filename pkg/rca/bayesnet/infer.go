@@ -12,7 +12,7 @@ func (n *Network) Posterior(v Variable, e Evidence) ([]float64, error) {
 	if !n.has(v) {
 		return nil, fmt.Errorf("unknown variable %d", v)
 	}
-	buckets, _, err := n.eliminate(e, v, n.sum)
+	buckets, _, err := n.eliminate(e, v)
 	if err != nil {
 		return nil, err
 	}
@@ -23,7 +23,7 @@ func (n *Network) Posterior(v Variable, e Evidence) ([]float64, error) {
 // logarithm of the probability of e. It propagates beliefs on a junction tree, which costs about three
 // times as much as one call of Posterior, and returns the same errors.
 func (n *Network) Marginals(e Evidence) (marginals [][]float64, logEvidence float64, err error) {
-	buckets, logEvidence, err := n.eliminate(e, none, n.sum)
+	buckets, logEvidence, err := n.eliminate(e, none)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -44,27 +44,6 @@ func (n *Network) Marginals(e Evidence) (marginals [][]float64, logEvidence floa
 	return marginals, logEvidence, nil
 }
 
-// MostProbable returns a most probable joint state given e, indexed by Variable, and the natural
-// logarithm of its joint probability with e. It returns the same errors as Posterior.
-func (n *Network) MostProbable(e Evidence) (states []int, logProbability float64, err error) {
-	buckets, logProbability, err := n.eliminate(e, none, n.maximize)
-	if err != nil {
-		return nil, 0, err
-	}
-	states = make([]int, len(buckets))
-	for _, b := range slices.Backward(buckets) {
-		column := 0
-		for _, v := range b.message.variables {
-			column = column*n.states[v] + states[v]
-		}
-		v := b.table.variables[0]
-		for b.table.logs[states[v]*len(b.message.logs)+column] != b.message.logs[column] {
-			states[v]++
-		}
-	}
-	return states, logProbability, nil
-}
-
 // bucket is one step of elimination and one clique of the junction tree.
 type bucket struct {
 	table   factor // its first variable is the eliminated one
@@ -72,9 +51,9 @@ type bucket struct {
 	parent  *bucket
 }
 
-// eliminate reduces all variables in turn (Dechter 1999), which is also the inward pass on the
+// eliminate sums out all variables in turn (Dechter 1999), which is also the inward pass on the
 // junction tree. It returns the buckets in that order and the logarithm of the result.
-func (n *Network) eliminate(e Evidence, last Variable, reduce reduction) ([]bucket, float64, error) {
+func (n *Network) eliminate(e Evidence, last Variable) ([]bucket, float64, error) {
 	factors, err := n.withEvidence(e)
 	if err != nil {
 		return nil, 0, err
@@ -99,7 +78,7 @@ func (n *Network) eliminate(e Evidence, last Variable, reduce reduction) ([]buck
 	total := 0.0
 	for i := range buckets {
 		b := &buckets[i]
-		if b.message = reduce(b.table, b.table.variables[1:]); len(b.message.variables) > 0 {
+		if b.message = n.sum(b.table, b.table.variables[1:]); len(b.message.variables) > 0 {
 			b.parent = place(b.message)
 		} else {
 			total += b.message.logs[0]
