@@ -14,39 +14,27 @@ import (
 // Kind names a fault type. Users can add types to the built-in ones.
 type Kind string
 
-// The built-in fault types.
+// The fault types that code refers to. default.yaml defines all built-in types.
 const (
 	// Unknown means that no type has its defining evidence.
-	Unknown               Kind = "unknown"
-	Down                  Kind = "down"
-	Errors                Kind = "errors"
-	SlowCode              Kind = "slow_code"
-	CPU                   Kind = "cpu"
-	Memory                Kind = "memory"
-	Disk                  Kind = "disk"
-	PoolExhaustion        Kind = "pool_exhaustion"
-	Queueing              Kind = "queueing"
-	SlowDependency        Kind = "slow_dependency"
-	UnavailableDependency Kind = "unavailable_dependency"
-	ConsumerLag           Kind = "consumer_lag"
-	BadInstance           Kind = "bad_instance"
-	BadNode               Kind = "bad_node"
-	BadDeploy             Kind = "bad_deploy"
-	BadConfig             Kind = "bad_config"
-	Overload              Kind = "overload"
-	RetryStorm            Kind = "retry_storm"
-	ChangedCodePath       Kind = "changed_code_path"
-	LostContext           Kind = "lost_context"
-	CrashLoop             Kind = "crash_loop"
-	ImagePull             Kind = "image_pull"
-	Unschedulable         Kind = "unschedulable"
-	FailingProbe          Kind = "failing_probe"
-	MissingReplicas       Kind = "missing_replicas"
-	NodeNotReady          Kind = "node_not_ready"
-	FailingCheck          Kind = "failing_check"
-	DNSFailure            Kind = "dns_failure"
-	TLSFailure            Kind = "tls_failure"
-	RateLimited           Kind = "rate_limited"
+	Unknown        Kind = "unknown"
+	Down           Kind = "down"
+	Errors         Kind = "errors"
+	SlowCode       Kind = "slow_code"
+	CPU            Kind = "cpu"
+	Memory         Kind = "memory"
+	Disk           Kind = "disk"
+	Queueing       Kind = "queueing"
+	SlowDependency Kind = "slow_dependency"
+	ConsumerLag    Kind = "consumer_lag"
+	BadInstance    Kind = "bad_instance"
+	BadNode        Kind = "bad_node"
+	BadDeploy      Kind = "bad_deploy"
+	BadConfig      Kind = "bad_config"
+	Overload       Kind = "overload"
+	RetryStorm     Kind = "retry_storm"
+	LostContext    Kind = "lost_context"
+	CrashLoop      Kind = "crash_loop"
 )
 
 // Effect is a way in which a fault causes symptoms in another entity.

@@ -30,7 +30,8 @@ const maxListBytes = 200
 func Incident(s *evidence.Snapshot, in rca.Incident) *diagnosisv1.Incident {
 	out, fault := Diagnosis(s, in.Diagnosis), in.Window.Fault
 	out.Id = id.New(fault.Start.UTC(), crc32.ChecksumIEEE([]byte(FirstCause(out).GetServiceId())))
-	out.StartTime, out.Severity = timestamp(fault.Start), severities[in.Severity]
+	out.StartTime = timestamp(fault.Start)
+	out.Severity = enumValue[diagnosisv1.Severity](diagnosisv1.Severity_value, "SEVERITY_", in.Severity)
 	out.Impact = &diagnosisv1.Impact{Summary: in.Impact.String(), Requests: in.Impact.Requests, FailedRequests: in.Impact.Failed, SlowedRequests: in.Impact.Slowed}
 	if c := FirstCause(out); c != nil {
 		setServices(out, append([]string{c.GetServiceId()}, in.Impact.Entities...))
@@ -51,7 +52,8 @@ func Incident(s *evidence.Snapshot, in rca.Incident) *diagnosisv1.Incident {
 // Diagnosis converts a diagnosis, without its concurrent faults.
 func Diagnosis(s *evidence.Snapshot, d rca.Diagnosis) *diagnosisv1.Incident {
 	fault := d.Window.Fault
-	out := &diagnosisv1.Incident{Title: "No symptoms found", StartTime: timestamp(fault.Start), EndTime: timestamp(fault.End), Verdict: verdicts[d.Verdict], Warnings: slices.Clone(s.Warnings)}
+	out := &diagnosisv1.Incident{Title: "No symptoms found", StartTime: timestamp(fault.Start), EndTime: timestamp(fault.End), Warnings: slices.Clone(s.Warnings)}
+	out.Verdict = enumValue[diagnosisv1.Verdict](diagnosisv1.Verdict_value, "VERDICT_", d.Verdict)
 	v := newConverter(s, fault)
 	for _, c := range d.Causes {
 		out.Causes = append(out.Causes, v.cause(c))
@@ -69,7 +71,8 @@ func Diagnosis(s *evidence.Snapshot, d rca.Diagnosis) *diagnosisv1.Incident {
 	}
 	for _, c := range d.Changes {
 		out.Changes = append(out.Changes, &diagnosisv1.Change{
-			Time: timestamp(c.Time), Kind: changeKinds[c.Kind], Service: entity.ServiceName(c.Entity), ServiceId: c.Entity, Instance: c.Instance,
+			Kind: enumValue[diagnosisv1.ChangeKind](diagnosisv1.ChangeKind_value, "CHANGE_KIND_", c.Kind),
+			Time: timestamp(c.Time), Service: entity.ServiceName(c.Entity), ServiceId: c.Entity, Instance: c.Instance,
 			Version: c.Version, PreviousVersion: c.Previous, Reason: c.Reason, Description: text(c.Description),
 			Implicated: c.Implicated, Assessment: text(c.Assessment), Actor: c.Actor,
 		})

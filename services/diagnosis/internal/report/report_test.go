@@ -6,12 +6,30 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/rca/rank"
+	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 )
 
 func TestEveryBuiltInFaultTypeHasAKind(t *testing.T) {
 	for _, f := range knowledge.Default().Faults {
 		require.Equal(t, f.Kind, FaultType(CauseKind(f.Kind)))
+		require.NotZero(t, CauseKind(f.Kind), f.Kind)
+	}
+	require.Equal(t, diagnosisv1.CauseKind_CAUSE_KIND_CUSTOM, CauseKind("slow"))
+	require.Empty(t, FaultType(diagnosisv1.CauseKind_CAUSE_KIND_CUSTOM))
+}
+
+func TestConstantsHaveTheNamesOfAPIValues(t *testing.T) {
+	for _, v := range []rank.Verdict{rank.Inconclusive, rank.Likely, rank.Confirmed} {
+		require.NotZero(t, enumValue[int32](diagnosisv1.Verdict_value, "VERDICT_", v), v)
+	}
+	for _, s := range []incident.Severity{incident.Minor, incident.Major, incident.Critical} {
+		require.NotZero(t, enumValue[int32](diagnosisv1.Severity_value, "SEVERITY_", s), s)
+	}
+	for _, k := range []evidence.ChangeKind{evidence.Deploy, evidence.Config, evidence.Flag, evidence.Restart, evidence.Scale, evidence.Event} {
+		require.Equal(t, k, ChangeType(enumValue[diagnosisv1.ChangeKind](diagnosisv1.ChangeKind_value, "CHANGE_KIND_", k)))
 	}
 }
 
