@@ -107,46 +107,39 @@ func workload(attr func(key string) string) Workload {
 		{"StatefulSet", "k8s.statefulset.name"},
 		{"DaemonSet", "k8s.daemonset.name"},
 		{"CronJob", "k8s.cronjob.name"},
+		{"Job", "k8s.job.name"},
+		{"ReplicaSet", "k8s.replicaset.name"},
 	} {
 		if name := attr(w.key); name != "" {
-			return Workload{w.kind, name}
+			return Workload{w.kind, name}.Owner()
 		}
 	}
-	if name := attr("k8s.job.name"); name != "" {
-		return JobOwner(name)
-	}
-	return replicaSetOwner(attr("k8s.replicaset.name"))
+	return Workload{}
 }
 
-// JobOwner returns the CronJob of a Job whose name ends with its scheduled time in Unix minutes, and
-// otherwise the Job.
-func JobOwner(name string) Workload {
-	const timeDigits = 8
-	if prefix := strings.TrimRight(name, "0123456789"); len(name)-len(prefix) == timeDigits && strings.HasSuffix(prefix, "-") {
-		return Workload{"CronJob", strings.TrimSuffix(prefix, "-")}
+// Kubernetes appends these suffixes to the name of a workload to name its replica sets, jobs and
+// pods. The scheduled time is in Unix minutes.
+const templateHash, scheduledTime = `-[4-9bcdf]{6,10}`, `-\d{8}`
+
+var (
+	replicaSetSuffix = regexp.MustCompile(templateHash + `$`)
+	jobSuffix        = regexp.MustCompile(scheduledTime + `$`)
+	generatedSuffix  = regexp.MustCompile(`(` + templateHash + `|` + scheduledTime + `)?(-[bcdfghj-np-tv-xz24-9]{5})?$|-\d+$`)
+)
+
+// Owner returns the Deployment of a ReplicaSet or the CronJob of a Job whose name is generated, so
+// that a rollout or a run does not create a new workload and service. Otherwise it returns w.
+func (w Workload) Owner() Workload {
+	switch {
+	case w.Kind == "ReplicaSet" && replicaSetSuffix.MatchString(w.Name):
+		return Workload{"Deployment", WorkloadName(w.Name)}
+	case w.Kind == "Job" && jobSuffix.MatchString(w.Name):
+		return Workload{"CronJob", WorkloadName(w.Name)}
 	}
-	return Workload{"Job", name}
+	return w
 }
 
-// replicaSetOwner returns the Deployment of a ReplicaSet whose name ends with a pod template hash,
-// so that a rollout does not create a new workload and service.
-func replicaSetOwner(name string) Workload {
-	const hashAlphabet, minHashLength, maxHashLength = "456789bcdf", 6, 10
-	dash := strings.LastIndexByte(name, '-')
-	switch hash := name[dash+1:]; {
-	case name == "":
-		return Workload{}
-	case dash > 0 && len(hash) >= minHashLength && len(hash) <= maxHashLength && strings.Trim(hash, hashAlphabet) == "":
-		return Workload{"Deployment", name[:dash]}
-	}
-	return Workload{"ReplicaSet", name}
-}
-
-// generatedSuffix matches what Kubernetes appends to the name of a workload to name its pods and
-// replica sets.
-var generatedSuffix = regexp.MustCompile(`(-[4-9bcdf]{6,10}|-\d{8})?(-[bcdfghj-np-tv-xz24-9]{5})?$|-\d+$`)
-
-// WorkloadName returns the probable name of the workload of a pod or a replica set.
+// WorkloadName returns the probable name of the workload of a pod, replica set or job.
 func WorkloadName(name string) string { return generatedSuffix.ReplaceAllString(name, "") }
 
 // firstScopeName returns the name of the first scope of a resource, or "".

@@ -59,7 +59,7 @@ func (d *directory) objectOf(e *evidencev1.KubernetesEvent) (id, instance string
 	case "ReplicaSet":
 		name = entity.WorkloadName(name)
 	case "Job":
-		name = entity.JobOwner(name).Name
+		name = entity.Workload{Kind: "Job", Name: name}.Owner().Name
 	case "ScaledObject":
 		if groups := scaleTarget.FindStringSubmatch(e.GetMessage()); groups != nil {
 			name = groups[1]
