@@ -1,6 +1,7 @@
 package entity
 
 import (
+	"path"
 	"sync"
 
 	"github.com/triflow/triflow/pkg/otlp"
@@ -38,7 +39,7 @@ func (c *Cache) Resolve(g *otlp.Groups, resource int32) *Resolved {
 	if r := c.get(encoded, anySystem); r != nil {
 		return r
 	}
-	system, _ := receiverSystem(firstScopeName(g, resource))
+	system := receiverSystems[path.Base(firstScopeName(g, resource))]
 	if r := c.get(encoded, system); r != nil {
 		return r
 	}

@@ -2,6 +2,7 @@ package entity
 
 import (
 	"cmp"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -35,24 +36,13 @@ func isBroker(system string) bool {
 	return slices.Contains([]string{"kafka", "rabbitmq", "activemq", "pulsar", "rocketmq", "nats"}, system)
 }
 
-// receiverSystem returns the system that a Collector receiver monitors, as client spans name it, or
-// "" if scope is not that of a known receiver.
-func receiverSystem(scope string) (system, dependency string) {
-	receiver, ok := strings.CutSuffix(scope[strings.LastIndexByte(scope, '/')+1:], "receiver")
-	if !ok {
-		return "", ""
-	}
-	switch receiver {
-	case "postgresql", "mysql", "redis", "mongodb", "memcached", "elasticsearch":
-		return receiver, Database
-	case "kafkametrics":
-		return "kafka", Queue
-	case "rabbitmq":
-		return receiver, Queue
-	}
-	return "", ""
+// receiverSystems maps Collector receivers to the system that they monitor, as client spans name it.
+var receiverSystems = map[string]string{
+	"postgresqlreceiver": "postgresql", "mysqlreceiver": "mysql", "redisreceiver": "redis", "mongodbreceiver": "mongodb",
+	"memcachedreceiver": "memcached", "elasticsearchreceiver": "elasticsearch", "kafkametricsreceiver": "kafka", "rabbitmqreceiver": "rabbitmq",
 }
 
+// monitoredSystem returns the system that a resource describes, or "", and its type.
 func monitoredSystem(attr func(key string) string) (system, dependency string) {
 	switch system = cmp.Or(attr("db.system.name"), attr("db.system")); {
 	case system != "":
@@ -62,7 +52,11 @@ func monitoredSystem(attr func(key string) string) (system, dependency string) {
 	case attr("redis.version") != "":
 		return "redis", Database
 	}
-	return receiverSystem(attr(ScopeName))
+	system = receiverSystems[path.Base(attr(ScopeName))]
+	if isBroker(system) {
+		return system, Queue
+	}
+	return system, Database
 }
 
 // monitored returns the database or broker that a receiver's resource describes, as client spans
