@@ -43,10 +43,10 @@ var temporaryDestination = []byte("(temporary)")
 func (p *Peer) AppendName(dst []byte) []byte {
 	start := len(dst)
 	dst = appendLower(dst, p.System)
-	if current, ok := systemNames[string(dst[start:])]; ok {
+	if current, ok := known.SystemNames[string(dst[start:])]; ok {
 		dst = append(dst[:start], current...)
 	}
-	defaultPort := defaultPorts[string(dst[start:])]
+	defaultPort := known.DefaultPorts[string(dst[start:])]
 	if len(p.System) > 0 && len(p.Location) > 0 {
 		dst = append(dst, '@')
 	}

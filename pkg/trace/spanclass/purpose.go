@@ -41,11 +41,11 @@ func (a *attributes) purpose(c *Class, name []byte, duration uint64) Purpose {
 	switch {
 	case a.isProbe(name, path):
 		return Probe
-	case pollMethods.contains(method), pollMethods.contains(lastElement(a.rpcMethod)):
+	case known.PollMethods.contains(method), known.PollMethods.contains(lastElement(a.rpcMethod)):
 		return Wait
 	case c.Peer.Kind == Queue: // the name contains that of a destination
 		return Work
-	case a.stream, a.httpStatus == 101, streamMethods.contains(method), len(query) > 0 && isBlockingQuery(query):
+	case a.stream, a.httpStatus == 101, known.StreamMethods.contains(method), len(query) > 0 && isBlockingQuery(query):
 		return Stream
 	case long && a.isRead() && (isStreamName(method) || isStreamName(lastElement(bytes.TrimRight(path, "/")))):
 		return Stream
@@ -57,9 +57,9 @@ func (a *attributes) commandPurpose(name []byte) Purpose {
 	for _, text := range [...][]byte{a.dbOperation, a.statement, name} {
 		command := before(text, ' ')
 		switch {
-		case blockingCommands.contains(command):
+		case known.BlockingCommands.contains(command):
 			return Wait
-		case streamReadCommands.contains(command):
+		case known.StreamReadCommands.contains(command):
 			// A sanitized statement has no keywords. Consumers of a stream usually block.
 			if containsFold(a.statement, "block") || !containsFold(a.statement, "streams") {
 				return Wait
@@ -95,34 +95,34 @@ func (a *attributes) isRead() bool {
 func (a *attributes) isProbe(name, path []byte) bool {
 	product := before(before(a.userAgent, '/'), ' ')
 	if string(product) == "Mozilla" { // a site may have a page named /health or /live
-		return containsAny(a.userAgent, browserLikeProbes)
+		return containsAny(a.userAgent, known.BrowserLikeProbes)
 	}
 	if path == nil {
 		path = name[bytes.LastIndexByte(name, ' ')+1:]
 	}
 	path = bytes.Trim(path, "/")
-	return probeProducts.contains(product) || hasPrefix(a.userAgent, "Envoy/HC") || bytes.Contains(path, []byte("grpc.health.v1.")) ||
-		a.isRead() && (probePaths.contains(path) || probePathEndings.contains(lastElement(path)) || hasPrefix(path, "actuator/health/"))
+	return known.ProbeProducts.contains(product) || hasPrefix(a.userAgent, "Envoy/HC") || bytes.Contains(path, []byte("grpc.health.v1.")) ||
+		a.isRead() && (known.ProbePaths.contains(path) || known.ProbePathEndings.contains(lastElement(path)) || hasPrefix(path, "actuator/health/"))
 }
 
 func isBlockingQuery(query []byte) bool {
 	for parameter := range bytes.SplitSeq(query, []byte("&")) {
 		key, value, _ := bytes.Cut(parameter, []byte("="))
-		if blockingParameters.contains(parameter) || waitParameters.contains(key) && len(value) > 0 && '1' <= value[0] && value[0] <= '9' {
+		if known.BlockingParameters.contains(parameter) || known.WaitParameters.contains(key) && len(value) > 0 && '1' <= value[0] && value[0] <= '9' {
 			return true
 		}
 	}
 	return false
 }
 
-// isStreamName reports whether name is one of streamWords, or starts with one in camel case.
+// isStreamName reports whether name is one of known.StreamWords, or starts with one in camel case.
 func isStreamName(name []byte) bool {
 	for i := 1; i < len(name); i++ {
-		if isUpper(name[i]) && streamWords.contains(name[:i]) {
+		if isUpper(name[i]) && known.StreamWords.contains(name[:i]) {
 			return true
 		}
 	}
-	return streamWords.contains(name)
+	return known.StreamWords.contains(name)
 }
 
 // lastElement returns the method of an RPC name, or the last segment of a path.

@@ -1,0 +1,112 @@
+# The names and phrases that classification recognizes. All are in lower case.
+# A text block is a set of names that are separated by whitespace. A list has phrases.
+
+# The first product of User-Agent headers.
+probeProducts: >
+  kube-probe elb-healthchecker amazon-route53-health-check-service googlehc consul
+  googlestackdrivermonitoring-uptimechecks(https: healthcheck readyforrequest alwayson blackbox blackbox-exporter
+  prometheus vm_promscrape vmagent grafanaagent uptime-kuma gatus pingdom.com_bot_version_1.4_(http: datadog check_http
+# Probes whose User-Agent header begins with Mozilla.
+browserLikeProbes: [uptimerobot, pingdom, statuscake, cloudflare-healthchecks, cloudflare-traffic-manager]
+# probePaths must match a whole path, and probePathEndings its last segment.
+probePaths: >
+  health ready live alive startup ping up metrics api/health api/v1/health v1/health -/healthy -/ready
+  health/live health/ready health/startup healthz/live healthz/ready actuator/health actuator/prometheus _ah/health
+  q/health q/health/live q/health/ready q/health/started q/metrics stats/prometheus
+probePathEndings: >
+  healthz livez readyz startupz healthcheck health-check health_check _health readiness liveness
+
+# Commands of Redis, PostgreSQL, SQL Server and the monitor of MongoDB drivers.
+blockingCommands: >
+  blpop brpop brpoplpush blmove blmpop bzpopmin bzpopmax bzmpop subscribe psubscribe ssubscribe
+  listen waitfor hello ismaster
+streamReadCommands: >
+  xread xreadgroup
+# Methods of SQS, SWF, Step Functions, Temporal, Cadence, Zeebe and Pub/Sub.
+pollMethods: >
+  receivemessage receive_message pollforactivitytask pollfordecisiontask getactivitytask
+  pollworkflowtaskqueue pollactivitytaskqueue pollnexustaskqueue activatejobs streamingpull
+# Methods of etcd, Envoy's xDS and flagd.
+streamMethods: >
+  leasekeepalive streamaggregatedresources deltaaggregatedresources eventstream syncflags
+streamWords: >
+  watch subscribe poll polling longpoll longpolling long-poll long-polling listen
+  listandwatch stream streaming event-stream tail websocket sse
+# Query parameters of Kubernetes, etcd, Socket.IO and CouchDB.
+blockingParameters: >
+  watch=true watch=1 follow=true wait=true transport=polling transport=websocket
+  feed=longpoll feed=continuous feed=eventsource
+# Query parameters that have a duration, as in Consul and Nomad.
+waitParameters: >
+  wait waittimeseconds
+
+# An error is a cancellation if its type or message has one of cancelPhrases and none of timeoutPhrases.
+cancelPhrases: [
+  canceled, cancelled, cancellation, aborterror, abort_err, operation was aborted, request aborted,
+  clientabortexception, asyncrequestnotusableexception, clientdisconnect, client disconnected, due to user request]
+timeoutPhrases: [timeout, timed out, deadline]
+
+# Error codes of MySQL, SQL Server, Oracle and MongoDB. PostgreSQL answers 25P02 for the rest of a
+# transaction after a violation.
+constraintCodes: >
+  1048 1062 1451 1452 3819 547 2601 2627 ora-00001 ora-01400 ora-02290 ora-02291 ora-02292 11000 25p02
+constraintPhrases: [
+  duplicate key, duplicate entry, unique constraint, key constraint, check constraint, null constraint, integrity constraint]
+
+# Former and informal values of db.system.name and messaging.system, and those of version 1.33 of the
+# conventions.
+systemNames:
+  adabas: softwareag.adabas
+  amazonsns: aws.sns
+  amazonsqs: aws_sqs
+  aws.sqs: aws_sqs
+  aws_sns: aws.sns
+  azure_eventgrid: eventgrid
+  azure_eventhubs: eventhubs
+  azure_servicebus: servicebus
+  cache: intersystems.cache
+  cosmosdb: azure.cosmosdb
+  db2: ibm.db2
+  dynamodb: aws.dynamodb
+  firebird: firebirdsql
+  h2: h2database
+  hanadb: sap.hana
+  informix: ibm.informix
+  ingres: actian.ingres
+  intersystems_cache: intersystems.cache
+  maxdb: sap.maxdb
+  mongo: mongodb
+  mssql: microsoft.sql_server
+  netezza: ibm.netezza
+  oracle: oracle.db
+  pgsql: postgresql
+  postgres: postgresql
+  pubsub: gcp_pubsub
+  redshift: aws.redshift
+  spanner: gcp.spanner
+  sqlite3: sqlite
+  sqlserver: microsoft.sql_server
+  sqs: aws_sqs
+defaultPorts:
+  aws.redshift: 5439
+  cassandra: 9042
+  clickhouse: 8123
+  cockroachdb: 26257
+  couchdb: 5984
+  elasticsearch: 9200
+  firebirdsql: 3050
+  ibm.db2: 50000
+  kafka: 9092
+  mariadb: 3306
+  memcached: 11211
+  microsoft.sql_server: 1433
+  mongodb: 27017
+  mysql: 3306
+  nats: 4222
+  neo4j: 7687
+  opensearch: 9200
+  oracle.db: 1521
+  postgresql: 5432
+  rabbitmq: 5672
+  redis: 6379
+  valkey: 6379
