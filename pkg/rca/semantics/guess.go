@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/triflow/triflow/pkg/trace/spanclass"
 )
 
 // vocabulary holds the words from which the meaning of an unlisted metric is guessed. Its strings
@@ -114,8 +116,7 @@ func (v *vocabulary) outcome(key words, value string) (failed, known bool) {
 	case err != nil:
 		return (split(value).has(v.Failures) || key.has("rpc grpc") && split(value).has("unknown")) && !split(value).has(v.Mistakes), true
 	case key.has("grpc rpc"):
-		// Unknown, DeadlineExceeded, Unimplemented, Internal, Unavailable and DataLoss.
-		return slices.Contains([]int{2, 4, 12, 13, 14, 15}, code), true
+		return spanclass.GRPCOutcome(code, spanclass.OK) == spanclass.Error, true
 	}
 	return code >= 500 && code < 600, true
 }

@@ -16,6 +16,8 @@ type tables struct {
 	ConstraintCodes                                   nameSet
 	BrowserLikeProbes, ConstraintPhrases              []string
 	CancelPhrases, TimeoutPhrases                     []string
+	GRPCCodes                                         []string
+	GRPCErrors, GRPCCallerErrors                      []int
 	SystemNames                                       map[string]string
 	DefaultPorts                                      map[string]uint16
 }

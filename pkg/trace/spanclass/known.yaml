@@ -1,5 +1,5 @@
 # The names and phrases that classification recognizes. All are in lower case.
-# A text block is a set of names that are separated by whitespace. A list has phrases.
+# A text block is a set of names that are separated by whitespace. Phrases are in lists.
 
 # The first product of User-Agent headers.
 probeProducts: >
@@ -52,6 +52,28 @@ constraintCodes: >
   1048 1062 1451 1452 3819 547 2601 2627 ora-00001 ora-01400 ora-02290 ora-02291 ora-02292 11000 25p02
 constraintPhrases: [
   duplicate key, duplicate entry, unique constraint, key constraint, check constraint, null constraint, integrity constraint]
+
+# The names of the gRPC status codes from 0 on, without underscores.
+grpcCodes: [
+  ok, cancelled, unknown, invalidargument, deadlineexceeded, notfound, alreadyexists, permissiondenied, resourceexhausted,
+  failedprecondition, aborted, outofrange, unimplemented, internal, unavailable, dataloss, unauthenticated]
+# For the codes that neither of these lists has, the span status decides.
+grpcErrors:
+  - 2 # UNKNOWN
+  - 4 # DEADLINE_EXCEEDED
+  - 12 # UNIMPLEMENTED
+  - 13 # INTERNAL
+  - 14 # UNAVAILABLE
+  - 15 # DATA_LOSS
+grpcCallerErrors:
+  - 3 # INVALID_ARGUMENT
+  - 5 # NOT_FOUND
+  - 6 # ALREADY_EXISTS
+  - 7 # PERMISSION_DENIED
+  - 9 # FAILED_PRECONDITION
+  - 10 # ABORTED
+  - 11 # OUT_OF_RANGE
+  - 16 # UNAUTHENTICATED
 
 # Former and informal values of db.system.name and messaging.system, and those of version 1.33 of the
 # conventions.

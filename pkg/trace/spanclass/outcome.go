@@ -1,6 +1,10 @@
 package spanclass
 
-import "github.com/triflow/triflow/pkg/otlp"
+import (
+	"slices"
+
+	"github.com/triflow/triflow/pkg/otlp"
+)
 
 // MayLackResponse is a fast prefilter for the outcome NoResponse. False positives of the key filter
 // make it miss about 1% of operations, so code that counts errors must call Classify.
@@ -18,7 +22,7 @@ func (a *attributes) outcome(t *otlp.Traces, s *otlp.Span, status Outcome) Outco
 	case a.dbSystem != nil && status == Error && violatesConstraint(a.dbStatus, t.StatusMessageBytes(s)):
 		return CallerError
 	case a.grpcStatus != 0:
-		return grpcOutcome(a.grpcStatus, status)
+		return GRPCOutcome(a.grpcStatus, status)
 	case a.httpStatus != 0:
 		return httpOutcome(a.httpStatus, status)
 	case a.errorCode/100 == 4 && a.dbSystem == nil && a.broker == nil: // error.type holds the HTTP status
@@ -70,33 +74,13 @@ func httpOutcome(code int, status Outcome) Outcome {
 
 const grpcCanceled, grpcDeadlineExceeded = 1, 4
 
-// grpcCodes is indexed by gRPC status code. OK means that the span status decides.
-var grpcCodes = [...]struct {
-	name    string
-	outcome Outcome
-}{
-	{"ok", OK},
-	{"cancelled", OK},
-	{"unknown", Error},
-	{"invalidargument", CallerError},
-	{"deadlineexceeded", Error},
-	{"notfound", CallerError},
-	{"alreadyexists", CallerError},
-	{"permissiondenied", CallerError},
-	{"resourceexhausted", OK},
-	{"failedprecondition", CallerError},
-	{"aborted", CallerError},
-	{"outofrange", CallerError},
-	{"unimplemented", Error},
-	{"internal", Error},
-	{"unavailable", Error},
-	{"dataloss", Error},
-	{"unauthenticated", CallerError},
-}
-
-func grpcOutcome(code int, status Outcome) Outcome {
-	if code < len(grpcCodes) && grpcCodes[code].outcome != OK {
-		return grpcCodes[code].outcome
+// GRPCOutcome returns the outcome of a gRPC status code, or status if the code does not decide it.
+func GRPCOutcome(code int, status Outcome) Outcome {
+	switch {
+	case slices.Contains(known.GRPCErrors, code):
+		return Error
+	case slices.Contains(known.GRPCCallerErrors, code):
+		return CallerError
 	}
 	return status
 }
@@ -112,8 +96,8 @@ func grpcCode(name []byte) int {
 			letters = append(letters, toLower(c))
 		}
 	}
-	for code := range grpcCodes {
-		if grpcCodes[code].name == string(letters) {
+	for code, codeName := range known.GRPCCodes {
+		if codeName == string(letters) {
 			return code
 		}
 	}
