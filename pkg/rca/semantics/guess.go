@@ -17,6 +17,9 @@ type vocabulary struct {
 	Qualifiers, Regions  string
 	Failures, Mistakes   string
 	Subject              map[Role][]string
+	Harmful              map[Class]Direction
+	Seconds              map[string]float64
+	Units                map[string]string
 }
 
 // wordRule gives properties to the metrics that have one of Words and none of Unless.

@@ -160,16 +160,4 @@ type State struct {
 }
 
 // SecondsPer returns the length of a unit of time, or 0 for any other unit.
-func SecondsPer(unit string) float64 {
-	switch strings.ToLower(unit) {
-	case "s", "sec", "seconds":
-		return 1
-	case "ms", "millis", "milliseconds":
-		return 1e-3
-	case "us", "µs", "microseconds":
-		return 1e-6
-	case "ns", "nanoseconds":
-		return 1e-9
-	}
-	return 0
-}
+func SecondsPer(unit string) float64 { return builtIn().words.Seconds[strings.ToLower(unit)] }

@@ -32,7 +32,7 @@ func (t *Table) Resolve(s Series) *Meaning {
 	isRate := strings.HasPrefix(operation, "rate") || strings.HasPrefix(operation, "irate")
 	if r, name := t.lookup(metric); r != nil && (operation == "" || isRate) {
 		m = r.meaning(name, labels)
-		m.applySuffixes(strings.TrimPrefix(metric, name))
+		m.applySuffixes(strings.TrimPrefix(metric, name), t.words.Units)
 		m.Counter = m.Counter && !isRate
 		m.PerSecond = m.PerSecond || isRate
 	} else {
@@ -42,15 +42,7 @@ func (t *Table) Resolve(s Series) *Meaning {
 		m.Unit = s.Unit
 	}
 	m.Counter = m.Counter || strings.HasSuffix(s.Name, "_total")
-	switch m.Class {
-	case Status, Ignored:
-	case Availability:
-		m.Harmful = cmp.Or(m.Harmful, Down)
-	case Traffic, Unknown:
-		m.Harmful = cmp.Or(m.Harmful, Either)
-	default:
-		m.Harmful = cmp.Or(m.Harmful, Up)
-	}
+	m.Harmful = cmp.Or(m.Harmful, t.words.Harmful[m.Class])
 	return m
 }
 
@@ -87,7 +79,7 @@ func (t *Table) lookup(name string) (*rule, string) {
 }
 
 // applySuffixes adjusts m to the suffixes that a series adds to the name in the table.
-func (m *Meaning) applySuffixes(suffixes string) {
+func (m *Meaning) applySuffixes(suffixes string, units map[string]string) {
 	for suffix := range strings.SplitSeq(suffixes, "_") {
 		switch {
 		case suffix == "bucket", suffix == "count" && m.Class != Latency:
@@ -98,12 +90,8 @@ func (m *Meaning) applySuffixes(suffixes string) {
 			m.Unit = ""
 		case suffix == "sum":
 			m.Counter = true
-		case suffix == "bytes":
-			m.Unit = "By"
-		case suffix == "seconds":
-			m.Unit = "s"
-		case suffix == "milliseconds":
-			m.Unit = "ms"
+		default:
+			m.Unit = cmp.Or(units[suffix], m.Unit)
 		}
 	}
 }

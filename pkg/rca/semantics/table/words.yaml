@@ -70,3 +70,15 @@ words:
     pod: [k8s.pod.name, pod, pod_name]
     host: [k8s.node.name, host.name, node, host]
     peer: [peer.service, service.peer.name, callee, destination_workload, destination_service_name]
+
+  # The remaining fields also apply to listed metrics.
+  # The harmful direction of a metric that states none. The classes status and ignored have none.
+  harmful:
+    {latency: up, errors: up, cpu: up, memory: up, disk: up, network: up, pool: up, lag: up,
+     availability: down, traffic: either, unknown: either}
+  # The units of the suffixes that the translation to Prometheus adds to a name.
+  units: {bytes: By, seconds: s, milliseconds: ms}
+  # The length of each unit of time, by its spellings in lower case.
+  seconds:
+    {s: 1, sec: 1, seconds: 1, ms: 1e-3, millis: 1e-3, milliseconds: 1e-3,
+     us: 1e-6, µs: 1e-6, microseconds: 1e-6, ns: 1e-9, nanoseconds: 1e-9}
