@@ -51,7 +51,8 @@ timeoutPhrases: [timeout, timed out, deadline]
 constraintCodes: >
   1048 1062 1451 1452 3819 547 2601 2627 ora-00001 ora-01400 ora-02290 ora-02291 ora-02292 11000 25p02
 constraintPhrases: [
-  duplicate key, duplicate entry, unique constraint, key constraint, check constraint, null constraint, integrity constraint]
+  duplicate key, duplicate entry, unique constraint, key constraint, check constraint, null constraint, integrity constraint,
+  current transaction is aborted]
 
 # The names of the gRPC status codes from 0 on, without underscores.
 grpcCodes: [

@@ -72,17 +72,22 @@ func Mark(t *tree.Tree, topDown []int32, nodes []Node) {
 }
 
 // isSuperseded reports whether call i was canceled because a concurrent call decided the outcome of its
-// request: a hedged call succeeded, or a required call failed. A call that is canceled long after the
+// request: a hedged call succeeded, or a required call had an unusable result. A call that is canceled long after the
 // others, or before its retry, has timed out.
 func isSuperseded(t *tree.Tree, nodes []Node, i int32, candidates []int32) bool {
-	canceled, failed := &t.Spans[i], nodes[nodes[i].request].Failed()
+	canceled, request := &t.Spans[i], &nodes[nodes[i].request]
+	failed := request.Outcome != OK && !request.Canceled
 	return canceled.Kind == tree.Client && slices.ContainsFunc(candidates, func(j int32) bool {
 		s, half := &t.Spans[j], t.Duration(j)/2
-		if s.Kind != tree.Client || s.Connect || (nodes[j].Outcome != OK) != failed || nodes[j].Canceled || t.Parent[j] == tree.None {
+		if s.Kind != tree.Client || s.Connect || nodes[j].Outcome != OK && !failed || nodes[j].Canceled || t.Parent[j] == tree.None {
 			return false
 		}
+		delay := max(half, cancelDelay)
+		if failed && nodes[j].Outcome == OK { // a timeout is as likely, unless the two end together
+			delay = cancelDelay
+		}
 		sameRequest := t.Parent[j] == t.Parent[i] || nodes[t.Parent[j]].request == nodes[i].request && t.Parent[i] != j
-		return sameRequest && canceled.Start < s.End && s.Start+half < canceled.End && canceled.End <= s.End+max(half, cancelDelay)
+		return sameRequest && canceled.Start < s.End && s.Start+half < canceled.End && canceled.End <= s.End+delay
 	})
 }
 

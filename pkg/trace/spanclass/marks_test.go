@@ -39,8 +39,14 @@ func TestMark(t *testing.T) {
 		"a concurrent call fails": {
 			{0, server, 0, 90, failed, 0}, {1, client, 1, 80, failed, 0}, {1, client, 1, 81, canceled, Excluded}, {3, server, 2, 82, failed, Excluded},
 		},
-		"cancellation at once":    {{0, server, 0, 9, failed, 0}, {1, client, 2, 5, canceled, Abandoned}},
-		"timeout of the request":  {{0, server, 0, 30, failed, 0}, {1, client, 2, 24, ok, 0}, {1, client, 2, 25, canceled, 0}},
+		"cancellation at once":   {{0, server, 0, 9, failed, 0}, {1, client, 2, 5, canceled, Abandoned}},
+		"timeout of the request": {{0, server, 0, 300, failed, 0}, {1, client, 2, 240, ok, 0}, {1, client, 2, 299, canceled, 0}},
+		"unusable response":      {{0, server, 0, 50, failed, 0}, {1, client, 2, 44, ok, 0}, {1, client, 2, 45, canceled, Excluded}},
+		"a concurrent call is rejected": {
+			{0, server, 0, 50, Node{Outcome: CallerError}, Excluded},
+			{1, client, 2, 44, Node{Outcome: CallerError}, Excluded},
+			{1, client, 2, 45, canceled, Excluded},
+		},
 		"timeout with a fallback": {{0, server, 0, 510, ok, 0}, {1, client, 0, 10, ok, 0}, {1, client, 0, 500, canceled, 0}},
 		"timeout with a retry":    {{0, server, 0, 510, ok, 0}, {1, client, 0, 501, canceled, 0}, {1, client, 500, 505, ok, 0}},
 		"timeout of the caller":   {{0, client, 0, 500, failed, 0}, {1, server, 1, 501, canceled, 0}},
