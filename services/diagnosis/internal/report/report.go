@@ -175,9 +175,14 @@ func IsOpen(i *diagnosisv1.Incident) bool {
 
 func timestamp(t evidence.Time) *timestamppb.Timestamp { return timestamppb.New(t.UTC()) }
 
-var urlPassword = regexp.MustCompile(`(://[^\s/:@]*):[^\s/]+@`)
+var (
+	urlPassword = regexp.MustCompile(`(://[^\s/:@]*):[^\s/]+@`)
+	// secretValue matches every parameter of a URL, and the secrets of a connection string.
+	secretValue = regexp.MustCompile(`(?i)([?&][\w.-]+=|(?:password|passwd|pwd|secret|token|(?:api|access|account)[_-]?key)=)('[^']*'|[^\s&;"']+)`)
+)
 
 // text prepares a quotation of telemetry for an incident, which notifications send to other systems.
 func text(s string) string {
-	return truncate.Valid(urlPassword.ReplaceAllString(s, "$1:xxxxx@"), maxTextBytes)
+	s = urlPassword.ReplaceAllString(s, "$1:xxxxx@")
+	return truncate.Valid(secretValue.ReplaceAllString(s, "${1}xxxxx"), maxTextBytes)
 }

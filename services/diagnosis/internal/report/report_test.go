@@ -45,7 +45,9 @@ func TestChartShowsEmptyWindowsAndOmitsIncompleteOnes(t *testing.T) {
 	require.Equal(t, []float64{0, 0, 7, 8}, values)
 }
 
-func TestTextOmitsPasswordsOfURLs(t *testing.T) {
+func TestTextOmitsSecrets(t *testing.T) {
+	require.Equal(t, `Get "https://s3/a?v=xxxxx&X-Amz-Signature=xxxxx": EOF`, text(`Get "https://s3/a?v=2&X-Amz-Signature=example": EOF`))
+	require.Equal(t, "Host=pg;Password=xxxxx; user=app password=xxxxx", text("Host=pg;Password=example; user=app password='an example'"))
 	require.Equal(t, "dial postgres://app:xxxxx@pg/shop and redis://:xxxxx@cache", text("dial postgres://app:example@pg/shop and redis://:example@cache"))
 	require.Equal(t, "GET http://cart:8080/users/a@b", text("GET http://cart:8080/users/a@b"))
 }
