@@ -52,6 +52,9 @@ symptoms:
   - name: pool_timeout
     description: connection pool errors
     text: '(?i)pool[a-z ]{0,20}(exhausted|time(d )?out|limit)|time(d )?out.{0,40}(acquir\w+ (a )?connection|from (the )?(connection )?pool)'
+  - name: lock_errors
+    description: lock timeouts or deadlocks
+    text: '(?i)lock (wait |request )?time ?out|deadlock|could not obtain lock|database is locked|ORA-00054'
   - name: dns_errors
     description: failed DNS lookups
     text: '(?i)no such host|server misbehaving|DNSError|name_resolution_error|ENOTFOUND|EAI_AGAIN|UnknownHostException|NameResolutionError|gaierror|name or service not known|(failure in|DNS) (name )?resolution|could not (resolve|translate) host|name resolution failed|lookup \S+( on \S+)?: .*timeout'
@@ -218,7 +221,7 @@ faults:
   - kind: slow_dependency
     title: '{entity} responds slowly'
     entities: [database, queue, external]
-    required: [[held_connections, call_latency, latency, critical_path]]
+    required: [[lock_errors, held_connections, call_latency, latency, critical_path]]
     expected: {self_time: 0.8, errors: 0.1, call_errors: 0.1, own_errors: 0.2, error_origin: 0.2}
     why: Calls wait for responses from {entity}.
     next_steps:
