@@ -44,7 +44,7 @@ func TestGaugesLocateCauseAmongLargerSymptoms(t *testing.T) {
 		"delay":  {"stock latency": 200, "api latency": 600, "web latency": 900},
 		"errors": {"stock availability": -5, "api availability": -7, "web availability": -6},
 		"CPU":    {"stock cpu": 20, "api latency": 3000, "web latency": 3000},
-		"memory": {"stock mem": 200},
+		"leak":   {"stock mem": 400},
 	} {
 		t.Run(name, func(t *testing.T) {
 			incidents := Analyze(gaugeSystem(added, 300), Model{})
@@ -52,6 +52,10 @@ func TestGaugesLocateCauseAmongLargerSymptoms(t *testing.T) {
 			require.Equal(t, "stock", incidents[0].Diagnosis.Causes[0].Entity)
 		})
 	}
+}
+
+func TestResourceChangeWithoutHarmIsNoIncident(t *testing.T) {
+	require.Empty(t, Analyze(gaugeSystem(map[string]float64{"stock cpu": 80, "api mem": 120}, 300), Model{}))
 }
 
 // edit applies change to the values of all series with the given name.

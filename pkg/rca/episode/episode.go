@@ -27,6 +27,8 @@ type Episode struct {
 	Step time.Duration
 	// Gauge is true for a metric without event counts, which may be an average over Smoothing.
 	Gauge bool
+	// Gross is true if the series reached several times its normal level.
+	Gross bool
 }
 
 // Threshold returns the significance that opens an incident in a system with n series. It grows with
@@ -61,6 +63,7 @@ func (f *finder) episodes(t *track, runs []run, subject symptom.Episode) []Episo
 	for _, r := range runs {
 		e := Episode{Episode: subject, Step: t.step, Gauge: len(t.counts) == 0}
 		e.Range, e.Significance = t.rangeOf(r), r.significance
+		e.Gross = slices.Max(t.values[r.from:r.to]) >= grossFactor*r.before
 		e.Range.Start = f.onset(t, r)
 		e.Ongoing = r.open && !f.hasStopped(t)
 		episodes = append(episodes, e)

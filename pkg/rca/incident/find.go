@@ -3,6 +3,7 @@ package incident
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -40,10 +41,14 @@ type finder struct {
 	Input
 	threshold float64
 	calls     map[call]bool
+	// serves has the entities that report their requests. measured also has those whose callers do.
+	serves, measured map[string]bool
 	// significant has the episodes that reach the threshold.
 	significant episodes
 	// first precedes all data of the snapshot.
 	first evidence.Time
+	// since precedes all points of each entity.
+	since map[string]evidence.Time
 	// abnormal has the ranges that are excluded from baselines.
 	abnormal  []evidence.Range
 	diagnoses map[evidence.Range]rank.Diagnosis
@@ -67,6 +72,7 @@ func Find(in Input) []Diagnosed {
 	for _, g := range groups {
 		f.abnormal = append(f.abnormal, evidence.Range{Start: g.fault.Start.Add(-(g.step - episode.Resolution) / 2), End: g.fault.End})
 	}
+	groups = slices.DeleteFunc(groups, f.isHarmless)
 	var incidents []Diagnosed
 	for _, g := range f.separate(relevant(groups, in.Snapshot.Range)) {
 		if g.overlaps(in.Snapshot.Range) {
@@ -76,6 +82,20 @@ func Find(in Input) []Diagnosed {
 	incidents = append(incidents, f.lostTelemetry(lost, incidents)...)
 	slices.SortStableFunc(incidents, func(a, b Diagnosed) int { return cmp.Compare(a.Window.Fault.Start, b.Window.Fault.Start) })
 	return incidents
+}
+
+// isHarmless reports whether g has no significant harm. The first seconds of an entity are no baseline,
+// because its connections and caches are still cold.
+func (f *finder) isHarmless(g *group) bool {
+	const minHistory = 30 * time.Second
+	harms := g.episodes.filter(func(e episode.Episode) bool {
+		return f.isHarm(e) && (e.Range.Start.Sub(f.since[e.Entity]) >= minHistory || f.continuesKnown(e))
+	})
+	return len(harms) == 0 || f.corroborated(slices.MinFunc(harms, bySignificance), g.episodes) < f.threshold
+}
+
+func (f *finder) continuesKnown(e episode.Episode) bool {
+	return slices.ContainsFunc(f.knownRanges(), e.Range.Overlaps)
 }
 
 // isPause reports whether e is a brief delay next to a much longer episode. As a side effect or a
@@ -121,13 +141,25 @@ func newFinder(in Input) *finder {
 	f := &finder{
 		Input: in, threshold: episode.Threshold(len(s.Series)), first: s.Range.End,
 		calls: map[call]bool{}, diagnoses: map[evidence.Range]rank.Diagnosis{},
+		serves: map[string]bool{}, measured: map[string]bool{}, since: map[string]evidence.Time{},
+	}
+	for i := range in.Prepared {
+		switch p := &in.Prepared[i]; p.Kind {
+		case symptom.Latency, symptom.Errors:
+			f.serves[p.Entity] = true
+			f.measured[p.Entity] = true
+		case symptom.CallLatency, symptom.CallErrors:
+			f.measured[cmp.Or(p.Peer, p.Entity)] = true
+		}
 	}
 	for _, e := range s.Edges {
 		f.calls[call{e.Caller, e.Callee}] = e.Caller != e.Callee
 	}
 	for i := range s.Series {
 		if times := s.Series[i].Times; len(times) > 0 {
-			f.first = min(f.first, times[0].Add(-episode.Resolution))
+			start, entity := times[0].Add(-episode.Resolution), s.Series[i].Entity
+			f.first = min(f.first, start)
+			f.since[entity] = min(cmp.Or(f.since[entity], start), start)
 		}
 	}
 	if len(s.Traces) > 0 {

@@ -124,7 +124,8 @@ func (f *finder) newGroup(es episodes) *group {
 			g.fault.Start = e.Range.Start
 		}
 	}
-	significant = significant.prefer(func(e episode.Episode) bool { return !f.mayOutlastFault(e) })
+	// An incident ends with its harm.
+	significant = es.prefer(f.isHarm).prefer(f.isSignificant).prefer(func(e episode.Episode) bool { return !f.mayOutlastFault(e) })
 	fine = significant.finest()
 	g.fault.End, g.ongoing = fine.quantile(1, endOf), fine.ongoing()
 	outlasts := func(e episode.Episode) bool {
@@ -192,7 +193,12 @@ func beganTogether(a, b episode.Episode) bool {
 // the system. Without a call graph, any entity may be adjacent, so its gauges count after a correction
 // for the number of entities.
 func (f *finder) significance(es episodes) float64 {
-	first, second := slices.MinFunc(es, bySignificance), 0.0
+	return f.corroborated(slices.MinFunc(es, bySignificance), es)
+}
+
+// corroborated is like significance, with a given first episode.
+func (f *finder) corroborated(first episode.Episode, es episodes) float64 {
+	var second float64
 	for _, e := range es {
 		if e.Entity == first.Entity && e.Kind != first.Kind || f.calls[call{e.Entity, first.Entity}] || f.calls[call{first.Entity, e.Entity}] {
 			second = max(second, e.Significance)

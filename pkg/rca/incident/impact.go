@@ -4,124 +4,103 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/series"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
-// The added error ratios and the latency factor that determine the severity.
+// The harm to one operation or queue that determines the severity.
 const (
-	criticalErrors = 0.25
-	majorErrors    = 0.02
-	majorSlowdown  = 2
+	// criticalFailures is the share of failed requests that is critical at once.
+	criticalFailures = 0.25
+	// After lasting, a smaller share of failures is critical, and so is a share of requests that are
+	// delayed by noticeableDelay, in seconds.
+	lasting                      = 5 * time.Minute
+	lastingFailures, lastingSlow = 0.05, 0.25
+	noticeableDelay              = 1
+	// A warning needs a share of failed requests, or a factor of the mean latency that outlasts a stall.
+	warningFailures, warningSlowdown = 0.02, 2
+	maxStall                         = time.Minute
 )
 
-// assess returns the impact and severity of g. Failures of many requests are critical. Fewer
-// failures, a doubled latency or a silent service are major.
-func (f *finder) assess(g *group, w symptom.Window) (Impact, Severity) {
-	var impact Impact
+// isHarm reports whether e shows that requests or jobs fail, are slow or late, or skip work. Error logs
+// and resource usage count only where requests are not measured.
+func (f *finder) isHarm(e episode.Episode) bool {
+	switch e.Kind {
+	case symptom.ErrorLogs:
+		return !f.measured[e.Entity]
+	case symptom.Memory: // a leak ends in a crash, like a disk that fills up
+		return len(f.measured) == 0 || e.Gross && f.measured[e.Entity]
+	case symptom.CPU, symptom.Disk, symptom.Network, symptom.Metric:
+		return len(f.measured) == 0
+	}
+	return true
+}
+
+// severity returns the severity of a harm that has lasted for d.
+func (h harm) severity(d time.Duration) Severity {
+	failed := h.failed / max(h.requests, math.SmallestNonzeroFloat64)
+	doubled := h.slowdown >= warningSlowdown
+	verySlow := doubled && h.delay >= noticeableDelay && h.slow >= lastingSlow*h.requests
+	switch {
+	case failed >= criticalFailures, d >= lasting && (failed >= lastingFailures || verySlow):
+		return Critical
+	case failed >= warningFailures, doubled && d >= maxStall:
+		return Major
+	}
+	return Minor
+}
+
+// assess returns the impact of g, and the severity of its worst entry operation or queue.
+func (f *finder) assess(g *group, w symptom.Window) (impact Impact, severity Severity) {
+	severity = Minor
 	for _, e := range g.episodes {
 		impact.Entities = append(impact.Entities, e.Entity, location(e))
+		// The series of requests do not count these kinds of harm.
+		if slices.Contains([]symptom.Kind{symptom.Silence, symptom.Lag, symptom.CodePath, symptom.ErrorOrigin}, e.Kind) && f.isSignificant(e) {
+			severity = Major
+		}
 	}
 	slices.Sort(impact.Entities)
 	impact.Entities = slices.Compact(impact.Entities)
 
-	var errors, slowdown float64
-	for _, entity := range f.outermost(impact.Entities) {
-		failures, latency := f.compare(entity, symptom.Errors, w), f.compare(entity, symptom.Latency, w)
-		impact.Requests += math.Round(max(failures.requests, latency.requests))
-		if g.has(entity, symptom.Errors, symptom.OwnErrors, symptom.CallErrors) {
-			added := max(0, failures.during-failures.before)
-			impact.Failed, errors = impact.Failed+math.Round(added*failures.requests), max(errors, added)
-		}
-		if g.has(entity, symptom.Latency, symptom.SelfTime, symptom.CallLatency) && latency.before > 0 {
-			impact.Slowed, slowdown = impact.Slowed+math.Round(latency.elevated), max(slowdown, latency.during/latency.before)
+	var entries, inner []harm
+	for _, entity := range impact.Entities {
+		if f.isEntry(entity, impact.Entities) {
+			entries = append(entries, f.harmOf(g, entity, w)...)
+		} else {
+			inner = append(inner, f.harmOf(g, entity, w)...)
 		}
 	}
-	silent := slices.ContainsFunc(g.episodes, func(e episode.Episode) bool { return e.Kind == symptom.Silence && e.Significance > 0 })
-	switch {
-	case errors >= criticalErrors:
-		return impact, Critical
-	case errors >= majorErrors || slowdown >= majorSlowdown || silent:
-		return impact, Major
+	for _, h := range append(entries, f.harmOfQueues(g, w)...) {
+		severity = MaxSeverity(severity, h.severity(w.Fault.Duration()))
+		if h.counted {
+			impact.Requests += math.Round(h.requests)
+			impact.Failed += math.Round(h.failed)
+			impact.Slowed += math.Round(h.slow)
+		}
 	}
-	return impact, Minor
+	for _, h := range inner {
+		// A proxy has one operation for all routes, so failures that reach it are judged where they
+		// have a route. Those that retries or fallbacks hide from users are not critical.
+		if own := h.severity(min(w.Fault.Duration(), maxStall)); own == Critical && h.counted && 2*impact.Failed >= h.failed {
+			severity = Critical
+		} else if own != Minor {
+			severity = MaxSeverity(severity, Major)
+		}
+	}
+	return impact, severity
 }
 
-func (g *group) has(entity string, kinds ...symptom.Kind) bool {
-	return slices.ContainsFunc(g.episodes, func(e episode.Episode) bool { return e.Entity == entity && slices.Contains(kinds, e.Kind) })
-}
-
-// outermost returns the entities that none of the others calls, or the first if they form a cycle.
-func (f *finder) outermost(entities []string) []string {
-	outer := slices.DeleteFunc(slices.Clone(entities), func(callee string) bool {
-		return slices.ContainsFunc(entities, func(caller string) bool { return f.calls[call{caller, callee}] })
+// isEntry reports whether none of the affected entities waits for an entity and has measured requests,
+// except for those that the entity calls itself.
+func (f *finder) isEntry(entity string, affected []string) bool {
+	return !slices.ContainsFunc(f.Snapshot.Edges, func(e evidence.Edge) bool {
+		return !e.Async && e.Callee == entity && f.serves[e.Caller] && slices.Contains(affected, e.Caller) &&
+			e.Caller != entity && (!f.calls[call{entity, e.Caller}] || e.Caller < entity)
 	})
-	if len(outer) == 0 {
-		return entities[:1]
-	}
-	return outer
-}
-
-// comparison summarizes the latency or error ratio of an entity in a window.
-type comparison struct {
-	before, during float64
-	// requests counts the requests during the fault, and elevated those in clearly higher points.
-	requests, elevated float64
-}
-
-func (f *finder) compare(entity string, kind symptom.Kind, w symptom.Window) comparison {
-	const elevatedFactor = 1.5
-	all := f.requestSeries(entity, kind)
-	c := comparison{before: mean(all, w.Baseline...), during: mean(all, w.Fault)}
-	for _, p := range all {
-		from, to := p.Bounds(w.Fault)
-		for i := from; i < min(to, len(p.Counts)); i++ {
-			c.requests += p.Counts[i]
-			if p.Values[i] > elevatedFactor*c.before {
-				c.elevated += p.Counts[i]
-			}
-		}
-	}
-	return c
-}
-
-// requestSeries returns series that cover each request of an entity once: the one derived from
-// spans, or else those of one metric.
-func (f *finder) requestSeries(entity string, kind symptom.Kind) []*series.Prepared {
-	var metric []*series.Prepared
-	for i := range f.Prepared {
-		switch p := &f.Prepared[i]; {
-		case p.Entity != entity || p.Kind != kind || p.Operation != "" || kind == symptom.Errors && !p.Ratio:
-		case p.Source == evidence.Spans && p.Instance == "":
-			return []*series.Prepared{p}
-		case p.Source == evidence.Metrics && (len(metric) == 0 || metric[0].Name == p.Name):
-			metric = append(metric, p)
-		}
-	}
-	return metric
-}
-
-// mean returns the mean of the points in the ranges, weighted by their counts, or 0 if there are none.
-func mean(all []*series.Prepared, ranges ...evidence.Range) float64 {
-	var sum, total float64
-	for _, p := range all {
-		for _, r := range ranges {
-			for i, to := p.Bounds(r); i < to; i++ {
-				weight := 1.0
-				if len(p.Counts) > 0 {
-					weight = p.Counts[i]
-				}
-				sum, total = sum+weight*p.Values[i], total+weight
-			}
-		}
-	}
-	if total == 0 {
-		return 0
-	}
-	return sum / total
 }
 
 // String describes the impact in one sentence.
