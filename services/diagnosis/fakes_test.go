@@ -43,6 +43,13 @@ type fakeCollector struct {
 	slow    map[string]evidence.Range
 	expired evidence.Time
 	err     error
+	// collectErr fails only Collect, and collected counts its calls.
+	collectErr error
+	collected  int
+	// emptySeries is the number of further series in a snapshot.
+	emptySeries int
+	// anomalies, if not nil, replaces the default ones.
+	anomalies []*anomalyv1.Anomaly
 }
 
 func (f *fakeCollector) Forget(string) {}
@@ -84,10 +91,15 @@ func (f *fakeCollector) Collect(_ context.Context, req collect.Request) (*eviden
 			s.Series = append(s.Series, series)
 		}
 	}
-	return s, f.err
+	s.Series = append(s.Series, make([]evidence.Series, f.emptySeries)...)
+	f.collected++
+	return s, cmp.Or(f.err, f.collectErr)
 }
 
 func (f *fakeCollector) ListAnomalies(context.Context, *anomalyv1.ListAnomaliesRequest, ...grpc.CallOption) (*anomalyv1.ListAnomaliesResponse, error) {
+	if f.anomalies != nil {
+		return &anomalyv1.ListAnomaliesResponse{Anomalies: f.anomalies}, f.err
+	}
 	series := &anomalyv1.Series{Name: "service.self_time.p90"}
 	return &anomalyv1.ListAnomaliesResponse{Anomalies: []*anomalyv1.Anomaly{
 		{Id: "a1", ServiceId: "cart", Series: series}, {Id: "a2", ServiceId: "other", Series: series},

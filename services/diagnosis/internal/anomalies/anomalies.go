@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/rca/semantics"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
@@ -69,6 +71,40 @@ func Refresh(ctx context.Context, client Client, i *diagnosisv1.Incident) error 
 	i.Anomalies = all[:min(len(all), maxAnomalies)]
 	slices.SortFunc(i.GetAnomalies(), func(a, b *anomalyv1.Anomaly) int { return cmp.Compare(a.GetId(), b.GetId()) })
 	return nil
+}
+
+// HasNewHarm reports whether an open anomaly of the context's tenant began shortly before end and may
+// show harm, as opposed to a change in resource usage. It also returns true if that is unknown.
+func HasNewHarm(ctx context.Context, client Client, end time.Time) bool {
+	const recent, latest = 5 * time.Minute, 50
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	// A filter would make the anomaly service read all anomalies to fill the page.
+	out, err := client.ListAnomalies(ctx, &anomalyv1.ListAnomaliesRequest{PageSize: latest, OmitLogTemplates: true})
+	for _, a := range out.GetAnomalies() {
+		if end.Sub(a.GetStartTime().AsTime()) > recent {
+			return false
+		}
+		if a.GetEndTime() == nil && mayShowHarm(a) {
+			return true
+		}
+	}
+	return err != nil || out.GetNextPageToken() != ""
+}
+
+func mayShowHarm(a *anomalyv1.Anomaly) bool {
+	name := a.GetSeries().GetName()
+	if a.GetKind() == anomalyv1.AnomalyKind_ANOMALY_KIND_ABSENCE || slices.Contains(slices.Collect(maps.Values(seriesNames)), name) {
+		return true
+	}
+	if severity := a.GetSeries().GetLabels()["severity"]; name == "log.template.rate" {
+		return severity == "error" && a.GetDirection() == anomalyv1.Direction_DIRECTION_UP
+	}
+	for _, statistic := range []string{".rate", ".mean", ".p90"} {
+		name = strings.TrimSuffix(name, statistic)
+	}
+	harms := []semantics.Class{semantics.Latency, semantics.Errors, semantics.Availability, semantics.Traffic, semantics.Lag, semantics.Status}
+	return slices.Contains(harms, semantics.Default().Resolve(semantics.Series{Name: name}).Class)
 }
 
 // Link sets the anomaly of each piece of evidence for which the incident lists one.

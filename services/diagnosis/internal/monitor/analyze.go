@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"time"
 
@@ -35,6 +36,9 @@ const (
 	healthInterval = 15 * time.Second
 	// maxStored limits the stored incidents that one analysis can change.
 	maxStored = 1000
+	// Without incidents or anomalies, live data waits in proportion to the cost of its analysis, which
+	// then only looks for bad states and changed code paths. Service states expire soon after maxIdle.
+	idlePerSeries, maxIdle = 5 * time.Millisecond, 45 * time.Second
 )
 
 var (
@@ -81,6 +85,11 @@ func (m *Monitor) analyze(ctx context.Context, task schedule.Task) (outcome sche
 		m.assess(task.Tenant, state, s, model)
 	}
 	outcome = schedule.Outcome{Unsettled: task.Range.End.Sub(s.Complete), Partial: s.Partial, Sparse: points <= sparsePoints}
+	// A chronic bad state has no baseline, and changes slowly.
+	isActive := func(i rca.Incident) bool { return i.Ongoing && len(i.Window.Baseline) > 0 }
+	if !deferred && !slices.ContainsFunc(found, isActive) {
+		outcome.Idle = min(time.Duration(len(s.Series))*idlePerSeries, maxIdle)
+	}
 	if deferred || !healthDue {
 		outcome.Unsettled = task.Range.Duration()
 	}

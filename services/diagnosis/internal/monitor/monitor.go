@@ -122,6 +122,7 @@ func (m *Monitor) Step(ctx context.Context) bool {
 	if err != nil {
 		m.reportFailure(ctx, m.pollErr == nil, err)
 	}
+	m.wake(ctx)
 	m.mu.Lock()
 	m.pollErr = err
 	task, due := m.schedule.Next(m.deps.Now())
@@ -136,6 +137,20 @@ func (m *Monitor) Step(ctx context.Context) bool {
 	}
 	m.run(tenant.NewContext(ctx, task.Tenant), task)
 	return true
+}
+
+// wake resumes the analysis of the idle tenants in which the streaming detector has found a symptom.
+func (m *Monitor) wake(ctx context.Context) {
+	m.mu.Lock()
+	idle := m.schedule.Idle(m.deps.Now())
+	m.mu.Unlock()
+	for name, end := range idle {
+		if anomalies.HasNewHarm(tenant.NewContext(ctx, name), m.deps.Anomaly, end.UTC()) {
+			m.mu.Lock()
+			m.schedule.Wake(name, m.deps.Now())
+			m.mu.Unlock()
+		}
+	}
 }
 
 // reportDelay logs when analysis falls behind and when it has caught up.
@@ -187,6 +202,7 @@ func (m *Monitor) poll(ctx context.Context) error {
 		for _, t := range state.invalidated {
 			if r, ok := state.following(t, now); ok {
 				m.schedule.Repeat(name, r, m.polled, now)
+				m.schedule.Wake(name, now)
 			}
 		}
 		state.invalidated = nil
@@ -225,10 +241,9 @@ func (m *Monitor) run(ctx context.Context, task schedule.Task) {
 	}
 }
 
-// isPermanent reports whether err is due to the data in a range instead of an outage. That includes
-// timeouts, because an analysis follows a successful poll.
+// isPermanent reports whether err is due to the data in a range instead of an outage or overload.
 func isPermanent(err error) bool {
-	permanent := []codes.Code{codes.InvalidArgument, codes.ResourceExhausted, codes.Internal, codes.DeadlineExceeded}
+	permanent := []codes.Code{codes.InvalidArgument, codes.ResourceExhausted, codes.Internal}
 	return errors.Is(err, errPanic) || slices.Contains(permanent, status.Code(err))
 }
 

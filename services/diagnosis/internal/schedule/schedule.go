@@ -1,7 +1,8 @@
 // Package schedule decides which event-time range of which tenant to analyze next.
 //
 // A short range of new data is live and is analyzed at a fixed interval. A long one is a replay,
-// which is analyzed in chunks once its writes pause. Tenants take turns, as do the ranges of a tenant.
+// which is analyzed in chunks once its writes pause. The live data of a large tenant without symptoms
+// waits longer, until Wake is called. Tenants take turns, as do the ranges of a tenant.
 package schedule
 
 import (
@@ -50,6 +51,8 @@ type job struct {
 type queue struct {
 	jobs             []*job // sorted by start
 	served, nextLive time.Time
+	// idleUntil postpones provisional tasks.
+	idleUntil time.Time
 }
 
 // Schedule holds the ranges that await analysis. It is not safe for concurrent use, and Add must not
@@ -77,7 +80,7 @@ func (s *Schedule) Repeat(tenant string, r evidence.Range, since, now time.Time)
 func (s *Schedule) add(tenant string, r evidence.Range, modified evidence.Time, since, now time.Time) {
 	q := cmp.Or(s.tenants[tenant], &queue{})
 	s.tenants[tenant] = q
-	j := &job{Range: r, modified: modified, since: since, written: now, deadline: now.Add(maxDelay), chunk: MinChunk}
+	j := &job{Range: r, modified: modified, since: since, written: now, deadline: now.Add(maxDelay)}
 	q.jobs = slices.DeleteFunc(q.jobs, func(other *job) bool {
 		near := gap(other.Range, r) <= maxLive
 		if near {
@@ -85,6 +88,7 @@ func (s *Schedule) add(tenant string, r evidence.Range, modified evidence.Time, 
 		}
 		return near
 	})
+	j.chunk = retryChunk(max(0, j.failures-1))
 	if j.replay = j.Duration() > maxLive; j.replay {
 		j.due = earlier(now.Add(quietTime), j.deadline)
 	} else {
@@ -134,10 +138,10 @@ type Task struct {
 // Next returns the task to run now, if there is one.
 func (s *Schedule) Next(now time.Time) (t Task, ok bool) {
 	for name, q := range s.tenants {
-		if j := q.next(now); j != nil && (!ok || q.served.Before(s.tenants[t.Tenant].served)) {
+		if j := s.next(q, now); j != nil && (!ok || q.served.Before(s.tenants[t.Tenant].served)) {
 			t, ok = Task{
 				Tenant: name, Range: evidence.Range{Start: j.Start, End: min(j.End, j.Start.Add(j.chunk))},
-				Provisional: !j.replay && now.Sub(j.written) < s.settleTime, Failures: j.failures, job: j, started: now,
+				Provisional: s.isProvisional(j, now), Failures: j.failures, job: j, started: now,
 			}, true
 			t.Written = evidence.Range{Start: min(max(j.modified, j.Start), t.Range.End), End: t.Range.End}
 		}
@@ -145,9 +149,34 @@ func (s *Schedule) Next(now time.Time) (t Task, ok bool) {
 	return t, ok
 }
 
-func (q *queue) next(now time.Time) (next *job) {
+func (s *Schedule) isProvisional(j *job, now time.Time) bool {
+	return !j.replay && now.Sub(j.written) < s.settleTime
+}
+
+// Idle returns the tenants whose live data is due but postponed, with the end of that data.
+func (s *Schedule) Idle(now time.Time) map[string]evidence.Time {
+	idle := map[string]evidence.Time{}
+	for name, q := range s.tenants {
+		for _, j := range q.jobs {
+			if q.idleUntil.After(now) && !j.due.After(now) && s.isProvisional(j, now) {
+				idle[name] = j.End
+			}
+		}
+	}
+	return idle
+}
+
+// Wake ends the postponement of the live data of a tenant.
+func (s *Schedule) Wake(tenant string, now time.Time) {
+	if q := s.tenants[tenant]; q != nil {
+		q.idleUntil = earlier(q.idleUntil, now)
+	}
+}
+
+func (s *Schedule) next(q *queue, now time.Time) (next *job) {
 	for _, j := range q.jobs {
-		if !j.due.After(now) && (next == nil || j.served.Before(next.served)) {
+		postponed := q.idleUntil.After(now) && s.isProvisional(j, now)
+		if !j.due.After(now) && !postponed && (next == nil || j.served.Before(next.served)) {
 			next = j
 		}
 	}
@@ -162,12 +191,17 @@ type Outcome struct {
 	Partial bool
 	// Sparse is true if a longer range would have been affordable.
 	Sparse bool
+	// Idle is the time from the start of a provisional task for which the next one can wait.
+	Idle time.Duration
 }
 
 // Done records that a task has completed.
 func (s *Schedule) Done(t Task, o Outcome, now time.Time) {
 	q, j := s.charge(t, now), t.job
 	j.Start, j.failures = t.Range.End, 0
+	if t.Provisional {
+		q.idleUntil = t.started.Add(o.Idle)
+	}
 	if j.chunk = min(2*j.chunk, maxChunk); !o.Sparse {
 		j.chunk = MinChunk
 	}
@@ -199,12 +233,17 @@ func (s *Schedule) repetition(t Task, o Outcome, now time.Time) *job {
 	return again
 }
 
-// Retry records that a task has failed. It is repeated after the delay, with the shortest chunk.
+// Retry records that a task has failed. It is repeated after the delay, with a chunk that halves with
+// each failure in case it was too expensive.
 func (s *Schedule) Retry(t Task, delay time.Duration, now time.Time) {
 	s.charge(t, now)
-	t.job.due, t.job.deadline, t.job.chunk = now.Add(delay), now.Add(delay), MinChunk
+	t.job.due = now.Add(delay)
+	t.job.deadline = t.job.due
+	t.job.chunk = retryChunk(t.job.failures)
 	t.job.failures++
 }
+
+func retryChunk(failures int) time.Duration { return max(MinChunk>>failures, maxLive) }
 
 // charge accounts for the time that a task took and returns the queue of its tenant.
 func (s *Schedule) charge(t Task, now time.Time) *queue {
@@ -229,8 +268,12 @@ func (s *Schedule) AnalyzedTime(tenant string, polled time.Time) time.Time {
 func (s *Schedule) Delay(now time.Time) (longest time.Duration) {
 	for _, q := range s.tenants {
 		for _, j := range q.jobs {
+			due := j.due
+			if !j.replay {
+				due = later(due, q.idleUntil)
+			}
 			// A live job can be due before it was added, which is maxDelay before its deadline.
-			longest = max(longest, now.Sub(later(j.due, j.deadline.Add(-maxDelay))))
+			longest = max(longest, now.Sub(later(due, j.deadline.Add(-maxDelay))))
 		}
 	}
 	return longest
