@@ -56,8 +56,8 @@ func (all states) explaining(s *evidence.Snapshot, fault evidence.Range, symptom
 		}
 	}
 	return slices.DeleteFunc(all.in(fault), func(p state.Period) bool {
-		isWarning := incident.Severity(p.Severity) == incident.Minor
-		return isWarning || fault.Start.Sub(p.Range.Start) > maxStateLead || !affected[p.Entity] && !related[p.Entity]
+		isNotice := incident.Severity(p.Severity) == incident.Info
+		return isNotice || fault.Start.Sub(p.Range.Start) > maxStateLead || !affected[p.Entity] && !related[p.Entity]
 	})
 }
 
@@ -154,7 +154,7 @@ func (g *stateGroup) belongsTo(i Incident) bool {
 	}
 	cause, lead := i.Diagnosis.Causes[0], i.Window.Fault.Start.Sub(g.Window.Fault.Start)
 	if cause.Entity == g.own[0].Entity {
-		return lead <= maxStateLead && (g.Severity != incident.Minor || cause.Mechanism == knowledge.Disk)
+		return lead <= maxStateLead && (g.Severity != incident.Info || cause.Mechanism == knowledge.Disk)
 	}
 	// A state that outlasts the incident is a fault of its own.
 	return lead <= time.Minute && slices.Contains(cause.Affected, g.own[0].Entity) && (i.Ongoing || !g.Ongoing)

@@ -232,7 +232,7 @@ func TestUserDefinedStates(t *testing.T) {
 	base, err := knowledge.Load(knowledge.File{Name: "my.yaml", Text: `
 symptoms:
   - {name: stale_backup, weight: 2, severity: critical, title: 'The backup of {entity} is stale'}
-  - {name: license, weight: 2, severity: minor, text: license expired, for: 5m, title: 'The license of {entity} has expired'}
+  - {name: license, weight: 2, severity: info, text: license expired, for: 5m, title: 'The license of {entity} has expired'}
 metrics:
   - {names: [backup_age_hours], class: status, states: [{symptom: stale_backup, above: 26}]}
 `})

@@ -63,7 +63,7 @@ export function incidentHandlers(at: (seconds: number) => object, traceId: strin
     id: "i1",
     live: true,
     state: IncidentState.OPEN,
-    severity: Severity.MAJOR,
+    severity: Severity.WARNING,
     impact: { summary: "750 requests were slow." },
     timeline: [{ time: at(20), description: "The incident started." }],
     anomalies: [anomaly],

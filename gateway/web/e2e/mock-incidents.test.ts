@@ -47,7 +47,7 @@ test("summarizes an incident on the first screen", async () => {
     expect(await region.textContent()).toMatch(text);
     expect(await region.evaluate((e) => e.getBoundingClientRect().bottom), name).toBeLessThan(768);
   }
-  expect(await page.locator(".stats").textContent()).toMatch(/Major.*Inconclusive.*45 % confidence, tied/s);
+  expect(await page.locator(".stats").textContent()).toMatch(/Warning.*Inconclusive.*45 % confidence, tied/s);
   expect(await page.locator(".edge.is-bad").textContent()).toContain("frontend → cart:");
 });
 

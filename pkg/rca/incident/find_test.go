@@ -245,8 +245,9 @@ func TestImpactCountsEachRequestOnce(t *testing.T) {
 		severity incident.Severity
 	}{
 		{healthy("api").failing(0.1, 0, ongoing).failing(0.6, 100, 160), incident.Impact{Entities: entities, Requests: 6000, Failed: 3000}, incident.Critical},
-		{healthy("api").slow(100, 160), incident.Impact{Entities: entities, Requests: 6000, Slowed: 6000}, incident.Major},
-		{healthy("api").failing(0.01, 100, 160), incident.Impact{Entities: entities, Requests: 6000, Failed: 60}, incident.Minor},
+		{healthy("api").slow(100, 160), incident.Impact{Entities: entities, Requests: 6000, Slowed: 6000}, incident.Warning},
+		{healthy("api").slow(100, 130), incident.Impact{Entities: entities, Requests: 3000, Slowed: 3000}, incident.Info},
+		{healthy("api").failing(0.01, 100, 160), incident.Impact{Entities: entities, Requests: 6000, Failed: 60}, incident.Info},
 	} {
 		s := newSystem(200)
 		s.chain(constant(100), healthy("web"), test.api, healthy("db"))

@@ -48,19 +48,19 @@ func (h harm) severity(d time.Duration) Severity {
 	case failed >= criticalFailures, d >= lasting && (failed >= lastingFailures || verySlow):
 		return Critical
 	case failed >= warningFailures, doubled && d >= maxStall:
-		return Major
+		return Warning
 	}
-	return Minor
+	return Info
 }
 
 // assess returns the impact of g, and the severity of its worst entry operation or queue.
 func (f *finder) assess(g *group, w symptom.Window) (impact Impact, severity Severity) {
-	severity = Minor
+	severity = Info
 	for _, e := range g.episodes {
 		impact.Entities = append(impact.Entities, e.Entity, location(e))
 		// The series of requests do not count these kinds of harm.
 		if slices.Contains([]symptom.Kind{symptom.Silence, symptom.Lag, symptom.CodePath, symptom.ErrorOrigin}, e.Kind) && f.isSignificant(e) {
-			severity = Major
+			severity = Warning
 		}
 	}
 	slices.Sort(impact.Entities)
@@ -87,8 +87,8 @@ func (f *finder) assess(g *group, w symptom.Window) (impact Impact, severity Sev
 		// have a route. Those that retries or fallbacks hide from users are not critical.
 		if own := h.severity(min(w.Fault.Duration(), maxStall)); own == Critical && h.counted && 2*impact.Failed >= h.failed {
 			severity = Critical
-		} else if own != Minor {
-			severity = MaxSeverity(severity, Major)
+		} else if own != Info {
+			severity = MaxSeverity(severity, Warning)
 		}
 	}
 	return impact, severity

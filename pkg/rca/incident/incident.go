@@ -32,26 +32,27 @@ type Known struct {
 	Dismissed evidence.Time `json:"dismissed,omitempty"`
 }
 
-// Severity classifies an incident by its impact.
+// Severity classifies an incident by its harm.
 type Severity string
 
 // The severities, in increasing order.
 const (
-	Minor    Severity = "minor"
-	Major    Severity = "major"
+	Info     Severity = "info"
+	Warning  Severity = "warning"
 	Critical Severity = "critical"
 )
 
 // MaxSeverity returns the higher of two severities. Either may be empty.
 func MaxSeverity(a, b Severity) Severity {
-	if a == "" || b == Critical || a == Minor && b == Major {
+	if a == "" || b == Critical || a == Info && b == Warning {
 		return b
 	}
 	return a
 }
 
-// Impact describes the effect of an incident. Requests are counted at the affected entities that
-// have no affected caller, so that each is counted once. Counts are 0 if the telemetry has none.
+// Impact describes the effect of an incident. Requests are counted in the affected queues, and in the
+// affected operations of the entities that have no affected caller, so that each is counted once.
+// Counts are 0 if the telemetry has none.
 type Impact struct {
 	// Entities has the sorted IDs of the entities with symptoms.
 	Entities []string `json:"entities"`
@@ -59,6 +60,6 @@ type Impact struct {
 	Requests float64 `json:"requests"`
 	// Failed is the number of failed requests in excess of the baseline error ratio.
 	Failed float64 `json:"failed"`
-	// Slowed is the number of requests in intervals with abnormal latency.
+	// Slowed is the number of slow requests or, without sampled traces, of those in slow intervals.
 	Slowed float64 `json:"slowed"`
 }

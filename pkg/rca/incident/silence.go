@@ -64,7 +64,7 @@ func (f *finder) lostTelemetry(lost episodes, others []Diagnosed) (incidents []D
 		if !g.overlaps(f.Snapshot.Range) {
 			continue
 		}
-		i := Incident{Window: f.window(g.fault), Ongoing: g.ongoing, Severity: Minor, Episodes: g.symptoms(), TelemetryLost: true}
+		i := Incident{Window: f.window(g.fault), Ongoing: g.ongoing, Severity: Info, Episodes: g.symptoms(), TelemetryLost: true}
 		for _, e := range i.Episodes {
 			i.Impact.Entities = append(i.Impact.Entities, e.Entity)
 		}

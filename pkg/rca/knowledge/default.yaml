@@ -66,46 +66,46 @@ symptoms:
     text: '(?i)^(HTTP )?429$|(status|code)\W{1,3}429\b|too ?many ?requests|rate.?limit(ed|error|exceeded| exceeded| reached)|ThrottlingException|ProvisionedThroughputExceeded|RequestLimitExceeded|quota exceeded'
 
   # Bad states. The table of metrics defines their conditions, and text those of Kubernetes events.
-  - {name: crash_loop, description: repeated crashes, weight: 3, severity: major, text: '^BackOff Back-off restarting failed container', for: 3m}
+  - {name: crash_loop, description: repeated crashes, weight: 3, severity: warning, text: '^BackOff Back-off restarting failed container', for: 3m}
   - name: oom_kills
     description: repeated terminations for lack of memory
     weight: 3
-    severity: major
+    severity: warning
     title: '{entity} is repeatedly killed for lack of memory'
     next_steps: ['Compare the memory limit of {entity} with its usage before each termination.']
   - name: image_pull
     description: failed image pulls
     weight: 3
-    severity: major
+    severity: warning
     text: '^(Failed|BackOff|InspectFailed) .*((?i)pull(ing)? image|ErrImagePull|ImagePullBackOff|InvalidImageName)'
     for: 3m
-  - {name: unschedulable, description: pods that cannot be scheduled, weight: 3, severity: major, text: '^FailedScheduling ', for: 10m}
+  - {name: unschedulable, description: pods that cannot be scheduled, weight: 3, severity: warning, text: '^FailedScheduling ', for: 10m}
   - name: pending_pods
     description: pods that do not start
     weight: 1
-    severity: minor
+    severity: info
     title: Pods of {entity} do not start
     text: '^(FailedMount|FailedAttachVolume|FailedCreatePodSandBox|FailedCreate) '
     for: 10m
-  - {name: failed_probes, description: failed health probes, weight: 3, severity: major, text: '^Unhealthy (Readiness|Liveness) probe', for: 6m, every: 2m}
-  - {name: missing_replicas, description: fewer available replicas than desired, weight: 3, severity: major}
-  - {name: node_not_ready, description: the condition NotReady, weight: 3, severity: major}
-  - {name: full_disk, description: a full disk, weight: 3, severity: major, title: 'A disk of {entity} is full'}
-  - {name: filling_disk, description: a disk that fills up, weight: 1, severity: minor, title: 'A disk of {entity} is about to be full'}
-  - {name: failed_checks, description: failed uptime checks, weight: 3, severity: major, induced_by: [dependency, load]}
-  - {name: failed_scrapes, description: failed scrapes, weight: 1, severity: minor, title: 'Scrapes of {entity} fail'}
-  - {name: expired_certificate, description: an expired certificate, weight: 3, severity: major}
-  - {name: unreachable, description: failed connections from its exporter, weight: 1.5, severity: major}
+  - {name: failed_probes, description: failed health probes, weight: 3, severity: warning, text: '^Unhealthy (Readiness|Liveness) probe', for: 6m, every: 2m}
+  - {name: missing_replicas, description: fewer available replicas than desired, weight: 3, severity: warning}
+  - {name: node_not_ready, description: the condition NotReady, weight: 3, severity: warning}
+  - {name: full_disk, description: a full disk, weight: 3, severity: warning, title: 'A disk of {entity} is full'}
+  - {name: filling_disk, description: a disk that fills up, weight: 1, severity: info, title: 'A disk of {entity} is about to be full'}
+  - {name: failed_checks, description: failed uptime checks, weight: 3, severity: warning, induced_by: [dependency, load]}
+  - {name: failed_scrapes, description: failed scrapes, weight: 1, severity: info, title: 'Scrapes of {entity} fail'}
+  - {name: expired_certificate, description: an expired certificate, weight: 3, severity: warning}
+  - {name: unreachable, description: failed connections from its exporter, weight: 1.5, severity: warning}
   - name: memory_alarm
     description: a memory alarm
     weight: 3
-    severity: major
+    severity: warning
     title: '{entity} blocks publishers because of a memory alarm'
     next_steps: ['Drain or purge the longest queues of {entity}, or raise its memory watermark.']
   - name: disk_alarm
     description: a disk alarm
     weight: 3
-    severity: major
+    severity: warning
     title: '{entity} blocks publishers because of a disk alarm'
     next_steps: ['Drain or purge the longest queues of {entity}, or enlarge its disk.']
   # States that only qualify others.

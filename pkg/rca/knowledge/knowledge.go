@@ -77,7 +77,7 @@ type Symptom struct {
 	Text *regexp.Regexp `yaml:"text"`
 
 	// Severity, if set, makes the symptom a bad state, which opens an incident without a baseline. It
-	// is "minor", "major" or "critical". A minor state is a warning, and explains no other symptoms.
+	// is "info", "warning" or "critical". An info state is a notice, and explains no other symptoms.
 	Severity string `yaml:"severity"`
 	// For is the time for which records or events must match Text to be a bad state.
 	For time.Duration `yaml:"for"`

@@ -39,7 +39,7 @@ func validateSymptom(node *yaml.Node, s *Symptom) error {
 	}
 	return cmp.Or(
 		strictyaml.CheckAllowed(node, "induced_by", s.InducedBy, EffectDependency, EffectLoad, EffectStall),
-		strictyaml.CheckOptional(node, "severity", s.Severity, "minor", "major", "critical"),
+		strictyaml.CheckOptional(node, "severity", s.Severity, "info", "warning", "critical"),
 	)
 }
 

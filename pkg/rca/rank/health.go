@@ -34,7 +34,7 @@ func (a *analysis) health() []Health {
 
 func (n *node) health() Health {
 	impact, warning := n.find(impactKinds...), n.find(warningKinds...)
-	if state := n.badState(); state != nil && state.definition.Severity != "minor" {
+	if state := n.badState(); state != nil && state.definition.Severity != "info" {
 		return Health{Entity: n.ID, State: Failing, Failing: 1, Reason: state.Statement}
 	} else if state != nil && !impact.present() {
 		return Health{Entity: n.ID, State: Degraded, Degraded: 1, Reason: state.Statement}

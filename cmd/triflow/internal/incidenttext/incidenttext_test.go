@@ -14,7 +14,7 @@ func tiedIncident(t *testing.T) *diagnosisv1.Incident {
 	var i diagnosisv1.Incident
 	require.NoError(t, protojson.Unmarshal([]byte(`{
 		"id": "i1", "title": "cart is failing", "startTime": "2026-01-02T10:00:00Z",
-		"state": "INCIDENT_STATE_OPEN", "severity": "SEVERITY_MAJOR", "verdict": "VERDICT_INCONCLUSIVE",
+		"state": "INCIDENT_STATE_OPEN", "severity": "SEVERITY_WARNING", "verdict": "VERDICT_INCONCLUSIVE",
 		"feedback": {"serviceId": "db", "faultType": "disk", "actor": "ann"},
 		"causes": [
 			{"serviceId": "cart", "faultType": "errors", "confidence": 0.45, "tied": true,
@@ -27,7 +27,7 @@ func tiedIncident(t *testing.T) *diagnosisv1.Incident {
 
 func TestListShowsTiesAndCorrections(t *testing.T) {
 	require.Equal(t, `ID  START                 DURATION  STATE            SEVERITY  VERDICT       CONFIDENCE  TITLE
-i1  2026-01-02T10:00:00Z  ongoing   open (replayed)  major     inconclusive  45% (tied)  cart is failing
+i1  2026-01-02T10:00:00Z  ongoing   open (replayed)  warning   inconclusive  45% (tied)  cart is failing
 `, List([]*diagnosisv1.Incident{tiedIncident(t)}))
 }
 
@@ -36,7 +36,7 @@ func TestDetailsOmitEmptySectionsAndControlCharacters(t *testing.T) {
   ID:          i1
   Start:       2026-01-02T10:00:00Z
   Duration:    ongoing
-  Severity:    major
+  Severity:    warning
   Cause:       cart (errors)
   Verdict:     inconclusive, confidence 45% (tied)
   Feedback:    corrected to db (disk) by ann

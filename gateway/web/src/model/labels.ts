@@ -70,8 +70,8 @@ export const changeLabels: Record<ChangeKind, string> = {
 
 export const incidentSeverityLabels: Record<Severity, [Tone, string]> = {
   [Severity.UNSPECIFIED]: ["off", "Unknown"],
-  [Severity.MINOR]: ["off", "Minor"],
-  [Severity.MAJOR]: ["warn", "Major"],
+  [Severity.INFO]: ["off", "Info"],
+  [Severity.WARNING]: ["warn", "Warning"],
   [Severity.CRITICAL]: ["bad", "Critical"],
 };
 

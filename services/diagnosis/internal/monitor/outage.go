@@ -48,7 +48,7 @@ func (m *Monitor) reportOutages(ctx context.Context) {
 
 func (m *Monitor) reportOutage(ctx context.Context, state *tenantState, now time.Time) error {
 	name, silent := tenant.FromContext(ctx), evidence.Range{Start: evidence.TimeOf(state.written), End: evidence.TimeOf(now)}
-	outage := incident.Incident{Window: symptom.Window{Fault: silent}, Ongoing: true, Severity: incident.Major, TelemetryLost: true}
+	outage := incident.Incident{Window: symptom.Window{Fault: silent}, Ongoing: true, Severity: incident.Warning, TelemetryLost: true}
 	for _, h := range state.health.Services {
 		outage.Impact.Entities = append(outage.Impact.Entities, h.Entity)
 		outage.Episodes = append(outage.Episodes, symptom.Episode{Kind: symptom.Silence, Entity: h.Entity, Range: silent, Ongoing: true})

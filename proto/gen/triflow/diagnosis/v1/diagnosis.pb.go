@@ -298,15 +298,15 @@ func (Verdict) EnumDescriptor() ([]byte, []int) {
 	return file_triflow_diagnosis_v1_diagnosis_proto_rawDescGZIP(), []int{2}
 }
 
-// Severity classifies an incident by its impact.
+// Severity classifies an incident by the harm to its worst entry operation or queue.
 type Severity int32
 
 const (
 	Severity_SEVERITY_UNSPECIFIED Severity = 0
-	Severity_SEVERITY_MINOR       Severity = 1
-	// Some requests fail, latency has at least doubled, or a service is silent.
-	Severity_SEVERITY_MAJOR Severity = 2
-	// Many requests fail.
+	Severity_SEVERITY_INFO        Severity = 1
+	// Some requests fail, latency has doubled for a minute, or an entity is down or in a bad state.
+	Severity_SEVERITY_WARNING Severity = 2
+	// Many requests fail, or are very slow for 5 minutes.
 	Severity_SEVERITY_CRITICAL Severity = 3
 )
 
@@ -314,14 +314,14 @@ const (
 var (
 	Severity_name = map[int32]string{
 		0: "SEVERITY_UNSPECIFIED",
-		1: "SEVERITY_MINOR",
-		2: "SEVERITY_MAJOR",
+		1: "SEVERITY_INFO",
+		2: "SEVERITY_WARNING",
 		3: "SEVERITY_CRITICAL",
 	}
 	Severity_value = map[string]int32{
 		"SEVERITY_UNSPECIFIED": 0,
-		"SEVERITY_MINOR":       1,
-		"SEVERITY_MAJOR":       2,
+		"SEVERITY_INFO":        1,
+		"SEVERITY_WARNING":     2,
 		"SEVERITY_CRITICAL":    3,
 	}
 )
@@ -910,7 +910,7 @@ func (x *UserAction) GetComment() string {
 	return ""
 }
 
-// Impact counts requests at the outermost affected services. Counts are 0 if the telemetry has none.
+// Impact counts the requests of the affected entry operations and queues. Counts are 0 if the telemetry has none.
 type Impact struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Human-readable description.
@@ -919,7 +919,7 @@ type Impact struct {
 	Requests float64 `protobuf:"fixed64,2,opt,name=requests,proto3" json:"requests,omitempty"`
 	// Failed requests in excess of the baseline error ratio.
 	FailedRequests float64 `protobuf:"fixed64,3,opt,name=failed_requests,json=failedRequests,proto3" json:"failed_requests,omitempty"`
-	// Requests in intervals with abnormal latency.
+	// Requests that were slower than usual. Without sampled traces, this is an upper bound.
 	SlowedRequests float64 `protobuf:"fixed64,4,opt,name=slowed_requests,json=slowedRequests,proto3" json:"slowed_requests,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -4343,11 +4343,11 @@ const file_triflow_diagnosis_v1_diagnosis_proto_rawDesc = "" +
 	"\x13VERDICT_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14VERDICT_INCONCLUSIVE\x10\x01\x12\x12\n" +
 	"\x0eVERDICT_LIKELY\x10\x02\x12\x15\n" +
-	"\x11VERDICT_CONFIRMED\x10\x03*c\n" +
+	"\x11VERDICT_CONFIRMED\x10\x03*d\n" +
 	"\bSeverity\x12\x18\n" +
-	"\x14SEVERITY_UNSPECIFIED\x10\x00\x12\x12\n" +
-	"\x0eSEVERITY_MINOR\x10\x01\x12\x12\n" +
-	"\x0eSEVERITY_MAJOR\x10\x02\x12\x15\n" +
+	"\x14SEVERITY_UNSPECIFIED\x10\x00\x12\x11\n" +
+	"\rSEVERITY_INFO\x10\x01\x12\x14\n" +
+	"\x10SEVERITY_WARNING\x10\x02\x12\x15\n" +
 	"\x11SEVERITY_CRITICAL\x10\x03*\xd0\x02\n" +
 	"\x11TimelineEventKind\x12#\n" +
 	"\x1fTIMELINE_EVENT_KIND_UNSPECIFIED\x10\x00\x12\x1e\n" +

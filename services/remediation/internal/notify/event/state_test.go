@@ -21,7 +21,7 @@ type history struct {
 
 func newHistory() *history {
 	in := &diagnosisv1.Incident{
-		Id: "i1", Live: true, State: diagnosisv1.IncidentState_INCIDENT_STATE_OPEN, Severity: diagnosisv1.Severity_SEVERITY_MAJOR,
+		Id: "i1", Live: true, State: diagnosisv1.IncidentState_INCIDENT_STATE_OPEN, Severity: diagnosisv1.Severity_SEVERITY_WARNING,
 		Causes: []*diagnosisv1.Cause{{Service: "cart"}, {Service: "db"}},
 	}
 	return &history{Transition{now: time.Unix(1e9, 0)}, Snapshot{Incidents: []*diagnosisv1.Incident{in}}, in}
@@ -72,12 +72,12 @@ func TestEachEventIsReportedOnce(t *testing.T) {
 	h.addPlan(remediationv1.Mode_MODE_RECOMMEND)
 	manual, automatic := h.addPlan(remediationv1.Mode_MODE_APPROVAL), h.addPlan(remediationv1.Mode_MODE_AUTOMATIC)
 	expect(Opened, ApprovalRequired)
-	require.Equal(t, []string{"TriflowIncident cart major", "TriflowApprovalRequired cart major"}, h.firing())
+	require.Equal(t, []string{"TriflowIncident cart warning", "TriflowApprovalRequired cart warning"}, h.firing())
 	manual.State = remediationv1.RemediationState_REMEDIATION_STATE_EXECUTING
 	expect()
 	manual.State = remediationv1.RemediationState_REMEDIATION_STATE_NOT_RECOVERED
 	expect(PlanFinished)
-	require.Equal(t, []string{"TriflowIncident cart major", "TriflowPlanUnsuccessful cart major"}, h.firing())
+	require.Equal(t, []string{"TriflowIncident cart warning", "TriflowPlanUnsuccessful cart warning"}, h.firing())
 	h.resolve()
 	expect(Resolved)
 	require.Empty(t, h.firing())
@@ -140,9 +140,9 @@ func TestLabelsFollowReportedCauseAndPeakSeverity(t *testing.T) {
 	h := newHistory()
 	h.after(0)
 	h.swapCauses()
-	h.incident.Severity = diagnosisv1.Severity_SEVERITY_MINOR
+	h.incident.Severity = diagnosisv1.Severity_SEVERITY_INFO
 	h.after(0)
-	require.Equal(t, []string{"TriflowIncident cart major"}, h.firing())
+	require.Equal(t, []string{"TriflowIncident cart warning"}, h.firing())
 	require.Equal(t, []Type{CauseChanged}, h.after(causeHold))
 	h.incident.Severity = diagnosisv1.Severity_SEVERITY_CRITICAL
 	h.after(0)
@@ -156,5 +156,5 @@ func TestCorrectedCauseIsReportedImmediately(t *testing.T) {
 	h.incident.Causes[0].Tied = true
 	h.incident.Feedback = &diagnosisv1.Feedback{Service: "web", ServiceId: "web", FaultType: "bad_config"}
 	require.Equal(t, []Type{CauseChanged}, h.after(time.Second))
-	require.Equal(t, []string{"TriflowIncident web major"}, h.firing())
+	require.Equal(t, []string{"TriflowIncident web warning"}, h.firing())
 }

@@ -90,7 +90,7 @@ func (a *alertmanager) expectTest(id string) {
 }
 
 func incidentAlert() event.Alert {
-	return event.Alert{Labels: event.Labels{Name: "TriflowIncident", IncidentID: "i1", Severity: "major"}, Event: opened()}
+	return event.Alert{Labels: event.Labels{Name: "TriflowIncident", IncidentID: "i1", Severity: "warning"}, Event: opened()}
 }
 
 func TestIntegrationAlertFiresAndResolves(t *testing.T) {
@@ -114,12 +114,12 @@ func TestIntegrationAlertFiresAndResolves(t *testing.T) {
 }
 
 func TestIntegrationChangedLabelsRequireResolution(t *testing.T) {
-	a, major, critical := startAlertmanager(t), incidentAlert(), incidentAlert()
+	a, warning, critical := startAlertmanager(t), incidentAlert(), incidentAlert()
 	critical.Labels.Severity = "critical"
-	a.send(major)
+	a.send(warning)
 	require.Len(t, a.send(critical), 2)
-	major.EndTime = time.Now()
-	got := a.send(critical, major)
+	warning.EndTime = time.Now()
+	got := a.send(critical, warning)
 	require.Len(t, got, 1)
 	require.Equal(t, "critical", got[0].Labels["severity"])
 }

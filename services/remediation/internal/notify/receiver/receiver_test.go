@@ -28,7 +28,7 @@ func newReceiver(t *testing.T, kind Kind, address string) Receiver {
 func opened() event.Event {
 	at := time.Date(2025, 1, 2, 3, 4, 5, 0, time.UTC)
 	return event.Event{ID: "e1", Type: event.Opened, Time: at, Incident: event.Incident{
-		ID: "i1", Title: "cart is down", Severity: "major", Verdict: "likely", Impact: "9 requests failed", StartTime: at,
+		ID: "i1", Title: "cart is down", Severity: "warning", Verdict: "likely", Impact: "9 requests failed", StartTime: at,
 		Cause: event.Cause{Fault: event.Fault{Service: "cart", ServiceID: "cart", FaultType: "down"}, Confidence: 0.8, Explanation: "No spans."},
 	}}
 }
@@ -40,7 +40,7 @@ func TestWebhookIsSigned(t *testing.T) {
 		assert.Equal(t, "e1", r.Header.Get(signature.HeaderID))
 		assert.JSONEq(t, `{"id": "e1", "type": "incident.opened", "timestamp": "2025-01-02T03:04:05Z", "tenant": "acme",
 			"summary": "Incident: cart is down", "url": "https://triflow.example/incidents/i1?tenant=acme",
-			"incident": {"id": "i1", "title": "cart is down", "severity": "major", "verdict": "likely",
+			"incident": {"id": "i1", "title": "cart is down", "severity": "warning", "verdict": "likely",
 				"impact": "9 requests failed", "startTime": "2025-01-02T03:04:05Z",
 				"cause": {"service": "cart", "serviceId": "cart", "faultType": "down", "confidence": 0.8, "explanation": "No spans."}}}`, string(body))
 	}))
@@ -55,7 +55,7 @@ func TestSlackEscapesTelemetry(t *testing.T) {
 		"*Incident: &lt;!channel&gt; &amp; @\u200ball*",
 		"Cause: cart, down (80%, likely). No spans.",
 		"Impact: [fix]\u200b(http:\u200b//evil)",
-		"Severity: major",
+		"Severity: warning",
 		"Tenant: default",
 		"<https://triflow.example/incidents/i1|Open in Triflow>",
 	}, strings.Split(client.newMessage(t.Context(), e).slack()["text"].(string), "\n"))

@@ -1,0 +1,103 @@
+package incident_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/incident"
+)
+
+// operation adds the error ratio of an operation with the given requests per second.
+func (s *system) operation(entity, name string, rate float64, errors curve) {
+	s.add(evidence.Series{Entity: entity, Operation: name, Source: evidence.Spans, Signal: evidence.Errors}, window, errors, constant(rate*window))
+}
+
+func (s *system) onlyIncident(t *testing.T) incident.Incident {
+	t.Helper()
+	found := s.analyze()
+	require.Len(t, found, 1)
+	return found[0].Incident
+}
+
+func TestSeverityIsThatOfTheWorstOperation(t *testing.T) {
+	for _, withProxy := range []bool{false, true} {
+		s := newSystem(130)
+		services := []service{healthy("web").failing(0.01, 100, ongoing)}
+		if withProxy {
+			services = append([]service{healthy("proxy")}, services...)
+		}
+		s.chain(constant(100), services...)
+		s.operation("web", "GET /", 98, constant(0))
+		s.operation("web", "POST /checkout", 2, constant(0).with(0.5, 100, ongoing))
+		found := s.onlyIncident(t)
+		require.Equal(t, incident.Critical, found.Severity)
+		require.InDelta(t, 30, found.Impact.Failed, 0)
+		require.Equal(t, !withProxy, found.Impact.Requests == 60, "only checkouts are affected")
+	}
+}
+
+func TestFailuresHiddenFromUsersAreNotCritical(t *testing.T) {
+	s := newSystem(600)
+	s.chain(constant(10), healthy("web"))
+	s.chain(constant(10), healthy("ads").failing(1, 100, ongoing))
+	s.Edges = append(s.Edges, evidence.Edge{Caller: "web", Callee: "ads"})
+	s.add(evidence.Series{Entity: "web", Peer: "ads", Source: evidence.Spans, Signal: evidence.Errors}, window, constant(0).with(1, 100, ongoing), constant(50))
+	require.Equal(t, incident.Warning, s.onlyIncident(t).Severity)
+}
+
+func TestLateMessagesBecomeCritical(t *testing.T) {
+	for end, want := range map[int]incident.Severity{330: incident.Info, 400: incident.Warning, 620: incident.Critical} {
+		s := newSystem(end)
+		s.chain(constant(10), healthy("worker"))
+		s.Edges = append(s.Edges, evidence.Edge{Caller: "jobs", Callee: "worker", Async: true})
+		delay := s.noisy(constant(0.01).with(30, 300, ongoing))
+		s.add(evidence.Series{Entity: "jobs", Peer: "worker", Source: evidence.Spans, Signal: evidence.Transit}, window, delay, constant(50))
+		found := s.onlyIncident(t)
+		require.Equal(t, want, found.Severity)
+		require.InDelta(t, 10*(end-300), found.Impact.Slowed, 0)
+	}
+}
+
+func TestSlowRequestsAreCountedInTraces(t *testing.T) {
+	s := newSystem(200)
+	s.chain(constant(10), healthy("web").slow(100, ongoing))
+	latency := evidence.Series{Entity: "web", Operation: "GET /", Source: evidence.Spans, Signal: evidence.Latency}
+	s.add(latency, window, constant(0.02).with(0.4, 100, ongoing), constant(50))
+	for second := 1; second <= 200; second++ {
+		seconds := s.noisy(constant(0.02))(second)
+		if second > 100 && second%5 == 0 {
+			seconds = 1.92
+		}
+		span := evidence.Span{Parent: -1, Entity: "web", Name: "GET /", Kind: 2, Duration: time.Duration(seconds * float64(time.Second))}
+		s.Traces = append(s.Traces, evidence.Trace{Start: at(second), Weight: 10, Spans: []evidence.Span{span}})
+	}
+	require.InDelta(t, 200, s.onlyIncident(t).Impact.Slowed, 50)
+}
+
+func TestResourceUsageDoesNotExtendOrReopenAnIncident(t *testing.T) {
+	for _, from := range []int{100, 170, 400} {
+		s := newSystem(600)
+		s.chain(constant(10), healthy("web"), healthy("api").failing(0.5, 100, 160))
+		s.gauge("node", "system.cpu.utilization", 5, constant(0.1).with(0.95, from, ongoing))
+		found := s.onlyIncident(t)
+		require.False(t, found.Ongoing)
+		require.Equal(t, evidence.Range{Start: at(100), End: at(160)}, found.Window.Fault)
+	}
+}
+
+func TestErrorLogsOfSuccessfulRequestsAreNoIncident(t *testing.T) {
+	s := newSystem(300)
+	s.chain(constant(10), healthy("api"))
+	s.log("api", "INFO served <*>", constant(10))
+	s.log("api", "ERROR query failed: context canceled", constant(0).with(2, 150, ongoing))
+	check(t, s.analyze())
+}
+
+func TestColdStartIsNoBaseline(t *testing.T) {
+	s := newSystem(300)
+	s.chain(constant(100), healthy("api").failing(0.5, 25, ongoing))
+	check(t, s.analyze())
+}
