@@ -246,7 +246,7 @@ func (s *Service) flushOnce(ctx context.Context) {
 func (s *Service) countOnce(ctx context.Context) {
 	// After a pause, first learn whether another replica has taken over the recorded batches.
 	if s.lastInterruption().IsZero() || s.deps.Now().Sub(s.lastCount) < 3*countInterval {
-		s.countTask.Report(ctx, s.deps.Log, s.spanMetrics.Commit())
+		s.countTask.Report(ctx, s.deps.Log, s.spanMetrics.CommitDue())
 	}
 	s.lastCount = s.deps.Now()
 }

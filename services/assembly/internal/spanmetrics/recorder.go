@@ -162,6 +162,9 @@ func (rec *Recorder) Record(sender string, position uint64, r *spancount.Request
 	defer rec.mu.Unlock()
 	rec.extractor.Extract(b, r)
 	next := rec.next
+	if len(next.batches) == 0 {
+		next.opened = rec.cfg.Now()
+	}
 	next.batches, next.times = append(next.batches, b), append(next.times, times)
 	next.origins = append(next.origins, origin{r.Tenant, sender, position, counted})
 	next.cost += b.Cost

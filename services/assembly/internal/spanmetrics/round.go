@@ -3,7 +3,9 @@ package spanmetrics
 import (
 	"errors"
 	"math"
+	"time"
 
+	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/eventtime/progress"
 	"github.com/triflow/triflow/pkg/id"
 	"github.com/triflow/triflow/pkg/storage/diskspace"
@@ -14,6 +16,7 @@ import (
 type round struct {
 	number uint64
 	cost   int
+	opened time.Time // when the first batch was recorded
 	// These lists are parallel.
 	batches []*spancount.Batch
 	origins []origin
@@ -34,6 +37,20 @@ type origin struct {
 // Commit counts and commits all recorded batches, and expires old traces from the journal. After an
 // error, the next call continues where it stopped.
 func (rec *Recorder) Commit() error { return rec.Sync(math.MaxUint64) }
+
+// CommitDue is like Commit, but lets a busy round collect a whole window. Each series is then written
+// about once per window, and fewer traces are counted before their last spans arrive.
+func (rec *Recorder) CommitDue() error {
+	const busyCostPerSecond = 500
+	rec.mu.Lock()
+	age := rec.cfg.Now().Sub(rec.next.opened)
+	busy := float64(rec.next.cost) > busyCostPerSecond*max(age.Seconds(), 1)
+	rec.mu.Unlock()
+	if busy && age >= 0 && age < eventtime.Step-time.Second {
+		return nil
+	}
+	return rec.Commit()
+}
 
 // Sync is like Commit, but does nothing if the round with the given number is already committed.
 func (rec *Recorder) Sync(number uint64) error {
