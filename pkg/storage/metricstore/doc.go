@@ -5,6 +5,9 @@
 // deltas and out-of-order points go to Pebble (see internal/pointdb), and queries merge the two.
 // There is no limit on lateness, and query results do not depend on the order of writes.
 //
+// A write can also return the samples of its new points (see Written), so that anomaly detection needs
+// no copy of them.
+//
 // Writes are idempotent, and each point is counted once in a durable ledger. Synced writes survive
 // a process crash. A power loss discards TSDB samples that the operating system has not flushed.
 package metricstore

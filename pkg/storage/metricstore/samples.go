@@ -38,19 +38,22 @@ type sampleWriter struct {
 }
 
 // writeStart writes zeros at the start of a cumulative stream. Without them, rate() misses the
-// initial value, such as the first errors.
-func (w *sampleWriter) writeStart(st *stream, start, at int64, values []pointdb.Value) {
+// initial value, such as the first errors. It returns the zeros if they are new.
+func (w *sampleWriter) writeStart(st *stream, start, at int64, values []pointdb.Value) []pointdb.Value {
 	continues := start <= st.previous && st.previous <= at
 	st.previous = at
 	if continues || start == 0 || start == st.start || start >= at || at-start > maxStartAge.Milliseconds() {
-		return
+		return nil
 	}
 	st.start = start
 	zeros := make([]pointdb.Value, len(values))
 	for i, v := range values {
 		zeros[i] = v.Zero()
 	}
-	w.writeSamples(st, start, zeros)
+	if w.writeSamples(st, start, zeros) != pointdb.Stored {
+		return nil
+	}
+	return zeros
 }
 
 func (w *sampleWriter) writeSamples(st *stream, at int64, values []pointdb.Value) (outcome pointdb.Outcome) {
@@ -175,6 +178,7 @@ func (w *sampleWriter) commitSamples() {
 func (t *tenantStore) resetStreams() {
 	for st := range t.streams.Values {
 		st.progress = progress{}
+		st.conversion = nil
 		for i := range st.series {
 			st.series[i].ref = 0
 		}

@@ -47,35 +47,47 @@ func ResourceMatchers(id uint64, attributes map[string]string) [][]*labels.Match
 // ReadStreams returns the streams that have points, and whether q.Limit excluded any. It may fail
 // with ErrTooManyValues.
 func (s *Store) ReadStreams(ctx context.Context, q StreamQuery) (found []Stream, truncated bool, err error) {
-	if err := s.enter(); err != nil {
-		return nil, false, err
-	}
-	defer s.calls.Done()
-	t := s.tenant(tenant.FromContext(ctx))
-	if t == nil {
-		return nil, false, nil
-	}
-	samples, err := t.samples.Querier(q.Start-restore.MaxInterval, q.End)
-	if err != nil {
-		return nil, false, err
-	}
-	defer samples.Close()
-	rows, err := t.points.NewReader()
-	if err != nil {
-		return nil, false, err
-	}
-	defer func() { err = errors.Join(err, rows.Close()) }()
-	r := streamReader{StreamQuery: q, tenant: t, rows: rows, streams: map[uint64]*storedStream{}, resources: map[uint64]*entity.Resource{}}
-	if err := r.selectSeries(ctx, samples); err != nil {
-		return nil, false, err
-	}
-	found, err = r.readAll(ctx)
+	r := &streamReader{StreamQuery: q, lookback: restore.MaxInterval, federate: true}
+	err = s.selectStreams(ctx, r, func(r *streamReader) (err error) {
+		found, err = r.readAll(ctx)
+		return err
+	})
 	return found, r.truncated, err
 }
 
-// streamReader holds the state of one call to ReadStreams.
+// selectStreams selects the streams of r's query and calls read, unless the tenant has no data.
+func (s *Store) selectStreams(ctx context.Context, r *streamReader, read func(*streamReader) error) (err error) {
+	if err := s.enter(); err != nil {
+		return err
+	}
+	defer s.calls.Done()
+	r.tenant = s.tenant(tenant.FromContext(ctx))
+	if r.tenant == nil {
+		return nil
+	}
+	samples, err := r.tenant.samples.Querier(r.Start-r.lookback, r.End)
+	if err != nil {
+		return err
+	}
+	defer samples.Close()
+	if r.rows, err = r.tenant.points.NewReader(); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, r.rows.Close()) }()
+	r.streams = map[uint64]*storedStream{}
+	r.resources = map[uint64]*entity.Resource{}
+	if err := r.selectSeries(ctx, samples); err != nil {
+		return err
+	}
+	return read(r)
+}
+
+// streamReader holds the state of one read.
 type streamReader struct {
 	StreamQuery
+	lookback int64 // time before Start that is also selected, in milliseconds
+	federate bool  // see federatedDescriptor
+
 	tenant    *tenantStore
 	rows      *pointdb.Reader
 	streams   map[uint64]*storedStream
@@ -85,6 +97,7 @@ type streamReader struct {
 	// Reused between series.
 	iterator chunkenc.Iterator
 	points   []pointdb.Point
+	joined   []Point
 	buf      []byte
 }
 
@@ -92,6 +105,15 @@ type storedStream struct {
 	*translate.Descriptor
 	labels labels.Labels // of any of its series
 	series map[restore.Part]*storedSeries
+}
+
+func (s *storedStream) isDelta() bool {
+	for _, series := range s.series {
+		if series.rows != nil && series.rows.IsDelta() {
+			return true
+		}
+	}
+	return false
 }
 
 // storedSeries locates a series in the TSDB, in Pebble or in both.
@@ -126,7 +148,7 @@ func (r *streamReader) selectSeries(ctx context.Context, samples storage.Querier
 
 func (r *streamReader) selectRows(matchers []*labels.Matcher) {
 	for _, rows := range r.tenant.points.Select(matchers) {
-		if !r.rows.HasPoints(rows, r.Start-restore.MaxInterval, r.End) {
+		if !r.rows.HasPoints(rows, r.Start-r.lookback, r.End) {
 			continue
 		}
 		if s := r.admit(rows.Labels); s != nil {
@@ -142,17 +164,11 @@ func (r *streamReader) admit(ls labels.Labels) *storedSeries {
 	}
 	d, suffix := r.tenant.descriptor(ls.Get(model.MetricNameLabel))
 	federated, federatedSuffix := r.tenant.federatedDescriptor(ls)
-	if federated != nil {
+	if federated != nil && r.federate {
 		d, suffix = federated, federatedSuffix
 		ls = labels.NewBuilder(ls).Set(translate.StreamLabel, d.Name).Labels()
 	}
-	part, boundLabel := restore.Part{Suffix: suffix}, ""
-	switch d.Type {
-	case model.MetricTypeHistogram:
-		boundLabel = model.BucketLabel
-	case model.MetricTypeSummary:
-		boundLabel = model.QuantileLabel
-	}
+	part, boundLabel := restore.Part{Suffix: suffix}, d.BoundLabel()
 	if bound := ls.Get(boundLabel); bound != "" {
 		part.Bound, _ = strconv.ParseFloat(bound, 64) // written by FormatFloat
 	}
@@ -201,24 +217,31 @@ func (r *streamReader) resource(ls labels.Labels) *entity.Resource {
 }
 
 func (r *streamReader) readStream(stored *storedStream) (restore.Columns, error) {
-	raw := restore.Stream{Type: stored.Type, Parts: map[restore.Part][]pointdb.Point{}}
+	temporality, from := stored.Temporality(stored.isDelta()), r.Start
+	if temporality != translate.Instant {
+		from -= r.lookback
+	}
+	points, err := r.readPoints(stored, from)
+	return restore.ToColumns(points, temporality, r.Start), err
+}
+
+// readPoints returns the points of a stream after a time. They are valid until the next call.
+func (r *streamReader) readPoints(stored *storedStream, from int64) ([]Point, error) {
+	parts := map[restore.Part][]pointdb.Point{}
 	r.points = r.points[:0]
 	for part, series := range stored.series {
-		raw.Delta = series.rows != nil && series.rows.IsDelta()
-		from, first := r.Start, len(r.points)
-		if !raw.IsGauge() {
-			from -= restore.MaxInterval
-		}
+		first := len(r.points)
 		if err := r.appendSamples(series.samples, from); err != nil {
-			return restore.Columns{}, err
+			return nil, err
 		}
 		if series.rows != nil {
 			r.appendRows(*series.rows, from)
 			slices.SortStableFunc(r.points[first:], func(a, b pointdb.Point) int { return cmp.Compare(a.Time, b.Time) })
 		}
-		raw.Parts[part] = r.points[first:]
+		parts[part] = r.points[first:]
 	}
-	return raw.Columns(r.Start), nil
+	r.joined = restore.Join(r.joined[:0], parts, stored.isDelta())
+	return r.joined, nil
 }
 
 func (r *streamReader) appendSamples(s storage.Series, from int64) error {
@@ -233,6 +256,7 @@ func (r *streamReader) appendSamples(s storage.Series, from int64) error {
 		} else {
 			p.Time, p.H = r.iterator.AtFloatHistogram(nil)
 		}
+		p.Start = p.Time
 		r.points = append(r.points, p)
 	}
 	return r.iterator.Err()

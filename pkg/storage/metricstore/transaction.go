@@ -18,10 +18,11 @@ import (
 
 // stream is an active OTLP stream or derived series.
 type stream struct {
-	owner     unique.Handle[owner]
-	series    []streamSeries
-	lastWrite int64               // wall time in Unix ms
-	exporter  *translate.Exporter // nil for most streams
+	owner      unique.Handle[owner]
+	series     []streamSeries
+	lastWrite  int64               // wall time in Unix ms
+	exporter   *translate.Exporter // nil for most streams
+	conversion *conversion         // nil until a point is reported in Written
 	progress
 }
 

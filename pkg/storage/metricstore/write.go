@@ -26,6 +26,8 @@ type Batch struct {
 	// Sender disables this check.
 	Sender   string
 	Position uint64
+	// Written, if set, is overwritten with the new points. It is undefined after an error.
+	Written *Written
 }
 
 // Write stores a batch and counts its points by outcome. They are visible on return and durable
@@ -36,6 +38,9 @@ func (s *Store) Write(ctx context.Context, b Batch) (Counts, error) {
 	}
 	defer s.calls.Done()
 	counts := Counts{}
+	if b.Written != nil {
+		*b.Written = Written{Points: b.Written.Points[:0]}
+	}
 	err := s.update(ctx, delivery{keyPosition, b.Sender, b.Position}, func(x *transaction) {
 		counts.add(Invalid, b.Undecodable)
 		switch {
@@ -58,7 +63,8 @@ func (s *Store) Write(ctx context.Context, b Batch) (Counts, error) {
 // pointWriter writes the points of one batch.
 type pointWriter struct {
 	sampleWriter
-	latest uint64 // Unix ns
+	latest  uint64   // Unix ns
+	written *Written // may be nil
 	// described holds the target_info samples that this batch has written.
 	described map[infoSample]bool
 	lastInfo  infoSample // avoids most lookups in described
@@ -74,8 +80,8 @@ type infoSample struct {
 func (x *transaction) writePoints(b Batch, counts Counts) {
 	x.rows = x.tenant.points.Begin(x.batch)
 	w := pointWriter{
-		sampleWriter: sampleWriter{transaction: x},
-		latest:       uint64(b.Received.Add(eventtime.MaxSkew).UnixNano()), described: map[infoSample]bool{},
+		sampleWriter: sampleWriter{transaction: x}, written: b.Written,
+		latest: uint64(b.Received.Add(eventtime.MaxSkew).UnixNano()), described: map[infoSample]bool{},
 	}
 	resources := resourceCounts{points: map[resourceWindow]*float64{}}
 	stored := 0
@@ -94,6 +100,9 @@ func (x *transaction) writePoints(b Batch, counts Counts) {
 	counts.add(Stored, stored)
 	w.commitSamples()
 	x.countResources(resources)
+	if b.Written != nil {
+		b.Written.Revision = x.revision
+	}
 }
 
 func (w *pointWriter) writePoint(p *translate.Point) Outcome {
@@ -128,6 +137,7 @@ func (w *pointWriter) writePoint(p *translate.Point) Outcome {
 	case pointdb.Conflict:
 		return Conflict
 	}
+	w.report(st, p, int64(p.Time/1e6), p.Values)
 	for i, e := range p.Exemplars {
 		w.addExemplar(st.series[i].labels, e)
 	}
@@ -143,7 +153,10 @@ func (w *pointWriter) writeValues(st *stream, p *translate.Point) (outcome point
 		}
 		return outcome
 	case translate.Cumulative:
-		w.writeStart(st, int64(p.Start/1e6), at, p.Values)
+		start := int64(p.Start / 1e6)
+		if zeros := w.writeStart(st, start, at, p.Values); zeros != nil {
+			w.report(st, p, start, zeros)
+		}
 	}
 	return w.writeSamples(st, at, p.Values)
 }

@@ -1,35 +1,71 @@
 // Package restore combines the Prometheus series of one OTLP stream into values per export interval.
+// The same conversion serves points that are being written and points that are read.
 package restore
 
 import (
-	"cmp"
-	"maps"
 	"math"
-	"slices"
 
-	"github.com/prometheus/common/model"
-	"github.com/prometheus/prometheus/promql"
-	"github.com/prometheus/prometheus/promql/parser/posrange"
-
-	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/translate"
 )
 
 // MaxInterval is the exclusive limit, in milliseconds, on the time between two points whose
-// difference is used. It tolerates one missing point at an interval of five minutes.
+// difference is used in Columns. It tolerates one missing point at an interval of five minutes.
 const MaxInterval = 11 * 60_000
 
-// Part identifies a series within its stream by its name suffix and its bucket bound or quantile.
-type Part struct {
-	Suffix string
-	Bound  float64
+// Sample is the value of a stream for the interval (Start, Time] in Unix milliseconds.
+type Sample struct {
+	Start, Time int64
+	// Value is the value of a gauge, or the increase of a sum or of the count of a distribution.
+	Value float64
+	// These describe the observations of the interval. They are not finite if they are unknown.
+	Mean, P50, P90 float64
 }
 
-// Stream holds the stored points of a stream, sorted by time.
-type Stream struct {
-	Type  model.MetricType
-	Delta bool
-	Parts map[Part][]pointdb.Point
+// Rate returns the increase per second. The sample must not be of a gauge.
+func (s Sample) Rate() float64 { return s.Value * 1000 / float64(s.Time-s.Start) }
+
+// Converter computes the samples of one stream from its points.
+type Converter struct {
+	Temporality translate.Temporality // Instant only for gauges
+	previous    Point
+}
+
+// Last returns the time of the last point that was passed to Next, or 0.
+func (c *Converter) Last() int64 { return c.previous.Time }
+
+// Next converts a finite point that is after Last, and retains it. It returns false if the increase
+// is unknown, as it is for the first cumulative point and across a counter reset. If the time of a
+// reset is known, the store has a zero sample there.
+func (c *Converter) Next(p Point) (Sample, bool) {
+	previous := c.previous
+	c.previous = p
+	switch {
+	case c.Temporality == translate.Instant:
+		return Sample{Start: p.Time, Time: p.Time, Value: p.F}, true
+	case c.Temporality == translate.Delta && p.Start < p.Time:
+		return sampleOf(p.Start, p), true
+	case previous.Time == 0:
+		return Sample{}, false
+	case c.Temporality == translate.Delta:
+		return sampleOf(previous.Time, p), true
+	case p.Count() < previous.Count():
+		return Sample{}, false
+	}
+	return sampleOf(previous.Time, p.Sub(previous)), true
+}
+
+func sampleOf(start int64, increase Point) Sample {
+	unknown := math.NaN()
+	s := Sample{Start: start, Time: increase.Time, Value: increase.Count(), Mean: unknown, P50: unknown, P90: unknown}
+	if !increase.IsDistribution() || s.Value <= 0 {
+		return s
+	}
+	if sum, ok := increase.Sum(); ok {
+		s.Mean = sum / s.Value
+	}
+	s.P50 = increase.Quantile(0.5)
+	s.P90 = increase.Quantile(0.9)
+	return s
 }
 
 // Columns holds finite values at strictly increasing times in Unix milliseconds.
@@ -43,130 +79,26 @@ type Columns struct {
 	Counts, P50, P90 []float64
 }
 
-// IsGauge reports whether values are independent of earlier points.
-func (s Stream) IsGauge() bool { return s.Type == model.MetricTypeGauge && !s.Delta }
-
-// Columns converts the points after the given time. It overwrites s.Parts.
-func (s Stream) Columns(after int64) (c Columns) {
-	for part, points := range s.Parts {
-		s.Parts[part] = s.usable(points)
-	}
-	if counts := s.Parts[Part{Suffix: "_count"}]; len(counts) > 0 {
-		return s.classicColumns(counts, after)
-	}
-	points := s.Parts[Part{}]
-	if s.IsGauge() {
-		c.Times, c.Values = make([]int64, 0, len(points)), make([]float64, 0, len(points))
-		for _, p := range points[search(points, after+1):] {
-			c.add(p.Time, p.F)
-		}
-		return c
-	}
-	for _, in := range s.intervals(points, after) {
-		if v := in.increase(points); v.H != nil {
-			p50, _ := promql.HistogramQuantile(0.5, v.H, "", posrange.PositionRange{})
-			p90, _ := promql.HistogramQuantile(0.9, v.H, "", posrange.PositionRange{})
-			c.addDistribution(in.end, v.H.Count, v.H.Sum, p50, p90)
-		} else {
-			c.Rate = true
-			c.add(in.end, v.F*1000/float64(in.end-in.start))
-		}
-	}
-	return c
-}
-
-// usable removes staleness markers and other values that are not finite, and leaves one point per
-// millisecond.
-func (s Stream) usable(points []pointdb.Point) []pointdb.Point {
-	kept := points[:0]
+// ToColumns converts the points of a stream that are after the given time.
+func ToColumns(points []Point, temporality translate.Temporality, after int64) (c Columns) {
+	converter := Converter{Temporality: temporality}
 	for _, p := range points {
-		switch last := len(kept) - 1; {
-		case !translate.Finite(p.F) || p.H != nil && !translate.Finite(p.H.Sum):
-		case last < 0 || kept[last].Time < p.Time:
-			kept = append(kept, p)
-		case s.Delta:
-			kept[last].Add(p.Value)
-		}
-	}
-	return kept
-}
-
-// interval is the time that one point covers.
-type interval struct {
-	start, end int64
-	delta      bool
-}
-
-// intervals omits those that contain a counter reset, whose increase is unknown. If the time of a
-// reset is known, the store has a zero sample there.
-func (s Stream) intervals(points []pointdb.Point, after int64) (all []interval) {
-	for i := search(points, after+1); i < len(points); i++ {
-		switch p := points[i]; {
-		case s.Delta && p.Start < p.Time:
-			all = append(all, interval{p.Start, p.Time, true})
-		case i == 0 || p.Time-points[i-1].Time >= MaxInterval:
-		case s.Delta || p.Count() >= points[i-1].Count():
-			all = append(all, interval{points[i-1].Time, p.Time, s.Delta})
-		}
-	}
-	return all
-}
-
-// increase returns the increase of a series during the interval, or NaN if a point is missing.
-func (in interval) increase(points []pointdb.Point) pointdb.Value {
-	v := valueAt(points, in.end)
-	if in.delta {
-		return v
-	}
-	previous := valueAt(points, in.start)
-	if v.F -= previous.F; v.H != nil && previous.H != nil {
-		v.H = v.H.Copy()
-		_, _, _, _ = v.H.Sub(previous.H) // fails only for custom buckets
-	}
-	return v
-}
-
-func search(points []pointdb.Point, at int64) int {
-	i, _ := slices.BinarySearchFunc(points, at, func(p pointdb.Point, at int64) int { return cmp.Compare(p.Time, at) })
-	return i
-}
-
-func valueAt(points []pointdb.Point, at int64) pointdb.Value {
-	if i := search(points, at); i < len(points) && points[i].Time == at {
-		return points[i].Value
-	}
-	return pointdb.Value{F: math.NaN()}
-}
-
-// classicColumns converts a summary or a histogram with explicit buckets.
-func (s Stream) classicColumns(counts []pointdb.Point, after int64) (c Columns) {
-	parts := slices.SortedFunc(maps.Keys(s.Parts), func(a, b Part) int { return cmp.Compare(a.Bound, b.Bound) })
-	parts = slices.DeleteFunc(parts, func(p Part) bool { return p.Suffix != "_bucket" })
-	var buckets promql.Buckets
-	for _, in := range s.intervals(counts, after) {
-		count := in.increase(counts).F
-		if count == 0 {
+		if !p.IsFinite() {
 			continue
 		}
-		buckets = buckets[:0]
-		for _, part := range parts {
-			if n := in.increase(s.Parts[part]).F; !math.IsNaN(n) {
-				buckets = append(buckets, promql.Bucket{UpperBound: part.Bound, Count: n})
-			}
+		switch s, ok := converter.Next(p); {
+		case !ok || s.Time <= after:
+		case s.Start != p.Start && s.Time-s.Start >= MaxInterval: // a delta's own interval has no limit
+		case temporality == translate.Instant:
+			c.add(s.Time, s.Value)
+		case p.IsDistribution():
+			c.addDistribution(s)
+		default:
+			c.Rate = true
+			c.add(s.Time, s.Rate())
 		}
-		sum := in.increase(s.Parts[Part{Suffix: "_sum"}]).F
-		c.addDistribution(in.end, count, sum, s.quantile(0.5, buckets, in.end), s.quantile(0.9, buckets, in.end))
 	}
 	return c
-}
-
-// quantile returns NaN if the quantile is unknown.
-func (s Stream) quantile(q float64, buckets promql.Buckets, at int64) float64 {
-	if len(buckets) == 0 {
-		return valueAt(s.Parts[Part{Bound: q}], at).F
-	}
-	value, _, _, _, _, _ := promql.BucketQuantile(q, buckets)
-	return value
 }
 
 func (c *Columns) add(at int64, value float64) {
@@ -176,10 +108,12 @@ func (c *Columns) add(at int64, value float64) {
 }
 
 // addDistribution uses the median in place of the mean if the sum is unknown.
-func (c *Columns) addDistribution(at int64, count, sum, p50, p90 float64) {
-	if mean := finiteOr(sum/count, p50); count > 0 && translate.Finite(mean) {
-		c.add(at, mean)
-		c.Counts, c.P50, c.P90 = append(c.Counts, count), append(c.P50, finiteOr(p50, mean)), append(c.P90, finiteOr(p90, mean))
+func (c *Columns) addDistribution(s Sample) {
+	if mean := finiteOr(s.Mean, s.P50); translate.Finite(mean) {
+		c.add(s.Time, mean)
+		c.Counts = append(c.Counts, s.Value)
+		c.P50 = append(c.P50, finiteOr(s.P50, mean))
+		c.P90 = append(c.P90, finiteOr(s.P90, mean))
 	}
 }
 

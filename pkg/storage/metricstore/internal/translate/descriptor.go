@@ -2,40 +2,95 @@ package translate
 
 import (
 	"maps"
+	"strconv"
 	"strings"
 
+	"github.com/cespare/xxhash/v2"
 	"github.com/prometheus/common/model"
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/otlp"
 )
 
 // Descriptor holds the properties of an OTLP metric that its Prometheus series omit. It is
 // immutable. Metrics with the same Prometheus name share the first one's descriptor.
 type Descriptor struct {
 	Name, Unit string
+	Family     string // Prometheus name
 	Type       model.MetricType
-	// Labels maps the keys of point attributes to label names.
-	Labels map[string]string
+	Kind       otlp.MetricKind
+	// Labels and ResourceLabels map the keys of point and resource attributes to label names.
+	Labels, ResourceLabels map[string]string
 }
 
-// Describe returns d if it covers the point's attributes, and otherwise a new descriptor that
-// extends it. d may be nil.
+// Describe returns d if it covers the attributes of the point and its resource, and otherwise a new
+// descriptor that extends it. d may be nil.
 func (p *Point) Describe(d *Descriptor) *Descriptor {
-	if d == nil {
+	if d == nil || d.Kind == otlp.MetricNone {
 		_, typ := metricType(p.metric)
-		d = &Descriptor{string(p.metric.Name), string(p.metric.Unit), typ, map[string]string{}}
+		d = &Descriptor{Name: string(p.metric.Name), Unit: string(p.metric.Unit), Family: p.Name(), Type: typ, Kind: p.metric.Kind}
+		d.Labels = map[string]string{}
+		d.ResourceLabels = map[string]string{}
 	}
-	for key := range p.data.Attributes.All {
-		if d.Labels[string(key)] != "" || len(d.Labels) == maxAttributes || len(key) > maxPromotedBytes {
+	resource := p.Resource.seriesLabels()
+	extended := *d
+	extended.Labels = withKeys(d.Labels, p.data.Attributes, p.labelName, func(name string) bool { return !resource.Has(name) })
+	extended.ResourceLabels = withKeys(d.ResourceLabels, p.Resource.data.Attributes, resourceLabelName, resource.Has)
+	if len(extended.Labels)+len(extended.ResourceLabels) == len(d.Labels)+len(d.ResourceLabels) {
+		return d
+	}
+	return &extended
+}
+
+// withKeys returns known, or a copy that also has the keys whose label names are accepted.
+func withKeys(known map[string]string, attributes otlp.Attributes, rename func(string) string, accept func(string) bool) map[string]string {
+	for key := range attributes.All {
+		if known[string(key)] != "" || len(known) == maxAttributes || len(key) > maxPromotedBytes {
 			continue
 		}
-		if name := p.labelName(normalize(string(key))); !p.Resource.seriesLabels().Has(name) {
-			d = &Descriptor{d.Name, d.Unit, d.Type, maps.Clone(d.Labels)}
-			d.Labels[string(key)] = name
+		if name := rename(normalize(string(key))); accept(name) {
+			known = maps.Clone(known)
+			known[string(key)] = name
 		}
 	}
-	return d
+	return known
+}
+
+// Lookup returns the attributes in ls, given the label names of their keys.
+func Lookup(names map[string]string, ls labels.Labels) map[string]string {
+	attributes := map[string]string{}
+	for key, name := range names {
+		if value := ls.Get(name); value != "" {
+			attributes[key] = value
+		}
+	}
+	return attributes
+}
+
+// IsDistribution reports whether the metric is a histogram or a summary.
+func (d *Descriptor) IsDistribution() bool { return d.BoundLabel() != "" }
+
+// BoundLabel returns the label that distinguishes the buckets or quantiles of a stream, or "".
+func (d *Descriptor) BoundLabel() string {
+	switch d.Type {
+	case model.MetricTypeHistogram:
+		return model.BucketLabel
+	case model.MetricTypeSummary:
+		return model.QuantileLabel
+	}
+	return ""
+}
+
+// Temporality returns how the values of a stream relate, given whether it is stored as deltas.
+func (d *Descriptor) Temporality(delta bool) Temporality {
+	switch {
+	case delta:
+		return Delta
+	case d.Type == model.MetricTypeGauge:
+		return Instant
+	}
+	return Cumulative
 }
 
 // distinguishingKeys are resource attributes that distinguish the series of one entity.
@@ -73,6 +128,18 @@ func Entities(ls labels.Labels) entity.Resource {
 		}
 		return value
 	})
+}
+
+// ResourceID returns Resource.ID and true for a series whose resource has HasInfo set. Otherwise it
+// returns a hash of the identity of the service.
+func ResourceID(ls labels.Labels) (id uint64, hasInfo bool) {
+	if id, err := strconv.ParseUint(ls.Get(resourceLabel), 16, 64); err == nil {
+		return id, true
+	}
+	for _, name := range []string{"service_name", "service_namespace", "service_instance_id"} {
+		id = otlp.MixHash(id, xxhash.Sum64String(ls.Get(name)))
+	}
+	return id, false
 }
 
 // ResourceMatchers returns matchers for the series of the resource with the given hash and

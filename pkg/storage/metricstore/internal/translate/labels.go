@@ -20,6 +20,9 @@ const (
 	// such as the unit, the original attribute keys and truncated values.
 	StreamLabel = "otel_stream_id"
 
+	// ScopeNameLabel holds the name of the instrumentation scope.
+	ScopeNameLabel = scopePrefix + "name"
+
 	scopePrefix = "otel_scope_"
 	// maxAttributes limits the attributes of a point, as SDKs do by default.
 	maxAttributes = 128
@@ -82,6 +85,11 @@ func (p *Point) Labels() []labels.Labels {
 	return all
 }
 
+// Bounds returns the bucket bounds of the leading Values, or their quantiles if p is a summary.
+func (p *Point) Bounds() (bounds []float64, isSummary bool) {
+	return p.bounds, p.metric.Kind == otlp.MetricSummary
+}
+
 // boundLabel returns the label that holds the bounds, if any, and the suffix of its metric name.
 func (p *Point) boundLabel() (name, suffix string) {
 	switch p.metric.Kind {
@@ -101,7 +109,7 @@ func (p *Point) commonLabels() *labels.Builder {
 	for _, l := range scope[:min(len(scope), maxPromoted)] {
 		b.Set(l.Name, l.Value)
 	}
-	b.Set(scopePrefix+"name", clip(string(p.scope.Name))).Set(scopePrefix+"version", clip(string(p.scope.Version)))
+	b.Set(ScopeNameLabel, clip(string(p.scope.Name))).Set(scopePrefix+"version", clip(string(p.scope.Version)))
 	own, lossy := attributeLabels(p.data.Attributes, p.labelName)
 	for _, l := range own {
 		lossy = lossy || p.Resource.seriesLabels().Has(l.Name)

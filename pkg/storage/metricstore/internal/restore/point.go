@@ -1,0 +1,197 @@
+package restore
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/prometheus/prometheus/model/value"
+	"github.com/prometheus/prometheus/promql"
+	"github.com/prometheus/prometheus/promql/parser/posrange"
+
+	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
+	"github.com/triflow/triflow/pkg/storage/metricstore/internal/translate"
+)
+
+// Point holds the values of all series of a stream at one time. Its value is a number, a native
+// histogram, or the count of a classic distribution. Its contents must not be modified.
+type Point struct {
+	pointdb.Point
+	Classic *Classic // set for summaries and histograms with explicit buckets
+}
+
+// Classic holds the other series of a summary or a histogram with explicit buckets.
+type Classic struct {
+	Sum    float64
+	HasSum bool
+	// Buckets holds cumulative counts by upper bound, or the values of a summary by quantile.
+	Buckets   promql.Buckets
+	IsSummary bool
+}
+
+// FromOTLP returns the point that the store writes for the values of p at a time in Unix
+// milliseconds.
+func FromOTLP(p *translate.Point, at int64, values []pointdb.Value) Point {
+	out := Point{Point: pointdb.Point{Start: at, Time: at, Value: values[0]}}
+	if p.Temporality == translate.Delta && p.Start != 0 && p.Start <= p.Time {
+		out.Start = int64(p.Start / 1e6)
+	}
+	bounds, isSummary := p.Bounds()
+	if len(values) == 1 {
+		return out
+	}
+	out.Value = values[len(bounds)]
+	out.Classic = &Classic{IsSummary: isSummary, Buckets: make(promql.Buckets, len(bounds))}
+	for i, bound := range bounds {
+		out.Classic.Buckets[i] = promql.Bucket{UpperBound: bound, Count: values[i].F}
+	}
+	if rest := values[len(bounds)+1:]; len(rest) > 0 {
+		out.Classic.Sum = rest[0].F
+		out.Classic.HasSum = true
+	}
+	return out
+}
+
+// IsDistribution reports whether p is a histogram or a summary.
+func (p Point) IsDistribution() bool { return p.H != nil || p.Classic != nil }
+
+// IsGap reports whether p has no recorded value.
+func (p Point) IsGap() bool {
+	return value.IsStaleNaN(p.F) || p.H != nil && value.IsStaleNaN(p.H.Sum)
+}
+
+// IsFinite reports whether p can be converted to a sample. A classic distribution needs no sum.
+func (p Point) IsFinite() bool {
+	return translate.Finite(p.F) && (p.H == nil || translate.Finite(p.H.Sum))
+}
+
+// Sum returns the number, or the sum of the observations and whether the sender provided it.
+func (p Point) Sum() (float64, bool) {
+	switch {
+	case p.H != nil:
+		return p.H.Sum, true
+	case p.Classic != nil:
+		return p.Classic.Sum, p.Classic.HasSum
+	}
+	return p.F, true
+}
+
+// Quantile estimates the q-quantile of the observations as PromQL does. It returns NaN if the
+// quantile is unknown.
+func (p Point) Quantile(q float64) float64 {
+	estimate := math.NaN()
+	switch {
+	case p.H != nil:
+		estimate, _ = promql.HistogramQuantile(q, p.H, "", posrange.PositionRange{})
+	case p.Classic == nil || len(p.Classic.Buckets) == 0:
+	case p.Classic.IsSummary:
+		estimate = p.Classic.at(q)
+	default:
+		estimate, _, _, _, _, _ = promql.BucketQuantile(q, slices.Clone(p.Classic.Buckets))
+	}
+	return estimate
+}
+
+// Add returns p with the values of o added. The result has only the bucket bounds of both.
+func (p Point) Add(o Point) Point { return p.addSigned(o, 1) }
+
+// Sub returns the increase of p over o. The result has only the bucket bounds of both.
+func (p Point) Sub(o Point) Point { return p.addSigned(o, -1) }
+
+// addSigned leaves the quantiles of a summary unchanged, because they are not cumulative.
+func (p Point) addSigned(o Point, sign float64) Point {
+	p.F += sign * o.F
+	if p.H != nil && o.H != nil {
+		p.H = p.H.Copy()
+		combine := p.H.Add
+		if sign < 0 {
+			combine = p.H.Sub
+		}
+		_, _, _, _ = combine(o.H) // fails only for custom buckets
+	}
+	if p.Classic == nil || o.Classic == nil {
+		return p
+	}
+	c := *p.Classic
+	c.Sum += sign * o.Classic.Sum
+	c.HasSum = c.HasSum && o.Classic.HasSum
+	if !c.IsSummary {
+		c.Buckets = make(promql.Buckets, 0, len(c.Buckets))
+		for _, b := range p.Classic.Buckets {
+			if b.Count += sign * o.Classic.at(b.UpperBound); !math.IsNaN(b.Count) {
+				c.Buckets = append(c.Buckets, b)
+			}
+		}
+	}
+	p.Classic = &c
+	return p
+}
+
+// at returns the value for a bound, or NaN if there is none.
+func (c *Classic) at(bound float64) float64 {
+	i := slices.IndexFunc(c.Buckets, func(b promql.Bucket) bool { return b.UpperBound == bound })
+	if i < 0 {
+		return math.NaN()
+	}
+	return c.Buckets[i].Count
+}
+
+// Part identifies a series within its stream by its name suffix and its bucket bound or quantile.
+type Part struct {
+	Suffix string
+	Bound  float64
+}
+
+// Join appends the points of a stream to dst, oldest first. parts holds the stored points of its
+// series, sorted by time, and is overwritten. Deltas that end in the same millisecond are added.
+func Join(dst []Point, parts map[Part][]pointdb.Point, delta bool) []Point {
+	var others []Part
+	for part, points := range parts {
+		parts[part] = onePerMillisecond(points, delta)
+		if part.Suffix != "_count" {
+			others = append(others, part)
+		}
+	}
+	counts, isClassic := parts[Part{Suffix: "_count"}]
+	if !isClassic {
+		for _, p := range parts[Part{}] {
+			dst = append(dst, Point{Point: p})
+		}
+		return dst
+	}
+	slices.SortFunc(others, func(a, b Part) int { return cmp.Compare(a.Bound, b.Bound) })
+	for _, count := range counts {
+		dst = append(dst, Point{count, classicAt(parts, others, count.Time)})
+	}
+	return dst
+}
+
+func classicAt(parts map[Part][]pointdb.Point, keys []Part, at int64) *Classic {
+	c := new(Classic)
+	for _, part := range keys {
+		i, found := slices.BinarySearchFunc(parts[part], at, func(p pointdb.Point, at int64) int { return cmp.Compare(p.Time, at) })
+		switch {
+		case !found:
+		case part.Suffix == "_sum":
+			c.Sum = parts[part][i].F
+			c.HasSum = true
+		default:
+			c.Buckets = append(c.Buckets, promql.Bucket{UpperBound: part.Bound, Count: parts[part][i].F})
+			c.IsSummary = part.Suffix == ""
+		}
+	}
+	return c
+}
+
+func onePerMillisecond(points []pointdb.Point, delta bool) []pointdb.Point {
+	kept := points[:0]
+	for _, p := range points {
+		switch last := len(kept) - 1; {
+		case last < 0 || kept[last].Time < p.Time:
+			kept = append(kept, p)
+		case delta:
+			kept[last].Add(p.Value)
+		}
+	}
+	return kept
+}
