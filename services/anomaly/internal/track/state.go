@@ -23,6 +23,8 @@ type state struct {
 	Exposure    float64        // of the last point
 	Anomalies   []Anomaly
 	observe     func(Sample) // if set, receives each evaluated point
+	// pointsAfterDeadline counts the points more than eventtime.MaxLateness after a pending checkpoint.
+	pointsAfterDeadline int
 }
 
 // clone returns an independent copy, or the empty state if s is nil.
@@ -31,6 +33,7 @@ func (s *state) clone() state {
 		return state{}
 	}
 	c := *s
+	c.pointsAfterDeadline = 0
 	if s.detector != nil {
 		c.detector = s.detector.Clone()
 	}

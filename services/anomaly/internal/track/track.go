@@ -112,6 +112,11 @@ func (t *Track) Advance(watermark int64) {
 		t.head, t.pending, t.revisable, t.stale = t.checkpoint.clone(), nil, 0, false
 	}
 	t.evaluate(&t.head, func() bool {
+		for _, c := range t.pending {
+			if t.head.Last > c.Last+int64(eventtime.MaxLateness) {
+				c.pointsAfterDeadline++
+			}
+		}
 		if t.revisable++; t.revisable == (len(t.pending)+1)*t.cfg.CheckpointPoints {
 			checkpoint := t.head.clone()
 			t.pending = append(t.pending, &checkpoint)
@@ -164,7 +169,7 @@ func (t *Track) isFinal(i int, complete int64) bool {
 	later, last := t.revisable-(i+1)*t.cfg.CheckpointPoints, t.pending[i].Last
 	deadline := last + int64(eventtime.MaxLateness)
 	return later >= t.cfg.MaxPoints ||
-		later >= minPoints && min(complete, t.Last()) > deadline && search(t.source.After(deadline), t.Last()+1) >= outlierPoints
+		later >= minPoints && min(complete, t.Last()) > deadline && t.pending[i].pointsAfterDeadline >= outlierPoints
 }
 
 // Anomalies returns the revisable anomalies, oldest first. They are valid until the next call.
