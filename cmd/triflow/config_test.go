@@ -133,14 +133,14 @@ func TestRedactedSecretIsNotLoaded(t *testing.T) {
 func TestUnitsInFlagsEnvironmentAndFile(t *testing.T) {
 	t.Setenv("TRIFLOW_LOGS_RETENTION", "2w")
 	t.Setenv("TRIFLOW_LOGS_MAX_BYTES", "2Gi")
-	t.Setenv("TRIFLOW_CONFIG", writeConfig(t, "data: ''\nanomaly: {series-retention: 30d, series-bytes: 5GB, journal-bytes: 2097152}"))
+	t.Setenv("TRIFLOW_CONFIG", writeConfig(t, "data: ''\nanomaly: {series-retention: 30d, series-bytes: 5GB}\nassembly: {max-journal-bytes: 2097152}"))
 	code, stdout, stderr := triflow("config", "--assembly-retention", "168h", "--memory-limit", "1.5GiB")
 	require.Zero(t, code, stderr)
 	require.Subset(t, strings.Split(stdout, "\n"), []string{
 		"assembly-retention: 7d # default: 3d", "memory-limit: 1536MiB # default: 0",
 		"logs-retention: 14d # default: 3d", "logs-max-bytes: 2GiB # default: 4GiB",
 		"anomaly-series-retention: 30d # default: 15d", "anomaly-series-bytes: 5GB # default: 3GiB",
-		"anomaly-journal-bytes: 2MiB # default: 64MiB", "data:",
+		"assembly-max-journal-bytes: 2MiB # default: 1GiB", "data:",
 	})
 }
 

@@ -15,14 +15,11 @@ import (
 // Config configures anomaly detection and metric storage.
 type Config struct {
 	FalseAlarmsPerDay float64       `name:"false-alarms-per-day" default:"0.1" help:"Sensitivity, as the tolerated number of anomalies per day in a healthy series (0.0001 to 100)."`
-	HistoryPoints     int           `name:"history-points" default:"720" help:"Points per series that /api/v1/series returns by default, and at most for OTLP metrics (10 to 100000)."`
-	StreamPoints      int           `name:"stream-points" default:"120" help:"Raw points kept per OTLP stream (10 to 10000). A point that is older than all of them is not evaluated."`
+	HistoryPoints     int           `name:"history-points" default:"720" help:"Points per series that /api/v1/series returns by default. For OTLP metrics, it is also the maximum there and in /api/v1/metrics (10 to 100000)."`
 	MaxSeries         int           `name:"max-series" default:"150000" help:"Maximum series in anomaly detection (1 to 1000000), separately for spans, logs and OTLP metric streams. Tenants and services share it fairly, and one metric of one service may use 80%."`
 	MaxAnomalies      int           `name:"max-anomalies" default:"10000" help:"Maximum stored anomalies per tenant (1 to 1000000). The oldest are deleted first."`
 	ResolveTimeout    time.Duration `name:"resolve-timeout" default:"1m" help:"Event time without points after which an anomaly is resolved (1s to 1h). Extended to three reporting intervals for sparse series."`
 	SeriesTTL         time.Duration `name:"series-ttl" default:"2h" help:"Time without points after which the baseline of a series is discarded (resolve-timeout to 7d). Extended for old baselines and sparse series unless max-series is reached."`
-	ReplayWindow      time.Duration `name:"replay-window" default:"1h" help:"History of OTLP metrics replayed on startup to restore recent points (1m to 1d)."`
-	JournalBytes      int64         `name:"journal-bytes" type:"bytes" default:"64MiB" help:"Maximum size of the OTLP metrics that are replayed on startup (1MiB to 16GiB). The oldest points are omitted first."`
 
 	MultivariateMethod multivariate.Method `name:"multivariate-method" default:"mahalanobis" help:"Method that scores the metrics of a resource together: mahalanobis, iforest, ocsvm-rbf, ocsvm-linear or ocsvm-polynomial. At most 256 resources use a forest or an SVM; the others use mahalanobis."`
 
@@ -40,13 +37,10 @@ func (c Config) Validate() error {
 	return errors.Join(
 		settings.CheckRange("anomaly.false-alarms-per-day", c.FalseAlarmsPerDay, 0.0001, 100),
 		settings.CheckRange("anomaly.history-points", c.HistoryPoints, 10, 100_000),
-		settings.CheckRange("anomaly.stream-points", c.StreamPoints, 10, 10_000),
 		settings.CheckRange("anomaly.max-series", c.MaxSeries, 1, 1_000_000),
 		settings.CheckRange("anomaly.max-anomalies", c.MaxAnomalies, 1, 1_000_000),
 		settings.CheckRange("anomaly.resolve-timeout", c.ResolveTimeout, time.Second, time.Hour),
 		settings.CheckRange("anomaly.series-ttl", c.SeriesTTL, max(c.ResolveTimeout, time.Second), 168*time.Hour),
-		settings.CheckRange("anomaly.replay-window", c.ReplayWindow, time.Minute, 24*time.Hour),
-		settings.CheckRange("anomaly.journal-bytes", settings.Bytes(c.JournalBytes), 1<<20, 16<<30),
 		settings.CheckRange("anomaly.series-retention", c.SeriesRetention, 3*time.Hour, 87_600*time.Hour),
 		settings.CheckRange("anomaly.series-bytes", settings.Bytes(c.SeriesBytes), 64<<20, 16<<40),
 		settings.CheckRange("anomaly.series-active", c.SeriesActive, 1000, 50_000_000),

@@ -99,7 +99,7 @@ func TestReplayWithRestartEqualsTheDetector(t *testing.T) {
 		h := newHarness(t, func(c *Config) { c.FalseAlarmsPerDay = falseAlarms })
 		for i, part := range slices.Collect(slices.Chunk(all, 1200)) {
 			if i == 1 { // during an anomaly
-				h.restartWithout("journal")
+				h.restart(0)
 			}
 			h.export("a", part)
 			h.wait(time.Second)
@@ -121,12 +121,6 @@ func TestReplayWithRestartEqualsTheDetector(t *testing.T) {
 		scores[h.all()[0].GetScore()] = true
 	}
 	require.Len(t, scores, 2, "the false-alarm rate must have an effect")
-}
-
-func (h *harness) restartWithout(directory string) {
-	require.NoError(h.t, h.s.close())
-	require.NoError(h.t, os.RemoveAll(filepath.Join(h.deps.Dir, directory)))
-	h.open()
 }
 
 func TestOldOrCorruptSnapshotIsCompletedFromRecentData(t *testing.T) {

@@ -1,11 +1,11 @@
 // Package anomaly implements the anomaly service, which stores all metrics for PromQL and detects
 // deviations of time series from their baselines.
 //
-//	OTLP metrics ──► ingest ──► meter ──────────┐
-//	                   ▼                        ▼
-//	increments ──► metricstore ──► derive ──► monitor (track, detect) ──► anomalystore
-//	                                            ▲
-//	progress reports ──────────► watermark ─────┘
+//	OTLP metrics ──► metricstore ──► otlpseries ──┐
+//	                                              ▼
+//	increments ────► metricstore ──► derive ──► monitor (track, detect) ──► anomalystore
+//	                                              ▲
+//	progress reports ──────────► watermark ───────┘
 //
 // The service guarantees that:
 //   - Series and anomalies depend on event time only. Delaying, reordering or repeating telemetry
@@ -13,7 +13,7 @@
 //   - Series contain only finite values. NaN, infinities and gaps appear only in the raw streams.
 //   - An anomaly is on disk before OnChange is called.
 //   - A restart restores baselines and open anomalies from a snapshot, and updates them from the
-//     metric store, or from the journal for OTLP metrics.
+//     metric store.
 //   - All memory and disk usage is bounded.
 //
 // A Service keeps its state in the data directory. A Replica shares it through ClickHouse, and runs a

@@ -30,10 +30,8 @@ func newMetrics(m metric.Meter) *metrics {
 		replicationFailures:  set.Counter("replication.failures", "{failure}", "Failures to append, apply, follow or snapshot the log in ClickHouse, by operation. They are retried."),
 		replicationQueueFull: set.Counter("replication.queue_full", "{request}", "Writes that waited for room in the queue of the log."),
 		ingest: ingest.Metrics{
-			Accepted:       set.Counter("points.accepted", "{point}", "OTLP points added to their stream."),
-			JournalDropped: set.Counter("journal.dropped", "{point}", "Points that could not be journaled and will not be replayed after a restart."),
-			Undecodable:    set.Counter("batches.undecodable", "{batch}", "Batches dropped because they are not valid OTLP metrics requests."),
-			Samples:        set.Counter("samples", "{sample}", "Points written to the metric store, by outcome."),
+			Undecodable: set.Counter("batches.undecodable", "{batch}", "Batches dropped because they are not valid OTLP metrics requests."),
+			Samples:     set.Counter("samples", "{sample}", "Points written to the metric store, by outcome."),
 		},
 	}
 }

@@ -145,7 +145,7 @@ func TestInvalidExemplarIDKeepsPoints(t *testing.T) {
 	require.Equal(t, []float64{3}, r.values("queue"))
 }
 
-func TestCanceledPushIsJournaled(t *testing.T) {
+func TestCanceledPushSurvivesRestart(t *testing.T) {
 	r := newHarness(t, nil)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -48,7 +48,7 @@ func NewReplica(cfg Config, deps Deps, db *clickhouse.DB) (*Replica, error) {
 	var err error
 	r.follower, err = replication.Open(replication.Options{
 		Shared: sharedlog.New(db), Store: storeOptions(cfg, deps, r.view), BaselinesPath: anomalystore.SnapshotPath(anomaliesDir(deps)),
-		ReplayWindow: cfg.ReplayWindow, ReplayBytes: cfg.JournalBytes, Log: deps.Log, Now: deps.Now,
+		Log: deps.Log, Now: deps.Now,
 		Ingest: m.ingest, Failures: m.replicationFailures, QueueFull: m.replicationQueueFull,
 	})
 	if err != nil {
@@ -118,7 +118,7 @@ func (r *Replica) Activate(ctx context.Context, resign context.CancelCauseFunc) 
 
 func (r *Replica) open(ctx context.Context, a *Active) (err error) {
 	s := a.service
-	if err := s.openDetection(r.cfg, &table.Shared{DB: r.db, Log: r.deps.Log, OnSuperseded: a.resign}); err != nil {
+	if err := s.openDetection(ctx, r.cfg, &table.Shared{DB: r.db, Log: r.deps.Log, OnSuperseded: a.resign}); err != nil {
 		return err
 	}
 	if err := a.leader.Recover(ctx, s.monitor); err != nil {

@@ -84,7 +84,7 @@ func TestConfigValidation(t *testing.T) {
 	require.NoError(t, settings.Defaults[Config]().Validate())
 	err := Config{FalseAlarmsPerDay: math.NaN()}.Validate()
 	for _, field := range []string{
-		"false-alarms-per-day", "history-points", "stream-points", "max-series", "max-anomalies", "resolve-timeout", "series-ttl", "replay-window", "journal-bytes",
+		"false-alarms-per-day", "history-points", "max-series", "max-anomalies", "resolve-timeout", "series-ttl",
 	} {
 		require.ErrorContains(t, err, "anomaly."+field+" must be")
 	}

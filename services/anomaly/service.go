@@ -29,8 +29,6 @@ import (
 	"github.com/triflow/triflow/services/anomaly/internal/breakdown"
 	"github.com/triflow/triflow/services/anomaly/internal/evidenceapi"
 	"github.com/triflow/triflow/services/anomaly/internal/ingest"
-	"github.com/triflow/triflow/services/anomaly/internal/journal"
-	"github.com/triflow/triflow/services/anomaly/internal/meter"
 	"github.com/triflow/triflow/services/anomaly/internal/monitor"
 	"github.com/triflow/triflow/services/anomaly/internal/promview"
 	"github.com/triflow/triflow/services/anomaly/internal/seriesapi"
@@ -74,7 +72,7 @@ type Service struct {
 	stopped   atomic.Bool
 }
 
-// New opens the stores in deps.Dir and replays the journal. Only store maintenance starts before
+// New opens the stores in deps.Dir and restores the baselines. Only store maintenance starts before
 // Run.
 func New(cfg Config, deps Deps) (*Service, error) {
 	if err := cfg.Validate(); err != nil {
@@ -92,16 +90,12 @@ func (s *Service) open(cfg Config) (err error) {
 		return err
 	}
 	s.closers = append(s.closers, s.store.Close)
-	if err := s.openDetection(cfg, nil); err != nil {
+	if err := s.openDetection(context.Background(), cfg, nil); err != nil {
 		return err
 	}
-	ingester, err := ingest.Open(journal.Options{
-		Dir: filepath.Join(s.deps.Dir, "journal"), Retention: cfg.ReplayWindow, MaxBytes: cfg.JournalBytes, Log: s.deps.Log,
-	}, s.monitor, s.store, s.metrics.ingest)
-	if err != nil {
-		return err
-	}
-	s.ingester, s.closers = ingester, append(s.closers, s.monitor.SaveBaselines, s.monitor.Save, ingester.Close)
+	writer := &ingest.Writer{Store: s.store, Metrics: s.metrics.ingest, Log: s.deps.Log}
+	s.ingester = &ingest.Ingester{Writer: writer, Monitor: s.monitor, Anomalies: s.anomalies}
+	s.closers = append(s.closers, s.monitor.SaveBaselines, s.monitor.Save)
 	return s.openExport(cfg)
 }
 
@@ -128,15 +122,15 @@ func (s *Service) view(stored metricstore.Source) metricstore.Source {
 func anomaliesDir(deps Deps) string { return filepath.Join(deps.Dir, "anomalies") }
 
 // openDetection opens the anomalies and restores the baselines. shared may be nil.
-func (s *Service) openDetection(cfg Config, shared *table.Shared) (err error) {
+func (s *Service) openDetection(ctx context.Context, cfg Config, shared *table.Shared) (err error) {
 	if s.anomalies, err = anomalystore.Open(anomaliesDir(s.deps), shared, cfg.MaxAnomalies, s.notify); err != nil {
 		return err
 	}
 	s.closers = append(s.closers, s.anomalies.Close)
 	s.monitor, err = monitor.New(monitor.Options{
 		Detector: cfg.options(), Multivariate: cfg.MultivariateMethod, ResolveTimeout: cfg.ResolveTimeout, SeriesTTL: cfg.SeriesTTL,
-		Limits: meter.Limits{Series: cfg.MaxSeries, Points: cfg.StreamPoints, Samples: cfg.HistoryPoints},
-		Store:  s.store, Anomalies: s.anomalies, Now: s.deps.Now,
+		MaxSeries: cfg.MaxSeries, HistoryPoints: cfg.HistoryPoints,
+		Store: s.store, Anomalies: s.anomalies, Now: s.deps.Now,
 	})
 	if err != nil {
 		return err
@@ -144,7 +138,7 @@ func (s *Service) openDetection(cfg Config, shared *table.Shared) (err error) {
 	if err := s.monitor.LoadBaselines(); err != nil {
 		s.deps.Log.Error("failed to restore baselines; rebuilding them from recent data", "error", err)
 	}
-	return nil
+	return s.monitor.CatchUp(ctx)
 }
 
 // openExport opens remote storage and registers the gauges.
@@ -189,7 +183,7 @@ func (s *Service) evidenceServer() evidencev1.SeriesEvidenceServiceServer {
 }
 
 func (s *Service) register(r grpc.ServiceRegistrar, series anomalyv1.SeriesServiceServer, evidence evidencev1.SeriesEvidenceServiceServer) {
-	anomalyv1.RegisterAnomalyServiceServer(r, templatetext.Wrap(api.New(s.monitor, s.anomalies, breakdown.New(s.store, s.monitor), series), s.deps.Logs))
+	anomalyv1.RegisterAnomalyServiceServer(r, templatetext.Wrap(api.New(s.store, s.monitor, s.anomalies, breakdown.New(s.store, s.monitor), series), s.deps.Logs))
 	anomalyv1.RegisterSeriesServiceServer(r, series)
 	evidencev1.RegisterSeriesEvidenceServiceServer(r, evidence)
 }

@@ -147,7 +147,8 @@ func TestConcurrentUse(t *testing.T) {
 	h := newHarness(t, nil)
 	var wg sync.WaitGroup
 	for i, m := range utilization() {
-		batch := metricsBatch(t, uint64(i+1), m)
+		batch := metricsBatch(t, 1, m)
+		batch.Sender = fmt.Sprint(i) // the batches of one sender are in order
 		wg.Go(func() {
 			assert.NoError(t, h.s.Push(t.Context(), batch))
 			_, err := h.QuerySeries(t.Context(), &anomalyv1.QuerySeriesRequest{})

@@ -1,7 +1,6 @@
 package anomaly
 
 import (
-	"encoding/json"
 	"math"
 	"testing"
 	"time"
@@ -26,9 +25,12 @@ func TestQueryMetricsReturnsRawPoints(t *testing.T) {
 	second := func(n int) time.Time { return begin.Add(time.Duration(n) * time.Second) }
 	gap := gauge("lb.limit", second(3), 0)
 	gap.GetGauge().GetDataPoints()[0].Flags = 1
-	total := counter("orders", second(2), 1<<60+1)
-	total.GetSum().DataPoints[0].StartTimeUnixNano = uint64(begin.UnixNano())
-	r.push(1, gauge("lb.limit", second(1), 1.5), gauge("lb.limit", second(2), math.Inf(-1)), gap, counter("orders", second(1), 1<<60), total)
+	total := counter("orders", second(2), 1<<40+1)
+	first := counter("orders", second(1), 1<<40)
+	for _, m := range []*metricsv1.Metric{first, total} {
+		m.GetSum().DataPoints[0].StartTimeUnixNano = uint64(begin.UnixNano())
+	}
+	r.push(1, gauge("lb.limit", second(1), 1.5), gauge("lb.limit", second(2), math.Inf(-1)), gap, first, total)
 	check := func() {
 		streams := r.streams(&anomalyv1.QueryMetricsRequest{Service: "pay"})
 		require.Len(t, streams, 2)
@@ -39,30 +41,20 @@ func TestQueryMetricsReturnsRawPoints(t *testing.T) {
 			{"time": "2026-01-01T00:00:01Z", "asDouble": 1.5},
 			{"time": "2026-01-01T00:00:02Z", "asDouble": "-Infinity", "marks": ["POINT_MARK_NON_FINITE"]},
 			{"time": "2026-01-01T00:00:03Z", "marks": ["POINT_MARK_GAP"]}
-		], "stats": {"finiteCount": "1", "finiteMean": 1.5, "nonFiniteCount": "1", "gaps": "1", "duplicates": "3"}}`, withDuplicates(t, text, "3"))
+		], "stats": {"finiteCount": "1", "finiteMean": 1.5, "nonFiniteCount": "1", "gaps": "1"}}`, string(text))
 		text, err = protojson.Marshal(streams[1])
 		require.NoError(t, err)
 		require.JSONEq(t, `{"name": "orders", "labels": {"service": "pay"},
 			"resource": {"service.name": "pay"}, "entities": {"serviceId": "pay"}, "type": "METRIC_TYPE_SUM", "temporality": "TEMPORALITY_CUMULATIVE",
 			"monotonic": true, "points": [
-			{"time": "2026-01-01T00:00:01Z", "asInt": "1152921504606846976", "marks": ["POINT_MARK_FIRST"]},
-			{"startTime": "2026-01-01T00:00:00Z", "time": "2026-01-01T00:00:02Z", "asInt": "1152921504606846977", "deltaSum": 1}
-		], "stats": {"finiteCount": "2", "finiteMean": 1152921504606846976, "duplicates": "2"}}`, withDuplicates(t, text, "2"))
+			{"startTime": "2026-01-01T00:00:00Z", "time": "2026-01-01T00:00:01Z", "asDouble": 1099511627776, "marks": ["POINT_MARK_FIRST"]},
+			{"startTime": "2026-01-01T00:00:00Z", "time": "2026-01-01T00:00:02Z", "asDouble": 1099511627777, "deltaSum": 1}
+		], "stats": {"finiteCount": "2", "finiteMean": 1099511627776.5}}`, string(text))
 	}
 	check()
 	r.restart(time.Second)
 	check()
 	require.Equal(t, []float64{1.5}, r.values("lb.limit"), "monitored series must contain only finite values")
-}
-
-// withDuplicates overrides the duplicate count, which a restart resets.
-func withDuplicates(t *testing.T, text []byte, n string) string {
-	var m map[string]any
-	require.NoError(t, json.Unmarshal(text, &m))
-	m["stats"].(map[string]any)["duplicates"] = n
-	out, err := json.Marshal(m)
-	require.NoError(t, err)
-	return string(out)
 }
 
 func TestEmptyHistogramHasNoQuantiles(t *testing.T) {
@@ -71,8 +63,12 @@ func TestEmptyHistogramHasNoQuantiles(t *testing.T) {
 		return &metricsv1.ExponentialHistogramDataPoint{TimeUnixNano: uint64(begin.UnixNano()), Count: count, ZeroCount: zero, Sum: proto.Float64(math.NaN())}
 	}
 	for name, p := range map[string]*metricsv1.ExponentialHistogramDataPoint{"empty": point(0, 0), "zeros": point(7, 7)} {
-		r.push(1, &metricsv1.Metric{Name: name, Data: &metricsv1.Metric_ExponentialHistogram{
-			ExponentialHistogram: &metricsv1.ExponentialHistogram{DataPoints: []*metricsv1.ExponentialHistogramDataPoint{p}},
+		r.sequence++
+		r.push(r.sequence, &metricsv1.Metric{Name: name, Data: &metricsv1.Metric_ExponentialHistogram{
+			ExponentialHistogram: &metricsv1.ExponentialHistogram{
+				AggregationTemporality: metricsv1.AggregationTemporality_AGGREGATION_TEMPORALITY_CUMULATIVE,
+				DataPoints:             []*metricsv1.ExponentialHistogramDataPoint{p},
+			},
 		}})
 		got := r.streams(&anomalyv1.QueryMetricsRequest{Name: name})[0]
 		require.Equal(t, anomalyv1.MetricType_METRIC_TYPE_EXPONENTIAL_HISTOGRAM, got.GetType())
@@ -121,7 +117,7 @@ func TestQueryMetricsPaginationAndFilters(t *testing.T) {
 }
 
 func TestQueryMetricsReportsTruncation(t *testing.T) {
-	r := newHarness(t, func(c *Config) { c.StreamPoints = 10 })
+	r := newHarness(t, func(c *Config) { c.HistoryPoints = 10 })
 	second := func(n int) time.Time { return begin.Add(time.Duration(n) * time.Second) }
 	for i := 1; i <= 12; i++ {
 		r.push(uint64(i), gauge("g", second(i), 1))

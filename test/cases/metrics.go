@@ -28,7 +28,7 @@ func (p metricPoint) marked(mark string) bool {
 
 // checkMarks checks that missing and non-finite values are marked as such.
 func (p metricPoint) checkMarks() error {
-	value, count := firstOf(p["asDouble"], p["asInt"]), p["count"]
+	value, count := p["asDouble"], p["count"]
 	if value == nil && count == nil {
 		return errorUnless(p.marked("GAP"), "missing value is not marked as a gap")
 	}
@@ -54,13 +54,6 @@ func (p metricPoint) checkNonNegativeDelta() error {
 func (p metricPoint) checkDeltaKnown() error {
 	known := p["count"] == nil || p["deltaCount"] != nil || p.marked("FIRST")
 	return errorUnless(known, "delta count is missing")
-}
-
-func firstOf(values ...any) any {
-	if i := slices.IndexFunc(values, func(v any) bool { return v != nil }); i >= 0 {
-		return values[i]
-	}
-	return nil
 }
 
 // streams returns the streams of a metric, or of all metrics if the name is empty.
@@ -125,7 +118,6 @@ var seriesChecks = map[string]func(s metricStream, want any) error{
 	"non_finite_count": func(s metricStream, want any) error { return s.checkStatistic("nonFiniteCount", want) },
 	"gaps":             func(s metricStream, want any) error { return s.checkStatistic("gaps", want) },
 	"resets":           func(s metricStream, want any) error { return s.checkStatistic("resets", want) },
-	"duplicates":       func(s metricStream, want any) error { return s.checkStatistic("duplicates", want) },
 	"gap_at":           metricStream.gapAt,
 	"delta_counts":     func(s metricStream, want any) error { return s.deltas("deltaCount", want) },
 	"delta_sums":       func(s metricStream, want any) error { return s.deltas("deltaSum", want) },

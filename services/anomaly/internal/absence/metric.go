@@ -104,10 +104,3 @@ func (m *Metric) Release() {
 	m.references--
 	m.entity.nextCheck = 0
 }
-
-// Resume prevents a new gap before at. Use it when replaying points of which some may have been lost.
-func (m *Metric) Resume(at int64) {
-	if g, ok := m.next(); ok && at > g.deadline() {
-		m.Last = at
-	}
-}

@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"iter"
 	"maps"
 	"math"
 	"slices"
@@ -12,13 +11,13 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/derive"
-	"github.com/triflow/triflow/services/anomaly/internal/meter"
 	"github.com/triflow/triflow/services/anomaly/internal/monitor"
+	"github.com/triflow/triflow/services/anomaly/internal/otlpseries"
 )
 
 const maxSeries = 1000
@@ -38,9 +37,11 @@ func (s *server) QuerySeries(ctx context.Context, in *anomalyv1.QuerySeriesReque
 		return nil, toStatus(err)
 	}
 	q.Limit -= len(rows)
-	s.monitor.ViewStreams(tenant.FromContext(ctx), func(streams iter.Seq[*meter.Stream]) {
-		rows = append(rows, streamSeries(streams, in.GetName(), q)...)
-	})
+	ofStreams, err := s.streamSeries(ctx, in.GetName(), newStreamQuery(in.GetService(), from, to), q.Limit)
+	if err != nil {
+		return nil, toStatus(err)
+	}
+	rows = append(rows, ofStreams...)
 	slices.SortStableFunc(rows, func(a, b *anomalyv1.SeriesPoints) int {
 		return strings.Compare(a.GetSeries().GetName(), b.GetSeries().GetName())
 	})
@@ -66,29 +67,34 @@ func (s *server) derivedSeries(ctx context.Context, in *anomalyv1.QuerySeriesReq
 	return rows, err
 }
 
-func streamSeries(streams iter.Seq[*meter.Stream], name string, q monitor.Query) (rows []*anomalyv1.SeriesPoints) {
-	var found []*meter.Stream
-	for s := range streams {
-		if (name == "" || strings.HasPrefix(name, s.Name)) && entity.MatchService(q.Service, s.Resource.Entities.GetServiceId()) {
-			found = append(found, s)
+// streamSeries returns up to limit series of OTLP metrics that have points. name may be empty.
+func (s *server) streamSeries(ctx context.Context, name string, q streamQuery, limit int) (rows []*anomalyv1.SeriesPoints, err error) {
+	streams := s.streams(ctx, q, func(metric string) bool { return name == "" || strings.HasPrefix(name, metric) })
+	slices.SortFunc(streams, func(a, b monitor.ActiveStream) int {
+		return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
+	})
+	for _, stream := range streams {
+		if len(rows) >= limit {
+			break
 		}
-	}
-	slices.SortFunc(found, func(a, b *meter.Stream) int { return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })
-	for _, s := range found {
-		for i, series := range s.Series {
-			if name != "" && series.Name != name || series.Len() == 0 || len(rows) == q.Limit {
+		stored, err := s.readStream(ctx, stream, q)
+		if err != nil {
+			return nil, err
+		}
+		samples := slices.DeleteFunc(stream.Samples(stored.points), func(x metricstore.Sample) bool { return x.Time <= stored.after })
+		for _, series := range otlpseries.Of(stream.StreamRef) {
+			points := series.AppendPoints(nil, samples)
+			if name != "" && series.Name() != name || len(points) == 0 {
 				continue
 			}
-			row := &anomalyv1.SeriesPoints{Series: &anomalyv1.Series{Name: series.Name, Labels: s.Labels()}, Unit: s.SeriesUnit(i)}
-			for _, p := range series.Since(q.After + 1) {
-				if p.At <= q.Until {
-					appendPoint(row, p.At, p.Value)
-				}
+			row := &anomalyv1.SeriesPoints{Series: &anomalyv1.Series{Name: series.Name(), Labels: otlpseries.Labels(stream.StreamRef)}, Unit: series.Unit()}
+			for _, p := range points {
+				appendPoint(row, p.At, p.Value)
 			}
 			rows = append(rows, row)
 		}
 	}
-	return rows
+	return rows[:min(len(rows), limit)], nil
 }
 
 func appendPoint(row *anomalyv1.SeriesPoints, unixNano int64, value float64) {

@@ -31,6 +31,7 @@ const defaultPage, maxPage = 100, 1000
 
 type server struct {
 	anomalyv1.UnimplementedAnomalyServiceServer
+	store     *metricstore.Store
 	monitor   *monitor.Monitor
 	anomalies *anomalystore.Store
 	localizer *breakdown.Localizer
@@ -38,8 +39,8 @@ type server struct {
 }
 
 // New returns the handlers, which are safe for concurrent use.
-func New(m *monitor.Monitor, anomalies *anomalystore.Store, localizer *breakdown.Localizer, promQL RangeQuerier) anomalyv1.AnomalyServiceServer {
-	return &server{monitor: m, anomalies: anomalies, localizer: localizer, promQL: promQL}
+func New(store *metricstore.Store, m *monitor.Monitor, anomalies *anomalystore.Store, localizer *breakdown.Localizer, promQL RangeQuerier) anomalyv1.AnomalyServiceServer {
+	return &server{store: store, monitor: m, anomalies: anomalies, localizer: localizer, promQL: promQL}
 }
 
 func (s *server) ListAnomalies(ctx context.Context, in *anomalyv1.ListAnomaliesRequest) (*anomalyv1.ListAnomaliesResponse, error) {

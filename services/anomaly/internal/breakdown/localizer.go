@@ -7,15 +7,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 	"slices"
 
 	"github.com/triflow/triflow/pkg/anomaly/localize"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
-	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/derive"
-	"github.com/triflow/triflow/services/anomaly/internal/meter"
+	"github.com/triflow/triflow/services/anomaly/internal/monitor"
 )
 
 const maxConcurrent = 2
@@ -32,26 +30,28 @@ const (
 	errNoAttributes unavailableError = "no attribute has more than one value"
 )
 
-// Increments reads span metrics.
-type Increments interface {
+// Store reads span metrics and OTLP metrics.
+type Store interface {
+	ReadPoints(ctx context.Context, ref *metricstore.StreamRef, start, end int64) ([]metricstore.Point, error)
+	ReadLatestPoints(ctx context.Context, ref *metricstore.StreamRef, start, end int64, n int) ([]metricstore.Point, error)
 	ReadIncrements(context.Context, metricstore.IncrementQuery) ([]*anomalyv1.IncrementSeries, error)
 }
 
-// Streams provides the OTLP metric streams of a tenant, which are valid until view returns.
+// Streams lists the OTLP metric streams of a tenant.
 type Streams interface {
-	ViewStreams(tenant string, view func(iter.Seq[*meter.Stream]))
+	Streams(tenant string) []monitor.ActiveStream
 }
 
 // Localizer is safe for concurrent use. It serves two calls at a time, and further calls wait.
 type Localizer struct {
-	increments Increments
-	streams    Streams
-	slots      chan struct{}
+	store   Store
+	streams Streams
+	slots   chan struct{}
 }
 
 // New returns a Localizer that reads from the given sources.
-func New(increments Increments, streams Streams) *Localizer {
-	return &Localizer{increments, streams, make(chan struct{}, maxConcurrent)}
+func New(store Store, streams Streams) *Localizer {
+	return &Localizer{store, streams, make(chan struct{}, maxConcurrent)}
 }
 
 // measure is a quantity and its alternative divisions into groups.
@@ -93,8 +93,7 @@ func (l *Localizer) read(ctx context.Context, a *anomalyv1.Anomaly) (m measure, 
 	if derive.IsReserved(series.GetName()) || a.GetKind() == anomalyv1.AnomalyKind_ANOMALY_KIND_ABSENCE {
 		return measure{name: series.GetName(), unit: unit}, errUnsupported
 	}
-	var t table
-	l.streams.ViewStreams(tenant.FromContext(ctx), func(all iter.Seq[*meter.Stream]) { t, err = readStreams(all, a, series) })
+	t, err := l.readStreams(ctx, a, series)
 	return measure{series.GetName(), unit, []table{t}}, err
 }
 

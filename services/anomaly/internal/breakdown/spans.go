@@ -42,7 +42,7 @@ func (l *Localizer) readSpans(ctx context.Context, a *anomalyv1.Anomaly, q quant
 	m := measure{name: q.name + " of " + entity.ServiceName(a.GetServiceId()), unit: q.unit}
 	before, during := periods(a, windowNanos)
 	for _, name := range []string{spanseries.Spans, spanseries.InstanceRequests} {
-		stored, err := l.increments.ReadIncrements(ctx, metricstore.IncrementQuery{
+		stored, err := l.store.ReadIncrements(ctx, metricstore.IncrementQuery{
 			Matchers: [][]*labels.Matcher{requestSelector(name, a.GetServiceId(), q)},
 			Start:    time.Unix(0, before.after), End: time.Unix(0, during.until), Step: eventtime.Step,
 		})

@@ -2,43 +2,48 @@ package breakdown
 
 import (
 	"cmp"
-	"iter"
+	"context"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/triflow/triflow/pkg/anomaly/detect"
+	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
-	"github.com/triflow/triflow/services/anomaly/internal/meter"
+	"github.com/triflow/triflow/services/anomaly/internal/otlpseries"
 )
 
-// streamSeries is one of the series of an OTLP stream.
-type streamSeries struct {
-	stream *meter.Stream
-	series *meter.Series
-}
+const millisecond = int64(time.Millisecond)
 
 // readStreams returns one group for each stream that has the service and metric of an anomaly.
-func readStreams(all iter.Seq[*meter.Stream], a *anomalyv1.Anomaly, series *anomalyv1.Series) (table, error) {
-	found := selectSeries(all, a.GetServiceId(), series.GetName())
+func (l *Localizer) readStreams(ctx context.Context, a *anomalyv1.Anomaly, series *anomalyv1.Series) (table, error) {
+	found := l.selectSeries(ctx, a.GetServiceId(), series.GetName())
 	if len(found) > maxGroups {
 		return table{}, errTooManyGroups
 	}
-	i := slices.IndexFunc(found, func(s streamSeries) bool { return maps.Equal(s.stream.Labels(), series.GetLabels()) })
+	i := slices.IndexFunc(found, func(s otlpseries.Series) bool { return maps.Equal(otlpseries.Labels(s.Stream), series.GetLabels()) })
 	if i < 0 {
 		return table{}, errNoHistory
 	}
 	own := found[i]
-	step, ok := own.step()
-	if !ok {
-		return table{}, errNoHistory
+	step, err := l.readStep(ctx, own, a.GetLastTime().AsTime())
+	if err != nil {
+		return table{}, err
 	}
 	before, during := periods(a, step)
-	t := table{aggregation: own.aggregation(), anomalous: own.attributes()}
+	t := table{aggregation: aggregationOf(own), anomalous: attributesOf(own)}
 	for _, s := range found {
-		if s.aggregation() == t.aggregation && s.stream.Unit == own.stream.Unit {
-			if g, ok := s.group(before, during); ok {
-				t.groups = append(t.groups, g)
-			}
+		if aggregationOf(s) != t.aggregation || s.Stream.Unit != own.Stream.Unit {
+			continue
+		}
+		// The first rate of the period needs the point before it.
+		stored, err := l.store.ReadPoints(ctx, s.Stream, (before.after-step)/millisecond, during.until/millisecond)
+		if err != nil {
+			return table{}, err
+		}
+		if g, ok := groupOf(s, s.AppendPoints(nil, s.Stream.Samples(stored)), before, during); ok {
+			t.groups = append(t.groups, g)
 		}
 	}
 	if !slices.ContainsFunc(t.groups, func(g group) bool { return g.before.points > 1 }) {
@@ -48,44 +53,51 @@ func readStreams(all iter.Seq[*meter.Stream], a *anomalyv1.Anomaly, series *anom
 }
 
 // selectSeries returns the named series of a service in a deterministic order.
-func selectSeries(all iter.Seq[*meter.Stream], serviceID, name string) (found []streamSeries) {
-	for s := range all {
-		for i := range s.Series {
-			if s.Series[i].Name == name && s.Resource.Entities.GetServiceId() == serviceID {
-				found = append(found, streamSeries{s, &s.Series[i]})
+func (l *Localizer) selectSeries(ctx context.Context, serviceID, name string) (found []otlpseries.Series) {
+	for _, stream := range l.streams.Streams(tenant.FromContext(ctx)) {
+		if !strings.HasPrefix(name, stream.Name) || stream.Resource.Value().ServiceID != serviceID {
+			continue
+		}
+		for _, s := range otlpseries.Of(stream.StreamRef) {
+			if s.Name() == name {
+				found = append(found, s)
 			}
 		}
 	}
-	slices.SortFunc(found, func(a, b streamSeries) int { return cmp.Compare(a.stream.ID, b.stream.ID) })
+	slices.SortFunc(found, func(a, b otlpseries.Series) int { return cmp.Compare(a.Stream.ID, b.Stream.ID) })
 	return found
 }
 
-// step returns the median interval between points in nanoseconds, or false if there is none.
-func (s streamSeries) step() (int64, bool) {
+// readStep returns the median interval between the latest points up to a time, in nanoseconds.
+func (l *Localizer) readStep(ctx context.Context, s otlpseries.Series, until time.Time) (int64, error) {
+	stored, err := l.store.ReadLatestPoints(ctx, s.Stream, 0, until.UnixMilli(), maxAnomalyPoints)
+	if err != nil {
+		return 0, err
+	}
 	var steps []int64
-	samples := s.series.Since(0)
-	for i := 1; i < len(samples); i++ {
-		steps = append(steps, samples[i].At-samples[i-1].At)
+	points := s.AppendPoints(nil, s.Stream.Samples(stored))
+	for i := 1; i < len(points); i++ {
+		steps = append(steps, points[i].At-points[i-1].At)
 	}
 	if len(steps) == 0 {
-		return 0, false
+		return 0, errNoHistory
 	}
 	slices.Sort(steps)
-	return steps[len(steps)/2], true
+	return steps[len(steps)/2], nil
 }
 
-func (s streamSeries) aggregation() aggregation {
-	if m := s.stream; m.Type == meter.Sum && (m.Monotonic || m.Delta) || s.series.Name == m.Name+".rate" {
+func aggregationOf(s otlpseries.Series) aggregation {
+	if s.Measure == otlpseries.Rate {
 		return sum
 	}
 	return mean
 }
 
-// group summarizes the series. It returns false for a rate that is unknown rather than zero in
-// either period, because its points have not arrived or are no longer retained.
-func (s streamSeries) group(before, during period) (group, bool) {
-	g, isRate := group{attributes: s.attributes()}, s.aggregation() == sum
-	for _, p := range s.series.Since(before.after) {
+// groupOf summarizes the points of a series. It returns false for a rate that is unknown rather than
+// zero during the anomaly, because its points have not arrived.
+func groupOf(s otlpseries.Series, points []detect.Point, before, during period) (group, bool) {
+	g, isRate := group{attributes: attributesOf(s)}, aggregationOf(s) == sum
+	for _, p := range points {
 		if isRate || p.Weight == 0 {
 			p.Weight = 1
 		}
@@ -95,19 +107,14 @@ func (s streamSeries) group(before, during period) (group, bool) {
 			g.during.add(p.Value, p.Weight)
 		}
 	}
-	if !isRate {
-		return g, g.before.points+g.during.points > 0
-	}
-	// The first point of a counter and its resets may have no rate.
-	complete := uint64(s.series.Len())+1+s.stream.Stats.Resets >= s.stream.Stats.Finite
-	return g, g.during.points > 0 && (g.before.points > 0 || complete)
+	return g, g.during.points > 0 || !isRate && g.before.points > 0
 }
 
-// attributes returns the attributes of the points and of the resource.
-func (s streamSeries) attributes() map[string]string {
-	attributes := s.stream.Labels()
+// attributesOf returns the attributes of the points and of the resource.
+func attributesOf(s otlpseries.Series) map[string]string {
+	attributes := otlpseries.Labels(s.Stream)
 	delete(attributes, "resource_id")
-	for name, value := range s.stream.Resource.Attributes {
+	for name, value := range s.Stream.ResourceAttributes() {
 		if _, ok := attributes[name]; !ok && !isInstanceDetail(name) {
 			attributes[name] = value
 		}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"iter"
 	"maps"
 	"path"
 	"slices"
@@ -19,7 +18,6 @@ import (
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
-	"github.com/triflow/triflow/services/anomaly/internal/meter"
 )
 
 // These limits keep the cost of a snapshot independent of the size of a tenant.
@@ -103,9 +101,7 @@ func (r *reader) streamQuery(ctx context.Context) (metricstore.StreamQuery, erro
 		q.Matchers = append(q.Matchers, r.anomalyMatchers(ctx, a)...)
 		selected = append(selected, a.GetId())
 	}
-	for _, resource := range r.resourcesOf(ctx, services) {
-		q.Matchers = append(q.Matchers, metricstore.ResourceMatchers(resource.ID, resource.Attributes)...)
-	}
+	q.Matchers = append(q.Matchers, r.resourceMatchers(ctx, services)...)
 	// A bad state need not have an anomaly, so its metrics are read for all services.
 	for _, d := range r.store.Descriptors(ctx) {
 		if semantics.Default().Resolve(semantics.Series{Name: d.Name}).Class == semantics.Status {
@@ -125,33 +121,24 @@ func (r *reader) anomalyMatchers(ctx context.Context, a *anomalyv1.Anomaly) [][]
 }
 
 func (r *reader) hasManyStreams(ctx context.Context) bool {
-	n := 0
-	r.monitor.ViewStreams(tenant.FromContext(ctx), func(streams iter.Seq[*meter.Stream]) {
-		for range streams {
-			if n++; n > maxStreams {
-				return
-			}
-		}
-	})
-	return n > maxStreams
+	return len(r.monitor.Streams(tenant.FromContext(ctx))) > maxStreams
 }
 
-// resourcesOf returns the resources of the services, in the order of the services.
-func (r *reader) resourcesOf(ctx context.Context, services []string) []*meter.Resource {
+// resourceMatchers selects the resources of the services, in the order of the services.
+func (r *reader) resourceMatchers(ctx context.Context, services []string) [][]*labels.Matcher {
 	if len(services) == 0 {
 		return nil
 	}
-	byService, seen := make([][]*meter.Resource, len(services)), map[uint64]bool{}
-	r.monitor.ViewStreams(tenant.FromContext(ctx), func(streams iter.Seq[*meter.Stream]) {
-		for s := range streams {
-			if seen[s.Resource.ID] {
-				continue
-			}
-			seen[s.Resource.ID] = true
-			if i := slices.Index(services, s.Resource.Entities.GetServiceId()); i >= 0 {
-				byService[i] = append(byService[i], s.Resource)
-			}
+	byService, seen := make([][][]*labels.Matcher, len(services)), map[uint64]bool{}
+	for _, s := range r.monitor.Streams(tenant.FromContext(ctx)) {
+		i := slices.Index(services, s.Resource.Value().ServiceID)
+		if i < 0 {
+			continue
 		}
-	})
+		if id, _ := s.ResourceID(); !seen[id] {
+			seen[id] = true
+			byService[i] = append(byService[i], metricstore.ResourceMatchers(id, s.ResourceAttributes())...)
+		}
+	}
 	return slices.Concat(byService...)
 }

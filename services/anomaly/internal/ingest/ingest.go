@@ -1,4 +1,4 @@
-// Package ingest passes batches of OTLP metrics to anomaly detection and the metric store.
+// Package ingest passes batches of OTLP metrics to the metric store and then to anomaly detection.
 package ingest
 
 import (
@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
-	"time"
 
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/metric"
@@ -15,15 +14,13 @@ import (
 	"github.com/triflow/triflow/pkg/otlp/metricdata"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/tenant"
-	"github.com/triflow/triflow/services/anomaly/internal/journal"
+	"github.com/triflow/triflow/services/anomaly/internal/anomalystore"
 	"github.com/triflow/triflow/services/anomaly/internal/monitor"
 )
 
-const journalTimeout = 10 * time.Second
-
-// Metrics holds the instruments of a Writer and an Ingester.
+// Metrics holds the instruments of a Writer.
 type Metrics struct {
-	Accepted, JournalDropped, Undecodable, Samples metric.Int64Counter
+	Undecodable, Samples metric.Int64Counter
 }
 
 // Writer writes batches to a metric store. It is safe for concurrent use.
@@ -33,11 +30,15 @@ type Writer struct {
 	Log     *slog.Logger
 
 	requests sync.Pool // of *metricdata.Request
+
+	mu      sync.Mutex // guards written, and keeps evaluations in the order of the writes
+	written metricstore.Written
 }
 
-// Write decodes a batch, passes it to evaluate and stores it without syncing. It is idempotent. An
-// undecodable payload is counted and is not an error, because a retry would fail too.
-func (w *Writer) Write(ctx context.Context, b handoff.Batch, evaluate func(*metricdata.Request) error) error {
+// Write decodes a batch, stores it without syncing and stages its new points in m, which may be nil.
+// It is idempotent. An undecodable payload is counted and is not an error, because a retry would
+// fail too.
+func (w *Writer) Write(ctx context.Context, b handoff.Batch, m *monitor.Monitor) error {
 	req, ok := w.requests.Get().(*metricdata.Request)
 	if !ok {
 		req = new(metricdata.Request)
@@ -48,8 +49,11 @@ func (w *Writer) Write(ctx context.Context, b handoff.Batch, evaluate func(*metr
 		batch.Undecodable = b.Items
 		w.Metrics.Undecodable.Add(ctx, 1)
 		w.Log.Error("metrics batch dropped", "sender", b.Sender, "position", b.Position, "error", err)
-	} else if err := evaluate(req); err != nil {
-		return fmt.Errorf("evaluate %s/%d: %w", b.Sender, b.Position, err)
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if m != nil {
+		batch.Written = &w.written
 	}
 	counts, err := w.Store.Write(tenant.NewContext(ctx, b.Tenant), batch)
 	if err != nil {
@@ -58,59 +62,27 @@ func (w *Writer) Write(ctx context.Context, b handoff.Batch, evaluate func(*metr
 	for outcome, n := range counts {
 		w.Metrics.Samples.Add(ctx, int64(n), metric.WithAttributes(attribute.String("outcome", string(outcome))))
 	}
+	if m != nil {
+		m.StageMetrics(b.Tenant, &w.written, b.ReceiveTime)
+	}
 	return nil
 }
 
 // Ingester is a handoff.Consumer of metrics. It is safe for concurrent use.
 type Ingester struct {
-	writer  *Writer
-	monitor *monitor.Monitor
-	journal *journal.Journal
+	Writer    *Writer
+	Monitor   *monitor.Monitor
+	Anomalies *anomalystore.Store
 }
 
-// Open replays the journal into m and returns an Ingester that appends to it.
-func Open(opts journal.Options, m *monitor.Monitor, store *metricstore.Store, metrics Metrics) (*Ingester, error) {
-	req := new(metricdata.Request)
-	j, err := journal.Open(opts, func(r journal.Record) error {
-		if err := req.Decode(r.Payload); err != nil {
-			return err
-		}
-		m.ReplayMetrics(r.Tenant, req, r.Received)
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	m.FinishReplay()
-	return &Ingester{writer: &Writer{Store: store, Metrics: metrics, Log: opts.Log}, monitor: m, journal: j}, nil
-}
-
-// Push evaluates and stores a batch, which must have a tenant, and is idempotent.
+// Push stores and evaluates a batch, which must have a tenant, and is idempotent.
 func (in *Ingester) Push(ctx context.Context, b handoff.Batch) error {
-	if err := in.writer.Write(ctx, b, func(req *metricdata.Request) error { return in.evaluate(ctx, b, req) }); err != nil {
+	if err := in.Writer.Write(ctx, b, in.Monitor); err != nil {
 		return err
 	}
-	in.writer.Store.AfterSync(b.Done)
+	if err := in.Anomalies.Flush(); err != nil {
+		return fmt.Errorf("store anomalies of %s/%d: %w", b.Sender, b.Position, err)
+	}
+	in.Writer.Store.AfterSync(b.Done)
 	return nil
 }
-
-// evaluate runs detection and journals the batch. A journal error only affects a restart, so it is
-// logged rather than returned.
-func (in *Ingester) evaluate(ctx context.Context, b handoff.Batch, req *metricdata.Request) error {
-	accepted, err := in.monitor.AddMetrics(b.Tenant, req, b.ReceiveTime)
-	if accepted == 0 {
-		return err
-	}
-	in.writer.Metrics.Accepted.Add(ctx, int64(accepted))
-	// A retry would find only duplicates, so cancellation must not skip the journal.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), journalTimeout)
-	defer cancel()
-	if err := in.journal.Append(ctx, journal.Record{Tenant: b.Tenant, Received: b.ReceiveTime, Payload: b.Payload}); err != nil {
-		in.writer.Metrics.JournalDropped.Add(ctx, int64(accepted))
-		in.writer.Log.Error("failed to journal points", "points", accepted, "error", err)
-	}
-	return err
-}
-
-// Close closes the journal.
-func (in *Ingester) Close() error { return in.journal.Close() }

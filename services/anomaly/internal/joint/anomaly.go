@@ -10,7 +10,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/anomaly/multivariate"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
-	"github.com/triflow/triflow/services/anomaly/internal/meter"
 )
 
 const (
@@ -25,7 +24,7 @@ func timestamp(at int64) *timestamppb.Timestamp { return timestamppb.New(time.Un
 func (e *entity) extendAnomaly(at int64, row []float64, result multivariate.Result) {
 	if e.anomaly == nil {
 		largest := slices.Index(result.Contributions, slices.Max(result.Contributions))
-		e.anomaly = newAnomaly(e.columns[largest].stream.Resource, at)
+		e.anomaly = newAnomaly(e.columns[largest].series.Describe(), at)
 	}
 	a := e.anomaly
 	a.LastTime = timestamp(max(at, a.GetLastTime().AsTime().UnixNano()))
@@ -45,10 +44,10 @@ func (e *entity) extendAnomaly(at int64, row []float64, result multivariate.Resu
 	a.Description = "Unusual combination of values, mainly of " + strings.Join(names, ", ") + "."
 }
 
-func newAnomaly(resource *meter.Resource, at int64) *anomalyv1.Anomaly {
+func newAnomaly(resource Description, at int64) *anomalyv1.Anomaly {
 	return &anomalyv1.Anomaly{
 		Kind: anomalyv1.AnomalyKind_ANOMALY_KIND_MULTIVARIATE, Direction: anomalyv1.Direction_DIRECTION_UP,
-		Series:    &anomalyv1.Series{Name: seriesName, Labels: resource.Labels()},
+		Series:    &anomalyv1.Series{Name: seriesName, Labels: resource.ResourceLabels},
 		ServiceId: resource.Entities.GetServiceId(), Entities: resource.Entities,
 		StartTime: timestamp(at), Expected: 1, Scale: 1,
 	}
@@ -57,10 +56,11 @@ func newAnomaly(resource *meter.Resource, at int64) *anomalyv1.Anomaly {
 func (e *entity) contributions(row, shares []float64) (out []*anomalyv1.Contribution) {
 	for i, share := range shares {
 		if share >= minShare {
-			c := &e.columns[i]
+			series := e.columns[i].series
+			d := series.Describe()
 			out = append(out, &anomalyv1.Contribution{
-				Series: &anomalyv1.Series{Name: c.stream.Series[c.index].Name, Labels: c.stream.Labels()},
-				Share:  share, Value: row[i], Expected: e.detector.Expected(i), Unit: c.stream.SeriesUnit(int(c.index)),
+				Series: &anomalyv1.Series{Name: series.Name(), Labels: d.Labels},
+				Share:  share, Value: row[i], Expected: e.detector.Expected(i), Unit: d.Unit,
 			})
 		}
 	}

@@ -4,8 +4,6 @@ import (
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
-
-	"github.com/triflow/triflow/services/anomaly/internal/meter"
 )
 
 const (
@@ -18,22 +16,22 @@ const (
 // columnID holds the hashes of a series and of its name. It is zero for a free column.
 type columnID struct{ Series, Name uint64 }
 
-// column returns the column of a stream's series with the given index, or nil if there is none.
-func (e *entity) column(stream *meter.Stream, index int) *column {
-	series := stream.ID + uint64(index)
-	i := slices.IndexFunc(e.ids, func(id columnID) bool { return id.Series == series })
+// column returns the column of a series, or nil if there is none.
+func (e *entity) column(series Series) *column {
+	seriesID := series.ID()
+	i := slices.IndexFunc(e.ids, func(id columnID) bool { return id.Series == seriesID })
 	if i < 0 {
-		name := stream.Series[index].Name
+		name := series.Name()
 		if name == e.rejectedName {
 			return nil
 		}
-		if i = e.assign(columnID{series, xxhash.Sum64String(name)}); i < 0 {
+		if i = e.assign(columnID{seriesID, xxhash.Sum64String(name)}); i < 0 {
 			e.rejectedName = name
 			return nil
 		}
 	}
 	c := &e.columns[i]
-	c.stream, c.index = stream, uint8(index)
+	c.series = series
 	return c
 }
 

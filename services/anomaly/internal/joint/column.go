@@ -1,10 +1,6 @@
 package joint
 
-import (
-	"slices"
-
-	"github.com/triflow/triflow/services/anomaly/internal/meter"
-)
+import "slices"
 
 type point struct {
 	At    int64
@@ -25,11 +21,10 @@ func (p *position) covers(at int64) bool {
 // column buffers the points of one series.
 type column struct {
 	position
-	stream   *meter.Stream
+	series   Series
 	points   []point // oldest first; those before next have been evaluated
 	next     int32
 	idleRows uint8 // since the last evaluated point
-	index    uint8 // in stream.Series
 }
 
 // insert adds a point or replaces the one with the same time. It reports whether it added one.

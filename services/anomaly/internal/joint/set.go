@@ -6,10 +6,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/anomaly/multivariate"
 	"github.com/triflow/triflow/pkg/fairshare"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
-	"github.com/triflow/triflow/services/anomaly/internal/meter"
 )
 
 const (
@@ -19,9 +19,22 @@ const (
 	maxBuffered = 1 << 18
 	// maxModels bounds the entities with a forest or an SVM. The others use the default method.
 	maxModels = 256
-	// seriesPerStream selects the rate and mean of a distribution. Its quantile is redundant.
-	seriesPerStream = 2
 )
+
+// Series is a series of a resource.
+type Series interface {
+	// ID is unique within the resource and stable over restarts.
+	ID() uint64
+	Name() string
+	Describe() Description
+}
+
+// Description holds the properties of a Series that only an anomaly needs.
+type Description struct {
+	Labels, ResourceLabels map[string]string
+	Entities               *anomalyv1.Entities
+	Unit                   string
+}
 
 // entityKey identifies an entity.
 type entityKey struct {
@@ -39,15 +52,14 @@ type Options struct {
 	Publish func(tenant string, a *anomalyv1.Anomaly)
 }
 
-// Set holds the entities of all tenants. The meter's series limit bounds their number. It is not
+// Set holds the entities of all tenants. The monitor's series limit bounds their number. It is not
 // safe for concurrent use.
 type Set struct {
 	opts     Options
 	entities map[entityKey]*entity
 	models   *fairshare.Pool
-	changed  []*entity      // since the last Flush
-	buffered int            // points
-	samples  []meter.Sample // reused by Add
+	changed  []*entity // since the last Flush
+	buffered int       // points
 }
 
 // New returns an empty Set.
@@ -55,20 +67,17 @@ func New(opts Options) *Set {
 	return &Set{opts: opts, entities: map[entityKey]*entity{}, models: fairshare.New(maxModels)}
 }
 
-// Add buffers the samples of a stream from the given time on. It ignores those of rows that have
-// been evaluated. Call Flush after the streams of a request.
-func (s *Set) Add(tenant string, stream *meter.Stream, from, now int64) {
-	e := s.entity(entityKey{stream.Resource.ID, tenant}, now)
-	for i := range min(len(stream.Series), seriesPerStream) {
-		c := e.column(stream, i)
-		if c == nil {
-			continue
-		}
-		s.samples = stream.Series[i].AppendSince(s.samples[:0], from)
-		for _, sample := range s.samples {
-			if !e.rows.covers(sample.At) && c.insert(point{sample.At, sample.Value}) {
-				e.addBuffered(1)
-			}
+// Add buffers points of a series and retains the series. It ignores the points of rows that have been
+// evaluated. Call Flush after the series of a request.
+func (s *Set) Add(tenant string, resource uint64, series Series, points []detect.Point, now int64) {
+	e := s.entity(entityKey{resource, tenant}, now)
+	c := e.column(series)
+	if c == nil {
+		return
+	}
+	for _, p := range points {
+		if !e.rows.covers(p.At) && c.insert(point{p.At, p.Value}) {
+			e.addBuffered(1)
 		}
 	}
 }

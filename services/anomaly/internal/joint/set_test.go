@@ -9,15 +9,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
 	"github.com/stretchr/testify/require"
-	"go.opentelemetry.io/collector/pdata/pcommon"
-	"go.opentelemetry.io/collector/pdata/pmetric"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/anomaly/multivariate"
-	"github.com/triflow/triflow/pkg/otlp/metricdata/metricdatatest"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
-	"github.com/triflow/triflow/services/anomaly/internal/meter"
 )
 
 const (
@@ -30,16 +28,23 @@ func timeOf(row int) int64 { return 1e18 + int64(row)*interval }
 
 type fixture struct {
 	*Set
-	meter     *meter.Meter
+	series    map[uint64]Series
 	tenant    string
 	now       int64
 	anomalies map[string]*anomalyv1.Anomaly // by tenant and start
 }
 
-func newMeter() *meter.Meter { return meter.New(meter.Limits{Series: 10_000, Points: 10, Samples: 10}) }
+type gauge struct {
+	name  string
+	shard int
+}
+
+func (g gauge) ID() uint64            { return xxhash.Sum64String(fmt.Sprint(g)) }
+func (g gauge) Name() string          { return g.name }
+func (g gauge) Describe() Description { return Description{} }
 
 func newFixture() *fixture {
-	f := &fixture{meter: newMeter(), now: timeOf(0), anomalies: map[string]*anomalyv1.Anomaly{}}
+	f := &fixture{series: map[uint64]Series{}, now: timeOf(0), anomalies: map[string]*anomalyv1.Anomaly{}}
 	f.Set = New(Options{Method: multivariate.Mahalanobis, ResolveTimeout: time.Minute, TTL: time.Hour, Publish: func(tenant string, a *anomalyv1.Anomaly) {
 		f.anomalies[fmt.Sprint(tenant, a.GetStartTime().GetSeconds())] = proto.CloneOf(a)
 	}})
@@ -47,16 +52,9 @@ func newFixture() *fixture {
 }
 
 func (f *fixture) gauge(name string, shard int, at int64, value float64) {
-	req := pmetric.NewMetrics()
-	m := req.ResourceMetrics().AppendEmpty().ScopeMetrics().AppendEmpty().Metrics().AppendEmpty()
-	m.SetName(name)
-	p := m.SetEmptyGauge().DataPoints().AppendEmpty()
-	p.Attributes().PutInt("shard", int64(shard))
-	p.SetTimestamp(pcommon.Timestamp(at))
-	p.SetDoubleValue(value)
-	f.meter.Read(f.tenant, metricdatatest.FromPdata(req), time.Unix(0, at), func(s *meter.Stream, from int64) {
-		f.Add(f.tenant, s, from, f.now)
-	})
+	g := gauge{name, shard}
+	f.series[g.ID()] = g
+	f.Add(f.tenant, 0, g, []detect.Point{{At: at, Value: value}}, f.now)
 	f.Flush(f.now)
 }
 
@@ -179,19 +177,14 @@ func TestRestoredSetContinuesItsAnomaly(t *testing.T) {
 		if f.send(metric, row, 0); metric != 1 || row%110 != 0 {
 			return
 		}
-		var resource uint64
-		streams := map[uint64]*meter.Stream{}
-		for s := range f.meter.Streams("") {
-			streams[s.ID], resource = s, s.Resource.ID
-		}
-		saved, err := f.Save("", resource)
+		saved, err := f.Save("", 0)
 		require.NoError(t, err)
 		var file bytes.Buffer
 		var loaded Snapshot
 		require.NoError(t, gob.NewEncoder(&file).Encode(saved))
 		require.NoError(t, gob.NewDecoder(&file).Decode(&loaded))
 		f.Set = New(f.opts)
-		require.NoError(t, f.Restore(&loaded, streams, f.now))
+		require.NoError(t, f.Restore(&loaded, f.series, f.now))
 	})
 	require.True(t, proto.Equal(want.requireFault(t), f.requireFault(t)))
 }

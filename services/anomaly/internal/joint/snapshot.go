@@ -7,7 +7,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
-	"github.com/triflow/triflow/services/anomaly/internal/meter"
 )
 
 // Snapshot is the state of one resource, in a form that encoding/gob accepts.
@@ -21,7 +20,6 @@ type Snapshot struct {
 
 type savedColumn struct {
 	ID       columnID
-	Index    uint8
 	Position position
 	Points   []point
 }
@@ -34,7 +32,7 @@ func (s *Set) Save(tenant string, resource uint64) (*Snapshot, error) {
 	}
 	out := &Snapshot{Key: e.key, Rows: e.rows, Interval: e.interval}
 	for i, c := range e.columns {
-		out.Columns = append(out.Columns, savedColumn{e.ids[i], c.index, c.position, slices.Clone(c.pending())})
+		out.Columns = append(out.Columns, savedColumn{e.ids[i], c.position, slices.Clone(c.pending())})
 	}
 	var detectorErr, anomalyErr error
 	if e.detector != nil {
@@ -45,9 +43,9 @@ func (s *Set) Save(tenant string, resource uint64) (*Snapshot, error) {
 	return out, errors.Join(detectorErr, anomalyErr)
 }
 
-// Restore adds a saved resource. streams holds its restored streams by ID; the columns of other
-// streams become free.
-func (s *Set) Restore(from *Snapshot, streams map[uint64]*meter.Stream, now int64) error {
+// Restore adds a saved resource. byID holds its restored series; the columns of other series
+// become free.
+func (s *Set) Restore(from *Snapshot, byID map[uint64]Series, now int64) error {
 	if s.entities[from.Key] != nil {
 		return nil
 	}
@@ -61,9 +59,9 @@ func (s *Set) Restore(from *Snapshot, streams map[uint64]*meter.Stream, now int6
 		return err
 	}
 	for i, c := range from.Columns {
-		stream := streams[c.ID.Series-uint64(c.Index)]
-		e.ids[i], e.columns[i] = c.ID, column{position: c.Position, stream: stream, index: c.Index, points: c.Points}
-		if e.addBuffered(len(c.Points)); stream == nil {
+		series := byID[c.ID.Series]
+		e.ids[i], e.columns[i] = c.ID, column{position: c.Position, series: series, points: c.Points}
+		if e.addBuffered(len(c.Points)); series == nil {
 			e.release(i)
 		}
 	}

@@ -75,6 +75,9 @@ func (m *Monitor) Coverage(ctx context.Context) (out []*anomalyv1.Coverage) {
 		if limited.Spans {
 			c.add(service, traces, storeLimit, 0)
 		}
+		if limited.Metrics {
+			c.add(service, metrics, storeLimit, 0)
+		}
 		if limited.Logs {
 			c.add(service, logs, storeLimit, 0)
 		}
@@ -154,7 +157,7 @@ func (g *group) streamStatus(s *streamSeries, backlog time.Duration) status {
 	switch {
 	case backlog > time.Minute:
 		return delayed
-	case g.Evaluated > max(s.Due(), s.stream.LastAt()+recentPeriod):
+	case g.Evaluated > max(s.Due(), s.owner.Last*millisecond+recentPeriod):
 		return noRecentData
 	case !s.HasBaseline():
 		return noBaseline

@@ -16,7 +16,6 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/activity"
 	"github.com/triflow/triflow/services/anomaly/internal/derive"
-	"github.com/triflow/triflow/services/anomaly/internal/meter"
 	"github.com/triflow/triflow/services/anomaly/internal/track"
 	"github.com/triflow/triflow/services/anomaly/internal/watermark"
 )
@@ -55,7 +54,7 @@ func (m *Monitor) markWindows(tenant string, stored []*anomalyv1.IncrementSeries
 		}
 		g := m.group(watermark.Key{Tenant: tenant, Signal: signal, Service: service})
 		if g == nil {
-			m.countUnevaluated(tenant, signal, meter.SeriesLimit, len(s.GetIncrements()))
+			m.countUnevaluated(tenant, signal, reasonSeriesLimit, len(s.GetIncrements()))
 			continue
 		}
 		g.updatedAt = now
@@ -123,11 +122,11 @@ func (m *Monitor) readWindows(ctx context.Context, key watermark.Key, from, to i
 func (m *Monitor) admit(g *group, key derive.Key, points []detect.Point, r activity.Range) {
 	g.Latest = max(g.Latest, points[len(points)-1].At)
 	s := m.derived(g, key)
-	reason, until := meter.SeriesLimit, r.To
+	reason, until := reasonSeriesLimit, r.To
 	if s == nil {
 		m.markLimited(g.Key)
 	} else {
-		reason, until, s.updatedAt = meter.Late, s.Final(), m.now()
+		reason, until, s.updatedAt = reasonLate, s.Final(), m.now()
 	}
 	for _, p := range points {
 		if p.At <= until && r.Changed(p.At) && g.storedBefore == 0 {

@@ -26,6 +26,7 @@ func (m *Monitor) Evaluate(ctx context.Context) (more bool, err error) {
 	m.applyMerges()
 	now := m.now()
 	m.watermarks.AddProgress(now, m.metricProgress.Report("anomaly", metrics))
+	err = m.readAllBack(now)
 	behind := map[string]bool{} // by tenant
 	for _, g := range m.dueGroups(now) {
 		done, groupErr := m.evaluateGroup(ctx, g, now)
@@ -89,10 +90,7 @@ func (m *Monitor) nextRange(g *group, now int64) (activity.Range, bool) {
 		m.publish(g, &s.series)
 	}
 	if g.Signal == metrics {
-		for s := range g.anomalous { // only they can time out
-			m.advance(g, s, g.marks.Lead)
-			m.publish(g, s)
-		}
+		m.applyTimeouts(g)
 		m.publishAbsences(g, now)
 	}
 	g.Evaluated, g.Complete, g.evaluatedAt, g.storedBefore = g.marks.Lead, g.marks.Complete, now, 0

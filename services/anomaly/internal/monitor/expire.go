@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/triflow/triflow/services/anomaly/internal/meter"
 	"github.com/triflow/triflow/services/anomaly/internal/watermark"
 )
 
@@ -44,28 +43,40 @@ func (m *Monitor) expire(now int64) {
 
 func (m *Monitor) expireStreams(expired func(g *group, s *series, updatedAt int64) bool) {
 	changed := map[*group]bool{}
-	m.meter.Expire(func(in *meter.Stream) bool {
-		st := in.State.(*stream)
-		for i := range st.series {
-			if !expired(st.group, &st.series[i].series, in.Received()) {
-				return false
+	for tenant, streams := range m.streams {
+		streams.DeleteFunc(func(st *stream) bool {
+			for i := range st.series {
+				if !expired(st.group, &st.series[i].series, st.updatedAt) {
+					return false
+				}
 			}
+			changed[st.group] = true
+			m.removeStream(st)
+			return true
+		})
+		if streams.Len() == 0 {
+			delete(m.streams, tenant)
 		}
-		for i := range st.series {
-			m.storeCharts(st.group, &st.series[i].series)
-			delete(st.group.anomalous, &st.series[i].series)
-		}
-		st.presence.Release()
-		in.State, changed[st.group] = nil, true
-		return true
-	})
+	}
 	for g := range changed {
 		for id, peers := range g.streams {
-			if g.streams[id] = slices.DeleteFunc(peers, func(st *stream) bool { return st.State == nil }); len(g.streams[id]) == 0 {
+			if g.streams[id] = slices.DeleteFunc(peers, func(st *stream) bool { return st.group == nil }); len(g.streams[id]) == 0 {
 				delete(g.streams, id)
 			}
 		}
 	}
+}
+
+func (m *Monitor) removeStream(st *stream) {
+	g := st.group
+	for i := range st.series {
+		m.storeCharts(g, &st.series[i].series)
+		delete(g.anomalous, &st.series[i].series)
+	}
+	st.presence.Release()
+	delete(m.unread, st)
+	m.seriesPools[metrics].Release(share(g.Key, st.Name), 1)
+	st.group = nil
 }
 
 func (m *Monitor) removeDerived(g *group, s *derivedSeries) {

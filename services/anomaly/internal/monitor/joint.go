@@ -4,7 +4,6 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/anomalystore"
 	"github.com/triflow/triflow/services/anomaly/internal/joint"
-	"github.com/triflow/triflow/services/anomaly/internal/meter"
 )
 
 // newJoint returns the multivariate detectors. They must be called with m.mu held.
@@ -20,12 +19,14 @@ func (m *Monitor) newJoint() *joint.Set {
 
 // restoreJoint restores the multivariate state of the resources of g, after their streams.
 func (m *Monitor) restoreJoint(g *group, saved []*joint.Snapshot) error {
-	streams := map[uint64]*meter.Stream{}
+	byID := map[uint64]joint.Series{}
 	for st := range g.allStreams {
-		streams[st.ID] = st.Stream
+		for i := range st.series {
+			byID[st.series[i].ID()] = &st.series[i]
+		}
 	}
 	for _, snapshot := range saved {
-		if err := m.joint.Restore(snapshot, streams, m.now()); err != nil {
+		if err := m.joint.Restore(snapshot, byID, m.now()); err != nil {
 			return err
 		}
 	}

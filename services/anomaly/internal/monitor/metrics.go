@@ -1,81 +1,262 @@
 package monitor
 
 import (
-	"iter"
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"time"
+	"unique"
 
+	"github.com/triflow/triflow/pkg/anomaly/detect"
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
-	"github.com/triflow/triflow/pkg/otlp/metricdata"
-	"github.com/triflow/triflow/services/anomaly/internal/meter"
+	"github.com/triflow/triflow/pkg/eventtime/progress"
+	"github.com/triflow/triflow/pkg/eventtime/updates"
+	"github.com/triflow/triflow/pkg/storage/metricstore"
+	"github.com/triflow/triflow/pkg/tenant"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
+	"github.com/triflow/triflow/services/anomaly/internal/otlpseries"
 	"github.com/triflow/triflow/services/anomaly/internal/watermark"
 )
 
-// AddMetrics evaluates OTLP metrics and stores the changed anomalies. It is idempotent and returns
-// the number of new points, even with an error.
-func (m *Monitor) AddMetrics(tenant string, req *metricdata.Request, received time.Time) (accepted int, err error) {
-	accepted = m.StageMetrics(tenant, req, received)
-	return accepted, m.opts.Anomalies.Flush()
-}
-
-// StageMetrics is like AddMetrics, but leaves storing the anomalies to Evaluate or Save.
-func (m *Monitor) StageMetrics(tenant string, req *metricdata.Request, received time.Time) (accepted int) {
+// StageMetrics evaluates the points that a batch added to the metric store. Call it after each write,
+// in the order of the writes. Evaluate and Save store the changed anomalies.
+func (m *Monitor) StageMetrics(tenant string, written *metricstore.Written, received time.Time) {
 	now := m.now()
 	m.mu.Lock()
-	result := m.meter.Read(tenant, req, received, func(in *meter.Stream, from int64) {
-		st := m.streamOf(tenant, in)
-		if from <= st.series[0].Final() {
-			m.countUnevaluated(tenant, metrics, meter.Late, 1)
+	if written.Undescribed > 0 {
+		m.countUnevaluated(tenant, metrics, reasonNoMetadata, written.Undescribed)
+	}
+	m.admitted = m.admitted[:0]
+	for i := range written.Points {
+		p := &written.Points[i]
+		if st := m.admitPoint(tenant, p, now); st != nil {
+			m.admitted = append(m.admitted, admittedPoint{st, p})
 		}
-		m.updateStream(st, from, now)
-		for i := range st.series {
-			m.publish(st.group, &st.series[i].series)
-		}
-	})
+	}
+	m.evaluateAdmitted(now)
 	m.joint.Flush(now)
-	for reason, n := range result.Skipped {
-		if reason != meter.Duplicate && reason != meter.Invalid { // the metric store counts those
-			m.countUnevaluated(tenant, metrics, reason, n)
-		}
-	}
-	for service := range result.Limited {
-		m.markLimited(metricsOf(tenant, service))
-	}
+	m.revision = max(m.revision, written.Revision)
 	m.mu.Unlock()
-	m.metricProgress.Accept(result.Progress)
-	m.metricProgress.Release(result.Progress)
-	return result.Accepted
+	m.reportProgress(tenant, written.Points, received)
 }
 
-// ReplayMetrics restores the effect of a request that was passed to AddMetrics before a restart.
-func (m *Monitor) ReplayMetrics(tenant string, req *metricdata.Request, received time.Time) {
+type admittedPoint struct {
+	stream *stream
+	*metricstore.WrittenPoint
+}
+
+// evaluateAdmitted evaluates each stream once, oldest first, because new series start from their peers.
+func (m *Monitor) evaluateAdmitted(now int64) {
+	slices.SortStableFunc(m.admitted, func(a, b admittedPoint) int { return byCreation(a.stream, b.stream) })
+	var samples []metricstore.Sample
+	for i, p := range m.admitted {
+		if p.HasSample {
+			samples = append(samples, p.Sample)
+		}
+		st := p.stream
+		if i+1 < len(m.admitted) && m.admitted[i+1].stream == st {
+			continue
+		}
+		if m.unread[st] != 0 {
+			m.readBack(st, now)
+		} else if len(samples) > 0 {
+			m.evaluateSamples(st, samples, samples[0].Time*millisecond-1, samples[0].Time, now)
+		}
+		m.publishStream(st)
+		samples = samples[:0]
+	}
+}
+
+// admitPoint returns the stream of a point, or nil if the point is ignored. It marks the stream as
+// unread if the point is late or if its sample is not based on the previous point.
+func (m *Monitor) admitPoint(tenant string, p *metricstore.WrittenPoint, now int64) *stream {
+	st, reason := m.streamOf(tenant, p.Stream)
+	if st != nil && !p.Finite {
+		st.extend(p.Time, now)
+		reason = reasonNotFinite
+	} else if st != nil && p.Time*millisecond <= st.series[0].Final() {
+		reason = reasonLate
+	}
+	if reason != "" {
+		m.countUnevaluated(tenant, metrics, reason, 1)
+		return nil
+	}
+	if !p.Follows(st.lastFinite) {
+		m.markUnread(st, p.Time)
+	}
+	st.extend(p.Time, now)
+	st.lastFinite = max(st.lastFinite, p.Time)
+	return st
+}
+
+func (m *Monitor) reportProgress(tenant string, points []metricstore.WrittenPoint, received time.Time) {
+	batch := progress.NewBatch(tenant, received)
+	var resource unique.Handle[entity.Resolved]
+	var sender *progress.Sender
+	for i := range points {
+		p := &points[i]
+		if p.Stream.Resource != resource {
+			resource = p.Stream.Resource
+			sender = batch.Sender(resource.Value().ServiceID, resource.Value().Instance)
+		}
+		sender.Observe(uint64(p.Time * millisecond))
+	}
+	m.metricProgress.Accept(batch)
+	m.metricProgress.Release(batch)
+}
+
+// markUnread records that the samples of st must be read from a time in Unix milliseconds on.
+func (m *Monitor) markUnread(st *stream, from int64) {
+	if earlier := m.unread[st]; earlier == 0 || from < earlier {
+		m.unread[st] = from
+	}
+}
+
+// readBack evaluates an unread stream from the store. After a failure, the stream stays unread.
+func (m *Monitor) readBack(st *stream, now int64) {
+	from := m.unread[st]
+	delete(m.unread, st)
+	final := st.series[0].Final()
+	if samples, ok := st.read(final); ok {
+		m.evaluateSamples(st, samples, final, from, now)
+	} else {
+		m.markUnread(st, from)
+	}
+}
+
+// readAllBack evaluates all unread streams in creation order, and returns the last error of a read.
+func (m *Monitor) readAllBack(now int64) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.meter.Read(tenant, req, received, func(in *meter.Stream, from int64) {
-		st := m.streamOf(tenant, in)
-		st.group.storedBefore = math.MaxInt64
-		st.presence.Resume(from)
-		m.updateStream(st, from, received.UnixNano())
-	})
-	m.joint.Flush(received.UnixNano())
+	for _, st := range slices.SortedFunc(maps.Keys(m.unread), byCreation) {
+		m.readBack(st, now)
+		m.publishStream(st)
+	}
+	m.joint.Flush(now)
+	err := m.readErr
+	m.readErr = nil
+	return err
 }
 
-// FinishReplay must follow the last call to ReplayMetrics.
-func (m *Monitor) FinishReplay() {
+// evaluateSamples updates the series of st. samples holds all samples after a time. Those from
+// changedMillis on are new or changed.
+func (m *Monitor) evaluateSamples(st *stream, samples []metricstore.Sample, after, changedMillis, now int64) {
+	g, from := st.group, changedMillis*millisecond
+	g.updatedAt = now
+	for i := range st.series {
+		s := &st.series[i]
+		m.points = s.AppendPoints(m.points[:0], samples)
+		changed := m.points.After(from - 1)
+		if i == 0 {
+			st.observe(changed, now)
+		}
+		if s.Measure != otlpseries.P90 { // redundant with the mean
+			m.joint.Add(g.Tenant, st.resourceID, s, changed, now)
+		}
+		s.evaluate(m.points, after, from)
+	}
+}
+
+// observe records the times of points for the detection of absences.
+func (st *stream) observe(points []detect.Point, now int64) {
+	g := st.group
+	for _, p := range points {
+		st.presence.Observe(p.At, now)
+		if p.At != g.lastPoint {
+			g.lastPoint = p.At
+			g.Windows.Add(eventtime.WindowEnd(uint64(p.At)) * millisecond)
+		}
+	}
+}
+
+func (m *Monitor) publishStream(st *stream) {
+	for i := range st.series {
+		m.publish(st.group, &st.series[i].series)
+	}
+}
+
+// CatchUp evaluates the OTLP metrics that were stored after the snapshot of the baselines. It must
+// follow LoadBaselines.
+func (m *Monitor) CatchUp(ctx context.Context) error {
+	now := m.now()
+	m.adoptStoredAnomalies()
+	logs, latest := m.opts.Store.Updates()
+	after := max(int64(m.revision), int64(latest)-rebuildHistory/int64(time.Microsecond))
+	for name, sources := range logs {
+		for _, r := range updatedRanges(sources[evidencev1.Source_SOURCE_METRICS], after) {
+			refs, err := m.opts.Store.ListStreams(tenant.NewContext(ctx, name), r.Start, r.End)
+			if err != nil {
+				return fmt.Errorf("list streams of tenant %q: %w", name, err)
+			}
+			m.markUpdated(name, refs, r.Start, now)
+		}
+	}
+	m.revision = latest
+	err := m.readAllBack(now)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, g := range m.groups {
-		if g.Signal != metrics {
+		if g.Signal == metrics {
+			m.applyTimeouts(g)
+		}
+	}
+	return err
+}
+
+// adoptStoredAnomalies marks the anomalies of the restored streams as published. Those that had
+// ended are not stored again. Later ones are, because a crash may have preceded their write.
+func (m *Monitor) adoptStoredAnomalies() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, g := range m.groups {
+		if len(g.streams) == 0 {
 			continue
 		}
 		g.storedBefore = math.MaxInt64
 		for st := range g.allStreams {
-			for i := range st.series {
-				m.advance(g, &st.series[i].series, g.marks.Lead)
-				m.publish(g, &st.series[i].series)
-			}
+			m.publishStream(st)
 		}
 		g.storedBefore = 0
+	}
+}
+
+// updatedRanges returns the event times that were written after a revision, as disjoint ranges in
+// time order. It limits each entry to rebuildHistory, because old entries of a log are merged.
+func updatedRanges(log updates.Log, after int64) []updates.Range {
+	windows := updates.Windows{}
+	for _, e := range log {
+		if int64(e.Revision) <= after {
+			continue
+		}
+		for end := e.End; end > max(e.Start, e.End-rebuildHistory/millisecond); end -= step / millisecond {
+			windows[end] = true
+		}
+	}
+	return windows.Ranges()
+}
+
+// markUpdated marks streams that may have new points after a time in Unix milliseconds as unread.
+func (m *Monitor) markUpdated(tenant string, refs []*metricstore.StreamRef, after, now int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	slices.SortFunc(refs, func(a, b *metricstore.StreamRef) int { return cmp.Compare(a.ID, b.ID) })
+	for _, ref := range refs {
+		if st, _ := m.streamOf(tenant, ref); st != nil {
+			m.markUnread(st, max(after, st.lastFinite)+1)
+			st.extend(after+1, now)
+		}
+	}
+}
+
+// applyTimeouts ends the anomalies of the OTLP metrics of g whose points have stopped.
+func (m *Monitor) applyTimeouts(g *group) {
+	for s := range g.anomalous {
+		m.advance(g, s, g.marks.Lead)
+		m.publish(g, s)
 	}
 }
 
@@ -83,32 +264,23 @@ func metricsOf(tenant, service string) watermark.Key {
 	return watermark.Key{Tenant: tenant, Signal: metrics, Service: service}
 }
 
-// updateStream evaluates the samples of a stream from the given time on.
-func (m *Monitor) updateStream(st *stream, from, now int64) {
-	g := st.group
-	g.updatedAt = now
-	m.joint.Add(g.Tenant, st.Stream, from, now)
-	m.buffers.samples = st.Series[0].AppendSince(m.buffers.samples[:0], from)
-	for _, sample := range m.buffers.samples {
-		st.presence.Observe(sample.At, now)
-		if sample.At != g.lastPoint {
-			g.lastPoint = sample.At
-			g.Windows.Add(eventtime.WindowEnd(uint64(sample.At)) * int64(time.Millisecond))
-		}
-	}
-	for i := range st.series {
-		s := &st.series[i]
-		if s.Last() == 0 {
-			s.seed()
-		}
-		s.Changed(from)
-		m.advance(g, &s.series, st.LastAt())
-	}
+// ActiveStream is an OTLP stream whose series are evaluated.
+type ActiveStream struct {
+	*metricstore.StreamRef
+	// Order is the creation sequence number. It starts at 1.
+	Order uint64
+	// First and Last bound the points since the stream became active, in Unix milliseconds.
+	First, Last int64
 }
 
-// ViewStreams calls view with the OTLP streams of a tenant. view must not block or retain them.
-func (m *Monitor) ViewStreams(tenant string, view func(iter.Seq[*meter.Stream])) {
+// Streams returns the active streams of a tenant in creation order.
+func (m *Monitor) Streams(tenant string) (active []ActiveStream) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	view(m.meter.Streams(tenant))
+	if streams := m.streams[tenant]; streams != nil {
+		for st := range streams.Values {
+			active = append(active, st.ActiveStream)
+		}
+	}
+	return active
 }

@@ -2,10 +2,11 @@
 //
 // Series are grouped by tenant, signal and service, and each group has its own watermarks. Series
 // derived from spans and logs are read from the metric store up to the lead watermark, and read again
-// when late data changes a window. OTLP metrics are evaluated on arrival. Results that missing data
-// could explain, namely drops in rate and the ends of anomalies, wait for the complete watermark.
+// when late data changes a window. OTLP metrics are evaluated as they are written, and read only for
+// late points and after a restart. Results that missing data could explain, namely drops in rate and
+// the ends of anomalies, wait for the complete watermark.
 //
-// Integer times are in Unix nanoseconds.
+// Integer times are in Unix nanoseconds unless stated otherwise.
 package monitor
 
 import (
@@ -19,17 +20,18 @@ import (
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/eventtime/progress"
 	"github.com/triflow/triflow/pkg/fairshare"
+	"github.com/triflow/triflow/pkg/seqmap"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/anomalystore"
 	"github.com/triflow/triflow/services/anomaly/internal/joint"
-	"github.com/triflow/triflow/services/anomaly/internal/meter"
 	"github.com/triflow/triflow/services/anomaly/internal/track"
 	"github.com/triflow/triflow/services/anomaly/internal/watermark"
 )
 
 const (
+	millisecond = int64(time.Millisecond)
 	step        = int64(eventtime.Step)
 	maxLateness = int64(eventtime.MaxLateness)
 
@@ -42,6 +44,10 @@ const (
 type MetricStore interface {
 	ReadIncrements(ctx context.Context, q metricstore.IncrementQuery) ([]*anomalyv1.IncrementSeries, error)
 	Limited(ctx context.Context) map[string]metricstore.Limited
+	Updates() (logs map[string]metricstore.UpdateLogs, revision uint64)
+	ListStreams(ctx context.Context, start, end int64) ([]*metricstore.StreamRef, error)
+	DecodeStreamRef(ctx context.Context, encoded []byte) *metricstore.StreamRef
+	ReadPoints(ctx context.Context, ref *metricstore.StreamRef, start, end int64) ([]metricstore.Point, error)
 }
 
 // Options configures a Monitor.
@@ -49,11 +55,13 @@ type Options struct {
 	Detector                  detect.Options
 	Multivariate              multivariate.Method
 	ResolveTimeout, SeriesTTL time.Duration
-	// Limits.Series also applies to the series of spans and, separately, to those of logs.
-	Limits    meter.Limits
-	Store     MetricStore
-	Anomalies *anomalystore.Store
-	Now       func() time.Time
+	// MaxSeries applies separately to the series of spans, the series of logs and OTLP streams.
+	MaxSeries int
+	// HistoryPoints is the default number of points in the result of a query.
+	HistoryPoints int
+	Store         MetricStore
+	Anomalies     *anomalystore.Store
+	Now           func() time.Time
 }
 
 // Monitor detects anomalies. It is safe for concurrent use, but calls to Evaluate must not overlap.
@@ -63,12 +71,12 @@ type Monitor struct {
 	metricProgress progress.Tracker
 	saveMu         sync.Mutex // keeps checkpoints in order
 
-	mu          sync.Mutex // guards the fields below and all groups; never held during I/O
+	// mu guards the fields below and all groups. The only I/O under it is stream.read.
+	mu          sync.Mutex
 	groups      map[watermark.Key]*group
 	groupPools  map[handoffv1.Signal]*fairshare.Pool
-	seriesPools map[handoffv1.Signal]*fairshare.Pool // the meter limits the series of metrics
-	limited     map[watermark.Key]int64              // wall clock time at which a series last exceeded the limit
-	meter       *meter.Meter
+	seriesPools map[handoffv1.Signal]*fairshare.Pool
+	limited     map[watermark.Key]int64 // wall clock time at which a series last exceeded the limit
 	joint       *joint.Set
 	current     watermark.Watermarks
 	tenants     map[string]int64                  // published watermarks
@@ -77,23 +85,29 @@ type Monitor struct {
 	merges      map[string]map[string]string      // pending, by tenant and merged template
 	logPosition []byte
 
-	streamConfigs map[detect.Kind]*track.Config
-	buffers       streamBuffers
+	streams        map[string]*seqmap.Map[stream] // by tenant and ID
+	streamsCreated uint64
+	streamConfigs  map[detect.Kind]*track.Config
+	revision       uint64            // of the last write of OTLP metrics that was evaluated
+	admitted       []admittedPoint   // reused by StageMetrics
+	unread         map[*stream]int64 // see markUnread
+	readErr        error             // see stream.read
+	points         track.Buffer      // reused by evaluateSamples
 
 	// Wall clock times of New and of the last periodic tasks.
 	started, maintained, expired, snapshotted int64
 }
 
-// New returns a Monitor that continues from the stored checkpoint. Call LoadBaselines,
-// ReplayMetrics and FinishReplay before other methods.
+// New returns a Monitor that continues from the stored checkpoint. Call LoadBaselines and CatchUp
+// before other methods.
 func New(opts Options) (*Monitor, error) {
-	n := opts.Limits.Series
+	n := opts.MaxSeries
 	m := &Monitor{
-		opts: opts, groups: map[watermark.Key]*group{}, limited: map[watermark.Key]int64{}, meter: meter.New(opts.Limits),
+		opts: opts, groups: map[watermark.Key]*group{}, limited: map[watermark.Key]int64{},
 		groupPools:  map[handoffv1.Signal]*fairshare.Pool{traces: fairshare.New(n), logs: fairshare.New(n)},
-		seriesPools: map[handoffv1.Signal]*fairshare.Pool{traces: fairshare.New(n), logs: fairshare.New(n)},
+		seriesPools: map[handoffv1.Signal]*fairshare.Pool{traces: fairshare.New(n), logs: fairshare.New(n), metrics: fairshare.New(n)},
 		tenants:     map[string]int64{}, unevaluated: map[ledgerKey]map[string]uint64{}, restored: map[anomalyKey]*anomalyv1.Anomaly{},
-		merges: map[string]map[string]string{},
+		merges: map[string]map[string]string{}, streams: map[string]*seqmap.Map[stream]{}, unread: map[*stream]int64{},
 	}
 	m.streamConfigs, m.started, m.snapshotted = map[detect.Kind]*track.Config{}, m.now(), m.now()
 	m.joint = m.newJoint()
@@ -128,6 +142,18 @@ func (m *Monitor) Watermarks() map[string]int64 {
 	return maps.Clone(m.tenants)
 }
 
+// reason says why a point was not evaluated.
+type reason string
+
+const (
+	reasonLate         reason = "late"
+	reasonNameTooLong  reason = "name_too_long"
+	reasonNoMetadata   reason = "no_metadata"
+	reasonNotFinite    reason = "not_finite"
+	reasonReservedName reason = "reserved_name"
+	reasonSeriesLimit  reason = "series_limit"
+)
+
 type ledgerKey struct {
 	Tenant string
 	Signal handoffv1.Signal
@@ -143,7 +169,7 @@ func (m *Monitor) Unevaluated(tenant string) (ofSpans, ofLogs, ofMetrics map[str
 	return of(traces), of(logs), of(metrics)
 }
 
-func (m *Monitor) countUnevaluated(tenant string, signal handoffv1.Signal, reason meter.Reason, points int) {
+func (m *Monitor) countUnevaluated(tenant string, signal handoffv1.Signal, reason reason, points int) {
 	key := ledgerKey{tenant, signal}
 	if m.unevaluated[key] == nil {
 		m.unevaluated[key] = map[string]uint64{}
@@ -161,7 +187,7 @@ type Stats struct {
 func (m *Monitor) Stats() Stats {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	out := Stats{Series: int64(m.meter.NumSeries() + m.seriesPools[traces].Used() + m.seriesPools[logs].Used()), Unevaluated: map[string]int64{}}
+	out := Stats{Series: int64(m.seriesPools[metrics].Used() + m.seriesPools[traces].Used() + m.seriesPools[logs].Used()), Unevaluated: map[string]int64{}}
 	for _, g := range m.groups {
 		for _, a := range g.absences {
 			if a.End == 0 {

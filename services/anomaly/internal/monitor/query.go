@@ -33,7 +33,10 @@ type Query struct {
 	Limit int
 }
 
-// DefaultStart returns the value of Query.After that selects Limits.Samples windows before the
+// HistoryPoints returns Options.HistoryPoints.
+func (m *Monitor) HistoryPoints() int { return m.opts.HistoryPoints }
+
+// DefaultStart returns the value of Query.After that selects HistoryPoints windows before the
 // latest data up to until. It uses the services that match the filter, or all if none does.
 func (m *Monitor) DefaultStart(tenant, service string, until int64) int64 {
 	m.mu.Lock()
@@ -47,7 +50,7 @@ func (m *Monitor) DefaultStart(tenant, service string, until int64) int64 {
 			matching = max(matching, g.Latest)
 		}
 	}
-	return max(0, min(until, cmp.Or(matching, all, m.now()))-int64(m.opts.Limits.Samples)*step)
+	return max(0, min(until, cmp.Or(matching, all, m.now()))-int64(m.opts.HistoryPoints)*step)
 }
 
 // Derived computes series of the context's tenant from the metric store. It omits the windows that

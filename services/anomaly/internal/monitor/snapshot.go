@@ -2,17 +2,18 @@ package monitor
 
 import (
 	"bytes"
-	"cmp"
+	"context"
 	"encoding/gob"
 	"errors"
 	"io"
 	"maps"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/storage/metricstore"
+	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/anomaly/internal/absence"
 	"github.com/triflow/triflow/services/anomaly/internal/derive"
 	"github.com/triflow/triflow/services/anomaly/internal/joint"
-	"github.com/triflow/triflow/services/anomaly/internal/meter"
 	"github.com/triflow/triflow/services/anomaly/internal/track"
 	"github.com/triflow/triflow/services/anomaly/internal/watermark"
 )
@@ -20,7 +21,8 @@ import (
 // snapshotBatch is the number of records that are encoded without releasing the lock.
 const snapshotBatch = 128
 
-// A snapshot is a gob stream of groups, each followed by its derived series and its streams.
+// A snapshot is a gob stream of Monitor.revision and the groups, each followed by its derived series
+// and its streams.
 type (
 	savedGroup struct {
 		Key              watermark.Key
@@ -34,22 +36,24 @@ type (
 		Track  track.Snapshot
 	}
 	savedStream struct {
-		Stream     meter.SavedStream
-		ResourceID uint64
-		Resource   *meter.SavedResource // only on its first use in a group
-		Joint      *joint.Snapshot      // only with Resource
-		Tracks     []track.Snapshot
+		Ref                     []byte
+		First, Last, LastFinite int64
+		Joint                   *joint.Snapshot // only with the first stream of a resource
+		Tracks                  []track.Snapshot
 	}
 )
 
 // SaveBaselines replaces the snapshot of all baselines. It must not overlap with Evaluate.
 func (m *Monitor) SaveBaselines() error {
 	m.mu.Lock()
-	groups := slices.Collect(maps.Values(m.groups))
+	groups, revision := slices.Collect(maps.Values(m.groups)), m.revision
 	m.mu.Unlock()
 	return m.opts.Anomalies.WriteSnapshot(func(file io.Writer) error {
 		w := &snapshotWriter{m: m, file: file}
 		w.encoder = gob.NewEncoder(&w.buffer)
+		if err := w.write(1, func(int) any { return revision }); err != nil {
+			return err
+		}
 		for _, g := range groups {
 			if err := w.writeGroup(g); err != nil {
 				return err
@@ -105,18 +109,19 @@ func (w *snapshotWriter) writeGroup(g *group) error {
 }
 
 func (w *snapshotWriter) writeStreams(streams []*stream) error {
-	slices.SortFunc(streams, func(a, b *stream) int { return cmp.Compare(a.Order, b.Order) })
+	slices.SortFunc(streams, byCreation)
 	var saved savedStream
 	written := map[uint64]bool{}
 	var jointErr error
 	err := w.write(len(streams), func(i int) any {
 		st, n := streams[i], len(streams[i].series)
-		saved = savedStream{Stream: st.Save(), ResourceID: st.Resource.ID, Tracks: slices.Grow(saved.Tracks[:0], n)[:n]}
-		if !written[st.Resource.ID] {
-			saved.Resource, written[st.Resource.ID] = st.Resource.Save(), true
-			if jointErr == nil {
-				saved.Joint, jointErr = w.m.joint.Save(st.group.Tenant, st.Resource.ID)
-			}
+		saved = savedStream{
+			Ref: st.AppendEncoded(saved.Ref[:0]), First: st.First, Last: st.Last, LastFinite: st.lastFinite,
+			Tracks: slices.Grow(saved.Tracks[:0], n)[:n],
+		}
+		if !written[st.resourceID] && jointErr == nil {
+			written[st.resourceID] = true
+			saved.Joint, jointErr = w.m.joint.Save(st.group.Tenant, st.resourceID)
 		}
 		for j := range st.series {
 			s := &st.series[j]
@@ -133,9 +138,15 @@ func (w *snapshotWriter) writeStreams(streams []*stream) error {
 // Monitor is usable and learns the remaining baselines again.
 func (m *Monitor) LoadBaselines() error {
 	return m.opts.Anomalies.ReadSnapshot(func(file io.Reader) error {
-		for decoder := gob.NewDecoder(file); ; {
+		decoder := gob.NewDecoder(file)
+		var revision uint64
+		if err := decoder.Decode(&revision); err != nil {
+			return err
+		}
+		for {
 			var saved savedGroup
 			if err := decoder.Decode(&saved); errors.Is(err, io.EOF) {
+				m.revision = revision
 				return nil
 			} else if err != nil {
 				return err
@@ -175,7 +186,7 @@ func (m *Monitor) loadDerived(decoder *gob.Decoder, from savedGroup) error {
 }
 
 func (m *Monitor) loadStreams(decoder *gob.Decoder, from savedGroup) error {
-	g, resources := m.group(from.Key), map[uint64]*meter.Resource{}
+	g, ctx := m.group(from.Key), tenant.NewContext(context.Background(), from.Key.Tenant)
 	g.presence = from.Presence
 	var entities []*joint.Snapshot
 	for range from.Streams {
@@ -183,22 +194,32 @@ func (m *Monitor) loadStreams(decoder *gob.Decoder, from savedGroup) error {
 		if err := decoder.Decode(&saved); err != nil {
 			return err
 		}
-		if saved.Resource != nil {
-			resources[saved.ResourceID] = saved.Resource.Restore()
-		}
 		if saved.Joint != nil {
 			entities = append(entities, saved.Joint)
 		}
-		in := m.meter.Restore(g.Tenant, resources[saved.ResourceID], saved.Stream)
-		if in == nil {
-			continue
-		}
-		st := m.streamOf(g.Tenant, in)
-		for i, snapshot := range saved.Tracks {
-			if err := st.series[i].Restore(snapshot); err != nil {
+		if ref := m.opts.Store.DecodeStreamRef(ctx, saved.Ref); ref != nil {
+			if err := m.restoreStream(g.Tenant, ref, saved); err != nil {
 				return err
 			}
 		}
 	}
 	return m.restoreJoint(g, entities)
+}
+
+func (m *Monitor) restoreStream(tenant string, ref *metricstore.StreamRef, saved savedStream) error {
+	st, _ := m.streamOf(tenant, ref)
+	if st == nil || len(st.series) != len(saved.Tracks) {
+		return nil
+	}
+	st.First = saved.First
+	st.Last = saved.Last
+	st.lastFinite = saved.LastFinite
+	for i, snapshot := range saved.Tracks {
+		s := &st.series[i]
+		if err := s.Restore(snapshot); err != nil {
+			return err
+		}
+		s.storedUntil = s.Last()
+	}
+	return nil
 }

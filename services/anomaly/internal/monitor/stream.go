@@ -1,13 +1,24 @@
 package monitor
 
 import (
+	"cmp"
+	"context"
+	"fmt"
 	"math"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/triflow/triflow/pkg/anomaly/detect"
+	"github.com/triflow/triflow/pkg/otlp"
+	"github.com/triflow/triflow/pkg/seqmap"
+	"github.com/triflow/triflow/pkg/storage/metricstore"
+	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/absence"
 	"github.com/triflow/triflow/services/anomaly/internal/derive"
-	"github.com/triflow/triflow/services/anomaly/internal/meter"
+	"github.com/triflow/triflow/services/anomaly/internal/joint"
+	"github.com/triflow/triflow/services/anomaly/internal/otlpseries"
 	"github.com/triflow/triflow/services/anomaly/internal/track"
 )
 
@@ -16,103 +27,206 @@ const (
 	maxPeers = 16
 	// streamCheckpointPoints is large so that a series rarely holds more than one checkpoint.
 	streamCheckpointPoints = 512
+	// maxStreamPoints covers eventtime.MaxLateness at one point per second.
+	maxStreamPoints = 600
+	// maxNameBytes leaves room for a suffix within the 256 bytes of a series name.
+	maxNameBytes = 256 - len(".rate")
 )
 
-// stream is the State of a meter.Stream.
+// stream is the state of detection for an OTLP stream. Only the metric store holds its points.
 type stream struct {
-	*meter.Stream
-	group    *group
-	presence *absence.Metric
-	series   []streamSeries // parallel to Stream.Series
-	buffers  *streamBuffers
+	ActiveStream
+	monitor            *Monitor
+	group              *group // nil once the stream has expired
+	presence           *absence.Metric
+	series             []streamSeries
+	resourceID, peerID uint64
+	lastFinite         int64 // time of the newest finite point, in Unix milliseconds
+	updatedAt          int64 // wall clock time of the last point
 }
 
-// streamBuffers is shared by all streams, so that reading points does not allocate.
-type streamBuffers struct {
-	samples []meter.Sample
-	points  []detect.Point
+func byCreation(a, b *stream) int { return cmp.Compare(a.Order, b.Order) }
+
+// extend records a point at a time in Unix milliseconds.
+func (st *stream) extend(at, now int64) {
+	st.First = min(st.First, at)
+	st.Last = max(st.Last, at)
+	st.updatedAt = now
 }
 
-// streamSeries is a series of an OTLP metric. Its points are held by the meter.
+// read returns the stored samples from a time on, which must be 0 or the time of a sample. After a
+// failure it returns false, and Evaluate reports the error and evaluates the stream again.
+func (st *stream) read(from int64) ([]metricstore.Sample, bool) {
+	m := st.monitor
+	ctx, cancel := context.WithTimeout(tenant.NewContext(context.Background(), st.group.Tenant), readTimeout)
+	defer cancel()
+	start := max(from/millisecond, st.First)
+	points, err := m.opts.Store.ReadPoints(ctx, st.StreamRef, start-1, math.MaxInt64)
+	if err != nil {
+		m.readErr = fmt.Errorf("read metric %q of tenant %q: %w", st.Name, st.group.Tenant, err)
+		m.markUnread(st, start)
+		return nil, false
+	}
+	for _, p := range points {
+		st.Last = max(st.Last, p.Time)
+		if p.IsFinite() {
+			st.lastFinite = max(st.lastFinite, p.Time)
+		}
+	}
+	return st.Samples(points), true
+}
+
+// streamSeries is a series of an OTLP metric.
 type streamSeries struct {
 	series
-	stream *stream
-	index  int
+	otlpseries.Series
+	owner *stream
+	// fresh holds all points after the time storedUntil. It is empty except during evaluate.
+	fresh       track.Buffer
+	storedUntil int64
+}
+
+// evaluate advances s over points, which are all that follow the time after. Those from the time from
+// on have changed.
+func (s *streamSeries) evaluate(points track.Buffer, after, from int64) {
+	if len(points) == 0 {
+		return
+	}
+	s.removeJitter(points)
+	if s.Last() == 0 {
+		s.seed(points[0])
+	}
+	newest := points[len(points)-1].At
+	s.fresh = points
+	s.storedUntil = min(s.storedUntil, after)
+	s.Changed(from)
+	s.owner.monitor.advance(s.owner.group, &s.series, newest)
+	s.fresh = nil
+	s.storedUntil = newest
+}
+
+// After implements track.Source. It reads the store only for points that were evaluated earlier.
+func (s *streamSeries) After(at int64) []detect.Point {
+	if at >= s.storedUntil {
+		return s.fresh.After(at)
+	}
+	samples, _ := s.owner.read(at) // a failed read is repeated
+	points := track.Buffer(s.AppendPoints(nil, samples))
+	s.removeJitter(points)
+	return points.After(at)
+}
+
+// removeJitter removes the noise of the export timer and of rounding from rates. The detector needs
+// equal increases to have equal rates in order to recognize small counts.
+func (s *streamSeries) removeJitter(points []detect.Point) {
+	if s.Measure != otlpseries.Rate {
+		return
+	}
+	const half = 1 << 27 // rounds to 24 fraction bits
+	for i, p := range points {
+		if seconds := p.Weight / p.Value; seconds > 0 && math.Abs(math.Round(seconds)-seconds) <= 0.02*seconds {
+			points[i].Value = p.Weight / math.Round(seconds)
+		} else {
+			points[i].Value = math.Float64frombits((math.Float64bits(p.Value) + half) &^ (2*half - 1))
+		}
+	}
 }
 
 func (s *streamSeries) identify() (derive.Key, uint64) {
-	return derive.Key{Name: s.stream.Series[s.index].Name, Service: s.stream.group.Service}, s.stream.ID
+	return derive.Key{Name: s.Name(), Service: s.owner.group.Service}, s.Stream.ID
 }
 
 func (s *streamSeries) describe() (map[string]string, *anomalyv1.Entities, string) {
-	return s.stream.Labels(), s.stream.Resource.Entities, s.stream.SeriesUnit(s.index)
+	return otlpseries.Labels(s.Stream), otlpseries.Entities(s.Stream), s.Unit()
 }
 
-// After implements track.Source.
-func (s *streamSeries) After(at int64) []detect.Point {
-	b, isRate := s.stream.buffers, s.stream.IsRate(s.index)
-	b.samples, b.points = s.stream.Series[s.index].AppendSince(b.samples[:0], at+1), b.points[:0]
-	for _, x := range b.samples {
-		if isRate {
-			x.Value = withoutJitter(x)
+// ID implements joint.Series.
+func (s *streamSeries) ID() uint64 { return s.Stream.ID + uint64(s.Measure) }
+
+// Describe implements joint.Series.
+func (s *streamSeries) Describe() joint.Description {
+	return joint.Description{
+		Labels: otlpseries.Labels(s.Stream), ResourceLabels: otlpseries.ResourceLabels(s.Stream),
+		Entities: otlpseries.Entities(s.Stream), Unit: s.Unit(),
+	}
+}
+
+// streamOf returns the state of a stream, creating it on first use, or the reason for ignoring it.
+func (m *Monitor) streamOf(tenant string, ref *metricstore.StreamRef) (*stream, reason) {
+	if streams := m.streams[tenant]; streams != nil {
+		if st := streams.Get(ref.ID); st != nil {
+			return st, ""
 		}
-		b.points = append(b.points, detect.Point{At: x.At, Value: x.Value, Weight: x.Weight})
 	}
-	return b.points
-}
-
-// withoutJitter returns a rate without the noise of the export timer and of rounding. The detector
-// needs equal increases to have equal rates in order to recognize small counts.
-func withoutJitter(rate meter.Sample) float64 {
-	if seconds := rate.Weight / rate.Value; seconds > 0 && math.Abs(math.Round(seconds)-seconds) <= 0.02*seconds {
-		return rate.Weight / math.Round(seconds)
+	all, resource := otlpseries.Of(ref), ref.Resource.Value()
+	key := metricsOf(tenant, resource.ServiceID)
+	switch {
+	case len(ref.Name) > maxNameBytes:
+		return nil, reasonNameTooLong
+	case slices.ContainsFunc(all, func(s otlpseries.Series) bool { return derive.IsReserved(s.Name()) }):
+		return nil, reasonReservedName // clients must not spoof derived series
+	case !m.seriesPools[metrics].Acquire(share(key, ref.Name), 1):
+		m.markLimited(key)
+		return nil, reasonSeriesLimit
 	}
-	const half = 1 << 27 // rounds to 24 fraction bits
-	return math.Float64frombits((math.Float64bits(rate.Value) + half) &^ (2*half - 1))
-}
-
-// streamOf returns the state of a stream, creating it on first use.
-func (m *Monitor) streamOf(tenant string, in *meter.Stream) *stream {
-	if st, ok := in.State.(*stream); ok {
-		return st
-	}
-	g := m.group(metricsOf(tenant, in.Resource.Entities.GetServiceId()))
+	g := m.group(key)
+	m.streamsCreated++
 	st := &stream{
-		Stream: in, group: g, series: make([]streamSeries, len(in.Series)), buffers: &m.buffers,
-		presence: g.presence.Acquire(entityKey(in.Resource.Entities), in.Name),
+		ActiveStream: ActiveStream{StreamRef: ref, Order: m.streamsCreated, First: math.MaxInt64},
+		monitor:      m, group: g, series: make([]streamSeries, len(all)),
+		presence:   g.presence.Acquire(entityKey(otlpseries.Entities(ref)), ref.Name),
+		resourceID: resourceID(ref), peerID: peerID(ref),
 	}
 	for i := range st.series {
 		s := &st.series[i]
-		*s = streamSeries{series: series{Track: track.New(m.streamConfig(in.Series[i].Kind), s), origin: s}, stream: st, index: i}
+		*s = streamSeries{series: series{Track: track.New(m.streamConfig(all[i].Kind()), s), origin: s}, Series: all[i], owner: st}
 	}
-	in.State, g.streams[in.PeerID] = st, append(g.streams[in.PeerID], st)
-	return st
+	if m.streams[tenant] == nil {
+		m.streams[tenant] = new(seqmap.Map[stream])
+	}
+	m.streams[tenant].Add(ref.ID, st)
+	g.streams[st.peerID] = append(g.streams[st.peerID], st)
+	return st, ""
+}
+
+// resourceID identifies the entity of multivariate detection. It includes the service, which can
+// depend on the scope.
+func resourceID(ref *metricstore.StreamRef) uint64 {
+	id, _ := ref.ResourceID()
+	return otlp.MixHash(id, xxhash.Sum64String(ref.Resource.Value().ServiceID))
+}
+
+// peerID is equal for the streams that differ only in their resource and scope.
+func peerID(ref *metricstore.StreamRef) uint64 {
+	id := xxhash.Sum64String(fmt.Sprint(ref.Family, " ", ref.Delta))
+	for key, value := range ref.PointAttributes() {
+		id += otlp.MixHash(xxhash.Sum64String(key), xxhash.Sum64String(value))
+	}
+	return id
 }
 
 func (m *Monitor) streamConfig(kind detect.Kind) *track.Config {
 	cfg := m.streamConfigs[kind]
 	if cfg == nil {
 		cfg = m.trackConfig(kind)
-		cfg.MaxPoints = min(m.opts.Limits.Points, m.opts.Limits.Samples*3/4)
-		cfg.CheckpointPoints = min(streamCheckpointPoints, m.opts.Limits.Samples-cfg.MaxPoints)
+		cfg.MaxPoints = maxStreamPoints
+		cfg.CheckpointPoints = streamCheckpointPoints
 		m.streamConfigs[kind] = cfg
 	}
 	return cfg
 }
 
 // seed starts a series that has evaluated nothing from the same series of other instances.
-func (s *streamSeries) seed() {
-	points, all := s.After(0), s.stream.group.streams[s.stream.PeerID]
-	if len(points) == 0 {
-		return
-	}
+func (s *streamSeries) seed(first detect.Point) {
+	all := s.owner.group.streams[s.owner.peerID]
+	index := s.Measure - s.owner.series[0].Measure
 	peers := make([]*track.Track, 0, maxPeers)
 	for i := 0; i < len(all); i += len(all)/maxPeers + 1 {
-		if p := all[i]; p.series[0].HasBaseline() && p.Identity == s.stream.Identity {
-			peers = append(peers, &p.series[s.index].Track)
+		if p := all[i]; p.series[0].HasBaseline() {
+			peers = append(peers, &p.series[index].Track)
 		}
 	}
-	s.Seed(points[0], peers)
+	s.Seed(first, peers)
 }
 
 // allStreams yields the streams of g in unspecified order.

@@ -38,12 +38,9 @@ type Options struct {
 	Store  metricstore.Options
 	// BaselinesPath is the file in which the monitor saves its baselines.
 	BaselinesPath string
-	// ReplayWindow and ReplayBytes limit the OTLP metrics from which a Leader restores streams.
-	ReplayWindow time.Duration
-	ReplayBytes  int64
-	Log          *slog.Logger
-	Now          func() time.Time
-	Ingest       ingest.Metrics
+	Log           *slog.Logger
+	Now           func() time.Time
+	Ingest        ingest.Metrics
 	// Failures counts failures by operation. QueueFull counts the writes that had to wait.
 	Failures, QueueFull metric.Int64Counter
 }

@@ -12,11 +12,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/ctxtime"
-	"github.com/triflow/triflow/pkg/otlp/metricdata"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/storage/table"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
-	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/monitor"
 	"github.com/triflow/triflow/services/anomaly/internal/sharedlog"
 )
@@ -114,29 +112,13 @@ func (l *Leader) claim(ctx context.Context) (err error) {
 // Store returns the metric store, which is valid until Close. The caller must not write to it.
 func (l *Leader) Store() *metricstore.Store { return l.follower.writer.Store }
 
-// Recover brings m, which has loaded its checkpoint and baselines, up to date with the store. It must
-// be called once. The entries after the checkpoint are evaluated, because their anomalies may not
-// have been stored. Earlier ones only restore the streams.
+// Recover schedules the increments after the checkpoint of m for evaluation, because their anomalies
+// may not have been stored. It must be called once.
 func (l *Leader) Recover(ctx context.Context, m *monitor.Monitor) error {
 	l.monitor = m
-	checkpoint, req := sharedlog.ParsePosition(m.LogPosition()), new(metricdata.Request)
-	finishReplay := sync.OnceFunc(m.FinishReplay)
-	err := l.opts.Shared.Replay(ctx, checkpoint, l.log.Position(), l.opts.ReplayWindow, l.opts.ReplayBytes, func(e sharedlog.Entry) error {
-		evaluated := e.Compare(checkpoint) <= 0
-		if !evaluated {
-			finishReplay()
-		}
+	err := l.opts.Shared.Replay(ctx, sharedlog.ParsePosition(m.LogPosition()), l.log.Position(), func(e sharedlog.Entry) error {
 		return forEachRecord(e, func(tenant string, request proto.Message) error {
-			switch in := request.(type) {
-			case *handoffv1.PushRequest:
-				switch {
-				case req.Decode(in.GetPayload()) != nil: // the ledger has counted it
-				case evaluated:
-					m.ReplayMetrics(tenant, req, in.GetReceiveTime().AsTime())
-				default:
-					m.StageMetrics(tenant, req, in.GetReceiveTime().AsTime())
-				}
-			case *anomalyv1.AddIncrementsRequest:
+			if in, ok := request.(*anomalyv1.AddIncrementsRequest); ok {
 				stageIncrements(m, tenant, in)
 			}
 			return nil
@@ -145,7 +127,6 @@ func (l *Leader) Recover(ctx context.Context, m *monitor.Monitor) error {
 	if err != nil {
 		return err
 	}
-	finishReplay()
 	m.SetLogPosition(l.log.Position().Bytes())
 	return nil
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/eventtime/updates"
-	"github.com/triflow/triflow/pkg/otlp/metricdata"
 	"github.com/triflow/triflow/pkg/storage/codec"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -73,12 +72,7 @@ func apply(ctx context.Context, e sharedlog.Entry, w *ingest.Writer, m *monitor.
 				Tenant: name, Sender: in.GetSender(), Position: in.GetPosition(), Items: int(in.GetItems()),
 				ReceiveTime: in.GetReceiveTime().AsTime(), Payload: in.GetPayload(),
 			}
-			return w.Write(ctx, b, func(req *metricdata.Request) error {
-				if m != nil {
-					w.Metrics.Accepted.Add(ctx, int64(m.StageMetrics(name, req, b.ReceiveTime)))
-				}
-				return nil
-			})
+			return w.Write(ctx, b, m)
 		case *anomalyv1.AddIncrementsRequest:
 			err := w.Store.WriteIncrements(ctx, in)
 			if err == nil && m != nil {

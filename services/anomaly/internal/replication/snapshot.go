@@ -53,7 +53,7 @@ func (l *Leader) snapshotStore(ctx context.Context) error {
 	if err := l.opts.Shared.WriteSnapshot(ctx, s, l.Store().WriteSnapshot); err != nil {
 		return err
 	}
-	return l.opts.Shared.Truncate(ctx, position, s.Time.Add(-max(l.opts.ReplayWindow, snapshotInterval)))
+	return l.opts.Shared.Truncate(ctx, position, s.Time.Add(-snapshotInterval))
 }
 
 // uploadBaselines stores the file of the baselines if it has changed.

@@ -56,7 +56,7 @@ type Entry struct {
 	Position
 	// Time has microsecond precision and does not decrease within an epoch.
 	Time time.Time
-	// Metrics is separate from the other writes, so that Replay can read it alone.
+	// Metrics is separate from the other writes, so that Replay can omit it.
 	Metrics, Other []byte
 }
 

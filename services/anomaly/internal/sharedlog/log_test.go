@@ -59,21 +59,17 @@ func TestIntegrationFollowReadsEachEntryOnceOrFails(t *testing.T) {
 	}
 }
 
-func TestIntegrationReplayLimitsTheMetricsBeforeTheCheckpoint(t *testing.T) {
+func TestIntegrationReplayOmitsMetrics(t *testing.T) {
 	t.Parallel()
 	l := newLog(t)
 	fill(t, l, 5, 0, 10)
 	fill(t, l, 9, 1, 3)
-	replay := func(window time.Duration, maxBytes int64) (got string) {
-		require.NoError(t, l.Replay(t.Context(), Position{5, 8}, Position{9, 1}, window, maxBytes, func(e Entry) error {
-			got += string(e.Metrics) + string(e.Other) + " "
-			return nil
-		}))
-		return got
-	}
-	require.Equal(t, "m m m m mo o mo ", replay(time.Hour, 100))
-	require.Equal(t, "m m m mo o mo ", replay(time.Hour, 3))
-	require.Equal(t, "m m mo o mo ", replay(20*time.Second, 100))
+	var got string
+	require.NoError(t, l.Replay(t.Context(), Position{5, 8}, Position{9, 1}, func(e Entry) error {
+		got += string(e.Metrics) + string(e.Other) + " "
+		return nil
+	}))
+	require.Equal(t, "o o o ", got)
 }
 
 func TestIntegrationLatestCompleteSnapshotIsKept(t *testing.T) {

@@ -42,26 +42,16 @@ func (l *Log) Follow(ctx context.Context, after Position, visit func(Entry) erro
 			}
 			after = h.Position
 		}
-		if err := l.read(ctx, headers[1:], Position{}, visit); err != nil || len(headers) < pageEntries {
+		if err := l.read(ctx, headers[1:], "metrics", visit); err != nil || len(headers) < pageEntries {
 			return err
 		}
 	}
 }
 
-// Replay calls visit in order for the entries in (checkpoint, until], and before that for the recent
-// entries up to checkpoint that have Metrics, without their Other field. Those span at most window
-// and have at most maxBytes of Metrics. Replay skips the entries that have been deleted.
-func (l *Log) Replay(ctx context.Context, checkpoint, until Position, window time.Duration, maxBytes int64, visit func(Entry) error) error {
-	from := checkpoint
-	var first Position
-	q := clickhouse.Bind(`SELECT epoch, idx FROM (
-		SELECT epoch, idx, time_us, sum(metrics_bytes) OVER (ORDER BY epoch DESC, idx DESC) AS total, max(time_us) OVER () AS newest
-		FROM `+logTable+` WHERE metrics_bytes > 0 AND NOT ?
-	) WHERE total <= ? AND time_us >= newest - ? ORDER BY epoch, idx LIMIT 1`, notBefore(checkpoint.next()), maxBytes, window.Microseconds())
-	if err := l.query(ctx, logTable, q, func() { from = first }, &first.Epoch, &first.Index); err != nil {
-		return err
-	}
-	for from.Compare(until) <= 0 {
+// Replay calls visit in order for the entries in (checkpoint, until], without their Metrics field. It
+// skips the entries that have been deleted.
+func (l *Log) Replay(ctx context.Context, checkpoint, until Position, visit func(Entry) error) error {
+	for from := checkpoint.next(); from.Compare(until) <= 0; {
 		headers, err := l.list(ctx, from)
 		if err != nil {
 			return err
@@ -70,10 +60,8 @@ func (l *Log) Replay(ctx context.Context, checkpoint, until Position, window tim
 			return wrap("read", logTable, fmt.Errorf("entry %v does not exist", until))
 		}
 		from = headers[len(headers)-1].next()
-		headers = slices.DeleteFunc(headers, func(h header) bool {
-			return h.Compare(until) > 0 || h.Compare(checkpoint) <= 0 && h.metricsBytes == 0
-		})
-		if err := l.read(ctx, headers, checkpoint, visit); err != nil {
+		headers = slices.DeleteFunc(headers, func(h header) bool { return h.Compare(until) > 0 })
+		if err := l.read(ctx, headers, "''", visit); err != nil {
 			return err
 		}
 	}
@@ -94,24 +82,20 @@ func (l *Log) list(ctx context.Context, from Position) (headers []header, err er
 	return headers, err
 }
 
-// read calls visit for the entries with the given headers. Those up to metricsOnly lack Other.
-func (l *Log) read(ctx context.Context, headers []header, metricsOnly Position, visit func(Entry) error) error {
+// read calls visit for the entries with the given headers. metrics is the expression for
+// Entry.Metrics.
+func (l *Log) read(ctx context.Context, headers []header, metrics string, visit func(Entry) error) error {
 	for len(headers) > 0 {
 		first, n := headers[0], 0
-		whole := first.Compare(metricsOnly) > 0
 		var indexes []uint64
 		for size := uint64(0); n < len(headers) && size < pageBytes; n++ {
 			h := headers[n]
-			if h.Epoch != first.Epoch || whole != (h.Compare(metricsOnly) > 0) {
+			if h.Epoch != first.Epoch {
 				break
 			}
 			indexes, size = append(indexes, h.Index), size+h.metricsBytes+h.otherBytes
 		}
-		other := "''"
-		if whole {
-			other = "other"
-		}
-		entries, err := l.fetch(ctx, first.Epoch, indexes, other)
+		entries, err := l.fetch(ctx, first.Epoch, indexes, metrics)
 		if err != nil {
 			return err
 		}
@@ -125,12 +109,12 @@ func (l *Log) read(ctx context.Context, headers []header, metricsOnly Position, 
 	return nil
 }
 
-// fetch returns entries of an epoch. other is the expression for Entry.Other.
-func (l *Log) fetch(ctx context.Context, epoch uint64, indexes []uint64, other string) (entries []Entry, err error) {
+// fetch returns entries of an epoch. metricsColumn is the expression for Entry.Metrics.
+func (l *Log) fetch(ctx context.Context, epoch uint64, indexes []uint64, metricsColumn string) (entries []Entry, err error) {
 	var index uint64
 	var timeUS int64
 	var metrics, rest string
-	q := clickhouse.Bind("SELECT idx, time_us, metrics, "+other+" FROM "+logTable+" WHERE epoch = ? AND idx IN (?) ORDER BY idx LIMIT 1 BY idx", epoch, indexes)
+	q := clickhouse.Bind("SELECT idx, time_us, "+metricsColumn+", other FROM "+logTable+" WHERE epoch = ? AND idx IN (?) ORDER BY idx LIMIT 1 BY idx", epoch, indexes)
 	err = l.query(ctx, logTable, q, func() {
 		entries = append(entries, Entry{Position{epoch, index}, time.UnixMicro(timeUS), []byte(metrics), []byte(rest)})
 	}, &index, &timeUS, &metrics, &rest)

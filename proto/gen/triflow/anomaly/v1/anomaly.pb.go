@@ -421,8 +421,9 @@ func (PointMark) EnumDescriptor() ([]byte, []int) {
 // name, it is in service_id, client_id or server_id.
 //
 // OTLP metrics keep their names and are labeled with service, the point's attributes and the
-// resource attributes that name an instance, host, pod or container. If the resource has other
-// attributes, resource_id holds a hash of all of them.
+// resource attributes that name an instance, host, pod or container. If the resource has attributes
+// other than service.name, service.namespace and service.instance.id, resource_id holds a hash of all
+// of them.
 //
 // A monotonic sum becomes a per-second rate. A histogram becomes <name>.rate,
 // <name>.mean and, if it has buckets, <name>.p90. Missing, NaN and infinite values appear only in
@@ -2146,14 +2147,15 @@ type MetricStream struct {
 	Temporality Temporality `protobuf:"varint,6,opt,name=temporality,proto3,enum=triflow.anomaly.v1.Temporality" json:"temporality,omitempty"`
 	// Whether a sum is monotonic.
 	Monotonic bool `protobuf:"varint,7,opt,name=monotonic,proto3" json:"monotonic,omitempty"`
-	// The most recent points, oldest first.
+	// The latest anomaly.history-points points in the range, oldest first.
 	Points []*MetricPoint `protobuf:"bytes,8,rep,name=points,proto3" json:"points,omitempty"`
-	// Statistics over all points since the stream was first seen.
+	// Statistics over these points.
 	Stats *StreamStats `protobuf:"bytes,9,opt,name=stats,proto3" json:"stats,omitempty"`
-	// All attributes of the resource, as text.
+	// The attributes of the resource, as text. Descriptive ones, such as telemetry.sdk.name, are only
+	// in the metric target_info.
 	Resource map[string]string `protobuf:"bytes,10,rep,name=resource,proto3" json:"resource,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Entities *Entities         `protobuf:"bytes,11,opt,name=entities,proto3" json:"entities,omitempty"`
-	// Whether the range starts at or before a point that was evicted from this list.
+	// Whether the range has earlier points.
 	Truncated     bool `protobuf:"varint,12,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2273,11 +2275,13 @@ func (x *MetricStream) GetTruncated() bool {
 	return false
 }
 
-// MetricPoint is a received point and its increase over the previous one. In JSON, non-finite
-// doubles are "NaN", "Infinity" or "-Infinity", and 64-bit integers are strings.
+// MetricPoint is a stored point and its increase over the previous one. Times have millisecond
+// precision. In JSON, non-finite doubles are "NaN", "Infinity" or "-Infinity", and 64-bit integers
+// are strings.
 type MetricPoint struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// As received. Unset if the timestamp was 0.
+	// Unset if it is unknown, or if it was more than an hour before the first cumulative point. A zero
+	// that begins a cumulative sequence is reported as the start time of the following points.
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	Time      *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
 	// Value of a gauge or sum. Unset for a gap.
@@ -2361,6 +2365,7 @@ func (x *MetricPoint) GetAsDouble() float64 {
 	return 0
 }
 
+// Deprecated: Marked as deprecated in triflow/anomaly/v1/anomaly.proto.
 func (x *MetricPoint) GetAsInt() int64 {
 	if x != nil {
 		if x, ok := x.Value.(*MetricPoint_AsInt); ok {
@@ -2414,6 +2419,9 @@ type MetricPoint_AsDouble struct {
 }
 
 type MetricPoint_AsInt struct {
+	// Never set: the metric store holds doubles.
+	//
+	// Deprecated: Marked as deprecated in triflow/anomaly/v1/anomaly.proto.
 	AsInt int64 `protobuf:"varint,4,opt,name=as_int,json=asInt,proto3,oneof"`
 }
 
@@ -2421,7 +2429,7 @@ func (*MetricPoint_AsDouble) isMetricPoint_Value() {}
 
 func (*MetricPoint_AsInt) isMetricPoint_Value() {}
 
-// StreamStats summarizes the distinct points of a stream.
+// StreamStats summarizes the returned points of a stream.
 type StreamStats struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Points with finite values only.
@@ -2432,12 +2440,14 @@ type StreamStats struct {
 	NonFiniteCount uint64 `protobuf:"varint,3,opt,name=non_finite_count,json=nonFiniteCount,proto3" json:"non_finite_count,omitempty"`
 	Gaps           uint64 `protobuf:"varint,4,opt,name=gaps,proto3" json:"gaps,omitempty"`
 	Resets         uint64 `protobuf:"varint,5,opt,name=resets,proto3" json:"resets,omitempty"`
-	// Points ignored because their start time and time had already been seen.
+	// Always 0. GetLedger counts the duplicate and late points of a tenant.
+	//
+	// Deprecated: Marked as deprecated in triflow/anomaly/v1/anomaly.proto.
 	Duplicates uint64 `protobuf:"varint,6,opt,name=duplicates,proto3" json:"duplicates,omitempty"`
-	// Points ignored because they were older than all retained points.
+	// Deprecated: Marked as deprecated in triflow/anomaly/v1/anomaly.proto.
 	Late uint64 `protobuf:"varint,7,opt,name=late,proto3" json:"late,omitempty"`
-	// Quantiles of all observations since the first start time. Unset without buckets or
-	// observations.
+	// Quantiles of the observations, including all those of a first cumulative point. Unset without
+	// buckets or observations.
 	P50           *float64 `protobuf:"fixed64,8,opt,name=p50,proto3,oneof" json:"p50,omitempty"`
 	P90           *float64 `protobuf:"fixed64,9,opt,name=p90,proto3,oneof" json:"p90,omitempty"`
 	P99           *float64 `protobuf:"fixed64,10,opt,name=p99,proto3,oneof" json:"p99,omitempty"`
@@ -2510,6 +2520,7 @@ func (x *StreamStats) GetResets() uint64 {
 	return 0
 }
 
+// Deprecated: Marked as deprecated in triflow/anomaly/v1/anomaly.proto.
 func (x *StreamStats) GetDuplicates() uint64 {
 	if x != nil {
 		return x.Duplicates
@@ -2517,6 +2528,7 @@ func (x *StreamStats) GetDuplicates() uint64 {
 	return 0
 }
 
+// Deprecated: Marked as deprecated in triflow/anomaly/v1/anomaly.proto.
 func (x *StreamStats) GetLate() uint64 {
 	if x != nil {
 		return x.Late
@@ -2552,8 +2564,8 @@ type QueryMetricsRequest struct {
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Name or ID of the service. Empty matches all.
 	Service string `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
-	// Restricts points, but not statistics, to [start_time, end_time). Defaults to all retained
-	// points.
+	// Restricts points to [start_time, end_time). Defaults to all points since the stream became
+	// active.
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
 	EndTime   *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
 	// Page size, 1 to 1000. Defaults to 100.
@@ -2642,7 +2654,7 @@ type QueryMetricsResponse struct {
 	Streams []*MetricStream        `protobuf:"bytes,1,rep,name=streams,proto3" json:"streams,omitempty"`
 	// Empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
-	// Set if the range may have older points than those returned, which PromQL can query.
+	// Set if the range may have other points than those returned, which PromQL can query.
 	Warnings      []string `protobuf:"bytes,3,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3785,13 +3797,13 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a;\n" +
 	"\rResourceEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x98\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9c\x03\n" +
 	"\vMetricPoint\x129\n" +
 	"\n" +
 	"start_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x12.\n" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x1d\n" +
-	"\tas_double\x18\x03 \x01(\x01H\x00R\basDouble\x12\x17\n" +
-	"\x06as_int\x18\x04 \x01(\x03H\x00R\x05asInt\x12\x19\n" +
+	"\tas_double\x18\x03 \x01(\x01H\x00R\basDouble\x12\x1b\n" +
+	"\x06as_int\x18\x04 \x01(\x03B\x02\x18\x01H\x00R\x05asInt\x12\x19\n" +
 	"\x05count\x18\x05 \x01(\x04H\x01R\x05count\x88\x01\x01\x12\x15\n" +
 	"\x03sum\x18\x06 \x01(\x01H\x02R\x03sum\x88\x01\x01\x12$\n" +
 	"\vdelta_count\x18\a \x01(\x04H\x03R\n" +
@@ -3803,18 +3815,18 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x04_sumB\x0e\n" +
 	"\f_delta_countB\f\n" +
 	"\n" +
-	"_delta_sum\"\xcd\x02\n" +
+	"_delta_sum\"\xd5\x02\n" +
 	"\vStreamStats\x12!\n" +
 	"\ffinite_count\x18\x01 \x01(\x04R\vfiniteCount\x12$\n" +
 	"\vfinite_mean\x18\x02 \x01(\x01H\x00R\n" +
 	"finiteMean\x88\x01\x01\x12(\n" +
 	"\x10non_finite_count\x18\x03 \x01(\x04R\x0enonFiniteCount\x12\x12\n" +
 	"\x04gaps\x18\x04 \x01(\x04R\x04gaps\x12\x16\n" +
-	"\x06resets\x18\x05 \x01(\x04R\x06resets\x12\x1e\n" +
+	"\x06resets\x18\x05 \x01(\x04R\x06resets\x12\"\n" +
 	"\n" +
-	"duplicates\x18\x06 \x01(\x04R\n" +
-	"duplicates\x12\x12\n" +
-	"\x04late\x18\a \x01(\x04R\x04late\x12\x15\n" +
+	"duplicates\x18\x06 \x01(\x04B\x02\x18\x01R\n" +
+	"duplicates\x12\x16\n" +
+	"\x04late\x18\a \x01(\x04B\x02\x18\x01R\x04late\x12\x15\n" +
 	"\x03p50\x18\b \x01(\x01H\x01R\x03p50\x88\x01\x01\x12\x15\n" +
 	"\x03p90\x18\t \x01(\x01H\x02R\x03p90\x88\x01\x01\x12\x15\n" +
 	"\x03p99\x18\n" +

@@ -54,8 +54,8 @@ type AnomalyServiceClient interface {
 	// QuerySeries returns the points of up to 1000 matching series, without windows that are still
 	// open. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if the range holds too many points.
 	QuerySeries(ctx context.Context, in *QuerySeriesRequest, opts ...grpc.CallOption) (*QuerySeriesResponse, error)
-	// QueryMetrics lists OTLP metric streams with their most recent points, ordered by name and then
-	// by first arrival. Errors: INVALID_ARGUMENT.
+	// QueryMetrics lists the active OTLP metric streams with their most recent stored points, ordered
+	// by name and then by first arrival. Errors: INVALID_ARGUMENT.
 	QueryMetrics(ctx context.Context, in *QueryMetricsRequest, opts ...grpc.CallOption) (*QueryMetricsResponse, error)
 	// ChartMetrics evaluates a PromQL range query and can run anomaly detection on the result. It
 	// returns the errors of SeriesService.QueryRange.
@@ -211,8 +211,8 @@ type AnomalyServiceServer interface {
 	// QuerySeries returns the points of up to 1000 matching series, without windows that are still
 	// open. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if the range holds too many points.
 	QuerySeries(context.Context, *QuerySeriesRequest) (*QuerySeriesResponse, error)
-	// QueryMetrics lists OTLP metric streams with their most recent points, ordered by name and then
-	// by first arrival. Errors: INVALID_ARGUMENT.
+	// QueryMetrics lists the active OTLP metric streams with their most recent stored points, ordered
+	// by name and then by first arrival. Errors: INVALID_ARGUMENT.
 	QueryMetrics(context.Context, *QueryMetricsRequest) (*QueryMetricsResponse, error)
 	// ChartMetrics evaluates a PromQL range query and can run anomaly detection on the result. It
 	// returns the errors of SeriesService.QueryRange.

@@ -85,8 +85,8 @@ type AnomalyServiceClient interface {
 	// QuerySeries returns the points of up to 1000 matching series, without windows that are still
 	// open. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if the range holds too many points.
 	QuerySeries(context.Context, *connect.Request[v1.QuerySeriesRequest]) (*connect.Response[v1.QuerySeriesResponse], error)
-	// QueryMetrics lists OTLP metric streams with their most recent points, ordered by name and then
-	// by first arrival. Errors: INVALID_ARGUMENT.
+	// QueryMetrics lists the active OTLP metric streams with their most recent stored points, ordered
+	// by name and then by first arrival. Errors: INVALID_ARGUMENT.
 	QueryMetrics(context.Context, *connect.Request[v1.QueryMetricsRequest]) (*connect.Response[v1.QueryMetricsResponse], error)
 	// ChartMetrics evaluates a PromQL range query and can run anomaly detection on the result. It
 	// returns the errors of SeriesService.QueryRange.
@@ -270,8 +270,8 @@ type AnomalyServiceHandler interface {
 	// QuerySeries returns the points of up to 1000 matching series, without windows that are still
 	// open. Errors: INVALID_ARGUMENT; RESOURCE_EXHAUSTED if the range holds too many points.
 	QuerySeries(context.Context, *connect.Request[v1.QuerySeriesRequest]) (*connect.Response[v1.QuerySeriesResponse], error)
-	// QueryMetrics lists OTLP metric streams with their most recent points, ordered by name and then
-	// by first arrival. Errors: INVALID_ARGUMENT.
+	// QueryMetrics lists the active OTLP metric streams with their most recent stored points, ordered
+	// by name and then by first arrival. Errors: INVALID_ARGUMENT.
 	QueryMetrics(context.Context, *connect.Request[v1.QueryMetricsRequest]) (*connect.Response[v1.QueryMetricsResponse], error)
 	// ChartMetrics evaluates a PromQL range query and can run anomaly detection on the result. It
 	// returns the errors of SeriesService.QueryRange.
