@@ -49,6 +49,8 @@ func TestFirstCause(t *testing.T) {
 		{"errors during warm-up", "pay/errors", shop().failingPay("declined").with(symptom.CriticalPath, "pay").
 			add(symptom.SelfTime, "pay", symptom.Observation{Strength: 1, Score: 8, Before: 0.003, During: 0.009})},
 		{"database down", "db/unavailable_dependency", shop().failingAPI().with(symptom.CallErrors, "api>db")},
+		{"lock timeouts", "db/slow_dependency", shop().failingAPI().
+			with(symptom.CallErrors, "api>db").add(symptom.ErrorOrigin, "db", symptom.Observation{Strength: 1, Score: 1, ErrorText: "canceling statement due to lock timeout"})},
 		{"negligible self time", "db/slow_dependency", shop().slowDatabase().add(symptom.SelfTime, "api web", tiny)},
 		{"overload", "pay/overload", shop().slowPay().with(symptom.TrafficUp, "web api pay")},
 		{"lag", "pay/consumer_lag", shop().with(symptom.Lag, "pay")},
