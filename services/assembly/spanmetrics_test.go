@@ -206,3 +206,26 @@ func TestBusyTimeIsTheUnionOfRequests(t *testing.T) {
 	require.Equal(t, []string{"10", "GET 5", "POST 5"}, h.totals(spanseries.InFlight, spanseries.SpanName))
 	require.Equal(t, []string{"7.5", "GET 5", "POST 5"}, h.totals(spanseries.Busy, spanseries.SpanName))
 }
+
+func TestBusyTrafficIsCountedOncePerWindow(t *testing.T) {
+	h := newHarness(t)
+	defer h.close()
+	var commits []int
+	for second := range 7 {
+		var spans []*tracev1.Span
+		for i := range 1000 {
+			spans = append(spans, NewSpan(uint64(1000*second+i+1), 1, 0, "GET", KindServer, 0, 1))
+		}
+		if second >= 5 {
+			spans = spans[:10]
+		}
+		h.push(uint64(second+1), ServiceSpans("cart", spans...))
+		before := h.spanMetrics.Stats().OutboxBytes
+		h.countOnce(t.Context())
+		if h.spanMetrics.Stats().OutboxBytes > before {
+			commits = append(commits, second)
+		}
+		h.clock.advance(time.Second)
+	}
+	require.Equal(t, []int{4, 5, 6}, commits)
+}
