@@ -90,6 +90,10 @@ func TestLargeTenantGetsRequestedAndAnomalousMetrics(t *testing.T) {
 	require.Equal(t, []string{"cart items", "cart m0", "pay items"}, slices.Sorted(maps.Keys(got)))
 	require.Contains(t, warnings[0], "more than 5000 metric series")
 
+	h.send(load{window: 1, service: "web", server: "cart", ok: 5})
+	got, _ = h.readEvidence(evidencev1.Source_SOURCE_METRICS, 0, 1, "web")
+	require.Contains(t, got, "cart m0", "a neighbor")
+
 	h.s.anomalies.Stage(tenant.Default, "a", &anomalyv1.Anomaly{Id: "a", ServiceId: "pay", Series: &anomalyv1.Series{Name: "m4999"}})
 	require.NoError(t, h.s.anomalies.Flush())
 	got, _ = h.readEvidence(evidencev1.Source_SOURCE_METRICS, 0, 1)

@@ -15,15 +15,18 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/semantics"
+	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	"github.com/triflow/triflow/services/anomaly/internal/derive"
 )
 
 // These limits keep the cost of a snapshot independent of the size of a tenant.
 const (
-	// A tenant with more than maxStreams OTLP streams gets maxFocusStreams of selected services.
-	maxStreams, maxFocusStreams = 5000, 500
+	// A tenant with more than maxStreams OTLP streams gets that many of selected services, or
+	// maxQuietStreams while no service is affected.
+	maxStreams, maxQuietStreams = 5000, 500
 	// maxSubjects is the number of resources, instances, operations, edges or log templates that are read.
 	maxSubjects = 2000
 	// Up to maxAnomalousServices are selected from the latest maxAnomalies of the range.
@@ -32,28 +35,64 @@ const (
 	maxAnomalousMetrics = 20
 )
 
-// focus returns the requested services followed by those with the strongest anomalies in the range,
-// and these anomalies.
-func (r *reader) focus(ctx context.Context) (services []string, anomalies []*anomalyv1.Anomaly, err error) {
-	anomalies, _, err = r.anomalies.List(tenant.FromContext(ctx), "", maxAnomalies, func(a *anomalyv1.Anomaly) bool {
+// focus is the part of a large tenant that is read in detail.
+type focus struct {
+	// services is in order of priority: the affected services, their neighbors, and other services
+	// with anomalies. A service is affected if it was requested or its spans show an anomaly.
+	services []string
+	affected int
+	// anomalies has the strongest anomalies in the range.
+	anomalies []*anomalyv1.Anomaly
+}
+
+func (r *reader) findFocus(ctx context.Context) (focus, error) {
+	anomalies, _, err := r.anomalies.List(tenant.FromContext(ctx), "", maxAnomalies, func(a *anomalyv1.Anomaly) bool {
 		ended := a.GetEndTime() != nil && a.GetEndTime().AsTime().UnixMilli() <= r.in.GetRange().GetStart()
 		return !ended && a.GetStartTime().AsTime().UnixMilli() <= r.end
 	})
 	slices.SortStableFunc(anomalies, func(a, b *anomalyv1.Anomaly) int { return cmp.Compare(b.GetScore(), a.GetScore()) })
-	services = slices.Clone(r.in.GetServices())
-	for _, a := range anomalies {
-		if len(services) < len(r.in.GetServices())+maxAnomalousServices && !slices.Contains(services, a.GetServiceId()) {
-			services = append(services, a.GetServiceId())
+	f := focus{services: slices.Clone(r.in.GetServices()), anomalies: anomalies[:min(len(anomalies), maxAnomalousMetrics)]}
+	addAnomalous := func(fromSpans bool) {
+		limit := len(f.services) + maxAnomalousServices
+		for _, a := range anomalies {
+			if name := a.GetSeries().GetName(); len(f.services) < limit && fromSpans == (derive.IsReserved(name) && name != derive.LogRate) {
+				f.add(a.GetServiceId())
+			}
 		}
 	}
-	return services, anomalies[:min(len(anomalies), maxAnomalousMetrics)], err
+	addAnomalous(true)
+	f.affected = len(f.services)
+	if err == nil && f.affected > 0 {
+		err = r.store.ViewDerived(ctx, selector(spanseries.EdgeClient), func(edges []metricstore.DerivedSeries) error {
+			f.addNeighbors(edges)
+			return nil
+		})
+	}
+	addAnomalous(false)
+	return f, err
+}
+
+func (f *focus) add(service string) {
+	if !slices.Contains(f.services, service) {
+		f.services = append(f.services, service)
+	}
+}
+
+func (f *focus) addNeighbors(edges []metricstore.DerivedSeries) {
+	for _, e := range edges {
+		client, server := e.Labels.Get(spanseries.Client), e.Labels.Get(spanseries.Server)
+		if affected := f.services[:f.affected]; slices.Contains(affected, client) || slices.Contains(affected, server) {
+			f.add(server)
+			f.add(client)
+		}
+	}
 }
 
 // restrict records in the response that only the selected services and anomalies were read.
 func (r *reader) restrict(what string, limit int, selected []string) {
 	r.out.Selection = xxhash.Sum64(fmt.Append(nil, r.out.GetSelection(), what, slices.Sorted(slices.Values(selected))))
 	r.out.Warnings = append(r.out.Warnings,
-		fmt.Sprintf("The tenant has more than %d %s. They were read only for services that were requested or have anomalies.", limit, what))
+		fmt.Sprintf("The tenant has more than %d %s. They were read only for services that were requested or have anomalies, and for their neighbors.", limit, what))
 }
 
 // limitDetail removes the groups outside the focus if more than maxSubjects are active in the range.
@@ -72,7 +111,8 @@ func (r *reader) limitDetail(ctx context.Context, f *family, groups map[subject]
 	if active <= maxSubjects {
 		return nil
 	}
-	services, _, err := r.focus(ctx)
+	focus, err := r.focus()
+	services := focus.services
 	merged := map[subject][]metricstore.DerivedSeries{}
 	for s, group := range groups {
 		if slices.Contains(services, s.resource.id) || slices.Contains(services, s.peer.id) {
@@ -94,19 +134,22 @@ func (r *reader) streamQuery(ctx context.Context) (metricstore.StreamQuery, erro
 	if !r.hasManyStreams(ctx) {
 		return q, nil
 	}
-	services, anomalies, err := r.focus(ctx)
-	q.Matchers, q.Limit = [][]*labels.Matcher{}, maxFocusStreams
-	selected := slices.Clone(services)
-	for _, a := range anomalies {
+	focus, err := r.focus()
+	q.Matchers = [][]*labels.Matcher{}
+	if focus.affected == 0 {
+		q.Limit = maxQuietStreams
+	}
+	limit, selected := q.Limit, slices.Clone(focus.services)
+	for _, a := range focus.anomalies {
 		q.Matchers = append(q.Matchers, r.anomalyMatchers(ctx, a)...)
 		selected = append(selected, a.GetId())
 	}
-	q.Matchers = append(q.Matchers, r.resourceMatchers(ctx, services)...)
+	q.Matchers = append(q.Matchers, r.resourceMatchers(ctx, focus.services)...)
 	// A bad state need not have an anomaly, so its metrics are read for all services.
 	for _, d := range r.store.Descriptors(ctx) {
 		if semantics.Default().Resolve(semantics.Series{Name: d.Name}).Class == semantics.Status {
 			q.Matchers = append(q.Matchers, r.store.MetricMatchers(ctx, "", []string{d.Name}, nil)...)
-			q.Limit = maxFocusStreams + maxStreams
+			q.Limit = limit + maxStreams
 		}
 	}
 	r.restrict("metric series", maxStreams, selected)

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/prometheus/common/model"
@@ -41,6 +42,7 @@ type reader struct {
 	// Points in (start, end] are returned, and earlier ones if history is set.
 	start, end int64
 	history    bool
+	focus      func() (focus, error) // computed once
 }
 
 func (srv *server) ReadSeries(ctx context.Context, in *evidencev1.ReadSeriesRequest) (*evidencev1.ReadSeriesResponse, error) {
@@ -48,6 +50,7 @@ func (srv *server) ReadSeries(ctx context.Context, in *evidencev1.ReadSeriesRequ
 		server: srv, in: in, out: &evidencev1.ReadSeriesResponse{},
 		start: max(in.GetRange().GetStart(), in.GetAfter()), end: in.GetRange().GetEnd(), history: in.GetHistory() && in.GetAfter() == 0,
 	}
+	r.focus = sync.OnceValues(func() (focus, error) { return r.findFocus(ctx) })
 	var err error
 	switch in.GetSource() {
 	case evidencev1.Source_SOURCE_SPANS:
