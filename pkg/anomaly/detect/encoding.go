@@ -7,7 +7,7 @@ import (
 )
 
 // encodingVersion must change whenever the fields in walk do.
-const encodingVersion = 3
+const encodingVersion = 4
 
 // AppendBinary appends the state of the series, excluding its options, to b. It never fails.
 func (s *Series) AppendBinary(b []byte) ([]byte, error) {
@@ -67,7 +67,15 @@ func (s *statistics) walk(c *codec) {
 
 func (f *forecaster) walk(c *codec) {
 	y, seasonal := &f.cycle, f.profiles != nil
-	c.fields(&f.points, &f.rebased, &f.slope, &f.scale, f.first[:], &seasonal)
+	c.fields(&f.points, &f.rebased, &f.slope, &f.scale, &seasonal)
+	warmingUp := f.first != nil
+	c.fields(&warmingUp)
+	if warmingUp {
+		if c.decoding {
+			f.first = new([warmUpPoints]float64)
+		}
+		c.fields(f.first[:])
+	}
 	c.fields(&y.low, &y.high, &y.above, &y.matches, &y.crossed, &y.candidate, &y.period, &y.anchor)
 	f.best = int32(c.bounded(int(f.best), daily))
 	for i := range f.models {

@@ -39,10 +39,10 @@ type forecaster struct {
 	points   float64 // learned
 	models   [modelCount]model
 	best     int32
-	rebased  float32               // points since the last rebase; 0 if there is none to undo
-	slope    float64               // of the linear model, per second
-	scale    float64               // robust standard deviation of the forecast errors
-	first    [warmUpPoints]float64 // sorted
+	rebased  float32                // points since the last rebase; 0 if there is none to undo
+	slope    float64                // of the linear model, per second
+	scale    float64                // robust standard deviation of the forecast errors
+	first    *[warmUpPoints]float64 // sorted; nil after the warm-up
 	cycle    cycle
 	profiles *[modelCount - cyclic]profile // nil until needed
 }
@@ -181,10 +181,14 @@ func (f *forecaster) allocate(i int32, bins, spreads int) {
 // scale, which is taken to be at least floor.
 func (f *forecaster) learn(p *forecast, y, step, floor float64) {
 	if f.points++; f.points <= warmUpPoints {
+		if f.first == nil {
+			f.first = new([warmUpPoints]float64)
+		}
 		f.first[int(f.points)-1] = y
 		f.warmUp(floor)
 		return
 	}
+	f.first = nil
 	slow := min(8+f.points/2, max(48, 12*hour/step))
 	if f.rebased > 0 {
 		slow = min(slow, 8+float64(f.rebased)/16)

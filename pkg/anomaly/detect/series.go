@@ -120,6 +120,9 @@ func (s *Series) CopyFrom(src *Series) {
 	if src.silence != nil {
 		s.silence = new(*src.silence)
 	}
+	if src.forecaster.first != nil {
+		s.forecaster.first = new(*src.forecaster.first)
+	}
 	if src.forecaster.profiles == nil {
 		return
 	}
