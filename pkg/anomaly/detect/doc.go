@@ -19,6 +19,12 @@
 // and rates must also pass a binomial or Poisson test, which is valid for small counts. At least two
 // of the last five points must deviate in the same direction.
 //
+// # Scheduled jobs
+//
+// A burst that has occurred three times at equal intervals of ten minutes to a day is expected at
+// its next time, unless it is much higher or longer. After the fourth run, the limits are learned
+// again without the runs, so the same burst at another time is an anomaly.
+//
 // # Anomalies
 //
 // The baseline is frozen during a large anomaly. An anomaly closes after several normal points, or

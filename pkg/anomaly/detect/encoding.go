@@ -7,7 +7,7 @@ import (
 )
 
 // encodingVersion must change whenever the fields in walk do.
-const encodingVersion = 4
+const encodingVersion = 5
 
 // AppendBinary appends the state of the series, excluding its options, to b. It never fails.
 func (s *Series) AppendBinary(b []byte) ([]byte, error) {
@@ -52,6 +52,15 @@ func (s *Series) walk(c *codec) {
 	}
 	s.statistics.walk(c)
 	s.forecaster.walk(c)
+	s.schedule.walk(c)
+}
+
+func (s *schedule) walk(c *codec) {
+	c.fields(&s.level, &s.scale, &s.surplus, &s.current.start, &s.current.length, &s.current.peak)
+	for i := range s.jobs {
+		j := &s.jobs[i]
+		c.fields(&j.start, &j.length, &j.peak, &j.period, &j.runs)
+	}
 }
 
 func (s *statistics) walk(c *codec) {

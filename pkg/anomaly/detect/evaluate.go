@@ -13,6 +13,8 @@ const (
 	burstPoints = 4
 	// outageSize is the z-score from which a deviation is kept out of the baseline for longest.
 	outageSize = 8
+	// highWidening is the widening above which a forecast is much less certain than usual.
+	highWidening = 1.5
 	// Transformed values and scales are bounded so that their sums and ratios fit a float32.
 	maxMagnitude, minScale = 1e30, 1e-30
 	maxScore               = 1e6
@@ -41,12 +43,17 @@ func (s *Series) process(o *observation) Result {
 	if s.seeded > 0 {
 		y -= s.adoptLevel(p.expected, y)
 	}
-	s.forecaster.explain(&p, y)
+	s.adjustForecast(&p, t, y)
 	level := s.origin + p.expected
 	s.expected = s.kind.untransform(level)
 	floor := s.scaleFloor(o, level)
 	// A short history underestimates the spread, so widen it (by a quarter for 8 points).
 	scale := max(s.forecaster.scale, floor/p.widening) * (1 + 2/max(s.forecaster.points, 1))
+	if j := s.updateSchedule(o, t, y); j != nil && !s.episode.open {
+		// Only the profiles learn a run. Limits that included it would accept it at any time.
+		s.forecaster.observe(&p, t, y, s.step, s.age, 0)
+		return s.scheduledResult(j, scale)
+	}
 	e := (y - p.expected) / p.widening
 	var ev evidence
 	s.statistics.test(&ev, y, e, scale)
@@ -91,12 +98,53 @@ func (s *Series) process(o *observation) Result {
 	return r
 }
 
+// adjustForecast corrects the forecast for recurring changes that the selected model lacks.
+func (s *Series) adjustForecast(p *forecast, t, y float64) {
+	missing := s.schedule.missesRun(t, s.step)
+	// The cyclic model predicts the missing run, but is rarely selected because runs are not scored.
+	if missing && !math.IsNaN(p.byModel[cyclic]) {
+		p.expected = p.byModel[cyclic]
+		p.widening = 1
+		return
+	}
+	// A profile averages a run over its bins, so it is wrong just before and after the run.
+	if !missing && p.widening > highWidening && s.schedule.sharesBin(t, s.step) {
+		p.expected = float64(s.schedule.level)
+		p.widening = clamp(ratio(float64(s.schedule.scale), s.forecaster.scale), 1, maxMagnitude)
+	}
+	s.forecaster.explain(p, y)
+}
+
+// updateSchedule adds an observation to the schedule and returns the job that explains it, or nil.
+func (s *Series) updateSchedule(o *observation, t, y float64) *job {
+	if s.forecaster.points < minPoints {
+		return nil
+	}
+	floor := s.scaleFloor(o, s.origin+float64(s.schedule.level))
+	if confirmed := s.schedule.add(t, y, s.step, floor); confirmed {
+		s.statistics.restart() // the limits include the first runs
+	}
+	return s.schedule.running(t, y, s.step)
+}
+
+// scheduledResult returns the result for a point of a run of j. The band extends from the level to
+// the highest accepted peak.
+func (s *Series) scheduledResult(j *job, scale float64) Result {
+	level := s.origin + float64(s.schedule.level)
+	peak := float64(j.peak)
+	s.expected = s.kind.untransform(level + peak)
+	r := Result{Scored: true, Expected: s.expected, Score: s.smooth(&verdict{})}
+	r.Lower, _ = s.band(level+min(0, runMargin*peak), scale)
+	_, r.Upper = s.band(level+max(0, runMargin*peak), scale)
+	return r
+}
+
 // dropArtifacts clears the evidence that the forecasting model itself causes.
 func (s *Series) dropArtifacts(ev *evidence, p *forecast) {
 	if s.forecaster.best == linear {
 		ev.strengths[extreme] = 0 // a trend reaches new extremes all the time
 	}
-	if p.widening > 1.5 && ev.values[roughness] < 0 {
+	if p.widening > highWidening && ev.values[roughness] < 0 {
 		ev.strengths[roughness] = 0 // the errors are small because they were scaled down
 	}
 }
@@ -184,5 +232,6 @@ func (s *Series) recenter(o *observation) {
 		f.first[i] -= median
 	}
 	f.warmUp(s.scaleFloor(o, s.origin))
+	s.schedule = schedule{scale: float32(f.scale)}
 	s.statistics = statistics{points: f.points, trialFactor: s.statistics.trialFactor, rough: f.scale, usualRough: f.scale}
 }

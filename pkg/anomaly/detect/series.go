@@ -37,6 +37,7 @@ type baseline struct {
 	seeded         int32   // remaining seedPoints
 	recent         recentScores
 	repeats        repeats
+	schedule       schedule
 	forecaster     forecaster
 	statistics     statistics
 }

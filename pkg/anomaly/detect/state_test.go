@@ -52,7 +52,7 @@ func TestStateSize(t *testing.T) {
 	s.feed(30, sine(60))
 	size := int(unsafe.Sizeof(*s.Series))
 	require.Nil(t, s.forecaster.profiles)
-	require.LessOrEqual(t, size, 1152)
+	require.LessOrEqual(t, size, 1136)
 
 	s.feed(1000, sine(60))
 	for _, p := range s.forecaster.profiles {

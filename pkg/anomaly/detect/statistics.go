@@ -154,7 +154,7 @@ func (s *statistics) clearAverages() {
 	s.short, s.long, s.rough, s.errors = 0, 0, s.usualRough, [3]float32{}
 }
 
-// restart discards the statistics that depend on the forecasting model.
+// restart discards the statistics that depend on the forecasting model or the schedule.
 func (s *statistics) restart() {
 	kept := s.tails[extreme]
 	*s = statistics{points: min(s.points, 64), center: s.center, trialFactor: s.trialFactor, rough: s.rough, usualRough: s.rough}
