@@ -42,7 +42,7 @@ func (h *harness) reportAnomalies(in *anomalyv1.ReportAnomaliesRequest) {
 func TestReportedAnomaliesAreReplacedPerTenant(t *testing.T) {
 	h := newHarness(t, nil)
 	all := []*anomalyv1.Anomaly{newTemplate("cart", 1), newTemplate("cart", 2), newTemplate("cart", 3), newTemplate("pay", 4)}
-	all[2].Kind = anomalyv1.AnomalyKind_ANOMALY_KIND_MISSING_SUCCESSOR
+	all[2].Kind = anomalyv1.AnomalyKind_ANOMALY_KIND_VANISHED_TEMPLATE
 	for _, h.tenant = range []string{"a", "b"} {
 		h.reportAnomalies(&anomalyv1.ReportAnomaliesRequest{Anomalies: all})
 	}

@@ -1,7 +1,6 @@
 package logs
 
 import (
-	"context"
 	"fmt"
 	"math"
 	"testing"
@@ -10,12 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
 	otlplogsv1 "go.opentelemetry.io/proto/otlp/logs/v1"
-	"google.golang.org/grpc"
 
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/id"
-	"github.com/triflow/triflow/pkg/tenant"
-	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 )
 
@@ -65,48 +61,4 @@ func TestListSequences(t *testing.T) {
 		_, err := s.server.ListSequences(t.Context(), in)
 		require.ErrorContains(t, err, field)
 	}
-}
-
-// anomalySink forwards reported anomalies and deletions.
-type anomalySink struct {
-	sink
-	reported chan []*anomalyv1.Anomaly
-	replaced chan *anomalyv1.AnomalySelector
-}
-
-func (s anomalySink) ReportAnomalies(_ context.Context, in *anomalyv1.ReportAnomaliesRequest, _ ...grpc.CallOption) (*anomalyv1.ReportAnomaliesResponse, error) {
-	if len(in.GetAnomalies()) > 0 {
-		s.reported <- in.GetAnomalies()
-	}
-	for _, selector := range in.GetReplaced() {
-		s.replaced <- selector
-	}
-	return &anomalyv1.ReportAnomaliesResponse{}, nil
-}
-
-func TestMissingSuccessorAcrossRestarts(t *testing.T) {
-	t.Parallel()
-	d := deps(t.TempDir())
-	for i, p := range [][]byte{checkouts(t, 0, 100, 4), checkouts(t, 100, 160, 2), checkouts(t, 160, 220, 2)} {
-		s, err := New(settings.Defaults[Config](), d)
-		require.NoError(t, err)
-		stop := start(t, s)
-		push(t, s, "a", uint64(i+1), p)
-		stop()
-	}
-	out := anomalySink{reported: make(chan []*anomalyv1.Anomaly, 10), replaced: make(chan *anomalyv1.AnomalySelector, 10)}
-	d.Anomaly = out
-	s, err := New(settings.Defaults[Config](), d)
-	require.NoError(t, err)
-	start(t, s)
-	anomalies := <-out.reported
-	require.Len(t, anomalies, 1)
-	a := anomalies[0]
-	require.Equal(t, `In checkout, "cart is valid" is followed by "charged the credit card" in 0% of 58 traces, usually 100%.`, a.GetDescription())
-	require.Equal(t, id.Trace{1, 100}.String(), a.GetExampleTraceIds()[0])
-	require.Nil(t, a.GetEndTime())
-
-	_, err = s.server.DeleteLogs(t.Context(), &logsv1.DeleteLogsRequest{Tenant: tenant.Default})
-	require.NoError(t, err)
-	require.Equal(t, &anomalyv1.AnomalySelector{Kind: a.GetKind()}, <-out.replaced)
 }

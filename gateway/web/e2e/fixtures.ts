@@ -332,7 +332,7 @@ export function shopHandlers(): Handlers {
     }),
     "AnomalyService/ListAnomalies": () => ({ anomalies: [anomaly] }),
     "AnomalyService/GetAnomaly": () => ({
-      anomaly: { ...anomaly, exampleSessionIds: ["s1"], contributions: [{ series, unit: "s", share: 1, value: 0.4 }] },
+      anomaly: { ...anomaly, contributions: [{ series, unit: "s", share: 1, value: 0.4 }] },
       points: [0.03, 0.03, 0.2, 0.4, 0.35].map((value, i) => ({
         time: at(10 * i),
         value,

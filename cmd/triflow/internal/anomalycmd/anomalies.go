@@ -110,8 +110,6 @@ func printAnomaly(out io.Writer, a *anomalyv1.Anomaly) error {
 	field("Value", change(a.GetSeries(), a.GetUnit(), a.GetValue(), a.GetExpected()))
 	field("Score", fmt.Sprintf("%.1f, confidence %.0f%%", a.GetScore(), 100*a.GetConfidence()))
 	field("Example record", strings.Join(strings.Fields(a.GetLogTemplate().GetExample()), " "))
-	field("Example traces", strings.Join(a.GetExampleTraceIds(), " "))
-	field("Example sessions", strings.Join(a.GetExampleSessionIds(), " "))
 	for _, c := range a.GetContributions() {
 		field("Contribution", fmt.Sprintf("%.0f%% %s: %s", 100*c.GetShare(), formatSeries(c.GetSeries()),
 			change(c.GetSeries(), c.GetUnit(), c.GetValue(), c.GetExpected())))

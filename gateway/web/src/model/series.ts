@@ -66,7 +66,6 @@ const displayNames: Record<string, string> = {
   "edge.fanout": "Calls per request",
   "log.template.rate": "Log rate",
   "log.template.records": "Log records",
-  "log.template.successor.ratio": "Log sequence",
   "resource.multivariate": "Several metrics",
 };
 

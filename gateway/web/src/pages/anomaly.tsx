@@ -5,7 +5,6 @@ import { Table } from "../components/table";
 import type { Anomaly, ChartPoint } from "../gen/triflow/anomaly/v1/anomaly_pb";
 import { entityLabel, formatChange, hasMeasurement, kindLabels, qualifier } from "../model/anomaly";
 import { formatPercent } from "../model/number";
-import { condition } from "../model/search";
 import { formatValue, seriesAttributes, seriesTitle } from "../model/series";
 import { serviceHref } from "../model/service";
 import { formatTimestamp, millis } from "../model/time";
@@ -103,21 +102,14 @@ function Examples({ detected: a }: { detected: Anomaly }) {
   const from = new Date(millis(a.startTime) - paddingMillis).toISOString();
   const to = new Date(millis(a.lastTime) + paddingMillis).toISOString();
   const template = a.series?.name.startsWith("log.template.") && a.series.labels.template_id;
-  const links = [
-    ...(template ? [{ text: "Logs with this template", q: `template=${template}` }] : []),
-    ...a.exampleTraceIds.map((trace) => ({ text: `Logs of trace ${trace}`, q: `trace_id=${trace}` })),
-    ...a.exampleSessionIds.map((id) => ({ text: `Logs of session ${id}`, q: condition("session.id", id) })),
-  ];
-  if (links.length === 0) return null;
+  if (!template) return null;
   return (
     <Section title="Examples">
       {a.logTemplate?.example && <pre>{a.logTemplate.example}</pre>}
       <ul class="evidence">
-        {links.map(({ text, q }) => (
-          <li key={text}>
-            <a href={href("/logs", { q, from, to })}>{text}</a>
-          </li>
-        ))}
+        <li>
+          <a href={href("/logs", { q: `template=${template}`, from, to })}>Logs with this template</a>
+        </li>
       </ul>
     </Section>
   );

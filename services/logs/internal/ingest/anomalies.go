@@ -2,7 +2,6 @@ package ingest
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -10,17 +9,9 @@ import (
 	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
-	"github.com/triflow/triflow/services/logs/internal/sequence"
 )
 
 const anomalyInterval = 2 * time.Second
-
-func (in *Ingester) openSequences(t *Tenant) (err error) {
-	t.sequences, err = sequence.OpenMonitor(sequence.Deps{
-		Catalog: t, Store: t.store, Entities: &in.entities, Now: in.deps.Now, Limited: in.metrics.sequenceLimits,
-	})
-	return err
-}
 
 // anomalyLoop reports log anomalies until ctx is canceled. It logs the first of consecutive
 // failures.
@@ -60,20 +51,14 @@ func (in *Ingester) reportAnomalies(ctx context.Context) error {
 				}
 				t.checkedEpoch = epochs[t.name]
 			}
-			return t.reportAnomalies(ctx)
+			return t.reportNewTemplates(ctx)
 		})
 	}
 	return g.Wait()
 }
 
-func (t *Tenant) reportAnomalies(ctx context.Context) error {
-	t.reportMu.Lock()
-	defer t.reportMu.Unlock()
-	return errors.Join(t.reportNewTemplates(ctx), t.sequences.Report(ctx, t.anomalies))
-}
-
-// DeleteAnomalies deletes all anomalies that the logs service has reported for the tenant, some of
-// which contain log text and session IDs. Call it after Delete.
+// DeleteAnomalies deletes all anomalies that the logs service has reported for the tenant. Call it
+// after Delete.
 func (t *Tenant) DeleteAnomalies(ctx context.Context) error {
 	t.reportMu.Lock()
 	defer t.reportMu.Unlock()
@@ -82,16 +67,7 @@ func (t *Tenant) DeleteAnomalies(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(tenant.NewContext(ctx, t.name), reportTimeout)
 	defer cancel()
 	_, err := t.anomalies.ReportAnomalies(ctx, &anomalyv1.ReportAnomaliesRequest{Replaced: []*anomalyv1.AnomalySelector{
-		{Kind: anomalyv1.AnomalyKind_ANOMALY_KIND_MISSING_SUCCESSOR}, {Kind: newTemplateKind},
+		{Kind: newTemplateKind},
 	}})
 	return err
-}
-
-// flushSequences stores the baselines at shutdown. A failure loses only the latest updates.
-func (in *Ingester) flushSequences(ctx context.Context) {
-	for _, t := range in.allTenants() {
-		if err := t.sequences.Flush(ctx); err != nil {
-			in.deps.Log.Warn("failed to save sequence baselines", "tenant", t.name, "error", err)
-		}
-	}
 }

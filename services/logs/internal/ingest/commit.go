@@ -48,11 +48,8 @@ func (t *Tenant) commit(ctx context.Context, jobs []job) error {
 		t.metrics.group.Record(ctx, int64(len(jobs)))
 	}
 	if err != nil {
-		t.unconfirmed = c.Batches
 		return cmp.Or(t.restore(), err)
 	}
-	t.unconfirmed = nil
-	t.sequences.Observe(ctx, c.Batches)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.metrics.duplicates.Add(ctx, int64(len(jobs)-len(c.Batches)))

@@ -28,12 +28,11 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
-	"github.com/triflow/triflow/services/logs/internal/sequence"
 )
 
 // AnomalyClient is the part of AnomalyService that an Ingester uses.
 type AnomalyClient interface {
-	sequence.Client
+	ReportAnomalies(ctx context.Context, in *anomalyv1.ReportAnomaliesRequest, opts ...grpc.CallOption) (*anomalyv1.ReportAnomaliesResponse, error)
 	ReportProgress(ctx context.Context, in *anomalyv1.ReportProgressRequest, opts ...grpc.CallOption) (*anomalyv1.ReportProgressResponse, error)
 }
 
@@ -162,7 +161,6 @@ func (in *Ingester) Run(ctx context.Context) error {
 	defer cancel()
 	wg.Go(func() { in.reportLoop(ctx) })
 	wg.Go(func() { in.anomalyLoop(ctx) })
-	defer in.flushSequences(ctx)
 	err := in.prepare(ctx)
 	if err == nil {
 		err = in.write(ctx)
@@ -227,7 +225,7 @@ func (in *Ingester) open(name string) (*Tenant, error) {
 		t.shared = store.(logstore.SharedStore)
 		_, err = store.Retain(in.deps.Now().Add(-in.cfg.Retention), in.cfg.MaxBytes)
 	}
-	if err := errors.Join(err, t.restore(), in.openSequences(t)); err != nil {
+	if err := errors.Join(err, t.restore()); err != nil {
 		return nil, errors.Join(err, store.Close())
 	}
 	in.mu.Lock()

@@ -16,8 +16,6 @@ type metrics struct {
 	failedReports metric.Int64Counter
 	group         metric.Int64Histogram
 	commit        metric.Float64Histogram
-
-	sequenceLimits metric.Int64Counter
 }
 
 // newMetrics creates the instruments. The observe callback supplies the gauge values.
@@ -30,7 +28,6 @@ func newMetrics(m metric.Meter, observe func() (records, bytes, templates int64)
 		deleted:       inst.Counter("records.deleted", "{record}", "Records removed from disk by time or size retention."),
 		failedReports: inst.Counter("reports.failed", "{report}", "Failed attempts to send template counts and progress to the anomaly service."),
 	}
-	out.sequenceLimits = inst.Counter("sequences.limited", "{event}", "Times that missing-successor detection reached a memory limit, by limit.")
 	out.group = inst.Histogram("commit.batches", "{batch}", "Batches per commit.")
 	out.commit = inst.FloatHistogram("commit.duration", "s", "Commit latency, including fsync.")
 	stored := inst.Gauge("stored.records", "{record}", "Records on disk, including deleted records not yet reclaimed.")

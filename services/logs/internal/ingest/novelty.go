@@ -34,8 +34,10 @@ type newTemplate struct {
 }
 
 // reportNewTemplates replaces the new-template anomalies of each service for which they changed. This
-// retracts a template that was merged into an older one. The caller holds reportMu.
+// retracts a template that was merged into an older one.
 func (t *Tenant) reportNewTemplates(ctx context.Context) error {
+	t.reportMu.Lock()
+	defer t.reportMu.Unlock()
 	maps.Copy(t.unreported, t.findNewTemplates())
 	for service, found := range t.unreported {
 		if !slices.Equal(found, t.reported[service]) {

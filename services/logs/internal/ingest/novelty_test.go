@@ -15,7 +15,7 @@ func TestNewTemplateIsReportedUntilMergedIntoOlderOne(t *testing.T) {
 		now, position = now.Add(time.Minute), position+1
 		deliver(t, in, batch(position, received, request(t, "pay", record(now, "transfer of 10 for "+user+" accepted"))))
 		require.NoError(t, logs.restore())
-		require.NoError(t, logs.reportAnomalies(t.Context()))
+		require.NoError(t, logs.reportNewTemplates(t.Context()))
 	}
 	for range 12 {
 		transfer(users[0])
@@ -37,4 +37,10 @@ func TestNewTemplateIsReportedUntilMergedIntoOlderOne(t *testing.T) {
 	last := out.reports[len(out.reports)-1]
 	require.Empty(t, last.GetAnomalies())
 	require.Equal(t, "pay", last.GetReplaced()[0].GetServiceId())
+
+	require.NoError(t, logs.DeleteAnomalies(t.Context()))
+	replaced := out.reports[len(out.reports)-1].GetReplaced()
+	require.Len(t, replaced, 1)
+	require.Equal(t, newTemplateKind, replaced[0].GetKind())
+	require.Empty(t, replaced[0].GetServiceId())
 }

@@ -82,18 +82,13 @@ func noService(string) bool { return false }
 func (t *Tenant) sync(ctx context.Context, want func(serviceID string) bool) error {
 	for t.shared != nil {
 		s, err := t.shared.Sync(ctx, want)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
-		case s.Completed:
-			t.sequences.Observe(ctx, t.unconfirmed)
-		case s.Cleared:
-			t.sequences.Reset()
-		default:
+		}
+		if !s.Stale {
 			t.load(s)
 			return nil
 		}
-		t.unconfirmed = nil
 		if err := t.restore(); err != nil {
 			return err
 		}

@@ -11,7 +11,6 @@ import (
 	"github.com/triflow/triflow/pkg/logmining/drain"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
-	"github.com/triflow/triflow/services/logs/internal/sequence"
 )
 
 // Tenant holds the logs of one tenant. It is safe for concurrent use.
@@ -24,8 +23,7 @@ type Tenant struct {
 	metrics  *metrics
 	progress *progress.Tracker
 
-	sequences *sequence.Monitor // must not be called while mu is held
-	anomalies sequence.Client
+	anomalies AnomalyClient
 	// checkedEpoch is the epoch for which Ingester.reportAnomalies, its only user, has synchronized.
 	checkedEpoch uint64
 
@@ -34,12 +32,11 @@ type Tenant struct {
 	reported, unreported map[string][]newTemplate // by service ID
 
 	// writeSlot is a semaphore that serializes commits, deletions and reads of the shared state. It
-	// guards the four fields below.
-	writeSlot   chan struct{}
-	positions   map[string]uint64 // last applied position per sender
-	digests     digestSet
-	recent      recentRecords
-	unconfirmed []logstore.Batch // of a failed commit that may have taken effect
+	// guards the three fields below.
+	writeSlot chan struct{}
+	positions map[string]uint64 // last applied position per sender
+	digests   digestSet
+	recent    recentRecords
 
 	mu         sync.Mutex // guards the fields below; acquired after writeSlot
 	catalog    *catalog
@@ -85,7 +82,6 @@ func (t *Tenant) Delete(ctx context.Context) (int, error) {
 		return 0, err
 	}
 	defer t.unlock()
-	t.sequences.Reset()
 	n, err := t.store.Clear(ctx)
 	if err = errors.Join(err, t.restore()); err == nil {
 		err = t.sync(ctx, noService)

@@ -43,9 +43,9 @@ type SharedStore interface {
 
 // Snapshot is the shared state of a tenant.
 type Snapshot struct {
-	// Completed reports that Sync has completed a failed commit, and Cleared that it has applied a
-	// Clear. In both cases the other fields are empty, and the caller must Recover and Sync again.
-	Completed, Cleared bool
+	// Stale reports that Sync has changed the local state, by completing a failed commit or applying
+	// a Clear. The other fields are then empty, and the caller must Recover and Sync again.
+	Stale bool
 
 	Positions map[string]uint64  // last applied position, by sender
 	Services  map[string]Service // by service ID

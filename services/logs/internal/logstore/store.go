@@ -75,10 +75,6 @@ type LocalState interface {
 	increments.Outbox
 	// Recover returns the committed state.
 	Recover() (Recovered, error)
-	// SaveSequenceState durably replaces the state of missing-successor detection.
-	SaveSequenceState(state []byte) error
-	// LoadSequenceState returns the state saved since the last Clear, or nil.
-	LoadSequenceState() ([]byte, error)
 }
 
 // Store persists the records, templates, outbox and checkpoint of one tenant. Implementations are

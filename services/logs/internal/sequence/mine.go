@@ -1,8 +1,10 @@
+// Package sequence finds frequent sequences of log templates in stored traces and sessions.
 package sequence
 
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"fmt"
 	"maps"
 	"math"
@@ -11,7 +13,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/pkg/logmining/prefixspan"
-	"github.com/triflow/triflow/pkg/logmining/successor"
 	logsv1 "github.com/triflow/triflow/proto/gen/triflow/logs/v1"
 	"github.com/triflow/triflow/services/logs/internal/logstore"
 )
@@ -32,22 +33,31 @@ type Request struct {
 	Options  prefixspan.Options
 }
 
+// Catalog lists the templates of one tenant.
+type Catalog interface {
+	ListTemplates(keep func(*logsv1.LogTemplate) bool) []*logsv1.LogTemplate
+}
+
+// templateID is a drain.ID as an ordered type, which PrefixSpan requires.
+type templateID uint64
+
+func (id templateID) String() string { return fmt.Sprintf("%016x", uint64(id)) }
+
 type event struct {
 	time     int64
 	number   uint64
-	template successor.Template
+	template templateID
 }
 
 // Mine returns the frequent patterns of the selected records. It scans at most Query.ScanLimit.
 func Mine(ctx context.Context, records logstore.Reader, catalog Catalog, req Request) (*logsv1.ListSequencesResponse, error) {
-	ts := &templates{catalog: catalog}
 	groups, warnings, err := group(ctx, records, req)
 	if err != nil {
 		return nil, err
 	}
 	// Recent sequences come first, because the first ones become examples.
 	keys := slices.SortedFunc(maps.Keys(groups), func(a, b string) int { return compareEvents(groups[b][0], groups[a][0]) })
-	sequences := make([][]successor.Template, len(keys))
+	sequences := make([][]templateID, len(keys))
 	for i, key := range keys {
 		for _, e := range groups[key] {
 			sequences[i] = append(sequences[i], e.template)
@@ -67,7 +77,7 @@ func Mine(ctx context.Context, records logstore.Reader, catalog Catalog, req Req
 	out := &logsv1.ListSequencesResponse{
 		SequenceCount: int32(len(keys)), MinSupport: int32(o.MinSupport), Truncated: len(warnings) > 0, Warnings: warnings,
 	}
-	addPatterns(out, result.Patterns, keys, req.Scope, ts)
+	addPatterns(out, result.Patterns, keys, req.Scope, templatesByID(catalog))
 	return out, nil
 }
 
@@ -76,7 +86,8 @@ func group(ctx context.Context, records logstore.Reader, req Request) (groups ma
 	groups = map[string][]event{}
 	complete, err := records.Scan(ctx, req.Query, func(r logstore.ScannedRecord) {
 		if key := req.Scope.key(r.Logs, r.Record); len(key) > 0 {
-			groups[string(key)] = append(groups[string(key)], event{r.Time, r.Number, toTemplate(r.Template)})
+			template := templateID(binary.BigEndian.Uint64(r.Template[:]))
+			groups[string(key)] = append(groups[string(key)], event{r.Time, r.Number, template})
 		}
 	})
 	if err != nil {
@@ -102,16 +113,28 @@ func compareEvents(a, b event) int {
 	return cmp.Or(cmp.Compare(a.time, b.time), cmp.Compare(a.number, b.number))
 }
 
+// templatesByID indexes the templates by their own IDs and the IDs that were merged into them.
+func templatesByID(catalog Catalog) map[string]*logsv1.LogTemplate {
+	byID := map[string]*logsv1.LogTemplate{}
+	for _, t := range catalog.ListTemplates(func(*logsv1.LogTemplate) bool { return true }) {
+		byID[t.GetId()] = t
+		for _, merged := range t.GetMergedIds() {
+			byID[merged] = t
+		}
+	}
+	return byID
+}
+
 // addPatterns adds patterns to out until they reach a size that fits in a gRPC message.
-func addPatterns(out *logsv1.ListSequencesResponse, patterns []prefixspan.Pattern[successor.Template], keys []string, scope Scope, ts *templates) {
+func addPatterns(out *logsv1.ListSequencesResponse, patterns []prefixspan.Pattern[templateID], keys []string, scope Scope, templates map[string]*logsv1.LogTemplate) {
 	const maxBytes = 3 << 20
 	size := 0
 	for _, p := range patterns {
 		row := &logsv1.SequencePattern{Support: int32(p.Support), Share: float64(p.Support) / float64(len(keys))}
 		for _, id := range p.Items {
-			t := ts.lookup(id).row
+			t := templates[id.String()] // nil if the template was evicted
 			row.Steps = append(row.Steps, &logsv1.SequenceStep{
-				TemplateId: formatID(id), Template: t.GetTemplate(), Service: t.GetService(), ServiceId: t.GetServiceId(),
+				TemplateId: id.String(), Template: t.GetTemplate(), Service: t.GetService(), ServiceId: t.GetServiceId(),
 			})
 		}
 		var examples []string

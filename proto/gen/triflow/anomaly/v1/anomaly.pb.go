@@ -102,7 +102,7 @@ const (
 	AnomalyKind_ANOMALY_KIND_VANISHED_TEMPLATE AnomalyKind = 8
 	// The rate of a log template increased.
 	AnomalyKind_ANOMALY_KIND_BURSTING_TEMPLATE AnomalyKind = 9
-	// A log template is no longer followed by its usual successor.
+	// No longer produced. Incidents report skipped steps as a changed code path.
 	AnomalyKind_ANOMALY_KIND_MISSING_SUCCESSOR AnomalyKind = 10
 	// The metrics of an entity are jointly unusual.
 	AnomalyKind_ANOMALY_KIND_MULTIVARIATE AnomalyKind = 11
@@ -414,8 +414,6 @@ func (PointMark) EnumDescriptor() ([]byte, []int) {
 //     warn or error
 //   - log.template.records {service, template_id, severity}: the first record of a new template;
 //     appears only in anomalies
-//   - log.template.successor.ratio {service, template_id, successor_id, group_by}: fraction of the
-//     traces or sessions with a template that also have its successor; appears only in anomalies
 //
 // The labels service, client and server hold plain names. Where the ID of a service differs from its
 // name, it is in service_id, client_id or server_id.
@@ -523,9 +521,9 @@ type Anomaly struct {
 	Unit string `protobuf:"bytes,19,opt,name=unit,proto3" json:"unit,omitempty"`
 	// One sentence that describes the anomaly. May be empty if the other fields do.
 	Description string `protobuf:"bytes,20,opt,name=description,proto3" json:"description,omitempty"`
-	// Hex IDs of up to 10 traces that show the anomaly.
+	// No longer produced.
 	ExampleTraceIds []string `protobuf:"bytes,21,rep,name=example_trace_ids,json=exampleTraceIds,proto3" json:"example_trace_ids,omitempty"`
-	// Values of session.id of up to 10 sessions that show the anomaly.
+	// No longer produced.
 	ExampleSessionIds []string `protobuf:"bytes,23,rep,name=example_session_ids,json=exampleSessionIds,proto3" json:"example_session_ids,omitempty"`
 	// The metrics of a multivariate anomaly, largest share first.
 	Contributions []*Contribution `protobuf:"bytes,22,rep,name=contributions,proto3" json:"contributions,omitempty"`

@@ -124,7 +124,7 @@ func (s *Store) Sync(ctx context.Context, want func(serviceID string) bool) (log
 		if err != nil {
 			return logstore.Snapshot{}, err
 		}
-		if snapshot, err := s.updateLocal(ctx, rows); err != nil || snapshot.Completed || snapshot.Cleared {
+		if snapshot, err := s.updateLocal(ctx, rows); err != nil || snapshot.Stale {
 			return snapshot, err
 		}
 		read := len(services)
@@ -156,7 +156,7 @@ func (s *Store) updateLocal(ctx context.Context, rows []stateRow) (logstore.Snap
 				return logstore.Snapshot{}, err
 			}
 			if ledger.Received > s.checkpoint.Ledger.Received {
-				return logstore.Snapshot{Completed: true}, s.complete(ctx, ledger)
+				return logstore.Snapshot{Stale: true}, s.complete(ctx, ledger)
 			}
 		}
 	}
@@ -168,7 +168,7 @@ func (s *Store) updateLocal(ctx context.Context, rows []stateRow) (logstore.Snap
 	}
 	c := &logstore.Commit{Checkpoint: s.checkpoint}
 	c.Checkpoint.Epoch = epoch
-	return logstore.Snapshot{Cleared: true}, s.commitLocal(ctx, c)
+	return logstore.Snapshot{Stale: true}, s.commitLocal(ctx, c)
 }
 
 // complete commits the stored copy of the last local changes, or only the ledger if Clear has

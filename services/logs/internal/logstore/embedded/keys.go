@@ -17,7 +17,6 @@ import (
 //	'f' ID                        → receive time, then record hashes
 //	'o' sequence                  → outbox entry
 //	'c'                           → checkpoint as JSON
-//	's'                           → state of missing-successor detection
 //	'b' index                     → unflushed chunk (written by blockdb)
 //	'm'                           → magic and version, then the fields of meta
 const (
@@ -28,7 +27,6 @@ const (
 	kindFingerprints = 'f'
 	kindOutbox       = 'o'
 	kindCheckpoint   = 'c'
-	kindSequences    = 's'
 	kindMeta         = 'm'
 
 	magic = "tfLOG\x04"

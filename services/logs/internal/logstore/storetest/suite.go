@@ -57,7 +57,7 @@ func recoverAll(s logstore.Store) (logstore.Recovered, error) {
 		return rec, err
 	}
 	snapshot, err := shared.Sync(context.Background(), func(string) bool { return true })
-	if err == nil && (snapshot.Cleared || snapshot.Completed) {
+	if err == nil && snapshot.Stale {
 		return recoverAll(s)
 	}
 	maps.Copy(rec.Positions, snapshot.Positions)

@@ -38,8 +38,6 @@ export const file_triflow_anomaly_v1_anomaly: GenFile = /*@__PURE__*/
  *     warn or error
  *   - log.template.records {service, template_id, severity}: the first record of a new template;
  *     appears only in anomalies
- *   - log.template.successor.ratio {service, template_id, successor_id, group_by}: fraction of the
- *     traces or sessions with a template that also have its successor; appears only in anomalies
  *
  * The labels service, client and server hold plain names. Where the ID of a service differs from its
  * name, it is in service_id, client_id or server_id.
@@ -219,14 +217,14 @@ export type Anomaly = Message<"triflow.anomaly.v1.Anomaly"> & {
   description: string;
 
   /**
-   * Hex IDs of up to 10 traces that show the anomaly.
+   * No longer produced.
    *
    * @generated from field: repeated string example_trace_ids = 21;
    */
   exampleTraceIds: string[];
 
   /**
-   * Values of session.id of up to 10 sessions that show the anomaly.
+   * No longer produced.
    *
    * @generated from field: repeated string example_session_ids = 23;
    */
@@ -1901,7 +1899,7 @@ export enum AnomalyKind {
   BURSTING_TEMPLATE = 9,
 
   /**
-   * A log template is no longer followed by its usual successor.
+   * No longer produced. Incidents report skipped steps as a changed code path.
    *
    * @generated from enum value: ANOMALY_KIND_MISSING_SUCCESSOR = 10;
    */
