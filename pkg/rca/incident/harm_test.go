@@ -101,3 +101,16 @@ func TestColdStartIsNoBaseline(t *testing.T) {
 	s.chain(constant(100), healthy("api").failing(0.5, 25, ongoing))
 	check(t, s.analyze())
 }
+
+func TestDrainingBacklogBelongsToTheOutageOfItsConsumer(t *testing.T) {
+	s := newSystem(800)
+	consumed := constant(2).with(0, 420, 600).with(8, 600, 660)
+	s.chain(constant(2), healthy("web"))
+	s.chain(consumed, healthy("worker"), healthy("db").slow(600, 660))
+	s.Entities = append(s.Entities, evidence.Entity{ID: "z@jobs", Kind: evidence.Queue})
+	s.Edges = append(s.Edges, evidence.Edge{Caller: "web", Callee: "z@jobs", Async: true}, evidence.Edge{Caller: "z@jobs", Callee: "worker", Async: true})
+	s.add(evidence.Series{Entity: "web", Peer: "z@jobs", Source: evidence.Spans, Signal: evidence.Errors}, window, constant(0), constant(10))
+	delay := s.noisy(constant(0.01).with(90, 600, 660))
+	s.add(evidence.Series{Entity: "z@jobs", Peer: "worker", Source: evidence.Spans, Signal: evidence.Transit}, window, delay, consumed)
+	check(t, s.analyze(), outcome{"worker", 420, 660})
+}

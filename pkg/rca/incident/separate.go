@@ -28,6 +28,12 @@ func (f *finder) separate(groups []*group) []*group {
 	for i, g := range groups {
 		active := slices.DeleteFunc(slices.Clone(faults), func(a *group) bool { return a.reach().End < g.fault.Start || f.followsDeploy(a, g) })
 		g.opening = g.until(groups[i+1:])
+		if i := slices.IndexFunc(active, func(a *group) bool { return f.drains(g, a) }); i >= 0 {
+			active[i].cause = f.initialCause(active[i])
+			g.episodes = g.episodes.filter(f.isBacklog)
+			f.merge(active[i], g)
+			continue
+		}
 		if owner := f.ownerOf(g, active); owner != nil {
 			f.merge(owner, g)
 			continue
@@ -108,6 +114,19 @@ func (f *finder) ownerOf(g *group, active []*group) *group {
 		return latest
 	}
 	return owner
+}
+
+// drains reports whether g is the backlog of a: it began when a consumer that was affected by a
+// recovered. While it catches up, the consumer and its dependencies are slower than usual.
+func (f *finder) drains(g, a *group) bool {
+	waited := func(e episode.Episode) bool { return f.isBacklog(e) && len(a.episodes.at(location(e))) > 0 }
+	return slices.ContainsFunc(g.episodes, waited) && !slices.ContainsFunc(g.episodes.filter(f.isSignificant), isFailure) && !f.lastsInto(a, g)
+}
+
+// isBacklog reports whether e shows that messages wait longer than usual.
+func (f *finder) isBacklog(e episode.Episode) bool {
+	return e.Kind == symptom.Lag ||
+		e.Kind == symptom.Transit && slices.Contains(f.Snapshot.Edges, evidence.Edge{Caller: e.Entity, Callee: e.Peer, Async: true})
 }
 
 // followsDeploy reports whether a had ended and g began with a later deploy of the entity that caused
