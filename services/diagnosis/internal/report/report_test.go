@@ -46,6 +46,7 @@ func TestChartShowsEmptyWindowsAndOmitsIncompleteOnes(t *testing.T) {
 }
 
 func TestTextOmitsSecrets(t *testing.T) {
+	require.Equal(t, "app:xxxxx@tcp(db:3306)/s jdbc:oracle:thin:app/xxxxx@db", text("app:example@tcp(db:3306)/s jdbc:oracle:thin:app/example@db"))
 	require.Equal(t, `Get "https://s3/a?v=xxxxx&X-Amz-Signature=xxxxx": EOF`, text(`Get "https://s3/a?v=2&X-Amz-Signature=example": EOF`))
 	require.Equal(t, "Host=pg;Password=xxxxx; user=app password=xxxxx", text("Host=pg;Password=example; user=app password='an example'"))
 	require.Equal(t, "dial postgres://app:xxxxx@pg/shop and redis://:xxxxx@cache", text("dial postgres://app:example@pg/shop and redis://:example@cache"))
