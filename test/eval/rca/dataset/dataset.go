@@ -50,7 +50,7 @@ type Request struct {
 func Find(dir string) []Set {
 	var sets []Set
 	for _, d := range glob(dir, "*") {
-		sets = append(sets, Set{Name: filepath.Base(d), Cases: casesWith(d, "*/truth.json", LoadRecording)})
+		sets = append(sets, Set{Name: filepath.Base(d), Cases: casesWith(d, "*/otlp.jsonl.zst", LoadRecording)})
 	}
 	for _, d := range glob(dir, "re1-*") {
 		sets = append(sets, re1Set(d))
