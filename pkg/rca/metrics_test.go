@@ -41,10 +41,11 @@ func gaugeSystem(added map[string]float64, seconds int) *evidence.Snapshot {
 
 func TestGaugesLocateCauseAmongLargerSymptoms(t *testing.T) {
 	for name, added := range map[string]map[string]float64{
-		"delay":  {"stock latency": 200, "api latency": 600, "web latency": 900},
-		"errors": {"stock availability": -5, "api availability": -7, "web availability": -6},
-		"CPU":    {"stock cpu": 20, "api latency": 3000, "web latency": 3000},
-		"leak":   {"stock mem": 400},
+		"delay":   {"stock latency": 200, "api latency": 600, "web latency": 900},
+		"errors":  {"stock availability": -5, "api availability": -7, "web availability": -6},
+		"CPU":     {"stock cpu": 20, "api latency": 3000, "web latency": 3000},
+		"starved": {"stock cpu": 95},
+		"leak":    {"stock mem": 400},
 	} {
 		t.Run(name, func(t *testing.T) {
 			incidents := Analyze(gaugeSystem(added, 300), Model{})
@@ -55,7 +56,7 @@ func TestGaugesLocateCauseAmongLargerSymptoms(t *testing.T) {
 }
 
 func TestResourceChangeWithoutHarmIsNoIncident(t *testing.T) {
-	require.Empty(t, Analyze(gaugeSystem(map[string]float64{"stock cpu": 80, "api mem": 120}, 300), Model{}))
+	require.Empty(t, Analyze(gaugeSystem(map[string]float64{"stock cpu": 10, "api mem": 120}, 300), Model{}))
 }
 
 // edit applies change to the values of all series with the given name.

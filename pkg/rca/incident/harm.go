@@ -74,7 +74,9 @@ func (f *finder) harmOf(g *group, entity string, w symptom.Window) (harms []harm
 func (f *finder) harmOfQueues(g *group, w symptom.Window) (harms []harm) {
 	for i := range f.Prepared {
 		p := &f.Prepared[i]
-		isLate := func(e episode.Episode) bool { return e.Kind == p.Kind && e.Entity == p.Entity && e.Peer == p.Peer && f.isBacklog(e) }
+		isLate := func(e episode.Episode) bool {
+			return e.Kind == p.Kind && e.Entity == p.Entity && e.Peer == p.Peer && f.isBacklog(e)
+		}
 		if p.Kind == symptom.Transit && slices.ContainsFunc(g.episodes, isLate) {
 			var h harm
 			h.addDelays([]*series.Prepared{p}, w, 1)

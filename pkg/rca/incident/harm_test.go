@@ -88,6 +88,13 @@ func TestResourceUsageDoesNotExtendOrReopenAnIncident(t *testing.T) {
 	}
 }
 
+func TestCPUOfATracedServiceNeedsHarm(t *testing.T) {
+	s := newSystem(600)
+	s.chain(constant(10), healthy("api"))
+	s.gauge("api", "container.cpu.utilization", 5, constant(0.1).with(0.95, 300, ongoing))
+	check(t, s.analyze())
+}
+
 func TestErrorLogsOfSuccessfulRequestsAreNoIncident(t *testing.T) {
 	s := newSystem(300)
 	s.chain(constant(10), healthy("api"))

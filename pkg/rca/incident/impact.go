@@ -8,6 +8,7 @@ import (
 
 	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/series"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -33,10 +34,21 @@ func (f *finder) isHarm(e episode.Episode) bool {
 		return !f.measured[e.Entity]
 	case symptom.Memory: // a leak ends in a crash, like a disk that fills up
 		return len(f.measured) == 0 || e.Gross && f.measured[e.Entity]
-	case symptom.CPU, symptom.Disk, symptom.Network, symptom.Metric:
+	case symptom.CPU: // gauges of latency are too coarse to show that a starved service does no harm
+		return len(f.measured) == 0 || e.Gross && f.measured[e.Entity] && !f.countsRequests(e.Entity, e.Range.Start)
+	case symptom.Disk, symptom.Network, symptom.Metric:
 		return len(f.measured) == 0
 	}
 	return true
+}
+
+// countsRequests reports whether spans or histograms have measured the latency of an entity for long
+// enough to be a baseline at time t.
+func (f *finder) countsRequests(entity string, t evidence.Time) bool {
+	const minBaseline = 2 * time.Minute
+	return slices.ContainsFunc(f.Prepared, func(p series.Prepared) bool {
+		return p.Entity == entity && p.Kind == symptom.Latency && len(p.Counts) > 0 && t.Sub(p.Times[0]) >= minBaseline
+	})
 }
 
 // severity returns the severity of a harm that has lasted for d.
