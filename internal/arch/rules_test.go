@@ -27,16 +27,16 @@ var allowedImports = map[string][]string{
 // entire service may import. Storage engines appear in no list: only the service root imports them.
 var serviceImports = map[string]map[string][]string{
 	"anomaly": {
-		"api":          {"monitor", "anomalystore", "breakdown"},
+		"api":          {"monitor", "anomalystore", "breakdown", "otlpseries"},
 		"evidenceapi":  {"monitor", "anomalystore"},
-		"breakdown":    nil,
-		"ingest":       {"monitor", "journal"},
+		"breakdown":    {"monitor", "otlpseries"},
+		"ingest":       {"monitor", "anomalystore"},
 		"promview":     {"monitor"},
-		"monitor":      {"anomalystore"},
+		"monitor":      {"anomalystore", "otlpseries"},
 		"replication":  {"sharedlog", "ingest", "monitor"},
 		"sharedlog":    nil,
 		"anomalystore": nil,
-		"journal":      nil,
+		"otlpseries":   nil,
 		"seriesapi":    nil,
 		"templatetext": nil,
 	},
