@@ -32,7 +32,7 @@ run() (
 		done)
 	elif [ "$suite" = race ]; then
 		all=$(go list -f '{{.ImportPath}} {{.Imports}}' ./...) || exit
-		packages=$(echo "$all" | grep -E '[[ ](golang.org/x/)?sync[]/ ]' | cut -d ' ' -f 1)
+		packages=$(echo "$all" | grep -E '[[ ](golang.org/x/)?sync[]/ ]' | cut -d ' ' -f 1 | grep -v '/services/sampling$')
 	fi
 	[ -n "$packages" ] || exit 0
 	# "make lint" runs vet. Results are not cached, because tests depend on external programs.
@@ -43,6 +43,10 @@ status=0
 run sdk || status=1
 # Many parallel tests mostly wait, so run more of them than a small machine has cores.
 run . -parallel 8 || status=1
+# The race detector is so slow that Raft leaders lose their leases if other packages run beside them.
+if [ "$suite" = race ]; then
+	go test -json -vet=off -count=1 $flags -parallel 4 ./services/sampling || status=1
+fi
 # One package at a time: CPU spikes from other tests would be detected as incidents in the demo shop.
 [ "$suite" = race ] || run test -p 1 -parallel 5 || status=1
 exit $status
