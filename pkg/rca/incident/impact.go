@@ -27,7 +27,7 @@ const (
 )
 
 // isHarm reports whether e shows that requests or jobs fail, are slow or late, or skip work. Error logs
-// and resource usage count only where requests are not measured.
+// and resource usage count if requests are not measured. A gross rise of memory or CPU usage may also.
 func (f *finder) isHarm(e episode.Episode) bool {
 	switch e.Kind {
 	case symptom.ErrorLogs:
@@ -106,8 +106,8 @@ func (f *finder) assess(g *group, w symptom.Window) (impact Impact, severity Sev
 	return impact, severity
 }
 
-// isEntry reports whether none of the affected entities waits for an entity and has measured requests,
-// except for those that the entity calls itself.
+// isEntry reports whether an entity has no affected synchronous caller that reports its own requests.
+// Of two entities that call each other, the one with the lower ID is the entry.
 func (f *finder) isEntry(entity string, affected []string) bool {
 	return !slices.ContainsFunc(f.Snapshot.Edges, func(e evidence.Edge) bool {
 		return !e.Async && e.Callee == entity && f.serves[e.Caller] && slices.Contains(affected, e.Caller) &&

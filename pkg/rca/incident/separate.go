@@ -116,8 +116,8 @@ func (f *finder) ownerOf(g *group, active []*group) *group {
 	return owner
 }
 
-// drains reports whether g is the backlog of a: it began when a consumer that was affected by a
-// recovered. While it catches up, the consumer and its dependencies are slower than usual.
+// drains reports whether g shows a consumer that processes its backlog after the earlier fault a.
+// During that time, the consumer and its dependencies are slower than usual.
 func (f *finder) drains(g, a *group) bool {
 	waited := func(e episode.Episode) bool { return f.isBacklog(e) && len(a.episodes.at(location(e))) > 0 }
 	return slices.ContainsFunc(g.episodes, waited) && !slices.ContainsFunc(g.episodes.filter(f.isSignificant), isFailure) && !f.lastsInto(a, g)
