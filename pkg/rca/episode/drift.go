@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/semantics"
 	"github.com/triflow/triflow/pkg/rca/series"
 )
@@ -14,46 +15,46 @@ const (
 	// driftReference is the time that gives the initial level. Its median is not affected by warm-up.
 	driftReference = 2*heapWarmUp + time.Minute
 	// driftSignificance is above the threshold of any system. A drift is a fault because of its size.
-	driftSignificance = minSignificance + saturationEvidence
+	driftSignificance = baseline.MinSignificance + baseline.SaturationEvidence
 )
 
 // withDrift adds a gradual rise of latency or memory to a gross level, which the scan absorbs into its
 // baseline. The drift replaces the runs that it overlaps, unless one of them opens an incident.
-func (f *finder) withDrift(p *series.Prepared, t *track, e effect, runs []run) []run {
+func (f *finder) withDrift(p *series.Prepared, t *baseline.Track, runs []baseline.Run) []baseline.Run {
 	if p.Harmful != semantics.Up || p.Class != semantics.Latency && p.Class != semantics.Memory {
 		return runs
 	}
 	// Several drifts are a cycle, such as that of a garbage collector.
-	drifts := t.drifts(e)
+	drifts := driftsOf(t)
 	if len(drifts) != 1 {
 		return runs
 	}
 	drift := drifts[0]
-	overlaps := func(r run) bool { return r.from < drift.to && drift.from < r.to }
-	reported := func(r run) bool { return overlaps(r) && r.significance >= Threshold(len(f.snapshot.Series)) }
+	overlaps := func(r baseline.Run) bool { return r.From < drift.To && drift.From < r.To }
+	reported := func(r baseline.Run) bool { return overlaps(r) && r.Significance >= Threshold(len(f.snapshot.Series)) }
 	if slices.ContainsFunc(runs, reported) || hasFewRequests(p, t, drift) ||
-		p.Class == semantics.Memory && followsLoad(f.traffic[p.Entity], t, drift, e) {
+		p.Class == semantics.Memory && followsLoad(f.traffic[p.Entity], t, drift) {
 		return runs
 	}
 	return append(slices.DeleteFunc(runs, overlaps), drift)
 }
 
-// drifts returns the runs in which t stays above its initial level and slowly reaches a gross one. It
+// driftsOf returns the runs in which t stays above its initial level and slowly reaches a gross one. It
 // compares the medians of blocks of at least a minute, which spikes do not affect.
-func (t *track) drifts(e effect) []run {
-	block := max(minBaseline, t.points(time.Minute))
-	reference, n := max(2*block, t.points(driftReference)), len(t.values)
-	if n < reference+t.points(minDrift) {
+func driftsOf(t *baseline.Track) []baseline.Run {
+	block := max(baseline.MinPoints, t.Points(time.Minute))
+	reference, n := max(2*block, t.Points(driftReference)), len(t.Values)
+	if n < reference+t.Points(minDrift) {
 		return nil
 	}
-	initial := median(t.values[:reference])
-	elevated := max(e.factor*initial, initial+e.increase)
-	gross := grossFactor * max(elevated/latencyFactor, e.increase)
-	if initial <= 0 || slices.Max(t.values) < gross {
+	initial := baseline.Median(t.Values[:reference])
+	elevated := t.Effect.Limit(initial)
+	gross := baseline.GrossFactor * max(elevated/series.LatencyFactor, t.Effect.Increase)
+	if initial <= 0 || slices.Max(t.Values) < gross {
 		return nil
 	}
-	level := func(i int) float64 { return median(t.values[min(i, n-block):min(i+block, n)]) }
-	var drifts []run
+	level := func(i int) float64 { return baseline.Median(t.Values[min(i, n-block):min(i+block, n)]) }
+	var drifts []baseline.Run
 	for i := reference; i < n; i += block {
 		var rise []float64
 		from, reached := i, false
@@ -62,10 +63,10 @@ func (t *track) drifts(e effect) []run {
 				rise, reached = append(rise, level(i)), level(i) >= gross
 			}
 		}
-		if to := min(i, n); reached && len(rise)*block >= t.points(minDrift) && isSteady(rise) {
-			drifts = append(drifts, run{
-				from: from, to: to, open: to == n, significance: driftSignificance,
-				before: median(t.values[:from]), during: median(t.values[from:to]),
+		if to := min(i, n); reached && len(rise)*block >= t.Points(minDrift) && isSteady(rise) {
+			drifts = append(drifts, baseline.Run{
+				From: from, To: to, Open: to == n, Significance: driftSignificance,
+				Before: baseline.Median(t.Values[:from]), During: baseline.Median(t.Values[from:to]),
 			})
 		}
 	}

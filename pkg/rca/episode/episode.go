@@ -1,7 +1,6 @@
 // Package episode finds the periods during which series were abnormal, without a given fault time.
 //
-// Each series is scanned from its first point. The baseline of a point consists of earlier points
-// outside episodes, so a long outage never becomes normal. An episode must be statistically
+// Each series is scanned from its first point with package baseline. An episode must be statistically
 // significant, large enough to matter, sustained, and not a recurring behavior of its series. All
 // functions are safe for concurrent use.
 package episode
@@ -11,21 +10,21 @@ import (
 	"slices"
 	"time"
 
-	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/series"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
 // Resolution is the shortest interval that the scan distinguishes.
-const Resolution = eventtime.Step
+const Resolution = baseline.Resolution
 
 // Episode is a symptom.Episode with the properties that grouping needs.
 type Episode struct {
 	symptom.Episode
 	// Step is the sampling interval, and so the uncertainty of both ends of Range.
 	Step time.Duration
-	// Gauge is true for a metric without event counts, which may be an average over Smoothing.
+	// Gauge is true for a metric without event counts, which may be an average over baseline.Smoothing.
 	Gauge bool
 	// Gross is true if the series reached several times its normal level.
 	Gross bool
@@ -58,14 +57,14 @@ func Find(s *evidence.Snapshot, prepared []series.Prepared, known []evidence.Ran
 }
 
 // episodes converts the runs of a track. subject supplies the kind, entity and peer.
-func (f *finder) episodes(t *track, runs []run, subject symptom.Episode) []Episode {
+func (f *finder) episodes(source evidence.Source, t *baseline.Track, runs []baseline.Run, subject symptom.Episode) []Episode {
 	var episodes []Episode
 	for _, r := range runs {
-		e := Episode{Episode: subject, Step: t.step, Gauge: len(t.counts) == 0}
-		e.Range, e.Significance = t.rangeOf(r), r.significance
-		e.Gross = slices.Max(t.values[r.from:r.to]) >= grossFactor*r.before
+		e := Episode{Episode: subject, Step: t.Step, Gauge: len(t.Counts) == 0}
+		e.Range, e.Significance = t.Range(r), r.Significance
+		e.Gross = slices.Max(t.Values[r.From:r.To]) >= baseline.GrossFactor*r.Before
 		e.Range.Start = f.onset(t, r)
-		e.Ongoing = r.open && !f.hasStopped(t)
+		e.Ongoing = r.Open && !f.hasStopped(source, t)
 		episodes = append(episodes, e)
 	}
 	return episodes
@@ -73,24 +72,24 @@ func (f *finder) episodes(t *track, runs []run, subject symptom.Episode) []Episo
 
 // onset returns the start of r, or that of the known incident that r continues after a gap in the
 // snapshot.
-func (f *finder) onset(t *track, r run) evidence.Time {
-	start := t.rangeOf(r).Start
+func (f *finder) onset(t *baseline.Track, r baseline.Run) evidence.Time {
+	start := t.Range(r).Start
 	for _, k := range f.known {
-		normal := within(t.times, evidence.Range{Start: k.Start, End: start})
-		hasGap := start.Sub(k.Start) >= time.Duration(len(normal)+1)*t.step
-		if k.Contains(start) && start <= f.snapshot.Range.Start && hasGap && len(normal) < minBaseline {
+		normal := within(t.Times, evidence.Range{Start: k.Start, End: start})
+		hasGap := start.Sub(k.Start) >= time.Duration(len(normal)+1)*t.Step
+		if k.Contains(start) && start <= f.snapshot.Range.Start && hasGap && len(normal) < baseline.MinPoints {
 			return k.Start
 		}
 	}
-	if t.step >= minDuration {
-		return (start + t.times[r.from]) / 2 // the expected onset between two distant samples
+	if t.Step >= baseline.MinDuration {
+		return (start + t.Times[r.From]) / 2 // the expected onset between two distant samples
 	}
 	return start
 }
 
 // hasStopped reports whether a track ended while its source continued, as that of a replaced
 // instance does.
-func (f *finder) hasStopped(t *track) bool {
-	end := min(f.activity.end[t.source], f.snapshot.Complete)
-	return end.Sub(t.times[len(t.times)-1]) > minDuration+3*t.step
+func (f *finder) hasStopped(source evidence.Source, t *baseline.Track) bool {
+	end := min(f.activity.end[source], f.snapshot.Complete)
+	return end.Sub(t.Times[len(t.Times)-1]) > baseline.MinDuration+3*t.Step
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/semantics"
 	"github.com/triflow/triflow/pkg/rca/series"
@@ -20,12 +21,12 @@ const (
 )
 
 // isHarmless reports whether measurement noise, warm-up or a higher load explains a run of p.
-func (f *finder) isHarmless(p *series.Prepared, t *track, r run, e effect) bool {
-	during, gross := t.rangeOf(r), r.during >= grossFactor*max(r.before, e.increase)
+func (f *finder) isHarmless(p *series.Prepared, t *baseline.Track, r baseline.Run) bool {
+	during, gross := t.Range(r), r.During >= baseline.GrossFactor*max(r.Before, t.Effect.Increase)
 	warming := !gross && during.Duration() <= warmUp &&
 		f.changedNear(f.withDependencies(p.Entity), during.Start, evidence.Deploy, evidence.Restart, evidence.Scale)
 	switch {
-	case p.Class == semantics.CPU && p.Harmful == semantics.Up && p.Capacity > 0 && r.during >= cpuSaturation*p.Capacity:
+	case t.Effect.Saturated > 0 && r.During >= t.Effect.Saturated:
 		return warming // saturation is harmful even if load explains it
 	case isSmoothedSpike(p, t, r), hasFewRequests(p, t, r), hasFewErrors(p, t, r):
 		return true
@@ -33,10 +34,10 @@ func (f *finder) isHarmless(p *series.Prepared, t *track, r run, e effect) bool 
 		return false
 	case p.Class == semantics.Latency:
 		return warming
-	case p.Class == semantics.Memory && r.during < grossFactor*r.before && during.Start.Sub(t.times[0]) < heapWarmUp:
+	case p.Class == semantics.Memory && r.During < baseline.GrossFactor*r.Before && during.Start.Sub(t.Times[0]) < heapWarmUp:
 		return true
 	}
-	return warming && p.Class != semantics.Errors || followsLoad(f.traffic[p.Entity], t, r, e)
+	return warming && p.Class != semantics.Errors || followsLoad(f.traffic[p.Entity], t, r)
 }
 
 // withDependencies returns an entity and all that it calls, directly or not.
@@ -62,29 +63,29 @@ func (f *finder) changedNear(entities []string, t evidence.Time, kinds ...eviden
 
 // followsLoad reports whether one of the loads grew so much that the run is no relevant deviation
 // per request.
-func followsLoad(loads []*evidence.Series, t *track, r run, e effect) bool {
+func followsLoad(loads []*evidence.Series, t *baseline.Track, r baseline.Run) bool {
 	return slices.ContainsFunc(loads, func(load *evidence.Series) bool {
-		from, to := load.Bounds(t.rangeOf(r))
+		from, to := load.Bounds(t.Range(r))
 		if from == 0 || from == to {
 			return false
 		}
-		before, during := median(load.Values[max(0, from-maxBaseline):from]), median(load.Values[from:to])
-		return during > minLoadGrowth*before && r.during*before < e.factor*r.before*during
+		before, during := baseline.Median(load.Values[max(0, from-baseline.MaxPoints):from]), baseline.Median(load.Values[from:to])
+		return during > minLoadGrowth*before && r.During*before < t.Effect.Factor*r.Before*during
 	})
 }
 
 // withoutPeriodic removes the runs of a scheduled job: three in a row of similar size and length at
 // equal intervals.
-func withoutPeriodic(t *track, runs []run) []run {
+func withoutPeriodic(t *baseline.Track, runs []baseline.Run) []baseline.Run {
 	periodic := make([]bool, len(runs))
 	for i := 2; i < len(runs); i++ {
 		a, b, c := runs[i-2], runs[i-1], runs[i]
-		similar := max(a.during, b.during, c.during) <= 2*min(a.during, b.during, c.during)
-		if similar && isScheduled(t.rangeOf(a), t.rangeOf(b), t.rangeOf(c), t.step) {
+		similar := max(a.During, b.During, c.During) <= 2*min(a.During, b.During, c.During)
+		if similar && isScheduled(t.Range(a), t.Range(b), t.Range(c), t.Step) {
 			periodic[i-2], periodic[i-1], periodic[i] = true, true, true
 		}
 	}
-	var kept []run
+	var kept []baseline.Run
 	for i, r := range runs {
 		if !periodic[i] {
 			kept = append(kept, r)
@@ -98,22 +99,6 @@ func isScheduled(a, b, c evidence.Range, step time.Duration) bool {
 	period := b.Start.Sub(a.Start)
 	jitter := max(step, period/20)
 	return (c.Start.Sub(b.Start)-period).Abs() <= jitter && c.Duration() <= max(a.Duration(), b.Duration())+2*jitter
-}
-
-// recurrence returns the factor by which other excursions to a similar level reduce the significance
-// of r. One may be another fault, but several are the normal behavior of the series. It applies to
-// slowly sampled tracks, in which the duration does not distinguish a fault from a spike.
-func (t *track) recurrence(r run) float64 {
-	if t.step < minDuration {
-		return 1
-	}
-	level, excursions := r.before+(r.during-r.before)/2, 0.0
-	for i := max(0, r.from-maxBaseline); i < min(len(t.values), r.to+maxBaseline); i++ {
-		if (i < r.from-1 || i >= r.to) && t.values[i] >= level && (i == 0 || t.values[i-1] < level) {
-			excursions++
-		}
-	}
-	return 1 + math.Pow(excursions, 2)/3
 }
 
 // discountNoise lowers the significance of episodes in a system whose series have heavier tails than

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/flow"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -25,7 +26,7 @@ func (f *finder) inLogs() []Episode {
 		return nil
 	}
 	var episodes []Episode
-	grid, e := f.logWindows(ordinary), effect{logFactor, logIncrease, minDuration}
+	grid := f.logWindows(ordinary)
 	for _, entity := range slices.Sorted(maps.Keys(errors)) {
 		loads := append(slices.Clip(f.traffic[entity]), sumRates(grid, ordinary[entity]))
 		groups := slices.Collect(slices.Chunk(errors[entity], 1))
@@ -33,10 +34,9 @@ func (f *finder) inLogs() []Episode {
 			groups = append(groups, errors[entity])
 		}
 		for _, group := range groups {
-			sum := sumRates(grid, group)
-			t := newTrack(sum, sum.Values)
-			runs := f.scan(t, &countModel{track: t, effect: e}, func(r run) bool { return followsLoad(loads, t, r, e) })
-			episodes = append(episodes, f.episodes(t, runs, symptom.Episode{Kind: symptom.ErrorLogs, Entity: entity})...)
+			t := LogTrack(grid, group)
+			runs := t.Scan(f.known, func(r baseline.Run) bool { return followsLoad(loads, t, r) })
+			episodes = append(episodes, f.episodes(evidence.Logs, t, runs, symptom.Episode{Kind: symptom.ErrorLogs, Entity: entity})...)
 		}
 	}
 	return episodes
@@ -83,6 +83,15 @@ func (f *finder) logWindows(ordinary map[string][]*evidence.Series) []evidence.T
 		grid = append(grid, t)
 	}
 	return grid
+}
+
+// LogTrack returns the track of the sum of log rates. grid has the ends of the windows in which a
+// record could have been seen.
+func LogTrack(grid []evidence.Time, rates []*evidence.Series) *baseline.Track {
+	sum := sumRates(grid, rates)
+	t := baseline.NewTrack(grid, sum.Values, sum.Counts, baseline.Effect{Factor: logFactor, Increase: logIncrease, Duration: baseline.MinDuration})
+	t.Events = true
+	return t
 }
 
 // sumRates adds up rates on a grid. The counts of the result are the seconds of each window.

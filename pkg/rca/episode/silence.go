@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
@@ -100,10 +101,10 @@ func (f *finder) silences() []Episode {
 func (f *finder) silencesOf(entity string, source evidence.Source) []Episode {
 	var episodes []Episode
 	times := f.activity.byEntity[entity][source]
-	step := max(Resolution, medianStep(times))
+	step := max(Resolution, baseline.Interval(times))
 	// The time before the first telemetry counts as a pause until the entity has been active for as
 	// long, because it may be a job.
-	_, absent := f.activeDuring(source, evidence.Range{Start: times[0].Add(-staleness), End: times[0] - 1}, step)
+	_, absent := f.activeDuring(source, evidence.Range{Start: times[0].Add(-baseline.Staleness), End: times[0] - 1}, step)
 	pause := step
 	for i, last := range times {
 		gap := evidence.Range{Start: last, End: f.snapshot.Complete}
@@ -142,7 +143,7 @@ func (f *finder) activeDuring(source evidence.Source, gap evidence.Range, step t
 	previous := gap.Start
 	for _, t := range within(f.activity.all[source], gap) {
 		spansPause := func(k evidence.Range) bool { return k.Contains(t) && k.Start <= previous.Add(minSilence+step) }
-		if t.Sub(previous) > max(staleness, pauseFactor*step) && !slices.ContainsFunc(f.known, spansPause) {
+		if t.Sub(previous) > max(baseline.Staleness, pauseFactor*step) && !slices.ContainsFunc(f.known, spansPause) {
 			break
 		}
 		length, previous = length+min(t.Sub(previous), 2*step), t

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/rank"
@@ -152,7 +153,7 @@ func (f *finder) followsDismissal(a, g *group) bool {
 func (g *group) trails(a *group) bool {
 	delay := g.fault.Start.Sub(a.fault.Start)
 	// Gauges are averaged over different periods, so the symptoms of one fault begin far apart.
-	smoothed := delay <= episode.Smoothing && a.fault.End > g.fault.Start &&
+	smoothed := delay <= baseline.Smoothing && a.fault.End > g.fault.Start &&
 		(a.episodes.all(isGauge) || g.episodes.all(isGauge))
 	backlog := g.episodes.all(func(e episode.Episode) bool { return e.Kind == symptom.Memory && len(a.episodes.at(e.Entity)) > 0 })
 	return delay <= max(a.tolerance(), g.tolerance()) || smoothed || backlog

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/rca/baseline"
+	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/flow"
 	"github.com/triflow/triflow/pkg/rca/semantics"
@@ -28,9 +30,10 @@ func (c *checker) windows(entity string, source evidence.Source) (times []eviden
 func (c *checker) silences(entity string) (all []*measure) {
 	for _, source := range []evidence.Source{evidence.Spans, evidence.Metrics, evidence.Logs} {
 		own, grid := c.windows(entity, source), c.windows("", source)
-		m := &measure{step: stepOf(&evidence.Series{Source: source, Times: grid}), sign: 1, floor: eventtime.Step.Seconds()}
+		m := &measure{step: stepOf(&evidence.Series{Source: source, Times: grid})}
+		m.Effect = baseline.Effect{Factor: series.LatencyFactor, Increase: eventtime.Step.Seconds()}
 		m.Series = evidence.Series{Entity: entity, Source: source, Name: "time without " + string(source), Unit: "s"}
-		usual := series.Interval(own)
+		usual := baseline.Interval(own)
 		for _, t := range grid {
 			if next, _ := slices.BinarySearch(own, t+1); next > 0 {
 				m.points = append(m.points, point{t, max(0, t.Sub(own[next-1])-usual).Seconds(), 1})
@@ -64,7 +67,7 @@ func (c *checker) errorLogs(entity string) (all []*measure) {
 func (c *checker) logWindows(entity string) []evidence.Time {
 	const maxInterval = 15 * time.Second
 	for _, times := range [][]evidence.Time{c.windows(entity, evidence.Logs), c.windows(entity, "")} {
-		if n, _ := slices.BinarySearch(times, c.Window.Fault.Start); n > minBaselinePoints && series.Interval(times[:n]) <= maxInterval {
+		if n, _ := slices.BinarySearch(times, c.Window.Fault.Start); n > baseline.MinPoints && baseline.Interval(times[:n]) <= maxInterval {
 			return times
 		}
 	}
@@ -72,16 +75,9 @@ func (c *checker) logWindows(entity string) []evidence.Time {
 }
 
 func logRate(entity string, grid []evidence.Time, rates ...*evidence.Series) *measure {
-	m := &measure{step: eventtime.Step, sign: 1, floor: logRateFloor, counted: true}
-	m.Series, m.Class = evidence.Series{Entity: entity, Source: evidence.Logs, Name: "error logs", Unit: "1/s"}, semantics.Errors
-	for _, t := range grid {
-		p := point{time: t, weight: eventtime.Step.Seconds()}
-		for _, s := range rates {
-			if i, ok := slices.BinarySearch(s.Times, t); ok {
-				p.value += s.Values[i]
-			}
-		}
-		m.points = append(m.points, p)
-	}
+	m := &measure{step: eventtime.Step, counted: true}
+	m.Series = evidence.Series{Entity: entity, Source: evidence.Logs, Name: "error logs", Unit: "1/s"}
+	m.Class = semantics.Errors
+	m.add(episode.LogTrack(grid, rates))
 	return m
 }

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/semantics"
 )
 
 const (
-	minBaselinePoints = 3
 	// A period must have minRequests, and so many that the fault would have caused minFailures. A
 	// continuing fault then goes unnoticed with a probability below 1%.
 	minRequests, minFailures = 10, 5
@@ -36,6 +36,7 @@ type reference struct {
 	normal, abnormal float64
 	// events is the weight of the fault, and required the weight that a checked period needs.
 	events, required float64
+	showsFault bool
 	// intermittent is true if the fault had many normal points.
 	intermittent bool
 }
@@ -43,22 +44,18 @@ type reference struct {
 // references returns the measures of s that have a baseline.
 func (c *checker) references(s Subject) (all []reference) {
 	for _, m := range c.measures(s) {
-		if before := m.sample(c.Window.Baseline...); len(before) >= minBaselinePoints {
-			all = append(all, newReference(m, before, m.sample(c.Window.Fault)))
+		if s, ok := m.compare(c.Window); ok {
+			all = append(all, newReference(m, s, m.sample(c.Window.Fault)))
 		}
 	}
 	return all
 }
 
-func newReference(m *measure, before, during points) reference {
-	slices.SortFunc(before, byValue)
-	upper := len(before) * 9 / 10
-	r := reference{measure: m, baseline: before[:upper+1].mean(), during: during.mean(), events: during.weight()}
-	if m.Class == semantics.Errors {
-		r.baseline = before.mean() // rare errors are not outliers
-	}
-	r.noise = 2 * max(0, before[upper-1].value-before[len(before)/2].value)
-	r.effect = max(math.Abs(r.baseline)/2, m.floor)
+func newReference(m *measure, s baseline.Shift, during points) reference {
+	r := reference{measure: m, baseline: s.Before, during: during.mean(), events: during.weight()}
+	r.showsFault = s.Strength >= 0.5 && r.during > r.baseline
+	r.noise = s.Upper - s.Before
+	r.effect = m.Effect.Limit(r.baseline) - r.baseline
 	shift := r.during - r.baseline
 	tolerance := min(r.effect, normalShare*shift)
 	if m.Class == semantics.CPU {
@@ -74,10 +71,6 @@ func newReference(m *measure, before, during points) reference {
 		}
 	}
 	return r
-}
-
-func (r reference) showsFault() bool {
-	return r.events > 0 && r.during-r.baseline > max(r.effect/2, r.noise)
 }
 
 // byClarity prefers spans, which are the most timely, and then the largest deviation in standard
@@ -104,14 +97,14 @@ func (r reference) forRegression() reference {
 }
 
 func (c *checker) judge(s Subject, r reference) Signal {
-	signal := Signal{Subject: s, Series: &r.Series, Baseline: r.sign * r.baseline, During: r.sign * r.during}
+	signal := Signal{Subject: s, Series: &r.Series, Baseline: r.original(r.baseline), During: r.original(r.during)}
 	// A point covers the preceding step, which must not begin before the period.
 	recent := r.sample(evidence.Range{Start: c.after.Start.Add(r.step) - 1, End: c.after.End})
 	if len(recent) == 0 || c.isStale(recent[len(recent)-1].time, r.step) {
 		return signal
 	}
 	period := r.latest(recent, c.StableFor)
-	signal.Current = r.sign * period.mean()
+	signal.Current = r.original(period.mean())
 	switch covered := period.extent(r.step); {
 	case r.isAbnormal(period):
 		before := r.sample(evidence.Range{Start: c.Window.Fault.Start, End: c.after.Start})

@@ -9,18 +9,11 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/semantics"
 	"github.com/triflow/triflow/pkg/rca/series"
 	"github.com/triflow/triflow/pkg/rca/symptom"
-)
-
-// The smallest deviations that matter, as in package episode.
-const (
-	latencyFloorSeconds = 0.015
-	errorRatioFloor     = 0.005
-	logRateFloor        = 0.05
-	queueLengthFloor    = 10
 )
 
 // processAttribute matches the attributes that change when an instance is replaced.
@@ -70,10 +63,8 @@ type measure struct {
 	series.Prepared
 	points points // sorted by time
 	step   time.Duration
-	// sign converts the value of a point to the original one.
-	sign    float64
-	floor   float64
-	counted bool
+	// counted is true if the points have weights, and events is baseline.Track.Events.
+	counted, events bool
 }
 
 // sample returns one point per step in the given ranges: the mean of all events or, for a gauge, the
@@ -125,27 +116,52 @@ func (c *checker) measures(s Subject) (all []*measure) {
 // pool combines one column of several instances.
 func pool(group []*series.Prepared, column func(*series.Prepared) []float64) *measure {
 	longest := slices.MaxFunc(group, func(a, b *series.Prepared) int { return cmp.Compare(len(a.Times), len(b.Times)) })
-	m := &measure{Prepared: *longest, step: stepOf(&longest.Series), sign: longest.Harmful.Sign(), counted: len(longest.Counts) > 0}
+	m := &measure{Prepared: *longest, step: stepOf(&longest.Series), counted: len(longest.Counts) > 0}
 	m.Instance = ""
-	switch {
-	case m.Ratio:
-		m.floor, m.Unit = errorRatioFloor, "1"
-	case m.Unit == "s" && !m.Rate:
-		m.floor = latencyFloorSeconds
-	case m.Class == semantics.Lag, m.Class == semantics.Pool:
-		m.floor = queueLengthFloor
+	if m.Ratio {
+		m.Unit = "1"
 	}
 	for _, p := range group {
-		for i, v := range column(p) {
-			weight := 1.0
-			if len(p.Counts) > 0 {
-				weight = p.Counts[i]
-			}
-			m.points = append(m.points, point{p.Times[i], m.sign * v, weight})
+		if len(column(p)) > 0 {
+			m.add(p.Track(column(p), m.Harmful))
 		}
 	}
 	slices.SortStableFunc(m.points, func(a, b point) int { return cmp.Compare(a.time, b.time) })
 	return m
+}
+
+// add appends the points of t, whose model becomes that of m.
+func (m *measure) add(t *baseline.Track) {
+	m.Effect = t.Effect
+	m.events = t.Events
+	for i, v := range t.Values {
+		weight := 1.0
+		if len(t.Counts) > 0 {
+			weight = t.Counts[i]
+		}
+		m.points = append(m.points, point{t.Times[i], v, weight})
+	}
+}
+
+// compare compares the fault of w with its baseline.
+func (m *measure) compare(w symptom.Window) (baseline.Shift, bool) {
+	t := baseline.Track{Step: m.step, Effect: m.Effect, Events: m.events}
+	for _, p := range slices.Concat(m.sample(w.Baseline...), m.sample(w.Fault)) {
+		t.Times = append(t.Times, p.time)
+		t.Values = append(t.Values, p.value)
+		if m.counted {
+			t.Counts = append(t.Counts, p.weight)
+		}
+	}
+	return t.Compare(w.Fault, 1)
+}
+
+// original converts the value of a point to the unit of the series.
+func (m *measure) original(v float64) float64 {
+	if m.Harmful == semantics.Down && v > 0 {
+		return 1 / v
+	}
+	return v
 }
 
 // stepOf returns the time that a point of s covers, and at least one window.
@@ -153,5 +169,5 @@ func stepOf(s *evidence.Series) time.Duration {
 	if s.Source != evidence.Metrics {
 		return eventtime.Step
 	}
-	return max(eventtime.Step, series.Interval(s.Times).Round(time.Second))
+	return max(eventtime.Step, baseline.Interval(s.Times).Round(time.Second))
 }

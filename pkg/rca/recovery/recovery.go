@@ -161,7 +161,7 @@ func (c *checker) inSeries(selected func(symptom.Kind) bool) (signals []Signal) 
 		if !selected(s.Kind) {
 			continue
 		}
-		if all := slices.DeleteFunc(c.references(s), func(r reference) bool { return !r.showsFault() }); len(all) > 0 {
+		if all := slices.DeleteFunc(c.references(s), func(r reference) bool { return !r.showsFault }); len(all) > 0 {
 			signals = append(signals, c.judge(s, slices.MaxFunc(all, byClarity)))
 		}
 	}

@@ -79,7 +79,11 @@ func gauge(name, pod string, c curve) evidence.Series {
 }
 
 func replaced(kind symptom.Kind, name string, after float64, more ...evidence.Series) Input {
-	return input(kind, append(more, gauge(name, "old", levels(100, 900, absent)), gauge(name, "new", levels(absent, absent, after)))...)
+	unit := 1.0
+	if kind == symptom.Memory {
+		unit = 1 << 20
+	}
+	return input(kind, append(more, gauge(name, "old", levels(100*unit, 900*unit, absent)), gauge(name, "new", levels(absent, absent, after*unit)))...)
 }
 
 func logged(errors, items curve) Input {

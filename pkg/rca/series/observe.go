@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/semantics"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -22,7 +23,6 @@ func Observe(snapshot *evidence.Snapshot, window symptom.Window) []symptom.Obser
 	o := observer{
 		window: window,
 		clocks: clocksOf(snapshot),
-		floors: noiseFloors(prepared, window.Fault),
 		growth: make(map[string]float64),
 	}
 	groups := groupBy(pointers(prepared), (*Prepared).topic)
@@ -61,9 +61,9 @@ func withoutBackgroundCalls(observations []symptom.Observation) []symptom.Observ
 // Deviation tests one series for a change in either direction, regardless of its meaning. It returns
 // false if the fault or the baseline has too few points.
 func Deviation(s *evidence.Series, window symptom.Window) (symptom.Observation, bool) {
-	p := &Prepared{Series: *s, Origin: s, Kind: symptom.Metric}
+	p := &Prepared{Series: *s, Origin: s, Kind: symptom.Metric, Effect: baseline.Effect{Factor: LatencyFactor}}
 	o := observer{window: window}
-	r, ok := o.test(p, p, semantics.Either, tolerance{noise: 0.04, material: 0.2})
+	r, ok := o.test(p, p, semantics.Either)
 	if !ok {
 		return symptom.Observation{}, false
 	}
@@ -74,14 +74,13 @@ func Deviation(s *evidence.Series, window symptom.Window) (symptom.Observation, 
 type observer struct {
 	window symptom.Window
 	clocks map[evidence.Source]clock
-	floors map[metric]float64
 	growth map[string]float64 // the relative increase of traffic, by entity
 }
 
 // result is the shift of one series, with values in their original sign.
 type result struct {
 	*Prepared
-	shift
+	baseline.Shift
 	quantile float64 // the quantile that was tested, or 0 for the mean
 }
 
@@ -102,18 +101,13 @@ func (o *observer) testAll(group []*Prepared) []result {
 	var results []result
 	hasSpans := slices.ContainsFunc(group, func(p *Prepared) bool {
 		return p.Source == evidence.Spans && pointsIn(&p.Series, o.window.Fault) > 0 &&
-			pointsIn(&p.Series, o.window.Baseline...) >= minBaselinePoints
+			pointsIn(&p.Series, o.window.Baseline...) >= baseline.MinCompared
 	})
 	for _, p := range group {
 		if hasSpans && p.Class != semantics.Pool && o.straddlesStart(p) {
 			continue
 		}
-		t := toleranceOf(p)
-		t.floor = max(t.floor, o.floors[p.metric()])
-		if p.scalesWithLoad() {
-			t.growth = o.growth[p.Entity]
-		}
-		if r, ok := o.test(p, o.reference(p, group), p.Harmful, t); ok {
+		if r, ok := o.test(p, o.reference(p, group), p.Harmful); ok {
 			results = append(results, r)
 		}
 	}
@@ -130,7 +124,7 @@ func discountTails(results []result) []result {
 	typical := slices.MinFunc(results, func(a, b result) int { return cmp.Or(cmp.Compare(a.Quantile, b.Quantile), byStrength(b, a)) })
 	for i, r := range results {
 		if r.Quantile > max(0.5, typical.Quantile) {
-			results[i].strength *= max(typical.strength, exceeds(r.score, largeScore))
+			results[i].Strength *= max(typical.Strength, baseline.Exceeds(r.Score, largeScore))
 		}
 	}
 	return results
@@ -147,7 +141,7 @@ func (o *observer) straddlesStart(p *Prepared) bool {
 // compared with the one that has the most history.
 func (o *observer) reference(p *Prepared, group []*Prepared) *Prepared {
 	best, most := p, pointsIn(&p.Series, o.window.Baseline...)
-	if most > minBaselinePoints {
+	if most > baseline.MinCompared {
 		return p
 	}
 	for _, other := range group {
@@ -159,48 +153,86 @@ func (o *observer) reference(p *Prepared, group []*Prepared) *Prepared {
 }
 
 // test compares p during the fault with reference during the baseline.
-func (o *observer) test(p, reference *Prepared, direction semantics.Direction, t tolerance) (result, bool) {
-	if pointsIn(&p.Series, o.window.Fault) == 0 || pointsIn(&reference.Series, o.window.Baseline...) < minBaselinePoints {
-		return result{}, false
-	}
+func (o *observer) test(p, reference *Prepared, direction semantics.Direction) (result, bool) {
 	if direction == semantics.Either {
-		up, _ := o.test(p, reference, semantics.Up, t)
-		down, _ := o.test(p, reference, semantics.Down, t)
-		return slices.MaxFunc([]result{up, down}, byStrength), true
+		up, ok := o.test(p, reference, semantics.Up)
+		down, _ := o.test(p, reference, semantics.Down)
+		return slices.MaxFunc([]result{up, down}, byStrength), ok
 	}
-	compare := compareLevels
-	if p.Ratio && len(p.Counts) > 0 && len(reference.Counts) > 0 {
-		compare = compareRatios
+	load := 1.0
+	if p.scalesWithLoad() && direction == semantics.Up {
+		load += o.growth[p.Entity]
 	}
-	testColumn := func(baseline, fault []float64, quantile float64) result {
-		s := compare(sampleOf(&reference.Series, baseline, direction, o.window.Baseline...),
-			sampleOf(&p.Series, fault, direction, o.window.Fault), t)
-		s.strength *= p.Support(o.window.Fault)
-		s.before *= direction.Sign()
-		s.during *= direction.Sign()
-		if math.Abs(s.during-s.before) < p.MinChange || p.hasSpareCPU(s.before, s.during) {
-			s.strength = 0
+	joined := p.joined(reference, o.window)
+	testColumn := func(column []float64, quantile float64) (result, bool) {
+		s, ok := joined.Track(column, direction).Compare(o.window.Fault, load)
+		if direction == semantics.Down {
+			s.Before = reciprocal(s.Before, column)
+			s.During = reciprocal(s.During, column)
 		}
-		return result{p, s, quantile}
+		s.Strength *= p.Support(o.window.Fault)
+		if math.Abs(s.During-s.Before) < p.MinChange || p.hasSpareCPU(s.Before, s.During) {
+			s.Strength = 0
+		}
+		return result{p, s, quantile}, ok
 	}
-	r := testColumn(reference.Values, p.Values, p.Quantile)
-	if len(p.P50) > 0 && len(reference.P50) > 0 {
+	r, ok := testColumn(joined.Values, p.Quantile)
+	if ok && len(joined.P50) == len(joined.Times) {
 		// Occasional timeouts dominate the mean and can hide a change of the typical request.
-		r = representative([]result{r, testColumn(reference.P50, p.P50, 0.5)})
+		median, _ := testColumn(joined.P50, 0.5)
+		r = representative([]result{r, median})
 	}
-	return r, !math.IsNaN(r.strength+r.score) && !math.IsInf(r.score, 0)
+	return r, ok && !math.IsNaN(r.Strength+r.Score) && !math.IsInf(r.Score, 0)
 }
 
-func byStrength(a, b result) int { return cmp.Compare(a.strength, b.strength) }
+// reciprocal converts a value of the decreasing track of column back.
+func reciprocal(v float64, column []float64) float64 {
+	if 1/v < baseline.SmallestPositive(column)/2 {
+		return 0
+	}
+	return 1 / v
+}
+
+// joined returns p during the fault of w, preceded by reference during the baseline.
+func (p *Prepared) joined(reference *Prepared, w symptom.Window) *Prepared {
+	j := *p
+	j.Times, j.Values, j.Counts, j.P50, j.P90 = nil, nil, nil, nil, nil
+	add := func(s *Prepared, r evidence.Range) {
+		from, to := s.Bounds(r)
+		j.Times = append(j.Times, s.Times[from:to]...)
+		j.Values = append(j.Values, s.Values[from:to]...)
+		if len(p.Counts) > 0 && len(reference.Counts) > 0 {
+			j.Counts = append(j.Counts, s.Counts[from:to]...)
+		}
+		if len(s.P50) > 0 {
+			j.P50 = append(j.P50, s.P50[from:to]...)
+		}
+	}
+	for _, r := range w.Baseline {
+		add(reference, r)
+	}
+	add(p, w.Fault)
+	return &j
+}
+
+func pointsIn(s *evidence.Series, ranges ...evidence.Range) (n int) {
+	for _, r := range ranges {
+		from, to := s.Bounds(r)
+		n += to - from
+	}
+	return n
+}
+
+func byStrength(a, b result) int { return cmp.Compare(a.Strength, b.Strength) }
 
 // representative returns the broadest of the results that are about as strong as the strongest, so
 // that the values of different entities are comparable.
 func representative(results []result) result {
 	const margin = 0.15
 	best := slices.MaxFunc(results, byStrength)
-	threshold := best.strength - margin
+	threshold := best.Strength - margin
 	for _, r := range results {
-		if r.strength >= threshold && cmp.Or(cmp.Compare(best.narrowness(), r.narrowness()), cmp.Compare(r.score, best.score)) > 0 {
+		if r.Strength >= threshold && cmp.Or(cmp.Compare(best.narrowness(), r.narrowness()), cmp.Compare(r.Score, best.Score)) > 0 {
 			best = r
 		}
 	}
@@ -227,7 +259,7 @@ func affectedInstances(results []result, fault evidence.Range) []string {
 		return nil
 	}
 	worst := representative(results)
-	if worst.strength < present {
+	if worst.Strength < present {
 		return nil
 	}
 	var affected []string
@@ -235,7 +267,7 @@ func affectedInstances(results []result, fault evidence.Range) []string {
 	for _, r := range results {
 		switch {
 		case !r.sameMeasure(worst.Prepared):
-		case (r.during-r.before)/(worst.during-worst.before) > maxNormalShare:
+		case (r.During-r.Before)/(worst.During-worst.Before) > maxNormalShare:
 			affected = append(affected, r.Instance)
 		case 2*pointsIn(&r.Series, fault) > pointsIn(&worst.Series, fault):
 			confined = true
@@ -251,11 +283,11 @@ func affectedInstances(results []result, fault evidence.Range) []string {
 func (r result) observation(instances []string) symptom.Observation {
 	o := symptom.Observation{
 		Kind: r.Kind, Entity: r.Entity, Peer: r.Peer, Instances: instances,
-		Strength: r.strength, Score: r.score, Before: r.before, During: r.during, Unit: r.Unit,
+		Strength: r.Strength, Score: r.Score, Before: r.Before, During: r.During, Unit: r.Unit,
 		Statement: r.statement(instances), Series: &r.Series, Guessed: r.Signal == "" && r.Metric != "" && r.Guessed(),
 	}
-	if r.strength >= present {
-		o.Onset = r.onset
+	if r.Strength >= present {
+		o.Onset = r.Onset
 	}
 	return o
 }

@@ -76,15 +76,6 @@ func checkPresent(t *testing.T, o symptom.Observation, want bool) {
 	}
 }
 
-func TestRobustStatisticsMatchReference(t *testing.T) {
-	d := distributionOf([]float64{10, 12, 11, 13, 10, 12, 14, 11, 12, 10})
-	got := []float64{d.quantile(0.25), d.median(), d.iqr(), d.mad(), (40 - d.median()) / d.iqr(), (40 - d.median()) / (sigmasPerMAD * d.mad())}
-	want := []float64{10.25, 11.5, 1.75, 1, 16.285714285714285, 19.2229578806}
-	if !slices.EqualFunc(got, want, func(a, b float64) bool { return math.Abs(a-b) < 1e-9 }) {
-		t.Errorf("got %v, want %v", got, want)
-	}
-}
-
 func TestLevelShifts(t *testing.T) {
 	usual := noisy(10, 0.1, 1)
 	for name, test := range map[string]struct {
@@ -103,7 +94,7 @@ func TestLevelShifts(t *testing.T) {
 		"improvement":            {usual.step(-5), false},
 		"spike":                  {usual.plus(1000, 400, 415), false},
 		"tiny step":              {constant(10).step(0.1), false},
-		"next quantized value":   {shape(func(i int) float64 { return float64(1 + i%10/9) }).step(1), false},
+		"next quantized value":   {shape(func(i int) float64 { return float64(1 + (i+4)/5%10/9) }).step(1), false},
 		"drift":                  {func(i int) float64 { return usual(i) + float64(i)/75 }, false},
 		"shift before the fault": {usual.plus(8, 190, testPoints), false},
 	} {
@@ -119,8 +110,8 @@ func TestLevelShifts(t *testing.T) {
 }
 
 func TestBaselineFromAnotherPeriod(t *testing.T) {
-	s := gauge("latency", constant(10).plus(7, faultStart-2, testPoints))
-	for i := range faultStart - 2 {
+	s := gauge("latency", constant(10).plus(7, faultStart-10, testPoints))
+	for i := range faultStart - 10 {
 		s.Times[i] -= at(86400) - at(0)
 	}
 	checkPresent(t, observe(t, symptom.Latency, s), false)

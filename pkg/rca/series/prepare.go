@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/semantics"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -23,6 +24,8 @@ type Prepared struct {
 	Kind symptom.Kind
 	// Ratio is true if the values are the fraction of requests that failed, 0 to 1.
 	Ratio bool
+	// Effect is the smallest deviation that matters.
+	Effect baseline.Effect
 	// Origin is the series of the snapshot, or the first of several that were combined.
 	Origin *evidence.Series
 
@@ -69,6 +72,7 @@ func Prepare(snapshot *evidence.Snapshot) []Prepared {
 	prepared = slices.DeleteFunc(prepared, func(p Prepared) bool { return len(p.Times) == 0 })
 	deriveErrorRatios(prepared)
 	linkLoads(prepared)
+	setEffects(prepared)
 	return prepared
 }
 
@@ -134,7 +138,7 @@ func fromMetric(s *evidence.Series) Prepared {
 // recordsAggregates reports whether p is a gauge in the form of a histogram: it has one observation
 // per interval, and no attribute other than the statistic.
 func (p *Prepared) recordsAggregates() bool {
-	return p.Guessed() && len(p.Counts) > minBaselinePoints && slices.Max(p.Counts) == 1 && len(p.Attributes) <= 1 && !p.HasOutcome
+	return p.Guessed() && len(p.Counts) > baseline.MinCompared && slices.Max(p.Counts) == 1 && len(p.Attributes) <= 1 && !p.HasOutcome
 }
 
 func (p *Prepared) kind() symptom.Kind {

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/semantics"
 )
 
@@ -12,7 +13,8 @@ import (
 func deriveErrorRatios(prepared []Prepared) {
 	traffic := trafficBySubject(prepared)
 	counts := slices.DeleteFunc(pointers(prepared), func(p *Prepared) bool { return p.Class != semantics.Errors || p.Ratio || len(p.Counts) > 0 })
-	for _, group := range groupBy(counts, (*Prepared).metric) {
+	byMetric := func(p *Prepared) [2]string { return [2]string{p.Metric, p.Unit} }
+	for _, group := range groupBy(counts, byMetric) {
 		requests := make([][]float64, len(group))
 		for i, p := range group {
 			if load := traffic[p.subject()]; load != nil && load.Source == p.Source {
@@ -34,7 +36,7 @@ func deriveErrorRatios(prepared []Prepared) {
 // eventsAt returns the number of events that p counts at each time of other, or nil if it has no
 // point at one of them.
 func (p *Prepared) eventsAt(other *Prepared) []float64 {
-	periods := float64(Interval(p.Times)) / float64(p.period())
+	periods := float64(baseline.Interval(p.Times)) / float64(p.period())
 	events, at := make([]float64, len(other.Times)), 0
 	for i, t := range other.Times {
 		for at < len(p.Times)-1 && p.Times[at] < t {

@@ -4,8 +4,8 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"time"
 
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/semantics"
 )
@@ -81,7 +81,7 @@ func sumRequests(group []*Prepared) requestTotals {
 	}
 	slices.Sort(t.times)
 	t.times = slices.Compact(t.times)
-	t.intervalSeconds = Interval(t.times).Seconds()
+	t.intervalSeconds = baseline.Interval(t.times).Seconds()
 	n := len(t.times)
 	t.requests, t.failed, t.duration = make([]float64, n), make([]float64, n), make([]float64, n)
 	for i := range group {
@@ -133,17 +133,3 @@ func (t *requestTotals) perRequest(p Prepared, totals []float64) Prepared {
 	return p
 }
 
-// Interval estimates the median time between points. For a single point it returns the default export
-// interval of the OpenTelemetry SDKs.
-func Interval(times []evidence.Time) time.Duration {
-	if len(times) < 2 {
-		return time.Minute
-	}
-	const maxSamples = 64
-	gaps := make([]time.Duration, 0, maxSamples)
-	for i := 1; i < len(times); i += len(times)/maxSamples + 1 {
-		gaps = append(gaps, times[i].Sub(times[i-1]))
-	}
-	slices.Sort(gaps)
-	return gaps[(len(gaps)-1)/2]
-}

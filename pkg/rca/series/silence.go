@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
@@ -14,6 +15,8 @@ const (
 	// silentGaps is the length of a gap, as a multiple of the longest one in the baseline, at which
 	// silence is as likely present as absent.
 	silentGaps = 1.75
+	// scorePerGap converts that multiple to a score.
+	scorePerGap = 10
 	// maxSilenceLead is how long before a fault a sender may have stopped and still be related to it,
 	// in addition to its export interval. It also limits the overlap of a rolling replacement.
 	maxSilenceLead = time.Minute
@@ -115,7 +118,7 @@ func (o *observer) silentInstances(items []*evidence.Series, fault evidence.Rang
 		if !ok || g.length < silentGaps || instance[0].Instance == "" {
 			continue
 		}
-		step := Interval(timesOf(instance))
+		step := baseline.Interval(timesOf(instance))
 		replacement := evidence.Range{Start: max(starts[i].Add(step), g.Start.Add(-maxSilenceLead)), End: g.Start.Add(2 * step)}
 		if slices.ContainsFunc(starts, replacement.Contains) {
 			continue
@@ -134,7 +137,7 @@ func (o *observer) silentInstances(items []*evidence.Series, fault evidence.Rang
 func (o *observer) longestGap(items []*evidence.Series, fault evidence.Range) (gap, bool) {
 	times := timesOf(items)
 	first := times.ticksUntil(fault.Start) - 1
-	if first < 0 || fault.Start.Sub(times[first]) > maxSilenceLead+2*Interval(times) {
+	if first < 0 || fault.Start.Sub(times[first]) > maxSilenceLead+2*baseline.Interval(times) {
 		first++
 	}
 	var g gap
@@ -167,17 +170,18 @@ func (o *observer) usualTicks(times, c clock) float64 {
 			distances = append(distances, float64(c.ticksIn(evidence.Range{Start: times[i-1], End: times[i]})))
 		}
 	}
-	if len(distances) < minBaselinePoints {
+	if len(distances) < baseline.MinCompared {
 		return 0
 	}
 	// The quantile ignores an earlier outage. A short baseline underestimates the longest gap.
-	return distributionOf(distances).quantile(0.98) * (1 + 2/float64(len(distances)))
+	slices.Sort(distances)
+	return baseline.Quantile(distances, 0.98) * (1 + 2/float64(len(distances)))
 }
 
 func (g gap) observation(instances []string) symptom.Observation {
 	o := symptom.Observation{
 		Kind: symptom.Silence, Entity: g.series.Entity, Instances: instances, Series: g.series,
-		Strength: exceeds(g.length, silentGaps), Score: scoreFromZero * g.length,
+		Strength: baseline.Exceeds(g.length, silentGaps), Score: scorePerGap * g.length,
 	}
 	name := entity.ServiceName(o.Entity)
 	o.Statement = name + " continued to send telemetry."

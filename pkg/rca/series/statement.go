@@ -18,12 +18,12 @@ func (r result) statement(instances []string) string {
 	if r.Name != "" && r.Kind != symptom.Metric {
 		subject += " (" + r.Name + ")"
 	}
-	before, during := r.format(r.before), r.format(r.during)
-	if r.strength < present {
+	before, during := r.format(r.Before), r.format(r.During)
+	if r.Strength < present {
 		return fmt.Sprintf("%s was %s, compared with %s before.", subject, during, before)
 	}
 	verb := "rose"
-	if r.during < r.before {
+	if r.During < r.Before {
 		verb = "fell"
 	}
 	return fmt.Sprintf("%s %s from %s to %s%s.", subject, verb, before, during, onlyOn(instances))

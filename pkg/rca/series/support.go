@@ -6,6 +6,7 @@ import (
 
 	"gonum.org/v1/gonum/stat"
 
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/semantics"
 )
@@ -29,10 +30,10 @@ func (p *Prepared) Support(r evidence.Range) float64 {
 	if from == to {
 		return 1
 	}
-	perPoint := min(Interval(p.Times), max(time.Minute, Interval(p.load.Times)))
+	perPoint := min(baseline.Interval(p.Times), max(time.Minute, baseline.Interval(p.load.Times)))
 	rate := stat.Mean(p.load.Values[from:to], nil) / p.load.period().Seconds()
 	requests := rate * perPoint.Seconds() * float64(pointsIn(&p.Series, r))
-	return min(exceeds(requests, minRequests), exceeds(requests*p.decidingShare(r), minEvents))
+	return min(baseline.Exceeds(requests, minRequests), baseline.Exceeds(requests*p.decidingShare(r), minEvents))
 }
 
 // decidingShare returns the fraction of the requests in r that determine the values of p.
@@ -81,5 +82,5 @@ func (p *Prepared) period() time.Duration {
 	if p.Rate || fractional || p.PerSecond {
 		return time.Second
 	}
-	return Interval(p.Times)
+	return baseline.Interval(p.Times)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/semantics"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -15,17 +16,14 @@ func (o *observer) observeTraffic(group []*Prepared) []symptom.Observation {
 	if total == nil {
 		return nil
 	}
-	// A few requests to an idle service are not a surge.
-	surge := toleranceOf(total)
-	surge.floor = o.floors[total.metric()]
-	up, ok := o.test(total, total, semantics.Up, surge)
+	up, ok := o.test(total, total, semantics.Up)
 	if !ok {
 		return nil
 	}
-	if up.before > 0 {
-		o.growth[total.Entity] = up.strength * max(0, up.during/up.before-1)
+	if up.Before > 0 {
+		o.growth[total.Entity] = up.Strength * max(0, up.During/up.Before-1)
 	}
-	down, _ := o.test(total, total, semantics.Down, toleranceOf(total))
+	down, _ := o.test(total, total, semantics.Down)
 	decrease := down.observation(nil)
 	decrease.Kind = symptom.TrafficDown
 	return []symptom.Observation{up.observation(nil), decrease}
@@ -72,7 +70,7 @@ func sum(parts []*Prepared) *Prepared {
 	total.Instance, total.Operation, total.Attributes = "", "", nil
 	for _, p := range parts {
 		// A value is held until the next one, allowing for jitter.
-		hold := Interval(p.Times) * 3 / 2
+		hold := baseline.Interval(p.Times) * 3 / 2
 		for i, t := range total.Times {
 			if last := clock(p.Times).ticksUntil(t) - 1; last >= 0 && t.Sub(p.Times[last]) < hold {
 				total.Values[i] += p.Values[last]

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/semantics"
-	"github.com/triflow/triflow/pkg/rca/series"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -92,7 +92,7 @@ func (t test) periods(end evidence.Time) (periods []Period) {
 	last := t.metric.Times[len(t.metric.Times)-1]
 	for _, r := range runs(bad, t.For, ends) {
 		p := Period{Range: r, during: symptom.Kind(t.During)}
-		p.Ongoing = r.End == last && end.Sub(last) <= missedExports*series.Interval(t.metric.Times)
+		p.Ongoing = r.End == last && end.Sub(last) <= missedExports*baseline.Interval(t.metric.Times)
 		p.Observation = symptom.Observation{
 			Kind: symptom.Kind(t.Symptom), Entity: t.metric.Entity, Series: t.metric, Statement: t.statement(t.index(r.End)),
 		}

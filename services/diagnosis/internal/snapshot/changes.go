@@ -8,7 +8,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	rcaseries "github.com/triflow/triflow/pkg/rca/series"
 )
 
 const (
@@ -221,7 +220,7 @@ func (p *process) windows() (times []evidence.Time) {
 // pauses returns the unusually long ranges between two windows of p.
 func (p *process) pauses() (pauses []evidence.Range) {
 	times := p.windows()
-	absence := max(minAbsence, absenceFactor*rcaseries.Interval(times))
+	absence := max(minAbsence, absenceFactor*baseline.Interval(times))
 	for i := 1; i < len(times); i++ {
 		if times[i].Sub(times[i-1]) > absence {
 			pauses = append(pauses, evidence.Range{Start: times[i-1], End: times[i]})

@@ -1,11 +1,14 @@
-package episode
+package baseline
 
 import (
 	"math"
 	"slices"
 	"time"
 
+	"gonum.org/v1/gonum/floats"
 	"gonum.org/v1/gonum/stat/distuv"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
 const (
@@ -26,24 +29,16 @@ const (
 	maxIndependent = 4
 	// maxCorrelation limits the estimated autocorrelation.
 	maxCorrelation = 0.8
-	// regimeFactor is the change in the size of a deviation that begins a separate run.
-	regimeFactor = 8
-	// saturationEvidence is added to the significance of a run that exhausts a resource, which is a
+	// RegimeFactor is the change in the size of a deviation that begins a separate run.
+	RegimeFactor = 8
+	// SaturationEvidence is added to the significance of a run that exhausts a resource, which is a
 	// fault however short or noisy the baseline is.
-	saturationEvidence = 8
+	SaturationEvidence = 8
 )
-
-// effect is the smallest deviation that matters.
-type effect struct {
-	factor   float64 // relative to the baseline
-	increase float64 // in the unit of the series
-	duration time.Duration
-}
 
 // levelModel models the logarithms of a track with a t distribution.
 type levelModel struct {
-	*track
-	effect effect
+	*Track
 	// offset is added before taking logarithms, so that values near zero have a finite distance.
 	offset float64
 	logs   []float64
@@ -54,27 +49,23 @@ type levelModel struct {
 	meanCount      float64
 	// outlier is the total excess that a few slow requests add to a point in normal operation.
 	outlier float64
-	// saturated is the value from which a resource is exhausted, or +Inf.
-	saturated float64
-	// leak is the increase from which a multiple of the normal memory usage is a leak, or +Inf.
-	leak float64
 	// independence is the information of a point relative to an uncorrelated one, 0 to 1.
 	independence float64
 }
 
-func newLevelModel(t *track, e effect) *levelModel {
-	m := &levelModel{track: t, effect: e, saturated: math.Inf(1), leak: math.Inf(1), offset: e.increase / 4, logs: make([]float64, len(t.values))}
-	if m.offset == 0 && slices.ContainsFunc(t.values, func(v float64) bool { return v <= 0 }) {
-		m.offset = smallestPositive(t.values)
+func newLevelModel(t *Track) *levelModel {
+	m := &levelModel{Track: t, offset: t.Effect.Increase / 4, logs: make([]float64, len(t.Values))}
+	if m.offset == 0 && slices.ContainsFunc(t.Values, func(v float64) bool { return v <= 0 }) {
+		m.offset = SmallestPositive(t.Values)
 	}
-	for i, v := range t.values {
+	for i, v := range t.Values {
 		m.logs[i] = math.Log(max(v, 0) + m.offset)
 	}
 	return m
 }
 
-// smallestPositive estimates the resolution of values. It returns 1 if none is positive.
-func smallestPositive(values []float64) float64 {
+// SmallestPositive estimates the resolution of values. It returns 1 if none is positive.
+func SmallestPositive(values []float64) float64 {
 	smallest, found := 1.0, false
 	for _, v := range values {
 		if v > 0 && (!found || v < smallest) {
@@ -92,22 +83,22 @@ func (m *levelModel) fit(baseline []int) {
 		m.meanCount += m.count(i) / float64(len(baseline))
 	}
 	slices.Sort(m.sorted)
-	m.center = quantile(m.sorted, 0.5)
+	m.center = Quantile(m.sorted, 0.5)
 	m.typical = math.Exp(m.center) - m.offset
-	m.spread = max(upperSpread(m.sorted), math.Log(m.effect.factor)/maxEffectScore, 1/float64(len(baseline)))
+	m.spread = max(upperSpread(m.sorted), math.Log(m.Effect.Factor)/maxEffectScore, 1/float64(len(baseline)))
 	correlation := m.autocorrelation(baseline)
 	m.independence = (1 - correlation) / (1 + correlation)
-	if len(m.counts) > 0 {
+	if len(m.Counts) > 0 {
 		m.outlier = m.outlierExcess(baseline)
 	}
 }
 
 // withoutSaturation removes the points of an undetected earlier fault, unless they are the majority.
 func (m *levelModel) withoutSaturation(baseline []int) []int {
-	if math.IsInf(m.saturated, 1) {
+	if m.Effect.Saturated == 0 {
 		return baseline
 	}
-	rest := slices.DeleteFunc(slices.Clone(baseline), func(i int) bool { return m.values[i] >= m.saturated })
+	rest := slices.DeleteFunc(slices.Clone(baseline), func(i int) bool { return m.Values[i] >= m.Effect.Saturated })
 	if 2*len(rest) < len(baseline) {
 		return baseline
 	}
@@ -122,7 +113,7 @@ func (m *levelModel) outlierExcess(baseline []int) float64 {
 		totals = append(totals, m.excess(i)*m.count(i))
 	}
 	slices.Sort(totals)
-	return 2 * quantile(totals, 0.95)
+	return 2 * Quantile(totals, 0.95)
 }
 
 // upperSpread estimates the standard deviation from the interquartile range and from the upper
@@ -132,10 +123,10 @@ func upperSpread(sorted []float64) float64 {
 		normalIQR = 1.349
 		outliers  = 4
 	)
-	spread := (quantile(sorted, 0.75) - quantile(sorted, 0.25)) / normalIQR
+	spread := (Quantile(sorted, 0.75) - Quantile(sorted, 0.25)) / normalIQR
 	for _, q := range []float64{0.8, 0.9, 0.97} {
 		if (1-q)*float64(len(sorted)) >= outliers {
-			spread = max(spread, (quantile(sorted, q)-quantile(sorted, 0.5))/distuv.UnitNormal.Quantile(q))
+			spread = max(spread, (Quantile(sorted, q)-Quantile(sorted, 0.5))/distuv.UnitNormal.Quantile(q))
 		}
 	}
 	return spread
@@ -165,40 +156,40 @@ func (m *levelModel) score(i int) float64 {
 	return z
 }
 
-func (m *levelModel) excess(i int) float64 { return m.values[i] - m.typical }
+func (m *levelModel) excess(i int) float64 { return m.Values[i] - m.typical }
 
 func (m *levelModel) minExcess() float64 {
-	return max(m.effect.increase, m.typical*(m.effect.factor-1))
+	return m.Effect.Limit(m.typical) - m.typical
 }
 
 func (m *levelModel) abnormal(i int) bool {
 	return m.excess(i) > m.minExcess() && m.score(i) >= enterScore
 }
 
-func (m *levelModel) follow(from int) run {
-	r := run{from: from, to: from + 1, before: m.typical}
+func (m *levelModel) follow(from int) Run {
+	r := Run{From: from, To: from + 1, Before: m.typical}
 	logSum, elevated := math.Log(m.excess(from)), 1
 	i := from + 1
-	for ; i < len(m.times) && i-r.to < min(elevated, m.points(recoveryTime)) && !m.followsGap(i); i++ {
+	for ; i < len(m.Times) && i-r.To < min(elevated, m.Points(recoveryTime)) && !m.followsGap(i); i++ {
 		size := math.Exp(logSum / float64(elevated))
-		if elevated > 1 && i+1 < len(m.times) && min(m.excess(i), m.excess(i+1)) > regimeFactor*size {
+		if elevated > 1 && i+1 < len(m.Times) && min(m.excess(i), m.excess(i+1)) > RegimeFactor*size {
 			break
 		}
-		if m.score(i) >= stayScore && m.excess(i) > max(m.minExcess()/2, size/regimeFactor) {
-			logSum, elevated, r.to = logSum+math.Log(m.excess(i)), elevated+1, i+1
+		if m.score(i) >= stayScore && m.excess(i) > max(m.minExcess()/2, size/RegimeFactor) {
+			logSum, elevated, r.To = logSum+math.Log(m.excess(i)), elevated+1, i+1
 		}
 	}
-	r.open = i == len(m.times) && i-r.to < m.points(recoveryTime)
-	r.during = median(m.values[r.from:r.to])
-	r.significance = m.significance(r)
+	r.Open = i == len(m.Times) && i-r.To < m.Points(recoveryTime)
+	r.During = Median(m.Values[r.From:r.To])
+	r.Significance = m.significance(r)
 	return r
 }
 
 // significance returns the largest evidence that k points of r reach the score of the k-th highest.
 // A few extreme points cannot raise it, and later points cannot lower it.
-func (m *levelModel) significance(r run) float64 {
+func (m *levelModel) significance(r Run) float64 {
 	var scores []float64
-	for i := r.from; i < r.to; i++ {
+	for i := r.From; i < r.To; i++ {
 		if m.abnormal(i) {
 			scores = append(scores, m.score(i))
 		}
@@ -209,13 +200,77 @@ func (m *levelModel) significance(r run) float64 {
 	distribution := distuv.StudentsT{Sigma: 1, Nu: freedom}
 	limit := min(maxIndependent, float64(len(m.sorted))/baselinePerPoint)
 	var best, independent float64
-	for k := m.sustained(m.effect.duration); k <= len(scores) && independent < limit; k++ {
+	for k := m.sustained(m.Effect.Duration); k <= len(scores) && independent < limit; k++ {
 		independent = min(limit, 1+float64(k-1)*m.independence)
 		best = max(best, -independent*math.Log10(distribution.Survival(scores[len(scores)-k])))
 	}
-	leaks := slices.Max(m.values[r.from:r.to]) > max(grossFactor*m.typical, m.typical+m.leak)
-	if best > 0 && (r.during >= m.saturated || leaks) {
-		best += saturationEvidence
+	leaks := m.Effect.Leak > 0 && slices.Max(m.Values[r.From:r.To]) > max(GrossFactor*m.typical, m.typical+m.Effect.Leak)
+	saturated := m.Effect.Saturated > 0 && r.During >= m.Effect.Saturated
+	if best > 0 && (saturated || leaks) {
+		best += SaturationEvidence
 	}
 	return best
+}
+
+// compare tests for an increase in two ways. The upper quartile shows a large change in a part of the
+// period but ignores isolated spikes. The median shows a small, steady one.
+func (m *levelModel) compare(from, to int, load float64) Shift {
+	values := sortedCopy(m.Values[from:to])
+	median := Quantile(values, 0.5)
+	upper := median
+	if len(values) >= 3 {
+		upper = values[3*(len(values)-1)/4]
+	}
+	before := m.levelBefore(from)
+	expected := before * load
+	// Averaging removes neither rounding nor a drift.
+	bias := max(resolution(m.sorted)/2, 2*math.Log((before+m.offset)/(m.typical+m.offset)))
+	spread := max(m.spread, resolution(m.sorted)/2)
+	if events := sum(m.Counts, from, to); events > 0 {
+		spread = max(spread, 1/math.Sqrt(events)) // the standard error of exponential durations
+	}
+	s := Shift{Before: before, During: median, Upper: (expected+m.offset)*math.Exp(stayScore*spread) - m.offset}
+	if upper <= expected {
+		return s
+	}
+	distance := func(v float64) float64 { return math.Log((v + m.offset) / (expected + m.offset)) }
+	n, k := float64(len(m.sorted)), float64(len(values))
+	independent := max(1, min(maxIndependent, m.independence*n*k/(n+k)))
+	sigmas := max(distance(upper)/spread-distuv.UnitNormal.Quantile(0.75), distance(median)/max(bias, spread/math.Sqrt(independent)))
+	s.During = upper
+	s.Strength = Exceeds(sigmas, presentScore) * Exceeds(upper-expected, m.Effect.Limit(expected)-expected)
+	s.Score = (upper - expected) / ((expected + m.offset) * spread)
+	s.Onset = m.onset(from, to, min((expected+upper)/2, expected+GrossFactor*(s.Upper-expected)))
+	return s
+}
+
+// levelBefore returns the normal level just before point i, which a drift may have raised. It is a low
+// order statistic, and at most twice the typical value, because the last points may be faulty already.
+func (m *levelModel) levelBefore(i int) float64 {
+	const maxAge, lastPoints = time.Hour, 3
+	young, _ := m.bounds(evidence.Range{Start: m.Times[i].Add(-maxAge)})
+	recent := m.Values[min(i, max(young, i-len(m.sorted)/3)):i]
+	if len(recent) == 0 {
+		return m.typical
+	}
+	level := min(sortedCopy(recent)[(len(recent)-1)/4], slices.Max(recent[max(0, len(recent)-lastPoints):]))
+	return max(m.typical, min(level, 2*m.typical))
+}
+
+// resolution returns the smallest difference between two distinct sorted values, or 0 if all are equal.
+func resolution(sorted []float64) (smallest float64) {
+	for i := 1; i < len(sorted); i++ {
+		if step := sorted[i] - sorted[i-1]; step > 0 && (smallest == 0 || step < smallest) {
+			smallest = step
+		}
+	}
+	return smallest
+}
+
+// sum adds up values[from:to], or returns 0 if values is empty.
+func sum(values []float64, from, to int) float64 {
+	if len(values) == 0 {
+		return 0
+	}
+	return floats.Sum(values[from:to])
 }
