@@ -38,6 +38,14 @@ func (m *countModel) sum(points []int) (total tally) {
 	return total
 }
 
+// between returns the total of the points [from, to).
+func (m *countModel) between(from, to int) (total tally) {
+	for i := from; i < to; i++ {
+		total = total.plus(m.at(i))
+	}
+	return total
+}
+
 func (m *countModel) fit(baseline []int) {
 	baseline = m.withoutBursts(baseline)
 	observed := m.sum(baseline)
@@ -140,10 +148,7 @@ func (m *countModel) significance(r Run) float64 {
 
 // compare applies the G-test for two Poisson rates, corrected for the dispersion of the baseline.
 func (m *countModel) compare(from, to int, load float64) Shift {
-	var during tally
-	for i := from; i < to; i++ {
-		during = during.plus(m.at(i))
-	}
+	during := m.between(from, to)
 	s := Shift{Before: m.observed.rate(), During: during.rate()}
 	expected := s.Before * load
 	noise := math.Sqrt(m.dispersion * (expected + 1/during.count) / during.count)

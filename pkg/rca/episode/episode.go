@@ -28,6 +28,8 @@ type Episode struct {
 	Gauge bool
 	// Gross is true if the series reached several times its normal level.
 	Gross bool
+	// Usual is true if the same happened at the same time on earlier days.
+	Usual bool
 }
 
 // Threshold returns the significance that opens an incident in a system with n series. It grows with
@@ -47,20 +49,25 @@ type finder struct {
 	activity activity
 	// traffic has the series that measure the load of each entity.
 	traffic map[string][]*evidence.Series
+	earlier []earlierDay
 }
 
 // Find returns the episodes in the prepared series, error logs and activity of s, including those
 // below Threshold, which can corroborate each other. known has the ranges of earlier incidents.
 func Find(s *evidence.Snapshot, prepared []series.Prepared, known []evidence.Range) []Episode {
 	f := finder{snapshot: s, known: known, activity: newActivity(s), traffic: trafficByEntity(prepared)}
+	for _, e := range s.Earlier {
+		f.earlier = append(f.earlier, newEarlierDay(e))
+	}
 	return slices.Concat(f.inSeries(prepared), f.inLogs(), f.silences())
 }
 
-// episodes converts the runs of a track. subject supplies the kind, entity and peer.
-func (f *finder) episodes(source evidence.Source, t *baseline.Track, runs []baseline.Run, subject symptom.Episode) []Episode {
+// episodes converts the runs of a track.
+func (f *finder) episodes(source evidence.Source, t *baseline.Track, runs []baseline.Run, q quantity) []Episode {
 	var episodes []Episode
 	for _, r := range runs {
-		e := Episode{Episode: subject, Step: t.Step, Gauge: len(t.Counts) == 0}
+		e := Episode{Step: t.Step, Gauge: len(t.Counts) == 0, Usual: f.isUsual(q, t, r)}
+		e.Episode = symptom.Episode{Kind: q.kind, Entity: q.entity, Peer: q.peer}
 		e.Range, e.Significance = t.Range(r), r.Significance
 		e.Gross = slices.Max(t.Values[r.From:r.To]) >= baseline.GrossFactor*r.Before
 		e.Range.Start = f.onset(t, r)

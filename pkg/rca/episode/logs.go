@@ -1,6 +1,7 @@
 package episode
 
 import (
+	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -29,14 +30,9 @@ func (f *finder) inLogs() []Episode {
 	grid := f.logWindows(ordinary)
 	for _, entity := range slices.Sorted(maps.Keys(errors)) {
 		loads := append(slices.Clip(f.traffic[entity]), sumRates(grid, ordinary[entity]))
-		groups := slices.Collect(slices.Chunk(errors[entity], 1))
-		if len(groups) > 1 {
-			groups = append(groups, errors[entity])
-		}
-		for _, group := range groups {
-			t := LogTrack(grid, group)
+		for q, t := range logTracks(grid, errors[entity]) {
 			runs := t.Scan(f.known, func(r baseline.Run) bool { return followsLoad(loads, t, r) })
-			episodes = append(episodes, f.episodes(evidence.Logs, t, runs, symptom.Episode{Kind: symptom.ErrorLogs, Entity: entity})...)
+			episodes = append(episodes, f.episodes(evidence.Logs, t, runs, q)...)
 		}
 	}
 	return episodes
@@ -83,6 +79,23 @@ func (f *finder) logWindows(ordinary map[string][]*evidence.Series) []evidence.T
 		grid = append(grid, t)
 	}
 	return grid
+}
+
+// logTracks returns the tracks of each error template of an entity, and that of their sum.
+func logTracks(grid []evidence.Time, rates []*evidence.Series) iter.Seq2[quantity, *baseline.Track] {
+	return func(yield func(quantity, *baseline.Track) bool) {
+		total := quantity{kind: symptom.ErrorLogs, entity: rates[0].Entity}
+		for i, rate := range rates {
+			q := total
+			q.name = rate.Name
+			if !yield(q, LogTrack(grid, rates[i:i+1])) {
+				return
+			}
+		}
+		if len(rates) > 1 {
+			yield(total, LogTrack(grid, rates))
+		}
+	}
 }
 
 // LogTrack returns the track of the sum of log rates. grid has the ends of the windows in which a

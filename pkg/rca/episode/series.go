@@ -1,6 +1,7 @@
 package episode
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/triflow/triflow/pkg/rca/baseline"
@@ -14,7 +15,7 @@ import (
 func (f *finder) inSeries(prepared []series.Prepared) []Episode {
 	var counted, gauged []Episode
 	for _, p := range scanned(prepared) {
-		for _, t := range tracks(p) {
+		for q, t := range tracks(p) {
 			skipRampUp(p, t, f.traffic[p.Entity])
 			runs := t.Scan(f.known, func(r baseline.Run) bool { return f.isHarmless(p, t, r) })
 			if !describesRequests(p) {
@@ -23,7 +24,7 @@ func (f *finder) inSeries(prepared []series.Prepared) []Episode {
 				// Distant samples would join consecutive faults that spans distinguish.
 				runs = slices.DeleteFunc(runs, func(r baseline.Run) bool { return f.activity.isTraced(p.Entity, t.Range(r)) })
 			}
-			found := f.episodes(p.Source, t, f.withDrift(p, t, runs), symptom.Episode{Kind: p.Kind, Entity: p.Entity, Peer: p.Peer})
+			found := f.episodes(p.Source, t, f.withDrift(p, t, runs), q)
 			if len(p.Counts) > 0 {
 				counted = append(counted, found...)
 			} else {
@@ -37,12 +38,14 @@ func (f *finder) inSeries(prepared []series.Prepared) []Episode {
 
 // tracks returns the tracks of p. The median of a latency shows a small shift that rare slow requests
 // hide in the mean.
-func tracks(p *series.Prepared) []*baseline.Track {
-	all := []*baseline.Track{p.Track(p.Values, p.Harmful)}
-	if p.Class == semantics.Latency && len(p.P50) > 0 {
-		all = append(all, p.Track(p.P50, p.Harmful))
+func tracks(p *series.Prepared) iter.Seq2[quantity, *baseline.Track] {
+	return func(yield func(quantity, *baseline.Track) bool) {
+		q := quantity{kind: p.Kind, entity: p.Entity, peer: p.Peer, operation: p.Operation, name: string(p.Signal) + p.Name}
+		if yield(q, p.Track(p.Values, p.Harmful)) && p.Class == semantics.Latency && len(p.P50) > 0 {
+			q.median = true
+			yield(q, p.Track(p.P50, p.Harmful))
+		}
 	}
-	return all
 }
 
 func describesRequests(p *series.Prepared) bool {

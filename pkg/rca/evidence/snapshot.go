@@ -59,12 +59,23 @@ type Snapshot struct {
 	Templates []Template `json:"templates,omitempty"`
 	// Changes is sorted by time.
 	Changes []Change `json:"changes,omitempty"`
+	// Earlier has the same time on earlier days. It is read only for entities with symptoms.
+	Earlier []Earlier `json:"earlier,omitempty"`
 	// Warnings describes evidence that was unavailable or truncated.
 	Warnings []string `json:"warnings,omitempty"`
 	// Partial is true if traces or logs are missing because their store was unavailable.
 	Partial bool `json:"partial,omitempty"`
 	// Parameters holds the encoded settings with which the exporter of a bundle analyzes it.
 	Parameters []byte `json:"parameters,omitempty"`
+}
+
+// Earlier holds series of a snapshot's tenant from a whole number of days before it.
+type Earlier struct {
+	Lag       time.Duration `json:"lag"`
+	Range     Range         `json:"range"`
+	Entities  []Entity      `json:"entities"`
+	Series    []Series      `json:"series"`
+	Templates []Template    `json:"templates,omitempty"`
 }
 
 // EntityKind is the type of an entity.

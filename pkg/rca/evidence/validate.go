@@ -16,6 +16,11 @@ func (s *Snapshot) Validate() error {
 			return fmt.Errorf("series[%d].%w", i, err)
 		}
 	}
+	for i, e := range s.Earlier {
+		if err := (&Snapshot{Range: e.Range, Series: e.Series}).Validate(); err != nil {
+			return fmt.Errorf("earlier[%d].%w", i, err)
+		}
+	}
 	for i := range s.Traces {
 		if err := s.Traces[i].validate(len(s.Templates)); err != nil {
 			return fmt.Errorf("traces[%d].%w", i, err)

@@ -60,12 +60,18 @@ type finder struct {
 // differ, and a group is split if its diagnosis has several independent faults.
 func Find(in Input) []Diagnosed {
 	f := newFinder(in)
-	all, lost := f.judgeSilences(episode.Find(in.Snapshot, in.Prepared, in.knownRanges()))
+	found := episodes(episode.Find(in.Snapshot, in.Prepared, in.knownRanges()))
+	usual := found.filter(func(e episode.Episode) bool { return e.Usual && f.isSignificant(e) })
+	all, lost := f.judgeSilences(found.filter(func(e episode.Episode) bool { return !e.Usual }))
 	for _, e := range in.Episodes {
 		// The number of tests on traces does not depend on the number of series.
 		e.Significance += f.threshold - flow.Threshold
 		// Traces are a sample, so their times are less precise than those of series.
-		all = append(all, episode.Episode{Episode: e, Step: propagation})
+		traced := episode.Episode{Episode: e, Step: propagation}
+		// Those of earlier days are not read, so the series decide whether a period is usual.
+		if !slices.ContainsFunc(usual, func(u episode.Episode) bool { return beganTogether(u, traced) }) {
+			all = append(all, traced)
+		}
 	}
 	f.significant = all.filter(f.isSignificant)
 	groups := f.groupByOnset(slices.DeleteFunc(all, f.isPause))

@@ -100,7 +100,7 @@ func (r *reader) readDerived(ctx context.Context, signal entity.Signal, families
 func (r *reader) readFamily(ctx context.Context, f *family, stored []metricstore.DerivedSeries, start int64) error {
 	groups := make(map[subject][]metricstore.DerivedSeries, min(len(stored), maxSubjects))
 	for _, s := range stored {
-		if key, ok := f.subject(s.Labels); ok {
+		if key, ok := f.subject(s.Labels); ok && (!r.in.GetExclusive() || slices.Contains(r.in.GetServices(), key.resource.id)) {
 			groups[key] = append(groups[key], s)
 		}
 	}

@@ -7,6 +7,7 @@ package collect
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc"
@@ -64,6 +65,9 @@ type Request struct {
 	Baselines []evidence.Range
 	// Services lists the IDs of services whose series are read even if the tenant has too many.
 	Services []string
+	// OnlySeries omits history, traces and events. Series derived from spans and logs are then limited
+	// to Services.
+	OnlySeries bool
 	// Fresh bypasses the cache, which holds deleted traces and logs for up to maxCacheAge.
 	Fresh bool
 }
@@ -87,6 +91,13 @@ func (c *Collector) Collect(ctx context.Context, req Request) (*evidence.Snapsho
 		return nil, err
 	}
 	run := collection{Request: req, clients: c.clients, metrics: c.knowledge.Metrics, cache: c.cache, tenant: tenant.FromContext(ctx), updates: updates}
+	run.Services = slices.Clone(req.Services)
+	for name, target := range c.knowledge.Aliases {
+		if slices.Contains(req.Services, target) {
+			run.Services = append(run.Services, name)
+		}
+	}
+	slices.Sort(run.Services)
 	if req.Fresh {
 		run.cache = newCache(0, c.now)
 	}
@@ -95,9 +106,11 @@ func (c *Collector) Collect(ctx context.Context, req Request) (*evidence.Snapsho
 		return nil, err
 	}
 	withLogs := run.activeStrata(evidence.Logs)
-	run.readTraces(ctx, withLogs)
-	if len(withLogs) > 0 {
+	if !req.OnlySeries {
+		run.readTraces(ctx, withLogs)
 		run.warn("Kubernetes events", run.readEvents(ctx, withLogs))
+	}
+	if len(withLogs) > 0 {
 		run.warn("Log templates", run.readTemplates(ctx))
 	}
 	if err := ctx.Err(); err != nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -26,7 +27,7 @@ type seriesSet struct {
 func (c *collection) readSeries(ctx context.Context) error {
 	for _, source := range []evidencev1.Source{evidencev1.Source_SOURCE_SPANS, evidencev1.Source_SOURCE_METRICS, evidencev1.Source_SOURCE_LOGS} {
 		aligned := evidence.Range{Start: floor(c.Range.Start, startAlignment), End: c.Range.End}
-		requests := []*evidencev1.ReadSeriesRequest{{Source: source, Range: toProto(aligned), History: true, Services: c.Services}}
+		requests := []*evidencev1.ReadSeriesRequest{{Source: source, Range: toProto(aligned), History: !c.OnlySeries, Services: c.Services, Exclusive: c.OnlySeries}}
 		for _, r := range union(slices.Clone(c.Baselines)) {
 			requests = append(requests, &evidencev1.ReadSeriesRequest{Source: source, Range: toProto(r), Services: c.Services})
 		}
@@ -54,6 +55,9 @@ func (c *collection) cachedSeries(ctx context.Context, req *evidencev1.ReadSerie
 	key := cacheKey{c.tenant, req.GetSource().String(), r.Start}
 	if req.GetHistory() {
 		key.kind += " with history"
+	}
+	if req.GetExclusive() {
+		key.kind += " of " + strings.Join(req.GetServices(), ",")
 	}
 	entry := c.cache.get(key)
 	set, _ := entry.value.(seriesSet)

@@ -69,6 +69,12 @@ func (m *Monitor) analyze(ctx context.Context, task schedule.Task) (outcome sche
 		return outcome, err
 	}
 	found := rca.Analyze(s, model, in.Known...)
+	if s.Earlier, err = m.deps.Source.Earlier(ctx, s, found, state.coverage); err != nil {
+		return outcome, err
+	}
+	if len(s.Earlier) > 0 {
+		found = rca.Analyze(s, model, in.Known...)
+	}
 	stored, err := m.storedNear(task.Tenant, s.Range, found)
 	if err != nil {
 		return outcome, err

@@ -145,7 +145,9 @@ type ReadSeriesRequest struct {
 	// IDs of the services to prefer if the tenant has too many series.
 	Services []string `protobuf:"bytes,4,rep,name=services,proto3" json:"services,omitempty"`
 	// If set, only points after this time in the range are returned.
-	After         int64 `protobuf:"varint,5,opt,name=after,proto3" json:"after,omitempty"`
+	After int64 `protobuf:"varint,5,opt,name=after,proto3" json:"after,omitempty"`
+	// Whether to omit the series that are derived from the spans and logs of other services.
+	Exclusive     bool `protobuf:"varint,6,opt,name=exclusive,proto3" json:"exclusive,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -213,6 +215,13 @@ func (x *ReadSeriesRequest) GetAfter() int64 {
 		return x.After
 	}
 	return 0
+}
+
+func (x *ReadSeriesRequest) GetExclusive() bool {
+	if x != nil {
+		return x.Exclusive
+	}
+	return false
 }
 
 // ReadSeriesResponse lists the series that have points, in any order.
@@ -1809,13 +1818,14 @@ const file_triflow_evidence_v1_evidence_proto_rawDesc = "" +
 	"\"triflow/evidence/v1/evidence.proto\x12\x13triflow.evidence.v1\"/\n" +
 	"\x05Range\x12\x14\n" +
 	"\x05start\x18\x01 \x01(\x03R\x05start\x12\x10\n" +
-	"\x03end\x18\x02 \x01(\x03R\x03end\"\xc6\x01\n" +
+	"\x03end\x18\x02 \x01(\x03R\x03end\"\xe4\x01\n" +
 	"\x11ReadSeriesRequest\x123\n" +
 	"\x06source\x18\x01 \x01(\x0e2\x1b.triflow.evidence.v1.SourceR\x06source\x120\n" +
 	"\x05range\x18\x02 \x01(\v2\x1a.triflow.evidence.v1.RangeR\x05range\x12\x18\n" +
 	"\ahistory\x18\x03 \x01(\bR\ahistory\x12\x1a\n" +
 	"\bservices\x18\x04 \x03(\tR\bservices\x12\x14\n" +
-	"\x05after\x18\x05 \x01(\x03R\x05after\"\x83\x01\n" +
+	"\x05after\x18\x05 \x01(\x03R\x05after\x12\x1c\n" +
+	"\texclusive\x18\x06 \x01(\bR\texclusive\"\x83\x01\n" +
 	"\x12ReadSeriesResponse\x123\n" +
 	"\x06series\x18\x01 \x03(\v2\x1b.triflow.evidence.v1.SeriesR\x06series\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12\x1c\n" +

@@ -1,0 +1,66 @@
+package baseline
+
+import (
+	"math"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
+)
+
+// Jitter is the time by which a scheduled job may start earlier or later than on another day.
+const Jitter = 10 * time.Minute
+
+// Lead returns the time before a run that Repeats needs of an earlier track with the given step.
+func Lead(step time.Duration) time.Duration { return Jitter + max(Staleness, MinPoints*step) }
+
+// Repeats reports whether earlier, which is the same quantity lag before t, shows r too: it rose at
+// the same time for as long, and no minute of r is higher by a relevant amount.
+func (t *Track) Repeats(r Run, earlier *Track, lag time.Duration) bool {
+	// peak returns the highest level that earlier had for as long as the points [from, to) of t.
+	peak := func(from, to int) float64 {
+		jitter := max(Jitter, t.Step)
+		around := evidence.Range{Start: t.Times[from].Add(-lag - jitter - time.Second), End: t.Times[to-1].Add(jitter - lag)}
+		_, highest := earlier.extremes(around, t.Times[to-1].Sub(t.Times[from]))
+		return highest
+	}
+	halfway := r.Before + (r.During-r.Before)/2
+	onset := t.Times[r.From].Add(-lag)
+	lowest, _ := earlier.extremes(evidence.Range{Start: onset.Add(-Lead(t.Step)), End: onset}, time.Minute)
+	if lowest > halfway || peak(r.From, r.To) < halfway {
+		return false
+	}
+	block := min(r.To-r.From, t.Points(time.Minute))
+	for i := r.From; i < r.To; i += block {
+		from := min(i, r.To-block)
+		if t.level(from, from+block) > t.Effect.Limit(peak(from, from+block)) {
+			return false
+		}
+	}
+	return true
+}
+
+// extremes returns the lowest and highest level of the periods of length d in r. They are +Inf and
+// -Inf if r has no such period.
+func (t *Track) extremes(r evidence.Range, d time.Duration) (lowest, highest float64) {
+	const overlap = 8 // the number of periods that contain a point
+	lowest, highest = math.Inf(1), math.Inf(-1)
+	first, end := t.bounds(r)
+	for from := first; from < end; {
+		_, to := t.bounds(evidence.Range{End: t.Times[from].Add(d + t.Step/2)})
+		level := t.level(from, min(to, end))
+		if to < end || t.Times[end-1].Sub(t.Times[from]) >= d-t.Step {
+			lowest = min(lowest, level)
+			highest = max(highest, level)
+		}
+		from += 1 + (to-from)/overlap
+	}
+	return lowest, highest
+}
+
+// level returns the typical value of the points [from, to).
+func (t *Track) level(from, to int) float64 {
+	if t.Events {
+		return (&countModel{Track: t}).between(from, to).rate()
+	}
+	return Median(t.Values[from:to])
+}
