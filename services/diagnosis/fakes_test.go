@@ -48,6 +48,8 @@ type fakeCollector struct {
 	collected  int
 	// emptySeries is the number of further series in a snapshot.
 	emptySeries int
+	// generated, if not nil, replaces the default system.
+	generated *week
 	// anomalies, if not nil, replaces the default ones.
 	anomalies []*anomalyv1.Anomaly
 }
@@ -70,7 +72,11 @@ func (f *fakeCollector) Updates(ctx context.Context, cursor uint64) (map[string]
 	return map[string][]evidence.Range{tenant.Default: ranges}, uint64(len(f.written)), err
 }
 
-func (f *fakeCollector) Collect(_ context.Context, req collect.Request) (*evidence.Snapshot, error) {
+func (f *fakeCollector) Collect(ctx context.Context, req collect.Request) (*evidence.Snapshot, error) {
+	if f.generated != nil {
+		extent, err := f.Extent(ctx)
+		return f.generated.snapshot(req, extent.Contains), err
+	}
 	requested := append([]evidence.Range{{Start: req.Range.Start.Add(-15 * time.Minute), End: req.Range.End}}, req.Baselines...)
 	s := &evidence.Snapshot{Range: req.Range, Complete: req.Range.End}
 	for n, service := range []string{"cart", "mail"} {

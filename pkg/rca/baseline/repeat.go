@@ -14,8 +14,9 @@ const Jitter = 10 * time.Minute
 func Lead(step time.Duration) time.Duration { return Jitter + max(Staleness, MinPoints*step) }
 
 // Repeats reports whether earlier, which is the same quantity lag before t, shows r too: it rose at
-// the same time for as long, and no minute of r is higher by a relevant amount.
-func (t *Track) Repeats(r Run, earlier *Track, lag time.Duration) bool {
+// the same time for as long, and no minute of r is higher by a relevant amount. onset is the start of
+// the deviation, which precedes r if t has a gap.
+func (t *Track) Repeats(r Run, onset evidence.Time, earlier *Track, lag time.Duration) bool {
 	// peak returns the highest level that earlier had for as long as the points [from, to) of t.
 	peak := func(from, to int) float64 {
 		jitter := max(Jitter, t.Step)
@@ -24,7 +25,7 @@ func (t *Track) Repeats(r Run, earlier *Track, lag time.Duration) bool {
 		return highest
 	}
 	halfway := r.Before + (r.During-r.Before)/2
-	onset := t.Times[r.From].Add(-lag)
+	onset = onset.Add(-lag)
 	lowest, _ := earlier.extremes(evidence.Range{Start: onset.Add(-Lead(t.Step)), End: onset}, time.Minute)
 	if lowest > halfway || peak(r.From, r.To) < halfway {
 		return false

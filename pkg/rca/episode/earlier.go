@@ -56,7 +56,7 @@ func (f *finder) isUsual(q quantity, t *baseline.Track, r baseline.Run) bool {
 		return false
 	}
 	return f.onEnoughDays(func(day earlierDay) bool {
-		return slices.ContainsFunc(day.tracks[q], func(earlier *baseline.Track) bool { return t.Repeats(r, earlier, day.lag) })
+		return slices.ContainsFunc(day.tracks[q], func(earlier *baseline.Track) bool { return t.Repeats(r, f.onset(t, r), earlier, day.lag) })
 	})
 }
 

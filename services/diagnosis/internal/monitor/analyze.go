@@ -20,7 +20,6 @@ import (
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
 	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
-	"github.com/triflow/triflow/services/diagnosis/internal/collect"
 	"github.com/triflow/triflow/services/diagnosis/internal/health"
 	"github.com/triflow/triflow/services/diagnosis/internal/reconcile"
 	"github.com/triflow/triflow/services/diagnosis/internal/report"
@@ -56,7 +55,7 @@ func (m *Monitor) analyze(ctx context.Context, task schedule.Task) (outcome sche
 	}()
 	view := m.deps.Store.View(task.Tenant)
 	state := m.prepare(task.Tenant, view)
-	in, err := m.deps.Source.Input(ctx, collect.Request{Range: state.coverage.Expand(task.Range, view.Known())}, view)
+	in, err := m.input(ctx, state, state.coverage.Expand(task.Range, view.Known()), view)
 	if err != nil {
 		return outcome, err
 	}
@@ -68,12 +67,9 @@ func (m *Monitor) analyze(ctx context.Context, task schedule.Task) (outcome sche
 	if err != nil {
 		return outcome, err
 	}
-	found := rca.Analyze(s, model, in.Known...)
-	if s.Earlier, err = m.deps.Source.Earlier(ctx, s, found, state.coverage); err != nil {
+	found, err := m.findUnusual(ctx, state, in, model)
+	if err != nil {
 		return outcome, err
-	}
-	if len(s.Earlier) > 0 {
-		found = rca.Analyze(s, model, in.Known...)
 	}
 	stored, err := m.storedNear(task.Tenant, s.Range, found)
 	if err != nil {

@@ -20,6 +20,7 @@ import (
 	"github.com/triflow/triflow/pkg/ctxtime"
 	"github.com/triflow/triflow/pkg/instrument"
 	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/incident"
 	"github.com/triflow/triflow/pkg/tenant"
 	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
 	"github.com/triflow/triflow/services/diagnosis/internal/collect"
@@ -84,6 +85,8 @@ type tenantState struct {
 	// redactions is the value of store.View.Redactions to which health and the cache correspond.
 	redactions  int
 	invalidated []evidence.Time
+	// usual has the ongoing deviations that are no incidents, because earlier days had them too.
+	usual []incident.Incident
 }
 
 // following returns the first data after t, unless it has future timestamps.

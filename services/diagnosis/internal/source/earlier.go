@@ -15,7 +15,7 @@ import (
 const (
 	day = 24 * time.Hour
 	// maxLookback limits how much of an incident before the range of its snapshot is compared.
-	maxLookback = 30 * time.Minute
+	maxLookback = 6 * time.Hour
 	// maxStep is the longest sampling interval for which earlier days are read with enough lead.
 	maxStep = time.Hour
 )
@@ -25,7 +25,9 @@ const (
 // in which the tenant has any.
 func (s *Source) Earlier(ctx context.Context, snapshot *evidence.Snapshot, incidents []rca.Incident, coverage []evidence.Range) ([]evidence.Earlier, error) {
 	r, services := scope(snapshot, incidents)
-	shifted := func(lag time.Duration) evidence.Range { return evidence.Range{Start: r.Start.Add(-lag), End: r.End.Add(-lag)} }
+	shifted := func(lag time.Duration) evidence.Range {
+		return evidence.Range{Start: r.Start.Add(-lag), End: r.End.Add(-lag)}
+	}
 	// Four days reach across a weekend. The others show weekly jobs.
 	lags := []time.Duration{day, 2 * day, 3 * day, 4 * day, 7 * day, 14 * day}
 	lags = slices.DeleteFunc(lags, func(lag time.Duration) bool { return !slices.ContainsFunc(coverage, shifted(lag).Overlaps) })

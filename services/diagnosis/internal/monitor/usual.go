@@ -1,0 +1,56 @@
+package monitor
+
+import (
+	"context"
+	"slices"
+
+	"github.com/triflow/triflow/pkg/rca"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/incident"
+	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
+	"github.com/triflow/triflow/services/diagnosis/internal/collect"
+	"github.com/triflow/triflow/services/diagnosis/internal/store"
+)
+
+// maxUsual limits tenantState.usual. The latest elements are kept.
+const maxUsual = 8
+
+// input returns the input for r. It includes the baseline of each usual deviation that continues in r,
+// which would otherwise become normal and could then last for any time.
+func (m *Monitor) input(ctx context.Context, state *tenantState, r evidence.Range, view store.View) (analysis.Input, error) {
+	req := collect.Request{Range: r}
+	var known []incident.Known
+	for _, u := range state.usual {
+		if u.Window.Fault.Start < r.Start && u.Window.Fault.Overlaps(r) {
+			req.Baselines = append(req.Baselines, u.Window.Baseline...)
+			req.Services = append(req.Services, u.Impact.Entities...)
+			known = append(known, incident.Known{Window: u.Window, Ongoing: true})
+		}
+	}
+	in, err := m.deps.Source.Input(ctx, req, view)
+	in.Known = append(in.Known, known...)
+	return in, err
+}
+
+// findUnusual returns the incidents of in that did not also occur at the same time on earlier days. It
+// adds those days to the snapshot.
+func (m *Monitor) findUnusual(ctx context.Context, state *tenantState, in analysis.Input, model rca.Model) (unusual []rca.Incident, err error) {
+	s := in.Snapshot
+	all := rca.Analyze(s, model, in.Known...)
+	if s.Earlier, err = m.deps.Source.Earlier(ctx, s, all, state.coverage); err != nil {
+		return nil, err
+	}
+	state.usual = slices.DeleteFunc(state.usual, func(u incident.Incident) bool { return s.Range.Contains(u.Window.Fault.End) })
+	if len(s.Earlier) == 0 {
+		return all, nil
+	}
+	unusual = rca.Analyze(s, model, in.Known...)
+	for _, i := range all {
+		remains := func(o rca.Incident) bool { return o.Window.Fault.Start == i.Window.Fault.Start }
+		if i.Ongoing && !slices.ContainsFunc(unusual, remains) {
+			state.usual = append(state.usual, i.Incident)
+		}
+	}
+	state.usual = state.usual[max(0, len(state.usual)-maxUsual):]
+	return unusual, nil
+}
