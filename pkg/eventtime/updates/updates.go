@@ -2,6 +2,7 @@
 package updates
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -10,7 +11,7 @@ import (
 )
 
 const (
-	// maxEntries bounds a Log. The newer half is exact, which covers two minutes of live writes.
+	// maxEntries bounds a Log. The newer half is exact.
 	maxEntries = 48
 	// maxGap is the longest gap within one range of a write. It is the longest usual export interval.
 	maxGap = 5 * time.Minute
@@ -57,13 +58,17 @@ func (l Log) With(revision uint64, ranges ...Range) Log {
 	return l
 }
 
-// mergeClosest merges the two entries of the older half that have the smallest gap.
+// mergeClosest merges the two entries of the older half that have the smallest gap. Among
+// those, it prefers short and old ones, so that a long history does not appear recently written.
 func (l Log) mergeClosest() Log {
 	gap := func(i, j int) int64 { return max(0, l[i].Start-l[j].End, l[j].Start-l[i].End) }
+	cost := func(i, j int) float64 {
+		return float64(l[i].End-l[i].Start) / float64(l[len(l)-1].Revision-l[j].Revision+1)
+	}
 	older, newer := 0, 1
 	for j := range len(l) / 2 {
 		for i := range j {
-			if gap(i, j) < gap(older, newer) {
+			if cmp.Or(cmp.Compare(gap(i, j), gap(older, newer)), cmp.Compare(cost(i, j), cost(older, newer))) < 0 {
 				older, newer = i, j
 			}
 		}

@@ -31,6 +31,17 @@ func TestLogKeepsRecentAndDistantWritesExact(t *testing.T) {
 	require.Equal(t, Entry{Range{1180, 1181}, 1180}, log[len(log)-20])
 }
 
+func TestOldWritesDoNotAppearRecent(t *testing.T) {
+	var log Log
+	const writes = 10_000
+	for i := range int64(writes) {
+		log = log.With(uint64(i), Range{i, i + 2})
+	}
+	for _, e := range log {
+		require.Greater(t, 3*(writes-int64(e.Revision)), writes-e.Start, "%v", e)
+	}
+}
+
 func TestRangesSplitAtLongGaps(t *testing.T) {
 	require.Equal(t, []Range{{0, 305_000}, {895_000, 900_000}}, Windows{5000: true, 305_000: true, 900_000: true}.Ranges())
 }
