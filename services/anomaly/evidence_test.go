@@ -90,6 +90,9 @@ func TestLargeTenantGetsRequestedAndAnomalousMetrics(t *testing.T) {
 	require.Equal(t, []string{"cart items", "cart m0", "pay items"}, slices.Sorted(maps.Keys(got)))
 	require.Contains(t, warnings[0], "more than 5000 metric series")
 
+	got, _ = h.readEvidence(evidencev1.Source_SOURCE_METRICS, 0, 1, "pay")
+	require.Len(t, got, 5001+2, "an affected service is read in full")
+
 	h.send(load{window: 1, service: "web", server: "cart", ok: 5})
 	got, _ = h.readEvidence(evidencev1.Source_SOURCE_METRICS, 0, 1, "web")
 	require.Contains(t, got, "cart m0", "a neighbor")

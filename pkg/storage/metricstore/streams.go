@@ -19,6 +19,10 @@ import (
 	"github.com/triflow/triflow/pkg/tenant"
 )
 
+// minStreamValues is the mean number of points that a read of any number of streams can return. It
+// covers the shortest analysis of streams with a point per second.
+const minStreamValues = 1000
+
 // StreamQuery selects the points of OTLP streams in (Start, End], in Unix milliseconds.
 type StreamQuery struct {
 	Start, End int64
@@ -196,7 +200,7 @@ func (r *streamReader) readAll(ctx context.Context) (found []Stream, err error) 
 		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return nil, err
 		}
-		if values += len(columns.Times); values > maxReadValues {
+		if values += len(columns.Times); values > max(maxReadValues, len(r.streams)*minStreamValues) {
 			return nil, ErrTooManyValues
 		}
 		if len(columns.Times) > 0 {

@@ -22,11 +22,11 @@ import (
 	"github.com/triflow/triflow/services/anomaly/internal/derive"
 )
 
-// These limits keep the cost of a snapshot independent of the size of a tenant.
+// These limits make the cost of a snapshot depend on the extent of a fault instead of that of a tenant.
 const (
-	// A tenant with more than maxStreams OTLP streams gets that many of selected services, or
-	// maxQuietStreams while no service is affected.
-	maxStreams, maxQuietStreams = 5000, 500
+	// A tenant with more than maxStreams OTLP streams gets all those of the affected services and their
+	// neighbors, and maxOtherStreams of other services with anomalies.
+	maxStreams, maxOtherStreams = 5000, 500
 	// maxSubjects is the number of resources, instances, operations, edges or log templates that are read.
 	maxSubjects = 2000
 	// Up to maxAnomalousServices are selected from the latest maxAnomalies of the range.
@@ -40,7 +40,8 @@ type focus struct {
 	// services is in order of priority: the affected services, their neighbors, and other services
 	// with anomalies. A service is affected if it was requested or its spans show an anomaly.
 	services []string
-	affected int
+	// affected and near are the numbers of affected services without and with their neighbors.
+	affected, near int
 	// anomalies has the strongest anomalies in the range.
 	anomalies []*anomalyv1.Anomaly
 }
@@ -68,6 +69,7 @@ func (r *reader) findFocus(ctx context.Context) (focus, error) {
 			return nil
 		})
 	}
+	f.near = len(f.services)
 	addAnomalous(false)
 	return f, err
 }
@@ -136,8 +138,11 @@ func (r *reader) streamQuery(ctx context.Context) (metricstore.StreamQuery, erro
 	}
 	focus, err := r.focus()
 	q.Matchers = [][]*labels.Matcher{}
-	if focus.affected == 0 {
-		q.Limit = maxQuietStreams
+	q.Limit = maxOtherStreams
+	for _, s := range r.monitor.Streams(tenant.FromContext(ctx)) {
+		if slices.Contains(focus.services[:focus.near], s.Resource.Value().ServiceID) {
+			q.Limit++
+		}
 	}
 	limit, selected := q.Limit, slices.Clone(focus.services)
 	for _, a := range focus.anomalies {
