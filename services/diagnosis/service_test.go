@@ -19,6 +19,7 @@ import (
 	"github.com/triflow/triflow/pkg/rca/symptom"
 	"github.com/triflow/triflow/pkg/security/auth"
 	"github.com/triflow/triflow/pkg/tenant"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	diagnosisv1 "github.com/triflow/triflow/proto/gen/triflow/diagnosis/v1"
 	"github.com/triflow/triflow/services/diagnosis/internal/analysis"
 	"github.com/triflow/triflow/services/diagnosis/internal/anomalies"
@@ -268,4 +269,23 @@ func TestListIncidentsPagesAndEvicts(t *testing.T) {
 
 	require.NoError(t, h.store.Redact(tenant.Default))
 	require.ErrorIs(t, h.store.Commit(tenant.Default, store.View{}, updates), store.ErrConflict)
+}
+
+func TestMultivariateAnomalyIsEvidence(t *testing.T) {
+	h := newHarness(t, faults{"cart": minutes(15, 17)})
+	anomaly := func(service string, minute float64) *anomalyv1.Anomaly {
+		return &anomalyv1.Anomaly{
+			Id: fmt.Sprint(service, minute), Kind: anomalyv1.AnomalyKind_ANOMALY_KIND_MULTIVARIATE, ServiceId: service,
+			StartTime: timestamppb.New(at(minute).UTC()), Description: fmt.Sprint(service, " at ", minute),
+		}
+	}
+	h.anomalies = []*anomalyv1.Anomaly{anomaly("cart", 1), anomaly("cart", 14.5), anomaly("mail", 15)}
+	h.send(0, 20)
+	var statements []string
+	for _, e := range h.latest().GetCauses()[0].GetEvidence() {
+		if e.GetSeries() != nil {
+			statements = append(statements, e.GetStatement())
+		}
+	}
+	require.Equal(t, []string{"cart at 14.5"}, statements)
 }

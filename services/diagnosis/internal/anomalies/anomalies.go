@@ -26,6 +26,8 @@ const (
 	pageSize = 1000
 	// maxAnomalies limits the anomalies of an incident. Those with the highest scores are kept.
 	maxAnomalies = 100
+	// maxLead is how long before an incident an anomaly may begin and still be evidence.
+	maxLead = 5 * time.Minute
 )
 
 // Client is the part of AnomalyService that this package uses.
@@ -107,12 +109,22 @@ func mayShowHarm(a *anomalyv1.Anomaly) bool {
 	return slices.Contains(harms, semantics.Default().Resolve(semantics.Series{Name: name}).Class)
 }
 
-// Link sets the anomaly of each piece of evidence for which the incident lists one.
+// Link sets the anomaly of each piece of evidence for which the incident lists one. It adds a
+// multivariate anomaly of a cause that began with the incident to its evidence.
 func Link(i *diagnosisv1.Incident) {
 	for _, c := range i.GetCauses() {
 		for _, e := range c.GetEvidence() {
 			if at := slices.IndexFunc(i.GetAnomalies(), func(a *anomalyv1.Anomaly) bool { return describes(a, e) }); at >= 0 {
 				e.Series = i.GetAnomalies()[at]
+			}
+		}
+		for _, a := range i.GetAnomalies() {
+			lead := i.GetStartTime().AsTime().Sub(a.GetStartTime().AsTime())
+			if a.GetKind() == anomalyv1.AnomalyKind_ANOMALY_KIND_MULTIVARIATE && a.GetServiceId() == c.GetServiceId() && lead <= maxLead {
+				c.Evidence = append(c.Evidence, &diagnosisv1.Evidence{
+					Statement: a.GetDescription(), Series: a, Symptom: string(symptom.Metric), Service: c.GetService(), ServiceId: c.GetServiceId(),
+				})
+				break // the other instances of the service would repeat it
 			}
 		}
 	}
