@@ -58,6 +58,11 @@ func isFailure(e episode.Episode) bool {
 	}, e.Kind)
 }
 
+// countsFailures reports whether e is based on the number of failed requests or calls.
+func countsFailures(e episode.Episode) bool {
+	return !e.Gauge && slices.Contains([]symptom.Kind{symptom.Errors, symptom.OwnErrors, symptom.CallErrors}, e.Kind)
+}
+
 func bySignificance(a, b episode.Episode) int { return cmp.Compare(b.Significance, a.Significance) }
 
 // step returns the shortest sampling interval of a set that is not empty.
@@ -200,6 +205,9 @@ func (f *finder) significance(es episodes) float64 {
 func (f *finder) corroborated(first episode.Episode, es episodes) float64 {
 	var second float64
 	for _, e := range es {
+		if countsFailures(first) && countsFailures(e) {
+			continue // the callee, the call and the caller count the same failures
+		}
 		if e.Entity == first.Entity && e.Kind != first.Kind || f.calls[call{e.Entity, first.Entity}] || f.calls[call{first.Entity, e.Entity}] {
 			second = max(second, e.Significance)
 		} else if len(f.calls) == 0 && e.Entity != first.Entity && e.Gauge {
