@@ -24,7 +24,8 @@ func (t *Track) Repeats(r Run, onset evidence.Time, earlier *Track, lag time.Dur
 		_, highest := earlier.extremes(around, t.Times[to-1].Sub(t.Times[from]))
 		return highest
 	}
-	halfway := r.Before + (r.During-r.Before)/2
+	offset := t.Effect.Increase * increaseShare
+	halfway := math.Sqrt((r.Before+offset)*(r.During+offset)) - offset
 	onset = onset.Add(-lag)
 	lowest, _ := earlier.extremes(evidence.Range{Start: onset.Add(-Lead(t.Step)), End: onset}, time.Minute)
 	if lowest > halfway || peak(r.From, r.To) < halfway {
