@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"gonum.org/v1/gonum/stat/distuv"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
 )
@@ -56,4 +57,21 @@ func TestCompareConfirmsClearRunsOfScan(t *testing.T) {
 		}
 	}
 	require.Greater(t, runs, 200)
+}
+
+func TestBackgroundErrorsDoNotBecomeSignificant(t *testing.T) {
+	const points, requests = 600, 80
+	random := rand.New(rand.NewPCG(1, 2))
+	for i := range 2000 {
+		failures := distuv.Poisson{Lambda: requests * 0.002 * float64(1+i%8), Src: random}
+		values := make([]float64, points)
+		for j := range values {
+			values[j] = failures.Rand() / requests
+		}
+		track := NewTrack(windowTimes(points), values, slices.Repeat([]float64{requests}, points), Effect{Factor: 2, Increase: 0.005, Duration: MinDuration})
+		track.Events = true
+		for _, r := range track.Scan(nil, func(Run) bool { return false }) {
+			require.Less(t, r.Significance, 10.0, "track %d: %+v", i, r)
+		}
+	}
 }

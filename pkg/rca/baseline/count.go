@@ -58,6 +58,8 @@ func (m *countModel) fit(baseline []int) {
 	m.dispersion = max(1, squares/total.events)
 	m.observed = observed
 	m.rate = (total.events + math.Sqrt(m.dispersion*observed.events)) / total.count
+	// Rare events are absent from some baselines by chance.
+	m.rate = max(m.rate, m.Effect.Increase/maxEffectScore)
 }
 
 // withoutBursts removes a few points far above the rest, such as the errors during a start. They

@@ -67,9 +67,14 @@ func (t *Track) Scan(known []evidence.Range, harmless func(Run) bool) []Run {
 		if r.Significance >= MinSignificance {
 			r.Significance = (r.Significance + t.fewerTests()) / t.recurrence(r)
 		}
+		normal := true
 		if r.Significance >= MinSignificance && !harmless(r) {
 			runs = append(runs, r)
-		} else if !slices.ContainsFunc(known, t.Range(r).Overlaps) {
+			// Runs begin and end with events. Omitting those that occur by chance would leave only the
+			// points without events, and make every further event significant.
+			normal = t.Events && r.Significance < 2*MinSignificance
+		}
+		if normal && !slices.ContainsFunc(known, t.Range(r).Overlaps) {
 			for ; i < r.To; i++ {
 				baseline = append(baseline, i)
 			}
