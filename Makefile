@@ -127,6 +127,7 @@ SEEDS ?= 500
 .PHONY: soak
 soak: ## Run tests with random seeds, then long overload and crash tests (SOAK=10m KILLS=200 SEEDS=500)
 	RAPID_SEED=0 $(MAKE) test-go
+	TRIFLOW_TEST_WEEK=1 go test -count=1 -timeout 60m -run TestGeneratedWeek ./services/diagnosis
 	TRIFLOW_WAL_TEST_EVERY_BIT=1 TRIFLOW_WAL_TEST_KILLS=$(KILLS) go test -count=1 -timeout 60m ./pkg/storage/wal
 	TRIFLOW_TEST_SOAK=$(SOAK) TRIFLOW_TEST_KILLS=$(KILLS) go -C test test -count=1 -v -timeout 120m ./soak
 	TRIFLOW_TEST_SEEDS=$(SEEDS) go -C test test -count=1 -v -timeout 120m ./consensus

@@ -149,6 +149,9 @@ func job(day int, hour, length float64) disturbance {
 }
 
 func TestJobsAreUsualAtTheirTime(t *testing.T) {
+	if testing.Short() {
+		t.Skip("analyzes hours of telemetry")
+	}
 	const today = 15
 	nightly := []disturbance{job(today-2, 2, 20), job(today-1, 2.05, 21)}
 	weekly := []disturbance{job(today-14, 2, 20), job(today-7, 2, 20)}
