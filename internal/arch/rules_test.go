@@ -109,7 +109,7 @@ var serviceImports = map[string]map[string][]string{
 		"evidenceapi":         {"logstore"},
 		"tracelogs":           {"logstore"},
 		"sequence":            {"logstore"},
-		"ingest":              {"logstore", "sequence"},
+		"ingest":              {"logstore"},
 		"logstore/embedded":   {"logstore"},
 		"logstore/clickhouse": {"logstore"},
 		"logstore/storetest":  {"logstore"},

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
+	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
@@ -28,9 +29,9 @@ func TestLateAndSkewedServicesAreDetectedAsFastAsPunctualOnes(t *testing.T) {
 		want = append(want, fmt.Sprintf("%d service.error.ratio %d-", offset, 20+offset))
 	}
 	require.ElementsMatch(t, want, h.anomalies(), "10 s after the second failing window")
-	watermarks, err := h.ListWatermarks(t.Context(), &anomalyv1.ListWatermarksRequest{})
+	updates, err := h.evidence.ListUpdates(t.Context(), &evidencev1.ListUpdatesRequest{})
 	require.NoError(t, err)
-	require.Equal(t, 21, windowOf(watermarks.GetWatermarks()[0].GetTime()))
+	require.Equal(t, windowEnd(21).UnixMilli(), updates.GetWatermark())
 }
 
 func TestOutlierTimestampsHaveNoEffect(t *testing.T) {
@@ -101,7 +102,6 @@ func TestBacklogAndOutageAreNotSilence(t *testing.T) {
 	h.live(1, 20, healthy("pay"))
 	h.backlog.Backlogs = []*anomalyv1.Backlog{{Signal: handoffv1.Signal_SIGNAL_TRACES, ReceiveTime: timestamppb.New(windowEnd(21))}}
 	h.wait(200 * time.Second)
-	require.Contains(t, h.coverage()["pay"], "backlog")
 	h.replay(21, 60, healthy("pay"))
 	h.restart(200 * time.Second)
 	h.live(101, 110, healthy("pay"))
@@ -166,19 +166,6 @@ func TestChangeOfHeadSamplingIsNotAnAnomaly(t *testing.T) {
 	})
 	h.live(1, 10, failing("pay", 5, 10))
 	require.Equal(t, []string{"pay service.error.ratio 5-"}, h.anomalies())
-}
-
-func TestServiceIsUnmonitoredWhileItsTrafficIsStopped(t *testing.T) {
-	h := newHarness(t, nil)
-	traffic := func(n int) []load {
-		return append(healthy("pay")(n), load{window: n, service: "pay", server: "db", ok: 200})
-	}
-	h.live(1, 20, traffic)
-	h.wait(30 * time.Second)
-	require.Contains(t, h.coverage()["pay"], "Requests have stopped")
-	require.Contains(t, h.coverage()["db"], "Calls have stopped")
-	h.live(27, 30, traffic)
-	require.Equal(t, map[string]string{"pay": "", "db": ""}, h.coverage())
 }
 
 func TestFaultOfEitherReplicaIsDetectedPromptlyWhenOneIsAhead(t *testing.T) {

@@ -239,17 +239,6 @@ func (h *harness) anomalies() (out []string) {
 	return out
 }
 
-// coverage returns the reason why each service is unmonitored.
-func (h *harness) coverage() map[string]string {
-	got, err := h.ListCoverage(tenant.NewContext(h.t.Context(), h.tenant), &anomalyv1.ListCoverageRequest{})
-	require.NoError(h.t, err)
-	out := map[string]string{}
-	for _, c := range got.GetServices() {
-		out[c.GetServiceId()] = c.GetUnmonitoredReason()
-	}
-	return out
-}
-
 func (h *harness) unevaluated() map[string]uint64 { return h.ledger().GetUnevaluated() }
 
 func (h *harness) ledger() *anomalyv1.GetLedgerResponse {

@@ -65,7 +65,6 @@ func TestTenantsAndNamespacesAreSeparate(t *testing.T) {
 	require.Empty(t, h.anomalies())
 	require.Empty(t, h.streams(&anomalyv1.QueryMetricsRequest{}))
 	require.Zero(t, slices.Max(h.values("service.error.ratio")))
-	require.Equal(t, map[string]string{"pay": ""}, h.coverage())
 }
 
 func TestOnlyNewWarningOrErrorTemplatesAreAnomalous(t *testing.T) {
@@ -90,7 +89,6 @@ func TestMetricFloodDoesNotStopDetection(t *testing.T) {
 	}
 	h.tenant = "noisy"
 	h.push(1, flood("m%d.utilization")...)
-	require.Contains(t, h.coverage()["pay"], "anomaly.max-series")
 	require.NotZero(t, h.unevaluated()["series_limit"])
 
 	h.tenant = "default"
@@ -101,7 +99,7 @@ func TestMetricFloodDoesNotStopDetection(t *testing.T) {
 	require.Equal(t, []string{"pay cpu.utilization -4-", "pay service.error.ratio -5-"}, h.anomalies())
 }
 
-func TestCoverageGivesTheReason(t *testing.T) {
+func TestSeriesBeyondTheLimitAreCountedAndIdleOnesExpire(t *testing.T) {
 	h := newHarness(t, func(c *Config) { c.MaxSeries = 30 })
 	h.replay(-200, -100, healthy("gone"))
 	h.replay(-3, 0, healthy("new"))
@@ -109,10 +107,6 @@ func TestCoverageGivesTheReason(t *testing.T) {
 	h.wait(time.Second)
 	h.replay(1, 30, func(n int) []load { return []load{{service: "proxy", server: fmt.Sprint(n), ok: 1}} })
 	h.wait(12 * time.Second)
-	require.Subset(t, h.coverage(), map[string]string{
-		"pay": "", "db": "", "gone": "No data in the last 5 minutes.", "new": "Not enough data for a baseline yet.",
-		"proxy": "Series are not evaluated because the limit anomaly.max-series was reached.",
-	})
 	require.NotZero(t, h.ledger().GetUnevaluatedSpanPoints()["series_limit"])
 	require.Empty(t, h.unevaluated(), "no metrics were sent")
 	h.wait(3 * time.Hour)

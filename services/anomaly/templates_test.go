@@ -48,7 +48,9 @@ func TestReportedAnomaliesAreReplacedPerTenant(t *testing.T) {
 	}
 	h.reportAnomalies(&anomalyv1.ReportAnomaliesRequest{Anomalies: all[:1], Replaced: []*anomalyv1.AnomalySelector{{Kind: newTemplateKind, ServiceId: "cart"}}})
 	require.Equal(t, []string{"cart new 1-", "cart new 3-", "pay new 4-"}, h.anomalies())
-	h.reportAnomalies(&anomalyv1.ReportAnomaliesRequest{Retracted: all[2:3], Replaced: []*anomalyv1.AnomalySelector{{Kind: newTemplateKind}}})
+	h.reportAnomalies(&anomalyv1.ReportAnomaliesRequest{Replaced: []*anomalyv1.AnomalySelector{{Kind: newTemplateKind}}})
+	require.Equal(t, []string{"cart new 3-"}, h.anomalies())
+	h.reportAnomalies(&anomalyv1.ReportAnomaliesRequest{Replaced: []*anomalyv1.AnomalySelector{{Kind: all[2].GetKind()}}})
 	require.Empty(t, h.anomalies())
 	h.tenant = "a"
 	require.Len(t, h.anomalies(), len(all))

@@ -1,14 +1,10 @@
 package metricstore
 
 import (
-	"context"
-	"maps"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/triflow/triflow/pkg/fairshare"
-	"github.com/triflow/triflow/pkg/tenant"
 )
 
 const (
@@ -16,8 +12,6 @@ const (
 	activePeriod = 2 * time.Hour
 	// minReserved is the least capacity of each class of derived series.
 	minReserved = 50_000
-	// Rejections are reported for limitedPeriod, for up to maxLimited services per tenant.
-	limitedPeriod, maxLimited = 10 * time.Minute, 10_000
 )
 
 // class selects one of the independent pools of series capacity.
@@ -41,13 +35,12 @@ type owner struct {
 type limiter struct {
 	capacity int // of all pools
 
-	mu       sync.Mutex // guards the fields below
-	pools    [numClasses]*fairshare.Pool
-	rejected map[string]map[string][numClasses]int64 // last rejection by tenant and service, in Unix ms
+	mu    sync.Mutex // guards pools
+	pools [numClasses]*fairshare.Pool
 }
 
 func newLimiter(maxSeries int) *limiter {
-	l := &limiter{rejected: map[string]map[string][numClasses]int64{}}
+	l := new(limiter)
 	for c := range numClasses {
 		n := max(maxSeries/3, minReserved)
 		if c == classMetrics {
@@ -59,58 +52,16 @@ func newLimiter(maxSeries int) *limiter {
 	return l
 }
 
-func (l *limiter) acquire(o owner, series int, now int64) bool {
+func (l *limiter) acquire(o owner, series int) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.pools[o.class].Acquire(o.Key, series) {
-		return true
-	}
-	if l.rejected[o.Tenant] == nil {
-		l.rejected[o.Tenant] = map[string][numClasses]int64{}
-	}
-	services := l.rejected[o.Tenant]
-	if times, known := services[o.Service]; known || len(services) < maxLimited {
-		times[o.class] = now
-		services[o.Service] = times
-	}
-	return false
+	return l.pools[o.class].Acquire(o.Key, series)
 }
 
 func (l *limiter) release(o owner, series int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.pools[o.class].Release(o.Key, series)
-}
-
-// expire forgets the rejections that are no longer reported.
-func (l *limiter) expire(now time.Time) {
-	cutoff := now.Add(-limitedPeriod).UnixMilli()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for name, services := range l.rejected {
-		maps.DeleteFunc(services, func(_ string, times [numClasses]int64) bool { return slices.Max(times[:]) <= cutoff })
-		if len(services) == 0 {
-			delete(l.rejected, name)
-		}
-	}
-}
-
-// Limited lists the signals of a service for which new series were rejected.
-type Limited struct {
-	Spans, Logs, Metrics bool
-}
-
-// Limited returns, by ID, the services that reached a series limit in the last ten minutes.
-func (s *Store) Limited(ctx context.Context) map[string]Limited {
-	cutoff, found := max(s.opts.Now().Add(-limitedPeriod).UnixMilli(), 0), map[string]Limited{}
-	s.limits.mu.Lock()
-	defer s.limits.mu.Unlock()
-	for service, at := range s.limits.rejected[tenant.FromContext(ctx)] {
-		if l := (Limited{at[classSpans] > cutoff, at[classLogs] > cutoff, at[classMetrics] > cutoff}); l != (Limited{}) {
-			found[service] = l
-		}
-	}
-	return found
 }
 
 // NumSeries returns the number of series of all tenants that were written since Open and within

@@ -33,7 +33,6 @@ func (s *Store) maintain(ctx context.Context) error {
 	s.maintainMu.Lock()
 	defer s.maintainMu.Unlock()
 	now, tenants := s.opts.Now(), s.allTenants()
-	s.limits.expire(now)
 	limit, err := s.fairSize(tenants)
 	if err != nil {
 		return err

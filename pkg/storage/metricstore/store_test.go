@@ -125,12 +125,9 @@ func TestFloodDoesNotLockOutOthers(t *testing.T) {
 		h.add(spans(fmt.Sprint(i), 0, 1))
 	}
 	h.expect("count(span_seconds)", 0, 20)
-	require.Equal(t, map[string]Limited{"noisy": {Metrics: true}}, h.Limited(h.ctx))
-	require.Empty(t, h.Limited(tenant.NewContext(h.ctx, "other")))
 
 	h.wait(activePeriod + time.Minute)
 	require.Zero(t, h.NumSeries())
-	require.Empty(t, h.Limited(h.ctx))
 	require.Equal(t, Counts{Stored: 80, SeriesLimit: 120}, flood(200))
 	h.expect("count(g)", 0, 160)
 }

@@ -130,7 +130,7 @@ func (x *transaction) activeStream(id uint64) *stream {
 // limit does not allow it.
 func (x *transaction) admit(id uint64, c class, service, metric string, n int) *stream {
 	o := owner{fairshare.Key{Tenant: x.tenant.name, Service: service, Metric: metric}, c}
-	if !x.store.limits.acquire(o, n, x.now) {
+	if !x.store.limits.acquire(o, n) {
 		return nil
 	}
 	if x.lastOwner == (unique.Handle[owner]{}) || x.lastOwner.Value() != o {

@@ -6,8 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 	"time"
 
@@ -90,7 +88,7 @@ func (s *server) LocalizeAnomaly(ctx context.Context, in *anomalyv1.LocalizeAnom
 }
 
 func (s *server) ReportAnomalies(ctx context.Context, in *anomalyv1.ReportAnomaliesRequest) (*anomalyv1.ReportAnomaliesResponse, error) {
-	if n := len(in.GetAnomalies()) + len(in.GetRetracted()); n > maxPage {
+	if n := len(in.GetAnomalies()); n > maxPage {
 		return nil, rpc.InvalidArgument("anomalies", fmt.Sprintf("must have at most %d entries, got %d", maxPage, n))
 	}
 	for i, a := range in.GetAnomalies() {
@@ -100,9 +98,6 @@ func (s *server) ReportAnomalies(ctx context.Context, in *anomalyv1.ReportAnomal
 	}
 	if err := s.anomalies.DeleteMatching(tenant.FromContext(ctx), in.GetReplaced(), in.GetAnomalies()); err != nil {
 		return nil, toStatus(err)
-	}
-	for _, a := range in.GetRetracted() {
-		s.anomalies.Stage(tenant.FromContext(ctx), anomalystore.ID(a), nil)
 	}
 	for _, a := range in.GetAnomalies() {
 		s.anomalies.Publish(tenant.FromContext(ctx), a)
@@ -130,18 +125,6 @@ func (s *server) ReportProgress(_ context.Context, in *anomalyv1.ReportProgressR
 func (s *server) ReportBacklog(_ context.Context, in *anomalyv1.ReportBacklogRequest) (*anomalyv1.ReportBacklogResponse, error) {
 	s.monitor.AddBacklog(in)
 	return &anomalyv1.ReportBacklogResponse{}, nil
-}
-
-func (s *server) ListWatermarks(context.Context, *anomalyv1.ListWatermarksRequest) (*anomalyv1.ListWatermarksResponse, error) {
-	out, byTenant := &anomalyv1.ListWatermarksResponse{}, s.monitor.Watermarks()
-	for _, id := range slices.Sorted(maps.Keys(byTenant)) {
-		out.Watermarks = append(out.Watermarks, &anomalyv1.Watermark{Tenant: id, Time: timestamppb.New(time.Unix(0, byTenant[id]))})
-	}
-	return out, nil
-}
-
-func (s *server) ListCoverage(ctx context.Context, _ *anomalyv1.ListCoverageRequest) (*anomalyv1.ListCoverageResponse, error) {
-	return &anomalyv1.ListCoverageResponse{Services: s.monitor.Coverage(ctx)}, nil
 }
 
 func toStatus(err error) error {

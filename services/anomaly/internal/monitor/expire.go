@@ -8,19 +8,22 @@ import (
 	"github.com/triflow/triflow/services/anomaly/internal/watermark"
 )
 
-// rebuildHistory is how far back a restart reads the windows of spans and logs.
-const rebuildHistory = int64(70 * time.Minute)
+const (
+	// rebuildHistory is how far back a restart reads the windows of spans and logs.
+	rebuildHistory = int64(70 * time.Minute)
+	// limitedPeriod is how long after a tenant exceeded the series limit its baselines expire early.
+	limitedPeriod = int64(5 * time.Minute)
+)
+
+// markLimited records that a series of a service exceeded the limit.
+func (m *Monitor) markLimited(key watermark.Key) { m.limited[key.Tenant] = m.now() }
 
 // expire frees the series and groups that are idle.
 func (m *Monitor) expire(now int64) {
-	maps.DeleteFunc(m.limited, func(_ watermark.Key, at int64) bool { return now-at > recentPeriod })
-	limited := map[string]bool{} // by tenant
-	for key := range m.limited {
-		limited[key.Tenant] = true
-	}
+	maps.DeleteFunc(m.limited, func(_ string, at int64) bool { return now-at > limitedPeriod })
 	expired := func(g *group, s *series, updatedAt int64) bool {
 		idle := time.Duration(now - max(updatedAt, m.started))
-		return idle > m.opts.SeriesTTL && !s.hasOpenAnomaly() && (limited[g.Tenant] || idle > s.Retention())
+		return idle > m.opts.SeriesTTL && !s.hasOpenAnomaly() && (m.limited[g.Tenant] != 0 || idle > s.Retention())
 	}
 	m.expireStreams(expired)
 	for key, g := range m.groups {

@@ -43,7 +43,6 @@ const (
 // MetricStore is the part of metricstore.Store that a Monitor reads.
 type MetricStore interface {
 	ReadIncrements(ctx context.Context, q metricstore.IncrementQuery) ([]*anomalyv1.IncrementSeries, error)
-	Limited(ctx context.Context) map[string]metricstore.Limited
 	Updates() (logs map[string]metricstore.UpdateLogs, revision uint64)
 	ListStreams(ctx context.Context, start, end int64) ([]*metricstore.StreamRef, error)
 	DecodeStreamRef(ctx context.Context, encoded []byte) *metricstore.StreamRef
@@ -76,7 +75,7 @@ type Monitor struct {
 	groups      map[watermark.Key]*group
 	groupPools  map[handoffv1.Signal]*fairshare.Pool
 	seriesPools map[handoffv1.Signal]*fairshare.Pool
-	limited     map[watermark.Key]int64 // wall clock time at which a series last exceeded the limit
+	limited     map[string]int64 // by tenant, the wall clock time at which a series last exceeded the limit
 	joint       *joint.Set
 	current     watermark.Watermarks
 	tenants     map[string]int64                  // published watermarks
@@ -103,7 +102,7 @@ type Monitor struct {
 func New(opts Options) (*Monitor, error) {
 	n := opts.MaxSeries
 	m := &Monitor{
-		opts: opts, groups: map[watermark.Key]*group{}, limited: map[watermark.Key]int64{},
+		opts: opts, groups: map[watermark.Key]*group{}, limited: map[string]int64{},
 		groupPools:  map[handoffv1.Signal]*fairshare.Pool{traces: fairshare.New(n), logs: fairshare.New(n)},
 		seriesPools: map[handoffv1.Signal]*fairshare.Pool{traces: fairshare.New(n), logs: fairshare.New(n), metrics: fairshare.New(n)},
 		tenants:     map[string]int64{}, unevaluated: map[ledgerKey]map[string]uint64{}, restored: map[anomalyKey]*anomalyv1.Anomaly{},

@@ -33,7 +33,6 @@ type job struct {
 	undecodable    uint64 // number of records if the payload is invalid
 	digest         uint64 // hash of the payload, or 0 if an equal payload is not necessarily a retry
 	progress       *progress.Batch
-	queued         time.Time
 	done           func()
 }
 
@@ -47,7 +46,7 @@ type line struct {
 }
 
 func (in *Ingester) newJob(ctx context.Context, b handoff.Batch) job {
-	j := job{tenant: cmp.Or(b.Tenant, tenant.Default), sender: b.Sender, position: b.Position, queued: in.deps.Now(), done: b.Done}
+	j := job{tenant: cmp.Or(b.Tenant, tenant.Default), sender: b.Sender, position: b.Position, done: b.Done}
 	records, lines, err := decode(b.Payload, b.ReceiveTime, &in.entities)
 	if err != nil {
 		j.undecodable = uint64(b.Items)

@@ -1440,8 +1440,6 @@ type ReportAnomaliesRequest struct {
 	// times, peaks and entities are derived from the other fields. A restart of the anomaly service
 	// ends an active anomaly at its last_time until it is reported again.
 	Anomalies []*Anomaly `protobuf:"bytes,1,rep,name=anomalies,proto3" json:"anomalies,omitempty"`
-	// Anomalies to delete, identified in the same way. They count toward the limit.
-	Retracted []*Anomaly `protobuf:"bytes,2,rep,name=retracted,proto3" json:"retracted,omitempty"`
 	// Stored anomalies that match a selector are deleted, unless they are listed in anomalies.
 	Replaced      []*AnomalySelector `protobuf:"bytes,3,rep,name=replaced,proto3" json:"replaced,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1481,13 +1479,6 @@ func (*ReportAnomaliesRequest) Descriptor() ([]byte, []int) {
 func (x *ReportAnomaliesRequest) GetAnomalies() []*Anomaly {
 	if x != nil {
 		return x.Anomalies
-	}
-	return nil
-}
-
-func (x *ReportAnomaliesRequest) GetRetracted() []*Anomaly {
-	if x != nil {
-		return x.Retracted
 	}
 	return nil
 }
@@ -3081,288 +3072,6 @@ func (*ReportBacklogResponse) Descriptor() ([]byte, []int) {
 	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{33}
 }
 
-// ListWatermarksRequest is empty.
-type ListWatermarksRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListWatermarksRequest) Reset() {
-	*x = ListWatermarksRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[34]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListWatermarksRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListWatermarksRequest) ProtoMessage() {}
-
-func (x *ListWatermarksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[34]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListWatermarksRequest.ProtoReflect.Descriptor instead.
-func (*ListWatermarksRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{34}
-}
-
-// ListWatermarksResponse lists the tenants that have data.
-type ListWatermarksResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Watermarks    []*Watermark           `protobuf:"bytes,1,rep,name=watermarks,proto3" json:"watermarks,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListWatermarksResponse) Reset() {
-	*x = ListWatermarksResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[35]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListWatermarksResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListWatermarksResponse) ProtoMessage() {}
-
-func (x *ListWatermarksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[35]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListWatermarksResponse.ProtoReflect.Descriptor instead.
-func (*ListWatermarksResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{35}
-}
-
-func (x *ListWatermarksResponse) GetWatermarks() []*Watermark {
-	if x != nil {
-		return x.Watermarks
-	}
-	return nil
-}
-
-// Watermark is the event time up to which the anomalies of a tenant are known. Only senders that lag
-// behind the others can still add anomalies before it.
-type Watermark struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Time          *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Watermark) Reset() {
-	*x = Watermark{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[36]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Watermark) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Watermark) ProtoMessage() {}
-
-func (x *Watermark) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[36]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Watermark.ProtoReflect.Descriptor instead.
-func (*Watermark) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{36}
-}
-
-func (x *Watermark) GetTenant() string {
-	if x != nil {
-		return x.Tenant
-	}
-	return ""
-}
-
-func (x *Watermark) GetTime() *timestamppb.Timestamp {
-	if x != nil {
-		return x.Time
-	}
-	return nil
-}
-
-// ListCoverageRequest is empty.
-type ListCoverageRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListCoverageRequest) Reset() {
-	*x = ListCoverageRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[37]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListCoverageRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListCoverageRequest) ProtoMessage() {}
-
-func (x *ListCoverageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[37]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListCoverageRequest.ProtoReflect.Descriptor instead.
-func (*ListCoverageRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{37}
-}
-
-// ListCoverageResponse lists the services of the caller's tenant, ordered by ID.
-type ListCoverageResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Services      []*Coverage            `protobuf:"bytes,1,rep,name=services,proto3" json:"services,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListCoverageResponse) Reset() {
-	*x = ListCoverageResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[38]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListCoverageResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListCoverageResponse) ProtoMessage() {}
-
-func (x *ListCoverageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[38]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListCoverageResponse.ProtoReflect.Descriptor instead.
-func (*ListCoverageResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{38}
-}
-
-func (x *ListCoverageResponse) GetServices() []*Coverage {
-	if x != nil {
-		return x.Services
-	}
-	return nil
-}
-
-// Coverage describes anomaly detection for one service or dependency.
-type Coverage struct {
-	state     protoimpl.MessageState `protogen:"open.v1"`
-	ServiceId string                 `protobuf:"bytes,1,opt,name=service_id,json=serviceId,proto3" json:"service_id,omitempty"`
-	// Event time up to which its series have been evaluated.
-	EvaluatedTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=evaluated_time,json=evaluatedTime,proto3" json:"evaluated_time,omitempty"`
-	// Why a fault could go undetected, such as a series limit, a missing baseline or no recent data.
-	// Empty if the service is monitored.
-	UnmonitoredReason string `protobuf:"bytes,3,opt,name=unmonitored_reason,json=unmonitoredReason,proto3" json:"unmonitored_reason,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
-}
-
-func (x *Coverage) Reset() {
-	*x = Coverage{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[39]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Coverage) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Coverage) ProtoMessage() {}
-
-func (x *Coverage) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[39]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Coverage.ProtoReflect.Descriptor instead.
-func (*Coverage) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{39}
-}
-
-func (x *Coverage) GetServiceId() string {
-	if x != nil {
-		return x.ServiceId
-	}
-	return ""
-}
-
-func (x *Coverage) GetEvaluatedTime() *timestamppb.Timestamp {
-	if x != nil {
-		return x.EvaluatedTime
-	}
-	return nil
-}
-
-func (x *Coverage) GetUnmonitoredReason() string {
-	if x != nil {
-		return x.UnmonitoredReason
-	}
-	return ""
-}
-
 // ChartMetricsRequest is a query evaluated at every step from start_time to end_time.
 type ChartMetricsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3381,7 +3090,7 @@ type ChartMetricsRequest struct {
 
 func (x *ChartMetricsRequest) Reset() {
 	*x = ChartMetricsRequest{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[40]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3393,7 +3102,7 @@ func (x *ChartMetricsRequest) String() string {
 func (*ChartMetricsRequest) ProtoMessage() {}
 
 func (x *ChartMetricsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[40]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3406,7 +3115,7 @@ func (x *ChartMetricsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChartMetricsRequest.ProtoReflect.Descriptor instead.
 func (*ChartMetricsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{40}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ChartMetricsRequest) GetQuery() string {
@@ -3457,7 +3166,7 @@ type ChartMetricsResponse struct {
 
 func (x *ChartMetricsResponse) Reset() {
 	*x = ChartMetricsResponse{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[41]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3469,7 +3178,7 @@ func (x *ChartMetricsResponse) String() string {
 func (*ChartMetricsResponse) ProtoMessage() {}
 
 func (x *ChartMetricsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[41]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3482,7 +3191,7 @@ func (x *ChartMetricsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChartMetricsResponse.ProtoReflect.Descriptor instead.
 func (*ChartMetricsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{41}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ChartMetricsResponse) GetSeries() []*ChartSeries {
@@ -3514,7 +3223,7 @@ type ChartSeries struct {
 
 func (x *ChartSeries) Reset() {
 	*x = ChartSeries{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[42]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3526,7 +3235,7 @@ func (x *ChartSeries) String() string {
 func (*ChartSeries) ProtoMessage() {}
 
 func (x *ChartSeries) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[42]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3539,7 +3248,7 @@ func (x *ChartSeries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChartSeries.ProtoReflect.Descriptor instead.
 func (*ChartSeries) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{42}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ChartSeries) GetLabels() map[string]string {
@@ -3574,7 +3283,7 @@ type AnomalousPeriod struct {
 
 func (x *AnomalousPeriod) Reset() {
 	*x = AnomalousPeriod{}
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[43]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3586,7 +3295,7 @@ func (x *AnomalousPeriod) String() string {
 func (*AnomalousPeriod) ProtoMessage() {}
 
 func (x *AnomalousPeriod) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[43]
+	mi := &file_triflow_anomaly_v1_anomaly_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3599,7 +3308,7 @@ func (x *AnomalousPeriod) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnomalousPeriod.ProtoReflect.Descriptor instead.
 func (*AnomalousPeriod) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{43}
+	return file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *AnomalousPeriod) GetStartTime() *timestamppb.Timestamp {
@@ -3719,11 +3428,10 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"attributes\x1a=\n" +
 	"\x0fAttributesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xcf\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9a\x01\n" +
 	"\x16ReportAnomaliesRequest\x129\n" +
-	"\tanomalies\x18\x01 \x03(\v2\x1b.triflow.anomaly.v1.AnomalyR\tanomalies\x129\n" +
-	"\tretracted\x18\x02 \x03(\v2\x1b.triflow.anomaly.v1.AnomalyR\tretracted\x12?\n" +
-	"\breplaced\x18\x03 \x03(\v2#.triflow.anomaly.v1.AnomalySelectorR\breplaced\"e\n" +
+	"\tanomalies\x18\x01 \x03(\v2\x1b.triflow.anomaly.v1.AnomalyR\tanomalies\x12?\n" +
+	"\breplaced\x18\x03 \x03(\v2#.triflow.anomaly.v1.AnomalySelectorR\breplacedJ\x04\b\x02\x10\x03\"e\n" +
 	"\x0fAnomalySelector\x123\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1f.triflow.anomaly.v1.AnomalyKindR\x04kind\x12\x1d\n" +
 	"\n" +
@@ -3871,23 +3579,7 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x06signal\x18\x01 \x01(\x0e2\x1a.triflow.handoff.v1.SignalR\x06signal\x12=\n" +
 	"\freceive_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\vreceiveTime\x12F\n" +
 	"\x11last_receive_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x0flastReceiveTime\"\x17\n" +
-	"\x15ReportBacklogResponse\"\x17\n" +
-	"\x15ListWatermarksRequest\"W\n" +
-	"\x16ListWatermarksResponse\x12=\n" +
-	"\n" +
-	"watermarks\x18\x01 \x03(\v2\x1d.triflow.anomaly.v1.WatermarkR\n" +
-	"watermarks\"S\n" +
-	"\tWatermark\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12.\n" +
-	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\"\x15\n" +
-	"\x13ListCoverageRequest\"P\n" +
-	"\x14ListCoverageResponse\x128\n" +
-	"\bservices\x18\x01 \x03(\v2\x1c.triflow.anomaly.v1.CoverageR\bservices\"\x9b\x01\n" +
-	"\bCoverage\x12\x1d\n" +
-	"\n" +
-	"service_id\x18\x01 \x01(\tR\tserviceId\x12A\n" +
-	"\x0eevaluated_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\revaluatedTime\x12-\n" +
-	"\x12unmonitored_reason\x18\x03 \x01(\tR\x11unmonitoredReason\"\xe4\x01\n" +
+	"\x15ReportBacklogResponse\"\xe4\x01\n" +
 	"\x13ChartMetricsRequest\x12\x14\n" +
 	"\x05query\x18\x01 \x01(\tR\x05query\x129\n" +
 	"\n" +
@@ -3949,8 +3641,7 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\x0ePOINT_MARK_GAP\x10\x01\x12\x19\n" +
 	"\x15POINT_MARK_NON_FINITE\x10\x02\x12\x14\n" +
 	"\x10POINT_MARK_FIRST\x10\x03\x12\x14\n" +
-	"\x10POINT_MARK_RESET\x10\x042\xa4\n" +
-	"\n" +
+	"\x10POINT_MARK_RESET\x10\x042\xd8\b\n" +
 	"\x0eAnomalyService\x12\x7f\n" +
 	"\rListAnomalies\x12(.triflow.anomaly.v1.ListAnomaliesRequest\x1a).triflow.anomaly.v1.ListAnomaliesResponse\"\x19\x82\xd3\xe4\x93\x02\x13\x12\x11/api/v1/anomalies\x12{\n" +
 	"\n" +
@@ -3961,9 +3652,7 @@ const file_triflow_anomaly_v1_anomaly_proto_rawDesc = "" +
 	"\fQueryMetrics\x12'.triflow.anomaly.v1.QueryMetricsRequest\x1a(.triflow.anomaly.v1.QueryMetricsResponse\"\x17\x82\xd3\xe4\x93\x02\x11\x12\x0f/api/v1/metrics\x12\x7f\n" +
 	"\fChartMetrics\x12'.triflow.anomaly.v1.ChartMetricsRequest\x1a(.triflow.anomaly.v1.ChartMetricsResponse\"\x1c\x82\xd3\xe4\x93\x02\x16\x12\x14/api/v1/metric-chart\x12g\n" +
 	"\x0eReportProgress\x12).triflow.anomaly.v1.ReportProgressRequest\x1a*.triflow.anomaly.v1.ReportProgressResponse\x12d\n" +
-	"\rReportBacklog\x12(.triflow.anomaly.v1.ReportBacklogRequest\x1a).triflow.anomaly.v1.ReportBacklogResponse\x12g\n" +
-	"\x0eListWatermarks\x12).triflow.anomaly.v1.ListWatermarksRequest\x1a*.triflow.anomaly.v1.ListWatermarksResponse\x12a\n" +
-	"\fListCoverage\x12'.triflow.anomaly.v1.ListCoverageRequest\x1a(.triflow.anomaly.v1.ListCoverageResponseB\xd3\x01\n" +
+	"\rReportBacklog\x12(.triflow.anomaly.v1.ReportBacklogRequest\x1a).triflow.anomaly.v1.ReportBacklogResponseB\xd3\x01\n" +
 	"\x16com.triflow.anomaly.v1B\fAnomalyProtoP\x01ZAgithub.com/triflow/triflow/proto/gen/triflow/anomaly/v1;anomalyv1\xa2\x02\x03TAX\xaa\x02\x12Triflow.Anomaly.V1\xca\x02\x12Triflow\\Anomaly\\V1\xe2\x02\x1eTriflow\\Anomaly\\V1\\GPBMetadata\xea\x02\x14Triflow::Anomaly::V1b\x06proto3"
 
 var (
@@ -3979,7 +3668,7 @@ func file_triflow_anomaly_v1_anomaly_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_anomaly_v1_anomaly_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_triflow_anomaly_v1_anomaly_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
+var file_triflow_anomaly_v1_anomaly_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
 var file_triflow_anomaly_v1_anomaly_proto_goTypes = []any{
 	(Direction)(0),                  // 0: triflow.anomaly.v1.Direction
 	(AnomalyKind)(0),                // 1: triflow.anomaly.v1.AnomalyKind
@@ -4021,35 +3710,29 @@ var file_triflow_anomaly_v1_anomaly_proto_goTypes = []any{
 	(*ReportBacklogRequest)(nil),    // 37: triflow.anomaly.v1.ReportBacklogRequest
 	(*Backlog)(nil),                 // 38: triflow.anomaly.v1.Backlog
 	(*ReportBacklogResponse)(nil),   // 39: triflow.anomaly.v1.ReportBacklogResponse
-	(*ListWatermarksRequest)(nil),   // 40: triflow.anomaly.v1.ListWatermarksRequest
-	(*ListWatermarksResponse)(nil),  // 41: triflow.anomaly.v1.ListWatermarksResponse
-	(*Watermark)(nil),               // 42: triflow.anomaly.v1.Watermark
-	(*ListCoverageRequest)(nil),     // 43: triflow.anomaly.v1.ListCoverageRequest
-	(*ListCoverageResponse)(nil),    // 44: triflow.anomaly.v1.ListCoverageResponse
-	(*Coverage)(nil),                // 45: triflow.anomaly.v1.Coverage
-	(*ChartMetricsRequest)(nil),     // 46: triflow.anomaly.v1.ChartMetricsRequest
-	(*ChartMetricsResponse)(nil),    // 47: triflow.anomaly.v1.ChartMetricsResponse
-	(*ChartSeries)(nil),             // 48: triflow.anomaly.v1.ChartSeries
-	(*AnomalousPeriod)(nil),         // 49: triflow.anomaly.v1.AnomalousPeriod
-	nil,                             // 50: triflow.anomaly.v1.Series.LabelsEntry
-	nil,                             // 51: triflow.anomaly.v1.LocalizedCause.AttributesEntry
-	nil,                             // 52: triflow.anomaly.v1.AttributeCombination.AttributesEntry
-	nil,                             // 53: triflow.anomaly.v1.MetricStream.LabelsEntry
-	nil,                             // 54: triflow.anomaly.v1.MetricStream.ResourceEntry
-	nil,                             // 55: triflow.anomaly.v1.ChartSeries.LabelsEntry
-	(*timestamppb.Timestamp)(nil),   // 56: google.protobuf.Timestamp
-	(v1.Signal)(0),                  // 57: triflow.handoff.v1.Signal
-	(*durationpb.Duration)(nil),     // 58: google.protobuf.Duration
+	(*ChartMetricsRequest)(nil),     // 40: triflow.anomaly.v1.ChartMetricsRequest
+	(*ChartMetricsResponse)(nil),    // 41: triflow.anomaly.v1.ChartMetricsResponse
+	(*ChartSeries)(nil),             // 42: triflow.anomaly.v1.ChartSeries
+	(*AnomalousPeriod)(nil),         // 43: triflow.anomaly.v1.AnomalousPeriod
+	nil,                             // 44: triflow.anomaly.v1.Series.LabelsEntry
+	nil,                             // 45: triflow.anomaly.v1.LocalizedCause.AttributesEntry
+	nil,                             // 46: triflow.anomaly.v1.AttributeCombination.AttributesEntry
+	nil,                             // 47: triflow.anomaly.v1.MetricStream.LabelsEntry
+	nil,                             // 48: triflow.anomaly.v1.MetricStream.ResourceEntry
+	nil,                             // 49: triflow.anomaly.v1.ChartSeries.LabelsEntry
+	(*timestamppb.Timestamp)(nil),   // 50: google.protobuf.Timestamp
+	(v1.Signal)(0),                  // 51: triflow.handoff.v1.Signal
+	(*durationpb.Duration)(nil),     // 52: google.protobuf.Duration
 }
 var file_triflow_anomaly_v1_anomaly_proto_depIdxs = []int32{
-	50, // 0: triflow.anomaly.v1.Series.labels:type_name -> triflow.anomaly.v1.Series.LabelsEntry
+	44, // 0: triflow.anomaly.v1.Series.labels:type_name -> triflow.anomaly.v1.Series.LabelsEntry
 	6,  // 1: triflow.anomaly.v1.Anomaly.series:type_name -> triflow.anomaly.v1.Series
 	0,  // 2: triflow.anomaly.v1.Anomaly.direction:type_name -> triflow.anomaly.v1.Direction
-	56, // 3: triflow.anomaly.v1.Anomaly.start_time:type_name -> google.protobuf.Timestamp
-	56, // 4: triflow.anomaly.v1.Anomaly.last_time:type_name -> google.protobuf.Timestamp
-	56, // 5: triflow.anomaly.v1.Anomaly.end_time:type_name -> google.protobuf.Timestamp
-	56, // 6: triflow.anomaly.v1.Anomaly.detect_time:type_name -> google.protobuf.Timestamp
-	56, // 7: triflow.anomaly.v1.Anomaly.end_detect_time:type_name -> google.protobuf.Timestamp
+	50, // 3: triflow.anomaly.v1.Anomaly.start_time:type_name -> google.protobuf.Timestamp
+	50, // 4: triflow.anomaly.v1.Anomaly.last_time:type_name -> google.protobuf.Timestamp
+	50, // 5: triflow.anomaly.v1.Anomaly.end_time:type_name -> google.protobuf.Timestamp
+	50, // 6: triflow.anomaly.v1.Anomaly.detect_time:type_name -> google.protobuf.Timestamp
+	50, // 7: triflow.anomaly.v1.Anomaly.end_detect_time:type_name -> google.protobuf.Timestamp
 	22, // 8: triflow.anomaly.v1.Anomaly.peaks:type_name -> triflow.anomaly.v1.Peak
 	23, // 9: triflow.anomaly.v1.Anomaly.entities:type_name -> triflow.anomaly.v1.Entities
 	1,  // 10: triflow.anomaly.v1.Anomaly.kind:type_name -> triflow.anomaly.v1.AnomalyKind
@@ -4058,91 +3741,82 @@ var file_triflow_anomaly_v1_anomaly_proto_depIdxs = []int32{
 	6,  // 13: triflow.anomaly.v1.Contribution.series:type_name -> triflow.anomaly.v1.Series
 	7,  // 14: triflow.anomaly.v1.GetAnomalyResponse.anomaly:type_name -> triflow.anomaly.v1.Anomaly
 	12, // 15: triflow.anomaly.v1.GetAnomalyResponse.points:type_name -> triflow.anomaly.v1.ChartPoint
-	56, // 16: triflow.anomaly.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
+	50, // 16: triflow.anomaly.v1.ChartPoint.time:type_name -> google.protobuf.Timestamp
 	13, // 17: triflow.anomaly.v1.ChartPoint.band:type_name -> triflow.anomaly.v1.Band
 	16, // 18: triflow.anomaly.v1.LocalizeAnomalyResponse.breakdowns:type_name -> triflow.anomaly.v1.Breakdown
 	2,  // 19: triflow.anomaly.v1.Breakdown.outcome:type_name -> triflow.anomaly.v1.LocalizationOutcome
 	17, // 20: triflow.anomaly.v1.Breakdown.causes:type_name -> triflow.anomaly.v1.LocalizedCause
-	51, // 21: triflow.anomaly.v1.LocalizedCause.attributes:type_name -> triflow.anomaly.v1.LocalizedCause.AttributesEntry
+	45, // 21: triflow.anomaly.v1.LocalizedCause.attributes:type_name -> triflow.anomaly.v1.LocalizedCause.AttributesEntry
 	18, // 22: triflow.anomaly.v1.LocalizedCause.ties:type_name -> triflow.anomaly.v1.AttributeCombination
-	52, // 23: triflow.anomaly.v1.AttributeCombination.attributes:type_name -> triflow.anomaly.v1.AttributeCombination.AttributesEntry
+	46, // 23: triflow.anomaly.v1.AttributeCombination.attributes:type_name -> triflow.anomaly.v1.AttributeCombination.AttributesEntry
 	7,  // 24: triflow.anomaly.v1.ReportAnomaliesRequest.anomalies:type_name -> triflow.anomaly.v1.Anomaly
-	7,  // 25: triflow.anomaly.v1.ReportAnomaliesRequest.retracted:type_name -> triflow.anomaly.v1.Anomaly
-	20, // 26: triflow.anomaly.v1.ReportAnomaliesRequest.replaced:type_name -> triflow.anomaly.v1.AnomalySelector
-	1,  // 27: triflow.anomaly.v1.AnomalySelector.kind:type_name -> triflow.anomaly.v1.AnomalyKind
-	56, // 28: triflow.anomaly.v1.Peak.time:type_name -> google.protobuf.Timestamp
-	56, // 29: triflow.anomaly.v1.ListAnomaliesRequest.start_time:type_name -> google.protobuf.Timestamp
-	56, // 30: triflow.anomaly.v1.ListAnomaliesRequest.end_time:type_name -> google.protobuf.Timestamp
-	7,  // 31: triflow.anomaly.v1.ListAnomaliesResponse.anomalies:type_name -> triflow.anomaly.v1.Anomaly
-	56, // 32: triflow.anomaly.v1.QuerySeriesRequest.start_time:type_name -> google.protobuf.Timestamp
-	56, // 33: triflow.anomaly.v1.QuerySeriesRequest.end_time:type_name -> google.protobuf.Timestamp
-	6,  // 34: triflow.anomaly.v1.SeriesPoints.series:type_name -> triflow.anomaly.v1.Series
-	56, // 35: triflow.anomaly.v1.SeriesPoints.times:type_name -> google.protobuf.Timestamp
-	27, // 36: triflow.anomaly.v1.QuerySeriesResponse.series:type_name -> triflow.anomaly.v1.SeriesPoints
-	53, // 37: triflow.anomaly.v1.MetricStream.labels:type_name -> triflow.anomaly.v1.MetricStream.LabelsEntry
-	3,  // 38: triflow.anomaly.v1.MetricStream.type:type_name -> triflow.anomaly.v1.MetricType
-	4,  // 39: triflow.anomaly.v1.MetricStream.temporality:type_name -> triflow.anomaly.v1.Temporality
-	30, // 40: triflow.anomaly.v1.MetricStream.points:type_name -> triflow.anomaly.v1.MetricPoint
-	31, // 41: triflow.anomaly.v1.MetricStream.stats:type_name -> triflow.anomaly.v1.StreamStats
-	54, // 42: triflow.anomaly.v1.MetricStream.resource:type_name -> triflow.anomaly.v1.MetricStream.ResourceEntry
-	23, // 43: triflow.anomaly.v1.MetricStream.entities:type_name -> triflow.anomaly.v1.Entities
-	56, // 44: triflow.anomaly.v1.MetricPoint.start_time:type_name -> google.protobuf.Timestamp
-	56, // 45: triflow.anomaly.v1.MetricPoint.time:type_name -> google.protobuf.Timestamp
-	5,  // 46: triflow.anomaly.v1.MetricPoint.marks:type_name -> triflow.anomaly.v1.PointMark
-	56, // 47: triflow.anomaly.v1.QueryMetricsRequest.start_time:type_name -> google.protobuf.Timestamp
-	56, // 48: triflow.anomaly.v1.QueryMetricsRequest.end_time:type_name -> google.protobuf.Timestamp
-	29, // 49: triflow.anomaly.v1.QueryMetricsResponse.streams:type_name -> triflow.anomaly.v1.MetricStream
-	57, // 50: triflow.anomaly.v1.ReportProgressRequest.signal:type_name -> triflow.handoff.v1.Signal
-	56, // 51: triflow.anomaly.v1.ReportProgressRequest.pending_receive_time:type_name -> google.protobuf.Timestamp
-	56, // 52: triflow.anomaly.v1.ReportProgressRequest.last_receive_time:type_name -> google.protobuf.Timestamp
-	35, // 53: triflow.anomaly.v1.ReportProgressRequest.senders:type_name -> triflow.anomaly.v1.SenderProgress
-	56, // 54: triflow.anomaly.v1.SenderProgress.latest_time:type_name -> google.protobuf.Timestamp
-	56, // 55: triflow.anomaly.v1.SenderProgress.receive_time:type_name -> google.protobuf.Timestamp
-	56, // 56: triflow.anomaly.v1.ReportBacklogRequest.start_time:type_name -> google.protobuf.Timestamp
-	38, // 57: triflow.anomaly.v1.ReportBacklogRequest.backlogs:type_name -> triflow.anomaly.v1.Backlog
-	57, // 58: triflow.anomaly.v1.Backlog.signal:type_name -> triflow.handoff.v1.Signal
-	56, // 59: triflow.anomaly.v1.Backlog.receive_time:type_name -> google.protobuf.Timestamp
-	56, // 60: triflow.anomaly.v1.Backlog.last_receive_time:type_name -> google.protobuf.Timestamp
-	42, // 61: triflow.anomaly.v1.ListWatermarksResponse.watermarks:type_name -> triflow.anomaly.v1.Watermark
-	56, // 62: triflow.anomaly.v1.Watermark.time:type_name -> google.protobuf.Timestamp
-	45, // 63: triflow.anomaly.v1.ListCoverageResponse.services:type_name -> triflow.anomaly.v1.Coverage
-	56, // 64: triflow.anomaly.v1.Coverage.evaluated_time:type_name -> google.protobuf.Timestamp
-	56, // 65: triflow.anomaly.v1.ChartMetricsRequest.start_time:type_name -> google.protobuf.Timestamp
-	56, // 66: triflow.anomaly.v1.ChartMetricsRequest.end_time:type_name -> google.protobuf.Timestamp
-	58, // 67: triflow.anomaly.v1.ChartMetricsRequest.step:type_name -> google.protobuf.Duration
-	48, // 68: triflow.anomaly.v1.ChartMetricsResponse.series:type_name -> triflow.anomaly.v1.ChartSeries
-	55, // 69: triflow.anomaly.v1.ChartSeries.labels:type_name -> triflow.anomaly.v1.ChartSeries.LabelsEntry
-	12, // 70: triflow.anomaly.v1.ChartSeries.points:type_name -> triflow.anomaly.v1.ChartPoint
-	49, // 71: triflow.anomaly.v1.ChartSeries.anomalies:type_name -> triflow.anomaly.v1.AnomalousPeriod
-	56, // 72: triflow.anomaly.v1.AnomalousPeriod.start_time:type_name -> google.protobuf.Timestamp
-	56, // 73: triflow.anomaly.v1.AnomalousPeriod.end_time:type_name -> google.protobuf.Timestamp
-	24, // 74: triflow.anomaly.v1.AnomalyService.ListAnomalies:input_type -> triflow.anomaly.v1.ListAnomaliesRequest
-	10, // 75: triflow.anomaly.v1.AnomalyService.GetAnomaly:input_type -> triflow.anomaly.v1.GetAnomalyRequest
-	14, // 76: triflow.anomaly.v1.AnomalyService.LocalizeAnomaly:input_type -> triflow.anomaly.v1.LocalizeAnomalyRequest
-	19, // 77: triflow.anomaly.v1.AnomalyService.ReportAnomalies:input_type -> triflow.anomaly.v1.ReportAnomaliesRequest
-	26, // 78: triflow.anomaly.v1.AnomalyService.QuerySeries:input_type -> triflow.anomaly.v1.QuerySeriesRequest
-	32, // 79: triflow.anomaly.v1.AnomalyService.QueryMetrics:input_type -> triflow.anomaly.v1.QueryMetricsRequest
-	46, // 80: triflow.anomaly.v1.AnomalyService.ChartMetrics:input_type -> triflow.anomaly.v1.ChartMetricsRequest
-	34, // 81: triflow.anomaly.v1.AnomalyService.ReportProgress:input_type -> triflow.anomaly.v1.ReportProgressRequest
-	37, // 82: triflow.anomaly.v1.AnomalyService.ReportBacklog:input_type -> triflow.anomaly.v1.ReportBacklogRequest
-	40, // 83: triflow.anomaly.v1.AnomalyService.ListWatermarks:input_type -> triflow.anomaly.v1.ListWatermarksRequest
-	43, // 84: triflow.anomaly.v1.AnomalyService.ListCoverage:input_type -> triflow.anomaly.v1.ListCoverageRequest
-	25, // 85: triflow.anomaly.v1.AnomalyService.ListAnomalies:output_type -> triflow.anomaly.v1.ListAnomaliesResponse
-	11, // 86: triflow.anomaly.v1.AnomalyService.GetAnomaly:output_type -> triflow.anomaly.v1.GetAnomalyResponse
-	15, // 87: triflow.anomaly.v1.AnomalyService.LocalizeAnomaly:output_type -> triflow.anomaly.v1.LocalizeAnomalyResponse
-	21, // 88: triflow.anomaly.v1.AnomalyService.ReportAnomalies:output_type -> triflow.anomaly.v1.ReportAnomaliesResponse
-	28, // 89: triflow.anomaly.v1.AnomalyService.QuerySeries:output_type -> triflow.anomaly.v1.QuerySeriesResponse
-	33, // 90: triflow.anomaly.v1.AnomalyService.QueryMetrics:output_type -> triflow.anomaly.v1.QueryMetricsResponse
-	47, // 91: triflow.anomaly.v1.AnomalyService.ChartMetrics:output_type -> triflow.anomaly.v1.ChartMetricsResponse
-	36, // 92: triflow.anomaly.v1.AnomalyService.ReportProgress:output_type -> triflow.anomaly.v1.ReportProgressResponse
-	39, // 93: triflow.anomaly.v1.AnomalyService.ReportBacklog:output_type -> triflow.anomaly.v1.ReportBacklogResponse
-	41, // 94: triflow.anomaly.v1.AnomalyService.ListWatermarks:output_type -> triflow.anomaly.v1.ListWatermarksResponse
-	44, // 95: triflow.anomaly.v1.AnomalyService.ListCoverage:output_type -> triflow.anomaly.v1.ListCoverageResponse
-	85, // [85:96] is the sub-list for method output_type
-	74, // [74:85] is the sub-list for method input_type
-	74, // [74:74] is the sub-list for extension type_name
-	74, // [74:74] is the sub-list for extension extendee
-	0,  // [0:74] is the sub-list for field type_name
+	20, // 25: triflow.anomaly.v1.ReportAnomaliesRequest.replaced:type_name -> triflow.anomaly.v1.AnomalySelector
+	1,  // 26: triflow.anomaly.v1.AnomalySelector.kind:type_name -> triflow.anomaly.v1.AnomalyKind
+	50, // 27: triflow.anomaly.v1.Peak.time:type_name -> google.protobuf.Timestamp
+	50, // 28: triflow.anomaly.v1.ListAnomaliesRequest.start_time:type_name -> google.protobuf.Timestamp
+	50, // 29: triflow.anomaly.v1.ListAnomaliesRequest.end_time:type_name -> google.protobuf.Timestamp
+	7,  // 30: triflow.anomaly.v1.ListAnomaliesResponse.anomalies:type_name -> triflow.anomaly.v1.Anomaly
+	50, // 31: triflow.anomaly.v1.QuerySeriesRequest.start_time:type_name -> google.protobuf.Timestamp
+	50, // 32: triflow.anomaly.v1.QuerySeriesRequest.end_time:type_name -> google.protobuf.Timestamp
+	6,  // 33: triflow.anomaly.v1.SeriesPoints.series:type_name -> triflow.anomaly.v1.Series
+	50, // 34: triflow.anomaly.v1.SeriesPoints.times:type_name -> google.protobuf.Timestamp
+	27, // 35: triflow.anomaly.v1.QuerySeriesResponse.series:type_name -> triflow.anomaly.v1.SeriesPoints
+	47, // 36: triflow.anomaly.v1.MetricStream.labels:type_name -> triflow.anomaly.v1.MetricStream.LabelsEntry
+	3,  // 37: triflow.anomaly.v1.MetricStream.type:type_name -> triflow.anomaly.v1.MetricType
+	4,  // 38: triflow.anomaly.v1.MetricStream.temporality:type_name -> triflow.anomaly.v1.Temporality
+	30, // 39: triflow.anomaly.v1.MetricStream.points:type_name -> triflow.anomaly.v1.MetricPoint
+	31, // 40: triflow.anomaly.v1.MetricStream.stats:type_name -> triflow.anomaly.v1.StreamStats
+	48, // 41: triflow.anomaly.v1.MetricStream.resource:type_name -> triflow.anomaly.v1.MetricStream.ResourceEntry
+	23, // 42: triflow.anomaly.v1.MetricStream.entities:type_name -> triflow.anomaly.v1.Entities
+	50, // 43: triflow.anomaly.v1.MetricPoint.start_time:type_name -> google.protobuf.Timestamp
+	50, // 44: triflow.anomaly.v1.MetricPoint.time:type_name -> google.protobuf.Timestamp
+	5,  // 45: triflow.anomaly.v1.MetricPoint.marks:type_name -> triflow.anomaly.v1.PointMark
+	50, // 46: triflow.anomaly.v1.QueryMetricsRequest.start_time:type_name -> google.protobuf.Timestamp
+	50, // 47: triflow.anomaly.v1.QueryMetricsRequest.end_time:type_name -> google.protobuf.Timestamp
+	29, // 48: triflow.anomaly.v1.QueryMetricsResponse.streams:type_name -> triflow.anomaly.v1.MetricStream
+	51, // 49: triflow.anomaly.v1.ReportProgressRequest.signal:type_name -> triflow.handoff.v1.Signal
+	50, // 50: triflow.anomaly.v1.ReportProgressRequest.pending_receive_time:type_name -> google.protobuf.Timestamp
+	50, // 51: triflow.anomaly.v1.ReportProgressRequest.last_receive_time:type_name -> google.protobuf.Timestamp
+	35, // 52: triflow.anomaly.v1.ReportProgressRequest.senders:type_name -> triflow.anomaly.v1.SenderProgress
+	50, // 53: triflow.anomaly.v1.SenderProgress.latest_time:type_name -> google.protobuf.Timestamp
+	50, // 54: triflow.anomaly.v1.SenderProgress.receive_time:type_name -> google.protobuf.Timestamp
+	50, // 55: triflow.anomaly.v1.ReportBacklogRequest.start_time:type_name -> google.protobuf.Timestamp
+	38, // 56: triflow.anomaly.v1.ReportBacklogRequest.backlogs:type_name -> triflow.anomaly.v1.Backlog
+	51, // 57: triflow.anomaly.v1.Backlog.signal:type_name -> triflow.handoff.v1.Signal
+	50, // 58: triflow.anomaly.v1.Backlog.receive_time:type_name -> google.protobuf.Timestamp
+	50, // 59: triflow.anomaly.v1.Backlog.last_receive_time:type_name -> google.protobuf.Timestamp
+	50, // 60: triflow.anomaly.v1.ChartMetricsRequest.start_time:type_name -> google.protobuf.Timestamp
+	50, // 61: triflow.anomaly.v1.ChartMetricsRequest.end_time:type_name -> google.protobuf.Timestamp
+	52, // 62: triflow.anomaly.v1.ChartMetricsRequest.step:type_name -> google.protobuf.Duration
+	42, // 63: triflow.anomaly.v1.ChartMetricsResponse.series:type_name -> triflow.anomaly.v1.ChartSeries
+	49, // 64: triflow.anomaly.v1.ChartSeries.labels:type_name -> triflow.anomaly.v1.ChartSeries.LabelsEntry
+	12, // 65: triflow.anomaly.v1.ChartSeries.points:type_name -> triflow.anomaly.v1.ChartPoint
+	43, // 66: triflow.anomaly.v1.ChartSeries.anomalies:type_name -> triflow.anomaly.v1.AnomalousPeriod
+	50, // 67: triflow.anomaly.v1.AnomalousPeriod.start_time:type_name -> google.protobuf.Timestamp
+	50, // 68: triflow.anomaly.v1.AnomalousPeriod.end_time:type_name -> google.protobuf.Timestamp
+	24, // 69: triflow.anomaly.v1.AnomalyService.ListAnomalies:input_type -> triflow.anomaly.v1.ListAnomaliesRequest
+	10, // 70: triflow.anomaly.v1.AnomalyService.GetAnomaly:input_type -> triflow.anomaly.v1.GetAnomalyRequest
+	14, // 71: triflow.anomaly.v1.AnomalyService.LocalizeAnomaly:input_type -> triflow.anomaly.v1.LocalizeAnomalyRequest
+	19, // 72: triflow.anomaly.v1.AnomalyService.ReportAnomalies:input_type -> triflow.anomaly.v1.ReportAnomaliesRequest
+	26, // 73: triflow.anomaly.v1.AnomalyService.QuerySeries:input_type -> triflow.anomaly.v1.QuerySeriesRequest
+	32, // 74: triflow.anomaly.v1.AnomalyService.QueryMetrics:input_type -> triflow.anomaly.v1.QueryMetricsRequest
+	40, // 75: triflow.anomaly.v1.AnomalyService.ChartMetrics:input_type -> triflow.anomaly.v1.ChartMetricsRequest
+	34, // 76: triflow.anomaly.v1.AnomalyService.ReportProgress:input_type -> triflow.anomaly.v1.ReportProgressRequest
+	37, // 77: triflow.anomaly.v1.AnomalyService.ReportBacklog:input_type -> triflow.anomaly.v1.ReportBacklogRequest
+	25, // 78: triflow.anomaly.v1.AnomalyService.ListAnomalies:output_type -> triflow.anomaly.v1.ListAnomaliesResponse
+	11, // 79: triflow.anomaly.v1.AnomalyService.GetAnomaly:output_type -> triflow.anomaly.v1.GetAnomalyResponse
+	15, // 80: triflow.anomaly.v1.AnomalyService.LocalizeAnomaly:output_type -> triflow.anomaly.v1.LocalizeAnomalyResponse
+	21, // 81: triflow.anomaly.v1.AnomalyService.ReportAnomalies:output_type -> triflow.anomaly.v1.ReportAnomaliesResponse
+	28, // 82: triflow.anomaly.v1.AnomalyService.QuerySeries:output_type -> triflow.anomaly.v1.QuerySeriesResponse
+	33, // 83: triflow.anomaly.v1.AnomalyService.QueryMetrics:output_type -> triflow.anomaly.v1.QueryMetricsResponse
+	41, // 84: triflow.anomaly.v1.AnomalyService.ChartMetrics:output_type -> triflow.anomaly.v1.ChartMetricsResponse
+	36, // 85: triflow.anomaly.v1.AnomalyService.ReportProgress:output_type -> triflow.anomaly.v1.ReportProgressResponse
+	39, // 86: triflow.anomaly.v1.AnomalyService.ReportBacklog:output_type -> triflow.anomaly.v1.ReportBacklogResponse
+	78, // [78:87] is the sub-list for method output_type
+	69, // [69:78] is the sub-list for method input_type
+	69, // [69:69] is the sub-list for extension type_name
+	69, // [69:69] is the sub-list for extension extendee
+	0,  // [0:69] is the sub-list for field type_name
 }
 
 func init() { file_triflow_anomaly_v1_anomaly_proto_init() }
@@ -4161,7 +3835,7 @@ func file_triflow_anomaly_v1_anomaly_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_anomaly_v1_anomaly_proto_rawDesc), len(file_triflow_anomaly_v1_anomaly_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   50,
+			NumMessages:   44,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -30,8 +30,6 @@ const (
 	AnomalyService_ChartMetrics_FullMethodName    = "/triflow.anomaly.v1.AnomalyService/ChartMetrics"
 	AnomalyService_ReportProgress_FullMethodName  = "/triflow.anomaly.v1.AnomalyService/ReportProgress"
 	AnomalyService_ReportBacklog_FullMethodName   = "/triflow.anomaly.v1.AnomalyService/ReportBacklog"
-	AnomalyService_ListWatermarks_FullMethodName  = "/triflow.anomaly.v1.AnomalyService/ListWatermarks"
-	AnomalyService_ListCoverage_FullMethodName    = "/triflow.anomaly.v1.AnomalyService/ListCoverage"
 )
 
 // AnomalyServiceClient is the client API for AnomalyService service.
@@ -66,11 +64,6 @@ type AnomalyServiceClient interface {
 	// ReportBacklog tells the service how much telemetry is queued in ingestion, so that a backlog is
 	// not mistaken for silence. Each ingestion instance calls it about every second.
 	ReportBacklog(ctx context.Context, in *ReportBacklogRequest, opts ...grpc.CallOption) (*ReportBacklogResponse, error)
-	// ListWatermarks returns how far detection has advanced in event time, for all tenants. It is not
-	// exposed by the gateway.
-	ListWatermarks(ctx context.Context, in *ListWatermarksRequest, opts ...grpc.CallOption) (*ListWatermarksResponse, error)
-	// ListCoverage reports which services anomaly detection is evaluating.
-	ListCoverage(ctx context.Context, in *ListCoverageRequest, opts ...grpc.CallOption) (*ListCoverageResponse, error)
 }
 
 type anomalyServiceClient struct {
@@ -171,26 +164,6 @@ func (c *anomalyServiceClient) ReportBacklog(ctx context.Context, in *ReportBack
 	return out, nil
 }
 
-func (c *anomalyServiceClient) ListWatermarks(ctx context.Context, in *ListWatermarksRequest, opts ...grpc.CallOption) (*ListWatermarksResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ListWatermarksResponse)
-	err := c.cc.Invoke(ctx, AnomalyService_ListWatermarks_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *anomalyServiceClient) ListCoverage(ctx context.Context, in *ListCoverageRequest, opts ...grpc.CallOption) (*ListCoverageResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ListCoverageResponse)
-	err := c.cc.Invoke(ctx, AnomalyService_ListCoverage_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 // AnomalyServiceServer is the server API for AnomalyService service.
 // All implementations must embed UnimplementedAnomalyServiceServer
 // for forward compatibility.
@@ -223,11 +196,6 @@ type AnomalyServiceServer interface {
 	// ReportBacklog tells the service how much telemetry is queued in ingestion, so that a backlog is
 	// not mistaken for silence. Each ingestion instance calls it about every second.
 	ReportBacklog(context.Context, *ReportBacklogRequest) (*ReportBacklogResponse, error)
-	// ListWatermarks returns how far detection has advanced in event time, for all tenants. It is not
-	// exposed by the gateway.
-	ListWatermarks(context.Context, *ListWatermarksRequest) (*ListWatermarksResponse, error)
-	// ListCoverage reports which services anomaly detection is evaluating.
-	ListCoverage(context.Context, *ListCoverageRequest) (*ListCoverageResponse, error)
 	mustEmbedUnimplementedAnomalyServiceServer()
 }
 
@@ -264,12 +232,6 @@ func (UnimplementedAnomalyServiceServer) ReportProgress(context.Context, *Report
 }
 func (UnimplementedAnomalyServiceServer) ReportBacklog(context.Context, *ReportBacklogRequest) (*ReportBacklogResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReportBacklog not implemented")
-}
-func (UnimplementedAnomalyServiceServer) ListWatermarks(context.Context, *ListWatermarksRequest) (*ListWatermarksResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ListWatermarks not implemented")
-}
-func (UnimplementedAnomalyServiceServer) ListCoverage(context.Context, *ListCoverageRequest) (*ListCoverageResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ListCoverage not implemented")
 }
 func (UnimplementedAnomalyServiceServer) mustEmbedUnimplementedAnomalyServiceServer() {}
 func (UnimplementedAnomalyServiceServer) testEmbeddedByValue()                        {}
@@ -454,42 +416,6 @@ func _AnomalyService_ReportBacklog_Handler(srv interface{}, ctx context.Context,
 	return interceptor(ctx, in, info, handler)
 }
 
-func _AnomalyService_ListWatermarks_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ListWatermarksRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(AnomalyServiceServer).ListWatermarks(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: AnomalyService_ListWatermarks_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(AnomalyServiceServer).ListWatermarks(ctx, req.(*ListWatermarksRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _AnomalyService_ListCoverage_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ListCoverageRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(AnomalyServiceServer).ListCoverage(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: AnomalyService_ListCoverage_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(AnomalyServiceServer).ListCoverage(ctx, req.(*ListCoverageRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 // AnomalyService_ServiceDesc is the grpc.ServiceDesc for AnomalyService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -532,14 +458,6 @@ var AnomalyService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ReportBacklog",
 			Handler:    _AnomalyService_ReportBacklog_Handler,
-		},
-		{
-			MethodName: "ListWatermarks",
-			Handler:    _AnomalyService_ListWatermarks_Handler,
-		},
-		{
-			MethodName: "ListCoverage",
-			Handler:    _AnomalyService_ListCoverage_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

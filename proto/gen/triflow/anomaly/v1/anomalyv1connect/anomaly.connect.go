@@ -61,12 +61,6 @@ const (
 	// AnomalyServiceReportBacklogProcedure is the fully-qualified name of the AnomalyService's
 	// ReportBacklog RPC.
 	AnomalyServiceReportBacklogProcedure = "/triflow.anomaly.v1.AnomalyService/ReportBacklog"
-	// AnomalyServiceListWatermarksProcedure is the fully-qualified name of the AnomalyService's
-	// ListWatermarks RPC.
-	AnomalyServiceListWatermarksProcedure = "/triflow.anomaly.v1.AnomalyService/ListWatermarks"
-	// AnomalyServiceListCoverageProcedure is the fully-qualified name of the AnomalyService's
-	// ListCoverage RPC.
-	AnomalyServiceListCoverageProcedure = "/triflow.anomaly.v1.AnomalyService/ListCoverage"
 )
 
 // AnomalyServiceClient is a client for the triflow.anomaly.v1.AnomalyService service.
@@ -97,11 +91,6 @@ type AnomalyServiceClient interface {
 	// ReportBacklog tells the service how much telemetry is queued in ingestion, so that a backlog is
 	// not mistaken for silence. Each ingestion instance calls it about every second.
 	ReportBacklog(context.Context, *connect.Request[v1.ReportBacklogRequest]) (*connect.Response[v1.ReportBacklogResponse], error)
-	// ListWatermarks returns how far detection has advanced in event time, for all tenants. It is not
-	// exposed by the gateway.
-	ListWatermarks(context.Context, *connect.Request[v1.ListWatermarksRequest]) (*connect.Response[v1.ListWatermarksResponse], error)
-	// ListCoverage reports which services anomaly detection is evaluating.
-	ListCoverage(context.Context, *connect.Request[v1.ListCoverageRequest]) (*connect.Response[v1.ListCoverageResponse], error)
 }
 
 // NewAnomalyServiceClient constructs a client for the triflow.anomaly.v1.AnomalyService service. By
@@ -169,18 +158,6 @@ func NewAnomalyServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(anomalyServiceMethods.ByName("ReportBacklog")),
 			connect.WithClientOptions(opts...),
 		),
-		listWatermarks: connect.NewClient[v1.ListWatermarksRequest, v1.ListWatermarksResponse](
-			httpClient,
-			baseURL+AnomalyServiceListWatermarksProcedure,
-			connect.WithSchema(anomalyServiceMethods.ByName("ListWatermarks")),
-			connect.WithClientOptions(opts...),
-		),
-		listCoverage: connect.NewClient[v1.ListCoverageRequest, v1.ListCoverageResponse](
-			httpClient,
-			baseURL+AnomalyServiceListCoverageProcedure,
-			connect.WithSchema(anomalyServiceMethods.ByName("ListCoverage")),
-			connect.WithClientOptions(opts...),
-		),
 	}
 }
 
@@ -195,8 +172,6 @@ type anomalyServiceClient struct {
 	chartMetrics    *connect.Client[v1.ChartMetricsRequest, v1.ChartMetricsResponse]
 	reportProgress  *connect.Client[v1.ReportProgressRequest, v1.ReportProgressResponse]
 	reportBacklog   *connect.Client[v1.ReportBacklogRequest, v1.ReportBacklogResponse]
-	listWatermarks  *connect.Client[v1.ListWatermarksRequest, v1.ListWatermarksResponse]
-	listCoverage    *connect.Client[v1.ListCoverageRequest, v1.ListCoverageResponse]
 }
 
 // ListAnomalies calls triflow.anomaly.v1.AnomalyService.ListAnomalies.
@@ -244,16 +219,6 @@ func (c *anomalyServiceClient) ReportBacklog(ctx context.Context, req *connect.R
 	return c.reportBacklog.CallUnary(ctx, req)
 }
 
-// ListWatermarks calls triflow.anomaly.v1.AnomalyService.ListWatermarks.
-func (c *anomalyServiceClient) ListWatermarks(ctx context.Context, req *connect.Request[v1.ListWatermarksRequest]) (*connect.Response[v1.ListWatermarksResponse], error) {
-	return c.listWatermarks.CallUnary(ctx, req)
-}
-
-// ListCoverage calls triflow.anomaly.v1.AnomalyService.ListCoverage.
-func (c *anomalyServiceClient) ListCoverage(ctx context.Context, req *connect.Request[v1.ListCoverageRequest]) (*connect.Response[v1.ListCoverageResponse], error) {
-	return c.listCoverage.CallUnary(ctx, req)
-}
-
 // AnomalyServiceHandler is an implementation of the triflow.anomaly.v1.AnomalyService service.
 type AnomalyServiceHandler interface {
 	// ListAnomalies lists anomalies, latest start first. Errors: INVALID_ARGUMENT.
@@ -282,11 +247,6 @@ type AnomalyServiceHandler interface {
 	// ReportBacklog tells the service how much telemetry is queued in ingestion, so that a backlog is
 	// not mistaken for silence. Each ingestion instance calls it about every second.
 	ReportBacklog(context.Context, *connect.Request[v1.ReportBacklogRequest]) (*connect.Response[v1.ReportBacklogResponse], error)
-	// ListWatermarks returns how far detection has advanced in event time, for all tenants. It is not
-	// exposed by the gateway.
-	ListWatermarks(context.Context, *connect.Request[v1.ListWatermarksRequest]) (*connect.Response[v1.ListWatermarksResponse], error)
-	// ListCoverage reports which services anomaly detection is evaluating.
-	ListCoverage(context.Context, *connect.Request[v1.ListCoverageRequest]) (*connect.Response[v1.ListCoverageResponse], error)
 }
 
 // NewAnomalyServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -350,18 +310,6 @@ func NewAnomalyServiceHandler(svc AnomalyServiceHandler, opts ...connect.Handler
 		connect.WithSchema(anomalyServiceMethods.ByName("ReportBacklog")),
 		connect.WithHandlerOptions(opts...),
 	)
-	anomalyServiceListWatermarksHandler := connect.NewUnaryHandler(
-		AnomalyServiceListWatermarksProcedure,
-		svc.ListWatermarks,
-		connect.WithSchema(anomalyServiceMethods.ByName("ListWatermarks")),
-		connect.WithHandlerOptions(opts...),
-	)
-	anomalyServiceListCoverageHandler := connect.NewUnaryHandler(
-		AnomalyServiceListCoverageProcedure,
-		svc.ListCoverage,
-		connect.WithSchema(anomalyServiceMethods.ByName("ListCoverage")),
-		connect.WithHandlerOptions(opts...),
-	)
 	return "/triflow.anomaly.v1.AnomalyService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case AnomalyServiceListAnomaliesProcedure:
@@ -382,10 +330,6 @@ func NewAnomalyServiceHandler(svc AnomalyServiceHandler, opts ...connect.Handler
 			anomalyServiceReportProgressHandler.ServeHTTP(w, r)
 		case AnomalyServiceReportBacklogProcedure:
 			anomalyServiceReportBacklogHandler.ServeHTTP(w, r)
-		case AnomalyServiceListWatermarksProcedure:
-			anomalyServiceListWatermarksHandler.ServeHTTP(w, r)
-		case AnomalyServiceListCoverageProcedure:
-			anomalyServiceListCoverageHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -429,12 +373,4 @@ func (UnimplementedAnomalyServiceHandler) ReportProgress(context.Context, *conne
 
 func (UnimplementedAnomalyServiceHandler) ReportBacklog(context.Context, *connect.Request[v1.ReportBacklogRequest]) (*connect.Response[v1.ReportBacklogResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.AnomalyService.ReportBacklog is not implemented"))
-}
-
-func (UnimplementedAnomalyServiceHandler) ListWatermarks(context.Context, *connect.Request[v1.ListWatermarksRequest]) (*connect.Response[v1.ListWatermarksResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.AnomalyService.ListWatermarks is not implemented"))
-}
-
-func (UnimplementedAnomalyServiceHandler) ListCoverage(context.Context, *connect.Request[v1.ListCoverageRequest]) (*connect.Response[v1.ListCoverageResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.AnomalyService.ListCoverage is not implemented"))
 }
