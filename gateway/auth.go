@@ -50,14 +50,7 @@ func methodRoles() map[string]auth.Role {
 			}
 		}
 	}
-	for _, m := range []string{ // used by the Prometheus API
-		anomalyv1.SeriesService_Query_FullMethodName, anomalyv1.SeriesService_QueryRange_FullMethodName,
-		anomalyv1.SeriesService_ListSeries_FullMethodName, anomalyv1.SeriesService_ListLabelNames_FullMethodName,
-		anomalyv1.SeriesService_ListLabelValues_FullMethodName, anomalyv1.SeriesService_ListMetadata_FullMethodName,
-		anomalyv1.SeriesService_QueryExemplars_FullMethodName, anomalyv1.SeriesService_FormatQuery_FullMethodName,
-	} {
-		roles[m] = auth.Read
-	}
+	roles[anomalyv1.SeriesService_QueryPrometheus_FullMethodName] = auth.Read
 	return roles
 }
 

@@ -2,14 +2,17 @@ package anomaly
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"math"
+	"net/url"
 	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/prometheus/common/model"
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/metric"
 	"go.opentelemetry.io/otel/metric/noop"
@@ -245,4 +248,47 @@ func (h *harness) ledger() *anomalyv1.GetLedgerResponse {
 	got, err := h.series.GetLedger(tenant.NewContext(h.t.Context(), h.tenant), &anomalyv1.GetLedgerRequest{})
 	require.NoError(h.t, err)
 	return got
+}
+
+// prometheus calls an endpoint of the Prometheus API, decodes its data and returns its warnings.
+func (h *harness) prometheus(endpoint string, parameters url.Values, data any) (warnings []string) {
+	in := &anomalyv1.QueryPrometheusRequest{Endpoint: endpoint, Parameters: parameters.Encode()}
+	out, err := h.series.QueryPrometheus(tenant.NewContext(h.t.Context(), h.tenant), in)
+	require.NoError(h.t, err, parameters)
+	require.NoError(h.t, json.Unmarshal(out.GetData(), data), parameters)
+	return out.GetWarnings()
+}
+
+// promQL evaluates an instant query that returns a vector or a matrix.
+func (h *harness) promQL(query string, at time.Time) (matrix model.Matrix, warnings []string) {
+	var data struct {
+		ResultType model.ValueType
+		Result     json.RawMessage
+	}
+	warnings = h.prometheus("query", url.Values{"query": {query}, "time": {at.Format(time.RFC3339Nano)}}, &data)
+	if data.ResultType == model.ValMatrix {
+		require.NoError(h.t, json.Unmarshal(data.Result, &matrix))
+		return matrix, warnings
+	}
+	var vector model.Vector
+	require.NoError(h.t, json.Unmarshal(data.Result, &vector))
+	for _, s := range vector {
+		stream := &model.SampleStream{Metric: s.Metric}
+		if s.Histogram != nil {
+			stream.Histograms = []model.SampleHistogramPair{{Timestamp: s.Timestamp, Histogram: s.Histogram}}
+		} else {
+			stream.Values = []model.SamplePair{{Timestamp: s.Timestamp, Value: s.Value}}
+		}
+		matrix = append(matrix, stream)
+	}
+	return matrix, warnings
+}
+
+// valuesOf returns the values of the only series of a result.
+func (h *harness) valuesOf(matrix model.Matrix) (values []float64) {
+	require.Len(h.t, matrix, 1)
+	for _, p := range matrix[0].Values {
+		values = append(values, float64(p.Value))
+	}
+	return values
 }

@@ -1,9 +1,10 @@
 package anomaly
 
 import (
-	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -12,7 +13,6 @@ import (
 	promapi "github.com/prometheus/client_golang/api"
 	promv1 "github.com/prometheus/client_golang/api/prometheus/v1"
 	"github.com/prometheus/common/model"
-	"github.com/prometheus/prometheus/model/labels"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
@@ -20,7 +20,6 @@ import (
 	metricsv1 "go.opentelemetry.io/proto/otlp/metrics/v1"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
@@ -64,8 +63,6 @@ func newRemoteHarness(t *testing.T, p *proxy) remoteHarness {
 	return h
 }
 
-func (h remoteHarness) ctx() context.Context { return tenant.NewContext(h.t.Context(), h.tenant) }
-
 // at sets the clock to the end of a window and reports that nothing is queued.
 func (h remoteHarness) at(window int) {
 	h.clock.Store(int64(windowEnd(window).Sub(begin)))
@@ -85,32 +82,28 @@ func (h remoteHarness) serve(from, to int) {
 	h.replay(from, to, func(n int) []load { return []load{{window: n, service: "cart", ok: 10}} })
 }
 
-func (h remoteHarness) query(query string, window int) *anomalyv1.QueryResult {
-	out, err := h.series.Query(h.ctx(), &anomalyv1.QueryRequest{Query: query, Time: timestamppb.New(windowEnd(window))})
-	require.NoError(h.t, err, query)
-	return out.GetResult()
-}
-
 // samples returns the result of a query by series, with the digits that every backend preserves.
 func (h remoteHarness) samples(query string, window int) map[string][]string {
-	result, all := h.query(query, window), map[string][]string{}
-	require.Empty(h.t, result.GetWarnings(), query)
-	for _, s := range result.GetSeries() {
-		name := labels.FromMap(s.GetLabels()).String()
-		for i, v := range s.GetValues() {
-			all[name] = append(all[name], fmt.Sprintf("%d %.9g", s.GetTimes()[i], v))
+	matrix, warnings := h.promQL(query, windowEnd(window))
+	require.Empty(h.t, warnings, query)
+	all := map[string][]string{}
+	for _, s := range matrix {
+		name := model.LabelSet(s.Metric).String()
+		for _, p := range s.Values {
+			all[name] = append(all[name], fmt.Sprintf("%d %.9g", p.Timestamp, float64(p.Value)))
 		}
-		for _, p := range s.GetHistograms() {
-			all[name] = append(all[name], p.String())
+		for _, p := range s.Histograms {
+			encoded, err := p.MarshalJSON()
+			require.NoError(h.t, err)
+			all[name] = append(all[name], string(encoded))
 		}
 	}
 	return all
 }
 
 func (h remoteHarness) value(query string, window int) float64 {
-	series := h.query(query, window).GetSeries()
-	require.Len(h.t, series, 1, query)
-	return series[0].GetValues()[0]
+	matrix, _ := h.promQL(query, windowEnd(window))
+	return h.valuesOf(matrix)[0]
 }
 
 // direct returns the result of a range selector in the backend.
@@ -230,29 +223,25 @@ func testRemoteEquality(t *testing.T, p *proxy) {
 	if p.program == prometheus {
 		queries = append(queries, `histogram_quantile(0.9, rate(native[5m]))`, `histogram_count(increase(triflow_instance_latency_seconds[5m]))`)
 	} else {
-		maps.DeleteFunc(want, func(_ string, samples []string) bool { return strings.Contains(samples[0], "time:") }) // native histograms
+		maps.DeleteFunc(want, func(_ string, samples []string) bool { return strings.Contains(samples[0], "count") }) // native histograms
 	}
 	require.Equal(t, want, wiped.samples(everything, 30))
 	for _, query := range queries {
 		require.NotEmpty(t, local.samples(query, 30), query)
 		require.Equal(t, local.samples(query, 30), wiped.samples(query, 30), query)
 	}
-	selection := &anomalyv1.Selection{Selectors: []string{`{__name__=~"classic.*|queue_length"}`}}
+	selection := `{__name__=~"classic.*|queue_length"}`
 	require.Equal(t, local.listing(selection, "le"), wiped.listing(selection, "le"))
 }
 
 // listing returns the series, the label names and the values of one label.
-func (h remoteHarness) listing(selection *anomalyv1.Selection, label string) (all []string) {
-	series, err := h.series.ListSeries(h.ctx(), &anomalyv1.ListSeriesRequest{Selection: selection})
-	require.NoError(h.t, err)
-	names, err := h.series.ListLabelNames(h.ctx(), &anomalyv1.ListLabelNamesRequest{Selection: selection})
-	require.NoError(h.t, err)
-	values, err := h.series.ListLabelValues(h.ctx(), &anomalyv1.ListLabelValuesRequest{Selection: selection, Label: label})
-	require.NoError(h.t, err)
-	for _, s := range series.GetSeries() {
-		all = append(all, labels.FromMap(s.GetLabels()).String())
+func (h remoteHarness) listing(selector, label string) (all []string) {
+	for _, endpoint := range []string{"series", "labels", "label_values"} {
+		var data json.RawMessage
+		warnings := h.prometheus(endpoint, url.Values{"match[]": {selector}, "name": {label}}, &data)
+		all = append(append(all, string(data)), warnings...)
 	}
-	return slices.Concat(all, names.GetNames(), values.GetValues(), series.GetWarnings(), names.GetWarnings(), values.GetWarnings())
+	return all
 }
 
 func testRemoteTenants(t *testing.T, p *proxy) {
@@ -282,14 +271,14 @@ func testRemoteTenants(t *testing.T, p *proxy) {
 		`secret`, `shared`, `{__name__=~".+"}`, `{triflow_tenant="victim"}`, `{triflow_tenant=~".+"}`, `{__name__=~".+",triflow_tenant!="attacker"}`,
 		`{job="\"} or {job=\"secret"}`, `{job="\\",job=~".+"}`, `{"job=\"x\"} or {job"="secret"}`, `{__graphite__="*"}`,
 	} {
-		assert.NotContains(t, h.query(selector, 1).String(), "secret", selector)
+		assert.NotContains(t, fmt.Sprint(h.promQL(selector, windowEnd(1))), "secret", selector)
 		for _, label := range []string{"job", "__name__", "../../label/job", "job/values?"} {
-			assert.NotContains(t, fmt.Sprint(h.listing(&anomalyv1.Selection{Selectors: []string{selector}}, label)), "secret", selector)
+			assert.NotContains(t, fmt.Sprint(h.listing(selector, label)), "secret", selector)
 		}
 	}
-	values, err := h.series.ListLabelValues(h.ctx(), &anomalyv1.ListLabelValuesRequest{Label: "triflow_tenant"})
-	require.NoError(t, err)
-	require.Equal(t, []string{"victim"}, values.GetValues(), "only the label of its own series")
+	var values []string
+	h.prometheus("label_values", url.Values{"name": {"triflow_tenant"}}, &values)
+	require.Equal(t, []string{"victim"}, values, "only the label of its own series")
 }
 
 func testRemoteOutage(t *testing.T, p *proxy) {
@@ -301,9 +290,9 @@ func testRemoteOutage(t *testing.T, p *proxy) {
 	h.serve(21, 100)
 	require.ErrorContains(t, h.export(100), "503")
 	require.Equal(t, float64(5*(80+delayWindows)), h.stats()["lag"])
-	result := h.query(requests, 100)
-	require.Equal(t, []float64{1000}, result.GetSeries()[0].GetValues())
-	require.Contains(t, fmt.Sprint(result.GetWarnings()), "only local data")
+	matrix, warnings := h.promQL(requests, windowEnd(100))
+	require.Equal(t, []float64{1000}, h.valuesOf(matrix))
+	require.Contains(t, fmt.Sprint(warnings), "only local data")
 	require.Equal(t, 1.0, h.stats()["failures query"])
 
 	h.restart(0)

@@ -2,6 +2,7 @@ package anomaly
 
 import (
 	"context"
+	"net/url"
 	"sync"
 	"testing"
 	"time"
@@ -67,10 +68,8 @@ func (h replicaHarness) activate(r *Replica) term {
 }
 
 func (h replicaHarness) value(query string) float64 {
-	out, err := h.series.Query(h.t.Context(), &anomalyv1.QueryRequest{Query: query})
-	require.NoError(h.t, err)
-	require.Len(h.t, out.GetResult().GetSeries(), 1, query)
-	return out.GetResult().GetSeries()[0].GetValues()[0]
+	matrix, _ := h.promQL(query, h.deps.Now())
+	return h.valuesOf(matrix)[0]
 }
 
 func (h replicaHarness) revision() uint64 {
@@ -160,7 +159,7 @@ func TestIntegrationFormerActiveReplicaAcknowledgesNothing(t *testing.T) {
 	require.Equal(t, codes.Unavailable, status.Code(err))
 	require.ErrorIs(t, context.Cause(first.ctx), table.ErrSuperseded)
 	first.crash()
-	_, err = former.Query(t.Context(), &anomalyv1.QueryRequest{Query: allRequests})
+	_, err = former.QueryPrometheus(t.Context(), &anomalyv1.QueryPrometheusRequest{Endpoint: "query", Parameters: "query=" + url.QueryEscape(allRequests)})
 	require.Equal(t, codes.Unavailable, status.Code(err))
 
 	_, err = h.series.AddIncrements(t.Context(), late)

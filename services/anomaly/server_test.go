@@ -2,12 +2,14 @@ package anomaly
 
 import (
 	"math"
+	"net/url"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/config/settings"
@@ -39,6 +41,16 @@ func TestRequestValidation(t *testing.T) {
 		"metrics start":   {metrics(&anomalyv1.QueryMetricsRequest{StartTime: outside}), "start_time"},
 		"metrics size":    {metrics(&anomalyv1.QueryMetricsRequest{PageSize: -1}), "page_size: must be between 1 and 1000, got -1"},
 		"metrics token":   {metrics(&anomalyv1.QueryMetricsRequest{PageToken: pagination.Encode(&anomalyv1.QueryMetricsRequest{}, "bad cursor")}), "page_token"},
+		"increments source": {func() error {
+			_, err := r.series.AddIncrements(t.Context(), &anomalyv1.AddIncrementsRequest{})
+			return err
+		}, "source: must not be empty"},
+		"increments step": {func() error {
+			_, err := r.series.ReadIncrements(t.Context(), &anomalyv1.ReadIncrementsRequest{
+				Selectors: []string{"up"}, StartTime: timestamppb.New(begin), EndTime: timestamppb.New(begin), Step: durationpb.New(7 * time.Second),
+			})
+			return err
+		}, "step: must be a positive multiple of 5s, got 7s"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			err := c.call()
@@ -105,14 +117,18 @@ func TestSeriesAgreeInRESTAndPromQL(t *testing.T) {
 	require.Len(t, rest.GetSeries(), 1)
 	require.Equal(t, want, rest.GetSeries()[0].GetValues())
 
-	prom, err := r.series.Query(t.Context(), &anomalyv1.QueryRequest{
-		Query: `triflow_service_request_rate{job="triflow",service="pay"}[15s]`, Time: timestamppb.New(windowEnd(-5)),
-	})
-	require.NoError(t, err)
-	require.Len(t, prom.GetResult().GetSeries(), 1)
-	require.Equal(t, want, prom.GetResult().GetSeries()[0].GetValues())
+	matrix, _ := r.promQL(`triflow_service_request_rate{job="triflow",service="pay"}[15s]`, windowEnd(-5))
+	require.Equal(t, want, r.valuesOf(matrix))
 
-	names, err := r.series.ListLabelValues(t.Context(), &anomalyv1.ListLabelValuesRequest{Label: "__name__"})
-	require.NoError(t, err)
-	require.Contains(t, names.GetValues(), "triflow_service_latency_p90_seconds")
+	var names []string
+	r.prometheus("label_values", url.Values{"name": {"__name__"}}, &names)
+	require.Contains(t, names, "triflow_service_latency_p90_seconds")
+}
+
+func TestLedgerBalances(t *testing.T) {
+	r := newHarness(t, nil)
+	r.push(1, gauge("up", begin, 1), gauge("up", begin, 1), gauge("up", begin.Add(time.Hour), 1))
+	l := r.ledger()
+	require.Equal(t, []uint64{3, 1, 1}, []uint64{l.GetReceived(), l.GetStored(), l.GetDuplicates()})
+	require.Equal(t, map[string]uint64{"future_timestamp": 1}, l.GetDiscarded())
 }

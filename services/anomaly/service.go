@@ -31,7 +31,6 @@ import (
 	"github.com/triflow/triflow/services/anomaly/internal/ingest"
 	"github.com/triflow/triflow/services/anomaly/internal/monitor"
 	"github.com/triflow/triflow/services/anomaly/internal/promview"
-	"github.com/triflow/triflow/services/anomaly/internal/seriesapi"
 	"github.com/triflow/triflow/services/anomaly/internal/templatetext"
 )
 
@@ -175,7 +174,7 @@ func (s *Service) Register(r grpc.ServiceRegistrar) {
 }
 
 func (s *Service) seriesServer() anomalyv1.SeriesServiceServer {
-	return api.WithDetection(seriesapi.New(s.store, s.deps.Now), s.monitor)
+	return api.NewSeries(s.store, s.monitor, s.deps.Now)
 }
 
 func (s *Service) evidenceServer() evidencev1.SeriesEvidenceServiceServer {
@@ -183,7 +182,7 @@ func (s *Service) evidenceServer() evidencev1.SeriesEvidenceServiceServer {
 }
 
 func (s *Service) register(r grpc.ServiceRegistrar, series anomalyv1.SeriesServiceServer, evidence evidencev1.SeriesEvidenceServiceServer) {
-	anomalyv1.RegisterAnomalyServiceServer(r, templatetext.Wrap(api.New(s.store, s.monitor, s.anomalies, breakdown.New(s.store, s.monitor), series), s.deps.Logs))
+	anomalyv1.RegisterAnomalyServiceServer(r, templatetext.Wrap(api.New(s.store, s.monitor, s.anomalies, breakdown.New(s.store, s.monitor)), s.deps.Logs))
 	anomalyv1.RegisterSeriesServiceServer(r, series)
 	evidencev1.RegisterSeriesEvidenceServiceServer(r, evidence)
 }

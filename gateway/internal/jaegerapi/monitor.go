@@ -5,15 +5,15 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/url"
 	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/prometheus/common/model"
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/encoding/protojson"
-	"google.golang.org/protobuf/types/known/durationpb"
-	"google.golang.org/protobuf/types/known/timestamppb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
@@ -31,7 +31,7 @@ const (
 
 // Series is the subset of the SeriesService client used by this package.
 type Series interface {
-	QueryRange(context.Context, *anomalyv1.QueryRangeRequest, ...grpc.CallOption) (*anomalyv1.QueryRangeResponse, error)
+	QueryPrometheus(context.Context, *anomalyv1.QueryPrometheusRequest, ...grpc.CallOption) (*anomalyv1.QueryPrometheusResponse, error)
 }
 
 // monitorMetric is a metric shown on Jaeger UI's Monitor tab.
@@ -80,22 +80,28 @@ func (a *API) serveMetric(w http.ResponseWriter, r *http.Request, f monitorMetri
 		q.Reject("quantile", "%q, want a number from 0 to 1", q.Get("quantile"))
 	}
 	end := q.Unix("endTs", time.Millisecond, a.Now())
-	in := &anomalyv1.QueryRangeRequest{
-		Query:     fmt.Sprintf(f.query, by, labelMatchers(&q), fmt.Sprintf("%dms", ratePer.Milliseconds()), quantile),
-		StartTime: timestamppb.New(end.Add(-q.Units("lookback", time.Millisecond, monitorLookback))), EndTime: timestamppb.New(end),
-		Step: durationpb.New(q.Units("step", time.Millisecond, monitorStep)),
+	start := end.Add(-q.Units("lookback", time.Millisecond, monitorLookback))
+	parameters := url.Values{
+		"query": {fmt.Sprintf(f.query, by, labelMatchers(&q), fmt.Sprintf("%dms", ratePer.Milliseconds()), quantile)},
+		"start": {start.UTC().Format(time.RFC3339Nano)},
+		"end":   {end.UTC().Format(time.RFC3339Nano)},
+		"step":  {fmt.Sprintf("%dms", q.Units("step", time.Millisecond, monitorStep).Milliseconds())},
 	}
 	if err := q.Err(); err != nil {
 		writeError(w, err)
 		return
 	}
-	out, err := a.Series.QueryRange(r.Context(), in)
+	var data struct{ Result model.Matrix }
+	out, err := a.Series.QueryPrometheus(r.Context(), &anomalyv1.QueryPrometheusRequest{Endpoint: "query_range", Parameters: parameters.Encode()})
+	if err == nil {
+		err = json.Unmarshal(out.GetData(), &data)
+	}
 	if err != nil {
 		writeError(w, err)
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(familyOf(name, f.help, out.GetResult().GetSeries()))
+	_ = json.NewEncoder(w).Encode(familyOf(name, f.help, data.Result))
 }
 
 // labelMatchers returns PromQL matchers for the requested services and span kinds.
@@ -150,16 +156,16 @@ type gauge struct {
 }
 
 // familyOf converts series for Jaeger UI, which expects the service as the first label.
-func familyOf(name, help string, all []*anomalyv1.SampleStream) family {
+func familyOf(name, help string, all model.Matrix) family {
 	out := family{Name: name, Type: "GAUGE", Help: help, Metrics: []metric{}}
 	for _, s := range all {
-		m := metric{Labels: []label{{"service_name", s.GetLabels()["service_name"]}}}
-		if operation, has := s.GetLabels()["span_name"]; has {
-			m.Labels = append(m.Labels, label{"operation", operation})
+		m := metric{Labels: []label{{"service_name", string(s.Metric["service_name"])}}}
+		if operation, has := s.Metric["span_name"]; has {
+			m.Labels = append(m.Labels, label{"operation", string(operation)})
 		}
-		for i, t := range s.GetTimes() {
-			value, _ := protojson.Marshal(wrapperspb.Double(s.GetValues()[i]))
-			m.Points = append(m.Points, point{gauge{value}, time.UnixMilli(t).UTC()})
+		for _, p := range s.Values {
+			value, _ := protojson.Marshal(wrapperspb.Double(float64(p.Value)))
+			m.Points = append(m.Points, point{gauge{value}, p.Timestamp.Time().UTC()})
 		}
 		out.Metrics = append(out.Metrics, m)
 	}

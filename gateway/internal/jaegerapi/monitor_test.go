@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/prometheus/prometheus/promql"
+	"github.com/prometheus/common/model"
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/collector/pdata/pcommon"
 	"go.opentelemetry.io/collector/pdata/pmetric"
@@ -17,33 +17,15 @@ import (
 
 	"github.com/triflow/triflow/pkg/otlp/metricdata/metricdatatest"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
+	"github.com/triflow/triflow/pkg/storage/metricstore/promapi"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
 // database implements Series on a real metric store.
 type database struct{ *metricstore.Store }
 
-func (d database) QueryRange(ctx context.Context, in *anomalyv1.QueryRangeRequest, _ ...grpc.CallOption) (*anomalyv1.QueryRangeResponse, error) {
-	q, err := d.RangeQuery(ctx, in.GetQuery(), metricstore.Range{Start: in.GetStartTime().AsTime(), End: in.GetEndTime().AsTime(), Step: in.GetStep().AsDuration()}, 0)
-	if err != nil {
-		return nil, err
-	}
-	defer q.Close()
-	result := q.Exec(ctx)
-	out := &anomalyv1.QueryResult{Type: anomalyv1.ResultType_RESULT_TYPE_MATRIX}
-	matrix, err := result.Matrix()
-	for _, s := range matrix {
-		out.Series = append(out.Series, streamOf(s))
-	}
-	return &anomalyv1.QueryRangeResponse{Result: out}, err
-}
-
-func streamOf(s promql.Series) *anomalyv1.SampleStream {
-	out := &anomalyv1.SampleStream{Labels: s.Metric.Map()}
-	for _, p := range s.Floats {
-		out.Times, out.Values = append(out.Times, p.T), append(out.Values, p.F)
-	}
-	return out
+func (d database) QueryPrometheus(ctx context.Context, in *anomalyv1.QueryPrometheusRequest, _ ...grpc.CallOption) (*anomalyv1.QueryPrometheusResponse, error) {
+	return promapi.Serve(ctx, d.Store, now, in)
 }
 
 // spanMetrics stores 20 minutes of span metrics. Every second there are two calls of add (one
@@ -139,8 +121,10 @@ func TestMonitorMetrics(t *testing.T) {
 }
 
 func TestNaNIsEncodedAsString(t *testing.T) {
-	text, err := json.Marshal(familyOf("service_error_rate", "errors", []*anomalyv1.SampleStream{
-		{Labels: map[string]string{"service_name": "cart"}, Times: []int64{1767225700000, 1767225700500}, Values: []float64{math.NaN(), 0.5}},
+	text, err := json.Marshal(familyOf("service_error_rate", "errors", model.Matrix{
+		{Metric: model.Metric{"service_name": "cart"}, Values: []model.SamplePair{
+			{Timestamp: 1767225700000, Value: model.SampleValue(math.NaN())}, {Timestamp: 1767225700500, Value: 0.5},
+		}},
 	}))
 	require.NoError(t, err)
 	require.JSONEq(t, `{"name":"service_error_rate","type":"GAUGE","help":"errors","metrics":[{"labels":[{"name":"service_name","value":"cart"}],"metricPoints":[

@@ -6,10 +6,13 @@ import (
 	"slices"
 	"time"
 
+	"github.com/prometheus/prometheus/promql"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/storage/metricstore"
+	"github.com/triflow/triflow/pkg/storage/metricstore/promapi"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
@@ -19,9 +22,9 @@ const (
 	baselineSteps = 120
 )
 
-// RangeQuerier evaluates PromQL.
-type RangeQuerier interface {
-	QueryRange(context.Context, *anomalyv1.QueryRangeRequest) (*anomalyv1.QueryRangeResponse, error)
+// rangeQuerier is the part of metricstore.Store that prepares PromQL range queries.
+type rangeQuerier interface {
+	RangeQuery(ctx context.Context, query string, r metricstore.Range, lookback time.Duration) (promql.Query, error)
 }
 
 func (s *server) ChartMetrics(ctx context.Context, in *anomalyv1.ChartMetricsRequest) (*anomalyv1.ChartMetricsResponse, error) {
@@ -40,29 +43,39 @@ func (s *server) ChartMetrics(ctx context.Context, in *anomalyv1.ChartMetricsReq
 	if err := violations.Err(); err != nil {
 		return nil, err
 	}
-	query := &anomalyv1.QueryRangeRequest{Query: in.GetQuery(), StartTime: in.GetStartTime(), EndTime: in.GetEndTime(), Step: in.GetStep()}
+	r := metricstore.Range{Start: start, End: end, Step: step}
 	if in.GetDetect() {
-		query.StartTime = timestamppb.New(start.Add(-baselineSteps * step))
+		r.Start = start.Add(-baselineSteps * step)
 	}
-	found, err := s.promQL.QueryRange(ctx, query)
-	if err != nil {
-		return nil, err
+	prepare := func(ctx context.Context, query string) (promql.Query, error) {
+		return s.promQL.RangeQuery(ctx, query, r, 0)
 	}
-	result := found.GetResult()
-	out := &anomalyv1.ChartMetricsResponse{Warnings: slices.Concat(result.GetWarnings(), result.GetInfos())}
-	if slices.ContainsFunc(result.GetSeries(), func(s *anomalyv1.SampleStream) bool { return len(s.GetHistograms()) > 0 }) {
+	var out *anomalyv1.ChartMetricsResponse
+	err := promapi.Exec(ctx, in.GetQuery(), prepare, func(result *promql.Result) error {
+		out = chartOf(in, result)
+		return nil
+	})
+	return out, err
+}
+
+// chartOf converts the result of a range query, which may begin before the chart.
+func chartOf(in *anomalyv1.ChartMetricsRequest, result *promql.Result) *anomalyv1.ChartMetricsResponse {
+	start := in.GetStartTime().AsTime()
+	out := &anomalyv1.ChartMetricsResponse{Warnings: slices.Concat(result.Warnings.AsStrings(in.GetQuery(), 10, 10))}
+	matrix, _ := result.Matrix() // the type of every range query
+	if slices.ContainsFunc(matrix, func(s promql.Series) bool { return len(s.Histograms) > 0 }) {
 		out.Warnings = append(out.Warnings, "native histograms cannot be charted; apply histogram_quantile or histogram_count")
 	}
-	series := slices.DeleteFunc(result.GetSeries(), func(s *anomalyv1.SampleStream) bool {
-		return len(s.GetTimes()) == 0 || slices.Max(s.GetTimes()) < start.UnixMilli()
+	series := slices.DeleteFunc(slices.Clone(matrix), func(s promql.Series) bool {
+		return len(s.Floats) == 0 || s.Floats[len(s.Floats)-1].T < start.UnixMilli()
 	})
 	if len(series) > maxChartSeries {
 		out.Warnings = append(out.Warnings, fmt.Sprintf("showing %d of %d series; aggregate them or use topk", maxChartSeries, len(series)))
 	}
 	for _, stream := range series[:min(len(series), maxChartSeries)] {
-		chart := &anomalyv1.ChartSeries{Labels: stream.GetLabels()}
-		for i, ms := range stream.GetTimes() {
-			chart.Points = append(chart.Points, &anomalyv1.ChartPoint{Time: timestamppb.New(time.UnixMilli(ms)), Value: stream.GetValues()[i]})
+		chart := &anomalyv1.ChartSeries{Labels: stream.Metric.Map()}
+		for _, p := range stream.Floats {
+			chart.Points = append(chart.Points, &anomalyv1.ChartPoint{Time: timestamppb.New(time.UnixMilli(p.T)), Value: p.F})
 		}
 		if in.GetDetect() {
 			addBands(chart)
@@ -71,7 +84,7 @@ func (s *server) ChartMetrics(ctx context.Context, in *anomalyv1.ChartMetricsReq
 		chart.Anomalies = slices.DeleteFunc(chart.Anomalies, func(a *anomalyv1.AnomalousPeriod) bool { return a.GetEndTime().AsTime().Before(start) })
 		out.Series = append(out.Series, chart)
 	}
-	return out, nil
+	return out
 }
 
 // addBands runs a new detector over the points of a series.

@@ -6,10 +6,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/prometheus/promql"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/triflow/triflow/pkg/storage/metricstore"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
@@ -19,17 +21,23 @@ type sampler struct {
 	value  func(time.Time) float64
 }
 
-func (s sampler) QueryRange(_ context.Context, in *anomalyv1.QueryRangeRequest) (*anomalyv1.QueryRangeResponse, error) {
-	result := new(anomalyv1.QueryResult)
-	for range s.series {
-		stream := new(anomalyv1.SampleStream)
-		for at := in.GetStartTime().AsTime(); !at.After(in.GetEndTime().AsTime()); at = at.Add(in.GetStep().AsDuration()) {
-			stream.Times, stream.Values = append(stream.Times, at.UnixMilli()), append(stream.Values, s.value(at))
+func (s sampler) RangeQuery(_ context.Context, _ string, r metricstore.Range, _ time.Duration) (promql.Query, error) {
+	matrix := make(promql.Matrix, s.series)
+	for i := range matrix {
+		for at := r.Start; !at.After(r.End); at = at.Add(r.Step) {
+			matrix[i].Floats = append(matrix[i].Floats, promql.FPoint{T: at.UnixMilli(), F: s.value(at)})
 		}
-		result.Series = append(result.Series, stream)
 	}
-	return &anomalyv1.QueryRangeResponse{Result: result}, nil
+	return constantQuery{matrix: matrix}, nil
 }
+
+type constantQuery struct {
+	promql.Query
+	matrix promql.Matrix
+}
+
+func (q constantQuery) Exec(context.Context) *promql.Result { return &promql.Result{Value: q.matrix} }
+func (constantQuery) Close()                                {}
 
 func TestChartMetrics(t *testing.T) {
 	start := time.Date(2026, 1, 2, 10, 0, 0, 0, time.UTC)

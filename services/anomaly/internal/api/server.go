@@ -1,4 +1,4 @@
-// Package api implements the gRPC AnomalyService.
+// Package api implements the gRPC AnomalyService and SeriesService.
 package api
 
 import (
@@ -33,12 +33,12 @@ type server struct {
 	monitor   *monitor.Monitor
 	anomalies *anomalystore.Store
 	localizer *breakdown.Localizer
-	promQL    RangeQuerier
+	promQL    rangeQuerier
 }
 
 // New returns the handlers, which are safe for concurrent use.
-func New(store *metricstore.Store, m *monitor.Monitor, anomalies *anomalystore.Store, localizer *breakdown.Localizer, promQL RangeQuerier) anomalyv1.AnomalyServiceServer {
-	return &server{store: store, monitor: m, anomalies: anomalies, localizer: localizer, promQL: promQL}
+func New(store *metricstore.Store, m *monitor.Monitor, anomalies *anomalystore.Store, localizer *breakdown.Localizer) anomalyv1.AnomalyServiceServer {
+	return &server{store: store, monitor: m, anomalies: anomalies, localizer: localizer, promQL: store}
 }
 
 func (s *server) ListAnomalies(ctx context.Context, in *anomalyv1.ListAnomaliesRequest) (*anomalyv1.ListAnomaliesResponse, error) {

@@ -56,7 +56,7 @@ type AnomalyServiceClient interface {
 	// by name and then by first arrival. Errors: INVALID_ARGUMENT.
 	QueryMetrics(ctx context.Context, in *QueryMetricsRequest, opts ...grpc.CallOption) (*QueryMetricsResponse, error)
 	// ChartMetrics evaluates a PromQL range query and can run anomaly detection on the result. It
-	// returns the errors of SeriesService.QueryRange.
+	// returns the errors of SeriesService.QueryPrometheus.
 	ChartMetrics(ctx context.Context, in *ChartMetricsRequest, opts ...grpc.CallOption) (*ChartMetricsResponse, error)
 	// ReportProgress tells the service which windows are complete. Assembly and logs call it about
 	// every second, even when idle, after the increments that it describes have been stored.
@@ -188,7 +188,7 @@ type AnomalyServiceServer interface {
 	// by name and then by first arrival. Errors: INVALID_ARGUMENT.
 	QueryMetrics(context.Context, *QueryMetricsRequest) (*QueryMetricsResponse, error)
 	// ChartMetrics evaluates a PromQL range query and can run anomaly detection on the result. It
-	// returns the errors of SeriesService.QueryRange.
+	// returns the errors of SeriesService.QueryPrometheus.
 	ChartMetrics(context.Context, *ChartMetricsRequest) (*ChartMetricsResponse, error)
 	// ReportProgress tells the service which windows are complete. Assembly and logs call it about
 	// every second, even when idle, after the increments that it describes have been stored.

@@ -23,95 +23,32 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// ResultType is the type of an expression's value.
-type ResultType int32
-
-const (
-	ResultType_RESULT_TYPE_UNSPECIFIED ResultType = 0
-	// One number, without labels.
-	ResultType_RESULT_TYPE_SCALAR ResultType = 1
-	// One string.
-	ResultType_RESULT_TYPE_STRING ResultType = 2
-	// One sample for each series.
-	ResultType_RESULT_TYPE_VECTOR ResultType = 3
-	// Samples over time for each series.
-	ResultType_RESULT_TYPE_MATRIX ResultType = 4
-)
-
-// Enum value maps for ResultType.
-var (
-	ResultType_name = map[int32]string{
-		0: "RESULT_TYPE_UNSPECIFIED",
-		1: "RESULT_TYPE_SCALAR",
-		2: "RESULT_TYPE_STRING",
-		3: "RESULT_TYPE_VECTOR",
-		4: "RESULT_TYPE_MATRIX",
-	}
-	ResultType_value = map[string]int32{
-		"RESULT_TYPE_UNSPECIFIED": 0,
-		"RESULT_TYPE_SCALAR":      1,
-		"RESULT_TYPE_STRING":      2,
-		"RESULT_TYPE_VECTOR":      3,
-		"RESULT_TYPE_MATRIX":      4,
-	}
-)
-
-func (x ResultType) Enum() *ResultType {
-	p := new(ResultType)
-	*p = x
-	return p
-}
-
-func (x ResultType) String() string {
-	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
-}
-
-func (ResultType) Descriptor() protoreflect.EnumDescriptor {
-	return file_triflow_anomaly_v1_series_proto_enumTypes[0].Descriptor()
-}
-
-func (ResultType) Type() protoreflect.EnumType {
-	return &file_triflow_anomaly_v1_series_proto_enumTypes[0]
-}
-
-func (x ResultType) Number() protoreflect.EnumNumber {
-	return protoreflect.EnumNumber(x)
-}
-
-// Deprecated: Use ResultType.Descriptor instead.
-func (ResultType) EnumDescriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{0}
-}
-
-// Selection filters series by labels and time.
-type Selection struct {
+// QueryPrometheusRequest is a request to the Prometheus HTTP API.
+type QueryPrometheusRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Up to 100 selectors such as up{job="cart"}. A series must match at least one. Empty matches
-	// all.
-	Selectors []string `protobuf:"bytes,1,rep,name=selectors,proto3" json:"selectors,omitempty"`
-	// Series with samples in [start_time, end_time]. Defaults to all retained data.
-	StartTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
-	EndTime   *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
-	// Maximum number of results, 1 to 100000 (the default). Truncation adds a warning.
-	Limit         int32 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
+	// One of query, query_range, query_exemplars, format_query, series, labels, label_values and
+	// metadata.
+	Endpoint string `protobuf:"bytes,1,opt,name=endpoint,proto3" json:"endpoint,omitempty"`
+	// The parameters that Prometheus documents, URL-encoded. For label_values, "name" holds the label.
+	Parameters    string `protobuf:"bytes,2,opt,name=parameters,proto3" json:"parameters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *Selection) Reset() {
-	*x = Selection{}
+func (x *QueryPrometheusRequest) Reset() {
+	*x = QueryPrometheusRequest{}
 	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *Selection) String() string {
+func (x *QueryPrometheusRequest) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*Selection) ProtoMessage() {}
+func (*QueryPrometheusRequest) ProtoMessage() {}
 
-func (x *Selection) ProtoReflect() protoreflect.Message {
+func (x *QueryPrometheusRequest) ProtoReflect() protoreflect.Message {
 	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -123,70 +60,50 @@ func (x *Selection) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use Selection.ProtoReflect.Descriptor instead.
-func (*Selection) Descriptor() ([]byte, []int) {
+// Deprecated: Use QueryPrometheusRequest.ProtoReflect.Descriptor instead.
+func (*QueryPrometheusRequest) Descriptor() ([]byte, []int) {
 	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{0}
 }
 
-func (x *Selection) GetSelectors() []string {
+func (x *QueryPrometheusRequest) GetEndpoint() string {
 	if x != nil {
-		return x.Selectors
+		return x.Endpoint
 	}
-	return nil
+	return ""
 }
 
-func (x *Selection) GetStartTime() *timestamppb.Timestamp {
+func (x *QueryPrometheusRequest) GetParameters() string {
 	if x != nil {
-		return x.StartTime
+		return x.Parameters
 	}
-	return nil
+	return ""
 }
 
-func (x *Selection) GetEndTime() *timestamppb.Timestamp {
-	if x != nil {
-		return x.EndTime
-	}
-	return nil
-}
-
-func (x *Selection) GetLimit() int32 {
-	if x != nil {
-		return x.Limit
-	}
-	return 0
-}
-
-// QueryRequest is an instant query.
-type QueryRequest struct {
+// QueryPrometheusResponse holds the fields of a successful response.
+type QueryPrometheusResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// PromQL.
-	Query string `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
-	// Default: now.
-	Time *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
-	// Evaluation timeout, at most 1 minute (the default).
-	Timeout *durationpb.Duration `protobuf:"bytes,3,opt,name=timeout,proto3" json:"timeout,omitempty"`
-	// Maximum number of series, 1 to 100000 (the default). Truncation adds a warning.
-	Limit int32 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
-	// Lookback delta, at most 1 day. Defaults to 5 minutes.
-	Lookback      *durationpb.Duration `protobuf:"bytes,5,opt,name=lookback,proto3" json:"lookback,omitempty"`
+	// JSON in the format of Prometheus.
+	Data          []byte   `protobuf:"bytes,1,opt,name=data,proto3" json:"data,omitempty"`
+	Warnings      []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Infos         []string `protobuf:"bytes,3,rep,name=infos,proto3" json:"infos,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *QueryRequest) Reset() {
-	*x = QueryRequest{}
+func (x *QueryPrometheusResponse) Reset() {
+	*x = QueryPrometheusResponse{}
 	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *QueryRequest) String() string {
+func (x *QueryPrometheusResponse) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*QueryRequest) ProtoMessage() {}
+func (*QueryPrometheusResponse) ProtoMessage() {}
 
-func (x *QueryRequest) ProtoReflect() protoreflect.Message {
+func (x *QueryPrometheusResponse) ProtoReflect() protoreflect.Message {
 	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -198,1208 +115,28 @@ func (x *QueryRequest) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use QueryRequest.ProtoReflect.Descriptor instead.
-func (*QueryRequest) Descriptor() ([]byte, []int) {
+// Deprecated: Use QueryPrometheusResponse.ProtoReflect.Descriptor instead.
+func (*QueryPrometheusResponse) Descriptor() ([]byte, []int) {
 	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{1}
 }
 
-func (x *QueryRequest) GetQuery() string {
+func (x *QueryPrometheusResponse) GetData() []byte {
 	if x != nil {
-		return x.Query
-	}
-	return ""
-}
-
-func (x *QueryRequest) GetTime() *timestamppb.Timestamp {
-	if x != nil {
-		return x.Time
+		return x.Data
 	}
 	return nil
 }
 
-func (x *QueryRequest) GetTimeout() *durationpb.Duration {
-	if x != nil {
-		return x.Timeout
-	}
-	return nil
-}
-
-func (x *QueryRequest) GetLimit() int32 {
-	if x != nil {
-		return x.Limit
-	}
-	return 0
-}
-
-func (x *QueryRequest) GetLookback() *durationpb.Duration {
-	if x != nil {
-		return x.Lookback
-	}
-	return nil
-}
-
-// QueryResponse contains the result of an instant query.
-type QueryResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Result        *QueryResult           `protobuf:"bytes,1,opt,name=result,proto3" json:"result,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *QueryResponse) Reset() {
-	*x = QueryResponse{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[2]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *QueryResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*QueryResponse) ProtoMessage() {}
-
-func (x *QueryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[2]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use QueryResponse.ProtoReflect.Descriptor instead.
-func (*QueryResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{2}
-}
-
-func (x *QueryResponse) GetResult() *QueryResult {
-	if x != nil {
-		return x.Result
-	}
-	return nil
-}
-
-// QueryRangeRequest is a query evaluated at every step from start_time to end_time.
-type QueryRangeRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// PromQL for an instant vector or a scalar.
-	Query     string                 `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
-	StartTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
-	EndTime   *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
-	// At least 1 ms. The range may contain at most 11000 steps.
-	Step *durationpb.Duration `protobuf:"bytes,4,opt,name=step,proto3" json:"step,omitempty"`
-	// As in QueryRequest.
-	Timeout       *durationpb.Duration `protobuf:"bytes,5,opt,name=timeout,proto3" json:"timeout,omitempty"`
-	Limit         int32                `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`
-	Lookback      *durationpb.Duration `protobuf:"bytes,7,opt,name=lookback,proto3" json:"lookback,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *QueryRangeRequest) Reset() {
-	*x = QueryRangeRequest{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[3]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *QueryRangeRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*QueryRangeRequest) ProtoMessage() {}
-
-func (x *QueryRangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[3]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use QueryRangeRequest.ProtoReflect.Descriptor instead.
-func (*QueryRangeRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{3}
-}
-
-func (x *QueryRangeRequest) GetQuery() string {
-	if x != nil {
-		return x.Query
-	}
-	return ""
-}
-
-func (x *QueryRangeRequest) GetStartTime() *timestamppb.Timestamp {
-	if x != nil {
-		return x.StartTime
-	}
-	return nil
-}
-
-func (x *QueryRangeRequest) GetEndTime() *timestamppb.Timestamp {
-	if x != nil {
-		return x.EndTime
-	}
-	return nil
-}
-
-func (x *QueryRangeRequest) GetStep() *durationpb.Duration {
-	if x != nil {
-		return x.Step
-	}
-	return nil
-}
-
-func (x *QueryRangeRequest) GetTimeout() *durationpb.Duration {
-	if x != nil {
-		return x.Timeout
-	}
-	return nil
-}
-
-func (x *QueryRangeRequest) GetLimit() int32 {
-	if x != nil {
-		return x.Limit
-	}
-	return 0
-}
-
-func (x *QueryRangeRequest) GetLookback() *durationpb.Duration {
-	if x != nil {
-		return x.Lookback
-	}
-	return nil
-}
-
-// QueryRangeResponse contains the resulting matrix.
-type QueryRangeResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Result        *QueryResult           `protobuf:"bytes,1,opt,name=result,proto3" json:"result,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *QueryRangeResponse) Reset() {
-	*x = QueryRangeResponse{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[4]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *QueryRangeResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*QueryRangeResponse) ProtoMessage() {}
-
-func (x *QueryRangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[4]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use QueryRangeResponse.ProtoReflect.Descriptor instead.
-func (*QueryRangeResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{4}
-}
-
-func (x *QueryRangeResponse) GetResult() *QueryResult {
-	if x != nil {
-		return x.Result
-	}
-	return nil
-}
-
-// QueryResult is the value of an expression.
-type QueryResult struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Type  ResultType             `protobuf:"varint,1,opt,name=type,proto3,enum=triflow.anomaly.v1.ResultType" json:"type,omitempty"`
-	// Set for scalar, vector and matrix results.
-	Series []*SampleStream `protobuf:"bytes,2,rep,name=series,proto3" json:"series,omitempty"`
-	// Set for string results. The timestamp is that of the only sample in series.
-	Text string `protobuf:"bytes,3,opt,name=text,proto3" json:"text,omitempty"`
-	// PromQL warning and info annotations.
-	Warnings      []string `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	Infos         []string `protobuf:"bytes,5,rep,name=infos,proto3" json:"infos,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *QueryResult) Reset() {
-	*x = QueryResult{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[5]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *QueryResult) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*QueryResult) ProtoMessage() {}
-
-func (x *QueryResult) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[5]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use QueryResult.ProtoReflect.Descriptor instead.
-func (*QueryResult) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{5}
-}
-
-func (x *QueryResult) GetType() ResultType {
-	if x != nil {
-		return x.Type
-	}
-	return ResultType_RESULT_TYPE_UNSPECIFIED
-}
-
-func (x *QueryResult) GetSeries() []*SampleStream {
-	if x != nil {
-		return x.Series
-	}
-	return nil
-}
-
-func (x *QueryResult) GetText() string {
-	if x != nil {
-		return x.Text
-	}
-	return ""
-}
-
-func (x *QueryResult) GetWarnings() []string {
+func (x *QueryPrometheusResponse) GetWarnings() []string {
 	if x != nil {
 		return x.Warnings
 	}
 	return nil
 }
 
-func (x *QueryResult) GetInfos() []string {
+func (x *QueryPrometheusResponse) GetInfos() []string {
 	if x != nil {
 		return x.Infos
-	}
-	return nil
-}
-
-// SampleStream is a series with samples.
-type SampleStream struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Includes the metric name, if any, as __name__.
-	Labels map[string]string `protobuf:"bytes,1,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// Parallel lists of Unix milliseconds and values. Values may be NaN or infinite.
-	Times  []int64   `protobuf:"varint,2,rep,packed,name=times,proto3" json:"times,omitempty"`
-	Values []float64 `protobuf:"fixed64,3,rep,packed,name=values,proto3" json:"values,omitempty"`
-	// Samples that are native histograms.
-	Histograms    []*HistogramSample `protobuf:"bytes,4,rep,name=histograms,proto3" json:"histograms,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *SampleStream) Reset() {
-	*x = SampleStream{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[6]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *SampleStream) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*SampleStream) ProtoMessage() {}
-
-func (x *SampleStream) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[6]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use SampleStream.ProtoReflect.Descriptor instead.
-func (*SampleStream) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{6}
-}
-
-func (x *SampleStream) GetLabels() map[string]string {
-	if x != nil {
-		return x.Labels
-	}
-	return nil
-}
-
-func (x *SampleStream) GetTimes() []int64 {
-	if x != nil {
-		return x.Times
-	}
-	return nil
-}
-
-func (x *SampleStream) GetValues() []float64 {
-	if x != nil {
-		return x.Values
-	}
-	return nil
-}
-
-func (x *SampleStream) GetHistograms() []*HistogramSample {
-	if x != nil {
-		return x.Histograms
-	}
-	return nil
-}
-
-// HistogramSample is a native histogram sample.
-type HistogramSample struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Unix ms.
-	Time  int64   `protobuf:"varint,1,opt,name=time,proto3" json:"time,omitempty"`
-	Count float64 `protobuf:"fixed64,2,opt,name=count,proto3" json:"count,omitempty"`
-	Sum   float64 `protobuf:"fixed64,3,opt,name=sum,proto3" json:"sum,omitempty"`
-	// Non-empty buckets, ordered by lower bound.
-	Buckets       []*HistogramBucket `protobuf:"bytes,4,rep,name=buckets,proto3" json:"buckets,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *HistogramSample) Reset() {
-	*x = HistogramSample{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[7]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *HistogramSample) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*HistogramSample) ProtoMessage() {}
-
-func (x *HistogramSample) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[7]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use HistogramSample.ProtoReflect.Descriptor instead.
-func (*HistogramSample) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{7}
-}
-
-func (x *HistogramSample) GetTime() int64 {
-	if x != nil {
-		return x.Time
-	}
-	return 0
-}
-
-func (x *HistogramSample) GetCount() float64 {
-	if x != nil {
-		return x.Count
-	}
-	return 0
-}
-
-func (x *HistogramSample) GetSum() float64 {
-	if x != nil {
-		return x.Sum
-	}
-	return 0
-}
-
-func (x *HistogramSample) GetBuckets() []*HistogramBucket {
-	if x != nil {
-		return x.Buckets
-	}
-	return nil
-}
-
-// HistogramBucket counts the observations between two bounds.
-type HistogramBucket struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	Lower          float64                `protobuf:"fixed64,1,opt,name=lower,proto3" json:"lower,omitempty"`
-	Upper          float64                `protobuf:"fixed64,2,opt,name=upper,proto3" json:"upper,omitempty"`
-	LowerInclusive bool                   `protobuf:"varint,3,opt,name=lower_inclusive,json=lowerInclusive,proto3" json:"lower_inclusive,omitempty"`
-	UpperInclusive bool                   `protobuf:"varint,4,opt,name=upper_inclusive,json=upperInclusive,proto3" json:"upper_inclusive,omitempty"`
-	Count          float64                `protobuf:"fixed64,5,opt,name=count,proto3" json:"count,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
-}
-
-func (x *HistogramBucket) Reset() {
-	*x = HistogramBucket{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[8]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *HistogramBucket) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*HistogramBucket) ProtoMessage() {}
-
-func (x *HistogramBucket) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[8]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use HistogramBucket.ProtoReflect.Descriptor instead.
-func (*HistogramBucket) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{8}
-}
-
-func (x *HistogramBucket) GetLower() float64 {
-	if x != nil {
-		return x.Lower
-	}
-	return 0
-}
-
-func (x *HistogramBucket) GetUpper() float64 {
-	if x != nil {
-		return x.Upper
-	}
-	return 0
-}
-
-func (x *HistogramBucket) GetLowerInclusive() bool {
-	if x != nil {
-		return x.LowerInclusive
-	}
-	return false
-}
-
-func (x *HistogramBucket) GetUpperInclusive() bool {
-	if x != nil {
-		return x.UpperInclusive
-	}
-	return false
-}
-
-func (x *HistogramBucket) GetCount() float64 {
-	if x != nil {
-		return x.Count
-	}
-	return 0
-}
-
-// LabelSet names a series.
-type LabelSet struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Labels        map[string]string      `protobuf:"bytes,1,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *LabelSet) Reset() {
-	*x = LabelSet{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[9]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *LabelSet) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*LabelSet) ProtoMessage() {}
-
-func (x *LabelSet) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[9]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use LabelSet.ProtoReflect.Descriptor instead.
-func (*LabelSet) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{9}
-}
-
-func (x *LabelSet) GetLabels() map[string]string {
-	if x != nil {
-		return x.Labels
-	}
-	return nil
-}
-
-// ListSeriesRequest selects series.
-type ListSeriesRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Must contain at least one selector.
-	Selection     *Selection `protobuf:"bytes,1,opt,name=selection,proto3" json:"selection,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListSeriesRequest) Reset() {
-	*x = ListSeriesRequest{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[10]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListSeriesRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListSeriesRequest) ProtoMessage() {}
-
-func (x *ListSeriesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[10]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListSeriesRequest.ProtoReflect.Descriptor instead.
-func (*ListSeriesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{10}
-}
-
-func (x *ListSeriesRequest) GetSelection() *Selection {
-	if x != nil {
-		return x.Selection
-	}
-	return nil
-}
-
-// ListSeriesResponse lists series by their labels.
-type ListSeriesResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Series        []*LabelSet            `protobuf:"bytes,1,rep,name=series,proto3" json:"series,omitempty"`
-	Warnings      []string               `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListSeriesResponse) Reset() {
-	*x = ListSeriesResponse{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[11]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListSeriesResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListSeriesResponse) ProtoMessage() {}
-
-func (x *ListSeriesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[11]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListSeriesResponse.ProtoReflect.Descriptor instead.
-func (*ListSeriesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{11}
-}
-
-func (x *ListSeriesResponse) GetSeries() []*LabelSet {
-	if x != nil {
-		return x.Series
-	}
-	return nil
-}
-
-func (x *ListSeriesResponse) GetWarnings() []string {
-	if x != nil {
-		return x.Warnings
-	}
-	return nil
-}
-
-// ListLabelNamesRequest selects series.
-type ListLabelNamesRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Selection     *Selection             `protobuf:"bytes,1,opt,name=selection,proto3" json:"selection,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListLabelNamesRequest) Reset() {
-	*x = ListLabelNamesRequest{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[12]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListLabelNamesRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListLabelNamesRequest) ProtoMessage() {}
-
-func (x *ListLabelNamesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[12]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListLabelNamesRequest.ProtoReflect.Descriptor instead.
-func (*ListLabelNamesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{12}
-}
-
-func (x *ListLabelNamesRequest) GetSelection() *Selection {
-	if x != nil {
-		return x.Selection
-	}
-	return nil
-}
-
-// ListLabelNamesResponse lists names.
-type ListLabelNamesResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Names         []string               `protobuf:"bytes,1,rep,name=names,proto3" json:"names,omitempty"`
-	Warnings      []string               `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListLabelNamesResponse) Reset() {
-	*x = ListLabelNamesResponse{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[13]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListLabelNamesResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListLabelNamesResponse) ProtoMessage() {}
-
-func (x *ListLabelNamesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[13]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListLabelNamesResponse.ProtoReflect.Descriptor instead.
-func (*ListLabelNamesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{13}
-}
-
-func (x *ListLabelNamesResponse) GetNames() []string {
-	if x != nil {
-		return x.Names
-	}
-	return nil
-}
-
-func (x *ListLabelNamesResponse) GetWarnings() []string {
-	if x != nil {
-		return x.Warnings
-	}
-	return nil
-}
-
-// ListLabelValuesRequest selects series and one of their labels.
-type ListLabelValuesRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Label name. Use __name__ to list metric names.
-	Label         string     `protobuf:"bytes,1,opt,name=label,proto3" json:"label,omitempty"`
-	Selection     *Selection `protobuf:"bytes,2,opt,name=selection,proto3" json:"selection,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListLabelValuesRequest) Reset() {
-	*x = ListLabelValuesRequest{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[14]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListLabelValuesRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListLabelValuesRequest) ProtoMessage() {}
-
-func (x *ListLabelValuesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[14]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListLabelValuesRequest.ProtoReflect.Descriptor instead.
-func (*ListLabelValuesRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{14}
-}
-
-func (x *ListLabelValuesRequest) GetLabel() string {
-	if x != nil {
-		return x.Label
-	}
-	return ""
-}
-
-func (x *ListLabelValuesRequest) GetSelection() *Selection {
-	if x != nil {
-		return x.Selection
-	}
-	return nil
-}
-
-// ListLabelValuesResponse lists values.
-type ListLabelValuesResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Values        []string               `protobuf:"bytes,1,rep,name=values,proto3" json:"values,omitempty"`
-	Warnings      []string               `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListLabelValuesResponse) Reset() {
-	*x = ListLabelValuesResponse{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[15]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListLabelValuesResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListLabelValuesResponse) ProtoMessage() {}
-
-func (x *ListLabelValuesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[15]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListLabelValuesResponse.ProtoReflect.Descriptor instead.
-func (*ListLabelValuesResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{15}
-}
-
-func (x *ListLabelValuesResponse) GetValues() []string {
-	if x != nil {
-		return x.Values
-	}
-	return nil
-}
-
-func (x *ListLabelValuesResponse) GetWarnings() []string {
-	if x != nil {
-		return x.Warnings
-	}
-	return nil
-}
-
-// ListMetadataRequest selects metrics.
-type ListMetadataRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Empty matches all.
-	Metric string `protobuf:"bytes,1,opt,name=metric,proto3" json:"metric,omitempty"`
-	// Maximum number of results, 1 to 100000 (the default).
-	Limit         int32 `protobuf:"varint,2,opt,name=limit,proto3" json:"limit,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListMetadataRequest) Reset() {
-	*x = ListMetadataRequest{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[16]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListMetadataRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListMetadataRequest) ProtoMessage() {}
-
-func (x *ListMetadataRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[16]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListMetadataRequest.ProtoReflect.Descriptor instead.
-func (*ListMetadataRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{16}
-}
-
-func (x *ListMetadataRequest) GetMetric() string {
-	if x != nil {
-		return x.Metric
-	}
-	return ""
-}
-
-func (x *ListMetadataRequest) GetLimit() int32 {
-	if x != nil {
-		return x.Limit
-	}
-	return 0
-}
-
-// ListMetadataResponse lists metrics by name.
-type ListMetadataResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Metrics       []*MetricMetadata      `protobuf:"bytes,1,rep,name=metrics,proto3" json:"metrics,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ListMetadataResponse) Reset() {
-	*x = ListMetadataResponse{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[17]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ListMetadataResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ListMetadataResponse) ProtoMessage() {}
-
-func (x *ListMetadataResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[17]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ListMetadataResponse.ProtoReflect.Descriptor instead.
-func (*ListMetadataResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{17}
-}
-
-func (x *ListMetadataResponse) GetMetrics() []*MetricMetadata {
-	if x != nil {
-		return x.Metrics
-	}
-	return nil
-}
-
-// MetricMetadata is the most recently received metadata of a metric.
-type MetricMetadata struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Prometheus type: counter, gauge, histogram, summary or unknown.
-	Type          string `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"`
-	Unit          string `protobuf:"bytes,3,opt,name=unit,proto3" json:"unit,omitempty"`
-	Help          string `protobuf:"bytes,4,opt,name=help,proto3" json:"help,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *MetricMetadata) Reset() {
-	*x = MetricMetadata{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[18]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *MetricMetadata) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*MetricMetadata) ProtoMessage() {}
-
-func (x *MetricMetadata) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[18]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use MetricMetadata.ProtoReflect.Descriptor instead.
-func (*MetricMetadata) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{18}
-}
-
-func (x *MetricMetadata) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *MetricMetadata) GetType() string {
-	if x != nil {
-		return x.Type
-	}
-	return ""
-}
-
-func (x *MetricMetadata) GetUnit() string {
-	if x != nil {
-		return x.Unit
-	}
-	return ""
-}
-
-func (x *MetricMetadata) GetHelp() string {
-	if x != nil {
-		return x.Help
-	}
-	return ""
-}
-
-// QueryExemplarsRequest selects exemplars.
-type QueryExemplarsRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// PromQL expression. Exemplars of every series it selects are returned.
-	Query string `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
-	// Defaults to all retained data.
-	StartTime     *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
-	EndTime       *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=end_time,json=endTime,proto3" json:"end_time,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *QueryExemplarsRequest) Reset() {
-	*x = QueryExemplarsRequest{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[19]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *QueryExemplarsRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*QueryExemplarsRequest) ProtoMessage() {}
-
-func (x *QueryExemplarsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[19]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use QueryExemplarsRequest.ProtoReflect.Descriptor instead.
-func (*QueryExemplarsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{19}
-}
-
-func (x *QueryExemplarsRequest) GetQuery() string {
-	if x != nil {
-		return x.Query
-	}
-	return ""
-}
-
-func (x *QueryExemplarsRequest) GetStartTime() *timestamppb.Timestamp {
-	if x != nil {
-		return x.StartTime
-	}
-	return nil
-}
-
-func (x *QueryExemplarsRequest) GetEndTime() *timestamppb.Timestamp {
-	if x != nil {
-		return x.EndTime
-	}
-	return nil
-}
-
-// QueryExemplarsResponse lists exemplars by series.
-type QueryExemplarsResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Series        []*SeriesExemplars     `protobuf:"bytes,1,rep,name=series,proto3" json:"series,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *QueryExemplarsResponse) Reset() {
-	*x = QueryExemplarsResponse{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[20]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *QueryExemplarsResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*QueryExemplarsResponse) ProtoMessage() {}
-
-func (x *QueryExemplarsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[20]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use QueryExemplarsResponse.ProtoReflect.Descriptor instead.
-func (*QueryExemplarsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{20}
-}
-
-func (x *QueryExemplarsResponse) GetSeries() []*SeriesExemplars {
-	if x != nil {
-		return x.Series
-	}
-	return nil
-}
-
-// SeriesExemplars are the exemplars of a series.
-type SeriesExemplars struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	SeriesLabels  map[string]string      `protobuf:"bytes,1,rep,name=series_labels,json=seriesLabels,proto3" json:"series_labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Exemplars     []*Exemplar            `protobuf:"bytes,2,rep,name=exemplars,proto3" json:"exemplars,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *SeriesExemplars) Reset() {
-	*x = SeriesExemplars{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[21]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *SeriesExemplars) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*SeriesExemplars) ProtoMessage() {}
-
-func (x *SeriesExemplars) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[21]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use SeriesExemplars.ProtoReflect.Descriptor instead.
-func (*SeriesExemplars) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{21}
-}
-
-func (x *SeriesExemplars) GetSeriesLabels() map[string]string {
-	if x != nil {
-		return x.SeriesLabels
-	}
-	return nil
-}
-
-func (x *SeriesExemplars) GetExemplars() []*Exemplar {
-	if x != nil {
-		return x.Exemplars
 	}
 	return nil
 }
@@ -1417,7 +154,7 @@ type Exemplar struct {
 
 func (x *Exemplar) Reset() {
 	*x = Exemplar{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[22]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1429,7 +166,7 @@ func (x *Exemplar) String() string {
 func (*Exemplar) ProtoMessage() {}
 
 func (x *Exemplar) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[22]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1442,7 +179,7 @@ func (x *Exemplar) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Exemplar.ProtoReflect.Descriptor instead.
 func (*Exemplar) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{22}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Exemplar) GetLabels() map[string]string {
@@ -1464,97 +201,6 @@ func (x *Exemplar) GetTime() int64 {
 		return x.Time
 	}
 	return 0
-}
-
-// FormatQueryRequest contains an expression.
-type FormatQueryRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// PromQL.
-	Query         string `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *FormatQueryRequest) Reset() {
-	*x = FormatQueryRequest{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[23]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *FormatQueryRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*FormatQueryRequest) ProtoMessage() {}
-
-func (x *FormatQueryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[23]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use FormatQueryRequest.ProtoReflect.Descriptor instead.
-func (*FormatQueryRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{23}
-}
-
-func (x *FormatQueryRequest) GetQuery() string {
-	if x != nil {
-		return x.Query
-	}
-	return ""
-}
-
-// FormatQueryResponse contains the formatted expression.
-type FormatQueryResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Query         string                 `protobuf:"bytes,1,opt,name=query,proto3" json:"query,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *FormatQueryResponse) Reset() {
-	*x = FormatQueryResponse{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[24]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *FormatQueryResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*FormatQueryResponse) ProtoMessage() {}
-
-func (x *FormatQueryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[24]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use FormatQueryResponse.ProtoReflect.Descriptor instead.
-func (*FormatQueryResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{24}
-}
-
-func (x *FormatQueryResponse) GetQuery() string {
-	if x != nil {
-		return x.Query
-	}
-	return ""
 }
 
 // IncrementSeries holds increases of one counter or histogram.
@@ -1579,7 +225,7 @@ type IncrementSeries struct {
 
 func (x *IncrementSeries) Reset() {
 	*x = IncrementSeries{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[25]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1591,7 +237,7 @@ func (x *IncrementSeries) String() string {
 func (*IncrementSeries) ProtoMessage() {}
 
 func (x *IncrementSeries) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[25]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1604,7 +250,7 @@ func (x *IncrementSeries) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncrementSeries.ProtoReflect.Descriptor instead.
 func (*IncrementSeries) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{25}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *IncrementSeries) GetName() string {
@@ -1672,7 +318,7 @@ type Increment struct {
 
 func (x *Increment) Reset() {
 	*x = Increment{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[26]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1684,7 +330,7 @@ func (x *Increment) String() string {
 func (*Increment) ProtoMessage() {}
 
 func (x *Increment) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[26]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1697,7 +343,7 @@ func (x *Increment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Increment.ProtoReflect.Descriptor instead.
 func (*Increment) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{26}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Increment) GetTime() int64 {
@@ -1737,7 +383,7 @@ type Distribution struct {
 
 func (x *Distribution) Reset() {
 	*x = Distribution{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[27]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1749,7 +395,7 @@ func (x *Distribution) String() string {
 func (*Distribution) ProtoMessage() {}
 
 func (x *Distribution) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[27]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1762,7 +408,7 @@ func (x *Distribution) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Distribution.ProtoReflect.Descriptor instead.
 func (*Distribution) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{27}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Distribution) GetSum() float64 {
@@ -1810,7 +456,7 @@ type AddIncrementsRequest struct {
 
 func (x *AddIncrementsRequest) Reset() {
 	*x = AddIncrementsRequest{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[28]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1822,7 +468,7 @@ func (x *AddIncrementsRequest) String() string {
 func (*AddIncrementsRequest) ProtoMessage() {}
 
 func (x *AddIncrementsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[28]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1835,7 +481,7 @@ func (x *AddIncrementsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddIncrementsRequest.ProtoReflect.Descriptor instead.
 func (*AddIncrementsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{28}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *AddIncrementsRequest) GetSource() string {
@@ -1880,7 +526,7 @@ type Relabel struct {
 
 func (x *Relabel) Reset() {
 	*x = Relabel{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[29]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1892,7 +538,7 @@ func (x *Relabel) String() string {
 func (*Relabel) ProtoMessage() {}
 
 func (x *Relabel) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[29]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1905,7 +551,7 @@ func (x *Relabel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relabel.ProtoReflect.Descriptor instead.
 func (*Relabel) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{29}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Relabel) GetName() string {
@@ -1945,7 +591,7 @@ type AddIncrementsResponse struct {
 
 func (x *AddIncrementsResponse) Reset() {
 	*x = AddIncrementsResponse{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[30]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1957,7 +603,7 @@ func (x *AddIncrementsResponse) String() string {
 func (*AddIncrementsResponse) ProtoMessage() {}
 
 func (x *AddIncrementsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[30]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1970,7 +616,7 @@ func (x *AddIncrementsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddIncrementsResponse.ProtoReflect.Descriptor instead.
 func (*AddIncrementsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{30}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{8}
 }
 
 // ReadIncrementsRequest selects series and intervals.
@@ -1990,7 +636,7 @@ type ReadIncrementsRequest struct {
 
 func (x *ReadIncrementsRequest) Reset() {
 	*x = ReadIncrementsRequest{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[31]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2002,7 +648,7 @@ func (x *ReadIncrementsRequest) String() string {
 func (*ReadIncrementsRequest) ProtoMessage() {}
 
 func (x *ReadIncrementsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[31]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2015,7 +661,7 @@ func (x *ReadIncrementsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIncrementsRequest.ProtoReflect.Descriptor instead.
 func (*ReadIncrementsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{31}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ReadIncrementsRequest) GetSelectors() []string {
@@ -2056,7 +702,7 @@ type ReadIncrementsResponse struct {
 
 func (x *ReadIncrementsResponse) Reset() {
 	*x = ReadIncrementsResponse{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[32]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2068,7 +714,7 @@ func (x *ReadIncrementsResponse) String() string {
 func (*ReadIncrementsResponse) ProtoMessage() {}
 
 func (x *ReadIncrementsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[32]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2081,7 +727,7 @@ func (x *ReadIncrementsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIncrementsResponse.ProtoReflect.Descriptor instead.
 func (*ReadIncrementsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{32}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ReadIncrementsResponse) GetSeries() []*IncrementSeries {
@@ -2100,7 +746,7 @@ type GetLedgerRequest struct {
 
 func (x *GetLedgerRequest) Reset() {
 	*x = GetLedgerRequest{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[33]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2112,7 +758,7 @@ func (x *GetLedgerRequest) String() string {
 func (*GetLedgerRequest) ProtoMessage() {}
 
 func (x *GetLedgerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[33]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2125,7 +771,7 @@ func (x *GetLedgerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLedgerRequest.ProtoReflect.Descriptor instead.
 func (*GetLedgerRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{33}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{11}
 }
 
 // GetLedgerResponse counts the tenant's OTLP data points over the lifetime of the store. A
@@ -2153,7 +799,7 @@ type GetLedgerResponse struct {
 
 func (x *GetLedgerResponse) Reset() {
 	*x = GetLedgerResponse{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[34]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2165,7 +811,7 @@ func (x *GetLedgerResponse) String() string {
 func (*GetLedgerResponse) ProtoMessage() {}
 
 func (x *GetLedgerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[34]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2178,7 +824,7 @@ func (x *GetLedgerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLedgerResponse.ProtoReflect.Descriptor instead.
 func (*GetLedgerResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{34}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GetLedgerResponse) GetReceived() uint64 {
@@ -2248,114 +894,23 @@ var File_triflow_anomaly_v1_series_proto protoreflect.FileDescriptor
 
 const file_triflow_anomaly_v1_series_proto_rawDesc = "" +
 	"\n" +
-	"\x1ftriflow/anomaly/v1/series.proto\x12\x12triflow.anomaly.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"\xb1\x01\n" +
-	"\tSelection\x12\x1c\n" +
-	"\tselectors\x18\x01 \x03(\tR\tselectors\x129\n" +
+	"\x1ftriflow/anomaly/v1/series.proto\x12\x12triflow.anomaly.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"T\n" +
+	"\x16QueryPrometheusRequest\x12\x1a\n" +
+	"\bendpoint\x18\x01 \x01(\tR\bendpoint\x12\x1e\n" +
 	"\n" +
-	"start_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
-	"\bend_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12\x14\n" +
-	"\x05limit\x18\x04 \x01(\x05R\x05limit\"\xd6\x01\n" +
-	"\fQueryRequest\x12\x14\n" +
-	"\x05query\x18\x01 \x01(\tR\x05query\x12.\n" +
-	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x123\n" +
-	"\atimeout\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x14\n" +
-	"\x05limit\x18\x04 \x01(\x05R\x05limit\x125\n" +
-	"\blookback\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\blookback\"H\n" +
-	"\rQueryResponse\x127\n" +
-	"\x06result\x18\x01 \x01(\v2\x1f.triflow.anomaly.v1.QueryResultR\x06result\"\xcc\x02\n" +
-	"\x11QueryRangeRequest\x12\x14\n" +
-	"\x05query\x18\x01 \x01(\tR\x05query\x129\n" +
-	"\n" +
-	"start_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
-	"\bend_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12-\n" +
-	"\x04step\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x04step\x123\n" +
-	"\atimeout\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x14\n" +
-	"\x05limit\x18\x06 \x01(\x05R\x05limit\x125\n" +
-	"\blookback\x18\a \x01(\v2\x19.google.protobuf.DurationR\blookback\"M\n" +
-	"\x12QueryRangeResponse\x127\n" +
-	"\x06result\x18\x01 \x01(\v2\x1f.triflow.anomaly.v1.QueryResultR\x06result\"\xc1\x01\n" +
-	"\vQueryResult\x122\n" +
-	"\x04type\x18\x01 \x01(\x0e2\x1e.triflow.anomaly.v1.ResultTypeR\x04type\x128\n" +
-	"\x06series\x18\x02 \x03(\v2 .triflow.anomaly.v1.SampleStreamR\x06series\x12\x12\n" +
-	"\x04text\x18\x03 \x01(\tR\x04text\x12\x1a\n" +
-	"\bwarnings\x18\x04 \x03(\tR\bwarnings\x12\x14\n" +
-	"\x05infos\x18\x05 \x03(\tR\x05infos\"\x82\x02\n" +
-	"\fSampleStream\x12D\n" +
-	"\x06labels\x18\x01 \x03(\v2,.triflow.anomaly.v1.SampleStream.LabelsEntryR\x06labels\x12\x14\n" +
-	"\x05times\x18\x02 \x03(\x03R\x05times\x12\x16\n" +
-	"\x06values\x18\x03 \x03(\x01R\x06values\x12C\n" +
-	"\n" +
-	"histograms\x18\x04 \x03(\v2#.triflow.anomaly.v1.HistogramSampleR\n" +
-	"histograms\x1a9\n" +
-	"\vLabelsEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8c\x01\n" +
-	"\x0fHistogramSample\x12\x12\n" +
-	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x01R\x05count\x12\x10\n" +
-	"\x03sum\x18\x03 \x01(\x01R\x03sum\x12=\n" +
-	"\abuckets\x18\x04 \x03(\v2#.triflow.anomaly.v1.HistogramBucketR\abuckets\"\xa5\x01\n" +
-	"\x0fHistogramBucket\x12\x14\n" +
-	"\x05lower\x18\x01 \x01(\x01R\x05lower\x12\x14\n" +
-	"\x05upper\x18\x02 \x01(\x01R\x05upper\x12'\n" +
-	"\x0flower_inclusive\x18\x03 \x01(\bR\x0elowerInclusive\x12'\n" +
-	"\x0fupper_inclusive\x18\x04 \x01(\bR\x0eupperInclusive\x12\x14\n" +
-	"\x05count\x18\x05 \x01(\x01R\x05count\"\x87\x01\n" +
-	"\bLabelSet\x12@\n" +
-	"\x06labels\x18\x01 \x03(\v2(.triflow.anomaly.v1.LabelSet.LabelsEntryR\x06labels\x1a9\n" +
-	"\vLabelsEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"P\n" +
-	"\x11ListSeriesRequest\x12;\n" +
-	"\tselection\x18\x01 \x01(\v2\x1d.triflow.anomaly.v1.SelectionR\tselection\"f\n" +
-	"\x12ListSeriesResponse\x124\n" +
-	"\x06series\x18\x01 \x03(\v2\x1c.triflow.anomaly.v1.LabelSetR\x06series\x12\x1a\n" +
-	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"T\n" +
-	"\x15ListLabelNamesRequest\x12;\n" +
-	"\tselection\x18\x01 \x01(\v2\x1d.triflow.anomaly.v1.SelectionR\tselection\"J\n" +
-	"\x16ListLabelNamesResponse\x12\x14\n" +
-	"\x05names\x18\x01 \x03(\tR\x05names\x12\x1a\n" +
-	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"k\n" +
-	"\x16ListLabelValuesRequest\x12\x14\n" +
-	"\x05label\x18\x01 \x01(\tR\x05label\x12;\n" +
-	"\tselection\x18\x02 \x01(\v2\x1d.triflow.anomaly.v1.SelectionR\tselection\"M\n" +
-	"\x17ListLabelValuesResponse\x12\x16\n" +
-	"\x06values\x18\x01 \x03(\tR\x06values\x12\x1a\n" +
-	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"C\n" +
-	"\x13ListMetadataRequest\x12\x16\n" +
-	"\x06metric\x18\x01 \x01(\tR\x06metric\x12\x14\n" +
-	"\x05limit\x18\x02 \x01(\x05R\x05limit\"T\n" +
-	"\x14ListMetadataResponse\x12<\n" +
-	"\ametrics\x18\x01 \x03(\v2\".triflow.anomaly.v1.MetricMetadataR\ametrics\"`\n" +
-	"\x0eMetricMetadata\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04type\x18\x02 \x01(\tR\x04type\x12\x12\n" +
-	"\x04unit\x18\x03 \x01(\tR\x04unit\x12\x12\n" +
-	"\x04help\x18\x04 \x01(\tR\x04help\"\x9f\x01\n" +
-	"\x15QueryExemplarsRequest\x12\x14\n" +
-	"\x05query\x18\x01 \x01(\tR\x05query\x129\n" +
-	"\n" +
-	"start_time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x125\n" +
-	"\bend_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\"U\n" +
-	"\x16QueryExemplarsResponse\x12;\n" +
-	"\x06series\x18\x01 \x03(\v2#.triflow.anomaly.v1.SeriesExemplarsR\x06series\"\xea\x01\n" +
-	"\x0fSeriesExemplars\x12Z\n" +
-	"\rseries_labels\x18\x01 \x03(\v25.triflow.anomaly.v1.SeriesExemplars.SeriesLabelsEntryR\fseriesLabels\x12:\n" +
-	"\texemplars\x18\x02 \x03(\v2\x1c.triflow.anomaly.v1.ExemplarR\texemplars\x1a?\n" +
-	"\x11SeriesLabelsEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb1\x01\n" +
+	"parameters\x18\x02 \x01(\tR\n" +
+	"parameters\"_\n" +
+	"\x17QueryPrometheusResponse\x12\x12\n" +
+	"\x04data\x18\x01 \x01(\fR\x04data\x12\x1a\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12\x14\n" +
+	"\x05infos\x18\x03 \x03(\tR\x05infos\"\xb1\x01\n" +
 	"\bExemplar\x12@\n" +
 	"\x06labels\x18\x01 \x03(\v2(.triflow.anomaly.v1.Exemplar.LabelsEntryR\x06labels\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x01R\x05value\x12\x12\n" +
 	"\x04time\x18\x03 \x01(\x03R\x04time\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"*\n" +
-	"\x12FormatQueryRequest\x12\x14\n" +
-	"\x05query\x18\x01 \x01(\tR\x05query\"+\n" +
-	"\x13FormatQueryResponse\x12\x14\n" +
-	"\x05query\x18\x01 \x01(\tR\x05query\"\x8d\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8d\x03\n" +
 	"\x0fIncrementSeries\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12G\n" +
 	"\x06labels\x18\x02 \x03(\v2/.triflow.anomaly.v1.IncrementSeries.LabelsEntryR\x06labels\x12=\n" +
@@ -2430,25 +985,9 @@ const file_triflow_anomaly_v1_series_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1aG\n" +
 	"\x19UnevaluatedLogPointsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01*\x89\x01\n" +
-	"\n" +
-	"ResultType\x12\x1b\n" +
-	"\x17RESULT_TYPE_UNSPECIFIED\x10\x00\x12\x16\n" +
-	"\x12RESULT_TYPE_SCALAR\x10\x01\x12\x16\n" +
-	"\x12RESULT_TYPE_STRING\x10\x02\x12\x16\n" +
-	"\x12RESULT_TYPE_VECTOR\x10\x03\x12\x16\n" +
-	"\x12RESULT_TYPE_MATRIX\x10\x042\xc1\b\n" +
-	"\rSeriesService\x12L\n" +
-	"\x05Query\x12 .triflow.anomaly.v1.QueryRequest\x1a!.triflow.anomaly.v1.QueryResponse\x12[\n" +
-	"\n" +
-	"QueryRange\x12%.triflow.anomaly.v1.QueryRangeRequest\x1a&.triflow.anomaly.v1.QueryRangeResponse\x12[\n" +
-	"\n" +
-	"ListSeries\x12%.triflow.anomaly.v1.ListSeriesRequest\x1a&.triflow.anomaly.v1.ListSeriesResponse\x12g\n" +
-	"\x0eListLabelNames\x12).triflow.anomaly.v1.ListLabelNamesRequest\x1a*.triflow.anomaly.v1.ListLabelNamesResponse\x12j\n" +
-	"\x0fListLabelValues\x12*.triflow.anomaly.v1.ListLabelValuesRequest\x1a+.triflow.anomaly.v1.ListLabelValuesResponse\x12a\n" +
-	"\fListMetadata\x12'.triflow.anomaly.v1.ListMetadataRequest\x1a(.triflow.anomaly.v1.ListMetadataResponse\x12g\n" +
-	"\x0eQueryExemplars\x12).triflow.anomaly.v1.QueryExemplarsRequest\x1a*.triflow.anomaly.v1.QueryExemplarsResponse\x12^\n" +
-	"\vFormatQuery\x12&.triflow.anomaly.v1.FormatQueryRequest\x1a'.triflow.anomaly.v1.FormatQueryResponse\x12d\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x012\xa4\x03\n" +
+	"\rSeriesService\x12j\n" +
+	"\x0fQueryPrometheus\x12*.triflow.anomaly.v1.QueryPrometheusRequest\x1a+.triflow.anomaly.v1.QueryPrometheusResponse\x12d\n" +
 	"\rAddIncrements\x12(.triflow.anomaly.v1.AddIncrementsRequest\x1a).triflow.anomaly.v1.AddIncrementsResponse\x12g\n" +
 	"\x0eReadIncrements\x12).triflow.anomaly.v1.ReadIncrementsRequest\x1a*.triflow.anomaly.v1.ReadIncrementsResponse\x12X\n" +
 	"\tGetLedger\x12$.triflow.anomaly.v1.GetLedgerRequest\x1a%.triflow.anomaly.v1.GetLedgerResponseB\xd2\x01\n" +
@@ -2466,132 +1005,63 @@ func file_triflow_anomaly_v1_series_proto_rawDescGZIP() []byte {
 	return file_triflow_anomaly_v1_series_proto_rawDescData
 }
 
-var file_triflow_anomaly_v1_series_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_triflow_anomaly_v1_series_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
+var file_triflow_anomaly_v1_series_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_triflow_anomaly_v1_series_proto_goTypes = []any{
-	(ResultType)(0),                 // 0: triflow.anomaly.v1.ResultType
-	(*Selection)(nil),               // 1: triflow.anomaly.v1.Selection
-	(*QueryRequest)(nil),            // 2: triflow.anomaly.v1.QueryRequest
-	(*QueryResponse)(nil),           // 3: triflow.anomaly.v1.QueryResponse
-	(*QueryRangeRequest)(nil),       // 4: triflow.anomaly.v1.QueryRangeRequest
-	(*QueryRangeResponse)(nil),      // 5: triflow.anomaly.v1.QueryRangeResponse
-	(*QueryResult)(nil),             // 6: triflow.anomaly.v1.QueryResult
-	(*SampleStream)(nil),            // 7: triflow.anomaly.v1.SampleStream
-	(*HistogramSample)(nil),         // 8: triflow.anomaly.v1.HistogramSample
-	(*HistogramBucket)(nil),         // 9: triflow.anomaly.v1.HistogramBucket
-	(*LabelSet)(nil),                // 10: triflow.anomaly.v1.LabelSet
-	(*ListSeriesRequest)(nil),       // 11: triflow.anomaly.v1.ListSeriesRequest
-	(*ListSeriesResponse)(nil),      // 12: triflow.anomaly.v1.ListSeriesResponse
-	(*ListLabelNamesRequest)(nil),   // 13: triflow.anomaly.v1.ListLabelNamesRequest
-	(*ListLabelNamesResponse)(nil),  // 14: triflow.anomaly.v1.ListLabelNamesResponse
-	(*ListLabelValuesRequest)(nil),  // 15: triflow.anomaly.v1.ListLabelValuesRequest
-	(*ListLabelValuesResponse)(nil), // 16: triflow.anomaly.v1.ListLabelValuesResponse
-	(*ListMetadataRequest)(nil),     // 17: triflow.anomaly.v1.ListMetadataRequest
-	(*ListMetadataResponse)(nil),    // 18: triflow.anomaly.v1.ListMetadataResponse
-	(*MetricMetadata)(nil),          // 19: triflow.anomaly.v1.MetricMetadata
-	(*QueryExemplarsRequest)(nil),   // 20: triflow.anomaly.v1.QueryExemplarsRequest
-	(*QueryExemplarsResponse)(nil),  // 21: triflow.anomaly.v1.QueryExemplarsResponse
-	(*SeriesExemplars)(nil),         // 22: triflow.anomaly.v1.SeriesExemplars
-	(*Exemplar)(nil),                // 23: triflow.anomaly.v1.Exemplar
-	(*FormatQueryRequest)(nil),      // 24: triflow.anomaly.v1.FormatQueryRequest
-	(*FormatQueryResponse)(nil),     // 25: triflow.anomaly.v1.FormatQueryResponse
-	(*IncrementSeries)(nil),         // 26: triflow.anomaly.v1.IncrementSeries
-	(*Increment)(nil),               // 27: triflow.anomaly.v1.Increment
-	(*Distribution)(nil),            // 28: triflow.anomaly.v1.Distribution
-	(*AddIncrementsRequest)(nil),    // 29: triflow.anomaly.v1.AddIncrementsRequest
-	(*Relabel)(nil),                 // 30: triflow.anomaly.v1.Relabel
-	(*AddIncrementsResponse)(nil),   // 31: triflow.anomaly.v1.AddIncrementsResponse
-	(*ReadIncrementsRequest)(nil),   // 32: triflow.anomaly.v1.ReadIncrementsRequest
-	(*ReadIncrementsResponse)(nil),  // 33: triflow.anomaly.v1.ReadIncrementsResponse
-	(*GetLedgerRequest)(nil),        // 34: triflow.anomaly.v1.GetLedgerRequest
-	(*GetLedgerResponse)(nil),       // 35: triflow.anomaly.v1.GetLedgerResponse
-	nil,                             // 36: triflow.anomaly.v1.SampleStream.LabelsEntry
-	nil,                             // 37: triflow.anomaly.v1.LabelSet.LabelsEntry
-	nil,                             // 38: triflow.anomaly.v1.SeriesExemplars.SeriesLabelsEntry
-	nil,                             // 39: triflow.anomaly.v1.Exemplar.LabelsEntry
-	nil,                             // 40: triflow.anomaly.v1.IncrementSeries.LabelsEntry
-	nil,                             // 41: triflow.anomaly.v1.GetLedgerResponse.DiscardedEntry
-	nil,                             // 42: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedEntry
-	nil,                             // 43: triflow.anomaly.v1.GetLedgerResponse.DiscardedSpanIncrementsEntry
-	nil,                             // 44: triflow.anomaly.v1.GetLedgerResponse.DiscardedLogIncrementsEntry
-	nil,                             // 45: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedSpanPointsEntry
-	nil,                             // 46: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedLogPointsEntry
-	(*timestamppb.Timestamp)(nil),   // 47: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),     // 48: google.protobuf.Duration
+	(*QueryPrometheusRequest)(nil),  // 0: triflow.anomaly.v1.QueryPrometheusRequest
+	(*QueryPrometheusResponse)(nil), // 1: triflow.anomaly.v1.QueryPrometheusResponse
+	(*Exemplar)(nil),                // 2: triflow.anomaly.v1.Exemplar
+	(*IncrementSeries)(nil),         // 3: triflow.anomaly.v1.IncrementSeries
+	(*Increment)(nil),               // 4: triflow.anomaly.v1.Increment
+	(*Distribution)(nil),            // 5: triflow.anomaly.v1.Distribution
+	(*AddIncrementsRequest)(nil),    // 6: triflow.anomaly.v1.AddIncrementsRequest
+	(*Relabel)(nil),                 // 7: triflow.anomaly.v1.Relabel
+	(*AddIncrementsResponse)(nil),   // 8: triflow.anomaly.v1.AddIncrementsResponse
+	(*ReadIncrementsRequest)(nil),   // 9: triflow.anomaly.v1.ReadIncrementsRequest
+	(*ReadIncrementsResponse)(nil),  // 10: triflow.anomaly.v1.ReadIncrementsResponse
+	(*GetLedgerRequest)(nil),        // 11: triflow.anomaly.v1.GetLedgerRequest
+	(*GetLedgerResponse)(nil),       // 12: triflow.anomaly.v1.GetLedgerResponse
+	nil,                             // 13: triflow.anomaly.v1.Exemplar.LabelsEntry
+	nil,                             // 14: triflow.anomaly.v1.IncrementSeries.LabelsEntry
+	nil,                             // 15: triflow.anomaly.v1.GetLedgerResponse.DiscardedEntry
+	nil,                             // 16: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedEntry
+	nil,                             // 17: triflow.anomaly.v1.GetLedgerResponse.DiscardedSpanIncrementsEntry
+	nil,                             // 18: triflow.anomaly.v1.GetLedgerResponse.DiscardedLogIncrementsEntry
+	nil,                             // 19: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedSpanPointsEntry
+	nil,                             // 20: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedLogPointsEntry
+	(*timestamppb.Timestamp)(nil),   // 21: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),     // 22: google.protobuf.Duration
 }
 var file_triflow_anomaly_v1_series_proto_depIdxs = []int32{
-	47, // 0: triflow.anomaly.v1.Selection.start_time:type_name -> google.protobuf.Timestamp
-	47, // 1: triflow.anomaly.v1.Selection.end_time:type_name -> google.protobuf.Timestamp
-	47, // 2: triflow.anomaly.v1.QueryRequest.time:type_name -> google.protobuf.Timestamp
-	48, // 3: triflow.anomaly.v1.QueryRequest.timeout:type_name -> google.protobuf.Duration
-	48, // 4: triflow.anomaly.v1.QueryRequest.lookback:type_name -> google.protobuf.Duration
-	6,  // 5: triflow.anomaly.v1.QueryResponse.result:type_name -> triflow.anomaly.v1.QueryResult
-	47, // 6: triflow.anomaly.v1.QueryRangeRequest.start_time:type_name -> google.protobuf.Timestamp
-	47, // 7: triflow.anomaly.v1.QueryRangeRequest.end_time:type_name -> google.protobuf.Timestamp
-	48, // 8: triflow.anomaly.v1.QueryRangeRequest.step:type_name -> google.protobuf.Duration
-	48, // 9: triflow.anomaly.v1.QueryRangeRequest.timeout:type_name -> google.protobuf.Duration
-	48, // 10: triflow.anomaly.v1.QueryRangeRequest.lookback:type_name -> google.protobuf.Duration
-	6,  // 11: triflow.anomaly.v1.QueryRangeResponse.result:type_name -> triflow.anomaly.v1.QueryResult
-	0,  // 12: triflow.anomaly.v1.QueryResult.type:type_name -> triflow.anomaly.v1.ResultType
-	7,  // 13: triflow.anomaly.v1.QueryResult.series:type_name -> triflow.anomaly.v1.SampleStream
-	36, // 14: triflow.anomaly.v1.SampleStream.labels:type_name -> triflow.anomaly.v1.SampleStream.LabelsEntry
-	8,  // 15: triflow.anomaly.v1.SampleStream.histograms:type_name -> triflow.anomaly.v1.HistogramSample
-	9,  // 16: triflow.anomaly.v1.HistogramSample.buckets:type_name -> triflow.anomaly.v1.HistogramBucket
-	37, // 17: triflow.anomaly.v1.LabelSet.labels:type_name -> triflow.anomaly.v1.LabelSet.LabelsEntry
-	1,  // 18: triflow.anomaly.v1.ListSeriesRequest.selection:type_name -> triflow.anomaly.v1.Selection
-	10, // 19: triflow.anomaly.v1.ListSeriesResponse.series:type_name -> triflow.anomaly.v1.LabelSet
-	1,  // 20: triflow.anomaly.v1.ListLabelNamesRequest.selection:type_name -> triflow.anomaly.v1.Selection
-	1,  // 21: triflow.anomaly.v1.ListLabelValuesRequest.selection:type_name -> triflow.anomaly.v1.Selection
-	19, // 22: triflow.anomaly.v1.ListMetadataResponse.metrics:type_name -> triflow.anomaly.v1.MetricMetadata
-	47, // 23: triflow.anomaly.v1.QueryExemplarsRequest.start_time:type_name -> google.protobuf.Timestamp
-	47, // 24: triflow.anomaly.v1.QueryExemplarsRequest.end_time:type_name -> google.protobuf.Timestamp
-	22, // 25: triflow.anomaly.v1.QueryExemplarsResponse.series:type_name -> triflow.anomaly.v1.SeriesExemplars
-	38, // 26: triflow.anomaly.v1.SeriesExemplars.series_labels:type_name -> triflow.anomaly.v1.SeriesExemplars.SeriesLabelsEntry
-	23, // 27: triflow.anomaly.v1.SeriesExemplars.exemplars:type_name -> triflow.anomaly.v1.Exemplar
-	39, // 28: triflow.anomaly.v1.Exemplar.labels:type_name -> triflow.anomaly.v1.Exemplar.LabelsEntry
-	40, // 29: triflow.anomaly.v1.IncrementSeries.labels:type_name -> triflow.anomaly.v1.IncrementSeries.LabelsEntry
-	27, // 30: triflow.anomaly.v1.IncrementSeries.increments:type_name -> triflow.anomaly.v1.Increment
-	23, // 31: triflow.anomaly.v1.IncrementSeries.exemplars:type_name -> triflow.anomaly.v1.Exemplar
-	28, // 32: triflow.anomaly.v1.Increment.distribution:type_name -> triflow.anomaly.v1.Distribution
-	26, // 33: triflow.anomaly.v1.AddIncrementsRequest.series:type_name -> triflow.anomaly.v1.IncrementSeries
-	30, // 34: triflow.anomaly.v1.AddIncrementsRequest.relabels:type_name -> triflow.anomaly.v1.Relabel
-	47, // 35: triflow.anomaly.v1.ReadIncrementsRequest.start_time:type_name -> google.protobuf.Timestamp
-	47, // 36: triflow.anomaly.v1.ReadIncrementsRequest.end_time:type_name -> google.protobuf.Timestamp
-	48, // 37: triflow.anomaly.v1.ReadIncrementsRequest.step:type_name -> google.protobuf.Duration
-	26, // 38: triflow.anomaly.v1.ReadIncrementsResponse.series:type_name -> triflow.anomaly.v1.IncrementSeries
-	41, // 39: triflow.anomaly.v1.GetLedgerResponse.discarded:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedEntry
-	42, // 40: triflow.anomaly.v1.GetLedgerResponse.unevaluated:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedEntry
-	43, // 41: triflow.anomaly.v1.GetLedgerResponse.discarded_span_increments:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedSpanIncrementsEntry
-	44, // 42: triflow.anomaly.v1.GetLedgerResponse.discarded_log_increments:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedLogIncrementsEntry
-	45, // 43: triflow.anomaly.v1.GetLedgerResponse.unevaluated_span_points:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedSpanPointsEntry
-	46, // 44: triflow.anomaly.v1.GetLedgerResponse.unevaluated_log_points:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedLogPointsEntry
-	2,  // 45: triflow.anomaly.v1.SeriesService.Query:input_type -> triflow.anomaly.v1.QueryRequest
-	4,  // 46: triflow.anomaly.v1.SeriesService.QueryRange:input_type -> triflow.anomaly.v1.QueryRangeRequest
-	11, // 47: triflow.anomaly.v1.SeriesService.ListSeries:input_type -> triflow.anomaly.v1.ListSeriesRequest
-	13, // 48: triflow.anomaly.v1.SeriesService.ListLabelNames:input_type -> triflow.anomaly.v1.ListLabelNamesRequest
-	15, // 49: triflow.anomaly.v1.SeriesService.ListLabelValues:input_type -> triflow.anomaly.v1.ListLabelValuesRequest
-	17, // 50: triflow.anomaly.v1.SeriesService.ListMetadata:input_type -> triflow.anomaly.v1.ListMetadataRequest
-	20, // 51: triflow.anomaly.v1.SeriesService.QueryExemplars:input_type -> triflow.anomaly.v1.QueryExemplarsRequest
-	24, // 52: triflow.anomaly.v1.SeriesService.FormatQuery:input_type -> triflow.anomaly.v1.FormatQueryRequest
-	29, // 53: triflow.anomaly.v1.SeriesService.AddIncrements:input_type -> triflow.anomaly.v1.AddIncrementsRequest
-	32, // 54: triflow.anomaly.v1.SeriesService.ReadIncrements:input_type -> triflow.anomaly.v1.ReadIncrementsRequest
-	34, // 55: triflow.anomaly.v1.SeriesService.GetLedger:input_type -> triflow.anomaly.v1.GetLedgerRequest
-	3,  // 56: triflow.anomaly.v1.SeriesService.Query:output_type -> triflow.anomaly.v1.QueryResponse
-	5,  // 57: triflow.anomaly.v1.SeriesService.QueryRange:output_type -> triflow.anomaly.v1.QueryRangeResponse
-	12, // 58: triflow.anomaly.v1.SeriesService.ListSeries:output_type -> triflow.anomaly.v1.ListSeriesResponse
-	14, // 59: triflow.anomaly.v1.SeriesService.ListLabelNames:output_type -> triflow.anomaly.v1.ListLabelNamesResponse
-	16, // 60: triflow.anomaly.v1.SeriesService.ListLabelValues:output_type -> triflow.anomaly.v1.ListLabelValuesResponse
-	18, // 61: triflow.anomaly.v1.SeriesService.ListMetadata:output_type -> triflow.anomaly.v1.ListMetadataResponse
-	21, // 62: triflow.anomaly.v1.SeriesService.QueryExemplars:output_type -> triflow.anomaly.v1.QueryExemplarsResponse
-	25, // 63: triflow.anomaly.v1.SeriesService.FormatQuery:output_type -> triflow.anomaly.v1.FormatQueryResponse
-	31, // 64: triflow.anomaly.v1.SeriesService.AddIncrements:output_type -> triflow.anomaly.v1.AddIncrementsResponse
-	33, // 65: triflow.anomaly.v1.SeriesService.ReadIncrements:output_type -> triflow.anomaly.v1.ReadIncrementsResponse
-	35, // 66: triflow.anomaly.v1.SeriesService.GetLedger:output_type -> triflow.anomaly.v1.GetLedgerResponse
-	56, // [56:67] is the sub-list for method output_type
-	45, // [45:56] is the sub-list for method input_type
-	45, // [45:45] is the sub-list for extension type_name
-	45, // [45:45] is the sub-list for extension extendee
-	0,  // [0:45] is the sub-list for field type_name
+	13, // 0: triflow.anomaly.v1.Exemplar.labels:type_name -> triflow.anomaly.v1.Exemplar.LabelsEntry
+	14, // 1: triflow.anomaly.v1.IncrementSeries.labels:type_name -> triflow.anomaly.v1.IncrementSeries.LabelsEntry
+	4,  // 2: triflow.anomaly.v1.IncrementSeries.increments:type_name -> triflow.anomaly.v1.Increment
+	2,  // 3: triflow.anomaly.v1.IncrementSeries.exemplars:type_name -> triflow.anomaly.v1.Exemplar
+	5,  // 4: triflow.anomaly.v1.Increment.distribution:type_name -> triflow.anomaly.v1.Distribution
+	3,  // 5: triflow.anomaly.v1.AddIncrementsRequest.series:type_name -> triflow.anomaly.v1.IncrementSeries
+	7,  // 6: triflow.anomaly.v1.AddIncrementsRequest.relabels:type_name -> triflow.anomaly.v1.Relabel
+	21, // 7: triflow.anomaly.v1.ReadIncrementsRequest.start_time:type_name -> google.protobuf.Timestamp
+	21, // 8: triflow.anomaly.v1.ReadIncrementsRequest.end_time:type_name -> google.protobuf.Timestamp
+	22, // 9: triflow.anomaly.v1.ReadIncrementsRequest.step:type_name -> google.protobuf.Duration
+	3,  // 10: triflow.anomaly.v1.ReadIncrementsResponse.series:type_name -> triflow.anomaly.v1.IncrementSeries
+	15, // 11: triflow.anomaly.v1.GetLedgerResponse.discarded:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedEntry
+	16, // 12: triflow.anomaly.v1.GetLedgerResponse.unevaluated:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedEntry
+	17, // 13: triflow.anomaly.v1.GetLedgerResponse.discarded_span_increments:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedSpanIncrementsEntry
+	18, // 14: triflow.anomaly.v1.GetLedgerResponse.discarded_log_increments:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedLogIncrementsEntry
+	19, // 15: triflow.anomaly.v1.GetLedgerResponse.unevaluated_span_points:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedSpanPointsEntry
+	20, // 16: triflow.anomaly.v1.GetLedgerResponse.unevaluated_log_points:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedLogPointsEntry
+	0,  // 17: triflow.anomaly.v1.SeriesService.QueryPrometheus:input_type -> triflow.anomaly.v1.QueryPrometheusRequest
+	6,  // 18: triflow.anomaly.v1.SeriesService.AddIncrements:input_type -> triflow.anomaly.v1.AddIncrementsRequest
+	9,  // 19: triflow.anomaly.v1.SeriesService.ReadIncrements:input_type -> triflow.anomaly.v1.ReadIncrementsRequest
+	11, // 20: triflow.anomaly.v1.SeriesService.GetLedger:input_type -> triflow.anomaly.v1.GetLedgerRequest
+	1,  // 21: triflow.anomaly.v1.SeriesService.QueryPrometheus:output_type -> triflow.anomaly.v1.QueryPrometheusResponse
+	8,  // 22: triflow.anomaly.v1.SeriesService.AddIncrements:output_type -> triflow.anomaly.v1.AddIncrementsResponse
+	10, // 23: triflow.anomaly.v1.SeriesService.ReadIncrements:output_type -> triflow.anomaly.v1.ReadIncrementsResponse
+	12, // 24: triflow.anomaly.v1.SeriesService.GetLedger:output_type -> triflow.anomaly.v1.GetLedgerResponse
+	21, // [21:25] is the sub-list for method output_type
+	17, // [17:21] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_triflow_anomaly_v1_series_proto_init() }
@@ -2604,14 +1074,13 @@ func file_triflow_anomaly_v1_series_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_anomaly_v1_series_proto_rawDesc), len(file_triflow_anomaly_v1_series_proto_rawDesc)),
-			NumEnums:      1,
-			NumMessages:   46,
+			NumEnums:      0,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
 		GoTypes:           file_triflow_anomaly_v1_series_proto_goTypes,
 		DependencyIndexes: file_triflow_anomaly_v1_series_proto_depIdxs,
-		EnumInfos:         file_triflow_anomaly_v1_series_proto_enumTypes,
 		MessageInfos:      file_triflow_anomaly_v1_series_proto_msgTypes,
 	}.Build()
 	File_triflow_anomaly_v1_series_proto = out.File

@@ -19,14 +19,7 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	SeriesService_Query_FullMethodName           = "/triflow.anomaly.v1.SeriesService/Query"
-	SeriesService_QueryRange_FullMethodName      = "/triflow.anomaly.v1.SeriesService/QueryRange"
-	SeriesService_ListSeries_FullMethodName      = "/triflow.anomaly.v1.SeriesService/ListSeries"
-	SeriesService_ListLabelNames_FullMethodName  = "/triflow.anomaly.v1.SeriesService/ListLabelNames"
-	SeriesService_ListLabelValues_FullMethodName = "/triflow.anomaly.v1.SeriesService/ListLabelValues"
-	SeriesService_ListMetadata_FullMethodName    = "/triflow.anomaly.v1.SeriesService/ListMetadata"
-	SeriesService_QueryExemplars_FullMethodName  = "/triflow.anomaly.v1.SeriesService/QueryExemplars"
-	SeriesService_FormatQuery_FullMethodName     = "/triflow.anomaly.v1.SeriesService/FormatQuery"
+	SeriesService_QueryPrometheus_FullMethodName = "/triflow.anomaly.v1.SeriesService/QueryPrometheus"
 	SeriesService_AddIncrements_FullMethodName   = "/triflow.anomaly.v1.SeriesService/AddIncrements"
 	SeriesService_ReadIncrements_FullMethodName  = "/triflow.anomaly.v1.SeriesService/ReadIncrements"
 	SeriesService_GetLedger_FullMethodName       = "/triflow.anomaly.v1.SeriesService/GetLedger"
@@ -44,23 +37,9 @@ const (
 // queries run concurrently. Every method can return INVALID_ARGUMENT, DEADLINE_EXCEEDED, or
 // UNAVAILABLE after shutdown.
 type SeriesServiceClient interface {
-	// Query evaluates an instant query. Errors: FAILED_PRECONDITION if evaluation fails;
-	// RESOURCE_EXHAUSTED if a limit is exceeded.
-	Query(ctx context.Context, in *QueryRequest, opts ...grpc.CallOption) (*QueryResponse, error)
-	// QueryRange evaluates a range query. It returns the same errors as Query.
-	QueryRange(ctx context.Context, in *QueryRangeRequest, opts ...grpc.CallOption) (*QueryRangeResponse, error)
-	// ListSeries returns the label sets of the series that match.
-	ListSeries(ctx context.Context, in *ListSeriesRequest, opts ...grpc.CallOption) (*ListSeriesResponse, error)
-	// ListLabelNames returns sorted label names.
-	ListLabelNames(ctx context.Context, in *ListLabelNamesRequest, opts ...grpc.CallOption) (*ListLabelNamesResponse, error)
-	// ListLabelValues returns the sorted values of a label.
-	ListLabelValues(ctx context.Context, in *ListLabelValuesRequest, opts ...grpc.CallOption) (*ListLabelValuesResponse, error)
-	// ListMetadata returns the type, unit and description of metrics received since startup.
-	ListMetadata(ctx context.Context, in *ListMetadataRequest, opts ...grpc.CallOption) (*ListMetadataResponse, error)
-	// QueryExemplars returns the exemplars of the series that an expression selects.
-	QueryExemplars(ctx context.Context, in *QueryExemplarsRequest, opts ...grpc.CallOption) (*QueryExemplarsResponse, error)
-	// FormatQuery pretty-prints a PromQL expression.
-	FormatQuery(ctx context.Context, in *FormatQueryRequest, opts ...grpc.CallOption) (*FormatQueryResponse, error)
+	// QueryPrometheus answers a request to the Prometheus HTTP API. Errors: NOT_FOUND for an unknown
+	// endpoint; FAILED_PRECONDITION if evaluation fails; RESOURCE_EXHAUSTED if a limit is exceeded.
+	QueryPrometheus(ctx context.Context, in *QueryPrometheusRequest, opts ...grpc.CallOption) (*QueryPrometheusResponse, error)
 	// AddIncrements adds to counters and histograms that Triflow derives from spans and logs. Addition
 	// is commutative, so the stored series do not depend on the order or grouping of requests. The
 	// request is durable on return and is applied once, however often it is retried.
@@ -80,80 +59,10 @@ func NewSeriesServiceClient(cc grpc.ClientConnInterface) SeriesServiceClient {
 	return &seriesServiceClient{cc}
 }
 
-func (c *seriesServiceClient) Query(ctx context.Context, in *QueryRequest, opts ...grpc.CallOption) (*QueryResponse, error) {
+func (c *seriesServiceClient) QueryPrometheus(ctx context.Context, in *QueryPrometheusRequest, opts ...grpc.CallOption) (*QueryPrometheusResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(QueryResponse)
-	err := c.cc.Invoke(ctx, SeriesService_Query_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *seriesServiceClient) QueryRange(ctx context.Context, in *QueryRangeRequest, opts ...grpc.CallOption) (*QueryRangeResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(QueryRangeResponse)
-	err := c.cc.Invoke(ctx, SeriesService_QueryRange_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *seriesServiceClient) ListSeries(ctx context.Context, in *ListSeriesRequest, opts ...grpc.CallOption) (*ListSeriesResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ListSeriesResponse)
-	err := c.cc.Invoke(ctx, SeriesService_ListSeries_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *seriesServiceClient) ListLabelNames(ctx context.Context, in *ListLabelNamesRequest, opts ...grpc.CallOption) (*ListLabelNamesResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ListLabelNamesResponse)
-	err := c.cc.Invoke(ctx, SeriesService_ListLabelNames_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *seriesServiceClient) ListLabelValues(ctx context.Context, in *ListLabelValuesRequest, opts ...grpc.CallOption) (*ListLabelValuesResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ListLabelValuesResponse)
-	err := c.cc.Invoke(ctx, SeriesService_ListLabelValues_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *seriesServiceClient) ListMetadata(ctx context.Context, in *ListMetadataRequest, opts ...grpc.CallOption) (*ListMetadataResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ListMetadataResponse)
-	err := c.cc.Invoke(ctx, SeriesService_ListMetadata_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *seriesServiceClient) QueryExemplars(ctx context.Context, in *QueryExemplarsRequest, opts ...grpc.CallOption) (*QueryExemplarsResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(QueryExemplarsResponse)
-	err := c.cc.Invoke(ctx, SeriesService_QueryExemplars_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-func (c *seriesServiceClient) FormatQuery(ctx context.Context, in *FormatQueryRequest, opts ...grpc.CallOption) (*FormatQueryResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(FormatQueryResponse)
-	err := c.cc.Invoke(ctx, SeriesService_FormatQuery_FullMethodName, in, out, cOpts...)
+	out := new(QueryPrometheusResponse)
+	err := c.cc.Invoke(ctx, SeriesService_QueryPrometheus_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -202,23 +111,9 @@ func (c *seriesServiceClient) GetLedger(ctx context.Context, in *GetLedgerReques
 // queries run concurrently. Every method can return INVALID_ARGUMENT, DEADLINE_EXCEEDED, or
 // UNAVAILABLE after shutdown.
 type SeriesServiceServer interface {
-	// Query evaluates an instant query. Errors: FAILED_PRECONDITION if evaluation fails;
-	// RESOURCE_EXHAUSTED if a limit is exceeded.
-	Query(context.Context, *QueryRequest) (*QueryResponse, error)
-	// QueryRange evaluates a range query. It returns the same errors as Query.
-	QueryRange(context.Context, *QueryRangeRequest) (*QueryRangeResponse, error)
-	// ListSeries returns the label sets of the series that match.
-	ListSeries(context.Context, *ListSeriesRequest) (*ListSeriesResponse, error)
-	// ListLabelNames returns sorted label names.
-	ListLabelNames(context.Context, *ListLabelNamesRequest) (*ListLabelNamesResponse, error)
-	// ListLabelValues returns the sorted values of a label.
-	ListLabelValues(context.Context, *ListLabelValuesRequest) (*ListLabelValuesResponse, error)
-	// ListMetadata returns the type, unit and description of metrics received since startup.
-	ListMetadata(context.Context, *ListMetadataRequest) (*ListMetadataResponse, error)
-	// QueryExemplars returns the exemplars of the series that an expression selects.
-	QueryExemplars(context.Context, *QueryExemplarsRequest) (*QueryExemplarsResponse, error)
-	// FormatQuery pretty-prints a PromQL expression.
-	FormatQuery(context.Context, *FormatQueryRequest) (*FormatQueryResponse, error)
+	// QueryPrometheus answers a request to the Prometheus HTTP API. Errors: NOT_FOUND for an unknown
+	// endpoint; FAILED_PRECONDITION if evaluation fails; RESOURCE_EXHAUSTED if a limit is exceeded.
+	QueryPrometheus(context.Context, *QueryPrometheusRequest) (*QueryPrometheusResponse, error)
 	// AddIncrements adds to counters and histograms that Triflow derives from spans and logs. Addition
 	// is commutative, so the stored series do not depend on the order or grouping of requests. The
 	// request is durable on return and is applied once, however often it is retried.
@@ -238,29 +133,8 @@ type SeriesServiceServer interface {
 // pointer dereference when methods are called.
 type UnimplementedSeriesServiceServer struct{}
 
-func (UnimplementedSeriesServiceServer) Query(context.Context, *QueryRequest) (*QueryResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method Query not implemented")
-}
-func (UnimplementedSeriesServiceServer) QueryRange(context.Context, *QueryRangeRequest) (*QueryRangeResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method QueryRange not implemented")
-}
-func (UnimplementedSeriesServiceServer) ListSeries(context.Context, *ListSeriesRequest) (*ListSeriesResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ListSeries not implemented")
-}
-func (UnimplementedSeriesServiceServer) ListLabelNames(context.Context, *ListLabelNamesRequest) (*ListLabelNamesResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ListLabelNames not implemented")
-}
-func (UnimplementedSeriesServiceServer) ListLabelValues(context.Context, *ListLabelValuesRequest) (*ListLabelValuesResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ListLabelValues not implemented")
-}
-func (UnimplementedSeriesServiceServer) ListMetadata(context.Context, *ListMetadataRequest) (*ListMetadataResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ListMetadata not implemented")
-}
-func (UnimplementedSeriesServiceServer) QueryExemplars(context.Context, *QueryExemplarsRequest) (*QueryExemplarsResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method QueryExemplars not implemented")
-}
-func (UnimplementedSeriesServiceServer) FormatQuery(context.Context, *FormatQueryRequest) (*FormatQueryResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method FormatQuery not implemented")
+func (UnimplementedSeriesServiceServer) QueryPrometheus(context.Context, *QueryPrometheusRequest) (*QueryPrometheusResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method QueryPrometheus not implemented")
 }
 func (UnimplementedSeriesServiceServer) AddIncrements(context.Context, *AddIncrementsRequest) (*AddIncrementsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method AddIncrements not implemented")
@@ -292,146 +166,20 @@ func RegisterSeriesServiceServer(s grpc.ServiceRegistrar, srv SeriesServiceServe
 	s.RegisterService(&SeriesService_ServiceDesc, srv)
 }
 
-func _SeriesService_Query_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(QueryRequest)
+func _SeriesService_QueryPrometheus_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(QueryPrometheusRequest)
 	if err := dec(in); err != nil {
 		return nil, err
 	}
 	if interceptor == nil {
-		return srv.(SeriesServiceServer).Query(ctx, in)
+		return srv.(SeriesServiceServer).QueryPrometheus(ctx, in)
 	}
 	info := &grpc.UnaryServerInfo{
 		Server:     srv,
-		FullMethod: SeriesService_Query_FullMethodName,
+		FullMethod: SeriesService_QueryPrometheus_FullMethodName,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(SeriesServiceServer).Query(ctx, req.(*QueryRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _SeriesService_QueryRange_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(QueryRangeRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(SeriesServiceServer).QueryRange(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: SeriesService_QueryRange_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(SeriesServiceServer).QueryRange(ctx, req.(*QueryRangeRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _SeriesService_ListSeries_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ListSeriesRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(SeriesServiceServer).ListSeries(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: SeriesService_ListSeries_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(SeriesServiceServer).ListSeries(ctx, req.(*ListSeriesRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _SeriesService_ListLabelNames_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ListLabelNamesRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(SeriesServiceServer).ListLabelNames(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: SeriesService_ListLabelNames_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(SeriesServiceServer).ListLabelNames(ctx, req.(*ListLabelNamesRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _SeriesService_ListLabelValues_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ListLabelValuesRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(SeriesServiceServer).ListLabelValues(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: SeriesService_ListLabelValues_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(SeriesServiceServer).ListLabelValues(ctx, req.(*ListLabelValuesRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _SeriesService_ListMetadata_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ListMetadataRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(SeriesServiceServer).ListMetadata(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: SeriesService_ListMetadata_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(SeriesServiceServer).ListMetadata(ctx, req.(*ListMetadataRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _SeriesService_QueryExemplars_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(QueryExemplarsRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(SeriesServiceServer).QueryExemplars(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: SeriesService_QueryExemplars_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(SeriesServiceServer).QueryExemplars(ctx, req.(*QueryExemplarsRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
-func _SeriesService_FormatQuery_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(FormatQueryRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(SeriesServiceServer).FormatQuery(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: SeriesService_FormatQuery_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(SeriesServiceServer).FormatQuery(ctx, req.(*FormatQueryRequest))
+		return srv.(SeriesServiceServer).QueryPrometheus(ctx, req.(*QueryPrometheusRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -498,36 +246,8 @@ var SeriesService_ServiceDesc = grpc.ServiceDesc{
 	HandlerType: (*SeriesServiceServer)(nil),
 	Methods: []grpc.MethodDesc{
 		{
-			MethodName: "Query",
-			Handler:    _SeriesService_Query_Handler,
-		},
-		{
-			MethodName: "QueryRange",
-			Handler:    _SeriesService_QueryRange_Handler,
-		},
-		{
-			MethodName: "ListSeries",
-			Handler:    _SeriesService_ListSeries_Handler,
-		},
-		{
-			MethodName: "ListLabelNames",
-			Handler:    _SeriesService_ListLabelNames_Handler,
-		},
-		{
-			MethodName: "ListLabelValues",
-			Handler:    _SeriesService_ListLabelValues_Handler,
-		},
-		{
-			MethodName: "ListMetadata",
-			Handler:    _SeriesService_ListMetadata_Handler,
-		},
-		{
-			MethodName: "QueryExemplars",
-			Handler:    _SeriesService_QueryExemplars_Handler,
-		},
-		{
-			MethodName: "FormatQuery",
-			Handler:    _SeriesService_FormatQuery_Handler,
+			MethodName: "QueryPrometheus",
+			Handler:    _SeriesService_QueryPrometheus_Handler,
 		},
 		{
 			MethodName: "AddIncrements",

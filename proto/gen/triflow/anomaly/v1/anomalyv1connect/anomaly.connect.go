@@ -83,7 +83,7 @@ type AnomalyServiceClient interface {
 	// by name and then by first arrival. Errors: INVALID_ARGUMENT.
 	QueryMetrics(context.Context, *connect.Request[v1.QueryMetricsRequest]) (*connect.Response[v1.QueryMetricsResponse], error)
 	// ChartMetrics evaluates a PromQL range query and can run anomaly detection on the result. It
-	// returns the errors of SeriesService.QueryRange.
+	// returns the errors of SeriesService.QueryPrometheus.
 	ChartMetrics(context.Context, *connect.Request[v1.ChartMetricsRequest]) (*connect.Response[v1.ChartMetricsResponse], error)
 	// ReportProgress tells the service which windows are complete. Assembly and logs call it about
 	// every second, even when idle, after the increments that it describes have been stored.
@@ -239,7 +239,7 @@ type AnomalyServiceHandler interface {
 	// by name and then by first arrival. Errors: INVALID_ARGUMENT.
 	QueryMetrics(context.Context, *connect.Request[v1.QueryMetricsRequest]) (*connect.Response[v1.QueryMetricsResponse], error)
 	// ChartMetrics evaluates a PromQL range query and can run anomaly detection on the result. It
-	// returns the errors of SeriesService.QueryRange.
+	// returns the errors of SeriesService.QueryPrometheus.
 	ChartMetrics(context.Context, *connect.Request[v1.ChartMetricsRequest]) (*connect.Response[v1.ChartMetricsResponse], error)
 	// ReportProgress tells the service which windows are complete. Assembly and logs call it about
 	// every second, even when idle, after the increments that it describes have been stored.

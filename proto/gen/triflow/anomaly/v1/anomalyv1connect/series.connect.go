@@ -33,29 +33,9 @@ const (
 // reflection-formatted method names, remove the leading slash and convert the remaining slash to a
 // period.
 const (
-	// SeriesServiceQueryProcedure is the fully-qualified name of the SeriesService's Query RPC.
-	SeriesServiceQueryProcedure = "/triflow.anomaly.v1.SeriesService/Query"
-	// SeriesServiceQueryRangeProcedure is the fully-qualified name of the SeriesService's QueryRange
-	// RPC.
-	SeriesServiceQueryRangeProcedure = "/triflow.anomaly.v1.SeriesService/QueryRange"
-	// SeriesServiceListSeriesProcedure is the fully-qualified name of the SeriesService's ListSeries
-	// RPC.
-	SeriesServiceListSeriesProcedure = "/triflow.anomaly.v1.SeriesService/ListSeries"
-	// SeriesServiceListLabelNamesProcedure is the fully-qualified name of the SeriesService's
-	// ListLabelNames RPC.
-	SeriesServiceListLabelNamesProcedure = "/triflow.anomaly.v1.SeriesService/ListLabelNames"
-	// SeriesServiceListLabelValuesProcedure is the fully-qualified name of the SeriesService's
-	// ListLabelValues RPC.
-	SeriesServiceListLabelValuesProcedure = "/triflow.anomaly.v1.SeriesService/ListLabelValues"
-	// SeriesServiceListMetadataProcedure is the fully-qualified name of the SeriesService's
-	// ListMetadata RPC.
-	SeriesServiceListMetadataProcedure = "/triflow.anomaly.v1.SeriesService/ListMetadata"
-	// SeriesServiceQueryExemplarsProcedure is the fully-qualified name of the SeriesService's
-	// QueryExemplars RPC.
-	SeriesServiceQueryExemplarsProcedure = "/triflow.anomaly.v1.SeriesService/QueryExemplars"
-	// SeriesServiceFormatQueryProcedure is the fully-qualified name of the SeriesService's FormatQuery
-	// RPC.
-	SeriesServiceFormatQueryProcedure = "/triflow.anomaly.v1.SeriesService/FormatQuery"
+	// SeriesServiceQueryPrometheusProcedure is the fully-qualified name of the SeriesService's
+	// QueryPrometheus RPC.
+	SeriesServiceQueryPrometheusProcedure = "/triflow.anomaly.v1.SeriesService/QueryPrometheus"
 	// SeriesServiceAddIncrementsProcedure is the fully-qualified name of the SeriesService's
 	// AddIncrements RPC.
 	SeriesServiceAddIncrementsProcedure = "/triflow.anomaly.v1.SeriesService/AddIncrements"
@@ -68,23 +48,9 @@ const (
 
 // SeriesServiceClient is a client for the triflow.anomaly.v1.SeriesService service.
 type SeriesServiceClient interface {
-	// Query evaluates an instant query. Errors: FAILED_PRECONDITION if evaluation fails;
-	// RESOURCE_EXHAUSTED if a limit is exceeded.
-	Query(context.Context, *connect.Request[v1.QueryRequest]) (*connect.Response[v1.QueryResponse], error)
-	// QueryRange evaluates a range query. It returns the same errors as Query.
-	QueryRange(context.Context, *connect.Request[v1.QueryRangeRequest]) (*connect.Response[v1.QueryRangeResponse], error)
-	// ListSeries returns the label sets of the series that match.
-	ListSeries(context.Context, *connect.Request[v1.ListSeriesRequest]) (*connect.Response[v1.ListSeriesResponse], error)
-	// ListLabelNames returns sorted label names.
-	ListLabelNames(context.Context, *connect.Request[v1.ListLabelNamesRequest]) (*connect.Response[v1.ListLabelNamesResponse], error)
-	// ListLabelValues returns the sorted values of a label.
-	ListLabelValues(context.Context, *connect.Request[v1.ListLabelValuesRequest]) (*connect.Response[v1.ListLabelValuesResponse], error)
-	// ListMetadata returns the type, unit and description of metrics received since startup.
-	ListMetadata(context.Context, *connect.Request[v1.ListMetadataRequest]) (*connect.Response[v1.ListMetadataResponse], error)
-	// QueryExemplars returns the exemplars of the series that an expression selects.
-	QueryExemplars(context.Context, *connect.Request[v1.QueryExemplarsRequest]) (*connect.Response[v1.QueryExemplarsResponse], error)
-	// FormatQuery pretty-prints a PromQL expression.
-	FormatQuery(context.Context, *connect.Request[v1.FormatQueryRequest]) (*connect.Response[v1.FormatQueryResponse], error)
+	// QueryPrometheus answers a request to the Prometheus HTTP API. Errors: NOT_FOUND for an unknown
+	// endpoint; FAILED_PRECONDITION if evaluation fails; RESOURCE_EXHAUSTED if a limit is exceeded.
+	QueryPrometheus(context.Context, *connect.Request[v1.QueryPrometheusRequest]) (*connect.Response[v1.QueryPrometheusResponse], error)
 	// AddIncrements adds to counters and histograms that Triflow derives from spans and logs. Addition
 	// is commutative, so the stored series do not depend on the order or grouping of requests. The
 	// request is durable on return and is applied once, however often it is retried.
@@ -107,52 +73,10 @@ func NewSeriesServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 	baseURL = strings.TrimRight(baseURL, "/")
 	seriesServiceMethods := v1.File_triflow_anomaly_v1_series_proto.Services().ByName("SeriesService").Methods()
 	return &seriesServiceClient{
-		query: connect.NewClient[v1.QueryRequest, v1.QueryResponse](
+		queryPrometheus: connect.NewClient[v1.QueryPrometheusRequest, v1.QueryPrometheusResponse](
 			httpClient,
-			baseURL+SeriesServiceQueryProcedure,
-			connect.WithSchema(seriesServiceMethods.ByName("Query")),
-			connect.WithClientOptions(opts...),
-		),
-		queryRange: connect.NewClient[v1.QueryRangeRequest, v1.QueryRangeResponse](
-			httpClient,
-			baseURL+SeriesServiceQueryRangeProcedure,
-			connect.WithSchema(seriesServiceMethods.ByName("QueryRange")),
-			connect.WithClientOptions(opts...),
-		),
-		listSeries: connect.NewClient[v1.ListSeriesRequest, v1.ListSeriesResponse](
-			httpClient,
-			baseURL+SeriesServiceListSeriesProcedure,
-			connect.WithSchema(seriesServiceMethods.ByName("ListSeries")),
-			connect.WithClientOptions(opts...),
-		),
-		listLabelNames: connect.NewClient[v1.ListLabelNamesRequest, v1.ListLabelNamesResponse](
-			httpClient,
-			baseURL+SeriesServiceListLabelNamesProcedure,
-			connect.WithSchema(seriesServiceMethods.ByName("ListLabelNames")),
-			connect.WithClientOptions(opts...),
-		),
-		listLabelValues: connect.NewClient[v1.ListLabelValuesRequest, v1.ListLabelValuesResponse](
-			httpClient,
-			baseURL+SeriesServiceListLabelValuesProcedure,
-			connect.WithSchema(seriesServiceMethods.ByName("ListLabelValues")),
-			connect.WithClientOptions(opts...),
-		),
-		listMetadata: connect.NewClient[v1.ListMetadataRequest, v1.ListMetadataResponse](
-			httpClient,
-			baseURL+SeriesServiceListMetadataProcedure,
-			connect.WithSchema(seriesServiceMethods.ByName("ListMetadata")),
-			connect.WithClientOptions(opts...),
-		),
-		queryExemplars: connect.NewClient[v1.QueryExemplarsRequest, v1.QueryExemplarsResponse](
-			httpClient,
-			baseURL+SeriesServiceQueryExemplarsProcedure,
-			connect.WithSchema(seriesServiceMethods.ByName("QueryExemplars")),
-			connect.WithClientOptions(opts...),
-		),
-		formatQuery: connect.NewClient[v1.FormatQueryRequest, v1.FormatQueryResponse](
-			httpClient,
-			baseURL+SeriesServiceFormatQueryProcedure,
-			connect.WithSchema(seriesServiceMethods.ByName("FormatQuery")),
+			baseURL+SeriesServiceQueryPrometheusProcedure,
+			connect.WithSchema(seriesServiceMethods.ByName("QueryPrometheus")),
 			connect.WithClientOptions(opts...),
 		),
 		addIncrements: connect.NewClient[v1.AddIncrementsRequest, v1.AddIncrementsResponse](
@@ -178,57 +102,15 @@ func NewSeriesServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 
 // seriesServiceClient implements SeriesServiceClient.
 type seriesServiceClient struct {
-	query           *connect.Client[v1.QueryRequest, v1.QueryResponse]
-	queryRange      *connect.Client[v1.QueryRangeRequest, v1.QueryRangeResponse]
-	listSeries      *connect.Client[v1.ListSeriesRequest, v1.ListSeriesResponse]
-	listLabelNames  *connect.Client[v1.ListLabelNamesRequest, v1.ListLabelNamesResponse]
-	listLabelValues *connect.Client[v1.ListLabelValuesRequest, v1.ListLabelValuesResponse]
-	listMetadata    *connect.Client[v1.ListMetadataRequest, v1.ListMetadataResponse]
-	queryExemplars  *connect.Client[v1.QueryExemplarsRequest, v1.QueryExemplarsResponse]
-	formatQuery     *connect.Client[v1.FormatQueryRequest, v1.FormatQueryResponse]
+	queryPrometheus *connect.Client[v1.QueryPrometheusRequest, v1.QueryPrometheusResponse]
 	addIncrements   *connect.Client[v1.AddIncrementsRequest, v1.AddIncrementsResponse]
 	readIncrements  *connect.Client[v1.ReadIncrementsRequest, v1.ReadIncrementsResponse]
 	getLedger       *connect.Client[v1.GetLedgerRequest, v1.GetLedgerResponse]
 }
 
-// Query calls triflow.anomaly.v1.SeriesService.Query.
-func (c *seriesServiceClient) Query(ctx context.Context, req *connect.Request[v1.QueryRequest]) (*connect.Response[v1.QueryResponse], error) {
-	return c.query.CallUnary(ctx, req)
-}
-
-// QueryRange calls triflow.anomaly.v1.SeriesService.QueryRange.
-func (c *seriesServiceClient) QueryRange(ctx context.Context, req *connect.Request[v1.QueryRangeRequest]) (*connect.Response[v1.QueryRangeResponse], error) {
-	return c.queryRange.CallUnary(ctx, req)
-}
-
-// ListSeries calls triflow.anomaly.v1.SeriesService.ListSeries.
-func (c *seriesServiceClient) ListSeries(ctx context.Context, req *connect.Request[v1.ListSeriesRequest]) (*connect.Response[v1.ListSeriesResponse], error) {
-	return c.listSeries.CallUnary(ctx, req)
-}
-
-// ListLabelNames calls triflow.anomaly.v1.SeriesService.ListLabelNames.
-func (c *seriesServiceClient) ListLabelNames(ctx context.Context, req *connect.Request[v1.ListLabelNamesRequest]) (*connect.Response[v1.ListLabelNamesResponse], error) {
-	return c.listLabelNames.CallUnary(ctx, req)
-}
-
-// ListLabelValues calls triflow.anomaly.v1.SeriesService.ListLabelValues.
-func (c *seriesServiceClient) ListLabelValues(ctx context.Context, req *connect.Request[v1.ListLabelValuesRequest]) (*connect.Response[v1.ListLabelValuesResponse], error) {
-	return c.listLabelValues.CallUnary(ctx, req)
-}
-
-// ListMetadata calls triflow.anomaly.v1.SeriesService.ListMetadata.
-func (c *seriesServiceClient) ListMetadata(ctx context.Context, req *connect.Request[v1.ListMetadataRequest]) (*connect.Response[v1.ListMetadataResponse], error) {
-	return c.listMetadata.CallUnary(ctx, req)
-}
-
-// QueryExemplars calls triflow.anomaly.v1.SeriesService.QueryExemplars.
-func (c *seriesServiceClient) QueryExemplars(ctx context.Context, req *connect.Request[v1.QueryExemplarsRequest]) (*connect.Response[v1.QueryExemplarsResponse], error) {
-	return c.queryExemplars.CallUnary(ctx, req)
-}
-
-// FormatQuery calls triflow.anomaly.v1.SeriesService.FormatQuery.
-func (c *seriesServiceClient) FormatQuery(ctx context.Context, req *connect.Request[v1.FormatQueryRequest]) (*connect.Response[v1.FormatQueryResponse], error) {
-	return c.formatQuery.CallUnary(ctx, req)
+// QueryPrometheus calls triflow.anomaly.v1.SeriesService.QueryPrometheus.
+func (c *seriesServiceClient) QueryPrometheus(ctx context.Context, req *connect.Request[v1.QueryPrometheusRequest]) (*connect.Response[v1.QueryPrometheusResponse], error) {
+	return c.queryPrometheus.CallUnary(ctx, req)
 }
 
 // AddIncrements calls triflow.anomaly.v1.SeriesService.AddIncrements.
@@ -248,23 +130,9 @@ func (c *seriesServiceClient) GetLedger(ctx context.Context, req *connect.Reques
 
 // SeriesServiceHandler is an implementation of the triflow.anomaly.v1.SeriesService service.
 type SeriesServiceHandler interface {
-	// Query evaluates an instant query. Errors: FAILED_PRECONDITION if evaluation fails;
-	// RESOURCE_EXHAUSTED if a limit is exceeded.
-	Query(context.Context, *connect.Request[v1.QueryRequest]) (*connect.Response[v1.QueryResponse], error)
-	// QueryRange evaluates a range query. It returns the same errors as Query.
-	QueryRange(context.Context, *connect.Request[v1.QueryRangeRequest]) (*connect.Response[v1.QueryRangeResponse], error)
-	// ListSeries returns the label sets of the series that match.
-	ListSeries(context.Context, *connect.Request[v1.ListSeriesRequest]) (*connect.Response[v1.ListSeriesResponse], error)
-	// ListLabelNames returns sorted label names.
-	ListLabelNames(context.Context, *connect.Request[v1.ListLabelNamesRequest]) (*connect.Response[v1.ListLabelNamesResponse], error)
-	// ListLabelValues returns the sorted values of a label.
-	ListLabelValues(context.Context, *connect.Request[v1.ListLabelValuesRequest]) (*connect.Response[v1.ListLabelValuesResponse], error)
-	// ListMetadata returns the type, unit and description of metrics received since startup.
-	ListMetadata(context.Context, *connect.Request[v1.ListMetadataRequest]) (*connect.Response[v1.ListMetadataResponse], error)
-	// QueryExemplars returns the exemplars of the series that an expression selects.
-	QueryExemplars(context.Context, *connect.Request[v1.QueryExemplarsRequest]) (*connect.Response[v1.QueryExemplarsResponse], error)
-	// FormatQuery pretty-prints a PromQL expression.
-	FormatQuery(context.Context, *connect.Request[v1.FormatQueryRequest]) (*connect.Response[v1.FormatQueryResponse], error)
+	// QueryPrometheus answers a request to the Prometheus HTTP API. Errors: NOT_FOUND for an unknown
+	// endpoint; FAILED_PRECONDITION if evaluation fails; RESOURCE_EXHAUSTED if a limit is exceeded.
+	QueryPrometheus(context.Context, *connect.Request[v1.QueryPrometheusRequest]) (*connect.Response[v1.QueryPrometheusResponse], error)
 	// AddIncrements adds to counters and histograms that Triflow derives from spans and logs. Addition
 	// is commutative, so the stored series do not depend on the order or grouping of requests. The
 	// request is durable on return and is applied once, however often it is retried.
@@ -283,52 +151,10 @@ type SeriesServiceHandler interface {
 // and JSON codecs. They also support gzip compression.
 func NewSeriesServiceHandler(svc SeriesServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
 	seriesServiceMethods := v1.File_triflow_anomaly_v1_series_proto.Services().ByName("SeriesService").Methods()
-	seriesServiceQueryHandler := connect.NewUnaryHandler(
-		SeriesServiceQueryProcedure,
-		svc.Query,
-		connect.WithSchema(seriesServiceMethods.ByName("Query")),
-		connect.WithHandlerOptions(opts...),
-	)
-	seriesServiceQueryRangeHandler := connect.NewUnaryHandler(
-		SeriesServiceQueryRangeProcedure,
-		svc.QueryRange,
-		connect.WithSchema(seriesServiceMethods.ByName("QueryRange")),
-		connect.WithHandlerOptions(opts...),
-	)
-	seriesServiceListSeriesHandler := connect.NewUnaryHandler(
-		SeriesServiceListSeriesProcedure,
-		svc.ListSeries,
-		connect.WithSchema(seriesServiceMethods.ByName("ListSeries")),
-		connect.WithHandlerOptions(opts...),
-	)
-	seriesServiceListLabelNamesHandler := connect.NewUnaryHandler(
-		SeriesServiceListLabelNamesProcedure,
-		svc.ListLabelNames,
-		connect.WithSchema(seriesServiceMethods.ByName("ListLabelNames")),
-		connect.WithHandlerOptions(opts...),
-	)
-	seriesServiceListLabelValuesHandler := connect.NewUnaryHandler(
-		SeriesServiceListLabelValuesProcedure,
-		svc.ListLabelValues,
-		connect.WithSchema(seriesServiceMethods.ByName("ListLabelValues")),
-		connect.WithHandlerOptions(opts...),
-	)
-	seriesServiceListMetadataHandler := connect.NewUnaryHandler(
-		SeriesServiceListMetadataProcedure,
-		svc.ListMetadata,
-		connect.WithSchema(seriesServiceMethods.ByName("ListMetadata")),
-		connect.WithHandlerOptions(opts...),
-	)
-	seriesServiceQueryExemplarsHandler := connect.NewUnaryHandler(
-		SeriesServiceQueryExemplarsProcedure,
-		svc.QueryExemplars,
-		connect.WithSchema(seriesServiceMethods.ByName("QueryExemplars")),
-		connect.WithHandlerOptions(opts...),
-	)
-	seriesServiceFormatQueryHandler := connect.NewUnaryHandler(
-		SeriesServiceFormatQueryProcedure,
-		svc.FormatQuery,
-		connect.WithSchema(seriesServiceMethods.ByName("FormatQuery")),
+	seriesServiceQueryPrometheusHandler := connect.NewUnaryHandler(
+		SeriesServiceQueryPrometheusProcedure,
+		svc.QueryPrometheus,
+		connect.WithSchema(seriesServiceMethods.ByName("QueryPrometheus")),
 		connect.WithHandlerOptions(opts...),
 	)
 	seriesServiceAddIncrementsHandler := connect.NewUnaryHandler(
@@ -351,22 +177,8 @@ func NewSeriesServiceHandler(svc SeriesServiceHandler, opts ...connect.HandlerOp
 	)
 	return "/triflow.anomaly.v1.SeriesService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
-		case SeriesServiceQueryProcedure:
-			seriesServiceQueryHandler.ServeHTTP(w, r)
-		case SeriesServiceQueryRangeProcedure:
-			seriesServiceQueryRangeHandler.ServeHTTP(w, r)
-		case SeriesServiceListSeriesProcedure:
-			seriesServiceListSeriesHandler.ServeHTTP(w, r)
-		case SeriesServiceListLabelNamesProcedure:
-			seriesServiceListLabelNamesHandler.ServeHTTP(w, r)
-		case SeriesServiceListLabelValuesProcedure:
-			seriesServiceListLabelValuesHandler.ServeHTTP(w, r)
-		case SeriesServiceListMetadataProcedure:
-			seriesServiceListMetadataHandler.ServeHTTP(w, r)
-		case SeriesServiceQueryExemplarsProcedure:
-			seriesServiceQueryExemplarsHandler.ServeHTTP(w, r)
-		case SeriesServiceFormatQueryProcedure:
-			seriesServiceFormatQueryHandler.ServeHTTP(w, r)
+		case SeriesServiceQueryPrometheusProcedure:
+			seriesServiceQueryPrometheusHandler.ServeHTTP(w, r)
 		case SeriesServiceAddIncrementsProcedure:
 			seriesServiceAddIncrementsHandler.ServeHTTP(w, r)
 		case SeriesServiceReadIncrementsProcedure:
@@ -382,36 +194,8 @@ func NewSeriesServiceHandler(svc SeriesServiceHandler, opts ...connect.HandlerOp
 // UnimplementedSeriesServiceHandler returns CodeUnimplemented from all methods.
 type UnimplementedSeriesServiceHandler struct{}
 
-func (UnimplementedSeriesServiceHandler) Query(context.Context, *connect.Request[v1.QueryRequest]) (*connect.Response[v1.QueryResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.SeriesService.Query is not implemented"))
-}
-
-func (UnimplementedSeriesServiceHandler) QueryRange(context.Context, *connect.Request[v1.QueryRangeRequest]) (*connect.Response[v1.QueryRangeResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.SeriesService.QueryRange is not implemented"))
-}
-
-func (UnimplementedSeriesServiceHandler) ListSeries(context.Context, *connect.Request[v1.ListSeriesRequest]) (*connect.Response[v1.ListSeriesResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.SeriesService.ListSeries is not implemented"))
-}
-
-func (UnimplementedSeriesServiceHandler) ListLabelNames(context.Context, *connect.Request[v1.ListLabelNamesRequest]) (*connect.Response[v1.ListLabelNamesResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.SeriesService.ListLabelNames is not implemented"))
-}
-
-func (UnimplementedSeriesServiceHandler) ListLabelValues(context.Context, *connect.Request[v1.ListLabelValuesRequest]) (*connect.Response[v1.ListLabelValuesResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.SeriesService.ListLabelValues is not implemented"))
-}
-
-func (UnimplementedSeriesServiceHandler) ListMetadata(context.Context, *connect.Request[v1.ListMetadataRequest]) (*connect.Response[v1.ListMetadataResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.SeriesService.ListMetadata is not implemented"))
-}
-
-func (UnimplementedSeriesServiceHandler) QueryExemplars(context.Context, *connect.Request[v1.QueryExemplarsRequest]) (*connect.Response[v1.QueryExemplarsResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.SeriesService.QueryExemplars is not implemented"))
-}
-
-func (UnimplementedSeriesServiceHandler) FormatQuery(context.Context, *connect.Request[v1.FormatQueryRequest]) (*connect.Response[v1.FormatQueryResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.SeriesService.FormatQuery is not implemented"))
+func (UnimplementedSeriesServiceHandler) QueryPrometheus(context.Context, *connect.Request[v1.QueryPrometheusRequest]) (*connect.Response[v1.QueryPrometheusResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("triflow.anomaly.v1.SeriesService.QueryPrometheus is not implemented"))
 }
 
 func (UnimplementedSeriesServiceHandler) AddIncrements(context.Context, *connect.Request[v1.AddIncrementsRequest]) (*connect.Response[v1.AddIncrementsResponse], error) {

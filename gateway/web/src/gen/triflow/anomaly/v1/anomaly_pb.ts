@@ -2021,7 +2021,7 @@ export const AnomalyService: GenService<{
   },
   /**
    * ChartMetrics evaluates a PromQL range query and can run anomaly detection on the result. It
-   * returns the errors of SeriesService.QueryRange.
+   * returns the errors of SeriesService.QueryPrometheus.
    *
    * @generated from rpc triflow.anomaly.v1.AnomalyService.ChartMetrics
    */

@@ -2,8 +2,8 @@
 // @generated from file triflow/anomaly/v1/series.proto (package triflow.anomaly.v1, syntax proto3)
 /* eslint-disable */
 
-import type { GenEnum, GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
-import { enumDesc, fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
+import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
+import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { Duration, Timestamp } from "@bufbuild/protobuf/wkt";
 import { file_google_protobuf_duration, file_google_protobuf_timestamp } from "@bufbuild/protobuf/wkt";
 import type { Message } from "@bufbuild/protobuf";
@@ -12,668 +12,67 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/anomaly/v1/series.proto.
  */
 export const file_triflow_anomaly_v1_series: GenFile = /*@__PURE__*/
-  fileDesc("Ch90cmlmbG93L2Fub21hbHkvdjEvc2VyaWVzLnByb3RvEhJ0cmlmbG93LmFub21hbHkudjEiiwEKCVNlbGVjdGlvbhIRCglzZWxlY3RvcnMYASADKAkSLgoKc3RhcnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEg0KBWxpbWl0GAQgASgFIq8BCgxRdWVyeVJlcXVlc3QSDQoFcXVlcnkYASABKAkSKAoEdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASKgoHdGltZW91dBgDIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhINCgVsaW1pdBgEIAEoBRIrCghsb29rYmFjaxgFIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiJACg1RdWVyeVJlc3BvbnNlEi8KBnJlc3VsdBgBIAEoCzIfLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeVJlc3VsdCKRAgoRUXVlcnlSYW5nZVJlcXVlc3QSDQoFcXVlcnkYASABKAkSLgoKc3RhcnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEicKBHN0ZXAYBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SKgoHdGltZW91dBgFIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhINCgVsaW1pdBgGIAEoBRIrCghsb29rYmFjaxgHIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiJFChJRdWVyeVJhbmdlUmVzcG9uc2USLwoGcmVzdWx0GAEgASgLMh8udHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5UmVzdWx0IpwBCgtRdWVyeVJlc3VsdBIsCgR0eXBlGAEgASgOMh4udHJpZmxvdy5hbm9tYWx5LnYxLlJlc3VsdFR5cGUSMAoGc2VyaWVzGAIgAygLMiAudHJpZmxvdy5hbm9tYWx5LnYxLlNhbXBsZVN0cmVhbRIMCgR0ZXh0GAMgASgJEhAKCHdhcm5pbmdzGAQgAygJEg0KBWluZm9zGAUgAygJItMBCgxTYW1wbGVTdHJlYW0SPAoGbGFiZWxzGAEgAygLMiwudHJpZmxvdy5hbm9tYWx5LnYxLlNhbXBsZVN0cmVhbS5MYWJlbHNFbnRyeRINCgV0aW1lcxgCIAMoAxIOCgZ2YWx1ZXMYAyADKAESNwoKaGlzdG9ncmFtcxgEIAMoCzIjLnRyaWZsb3cuYW5vbWFseS52MS5IaXN0b2dyYW1TYW1wbGUaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASJxCg9IaXN0b2dyYW1TYW1wbGUSDAoEdGltZRgBIAEoAxINCgVjb3VudBgCIAEoARILCgNzdW0YAyABKAESNAoHYnVja2V0cxgEIAMoCzIjLnRyaWZsb3cuYW5vbWFseS52MS5IaXN0b2dyYW1CdWNrZXQicAoPSGlzdG9ncmFtQnVja2V0Eg0KBWxvd2VyGAEgASgBEg0KBXVwcGVyGAIgASgBEhcKD2xvd2VyX2luY2x1c2l2ZRgDIAEoCBIXCg91cHBlcl9pbmNsdXNpdmUYBCABKAgSDQoFY291bnQYBSABKAEicwoITGFiZWxTZXQSOAoGbGFiZWxzGAEgAygLMigudHJpZmxvdy5hbm9tYWx5LnYxLkxhYmVsU2V0LkxhYmVsc0VudHJ5Gi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiRQoRTGlzdFNlcmllc1JlcXVlc3QSMAoJc2VsZWN0aW9uGAEgASgLMh0udHJpZmxvdy5hbm9tYWx5LnYxLlNlbGVjdGlvbiJUChJMaXN0U2VyaWVzUmVzcG9uc2USLAoGc2VyaWVzGAEgAygLMhwudHJpZmxvdy5hbm9tYWx5LnYxLkxhYmVsU2V0EhAKCHdhcm5pbmdzGAIgAygJIkkKFUxpc3RMYWJlbE5hbWVzUmVxdWVzdBIwCglzZWxlY3Rpb24YASABKAsyHS50cmlmbG93LmFub21hbHkudjEuU2VsZWN0aW9uIjkKFkxpc3RMYWJlbE5hbWVzUmVzcG9uc2USDQoFbmFtZXMYASADKAkSEAoId2FybmluZ3MYAiADKAkiWQoWTGlzdExhYmVsVmFsdWVzUmVxdWVzdBINCgVsYWJlbBgBIAEoCRIwCglzZWxlY3Rpb24YAiABKAsyHS50cmlmbG93LmFub21hbHkudjEuU2VsZWN0aW9uIjsKF0xpc3RMYWJlbFZhbHVlc1Jlc3BvbnNlEg4KBnZhbHVlcxgBIAMoCRIQCgh3YXJuaW5ncxgCIAMoCSI0ChNMaXN0TWV0YWRhdGFSZXF1ZXN0Eg4KBm1ldHJpYxgBIAEoCRINCgVsaW1pdBgCIAEoBSJLChRMaXN0TWV0YWRhdGFSZXNwb25zZRIzCgdtZXRyaWNzGAEgAygLMiIudHJpZmxvdy5hbm9tYWx5LnYxLk1ldHJpY01ldGFkYXRhIkgKDk1ldHJpY01ldGFkYXRhEgwKBG5hbWUYASABKAkSDAoEdHlwZRgCIAEoCRIMCgR1bml0GAMgASgJEgwKBGhlbHAYBCABKAkihAEKFVF1ZXJ5RXhlbXBsYXJzUmVxdWVzdBINCgVxdWVyeRgBIAEoCRIuCgpzdGFydF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXAiTQoWUXVlcnlFeGVtcGxhcnNSZXNwb25zZRIzCgZzZXJpZXMYASADKAsyIy50cmlmbG93LmFub21hbHkudjEuU2VyaWVzRXhlbXBsYXJzIsUBCg9TZXJpZXNFeGVtcGxhcnMSTAoNc2VyaWVzX2xhYmVscxgBIAMoCzI1LnRyaWZsb3cuYW5vbWFseS52MS5TZXJpZXNFeGVtcGxhcnMuU2VyaWVzTGFiZWxzRW50cnkSLwoJZXhlbXBsYXJzGAIgAygLMhwudHJpZmxvdy5hbm9tYWx5LnYxLkV4ZW1wbGFyGjMKEVNlcmllc0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEikAEKCEV4ZW1wbGFyEjgKBmxhYmVscxgBIAMoCzIoLnRyaWZsb3cuYW5vbWFseS52MS5FeGVtcGxhci5MYWJlbHNFbnRyeRINCgV2YWx1ZRgCIAEoARIMCgR0aW1lGAMgASgDGi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiIwoSRm9ybWF0UXVlcnlSZXF1ZXN0Eg0KBXF1ZXJ5GAEgASgJIiQKE0Zvcm1hdFF1ZXJ5UmVzcG9uc2USDQoFcXVlcnkYASABKAkitQIKD0luY3JlbWVudFNlcmllcxIMCgRuYW1lGAEgASgJEj8KBmxhYmVscxgCIAMoCzIvLnRyaWZsb3cuYW5vbWFseS52MS5JbmNyZW1lbnRTZXJpZXMuTGFiZWxzRW50cnkSMQoKaW5jcmVtZW50cxgDIAMoCzIdLnRyaWZsb3cuYW5vbWFseS52MS5JbmNyZW1lbnQSLwoJZXhlbXBsYXJzGAQgAygLMhwudHJpZmxvdy5hbm9tYWx5LnYxLkV4ZW1wbGFyEhIKCmZpcnN0X3RpbWUYBSABKAMSEwoLdXBkYXRlX3RpbWUYBiABKAMSFwoPdXBkYXRlX2ludGVydmFsGAcgASgDGi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiYAoJSW5jcmVtZW50EgwKBHRpbWUYASABKAMSDQoFY291bnQYAiABKAESNgoMZGlzdHJpYnV0aW9uGAMgASgLMiAudHJpZmxvdy5hbm9tYWx5LnYxLkRpc3RyaWJ1dGlvbiJeCgxEaXN0cmlidXRpb24SCwoDc3VtGAEgASgBEhIKCnplcm9fY291bnQYAiABKAESFgoOYnVja2V0X2luZGV4ZXMYAyADKBESFQoNYnVja2V0X2NvdW50cxgEIAMoASKcAQoUQWRkSW5jcmVtZW50c1JlcXVlc3QSDgoGc291cmNlGAEgASgJEhAKCHNlcXVlbmNlGAIgASgEEjMKBnNlcmllcxgDIAMoCzIjLnRyaWZsb3cuYW5vbWFseS52MS5JbmNyZW1lbnRTZXJpZXMSLQoIcmVsYWJlbHMYBCADKAsyGy50cmlmbG93LmFub21hbHkudjEuUmVsYWJlbCJACgdSZWxhYmVsEgwKBG5hbWUYASABKAkSDQoFbGFiZWwYAiABKAkSDAoEZnJvbRgDIAEoCRIKCgJ0bxgEIAEoCSIXChVBZGRJbmNyZW1lbnRzUmVzcG9uc2UisQEKFVJlYWRJbmNyZW1lbnRzUmVxdWVzdBIRCglzZWxlY3RvcnMYASADKAkSLgoKc3RhcnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEicKBHN0ZXAYBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24iTQoWUmVhZEluY3JlbWVudHNSZXNwb25zZRIzCgZzZXJpZXMYASADKAsyIy50cmlmbG93LmFub21hbHkudjEuSW5jcmVtZW50U2VyaWVzIhIKEEdldExlZGdlclJlcXVlc3QizwcKEUdldExlZGdlclJlc3BvbnNlEhAKCHJlY2VpdmVkGAEgASgEEg4KBnN0b3JlZBgCIAEoBBISCgpkdXBsaWNhdGVzGAMgASgEEkcKCWRpc2NhcmRlZBgEIAMoCzI0LnRyaWZsb3cuYW5vbWFseS52MS5HZXRMZWRnZXJSZXNwb25zZS5EaXNjYXJkZWRFbnRyeRJLCgt1bmV2YWx1YXRlZBgFIAMoCzI2LnRyaWZsb3cuYW5vbWFseS52MS5HZXRMZWRnZXJSZXNwb25zZS5VbmV2YWx1YXRlZEVudHJ5EmUKGWRpc2NhcmRlZF9zcGFuX2luY3JlbWVudHMYBiADKAsyQi50cmlmbG93LmFub21hbHkudjEuR2V0TGVkZ2VyUmVzcG9uc2UuRGlzY2FyZGVkU3BhbkluY3JlbWVudHNFbnRyeRJjChhkaXNjYXJkZWRfbG9nX2luY3JlbWVudHMYByADKAsyQS50cmlmbG93LmFub21hbHkudjEuR2V0TGVkZ2VyUmVzcG9uc2UuRGlzY2FyZGVkTG9nSW5jcmVtZW50c0VudHJ5EmEKF3VuZXZhbHVhdGVkX3NwYW5fcG9pbnRzGAggAygLMkAudHJpZmxvdy5hbm9tYWx5LnYxLkdldExlZGdlclJlc3BvbnNlLlVuZXZhbHVhdGVkU3BhblBvaW50c0VudHJ5El8KFnVuZXZhbHVhdGVkX2xvZ19wb2ludHMYCSADKAsyPy50cmlmbG93LmFub21hbHkudjEuR2V0TGVkZ2VyUmVzcG9uc2UuVW5ldmFsdWF0ZWRMb2dQb2ludHNFbnRyeRowCg5EaXNjYXJkZWRFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAQ6AjgBGjIKEFVuZXZhbHVhdGVkRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgEOgI4ARo+ChxEaXNjYXJkZWRTcGFuSW5jcmVtZW50c0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoBDoCOAEaPQobRGlzY2FyZGVkTG9nSW5jcmVtZW50c0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoBDoCOAEaPAoaVW5ldmFsdWF0ZWRTcGFuUG9pbnRzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgEOgI4ARo7ChlVbmV2YWx1YXRlZExvZ1BvaW50c0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoBDoCOAEqiQEKClJlc3VsdFR5cGUSGwoXUkVTVUxUX1RZUEVfVU5TUEVDSUZJRUQQABIWChJSRVNVTFRfVFlQRV9TQ0FMQVIQARIWChJSRVNVTFRfVFlQRV9TVFJJTkcQAhIWChJSRVNVTFRfVFlQRV9WRUNUT1IQAxIWChJSRVNVTFRfVFlQRV9NQVRSSVgQBDLBCAoNU2VyaWVzU2VydmljZRJMCgVRdWVyeRIgLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeVJlcXVlc3QaIS50cmlmbG93LmFub21hbHkudjEuUXVlcnlSZXNwb25zZRJbCgpRdWVyeVJhbmdlEiUudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5UmFuZ2VSZXF1ZXN0GiYudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5UmFuZ2VSZXNwb25zZRJbCgpMaXN0U2VyaWVzEiUudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RTZXJpZXNSZXF1ZXN0GiYudHJpZmxvdy5hbm9tYWx5LnYxLkxpc3RTZXJpZXNSZXNwb25zZRJnCg5MaXN0TGFiZWxOYW1lcxIpLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0TGFiZWxOYW1lc1JlcXVlc3QaKi50cmlmbG93LmFub21hbHkudjEuTGlzdExhYmVsTmFtZXNSZXNwb25zZRJqCg9MaXN0TGFiZWxWYWx1ZXMSKi50cmlmbG93LmFub21hbHkudjEuTGlzdExhYmVsVmFsdWVzUmVxdWVzdBorLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0TGFiZWxWYWx1ZXNSZXNwb25zZRJhCgxMaXN0TWV0YWRhdGESJy50cmlmbG93LmFub21hbHkudjEuTGlzdE1ldGFkYXRhUmVxdWVzdBooLnRyaWZsb3cuYW5vbWFseS52MS5MaXN0TWV0YWRhdGFSZXNwb25zZRJnCg5RdWVyeUV4ZW1wbGFycxIpLnRyaWZsb3cuYW5vbWFseS52MS5RdWVyeUV4ZW1wbGFyc1JlcXVlc3QaKi50cmlmbG93LmFub21hbHkudjEuUXVlcnlFeGVtcGxhcnNSZXNwb25zZRJeCgtGb3JtYXRRdWVyeRImLnRyaWZsb3cuYW5vbWFseS52MS5Gb3JtYXRRdWVyeVJlcXVlc3QaJy50cmlmbG93LmFub21hbHkudjEuRm9ybWF0UXVlcnlSZXNwb25zZRJkCg1BZGRJbmNyZW1lbnRzEigudHJpZmxvdy5hbm9tYWx5LnYxLkFkZEluY3JlbWVudHNSZXF1ZXN0GikudHJpZmxvdy5hbm9tYWx5LnYxLkFkZEluY3JlbWVudHNSZXNwb25zZRJnCg5SZWFkSW5jcmVtZW50cxIpLnRyaWZsb3cuYW5vbWFseS52MS5SZWFkSW5jcmVtZW50c1JlcXVlc3QaKi50cmlmbG93LmFub21hbHkudjEuUmVhZEluY3JlbWVudHNSZXNwb25zZRJYCglHZXRMZWRnZXISJC50cmlmbG93LmFub21hbHkudjEuR2V0TGVkZ2VyUmVxdWVzdBolLnRyaWZsb3cuYW5vbWFseS52MS5HZXRMZWRnZXJSZXNwb25zZULSAQoWY29tLnRyaWZsb3cuYW5vbWFseS52MUILU2VyaWVzUHJvdG9QAVpBZ2l0aHViLmNvbS90cmlmbG93L3RyaWZsb3cvcHJvdG8vZ2VuL3RyaWZsb3cvYW5vbWFseS92MTthbm9tYWx5djGiAgNUQViqAhJUcmlmbG93LkFub21hbHkuVjHKAhJUcmlmbG93XEFub21hbHlcVjHiAh5UcmlmbG93XEFub21hbHlcVjFcR1BCTWV0YWRhdGHqAhRUcmlmbG93OjpBbm9tYWx5OjpWMWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp]);
+  fileDesc("Ch90cmlmbG93L2Fub21hbHkvdjEvc2VyaWVzLnByb3RvEhJ0cmlmbG93LmFub21hbHkudjEiPgoWUXVlcnlQcm9tZXRoZXVzUmVxdWVzdBIQCghlbmRwb2ludBgBIAEoCRISCgpwYXJhbWV0ZXJzGAIgASgJIkgKF1F1ZXJ5UHJvbWV0aGV1c1Jlc3BvbnNlEgwKBGRhdGEYASABKAwSEAoId2FybmluZ3MYAiADKAkSDQoFaW5mb3MYAyADKAkikAEKCEV4ZW1wbGFyEjgKBmxhYmVscxgBIAMoCzIoLnRyaWZsb3cuYW5vbWFseS52MS5FeGVtcGxhci5MYWJlbHNFbnRyeRINCgV2YWx1ZRgCIAEoARIMCgR0aW1lGAMgASgDGi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEitQIKD0luY3JlbWVudFNlcmllcxIMCgRuYW1lGAEgASgJEj8KBmxhYmVscxgCIAMoCzIvLnRyaWZsb3cuYW5vbWFseS52MS5JbmNyZW1lbnRTZXJpZXMuTGFiZWxzRW50cnkSMQoKaW5jcmVtZW50cxgDIAMoCzIdLnRyaWZsb3cuYW5vbWFseS52MS5JbmNyZW1lbnQSLwoJZXhlbXBsYXJzGAQgAygLMhwudHJpZmxvdy5hbm9tYWx5LnYxLkV4ZW1wbGFyEhIKCmZpcnN0X3RpbWUYBSABKAMSEwoLdXBkYXRlX3RpbWUYBiABKAMSFwoPdXBkYXRlX2ludGVydmFsGAcgASgDGi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiYAoJSW5jcmVtZW50EgwKBHRpbWUYASABKAMSDQoFY291bnQYAiABKAESNgoMZGlzdHJpYnV0aW9uGAMgASgLMiAudHJpZmxvdy5hbm9tYWx5LnYxLkRpc3RyaWJ1dGlvbiJeCgxEaXN0cmlidXRpb24SCwoDc3VtGAEgASgBEhIKCnplcm9fY291bnQYAiABKAESFgoOYnVja2V0X2luZGV4ZXMYAyADKBESFQoNYnVja2V0X2NvdW50cxgEIAMoASKcAQoUQWRkSW5jcmVtZW50c1JlcXVlc3QSDgoGc291cmNlGAEgASgJEhAKCHNlcXVlbmNlGAIgASgEEjMKBnNlcmllcxgDIAMoCzIjLnRyaWZsb3cuYW5vbWFseS52MS5JbmNyZW1lbnRTZXJpZXMSLQoIcmVsYWJlbHMYBCADKAsyGy50cmlmbG93LmFub21hbHkudjEuUmVsYWJlbCJACgdSZWxhYmVsEgwKBG5hbWUYASABKAkSDQoFbGFiZWwYAiABKAkSDAoEZnJvbRgDIAEoCRIKCgJ0bxgEIAEoCSIXChVBZGRJbmNyZW1lbnRzUmVzcG9uc2UisQEKFVJlYWRJbmNyZW1lbnRzUmVxdWVzdBIRCglzZWxlY3RvcnMYASADKAkSLgoKc3RhcnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEicKBHN0ZXAYBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24iTQoWUmVhZEluY3JlbWVudHNSZXNwb25zZRIzCgZzZXJpZXMYASADKAsyIy50cmlmbG93LmFub21hbHkudjEuSW5jcmVtZW50U2VyaWVzIhIKEEdldExlZGdlclJlcXVlc3QizwcKEUdldExlZGdlclJlc3BvbnNlEhAKCHJlY2VpdmVkGAEgASgEEg4KBnN0b3JlZBgCIAEoBBISCgpkdXBsaWNhdGVzGAMgASgEEkcKCWRpc2NhcmRlZBgEIAMoCzI0LnRyaWZsb3cuYW5vbWFseS52MS5HZXRMZWRnZXJSZXNwb25zZS5EaXNjYXJkZWRFbnRyeRJLCgt1bmV2YWx1YXRlZBgFIAMoCzI2LnRyaWZsb3cuYW5vbWFseS52MS5HZXRMZWRnZXJSZXNwb25zZS5VbmV2YWx1YXRlZEVudHJ5EmUKGWRpc2NhcmRlZF9zcGFuX2luY3JlbWVudHMYBiADKAsyQi50cmlmbG93LmFub21hbHkudjEuR2V0TGVkZ2VyUmVzcG9uc2UuRGlzY2FyZGVkU3BhbkluY3JlbWVudHNFbnRyeRJjChhkaXNjYXJkZWRfbG9nX2luY3JlbWVudHMYByADKAsyQS50cmlmbG93LmFub21hbHkudjEuR2V0TGVkZ2VyUmVzcG9uc2UuRGlzY2FyZGVkTG9nSW5jcmVtZW50c0VudHJ5EmEKF3VuZXZhbHVhdGVkX3NwYW5fcG9pbnRzGAggAygLMkAudHJpZmxvdy5hbm9tYWx5LnYxLkdldExlZGdlclJlc3BvbnNlLlVuZXZhbHVhdGVkU3BhblBvaW50c0VudHJ5El8KFnVuZXZhbHVhdGVkX2xvZ19wb2ludHMYCSADKAsyPy50cmlmbG93LmFub21hbHkudjEuR2V0TGVkZ2VyUmVzcG9uc2UuVW5ldmFsdWF0ZWRMb2dQb2ludHNFbnRyeRowCg5EaXNjYXJkZWRFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAQ6AjgBGjIKEFVuZXZhbHVhdGVkRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgEOgI4ARo+ChxEaXNjYXJkZWRTcGFuSW5jcmVtZW50c0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoBDoCOAEaPQobRGlzY2FyZGVkTG9nSW5jcmVtZW50c0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoBDoCOAEaPAoaVW5ldmFsdWF0ZWRTcGFuUG9pbnRzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgEOgI4ARo7ChlVbmV2YWx1YXRlZExvZ1BvaW50c0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoBDoCOAEypAMKDVNlcmllc1NlcnZpY2USagoPUXVlcnlQcm9tZXRoZXVzEioudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5UHJvbWV0aGV1c1JlcXVlc3QaKy50cmlmbG93LmFub21hbHkudjEuUXVlcnlQcm9tZXRoZXVzUmVzcG9uc2USZAoNQWRkSW5jcmVtZW50cxIoLnRyaWZsb3cuYW5vbWFseS52MS5BZGRJbmNyZW1lbnRzUmVxdWVzdBopLnRyaWZsb3cuYW5vbWFseS52MS5BZGRJbmNyZW1lbnRzUmVzcG9uc2USZwoOUmVhZEluY3JlbWVudHMSKS50cmlmbG93LmFub21hbHkudjEuUmVhZEluY3JlbWVudHNSZXF1ZXN0GioudHJpZmxvdy5hbm9tYWx5LnYxLlJlYWRJbmNyZW1lbnRzUmVzcG9uc2USWAoJR2V0TGVkZ2VyEiQudHJpZmxvdy5hbm9tYWx5LnYxLkdldExlZGdlclJlcXVlc3QaJS50cmlmbG93LmFub21hbHkudjEuR2V0TGVkZ2VyUmVzcG9uc2VC0gEKFmNvbS50cmlmbG93LmFub21hbHkudjFCC1Nlcmllc1Byb3RvUAFaQWdpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2Fub21hbHkvdjE7YW5vbWFseXYxogIDVEFYqgISVHJpZmxvdy5Bbm9tYWx5LlYxygISVHJpZmxvd1xBbm9tYWx5XFYx4gIeVHJpZmxvd1xBbm9tYWx5XFYxXEdQQk1ldGFkYXRh6gIUVHJpZmxvdzo6QW5vbWFseTo6VjFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp]);
 
 /**
- * Selection filters series by labels and time.
+ * QueryPrometheusRequest is a request to the Prometheus HTTP API.
  *
- * @generated from message triflow.anomaly.v1.Selection
+ * @generated from message triflow.anomaly.v1.QueryPrometheusRequest
  */
-export type Selection = Message<"triflow.anomaly.v1.Selection"> & {
+export type QueryPrometheusRequest = Message<"triflow.anomaly.v1.QueryPrometheusRequest"> & {
   /**
-   * Up to 100 selectors such as up{job="cart"}. A series must match at least one. Empty matches
-   * all.
+   * One of query, query_range, query_exemplars, format_query, series, labels, label_values and
+   * metadata.
    *
-   * @generated from field: repeated string selectors = 1;
+   * @generated from field: string endpoint = 1;
    */
-  selectors: string[];
+  endpoint: string;
 
   /**
-   * Series with samples in [start_time, end_time]. Defaults to all retained data.
+   * The parameters that Prometheus documents, URL-encoded. For label_values, "name" holds the label.
    *
-   * @generated from field: google.protobuf.Timestamp start_time = 2;
+   * @generated from field: string parameters = 2;
    */
-  startTime?: Timestamp | undefined;
-
-  /**
-   * @generated from field: google.protobuf.Timestamp end_time = 3;
-   */
-  endTime?: Timestamp | undefined;
-
-  /**
-   * Maximum number of results, 1 to 100000 (the default). Truncation adds a warning.
-   *
-   * @generated from field: int32 limit = 4;
-   */
-  limit: number;
+  parameters: string;
 };
 
 /**
- * Describes the message triflow.anomaly.v1.Selection.
- * Use `create(SelectionSchema)` to create a new message.
+ * Describes the message triflow.anomaly.v1.QueryPrometheusRequest.
+ * Use `create(QueryPrometheusRequestSchema)` to create a new message.
  */
-export const SelectionSchema: GenMessage<Selection> = /*@__PURE__*/
+export const QueryPrometheusRequestSchema: GenMessage<QueryPrometheusRequest> = /*@__PURE__*/
   messageDesc(file_triflow_anomaly_v1_series, 0);
 
 /**
- * QueryRequest is an instant query.
+ * QueryPrometheusResponse holds the fields of a successful response.
  *
- * @generated from message triflow.anomaly.v1.QueryRequest
+ * @generated from message triflow.anomaly.v1.QueryPrometheusResponse
  */
-export type QueryRequest = Message<"triflow.anomaly.v1.QueryRequest"> & {
+export type QueryPrometheusResponse = Message<"triflow.anomaly.v1.QueryPrometheusResponse"> & {
   /**
-   * PromQL.
+   * JSON in the format of Prometheus.
    *
-   * @generated from field: string query = 1;
+   * @generated from field: bytes data = 1;
    */
-  query: string;
+  data: Uint8Array;
 
   /**
-   * Default: now.
-   *
-   * @generated from field: google.protobuf.Timestamp time = 2;
-   */
-  time?: Timestamp | undefined;
-
-  /**
-   * Evaluation timeout, at most 1 minute (the default).
-   *
-   * @generated from field: google.protobuf.Duration timeout = 3;
-   */
-  timeout?: Duration | undefined;
-
-  /**
-   * Maximum number of series, 1 to 100000 (the default). Truncation adds a warning.
-   *
-   * @generated from field: int32 limit = 4;
-   */
-  limit: number;
-
-  /**
-   * Lookback delta, at most 1 day. Defaults to 5 minutes.
-   *
-   * @generated from field: google.protobuf.Duration lookback = 5;
-   */
-  lookback?: Duration | undefined;
-};
-
-/**
- * Describes the message triflow.anomaly.v1.QueryRequest.
- * Use `create(QueryRequestSchema)` to create a new message.
- */
-export const QueryRequestSchema: GenMessage<QueryRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 1);
-
-/**
- * QueryResponse contains the result of an instant query.
- *
- * @generated from message triflow.anomaly.v1.QueryResponse
- */
-export type QueryResponse = Message<"triflow.anomaly.v1.QueryResponse"> & {
-  /**
-   * @generated from field: triflow.anomaly.v1.QueryResult result = 1;
-   */
-  result?: QueryResult | undefined;
-};
-
-/**
- * Describes the message triflow.anomaly.v1.QueryResponse.
- * Use `create(QueryResponseSchema)` to create a new message.
- */
-export const QueryResponseSchema: GenMessage<QueryResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 2);
-
-/**
- * QueryRangeRequest is a query evaluated at every step from start_time to end_time.
- *
- * @generated from message triflow.anomaly.v1.QueryRangeRequest
- */
-export type QueryRangeRequest = Message<"triflow.anomaly.v1.QueryRangeRequest"> & {
-  /**
-   * PromQL for an instant vector or a scalar.
-   *
-   * @generated from field: string query = 1;
-   */
-  query: string;
-
-  /**
-   * @generated from field: google.protobuf.Timestamp start_time = 2;
-   */
-  startTime?: Timestamp | undefined;
-
-  /**
-   * @generated from field: google.protobuf.Timestamp end_time = 3;
-   */
-  endTime?: Timestamp | undefined;
-
-  /**
-   * At least 1 ms. The range may contain at most 11000 steps.
-   *
-   * @generated from field: google.protobuf.Duration step = 4;
-   */
-  step?: Duration | undefined;
-
-  /**
-   * As in QueryRequest.
-   *
-   * @generated from field: google.protobuf.Duration timeout = 5;
-   */
-  timeout?: Duration | undefined;
-
-  /**
-   * @generated from field: int32 limit = 6;
-   */
-  limit: number;
-
-  /**
-   * @generated from field: google.protobuf.Duration lookback = 7;
-   */
-  lookback?: Duration | undefined;
-};
-
-/**
- * Describes the message triflow.anomaly.v1.QueryRangeRequest.
- * Use `create(QueryRangeRequestSchema)` to create a new message.
- */
-export const QueryRangeRequestSchema: GenMessage<QueryRangeRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 3);
-
-/**
- * QueryRangeResponse contains the resulting matrix.
- *
- * @generated from message triflow.anomaly.v1.QueryRangeResponse
- */
-export type QueryRangeResponse = Message<"triflow.anomaly.v1.QueryRangeResponse"> & {
-  /**
-   * @generated from field: triflow.anomaly.v1.QueryResult result = 1;
-   */
-  result?: QueryResult | undefined;
-};
-
-/**
- * Describes the message triflow.anomaly.v1.QueryRangeResponse.
- * Use `create(QueryRangeResponseSchema)` to create a new message.
- */
-export const QueryRangeResponseSchema: GenMessage<QueryRangeResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 4);
-
-/**
- * QueryResult is the value of an expression.
- *
- * @generated from message triflow.anomaly.v1.QueryResult
- */
-export type QueryResult = Message<"triflow.anomaly.v1.QueryResult"> & {
-  /**
-   * @generated from field: triflow.anomaly.v1.ResultType type = 1;
-   */
-  type: ResultType;
-
-  /**
-   * Set for scalar, vector and matrix results.
-   *
-   * @generated from field: repeated triflow.anomaly.v1.SampleStream series = 2;
-   */
-  series: SampleStream[];
-
-  /**
-   * Set for string results. The timestamp is that of the only sample in series.
-   *
-   * @generated from field: string text = 3;
-   */
-  text: string;
-
-  /**
-   * PromQL warning and info annotations.
-   *
-   * @generated from field: repeated string warnings = 4;
+   * @generated from field: repeated string warnings = 2;
    */
   warnings: string[];
 
   /**
-   * @generated from field: repeated string infos = 5;
+   * @generated from field: repeated string infos = 3;
    */
   infos: string[];
 };
 
 /**
- * Describes the message triflow.anomaly.v1.QueryResult.
- * Use `create(QueryResultSchema)` to create a new message.
+ * Describes the message triflow.anomaly.v1.QueryPrometheusResponse.
+ * Use `create(QueryPrometheusResponseSchema)` to create a new message.
  */
-export const QueryResultSchema: GenMessage<QueryResult> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 5);
-
-/**
- * SampleStream is a series with samples.
- *
- * @generated from message triflow.anomaly.v1.SampleStream
- */
-export type SampleStream = Message<"triflow.anomaly.v1.SampleStream"> & {
-  /**
-   * Includes the metric name, if any, as __name__.
-   *
-   * @generated from field: map<string, string> labels = 1;
-   */
-  labels: { [key: string]: string };
-
-  /**
-   * Parallel lists of Unix milliseconds and values. Values may be NaN or infinite.
-   *
-   * @generated from field: repeated int64 times = 2;
-   */
-  times: bigint[];
-
-  /**
-   * @generated from field: repeated double values = 3;
-   */
-  values: number[];
-
-  /**
-   * Samples that are native histograms.
-   *
-   * @generated from field: repeated triflow.anomaly.v1.HistogramSample histograms = 4;
-   */
-  histograms: HistogramSample[];
-};
-
-/**
- * Describes the message triflow.anomaly.v1.SampleStream.
- * Use `create(SampleStreamSchema)` to create a new message.
- */
-export const SampleStreamSchema: GenMessage<SampleStream> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 6);
-
-/**
- * HistogramSample is a native histogram sample.
- *
- * @generated from message triflow.anomaly.v1.HistogramSample
- */
-export type HistogramSample = Message<"triflow.anomaly.v1.HistogramSample"> & {
-  /**
-   * Unix ms.
-   *
-   * @generated from field: int64 time = 1;
-   */
-  time: bigint;
-
-  /**
-   * @generated from field: double count = 2;
-   */
-  count: number;
-
-  /**
-   * @generated from field: double sum = 3;
-   */
-  sum: number;
-
-  /**
-   * Non-empty buckets, ordered by lower bound.
-   *
-   * @generated from field: repeated triflow.anomaly.v1.HistogramBucket buckets = 4;
-   */
-  buckets: HistogramBucket[];
-};
-
-/**
- * Describes the message triflow.anomaly.v1.HistogramSample.
- * Use `create(HistogramSampleSchema)` to create a new message.
- */
-export const HistogramSampleSchema: GenMessage<HistogramSample> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 7);
-
-/**
- * HistogramBucket counts the observations between two bounds.
- *
- * @generated from message triflow.anomaly.v1.HistogramBucket
- */
-export type HistogramBucket = Message<"triflow.anomaly.v1.HistogramBucket"> & {
-  /**
-   * @generated from field: double lower = 1;
-   */
-  lower: number;
-
-  /**
-   * @generated from field: double upper = 2;
-   */
-  upper: number;
-
-  /**
-   * @generated from field: bool lower_inclusive = 3;
-   */
-  lowerInclusive: boolean;
-
-  /**
-   * @generated from field: bool upper_inclusive = 4;
-   */
-  upperInclusive: boolean;
-
-  /**
-   * @generated from field: double count = 5;
-   */
-  count: number;
-};
-
-/**
- * Describes the message triflow.anomaly.v1.HistogramBucket.
- * Use `create(HistogramBucketSchema)` to create a new message.
- */
-export const HistogramBucketSchema: GenMessage<HistogramBucket> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 8);
-
-/**
- * LabelSet names a series.
- *
- * @generated from message triflow.anomaly.v1.LabelSet
- */
-export type LabelSet = Message<"triflow.anomaly.v1.LabelSet"> & {
-  /**
-   * @generated from field: map<string, string> labels = 1;
-   */
-  labels: { [key: string]: string };
-};
-
-/**
- * Describes the message triflow.anomaly.v1.LabelSet.
- * Use `create(LabelSetSchema)` to create a new message.
- */
-export const LabelSetSchema: GenMessage<LabelSet> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 9);
-
-/**
- * ListSeriesRequest selects series.
- *
- * @generated from message triflow.anomaly.v1.ListSeriesRequest
- */
-export type ListSeriesRequest = Message<"triflow.anomaly.v1.ListSeriesRequest"> & {
-  /**
-   * Must contain at least one selector.
-   *
-   * @generated from field: triflow.anomaly.v1.Selection selection = 1;
-   */
-  selection?: Selection | undefined;
-};
-
-/**
- * Describes the message triflow.anomaly.v1.ListSeriesRequest.
- * Use `create(ListSeriesRequestSchema)` to create a new message.
- */
-export const ListSeriesRequestSchema: GenMessage<ListSeriesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 10);
-
-/**
- * ListSeriesResponse lists series by their labels.
- *
- * @generated from message triflow.anomaly.v1.ListSeriesResponse
- */
-export type ListSeriesResponse = Message<"triflow.anomaly.v1.ListSeriesResponse"> & {
-  /**
-   * @generated from field: repeated triflow.anomaly.v1.LabelSet series = 1;
-   */
-  series: LabelSet[];
-
-  /**
-   * @generated from field: repeated string warnings = 2;
-   */
-  warnings: string[];
-};
-
-/**
- * Describes the message triflow.anomaly.v1.ListSeriesResponse.
- * Use `create(ListSeriesResponseSchema)` to create a new message.
- */
-export const ListSeriesResponseSchema: GenMessage<ListSeriesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 11);
-
-/**
- * ListLabelNamesRequest selects series.
- *
- * @generated from message triflow.anomaly.v1.ListLabelNamesRequest
- */
-export type ListLabelNamesRequest = Message<"triflow.anomaly.v1.ListLabelNamesRequest"> & {
-  /**
-   * @generated from field: triflow.anomaly.v1.Selection selection = 1;
-   */
-  selection?: Selection | undefined;
-};
-
-/**
- * Describes the message triflow.anomaly.v1.ListLabelNamesRequest.
- * Use `create(ListLabelNamesRequestSchema)` to create a new message.
- */
-export const ListLabelNamesRequestSchema: GenMessage<ListLabelNamesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 12);
-
-/**
- * ListLabelNamesResponse lists names.
- *
- * @generated from message triflow.anomaly.v1.ListLabelNamesResponse
- */
-export type ListLabelNamesResponse = Message<"triflow.anomaly.v1.ListLabelNamesResponse"> & {
-  /**
-   * @generated from field: repeated string names = 1;
-   */
-  names: string[];
-
-  /**
-   * @generated from field: repeated string warnings = 2;
-   */
-  warnings: string[];
-};
-
-/**
- * Describes the message triflow.anomaly.v1.ListLabelNamesResponse.
- * Use `create(ListLabelNamesResponseSchema)` to create a new message.
- */
-export const ListLabelNamesResponseSchema: GenMessage<ListLabelNamesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 13);
-
-/**
- * ListLabelValuesRequest selects series and one of their labels.
- *
- * @generated from message triflow.anomaly.v1.ListLabelValuesRequest
- */
-export type ListLabelValuesRequest = Message<"triflow.anomaly.v1.ListLabelValuesRequest"> & {
-  /**
-   * Label name. Use __name__ to list metric names.
-   *
-   * @generated from field: string label = 1;
-   */
-  label: string;
-
-  /**
-   * @generated from field: triflow.anomaly.v1.Selection selection = 2;
-   */
-  selection?: Selection | undefined;
-};
-
-/**
- * Describes the message triflow.anomaly.v1.ListLabelValuesRequest.
- * Use `create(ListLabelValuesRequestSchema)` to create a new message.
- */
-export const ListLabelValuesRequestSchema: GenMessage<ListLabelValuesRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 14);
-
-/**
- * ListLabelValuesResponse lists values.
- *
- * @generated from message triflow.anomaly.v1.ListLabelValuesResponse
- */
-export type ListLabelValuesResponse = Message<"triflow.anomaly.v1.ListLabelValuesResponse"> & {
-  /**
-   * @generated from field: repeated string values = 1;
-   */
-  values: string[];
-
-  /**
-   * @generated from field: repeated string warnings = 2;
-   */
-  warnings: string[];
-};
-
-/**
- * Describes the message triflow.anomaly.v1.ListLabelValuesResponse.
- * Use `create(ListLabelValuesResponseSchema)` to create a new message.
- */
-export const ListLabelValuesResponseSchema: GenMessage<ListLabelValuesResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 15);
-
-/**
- * ListMetadataRequest selects metrics.
- *
- * @generated from message triflow.anomaly.v1.ListMetadataRequest
- */
-export type ListMetadataRequest = Message<"triflow.anomaly.v1.ListMetadataRequest"> & {
-  /**
-   * Empty matches all.
-   *
-   * @generated from field: string metric = 1;
-   */
-  metric: string;
-
-  /**
-   * Maximum number of results, 1 to 100000 (the default).
-   *
-   * @generated from field: int32 limit = 2;
-   */
-  limit: number;
-};
-
-/**
- * Describes the message triflow.anomaly.v1.ListMetadataRequest.
- * Use `create(ListMetadataRequestSchema)` to create a new message.
- */
-export const ListMetadataRequestSchema: GenMessage<ListMetadataRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 16);
-
-/**
- * ListMetadataResponse lists metrics by name.
- *
- * @generated from message triflow.anomaly.v1.ListMetadataResponse
- */
-export type ListMetadataResponse = Message<"triflow.anomaly.v1.ListMetadataResponse"> & {
-  /**
-   * @generated from field: repeated triflow.anomaly.v1.MetricMetadata metrics = 1;
-   */
-  metrics: MetricMetadata[];
-};
-
-/**
- * Describes the message triflow.anomaly.v1.ListMetadataResponse.
- * Use `create(ListMetadataResponseSchema)` to create a new message.
- */
-export const ListMetadataResponseSchema: GenMessage<ListMetadataResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 17);
-
-/**
- * MetricMetadata is the most recently received metadata of a metric.
- *
- * @generated from message triflow.anomaly.v1.MetricMetadata
- */
-export type MetricMetadata = Message<"triflow.anomaly.v1.MetricMetadata"> & {
-  /**
-   * @generated from field: string name = 1;
-   */
-  name: string;
-
-  /**
-   * Prometheus type: counter, gauge, histogram, summary or unknown.
-   *
-   * @generated from field: string type = 2;
-   */
-  type: string;
-
-  /**
-   * @generated from field: string unit = 3;
-   */
-  unit: string;
-
-  /**
-   * @generated from field: string help = 4;
-   */
-  help: string;
-};
-
-/**
- * Describes the message triflow.anomaly.v1.MetricMetadata.
- * Use `create(MetricMetadataSchema)` to create a new message.
- */
-export const MetricMetadataSchema: GenMessage<MetricMetadata> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 18);
-
-/**
- * QueryExemplarsRequest selects exemplars.
- *
- * @generated from message triflow.anomaly.v1.QueryExemplarsRequest
- */
-export type QueryExemplarsRequest = Message<"triflow.anomaly.v1.QueryExemplarsRequest"> & {
-  /**
-   * PromQL expression. Exemplars of every series it selects are returned.
-   *
-   * @generated from field: string query = 1;
-   */
-  query: string;
-
-  /**
-   * Defaults to all retained data.
-   *
-   * @generated from field: google.protobuf.Timestamp start_time = 2;
-   */
-  startTime?: Timestamp | undefined;
-
-  /**
-   * @generated from field: google.protobuf.Timestamp end_time = 3;
-   */
-  endTime?: Timestamp | undefined;
-};
-
-/**
- * Describes the message triflow.anomaly.v1.QueryExemplarsRequest.
- * Use `create(QueryExemplarsRequestSchema)` to create a new message.
- */
-export const QueryExemplarsRequestSchema: GenMessage<QueryExemplarsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 19);
-
-/**
- * QueryExemplarsResponse lists exemplars by series.
- *
- * @generated from message triflow.anomaly.v1.QueryExemplarsResponse
- */
-export type QueryExemplarsResponse = Message<"triflow.anomaly.v1.QueryExemplarsResponse"> & {
-  /**
-   * @generated from field: repeated triflow.anomaly.v1.SeriesExemplars series = 1;
-   */
-  series: SeriesExemplars[];
-};
-
-/**
- * Describes the message triflow.anomaly.v1.QueryExemplarsResponse.
- * Use `create(QueryExemplarsResponseSchema)` to create a new message.
- */
-export const QueryExemplarsResponseSchema: GenMessage<QueryExemplarsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 20);
-
-/**
- * SeriesExemplars are the exemplars of a series.
- *
- * @generated from message triflow.anomaly.v1.SeriesExemplars
- */
-export type SeriesExemplars = Message<"triflow.anomaly.v1.SeriesExemplars"> & {
-  /**
-   * @generated from field: map<string, string> series_labels = 1;
-   */
-  seriesLabels: { [key: string]: string };
-
-  /**
-   * @generated from field: repeated triflow.anomaly.v1.Exemplar exemplars = 2;
-   */
-  exemplars: Exemplar[];
-};
-
-/**
- * Describes the message triflow.anomaly.v1.SeriesExemplars.
- * Use `create(SeriesExemplarsSchema)` to create a new message.
- */
-export const SeriesExemplarsSchema: GenMessage<SeriesExemplars> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 21);
+export const QueryPrometheusResponseSchema: GenMessage<QueryPrometheusResponse> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_series, 1);
 
 /**
  * Exemplar is an observation linked to a trace by its trace_id and span_id labels.
@@ -704,47 +103,7 @@ export type Exemplar = Message<"triflow.anomaly.v1.Exemplar"> & {
  * Use `create(ExemplarSchema)` to create a new message.
  */
 export const ExemplarSchema: GenMessage<Exemplar> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 22);
-
-/**
- * FormatQueryRequest contains an expression.
- *
- * @generated from message triflow.anomaly.v1.FormatQueryRequest
- */
-export type FormatQueryRequest = Message<"triflow.anomaly.v1.FormatQueryRequest"> & {
-  /**
-   * PromQL.
-   *
-   * @generated from field: string query = 1;
-   */
-  query: string;
-};
-
-/**
- * Describes the message triflow.anomaly.v1.FormatQueryRequest.
- * Use `create(FormatQueryRequestSchema)` to create a new message.
- */
-export const FormatQueryRequestSchema: GenMessage<FormatQueryRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 23);
-
-/**
- * FormatQueryResponse contains the formatted expression.
- *
- * @generated from message triflow.anomaly.v1.FormatQueryResponse
- */
-export type FormatQueryResponse = Message<"triflow.anomaly.v1.FormatQueryResponse"> & {
-  /**
-   * @generated from field: string query = 1;
-   */
-  query: string;
-};
-
-/**
- * Describes the message triflow.anomaly.v1.FormatQueryResponse.
- * Use `create(FormatQueryResponseSchema)` to create a new message.
- */
-export const FormatQueryResponseSchema: GenMessage<FormatQueryResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 24);
+  messageDesc(file_triflow_anomaly_v1_series, 2);
 
 /**
  * IncrementSeries holds increases of one counter or histogram.
@@ -804,7 +163,7 @@ export type IncrementSeries = Message<"triflow.anomaly.v1.IncrementSeries"> & {
  * Use `create(IncrementSeriesSchema)` to create a new message.
  */
 export const IncrementSeriesSchema: GenMessage<IncrementSeries> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 25);
+  messageDesc(file_triflow_anomaly_v1_series, 3);
 
 /**
  * Increment is the increase of a series during one interval. When writing, negative values retract
@@ -840,7 +199,7 @@ export type Increment = Message<"triflow.anomaly.v1.Increment"> & {
  * Use `create(IncrementSchema)` to create a new message.
  */
 export const IncrementSchema: GenMessage<Increment> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 26);
+  messageDesc(file_triflow_anomaly_v1_series, 4);
 
 /**
  * Distribution holds non-negative observations in the buckets of a Prometheus native histogram with
@@ -879,7 +238,7 @@ export type Distribution = Message<"triflow.anomaly.v1.Distribution"> & {
  * Use `create(DistributionSchema)` to create a new message.
  */
 export const DistributionSchema: GenMessage<Distribution> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 27);
+  messageDesc(file_triflow_anomaly_v1_series, 5);
 
 /**
  * AddIncrementsRequest contains increments of the caller's tenant.
@@ -920,7 +279,7 @@ export type AddIncrementsRequest = Message<"triflow.anomaly.v1.AddIncrementsRequ
  * Use `create(AddIncrementsRequestSchema)` to create a new message.
  */
 export const AddIncrementsRequestSchema: GenMessage<AddIncrementsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 28);
+  messageDesc(file_triflow_anomaly_v1_series, 6);
 
 /**
  * Relabel moves the increments of the counters with a name and label value to the counters that have
@@ -955,7 +314,7 @@ export type Relabel = Message<"triflow.anomaly.v1.Relabel"> & {
  * Use `create(RelabelSchema)` to create a new message.
  */
 export const RelabelSchema: GenMessage<Relabel> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 29);
+  messageDesc(file_triflow_anomaly_v1_series, 7);
 
 /**
  * AddIncrementsResponse is empty. Increments that cannot be stored are counted in the ledger.
@@ -970,7 +329,7 @@ export type AddIncrementsResponse = Message<"triflow.anomaly.v1.AddIncrementsRes
  * Use `create(AddIncrementsResponseSchema)` to create a new message.
  */
 export const AddIncrementsResponseSchema: GenMessage<AddIncrementsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 30);
+  messageDesc(file_triflow_anomaly_v1_series, 8);
 
 /**
  * ReadIncrementsRequest selects series and intervals.
@@ -1011,7 +370,7 @@ export type ReadIncrementsRequest = Message<"triflow.anomaly.v1.ReadIncrementsRe
  * Use `create(ReadIncrementsRequestSchema)` to create a new message.
  */
 export const ReadIncrementsRequestSchema: GenMessage<ReadIncrementsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 31);
+  messageDesc(file_triflow_anomaly_v1_series, 9);
 
 /**
  * ReadIncrementsResponse lists the series that increased.
@@ -1030,7 +389,7 @@ export type ReadIncrementsResponse = Message<"triflow.anomaly.v1.ReadIncrementsR
  * Use `create(ReadIncrementsResponseSchema)` to create a new message.
  */
 export const ReadIncrementsResponseSchema: GenMessage<ReadIncrementsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 32);
+  messageDesc(file_triflow_anomaly_v1_series, 10);
 
 /**
  * GetLedgerRequest has no fields.
@@ -1045,7 +404,7 @@ export type GetLedgerRequest = Message<"triflow.anomaly.v1.GetLedgerRequest"> & 
  * Use `create(GetLedgerRequestSchema)` to create a new message.
  */
 export const GetLedgerRequestSchema: GenMessage<GetLedgerRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 33);
+  messageDesc(file_triflow_anomaly_v1_series, 11);
 
 /**
  * GetLedgerResponse counts the tenant's OTLP data points over the lifetime of the store. A
@@ -1116,53 +475,7 @@ export type GetLedgerResponse = Message<"triflow.anomaly.v1.GetLedgerResponse"> 
  * Use `create(GetLedgerResponseSchema)` to create a new message.
  */
 export const GetLedgerResponseSchema: GenMessage<GetLedgerResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 34);
-
-/**
- * ResultType is the type of an expression's value.
- *
- * @generated from enum triflow.anomaly.v1.ResultType
- */
-export enum ResultType {
-  /**
-   * @generated from enum value: RESULT_TYPE_UNSPECIFIED = 0;
-   */
-  UNSPECIFIED = 0,
-
-  /**
-   * One number, without labels.
-   *
-   * @generated from enum value: RESULT_TYPE_SCALAR = 1;
-   */
-  SCALAR = 1,
-
-  /**
-   * One string.
-   *
-   * @generated from enum value: RESULT_TYPE_STRING = 2;
-   */
-  STRING = 2,
-
-  /**
-   * One sample for each series.
-   *
-   * @generated from enum value: RESULT_TYPE_VECTOR = 3;
-   */
-  VECTOR = 3,
-
-  /**
-   * Samples over time for each series.
-   *
-   * @generated from enum value: RESULT_TYPE_MATRIX = 4;
-   */
-  MATRIX = 4,
-}
-
-/**
- * Describes the enum triflow.anomaly.v1.ResultType.
- */
-export const ResultTypeSchema: GenEnum<ResultType> = /*@__PURE__*/
-  enumDesc(file_triflow_anomaly_v1_series, 0);
+  messageDesc(file_triflow_anomaly_v1_series, 12);
 
 /**
  * SeriesService evaluates PromQL over OTLP metrics, under their Prometheus names, and over
@@ -1177,85 +490,15 @@ export const ResultTypeSchema: GenEnum<ResultType> = /*@__PURE__*/
  */
 export const SeriesService: GenService<{
   /**
-   * Query evaluates an instant query. Errors: FAILED_PRECONDITION if evaluation fails;
-   * RESOURCE_EXHAUSTED if a limit is exceeded.
+   * QueryPrometheus answers a request to the Prometheus HTTP API. Errors: NOT_FOUND for an unknown
+   * endpoint; FAILED_PRECONDITION if evaluation fails; RESOURCE_EXHAUSTED if a limit is exceeded.
    *
-   * @generated from rpc triflow.anomaly.v1.SeriesService.Query
+   * @generated from rpc triflow.anomaly.v1.SeriesService.QueryPrometheus
    */
-  query: {
+  queryPrometheus: {
     methodKind: "unary";
-    input: typeof QueryRequestSchema;
-    output: typeof QueryResponseSchema;
-  },
-  /**
-   * QueryRange evaluates a range query. It returns the same errors as Query.
-   *
-   * @generated from rpc triflow.anomaly.v1.SeriesService.QueryRange
-   */
-  queryRange: {
-    methodKind: "unary";
-    input: typeof QueryRangeRequestSchema;
-    output: typeof QueryRangeResponseSchema;
-  },
-  /**
-   * ListSeries returns the label sets of the series that match.
-   *
-   * @generated from rpc triflow.anomaly.v1.SeriesService.ListSeries
-   */
-  listSeries: {
-    methodKind: "unary";
-    input: typeof ListSeriesRequestSchema;
-    output: typeof ListSeriesResponseSchema;
-  },
-  /**
-   * ListLabelNames returns sorted label names.
-   *
-   * @generated from rpc triflow.anomaly.v1.SeriesService.ListLabelNames
-   */
-  listLabelNames: {
-    methodKind: "unary";
-    input: typeof ListLabelNamesRequestSchema;
-    output: typeof ListLabelNamesResponseSchema;
-  },
-  /**
-   * ListLabelValues returns the sorted values of a label.
-   *
-   * @generated from rpc triflow.anomaly.v1.SeriesService.ListLabelValues
-   */
-  listLabelValues: {
-    methodKind: "unary";
-    input: typeof ListLabelValuesRequestSchema;
-    output: typeof ListLabelValuesResponseSchema;
-  },
-  /**
-   * ListMetadata returns the type, unit and description of metrics received since startup.
-   *
-   * @generated from rpc triflow.anomaly.v1.SeriesService.ListMetadata
-   */
-  listMetadata: {
-    methodKind: "unary";
-    input: typeof ListMetadataRequestSchema;
-    output: typeof ListMetadataResponseSchema;
-  },
-  /**
-   * QueryExemplars returns the exemplars of the series that an expression selects.
-   *
-   * @generated from rpc triflow.anomaly.v1.SeriesService.QueryExemplars
-   */
-  queryExemplars: {
-    methodKind: "unary";
-    input: typeof QueryExemplarsRequestSchema;
-    output: typeof QueryExemplarsResponseSchema;
-  },
-  /**
-   * FormatQuery pretty-prints a PromQL expression.
-   *
-   * @generated from rpc triflow.anomaly.v1.SeriesService.FormatQuery
-   */
-  formatQuery: {
-    methodKind: "unary";
-    input: typeof FormatQueryRequestSchema;
-    output: typeof FormatQueryResponseSchema;
+    input: typeof QueryPrometheusRequestSchema;
+    output: typeof QueryPrometheusResponseSchema;
   },
   /**
    * AddIncrements adds to counters and histograms that Triflow derives from spans and logs. Addition

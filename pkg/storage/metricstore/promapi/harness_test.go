@@ -1,7 +1,8 @@
-package seriesapi
+package promapi
 
 import (
 	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,13 +13,14 @@ import (
 
 	"github.com/triflow/triflow/pkg/otlp/metricdata/metricdatatest"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
+	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
 var begin = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 type harness struct {
-	*Server
-	t *testing.T
+	store *metricstore.Store
+	t     *testing.T
 }
 
 func newHarness(t *testing.T) harness {
@@ -27,7 +29,20 @@ func newHarness(t *testing.T) harness {
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { store.Close() })
-	return harness{New(store, func() time.Time { return begin }), t}
+	return harness{store, t}
+}
+
+// get serves a request such as "query?query=up".
+func (h harness) get(request string) (*anomalyv1.QueryPrometheusResponse, error) {
+	endpoint, parameters, _ := strings.Cut(request, "?")
+	return Serve(h.t.Context(), h.store, begin, &anomalyv1.QueryPrometheusRequest{Endpoint: endpoint, Parameters: parameters})
+}
+
+// data returns the data of the response to a request that must succeed.
+func (h harness) data(request string) string {
+	out, err := h.get(request)
+	require.NoError(h.t, err, request)
+	return string(out.GetData())
 }
 
 // push writes metrics of the service "pay".

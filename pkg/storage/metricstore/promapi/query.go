@@ -1,0 +1,153 @@
+package promapi
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/prometheus/prometheus/model/histogram"
+	"github.com/prometheus/prometheus/promql"
+	"github.com/prometheus/prometheus/promql/parser"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/triflow/triflow/pkg/rpc"
+	"github.com/triflow/triflow/pkg/storage/metricstore"
+)
+
+const (
+	maxSteps      = 11_000
+	maxLookback   = 24 * time.Hour
+	maxQueryBytes = 100_000
+	// maxResultValues limits the samples and buckets in a result so that it fits in one message.
+	maxResultValues = 2_000_000
+)
+
+// PrepareFunc prepares a query, as metricstore.Store.InstantQuery and RangeQuery do.
+type PrepareFunc func(ctx context.Context, query string) (promql.Query, error)
+
+// Exec prepares and evaluates a query and passes its result to use, which must not retain it.
+func Exec(ctx context.Context, query string, prepare PrepareFunc, use func(*promql.Result) error) error {
+	if n := len(query); n == 0 || n > maxQueryBytes {
+		return rpc.InvalidArgument("query", fmt.Sprintf("must be 1 to %d bytes, got %d", maxQueryBytes, n))
+	}
+	ctx, cancel := context.WithTimeout(ctx, metricstore.MaxTimeout)
+	defer cancel()
+	prepared, err := prepare(ctx, query)
+	if err != nil && ctx.Err() == nil {
+		return rpc.InvalidArgument("query", err.Error())
+	}
+	if err != nil {
+		return toStatus(err)
+	}
+	defer prepared.Close()
+	result := prepared.Exec(ctx)
+	if result.Err != nil {
+		return toStatus(result.Err)
+	}
+	return use(result)
+}
+
+func (r *request) query(ctx context.Context) (any, error) {
+	at := r.time("time", r.now)
+	lookback := r.lookback()
+	return r.evaluate(ctx, func(ctx context.Context, query string) (promql.Query, error) {
+		return r.store.InstantQuery(ctx, query, at, lookback)
+	})
+}
+
+func (r *request) queryRange(ctx context.Context) (any, error) {
+	r.require("start", "end")
+	start, end := r.timeRange()
+	step := r.duration("step", 0)
+	if step < time.Millisecond {
+		r.Add("step", fmt.Sprintf("must be at least 1ms, got %v", step))
+	} else if n := end.Sub(start) / step; n > maxSteps {
+		r.Add("step", fmt.Sprintf("%v results in %d steps, exceeding the limit of %d", step, n, maxSteps))
+	}
+	lookback := r.lookback()
+	return r.evaluate(ctx, func(ctx context.Context, query string) (promql.Query, error) {
+		return r.store.RangeQuery(ctx, query, metricstore.Range{Start: start, End: end, Step: step}, lookback)
+	})
+}
+
+func (r *request) lookback() time.Duration {
+	d := r.duration("lookback_delta", 0)
+	if d < 0 || d > maxLookback {
+		r.reject("lookback_delta", fmt.Sprintf("between 0s and %v", maxLookback))
+	}
+	return d
+}
+
+// queryData is the data of the response to a query.
+type queryData struct {
+	Type   parser.ValueType `json:"resultType"`
+	Result json.RawMessage  `json:"result"`
+}
+
+// evaluate runs the query of r, unless a parameter is invalid.
+func (r *request) evaluate(ctx context.Context, prepare PrepareFunc) (data queryData, err error) {
+	timeout := r.duration("timeout", metricstore.MaxTimeout)
+	if timeout <= 0 {
+		r.reject("timeout", "positive")
+	}
+	limit := r.limit()
+	if err := r.Err(); err != nil {
+		return data, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	query := r.values.Get("query")
+	err = Exec(ctx, query, prepare, func(result *promql.Result) (err error) {
+		r.warnings, r.infos = result.Warnings.AsStrings(query, 10, 10)
+		data, err = r.encode(result.Value, limit)
+		return err
+	})
+	return data, err
+}
+
+// encode encodes up to limit series of a result.
+func (r *request) encode(value parser.Value, limit int) (queryData, error) {
+	var series, values int
+	switch v := value.(type) {
+	case promql.Vector:
+		series = len(v)
+		v = nonNil(v[:min(series, limit)])
+		for _, s := range v {
+			values += 1 + countBuckets(s.H)
+		}
+		value = v
+	case promql.Matrix:
+		series = len(v)
+		v = nonNil(v[:min(series, limit)])
+		for _, s := range v {
+			values += len(s.Floats)
+			for _, p := range s.Histograms {
+				values += 1 + countBuckets(p.H)
+			}
+		}
+		value = v
+	}
+	if values > maxResultValues {
+		return queryData{}, status.Errorf(codes.ResourceExhausted, "result exceeds %d samples and buckets; select fewer series or increase the step", maxResultValues)
+	}
+	if series > limit {
+		r.warnings = append(r.warnings, "results truncated due to limit")
+	}
+	encoded, err := json.Marshal(value)
+	return queryData{value.Type(), encoded}, err
+}
+
+// countBuckets returns the number of non-empty buckets of h, which may be nil.
+func countBuckets(h *histogram.FloatHistogram) (n int) {
+	if h == nil {
+		return 0
+	}
+	for it := h.AllBucketIterator(); it.Next(); {
+		if it.At().Count != 0 {
+			n++
+		}
+	}
+	return n
+}
