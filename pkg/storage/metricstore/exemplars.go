@@ -1,7 +1,6 @@
 package metricstore
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"slices"
@@ -28,11 +27,6 @@ func (x *transaction) addExemplar(series labels.Labels, e exemplar.Exemplar) {
 	x.tenant.exemplars++
 }
 
-type seriesExemplar struct {
-	series labels.Labels
-	exemplar.Exemplar
-}
-
 // Select implements storage.ExemplarQuerier.
 func (s storedSource) Select(start, end int64, sets ...[]*labels.Matcher) ([]exemplar.QueryResult, error) {
 	if err := s.store.enter(); err != nil {
@@ -43,7 +37,7 @@ func (s storedSource) Select(start, end int64, sets ...[]*labels.Matcher) ([]exe
 	if err != nil {
 		return nil, err
 	}
-	var found []seriesExemplar
+	var found []exemplar.QueryResult
 	for it.First(); it.Valid(); it.Next() {
 		r := codec.Reader{Buf: it.Value()}
 		at := r.Varint()
@@ -53,27 +47,29 @@ func (s storedSource) Select(start, end int64, sets ...[]*labels.Matcher) ([]exe
 		series := pointdb.ReadLabels(&r)
 		if slices.ContainsFunc(sets, func(m []*labels.Matcher) bool { return pointdb.Matches(series, m) }) {
 			e := exemplar.Exemplar{Labels: pointdb.ReadLabels(&r), Value: pointdb.ReadFloat(&r), Ts: at, HasTs: true}
-			found = append(found, seriesExemplar{withoutStreamLabel(series), e})
+			found = append(found, exemplar.QueryResult{SeriesLabels: withoutStreamLabel(series), Exemplars: []exemplar.Exemplar{e}})
 		}
 		if r.Failed {
 			return nil, errors.Join(pointdb.ErrCorrupt, it.Close())
 		}
 	}
-	return groupExemplars(found), it.Close()
+	return MergeExemplars(found), it.Close()
 }
 
-// groupExemplars sorts exemplars by series and time, and removes duplicates.
-func groupExemplars(all []seriesExemplar) (groups []exemplar.QueryResult) {
-	compare := func(a, b seriesExemplar) int {
-		return cmp.Or(labels.Compare(a.series, b.series), exemplar.Compare(a.Exemplar, b.Exemplar))
-	}
-	slices.SortFunc(all, compare)
-	for _, e := range slices.CompactFunc(all, func(a, b seriesExemplar) bool { return compare(a, b) == 0 }) {
-		if len(groups) == 0 || !labels.Equal(groups[len(groups)-1].SeriesLabels, e.series) {
-			groups = append(groups, exemplar.QueryResult{SeriesLabels: e.series})
+// MergeExemplars returns one result per series, sorted by labels, whose exemplars are sorted by time
+// and distinct. It modifies all.
+func MergeExemplars(all []exemplar.QueryResult) (merged []exemplar.QueryResult) {
+	slices.SortFunc(all, func(a, b exemplar.QueryResult) int { return labels.Compare(a.SeriesLabels, b.SeriesLabels) })
+	for _, r := range all {
+		if last := len(merged) - 1; last >= 0 && labels.Equal(merged[last].SeriesLabels, r.SeriesLabels) {
+			merged[last].Exemplars = append(merged[last].Exemplars, r.Exemplars...)
+		} else {
+			merged = append(merged, r)
 		}
-		last := &groups[len(groups)-1]
-		last.Exemplars = append(last.Exemplars, e.Exemplar)
 	}
-	return groups
+	for i, r := range merged {
+		slices.SortFunc(r.Exemplars, exemplar.Compare)
+		merged[i].Exemplars = slices.CompactFunc(r.Exemplars, func(a, b exemplar.Exemplar) bool { return exemplar.Compare(a, b) == 0 })
+	}
+	return merged
 }

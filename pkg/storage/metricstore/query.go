@@ -70,7 +70,7 @@ func (s *Store) Series(ctx context.Context, sel Selection) (found []labels.Label
 	defer q.Close()
 	var sets []storage.SeriesSet
 	for _, m := range sel.Matchers {
-		hints := &storage.SelectHints{Start: start, End: end, Func: "series", Limit: sel.Limit + 1}
+		hints := &storage.SelectHints{Start: start, End: end, Func: LabelsOnly, Limit: sel.Limit + 1}
 		sets = append(sets, q.Select(ctx, true, hints, m...))
 	}
 	set := storage.NewMergeSeriesSet(sets, 0, storage.ChainedSeriesMerge)

@@ -109,7 +109,7 @@ func (q *querier) Select(ctx context.Context, _ bool, hints *storage.SelectHints
 		h = *hints
 	}
 	start, end := q.clamp(h.Start, h.End)
-	if h.Func == "series" {
+	if h.Func == metricstore.LabelsOnly {
 		return q.merge(ctx, q.selectLabels(ctx, matchers, start, end), q.local.Select(ctx, true, &h, matchers...))
 	}
 	if q.extended == nil {

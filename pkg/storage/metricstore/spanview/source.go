@@ -4,7 +4,6 @@
 package spanview
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -28,34 +27,20 @@ func New(opts Options) func(metricstore.Source) metricstore.Source {
 	if opts.CollectorHistogram {
 		c.addCollectorHistogram()
 	}
-	return func(base metricstore.Source) metricstore.Source { return &source{c, base} }
-}
-
-// source adds the views to the series of base.
-type source struct {
-	*catalog
-	base metricstore.Source
-}
-
-// Families implements metricstore.Source.
-func (s *source) Families() []metricstore.Family {
-	all := slices.Concat(s.base.Families(), s.families)
-	slices.SortStableFunc(all, func(a, b metricstore.Family) int { return cmp.Compare(a.Name, b.Name) })
-	return slices.CompactFunc(all, func(a, b metricstore.Family) bool { return a.Name == b.Name })
-}
-
-// Querier implements storage.Queryable.
-func (s *source) Querier(start, end int64) (storage.Querier, error) {
-	base, err := s.base.Querier(start, end)
-	if err != nil {
-		return nil, err
+	return func(base metricstore.Source) metricstore.Source {
+		return source{metricstore.View{Source: base, Computed: c.families, Select: c.selectSeries}, c}
 	}
-	return &querier{Querier: base, source: s, start: start, end: end}, nil
+}
+
+// source adds exemplars to the series of the views.
+type source struct {
+	metricstore.Source
+	catalog *catalog
 }
 
 // ExemplarQuerier implements storage.ExemplarQueryable.
-func (s *source) ExemplarQuerier(ctx context.Context) (storage.ExemplarQuerier, error) {
-	base, err := s.base.ExemplarQuerier(ctx)
+func (s source) ExemplarQuerier(ctx context.Context) (storage.ExemplarQuerier, error) {
+	base, err := s.Source.ExemplarQuerier(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -85,7 +70,7 @@ func (q *exemplarQuerier) Select(start, end int64, selectors ...[]*labels.Matche
 			all = append(all, v.exemplars(r, selectors)...)
 		}
 	}
-	return mergeExemplars(all), nil
+	return metricstore.MergeExemplars(all), nil
 }
 
 // exemplars assigns the exemplars of a stored series to the selected series of v.
@@ -102,19 +87,4 @@ func (v *view) exemplars(stored exemplar.QueryResult, selectors [][]*labels.Matc
 		}
 	}
 	return all
-}
-
-// mergeExemplars sorts results by series and combines those of the same series.
-func mergeExemplars(all []exemplar.QueryResult) (merged []exemplar.QueryResult) {
-	slices.SortFunc(all, func(a, b exemplar.QueryResult) int { return labels.Compare(a.SeriesLabels, b.SeriesLabels) })
-	for _, r := range all {
-		if n := len(merged); n == 0 || !labels.Equal(merged[n-1].SeriesLabels, r.SeriesLabels) {
-			merged = append(merged, r)
-			continue
-		}
-		last := &merged[len(merged)-1]
-		last.Exemplars = slices.Concat(last.Exemplars, r.Exemplars)
-		slices.SortFunc(last.Exemplars, exemplar.Compare)
-	}
-	return merged
 }

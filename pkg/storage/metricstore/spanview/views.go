@@ -210,5 +210,5 @@ func (v *view) named(matchers []*labels.Matcher) bool {
 }
 
 func (o *output) matches(matchers []*labels.Matcher) bool {
-	return !slices.ContainsFunc(matchers, func(m *labels.Matcher) bool { return !m.Matches(o.labels.Get(m.Name)) })
+	return labels.Selector(matchers).Matches(o.labels)
 }

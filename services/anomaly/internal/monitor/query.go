@@ -58,9 +58,13 @@ func (m *Monitor) DefaultStart(tenant, service string, until int64) int64 {
 func (m *Monitor) Derived(ctx context.Context, q Query) (derive.Series, error) {
 	before := q
 	before.After, before.Until = max(0, q.After-int64(derive.MaxZeroFill)), q.After
-	earlier, err := m.LastPoints(ctx, before)
+	last, err := m.LastPoints(ctx, before)
 	if err != nil {
 		return nil, err
+	}
+	earlier := make(map[derive.Key]int64, len(last))
+	for key, points := range last {
+		earlier[key] = points[len(points)-1].At
 	}
 	computed, err := m.compute(ctx, q, eventtime.Step, earlier)
 	if err != nil {
@@ -85,15 +89,10 @@ func (m *Monitor) Derived(ctx context.Context, q Query) (derive.Series, error) {
 	return out, nil
 }
 
-// LastPoints returns the time of the last window with data of each selected series, and possibly of
-// others. Unlike Derived, it is cheap for long ranges.
-func (m *Monitor) LastPoints(ctx context.Context, q Query) (map[derive.Key]int64, error) {
-	computed, err := m.compute(ctx, q, 0, nil)
-	last := make(map[derive.Key]int64, len(computed))
-	for key, points := range computed {
-		last[key] = points[len(points)-1].At
-	}
-	return last, err
+// LastPoints returns the selected series, and possibly others, with points whose values are
+// unspecified. The last is in the last window with data. Unlike Derived, it is cheap for long ranges.
+func (m *Monitor) LastPoints(ctx context.Context, q Query) (derive.Series, error) {
+	return m.compute(ctx, q, 0, nil)
 }
 
 func (m *Monitor) compute(ctx context.Context, q Query, resolution time.Duration, earlier map[derive.Key]int64) (derive.Series, error) {

@@ -15,7 +15,6 @@ import (
 	"github.com/prometheus/prometheus/model/metadata"
 	"github.com/prometheus/prometheus/promql"
 	"github.com/prometheus/prometheus/storage"
-	"github.com/prometheus/prometheus/util/annotations"
 
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/services/anomaly/internal/derive"
@@ -24,30 +23,15 @@ import (
 
 const millisecond = int64(time.Millisecond)
 
-type source struct {
-	metricstore.Source
-	monitor *monitor.Monitor
-}
-
 // New returns stored with the derived series of the tenant in each query's context.
-func New(stored metricstore.Source, m *monitor.Monitor) metricstore.Source { return source{stored, m} }
-
-func (s source) Families() []metricstore.Family {
-	families := s.Source.Families()
+func New(stored metricstore.Source, m *monitor.Monitor) metricstore.Source {
+	view := metricstore.View{Source: stored, Select: selector{m}.selectSeries}
 	for _, name := range derive.Names() {
-		families = append(families, metricstore.Family{
+		view.Computed = append(view.Computed, metricstore.Family{
 			Name: metricName(name), Metadata: metadata.Metadata{Type: model.MetricTypeGauge, Help: "The series " + name + " of anomaly detection."},
 		})
 	}
-	return families
-}
-
-func (s source) Querier(mint, maxt int64) (storage.Querier, error) {
-	stored, err := s.Source.Querier(mint, maxt)
-	if err != nil {
-		return nil, err
-	}
-	return storage.NewMergeQuerier([]storage.Querier{stored, querier{s.monitor, mint, maxt}}, nil, storage.ChainedSeriesMerge), nil
+	return view
 }
 
 func metricName(series string) string {
@@ -64,16 +48,10 @@ func labelsOf(key derive.Key) labels.Labels {
 	return labels.FromMap(set)
 }
 
-// querier reads [mint, maxt], in Unix milliseconds.
-type querier struct {
-	monitor    *monitor.Monitor
-	mint, maxt int64
-}
-
-// query returns a query for a superset of the matching series.
-func (q querier) query(matchers []*labels.Matcher) monitor.Query {
+// queryOf returns a query for a superset of the matching series.
+func queryOf(hints storage.SelectHints, matchers []*labels.Matcher) monitor.Query {
 	toNano := func(ms int64) int64 { return min(max(1, ms), math.MaxInt64/millisecond) * millisecond }
-	out := monitor.Query{Names: derive.Names(), After: toNano(q.mint) - 1, Until: toNano(q.maxt)}
+	out := monitor.Query{Names: derive.Names(), After: toNano(hints.Start) - 1, Until: toNano(hints.End)}
 	for _, m := range matchers {
 		switch m.Name {
 		case "service", "client", "server", "service_id", "client_id", "server_id":
@@ -88,85 +66,24 @@ func (q querier) query(matchers []*labels.Matcher) monitor.Query {
 	return out
 }
 
-func (q querier) Select(ctx context.Context, _ bool, hints *storage.SelectHints, matchers ...*labels.Matcher) storage.SeriesSet {
-	read := q.monitor.Derived
-	if hints != nil {
-		if q.mint, q.maxt = hints.Start, hints.End; hints.Func == "series" {
-			read = q.withoutPoints
-		}
-	}
-	found, err := read(ctx, q.query(matchers))
-	if err != nil {
-		return storage.ErrSeriesSet(err)
-	}
-	return &seriesSet{rest: matching(found, matchers)}
-}
+type selector struct{ monitor *monitor.Monitor }
 
-// withoutPoints lists series without reading their windows.
-func (q querier) withoutPoints(ctx context.Context, query monitor.Query) (derive.Series, error) {
-	last, err := q.monitor.LastPoints(ctx, query)
-	found := derive.Series{}
-	for key := range last {
-		found[key] = nil
+// selectSeries is a metricstore.SelectFunc.
+func (s selector) selectSeries(ctx context.Context, _ storage.Querier, hints storage.SelectHints, matchers []*labels.Matcher, add func(storage.Series)) error {
+	read := s.monitor.Derived
+	if hints.Func == metricstore.LabelsOnly {
+		read = s.monitor.LastPoints
 	}
-	return found, err
-}
-
-// matching converts the series that match and sorts them by labels.
-func matching(found derive.Series, matchers []*labels.Matcher) (out []promql.Series) {
+	found, err := read(ctx, queryOf(hints, matchers))
 	for key, points := range found {
-		s := promql.Series{Metric: labelsOf(key)}
-		if !labels.Selector(matchers).Matches(s.Metric) {
+		series := promql.Series{Metric: labelsOf(key)}
+		if !labels.Selector(matchers).Matches(series.Metric) {
 			continue
 		}
 		for _, p := range points {
-			s.Floats = append(s.Floats, promql.FPoint{T: p.At / millisecond, F: p.Value})
+			series.Floats = append(series.Floats, promql.FPoint{T: p.At / millisecond, F: p.Value})
 		}
-		out = append(out, s)
+		add(promql.NewStorageSeries(series))
 	}
-	slices.SortFunc(out, func(a, b promql.Series) int { return labels.Compare(a.Metric, b.Metric) })
-	return out
+	return err
 }
-
-func (q querier) LabelValues(ctx context.Context, name string, _ *storage.LabelHints, matchers ...*labels.Matcher) ([]string, annotations.Annotations, error) {
-	values, err := q.collect(ctx, matchers, func(l labels.Label) (string, bool) { return l.Value, l.Name == name })
-	return values, nil, err
-}
-
-func (q querier) LabelNames(ctx context.Context, _ *storage.LabelHints, matchers ...*labels.Matcher) ([]string, annotations.Annotations, error) {
-	names, err := q.collect(ctx, matchers, func(l labels.Label) (string, bool) { return l.Name, true })
-	return names, nil, err
-}
-
-// collect returns the sorted, distinct results of pick for the labels of the matching series.
-func (q querier) collect(ctx context.Context, matchers []*labels.Matcher, pick func(labels.Label) (string, bool)) (out []string, err error) {
-	found, err := q.withoutPoints(ctx, q.query(matchers))
-	for _, s := range matching(found, matchers) {
-		s.Metric.Range(func(l labels.Label) {
-			if text, ok := pick(l); ok {
-				out = append(out, text)
-			}
-		})
-	}
-	slices.Sort(out)
-	return slices.Compact(out), err
-}
-
-func (querier) Close() error { return nil }
-
-type seriesSet struct {
-	current promql.Series
-	rest    []promql.Series
-}
-
-func (s *seriesSet) Next() bool {
-	if len(s.rest) == 0 {
-		return false
-	}
-	s.current, s.rest = s.rest[0], s.rest[1:]
-	return true
-}
-
-func (s *seriesSet) At() storage.Series              { return promql.NewStorageSeries(s.current) }
-func (*seriesSet) Err() error                        { return nil }
-func (*seriesSet) Warnings() annotations.Annotations { return nil }

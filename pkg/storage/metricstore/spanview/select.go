@@ -1,0 +1,65 @@
+package spanview
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/storage"
+
+	"github.com/triflow/triflow/pkg/storage/metricstore"
+)
+
+// selectSeries is the metricstore.SelectFunc of all views.
+func (c *catalog) selectSeries(ctx context.Context, base storage.Querier, hints storage.SelectHints, matchers []*labels.Matcher, add func(storage.Series)) error {
+	if hints.Func == metricstore.LabelsOnly {
+		return c.each(ctx, base, hints, matchers, func(_ *view, o output, _ storage.Series) { add(&series{output: o}) })
+	}
+	all := make(map[string]*series)
+	err := c.each(ctx, base, hints, matchers, func(v *view, o output, stored storage.Series) {
+		key := o.labels.String()
+		if all[key] == nil {
+			all[key] = &series{output: o, form: v.form, unitsPerSecond: v.unitsPerSecond, start: hints.Start}
+			add(all[key])
+		}
+		all[key].inputs = append(all[key].inputs, stored)
+	})
+	if err != nil || len(all) == 0 || hints.Start <= 0 {
+		return err
+	}
+	// A total must not decrease when one of its inputs, such as that of failed calls, becomes idle.
+	return c.each(ctx, base, storage.SelectHints{End: hints.Start - 1}, matchers, func(_ *view, o output, stored storage.Series) {
+		same := func(in storage.Series) bool { return labels.Equal(in.Labels(), stored.Labels()) }
+		if s := all[o.labels.String()]; s != nil && !slices.ContainsFunc(s.inputs, same) {
+			s.inputs = append(s.inputs, stored)
+		}
+	})
+}
+
+// each calls visit for every pair of a matching view series and a stored series that it includes.
+func (c *catalog) each(ctx context.Context, base storage.Querier, hints storage.SelectHints, matchers []*labels.Matcher, visit func(*view, output, storage.Series)) error {
+	for _, v := range c.views {
+		if !v.named(matchers) {
+			continue
+		}
+		inputHints := hints
+		if v.form.isLoad() && hints.Func != metricstore.LabelsOnly {
+			inputHints.Start = max(hints.Start, loadWindow) - loadWindow
+		}
+		for _, selector := range v.selectors {
+			set := base.Select(ctx, true, &inputHints, slices.Clone(selector)...) // the TSDB reorders matchers
+			for set.Next() {
+				for _, o := range v.outputs(set.At().Labels()) {
+					if o.matches(matchers) {
+						visit(&v, o, set.At())
+					}
+				}
+			}
+			if err := errors.Join(set.Err(), ctx.Err()); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

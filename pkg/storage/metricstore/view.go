@@ -1,0 +1,84 @@
+package metricstore
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/storage"
+	"github.com/prometheus/prometheus/util/annotations"
+
+	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
+)
+
+// LabelsOnly is the SelectHints.Func by which Prometheus selects series without their samples.
+const LabelsOnly = "series"
+
+// A SelectFunc computes series at query time. It passes those that match in the range of hints to
+// add, in any order. With LabelsOnly, it may repeat a series and omit its samples. base reads the
+// underlying Source; hints can select its series of increments for any range.
+type SelectFunc func(ctx context.Context, base storage.Querier, hints storage.SelectHints, matchers []*labels.Matcher, add func(storage.Series)) error
+
+// View is a Source with additional series that are computed at query time.
+type View struct {
+	Source
+	// Computed is the metadata of the series that Select computes.
+	Computed []Family
+	Select   SelectFunc
+}
+
+// Families implements Source.
+func (v View) Families() []Family { return append(v.Source.Families(), v.Computed...) }
+
+// Querier implements Source.
+func (v View) Querier(start, end int64) (storage.Querier, error) {
+	base, err := v.Source.Querier(start, end)
+	if err != nil {
+		return nil, err
+	}
+	return storage.NewMergeQuerier([]storage.Querier{base, viewQuerier{v.Select, base, start, end}}, nil, storage.ChainedSeriesMerge), nil
+}
+
+// viewQuerier reads only the computed series. It ignores limits.
+type viewQuerier struct {
+	compute    SelectFunc
+	base       storage.Querier
+	start, end int64
+}
+
+func (q viewQuerier) Select(ctx context.Context, _ bool, hints *storage.SelectHints, matchers ...*labels.Matcher) storage.SeriesSet {
+	h := storage.SelectHints{Start: q.start, End: q.end}
+	if hints != nil {
+		h = storage.SelectHints{Start: hints.Start, End: hints.End, Func: hints.Func}
+	}
+	var all []storage.Series
+	if err := q.compute(ctx, q.base, h, matchers, func(s storage.Series) { all = append(all, s) }); err != nil {
+		return storage.ErrSeriesSet(err)
+	}
+	slices.SortFunc(all, func(a, b storage.Series) int { return labels.Compare(a.Labels(), b.Labels()) })
+	return pointdb.NewSeriesSet(slices.CompactFunc(all, func(a, b storage.Series) bool { return labels.Equal(a.Labels(), b.Labels()) }))
+}
+
+func (q viewQuerier) LabelNames(ctx context.Context, _ *storage.LabelHints, matchers ...*labels.Matcher) ([]string, annotations.Annotations, error) {
+	return q.distinct(ctx, matchers, func(l labels.Label) (string, bool) { return l.Name, true })
+}
+
+func (q viewQuerier) LabelValues(ctx context.Context, name string, _ *storage.LabelHints, matchers ...*labels.Matcher) ([]string, annotations.Annotations, error) {
+	return q.distinct(ctx, matchers, func(l labels.Label) (string, bool) { return l.Value, l.Name == name })
+}
+
+// distinct returns the sorted strings that pick selects from the labels of the matching series.
+func (q viewQuerier) distinct(ctx context.Context, matchers []*labels.Matcher, pick func(labels.Label) (string, bool)) ([]string, annotations.Annotations, error) {
+	found := map[string]bool{}
+	err := q.compute(ctx, q.base, storage.SelectHints{Start: q.start, End: q.end, Func: LabelsOnly}, matchers, func(s storage.Series) {
+		s.Labels().Range(func(l labels.Label) {
+			if text, ok := pick(l); ok {
+				found[text] = true
+			}
+		})
+	})
+	return slices.Sorted(maps.Keys(found)), nil, err
+}
+
+func (viewQuerier) Close() error { return nil }
