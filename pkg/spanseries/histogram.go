@@ -16,11 +16,11 @@ type Histogram struct {
 	buckets    map[int32]float64
 }
 
-// Add adds an increment, which it does not retain.
-func (h *Histogram) Add(inc *anomalyv1.Increment) {
-	d := inc.GetDistribution()
-	h.Count += inc.GetCount()
-	h.Sum += d.GetSum()
+// addBuckets adds the buckets of d, which is nil for a counter.
+func (h *Histogram) addBuckets(d *anomalyv1.Distribution) {
+	if d == nil {
+		return
+	}
 	if h.buckets == nil {
 		h.buckets = make(map[int32]float64, len(d.GetBucketIndexes()))
 	}

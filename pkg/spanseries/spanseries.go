@@ -1,6 +1,6 @@
 // Package spanseries defines the series that assembly derives from spans and the metric store
-// holds. Service statistics, the service graph, the span metrics in PromQL and anomaly detection
-// all read these series, so they agree.
+// holds, and computes rate, errors and duration from their increments. Service statistics, the service
+// graph, the span metrics in PromQL, anomaly detection and diagnosis all read these series, so they agree.
 //
 // A span is counted in the window of its end time, weighted by its adjusted count. Histograms of
 // requests and calls also have the labels Excluded, Abandoned and LongRunning.

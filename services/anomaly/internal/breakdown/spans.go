@@ -92,8 +92,11 @@ func spanTable(stored []*anomalyv1.IncrementSeries, agg aggregation, before, dur
 	}
 	before.after = first - 1 // the service may not have existed earlier
 	for _, k := range slices.Sorted(maps.Keys(byGroup)) {
-		w := sumWindows(byGroup[k])
-		t.groups = append(t.groups, group{spanAttributes(byGroup[k][0]), w.summarize(agg, before), w.summarize(agg, during)})
+		var ws spanseries.Windows
+		for _, s := range byGroup[k] {
+			ws.Add(s)
+		}
+		t.groups = append(t.groups, group{spanAttributes(byGroup[k][0]), summarize(ws, agg, before), summarize(ws, agg, during)})
 	}
 	return t, nil
 }
@@ -106,37 +109,14 @@ func spanAttributes(s *anomalyv1.IncrementSeries) map[string]string {
 	}
 }
 
-// windows holds the requests of a group by the end of their window in Unix nanoseconds.
-type windows map[int64]struct{ count, errors, seconds float64 }
-
-func sumWindows(stored []*anomalyv1.IncrementSeries) windows {
-	out := windows{}
-	for _, s := range stored {
-		failed := s.GetLabels()[spanseries.Failed] == spanseries.True || s.GetLabels()[spanseries.StatusCode] == "STATUS_CODE_ERROR"
-		for _, inc := range s.GetIncrements() {
-			at := inc.GetTime() * int64(time.Millisecond)
-			w := out[at]
-			w.count += inc.GetCount()
-			w.seconds += inc.GetDistribution().GetSum()
-			if failed && s.GetLabels()[spanseries.Abandoned] == "" {
-				w.errors += inc.GetCount()
-			}
-			out[at] = w
-		}
-	}
-	return out
-}
-
-func (ws windows) summarize(agg aggregation, p period) (s summary) {
+func summarize(ws spanseries.Windows, agg aggregation, p period) (s summary) {
+	measure := [...]spanseries.Measure{sum: spanseries.Rate, mean: spanseries.Mean, proportion: spanseries.ErrorRatio}[agg]
 	for at := (p.after/windowNanos + 1) * windowNanos; at <= p.until; at += windowNanos {
-		switch w := ws[at]; {
-		case agg == sum:
-			s.add(w.count/eventtime.Step.Seconds(), 1)
-		case w.count <= 0:
-		case agg == proportion:
-			s.add(w.errors/w.count, w.count)
-		default:
-			s.add(w.seconds/w.count, w.count)
+		totals := ws.At(at / millisecond)
+		if value, count := measure(&totals); agg == sum {
+			s.add(value, 1)
+		} else if count > 0 {
+			s.add(value, count)
 		}
 	}
 	return s

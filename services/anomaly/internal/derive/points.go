@@ -1,7 +1,6 @@
 package derive
 
 import (
-	"maps"
 	"slices"
 	"time"
 
@@ -11,58 +10,40 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
-// window sums the increments of one service, edge or log template in one window.
-type window struct {
-	count, variance                     float64
-	included, errors                    float64 // requests that are not excluded
-	analyzed, ownErrors, roots          float64 // requests with a self time
-	latency, selfTime, transit, connect spanseries.Histogram
-}
+// inputs holds the sums of one service, edge or log template by the name of the stored series.
+type inputs map[string]spanseries.Windows
 
-func (w *window) add(s *anomalyv1.IncrementSeries, inc *anomalyv1.Increment) {
-	l, included := s.GetLabels(), inc.GetCount()
-	if l[spanseries.Excluded] != "" {
-		included = 0
+// probability returns the effective sampling probability Σw/Σw² of a window. Multiplying a weighted
+// count by it gives the effective sample size (Kish 1965).
+func (in inputs) probability(rate Key, time int64) float64 {
+	name := spanseries.RequestVariance
+	if rate.IsEdge() {
+		name = spanseries.EdgeVariance
 	}
-	countIf := func(label string) float64 {
-		if l[label] == spanseries.True && (label == spanseries.Root || l[spanseries.Abandoned] == "") {
-			return included
-		}
-		return 0
-	}
-	var durations *spanseries.Histogram
-	switch s.GetName() {
-	case logRecords:
-		w.count += inc.GetCount()
-	case spanseries.RequestVariance, spanseries.EdgeVariance:
-		w.variance += inc.GetCount()
-	case spanseries.InstanceRequests, spanseries.EdgeClient:
-		w.count += inc.GetCount()
-		w.included += included
-		w.errors += countIf(spanseries.Failed)
-		durations = &w.latency
-	case spanseries.SelfTime:
-		w.analyzed += included
-		w.ownErrors += countIf(spanseries.OwnError)
-		w.roots += countIf(spanseries.Root)
-		durations = &w.selfTime
-	case spanseries.EdgeTransit:
-		durations = &w.transit
-	case spanseries.EdgeConnect:
-		durations = &w.connect
-	}
-	if durations != nil && l[spanseries.Excluded] == "" && l[spanseries.LongRunning] == "" {
-		durations.Add(inc)
-	}
-}
-
-// probability returns the effective sampling probability Σw/Σw². Multiplying a weighted count by it
-// gives the effective sample size (Kish 1965).
-func (w *window) probability() float64 {
-	if w.count <= 0 || w.variance <= 0 {
+	count, variance := in[definitions[rate.Name].input].At(time).Count, in[name].At(time).Count
+	if count <= 0 || variance <= 0 {
 		return 1
 	}
-	return w.count / (w.count + w.variance)
+	return count / (count + variance)
+}
+
+// points computes a series of the service, edge or template with the given rate.
+func (in inputs) points(key, rate Key) (points []detect.Point) {
+	d := definitions[key.Name]
+	windows := in[d.input]
+	for i := range windows {
+		value, count := d.measure(&windows[i].Totals)
+		if count <= 0 {
+			continue
+		}
+		p := in.probability(rate, windows[i].Time)
+		point := detect.Point{At: windows[i].Time * int64(time.Millisecond), Value: value, Weight: count * p}
+		if key == rate {
+			point.Exposure = eventtime.Step.Seconds() * p
+		}
+		points = append(points, point)
+	}
+	return points
 }
 
 // rateKey returns the key of the rate of the service, edge or template that s describes.
@@ -83,66 +64,36 @@ type Series map[Key][]detect.Point
 // Compute returns the points of the windows in stored. Rates have no points where they are zero.
 // earlier holds the time of the last point of each rate before these windows.
 func Compute(stored []*anomalyv1.IncrementSeries, earlier map[Key]int64) Series {
-	sums := map[Key]map[int64]*window{}
+	sums := map[Key]inputs{}
 	for key := range earlier {
-		sums[key] = nil
+		sums[key] = inputs{}
 	}
 	for _, s := range stored {
-		key := rateKey(s)
-		if sums[key] == nil {
-			sums[key] = map[int64]*window{}
+		rate := rateKey(s)
+		if sums[rate] == nil {
+			sums[rate] = inputs{}
 		}
-		windows := sums[key]
-		for _, inc := range s.GetIncrements() {
-			at := inc.GetTime() * int64(time.Millisecond)
-			if windows[at] == nil {
-				windows[at] = &window{}
-			}
-			windows[at].add(s, inc)
-		}
+		windows := sums[rate][s.GetName()]
+		windows.Add(s)
+		sums[rate][s.GetName()] = windows
 	}
 	out := Series{}
-	for key, windows := range sums {
-		for _, at := range slices.Sorted(maps.Keys(windows)) {
-			out.addWindow(key, at, windows[at])
+	for name, d := range definitions {
+		if d.measure == nil {
+			continue
+		}
+		for rate, in := range sums {
+			if points := in.points(rate.named(name), rate); len(points) > 0 {
+				out[rate.named(name)] = points
+			}
 		}
 	}
-	for key := range sums {
-		if key.Name == EdgeRate {
-			out.addFanout(key, earlier[key])
+	for rate := range sums {
+		if rate.Name == EdgeRate {
+			out.addFanout(rate, earlier[rate])
 		}
 	}
 	return out
-}
-
-func (s Series) addWindow(key Key, at int64, w *window) {
-	p, seconds := w.probability(), eventtime.Step.Seconds()
-	add := func(name string, value, count float64) {
-		if count > 0 {
-			s[key.named(name)] = append(s[key.named(name)], detect.Point{At: at, Value: value, Weight: count * p})
-		}
-	}
-	addP90 := func(name string, h *spanseries.Histogram) {
-		if value, ok := h.Quantile(0.9); ok {
-			add(name, value, h.Count)
-		}
-	}
-	if w.count > 0 {
-		s[key] = append(s[key], detect.Point{At: at, Value: w.count / seconds, Weight: w.count * p, Exposure: seconds * p})
-	}
-	switch key.Name {
-	case ServiceRate:
-		add(ServiceErrors, w.errors/w.included, w.included)
-		add(ServiceOwnError, w.ownErrors/w.analyzed, w.analyzed)
-		add(ServiceRoot, w.roots/w.analyzed, w.analyzed)
-		addP90(ServiceLatency, &w.latency)
-		addP90(ServiceSelfTime, &w.selfTime)
-	case EdgeRate:
-		add(EdgeErrors, w.errors/w.included, w.included)
-		addP90(EdgeLatency, &w.latency)
-		addP90(EdgeTransit, &w.transit)
-		addP90(EdgeConnect, &w.connect)
-	}
 }
 
 // addFanout divides the rate of an edge by that of its client. lastCall is 0 if there was none.

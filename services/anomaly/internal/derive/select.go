@@ -64,19 +64,11 @@ func OwnedBy(signal handoffv1.Signal, serviceID string) (selectors [][]*labels.M
 // Inputs returns selectors for the stored series that determine the values, but not the weights, of
 // the named series that involve a service filter. They may select more.
 func Inputs(name, service string) (selectors [][]*labels.Matcher, err error) {
-	input, by := spanseries.EdgeClient, []string{spanseries.Client, spanseries.Server}
-	switch name {
-	case ServiceRate, ServiceErrors, ServiceLatency:
-		input, by = spanseries.InstanceRequests, []string{spanseries.Service}
-	case ServiceSelfTime, ServiceOwnError, ServiceRoot:
-		input, by = spanseries.SelfTime, []string{spanseries.Service}
-	case LogRate:
-		input, by = logRecords, []string{spanseries.Service}
-	case EdgeTransit:
-		input = spanseries.EdgeTransit
-	case EdgeConnect:
-		input = spanseries.EdgeConnect
-	case EdgeFanout:
+	input, by := definitions[name].input, []string{spanseries.Service}
+	if (Key{Name: name}).IsEdge() {
+		by = []string{spanseries.Client, spanseries.Server}
+	}
+	if name == EdgeFanout {
 		selectors = append(selectors, selector(spanseries.InstanceRequests))
 	}
 	if service == "" {

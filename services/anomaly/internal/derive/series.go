@@ -4,11 +4,13 @@ package derive
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/spanseries"
 )
 
 // Series names.
@@ -28,17 +30,35 @@ const (
 	LogRate         = "log.template.rate"
 )
 
-// Names returns all series names, sorted.
-func Names() []string {
-	return []string{
-		EdgeConnect, EdgeErrors, EdgeFanout, EdgeLatency, EdgeRate, EdgeTransit, LogRate,
-		ServiceErrors, ServiceLatency, ServiceOwnError, ServiceRate, ServiceRoot, ServiceSelfTime,
-	}
+// definition describes how a series is computed from the stored series with the name input.
+type definition struct {
+	input   string
+	measure spanseries.Measure // nil for EdgeFanout
+	unit    string             // UCUM
 }
+
+var definitions = map[string]definition{
+	ServiceRate:     {spanseries.InstanceRequests, spanseries.Rate, "{request}/s"},
+	ServiceErrors:   {spanseries.InstanceRequests, spanseries.ErrorRatio, "1"},
+	ServiceLatency:  {spanseries.InstanceRequests, spanseries.P90, "s"},
+	ServiceSelfTime: {spanseries.SelfTime, spanseries.P90, "s"},
+	ServiceOwnError: {spanseries.SelfTime, spanseries.ErrorRatio, "1"},
+	ServiceRoot:     {spanseries.SelfTime, spanseries.RootRatio, "1"},
+	EdgeRate:        {spanseries.EdgeClient, spanseries.Rate, "{request}/s"},
+	EdgeErrors:      {spanseries.EdgeClient, spanseries.ErrorRatio, "1"},
+	EdgeLatency:     {spanseries.EdgeClient, spanseries.P90, "s"},
+	EdgeTransit:     {spanseries.EdgeTransit, spanseries.P90, "s"},
+	EdgeConnect:     {spanseries.EdgeConnect, spanseries.P90, "s"},
+	EdgeFanout:      {spanseries.EdgeClient, nil, "{call}/{request}"},
+	LogRate:         {logRecords, spanseries.Rate, "{record}/s"},
+}
+
+// Names returns all series names, sorted.
+func Names() []string { return slices.Sorted(maps.Keys(definitions)) }
 
 // IsReserved reports whether a series name belongs to Triflow.
 func IsReserved(name string) bool {
-	return slices.Contains(Names(), name) || strings.HasPrefix(name, "log.template.")
+	return definitions[name].input != "" || strings.HasPrefix(name, "log.template.")
 }
 
 // MaxZeroFill is the longest result of Key.ZeroFill.
@@ -78,19 +98,7 @@ func (k Key) ZeroFill() time.Duration {
 }
 
 // Unit returns the UCUM unit of the values.
-func (k Key) Unit() string {
-	switch k.Name {
-	case ServiceRate, EdgeRate:
-		return "{request}/s"
-	case LogRate:
-		return "{record}/s"
-	case EdgeFanout:
-		return "{call}/{request}"
-	case ServiceErrors, ServiceOwnError, ServiceRoot, EdgeErrors:
-		return "1"
-	}
-	return "s"
-}
+func (k Key) Unit() string { return definitions[k.Name].unit }
 
 // Labels returns the public labels.
 func (k Key) Labels() map[string]string {

@@ -1,9 +1,7 @@
 package evidenceapi
 
 import (
-	"cmp"
 	"context"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -11,7 +9,6 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/triflow/triflow/pkg/entity"
-	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
@@ -26,7 +23,6 @@ type family struct {
 	matchers []*labels.Matcher
 	// subject returns the subject of a stored series, or false to skip it.
 	subject func(labels.Labels) (subject, bool)
-	failed  func(labels.Labels) bool
 	// The signals of the event rate, the ratio of failures and the mean duration. Each may be empty.
 	rate, ratio, mean evidence.Signal
 	// detail, if set, names a family that is restricted to some services when it is too large.
@@ -73,13 +69,6 @@ func (r resource) proto() *evidencev1.Resource {
 	}
 }
 
-// window sums the events of a subject in one window.
-type window struct {
-	metricstore.Total
-	// timed counts the events in Sum, which omits long-running ones.
-	failed, timed float64
-}
-
 // readDerived adds the Items series of a signal and the given families to the response.
 func (r *reader) readDerived(ctx context.Context, signal entity.Signal, families ...family) error {
 	start, err := r.derivedStart(ctx, signal)
@@ -109,7 +98,7 @@ func (r *reader) readFamily(ctx context.Context, f *family, stored []metricstore
 	}
 	points := 0
 	for key, group := range groups {
-		windows := f.sum(group, start, r.end)
+		windows := sum(group, start, r.end)
 		if points += len(windows); points > maxFamilyPoints {
 			return metricstore.ErrTooManyValues
 		}
@@ -121,33 +110,21 @@ func (r *reader) readFamily(ctx context.Context, f *family, stored []metricstore
 }
 
 // sum adds up the series of one subject in (start, end].
-func (f *family) sum(group []metricstore.DerivedSeries, start, end int64) (sums []window) {
+func sum(group []metricstore.DerivedSeries, start, end int64) (windows spanseries.Windows) {
 	var totals []metricstore.Total
 	for _, s := range group {
-		failed := f.failed != nil && f.failed(s.Labels)
-		timed := !s.Labels.Has(spanseries.LongRunning)
+		class := spanseries.Classify(s.Labels.Get)
 		totals = s.AppendTotals(totals[:0], start, end)
 		for _, t := range totals {
-			i, found := slices.BinarySearchFunc(sums, t.Time, func(w window, at int64) int { return cmp.Compare(w.Time, at) })
-			if !found {
-				sums = slices.Insert(sums, i, window{Total: metricstore.Total{Time: t.Time}})
-			}
-			sums[i].Count += t.Count
-			if timed {
-				sums[i].Sum += t.Sum
-				sums[i].timed += t.Count
-			}
-			if failed {
-				sums[i].failed += t.Count
-			}
+			windows.Ensure(t.Time).AddSum(class, t.Count, t.Sum)
 		}
 	}
-	return sums
+	return windows
 }
 
-func (f *family) series(key subject, windows []window) (out []*evidencev1.Series) {
+func (f *family) series(key subject, windows spanseries.Windows) (out []*evidencev1.Series) {
 	id := key.hash()
-	add := func(signal evidence.Signal, point func(window) (value, count float64)) {
+	add := func(signal evidence.Signal, measure spanseries.Measure) {
 		if signal == "" {
 			return
 		}
@@ -156,9 +133,9 @@ func (f *family) series(key subject, windows []window) (out []*evidencev1.Series
 			Operation: key.operation, Name: key.name, Async: key.async,
 			Times: make([]int64, 0, len(windows)), Values: make([]float64, 0, len(windows)), Counts: make([]float64, 0, len(windows)),
 		}
-		for _, w := range windows {
-			if value, count := point(w); count > 0 {
-				s.Times = append(s.Times, w.Time)
+		for i := range windows {
+			if value, count := measure(&windows[i].Totals); count > 0 {
+				s.Times = append(s.Times, windows[i].Time)
 				s.Values = append(s.Values, value)
 				s.Counts = append(s.Counts, count)
 			}
@@ -167,8 +144,8 @@ func (f *family) series(key subject, windows []window) (out []*evidencev1.Series
 			out = append(out, s)
 		}
 	}
-	add(f.rate, func(w window) (float64, float64) { return w.Count / eventtime.Step.Seconds(), w.Count })
-	add(f.ratio, func(w window) (float64, float64) { return w.failed / w.Count, w.Count })
-	add(f.mean, func(w window) (float64, float64) { return w.Sum / w.timed, w.timed })
+	add(f.rate, spanseries.Rate)
+	add(f.ratio, spanseries.ErrorRatio)
+	add(f.mean, spanseries.Mean)
 	return out
 }

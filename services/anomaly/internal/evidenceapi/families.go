@@ -47,7 +47,7 @@ func spanFamilies(hasKinds map[string]bool) []family {
 	type subjectFunc = func(labels.Labels) (subject, bool)
 	included := func(name string) []*labels.Matcher { return selector(name, spanseries.Excluded, "") }
 	requests := func(name string, by subjectFunc, detail string) family {
-		return family{included(name), by, failed, evidence.Requests, evidence.Errors, evidence.Latency, detail}
+		return family{included(name), by, evidence.Requests, evidence.Errors, evidence.Latency, detail}
 	}
 	inferred := func(by subjectFunc, detail string) family {
 		return requests(spanseries.InferredRequests, func(ls labels.Labels) (subject, bool) {
@@ -61,16 +61,10 @@ func spanFamilies(hasKinds map[string]bool) []family {
 		requests(spanseries.Spans, byRequestOperation, "operations"),
 		requests(spanseries.EdgeClient, byEdge, "edges"),
 		inferred(byService, ""), inferred(byInstance, "instances"), inferred(byOperation, "operations"),
-		{matchers: included(spanseries.SelfTime), subject: byService, failed: failed, ratio: evidence.OwnErrors, mean: evidence.SelfTime},
+		{matchers: included(spanseries.SelfTime), subject: byService, ratio: evidence.OwnErrors, mean: evidence.SelfTime},
 		{matchers: included(spanseries.EdgeTransit), subject: byEdge, mean: evidence.Transit, detail: "edges"},
-		{matchers: included(spanseries.EdgeConnect), subject: byEdge, failed: failed, ratio: evidence.ConnectErrors, mean: evidence.ConnectWait, detail: "edges"},
+		{matchers: included(spanseries.EdgeConnect), subject: byEdge, ratio: evidence.ConnectErrors, mean: evidence.ConnectWait, detail: "edges"},
 	}
-}
-
-// failed reports whether a series counts failures. Each span series has one of the three labels.
-func failed(ls labels.Labels) bool {
-	return !ls.Has(spanseries.Abandoned) &&
-		(ls.Has(spanseries.Failed) || ls.Has(spanseries.OwnError) || ls.Get(spanseries.StatusCode) == "STATUS_CODE_ERROR")
 }
 
 func byService(ls labels.Labels) (subject, bool) {
@@ -86,7 +80,7 @@ func byOperation(ls labels.Labels) (subject, bool) {
 }
 
 func byRequestOperation(ls labels.Labels) (subject, bool) {
-	if kind := ls.Get(spanseries.SpanKind); kind != "SPAN_KIND_SERVER" && kind != "SPAN_KIND_CONSUMER" || ls.Has(spanseries.Auxiliary) {
+	if !spanseries.Classify(ls.Get).Request {
 		return subject{}, false
 	}
 	return byOperation(ls)

@@ -51,8 +51,7 @@ type edgeKey struct{ client, server string }
 
 type edge struct {
 	stats
-	transit spanseries.Histogram
-	connect stats
+	transit, connect stats
 	// asynchronous is the number of asynchronous calls minus the number of synchronous ones.
 	asynchronous float64
 }
@@ -76,7 +75,7 @@ func (g *graph) declare(s *series) {
 		if g.index.ResolveID(id, "").Service != entity.ParseService(id) {
 			return // a sidecar repeats the requests of its service
 		}
-		if n := g.declareNode(id, "", lastTime(s)); isRequest(s) {
+		if n := g.declareNode(id, "", lastTime(s)); spanseries.ClassOf(s).Request {
 			o := entry(n.operations, l[spanseries.SpanName])
 			o.longRunning = o.longRunning || l[spanseries.LongRunning] != ""
 		}
@@ -126,11 +125,6 @@ func nodeKind(label string) assemblyv1.NodeKind {
 	return assemblyv1.NodeKind_NODE_KIND_EXTERNAL
 }
 
-func isRequest(s *series) bool {
-	kind := s.GetLabels()[spanseries.SpanKind]
-	return kind == "SPAN_KIND_SERVER" || kind == "SPAN_KIND_CONSUMER" && s.GetLabels()[spanseries.Auxiliary] == ""
-}
-
 // add adds a series to the statistics. It ignores nodes and edges that were not declared.
 func (g *graph) add(s *series) {
 	client, server, _ := ends(g.index, s)
@@ -145,7 +139,7 @@ func (g *graph) add(s *series) {
 func (e *edge) addSeries(s *series, server *node) {
 	switch s.GetName() {
 	case spanseries.EdgeTransit:
-		addDurations(&e.transit, s)
+		e.transit.addAs(spanseries.Class{}, s)
 	case spanseries.EdgeConnect:
 		e.connect.add(s)
 	default:
@@ -163,8 +157,8 @@ func (n *node) addSeries(s *series) {
 		n.add(s)
 		n.byInstance = append(n.byInstance, s)
 	case s.GetName() == spanseries.Spans:
-		if isRequest(s) {
-			entry(n.operations, name).addRequests(s)
+		if c := spanseries.ClassOf(s); c.Request { // the latency of an operation includes its long-running requests
+			entry(n.operations, name).addAs(spanseries.Class{Failed: c.Failed}, s)
 		}
 	case name != "":
 		entry(n.operations, name).add(s)
@@ -191,8 +185,8 @@ func (g *graph) sortedEdges() (all []*assemblyv1.Edge) {
 			ClientId: key.client, Client: entity.ServiceName(key.client),
 			ServerId: key.server, Server: entity.ServiceName(key.server),
 			Asynchronous: e.asynchronous > 0, Red: e.red(g.length),
-			Transit:        durationStats(&e.transit),
-			ConnectionWait: durationStats(&e.connect.latency), ConnectionErrors: round(e.connect.errors),
+			Transit:        durationStats(&e.transit.totals.Durations),
+			ConnectionWait: durationStats(&e.connect.totals.Durations), ConnectionErrors: round(e.connect.totals.Errors),
 		})
 	}
 	slices.SortFunc(all, func(a, b *assemblyv1.Edge) int {

@@ -70,14 +70,6 @@ type operation struct {
 	longRunning bool
 }
 
-// addRequests is like add, but an operation's own latency includes its long-running requests.
-func (o *operation) addRequests(s *series) {
-	o.add(s)
-	if s.GetLabels()[spanseries.LongRunning] != "" {
-		addDurations(&o.latency, s)
-	}
-}
-
 func (g *graph) operations(n *node) (all []*assemblyv1.Operation) {
 	for name, o := range n.operations {
 		all = append(all, &assemblyv1.Operation{Name: name, WaitsByDesign: o.longRunning, Red: o.red(g.length)})

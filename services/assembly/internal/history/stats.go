@@ -12,10 +12,9 @@ import (
 
 // stats sums the series of a set of requests. The zero value is empty.
 type stats struct {
-	requests, errors float64
-	latency          spanseries.Histogram
-	inFlight, busy   []*increment
-	last             int64 // time of the last request
+	totals         spanseries.Totals
+	inFlight, busy []*increment
+	last           int64 // time of the last request
 }
 
 // add adds a histogram of requests or a load counter. Long-running requests do not affect latency.
@@ -23,43 +22,34 @@ func (st *stats) add(s *series) {
 	switch s.GetName() {
 	case spanseries.InFlight:
 		st.inFlight = append(st.inFlight, s.GetIncrements()...)
-		return
 	case spanseries.Busy:
 		st.busy = append(st.busy, s.GetIncrements()...)
-		return
+	default:
+		// Statistics describe all requests, including those that detection ignores.
+		c := spanseries.ClassOf(s)
+		st.addAs(spanseries.Class{Failed: c.Failed, LongRunning: c.LongRunning}, s)
 	}
-	l := s.GetLabels()
+}
+
+// addAs adds a histogram as if it had the given class.
+func (st *stats) addAs(c spanseries.Class, s *series) {
 	for _, inc := range s.GetIncrements() {
-		st.requests += inc.GetCount()
-		if isFailed(s) {
-			st.errors += inc.GetCount()
-		}
-	}
-	if l[spanseries.LongRunning] == "" {
-		addDurations(&st.latency, s)
+		st.totals.Add(c, inc)
 	}
 	st.last = max(st.last, lastTime(s))
 }
 
-func isFailed(s *series) bool {
-	l := s.GetLabels()
-	return l[spanseries.Failed] != "" || l[spanseries.StatusCode] == "STATUS_CODE_ERROR"
-}
-
-func addDurations(to *spanseries.Histogram, s *series) {
-	for _, inc := range s.GetIncrements() {
-		to.Add(inc)
-	}
-}
+func isFailed(s *series) bool { return spanseries.ClassOf(s).Failed }
 
 // red returns the statistics for a range of the given length.
 func (st *stats) red(length int64) *assemblyv1.Red {
+	t := &st.totals
 	red := &assemblyv1.Red{
-		Requests: round(st.requests), Errors: round(st.errors), Rate: st.requests / seconds(length),
-		P50: quantile(&st.latency, 0.5), P90: quantile(&st.latency, 0.9), P99: quantile(&st.latency, 0.99),
+		Requests: round(t.Count), Errors: round(t.Errors), Rate: t.Count / seconds(length),
+		P50: quantile(&t.Durations, 0.5), P90: quantile(&t.Durations, 0.9), P99: quantile(&t.Durations, 0.99),
 	}
-	if st.requests > 0 {
-		red.ErrorRatio = st.errors / st.requests
+	if ratio, count := spanseries.ErrorRatio(t); count > 0 {
+		red.ErrorRatio = ratio
 	}
 	resolution := peakResolution(length)
 	var inFlight, peak, busy float64
