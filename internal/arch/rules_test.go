@@ -37,7 +37,6 @@ var serviceImports = map[string]map[string][]string{
 		"sharedlog":    nil,
 		"anomalystore": nil,
 		"otlpseries":   nil,
-		"templatetext": nil,
 	},
 	"assembly": {
 		"api":                   {"query", "history", "fanout", "tracestore"},

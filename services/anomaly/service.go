@@ -26,12 +26,10 @@ import (
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 	"github.com/triflow/triflow/services/anomaly/internal/anomalystore"
 	"github.com/triflow/triflow/services/anomaly/internal/api"
-	"github.com/triflow/triflow/services/anomaly/internal/breakdown"
 	"github.com/triflow/triflow/services/anomaly/internal/evidenceapi"
 	"github.com/triflow/triflow/services/anomaly/internal/ingest"
 	"github.com/triflow/triflow/services/anomaly/internal/monitor"
 	"github.com/triflow/triflow/services/anomaly/internal/promview"
-	"github.com/triflow/triflow/services/anomaly/internal/templatetext"
 )
 
 // Deps holds the service's dependencies.
@@ -42,7 +40,7 @@ type Deps struct {
 	// Dir is the service's data directory. It must exist.
 	Dir string
 	// Logs provides the text of log templates.
-	Logs templatetext.Client
+	Logs api.LogsClient
 	// OnChange, if set, is called with the kind "anomaly" after an anomaly is stored or deleted. It
 	// may be called concurrently and must not block.
 	OnChange func(tenant, kind, id string)
@@ -182,7 +180,7 @@ func (s *Service) evidenceServer() evidencev1.SeriesEvidenceServiceServer {
 }
 
 func (s *Service) register(r grpc.ServiceRegistrar, series anomalyv1.SeriesServiceServer, evidence evidencev1.SeriesEvidenceServiceServer) {
-	anomalyv1.RegisterAnomalyServiceServer(r, templatetext.Wrap(api.New(s.store, s.monitor, s.anomalies, breakdown.New(s.store, s.monitor)), s.deps.Logs))
+	anomalyv1.RegisterAnomalyServiceServer(r, api.New(s.store, s.monitor, s.anomalies, s.deps.Logs))
 	anomalyv1.RegisterSeriesServiceServer(r, series)
 	evidencev1.RegisterSeriesEvidenceServiceServer(r, evidence)
 }

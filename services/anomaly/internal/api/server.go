@@ -34,11 +34,12 @@ type server struct {
 	anomalies *anomalystore.Store
 	localizer *breakdown.Localizer
 	promQL    rangeQuerier
+	logs      LogsClient
 }
 
 // New returns the handlers, which are safe for concurrent use.
-func New(store *metricstore.Store, m *monitor.Monitor, anomalies *anomalystore.Store, localizer *breakdown.Localizer) anomalyv1.AnomalyServiceServer {
-	return &server{store: store, monitor: m, anomalies: anomalies, localizer: localizer, promQL: store}
+func New(store *metricstore.Store, m *monitor.Monitor, anomalies *anomalystore.Store, logs LogsClient) anomalyv1.AnomalyServiceServer {
+	return &server{store: store, monitor: m, anomalies: anomalies, localizer: breakdown.New(store, m), promQL: store, logs: logs}
 }
 
 func (s *server) ListAnomalies(ctx context.Context, in *anomalyv1.ListAnomaliesRequest) (*anomalyv1.ListAnomaliesResponse, error) {
@@ -60,23 +61,36 @@ func (s *server) ListAnomalies(ctx context.Context, in *anomalyv1.ListAnomaliesR
 	if err != nil {
 		return nil, toStatus(err)
 	}
+	if !in.GetOmitLogTemplates() {
+		s.addTemplates(ctx, rows...)
+	}
 	return &anomalyv1.ListAnomaliesResponse{Anomalies: rows, NextPageToken: pagination.Encode(in, next)}, nil
 }
 
 func (s *server) GetAnomaly(ctx context.Context, in *anomalyv1.GetAnomalyRequest) (*anomalyv1.GetAnomalyResponse, error) {
-	out, err := s.anomalies.Get(tenant.FromContext(ctx), in.GetId())
+	out, err := s.get(ctx, in.GetId())
+	if err != nil {
+		return nil, err
+	}
+	out.Points = anomalystore.Chart(out.GetPoints()).Extend(s.monitor.RecentChart(tenant.FromContext(ctx), out.GetAnomaly()))
+	s.addTemplates(ctx, out.GetAnomaly())
+	return out, nil
+}
+
+// get returns an anomaly as it is stored.
+func (s *server) get(ctx context.Context, id string) (*anomalyv1.GetAnomalyResponse, error) {
+	out, err := s.anomalies.Get(tenant.FromContext(ctx), id)
 	if errors.Is(err, anomalystore.ErrNotFound) {
-		return nil, status.Errorf(codes.NotFound, "anomaly %q not found", in.GetId())
+		return nil, rpc.NotFound("anomaly", id)
 	}
 	if err != nil {
 		return nil, toStatus(err)
 	}
-	out.Points = anomalystore.Chart(out.GetPoints()).Extend(s.monitor.RecentChart(tenant.FromContext(ctx), out.GetAnomaly()))
 	return out, nil
 }
 
 func (s *server) LocalizeAnomaly(ctx context.Context, in *anomalyv1.LocalizeAnomalyRequest) (*anomalyv1.LocalizeAnomalyResponse, error) {
-	found, err := s.GetAnomaly(ctx, &anomalyv1.GetAnomalyRequest{Id: in.GetId()})
+	found, err := s.get(ctx, in.GetId())
 	if err != nil {
 		return nil, err
 	}

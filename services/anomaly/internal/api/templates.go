@@ -1,6 +1,4 @@
-// Package templatetext adds the text of log templates to anomalies when they are read. The text is
-// not stored with the anomaly, so it reflects merges and disappears when the logs are deleted.
-package templatetext
+package api
 
 import (
 	"context"
@@ -23,39 +21,14 @@ const (
 	maxTextBytes = 500
 )
 
-// Client is the part of LogsService that provides templates.
-type Client interface {
+// LogsClient is the part of LogsService that provides templates.
+type LogsClient interface {
 	ListTemplates(ctx context.Context, in *logsv1.ListTemplatesRequest, opts ...grpc.CallOption) (*logsv1.ListTemplatesResponse, error)
 }
 
-type server struct {
-	anomalyv1.AnomalyServiceServer
-	logs Client
-}
-
-// Wrap returns s with template text in its anomalies. If the logs service fails, anomalies are
-// returned without it.
-func Wrap(s anomalyv1.AnomalyServiceServer, logs Client) anomalyv1.AnomalyServiceServer {
-	return server{s, logs}
-}
-
-func (s server) ListAnomalies(ctx context.Context, in *anomalyv1.ListAnomaliesRequest) (*anomalyv1.ListAnomaliesResponse, error) {
-	out, err := s.AnomalyServiceServer.ListAnomalies(ctx, in)
-	if err == nil && !in.GetOmitLogTemplates() {
-		s.annotate(ctx, out.GetAnomalies()...)
-	}
-	return out, err
-}
-
-func (s server) GetAnomaly(ctx context.Context, in *anomalyv1.GetAnomalyRequest) (*anomalyv1.GetAnomalyResponse, error) {
-	out, err := s.AnomalyServiceServer.GetAnomaly(ctx, in)
-	if err == nil {
-		s.annotate(ctx, out.GetAnomaly())
-	}
-	return out, err
-}
-
-func (s server) annotate(ctx context.Context, anomalies ...*anomalyv1.Anomaly) {
+// addTemplates adds the text of log templates to anomalies, unless the logs service fails. The text
+// is not stored with an anomaly, so it reflects merges and disappears when the logs are deleted.
+func (s *server) addTemplates(ctx context.Context, anomalies ...*anomalyv1.Anomaly) {
 	byTemplate := map[string][]*anomalyv1.Anomaly{}
 	for _, a := range anomalies {
 		if a.GetSeries().GetName() == derive.LogRate || a.GetKind() == anomalyv1.AnomalyKind_ANOMALY_KIND_NEW_TEMPLATE {
