@@ -23,7 +23,14 @@ type (
 	Point = restore.Point
 	// Sample is the value of an OTLP stream for one export interval.
 	Sample = restore.Sample
+	// Converter computes the increases and samples of an OTLP stream.
+	Converter = restore.Converter
+	// Continuity is the relation of a point to the previous one.
+	Continuity = restore.Continuity
 )
+
+// The values of Continuity.
+const Continued, First, Reset = restore.Continued, restore.First, restore.Reset
 
 // StreamRef identifies and describes an OTLP stream of one tenant. It is immutable. It depends only
 // on stored data, so it is the same whether the stream was written or listed.
@@ -131,10 +138,13 @@ func (s *Store) ReadLatestPoints(ctx context.Context, ref *StreamRef, start, end
 	}
 }
 
+// Converter returns a new Converter for the points of the stream.
+func (r *StreamRef) Converter() Converter { return Converter{Temporality: r.Temporality(r.Delta)} }
+
 // Samples converts consecutive points of the stream, as Write does. It skips those that are not finite.
 func (r *StreamRef) Samples(points []Point) []Sample {
 	samples := make([]Sample, 0, len(points))
-	converter := restore.Converter{Temporality: r.Temporality(r.Delta)}
+	converter := r.Converter()
 	for _, p := range points {
 		if !p.IsFinite() {
 			continue

@@ -65,5 +65,5 @@ func (w *pointWriter) newConversion(st *stream, p *translate.Point) *conversion 
 	if ref == nil || ref.Type != p.Metadata().Type {
 		return &conversion{}
 	}
-	return &conversion{ref, restore.Converter{Temporality: ref.Temporality(ref.Delta)}}
+	return &conversion{ref, ref.Converter()}
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
@@ -11,62 +12,51 @@ import (
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
-// pointConverter converts the stored points of one stream, in time order, to those of the API.
-type pointConverter struct {
-	stream   *metricstore.StreamRef
-	previous *metricstore.Point // last cumulative point with a finite count
-	start    int64              // of the cumulative points, in Unix milliseconds; 0 if unknown
-
-	stats        *anomalyv1.StreamStats
-	observations *metricstore.Point // sum of the increases of a distribution
-}
-
 // metricPoints returns the selected points of a stream and their statistics.
 func metricPoints(stream *metricstore.StreamRef, stored storedPoints) (out []*anomalyv1.MetricPoint, _ *anomalyv1.StreamStats) {
-	c := pointConverter{stream: stream, stats: &anomalyv1.StreamStats{}}
+	stats := streamStats{StreamStats: &anomalyv1.StreamStats{}}
+	converter := stream.Converter()
+	var start int64                 // in Unix milliseconds; 0 if unknown
+	var zero metricstore.Continuity // of a start zero that no point has followed yet
 	for i, p := range stored.points {
-		if c.isStart(p) && i+1 < len(stored.points) {
-			c.start = p.Time
-			continue
+		if p.Start < p.Time {
+			start = p.Start
 		}
-		point, increase := c.convert(p)
+		point := metricPoint(p)
+		var increase metricstore.Point
+		if !stream.IsGauge() && !p.IsGap() && finiteOrNil(p.Count()) != nil {
+			var continuity metricstore.Continuity
+			increase, continuity = converter.Increase(p)
+			// The store keeps a start time as a zero, and cannot distinguish it from a first point that is zero.
+			if continuity != metricstore.Continued && p.IsFinite() && p.Count() == 0 && i+1 < len(stored.points) {
+				start, zero = p.Time, continuity
+				continue
+			}
+			setIncrease(point, increase, cmp.Or(zero, continuity))
+			zero = metricstore.Continued
+		}
+		if start != 0 {
+			point.StartTime = timestamppb.New(time.UnixMilli(start))
+		}
 		if p.Time > stored.after {
 			out = append(out, point)
-			c.count(point, increase)
+			stats.add(point, increase)
 		}
 	}
-	if o := c.observations; o != nil {
-		c.stats.P50 = finiteOrNil(o.Quantile(0.5))
-		c.stats.P90 = finiteOrNil(o.Quantile(0.9))
-		c.stats.P99 = finiteOrNil(o.Quantile(0.99))
+	if o := stats.observations; o != nil {
+		stats.P50 = finiteOrNil(o.Quantile(0.5))
+		stats.P90 = finiteOrNil(o.Quantile(0.9))
+		stats.P99 = finiteOrNil(o.Quantile(0.99))
 	}
-	return out, c.stats
+	return out, stats.StreamStats
 }
 
-// isStart reports whether p is the zero that begins a cumulative sequence. The store keeps start
-// times in this form, and cannot distinguish them from a first point that is zero.
-func (c *pointConverter) isStart(p metricstore.Point) bool {
-	isCumulative := !c.stream.IsGauge() && !c.stream.Delta
-	return isCumulative && p.IsFinite() && p.Count() == 0 && !c.restarted() && (c.previous == nil || c.previous.Count() > 0)
-}
-
-// restarted reports whether a sequence has begun since the previous point.
-func (c *pointConverter) restarted() bool {
-	return c.start != 0 && (c.previous == nil || c.previous.Time < c.start)
-}
-
-// convert returns a point and its observations since the previous one, or all of them if it is the first.
-func (c *pointConverter) convert(p metricstore.Point) (out *anomalyv1.MetricPoint, increase metricstore.Point) {
-	out = &anomalyv1.MetricPoint{Time: timestamppb.New(time.UnixMilli(p.Time))}
-	if p.Start < p.Time {
-		c.start = p.Start
-	}
-	if c.start != 0 {
-		out.StartTime = timestamppb.New(time.UnixMilli(c.start))
-	}
+// metricPoint converts the time and value of p.
+func metricPoint(p metricstore.Point) *anomalyv1.MetricPoint {
+	out := &anomalyv1.MetricPoint{Time: timestamppb.New(time.UnixMilli(p.Time))}
 	if p.IsGap() {
 		out.Marks = append(out.Marks, anomalyv1.PointMark_POINT_MARK_GAP)
-		return out, metricstore.Point{}
+		return out
 	}
 	sum, hasSum := p.Sum()
 	if hasSum && finiteOrNil(sum) == nil {
@@ -80,37 +70,32 @@ func (c *pointConverter) convert(p metricstore.Point) (out *anomalyv1.MetricPoin
 	if p.IsDistribution() && hasSum {
 		out.Sum = &sum
 	}
-	if c.stream.IsGauge() || finiteOrNil(p.Count()) == nil {
-		return out, metricstore.Point{}
-	}
-	return out, c.setIncrease(out, p)
+	return out
 }
 
-func (c *pointConverter) setIncrease(out *anomalyv1.MetricPoint, p metricstore.Point) metricstore.Point {
-	previous, restarted, increase := c.previous, c.restarted(), p
-	c.previous = &p
-	switch {
-	case c.stream.Delta:
-	case previous == nil:
+func setIncrease(out *anomalyv1.MetricPoint, increase metricstore.Point, continuity metricstore.Continuity) {
+	switch continuity {
+	case metricstore.First:
 		out.Marks = append(out.Marks, anomalyv1.PointMark_POINT_MARK_FIRST)
-		return p
-	case restarted || p.Count() < previous.Count():
+		return
+	case metricstore.Reset:
 		out.Marks = append(out.Marks, anomalyv1.PointMark_POINT_MARK_RESET)
-	default:
-		increase = p.Sub(*previous)
 	}
-	if p.IsDistribution() {
+	if increase.IsDistribution() {
 		out.DeltaCount = new(uint64(increase.Count()))
 	}
 	if sum, ok := increase.Sum(); ok {
 		out.DeltaSum = finiteOrNil(sum)
 	}
-	return increase
 }
 
-// count adds a point to the statistics.
-func (c *pointConverter) count(p *anomalyv1.MetricPoint, increase metricstore.Point) {
-	s := c.stats
+type streamStats struct {
+	*anomalyv1.StreamStats
+	observations *metricstore.Point // sum of the increases of a distribution
+}
+
+// add adds a point and its observations since the previous one, or all of them if it is the first.
+func (s *streamStats) add(p *anomalyv1.MetricPoint, increase metricstore.Point) {
 	if slices.Contains(p.GetMarks(), anomalyv1.PointMark_POINT_MARK_RESET) {
 		s.Resets++
 	}
@@ -128,10 +113,10 @@ func (c *pointConverter) count(p *anomalyv1.MetricPoint, increase metricstore.Po
 	if !increase.IsDistribution() {
 		return
 	}
-	if c.observations != nil {
-		increase = increase.Add(*c.observations)
+	if s.observations != nil {
+		increase = increase.Add(*s.observations)
 	}
-	c.observations = &increase
+	s.observations = &increase
 }
 
 func finiteOrNil(x float64) *float64 {

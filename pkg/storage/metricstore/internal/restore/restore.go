@@ -33,25 +33,49 @@ type Converter struct {
 // Last returns the time of the last point that was passed to Next, or 0.
 func (c *Converter) Last() int64 { return c.previous.Time }
 
-// Next converts a finite point that is after Last, and retains it. It returns false if the increase
-// is unknown, as it is for the first cumulative point and across a counter reset. If the time of a
-// reset is known, the store has a zero sample there.
-func (c *Converter) Next(p Point) (Sample, bool) {
+// Continuity is the relation of a point of a sum or distribution to the previous one.
+type Continuity uint8
+
+const (
+	// Continued means that the increase is known. This is true of all deltas.
+	Continued Continuity = iota
+	// First is the first cumulative point.
+	First
+	// Reset is a cumulative point below the previous one. If the time of a reset is known, the store
+	// has a zero sample there.
+	Reset
+)
+
+// Increase returns the increase of a point that is after Last, or p itself unless it is Continued.
+// It retains p, whose count must be finite.
+func (c *Converter) Increase(p Point) (Point, Continuity) {
 	previous := c.previous
 	c.previous = p
+	switch {
+	case c.Temporality != translate.Cumulative:
+		return p, Continued
+	case previous.Time == 0:
+		return p, First
+	case p.Count() < previous.Count():
+		return p, Reset
+	}
+	return p.Sub(previous), Continued
+}
+
+// Next converts a finite point that is after Last, and retains it. It returns false if the increase
+// or its interval is unknown.
+func (c *Converter) Next(p Point) (Sample, bool) {
+	start := c.Last()
+	increase, continuity := c.Increase(p)
 	switch {
 	case c.Temporality == translate.Instant:
 		return Sample{Start: p.Time, Time: p.Time, Value: p.F}, true
 	case c.Temporality == translate.Delta && p.Start < p.Time:
-		return sampleOf(p.Start, p), true
-	case previous.Time == 0:
-		return Sample{}, false
-	case c.Temporality == translate.Delta:
-		return sampleOf(previous.Time, p), true
-	case p.Count() < previous.Count():
+		return sampleOf(p.Start, increase), true
+	case start == 0 || continuity != Continued:
 		return Sample{}, false
 	}
-	return sampleOf(previous.Time, p.Sub(previous)), true
+	return sampleOf(start, increase), true
 }
 
 func sampleOf(start int64, increase Point) Sample {
