@@ -37,8 +37,6 @@ var serviceImports = map[string]map[string][]string{
 		"sharedlog":    nil,
 		"anomalystore": nil,
 		"otlpseries":   nil,
-		"seriesapi":    nil,
-		"templatetext": nil,
 	},
 	"assembly": {
 		"api":                   {"query", "history", "fanout", "tracestore"},
@@ -109,7 +107,7 @@ var serviceImports = map[string]map[string][]string{
 		"evidenceapi":         {"logstore"},
 		"tracelogs":           {"logstore"},
 		"sequence":            {"logstore"},
-		"ingest":              {"logstore", "sequence"},
+		"ingest":              {"logstore"},
 		"logstore/embedded":   {"logstore"},
 		"logstore/clickhouse": {"logstore"},
 		"logstore/storetest":  {"logstore"},

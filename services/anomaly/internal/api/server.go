@@ -1,4 +1,4 @@
-// Package api implements the gRPC AnomalyService.
+// Package api implements the gRPC AnomalyService and SeriesService.
 package api
 
 import (
@@ -6,8 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 	"time"
 
@@ -35,12 +33,13 @@ type server struct {
 	monitor   *monitor.Monitor
 	anomalies *anomalystore.Store
 	localizer *breakdown.Localizer
-	promQL    RangeQuerier
+	promQL    rangeQuerier
+	logs      LogsClient
 }
 
 // New returns the handlers, which are safe for concurrent use.
-func New(store *metricstore.Store, m *monitor.Monitor, anomalies *anomalystore.Store, localizer *breakdown.Localizer, promQL RangeQuerier) anomalyv1.AnomalyServiceServer {
-	return &server{store: store, monitor: m, anomalies: anomalies, localizer: localizer, promQL: promQL}
+func New(store *metricstore.Store, m *monitor.Monitor, anomalies *anomalystore.Store, logs LogsClient) anomalyv1.AnomalyServiceServer {
+	return &server{store: store, monitor: m, anomalies: anomalies, localizer: breakdown.New(store, m), promQL: store, logs: logs}
 }
 
 func (s *server) ListAnomalies(ctx context.Context, in *anomalyv1.ListAnomaliesRequest) (*anomalyv1.ListAnomaliesResponse, error) {
@@ -62,23 +61,36 @@ func (s *server) ListAnomalies(ctx context.Context, in *anomalyv1.ListAnomaliesR
 	if err != nil {
 		return nil, toStatus(err)
 	}
+	if !in.GetOmitLogTemplates() {
+		s.addTemplates(ctx, rows...)
+	}
 	return &anomalyv1.ListAnomaliesResponse{Anomalies: rows, NextPageToken: pagination.Encode(in, next)}, nil
 }
 
 func (s *server) GetAnomaly(ctx context.Context, in *anomalyv1.GetAnomalyRequest) (*anomalyv1.GetAnomalyResponse, error) {
-	out, err := s.anomalies.Get(tenant.FromContext(ctx), in.GetId())
+	out, err := s.get(ctx, in.GetId())
+	if err != nil {
+		return nil, err
+	}
+	out.Points = anomalystore.Chart(out.GetPoints()).Extend(s.monitor.RecentChart(tenant.FromContext(ctx), out.GetAnomaly()))
+	s.addTemplates(ctx, out.GetAnomaly())
+	return out, nil
+}
+
+// get returns an anomaly as it is stored.
+func (s *server) get(ctx context.Context, id string) (*anomalyv1.GetAnomalyResponse, error) {
+	out, err := s.anomalies.Get(tenant.FromContext(ctx), id)
 	if errors.Is(err, anomalystore.ErrNotFound) {
-		return nil, status.Errorf(codes.NotFound, "anomaly %q not found", in.GetId())
+		return nil, rpc.NotFound("anomaly", id)
 	}
 	if err != nil {
 		return nil, toStatus(err)
 	}
-	out.Points = anomalystore.Chart(out.GetPoints()).Extend(s.monitor.RecentChart(tenant.FromContext(ctx), out.GetAnomaly()))
 	return out, nil
 }
 
 func (s *server) LocalizeAnomaly(ctx context.Context, in *anomalyv1.LocalizeAnomalyRequest) (*anomalyv1.LocalizeAnomalyResponse, error) {
-	found, err := s.GetAnomaly(ctx, &anomalyv1.GetAnomalyRequest{Id: in.GetId()})
+	found, err := s.get(ctx, in.GetId())
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +102,7 @@ func (s *server) LocalizeAnomaly(ctx context.Context, in *anomalyv1.LocalizeAnom
 }
 
 func (s *server) ReportAnomalies(ctx context.Context, in *anomalyv1.ReportAnomaliesRequest) (*anomalyv1.ReportAnomaliesResponse, error) {
-	if n := len(in.GetAnomalies()) + len(in.GetRetracted()); n > maxPage {
+	if n := len(in.GetAnomalies()); n > maxPage {
 		return nil, rpc.InvalidArgument("anomalies", fmt.Sprintf("must have at most %d entries, got %d", maxPage, n))
 	}
 	for i, a := range in.GetAnomalies() {
@@ -100,9 +112,6 @@ func (s *server) ReportAnomalies(ctx context.Context, in *anomalyv1.ReportAnomal
 	}
 	if err := s.anomalies.DeleteMatching(tenant.FromContext(ctx), in.GetReplaced(), in.GetAnomalies()); err != nil {
 		return nil, toStatus(err)
-	}
-	for _, a := range in.GetRetracted() {
-		s.anomalies.Stage(tenant.FromContext(ctx), anomalystore.ID(a), nil)
 	}
 	for _, a := range in.GetAnomalies() {
 		s.anomalies.Publish(tenant.FromContext(ctx), a)
@@ -130,18 +139,6 @@ func (s *server) ReportProgress(_ context.Context, in *anomalyv1.ReportProgressR
 func (s *server) ReportBacklog(_ context.Context, in *anomalyv1.ReportBacklogRequest) (*anomalyv1.ReportBacklogResponse, error) {
 	s.monitor.AddBacklog(in)
 	return &anomalyv1.ReportBacklogResponse{}, nil
-}
-
-func (s *server) ListWatermarks(context.Context, *anomalyv1.ListWatermarksRequest) (*anomalyv1.ListWatermarksResponse, error) {
-	out, byTenant := &anomalyv1.ListWatermarksResponse{}, s.monitor.Watermarks()
-	for _, id := range slices.Sorted(maps.Keys(byTenant)) {
-		out.Watermarks = append(out.Watermarks, &anomalyv1.Watermark{Tenant: id, Time: timestamppb.New(time.Unix(0, byTenant[id]))})
-	}
-	return out, nil
-}
-
-func (s *server) ListCoverage(ctx context.Context, _ *anomalyv1.ListCoverageRequest) (*anomalyv1.ListCoverageResponse, error) {
-	return &anomalyv1.ListCoverageResponse{Services: s.monitor.Coverage(ctx)}, nil
 }
 
 func toStatus(err error) error {
