@@ -47,6 +47,9 @@ func (t *Track) model() model {
 // Scan returns the runs of t that are significant and not harmless. All other points extend the
 // baseline, except for abnormal points during the known incidents.
 func (t *Track) Scan(known []evidence.Range, harmless func(Run) bool) []Run {
+	if !t.variesEnough() {
+		return nil
+	}
 	var runs []Run
 	m := t.model()
 	baseline := make([]int, 0, len(t.Times))
@@ -82,6 +85,22 @@ func (t *Track) Scan(known []evidence.Range, harmless func(Run) bool) []Run {
 		i = r.To
 	}
 	return runs
+}
+
+// variesEnough reports whether enough points exceed the lowest one by a relevant amount to form a run.
+// Most series need no model, because they do not.
+func (t *Track) variesEnough() bool {
+	if len(t.Values) == 0 {
+		return false
+	}
+	limit := t.Effect.Limit(slices.Min(t.Values))
+	high := 0
+	for _, v := range t.Values {
+		if v >= limit {
+			high++
+		}
+	}
+	return high >= t.sustained(t.Effect.Duration)
 }
 
 // firstNormal returns the index of the first point after a known incident in which t begins, or 0 if
