@@ -50,11 +50,25 @@ func Assess(s *evidence.Snapshot, model rca.Model, known []incident.Known, now t
 	for _, e := range s.Entities {
 		hosts[e.ID] = e.Kind == evidence.Host
 	}
+	if !slices.ContainsFunc(known, func(k incident.Known) bool { return k.Ongoing }) {
+		s = withoutDetail(s)
+	}
 	all := rca.Diagnose(s, r, "", model, known...).Health
 	return Report{
 		Services: slices.DeleteFunc(all, func(h rank.Health) bool { return hosts[h.Entity] }),
 		Time:     now, Expiry: now.Add(max(window, missedExports*shortestInterval(s))), Partial: s.Partial,
 	}
+}
+
+// withoutDetail omits the traces and the series of single operations and instances that are derived
+// from spans. They cost the most to assess, and a fault that only they show opens an incident.
+func withoutDetail(s *evidence.Snapshot) *evidence.Snapshot {
+	summary := *s
+	summary.Traces = nil
+	summary.Series = slices.DeleteFunc(slices.Clone(s.Series), func(s evidence.Series) bool {
+		return s.Source == evidence.Spans && s.Signal != evidence.Items && (s.Operation != "" || s.Instance != "")
+	})
+	return &summary
 }
 
 // shortestInterval returns the least time between the last two points of a series, or 0.
