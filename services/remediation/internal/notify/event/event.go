@@ -20,6 +20,7 @@ type Type string
 const (
 	Opened           Type = "incident.opened"
 	CauseChanged     Type = "incident.cause_changed"
+	Escalated        Type = "incident.escalated"
 	Resolved         Type = "incident.resolved"
 	ApprovalRequired Type = "plan.approval_required"
 	PlanFinished     Type = "plan.finished"

@@ -88,6 +88,7 @@ func (s State) Next(snapshot Snapshot, now time.Time) Transition {
 // updateListed handles an incident in the snapshot. r is zero if the incident is new.
 func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*remediationv1.Remediation) {
 	isNew, wasOpen := r.Incident.ID == "", r.Incident.isOpen()
+	escalated := in.GetSeverity() > r.PeakSeverity
 	r.Incident, r.PeakSeverity = summarizeIncident(in), max(r.PeakSeverity, in.GetSeverity())
 	open := r.Incident.isOpen()
 	switch {
@@ -97,6 +98,9 @@ func (t *Transition) updateListed(r record, in *diagnosisv1.Incident, plans []*r
 		r.Reported, r.Candidate = r.Incident.Cause.Fault, r.Incident.Cause.Fault
 		t.emit(Opened, r.Incident, Plan{})
 	case open:
+		if escalated {
+			t.emit(Escalated, r.Incident, Plan{})
+		}
 		t.updateCause(&r, in)
 	}
 	t.updatePlans(&r, plans)

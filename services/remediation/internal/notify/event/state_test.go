@@ -141,11 +141,12 @@ func TestLabelsFollowReportedCauseAndPeakSeverity(t *testing.T) {
 	h.after(0)
 	h.swapCauses()
 	h.incident.Severity = diagnosisv1.Severity_SEVERITY_INFO
-	h.after(0)
+	require.Empty(t, h.after(0))
 	require.Equal(t, []string{"TriflowIncident cart warning"}, h.firing())
 	require.Equal(t, []Type{CauseChanged}, h.after(causeHold))
 	h.incident.Severity = diagnosisv1.Severity_SEVERITY_CRITICAL
-	h.after(0)
+	require.Equal(t, []Type{Escalated}, h.after(0))
+	require.Empty(t, h.after(0))
 	require.Equal(t, []string{"TriflowIncident db critical"}, h.firing())
 	require.Len(t, h.State.Alerts, 3)
 }

@@ -38,6 +38,8 @@ func summary(e event.Event) string {
 		return "Incident: " + e.Incident.Title
 	case event.CauseChanged:
 		return "Cause changed: " + e.Incident.Title
+	case event.Escalated:
+		return "Now " + e.Incident.Severity + ": " + e.Incident.Title
 	case event.Resolved:
 		if e.Incident.Resolution == event.Withdrawn {
 			return "Withdrawn after further analysis: " + e.Incident.Title
