@@ -38,6 +38,7 @@ func (r *reader) readMetrics(ctx context.Context) error {
 			return err
 		}
 	}
+	r.out.Series = slices.DeleteFunc(r.out.Series, func(s *evidencev1.Series) bool { return len(s.GetTimes()) == 0 })
 	return r.readDerived(ctx, entity.Metrics)
 }
 
@@ -61,7 +62,29 @@ func (r *reader) readMetricHistory(ctx context.Context, q metricstore.StreamQuer
 			points[s.ID] += len(s.Times)
 		}
 	}
+	alignStarts(byID, points)
 	return nil
+}
+
+// alignStarts limits the history of each metric of an instance to the time that all its streams cover.
+// A rare route has its points further apart, and would otherwise be the whole baseline of their sum.
+func alignStarts(byID map[uint64]*evidencev1.Series, points map[uint64]int) {
+	key := func(s *evidencev1.Series) [3]string {
+		return [3]string{s.GetResource().GetServiceId(), s.GetResource().GetInstance(), s.GetName()}
+	}
+	starts := map[[3]string]int64{}
+	for id, s := range byID {
+		if points[id] >= historyPoints {
+			starts[key(s)] = max(starts[key(s)], s.GetTimes()[0])
+		}
+	}
+	for _, s := range byID {
+		n, _ := slices.BinarySearch(s.GetTimes(), starts[key(s)])
+		s.Times = s.GetTimes()[n:]
+		for _, column := range []*[]float64{&s.Values, &s.Counts, &s.P50, &s.P90} {
+			*column = (*column)[min(n, len(*column)):]
+		}
+	}
 }
 
 // prepend inserts the last n points of a stream at the start of its series in the response.
