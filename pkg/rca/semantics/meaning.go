@@ -161,3 +161,14 @@ type State struct {
 
 // SecondsPer returns the length of a unit of time, or 0 for any other unit.
 func SecondsPer(unit string) float64 { return builtIn().words.Seconds[strings.ToLower(unit)] }
+
+// Operation returns the route or method that the attributes of a request metric name, or "". The keys
+// are those of the semantic conventions, the span metrics connector and common Prometheus libraries.
+func Operation(attributes map[string]string) string {
+	for _, key := range []string{"http.route", "http_route", "rpc.method", "rpc_method", "grpc_method", "span.name", "span_name", "route", "uri", "handler"} {
+		if value := attributes[key]; value != "" {
+			return value
+		}
+	}
+	return ""
+}

@@ -34,19 +34,45 @@ func combineRequests(all []*Prepared) []Prepared {
 	for _, group := range groupBy(all, key) {
 		t := sumRequests(group)
 		combined = append(combined, t.traffic(*group[0]))
-		if t.hasStatus {
-			errors := t.perRequest(*group[0], t.failed)
-			errors.Class, errors.Unit, errors.Ratio = semantics.Errors, "", true
-			errors.MinChange = 0
-			combined = append(combined, errors)
-		}
-		if i := slices.IndexFunc(group, func(p *Prepared) bool { return p.Class == semantics.Latency }); i >= 0 {
-			latency := t.perRequest(*group[i], t.duration)
-			latency.P50 = combinedMedians(group, &latency)
-			combined = append(combined, latency)
-		}
+		combined = append(combined, t.outcomes(group)...)
+		combined = append(combined, byOperation(group)...)
 	}
 	return combined
+}
+
+// byOperation returns the error ratio and mean latency of each operation of a metric that has several.
+// The busiest operation would hide the faults of the others.
+func byOperation(group []*Prepared) (all []Prepared) {
+	operations := groupBy(group, func(p *Prepared) string { return semantics.Operation(p.Attributes) })
+	if len(operations) < 2 {
+		return nil
+	}
+	for _, members := range operations {
+		t := sumRequests(members)
+		for _, p := range t.outcomes(members) {
+			p.Operation = semantics.Operation(members[0].Attributes)
+			if p.Operation != "" {
+				all = append(all, p)
+			}
+		}
+	}
+	return all
+}
+
+// outcomes returns the error ratio and the mean latency of the group that t sums, where they are known.
+func (t *requestTotals) outcomes(group []*Prepared) (all []Prepared) {
+	if t.hasStatus {
+		errors := t.perRequest(*group[0], t.failed)
+		errors.Class, errors.Unit, errors.Ratio = semantics.Errors, "", true
+		errors.MinChange = 0
+		all = append(all, errors)
+	}
+	if i := slices.IndexFunc(group, func(p *Prepared) bool { return p.Class == semantics.Latency }); i >= 0 {
+		latency := t.perRequest(*group[i], t.duration)
+		latency.P50 = combinedMedians(group, &latency)
+		all = append(all, latency)
+	}
+	return all
 }
 
 // combinedMedians estimates the median of total at each time as the geometric mean of the medians of
@@ -132,4 +158,3 @@ func (t *requestTotals) perRequest(p Prepared, totals []float64) Prepared {
 	}
 	return p
 }
-
