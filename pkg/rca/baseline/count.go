@@ -110,6 +110,10 @@ func (m *countModel) follow(from int) Run {
 		}
 	}
 	r.From, r.During = m.changePoint(r)
+	// A milder first phase is part of the fault if it is a fault by itself.
+	if first := (Run{From: from, To: r.From}); m.significance(first) >= 2*MinSignificance {
+		r.From, _ = m.changePoint(first)
+	}
 	r.Significance = m.significance(r)
 	return r
 }

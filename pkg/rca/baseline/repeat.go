@@ -15,7 +15,7 @@ func Lead(step time.Duration) time.Duration { return Jitter + max(Staleness, Min
 
 // Repeats reports whether earlier, which is the same quantity lag before t, shows r too: it rose at
 // the same time for as long, and no minute of r is higher by a relevant amount. onset is the start of
-// the deviation, which precedes r if t has a gap.
+// the deviation, which precedes r if that is only its last part.
 func (t *Track) Repeats(r Run, onset evidence.Time, earlier *Track, lag time.Duration) bool {
 	// peak returns the highest level that earlier had for as long as the points [from, to) of t.
 	peak := func(from, to int) float64 {
@@ -26,9 +26,11 @@ func (t *Track) Repeats(r Run, onset evidence.Time, earlier *Track, lag time.Dur
 	}
 	offset := t.Effect.Increase * increaseShare
 	halfway := math.Sqrt((r.Before+offset)*(r.During+offset)) - offset
-	onset = onset.Add(-lag)
-	lowest, _ := earlier.extremes(evidence.Range{Start: onset.Add(-Lead(t.Step)), End: onset}, time.Minute)
-	if lowest > halfway || peak(r.From, r.To) < halfway {
+	// A gradual rise is past halfway when its run begins, on both days.
+	lead := evidence.Range{Start: onset.Add(-Lead(t.Step)), End: onset}
+	_, before := t.extremes(lead, time.Minute)
+	lowest, _ := earlier.extremes(evidence.Range{Start: lead.Start.Add(-lag), End: lead.End.Add(-lag)}, time.Minute)
+	if lowest > max(halfway, before) || peak(r.From, r.To) < halfway {
 		return false
 	}
 	block := min(r.To-r.From, t.Points(time.Minute))

@@ -23,7 +23,9 @@ type quantity struct {
 
 // earlierDay is the time of the snapshot on an earlier day.
 type earlierDay struct {
-	lag      time.Duration
+	lag time.Duration
+	// since is the time of the snapshot from which the day has continuous data.
+	since    evidence.Time
 	activity activity
 	tracks   map[quantity][]*baseline.Track
 }
@@ -31,7 +33,7 @@ type earlierDay struct {
 func newEarlierDay(e evidence.Earlier) earlierDay {
 	s := &evidence.Snapshot{Series: e.Series, Templates: e.Templates, Entities: e.Entities, Complete: e.Range.End}
 	f := finder{snapshot: s, activity: newActivity(s)}
-	day := earlierDay{e.Lag, f.activity, map[quantity][]*baseline.Track{}}
+	day := earlierDay{e.Lag, e.Range.Start.Add(e.Lag), f.activity, map[quantity][]*baseline.Track{}}
 	prepared := series.Prepare(s)
 	for i := range prepared {
 		for q, t := range tracks(&prepared[i]) {
@@ -56,7 +58,11 @@ func (f *finder) isUsual(q quantity, t *baseline.Track, r baseline.Run) bool {
 		return false
 	}
 	return f.onEnoughDays(func(day earlierDay) bool {
-		return slices.ContainsFunc(day.tracks[q], func(earlier *baseline.Track) bool { return t.Repeats(r, f.onset(t, r), earlier, day.lag) })
+		// Earlier analyses have compared the beginning of a long run.
+		rest := r
+		first, _ := slices.BinarySearch(t.Times, day.since.Add(baseline.Jitter))
+		rest.From = max(r.From, min(first, r.To-1))
+		return slices.ContainsFunc(day.tracks[q], func(earlier *baseline.Track) bool { return t.Repeats(rest, f.onset(t, r), earlier, day.lag) })
 	})
 }
 

@@ -69,7 +69,8 @@ type Snapshot struct {
 	Parameters []byte `json:"parameters,omitempty"`
 }
 
-// Earlier holds series of a snapshot's tenant from a whole number of days before it.
+// Earlier holds series of a snapshot's tenant from a whole number of days before it. They cover Range,
+// and the onsets of incidents that began before it.
 type Earlier struct {
 	Lag       time.Duration `json:"lag"`
 	Range     Range         `json:"range"`

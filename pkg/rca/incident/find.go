@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/episode"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/flow"
@@ -45,6 +46,8 @@ type finder struct {
 	serves, measured map[string]bool
 	// significant has the episodes that reach the threshold.
 	significant episodes
+	// usual has the significant episodes that earlier days had too.
+	usual episodes
 	// first precedes all data of the snapshot.
 	first evidence.Time
 	// since precedes all points of each entity.
@@ -61,7 +64,7 @@ type finder struct {
 func Find(in Input) []Diagnosed {
 	f := newFinder(in)
 	found := episodes(episode.Find(in.Snapshot, in.Prepared, in.knownRanges()))
-	usual := found.filter(func(e episode.Episode) bool { return e.Usual && f.isSignificant(e) })
+	f.usual = found.filter(func(e episode.Episode) bool { return e.Usual && f.isSignificant(e) })
 	all, lost := f.judgeSilences(found.filter(func(e episode.Episode) bool { return !e.Usual }))
 	for _, e := range in.Episodes {
 		// The number of tests on traces does not depend on the number of series.
@@ -69,7 +72,7 @@ func Find(in Input) []Diagnosed {
 		// Traces are a sample, so their times are less precise than those of series.
 		traced := episode.Episode{Episode: e, Step: propagation}
 		// Those of earlier days are not read, so the series decide whether a period is usual.
-		if !slices.ContainsFunc(usual, func(u episode.Episode) bool { return beganTogether(u, traced) }) {
+		if !slices.ContainsFunc(f.usual, func(u episode.Episode) bool { return beganTogether(u, traced) }) {
 			all = append(all, traced)
 		}
 	}
@@ -218,16 +221,22 @@ func (g *group) symptoms() []symptom.Episode {
 }
 
 // window returns fault with its baseline: the earlier time outside all incidents. It leaves a margin
-// for a partly affected window before an incident and for the backlog after it.
+// for a partly affected window before an incident and for the backlog after it. The baseline of a
+// fault during a scheduled job is the earlier part of that job, whose symptoms are no evidence.
 func (f *finder) window(fault evidence.Range) symptom.Window {
-	baseline := []evidence.Range{{Start: min(f.first, fault.Start), End: fault.Start}}
-	for _, r := range f.abnormal {
-		rest := subtract(baseline, evidence.Range{Start: r.Start.Add(-episode.Resolution), End: r.End.Add(2 * episode.Resolution)})
-		if len(rest) > 0 {
-			baseline = rest
+	normal := []evidence.Range{{Start: min(f.first, fault.Start), End: fault.Start}}
+	for _, e := range f.usual {
+		if e.Range.Contains(fault.Start) && fault.Start.Sub(e.Range.Start) >= max(time.Minute, baseline.MinCompared*e.Step) {
+			normal[0].Start = max(normal[0].Start, e.Range.Start)
 		}
 	}
-	return symptom.Window{Fault: fault, Baseline: baseline}
+	for _, r := range f.abnormal {
+		rest := subtract(normal, evidence.Range{Start: r.Start.Add(-episode.Resolution), End: r.End.Add(2 * episode.Resolution)})
+		if len(rest) > 0 {
+			normal = rest
+		}
+	}
+	return symptom.Window{Fault: fault, Baseline: normal}
 }
 
 func subtract(ranges []evidence.Range, excluded evidence.Range) []evidence.Range {

@@ -36,7 +36,7 @@ type reference struct {
 	normal, abnormal float64
 	// events is the weight of the fault, and required the weight that a checked period needs.
 	events, required float64
-	showsFault bool
+	showsFault       bool
 	// intermittent is true if the fault had many normal points.
 	intermittent bool
 }

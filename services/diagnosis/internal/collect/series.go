@@ -29,7 +29,7 @@ func (c *collection) readSeries(ctx context.Context) error {
 		aligned := evidence.Range{Start: floor(c.Range.Start, startAlignment), End: c.Range.End}
 		requests := []*evidencev1.ReadSeriesRequest{{Source: source, Range: toProto(aligned), History: !c.OnlySeries, Services: c.Services, Exclusive: c.OnlySeries}}
 		for _, r := range union(slices.Clone(c.Baselines)) {
-			requests = append(requests, &evidencev1.ReadSeriesRequest{Source: source, Range: toProto(r), Services: c.Services})
+			requests = append(requests, &evidencev1.ReadSeriesRequest{Source: source, Range: toProto(r), Services: c.Services, Exclusive: c.OnlySeries})
 		}
 		byID := map[uint64]snapshot.Series{}
 		for _, req := range requests {

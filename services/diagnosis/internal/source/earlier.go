@@ -14,8 +14,9 @@ import (
 
 const (
 	day = 24 * time.Hour
-	// maxLookback limits how much of an incident before the range of its snapshot is compared.
-	maxLookback = 6 * time.Hour
+	// maxLookback limits how much of an incident before the range of its snapshot is compared, and how
+	// long after its onset its symptoms may have begun.
+	maxLookback = 30 * time.Minute
 	// maxStep is the longest sampling interval for which earlier days are read with enough lead.
 	maxStep = time.Hour
 )
@@ -24,19 +25,20 @@ const (
 // Snapshot.Earlier. It returns nil if too few of those days have telemetry. coverage has the ranges
 // in which the tenant has any.
 func (s *Source) Earlier(ctx context.Context, snapshot *evidence.Snapshot, incidents []rca.Incident, coverage []evidence.Range) ([]evidence.Earlier, error) {
-	r, services := scope(snapshot, incidents)
-	shifted := func(lag time.Duration) evidence.Range {
-		return evidence.Range{Start: r.Start.Add(-lag), End: r.End.Add(-lag)}
-	}
+	today := scope(snapshot, incidents)
 	// Four days reach across a weekend. The others show weekly jobs.
 	lags := []time.Duration{day, 2 * day, 3 * day, 4 * day, 7 * day, 14 * day}
-	lags = slices.DeleteFunc(lags, func(lag time.Duration) bool { return !slices.ContainsFunc(coverage, shifted(lag).Overlaps) })
-	if len(services) == 0 || len(lags) < episode.MinRepetitions {
+	lags = slices.DeleteFunc(lags, func(lag time.Duration) bool { return !slices.ContainsFunc(coverage, shift(today.Range, lag).Overlaps) })
+	if len(today.Services) == 0 || len(lags) < episode.MinRepetitions {
 		return nil, nil
 	}
 	var days []evidence.Earlier
 	for _, lag := range lags {
-		e, err := s.Collect(ctx, collect.Request{Range: shifted(lag), Services: services, OnlySeries: true})
+		req := collect.Request{Range: shift(today.Range, lag), Services: today.Services, OnlySeries: true}
+		for _, onset := range today.Baselines {
+			req.Baselines = append(req.Baselines, shift(onset, lag))
+		}
+		e, err := s.Collect(ctx, req)
 		if err != nil {
 			return nil, err
 		}
@@ -45,24 +47,37 @@ func (s *Source) Earlier(ctx context.Context, snapshot *evidence.Snapshot, incid
 	return days, nil
 }
 
-// scope returns the time and the sorted entities that a comparison of the incidents needs. Incidents
+func shift(r evidence.Range, lag time.Duration) evidence.Range {
+	return evidence.Range{Start: r.Start.Add(-lag), End: r.End.Add(-lag)}
+}
+
+// scope returns the times and the sorted entities that a comparison of the incidents needs. Incidents
 // that consist of bad states are never usual.
-func scope(s *evidence.Snapshot, incidents []rca.Incident) (r evidence.Range, services []string) {
-	r = evidence.Range{Start: s.Range.End, End: s.Range.Start}
+func scope(s *evidence.Snapshot, incidents []rca.Incident) (req collect.Request) {
+	incidents = slices.DeleteFunc(slices.Clone(incidents), func(i rca.Incident) bool { return len(i.Window.Baseline) == 0 })
 	for _, i := range incidents {
-		if len(i.Window.Baseline) == 0 {
-			continue
-		}
-		r.Start = min(r.Start, max(i.Window.Fault.Start, s.Range.Start.Add(-maxLookback)))
-		r.End = max(r.End, i.Window.Fault.End)
-		services = append(services, i.Impact.Entities...)
+		req.Services = append(req.Services, i.Impact.Entities...)
 	}
-	services = slices.Compact(slices.Sorted(slices.Values(services)))
+	req.Services = slices.Compact(slices.Sorted(slices.Values(req.Services)))
 	var step time.Duration
 	for i := range s.Series {
-		if series := &s.Series[i]; series.Source == evidence.Metrics && slices.Contains(services, series.Entity) {
+		if series := &s.Series[i]; series.Source == evidence.Metrics && slices.Contains(req.Services, series.Entity) {
 			step = max(step, min(maxStep, baseline.Interval(series.Times)))
 		}
 	}
-	return evidence.Range{Start: r.Start.Add(-baseline.Lead(step)), End: r.End.Add(max(baseline.Jitter, step))}, services
+	widened := func(r evidence.Range) evidence.Range {
+		return evidence.Range{Start: r.Start.Add(-baseline.Lead(step)), End: r.End.Add(max(baseline.Jitter, step))}
+	}
+	r := evidence.Range{Start: s.Range.End, End: s.Range.Start}
+	oldest := s.Range.Start.Add(-max(maxLookback, baseline.MinPoints*step))
+	for _, i := range incidents {
+		onset := i.Window.Fault.Start
+		r.Start = min(r.Start, max(onset, oldest))
+		r.End = max(r.End, i.Window.Fault.End)
+		if onset < oldest {
+			req.Baselines = append(req.Baselines, widened(evidence.Range{Start: onset, End: onset.Add(maxLookback)}))
+		}
+	}
+	req.Range = widened(r)
+	return req
 }
