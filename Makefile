@@ -151,8 +151,9 @@ fuzz: ## Run each fuzz target for FUZZTIME=1m
 	test -z "$$failed" || { echo "failed:$$failed"; exit 1; }
 
 .PHONY: bench
-bench: build ## Run benchmarks and update docs/benchmarks.md (ONLY=ingestion|sampling|assembly|sdk|system, COLLECTOR=path)
-	go -C test run ./bench $(if $(ONLY),-only $(ONLY)) $(if $(COLLECTOR),-collector "$(abspath $(COLLECTOR))") -out ../docs/benchmarks.md
+bench: build ## Run benchmarks and update docs/benchmarks.md (ONLY=ingestion|sampling|assembly|sdk|system|fleet, COLLECTOR=path, BASELINE=path)
+	go -C test run ./bench $(if $(ONLY),-only $(ONLY)) $(if $(COLLECTOR),-collector "$(abspath $(COLLECTOR))") \
+		$(if $(BASELINE),-baseline "$(abspath $(BASELINE))") -out ../docs/benchmarks.md
 
 .PHONY: bench-compare
 bench-compare: build ## Compare CPU per span with another triflow binary (BASELINE=path)

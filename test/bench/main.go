@@ -50,6 +50,7 @@ type options struct {
 	chserver string
 	// rounds applies to the sdk and insert benchmarks.
 	rounds int
+	fleet  system.FleetSuite
 }
 
 func parse(args []string) (o options, err error) {
@@ -57,7 +58,7 @@ func parse(args []string) (o options, err error) {
 	flags.StringVar(&o.binary, "triflow", "../.bin/triflow", "binary to measure")
 	flags.StringVar(&o.out, "out", "", "Markdown file to update; by default results are only printed")
 	flags.StringVar(&o.data, "data", os.TempDir(), "parent of the data directories; its disk affects the results")
-	flags.StringVar(&o.only, "only", "", "run one suite: ingestion, sampling, assembly, sdk, system, notification, insert, search, cluster or, with -baseline, metrics")
+	flags.StringVar(&o.only, "only", "", "run one suite: ingestion, sampling, assembly, sdk, system, notification, fleet, insert, search, cluster or, with -baseline, metrics")
 	flags.StringVar(&o.collector, "collector", "", "only compare with this OpenTelemetry Collector binary, which needs otlp, tail_sampling and file_storage")
 	flags.StringVar(&o.baseline, "baseline", "", "only compare the CPU per span of 'triflow all' with this other triflow binary")
 	flags.DurationVar(&o.row, "row", 5*time.Second, "duration of each ingestion and sampling benchmark; assembly uses twice this")
@@ -69,6 +70,7 @@ func parse(args []string) (o options, err error) {
 	flags.Uint64Var(&o.stored, "stored", 10_000_000, "number of stored spans for the query, insert and search benchmarks")
 	flags.StringVar(&o.chserver, "chserver", "../.bin/chserver", "ClickHouse server for -only insert and -only search")
 	flags.IntVar(&o.rounds, "rounds", 3, "rounds of the sdk suite and of -only insert, for which -collector needs the clickhouse exporter")
+	flags.IntVar(&o.fleet.Services, "services", 200, "number of services in the fleet suite")
 	quick := flags.Bool("quick", false, "smoke test with 1s benchmarks and small data sets")
 	o.load.Shape = loadgen.ShopShape(512)
 	flags.DurationVar(&o.load.Duration, "duration", 20*time.Second, "load duration for the system suite and for comparisons, which add a warm-up of equal length")
@@ -78,7 +80,10 @@ func parse(args []string) (o options, err error) {
 		return o, err
 	}
 	o.decisions, o.incidents = 10_000_000, 10
+	o.fleet.Baseline = o.baseline
+	o.fleet.Phases = system.FleetPhases{History: 20 * time.Minute, Settle: 90 * time.Second, Steady: 2 * time.Minute, Fault: 90 * time.Second}
 	if *quick {
+		o.fleet.Phases = system.FleetPhases{History: 10 * time.Second, Steady: 5 * time.Second}
 		o.rounds = 1
 		o.row, o.decisions, o.live, o.stored, o.incidents = time.Second, 500_000, 50_000, 200_000, 1
 	}
@@ -96,11 +101,12 @@ func (o options) validate() error {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	want(slices.Contains([]string{"", "ingestion", "sampling", "assembly", "sdk", "system", "notification", "insert", "search", "cluster", "metrics"}, o.only), "-only must be ingestion, sampling, assembly, sdk, system, notification, insert, search, cluster or metrics, got %q", o.only)
+	want(slices.Contains([]string{"", "ingestion", "sampling", "assembly", "sdk", "system", "notification", "fleet", "insert", "search", "cluster", "metrics"}, o.only), "-only must be ingestion, sampling, assembly, sdk, system, notification, fleet, insert, search, cluster or metrics, got %q", o.only)
 	want(o.only != "metrics" || o.baseline != "", "-only metrics requires -baseline")
 	want(o.rows == nil || o.out == "", "-rows cannot be combined with -out, which needs all rows")
 	want(o.live >= 1, "-live must be at least 1")
 	want(o.stored >= 1, "-stored must be at least 1")
+	want(o.fleet.Services >= 16, "-services must be at least 16")
 	want(o.rounds >= 1, "-rounds must be at least 1")
 	want(o.row > 0, "-row must be positive, got %v", o.row)
 	want(o.load.Duration > 0, "-duration must be positive, got %v", o.load.Duration)
@@ -158,6 +164,13 @@ func run(ctx context.Context, args []string) error {
 		}
 		sections = append(sections, section)
 	}
+	if o.selected("fleet") || o.only == "fleet" {
+		section, err := o.fleet.Measure(ctx, env, o.binary, o.data, os.Stderr)
+		if err != nil {
+			return fmt.Errorf("fleet: %w", err)
+		}
+		sections = append(sections, section)
+	}
 	if o.collector != "" && o.only != "sdk" {
 		all := system.CollectorComparisons(o.collector, o.load.Duration)
 		for _, c := range all {
@@ -173,7 +186,7 @@ func run(ctx context.Context, args []string) error {
 			return err
 		}
 		sections = append(sections, section)
-	} else if o.baseline != "" && o.only != "sdk" {
+	} else if o.baseline != "" && o.only != "sdk" && o.only != "fleet" {
 		c := system.BaselineComparison(o.baseline, o.load)
 		if err := c.Measure(ctx, o.binary, o.data, os.Stderr); err != nil {
 			return err
