@@ -106,7 +106,7 @@ func New(cfg Config, deps Deps) (*Service, error) {
 	s := &Service{
 		cfg:     cfg,
 		deps:    deps,
-		buffers: &buffer.Pool{MaxIdleBytes: cfg.InFlightBytes / 4},
+		buffers: &buffer.Pool{},
 		faults:  newFaultRegistry(deps),
 		senders: senderstats.NewTracker(senderstats.DefaultLimits()),
 	}

@@ -145,7 +145,7 @@ func TestOnlyCompleteBatchesAreSigned(t *testing.T) {
 }
 
 func TestSigningQueueIsBounded(t *testing.T) {
-	bufs := &buffer.Pool{MaxIdleBytes: 1 << 20}
+	bufs := &buffer.Pool{}
 	n := &Attestor{queue: make(chan signRequest, 2)}
 	var r otlp.Request
 	body := ingesttest.Request(t, ingesttest.SequencedSpans(1, ingesttest.Span(1))...)
@@ -186,7 +186,7 @@ func BenchmarkOffer(b *testing.B) {
 	spans := ingesttest.SequencedSpans(1, ingesttest.Span(1))
 	body := ingesttest.Request(b, spans...)
 	require.NoError(b, r.Scan(otlp.SignalTraces, body, nil))
-	buf := (&buffer.Pool{MaxIdleBytes: 1 << 20}).Get(len(body))
+	buf := (&buffer.Pool{}).Get(len(body))
 	for name, n := range map[string]*Attestor{"without peers": nil, "with peers": {queue: make(chan signRequest, 1)}} {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()

@@ -21,14 +21,12 @@ type Buffer struct {
 }
 
 // Pool recycles buffers, because faulting in and zeroing new pages costs more than processing a
-// request. It is safe for concurrent use.
+// request. The garbage collector frees the buffers that a burst leaves idle. The zero value is ready
+// and safe for concurrent use.
 type Pool struct {
-	MaxIdleBytes int64 // maximum total size of idle buffers
+	OnFree func([]byte) // optional test hook, called on the last Release
 
-	mu        sync.Mutex // guards the fields below
-	idleBytes int64
-	free      [maxClass + 1][]*Buffer // by size class
-	OnFree    func([]byte)            // optional test hook, called on the last Release
+	free [maxClass + 1]sync.Pool // of *Buffer, by size class
 }
 
 // Get returns an empty buffer with capacity for at least n bytes. The caller must release it.
@@ -37,16 +35,9 @@ func (p *Pool) Get(n int) *Buffer {
 	if class > maxClass {
 		return p.Adopt(make([]byte, 0, n))
 	}
-	p.mu.Lock()
-	if last := len(p.free[class]) - 1; last >= 0 {
-		b := p.free[class][last]
-		p.free[class][last] = nil
-		p.free[class] = p.free[class][:last]
-		p.idleBytes -= 1 << class
-		p.mu.Unlock()
+	if b, ok := p.free[class].Get().(*Buffer); ok {
 		return p.acquire(b)
 	}
-	p.mu.Unlock()
 	return p.Adopt(make([]byte, 0, 1<<class))
 }
 
@@ -70,18 +61,14 @@ func (b *Buffer) Release() {
 		return
 	}
 	p, size := b.pool, int64(cap(b.Bytes))
-	p.mu.Lock()
-	defer p.mu.Unlock()
 	if p.OnFree != nil {
 		p.OnFree(b.Bytes)
 	}
 	b.Bytes = b.Bytes[:0]
 	class := bits.Len64(uint64(size)) - 1
-	if p.idleBytes+size > p.MaxIdleBytes || size != 1<<class || class < minClass || class > maxClass {
-		return
+	if class >= minClass && class <= maxClass && size == 1<<class {
+		p.free[class].Put(b)
 	}
-	p.idleBytes += size
-	p.free[class] = append(p.free[class], b)
 }
 
 // Grow returns a buffer with the contents of b and capacity for n more bytes. If that requires a

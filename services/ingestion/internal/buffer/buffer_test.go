@@ -2,7 +2,9 @@ package buffer
 
 import (
 	"bytes"
+	"runtime"
 	"testing"
+	"weak"
 
 	"github.com/stretchr/testify/require"
 )
@@ -15,28 +17,34 @@ func filled(pool *Pool, n int, value byte) *Buffer {
 
 func TestLastReleaseRecyclesBuffer(t *testing.T) {
 	var freed [][]byte
-	pool := &Pool{MaxIdleBytes: 1 << 13, OnFree: func(b []byte) { freed = append(freed, b) }}
+	pool := &Pool{OnFree: func(b []byte) { freed = append(freed, b) }}
 	b := filled(pool, 5000, 1)
 	other := b.Retain()
 	b.Release()
 	require.Empty(t, freed)
 	other.Release()
 	require.Len(t, freed, 1)
-	require.Same(t, b, pool.Get(4097), "the buffer is reused")
-	require.EqualValues(t, 0, pool.idleBytes)
+	require.Empty(t, pool.Get(4097).Bytes)
 
-	large := pool.Get(1<<maxClass + 1)
-	large.Release()
-	require.EqualValues(t, 0, pool.idleBytes, "oversized buffers are not pooled")
-	first, useHTTP2 := pool.Get(1<<13), pool.Get(1<<13)
-	first.Release()
-	useHTTP2.Release()
-	require.EqualValues(t, 1<<13, pool.idleBytes, "the pool stays within its limit")
+	pool.OnFree = nil
+	allocs := testing.AllocsPerRun(100, func() { pool.Get(4097).Release() })
+	require.Zero(t, allocs, "buffers are reused")
 	(*Buffer)(nil).Release()
 }
 
+func TestIdleBuffersAreFreed(t *testing.T) {
+	var pool Pool
+	b := pool.Get(1 << 20)
+	idle := weak.Make(b)
+	b.Release()
+	runtime.GC()
+	runtime.GC() // a sync.Pool keeps its values for one cycle
+	require.Nil(t, idle.Value())
+	runtime.KeepAlive(&pool)
+}
+
 func TestGrowPreservesContents(t *testing.T) {
-	pool := &Pool{MaxIdleBytes: 1 << 20}
+	pool := &Pool{}
 	b := filled(pool, 4096, 7)
 	require.Same(t, b, b.Grow(0))
 	b = b.Grow(1)

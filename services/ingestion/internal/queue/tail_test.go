@@ -16,7 +16,7 @@ import (
 
 func TestTailCacheConcurrentReaders(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
-		pool := &buffer.Pool{MaxIdleBytes: 1 << 20}
+		pool := &buffer.Pool{}
 		readers := rapid.IntRange(1, 3).Draw(rt, "followers")
 		first := rapid.Uint64Range(1, 1<<40).Draw(rt, "first")
 		tail := newTailCache(first-1, rapid.Int64Range(0, 1<<16).Draw(rt, "limit"), readers)
@@ -88,7 +88,7 @@ func fill(tail *tailCache, pool *buffer.Pool, first uint64, n int) {
 
 func TestThrottleByBytes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		pool := &buffer.Pool{MaxIdleBytes: 1 << 20}
+		pool := &buffer.Pool{}
 		tail := newTailCache(0, 64<<10, 2) // a second reader keeps taken records cached
 		read := func(position uint64) {
 			s, ok := tail.take(t.Context(), position, true)
@@ -142,7 +142,7 @@ func TestThrottleByBytes(t *testing.T) {
 
 func TestThrottleByRecordCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		pool := &buffer.Pool{MaxIdleBytes: 1 << 20}
+		pool := &buffer.Pool{}
 		tail := newTailCache(0, tailBytes, 1)
 		fill(tail, pool, 1, 10)
 		s, ok := tail.take(t.Context(), 1, true)

@@ -42,7 +42,7 @@ func newReceiver(t testing.TB, cfg Config, options ...func(*Deps)) *Receiver {
 	deps := Deps{
 		Log: slog.New(slog.DiscardHandler), Meter: noop.Meter{}, Now: time.Now,
 		Admission: newController(t, inFlightBytes, rand.Float64),
-		Buffers:   &buffer.Pool{MaxIdleBytes: inFlightBytes, OnFree: ingesttest.Poison},
+		Buffers:   &buffer.Pool{OnFree: ingesttest.Poison},
 		Senders:   senderstats.NewTracker(senderstats.DefaultLimits()),
 		Faults:    fault.NewRegistry(100, nil),
 		OnAccept:  func(string, *otlp.Request, *buffer.Buffer) {},
