@@ -174,7 +174,7 @@ func (buf *Buffer) Release(traces []*Trace, batches []*checkpoint.Batch) {
 	buf.waiting = slices.DeleteFunc(buf.waiting, func(t *Trace) bool { return t.released })
 	buf.waitingMu.Unlock()
 	for _, t := range traces {
-		buf.shardOf(&t.ID).recycle(t)
+		buf.shardOf(&t.ID).slots.recycle(t)
 	}
 	for _, b := range batches {
 		for _, done := range buf.deps.Ledger.Release(b) {

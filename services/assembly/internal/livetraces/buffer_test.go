@@ -52,7 +52,6 @@ func TestReleaseLeavesBoundedState(t *testing.T) {
 			require.Zero(t, b.Len())
 			require.Equal(t, reserved, b.SizeBytes())
 			for i := range b.shards {
-				require.LessOrEqual(t, len(b.shards[i].slots.spare), maxSpares)
 				for _, timers := range b.shards[i].wheel.slots {
 					require.Empty(t, timers)
 				}

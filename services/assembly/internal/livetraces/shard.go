@@ -105,14 +105,6 @@ func (s *shard) closeSlots(due []uint32, now int64, limits *Limits, dst []*Trace
 	return dst
 }
 
-// recycle returns an unreferenced trace to the free list.
-func (s *shard) recycle(t *Trace) {
-	t.reset()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.slots.recycle(t)
-}
-
 // Limits determines when traces close. The fields correspond to those of assembly.Config.
 type Limits struct {
 	TraceIdleTimeout, TraceMaxWait time.Duration

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/triflow/triflow/pkg/id"
@@ -24,9 +25,9 @@ type slotTable struct {
 	slabs     [len(slabSizes)]slab
 	batches   batchTable
 	large     []*Trace
-	freeLarge []uint32 // unused indexes into large, plus one
-	spare     []*Trace // free list
-	sink      uint32   // keeps the loads in prefetch from being optimized away
+	freeLarge []uint32  // unused indexes into large, plus one
+	spare     sync.Pool // of *Trace
+	sink      uint32    // keeps the loads in prefetch from being optimized away
 }
 
 // slot holds a small trace or refers to a promoted one.
@@ -80,8 +81,7 @@ const (
 	flagBits, statusBits = 10, 2
 
 	slotsPerPage = 256
-	// maxSpares bounds the free list, and maxSpareEntries the capacity of a trace on it.
-	maxSpares       = 512
+	// maxSpareEntries bounds the capacity of a trace that is reused.
 	maxSpareEntries = 256
 )
 
@@ -250,10 +250,8 @@ func (s *slotTable) promote(l *slot) *Trace {
 
 // detach converts a small trace to a Trace and frees its block and batch handles.
 func (s *slotTable) detach(l *slot) *Trace {
-	var t *Trace
-	if n := len(s.spare); n > 0 {
-		t, s.spare = s.spare[n-1], s.spare[:n-1]
-	} else {
+	t, ok := s.spare.Get().(*Trace)
+	if !ok {
 		t = new(Trace)
 	}
 	s.decode(l, t)
@@ -335,9 +333,11 @@ func (s *slotTable) remove(i uint32) *Trace {
 	return t
 }
 
+// recycle makes an unreferenced trace available for reuse. It is safe for concurrent use.
 func (s *slotTable) recycle(t *Trace) {
-	if len(s.spare) < maxSpares && cap(t.Entries) <= maxSpareEntries {
-		s.spare = append(s.spare, t)
+	t.reset()
+	if cap(t.Entries) <= maxSpareEntries {
+		s.spare.Put(t)
 	}
 }
 
