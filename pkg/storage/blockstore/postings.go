@@ -44,7 +44,7 @@ const (
 // high byte at a time to stay within the CPU cache.
 func buildPostings(lists [][]uint32) *postings {
 	p, next := new(postings), make([]int, len(lists))
-	var part []uint64
+	var part, scratch []uint64
 	for upper := range uint32(256) {
 		pairs := part[:0] // fingerprint<<32 | block
 		for block, fingerprints := range lists {
@@ -54,7 +54,8 @@ func buildPostings(lists [][]uint32) *postings {
 			}
 			next[block] = at
 		}
-		slices.Sort(pairs)
+		scratch = slices.Grow(scratch[:0], len(pairs))[:len(pairs)]
+		radixSort(pairs, scratch, 32)
 		part = pairs
 		for len(pairs) > 0 {
 			n := 1

@@ -30,29 +30,29 @@ func (w *writer) collectFingerprints(chunks []Chunk) []uint32 {
 		}
 	}
 	w.scratch = slices.Grow(w.scratch[:0], len(w.fingerprints))[:len(w.fingerprints)]
-	radixSort(w.fingerprints, w.scratch)
+	radixSort(w.fingerprints, w.scratch, 0)
 	return append([]uint32{}, slices.Compact(w.fingerprints)...)
 }
 
-// radixSort is an LSD radix sort (Knuth, TAOCP vol. 3, section 5.2.5), which suits the thousands of
-// uniformly distributed values in a block. Both slices must have the same length.
-func radixSort(fingerprints, scratch []uint32) {
-	for shift := 0; shift < 32; shift += 8 {
+// radixSort sorts values stably by their 32 bits from lowBit on. It is an LSD radix sort (Knuth, TAOCP
+// vol. 3, section 5.2.5), which suits thousands of fingerprints. scratch must have the same length.
+func radixSort[T uint32 | uint64](values, scratch []T, lowBit uint) {
+	for shift := lowBit; shift < lowBit+32; shift += 8 {
 		var next [256]uint32
-		for _, fp := range fingerprints {
-			next[fp>>shift&0xff]++
+		for _, v := range values {
+			next[byte(v>>shift)]++
 		}
 		at := uint32(0)
 		for i, n := range next {
 			next[i] = at
 			at += n
 		}
-		for _, fp := range fingerprints {
-			to := &next[fp>>shift&0xff]
-			scratch[*to] = fp
+		for _, v := range values {
+			to := &next[byte(v>>shift)]
+			scratch[*to] = v
 			*to++
 		}
-		fingerprints, scratch = scratch, fingerprints
+		values, scratch = scratch, values
 	}
 }
 
