@@ -53,7 +53,7 @@ type Deps struct {
 var ErrStopped = errors.New("anomaly service has stopped")
 
 const (
-	evaluationInterval = 500 * time.Millisecond
+	evaluationInterval = time.Second
 	// maxExportHold is how long remote write waits for the data queued for a service that is down.
 	maxExportHold = time.Hour
 )
