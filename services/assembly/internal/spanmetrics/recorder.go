@@ -29,9 +29,9 @@ const ReasonOutboxFull = "outbox_full"
 const (
 	// maxRoundCost is the cost of pending batches at which Reserve starts a round.
 	maxRoundCost = 1 << 15
-	// maxExemplarTraces bounds the traces per tenant and round that provide exemplars. It is doubled
-	// for errors.
-	maxExemplarTraces = 128
+	// The traces per tenant and round that provide exemplars. Each yields about 25 in a large system,
+	// so more would only replace the 20,000 that the metric store keeps within a minute.
+	maxExemplarTraces, maxErrorExemplarTraces = 16, 256
 	// outboxPollInterval is how often Reserve checks a full outbox.
 	outboxPollInterval = 50 * time.Millisecond
 )
@@ -210,7 +210,7 @@ func (rec *Recorder) OfferExemplars(t model.TraceKey, failed bool) {
 	if rec.next.kept == nil {
 		rec.next.kept = make(map[string][]id.Trace)
 	}
-	if n := len(rec.next.kept[t.Tenant]); n < maxExemplarTraces || failed && n < 2*maxExemplarTraces {
+	if n := len(rec.next.kept[t.Tenant]); n < maxExemplarTraces || failed && n < maxErrorExemplarTraces {
 		rec.next.kept[t.Tenant] = append(rec.next.kept[t.Tenant], t.ID)
 	}
 }
