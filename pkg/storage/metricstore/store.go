@@ -97,8 +97,10 @@ func (s *Store) openFiles() (err error) {
 	if err := os.MkdirAll(s.opts.Dir, 0o750); err != nil {
 		return err
 	}
-	// Pebble charges its memtables to the cache.
-	s.kv, err = pebbledb.Open(vfs.Default, filepath.Join(s.opts.Dir, pointsDir), &pebble.Options{MemTableSize: 8 << 20, CacheSize: 48 << 20})
+	// Pebble charges its memtables to the cache. Each flush overlaps all series of a partition, so each
+	// compaction of level 0 rewrites the base level. The threshold halves their number.
+	options := &pebble.Options{MemTableSize: 8 << 20, CacheSize: 48 << 20, L0CompactionThreshold: 8}
+	s.kv, err = pebbledb.Open(vfs.Default, filepath.Join(s.opts.Dir, pointsDir), options)
 	if err != nil {
 		return err
 	}
