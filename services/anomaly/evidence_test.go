@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	metricsv1 "go.opentelemetry.io/proto/otlp/metrics/v1"
 
+	"github.com/triflow/triflow/internal/incrementstest"
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -35,10 +36,10 @@ func (h *harness) readEvidence(source evidencev1.Source, from, to int, services 
 // addEvents adds five events of 2 s to a derived series of a service.
 func (h *harness) addEvents(window int, name, service, label, value string) {
 	h.sequence++
-	_, err := h.series.AddIncrements(h.t.Context(), &anomalyv1.AddIncrementsRequest{Source: "test", Sequence: h.sequence, Series: []*anomalyv1.IncrementSeries{{
+	_, err := h.series.AddIncrements(h.t.Context(), &anomalyv1.AddIncrementsRequest{Source: "test", Sequence: h.sequence, Series: incrementstest.Encode([]*anomalyv1.IncrementSeries{{
 		Name: name, Labels: map[string]string{spanseries.Service: service, label: value},
 		Increments: []*anomalyv1.Increment{{Time: windowEnd(window).UnixMilli(), Count: 5, Distribution: &anomalyv1.Distribution{Sum: 10}}},
-	}}})
+	}})})
 	require.NoError(h.t, err)
 }
 

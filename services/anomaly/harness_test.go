@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/triflow/triflow/internal/clickhousetest"
+	"github.com/triflow/triflow/internal/incrementstest"
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/eventtime/progress"
@@ -198,7 +199,7 @@ func (h *harness) send(loads ...load) {
 		batch.Sender(l.service, l.instance).Observe(uint64(windowEnd(l.window).UnixNano()))
 		tracker.Accept(batch)
 		tracker.Release(batch)
-		in.Series = append(in.Series, l.series()...)
+		in.Series = append(in.Series, incrementstest.Encode(l.series())...)
 	}
 	_, err := h.series.AddIncrements(tenant.NewContext(h.t.Context(), h.tenant), in)
 	require.NoError(h.t, err)

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/internal/clickhousetest"
+	"github.com/triflow/triflow/internal/incrementstest"
 	"github.com/triflow/triflow/pkg/storage/table"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	evidencev1 "github.com/triflow/triflow/proto/gen/triflow/evidence/v1"
@@ -155,7 +156,7 @@ func TestIntegrationFormerActiveReplicaAcknowledgesNothing(t *testing.T) {
 	former := h.series
 	second := h.activate(h.standby())
 
-	late := &anomalyv1.AddIncrementsRequest{Source: "late", Sequence: 1, Series: load{service: "pay", ok: 10}.series()}
+	late := &anomalyv1.AddIncrementsRequest{Source: "late", Sequence: 1, Series: incrementstest.Encode(load{service: "pay", ok: 10}.series())}
 	_, err := former.AddIncrements(t.Context(), late)
 	require.Equal(t, codes.Unavailable, status.Code(err))
 	require.ErrorIs(t, context.Cause(first.ctx), table.ErrSuperseded)
@@ -177,7 +178,7 @@ func TestIntegrationWritesWaitForClickHouse(t *testing.T) {
 	first := h.activate(h.standby())
 	h.send(load{service: "pay", ok: 1})
 	h.db.SetLosingResponses(true)
-	in := &anomalyv1.AddIncrementsRequest{Source: "other", Sequence: 1, Series: load{service: "pay", ok: 10}.series()}
+	in := &anomalyv1.AddIncrementsRequest{Source: "other", Sequence: 1, Series: incrementstest.Encode(load{service: "pay", ok: 10}.series())}
 	add := func(t require.TestingT, want codes.Code, message string) {
 		ctx, cancel := context.WithTimeout(h.t.Context(), time.Second)
 		defer cancel()

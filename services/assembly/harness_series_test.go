@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/grpc"
 
+	"github.com/triflow/triflow/internal/incrementstest"
 	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/storage/metricstore/spanview"
@@ -48,7 +49,7 @@ func (a *fakeAnomaly) AddIncrements(ctx context.Context, in *anomalyv1.AddIncrem
 	}
 	name := tenant.FromContext(ctx)
 	if key := [2]string{name, in.GetSource()}; in.GetSequence() > a.sequences[key] {
-		a.sequences[key], a.series[name] = in.GetSequence(), append(a.series[name], in.GetSeries()...)
+		a.sequences[key], a.series[name] = in.GetSequence(), append(a.series[name], incrementstest.Decode(in.GetSeries())...)
 	}
 	if a.loseResponses {
 		return nil, errDown

@@ -1,12 +1,16 @@
 package increments
 
 import (
+	"cmp"
 	"math"
 	"strings"
 
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
+
 	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/stats/exphist"
-	"github.com/triflow/triflow/pkg/storage/codec"
+	"github.com/triflow/triflow/pkg/storage/codec/labelcodec"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
@@ -14,55 +18,44 @@ import (
 // item. Handles with equal arguments refer to the same series. A handle must be used with only one
 // Accumulator.
 type Series struct {
-	tenant, name string
-	labels       []string
-	key          string
+	tenant string
+	key    string // the encoded labels, followed by the tenant
 	// These cache lookups until the next Flush.
-	pending *pendingSeries
-	last    *window
+	first *Series // the first handle of the series that was used
+	last  *window
 }
 
-// NewSeries returns a handle. labels alternates names and values; empty values are omitted.
-func NewSeries(tenant, name string, labels ...string) *Series {
-	key := codec.AppendBytes(codec.AppendBytes(make([]byte, 0, 256), tenant), name)
-	for _, l := range labels {
-		key = codec.AppendBytes(key, l)
-	}
-	return &Series{tenant: tenant, name: name, labels: labels, key: string(key)}
-}
-
-// Key returns a string that identifies the series, including its tenant.
-func (s *Series) Key() string { return s.key }
-
-func (s *Series) proto() *anomalyv1.IncrementSeries {
-	out := &anomalyv1.IncrementSeries{Name: s.name, Labels: make(map[string]string, len(s.labels)/2)}
-	for i := 0; i+1 < len(s.labels); i += 2 {
-		if value := s.labels[i+1]; value != "" {
-			out.Labels[s.labels[i]] = strings.ToValidUTF8(value, "\uFFFD")
+// NewSeries returns a handle. pairs alternates label names and values; empty values are omitted.
+func NewSeries(tenant, name string, pairs ...string) *Series {
+	ls := append(make([]labels.Label, 0, 16), labels.Label{Name: model.MetricNameLabel, Value: name})
+	for i := 0; i+1 < len(pairs); i += 2 {
+		if value := pairs[i+1]; value != "" {
+			ls = append(ls, labels.Label{Name: pairs[i], Value: strings.ToValidUTF8(value, "\uFFFD")})
 		}
 	}
-	return out
+	key := labelcodec.Append(make([]byte, 0, 256), labels.New(ls...))
+	return &Series{tenant: tenant, key: string(key) + tenant}
 }
 
-// pendingSeries holds the windows of a series that changed since the last Flush.
-type pendingSeries struct {
-	series  *Series
-	windows map[int64]*window
+// windowKey identifies a window by the first handle of its series and its end.
+type windowKey struct {
+	series *Series
+	end    int64
 }
 
 type window struct {
-	series       *Series
-	end          int64
+	windowKey
 	count, nanos float64
 	histogram    bool
 	buckets      exphist.Histogram[float64]
-	exemplar     *anomalyv1.Exemplar
+	exemplar     *anomalyv1.SpanExemplar
 }
 
 // Accumulator sums increments. Windows are identified by their end; see eventtime.WindowEnd. Its
 // memory grows until Flush. The zero value is ready to use. It is not safe for concurrent use.
 type Accumulator struct {
-	series  map[string]*pendingSeries
+	series  map[string]*Series // the first handle of each
+	byKey   map[windowKey]*window
 	handles []*Series
 	windows []*window
 }
@@ -97,7 +90,7 @@ func (a *Accumulator) Observe(s *Series, windowEnd int64, nanos uint64, weight f
 
 // OfferExemplar keeps the exemplar with the highest value in each window. It calls build only if
 // value is the highest so far.
-func (a *Accumulator) OfferExemplar(s *Series, windowEnd int64, value float64, build func() *anomalyv1.Exemplar) {
+func (a *Accumulator) OfferExemplar(s *Series, windowEnd int64, value float64, build func() *anomalyv1.SpanExemplar) {
 	if w := a.window(s, windowEnd); w.exemplar == nil || value > w.exemplar.GetValue() {
 		w.exemplar = build()
 	}
@@ -112,19 +105,18 @@ func (a *Accumulator) window(s *Series, end int64) *window {
 
 // seek sets s.last to the given window, creating it if necessary.
 func (a *Accumulator) seek(s *Series, end int64) {
-	if s.pending == nil {
-		if a.series == nil {
-			a.series = make(map[string]*pendingSeries)
-		}
-		if s.pending = a.series[s.key]; s.pending == nil {
-			s.pending = &pendingSeries{series: s, windows: make(map[int64]*window)}
-			a.series[s.key] = s.pending
-		}
+	if a.series == nil {
+		a.series, a.byKey = make(map[string]*Series), make(map[windowKey]*window)
+	}
+	if s.first == nil {
+		s.first = cmp.Or(a.series[s.key], s)
+		a.series[s.key] = s.first
 		a.handles = append(a.handles, s)
 	}
-	if s.last = s.pending.windows[end]; s.last == nil {
-		s.last = &window{series: s.pending.series, end: end, buckets: exphist.Histogram[float64]{Scale: spanseries.Schema}}
-		s.pending.windows[end] = s.last
+	key := windowKey{s.first, end}
+	if s.last = a.byKey[key]; s.last == nil {
+		s.last = &window{windowKey: key, buckets: exphist.Histogram[float64]{Scale: spanseries.Schema}}
+		a.byKey[key] = s.last
 		a.windows = append(a.windows, s.last)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -19,7 +20,7 @@ const maxEntryBytes = 1 << 20
 func (a *Accumulator) Flush(lastSequence uint64) ([]Entry, error) {
 	windows := a.windows
 	for _, s := range a.handles {
-		s.pending, s.last = nil, nil
+		s.first, s.last = nil, nil
 	}
 	*a = Accumulator{}
 	slices.SortFunc(windows, func(x, y *window) int {
@@ -43,9 +44,9 @@ func (a *Accumulator) Flush(lastSequence uint64) ([]Entry, error) {
 
 // nextRequest converts the first n windows, which belong to one tenant.
 func nextRequest(windows []*window) (request *anomalyv1.AddIncrementsRequest, n int) {
-	const incrementBytes, bucketBytes, exemplarBytes, labelBytes = 48, 10, 100, 4
+	const incrementBytes, bucketBytes, exemplarBytes = 48, 10, 48
 	request = new(anomalyv1.AddIncrementsRequest)
-	series := make(map[*Series]*anomalyv1.IncrementSeries)
+	series := make(map[*Series]*anomalyv1.SeriesUpdate)
 	for size := 0; n < len(windows) && size < maxEntryBytes && windows[n].series.tenant == windows[0].series.tenant; n++ {
 		w := windows[n]
 		increment := w.increment()
@@ -54,9 +55,9 @@ func nextRequest(windows []*window) (request *anomalyv1.AddIncrementsRequest, n 
 		}
 		out := series[w.series]
 		if out == nil {
-			out = w.series.proto()
+			out = &anomalyv1.SeriesUpdate{Labels: []byte(strings.TrimSuffix(w.series.key, w.series.tenant))}
 			series[w.series], request.Series = out, append(request.Series, out)
-			size += len(w.series.key) + labelBytes*len(w.series.labels)
+			size += len(w.series.key)
 		}
 		if increment != nil {
 			out.Increments = append(out.Increments, increment)

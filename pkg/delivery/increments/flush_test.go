@@ -6,13 +6,14 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/triflow/triflow/internal/incrementstest"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
 
 func decode(t *testing.T, e Entry) []*anomalyv1.IncrementSeries {
 	var request anomalyv1.AddIncrementsRequest
 	require.NoError(t, proto.Unmarshal(e.Data, &request))
-	return request.GetSeries()
+	return incrementstest.Decode(request.GetSeries())
 }
 
 func TestRetractionsCancelExactly(t *testing.T) {

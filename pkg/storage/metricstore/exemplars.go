@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/triflow/triflow/pkg/storage/codec"
+	"github.com/triflow/triflow/pkg/storage/codec/labelcodec"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
 )
 
@@ -23,7 +24,7 @@ func exemplarKey(tenant string, slot uint64) []byte {
 
 func (x *transaction) addExemplar(series labels.Labels, e exemplar.Exemplar) {
 	row := binary.AppendVarint(make([]byte, 0, 512), e.Ts)
-	row = pointdb.AppendFloat(pointdb.AppendLabels(pointdb.AppendLabels(row, series), e.Labels), e.Value)
+	row = pointdb.AppendFloat(labelcodec.Append(labelcodec.Append(row, series), e.Labels), e.Value)
 	x.check(x.batch.Set(exemplarKey(x.tenant.name, x.tenant.exemplars%maxExemplars), row, nil))
 	x.tenant.exemplars++
 }
@@ -50,9 +51,9 @@ func (s storedSource) Select(start, end int64, sets ...[]*labels.Matcher) ([]exe
 		if at < start || at > end {
 			continue
 		}
-		series := pointdb.ReadLabels(&r)
+		series := labelcodec.Read(&r)
 		if slices.ContainsFunc(sets, func(m []*labels.Matcher) bool { return pointdb.Matches(series, m) }) {
-			e := exemplar.Exemplar{Labels: pointdb.ReadLabels(&r), Value: pointdb.ReadFloat(&r), Ts: at, HasTs: true}
+			e := exemplar.Exemplar{Labels: labelcodec.Read(&r), Value: pointdb.ReadFloat(&r), Ts: at, HasTs: true}
 			found = append(found, seriesExemplar{withoutStreamLabel(series), e})
 		}
 		if r.Failed {

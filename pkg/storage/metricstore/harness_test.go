@@ -12,6 +12,7 @@ import (
 	"go.opentelemetry.io/collector/pdata/pmetric"
 	"go.uber.org/goleak"
 
+	"github.com/triflow/triflow/internal/incrementstest"
 	"github.com/triflow/triflow/pkg/otlp/metricdata/metricdatatest"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 )
@@ -83,7 +84,7 @@ func (h *harness) write(b batch) Counts {
 func (h *harness) add(series ...*anomalyv1.IncrementSeries) {
 	h.position++
 	for range 2 {
-		require.NoError(h.t, h.AddIncrements(h.ctx, &anomalyv1.AddIncrementsRequest{Source: "outbox", Sequence: h.position, Series: series}))
+		require.NoError(h.t, h.AddIncrements(h.ctx, &anomalyv1.AddIncrementsRequest{Source: "outbox", Sequence: h.position, Series: incrementstest.Encode(series)}))
 	}
 }
 

@@ -3,6 +3,7 @@ package metricstore
 import (
 	"cmp"
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"strings"
@@ -18,6 +19,8 @@ import (
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/eventtime/updates"
 	"github.com/triflow/triflow/pkg/spanseries"
+	"github.com/triflow/triflow/pkg/storage/codec"
+	"github.com/triflow/triflow/pkg/storage/codec/labelcodec"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/translate"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -67,10 +70,11 @@ func (s *Store) WriteIncrements(ctx context.Context, in *anomalyv1.AddIncrements
 		}
 		spans, logs := updates.Windows{}, updates.Windows{}
 		for _, series := range in.GetSeries() {
-			if strings.HasPrefix(series.GetName(), logPrefix) || series.GetLabels()[entity.SignalLabel] == string(entity.Logs) {
-				x.addSeries(series, logs)
+			ls := labelcodec.Read(&codec.Reader{Buf: series.GetLabels()})
+			if strings.HasPrefix(ls.Get(model.MetricNameLabel), logPrefix) || ls.Get(entity.SignalLabel) == string(entity.Logs) {
+				x.addSeries(ls, series, logs)
 			} else {
-				x.addSeries(series, spans)
+				x.addSeries(ls, series, spans)
 			}
 		}
 		x.recordUpdate(evidencev1.Source_SOURCE_SPANS, spans.Ranges())
@@ -82,15 +86,14 @@ func (s *Store) WriteIncrements(ctx context.Context, in *anomalyv1.AddIncrements
 	return nil
 }
 
-func (x *transaction) addSeries(in *anomalyv1.IncrementSeries, written updates.Windows) {
+func (x *transaction) addSeries(ls labels.Labels, in *anomalyv1.SeriesUpdate, written updates.Windows) {
 	c, counts := classSpans, x.ledger.SpanIncrements
-	switch {
-	case strings.HasPrefix(in.GetName(), logPrefix):
+	switch name := ls.Get(model.MetricNameLabel); {
+	case strings.HasPrefix(name, logPrefix):
 		c, counts = classLogs, x.ledger.LogIncrements
-	case strings.HasPrefix(in.GetName(), resourcePrefix):
+	case strings.HasPrefix(name, resourcePrefix):
 		c, counts = classResources, Counts{} // they describe entities, not items in the ledger
 	}
-	ls := labels.NewBuilder(labels.FromMap(in.GetLabels())).Set(model.MetricNameLabel, in.GetName()).Labels()
 	if outcome := x.admitDerived(c, in, ls); outcome != Stored {
 		counts.add(outcome, len(in.GetIncrements()))
 		return
@@ -108,27 +111,29 @@ func (x *transaction) addSeries(in *anomalyv1.IncrementSeries, written updates.W
 		counts[Stored]++
 	}
 	for _, e := range in.GetExemplars() {
-		x.addExemplar(ls, exemplar.Exemplar{Labels: labels.FromMap(e.GetLabels()), Value: e.GetValue(), Ts: e.GetTime()})
+		ids := labels.FromStrings("span_id", hex.EncodeToString(e.GetSpanId()), "trace_id", hex.EncodeToString(e.GetTraceId()))
+		x.addExemplar(ls, exemplar.Exemplar{Labels: ids, Value: e.GetValue(), Ts: e.GetTime()})
 	}
 }
 
 // admitDerived returns Stored if the series may be written, and otherwise the reason.
-func (x *transaction) admitDerived(c class, in *anomalyv1.IncrementSeries, ls labels.Labels) Outcome {
+func (x *transaction) admitDerived(c class, in *anomalyv1.SeriesUpdate, ls labels.Labels) Outcome {
+	name := ls.Get(model.MetricNameLabel)
 	switch {
 	case x.tenant == nil:
 		return TenantLimit
-	case in.GetName() == "":
+	case name == "":
 		return Invalid
 	case len(in.GetIncrements()) == 0 || x.activeStream(ls.Hash()) != nil:
 		return Stored
-	case x.admit(ls.Hash(), c, cmp.Or(ls.Get(spanseries.Service), ls.Get(spanseries.Client)), in.GetName(), 1) == nil:
+	case x.admit(ls.Hash(), c, cmp.Or(ls.Get(spanseries.Service), ls.Get(spanseries.Client)), name, 1) == nil:
 		return SeriesLimit
 	}
 	m := metadata.Metadata{Type: model.MetricTypeCounter}
 	if in.GetIncrements()[0].GetDistribution() != nil {
 		m.Type = model.MetricTypeHistogram
 	}
-	x.tenant.setFamily(in.GetName(), m)
+	x.tenant.setFamily(name, m)
 	return Stored
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/otlp"
 	"github.com/triflow/triflow/pkg/storage/codec"
-	"github.com/triflow/triflow/pkg/storage/metricstore/internal/pointdb"
+	"github.com/triflow/triflow/pkg/storage/codec/labelcodec"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/restore"
 	"github.com/triflow/triflow/pkg/storage/metricstore/internal/translate"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -77,14 +77,14 @@ func (r *StreamRef) AppendEncoded(b []byte) []byte {
 	if r.Delta {
 		delta = 1
 	}
-	return pointdb.AppendLabels(append(b, delta), r.labels)
+	return labelcodec.Append(append(b, delta), r.labels)
 }
 
 // DecodeStreamRef returns a stream of the context's tenant, or nil if its metric is no longer stored.
 func (s *Store) DecodeStreamRef(ctx context.Context, encoded []byte) *StreamRef {
 	r := codec.Reader{Buf: encoded}
 	delta := r.Byte() == 1
-	ls := pointdb.ReadLabels(&r)
+	ls := labelcodec.Read(&r)
 	t := s.tenant(tenant.FromContext(ctx))
 	if t == nil || r.Failed {
 		return nil

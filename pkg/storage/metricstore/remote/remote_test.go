@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.opentelemetry.io/otel/metric/noop"
 
+	"github.com/triflow/triflow/internal/incrementstest"
 	"github.com/triflow/triflow/pkg/config/settings"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/tenant"
@@ -100,10 +101,10 @@ func (h *harness) received(key string) []float64 {
 
 func (h *harness) add(name, template string, at time.Duration, count float64) {
 	require.NoError(h.t, h.opts.Store.AddIncrements(tenant.NewContext(h.t.Context(), name), &anomalyv1.AddIncrementsRequest{
-		Series: []*anomalyv1.IncrementSeries{{
+		Series: incrementstest.Encode([]*anomalyv1.IncrementSeries{{
 			Name: "records_total", Labels: map[string]string{"template": template},
 			Increments: []*anomalyv1.Increment{{Time: begin.Add(at).UnixMilli(), Count: count}},
-		}},
+		}}),
 	}))
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/triflow/triflow/internal/incrementstest"
 	"github.com/triflow/triflow/pkg/spanseries"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
@@ -39,9 +40,10 @@ func openStore(t *testing.T) *metricstore.Store {
 		succeeded.Increments = append(succeeded.Increments, call(minute+1, 1, 0))
 	}
 	failed.Increments = []*anomalyv1.Increment{call(10, 4, 32), call(200, 4, 32)}
-	failed.Exemplars = []*anomalyv1.Exemplar{{Labels: map[string]string{"trace_id": "ab"}, Value: 4, Time: start.UnixMilli()}}
+	series := incrementstest.Encode([]*anomalyv1.IncrementSeries{succeeded, failed})
+	series[1].Exemplars = []*anomalyv1.SpanExemplar{{TraceId: []byte{0xab}, Value: 4, Time: start.UnixMilli()}}
 	require.NoError(t, store.AddIncrements(t.Context(), &anomalyv1.AddIncrementsRequest{
-		Source: "test", Sequence: 1, Series: []*anomalyv1.IncrementSeries{succeeded, failed},
+		Source: "test", Sequence: 1, Series: series,
 	}))
 	return store
 }
@@ -121,14 +123,15 @@ func TestCollectorHistogram(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, store.Close()) })
 	// Ten spans each end in the native buckets of 31.25 ms, 1 s and (1.354 s, 1.414 s].
-	require.NoError(t, store.AddIncrements(t.Context(), &anomalyv1.AddIncrementsRequest{Source: "test", Sequence: 1, Series: []*anomalyv1.IncrementSeries{{
+	series := incrementstest.Encode([]*anomalyv1.IncrementSeries{{
 		Name:   spanseries.Spans,
 		Labels: map[string]string{spanseries.Service: "api", spanseries.SpanName: "SELECT", spanseries.SpanKind: "SPAN_KIND_CLIENT"},
 		Increments: []*anomalyv1.Increment{{Time: start.UnixMilli(), Count: 30, Distribution: &anomalyv1.Distribution{
 			Sum: 24, BucketIndexes: []int32{-80, 0, 8}, BucketCounts: []float64{10, 10, 10},
 		}}},
-		Exemplars: []*anomalyv1.Exemplar{{Labels: map[string]string{"trace_id": "ab"}, Value: 0.03125, Time: start.UnixMilli()}},
-	}}}))
+	}})
+	series[0].Exemplars = []*anomalyv1.SpanExemplar{{TraceId: []byte{0xab}, Value: 0.03125, Time: start.UnixMilli()}}
+	require.NoError(t, store.AddIncrements(t.Context(), &anomalyv1.AddIncrementsRequest{Source: "test", Sequence: 1, Series: series}))
 	const name = "traces_span_metrics_duration_milliseconds"
 	for query, want := range map[string]float64{
 		name + `_count{service_name="api",span_name="SELECT",span_kind="SPAN_KIND_CLIENT"}`: 30,

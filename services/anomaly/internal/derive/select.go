@@ -8,7 +8,6 @@ import (
 
 	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/spanseries"
-	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
 	handoffv1 "github.com/triflow/triflow/proto/gen/triflow/handoff/v1"
 )
 
@@ -25,18 +24,18 @@ var (
 
 // Owner returns the signal and the service whose timestamps a stored series uses, or false if
 // nothing is derived from it. An edge belongs to its client, unless that is not a service.
-func Owner(s *anomalyv1.IncrementSeries) (signal handoffv1.Signal, serviceID string, ok bool) {
-	switch l := s.GetLabels(); {
-	case s.GetName() == logRecords:
-		return handoffv1.Signal_SIGNAL_LOGS, l[spanseries.Service], true
-	case slices.Contains(serviceInputs, s.GetName()):
-		return handoffv1.Signal_SIGNAL_TRACES, l[spanseries.Service], true
-	case !slices.Contains(edgeInputs, s.GetName()):
+func Owner(ls labels.Labels) (signal handoffv1.Signal, serviceID string, ok bool) {
+	switch name := ls.Get("__name__"); {
+	case name == logRecords:
+		return handoffv1.Signal_SIGNAL_LOGS, ls.Get(spanseries.Service), true
+	case slices.Contains(serviceInputs, name):
+		return handoffv1.Signal_SIGNAL_TRACES, ls.Get(spanseries.Service), true
+	case !slices.Contains(edgeInputs, name):
 		return 0, "", false
-	case l[spanseries.ClientKind] == "":
-		return handoffv1.Signal_SIGNAL_TRACES, l[spanseries.Client], true
+	case ls.Get(spanseries.ClientKind) == "":
+		return handoffv1.Signal_SIGNAL_TRACES, ls.Get(spanseries.Client), true
 	default:
-		return handoffv1.Signal_SIGNAL_TRACES, l[spanseries.Server], true
+		return handoffv1.Signal_SIGNAL_TRACES, ls.Get(spanseries.Server), true
 	}
 }
 

@@ -10,6 +10,8 @@ import (
 
 	"github.com/triflow/triflow/pkg/anomaly/detect"
 	"github.com/triflow/triflow/pkg/eventtime"
+	"github.com/triflow/triflow/pkg/storage/codec"
+	"github.com/triflow/triflow/pkg/storage/codec/labelcodec"
 	"github.com/triflow/triflow/pkg/storage/metricstore"
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
@@ -30,7 +32,7 @@ const (
 
 // NotifyIncrements schedules the evaluation of increments that have been stored. The schedule
 // survives a restart.
-func (m *Monitor) NotifyIncrements(tenant string, stored []*anomalyv1.IncrementSeries) error {
+func (m *Monitor) NotifyIncrements(tenant string, stored []*anomalyv1.SeriesUpdate) error {
 	if m.markWindows(tenant, stored) {
 		return m.Save()
 	}
@@ -38,17 +40,18 @@ func (m *Monitor) NotifyIncrements(tenant string, stored []*anomalyv1.IncrementS
 }
 
 // StageIncrements is like NotifyIncrements, but the schedule is not durable until Save.
-func (m *Monitor) StageIncrements(tenant string, stored []*anomalyv1.IncrementSeries) {
+func (m *Monitor) StageIncrements(tenant string, stored []*anomalyv1.SeriesUpdate) {
 	m.markWindows(tenant, stored)
 }
 
 // markWindows reports whether any window is outside the blocks that a restart would read.
-func (m *Monitor) markWindows(tenant string, stored []*anomalyv1.IncrementSeries) (added bool) {
+func (m *Monitor) markWindows(tenant string, stored []*anomalyv1.SeriesUpdate) (added bool) {
 	now := m.now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, s := range stored {
-		signal, service, ok := derive.Owner(s)
+		ls := labelcodec.Read(&codec.Reader{Buf: s.GetLabels()})
+		signal, service, ok := derive.Owner(ls)
 		if !ok || len(s.GetIncrements()) == 0 {
 			continue
 		}
@@ -65,7 +68,7 @@ func (m *Monitor) markWindows(tenant string, stored []*anomalyv1.IncrementSeries
 				continue
 			}
 			added = g.Windows.Add(at) || added
-			if at <= complete && at > complete-maxLateness && derive.CountsArrivals(s.GetName()) {
+			if at <= complete && at > complete-maxLateness && derive.CountsArrivals(ls.Get("__name__")) {
 				g.addLate(at, now)
 			}
 		}

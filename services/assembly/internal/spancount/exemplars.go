@@ -30,10 +30,8 @@ func (c *Counter) OfferExemplars(tenant string, t id.Trace) {
 
 func (c *Counter) offer(series *increments.Series, t id.Trace, s *span, nanos uint64) {
 	seconds := time.Duration(nanos).Seconds()
-	c.sums.OfferExemplar(series, eventtime.WindowEnd(s.end), seconds, func() *anomalyv1.Exemplar {
-		return &anomalyv1.Exemplar{
-			Labels: map[string]string{"trace_id": t.String(), "span_id": s.id.String()},
-			Value:  seconds, Time: time.Duration(s.end).Milliseconds(),
-		}
+	c.sums.OfferExemplar(series, eventtime.WindowEnd(s.end), seconds, func() *anomalyv1.SpanExemplar {
+		traceID, spanID := t, s.id // s is reused
+		return &anomalyv1.SpanExemplar{TraceId: traceID[:], SpanId: spanID[:], Value: seconds, Time: time.Duration(s.end).Milliseconds()}
 	})
 }

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/triflow/triflow/internal/clickhousetest"
+	"github.com/triflow/triflow/internal/incrementstest"
 	"github.com/triflow/triflow/pkg/delivery/handoff"
 	"github.com/triflow/triflow/pkg/tenant"
 	anomalyv1 "github.com/triflow/triflow/proto/gen/triflow/anomaly/v1"
@@ -70,7 +71,7 @@ func (s *sink) AddIncrements(ctx context.Context, in *anomalyv1.AddIncrementsReq
 				}
 			}
 		}
-		for _, series := range in.GetSeries() {
+		for _, series := range incrementstest.Decode(in.GetSeries()) {
 			if series.GetName() != recordsSeries {
 				continue
 			}

@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/triflow/triflow/pkg/storage/codec"
+	"github.com/triflow/triflow/pkg/storage/codec/labelcodec"
 )
 
 // kind determines how the points of a series combine.
@@ -86,7 +87,7 @@ func (t *Table) loadPartition(it *pebble.Iterator, p partition) error {
 		}
 		id := binary.BigEndian.Uint64(suffix[1:])
 		if t.byID[id] == nil {
-			t.index(&entry{Series: Series{id: id, kind: kind(r.Byte()), Labels: ReadLabels(&r)}})
+			t.index(&entry{Series: Series{id: id, kind: kind(r.Byte()), Labels: labelcodec.Read(&r)}})
 		}
 		if r.Failed {
 			return ErrCorrupt

@@ -11,6 +11,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/prometheus/prometheus/model/histogram"
 	"github.com/prometheus/prometheus/model/labels"
+
+	"github.com/triflow/triflow/pkg/storage/codec/labelcodec"
 )
 
 // Outcome is the result of writing a sample or a delta.
@@ -107,7 +109,7 @@ func (x *Txn) check(err error) bool {
 }
 
 func (x *Txn) series(k kind, ls labels.Labels) *change {
-	x.buf = AppendLabels(append(x.buf[:0], byte(k)), ls)
+	x.buf = labelcodec.Append(append(x.buf[:0], byte(k)), ls)
 	id := xxhash.Sum64(x.buf)
 	if c := x.changes[id]; c != nil {
 		return c
@@ -168,7 +170,7 @@ func (x *Txn) put(c *change, key []byte, point Point) {
 	x.touched[p] = struct{}{}
 	if i, found := slices.BinarySearch(c.partitions, p); !found {
 		c.partitions = slices.Insert(slices.Clip(c.partitions), i, p)
-		x.buf = AppendLabels(append(x.buf[:0], byte(c.kind)), c.Labels)
+		x.buf = labelcodec.Append(append(x.buf[:0], byte(c.kind)), c.Labels)
 		x.check(x.batch.Set(x.table.seriesKey(p, sectionSeries, c.id), x.buf, nil))
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"math"
 
 	"github.com/prometheus/prometheus/model/histogram"
-	"github.com/prometheus/prometheus/model/labels"
 
 	"github.com/triflow/triflow/pkg/storage/codec"
 )
@@ -137,20 +136,4 @@ func ReadFloat(r *codec.Reader) float64 {
 		return math.Float64frombits(binary.BigEndian.Uint64(b))
 	}
 	return 0
-}
-
-// AppendLabels encodes a label set. Unlike Labels.Bytes, the encoding is stable across versions.
-func AppendLabels(b []byte, ls labels.Labels) []byte {
-	b = binary.AppendUvarint(b, uint64(ls.Len()))
-	ls.Range(func(l labels.Label) { b = codec.AppendBytes(codec.AppendBytes(b, l.Name), l.Value) })
-	return b
-}
-
-// ReadLabels reverses AppendLabels.
-func ReadLabels(r *codec.Reader) labels.Labels {
-	b := labels.NewScratchBuilder(8)
-	for n := r.Uvarint(); n > 0 && !r.Failed; n-- {
-		b.Add(string(r.Bytes()), string(r.Bytes()))
-	}
-	return b.Labels()
 }

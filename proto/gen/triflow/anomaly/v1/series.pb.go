@@ -1565,8 +1565,6 @@ type IncrementSeries struct {
 	Labels map[string]string `protobuf:"bytes,2,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Ordered by time. Intervals without an increase are omitted.
 	Increments []*Increment `protobuf:"bytes,3,rep,name=increments,proto3" json:"increments,omitempty"`
-	// Set only when writing.
-	Exemplars []*Exemplar `protobuf:"bytes,4,rep,name=exemplars,proto3" json:"exemplars,omitempty"`
 	// Set only when reading without a step, in Unix ms: the end of the first window with an increase
 	// in the range, and the wall-clock time of the last write (0 if unknown).
 	FirstTime  int64 `protobuf:"varint,5,opt,name=first_time,json=firstTime,proto3" json:"first_time,omitempty"`
@@ -1624,13 +1622,6 @@ func (x *IncrementSeries) GetLabels() map[string]string {
 func (x *IncrementSeries) GetIncrements() []*Increment {
 	if x != nil {
 		return x.Increments
-	}
-	return nil
-}
-
-func (x *IncrementSeries) GetExemplars() []*Exemplar {
-	if x != nil {
-		return x.Exemplars
 	}
 	return nil
 }
@@ -1800,8 +1791,8 @@ type AddIncrementsRequest struct {
 	Source string `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
 	// Increases with each request of a source, possibly with gaps. A request whose sequence is not
 	// above the last one applied for its tenant and source is ignored.
-	Sequence uint64             `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`
-	Series   []*IncrementSeries `protobuf:"bytes,3,rep,name=series,proto3" json:"series,omitempty"`
+	Sequence uint64          `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	Series   []*SeriesUpdate `protobuf:"bytes,5,rep,name=series,proto3" json:"series,omitempty"`
 	// Applied simultaneously to the increments of earlier requests. A series must not match two.
 	Relabels      []*Relabel `protobuf:"bytes,4,rep,name=relabels,proto3" json:"relabels,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1852,7 +1843,7 @@ func (x *AddIncrementsRequest) GetSequence() uint64 {
 	return 0
 }
 
-func (x *AddIncrementsRequest) GetSeries() []*IncrementSeries {
+func (x *AddIncrementsRequest) GetSeries() []*SeriesUpdate {
 	if x != nil {
 		return x.Series
 	}
@@ -1864,6 +1855,139 @@ func (x *AddIncrementsRequest) GetRelabels() []*Relabel {
 		return x.Relabels
 	}
 	return nil
+}
+
+// SeriesUpdate holds changes to one counter or histogram.
+type SeriesUpdate struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The labels, including __name__ and without empty values: their number, then each name and value
+	// with its length, ordered by name. Numbers are varints. A map would cost more than the increments.
+	Labels        []byte          `protobuf:"bytes,1,opt,name=labels,proto3" json:"labels,omitempty"`
+	Increments    []*Increment    `protobuf:"bytes,2,rep,name=increments,proto3" json:"increments,omitempty"`
+	Exemplars     []*SpanExemplar `protobuf:"bytes,3,rep,name=exemplars,proto3" json:"exemplars,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SeriesUpdate) Reset() {
+	*x = SeriesUpdate{}
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SeriesUpdate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SeriesUpdate) ProtoMessage() {}
+
+func (x *SeriesUpdate) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SeriesUpdate.ProtoReflect.Descriptor instead.
+func (*SeriesUpdate) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *SeriesUpdate) GetLabels() []byte {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
+func (x *SeriesUpdate) GetIncrements() []*Increment {
+	if x != nil {
+		return x.Increments
+	}
+	return nil
+}
+
+func (x *SeriesUpdate) GetExemplars() []*SpanExemplar {
+	if x != nil {
+		return x.Exemplars
+	}
+	return nil
+}
+
+// SpanExemplar is a span that a series has counted.
+type SpanExemplar struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	TraceId []byte                 `protobuf:"bytes,1,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
+	SpanId  []byte                 `protobuf:"bytes,2,opt,name=span_id,json=spanId,proto3" json:"span_id,omitempty"`
+	Value   float64                `protobuf:"fixed64,3,opt,name=value,proto3" json:"value,omitempty"`
+	// Unix ms.
+	Time          int64 `protobuf:"varint,4,opt,name=time,proto3" json:"time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SpanExemplar) Reset() {
+	*x = SpanExemplar{}
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SpanExemplar) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SpanExemplar) ProtoMessage() {}
+
+func (x *SpanExemplar) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SpanExemplar.ProtoReflect.Descriptor instead.
+func (*SpanExemplar) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *SpanExemplar) GetTraceId() []byte {
+	if x != nil {
+		return x.TraceId
+	}
+	return nil
+}
+
+func (x *SpanExemplar) GetSpanId() []byte {
+	if x != nil {
+		return x.SpanId
+	}
+	return nil
+}
+
+func (x *SpanExemplar) GetValue() float64 {
+	if x != nil {
+		return x.Value
+	}
+	return 0
+}
+
+func (x *SpanExemplar) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
 }
 
 // Relabel moves the increments of the counters with a name and label value to the counters that have
@@ -1880,7 +2004,7 @@ type Relabel struct {
 
 func (x *Relabel) Reset() {
 	*x = Relabel{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[29]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1892,7 +2016,7 @@ func (x *Relabel) String() string {
 func (*Relabel) ProtoMessage() {}
 
 func (x *Relabel) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[29]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1905,7 +2029,7 @@ func (x *Relabel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relabel.ProtoReflect.Descriptor instead.
 func (*Relabel) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{29}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Relabel) GetName() string {
@@ -1945,7 +2069,7 @@ type AddIncrementsResponse struct {
 
 func (x *AddIncrementsResponse) Reset() {
 	*x = AddIncrementsResponse{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[30]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1957,7 +2081,7 @@ func (x *AddIncrementsResponse) String() string {
 func (*AddIncrementsResponse) ProtoMessage() {}
 
 func (x *AddIncrementsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[30]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1970,7 +2094,7 @@ func (x *AddIncrementsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddIncrementsResponse.ProtoReflect.Descriptor instead.
 func (*AddIncrementsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{30}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{32}
 }
 
 // ReadIncrementsRequest selects series and intervals.
@@ -1990,7 +2114,7 @@ type ReadIncrementsRequest struct {
 
 func (x *ReadIncrementsRequest) Reset() {
 	*x = ReadIncrementsRequest{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[31]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2002,7 +2126,7 @@ func (x *ReadIncrementsRequest) String() string {
 func (*ReadIncrementsRequest) ProtoMessage() {}
 
 func (x *ReadIncrementsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[31]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2015,7 +2139,7 @@ func (x *ReadIncrementsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIncrementsRequest.ProtoReflect.Descriptor instead.
 func (*ReadIncrementsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{31}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReadIncrementsRequest) GetSelectors() []string {
@@ -2056,7 +2180,7 @@ type ReadIncrementsResponse struct {
 
 func (x *ReadIncrementsResponse) Reset() {
 	*x = ReadIncrementsResponse{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[32]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2068,7 +2192,7 @@ func (x *ReadIncrementsResponse) String() string {
 func (*ReadIncrementsResponse) ProtoMessage() {}
 
 func (x *ReadIncrementsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[32]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2081,7 +2205,7 @@ func (x *ReadIncrementsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIncrementsResponse.ProtoReflect.Descriptor instead.
 func (*ReadIncrementsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{32}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ReadIncrementsResponse) GetSeries() []*IncrementSeries {
@@ -2100,7 +2224,7 @@ type GetLedgerRequest struct {
 
 func (x *GetLedgerRequest) Reset() {
 	*x = GetLedgerRequest{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[33]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2112,7 +2236,7 @@ func (x *GetLedgerRequest) String() string {
 func (*GetLedgerRequest) ProtoMessage() {}
 
 func (x *GetLedgerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[33]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2125,7 +2249,7 @@ func (x *GetLedgerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLedgerRequest.ProtoReflect.Descriptor instead.
 func (*GetLedgerRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{33}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{35}
 }
 
 // GetLedgerResponse counts the tenant's OTLP data points over the lifetime of the store. A
@@ -2153,7 +2277,7 @@ type GetLedgerResponse struct {
 
 func (x *GetLedgerResponse) Reset() {
 	*x = GetLedgerResponse{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[34]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2165,7 +2289,7 @@ func (x *GetLedgerResponse) String() string {
 func (*GetLedgerResponse) ProtoMessage() {}
 
 func (x *GetLedgerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[34]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2178,7 +2302,7 @@ func (x *GetLedgerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLedgerResponse.ProtoReflect.Descriptor instead.
 func (*GetLedgerResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{34}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *GetLedgerResponse) GetReceived() uint64 {
@@ -2355,14 +2479,13 @@ const file_triflow_anomaly_v1_series_proto_rawDesc = "" +
 	"\x12FormatQueryRequest\x12\x14\n" +
 	"\x05query\x18\x01 \x01(\tR\x05query\"+\n" +
 	"\x13FormatQueryResponse\x12\x14\n" +
-	"\x05query\x18\x01 \x01(\tR\x05query\"\x8d\x03\n" +
+	"\x05query\x18\x01 \x01(\tR\x05query\"\xd7\x02\n" +
 	"\x0fIncrementSeries\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12G\n" +
 	"\x06labels\x18\x02 \x03(\v2/.triflow.anomaly.v1.IncrementSeries.LabelsEntryR\x06labels\x12=\n" +
 	"\n" +
 	"increments\x18\x03 \x03(\v2\x1d.triflow.anomaly.v1.IncrementR\n" +
-	"increments\x12:\n" +
-	"\texemplars\x18\x04 \x03(\v2\x1c.triflow.anomaly.v1.ExemplarR\texemplars\x12\x1d\n" +
+	"increments\x12\x1d\n" +
 	"\n" +
 	"first_time\x18\x05 \x01(\x03R\tfirstTime\x12\x1f\n" +
 	"\vupdate_time\x18\x06 \x01(\x03R\n" +
@@ -2370,7 +2493,7 @@ const file_triflow_anomaly_v1_series_proto_rawDesc = "" +
 	"\x0fupdate_interval\x18\a \x01(\x03R\x0eupdateInterval\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"{\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x04\x10\x05\"{\n" +
 	"\tIncrement\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x01R\x05count\x12D\n" +
@@ -2380,12 +2503,23 @@ const file_triflow_anomaly_v1_series_proto_rawDesc = "" +
 	"\n" +
 	"zero_count\x18\x02 \x01(\x01R\tzeroCount\x12%\n" +
 	"\x0ebucket_indexes\x18\x03 \x03(\x11R\rbucketIndexes\x12#\n" +
-	"\rbucket_counts\x18\x04 \x03(\x01R\fbucketCounts\"\xc0\x01\n" +
+	"\rbucket_counts\x18\x04 \x03(\x01R\fbucketCounts\"\xc3\x01\n" +
 	"\x14AddIncrementsRequest\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x1a\n" +
-	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12;\n" +
-	"\x06series\x18\x03 \x03(\v2#.triflow.anomaly.v1.IncrementSeriesR\x06series\x127\n" +
-	"\brelabels\x18\x04 \x03(\v2\x1b.triflow.anomaly.v1.RelabelR\brelabels\"W\n" +
+	"\bsequence\x18\x02 \x01(\x04R\bsequence\x128\n" +
+	"\x06series\x18\x05 \x03(\v2 .triflow.anomaly.v1.SeriesUpdateR\x06series\x127\n" +
+	"\brelabels\x18\x04 \x03(\v2\x1b.triflow.anomaly.v1.RelabelR\brelabelsJ\x04\b\x03\x10\x04\"\xa5\x01\n" +
+	"\fSeriesUpdate\x12\x16\n" +
+	"\x06labels\x18\x01 \x01(\fR\x06labels\x12=\n" +
+	"\n" +
+	"increments\x18\x02 \x03(\v2\x1d.triflow.anomaly.v1.IncrementR\n" +
+	"increments\x12>\n" +
+	"\texemplars\x18\x03 \x03(\v2 .triflow.anomaly.v1.SpanExemplarR\texemplars\"l\n" +
+	"\fSpanExemplar\x12\x19\n" +
+	"\btrace_id\x18\x01 \x01(\fR\atraceId\x12\x17\n" +
+	"\aspan_id\x18\x02 \x01(\fR\x06spanId\x12\x14\n" +
+	"\x05value\x18\x03 \x01(\x01R\x05value\x12\x12\n" +
+	"\x04time\x18\x04 \x01(\x03R\x04time\"W\n" +
 	"\aRelabel\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12\x12\n" +
@@ -2467,7 +2601,7 @@ func file_triflow_anomaly_v1_series_proto_rawDescGZIP() []byte {
 }
 
 var file_triflow_anomaly_v1_series_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_triflow_anomaly_v1_series_proto_msgTypes = make([]protoimpl.MessageInfo, 46)
+var file_triflow_anomaly_v1_series_proto_msgTypes = make([]protoimpl.MessageInfo, 48)
 var file_triflow_anomaly_v1_series_proto_goTypes = []any{
 	(ResultType)(0),                 // 0: triflow.anomaly.v1.ResultType
 	(*Selection)(nil),               // 1: triflow.anomaly.v1.Selection
@@ -2499,99 +2633,102 @@ var file_triflow_anomaly_v1_series_proto_goTypes = []any{
 	(*Increment)(nil),               // 27: triflow.anomaly.v1.Increment
 	(*Distribution)(nil),            // 28: triflow.anomaly.v1.Distribution
 	(*AddIncrementsRequest)(nil),    // 29: triflow.anomaly.v1.AddIncrementsRequest
-	(*Relabel)(nil),                 // 30: triflow.anomaly.v1.Relabel
-	(*AddIncrementsResponse)(nil),   // 31: triflow.anomaly.v1.AddIncrementsResponse
-	(*ReadIncrementsRequest)(nil),   // 32: triflow.anomaly.v1.ReadIncrementsRequest
-	(*ReadIncrementsResponse)(nil),  // 33: triflow.anomaly.v1.ReadIncrementsResponse
-	(*GetLedgerRequest)(nil),        // 34: triflow.anomaly.v1.GetLedgerRequest
-	(*GetLedgerResponse)(nil),       // 35: triflow.anomaly.v1.GetLedgerResponse
-	nil,                             // 36: triflow.anomaly.v1.SampleStream.LabelsEntry
-	nil,                             // 37: triflow.anomaly.v1.LabelSet.LabelsEntry
-	nil,                             // 38: triflow.anomaly.v1.SeriesExemplars.SeriesLabelsEntry
-	nil,                             // 39: triflow.anomaly.v1.Exemplar.LabelsEntry
-	nil,                             // 40: triflow.anomaly.v1.IncrementSeries.LabelsEntry
-	nil,                             // 41: triflow.anomaly.v1.GetLedgerResponse.DiscardedEntry
-	nil,                             // 42: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedEntry
-	nil,                             // 43: triflow.anomaly.v1.GetLedgerResponse.DiscardedSpanIncrementsEntry
-	nil,                             // 44: triflow.anomaly.v1.GetLedgerResponse.DiscardedLogIncrementsEntry
-	nil,                             // 45: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedSpanPointsEntry
-	nil,                             // 46: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedLogPointsEntry
-	(*timestamppb.Timestamp)(nil),   // 47: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),     // 48: google.protobuf.Duration
+	(*SeriesUpdate)(nil),            // 30: triflow.anomaly.v1.SeriesUpdate
+	(*SpanExemplar)(nil),            // 31: triflow.anomaly.v1.SpanExemplar
+	(*Relabel)(nil),                 // 32: triflow.anomaly.v1.Relabel
+	(*AddIncrementsResponse)(nil),   // 33: triflow.anomaly.v1.AddIncrementsResponse
+	(*ReadIncrementsRequest)(nil),   // 34: triflow.anomaly.v1.ReadIncrementsRequest
+	(*ReadIncrementsResponse)(nil),  // 35: triflow.anomaly.v1.ReadIncrementsResponse
+	(*GetLedgerRequest)(nil),        // 36: triflow.anomaly.v1.GetLedgerRequest
+	(*GetLedgerResponse)(nil),       // 37: triflow.anomaly.v1.GetLedgerResponse
+	nil,                             // 38: triflow.anomaly.v1.SampleStream.LabelsEntry
+	nil,                             // 39: triflow.anomaly.v1.LabelSet.LabelsEntry
+	nil,                             // 40: triflow.anomaly.v1.SeriesExemplars.SeriesLabelsEntry
+	nil,                             // 41: triflow.anomaly.v1.Exemplar.LabelsEntry
+	nil,                             // 42: triflow.anomaly.v1.IncrementSeries.LabelsEntry
+	nil,                             // 43: triflow.anomaly.v1.GetLedgerResponse.DiscardedEntry
+	nil,                             // 44: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedEntry
+	nil,                             // 45: triflow.anomaly.v1.GetLedgerResponse.DiscardedSpanIncrementsEntry
+	nil,                             // 46: triflow.anomaly.v1.GetLedgerResponse.DiscardedLogIncrementsEntry
+	nil,                             // 47: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedSpanPointsEntry
+	nil,                             // 48: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedLogPointsEntry
+	(*timestamppb.Timestamp)(nil),   // 49: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),     // 50: google.protobuf.Duration
 }
 var file_triflow_anomaly_v1_series_proto_depIdxs = []int32{
-	47, // 0: triflow.anomaly.v1.Selection.start_time:type_name -> google.protobuf.Timestamp
-	47, // 1: triflow.anomaly.v1.Selection.end_time:type_name -> google.protobuf.Timestamp
-	47, // 2: triflow.anomaly.v1.QueryRequest.time:type_name -> google.protobuf.Timestamp
-	48, // 3: triflow.anomaly.v1.QueryRequest.timeout:type_name -> google.protobuf.Duration
-	48, // 4: triflow.anomaly.v1.QueryRequest.lookback:type_name -> google.protobuf.Duration
+	49, // 0: triflow.anomaly.v1.Selection.start_time:type_name -> google.protobuf.Timestamp
+	49, // 1: triflow.anomaly.v1.Selection.end_time:type_name -> google.protobuf.Timestamp
+	49, // 2: triflow.anomaly.v1.QueryRequest.time:type_name -> google.protobuf.Timestamp
+	50, // 3: triflow.anomaly.v1.QueryRequest.timeout:type_name -> google.protobuf.Duration
+	50, // 4: triflow.anomaly.v1.QueryRequest.lookback:type_name -> google.protobuf.Duration
 	6,  // 5: triflow.anomaly.v1.QueryResponse.result:type_name -> triflow.anomaly.v1.QueryResult
-	47, // 6: triflow.anomaly.v1.QueryRangeRequest.start_time:type_name -> google.protobuf.Timestamp
-	47, // 7: triflow.anomaly.v1.QueryRangeRequest.end_time:type_name -> google.protobuf.Timestamp
-	48, // 8: triflow.anomaly.v1.QueryRangeRequest.step:type_name -> google.protobuf.Duration
-	48, // 9: triflow.anomaly.v1.QueryRangeRequest.timeout:type_name -> google.protobuf.Duration
-	48, // 10: triflow.anomaly.v1.QueryRangeRequest.lookback:type_name -> google.protobuf.Duration
+	49, // 6: triflow.anomaly.v1.QueryRangeRequest.start_time:type_name -> google.protobuf.Timestamp
+	49, // 7: triflow.anomaly.v1.QueryRangeRequest.end_time:type_name -> google.protobuf.Timestamp
+	50, // 8: triflow.anomaly.v1.QueryRangeRequest.step:type_name -> google.protobuf.Duration
+	50, // 9: triflow.anomaly.v1.QueryRangeRequest.timeout:type_name -> google.protobuf.Duration
+	50, // 10: triflow.anomaly.v1.QueryRangeRequest.lookback:type_name -> google.protobuf.Duration
 	6,  // 11: triflow.anomaly.v1.QueryRangeResponse.result:type_name -> triflow.anomaly.v1.QueryResult
 	0,  // 12: triflow.anomaly.v1.QueryResult.type:type_name -> triflow.anomaly.v1.ResultType
 	7,  // 13: triflow.anomaly.v1.QueryResult.series:type_name -> triflow.anomaly.v1.SampleStream
-	36, // 14: triflow.anomaly.v1.SampleStream.labels:type_name -> triflow.anomaly.v1.SampleStream.LabelsEntry
+	38, // 14: triflow.anomaly.v1.SampleStream.labels:type_name -> triflow.anomaly.v1.SampleStream.LabelsEntry
 	8,  // 15: triflow.anomaly.v1.SampleStream.histograms:type_name -> triflow.anomaly.v1.HistogramSample
 	9,  // 16: triflow.anomaly.v1.HistogramSample.buckets:type_name -> triflow.anomaly.v1.HistogramBucket
-	37, // 17: triflow.anomaly.v1.LabelSet.labels:type_name -> triflow.anomaly.v1.LabelSet.LabelsEntry
+	39, // 17: triflow.anomaly.v1.LabelSet.labels:type_name -> triflow.anomaly.v1.LabelSet.LabelsEntry
 	1,  // 18: triflow.anomaly.v1.ListSeriesRequest.selection:type_name -> triflow.anomaly.v1.Selection
 	10, // 19: triflow.anomaly.v1.ListSeriesResponse.series:type_name -> triflow.anomaly.v1.LabelSet
 	1,  // 20: triflow.anomaly.v1.ListLabelNamesRequest.selection:type_name -> triflow.anomaly.v1.Selection
 	1,  // 21: triflow.anomaly.v1.ListLabelValuesRequest.selection:type_name -> triflow.anomaly.v1.Selection
 	19, // 22: triflow.anomaly.v1.ListMetadataResponse.metrics:type_name -> triflow.anomaly.v1.MetricMetadata
-	47, // 23: triflow.anomaly.v1.QueryExemplarsRequest.start_time:type_name -> google.protobuf.Timestamp
-	47, // 24: triflow.anomaly.v1.QueryExemplarsRequest.end_time:type_name -> google.protobuf.Timestamp
+	49, // 23: triflow.anomaly.v1.QueryExemplarsRequest.start_time:type_name -> google.protobuf.Timestamp
+	49, // 24: triflow.anomaly.v1.QueryExemplarsRequest.end_time:type_name -> google.protobuf.Timestamp
 	22, // 25: triflow.anomaly.v1.QueryExemplarsResponse.series:type_name -> triflow.anomaly.v1.SeriesExemplars
-	38, // 26: triflow.anomaly.v1.SeriesExemplars.series_labels:type_name -> triflow.anomaly.v1.SeriesExemplars.SeriesLabelsEntry
+	40, // 26: triflow.anomaly.v1.SeriesExemplars.series_labels:type_name -> triflow.anomaly.v1.SeriesExemplars.SeriesLabelsEntry
 	23, // 27: triflow.anomaly.v1.SeriesExemplars.exemplars:type_name -> triflow.anomaly.v1.Exemplar
-	39, // 28: triflow.anomaly.v1.Exemplar.labels:type_name -> triflow.anomaly.v1.Exemplar.LabelsEntry
-	40, // 29: triflow.anomaly.v1.IncrementSeries.labels:type_name -> triflow.anomaly.v1.IncrementSeries.LabelsEntry
+	41, // 28: triflow.anomaly.v1.Exemplar.labels:type_name -> triflow.anomaly.v1.Exemplar.LabelsEntry
+	42, // 29: triflow.anomaly.v1.IncrementSeries.labels:type_name -> triflow.anomaly.v1.IncrementSeries.LabelsEntry
 	27, // 30: triflow.anomaly.v1.IncrementSeries.increments:type_name -> triflow.anomaly.v1.Increment
-	23, // 31: triflow.anomaly.v1.IncrementSeries.exemplars:type_name -> triflow.anomaly.v1.Exemplar
-	28, // 32: triflow.anomaly.v1.Increment.distribution:type_name -> triflow.anomaly.v1.Distribution
-	26, // 33: triflow.anomaly.v1.AddIncrementsRequest.series:type_name -> triflow.anomaly.v1.IncrementSeries
-	30, // 34: triflow.anomaly.v1.AddIncrementsRequest.relabels:type_name -> triflow.anomaly.v1.Relabel
-	47, // 35: triflow.anomaly.v1.ReadIncrementsRequest.start_time:type_name -> google.protobuf.Timestamp
-	47, // 36: triflow.anomaly.v1.ReadIncrementsRequest.end_time:type_name -> google.protobuf.Timestamp
-	48, // 37: triflow.anomaly.v1.ReadIncrementsRequest.step:type_name -> google.protobuf.Duration
-	26, // 38: triflow.anomaly.v1.ReadIncrementsResponse.series:type_name -> triflow.anomaly.v1.IncrementSeries
-	41, // 39: triflow.anomaly.v1.GetLedgerResponse.discarded:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedEntry
-	42, // 40: triflow.anomaly.v1.GetLedgerResponse.unevaluated:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedEntry
-	43, // 41: triflow.anomaly.v1.GetLedgerResponse.discarded_span_increments:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedSpanIncrementsEntry
-	44, // 42: triflow.anomaly.v1.GetLedgerResponse.discarded_log_increments:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedLogIncrementsEntry
-	45, // 43: triflow.anomaly.v1.GetLedgerResponse.unevaluated_span_points:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedSpanPointsEntry
-	46, // 44: triflow.anomaly.v1.GetLedgerResponse.unevaluated_log_points:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedLogPointsEntry
-	2,  // 45: triflow.anomaly.v1.SeriesService.Query:input_type -> triflow.anomaly.v1.QueryRequest
-	4,  // 46: triflow.anomaly.v1.SeriesService.QueryRange:input_type -> triflow.anomaly.v1.QueryRangeRequest
-	11, // 47: triflow.anomaly.v1.SeriesService.ListSeries:input_type -> triflow.anomaly.v1.ListSeriesRequest
-	13, // 48: triflow.anomaly.v1.SeriesService.ListLabelNames:input_type -> triflow.anomaly.v1.ListLabelNamesRequest
-	15, // 49: triflow.anomaly.v1.SeriesService.ListLabelValues:input_type -> triflow.anomaly.v1.ListLabelValuesRequest
-	17, // 50: triflow.anomaly.v1.SeriesService.ListMetadata:input_type -> triflow.anomaly.v1.ListMetadataRequest
-	20, // 51: triflow.anomaly.v1.SeriesService.QueryExemplars:input_type -> triflow.anomaly.v1.QueryExemplarsRequest
-	24, // 52: triflow.anomaly.v1.SeriesService.FormatQuery:input_type -> triflow.anomaly.v1.FormatQueryRequest
-	29, // 53: triflow.anomaly.v1.SeriesService.AddIncrements:input_type -> triflow.anomaly.v1.AddIncrementsRequest
-	32, // 54: triflow.anomaly.v1.SeriesService.ReadIncrements:input_type -> triflow.anomaly.v1.ReadIncrementsRequest
-	34, // 55: triflow.anomaly.v1.SeriesService.GetLedger:input_type -> triflow.anomaly.v1.GetLedgerRequest
-	3,  // 56: triflow.anomaly.v1.SeriesService.Query:output_type -> triflow.anomaly.v1.QueryResponse
-	5,  // 57: triflow.anomaly.v1.SeriesService.QueryRange:output_type -> triflow.anomaly.v1.QueryRangeResponse
-	12, // 58: triflow.anomaly.v1.SeriesService.ListSeries:output_type -> triflow.anomaly.v1.ListSeriesResponse
-	14, // 59: triflow.anomaly.v1.SeriesService.ListLabelNames:output_type -> triflow.anomaly.v1.ListLabelNamesResponse
-	16, // 60: triflow.anomaly.v1.SeriesService.ListLabelValues:output_type -> triflow.anomaly.v1.ListLabelValuesResponse
-	18, // 61: triflow.anomaly.v1.SeriesService.ListMetadata:output_type -> triflow.anomaly.v1.ListMetadataResponse
-	21, // 62: triflow.anomaly.v1.SeriesService.QueryExemplars:output_type -> triflow.anomaly.v1.QueryExemplarsResponse
-	25, // 63: triflow.anomaly.v1.SeriesService.FormatQuery:output_type -> triflow.anomaly.v1.FormatQueryResponse
-	31, // 64: triflow.anomaly.v1.SeriesService.AddIncrements:output_type -> triflow.anomaly.v1.AddIncrementsResponse
-	33, // 65: triflow.anomaly.v1.SeriesService.ReadIncrements:output_type -> triflow.anomaly.v1.ReadIncrementsResponse
-	35, // 66: triflow.anomaly.v1.SeriesService.GetLedger:output_type -> triflow.anomaly.v1.GetLedgerResponse
-	56, // [56:67] is the sub-list for method output_type
-	45, // [45:56] is the sub-list for method input_type
-	45, // [45:45] is the sub-list for extension type_name
-	45, // [45:45] is the sub-list for extension extendee
-	0,  // [0:45] is the sub-list for field type_name
+	28, // 31: triflow.anomaly.v1.Increment.distribution:type_name -> triflow.anomaly.v1.Distribution
+	30, // 32: triflow.anomaly.v1.AddIncrementsRequest.series:type_name -> triflow.anomaly.v1.SeriesUpdate
+	32, // 33: triflow.anomaly.v1.AddIncrementsRequest.relabels:type_name -> triflow.anomaly.v1.Relabel
+	27, // 34: triflow.anomaly.v1.SeriesUpdate.increments:type_name -> triflow.anomaly.v1.Increment
+	31, // 35: triflow.anomaly.v1.SeriesUpdate.exemplars:type_name -> triflow.anomaly.v1.SpanExemplar
+	49, // 36: triflow.anomaly.v1.ReadIncrementsRequest.start_time:type_name -> google.protobuf.Timestamp
+	49, // 37: triflow.anomaly.v1.ReadIncrementsRequest.end_time:type_name -> google.protobuf.Timestamp
+	50, // 38: triflow.anomaly.v1.ReadIncrementsRequest.step:type_name -> google.protobuf.Duration
+	26, // 39: triflow.anomaly.v1.ReadIncrementsResponse.series:type_name -> triflow.anomaly.v1.IncrementSeries
+	43, // 40: triflow.anomaly.v1.GetLedgerResponse.discarded:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedEntry
+	44, // 41: triflow.anomaly.v1.GetLedgerResponse.unevaluated:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedEntry
+	45, // 42: triflow.anomaly.v1.GetLedgerResponse.discarded_span_increments:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedSpanIncrementsEntry
+	46, // 43: triflow.anomaly.v1.GetLedgerResponse.discarded_log_increments:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedLogIncrementsEntry
+	47, // 44: triflow.anomaly.v1.GetLedgerResponse.unevaluated_span_points:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedSpanPointsEntry
+	48, // 45: triflow.anomaly.v1.GetLedgerResponse.unevaluated_log_points:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedLogPointsEntry
+	2,  // 46: triflow.anomaly.v1.SeriesService.Query:input_type -> triflow.anomaly.v1.QueryRequest
+	4,  // 47: triflow.anomaly.v1.SeriesService.QueryRange:input_type -> triflow.anomaly.v1.QueryRangeRequest
+	11, // 48: triflow.anomaly.v1.SeriesService.ListSeries:input_type -> triflow.anomaly.v1.ListSeriesRequest
+	13, // 49: triflow.anomaly.v1.SeriesService.ListLabelNames:input_type -> triflow.anomaly.v1.ListLabelNamesRequest
+	15, // 50: triflow.anomaly.v1.SeriesService.ListLabelValues:input_type -> triflow.anomaly.v1.ListLabelValuesRequest
+	17, // 51: triflow.anomaly.v1.SeriesService.ListMetadata:input_type -> triflow.anomaly.v1.ListMetadataRequest
+	20, // 52: triflow.anomaly.v1.SeriesService.QueryExemplars:input_type -> triflow.anomaly.v1.QueryExemplarsRequest
+	24, // 53: triflow.anomaly.v1.SeriesService.FormatQuery:input_type -> triflow.anomaly.v1.FormatQueryRequest
+	29, // 54: triflow.anomaly.v1.SeriesService.AddIncrements:input_type -> triflow.anomaly.v1.AddIncrementsRequest
+	34, // 55: triflow.anomaly.v1.SeriesService.ReadIncrements:input_type -> triflow.anomaly.v1.ReadIncrementsRequest
+	36, // 56: triflow.anomaly.v1.SeriesService.GetLedger:input_type -> triflow.anomaly.v1.GetLedgerRequest
+	3,  // 57: triflow.anomaly.v1.SeriesService.Query:output_type -> triflow.anomaly.v1.QueryResponse
+	5,  // 58: triflow.anomaly.v1.SeriesService.QueryRange:output_type -> triflow.anomaly.v1.QueryRangeResponse
+	12, // 59: triflow.anomaly.v1.SeriesService.ListSeries:output_type -> triflow.anomaly.v1.ListSeriesResponse
+	14, // 60: triflow.anomaly.v1.SeriesService.ListLabelNames:output_type -> triflow.anomaly.v1.ListLabelNamesResponse
+	16, // 61: triflow.anomaly.v1.SeriesService.ListLabelValues:output_type -> triflow.anomaly.v1.ListLabelValuesResponse
+	18, // 62: triflow.anomaly.v1.SeriesService.ListMetadata:output_type -> triflow.anomaly.v1.ListMetadataResponse
+	21, // 63: triflow.anomaly.v1.SeriesService.QueryExemplars:output_type -> triflow.anomaly.v1.QueryExemplarsResponse
+	25, // 64: triflow.anomaly.v1.SeriesService.FormatQuery:output_type -> triflow.anomaly.v1.FormatQueryResponse
+	33, // 65: triflow.anomaly.v1.SeriesService.AddIncrements:output_type -> triflow.anomaly.v1.AddIncrementsResponse
+	35, // 66: triflow.anomaly.v1.SeriesService.ReadIncrements:output_type -> triflow.anomaly.v1.ReadIncrementsResponse
+	37, // 67: triflow.anomaly.v1.SeriesService.GetLedger:output_type -> triflow.anomaly.v1.GetLedgerResponse
+	57, // [57:68] is the sub-list for method output_type
+	46, // [46:57] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_triflow_anomaly_v1_series_proto_init() }
@@ -2605,7 +2742,7 @@ func file_triflow_anomaly_v1_series_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_anomaly_v1_series_proto_rawDesc), len(file_triflow_anomaly_v1_series_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   46,
+			NumMessages:   48,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
