@@ -17,22 +17,27 @@ type Point struct {
 	Value
 }
 
-// Reader reads a snapshot of a table. It is not safe for concurrent use. After an error, it returns
-// no more points, and Close returns the error.
+// Reader reads a snapshot of a table, for series that are selected after its creation. It is not safe
+// for concurrent use. After an error, it returns no more points, and Close returns the error.
 type Reader struct {
 	table   *Table
 	it      *pebble.Iterator
+	commit  uint64 // number of the last commit in the snapshot, or 0 if it is unknown
 	scratch histogram.FloatHistogram
 	err     error
 }
 
 // NewReader returns a Reader, which the caller must close.
 func (t *Table) NewReader() (*Reader, error) {
+	commit := t.published.Load()
 	it, err := t.db.NewIter(t.bounds())
 	if err != nil {
 		return nil, err
 	}
-	return &Reader{table: t, it: it}, nil
+	if t.begun.Load() != commit {
+		commit = 0
+	}
+	return &Reader{table: t, it: it, commit: commit}, nil
 }
 
 // Close releases the snapshot.
@@ -96,16 +101,13 @@ func (w *walker) walk(level byte, from, to int64) bool {
 
 // rows yields the rows of one level that end in (from, to], and returns the end of the last one.
 func (w *walker) rows(level byte, from, to int64) (covered int64, more bool) {
-	p, key := partitionOf(to), w.table.rowKey(level, w.series.id, from+1)
-	prefix := key[:len(key)-4]
 	covered = from
-	for ok := w.it.SeekGE(key); ok && bytes.HasPrefix(w.it.Key(), prefix); ok = w.it.Next() {
-		end := p.rowTime(w.it.Key()[len(prefix):])
+	for end, row := range w.scan(level, from) {
 		if end > to {
 			break
 		}
 		covered = end
-		age, v, err := decodeRow(w.it.Value(), &w.scratch)
+		age, v, err := decodeRow(row, &w.scratch)
 		if err != nil {
 			w.err = err
 			break
@@ -122,4 +124,24 @@ func (w *walker) rows(level byte, from, to int64) (covered int64, more bool) {
 		w.err = err
 	}
 	return covered, w.err == nil
+}
+
+// scan yields the times and encodings of the rows of one level after from, at least to the end of
+// their partition.
+func (w *walker) scan(level byte, from int64) iter.Seq2[int64, []byte] {
+	return func(yield func(int64, []byte) bool) {
+		if rows, ok := w.series.recent.from(from + 1); ok && level == 0 && w.series.recent.commit <= w.commit {
+			for len(rows) > 0 && yield(rows[0].at, rows[0].encoded) {
+				rows = rows[1:]
+			}
+			return
+		}
+		p, key := partitionOf(from+1), w.table.rowKey(level, w.series.id, from+1)
+		prefix := key[:len(key)-4]
+		for ok := w.it.SeekGE(key); ok && bytes.HasPrefix(w.it.Key(), prefix); ok = w.it.Next() {
+			if !yield(p.rowTime(w.it.Key()[len(prefix):]), w.it.Value()) {
+				return
+			}
+		}
+	}
 }

@@ -9,6 +9,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/prometheus/prometheus/model/labels"
@@ -33,6 +34,7 @@ type Series struct {
 	id         uint64
 	kind       kind
 	partitions []partition // sorted; replaced instead of modified
+	recent     recentRows
 }
 
 // IsDelta reports whether the series was written by PutDelta.
@@ -49,6 +51,8 @@ type entry struct {
 type Table struct {
 	db     *pebble.DB
 	prefix []byte
+	// The numbers of the last commit that has begun, and of the last one that the index reflects.
+	begun, published atomic.Uint64
 
 	mu       sync.RWMutex // guards the fields below; the writer reads them without it
 	byID     map[uint64]*entry
@@ -188,6 +192,7 @@ func (t *Table) unindex(p partition) {
 	for id, e := range t.byID {
 		if i, found := slices.BinarySearch(e.partitions, p); found {
 			e.partitions, e.newest = slices.Concat(e.partitions[:i], e.partitions[i+1:]), 0
+			e.recent = recentRows{}
 		}
 		if len(e.partitions) == 0 {
 			delete(t.byID, id)

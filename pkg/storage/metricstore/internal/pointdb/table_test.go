@@ -88,6 +88,9 @@ func (m *model) checkPoints(t *rapid.T) {
 	}
 	r, err := m.table.NewReader()
 	require.NoError(t, err)
+	if rapid.Bool().Draw(t, "write after snapshot") {
+		m.Write(t)
+	}
 	for _, s := range m.table.Select(nil) {
 		for p := range r.Points(s, from, to, step) {
 			got[IntervalEnd(p.Time, step)] += p.F

@@ -121,6 +121,9 @@ func (x *Txn) series(k kind, ls labels.Labels) *change {
 		}
 		c.stale = append(c.stale, IntervalEnd(c.newest, levelLength(1)))
 	}
+	if k == kindIncrement && c.recent.since == 0 {
+		c.recent.since = c.newest + 1
+	}
 	x.changes[id] = c
 	return c
 }
@@ -150,6 +153,13 @@ func (x *Txn) get(c *change, key []byte, at int64) (v Value, found bool) {
 	if at > c.newest {
 		return Value{}, false
 	}
+	if rows, ok := c.recent.from(at); ok {
+		if len(rows) == 0 || rows[0].at != at {
+			return Value{}, false
+		}
+		_, v, err := decodeRow(rows[0].encoded, &x.scratch)
+		return v, x.check(err)
+	}
 	row, closer, err := x.batch.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) || !x.check(err) {
 		return Value{}, false
@@ -162,6 +172,7 @@ func (x *Txn) get(c *change, key []byte, at int64) (v Value, found bool) {
 func (x *Txn) put(c *change, key []byte, point Point) {
 	x.buf = appendRow(x.buf[:0], point.Time-point.Start, point.Value)
 	x.check(x.batch.Set(key, x.buf, nil))
+	c.recent.set(point.Time, x.buf)
 	c.newest = max(c.newest, point.Time)
 	if end := IntervalEnd(point.Time, levelLength(1)); len(c.stale) == 0 || c.stale[len(c.stale)-1] != end {
 		c.stale = append(c.stale, end)
@@ -199,6 +210,7 @@ func (x *Txn) prepare(now int64) {
 		x.rollUp(level)
 	}
 	t := x.table
+	t.begun.Add(1)
 	for p := range x.touched {
 		x.check(x.batch.Set(append(t.partitionKey(p), sectionModified), binary.AppendVarint(nil, now), nil))
 	}
@@ -214,12 +226,14 @@ func (x *Txn) publish(now int64) {
 	}
 	for id, c := range x.changes {
 		c.Writes.add(now)
+		c.recent.commit = t.begun.Load()
 		if e := t.byID[id]; e != nil {
 			*e = c.entry
 		} else {
 			t.index(new(c.entry))
 		}
 	}
+	t.published.Store(t.begun.Load())
 }
 
 // rollUp recomputes the stale rollups of one level from the level below.
