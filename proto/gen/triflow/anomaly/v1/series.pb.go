@@ -211,8 +211,6 @@ type IncrementSeries struct {
 	Labels map[string]string `protobuf:"bytes,2,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Ordered by time. Intervals without an increase are omitted.
 	Increments []*Increment `protobuf:"bytes,3,rep,name=increments,proto3" json:"increments,omitempty"`
-	// Set only when writing.
-	Exemplars []*Exemplar `protobuf:"bytes,4,rep,name=exemplars,proto3" json:"exemplars,omitempty"`
 	// Set only when reading without a step, in Unix ms: the end of the first window with an increase
 	// in the range, and the wall-clock time of the last write (0 if unknown).
 	FirstTime  int64 `protobuf:"varint,5,opt,name=first_time,json=firstTime,proto3" json:"first_time,omitempty"`
@@ -270,13 +268,6 @@ func (x *IncrementSeries) GetLabels() map[string]string {
 func (x *IncrementSeries) GetIncrements() []*Increment {
 	if x != nil {
 		return x.Increments
-	}
-	return nil
-}
-
-func (x *IncrementSeries) GetExemplars() []*Exemplar {
-	if x != nil {
-		return x.Exemplars
 	}
 	return nil
 }
@@ -446,8 +437,8 @@ type AddIncrementsRequest struct {
 	Source string `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
 	// Increases with each request of a source, possibly with gaps. A request whose sequence is not
 	// above the last one applied for its tenant and source is ignored.
-	Sequence uint64             `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`
-	Series   []*IncrementSeries `protobuf:"bytes,3,rep,name=series,proto3" json:"series,omitempty"`
+	Sequence uint64          `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"`
+	Series   []*SeriesUpdate `protobuf:"bytes,5,rep,name=series,proto3" json:"series,omitempty"`
 	// Applied simultaneously to the increments of earlier requests. A series must not match two.
 	Relabels      []*Relabel `protobuf:"bytes,4,rep,name=relabels,proto3" json:"relabels,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -498,7 +489,7 @@ func (x *AddIncrementsRequest) GetSequence() uint64 {
 	return 0
 }
 
-func (x *AddIncrementsRequest) GetSeries() []*IncrementSeries {
+func (x *AddIncrementsRequest) GetSeries() []*SeriesUpdate {
 	if x != nil {
 		return x.Series
 	}
@@ -510,6 +501,139 @@ func (x *AddIncrementsRequest) GetRelabels() []*Relabel {
 		return x.Relabels
 	}
 	return nil
+}
+
+// SeriesUpdate holds changes to one counter or histogram.
+type SeriesUpdate struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The labels, including __name__ and without empty values: their number, then each name and value
+	// with its length, ordered by name. Numbers are varints. A map would cost more than the increments.
+	Labels        []byte          `protobuf:"bytes,1,opt,name=labels,proto3" json:"labels,omitempty"`
+	Increments    []*Increment    `protobuf:"bytes,2,rep,name=increments,proto3" json:"increments,omitempty"`
+	Exemplars     []*SpanExemplar `protobuf:"bytes,3,rep,name=exemplars,proto3" json:"exemplars,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SeriesUpdate) Reset() {
+	*x = SeriesUpdate{}
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SeriesUpdate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SeriesUpdate) ProtoMessage() {}
+
+func (x *SeriesUpdate) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SeriesUpdate.ProtoReflect.Descriptor instead.
+func (*SeriesUpdate) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *SeriesUpdate) GetLabels() []byte {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
+func (x *SeriesUpdate) GetIncrements() []*Increment {
+	if x != nil {
+		return x.Increments
+	}
+	return nil
+}
+
+func (x *SeriesUpdate) GetExemplars() []*SpanExemplar {
+	if x != nil {
+		return x.Exemplars
+	}
+	return nil
+}
+
+// SpanExemplar is a span that a series has counted.
+type SpanExemplar struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	TraceId []byte                 `protobuf:"bytes,1,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
+	SpanId  []byte                 `protobuf:"bytes,2,opt,name=span_id,json=spanId,proto3" json:"span_id,omitempty"`
+	Value   float64                `protobuf:"fixed64,3,opt,name=value,proto3" json:"value,omitempty"`
+	// Unix ms.
+	Time          int64 `protobuf:"varint,4,opt,name=time,proto3" json:"time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SpanExemplar) Reset() {
+	*x = SpanExemplar{}
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SpanExemplar) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SpanExemplar) ProtoMessage() {}
+
+func (x *SpanExemplar) ProtoReflect() protoreflect.Message {
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SpanExemplar.ProtoReflect.Descriptor instead.
+func (*SpanExemplar) Descriptor() ([]byte, []int) {
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *SpanExemplar) GetTraceId() []byte {
+	if x != nil {
+		return x.TraceId
+	}
+	return nil
+}
+
+func (x *SpanExemplar) GetSpanId() []byte {
+	if x != nil {
+		return x.SpanId
+	}
+	return nil
+}
+
+func (x *SpanExemplar) GetValue() float64 {
+	if x != nil {
+		return x.Value
+	}
+	return 0
+}
+
+func (x *SpanExemplar) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
 }
 
 // Relabel moves the increments of the counters with a name and label value to the counters that have
@@ -526,7 +650,7 @@ type Relabel struct {
 
 func (x *Relabel) Reset() {
 	*x = Relabel{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[7]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -538,7 +662,7 @@ func (x *Relabel) String() string {
 func (*Relabel) ProtoMessage() {}
 
 func (x *Relabel) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[7]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -551,7 +675,7 @@ func (x *Relabel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relabel.ProtoReflect.Descriptor instead.
 func (*Relabel) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{7}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Relabel) GetName() string {
@@ -591,7 +715,7 @@ type AddIncrementsResponse struct {
 
 func (x *AddIncrementsResponse) Reset() {
 	*x = AddIncrementsResponse{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[8]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -603,7 +727,7 @@ func (x *AddIncrementsResponse) String() string {
 func (*AddIncrementsResponse) ProtoMessage() {}
 
 func (x *AddIncrementsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[8]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -616,7 +740,7 @@ func (x *AddIncrementsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddIncrementsResponse.ProtoReflect.Descriptor instead.
 func (*AddIncrementsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{8}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{10}
 }
 
 // ReadIncrementsRequest selects series and intervals.
@@ -636,7 +760,7 @@ type ReadIncrementsRequest struct {
 
 func (x *ReadIncrementsRequest) Reset() {
 	*x = ReadIncrementsRequest{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[9]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -648,7 +772,7 @@ func (x *ReadIncrementsRequest) String() string {
 func (*ReadIncrementsRequest) ProtoMessage() {}
 
 func (x *ReadIncrementsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[9]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -661,7 +785,7 @@ func (x *ReadIncrementsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIncrementsRequest.ProtoReflect.Descriptor instead.
 func (*ReadIncrementsRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{9}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ReadIncrementsRequest) GetSelectors() []string {
@@ -702,7 +826,7 @@ type ReadIncrementsResponse struct {
 
 func (x *ReadIncrementsResponse) Reset() {
 	*x = ReadIncrementsResponse{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[10]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -714,7 +838,7 @@ func (x *ReadIncrementsResponse) String() string {
 func (*ReadIncrementsResponse) ProtoMessage() {}
 
 func (x *ReadIncrementsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[10]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -727,7 +851,7 @@ func (x *ReadIncrementsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIncrementsResponse.ProtoReflect.Descriptor instead.
 func (*ReadIncrementsResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{10}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ReadIncrementsResponse) GetSeries() []*IncrementSeries {
@@ -746,7 +870,7 @@ type GetLedgerRequest struct {
 
 func (x *GetLedgerRequest) Reset() {
 	*x = GetLedgerRequest{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[11]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -758,7 +882,7 @@ func (x *GetLedgerRequest) String() string {
 func (*GetLedgerRequest) ProtoMessage() {}
 
 func (x *GetLedgerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[11]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -771,7 +895,7 @@ func (x *GetLedgerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLedgerRequest.ProtoReflect.Descriptor instead.
 func (*GetLedgerRequest) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{11}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{13}
 }
 
 // GetLedgerResponse counts the tenant's OTLP data points over the lifetime of the store. A
@@ -799,7 +923,7 @@ type GetLedgerResponse struct {
 
 func (x *GetLedgerResponse) Reset() {
 	*x = GetLedgerResponse{}
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[12]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -811,7 +935,7 @@ func (x *GetLedgerResponse) String() string {
 func (*GetLedgerResponse) ProtoMessage() {}
 
 func (x *GetLedgerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[12]
+	mi := &file_triflow_anomaly_v1_series_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -824,7 +948,7 @@ func (x *GetLedgerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLedgerResponse.ProtoReflect.Descriptor instead.
 func (*GetLedgerResponse) Descriptor() ([]byte, []int) {
-	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{12}
+	return file_triflow_anomaly_v1_series_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *GetLedgerResponse) GetReceived() uint64 {
@@ -910,14 +1034,13 @@ const file_triflow_anomaly_v1_series_proto_rawDesc = "" +
 	"\x04time\x18\x03 \x01(\x03R\x04time\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8d\x03\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd7\x02\n" +
 	"\x0fIncrementSeries\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12G\n" +
 	"\x06labels\x18\x02 \x03(\v2/.triflow.anomaly.v1.IncrementSeries.LabelsEntryR\x06labels\x12=\n" +
 	"\n" +
 	"increments\x18\x03 \x03(\v2\x1d.triflow.anomaly.v1.IncrementR\n" +
-	"increments\x12:\n" +
-	"\texemplars\x18\x04 \x03(\v2\x1c.triflow.anomaly.v1.ExemplarR\texemplars\x12\x1d\n" +
+	"increments\x12\x1d\n" +
 	"\n" +
 	"first_time\x18\x05 \x01(\x03R\tfirstTime\x12\x1f\n" +
 	"\vupdate_time\x18\x06 \x01(\x03R\n" +
@@ -925,7 +1048,7 @@ const file_triflow_anomaly_v1_series_proto_rawDesc = "" +
 	"\x0fupdate_interval\x18\a \x01(\x03R\x0eupdateInterval\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"{\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x04\x10\x05\"{\n" +
 	"\tIncrement\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x01R\x05count\x12D\n" +
@@ -935,12 +1058,23 @@ const file_triflow_anomaly_v1_series_proto_rawDesc = "" +
 	"\n" +
 	"zero_count\x18\x02 \x01(\x01R\tzeroCount\x12%\n" +
 	"\x0ebucket_indexes\x18\x03 \x03(\x11R\rbucketIndexes\x12#\n" +
-	"\rbucket_counts\x18\x04 \x03(\x01R\fbucketCounts\"\xc0\x01\n" +
+	"\rbucket_counts\x18\x04 \x03(\x01R\fbucketCounts\"\xc3\x01\n" +
 	"\x14AddIncrementsRequest\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x1a\n" +
-	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12;\n" +
-	"\x06series\x18\x03 \x03(\v2#.triflow.anomaly.v1.IncrementSeriesR\x06series\x127\n" +
-	"\brelabels\x18\x04 \x03(\v2\x1b.triflow.anomaly.v1.RelabelR\brelabels\"W\n" +
+	"\bsequence\x18\x02 \x01(\x04R\bsequence\x128\n" +
+	"\x06series\x18\x05 \x03(\v2 .triflow.anomaly.v1.SeriesUpdateR\x06series\x127\n" +
+	"\brelabels\x18\x04 \x03(\v2\x1b.triflow.anomaly.v1.RelabelR\brelabelsJ\x04\b\x03\x10\x04\"\xa5\x01\n" +
+	"\fSeriesUpdate\x12\x16\n" +
+	"\x06labels\x18\x01 \x01(\fR\x06labels\x12=\n" +
+	"\n" +
+	"increments\x18\x02 \x03(\v2\x1d.triflow.anomaly.v1.IncrementR\n" +
+	"increments\x12>\n" +
+	"\texemplars\x18\x03 \x03(\v2 .triflow.anomaly.v1.SpanExemplarR\texemplars\"l\n" +
+	"\fSpanExemplar\x12\x19\n" +
+	"\btrace_id\x18\x01 \x01(\fR\atraceId\x12\x17\n" +
+	"\aspan_id\x18\x02 \x01(\fR\x06spanId\x12\x14\n" +
+	"\x05value\x18\x03 \x01(\x01R\x05value\x12\x12\n" +
+	"\x04time\x18\x04 \x01(\x03R\x04time\"W\n" +
 	"\aRelabel\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12\x12\n" +
@@ -1005,7 +1139,7 @@ func file_triflow_anomaly_v1_series_proto_rawDescGZIP() []byte {
 	return file_triflow_anomaly_v1_series_proto_rawDescData
 }
 
-var file_triflow_anomaly_v1_series_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_triflow_anomaly_v1_series_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_triflow_anomaly_v1_series_proto_goTypes = []any{
 	(*QueryPrometheusRequest)(nil),  // 0: triflow.anomaly.v1.QueryPrometheusRequest
 	(*QueryPrometheusResponse)(nil), // 1: triflow.anomaly.v1.QueryPrometheusResponse
@@ -1014,54 +1148,57 @@ var file_triflow_anomaly_v1_series_proto_goTypes = []any{
 	(*Increment)(nil),               // 4: triflow.anomaly.v1.Increment
 	(*Distribution)(nil),            // 5: triflow.anomaly.v1.Distribution
 	(*AddIncrementsRequest)(nil),    // 6: triflow.anomaly.v1.AddIncrementsRequest
-	(*Relabel)(nil),                 // 7: triflow.anomaly.v1.Relabel
-	(*AddIncrementsResponse)(nil),   // 8: triflow.anomaly.v1.AddIncrementsResponse
-	(*ReadIncrementsRequest)(nil),   // 9: triflow.anomaly.v1.ReadIncrementsRequest
-	(*ReadIncrementsResponse)(nil),  // 10: triflow.anomaly.v1.ReadIncrementsResponse
-	(*GetLedgerRequest)(nil),        // 11: triflow.anomaly.v1.GetLedgerRequest
-	(*GetLedgerResponse)(nil),       // 12: triflow.anomaly.v1.GetLedgerResponse
-	nil,                             // 13: triflow.anomaly.v1.Exemplar.LabelsEntry
-	nil,                             // 14: triflow.anomaly.v1.IncrementSeries.LabelsEntry
-	nil,                             // 15: triflow.anomaly.v1.GetLedgerResponse.DiscardedEntry
-	nil,                             // 16: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedEntry
-	nil,                             // 17: triflow.anomaly.v1.GetLedgerResponse.DiscardedSpanIncrementsEntry
-	nil,                             // 18: triflow.anomaly.v1.GetLedgerResponse.DiscardedLogIncrementsEntry
-	nil,                             // 19: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedSpanPointsEntry
-	nil,                             // 20: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedLogPointsEntry
-	(*timestamppb.Timestamp)(nil),   // 21: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),     // 22: google.protobuf.Duration
+	(*SeriesUpdate)(nil),            // 7: triflow.anomaly.v1.SeriesUpdate
+	(*SpanExemplar)(nil),            // 8: triflow.anomaly.v1.SpanExemplar
+	(*Relabel)(nil),                 // 9: triflow.anomaly.v1.Relabel
+	(*AddIncrementsResponse)(nil),   // 10: triflow.anomaly.v1.AddIncrementsResponse
+	(*ReadIncrementsRequest)(nil),   // 11: triflow.anomaly.v1.ReadIncrementsRequest
+	(*ReadIncrementsResponse)(nil),  // 12: triflow.anomaly.v1.ReadIncrementsResponse
+	(*GetLedgerRequest)(nil),        // 13: triflow.anomaly.v1.GetLedgerRequest
+	(*GetLedgerResponse)(nil),       // 14: triflow.anomaly.v1.GetLedgerResponse
+	nil,                             // 15: triflow.anomaly.v1.Exemplar.LabelsEntry
+	nil,                             // 16: triflow.anomaly.v1.IncrementSeries.LabelsEntry
+	nil,                             // 17: triflow.anomaly.v1.GetLedgerResponse.DiscardedEntry
+	nil,                             // 18: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedEntry
+	nil,                             // 19: triflow.anomaly.v1.GetLedgerResponse.DiscardedSpanIncrementsEntry
+	nil,                             // 20: triflow.anomaly.v1.GetLedgerResponse.DiscardedLogIncrementsEntry
+	nil,                             // 21: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedSpanPointsEntry
+	nil,                             // 22: triflow.anomaly.v1.GetLedgerResponse.UnevaluatedLogPointsEntry
+	(*timestamppb.Timestamp)(nil),   // 23: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),     // 24: google.protobuf.Duration
 }
 var file_triflow_anomaly_v1_series_proto_depIdxs = []int32{
-	13, // 0: triflow.anomaly.v1.Exemplar.labels:type_name -> triflow.anomaly.v1.Exemplar.LabelsEntry
-	14, // 1: triflow.anomaly.v1.IncrementSeries.labels:type_name -> triflow.anomaly.v1.IncrementSeries.LabelsEntry
+	15, // 0: triflow.anomaly.v1.Exemplar.labels:type_name -> triflow.anomaly.v1.Exemplar.LabelsEntry
+	16, // 1: triflow.anomaly.v1.IncrementSeries.labels:type_name -> triflow.anomaly.v1.IncrementSeries.LabelsEntry
 	4,  // 2: triflow.anomaly.v1.IncrementSeries.increments:type_name -> triflow.anomaly.v1.Increment
-	2,  // 3: triflow.anomaly.v1.IncrementSeries.exemplars:type_name -> triflow.anomaly.v1.Exemplar
-	5,  // 4: triflow.anomaly.v1.Increment.distribution:type_name -> triflow.anomaly.v1.Distribution
-	3,  // 5: triflow.anomaly.v1.AddIncrementsRequest.series:type_name -> triflow.anomaly.v1.IncrementSeries
-	7,  // 6: triflow.anomaly.v1.AddIncrementsRequest.relabels:type_name -> triflow.anomaly.v1.Relabel
-	21, // 7: triflow.anomaly.v1.ReadIncrementsRequest.start_time:type_name -> google.protobuf.Timestamp
-	21, // 8: triflow.anomaly.v1.ReadIncrementsRequest.end_time:type_name -> google.protobuf.Timestamp
-	22, // 9: triflow.anomaly.v1.ReadIncrementsRequest.step:type_name -> google.protobuf.Duration
-	3,  // 10: triflow.anomaly.v1.ReadIncrementsResponse.series:type_name -> triflow.anomaly.v1.IncrementSeries
-	15, // 11: triflow.anomaly.v1.GetLedgerResponse.discarded:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedEntry
-	16, // 12: triflow.anomaly.v1.GetLedgerResponse.unevaluated:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedEntry
-	17, // 13: triflow.anomaly.v1.GetLedgerResponse.discarded_span_increments:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedSpanIncrementsEntry
-	18, // 14: triflow.anomaly.v1.GetLedgerResponse.discarded_log_increments:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedLogIncrementsEntry
-	19, // 15: triflow.anomaly.v1.GetLedgerResponse.unevaluated_span_points:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedSpanPointsEntry
-	20, // 16: triflow.anomaly.v1.GetLedgerResponse.unevaluated_log_points:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedLogPointsEntry
-	0,  // 17: triflow.anomaly.v1.SeriesService.QueryPrometheus:input_type -> triflow.anomaly.v1.QueryPrometheusRequest
-	6,  // 18: triflow.anomaly.v1.SeriesService.AddIncrements:input_type -> triflow.anomaly.v1.AddIncrementsRequest
-	9,  // 19: triflow.anomaly.v1.SeriesService.ReadIncrements:input_type -> triflow.anomaly.v1.ReadIncrementsRequest
-	11, // 20: triflow.anomaly.v1.SeriesService.GetLedger:input_type -> triflow.anomaly.v1.GetLedgerRequest
-	1,  // 21: triflow.anomaly.v1.SeriesService.QueryPrometheus:output_type -> triflow.anomaly.v1.QueryPrometheusResponse
-	8,  // 22: triflow.anomaly.v1.SeriesService.AddIncrements:output_type -> triflow.anomaly.v1.AddIncrementsResponse
-	10, // 23: triflow.anomaly.v1.SeriesService.ReadIncrements:output_type -> triflow.anomaly.v1.ReadIncrementsResponse
-	12, // 24: triflow.anomaly.v1.SeriesService.GetLedger:output_type -> triflow.anomaly.v1.GetLedgerResponse
-	21, // [21:25] is the sub-list for method output_type
-	17, // [17:21] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	5,  // 3: triflow.anomaly.v1.Increment.distribution:type_name -> triflow.anomaly.v1.Distribution
+	7,  // 4: triflow.anomaly.v1.AddIncrementsRequest.series:type_name -> triflow.anomaly.v1.SeriesUpdate
+	9,  // 5: triflow.anomaly.v1.AddIncrementsRequest.relabels:type_name -> triflow.anomaly.v1.Relabel
+	4,  // 6: triflow.anomaly.v1.SeriesUpdate.increments:type_name -> triflow.anomaly.v1.Increment
+	8,  // 7: triflow.anomaly.v1.SeriesUpdate.exemplars:type_name -> triflow.anomaly.v1.SpanExemplar
+	23, // 8: triflow.anomaly.v1.ReadIncrementsRequest.start_time:type_name -> google.protobuf.Timestamp
+	23, // 9: triflow.anomaly.v1.ReadIncrementsRequest.end_time:type_name -> google.protobuf.Timestamp
+	24, // 10: triflow.anomaly.v1.ReadIncrementsRequest.step:type_name -> google.protobuf.Duration
+	3,  // 11: triflow.anomaly.v1.ReadIncrementsResponse.series:type_name -> triflow.anomaly.v1.IncrementSeries
+	17, // 12: triflow.anomaly.v1.GetLedgerResponse.discarded:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedEntry
+	18, // 13: triflow.anomaly.v1.GetLedgerResponse.unevaluated:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedEntry
+	19, // 14: triflow.anomaly.v1.GetLedgerResponse.discarded_span_increments:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedSpanIncrementsEntry
+	20, // 15: triflow.anomaly.v1.GetLedgerResponse.discarded_log_increments:type_name -> triflow.anomaly.v1.GetLedgerResponse.DiscardedLogIncrementsEntry
+	21, // 16: triflow.anomaly.v1.GetLedgerResponse.unevaluated_span_points:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedSpanPointsEntry
+	22, // 17: triflow.anomaly.v1.GetLedgerResponse.unevaluated_log_points:type_name -> triflow.anomaly.v1.GetLedgerResponse.UnevaluatedLogPointsEntry
+	0,  // 18: triflow.anomaly.v1.SeriesService.QueryPrometheus:input_type -> triflow.anomaly.v1.QueryPrometheusRequest
+	6,  // 19: triflow.anomaly.v1.SeriesService.AddIncrements:input_type -> triflow.anomaly.v1.AddIncrementsRequest
+	11, // 20: triflow.anomaly.v1.SeriesService.ReadIncrements:input_type -> triflow.anomaly.v1.ReadIncrementsRequest
+	13, // 21: triflow.anomaly.v1.SeriesService.GetLedger:input_type -> triflow.anomaly.v1.GetLedgerRequest
+	1,  // 22: triflow.anomaly.v1.SeriesService.QueryPrometheus:output_type -> triflow.anomaly.v1.QueryPrometheusResponse
+	10, // 23: triflow.anomaly.v1.SeriesService.AddIncrements:output_type -> triflow.anomaly.v1.AddIncrementsResponse
+	12, // 24: triflow.anomaly.v1.SeriesService.ReadIncrements:output_type -> triflow.anomaly.v1.ReadIncrementsResponse
+	14, // 25: triflow.anomaly.v1.SeriesService.GetLedger:output_type -> triflow.anomaly.v1.GetLedgerResponse
+	22, // [22:26] is the sub-list for method output_type
+	18, // [18:22] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_triflow_anomaly_v1_series_proto_init() }
@@ -1075,7 +1212,7 @@ func file_triflow_anomaly_v1_series_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_triflow_anomaly_v1_series_proto_rawDesc), len(file_triflow_anomaly_v1_series_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   21,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file triflow/anomaly/v1/series.proto.
  */
 export const file_triflow_anomaly_v1_series: GenFile = /*@__PURE__*/
-  fileDesc("Ch90cmlmbG93L2Fub21hbHkvdjEvc2VyaWVzLnByb3RvEhJ0cmlmbG93LmFub21hbHkudjEiPgoWUXVlcnlQcm9tZXRoZXVzUmVxdWVzdBIQCghlbmRwb2ludBgBIAEoCRISCgpwYXJhbWV0ZXJzGAIgASgJIkgKF1F1ZXJ5UHJvbWV0aGV1c1Jlc3BvbnNlEgwKBGRhdGEYASABKAwSEAoId2FybmluZ3MYAiADKAkSDQoFaW5mb3MYAyADKAkikAEKCEV4ZW1wbGFyEjgKBmxhYmVscxgBIAMoCzIoLnRyaWZsb3cuYW5vbWFseS52MS5FeGVtcGxhci5MYWJlbHNFbnRyeRINCgV2YWx1ZRgCIAEoARIMCgR0aW1lGAMgASgDGi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEitQIKD0luY3JlbWVudFNlcmllcxIMCgRuYW1lGAEgASgJEj8KBmxhYmVscxgCIAMoCzIvLnRyaWZsb3cuYW5vbWFseS52MS5JbmNyZW1lbnRTZXJpZXMuTGFiZWxzRW50cnkSMQoKaW5jcmVtZW50cxgDIAMoCzIdLnRyaWZsb3cuYW5vbWFseS52MS5JbmNyZW1lbnQSLwoJZXhlbXBsYXJzGAQgAygLMhwudHJpZmxvdy5hbm9tYWx5LnYxLkV4ZW1wbGFyEhIKCmZpcnN0X3RpbWUYBSABKAMSEwoLdXBkYXRlX3RpbWUYBiABKAMSFwoPdXBkYXRlX2ludGVydmFsGAcgASgDGi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiYAoJSW5jcmVtZW50EgwKBHRpbWUYASABKAMSDQoFY291bnQYAiABKAESNgoMZGlzdHJpYnV0aW9uGAMgASgLMiAudHJpZmxvdy5hbm9tYWx5LnYxLkRpc3RyaWJ1dGlvbiJeCgxEaXN0cmlidXRpb24SCwoDc3VtGAEgASgBEhIKCnplcm9fY291bnQYAiABKAESFgoOYnVja2V0X2luZGV4ZXMYAyADKBESFQoNYnVja2V0X2NvdW50cxgEIAMoASKcAQoUQWRkSW5jcmVtZW50c1JlcXVlc3QSDgoGc291cmNlGAEgASgJEhAKCHNlcXVlbmNlGAIgASgEEjMKBnNlcmllcxgDIAMoCzIjLnRyaWZsb3cuYW5vbWFseS52MS5JbmNyZW1lbnRTZXJpZXMSLQoIcmVsYWJlbHMYBCADKAsyGy50cmlmbG93LmFub21hbHkudjEuUmVsYWJlbCJACgdSZWxhYmVsEgwKBG5hbWUYASABKAkSDQoFbGFiZWwYAiABKAkSDAoEZnJvbRgDIAEoCRIKCgJ0bxgEIAEoCSIXChVBZGRJbmNyZW1lbnRzUmVzcG9uc2UisQEKFVJlYWRJbmNyZW1lbnRzUmVxdWVzdBIRCglzZWxlY3RvcnMYASADKAkSLgoKc3RhcnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEicKBHN0ZXAYBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24iTQoWUmVhZEluY3JlbWVudHNSZXNwb25zZRIzCgZzZXJpZXMYASADKAsyIy50cmlmbG93LmFub21hbHkudjEuSW5jcmVtZW50U2VyaWVzIhIKEEdldExlZGdlclJlcXVlc3QizwcKEUdldExlZGdlclJlc3BvbnNlEhAKCHJlY2VpdmVkGAEgASgEEg4KBnN0b3JlZBgCIAEoBBISCgpkdXBsaWNhdGVzGAMgASgEEkcKCWRpc2NhcmRlZBgEIAMoCzI0LnRyaWZsb3cuYW5vbWFseS52MS5HZXRMZWRnZXJSZXNwb25zZS5EaXNjYXJkZWRFbnRyeRJLCgt1bmV2YWx1YXRlZBgFIAMoCzI2LnRyaWZsb3cuYW5vbWFseS52MS5HZXRMZWRnZXJSZXNwb25zZS5VbmV2YWx1YXRlZEVudHJ5EmUKGWRpc2NhcmRlZF9zcGFuX2luY3JlbWVudHMYBiADKAsyQi50cmlmbG93LmFub21hbHkudjEuR2V0TGVkZ2VyUmVzcG9uc2UuRGlzY2FyZGVkU3BhbkluY3JlbWVudHNFbnRyeRJjChhkaXNjYXJkZWRfbG9nX2luY3JlbWVudHMYByADKAsyQS50cmlmbG93LmFub21hbHkudjEuR2V0TGVkZ2VyUmVzcG9uc2UuRGlzY2FyZGVkTG9nSW5jcmVtZW50c0VudHJ5EmEKF3VuZXZhbHVhdGVkX3NwYW5fcG9pbnRzGAggAygLMkAudHJpZmxvdy5hbm9tYWx5LnYxLkdldExlZGdlclJlc3BvbnNlLlVuZXZhbHVhdGVkU3BhblBvaW50c0VudHJ5El8KFnVuZXZhbHVhdGVkX2xvZ19wb2ludHMYCSADKAsyPy50cmlmbG93LmFub21hbHkudjEuR2V0TGVkZ2VyUmVzcG9uc2UuVW5ldmFsdWF0ZWRMb2dQb2ludHNFbnRyeRowCg5EaXNjYXJkZWRFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAQ6AjgBGjIKEFVuZXZhbHVhdGVkRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgEOgI4ARo+ChxEaXNjYXJkZWRTcGFuSW5jcmVtZW50c0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoBDoCOAEaPQobRGlzY2FyZGVkTG9nSW5jcmVtZW50c0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoBDoCOAEaPAoaVW5ldmFsdWF0ZWRTcGFuUG9pbnRzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgEOgI4ARo7ChlVbmV2YWx1YXRlZExvZ1BvaW50c0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoBDoCOAEypAMKDVNlcmllc1NlcnZpY2USagoPUXVlcnlQcm9tZXRoZXVzEioudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5UHJvbWV0aGV1c1JlcXVlc3QaKy50cmlmbG93LmFub21hbHkudjEuUXVlcnlQcm9tZXRoZXVzUmVzcG9uc2USZAoNQWRkSW5jcmVtZW50cxIoLnRyaWZsb3cuYW5vbWFseS52MS5BZGRJbmNyZW1lbnRzUmVxdWVzdBopLnRyaWZsb3cuYW5vbWFseS52MS5BZGRJbmNyZW1lbnRzUmVzcG9uc2USZwoOUmVhZEluY3JlbWVudHMSKS50cmlmbG93LmFub21hbHkudjEuUmVhZEluY3JlbWVudHNSZXF1ZXN0GioudHJpZmxvdy5hbm9tYWx5LnYxLlJlYWRJbmNyZW1lbnRzUmVzcG9uc2USWAoJR2V0TGVkZ2VyEiQudHJpZmxvdy5hbm9tYWx5LnYxLkdldExlZGdlclJlcXVlc3QaJS50cmlmbG93LmFub21hbHkudjEuR2V0TGVkZ2VyUmVzcG9uc2VC0gEKFmNvbS50cmlmbG93LmFub21hbHkudjFCC1Nlcmllc1Byb3RvUAFaQWdpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2Fub21hbHkvdjE7YW5vbWFseXYxogIDVEFYqgISVHJpZmxvdy5Bbm9tYWx5LlYxygISVHJpZmxvd1xBbm9tYWx5XFYx4gIeVHJpZmxvd1xBbm9tYWx5XFYxXEdQQk1ldGFkYXRh6gIUVHJpZmxvdzo6QW5vbWFseTo6VjFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp]);
+  fileDesc("Ch90cmlmbG93L2Fub21hbHkvdjEvc2VyaWVzLnByb3RvEhJ0cmlmbG93LmFub21hbHkudjEiPgoWUXVlcnlQcm9tZXRoZXVzUmVxdWVzdBIQCghlbmRwb2ludBgBIAEoCRISCgpwYXJhbWV0ZXJzGAIgASgJIkgKF1F1ZXJ5UHJvbWV0aGV1c1Jlc3BvbnNlEgwKBGRhdGEYASABKAwSEAoId2FybmluZ3MYAiADKAkSDQoFaW5mb3MYAyADKAkikAEKCEV4ZW1wbGFyEjgKBmxhYmVscxgBIAMoCzIoLnRyaWZsb3cuYW5vbWFseS52MS5FeGVtcGxhci5MYWJlbHNFbnRyeRINCgV2YWx1ZRgCIAEoARIMCgR0aW1lGAMgASgDGi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiigIKD0luY3JlbWVudFNlcmllcxIMCgRuYW1lGAEgASgJEj8KBmxhYmVscxgCIAMoCzIvLnRyaWZsb3cuYW5vbWFseS52MS5JbmNyZW1lbnRTZXJpZXMuTGFiZWxzRW50cnkSMQoKaW5jcmVtZW50cxgDIAMoCzIdLnRyaWZsb3cuYW5vbWFseS52MS5JbmNyZW1lbnQSEgoKZmlyc3RfdGltZRgFIAEoAxITCgt1cGRhdGVfdGltZRgGIAEoAxIXCg91cGRhdGVfaW50ZXJ2YWwYByABKAMaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4AUoECAQQBSJgCglJbmNyZW1lbnQSDAoEdGltZRgBIAEoAxINCgVjb3VudBgCIAEoARI2CgxkaXN0cmlidXRpb24YAyABKAsyIC50cmlmbG93LmFub21hbHkudjEuRGlzdHJpYnV0aW9uIl4KDERpc3RyaWJ1dGlvbhILCgNzdW0YASABKAESEgoKemVyb19jb3VudBgCIAEoARIWCg5idWNrZXRfaW5kZXhlcxgDIAMoERIVCg1idWNrZXRfY291bnRzGAQgAygBIp8BChRBZGRJbmNyZW1lbnRzUmVxdWVzdBIOCgZzb3VyY2UYASABKAkSEAoIc2VxdWVuY2UYAiABKAQSMAoGc2VyaWVzGAUgAygLMiAudHJpZmxvdy5hbm9tYWx5LnYxLlNlcmllc1VwZGF0ZRItCghyZWxhYmVscxgEIAMoCzIbLnRyaWZsb3cuYW5vbWFseS52MS5SZWxhYmVsSgQIAxAEIoYBCgxTZXJpZXNVcGRhdGUSDgoGbGFiZWxzGAEgASgMEjEKCmluY3JlbWVudHMYAiADKAsyHS50cmlmbG93LmFub21hbHkudjEuSW5jcmVtZW50EjMKCWV4ZW1wbGFycxgDIAMoCzIgLnRyaWZsb3cuYW5vbWFseS52MS5TcGFuRXhlbXBsYXIiTgoMU3BhbkV4ZW1wbGFyEhAKCHRyYWNlX2lkGAEgASgMEg8KB3NwYW5faWQYAiABKAwSDQoFdmFsdWUYAyABKAESDAoEdGltZRgEIAEoAyJACgdSZWxhYmVsEgwKBG5hbWUYASABKAkSDQoFbGFiZWwYAiABKAkSDAoEZnJvbRgDIAEoCRIKCgJ0bxgEIAEoCSIXChVBZGRJbmNyZW1lbnRzUmVzcG9uc2UisQEKFVJlYWRJbmNyZW1lbnRzUmVxdWVzdBIRCglzZWxlY3RvcnMYASADKAkSLgoKc3RhcnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYAyABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEicKBHN0ZXAYBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24iTQoWUmVhZEluY3JlbWVudHNSZXNwb25zZRIzCgZzZXJpZXMYASADKAsyIy50cmlmbG93LmFub21hbHkudjEuSW5jcmVtZW50U2VyaWVzIhIKEEdldExlZGdlclJlcXVlc3QizwcKEUdldExlZGdlclJlc3BvbnNlEhAKCHJlY2VpdmVkGAEgASgEEg4KBnN0b3JlZBgCIAEoBBISCgpkdXBsaWNhdGVzGAMgASgEEkcKCWRpc2NhcmRlZBgEIAMoCzI0LnRyaWZsb3cuYW5vbWFseS52MS5HZXRMZWRnZXJSZXNwb25zZS5EaXNjYXJkZWRFbnRyeRJLCgt1bmV2YWx1YXRlZBgFIAMoCzI2LnRyaWZsb3cuYW5vbWFseS52MS5HZXRMZWRnZXJSZXNwb25zZS5VbmV2YWx1YXRlZEVudHJ5EmUKGWRpc2NhcmRlZF9zcGFuX2luY3JlbWVudHMYBiADKAsyQi50cmlmbG93LmFub21hbHkudjEuR2V0TGVkZ2VyUmVzcG9uc2UuRGlzY2FyZGVkU3BhbkluY3JlbWVudHNFbnRyeRJjChhkaXNjYXJkZWRfbG9nX2luY3JlbWVudHMYByADKAsyQS50cmlmbG93LmFub21hbHkudjEuR2V0TGVkZ2VyUmVzcG9uc2UuRGlzY2FyZGVkTG9nSW5jcmVtZW50c0VudHJ5EmEKF3VuZXZhbHVhdGVkX3NwYW5fcG9pbnRzGAggAygLMkAudHJpZmxvdy5hbm9tYWx5LnYxLkdldExlZGdlclJlc3BvbnNlLlVuZXZhbHVhdGVkU3BhblBvaW50c0VudHJ5El8KFnVuZXZhbHVhdGVkX2xvZ19wb2ludHMYCSADKAsyPy50cmlmbG93LmFub21hbHkudjEuR2V0TGVkZ2VyUmVzcG9uc2UuVW5ldmFsdWF0ZWRMb2dQb2ludHNFbnRyeRowCg5EaXNjYXJkZWRFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAQ6AjgBGjIKEFVuZXZhbHVhdGVkRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgEOgI4ARo+ChxEaXNjYXJkZWRTcGFuSW5jcmVtZW50c0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoBDoCOAEaPQobRGlzY2FyZGVkTG9nSW5jcmVtZW50c0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoBDoCOAEaPAoaVW5ldmFsdWF0ZWRTcGFuUG9pbnRzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgEOgI4ARo7ChlVbmV2YWx1YXRlZExvZ1BvaW50c0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoBDoCOAEypAMKDVNlcmllc1NlcnZpY2USagoPUXVlcnlQcm9tZXRoZXVzEioudHJpZmxvdy5hbm9tYWx5LnYxLlF1ZXJ5UHJvbWV0aGV1c1JlcXVlc3QaKy50cmlmbG93LmFub21hbHkudjEuUXVlcnlQcm9tZXRoZXVzUmVzcG9uc2USZAoNQWRkSW5jcmVtZW50cxIoLnRyaWZsb3cuYW5vbWFseS52MS5BZGRJbmNyZW1lbnRzUmVxdWVzdBopLnRyaWZsb3cuYW5vbWFseS52MS5BZGRJbmNyZW1lbnRzUmVzcG9uc2USZwoOUmVhZEluY3JlbWVudHMSKS50cmlmbG93LmFub21hbHkudjEuUmVhZEluY3JlbWVudHNSZXF1ZXN0GioudHJpZmxvdy5hbm9tYWx5LnYxLlJlYWRJbmNyZW1lbnRzUmVzcG9uc2USWAoJR2V0TGVkZ2VyEiQudHJpZmxvdy5hbm9tYWx5LnYxLkdldExlZGdlclJlcXVlc3QaJS50cmlmbG93LmFub21hbHkudjEuR2V0TGVkZ2VyUmVzcG9uc2VC0gEKFmNvbS50cmlmbG93LmFub21hbHkudjFCC1Nlcmllc1Byb3RvUAFaQWdpdGh1Yi5jb20vdHJpZmxvdy90cmlmbG93L3Byb3RvL2dlbi90cmlmbG93L2Fub21hbHkvdjE7YW5vbWFseXYxogIDVEFYqgISVHJpZmxvdy5Bbm9tYWx5LlYxygISVHJpZmxvd1xBbm9tYWx5XFYx4gIeVHJpZmxvd1xBbm9tYWx5XFYxXEdQQk1ldGFkYXRh6gIUVHJpZmxvdzo6QW5vbWFseTo6VjFiBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp]);
 
 /**
  * QueryPrometheusRequest is a request to the Prometheus HTTP API.
@@ -129,13 +129,6 @@ export type IncrementSeries = Message<"triflow.anomaly.v1.IncrementSeries"> & {
    * @generated from field: repeated triflow.anomaly.v1.Increment increments = 3;
    */
   increments: Increment[];
-
-  /**
-   * Set only when writing.
-   *
-   * @generated from field: repeated triflow.anomaly.v1.Exemplar exemplars = 4;
-   */
-  exemplars: Exemplar[];
 
   /**
    * Set only when reading without a step, in Unix ms: the end of the first window with an increase
@@ -262,9 +255,9 @@ export type AddIncrementsRequest = Message<"triflow.anomaly.v1.AddIncrementsRequ
   sequence: bigint;
 
   /**
-   * @generated from field: repeated triflow.anomaly.v1.IncrementSeries series = 3;
+   * @generated from field: repeated triflow.anomaly.v1.SeriesUpdate series = 5;
    */
-  series: IncrementSeries[];
+  series: SeriesUpdate[];
 
   /**
    * Applied simultaneously to the increments of earlier requests. A series must not match two.
@@ -280,6 +273,74 @@ export type AddIncrementsRequest = Message<"triflow.anomaly.v1.AddIncrementsRequ
  */
 export const AddIncrementsRequestSchema: GenMessage<AddIncrementsRequest> = /*@__PURE__*/
   messageDesc(file_triflow_anomaly_v1_series, 6);
+
+/**
+ * SeriesUpdate holds changes to one counter or histogram.
+ *
+ * @generated from message triflow.anomaly.v1.SeriesUpdate
+ */
+export type SeriesUpdate = Message<"triflow.anomaly.v1.SeriesUpdate"> & {
+  /**
+   * The labels, including __name__ and without empty values: their number, then each name and value
+   * with its length, ordered by name. Numbers are varints. A map would cost more than the increments.
+   *
+   * @generated from field: bytes labels = 1;
+   */
+  labels: Uint8Array;
+
+  /**
+   * @generated from field: repeated triflow.anomaly.v1.Increment increments = 2;
+   */
+  increments: Increment[];
+
+  /**
+   * @generated from field: repeated triflow.anomaly.v1.SpanExemplar exemplars = 3;
+   */
+  exemplars: SpanExemplar[];
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.SeriesUpdate.
+ * Use `create(SeriesUpdateSchema)` to create a new message.
+ */
+export const SeriesUpdateSchema: GenMessage<SeriesUpdate> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_series, 7);
+
+/**
+ * SpanExemplar is a span that a series has counted.
+ *
+ * @generated from message triflow.anomaly.v1.SpanExemplar
+ */
+export type SpanExemplar = Message<"triflow.anomaly.v1.SpanExemplar"> & {
+  /**
+   * @generated from field: bytes trace_id = 1;
+   */
+  traceId: Uint8Array;
+
+  /**
+   * @generated from field: bytes span_id = 2;
+   */
+  spanId: Uint8Array;
+
+  /**
+   * @generated from field: double value = 3;
+   */
+  value: number;
+
+  /**
+   * Unix ms.
+   *
+   * @generated from field: int64 time = 4;
+   */
+  time: bigint;
+};
+
+/**
+ * Describes the message triflow.anomaly.v1.SpanExemplar.
+ * Use `create(SpanExemplarSchema)` to create a new message.
+ */
+export const SpanExemplarSchema: GenMessage<SpanExemplar> = /*@__PURE__*/
+  messageDesc(file_triflow_anomaly_v1_series, 8);
 
 /**
  * Relabel moves the increments of the counters with a name and label value to the counters that have
@@ -314,7 +375,7 @@ export type Relabel = Message<"triflow.anomaly.v1.Relabel"> & {
  * Use `create(RelabelSchema)` to create a new message.
  */
 export const RelabelSchema: GenMessage<Relabel> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 7);
+  messageDesc(file_triflow_anomaly_v1_series, 9);
 
 /**
  * AddIncrementsResponse is empty. Increments that cannot be stored are counted in the ledger.
@@ -329,7 +390,7 @@ export type AddIncrementsResponse = Message<"triflow.anomaly.v1.AddIncrementsRes
  * Use `create(AddIncrementsResponseSchema)` to create a new message.
  */
 export const AddIncrementsResponseSchema: GenMessage<AddIncrementsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 8);
+  messageDesc(file_triflow_anomaly_v1_series, 10);
 
 /**
  * ReadIncrementsRequest selects series and intervals.
@@ -370,7 +431,7 @@ export type ReadIncrementsRequest = Message<"triflow.anomaly.v1.ReadIncrementsRe
  * Use `create(ReadIncrementsRequestSchema)` to create a new message.
  */
 export const ReadIncrementsRequestSchema: GenMessage<ReadIncrementsRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 9);
+  messageDesc(file_triflow_anomaly_v1_series, 11);
 
 /**
  * ReadIncrementsResponse lists the series that increased.
@@ -389,7 +450,7 @@ export type ReadIncrementsResponse = Message<"triflow.anomaly.v1.ReadIncrementsR
  * Use `create(ReadIncrementsResponseSchema)` to create a new message.
  */
 export const ReadIncrementsResponseSchema: GenMessage<ReadIncrementsResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 10);
+  messageDesc(file_triflow_anomaly_v1_series, 12);
 
 /**
  * GetLedgerRequest has no fields.
@@ -404,7 +465,7 @@ export type GetLedgerRequest = Message<"triflow.anomaly.v1.GetLedgerRequest"> & 
  * Use `create(GetLedgerRequestSchema)` to create a new message.
  */
 export const GetLedgerRequestSchema: GenMessage<GetLedgerRequest> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 11);
+  messageDesc(file_triflow_anomaly_v1_series, 13);
 
 /**
  * GetLedgerResponse counts the tenant's OTLP data points over the lifetime of the store. A
@@ -475,7 +536,7 @@ export type GetLedgerResponse = Message<"triflow.anomaly.v1.GetLedgerResponse"> 
  * Use `create(GetLedgerResponseSchema)` to create a new message.
  */
 export const GetLedgerResponseSchema: GenMessage<GetLedgerResponse> = /*@__PURE__*/
-  messageDesc(file_triflow_anomaly_v1_series, 12);
+  messageDesc(file_triflow_anomaly_v1_series, 14);
 
 /**
  * SeriesService evaluates PromQL over OTLP metrics, under their Prometheus names, and over
