@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"time"
 )
 
 // recoveryEvidence is the log-likelihood ratio, about 1000 to 1, at which the baseline rate is
@@ -104,8 +105,8 @@ func (m *countModel) follow(from int) Run {
 		case support > 0 && m.abnormal(i):
 			inside, after, r.To = inside.plus(after), tally{}, i+1
 		case i+1-r.To >= m.Points(recoveryTime):
-			// The required evidence falls with time, so that a mild run does not reach the next fault.
-			waited := float64(i+1-r.To) / float64(m.Points(recoveryTime))
+			// The required evidence falls after a minute, so that a mild run does not reach the next fault.
+			waited := max(1, float64(i+1-r.To)/float64(m.Points(time.Minute)))
 			r.Open = -support < min(recoveryEvidence/(waited*waited), m.evidence(inside, rate))
 		}
 	}
