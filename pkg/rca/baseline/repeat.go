@@ -25,12 +25,14 @@ func (t *Track) Repeats(r Run, onset evidence.Time, earlier *Track, lag time.Dur
 		return highest
 	}
 	offset := t.Effect.Increase * increaseShare
-	halfway := math.Sqrt((r.Before+offset)*(r.During+offset)) - offset
+	halfway := math.Sqrt((r.Before+offset)*(t.level(r.From, r.To)+offset)) - offset
 	// A gradual rise is past halfway when its run begins, on both days.
 	lead := evidence.Range{Start: onset.Add(-Lead(t.Step)), End: onset}
 	_, before := t.extremes(lead, time.Minute)
 	lowest, _ := earlier.extremes(evidence.Range{Start: lead.Start.Add(-lag), End: lead.End.Add(-lag)}, time.Minute)
-	if lowest > max(halfway, before) || peak(r.From, r.To) < halfway {
+	// Earlier days may lack the onset of a long run, which an earlier analysis has compared.
+	compared := math.IsInf(lowest, 1) && t.Times[r.From].Sub(onset) > Lead(t.Step)
+	if lowest > max(halfway, before) && !compared || peak(r.From, r.To) < halfway {
 		return false
 	}
 	block := min(r.To-r.From, t.Points(time.Minute))
