@@ -11,7 +11,7 @@ import (
 
 // formatMarker names an empty file in each service's data directory. Change the number whenever a
 // stored format changes incompatibly.
-const formatMarker = "format-4"
+const formatMarker = "format-5"
 
 // checkFormat marks a new data directory, and rejects one that holds stores of another format, which
 // could otherwise be misread or ignored.
