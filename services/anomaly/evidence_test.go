@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	commonv1 "go.opentelemetry.io/proto/otlp/common/v1"
 	metricsv1 "go.opentelemetry.io/proto/otlp/metrics/v1"
 
 	"github.com/triflow/triflow/internal/incrementstest"
@@ -103,4 +104,30 @@ func TestLargeTenantGetsRequestedAndAnomalousMetrics(t *testing.T) {
 	got, _ = h.readEvidence(evidencev1.Source_SOURCE_METRICS, 0, 1)
 	require.Equal(t, 502, len(got))
 	require.NotNil(t, got["pay m4999"])
+}
+
+func TestStreamsOfAMetricHaveTheSameHistory(t *testing.T) {
+	h := newHarness(t, nil)
+	var metrics []*metricsv1.Metric
+	for i := -1000; i <= 1; i++ {
+		at := begin.Add(time.Duration(i) * 5 * time.Second)
+		metrics = append(metrics, gauge("m", at, 1))
+		if i%10 == 0 {
+			rare := gauge("m", at, 2)
+			rare.GetGauge().GetDataPoints()[0].Attributes = []*commonv1.KeyValue{{Key: "route", Value: &commonv1.AnyValue{Value: &commonv1.AnyValue_StringValue{StringValue: "/rare"}}}}
+			metrics = append(metrics, rare)
+		}
+	}
+	h.push(1, metrics...)
+	out, err := h.evidence.ReadSeries(t.Context(), &evidencev1.ReadSeriesRequest{
+		Source: evidencev1.Source_SOURCE_METRICS, History: true, Range: &evidencev1.Range{Start: begin.UnixMilli(), End: windowEnd(1).UnixMilli()},
+	})
+	require.NoError(t, err)
+	var points []int
+	for _, s := range out.GetSeries() {
+		if s.GetName() == "m" {
+			points = append(points, len(s.GetTimes()))
+		}
+	}
+	require.ElementsMatch(t, []int{361, 36}, points)
 }

@@ -75,3 +75,30 @@ func TestBackgroundErrorsDoNotBecomeSignificant(t *testing.T) {
 		}
 	}
 }
+
+// errorRuns scans 240 windows with the given number of requests and error ratio in each.
+func errorRuns(requests float64, ratio func(window int) float64) []Run {
+	values := make([]float64, 240)
+	for i := range values {
+		values[i] = ratio(i)
+	}
+	track := NewTrack(windowTimes(len(values)), values, slices.Repeat([]float64{requests}, len(values)), Effect{Factor: 2, Increase: 0.005, Duration: MinDuration})
+	track.Events = true
+	return track.Scan(nil, func(Run) bool { return false })
+}
+
+func TestMildFirstPhaseIsPartOfTheRun(t *testing.T) {
+	runs := errorRuns(50, func(i int) float64 { return []float64{0, 0, 0, 0, 0.04, 1}[i/40] })
+	require.Len(t, runs, 1)
+	require.Equal(t, 160, runs[0].From)
+}
+
+func TestPauseBetweenSparseErrorsIsNoRecovery(t *testing.T) {
+	runs := errorRuns(3, func(i int) float64 {
+		if i < 120 || i%2 == 0 || i > 180 && i < 189 {
+			return 0
+		}
+		return 1.0 / 3
+	})
+	require.Len(t, runs, 1)
+}

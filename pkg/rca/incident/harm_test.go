@@ -121,3 +121,18 @@ func TestDrainingBacklogBelongsToTheOutageOfItsConsumer(t *testing.T) {
 	s.add(evidence.Series{Entity: "z@jobs", Peer: "worker", Source: evidence.Spans, Signal: evidence.Transit}, window, delay, consumed)
 	check(t, s.analyze(), outcome{"worker", 420, 660})
 }
+
+func TestRoutesOfAMetricAreJudgedSeparately(t *testing.T) {
+	s := newSystem(1200)
+	add := func(route, status string, count curve) {
+		attributes := map[string]string{"http.route": route, "http.response.status_code": status}
+		s.add(evidence.Series{Entity: "web", Name: "http.server.request.duration", Unit: "s", Attributes: attributes}, 60, s.noisy(constant(0.1)), count)
+		s.Series[len(s.Series)-1].Source = evidence.Metrics // after add, which gives metrics no counts
+	}
+	add("/", "200", constant(6000))
+	add("/pay", "200", constant(20).with(0, 900, ongoing))
+	add("/pay", "500", constant(0).with(20, 900, ongoing))
+	found := s.onlyIncident(t)
+	require.Equal(t, incident.Critical, found.Severity)
+	require.InDelta(t, 100, found.Impact.Requests, 0)
+}
