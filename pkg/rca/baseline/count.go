@@ -105,8 +105,10 @@ func (m *countModel) follow(from int) Run {
 		case support > 0 && m.abnormal(i):
 			inside, after, r.To = inside.plus(after), tally{}, i+1
 		case i+1-r.To >= m.Points(recoveryTime):
-			// The required evidence falls after a minute, so that a mild run does not reach the next fault.
-			waited := max(1, float64(i+1-r.To)/float64(m.Points(time.Minute)))
+			// The required evidence falls with time, so that a mild run does not reach the next fault. A
+			// long run has more chances of a pause.
+			patience := max(m.Points(time.Minute), (r.To-from)/2)
+			waited := max(1, float64(i+1-r.To)/float64(patience))
 			r.Open = -support < min(recoveryEvidence/(waited*waited), m.evidence(inside, rate))
 		}
 	}
