@@ -13,9 +13,9 @@ const Jitter = 10 * time.Minute
 // Lead returns the time before a run that Repeats needs of an earlier track with the given step.
 func Lead(step time.Duration) time.Duration { return Jitter + max(Staleness, MinPoints*step) }
 
-// Repeats reports whether earlier, which is the same quantity lag before t, shows r too: it rose at
-// the same time for as long, and no minute of r is higher by a relevant amount. onset is the start of
-// the deviation, which precedes r if that is only its last part.
+// Repeats reports whether earlier, which is the same quantity lag before t, shows r too: it was no higher
+// before, it was high for as long, and no minute of r is higher by a relevant amount. onset is the
+// start of the deviation, which precedes r if that is only its last part.
 func (t *Track) Repeats(r Run, onset evidence.Time, earlier *Track, lag time.Duration) bool {
 	// peak returns the highest level that earlier had for as long as the points [from, to) of t.
 	peak := func(from, to int) float64 {
@@ -26,13 +26,14 @@ func (t *Track) Repeats(r Run, onset evidence.Time, earlier *Track, lag time.Dur
 	}
 	offset := t.Effect.Increase * increaseShare
 	halfway := math.Sqrt((r.Before+offset)*(t.level(r.From, r.To)+offset)) - offset
-	// A gradual rise is past halfway when its run begins, on both days.
+	// A gradual rise is already well above the baseline when its run begins, on both days.
 	lead := evidence.Range{Start: onset.Add(-Lead(t.Step)), End: onset}
-	_, before := t.extremes(lead, time.Minute)
+	before, _ := t.extremes(lead, time.Minute)
+	before = max(r.Before, min(before, t.Effect.Limit(r.Before)))
 	lowest, _ := earlier.extremes(evidence.Range{Start: lead.Start.Add(-lag), End: lead.End.Add(-lag)}, time.Minute)
 	// Earlier days may lack the onset of a long run, which an earlier analysis has compared.
 	compared := math.IsInf(lowest, 1) && t.Times[r.From].Sub(onset) > Lead(t.Step)
-	if lowest > max(halfway, before) && !compared || peak(r.From, r.To) < halfway {
+	if lowest > t.Effect.Limit(before) && !compared || peak(r.From, r.To) < halfway {
 		return false
 	}
 	block := min(r.To-r.From, t.Points(time.Minute))

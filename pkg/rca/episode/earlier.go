@@ -58,10 +58,13 @@ func (f *finder) isUsual(q quantity, t *baseline.Track, r baseline.Run) bool {
 		return false
 	}
 	return f.onEnoughDays(func(day earlierDay) bool {
-		// Earlier analyses have compared the beginning of a long run.
+		// Earlier analyses have compared the points before the data of the day.
 		rest := r
 		first, _ := slices.BinarySearch(t.Times, day.since.Add(baseline.Jitter))
-		rest.From = max(r.From, min(first, r.To-1))
+		if first >= r.To {
+			return true
+		}
+		rest.From = max(r.From, first)
 		return slices.ContainsFunc(day.tracks[q], func(earlier *baseline.Track) bool { return t.Repeats(rest, f.onset(t, r), earlier, day.lag) })
 	})
 }
