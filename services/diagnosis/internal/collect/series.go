@@ -87,7 +87,7 @@ func (c *collection) refreshSeries(ctx context.Context, req *evidencev1.ReadSeri
 	}
 	if req.GetAfter() != 0 && out.GetSelection() != old.selection {
 		req.After = 0
-		return c.refreshSeries(ctx, req, seriesSet{})
+		return c.refreshSeries(ctx, req, old) // only its meanings remain
 	}
 	byID := make(map[uint64]snapshot.Series, cmp.Or(len(old.byID), len(out.GetSeries())))
 	for id, s := range old.byID {
