@@ -78,7 +78,7 @@ func Refresh(ctx context.Context, client Client, i *diagnosisv1.Incident) error 
 // HasNewHarm reports whether an open anomaly of the context's tenant began shortly before end and may
 // show harm, as opposed to a change in resource usage. It also returns true if that is unknown.
 func HasNewHarm(ctx context.Context, client Client, end time.Time) bool {
-	const recent, latest = 5 * time.Minute, 50
+	const recent, latest = time.Minute, 50
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	// A filter would make the anomaly service read all anomalies to fill the page.

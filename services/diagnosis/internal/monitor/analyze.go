@@ -86,7 +86,7 @@ func (m *Monitor) analyze(ctx context.Context, task schedule.Task) (outcome sche
 	if healthDue {
 		m.assess(task.Tenant, state, s, model)
 	}
-	outcome = schedule.Outcome{Unsettled: task.Range.End.Sub(s.Complete), Partial: s.Partial, Sparse: points <= sparsePoints}
+	outcome = schedule.Outcome{Unsettled: task.Range.End.Sub(s.Complete), Partial: s.Partial, Sparse: points <= sparsePoints, Urgent: deferred}
 	// A chronic bad state has no baseline, and changes slowly.
 	isActive := func(i rca.Incident) bool { return i.Ongoing && len(i.Window.Baseline) > 0 }
 	if !deferred && !slices.ContainsFunc(found, isActive) {

@@ -191,6 +191,8 @@ type Outcome struct {
 	Partial bool
 	// Sparse is true if a longer range would have been affordable.
 	Sparse bool
+	// Urgent is true if a decision about an incident awaits the next analysis.
+	Urgent bool
 	// Idle is the time from the start of a provisional task for which the next one can wait.
 	Idle time.Duration
 }
@@ -201,6 +203,10 @@ func (s *Schedule) Done(t Task, o Outcome, now time.Time) {
 	j.Start, j.failures = t.Range.End, 0
 	if t.Provisional {
 		q.idleUntil = t.started.Add(o.Idle)
+		if o.Urgent || q.idleUntil.After(q.nextLive) {
+			// An incident may be about to open, or the next analysis is postponed until that is so.
+			q.nextLive = t.started.Add(minInterval)
+		}
 	}
 	if j.chunk = min(2*j.chunk, maxChunk); !o.Sparse {
 		j.chunk = MinChunk
