@@ -15,8 +15,8 @@ import (
 )
 
 // A sample is drawn from the newest traces and failed traces of its range, so that its cost does not
-// grow with traffic. It has candidatesPerPick times as many to choose from, up to sampleCandidates.
-const sampleCandidates, failedCandidates, candidatesPerPick = 500, 100, 4
+// grow with traffic.
+const sampleCandidates, failedCandidates = 500, 100
 
 func (srv *Server) SampleTraces(ctx context.Context, req *evidencev1.SampleTracesRequest) (*evidencev1.SampleTracesResponse, error) {
 	limit := int(req.GetLimit())
@@ -42,7 +42,7 @@ func (srv *Server) SampleTraces(ctx context.Context, req *evidencev1.SampleTrace
 }
 
 func (srv *Server) pickTraces(ctx context.Context, r *evidencev1.Range, limit int) (picks []tracesample.Pick, more bool, err error) {
-	q := tracestore.Query{From: time.UnixMilli(r.GetStart() + 1), Until: time.UnixMilli(r.GetEnd() + 1), Limit: min(candidatesPerPick*limit, sampleCandidates)}
+	q := tracestore.Query{From: time.UnixMilli(r.GetStart() + 1), Until: time.UnixMilli(r.GetEnd() + 1), Limit: sampleCandidates}
 	newest, err := srv.querier.SearchStored(ctx, q)
 	if err != nil || len(newest.Traces) == 0 {
 		return nil, false, err
