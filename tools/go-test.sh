@@ -3,7 +3,7 @@
 #
 # Runs one suite in every Go module and prints "go test -json" events for gotestsum. The integration
 # suite is the tests named TestIntegration*; the unit suite is all others. The race suite is the short
-# unit tests of packages that use synchronization, under the race detector. Called by the Makefile.
+# unit tests of the packages that synchronize goroutines, under the race detector. Called by the Makefile.
 set -u
 cd "$(dirname "$0")/.." || exit
 
@@ -23,7 +23,7 @@ fi
 run() (
 	cd "$1" || exit
 	shift
-	packages=./...
+	packages=$(go list ./...) || exit
 	if [ "$suite" = integration ]; then
 		# Linking test binaries is slow, so leave out packages without integration tests.
 		all=$(go list -f '{{.ImportPath}} {{.Dir}}' ./...) || exit
@@ -31,8 +31,14 @@ run() (
 			grep -qs '^func TestIntegration' "$dir"/*_test.go && echo "$package"
 		done)
 	elif [ "$suite" = race ]; then
-		all=$(go list -f '{{.ImportPath}} {{.Imports}}' ./...) || exit
-		packages=$(echo "$all" | grep -E '[[ ](golang.org/x/)?sync[]/ ]' | cut -d ' ' -f 1 | grep -v '/services/sampling$')
+		# The tests of the CLI and of the demo take minutes, and those of the services cover the same code.
+		all=$(go list -f '{{.ImportPath}} {{.Dir}} {{.Imports}}' ./...) || exit
+		packages=$(echo "$all" | grep -E '[[ ](golang.org/x/)?sync[]/ ]' | while read -r package dir _; do
+			grep -qsE '^[[:space:]]*go |\.Go\(' "$dir"/*.go && echo "$package"
+		done | grep -vE '/(services/sampling|cmd/triflow|tilt/shop)$')
+	fi
+	if [ -n "${only:-}" ]; then
+		packages=$(echo "$packages" | $only "$timed")
 	fi
 	[ -n "$packages" ] || exit 0
 	# "make lint" runs vet. Results are not cached, because tests depend on external programs.
@@ -47,6 +53,10 @@ run . -parallel 8 || status=1
 if [ "$suite" = race ]; then
 	go test -json -vet=off -count=1 $flags -parallel 4 ./services/sampling || status=1
 fi
-# One package at a time: CPU spikes from other tests would be detected as incidents in the demo shop.
-[ "$suite" = race ] || run test -p 1 -parallel 5 || status=1
+# The packages that measure latency or wait for elections run one at a time.
+if [ "$suite" != race ]; then
+	timed='/test/(system|chaos|consensus|soak|testbed)'
+	(only='grep -vE' && run test -parallel 5) || status=1
+	(only='grep -E' && run test -p 1 -parallel 5) || status=1
+fi
 exit $status

@@ -28,7 +28,7 @@ func TestEndToEndFromSDKToIncident(t *testing.T) {
 	require.Less(t, doJSON(t, http.MethodDelete, shop.control+"/faults/slow-leaf", "", nil), http.StatusMultipleChoices)
 	target := shop.injectFault("failing-service")
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		all := s.faultIncidents(first.ID)
+		all := s.faultIncidents(shop, first.ID)
 		require.Len(c, all, 2)
 		var got []string
 		for _, i := range all {
@@ -57,7 +57,7 @@ func TestIntegrationDiagnosesFault(t *testing.T) {
 func diagnose(t *testing.T, s *system, shop *shop, fault string, beforeFault func()) incident {
 	t.Helper()
 	for healthy := time.Now().Add(baselinePeriod); time.Now().Before(healthy); {
-		require.Empty(t, s.faultIncidents(""), "unexpected incident before the fault")
+		require.Empty(t, s.faultIncidents(shop, ""), "unexpected incident before the fault")
 		wait(t, time.Second)
 	}
 	beforeFault()
@@ -77,16 +77,23 @@ func diagnose(t *testing.T, s *system, shop *shop, fault string, beforeFault fun
 		return false
 	})
 	t.Logf("%s: %q with confidence %.2f after %v", fault, found.Title, found.Causes[0].Confidence, time.Since(begin).Round(time.Second))
-	require.Len(t, s.faultIncidents(found.ID), 1, "one fault must raise exactly one incident")
+	require.Len(t, s.faultIncidents(shop, found.ID), 1, "one fault must raise exactly one incident")
 	s.checkEvidence(found)
 	return found
 }
 
-// faultIncidents omits queueing incidents other than keepID, because an overloaded test machine
-// does delay the calls of the shop.
-func (s *system) faultIncidents(keepID string) []incident {
+// faultIncidents omits the incidents other than keepID that an overloaded test machine can cause,
+// because it does delay the shop: queueing at any time, and other delays before the first fault.
+func (s *system) faultIncidents(shop *shop, keepID string) []incident {
+	const onsetError = 10 * time.Second
 	return slices.DeleteFunc(s.incidents(), func(i incident) bool {
-		return i.ID != keepID && len(i.Causes) > 0 && i.Causes[0].Kind == "CAUSE_KIND_QUEUEING"
+		if i.ID == keepID || len(i.Causes) == 0 {
+			return false
+		}
+		kind := i.Causes[0].Kind
+		isDelay := kind == "CAUSE_KIND_SLOW" || kind == "CAUSE_KIND_UNKNOWN"
+		precedesFault := shop.firstFault.IsZero() || shop.firstFault.Sub(i.StartTime) > onsetError
+		return kind == "CAUSE_KIND_QUEUEING" || isDelay && precedesFault
 	})
 }
 

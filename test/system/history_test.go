@@ -53,7 +53,7 @@ func TestHistorySurvivesRestart(t *testing.T) {
 		"graph --window 72h":                       `api,namespace=shop +postgresql@db +1 `,
 		"entities --kind host --service api":       `host:h1 +logs,metrics,traces`,
 	} {
-		out, err := exec.Command(s.gateway.cmd.Path, append(strings.Fields(args), "--server", s.rest)...).CombinedOutput()
+		out, err := exec.Command(binaryPath, append(strings.Fields(args), "--server", s.rest)...).CombinedOutput()
 		require.NoError(t, err, string(out))
 		assert.Regexp(t, want, string(out))
 	}

@@ -76,7 +76,7 @@ func TestIntegrationPoliciesTryAgreesWithServer(t *testing.T) {
 		require.NoError(t, os.WriteFile(files[len(files)-1], content, 0o600))
 	}
 	policies := func(args ...string) string {
-		out, err := exec.Command(s.gateway.cmd.Path, append([]string{"policies"}, args...)...).CombinedOutput()
+		out, err := exec.Command(binaryPath, append([]string{"policies"}, args...)...).CombinedOutput()
 		require.NoError(t, err, "%s", out)
 		return string(out)
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -63,7 +64,13 @@ func start(t *testing.T, args ...string) *process {
 // launch starts a program. The caller must stop or kill it.
 func launch(t *testing.T, path string, args ...string) *process {
 	t.Helper()
-	p := &process{t: t, name: args[0], cmd: exec.Command(path, args...), output: &output{}, exited: make(chan struct{})}
+	// The demo shop measures real latency. At the same priority, the processes of parallel tests would
+	// delay it enough to raise incidents.
+	cmd := exec.Command("nice", append([]string{"-n", "10", path}, args...)...)
+	if args[0] == "shop" || slices.Contains(args, "--demo") {
+		cmd = exec.Command(path, args...)
+	}
+	p := &process{t: t, name: args[0], cmd: cmd, output: &output{}, exited: make(chan struct{})}
 	stdout, err := p.cmd.StdoutPipe()
 	require.NoError(t, err)
 	stderr, err := p.cmd.StderrPipe()

@@ -41,6 +41,8 @@ func startAll(t *testing.T, data string, args ...string) *system {
 type shop struct {
 	t       *testing.T
 	control string
+	// firstFault is the time of the first call of injectFault.
+	firstFault time.Time
 }
 
 func startShop(t *testing.T, s *system) *shop {
@@ -72,6 +74,9 @@ func (s *shop) service(name string) shopService {
 // injectFault enables a fault and returns the affected service.
 func (s *shop) injectFault(fault string) string {
 	s.t.Helper()
+	if s.firstFault.IsZero() {
+		s.firstFault = time.Now()
+	}
 	var view struct{ Target string }
 	doJSON(s.t, http.MethodPut, s.control+"/faults/"+fault, "", &view)
 	return view.Target
@@ -112,6 +117,7 @@ func (s *system) getText(path string) (code int, body string) {
 // incident holds the fields of an incident that the tests use.
 type incident struct {
 	ID, Title, State string
+	StartTime        time.Time
 	Causes           []struct {
 		Service, Kind, Explanation string
 		Confidence                 float64
