@@ -50,13 +50,8 @@ func newEarlierDay(e evidence.Earlier) earlierDay {
 	return day
 }
 
-// isUsual reports whether a run repeats what its quantity did at the same time on earlier days. An
-// outage is never usual.
+// isUsual reports whether a run repeats what its quantity did at the same time on earlier days.
 func (f *finder) isUsual(q quantity, t *baseline.Track, r baseline.Run) bool {
-	isRatio := q.kind != symptom.ErrorLogs && t.Effect.Increase == series.ErrorIncrease
-	if isRatio && r.During >= outageRatio {
-		return false
-	}
 	return f.onEnoughDays(func(day earlierDay) bool {
 		// Earlier analyses have compared the points before the data of the day.
 		rest := r

@@ -24,7 +24,14 @@ func (f *finder) inSeries(prepared []series.Prepared) []Episode {
 				// Distant samples would join consecutive faults that spans distinguish.
 				runs = slices.DeleteFunc(runs, func(r baseline.Run) bool { return f.activity.isTraced(p.Entity, t.Range(r)) })
 			}
-			found := f.episodes(p.Source, t, f.withDrift(p, t, runs), q)
+			runs = f.withDrift(p, t, runs)
+			found := f.episodes(p.Source, t, runs, q)
+			for i, r := range runs {
+				// An outage is never usual.
+				if ratio, known := p.ErrorRatio(r.During, t.Range(r)); known && ratio >= outageRatio {
+					found[i].Usual = false
+				}
+			}
 			if len(p.Counts) > 0 {
 				counted = append(counted, found...)
 			} else {

@@ -71,8 +71,8 @@ func Find(in Input) []Diagnosed {
 		e.Significance += f.threshold - flow.Threshold
 		// Traces are a sample, so their times are less precise than those of series.
 		traced := episode.Episode{Episode: e, Step: propagation}
-		// Those of earlier days are not read, so the series decide whether a period is usual.
-		if !slices.ContainsFunc(f.usual, func(u episode.Episode) bool { return beganTogether(u, traced) }) {
+		// Those of earlier days are not read, so the series of the entity decide whether a period is usual.
+		if !slices.ContainsFunc(f.usual.at(location(traced)), func(u episode.Episode) bool { return beganTogether(u, traced) }) {
 			all = append(all, traced)
 		}
 	}
