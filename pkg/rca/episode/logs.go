@@ -66,8 +66,8 @@ func (f *finder) logWindows(ordinary map[string][]*evidence.Series) []evidence.T
 		continuous = continuous || slices.ContainsFunc(group, func(s *evidence.Series) bool { return 2*len(s.Times) > len(active) })
 	}
 	if !continuous {
-		others := union(f.activity.all[evidence.Spans], f.activity.all[evidence.Metrics])
-		active = union(active, within(others, evidence.Range{End: f.snapshot.Complete}))
+		others := evidence.Union(f.activity.all[evidence.Spans], f.activity.all[evidence.Metrics])
+		active = evidence.Union(active, within(others, evidence.Range{End: f.snapshot.Complete}))
 	}
 	var grid []evidence.Time
 	for i, t := range active {

@@ -52,7 +52,7 @@ func newActivity(s *evidence.Snapshot) activity {
 			a.byEntity[series.Entity] = windows{}
 		}
 		own := a.byEntity[series.Entity]
-		own[source], a.all[source] = union(own[source], series.Times), union(a.all[source], series.Times)
+		own[source], a.all[source] = evidence.Union(own[source], series.Times), evidence.Union(a.all[source], series.Times)
 	}
 	return a
 }
@@ -63,22 +63,6 @@ func (a activity) isTraced(entity string, r evidence.Range) bool {
 		return 2*len(within(a.byEntity[entity][evidence.Spans], r)) >= int(r.Duration()/Resolution)
 	}
 	return isDense(r) && isDense(evidence.Range{Start: r.Start.Add(-2 * time.Minute), End: r.Start})
-}
-
-// union merges two sorted sets.
-func union(a, b []evidence.Time) []evidence.Time {
-	merged := make([]evidence.Time, 0, max(len(a), len(b)))
-	for len(a) > 0 && len(b) > 0 {
-		next := min(a[0], b[0])
-		merged = append(merged, next)
-		if a[0] == next {
-			a = a[1:]
-		}
-		if b[0] == next {
-			b = b[1:]
-		}
-	}
-	return append(append(merged, a...), b...)
 }
 
 // within returns the sorted times that are in r.

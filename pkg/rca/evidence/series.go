@@ -94,3 +94,22 @@ func (s *Series) Resolve(table *semantics.Table) *semantics.Meaning {
 		Name: s.Name, Unit: s.Unit, Attributes: s.Attributes, Service: entity.ServiceName(s.Entity), Distribution: len(s.Counts) > 0,
 	})
 }
+
+// Union merges two strictly increasing slices. The result may share memory with a.
+func Union(a, b []Time) []Time {
+	if slices.Equal(a, b) {
+		return a
+	}
+	merged := make([]Time, 0, max(len(a), len(b)))
+	for len(a) > 0 && len(b) > 0 {
+		next := min(a[0], b[0])
+		merged = append(merged, next)
+		if a[0] == next {
+			a = a[1:]
+		}
+		if b[0] == next {
+			b = b[1:]
+		}
+	}
+	return append(append(merged, a...), b...)
+}

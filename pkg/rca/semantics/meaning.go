@@ -41,14 +41,6 @@ const (
 	Either Direction = "either"
 )
 
-// Sign returns -1 for Down, and otherwise 1.
-func (d Direction) Sign() float64 {
-	if d == Down {
-		return -1
-	}
-	return 1
-}
-
 // Scope is the object of a resource metric. The zero value is one process or container.
 type Scope string
 

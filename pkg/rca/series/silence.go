@@ -30,7 +30,7 @@ func clocksOf(snapshot *evidence.Snapshot) map[evidence.Source]clock {
 	clocks := make(map[evidence.Source]clock)
 	for i := range snapshot.Series {
 		if s := &snapshot.Series[i]; s.Signal == evidence.Items {
-			clocks[s.Source] = union(clocks[s.Source], s.Times)
+			clocks[s.Source] = evidence.Union(clocks[s.Source], s.Times)
 		}
 	}
 	return clocks
@@ -44,29 +44,10 @@ func (c clock) ticksUntil(t evidence.Time) int {
 
 func (c clock) ticksIn(r evidence.Range) int { return c.ticksUntil(r.End) - c.ticksUntil(r.Start) }
 
-// union merges two strictly increasing slices. The result may share memory with a.
-func union(a, b []evidence.Time) []evidence.Time {
-	if slices.Equal(a, b) {
-		return a
-	}
-	merged := make([]evidence.Time, 0, max(len(a), len(b)))
-	for len(a) > 0 && len(b) > 0 {
-		next := min(a[0], b[0])
-		merged = append(merged, next)
-		if a[0] == next {
-			a = a[1:]
-		}
-		if b[0] == next {
-			b = b[1:]
-		}
-	}
-	return append(append(merged, a...), b...)
-}
-
 func timesOf(items []*evidence.Series) clock {
 	var times clock
 	for _, s := range items {
-		times = union(times, s.Times)
+		times = evidence.Union(times, s.Times)
 	}
 	return times
 }

@@ -48,7 +48,7 @@ func (o *observer) totalTraffic(group []*Prepared) *Prepared {
 // withZeros returns p with a zero for each window after its first in which only others had spans.
 func withZeros(p *Prepared, c clock) *Prepared {
 	filled := *p
-	filled.Times = union(p.Times, c[c.ticksUntil(p.Times[0]):])
+	filled.Times = evidence.Union(p.Times, c[c.ticksUntil(p.Times[0]):])
 	filled.Values, filled.Counts = make([]float64, len(filled.Times)), nil
 	for i, t := range p.Times {
 		at, _ := slices.BinarySearch(filled.Times, t)
@@ -64,7 +64,7 @@ func sum(parts []*Prepared) *Prepared {
 	}
 	total := *parts[0]
 	for _, p := range parts[1:] {
-		total.Times = union(total.Times, p.Times)
+		total.Times = evidence.Union(total.Times, p.Times)
 	}
 	total.Values, total.Counts, total.P50, total.P90 = make([]float64, len(total.Times)), nil, nil, nil
 	total.Instance, total.Operation, total.Attributes = "", "", nil

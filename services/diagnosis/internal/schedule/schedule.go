@@ -204,7 +204,8 @@ func (s *Schedule) Done(t Task, o Outcome, now time.Time) {
 	if t.Provisional {
 		q.idleUntil = t.started.Add(o.Idle)
 		if o.Urgent || q.idleUntil.After(q.nextLive) {
-			// An incident may be about to open, or the next analysis is postponed until that is so.
+			// An incident may be about to open, so the next analysis must not wait for the regular
+			// interval. For an idle tenant, that is the analysis that follows Wake.
 			q.nextLive = t.started.Add(minInterval)
 		}
 	}
