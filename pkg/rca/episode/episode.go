@@ -45,6 +45,7 @@ func Threshold(n int) float64 {
 // finder holds the state of one call to Find.
 type finder struct {
 	snapshot *evidence.Snapshot
+	prepared []series.Prepared
 	known    []evidence.Range
 	activity activity
 	// traffic has the series that measure the load of each entity.
@@ -55,7 +56,7 @@ type finder struct {
 // Find returns the episodes in the prepared series, error logs and activity of s, including those
 // below Threshold, which can corroborate each other. known has the ranges of earlier incidents.
 func Find(s *evidence.Snapshot, prepared []series.Prepared, known []evidence.Range) []Episode {
-	f := finder{snapshot: s, known: known, activity: newActivity(s), traffic: trafficByEntity(prepared)}
+	f := finder{snapshot: s, prepared: prepared, known: known, activity: newActivity(s), traffic: trafficByEntity(prepared)}
 	for _, e := range s.Earlier {
 		f.earlier = append(f.earlier, newEarlierDay(e))
 	}

@@ -5,6 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"gonum.org/v1/gonum/floats"
+	"gonum.org/v1/gonum/stat"
+
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/semantics"
@@ -72,6 +75,42 @@ func followsLoad(loads []*evidence.Series, t *baseline.Track, r baseline.Run) bo
 		before, during := baseline.Median(load.Values[max(0, from-baseline.MaxPoints):from]), baseline.Median(load.Values[from:to])
 		return during > minLoadGrowth*before && r.During*before < t.Effect.Factor*r.Before*during
 	})
+}
+
+// followsMix reports whether the latency p of a whole entity rose only because its slow operations
+// received a larger share of the requests (Simpson's paradox).
+func (f *finder) followsMix(p *series.Prepared, q quantity, during evidence.Range) bool {
+	const minCoverage = 0.9 // the share of the requests that must have a known operation
+	if p.Class != semantics.Latency || p.Operation != "" {
+		return false
+	}
+	var covered, expected, actual float64
+	for i := range f.prepared {
+		o := &f.prepared[i]
+		if o.Operation == "" || o.Entity != p.Entity || o.Instance != p.Instance || o.Peer != p.Peer || o.Kind != p.Kind || o.Name != p.Name {
+			continue
+		}
+		usual, _ := q.mean(o, evidence.Range{End: during.Start})
+		mean, requests := q.mean(o, during)
+		covered += requests
+		expected += requests * usual
+		actual += requests * mean
+	}
+	_, requests := q.mean(p, during)
+	return covered >= minCoverage*requests && actual < minLoadGrowth*expected
+}
+
+// mean returns the mean of q in p during r, and the number of its requests. Both are 0 without counts.
+func (q quantity) mean(p *series.Prepared, r evidence.Range) (mean, requests float64) {
+	column := p.Values
+	if q.median {
+		column = p.P50
+	}
+	from, to := p.Bounds(r)
+	if from == to || len(p.Counts) == 0 || len(column) == 0 {
+		return 0, 0
+	}
+	return stat.Mean(column[from:to], p.Counts[from:to]), floats.Sum(p.Counts[from:to])
 }
 
 // withoutPeriodic removes the runs of a scheduled job: three in a row of similar size and length at

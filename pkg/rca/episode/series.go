@@ -17,14 +17,15 @@ func (f *finder) inSeries(prepared []series.Prepared) []Episode {
 	for _, p := range scanned(prepared) {
 		for q, t := range tracks(p) {
 			skipRampUp(p, t, f.traffic[p.Entity])
-			runs := t.Scan(f.known, func(r baseline.Run) bool { return f.isHarmless(p, t, r) })
+			followsMix := func(r baseline.Run) bool { return f.followsMix(p, q, t.Range(r)) }
+			runs := t.Scan(f.known, func(r baseline.Run) bool { return f.isHarmless(p, t, r) || followsMix(r) })
 			if !describesRequests(p) {
 				runs = withoutPeriodic(t, runs)
 			} else if t.Step >= baseline.MinDuration && len(p.Counts) > 0 && p.Source == evidence.Metrics {
 				// Distant samples would join consecutive faults that spans distinguish.
 				runs = slices.DeleteFunc(runs, func(r baseline.Run) bool { return f.activity.isTraced(p.Entity, t.Range(r)) })
 			}
-			runs = f.withDrift(p, t, runs)
+			runs = slices.DeleteFunc(f.withDrift(p, t, runs), followsMix)
 			found := f.episodes(p.Source, t, runs, q)
 			for i, r := range runs {
 				// An outage is never usual.
