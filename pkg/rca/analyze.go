@@ -1,6 +1,7 @@
 package rca
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -24,8 +25,10 @@ func Analyze(s *evidence.Snapshot, m Model, known ...incident.Known) []Incident 
 		Known:    withBaseline(known),
 		Stopped:  func(entity string, r evidence.Range) bool { return all.wasStopped(s, entity, r) },
 		Episodes: flow.Episodes(s),
-		Diagnose: func(w symptom.Window, focus []string) Diagnosis {
-			symptoms := observe(s, w, m)
+		Diagnose: func(w symptom.Window, focus, usual []string) Diagnosis {
+			symptoms := slices.DeleteFunc(observe(s, w, m), func(o symptom.Observation) bool {
+				return slices.Contains(usual, cmp.Or(o.Peer, o.Entity))
+			})
 			return rank.Rank(s, w, append(symptoms, all.explaining(s, w.Fault, symptoms).observations()...), focus, m)
 		},
 	})

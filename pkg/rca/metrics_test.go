@@ -1,9 +1,11 @@
 package rca
 
 import (
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"gonum.org/v1/gonum/floats"
@@ -115,4 +117,77 @@ func TestLoadRampIsNoIncident(t *testing.T) {
 		}
 	})
 	require.Empty(t, Analyze(s, Model{}))
+}
+
+// routes returns one hour of request metrics, and the same hour of two earlier days. The functions give
+// the requests per minute and the latency of each route of each service.
+func routes(of map[[2]string]func(today bool, minute int) (requests, latency float64)) *evidence.Snapshot {
+	const start, day = evidence.Time(1_700_000_000_000), 24 * time.Hour
+	random := rand.New(rand.NewPCG(1, 2))
+	keys := slices.SortedFunc(maps.Keys(of), func(a, b [2]string) int { return slices.Compare(a[:], b[:]) })
+	generate := func(lag time.Duration) (r evidence.Range, all []evidence.Series) {
+		r = evidence.Range{Start: start.Add(-lag), End: start.Add(time.Hour - lag)}
+		for _, key := range keys {
+			g := evidence.Series{
+				Entity: key[0], Source: evidence.Metrics, Name: "http.server.request.duration", Unit: "s",
+				Attributes: map[string]string{"http.route": key[1]},
+			}
+			for minute := 1; minute <= 60; minute++ {
+				requests, latency := of[key](lag == 0, minute)
+				g.Times = append(g.Times, r.Start.Add(time.Duration(minute)*time.Minute))
+				g.Values = append(g.Values, latency*(1+0.03*random.NormFloat64()))
+				g.Counts = append(g.Counts, requests)
+			}
+			all = append(all, g)
+		}
+		return r, all
+	}
+	s := &evidence.Snapshot{Complete: start.Add(time.Hour)}
+	s.Range, s.Series = generate(0)
+	for _, lag := range []time.Duration{day, 2 * day} {
+		e := evidence.Earlier{Lag: lag}
+		e.Range, e.Series = generate(lag)
+		s.Earlier = append(s.Earlier, e)
+	}
+	return s
+}
+
+func TestChangedMixOfRoutesIsNoIncident(t *testing.T) {
+	for slowdown, want := range map[float64]int{1: 0, 3: 1} {
+		s := routes(map[[2]string]func(bool, int) (float64, float64){
+			{"api", "/fast"}: func(today bool, minute int) (float64, float64) {
+				if today && minute > 40 {
+					return 10, 0.05 * slowdown
+				}
+				return 1000, 0.05
+			},
+			{"api", "/slow"}: func(today bool, minute int) (float64, float64) {
+				if today && minute > 40 {
+					return 100, 0.5 * slowdown
+				}
+				return 100, 0.5
+			},
+		})
+		require.Len(t, Analyze(s, Model{}), want)
+	}
+}
+
+func TestUsualJobIsNoCauseOfSimultaneousFault(t *testing.T) {
+	s := routes(map[[2]string]func(bool, int) (float64, float64){
+		{"job", "/"}: func(_ bool, minute int) (float64, float64) {
+			if minute > 40 {
+				return 600, 2
+			}
+			return 300, 0.1
+		},
+		{"pay", "/"}: func(today bool, minute int) (float64, float64) {
+			if today && minute > 40 {
+				return 300, 0.3
+			}
+			return 300, 0.1
+		},
+	})
+	incidents := Analyze(s, Model{})
+	require.Len(t, incidents, 1)
+	require.Equal(t, "pay", incidents[0].Diagnosis.Causes[0].Entity)
 }

@@ -24,9 +24,9 @@ type Input struct {
 	Known    []Known
 	// Stopped reports whether an entity was stopped on purpose in a range.
 	Stopped func(entity string, r evidence.Range) bool
-	// Diagnose explains a window, and prefers a fault that affects the entities in focus. Find calls
-	// it at most once per fault range.
-	Diagnose func(w symptom.Window, focus []string) rank.Diagnosis
+	// Diagnose explains a window, and prefers a fault that affects the entities in focus. It ignores
+	// the symptoms of the entities in usual. Find calls it at most once per fault range.
+	Diagnose func(w symptom.Window, focus, usual []string) rank.Diagnosis
 }
 
 // Diagnosed is an incident with its diagnosis.
@@ -131,6 +131,17 @@ func (f *finder) focus(r evidence.Range) []string {
 		return []string{e.Entity} // the pool belongs to the caller
 	}
 	return []string{location(during[0])}
+}
+
+// usualEntities returns the entities that deviate in r only as they did on earlier days.
+func (f *finder) usualEntities(r evidence.Range) (entities []string) {
+	during := func(e episode.Episode) bool { return e.Range.Overlaps(r) }
+	for _, e := range f.usual.filter(during) {
+		if !slices.ContainsFunc(f.significant.at(location(e)), during) {
+			entities = append(entities, location(e))
+		}
+	}
+	return entities
 }
 
 // knownRanges returns the times of the known incidents. An ongoing one lasts at least until the

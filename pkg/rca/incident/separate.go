@@ -182,7 +182,7 @@ func (f *finder) isHidden(g *group, active []*group) bool {
 }
 
 func (f *finder) diagnoseAgainst(fault, background evidence.Range) rank.Diagnosis {
-	d := f.Diagnose(symptom.Window{Fault: fault, Baseline: []evidence.Range{background}}, nil)
+	d := f.Diagnose(symptom.Window{Fault: fault, Baseline: []evidence.Range{background}}, nil, f.usualEntities(fault))
 	d.Concurrent = nil
 	return d
 }
@@ -293,7 +293,7 @@ func (f *finder) splitSimultaneous(g *group, others []*group) []*group {
 func (f *finder) faultsIn(r evidence.Range) []rank.Diagnosis {
 	d, ok := f.diagnoses[r]
 	if !ok {
-		d = f.Diagnose(f.window(r), f.focus(r))
+		d = f.Diagnose(f.window(r), f.focus(r), f.usualEntities(r))
 		f.diagnoses[r] = d
 	}
 	faults := append([]rank.Diagnosis{d}, d.Concurrent...)
