@@ -28,6 +28,8 @@ const (
 	cpuSaturation = 0.8
 	// memoryIncrease, in bytes, exceeds the young generation of a small heap.
 	memoryIncrease = 48 << 20
+	// memoryShare is the same as a part of the limit.
+	memoryShare = 0.25
 	// queueIncrease is a number of waiting messages or requests that one batch does not reach.
 	queueIncrease = 10
 	// resourceDuration exceeds the usual bursts of compilation, collection and flushing.
@@ -108,8 +110,10 @@ func (p *Prepared) effect(peers []float64) baseline.Effect {
 		e := effect(memoryFactor, max(memoryIncrease, usual/2*(memoryFactor-1)), baseline.MinDuration)
 		e.Leak = baseline.GrossFactor * memoryIncrease
 		return e
+	case p.Class == semantics.Memory && p.Unit == "1":
+		return effect(memoryFactor, memoryShare*max(1, p.Capacity), resourceDuration)
 	case p.Class == semantics.Memory:
-		return effect(memoryFactor, usual/2*(memoryFactor-1), resourceDuration)
+		return effect(memoryFactor, max(usual/2*(memoryFactor-1), memoryShare*p.Capacity), resourceDuration)
 	case p.Class == semantics.Lag, p.Class == semantics.Pool:
 		return effect(baseline.GrossFactor, queueIncrease, baseline.MinDuration)
 	}

@@ -170,6 +170,14 @@ func (o *observer) test(p, reference *Prepared, direction semantics.Direction) (
 			s.Before = reciprocal(s.Before, column)
 			s.During = reciprocal(s.During, column)
 		}
+		const rounding = 1e-9 // of the logarithms in which levels are estimated
+		if math.Abs(s.Before) < rounding*math.Abs(s.During) {
+			s.Before = 0
+		}
+		if limit := p.Effect.Saturated; limit > 0 && s.Before < limit {
+			// Usage cannot rise beyond a limit, so reaching it is a symptom however noisy the baseline is.
+			s.Strength = max(s.Strength, min(1, (s.During-limit)/(p.Capacity-limit)))
+		}
 		s.Strength *= p.Support(o.window.Fault)
 		if math.Abs(s.During-s.Before) < p.MinChange || p.hasSpareCPU(s.Before, s.During) {
 			s.Strength = 0
@@ -285,6 +293,9 @@ func (r result) observation(instances []string) symptom.Observation {
 		Kind: r.Kind, Entity: r.Entity, Peer: r.Peer, Instances: instances,
 		Strength: r.Strength, Score: r.Score, Before: r.Before, During: r.During, Unit: r.Unit,
 		Statement: r.statement(instances), Series: &r.Series, Guessed: r.Signal == "" && r.Metric != "" && r.Guessed(),
+	}
+	if smallest := r.Effect.Increase; smallest > 0 && r.Harmful == semantics.Up {
+		o.Effect = (r.During - r.Before) / smallest
 	}
 	if r.Strength >= present {
 		o.Onset = r.Onset

@@ -31,7 +31,12 @@ func (p *Prepared) Support(r evidence.Range) float64 {
 		return 1
 	}
 	perPoint := min(baseline.Interval(p.Times), max(time.Minute, baseline.Interval(p.load.Times)))
-	rate := stat.Mean(p.load.Values[from:to], nil) / p.load.period().Seconds()
+	rate := stat.Mean(p.load.Values[from:to], nil)
+	// Very slow requests complete late or not at all, so the traffic before r shows how many were made.
+	if before := stat.Mean(p.load.Values[max(0, 2*from-to):from+1], nil); before > baseline.GrossFactor*rate {
+		rate = before
+	}
+	rate /= p.load.period().Seconds()
 	requests := rate * perPoint.Seconds() * float64(pointsIn(&p.Series, r))
 	return min(baseline.Exceeds(requests, minRequests), baseline.Exceeds(requests*p.decidingShare(r), minEvents))
 }

@@ -78,6 +78,8 @@ type Observation struct {
 	// Score is the size of the deviation in robust standard deviations. It does not depend on units
 	// and does not saturate. For CriticalPath and ErrorOrigin it is the entity's share, 0 to 1.
 	Score float64
+	// Effect is the change as a multiple of the smallest one that matters, or 0 if that is unknown.
+	Effect float64
 	// Before and During are typical values in Unit.
 	Before, During float64
 	Unit           string
