@@ -1,6 +1,9 @@
 package entity
 
-import "strings"
+import (
+	"regexp"
+	"strings"
+)
 
 // UnknownService is the name of the service of a resource that identifies none.
 const UnknownService = "unknown_service"
@@ -78,4 +81,26 @@ func cutTag(s, tag string) (before, after string) {
 		}
 	}
 	return s, ""
+}
+
+// unidentifiedPattern matches the names that Unidentified returns.
+var unidentifiedPattern = regexp.MustCompile(`^unidentified (?:\w+ )?dependency of (.+)$`)
+
+// Unidentified returns the ID of a dependency that telemetry does not name, such as "unidentified mongo
+// dependency of profile". caller is the ID of the service that uses it. product is one word or empty.
+func Unidentified(caller, product string) string {
+	s := ParseService(caller)
+	s.Name = "unidentified " + strings.TrimSpace(product+" dependency of") + " " + s.Name
+	return s.ID()
+}
+
+// Identified returns the caller of an unidentified dependency, and any other ID unchanged.
+func Identified(id string) string {
+	s := ParseService(id)
+	match := unidentifiedPattern.FindStringSubmatch(s.Name)
+	if match == nil {
+		return id
+	}
+	s.Name = match[1]
+	return s.ID()
 }

@@ -1,6 +1,7 @@
 package incident
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -338,9 +339,10 @@ func (f *finder) initialCause(g *group) string {
 	return causeOf(f.closestFault(g, g.opening))
 }
 
+// causeOf returns the entity or the node that caused d, or "".
 func causeOf(d rank.Diagnosis) string {
 	if len(d.Causes) == 0 {
 		return ""
 	}
-	return d.Causes[0].Entity
+	return cmp.Or(d.Causes[0].Node, d.Causes[0].Entity)
 }

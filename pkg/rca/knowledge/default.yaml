@@ -6,13 +6,13 @@ symptoms:
   - {name: call_latency, description: slow incoming calls, weight: 1, induced_by: [dependency, load, stall]}
   - {name: errors, description: failed requests, weight: 1, induced_by: [dependency, load]}
   - {name: call_errors, description: failed incoming calls, weight: 1, induced_by: [dependency, load]}
-  - {name: error_logs, description: new error logs, weight: 0.8, induced_by: [dependency, load]}
+  - {name: error_logs, description: new error logs, weight: 1, induced_by: [dependency, load]}
   - {name: pool_wait, description: waits for connections, weight: 1, induced_by: [dependency, load]}
   - {name: lag, description: delayed messages, weight: 1, induced_by: [dependency, load]}
-  - {name: retries, description: repeated calls, weight: 0.5, induced_by: [dependency, load]}
-  - {name: metric, description: an unusual metric, weight: 0.4, induced_by: [dependency, load]}
-  - {name: traffic_up, description: increased traffic, weight: 0.2, induced_by: [dependency, load]}
-  - {name: traffic_down, description: decreased traffic, weight: 0.2, induced_by: [dependency, load, stall]}
+  - {name: retries, description: repeated calls, weight: 1, induced_by: [dependency, load]}
+  - {name: metric, description: an unusual metric, weight: 1, induced_by: [dependency, load]}
+  - {name: traffic_up, description: increased traffic, weight: 1, induced_by: [dependency, load]}
+  - {name: traffic_down, description: decreased traffic, weight: 1, induced_by: [dependency, load, stall]}
 
   # Symptoms that locate a fault.
   - {name: self_time, description: increased self time, weight: 1, induced_by: [load]}
@@ -21,20 +21,19 @@ symptoms:
   - {name: own_errors, description: errors without a failed call, weight: 1, induced_by: [load]}
   - {name: error_origin, description: errors that originate in the entity, weight: 1, induced_by: [load]}
   - {name: unanswered, description: unanswered calls, weight: 1, induced_by: [load]}
-  - {name: silence, description: missing telemetry, weight: 1.5}
-  - {name: cpu, description: high CPU usage, weight: 1.3, induced_by: [load]}
+  - {name: silence, description: missing telemetry, weight: 1}
+  - {name: cpu, description: high CPU usage, weight: 1, induced_by: [load]}
   - {name: memory, description: high memory usage, weight: 1, induced_by: [load]}
-  - {name: disk, description: high disk usage, weight: 0.8, induced_by: [load]}
+  - {name: disk, description: high disk usage, weight: 1, induced_by: [load]}
   - {name: network, description: packet loss or delay, weight: 1, induced_by: [load]}
-  - {name: code_path, description: a changed span or log sequence, weight: 1.3, induced_by: [load]}
-  - {name: lost_context, description: broken traces, weight: 2}
+  - {name: code_path, description: a changed span or log sequence, weight: 1, induced_by: [load]}
+  - {name: lost_context, description: broken traces, weight: 1}
 
   # Symptoms that are derived from other symptoms and from changes.
   - {name: amplification, description: retries that multiply the load on a dependency, weight: 1}
   - {name: held_connections, description: long calls that hold connections, weight: 1, induced_by: [load, stall]}
   - {name: stalls, description: a process that is blocked or not scheduled, weight: 1, induced_by: [load]}
   - {name: precedence, description: series that predict those of other entities, weight: 1, induced_by: [dependency, load, stall]}
-  - {name: cpu_surge, description: a large increase of CPU usage}
   - {name: some_instances, description: symptoms confined to some instances}
   - {name: one_node, description: symptoms of several services on one node, weight: 1}
   - {name: new_version, description: symptoms that came with a new version, weight: 1}
@@ -272,7 +271,7 @@ faults:
     entities: [service]
     required: [[code_path]]
     expected: {code_path: 0.95, error_logs: 0.3}
-    contradicting: [lost_context, cpu_surge]
+    contradicting: [lost_context, cpu]
     why: '{entity} skips or adds steps compared with its usual requests.'
     next_steps:
       - Compare a trace of {entity} with one from before the incident.
@@ -289,12 +288,12 @@ faults:
       - Check the propagators of {entity} and any proxy that could remove the traceparent header.
 
   - kind: dns_failure
-    title: DNS lookups for {entity} fail
+    title: 'DNS lookups fail: {entity}'
     required: [[dns_errors]]
     contradicting: [silence] # service discovery removes the name of a stopped service
     why: DNS lookups fail, so the calls are never sent.
     next_steps:
-      - Check the resolver that the error names. If other names also fail, the fault is in DNS and not in {entity}.
+      - Check that the resolver is running and reachable, and whether it answers for other names.
       - Check that the name is spelled correctly and that its record exists.
 
   - kind: tls_failure

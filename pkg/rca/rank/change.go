@@ -210,28 +210,6 @@ func (a *analysis) reportChanges(cause *node) []Change {
 	return changes
 }
 
-// attributeNewDestination blames a caller that was changed or restarted and then began to call a
-// failing address that it had not called before. Its previous callee is idle, not down.
-func (a *analysis) attributeNewDestination(n *node) {
-	if !a.changedAtOnset(n) {
-		return
-	}
-	for _, callee := range n.callees {
-		origin := callee.find(symptom.ErrorOrigin)
-		if !origin.present() || callee.Kind == evidence.Service || a.callStats(callee).expected > 0 {
-			continue
-		}
-		o := derived(n, symptom.ErrorOrigin, "Calls from %s to %s fail.", n.name(), callee.name())
-		o.ErrorText, o.TraceIDs = origin.ErrorText, origin.TraceIDs
-		a.addFinding(n, o)
-		a.addFinding(n, derived(n, newConfig, "%s began to call the new address %s when it was restarted or changed.", n.name(), callee.name()))
-		callee.dismiss(impactKinds...)
-		for _, previous := range n.callees {
-			previous.dismiss(symptom.Silence)
-		}
-	}
-}
-
 // changedAtOnset reports whether n was changed or restarted when the fault began.
 func (a *analysis) changedAtOnset(n *node) bool {
 	return slices.ContainsFunc(a.snapshot.Changes, func(c evidence.Change) bool {

@@ -58,9 +58,6 @@ func (t typeModel) classify(n *node) {
 	if len(mechanisms) > 0 {
 		n.mechanism = t.mostProbable(n, mechanisms)
 	}
-	if n.rejects {
-		n.mechanism.probability *= rejectionConfidence
-	}
 	if len(triggers) > 0 {
 		n.trigger = t.mostProbable(n, triggers)
 		n.trigger.probability *= n.defining(n.trigger.fault)[0].Strength
@@ -74,6 +71,8 @@ func objection(base *knowledge.Base, f *knowledge.Fault, n *node) string {
 			return fmt.Sprintf("No data shows %s.", base.Symptom(group[0]).Description)
 		} else if !found.present() {
 			return fmt.Sprintf("The data does not support %s as the reason. %s", found.definition.Description, found.Statement)
+		} else if found.sideEffect {
+			return fmt.Sprintf("Another symptom explains the %s.", found.definition.Description)
 		}
 	}
 	if found := n.find(f.Contradicting...); found.present() {

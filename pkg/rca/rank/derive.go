@@ -3,8 +3,6 @@ package rank
 import (
 	"cmp"
 	"fmt"
-	"maps"
-	"math"
 	"slices"
 	"strings"
 
@@ -17,7 +15,6 @@ const (
 	amplification   symptom.Kind = "amplification"
 	heldConnections symptom.Kind = "held_connections"
 	stalls          symptom.Kind = "stalls"
-	cpuSurge        symptom.Kind = "cpu_surge"
 	precedence      symptom.Kind = "precedence"
 	someInstances   symptom.Kind = "some_instances"
 	oneNode         symptom.Kind = "one_node"
@@ -40,7 +37,7 @@ func derived(n *node, kind symptom.Kind, format string, args ...any) symptom.Obs
 // deriveRetries infers retries from rates if no trace shows them: most calls to a callee fail, and it
 // receives more of them although the traffic of n is unchanged.
 func (a *analysis) deriveRetries(n *node) {
-	if n.find(symptom.Retries) != nil || !n.lacks(symptom.TrafficUp) {
+	if n.Kind != evidence.Service || n.find(symptom.Retries) != nil || !n.lacks(symptom.TrafficUp) {
 		return
 	}
 	for _, callee := range n.callees {
@@ -90,13 +87,6 @@ func (a *analysis) deriveStalls(n *node) {
 	}
 }
 
-// deriveCPUSurge recognizes an increase of CPU usage that is too large to be a side effect.
-func (a *analysis) deriveCPUSurge(n *node) {
-	if cpu := n.find(symptom.CPU); cpu.present() && cpu.Score >= independentScore {
-		a.addFinding(n, derived(n, cpuSurge, "The CPU usage of %s is far above its usual range.", n.name()))
-	}
-}
-
 // confinement returns the instances to which the main symptoms of n are confined, if any.
 func (n *node) confinement() []string {
 	var confined *finding
@@ -113,7 +103,7 @@ func (n *node) confinement() []string {
 			widespread = max(widespread, f.evidence())
 		}
 	}
-	if confined == nil || confined.size < math.Log1p(minConfinedScore/noiseScore) || confined.evidence() < widespread*redundancy {
+	if confined == nil || confined.Score < minConfinedScore || confined.evidence() < widespread/2 {
 		return nil
 	}
 	return confined.Instances
@@ -144,38 +134,4 @@ func common(instances []evidence.Instance, field func(evidence.Instance) string)
 		return ""
 	}
 	return field(instances[0])
-}
-
-// deriveNodes implicates a node if most of its services, and at least two, have symptoms of their own
-// only there. Two services could have independent faults, so one of them must then be healthy on
-// another node.
-func (a *analysis) deriveNodes() {
-	residents, affected := map[string]int{}, map[string][]*node{}
-	healthyElsewhere := map[string]bool{}
-	for _, n := range a.nodes {
-		hosts := map[string]bool{}
-		for _, i := range n.Instances {
-			hosts[i.Host] = true
-		}
-		delete(hosts, "")
-		for host := range hosts {
-			residents[host]++
-		}
-		host := common(a.affectedInstances(n), func(i evidence.Instance) string { return i.Host })
-		if host != "" && slices.ContainsFunc(n.present(), (*finding).local) {
-			affected[host] = append(affected[host], n)
-			healthyElsewhere[host] = healthyElsewhere[host] || n.has(someInstances) && len(hosts) > 1
-		}
-	}
-	for _, host := range slices.Sorted(maps.Keys(affected)) {
-		count := len(affected[host])
-		onlyAffectedNode := count > 2 && len(affected) == 1 && len(residents) > 1
-		if count < 2 || 2*count <= residents[host] || !healthyElsewhere[host] && !onlyAffectedNode {
-			continue
-		}
-		for _, n := range affected[host] {
-			n.host = host
-			a.addFinding(n, derived(n, oneNode, "%d of the %d services on %s have symptoms only on that node.", count, residents[host], host))
-		}
-	}
 }

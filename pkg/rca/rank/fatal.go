@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
-	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
@@ -25,7 +24,7 @@ func (a *analysis) exitLog(n *node) (text string) {
 	recent := evidence.Range{Start: a.window.Fault.Start.Add(-exitMargin), End: a.window.Fault.End}
 	var exit evidence.Time // errors count until then, and not at all if n may be running
 	switch {
-	case n.has(symptom.Kind(knowledge.CrashLoop)):
+	case n.has(crashLoop):
 		recent.Start, exit = a.window.Fault.Start.Add(-crashLoopMargin), recent.End
 	case n.has(symptom.Silence):
 		exit = max(a.window.Fault.Start, n.find(symptom.Silence).Onset).Add(exitMargin)

@@ -1,44 +1,75 @@
 package rank
 
 import (
-	"math"
 	"slices"
 
 	"github.com/triflow/triflow/pkg/rca/causalgraph"
+	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/knowledge"
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
-// Probabilities that the symptoms of a caller come from a fault at or below one of its callees.
+// Probabilities that the symptoms of an entity come from a fault of another.
 const (
-	// maxPropagation applies if the symptoms of the callee fully account for those of the caller.
+	// maxPropagation applies if the symptoms of a callee fully account for those of its caller, which
+	// may still have a fault of its own.
 	maxPropagation = 0.95
-	// crossPropagation applies if delays become errors (timeouts) or errors become delays (retries).
-	crossPropagation = 0.5
-	// blindPropagation applies if the requests of either entity are not measured.
-	blindPropagation = 0.5
+	// evenOdds applies if delays become errors (timeouts), errors become delays (retries), or the
+	// requests of either entity are not measured.
+	evenOdds = 0.5
+	// assumedEdge applies if the dependencies of an entity are unknown. Entities that become abnormal
+	// together are usually related.
+	assumedEdge = 0.8
+	// missingEdge applies if metrics name other dependencies of the entity. They often name one service
+	// differently as a peer and as a sender.
+	missingEdge = 0.2
 	// minPropagation is the probability below which the causal graph has no edge.
 	minPropagation = 0.01
 )
 
-// shortTimeoutSeconds is the lower end of common timeouts. Much smaller delays do not cause errors.
-const shortTimeoutSeconds = 1.0
+// Delays from which requests time out: the lower end of common timeouts, which are also an order of
+// magnitude above the usual latency.
+const shortTimeoutSeconds, timeoutSlowdown = 1, 10
 
 // connect builds the causal graph and searches it backwards from every candidate.
 func (a *analysis) connect() {
 	var edges []causalgraph.Edge
-	for _, caller := range a.nodes {
-		for _, callee := range caller.callees {
-			if p := math.Pow(propagation(callee, caller), 1/a.Weights[Graph]); p >= minPropagation {
-				edges = append(edges, causalgraph.Edge{Cause: callee.ID, Effect: caller.ID, Strength: p})
+	add := func(cause, effect *node, p float64) {
+		if p >= minPropagation {
+			edges = append(edges, causalgraph.Edge{Cause: cause.ID, Effect: effect.ID, Strength: p})
+		}
+	}
+	for _, n := range a.nodes {
+		for _, callee := range n.callees {
+			add(callee, n, propagation(callee, n))
+		}
+		for _, i := range n.Instances {
+			if host := a.byID[i.Host]; host != nil && host != n {
+				add(host, n, evenOdds*host.exhaustion())
 			}
 		}
 	}
 	a.graph = causalgraph.New(edges)
+	a.traced = slices.ContainsFunc(a.candidates, (*node).traced)
 	for _, n := range a.candidates {
+		n.induced = n.inducedCallees()
 		n.upstreamOf = map[*node]float64{}
-		for _, cause := range a.graph.Causes(n.ID) {
-			n.upstreamOf[a.byID[cause.Name]] = cause.Strength
+		n.outsideGraph = !n.connected() || !a.traced
+		for _, cause := range a.candidates {
+			if n.outsideGraph && cause != n {
+				n.upstreamOf[cause] = assumedPropagation(cause, n)
+				n.inherited = max(n.inherited, n.upstreamOf[cause]*cause.localFault())
+			}
+		}
+		for _, c := range a.graph.Causes(n.ID) {
+			n.upstreamOf[a.byID[c.Name]] = max(n.upstreamOf[a.byID[c.Name]], c.Strength)
+		}
+		for _, cause := range a.candidates {
+			for _, member := range a.candidates {
+				if member.host != "" && member.host == cause.host {
+					n.upstreamOf[cause] = max(n.upstreamOf[cause], n.upstreamOf[member])
+				}
+			}
 		}
 	}
 }
@@ -46,42 +77,83 @@ func (a *analysis) connect() {
 // propagation returns the degree, 0 to 1, to which the symptoms of a callee account for those of its
 // caller.
 func propagation(callee, caller *node) float64 {
-	if callee.has(symptom.Silence) || callee.badState() != nil {
+	if callee.has(symptom.Silence) || callee.badState() != nil || callee.find(newVersion).strength() == 1 {
 		return 1
 	}
-	if callee.find(slowKinds...) == nil && callee.find(failureKinds...) == nil && !callee.has(symptom.CodePath) {
-		return blindPropagation
+	if !callee.measured() {
+		return evenOdds
 	}
-	delay := strength(callee.find(slowKinds...)) * delayCoverage(callee, caller)
-	failure := strength(callee.find(failureKinds...))
-	wrongResult := strength(callee.find(symptom.CodePath, symptom.ErrorLogs))
-
-	slow := caller.find(slowKinds...).evidence()
-	failing := max(caller.find(failureKinds...).evidence(), caller.find(symptom.ErrorLogs).evidence())
-	if slow+failing == 0 {
-		return blindPropagation * max(delay, failure, wrongResult)
+	// A caller can multiply the harm per request by at most the ratio of the request rates.
+	calls := 1.0
+	if caller.harm.rate > 0 {
+		calls = max(1, callee.harm.rate/caller.harm.rate)
 	}
-	timeouts := crossPropagation * delay * share(callee.addedSeconds(slowKinds...), shortTimeoutSeconds)
-	explained := slow*max(delay, crossPropagation*failure) + failing*max(failure, wrongResult, timeouts)
-	return explained / (slow + failing)
+	added := callee.addedSeconds(slowKinds...)
+	delay := callee.find(slowKinds...).strength() * coverage(calls*added, caller.addedSeconds(symptom.Latency))
+	failure := callee.find(failureKinds...).strength() * coverage(calls*callee.harm.failures, caller.harm.failures)
+	wrongResult := callee.find(symptom.CodePath, symptom.ErrorLogs).strength()
+	if caller.harm.total() == 0 {
+		return evenOdds * max(delay, failure, wrongResult)
+	}
+	timeouts := evenOdds * delay * share(added, shortTimeoutSeconds) * share(callee.harm.slowdown, timeoutSlowdown)
+	explained := caller.harm.slow*max(delay, evenOdds*failure) + caller.harm.failing*max(failure, wrongResult, timeouts)
+	return explained / caller.harm.total()
 }
 
-// delayCoverage compares the added latency of a callee with that of its caller. The result falls
-// steeply, because a caller rarely multiplies a delay by calling many times in sequence.
-func delayCoverage(callee, caller *node) float64 {
-	coverage := share(callee.addedSeconds(slowKinds...), caller.addedSeconds(symptom.Latency))
-	return coverage * coverage
+// coverage compares an increase in a callee with that in its caller. It falls steeply, because a small
+// increase is no reason for a large one.
+func coverage(callee, caller float64) float64 {
+	return share(callee, caller) * share(callee, caller)
 }
 
-func strength(f *finding) float64 {
-	if f == nil {
+// assumedPropagation is like propagation for two entities without a known path between them. A host
+// explains only what runs on it.
+func assumedPropagation(cause, n *node) float64 {
+	if cause.Kind == evidence.Host || slices.Contains(cause.descendants(), n) {
 		return 0
 	}
-	return f.Strength
+	// Requests that fail at their usual latency do not wait for the cause.
+	if n.has(failureKinds...) && n.lacks(slowKinds...) && cause.lacks(failureKinds...) && !cause.has(symptom.CodePath, symptom.ErrorLogs, symptom.Silence) {
+		return 0
+	}
+	p := cause.exhaustion()
+	if cause.measured() || cause.has(symptom.Silence, symptom.ErrorLogs) {
+		p = max(p, propagation(cause, n))
+	}
+	if cause.connected() && len(n.callees) > 0 {
+		return missingEdge * p
+	}
+	return assumedEdge * p
 }
 
-// induced returns the callees in which a fault of n induces symptoms.
-func (n *node) induced() []*node {
+// exhaustion returns the probability that n lacks a resource. That can affect its callers without
+// showing in its own request metrics, which omit the time before a request is accepted.
+func (n *node) exhaustion() float64 { return min(1, n.find(resourceKinds...).value()) }
+
+// localFault returns the strength of the strongest symptom of n that no dependency could explain.
+func (n *node) localFault() (strength float64) {
+	for _, f := range n.findings {
+		if f.local() && f.evidence() > 0 && !n.tracesRefute(f) {
+			strength = max(strength, f.Strength)
+		}
+	}
+	return strength
+}
+
+// measured reports whether there is data on the requests of n.
+func (n *node) measured() bool {
+	return n.find(slowKinds...) != nil || n.find(failureKinds...) != nil || n.has(symptom.CodePath)
+}
+
+// traced reports whether any symptom of n comes from spans or logs.
+func (n *node) traced() bool {
+	return slices.ContainsFunc(n.present(), func(f *finding) bool {
+		return len(f.TraceIDs) > 0 || f.Series != nil && f.Series.Source != evidence.Metrics
+	})
+}
+
+// inducedCallees returns the callees in which a fault of n induces symptoms.
+func (n *node) inducedCallees() []*node {
 	switch n.mechanism.fault.Induces {
 	case knowledge.EffectLoad:
 		return n.descendants()

@@ -3,7 +3,6 @@ package rank
 import (
 	"cmp"
 	"maps"
-	"math"
 	"slices"
 
 	"github.com/triflow/triflow/pkg/rca/knowledge"
@@ -12,18 +11,10 @@ import (
 
 const (
 	maxCauses = 5
-	// temperature flattens the posterior, which is too sharp because the symptoms of different
-	// entities are not independent (Guo et al. 2017).
-	temperature = 1.3
 	// maxConfidence allows for faults that the model does not describe.
 	maxConfidence = 0.98
-	// negligibleProbability is that of a single candidate without any evidence.
-	negligibleProbability = 1.0 / (1 + unlistedPrior)
-	// distinctSurprise is the evidence of a deviation of about three times the noise.
-	distinctSurprise = 1.4
-	// independentSurprise is the unexplained evidence that a further fault needs, about that of two
-	// clear symptoms.
-	independentSurprise = 4.0
+	// independentEvidence is what a further fault needs: about that of two clear symptoms.
+	independentEvidence = 4
 	// independentScore exceeds the deviations that a fault causes in others by sharing a machine.
 	independentScore = 100
 )
@@ -31,13 +22,15 @@ const (
 // hypothesis is a candidate as the cause of one fault.
 type hypothesis struct {
 	*node
+	features    Features
 	probability float64
-	// affected lists the candidates whose symptoms the cause explains, sorted by ID.
+	// affected lists the candidates whose symptoms the cause explains, sorted by ID. It and explained
+	// are set for the first maxCauses of a ranking.
 	affected  []*node
 	explained findingSet
 }
 
-// ranking has the most probable causes of one fault, in descending order. It is not empty.
+// ranking has the causes of one fault, most probable first. It is not empty.
 type ranking []hypothesis
 
 // coverage returns the number of entity IDs in focus that the first cause affects.
@@ -97,18 +90,23 @@ func countUnchanged(faults []ranking) (count int) {
 
 // negligible reports whether h rests on a small deviation that has no effect on requests.
 func (h hypothesis) negligible() bool {
-	return h.probability < negligibleProbability && h.mechanism.fault.Kind == knowledge.Unknown &&
+	return h.mechanism.fault.Kind == knowledge.Unknown && !h.deviatesBy(clearScore) &&
 		!slices.ContainsFunc(h.affected, func(n *node) bool { return !n.lacks(impactKinds...) })
 }
 
 // indistinct reports whether h is improbable and has only deviations that healthy systems also show.
 func (h hypothesis) indistinct() bool {
-	return h.probability < negligibleProbability &&
-		!slices.ContainsFunc(h.present(), func(f *finding) bool { return f.evidence() >= distinctSurprise })
+	return h.probability < likelyConfidence && !h.deviatesBy(halfScore)
 }
 
-// independent reports whether h is a fault of its own. It requires a call graph and spans; see
-// disjointFrom for metrics.
+// deviatesBy reports whether a symptom other than traffic reaches a score.
+func (n *node) deviatesBy(score float64) bool {
+	return slices.ContainsFunc(n.present(), func(f *finding) bool {
+		return f.isShare() || f.Score >= score && f.Kind != symptom.TrafficUp && f.Kind != symptom.TrafficDown
+	})
+}
+
+// independent reports whether h is a fault of its own. It requires a bad state, or a call graph and spans.
 func (h hypothesis) independent(explained findingSet) bool {
 	if state := h.badState(); state != nil && !explained[state] {
 		return true
@@ -119,16 +117,33 @@ func (h hypothesis) independent(explained findingSet) bool {
 	located := slices.ContainsFunc(h.present(), func(f *finding) bool {
 		// Among many simultaneous faults, each has only a small share of the errors.
 		afterChange := h.changed() && f.Kind == symptom.OwnErrors && f.Score >= clearScore
-		return !explained[f] && (f.locatesFault() || afterChange)
+		return !explained[f] && (f.locatesFault() && !h.tracesRefute(f) || afterChange)
 	})
-	return located && h.surprise(func(f *finding) bool { return !explained[f] }) >= independentSurprise
+	rest := h.without(explained)
+	local := slices.DeleteFunc(rest.present(), func(f *finding) bool { return !f.local() })
+	return located && local[0].evidence()+rest.measureHarm().total() >= independentEvidence
+}
+
+// disjointFrom reports whether metrics show that h and the cause of each fault cannot be victims of
+// each other: one is only slow, and the other has many errors at its usual latency.
+func (h hypothesis) disjointFrom(faults []ranking) bool {
+	separate := func(slow, failing *node) bool {
+		onlySlow := slow.has(symptom.Latency) && slow.lacks(failureKinds...)
+		onlyFailing := failing.has(symptom.Errors) && failing.find(symptom.Errors).Score >= independentScore && failing.lacks(slowKinds...)
+		// A caller that retries failed calls is also slow without errors.
+		unrelated := slow.exhaustion() >= presentStrength || slow.connected() && failing.connected() && !slices.Contains(slow.descendants(), failing)
+		return slow.outsideGraph && failing.outsideGraph && onlySlow && onlyFailing && unrelated
+	}
+	return !slices.ContainsFunc(faults, func(r ranking) bool { return !separate(h.node, r[0].node) && !separate(r[0].node, h.node) })
 }
 
 // locatesFault reports whether the finding shows that requests are harmed in its entity.
 func (f *finding) locatesFault() bool {
 	switch f.Kind {
-	case symptom.CriticalPath, symptom.ErrorOrigin, symptom.Unanswered:
+	case symptom.Unanswered:
 		return true
+	case symptom.CriticalPath, symptom.ErrorOrigin:
+		return f.Score >= 1.0/(maxFaults+1)
 	case symptom.SelfTime, symptom.Transit, symptom.OwnErrors:
 		// A much larger fault can take almost all of the critical path or of the errors.
 		return f.Score >= independentScore
@@ -139,14 +154,17 @@ func (f *finding) locatesFault() bool {
 // locate ranks the candidates as the cause of the findings that are not yet explained.
 func (a *analysis) locate(explained findingSet) ranking {
 	network := a.newCauseNetwork(explained)
-	probabilities := calibrate(network.posterior())
+	features := a.features(explained)
+	probabilities := network.posterior(features, a.Weights)
 	order := a.mergeByHost(probabilities)
 	slices.SortStableFunc(order, func(i, j int) int { return cmp.Compare(probabilities[j], probabilities[i]) })
 	var r ranking
-	for _, i := range order[:min(len(order), maxCauses)] {
-		h := hypothesis{node: a.candidates[i], probability: maxConfidence * probabilities[i], explained: findingSet{}}
-		for j, role := range network.rolesGiven(i) {
-			h.explain(a.candidates[j], role)
+	for _, i := range order {
+		h := hypothesis{node: a.candidates[i], features: features[i], probability: maxConfidence * probabilities[i], explained: findingSet{}}
+		if len(r) < maxCauses {
+			for j, role := range network.rolesGiven(i) {
+				h.explain(a.candidates[j], role)
+			}
 		}
 		slices.SortFunc(h.affected, compareIDs)
 		r = append(r, h)
@@ -174,17 +192,10 @@ func (h *hypothesis) explain(n *node, r role) {
 	}
 	h.affected = append(h.affected, n)
 	for _, f := range n.findings {
-		if r.explains(f) {
+		if r.explains(f) || n.waiting {
 			h.explained[f] = true
 		}
 	}
-}
-
-func calibrate(posterior []float64) []float64 {
-	for i, p := range posterior {
-		posterior[i] = math.Pow(p, 1/temperature)
-	}
-	return normalize(posterior)
 }
 
 // restrictCandidates removes the candidates on which no entity in focus depends. An entity that is not

@@ -3,6 +3,7 @@ package rank
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/triflow/triflow/pkg/entity"
@@ -11,8 +12,20 @@ import (
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
-// presentStrength is the strength from which a symptom counts as present.
-const presentStrength = 0.5
+const (
+	// presentStrength is the strength from which a symptom counts as present.
+	presentStrength = 0.5
+	// minStrength is the strength below which a symptom does not make an entity a candidate.
+	minStrength = 0.2
+	// noiseScore is the deviation score that healthy series reach.
+	noiseScore = 3.0
+	// clearScore is the score of a clear symptom that has no magnitude, such as a deploy.
+	clearScore = 30.0
+	// maxScore bounds the evidence of a series whose baseline is almost constant.
+	maxScore = 1e5
+	// minorWeight places changes of traffic and of unknown metrics after the other symptoms.
+	minorWeight = 0.25
+)
 
 // Groups of symptoms with a similar meaning.
 var (
@@ -34,12 +47,22 @@ type node struct {
 	calls map[*node][]*finding
 	// version and host are the version and the node that the symptoms implicate, if any.
 	version, host string
-	// rejects is true if the entity causes errors by rejecting calls.
-	rejects bool
+	// doubt, if set, is the check without which the entity is at most a likely cause.
+	doubt string
+	// waiting is true if the entity has stopped because of a dependency.
+	waiting bool
 	// coincident is true if only timing connects a configuration change with the symptoms.
 	coincident bool
 
+	harm harm
+	// inherited is the share of the harm that the dependencies of the entity account for.
+	inherited float64
+
 	// The remaining fields are set for candidates.
+	// outsideGraph is true if no traces show the dependencies of the entity.
+	outsideGraph bool
+	// induced has the callees in which a fault of the entity would induce symptoms.
+	induced   []*node
 	mechanism typeResult
 	// trigger.fault is nil unless the origin of the mechanism is known.
 	trigger typeResult
@@ -51,23 +74,43 @@ type node struct {
 type finding struct {
 	symptom.Observation
 	definition *knowledge.Symptom
-	// weight is the product of the weights of the symptom and of its method.
-	weight float64
-	// size is the negative log probability of such a deviation in a healthy entity.
-	size float64
-	// surprise is the evidence that the finding adds to the stronger findings of its entity, as a
-	// log-likelihood ratio.
-	surprise float64
+	// sideEffect is true if the finding locates the fault but does not show its type.
+	sideEffect bool
 }
 
-func (f *finding) present() bool { return f != nil && f.Strength >= presentStrength }
+func (f *finding) present() bool { return f.strength() >= presentStrength }
 
-// evidence returns the log-likelihood ratio of the finding on its own, or 0 for nil.
+// strength returns 0 for nil.
+func (f *finding) strength() float64 {
+	if f == nil {
+		return 0
+	}
+	return f.Strength
+}
+
+// evidence returns the negative log probability of the finding in a healthy entity, or 0 for nil.
+// Telemetry has heavy tails, so that probability is taken to fall in proportion to the score.
 func (f *finding) evidence() float64 {
 	if f == nil {
 		return 0
 	}
-	return f.weight * f.Strength * f.size
+	size := math.Log1p(min(f.Score, maxScore) / noiseScore)
+	if f.isShare() {
+		size = math.Log1p(clearScore/noiseScore) * min(f.Score, 1)
+	} else if featureOf(f.definition) == Other {
+		size *= minorWeight
+	}
+	return f.definition.Weight * f.Strength * size
+}
+
+// isShare reports whether the score of f is a share instead of a deviation.
+func (f *finding) isShare() bool {
+	return f.Kind == symptom.CriticalPath || f.Kind == symptom.ErrorOrigin
+}
+
+// describesUnnamedCallee reports whether f is about the calls that its entity makes, without a peer.
+func (f *finding) describesUnnamedCallee() bool {
+	return f.Peer == "" && slices.Contains(calleeKinds, f.Kind)
 }
 
 func (f *finding) inducedBy(e knowledge.Effect) bool {
@@ -120,6 +163,33 @@ func (n *node) present() []*finding {
 	present := slices.DeleteFunc(slices.Clone(n.findings), func(f *finding) bool { return !f.present() })
 	slices.SortFunc(present, compareFindings)
 	return present
+}
+
+// evidence returns the total evidence of the findings that include accepts.
+func (n *node) evidence(include func(*finding) bool) float64 {
+	total := 0.0
+	for _, f := range n.findings {
+		if include(f) {
+			total += f.evidence()
+		}
+	}
+	return total
+}
+
+// dismiss marks symptoms as absent because they belong to another entity.
+func (n *node) dismiss(kinds ...symptom.Kind) {
+	for _, f := range n.findings {
+		if slices.Contains(kinds, f.Kind) {
+			f.Strength = 0
+		}
+	}
+}
+
+// without returns a copy of n that lacks some findings.
+func (n *node) without(omitted findingSet) *node {
+	rest := *n
+	rest.findings = slices.DeleteFunc(slices.Clone(n.findings), func(f *finding) bool { return omitted[f] })
+	return &rest
 }
 
 // badState returns the strongest bad state of n, or nil.
@@ -185,20 +255,19 @@ func (a *analysis) node(id string) *node {
 }
 
 func (a *analysis) addEdge(caller, callee *node) {
-	if caller != callee && a.Weights[Graph] > 0 {
+	if caller != callee {
 		caller.callees = append(caller.callees, callee)
 		callee.callers = append(callee.callers, caller)
 	}
 }
 
 func (a *analysis) newFinding(o symptom.Observation) *finding {
-	definition := a.Knowledge.Symptom(o.Kind)
-	return &finding{Observation: o, definition: definition, weight: a.Weights.of(o.Kind) * definition.Weight, size: a.size(&o)}
+	return &finding{Observation: o, definition: a.Knowledge.Symptom(o.Kind)}
 }
 
-// addFinding adds an observation to n unless its method is disabled or n has a stronger one.
+// addFinding adds an observation to n unless n has a stronger one.
 func (a *analysis) addFinding(n *node, o symptom.Observation) {
-	if a.Knowledge.Symptom(o.Kind) == nil || a.Weights.of(o.Kind) <= 0 {
+	if a.Knowledge.Symptom(o.Kind) == nil {
 		return
 	}
 	f := a.newFinding(o)

@@ -22,7 +22,7 @@ const (
 // leading candidates against each other. A candidate gets a symptom if it Granger-causes another and
 // no other Granger-causes it.
 func (a *analysis) derivePrecedence() {
-	if a.Weights[Granger] <= 0 {
+	if a.Weights[Precedence] <= 0 {
 		return
 	}
 	var owners []*node

@@ -1,8 +1,8 @@
 // Package rank infers the causes of observed symptoms.
 //
-// It weighs the symptoms of each entity, determines the fault type that the entity would have,
-// connects the entities in a causal graph, and computes the posterior probability of each being the
-// cause in a Bayesian network. docs/root-cause-analysis.md explains the method.
+// It attributes symptoms to entities, determines the fault type that each would have, and connects
+// them in a causal graph. A few fitted weights combine the share of the harm that an entity explains
+// with its own symptoms. docs/root-cause-analysis.md explains the method.
 package rank
 
 import (
@@ -16,9 +16,13 @@ import (
 	"github.com/triflow/triflow/pkg/rca/symptom"
 )
 
-// maxFaults bounds the independent faults of one window that have no change of their own. More of
-// them suggest a common cause that sends no telemetry. maxCandidates bounds the others.
-const maxFaults = 3
+const (
+	// maxFaults bounds the independent faults of one window that have no change of their own. More of
+	// them suggest a common cause that sends no telemetry.
+	maxFaults = 3
+	// maxCandidates makes the cost of inference independent of the size of the system.
+	maxCandidates = 48
+)
 
 // analysis holds the state of one call of Rank.
 type analysis struct {
@@ -32,8 +36,8 @@ type analysis struct {
 	candidates []*node
 	graph      *causalgraph.Graph
 	changes    []Change
-	// originPriors has the prior weights of candidates without edges that are slow or failing.
-	originPriors map[*node]float64
+	// traced is true if spans or logs show a symptom.
+	traced bool
 }
 
 // Rank explains the observations of a window. If there are several independent faults, the result is
@@ -70,47 +74,63 @@ func newAnalysis(s *evidence.Snapshot, w symptom.Window, observations []symptom.
 	a := &analysis{Model: m, snapshot: s, window: w, byID: map[string]*node{}}
 	observations = sanitize(observations)
 	a.addEntities(observations)
-	a.attachProxies()
 	a.addLoggedEdges(observations)
-	a.checkAgainstTraces()
 	a.matchTexts(observations)
-	a.refineFindings()
+	a.attributeSymptoms()
 	a.selectCandidates()
 	a.derivePrecedence()
 	types := newTypeModel(m)
 	for _, n := range a.candidates {
-		n.weigh()
+		slices.SortFunc(n.findings, compareFindings)
 		types.classify(n)
 	}
 	a.connect()
-	a.relateUnconnected()
 	return a
 }
 
-// refineFindings moves symptoms to the entities that are responsible for them, and adds the derived
-// symptoms. Each pass covers all entities and uses the results of the earlier passes.
-func (a *analysis) refineFindings() {
-	for _, pass := range []func(*node){
-		a.discountSideEffects,
-		(*node).discountRepeatedText,
-		a.deriveStalls,
-		a.attributeBlockedCalls,
-		a.attributePoolWait,
-		(*node).attributeUntracedWait,
-		a.attributeHang,
-		a.attributeNewDestination,
-		a.attributeRejections,
-		a.deriveCPUSurge,
-		a.deriveRetries,
-		a.deriveAmplification,
-		a.deriveInstances,
-	} {
-		for _, n := range a.nodes {
-			pass(n)
+// attributeSymptoms compares each entity with itself, with its dependencies and with its instances,
+// and then looks for causes that several entities share.
+func (a *analysis) attributeSymptoms() {
+	for _, n := range a.nodes {
+		n.discountSideEffects()
+	}
+	for _, n := range a.nodes {
+		a.deriveStalls(n)
+		a.attribute(n)
+	}
+	for _, n := range a.nodes {
+		a.deriveRetries(n)
+		a.deriveAmplification(n)
+		a.deriveInstances(n)
+	}
+	a.addResolver()
+	a.findFaultyHosts()
+	a.assessChanges()
+	for _, n := range a.nodes {
+		a.followExit(n)
+	}
+}
+
+// selectCandidates chooses the entities with the most evidence of a fault of their own.
+func (a *analysis) selectCandidates() {
+	for _, n := range a.nodes {
+		n.harm = n.measureHarm()
+	}
+	priority := map[*node]float64{}
+	for _, n := range a.nodes {
+		if f := n.find(symptom.CallLatency, symptom.CallErrors); f.present() && f.describesUnnamedCallee() {
+			n.inherited = f.Strength
+		}
+		for _, callee := range n.callees {
+			n.inherited = max(n.inherited, propagation(callee, n))
+		}
+		if slices.ContainsFunc(n.findings, func(f *finding) bool { return f.Strength >= minStrength && f.evidence() > 0 }) {
+			priority[n] = n.evidence((*finding).local) + n.harm.total()*(1-n.inherited*maxPropagation)
+			a.candidates = append(a.candidates, n)
 		}
 	}
-	a.deriveNodes()
-	a.assessChanges()
+	slices.SortStableFunc(a.candidates, func(x, y *node) int { return cmp.Compare(priority[y], priority[x]) })
+	a.candidates = a.candidates[:min(len(a.candidates), maxCandidates)]
 }
 
 // sanitize returns a copy of the observations with values whose ratios and powers cannot overflow.
@@ -128,6 +148,7 @@ func sanitize(observations []symptom.Observation) []symptom.Observation {
 		o := &observations[i]
 		o.Strength = max(0, min(bound(o.Strength), 1))
 		o.Score, o.Before, o.During = max(0, bound(o.Score)), bound(o.Before), bound(o.During)
+		o.Effect = bound(o.Effect)
 	}
 	return observations
 }

@@ -140,10 +140,10 @@ func TestEqualEvidenceIsATie(t *testing.T) {
 	require.True(t, d.Causes[0].Tied && d.Causes[1].Tied)
 	require.InDelta(t, d.Causes[0].Confidence, d.Causes[1].Confidence, 1e-9)
 
-	s.observations[1].Score *= 10
+	s.observations[1].During *= 10
 	require.Equal(t, "b/unknown", label(s.rank()))
 	s.model.Weights = Weights{}
-	require.True(t, s.rank().Causes[0].Tied, "scores are ignored without the deviation method")
+	require.True(t, s.rank().Causes[0].Tied, "only the weights distinguish candidates")
 }
 
 func TestExamplesUpdateParameters(t *testing.T) {
@@ -190,7 +190,7 @@ func TestLogSeriesPrecedesSpanSeries(t *testing.T) {
 	require.Contains(t, d.Symptoms["b"], precedence)
 	require.NotContains(t, d.Symptoms["a"], precedence)
 	s.model.Weights = DefaultWeights()
-	delete(s.model.Weights, Granger)
+	delete(s.model.Weights, Precedence)
 	require.NotContains(t, s.rank().Symptoms["b"], precedence)
 }
 

@@ -25,12 +25,16 @@ const (
 // report completes a diagnosis with the causes of one fault.
 func (a *analysis) report(d Diagnosis, r ranking) Diagnosis {
 	limit := 1.0
-	for i, h := range r {
+	for _, h := range r {
+		d.Candidates = append(d.Candidates, Candidate{Entity: h.ID, Node: h.host, Features: h.features})
+	}
+	for i, h := range r[:min(len(r), maxCauses)] {
 		c := a.cause(h)
 		// Doubt about the type lowers the confidence but does not change the order of entities.
 		c.Confidence = min(c.Confidence, limit, a.confidenceLimit(h.node))
-		if h.isCircumstantial() {
+		if check := a.decidingCheck(h.node); check != "" {
 			c.Confidence = min(c.Confidence, circumstantialConfidence)
+			c.NextSteps = append(c.NextSteps, h.expand(check))
 		}
 		limit = c.Confidence
 		d.Causes = append(d.Causes, c)
@@ -44,12 +48,6 @@ func (a *analysis) report(d Diagnosis, r ranking) Diagnosis {
 	d.Verdict = verdict(&d.Causes[0])
 	d.Changes = a.reportChanges(r[0].node)
 	return d
-}
-
-// isCircumstantial reports whether only silence or a guessed meaning shows the mechanism of n.
-func (n *node) isCircumstantial() bool {
-	defining := n.defining(n.mechanism.fault)
-	return len(defining) > 0 && !slices.ContainsFunc(defining, func(f *finding) bool { return !f.Guessed && f.Kind != symptom.Silence })
 }
 
 func verdict(first *Cause) Verdict {
@@ -76,7 +74,7 @@ func (a *analysis) cause(h hypothesis) Cause {
 	}
 	findings := slices.Concat(h.defining(h.trigger.fault), h.defining(h.mechanism.fault), h.present(), h.findings[:1])
 	c.ErrorText = cmp.Or(a.exitLog(h.node), a.errorText(findings, c.Path))
-	c.Evidence = distinctEvidence(findings)
+	c.Evidence = distinctFindings(findings)
 	c.Explanation = h.explanation()
 	c.Why = a.why(h.node, c.Path)
 	for _, n := range h.affected {
@@ -134,9 +132,9 @@ func (a *analysis) errorText(findings []*finding, path []string) string {
 	return text
 }
 
-// distinctEvidence returns the first findings that differ in their subject or in the form of their
+// distinctFindings returns the first findings that differ in their subject or in the form of their
 // data, so that there is, for example, only one latency chart.
-func distinctEvidence(findings []*finding) []symptom.Observation {
+func distinctFindings(findings []*finding) []symptom.Observation {
 	type key struct {
 		subject symptom.Kind
 		chart   bool
@@ -205,7 +203,7 @@ func rejectEntity(h, first hypothesis) string {
 		return fmt.Sprintf("The requests of %s are neither slower nor failing.", h.name())
 	case slices.Contains(first.affected, h.node) && !h.connected():
 		return fmt.Sprintf("The symptoms of %s are consistent with a dependency on %s.", h.name(), first.name())
-	case slices.Contains(first.affected, h.node) && !slices.Contains(first.induced(), h.node):
+	case slices.Contains(first.affected, h.node) && !slices.Contains(first.induced, h.node):
 		return fmt.Sprintf("%s depends on %s, whose fault explains its symptoms.", h.name(), first.name())
 	case slices.Contains(first.affected, h.node):
 		return fmt.Sprintf("The symptoms of %s result from the calls of %s.", h.name(), first.name())

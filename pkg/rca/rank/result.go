@@ -31,9 +31,17 @@ type Diagnosis struct {
 	Health []Health
 	// Symptoms has, for each entity with a symptom, the value for Example.Symptoms.
 	Symptoms map[string]map[symptom.Kind]float64
+	// Candidates has every entity that was considered as the cause, for fitting Weights.
+	Candidates []Candidate `json:"-"`
 	// Concurrent has a diagnosis for each further, independent fault in the window. Their own
 	// Concurrent is empty.
 	Concurrent []Diagnosis
+}
+
+// Candidate is an entity with the evidence that it is the cause. Node is as in Cause.
+type Candidate struct {
+	Entity, Node string
+	Features     Features
 }
 
 // Cause is an entity and its fault type.

@@ -1,6 +1,53 @@
 package rank
 
-import "github.com/triflow/triflow/pkg/rca/evidence"
+import (
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/entity"
+	"github.com/triflow/triflow/pkg/rca/evidence"
+	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+// maxBurst exceeds the usual bursts of compilation, garbage collection and flushing.
+const maxBurst = 40 * time.Second
+
+// circumstantialKinds fit several mechanisms or places, so they confirm none.
+var circumstantialKinds = []symptom.Kind{
+	symptom.Latency, symptom.Errors, symptom.ErrorLogs, symptom.Silence, symptom.TrafficUp, symptom.Network, stalls,
+}
+
+// decidingCheck returns "" if direct evidence shows the fault type at n. Otherwise it returns the
+// telemetry or check that would decide it.
+func (a *analysis) decidingCheck(n *node) string {
+	fault := n.fault().fault
+	defining := n.defining(fault)
+	isDirect := func(f *finding) bool { return !f.Guessed && !slices.Contains(circumstantialKinds, f.Kind) }
+	switch {
+	case n.doubt != "":
+		return n.doubt
+	case entity.Identified(n.ID) != n.ID:
+		return "Set server.address or db.system.name on the client spans, so that the dependency is identified."
+	case len(defining) == 0:
+		return "" // the next steps of the unknown type name the telemetry
+	case fault.Trigger && defining[0].Strength < 1:
+		return "Only timing connects the change with the fault. Set service.version and service.instance.id on {entity}, and roll out gradually, so that instances can be compared."
+	case fault.Kind == knowledge.SlowCode && n.find(symptom.CPU) == nil:
+		return "Send the CPU usage or throttling of {entity}, to rule out a shortage of CPU."
+	case fault.Kind == knowledge.Queueing && a.window.Fault.Duration() < maxBurst:
+		return "The delay was brief. Check whether {entity}, its callers or their hosts were paused, for example by garbage collection."
+	case fault.Kind == knowledge.Overload && !n.has(resourceKinds...) && !n.has(symptom.Transit, symptom.PoolWait):
+		return "Send the resource usage and queue lengths of {entity}, to show that the traffic exceeds a limit."
+	case slices.ContainsFunc(defining, isDirect):
+		return ""
+	case defining[0].Guessed:
+		return "The meaning of a metric of {entity} is a guess. Declare it in the knowledge base."
+	case defining[0].Kind == symptom.Silence:
+		return "Send the traces of the callers of {entity} or its Kubernetes state, to distinguish a stop from lost telemetry."
+	}
+	return "Send traces and runtime metrics from {entity} and its callers, to show where requests fail or wait."
+}
 
 // confidenceLimit returns the highest confidence that the number of affected requests supports, by
 // the rule of succession. All symptoms derived from spans describe the same requests, so they cannot

@@ -28,9 +28,7 @@ func (a *analysis) matchTexts(observations []symptom.Observation) {
 			a.matchText(symptom.Observation{Entity: c.Entity, Onset: c.Time, ErrorText: strings.TrimSpace(c.Reason + " " + c.Description)})
 		}
 	}
-	if a.Weights[Logs] > 0 {
-		a.matchTemplates()
-	}
+	a.matchTemplates()
 }
 
 func (a *analysis) matchTemplates() {
@@ -100,18 +98,6 @@ func (a *analysis) addLoggedEdges(observations []symptom.Observation) {
 			if slices.Contains(words[caller], name) {
 				a.addEdge(caller, callee)
 			}
-		}
-	}
-}
-
-// discountRepeatedText removes the weight of a message that n may only pass on from a failing callee.
-func (n *node) discountRepeatedText() {
-	for _, f := range n.findings {
-		isSource := func(callee *node) bool {
-			return callee.has(f.Kind) || callee.has(failureKinds...) && !n.has(symptom.ErrorOrigin, symptom.Silence)
-		}
-		if f.definition.Text != nil && f.definition.Severity == "" && slices.ContainsFunc(n.callees, isSource) {
-			f.weight = 0
 		}
 	}
 }

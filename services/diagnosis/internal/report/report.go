@@ -81,8 +81,10 @@ func Diagnosis(s *evidence.Snapshot, d rca.Diagnosis) *diagnosisv1.Incident {
 }
 
 func (v converter) cause(c rca.Cause) *diagnosisv1.Cause {
+	// Clients look up and route by the service, which an unidentified dependency is not.
+	service := entity.Identified(c.Entity)
 	out := &diagnosisv1.Cause{
-		Service: entity.ServiceName(c.Entity), ServiceId: c.Entity, Instances: c.Instances, Version: c.Version, Node: c.Node,
+		Service: entity.ServiceName(service), ServiceId: service, Instances: c.Instances, Version: c.Version, Node: c.Node,
 		Kind: CauseKind(c.Kind), FaultType: string(c.Kind), Mechanism: CauseKind(c.Mechanism), Confidence: c.Confidence, Tied: c.Tied,
 		Title: c.Title, Explanation: text(c.Explanation), ErrorText: text(c.ErrorText),
 		PropagationPath: c.Path, AffectedServiceIds: c.Affected, NextSteps: c.NextSteps,

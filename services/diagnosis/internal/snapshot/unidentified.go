@@ -33,7 +33,8 @@ func addUnidentified(traces []*Trace, out []evidence.Trace, entities *directory)
 			s := &out[n].Spans[i]
 			peer, known := peers[site{s.Entity, s.Name}]
 			if !known {
-				peer = entities.add(unidentifiedID(s), evidence.External)
+				product := strings.ToLower(productPattern.FindString(s.Name))
+				peer = entities.add(entity.Unidentified(s.Entity, product), evidence.External)
 				peers[site{s.Entity, s.Name}] = peer
 				edges = append(edges, evidence.Edge{Caller: s.Entity, Callee: peer})
 			}
@@ -41,15 +42,4 @@ func addUnidentified(traces []*Trace, out []evidence.Trace, entities *directory)
 		}
 	}
 	return edges
-}
-
-// unidentifiedID returns an ID such as "unidentified mongo dependency of profile".
-func unidentifiedID(call *evidence.Span) string {
-	s := entity.ParseService(call.Entity)
-	s.Name = "dependency of " + s.Name
-	if product := productPattern.FindString(call.Name); product != "" {
-		s.Name = strings.ToLower(product) + " " + s.Name
-	}
-	s.Name = "unidentified " + s.Name
-	return s.ID()
 }

@@ -35,22 +35,32 @@ type Fault struct {
 
 // Incident is an incident as the REST API returns it. EndTime is zero while it is ongoing.
 type Incident struct {
-	ID                 string
+	ID, Verdict        string
 	StartTime, EndTime time.Time
 	Causes             []Cause
 }
 
 // Cause is a ranked cause.
 type Cause struct {
-	Service    string
+	Service string
+	// Node is set if the cause is the node of the service.
+	Node       string
 	Kind       string `json:"faultType"`
 	Confidence float64
 }
+
+func (c Cause) entity() string { return cmp.Or(c.Node, c.Service) }
+
+// Confirmed reports whether the verdict permits automatic action.
+func (i Incident) Confirmed() bool { return i.Verdict == "VERDICT_CONFIRMED" }
 
 // Outcome is the answer to one fault.
 type Outcome struct {
 	Fault  Fault
 	Causes []Cause
+	// Match sets Incident to the index of the answer, or -1, and Confirmed to its verdict.
+	Incident  int
+	Confirmed bool
 }
 
 // Rank returns the position of the true entity among the distinct entities, starting at 1, or 0.
@@ -60,8 +70,8 @@ func (o Outcome) Rank() int {
 		if o.Fault.hasEntity(c) {
 			return len(seen) + 1
 		}
-		if !slices.Contains(seen, c.Service) {
-			seen = append(seen, c.Service)
+		if !slices.Contains(seen, c.entity()) {
+			seen = append(seen, c.entity())
 		}
 	}
 	return 0
@@ -69,19 +79,22 @@ func (o Outcome) Rank() int {
 
 // Exact reports whether the first cause has the right entity and, if it is known, the right type.
 func (o Outcome) Exact() bool {
-	return o.Rank() == 1 && (o.Fault.Kind == "" || slices.Contains(o.Fault.answers(), o.Causes[0].Service+"/"+o.Causes[0].Kind))
+	return o.Rank() == 1 && (o.Fault.Kind == "" || slices.Contains(o.Fault.answers(), o.Causes[0].entity()+"/"+o.Causes[0].Kind))
 }
 
 func (f Fault) answers() []string { return append([]string{f.Service + "/" + f.Kind}, f.Also...) }
 
 func (f Fault) hasEntity(c Cause) bool {
-	return slices.ContainsFunc(f.answers(), func(answer string) bool { return strings.HasPrefix(answer, c.Service+"/") })
+	return slices.ContainsFunc(f.answers(), func(answer string) bool { return strings.HasPrefix(answer, c.entity()+"/") })
 }
 
 // Result is the grade of one case.
 type Result struct {
 	// Outcomes has one element per fault.
 	Outcomes []Outcome
+	// Confirmed counts the confirmed answers, duplicates and false incidents, and WronglyConfirmed those
+	// among them that do not have the entity and type of a fault.
+	Confirmed, WronglyConfirmed int
 	// Duplicate holds additional incidents that start during a fault, and False those that start
 	// at any other time.
 	Duplicate, False []Incident
@@ -94,14 +107,16 @@ func (t *Truth) Match(incidents []Incident) Result {
 	var r Result
 	assigned := make([]bool, len(incidents))
 	for _, f := range t.Faults {
-		outcome := Outcome{Fault: f}
+		outcome := Outcome{Fault: f, Incident: -1}
 		for n, i := range t.nearest(f, incidents) {
 			assigned[i] = true
-			if candidate := (Outcome{f, incidents[i].Causes}); n == 0 || candidate.Rank() == 1 && !outcome.Exact() {
+			if candidate := (Outcome{f, incidents[i].Causes, i, incidents[i].Confirmed()}); n == 0 || candidate.Rank() == 1 && !outcome.Exact() {
 				outcome = candidate
 			}
 		}
 		r.Outcomes = append(r.Outcomes, outcome)
+		r.Confirmed += count(outcome.Confirmed)
+		r.WronglyConfirmed += count(outcome.Confirmed && !outcome.Exact())
 	}
 	for i, incident := range incidents {
 		startsDuring := func(f Fault) bool {
@@ -109,11 +124,15 @@ func (t *Truth) Match(incidents []Incident) Result {
 		}
 		switch {
 		case assigned[i] || slices.ContainsFunc(t.Ungraded, startsDuring):
+			continue
 		case slices.ContainsFunc(t.Faults, startsDuring):
 			r.Duplicate = append(r.Duplicate, incident)
 		default:
 			r.False = append(r.False, incident)
 		}
+		isRight := func(f Fault) bool { return startsDuring(f) && Outcome{Fault: f, Causes: incident.Causes}.Exact() }
+		r.Confirmed += count(incident.Confirmed())
+		r.WronglyConfirmed += count(incident.Confirmed() && !slices.ContainsFunc(t.Faults, isRight))
 	}
 	return r
 }

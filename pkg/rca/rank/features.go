@@ -1,0 +1,174 @@
+package rank
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/triflow/triflow/pkg/rca/knowledge"
+	"github.com/triflow/triflow/pkg/rca/symptom"
+)
+
+const (
+	// backgroundHarm is the evidence of harm that a healthy system shows. It keeps the shares of a
+	// slight deviation small.
+	backgroundHarm = 1
+	// halfScore and halfEffect are the deviations at which a symptom has half of its full value.
+	halfScore  = 10
+	halfEffect = 2
+	// onsetTolerance is the time in which a fault spreads, in addition to the sampling interval.
+	onsetTolerance = 20 * time.Second
+)
+
+// systemHarm summarizes the harm to all candidates.
+type systemHarm struct {
+	slow, failing float64
+	// highest has the largest value of each quantity.
+	highest harm
+	// mostTime and mostFailures are the largest added time and the most failures per second.
+	mostTime, mostFailures float64
+}
+
+func summarize(harms map[*node]harm, order []*node) (s systemHarm) {
+	for _, n := range order {
+		s.highest.rate = max(s.highest.rate, harms[n].rate)
+	}
+	for _, n := range order {
+		h := harms[n]
+		s.slow += h.slow
+		s.failing += h.failing
+		s.highest.delay = max(s.highest.delay, h.delay)
+		s.highest.slowdown = max(s.highest.slowdown, h.slowdown)
+		s.highest.failures = max(s.highest.failures, h.failures)
+		s.mostTime = max(s.mostTime, h.delay*s.traffic(h))
+		s.mostFailures = max(s.mostFailures, h.failures*s.traffic(h))
+	}
+	return s
+}
+
+// traffic returns the request rate of h relative to the highest, or 1 if it is unknown.
+func (s systemHarm) traffic(h harm) float64 {
+	if h.rate <= 0 {
+		return 1
+	}
+	return h.rate / s.highest.rate
+}
+
+// features returns the evidence for each candidate, without the findings that other faults explain.
+func (a *analysis) features(explained findingSet) []Features {
+	remaining, harms := map[*node]*node{}, map[*node]harm{}
+	for _, n := range a.candidates {
+		remaining[n] = n.without(explained)
+		harms[n] = remaining[n].measureHarm()
+	}
+	system := summarize(harms, a.candidates)
+	total := system.slow + system.failing + backgroundHarm
+	all := make([]Features, len(a.candidates))
+	for i, cause := range a.candidates {
+		f := Features{}
+		for _, n := range a.candidates {
+			role, p := roleOf(n, cause)
+			f[ExplainedHarm] += p * harms[n].total() / total
+			// A cause also has the evidence of the entities in which it induces symptoms.
+			if role != dependent {
+				f.raise(OwnHarm, (1-n.inherited)*harms[n].total()/(harms[n].total()+backgroundHarm))
+				f.addSymptoms(remaining[n], role, system)
+			}
+		}
+		if cause.outsideGraph {
+			f.compareHarm(cause, harms[cause], system)
+		}
+		if cause.lacks(impactKinds...) && !cause.has(symptom.CodePath, symptom.LostContext, symptom.ErrorLogs) && cause.badState() == nil {
+			f[Unharmed] = backgroundHarm/total - 1
+		}
+		if a.traced {
+			f[Unlocated] = remaining[cause].localFault() - 1
+		}
+		if a.beganLate(remaining[cause]) {
+			f[Late] = -1
+		}
+		all[i] = f
+	}
+	return all
+}
+
+func (f Features) raise(feature Feature, value float64) { f[feature] = max(f[feature], value) }
+
+// compareHarm sets the features that show how far from the origin of the harm an entity is.
+func (f Features) compareHarm(n *node, h harm, s systemHarm) {
+	weight := (1 - n.exhaustion()) / (h.total() + backgroundHarm)
+	f[Slowdown] = weight * h.slow * shortfall(h.slowdown, s.highest.slowdown)
+	f[AddedTime] = weight * h.slow * shortfall(share(h.delay*s.traffic(h), s.mostTime), 1) // queueing in a caller adds time
+	f[FailureRatio] = weight * h.failing * shortfall(h.failures, s.highest.failures)
+	f[Failures] = weight * h.failing * shortfall(h.failures*s.traffic(h), s.mostFailures)
+}
+
+// shortfall returns the decimal logarithm of a quantity relative to its largest value, or 0 if it is
+// unknown. Differences beyond a factor of 100 say no more.
+func shortfall(value, largest float64) float64 {
+	const lowest = -2
+	if value <= 0 {
+		return 0
+	}
+	return max(lowest, math.Log10(value/largest))
+}
+
+// addSymptoms adds the findings that n is expected to have in its role. Delays and errors count in
+// proportion to their part in the harm.
+func (f Features) addSymptoms(n *node, r role, s systemHarm) {
+	for _, found := range n.findings {
+		feature, value := featureOf(found.definition), found.value()
+		if feature == "" || !r.explains(found) || n.waiting || n.tracesRefute(found) {
+			continue
+		}
+		switch feature {
+		case OwnTime:
+			value *= share(s.slow, s.failing) * share(found.addedSeconds(), s.highest.delay)
+		case CodePath:
+			for _, callee := range n.callees {
+				value *= 1 - callee.find(symptom.ErrorOrigin).value() // a failed call changes the path
+			}
+		case CriticalPath:
+			value *= share(s.slow, s.failing)
+		case OwnErrors, ErrorOrigin:
+			value *= share(s.failing, s.slow)
+		}
+		// Messages and waits are passed on to callers.
+		if found.inducedBy(knowledge.EffectDependency) || feature == Pattern && !n.has(symptom.ErrorOrigin, symptom.Silence) {
+			value *= 1 - n.inherited
+		}
+		f.raise(feature, value)
+	}
+}
+
+// value returns the weight of the finding, reduced for doubt and for a small size. It is bounded, so
+// that a deviation from an almost constant baseline does not outweigh other evidence. It is 0 for nil.
+func (f *finding) value() float64 {
+	if f == nil {
+		return 0
+	}
+	size := f.Score / (f.Score + halfScore)
+	switch {
+	case f.isShare():
+		size = min(1, f.Score)
+	case f.Effect > 0 && slices.Contains(resourceKinds, f.Kind):
+		size = f.Effect / (f.Effect + halfEffect)
+	}
+	return f.definition.Weight * f.Strength * size
+}
+
+// tracesRefute reports whether f is a local delay of n that the critical paths of traces do not show. A
+// few outliers move means and upper quantiles, and a large system always has some.
+func (n *node) tracesRefute(f *finding) bool {
+	return (f.Kind == symptom.SelfTime || f.Kind == symptom.Transit) && n.lacks(symptom.CriticalPath)
+}
+
+// beganLate reports whether the strongest local symptom of n with a known onset followed the fault.
+func (a *analysis) beganLate(n *node) bool {
+	for _, f := range n.present() {
+		if f.local() && f.Onset != 0 {
+			return f.Onset.Sub(a.window.Fault.Start) > onsetTolerance+interval(f.Series)
+		}
+	}
+	return false
+}
