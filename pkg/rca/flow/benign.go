@@ -19,23 +19,25 @@ func stepsOnlyIn(a, b *request) []occurrence {
 	return filter(a.steps, func(o occurrence) bool { return b.position(o.step) < 0 })
 }
 
-// recovery reports whether the skipped steps are the handling of an error.
+// recovery reports whether the skipped step is the handling of a problem: it usually follows one that
+// the violating requests do not have. A request that is cut short also omits the usual problems, but
+// only those after the first skipped step.
 func (c pathChange) recovery() bool {
-	if s := c.steps[c.step]; s.peer == "" && errorHandlerPattern.MatchString(s.name) {
-		return true
-	}
-	isProblem := func(o occurrence) bool { return c.steps[o.step].problem }
-	conforming := filter(c.trials, func(t trial) bool { return !t.hit })
 	typical := c.typical()
-	failing := filter(conforming, func(t trial) bool { return slices.ContainsFunc(stepsOnlyIn(t.request, typical), isProblem) })
-	return 2*len(failing) > len(conforming)
+	conforming := filter(c.trials, func(t trial) bool { return !t.hit })
+	handling := filter(conforming, func(t trial) bool {
+		return slices.ContainsFunc(t.steps[:t.position(c.step)], func(o occurrence) bool {
+			return c.steps[o.step].problem && typical.position(o.step) < 0
+		})
+	})
+	return 2*len(handling) > len(conforming)
 }
 
 // otherBranch reports whether violating requests have other calls or regular logs in place of the
 // skipped step. Related requests often take the same branch several times in a row.
 func (c pathChange) otherBranch() bool {
 	return slices.ContainsFunc(stepsOnlyIn(c.typical(), c.example), func(o occurrence) bool {
-		return c.isLog(o.step) == c.isLog(c.step)
+		return c.isLog(o.step) == c.isLog(c.step) && !c.steps[o.step].problem
 	})
 }
 
@@ -73,15 +75,12 @@ func (c pathChange) cacheHit() bool {
 // harmful reports whether a change justifies an incident without other symptoms. New versions
 // routinely rename spans and reword logs, so they must make fewer calls or log a problem.
 func (c pathChange) harmful() bool {
-	if c.deviation == logsProblem || c.deviation == repeatsStep {
+	if c.deviation == hasProblem || c.deviation == repeatsStep {
 		return true
 	}
 	m := c.typical()
 	if len(c.skippedCalls()) > 0 && len(m.calls) < len(c.example.calls) {
 		return true
-	}
-	if t := c.steps[c.step].template; t != nil && isDebug(t) {
-		return false
 	}
 	return slices.ContainsFunc(c.trials, func(t trial) bool { return !t.hit && t.Instance == m.Instance })
 }

@@ -106,6 +106,44 @@ func TestCallersThatStopAtOneCalleeImplicateIt(t *testing.T) {
 	checkSymptoms(t, r.snapshot(), r.window(), "code_path payments")
 }
 
+func TestRequestCutShortIsLocatedWithoutErrorStatus(t *testing.T) {
+	const handler = "BasicErrorController.error"
+	for name, tt := range map[string]struct {
+		recording
+		want string
+	}{
+		"error handlers": {want: "payments", recording: recording{fault: func(s *shop) {
+			s.orders.calls = s.orders.calls[:3]
+			s.web.calls = s.web.calls[:1]
+			for _, n := range []*node{s.payments, s.orders, s.web} {
+				n.handler = handler
+			}
+		}}},
+		"before a usual error": {want: "orders", recording: recording{usual: logError, fault: func(s *shop) {
+			s.orders.logs = s.orders.logs[:1]
+			s.web.calls = s.web.calls[:1]
+		}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			tt.before = 8
+			tt.during = 6
+			s := tt.snapshot()
+			for _, trace := range s.Traces {
+				for i := range trace.Logs {
+					trace.Logs[i].Span = -1
+				}
+				for i := range trace.Spans {
+					trace.Spans[i].Kind = 0
+				}
+			}
+			checkSymptoms(t, s, tt.window(), "code_path "+tt.want)
+			if got := Episodes(s); len(got) != 1 || got[0].Entity != tt.want {
+				t.Errorf("episodes = %+v, want one of %s", got, tt.want)
+			}
+		})
+	}
+}
+
 func TestStatementNamesTracesWithSeveralRequests(t *testing.T) {
 	for calls, want := range map[int]string{0: "20 of 20 sampled requests to payments", 2: "20 of 20 sampled traces with requests to payments"} {
 		r := recording{

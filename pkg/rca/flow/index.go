@@ -66,7 +66,7 @@ func (c *call) failed() bool { return c.Failed || c.callee != nil && c.callee.Fa
 type step struct {
 	name, peer string
 	template   *evidence.Template
-	// problem is true for the template of a warning or an error.
+	// problem is true for the template of a warning or an error, and for the span of an error handler.
 	problem bool
 }
 
@@ -188,7 +188,10 @@ func (x *index) addTrace(t *evidence.Trace) {
 			r = &request{Span: &evidence.Span{Entity: template.Entity, Offset: l.Offset}, trace: t, logsOnly: true}
 			requests = append(requests, r)
 		}
-		r.addLog(l)
+		// Debug records come and go with the log level.
+		if !isDebug(template) {
+			r.addLog(l)
+		}
 	}
 	for _, r := range requests {
 		if r.Marks&spanclass.Excluded == 0 {
@@ -258,7 +261,8 @@ func (x *index) spanStep(name, peer string) stepID {
 	id, ok := x.stepIDs[operation{peer, name}]
 	if !ok {
 		id = stepID(len(x.steps))
-		x.stepIDs[operation{peer, name}], x.steps = id, append(x.steps, step{name: name, peer: peer})
+		x.stepIDs[operation{peer, name}] = id
+		x.steps = append(x.steps, step{name: name, peer: peer, problem: peer == "" && errorHandlerPattern.MatchString(name)})
 	}
 	return id
 }

@@ -103,7 +103,7 @@ func (r *request) canceled() bool {
 func (x *index) errorText(r *request) string {
 	if text := r.failure.Error; text == "" || hasResponse(text) {
 		for _, o := range slices.Backward(r.steps) {
-			if s := x.steps[o.step]; s.problem {
+			if s := x.steps[o.step]; s.problem && s.template != nil {
 				return cmp.Or(s.template.Example, s.template.Text)
 			}
 		}

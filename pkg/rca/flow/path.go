@@ -172,7 +172,7 @@ func (c pathChange) observe(fault evidence.Range, source string) symptom.Observa
 		o.Instances = nil
 		o.Statement += fmt.Sprintf(" They stop after the response of %s.", nameOf(source))
 	}
-	if c.deviation == logsProblem {
+	if c.deviation == hasProblem && o.Template != nil {
 		o.ErrorText = cmp.Or(o.Template.Example, o.Template.Text)
 	}
 	return o

@@ -24,7 +24,7 @@ const (
 type deviation int
 
 const (
-	logsProblem deviation = iota // it logs a warning or an error
+	hasProblem  deviation = iota // it logs a warning or an error, or runs an error handler
 	skipsStep                    // it reaches the anchor but not the step
 	skipsAll                     // it has no steps instead of those of a common path
 	repeatsStep                  // it has many more calls of one kind, as with N+1 queries
@@ -135,15 +135,15 @@ func (x *index) logsComplete(r *request) bool {
 	return r.logs > 0 && r.trace.Start.Add(end(r.Span)) < x.lastLog[r.Entity]
 }
 
-// problemRule tests for a warning or error in the requests that reach the branch that logs it.
+// problemRule tests for a problem in the requests that reach the branch that has it.
 func (p *paths) problemRule(c column) *rule {
 	if !p.steps[c.step].problem {
 		return nil
 	}
 	anchor := p.narrowestAnchor(c)
-	r := &rule{paths: p, deviation: logsProblem, anchor: anchor.step, step: c.step}
+	r := &rule{paths: p, deviation: hasProblem, anchor: anchor.step, step: c.step}
 	for i, m := range p.members {
-		if anchor.in(i) && len(m.trace.Logs) > 0 {
+		if anchor.in(i) && (len(m.trace.Logs) > 0 || !p.isLog(c.step)) {
 			r.trials = r.trials.with(m, c.in(i))
 		}
 	}
@@ -269,7 +269,10 @@ func (r *rule) divergence(m *request) time.Duration {
 // describe returns the predicate of a sentence about the violating requests.
 func (r *rule) describe() string {
 	switch s := r.steps[r.step]; r.deviation {
-	case logsProblem:
+	case hasProblem:
+		if s.template == nil {
+			return "run the error handler " + quote(s.name)
+		}
 		return "log " + quote(s.template.Text)
 	case repeatsStep:
 		return fmt.Sprintf("repeat %s more than %d times as often as usual", s, repeatFactor)

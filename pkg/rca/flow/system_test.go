@@ -33,8 +33,10 @@ type node struct {
 	untraced, connect bool
 	// rejection is the response code of a rejected request.
 	rejection string
-	logs      []int
-	calls     []*node
+	// handler is the name of an internal span at the end of the request.
+	handler string
+	logs    []int
+	calls   []*node
 }
 
 // shop is one trace of the test system: web calls orders and ads, and orders calls a database,
@@ -84,6 +86,9 @@ func (n *node) serve(t *evidence.Trace, parent int, start time.Duration) time.Du
 	duration := n.self
 	for _, callee := range n.calls {
 		duration += callee.call(t, i, start+duration)
+	}
+	if n.handler != "" {
+		t.Spans = append(t.Spans, evidence.Span{Parent: i, Entity: n.entity, Name: n.handler, Offset: start + duration})
 	}
 	t.Spans[i].Duration = duration
 	return duration

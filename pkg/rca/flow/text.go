@@ -21,7 +21,7 @@ var (
 	failurePattern      = regexp.MustCompile(`(?i)exception|\bfail(ed|ure)|timed out|refused`)
 	unreachablePattern  = regexp.MustCompile(`(?i)refused|reset|unreach|no route|no such host|ENOTFOUND|EAI_AGAIN|shutting down|starting up`)
 	timeoutPattern      = regexp.MustCompile(`(?i)time(d )?out|deadline|abort|cancel|no response|gRPC status [14]$`)
-	errorHandlerPattern = regexp.MustCompile(`(?i)error|exception|fallback`)
+	errorHandlerPattern = regexp.MustCompile(`(?i)(error|exception)s?.?(handl|controller|mapper)|handle.?(error|exception)|fallback`)
 	cacheReadPattern    = regexp.MustCompile(`(?i)\b(h?m?get|hgetall|exists)\b|cache`)
 	variablePattern     = regexp.MustCompile(`[\w.-]*\d[\w.-]*`)
 )
