@@ -144,6 +144,21 @@ func TestRequestCutShortIsLocatedWithoutErrorStatus(t *testing.T) {
 	}
 }
 
+func TestExceptionIsPreferredToResponseCode(t *testing.T) {
+	r := recording{before: 20, during: 20, fault: func(s *shop) {
+		s.payments.err = "nil card"
+		s.payments.handler = "http send"
+	}}
+	s := r.snapshot()
+	for _, trace := range s.Traces {
+		if i := slices.IndexFunc(trace.Spans, func(s evidence.Span) bool { return s.Name == "http send" }); i >= 0 {
+			trace.Spans[i].Failed = true
+			trace.Spans[i].Error = "HTTP 500"
+		}
+	}
+	checkSymptoms(t, s, r.window(), "error_origin payments nil card")
+}
+
 func TestStatementNamesTracesWithSeveralRequests(t *testing.T) {
 	for calls, want := range map[int]string{0: "20 of 20 sampled requests to payments", 2: "20 of 20 sampled traces with requests to payments"} {
 		r := recording{

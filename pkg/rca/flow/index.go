@@ -32,7 +32,7 @@ type request struct {
 	steps []occurrence
 	// critical is the time on the critical path outside calls.
 	critical time.Duration
-	// failure is the deepest failed span outside calls, if any.
+	// failure is the deepest of the failed spans outside calls that have the most specific error.
 	failure  *evidence.Span
 	logs     int
 	logsOnly bool
@@ -237,7 +237,7 @@ func (x *index) addSpan(p placement, s *evidence.Span) placement {
 		return p
 	}
 	r.critical += s.Critical
-	if s.Failed && (r.failure == nil || s.Error != "") {
+	if s.Failed && (r.failure == nil || hasMessage(s) || s.Error != "" && !hasMessage(r.failure)) {
 		r.failure = s
 	}
 	if s != r.Span {

@@ -101,7 +101,7 @@ func (r *request) canceled() bool {
 
 // errorText prefers an error log to a bare response code.
 func (x *index) errorText(r *request) string {
-	if text := r.failure.Error; text == "" || hasResponse(text) {
+	if !hasMessage(r.failure) {
 		for _, o := range slices.Backward(r.steps) {
 			if s := x.steps[o.step]; s.problem && s.template != nil {
 				return cmp.Or(s.template.Example, s.template.Text)

@@ -56,6 +56,9 @@ func isCacheRead(spanName string) bool { return cacheReadPattern.MatchString(spa
 // hasResponse reports whether the error of a span is only an HTTP response code.
 func hasResponse(text string) bool { return strings.HasPrefix(text, "HTTP ") }
 
+// hasMessage reports whether the error of a span is more than a response code.
+func hasMessage(s *evidence.Span) bool { return s.Error != "" && !hasResponse(s.Error) }
+
 // errorClass removes IDs, addresses and other numbers from an error, but keeps a response code.
 func errorClass(text string) string {
 	if hasResponse(text) {
