@@ -270,9 +270,9 @@ func TestCallWithoutPeerIsUnidentifiedDependency(t *testing.T) {
 func TestTemplatesOfExcludedSpansAreExcluded(t *testing.T) {
 	trace := evidence.Trace{
 		Spans: []evidence.Span{{Marks: spanclass.Excluded}, {}},
-		Logs:  []evidence.Log{{Template: 0, Span: 0}, {Template: 1, Span: 0}, {Template: 1, Span: 1}},
+		Logs:  []evidence.Log{{Template: 0, Span: 0}, {Template: 1, Span: 0}, {Template: 1, Span: 1}, {Template: 3, Span: -1}},
 	}
-	templates := make([]evidence.Template, 3)
+	templates := make([]evidence.Template, 4)
 	markExcludedTemplates([]evidence.Trace{trace}, templates)
-	require.Equal(t, []evidence.Template{{Excluded: true}, {}, {}}, templates)
+	require.Equal(t, []evidence.Template{{Excluded: true}, {}, {}, {Excluded: true}}, templates)
 }

@@ -117,6 +117,9 @@ func markExcludedTemplates(traces []evidence.Trace, templates []evidence.Templat
 	balance := make([]int, len(templates))
 	for _, t := range traces {
 		for _, l := range t.Logs {
+			if l.Span < 0 && len(t.Spans) > 0 && t.Spans[0].Entity == templates[l.Template].Entity {
+				l.Span = 0 // the record has a trace ID but no span ID
+			}
 			if l.Span >= 0 && t.Spans[l.Span].Marks&(spanclass.Excluded|spanclass.Abandoned) != 0 {
 				balance[l.Template]++
 			} else if len(t.Spans) > 0 {
