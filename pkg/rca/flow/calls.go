@@ -112,11 +112,13 @@ func retryTrials(calls []*call) (ts trials) {
 	return ts
 }
 
-func commonError(calls []*call) string {
-	var byText groups[string, *call]
+func commonError(calls []*call) (common string) {
+	counts := map[string]int{}
 	for _, c := range calls {
-		byText.add(c.Error, c)
+		counts[c.Error]++
+		if counts[c.Error] > counts[common] {
+			common = c.Error
+		}
 	}
-	text, _ := byText.largest()
-	return text
+	return common
 }

@@ -11,10 +11,11 @@ import (
 )
 
 const (
-	// A sample is slow if it exceeds the usual median by slowFactor and by minDelay, which is the
-	// order of a scheduler time slice.
-	slowFactor = 1.5
-	minDelay   = 5 * time.Millisecond
+	// A sample is slow if it exceeds the usual median by the share minSlowdown, by minDelay, which is
+	// the order of a scheduler time slice, and by the conventional outlier limit of slowSigmas.
+	minSlowdown = 0.5
+	minDelay    = 5 * time.Millisecond
+	slowSigmas  = 3
 	// A sample is very slow, which is evidence even with a short or no baseline, if it exceeds the
 	// usual median by verySlowFactor and by noticeableDelay.
 	verySlowFactor  = 8
@@ -25,17 +26,18 @@ const (
 	maxTraceFactor = 64
 	// initialSamples is the number of samples from which Episodes estimates the usual duration.
 	initialSamples = 8
-	// maxPause is the duration of a stall, including its backlog, that healthy systems have at times.
-	maxPause = 25 * time.Second
-	// peerSignificance is that of an edge that has always been slower than the others. It opens an
-	// incident only together with another symptom.
-	peerSignificance = Threshold - 1
-	// onsetError is the time by which the start of a fault may be late: one default metric interval.
-	onsetError = time.Minute
 	// oneSigmaBelow is the quantile from which the spread is estimated. Delays do not affect it.
 	oneSigmaBelow = 0.16
+	// The spread in a score is at least usual/spreadDivisor and minSpread, so that durations that
+	// are nearly constant do not give huge scores.
+	spreadDivisor = 10
+	minSpread     = time.Millisecond
 	// peerStrength limits the strength of a comparison with other edges, which may differ by design.
 	peerStrength = 0.8
+	// commonShare is the share of an entity's outgoing edges from which their delay is its own.
+	commonShare = 0.75
+	// maxRoundTrips is the factor by which the delays of calls over one slow link may differ.
+	maxRoundTrips = 4
 )
 
 // delay is the result of testing a component for slow samples.
@@ -51,8 +53,6 @@ type delay struct {
 	excess, traceTime float64
 	// byPeers is true if other edges serve as the baseline.
 	byPeers bool
-	// brief is true if the delay ended after a small part of the fault.
-	brief bool
 	// query is the database statement that takes the most time in the slow samples, if any.
 	query string
 }
@@ -63,106 +63,80 @@ func verySlow(usual time.Duration) time.Duration {
 
 func (d *delay) present() bool { return d.strength() >= presentStrength }
 
-// material reports whether the delay matters to the traces that have it.
-func (d *delay) material() bool {
-	return d.present() && !d.brief && d.excess > minTraceShare*d.traceTime
-}
+func byExcess(a, b *delay) int { return cmp.Compare(a.excess, b.excess) }
 
-func (ss samples) split(fault evidence.Range) (before, during samples) {
-	for _, s := range ss {
-		if fault.Contains(s.time()) {
-			during = append(during, s)
-		} else {
-			before = append(before, s)
-		}
-	}
-	return before, during
-}
+// material reports whether the delay matters to the traces that have it.
+func (d *delay) material() bool { return d.present() && d.excess > minTraceShare*d.traceTime }
 
 // testDelay tries a limit for mild delays and one for large delays. The latter also finds rare delays
 // and tolerates a baseline that includes the start of the fault.
 func testDelay(c component, ss samples, fault evidence.Range) *delay {
-	before, during := ss.split(fault)
-	baseline := before.sorted()
-	d := &delay{component: c, usual: baseline.quantile(0.5)}
-	d.spread = d.usual - baseline.quantile(oneSigmaBelow)
-	limit := max(time.Duration(slowFactor*float64(d.usual)), d.usual+minDelay, d.usual+3*d.spread)
+	before := filter(ss, func(s sample) bool { return !fault.Contains(s.time()) })
+	d := &delay{component: c, usual: before.quantile(median)}
+	d.spread = d.usual - before.quantile(oneSigmaBelow)
+	limit := d.usual + max(time.Duration(minSlowdown*float64(d.usual)), minDelay, slowSigmas*d.spread)
 	d.comparison = ss.above(limit).compare(fault)
 	usual := min(d.usual, ss.initial())
 	if large := ss.above(verySlow(usual)).compareAround(fault); large.significance() > d.significance() {
-		d.comparison, d.usual, d.spread, limit = large.comparison, usual, min(d.spread, usual), verySlow(usual)
+		d.comparison = large.comparison
+		d.usual = usual
+		d.spread = min(d.spread, usual)
+		limit = verySlow(usual)
 	}
-	d.addExcess(during, limit)
+	d.addExcess(ss, fault, limit)
 	return d
 }
 
 func (ss samples) initial() time.Duration {
-	return ss[:min(len(ss), initialSamples)].sorted().quantile(0.25)
+	return ss[:min(len(ss), initialSamples)].quantile(lowerQuartile)
 }
 
 // testAgainstPeers compares the transit time of an edge without a baseline with that of the other
 // edges, given one typical sample of each.
 func testAgainstPeers(c component, ss, peers samples, fault evidence.Range) *delay {
-	_, during := ss.split(fault)
-	// The lower quartile is normal even if the fault delays half of the edges.
-	usual := peers.sorted().quantile(0.25)
+	usual := peers.quantile(lowerQuartile)
 	d := &delay{component: c, usual: usual, spread: usual, byPeers: true}
-	d.period = during.above(verySlow(usual))
-	d.during = d.period.tally()
-	d.before = filter(peers.above(verySlow(usual)), func(t trial) bool { return !t.hit }).tally()
-	d.addExcess(during, verySlow(usual))
+	d.comparison = ss.above(verySlow(usual)).compare(fault)
+	d.before = peers.above(verySlow(usual)).misses().tally()
+	d.addExcess(ss, fault, verySlow(usual))
 	return d
 }
 
-func (d *delay) addExcess(during samples, limit time.Duration) {
-	slow := filter(during, func(s sample) bool { return s.mean() > limit })
-	d.slow = slow.sorted().quantile(0.5)
-	d.brief = isBrief(filter(slow, func(s sample) bool { return s.mean() >= d.slow }), during)
-	d.query = d.slowestQuery(slow)
+// addExcess describes the samples of the fault that exceed limit.
+func (d *delay) addExcess(ss samples, fault evidence.Range, limit time.Duration) {
+	slow := filter(ss, func(s sample) bool { return fault.Contains(s.time()) && s.mean() > limit })
+	d.slow = slow.quantile(median)
+	byQuery := map[string]time.Duration{}
 	for _, s := range slow {
 		t := s.request.trace
 		// The limits keep a few unrelated timeouts from dominating the sums.
 		added := min(s.critical, (min(s.mean(), verySlowFactor*d.slow)-d.usual)*time.Duration(s.count))
 		d.excess += weightOf(t) * added.Seconds()
 		d.traceTime += weightOf(t) * min(t.Spans[0].Duration, maxTraceFactor*s.total).Seconds()
-	}
-}
-
-// slowestQuery returns the statement with the highest total duration among the calls of c in ss.
-func (c component) slowestQuery(ss samples) (slowest string) {
-	total := map[string]time.Duration{}
-	for _, s := range ss {
-		for _, call := range s.request.calls {
-			if c.kind != symptom.CallLatency || call.peer != c.peer || call.Name != c.name {
+		for _, c := range s.request.calls {
+			if d.component != c.latency() {
 				continue
 			}
-			total[call.Query] += call.Duration
-			if total[call.Query] > total[slowest] {
-				slowest = call.Query
+			byQuery[c.Query] += c.Duration
+			if byQuery[c.Query] > byQuery[d.query] {
+				d.query = c.Query
 			}
 		}
 	}
-	return slowest
-}
-
-// isBrief reports whether three quarters of the slow samples are in one pause that is much shorter
-// than the time after it.
-func isBrief(slow, all samples) bool {
-	for i, j := 0, len(slow)*3/4; j < len(slow); i, j = i+1, j+1 {
-		if slow[j].time().Sub(slow[i].time()) <= maxPause && all[len(all)-1].time().Sub(slow[j].time()) > 2*maxPause {
-			return true
-		}
-	}
-	return false
 }
 
 func (x *index) delays(fault evidence.Range) (delays []*delay) {
 	t := x.timings()
+	var transits samples
+	for c, ss := range t.all() {
+		if c.kind == symptom.Transit {
+			transits = append(transits, sample{request: ss[0].request, total: samples(ss).quantile(median), count: 1})
+		}
+	}
 	for c, ss := range t.all() {
 		d := testDelay(c, ss, fault)
-		shortBaseline := d.before.n < minTrials || fault.Start.Sub(ss[0].time()) < onsetError
-		if c.kind == symptom.Transit && !d.present() && shortBaseline {
-			if p := testAgainstPeers(c, ss, t.typicalTransits(), fault); p.switched() || d.before.n == 0 {
+		if c.kind == symptom.Transit && !d.present() && d.before.n < minTrials {
+			if p := testAgainstPeers(c, ss, transits, fault); p.switched() || d.before.n == 0 {
 				d = p
 			}
 		}
@@ -174,19 +148,54 @@ func (x *index) delays(fault evidence.Range) (delays []*delay) {
 	return delays
 }
 
-func byExcess(a, b *delay) int { return cmp.Compare(a.excess, b.excess) }
+// assignOwners attributes the delay of a call to the callee, unless the caller delays all its edges.
+func assignOwners(delays []*delay) {
+	var from, to groups[string, *delay]
+	for _, d := range delays {
+		d.owner = d.entity
+		if d.onEdge() {
+			from.add(d.entity, d)
+			to.add(d.peer, d)
+		}
+	}
+	for entity, outgoing := range from.all() {
+		if !delaysAllEdges(to.get(entity), outgoing) {
+			for _, d := range outgoing {
+				d.owner = d.peer
+			}
+		}
+	}
+}
+
+// delaysAllEdges reports whether nearly all outgoing edges of an entity are delayed, and a second
+// edge has a delay similar to the largest. Calls to a single slow store do not suffice, because they
+// also cause queueing in front of their caller.
+func delaysAllEdges(incoming, outgoing []*delay) bool {
+	delayed := filter(outgoing, (*delay).present)
+	normal := filter(outgoing, func(d *delay) bool { return !d.present() && d.during.n >= minTrials && d.during.ratio() < minAffected })
+	if len(delayed) == 0 || float64(len(delayed)) < commonShare*float64(len(delayed)+len(normal)) {
+		return false
+	}
+	largest := slices.MaxFunc(delayed, byExcess)
+	if slices.ContainsFunc(delayed, func(d *delay) bool { return d.kind == symptom.Transit }) {
+		delayed = append(delayed, filter(incoming, (*delay).present)...)
+	}
+	return slices.ContainsFunc(delayed, func(d *delay) bool {
+		a, b := d.slow-d.usual, largest.slow-largest.usual
+		return d.peer != largest.peer && max(a, b) <= maxRoundTrips*min(a, b)
+	})
+}
 
 func (x *index) observeDelays(w symptom.Window) (observations []symptom.Observation) {
 	var byOwner groups[string, *delay]
-	excess, total := map[string]float64{}, 0.0
-	for _, d := range filter(x.delays(w.Fault), (*delay).material) {
+	delays := filter(x.delays(w.Fault), (*delay).material)
+	for _, d := range delays {
 		byOwner.add(d.owner, d)
-		excess[d.owner] += d.excess
-		total += d.excess
 	}
-	for owner, delays := range byOwner.all() {
-		share := excess[owner] / total
-		part := slices.MaxFunc(delays, byExcess).observe()
+	excess := func(d *delay) float64 { return d.excess }
+	for owner, own := range byOwner.all() {
+		share := sum(own, excess) / sum(delays, excess)
+		part := slices.MaxFunc(own, byExcess).observe()
 		part.Strength *= min(1, share/fullShare)
 		whole := part
 		whole.Kind, whole.Entity, whole.Peer, whole.Score = symptom.CriticalPath, owner, "", share
@@ -199,7 +208,7 @@ func (x *index) observeDelays(w symptom.Window) (observations []symptom.Observat
 func (d *delay) observe() symptom.Observation {
 	o := d.observation(d.kind, d.entity, d.peer)
 	o.Before, o.During, o.Unit = d.usual.Seconds(), d.slow.Seconds(), "s"
-	o.Score = float64(d.slow-d.usual) / float64(max(d.spread, d.usual/10, time.Millisecond))
+	o.Score = float64(d.slow-d.usual) / float64(max(d.spread, d.usual/spreadDivisor, minSpread))
 	reference := "before"
 	if d.byPeers {
 		o.Strength, o.Onset, reference = min(o.Strength, peerStrength), 0, "between other services"
@@ -210,32 +219,17 @@ func (d *delay) observe() symptom.Observation {
 	if d.period[0].Entity == d.owner {
 		o.Instances = d.confinedTo()
 	}
-	if d.owner == d.entity && (d.kind == symptom.Transit || d.kind == symptom.CallLatency) {
+	if d.owner == d.entity && d.onEdge() {
 		o.Kind, o.Peer, o.Query = symptom.Transit, "", ""
 		o.Statement += fmt.Sprintf(" A comparison with other calls locates the delay at %s.", nameOf(d.owner))
 	}
 	return o
 }
 
-// slowFromStart returns an episode for an edge that is much slower than the others in all traces.
-func (t *timings) slowFromStart(c component, ss samples) (symptom.Episode, bool) {
-	all := evidence.Range{Start: ss[0].time() - 1, End: ss[len(ss)-1].time()}
-	if c.kind != symptom.Transit || ss.initial() < noticeableDelay || all.Duration() > maxGap {
-		return symptom.Episode{}, false
-	}
-	d := testAgainstPeers(c, ss, t.typicalTransits(), all)
-	e := symptom.Episode{Kind: c.kind, Entity: c.entity, Peer: c.peer, Range: all, Ongoing: true, Significance: peerSignificance}
-	return e, d.switched() && d.material()
-}
-
 // delayEpisodes returns the periods in which nearly all samples of a component are very slow.
 func (x *index) delayEpisodes() (episodes []symptom.Episode) {
-	t := x.timings()
-	for c, group := range t.all() {
+	for c, group := range x.timings().all() {
 		ss := samples(group)
-		if e, ok := t.slowFromStart(c, ss); ok {
-			episodes = append(episodes, e)
-		}
 		usual, prior := ss.initial(), tally{}
 		if first := ss[0].mean(); c.kind == symptom.Transit && verySlow(first) == first+noticeableDelay {
 			// Transit time hardly depends on the input, so one fast call shows that the link is fast.

@@ -45,16 +45,6 @@ func (g *groups[K, V]) all() iter.Seq2[K, []V] {
 	}
 }
 
-// largest returns the first key with the most values.
-func (g *groups[K, V]) largest() (key K, values []V) {
-	for k, v := range g.all() {
-		if len(v) > len(values) {
-			key, values = k, v
-		}
-	}
-	return key, values
-}
-
 func filter[S ~[]T, T any](items S, keep func(T) bool) (kept S) {
 	for _, item := range items {
 		if keep(item) {
@@ -62,4 +52,11 @@ func filter[S ~[]T, T any](items S, keep func(T) bool) (kept S) {
 		}
 	}
 	return kept
+}
+
+func sum[T any](items []T, value func(T) float64) (total float64) {
+	for _, item := range items {
+		total += value(item)
+	}
+	return total
 }

@@ -119,7 +119,7 @@ func (f originFinder) usualDuration(e edge) time.Duration {
 				successful = append(successful, sample{request: c.from, total: c.Duration, count: 1})
 			}
 		}
-		f.usual[e] = successful.sorted().quantile(0.5)
+		f.usual[e] = successful.quantile(median)
 	}
 	return f.usual[e]
 }

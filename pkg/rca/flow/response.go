@@ -55,5 +55,5 @@ func responseTime(ts trials, op operation) time.Duration {
 			}
 		}
 	}
-	return responses.sorted().quantile(0.5)
+	return responses.quantile(median)
 }

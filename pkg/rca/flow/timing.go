@@ -18,6 +18,12 @@ type component struct {
 	entity, peer, name string
 }
 
+func (c *call) latency() component {
+	return component{symptom.CallLatency, c.from.Entity, c.peer, c.Name}
+}
+
+func (c component) onEdge() bool { return c.kind == symptom.Transit || c.kind == symptom.CallLatency }
+
 func (c component) String() string {
 	switch c.kind {
 	case symptom.SelfTime:
@@ -44,25 +50,19 @@ func (s sample) time() evidence.Time { return s.request.trace.Start }
 
 type samples []sample
 
-// distribution is sorted by mean.
-type distribution []sample
+// Quantiles. The lower quartile is normal even if a fault affects most of the samples.
+const median, lowerQuartile = 0.5, 0.25
 
-func (ss samples) sorted() distribution {
-	return slices.SortedFunc(slices.Values(ss), func(a, b sample) int { return cmp.Compare(a.mean(), b.mean()) })
-}
-
-// quantile returns a quantile with sampling weights, or 0 if d is empty.
-func (d distribution) quantile(q float64) time.Duration {
-	var rest float64
-	for _, s := range d {
-		rest += q * weightOf(s.request.trace)
-	}
-	for i, s := range d {
-		if rest -= weightOf(s.request.trace); rest <= 0 || i == len(d)-1 {
-			return s.mean()
+// quantile returns a quantile with sampling weights, or 0 if ss is empty.
+func (ss samples) quantile(q float64) (value time.Duration) {
+	rest := q * sum(ss, func(s sample) float64 { return weightOf(s.request.trace) })
+	for _, s := range slices.SortedFunc(slices.Values(ss), func(a, b sample) int { return cmp.Compare(a.mean(), b.mean()) }) {
+		if rest > 0 {
+			value = s.mean()
 		}
+		rest -= weightOf(s.request.trace)
 	}
-	return 0
+	return value
 }
 
 // above returns trials that are hits if the sample exceeds limit.
@@ -75,11 +75,7 @@ func (ss samples) above(limit time.Duration) trials {
 }
 
 // timings has the samples of each component in time order.
-type timings struct {
-	groups[component, sample]
-	// transits caches the result of typicalTransits.
-	transits samples
-}
+type timings struct{ groups[component, sample] }
 
 func (t *timings) record(c component, r *request, d, critical time.Duration) {
 	ss := t.at(c)
@@ -111,26 +107,13 @@ func (x *index) timings() *timings {
 			switch {
 			case c.Marks&spanclass.LongRunning != 0:
 			case !x.traced[e.callee]:
-				t.record(component{symptom.CallLatency, e.caller, e.callee, c.Name}, c.from, c.Duration-c.connecting, c.critical)
+				t.record(c.latency(), c.from, c.Duration-c.connecting, c.critical)
 			case c.callee != nil && c.Span != c.callee.Span && !c.async() && !x.unanswered(c):
 				t.record(component{symptom.Transit, e.caller, e.callee, ""}, c.callee, c.Duration-c.callee.Duration, c.critical)
 			}
 		}
 	}
 	return t
-}
-
-// typicalTransits returns the median sample of each edge.
-func (t *timings) typicalTransits() samples {
-	if t.transits != nil {
-		return t.transits
-	}
-	for c, ss := range t.all() {
-		if c.kind == symptom.Transit {
-			t.transits = append(t.transits, samples(ss).sorted()[len(ss)/2])
-		}
-	}
-	return t.transits
 }
 
 // selfTime returns the time during which r has no call in progress.

@@ -52,11 +52,13 @@ func (ts trials) with(r *request, hit bool) trials {
 
 func (ts trials) hits() trials { return filter(ts, func(t trial) bool { return t.hit }) }
 
-func (ts trials) tally() (sum tally) {
+func (ts trials) misses() trials { return filter(ts, func(t trial) bool { return !t.hit }) }
+
+func (ts trials) tally() (c tally) {
 	for _, t := range ts {
-		sum.add(t)
+		c.add(t)
 	}
-	return sum
+	return c
 }
 
 // tally counts trials. Tests use the counts, and effect sizes use the sampling weights.
@@ -90,12 +92,12 @@ func fisher(a, b tally) float64 {
 	choose := func(n, k int) float64 { return combin.LogGeneralizedBinomial(float64(n), float64(k)) }
 	hits := a.hits + b.hits
 	first := choose(a.n, a.hits) + choose(b.n, b.hits) - choose(a.n+b.n, hits)
-	sum, term := 1.0, 1.0
+	tail, term := 1.0, 1.0
 	for k := b.hits; k < min(hits, b.n); k++ {
 		term *= float64((hits-k)*(b.n-k)) / float64((k+1)*(a.n-hits+k+1))
-		sum += term
+		tail += term
 	}
-	return -(first + math.Log(sum)) / math.Ln10
+	return -(first + math.Log(tail)) / math.Ln10
 }
 
 // comparison compares the trials of a period with a baseline.
