@@ -2,8 +2,6 @@ package flow
 
 import (
 	"slices"
-
-	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
 // violationsGrew is false if the ratio rose only because conforming requests stopped arriving.
@@ -14,44 +12,31 @@ func (c pathChange) violationsGrew() bool {
 	return c.during.hits*before >= minShareGrowth*c.before.hits*(until-before)
 }
 
-// stepsOnlyIn returns the steps of a that b does not have.
-func stepsOnlyIn(a, b *request) []occurrence {
-	return filter(a.steps, func(o occurrence) bool { return b.position(o.step) < 0 })
-}
-
 // recovery reports whether the skipped step is the handling of a problem: it usually follows one that
 // the violating requests do not have. A request that is cut short also omits the usual problems, but
 // only those after the first skipped step.
 func (c pathChange) recovery() bool {
 	typical := c.typical()
-	conforming := filter(c.trials, func(t trial) bool { return !t.hit })
+	conforming := c.trials.misses()
 	handling := filter(conforming, func(t trial) bool {
-		return slices.ContainsFunc(t.steps[:t.position(c.step)], func(o occurrence) bool {
-			return c.steps[o.step].problem && typical.position(o.step) < 0
-		})
+		return slices.ContainsFunc(t.steps[:t.position(c.step)], func(o occurrence) bool { return o.problem && typical.position(o.step) < 0 })
 	})
 	return 2*len(handling) > len(conforming)
 }
 
-// otherBranch reports whether violating requests have other calls or regular logs in place of the
-// skipped step. Related requests often take the same branch several times in a row.
+// otherBranch reports whether violating requests have other spans or logs in place of the skipped
+// step. Related requests often take the same branch several times in a row.
 func (c pathChange) otherBranch() bool {
-	return slices.ContainsFunc(stepsOnlyIn(c.typical(), c.example), func(o occurrence) bool {
-		return c.isLog(o.step) == c.isLog(c.step) && !c.steps[o.step].problem
+	return slices.ContainsFunc(c.typical().steps, func(o occurrence) bool {
+		return o.isLog() == c.step.isLog() && c.example.position(o.step) < 0
 	})
 }
 
 // addedTraffic reports whether the violating requests came in addition to the conforming ones, as
 // when a new route has the span name of an old one.
 func (c pathChange) addedTraffic() bool {
-	extent := c.extent()
-	previous := c.trials.compare(evidence.Range{Start: extent.Start.Add(-extent.Duration()), End: extent.Start})
-	if previous.during.n < minTrials {
-		return false
-	}
-	usualRate := previous.during.weight / extent.Start.Sub(previous.extent().Start).Seconds()
-	added := c.during.weight - usualRate*extent.Duration().Seconds()
-	return c.during.ratio() < switchRatio && added > switchRatio*c.during.hitWeight
+	replaced, _ := c.trials.replacedIn(c.extent())
+	return c.during.ratio() < switchRatio && replaced < minAffected
 }
 
 // benignSkip reports whether a step is skipped for a reason other than a fault.
@@ -69,13 +54,13 @@ func (c pathChange) cacheHit() bool {
 	}
 	store := skipped[len(skipped)-1].peer
 	return !c.traced[store] && skipped[0].peer != store &&
-		slices.ContainsFunc(c.typical().calls, func(read *call) bool { return read.peer == store && isCacheRead(read.Name) })
+		slices.ContainsFunc(c.typical().calls, func(read *call) bool { return read.peer == store && cacheReadPattern.MatchString(read.Name) })
 }
 
 // harmful reports whether a change justifies an incident without other symptoms. New versions
 // routinely rename spans and reword logs, so they must make fewer calls or log a problem.
 func (c pathChange) harmful() bool {
-	if c.deviation == hasProblem || c.deviation == repeatsStep {
+	if c.example == nil {
 		return true
 	}
 	m := c.typical()

@@ -18,12 +18,14 @@ import (
 // Threshold is the significance from which an episode justifies an incident.
 const Threshold = runSignificance
 
+// A baseline with fewer than minBaselineTraces is extended to all earlier time: requests during another
+// incident are a better reference than none. More than maxBaselineTraces add cost but almost no precision.
+const minBaselineTraces, maxBaselineTraces = 30, 1500
+
 // Observe compares the traces and logs of w.Fault with those of w.Baseline. The result includes
 // symptoms that were measured and are absent, and may have several observations of one symptom.
 func Observe(s *evidence.Snapshot, w symptom.Window) []symptom.Observation {
-	w = withTraceBaseline(s, w)
-	oldest := baselineStart(s, w)
-	x := newIndex(s, func(t evidence.Time) bool { return w.Fault.Contains(t) || t >= oldest && inBaseline(w, t) })
+	x := newIndex(s, selectTraces(s, w))
 	return slices.Concat(
 		x.observeDelays(w),
 		x.observeErrorOrigins(w),
@@ -40,34 +42,14 @@ func Episodes(s *evidence.Snapshot) []symptom.Episode {
 	return slices.Concat(x.delayEpisodes(), x.errorEpisodes(), x.lostContextEpisodes(), x.pathEpisodes())
 }
 
-// withTraceBaseline extends a baseline that has almost no traces to all earlier time. Requests during
-// another incident are a better reference than none.
-func withTraceBaseline(s *evidence.Snapshot, w symptom.Window) symptom.Window {
-	const minTraces = 30
-	count := 0
-	for i := range s.Traces {
-		if inBaseline(w, s.Traces[i].Start) {
-			count++
-		}
+// selectTraces returns a filter for the start times of the traces to compare.
+func selectTraces(s *evidence.Snapshot, w symptom.Window) func(evidence.Time) bool {
+	baseline := filter(s.Traces, func(t evidence.Trace) bool { return inBaseline(w, t.Start) })
+	if len(baseline) < minBaselineTraces {
+		return func(t evidence.Time) bool { return t <= w.Fault.End || inBaseline(w, t) }
 	}
-	if count < minTraces && len(s.Traces) > 0 {
-		w.Baseline = append(slices.Clone(w.Baseline), evidence.Range{Start: s.Traces[0].Start - 1, End: w.Fault.Start})
-	}
-	return w
-}
-
-// baselineStart limits the baseline to its latest traces. More add cost but almost no precision.
-func baselineStart(s *evidence.Snapshot, w symptom.Window) evidence.Time {
-	const maxTraces = 1500
-	count := 0
-	for _, t := range slices.Backward(s.Traces) {
-		if inBaseline(w, t.Start) {
-			if count++; count == maxTraces {
-				return t.Start
-			}
-		}
-	}
-	return 0
+	oldest := baseline[max(0, len(baseline)-maxBaselineTraces)].Start
+	return func(t evidence.Time) bool { return w.Fault.Contains(t) || t >= oldest && inBaseline(w, t) }
 }
 
 func inBaseline(w symptom.Window, t evidence.Time) bool {

@@ -33,9 +33,8 @@ type request struct {
 	// critical is the time on the critical path outside calls.
 	critical time.Duration
 	// failure is the deepest of the failed spans outside calls that have the most specific error.
-	failure  *evidence.Span
-	logs     int
-	logsOnly bool
+	failure           *evidence.Span
+	hasLogs, logsOnly bool
 }
 
 // call is an outgoing call or a wait for a connection.
@@ -62,7 +61,7 @@ func (c *call) async() bool {
 
 func (c *call) failed() bool { return c.Failed || c.callee != nil && c.callee.Failed }
 
-// step is a child span or a log template of a request.
+// step is a child span or a log template. Equal steps have the same address.
 type step struct {
 	name, peer string
 	template   *evidence.Template
@@ -70,11 +69,10 @@ type step struct {
 	problem bool
 }
 
-// stepID is an index into index.steps. The templates of the snapshot come first.
-type stepID int
+func (s *step) isLog() bool { return s.template != nil }
 
 type occurrence struct {
-	step   stepID
+	*step
 	offset time.Duration
 }
 
@@ -88,8 +86,9 @@ type index struct {
 	// errorGroups is like requests, but an entity in unrouted has a single group.
 	errorGroups groups[operation, *request]
 	calls       groups[edge, *call]
-	steps       []step
-	stepIDs     map[operation]stepID
+	// logSteps is parallel to the templates of the snapshot.
+	logSteps  []step
+	spanSteps map[operation]*step
 	// traced has the entities that record spans.
 	traced map[string]bool
 	// rejects has the entities that rejected a request, and denies those whose rejections are failures.
@@ -103,12 +102,12 @@ type index struct {
 
 func newIndex(s *evidence.Snapshot, include func(evidence.Time) bool) *index {
 	x := &index{
-		stepIDs: map[operation]stepID{}, traced: map[string]bool{},
+		spanSteps: map[operation]*step{}, traced: map[string]bool{},
 		rejects: map[string]bool{}, denies: map[string]bool{}, unrouted: map[string]bool{},
 		callSites: map[operation]string{}, lastLog: map[string]evidence.Time{},
 	}
 	for i := range s.Templates {
-		x.steps = append(x.steps, step{template: &s.Templates[i], problem: isProblem(&s.Templates[i])})
+		x.logSteps = append(x.logSteps, step{template: &s.Templates[i], problem: isProblem(&s.Templates[i])})
 	}
 	for i := range s.Traces {
 		x.survey(&s.Traces[i])
@@ -154,7 +153,7 @@ func (x *index) survey(t *evidence.Trace) {
 		}
 	}
 	for _, l := range t.Logs {
-		x.lastLog[x.steps[l.Template].template.Entity] = t.Start
+		x.lastLog[x.logSteps[l.Template].template.Entity] = t.Start
 	}
 }
 
@@ -182,15 +181,16 @@ func (x *index) addTrace(t *evidence.Trace) {
 		places[i] = x.addSpan(p, s)
 	}
 	for _, l := range t.Logs {
-		template := x.steps[l.Template].template
-		r := requestOfLog(l, template.Entity, places, requests)
+		s := &x.logSteps[l.Template]
+		r := requestOfLog(l, s.template.Entity, places, requests)
 		if r == nil {
-			r = &request{Span: &evidence.Span{Entity: template.Entity, Offset: l.Offset}, trace: t, logsOnly: true}
+			r = &request{Span: &evidence.Span{Entity: s.template.Entity, Offset: l.Offset}, trace: t, logsOnly: true}
 			requests = append(requests, r)
 		}
-		// Debug records come and go with the log level.
-		if !isDebug(template) {
-			r.addLog(l)
+		r.hasLogs = true
+		r.steps = append(r.steps, occurrence{s, l.Offset})
+		if r.logsOnly {
+			r.Duration = l.Offset - r.Offset
 		}
 	}
 	for _, r := range requests {
@@ -257,14 +257,12 @@ func (x *index) peerOf(s *evidence.Span) (peer string, isCall bool) {
 	return peer, isCall
 }
 
-func (x *index) spanStep(name, peer string) stepID {
-	id, ok := x.stepIDs[operation{peer, name}]
-	if !ok {
-		id = stepID(len(x.steps))
-		x.stepIDs[operation{peer, name}] = id
-		x.steps = append(x.steps, step{name: name, peer: peer, problem: peer == "" && errorHandlerPattern.MatchString(name)})
+func (x *index) spanStep(name, peer string) *step {
+	key := operation{peer, name}
+	if x.spanSteps[key] == nil {
+		x.spanSteps[key] = &step{name: name, peer: peer, problem: peer == "" && errorHandlerPattern.MatchString(name)}
 	}
-	return id
+	return x.spanSteps[key]
 }
 
 // requestOfLog returns the request of the record's span, or else the entity's request that is
@@ -280,14 +278,6 @@ func requestOfLog(l evidence.Log, entity string, places []placement, requests []
 		}
 	}
 	return closest
-}
-
-func (r *request) addLog(l evidence.Log) {
-	r.logs++
-	r.steps = append(r.steps, occurrence{stepID(l.Template), l.Offset})
-	if r.logsOnly {
-		r.Duration = l.Offset - r.Offset
-	}
 }
 
 func (x *index) addRequest(r *request) {

@@ -1,7 +1,6 @@
 package flow
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -102,6 +101,6 @@ func observeTemplate(s *evidence.Series, t *evidence.Template, w symptom.Window,
 	first, _ := s.Bounds(w.Fault)
 	o.Strength = strengthOf(-math.Log10(mathext.RegIncBeta(records.during, records.before+1, share)))
 	o.Score = max(0, records.during-expected) / math.Sqrt(expected+1)
-	o.Onset, o.ErrorText = s.Times[first], cmp.Or(t.Example, t.Text)
+	o.Onset, o.ErrorText = s.Times[first], exampleOf(t)
 	return o
 }

@@ -76,7 +76,7 @@ func (f originFinder) originIn(r *request) (origin, bool) {
 		return origin{}, false
 	}
 	if i < 0 {
-		return origin{r.Entity, f.errorText(r)}, true
+		return origin{r.Entity, r.errorText()}, true
 	}
 	switch c := r.calls[i]; {
 	case c.abandoned() && float64(c.Duration) < shortTimeoutFactor*float64(f.usualDuration(edge{r.Entity, c.peer})):
@@ -100,11 +100,11 @@ func (r *request) canceled() bool {
 }
 
 // errorText prefers an error log to a bare response code.
-func (x *index) errorText(r *request) string {
+func (r *request) errorText() string {
 	if !hasMessage(r.failure) {
 		for _, o := range slices.Backward(r.steps) {
-			if s := x.steps[o.step]; s.problem && s.template != nil {
-				return cmp.Or(s.template.Example, s.template.Text)
+			if o.problem && o.isLog() {
+				return exampleOf(o.template)
 			}
 		}
 	}

@@ -1,10 +1,8 @@
 package flow
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/triflow/triflow/pkg/rca/evidence"
 	"github.com/triflow/triflow/pkg/rca/symptom"
@@ -35,17 +33,8 @@ type pathChange struct {
 
 func (x *index) observePaths(w symptom.Window) (observations []symptom.Observation) {
 	var changes []pathChange
-	measured := map[string]bool{}
 	for op, requests := range x.requests.all() {
-		p := x.pathsOf(op, requests)
-		if !measured[op.entity] && p.measuredIn(w.Fault) {
-			measured[op.entity] = true
-			observations = append(observations, symptom.Observation{
-				Kind: symptom.CodePath, Entity: op.entity,
-				Statement: fmt.Sprintf("No change of code path begins in %s.", nameOf(op.entity)),
-			})
-		}
-		for r := range p.rules {
+		for _, r := range x.pathsOf(op, requests).rules() {
 			if c, ok := r.changeIn(w.Fault); ok {
 				changes = append(changes, c)
 			}
@@ -63,20 +52,15 @@ func (r *rule) changeIn(fault evidence.Range) (pathChange, bool) {
 	if c.strength() >= presentStrength {
 		return c, c.broken()
 	}
-	first := r.trials[slices.IndexFunc(r.trials, func(t trial) bool { return t.hit })].time()
+	first := r.trials.hits()[0].time()
 	c.run = run{comparison: r.trials.compare(evidence.Range{Start: max(fault.Start, first-1), End: fault.End})}
 	return c, c.truncated() && c.broken()
-}
-
-func (p *paths) measuredIn(fault evidence.Range) bool {
-	during := len(filter(p.members, func(r *request) bool { return fault.Contains(r.trace.Start) }))
-	return len(p.columns) > 0 && min(during, len(p.members)-during) >= minTrials
 }
 
 func (x *index) pathEpisodes() (episodes []symptom.Episode) {
 	var changes []pathChange
 	for op, requests := range x.requests.all() {
-		for r := range x.pathsOf(op, requests).rules {
+		for _, r := range x.pathsOf(op, requests).rules() {
 			for _, run := range r.trials.runs() {
 				if c := (pathChange{r, run}); c.sustained() && !c.transient() && c.broken() {
 					changes = append(changes, c)
@@ -121,39 +105,6 @@ func (c pathChange) skippedCalls() []*call {
 	return filter(c.example.calls, func(usual *call) bool { return !usual.Connect && !slices.ContainsFunc(m.calls, usual.sameSite) })
 }
 
-// firstChanges drops the changes that follow a divergence in another entity in most of their traces,
-// and keeps the most significant of simultaneous changes in one operation.
-func firstChanges(changes []pathChange) (first []pathChange) {
-	origins := firstDivergences(changes)
-	slices.SortStableFunc(changes, func(a, b pathChange) int { return cmp.Compare(b.significance(), a.significance()) })
-	for _, c := range changes {
-		own := filter(c.period.hits(), func(t trial) bool { return origins[t.trace].entity == t.Entity })
-		duplicate := func(o pathChange) bool { return o.operation == c.operation && o.extent().Overlaps(c.extent()) }
-		if 2*len(own) > c.during.hits && !slices.ContainsFunc(first, duplicate) {
-			first = append(first, c)
-		}
-	}
-	return first
-}
-
-type divergence struct {
-	entity string
-	offset time.Duration
-}
-
-func firstDivergences(changes []pathChange) map[*evidence.Trace]divergence {
-	first := map[*evidence.Trace]divergence{}
-	for _, c := range changes {
-		for _, t := range c.period.hits() {
-			offset := c.divergence(t.request)
-			if old, ok := first[t.trace]; !ok || offset < old.offset {
-				first[t.trace] = divergence{t.Entity, offset}
-			}
-		}
-	}
-	return first
-}
-
 func (c pathChange) observe(fault evidence.Range, source string) symptom.Observation {
 	o := c.observation(symptom.CodePath, source, "")
 	if c.truncated() {
@@ -166,14 +117,14 @@ func (c pathChange) observe(fault evidence.Range, source string) symptom.Observa
 		// A change that ends during the fault explains only a part of it.
 		o.Score *= c.trials.compare(fault).during.ratio()
 	}
-	o.Instances, o.Template = c.confinedTo(), c.steps[c.step].template
+	o.Instances, o.Template = c.confinedTo(), c.step.template
 	o.Statement = c.sentence("requests to "+c.operation.String(), c.describe())
 	if source != c.operation.entity {
 		o.Instances = nil
 		o.Statement += fmt.Sprintf(" They stop after the response of %s.", nameOf(source))
 	}
-	if c.deviation == hasProblem && o.Template != nil {
-		o.ErrorText = cmp.Or(o.Template.Example, o.Template.Text)
+	if c.step.problem && c.step.isLog() {
+		o.ErrorText = exampleOf(o.Template)
 	}
 	return o
 }

@@ -1,7 +1,6 @@
 package flow
 
 import (
-	"math"
 	"regexp"
 	"slices"
 
@@ -82,22 +81,11 @@ func (x *index) includeIn(t *evidence.Trace, periods *groups[operation, evidence
 	}
 }
 
-// replacesSuccesses reports whether the rate of misses fell when the hits of r began. It does not if
-// the hits are additional traffic, as from a crawler.
+// replacesSuccesses is false if the hits of r are additional traffic, as from a crawler.
 func (ts trials) replacesSuccesses(r run) bool {
-	const minScore = 4 // standard deviations of a Poisson count
-	onset := r.extent().Start
-	first := evidence.Range{Start: onset, End: min(r.extent().End, onset.Add(maxGap))}
-	previous := ts.compare(evidence.Range{Start: onset.Add(-maxGap), End: onset})
-	if previous.during.n < minTrials {
-		return false
-	}
-	before, during := previous.during, ts.compare(first).during
-	scale := first.Duration().Seconds() / onset.Sub(previous.extent().Start).Seconds()
-	expected := scale * (before.weight - before.hitWeight)
-	lost := expected - (during.weight - during.hitWeight)
-	variance := expected * (during.weight/float64(during.n) + scale*before.weight/float64(before.n))
-	return lost > minAffected*max(expected, during.hitWeight) && lost > minScore*math.Sqrt(variance)
+	const minScore = 4 // bursts make the variance of traffic higher than that of a Poisson count
+	replaced, score := ts.replacedIn(r.extent())
+	return replaced > minAffected && score > minScore
 }
 
 // removesRoute reports whether many of the misses before r have span names without a miss in its

@@ -106,6 +106,22 @@ func (r run) adjustedSignificance() float64 {
 	return r.significance()
 }
 
+// replacedIn returns the decrease of misses at the start of a period, relative to the hits and in
+// standard deviations of a Poisson count. Without recent trials, it returns 1 and 0.
+func (ts trials) replacedIn(period evidence.Range) (share, score float64) {
+	period.End = min(period.End, period.Start.Add(maxGap))
+	previous := ts.compare(evidence.Range{Start: period.Start.Add(-maxGap), End: period.Start})
+	if previous.during.n < minTrials {
+		return 1, 0
+	}
+	before, during := previous.during, ts.compare(period).during
+	scale := period.Duration().Seconds() / period.Start.Sub(previous.extent().Start).Seconds()
+	expected := scale * (before.weight - before.hitWeight)
+	lost := expected - (during.weight - during.hitWeight)
+	variance := expected * (during.weight/float64(during.n) + scale*before.weight/float64(before.n))
+	return lost / during.hitWeight, lost / math.Sqrt(variance)
+}
+
 // extent returns the range of the period, which must not be empty.
 func (c comparison) extent() evidence.Range {
 	return evidence.Range{Start: c.period[0].time() - 1, End: c.period[len(c.period)-1].time()}

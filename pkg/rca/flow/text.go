@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -49,9 +50,9 @@ func IsFailure(t *evidence.Template) bool {
 	return isProblem(t)
 }
 
-func isDebug(t *evidence.Template) bool { return t.Severity != 0 && t.Severity < severityInfo }
-
-func isCacheRead(spanName string) bool { return cacheReadPattern.MatchString(spanName) }
+func (s *step) isDebug() bool {
+	return s.isLog() && s.template.Severity != 0 && s.template.Severity < severityInfo
+}
 
 // hasResponse reports whether the error of a span is only an HTTP response code.
 func hasResponse(text string) bool { return strings.HasPrefix(text, "HTTP ") }
@@ -67,6 +68,8 @@ func errorClass(text string) string {
 	return variablePattern.ReplaceAllLiteralString(text, "*")
 }
 
+func exampleOf(t *evidence.Template) string { return cmp.Or(t.Example, t.Text) }
+
 func nameOf(id string) string { return entity.ServiceName(id) }
 
 func quote(text string) string { return `"` + truncate.Valid(text, maxQuoteBytes) + `"` }
@@ -78,9 +81,9 @@ func (o operation) String() string {
 	return fmt.Sprintf("%s (%s)", nameOf(o.entity), o.name)
 }
 
-func (s step) String() string {
+func (s *step) String() string {
 	switch {
-	case s.template != nil:
+	case s.isLog():
 		return "the log record " + quote(s.template.Text)
 	case s.peer != "":
 		return "the call to " + operation{s.peer, s.name}.String()

@@ -1,12 +1,40 @@
 package flow
 
 import (
+	"cmp"
 	"slices"
 	"time"
+
+	"github.com/triflow/triflow/pkg/rca/evidence"
 )
 
-// earlyResponseFactor is the speedup from which a callee is taken to have returned early.
+// earlyResponseFactor is the speedup from which a callee is taken to have returned early. Load
+// and caches change a median by less.
 const earlyResponseFactor = 4
+
+// firstChanges drops the changes that follow a divergence in another entity in most of their traces,
+// and keeps the most significant of simultaneous changes in one operation.
+func firstChanges(changes []pathChange) (first []pathChange) {
+	origins := map[*evidence.Trace]string{}
+	offsets := map[*evidence.Trace]time.Duration{}
+	for _, c := range changes {
+		for _, t := range c.period.hits() {
+			if old, ok := offsets[t.trace]; !ok || c.divergence(t.request) < old {
+				origins[t.trace] = t.Entity
+				offsets[t.trace] = c.divergence(t.request)
+			}
+		}
+	}
+	slices.SortStableFunc(changes, func(a, b pathChange) int { return cmp.Compare(b.significance(), a.significance()) })
+	for _, c := range changes {
+		own := filter(c.period.hits(), func(t trial) bool { return origins[t.trace] == t.Entity })
+		duplicate := func(o pathChange) bool { return o.operation == c.operation && o.extent().Overlaps(c.extent()) }
+		if 2*len(own) > c.during.hits && !slices.ContainsFunc(first, duplicate) {
+			first = append(first, c)
+		}
+	}
+	return first
+}
 
 // lastAnswer returns the callee after whose response the violating requests stop, or nil.
 func (c pathChange) lastAnswer() *request {
@@ -36,9 +64,8 @@ func (c pathChange) source(changes []pathChange) string {
 		other := o.lastAnswer()
 		return other != nil && other.Entity == callee.Entity
 	}
-	conforming := filter(c.trials, func(t trial) bool { return !t.hit })
 	early := c.during.hits >= minTrials &&
-		earlyResponseFactor*responseTime(c.period.hits(), callee.operation()) < responseTime(conforming, callee.operation())
+		earlyResponseFactor*responseTime(c.period.hits(), callee.operation()) < responseTime(c.trials.misses(), callee.operation())
 	if early || slices.ContainsFunc(changes, stopsThere) {
 		return callee.Entity
 	}
