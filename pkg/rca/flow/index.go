@@ -92,7 +92,7 @@ type index struct {
 	// traced has the entities that record spans.
 	traced map[string]bool
 	// rejects has the entities that rejected a request, and denies those whose rejections are failures.
-	// unrouted has those whose rejections have another span name than the requests used to have.
+	// unrouted has those that reject a whole route, which may change the span name of its requests.
 	rejects, denies, unrouted map[string]bool
 	// callSites has the spans that a callee answered in some trace, with the callee if it is unique.
 	callSites map[operation]string

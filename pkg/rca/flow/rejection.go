@@ -8,6 +8,10 @@ import (
 	"github.com/triflow/triflow/pkg/trace/spanclass"
 )
 
+// minReplacedScore is the decrease of successes, in standard deviations, that shows their replacement.
+// It exceeds the usual 3 because traffic varies more than a Poisson count.
+const minReplacedScore = 4
+
 // deniedPattern matches the rejections that a well-formed request gets if the callee is misconfigured.
 var deniedPattern = regexp.MustCompile(`(?i)^(HTTP 4(0[1345]|10)|gRPC status (5|7|16|not_?found|permission_?denied|unauthenticated))$`)
 
@@ -28,64 +32,47 @@ func (x *index) responder(s *evidence.Span) string {
 // longer excluded. Denials among them are failures, unless the trace already has one; the ranking
 // then decides between the caller and the callee. It does not modify its argument.
 func (x *index) includeRejections(traces []evidence.Trace) []evidence.Trace {
-	// A request that matches no route has another name, so each entity is also tested as a whole.
+	out := slices.Clone(traces)
 	var responses groups[operation, trial]
-	for i := range traces {
-		for j := range traces[i].Spans {
-			s := &traces[i].Spans[j]
+	for i, t := range traces {
+		if slices.ContainsFunc(t.Spans, func(s evidence.Span) bool { return isRejected(&s) }) {
+			out[i].Spans = slices.Clone(t.Spans)
+		}
+		for j := range t.Spans {
+			s := &out[i].Spans[j]
 			if entity := x.responder(s); x.rejects[entity] && (isRejected(s) || s.Marks&spanclass.Excluded == 0) {
 				r := &request{Span: s, trace: &traces[i]}
+				// A request that matches no route has another name, so each entity is also tested as a whole.
 				for _, op := range []operation{{entity, s.Name}, {entity, ""}} {
 					*responses.at(op) = trials(responses.get(op)).with(r, isRejected(s))
 				}
 			}
 		}
 	}
-	var periods groups[operation, evidence.Range]
-	for op, ts := range responses.all() {
-		for _, r := range filter(trials(ts).runs(), trials(ts).replacesSuccesses) {
-			period := r.extent()
-			if r.ongoing() {
-				period.End = ts[len(ts)-1].time()
-			}
-			if op.name != "" || trials(ts).removesRoute(r) {
-				periods.add(op, period)
+	for op, group := range responses.all() {
+		ts := trials(group)
+		for _, r := range ts.runs() {
+			// A crawler adds rejections without taking successes away.
+			replaced, score := ts.replacedIn(r.extent())
+			if replaced > minAffected && score > minReplacedScore && (op.name != "" || ts.removesRoute(r)) {
+				x.include(op, ts, r)
 			}
 		}
-	}
-	if len(periods.keys) == 0 {
-		return traces
-	}
-	out := slices.Clone(traces)
-	for i := range out {
-		x.includeIn(&out[i], &periods)
 	}
 	return out
 }
 
-func (x *index) includeIn(t *evidence.Trace, periods *groups[operation, evidence.Range]) {
-	replaces := func(op operation) bool {
-		return slices.ContainsFunc(periods.get(op), func(r evidence.Range) bool { return r.Contains(t.Start) })
-	}
-	hasFailure := slices.ContainsFunc(t.Spans, func(s evidence.Span) bool { return s.Failed })
-	t.Spans = slices.Clone(t.Spans)
-	for i := range t.Spans {
-		s := &t.Spans[i]
-		entity := x.responder(s)
-		if routed := replaces(operation{entity, s.Name}); isRejected(s) && (routed || replaces(operation{entity, ""})) {
-			s.Marks &^= spanclass.Excluded
-			s.Failed = !hasFailure && deniedPattern.MatchString(s.Error)
-			x.denies[entity] = x.denies[entity] || s.Failed
-			x.unrouted[entity] = x.unrouted[entity] || !routed
+// include updates the rejected spans of r, and those after it if it is ongoing.
+func (x *index) include(op operation, ts trials, r run) {
+	x.unrouted[op.entity] = x.unrouted[op.entity] || op.name == ""
+	for _, t := range ts.hits() {
+		if r.extent().Contains(t.time()) || r.ongoing() && t.time() > r.extent().End {
+			hasFailure := slices.ContainsFunc(t.trace.Spans, func(s evidence.Span) bool { return s.Failed })
+			t.Marks &^= spanclass.Excluded
+			t.Failed = !hasFailure && deniedPattern.MatchString(t.Error)
+			x.denies[op.entity] = x.denies[op.entity] || t.Failed
 		}
 	}
-}
-
-// replacesSuccesses is false if the hits of r are additional traffic, as from a crawler.
-func (ts trials) replacesSuccesses(r run) bool {
-	const minScore = 4 // bursts make the variance of traffic higher than that of a Poisson count
-	replaced, score := ts.replacedIn(r.extent())
-	return replaced > minAffected && score > minScore
 }
 
 // removesRoute reports whether many of the misses before r have span names without a miss in its
