@@ -21,7 +21,8 @@ func (x *index) observeCalls(w symptom.Window) (observations []symptom.Observati
 		if c := callTrials(calls, x.unanswered).compare(w.Fault); c.measured() {
 			o := c.observation(symptom.Unanswered, e.caller, e.callee)
 			o.Statement = c.sentence(subjects, "fail without being processed")
-			o.ErrorText = commonError(filter(calls, func(c *call) bool { return x.unanswered(c) && w.Fault.Contains(c.from.trace.Start) }))
+			unanswered := filter(calls, func(c *call) bool { return x.unanswered(c) && w.Fault.Contains(c.from.trace.Start) })
+			o.ErrorText = mostCommon(unanswered, func(c *call) string { return c.Error })
 			observations = append(observations, o)
 		}
 		if c := callTrials(calls, x.detached).compare(w.Fault); c.measured() && x.startsTraces(e.callee, c) {
@@ -36,20 +37,12 @@ func (x *index) observeCalls(w symptom.Window) (observations []symptom.Observati
 func (x *index) lostContextEpisodes() (episodes []symptom.Episode) {
 	for e, calls := range x.calls.all() {
 		for _, r := range callTrials(calls, x.detached).runs() {
-			if r.sustained() && x.startsTraces(e.callee, r.comparison) {
+			if r.lasting() && x.startsTraces(e.callee, r) {
 				episodes = append(episodes, r.episode(symptom.LostContext, e.caller, ""))
 			}
 		}
 	}
 	return episodes
-}
-
-func callTrials(calls []*call, hit func(*call) bool) trials {
-	ts := make(trials, 0, len(calls))
-	for _, c := range calls {
-		ts = ts.with(c.from, hit(c))
-	}
-	return ts
 }
 
 // unanswered reports whether a call failed before its peer started to process it.
@@ -63,22 +56,13 @@ func (x *index) detached(c *call) bool { return !c.Failed && x.lacksCallee(c) }
 // startsTraces reports whether more requests of an entity are trace roots while calls to it are
 // detached. This distinguishes lost context from spans that are late or were dropped.
 func (x *index) startsTraces(entity string, detached comparison) bool {
-	if detached.strength() < presentStrength {
-		return false
-	}
-	for op, requests := range x.requests.all() {
-		if op.entity != entity || requests[0].logsOnly {
-			continue
+	return detached.strength() >= presentStrength && slices.ContainsFunc(x.requests.keys, func(op operation) bool {
+		if op.entity != entity {
+			return false
 		}
-		var roots trials
-		for _, r := range requests {
-			roots = roots.with(r, r.caller == nil && !r.Orphan)
-		}
-		if roots.compare(detached.extent()).strength() >= presentStrength {
-			return true
-		}
-	}
-	return false
+		roots := requestTrials(x.requests.get(op), func(r *request) bool { return r.caller == nil && !r.Orphan && !r.logsOnly })
+		return roots.compare(detached.extent()).strength() >= presentStrength
+	})
 }
 
 func (c *call) sameSite(o *call) bool { return c.peer == o.peer && c.Name == o.Name }
@@ -110,15 +94,4 @@ func retryTrials(calls []*call) (ts trials) {
 		ts = ts.with(s.from, repeated && len(group) > usual[[2]string{s.from.Name, s.name}])
 	}
 	return ts
-}
-
-func commonError(calls []*call) (common string) {
-	counts := map[string]int{}
-	for _, c := range calls {
-		counts[c.Error]++
-		if counts[c.Error] > counts[common] {
-			common = c.Error
-		}
-	}
-	return common
 }

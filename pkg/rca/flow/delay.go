@@ -78,7 +78,7 @@ func testDelay(c component, ss samples, fault evidence.Range) *delay {
 	d.comparison = ss.above(limit).compare(fault)
 	usual := min(d.usual, ss.initial())
 	if large := ss.above(verySlow(usual)).compareAround(fault); large.significance() > d.significance() {
-		d.comparison = large.comparison
+		d.comparison = large
 		d.usual = usual
 		d.spread = min(d.spread, usual)
 		limit = verySlow(usual)
@@ -236,7 +236,7 @@ func (x *index) delayEpisodes() (episodes []symptom.Episode) {
 			usual, prior = min(usual, first), tally{n: minTrials, weight: minTrials}
 		}
 		for _, r := range ss.above(verySlow(usual)).runsAfter(prior) {
-			if r.sustained() && !r.transient() && r.during.ratio() >= switchRatio {
+			if r.lasting() && r.during.ratio() >= switchRatio {
 				episodes = append(episodes, r.episode(c.kind, c.entity, c.peer))
 			}
 		}

@@ -60,3 +60,15 @@ func sum[T any](items []T, value func(T) float64) (total float64) {
 	}
 	return total
 }
+
+// mostCommon returns the text that most items have, or "" without items.
+func mostCommon[T any](items []T, text func(T) string) (common string) {
+	counts := map[string]int{}
+	for _, item := range items {
+		counts[text(item)]++
+		if counts[text(item)] > counts[common] {
+			common = text(item)
+		}
+	}
+	return common
+}

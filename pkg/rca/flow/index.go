@@ -33,7 +33,9 @@ type request struct {
 	// critical is the time on the critical path outside calls.
 	critical time.Duration
 	// failure is the deepest of the failed spans outside calls that have the most specific error.
-	failure           *evidence.Span
+	failure *evidence.Span
+	// origin is set by errorTests.
+	origin            origin
 	hasLogs, logsOnly bool
 }
 
@@ -97,14 +99,15 @@ type index struct {
 	// callSites has the spans that a callee answered in some trace, with the callee if it is unique.
 	callSites map[operation]string
 	// lastLog has the start of the last trace in which an entity logged.
-	lastLog map[string]evidence.Time
+	lastLog        map[string]evidence.Time
+	usualDurations map[edge]time.Duration
 }
 
 func newIndex(s *evidence.Snapshot, include func(evidence.Time) bool) *index {
 	x := &index{
 		spanSteps: map[operation]*step{}, traced: map[string]bool{},
 		rejects: map[string]bool{}, denies: map[string]bool{}, unrouted: map[string]bool{},
-		callSites: map[operation]string{}, lastLog: map[string]evidence.Time{},
+		callSites: map[operation]string{}, lastLog: map[string]evidence.Time{}, usualDurations: map[edge]time.Duration{},
 	}
 	for i := range s.Templates {
 		x.logSteps = append(x.logSteps, step{template: &s.Templates[i], problem: isProblem(&s.Templates[i])})

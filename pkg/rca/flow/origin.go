@@ -10,52 +10,36 @@ import (
 )
 
 const (
-	// maxErrorClasses bounds the errors that are tested separately for one operation.
-	maxErrorClasses = 8
-	// A timeout is too short if it is below shortTimeoutFactor times the median successful call.
+	// A timeout is too short if it is below shortTimeoutFactor times the median successful call, so
+	// that ordinary variation exceeds it.
 	shortTimeoutFactor = 1.5
 	// fullShare is the share of the added errors or time from which an entity is fully implicated.
 	// It leaves room for simultaneous faults.
 	fullShare = 0.15
 )
 
-// origin is the entity in which an error began.
+// origin is the entity in which an error began. The zero value is no error.
 type origin struct{ entity, text string }
 
-// errorTest has the requests of one operation, and whether they saw errors of one origin first.
+// errorTest has the requests of one operation, and whether they saw the errors of one entity first.
 type errorTest struct {
-	origin
+	entity    string
 	operation operation
 	trials    trials
-}
-
-// originFinder attributes failures to entities.
-type originFinder struct {
-	*index
-	// usual has the median duration of successful calls.
-	usual map[edge]time.Duration
+	// comparison is set by observeErrorOrigins.
+	comparison
 }
 
 func (x *index) errorTests() (tests []errorTest) {
-	f := originFinder{x, map[edge]time.Duration{}}
 	for op, requests := range x.errorGroups.all() {
-		origins, classes := make([]origin, len(requests)), make([]origin, len(requests))
-		var byClass groups[origin, int]
-		for i, r := range requests {
-			if o, ok := f.originIn(r); ok {
-				origins[i], classes[i] = o, origin{o.entity, errorClass(o.text)}
-				if len(byClass.keys) >= maxErrorClasses && byClass.get(classes[i]) == nil {
-					classes[i].text = ""
-				}
-				byClass.add(classes[i], i)
-			}
+		var byOrigin groups[string, *request]
+		for _, r := range requests {
+			r.origin = x.originIn(r)
+			byOrigin.add(r.origin.entity, r)
 		}
-		for class, members := range byClass.all() {
-			t := errorTest{origin: origins[members[len(members)-1]], operation: op}
-			for i, r := range requests {
-				t.trials = t.trials.with(r, classes[i] == class)
-			}
-			tests = append(tests, t)
+		for _, entity := range filter(byOrigin.keys, func(entity string) bool { return entity != "" }) {
+			ts := requestTrials(requests, func(r *request) bool { return r.origin.entity == entity })
+			tests = append(tests, errorTest{entity: entity, operation: op, trials: ts})
 		}
 	}
 	return tests
@@ -68,25 +52,25 @@ func (c *call) abandoned() bool {
 		(c.callee.Duration > c.Duration || timeoutPattern.MatchString(c.Error) && c.callee.Error != c.Error)
 }
 
-// originIn returns the origin of the error that first appears in r. It returns false if r has no
+// originIn returns the origin of the error that first appears in r. There is none if r has no
 // error, passes on that of a callee, or was canceled by a caller.
-func (f originFinder) originIn(r *request) (origin, bool) {
+func (x *index) originIn(r *request) origin {
 	i := slices.IndexFunc(r.calls, func(c *call) bool { return c.Failed || c.failed() && !c.async() })
 	if i < 0 && r.failure == nil || r.canceled() {
-		return origin{}, false
+		return origin{}
 	}
 	if i < 0 {
-		return origin{r.Entity, r.errorText()}, true
+		return origin{r.Entity, r.errorText()}
 	}
 	switch c := r.calls[i]; {
-	case c.abandoned() && float64(c.Duration) < shortTimeoutFactor*float64(f.usualDuration(edge{r.Entity, c.peer})):
-		return origin{r.Entity, c.Error}, true
+	case c.abandoned() && float64(c.Duration) < shortTimeoutFactor*float64(x.usualDuration(edge{r.Entity, c.peer})):
+		return origin{r.Entity, c.Error}
 	case c.abandoned():
-		return origin{c.bottleneck(), c.Error}, true
+		return origin{c.bottleneck(), c.Error}
 	case c.callee != nil && (c.callee.failure != nil || slices.ContainsFunc(c.callee.calls, (*call).failed)):
-		return origin{}, false
+		return origin{}
 	default:
-		return origin{c.responsible(), c.Error}, true
+		return origin{c.responsible(), c.Error}
 	}
 }
 
@@ -111,17 +95,16 @@ func (r *request) errorText() string {
 	return r.failure.Error
 }
 
-func (f originFinder) usualDuration(e edge) time.Duration {
-	if _, ok := f.usual[e]; !ok {
+// usualDuration returns the median duration of the successful calls on an edge.
+func (x *index) usualDuration(e edge) time.Duration {
+	if _, ok := x.usualDurations[e]; !ok {
 		var successful samples
-		for _, c := range f.calls.get(e) {
-			if !c.Failed {
-				successful = append(successful, sample{request: c.from, total: c.Duration, count: 1})
-			}
+		for _, c := range filter(x.calls.get(e), func(c *call) bool { return !c.Failed }) {
+			successful = append(successful, sample{request: c.from, total: c.Duration, count: 1})
 		}
-		f.usual[e] = successful.quantile(median)
+		x.usualDurations[e] = successful.quantile(median)
 	}
-	return f.usual[e]
+	return x.usualDurations[e]
 }
 
 // responsible returns the entity that accounts for the duration or failure of c itself. A pool
@@ -145,35 +128,30 @@ func (c *call) bottleneck() string {
 	return c.responsible()
 }
 
-// errorResult is the outcome of an errorTest in a window.
-type errorResult struct {
-	errorTest
-	comparison
-}
-
 // added returns the expected number of errors in excess of the baseline.
-func (r errorResult) added() float64 { return (r.during.ratio() - r.before.ratio()) * r.during.weight }
+func (t errorTest) added() float64 { return (t.during.ratio() - t.before.ratio()) * t.during.weight }
 
 func (x *index) observeErrorOrigins(w symptom.Window) (observations []symptom.Observation) {
-	var byEntity groups[string, errorResult]
-	added, total := map[string]float64{}, 0.0
+	var byEntity groups[string, errorTest]
+	var total float64
 	for _, t := range x.errorTests() {
-		if r := (errorResult{t, t.trials.compareAround(w.Fault).comparison}); r.strength() >= presentStrength {
-			byEntity.add(t.entity, r)
-			added[t.entity] += r.added()
-			total += r.added()
+		t.comparison = t.trials.compareAround(w.Fault)
+		if t.strength() >= presentStrength {
+			byEntity.add(t.entity, t)
+			total += t.added()
 		}
 	}
 	if total == 0 {
 		return nil
 	}
-	for entity, results := range byEntity.all() {
-		r := slices.MaxFunc(results, func(a, b errorResult) int { return cmp.Compare(a.added(), b.added()) })
+	for entity, tests := range byEntity.all() {
+		r := slices.MaxFunc(tests, func(a, b errorTest) int { return cmp.Compare(a.added(), b.added()) })
 		o := r.observation(symptom.ErrorOrigin, entity, "")
-		o.Score, o.ErrorText = added[entity]/total, r.text
+		o.Score = sum(tests, errorTest.added) / total
+		o.ErrorText = mostCommon(r.period.hits(), func(t trial) string { return t.origin.text })
 		o.Strength *= min(1, o.Score/fullShare)
 		o.Statement = fmt.Sprintf("%.0f%% of the additional errors originate in %s: %s", 100*o.Score, nameOf(entity),
-			r.sentence("requests to "+r.operation.String(), "have the same error"))
+			r.sentence("requests to "+r.operation.String(), "have such an error"))
 		if entity == r.operation.entity {
 			o.Instances = r.confinedTo()
 		}
@@ -208,7 +186,7 @@ func (x *index) withAbsent(observations []symptom.Observation, w symptom.Window,
 func (x *index) errorEpisodes() (episodes []symptom.Episode) {
 	for _, t := range x.errorTests() {
 		for _, r := range t.trials.runs() {
-			if (r.switched() || x.denies[t.entity]) && r.sustained() && !r.transient() {
+			if (r.switched() || x.denies[t.entity]) && r.lasting() {
 				episodes = append(episodes, r.episode(symptom.ErrorOrigin, t.entity, ""))
 			}
 		}

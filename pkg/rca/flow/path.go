@@ -28,7 +28,7 @@ const (
 // pathChange is a period in which a rule is broken.
 type pathChange struct {
 	*rule
-	run
+	comparison
 }
 
 func (x *index) observePaths(w symptom.Window) (observations []symptom.Observation) {
@@ -53,7 +53,7 @@ func (r *rule) changeIn(fault evidence.Range) (pathChange, bool) {
 		return c, c.broken()
 	}
 	first := r.trials.hits()[0].time()
-	c.run = run{comparison: r.trials.compare(evidence.Range{Start: max(fault.Start, first-1), End: fault.End})}
+	c.comparison = r.trials.compare(evidence.Range{Start: max(fault.Start, first-1), End: fault.End})
 	return c, c.truncated() && c.broken()
 }
 
@@ -62,7 +62,7 @@ func (x *index) pathEpisodes() (episodes []symptom.Episode) {
 	for op, requests := range x.requests.all() {
 		for _, r := range x.pathsOf(op, requests).rules() {
 			for _, run := range r.trials.runs() {
-				if c := (pathChange{r, run}); c.sustained() && !c.transient() && c.broken() {
+				if c := (pathChange{r, run}); c.lasting() && c.broken() {
 					changes = append(changes, c)
 				}
 			}

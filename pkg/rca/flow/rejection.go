@@ -63,7 +63,7 @@ func (x *index) includeRejections(traces []evidence.Trace) []evidence.Trace {
 }
 
 // include updates the rejected spans of r, and those after it if it is ongoing.
-func (x *index) include(op operation, ts trials, r run) {
+func (x *index) include(op operation, ts trials, r comparison) {
 	x.unrouted[op.entity] = x.unrouted[op.entity] || op.name == ""
 	for _, t := range ts.hits() {
 		if r.extent().Contains(t.time()) || r.ongoing() && t.time() > r.extent().End {
@@ -77,7 +77,7 @@ func (x *index) include(op operation, ts trials, r run) {
 
 // removesRoute reports whether many of the misses before r have span names without a miss in its
 // second half. If traffic merely falls, all names continue to succeed.
-func (ts trials) removesRoute(r run) bool {
+func (ts trials) removesRoute(r comparison) bool {
 	succeeds := map[string]bool{}
 	for _, t := range r.period[len(r.period)/2:] {
 		succeeds[t.Name] = succeeds[t.Name] || !t.hit

@@ -40,33 +40,25 @@ func (c comparison) switched() bool {
 	return c.before.n > 0 && c.before.hits == 0 && c.during.ratio() >= switchRatio
 }
 
-// run is a period with many hits, compared with the earlier trials outside runs.
-type run struct {
-	comparison
-	// later is the number of trials after the run, or after the last hit if it may continue.
-	later int
-}
-
-// runs returns the significant runs. Their ends are the maxima of a cumulative sum (Page, Biometrika
-// 41, 1954).
-func (ts trials) runs() []run { return ts.runsAfter(tally{}) }
+// runs returns the significant periods with many hits, each compared with the earlier trials outside
+// runs. Their ends are the maxima of a cumulative sum (Page, Biometrika 41, 1954).
+func (ts trials) runs() []comparison { return ts.runsAfter(tally{}) }
 
 // runsAfter is like runs, with additional trials in the baseline.
-func (ts trials) runsAfter(before tally) (runs []run) {
+func (ts trials) runsAfter(before tally) (runs []comparison) {
 	for len(ts) > 0 {
 		skip := 1
 		if ts[0].hit && before.n >= minTrials {
-			n, later := ts.runLength(before.ratio(), minAffected)
-			r := run{comparison{before, ts[:n].tally(), ts[:n]}, later}
+			r := ts.run(before, minAffected)
 			if r.during.hits >= minTrials && r.adjustedSignificance() >= runSignificance {
 				// A ratio near minAffected falls below it by chance, so the end is sought with half the ratio.
-				n, later = ts.runLength(before.ratio(), min(minAffected, (r.during.ratio()-before.ratio())/2))
-				runs = append(runs, run{comparison{before, ts[:n].tally(), ts[:n]}, later})
-				ts = ts[n:]
+				r = ts.run(before, min(minAffected, (r.during.ratio()-before.ratio())/2))
+				runs = append(runs, r)
+				ts = ts[r.during.n:]
 				continue
 			}
 			// A short baseline may underestimate the ratio. Doubling it keeps the cost at n log n.
-			skip = min(n, before.n)
+			skip = min(r.during.n, before.n)
 		}
 		for _, t := range ts[:skip] {
 			before.add(t)
@@ -76,34 +68,38 @@ func (ts trials) runsAfter(before tally) (runs []run) {
 	return runs
 }
 
-// runLength returns the length, at least 1, of the run that starts at the first trial. It lasts
-// while the given share of otherwise normal requests are hits. later is run.later.
-func (ts trials) runLength(usual, affected float64) (length, later int) {
-	drift := usual + (1-usual)*affected
-	length, sum, peak := 1, 0.0, 0.0
+// run returns the run that starts at the first trial. It lasts while the given share of otherwise
+// normal requests are hits.
+func (ts trials) run(before tally, affected float64) comparison {
+	drift := before.ratio() + (1-before.ratio())*affected
+	r := comparison{before: before, period: ts[:1]}
+	var level, peak float64
 	for i, t := range ts {
-		sum -= drift
-		later++
+		level -= drift
+		r.later++
 		if t.hit {
-			sum++
-			later = 0
+			level++
+			r.later = 0
 		}
-		if sum <= max(0, peak-maxDrawdown) || i > 0 && t.time().Sub(ts[i-1].time()) > maxGap {
-			return length, len(ts) - length
+		if level <= max(0, peak-maxDrawdown) || i > 0 && t.time().Sub(ts[i-1].time()) > maxGap {
+			r.later = len(ts) - len(r.period)
+			break
 		}
-		if sum > peak {
-			length, peak = i+1, sum
+		if level > peak {
+			r.period = ts[:i+1]
+			peak = level
 		}
 	}
-	return length, later
+	r.during = r.period.tally()
+	return r
 }
 
 // adjustedSignificance puts switches on the scale of other runs.
-func (r run) adjustedSignificance() float64 {
-	if r.switched() {
-		return r.significance() + runSignificance - switchSignificance
+func (c comparison) adjustedSignificance() float64 {
+	if c.switched() {
+		return c.significance() + runSignificance - switchSignificance
 	}
-	return r.significance()
+	return c.significance()
 }
 
 // replacedIn returns the decrease of misses at the start of a period, relative to the hits and in
@@ -127,31 +123,31 @@ func (c comparison) extent() evidence.Range {
 	return evidence.Range{Start: c.period[0].time() - 1, End: c.period[len(c.period)-1].time()}
 }
 
-func (r run) sustained() bool { return r.extent().Duration() >= minEpisode }
+func (c comparison) sustained() bool { return c.extent().Duration() >= minEpisode }
 
-// ongoing reports whether the trials after r are too few to show a recovery.
-func (r run) ongoing() bool {
-	miss := float64(r.during.n-r.during.hits+1) / float64(r.during.n+2)
-	return r.later < minTrials || math.Pow(miss, float64(r.later)) > recoveryP
+// ongoing reports whether the trials after a run are too few to show a recovery.
+func (c comparison) ongoing() bool {
+	miss := float64(c.during.n-c.during.hits+1) / float64(c.during.n+2)
+	return c.later < minTrials || math.Pow(miss, float64(c.later)) > recoveryP
 }
 
-// transient reports whether r is significant only as a switch, but soon switched back.
-func (r run) transient() bool {
-	return !r.ongoing() && r.significance() < runSignificance && r.extent().Duration() < minSwitch
+// lasting reports whether a run justifies an episode. A switch that soon switched back does not.
+func (c comparison) lasting() bool {
+	return c.sustained() && (c.ongoing() || c.significance() >= runSignificance || c.extent().Duration() >= minSwitch)
 }
 
-func (r run) episode(kind symptom.Kind, entity, peer string) symptom.Episode {
+func (c comparison) episode(kind symptom.Kind, entity, peer string) symptom.Episode {
 	return symptom.Episode{
-		Kind: kind, Entity: entity, Peer: peer, Range: r.extent(), Significance: r.adjustedSignificance(),
-		Ongoing: r.ongoing(),
+		Kind: kind, Entity: entity, Peer: peer, Range: c.extent(), Significance: c.adjustedSignificance(),
+		Ongoing: c.ongoing(),
 	}
 }
 
 // compareAround is like compare, but prefers a more significant run that is mostly in the fault or
 // covers most of it. Fault times that come from users or coarse metrics are imprecise.
-func (ts trials) compareAround(fault evidence.Range) run {
+func (ts trials) compareAround(fault evidence.Range) comparison {
 	given := ts.compare(fault)
-	best := run{comparison: given}
+	best := given
 	for _, r := range ts.runs() {
 		shared := r.period.compare(fault).during.n
 		if 2*shared > min(r.during.n, given.during.n) && r.sustained() && r.significance() > best.significance() {

@@ -24,7 +24,6 @@ var (
 	timeoutPattern      = regexp.MustCompile(`(?i)time(d )?out|deadline|abort|cancel|no response|gRPC status [14]$`)
 	errorHandlerPattern = regexp.MustCompile(`(?i)(error|exception)s?.?(handl|controller|mapper)|handle.?(error|exception)|fallback`)
 	cacheReadPattern    = regexp.MustCompile(`(?i)\b(h?m?get|hgetall|exists)\b|cache`)
-	variablePattern     = regexp.MustCompile(`[\w.-]*\d[\w.-]*`)
 )
 
 // isProblem reports whether a template is a warning or an error. Without a severity, the first level
@@ -59,14 +58,6 @@ func hasResponse(text string) bool { return strings.HasPrefix(text, "HTTP ") }
 
 // hasMessage reports whether the error of a span is more than a response code.
 func hasMessage(s *evidence.Span) bool { return s.Error != "" && !hasResponse(s.Error) }
-
-// errorClass removes IDs, addresses and other numbers from an error, but keeps a response code.
-func errorClass(text string) string {
-	if hasResponse(text) {
-		return text
-	}
-	return variablePattern.ReplaceAllLiteralString(text, "*")
-}
 
 func exampleOf(t *evidence.Template) string { return cmp.Or(t.Example, t.Text) }
 

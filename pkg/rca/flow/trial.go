@@ -21,7 +21,10 @@ const (
 	confinedSignificance = 3
 	// maxNormalShare is the largest ratio of a normal instance relative to the affected instances.
 	maxNormalShare = 0.2
-	maxExamples    = 3
+	// jeffreysPrior is added to a count of events, so that a baseline without any has a variance.
+	jeffreysPrior = 0.5
+	// maxExamples bounds the traces that an observation links to.
+	maxExamples = 3
 )
 
 // trial records whether a request has a symptom.
@@ -44,8 +47,24 @@ func (ts trials) with(r *request, hit bool) trials {
 		return append(ts, trial{request: r, hit: hit})
 	}
 	last := &ts[len(ts)-1]
-	if last.repeated = true; hit && !last.hit {
-		last.request, last.hit = r, true
+	last.repeated = true
+	if hit && !last.hit {
+		last.request = r
+		last.hit = true
+	}
+	return ts
+}
+
+func requestTrials(requests []*request, hit func(*request) bool) (ts trials) {
+	for _, r := range requests {
+		ts = ts.with(r, hit(r))
+	}
+	return ts
+}
+
+func callTrials(calls []*call, hit func(*call) bool) (ts trials) {
+	for _, c := range calls {
+		ts = ts.with(c.from, hit(c))
 	}
 	return ts
 }
@@ -105,6 +124,8 @@ type comparison struct {
 	before, during tally
 	// period has the trials that during counts.
 	period trials
+	// later is the number of trials after a run, or after its last hit if it may continue.
+	later int
 }
 
 // compare splits trials that are either in the fault or in its baseline.
@@ -147,10 +168,10 @@ func strengthOf(significance float64) float64 {
 	return 1 / (1 + math.Pow(10, evenSignificance-significance))
 }
 
-// score returns the change in standard errors of the baseline ratio, with the Jeffreys prior.
+// score returns the change in standard errors of the baseline ratio.
 func (c comparison) score() float64 {
 	n := float64(c.before.n)
-	p := (c.before.ratio()*n + 0.5) / (n + 1)
+	p := (c.before.ratio()*n + jeffreysPrior) / (n + 1)
 	return max(0, c.during.ratio()-c.before.ratio()) * math.Sqrt(float64(c.during.n)/(p*(1-p)))
 }
 
@@ -188,7 +209,8 @@ func (c comparison) confinedTo() (instances []string) {
 	overall := excess(c.period)
 	for instance, ts := range byInstance.all() {
 		if excess(ts) > overall/2 {
-			affected, instances = append(affected, ts...), append(instances, instance)
+			affected = append(affected, ts...)
+			instances = append(instances, instance)
 		} else {
 			normal = append(normal, ts...)
 		}
