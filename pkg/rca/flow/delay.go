@@ -17,14 +17,17 @@ const (
 	minDelay    = 5 * time.Millisecond
 	slowSigmas  = 3
 	// A sample is very slow, which is evidence even with a short or no baseline, if it exceeds the
-	// usual median by verySlowFactor and by noticeableDelay.
+	// usual median by verySlowFactor and by noticeableDelay, from which users perceive a delay.
 	verySlowFactor  = 8
 	noticeableDelay = 100 * time.Millisecond
 	// minTraceShare is the share of the duration of the slow traces that a delay must account for.
+	// A smaller delay does not explain their latency.
 	minTraceShare = 0.1
-	// maxTraceFactor limits the duration of one trace in that share, relative to its slow sample.
+	// maxTraceFactor limits the duration of one trace in that share, relative to its slow sample,
+	// so that one timeout does not hide a delay.
 	maxTraceFactor = 64
-	// initialSamples is the number of samples from which Episodes estimates the usual duration.
+	// initialSamples is the number of samples from which Episodes estimates the usual duration. It is
+	// small because a fault may start early.
 	initialSamples = 8
 	// oneSigmaBelow is the quantile from which the spread is estimated. Delays do not affect it.
 	oneSigmaBelow = 0.16
@@ -34,7 +37,8 @@ const (
 	minSpread     = time.Millisecond
 	// peerStrength limits the strength of a comparison with other edges, which may differ by design.
 	peerStrength = 0.8
-	// commonShare is the share of an entity's outgoing edges from which their delay is its own.
+	// commonShare is the share of an entity's outgoing edges from which their delay is its own. It
+	// tolerates an edge whose delay is too small to detect.
 	commonShare = 0.75
 	// maxRoundTrips is the factor by which the delays of calls over one slow link may differ.
 	maxRoundTrips = 4

@@ -13,15 +13,18 @@ const (
 	// odds of a violation grow by minPathGrowth. Smaller shifts between branches follow the input.
 	maxExceptions = 1.0 / 3
 	minPathGrowth = 30
-	// minShareGrowth is the factor by which violations must grow among all traces.
+	// minShareGrowth is the factor by which violations must grow among all traces. Less is
+	// within the variation of the traffic mix.
 	minShareGrowth = 2
-	// branchSignificance is required of a complete change from one regular branch to another.
+	// branchSignificance is required of a complete change from one regular branch to another. It exceeds
+	// switchSignificance because related requests take the same branch.
 	branchSignificance = 4
 	// switchScore is the least score of a switch. The standard error understates it in a small sample.
 	switchScore = 60
-	// truncatedStrength is the strength of a truncated path in too few requests for a test.
+	// truncatedStrength is the strength of a truncated path in too few requests for a test: present,
+	// but below any significant change.
 	truncatedStrength = 0.7
-	// presentStrength is the strength from which a symptom counts as present.
+	// presentStrength is the strength from which a symptom is more likely present than absent.
 	presentStrength = 0.5
 )
 

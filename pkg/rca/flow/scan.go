@@ -9,23 +9,26 @@ import (
 )
 
 const (
-	// minTrials is the smallest number of hits in a run, and of trials before it.
+	// minTrials is the smallest number of hits in a run, and of trials before it. Fewer cannot reach
+	// switchSignificance in a short baseline.
 	minTrials = 3
 	// minAffected is the share of otherwise normal requests that sustains a run. It admits a fault
 	// in one of three replicas.
 	minAffected = 0.25
 	// maxDrawdown is the decrease of the cumulative sum that ends a run: 16 consecutive misses.
 	maxDrawdown = 16 * minAffected
-	// maxGap is the longest time between two trials of a run.
+	// maxGap is the longest time between two trials of a run, and the age up to which traffic is recent.
 	maxGap = 5 * time.Minute
 	// minEpisode excludes pauses and restarts, which affect all concurrent requests at once.
 	minEpisode = 10 * time.Second
 	// minSwitch is the time after which a switch is more than a burst of related requests.
 	minSwitch = 40 * time.Second
-	// recoveryP is the probability of the misses after a run below which it has ended.
+	// recoveryP is the probability of the misses after a run below which it has ended. It is the
+	// share of runs that end too early.
 	recoveryP = 0.01
 
-	// switchRatio is the ratio of hits from which a new behavior has replaced the old one.
+	// switchRatio is the ratio of hits from which a new behavior has replaced the old one. It leaves
+	// room for requests that were in progress or take a rare branch.
 	switchRatio = 0.8
 	// switchPrior is log10 of the prior odds in favor of a switch: most tests are on deterministic
 	// behavior, which cannot switch by chance.

@@ -15,7 +15,13 @@ import (
 // OTLP severity numbers.
 const severityInfo, severityWarn, severityError = 9, 13, 17
 
-const maxQuoteBytes = 200
+const (
+	// maxQuoteBytes keeps a statement with a log record readable.
+	maxQuoteBytes = 200
+	// maxRepeatedShare is the share of traces with several requests up to which a count of traces can
+	// be stated as one of requests.
+	maxRepeatedShare = 0.1
+)
 
 var (
 	levelPattern        = regexp.MustCompile(`(?i)\b(?:(debug|info|notice)|warn|warning|error|severe|fatal|critical|panic)\b`)
@@ -84,7 +90,7 @@ func (s *step) String() string {
 
 // sentence states how many of the subjects have the predicate.
 func (c comparison) sentence(subjects, predicate string) string {
-	if 10*c.during.repeated > c.during.n { // the share of traces would be misread as that of requests
+	if float64(c.during.repeated) > maxRepeatedShare*float64(c.during.n) {
 		return fmt.Sprintf("%d of %d sampled traces with %s contain some that %s, compared with %d of %d before.",
 			c.during.hits, c.during.n, subjects, predicate, c.before.hits, c.before.n)
 	}

@@ -17,9 +17,11 @@ const (
 	// minGrowth is the factor by which the odds of a symptom must grow. Smaller changes are
 	// significant in large samples, but follow from ordinary changes in traffic.
 	minGrowth = 3
-	// confinedSignificance is required of the difference between the instances of an entity.
+	// confinedSignificance is required of the difference between the instances of an entity, which
+	// is one test per symptom.
 	confinedSignificance = 3
 	// maxNormalShare is the largest ratio of a normal instance relative to the affected instances.
+	// Above it, the symptom is common to all of them.
 	maxNormalShare = 0.2
 	// jeffreysPrior is added to a count of events, so that a baseline without any has a variance.
 	jeffreysPrior = 0.5
