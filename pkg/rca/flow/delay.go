@@ -29,6 +29,8 @@ const (
 	// initialSamples is the number of samples from which Episodes estimates the usual duration. It is
 	// small because a fault may start early.
 	initialSamples = 8
+	// onsetError is the time by which the start of a fault may be late: one default metric interval.
+	onsetError = time.Minute
 	// oneSigmaBelow is the quantile from which the spread is estimated. Delays do not affect it.
 	oneSigmaBelow = 0.16
 	// The spread in a score is at least usual/spreadDivisor and minSpread, so that durations that
@@ -139,7 +141,8 @@ func (x *index) delays(fault evidence.Range) (delays []*delay) {
 	}
 	for c, ss := range t.all() {
 		d := testDelay(c, ss, fault)
-		if c.kind == symptom.Transit && !d.present() && d.before.n < minTrials {
+		shortBaseline := d.before.n < minTrials || fault.Start.Sub(ss[0].time()) < onsetError
+		if c.kind == symptom.Transit && !d.present() && shortBaseline {
 			if p := testAgainstPeers(c, ss, transits, fault); p.switched() || d.before.n == 0 {
 				d = p
 			}
@@ -152,7 +155,8 @@ func (x *index) delays(fault evidence.Range) (delays []*delay) {
 	return delays
 }
 
-// assignOwners attributes the delay of a call to the callee, unless the caller delays all its edges.
+// assignOwners attributes the delay of a call to the callee, unless the caller delays all its edges
+// or the other callers of the callee have no delay.
 func assignOwners(delays []*delay) {
 	var from, to groups[string, *delay]
 	for _, d := range delays {
@@ -163,12 +167,21 @@ func assignOwners(delays []*delay) {
 		}
 	}
 	for entity, outgoing := range from.all() {
-		if !delaysAllEdges(to.get(entity), outgoing) {
-			for _, d := range outgoing {
+		all := delaysAllEdges(to.get(entity), outgoing)
+		for _, d := range outgoing {
+			if !all && !(d.kind == symptom.Transit && d.onlySlowCaller(to.get(d.peer))) {
 				d.owner = d.peer
 			}
 		}
 	}
+}
+
+// onlySlowCaller reports whether d is the only delay among the edges to its peer, and the calls of
+// another edge are clearly less often slow.
+func (d *delay) onlySlowCaller(incoming []*delay) bool {
+	return len(filter(incoming, (*delay).present)) == 1 && slices.ContainsFunc(incoming, func(o *delay) bool {
+		return o.during.ratio() < maxNormalShare*d.during.ratio() && fisher(o.during, d.during) >= confinedSignificance
+	})
 }
 
 // delaysAllEdges reports whether nearly all outgoing edges of an entity are delayed, and a second
