@@ -144,6 +144,21 @@ func TestRequestCutShortIsLocatedWithoutErrorStatus(t *testing.T) {
 	}
 }
 
+func TestLateErrorLogPrecedesTheCaller(t *testing.T) {
+	r := recording{before: 20, during: 20, fault: func(s *shop) {
+		logError(s)
+		s.web.calls = s.web.calls[:1]
+	}}
+	s := r.snapshot()
+	for _, trace := range s.Traces {
+		for i := range trace.Logs {
+			trace.Logs[i].Span = -1
+			trace.Logs[i].Offset += time.Second
+		}
+	}
+	checkSymptoms(t, s, r.window(), "code_path orders ERROR order 7 rejected")
+}
+
 func TestExceptionIsPreferredToResponseCode(t *testing.T) {
 	r := recording{before: 20, during: 20, fault: func(s *shop) {
 		s.payments.err = "nil card"

@@ -164,7 +164,8 @@ func (r *request) position(s *step) int {
 // divergence returns the time in its trace by which a violating request has left the usual path.
 func (r *rule) divergence(m *request) time.Duration {
 	if r.example == nil {
-		return m.steps[m.position(r.step)].offset
+		// A log record may carry the later time at which it was collected.
+		return min(m.steps[m.position(r.step)].offset, end(m.Span))
 	}
 	skipped := r.example.position(r.step)
 	for _, o := range m.steps {
