@@ -1,6 +1,7 @@
 package flow
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -14,16 +15,21 @@ import (
 // OTLP severity numbers.
 const severityInfo, severityWarn, severityError = 9, 13, 17
 
-const maxQuoteBytes = 200
+const (
+	// maxQuoteBytes keeps a statement with a log record readable.
+	maxQuoteBytes = 200
+	// maxRepeatedShare is the share of traces with several requests up to which a count of traces can
+	// be stated as one of requests.
+	maxRepeatedShare = 0.1
+)
 
 var (
 	levelPattern        = regexp.MustCompile(`(?i)\b(?:(debug|info|notice)|warn|warning|error|severe|fatal|critical|panic)\b`)
 	failurePattern      = regexp.MustCompile(`(?i)exception|\bfail(ed|ure)|timed out|refused`)
 	unreachablePattern  = regexp.MustCompile(`(?i)refused|reset|unreach|no route|no such host|ENOTFOUND|EAI_AGAIN|shutting down|starting up`)
 	timeoutPattern      = regexp.MustCompile(`(?i)time(d )?out|deadline|abort|cancel|no response|gRPC status [14]$`)
-	errorHandlerPattern = regexp.MustCompile(`(?i)error|exception|fallback`)
+	errorHandlerPattern = regexp.MustCompile(`(?i)(error|exception)s?.?(handl|controller|mapper)|handle.?(error|exception)|fallback`)
 	cacheReadPattern    = regexp.MustCompile(`(?i)\b(h?m?get|hgetall|exists)\b|cache`)
-	variablePattern     = regexp.MustCompile(`[\w.-]*\d[\w.-]*`)
 )
 
 // isProblem reports whether a template is a warning or an error. Without a severity, the first level
@@ -49,20 +55,17 @@ func IsFailure(t *evidence.Template) bool {
 	return isProblem(t)
 }
 
-func isDebug(t *evidence.Template) bool { return t.Severity != 0 && t.Severity < severityInfo }
-
-func isCacheRead(spanName string) bool { return cacheReadPattern.MatchString(spanName) }
+func (s *step) isDebug() bool {
+	return s.isLog() && s.template.Severity != 0 && s.template.Severity < severityInfo
+}
 
 // hasResponse reports whether the error of a span is only an HTTP response code.
 func hasResponse(text string) bool { return strings.HasPrefix(text, "HTTP ") }
 
-// errorClass removes IDs, addresses and other numbers from an error, but keeps a response code.
-func errorClass(text string) string {
-	if hasResponse(text) {
-		return text
-	}
-	return variablePattern.ReplaceAllLiteralString(text, "*")
-}
+// hasMessage reports whether the error of a span is more than a response code.
+func hasMessage(s *evidence.Span) bool { return s.Error != "" && !hasResponse(s.Error) }
+
+func exampleOf(t *evidence.Template) string { return cmp.Or(t.Example, t.Text) }
 
 func nameOf(id string) string { return entity.ServiceName(id) }
 
@@ -75,9 +78,9 @@ func (o operation) String() string {
 	return fmt.Sprintf("%s (%s)", nameOf(o.entity), o.name)
 }
 
-func (s step) String() string {
+func (s *step) String() string {
 	switch {
-	case s.template != nil:
+	case s.isLog():
 		return "the log record " + quote(s.template.Text)
 	case s.peer != "":
 		return "the call to " + operation{s.peer, s.name}.String()
@@ -87,7 +90,7 @@ func (s step) String() string {
 
 // sentence states how many of the subjects have the predicate.
 func (c comparison) sentence(subjects, predicate string) string {
-	if 10*c.during.repeated > c.during.n { // the share of traces would be misread as that of requests
+	if float64(c.during.repeated) > maxRepeatedShare*float64(c.during.n) {
 		return fmt.Sprintf("%d of %d sampled traces with %s contain some that %s, compared with %d of %d before.",
 			c.during.hits, c.during.n, subjects, predicate, c.before.hits, c.before.n)
 	}

@@ -17,11 +17,16 @@ const (
 	// minGrowth is the factor by which the odds of a symptom must grow. Smaller changes are
 	// significant in large samples, but follow from ordinary changes in traffic.
 	minGrowth = 3
-	// confinedSignificance is required of the difference between the instances of an entity.
+	// confinedSignificance is required of the difference between the instances of an entity, which
+	// is one test per symptom.
 	confinedSignificance = 3
 	// maxNormalShare is the largest ratio of a normal instance relative to the affected instances.
+	// Above it, the symptom is common to all of them.
 	maxNormalShare = 0.2
-	maxExamples    = 3
+	// jeffreysPrior is added to a count of events, so that a baseline without any has a variance.
+	jeffreysPrior = 0.5
+	// maxExamples bounds the traces that an observation links to.
+	maxExamples = 3
 )
 
 // trial records whether a request has a symptom.
@@ -44,19 +49,37 @@ func (ts trials) with(r *request, hit bool) trials {
 		return append(ts, trial{request: r, hit: hit})
 	}
 	last := &ts[len(ts)-1]
-	if last.repeated = true; hit && !last.hit {
-		last.request, last.hit = r, true
+	last.repeated = true
+	if hit && !last.hit {
+		last.request = r
+		last.hit = true
+	}
+	return ts
+}
+
+func requestTrials(requests []*request, hit func(*request) bool) (ts trials) {
+	for _, r := range requests {
+		ts = ts.with(r, hit(r))
+	}
+	return ts
+}
+
+func callTrials(calls []*call, hit func(*call) bool) (ts trials) {
+	for _, c := range calls {
+		ts = ts.with(c.from, hit(c))
 	}
 	return ts
 }
 
 func (ts trials) hits() trials { return filter(ts, func(t trial) bool { return t.hit }) }
 
-func (ts trials) tally() (sum tally) {
+func (ts trials) misses() trials { return filter(ts, func(t trial) bool { return !t.hit }) }
+
+func (ts trials) tally() (c tally) {
 	for _, t := range ts {
-		sum.add(t)
+		c.add(t)
 	}
-	return sum
+	return c
 }
 
 // tally counts trials. Tests use the counts, and effect sizes use the sampling weights.
@@ -90,12 +113,12 @@ func fisher(a, b tally) float64 {
 	choose := func(n, k int) float64 { return combin.LogGeneralizedBinomial(float64(n), float64(k)) }
 	hits := a.hits + b.hits
 	first := choose(a.n, a.hits) + choose(b.n, b.hits) - choose(a.n+b.n, hits)
-	sum, term := 1.0, 1.0
+	tail, term := 1.0, 1.0
 	for k := b.hits; k < min(hits, b.n); k++ {
 		term *= float64((hits-k)*(b.n-k)) / float64((k+1)*(a.n-hits+k+1))
-		sum += term
+		tail += term
 	}
-	return -(first + math.Log(sum)) / math.Ln10
+	return -(first + math.Log(tail)) / math.Ln10
 }
 
 // comparison compares the trials of a period with a baseline.
@@ -103,6 +126,8 @@ type comparison struct {
 	before, during tally
 	// period has the trials that during counts.
 	period trials
+	// later is the number of trials after a run, or after its last hit if it may continue.
+	later int
 }
 
 // compare splits trials that are either in the fault or in its baseline.
@@ -145,10 +170,10 @@ func strengthOf(significance float64) float64 {
 	return 1 / (1 + math.Pow(10, evenSignificance-significance))
 }
 
-// score returns the change in standard errors of the baseline ratio, with the Jeffreys prior.
+// score returns the change in standard errors of the baseline ratio.
 func (c comparison) score() float64 {
 	n := float64(c.before.n)
-	p := (c.before.ratio()*n + 0.5) / (n + 1)
+	p := (c.before.ratio()*n + jeffreysPrior) / (n + 1)
 	return max(0, c.during.ratio()-c.before.ratio()) * math.Sqrt(float64(c.during.n)/(p*(1-p)))
 }
 
@@ -186,7 +211,8 @@ func (c comparison) confinedTo() (instances []string) {
 	overall := excess(c.period)
 	for instance, ts := range byInstance.all() {
 		if excess(ts) > overall/2 {
-			affected, instances = append(affected, ts...), append(instances, instance)
+			affected = append(affected, ts...)
+			instances = append(instances, instance)
 		} else {
 			normal = append(normal, ts...)
 		}
