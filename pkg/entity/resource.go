@@ -142,6 +142,17 @@ func (w Workload) Owner() Workload {
 // WorkloadName returns the probable name of the workload of a pod, replica set or job.
 func WorkloadName(name string) string { return generatedSuffix.ReplaceAllString(name, "") }
 
+var deploymentPod = regexp.MustCompile(`(` + templateHash + `)-[bcdfghj-np-tv-xz24-9]{5}$`)
+
+// TemplateHash returns the pod-template-hash in the name of a pod of a Deployment, or "". A rollout
+// changes it.
+func TemplateHash(pod string) string {
+	if match := deploymentPod.FindStringSubmatch(pod); match != nil {
+		return strings.TrimPrefix(match[1], "-")
+	}
+	return ""
+}
+
 // firstScopeName returns the name of the first scope of a resource, or "".
 func firstScopeName(g *otlp.Groups, resource int32) string {
 	i, ok := slices.BinarySearchFunc(g.Scopes, resource, func(s otlp.Group, r int32) int { return cmp.Compare(s.Parent, r) })

@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"cmp"
+	"maps"
 	"strings"
 
 	"github.com/triflow/triflow/pkg/entity"
@@ -151,6 +152,12 @@ func (d *directory) attributeMetric(s *Series) bool {
 		return false
 	}
 	r := d.resolve(subject)
+	if pod := s.attr("k8s.pod.name", "pod", "pod_name"); pod != "" && r.Instance == "" && m.Guessed() {
+		// The label identifies the instance. Without it, the series of different pods are comparable.
+		r.Instance = pod
+		s.Attributes = maps.Clone(s.Attributes)
+		maps.DeleteFunc(s.Attributes, func(_, value string) bool { return value == pod })
+	}
 	if topic := m.Subject[semantics.Topic]; topic != "" && r.Dependency == entity.Queue && m.Exporter != "" {
 		queue := d.index.Find(entity.Service{Name: m.Exporter + "@" + topic, Environment: r.Service.Environment})
 		r.Service = cmp.Or(d.alias(queue).Service, r.Service)

@@ -183,6 +183,14 @@ func TestChangesFromResources(t *testing.T) {
 		"scale out":         {[]Series{run("a", "1", 5, 300, 5), run("b", "1", 105, 300, 5)}, []string{"100 scale cart b"}},
 		"staggered exports": {[]Series{run("a", "1", 5, 300, 60), run("b", "2", 55, 300, 60)}, nil},
 		"gap in all data":   {[]Series{run("a", "1", 5, 60, 5), run("b", "2", 9000, 9300, 5)}, nil},
+		"new pod template": {
+			[]Series{run("cart-5f7b9c4d8-x2k4z", "", 5, 300, 5), run("cart-6d8f4b7c9-q7w5n", "", 105, 300, 5)},
+			[]string{"100 deploy cart cart-6d8f4b7c9-q7w5n 5f7b9c4d8 6d8f4b7c9"},
+		},
+		"same pod template": {
+			[]Series{run("cart-5f7b9c4d8-x2k4z", "", 5, 300, 5), run("cart-5f7b9c4d8-q7w5n", "", 105, 300, 5)},
+			[]string{"100 scale cart cart-5f7b9c4d8-q7w5n"},
+		},
 		"rollout in progress": {
 			[]Series{run("a", "1", 5, 110, 5), run("b", "1", 5, 130, 5), run("c", "2", 105, 130, 5), run("d", "2", 125, 130, 5)},
 			[]string{"100 deploy cart c 1 2", "120 deploy cart d 1 2"},

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/triflow/triflow/pkg/entity"
 	"github.com/triflow/triflow/pkg/eventtime"
 	"github.com/triflow/triflow/pkg/rca/baseline"
 	"github.com/triflow/triflow/pkg/rca/evidence"
@@ -39,6 +40,27 @@ type process struct {
 	// started and stopped report whether the ends of seen are events rather than limits of the data.
 	started, stopped bool
 	replaced         bool
+}
+
+// setTemplateVersions uses the pod template hash as the version of services that report none and have
+// pods of several templates.
+func setTemplateVersions(all []Series) {
+	versioned, differs := map[string]bool{}, map[string]bool{}
+	first, hashes := map[string]string{}, map[[2]string]string{}
+	for i := range all {
+		s := &all[i]
+		versioned[s.Entity] = versioned[s.Entity] || s.resource.Version != ""
+		if k := [2]string{s.Entity, s.Instance}; s.Signal == evidence.Items && s.Instance != "" && hashes[k] == "" {
+			hashes[k] = entity.TemplateHash(cmp.Or(s.resource.Pod, s.Instance))
+			first[s.Entity] = cmp.Or(first[s.Entity], hashes[k])
+			differs[s.Entity] = differs[s.Entity] || hashes[k] != "" && hashes[k] != first[s.Entity]
+		}
+	}
+	for i := range all {
+		if s := &all[i]; differs[s.Entity] && !versioned[s.Entity] {
+			s.resource.Version = hashes[[2]string{s.Entity, s.Instance}]
+		}
+	}
 }
 
 // changes returns the changes that resources and Kubernetes events show, sorted by time.
