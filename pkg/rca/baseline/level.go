@@ -224,8 +224,9 @@ func (m *levelModel) compare(from, to int, load float64) Shift {
 	before := m.levelBefore(from)
 	expected := before * load
 	// Averaging removes neither rounding nor a drift.
-	bias := max(resolution(m.sorted)/2, 2*math.Log((before+m.offset)/(m.typical+m.offset)))
-	spread := max(m.spread, resolution(m.sorted)/2)
+	rounding := m.rounding(upper)
+	bias := max(rounding, 2*math.Log((before+m.offset)/(m.typical+m.offset)))
+	spread := max(m.spread, rounding)
 	if events := sum(m.Counts, from, to); events > 0 {
 		spread = max(spread, 1/math.Sqrt(events)) // the standard error of exponential durations
 	}
@@ -242,6 +243,17 @@ func (m *levelModel) compare(from, to int, load float64) Shift {
 	s.Score = (upper - expected) / ((expected + m.offset) * spread)
 	s.Onset = m.onset(from, to, min((expected+upper)/2, expected+GrossFactor*(s.Upper-expected)))
 	return s
+}
+
+// rounding returns the rounding error of the logarithms for a comparison with value. The step from zero
+// to one event is large on that scale, but says little about a value of many such steps.
+func (m *levelModel) rounding(value float64) float64 {
+	step := resolution(m.sorted)
+	if step == 0 || m.typical >= m.offset || value <= m.typical {
+		return step / 2
+	}
+	steps := (value - m.typical) / ((m.typical + m.offset) * math.Expm1(step))
+	return min(step/2, (math.Log(value+m.offset)-m.center)/steps)
 }
 
 // levelBefore returns the normal level just before point i, which a drift may have raised. It is a low
